@@ -33,12 +33,6 @@ type fitness struct {
 	clock *wallclock.Guard
 }
 
-func newFitness(m *member) *fitness {
-	f := &fitness{m: m}
-	f.clock = wallclock.New(m.o.world.wall, f.peerClocks)
-	return f
-}
-
 // wall returns the machine's time of day in milliseconds.
 func (w World) wall() int64 {
 	if w.Wall != nil {

@@ -68,7 +68,7 @@ func txMemory(w World) *txn.Budget {
 }
 
 // vectorMemory bounds the cache of a node's vector indexes.
-func vectorMemory(w World) int64 { return cmp.Or(w.vectorBytes, memlimit.Divide(1).Vectors) }
+func vectorMemory(w World) int64 { return cmp.Or(w.VectorBytes, memlimit.Divide(1).Vectors) }
 
 // workMemory bounds what the statements of a node hold together.
 func workMemory() int64 { return memlimit.Divide(1).Statements }
@@ -76,5 +76,5 @@ func workMemory() int64 { return memlimit.Divide(1).Statements }
 // sharedWorld returns the world of one of several nodes that divide the memory of this process.
 func sharedWorld(nodes int) World {
 	s := memlimit.Divide(nodes)
-	return World{CacheBytes: min(s.Blocks, cacheMost), vectorBytes: s.Vectors, WorkBytes: s.Statements, TxBytes: max(txLeast, s.Transactions)}
+	return World{CacheBytes: min(s.Blocks, cacheMost), VectorBytes: s.Vectors, WorkBytes: s.Statements, TxBytes: max(txLeast, s.Transactions)}
 }

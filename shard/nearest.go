@@ -33,6 +33,8 @@ type near struct {
 	within float64 // rows that are farther do not count
 	recall float64
 	among  []string // if not nil, the only keys that can match the filter
+	name   string   // of the filter, for the index's memos; "" if its verdicts cannot be remembered
+	many   int      // other indexes have just found at least so many rows that may match it
 	reader *txn.Reader
 	need   []bool               // columns of the table that the scan gives
 	shown  map[string]types.Row // rows that passed the filter, by what follows the index's prefix
@@ -88,6 +90,9 @@ func (c *scan) nearest(ctx context.Context, env *exec.Env) (exec.Rows, error) {
 		return nil, err
 	}
 	n.view = ix.View()
+	if name, ok := condition(n.n, env.Params); ok && n.k != all {
+		n.name = name
+	}
 	at := uint64(s.r.snap.Time())
 	if why, err := n.useless(ctx, env, at); err != nil {
 		return nil, err
@@ -209,8 +214,8 @@ func (n *near) search(ctx context.Context, ix *vecindex.Index, at uint64) (exec.
 	if n.k == all {
 		q.Effort, q.Most = vecindex.Exact, min(q.Most, mostWithin)
 		q.Loads = q.Most
-	} else if name, ok := condition(n.n, n.env.Params); ok {
-		q.Memo = n.view.Memo(name)
+	} else if n.name != "" && n.among == nil {
+		q.Memo = n.memo()
 	}
 	if bound := n.s.m.Bound; bound > 0 && n.k != all && n.s.m.Cells[n.t.Rel.OID] != nil {
 		q.Bound = bound * (1 + 1e-6) // rows at the same distance may win by their keys

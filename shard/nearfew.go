@@ -21,11 +21,16 @@ func (n *near) few(ctx context.Context, env *exec.Env) (bool, error) {
 	if len(paths) == 0 {
 		return false, nil
 	}
-	m := matches{left: n.view.ComparedMost(n.k)}
+	most := n.view.ComparedMost(n.k)
+	if n.name != "" && n.view.HasMatches(n.name, most) {
+		return false, nil
+	}
+	m := matches{left: most}
 	if n.k != all && n.t.HasSummaries() && !slices.ContainsFunc(paths, (*plan.Access).Inverted) {
 		m.keys = []string{}
 	}
 	if err := m.addAll(ctx, env, n.scan, paths); err != nil || m.left == 0 {
+		n.many = m.found
 		return false, err
 	}
 	slices.Sort(m.keys) // several paths, or a stale entry, may lead to one row
@@ -33,12 +38,22 @@ func (n *near) few(ctx context.Context, env *exec.Env) (bool, error) {
 	return true, nil
 }
 
+// memo returns the memo of the filter, or nil, and tells it what few has counted.
+func (n *near) memo() *vecindex.Memo {
+	memo := n.view.Memo(n.name)
+	if n.many > 0 {
+		n.view.NoteMatches(memo, n.many)
+	}
+	return memo
+}
+
 // matches counts the rows that access paths find, up to a limit.
 type matches struct {
-	left int              // until the limit
-	keys []string         // of the rows, without the table's prefix; nil if they are not collected
-	set  *vecindex.KeySet // takes them instead, unless it is nil
-	key  []byte           // buffer
+	left  int // until the limit; 0 also if a path cannot find its rows
+	found int
+	keys  []string         // of the rows, without the table's prefix; nil if they are not collected
+	set   *vecindex.KeySet // takes them instead, unless it is nil
+	key   []byte           // buffer
 }
 
 // matchesMax is the number of keys above which matches only counts.
@@ -63,7 +78,7 @@ func (m *matches) addAll(ctx context.Context, env *exec.Env, c *scan, paths []*p
 func (m *matches) add(ctx context.Context, env *exec.Env, c *scan, a *plan.Access) error {
 	if a.Inverted() {
 		found, err := countCandidates(ctx, env, c, a, m.left, m.set)
-		m.left -= found
+		m.left, m.found = m.left-found, m.found+found
 		return err
 	}
 	if narrows, err := exec.Narrows(ctx, env, a); err != nil || !narrows {
@@ -74,7 +89,7 @@ func (m *matches) add(ctx context.Context, env *exec.Env, c *scan, a *plan.Acces
 	for ; err == nil && len(ranges) > 0 && m.left > 0; ranges = ranges[1:] {
 		it := c.s.view().Summaries(storage.AnyLayout).Scan(ranges[0].lo, ranges[0].hi, false)
 		for err == nil && m.left > 0 && it.Next() {
-			if m.left--; m.left%1024 == 0 {
+			if m.left, m.found = m.left-1, m.found+1; m.left%1024 == 0 {
 				err = context.Cause(ctx)
 			}
 			err = cmp.Or(err, m.collect(c.t, by, it.Row().Key))

@@ -18,6 +18,7 @@ type narrowing struct {
 	least int // matches to expect after an attempt that found too many
 	spent int // on attempts
 	keys  int // of the set; 0 before there is one
+	set   *vecindex.KeySet
 }
 
 const (
@@ -67,7 +68,7 @@ func (n *near) narrower(ctx context.Context) func() (*vecindex.KeySet, error) {
 			w.least = 2 * limit
 			return nil, err
 		}
-		w.keys = max(limit-m.left, 1)
+		w.keys, w.set = max(limit-m.left, 1), m.set
 		return m.set, nil
 	}
 }

@@ -23,9 +23,19 @@ type filterSweep struct {
 	unrefused    map[string]bool // true for rows that pass, false for those that made the filter fail
 }
 
-// sweepFilter lets the index have a part of the table swept, if searches have wasted enough reads.
+// sweepFilter lets the index remember the search's set of keys, and have a part of the table swept, if
+// searches have wasted enough reads.
 func (n *near) sweepFilter(ctx context.Context, q vecindex.Query) error {
-	return n.view.Sweep(q.Memo, q.At, min(n.fetched, n.refused)+n.narrowing.spent/entriesPerRead, func(from string, rows int) (string, func(string) (bool, bool), error) {
+	w, wasted := &n.narrowing, min(n.fetched, n.refused)
+	if w.set == nil {
+		wasted += w.spent / entriesPerRead
+	} else {
+		if err := cmp.Or(n.s.r.check(), n.s.kept(n.units)); err != nil { // the set may lack a row
+			return err
+		}
+		n.view.SweepBy(q.Memo, q.At, w.set, w.spent, q.Skip)
+	}
+	return n.view.Sweep(q.Memo, q.At, wasted, func(from string, rows int) (string, func(string) (bool, bool), error) {
 		var attrs []int
 		plan.Walk(n.n.Filter, func(e plan.Expr) bool {
 			if column, ok := e.(*plan.Column); ok {

@@ -14,6 +14,7 @@ func TestOptionalSteps(t *testing.T) {
 	db.session().run(storedTable + "; CREATE TABLE wide (id int PRIMARY KEY, e vector(1024))")
 	awaitStored(t, db.Shard, 1)
 	db.ready("near")
+	db.session().run("CHECKPOINT") // the lists are not logged, so a copy of the disk has them only after a flush
 	closeShard(t, db.Shard)
 	for _, step := range []string{
 		"intent spans", "row summaries", "garbage collection", "count the rows of units",

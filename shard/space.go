@@ -189,15 +189,18 @@ func (t *roomTaker) Put(key, value []byte) error {
 }
 
 // Cramped reports whether the disk is close to its floor: what only others need should go.
-func (s *Shard) Cramped() bool {
-	if s.space.min < 0 {
-		return false
+func (s *Shard) Cramped() bool { return s.space.spare() < 0 }
+
+// spare returns the free bytes above the level at which the disk is cramped.
+func (s *space) spare() int64 {
+	if s.min < 0 {
+		return math.MaxInt64
 	}
-	if err := s.space.enter(); err != nil {
-		return false // who writes is told
+	if err := s.enter(); err != nil {
+		return 0 // who writes is told
 	}
-	defer s.space.mu.Unlock()
-	return s.space.mu.free < crampedFloors*s.space.mu.floor
+	defer s.mu.Unlock()
+	return s.mu.free - crampedFloors*s.mu.floor
 }
 
 // crampedFloors: log is given up while there is still so much more free than must be.

@@ -143,3 +143,28 @@ func TestStoredListsAgainstScan(t *testing.T) {
 		t.Errorf("no list is read from the store: %s", plan)
 	}
 }
+
+// TestPackingScansTable packs a new index from one scan of its table, whose codes spill to a file.
+func TestPackingScansTable(t *testing.T) {
+	fs := vfs.NewMem()
+	db := openWithCache(t, fs, func(o *Options) { o.TxSpillBytes = 32 << 10 })
+	defer closeShard(t, db.Shard)
+	s := db.session()
+	s.run(storedTable)
+	db.ready("near")
+	awaitStored(t, db.Shard, 1)
+	awaitPacked(t, db.Shard)
+	if reads := db.vectors.PackingReads.Load(); reads > 3000/4 {
+		t.Errorf("packing has read %d of 3000 rows one by one", reads)
+	}
+	s.same("SELECT id FROM v ORDER BY e <-> '[1,1,1]' LIMIT 25")
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
+		left, _ := fs.List(fs.PathJoin(db.opts.Dir, spillDir))
+		if len(left) == 0 {
+			break
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("spill files %v remain", left)
+		}
+	}
+}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/extsort"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
@@ -66,6 +67,10 @@ func (s vectorHost) Go(f func())           { s.threads.Go(f) }
 func (s vectorHost) MayStoreLists() bool { return s.opts.StoredLists == nil || s.opts.StoredLists() }
 
 func (s vectorHost) MayStoreBlocks() bool { return s.opts.ListBlocks == nil || s.opts.ListBlocks() }
+
+func (s vectorHost) NewSorter() *extsort.Sorter { return newSorter(s.Shard, 1) }
+
+func (s vectorHost) SpareBytes() int64 { return s.space.spare() }
 
 func (s vectorHost) Table(ctx context.Context, cat *catalog.Catalog, rel *catalog.Relation) (*tablecodec.Table, error) {
 	t, err := s.table(ctx, cat, rel)

@@ -122,3 +122,39 @@ func TestPackingUsesCachedFineCodes(t *testing.T) {
 		t.Errorf("packing has read %d rows with cached codes and %d without; equal blocks: %v", few, all, got == want)
 	}
 }
+
+// TestPresortedCodes packs with codes that the owner has computed, of which some are of other versions. The
+// blocks are those of a packing that reads all rows.
+func TestPresortedCodes(t *testing.T) {
+	rows := vectordata.Workload{Seed: 1, Dims: 64, Copies: 1, Queries: vectordata.LikeRows}.Generate(3000, 0).Rows
+	read, n := storedIndex(t, distance.L2, rows, 0), storedIndex(t, distance.L2, rows, 0)
+	read.Wait()
+	for read.blocks = true; read.pack(versionLoader(rows)); {
+	}
+	n.Wait()
+	v, loads, outdated := n.x.View(), 0, 0
+	uncoded := v.UncodedRows()
+	presorted := func(list uint32, f func(string, uint64, []byte)) error {
+		return v.eachStored(list, func(r storedRow) error {
+			row := rowOf(string(r.key))
+			if _, code := v.FineCode(r.value[8:], rows[row]); row%10 > 0 {
+				f(string(r.key), r.created(), code)
+			} else {
+				outdated++
+				f(string(r.key), r.created()-1, make([]byte, len(code)))
+			}
+			return nil
+		})
+	}
+	for {
+		p, err := n.x.NextPresortedPacking(presorted, func(key string, _ uint64) ([]float32, bool, error) { loads++; return rows[rowOf(key)], true, nil })
+		if n.check(err); p == nil {
+			break
+		}
+		n.check(p.Store())
+		n.Wait()
+	}
+	if left := n.x.View().UncodedRows(); n.dump() != read.dump() || loads != outdated || uncoded < len(rows)/2 || left != 0 {
+		t.Errorf("%d rows read for %d outdated codes; %d rows uncoded before, %d after; equal blocks: %v", loads, outdated, uncoded, left, n.dump() == read.dump())
+	}
+}

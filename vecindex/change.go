@@ -291,7 +291,7 @@ func (l *list) drop(gone func(*row) bool, words int) {
 		return
 	}
 	room := withSpare(len(stay))
-	l.rows, l.ids, l.tags = make([]*row, 0, room), make([]uint32, 0, room), make([]uint16, 0, room)
+	l.rows, l.ids, l.tags = make([]*row, 0, room), make([]uint32, 0, room), make([]uint32, 0, room)
 	for _, i := range stay {
 		l.hold(old.rows[i], old.ids[i])
 	}

@@ -122,7 +122,7 @@ type list struct {
 	open    bool // takes new entries
 	rows    []*row
 	ids     []uint32       // of the rows, for memos
-	tags    []uint16       // of the rows' keys, for a KeySet; nil in an evicted list, or one with a block
+	tags    []uint32       // of the rows' keys, for a KeySet; nil in an evicted list, or one with a block
 	block   *block         // has the rows that are nil in rows; only in a list that one search has read
 	codes   []uint64       // in groups, see package distance; nil: in the store alone
 	factors []float32      // the same

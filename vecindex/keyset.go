@@ -3,6 +3,10 @@ package vecindex
 import (
 	"hash/maphash"
 	"math"
+	"slices"
+	"unsafe"
+
+	"github.com/heliosdb/helios/distance"
 )
 
 // A selective condition that no search has had before makes a search read many rows, only to refuse them.
@@ -12,42 +16,78 @@ import (
 // KeySet holds the keys of all rows that may pass a condition. It is a Bloom filter, so it seems to hold
 // some others too. The zero value is empty.
 type KeySet struct {
-	tags  [1 << 16 / 64]uint64 // by the part of the hash that lists keep
-	marks [1 << 19 / 64]uint64 // by another part
+	low  [1 << 16 / 64]uint64 // by the low bits of a key's tag
+	high [1 << 19 / 64]uint64 // by its high bits
 }
 
 var keySeed = maphash.MakeSeed()
 
-// tagOf is what a list keeps of a row's key, so that a scan can test most rows without a look at them.
-func tagOf(key string) uint16 { return uint16(maphash.String(keySeed, key)) }
+// tagOf is the hash that a list keeps of a row's key, so that a scan can test its rows without a look at them.
+func tagOf(key string) uint32 { return uint32(maphash.String(keySeed, key)) }
 
 // Add adds the key of a row.
 func (k *KeySet) Add(key []byte) {
-	h := maphash.Bytes(keySeed, key)
-	k.tags[uint16(h)/64] |= 1 << (h % 64)
-	k.marks[h>>22%uint64(len(k.marks))] |= 1 << (h >> 16 % 64)
+	tag := uint32(maphash.Bytes(keySeed, key))
+	k.low[uint16(tag)/64] |= 1 << (tag % 64)
+	k.high[tag>>19] |= 1 << (tag >> 13 % 64)
 }
 
-func (k *KeySet) hasTag(tag uint16) bool { return k.tags[tag/64]&(1<<(tag%64)) != 0 }
-
-func (k *KeySet) has(key string) bool {
-	h := maphash.String(keySeed, key)
-	return k.hasTag(uint16(h)) && k.marks[h>>22%uint64(len(k.marks))]&(1<<(h>>16%64)) != 0
+func (k *KeySet) hasTag(tag uint32) bool {
+	return k.low[uint16(tag)/64]&(1<<(tag%64)) != 0 && k.high[tag>>19]&(1<<(tag>>13%64)) != 0
 }
+
+func (k *KeySet) has(key string) bool { return k.hasTag(tagOf(key)) }
 
 // hasRow reports whether the i-th row of a list may be in the set.
 func (k *KeySet) hasRow(l *list, i int) bool {
-	return (i >= len(l.tags) || k.hasTag(l.tags[i])) && k.has(l.key(i))
+	if i < len(l.tags) {
+		return k.hasTag(l.tags[i])
+	}
+	return k.has(l.key(i))
 }
 
-// excludes reports whether the tags show that no row of a list is in the set.
-func (k *KeySet) excludes(l *list) bool {
+// members appends the positions of a list's rows that may be in the set. The list has all its tags.
+func (k *KeySet) members(dst []int32, l *list) []int32 {
+	distance.Prefetch(unsafe.SliceData(l.tags), min(4*len(l.tags), aheadBytes))
 	for i, tag := range l.tags {
-		if k.hasTag(tag) && k.has(l.key(i)) {
-			return false
+		if k.hasTag(tag) {
+			dst = append(dst, int32(i))
 		}
 	}
-	return len(l.tags) == len(l.rows)
+	return dst
+}
+
+// nearMembers is nearRows for a list with tags. It scans only the groups of codes that have a row in the
+// search's set, and takes their other rows as a sample of those that it skips.
+func (s *search) nearMembers(l *list, at ranked) []int32 {
+	const group, factors = distance.CodeGroup, int(distance.Factors)
+	n, words, members := len(l.rows), s.v.c.size/64, s.keys.members(s.places[:0], l)
+	if s.places = members; len(members) == 0 {
+		s.idle++
+		return nil
+	}
+	for _, i := range members {
+		first := int(i) / group * group
+		distance.Prefetch(&l.codes[first*words], min(8*group*words, aheadBytes))
+		distance.Prefetch(&l.factors[first*factors], 4*group*factors)
+	}
+	terms, limit := s.codeQuery(at), s.codeLimit()
+	scanned, near, end := 0, 0, 0
+	for _, i := range members {
+		if first := int(i) / group * group; first >= end {
+			end = min(first+group, n)
+			s.coded.Bounds(s.bounds[first:end], l.codes[first*words:], l.factors[first*factors:], terms)
+			for _, bound := range s.bounds[first:end] {
+				if scanned++; !(bound > limit) {
+					near++
+				}
+			}
+		}
+	}
+	inside := slices.DeleteFunc(members, func(i int32) bool { return s.bounds[i] > limit })
+	s.Codes, s.inside = s.Codes+scanned, s.inside+len(inside)
+	s.outside += (near - len(inside)) * (n - len(members)) / max(scanned-len(members), 1)
+	return inside
 }
 
 // narrow asks the caller for the set of a search that has just refused a row.

@@ -19,7 +19,7 @@ func TestKeySetSparesReads(t *testing.T) {
 	for _, cache := range []int64{0, 3 << 20} {
 		n.cache = cache
 		n.restart()
-		for _, tenants := range []int{20, 100} {
+		for _, tenants := range []int{20, 100, 500} {
 			hits, asked := 0, 0
 			for tenant, q := range data.Queries {
 				keys, own := new(KeySet), [][]float32{}
@@ -46,6 +46,34 @@ func TestKeySetSparesReads(t *testing.T) {
 			if t.Log(cache, tenants, recall, read); recall < 0.95 || read > 60 {
 				t.Errorf("cache %d, %d tenants: recall %.3f with %d rows read", cache, tenants, recall, read)
 			}
+		}
+	}
+}
+
+// TestKeySetSparesCodes searches all lists for one row in a hundred. It scans only the groups of codes that
+// have such a row, and finds what comparing these rows does.
+func TestKeySetSparesCodes(t *testing.T) {
+	data := vectordata.Workload{Seed: 2, Dims: 64, Copies: 1, Queries: vectordata.LikeRows}.Generate(12_000, 20)
+	n := storedIndex(t, distance.L2, data.Rows, 1<<30)
+	n.Wait()
+	for tenant, q := range data.Queries {
+		keys, own := new(KeySet), [][]float32{}
+		for row := tenant; row < len(data.Rows); row += 100 {
+			keys.Add(rowKey(row))
+			own = append(own, data.Rows[row])
+		}
+		f, err := n.x.View().Search(Query{
+			Vector: q, K: 10, At: n.now, Effort: thorough, Load: loader(data.Rows),
+			Accept: func(key string, _ []float32) (bool, error) { return rowOf(key)%100 == tenant, nil },
+			Narrow: func() (*KeySet, error) { return keys, nil },
+		})
+		n.check(err)
+		var got []int
+		for _, h := range f.Hits {
+			got = append(got, rowOf(h.Key)/100)
+		}
+		if want := truth(distance.L2, own, q, 10); !slices.Equal(got, want) || f.Codes > len(data.Rows)/5 {
+			t.Errorf("tenant %d: rows %v from %d codes, want %v", tenant, got, f.Codes, want)
 		}
 	}
 }

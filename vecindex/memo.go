@@ -15,8 +15,11 @@ type Memo struct {
 	// Two bits for each row: whether it is known, and whether it holds.
 	words []atomic.Uint64
 
-	credit atomic.Int64 // rows that the next sweep may scan
-	sweep  struct {
+	credit    atomic.Int64 // rows that the next sweep may scan
+	setCredit atomic.Int64 // the same for SweepBy
+	narrowed  atomic.Bool  // SweepBy has run, so a row without a verdict was in a KeySet, or is new
+	matches   atomic.Pointer[matchCount]
+	sweep     struct {
 		sync.Mutex
 		from string
 	}
@@ -48,6 +51,33 @@ func (m *Memo) bytes() int64 { return int64(memoBytes + len(m.name) + 8*len(m.wo
 // tell all that it depends on, besides the row.
 func (v *View) Memo(name string) *Memo {
 	return v.x.room.room.memo(memoKey{v.x, v.era, name}, int(v.next))
+}
+
+// matchCount is a lower bound on the rows that another index has found for a condition.
+type matchCount struct {
+	least         int
+	rows, changed int // of the view at that time
+}
+
+// NoteMatches records that another index finds at least so many rows for a memo's condition. m may be nil.
+func (v *View) NoteMatches(m *Memo, least int) {
+	if m != nil {
+		m.matches.Store(&matchCount{least, v.rows, v.changed})
+	}
+}
+
+// HasMatches reports whether a condition had at least so many matches, and too few rows have changed since
+// to make that far wrong. It makes no memo.
+func (v *View) HasMatches(name string, least int) bool {
+	all := &v.x.room.room.memos
+	all.Lock()
+	defer all.Unlock()
+	e := all.of[memoKey{v.x, v.era, name}]
+	if e == nil {
+		return false
+	}
+	n := e.Value.(*Memo).matches.Load()
+	return n != nil && n.least >= least && n.changed <= v.changed && v.changed-n.changed+max(n.rows-v.rows, 0) <= least/2
 }
 
 // numbersMin is how many numbers rows may have used up before they get new ones.
@@ -91,6 +121,7 @@ func (m *Room) memo(key memoKey, rows int) *Memo {
 		return nil
 	}
 	if old != nil {
+		next.narrowed.Store(old.narrowed.Load())
 		for i := range old.words {
 			next.words[i].Store(old.words[i].Load())
 		}

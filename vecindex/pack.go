@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
+	"iter"
 	"maps"
 	"slices"
 	"unsafe"
@@ -124,32 +125,44 @@ type rowVersion struct {
 
 // NextPacking prepares the next step of packing, or returns nil if none is due. It may read many
 // vectors, and holds up nobody. The owner calls it on every node once StoreLists is done.
-func (x *Index) NextPacking(load Load) (*Packing, error) { return x.nextPacking(load, false) }
+func (x *Index) NextPacking(load Load) (*Packing, error) { return x.nextPacking(load, false, nil) }
 
 // NextBlockPacking is NextPacking for a store that may have blocks. It converts packs of the earlier form.
-func (x *Index) NextBlockPacking(load Load) (*Packing, error) { return x.nextPacking(load, true) }
+func (x *Index) NextBlockPacking(load Load) (*Packing, error) { return x.nextPacking(load, true, nil) }
 
-func (x *Index) nextPacking(load Load, blocks bool) (*Packing, error) {
+func (x *Index) nextPacking(load Load, blocks bool, presorted PresortedCodes) (*Packing, error) {
 	v := x.published()
-	if v.disk == nil || int64(v.rows)*int64(rowBytes+v.c.size/8+v.c.packedFineBytes()) <= x.room.room.limit/2 {
-		return nil, nil
-	}
-	p, rows, longest := &Packing{x: x, blocks: blocks, fine: map[rowVersion][]byte{}}, 0, splitRatio*listRowsFor(v.rows)
-	for _, l := range v.lists.from(int(FirstList)) {
-		if l.open && l.size() > 0 && l.size() <= longest && (packShare*l.delta > l.size() || blocks && l.packed && !l.blocked) {
-			if p.lists, rows = append(p.lists, l.number), rows+l.size(); rows >= storeRows {
-				break
-			}
+	p, rows := &Packing{x: x, blocks: blocks, fine: map[rowVersion][]byte{}}, 0
+	for l := range v.dueForPacking(blocks) {
+		if p.lists, rows = append(p.lists, l.number), rows+l.size(); rows >= storeRows {
+			break
 		}
 	}
 	if rows == 0 {
 		return nil, nil
 	}
-	return p, p.encode(v, load)
+	return p, p.encode(v, load, presorted)
 }
 
-// encode finds the missing fine codes. It reads the rows that have none in the cache, in the order of their keys.
-func (p *Packing) encode(v *View, load Load) error {
+// dueForPacking yields the lists that are to be packed, ascending.
+func (v *View) dueForPacking(blocks bool) iter.Seq[*list] {
+	return func(yield func(*list) bool) {
+		if v.disk == nil || int64(v.rows)*int64(rowBytes+v.c.size/8+v.c.packedFineBytes()) <= v.x.room.room.limit/2 {
+			return
+		}
+		longest := splitRatio * listRowsFor(v.rows)
+		for _, l := range v.lists.from(int(FirstList)) {
+			changed := packShare*l.delta > l.size() || blocks && l.packed && !l.blocked
+			if l.open && l.size() > 0 && l.size() <= longest && changed && !yield(l) {
+				return
+			}
+		}
+	}
+}
+
+// encode finds the missing fine codes. It reads the rows that have none in the cache or in presorted, which
+// may be nil, in the order of their keys.
+func (p *Packing) encode(v *View, load Load, presorted PresortedCodes) error {
 	for i := 0; i < len(p.lists) && v.c.packedFineBytes() > 0; i++ {
 		err := v.eachStored(p.lists[i], func(r storedRow) error {
 			if r.fine == nil {
@@ -157,12 +170,18 @@ func (p *Packing) encode(v *View, load Load) error {
 			}
 			return nil
 		})
+		if err == nil && presorted != nil {
+			err = p.takePresorted(presorted, p.lists[i])
+		}
 		if err != nil {
 			return err
 		}
 	}
 	rotated := make([]float32, v.c.size)
 	for _, r := range slices.SortedFunc(maps.Keys(p.fine), func(a, b rowVersion) int { return cmp.Compare(a.key, b.key) }) {
+		if p.fine[r] != nil {
+			continue
+		}
 		if cached := p.x.rowOf(Op{Key: []byte(r.key), Time: r.created}); cached != nil && cached.list == r.list {
 			if code := cached.fine.Load(); code != nil {
 				p.fine[r] = unsafe.Slice(code, v.c.fineBytes())

@@ -156,7 +156,7 @@ func (n *node) pack(load Load) bool {
 	if !n.complete {
 		return false
 	}
-	p, err := n.x.nextPacking(load, n.blocks) // other operations may come between
+	p, err := n.x.nextPacking(load, n.blocks, nil) // other operations may come between
 	if n.check(err); p == nil {
 		return false
 	}

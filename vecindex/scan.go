@@ -81,37 +81,19 @@ const (
 
 // sift finds the rows of a list that may by their codes be near enough, and may count.
 func (s *search) sift(l *list, at ranked) []bounded {
-	n := len(l.rows)
-	if s.keys != nil && s.keys.excludes(l) {
-		s.outside += n
-		return nil
-	}
-	if room := inGroups(n); cap(s.bounds) < room {
+	if room := inGroups(len(l.rows)); cap(s.bounds) < room {
 		s.bounds = make([]float32, 2*room)
 	}
-	if s.Memo != nil && n > 0 {
-		distance.Prefetch(&l.ids[0], min(4*n, aheadBytes))
+	s.bounds = s.bounds[:len(l.rows)]
+	var places []int32
+	if s.keys != nil && len(l.tags) == len(l.rows) {
+		places = s.nearMembers(l, at)
+	} else {
+		places = s.nearRows(l, at)
 	}
-	distance.Prefetch(unsafe.SliceData(l.codes), min(8*len(l.codes), 2*aheadBytes))
-	distance.Prefetch(unsafe.SliceData(l.factors), min(4*len(l.factors), aheadBytes))
-	s.Codes += n
-	s.bounds = s.bounds[:n]
-	bounds := s.bounds
-	if s.v.c.Metric != distance.InnerProduct { // which is seen from zero by every list
-		s.coded.Set(s.rotated, s.v.centre(at.at))
-	}
-	s.coded.Bounds(bounds, l.codes, l.factors, s.terms(at))
-	s.places = distance.Within(s.places, bounds, math.Nextafter32(float32(s.worst), float32(math.Inf(1))))
-	s.near = slices.Grow(s.near[:0], len(s.places))
-	out := s.near
-	for _, i := range s.places {
-		if s.keys != nil {
-			if !s.keys.hasRow(l, int(i)) {
-				s.outside++
-				continue
-			}
-			s.inside++
-		}
+	s.near = slices.Grow(s.near[:0], len(places))
+	out, bounds := s.near, s.bounds
+	for _, i := range places {
 		known, holds := false, false
 		if s.Memo != nil {
 			known, holds = s.remembered(l.ids[i])
@@ -122,6 +104,36 @@ func (s *search) sift(l *list, at ranked) []bounded {
 	}
 	return out
 }
+
+// nearRows returns the positions of the rows whose codes admit the distance of the last hit, and that are in
+// the search's set if it has one. It writes their bounds to s.bounds.
+func (s *search) nearRows(l *list, at ranked) []int32 {
+	n := len(l.rows)
+	if s.Memo != nil && n > 0 {
+		distance.Prefetch(&l.ids[0], min(4*n, aheadBytes))
+	}
+	distance.Prefetch(unsafe.SliceData(l.codes), min(8*len(l.codes), 2*aheadBytes))
+	distance.Prefetch(unsafe.SliceData(l.factors), min(4*len(l.factors), aheadBytes))
+	s.Codes += n
+	s.coded.Bounds(s.bounds, l.codes, l.factors, s.codeQuery(at))
+	if s.places = distance.Within(s.places, s.bounds, s.codeLimit()); s.keys == nil {
+		return s.places
+	}
+	members := slices.DeleteFunc(s.places, func(i int32) bool { return !s.keys.hasRow(l, int(i)) })
+	s.inside, s.outside = s.inside+len(members), s.outside+len(s.places)-len(members)
+	return members
+}
+
+// codeQuery sets s.coded for the codes of a list, and returns their terms.
+func (s *search) codeQuery(at ranked) distance.CodeTerms {
+	if s.v.c.Metric != distance.InnerProduct { // which is seen from zero by every list
+		s.coded.Set(s.rotated, s.v.centre(at.at))
+	}
+	return s.terms(at)
+}
+
+// codeLimit is the greatest bound of a row that may be near enough.
+func (s *search) codeLimit() float32 { return math.Nextafter32(float32(s.worst), infinite) }
 
 // bounded is a row of a list that may be near enough, as a number that sorts by how near: 32 bits of
 // its bound, 31 of its place, and one that it is known to count.

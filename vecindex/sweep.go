@@ -31,6 +31,30 @@ func (v *View) Sweep(m *Memo, at uint64, wasted int, sweep Sweeper) error {
 		return err
 	}
 	m.sweep.from = next
+	v.remember(m, at, verdict)
+	return nil
+}
+
+// sweptPerEntry is how many rows in memory are tested against a KeySet in the time that it takes to read
+// one entry of an index for it.
+const sweptPerEntry = 8
+
+// SweepBy notes that a search at a snapshot has read so many entries for its KeySet. Once the searches with
+// one condition have spent as much on their sets as a pass over the rows in memory costs, the rows outside
+// the set enter the memo as refused, and later searches need no set. skip is Query.Skip.
+func (v *View) SweepBy(m *Memo, at uint64, keys *KeySet, entries int, skip func(key string) bool) {
+	if m == nil || 2*v.evicted > v.lists.len() || m.setCredit.Add(int64(entries)*sweptPerEntry) < int64(v.rows) || !m.sweep.TryLock() {
+		return
+	}
+	defer m.sweep.Unlock()
+	m.setCredit.Store(0)
+	m.credit.Store(0) // the pass ends the reads that have earned it
+	m.narrowed.Store(true)
+	v.remember(m, at, func(key string) (known, holds bool) { return !keys.has(key) && !skip(key), false })
+}
+
+// remember records the verdicts on the rows in memory that a snapshot has.
+func (v *View) remember(m *Memo, at uint64, verdict func(key string) (known, holds bool)) {
 	for _, l := range v.lists.from(0) {
 		for i, r := range l.rows {
 			if known, _ := m.get(l.ids[i]); known || !r.visible(at) {
@@ -41,5 +65,4 @@ func (v *View) Sweep(m *Memo, at uint64, wasted int, sweep Sweeper) error {
 			}
 		}
 	}
-	return nil
 }

@@ -8,12 +8,18 @@ import (
 
 // remembered tells what is known of the condition for a row, and counts it.
 func (s *search) remembered(id uint32) (known, holds bool) {
-	if known, holds = s.Memo.get(id); known {
-		if holds {
-			s.passed++
-		} else {
-			s.refused++
+	known, holds = s.Memo.get(id)
+	if s.Memo != nil && s.keys == nil && s.Memo.narrowed.Load() { // it stands for a KeySet, and counts as one
+		if known && !holds {
+			s.outside++
+			return known, holds
 		}
+		s.inside++
+	}
+	if holds {
+		s.passed++
+	} else if known {
+		s.refused++
 	}
 	return known, holds
 }

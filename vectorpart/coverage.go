@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/centroids"
+	"github.com/heliosdb/helios/internal/keysort"
 )
 
 const (
@@ -112,7 +113,7 @@ func (m *model) predict(s shape, q sight) []cellMass {
 	for i, c := range shares {
 		keys[i] = uint64(^math.Float32bits(c.mass))<<32 | uint64(i)
 	}
-	slices.Sort(keys)
+	keysort.Sort(keys)
 	out := make([]cellMass, len(shares))
 	for i, key := range keys {
 		out[i] = shares[uint32(key)]

@@ -13,8 +13,10 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/extsort"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -37,6 +39,9 @@ type Indexes struct {
 	// Recoded counts the copied rows whose entries this shard has computed, instead of taking the source's.
 	Recoded atomic.Int64
 
+	// PackingReads counts the rows that packing has read one by one.
+	PackingReads atomic.Int64
+
 	ctx     context.Context // ends when the shard closes
 	host    Host
 	logger  *slog.Logger
@@ -47,6 +52,7 @@ type Indexes struct {
 
 	warmed       atomic.Bool // a pass of the maintenance worker has left nothing to warm
 	stillWarming bool        // belongs to the worker: its pass has left some
+	presorter    presorter   // belongs to the worker
 
 	// These belong to the applier, or to who has paused it.
 	derived storage.Batch // changes of stored lists that the store does not have yet
@@ -82,6 +88,10 @@ type Host interface {
 	LogDrop(ctx context.Context, lo, hi []byte) error
 	// Writers returns the open transactions that hold a table's lock.
 	Writers(table catalog.StorageID) []txn.ID
+	// NewSorter returns a sorter that spills to the node's disk.
+	NewSorter() *extsort.Sorter
+	// SpareBytes returns how much optional work may write before the disk counts as low.
+	SpareBytes() int64
 	// Go runs f in a goroutine that the host waits for when it closes.
 	Go(f func())
 }
@@ -120,6 +130,8 @@ type openIndex struct {
 
 	opened  hlc.Timestamp    // what the store had then
 	warming vecindex.Warming // belongs to the maintenance worker
+
+	presortAfter time.Time // likewise; until then packing reads rows one by one
 
 	broken atomic.Bool // the index rejected a change, so searches must scan the table
 

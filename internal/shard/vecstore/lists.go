@@ -173,18 +173,35 @@ func (v *Indexes) packLists(ctx context.Context, t *tablecodec.Table, x *tableco
 	o := v.mu.open[x.StorageID()]
 	due := o != nil && o.lists != nil && o.lists.complete
 	v.mu.Unlock()
-	due = due && o.index.View().State().Ready
-	for steps := 0; due && !o.failed() && ctx.Err() == nil; steps++ {
+	if !due || !o.index.View().State().Ready || o.failed() {
+		return nil
+	}
+	next := o.index.NextPacking
+	if v.host.MayStoreBlocks() {
+		codes, scanning, err := v.presorter.prepare(v.host, o, t, x)
+		if scanning {
+			v.Wake()
+		}
+		if scanning || err != nil {
+			return err
+		}
+		next = func(load vecindex.Load) (*vecindex.Packing, error) { return o.index.NextPresortedPacking(codes, load) }
+	}
+	for steps := 0; !o.failed() && ctx.Err() == nil; steps++ {
 		if steps == packStepsPerPass {
 			v.Wake()
 			break
 		}
-		packing, err := nextPacking(o, t, x, v.host.MayStoreBlocks())
+		packing, err := v.nextPacking(o, t, x, next)
 		if errors.Is(err, vecindex.ErrMany) { // it was evicted meanwhile
 			return nil
 		}
-		if packing == nil || err != nil {
+		if err != nil {
 			return err
+		}
+		if packing == nil {
+			v.presorter.release(o)
+			break
 		}
 		if err := v.changeLists(o, packing.Store); err != nil {
 			return err
@@ -193,7 +210,7 @@ func (v *Indexes) packLists(ctx context.Context, t *tablecodec.Table, x *tableco
 	return nil
 }
 
-func nextPacking(o *openIndex, t *tablecodec.Table, x *tablecodec.Index, blocks bool) (*vecindex.Packing, error) {
+func (v *Indexes) nextPacking(o *openIndex, t *tablecodec.Table, x *tablecodec.Index, next func(vecindex.Load) (*vecindex.Packing, error)) (*vecindex.Packing, error) {
 	var versions *storage.Lookup // opened after the lists are read, so that it has all their rows
 	var buf []float32
 	defer func() {
@@ -201,10 +218,6 @@ func nextPacking(o *openIndex, t *tablecodec.Table, x *tablecodec.Index, blocks 
 			versions.Close() // its reads have reported their errors
 		}
 	}()
-	next := o.index.NextPacking
-	if blocks {
-		next = o.index.NextBlockPacking
-	}
 	return next(func(key string, at uint64) (_ []float32, ok bool, err error) {
 		if versions == nil {
 			if versions, err = o.lists.store.Lookup(); err != nil {
@@ -212,6 +225,7 @@ func nextPacking(o *openIndex, t *tablecodec.Table, x *tablecodec.Index, blocks 
 			}
 			buf = make([]float32, x.Shape.Dims)
 		}
+		v.PackingReads.Add(1)
 		return vectorAt(versions, t, x, buf, key, at)
 	})
 }

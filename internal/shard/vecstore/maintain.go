@@ -22,6 +22,7 @@ import (
 func (v *Indexes) Maintain() {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
+	defer v.presorter.close()
 	for {
 		wake := v.wake
 		if cat := v.host.Catalog(); cat != nil && len(cat.VectorIndexed()) > wakeTablesMax {
@@ -34,6 +35,7 @@ func (v *Indexes) Maintain() {
 			return
 		}
 		err := optional.Step(v.logger, "vector index maintenance", func() error { return v.maintainAll(v.ctx) })
+		v.presorter.endPass()
 		if err != nil && v.ctx.Err() == nil && v.host.Serving() == nil {
 			v.logger.Warn("vector index maintenance failed", "err", err)
 		}
@@ -102,7 +104,11 @@ func (v *Indexes) maintain(ctx context.Context, t *tablecodec.Table, x *tablecod
 	if v.host.Serving() == nil {
 		err = errors.Join(err, optional.Step(v.logger, "vector list reorganization", func() error { return v.maintainIndex(ctx, t, x, ix) }))
 	}
-	return errors.Join(err, optional.Step(v.logger, "vector list packing", func() error { return v.packLists(ctx, t, x) }))
+	packed := optional.Step(v.logger, "vector list packing", func() error { return v.packLists(ctx, t, x) })
+	if packed != nil {
+		v.presorter.fail(x.StorageID())
+	}
+	return errors.Join(err, packed)
 }
 
 // trim frees the memory of dropped indexes, and of entries that no snapshot can see.

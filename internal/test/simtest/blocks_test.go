@@ -1,0 +1,80 @@
+package simtest
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// blockSearcher changes and searches a table whose vector index exceeds the cache, so that each node packs
+// its lists into blocks, keeps deltas before them and packs them again. A search for a stored vector must
+// find its row and none that the snapshot lacks, on a primary and on a standby.
+type blockSearcher struct {
+	w      *workload
+	loaded bool
+}
+
+const (
+	blockRows       = 1100     // just enough to train lists
+	blockCacheBytes = 32 << 10 // about one list
+	// blockVector is the vector of the row id in a version.
+	blockVector = "ARRAY[sin(id), cos(2 * id), sin(3 * id + %[1]d), cos(5 * id + %[1]d)]::vector"
+)
+
+// searchesBlocks reports whether the run has a blockSearcher, and the small cache that it needs.
+func (s *sim) searchesBlocks() bool { return s.shape.sharded() && s.seed%4 == 0 }
+
+func (b *blockSearcher) searchOnce(ctx context.Context, conn *pgconn.PgConn, rng *rand.Rand) {
+	first := rng.IntN(blockRows)
+	switch n := rng.IntN(8); {
+	case !b.loaded:
+		_, err := run(ctx, conn, "CREATE TABLE IF NOT EXISTS blocked (id int PRIMARY KEY, embedding vector(4)) WITH (helios.strategy = 'single')")
+		if err == nil {
+			_, err = run(ctx, conn, upsertBlocked(0, blockRows, 0))
+		}
+		if err == nil {
+			_, err = run(ctx, conn, "CREATE INDEX IF NOT EXISTS blocked_near ON blocked USING hnsw (embedding vector_l2_ops)")
+		}
+		b.loaded = err == nil
+	case n == 0:
+		_, _ = run(ctx, conn, fmt.Sprintf("DELETE FROM blocked WHERE id BETWEEN %d AND %[1]d + 9", first))
+	case n < 3:
+		_, _ = run(ctx, conn, upsertBlocked(first, 1<<rng.IntN(8), rng.IntN(1000)))
+	default:
+		b.search(ctx, conn, first, pick(rng, []string{"any", "balanced"}))
+	}
+}
+
+func upsertBlocked(first, rows, version int) string {
+	return fmt.Sprintf("INSERT INTO blocked SELECT id, %s FROM generate_series(%d, %d) id ON CONFLICT (id) DO UPDATE SET embedding = excluded.embedding",
+		fmt.Sprintf(blockVector, version), first, first+rows-1)
+}
+
+// search looks for the neighbours of a row, and compares them with the table at the same snapshot.
+func (b *blockSearcher) search(ctx context.Context, conn *pgconn.PgConn, id int, from string) {
+	defer rollBack(ctx, conn)
+	if _, err := run(ctx, conn, "SET helios.read_from = '"+from+"'"); err != nil {
+		return
+	}
+	if _, err := run(ctx, conn, "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY"); err != nil {
+		return
+	}
+	own, err := query(ctx, conn, fmt.Sprintf("SELECT embedding FROM blocked WHERE id = %d", id))
+	if err != nil || len(own) == 0 {
+		return
+	}
+	found, err := query(ctx, conn, fmt.Sprintf("SELECT id, embedding FROM blocked ORDER BY embedding <-> '%s' LIMIT 3", own[0][0]))
+	if err != nil {
+		return
+	}
+	if len(found) != 3 || found[0][1] != own[0][0] {
+		b.w.sim.fail("a search from %s for the vector %s of row %d returns %v", from, own[0][0], id, found)
+	}
+	for _, row := range found {
+		if stored, err := query(ctx, conn, "SELECT embedding FROM blocked WHERE id = "+row[0]); err == nil && (len(stored) != 1 || stored[0][0] != row[1]) {
+			b.w.sim.fail("a search from %s returns the row %v, which its snapshot has as %v", from, row, stored)
+		}
+	}
+}
