@@ -52,13 +52,13 @@ func (rs *refusals) take(q *plan.Query) bool {
 // usesMax bounds the relations that a statement lists for the shards.
 var usesMax = threshold.Of("router.usesMax", 256, 1, 4)
 
-// usedRelations returns the tables and views by which shards can tell that newer DDL does not concern a
+// dependencies returns the relations and names by which shards can tell that newer DDL does not concern a
 // statement. It returns nil for one that reads the catalog, and for one request that a refusal leaves without effect.
-func (o *Options) usedRelations(q *plan.Query) (used []types.OID) {
+func (o *Options) dependencies(q *plan.Query) (used []types.OID) {
 	if q.Brief() && !q.Volatile && !q.Nests && !q.Watched || len(q.Relations) > usesMax || !o.reached(protocol.CollationVersions) {
 		return nil
 	}
-	used = make([]types.OID, 0, len(q.Relations))
+	used = append(make([]types.OID, 0, len(q.Dependencies)+2*len(q.Relations)), q.Dependencies...)
 	for _, rel := range q.Relations {
 		if rel.Virtual {
 			return nil

@@ -191,3 +191,32 @@ func TestCatalogFollowsRows(t *testing.T) {
 		reader.gives("SELECT 'tables', count(*) FROM pg_class WHERE relname LIKE 'made_'", fmt.Sprint("tables|", i+1))
 	}
 }
+
+// TestStalePlanMeetsNewMeaning changes through another router what a name in a statement means. The
+// statement uses no table that the DDL touches.
+func TestStalePlanMeetsNewMeaning(t *testing.T) {
+	w := newWorld(t, 2)
+	other := w.connect(w.newRouter(1))
+	other.must(`CREATE TABLE t (id serial PRIMARY KEY, x text); CREATE SCHEMA first; CREATE TYPE mood AS ENUM ('sad'); CREATE DOMAIN code AS int;
+		CREATE TABLE counted (id serial); CREATE TABLE named (id int); CREATE TABLE shape (a int); CREATE TABLE indexed (a int); CREATE INDEX ix ON indexed (a)`)
+	c := w.connect(w.newRouter(2))
+	c.must("SET search_path = first, public")
+	for _, step := range []struct{ value, ddl, want string }{
+		{"upper('a'::varchar)", "CREATE FUNCTION upper(varchar) RETURNS text RETURN 'own'", "own"},
+		{"nextval('counted_id_seq')", "DROP TABLE counted; CREATE TABLE counted (id int GENERATED ALWAYS AS IDENTITY (START 70))", "70"},
+		{"'named'::regclass::oid = (SELECT max(x::oid) FROM t WHERE id < 0)", "DROP TABLE named; CREATE TABLE named (); INSERT INTO t VALUES (-1, 'named'::regclass::oid)", "true"},
+		{"'ix'::regclass", "ALTER INDEX ix RENAME TO former; CREATE INDEX ix ON indexed (a)", "ix"},
+		{"'{named}'::regclass[]", "ALTER TABLE named RENAME TO renamed; CREATE TABLE named ()", "{named}"},
+		{"to_regclass('later')", "CREATE TABLE later ()", "later"},
+		{"enum_first(NULL::mood)", "CREATE TYPE first.mood AS ENUM ('glad')", "glad"},
+		{"'07'::code", "CREATE DOMAIN first.code AS text", "07"},
+		{"to_json(json_populate_record(NULL::shape, '{}'))", "ALTER TABLE shape RENAME a TO b", `{"b":null}`},
+	} {
+		insert := "INSERT INTO t (x) VALUES ((" + step.value + ")::text) RETURNING x"
+		c.must(insert)
+		other.must(step.ddl)
+		if got := c.run(insert); got != step.want+"\nINSERT 0 1\n" {
+			t.Errorf("%s after %q is %q, want %q", step.value, step.ddl, got, step.want)
+		}
+	}
+}

@@ -65,6 +65,16 @@ func (e *Engine) setContext(ctx context.Context, c *conn, text string) error {
 	return nil
 }
 
+// plannedSchema returns the version of the catalog with which the router has planned the next statement, or 0.
+func (c *conn) plannedSchema() uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.mu.next.Ownership == 0 {
+		return 0
+	}
+	return c.mu.next.Schema
+}
+
 // takeContext returns and clears the statement context that the router sent. The versions remain.
 func (c *conn) takeContext() statementContext {
 	c.mu.Lock()

@@ -177,9 +177,17 @@ func (c *conn) heard(ts hlc.Timestamp) {
 }
 
 // Renew tells whether the catalog is the newest: one that does not know a table may still be
-// on its way through the log, and a statement that needs it is the primary's.
-func (e *Engine) Renew(context.Context, *session.Info) (changed bool, err error) {
-	return false, e.pipeline.Serving()
+// on its way through the log, and a statement that needs it is the primary's. If a router has planned with
+// a newer catalog, the shard has yet to hear that a prepared definition has committed, and asks.
+func (e *Engine) Renew(ctx context.Context, info *session.Info) (changed bool, err error) {
+	if err := e.pipeline.Serving(); err != nil || info == nil || info.Login != RouterRole {
+		return false, err
+	}
+	before, planned := e.Catalog().Version(), e.conn(info).plannedSchema()
+	if planned > before {
+		_, err = awaitBase(ctx, e.Shard, planned)
+	}
+	return e.Catalog().Version() != before, err
 }
 
 // Begin starts a transaction.

@@ -94,7 +94,9 @@ func (t *Tx) lockNewestCatalog(ctx context.Context) error {
 }
 
 func (t *Tx) lockMark(ctx context.Context) error {
-	t.writesEverywhere()
+	if err := t.writesEverywhere(t.last.Ownership); err != nil {
+		return err
+	}
 	return t.tx.Lock(ctx, catalogcache.MarkKey, txn.Update, txn.Block, 0)
 }
 

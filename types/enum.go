@@ -4,7 +4,6 @@ import (
 	"hash/fnv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"unsafe"
 )
 
@@ -57,13 +56,13 @@ func IsEnum(oid OID) bool { return oid >= firstEnumOID && oid <= lastEnumOID && 
 // registered are the enumerated types of the catalogs that this process has read: values
 // are read and written, and messages name types, where no catalog is at hand.
 var registered struct {
-	sync.Mutex
-	types atomic.Pointer[map[OID]*registeredEnum]
+	sync.Mutex          // orders writers
+	byOID      sync.Map // OID → *registeredEnum
 }
 
-// registeredEnum is a type, or the array type over one, as a catalog of some version has it.
+// registeredEnum is a type as a catalog of some version has it.
 type registeredEnum struct {
-	Info
+	infos   [2]Info // of the type and of its array
 	enum    *Enum
 	version uint64
 }
@@ -73,41 +72,32 @@ type registeredEnum struct {
 func RegisterEnum(e *Enum, version uint64) {
 	registered.Lock()
 	defer registered.Unlock()
-	old := registered.types.Load()
-	next := make(map[OID]*registeredEnum)
-	if old != nil {
-		if had := (*old)[e.OID]; had != nil && (had.version > version || had.enum == e) {
-			return
-		}
-		for oid, info := range *old {
-			next[oid] = info
-		}
+	if had := findEnum(e.OID); had != nil && (had.version > version || had.enum == e) {
+		return
 	}
-	next[e.OID] = &registeredEnum{Info{
+	info := Info{
 		OID: e.OID, Name: e.Name, SQL: quoteName(e.Name), Len: 4, ByVal: true, Align: 'i', Storage: 'p',
 		Kind: 'e', Category: 'E', Array: e.OID + 1,
-	}, e, version}
+	}
 	if IsUserRange(e.OID) {
-		info := &next[e.OID].Info
 		info.Len, info.ByVal, info.Align, info.Storage, info.Kind, info.Category = -1, false, 'd', 'x', 'r', 'R'
 	}
-	next[e.OID+1] = &registeredEnum{Info{
+	registered.byOID.Store(e.OID, &registeredEnum{[2]Info{info, {
 		OID: e.OID + 1, Name: "_" + e.Name, SQL: quoteName(e.Name) + "[]", Len: -1, Align: 'i', Storage: 'x',
 		Kind: 'b', Category: 'A', Elem: e.OID,
-	}, e, version}
-	registered.types.Store(&next)
+	}}, e, version})
 }
 
+// findEnum takes the number of a type, or of the array type over it.
 func findEnum(oid OID) *registeredEnum {
-	if known := registered.types.Load(); known != nil {
-		return (*known)[oid]
-	}
-	return nil
+	found, _ := registered.byOID.Load(oid &^ 1)
+	e, _ := found.(*registeredEnum)
+	return e
 }
 
 func lookupEnum(oid OID) *Info {
 	if e := findEnum(oid); e != nil {
-		return &e.Info
+		return &e.infos[oid&1]
 	}
 	return nil
 }
@@ -133,8 +123,8 @@ func (v Value) AsEnum() *EnumLabel { return (*EnumLabel)(v.p) }
 
 // EnumOf gives the definition of an enumerated type, nil if it is not known.
 func EnumOf(oid OID) *Enum {
-	if known := registered.types.Load(); known != nil && IsEnum(oid) {
-		if e := (*known)[oid]; e != nil {
+	if IsEnum(oid) {
+		if e := findEnum(oid); e != nil {
 			return e.enum
 		}
 	}

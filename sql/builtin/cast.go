@@ -1,6 +1,8 @@
 package builtin
 
 import (
+	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/heliosdb/helios/types"
@@ -171,6 +173,15 @@ func regClass(oid types.OID) (class string, ok bool) {
 		return ClassCollation, true
 	}
 	return "", false
+}
+
+// ReadsName reports whether a cast looks up the name of an object, as that from text to regtype does.
+func ReadsName(from, to types.OID) bool {
+	if _, ok := regClass(cmp.Or(types.ElemOf(to), to)); !ok {
+		return false
+	}
+	from = cmp.Or(types.ElemOf(from), from)
+	return slices.Contains([]types.OID{types.UnknownOID, types.TextOID, types.VarcharOID, types.BPCharOID, types.NameOID}, from)
 }
 
 // Output gives the text of a value: names for the reg types, else types.AppendText.

@@ -2,6 +2,7 @@ package builtin
 
 import (
 	"iter"
+	"slices"
 	"strings"
 	"sync"
 
@@ -158,6 +159,11 @@ func (f *Func) Notifies() bool { return f.Name == "pg_notify" && f.Routine == ni
 // OfSession tells whether a function asks for what only the client's session knows: who the user is
 // and what he may do, which objects his names mean, how a setting stands.
 func (f *Func) OfSession() bool { return sessionNames()[f.Name] }
+
+// ReadsDefinitions reports whether a function finds or describes objects of the catalog when it runs.
+func (f *Func) ReadsDefinitions() bool {
+	return f.OfSession() && f.Name != "current_setting" && !slices.Contains(catalogCalls, f.Name)
+}
 
 var sessionNames = sync.OnceValue(func() map[string]bool {
 	names := map[string]bool{"current_setting": true, "current_schemas": true}

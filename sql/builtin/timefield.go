@@ -78,9 +78,11 @@ func extract(ctx *Context, typname, name string, v types.Value) (types.Value, er
 	if !ok {
 		return types.Null, types.Errorf("22023", "unit \"%s\" not recognized for type %s", name, sqlNameOf(typname))
 	}
-	unsupportedField := types.Errorf("0A000", "unit \"%s\" not supported for type %s", name, sqlNameOf(typname))
+	unsupportedField := func() error {
+		return types.Errorf("0A000", "unit \"%s\" not supported for type %s", name, sqlNameOf(typname))
+	}
 	if types.IsInfinite(v) {
-		return extractInfinite(field, v, unsupportedField)
+		return extractInfinite(field, v, unsupportedField())
 	}
 	var out *apd.Decimal
 	switch typname {
@@ -104,7 +106,7 @@ func extract(ctx *Context, typname, name string, v types.Value) (types.Value, er
 		out = timestampTZField(ctx, field, v.AsInt())
 	}
 	if out == nil {
-		return types.Null, unsupportedField
+		return types.Null, unsupportedField()
 	}
 	return types.CheckNumeric(out)
 }

@@ -30,7 +30,7 @@ var capitalised = map[string]bool{"MONTH": true, "MON": true, "DAY": true, "DY":
 
 // parsePattern splits a date/time pattern.
 func parsePattern(s string) []patternNode {
-	var out []patternNode
+	out := make([]patternNode, 0, min(len(s)/2+1, 16))
 	for s != "" {
 		node := patternNode{fill: true}
 		if len(s) >= 2 {

@@ -266,7 +266,7 @@ func (c *ColumnStatistics) describe(values []types.Value, rows int, total float6
 		return
 	}
 	slices.SortFunc(values, types.Compare)
-	var runs []run
+	runs := make([]run, 0, len(values))
 	for _, v := range values {
 		if n := len(runs); n > 0 && types.Compare(runs[n-1].value, v) == 0 {
 			runs[n-1].count++
@@ -281,10 +281,12 @@ func (c *ColumnStatistics) describe(values []types.Value, rows int, total float6
 		frequent = append(frequent, r.value)
 		c.Frequencies = append(c.Frequencies, float64(r.count)/float64(rows))
 	}
-	rest := values[:0:0]
+	rest := make([]types.Value, 0, len(values))
 	for _, r := range runs {
 		if !slices.ContainsFunc(common, func(x run) bool { return types.Compare(x.value, r.value) == 0 }) {
-			rest = append(rest, slices.Repeat([]types.Value{r.value}, r.count)...)
+			for range r.count {
+				rest = append(rest, r.value)
+			}
 		}
 	}
 	c.Common, c.Bounds = c.encode(frequent), c.encode(boundsOf(rest, min(len(runs)-len(common), target+1)))

@@ -20,23 +20,29 @@ func (c *Catalog) Apply(version uint64, changes []Change) (*Catalog, error) {
 		return nil, err
 	}
 	keys := make([]string, len(changes))
-	retyped := false
+	var retyped, replaced bool
 	for i, change := range changes {
 		keys[i] = string(change.Key)
+		e.changed[keys[i]] = true
 		oid := keyOID(change.Key)
 		switch kind := change.Key[0]; {
-		case kind == enumRow && c.enums[oid] != nil, kind == domainRow && c.domains[oid] != nil, kind == functionRow && c.functions.byOID.has(oid):
+		case change.Value == nil: // whatever depended on it has changed too
+		case kind == enumRow && c.enums.byOID.has(oid), kind == domainRow && c.domains.byOID.has(oid):
 			retyped = true
+		case kind == functionRow && c.functions.byOID.has(oid):
+			replaced = true
 		}
 	}
 	if retyped {
-		e.copyCompiled()
+		e.copyCompiled(compiledWithTypes)
+	} else if replaced {
+		e.copyCompiled(compiledWithFunctions)
 	}
 	next := e.Finish(version)
 	next.history = c.history.after(keys)
 	next.history.before = c.version
 	for _, key := range keys {
-		next.history.effects = append(next.history.effects, effectsOf(key, c, next)...)
+		next.history.effects = append(next.history.effects, effectOf(key, c, next))
 	}
 	return next, nil
 }
@@ -89,11 +95,11 @@ func (e *Edit) forgetRow(key []byte) error {
 	case roleRow:
 		maps.DeleteFunc(c.roles, func(_ string, r *Role) bool { return r.OID == oid })
 	case enumRow:
-		delete(c.enums, oid)
+		c.enums.remove(oid)
 	case functionRow:
 		c.functions.remove(oid)
 	case domainRow:
-		delete(c.domains, oid)
+		c.domains.remove(oid)
 	case schemaRow, extensionRow, databaseRow:
 		for number := range c.spaces { // a system schema is in all of them
 			s := e.open(number)
@@ -123,13 +129,11 @@ func (e *Edit) applyRow(change Change) error {
 
 // copyCompiled gives a new address to the tables whose keys or stored values depend on more than their own rows.
 // Their indexes and search keys stay as they are.
-func (e *Edit) copyCompiled() {
-	for _, r := range e.draft.relations.clone().all() {
-		if r.Kind == KindTable && r.dependsOnCode() {
-			same := *r
-			e.draft.relations.put(r.OID, &same)
-			e.open(r.Database).names.put(qualified{r.Schema, r.Name}, &same)
-		}
+func (e *Edit) copyCompiled(with property) {
+	for _, r := range e.draft.find(searchKey{property: with}) {
+		same := *r
+		e.draft.relations.put(r.OID, &same)
+		e.open(r.Database).names.put(qualified{r.Schema, r.Name}, &same)
 	}
 }
 

@@ -33,6 +33,7 @@ type BranchTable struct {
 	Key             []int16   `json:"key,omitempty"`
 	Fingerprint     uint64    `json:"fingerprint"`
 	BaseFingerprint uint64    `json:"baseFingerprint"`
+	Rebuilt         bool      `json:"rebuilt,omitempty"` // by a repair: some shard lacks its rows at the branch point
 }
 
 // BaseStorage returns the storage id of the inherited rows.

@@ -19,30 +19,32 @@ import (
 // Catalog is everything the database knows about its objects at one version. It is
 // immutable and safe to share; so is whatever its methods return.
 type Catalog struct {
-	version     uint64
-	nextOID     types.OID
-	pending     OIDRanges   // numbers below nextOID that transactions still had open at this version
-	cursor      types.OID   // see Drawing
-	own         *ownChanges // nil unless it is a draft
-	reads       *Reads      // see Traced
-	oneShard    bool
-	systemID    string
-	roles       map[string]*Role
-	relations   *tree[types.OID, *Relation] // of all databases
-	search      *tree[searchKey, struct{}]  // secondary index of relations
-	enums       map[types.OID]*Enum         // of all databases
-	domains     map[types.OID]*Domain       // of all databases
-	functions   functions                   // of all databases
-	spaces      map[types.OID]*space        // the databases
-	*space                                  // the one whose names the catalog answers for
-	whole       bool                        // Relations gives those of all databases
-	within      *withins                    // nil for a catalog in the making
-	statistics  *tree[types.OID, *Statistics]
-	sizes       uint64   // of statistics, see PlanVersion
-	history     *history // nil for a catalog in the making
-	virtual     *virtual
-	temp        string     // schema of the session's temporary objects, "" for none
-	staleLabels []labelUse // of the temporary relations
+	version      uint64
+	nextOID      types.OID
+	pending      OIDRanges     // numbers below nextOID that transactions still had open at this version
+	cursor       types.OID     // see Drawing
+	own          *ownChanges   // nil unless it is a draft
+	reads        *Reads        // see Traced
+	dependencies *Dependencies // see Recording
+	oneShard     bool
+	loaded       bool // it was read in full, perhaps in place of a newer one that a failover has lost
+	systemID     string
+	roles        map[string]*Role
+	relations    *tree[types.OID, *Relation] // of all databases
+	search       *tree[searchKey, struct{}]  // secondary index of relations
+	enums        objects[*Enum]              // of all databases
+	domains      objects[*Domain]            // of all databases
+	functions    objects[*Function]          // of all databases
+	spaces       map[types.OID]*space        // the databases
+	*space                                   // the one whose names the catalog answers for
+	whole        bool                        // Relations gives those of all databases
+	within       *withins                    // nil for a catalog in the making
+	statistics   *tree[types.OID, *Statistics]
+	sizes        uint64   // of statistics, see PlanVersion
+	history      *history // nil for a catalog in the making
+	virtual      *virtual
+	temp         string     // schema of the session's temporary objects, "" for none
+	staleLabels  []labelUse // of the temporary relations
 }
 
 // qualified is a schema and a name in it.
@@ -127,6 +129,8 @@ type Enum struct {
 	Difference FuncRef `json:"difference,omitzero"` // SUBTYPE_DIFF of a range type, for dumps
 }
 
+func (e *Enum) key() objectKey { return objectKey{e.Database, e.Name, e.OID} }
+
 // virtual holds the relations that code provides and no row stores.
 type virtual struct {
 	relations map[types.OID]*Relation
@@ -148,9 +152,7 @@ func (c *Catalog) Schema(name string) (*Schema, bool) {
 
 // Relation finds a table, index, sequence or view by schema and name.
 func (c *Catalog) Relation(schema, name string) (*Relation, bool) {
-	if c.reads != nil {
-		c.reads.name(c.number, schema, name)
-	}
+	c.lookUp(schema, name)
 	if r, ok := c.names.get(qualified{schema, name}); ok {
 		return r, true
 	}
@@ -164,6 +166,7 @@ func (c *Catalog) ByOID(oid types.OID) (*Relation, bool) {
 		c.reads.relation(c, oid)
 	}
 	if r, ok := c.relations.get(oid); ok {
+		c.dependencies.add(oid)
 		return r, true
 	}
 	r, ok := c.virtual.relations[oid]
@@ -302,16 +305,10 @@ func (c *Catalog) Extensions() []*Extension {
 }
 
 // Enums gives the database's enumerated types in order of their OID.
-func (c *Catalog) Enums() []*Enum {
-	all := sorted(c.enums, func(e *Enum) types.OID { return e.OID })
-	return slices.DeleteFunc(all, func(e *Enum) bool { return e.Database != c.number })
-}
+func (c *Catalog) Enums() []*Enum { return c.enums.in(c.number) }
 
 // EnumByOID finds an enumerated type by number, in whichever database it is.
-func (c *Catalog) EnumByOID(oid types.OID) (*Enum, bool) {
-	e, ok := c.enums[oid]
-	return e, ok
-}
+func (c *Catalog) EnumByOID(oid types.OID) (*Enum, bool) { return c.enums.byOID.get(oid) }
 
 // Enum finds the enumerated type that a name means under a search path.
 func (c *Catalog) Enum(searchPath []string, name sql.Name) (*Enum, bool) {
@@ -319,12 +316,11 @@ func (c *Catalog) Enum(searchPath []string, name sql.Name) (*Enum, bool) {
 	if err != nil {
 		return nil, false
 	}
+	named := c.enums.named(c.number, bare)
 	find := func(schema string) *Enum {
-		if c.reads != nil {
-			c.reads.name(c.number, schema, bare)
-		}
-		for _, e := range c.enums {
-			if e.Schema == schema && e.Name == bare && e.Database == c.number {
+		c.lookUp(schema, bare)
+		for _, e := range named {
+			if e.Schema == schema {
 				return e
 			}
 		}

@@ -28,38 +28,33 @@ type Domain struct {
 	Extension string    `json:"extension,omitempty"` // that has created it
 }
 
+func (d *Domain) key() objectKey { return objectKey{d.Database, d.Name, d.OID} }
+
 // Row is a relation whose only column is the value that the checks are about.
 func (d *Domain) Row() *Relation {
 	return &Relation{Schema: d.Schema, Name: d.Name, Kind: KindTable, Columns: []Column{{Num: 1, Name: "value", Type: d.Type}}}
 }
 
 // Domains gives the database's domains in order of their OID.
-func (c *Catalog) Domains() []*Domain {
-	all := sorted(c.domains, func(d *Domain) types.OID { return d.OID })
-	return slices.DeleteFunc(all, func(d *Domain) bool { return d.Database != c.number })
-}
+func (c *Catalog) Domains() []*Domain { return c.domains.in(c.number) }
 
 // DomainByOID finds a domain by number, in whichever database it is.
-func (c *Catalog) DomainByOID(oid types.OID) (*Domain, bool) {
-	d, ok := c.domains[oid]
-	return d, ok
-}
+func (c *Catalog) DomainByOID(oid types.OID) (*Domain, bool) { return c.domains.byOID.get(oid) }
 
 // Domain finds the domain that a name means under a search path.
 func (c *Catalog) Domain(searchPath []string, name sql.Name) (*Domain, bool) {
 	schema, bare, err := c.splitName(name)
-	if err != nil || len(c.domains) == 0 {
+	if err != nil || c.domains.empty() {
 		return nil, false
 	}
 	if schema != "" {
 		searchPath = []string{schema}
 	}
+	named := c.domains.named(c.number, bare)
 	for _, s := range searchPath {
-		if c.reads != nil {
-			c.reads.name(c.number, s, bare)
-		}
-		for _, d := range c.domains {
-			if d.Schema == s && d.Name == bare && d.Database == c.number {
+		c.lookUp(s, bare)
+		for _, d := range named {
+			if d.Schema == s {
 				return d, true
 			}
 		}
@@ -69,16 +64,26 @@ func (c *Catalog) Domain(searchPath []string, name sql.Name) (*Domain, bool) {
 
 // PutDomain adds a domain, or replaces the one with its number.
 func (e *Edit) PutDomain(d *Domain) {
-	if _, ok := e.draft.domains[d.OID]; !ok {
+	if !e.draft.domains.byOID.has(d.OID) {
 		d.Database = e.draft.number
 	}
-	e.draft.domains[d.OID] = d
+	e.draft.domains.put(d)
 	e.changed[oidKey(domainRow, d.OID)] = true
+}
+
+// Domains returns the domains that the edit has added or replaced, in no particular order.
+func (e *Edit) Domains() (out []*Domain) {
+	for key := range e.changed {
+		if d, ok := e.draft.domains.byOID.get(keyOID([]byte(key))); ok && key[0] == domainRow {
+			out = append(out, d)
+		}
+	}
+	return out
 }
 
 // DropDomain removes a domain; what uses it is the caller's matter.
 func (e *Edit) DropDomain(oid types.OID) {
-	delete(e.draft.domains, oid)
+	e.draft.domains.remove(oid)
 	e.changed[oidKey(domainRow, oid)] = true
 }
 

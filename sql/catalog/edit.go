@@ -20,6 +20,14 @@ type Edit struct {
 	changed map[string]bool    // keys of rows that may differ
 	own     map[types.OID]bool // databases whose objects are the draft's own copy
 	drawn   OIDRange
+	// compared keeps what Rows has found for a relation, because each layer of a definition asks for the rows.
+	compared map[*Relation]comparedRow
+}
+
+// comparedRow is the value of a row in an edit, and whether its base has another.
+type comparedRow struct {
+	value   []byte
+	differs bool
 }
 
 // Change is one catalog row to write; Value nil deletes it.
@@ -33,8 +41,8 @@ func NewEdit(c *Catalog) *Edit {
 	draft.within, draft.history, draft.cursor = nil, nil, 0
 	draft.relations, draft.search = c.relations.clone(), c.search.clone()
 	draft.roles = maps.Clone(c.roles)
-	draft.enums = maps.Clone(c.enums)
-	draft.domains = maps.Clone(c.domains)
+	draft.enums = c.enums.clone()
+	draft.domains = c.domains.clone()
 	draft.functions = c.functions.clone()
 	draft.statistics = c.statistics.clone()
 	draft.spaces = maps.Clone(c.spaces)
@@ -51,8 +59,14 @@ func (e *Edit) Catalog() *Catalog { return e.draft }
 func (e *Edit) Finish(version uint64) *Catalog {
 	next := *e.draft
 	next.version, next.within, next.own, next.reads = version, &withins{}, nil, nil
-	next.registerEnums()
-	next.registerComposites()
+	for key := range e.changed {
+		next.registerType(key)
+	}
+	if next.loaded && version > e.base.version { // the registry may still have the types of the lost version
+		next.registerEnums()
+		next.registerComposites()
+		next.loaded = false
+	}
 	return &next
 }
 
@@ -117,10 +131,7 @@ func (e *Edit) DropRelation(oid types.OID) {
 		e.open(r.Database)
 		e.draft.remove(r)
 		e.changed[oidKey(relationRow, oid)] = true
-		if e.draft.statistics.has(oid) {
-			e.draft.setStatistics(oid, nil)
-			e.changed[oidKey(statisticsRow, oid)] = true
-		}
+		e.DropStatistics(oid)
 	}
 }
 
@@ -190,17 +201,17 @@ func (e *Edit) DropExtension(name string) {
 // PutEnum adds an enumerated type, or replaces the one with its number. A new one is
 // registered at once, a changed one when its catalog is finished or loaded; see types.Labels.
 func (e *Edit) PutEnum(t *Enum) {
-	if _, ok := e.draft.enums[t.OID]; !ok {
+	if !e.draft.enums.byOID.has(t.OID) {
 		t.Database = e.draft.number
 		types.RegisterEnum(&t.Enum, 0)
 	}
-	e.draft.enums[t.OID] = t
+	e.draft.enums.put(t)
 	e.changed[oidKey(enumRow, t.OID)] = true
 }
 
 // DropEnum removes an enumerated type; what uses it is the caller's matter.
 func (e *Edit) DropEnum(oid types.OID) {
-	delete(e.draft.enums, oid)
+	e.draft.enums.remove(oid)
 	e.changed[oidKey(enumRow, oid)] = true
 }
 
@@ -221,17 +232,33 @@ func (e *Edit) Relations() []*Relation {
 func (e *Edit) Rows() ([]Change, error) {
 	var out []Change
 	for _, key := range slices.Sorted(maps.Keys(e.changed)) {
-		before, err := e.base.encodeRow(key)
+		row, err := e.compare(key)
 		if err != nil {
 			return nil, err
 		}
-		after, err := e.draft.encodeRow(key)
-		if err != nil {
-			return nil, err
-		}
-		if !bytes.Equal(before, after) {
-			out = append(out, Change{Key: []byte(key), Value: after})
+		if row.differs {
+			out = append(out, Change{Key: []byte(key), Value: row.value})
 		}
 	}
 	return out, nil
+}
+
+func (e *Edit) compare(key string) (comparedRow, error) {
+	now, _ := e.draft.row(key)
+	if known, ok := e.compared[now.Relation]; ok {
+		return known, nil
+	}
+	before, err := e.base.encodeRow(key)
+	if err != nil {
+		return comparedRow{}, err
+	}
+	after, err := e.draft.encodeRow(key)
+	row := comparedRow{after, !bytes.Equal(before, after)}
+	if err == nil && now.Relation != nil {
+		if e.compared == nil {
+			e.compared = map[*Relation]comparedRow{}
+		}
+		e.compared[now.Relation] = row
+	}
+	return row, err
 }

@@ -11,73 +11,71 @@ type effect struct {
 	everywhere bool      // all of them
 	database   types.OID // otherwise only those of this database, and of these:
 	all        bool
-	relation   types.OID // those that use it
-	name       string    // those that use a relation of this name, which a new one may now hide
+	on         []types.OID // those with one of these dependencies
 }
 
-// effectsOf returns the effects of a row that differs between two catalogs. A new object concerns only the
-// plans for which it may take the place of another. Plans do not list the functions, types and sequences
-// that they depend on, so a change of one concerns its whole database.
-func effectsOf(key string, old, next *Catalog) []effect {
+// effectOf returns the effect of a row that differs between two catalogs. A new object concerns the plans
+// that have looked up its name. Plans do not list the functions, types and sequences that they reach
+// through others, so a change of one concerns its whole database.
+func effectOf(key string, old, next *Catalog) effect {
 	if key == counterKey || key[0] == statisticsRow {
-		return []effect{{everywhere: old.oneShard != next.oneShard}}
+		return effect{everywhere: old.oneShard != next.oneShard}
 	}
-	r, existed := old.row(key)
-	now, exists := next.row(key)
-	if exists {
-		r = now
+	before, existed := old.row(key)
+	r, exists := next.row(key)
+	if !exists {
+		r = before
+	}
+	named := func(database types.OID, name string) effect {
+		return effect{database: database, all: existed, on: []types.OID{anyObject, nameDigest(name)}}
 	}
 	switch {
 	case !existed && !exists:
-		return nil
+		return effect{}
 	case r.Relation != nil:
-		return relationEffects(r.Relation, old, existed, exists)
+		e := effect{database: r.Relation.Database, on: append(r.Relation.dependents(old), anyObject)}
+		if existed && exists { // it may have had other names
+			e.on = append(e.on, before.Relation.dependents(old)...)
+		}
+		seq := r.Relation.Sequence
+		goesWithColumn := seq != nil && !exists && seq.OwnerTable != 0
+		e.all = existed && (seq != nil && !goesWithColumn || r.Relation.Kind == KindComposite)
+		return e
 	case r.Function != nil:
-		overloads := old.spaces[r.Function.Database] != nil && len(old.make(r.Function.Database).FunctionsNamed(r.Function.Name)) > 0
-		return []effect{{database: r.Function.Database, all: existed || overloads}}
+		return named(r.Function.Database, r.Function.Name)
 	case r.Enum != nil:
-		return []effect{{database: r.Enum.Database, all: existed}}
+		return named(r.Enum.Database, r.Enum.Name)
 	case r.Domain != nil:
-		return []effect{{database: r.Domain.Database, all: existed}}
+		return named(r.Domain.Database, r.Domain.Name)
 	case r.Schema != nil && !r.Schema.System:
-		return []effect{{database: r.Schema.Database, all: existed}}
+		return named(r.Schema.Database, r.Schema.Name)
 	case r.Extension != nil:
-		return []effect{{database: r.Extension.Database, all: true}}
+		return effect{database: r.Extension.Database, all: true}
 	case r.Database != nil:
-		return []effect{{database: numberOf(r.Database.OID), all: true}}
+		return effect{database: numberOf(r.Database.OID), all: true}
 	}
-	return []effect{{everywhere: existed || r.Role == nil}}
+	return effect{everywhere: existed || r.Role == nil}
 }
 
-func relationEffects(r *Relation, old *Catalog, existed, exists bool) []effect {
-	out := []effect{{database: r.Database, relation: r.OID, name: r.Name}}
-	switch {
-	case r.Sequence != nil && !exists && r.Sequence.OwnerTable != 0: // it goes with a column
-	case r.Sequence != nil, r.Kind == KindComposite:
-		out[0].all = existed
+// dependents returns the dependencies that a change of the relation concerns: itself, its names, and the
+// tables that it is a partition of in c.
+func (r *Relation) dependents(c *Catalog) []types.OID {
+	out := []types.OID{r.OID, nameDigest(r.Name)}
+	for _, x := range r.AllIndexes() {
+		out = append(out, x.OID, nameDigest(x.Name))
 	}
-	for r.Partition != nil {
-		out = append(out, effect{database: r.Database, relation: r.Partition.Parent})
-		var ok bool
-		if r, ok = old.relations.get(r.Partition.Parent); !ok {
-			break
-		}
+	for ok := true; ok && r.Partition != nil; r, ok = c.relations.get(r.Partition.Parent) {
+		out = append(out, r.Partition.Parent)
 	}
 	return out
 }
 
 // Spares reports whether the definitions since an earlier version leave a plan of that version valid,
-// given its database and all tables and views that it uses. It is false if the catalog's history does not
-// reach back that far.
-func (c *Catalog) Spares(version uint64, database types.OID, used []types.OID) bool {
-	names := make([]string, 0, len(used))
-	for _, oid := range used {
-		if r, ok := c.relations.get(oid); ok {
-			names = append(names, r.Name)
-		}
-	}
+// given its database and its dependencies. It is false if the catalog's history does not reach back that far.
+func (c *Catalog) Spares(version uint64, database types.OID, dependencies []types.OID) bool {
+	used := func(number types.OID) bool { return slices.Contains(dependencies, number) }
 	concerns := func(e effect) bool {
-		return e.everywhere || e.database == numberOf(database) && (e.all || slices.Contains(used, e.relation) || slices.Contains(names, e.name))
+		return e.everywhere || e.database == numberOf(database) && (e.all || slices.ContainsFunc(e.on, used))
 	}
 	at := c.version
 	for h := c.history; at > version; h, at = h.previous, h.before {

@@ -118,38 +118,7 @@ func (f *Function) Uses(matches func(TypeRef) bool) bool {
 	return matches(f.Result) || f.Aggregate != nil && matches(f.Aggregate.State) || slices.ContainsFunc(f.Params, func(p Parameter) bool { return matches(p.TypeRef) })
 }
 
-// functions holds the routines of all databases.
-type functions struct {
-	byOID  *tree[types.OID, *Function]
-	byName *tree[functionKey, *Function]
-}
-
-type functionKey struct {
-	database types.OID
-	name     string
-	oid      types.OID
-}
-
-func newFunctions() functions {
-	return functions{newOIDTree[*Function](), newTree[functionKey, *Function](func(a, b functionKey) int {
-		return cmp.Or(cmp.Compare(a.database, b.database), strings.Compare(a.name, b.name), cmp.Compare(a.oid, b.oid))
-	})}
-}
-
-func (s functions) clone() functions { return functions{s.byOID.clone(), s.byName.clone()} }
-
-func (s functions) put(f *Function) {
-	s.remove(f.OID)
-	s.byOID.put(f.OID, f)
-	s.byName.put(functionKey{f.Database, f.Name, f.OID}, f)
-}
-
-func (s functions) remove(oid types.OID) {
-	if f, ok := s.byOID.get(oid); ok {
-		s.byOID.delete(oid)
-		s.byName.delete(functionKey{f.Database, f.Name, oid})
-	}
-}
+func (f *Function) key() objectKey { return objectKey{f.Database, f.Name, f.OID} }
 
 // FunctionByOID finds a routine in whichever database it is.
 func (c *Catalog) FunctionByOID(oid types.OID) (*Function, bool) {
@@ -160,29 +129,15 @@ func (c *Catalog) FunctionByOID(oid types.OID) (*Function, bool) {
 }
 
 // Functions returns the database's routines in order of OID.
-func (c *Catalog) Functions() []*Function {
-	var out []*Function
-	for _, f := range c.functions.byOID.all() {
-		if f.Database == c.number {
-			out = append(out, f)
-		}
-	}
-	return out
-}
+func (c *Catalog) Functions() []*Function { return c.functions.in(c.number) }
 
 // FunctionsNamed returns the database's routines of a name in all schemas, in order of OID.
 func (c *Catalog) FunctionsNamed(name string) []*Function {
 	if c.reads != nil {
 		c.reads.add(functionLock(c.number, name), false)
 	}
-	var out []*Function
-	for key, f := range c.functions.byName.from(functionKey{database: c.number, name: name}) {
-		if key.database != c.number || key.name != name {
-			break
-		}
-		out = append(out, f)
-	}
-	return out
+	c.dependencies.addName(name)
+	return c.functions.named(c.number, name)
 }
 
 // Overloads returns the routines that a name can mean under a search path, in the order of the path.

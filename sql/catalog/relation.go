@@ -114,6 +114,7 @@ type Index struct {
 	Options          []sql.Option `json:"options,omitempty"`
 	Global           types.OID    `json:"global,omitempty"`        // hidden table that keeps it unique over all shards; 0: every shard can
 	GlobalFilling    bool         `json:"globalFilling,omitempty"` // that table is written, not yet read: one shard has all rows still
+	GlobalDamaged    bool         `json:"globalDamaged,omitempty"` // that table is written, not read: it may lack entries, and rows may share a key
 	Filling          bool         `json:"filling,omitempty"`       // written, not yet read: its fill is under way
 	Inverted         bool         `json:"inverted,omitempty"`      // it has an entry for each term of a row; other indexes of its method may have none
 	Comment          string       `json:"comment,omitempty"`
@@ -323,6 +324,9 @@ func (x *Index) DeclaredMethod() string {
 // Gathered tells whether the index has a key table that knows all keys: only then may they be
 // looked up there.
 func (x *Index) Gathered() bool { return x.Global != 0 && !x.GlobalFilling }
+
+// Locates reports whether a read may rely on the global index to find all rows that have a key.
+func (x *Index) Locates() bool { return x.Gathered() && !x.GlobalDamaged }
 
 // IsVector reports whether the index is one of pgvector's that is not built as an inverted index.
 func (x *Index) IsVector() bool {

@@ -110,13 +110,13 @@ func (c *Catalog) row(key string) (row, bool) {
 		r, ok := byOID(c.roles, func(r *Role) bool { return r.OID == oid })
 		return row{Role: r}, ok
 	case enumRow:
-		t, ok := c.enums[oid]
+		t, ok := c.enums.byOID.get(oid)
 		return row{Enum: t}, ok
 	case functionRow:
 		f, ok := c.functions.byOID.get(oid)
 		return row{Function: f}, ok
 	case domainRow:
-		d, ok := c.domains[oid]
+		d, ok := c.domains.byOID.get(oid)
 		return row{Domain: d}, ok
 	case statisticsRow:
 		s, ok := c.statistics.get(oid)
@@ -169,13 +169,13 @@ func (c *Catalog) Rows() ([]Change, error) {
 	for _, r := range c.roles {
 		e.changed[oidKey(roleRow, r.OID)] = true
 	}
-	for oid := range c.enums {
+	for oid := range c.enums.byOID.all() {
 		e.changed[oidKey(enumRow, oid)] = true
 	}
 	for oid := range c.functions.byOID.all() {
 		e.changed[oidKey(functionRow, oid)] = true
 	}
-	for oid := range c.domains {
+	for oid := range c.domains.byOID.all() {
 		e.changed[oidKey(domainRow, oid)] = true
 	}
 	for oid := range c.statistics.all() {
@@ -218,14 +218,25 @@ func (c *Catalog) LoadBeside(version uint64, rows iter.Seq2[[]byte, []byte]) (*C
 	c.shareSystemSchemas(nil)
 	c.registerEnums()
 	c.registerComposites()
-	c.history = newHistory()
+	c.history, c.loaded = newHistory(), true
 	return c, nil
 }
 
 // registerEnums makes the enumerated types known to the process.
 func (c *Catalog) registerEnums() {
-	for _, e := range c.enums {
+	for _, e := range c.enums.byOID.all() {
 		types.RegisterEnum(&e.Enum, c.version)
+	}
+}
+
+// registerType makes the type of a row known to the process, if the row has one.
+func (c *Catalog) registerType(key string) {
+	switch r, ok := c.row(key); {
+	case !ok:
+	case r.Enum != nil:
+		types.RegisterEnum(&r.Enum.Enum, c.version)
+	case r.Relation != nil && types.IsComposite(r.Relation.RowType):
+		types.RegisterComposite(r.Relation.Composite(), c.version)
 	}
 }
 
@@ -271,11 +282,11 @@ func (c *Catalog) addRow(key []byte, r row) error {
 	case r.Extension != nil:
 		c.spaceOf(r.Extension.Database).extensions[r.Extension.Name] = r.Extension
 	case r.Enum != nil:
-		c.enums[r.Enum.OID] = r.Enum
+		c.enums.put(r.Enum)
 	case r.Function != nil:
 		c.functions.put(r.Function)
 	case r.Domain != nil:
-		c.domains[r.Domain.OID] = r.Domain
+		c.domains.put(r.Domain)
 	case r.Schema != nil:
 		c.spaceOf(r.Schema.Database).schemas[r.Schema.Name] = r.Schema
 	case r.Role != nil:
@@ -296,9 +307,9 @@ func empty() *Catalog {
 		relations:  newOIDTree[*Relation](),
 		search:     newTree[searchKey, struct{}](compareSearchKeys),
 		roles:      make(map[string]*Role),
-		enums:      make(map[types.OID]*Enum),
-		domains:    make(map[types.OID]*Domain),
-		functions:  newFunctions(),
+		enums:      newObjects[*Enum](),
+		domains:    newObjects[*Domain](),
+		functions:  newObjects[*Function](),
 		statistics: newOIDTree[*Statistics](),
 		spaces:     map[types.OID]*space{0: first},
 		space:      first,

@@ -25,16 +25,19 @@ type searchKey struct {
 type property uint8
 
 const (
-	mentions      property = iota // text: a qualified name in one of the relation's SQL texts
-	calls                         // text: a qualified function name in a SQL text; or number: the function of a trigger
-	ownedBy                       // number: the table that owns this sequence
-	inGroup                       // number: the colocation group of this hash-placed table
-	inSharedGroup                 // the same for a group that other tables may join; text: its key class
-	vectorIndexed                 // the table has a vector index; the database is left 0
-	compositeType                 // number: the OID of this composite type; the database is left 0
-	storedUnder                   // number: the storage id of this table, if it is not its OID; the database is left 0
-	listedUnder                   // number: the Placement.Space of this table; the database is left 0
-	grouped                       // number: the database of this table in a group; text: its schema, if the group is the schema's
+	mentions              property = iota // text: a qualified name in one of the relation's SQL texts
+	calls                                 // text: a qualified function name in a SQL text; or number: the function of a trigger
+	ownedBy                               // number: the table that owns this sequence
+	inGroup                               // number: the colocation group of this hash-placed table
+	inSharedGroup                         // the same for a group that other tables may join; text: its key class
+	vectorIndexed                         // the table has a vector index; the database is left 0
+	compositeType                         // number: the OID of this composite type; the database is left 0
+	storedUnder                           // number: the storage id of this table, if it is not its OID; the database is left 0
+	listedUnder                           // number: the Placement.Space of this table; the database is left 0
+	grouped                               // number: the database of this table in a group; text: its schema, if the group is the schema's
+	hasColumnOf                           // number: a user's type that a column has, alone or as an array
+	compiledWithTypes                     // the table's keys or stored values may depend on a user's type; the database is left 0
+	compiledWithFunctions                 // the same for a user's function
 
 	// The database is left 0 in the keys of partitions.
 	defaultPartitionOf // number: the parent of this default partition
@@ -61,6 +64,17 @@ func (r *Relation) searchKeys() (keys []searchKey) {
 			keys = append(keys, searchKey{property: complexPartitionOf, number: uint32(r.Partition.Parent), relation: r.OID})
 		}
 		keys = append(keys, r.partitionKeys()...)
+	}
+	for i := range r.Columns {
+		if oid := r.Columns[i].Type.OID &^ 1; types.IsUserDefined(oid) {
+			add(hasColumnOf, "", uint32(oid))
+		}
+	}
+	if r.Kind == KindTable && r.dependsOnCode() {
+		if slices.ContainsFunc(keys, func(k searchKey) bool { return k.property == mentions || k.property == calls && k.text != "" }) {
+			keys = append(keys, searchKey{property: compiledWithFunctions, relation: r.OID})
+		}
+		keys = append(keys, searchKey{property: compiledWithTypes, relation: r.OID})
 	}
 	if types.IsComposite(r.RowType) {
 		keys = append(keys, searchKey{property: compositeType, number: uint32(r.RowType), relation: r.OID})
@@ -109,11 +123,12 @@ func (r *Relation) mentioned(found, called func(name string)) {
 			}
 		case *sql.Table:
 			found(n.Name.String())
+		case *sql.TypeName:
+			if len(n.Name) == 2 && n.Name[0] != "pg_catalog" {
+				found(n.Name.String())
+			}
 		case *sql.Cast:
 			name := n.Type.Name
-			if len(name) == 2 && name[0] != "pg_catalog" {
-				found(name.String())
-			}
 			if lit, ok := n.Arg.(*sql.Literal); ok && len(name) > 0 && name[len(name)-1] == "regclass" {
 				found(lit.Text)
 			}
@@ -146,6 +161,9 @@ func (r *Relation) mentioned(found, called func(name string)) {
 			inspect(key.parsed)
 		}
 	}
+	for _, p := range r.Published {
+		inspect(p.Filter())
+	}
 	for i := range r.Policies {
 		inspect(r.Policies[i].using)
 		inspect(r.Policies[i].check)
@@ -173,6 +191,12 @@ func (c *Catalog) find(key searchKey) (found []*Relation) {
 // expressions) contain a qualified relation name, in order of OID.
 func (c *Catalog) Mentioning(name sql.Name) []*Relation {
 	return c.find(searchKey{property: mentions, database: c.number, text: name.String()})
+}
+
+// WithColumnOf returns the database's relations that have a column of an enumerated or composite type, or
+// of its array, in order of OID. The column may be dropped or hidden.
+func (c *Catalog) WithColumnOf(oid types.OID) []*Relation {
+	return c.find(searchKey{property: hasColumnOf, database: c.number, number: uint32(oid)})
 }
 
 // OwnedSequences returns the sequences that belong to columns of a table, in order of OID.

@@ -177,3 +177,11 @@ func (e *Edit) PutStatistics(s *Statistics) {
 	e.draft.setStatistics(s.Table, s)
 	e.changed[oidKey(statisticsRow, s.Table)] = true
 }
+
+// DropStatistics removes the statistics of a table, if it has any.
+func (e *Edit) DropStatistics(table types.OID) {
+	if e.draft.statistics.has(table) {
+		e.draft.setStatistics(table, nil)
+		e.changed[oidKey(statisticsRow, table)] = true
+	}
+}

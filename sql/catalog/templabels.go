@@ -59,7 +59,7 @@ func asWords(text string) string {
 // renamedLabels returns the uses whose label has another name in c.
 func (c *Catalog) renamedLabels(uses []labelUse) []labelUse {
 	return slices.DeleteFunc(slices.Clone(uses), func(u labelUse) bool {
-		e := c.enums[u.enum]
+		e, _ := c.EnumByOID(u.enum)
 		return e == nil || !slices.ContainsFunc(e.Labels, func(l *types.EnumLabel) bool { return l.Order == u.label.Order && l.Name != u.label.Name })
 	})
 }

@@ -4,10 +4,12 @@ import "github.com/heliosdb/helios/types"
 
 // EnumLabels implements types.Labels. c may be nil.
 func (c *Catalog) EnumLabels(oid types.OID) *types.Enum {
-	if c == nil || c.enums[oid] == nil {
-		return nil
+	if c != nil {
+		if e, ok := c.EnumByOID(oid); ok {
+			return &e.Enum
+		}
 	}
-	return &c.enums[oid].Enum
+	return nil
 }
 
 // UserTypeName is types.UserTypeName with the name that the type has in this catalog, which may not
@@ -27,7 +29,7 @@ func (c *Catalog) UserTypeName(oid types.OID) (schema, name string, ok bool) {
 // HasUserTypes reports whether any database has an enumerated or composite type.
 func (c *Catalog) HasUserTypes() bool {
 	for k := range c.search.from(searchKey{property: compositeType}) {
-		return k.property == compositeType || len(c.enums) > 0
+		return k.property == compositeType || !c.enums.empty()
 	}
-	return len(c.enums) > 0
+	return !c.enums.empty()
 }

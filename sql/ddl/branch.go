@@ -188,3 +188,17 @@ func LogInBranch(change Change, stmt sql.Statement, role string, searchPath []st
 	change.Edit.PutDatabase(d)
 	return nil
 }
+
+// withRebuilt returns a branch in which an inherited table is marked as rebuilt.
+func withRebuilt(d catalog.Database, table types.OID) catalog.Database {
+	if d.Branch == nil {
+		return d
+	}
+	branch := *d.Branch
+	if t, inherited := branch.Tables[table]; inherited {
+		t.Rebuilt, branch.Tables = true, maps.Clone(branch.Tables)
+		branch.Tables[table] = t
+	}
+	d.Branch = &branch
+	return d
+}

@@ -285,7 +285,7 @@ func (d collationDefiner) drop(c catalog.Collation, cascade bool) error {
 
 // users returns what names a collation.
 func (d collationDefiner) users(name string) (deps []dependent) {
-	texts := d.textsOfTypes()
+	texts := d.textsOfTypes("")
 	for _, r := range slices.Collect(d.cat().Relations()) {
 		if r.Virtual || r.Hidden || r.Kind == catalog.KindIndex {
 			continue

@@ -43,7 +43,7 @@ func (v collationVersions) markFirstUses(stmt sql.Statement) {
 	if _, imports := stmt.(*sql.ImportCatalog); imports || v.env.Protocol < protocol.CollationVersions {
 		return
 	}
-	changed, domains := v.edit.Relations(), v.cat().Domains()
+	changed, domains := v.edit.Relations(), v.edit.Domains()
 	for _, tag := range slices.Sorted(maps.Keys(collation.Outdated())) {
 		names := collation.Outdated()[tag]
 		if !slices.Contains(v.cat().Database().Corrected, tag) &&

@@ -192,7 +192,7 @@ func (a *applier) replaceComposite(r *catalog.Relation) error {
 			WithHint("Create a new type, and convert columns by ALTER COLUMN … TYPE … USING.")
 	}
 	r.RowType = a.compositeOID(r, "", nil)
-	a.changeRoutines(func(f *catalog.Function) (changed bool) {
+	a.changeRoutines(catalog.Mention{}, func(f *catalog.Function) (changed bool) {
 		follow := func(t *catalog.TypeRef) {
 			if t.Row != r.OID && t.Type.OID&^1 != old {
 				return
@@ -221,7 +221,7 @@ func (a *applier) columnsOfType(oid types.OID) (deps []dependent) {
 	if !types.IsUserDefined(oid) {
 		return nil
 	}
-	for _, r := range slices.Collect(a.cat().Relations()) {
+	for _, r := range a.cat().WithColumnOf(oid) {
 		for _, c := range r.Visible() {
 			if c.Type.OID&^1 != oid || r.Kind == catalog.KindIndex || r.Hidden && r.Transition == nil {
 				continue
@@ -238,7 +238,7 @@ func (a *applier) columnsOfType(oid types.OID) (deps []dependent) {
 			deps = append(deps, dependent{what: "column " + c.Name + " of " + a.described(r), oid: r.OID, drop: func() error { return a.dropColumnOf(r.OID, c.Name) }})
 		}
 	}
-	for _, d := range a.cat().Domains() {
+	for _, d := range a.cat().DomainsMentioning(catalog.Mention{OID: oid}) {
 		if d.Type.OID&^1 == oid {
 			deps = append(deps, dependent{what: "type " + d.Name, drop: func() error { return a.dropDomain(d, true) }})
 		}

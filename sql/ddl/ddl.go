@@ -172,6 +172,7 @@ func applyAfter(shadows []types.OID, cat *catalog.Catalog, stmt sql.Statement, e
 	if err := cmp.Or(renewCounters(cat, a.edit, env, a.change.Fills), renewEmptied(cat, a.edit, env, a.change.Fills)); err != nil {
 		return Change{}, err
 	}
+	forgetSizes(a.edit, a.change.Fills)
 	a.tellCascades()
 	a.change.Edit = a.edit
 	return a.change, nil
@@ -186,7 +187,7 @@ type applier struct {
 	change Change
 	// cascades is what CASCADE drops, as in "view v".
 	cascades []string
-	// dropping are the tables, views and functions that the statement drops.
+	// dropping are the tables, views, functions and domains that the statement drops.
 	dropping map[types.OID]bool
 	// later are the commands of an ALTER TABLE that wait until those before it are done with the rows.
 	later  []sql.AlterCmd

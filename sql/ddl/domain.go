@@ -239,10 +239,11 @@ func (a *applier) dropDomainNamed(name sql.Name, s *sql.Drop) error {
 
 // dropDomain drops a domain, and with cascade the columns that have it: else 2BP01.
 func (a *applier) dropDomain(d *catalog.Domain, cascade bool) error {
-	if _, ok := a.cat().DomainByOID(d.OID); !ok {
+	if _, ok := a.cat().DomainByOID(d.OID); !ok || a.dropping[d.OID] { // a function that it calls may name it
 		return nil
 	}
-	deps := a.routinesUsing(d.OID)
+	a.dropping[d.OID] = true
+	deps := nameUsers{a}.ofType(d.OID, sql.Name{d.Schema, d.Name})
 	for _, over := range a.cat().Domains() {
 		if over.Base == d.OID {
 			deps = append(deps, dependent{what: "type " + over.Name, drop: func() error { return a.dropDomain(over, true) }})

@@ -62,8 +62,8 @@ func (a *applier) drop(s *sql.Drop) error {
 	return nil
 }
 
-// willDrop notes the tables or views that the statement names: what ties them to one another
-// goes with them.
+// willDrop notes the tables or views that the statement names, and their partitions: what ties them to
+// one another goes with them.
 func (a *applier) willDrop(s *sql.Drop) {
 	if !slices.Contains([]string{"table", "view", "materialized view"}, s.Kind) {
 		return
@@ -71,6 +71,9 @@ func (a *applier) willDrop(s *sql.Drop) {
 	for _, name := range s.Names {
 		if r, err := a.cat().Resolve(a.env.SearchPath, name); err == nil {
 			a.dropping[r.OID] = true
+			for _, partition := range a.cat().Descendants(r) {
+				a.dropping[partition.OID] = true
+			}
 		}
 	}
 }
@@ -132,6 +135,7 @@ type dependent struct {
 	what string    // as in "view v"
 	on   string    // what of the relation it needs, when that is not the whole
 	oid  types.OID // of the relation it is or belongs to
+	of   types.OID // of the routine or domain it is or belongs to
 	drop func() error
 }
 
@@ -221,7 +225,7 @@ func dependencyError(what string, deps []dependent) error {
 // defaults that draw from a sequence. Defaults of the table that owns the sequence go with it
 // and do not count when the table itself is gone.
 func (a *applier) dependents(r *catalog.Relation) ([]dependent, error) {
-	out := slices.Concat(a.routinesUsing(r.OID), a.routinesNaming(r), a.columnsOfType(r.RowType), policies{a}.naming(r))
+	out := slices.Concat(withDependents(a.routinesUsing(r.OID), nameUsers{a}.ofRelation(r)), a.columnsOfType(r.RowType), policies{a}.naming(r))
 	for _, v := range a.dependentViews(r) {
 		if a.dropping[v.OID] {
 			continue
@@ -351,7 +355,7 @@ func (a *applier) dropSchema(name string, s *sql.Drop) error {
 			deps = append(deps, dependent{what: a.described(r), oid: r.OID, drop: func() error { return a.dropWith(r, true) }})
 		}
 	}
-	deps = append(deps, a.routinesWhere(func(f *catalog.Function) bool { return f.Schema == name })...)
+	deps = append(deps, a.routinesWhere(catalog.Mention{}, func(f *catalog.Function) bool { return f.Schema == name })...)
 	enums := a.enumsOf(name)
 	for _, e := range enums {
 		deps = append(deps, dependent{what: "type " + e.Name, drop: func() error { return a.dropEnum(e, true) }})

@@ -176,7 +176,7 @@ func (a *applier) dropEnum(e *catalog.Enum, cascade bool) error {
 	if err := (rangeDefiner{a}).dropConstructors(e, cascade); err != nil {
 		return err
 	}
-	deps := append(a.routinesUsing(e.OID), a.columnsOfType(e.OID)...)
+	deps := append(nameUsers{a}.ofType(e.OID, sql.Name{e.Schema, e.Name}), a.columnsOfType(e.OID)...)
 	if len(deps) > 0 && !cascade {
 		return dependencyError("type "+e.Name, deps)
 	}
@@ -223,7 +223,7 @@ func (a *applier) dropColumnOf(table types.OID, column string) error {
 
 // mentions finds a relation of which a kept expression or query names a type.
 func (a *applier) mentions(name sql.Name) *catalog.Relation {
-	for r := range a.cat().Relations() {
+	for _, r := range a.cat().Mentioning(name) {
 		if rewritten(r, typeRenamer(name, sql.Name{""})) != nil {
 			return r
 		}
@@ -262,7 +262,7 @@ func (a *applier) nameEnum(e *catalog.Enum, to sql.Name) error {
 func (a *applier) followType(from, to sql.Name) error {
 	rename := typeRenamer(from, to)
 	var changed []*catalog.Relation
-	for r := range a.cat().Relations() {
+	for _, r := range a.cat().Mentioning(from) {
 		if next := rewritten(r, rename); next != nil {
 			changed = append(changed, next)
 		}
@@ -272,23 +272,8 @@ func (a *applier) followType(from, to sql.Name) error {
 			return err
 		}
 	}
-	a.changeRoutines(func(f *catalog.Function) (changed bool) {
-		f.Source, changed = rewrittenBody(f, rename)
-		return changed
-	})
-	for _, t := range a.textsOfTypes() {
-		e, err := sql.ParseExpr(*t.text)
-		if *t.text == "" || err != nil {
-			continue
-		}
-		if now := sql.PrintExpr(applied(e, rename)); now != sql.PrintExpr(e) {
-			*t.text = now
-			if err := t.save(); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+	nameUsers{a}.followInBodies(from[1], rename)
+	return nameUsers{a}.followInExprs(from[1], rename)
 }
 
 // alterTypeOf is ALTER TYPE … OWNER TO and SET SCHEMA.

@@ -147,7 +147,7 @@ func (a *applier) dropExtension(name string, s *sql.Drop) error {
 	if err := a.owns(a.cat().Database().Owner, "extension", name); err != nil {
 		return err
 	}
-	deps := a.routinesWhere(func(f *catalog.Function) bool {
+	deps := a.routinesWhere(catalog.Mention{}, func(f *catalog.Function) bool {
 		return f.Uses(func(t catalog.TypeRef) bool { return extension.Of(t.Type.OID) == name })
 	})
 	deps = append(deps, searchDefiner{a}.ofExtension(name)...)

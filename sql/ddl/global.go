@@ -55,7 +55,7 @@ func (a *applier) dropKeyTable(x *catalog.Index) {
 	if x.Global != 0 {
 		a.edit.DropRelation(x.Global)
 		a.fill(Fill{Kind: DropTable, Table: x.Global})
-		x.Global, x.GlobalFilling = 0, false
+		x.Global, x.GlobalFilling, x.GlobalDamaged = 0, false, false
 	}
 }
 
@@ -162,7 +162,7 @@ func (b *builder) addKeyTable(x *catalog.Index) error {
 	if err := twin.colocate(nil); err != nil {
 		return err
 	}
-	x.Global = keys.OID
+	x.Global, x.GlobalDamaged = keys.OID, false
 	return b.edit.AddRelation(keys)
 }
 

@@ -111,3 +111,13 @@ func (g grouper) colocateWith(p catalog.Placement, other *catalog.Relation) (cat
 	}
 	return p, nil
 }
+
+// forgetSizes drops the statistics of the grouped tables that a statement empties. They would otherwise leave
+// their group for a size that they no longer have.
+func forgetSizes(edit *catalog.Edit, fills []Fill) {
+	for _, f := range fills {
+		if rel, ok := edit.Catalog().ByOID(f.Table); ok && f.Kind == FillEmpty && rel.Placement.Auto && !rel.Materialized() {
+			edit.DropStatistics(rel.OID)
+		}
+	}
+}

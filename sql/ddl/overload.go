@@ -35,7 +35,7 @@ func (p pinner) admit(f *catalog.Function) error {
 // holdAll holds the calls of the name of f in the chosen relations, domains and functions.
 func (p pinner) holdAll(f *catalog.Function, chosen func(types.OID) bool) error {
 	name := sql.Name{f.Schema, f.Name}
-	texts := p.textsOfTypes()
+	texts := p.textsOfTypes(f.Name)
 	for _, r := range p.cat().Calling(f) {
 		texts = append(texts, p.textsOf(r)...)
 	}
@@ -91,7 +91,7 @@ func (b boundBody) save(edit *catalog.Edit) {
 
 // bodiesCalling binds the standard bodies that call a name.
 func (p pinner) bodiesCalling(name sql.Name) (out []boundBody) {
-	for _, f := range p.cat().Functions() {
+	for _, f := range p.cat().FunctionsMentioning(catalog.Mention{Name: name[1]}) {
 		if f.Standard == "" || !strings.Contains(f.Source, name.String()) {
 			continue
 		}

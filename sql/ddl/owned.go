@@ -153,6 +153,10 @@ func (a *applier) dropOwned(s *sql.DropOwned) error {
 			return err
 		}
 		deps = slices.DeleteFunc(deps, func(d dependent) bool {
+			if d.of != 0 { // a domain would take the columns of any role along
+				f, ok := a.cat().FunctionByOID(d.of)
+				return ok && owned(f.Owner)
+			}
 			other, ok := a.cat().ByOID(d.oid)
 			return !ok || owned(other.Owner)
 		})
@@ -219,7 +223,7 @@ func (a *applier) forgetGrants(role types.OID) error {
 			a.edit.PutSchema(&next)
 		}
 	}
-	a.changeRoutines(func(f *catalog.Function) bool {
+	a.changeRoutines(catalog.Mention{}, func(f *catalog.Function) bool {
 		f.ACL = f.Access().Forgotten(role)
 		return f.Owner != role
 	})
@@ -278,7 +282,7 @@ func (a *applier) reassignOwned(s *sql.ReassignOwned) error {
 			return err
 		}
 	}
-	a.changeRoutines(func(f *catalog.Function) bool {
+	a.changeRoutines(catalog.Mention{}, func(f *catalog.Function) bool {
 		was := f.Owner
 		f.ACL, f.Owner = catalog.Reowned(f.ACL, was, to.OID), to.OID
 		return owned(was)

@@ -47,13 +47,14 @@ func (a *applier) reindex(s *sql.Reindex) error {
 			if x.Filling && x.Global != 0 || rebuildsGlobal(a.env, t, x) { // a concurrent build may have left it incomplete
 				a.change.Fills = append(a.change.Fills, refill(t, x)...)
 			}
-			x.Filling = false
+			x.Filling, x.GlobalDamaged = false, false
 		}
 		if key := t.PrimaryKey; (only == nil || only[key.OID]) && rebuildsGlobal(a.env, t, key) {
 			if s.Concurrently {
 				a.change.Online = append(a.change.Online, key.OID)
 			} else {
 				a.change.Fills = append(a.change.Fills, refill(t, key)...)
+				next.PrimaryKey.GlobalDamaged = false
 			}
 		}
 		if err := a.edit.ReplaceRelation(next); err != nil {

@@ -32,7 +32,7 @@ func (a *applier) relabel(enum types.OID, from string) error {
 			return err
 		}
 	}
-	if err := l.follow(a.textsOfTypes()); err != nil {
+	if err := l.follow(a.textsOfTypes("")); err != nil {
 		return err
 	}
 	for _, f := range a.cat().Functions() {

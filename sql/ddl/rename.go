@@ -85,7 +85,9 @@ func (a *applier) move(r *catalog.Relation, to sql.Name) error {
 			return err
 		}
 	}
-	a.followInBodies(from, to)
+	if err := (nameUsers{a}).followRelation(from, to); err != nil {
+		return err
+	}
 	var changed []*catalog.Relation
 	for _, other := range a.cat().Mentioning(from) {
 		if twin := retarget(other, from, to); twin != nil {

@@ -484,10 +484,10 @@ func (a *applier) grantRoutines(s *sql.Grant, kind string, inSchemas bool) error
 	return nil
 }
 
-// changeRoutines applies change to a copy of each of the database's routines, and keeps those that
+// changeRoutines applies change to a copy of each routine that has a mention, and keeps those that
 // it reports as changed.
-func (a *applier) changeRoutines(change func(*catalog.Function) bool) {
-	for _, f := range a.cat().Functions() {
+func (a *applier) changeRoutines(m catalog.Mention, change func(*catalog.Function) bool) {
+	for _, f := range a.cat().FunctionsMentioning(m) {
 		if next := *f; change(&next) {
 			a.edit.PutFunction(&next)
 		}

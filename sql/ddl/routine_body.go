@@ -90,8 +90,11 @@ func (a *applier) bindBody(f *catalog.Function, body []sql.Statement) error {
 			return err
 		}
 		if f.Standard != "" {
-			qualifyCalls(env.Meanings)
+			qualifyCalls(stmt, env.Meanings)
 			a.qualifyNames(stmt)
+			if err := (nameUsers{a}).qualifyConstants(stmt); err != nil {
+				return err
+			}
 		}
 	}
 	return a.checkResult(f, last)
@@ -153,15 +156,21 @@ func (a *applier) checkResult(f *catalog.Function, last *plan.Query) error {
 
 // qualifyCalls writes the schema into each call that has resolved to a user's function, so that a
 // stored text means the same under any search path.
-func qualifyCalls(m *plan.Meanings) {
-	for literal, object := range m.SearchObjects {
-		literal.Text = object.Name.String()
-	}
-	for e, fn := range m.Calls {
-		if call, ok := e.(*sql.FuncCall); ok && fn.Routine != nil {
-			call.Name = sql.Name{plan.RoutineOf(fn).Schema, fn.Name}
+// It leaves out what m says of the trees of the catalog, such as the queries of views, which all sessions share.
+func qualifyCalls[T any](tree T, m *plan.Meanings) {
+	sql.Inspect(tree, func(n any) bool {
+		switch n := n.(type) {
+		case *sql.Literal:
+			if object, ok := m.SearchObjects[n]; ok {
+				n.Text = object.Name.String()
+			}
+		case *sql.FuncCall:
+			if fn := m.Calls[n]; fn != nil && fn.Routine != nil {
+				n.Name = sql.Name{plan.RoutineOf(fn).Schema, fn.Name}
+			}
 		}
-	}
+		return true
+	})
 }
 
 // qualifyCallsIn applies qualifyCalls to an expression over the columns of rel, which may be nil.
@@ -169,5 +178,5 @@ func (a *applier) qualifyCallsIn(e sql.Expr, rel *catalog.Relation) {
 	env := a.bind()
 	env.Meanings = &plan.Meanings{}
 	_, _ = plan.BindExpr(e, rel, types.Type{}, env) // the caller binds it again and reports errors
-	qualifyCalls(env.Meanings)
+	qualifyCalls(e, env.Meanings)
 }

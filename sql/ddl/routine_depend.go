@@ -111,22 +111,21 @@ func (a *applier) textsOf(r *catalog.Relation) (out []storedText) {
 	return out
 }
 
-// textsOfTypes lists the texts of domains and the defaults of parameters.
-func (a *applier) textsOfTypes() (out []storedText) {
-	for _, old := range a.cat().Domains() {
+// textsOfTypes lists the texts of domains and the defaults of parameters. It leaves out the objects
+// in whose texts an unqualified name cannot occur, unless that is empty.
+func (a *applier) textsOfTypes(name string) (out []storedText) {
+	for _, old := range a.cat().DomainsMentioning(catalog.Mention{Name: name}) {
 		d := *old
 		d.Checks = slices.Clone(d.Checks)
 		save := func() error { saved := d; a.edit.PutDomain(&saved); return a.renewDomain(&saved, Fill{}) }
-		whole := dependent{what: "type " + d.Name, drop: func() error { return a.dropDomain(old, true) }}
+		whole := dependent{what: "type " + d.Name, of: d.OID, drop: func() error { return a.dropDomain(old, true) }}
 		out = append(out, storedText{whole, d.OID, &d.Default, save, valueOver(nil, d.Type)})
 		for i, c := range d.Checks {
-			check := dependent{what: "constraint " + c.Name, drop: func() error {
-				return a.alterDomain(&sql.AlterDomain{Name: sql.Name{d.Schema, d.Name}, Kind: "drop", Constraint: sql.Constraint{Name: c.Name}})
-			}}
+			check := dependent{what: "constraint " + c.Name, of: d.OID, drop: func() error { return nameUsers{a}.dropCheck(d.OID, c.Name) }}
 			out = append(out, storedText{check, d.OID, &d.Checks[i].Expr, save, exprOver(d.Row())})
 		}
 	}
-	for _, old := range a.cat().Functions() {
+	for _, old := range a.cat().FunctionsMentioning(catalog.Mention{Name: name}) {
 		f := *old
 		f.Params = slices.Clone(f.Params)
 		save := func() error { saved := f; a.edit.PutFunction(&saved); return nil }
@@ -147,11 +146,11 @@ type callSite struct {
 
 // callSites finds the stored texts that call a function, and not merely one of its overloads.
 func (a *applier) callSites(f *catalog.Function) (out []callSite) {
-	texts := a.textsOfTypes()
+	name := sql.Name{f.Schema, f.Name}
+	texts := a.textsOfTypes(f.Name)
 	for _, r := range a.cat().Calling(f) {
 		texts = append(texts, a.textsOf(r)...)
 	}
-	name := sql.Name{f.Schema, f.Name}
 	for _, t := range texts {
 		if !strings.Contains(*t.text, name.String()) {
 			continue
@@ -270,11 +269,7 @@ func (a *applier) dropRoutine(f *catalog.Function, cascade bool) error {
 	}
 	a.dropping[f.OID] = true
 	deps := aggregateDefiner{a}.supportedBy(f)
-	add := func(d dependent) {
-		if !slices.ContainsFunc(deps, func(o dependent) bool { return o.what == d.what }) {
-			deps = append(deps, d)
-		}
-	}
+	add := func(d dependent) { deps = withDependents(deps, []dependent{d}) }
 	for _, site := range a.callSites(f) {
 		if r, ok := a.cat().ByOID(site.oid); ok && r.Hidden { // a shadow or retired copy of a table
 			if err := site.drop(); err != nil {
@@ -307,12 +302,12 @@ func (a *applier) dropRoutine(f *catalog.Function, cascade bool) error {
 }
 
 func (a *applier) routineDependent(f *catalog.Function) dependent {
-	return dependent{what: "function " + a.cat().Signature(f, a.env.SearchPath), drop: func() error { return a.dropRoutine(f, true) }}
+	return dependent{what: "function " + a.cat().Signature(f, a.env.SearchPath), of: f.OID, drop: func() error { return a.dropRoutine(f, true) }}
 }
 
-// routinesWhere lists the routines that match as dependents.
-func (a *applier) routinesWhere(matches func(*catalog.Function) bool) (out []dependent) {
-	for _, f := range a.cat().Functions() {
+// routinesWhere lists the routines that have a mention and match, as dependents.
+func (a *applier) routinesWhere(m catalog.Mention, matches func(*catalog.Function) bool) (out []dependent) {
+	for _, f := range a.cat().FunctionsMentioning(m) {
 		if matches(f) {
 			out = append(out, a.routineDependent(f))
 		}
@@ -323,7 +318,7 @@ func (a *applier) routinesWhere(matches func(*catalog.Function) bool) (out []dep
 // routinesUsing lists the routines that take or return a type, or an array of it: an enumerated
 // type, a domain, or the row type of the relation with that OID.
 func (a *applier) routinesUsing(oid types.OID) []dependent {
-	return a.routinesWhere(func(f *catalog.Function) bool {
+	return a.routinesWhere(catalog.Mention{OID: oid}, func(f *catalog.Function) bool {
 		return f.Uses(func(t catalog.TypeRef) bool {
 			return t.Row == oid || t.Domain == oid || t.Type.OID == oid || types.ElemOf(t.Type.OID) == oid
 		})
@@ -342,26 +337,4 @@ func rewrittenBody(f *catalog.Function, change func(any)) (source string, change
 		before, after = append(before, p.Statement), append(after, applied(p.Statement, change))
 	}
 	return printStatements(after), printStatements(after) != printStatements(before)
-}
-
-// routinesNaming lists the routines whose standard bodies name a relation.
-func (a *applier) routinesNaming(r *catalog.Relation) []dependent {
-	return a.routinesWhere(func(f *catalog.Function) bool {
-		_, names := rewrittenBody(f, relationRenamer(sql.Name{r.Schema, r.Name}, sql.Name{""}))
-		return names
-	})
-}
-
-// followInBodies gives a relation its new name in standard bodies. The old one stays as its alias.
-func (a *applier) followInBodies(from, to sql.Name) {
-	rename := relationRenamer(from, to)
-	a.changeRoutines(func(f *catalog.Function) (changed bool) {
-		f.Source, changed = rewrittenBody(f, func(n any) {
-			if t, ok := n.(*sql.Table); ok && t.Alias == nil && slices.Equal(t.Name, from) {
-				t.Alias = &sql.Alias{Name: from[1]}
-			}
-			rename(n)
-		})
-		return changed
-	})
 }

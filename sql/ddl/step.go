@@ -10,7 +10,7 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// Step is one catalog change of an online placement operation. A router sends it to all shards as
+// Step is one catalog change of an online placement operation or a repair. A router sends it to all shards as
 // JSON, after it has checked the user's privileges. No step takes longer for a larger table.
 type Step struct {
 	Kind  StepKind  `json:"kind"`
@@ -27,6 +27,7 @@ type Step struct {
 	KeepUpper bool      `json:"keepUpper,omitempty"` // SplitRange, MergeRanges: the rows are above Value
 	Bounds    [2]string `json:"bounds,omitzero"`     // DropRange: what the caller takes the range's bounds to be
 	Unit      uint32    `json:"unit,omitempty"`      // ForgetRange
+	Index     types.OID `json:"index,omitempty"`     // MarkDamaged, MarkSound
 
 	Protocol protocol.Version `json:"protocol,omitempty"` // as in Env
 }
@@ -46,6 +47,9 @@ const (
 	MergeRanges   StepKind = "merge"   // remove the split point Value; one side must be empty
 	DropRange     StepKind = "drop"    // remove the range that ends at Value, with its rows
 	ForgetRange   StepKind = "forget"  // the rows of the dropped range Unit are deleted
+	MarkDamaged   StepKind = "damaged" // reads stop relying on the global index of Index
+	MarkSound     StepKind = "sound"   // they rely on it again
+	MarkRebuilt   StepKind = "rebuilt" // the branch's Table can no longer be compared with its origin
 )
 
 // ApplyStep makes the next catalog. Like Apply, it is a pure function. It takes only Bind from env.
@@ -83,6 +87,15 @@ func (a *applier) step(rel *catalog.Relation, step Step) error {
 	case ForgetRange:
 		next := rel.Clone()
 		next.Placement.DroppedRanges = slices.DeleteFunc(next.Placement.DroppedRanges, func(n uint32) bool { return n == step.Unit })
+		return a.edit.ReplaceRelation(next)
+	case MarkRebuilt:
+		a.edit.PutDatabase(withRebuilt(a.before.Database(), rel.OID))
+		return nil
+	case MarkDamaged, MarkSound:
+		next := rel.Clone()
+		if x, ok := next.IndexByOID(step.Index); ok && x.Global != 0 {
+			x.GlobalDamaged = step.Kind == MarkDamaged
+		}
 		return a.edit.ReplaceRelation(next)
 	}
 	if rel.Transition == nil || rel.Transition.Source != step.State.Source {

@@ -110,6 +110,7 @@ func exchangeStorage(a, b *catalog.Relation) {
 		y := b.AllIndexes()[i]
 		x.Storage, y.Storage = y.StorageID(), x.StorageID()
 		x.Global, y.Global = y.Global, x.Global
+		x.GlobalDamaged, y.GlobalDamaged = y.GlobalDamaged, x.GlobalDamaged
 	}
 }
 

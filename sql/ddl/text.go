@@ -1,6 +1,7 @@
 package ddl
 
 import (
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -125,6 +126,23 @@ func isSequenceFunction(n sql.Name) bool {
 	return false
 }
 
+// qualifyRegclass replaces a relation's name in a regclass constant. It makes the argument of a sequence
+// function such a constant, which a walk of the tree visits next.
+func qualifyRegclass(node any, qualify func(*sql.Literal) *sql.Literal) {
+	switch n := node.(type) {
+	case *sql.FuncCall:
+		if isSequenceFunction(n.Name) && len(n.Args) > 0 {
+			if lit, ok := n.Args[0].(*sql.Literal); ok && lit.Kind == 's' {
+				n.Args[0] = &sql.Cast{Arg: lit, Type: regclass, At: lit.At}
+			}
+		}
+	case *sql.Cast:
+		if lit, ok := n.Arg.(*sql.Literal); ok && lit.Kind == 's' && isRegclass(n.Type) {
+			n.Arg = qualify(lit)
+		}
+	}
+}
+
 // qualifyText resolves a relation named in a string constant and writes its full name.
 func (a *applier) qualifyText(lit *sql.Literal, failed *error) *sql.Literal {
 	r, err := a.textRelation(lit.Text)
@@ -135,8 +153,13 @@ func (a *applier) qualifyText(lit *sql.Literal, failed *error) *sql.Literal {
 	return &sql.Literal{Kind: 's', Text: sql.Name{r.Schema, r.Name}.String(), At: lit.At}
 }
 
+var bareWord = regexp.MustCompile(`^[A-Za-z_]\w*$`)
+
 // textRelation resolves a relation named as in the input of regclass.
 func (a *applier) textRelation(text string) (*catalog.Relation, error) {
+	if bareWord.MatchString(text) { // here also a keyword needs no quotes
+		return a.cat().Resolve(a.env.SearchPath, sql.Name{types.TruncateName(strings.ToLower(text))})
+	}
 	e, err := sql.ParseExpr(text)
 	if ref, ok := e.(*sql.ColumnRef); ok && err == nil {
 		return a.cat().Resolve(a.env.SearchPath, ref.Parts)

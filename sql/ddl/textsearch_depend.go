@@ -27,7 +27,7 @@ func (s searchDefiner) uses(objects ...tsearch.Definition) (out []searchUse) {
 	if len(objects) == 0 {
 		return nil
 	}
-	texts := s.textsOfTypes()
+	texts := s.textsOfTypes("")
 	for _, r := range slices.Collect(s.cat().Relations()) {
 		if !r.Virtual && r.Kind != catalog.KindIndex {
 			texts = append(texts, s.textsOf(r)...)

@@ -194,7 +194,7 @@ func (a *applier) setTriggerWhen(t *catalog.Trigger, r *catalog.Relation, when s
 		}
 		return err == nil
 	})
-	qualifyCalls(env.Meanings)
+	qualifyCalls(when, env.Meanings)
 	t.When = sql.PrintExpr(applied(when, func(n any) {
 		if cast, ok := n.(*sql.Cast); ok {
 			cast.Type = a.qualifyType(cast.Type)

@@ -157,7 +157,7 @@ func (a *applier) spellOut(q *sql.Select) error {
 	if _, err := plan.Bind(q, env); err != nil {
 		return err
 	}
-	qualifyCalls(env.Meanings)
+	qualifyCalls(q, env.Meanings)
 	for _, fn := range env.Meanings.Calls {
 		a.needsFunction(fn)
 	}
@@ -300,17 +300,11 @@ func (e *expander) subqueries(q *sql.Select, ctes []sql.CTE) (err error) {
 				keep = 1
 			}
 			n.Parts = n.Parts[max(0, len(n.Parts)-keep):]
-		case *sql.FuncCall:
-			if isSequenceFunction(n.Name) && len(n.Args) > 0 {
-				if lit, ok := n.Args[0].(*sql.Literal); ok && lit.Kind == 's' {
-					n.Args[0] = &sql.Cast{Arg: lit, Type: regclass, At: lit.At} // qualified as a cast below
-				}
-			}
 		case *sql.Cast:
 			n.Type = e.qualifyType(n.Type)
-			if lit, ok := n.Arg.(*sql.Literal); ok && lit.Kind == 's' && isRegclass(n.Type) && err == nil {
-				n.Arg = e.qualifyText(lit, &err)
-			}
+		}
+		if err == nil {
+			qualifyRegclass(n, func(lit *sql.Literal) *sql.Literal { return e.qualifyText(lit, &err) })
 		}
 		return err == nil
 	}

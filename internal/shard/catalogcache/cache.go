@@ -88,6 +88,9 @@ func (c *Cache) LoadLocked(ts hlc.Timestamp, written Write, prepare func(Change)
 		if err == nil {
 			c.recent = append(slices.Clone(c.recent[:len(c.recent)-1]), next)
 		}
+		if err == nil && written.Empty() {
+			err = c.fillGaps()
+		}
 		return err
 	}
 	if next == nil {
@@ -136,6 +139,20 @@ func (c *Cache) readBetween(known, next hlc.Timestamp) ([]*catalog.Catalog, erro
 	}
 	slices.Reverse(found)
 	return found, nil
+}
+
+// fillGaps adds the catalogs whose marks have arrived after a newer one. A copy from another shard sends
+// them from the newest to the oldest, in any number of records.
+func (c *Cache) fillGaps() error {
+	for i := len(c.recent) - 1; i > 0; i-- {
+		between, err := c.readBetween(hlc.Timestamp(c.recent[i-1].Version()), hlc.Timestamp(c.recent[i].Version()))
+		if err != nil {
+			return err
+		}
+		c.recent = slices.Concat(c.recent[:i], between, c.recent[i:])
+	}
+	c.recent = c.recent[max(0, len(c.recent)-Kept):]
+	return nil
 }
 
 // readBelow reads the newest catalog below a version, or returns nil if that is known.

@@ -121,6 +121,37 @@ func TestSkippedVersionsAreRead(t *testing.T) {
 	}
 }
 
+// TestMarksArriveInParts copies a catalog's history as a joining shard gets it: the rows, and then the marks
+// from the newest to the oldest.
+func TestMarksArriveInParts(t *testing.T) {
+	from, _ := start(t)
+	for range 4 {
+		from.addRole()
+	}
+	h, c := start(t)
+	h.load(c, Write{})
+	h.at = from.at
+	ingest := func(b *storage.Batch) {
+		h.at += 10
+		must(t, h.store.Apply(storage.Position{Term: 1, LSN: wal.LSN(h.at)}, storage.Commit(h.at, b)))
+		h.load(c, Write{})
+	}
+	var rows storage.Batch
+	must(t, from.store.EachToCopy([]byte{tablecodec.CatalogTag}, []byte{tablecodec.CatalogTag + 1}, func(v storage.Version) error {
+		rows.PutVersion(v)
+		return nil
+	}))
+	ingest(&rows)
+	for at := hlc.Timestamp(50); at > 10; at -= 10 {
+		var mark storage.Batch
+		mark.PutVersion(storage.Version{Key: MarkKey, Time: at, WriteTime: at})
+		ingest(&mark)
+	}
+	for n := 1; n <= 5; n++ {
+		wantVersion(t, c.RecentAt(hlc.Timestamp(10*n)), n)
+	}
+}
+
 func TestVersionIsHiddenUntilPrepared(t *testing.T) {
 	h, c := start(t)
 	h.load(c, Write{})

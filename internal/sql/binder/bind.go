@@ -13,20 +13,24 @@ import (
 type Statement struct {
 	Root ir.Node
 	// Env is the environment as the binder has completed it, for the later phases.
-	Env         Env
-	ParamTypes  []types.OID         // as given or inferred
-	Relations   []*catalog.Relation // all that it reads or writes, views expanded
-	Permissions []*Permission
-	Volatile    bool // it calls a volatile function
-	OfServer    bool // it calls one about the server that the client is connected to
-	Barriers    bool // the plan has security barriers, which the optimizer must lower
+	Env          Env
+	ParamTypes   []types.OID         // as given or inferred
+	Relations    []*catalog.Relation // all that it reads or writes, views expanded
+	Permissions  []*Permission
+	Dependencies []types.OID // see catalog.Dependencies
+	Volatile     bool        // it calls a volatile function
+	OfServer     bool        // it calls one about the server that the client is connected to
+	Barriers     bool        // the plan has security barriers, which the optimizer must lower
 }
 
 // Bind binds a query or a writing statement. Errors carry PostgreSQL's SQLSTATE and, as
 // Position, the byte offset in the statement plus one.
 func Bind(stmt sql.Statement, env Env, w *ir.Budget) (Statement, error) {
 	b := newBinderWithin(env, w)
+	var dependencies *catalog.Dependencies
+	b.env.Catalog, dependencies = env.Catalog.Recording()
 	root, err := b.statement(stmt)
+	b.env.Catalog = env.Catalog
 	if err = cmp.Or(env.Catalog.CheckLabels(b.relations), err); err != nil {
 		return Statement{}, err
 	}
@@ -36,7 +40,7 @@ func Bind(stmt sql.Statement, env Env, w *ir.Budget) (Statement, error) {
 	}
 	return Statement{
 		Root: b.fillParams(root), Env: b.env, ParamTypes: params,
-		Relations: b.relations, Permissions: b.permissions,
+		Relations: b.relations, Permissions: b.permissions, Dependencies: dependencies.End(),
 		Volatile: b.volatile, OfServer: b.ofServer, Barriers: b.barriers,
 	}, nil
 }
@@ -150,15 +154,16 @@ func newBinderWithin(env Env, w *ir.Budget) *binder {
 
 // block is one query block: a SELECT without its set operations, or a writing statement.
 type block struct {
-	b      *binder
-	frame  *frame
-	scope  *scope
-	hidden *scope // FROM items that exist but cannot be named here
-	ctes   *cteScope
-	clause clause
-	locks  []sql.Locking // FOR UPDATE and its like
-	recurs bool          // FROM has the recursive query that the block is part of
-	around *sql.Select   // the query of FROM; nil when it is another statement
+	b         *binder
+	frame     *frame
+	scope     *scope
+	hidden    *scope // FROM items that exist but cannot be named here
+	enclosing *block // its hidden items explain errors; nil at the top
+	ctes      *cteScope
+	clause    clause
+	locks     []sql.Locking // FOR UPDATE and its like
+	recurs    bool          // FROM has the recursive query that the block is part of
+	around    *sql.Select   // the query of FROM; nil when it is another statement
 
 	aggs       []ir.AggCall
 	aggKeys    map[string]int
@@ -213,12 +218,12 @@ func (b *binder) topBlock() *block {
 
 // inner is a block in the same frame: a subquery in FROM, an arm of a set operation.
 func (k *block) inner() *block {
-	return &block{b: k.b, frame: k.frame, ctes: k.ctes, clause: clauseSelect}
+	return &block{b: k.b, enclosing: k, frame: k.frame, ctes: k.ctes, clause: clauseSelect}
 }
 
 // framed is a block with a frame of its own, whose outer names are found by up.
 func (k *block) framed(up func(sql.Name) (*scopeCol, error)) *block {
-	return &block{b: k.b, frame: &frame{up: up, parent: k.frame}, ctes: k.ctes, clause: clauseSelect}
+	return &block{b: k.b, enclosing: k, frame: &frame{up: up, parent: k.frame}, ctes: k.ctes, clause: clauseSelect}
 }
 
 func (b *binder) statement(stmt sql.Statement) (ir.Node, error) {

@@ -38,6 +38,21 @@ func noFunction(name sql.Name, args []ir.Expr) error {
 	return types.Errorf("42883", "function %s) does not exist", text).WithHint("%s", hint)
 }
 
+// aggregateClause names a part of a call that only an aggregate may have, or returns "".
+func aggregateClause(f *sql.FuncCall) string {
+	switch {
+	case f.Star:
+		return "(*)"
+	case f.Distinct:
+		return "DISTINCT"
+	case len(f.OrderBy) > 0:
+		return "ORDER BY"
+	case f.Filter != nil:
+		return "FILTER"
+	}
+	return ""
+}
+
 // funcCall binds a call of a function, aggregate or window function.
 func (k *block) funcCall(f *sql.FuncCall) (ir.Expr, error) {
 	if f.Over != nil {
@@ -64,21 +79,10 @@ func (k *block) funcCall(f *sql.FuncCall) (ir.Expr, error) {
 			return nil, err
 		}
 	}
-	what := ""
-	switch {
-	case f.Star:
-		what = "(*)"
-	case f.Distinct:
-		what = "DISTINCT"
-	case len(f.OrderBy) > 0:
-		what = "ORDER BY"
-	case f.Filter != nil:
-		what = "FILTER"
-	}
 	if f.Within {
 		return nil, k.notOrderedSet(f)
 	}
-	if what != "" {
+	if what := aggregateClause(f); what != "" {
 		return nil, types.Errorf("42809", "%s specified, but %s is not an aggregate function", what, f.Name)
 	}
 	saved := k.setOK
@@ -188,6 +192,9 @@ func (k *block) finishCall(c *ir.Call) (ir.Expr, error) {
 		k.b.volatile = true
 	}
 	k.b.ofServer = k.b.ofServer || c.Fn.OfServer()
+	if c.Fn.ReadsDefinitions() {
+		k.b.env.Catalog.DependOnAll()
+	}
 	if c.Fn.Name == "pg_collation_for" && c.Fn.Routine == nil {
 		return collator{k}.collationFor(c), nil
 	}

@@ -53,6 +53,9 @@ func (k *block) coerce(x ir.Expr, to types.Type, context byte) (ir.Expr, error) 
 		defer o.coercion(k.b.env.Meanings.current, x, to)()
 	}
 	from := x.Type()
+	if _, literal := x.(*ir.Const); builtin.ReadsName(from.OID, to.OID) && !(literal && from.OID == types.UnknownOID && to.OID == types.RegclassOID) {
+		k.b.env.Catalog.DependOnAll() // only readLiteral looks the name up in this catalog
+	}
 	if row, ok := x.(*ir.Row); ok && from.OID == types.RecordOID && types.CompositeOf(to.OID) != nil {
 		row, err := coerceFields(k, row, types.CompositeOf(to.OID), context)
 		return &ir.Cast{Arg: row, Typ: to, Explicit: context == 'e'}, err

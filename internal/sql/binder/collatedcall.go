@@ -212,6 +212,7 @@ func (c collator) passTo(r *catalog.Routine, args []ir.Expr) error {
 	case d.strength == explicitConflict:
 		_, err := c.order(d)
 		return err
+	case r.Standard != "": // its body has the collations of its creation
 	case d.strength != implicitConflict && d.name != "" && d.order != c.named("").order:
 		r.Collation, r.OnShards = d.name, false
 	}

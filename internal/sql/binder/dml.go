@@ -48,7 +48,8 @@ func (k *block) behind(t *sql.Table, alias, verb, letter string) (*written, erro
 	}
 	w := &written{rel: rel, alias: alias, schema: schema, only: t.Only, catalog: k.b.env.Catalog, partitions: partitionsOf(k.b, rel)}
 	w.need, w.security = secureTarget(k.b, rel, letter)
-	return w, nil
+	w.typed, err = k.b.withDomains(rel)
+	return w, err
 }
 
 // generate adds the values of generated columns, computed from the others.

@@ -136,7 +136,8 @@ func (k *block) domainsOf(rel *catalog.Relation, set []ir.Assign) ([]ir.Check, e
 	return out, nil
 }
 
-// withDomains returns a view with the domains of the table columns that it shows, and any other relation as it is.
+// withDomains returns a view with the domains of the table columns that it shows and with the collations of
+// its columns, neither of which the catalog stores. It returns any other relation as it is.
 func (b *binder) withDomains(rel *catalog.Relation) (*catalog.Relation, error) {
 	if rel.Kind != catalog.KindView || rel.ViewQuery() == nil {
 		return rel, nil
@@ -155,6 +156,7 @@ func (b *binder) withDomains(rel *catalog.Relation) (*catalog.Relation, error) {
 	}
 	typed := rel.Clone()
 	for i, c := range n.Cols()[:len(rel.Columns)] {
+		typed.Columns[i].Collation = c.Collation
 		base, ok := env.Catalog.ByOID(c.Table)
 		if !ok || c.Num <= 0 {
 			continue

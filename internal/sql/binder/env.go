@@ -44,6 +44,9 @@ type Env struct {
 	ParamTypes []types.OID
 	// Spread says that a router asks: rows of several shards have to travel to be joined.
 	Spread bool
+	// LargestShare returns the greatest fraction of a hash-placed table's rows that one shard has. If it is
+	// nil or returns 0, plans assume a half.
+	LargestShare func() float64
 	// Fires reports that the statement fires triggers, as only those of a client's session do.
 	Fires bool
 	// Variables are those of the routine that the statement belongs to; nil for none.

@@ -322,6 +322,11 @@ func (k *block) noColumn(parts sql.Name) error {
 	name := parts[len(parts)-1]
 	if len(parts) == 1 {
 		e := types.Errorf("42703", "column %q does not exist", name)
+		for in := k; in != nil; in = in.enclosing {
+			if table := in.hidden.tableWith(name); table != "" {
+				return e.WithHint("There is a column named %q in table %q, but it cannot be referenced from this part of the query.", name, table)
+			}
+		}
 		if k.scope == nil {
 			return e
 		}
@@ -330,12 +335,30 @@ func (k *block) noColumn(parts sql.Name) error {
 	return k.noTable(parts[:len(parts)-1])
 }
 
+// tableWith returns the name of a FROM item that has a column, or "". s may be nil.
+func (s *scope) tableWith(column string) string {
+	if s == nil {
+		return ""
+	}
+	for _, t := range s.tables {
+		for _, c := range t.cols {
+			if c.name == column && t.name != "" {
+				return t.name
+			}
+		}
+	}
+	return ""
+}
+
 // noTable is the error for a FROM item that nothing knows by this name.
 func (k *block) noTable(qualifier sql.Name) error {
 	name := qualifier[len(qualifier)-1]
 	invalid := types.Errorf("42P01", "invalid reference to FROM-clause entry for table %q", name)
-	if k.hidden != nil {
-		if t, err := k.hidden.table(qualifier); err == nil && t != nil {
+	for in := k; in != nil; in = in.enclosing {
+		if in.hidden == nil {
+			continue
+		}
+		if t, err := in.hidden.table(qualifier); err == nil && t != nil {
 			return invalid.WithHint("There is an entry for table %q, but it cannot be referenced from this part of the query.", name)
 		}
 	}

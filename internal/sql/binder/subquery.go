@@ -240,8 +240,15 @@ func (k *block) addSet(call *ir.Call) (ir.Expr, error) {
 	if k.inAgg {
 		return nil, types.Errorf("0A000", "aggregate function calls cannot contain set-returning function calls")
 	}
-	k.sets = append(k.sets, call)
-	return collator{k}.inherit(&ir.SetRef{Index: len(k.sets) - 1, Typ: call.Typ}, call.Args...), nil
+	i := -1
+	if k.clause == clauseOrderBy || k.clause == clauseDistinctOn { // it may mean an item of the select list
+		key := ir.Key(call)
+		i = slices.IndexFunc(k.sets, func(other ir.Expr) bool { return ir.Key(other) == key })
+	}
+	if i < 0 {
+		i, k.sets = len(k.sets), append(k.sets, call)
+	}
+	return collator{k}.inherit(&ir.SetRef{Index: i, Typ: call.Typ}, call.Args...), nil
 }
 
 // aggCall binds the call of an aggregate, its arguments over the FROM row.

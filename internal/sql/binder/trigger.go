@@ -21,7 +21,11 @@ func bindTriggers(b *binder, rel *catalog.Relation, event catalog.TriggerType, s
 	if !b.env.Fires || len(rel.Triggers) == 0 {
 		return nil, nil
 	}
-	out, found := &ir.Triggers{Rel: rel, Event: event}, false
+	typed, err := b.withDomains(rel) // for the collations of NEW and OLD
+	if err != nil {
+		return nil, err
+	}
+	out, found := &ir.Triggers{Rel: typed, Event: event}, false
 	for i := range rel.Triggers {
 		def := &rel.Triggers[i]
 		if rel.Partitioned() && def.Type.Has(catalog.TriggerRow) { // its leaves have copies
@@ -40,7 +44,6 @@ func bindTriggers(b *binder, rel *catalog.Relation, event catalog.TriggerType, s
 	if !found {
 		return nil, nil
 	}
-	var err error
 	if len(out.BeforeRow) > 0 && event != catalog.TriggerDelete {
 		out.Generated, err = b.topBlock().regenerate(nil, rel)
 	}

@@ -18,6 +18,7 @@ import (
 type written struct {
 	catalog  *catalog.Catalog
 	rel      *catalog.Relation
+	typed    *catalog.Relation // rel with the collations of a view's columns; may be nil
 	alias    string
 	schema   string          // "" when the statement gives an alias
 	need     *Permission     // on the table itself
@@ -44,8 +45,8 @@ type viewCond struct {
 func (w *written) scope() *scope { return w.scopeAs(w.alias) }
 
 func (w *written) scopeAs(alias string) *scope {
-	sc := relationScope(w.rel, alias).asked(w.need)
-	sc.tables[0].schema, sc.tables[0].catalog = w.schema, w.catalog
+	sc := relationScope(cmp.Or(w.typed, w.rel), alias).asked(w.need)
+	sc.tables[0].rel, sc.tables[0].schema, sc.tables[0].catalog = w.rel, w.schema, w.catalog
 	if w.view != nil {
 		t := *sc.tables[0]
 		t.rel, t.cols = w.view, w.cols

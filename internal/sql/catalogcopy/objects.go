@@ -107,7 +107,7 @@ func detach(r *catalog.Relation) {
 	// indexes of sort keys, for the target's default collation.
 	r.Indexes = slices.DeleteFunc(r.Indexes, func(x *catalog.Index) bool { return x.Filling && x.Unique || x.Sorts != "" })
 	for _, x := range r.AllIndexes() {
-		x.Global, x.GlobalFilling, x.Filling, x.Unbuilt = 0, false, false, false
+		x.Global, x.GlobalFilling, x.GlobalDamaged, x.Filling, x.Unbuilt = 0, false, false, false, false
 	}
 	for i := range r.Columns {
 		r.Columns[i].Missing = "" // loaded rows have all columns

@@ -25,6 +25,12 @@ const (
 	stepsPerSchema = 100
 )
 
+// postgresFaults lists the seeds for which PostgreSQL 15 gives a wrong answer.
+var postgresFaults = map[int]string{
+	458: "ignores the condition of a security barrier view whose base view has an INSTEAD OF trigger",
+	633: "keeps a stale generated column when a row moves to a partition whose BEFORE INSERT trigger changes its input",
+}
+
 // TestWrites draws schemas and writes, and runs them on a cluster and on PostgreSQL, or without
 // HELIOS_POSTGRES on a shard in its place. Every fourth schema runs on all three. After each step it
 // compares the answer, all tables and what the triggers have logged. A failure is shrunk and printed.
@@ -53,7 +59,10 @@ func TestWrites(t *testing.T) {
 	for seed := *firstSchema; seed < *firstSchema+count; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			r := &writeRun{t: t, sides: sides, counts: &total}
-			if seed%4 != 0 {
+			if fault, wrong := postgresFaults[seed]; wrong && len(sides) == 3 {
+				t.Log("compared with a shard, because PostgreSQL ", fault)
+				r.sides = sides[1:]
+			} else if seed%4 != 0 {
 				r.sides = sides[:2]
 			}
 			steps := drawWrites(uint64(seed), stepsPerSchema)

@@ -40,3 +40,15 @@ SELECT id FROM doc WHERE tags @> '{a1}' ORDER BY e <-> '[1,2,5]' LIMIT 5;
 ALTER TABLE doc DETACH PARTITION doc_3;
 DROP INDEX doc_e, doc_tags;
 SELECT tablename, count(*) FROM pg_indexes WHERE schemaname = current_schema() GROUP BY 1 ORDER BY 1;
+
+-- The foreign keys of partitions do not keep DROP from removing the tables that it names.
+CREATE TABLE kin (id int PRIMARY KEY, up int, other int) PARTITION BY LIST (id);
+CREATE TABLE kin_1 PARTITION OF kin FOR VALUES IN (1);
+CREATE TABLE kin_2 PARTITION OF kin DEFAULT;
+CREATE TABLE kith (id int PRIMARY KEY);
+ALTER TABLE kin_2 ADD FOREIGN KEY (up) REFERENCES kin, ADD FOREIGN KEY (other) REFERENCES kith, ADD FOREIGN KEY (up) REFERENCES kin_1;
+DROP TABLE kith;
+BEGIN; DROP TABLE kin; INSERT INTO kith VALUES (1); DELETE FROM kith; ROLLBACK;
+ROLLBACK;
+DROP TABLE kith, kin;
+SELECT to_regclass('kith'), to_regclass('kin_2');

@@ -30,3 +30,14 @@ INSERT INTO member (id, login) VALUES (3, 'ROOT');
 CREATE TABLE guest (login text COLLATE any_case CHECK (NOT called(login)), admin boolean GENERATED ALWAYS AS (inlined(login)) STORED);
 INSERT INTO guest VALUES ('ROOT');
 INSERT INTO guest VALUES ('ADMIN') RETURNING *;
+
+-- The columns of a view keep their collations when triggers carry out its writes.
+CREATE VIEW shown AS SELECT id, name FROM member;
+CREATE VIEW above AS SELECT * FROM shown;
+CREATE FUNCTION pretend() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RETURN coalesce(NEW, OLD); END $$;
+CREATE TRIGGER pretend INSTEAD OF INSERT OR UPDATE OR DELETE ON shown FOR EACH ROW EXECUTE FUNCTION pretend();
+UPDATE shown SET id = id WHERE name < 'b' RETURNING id;
+DELETE FROM above WHERE name < 'b' RETURNING id;
+INSERT INTO shown VALUES (7, 'Z') RETURNING name < 'b';
+CREATE OR REPLACE FUNCTION pretend() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RETURN CASE WHEN NEW.name < 'b' THEN NEW END; END $$;
+INSERT INTO shown VALUES (7, 'Z'), (8, 'a') RETURNING id;

@@ -156,3 +156,7 @@ CREATE UNIQUE INDEX ON overloaded (folded(handle));
 INSERT INTO overloaded VALUES (1, 'Otter'), (2, 'Seal');
 CREATE FUNCTION folded(varchar) RETURNS text LANGUAGE sql IMMUTABLE AS $$SELECT 'same'$$;
 CREATE FUNCTION kind_of(int) RETURNS text LANGUAGE sql IMMUTABLE AS $$SELECT 'int'$$;
+
+-- A dump creates the sequence before the function whose body names it.
+CREATE SEQUENCE ticket_numbers;
+CREATE FUNCTION next_ticket() RETURNS bigint LANGUAGE sql RETURN nextval('ticket_numbers');
