@@ -43,6 +43,7 @@ var layers = map[string]layer{
 	"internal/threshold":          {-2, nil},
 	"internal/optional":           {-1, nil},
 	"internal/keyfile":            {0, nil},
+	"internal/keysort":            {0, nil},
 	"internal/retry":              {0, nil},
 	"internal/throttle":           {0, nil},
 	"internal/cluster/copystatus": {0, nil},
@@ -62,7 +63,7 @@ var layers = map[string]layer{
 	"sql":         {1, []string{"internal/sql/quote", "types"}},
 	"sql/builtin": {1, []string{"internal/sql/collation", "internal/sql/geometry", "internal/sql/ltree", "internal/sql/maxsim", "internal/sql/quote", "internal/sql/pgcrypto", "internal/sql/trigram", "internal/sql/tsearch", "distance", "types"}},
 	"storage":     {1, []string{"hlc", "internal/throttle", "wal"}},
-	"centroids":   {1, []string{"distance", "internal/throttle"}},
+	"centroids":   {1, []string{"distance", "internal/keysort", "internal/throttle"}},
 	"twophase":    {1, []string{"hlc"}},
 	"pgwire":      {1, []string{"internal/retry", "mux", "types"}},
 	"remote":      {1, []string{"internal/monitor/stmttrace", "internal/retry", "cluster", "internal/cluster/pgenv", "mux", "types"}},
@@ -73,7 +74,7 @@ var layers = map[string]layer{
 
 	"txn":         {2, []string{"internal/monitor/stmttrace", "internal/shard/serial", "internal/sql/tablelock", "hlc", "storage", "types"}},
 	"sql/catalog": {2, []string{"internal/sql/collation", "internal/sql/pghash", "internal/sql/tsearch", "sql", "types"}},
-	"vectorpart":  {2, []string{"centroids", "cluster", "distance", "internal/throttle"}},
+	"vectorpart":  {2, []string{"centroids", "cluster", "distance", "internal/keysort", "internal/throttle"}},
 	"vecindex":    {2, []string{"centroids", "distance"}},
 
 	"internal/cluster/balance":    {2, []string{"cluster", "hlc"}},
@@ -133,7 +134,7 @@ var layers = map[string]layer{
 
 	"internal/shard/logtail":  {6, []string{"internal/shard/record", "internal/shard/tablecodec", "hlc", "placement", "sql/catalog", "storage", "types", "wal"}},
 	"internal/shard/purge":    {6, []string{"internal/shard/tablecodec", "hlc", "storage"}},
-	"internal/shard/vecstore": {6, []string{"internal/shard/tablecodec", "internal/sql/maxsim", "internal/throttle", "distance", "hlc", "sql/catalog", "storage", "txn", "types", "vecindex"}},
+	"internal/shard/vecstore": {6, []string{"internal/shard/extsort", "internal/shard/tablecodec", "internal/sql/maxsim", "internal/throttle", "distance", "hlc", "sql/catalog", "storage", "txn", "types", "vecindex"}},
 
 	"internal/cluster/liveness":  {2, []string{"internal/retry", "cluster"}},
 	"internal/cluster/wallclock": {2, []string{"internal/retry"}},
@@ -144,7 +145,7 @@ var layers = map[string]layer{
 	}},
 
 	"session": {6, []string{
-		"internal/retry", "internal/sql/ddllock", "internal/sql/inverted", "internal/sql/tablelock",
+		"internal/retry", "internal/retry", "internal/sql/ddllock", "internal/sql/inverted", "internal/sql/tablelock",
 		"internal/sql/notify", "hlc", "placement", "internal/cluster/relay",
 		"internal/cluster/shardproto",
 		"internal/sql/catalogcopy",

@@ -95,7 +95,8 @@ type Shard struct {
 	// Pinned lists the slots that planners leave on this shard although its weight is 0.
 	Pinned []uint32 `json:"pinned,omitempty"`
 	// Yielding is set on the lowest serving shard while its duties pass to another shard. It then
-	// accepts no new advisory locks and no transactions that clients prepare.
+	// accepts no new advisory locks and no transactions that clients prepare. On a joining shard, it
+	// means that its copy is complete: no shard then commits DDL or a write to a reference table.
 	Yielding bool `json:"yielding,omitempty"`
 }
 
@@ -136,6 +137,21 @@ func New(clusterID string, shards []Shard, table []ShardID) (*Map, error) {
 
 // SlotCount is the size of the slot table.
 func (m *Map) SlotCount() int { return len(m.Slots) }
+
+// LargestShare returns the greatest fraction of the slots that one shard owns, or 0 if m is nil.
+func (m *Map) LargestShare() (share float64) {
+	if m == nil {
+		return 0
+	}
+	owned := map[ShardID]int{}
+	for _, owner := range m.Slots {
+		owned[owner.Shard]++
+	}
+	for _, n := range owned {
+		share = max(share, float64(n)/float64(len(m.Slots)))
+	}
+	return share
+}
 
 // Shard returns a shard by its id.
 func (m *Map) Shard(id ShardID) (Shard, bool) {

@@ -84,12 +84,17 @@ func TestLeavingYields(t *testing.T) {
 	awaitText(t, conn, decisions, "big paused 0")
 	mustExec(t, conn, "CALL helios.set_auto_placement('on')")
 	mustExec(t, conn, "BEGIN; ALTER TABLE big ADD n int; ROLLBACK")
-	for i, text := range []string{"ALTER TABLE big ADD n int", "TRUNCATE big;" + fill, "CALL helios.create_branch('dev')"} {
-		awaitText(t, conn, decisions, fmt.Sprint("big copying ", i))
-		mustExec(t, conn, text)
+	for _, step := range []struct{ after, text string }{
+		{"big copying 0", "ALTER TABLE big ADD n int"},
+		{"big copying 1", "TRUNCATE big"},
+		{"big cancelled 1", fill + "; ANALYZE big"},
+		{"big cancelled 1, big copying 0", "CALL helios.create_branch('dev')"},
+	} {
+		awaitText(t, conn, decisions, step.after)
+		mustExec(t, conn, step.text)
 	}
 	mustExec(t, conn, "CALL helios.set_auto_placement(rows_per_second => 0)")
-	awaitText(t, conn, decisions, "big done 3")
+	awaitText(t, conn, decisions, "big cancelled 1, big done 1")
 	wantText(t, conn, "SELECT string_agg(table_name || ' ' || strategy, ', ' ORDER BY table_name) FROM helios.tables", "big hash, pinned single")
 	for _, c := range []*pgx.Conn{conn, inDatabase(t, conn, "dev")} {
 		wantText(t, c, "SELECT count(*) FROM big JOIN pinned USING (id)", "3000")

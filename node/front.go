@@ -268,6 +268,7 @@ func (f *front) openSQL() error {
 	f.host = f.changes.host(f.ctx, f.o.world, f.door, &f.threads, session.Options{
 		Notifications: startNotifications(f.ctx, f.o.world, f.o.store, router.NewNotificationSource(router.NewHistory(f.router)), &f.threads),
 		Work:          work, Routers: f.group, Engine: func() (session.Engine, error) { return f.router, nil },
+		LargestShare: func() float64 { return f.current.Load().LargestShare() },
 	})
 	f.threads.Go(f.renewStatistics)
 	keeper, err := newGatekeeper(f.o.secret, f.door, f.router.Catalog)

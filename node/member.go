@@ -19,6 +19,7 @@ import (
 	"github.com/heliosdb/helios/ha"
 	"github.com/heliosdb/helios/internal/cluster/liveness"
 	"github.com/heliosdb/helios/internal/cluster/rebuild"
+	"github.com/heliosdb/helios/internal/cluster/wallclock"
 	"github.com/heliosdb/helios/internal/monitor/diagnostics"
 	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/internal/shard/logtail"
@@ -187,7 +188,8 @@ func (m *member) build() error {
 	if err != nil {
 		return err
 	}
-	m.forward, m.fitness = peers, newFitness(m)
+	m.forward, m.fitness = peers, &fitness{m: m}
+	m.fitness.clock = wallclock.New(o.world.wall, m.fitness.peerClocks)
 	m.wires.dialer.Connect = o.world.Dial
 	forwarded := remote.Options{Settings: map[string]string{shard.ForwardedSetting: "on", liveness.Setting: o.id}, Dial: m.wires.connect}
 	if m.users, err = newForwarder(o.world, o.secret, &m.current, forwarded, o.hold); err != nil {
@@ -218,12 +220,7 @@ func (m *member) build() error {
 	m.engine = shard.NewEngine(m.shard, shard.EngineOptions{
 		Views: m.changes.views(m.viewRows), Functions: append(m.functions(), m.changes.functions()...), Password: newVerifier, Call: callOf(m.changes.withProcedures(World{}, m.procedures())), Signature: admin.Signature,
 		BulkIndexes: o.world.versions.bulkIndexes, Protocol: o.world.versions.inForce, Async: m.async,
-		Shards: func() int {
-			if c := m.current.Load(); c != nil {
-				return len(c.Shards)
-			}
-			return 1
-		},
+		Shards: m.current.shards,
 	})
 	m.changes.open(memberHistory(m.engine, o.store), m.shard.Catalog, o.cluster, false, o.world.versions.inForce, m.log)
 	m.ha, err = ha.NewNode(ha.Options{

@@ -53,3 +53,11 @@ func (n *newest) moved() <-chan struct{} {
 	}
 	return n.next
 }
+
+// shards returns the number of shards in the map, or 1 without a map.
+func (n *newest) shards() int {
+	if m := n.Load(); m != nil {
+		return len(m.Shards)
+	}
+	return 1
+}

@@ -3,6 +3,8 @@ package node
 import (
 	"strings"
 	"testing"
+
+	"github.com/heliosdb/helios/internal/changes/pgclient"
 )
 
 // ownersCode defines a table whose check and triggers record any role other than their author's.
@@ -64,6 +66,11 @@ func TestOwnersCodeNeverRunsAsSuperuser(t *testing.T) {
 
 		mustExec(t, conn, "SET helios.restrict_functions = on; ALTER TABLE u ADD c bool DEFAULT note('backfill')")
 		mustExec(t, conn, "INSERT INTO t VALUES (5)")
+		for _, text := range []string{"SELECT note('no table')", "SELECT note('not the owner') FROM t"} {
+			if _, err := conn.Exec(t.Context(), text); !pgclient.HasCode(err, "42501") {
+				t.Errorf("%s: %v", text, err)
+			}
+		}
 		mustExec(t, conn, "RESET helios.restrict_functions")
 		expect(seen, "none")
 

@@ -51,7 +51,7 @@ type World struct {
 	WorkBytes    int64 // for sorts, groups and joins of all statements; 0: a quarter of the memory budget
 	TxBytes      int64 // for changes and locks of all open transactions; 0: an eighth of it
 	TxSpillBytes int64 // see shard.Options
-	vectorBytes  int64 // for the cache of vector indexes; 0: a third of the memory budget
+	VectorBytes  int64 // for the cache of vector indexes; 0: a third of the memory budget
 }
 
 func (w World) withDefaults() World {

@@ -3,6 +3,7 @@ package remote
 import (
 	"context"
 	"io"
+	"net"
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
@@ -98,6 +99,9 @@ func (c *Conn) login(pg *pgconn.PgConn, from io.Reader) error {
 // Addr is the node's address.
 func (c *Conn) Addr() string { return c.pool.key.addr }
 
+// RemoteAddr is the address that Addr has resolved to.
+func (c *Conn) RemoteAddr() net.Addr { return c.wire.net.RemoteAddr() }
+
 // Release gives the connection back. One that is broken, has unread rows or stands inside a
 // transaction is closed instead.
 func (c *Conn) Release() { c.pool.put(c) }
@@ -180,7 +184,7 @@ func (c *Conn) add(rows *Rows, s *Statement) {
 	st := c.statements.find(s)
 	switch {
 	case st == nil:
-		st = c.statements.add(s.Version)
+		st = c.statements.add(s)
 		c.wire.parse(st.name, s.SQL, s.Params)
 		c.wire.describe('S', st.name)
 		rows.preparing = append(rows.preparing, st)

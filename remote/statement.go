@@ -15,6 +15,15 @@ type prepared struct {
 	columns   []Column // of its result, then
 	version   uint64   // of the definitions it was prepared for
 	used      uint64
+
+	sql    string // the parts of key
+	params []types.OID
+}
+
+// is reports whether s has the statement's text and parameter types. p may be nil. A text that comes from the
+// same plan is the same string, which takes no look at its bytes to compare.
+func (p *prepared) is(s *Statement) bool {
+	return p != nil && p.sql == s.SQL && slices.EqualFunc(p.params, s.Params, func(t types.OID, x Param) bool { return t == x.Type })
 }
 
 // statementCache knows the prepared statements of one connection; the least recently used
@@ -26,6 +35,8 @@ type statementCache struct {
 	byKey map[string]*prepared
 	stale []string // names to be closed with the next flight
 	key   []byte   // scratch
+
+	recent [2]*prepared // found last: a flight mostly repeats a statement and its context
 }
 
 func newStatementCache(most int) *statementCache {
@@ -35,6 +46,12 @@ func newStatementCache(most int) *statementCache {
 // find gives the statement for a text and its parameter types, nil if there is none.
 func (c *statementCache) find(s *Statement) *prepared {
 	c.clock++
+	for _, p := range c.recent {
+		if p.is(s) && p.version == s.Version {
+			p.used = c.clock
+			return p
+		}
+	}
 	c.key = append(c.key[:0], s.SQL...)
 	for _, param := range s.Params {
 		c.key = strconv.AppendUint(append(c.key, 0), uint64(param.Type), 36)
@@ -47,16 +64,19 @@ func (c *statementCache) find(s *Statement) *prepared {
 		c.forget([]*prepared{p})
 		return nil
 	}
-	p.used = c.clock
+	p.used, p.sql, c.recent = c.clock, s.SQL, [2]*prepared{p, c.recent[0]}
 	return p
 }
 
 // add makes the statement that find, called just before, did not find. The caller must send it.
-func (c *statementCache) add(version uint64) *prepared {
+func (c *statementCache) add(s *Statement) *prepared {
 	if len(c.byKey) >= c.max {
 		c.evictOldest()
 	}
-	p := &prepared{key: string(c.key), name: "h" + strconv.FormatUint(c.clock, 36), used: c.clock, version: version}
+	p := &prepared{key: string(c.key), name: "h" + strconv.FormatUint(c.clock, 36), used: c.clock, version: s.Version}
+	for _, param := range s.Params {
+		p.params = append(p.params, param.Type)
+	}
 	c.byKey[p.key] = p
 	return p
 }
@@ -80,6 +100,7 @@ func (c *statementCache) forget(statements []*prepared) {
 	for _, p := range statements {
 		if c.byKey[p.key] == p {
 			delete(c.byKey, p.key)
+			clear(c.recent[:])
 			c.stale = append(c.stale, p.name)
 		}
 	}

@@ -2,11 +2,12 @@ package remote
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 )
 
-// Watched gives a context under which many flights can run, one after another: what it
+// Watched gives a context under which many flights can run, also at the same time: what it
 // takes to hear of its end is made once, not for each. It is of use until ctx ends, or
 // until stop is called between flights.
 func Watched(ctx context.Context) (_ context.Context, stop func() bool) {
@@ -14,17 +15,17 @@ func Watched(ctx context.Context) (_ context.Context, stop func() bool) {
 	return w, w.stop
 }
 
-// watched has a node end the running statement when a context ends, so that the connection
-// survives; if the statement does not end soon then, the connection is given up.
+// watched has nodes end the running statements when a context ends, so that the connections
+// survive; if a statement does not end soon then, its connection is given up.
 type watched struct {
 	context.Context
 	stop func() bool   // ends the watch
-	told chan struct{} // closed when the node has been told, or nobody had to be
+	told chan struct{} // closed when the nodes have been told, or nobody had to be
 
 	mu struct {
 		sync.Mutex
 		ended bool
-		conn  *Conn // whose flight is under way
+		conns []*Conn // whose flights are under way
 	}
 }
 
@@ -39,11 +40,17 @@ func (w *watched) ended() {
 	defer close(w.told)
 	w.mu.Lock()
 	w.mu.ended = true
-	c := w.mu.conn
+	conns := slices.Clone(w.mu.conns)
 	w.mu.Unlock()
-	if c == nil {
-		return
+	var requests sync.WaitGroup
+	for _, c := range conns {
+		requests.Go(c.interrupt)
 	}
+	requests.Wait()
+}
+
+// interrupt asks the node to end the flight under way, and bounds the wait for that.
+func (c *Conn) interrupt() {
 	deadline := time.Now().Add(c.pool.client.opts.CancelDeadline)
 	c.wire.net.SetDeadline(deadline)
 	ctx, cancel := context.WithDeadline(context.Background(), deadline)
@@ -51,27 +58,24 @@ func (w *watched) ended() {
 	c.pg.CancelRequest(ctx) //nolint:errcheck // if it fails, the deadline ends the wait
 }
 
-// begin notes the flight that ends with the context. It is not the watch's when another one
-// is under way; alive tells that the context has not ended.
-func (w *watched) begin(c *Conn) (mine, alive bool) {
+// begin notes a flight that ends with the context; false if that has ended already.
+func (w *watched) begin(c *Conn) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.mu.ended || w.mu.conn != nil {
-		return false, !w.mu.ended
+	if !w.mu.ended {
+		w.mu.conns = append(w.mu.conns, c)
 	}
-	w.mu.conn = c
-	return true, true
+	return !w.mu.ended
 }
 
-// end notes that no flight is under way. A cancel request that is on its way must not meet
+// end notes that a flight is over. A cancel request that is on its way must not meet
 // the next statement.
-func (w *watched) end() {
+func (w *watched) end(c *Conn) {
 	w.mu.Lock()
-	c := w.mu.conn
-	w.mu.conn = nil
+	w.mu.conns = slices.DeleteFunc(w.mu.conns, func(other *Conn) bool { return other == c })
 	ended := w.mu.ended
 	w.mu.Unlock()
-	if ended && c != nil {
+	if ended {
 		<-w.told
 		c.wire.net.SetDeadline(time.Time{})
 	}
@@ -80,22 +84,17 @@ func (w *watched) end() {
 // watch has the end of a context cancel the flight that begins, until unwatch; false if it
 // has ended already.
 func (c *Conn) watch(ctx context.Context) bool {
-	if w, ok := ctx.(*watched); ok {
-		if mine, alive := w.begin(c); mine || !alive {
-			if mine {
-				c.watched = w
-			}
-			return alive
+	w, shared := ctx.(*watched)
+	if !shared {
+		if ctx.Err() != nil || ctx.Done() == nil {
+			return ctx.Err() == nil
 		}
+		w = watch(ctx)
 	}
-	if ctx.Err() != nil || ctx.Done() == nil {
-		return ctx.Err() == nil
-	}
-	c.watched, c.own = watch(ctx), true
-	if mine, _ := c.watched.begin(c); !mine { // it has ended in this moment
-		c.watched, c.own = nil, false
+	if !w.begin(c) {
 		return false
 	}
+	c.watched, c.own = w, !shared
 	return true
 }
 
@@ -105,7 +104,7 @@ func (c *Conn) unwatch() {
 	if w == nil {
 		return
 	}
-	w.end()
+	w.end(c)
 	if c.own {
 		w.stop()
 	}

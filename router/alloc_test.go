@@ -31,6 +31,7 @@ func TestPointCost(t *testing.T) {
 	c.must("CREATE TABLE t (id bigint PRIMARY KEY, v bigint, note text)")
 	c.must("INSERT INTO t SELECT i, i * 10, 'note ' || i FROM generate_series(1, 100) i")
 	c.must("CREATE TABLE log (id bigint, at timestamptz)")
+	c.must("CREATE TABLE jobs (id bigserial PRIMARY KEY, n bigint)")
 	for _, x := range []struct {
 		sql  string
 		most float64
@@ -38,6 +39,7 @@ func TestPointCost(t *testing.T) {
 		{"SELECT v, note FROM t WHERE id = $1", 20},
 		{"UPDATE t SET v = v + 1 WHERE id = $1", 95},
 		{"INSERT INTO log VALUES ($1::bigint, now())", 95},
+		{"INSERT INTO jobs (n) VALUES ($1::bigint)", 110},
 	} {
 		ctx := context.Background()
 		if err := c.s.Parse(ctx, "q", x.sql, nil); err != nil {

@@ -88,6 +88,7 @@ func (r *Router) setStatistics(ctx context.Context, s *catalog.Statistics) error
 		}
 		tx := r.internal(0)
 		w := (&statement{t: tx, r: r, m: m, settings: tx.settings()}).newWork()
+		w.copies = true // the deadlock detector does not watch this transaction
 		for _, id := range serving(m) {
 			w.add(id, remote.Statement{
 				SQL:    shardproto.SetStatistics,

@@ -1,8 +1,11 @@
 package router_test
 
 import (
+	"context"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 )
 
 // TestAnalyze holds that statistics are those of all shards together, the same on each, and
@@ -34,4 +37,26 @@ func TestAnalyze(t *testing.T) {
 	if !strings.Contains(plan, "INNER JOIN public.t") || strings.Contains(plan, "Nested Loop") {
 		t.Errorf("the plan is\n%s", plan)
 	}
+}
+
+// TestConcurrentAnalyze holds that sessions which write one table's statistics on all shards do not deadlock.
+func TestConcurrentAnalyze(t *testing.T) {
+	w := newWorld(t, 4)
+	r := w.newRouter(1)
+	w.connect(r).must("CREATE TABLE t (id int PRIMARY KEY)")
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	var sessions sync.WaitGroup
+	for range 4 {
+		c := w.connect(r)
+		sessions.Go(func() {
+			for range 10 {
+				if err := c.s.SimpleQuery(ctx, "ANALYZE t", c); err != nil {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	sessions.Wait()
 }

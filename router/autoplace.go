@@ -33,7 +33,8 @@ func (p *Placements) PauseAutomatic(ctx context.Context, table types.OID, paused
 	return p.transition(ctx, ddl.SetTransition, rel.Placement.Shadow, table, automaticLockWait, func(t *catalog.Transition) { t.Paused = paused })
 }
 
-// automaticRest is how many times as long as a batch took an automatic copy then pauses.
+// automaticRest is how many times as long as a batch took an automatic copy, or the purge of a retired table,
+// then pauses.
 const automaticRest = 3
 
 // restAfter returns the pause after a batch of a copy. One that nobody has asked for leaves most of the time

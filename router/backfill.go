@@ -127,10 +127,15 @@ func (w *walk) copyAll(ctx context.Context, progress func(rows int64)) error {
 	return nil
 }
 
-// purge deletes the rows of some units of a table, or of all for nil. Older snapshots keep them.
-func (p *Placements) purge(ctx context.Context, table types.OID, units []uint32) error {
+// purge deletes the rows of some units of a table, or of all for nil. Older snapshots keep them. After
+// each batch it pauses for rest times as long as that took.
+func (p *Placements) purge(ctx context.Context, table types.OID, units []uint32, rest time.Duration) error {
 	for w := (&walk{p: p, table: table, deletes: true, only: units}); !w.done; {
+		start := time.Now()
 		if err := w.step(ctx, walkRows); err != nil {
+			return err
+		}
+		if err := sleep(ctx, rest*min(time.Since(start), time.Second)); err != nil {
 			return err
 		}
 	}

@@ -2,6 +2,9 @@ package router
 
 import (
 	"context"
+	"net"
+	"net/netip"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -113,10 +116,12 @@ func (r *balancedRead) connect(ctx context.Context, shards *remote.Shards, id cl
 				return nil, err
 			}
 			l.node = n
+			locate(n, l.conn)
 			return l, nil
 		}
 		conn, err := shards.At(ctx, n.Address)
 		if err == nil {
+			locate(n, conn)
 			return &link{shard: id, conn: conn, node: n, balanced: r}, nil
 		}
 		if n.Leave(); ctx.Err() != nil {
@@ -127,6 +132,28 @@ func (r *balancedRead) connect(ctx context.Context, shards *remote.Shards, id cl
 		}
 	}
 }
+
+// locate tells a node how far it is from this host, by a connection to it.
+func locate(n *balance.Node, conn *remote.Conn) {
+	n.Locate(func() balance.Distance {
+		peer, ok := conn.RemoteAddr().(*net.TCPAddr)
+		if !ok {
+			return balance.Elsewhere
+		}
+		return balance.DistanceOf(peer.AddrPort().Addr(), ownNetworks())
+	})
+}
+
+// ownNetworks returns the addresses of this host's interfaces, with their masks.
+var ownNetworks = sync.OnceValue(func() (own []netip.Prefix) {
+	addrs, _ := net.InterfaceAddrs() // without them all nodes are equally far
+	for _, addr := range addrs {
+		if network, err := netip.ParsePrefix(addr.String()); err == nil {
+			own = append(own, network)
+		}
+	}
+	return own
+})
 
 // heard takes the error of a standby. One that the primary may not share has the standby passed over.
 func (r *balancedRead) heard(n *balance.Node, err error) {

@@ -63,6 +63,7 @@ type changing struct {
 	done    []bool
 	carried bool // the caller stores the rows at their new places
 	sure    bool // every change will find its row, or fail
+	singly  bool // each change needs its own statement
 	whole   bool // the changes are all that an autocommit statement does
 }
 
@@ -235,7 +236,10 @@ func (c *changing) follow(ctx context.Context, w *work) error {
 	if w.committed {
 		c.s.staged = int64(len(c.changes))
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return c.handOverEntries(ctx)
 }
 
 // Lock locks the rows that a batch carries, and gives those to pass on.

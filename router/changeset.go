@@ -80,7 +80,7 @@ func (c *changing) inPlace(i int) bool { return c.changes[i].New != nil && !c.mo
 // setLength returns how many of the first changes one statement can make, at least 1.
 func (c *changing) setLength(changes []int, spansCells bool) int {
 	first, rel := changes[0], c.t.rel
-	if len(changes) < setMin || !c.fitsArrays(c.inPlace(first)) {
+	if len(changes) < setMin || c.singly || !c.fitsArrays(c.inPlace(first)) {
 		return 1
 	}
 	for n, i := range changes {
@@ -106,7 +106,10 @@ func (c *changing) fitsArrays(update bool) bool {
 // addSet adds one statement for several changes.
 func (c *changing) addSet(w *work, id cluster.ShardID, changes []int) {
 	at := c.old[changes[0]]
-	w.byKey = true
+	if w.byKey = true; c.sure {
+		w.add(id, c.setStatement(changes), c.cellsOf(changes...), nil)
+		return
+	}
 	w.add(id, c.setStatement(changes), c.cellsOf(changes...), func(a answer) error {
 		if id != at.shards[0] { // of several copies the first counts
 			return nil

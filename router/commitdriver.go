@@ -3,6 +3,8 @@ package router
 import (
 	"context"
 	"errors"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
@@ -70,7 +72,12 @@ func (d *driver) run(effects []twophase.Effect) error {
 	}
 	d.r.o.Metrics.Commit(began, d.err)
 	if t := d.t; (t.ddl || t.loaded >= loadRowsMin) && d.err == nil {
+		var loading sync.WaitGroup
+		if t.ddl && d.pending > 0 && d.gid.Owner == slices.Min(t.order) { // the router reads the catalog there
+			loading.Go(func() { t.settle(d.ctx) })
+		}
 		d.finish() // the next statement needs the new catalog, or the loaded rows, on every shard
+		loading.Wait()
 	} else if d.pending > 0 {
 		d.r.work.Go(d.finish)
 	}

@@ -43,6 +43,7 @@ type definition struct {
 	locked  uint64           // the catalog's version when its lock was taken
 	version protocol.Version // ddl.Env.Protocol, on the router and on all shards
 	groups  []uint32         // shardproto.Context.Groups
+	hasty   *hastyDefinition // nil if it takes its steps in turn
 }
 
 // define runs one DDL, which waits for no lock longer than wait; 0 is for ever.
@@ -59,6 +60,10 @@ func (t *Tx) define(ctx context.Context, stmt sql.Statement, env *exec.Env, wait
 	ctx, done := d.s.watched(ctx)
 	defer done()
 	tag, err := d.run(ctx, stmt)
+	if errors.Is(err, errNotAtOnce) {
+		d.hasty, d.s.defining, d.s.patient, env.Builtin = nil, nil, true, session.Renewed(env.Builtin)
+		tag, err = d.run(ctx, stmt)
+	}
 	if errors.Is(err, errOvertaken) {
 		tag, err = d.rerun(ctx, stmt)
 	}
@@ -159,7 +164,13 @@ func (d *definition) send(ctx context.Context, after *catalog.Catalog) error {
 	if err := d.takeOut(ctx, after, moved); err != nil {
 		return err
 	}
-	if err := d.onShards(ctx, d.text); err != nil {
+	var err error
+	if d.hasty != nil {
+		err = d.hasty.send(ctx, after)
+	} else {
+		err = d.onShards(ctx, d.text)
+	}
+	if err != nil {
 		return err
 	}
 	d.t.draft, d.t.ddl = after, true
@@ -194,9 +205,8 @@ func (d *definition) send(ctx context.Context, after *catalog.Catalog) error {
 	return nil
 }
 
-// onShards runs a text on every shard inside the transaction: on the lowest one first,
-// where the catalog's lock is, then on the others at the same time.
-func (d *definition) onShards(ctx context.Context, text string) error {
+// statements returns the requests that run a text on a shard as the session would.
+func (d *definition) statements(ctx context.Context, text string) []remote.Statement {
 	var more []string
 	if d.mayBulkLoad(ctx) {
 		more = append(more, session.BulkIndexSetting, "on")
@@ -205,7 +215,13 @@ func (d *definition) onShards(ctx context.Context, text string) error {
 		more = append(more, session.ProtocolSetting, strconv.Itoa(int(d.version)))
 	}
 	// The transaction's later statements may be those of another role.
-	statements := append(d.preamble(text, more...), setLocal("lock_timeout", milliseconds(d.t.o.Info.LockTimeout()), "role", "none"))
+	return append(d.preamble(text, more...), setLocal("lock_timeout", milliseconds(d.t.o.Info.LockTimeout()), "role", "none"))
+}
+
+// onShards runs a text on every shard inside the transaction: on the lowest one first,
+// where the catalog's lock is, then on the others at the same time.
+func (d *definition) onShards(ctx context.Context, text string) error {
+	statements := d.statements(ctx, text)
 	for _, part := range [][]cluster.ShardID{serving(d.s.m)[:1], serving(d.s.m)[1:]} {
 		w := d.s.newWork()
 		for _, id := range part {

@@ -16,7 +16,7 @@ import (
 // DDL changes the catalog: the router applies the statement to its own copy first, so
 // that errors cost nothing, then every shard applies it inside one distributed
 // transaction. The shard with the lowest number has the locks that keep related definitions apart, so
-// it goes first and alone. All shards apply it to the same catalog, and draw the same numbers.
+// it goes first and alone, unless the definition is hasty. All shards apply it to the same catalog, and draw the same numbers.
 func (t *Tx) DDL(ctx context.Context, stmt sql.Statement, env *exec.Env) (string, error) {
 	if !ddl.Is(stmt) {
 		return t.maintenance(ctx, stmt)

@@ -2,6 +2,7 @@ package router
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/heliosdb/helios/internal/cluster/relay"
@@ -51,6 +52,15 @@ func judge(err error) verdict {
 func passing(err error) bool {
 	v := judge(err)
 	return v == noPrimary || v == neverSent || v == lostAnswer
+}
+
+// passingIfMoved makes an error pass that a change of the cluster map has caused, so that Router.until
+// repeats a transaction of the router's own with the newest map.
+func passingIfMoved(err error) error {
+	if e, ok := errors.AsType[*types.Error](err); ok && (judge(e) == staleMap || e.Cause != nil && judge(e.Cause) == staleMap) {
+		return types.Errorf("57P03", "the cluster map is changing: %s", e.Message)
+	}
+	return err
 }
 
 // public turns what must not reach a client into what may.

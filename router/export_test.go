@@ -191,3 +191,6 @@ func (r *Router) SetProtocol(v protocol.Version) { r.o.Protocol = func() protoco
 
 // Kill ends the router's background work at once.
 func (r *Router) Kill() { r.cancel() }
+
+// SetStrictZones sets Options.StrictZones for a router that is not in use yet.
+func (r *Router) SetStrictZones() { r.o.StrictZones = true }

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,8 +25,10 @@ import (
 // several Gathers over one connection reads them one after the other. An eager Gather is the exception.
 func (s *statement) Gather(ctx context.Context, env *exec.Env, g *plan.Gather) (exec.Rows, error) {
 	gr := &gatherRows{s: s, env: env, g: g, columns: g.Columns}
-	if gr.write, gr.count = writes(g.Fragment); g.Relayed {
-		gr.write, gr.count = !s.q.ReadOnly, false
+	if g.Relayed {
+		gr.write = !s.q.ReadOnly
+	} else {
+		gr.write, gr.count = writes(g.Fragment)
 	}
 	if gr.count {
 		gr.columns = []plan.Col{{Type: types.T(types.Int8OID)}}
@@ -129,6 +132,7 @@ type gatherRows struct {
 
 	early   *earlySend
 	streams []*stream
+	unwatch func() bool // ends the watch that the streams share; may be nil
 	source  interface {
 		next(ctx context.Context) ([]types.Row, error)
 	}
@@ -168,7 +172,19 @@ func (gr *gatherRows) closeStreams() {
 	for _, x := range gr.streams {
 		x.close()
 	}
-	gr.streams = nil
+	if gr.streams = nil; gr.unwatch != nil {
+		gr.unwatch()
+		gr.unwatch = nil
+	}
+}
+
+// fewRows returns how many rows each shard gives a search at most, or 0 if that may be a batch or more. Such
+// short results are never broken off one by one, so their flights share one watch of the context.
+func (gr *gatherRows) fewRows() int {
+	if gr.g.KNN == nil || gr.write || gr.k >= int64(streamBatch) {
+		return 0
+	}
+	return cmp.Or(gr.quota.count(), int(gr.k))
 }
 
 // prepare finds what to send and where to.
@@ -239,9 +255,9 @@ var inlineSearchShards = threshold.Of("router.inlineSearchShards", 64, 1, 2)
 func (gr *gatherRows) ask(ctx context.Context, targets []target) error {
 	s := gr.s
 	s.r.stats.flights.Add(1)
-	inTurn := gr.write && (!s.autocommit || locksRows(gr.g.Fragment))
+	inTurn := gr.write && len(targets) > 1 && (!s.autocommit || locksRows(gr.g.Fragment))
 	last := gr.write && !inTurn && len(targets) > 1 && endsStatement(s.q.Root, gr.g) && reachesAll(targets, s.t.order)
-	hasty := inTurn && len(targets) > 1 && !gr.g.Everywhere && s.hurry()
+	hasty := inTurn && !gr.g.Everywhere && s.hurry()
 	if kind := chooseCommit(s.commitFacts(len(targets), last)); kind == commitTwoPhasePipelined {
 		s.commit = kind
 		for _, t := range targets { // in order: the first is the owner
@@ -249,6 +265,9 @@ func (gr *gatherRows) ask(ctx context.Context, targets []target) error {
 				return err
 			}
 		}
+	}
+	if gr.fewRows() > 0 {
+		ctx, gr.unwatch = remote.Watched(ctx)
 	}
 	first := len(gr.streams)
 	gr.streams = append(gr.streams, make([]*stream, len(targets))...)
@@ -333,7 +352,7 @@ func (gr *gatherRows) askOne(ctx context.Context, t target, shards int) (*stream
 	s := gr.s
 	what := readsOnly
 	if gr.write {
-		what = s.writing(shards == 1 && wholeStatement(s.q.Root, gr.g))
+		what = s.writing(shards == 1 && (wholeStatement(s.q.Root, gr.g) || gr.endsOn(t.shard)))
 	}
 	byItself := what == writesByItself
 	l, err := s.link(ctx, t.shard, what)
@@ -343,7 +362,10 @@ func (gr *gatherRows) askOne(ctx context.Context, t target, shards int) (*stream
 	if byItself {
 		s.committed = l
 	}
-	ctx, cancel := context.WithCancel(ctx)
+	few, cancel := gr.fewRows(), context.CancelFunc(func() {})
+	if few == 0 {
+		ctx, cancel = context.WithCancel(ctx)
+	}
 	orders := []order{{Context: s.contextFor(l, t.cells), Statement: gr.order}}
 	orders[0].Continues, orders[0].Recall, orders[0].Bound = s.partOn(l), gr.recall, gr.bound
 	orders[0].Refusals, orders[0].Quota = gr.refused.count(), gr.quota.count()
@@ -352,6 +374,9 @@ func (gr *gatherRows) askOne(ctx context.Context, t target, shards int) (*stream
 	}
 	if s.commit == commitTwoPhasePipelined && t.shard != s.t.order[0] {
 		orders = append(orders, order{Context: shardproto.Context{Versions: shardproto.Versions{Ownership: s.m.Ownership}}, Statement: prepareOrder(s.t.name()), bare: true})
+	}
+	if byItself && l.bound {
+		orders = append(orders, commitOrder(s.m))
 	}
 	var answered func(tag string)
 	if gr.g.Relayed {
@@ -375,7 +400,7 @@ func (gr *gatherRows) askOne(ctx context.Context, t target, shards int) (*stream
 		return nil, err
 	}
 	x := &stream{
-		link: l, rows: rows, lead: lead[0], columns: gr.columns, count: gr.count,
+		link: l, rows: rows, lead: lead[0], columns: gr.columns, count: gr.count, few: few,
 		memory: gr.env.Memory, wait: byItself, cancel: cancel, answered: answered,
 	}
 	if s.explain != "" || gr.refused != nil {

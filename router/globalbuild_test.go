@@ -62,3 +62,27 @@ func TestGlobalIndexFindsDuplicates(t *testing.T) {
 		w.sound(r)
 	}
 }
+
+// TestOldSnapshotRemovesBackfilledEntry changes rows at a snapshot that lacks their entries, which the backfill
+// has written since. The changes must not leave them behind.
+func TestOldSnapshotRemovesBackfilledEntry(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 3)
+	r := w.newRouter(1)
+	c := w.connect(r)
+	c.must("CREATE TABLE t (id int PRIMARY KEY, k int); INSERT INTO t SELECT g, g FROM generate_series(1, 200) g")
+	changes := map[string]*client{"DELETE FROM t WHERE id = 1": w.connect(r), "UPDATE t SET id = -id WHERE id > 100": w.connect(r)}
+	w.fault.mu.Lock()
+	w.fault.text, w.fault.passes, w.fault.then = "fill_index", true, func() {
+		for _, old := range changes {
+			old.run("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM t")
+		}
+	}
+	w.fault.mu.Unlock()
+	c.must("CREATE UNIQUE INDEX CONCURRENTLY ON t (k)")
+	for text, old := range changes {
+		old.expectCode(text, "40001")
+		old.must("COMMIT")
+	}
+	w.sound(r)
+}

@@ -7,6 +7,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/ddl"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
 )
@@ -43,7 +44,29 @@ func (c TableChecks) globalFault(rel *catalog.Relation, x *catalog.Index) string
 }
 
 // run begins with a check of the table, and ends when the index lacks only the entries of duplicates.
-func (m *indexMender) run(ctx context.Context, checks TableChecks) (err error) {
+// The index is marked as damaged from its first fault until a run finds none.
+func (m *indexMender) run(ctx context.Context, checks TableChecks) error {
+	faulty := checks.globalFault(m.rel, m.index) != ""
+	if faulty && !m.index.GlobalDamaged {
+		if err := m.mark(ctx, ddl.MarkDamaged); err != nil {
+			return err
+		}
+	}
+	if err := m.mend(ctx, checks); err != nil || m.duplicates > 0 || !faulty && !m.index.GlobalDamaged {
+		return err
+	}
+	return m.mark(ctx, ddl.MarkSound)
+}
+
+func (m *indexMender) mark(ctx context.Context, kind ddl.StepKind) error {
+	_, err := m.p.apply(ctx, ddl.Step{Kind: kind, Table: m.rel.OID, Index: m.index.OID}, 0)
+	if err == nil {
+		_, err = m.p.r.renew(ctx)
+	}
+	return err
+}
+
+func (m *indexMender) mend(ctx context.Context, checks TableChecks) (err error) {
 	for range mendTries {
 		if checks.globalFault(m.rel, m.index) == "" {
 			return nil

@@ -150,3 +150,19 @@ func TestStaleRouterMeetsSpreadRelative(t *testing.T) {
 		c.gives("SELECT (SELECT count(*) FROM b WHERE a NOT IN (TABLE a)), count(*) FROM c WHERE b NOT IN (SELECT id FROM b)", "0|0")
 	}
 }
+
+// TestTruncateForgetsSize holds that an emptied table has no size for which it could leave its group.
+func TestTruncateForgetsSize(t *testing.T) {
+	w := newWorld(t, 2)
+	c := w.connect(w.newRouter(1))
+	c.must("CREATE TABLE big (id int PRIMARY KEY) WITH (helios.strategy = 'auto')")
+	c.must("INSERT INTO big SELECT generate_series(1, 100)")
+	c.must("ANALYZE big")
+	if c.r.Catalog().Statistics(c.table("big").OID) == nil {
+		t.Fatal("ANALYZE has left no statistics")
+	}
+	c.must("TRUNCATE big")
+	if s := c.r.Catalog().Statistics(c.table("big").OID); s != nil {
+		t.Errorf("the table still has %d bytes", s.Bytes)
+	}
+}

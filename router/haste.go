@@ -2,8 +2,6 @@ package router
 
 import (
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/threshold"
@@ -116,18 +114,27 @@ func (w *work) addParents(env *exec.Env, n *plan.Insert, at []placed) bool {
 
 // parentShard returns a shard that has the row to which a key points, if the key alone says so.
 func (w *work) parentShard(k *plan.ForeignKey, key types.Row) (id cluster.ShardID, ok bool) {
-	p := &k.Parent.Placement
-	if k.Kind != 'f' || k.Deferrable || k.Parent.Partitioned() || k.Parent.Local() || p.Strategy == catalog.Vector || p.Strategy == catalog.Geo {
+	if k.Kind != 'f' || k.Deferrable {
 		return id, false
 	}
-	row := make(types.Row, len(k.Parent.Columns))
-	for i, num := range k.RefColumns {
-		if row[num-1] = key[i]; k.Parent.Columns[num-1].Type.OID != k.Types[i].OID {
+	return w.shardOf(k.Parent, k.RefColumns, k.Types, key)
+}
+
+// shardOf returns a shard that has all rows with a key in some columns, if the key alone says so.
+func (w *work) shardOf(rel *catalog.Relation, columns []int16, typs []types.Type, key types.Row) (id cluster.ShardID, ok bool) {
+	p := &rel.Placement
+	if rel.Partitioned() || rel.Local() || p.Strategy == catalog.Vector || p.Strategy == catalog.Geo ||
+		slices.ContainsFunc(p.KeyColumns, func(num int16) bool { return !slices.Contains(columns, num) }) {
+		return id, false
+	}
+	row := make(types.Row, len(rel.Columns))
+	for i, num := range columns {
+		if row[num-1] = key[i]; rel.Columns[num-1].Type.OID != typs[i].OID && slices.Contains(p.KeyColumns, num) {
 			return id, false
 		}
 	}
-	at, err := w.s.place(k.Parent, []types.Row{row})
-	if err != nil || slices.ContainsFunc(p.KeyColumns, func(num int16) bool { return !slices.Contains(k.RefColumns, num) }) {
+	at, err := w.s.place(rel, []types.Row{row})
+	if err != nil {
 		return id, false
 	}
 	// Any copy of a reference table will do: whoever deletes the row locks it on all shards.
@@ -136,13 +143,8 @@ func (w *work) parentShard(k *plan.ForeignKey, key types.Row) (id cluster.ShardI
 
 // lockParent locks the row to which a key points. If there is none, it fails by a division by zero.
 func lockParent(key *exec.MissingParent) remote.Statement {
-	var st remote.Statement
-	var conds []string
-	for i, num := range key.RefColumns {
-		st.Params = append(st.Params, param(key.Types[i], key.Key[i]))
-		conds = append(conds, column(key.Parent.Columns[num-1].Name)+" = $"+strconv.Itoa(i+1))
-	}
-	st.SQL = "SELECT 1 / pg_catalog.count(*) FROM (SELECT 1 FROM " + sqlOf(key.Parent).name + " AS t WHERE " + strings.Join(conds, " AND ") + " FOR KEY SHARE) found"
+	st := matching(key.Parent, key.RefColumns, key.Types, []types.Row{key.Key})[0]
+	st.SQL = "SELECT 1 / pg_catalog.count(*) FROM (SELECT 1 FROM " + sqlOf(key.Parent).name + " AS t WHERE " + st.SQL + " FOR KEY SHARE) found"
 	return st
 }
 
@@ -155,12 +157,21 @@ func (c *changing) goTogether(n plan.Node, returning []plan.Expr, only bool) {
 		return
 	}
 	// A backfill enters the key of a row that it has locked. The old entry may be deleted only once the row is.
-	if slices.ContainsFunc(c.t.rel.AllIndexes(), func(x *catalog.Index) bool { return x.Global != 0 && (x.Filling || x.GlobalFilling) }) {
+	if slices.ContainsFunc(c.t.rel.AllIndexes(), func(x *catalog.Index) bool { return x.Global != 0 && (x.Filling || x.GlobalFilling || x.GlobalDamaged) }) {
 		return
 	}
 	c.sure = true
+	c.whole = only && len(s.t.links) == 0 && onlyColumns(returning) && c.mayCommit()
+}
+
+// fewRows is up to how many rows a request that may be in vain costs less than a round trip.
+var fewRows = threshold.Of("router.fewRows", 128, 2, 8)
+
+// mayCommit reports whether the flight of the changes can carry the commit, if they are the statement's last.
+func (c *changing) mayCommit() bool {
 	// A flight that commits keeps no locks if it is restarted, so only the first attempt has one.
-	c.whole = only && s.autocommit && !s.gather && len(s.t.links) == 0 && len(c.changes) < setMin && c.t.rel.Placement.Shadow == 0 && onlyColumns(returning)
+	return c.sure && c.s.autocommit && !c.s.gather && len(c.changes) <= fewRows && c.t.rel.Placement.Shadow == 0 && c.placer.Borders() == nil &&
+		!handsOver(c.t.rel)
 }
 
 // onlyColumns reports whether a RETURNING list computes nothing, and so cannot fail.

@@ -24,6 +24,7 @@ func TestSpreadWriteCosts(t *testing.T) {
 	r := w.newRouter(1)
 	c := w.connect(r)
 	c.must(blog)
+	c.must("ANALYZE users")
 	for _, x := range []struct {
 		sql   string
 		trips int64
@@ -35,7 +36,11 @@ func TestSpreadWriteCosts(t *testing.T) {
 		{"UPDATE users SET email = 'changed' WHERE id = 30 RETURNING n", 2},
 		{"UPDATE comments SET id = id + 1000 WHERE id < 9", 2},
 		{"BEGIN; SELECT id FROM users WHERE id > 20 FOR UPDATE; DELETE FROM comments WHERE id > 1000; COMMIT", 3},
-		{"DELETE FROM users WHERE id = 9", 7},
+		{"DELETE FROM users WHERE id = 9", 5},
+		{"INSERT INTO users VALUES (100, 'u5', 0) ON CONFLICT (email) DO UPDATE SET n = users.n + 1", 3},
+		{"INSERT INTO users VALUES (100, 'u6', 0), (101, 'u7', 0) ON CONFLICT (email) DO UPDATE SET n = 7 RETURNING id", 3},
+		{"INSERT INTO users SELECT 100 + g, 'u' || g, 0 FROM generate_series(10, 29) g ON CONFLICT (email) DO UPDATE SET n = 8", 3},
+		{"UPDATE users SET n = 9 WHERE id = (SELECT id FROM users ORDER BY n, id LIMIT 1 FOR UPDATE SKIP LOCKED) RETURNING id", 4},
 	} {
 		for range 2 { // whatever is left to be resolved is met here
 			c.must("SELECT count(*) FROM users, (SELECT count(*) FROM posts) p, (SELECT count(*) FROM comments) c")
@@ -130,7 +135,6 @@ func TestSortedUpsertsDoNotDeadlock(t *testing.T) {
 	r := w.newRouter(1)
 	c := w.connect(r)
 	c.must("CREATE TABLE t (k int PRIMARY KEY, n int); CREATE TABLE u (id serial PRIMARY KEY, k int UNIQUE, n int)")
-	c.must("INSERT INTO u (k, n) SELECT g, 0 FROM generate_series(1, 18) g") // see T25 for its new keys
 	for _, table := range []string{"t", "u"} {
 		together(w, r, 12, func(session, round int) string {
 			return fmt.Sprintf("INSERT INTO %s (k, n) SELECT g + %d, 1 FROM generate_series(1, 12) g ON CONFLICT (k) DO UPDATE SET n = %[1]s.n + 1", table, (2*session+round)%7)

@@ -205,6 +205,7 @@ func (k *keyTable) follow(w *work, x exec.Change, old, fresh placed, relocated *
 	}
 	if differs {
 		c.s, c.t, c.changes = w.s, k.tableSQL, append(c.changes, exec.Change{Old: before.row, New: after.row})
+		c.singly = k.index.Filling || k.index.GlobalFilling || k.index.GlobalDamaged // a shard locks an entry that it does not see only by its key
 		c.old, c.fresh = append(c.old, before.placed), append(c.fresh, after.placed)
 		c.moves, c.done = append(c.moves, false), append(c.done, false)
 	}
@@ -306,7 +307,7 @@ func parseCell(raw []byte) (uint32, error) {
 // false when it does not.
 func (s *statement) cellTargets(ctx context.Context, env *exec.Env, g *plan.Gather, rel *catalog.Relation, found *targetSet) (done bool, err error) {
 	conds := primaryKeyConds(g, rel)
-	if conds == nil || !rel.PrimaryKey.Gathered() {
+	if conds == nil || !rel.PrimaryKey.Locates() {
 		return false, nil
 	}
 	keys, fixed, err := keyValues(ctx, env, plan.Route{Rel: rel, Keys: conds})

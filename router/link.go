@@ -43,10 +43,12 @@ type link struct {
 
 // block is what a shard has heard of a transaction, and is to hear with the next flight.
 type block struct {
-	open   bool     // BEGIN was sent
-	saved  int      // savepoints of the transaction that the shard has heard of
-	mark   bool     // the next flight makes a savepoint for the running statement
-	marked bool     // it has been made
+	open   bool // BEGIN was sent
+	saved  int  // savepoints of the transaction that the shard has heard of
+	mark   bool // the next flight makes a savepoint for the running statement
+	marked bool // it has been made
+	try    bool // the same two for the trial of a rowLocker
+	tried  bool
 	queued []string // statements to send ahead of the next flight
 }
 
@@ -143,6 +145,10 @@ func (l *link) flight(set settings, savepoints int, orders []order) (all []remot
 		if l.mark {
 			add("SAVEPOINT " + twophase.StatementMark)
 			l.mark, l.marked = false, true
+		}
+		if l.try { // it ends with the statement's savepoint, or the transaction
+			add("SAVEPOINT " + trialSavepoint)
+			l.try, l.tried = false, true
 		}
 	}
 	for _, o := range orders {

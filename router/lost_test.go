@@ -181,3 +181,21 @@ func TestAdvisoryLockAfterLostConnection(t *testing.T) {
 	}
 	c.must("SELECT pg_advisory_lock(123456789)")
 }
+
+// TestLostAnswerOfLastWrite breaks the connection at the flight that carries a statement's last write and its
+// COMMIT. The statement takes effect once, and the client hears only what is true.
+func TestLostAnswerOfLastWrite(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 1)
+	c := w.connect(w.newRouter(1))
+	for table, deliver := range map[string]bool{"unsent": false, "unanswered": true} {
+		c.must(fmt.Sprintf("CREATE TABLE %s (id int PRIMARY KEY, n int); INSERT INTO %[1]s VALUES (1, 0)", table))
+		w.fault.mu.Lock()
+		w.fault.text, w.fault.deliver = "UPDATE public."+table, deliver
+		w.fault.mu.Unlock()
+		c.gives("INSERT INTO "+table+" AS t VALUES (1, 0) ON CONFLICT (id) DO UPDATE SET n = t.n + 1 + floor(random())", "INSERT 0 1\n")
+		if c.gives("SELECT n FROM "+table, "1\n"); w.fault.text != "" {
+			t.Errorf("delivered %v: the connection has not broken", deliver)
+		}
+	}
+}

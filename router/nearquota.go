@@ -97,6 +97,9 @@ func (q *quota) exceeded(found []types.Row, keys []plan.SortKey, k int64) (again
 // merge returns the first k of two sorted lists of rows. Keys end with the primary key, so equal rows are
 // one that a shard has returned twice.
 func (q *quota) merge(keys []plan.SortKey, a, b []types.Row, k int64) []types.Row {
+	if k > 0 && int64(len(a)) == k && (len(b) == 0 || exec.CompareRows(keys, a[k-1], b[0]) < 0) {
+		return a
+	}
 	rows := mergeSorted(keys, a, b)
 	if q != nil && q.rows == 0 {
 		rows = slices.CompactFunc(rows, func(x, y types.Row) bool { return exec.CompareRows(keys, x, y) == 0 })

@@ -94,10 +94,10 @@ func (t *Tx) redefine(ctx context.Context, call string) error {
 		err = t.onAll(ctx, "SELECT "+call, false)
 	}
 	if err != nil {
-		return errors.Join(err, t.Rollback(ctx))
+		return errors.Join(passingIfMoved(err), t.Rollback(ctx))
 	}
 	t.ddl = true
-	return t.Commit(ctx)
+	return passingIfMoved(t.Commit(ctx))
 }
 
 // SpreadKeys readies a cluster of one shard for a second one: unique keys that do not say where a row

@@ -3,6 +3,7 @@ package router
 import (
 	"context"
 
+	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/twophase"
@@ -46,4 +47,39 @@ func (t *Tx) dropLinks(ctx context.Context) {
 	}
 	clear(t.links)
 	t.order, t.seq, t.gidText = nil, 0, ""
+}
+
+// commitOrder ends a transaction that has worked on one shard, in the flight of its statement's last write.
+func commitOrder(m *cluster.Map) order {
+	return order{Context: shardproto.Context{Versions: shardproto.Versions{Ownership: m.Ownership}}, Statement: remote.Statement{SQL: "COMMIT"}, bare: true}
+}
+
+// coverLinks reports whether the last flight of an autocommit statement can carry its commit although earlier
+// flights have taken locks. If so it extends the work to their shards, which must all prepare.
+func (w *work) coverLinks() bool {
+	t := w.s.t
+	if w.copies || t.preparesAtCommit {
+		return false
+	}
+	for id, x := range w.shards {
+		if t.links[id] == nil || x.awaitsAnswer() || x.bytes() > shardproto.StagedBytesMax {
+			return false
+		}
+	}
+	if _, stageable := t.stagedGID(); len(t.links) > 1 && (!stageable || !w.s.hurry()) {
+		return false
+	}
+	for id := range t.links {
+		if w.shards[id] == nil {
+			w.shards[id] = &shardWork{}
+		}
+	}
+	return true
+}
+
+// endsOn reports whether a Gather is the last write of an autocommit statement that has locked rows on that
+// shard and on no other. One without RETURNING is left out: the log would not have its row count (I15).
+func (gr *gatherRows) endsOn(id cluster.ShardID) bool {
+	s := gr.s
+	return !gr.count && s.autocommit && s.t.serial == nil && len(s.t.links) == 1 && s.t.links[id] != nil && endsStatement(s.q.Root, gr.g)
 }

@@ -144,6 +144,21 @@ func (x repairs) Catalogs(ctx context.Context, mend bool, record func([]repair.F
 	return found, err
 }
 
+// MarkRebuilt implements repair.Shards.
+func (x repairs) MarkRebuilt(ctx context.Context, found []repair.Finding) error {
+	cat := x.p.r.Catalog()
+	rebuilt := func(rel *catalog.Relation) bool {
+		own := repair.About(repair.Catalog, cat, rel, shardproto.RebuiltBranch)
+		return slices.ContainsFunc(found, func(f repair.Finding) bool {
+			return f.Name == own.Name && f.Database == own.Database && f.Table == own.Table
+		})
+	}
+	return x.eachTable(func(rel *catalog.Relation) bool { return cat.BaseOf(rel) != 0 && rebuilt(rel) }, func(rel *catalog.Relation) error {
+		_, err := x.p.apply(ctx, ddl.Step{Kind: ddl.MarkRebuilt, Table: rel.OID}, 0)
+		return err
+	})
+}
+
 // AbortChanges implements repair.Shards. A change that Helios has begun by itself begins again, and is no conflict.
 func (x repairs) AbortChanges(ctx context.Context, record func([]repair.Finding) error) (found []repair.Finding, err error) {
 	err = x.eachTable(func(rel *catalog.Relation) bool { return rel.Placement.Shadow != 0 }, func(rel *catalog.Relation) error {
@@ -328,7 +343,10 @@ func (x repairs) GlobalIndexes(ctx context.Context, mend bool) (found []repair.F
 				continue
 			}
 			f := repair.About(repair.GlobalIndexes, x.p.r.Catalog(), rel, rel.Declared(index).Name)
-			if f.Detail = checks.globalFault(rel, index); f.Detail != "" {
+			if f.Detail = checks.globalFault(rel, index); f.Detail == "" && index.GlobalDamaged {
+				f.Detail = "the index is marked as damaged"
+			}
+			if f.Detail != "" {
 				f.Result = repair.Planned
 			}
 			if f.Detail != "" && mend {

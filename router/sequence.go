@@ -377,8 +377,8 @@ const callTimeout = 30 * time.Second
 // writes waits for a primary.
 func (q *sequences) ask(f func(context.Context) error) error {
 	under := q.s.info.Context()
-	ctx, cancel := context.WithTimeout(q.s.weighed(under), q.r.o.Limits.Hold)
-	defer cancel()
+	ctx := &lazyTimeout{parent: q.s.weighed(under), timeout: q.r.o.Limits.Hold}
+	defer ctx.stop()
 	err := f(ctx)
 	if err != nil && ctx.Err() != nil && under.Err() == nil {
 		return types.Errorf("57P03", "no primary of a sequence's shard can be reached")

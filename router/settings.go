@@ -30,11 +30,19 @@ func (s settings) byKey() settings {
 	return s
 }
 
+// impatient returns settings under which a shard waits only briefly for a lock. Unlike Context.ShortLockWait,
+// they let a restarted statement keep the locks that it got.
+func (s settings) impatient() settings {
+	s[slices.Index(passed[:], "lock_timeout")] = "10ms"
+	return s
+}
+
 // settings are the session's, read anew when one has changed.
 func (t *Tx) settings() settings {
 	if t.o.Info == nil {
 		own := settings{"UTC"}
 		own[slices.Index(passed[:], "enable_hashjoin")] = "on" // byKey may have left it off
+		own[slices.Index(passed[:], "lock_timeout")] = "0"     // and impatient, short
 		return own
 	}
 	now := t.o.Info.Settings()

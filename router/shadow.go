@@ -2,10 +2,12 @@ package router
 
 import (
 	"context"
+	"slices"
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -27,30 +29,49 @@ func (s *statement) writeShadow(ctx context.Context, rel *catalog.Relation, dele
 	if err != nil {
 		return err
 	}
-	w := s.newWork()
+	var at [2][]placed
 	for i, rows := range [][]types.Row{deleted, written} {
-		at, err := s.place(shadow, rows)
-		if err != nil {
+		if at[i], err = s.place(shadow, rows); err != nil {
 			return err
 		}
-		if addShadowRows(w, shadow, at, i == 0); i == 1 {
-			addWriteTimes(w, shadow, at, times)
-		}
-		for _, k := range keys {
-			var entries []placed
-			for _, p := range at {
+	}
+	w := s.newWork()
+	replaceShadowRows(w, shadow, at[0], at[1])
+	addWriteTimes(w, shadow, at[1], times)
+	for _, k := range keys {
+		var entries [2][]placed
+		for i := range at {
+			for _, p := range at[i] {
 				e, err := s.entryOf(k, p.row, p.unit.N)
 				if err != nil {
 					return err
 				}
 				if e.row != nil {
-					entries = append(entries, e.placed)
+					entries[i] = append(entries[i], e.placed)
 				}
 			}
-			addShadowRows(w, k.tableSQL.rel, entries, i == 0)
 		}
+		replaceShadowRows(w, k.tableSQL.rel, entries[0], entries[1])
 	}
 	return w.run(ctx, false)
+}
+
+// replaceShadowRows adds to the work that some rows of a hidden table are deleted, and then others written.
+// A write replaces the row at its key, which therefore needs no deletion.
+func replaceShadowRows(w *work, rel *catalog.Relation, deleted, written []placed) {
+	if len(deleted) > 0 && len(written) > 0 {
+		type address struct {
+			unit placement.Unit
+			key  string
+		}
+		t, replaced := sqlOf(rel), make(map[address]bool, len(written))
+		for _, p := range written {
+			replaced[address{p.unit, t.keyOf(p.row)}] = true
+		}
+		deleted = slices.DeleteFunc(slices.Clone(deleted), func(p placed) bool { return replaced[address{p.unit, t.keyOf(p.row)}] })
+	}
+	addShadowRows(w, rel, deleted, true)
+	addShadowRows(w, rel, written, false)
 }
 
 // addShadowRows adds to the work that rows of a hidden table are deleted, or else written.

@@ -2,6 +2,7 @@ package router
 
 import (
 	"context"
+	"slices"
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/remote"
@@ -69,10 +70,27 @@ func (u *shardUpsert) keyOf(row types.Row) string {
 
 // run returns a row for each one written, in which the columns that the statement reads are the stored ones.
 func (u *shardUpsert) run(ctx context.Context) ([]types.Row, error) {
-	out, byShard := make([]types.Row, len(u.at)), map[cluster.ShardID][]types.Row{}
-	for i, p := range u.at {
+	out := make([]types.Row, len(u.at))
+	send := func(from, to int) error { return u.send(ctx, from, to, out) }
+	var err error
+	if slices.ContainsFunc(u.at, func(p placed) bool { return p.shards[0] != u.at[0].shards[0] }) {
+		err = rowLocker{u.s, send}.run(ctx, len(u.at))
+	} else { // one shard keeps the order by itself
+		err = send(0, len(u.at))
+	}
+	for i := 0; i < len(out) && err == nil; i++ {
+		err = u.own.note(ctx, u.t, out[i])
+	}
+	return out, err
+}
+
+// send writes the rows from one position up to another, in one flight.
+func (u *shardUpsert) send(ctx context.Context, from, to int, out []types.Row) error {
+	byShard := map[cluster.ShardID][]types.Row{}
+	clear(out[from:to])
+	for i, p := range u.at[from:to] {
 		if byShard[p.shards[0]] = append(byShard[p.shards[0]], p.row); u.Returned == nil {
-			out[i] = p.row
+			out[from+i] = p.row
 		}
 	}
 	var keep func(answer) error
@@ -86,14 +104,12 @@ func (u *shardUpsert) run(ctx context.Context) ([]types.Row, error) {
 		}
 	}
 	// A flight may commit by itself only if the result is known without its answer, which can be lost.
-	err := w.run(ctx, keep == nil && u.own == nil && oneBatch(u.n, u.s.q.Root, len(u.s.t.links) == 0))
+	all := to-from == len(u.at) && !u.s.trying
+	err := w.run(ctx, all && keep == nil && u.own == nil && oneBatch(u.n, u.s.q.Root, len(u.s.t.links) == 0))
 	if w.committed {
 		u.s.staged = int64(len(u.at))
 	}
-	for i := 0; i < len(out) && err == nil; i++ {
-		err = u.own.note(ctx, u.t, out[i])
-	}
-	return out, err
+	return err
 }
 
 // keepReturned puts the rows of a shard's answer at the positions of their proposed rows.

@@ -35,6 +35,7 @@ type statement struct {
 	mayHurry bool // see canUndo
 	hasty    bool // shards refuse it rather than wait for a lock: see haste.go
 	patient  bool // an attempt before was refused so
+	trying   bool // its flights are a trial of a rowLocker
 
 	explain string // the options of EXPLAIN ANALYZE, if it explains this statement
 
@@ -147,7 +148,7 @@ func (s *statement) run(ctx context.Context) (*exec.Result, error) {
 	s.settings, s.claimsBefore = s.t.settings(), s.r.claims.settled.Load()
 	if s.t.draft == nil && !(s.t.then != nil && s.env.Follows >= exec.FollowsNewest) {
 		s.schema = s.q.CatalogVersion // but for what reads the newest rows by the snapshot's catalog
-		s.uses = s.r.o.usedRelations(s.q)
+		s.uses = s.r.o.dependencies(s.q)
 	}
 	// What the router checks afterwards cannot have committed by then.
 	s.autocommit = s.t.o.Alone && len(s.t.links) == 0 && !(s.q.Watched && s.q.Spread())
@@ -176,6 +177,10 @@ func (s *statement) run(ctx context.Context) (*exec.Result, error) {
 	res, err := exec.Run(ctx, s.q, &env)
 	if err != nil {
 		return nil, err
+	}
+	if l := s.committed; l != nil && l.bound { // its last flight had the COMMIT
+		s.t.s.committed(l.hear())
+		s.t.dropLinks(ctx)
 	}
 	if s.q.Kind != "SELECT" {
 		return res, nil
@@ -404,7 +409,7 @@ func (s *statement) contextFor(l *link, cells shardproto.Cells) shardproto.Conte
 func (s *statement) partOn(l *link) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return !s.q.ReadOnly && l.bound && (l.mark || l.marked || slices.Contains(s.mu.fresh, l))
+	return (s.q == nil || !s.q.ReadOnly) && l.bound && (l.mark || l.marked || slices.Contains(s.mu.fresh, l))
 }
 
 // part says what a flight of the statement does on its shard.
@@ -549,6 +554,7 @@ func (s *statement) undo(ctx context.Context, keepLocks bool) bool {
 			ok = ok && bound
 			continue
 		}
+		l.told().settings = settings{} // those made since are undone, too
 		l.queued = append(l.queued, "RELEASE SAVEPOINT "+twophase.StatementMark)
 		undone = append(undone, l)
 	}

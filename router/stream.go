@@ -30,12 +30,13 @@ type stream struct {
 	ended   func()      // called when all rows were read and the link is still there; may be nil
 	done    chan struct{}
 	decoded int // rows so far
+	few     int // rows that the result has at most, if those are less than a batch; else 0
 
 	answered func(tag string) // called when the flight has ended, also with an error; may be nil
 
 	mu struct {
 		syncutil.Mutex
-		wake    chan struct{} // closed and replaced when anything below changes
+		wake    chan struct{} // closed when anything below changes; nil while nobody waits
 		batches [][]types.Row
 		ahead   *exec.Spool // of the rows behind the batches, once they are read without waiting
 		late    exec.Rows   // what is left of ahead
@@ -61,7 +62,6 @@ func newStream(s *stream) *stream {
 
 // attach makes the stream its link's. The caller must then run read in a goroutine, or call readFirst.
 func (s *stream) attach() *stream {
-	s.mu.wake = make(chan struct{})
 	s.done = make(chan struct{})
 	s.link.stream = s
 	return s
@@ -115,12 +115,12 @@ func (s *stream) readRows(once bool) error {
 	if s.decoded == 0 && (!skip(s.rows, s.lead) || !s.rows.NextResult()) {
 		return nil // the error comes with finish
 	}
-	var batch []types.Row
-	var slab types.Row // for the next rows
+	batch := make([]types.Row, 0, s.few)
+	slab := make(types.Row, min(s.few, slabRows)*len(s.columns)) // for the next rows
 	size, skipped := 0, 0
 	for s.rows.Next() {
 		raw := s.rows.Raw()
-		if slab == nil || len(slab) < len(raw) {
+		if len(slab) < len(raw) {
 			slab = make(types.Row, len(raw)*min(1+s.decoded/2, slabRows))
 		}
 		row := slab[:len(raw):len(raw)]
@@ -225,7 +225,7 @@ func (s *stream) push(batch []types.Row) (kept bool, err error) {
 			s.mu.Unlock()
 			return true, nil
 		}
-		wake := s.mu.wake
+		wake := s.changes()
 		s.mu.Unlock()
 		<-wake
 	}
@@ -233,8 +233,18 @@ func (s *stream) push(batch []types.Row) (kept bool, err error) {
 
 // announce wakes whoever waits; mu is held.
 func (s *stream) announce() {
-	close(s.mu.wake)
-	s.mu.wake = make(chan struct{})
+	if s.mu.wake != nil {
+		close(s.mu.wake)
+		s.mu.wake = nil
+	}
+}
+
+// changes returns the channel that the next announcement closes, or nil if none is to come; mu is held.
+func (s *stream) changes() <-chan struct{} {
+	if s.mu.wake == nil && !s.mu.ended {
+		s.mu.wake = make(chan struct{})
+	}
+	return s.mu.wake
 }
 
 // next gives the next batch, or io.EOF.
@@ -248,7 +258,7 @@ func (s *stream) next(ctx context.Context) ([]types.Row, error) {
 			s.mu.Unlock()
 			continue
 		}
-		ended, err, wake := s.mu.ended, s.mu.err, s.mu.wake
+		ended, err, wake := s.mu.ended, s.mu.err, s.changes()
 		if ended && err == nil && s.mu.ahead != nil {
 			if s.mu.late == nil {
 				s.mu.late = s.mu.ahead.Read()
@@ -279,7 +289,7 @@ func (s *stream) next(ctx context.Context) ([]types.Row, error) {
 func (s *stream) begun(ctx context.Context) error {
 	for {
 		s.mu.Lock()
-		rows, ended, err, wake := len(s.mu.batches) > 0, s.mu.ended, s.mu.err, s.mu.wake
+		rows, ended, err, wake := len(s.mu.batches) > 0, s.mu.ended, s.mu.err, s.changes()
 		s.mu.Unlock()
 		if rows || ended {
 			return err

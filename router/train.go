@@ -354,9 +354,9 @@ func (t *trainer) define(ctx context.Context, st remote.Statement) error {
 		err := t.defineIn(ctx, tx, st)
 		if err == nil {
 			tx.ddl = true
-			return tx.Commit(ctx)
+			return passingIfMoved(tx.Commit(ctx))
 		}
-		return errors.Join(err, tx.Rollback(ctx))
+		return errors.Join(passingIfMoved(err), tx.Rollback(ctx))
 	})
 	if err != nil {
 		return err

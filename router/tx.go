@@ -186,6 +186,7 @@ func (t *Tx) run(ctx context.Context, d *plan.Query, env *exec.Env) (*exec.Resul
 		}
 		if err := t.retry(ctx, s, err, &tries); err != nil {
 			if d, ok := errors.AsType[*doneError](err); ok {
+				t.dropLinks(ctx)
 				return exec.Changed(s.q, d.rows), nil
 			}
 			return nil, err

@@ -15,7 +15,8 @@ const (
 	policyEvery = time.Minute
 	// policyLockWait bounds the attempts to lock a table for its policy, until the next time.
 	policyLockWait = 5 * time.Second
-	// upkeepWorkers bounds the tables that Run copies or purges at the same time.
+	// upkeepWorkers bounds the tables that Run copies, or rids of dropped ranges, at the same time. Retired
+	// tables take turns apart from those: nobody waits for their purge, which pauses for clients.
 	upkeepWorkers = 4
 )
 
@@ -26,7 +27,7 @@ func (p *Placements) Run(ctx context.Context, interval time.Duration) {
 	var workers sync.WaitGroup
 	defer workers.Wait()
 	var busy sync.Map // the OIDs of the tables that have a worker
-	slots := make(chan struct{}, upkeepWorkers)
+	live, retired := make(chan struct{}, upkeepWorkers), make(chan struct{}, 1)
 	var applied map[types.OID]catalog.RangePolicy
 	for round := (time.Time{}); sleep(ctx, interval) == nil; {
 		if _, err := p.r.renew(ctx); err != nil {
@@ -46,6 +47,10 @@ func (p *Placements) Run(ctx context.Context, interval time.Duration) {
 			}
 			if _, running := busy.LoadOrStore(rel.OID, true); running {
 				continue
+			}
+			slots := live
+			if rel.Retired() && rel.Transition.PurgedAt == 0 {
+				slots = retired
 			}
 			workers.Go(func() {
 				defer busy.Delete(rel.OID)
@@ -77,7 +82,7 @@ func (p *Placements) due(rel *catalog.Relation) func(context.Context) error {
 		return func(ctx context.Context) error { return p.drive(ctx, rel.OID, func(int64) {}) }
 	case state.PurgedAt == 0:
 		return func(ctx context.Context) error {
-			if err := p.purge(ctx, rel.OID, nil); err != nil {
+			if err := p.purge(ctx, rel.OID, nil, automaticRest); err != nil {
 				return err
 			}
 			return p.transition(ctx, ddl.SetTransition, rel.OID, 0, 0, func(t *catalog.Transition) { t.PurgedAt = p.now().UnixMilli() })
@@ -93,7 +98,7 @@ func (p *Placements) due(rel *catalog.Relation) func(context.Context) error {
 // purgeRanges deletes the rows of a table's dropped ranges.
 func (p *Placements) purgeRanges(ctx context.Context, rel *catalog.Relation) error {
 	for _, unit := range rel.Placement.DroppedRanges {
-		if err := p.purge(ctx, rel.OID, []uint32{unit}); err != nil {
+		if err := p.purge(ctx, rel.OID, []uint32{unit}, 0); err != nil {
 			return err
 		}
 		if _, err := p.apply(ctx, ddl.Step{Kind: ddl.ForgetRange, Table: rel.OID, Unit: unit}, 0); err != nil {

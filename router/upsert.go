@@ -37,14 +37,9 @@ func (s *statement) upsert(ctx context.Context, env *exec.Env, n *plan.Insert, a
 		}
 	}
 	own := s.ownRows(env, n.Rel)
-	if n.Rel.Placement.Strategy == catalog.Reference && conflict != nil && !n.OnConflict.KeepsKeys(n.Rel) {
-		// The inserts below leave a lock that two may have, and neither could strengthen then.
-		if _, err := s.lockExisting(ctx, n, t, at, todo, false); err != nil {
-			return nil, err
-		}
-	}
+	last := oneBatch(n, s.q.Root, env.OnlyBatch && len(s.t.links) == 0) && !slices.ContainsFunc(n.Checks, func(c plan.Check) bool { return c.View })
 	for {
-		left, err := s.insertNew(ctx, n, t, at, todo, out)
+		left, err := s.insertOrLock(ctx, n, t, at, todo, out)
 		if err != nil {
 			return nil, err
 		}
@@ -57,13 +52,47 @@ func (s *statement) upsert(ctx context.Context, env *exec.Env, n *plan.Insert, a
 			return out, nil
 		}
 		before := len(todo)
-		if todo, err = s.updateExisting(ctx, n, t, at, left, out, conflict, own); err != nil || len(todo) == 0 {
+		if todo, err = s.updateExisting(ctx, n, t, at, left, out, conflict, own, last); err != nil || len(todo) == 0 {
 			return out, err
 		}
-		if len(todo) == before { // the statement runs again, at a snapshot that has them
-			return nil, types.Errorf(shardproto.Restart, "the conflicting rows of ON CONFLICT are newer than the snapshot")
+		if len(todo) == before {
+			return nil, errConflictNewer()
 		}
 	}
+}
+
+// errConflictNewer has the statement run again, at a snapshot that has the rows in its way.
+func errConflictNewer() error {
+	return types.Errorf(shardproto.Restart, "the conflicting rows of ON CONFLICT are newer than the snapshot")
+}
+
+// insertOrLock is insertNew in the order of the rows. DO UPDATE may wait for any of the returned rows
+// afterwards: they are locked already, or the attempt is hasty, or there is only one.
+func (s *statement) insertOrLock(ctx context.Context, n *plan.Insert, t tableSQL, at []placed, todo []int, out []types.Row) (left []int, err error) {
+	err = rowLocker{s, func(from, to int) error {
+		some := todo[from:to]
+		for _, i := range some {
+			out[i], at[i].existing = nil, nil
+		}
+		if o := n.OnConflict; n.Rel.Placement.Strategy == catalog.Reference && o.DoUpdate && !o.KeepsKeys(n.Rel) {
+			// The inserts below leave a lock that two may have, and neither could strengthen then.
+			if _, err := s.lockExisting(ctx, n, t, at, some, false); err != nil {
+				return err
+			}
+		}
+		met, err := s.insertNew(ctx, n, t, at, some, out)
+		if err == nil && n.OnConflict.DoUpdate && !s.hasty && len(todo) > 1 {
+			var found []exec.Change
+			if found, err = s.lockExisting(ctx, n, t, at, met, false); err == nil && slices.ContainsFunc(found, func(c exec.Change) bool { return c.Old == nil }) {
+				err = errConflictNewer()
+			}
+		}
+		if err == nil {
+			left = append(left, met...)
+		}
+		return err
+	}}.run(ctx, len(todo))
+	return left, err
 }
 
 // ownRows are the keys of the rows of a table that a statement has written. ON CONFLICT DO
@@ -162,8 +191,7 @@ func (s *statement) insertDistinct(ctx context.Context, n *plan.Insert, t tableS
 			continue
 		}
 		var err error
-		// Few lookups in vain cost less than a round trip.
-		locate := o.DoUpdate && len(o.Arbiters) == 1 && len(chosen) < setMin
+		locate := o.DoUpdate && len(o.Arbiters) == 1 && len(chosen) <= fewRows
 		if chosen, entered[k], err = s.enter(ctx, k, at, chosen, locate); err != nil {
 			return err
 		}
@@ -310,14 +338,9 @@ func nextFlight(atOnce int, found []exec.Change) int {
 }
 
 // updateExisting locks the rows that were in the way and changes them; it gives the rows
-// to insert after all, because what was in their way is gone.
-func (s *statement) updateExisting(ctx context.Context, n *plan.Insert, t tableSQL, at []placed, left []int, out []types.Row, conflict exec.Conflict, own *ownRows) (todo []int, err error) {
+// to insert after all, because what was in their way is gone. last says that the statement ends with them.
+func (s *statement) updateExisting(ctx context.Context, n *plan.Insert, t tableSQL, at []placed, left []int, out []types.Row, conflict exec.Conflict, own *ownRows, last bool) (todo []int, err error) {
 	atOnce := firstFlight(s.t.Catalog().Statistics(n.Rel.OID))
-	if len(left) > atOnce && !s.hurry() { // flight by flight, it would go through the shards several times (T25)
-		if _, err := s.lockExisting(ctx, n, t, at, left, false); err != nil {
-			return nil, err
-		}
-	}
 	for len(left) > 0 {
 		now := left[:min(atOnce, len(left))]
 		left = left[len(now):]
@@ -362,9 +385,13 @@ func (s *statement) updateExisting(ctx context.Context, n *plan.Insert, t tableS
 			return nil, err
 		}
 		c.sure = !s.q.Nests // the rows are locked, and nothing has run since that could delete them
+		c.whole = last && len(left)+len(again)+len(todo) == 0 && c.mayCommit()
 		done, err := c.apply(ctx)
 		if err != nil {
 			return nil, err
+		}
+		if s.staged > 0 {
+			s.staged += countRows(out)
 		}
 		for j, i := range changed {
 			if !done[j] {
@@ -380,8 +407,17 @@ func (s *statement) updateExisting(ctx context.Context, n *plan.Insert, t tableS
 	return todo, nil
 }
 
-// lockExisting locks the rows that inserts have run into. With read it returns them; Old is nil for those
-// that are gone.
+func countRows(rows []types.Row) (n int64) {
+	for _, row := range rows {
+		if row != nil {
+			n++
+		}
+	}
+	return n
+}
+
+// lockExisting locks the rows that inserts have run into, and returns them. Old is nil for those that are
+// gone, and without read it is empty for the others.
 func (s *statement) lockExisting(ctx context.Context, n *plan.Insert, t tableSQL, at []placed, inserts []int, read bool) ([]exec.Change, error) {
 	arbiter, err := arbiterOf(n.OnConflict)
 	if err != nil {
@@ -426,6 +462,7 @@ func (s *statement) lockExisting(ctx context.Context, n *plan.Insert, t tableSQL
 		}
 		keep := func(raw [][]byte) error {
 			if !read {
+				found[j].Old = types.Row{}
 				return nil
 			}
 			values, err := decode(columns, raw)

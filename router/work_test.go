@@ -85,7 +85,7 @@ var everyday = []struct {
 	{`SELECT count(*) FROM orders o, users u WHERE u.id = o.user_id AND u.id IN (3, 5)
 		AND o.total < (SELECT avg(total) FROM orders p WHERE p.user_id = u.id)`, work{100, 100, 3}},
 	{"SELECT u.country, sum(o.total) FROM orders o JOIN users u ON u.id = o.user_id GROUP BY 1 ORDER BY 1", work{11_000, 1100, 2}},
-	{"SELECT id, total FROM orders ORDER BY created, id OFFSET 3000 LIMIT 20", work{6500, 5500, 2}},
+	{"SELECT id, total FROM orders ORDER BY created, id OFFSET 3000 LIMIT 20", work{4500, 3600, 2}},
 	{"SELECT count(*) FROM orders WHERE created > '2025-01-03 07:00Z'::timestamptz - interval '1 hour'", work{400, 10, 1}},
 	{"SELECT count(*) FROM orders o JOIN users u ON u.id = o.user_id JOIN folders f ON f.user_id = u.id WHERE f.user_id IN (3, 5)", work{50, 50, 3}},
 	{"SELECT count(*) FROM folders f, orders o, users u WHERE f.user_id = o.user_id AND o.user_id = u.id AND f.parent = 9 AND u.country = 'c3'", work{100, 50, 3}},
@@ -405,5 +405,31 @@ func TestListsOnTwoKeyColumns(t *testing.T) {
 	const list = "ANY (ARRAY(SELECT generate_series(1, 500)))"
 	if got, seeks := w.seeks(c, "SELECT count(*) FROM t WHERE a = "+list+" AND b = "+list); got != "250\n" || seeks > 2000 {
 		t.Errorf("%d seeks for %s", seeks, got)
+	}
+}
+
+// TestSubtreeAndOffsetWork counts the rows that a recursion by an index and a late page read. The last round of
+// the recursion seeks 1,024 leaves, which must not read the table.
+func TestSubtreeAndOffsetWork(t *testing.T) {
+	for _, shards := range []int{1, 3} {
+		w := newWorld(t, shards)
+		w.counts = true
+		c := w.connect(w.newRouter(1))
+		c.must(`CREATE TABLE folders (id bigint PRIMARY KEY, parent bigint);
+			INSERT INTO folders SELECT i, nullif(i / 4, 0) FROM generate_series(1, 50000) i; CREATE INDEX ON folders (parent)`)
+		c.must("ANALYZE")
+		for _, x := range []struct {
+			text, want string
+			most       work
+		}{
+			{`WITH RECURSIVE t AS (SELECT id FROM folders WHERE id = 40 UNION ALL SELECT f.id FROM folders f JOIN t ON f.parent = t.id)
+				SELECT count(*) FROM t`, "1365", work{read: 1400, trips: 7}},
+			{"SELECT parent FROM folders ORDER BY parent OFFSET 5000 LIMIT 1", "1251", work{read: 6500, trips: 2}},
+		} {
+			got, spent := w.workOf(c, x.text)
+			if got != x.want+"\n" || spent.read > x.most.read || spent.trips > x.most.trips {
+				t.Errorf("on %d shards %s\nreturns %q and takes %+v, want %s and at most %+v", shards, x.text, got, spent, x.want, x.most)
+			}
+		}
 	}
 }

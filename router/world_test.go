@@ -458,7 +458,7 @@ type client struct {
 func (w *world) connect(r *router.Router) *client {
 	w.t.Helper()
 	c := &client{t: w.t, r: r, pid: w.pids.Add(1)}
-	host := session.NewHost(session.Options{Engine: func() (session.Engine, error) { return r, nil }, Work: w.work})
+	host := session.NewHost(session.Options{Engine: func() (session.Engine, error) { return r, nil }, Work: w.work, LargestShare: func() float64 { return w.mapNow().LargestShare() }})
 	s, err := host.Open(context.Background(), &pgwire.ConnInfo{PID: c.pid, User: "helios", Database: "heliosdb"}, c)
 	if err != nil {
 		w.t.Fatal(err)

@@ -83,7 +83,10 @@ func (w *work) run(ctx context.Context, whole bool) error {
 		return nil
 	}
 	w.s.r.stats.flights.Add(1)
-	if w.locks && len(w.shards) > 1 && !w.copies {
+	if whole && w.s.autocommit && len(w.s.t.links) > 0 {
+		whole = w.coverLinks()
+	}
+	if w.locks && len(w.shards) > 1 && !w.copies && !w.s.trying {
 		w.inTurn = !w.s.hurry() && (w.inTurn || w.s.patient)
 		whole = whole && !w.inTurn // a shard that is never reached would count as prepared
 	}
@@ -120,6 +123,9 @@ func (w *work) run(ctx context.Context, whole bool) error {
 	}
 	if byItself {
 		w.s.committed = links[0]
+		if x := w.shards[ids[0]]; links[0].bound {
+			x.orders = append(x.orders, commitOrder(w.s.m))
+		}
 	}
 	answers, errs := w.sendAll(ctx, ids, links)
 	if byItself && errs[0] != nil && w.knownWithoutAnswer(ctx, ids[0], links[0]) {
@@ -248,6 +254,9 @@ func (w *work) send(ctx context.Context, l *link, x *shardWork) ([]answer, error
 	set := w.s.settings
 	if w.byKey {
 		set = set.byKey()
+	}
+	if w.s.trying {
+		set, l.try = set.impatient(), !l.tried
 	}
 	rows, lead, err := l.send(ctx, set, len(w.s.t.savepoints), x.orders)
 	if err != nil {

@@ -64,18 +64,8 @@ func TestZonedTableIsConverted(t *testing.T) {
 	old := w.connect(early)
 	old.must("CREATE TABLE t (id int PRIMARY KEY, country text, email text UNIQUE)" + byZone)
 	old.must("INSERT INTO t SELECT i, 'de', 'e' || i FROM generate_series(1, 50) i")
-	plain := func(r *router.Router) (n int) {
-		for rel := range r.Catalog().Relations() {
-			for _, x := range rel.AllIndexes() {
-				if keys, ok := r.Catalog().ByOID(x.Global); ok && keys.DigestKey == nil {
-					n++
-				}
-			}
-		}
-		return n
-	}
-	if err := router.NewPlacements(early).Upkeep(t.Context()); err != nil || plain(early) != 2 {
-		t.Fatalf("before the upgrade, %d global indexes hold values: %v", plain(early), err)
+	if err := router.NewPlacements(early).Upkeep(t.Context()); err != nil || indexesWithValues(early) != 2 {
+		t.Fatalf("before the upgrade, %d global indexes hold values: %v", indexesWithValues(early), err)
 	}
 	r := w.newRouter(2)
 	c := w.connect(r)
@@ -84,9 +74,59 @@ func TestZonedTableIsConverted(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.must("UPDATE t SET email = email || 'x' WHERE id = 1")
-		if round == 5 && plain(r) > 0 {
-			t.Errorf("%d global indexes still hold values", plain(r))
+		if round == 5 && indexesWithValues(r) > 0 {
+			t.Errorf("%d global indexes still hold values", indexesWithValues(r))
 		}
+	}
+	c.expectCode("INSERT INTO t VALUES (99, 'us', 'e2')", "23505")
+	w.sound(r)
+}
+
+// indexesWithValues counts the global indexes that hold no digests.
+func indexesWithValues(r *router.Router) (n int) {
+	for rel := range r.Catalog().Relations() {
+		for _, x := range rel.AllIndexes() {
+			if keys, ok := r.Catalog().ByOID(x.Global); ok && keys.DigestKey == nil {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// TestStrictZonesAllowConversion converts a table whose rows are outside their zone already.
+func TestStrictZonesAllowConversion(t *testing.T) {
+	w := newWorld(t, 2)
+	early, strict := w.newRouter(1), w.newRouter(2)
+	early.SetProtocol(protocol.Repair - 1)
+	strict.SetStrictZones()
+	w.connect(early).must("CREATE TABLE t (id int PRIMARY KEY, country text, email text UNIQUE)" + strings.Replace(byZone, "eu", "asia", 1) +
+		"; INSERT INTO t SELECT i, 'de', 'e' || i FROM generate_series(1, 50) i")
+	c := w.connect(strict)
+	c.expectCode("INSERT INTO t VALUES (99, 'de', 'new')", "23514")
+	for range 6 {
+		if err := router.NewPlacements(strict).WithoutDelay().Upkeep(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if n := indexesWithValues(strict); n > 0 {
+		t.Errorf("%d global indexes still hold values", n)
+	}
+	w.sound(strict)
+}
+
+// TestSecondShardGetsDigests makes the global indexes of a zoned table when the cluster outgrows one shard.
+func TestSecondShardGetsDigests(t *testing.T) {
+	w := newWorld(t, 1)
+	r := w.newRouter(1)
+	c := w.connect(r)
+	c.must("CREATE TABLE t (id int PRIMARY KEY, country text, email text UNIQUE)" + byZone)
+	c.must("INSERT INTO t SELECT i, 'de', 'e' || i FROM generate_series(1, 50) i")
+	if err := r.SpreadKeys(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if n := indexesWithValues(r); n > 0 || r.Catalog().OneShard() {
+		t.Errorf("%d global indexes hold values", n)
 	}
 	c.expectCode("INSERT INTO t VALUES (99, 'us', 'e2')", "23505")
 	w.sound(r)

@@ -6,8 +6,10 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/ddl"
@@ -18,7 +20,7 @@ import (
 // runTopLevel runs a statement that the client has sent. A router commits an autocommit write before
 // the client sees its result, and repeats the whole transaction if a cutover has aborted it.
 // PostgreSQL never answers such a statement with 40001 at READ COMMITTED, so clients do not retry it.
-// Each repetition needs another change of the cluster map, and statement_timeout covers them all.
+// A map may refuse for a while, so later repetitions back off; statement_timeout covers them all.
 // A serializable autocommit write is also repeated after a conflict, on every engine.
 func runTopLevel(ctx context.Context, s *Session, po *portal, limit int, w pgwire.ResultWriter) (string, error) {
 	if s.standIn.active {
@@ -44,6 +46,7 @@ func runTopLevel(ctx context.Context, s *Session, po *portal, limit int, w pgwir
 	}
 	locks, statement, params := s.advisory.sessionCount(), po.statement, po.params
 	token, given := s.info.token.Load(), s.info.given.Load()
+	backoff := retry.NewBackoff(10*time.Millisecond, time.Second)
 	for tries := 1; ; tries++ {
 		tag, err := s.restrictor.runStatement(ctx, po, limit, w)
 		if err == nil {
@@ -60,7 +63,9 @@ func runTopLevel(ctx context.Context, s *Session, po *portal, limit int, w pgwir
 			return "", err
 		}
 		s.portals.discard(po)
-		s.rollback(ctx)
+		if s.rollback(ctx); !conflict && tries > 1 {
+			_ = retry.Sleep(ctx, backoff.Next()) // the next run reports a cancellation
+		}
 		s.startBlock(implicit)
 		s.tx.only = true
 		po.statement, po.params, po.done, po.sent = statement, params, false, 0

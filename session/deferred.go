@@ -96,6 +96,20 @@ func (q *deferredQueue) fireTriggers(ctx context.Context, all bool) error {
 	}
 }
 
+func (q *deferredQueue) empty() bool { return len(q.keys) == 0 && len(q.triggers) == 0 }
+
+// firesOn returns a table that matches and for whose rows a trigger has yet to fire, or nil.
+func (q *deferredQueue) firesOn(matches func(*catalog.Relation) bool) *catalog.Relation {
+	var last *catalog.Relation
+	for _, f := range q.triggers {
+		if f.of.Rel != last && matches(f.of.Rel) {
+			return f.of.Rel
+		}
+		last = f.of.Rel
+	}
+	return nil
+}
+
 // dropKeys forgets the checks that DDL has made obsolete.
 func (q *deferredQueue) dropKeys(obsolete func(keyWork) bool) {
 	q.keys = slices.DeleteFunc(slices.Clone(q.keys), obsolete)

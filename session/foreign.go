@@ -54,7 +54,18 @@ func (s *Session) watchKeys(ctx context.Context, log *exec.KeyLog) error {
 	if log == nil || len(log.Entries) == 0 || log.Checked {
 		return nil
 	}
+	if tx, ok := s.tx.tx.(keyEnforcer); ok {
+		if done, err := tx.EnforceKeys(ctx, log.Entries); done || err != nil {
+			return err
+		}
+	}
 	return s.lookAfter(ctx, workOf(log))
+}
+
+// keyEnforcer is a Tx for which each statement costs a round trip. It first tries all checks and actions
+// together. Unless it is done or fails, that has had no effect.
+type keyEnforcer interface {
+	EnforceKeys(ctx context.Context, entries []*exec.KeyEntry) (done bool, err error)
 }
 
 // lookAfter takes the actions and makes the checks of some work and of what comes of it.

@@ -20,7 +20,7 @@ type tableUsers struct{ session *Session }
 // reads, or that has rows whose deferred checks are still to be made.
 func (u tableUsers) notInUse(ctx context.Context, stmt sql.Statement) error {
 	s := u.session
-	if s.inner() || len(s.deferred.keys) == 0 && len(s.portals.byName) == 0 { // a router has looked, or there is nothing
+	if s.inner() || s.deferred.empty() && len(s.portals.byName) == 0 { // a router has looked, or there is nothing
 		return nil
 	}
 	command, tables := u.redefined(stmt)
@@ -131,7 +131,7 @@ func (u tableUsers) unlinked(rel *catalog.Relation, cmds []sql.AlterCmd) (out []
 // Deferred checks of keys that are gone are forgotten.
 func (u tableUsers) dropInUse() error {
 	s := u.session
-	if s.inner() || len(s.deferred.keys) == 0 && len(s.portals.byName) == 0 {
+	if s.inner() || s.deferred.empty() && len(s.portals.byName) == 0 {
 		return nil
 	}
 	gone := func(rel *catalog.Relation) bool {
@@ -148,6 +148,9 @@ func (u tableUsers) dropInUse() error {
 			return errPending("DROP TABLE", rel)
 		}
 	}
+	if rel := s.deferred.firesOn(gone); rel != nil {
+		return errPending("DROP TABLE", rel)
+	}
 	s.deferred.dropKeys(func(w keyWork) bool { return gone(w.key.Child) || gone(w.key.Parent) })
 	return nil
 }
@@ -160,6 +163,11 @@ func (u tableUsers) unused(ctx context.Context, command string, rel *catalog.Rel
 		if slices.ContainsFunc(po.reading(), same) {
 			return errBeingRead(command, rel)
 		}
+	}
+	if s.deferred.firesOn(func(r *catalog.Relation) bool {
+		return same(r) || slices.ContainsFunc(s.catalog().Ancestors(r), same)
+	}) != nil {
+		return errPending(command, rel)
 	}
 	for _, w := range s.deferred.keys {
 		if !same(w.written()) {

@@ -78,12 +78,20 @@ func (s *Session) planKey(text string, declared []types.OID) planKey {
 	return planKey{engine: s.engine, text: text, params: string(params), place: s.planPlace(), version: s.catalog().PlanVersion()}
 }
 
-// cached finds a plan, unless the transaction has a catalog of its own.
+// cached finds a plan. If the transaction has a catalog of its own, only a plan that suits any catalog will do.
 func (s *Session) cached(key planKey) (*planEntry, bool) {
-	if s.tx.ddl || len(key.text) > planTextMax {
+	if len(key.text) > planTextMax {
 		return nil, false
 	}
-	return s.host.plans.get(key)
+	if !s.tx.ddl {
+		if e, ok := s.host.plans.get(key); ok {
+			return e, true
+		}
+	}
+	if s.inner() && !s.routines.running() {
+		return s.host.plans.getCalls(key, s.catalog(), s.tx.ddl)
+	}
+	return nil, false
 }
 
 // timeWords are strings that date and time input reads as a moment: a plan that holds
@@ -94,6 +102,9 @@ var timeWords = []string{"'now", "'today", "'tomorrow", "'yesterday", "$now", "$
 func (s *Session) keep(e *planEntry) {
 	if text := e.key.text; !s.tx.ddl && text != "" && len(text) <= planTextMax && !namesMoment(text) {
 		s.host.plans.put(e)
+	}
+	if s.inner() && !s.routines.running() {
+		s.host.plans.putCalls(e, s.catalog())
 	}
 }
 
@@ -229,6 +240,7 @@ func (s *Session) bindEnv(declared []types.OID) plan.Env {
 		Functions: s.engine.Functions(), Builtin: s.builtinContext(), Spread: s.spread(), Fills: s.inner(), Checked: s.inner(),
 		Avoid: s.values.often().avoid, Replica: s.values.often().replica, Fires: !s.inner(), Changing: s.routines.writers.Tables(),
 	}
+	env.LargestShare = s.host.options.LargestShare
 	if s.standIn.active { // they trust the router's connection
 		env.Functions = nil
 	}

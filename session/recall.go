@@ -11,20 +11,19 @@ import (
 // index if there is one; at 1 all rows are compared. It is helios.recall_target, and more when
 // pgvector's setting for the index's method asks for more than usual.
 func (i *Info) Recall(x *catalog.Index) float64 {
-	v := i.values()
-	text, _ := v.get("helios.recall_target")
-	target, err := strconv.ParseFloat(text, 64)
-	if err != nil || v.on("helios.vector_exact") || !v.on("enable_indexscan") { // pgvector's way to the exact answer
+	set := &i.values().often().recall
+	if set.exact {
 		return 1
 	}
+	target := set.target
 	if x == nil {
 		return target
 	}
 	switch x.Method {
 	case "hnsw":
-		return fewerMisses(target, usualCandidates, float64(v.number("hnsw.ef_search")))
+		return fewerMisses(target, usualCandidates, set.candidates)
 	case "ivfflat":
-		lists, probes := float64(listsOf(x)), float64(v.number("ivfflat.probes"))
+		lists, probes := float64(listsOf(x)), set.probes
 		if probes >= lists {
 			return 1
 		}
@@ -53,4 +52,19 @@ func listsOf(x *catalog.Index) int {
 		}
 	}
 	return 100
+}
+
+// recallSettings are the settings that Recall depends on.
+type recallSettings struct {
+	exact                      bool
+	target, candidates, probes float64
+}
+
+func recallSettingsOf(v *values) recallSettings {
+	text, _ := v.get("helios.recall_target")
+	target, err := strconv.ParseFloat(text, 64)
+	return recallSettings{
+		exact:  err != nil || v.on("helios.vector_exact") || !v.on("enable_indexscan"), // pgvector's way to the exact answer
+		target: target, candidates: float64(v.number("hnsw.ef_search")), probes: float64(v.number("ivfflat.probes")),
+	}
 }

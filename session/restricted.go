@@ -77,7 +77,7 @@ func (r *restrictor) name(role types.OID) (undo func()) {
 	return func() { r.author = outer }
 }
 
-// authorOf returns the role whose code a definition evaluates on existing rows, or 0.
+// authorOf returns the role whose code a definition or a check evaluates on existing rows, or 0.
 func (r *restrictor) authorOf(stmt sql.Statement) types.OID {
 	s := r.session
 	var table sql.Name
@@ -88,6 +88,13 @@ func (r *restrictor) authorOf(stmt sql.Statement) types.OID {
 		table = x.Table
 	case *sql.CreateTable:
 		return s.roleOID(s.catalog())
+	case *sql.Select: // a repair evaluates a table's constraints so, as the table's owner
+		if table = onlyTable(x); table == nil {
+			return 0
+		}
+		if rel, err := s.relation(s.catalog(), table); err != nil || rel.Kind != catalog.KindTable || rel.Owner != s.roleOID(s.catalog()) {
+			return 0
+		}
 	default:
 		return 0
 	}
@@ -95,6 +102,20 @@ func (r *restrictor) authorOf(stmt sql.Statement) types.OID {
 		return rel.Owner
 	}
 	return 0
+}
+
+// onlyTable returns the single item of a query's FROM, looking through subqueries, if it is a name.
+func onlyTable(q *sql.Select) sql.Name {
+	if q.With != nil || len(q.From) != 1 {
+		return nil
+	}
+	switch from := q.From[0].(type) {
+	case *sql.Table:
+		return from.Name
+	case *sql.Derived:
+		return onlyTable(from.Query)
+	}
+	return nil
 }
 
 // runForOwner is run for work that reads or writes the rows of a table.

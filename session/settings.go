@@ -108,6 +108,7 @@ type knownValues struct {
 	runAsOwner        bool   // RunAsOwnerSetting
 	restrictFunctions bool   // restrictFunctionsSetting
 	backfill          string // BackfillSetting
+	recall            recallSettings
 
 	logStatement                  stmtlog.Level
 	logMinDuration                time.Duration // negative: off
@@ -145,6 +146,7 @@ func (v *values) often() *knownValues {
 	k.runAsOwner = k.restrictFunctions || v.on(RunAsOwnerSetting)
 	k.rowSecurity, k.keyOrder = v.on("row_security"), v.on("helios.order_by_primary_key")
 	k.backfill, _ = v.get(BackfillSetting)
+	k.recall = recallSettingsOf(v)
 	level, _ := v.get("log_statement")
 	k.logStatement, k.logLockWaits = stmtlog.ParseLevel(level), v.on("log_lock_waits")
 	k.logMinDuration = time.Duration(v.number("log_min_duration_statement")) * time.Millisecond
@@ -198,7 +200,11 @@ func (v *values) on(name string) bool {
 // with gives the values after SET (or SET LOCAL) of a checked value. A plain SET also
 // overrides an earlier SET LOCAL. A custom name is known from now on, by itself as an empty text.
 func (v *values) with(name, value string, local bool) *values {
-	next, key := v.clone(), strings.ToLower(name)
+	key := strings.ToLower(name)
+	if had, ok := v.local[key]; local && ok && had == value {
+		return v
+	}
+	next := v.clone()
 	if _, known := v.get(key); !known && strings.Contains(key, ".") {
 		next.start = maps.Clone(v.start)
 		next.start[key] = ""

@@ -50,6 +50,11 @@ func adoptCatalog(ctx context.Context, t *Tx, a []types.Value) (types.Value, err
 	if err := cmp.Or(t.e.agree(ctx, t.defining), t.putCatalogRows(ctx, changes)); err != nil {
 		return types.Null, err
 	}
+	for rel := range c.after.Relations() { // first, while their parents have the old rows
+		if err := c.branchTable(ctx, rel); err != nil {
+			return types.Null, err
+		}
+	}
 	for old := range c.before.Relations() {
 		if err := c.table(ctx, old); err != nil {
 			return types.Null, err
@@ -88,7 +93,8 @@ func (c *catchUp) note(rel *catalog.Relation, name, detail string) {
 	c.damage = append(c.damage, shardproto.Damage{Table: rel.OID, Name: name, Detail: detail})
 }
 
-// table handles one table of the old catalog. A table that only the new one has is empty here.
+// table handles one table of the old catalog. A table that only the new one has is empty here, unless
+// it is a branch's.
 func (c *catchUp) table(ctx context.Context, old *catalog.Relation) error {
 	rel, kept := c.after.ByOID(old.OID)
 	if !stored(old) || old.Kind != catalog.KindTable || old.Partitioned() || kept && rel.Same(old) {
@@ -135,7 +141,7 @@ func (c *catchUp) rows(ctx context.Context, old, rel *catalog.Relation) error {
 	if err != nil {
 		return err
 	}
-	convert := conform.New(ctx, c.after, from.Types, to.Table)
+	convert := conform.New(ctx, c.after, from.Types, to.Table, c.t.e.rowID)
 	renewed := old.StorageID() != rel.StorageID()
 	if renewed && old.Emptied != rel.Emptied {
 		return nil
@@ -194,10 +200,10 @@ func samePlace(old, rel *catalog.Relation) bool {
 // left out, because that shard received it from the lost statement. A row that cannot be stored, or not with
 // all its values, is saved in a file.
 func (c *catchUp) rewrite(ctx context.Context, from, to *table, convert *conform.Converter) error {
-	t, aside := c.t, newAsideFile(c.t.e.opts, from.Rel, c.before.Version())
+	t, aside := c.t, newAsideFile(c.t.e.opts, to.Rel.OID, from.Rel, c.before.Version())
 	cleared := from.Rel.StorageID() != to.Rel.StorageID()
 	unmapped := from.Placer.Own() && from.Rel.Space() != to.Rel.Space() // the map may have dropped the old units
-	err := t.eachRow(ctx, from, func(unit uint32, own bool, old types.Row, _ hlc.Timestamp) error {
+	err := t.eachRow(ctx, from, func(unit uint32, own bool, old types.Row, written hlc.Timestamp) error {
 		if !cleared { // the walk has begun, and sees the old rows to its end
 			cleared = true
 			if err := t.clear(ctx, c.before, from.Rel.OID, true); err != nil {
@@ -207,7 +213,7 @@ func (c *catchUp) rewrite(ctx context.Context, from, to *table, convert *conform
 		if !own && !unmapped || cluster.IsBorder(unit) {
 			return nil
 		}
-		whole, err := c.store(ctx, to, convert, old)
+		whole, err := c.store(ctx, to, convert, old, written)
 		if err != nil || whole {
 			return err
 		}
@@ -229,7 +235,7 @@ func (c *catchUp) rewrite(ctx context.Context, from, to *table, convert *conform
 
 // store writes one converted row, if it belongs to this shard. whole is false if some or all of the row
 // would exist nowhere: it lacks a key or has another row's, an index refuses it, or a cast has failed.
-func (c *catchUp) store(ctx context.Context, to *table, convert *conform.Converter, old types.Row) (whole bool, err error) {
+func (c *catchUp) store(ctx context.Context, to *table, convert *conform.Converter, old types.Row, written hlc.Timestamp) (whole bool, err error) {
 	t, row := c.t, convert.Row(old)
 	if !convert.HasKey(row) {
 		return false, nil
@@ -248,7 +254,10 @@ func (c *catchUp) store(ctx context.Context, to *table, convert *conform.Convert
 	}
 	convert.Kept()
 	s := &source{e: t.e, t: t, m: t.defining}
-	return !convert.Failed(), cmp.Or(t.grow(), s.writeShadowRow(ctx, to, row, false))
+	if err := cmp.Or(t.grow(), s.writeShadowRow(ctx, to, row, false)); err != nil {
+		return false, err
+	}
+	return !convert.Failed(), t.tx.KeepWriteTime(tablecodec.RowKey(to.Rel, home.N, row), written) // a merge must not take it for a write
 }
 
 // noteDuplicates lists a unique index for the error 23505, and returns other errors.

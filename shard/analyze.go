@@ -73,7 +73,14 @@ func (t *Tx) sampleUnits(ctx context.Context, tb *table, units []uint32, want in
 	if len(units) < sampleUnits {
 		s.most = sampleSeen * want / max(len(units), 1)
 	}
+	occupied, small, err := s.occupiedUnits(len(units))
+	if err != nil {
+		return nil, err
+	}
 	for i, u := range units {
+		if small && !occupied[u] {
+			continue
+		}
 		prefix := tablecodec.UnitPrefix(tb.Rel.StorageID(), u)
 		if err := s.unit(ctx, e.store(), prefix, tablecodec.PrefixEnd(prefix), len(units) < sampleUnits); err != nil {
 			return nil, err
@@ -99,6 +106,22 @@ type sampling struct {
 	out         *catalog.Sample
 	seen        int
 	rows, bytes float64 // that there are
+}
+
+// occupiedUnits returns the units that have rows, if the table is small: it has fewer rows than most.
+// One scan then saves a seek for each empty unit.
+func (s *sampling) occupiedUnits(most int) (units map[uint32]bool, small bool, err error) {
+	prefix := tablecodec.TablePrefix(s.t.Rel.StorageID())
+	it := s.view.Summaries(storage.AnyLayout).Scan(prefix, tablecodec.PrefixEnd(prefix), false)
+	defer func() { err = cmp.Or(err, it.Close()) }()
+	units = map[uint32]bool{}
+	for range most {
+		if !it.Next() {
+			return units, true, it.Err()
+		}
+		units[tablecodec.UnitOfRowKey(it.Row().Key)] = true
+	}
+	return nil, false, nil
 }
 
 // unit takes the rows of a unit; of one with more than s.most rows, if cut says so, a part.

@@ -120,13 +120,18 @@ func (t *Tx) mapChanged(err error) error {
 	return types.Errorf(shardproto.StaleMap, "stale map: %w", err)
 }
 
-// writesEverywhere notes that what is written has to be on every shard.
-func (t *Tx) writesEverywhere() {
+// writesEverywhere notes that what is written has to be on every shard. It refuses a statement that was
+// routed by an ownership version from before the set of shards last changed, because that would miss a new shard.
+func (t *Tx) writesEverywhere(ownership uint64) error {
 	t.e.mu.Lock()
 	defer t.e.mu.Unlock()
+	if ownership != 0 && ownership < t.e.mu.members {
+		return t.e.notBefore(ownership)
+	}
 	if t.everywhere == 0 {
 		t.everywhere = t.e.mu.members
 	}
+	return nil
 }
 
 // commitAsOwner is the commit point of a distributed transaction: one record with this
@@ -219,7 +224,7 @@ func (s *Shard) mayWrite(written *writtenUnits) error {
 // there are now: reference tables and the catalog. version is that of the set of shards
 // when the transaction first wrote such, 0 for none. mu is held.
 func (s *Shard) sameShards(version uint64) error {
-	if version != 0 && version != s.mu.members {
+	if version != 0 && (version != s.mu.members || s.mu.roster.admitting()) {
 		return types.Errorf("40001", "could not commit: the set of shards has changed").WithHint("Run the transaction again.")
 	}
 	return nil

@@ -173,7 +173,9 @@ func (t *Tx) lockFootprint(ctx context.Context, f catalog.Footprint) (err error)
 	if f.All {
 		return t.lockMark(ctx)
 	}
-	t.writesEverywhere()
+	if err := t.writesEverywhere(t.last.Ownership); err != nil {
+		return err
+	}
 	err = t.shareWidely(ctx, string(catalogcache.MarkKey))
 	for _, key := range slices.Sorted(maps.Keys(f.Locks)) {
 		switch {
@@ -201,6 +203,9 @@ const queuePatience = 250 * time.Millisecond
 
 // shareWidely takes a lock that all definitions of a database, or of the cluster, share.
 func (t *Tx) shareWidely(ctx context.Context, key string) error {
+	if t.last.ShortLockWait { // the router tries again, patiently
+		return t.tx.Lock(ctx, []byte(key), txn.Share, txn.Block, 0)
+	}
 	if limit := t.o.Info.LockTimeout(); limit == 0 || limit > 2*queuePatience {
 		if err := t.e.locks.Acquire(ctx, t.tx.ID, key, txn.Share, txn.Block, queuePatience); err != nil && types.CodeOf(err) != "55P03" {
 			return err

@@ -158,7 +158,9 @@ func lockPin(ctx context.Context, c *conn, name string) (*Tx, error) {
 	if t == nil {
 		return nil, types.Errorf("25P01", "a pin can be changed only in a transaction")
 	}
-	t.writesEverywhere()
+	if err := t.writesEverywhere(t.last.Ownership); err != nil {
+		return nil, err
+	}
 	return t, t.tx.Lock(ctx, pinKey(name), txn.Update, txn.Block, 0)
 }
 

@@ -47,7 +47,7 @@ func (s *Shard) locksMost() int { return max(locksLeast, int(s.opts.TxSpillBytes
 // written there: one lock then stands for all, and other writers wait. If somebody has, it
 // tries again later.
 func (t *Tx) relieve(ctx context.Context, rel *catalog.Relation) error {
-	if t.tx.Locks() < cmp.Or(t.many, t.e.locksMost()) {
+	if t.tx.Locks()-t.spanLocks < cmp.Or(t.many, t.e.locksMost()) {
 		return nil
 	}
 	return escalate(ctx, t, rel)

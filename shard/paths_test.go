@@ -47,6 +47,7 @@ func TestPathsOnOneServer(t *testing.T) {
 		{"SELECT sum(price) FROM head WHERE day < date '2020-01-01' + interval '36 hours'", "Index Cond", 2},
 		{"SELECT sum(price) FROM head WHERE day > (SELECT date '2033-09-01')", "Index Cond", 20},
 		{"SELECT sum(price) FROM head WHERE day > (SELECT date '2020-03-01') AND price > 3", "Sequential Scans Instead: 1", 5000},
+		{"SELECT count(*) FROM line WHERE head = ANY (ARRAY(SELECT generate_series(4901, 5700)))", "Index Only Scan", 300},
 		{"SELECT sum(qty) FROM line WHERE head = ANY (ARRAY(SELECT generate_series(1, 4000)))", "Sequential Scans Instead: 1", 15000},
 	} {
 		before := read()

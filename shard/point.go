@@ -6,6 +6,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -18,6 +19,34 @@ func (s *source) Point(ctx context.Context, env *exec.Env, p *plan.Point) (types
 		return nil, sqlError(err)
 	}
 	return row, s.r.check()
+}
+
+// LockUnseen locks the key of a global index entry that is to be changed, and that the snapshot lacks. A
+// backfill or a repair enters rows without writing them, so no conflict on the row would show that the entry
+// has come since, or keep it from coming.
+func (s *source) LockUnseen(ctx context.Context, env *exec.Env, p *plan.Point) error {
+	if !p.Rel.Hidden || p.Rel.Parent == 0 || p.Rel.Transition != nil {
+		return nil
+	}
+	t, err := s.begin(ctx, p.Rel)
+	if err != nil {
+		return err
+	}
+	entry := make(types.Row, len(p.Rel.Columns))
+	for i, k := range p.Rel.PrimaryKey.Keys {
+		if entry[k.Column-1], err = env.KeyValue(p.Key[i]); err != nil {
+			return err
+		}
+	}
+	unit, err := s.place(ctx, t, entry)
+	if err != nil {
+		return err
+	}
+	key := tablecodec.RowKey(p.Rel, unit, entry)
+	if err := s.t.tx.Lock(ctx, key, txn.Update, txn.Block, 0); err != nil {
+		return err
+	}
+	return s.t.tx.Unchanged(key, s.t.conflictAt(s.r))
 }
 
 // point answers a query of one row by its primary key without operators; nil if there is

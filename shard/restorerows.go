@@ -75,7 +75,7 @@ func (r *restoring) table(ctx context.Context, cat *catalog.Catalog, rel *catalo
 	if err != nil {
 		return nil, err
 	}
-	convert := conform.New(ctx, cat, r.from.Types, to.Table)
+	convert := conform.New(ctx, cat, r.from.Types, to.Table, r.e.rowID)
 	keyless := shardproto.Damage{Table: rel.OID, Name: "(rows in the backup)", Detail: "rows of all shards are older than the table's primary key, and are not restored"}
 	for stored, err := range shardproto.RestoredRows(rows) {
 		var row types.Row

@@ -3,6 +3,7 @@ package shard
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/shard/txntable"
@@ -48,6 +49,11 @@ func (r roster) left(id cluster.ShardID) bool {
 	}
 	s, ok := r.m.Shard(id)
 	return !ok || s.State == cluster.Dead
+}
+
+// admitting reports whether a joining shard has got its last copy of the catalog and the reference tables.
+func (r roster) admitting() bool {
+	return r.m != nil && slices.ContainsFunc(r.m.Shards, func(s cluster.Shard) bool { return s.State == cluster.Joining && s.Yielding })
 }
 
 // hasDuties reports whether a shard accepts new advisory locks and clients' prepared transactions.

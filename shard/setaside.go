@@ -27,8 +27,9 @@ type asideFile struct {
 	rows int64
 }
 
-func newAsideFile(o Options, rel *catalog.Relation, catalogVersion uint64) *asideFile {
-	return &asideFile{fs: o.FS, dir: o.FS.PathJoin(o.Dir, lostDir), name: fmt.Sprintf("rows-%d-%d.tsv", rel.OID, catalogVersion), rel: rel}
+// newAsideFile names the file after a table. rel defines the rows.
+func newAsideFile(o Options, table types.OID, rel *catalog.Relation, catalogVersion uint64) *asideFile {
+	return &asideFile{fs: o.FS, dir: o.FS.PathJoin(o.Dir, lostDir), name: fmt.Sprintf("rows-%d-%d.tsv", table, catalogVersion), rel: rel}
 }
 
 var copyEscapes = strings.NewReplacer(`\`, `\\`, "\t", `\t`, "\n", `\n`, "\r", `\r`)

@@ -61,6 +61,8 @@ type Tx struct {
 	logged   loggedDefinitions
 	notifies bool // it has written notify.Key
 
+	spanLocks int // how many of its locks are those of spans, which no escalation replaces
+
 	shrunk int64 // bytes of its writes when it last asked whether it may remove more
 
 	claims map[types.OID][]string // locks of the values of deferrable keys, by index, that it has given to rows since it last settled them

@@ -90,28 +90,13 @@ func (s *source) place(ctx context.Context, t *table, row types.Row) (uint32, er
 	return u.N, s.touch(ctx, t, u)
 }
 
-// knowsShards refuses a statement that was routed before the set of shards last changed. A write to a
-// reference table waits for its table lock while a shard joins, and would then miss that shard.
-func (s *source) knowsShards() error {
-	s.e.mu.Lock()
-	defer s.e.mu.Unlock()
-	if s.m.Ownership != 0 && s.m.Ownership < s.e.mu.members {
-		return s.e.notBefore(s.m.Ownership)
-	}
-	return nil
-}
-
 // touch notes that the transaction writes a unit.
 func (s *source) touch(ctx context.Context, t *table, u placement.Unit) error {
 	if !t.Placer.Spread() {
 		if !s.e.whole(s.t.o.Info) {
 			return notHere("writing a reference table")
 		}
-		if err := s.knowsShards(); err != nil {
-			return err
-		}
-		s.t.writesEverywhere()
-		return nil
+		return s.t.writesEverywhere(s.m.Ownership)
 	}
 	if s.t.units.has(u) {
 		return nil

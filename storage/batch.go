@@ -115,10 +115,12 @@ func (b *Batch) Count() int { return int(b.count) }
 // Size returns the length of the encoding.
 func (b *Batch) Size() int { return max(len(b.buf), batchHeadBytes) }
 
-// Encode returns the encoding. It aliases the batch until the next change.
+// Encode returns the encoding. It aliases the batch until the next change. It does not write to a
+// decoded batch, whose bytes may be those of a log record that is being sent to a standby.
 func (b *Batch) Encode() []byte {
-	b.begin()
-	binary.LittleEndian.PutUint32(b.buf[1:], b.count)
+	if b.begin(); binary.LittleEndian.Uint32(b.buf[1:]) != b.count {
+		binary.LittleEndian.PutUint32(b.buf[1:], b.count)
+	}
 	return b.buf
 }
 

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"time"
 
@@ -46,7 +47,11 @@ or only the shard of the standby NODE, and reports how long the shard accepted n
 			if drill {
 				return c.drill(cmd, strings.Join(args, ""))
 			}
-			return c.order(cmd, "CALL helios.failover($1, $2)", args, allowLoss)
+			err := c.order(cmd, "CALL helios.failover($1, $2)", args, allowLoss)
+			if err == nil && allowLoss && !c.json {
+				fmt.Fprintln(cmd.ErrOrStderr(), `In a sharded cluster, a router now repairs what spans shards. "helios repair" waits for that, and lists the conflicts.`)
+			}
+			return err
 		},
 	}
 	c.flags(cmd)

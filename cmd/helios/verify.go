@@ -54,7 +54,7 @@ for example because it is still being built.`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			rows, err := c.compare(cmd, "SELECT * FROM helios.check()")
-			return cmp.Or(err, verdict(rows, "indexes", "their tables"))
+			return cmp.Or(err, verdict(rows, "indexes and constraints", "their tables"))
 		},
 	}
 	c.flags(cmd)

@@ -193,19 +193,47 @@ func (j *joiner) admit(ctx context.Context, yielded uint64) error {
 			return err
 		}
 	}
+	if yielded, err = j.fence(ctx, conn, yielded); err != nil {
+		return err
+	}
 	return j.setState(ctx, j.to, cluster.Active, yielded)
 }
 
+// fence makes the map block what the locks on conn block, because they end with a failover or a broken
+// connection, and the write that activates the shard may arrive after that. It returns the version of that
+// map, once the lowest shard has adopted it while the locks were held. Prepare lifts the fence of a failed attempt.
+func (j *joiner) fence(ctx context.Context, conn *remote.Conn, yielded uint64) (uint64, error) {
+	if ok, err := j.elastic(ctx); err != nil || !ok { // older processes cannot read the mark
+		return yielded, err
+	}
+	m, err := j.editShardsAt(ctx, yielded, func(s *cluster.Shard) { s.Yielding = s.Yielding || s.ID == j.to })
+	if err != nil {
+		return 0, err
+	}
+	for {
+		d, err := j.duties(ctx, j.from)
+		if err != nil {
+			return 0, err
+		}
+		if d.adopted >= m.Version {
+			_, err := conn.Run(ctx, remote.Statement{SQL: "SELECT 1"}) // fails if its transaction has ended
+			return m.Version, err
+		}
+		if err := retry.Sleep(ctx, 5*time.Millisecond); err != nil {
+			return 0, err
+		}
+	}
+}
+
 // setState adds a shard to those that serve or takes it out, and waits until all shards have adopted
-// that map. If the change gives the cluster another lowest shard, yielded is the version of the map
-// in which the present one was found to hold nothing; otherwise it is 0.
+// that map. Unless yielded is 0, the map must still be of that version, in which a shard is marked as yielding.
 func (v *mover) setState(ctx context.Context, id cluster.ShardID, state cluster.ShardState, yielded uint64) error {
 	m, err := consensus.ClusterMap(v.o.Store).Edit(ctx, func(now *cluster.Map) (*cluster.Map, error) {
 		if s, ok := now.Shard(id); !ok || s.State == state {
 			return now, nil
 		}
 		if yielded != 0 && now.Version != yielded {
-			return nil, errors.New("the cluster map changed while the lowest shard yielded its duties")
+			return nil, errMapChanged
 		}
 		return now.Edit(func(next *cluster.Map) error {
 			for i := range next.Shards {

@@ -61,19 +61,28 @@ func (v *mover) planLeftovers(ctx context.Context, job *reshard.Job) (added bool
 
 // editShards applies change to each shard of the stored map, and writes the map if that changed it.
 func (v *mover) editShards(ctx context.Context, change func(*cluster.Shard)) error {
-	_, err := v.editShardsMap(ctx, change)
+	_, err := v.editShardsAt(ctx, 0, change)
 	return err
 }
 
-func (v *mover) editShardsMap(ctx context.Context, change func(*cluster.Shard)) (*cluster.Map, error) {
+var errMapChanged = errors.New("the cluster map changed while the set of shards was about to change")
+
+// editShardsAt is editShards on condition that the map is of a version, unless that is 0.
+func (v *mover) editShardsAt(ctx context.Context, version uint64, change func(*cluster.Shard)) (*cluster.Map, error) {
 	return consensus.ClusterMap(v.o.Store).Edit(ctx, func(now *cluster.Map) (*cluster.Map, error) {
+		if version != 0 && now.Version != version {
+			return nil, errMapChanged
+		}
 		next, err := now.Edit(func(next *cluster.Map) error {
 			for i := range next.Shards {
 				change(&next.Shards[i])
 			}
 			return nil
 		})
-		if err == nil && reflect.DeepEqual(next.Shards, now.Shards) {
+		// During a join even an edit without a change is written. It voids the fence of a failed attempt
+		// that is still on its way to the store.
+		joining := slices.ContainsFunc(now.Shards, func(s cluster.Shard) bool { return s.State == cluster.Joining })
+		if err == nil && !joining && reflect.DeepEqual(next.Shards, now.Shards) {
 			return now, nil
 		}
 		return next, err
@@ -83,7 +92,7 @@ func (v *mover) editShardsMap(ctx context.Context, change func(*cluster.Shard)) 
 // cancelDrain returns draining shards to service when a job is aborted. A shard that has stopped
 // serving has missed changes to the catalog and the reference tables, so its removal is completed.
 func (v *mover) cancelDrain(ctx context.Context) error {
-	m, err := v.editShardsMap(ctx, func(s *cluster.Shard) {
+	m, err := v.editShardsAt(ctx, 0, func(s *cluster.Shard) {
 		if s.Yielding = false; s.State == cluster.Draining {
 			s.State = cluster.Active
 		}
@@ -163,7 +172,7 @@ const (
 // client's prepared transaction, and calls change with the version of that map. It fails with
 // reshard.ErrBusy if clients keep holding one.
 func (v *mover) withDutiesYielded(ctx context.Context, lowest cluster.ShardID, change func(yielded uint64) error) error {
-	m, err := v.editShardsMap(ctx, func(s *cluster.Shard) { s.Yielding = s.ID == lowest })
+	m, err := v.editShardsAt(ctx, 0, func(s *cluster.Shard) { s.Yielding = s.ID == lowest })
 	if err == nil {
 		err = v.awaitNoDuties(ctx, lowest, m.Version)
 	}
@@ -179,23 +188,35 @@ func (v *mover) withDutiesYielded(ctx context.Context, lowest cluster.ShardID, c
 	return errors.Join(err, retry.Sleep(ctx, yieldRest))
 }
 
+// duties is a shard's answer to helios.duties().
+type duties struct {
+	adopted         uint64 // the version of its map
+	locks, prepared int
+}
+
+func (v *mover) duties(ctx context.Context, id cluster.ShardID) (d duties, err error) {
+	text, err := v.o.Query(ctx, id, "SELECT helios.duties()")
+	if err != nil {
+		return d, err
+	}
+	if _, err := fmt.Sscan(text, &d.adopted, &d.locks, &d.prepared); err != nil {
+		return d, fmt.Errorf("parse the duties of shard %d: %w", id, err)
+	}
+	return d, nil
+}
+
 func (v *mover) awaitNoDuties(ctx context.Context, id cluster.ShardID, version uint64) error {
 	for deadline := time.Now().Add(yieldTimeout); ; {
-		text, err := v.o.Query(ctx, id, "SELECT helios.duties()")
+		d, err := v.duties(ctx, id)
 		if err != nil {
 			return err
 		}
-		var adopted uint64
-		var locks, prepared int
-		if _, err := fmt.Sscan(text, &adopted, &locks, &prepared); err != nil {
-			return fmt.Errorf("parse the duties of shard %d: %w", id, err)
-		}
-		if adopted >= version && locks == 0 && prepared == 0 {
+		if d.adopted >= version && d.locks == 0 && d.prepared == 0 {
 			return nil
 		}
 		if time.Now().After(deadline) {
 			return fmt.Errorf("%w: shard %d holds %d advisory locks and %d prepared transactions (see pg_locks and pg_prepared_xacts)",
-				reshard.ErrBusy, id, locks, prepared)
+				reshard.ErrBusy, id, d.locks, d.prepared)
 		}
 		if err := retry.Sleep(ctx, 5*time.Millisecond); err != nil {
 			return err

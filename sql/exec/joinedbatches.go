@@ -15,8 +15,8 @@ type BulkSource interface {
 // joinedBytes is the size from which a joined batch gets no more rows.
 const joinedBytes = 1 << 20
 
-// joinedBatches joins the full batches of its input into larger ones. An error of the input comes after
-// the rows before it.
+// joinedBatches joins the batches of its input, such as the few rows of each shard, into larger ones. An error
+// of the input comes after the rows before it.
 type joinedBatches struct {
 	in   Rows
 	most int
@@ -30,9 +30,6 @@ func (j *joinedBatches) Next(ctx context.Context) ([]types.Row, error) {
 		var batch []types.Row
 		if batch, j.err = j.in.Next(ctx); j.err != nil {
 			break
-		}
-		if len(j.out) == 0 && len(batch) < batchSize/2 { // a small statement, or large rows; a shard's full batch is not
-			return batch, nil
 		}
 		j.out = append(j.out, batch...)
 		for _, row := range batch {

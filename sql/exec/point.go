@@ -117,8 +117,16 @@ func (env *Env) evaluate(e plan.Expr, in types.Row) (types.Value, error) {
 	return f(env, in)
 }
 
+// unseenLocker is a PointSource that may have to lock the key of a row which a write has not found.
+type unseenLocker interface {
+	LockUnseen(ctx context.Context, env *Env, p *plan.Point) error
+}
+
 func (env *Env) changePoint(ctx context.Context, p *plan.PointWrite) error {
 	row, err := env.Source.(PointSource).Point(ctx, env, p.Old)
+	if locker, ok := env.Source.(unseenLocker); ok && err == nil && row == nil {
+		return locker.LockUnseen(ctx, env, p.Old)
+	}
 	if err != nil || row == nil {
 		return err
 	}

@@ -208,6 +208,9 @@ type changedRows struct {
 }
 
 func newChangedRows(root plan.Node) *changedRows {
+	if _, remote := root.(*plan.Gather); remote { // the shards look after their rows
+		return nil
+	}
 	writers, upserts := 0, 0
 	plan.EachNode(root, func(n plan.Node) bool {
 		switch n := n.(type) {

@@ -39,6 +39,8 @@ type Query struct {
 	Permissions []*binder.Permission
 	// CatalogVersion is the version of the catalog it was bound to.
 	CatalogVersion uint64
+	// Dependencies are what binding has looked up in that catalog, for Catalog.Spares.
+	Dependencies []types.OID
 
 	catalog *catalog.Catalog // names the types in fragments
 	point   *optimizer.Point
@@ -86,7 +88,8 @@ func bind(stmt sql.Statement, env binder.Env) (*Query, error) {
 		return nil, err
 	}
 	q := &Query{
-		Root: s.Root, Kind: kindOf(stmt),
+		Dependencies: s.Dependencies,
+		Root:         s.Root, Kind: kindOf(stmt),
 		ParamTypes:     s.ParamTypes,
 		ReadOnly:       ir.ReadOnly(s.Root),
 		Volatile:       s.Volatile,

@@ -88,6 +88,10 @@ const (
 
 // each calls f with chunks of a table's differences.
 func (s *snapshot) each(ctx context.Context, t *table, f func([]difference) error) error {
+	if s.Tables[t.Rel.OID].Rebuilt {
+		return types.Errorf("55000", "table %q cannot be compared with the branch point, which a shard has lost in a failover", t.Rel.Name).
+			WithHint("Copy what you need from the branch, and create it again.")
+	}
 	var chunk []difference
 	size := 0
 	err := feed.Diff(ctx, s.source, t.Rel.OID, hlc.Timestamp(s.At), s.until, func(stored feed.Difference) (err error) {

@@ -36,8 +36,8 @@ type Need struct {
 
 func (n Need) metBy(r *Round) bool { return r != nil && r.Number > n.After && !r.Began.Before(n.Since) }
 
-// Nodes is what a router knows of the nodes of all shards. The zero value knows none. Only Node.Leave may be
-// called concurrently with other methods.
+// Nodes is what a router knows of the nodes of all shards. The zero value knows none. Only Node.Leave and
+// Node.Locate may be called concurrently with other methods.
 type Nodes struct {
 	latest *Round
 	shards map[cluster.ShardID]*shard
@@ -45,7 +45,8 @@ type Nodes struct {
 
 type shard struct {
 	primary  *Node
-	silent   bool // the primary was, in the latest round
+	leader   string // its ID
+	silent   bool   // the primary was, in the latest round
 	standbys []*Node
 	turn     int
 }
@@ -58,6 +59,7 @@ type Node struct {
 	confirmed *Round // nil: it gets no reads
 	probing   bool
 	reads     atomic.Int32 // under way
+	distance  atomic.Int32 // a Distance
 }
 
 // Leave ends a read for which Pick has returned the node. n may be nil.
@@ -113,7 +115,7 @@ func (all *Nodes) Gathered(m *cluster.Map, r *Round) (probes []Probe) {
 		}
 		s := known[mapped.ID]
 		if s == nil {
-			s = &shard{primary: &Node{Primary: true}}
+			s = new(shard)
 		}
 		all.shards[mapped.ID], s.silent = s, true
 		if s.follow(mapped); r != nil {
@@ -133,8 +135,11 @@ func (all *Nodes) Gathered(m *cluster.Map, r *Round) (probes []Probe) {
 	return probes
 }
 
-// follow makes the standbys those of the map.
+// follow makes the nodes those of the map.
 func (s *shard) follow(mapped cluster.Shard) {
+	if s.primary == nil || s.leader != mapped.Primary {
+		s.primary, s.leader = &Node{Primary: true}, mapped.Primary
+	}
 	known := s.standbys
 	s.standbys = nil
 	for _, n := range mapped.Nodes {
@@ -174,7 +179,8 @@ func (all *Nodes) Oldest(since time.Time) hlc.Timestamp {
 }
 
 // Pick returns the node of a shard that has the fewest reads under way, of those that can serve a
-// timestamp; equal ones take turns. For at 0, or if none can, it is the primary. It is nil for an unknown shard.
+// timestamp; of equal ones the nearest, and these take turns. For at 0, or if none can, it is the primary.
+// It is nil for an unknown shard.
 func (all *Nodes) Pick(id cluster.ShardID, at hlc.Timestamp) (best *Node) {
 	s := all.shards[id]
 	if s == nil {
@@ -188,7 +194,7 @@ func (all *Nodes) Pick(id cluster.ShardID, at hlc.Timestamp) (best *Node) {
 			n = s.standbys[place]
 			fit = at != 0 && n.confirmed != nil && n.confirmed.At >= at
 		}
-		if fit && (best == nil || n.reads.Load() < best.reads.Load()) {
+		if fit && (best == nil || n.outranks(best)) {
 			best, s.turn = n, place+1
 		}
 	}

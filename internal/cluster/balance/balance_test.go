@@ -2,6 +2,7 @@ package balance
 
 import (
 	"fmt"
+	"net/netip"
 	"testing"
 	"time"
 
@@ -68,4 +69,44 @@ func TestNodes(t *testing.T) {
 	if got := all.Oldest(second(3)); got != 30 {
 		t.Errorf("the oldest snapshot in use is %d, want 30", got)
 	}
+}
+
+// TestNearNodes counts the reads of a shard whose nodes are on the router's host, in its subnet and elsewhere.
+func TestNearNodes(t *testing.T) {
+	const host, subnet, far = "10.0.1.5", "10.0.1.6", "10.0.2.5"
+	m := &cluster.Map{Shards: []cluster.Shard{{
+		ID: 1, State: cluster.Active, Nodes: []cluster.Node{{ID: host, SQL: host}, {ID: subnet, SQL: subnet}, {ID: far, SQL: far}},
+	}}}
+	var all Nodes
+	rounds, own := uint64(0), []netip.Prefix{netip.MustParsePrefix(host + "/24")}
+	expect := func(primary string, concurrent int, want string) {
+		t.Helper()
+		m.Shards[0].Primary = primary
+		rounds++
+		for _, p := range all.Gathered(m, &Round{Number: rounds, At: 1, Covered: map[cluster.ShardID][]cluster.ShardID{1: nil}}) {
+			p.Done(Confirmed)
+		}
+		counts := map[string]int{}
+		for range 12 / concurrent {
+			var picked []*Node
+			for range concurrent {
+				n := all.Pick(1, 1)
+				address := map[bool]string{true: primary, false: n.Address}[n.Primary]
+				n.Locate(func() Distance { return DistanceOf(netip.MustParseAddr("::ffff:"+address), own) })
+				picked = append(picked, n)
+				counts[address]++
+			}
+			for _, n := range picked {
+				n.Leave()
+			}
+		}
+		if got := fmt.Sprint(counts[host], counts[subnet], counts[far]); got != want {
+			t.Errorf("%d reads at a time with the primary at %s: got %s, want %s", concurrent, primary, got, want)
+		}
+	}
+	expect(far, 1, "10 1 1") // one read locates each
+	expect(far, 1, "12 0 0")
+	expect(far, 2, "6 6 0")
+	expect(far, 6, "4 4 4")
+	expect(host, 1, "11 0 1")
 }

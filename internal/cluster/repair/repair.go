@@ -22,6 +22,8 @@ import (
 type Shards interface {
 	// Catalogs calls record with conflicts that no later attempt could find, before it commits their cause.
 	Catalogs(ctx context.Context, mend bool, record func([]Finding) error) ([]Finding, error)
+	// MarkRebuilt has diffs and merges refuse those tables of branches that Catalogs has reported as rebuilt.
+	MarkRebuilt(ctx context.Context, found []Finding) error
 	// AbortChanges ends the online placement changes, whose copies may lack lost rows. It calls record first.
 	AbortChanges(ctx context.Context, record func([]Finding) error) ([]Finding, error)
 	// References copies from a shard that has no pending loss, if there is one.
@@ -219,11 +221,19 @@ func (r *Repairer) step(ctx context.Context, step Step, mend bool) ([]Finding, e
 		record := func(found []Finding) error {
 			return r.update(ctx, func(s *State) { s.list(Catalog, found, time.Now().UTC()) })
 		}
+		ctx := context.WithValue(ctx, ownWork{}, true)
 		found, err := r.o.Shards.Catalogs(ctx, mend, record)
-		if err != nil || !mend || len(status.Pending) == 0 {
+		if err != nil || !mend {
 			return found, err
 		}
-		aborted, err := r.o.Shards.AbortChanges(context.WithValue(ctx, ownWork{}, true), record)
+		if len(status.Pending) == 0 {
+			return found, r.o.Shards.MarkRebuilt(ctx, found)
+		}
+		// An earlier attempt may have ended between the catalog's commit and these marks.
+		if err := r.o.Shards.MarkRebuilt(ctx, slices.Concat(status.Conflicts, found)); err != nil {
+			return found, err
+		}
+		aborted, err := r.o.Shards.AbortChanges(ctx, record)
 		return append(found, aborted...), err
 	case References:
 		return r.o.Shards.References(ctx, mend, status.Pending)

@@ -20,6 +20,7 @@ import (
 
 // fixture is a Repairer of two shards without tables, whose steps a test supplies.
 type fixture struct {
+	marked []Finding // by the last MarkRebuilt
 	*Repairer
 	t     *testing.T
 	store consensus.Store
@@ -36,6 +37,11 @@ func (f *fixture) do(step Step) ([]Finding, error) {
 
 func (f *fixture) Catalogs(context.Context, bool, func([]Finding) error) ([]Finding, error) {
 	return f.do(Catalog)
+}
+
+func (f *fixture) MarkRebuilt(_ context.Context, found []Finding) error {
+	f.marked = found
+	return nil
 }
 
 func (f *fixture) AbortChanges(context.Context, func([]Finding) error) ([]Finding, error) {
@@ -138,5 +144,17 @@ func TestConflictsStayListed(t *testing.T) {
 	found, err := f.Repair(t.Context())
 	if f.must(err); len(found) != 1 || len(f.status().Conflicts) > 0 {
 		t.Errorf("the operator sees %+v, and %+v stay", found, f.status().Conflicts)
+	}
+}
+
+// TestMarksSurviveAttempt starts after an attempt that has recorded a rebuilt table and then died.
+func TestMarksSurviveAttempt(t *testing.T) {
+	f := newFixture(t)
+	f.lose()
+	f.must(f.update(t.Context(), func(s *State) {
+		s.list(Catalog, []Finding{{Step: Catalog, Result: Conflict, Table: "public.t", Once: true}}, time.Now())
+	}))
+	if f.must(f.repairPending(t.Context(), f.m)); len(f.marked) != 1 || f.marked[0].Table != "public.t" {
+		t.Errorf("marked: %+v, want public.t", f.marked)
 	}
 }

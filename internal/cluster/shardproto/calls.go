@@ -66,6 +66,7 @@ const (
 	CatalogChanges        = "SELECT helios.catalog_changes($1)"
 	LockCatalog           = "SELECT helios.lock_catalog()"
 	LockDefinition        = "SELECT helios.lock_definition($1)"
+	LockDefinitionAs      = "SELECT 1 / (helios.lock_definition($1) = $2)::pg_catalog.int4" // fails unless the reply is $2
 	SealDefinitions       = "SELECT helios.seal_definitions($1)"
 	FillIndex             = "SELECT helios.fill_index($1, $2)"
 	SampleTable           = "SELECT helios.sample_table($1, $2)"

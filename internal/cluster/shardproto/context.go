@@ -41,7 +41,7 @@ type Context struct {
 
 	// Replanned permits DDL after Schema, which is then concurrent with the statement (T22).
 	Replanned bool
-	// Uses lists all tables and views of the client's statement. It permits DDL after Schema that does not
+	// Uses lists the catalog.Dependencies of the client's statement. It permits DDL after Schema that does not
 	// concern them (T22), and needs protocol.CollationVersions.
 	Uses []types.OID
 	// Continues marks a later part of a statement that may have written on this shard. The part

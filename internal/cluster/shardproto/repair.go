@@ -67,3 +67,6 @@ func RestoredRows(list []byte) iter.Seq2[[]byte, error] {
 		}
 	}
 }
+
+// RebuiltBranch is the Damage.Name of a branch's table that has got rows of its own.
+const RebuiltBranch = "(branch)"

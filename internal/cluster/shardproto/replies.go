@@ -65,6 +65,9 @@ func ParseFinished(text string) (f Finished, err error) {
 	return f, err
 }
 
+// SealOn returns the reply to SealDefinitions on a base, if no other transaction holds numbers.
+func SealOn(base uint64) string { return `{"base":` + strconv.FormatUint(base, 10) + "}" }
+
 // Reservation is the reply to LockDefinition.
 type Reservation struct {
 	Version uint64    // of the catalog, under the locks

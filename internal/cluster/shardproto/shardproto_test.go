@@ -184,7 +184,7 @@ func TestCallText(t *testing.T) {
 	}
 	page := readFile(t, "../../../docs/format/shardproto.md")
 	for _, call := range got {
-		name := call[strings.Index(call, ".")+1 : strings.Index(call, "(")]
+		name, _, _ := strings.Cut(call[strings.Index(call, ".")+1:], "(")
 		if !strings.Contains(page, "| `"+name+"` |") {
 			t.Errorf("docs/format/shardproto.md lacks %s", name)
 		}

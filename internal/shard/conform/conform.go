@@ -29,6 +29,9 @@ type Converter struct {
 	old   int // how many columns the rows have
 	casts []cast
 	rows  int64 // that were kept
+
+	retypes bool
+	drawID  func() int64 // nil unless the rows get a row id
 }
 
 // cast converts one column.
@@ -40,14 +43,33 @@ type cast struct {
 }
 
 // New returns a Converter from rows with columns of the types old to the table to, which cat defines.
-func New(ctx context.Context, cat *catalog.Catalog, old []types.Type, to *tablecodec.Table) *Converter {
+// nextID draws the shard's row ids, for a table that has lost its primary key.
+func New(ctx context.Context, cat *catalog.Catalog, old []types.Type, to *tablecodec.Table, nextID func() int64) *Converter {
 	c := &Converter{to: to, old: min(len(old), len(to.Rel.Columns))}
+	if id, ok := to.Rel.RowID(); ok && int(id.Num) > c.old && !placedBy(to.Rel, id) {
+		c.drawID = func() int64 { return cat.RegionOf(to.Rel).RowID(nextID()) }
+	}
 	for i := range c.old {
-		if now := &to.Rel.Columns[i]; !now.Dropped && !ddl.SameStored(old[i], now.Type) {
+		now := &to.Rel.Columns[i]
+		if ddl.SameStored(old[i], now.Type) {
+			continue
+		}
+		if c.retypes = true; !now.Dropped {
 			c.casts = append(c.casts, cast{column: now, eval: compile(ctx, tablecodec.IndexEnv(cat, to.Rel), i, old[i], now.Type)})
 		}
 	}
 	return c
+}
+
+// placedBy reports whether a table's row id may decide the shard of a row.
+func placedBy(rel *catalog.Relation, id *catalog.Column) bool {
+	switch p := rel.Placement; p.Strategy {
+	case catalog.Single, catalog.Reference:
+		return false
+	case catalog.Hash, catalog.Range:
+		return len(p.KeyColumns) == 0 || slices.Contains(p.KeyColumns, id.Num)
+	}
+	return true
 }
 
 func compile(ctx context.Context, env plan.Env, at int, from, to types.Type) func(types.Row) (types.Value, error) {
@@ -66,15 +88,18 @@ func compile(ctx context.Context, env plan.Env, at int, from, to types.Type) fun
 	}
 }
 
-// Retypes reports whether any column is converted.
-func (c *Converter) Retypes() bool { return len(c.casts) > 0 }
+// Retypes reports whether the old rows are unreadable by the new types. That includes those of dropped
+// columns, whose values a reader must step over.
+func (c *Converter) Retypes() bool { return c.retypes }
 
 // Row returns a row of the new definition. A value that cannot be converted becomes NULL.
 func (c *Converter) Row(old types.Row) types.Row {
 	row := slices.Concat(old[:c.old], c.to.Missing[c.old:])
 	for i := range row {
-		if c.to.Rel.Columns[i].Dropped {
+		if column := &c.to.Rel.Columns[i]; column.Dropped {
 			row[i] = types.Null
+		} else if column.Hidden && c.drawID != nil {
+			row[i] = types.Int(c.drawID())
 		}
 	}
 	for i := range c.casts {
@@ -94,7 +119,7 @@ func (c *Converter) Failed() bool {
 }
 
 // HasKey reports whether a converted row has its primary key. It has none if a lost statement computed the
-// key or drew row ids, and then nobody can tell on which shard the row belongs.
+// key, or drew row ids that place the rows, and then nobody can tell on which shard the row belongs.
 func (c *Converter) HasKey(row types.Row) bool {
 	return !slices.ContainsFunc(c.to.Rel.PrimaryKey.Keys, func(k catalog.IndexKey) bool { return k.Column > 0 && row[k.Column-1].IsNull() })
 }

@@ -23,7 +23,7 @@ func TestConverter(t *testing.T) {
 		column(1, types.Int4OID), column(2, types.Int4OID), column(3, types.TextOID), column(4, types.Int4OID), column(5, types.Int4OID),
 	}}
 	rel.Columns[2].Dropped, rel.Columns[4].NotNull = true, true
-	c := New(t.Context(), cat, old, &tablecodec.Table{Rel: rel, Missing: types.Row{3: types.Int(9), 4: types.Null}})
+	c := New(t.Context(), cat, old, &tablecodec.Table{Rel: rel, Missing: types.Row{3: types.Int(9), 4: types.Null}}, nil)
 
 	for text, want := range map[string]types.Value{"17": types.Int(17), "seventeen": types.Null} {
 		row := c.Row(types.Row{types.Float(1.6), types.Text(text), types.Text("dropped")})

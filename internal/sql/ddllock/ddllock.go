@@ -25,6 +25,14 @@ type Transaction interface {
 	Newest(ctx context.Context) (*catalog.Catalog, error)
 }
 
+// Deferrer is a Transaction for which each Lock costs a round trip.
+type Deferrer interface {
+	// Defer is offered the first change and its footprint. If it accepts, Apply returns that change without a
+	// lock. The caller must then take the locks, and discard the change unless before is still the newest
+	// catalog and the drawn numbers are free.
+	Defer(before *catalog.Catalog, change ddl.Change, f catalog.Footprint) bool
+}
+
 // Apply returns a statement's change and the catalog that it is an edit of. cat may be outdated. A
 // statement that fails or changes nothing takes no lock.
 func Apply(ctx context.Context, tx Transaction, cat *catalog.Catalog, stmt sql.Statement) (*catalog.Catalog, ddl.Change, error) {
@@ -39,6 +47,9 @@ func Apply(ctx context.Context, tx Transaction, cat *catalog.Catalog, stmt sql.S
 		missing, lacks := without(needed, held)
 		if checked && !lacks {
 			return before, change, err
+		}
+		if d, ok := tx.(Deferrer); ok && !checked && lacks && d.Defer(before, change, needed) {
+			return before, change, nil
 		}
 		if lacks {
 			reserved, err := tx.Lock(ctx, missing)

@@ -66,7 +66,7 @@ func RouteWith(s *Scan, framed bool) Route {
 // byGlobalKey reports whether a scan finds its row by one value for each column of a global unique index.
 func (s *Scan) byGlobalKey() bool {
 	a, p := s.Access, s.Rel.Placement
-	if a == nil || !HashPlaced(s.Rel) || p.Shadow != 0 || p.OneSlot || !a.Index.Gathered() || a.Index.Deferrable || a.Index.Where != "" || !UniqueAccess(a) {
+	if a == nil || !HashPlaced(s.Rel) || p.Shadow != 0 || p.OneSlot || !a.Index.Locates() || a.Index.Deferrable || a.Index.Where != "" || !UniqueAccess(a) {
 		return false
 	}
 	for i, k := range a.Prefix {

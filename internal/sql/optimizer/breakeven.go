@@ -20,10 +20,14 @@ func undecidedAccess(a *ir.Access) bool {
 	return !a.Inverted() && (unknown(a.Low) || unknown(a.High) || slices.ContainsFunc(a.Prefix, func(k ir.KeyCond) bool { return k.Array != nil }))
 }
 
+// costNearSeek is the cost of seeking the next value of a sorted list. A list that rivals reading the table
+// has several values in each block of the index, so most seeks stay in the block.
+const costNearSeek = 0.4 * costSeek
+
 // withBreakeven returns a scan whose access path is given up if it turns out to cost more than whole.
 func (e *estimator) withBreakeven(s *ir.Scan, whole float64) *ir.Scan {
 	a, out := *s.Access, *s
-	b := ir.BreakevenCosts{Whole: whole, Rows: e.rowsPerPrefix(s, &a), Seek: costSeek, Each: costRow}
+	b := ir.BreakevenCosts{Whole: whole, Rows: e.rowsPerPrefix(s, &a), Seek: costNearSeek, Each: costRow}
 	if e.bulky(s) {
 		b.Whole *= bulkShare
 	}
@@ -35,7 +39,7 @@ func (e *estimator) withBreakeven(s *ir.Scan, whole float64) *ir.Scan {
 			otherwise, b.Whole = other, cost
 		}
 	}
-	if e.parts != nil && e.parts(s.Rel, s.Rel.PrimaryKey) > 1 && !hasShardKey(&a, s.Rel, math.MaxInt) {
+	if !e.cat.OneShard() && e.parts != nil && e.parts(s.Rel, s.Rel.PrimaryKey) > 1 && !hasShardKey(&a, s.Rel, math.MaxInt) {
 		b.Seek *= typicalShards // the statistics are of the whole table, and each shard seeks all values
 	}
 	if !ir.CoveredBy(s, &a) && (a.Index != s.Rel.PrimaryKey || s.Rel.Placement.Ordered && len(a.Prefix) > 0 && !ir.UniqueAccess(&a)) {

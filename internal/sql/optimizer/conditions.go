@@ -301,7 +301,7 @@ func scanUniqueOn(s *ir.Scan, has func(column int) bool) bool {
 	terms := ir.KeyTermsOf(s, nil)
 	for _, x := range s.Rel.AllIndexes() {
 		nums, plain := x.Columns()
-		if !plain || !x.Unique || x.Where != "" || x.Deferrable || x.GlobalFilling || !ir.UsableIndex(x) {
+		if !plain || !x.Unique || x.Where != "" || x.Deferrable || x.GlobalFilling || x.GlobalDamaged || !ir.UsableIndex(x) {
 			continue
 		}
 		if !slices.ContainsFunc(nums, func(num int16) bool {

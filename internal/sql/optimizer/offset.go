@@ -1,6 +1,8 @@
 package optimizer
 
 import (
+	"cmp"
+	"math"
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql/ir"
@@ -51,16 +53,29 @@ func hasSubPlans(n ir.Node) (found bool) {
 const sharedBoundMin = 1024
 
 // inShares returns the first rows of a path on all shards, which has at least the first demanded key. Rows that are
-// placed by a hash come evenly from the shards, so little more than half of the bound from each is
-// nearly always enough.
-func inShares(p path, want demand) path {
-	c, known := want.bound.(*ir.Const)
-	if !known || c.Value.IsNull() || c.Value.AsInt() < sharedBoundMin || p.group == 0 || p.sorted == 0 || ir.ReadsOuter(p.node) || !replayable(p.node) {
+// placed by a hash come from a shard in proportion to its slots, so the largest share of the bound plus four
+// standard deviations is nearly always enough from each.
+func inShares(p path, want demand, largestShare func() float64) path {
+	bound := int64(0)
+	if c, known := want.bound.(*ir.Const); known && !c.Value.IsNull() {
+		bound = c.Value.AsInt()
+	} else if !known && want.bound != nil && want.rows <= sizeClassMax { // the size class of a parameter
+		bound = int64(want.rows)
+	}
+	if bound < sharedBoundMin || p.group == 0 || p.sorted == 0 || ir.ReadsOuter(p.node) || !replayable(p.node) {
 		return p
 	}
-	n, bound := p.node, c.Value.AsInt()
+	n, share := p.node, 0.5
+	if largestShare != nil {
+		share = cmp.Or(largestShare(), share)
+	}
+	mean := share * float64(bound)
+	first := mean + 4*math.Sqrt(mean*(1-share))
+	if first >= float64(bound) {
+		return p
+	}
 	p.sorted = len(want.order)
-	p.node = paged(want.order, []int64{bound / 20 * 11, bound}, func(ir.Expr) ir.Node { return n })
+	p.node = paged(want.order, []int64{int64(first), bound}, func(ir.Expr) ir.Node { return n })
 	return p.arrived()
 }
 

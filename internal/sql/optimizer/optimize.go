@@ -16,7 +16,7 @@ type Options struct {
 // expressions in place. Unless env.Spread is set, it also returns what a router needs to choose again.
 func Optimize(root ir.Node, env *binder.Env, w *ir.Budget, o Options) (ir.Node, *Normalized, error) {
 	root = newRewriter(env, w, o).normalize(root)
-	options := searchOptions{spread: env.Spread, inOrder: env.InOrder, avoid: env.Avoid, cursor: env.Cursor, sizes: o.Sizes}
+	options := searchOptions{spread: env.Spread, inOrder: env.InOrder, avoid: env.Avoid, cursor: env.Cursor, sizes: o.Sizes, share: env.LargestShare}
 	chosen := choosePaths(root, env.Catalog, w, options)
 	if options.spread {
 		return chosen, nil, w.Err
@@ -32,6 +32,7 @@ type searchOptions struct {
 	avoid   binder.Avoid
 	cursor  bool
 	sizes   SizeClasses
+	share   func() float64
 }
 
 // Normalized is a plan before the path search, with what a router needs to repeat that search.

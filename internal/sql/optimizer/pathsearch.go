@@ -21,6 +21,7 @@ type search struct {
 	root    ir.Node          // the normalized statement
 	spread  bool             // the plan is a router's: rows on the shards have to travel
 	inOrder binder.InOrderer // nil: no scan delivers an order
+	share   func() float64   // binder.Env.LargestShare
 
 	paths    map[pathKey]path
 	plans    map[ir.Node]path // of subqueries, by their normalized plan
@@ -33,7 +34,7 @@ type search struct {
 
 // choosePaths returns the plan to run for a normalized one. A router's plan still has to be distributed.
 func choosePaths(root ir.Node, cat *catalog.Catalog, w *ir.Budget, o searchOptions) ir.Node {
-	s := &search{estimator: newEstimator(cat), root: root, spread: o.spread, inOrder: o.inOrder}
+	s := &search{estimator: newEstimator(cat), root: root, spread: o.spread, inOrder: o.inOrder, share: o.share}
 	s.avoid, s.budget, s.sizes = o.avoid, w, o.sizes
 	if o.spread {
 		s.inOrder = shardOrder
@@ -331,7 +332,7 @@ func (s *search) sort(n *ir.Sort, want demand) path {
 	if p.site == allShards && own.bound == nil && p.sorted > 0 && own.few(p.rows) {
 		p = s.pull(p, own)
 	} else if p.site == allShards {
-		p = inShares(p, own)
+		p = inShares(p, own, s.share)
 	}
 	readsAll := !p.remote() && p.sorted == 0
 	if p = s.withSortCost(p, own); !p.single() {

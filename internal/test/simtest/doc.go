@@ -4,9 +4,9 @@
 //
 // An odd seed draws one shard and a router, with clients at the router, the primary or a standby.
 // An even seed draws up to three shards and two routers. Its clients commit across shards, compete
-// for the keys of a global index, load tables that have vector indexes, run DDL, and move slots or
+// for the keys of a global index, load tables that have vector indexes and change their placement, run DDL, and move slots or
 // add and remove shards. In both, one client reads from standbys through a router, and checks how stale
-// its reads are.
+// its reads are. With every fourth seed, one more changes and searches a vector index that exceeds the cache.
 //
 // Brief faults overlap at random. In an outage, several processes and the control store fail
 // together and return in any order, milliseconds to days later. Clients slow down while nothing

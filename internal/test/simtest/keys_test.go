@@ -19,6 +19,8 @@ var keyTables = []string{
 	"CREATE TABLE IF NOT EXISTS claims (id bigint PRIMARY KEY, token bigint UNIQUE)",
 	"CREATE TABLE IF NOT EXISTS accounts (id bigint PRIMARY KEY, balance bigint)",
 	fmt.Sprintf("INSERT INTO accounts SELECT i, 0 FROM generate_series(1, %d) i ON CONFLICT DO NOTHING", accounts),
+	"CREATE TABLE IF NOT EXISTS folders (id bigint PRIMARY KEY, name bigint UNIQUE, uses bigint)",
+	"CREATE TABLE IF NOT EXISTS files (id bigint PRIMARY KEY, folder bigint REFERENCES folders ON DELETE CASCADE, name bigint UNIQUE)",
 }
 
 // tokenNear draws one of the few tokens that are in demand while rows get ids near this one.
@@ -32,7 +34,21 @@ func (w *workload) claim(ctx context.Context, conn *pgconn.PgConn, rng *rand.Ran
 	w.settle(x, judge(err), err)
 	if codeOf(err) == "23505" {
 		_, _ = run(ctx, conn, fmt.Sprintf("UPDATE claims SET token = %d WHERE token = %d", tokenNear(id, rng)+2, tokenNear(id, rng)))
+	} else if err == nil && id%2 == 0 {
+		_, _ = run(ctx, conn, filing(id, rng))
 	}
+}
+
+// filing returns an upsert by a global index, an insert of children, or a delete that cascades to them.
+func filing(id int64, rng *rand.Rand) string {
+	name := rng.IntN(3)
+	switch rng.IntN(4) {
+	case 0:
+		return fmt.Sprintf("INSERT INTO files SELECT %d * 8 + name, id, %[1]d * 8 + name FROM folders", id)
+	case 1:
+		return fmt.Sprint("DELETE FROM folders WHERE name = ", name)
+	}
+	return fmt.Sprintf("INSERT INTO folders SELECT %d * 8 + g, g, 0 FROM generate_series(%d, %[2]d + 1) g ON CONFLICT (name) DO UPDATE SET uses = folders.uses + 1", id, name)
 }
 
 // transfer moves an amount between two accounts, in one statement or in a transaction.
@@ -105,6 +121,7 @@ func (w *workload) checkKeys(ctx context.Context, conn *pgconn.PgConn) error {
 func (w *workload) checkCopies(ctx context.Context, conn *pgconn.PgConn) error {
 	for _, sql := range []string{
 		"SELECT gid FROM pg_prepared_xacts",
+		"SELECT id FROM files WHERE folder NOT IN (SELECT id FROM folders)",
 		"SELECT * FROM helios.check() WHERE result <> 'equal'",
 		"SELECT * FROM helios.verify() WHERE result <> 'equal'",
 	} {

@@ -10,7 +10,8 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
-// loader creates tables with vector indexes, loads them in bulk, alters and drops them. One client
+// loader creates tables with vector indexes, loads them in bulk, alters and drops them. It places
+// them by hash, range or vector, and moves their rows by training, splits and placement changes. One client
 // uses it at a time.
 type loader struct {
 	w      *workload
@@ -20,6 +21,7 @@ type loader struct {
 // loaded is such a table, with what its client was told.
 type loaded struct {
 	name             string
+	placement        string // that it was last asked to have
 	created, dropped outcome
 	loads            []load
 }
@@ -37,7 +39,7 @@ func (l *loader) loadOnce(ctx context.Context, conn *pgconn.PgConn, rng *rand.Ra
 		return
 	}
 	t := pick(rng, l.tables[1:]) // the oldest stays as it is
-	switch rng.IntN(5) {
+	switch rng.IntN(7) {
 	case 0:
 		if t.dropped == failed {
 			_, err := run(ctx, conn, "DROP TABLE "+t.name)
@@ -49,15 +51,43 @@ func (l *loader) loadOnce(ctx context.Context, conn *pgconn.PgConn, rng *rand.Ra
 			"CREATE INDEX IF NOT EXISTS %s_batch ON %[1]s (batch)",
 			"CREATE UNIQUE INDEX IF NOT EXISTS %s_place ON %[1]s (batch, n)",
 		}), t.name))
+	case 2, 3:
+		l.move(ctx, conn, t, rng)
 	default:
 		l.fill(ctx, conn, l.tables[len(l.tables)-1], rng)
 	}
 }
 
+// The placements of a loaded table.
+const (
+	byHash   = "strategy = 'hash'"
+	byVector = "strategy = 'vector', shard_key = 'embedding', metric = 'l2'"
+	byRange  = "strategy = 'range', shard_key = 'n'"
+)
+
+var placements = []string{byHash, byVector, byRange}
+
+// move stores rows of a table elsewhere.
+func (l *loader) move(ctx context.Context, conn *pgconn.PgConn, t *loaded, rng *rand.Rand) {
+	var call string
+	switch next := pick(rng, placements); {
+	case next != t.placement && rng.IntN(2) == 0:
+		call, t.placement = fmt.Sprintf("alter_placement('%s', $$%s$$, wait => false)", t.name, next), next
+	case t.placement == byVector:
+		call = fmt.Sprintf("train('%s', %d)", t.name, 2+rng.IntN(6))
+	case t.placement == byRange:
+		call = fmt.Sprintf("%s('%s', '%d')", pick(rng, []string{"split_range", "split_range", "merge_ranges"}), t.name, 20<<rng.IntN(2))
+	default:
+		return
+	}
+	_, err := run(ctx, conn, "CALL helios."+call)
+	l.w.sim.trace("%s: %v", call, err)
+}
+
 func (l *loader) create(ctx context.Context, conn *pgconn.PgConn, rng *rand.Rand) {
-	t := &loaded{name: fmt.Sprintf("vectors%d", len(l.tables)), dropped: failed}
+	t := &loaded{name: fmt.Sprintf("vectors%d", len(l.tables)), placement: pick(rng, placements), dropped: failed}
 	l.tables = append(l.tables, t)
-	_, err := run(ctx, conn, "CREATE TABLE "+t.name+" (id text PRIMARY KEY, batch int, n int, embedding vector(3))")
+	_, err := run(ctx, conn, "CREATE TABLE "+t.name+" (id text PRIMARY KEY, batch int, n int, embedding vector(3)) WITH ("+t.placement+")")
 	if t.created = judge(err); err != nil {
 		return
 	}
@@ -68,6 +98,7 @@ func (l *loader) create(ctx context.Context, conn *pgconn.PgConn, rng *rand.Rand
 		index()
 	}
 	l.fill(ctx, conn, t, rng)
+	l.move(ctx, conn, t, rng)
 }
 
 // fill loads rows by COPY or by INSERT.
@@ -145,12 +176,18 @@ func (l *loader) check(ctx context.Context, conn *pgconn.PgConn) error {
 				s.fail("lost: load %d into %s", batch, t.name)
 			}
 		}
-		nearest, err := query(ctx, conn, "SELECT id FROM "+t.name+" ORDER BY embedding <-> '[1,1,0]' LIMIT 5")
-		if err != nil {
-			return err
+		filters := []string{"true"}
+		for _, r := range rows {
+			filters = append(filters, "batch = "+r[0])
 		}
-		if want := 5 * min(1, len(rows)); len(nearest) != want {
-			s.fail("a search in %s returns %d rows, want %d", t.name, len(nearest), want)
+		for _, filter := range filters {
+			found, err := query(ctx, conn, "SELECT count(DISTINCT id) FROM (SELECT id FROM "+t.name+" WHERE "+filter+" ORDER BY embedding <-> '[1,1,0]' LIMIT 5) s")
+			if err != nil {
+				return err
+			}
+			if want := fmt.Sprint(5 * min(1, len(rows))); found[0][0] != want {
+				s.fail("a search in %s where %s returns %s different rows, want %s", t.name, filter, found[0][0], want)
+			}
 		}
 	}
 	return nil

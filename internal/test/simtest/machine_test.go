@@ -191,7 +191,10 @@ func (m *machine) inspect(f func(*node.Member)) bool {
 
 // live runs the node until the power goes; then what still moves of it is swept up.
 func (m *machine) live(l *life) {
-	started := m.sim.began
+	started, vectorBytes := m.sim.began, int64(0)
+	if m.sim.searchesBlocks() {
+		vectorBytes = blockCacheBytes
+	}
 	member, err := node.StartMember(l.over, node.MemberConfig{
 		Parts: m.sim.parts, ID: m.name, Shard: m.group.id, SQL: m.sql, Native: m.native, Data: "data",
 		Store: l.store, First: m.first, Mode: m.sim.shape.mode,
@@ -200,7 +203,7 @@ func (m *machine) live(l *life) {
 			FS:    l.disk, Listen: l.host.listen, Dial: l.host.dial, Logger: m.sim.log,
 			Now:          func() time.Duration { return time.Since(started) + m.skew },
 			Wall:         func() int64 { return time.Now().UnixMilli() + m.wall.Load() },
-			SegmentBytes: 32 << 10, CacheBytes: 1 << 20, TxSpillBytes: l.inParts,
+			SegmentBytes: 32 << 10, CacheBytes: 1 << 20, TxSpillBytes: l.inParts, VectorBytes: vectorBytes,
 		},
 	})
 	if err != nil {

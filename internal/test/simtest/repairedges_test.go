@@ -4,6 +4,7 @@ package simtest
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/heliosdb/helios/ha"
@@ -68,5 +69,119 @@ func TestRepairAbortsPlacementChanges(t *testing.T) {
 		c.run("SELECT count(*) FROM t") // the other router may have aborted it
 		c.expect("SELECT count(*) FROM helios.placement_changes", "0")
 		c.expect(faultsOfCheck, "")
+	})
+}
+
+// TestListedDuplicates uses keys that two rows have, because a shard has lost the deletion of the first.
+func TestListedDuplicates(t *testing.T) {
+	play(t, 3, ha.Async, func(c *scenario) {
+		c.run("CREATE TABLE teams (id int PRIMARY KEY)", "INSERT INTO teams SELECT generate_series(1, 60)",
+			"CREATE TABLE users (id int PRIMARY KEY, email text UNIQUE, n int, team int REFERENCES teams ON DELETE CASCADE)",
+			"CREATE UNIQUE INDEX ON users (upper(email)) WHERE n >= 0",
+			"INSERT INTO users SELECT -i, 'e' || i, 0 FROM generate_series(1, 60) i")
+		c.loseCommits(func() {
+			c.run("DELETE FROM users", "INSERT INTO users SELECT i, 'e' || i, 0, i FROM generate_series(1, 60) i")
+		}, c.groups[1])
+		c.awaitRepair()
+		keys := strings.Fields(c.run("SELECT substr(email, 2) FROM users GROUP BY 1 HAVING count(*) = 2"))
+		if len(keys) < 6 {
+			c.t.Fatalf("only %d keys have two rows", len(keys))
+		}
+		for i, key := range keys {
+			count := "SELECT count(*) FROM users WHERE email = 'e" + key + "'"
+			c.expect(count, "2")
+			c.expect("SELECT count(*) FROM (SELECT DISTINCT email FROM users) u WHERE email = 'e"+key+"'", "1")
+			c.run(fmt.Sprintf([]string{
+				"DELETE FROM users WHERE id = %s", "DELETE FROM users WHERE id = -%s",
+				"UPDATE users SET email = 'x' || id WHERE id = %s", "UPDATE users SET email = NULL, id = id - 100 WHERE id = -%s",
+				"DELETE FROM teams WHERE id = %s", "INSERT INTO users VALUES (%s) ON CONFLICT (id) DO UPDATE SET email = NULL, n = users.n + 1",
+			}[i%6], key))
+			c.expect(count, "1")
+			c.refuse("INSERT INTO users VALUES (1000, 'e"+key+"', -1)", "23505")
+			c.refuse("INSERT INTO users VALUES (1000, 'E"+key+"', 0)", "23505")
+			c.expect("INSERT INTO users VALUES (1000, 'e"+key+"', -1) ON CONFLICT (email) DO UPDATE SET n = 7 RETURNING abs(id)", key)
+		}
+		c.expect("SELECT max(n) FROM users WHERE email IS NULL", "1")
+		c.expect("SELECT count(*) FROM helios.repair_plan()", "2")
+		c.run("SELECT helios.repair()")
+		c.expect("SELECT (SELECT count(*) FROM helios.repair_conflicts), count(*) FROM helios.repair_plan()", "0|0")
+		c.expect(faultsOfCheck, "")
+	})
+}
+
+// TestRepairRunsChecksAsOwner loses the statement that made rows fit a CHECK, which calls a function.
+func TestRepairRunsChecksAsOwner(t *testing.T) {
+	play(t, 2, ha.Async, func(c *scenario) {
+		c.run("CREATE ROLE app", "CREATE SCHEMA app AUTHORIZATION app", "SET ROLE app",
+			"CREATE FUNCTION app.small(n int) RETURNS bool LANGUAGE plpgsql AS $$BEGIN RETURN n < 50 AND current_user = 'app'; END$$",
+			"CREATE FUNCTION app.escapes() RETURNS bool LANGUAGE plpgsql AS $$BEGIN RESET SESSION AUTHORIZATION; RETURN false; END$$",
+			"CREATE TABLE app.t (id int PRIMARY KEY)", "INSERT INTO app.t SELECT generate_series(1, 99)")
+		bad := c.run("SELECT count(*) FROM app.t WHERE id >= 50 AND helios_slot IN (SELECT slot FROM helios.slots WHERE shard = 2)")
+		c.run("RESET ROLE")
+		c.loseCommits(func() {
+			c.run("SET ROLE app", "DELETE FROM app.t WHERE id >= 50",
+				"ALTER TABLE app.t ADD CONSTRAINT small CHECK (app.small(id)), ADD CONSTRAINT escapes CHECK (CASE WHEN id < 50 THEN true ELSE app.escapes() END)", "RESET ROLE")
+		}, c.groups[1])
+		c.awaitRepair()
+		c.expect("SELECT object_name, rows FROM helios.repair_conflicts WHERE rows > 0", "small|"+bad)
+		c.expect("SELECT detail LIKE '%security-restricted%' FROM helios.check() WHERE index_name = 'escapes'", "t")
+	})
+}
+
+// TestRepairDrawsRowIDs loses the end of primary keys that do not place their rows.
+func TestRepairDrawsRowIDs(t *testing.T) {
+	play(t, 2, ha.Async, func(c *scenario) {
+		options := []string{"helios.shard_key = 'tenant'", "helios.strategy = 'reference'", "helios.strategy = 'single'", "helios.strategy = 'auto'"}
+		for i, option := range options {
+			c.run(fmt.Sprintf("CREATE TABLE t%d (id int PRIMARY KEY, tenant int, code int UNIQUE) WITH (%s)", i, option),
+				fmt.Sprintf("INSERT INTO t%d SELECT i, i %% 20, i FROM generate_series(1, 100) i", i))
+		}
+		c.loseCommits(func() {
+			for i := range options {
+				c.run(fmt.Sprintf("ALTER TABLE t%d DROP CONSTRAINT t%[1]d_pkey", i))
+			}
+		}, c.groups[1])
+		c.awaitRepair()
+		for i := range options {
+			c.expect(fmt.Sprintf("SELECT count(*), count(DISTINCT id) FROM t%d", i), "100|100")
+		}
+		c.expect("SELECT count(*) FROM helios.repair_conflicts WHERE object_name = '(saved rows)'", "0")
+		c.expect(faultsOfCheck, "")
+	})
+}
+
+// TestRepairOfNewBranch loses the creation of a branch, and definitions before and after it.
+func TestRepairOfNewBranch(t *testing.T) {
+	play(t, 2, ha.Async, func(c *scenario) {
+		for _, name := range []string{"same", "recast", "indexed", "emptied", "later"} {
+			c.run("CREATE TABLE "+name+" (id int PRIMARY KEY, n int, m int)", "CREATE INDEX ON "+name+" (n)",
+				"INSERT INTO "+name+" SELECT i, i, i FROM generate_series(1, 100) i")
+		}
+		c.run("CREATE TYPE mood AS ENUM ('ok')", "ALTER TABLE same ADD mood mood DEFAULT 'ok'", "ALTER TABLE indexed ADD mood mood", "UPDATE indexed SET mood = 'ok'")
+		c.loseCommits(func() {
+			c.run("ALTER TABLE recast ALTER id TYPE bigint, ALTER n TYPE real", "CREATE INDEX ON indexed (m)", "TRUNCATE emptied",
+				"CALL helios.create_branch('dev')", "ALTER TABLE later ALTER n TYPE text", "ALTER TYPE mood RENAME VALUE 'ok' TO 'fine'")
+		}, c.groups[1])
+		c.awaitRepair()
+		c.expect(faultsOfCheck, "")
+		c.expect("SELECT string_agg(table_name, ' ' ORDER BY table_name) FROM helios.repair_conflicts WHERE object_name = '(branch)'", "public.indexed public.recast")
+		c.refuse("SELECT count(*) FROM helios.diff('dev')", "55000")
+		c.refuse("CALL helios.merge_branch('dev')", "55000")
+		c.useDatabase("dev")
+		c.expect("SELECT count(*) FROM indexed WHERE mood = 'ok'", "100")
+		c.expect("SELECT (SELECT count(*) FROM emptied), (SELECT sum(n) FROM same), (SELECT sum(n) FROM later), sum(id), sum(n) FROM recast", "0|5050|5050|5050|5050")
+		c.run("SET enable_seqscan = off")
+		c.expect("SELECT (SELECT count(*) FROM recast WHERE n > 50), count(*) FROM indexed WHERE m > 50", "50|50")
+		c.expect(faultsOfCheck, "")
+	})
+}
+
+// TestRepairOfDroppedColumn loses the conversion of a column, and then its end.
+func TestRepairOfDroppedColumn(t *testing.T) {
+	play(t, 2, ha.Async, func(c *scenario) {
+		c.run("CREATE TABLE t (id int PRIMARY KEY, gone int, n int)", "INSERT INTO t SELECT i, i, i FROM generate_series(1, 100) i")
+		c.loseCommits(func() { c.run("ALTER TABLE t ALTER gone TYPE bigint", "ALTER TABLE t DROP gone") }, c.groups[1])
+		c.awaitRepair()
+		c.expect("SELECT sum(n), (SELECT count(*) FROM helios.repair_conflicts) FROM t", "5050|0")
 	})
 }

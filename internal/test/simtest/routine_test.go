@@ -146,3 +146,35 @@ func TestMoveKeepsCopies(t *testing.T) {
 		c.await("SELECT count(*) FROM t", "200")
 	})
 }
+
+// TestLoadAfterUnresolvedDefinition stops a shard at each moment of a CREATE TABLE, and loads the table
+// while the shard starts again. The shard may then have the definition only as a prepared transaction.
+func TestLoadAfterUnresolvedDefinition(t *testing.T) {
+	play(t, 2, ha.SemiSync, func(c *scenario) {
+		for i, loaded := 0, 0; i < 12 || loaded == 0; i++ {
+			if i == 100 {
+				c.t.Fatal("no definition has committed")
+			}
+			// The first statement after a restart also connects, so the second gives the time of a definition.
+			c.run(fmt.Sprintf("CREATE TABLE warm%d (id int PRIMARY KEY)", i))
+			began := time.Now()
+			c.run(fmt.Sprintf("CREATE TABLE timed%d (id int PRIMARY KEY)", i))
+			took, table := time.Since(began), fmt.Sprint("t", i)
+			time.AfterFunc(took*time.Duration(i)/10, func() {
+				for _, m := range c.groups[1].nodes {
+					m.powerOff()
+				}
+			})
+			_, err := c.try("CREATE TABLE " + table + " (id int PRIMARY KEY)")
+			time.Sleep(time.Second)
+			if c.startAll(); err == nil {
+				loaded++
+				if err := copyIn(c.t.Context(), c.conn, "COPY "+table+" FROM STDIN", []byte("1\n2\n3\n4\n5\n6\n7\n8\n")); codeOf(err) == "42P01" {
+					c.t.Errorf("a load of %s: %v", table, err)
+				}
+			}
+			c.reconnect(0)
+			c.awaitStandbys()
+		}
+	})
+}

@@ -57,6 +57,17 @@ func (c *scenario) reconnect(router int) {
 	c.conn = c.session(router)
 }
 
+// useDatabase continues in another database.
+func (c *scenario) useDatabase(name string) {
+	c.close()
+	if c.within(time.Minute, "a connection", func(ctx context.Context) (err error) {
+		c.conn, err = c.w.connectTo(ctx, c.routers[0].addr, name)
+		return err
+	}) != nil {
+		c.t.FailNow()
+	}
+}
+
 func (c *scenario) session(router int) (conn *pgconn.PgConn) {
 	if c.within(time.Minute, "a connection", func(ctx context.Context) (err error) {
 		conn, err = c.w.connect(ctx, c.routers[router].addr)

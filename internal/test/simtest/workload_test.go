@@ -76,6 +76,10 @@ const (
 )
 
 func (w *workload) connect(ctx context.Context, addr string) (*pgconn.PgConn, error) {
+	return w.connectTo(ctx, addr, database)
+}
+
+func (w *workload) connectTo(ctx context.Context, addr, database string) (*pgconn.PgConn, error) {
 	c, err := pgconn.ParseConfig("postgres://helios@" + addr + "/" + database + "?sslmode=disable")
 	if err != nil {
 		return nil, err
@@ -209,6 +213,9 @@ func (w *workload) start() (stop func()) {
 		}
 	}
 	add(router, 100*time.Millisecond, (&balancedReader{w: w}).readOnce)
+	if s.searchesBlocks() {
+		add(router, 500*time.Millisecond, (&blockSearcher{w: w}).searchOnce)
+	}
 	return func() {
 		cancel()
 		all.Wait()
@@ -297,7 +304,7 @@ func (w *workload) writeOnce(ctx context.Context, conn *pgconn.PgConn, rng *rand
 	case 4:
 		w.transaction(ctx, conn, w.begin("transaction", "keyed", "loose", "keyed"), rng)
 	case 5:
-		w.increment(ctx, conn)
+		w.increment(ctx, conn, rng)
 	}
 }
 
@@ -317,10 +324,19 @@ func (w *workload) writeAcross(ctx context.Context, conn *pgconn.PgConn, rng *ra
 	}
 }
 
+// increments are statements that add one to the counter, with their tags. The last two lock the row first, and
+// send their commit with their write.
+var increments = [][2]string{
+	{"UPDATE counter SET n = n + 1 WHERE id = 1", "UPDATE 1"},
+	{"INSERT INTO counter VALUES (1, 0) ON CONFLICT (id) DO UPDATE SET n = counter.n + 1 + floor(random())", "INSERT 0 1"},
+	{"UPDATE counter SET n = n + 1 WHERE id = (SELECT id FROM counter WHERE id = 1 FOR UPDATE) RETURNING id", "UPDATE 1"},
+}
+
 // increment reads and writes one row that all clients want.
-func (w *workload) increment(ctx context.Context, conn *pgconn.PgConn) {
-	tag, err := run(ctx, conn, "UPDATE counter SET n = n + 1 WHERE id = 1")
-	if err == nil && tag != "UPDATE 1" {
+func (w *workload) increment(ctx context.Context, conn *pgconn.PgConn, rng *rand.Rand) {
+	statement := increments[max(0, rng.IntN(len(increments)+2)-2)]
+	tag, err := run(ctx, conn, statement[0])
+	if err == nil && tag != statement[1] {
 		w.sim.fail("an increment was answered %q", tag)
 	}
 	w.mu.Lock()

@@ -1,0 +1,86 @@
+package router
+
+import (
+	"context"
+	"slices"
+
+	"github.com/heliosdb/helios/placement"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/types"
+)
+
+// After a shard has lost commits, several rows can have one key of a global unique index, which has
+// room for one entry. A change that takes the key from one of them removes that entry. While the index
+// is marked as damaged, the change therefore looks for a row that still has the key, and enters that
+// one: the key stays protected, and upserts find its row.
+
+// handsOver reports whether changes of a table's rows must be followed by handOverEntries.
+func handsOver(rel *catalog.Relation) bool {
+	return slices.ContainsFunc(rel.AllIndexes(), func(x *catalog.Index) bool { return x.GlobalDamaged })
+}
+
+// handOverEntries enters the rows that share a key with one that the batch has deleted or changed.
+func (c *changing) handOverEntries(ctx context.Context) error {
+	for _, k := range c.keys {
+		if !k.index.GlobalDamaged || k.index.Deferrable { // that has an entry for each row
+			continue
+		}
+		heirs, err := c.lockHeirs(ctx, k)
+		if err == nil && len(heirs) > 0 {
+			err = enterRows(ctx, c.s, k, heirs, func(placed) error { return nil })
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// lockHeirs locks and returns the rows, on any shard, that have a key whose entry the batch has removed.
+func (c *changing) lockHeirs(ctx context.Context, k *keyTable) (heirs []placed, err error) {
+	rel, w := c.t.rel, c.s.newWork()
+	selects, columns := wholeRow(rel)
+	for i, x := range c.changes {
+		if lost, err := c.losesKey(k, i); err != nil {
+			return nil, err
+		} else if !lost {
+			continue
+		}
+		st, err := c.s.selectBy(ctx, c.t, k.index.Index, x.Old, selects)
+		if err != nil {
+			return nil, err
+		}
+		st.SQL += " FOR SHARE"
+		for _, id := range serving(c.s.m) {
+			w.add(id, st, nil, firstRow(func(raw [][]byte) error {
+				values, err := decode(columns, raw)
+				if err != nil {
+					return err
+				}
+				heir := placed{row: make(types.Row, len(rel.Columns)), unit: placement.Unit{Space: c.old[i].unit.Space}}
+				for v, attr := range visibleAttrs(rel) {
+					heir.row[attr] = values[v]
+				}
+				heir.unit.N = uint32(values[len(values)-1].AsInt())
+				heirs = append(heirs, heir)
+				return nil
+			}))
+		}
+	}
+	err = w.run(ctx, false)
+	return heirs, err
+}
+
+// losesKey reports whether a change has taken a key from its row.
+func (c *changing) losesKey(k *keyTable, i int) (bool, error) {
+	x := c.changes[i]
+	if !c.done[i] || x.New != nil && k.survives(c.set) {
+		return false, nil
+	}
+	before, err := c.s.entryOf(k, x.Old, 0)
+	if err != nil || before.row == nil {
+		return false, err
+	}
+	after, err := c.s.entryOf(k, x.New, 0)
+	return after.row == nil || after.id != before.id, err
+}
