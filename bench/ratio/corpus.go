@@ -169,7 +169,8 @@ func (t *indexed) build(ctx context.Context) error {
 func (t *indexed) measured(ctx context.Context, conn *pgx.Conn) error {
 	for !t.s.pgvector() {
 		var done bool
-		err := conn.QueryRow(ctx, "SELECT coalesce(bool_and(measured_rows IS NOT NULL), false) FROM helios.vector_indexes WHERE table_name = $1", t.name).Scan(&done)
+		err := conn.QueryRow(ctx, `SELECT coalesce(bool_or(measured_rows IS NOT NULL) AND bool_and(measured_rows IS NOT NULL OR state = 'ready' AND rows = 0), false)
+			FROM helios.vector_indexes WHERE table_name = $1`, t.name).Scan(&done)
 		if err != nil || done {
 			return err
 		}

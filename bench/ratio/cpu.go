@@ -2,7 +2,7 @@ package main
 
 import (
 	"context"
-	"maps"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -50,25 +50,21 @@ func (s *server) rest(ctx context.Context) error {
 	}
 }
 
-// quiesce waits until the servers together use less than a fifth of a processor, for at most 20 s.
-// A cluster never rests entirely: it renews leases.
+// quiesce waits until each server uses less than a third of a processor, for at most 20 s. A cluster never
+// rests entirely: its three shards use up to a fifth to renew their leases.
 func quiesce(ctx context.Context, servers []*server) error {
 	const window, limit = 300 * time.Millisecond, 20 * time.Second
-	usage := func() times {
-		all := times{}
-		for _, s := range servers {
-			maps.Copy(all, s.cpu())
-		}
-		return all
-	}
 	for range limit / window {
-		before := usage()
+		before := map[*server]times{}
+		for _, s := range servers {
+			before[s] = s.cpu()
+		}
 		select {
 		case <-time.After(window):
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
-		if usage().since(before) < window/3 { // the idle processes of three shards use up to a fifth
+		if !slices.ContainsFunc(servers, func(s *server) bool { return s.cpu().since(before[s]) >= window/3 }) {
 			break
 		}
 	}

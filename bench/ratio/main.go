@@ -7,6 +7,7 @@
 //	go run ./bench/ratio -save baseline                   # also to bench/results/DATE-baseline.md
 //	go run ./bench/ratio -headline                        # the table of "make performance"
 //	go run ./bench/ratio -soak 30m                        # a mixed load on Helios alone, step by step
+//	go run ./bench/ratio -leave                           # TPC-B while its largest table leaves its group
 //
 // The items about vectors (-run nearest) need HELIOS_DATA, a directory with glove100, and pgvector
 // in PostgreSQL. They count by the processor time of the servers, which must run on this machine.
@@ -47,6 +48,7 @@ type options struct {
 	headline bool
 	write    string // pages
 	soak     time.Duration
+	leave    bool
 }
 
 func main() {
@@ -74,7 +76,11 @@ func parseOptions() (o options, err error) {
 	flag.BoolVar(&o.headline, "headline", false, "measure the headline table: three shards against PostgreSQL with and without a standby")
 	flag.StringVar(&o.write, "write", "", "with -headline: the pages whose table to replace, separated by spaces")
 	flag.DurationVar(&o.soak, "soak", 0, "run a mixed load on three shards for so long, at least 30s, and fail if its rate decays")
+	flag.BoolVar(&o.leave, "leave", false, "run TPC-B on -rows accounts while they leave their group, and fail below half its rate")
 	flag.Parse()
+	if o.leave && (o.soak != 0 || o.headline) {
+		return o, errors.New("-leave excludes -soak and -headline")
+	}
 	if o.soak != 0 && (o.soak < soakSteps*time.Second || o.headline) {
 		return o, errors.New("-soak needs at least 30s, and excludes -headline")
 	}
@@ -109,6 +115,9 @@ func compare(ctx context.Context, o options) (err error) {
 	defer func() { err = errors.Join(err, w.stop()) }()
 	if o.soak != 0 {
 		return soak(ctx, w)
+	}
+	if o.leave {
+		return leave(ctx, w)
 	}
 	if o.headline {
 		return headline(ctx, w, strings.Fields(o.write))

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -219,26 +220,14 @@ func run(cmd *exec.Cmd) error {
 	return nil
 }
 
-// freePorts gives the first of n loopback ports in a row that were free a moment ago.
+// freePorts gives the first of n loopback ports in a row that were free a moment ago. They are below the
+// ephemeral range, from which the first servers' connections could take one before its own server starts.
 func freePorts(n int) (int, error) {
-	for range 100 {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			return 0, err
-		}
-		first := l.Addr().(*net.TCPAddr).Port
-		free := first+n < 65536
-		held := []net.Listener{l}
-		for i := 1; i < n && free; i++ {
-			next, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", first+i))
-			if free = err == nil; free {
-				held = append(held, next)
-			}
-		}
-		for _, x := range held {
-			x.Close()
-		}
-		if free {
+	first := 10_000 + rand.IntN(10_000)
+	for port := first; port < 32_000; port++ {
+		if l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port)); err != nil {
+			first = port + 1
+		} else if l.Close(); port-first+1 == n {
 			return first, nil
 		}
 	}

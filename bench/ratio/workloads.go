@@ -33,6 +33,7 @@ func workloads(o options) []benchmark {
 		throughput("pgbench simple-update", bank, 8, transaction("")),
 		brief(throughput("pgbench TPC-B", bank, 8, transaction(tellerAndBranch))),
 		brief(throughput("job queue with SKIP LOCKED", queue, 4, queueScript)),
+		throughput("order entry after TPC-C", orderEntry, 8, orderEntryScript),
 		{name: "COPY", unit: "rows per second", run: func(ctx context.Context, _ options, s *server) (float64, error) { return copyRows(ctx, s) }},
 		{name: "DROP TABLE of 200,000 rows", unit: "ms", lower: true, run: func(ctx context.Context, _ options, s *server) (float64, error) {
 			if _, err := copyRows(ctx, s); err != nil {

@@ -32,6 +32,7 @@ func scaledWorks(b *testing.B, cluster *server, data *dataset) (works []scaledWo
 	all := heliosTables(b, cluster, data)
 	for _, t := range all {
 		w, balanced := t.searches(b, filters[0]), t.searches(b, filters[0])
+		balanced.conns = append(balanced.conns, t.searches(b, filters[0]).conns...) // as many for each node that answers
 		balanced.set(b, "helios.read_from = 'balanced'")
 		w.tune(b, filters[0], *recall)
 		balanced.tune(b, filters[0], *recall)
@@ -55,8 +56,7 @@ func BenchmarkScaleOut(b *testing.B) {
 	firstRate, firstRouter := map[string]float64{}, map[string]float64{}
 	for _, shards := range []int{1, 2, 4, 8, 12, 16} {
 		b.Run(fmt.Sprint("shards=", shards), func(b *testing.B) {
-			cluster := startCluster(b, "", shards)
-			b.Cleanup(func() { check(b, cluster.stop()) })
+			cluster := clusterOf(b, shards)
 			cluster.clients = *clients * shards // a node with fewer would pay for waking up at each statement
 			statements := roundSize * shards    // equally many for each client, so that starting a round weighs the same
 			rates := map[string]float64{}
@@ -76,6 +76,16 @@ func BenchmarkScaleOut(b *testing.B) {
 		})
 	}
 	chart.save(b, "scale-out.svg")
+}
+
+// clusterOf starts a cluster that ends with the benchmark, unless -keep is set.
+func clusterOf(b *testing.B, shards int) *server {
+	if *keep != "" {
+		return startCluster(b, filepath.Join(*keep, fmt.Sprint("shards-", shards)), shards)
+	}
+	cluster := startCluster(b, "", shards)
+	b.Cleanup(func() { check(b, cluster.stop()) })
+	return cluster
 }
 
 // capacity measures a workload, and returns its statements per processor second of the busiest node.
@@ -98,6 +108,10 @@ func capacity(b *testing.B, w *workload, statements int) float64 {
 	return 1e6 / w.micros(busiest)
 }
 
+// observedRound is the least duration of one iteration. Under a small quota, one garbage collection or one
+// check of recall takes seconds.
+const observedRound = 5 * time.Second
+
 // BenchmarkObserved counts statements a second while each shard node runs in a container with -cpus cores,
 // as if it had a small machine of its own. It needs a Docker engine. The router and the clients have no
 // quota, and stand for enough of them. A rate means little if machine-share is near 1: lower -cpus then.
@@ -110,14 +124,16 @@ func BenchmarkObserved(b *testing.B) {
 	for _, shards := range []int{1, 2, 4, 8} {
 		b.Run(fmt.Sprint("shards=", shards), func(b *testing.B) {
 			cluster := startContainers(b, shards)
-			cluster.clients = 2 * *clients * shards // also the standbys have work waiting
+			cluster.clients = *clients * shards
 			for _, w := range scaledWorks(b, cluster.server, data) {
 				b.Run("work="+w.name, func(b *testing.B) {
 					w.warm(b)
 					cluster.limit(b, *cpus)
 					defer cluster.limit(b, float64(runtime.NumCPU()))
 					for b.Loop() {
-						w.round(b, roundSize*shards)
+						for end := w.elapsed + observedRound; w.elapsed < end; {
+							w.round(b, roundSize/4*shards)
+						}
 					}
 					b.ReportMetric(0, "ns/op")
 					b.ReportMetric(w.perSecond(), "ops/s")

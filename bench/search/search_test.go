@@ -64,16 +64,21 @@ func compare(b *testing.B, f filter, wanted float64) (points []point) {
 }
 
 // BenchmarkOwners measures searches that each name another owner, which a btree finds, against searches
-// without a filter.
+// without a filter. Owners recur, so a shard may come to cache the verdicts of their conditions. With
+// condition=new it cannot, because each search also excludes an id of its own, which no row has.
 func BenchmarkOwners(b *testing.B) {
 	for _, t := range tables(b) {
 		t.ensureLoaded(b)
 		conn := t.server.connect(b)
 		execute(b, conn, "CREATE INDEX "+t.name()+"_owner ON "+t.name()+" (owner)", "ANALYZE "+t.name())
 		t.server.awaitIdle(b)
-		for _, owners := range []int{1, 5} {
-			f := ownerFilters[owners]
-			b.Run("side="+t.side+"/filter="+f.name, func(b *testing.B) {
+		for _, c := range []struct {
+			owners          int
+			condition, more string
+		}{{1, "recurring", ""}, {5, "recurring", ""}, {1, "new", " AND id <> $3"}, {5, "new", " AND id <> $3"}} {
+			f := ownerFilters[c.owners]
+			f.where += c.more
+			b.Run("side="+t.side+"/filter="+f.name+"/condition="+c.condition, func(b *testing.B) {
 				plain, filtered := t.searches(b, filters[0]), t.searches(b, f)
 				plain.tune(b, filters[0], *recall)
 				reached := filtered.tune(b, f, *recall)
@@ -89,6 +94,7 @@ func BenchmarkOwners(b *testing.B) {
 				b.ReportMetric(0, "ns/op")
 				b.ReportMetric(reached, "recall")
 				b.ReportMetric(filtered.micros(filtered.used.total()), "cpu-µs")
+				b.ReportMetric(plain.micros(plain.used.total()), "plain-cpu-µs")
 				b.ReportMetric(filtered.micros(filtered.used.total())/plain.micros(plain.used.total()), "filtered/plain")
 			})
 		}

@@ -168,14 +168,19 @@ func (s *server) during(work func()) (usage, time.Duration) {
 	return after, elapsed
 }
 
-// measureIdle records each process's lowest processor time in one of several seconds.
+// measureIdle records each process's lowest processor time in one of several seconds. It goes on while a
+// process has been busy in all of them, or all together have, as when they warm their caches after a restart.
 func (s *server) measureIdle() {
+	const busyFrom = 100 * time.Millisecond
 	idle := usage{}
-	for range 4 {
+	for seconds, busy := 0, true; seconds < 4 || busy && seconds < 600; seconds++ {
 		used, _ := s.during(func() { time.Sleep(time.Second) })
+		busy = false
 		for name, d := range used {
 			idle[name] = min(cmp.Or(idle[name], d), d)
+			busy = busy || idle[name] > busyFrom && name != "observer"
 		}
+		busy = busy || idle.total() > time.Second
 	}
 	s.idle = idle
 }

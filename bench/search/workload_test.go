@@ -45,12 +45,15 @@ func (t *table) prepare(b *testing.B, text string, params func(n int) [][]byte) 
 
 func (t *table) searches(b *testing.B, f filter) *workload {
 	text := fmt.Sprintf("SELECT id, body FROM %s %s ORDER BY v <=> $1 LIMIT %d", t.name(), f.where, limit)
-	byOwner := strings.Contains(f.where, "$2")
 	w := t.prepare(b, text, func(n int) [][]byte {
-		if byOwner {
-			return [][]byte{encodeVector(t.data.query(n)), encodeInt(firstOwner(n))}
+		params := [][]byte{encodeVector(t.data.query(n))}
+		if strings.Contains(f.where, "$2") {
+			params = append(params, encodeInt(firstOwner(n)))
 		}
-		return [][]byte{encodeVector(t.data.query(n))}
+		if strings.Contains(f.where, "$3") {
+			params = append(params, encodeInt(-1-n))
+		}
+		return params
 	})
 	if t.side == "peer" && f.where != "" { // otherwise its results are short
 		w.set(b, "hnsw.iterative_scan = relaxed_order")
