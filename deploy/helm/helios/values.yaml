@@ -34,7 +34,7 @@ node:
   haProfile: default # or fast, which shortens a failover
   storage: {size: 20Gi, className: ""} # fixed after the installation
   resources: # Helios derives its memory budget from the limit
-    requests: {cpu: "1", memory: 2Gi}
+    requests: {cpu: "1"} # Kubernetes takes the memory request from the limit
     limits: {memory: 2Gi}
   env: {} # further flags by their variables, such as HELIOS_LOG_LEVEL: debug
   nodeSelector: {}
@@ -44,7 +44,7 @@ observer:
   replicas: 3 # 1, 3 or 5; fixed after the installation
   storage: {size: 4Gi, className: ""}
   resources:
-    requests: {cpu: 100m, memory: 512Mi}
+    requests: {cpu: 100m}
     limits: {memory: 512Mi}
   env: {}
   nodeSelector: {}
@@ -55,7 +55,7 @@ router:
   defaultStrategy: auto # tables stay on one shard until they grow; hash spreads them at once
   tlsSecret: "" # a Secret with tls.crt and tls.key; by default each router generates a certificate
   resources:
-    requests: {cpu: "1", memory: 1Gi}
+    requests: {cpu: "1"}
     limits: {memory: 1Gi}
   env: {}
   nodeSelector: {}
