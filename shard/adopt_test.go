@@ -47,7 +47,10 @@ func TestRowsArriveInTheirLists(t *testing.T) {
 // about as few rows as those of the source, whose backfill has cached fine codes.
 func TestRowsArriveWithFineCodes(t *testing.T) {
 	open := func() (*sqlShard, *sqlSession) {
-		s := sqlOn(t, openSlots(t, syncedRoot(t), testSlots, func(o *Options) { o.VectorCacheBytes = 1500 << 10 }))
+		s := sqlOn(t, openSlots(t, syncedRoot(t), testSlots, func(o *Options) {
+			// Storing and packing the lists would evict and replace the copy's codes, at a moment of their own.
+			o.VectorCacheBytes, o.StoredLists = 1500<<10, func() bool { return false }
+		}))
 		t.Cleanup(func() { closeShard(t, s.Shard) })
 		session := s.session()
 		session.run("CREATE TABLE v (id int PRIMARY KEY, e vector(256))")

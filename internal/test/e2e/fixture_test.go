@@ -107,7 +107,8 @@ func exercise(t *testing.T, d deployment, scripts string, answered func(step, ou
 	eventually(t, time.Minute, "helios check", func() (bool, string) {
 		out, errs, code := command(t, "check", "--url", url)
 		if code == 3 {
-			t.Fatalf("helios check finds a difference:\n%s%s", out, errs)
+			lines := slices.DeleteFunc(strings.Split(out, "\n"), func(line string) bool { return strings.Contains(line, " equal ") })
+			t.Fatalf("helios check finds a difference:\n%s%s", strings.Join(lines, "\n"), errs)
 		}
 		return code == 0 && strings.Contains(out, "item_near"), out + errs // 1 while an index loads
 	})
