@@ -3,6 +3,7 @@ package router
 import (
 	"context"
 	"encoding/json"
+	"slices"
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
@@ -18,23 +19,47 @@ import (
 type TableChecks map[types.OID]*exec.TableCheck
 
 // Check compares each table with its indexes, key tables and copies of border rows, at a snapshot
-// of its own, and passes on what was found.
+// of its own, and passes on what was found. It leaves out a table that is dropped meanwhile.
 func (r *Router) Check(ctx context.Context, each func(*catalog.Relation, TableChecks)) error {
 	for rel := range r.Catalog().Relations() {
 		if rel.Kind != catalog.KindTable || rel.Hidden || rel.Local() {
 			continue
 		}
 		t := &trainer{r: r, rel: rel}
-		found, err := r.checkTable(ctx, rel)
+		found, err := t.check(ctx)
 		for tries := 0; err != nil; tries++ {
 			if tries == moveTries || !t.again(ctx, err) {
-				return public(err)
+				break
 			}
-			found, err = r.checkTable(ctx, t.rel)
+			found, err = t.check(ctx)
+		}
+		if _, exists := r.Catalog().ByOID(rel.OID); !exists {
+			continue
+		}
+		if err != nil {
+			return public(err)
 		}
 		each(t.rel, found)
 	}
 	return nil
+}
+
+// check is checkTable for a table whose definition may be outdated. Shards compute the keys of the global
+// indexes that they have at the snapshot, which an earlier definition would compare with other key tables.
+func (t *trainer) check(ctx context.Context) (TableChecks, error) {
+	found, err := t.r.checkTable(ctx, t.rel)
+	if err == nil {
+		_, err = t.r.renew(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	sameKeys := func(a, b *catalog.Index) bool { return a.Global == b.Global && a.GlobalFilling == b.GlobalFilling }
+	if now, ok := t.r.Catalog().ByOID(t.rel.OID); ok && !slices.EqualFunc(now.AllIndexes(), t.rel.AllIndexes(), sameKeys) {
+		t.rel = now
+		return nil, errStaleCatalog
+	}
+	return found, nil
 }
 
 func (r *Router) checkTable(ctx context.Context, rel *catalog.Relation) (TableChecks, error) {
