@@ -266,6 +266,7 @@ func (s *Shard) open() error {
 	})
 	if err == nil {
 		s.pipeline.SetLog(s.log)
+		s.locks.OnWait = s.log.NoteLockWait
 		s.mu.Lock()
 		err = s.loadLocked()
 		s.mu.Unlock()

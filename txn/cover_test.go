@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"pgregory.net/rapid"
@@ -100,6 +101,17 @@ func keysOf(l *Locks) func(func(string) bool) {
 			if !yield(key) {
 				return
 			}
+		}
+	}
+}
+
+func TestOnWait(t *testing.T) {
+	l := NewLocks(time.Minute, nil)
+	waits := 0
+	l.OnWait = func() { waits++; l.Release(1) }
+	for id := ID(1); id <= 2; id++ {
+		if err := l.Acquire(t.Context(), id, "row", Update, Block, 0); err != nil || waits != int(id-1) {
+			t.Errorf("transaction %d: %d waits, %v", id, waits, err)
 		}
 	}
 }

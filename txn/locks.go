@@ -46,6 +46,9 @@ type ID uint64
 // Locks is the lock table of one shard's primary: rows, and advisory locks under keys
 // of their own. Locks are granted first come, first served, but for Pass.
 type Locks struct {
+	// OnWait, if set before the first use, is called when a transaction begins to wait. It must not block.
+	OnWait func()
+
 	deadlockAfter time.Duration
 	budget        *Budget
 	guards        serial.Guards
@@ -171,6 +174,9 @@ func (l *Locks) Acquire(ctx context.Context, id ID, key string, mode Mode, wait 
 // await waits for the grant; it looks for a cycle once, after deadlockAfter.
 func (l *Locks) await(ctx context.Context, w *waiter, timeout time.Duration) error {
 	defer stmttrace.From(ctx).WaitedForLock(time.Now())
+	if l.OnWait != nil {
+		l.OnWait()
+	}
 	check := time.NewTimer(l.deadlockAfter)
 	defer check.Stop()
 	var expired <-chan time.Time

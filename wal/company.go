@@ -18,6 +18,7 @@ import "time"
 // wants one record more after each group that filled. Waits in vain use up its credit for that.
 type company struct {
 	gathered int           // records that no group has taken yet
+	blocked  int           // transactions that have begun to wait for a lock since the last group
 	expected int           // in the next group
 	syncTime time.Duration // of a group, smoothed
 	solo     bool          // a lone client is writing its own group
@@ -38,12 +39,15 @@ const (
 	debtFree = 2 * vainDebt
 )
 
+// present counts the clients that the group need not wait for.
+func (c *company) present() int { return c.gathered + c.blocked }
+
 // lacking is the number of records that the group waits for.
-func (c *company) lacking() int { return max(c.expected, c.wanted, c.gathered) - c.gathered }
+func (c *company) lacking() int { return max(0, max(c.expected, c.wanted)-c.present()) }
 
 // patience is how long the writer waits for them.
 func (c *company) patience() time.Duration {
-	if c.gathered < c.wanted {
+	if c.present() < c.wanted {
 		return busyWait
 	}
 	return min(time.Duration(c.lacking())*c.syncTime, waitMax)
@@ -51,15 +55,15 @@ func (c *company) patience() time.Duration {
 
 // take begins a group with all that has gathered.
 func (c *company) take() {
-	if c.debt = max(c.debt-1, 0); c.gathered < c.wanted {
-		c.wanted, c.debt = c.gathered, c.debt+vainDebt
+	if c.debt = max(c.debt-1, 0); c.present() < c.wanted {
+		c.wanted, c.debt = c.present(), c.debt+vainDebt
 	} else if c.debt <= debtFree {
-		c.wanted = min(c.gathered+1, companyMax)
+		c.wanted = min(c.present()+1, companyMax)
 	}
 	if c.gathered < crowd {
 		c.wanted = 0
 	}
-	c.expected, c.gathered = min(c.gathered, companyMax), 0
+	c.expected, c.gathered, c.blocked = min(c.gathered, companyMax), 0, 0
 }
 
 // synced notes how long the group took, and expects those that came meanwhile, too.
@@ -90,5 +94,16 @@ func (l *Log) gather() {
 	case <-l.work:
 	case <-timer.C:
 	case <-l.quit:
+	}
+}
+
+// NoteLockWait tells the log that a transaction has begun to wait for a lock. The holder may be waiting for the
+// next group, so the writer does not hold that group back for this transaction's record.
+func (l *Log) NoteLockWait() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c := &l.mu.company
+	if c.blocked++; c.gathered > 0 && c.lacking() == 0 {
+		l.summon()
 	}
 }

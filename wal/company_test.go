@@ -117,6 +117,38 @@ func TestWaitsInVainAreRare(t *testing.T) {
 	}
 }
 
+// A client that waits for the lock of one in the group cannot join it. The group goes without that client,
+// and the writer stays patient with later ones.
+func TestLockWaiterIsNotAwaited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := slowLog(t, true, nil)
+		defer l.Close()
+		if _, _, err := l.AppendAlone(1, TypeTermStart, 0, 0, empty); err != nil {
+			t.Fatal(err)
+		}
+		l.mu.Lock()
+		l.mu.company.wanted = 4
+		l.mu.Unlock()
+		var end LSN
+		for range 3 {
+			var err error
+			if end, err = l.Append(1, TypeTxn, 0, 0, empty); err != nil {
+				t.Fatal(err)
+			}
+		}
+		began := time.Now()
+		time.AfterFunc(busyWait/4, l.NoteLockWait)
+		if err := l.WaitFlushed(t.Context(), end); err != nil || time.Since(began) != busyWait/4+syncTakes {
+			t.Errorf("the group took %v: %v", time.Since(began), err)
+		}
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if c := l.mu.company; c.debt > 0 || c.wanted < 4 {
+			t.Errorf("the wait counts as vain: %+v", c)
+		}
+	})
+}
+
 func TestNobodyWaitsInVain(t *testing.T) {
 	if _, longest := commits(t, true, 1, func(_ int, commit func()) { commit() }); longest != syncTakes {
 		t.Errorf("a commit of a lone client took %v", longest)
