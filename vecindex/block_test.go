@@ -147,7 +147,7 @@ func TestPresortedCodes(t *testing.T) {
 		})
 	}
 	for {
-		p, err := n.x.NextPresortedPacking(presorted, func(key string, _ uint64) ([]float32, bool, error) { loads++; return rows[rowOf(key)], true, nil })
+		p, err := n.x.NextBlockPacking(presorted, func(key string, _ uint64) ([]float32, bool, error) { loads++; return rows[rowOf(key)], true, nil })
 		if n.check(err); p == nil {
 			break
 		}

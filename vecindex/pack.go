@@ -128,7 +128,10 @@ type rowVersion struct {
 func (x *Index) NextPacking(load Load) (*Packing, error) { return x.nextPacking(load, false, nil) }
 
 // NextBlockPacking is NextPacking for a store that may have blocks. It converts packs of the earlier form.
-func (x *Index) NextBlockPacking(load Load) (*Packing, error) { return x.nextPacking(load, true, nil) }
+// It reads only the rows whose codes presorted lacks, which may be nil.
+func (x *Index) NextBlockPacking(presorted PresortedCodes, load Load) (*Packing, error) {
+	return x.nextPacking(load, true, presorted)
+}
 
 func (x *Index) nextPacking(load Load, blocks bool, presorted PresortedCodes) (*Packing, error) {
 	v := x.published()

@@ -41,11 +41,6 @@ func (v *View) FineCode(entry []byte, vector []float32) (list uint32, code []byt
 	return list, v.c.encodeFine(b.floats, v.centre(at))
 }
 
-// NextPresortedPacking is NextBlockPacking that reads only the rows whose codes presorted lacks.
-func (x *Index) NextPresortedPacking(presorted PresortedCodes, load Load) (*Packing, error) {
-	return x.nextPacking(load, true, presorted)
-}
-
 // takePresorted fills in the missing codes of a list that presorted has.
 func (p *Packing) takePresorted(presorted PresortedCodes, list uint32) error {
 	return presorted(list, func(key string, created uint64, code []byte) {

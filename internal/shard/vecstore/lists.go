@@ -185,7 +185,7 @@ func (v *Indexes) packLists(ctx context.Context, t *tablecodec.Table, x *tableco
 		if scanning || err != nil {
 			return err
 		}
-		next = func(load vecindex.Load) (*vecindex.Packing, error) { return o.index.NextPresortedPacking(codes, load) }
+		next = func(load vecindex.Load) (*vecindex.Packing, error) { return o.index.NextBlockPacking(codes, load) }
 	}
 	for steps := 0; !o.failed() && ctx.Err() == nil; steps++ {
 		if steps == packStepsPerPass {

@@ -33,6 +33,7 @@ type presort struct {
 	key, value []byte // the pair that next has returned last; nil after the last one
 	err        error  // of the merge
 	asked      int    // calls of codes
+	passed     int    // codes that they have passed on
 }
 
 // scan adds the codes of the table's next chunk of rows.
@@ -82,6 +83,7 @@ func (p *presort) codes(list uint32, f func(key string, created uint64, code []b
 	}
 	for ; p.key != nil && binary.BigEndian.Uint32(p.key) <= list; p.key, p.value, _ = p.next() {
 		if binary.BigEndian.Uint32(p.key) == list {
+			p.passed++
 			f(string(p.key[4:]), binary.BigEndian.Uint64(p.value), bytes.Clone(p.value[8:]))
 		}
 	}
@@ -93,6 +95,9 @@ func (p *presort) spent() bool {
 	return p.next != nil && p.key == nil || p.asked > 2*p.of.index.View().Lists()
 }
 
+// paid reports whether packing has got enough codes to justify a scan of the table.
+func (p *presort) paid() bool { return 2*presortShare*p.passed > p.of.index.View().Rows() }
+
 // presorter holds one presort at a time, which bounds the memory and the spill files of all indexes.
 type presorter struct {
 	current *presort
@@ -101,7 +106,7 @@ type presorter struct {
 // presortChunksPerPass bounds the scan in a pass of the maintenance worker.
 var presortChunksPerPass = threshold.Of("vecstore.presortChunksPerPass", 16, 1, 4)
 
-// presortRetry is how long an index does without a presort after one has failed.
+// presortRetry is how long an index does without a presort after one has failed, or has not paid.
 var presortRetry = threshold.Of("vecstore.presortRetry", 10*time.Minute, time.Second, time.Minute)
 
 // presortBytes is about what the codes of an index take on disk, in the spill file and again in its packs.
@@ -114,6 +119,9 @@ func presortBytes(o *openIndex) int64 {
 // sorted. Packing must wait while scanning is true.
 func (s *presorter) prepare(host Host, o *openIndex, t *tablecodec.Table, x *tablecodec.Index) (_ vecindex.PresortedCodes, scanning bool, _ error) {
 	if p := s.current; p != nil && p.of == o && (p.spent() || host.SpareBytes() < presortBytes(o)/2) {
+		if !p.paid() { // the rows that lack a code would start the same scan again
+			o.presortAfter = time.Now().Add(presortRetry)
+		}
 		s.release(o)
 	}
 	if s.current == nil && x.Where == "" && time.Now().After(o.presortAfter) { // a partial index may have few of the table's rows
