@@ -245,6 +245,12 @@ func (x repairs) References(ctx context.Context, mend bool, pending []repair.Los
 			}
 			return err
 		})
+		if err == nil && len(others) > 0 { // the table may have been spread since it was listed
+			_, err = x.p.r.renew(ctx)
+			if now, ok := x.p.r.Catalog().ByOID(rel.OID); !ok || !isReference(now) {
+				return err
+			}
+		}
 		if err == nil && len(others) > 0 {
 			f.Result, f.Detail = repair.Planned, fmt.Sprintf("%s other rows than shard %d", shardsHave(others), shards[0].id)
 		}
@@ -337,7 +343,10 @@ func (x repairs) GlobalIndexes(ctx context.Context, mend bool) (found []repair.F
 		return slices.ContainsFunc(rel.AllIndexes(), (*catalog.Index).Gathered)
 	}
 	err = x.eachTable(hasGlobal, func(rel *catalog.Relation) error {
-		checks, err := x.check(ctx, rel)
+		var checks TableChecks
+		t := &trainer{r: x.p.r, rel: rel}
+		err := x.retried(ctx, func() (err error) { checks, err = t.check(ctx); return err })
+		rel = t.rel
 		for _, index := range rel.AllIndexes() {
 			if err != nil || !index.Gathered() || index.Filling {
 				continue

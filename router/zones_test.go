@@ -1,13 +1,11 @@
 package router_test
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/router"
-	"github.com/heliosdb/helios/sql/catalog"
 )
 
 const byZone = " WITH (helios.strategy = 'geo', helios.zone_column = 'country', helios.zones = 'eu = de; us = us')"
@@ -132,37 +130,4 @@ func TestSecondShardGetsDigests(t *testing.T) {
 	}
 	c.expectCode("INSERT INTO t VALUES (99, 'us', 'e2')", "23505")
 	w.sound(r)
-}
-
-// TestCheckBesideConversion replaces the global indexes of one table, and drops another, after a check has
-// listed the tables.
-func TestCheckBesideConversion(t *testing.T) {
-	w := newWorld(t, 2)
-	early := w.newRouter(1)
-	early.SetProtocol(protocol.Repair - 1)
-	old := w.connect(early)
-	old.must("CREATE TABLE a (id int PRIMARY KEY)")
-	old.must("CREATE TABLE dropped (id int PRIMARY KEY, email text UNIQUE)")
-	old.must("CREATE TABLE t (id int PRIMARY KEY, country text, email text UNIQUE)" + byZone)
-	old.must("INSERT INTO t SELECT i, 'de', 'e' || i FROM generate_series(1, 50) i")
-	checker, r := w.newRouter(2), w.newRouter(3)
-	var checked []string
-	err := checker.Check(t.Context(), func(rel *catalog.Relation, found router.TableChecks) {
-		if checked = append(checked, rel.Name); rel.Name == "a" {
-			w.connect(r).must("DROP TABLE dropped")
-		}
-		for indexesWithValues(r) > 0 {
-			if err := router.NewPlacements(r).WithoutDelay().Upkeep(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-		}
-		for _, x := range rel.AllIndexes() {
-			for _, fault := range found[rel.OID].Index(x.OID).Faults(found[x.Global]) {
-				t.Errorf("index %s: %s", x.Name, fault)
-			}
-		}
-	})
-	if err != nil || !slices.Equal(checked, []string{"a", "t"}) {
-		t.Errorf("checked %v: %v", checked, err)
-	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/shard/catalogcache"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/session"
@@ -95,7 +96,15 @@ func (t *Tx) checking(ctx context.Context, oid types.OID, look func(*checking) e
 }
 
 func (t *Tx) checkAt(ctx context.Context, oid types.OID, r *reading, look func(*checking) error) error {
-	cat := t.e.catalogs.RecentAt(r.at)
+	// A definition that the snapshot sees may still be prepared here, and all shards must check by the same.
+	mark, _, err := r.snap.Get(catalogcache.MarkKey)
+	if err != nil {
+		return err
+	}
+	cat, err := awaitBase(ctx, t.e.Shard, uint64(mark.Time))
+	if err != nil {
+		return err
+	}
 	rel, ok := cat.ByOID(oid)
 	if !ok || !stored(rel) || rel.Kind != catalog.KindTable {
 		return nil // it is younger, or gone
@@ -253,6 +262,9 @@ func (c *checking) vectorEntries(ctx context.Context, x *tablecodec.Index) error
 	defer it.Close()
 	undecided := map[string]bool{}
 	for key := range view.Undecided() {
+		undecided[key] = true
+	}
+	for key := range view.Superseded(uint64(c.s.r.at)) {
 		undecided[key] = true
 	}
 	var entries int64

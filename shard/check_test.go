@@ -3,12 +3,14 @@ package shard
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/catalogcache"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
@@ -139,5 +141,29 @@ func TestCheck(t *testing.T) {
 	db.vectors.Commit(&op, db.store().Visible()) // heard of by the index alone
 	if got := s.check(cat, rel); got != "near: the in-memory index differs from the stored entries" || ix.View().Rows() != 1999 {
 		t.Errorf("with a row that only the store has: %s", got)
+	}
+}
+
+// TestCheckAtOldSnapshot checks at a snapshot whose catalog is no longer among the recent ones, and whose rows
+// have changed since.
+func TestCheckAtOldSnapshot(t *testing.T) {
+	db := openSQL(t, vfs.NewMem())
+	defer closeShard(t, db.Shard)
+	s, old := db.session(), db.session()
+	s.run(storedTable)
+	ix := db.ready("near")
+	cat := db.Catalog()
+	rel, _ := cat.Relation("public", "v")
+	old.run("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM v")
+	at := db.Visible()
+	s.run("UPDATE v SET e = e + e WHERE id <= 3; DELETE FROM v WHERE id = 4")
+	for i := range catalogcache.Kept + 1 {
+		s.run(fmt.Sprintf("CREATE TABLE later%d (id int)", i))
+	}
+	if faults := old.check(cat, rel); faults != "" {
+		t.Error(faults)
+	}
+	if keys := slices.Collect(ix.View().Superseded(uint64(at))); len(keys) != 4 {
+		t.Errorf("%d rows count as superseded, want 4", len(keys))
 	}
 }

@@ -2,6 +2,7 @@ package vecindex
 
 import (
 	"bytes"
+	"iter"
 	"math"
 	"math/bits"
 )
@@ -57,4 +58,18 @@ func (k code) near(o code) bool {
 		differ += bits.OnesCount64(w ^ o.bits[i])
 	}
 	return differ <= len(k.bits) && math.Abs(float64(k.square-o.square)) <= 1e-3*float64(k.square+o.square)
+}
+
+// Superseded yields the keys of the rows that a snapshot sees, and that have been changed or deleted since. The store
+// may have such a version in another list than the view, which ignores a late move.
+func (v *View) Superseded(at uint64) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for _, l := range v.lists.from(0) {
+			for _, r := range l.rows {
+				if r.deleted.Load() != Never && r.visible(at) && !yield(r.key) {
+					return
+				}
+			}
+		}
+	}
 }
