@@ -15,6 +15,7 @@ import (
 // TestCheckBesideConversion replaces the global indexes of one table, and drops another, after a check has
 // listed the tables.
 func TestCheckBesideConversion(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2)
 	early := w.newRouter(1)
 	early.SetProtocol(protocol.Repair - 1)

@@ -34,6 +34,7 @@ func TestFailedCopy(t *testing.T) {
 
 // TestCopiesWithoutPrimary: the rows of a COPY count among what waits for a primary.
 func TestCopiesWithoutPrimary(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 1)
 	c := w.connect(w.newRouter(1))
 	c.must("CREATE TABLE t (id int, pad text)")

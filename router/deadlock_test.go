@@ -16,6 +16,7 @@ import (
 // TestDeadlockOverShards has transactions of two routers lock rows of two shards in turns:
 // one of them ends with 40P01, soon, and the other goes on.
 func TestDeadlockOverShards(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2)
 	first := w.connect(w.newRouter(1))
 	first.must("CREATE TABLE t (id int PRIMARY KEY, n int)")
@@ -254,6 +255,7 @@ func TestDefinitionDeadlock(t *testing.T) {
 // to rows, in turns: each waits for the other one when its keys are checked, and one of them ends
 // with 40P01, as in PostgreSQL. What holds the key up is on one shard, or on two.
 func TestDeferredKeyDeadlock(t *testing.T) {
+	t.Parallel()
 	for shards := 1; shards <= 2; shards++ {
 		t.Run(strconv.Itoa(shards), func(t *testing.T) {
 			w := newWorld(t, shards)

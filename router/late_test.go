@@ -23,6 +23,7 @@ func (c *slowClient) DataRow(row types.Row) error {
 // TestSlowReader commits a write over several shards whose client reads its rows for longer than a
 // prepared transaction waits for a router that says nothing.
 func TestSlowReader(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2)
 	c := w.connect(w.newRouter(1))
 	c.must("CREATE TABLE t (id int PRIMARY KEY, n int)")

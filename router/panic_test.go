@@ -9,6 +9,7 @@ import (
 // TestPanicOfAPart has a goroutine panic that works for a statement with one of its shards: that
 // statement or transaction fails, and nothing else does.
 func TestPanicOfAPart(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 3)
 	c := w.connect(w.newRouter(1))
 	c.must("CREATE TABLE t (id int PRIMARY KEY, n int)")

@@ -190,6 +190,7 @@ func TestPlacementChangeKeepsDefinition(t *testing.T) {
 
 // A copy that is cut short goes on from its checkpoint, through another router and restarted shards.
 func TestPlacementChangeResumes(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2)
 	o := newOperator(w, 1)
 	o.must("CREATE TABLE t (id int PRIMARY KEY, k int); INSERT INTO t SELECT i, i FROM generate_series(1, 400) i")

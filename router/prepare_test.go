@@ -51,6 +51,7 @@ func TestPrepareTransaction(t *testing.T) {
 // TestPreparedOutlives holds that nobody but a client ends what a client has prepared, and
 // that it survives restarts of all shards.
 func TestPreparedOutlives(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("waits until shards look for abandoned transactions")
 	}

@@ -10,6 +10,7 @@ import (
 // TestDriverDiesBeforeGrowth ends the one who makes and fills the key tables of a lone shard at each
 // of its messages, before and after the shard has heard it: clients go on, and the next one finishes.
 func TestDriverDiesBeforeGrowth(t *testing.T) {
+	t.Parallel()
 	for step, died := 0, true; died; step++ {
 		for _, heard := range []bool{false, true} {
 			t.Run(fmt.Sprintf("message=%d/heard=%t", step, heard), func(t *testing.T) { died = dieInSpread(t, step, heard) })

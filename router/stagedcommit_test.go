@@ -125,6 +125,7 @@ func TestStagedRefusal(t *testing.T) {
 // TestStagedWithoutRouter acknowledges a commit whose outcome reaches no member. Readers derive it from
 // the votes, also after both members have restarted, and recovery frees the rows.
 func TestStagedWithoutRouter(t *testing.T) {
+	t.Parallel()
 	w, c, other, first, second := apart(t)
 	w.fault.mu.Lock()
 	w.fault.text, w.fault.every = "COMMIT PREPARED 'hs:", true

@@ -58,6 +58,7 @@ func TestLoadsWriteOnce(t *testing.T) {
 // TestStagedPartsWithoutRouter: participants that do not hear of a commit show its rows all the same, also
 // after a restart, and keep its locks.
 func TestStagedPartsWithoutRouter(t *testing.T) {
+	t.Parallel()
 	const rows = 15_000
 	w := newWorld(t, 3)
 	c := w.connect(w.newRouter(1))

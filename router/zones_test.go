@@ -58,6 +58,7 @@ func TestDigestKeys(t *testing.T) {
 
 // TestZonedTableIsConverted defines a table below the protocol version that has digests.
 func TestZonedTableIsConverted(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2)
 	early := w.newRouter(1)
 	early.SetProtocol(protocol.Repair - 1)
@@ -96,6 +97,7 @@ func indexesWithValues(r *router.Router) (n int) {
 
 // TestStrictZonesAllowConversion converts a table whose rows are outside their zone already.
 func TestStrictZonesAllowConversion(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2)
 	early, strict := w.newRouter(1), w.newRouter(2)
 	early.SetProtocol(protocol.Repair - 1)
