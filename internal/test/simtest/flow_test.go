@@ -42,15 +42,24 @@ func (f *flow) announce() {
 	f.mu.changed = make(chan struct{})
 }
 
-func (f *flow) write(b []byte) (int, error) {
+// write reports false if the flow has ended.
+func (f *flow) write(b []byte) bool {
 	delay := f.net.delay()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.mu.ended {
-		return 0, errReset
+		return false
 	}
 	f.push(delay, piece{bytes: append([]byte(nil), b...)})
-	return len(b), nil
+	return true
+}
+
+// endArrived reports whether the reader has closed, or can read to the end without waiting.
+func (f *flow) endArrived() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	cut, _ := f.net.isCut(f.from, f.to)
+	return f.mu.deaf || f.mu.ended && !cut && !f.mu.last.After(time.Now())
 }
 
 func (f *flow) push(delay time.Duration, p piece) {

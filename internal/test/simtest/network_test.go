@@ -240,10 +240,19 @@ type conn struct {
 	local, remote *net.TCPAddr
 }
 
-func (c *conn) Read(b []byte) (int, error)  { return c.in.read(b) }
-func (c *conn) Write(b []byte) (int, error) { return c.out.write(b) }
-func (c *conn) LocalAddr() net.Addr         { return c.local }
-func (c *conn) RemoteAddr() net.Addr        { return c.remote }
+func (c *conn) Read(b []byte) (int, error) { return c.in.read(b) }
+func (c *conn) LocalAddr() net.Addr        { return c.local }
+func (c *conn) RemoteAddr() net.Addr       { return c.remote }
+
+// Write fails no earlier than Read would, as with TCP; until then it discards what a lost peer cannot take.
+// gRPC relies on that: after a failed write it retries calls without a pause until its reader fails, which
+// would stop the bubble's clock.
+func (c *conn) Write(b []byte) (int, error) {
+	if !c.out.write(b) && c.in.endArrived() {
+		return 0, errReset
+	}
+	return len(b), nil
+}
 
 func (c *conn) Close() error {
 	c.in.abandon()

@@ -1,0 +1,51 @@
+package simtest
+
+import (
+	"errors"
+	"net"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// TestWriteFailsNoEarlierThanRead checks the property of TCP that conn.Write documents.
+func TestWriteFailsNoEarlierThanRead(t *testing.T) {
+	for name, lose := range map[string]func(*host, net.Conn){
+		"the peer loses power": func(h *host, _ net.Conn) { h.off(time.Second) },
+		"the peer closes behind a partition": func(h *host, c net.Conn) {
+			h.net.partition("client", h.name, true)
+			time.AfterFunc(time.Second, func() { h.net.partition("client", h.name, false) })
+			_ = c.Close() // it never fails
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n := newNetwork(stream(1, 1))
+				server := n.host("server")
+				l, err := server.listen("127.0.0.1:1")
+				if err != nil {
+					t.Fatal(err)
+				}
+				client, err := n.host("client").dial(t.Context(), "127.0.0.1:1")
+				if err != nil {
+					t.Fatal(err)
+				}
+				accepted, err := l.Accept()
+				if err != nil {
+					t.Fatal(err)
+				}
+				lose(server, accepted)
+				if _, err := client.Write([]byte{1}); err != nil {
+					t.Errorf("a write before the news has arrived: %v", err)
+				}
+				if _, err := client.Read(make([]byte, 1)); err == nil {
+					t.Error("a read from a lost peer succeeds")
+				}
+				if _, err := client.Write([]byte{1}); !errors.Is(err, syscall.ECONNRESET) {
+					t.Errorf("a write after the news has arrived: %v, want a reset", err)
+				}
+			})
+		})
+	}
+}
