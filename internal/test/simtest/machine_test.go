@@ -3,6 +3,7 @@ package simtest
 import (
 	"context"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"runtime"
 	"strings"
@@ -22,7 +23,7 @@ import (
 // live. It never waits: who sleeps with a lock in hand would stop the bubble's clock.
 type disk struct {
 	vfs.FS
-	mem   *vfs.MemFS
+	mem   *memFS
 	left  atomic.Int64 // changes until the power goes; 0 or less: it stays
 	yield atomic.Int64 // how often a sync lets others run: a slow disk
 	off   func()
@@ -30,8 +31,8 @@ type disk struct {
 }
 
 func newDisk(mem *vfs.MemFS, off func()) *disk {
-	d := &disk{mem: mem, off: off}
-	d.FS = errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
+	d := &disk{mem: &memFS{MemFS: mem}, off: off}
+	d.FS = errorfs.Wrap(d.mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		switch op.Kind {
 		case errorfs.OpFileSync, errorfs.OpFileSyncData, errorfs.OpFileSyncTo:
 			for range d.yield.Load() {
@@ -52,6 +53,31 @@ func (d *disk) GetDiskUsage(string) (vfs.DiskUsage, error) {
 		return vfs.DiskUsage{TotalBytes: 1 << 40, AvailBytes: 200 << 20}, nil
 	}
 	return vfs.DiskUsage{TotalBytes: 1 << 40, AvailBytes: 1 << 40}, nil
+}
+
+// memFS keeps CrashClone from running during Link or Lock. Both take MemFS's read lock twice, so
+// CrashClone, which takes the write lock, could deadlock with them.
+type memFS struct {
+	*vfs.MemFS
+	mu sync.Mutex
+}
+
+func (fs *memFS) Link(oldname, newname string) error {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	return fs.MemFS.Link(oldname, newname)
+}
+
+func (fs *memFS) Lock(name string) (io.Closer, error) {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	return fs.MemFS.Lock(name)
+}
+
+func (fs *memFS) CrashClone(cfg vfs.CrashCloneCfg) *vfs.MemFS {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	return fs.MemFS.CrashClone(cfg)
 }
 
 // machine is a computer that runs one node of a shard: its disk outlives its lives.
