@@ -5,6 +5,7 @@ package simtest
 import (
 	"fmt"
 	"os"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -28,12 +29,16 @@ func TestDisasters(t *testing.T) {
 	runSeeds(t, firstDisaster+first%firstDisaster, max(1, count/10))
 }
 
+// failureSigns matches what a reader of a long output needs first: failures, panics, and the top frames of
+// goroutines that keep the bubble's clock from advancing.
+var failureSigns = regexp.MustCompile(`(?m)^.*FAILURE: .*|^panic: .*|^goroutine \d+ \[(runn|sync\.(RW)?Mutex).*bubble.*(\n.+){0,20}`)
+
 func runSeeds(t *testing.T, first, count uint64) {
 	for seed := first; seed < first+count; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			if output, err := runSeed(t, seed); err != nil {
-				t.Errorf("seed %d: %v\n%s", seed, err, output)
+				t.Errorf("seed %d: %v\n%s\n%s", seed, err, strings.Join(failureSigns.FindAllString(output, 6), "\n"), output)
 			} else if count == 1 {
 				t.Logf("seed %d\n%s", seed, output)
 			}
