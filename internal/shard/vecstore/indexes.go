@@ -11,9 +11,10 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
-	"sync"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/semaphore"
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/extsort"
@@ -135,9 +136,9 @@ type openIndex struct {
 
 	broken atomic.Bool // the index rejected a change, so searches must scan the table
 
-	reorganizing sync.Mutex   // held from the planning of a step until it is applied, since steps number lists
-	arrivals     atomic.Int32 // moves that fill adopted lists; maintenance waits for them
-	expected     atomic.Int64 // rows that the index will have after the latest of them
+	reorganizing *semaphore.Weighted // held from the planning of a step until it is applied, since steps number lists
+	arrivals     atomic.Int32        // moves that fill adopted lists; maintenance waits for them
+	expected     atomic.Int64        // rows that the index will have after the latest of them
 
 	shipment atomic.Pointer[shipment] // of that move, while its rows arrive
 }
@@ -195,7 +196,7 @@ func (v *Indexes) open(oid catalog.StorageID, shape vecindex.Shape) *openIndex {
 func (v *Indexes) add(oid catalog.StorageID, shape vecindex.Shape) *openIndex {
 	o := &openIndex{
 		oid: oid, centroids: make(chan struct{}), loaded: make(chan struct{}), loading: true, prepared: map[string][][]byte{},
-		opened: v.host.Store().Visible(),
+		opened: v.host.Store().Visible(), reorganizing: semaphore.NewWeighted(1),
 	}
 	o.index = vecindex.New(shape, v.Cache, func() (vecindex.Entries, error) { return v.storedEntries(oid) })
 	v.mu.open[oid] = o

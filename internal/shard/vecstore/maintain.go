@@ -163,8 +163,10 @@ func (v *Indexes) maintainIndex(ctx context.Context, t *tablecodec.Table, x *tab
 
 // reorganize plans one step and logs it. It reports false if there was none.
 func (v *Indexes) reorganize(ctx context.Context, t *tablecodec.Table, x *tablecodec.Index, o *openIndex, plan func(vecindex.Load) (vecindex.Work, bool, error)) (bool, error) {
-	o.reorganizing.Lock()
-	defer o.reorganizing.Unlock()
+	if err := o.reorganizing.Acquire(ctx, 1); err != nil { // its holder may wait for a standby
+		return false, err
+	}
+	defer o.reorganizing.Release(1)
 	since, rows := v.host.Store().Visible(), vectorReader{host: v.host, t: t, x: x}
 	w, ok, err := plan(rows.load)
 	rows.close()
