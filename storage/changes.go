@@ -85,7 +85,11 @@ func (s *Store) Touched(c Changes, lo, hi []byte) (touched bool, err error) {
 // noteChange records an op for TakeChanges, Collect and Written; the apply lock is held.
 func (s *Store) noteChange(op Op, ts hlc.Timestamp) {
 	s.apply.changes.note(op, ts)
-	s.apply.uncollected.note(op, ts)
+	if op.Kind == OpVersion {
+		s.apply.backdated.note(op.Key, op.Time)
+	} else {
+		s.apply.uncollected.note(op, ts)
+	}
 	if s.apply.journal.tags != "" {
 		s.apply.journal.note(op, ts)
 	}

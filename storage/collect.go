@@ -21,49 +21,97 @@ const collectPauseMax = 20 * time.Millisecond
 // Collect is GC of the whole store at a cost that follows the writes. A key has new garbage only when
 // the horizon passes one of its versions, so Collect visits the keys with a version that no earlier
 // call has seen at or below its horizon, and reads only blocks that hold such versions. The first
-// call after Open that has a horizon reads everything.
+// call after Open that has a horizon reads everything. Backdated versions cost only their range of keys.
 func (s *Store) Collect(ctx context.Context, horizon hlc.Timestamp) (removed int, err error) {
 	if err := s.raiseHorizon(horizon); err != nil {
 		return 0, err
 	}
 	s.apply.Lock()
-	c := collection{store: s, above: s.apply.uncollected.above, horizon: horizon, left: noChanges, from: prefixOf(spaceData, nil)}
-	if c.above >= horizon {
-		s.apply.Unlock()
-		return 0, nil
-	}
-	s.apply.uncollected = noChanges
+	above, old := s.apply.uncollected.above, s.apply.backdated
+	s.apply.uncollected, s.apply.backdated = noChanges, backdated{}
 	s.apply.Unlock()
 
-	defer func() {
-		if err != nil || c.from != nil { // also after a panic
-			c.left.above = c.above
-		}
+	passes := []*collection{{store: s, above: above, horizon: horizon, from: prefixOf(spaceData, nil), end: endOf(spaceData, nil)}}
+	if old.exist && old.above < above {
+		passes = append(passes, &collection{store: s, above: old.above, horizon: horizon, from: prefixOf(spaceData, old.first), end: endOf(spaceData, append(old.last, 0))})
+	}
+	defer func() { // also after a panic
 		s.apply.Lock()
 		defer s.apply.Unlock()
-		s.apply.uncollected.merge(c.left)
+		for _, c := range passes {
+			s.apply.uncollected.merge(c.unfinished())
+		}
 	}()
-	for err == nil && c.from != nil {
-		began := time.Now()
-		if err = c.step(ctx); err == nil && c.from != nil {
-			time.Sleep(min(time.Since(began), collectPauseMax))
+	for _, c := range passes {
+		err = c.run(ctx)
+		if removed += c.removed; err != nil {
+			break
 		}
 	}
-	return c.removed, err
+	return removed, err
 }
 
-// collection is one call of Collect.
+// backdated bounds the versions that were written with a commit time of their own, as by the backfill of
+// a vector index, its reorganization or a move. They may be as old as the oldest row, so by their times
+// alone Collect would have to read the whole store. The zero value stands for none.
+type backdated struct {
+	exist       bool
+	above       hlc.Timestamp // as in Changes
+	first, last []byte        // keys
+}
+
+// note records a version. It keeps none of the key's bytes.
+func (b *backdated) note(key []byte, ts hlc.Timestamp) {
+	if above := max(ts, 1) - 1; !b.exist || above < b.above {
+		b.above = above
+	}
+	if !b.exist || bytes.Compare(key, b.first) < 0 {
+		b.first = append(b.first[:0], key...)
+	}
+	if !b.exist || bytes.Compare(key, b.last) > 0 {
+		b.last = append(b.last[:0], key...)
+	}
+	b.exist = true
+}
+
+// collection is one pass of Collect over a range of keys.
 type collection struct {
 	store          *Store
 	above, horizon hlc.Timestamp // keys with a version above the one and at or below the other are swept
-	from           []byte        // physical key at which the next step begins; nil at the end
+	from, end      []byte        // physical keys; the next step begins at from, which is nil after the last
 	left           Changes       // versions above the horizon, for a later call
+	done           bool
 	removed        int
+}
+
+func (c *collection) run(ctx context.Context) error {
+	if c.above >= c.horizon {
+		return nil
+	}
+	for c.left = noChanges; c.from != nil; {
+		began := time.Now()
+		if err := c.step(ctx); err != nil {
+			return err
+		}
+		if c.from != nil {
+			time.Sleep(min(time.Since(began), collectPauseMax))
+		}
+	}
+	c.done = true
+	return nil
+}
+
+// unfinished returns what the pass leaves to a later call.
+func (c *collection) unfinished() Changes {
+	if c.done {
+		return c.left
+	}
+	return Changes{above: c.above}
 }
 
 // step sweeps the next keys and commits their deletions.
 func (c *collection) step(ctx context.Context) (err error) {
-	s, end := c.store, endOf(spaceData, nil)
+	s, end := c.store, c.end
 	recent, err := s.newIter(&pebble.IterOptions{LowerBound: c.from, UpperBound: end, PointKeyFilters: committedAbove(c.above)})
 	if err != nil {
 		return err

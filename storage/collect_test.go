@@ -138,3 +138,55 @@ func TestCollectSkipsIntents(t *testing.T) {
 		t.Errorf("%d blocks read after a two-phase commit, %d after a plain one", resolved, plain)
 	}
 }
+
+// TestCollectBackdated: versions with old commit times, in any order, leave no garbage, and cost no reads of
+// the keys around them.
+func TestCollectBackdated(t *testing.T) {
+	rapid.Check(t, func(rt *rapid.T) {
+		s, full := openTest(t, vfs.NewMem()), openTest(t, vfs.NewMem())
+		defer func() { closeTest(t, s); closeTest(t, full) }()
+		keys, horizon := rapid.SampledFrom([]string{"a", "b", "b\x00", "b\x00\x00", "ba", "c", "\xff"}), hlc.Timestamp(1)
+		for i := range rapid.IntRange(1, 30).Draw(rt, "records") {
+			now := hlc.Timestamp(10 + i)
+			batch := batchOf(func(b *Batch) {
+				for _, key := range rapid.SliceOfNDistinct(keys, 1, 3, rapid.ID).Draw(rt, "keys") {
+					if at := hlc.Timestamp(rapid.Uint64Range(1, uint64(now)).Draw(rt, "time")); at > now-3 {
+						b.Put([]byte(key), nil)
+					} else {
+						b.PutVersion(Version{Key: []byte(key), Time: at, WriteTime: at, Tombstone: rapid.Bool().Draw(rt, "tombstone")})
+					}
+				}
+			})
+			mustApply(t, s, wal.LSN(now), Commit(now, batch))
+			mustApply(t, full, wal.LSN(now), Commit(now, batch))
+			if rapid.Bool().Draw(rt, "collect") {
+				horizon = hlc.Timestamp(rapid.Uint64Range(uint64(horizon), uint64(now)).Draw(rt, "horizon"))
+				got, err := s.Collect(t.Context(), horizon)
+				if want, fullErr := full.GC(t.Context(), nil, nil, horizon, nil); err != nil || fullErr != nil || got != want {
+					rt.Fatalf("Collect removed %d (%v), GC %d (%v)", got, err, want, fullErr)
+				}
+			}
+		}
+	})
+
+	s := openTest(t, vfs.NewMem())
+	defer closeTest(t, s)
+	blocksRead := func(now hlc.Timestamp, write func(*Batch)) int64 {
+		mustApply(t, s, wal.LSN(now), Commit(now, batchOf(write)))
+		flushStore(t, s)
+		before := s.Stats()
+		if _, err := s.Collect(t.Context(), now); err != nil {
+			t.Fatal(err)
+		}
+		after := s.Stats()
+		return after.CacheHits + after.CacheMisses - before.CacheHits - before.CacheMisses
+	}
+	whole := blocksRead(10, func(b *Batch) {
+		for i := range 20_000 {
+			b.Put(fmt.Appendf(nil, "row%06d", i), make([]byte, 200))
+		}
+	})
+	if got := blocksRead(20, func(b *Batch) { b.PutVersion(Version{Key: []byte("entry"), Time: 10, WriteTime: 10}) }); got > whole/10 {
+		t.Errorf("a round after one backdated version read %d blocks, one over all rows %d", got, whole)
+	}
+}

@@ -53,8 +53,9 @@ type Store struct {
 		ramp       ramp
 		hasDerived bool
 
-		changes     Changes // since TakeChanges
-		uncollected Changes // versions that Collect has not seen at or below its horizon
+		changes     Changes   // since TakeChanges
+		uncollected Changes   // versions that Collect has not seen at or below its horizon
+		backdated   backdated // likewise, for those that came with a commit time of their own
 		journal     journal
 	}
 	open struct {
