@@ -18,14 +18,18 @@ import (
 )
 
 // openStandby opens a shard that follows; nothing is committed unless the test says so.
-func openStandby(t *testing.T, fs vfs.FS) *Shard {
+func openStandby(t *testing.T, fs vfs.FS, change ...func(*Options)) *Shard {
 	t.Helper()
-	s, err := Open(Options{
+	o := Options{
 		ID: 1, Slots: testSlots, FS: fs, Dir: "data",
 		Wall:    func() int64 { return time.Now().UnixMilli() },
 		OnFlush: func(wal.LSN) {},
 		Fatal:   func(err error) { t.Errorf("the shard failed: %v", err) },
-	})
+	}
+	for _, f := range change {
+		f(&o)
+	}
+	s, err := Open(o)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,6 +13,8 @@ import (
 type Warming struct {
 	// Since is the commit time up to which rows are left to the searches.
 	Since uint64
+	// Fine asks for fine codes although the vectors fit so far: those of the complete index will not.
+	Fine bool
 
 	done    uint64 // the lists of all changes up to this one are warm
 	running uint64 // the last change before the pass that is under way; 0 between passes
@@ -61,7 +63,7 @@ func (m *Room) spare() int64 { return m.limit - 2*m.slack() - m.Used() }
 // enqueue adds the cold rows of the next lists to the queue. It sorts that when it has all, or as many as
 // the cache has room for.
 func (w *Warming) enqueue(v *View) (err error) {
-	p, fine, read := v.x.room, v.exceedsCache(), 0
+	p, fine, read := v.x.room, w.Fine || v.exceedsCache(), 0
 	each := p.heap.bytes
 	if fine {
 		each = p.fineBytes
@@ -105,7 +107,7 @@ func cold(r *row, fine bool) bool {
 
 // read caches the next rows of the queue. It empties that if the cache is full.
 func (w *Warming) read(v *View, load LoadRow) error {
-	rows, fine := w.queue[:min(warmRows, len(w.queue))], v.exceedsCache()
+	rows, fine := w.queue[:min(warmRows, len(w.queue))], w.Fine || v.exceedsCache()
 	w.queue = w.queue[len(rows):]
 	for _, r := range rows {
 		if v.x.room.room.spare() <= 0 {

@@ -129,8 +129,9 @@ type openIndex struct {
 
 	lists *listStore // nil while all rows are in memory; set under mu with the applier paused
 
-	opened  hlc.Timestamp    // what the store had then
-	warming vecindex.Warming // belongs to the maintenance worker
+	opened   hlc.Timestamp    // what the store had then
+	warming  vecindex.Warming // belongs to the maintenance worker
+	counting rowCount         // likewise; of the table, during the backfill
 
 	presortAfter time.Time // likewise; until then packing reads rows one by one
 

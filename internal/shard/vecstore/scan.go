@@ -35,6 +35,25 @@ func eachChosen(ctx context.Context, host Host, table catalog.StorageID, choose 
 	return nil
 }
 
+// rowCount counts a table's rows a chunk at a time, on any node. The zero value has counted none.
+type rowCount struct {
+	rows int64
+	from []byte // where the next chunk starts; nil before the first and after the last
+	done bool
+}
+
+func (c *rowCount) step(store *storage.Store, table catalog.StorageID) error {
+	prefix, rows := tablecodec.TablePrefix(table), int64(0)
+	if c.from == nil {
+		c.from = prefix
+	}
+	next, err := scanChunk(store, c.from, tablecodec.PrefixEnd(prefix), func() (bool, error) { rows++; return false, nil }, nil)
+	if err == nil {
+		c.rows, c.from, c.done = c.rows+rows, next, next == nil
+	}
+	return err
+}
+
 // chunkRows is the number of rows that EachRow reads from one snapshot.
 var chunkRows = threshold.Of("vecstore.chunkRows", 10_000, 16, 512)
 

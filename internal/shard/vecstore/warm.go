@@ -15,16 +15,25 @@ import (
 // warmStepsPerPass bounds the warming of one index in a pass, so that it cannot starve other work.
 var warmStepsPerPass = threshold.Of("vecstore.warmStepsPerPass", 8, 1, 4)
 
-// warm caches rows of a ready index while the cache has free space. A standby reads all, since it gets no
+// warm caches rows of an index while the cache has free space. A standby reads all, since it gets no
 // searches that would. A primary reads those written since it opened the index.
 func (v *Indexes) warm(ctx context.Context, t *tablecodec.Table, x *tablecodec.Index) error {
 	o := v.open(x.StorageID(), x.Shape)
-	if !o.isLoaded() || o.failed() || !o.index.Ready() {
+	if !o.isLoaded() || o.failed() {
 		return nil
+	}
+	building := !o.index.Ready()
+	if building {
+		if early, err := v.warmsDuringBackfill(o, t, x); !early {
+			return err
+		}
+	}
+	if o.warming.Fine != building {
+		o.warming = vecindex.Warming{Fine: building}
 	}
 	if v.host.Serving() != nil {
 		if o.warming.Since != 0 {
-			o.warming = vecindex.Warming{}
+			o.warming = vecindex.Warming{Fine: building}
 		}
 	} else {
 		o.warming.Since = max(1, uint64(o.opened))
@@ -39,9 +48,27 @@ func (v *Indexes) warm(ctx context.Context, t *tablecodec.Table, x *tablecodec.I
 			return err
 		}
 	}
-	v.stillWarming = true
+	v.stillWarming = v.stillWarming || !building // nobody searches it yet
 	v.Wake()
 	return nil
+}
+
+// warmsDuringBackfill reports whether the node is a standby, and the index will exceed its cache. Such a
+// node computes the fine codes while the primary's backfill does, so that this work is done when searches
+// begin. Once the backfill has trained the lists, each call counts more of the table's rows until it can tell.
+func (v *Indexes) warmsDuringBackfill(o *openIndex, t *tablecodec.Table, x *tablecodec.Index) (bool, error) {
+	if v.host.Serving() == nil || x.Where != "" || o.index.View().Lists() == 0 {
+		return false, nil
+	}
+	for range warmStepsPerPass {
+		if o.counting.done || v.exceedsCache(x, o.counting.rows) {
+			break
+		}
+		if err := o.counting.step(v.host.Store(), t.Rel.StorageID()); err != nil {
+			return false, err
+		}
+	}
+	return v.exceedsCache(x, o.counting.rows), nil
 }
 
 // Warm reports whether the node has loaded its indexes and filled their cache since it started.
