@@ -456,7 +456,13 @@ func (t *Tx) settle(ctx context.Context) {
 	version := uint64(t.at)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
-	if err := t.r.reload(ctx, version); err != nil {
+	var err error
+	if t.idempotent { // no catalog may ever have that version
+		_, err = t.r.renew(ctx)
+	} else {
+		err = t.r.reload(ctx, version)
+	}
+	if err != nil {
 		t.r.log.Warn("the new catalog could not be loaded yet", "version", version, "err", err)
 	}
 }

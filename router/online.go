@@ -96,7 +96,7 @@ func (t *Tx) redefine(ctx context.Context, call string) error {
 	if err != nil {
 		return errors.Join(passingIfMoved(err), t.Rollback(ctx))
 	}
-	t.ddl = true
+	t.ddl, t.idempotent = true, true
 	return passingIfMoved(t.Commit(ctx))
 }
 

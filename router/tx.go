@@ -60,6 +60,7 @@ type Tx struct {
 	draft      *catalog.Catalog // its own DDL
 	made       []types.OID      // sequences of the draft that are its own
 	ddl        bool
+	idempotent bool          // its DDL may have changed nothing
 	concurrent bool          // its definitions run beside those of others, and need a seal
 	at         hlc.Timestamp // when it has committed
 	running    *statement
