@@ -3,6 +3,7 @@
 package search
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"testing"
@@ -71,35 +72,67 @@ func BenchmarkOwners(b *testing.B) {
 		t.ensureLoaded(b)
 		conn := t.server.connect(b)
 		execute(b, conn, "CREATE INDEX "+t.name()+"_owner ON "+t.name()+" (owner)", "ANALYZE "+t.name())
+		defer execute(b, conn, "DROP INDEX "+t.name()+"_owner")
 		t.server.awaitIdle(b)
-		for _, c := range []struct {
-			owners          int
-			condition, more string
-		}{{1, "recurring", ""}, {5, "recurring", ""}, {1, "new", " AND id <> $3"}, {5, "new", " AND id <> $3"}} {
-			f := ownerFilters[c.owners]
-			f.where += c.more
-			b.Run("side="+t.side+"/filter="+f.name+"/condition="+c.condition, func(b *testing.B) {
-				plain, filtered := t.searches(b, filters[0]), t.searches(b, f)
-				plain.tune(b, filters[0], *recall)
-				reached := filtered.tune(b, f, *recall)
-				plain.warm(b)
-				filtered.next = plain.next
-				filtered.warm(b)
-				for b.Loop() {
-					plain.next = filtered.next
-					plain.round(b, roundSize)
-					filtered.next = plain.next
-					filtered.round(b, roundSize)
-				}
-				b.ReportMetric(0, "ns/op")
-				b.ReportMetric(reached, "recall")
-				b.ReportMetric(filtered.micros(filtered.used.total()), "cpu-µs")
-				b.ReportMetric(plain.micros(plain.used.total()), "plain-cpu-µs")
-				b.ReportMetric(filtered.micros(filtered.used.total())/plain.micros(plain.used.total()), "filtered/plain")
-			})
-		}
-		execute(b, conn, "DROP INDEX "+t.name()+"_owner")
 	}
+	for _, c := range []struct {
+		owners          int
+		condition, more string
+	}{{1, "recurring", ""}, {5, "recurring", ""}, {1, "new", " AND id <> $3"}, {5, "new", " AND id <> $3"}} {
+		f := ownerFilters[c.owners]
+		f.where += c.more
+		b.Run("filter="+f.name+"/condition="+c.condition, func(b *testing.B) { compareFiltered(b, f) })
+	}
+}
+
+// compareFiltered runs the sides in turn with a filter, and those of Helios also without.
+func compareFiltered(b *testing.B, f filter) {
+	all, plain, reached := []*workload{}, map[string]*workload{}, map[*workload]float64{}
+	add := func(t *table, f filter) *workload {
+		w := t.searches(b, f)
+		w.next += len(all) << 20 // each has queries of its own
+		all, reached[w] = append(all, w), w.tune(b, f, *recall)
+		w.warm(b)
+		return w
+	}
+	var filtered []*workload
+	for _, t := range tables(b) {
+		if filtered = append(filtered, add(t, f)); t.side != "peer" {
+			plain[t.side] = add(t, filters[0])
+		}
+	}
+	for b.Loop() {
+		for _, w := range all {
+			w.round(b, roundSize)
+		}
+	}
+	b.ReportMetric(0, "ns/op")
+	for _, w := range filtered {
+		cost := w.micros(w.used.total())
+		b.ReportMetric(reached[w], w.side+"-recall")
+		b.ReportMetric(cost, w.side+"-cpu-µs")
+		if p := plain[w.side]; p != nil {
+			b.ReportMetric(p.micros(p.used.total()), w.side+"-plain-cpu-µs")
+			b.ReportMetric(cost/p.micros(p.used.total()), w.side+"-filtered/plain")
+		}
+	}
+}
+
+// unmonitoredSearches reads the table through a view, as a role that may read nothing else, so the recall
+// monitor takes no samples. One of its checks scans the table, and would outweigh a few seconds of searches.
+func (t *table) unmonitoredSearches(b *testing.B) *workload {
+	t.ensureLoaded(b)
+	conn, view := t.server.connect(b), t.name()+"_view"
+	b.Cleanup(func() {
+		_, err := conn.Exec(context.Background(), "DROP VIEW "+view+"; DROP ROLE "+view)
+		check(b, err)
+	})
+	execute(b, conn, "CREATE VIEW "+view+" AS SELECT id, body, v FROM "+t.name(), "CREATE ROLE "+view, "GRANT SELECT ON "+view+" TO "+view)
+	w := t.prepare(b, fmt.Sprintf("SELECT id, body FROM %s ORDER BY v <=> $1 LIMIT %d", view, limit), func(n int) [][]byte {
+		return [][]byte{encodeVector(t.data.query(n))}
+	})
+	w.set(b, "ROLE "+view)
+	return w
 }
 
 // BenchmarkNewIndex measures searches 10 to 15 s after an index reports ready against those after its
@@ -110,7 +143,8 @@ func BenchmarkNewIndex(b *testing.B) {
 			continue
 		}
 		b.Run("side="+t.side, func(b *testing.B) {
-			early, settled, conn := t.searches(b, filters[0]), t.searches(b, filters[0]), t.server.connect(b)
+			early, conn := t.unmonitoredSearches(b), t.server.connect(b)
+			settled := &workload{table: t, conns: early.conns, params: early.params, used: usage{}}
 			for b.Loop() {
 				execute(b, conn, "DROP INDEX "+t.name()+"_v_idx")
 				t.server.awaitIdle(b)
@@ -123,7 +157,7 @@ func BenchmarkNewIndex(b *testing.B) {
 				t.server.awaitIdle(b)
 				settled.next = early.next
 				settled.warm(b)
-				settled.round(b, roundSize)
+				settled.round(b, 5*roundSize)
 			}
 			b.ReportMetric(0, "ns/op")
 			b.ReportMetric(early.micros(early.used.total())/settled.micros(settled.used.total()), "cpu-early/settled")
