@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -46,10 +47,11 @@ type fitted struct {
 	analyzed   int64
 }
 
+// trainedFrom is how many rows a table has when it gets its first cells; a search of
+// fewer is fast enough when it asks every shard.
+var trainedFrom = threshold.Of("router.trainedFrom", 10_000, 768, 1<<10)
+
 const (
-	// trainedFrom is how many rows a table has when it gets its first cells; a search of
-	// fewer is fast enough when it asks every shard.
-	trainedFrom = 10_000
 	// settled is the growth between two looks up to which a table is not being loaded: the
 	// first rows of a load may say little about the others.
 	settled = 1.2
@@ -60,7 +62,7 @@ const (
 // NewCellKeeper makes a keeper that has seen no table yet.
 func (r *Router) NewCellKeeper() *CellKeeper {
 	return &CellKeeper{
-		r: r, rows: map[types.OID]float64{}, fits: map[types.OID]fitted{}, former: map[types.OID]map[uint32]time.Time{}, from: trainedFrom, keep: 2 * holdMax,
+		r: r, rows: map[types.OID]float64{}, fits: map[types.OID]fitted{}, former: map[types.OID]map[uint32]time.Time{}, from: float64(trainedFrom), keep: 2 * holdMax,
 		trials: map[types.OID]trial{}, resting: map[types.OID]time.Time{}, copiers: map[types.OID]*copier{}, rest: restFactor, pinned: hlc.Max, released: map[uint32]time.Time{},
 	}
 }
