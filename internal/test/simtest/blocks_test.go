@@ -43,7 +43,7 @@ func (b *blockSearcher) searchOnce(ctx context.Context, conn *pgconn.PgConn, rng
 	case n < 3:
 		_, _ = run(ctx, conn, upsertBlocked(first, 1<<rng.IntN(8), rng.IntN(1000)))
 	default:
-		b.search(ctx, conn, first, pick(rng, []string{"any", "balanced"}))
+		b.w.search(ctx, conn, "blocked", fmt.Sprint("id = ", first), pick(rng, []string{"any", "balanced"}))
 	}
 }
 
@@ -53,7 +53,7 @@ func upsertBlocked(first, rows, version int) string {
 }
 
 // search looks for the neighbours of a row, and compares them with the table at the same snapshot.
-func (b *blockSearcher) search(ctx context.Context, conn *pgconn.PgConn, id int, from string) {
+func (w *workload) search(ctx context.Context, conn *pgconn.PgConn, table, where, from string) {
 	defer rollBack(ctx, conn)
 	if _, err := run(ctx, conn, "SET helios.read_from = '"+from+"'"); err != nil {
 		return
@@ -61,20 +61,20 @@ func (b *blockSearcher) search(ctx context.Context, conn *pgconn.PgConn, id int,
 	if _, err := run(ctx, conn, "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY"); err != nil {
 		return
 	}
-	own, err := query(ctx, conn, fmt.Sprintf("SELECT embedding FROM blocked WHERE id = %d", id))
+	own, err := query(ctx, conn, "SELECT embedding FROM "+table+" WHERE "+where)
 	if err != nil || len(own) == 0 {
 		return
 	}
-	found, err := query(ctx, conn, fmt.Sprintf("SELECT id, embedding FROM blocked ORDER BY embedding <-> '%s' LIMIT 3", own[0][0]))
+	found, err := query(ctx, conn, fmt.Sprintf("SELECT id, embedding FROM %s ORDER BY embedding <-> '%s' LIMIT 3", table, own[0][0]))
 	if err != nil {
 		return
 	}
-	if len(found) != 3 || found[0][1] != own[0][0] {
-		b.w.sim.fail("a search from %s for the vector %s of row %d returns %v", from, own[0][0], id, found)
+	if len(found) != 3 || found[0][1] != own[0][0] || found[0][0] == found[1][0] || found[1][0] == found[2][0] {
+		w.sim.fail("a search from %s for the vector %s of %s where %s returns %v", from, own[0][0], table, where, found)
 	}
 	for _, row := range found {
-		if stored, err := query(ctx, conn, "SELECT embedding FROM blocked WHERE id = "+row[0]); err == nil && (len(stored) != 1 || stored[0][0] != row[1]) {
-			b.w.sim.fail("a search from %s returns the row %v, which its snapshot has as %v", from, row, stored)
+		if stored, err := query(ctx, conn, "SELECT embedding FROM "+table+" WHERE id = '"+row[0]+"'"); err == nil && (len(stored) != 1 || stored[0][0] != row[1]) {
+			w.sim.fail("a search from %s returns the row %v of %s, which its snapshot has as %v", from, row, table, stored)
 		}
 	}
 }

@@ -23,6 +23,11 @@ func (w *workload) check() {
 	}
 	if s.shape.sharded() {
 		_ = w.atRouter(15*time.Minute, "the reshard jobs", w.awaitMoves)
+		if s.tends() {
+			time.Sleep(upkeepRound) // the last failover has voided the boundary replicas
+			_ = w.atRouter(5*time.Minute, "the upkeep of tables", w.tended.awaitUpkeep)
+			_ = w.atRouter(time.Minute, "the check of the tended tables", w.tended.check)
+		}
 		_ = w.atRouter(2*time.Minute, "the check of indexes and standbys", w.checkCopies)
 		_ = w.atRouter(time.Minute, "the check of the keys", w.checkKeys)
 		_ = w.atRouter(time.Minute, "the check of the loads", w.loader.check)

@@ -8,6 +8,10 @@
 // add and remove shards. In both, one client reads from standbys through a router, and checks how stale
 // its reads are. With every fourth seed, one more changes and searches a vector index that exceeds the cache.
 //
+// Routers do their background work only with every sixteenth seed, from 6 on. They then train a table,
+// adjust its cells, copy its boundary rows and change placements, while faults strike and a client
+// updates rows, moves cells, and pauses or aborts the changes.
+//
 // Brief faults overlap at random. In an outage, several processes and the control store fail
 // together and return in any order, milliseconds to days later. Clients slow down while nothing
 // changes, so a long interval costs only the timers of the processes that run.

@@ -122,14 +122,24 @@ func (m *machine) crash(rng *rand.Rand) (end func()) {
 // ended when it returns.
 func (s *sim) inflict() {
 	episodes := []func(*rand.Rand){s.strikeBriefly}
-	if s.shape.sharded() {
+	if s.shape.sharded() && !s.tends() {
 		episodes = append(episodes, s.outage, s.outage, s.outage)
-	} else if s.rng.IntN(8) == 0 {
+	} else if s.tends() || s.rng.IntN(8) == 0 {
 		episodes = append(episodes, s.outage)
 	}
 	for _, i := range s.rng.Perm(len(episodes)) {
 		episodes[i](stream(s.seed, uint64(90+i)))
 	}
+}
+
+// suffer plays one fault from its beginning to its end.
+func (s *sim) suffer(f fault, g *group, lasts time.Duration, rng *rand.Rand) {
+	s.trace("shard %d: %s, for %v", g.id, f.name, lasts)
+	end := f.begin(s, g, rng)
+	time.Sleep(lasts)
+	s.trace("shard %d: no longer: %s", g.id, f.name)
+	s.activity.stir()
+	end()
 }
 
 // strikeBriefly lets faults of up to seconds strike, some while others last.
@@ -146,12 +156,7 @@ func (s *sim) strikeBriefly(schedule *rand.Rand) {
 		all.Go(func() {
 			time.Sleep(start)
 			s.activity.warmUp(rng)
-			s.trace("shard %d: %s, for %v", g.id, f.name, lasts)
-			end := f.begin(s, g, rng)
-			time.Sleep(lasts)
-			s.trace("shard %d: no longer: %s", g.id, f.name)
-			s.activity.stir()
-			end()
+			s.suffer(f, g, lasts, rng)
 		})
 	}
 	all.Wait()

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"strconv"
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -15,6 +16,7 @@ import (
 // uses it at a time.
 type loader struct {
 	w      *workload
+	prefix string // of the tables' names
 	tables []*loaded
 }
 
@@ -30,12 +32,13 @@ type loaded struct {
 type load struct {
 	rows    int
 	outcome outcome
+	updates [acked + 1]int // of all its rows, by outcome
 }
 
 // loadOnce makes a table, with its index before or after its rows, or works on an earlier one.
 func (l *loader) loadOnce(ctx context.Context, conn *pgconn.PgConn, rng *rand.Rand) {
 	if len(l.tables) < 2 || rng.IntN(3) == 0 {
-		l.create(ctx, conn, rng)
+		l.create(ctx, conn, pick(rng, placements), rng)
 		return
 	}
 	t := pick(rng, l.tables[1:]) // the oldest stays as it is
@@ -54,7 +57,7 @@ func (l *loader) loadOnce(ctx context.Context, conn *pgconn.PgConn, rng *rand.Ra
 	case 2, 3:
 		l.move(ctx, conn, t, rng)
 	default:
-		l.fill(ctx, conn, l.tables[len(l.tables)-1], rng)
+		l.fill(ctx, conn, l.tables[len(l.tables)-1], 40<<rng.IntN(4), rng)
 	}
 }
 
@@ -80,30 +83,40 @@ func (l *loader) move(ctx context.Context, conn *pgconn.PgConn, t *loaded, rng *
 	default:
 		return
 	}
-	_, err := run(ctx, conn, "CALL helios."+call)
-	l.w.sim.trace("%s: %v", call, err)
+	_ = l.w.call(ctx, conn, call)
 }
 
-func (l *loader) create(ctx context.Context, conn *pgconn.PgConn, rng *rand.Rand) {
-	t := &loaded{name: fmt.Sprintf("vectors%d", len(l.tables)), placement: pick(rng, placements), dropped: failed}
-	l.tables = append(l.tables, t)
-	_, err := run(ctx, conn, "CREATE TABLE "+t.name+" (id text PRIMARY KEY, batch int, n int, embedding vector(3)) WITH ("+t.placement+")")
-	if t.created = judge(err); err != nil {
+func (l *loader) create(ctx context.Context, conn *pgconn.PgConn, placement string, rng *rand.Rand) {
+	t := l.define(ctx, conn, placement, "id")
+	if t.created != acked {
 		return
 	}
-	index := func() { _, _ = run(ctx, conn, "CREATE INDEX ON "+t.name+" USING hnsw (embedding vector_l2_ops)") }
 	if rng.IntN(3) == 0 {
-		defer index()
+		defer t.index(ctx, conn)
 	} else {
-		index()
+		t.index(ctx, conn)
 	}
-	l.fill(ctx, conn, t, rng)
+	l.fill(ctx, conn, t, 40<<rng.IntN(4), rng)
 	l.move(ctx, conn, t, rng)
 }
 
+// define makes an empty table.
+func (l *loader) define(ctx context.Context, conn *pgconn.PgConn, placement, key string) *loaded {
+	t := &loaded{name: fmt.Sprint(l.prefix, len(l.tables)), placement: placement, dropped: failed}
+	l.tables = append(l.tables, t)
+	_, err := run(ctx, conn, fmt.Sprintf(
+		"CREATE TABLE %s (id text, batch int, n int, embedding vector(3), version int DEFAULT 0, PRIMARY KEY (%s)) WITH (%s)", t.name, key, placement))
+	t.created = judge(err)
+	return t
+}
+
+func (t *loaded) index(ctx context.Context, conn *pgconn.PgConn) {
+	_, _ = run(ctx, conn, "CREATE INDEX ON "+t.name+" USING hnsw (embedding vector_l2_ops)")
+}
+
 // fill loads rows by COPY or by INSERT.
-func (l *loader) fill(ctx context.Context, conn *pgconn.PgConn, t *loaded, rng *rand.Rand) {
-	batch, rows := len(t.loads), 40<<rng.IntN(4)
+func (l *loader) fill(ctx context.Context, conn *pgconn.PgConn, t *loaded, rows int, rng *rand.Rand) {
+	batch := len(t.loads)
 	var err error
 	if rng.IntN(2) == 0 {
 		var text bytes.Buffer
@@ -119,7 +132,7 @@ func (l *loader) fill(ctx context.Context, conn *pgconn.PgConn, t *loaded, rng *
 	if codeOf(err) == "42P01" && t.created == acked && t.dropped == failed {
 		l.w.sim.fail("the table %s was created, and a load does not find it: %v", t.name, err)
 	}
-	t.loads = append(t.loads, load{rows, judge(err)})
+	t.loads = append(t.loads, load{rows: rows, outcome: judge(err)})
 }
 
 // copyIn runs COPY FROM STDIN. PgConn.CopyFrom waits for the network under a mutex, which would
@@ -146,38 +159,32 @@ func copyIn(ctx context.Context, conn *pgconn.PgConn, sql string, data []byte) e
 	}
 }
 
-// check compares the tables with what their client was told.
+// update gives the rows of one load other vectors, which often lie close together.
+func (l *loader) update(ctx context.Context, conn *pgconn.PgConn, t *loaded, batch int, rng *rand.Rand) {
+	x := &t.loads[batch]
+	tag, err := run(ctx, conn, fmt.Sprintf(
+		"UPDATE %s SET version = version + 1, embedding = ARRAY[n %% 31 / %d.0, n %% 37 / %[2]d.0, %d]::vector WHERE batch = %d",
+		t.name, pick(rng, []int{1, 8, 64}), rng.IntN(8), batch))
+	l.w.sim.trace("an update of load %d of %s: %q, %v", batch, t.name, tag, err)
+	switch {
+	case err != nil || tag == fmt.Sprint("UPDATE ", x.rows):
+		x.updates[judge(err)]++
+	case tag != "UPDATE 0" || x.outcome == acked:
+		l.w.sim.fail("torn: an update of the %d rows of load %d of %s was answered %q", x.rows, batch, t.name, tag)
+	}
+}
+
+// check compares the tables with what their client was told, and searches them.
 func (l *loader) check(ctx context.Context, conn *pgconn.PgConn) error {
-	s := l.w.sim
 	for _, t := range l.tables {
-		rows, err := query(ctx, conn, "SELECT batch, count(*) FROM "+t.name+" GROUP BY batch")
-		switch {
-		case codeOf(err) == "42P01":
-			if t.created == acked && t.dropped == failed {
-				s.fail("lost: the table %s", t.name)
-			}
+		batches, err := l.checkRows(ctx, conn, t)
+		if codeOf(err) == "42P01" {
 			continue
-		case err != nil:
+		} else if err != nil {
 			return err
-		case t.created == failed || t.dropped == acked:
-			s.fail("the table %s is there, though it was dropped or never created", t.name)
-		}
-		counts := map[string]string{}
-		for _, r := range rows {
-			counts[r[0]] = r[1]
-		}
-		for batch, x := range t.loads {
-			switch count, there := counts[fmt.Sprint(batch)]; {
-			case there && count != fmt.Sprint(x.rows):
-				s.fail("torn: %s of the %d rows of load %d into %s are there", count, x.rows, batch, t.name)
-			case there && x.outcome == failed:
-				s.fail("there, though it failed: load %d into %s", batch, t.name)
-			case !there && x.outcome == acked:
-				s.fail("lost: load %d into %s", batch, t.name)
-			}
 		}
 		filters := []string{"true"}
-		for _, r := range rows {
+		for _, r := range batches {
 			filters = append(filters, "batch = "+r[0])
 		}
 		for _, filter := range filters {
@@ -185,10 +192,49 @@ func (l *loader) check(ctx context.Context, conn *pgconn.PgConn) error {
 			if err != nil {
 				return err
 			}
-			if want := fmt.Sprint(5 * min(1, len(rows))); found[0][0] != want {
-				s.fail("a search in %s where %s returns %s different rows, want %s", t.name, filter, found[0][0], want)
+			if want := fmt.Sprint(5 * min(1, len(batches))); found[0][0] != want {
+				l.w.sim.fail("a search in %s where %s returns %s different rows, want %s", t.name, filter, found[0][0], want)
 			}
 		}
 	}
 	return nil
+}
+
+// checkRows compares a table with what its client was told, at any time. It returns a row for each
+// batch, which begins with its number.
+func (l *loader) checkRows(ctx context.Context, conn *pgconn.PgConn, t *loaded) ([][]string, error) {
+	s := l.w.sim
+	batches, err := query(ctx, conn, "SELECT batch, count(*), count(DISTINCT n), min(version), max(version) FROM "+t.name+" GROUP BY batch")
+	if codeOf(err) == "42P01" && t.created == acked && t.dropped == failed {
+		s.fail("lost: the table %s", t.name)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if t.created == failed || t.dropped == acked {
+		s.fail("the table %s is there, though it was dropped or never created", t.name)
+	}
+	found := map[string][]string{}
+	for _, r := range batches {
+		found[r[0]] = r
+	}
+	for batch, x := range t.loads {
+		r, there := found[fmt.Sprint(batch)]
+		switch {
+		case !there && x.outcome == acked:
+			s.fail("lost: load %d into %s", batch, t.name)
+		case !there:
+		case r[1] != fmt.Sprint(x.rows) || r[2] != r[1]:
+			s.fail("torn: %s rows, %s of them different, of the %d of load %d into %s are there", r[1], r[2], x.rows, batch, t.name)
+		case x.outcome == failed:
+			s.fail("there, though it failed: load %d into %s", batch, t.name)
+		case r[3] != r[4]:
+			s.fail("torn: the rows of load %d into %s have had %s to %s updates", batch, t.name, r[3], r[4])
+		default:
+			if n, _ := strconv.Atoi(r[3]); n < x.updates[acked] || n > x.updates[acked]+x.updates[unknown] {
+				s.fail("load %d into %s has had %d updates: %d were confirmed, of %d nobody knows", batch, t.name, n, x.updates[acked], x.updates[unknown])
+			}
+		}
+	}
+	return batches, nil
 }

@@ -27,8 +27,14 @@ func (w *workload) moveOnce(ctx context.Context, conn *pgconn.PgConn, rng *rand.
 	default:
 		call = fmt.Sprintf("move_slot(%d, %d)", rng.IntN(slots), g.id)
 	}
+	_ = w.call(ctx, conn, call)
+}
+
+// call calls a procedure of the schema helios, and logs its answer.
+func (w *workload) call(ctx context.Context, conn *pgconn.PgConn, call string) error {
 	_, err := run(ctx, conn, "CALL helios."+call)
-	s.trace("%s: %v", call, err)
+	w.sim.trace("%s: %v", call, err)
+	return err
 }
 
 // awaitMoves returns an error while a reshard job runs.

@@ -101,9 +101,10 @@ func (s *sim) strike(rng *rand.Rand, total bool) (victims []victim) {
 // activity paces the clients. They are busy around each change of the world, and slow down in
 // proportion to the time since, so that the work of an interval grows with its logarithm.
 type activity struct {
-	busy time.Duration // how long after a change clients work at their full rate
-	acks chan struct{} // unbuffered: a client has just had a write of several rows acknowledged
-	mu   struct {
+	busy   time.Duration // how long after a change clients work at their full rate
+	acks   chan struct{} // unbuffered: a client has just had a write of several rows acknowledged
+	upkeep chan struct{} // unbuffered: a router has just begun to change a table's cells
+	mu     struct {
 		sync.Mutex
 		last time.Time
 		next chan struct{} // closed at the next change
@@ -111,7 +112,7 @@ type activity struct {
 }
 
 func newActivity(busy time.Duration) *activity {
-	a := &activity{busy: busy, acks: make(chan struct{})}
+	a := &activity{busy: busy, acks: make(chan struct{}), upkeep: make(chan struct{})}
 	a.mu.last, a.mu.next = time.Now(), make(chan struct{})
 	return a
 }
@@ -137,10 +138,10 @@ func (a *activity) warmUp(rng *rand.Rand) {
 	}
 }
 
-// acknowledged releases a fault that waits in warmUp.
-func (a *activity) acknowledged() {
+// offer releases a fault that waits for an event, if there is one.
+func offer(event chan<- struct{}) {
 	select {
-	case a.acks <- struct{}{}:
+	case event <- struct{}{}:
 	default:
 	}
 }

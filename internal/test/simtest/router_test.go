@@ -34,7 +34,7 @@ func (r *router) start() {
 	s, h := r.sim, r.sim.net.host(r.name)
 	config := node.FrontConfig{
 		Parts: s.parts, ID: r.name, Listen: r.addr, Store: s.store.connect(r.name), First: s.founding(),
-		World: node.World{Quiet: true, Listen: h.listen, Dial: h.dial, Logger: s.log},
+		World: node.World{Quiet: !s.tends(), Listen: h.listen, Dial: h.dial, Logger: s.log},
 	}
 	ctx, end := context.WithCancel(context.Background())
 	r.mu.host, r.mu.end = h, end

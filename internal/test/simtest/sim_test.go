@@ -85,12 +85,16 @@ func (s *sim) relative(_ []string, a slog.Attr) slog.Attr {
 func (s *sim) now() string { return fmt.Sprintf("%.4f", time.Since(s.began).Seconds()) }
 
 // logWriter prints the log of all processes, and fails the run for a panic that one has recovered from.
+// It also tells when a router has begun to change a table's cells.
 type logWriter struct{ sim *sim }
 
 func (w logWriter) Write(b []byte) (int, error) {
 	if bytes.Contains(b, []byte("panic")) {
 		w.sim.fail("%s", bytes.TrimSpace(b))
 		return len(b), nil
+	}
+	if bytes.Contains(b, []byte(" msg=cells table=")) {
+		offer(w.sim.activity.upkeep)
 	}
 	return os.Stdout.Write(b)
 }
@@ -143,6 +147,9 @@ func (s *sim) run() {
 			time.Sleep(quiet)
 		}
 		stop := w.start()
+		if s.tends() {
+			s.strikeUpkeep(stream(s.seed, 80))
+		}
 		s.inflict()
 		s.trace("all faults have ended")
 		s.startAll()

@@ -48,6 +48,7 @@ type workload struct {
 	host    *host
 	tables  []string // that hold the rows of writes
 	loader  loader
+	tended  tender
 	running context.Context // ends when the clients are to stop
 	mu      struct {
 		sync.Mutex
@@ -61,7 +62,7 @@ type workload struct {
 
 func newWorkload(s *sim) *workload {
 	w := &workload{sim: s, host: s.net.host("client"), tables: []string{"keyed", "loose"}}
-	w.loader.w = w
+	w.loader, w.tended.loader = loader{w: w, prefix: "vectors"}, loader{w: w, prefix: "tended"}
 	if s.shape.sharded() {
 		w.tables = append(w.tables, "claims")
 	}
@@ -216,6 +217,9 @@ func (w *workload) start() (stop func()) {
 	if s.searchesBlocks() {
 		add(router, 500*time.Millisecond, (&blockSearcher{w: w}).searchOnce)
 	}
+	if s.tends() {
+		add(router, time.Second, w.tended.workOnce)
+	}
 	return func() {
 		cancel()
 		all.Wait()
@@ -285,7 +289,7 @@ func (w *workload) settle(x *write, o outcome, err error) {
 	if o == acked {
 		x.note = w.sim.now()
 		if len(x.rows) > 1 {
-			w.sim.activity.acknowledged()
+			offer(w.sim.activity.acks)
 		}
 	}
 }
