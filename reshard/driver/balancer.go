@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/reshard"
 )
 
@@ -40,7 +41,9 @@ type autoBalancer struct {
 
 // leastCost is the average cost per shard below which the balancer does nothing. Less data is not
 // worth a job, and the sampling error of less load exceeds the 2.5 % that the planner tolerates.
-var leastCost = map[reshard.Measure]int64{reshard.ByBytes: 1 << 20, reshard.ByLoad: 100_000}
+var leastCost = map[reshard.Measure]int64{reshard.ByBytes: leastBytes, reshard.ByLoad: 100_000}
+
+var leastBytes = threshold.Of[int64]("driver.leastBytes", 1<<20, 256, 4<<10)
 
 // autoStreams is the number of parallel streams of the balancer's jobs.
 const autoStreams = 2
