@@ -10,7 +10,8 @@
 //
 // Routers do their background work only with every sixteenth seed, from 6 on. They then train a table,
 // adjust its cells, copy its boundary rows and change placements, while faults strike and a client
-// updates rows, moves cells, and pauses or aborts the changes.
+// updates rows, moves cells, and pauses or aborts the changes. With every eighth seed, from 2 on, a
+// client previews, pauses, limits and aborts reshard jobs, and sets the balancer.
 //
 // Brief faults overlap at random. In an outage, several processes and the control store fail
 // together and return in any order, milliseconds to days later. Clients slow down while nothing

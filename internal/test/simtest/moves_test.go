@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -37,8 +38,51 @@ func (w *workload) call(ctx context.Context, conn *pgconn.PgConn, call string) e
 	return err
 }
 
-// awaitMoves returns an error while a reshard job runs.
+// steers reports whether the run has a client that calls steerOnce.
+func (s *sim) steers() bool { return s.shape.sharded() && s.seed%8 == 2 }
+
+// steerOnce does what an operator does about reshard jobs: it reads plans and measurements, starts a job
+// and interferes with it, or leaves that to the balancer.
+func (w *workload) steerOnce(ctx context.Context, conn *pgconn.PgConn, rng *rand.Rand) {
+	s, measure := w.sim, pick(rng, []string{"bytes", "bytes", "load"})
+	g := pick(rng, s.groups)
+	job := pick(rng, []string{
+		fmt.Sprintf("rebalance%%s('%s')", measure), fmt.Sprintf("set_weight%%s(%d, %d)", g.id, 50<<rng.IntN(3)),
+		fmt.Sprintf("move_slot%%s(%d, %d)", rng.IntN(slots), g.id), fmt.Sprintf("reshard%%s(%d)", len(s.groups)),
+	})
+	switch n := rng.IntN(12); {
+	case n == 0:
+		_ = w.call(ctx, conn, fmt.Sprintf("set_balancer('%s', interval_seconds => %d)", measure, 1<<rng.IntN(4)))
+	case n < 3:
+		_, err := run(ctx, conn, "SELECT * FROM helios."+pick(rng, []string{"shard_usage()", "hot_keys()", "heavy_keys('keyed')"}))
+		s.trace("a measurement: %v", err)
+	case n < 6:
+		_ = w.call(ctx, conn, "reshard_resume()")
+	default:
+		if n == 6 && !s.shape.spare && s.shape.shards == 2 { // the lowest shard has duties to hand over
+			s.groups[0].drained.Store(true)
+			job = "drain_shard%s(1)"
+		} else if s.draining() && strings.HasPrefix(job, "reshard") { // the removed nodes would be asked to join
+			return
+		}
+		moves, err := query(ctx, conn, "SELECT * FROM helios."+fmt.Sprintf(job, "_plan"))
+		s.trace("a plan of %d moves: %v", len(moves), err)
+		_ = w.call(ctx, conn, fmt.Sprintf(job, ""))
+		for range rng.IntN(4) {
+			time.Sleep(between(rng, time.Millisecond, 300*time.Millisecond))
+			_ = w.call(ctx, conn, pick(rng, []string{"reshard_pause()", "reshard_pause()", "reshard_resume()", "reshard_limit(1)", "reshard_abort()"}))
+		}
+	}
+}
+
+// awaitMoves returns an error while a reshard job runs. It first undoes what keeps jobs from ending.
 func (w *workload) awaitMoves(ctx context.Context, conn *pgconn.PgConn) error {
+	if w.sim.steers() {
+		if err := w.call(ctx, conn, "set_balancer('off')"); err != nil {
+			return err
+		}
+		_ = w.call(ctx, conn, "reshard_resume()") // there may be no job
+	}
 	jobs, err := query(ctx, conn, "SELECT finished_at IS NOT NULL, id, operation, state, moves_done, error FROM helios.reshard_jobs")
 	for _, job := range jobs {
 		if job[0] != "t" {

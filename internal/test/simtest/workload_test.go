@@ -220,6 +220,9 @@ func (w *workload) start() (stop func()) {
 	if s.tends() {
 		add(router, time.Second, w.tended.workOnce)
 	}
+	if s.steers() {
+		add(router, time.Second, w.steerOnce)
+	}
 	return func() {
 		cancel()
 		all.Wait()
