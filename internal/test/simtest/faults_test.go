@@ -68,12 +68,17 @@ var faults = []fault{
 	{"switch over", func(s *sim, g *group, rng *rand.Rand) func() {
 		p, b := g.primary(), g.standby(rng)
 		var old *ha.Node
+		end := func() {}
 		if p.inspect(func(n *node.Member) { old = n.HA() }) {
-			ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+			patience := 5 * time.Second
+			if rng.IntN(2) == 0 { // it cannot succeed, and the operator gives up
+				end, patience = s.separate(p.name, b.name), between(rng, time.Millisecond, patience)
+			}
+			ctx, cancel := context.WithTimeout(context.Background(), patience)
 			defer cancel()
 			s.trace("switchover to %s: %v", b.name, old.Switchover(ctx, b.name))
 		}
-		return func() {}
+		return end
 	}},
 	{"cut the primary off another shard's", func(s *sim, g *group, _ *rand.Rand) func() { // last: see strikeBriefly
 		next := s.groups[int(g.id)%len(s.groups)]
