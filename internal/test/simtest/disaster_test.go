@@ -27,6 +27,7 @@ func disasterStatement(rng *rand.Rand) string {
 		return pick(rng, []string{
 			fmt.Sprintf("CREATE TABLE extra%d (id serial PRIMARY KEY, n int UNIQUE)", n%4), fmt.Sprintf("DROP TABLE extra%d", n%4),
 			fmt.Sprintf("CREATE INDEX %s_n ON %[1]s (n)", table), "DROP INDEX " + table + "_n", "REINDEX TABLE " + table, "TRUNCATE notes",
+			"REINDEX TABLE CONCURRENTLY " + table,
 			"ALTER TABLE " + table + " ADD added int DEFAULT 1", "ALTER TABLE " + table + " DROP added",
 			"ALTER TABLE " + table + " ALTER n TYPE " + pick(rng, []string{"int", "numeric"}),
 			"ALTER TABLE notes SET (helios.shard_key = '" + pick(rng, []string{"id", "n"}) + "')",
