@@ -34,6 +34,7 @@ type MemberConfig struct {
 	Store       consensus.Store
 	First       bool // may be the first primary of its shard
 	Mode        ha.Mode
+	Upstream    string // the standby that it follows in place of the primary; commits then never wait for it
 }
 
 // Member is a running node of a shard that fails over by itself.
@@ -46,10 +47,13 @@ func StartMember(ctx context.Context, c MemberConfig) (*Member, error) {
 	if class == ha.Quorum {
 		class = ha.SemiSync
 	}
+	if c.Upstream != "" {
+		c.Mode, class = ha.SemiSync, ha.Async
+	}
 	m, err := startMember(ctx, memberOptions{
 		world: c.World, id: c.ID, cluster: c.Cluster, shard: c.Shard, sql: c.SQL, native: c.Native, data: c.Data,
 		store: c.Store, first: c.First, auto: true, mode: c.Mode, class: class, profile: c.Profile, drain: drainUsual,
-		database: c.Database, verifier: c.Verifier, secret: c.Secret, slots: c.Slots,
+		database: c.Database, verifier: c.Verifier, secret: c.Secret, slots: c.Slots, upstream: c.Upstream,
 	})
 	if err != nil {
 		return nil, err
@@ -83,6 +87,7 @@ type FrontConfig struct {
 	Listen string
 	Store  consensus.Store
 	First  []cluster.Shard // of the map that founds the cluster, if nobody has
+	Proxy  bool            // every node of the only shard answers its reads
 }
 
 // Front is a running router.
@@ -97,7 +102,7 @@ func StartFront(ctx context.Context, c FrontConfig) (*Front, error) {
 	}
 	f, err := startFront(ctx, frontOptions{
 		world: c.World, id: c.ID, listen: c.Listen, store: c.Store,
-		secret: c.Secret, first: first, limits: cluster.DefaultLimits,
+		secret: c.Secret, first: first, limits: cluster.DefaultLimits, proxy: c.Proxy,
 	})
 	if err != nil {
 		return nil, err
