@@ -14,15 +14,19 @@ import (
 // balancedReader checks the guarantees of helios.read_from = 'balanced' for one client: a read is one
 // snapshot of all shards, has every write that was acknowledged before its staleness bound, has its
 // session's writes, and lacks nothing that the session has read before, also from the primaries.
+// A proxy gives the same guarantees without a bound.
 type balancedReader struct {
-	w     *workload
-	conn  *pgconn.PgConn // of the present session
-	bound time.Duration
-	known map[int64]string // rows of keyed that the session has read or written, and how
+	w       *workload
+	proxied bool
+	conn    *pgconn.PgConn // of the present session
+	bound   time.Duration
+	known   map[int64]string // rows of keyed that the session has read or written, and how
 }
 
 func (b *balancedReader) readOnce(ctx context.Context, conn *pgconn.PgConn, rng *rand.Rand) {
-	if conn != b.conn {
+	if conn != b.conn && b.proxied {
+		b.conn, b.known, b.bound = conn, map[int64]string{}, 365*24*time.Hour
+	} else if conn != b.conn {
 		b.bound = pick(rng, []time.Duration{100 * time.Millisecond, time.Second, time.Second, 10 * time.Second, 5 * time.Minute})
 		if _, err := run(ctx, conn, fmt.Sprintf("SET helios.read_from = balanced; SET helios.max_staleness = %d", b.bound.Milliseconds())); err != nil {
 			return

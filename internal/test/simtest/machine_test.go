@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/node"
 )
 
@@ -87,6 +88,7 @@ type machine struct {
 	name        string
 	sql, native string
 	first       bool
+	upstream    string
 	skew        time.Duration // of its clock for leases
 	wall        atomic.Int64  // how many ms its time of day is ahead
 	full        atomic.Bool   // its disk is below the floor of free space
@@ -126,6 +128,9 @@ func newMachine(g *group, i int, rng *rand.Rand) *machine {
 	m := &machine{
 		sim: g.sim, group: g, name: fmt.Sprintf("s%d%c", g.id, 'a'+i), first: i == 0, skew: time.Duration(rng.Int64N(int64(time.Hour))),
 		sql: fmt.Sprintf("127.0.0.1:%d", port), native: fmt.Sprintf("127.0.0.1:%d", port+1),
+	}
+	if g.sim.shape.cascade && i == 2 {
+		m.upstream = g.nodes[1].name
 	}
 	m.mu.files, m.mu.rng = vfs.NewCrashableMem(), rng
 	return m
@@ -217,13 +222,14 @@ func (m *machine) inspect(f func(*node.Member)) bool {
 
 // live runs the node until the power goes; then what still moves of it is swept up.
 func (m *machine) live(l *life) {
+	m.awaitUpstream(l)
 	started, vectorBytes := m.sim.began, int64(0)
 	if m.sim.searchesBlocks() {
 		vectorBytes = blockCacheBytes
 	}
 	member, err := node.StartMember(l.over, node.MemberConfig{
 		Parts: m.sim.parts, ID: m.name, Shard: m.group.id, SQL: m.sql, Native: m.native, Data: "data",
-		Store: l.store, First: m.first, Mode: m.sim.shape.mode,
+		Store: l.store, First: m.first, Mode: m.sim.shape.mode, Upstream: m.upstream,
 		World: node.World{
 			Quiet: true,
 			FS:    l.disk, Listen: l.host.listen, Dial: l.host.dial, Logger: m.sim.log,
@@ -249,6 +255,16 @@ func (m *machine) live(l *life) {
 	}
 	l.setMember(nil)
 	member.Stop()
+}
+
+// awaitUpstream waits until the node that this one follows has registered: it refuses to start before.
+func (m *machine) awaitUpstream(l *life) {
+	for m.upstream != "" {
+		_, rev, _ := consensus.Nodes(m.sim.store.observer()).At(m.upstream).Load(l.over) // an error leaves 0
+		if rev != 0 || retry.Sleep(l.over, 10*time.Millisecond) != nil {
+			return
+		}
+	}
 }
 
 // exited fails the run for a node that ends while it has power, unless its shard was removed.

@@ -12,6 +12,7 @@ import (
 type router struct {
 	sim        *sim
 	name, addr string
+	proxy      bool
 	lives      sync.WaitGroup
 	mu         struct {
 		sync.Mutex
@@ -21,7 +22,7 @@ type router struct {
 }
 
 func newRouter(s *sim, i int) *router {
-	return &router{sim: s, name: fmt.Sprintf("r%d", i+1), addr: fmt.Sprintf("127.0.0.1:%d", 5400+i)}
+	return &router{sim: s, name: fmt.Sprintf("r%d", i+1), addr: fmt.Sprintf("127.0.0.1:%d", 5400+i), proxy: i == s.shape.routers}
 }
 
 // start starts the process, unless it runs.
@@ -33,7 +34,7 @@ func (r *router) start() {
 	}
 	s, h := r.sim, r.sim.net.host(r.name)
 	config := node.FrontConfig{
-		Parts: s.parts, ID: r.name, Listen: r.addr, Store: s.store.connect(r.name), First: s.founding(),
+		Parts: s.parts, ID: r.name, Listen: r.addr, Store: s.store.connect(r.name), First: s.founding(), Proxy: r.proxy,
 		World: node.World{Quiet: !s.tends(), Listen: h.listen, Dial: h.dial, Logger: s.log},
 	}
 	ctx, end := context.WithCancel(context.Background())

@@ -12,6 +12,8 @@ type shape struct {
 	spare   bool // the nodes of one more shard run, and a reshard may add it
 	nodes   int  // of each shard
 	routers int
+	proxy   bool // one more router is a proxy
+	cascade bool // the third node follows the second
 	mode    ha.Mode
 }
 
@@ -32,6 +34,7 @@ func shapeOf(seed uint64) shape {
 		modes = modes[:len(modes)-1]
 	}
 	s.mode = modes[rng.IntN(len(modes))]
+	s.proxy, s.cascade = seed%8 == 7, seed%4 == 1 && s.nodes == 3 && s.mode != ha.Quorum
 	return s
 }
 
@@ -47,5 +50,6 @@ func (s shape) groups() int {
 func (s shape) sharded() bool { return s.groups() > 1 }
 
 func (s shape) String() string {
-	return fmt.Sprintf("%d shards and %d spare, of %d nodes in mode %s; %d routers", s.shards, s.groups()-s.shards, s.nodes, s.mode, s.routers)
+	return fmt.Sprintf("%d shards and %d spare, of %d nodes in mode %s; %d routers; proxy %t, cascade %t",
+		s.shards, s.groups()-s.shards, s.nodes, s.mode, s.routers, s.proxy, s.cascade)
 }

@@ -63,6 +63,9 @@ func newShapedSim(t *testing.T, seed uint64, verifier string, shape shape) *sim 
 	for i := range s.shape.routers {
 		s.routers = append(s.routers, newRouter(s, i))
 	}
+	if s.shape.proxy {
+		s.routers = append(s.routers, newRouter(s, len(s.routers)))
+	}
 	s.activity = newActivity(4 * time.Second)
 	if s.shape.sharded() {
 		s.activity = newActivity(150 * time.Millisecond)

@@ -194,7 +194,7 @@ func (w *workload) start() (stop func()) {
 		rng := stream(s.seed, 200+clients)
 		all.Go(func() { w.client(rng, way, rest, work) })
 	}
-	router := func(rng *rand.Rand) string { return pick(rng, s.routers).addr }
+	router := func(rng *rand.Rand) string { return pick(rng, s.routers[:s.shape.routers]).addr }
 	add(router, 200*time.Millisecond, w.readOnce)
 	if s.shape.sharded() {
 		for range 4 {
@@ -216,6 +216,9 @@ func (w *workload) start() (stop func()) {
 	add(router, 100*time.Millisecond, (&balancedReader{w: w}).readOnce)
 	if s.searchesBlocks() {
 		add(router, 500*time.Millisecond, (&blockSearcher{w: w}).searchOnce)
+	}
+	if s.shape.proxy {
+		add(func(*rand.Rand) string { return s.routers[s.shape.routers].addr }, 200*time.Millisecond, (&balancedReader{w: w, proxied: true}).readOnce)
 	}
 	if s.tends() {
 		add(router, time.Second, w.tended.workOnce)
