@@ -1,7 +1,8 @@
 -- Searches of all kinds beside indexes of all kinds: whatever an index serves or does not, the
 -- answer is that of comparing all rows.
 --@ extension vector
-SET enable_indexscan = off;
+-- PostgreSQL compares all rows, since its indexes would not give that answer.
+DO $$ BEGIN IF current_setting('helios.features', true) IS NULL THEN SET enable_indexscan = off; END IF; END $$;
 SET helios.recall_target = 0.9999;
 CREATE TABLE points (id int PRIMARY KEY, k int, note text, v vector(4), h halfvec(4), s sparsevec(4), b bit(16));
 INSERT INTO points SELECT g, g % 10, CASE WHEN g % 4 = 0 THEN 'n' || g % 3 END, v, v::halfvec, v::sparsevec, (g::bigint * 40503 % 65536)::int::bit(16)
