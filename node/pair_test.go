@@ -35,11 +35,11 @@ type pair struct {
 	cells   time.Duration                                            // how often the router looks at cells; 0: as usual
 }
 
-// brisk fails over soon. On a busy machine a primary under the race detector would lose a
+// brisk fails over soon. On a busy machine a primary, above all under the race detector, would lose a
 // lease of ha.FastProfile without a fault.
 var brisk = func() ha.Profile {
 	p := ha.FastProfile
-	p.TTL, p.Renew, p.Margin, p.Degrade = slower*p.TTL, slower*p.Renew, slower*p.Margin, slower*p.Degrade
+	p.TTL, p.Renew, p.Margin, p.Degrade = max(2, slower)*p.TTL, slower*p.Renew, slower*p.Margin, slower*p.Degrade
 	return p
 }()
 
