@@ -32,9 +32,6 @@ func (d InDoubt) Contains(p Preparation) bool {
 	return slices.Contains(d.routers, p) || slices.Contains(d.clients, p)
 }
 
-// Len returns the number of preparations.
-func (d InDoubt) Len() int { return len(d.routers) + len(d.clients) }
-
 // InDoubt returns what is in doubt now. Every read calls it, so it shares the list until that changes.
 func (t *Table) InDoubt() InDoubt {
 	t.o.Mu.Lock()
