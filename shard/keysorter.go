@@ -18,7 +18,7 @@ type keySorter struct {
 	scan  *storage.Drafts  // over files; nil at its end
 }
 
-var keySorterBytes = threshold.Of("shard.keySorterBytes", 16<<20, 4<<10, 64<<10)
+var keySorterBytes = threshold.Of("shard.keySorterBytes", 16<<20, 128, 4<<10)
 
 func (s *keySorter) add(key []byte) error {
 	const overhead = 32

@@ -266,7 +266,7 @@ func (t *Tx) set(key []byte, w write) error {
 }
 
 // spillLeast is what it takes for writes to go to files because of others' memory.
-const spillLeast = storage.ScratchBytes
+var spillLeast = threshold.Of[int64]("txn.spillLeast", storage.ScratchBytes, 1<<10, 8<<10)
 
 // fits holds that the writes are within what a transaction may keep in memory.
 func (t *Tx) fits() error {

@@ -27,7 +27,7 @@ type scoredRow struct {
 }
 
 // shortlistMax bounds the rows of the first pass, of which many can tie.
-var shortlistMax = threshold.Of("postings.shortlistMax", 4096, 4, 64)
+var shortlistMax = threshold.Of("postings.shortlistMax", 4096, 48, 192)
 
 // shortlisted returns the ranking that open makes, behind a shortlist if its postings are in memory.
 func (r *Reader) shortlisted(b *best, open func(*best) cursor) cursor {
