@@ -35,9 +35,11 @@ func (r *historyRun) stopNode(id string) {
 }
 
 // disaster ends a history with the loss of commits or of a disk. Either loses all pins, so it comes
-// after the followers have finished.
+// after the followers have finished. A standalone server becomes a cluster instead.
 func (r *historyRun) disaster() {
 	switch {
+	case r.standalone != nil:
+		r.convert()
 	case r.detached != 0:
 		r.promoteDetached()
 	case r.Sharded && r.Has(histories.Archive):

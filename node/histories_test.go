@@ -174,8 +174,9 @@ type historyRun struct {
 	followers    map[histories.Follower]*historyFollower
 	stopped      map[histories.Follower]bool
 	archive      *backup.Repository
-	detached     cluster.ShardID // whose standby has stopped
-	diverged     bool            // a region has recorded lost writes, so the oracle no longer applies
+	detached     cluster.ShardID    // whose standby has stopped
+	standalone   *historyStandalone // nil unless the source is one, outside of a region
+	diverged     bool               // a region has recorded lost writes, so the oracle no longer applies
 }
 
 var historyDatabases atomic.Int64
@@ -255,7 +256,7 @@ func (r *historyRun) startSource(t *testing.T) {
 			r.sharded(r.shards)
 			addr = r.front.addr
 		} else {
-			addr = r.alone()
+			addr = r.startStandalone()
 		}
 	}
 	admin := r.connect(addr)
@@ -273,13 +274,13 @@ func (r *historyRun) step(s histories.Step) {
 	case histories.SQL:
 		r.runSQL(s)
 	case histories.Placement:
-		// These refuse a placement that does not fit the table, or a table that a shrunk history lacks.
-		refusals := []string{"", "0A000", "22023", "23514", "42703", "42809", "42P01", "55000", "55006"}
-		if _, err := r.conn.Exec(r.t.Context(), s.Text); !slices.Contains(refusals, codeOf(err)) {
-			r.t.Errorf("%s: %v", s.Text, err)
-		}
-		if r.Grouped { // the larger tables then leave their group, beside the next steps
+		if r.place(s.Text); r.Grouped { // the larger tables then leave their group, beside the next steps
 			mustExec(r.t, r.conn, "ANALYZE")
+		}
+	case histories.DropRange:
+		const noSuchBound = "42704" // the placement before it was refused, or shrunk away
+		if r.place(fmt.Sprintf("CALL helios.drop_range('%s', '%d')", s.Text, histories.ExpiredBelow), noSuchBound) {
+			mustExec(r.t, r.oracle, fmt.Sprintf("DELETE FROM %s WHERE id < %d", s.Text, histories.ExpiredBelow))
 		}
 	case histories.Lag:
 		r.setStopped(histories.Follower(s.Text), !r.stopped[histories.Follower(s.Text)])
@@ -304,6 +305,18 @@ func (r *historyRun) step(s histories.Step) {
 			r.mergeRegion(s)
 		}
 	}
+}
+
+// place runs a statement on Helios alone, and reports whether it has succeeded. It accepts the
+// usual refusals, and those with the further codes.
+func (r *historyRun) place(text string, codes ...string) bool {
+	// These refuse a placement that does not fit the table, or a table that a shrunk history lacks.
+	refusals := []string{"", "0A000", "22023", "23514", "42703", "42809", "42P01", "55000", "55006"}
+	_, err := r.conn.Exec(r.t.Context(), text)
+	if !slices.Contains(append(refusals, codes...), codeOf(err)) {
+		r.t.Errorf("%s: %v", text, err)
+	}
+	return err == nil
 }
 
 func (r *historyRun) setStopped(kind histories.Follower, stopped bool) {

@@ -76,8 +76,10 @@ func Generate(seed uint64, followers ...Follower) History {
 	for range 3 {
 		h.Setup = append(h.Setup, g.createTable(nil).Text, g.insert(g.tables[len(g.tables)-1], 40))
 	}
-	for range 24 {
-		h.Steps = append(h.Steps, g.step())
+	for i := range 24 {
+		if h.Steps = append(h.Steps, g.step()); i == int(seed%8) && seed%3 == 2 {
+			h.Steps = append(h.Steps, g.expire()...)
+		}
 	}
 	return h
 }
@@ -105,6 +107,15 @@ func (g *generator) step() Step {
 	}
 	return pick(g, Step{Kind: Reshard}, Step{Kind: Reshard}, Step{Kind: Reshard}, Step{Kind: Reshard}, Step{Kind: Kill}, Step{Kind: WrongClock},
 		Step{Kind: Detach, Text: "1"}, Step{Kind: Detach, Text: "2"})
+}
+
+// expire places the oldest table by ranges, and drops the first.
+func (g *generator) expire() []Step {
+	name := g.tables[0].stored()[0]
+	return []Step{
+		{Kind: Placement, Text: fmt.Sprintf("ALTER TABLE %s SET (strategy = 'range', shard_key = 'id', split_at = '%d, 90')", name, ExpiredBelow)},
+		{Kind: DropRange, Text: name},
+	}
 }
 
 func (g *generator) concurrent(f Follower) Step {

@@ -41,8 +41,10 @@ type Kind string
 
 // Kinds of steps.
 const (
-	SQL        Kind = "sql"         // Text runs as one transaction, on Helios and on the oracle
-	Placement  Kind = "placement"   // Text runs on Helios alone, and changes no row
+	SQL       Kind = "sql"       // Text runs as one transaction, on Helios and on the oracle
+	Placement Kind = "placement" // Text runs on Helios alone, and changes no row
+	// DropRange drops the range of the table Text that ends at the id ExpiredBelow, unless Helios refuses.
+	DropRange  Kind = "drop range"
 	Reshard    Kind = "reshard"     // a shard joins, or units move
 	Kill       Kind = "kill"        // a shard's primary is killed and starts again
 	WrongClock Kind = "wrong clock" // the same, with a clock that is a year ahead
@@ -54,6 +56,9 @@ const (
 	// writes rows, and Second writes other rows and may define, so the result is that of this order.
 	Concurrent Kind = "concurrent"
 )
+
+// ExpiredBelow is the upper bound of the first range of a table that a DropRange step concerns.
+const ExpiredBelow = 15
 
 // Step is one event of a History. Any step can be left out: the later ones then fail on both sides.
 type Step struct {
