@@ -18,9 +18,10 @@ type blockSearcher struct {
 
 const (
 	blockRows       = 1100     // just enough to train lists
-	blockCacheBytes = 32 << 10 // about one list
-	// blockVector is the vector of the row id in a version.
-	blockVector = "ARRAY[sin(id), cos(2 * id), sin(3 * id + %[1]d), cos(5 * id + %[1]d)]::vector"
+	blockCacheBytes = 16 << 10 // less than one list, and than the vectors of a backfill
+	blockKinds      = 23
+	// blockVector is the vector of the row id in a version. A few rows have none.
+	blockVector = "CASE WHEN id %% 100 > 0 THEN ARRAY[sin(id), cos(2 * id), sin(3 * id + %[1]d), cos(5 * id + %[1]d)]::vector END"
 )
 
 // searchesBlocks reports whether the run has a blockSearcher, and the small cache that it needs.
@@ -30,26 +31,44 @@ func (b *blockSearcher) searchOnce(ctx context.Context, conn *pgconn.PgConn, rng
 	first := rng.IntN(blockRows)
 	switch n := rng.IntN(8); {
 	case !b.loaded:
-		_, err := run(ctx, conn, "CREATE TABLE IF NOT EXISTS blocked (id int PRIMARY KEY, embedding vector(4)) WITH (helios.strategy = 'single')")
+		_, err := run(ctx, conn, "CREATE TABLE IF NOT EXISTS blocked (id int PRIMARY KEY, kind int, embedding vector(4)) WITH (helios.strategy = 'single')")
 		if err == nil {
 			_, err = run(ctx, conn, upsertBlocked(0, blockRows, 0))
 		}
 		if err == nil {
 			_, err = run(ctx, conn, "CREATE INDEX IF NOT EXISTS blocked_near ON blocked USING hnsw (embedding vector_l2_ops)")
 		}
+		if err == nil {
+			_, err = run(ctx, conn, "CREATE INDEX IF NOT EXISTS blocked_kind ON blocked (kind)")
+		}
 		b.loaded = err == nil
 	case n == 0:
 		_, _ = run(ctx, conn, fmt.Sprintf("DELETE FROM blocked WHERE id BETWEEN %d AND %[1]d + 9", first))
 	case n < 3:
 		_, _ = run(ctx, conn, upsertBlocked(first, 1<<rng.IntN(8), rng.IntN(1000)))
+	case n < 5:
+		b.searchOddly(ctx, conn, rng)
 	default:
 		b.w.search(ctx, conn, "blocked", fmt.Sprint("id = ", first), pick(rng, []string{"any", "balanced"}))
 	}
 }
 
+// searchOddly searches far from all rows, or among a few kinds, or for more rows than have a distance. Recall
+// may suffer, but the result has as many different rows as the snapshot permits.
+func (b *blockSearcher) searchOddly(ctx context.Context, conn *pgconn.PgConn, rng *rand.Rand) {
+	where := pick(rng, []string{"true", fmt.Sprint("kind = ", rng.IntN(blockKinds)), fmt.Sprint("kind < ", 1+rng.IntN(8)), "kind + 0 = 1"})
+	near, limit := fmt.Sprintf("[%d,0,0,%d]", rng.IntN(3), pick(rng, []int{0, 0, 9})), pick(rng, []int{3, 3, 3, 10, 10, 60, 2 * blockRows})
+	rows, err := query(ctx, conn, fmt.Sprintf(`SET LOCAL enable_seqscan = off; SET LOCAL helios.recall_target = 0.5;
+		SELECT count(DISTINCT id), count(*) FILTER (WHERE %s), (SELECT least(count(*), %d) FROM blocked WHERE %[1]s)
+		FROM (SELECT id, kind FROM blocked WHERE %[1]s ORDER BY embedding <-> '%[3]s' LIMIT %[2]d) s`, where, limit, near))
+	if err == nil && (rows[0][0] != rows[0][2] || rows[0][1] != rows[0][2]) {
+		b.w.sim.fail("a search for %d rows near %s where %s: the different, the matching and the wanted rows are %v", limit, near, where, rows[0])
+	}
+}
+
 func upsertBlocked(first, rows, version int) string {
-	return fmt.Sprintf("INSERT INTO blocked SELECT id, %s FROM generate_series(%d, %d) id ON CONFLICT (id) DO UPDATE SET embedding = excluded.embedding",
-		fmt.Sprintf(blockVector, version), first, first+rows-1)
+	return fmt.Sprintf("INSERT INTO blocked SELECT id, id %% %d, %s FROM generate_series(%d, %d) id ON CONFLICT (id) DO UPDATE SET embedding = excluded.embedding",
+		blockKinds, fmt.Sprintf(blockVector, version), first, first+rows-1)
 }
 
 // search looks for the neighbours of a row, and compares them with the table at the same snapshot.
@@ -61,7 +80,7 @@ func (w *workload) search(ctx context.Context, conn *pgconn.PgConn, table, where
 	if _, err := run(ctx, conn, "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY"); err != nil {
 		return
 	}
-	own, err := query(ctx, conn, "SELECT embedding FROM "+table+" WHERE "+where)
+	own, err := query(ctx, conn, "SELECT embedding FROM "+table+" WHERE embedding IS NOT NULL AND "+where)
 	if err != nil || len(own) == 0 {
 		return
 	}

@@ -31,6 +31,9 @@ func (w *workload) check() {
 		_ = w.atRouter(2*time.Minute, "the check of indexes and standbys", w.checkCopies)
 		_ = w.atRouter(time.Minute, "the check of the keys", w.checkKeys)
 		_ = w.atRouter(time.Minute, "the check of the loads", w.loader.check)
+		if s.branches() {
+			_ = s.within(2*time.Minute, "the check of the branch", w.branch.check)
+		}
 	} else {
 		s.groups[0].compare()
 	}

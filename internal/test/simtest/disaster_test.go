@@ -18,6 +18,25 @@ var disasterSchema = []string{
 	"CREATE TABLE users (id serial PRIMARY KEY, token int UNIQUE, n int)",
 	"CREATE TABLE orders (id serial PRIMARY KEY, user_id int REFERENCES users ON DELETE CASCADE, n int) WITH (helios.shard_key = 'n')",
 	"CREATE TABLE notes (id int, n int)",
+	"CREATE TYPE mood AS ENUM ('ok')",
+	"CREATE TABLE drafts (id int PRIMARY KEY, n int, mood mood DEFAULT 'ok')",
+	"CREATE INDEX ON drafts (n)",
+	"CREATE TABLE marks (id int PRIMARY KEY)",
+}
+
+// migration draws statements that depend on each other, as a deployment runs them. A shard that loses them
+// has rows which the others' definitions do not permit, keys that other rows have taken, or no branch.
+func migration(rng *rand.Rand) []string {
+	return pick(rng, [][]string{
+		{"DELETE FROM drafts WHERE n > 30000", "ALTER TABLE drafts ALTER n TYPE smallint"},
+		{"DELETE FROM drafts WHERE n = 0", "CREATE INDEX ON drafts ((100000 / n))"},
+		{"ALTER TABLE drafts DROP CONSTRAINT drafts_pkey"},
+		{"DELETE FROM users WHERE token < 60", "INSERT INTO users (token, n) SELECT i, i FROM generate_series(0, 59) i"},
+		{
+			pick(rng, []string{"ALTER TABLE drafts ALTER n TYPE bigint", "CREATE INDEX ON drafts (mood)", "TRUNCATE drafts"}),
+			fmt.Sprintf("CALL helios.create_branch('dev%d')", rng.IntN(2)),
+		},
+	})
 }
 
 // disasterStatement draws a write or a definition. Many are refused, which does not matter.
@@ -54,6 +73,7 @@ func (s *sim) runDisasters() {
 	c := newScenario(s)
 	defer c.close()
 	c.run(disasterSchema...)
+	c.run("INSERT INTO drafts SELECT i, i % 5 * 10000 FROM generate_series(1, 40) i", "INSERT INTO users (token, n) SELECT i, i FROM generate_series(0, 59, 2) i")
 	ctx, stop := context.WithCancel(context.Background())
 	var clients sync.WaitGroup
 	defer clients.Wait()
@@ -71,16 +91,44 @@ func (s *sim) runDisasters() {
 			c.reconnect(0)
 		}
 	}
+	c.awaitRepair()
+	s.activity.stir() // the clients meet the listed conflicts
+	time.Sleep(time.Second)
 	stop()
 	clients.Wait()
 	c.awaitRepair()
 	c.awaitStandbys()
 	s.trace("conflicts:\n%s", c.run("SELECT * FROM helios.repair_conflicts"))
-	c.expect(`SELECT * FROM helios.check() c WHERE result <> 'equal' AND NOT EXISTS (
-		SELECT FROM helios.repair_conflicts r WHERE (r.table_name, r.object_name) = (c.table_name, c.index_name))`, "")
+	c.expect(unlistedFaults, "")
 	c.await("SELECT * FROM helios.verify() WHERE result <> 'equal'", "")
 	c.run("CREATE TABLE afterwards (id int)", "INSERT INTO users (n) SELECT generate_series(1, 50)", "INSERT INTO orders (n) SELECT generate_series(1, 50)")
 	c.expect("SELECT abs((current_setting('helios.last_commit_ts')::bigint >> 16) / 1000 - extract(epoch FROM now())) < 60", "t")
+}
+
+// unlistedFaults covers all databases, and so the branches.
+const unlistedFaults = `SELECT * FROM helios.check() c WHERE result <> 'equal' AND NOT EXISTS (
+	SELECT FROM helios.repair_conflicts r WHERE (r.database_name, r.table_name, r.object_name) = (c.database_name, c.table_name, c.index_name))`
+
+// loseWork has shards fail over without what the clients write meanwhile, and without a migration.
+// Each row that it writes itself must afterwards be in its table, or in helios.lost_writes.
+func (c *scenario) loseWork(write func(), groups ...*group) {
+	first := 100 * int(time.Since(c.began).Seconds())
+	var marked error
+	c.loseCommits(func() {
+		write()
+		for range c.rng.IntN(3) {
+			for _, sql := range migration(c.rng) {
+				_, err := c.try(sql)
+				c.trace("%s: %v", sql, err)
+			}
+		}
+		_, marked = c.try(fmt.Sprintf("INSERT INTO marks SELECT generate_series(%d, %[1]d + 7)", first))
+		c.trace("the marks from %d on: %v", first, marked)
+	}, groups...)
+	if marked == nil {
+		c.await(fmt.Sprintf(`SELECT count(*) FROM (SELECT id FROM marks UNION SELECT (row_data->>'id')::int FROM helios.lost_writes
+			WHERE table_name = 'public.marks') m WHERE id >= %d`, first), "8")
+	}
 }
 
 func (c *scenario) disasterClient(ctx context.Context, r *router, rng *rand.Rand) {
@@ -129,10 +177,10 @@ func (c *scenario) disaster() {
 		m.powerOn()
 	case 3:
 		c.trace("two shards lose commits")
-		c.loseCommits(write, g, c.groups[int(g.id)%len(c.groups)])
+		c.loseWork(write, g, c.groups[int(g.id)%len(c.groups)])
 	default:
 		c.trace("shard %d loses commits", g.id)
-		c.loseCommits(write, g)
+		c.loseWork(write, g)
 	}
 }
 

@@ -14,7 +14,16 @@
 // updates rows, moves cells, and pauses or aborts the changes. With every eighth seed, from 2 on, a
 // client previews, pauses, limits and aborts reshard jobs, and sets the balancer.
 //
-// Brief faults overlap at random. In an outage, several processes and the control store fail
+// Further seeds of each sixteen:
+//
+//	4, 14   a client creates a branch, and checks that it never changes with its parent
+//	10      nodes have too little transaction memory for some loads
+//	14      the cluster begins at the protocol version of an earlier release, which rises amid the faults
+//
+// With half of all seeds, a client reads the views of any process, in whatever state that is.
+//
+// Brief faults overlap at random; one of them fails a write to the log or the store.
+// In an outage, several processes and the control store fail
 // together and return in any order, milliseconds to days later. Clients slow down while nothing
 // changes, so a long interval costs only the timers of the processes that run.
 //

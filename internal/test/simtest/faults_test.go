@@ -40,6 +40,8 @@ var faults = []fault{
 		}
 		return b.powerOn
 	}},
+	{"fail a write to the primary's disk", func(_ *sim, g *group, rng *rand.Rand) func() { return g.primary().failDisk(rng) }},
+	{"fail a write to a standby's disk", func(_ *sim, g *group, rng *rand.Rand) func() { return g.standby(rng).failDisk(rng) }},
 	{"cut off the primary", func(s *sim, g *group, rng *rand.Rand) func() {
 		return s.isolate(g.primary().name, rng, s.net.partition)
 	}},
@@ -78,6 +80,16 @@ var faults = []fault{
 			defer cancel()
 			s.trace("switchover to %s: %v", b.name, old.Switchover(ctx, b.name))
 		}
+		return end
+	}},
+	{"order a change of the primary by SQL", func(s *sim, g *group, rng *rand.Rand) func() {
+		b, procedure, end := g.standby(rng), pick(rng, []string{"switchover", "failover"}), func() {}
+		if procedure == "failover" && rng.IntN(4) > 0 { // otherwise it is refused
+			p := g.primary()
+			p.powerOff()
+			end = p.powerOn
+		}
+		s.operate(pick(rng, []string{b.sql, pick(rng, s.routers).addr}), "CALL helios."+procedure+"($1)", []byte(b.name))
 		return end
 	}},
 	{"cut the primary off another shard's", func(s *sim, g *group, _ *rand.Rand) func() { // last: see strikeBriefly
@@ -123,16 +135,34 @@ func (m *machine) crash(rng *rand.Rand) (end func()) {
 	}
 }
 
+// failDisk makes a write or a sync of the log or the store fail. Pebble ends the process itself if one of
+// its manifest fails, which is a crash.
+func (m *machine) failDisk(rng *rand.Rand) (end func()) {
+	if changes := 1 + rng.Int64N(4); rng.IntN(3) > 0 {
+		m.failWithin(changes, "/wal/")
+	} else {
+		m.failWithin(changes, ".sst")
+		m.sim.operate(m.sql, "CHECKPOINT")
+	}
+	return func() {
+		m.powerOff()
+		m.powerOn()
+	}
+}
+
 // inflict plays the faults of the seed: brief ones, and outages before or after them. All have
-// ended when it returns.
-func (s *sim) inflict() {
+// ended when it returns. It calls beforeLast before the last episode.
+func (s *sim) inflict(beforeLast func()) {
 	episodes := []func(*rand.Rand){s.strikeBriefly}
 	if s.shape.sharded() && !s.tends() {
 		episodes = append(episodes, s.outage, s.outage, s.outage)
 	} else if s.tends() || s.rng.IntN(8) == 0 {
 		episodes = append(episodes, s.outage)
 	}
-	for _, i := range s.rng.Perm(len(episodes)) {
+	for n, i := range s.rng.Perm(len(episodes)) {
+		if n == len(episodes)-1 {
+			beforeLast()
+		}
 		episodes[i](stream(s.seed, uint64(90+i)))
 	}
 }

@@ -19,6 +19,7 @@ var keyTables = []string{
 	"CREATE TABLE IF NOT EXISTS claims (id bigint PRIMARY KEY, token bigint UNIQUE)",
 	"CREATE TABLE IF NOT EXISTS accounts (id bigint PRIMARY KEY, balance bigint)",
 	fmt.Sprintf("INSERT INTO accounts SELECT i, 0 FROM generate_series(1, %d) i ON CONFLICT DO NOTHING", accounts),
+	"CREATE TABLE IF NOT EXISTS turns (turn bigint)",
 	"CREATE TABLE IF NOT EXISTS folders (id bigint PRIMARY KEY, name bigint UNIQUE, uses bigint)",
 	"CREATE TABLE IF NOT EXISTS files (id bigint PRIMARY KEY, folder bigint REFERENCES folders ON DELETE CASCADE, name bigint UNIQUE)",
 }
@@ -59,8 +60,52 @@ func (w *workload) transfer(ctx context.Context, conn *pgconn.PgConn, rng *rand.
 		_, _ = run(ctx, conn, fmt.Sprintf("UPDATE accounts SET balance = balance + CASE id WHEN %d THEN -%d ELSE %[2]d END WHERE id IN (%[1]d, %[3]d)", from, amount, to))
 		return
 	}
-	const update = "UPDATE accounts SET balance = balance + %d WHERE id = %d"
-	w.transaction(ctx, conn, w.begin("transfer", "keyed"), rng, fmt.Sprintf(update, -amount, from), fmt.Sprintf(update, amount, to))
+	w.transaction(ctx, conn, w.begin("transfer", "keyed"), rng, credit(from, -amount), credit(to, amount))
+}
+
+func credit(account, amount int) string {
+	return fmt.Sprintf("UPDATE accounts SET balance = balance + %d WHERE id = %d", amount, account)
+}
+
+// deadlock transfers between two accounts in both directions at once. One transaction must then fail as a whole.
+func (w *workload) deadlock(ctx context.Context, conn *pgconn.PgConn, rng *rand.Rand) {
+	slowly := func(from, to int) work {
+		return func(ctx context.Context, conn *pgconn.PgConn, rng *rand.Rand) {
+			w.transaction(ctx, conn, w.begin("slow transfer", "keyed"), rng, credit(from, -7), "SELECT pg_sleep(0.1)", credit(to, 7))
+		}
+	}
+	ids := rng.Perm(accounts)
+	defer w.beside(ctx, rng, slowly(1+ids[0], 1+ids[1]))()
+	slowly(1+ids[1], 1+ids[0])(ctx, conn, rng)
+}
+
+// takeTurn stores the next number in the table turns, which only an advisory lock keeps unique. The lock is on
+// the first shard and the row on any, so a lock can be lost during the commit. A number therefore counts
+// only if the client still held the lock afterwards.
+func (w *workload) takeTurn(ctx context.Context, conn *pgconn.PgConn) {
+	locked, err := query(ctx, conn, "SELECT pg_try_advisory_lock(1)")
+	if err == nil && locked[0][0] != "t" {
+		return
+	}
+	var turn, unlocked [][]string
+	if err == nil {
+		turn, err = query(ctx, conn, "INSERT INTO turns SELECT count(*) FROM turns RETURNING turn")
+	}
+	if err == nil {
+		unlocked, err = query(ctx, conn, "SELECT pg_advisory_unlock(1)")
+	}
+	if err != nil { // the session may still hold the lock
+		hangUp(conn)
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if unlocked[0][0] == "t" {
+		if w.mu.turns[turn[0][0]] {
+			w.sim.fail("two clients have taken turn %s, each while it held the lock", turn[0][0])
+		}
+		w.mu.turns[turn[0][0]] = true
+	}
 }
 
 // audit checks the sum of the balances, and that no token is there twice.
@@ -80,10 +125,13 @@ func (w *workload) audit(ctx context.Context, conn *pgconn.PgConn) error {
 }
 
 // holdSnapshot reads the accounts twice in one snapshot, with up to the rest of a long outage in
-// between. The second read may fail, but not differ.
+// between. The second read may fail, but not differ. Half the time both are parts of one cursor's query.
 func (w *workload) holdSnapshot(ctx context.Context, conn *pgconn.PgConn, rng *rand.Rand) {
-	const read = "SELECT id, balance FROM accounts ORDER BY id"
-	before, err := query(ctx, conn, "BEGIN ISOLATION LEVEL REPEATABLE READ; "+read)
+	begin, read := "BEGIN ISOLATION LEVEL REPEATABLE READ; ", "SELECT id, balance FROM accounts ORDER BY id"
+	if rng.IntN(2) == 0 {
+		begin, read = fmt.Sprintf("BEGIN; DECLARE c CURSOR FOR (%s) UNION ALL (%[1]s); ", read), fmt.Sprint("FETCH ", accounts, " c")
+	}
+	before, err := query(ctx, conn, begin+read)
 	if err == nil {
 		for range rng.IntN(12) {
 			w.sim.activity.lull(w.running)

@@ -42,24 +42,37 @@ func (l *loader) loadOnce(ctx context.Context, conn *pgconn.PgConn, rng *rand.Ra
 		return
 	}
 	t := pick(rng, l.tables[1:]) // the oldest stays as it is
-	switch rng.IntN(7) {
+	switch rng.IntN(9) {
 	case 0:
 		if t.dropped == failed {
 			_, err := run(ctx, conn, "DROP TABLE "+t.name)
 			t.dropped = judge(err)
 		}
 	case 1:
+		defer l.w.beside(ctx, rng, statement(fmt.Sprintf(pick(rng, []string{"DROP INDEX %s_place", "COMMENT ON TABLE %s IS 'altered'"}), t.name)))()
 		_, _ = run(ctx, conn, fmt.Sprintf(pick(rng, []string{
 			"ALTER TABLE %s ADD COLUMN IF NOT EXISTS note text DEFAULT 'none'",
 			"CREATE INDEX IF NOT EXISTS %s_batch ON %[1]s (batch)",
 			"CREATE UNIQUE INDEX IF NOT EXISTS %s_place ON %[1]s (batch, n)",
+			"DROP INDEX IF EXISTS %s_tags",
+			tagsIndex,
 		}), t.name))
+	case 7, 8:
+		if len(t.loads) > 0 {
+			l.update(ctx, conn, t, rng.IntN(len(t.loads)), rng)
+		}
 	case 2, 3:
 		l.move(ctx, conn, t, rng)
 	default:
 		l.fill(ctx, conn, l.tables[len(l.tables)-1], 40<<rng.IntN(4), rng)
 	}
 }
+
+// tags has two elements, of which each update changes one. A move must end the postings of the former.
+const (
+	tags      = "(ARRAY[-1 - batch, version])"
+	tagsIndex = "CREATE INDEX IF NOT EXISTS %s_tags ON %[1]s USING gin (" + tags + ")"
+)
 
 // The placements of a loaded table.
 const (
@@ -76,6 +89,11 @@ func (l *loader) move(ctx context.Context, conn *pgconn.PgConn, t *loaded, rng *
 	switch next := pick(rng, placements); {
 	case next != t.placement && rng.IntN(2) == 0:
 		call, t.placement = fmt.Sprintf("alter_placement('%s', $$%s$$, wait => false)", t.name, next), next
+	case next != t.placement && rng.IntN(3) == 0:
+		_, err := run(ctx, conn, fmt.Sprintf("ALTER TABLE %s SET (%s)", t.name, next))
+		l.w.sim.trace("%s is placed by %s: %v", t.name, next, err)
+		t.placement = next
+		return
 	case t.placement == byVector:
 		call = fmt.Sprintf("train('%s', %d)", t.name, 2+rng.IntN(6))
 	case t.placement == byRange:
@@ -87,25 +105,34 @@ func (l *loader) move(ctx context.Context, conn *pgconn.PgConn, t *loaded, rng *
 }
 
 func (l *loader) create(ctx context.Context, conn *pgconn.PgConn, placement string, rng *rand.Rand) {
-	t := l.define(ctx, conn, placement, "id")
+	t := l.define(ctx, conn, placement, "id", pick(rng, []string{"vector(3)", "vector(3)", "vector(3)", "vector"}))
 	if t.created != acked {
 		return
 	}
 	if rng.IntN(3) == 0 {
-		defer t.index(ctx, conn)
+		defer func() {
+			if rng.IntN(2) == 0 { // perhaps during its backfill
+				defer l.w.beside(ctx, rng, statement("DROP INDEX "+t.name+"_embedding_idx"))()
+			}
+			t.index(ctx, conn)
+		}()
 	} else {
 		t.index(ctx, conn)
 	}
 	l.fill(ctx, conn, t, 40<<rng.IntN(4), rng)
+	if rng.IntN(2) == 0 {
+		_, _ = run(ctx, conn, fmt.Sprintf(tagsIndex, t.name))
+		l.update(ctx, conn, t, 0, rng)
+	}
 	l.move(ctx, conn, t, rng)
 }
 
-// define makes an empty table.
-func (l *loader) define(ctx context.Context, conn *pgconn.PgConn, placement, key string) *loaded {
+// define makes an empty table. A vector type without dimensions can place rows, but cannot be indexed.
+func (l *loader) define(ctx context.Context, conn *pgconn.PgConn, placement, key, vector string) *loaded {
 	t := &loaded{name: fmt.Sprint(l.prefix, len(l.tables)), placement: placement, dropped: failed}
 	l.tables = append(l.tables, t)
 	_, err := run(ctx, conn, fmt.Sprintf(
-		"CREATE TABLE %s (id text, batch int, n int, embedding vector(3), version int DEFAULT 0, PRIMARY KEY (%s)) WITH (%s)", t.name, key, placement))
+		"CREATE TABLE %s (id text, batch int, n int, embedding %s, version int DEFAULT 0, PRIMARY KEY (%s)) WITH (%s)", t.name, vector, key, placement))
 	t.created = judge(err)
 	return t
 }
@@ -159,9 +186,12 @@ func copyIn(ctx context.Context, conn *pgconn.PgConn, sql string, data []byte) e
 	}
 }
 
-// update gives the rows of one load other vectors, which often lie close together.
+// update gives the rows of one load other vectors, which often lie close together. A search runs meanwhile.
 func (l *loader) update(ctx context.Context, conn *pgconn.PgConn, t *loaded, batch int, rng *rand.Rand) {
 	x := &t.loads[batch]
+	defer l.w.beside(ctx, rng, func(ctx context.Context, conn *pgconn.PgConn, _ *rand.Rand) {
+		l.w.search(ctx, conn, t.name, "batch = 0 AND n = 1", "primary")
+	})()
 	tag, err := run(ctx, conn, fmt.Sprintf(
 		"UPDATE %s SET version = version + 1, embedding = ARRAY[n %% 31 / %d.0, n %% 37 / %[2]d.0, %d]::vector WHERE batch = %d",
 		t.name, pick(rng, []int{1, 8, 64}), rng.IntN(8), batch))
@@ -186,6 +216,16 @@ func (l *loader) check(ctx context.Context, conn *pgconn.PgConn) error {
 		filters := []string{"true"}
 		for _, r := range batches {
 			filters = append(filters, "batch = "+r[0])
+			tagged, err := query(ctx, conn, fmt.Sprintf("SET enable_seqscan = off; SELECT count(*) FROM %s WHERE %s @> ARRAY[-1 - %s, %s]", t.name, tags, r[0], r[3]))
+			if err != nil {
+				return err
+			}
+			if tagged[0][0] != r[1] {
+				l.w.sim.fail("%s of the %s rows of load %s into %s have its tags", tagged[0][0], r[1], r[0], t.name)
+			}
+		}
+		if _, err := run(ctx, conn, "RESET enable_seqscan"); err != nil {
+			return err
 		}
 		for _, filter := range filters {
 			found, err := query(ctx, conn, "SELECT count(DISTINCT id) FROM (SELECT id FROM "+t.name+" WHERE "+filter+" ORDER BY embedding <-> '[1,1,0]' LIMIT 5) s")

@@ -3,83 +3,18 @@ package simtest
 import (
 	"context"
 	"fmt"
-	"io"
 	"math/rand/v2"
-	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/node"
 )
-
-// disk is a machine's disk in one life. It can be told to take the power away just
-// before one of the next changes that are made to it, which is where bugs of durability
-// live. It never waits: who sleeps with a lock in hand would stop the bubble's clock.
-type disk struct {
-	vfs.FS
-	mem   *memFS
-	left  atomic.Int64 // changes until the power goes; 0 or less: it stays
-	yield atomic.Int64 // how often a sync lets others run: a slow disk
-	off   func()
-	full  *atomic.Bool
-}
-
-func newDisk(mem *vfs.MemFS, off func()) *disk {
-	d := &disk{mem: &memFS{MemFS: mem}, off: off}
-	d.FS = errorfs.Wrap(d.mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
-		switch op.Kind {
-		case errorfs.OpFileSync, errorfs.OpFileSyncData, errorfs.OpFileSyncTo:
-			for range d.yield.Load() {
-				runtime.Gosched()
-			}
-		}
-		if op.Kind.ReadOrWrite() == errorfs.OpIsWrite && d.left.Add(-1) == 0 {
-			d.off()
-		}
-		return nil
-	}))
-	return d
-}
-
-// GetDiskUsage reports a large disk, which is empty or full.
-func (d *disk) GetDiskUsage(string) (vfs.DiskUsage, error) {
-	if d.full.Load() {
-		return vfs.DiskUsage{TotalBytes: 1 << 40, AvailBytes: 200 << 20}, nil
-	}
-	return vfs.DiskUsage{TotalBytes: 1 << 40, AvailBytes: 1 << 40}, nil
-}
-
-// memFS keeps CrashClone from running during Link or Lock. Both take MemFS's read lock twice, so
-// CrashClone, which takes the write lock, could deadlock with them.
-type memFS struct {
-	*vfs.MemFS
-	mu sync.Mutex
-}
-
-func (fs *memFS) Link(oldname, newname string) error {
-	fs.mu.Lock()
-	defer fs.mu.Unlock()
-	return fs.MemFS.Link(oldname, newname)
-}
-
-func (fs *memFS) Lock(name string) (io.Closer, error) {
-	fs.mu.Lock()
-	defer fs.mu.Unlock()
-	return fs.MemFS.Lock(name)
-}
-
-func (fs *memFS) CrashClone(cfg vfs.CrashCloneCfg) *vfs.MemFS {
-	fs.mu.Lock()
-	defer fs.mu.Unlock()
-	return fs.MemFS.CrashClone(cfg)
-}
 
 // machine is a computer that runs one node of a shard: its disk outlives its lives.
 type machine struct {
@@ -202,6 +137,17 @@ func (m *machine) powerOffWithin(changes int64) {
 	}
 }
 
+// failWithin makes one of the next changes to files whose path contains a text fail, in the present life.
+func (m *machine) failWithin(changes int64, inPath string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.mu.life != nil {
+		f := &ioFailure{inPath: inPath}
+		f.left.Store(changes)
+		m.mu.life.disk.failure.Store(f)
+	}
+}
+
 // inspect calls f with the node that runs now, which does not stop meanwhile; f must not
 // wait for anything. It returns false if none runs.
 func (m *machine) inspect(f func(*node.Member)) bool {
@@ -235,7 +181,7 @@ func (m *machine) live(l *life) {
 			FS:    l.disk, Listen: l.host.listen, Dial: l.host.dial, Logger: m.sim.log,
 			Now:          func() time.Duration { return time.Since(started) + m.skew },
 			Wall:         func() int64 { return time.Now().UnixMilli() + m.wall.Load() },
-			SegmentBytes: 32 << 10, CacheBytes: 1 << 20, TxSpillBytes: l.inParts, VectorBytes: vectorBytes,
+			SegmentBytes: 32 << 10, CacheBytes: 1 << 20, TxSpillBytes: l.inParts, TxBytes: m.sim.txBytes.Load(), VectorBytes: vectorBytes,
 		},
 	})
 	if err != nil {
@@ -267,10 +213,13 @@ func (m *machine) awaitUpstream(l *life) {
 	}
 }
 
-// exited fails the run for a node that ends while it has power, unless its shard was removed.
+// exited fails the run for a node that ends while it has power, unless its disk has failed or its shard was removed.
 func (m *machine) exited(l *life, how string, err error) {
 	switch {
 	case l.over.Err() != nil:
+	case l.disk.failed.Load():
+		m.sim.trace("%s %s: %v", m.name, how, err)
+		m.cut(l)
 	case m.group.drained.Load() && strings.Contains(err.Error(), "removed"):
 		m.sim.trace("%s %s: %v", m.name, how, err)
 	default:

@@ -10,6 +10,7 @@ import (
 	"os"
 	"runtime"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -44,7 +45,8 @@ type sim struct {
 	routers  []*router
 	activity *activity
 	log      *slog.Logger
-	quiet    bool // the trace goes to the test's log, as the run has no process of its own
+	txBytes  atomic.Int64 // the transaction memory of nodes that start; 0 for the default
+	quiet    bool         // the trace goes to the test's log, as the run has no process of its own
 }
 
 func newSim(t *testing.T, seed uint64, verifier string) *sim {
@@ -135,12 +137,29 @@ func (s *sim) draining() bool {
 	return slices.ContainsFunc(s.groups, func(g *group) bool { return g.drained.Load() })
 }
 
+// scarceTxBytes is less than some loads need.
+const scarceTxBytes = 48 << 10
+
+// lacksMemory reports whether nodes have scarceTxBytes for their transactions until the faults have ended.
+func (s *sim) lacksMemory() bool { return s.shape.sharded() && s.seed%16 == 10 }
+
+// restartWith gives all nodes another transaction memory.
+func (s *sim) restartWith(txBytes int64) {
+	s.txBytes.Store(txBytes)
+	for _, m := range s.machines() {
+		m.powerOff()
+		m.powerOn()
+	}
+}
+
 // run plays a whole run. Everything it started has ended when it returns.
 func (s *sim) run() {
 	if s.trace("%v", s.shape); s.seed >= firstDisaster {
 		s.runDisasters()
 		return
 	}
+	upgrade := s.holdProtocol()
+	defer upgrade()
 	s.startAll()
 	w := newWorkload(s)
 	if w.atRouter(30*time.Second, "the first start", w.create) == nil {
@@ -149,13 +168,21 @@ func (s *sim) run() {
 			w.load()
 			time.Sleep(quiet)
 		}
+		if s.lacksMemory() {
+			s.restartWith(scarceTxBytes)
+		}
 		stop := w.start()
 		if s.tends() {
 			s.strikeUpkeep(stream(s.seed, 80))
 		}
-		s.inflict()
+		s.inflict(upgrade)
 		s.trace("all faults have ended")
-		s.startAll()
+		if s.lacksMemory() { // the checks need more
+			s.restartWith(0)
+		}
+		if s.startAll(); s.upgrades() {
+			s.awaitProtocol()
+		}
 		stop()
 		w.check()
 	}

@@ -58,7 +58,7 @@ func (l *tender) workOnce(ctx context.Context, conn *pgconn.PgConn, rng *rand.Ra
 		_ = l.w.call(ctx, conn, "set_auto_placement('on', table_bytes => 4000, rows_per_second => 5)")
 	}
 	if i := len(l.tables); i < len(tendedTables) {
-		t := l.define(ctx, conn, tendedTables[i].placement, tendedTables[i].key)
+		t := l.define(ctx, conn, tendedTables[i].placement, tendedTables[i].key, "vector(3)")
 		t.index(ctx, conn)
 		l.fill(ctx, conn, t, tendedTables[i].rows, rng)
 		return

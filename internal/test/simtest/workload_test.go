@@ -49,6 +49,7 @@ type workload struct {
 	tables  []string // that hold the rows of writes
 	loader  loader
 	tended  tender
+	branch  brancher
 	running context.Context // ends when the clients are to stop
 	mu      struct {
 		sync.Mutex
@@ -57,12 +58,14 @@ type workload struct {
 		seen   map[row]string  // by readers, and where
 		missed map[row]string  // what a reader did not see though it should have, and where
 		counts map[outcome]int // of increments of the one counter
+		turns  map[string]bool // see takeTurn
 	}
 }
 
 func newWorkload(s *sim) *workload {
 	w := &workload{sim: s, host: s.net.host("client"), tables: []string{"keyed", "loose"}}
 	w.loader, w.tended.loader = loader{w: w, prefix: "vectors"}, loader{w: w, prefix: "tended"}
+	w.branch.w, w.mu.turns = w, map[string]bool{}
 	if s.shape.sharded() {
 		w.tables = append(w.tables, "claims")
 	}
@@ -91,6 +94,9 @@ func (w *workload) connectTo(ctx context.Context, addr, database string) (*pgcon
 		if strings.HasPrefix(e.Code, "XX") {
 			w.sim.fail("a client got an internal error: %v", e)
 		}
+		if e.Code == "42601" { // many clients ignore refusals, and would test nothing
+			w.sim.fail("a client has a syntax error: %v", e)
+		}
 		return e.Severity != "FATAL"
 	}
 	return pgconn.ConnectConfig(ctx, c)
@@ -104,6 +110,26 @@ func (w *workload) do(ctx context.Context, addr string, f func(*pgconn.PgConn) e
 	}
 	defer hangUp(conn)
 	return f(conn)
+}
+
+// beside does some work on another connection after a brief delay, so that it meets what the caller
+// does next. The caller must wait for it.
+func (w *workload) beside(ctx context.Context, rng *rand.Rand, other work) (wait func()) {
+	own := stream(rng.Uint64(), 0)
+	var working sync.WaitGroup
+	working.Go(func() {
+		_ = w.do(ctx, pick(own, w.sim.routers).addr, func(conn *pgconn.PgConn) error {
+			time.Sleep(between(own, 100*time.Microsecond, 30*time.Millisecond))
+			other(ctx, conn, own)
+			return nil
+		})
+	})
+	return working.Wait
+}
+
+// statement is the work of running sql, whatever its answer.
+func statement(sql string) work {
+	return func(ctx context.Context, conn *pgconn.PgConn, _ *rand.Rand) { _, _ = run(ctx, conn, sql) }
 }
 
 func hangUp(conn *pgconn.PgConn) {
@@ -223,8 +249,15 @@ func (w *workload) start() (stop func()) {
 	if s.tends() {
 		add(router, time.Second, w.tended.workOnce)
 	}
+	if s.branches() {
+		add(router, 3*time.Second, w.branch.workOnce)
+	}
+	if s.monitors() {
+		add(s.anyProcess, 2*time.Second, w.monitorOnce)
+	}
 	if s.steers() {
 		add(router, time.Second, w.steerOnce)
+		add(router, 10*time.Second, w.deadlock)
 	}
 	return func() {
 		cancel()
@@ -320,7 +353,9 @@ func (w *workload) writeOnce(ctx context.Context, conn *pgconn.PgConn, rng *rand
 
 // writeAcross mostly writes on several shards, by either kind of commit.
 func (w *workload) writeAcross(ctx context.Context, conn *pgconn.PgConn, rng *rand.Rand) {
-	switch rng.IntN(12) {
+	switch rng.IntN(13) {
+	case 12:
+		w.takeTurn(ctx, conn)
 	case 0:
 		_, _ = run(ctx, conn, "SET helios.staged_commit = "+pick(rng, []string{"on", "off"}))
 	case 1, 2:
@@ -344,9 +379,9 @@ var increments = [][2]string{
 
 // increment reads and writes one row that all clients want.
 func (w *workload) increment(ctx context.Context, conn *pgconn.PgConn, rng *rand.Rand) {
-	statement := increments[max(0, rng.IntN(len(increments)+2)-2)]
-	tag, err := run(ctx, conn, statement[0])
-	if err == nil && tag != statement[1] {
+	chosen := increments[max(0, rng.IntN(len(increments)+2)-2)]
+	tag, err := run(ctx, conn, chosen[0])
+	if err == nil && tag != chosen[1] {
 		w.sim.fail("an increment was answered %q", tag)
 	}
 	w.mu.Lock()
