@@ -47,12 +47,14 @@ TIMEOUT := $(if $(HELIOS_LONG),24h,20m)
 # at the end, and does not keep the rest from running.
 test: units processes
 
-# The tests of package node mostly wait for leases, so all others run beside them.
+# The tests of package node mostly wait for leases, so all others run beside them, at a lower priority:
+# a process that is starved of processor time loses its leases. The race detector's tests precede the
+# plain ones, because the longest of them would leave a processor idle at the end.
 units:
 	@$(MAKE) --no-print-directory --jobs 2 plain-node packages thresholds
 
 packages:
-	@MAKEFLAGS= $(MAKE) --no-print-directory GO='$(GO)' lint plain race
+	@MAKEFLAGS= nice -n 3 $(MAKE) --no-print-directory GO='$(GO)' lint race plain
 
 # The end-to-end tests mostly wait, so the last two targets run beside them.
 processes:
