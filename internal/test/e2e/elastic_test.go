@@ -38,6 +38,7 @@ type elastic struct {
 // default form has one fault in each job.
 // HELIOS_LONG=1 selects four, more rows and busier clients.
 func TestElasticCluster(t *testing.T) {
+	inThird(t, 0)
 	rows, faults, pause := 500, 1, 100*time.Millisecond
 	if os.Getenv("HELIOS_LONG") != "" {
 		rows, faults, pause = 20_000, 4, 20*time.Millisecond

@@ -109,6 +109,7 @@ func TestOperate(t *testing.T) {
 // TestReadsWhilePrimaryRestarts reads through the proxy all the while the primary is killed and
 // started again, in a session of its own each time and in one that lasts: no read fails. Proves S82.
 func TestReadsWhilePrimaryRestarts(t *testing.T) {
+	inThird(t, 2)
 	t.Parallel()
 	h := startPairs(t)
 	h.exec(primary, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 100)")

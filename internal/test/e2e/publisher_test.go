@@ -13,9 +13,7 @@ import (
 // TestPublisherUnderFaults has stock PostgreSQL follow cross-shard transfers while a primary, the
 // router and its own worker are killed, a table is trained and the cluster grows.
 func TestPublisherUnderFaults(t *testing.T) {
-	if !sample.Has(t, 0, 3) {
-		t.Skip("not in this sample of the faults")
-	}
+	inThird(t, 0)
 	t.Parallel()
 	before, after := 2, 3
 	if sample.Long() {

@@ -110,6 +110,7 @@ func TestConvertedFixtures(t *testing.T) {
 // TestRehash checks that a conversion leaves large tables in one slot, and that the job which adds a
 // shard spreads them online. A database with a branch waits for a later job, and is right meanwhile.
 func TestRehash(t *testing.T) {
+	inThird(t, 1)
 	t.Parallel()
 	c := converted{t, t.TempDir(), freePorts(t, 20)}
 	c.load()

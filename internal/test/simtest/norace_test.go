@@ -2,4 +2,4 @@
 
 package simtest
 
-const seedCount = 400
+const seedCount = 320

@@ -1,0 +1,19 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"os"
+	"testing"
+
+	"github.com/heliosdb/helios/internal/test/sample"
+)
+
+// inThird puts a long scenario into one of three groups of about equal duration, of which a sample runs one.
+// Without a sample, as when "go test" is asked for the scenario by name, it always runs.
+func inThird(t *testing.T, group int) {
+	t.Helper()
+	if os.Getenv("HELIOS_SAMPLE") != "" && !sample.Has(t, group, 3) {
+		t.Skip("not in this sample of the long scenarios")
+	}
+}
