@@ -103,12 +103,14 @@ thresholds:
 	HELIOS_THRESHOLDS=$(HELIOS_SAMPLE) $(UNITS) -run $(DRAWN) ./internal/test/difftest ./node
 
 # The statements of the data path that those generated tests reach. COVERAGE keeps the merged profile.
+# It lists the functions that none of them entered; HELIOS_LONG=1 runs enough seeds for that list to be short.
 COVERED  := $(addprefix ./,storage txn wal ha shard router reshard/... vecindex internal/shard/...)
 COVERAGE ?= bin/coverage.out
 coverage:
 	@mkdir -p bin
 	HELIOS_THRESHOLDS=$(HELIOS_SAMPLE) $(GO) test -vet off -count 1 -timeout 6h -coverpkg $$(echo $(COVERED) | tr ' ' ,) -coverprofile $(COVERAGE) \
 	  -run '^Test(Corpus|Writes|Histories|Seeds|Disasters)$$' ./internal/test/difftest ./node ./internal/test/simtest
+	@$(GO) tool cover -func $(COVERAGE) | awk '$$3 == "0.0%" { print $$1, $$2 }'
 	@awk 'NR > 1 { size[$$1] = $$2; hits[$$1] += $$3 } END { for (b in size) { p = b; sub("/[^/]*$$", "", p); all[p] += size[b]; if (hits[b]) reached[p] += size[b] } \
 	  for (p in all) printf "%5.1f %% of %5d  %s\n", 100 * reached[p] / all[p], all[p], p }' $(COVERAGE) | sort -k5
 
