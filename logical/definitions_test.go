@@ -171,6 +171,7 @@ func testPrivileges(t *testing.T, from, to database) {
 		to.want("SELECT has_table_privilege('"+clerk+"', 'helios_replication.streams', 'trigger')", "f")
 	}
 	to.run("ALTER DEFAULT PRIVILEGES REVOKE ALL ON TABLES FROM " + clerk)
+	from.awaitIdleSlots()
 	from.run("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE database = current_database()")
 	if s, err := p.Status(t.Context()); err != nil || !strings.Contains(s.Error, restartAdvice) {
 		t.Errorf("got status %+v, %v; want the remedy for a lost slot", s, err)

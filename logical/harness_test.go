@@ -101,6 +101,17 @@ func (d database) want(query, want string) {
 	}
 }
 
+// awaitIdleSlots returns when the server has noticed that its consumers have disconnected.
+func (d database) awaitIdleSlots() {
+	d.t.Helper()
+	const active = "SELECT slot_name FROM pg_replication_slots WHERE active AND database = current_database()"
+	for limit := time.Now().Add(time.Minute); d.run(active) != ""; time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(limit) {
+			d.t.Fatalf("slots are still active: %s", d.run(active))
+		}
+	}
+}
+
 func (d database) equals(source database, tables ...string) {
 	d.t.Helper()
 	for _, table := range tables {

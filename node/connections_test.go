@@ -20,7 +20,7 @@ func TestEverySessionWorks(t *testing.T) {
 	t.Parallel()
 	small := cluster.Limits{MaxConnections: 100, PoolSize: 1}
 	few := func(o *memberOptions) { o.door.connections = 2 }
-	steady := func(o *memberOptions) { o.profile = ha.DefaultProfile }
+	steady := func(o *memberOptions) { o.profile = ha.DefaultProfile; o.profile.TTL = time.Hour } // no node fails
 	t.Run("router", func(t *testing.T) {
 		p := newPair(t)
 		p.start("a", first, steady, few)
