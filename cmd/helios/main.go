@@ -28,7 +28,9 @@ import (
 const ballastBytes = 32 << 20
 
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	terminated, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	defer stop()
+	ctx, stop := signal.NotifyContext(terminated, os.Interrupt)
 	defer stop()
 	defer runtime.KeepAlive(make([]byte, ballastBytes))
 	memlimit.KeepHeadroom(ballastBytes)
@@ -41,8 +43,16 @@ func main() {
 	}
 	if cmd, err := command().ExecuteContextC(ctx); err != nil {
 		report(os.Stderr, cmd, err)
-		os.Exit(exitCode(err))
+		if terminated.Err() == nil || !serves(cmd) { // a step that SIGTERM has cut short may return any error
+			os.Exit(exitCode(err))
+		}
 	}
+}
+
+// serves reports whether a command runs until it is stopped, so that SIGTERM is its normal end, also while it starts.
+func serves(cmd *cobra.Command) bool {
+	checks, _ := cmd.Flags().GetBool("check") // false without the flag
+	return cmd.GroupID == "run" && !checks
 }
 
 // bypassProxies keeps HTTP_PROXY and HTTPS_PROXY from applying to this process, which talks only to its
