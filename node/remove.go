@@ -8,6 +8,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/ha"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -49,12 +50,20 @@ func (m *member) remove(ctx context.Context, id string) error {
 	return err
 }
 
-// reaches reports whether a node of this shard follows this one, or answers.
+// reaches reports whether a node of this shard answers, or goes on following this one. The stream of
+// a node that has just stopped ends a moment later.
 func (m *member) reaches(ctx context.Context, n cluster.Node) bool {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	follows := slices.ContainsFunc(m.ha.Standbys(), func(s ha.StandbyStatus) bool { return s.NodeID == n.ID && s.State != "disconnected" })
-	return follows || n.Native != "" && runs(ctx, m.o, n.ID, n.Native)
+	if n.Native != "" && runs(ctx, m.o, n.ID, n.Native) {
+		return true
+	}
+	for slices.ContainsFunc(m.ha.Standbys(), func(s ha.StandbyStatus) bool { return s.NodeID == n.ID && s.State != "disconnected" }) {
+		if retry.Sleep(ctx, 20*time.Millisecond) != nil {
+			return true
+		}
+	}
+	return false
 }
 
 // remove has the primary of a node's shard take it out.
