@@ -203,7 +203,7 @@ func (n *Node) copyFrom(ctx context.Context, node string) {
 func (n *Node) fetchCopy(ctx context.Context, node string) (base wal.Base, err error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	conn, err := n.dial(n.leader(node))
+	conn, err := n.dial(n.leader(ctx, node))
 	if err != nil {
 		return base, err
 	}

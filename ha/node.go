@@ -26,6 +26,8 @@ type Options struct {
 	Rules   Rules  // Incarnation is filled in
 	Address string // host:port where this node serves Replication
 	Peers   []Peer // the shard's nodes as far as known
+	// Locate returns host:port of a primary that Peers lacks, as in a shard outside the cluster map, or "". It may be nil.
+	Locate func(ctx context.Context, node string) string
 	// PrimaryHint is host:port where a primary whose address is not known may be found.
 	PrimaryHint string
 
@@ -401,8 +403,11 @@ func (n *Node) peer(name string) Peer {
 }
 
 // leader is the primary of a name, with the address where it is or may be.
-func (n *Node) leader(name string) Peer {
+func (n *Node) leader(ctx context.Context, name string) Peer {
 	p := n.peer(name)
+	if p.Address == "" && n.opts.Locate != nil {
+		p.Address = n.opts.Locate(ctx, name)
+	}
 	if p.Address == "" {
 		p.Address = n.opts.PrimaryHint
 	}

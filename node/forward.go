@@ -45,6 +45,12 @@ func (m *member) forwardEngine(ctx context.Context, info *session.Info) (*router
 	if !m.forwards(info) {
 		return nil, m.errAsync()
 	}
+	if current := m.current.Load(); current != nil {
+		if _, listed := current.Shard(m.o.shard); !listed { // its join was aborted, so waiting would not help
+			return nil, types.Errorf("57P03", "shard %d is not part of the cluster, so this standby cannot forward statements", m.o.shard).
+				WithHint("Connect to a router, or add the shard with helios reshard.")
+		}
+	}
 	if f := m.forwarding.Load(); f != nil {
 		return f, nil
 	}

@@ -224,7 +224,7 @@ func (m *member) build() error {
 	})
 	m.changes.open(memberHistory(m.engine, o.store), m.shard.Catalog, o.cluster, false, o.world.versions.inForce, m.log)
 	m.ha, err = ha.NewNode(ha.Options{
-		Cluster: o.cluster, Shard: o.shard, Address: m.nativeAddr, PrimaryHint: o.primary,
+		Cluster: o.cluster, Shard: o.shard, Address: m.nativeAddr, Locate: registeredAddress(o.store), PrimaryHint: o.primary,
 		Rules: ha.Rules{Node: o.id, Mode: o.mode, Class: o.class, Upstream: o.upstream, Auto: o.auto, Bootstrap: o.first, Inherited: m.dir.id.StandaloneTerm, Profile: o.profile, Drain: o.drain, Count: o.count, Decrees: o.decrees},
 		Log:   m.shard.Log(), FS: o.world.FS, Dir: o.data, Bell: bell,
 		Applier:   &applier{Shard: m.shard, engine: m.engine, serve: m.serve, stepDown: m.stepDown, retained: m.retained},

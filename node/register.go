@@ -115,6 +115,17 @@ func (m *member) register(ctx context.Context) error {
 	return err
 }
 
+// registeredAddress returns an ha.Options.Locate that reads the registrations in the control store. A node
+// registers whether or not its shard is in the cluster map.
+func registeredAddress(store consensus.Store) func(context.Context, string) string {
+	return func(ctx context.Context, id string) string {
+		ctx, cancel := context.WithTimeout(ctx, storeAnswer)
+		defer cancel()
+		n, _, _ := consensus.Nodes(store).At(id).Load(ctx) // an error leaves no address, and the follower asks again
+		return n.Native
+	}
+}
+
 // node is this node as the cluster map has it.
 func (m *member) node() cluster.Node {
 	n := cluster.Node{ID: m.o.id, SQL: m.sqlAddr, Native: m.nativeAddr, HTTP: m.web.addr, Class: string(m.o.class), Upstream: m.o.upstream}

@@ -112,9 +112,9 @@ func (m *machine) cut(l *life) {
 	m.mu.life = nil
 	share := []int{0, 0, 30, 80}[m.mu.rng.IntN(4)]
 	m.sim.trace("%s: power off, %d %% of what is not synced stays", m.name, share)
+	m.sim.store.disconnect(m.name) // first, or the node might still give its lease away
 	l.end()
 	l.host.off(time.Duration(m.mu.rng.Int64N(int64(300 * time.Millisecond))))
-	m.sim.store.disconnect(m.name)
 	m.mu.files = l.disk.mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: share, RNG: m.mu.rng})
 }
 

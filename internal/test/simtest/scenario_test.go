@@ -24,10 +24,14 @@ type scenario struct {
 
 // play runs a script against a cluster of pairs, in fake time.
 func play(t *testing.T, shards int, mode ha.Mode, script func(*scenario)) {
+	playShape(t, shape{shards: shards, nodes: 2, routers: 2, mode: mode}, script)
+}
+
+func playShape(t *testing.T, shape shape, script func(*scenario)) {
 	t.Parallel()
 	verifier := cheapVerifier(t)
 	synctest.Test(t, func(t *testing.T) {
-		s := newShapedSim(t, 1, verifier, shape{shards: shards, nodes: 2, routers: 2, mode: mode})
+		s := newShapedSim(t, 1, verifier, shape)
 		s.log = slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn, ReplaceAttr: s.relative}))
 		s.quiet = true
 		s.startAll()
@@ -134,10 +138,11 @@ func (c *scenario) await(sql, want string) {
 	}
 }
 
-// awaitStandbys returns when each shard has a standby that has everything.
+// awaitStandbys returns when each founding shard has a standby that has everything.
 func (c *scenario) awaitStandbys() {
 	c.t.Helper()
-	c.await("SELECT count(*) FROM helios.cluster_nodes WHERE published AND state = 'streaming' AND lag_bytes = 0", fmt.Sprint(len(c.groups)))
+	shards := fmt.Sprint(c.shape.shards)
+	c.await("SELECT count(*) FROM helios.cluster_nodes WHERE published AND state = 'streaming' AND lag_bytes = 0 AND shard <= "+shards, shards)
 }
 
 // loseCommits has some shards of mode async fail over without what during commits.
