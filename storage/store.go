@@ -166,8 +166,9 @@ func Open(opts Options) (*Store, error) {
 // default is its oldest. Large values lie in files of their own: whoever looks for a key
 // reads the block where it would be, and must not read a neighbour of many megabytes.
 func pebbleOptions(opts Options, cache *pebble.Cache, flushes *flushes) *pebble.Options {
+	backoff := &compactionBackoff{FS: opts.FS}
 	o := &pebble.Options{
-		FS: markerFS{opts.FS}, Cache: cache, Comparer: comparer,
+		FS: markerFS{backoff}, Cache: cache, Comparer: comparer,
 		FormatMajorVersion:          pebbleFormat,
 		DisableWAL:                  true,
 		DisableAutomaticCompactions: opts.noCompactions,
@@ -182,6 +183,7 @@ func pebbleOptions(opts Options, cache *pebble.Cache, flushes *flushes) *pebble.
 	compactions := max(1, runtime.GOMAXPROCS(0)/2) // Pebble adds them as its backlog grows
 	o.CompactionConcurrencyRange = func() (lower, upper int) { return 1, compactions }
 	o.EventListener = &pebble.EventListener{}
+	backoff.listen(o.EventListener)
 	if opts.survive {
 		o.EventListener.DataCorruption = func(pebble.DataCorruptionInfo) {}
 	}
