@@ -2,8 +2,6 @@ package storage
 
 import (
 	"errors"
-	"io"
-	"io/fs"
 	"iter"
 	"log/slog"
 
@@ -42,9 +40,9 @@ var scratchBatch = threshold.Of("storage.scratchBatch", 1<<20, 1<<10, 32<<10)
 
 // OpenScratch makes an empty scratch in a directory that does not exist.
 func OpenScratch(fs vfs.FS, dir string, logger *slog.Logger) (*Scratch, error) {
-	s, err := Open(Options{FS: unsynced{fs}, Dir: dir, CacheBytes: scratchMemTable, Logger: logger, memTableBytes: scratchMemTable})
+	s, err := Open(Options{FS: scratchFS{fs}, Dir: dir, CacheBytes: scratchMemTable, Logger: logger, memTableBytes: scratchMemTable})
 	if err != nil {
-		return nil, err
+		return nil, errors.Join(err, fs.RemoveAll(dir))
 	}
 	file, err := fs.Create(fs.PathJoin(dir, "values"), vfs.WriteCategoryUnspecified)
 	if err != nil {
@@ -240,37 +238,3 @@ func (d *Drafts) Close() error {
 	d.it = nil
 	return errors.Join(d.err, err)
 }
-
-// unsynced is a file system for what need not survive the process.
-type unsynced struct{ vfs.FS }
-
-func (u unsynced) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	f, err := u.FS.Create(name, category)
-	return unsyncedFile{f}, err
-}
-
-func (u unsynced) OpenDir(name string) (vfs.File, error) {
-	f, err := u.FS.OpenDir(name)
-	return unsyncedFile{f}, err
-}
-
-// Link moves a table that Pebble ingests, since nobody needs its old name. The Link of Pebble's
-// in-memory file system can deadlock with a simulated crash.
-func (u unsynced) Link(old, name string) error { return u.FS.Rename(old, name) }
-
-// Remove accepts a name that Link has moved.
-func (u unsynced) Remove(name string) error {
-	if err := u.FS.Remove(name); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
-}
-
-// Lock does nothing: nobody else knows the directory.
-func (unsynced) Lock(string) (io.Closer, error) { return io.NopCloser(nil), nil }
-
-type unsyncedFile struct{ vfs.File }
-
-func (unsyncedFile) Sync() error                { return nil }
-func (unsyncedFile) SyncData() error            { return nil }
-func (unsyncedFile) SyncTo(int64) (bool, error) { return false, nil }
