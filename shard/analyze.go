@@ -13,6 +13,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -32,6 +33,9 @@ const (
 	sampleUnits  = 16 // at least, before it may end early
 	samplePieces = 100
 )
+
+// sampleUnitRows bounds the rows of a large unit that a sample reads one after the other.
+var sampleUnitRows = threshold.Of("shard.sampleUnitRows", sampleSeen*sampleRows, 768, 1<<10)
 
 // sample reads up to want random rows of a table that this shard has, those that the
 // transaction has written among them.
@@ -71,7 +75,7 @@ func (t *Tx) sampleUnits(ctx context.Context, tb *table, units []uint32, want in
 	view := (&source{e: e, t: t, r: r}).view()
 	s := &sampling{t: tb, view: view, want: want, most: sampleSeen * want, out: &catalog.Sample{}}
 	if len(units) < sampleUnits {
-		s.most = sampleSeen * want / max(len(units), 1)
+		s.most = min(sampleSeen*want/max(len(units), 1), sampleUnitRows)
 	}
 	occupied, small, err := s.occupiedUnits(len(units))
 	if err != nil {
@@ -143,8 +147,11 @@ func (s *sampling) unit(ctx context.Context, store *storage.Store, lo, hi []byte
 		return err
 	}
 	all, err := store.Size(lo, hi)
-	if err != nil || read == 0 || all <= read {
+	if err != nil {
 		return err
+	}
+	if read == 0 || all <= read { // the store has no size for rows in memory, or those that a branch inherits
+		return s.unit(ctx, store, append(last, 0), hi, false)
 	}
 	more := float64(all)/float64(read) - 1 // as many rows again as were read
 	s.rows, s.bytes = s.rows+more*float64(rows), s.bytes+more*float64(bytes)

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -76,14 +77,23 @@ func TestAnalyze(t *testing.T) {
 }
 
 // TestSamplePart holds that a part of a large table is a fair one: its size is known from it,
-// and its rows come from everywhere.
+// and its rows come from everywhere. That includes rows which the store has only in memory.
 func TestSamplePart(t *testing.T) {
+	t.Run("in files", func(t *testing.T) { checkSamplePart(t, 60_000, true) })
+	t.Run("in memory", func(t *testing.T) { checkSamplePart(t, 8_000, false) })
+}
+
+func checkSamplePart(t *testing.T, rows int64, flush bool) {
 	s := sqlOn(t, openSlots(t, vfs.NewMem(), 0))
 	c := s.session()
 	c.run("CREATE TABLE t (id int PRIMARY KEY, pad text)")
-	c.run("INSERT INTO t SELECT i, md5(i::text) || md5((-i)::text) FROM generate_series(1, 60000) i")
-	if err := s.store().Flush(); err != nil {
-		t.Fatal(err)
+	for first := int64(0); first < rows; first += 1000 { // the store would ingest a larger batch as a file
+		c.run(fmt.Sprintf("INSERT INTO t SELECT i, md5(i::text) || md5((-i)::text) FROM generate_series(%d, %[1]d + 999) i", first))
+	}
+	if flush {
+		if err := s.store().Flush(); err != nil {
+			t.Fatal(err)
+		}
 	}
 	rel, _ := s.Catalog().Relation("public", "t")
 	e := NewEngine(s.Shard, EngineOptions{Alone: true})
@@ -96,12 +106,12 @@ func TestSamplePart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got.Total < 45_000 || got.Total > 75_000 || len(got.Rows) != 500 {
+	if got.Total < 0.75*float64(rows) || got.Total > 1.25*float64(rows) || len(got.Rows) != 500 {
 		t.Errorf("%d rows of %g", len(got.Rows), got.Total)
 	}
 	quarter := make([]int, 4)
 	for _, row := range got.Rows {
-		quarter[min(3, row[0].AsInt()/15_000)]++
+		quarter[4*row[0].AsInt()/rows]++
 	}
 	if slices.Min(quarter) < 60 {
 		t.Errorf("the quarters of the table have %v rows of the sample", quarter)
