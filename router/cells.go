@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -62,7 +63,7 @@ const (
 // NewCellKeeper makes a keeper that has seen no table yet.
 func (r *Router) NewCellKeeper() *CellKeeper {
 	return &CellKeeper{
-		r: r, rows: map[types.OID]float64{}, fits: map[types.OID]fitted{}, former: map[types.OID]map[uint32]time.Time{}, from: float64(trainedFrom), keep: 2 * holdMax,
+		r: r, rows: map[types.OID]float64{}, fits: map[types.OID]fitted{}, former: map[types.OID]map[uint32]time.Time{}, from: float64(trainedFrom), keep: 2 * shardproto.SnapshotKept,
 		trials: map[types.OID]trial{}, resting: map[types.OID]time.Time{}, copiers: map[types.OID]*copier{}, rest: restFactor, pinned: hlc.Max, released: map[uint32]time.Time{},
 	}
 }

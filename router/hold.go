@@ -26,7 +26,6 @@ type snapshots struct {
 const (
 	holdAfter = 20 * time.Second // younger snapshots are above every horizon
 	holdEvery = 5 * time.Second
-	holdMax   = time.Hour // an older snapshot is given up: 72000
 )
 
 func (s *snapshots) add(t *Tx, at hlc.Timestamp) {
@@ -50,7 +49,7 @@ func (s *snapshots) oldest(now hlc.Timestamp) (at hlc.Timestamp) {
 	defer s.mu.Unlock()
 	for _, ts := range s.open {
 		age := time.Duration(now.Millis()-ts.Millis()) * time.Millisecond
-		if age > holdAfter && age < holdMax && (at == 0 || ts < at) {
+		if age > holdAfter && age < shardproto.SnapshotKept && (at == 0 || ts < at) {
 			at = ts
 		}
 	}

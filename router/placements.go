@@ -33,7 +33,7 @@ type Placements struct {
 
 // NewPlacements returns the placement operations of a router.
 func NewPlacements(r *Router) *Placements {
-	return &Placements{r: r, now: time.Now, checkpoint: 5 * time.Second, keep: holdMax + time.Minute}
+	return &Placements{r: r, now: time.Now, checkpoint: 5 * time.Second, keep: shardproto.SnapshotKept + time.Minute}
 }
 
 // ChangeOptions control an operation that may copy a table.

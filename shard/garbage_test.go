@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/storage"
 )
 
@@ -88,12 +89,12 @@ func TestSnapshotsAreGivenUp(t *testing.T) {
 	reader.run("SELECT * FROM t")
 	s.mu.led = time.Now().Add(-holdSilence)
 	kept := s.garbageHorizon()
-	s.clock.Observe(hlc.At(s.clock.Last().Millis()+holdMax.Milliseconds()/2, 0))
+	s.clock.Observe(hlc.At(s.clock.Last().Millis()+shardproto.SnapshotKept.Milliseconds()/2, 0))
 	if got := s.garbageHorizon(); got < kept || s.Visible() < got {
 		t.Errorf("after half an hour the horizon went from %v to %v, the snapshot is at most %v", kept, got, s.Visible())
 	}
 	reader.run("SELECT * FROM t")
-	s.clock.Observe(hlc.At(s.clock.Last().Millis()+holdMax.Milliseconds(), 0))
+	s.clock.Observe(hlc.At(s.clock.Last().Millis()+shardproto.SnapshotKept.Milliseconds(), 0))
 	if err := s.pipeline.RaiseCeiling(t.Context()); err != nil { // as time passes, so does the log
 		t.Fatal(err)
 	}

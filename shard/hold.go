@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 )
 
 // hold keeps the garbage horizon at or below what somebody reads.
@@ -44,10 +45,6 @@ func (s *Shard) heldSnapshot(now time.Time) hlc.Timestamp {
 	return oldest
 }
 
-// holdMax is how long a snapshot may keep old versions: whoever reads at an older one may
-// get 72000.
-const holdMax = time.Hour
-
 // fix has a transaction read at one snapshot, and keeps what it reads there to its end; 0 is none yet.
 func (s *Shard) fix(t *Tx, at hlc.Timestamp) {
 	s.mu.Lock()
@@ -62,7 +59,7 @@ func (s *Shard) fix(t *Tx, at hlc.Timestamp) {
 // givenUp is a snapshot's timestamp as it counts for the garbage horizon: no further back
 // than snapshots are kept.
 func (s *Shard) givenUp(at hlc.Timestamp) hlc.Timestamp {
-	return max(at, hlc.At(s.clock.Last().Millis()-holdMax.Milliseconds(), 0))
+	return max(at, hlc.At(s.clock.Last().Millis()-shardproto.SnapshotKept.Milliseconds(), 0))
 }
 
 // Holds are the snapshots that standbys and routers hold, by name.

@@ -17,7 +17,7 @@ import (
 // An index has a second level from so many dimensions, and so many elements in all centres.
 var (
 	groupedDimsMin     = threshold.Of("vecindex.groupedDimsMin", 384, 64, 128)
-	groupedElementsMin = threshold.Of("vecindex.groupedElementsMin", 1<<19, 256, 8<<10)
+	groupedElementsMin = threshold.Of("vecindex.groupedElementsMin", 1<<19, 256, 1<<10)
 )
 
 // groupedFrom returns the number of elements in all centres from which an index of a size has a second

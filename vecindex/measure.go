@@ -43,7 +43,7 @@ func (v *View) measure(load Load) (Work, bool, error) {
 // further returns the searches that make up the number where few can go through all lists, since efforts
 // from few have a wide margin. They look at twice the lists that any of those has needed.
 func (v *View) further(first probing, count, needed int) (_ probing, ok bool) {
-	lists := max(2*needed, 64)
+	lists := max(2*needed, furtherLists)
 	more := min(probes-count, v.affordableOf(lists*v.Rows()/v.Lists()))
 	return probing{every: v.Rows() / max(more, 1), mixed: first.mixed, lists: lists}, more > 0 && lists < v.Lists()
 }

@@ -39,7 +39,7 @@ func (v *View) affordable() int { return max(20, v.affordableOf(v.Rows())) }
 
 // affordableOf is by how many searches of so many rows each it can be.
 func (v *View) affordableOf(rows int) int {
-	codes := int(probeCodes)
+	codes := probeCodes
 	if v.c.Order == Taxicab { // most rows are compared, which takes so much longer
 		codes /= 50
 	}

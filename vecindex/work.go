@@ -22,9 +22,13 @@ type Load func(key string, since uint64) (v []float32, ok bool, err error)
 const (
 	moveShare  = 64  // and of a long list one in so many, since each step makes it anew
 	probes     = 600 // searches that efforts are measured by
-	probeCodes = 1e9 // codes that they may look at together
 	neighbours = 10  // of each
 	certain    = 1.0 // standard errors of their recall that are allowed for
+)
+
+var (
+	probeCodes   = threshold.Of("vecindex.probeCodes", 1_000_000_000, 300_000, 600_000) // codes that the probes may look at together
+	furtherLists = threshold.Of("vecindex.furtherLists", 64, 2, 8)                      // that a further probe looks at, at least
 )
 
 var moveMost = threshold.Of("vecindex.moveMost", 1<<18, 128, 512)

@@ -7,7 +7,7 @@
 //
 //	var spanBytesMin = threshold.Of("storage.spanBytesMin", 1<<20, 64, 4<<10)
 //
-// Every value in its range must give the same answers to clients. Exported constants, and numbers that
+// Every value in its range must keep the guarantees that clients have. Exported constants, and numbers that
 // define a stored format or a message, are not thresholds. TestThresholds in the module's root refuses
 // any other bare number that the data path compares with.
 //

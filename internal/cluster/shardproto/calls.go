@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -23,6 +24,10 @@ const (
 	// ReadDefinition needs protocol.Serializable.
 	ReadDefinition = "SELECT helios.read_definition($1)"
 )
+
+// SnapshotKept is the longest time for which routers and shards keep what a snapshot needs. A read at an
+// older one may get 72000.
+var SnapshotKept = threshold.Of("shardproto.SnapshotKept", time.Hour, 90*time.Second, 2*time.Minute)
 
 // The calls of a repair, and of the restore of one shard. They need protocol version 14.
 const (
