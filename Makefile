@@ -109,7 +109,7 @@ COVERAGE ?= bin/coverage.out
 coverage:
 	@mkdir -p bin
 	HELIOS_THRESHOLDS=$(HELIOS_SAMPLE) $(GO) test -vet off -count 1 -timeout 6h -coverpkg $$(echo $(COVERED) | tr ' ' ,) -coverprofile $(COVERAGE) \
-	  -run '^Test(Corpus|Writes|Histories|Seeds|Disasters)$$' ./internal/test/difftest ./node ./internal/test/simtest
+	  -run '^Test(Corpus|Writes|Histories|Seeds|Disasters|Random)$$' ./internal/test/difftest ./node ./internal/test/simtest ./ha
 	@$(GO) tool cover -func $(COVERAGE) | awk '$$3 == "0.0%" { print $$1, $$2 }'
 	@awk 'NR > 1 { size[$$1] = $$2; hits[$$1] += $$3 } END { for (b in size) { p = b; sub("/[^/]*$$", "", p); all[p] += size[b]; if (hits[b]) reached[p] += size[b] } \
 	  for (p in all) printf "%5.1f %% of %5d  %s\n", 100 * reached[p] / all[p], all[p], p }' $(COVERAGE) | sort -k5

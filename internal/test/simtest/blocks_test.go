@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"sync/atomic"
 
 	"github.com/jackc/pgx/v5/pgconn"
 )
@@ -29,7 +30,7 @@ func (s *sim) searchesBlocks() bool { return s.shape.sharded() && s.seed%4 == 0 
 
 func (b *blockSearcher) searchOnce(ctx context.Context, conn *pgconn.PgConn, rng *rand.Rand) {
 	first := rng.IntN(blockRows)
-	switch n := rng.IntN(8); {
+	switch n := rng.IntN(11); {
 	case !b.loaded:
 		_, err := run(ctx, conn, "CREATE TABLE IF NOT EXISTS blocked (id int PRIMARY KEY, kind int, embedding vector(4)) WITH (helios.strategy = 'single')")
 		if err == nil {
@@ -46,10 +47,61 @@ func (b *blockSearcher) searchOnce(ctx context.Context, conn *pgconn.PgConn, rng
 		_, _ = run(ctx, conn, fmt.Sprintf("DELETE FROM blocked WHERE id BETWEEN %d AND %[1]d + 9", first))
 	case n < 3:
 		_, _ = run(ctx, conn, upsertBlocked(first, 1<<rng.IntN(8), rng.IntN(1000)))
+	case n == 8:
+		b.searchAmidCommit(ctx, conn, first, rng)
+	case n == 9:
+		b.analyze(ctx, conn, rng)
+	case n == 10:
+		b.undoDelete(ctx, conn, rng)
 	case n < 5:
 		b.searchOddly(ctx, conn, rng)
 	default:
 		b.w.search(ctx, conn, "blocked", fmt.Sprint("id = ", first), pick(rng, []string{"any", "balanced"}))
+	}
+}
+
+// searchAmidCommit changes one vector in a transaction over several shards, which the searches meanwhile meet as prepared.
+func (b *blockSearcher) searchAmidCommit(ctx context.Context, conn *pgconn.PgConn, id int, rng *rand.Rand) {
+	var ended atomic.Bool
+	defer b.w.beside(ctx, rng, func(ctx context.Context, conn *pgconn.PgConn, _ *rand.Rand) {
+		for left := 30; left > 0 && !ended.Load(); left-- {
+			rows, err := query(ctx, conn, "SELECT id FROM blocked ORDER BY embedding <-> '[1,0,0,0]' LIMIT 2")
+			if err == nil && (len(rows) != 2 || rows[0][0] == rows[1][0]) {
+				b.w.sim.fail("a search for two rows amid a commit returns %v", rows)
+			}
+		}
+	})()
+	b.w.transaction(ctx, conn, b.w.begin("change of a vector", "keyed", "keyed"), rng, upsertBlocked(id, 1, rng.IntN(1000)))
+	ended.Store(true)
+}
+
+// undoDelete takes back a delete whose row locks have become one lock, and goes on to write.
+func (b *blockSearcher) undoDelete(ctx context.Context, conn *pgconn.PgConn, rng *rand.Rand) {
+	const count = "SELECT count(*) FROM blocked WHERE id < 300"
+	before, err := query(ctx, conn, "BEGIN ISOLATION LEVEL REPEATABLE READ; "+count)
+	if err == nil {
+		var after [][]string
+		if after, err = query(ctx, conn, "SAVEPOINT s; DELETE FROM blocked WHERE id < 300; ROLLBACK TO s; "+count); err == nil && after[0][0] != before[0][0] {
+			b.w.sim.fail("%s rows were deleted, and %s are there after ROLLBACK TO", before[0][0], after[0][0])
+		}
+	}
+	if err == nil {
+		_, err = run(ctx, conn, upsertBlocked(rng.IntN(300), 4, rng.IntN(1000))+"; COMMIT")
+	}
+	if err != nil {
+		rollBack(ctx, conn)
+	}
+}
+
+// analyze samples the table, whose one unit has more rows than a shard reads in sequence. The estimate of the
+// rest has no upper bound, because files also hold old versions.
+func (b *blockSearcher) analyze(ctx context.Context, conn *pgconn.PgConn, rng *rand.Rand) {
+	if rng.IntN(2) == 0 {
+		_, _ = run(ctx, conn, "CHECKPOINT")
+	}
+	rows, err := query(ctx, conn, fmt.Sprintf("ANALYZE blocked; SELECT reltuples FROM pg_class WHERE relname = 'blocked' AND reltuples < %d / 2", blockRows))
+	if err == nil && len(rows) > 0 {
+		b.w.sim.fail("ANALYZE has found %v of about %d rows", rows, blockRows)
 	}
 }
 

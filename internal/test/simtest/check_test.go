@@ -26,11 +26,16 @@ func (w *workload) check() {
 		if s.tends() {
 			time.Sleep(upkeepRound) // the last failover has voided the boundary replicas
 			_ = w.atRouter(5*time.Minute, "the upkeep of tables", w.tended.awaitUpkeep)
+			_ = w.atRouter(20*time.Minute, "a snapshot that outlasts its cells", w.tended.outlastCells)
 			_ = w.atRouter(time.Minute, "the check of the tended tables", w.tended.check)
 		}
 		_ = w.atRouter(2*time.Minute, "the check of indexes and standbys", w.checkCopies)
 		_ = w.atRouter(time.Minute, "the check of the keys", w.checkKeys)
 		_ = w.atRouter(time.Minute, "the check of the loads", w.loader.check)
+		_ = w.atRouter(time.Minute, "the check of the columns", w.definer.check)
+		if s.notifies() {
+			_ = w.atRouter(time.Minute, "a notification", w.notifier.check)
+		}
 		if s.branches() {
 			_ = s.within(2*time.Minute, "the check of the branch", w.branch.check)
 		}

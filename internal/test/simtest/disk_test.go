@@ -34,6 +34,9 @@ type ioFailure struct {
 	left   atomic.Int64 // changes until then
 }
 
+// spillFiles is in the paths of sorts and of large transactions. A node must survive their failure.
+const spillFiles = "/open/"
+
 func newDisk(mem *vfs.MemFS, off func()) *disk {
 	d := &disk{mem: &memFS{MemFS: mem}, off: off}
 	d.FS = errorfs.Wrap(d.mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
@@ -50,7 +53,7 @@ func newDisk(mem *vfs.MemFS, off func()) *disk {
 			d.off()
 		}
 		if f := d.failure.Load(); f != nil && strings.Contains(op.Path, f.inPath) && f.left.Add(-1) == 0 {
-			d.failed.Store(true)
+			d.failed.Store(f.inPath != spillFiles)
 			return syscall.EIO
 		}
 		return nil

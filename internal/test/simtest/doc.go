@@ -12,13 +12,18 @@
 // Routers do their background work only with every sixteenth seed, from 6 on. They then train a table,
 // adjust its cells, copy its boundary rows and change placements, while faults strike and a client
 // updates rows, moves cells, and pauses or aborts the changes. With every eighth seed, from 2 on, a
-// client previews, pauses, limits and aborts reshard jobs, and sets the balancer.
+// client previews, pauses, limits and aborts reshard jobs, and sets the balancer, and a fault strikes at a step
+// of a cutover.
 //
 // Further seeds of each sixteen:
 //
+//	2       a client sends notifications, and must hear each in order
 //	4, 14   a client creates a branch, and checks that it never changes with its parent
+//	6       every other time, a snapshot outlasts the cells that it reads
+//	8       a write to the files of a sort or of a large transaction fails
 //	10      nodes have too little transaction memory for some loads
-//	14      the cluster begins at the protocol version of an earlier release, which rises amid the faults
+//	14      the cluster begins at the protocol version of an earlier release, which rises amid the faults,
+//	        and two clients alter one table at once
 //
 // With half of all seeds, a client reads the views of any process, in whatever state that is.
 //

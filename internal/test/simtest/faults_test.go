@@ -67,21 +67,7 @@ var faults = []fault{
 		m.wall.Store(rng.Int64N(20_001) - 10_000)
 		return func() { m.wall.Store(0) }
 	}},
-	{"switch over", func(s *sim, g *group, rng *rand.Rand) func() {
-		p, b := g.primary(), g.standby(rng)
-		var old *ha.Node
-		end := func() {}
-		if p.inspect(func(n *node.Member) { old = n.HA() }) {
-			patience := 5 * time.Second
-			if rng.IntN(2) == 0 { // it cannot succeed, and the operator gives up
-				end, patience = s.separate(p.name, b.name), between(rng, time.Millisecond, patience)
-			}
-			ctx, cancel := context.WithTimeout(context.Background(), patience)
-			defer cancel()
-			s.trace("switchover to %s: %v", b.name, old.Switchover(ctx, b.name))
-		}
-		return end
-	}},
+	{"switch over", switchOver},
 	{"order a change of the primary by SQL", func(s *sim, g *group, rng *rand.Rand) func() {
 		b, procedure, end := g.standby(rng), pick(rng, []string{"switchover", "failover"}), func() {}
 		if procedure == "failover" && rng.IntN(4) > 0 { // otherwise it is refused
@@ -96,6 +82,27 @@ var faults = []fault{
 		next := s.groups[int(g.id)%len(s.groups)]
 		return s.separate(g.primary().name, next.primary().name)
 	}},
+}
+
+// switchOver orders a switchover. Half the time its target is cut off, before the order or during the drain,
+// and the operator gives up or waits until the primary does.
+func switchOver(s *sim, g *group, rng *rand.Rand) (end func()) {
+	p, b, end := g.primary(), g.standby(rng), func() {}
+	var old *ha.Node
+	if !p.inspect(func(n *node.Member) { old = n.HA() }) {
+		return end
+	}
+	fails := rng.IntN(2) == 0
+	ctx, cancel := context.WithTimeout(context.Background(), pick(rng, []time.Duration{time.Minute, between(rng, time.Millisecond, 5*time.Second)}))
+	defer cancel()
+	var order sync.WaitGroup
+	defer order.Wait()
+	order.Go(func() { s.trace("switchover to %s: %v", b.name, old.Switchover(ctx, b.name)) })
+	if fails {
+		time.Sleep(between(rng, 10*time.Microsecond, 200*time.Millisecond))
+		end = s.separate(p.name, b.name)
+	}
+	return end
 }
 
 // separate cuts the network between two processes.

@@ -21,7 +21,7 @@ var keyTables = []string{
 	fmt.Sprintf("INSERT INTO accounts SELECT i, 0 FROM generate_series(1, %d) i ON CONFLICT DO NOTHING", accounts),
 	"CREATE TABLE IF NOT EXISTS turns (turn bigint)",
 	"CREATE TABLE IF NOT EXISTS folders (id bigint PRIMARY KEY, name bigint UNIQUE, uses bigint)",
-	"CREATE TABLE IF NOT EXISTS files (id bigint PRIMARY KEY, folder bigint REFERENCES folders ON DELETE CASCADE, name bigint UNIQUE)",
+	"CREATE TABLE IF NOT EXISTS files (id bigint PRIMARY KEY, folder bigint REFERENCES folders ON DELETE CASCADE, name bigint UNIQUE, owner bigint REFERENCES accounts)",
 }
 
 // tokenNear draws one of the few tokens that are in demand while rows get ids near this one.
@@ -45,7 +45,7 @@ func filing(id int64, rng *rand.Rand) string {
 	name := rng.IntN(3)
 	switch rng.IntN(4) {
 	case 0:
-		return fmt.Sprintf("INSERT INTO files SELECT %d * 8 + name, id, %[1]d * 8 + name FROM folders", id)
+		return fmt.Sprintf("INSERT INTO files SELECT %d * 8 + name, id, %[1]d * 8 + name, 1 + name FROM folders", id)
 	case 1:
 		return fmt.Sprint("DELETE FROM folders WHERE name = ", name)
 	}
@@ -67,6 +67,20 @@ func credit(account, amount int) string {
 	return fmt.Sprintf("UPDATE accounts SET balance = balance + %d WHERE id = %d", amount, account)
 }
 
+// transferUnlocked moves an amount between two accounts that nobody else has locked, as a worker of a queue
+// does. It writes the balances that it has read, so the sum changes if the locks let another write through.
+func (w *workload) transferUnlocked(ctx context.Context, conn *pgconn.PgConn, rng *rand.Rand) {
+	rows, err := query(ctx, conn, fmt.Sprintf("BEGIN; SELECT id, balance FROM accounts WHERE id > %d ORDER BY id LIMIT 2 FOR UPDATE %s",
+		rng.IntN(accounts-1), pick(rng, []string{"NOWAIT", "SKIP LOCKED"})))
+	if err == nil && len(rows) == 2 {
+		const set = "UPDATE accounts SET balance = %s + %d WHERE id = %s; "
+		_, err = run(ctx, conn, fmt.Sprintf(set+set+"COMMIT", rows[0][1], -5, rows[0][0], rows[1][1], 5, rows[1][0]))
+	}
+	if err != nil || len(rows) < 2 {
+		rollBack(ctx, conn)
+	}
+}
+
 // deadlock transfers between two accounts in both directions at once. One transaction must then fail as a whole.
 func (w *workload) deadlock(ctx context.Context, conn *pgconn.PgConn, rng *rand.Rand) {
 	slowly := func(from, to int) work {
@@ -75,7 +89,11 @@ func (w *workload) deadlock(ctx context.Context, conn *pgconn.PgConn, rng *rand.
 		}
 	}
 	ids := rng.Perm(accounts)
-	defer w.beside(ctx, rng, slowly(1+ids[0], 1+ids[1]))()
+	other := slowly(1+ids[0], 1+ids[1])
+	if rng.IntN(2) == 0 { // as the victim, it runs again
+		other = statement(fmt.Sprintf("WITH taken AS (%s RETURNING id) %s + 0 * (SELECT id FROM taken)", credit(1+ids[0], -7), credit(1+ids[1], 7)))
+	}
+	defer w.beside(ctx, rng, other)()
 	slowly(1+ids[1], 1+ids[0])(ctx, conn, rng)
 }
 

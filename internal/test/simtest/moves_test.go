@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -74,6 +75,39 @@ func (w *workload) steerOnce(ctx context.Context, conn *pgconn.PgConn, rng *rand
 		}
 	}
 }
+
+// strikeMove starts a move, and lets a fault strike just when its driver sends one of the steps of the cutover.
+// These take milliseconds, so that a fault at a random time would seldom meet them.
+func (s *sim) strikeMove(rng *rand.Rand) {
+	step := pick(rng, []string{"helios.seal(", "helios.seal(", "helios.reads_off(", "helios.copy_stop("})
+	call := fmt.Sprintf("CALL helios.set_weight(1, %d)", 130+rng.IntN(40))
+	if s.shape.spare {
+		call = fmt.Sprintf("CALL helios.reshard(%d)", len(s.groups))
+	}
+	var operator sync.WaitGroup
+	defer operator.Wait()
+	operator.Go(func() { s.operate(s.routers[0].addr, call) })
+	if s.activity.stir(); !s.net.await(step, 10*time.Second) {
+		return
+	}
+	f := pick(rng, faults)
+	if rng.IntN(3) > 0 { // no other router takes the job over, so the shards must end the step themselves
+		f = crashRouters
+	}
+	s.trace("the driver sends %s", step)
+	s.suffer(f, pick(rng, s.groups), between(rng, 300*time.Millisecond, 5*time.Second), rng)
+}
+
+var crashRouters = fault{"crash all routers", func(s *sim, _ *group, _ *rand.Rand) func() {
+	for _, r := range s.routers {
+		r.kill()
+	}
+	return func() {
+		for _, r := range s.routers {
+			r.start()
+		}
+	}
+}}
 
 // awaitMoves returns an error while a reshard job runs. It first undoes what keeps jobs from ending.
 func (w *workload) awaitMoves(ctx context.Context, conn *pgconn.PgConn) error {

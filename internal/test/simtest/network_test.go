@@ -1,12 +1,14 @@
 package simtest
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -17,6 +19,8 @@ import (
 // machine lost its power still arrives; bytes sent into a partition wait for its end, as
 // TCP would send them again.
 type network struct {
+	awaited atomic.Pointer[awaitedText] // nil: no fault waits for a message
+
 	mu struct {
 		sync.Mutex
 		rng       *rand.Rand
@@ -60,6 +64,25 @@ func (n *network) isCut(a, b string) (cut bool, changed <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.mu.cut[[2]string{a, b}], n.mu.changed
+}
+
+// awaitedText is a part of a message that a fault waits for.
+type awaitedText struct {
+	text []byte
+	sent chan struct{} // unbuffered
+}
+
+// await reports whether a process sends a text within a time. One caller may wait at a time.
+func (n *network) await(text string, limit time.Duration) bool {
+	a := &awaitedText{text: []byte(text), sent: make(chan struct{})}
+	n.awaited.Store(a)
+	defer n.awaited.Store(nil)
+	select {
+	case <-a.sent:
+		return true
+	case <-time.After(limit):
+		return false
+	}
 }
 
 // delay is how long the next message takes: mostly little, at times much.
@@ -250,6 +273,9 @@ func (c *conn) RemoteAddr() net.Addr       { return c.remote }
 func (c *conn) Write(b []byte) (int, error) {
 	if !c.out.write(b) && c.in.endArrived() {
 		return 0, errReset
+	}
+	if a := c.host.net.awaited.Load(); a != nil && bytes.Contains(b, a.text) {
+		offer(a.sent)
 	}
 	return len(b), nil
 }

@@ -164,6 +164,12 @@ func (c *scenario) loseCommits(during func(), groups ...*group) {
 	for i := range groups {
 		c.promote(standbys[i])
 		primaries[i].powerOn()
+		if c.seed >= firstDisaster && c.rng.IntN(3) == 0 { // at the next start it must still have what it could not put aside
+			primaries[i].failWithin(1+c.rng.Int64N(4), "/lost")
+			time.Sleep(5 * time.Second)
+			primaries[i].powerOff()
+			primaries[i].powerOn()
+		}
 	}
 	c.reconnect(0) // a session that has lost commits gets 40001 once
 }
@@ -178,7 +184,10 @@ func (c *scenario) promote(m *machine) {
 		if n.LeaseValid() {
 			return nil
 		}
-		return n.Promote(ctx, true)
+		return c.w.do(ctx, m.sql, func(conn *pgconn.PgConn) error {
+			_, err := run(ctx, conn, "CALL helios.failover('"+m.name+"', allow_data_loss => true)")
+			return err
+		})
 	}) != nil {
 		c.t.FailNow()
 	}

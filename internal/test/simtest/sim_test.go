@@ -163,17 +163,26 @@ func (s *sim) run() {
 	s.startAll()
 	w := newWorkload(s)
 	if w.atRouter(30*time.Second, "the first start", w.create) == nil {
-		if s.rng.IntN(8) == 0 {
+		if s.rng.IntN(8) == 0 || s.shape.cascade && s.seed%8 == 1 {
 			s.trace("a load, then quiet for %v", quiet)
 			w.load()
 			time.Sleep(quiet)
+			s.replaceCascadingDisk()
 		}
 		if s.lacksMemory() {
 			s.restartWith(scarceTxBytes)
 		}
+		if s.searchesBlocks() && s.seed%16 == 8 {
+			for _, m := range s.machines() {
+				m.failWithin(1+stream(s.seed, 83).Int64N(40), spillFiles)
+			}
+		}
 		stop := w.start()
 		if s.tends() {
 			s.strikeUpkeep(stream(s.seed, 80))
+		}
+		if s.steers() {
+			s.strikeMove(stream(s.seed, 82))
 		}
 		s.inflict(upgrade)
 		s.trace("all faults have ended")
@@ -187,6 +196,17 @@ func (s *sim) run() {
 		w.check()
 	}
 	s.stopAll()
+}
+
+// replaceCascadingDisk makes the standby that follows another, if there is one, ask that for a base copy.
+func (s *sim) replaceCascadingDisk() {
+	for _, m := range s.machines() {
+		if m.upstream != "" {
+			m.powerOff()
+			m.newDisk()
+			m.powerOn()
+		}
+	}
 }
 
 // stopAll ends all processes, and waits for them.

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 )
 
 // tender is a loader whose tables the routers maintain by themselves. The first is placed by vector, and
@@ -156,4 +158,34 @@ func (l *tender) awaitUpkeep(ctx context.Context, conn *pgconn.PgConn) error {
 		time.Sleep(2 * time.Second)
 	}
 	return err
+}
+
+// outlastCells trains the first table anew under a snapshot, and waits until the routers have taken the former
+// cells off the map. The snapshot must then have the same rows, or be refused as too old.
+func (l *tender) outlastCells(ctx context.Context, conn *pgconn.PgConn) error {
+	if l.w.sim.seed%32 != 6 || shardproto.SnapshotKept > 5*time.Minute || l.tables[0].created != acked { // idle routers cost time
+		return nil
+	}
+	const digest = "SELECT count(*), sum(hashtext(t::text)) FROM tended0 t"
+	before, err := query(ctx, conn, "BEGIN ISOLATION LEVEL REPEATABLE READ; "+digest)
+	if err != nil {
+		return err
+	}
+	err = l.w.do(ctx, l.w.sim.routers[1].addr, func(conn *pgconn.PgConn) error { return l.w.call(ctx, conn, "train('tended0', 3)") })
+	if err != nil && codeOf(err) == "" { // a refusal, as for too few rows, leaves less to check
+		return err
+	}
+	for range 5 {
+		time.Sleep(shardproto.SnapshotKept/2 + upkeepRound/4)
+		after, err := query(ctx, conn, "SAVEPOINT s; "+digest)
+		if codeOf(err) == "72000" {
+			_, err = run(ctx, conn, "ROLLBACK TO s")
+		} else if err == nil && fmt.Sprint(after) != fmt.Sprint(before) {
+			l.w.sim.fail("one snapshot has the count and hash %v of tended0, and later %v", before, after)
+		}
+		if err != nil {
+			l.w.sim.fail("a read of an old snapshot: %v", err)
+		}
+	}
+	return nil
 }

@@ -44,14 +44,16 @@ type row struct {
 
 // workload writes rows and remembers what was said of each.
 type workload struct {
-	sim     *sim
-	host    *host
-	tables  []string // that hold the rows of writes
-	loader  loader
-	tended  tender
-	branch  brancher
-	running context.Context // ends when the clients are to stop
-	mu      struct {
+	sim      *sim
+	host     *host
+	tables   []string // that hold the rows of writes
+	loader   loader
+	tended   tender
+	branch   brancher
+	definer  definer
+	notifier notifier
+	running  context.Context // ends when the clients are to stop
+	mu       struct {
 		sync.Mutex
 		last   int64
 		writes []*write
@@ -65,7 +67,7 @@ type workload struct {
 func newWorkload(s *sim) *workload {
 	w := &workload{sim: s, host: s.net.host("client"), tables: []string{"keyed", "loose"}}
 	w.loader, w.tended.loader = loader{w: w, prefix: "vectors"}, loader{w: w, prefix: "tended"}
-	w.branch.w, w.mu.turns = w, map[string]bool{}
+	w.branch.w, w.definer.w, w.notifier.w, w.mu.turns = w, w, w, map[string]bool{}
 	if s.shape.sharded() {
 		w.tables = append(w.tables, "claims")
 	}
@@ -90,6 +92,7 @@ func (w *workload) connectTo(ctx context.Context, addr, database string) (*pgcon
 	}
 	c.Password, c.ConnectTimeout, c.Fallbacks = password, 3*time.Second, nil
 	c.DialFunc = func(ctx context.Context, _, addr string) (net.Conn, error) { return w.host.dial(ctx, addr) }
+	c.OnNotification = w.notifier.hear
 	c.OnPgError = func(_ *pgconn.PgConn, e *pgconn.PgError) bool {
 		if strings.HasPrefix(e.Code, "XX") {
 			w.sim.fail("a client got an internal error: %v", e)
@@ -252,6 +255,12 @@ func (w *workload) start() (stop func()) {
 	if s.branches() {
 		add(router, 3*time.Second, w.branch.workOnce)
 	}
+	if s.upgrades() {
+		add(router, 5*time.Second, w.definer.defineOnce)
+	}
+	if s.notifies() {
+		add(router, 100*time.Millisecond, w.notifier.notifyOnce)
+	}
 	if s.monitors() {
 		add(s.anyProcess, 2*time.Second, w.monitorOnce)
 	}
@@ -353,7 +362,9 @@ func (w *workload) writeOnce(ctx context.Context, conn *pgconn.PgConn, rng *rand
 
 // writeAcross mostly writes on several shards, by either kind of commit.
 func (w *workload) writeAcross(ctx context.Context, conn *pgconn.PgConn, rng *rand.Rand) {
-	switch rng.IntN(13) {
+	switch rng.IntN(14) {
+	case 13:
+		w.transferUnlocked(ctx, conn, rng)
 	case 12:
 		w.takeTurn(ctx, conn)
 	case 0:
