@@ -33,6 +33,9 @@ func (w *workload) check() {
 		_ = w.atRouter(time.Minute, "the check of the keys", w.checkKeys)
 		_ = w.atRouter(time.Minute, "the check of the loads", w.loader.check)
 		_ = w.atRouter(time.Minute, "the check of the columns", w.definer.check)
+		if s.decodes() {
+			_ = w.atRouter(2*time.Minute, "the check of the slot", w.checkSlot)
+		}
 		if s.notifies() {
 			_ = w.atRouter(time.Minute, "a notification", w.notifier.check)
 		}

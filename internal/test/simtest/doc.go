@@ -23,7 +23,7 @@
 //	8       a write to the files of a sort or of a large transaction fails
 //	10      nodes have too little transaction memory for some loads
 //	14      the cluster begins at the protocol version of an earlier release, which rises amid the faults,
-//	        and two clients alter one table at once
+//	        two clients alter one table at once, and a replication slot must have all inserts in the end
 //
 // With half of all seeds, a client reads the views of any process, in whatever state that is.
 //

@@ -243,18 +243,19 @@ func (s *sim) within(limit time.Duration, what string, try func(context.Context)
 	if os.Getenv("HELIOS_SEED") != "" { // while the last try still waits
 		defer time.AfterFunc(limit-time.Second, s.stacks).Stop()
 	}
-	for {
+	for before := error(nil); ; {
 		err := try(ctx)
 		if err == nil {
 			return nil
 		}
 		if ctx.Err() != nil {
-			s.fail("%s took longer than %v: %v", what, limit, err)
+			s.fail("%s took longer than %v: %v, and before that: %v", what, limit, err, before)
 			for _, g := range s.groups {
 				g.describe()
 			}
 			return err
 		}
+		before = err
 		_ = retry.Sleep(ctx, 50*time.Millisecond)
 	}
 }

@@ -190,6 +190,9 @@ func (w *workload) create(ctx context.Context, conn *pgconn.PgConn) error {
 	if w.sim.shape.sharded() {
 		statements = append(append(statements, keyTables...), "CREATE EXTENSION IF NOT EXISTS vector")
 	}
+	if w.sim.decodes() {
+		statements = append(statements, createSlot)
+	}
 	for _, sql := range statements {
 		if _, err := run(ctx, conn, sql); err != nil {
 			return err
