@@ -18,6 +18,8 @@ type Op struct {
 	// Moved marks the entry of an unchanged row that comes from another unit, where the same record deletes it.
 	// The row keeps what is cached of it, and does not count as written since calibration.
 	Moved bool
+	// Loaded marks an entry that is read from the store into a new index, so that no deletion hides it.
+	Loaded bool
 }
 
 // Meta begins the keys that are no entries: no unit has this number. The number of a list
@@ -46,6 +48,7 @@ type change struct {
 	rows    int             // that the owned lists had before
 	buried  []*row          // whose cached vectors go when the change is published
 	leaving map[string]*row // by primary key, the rows that a record with moves deletes
+	entries Entries         // nil until a backdated version needs the store
 }
 
 // Apply takes the changes of one record, all or, for the views there are, none.
@@ -65,6 +68,7 @@ func (x *Index) apply(ops []Op) (anew bool, err error) {
 		return false, nil
 	}
 	c := x.change()
+	defer c.closeVersions()
 	c.noteLeaving(ops)
 	for _, op := range ops {
 		if err := c.apply(op); err != nil {
@@ -148,31 +152,13 @@ func (c *change) apply(op Op) error {
 	case op.Erase:
 		c.erase(op, old)
 	case old != nil && op.Time < old.created:
-		if op.Time >= old.first {
-			return nil
-		}
-		known, err := c.rewrites(op)
-		if !known { // history that was copied in, not a version whose list has changed
-			c.v.floor = max(c.v.floor, old.created)
-		}
-		return err
-	case !op.Delete:
-		return c.put(op, old)
-	case old == nil: // an older version may still be copied in
-		old = tombstone(op.Key, op.Time)
-		c.x.mu.rows[old.key] = old
-		c.x.mu.graves = append(c.x.mu.graves, old)
+		return c.skipSuperseded(op, old)
+	case op.Delete:
+		c.delete(op, old)
 	default:
-		c.bury(old, op.Time)
+		return c.put(op, old)
 	}
 	return nil
-}
-
-// tombstone stands for a deleted row that is in no list.
-func tombstone(key []byte, at uint64) *row {
-	r := &row{key: string(key), created: at, first: at, moved: true}
-	r.deleted.Store(at)
-	return r
 }
 
 // erase removes a row, which may be nil, at all times. The same version may come back, with its unit.
@@ -196,17 +182,19 @@ func (c *change) put(op Op, old *row) error {
 	}
 	r := member{op.Time, number, k.square}.fill(newRow(op.Key))
 	l := c.own(number)
+	if old != nil {
+		if at := old.deleted.Load(); at != Never && (op.Time < at || op.Time == old.created) { // it is hidden too
+			r.deleted.Store(at)
+			c.x.mu.graves = append(c.x.mu.graves, r)
+			l.dead++
+		}
+	}
 	switch {
 	case old == nil:
 		c.count(op)
 	case op.Time == old.created: // the same version, in another list
 		r.first = old.first
 		c.x.room.hand(old, r)
-		if at := old.deleted.Load(); at != Never {
-			r.deleted.Store(at)
-			c.x.mu.graves = append(c.x.mu.graves, r)
-			l.dead++
-		}
 		c.move(old)
 	default:
 		r.first = old.first

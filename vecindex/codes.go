@@ -17,7 +17,8 @@ import (
 // is compared with the query itself. Codes that were read are kept if the list has the same
 // rows as when the reading began and no living one lacks its code.
 
-// Entries reads entries from the store.
+// Entries reads entries from the store. An owner that applies backdated versions also gives it the Entry
+// method of a [ListStore], for which [Index.Apply] opens it.
 type Entries interface {
 	// At gives the value that an entry got at a time, until the next call; ok is false if the
 	// store has none of that time.

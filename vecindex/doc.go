@@ -24,7 +24,7 @@
 //
 // # Files
 //
-//	state          index.go change.go gather.go lists.go state.go forget.go
+//	state          index.go change.go backdated.go gather.go lists.go state.go forget.go
 //	codes          coder.go codes.go finecode.go shape.go
 //	ranking lists  centres.go rank.go groups.go sieve.go product.go
 //	searching      search.go scan.go top.go border.go sparse.go

@@ -23,6 +23,9 @@ func (x *Index) Forget(horizon uint64) {
 	x.mu.Lock()
 	x.mu.graves = append(x.mu.graves, graves...)
 	x.mu.Unlock()
+	if len(gone) > 0 {
+		x.Since(horizon) // first, so that a backdated version asks the store for these deletions
+	}
 	numbers := map[uint32]bool{}
 	for some := range slices.Chunk(gone, forgetRows) {
 		x.unlist(some, numbers)
@@ -50,7 +53,6 @@ func (x *Index) sweep(numbers map[uint32]bool, horizon uint64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	c := x.change()
-	c.v.floor = max(c.v.floor, horizon)
 	rows := 0
 	for number := range numbers {
 		if rows >= forgetRows {

@@ -49,19 +49,24 @@ func (x *Index) publishGathered() {
 func (x *Index) published() *View { return x.view.Load() }
 
 // gather tells whether the ops of a record wait. Those do that are younger than all which Forget may
-// look at, cannot fail, and write to no ListStore; x.mu is held.
+// look at, come in order, cannot fail, and write to no ListStore; x.mu is held.
 func (x *Index) gather(ops []Op) bool {
-	g, newest := &x.gathered, x.published().newest
+	g, newest := &x.gathered, max(x.published().newest, x.published().floor)
 	if g.unread++; g.looked.Swap(false) {
 		g.unread = 0
 	}
 	if x.published().disk != nil || g.unread < gatherFrom || len(g.ops)+len(ops) > gatherOps {
 		return false
 	}
+	latest := newest
+	if len(g.ops) > 0 {
+		latest = g.ops[len(g.ops)-1].Time
+	}
 	for _, op := range ops {
-		if op.Time <= newest || op.Erase || op.Moved || IsMeta(op.Key) {
+		if op.Time <= newest || op.Time < latest || op.Erase || op.Moved || IsMeta(op.Key) {
 			return false
 		}
+		latest = op.Time
 		if _, _, ok := x.c.splitEntry(op.Value); !ok && !op.Delete {
 			return false
 		}

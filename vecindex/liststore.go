@@ -234,8 +234,11 @@ func (c *change) depart(r *row) {
 // in an evicted list and the op replaces it, it enters the list's rows in memory.
 func (c *change) newest(op Op) (*row, error) {
 	d := c.v.disk
-	if r := c.x.mu.rows[string(op.Key)]; r != nil || d == nil {
+	if r := c.x.mu.rows[string(op.Key)]; r != nil {
 		return r, nil
+	}
+	if d == nil {
+		return c.forgottenDeletion(op)
 	}
 	m, known := d.unstored[string(op.Key)]
 	if !known && (c.v.evicted > 0 || op.Time <= c.v.floor) { // above floor, no deletion is forgotten
@@ -274,14 +277,4 @@ func (m member) fill(r *row) *row {
 		r.deleted.Store(Never)
 	}
 	return r
-}
-
-// rewrites reports whether the store has the version that an op writes. Rows that come from a
-// ListStore do not know their history, so only this tells a late change of list from a copied version.
-func (c *change) rewrites(op Op) (bool, error) {
-	if c.v.disk == nil {
-		return false, nil
-	}
-	e, ok, err := c.v.disk.Entry(op.Key, op.Time)
-	return ok && e.Time == op.Time, err
 }

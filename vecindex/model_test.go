@@ -32,6 +32,8 @@ type model struct {
 
 func (m *model) apply(t *rapid.T, ops []Op) {
 	m.store()
+	defer func(f func()) { m.meanwhile = f }(m.meanwhile)
+	m.meanwhile = nil // Apply may read the store too, and no other writer runs then
 	if err := m.x.Apply(ops); err != nil {
 		t.Fatal(err)
 	}

@@ -190,6 +190,7 @@ func (n *node) restart() {
 		case IsMeta(op.Key):
 			meta = append(meta, op)
 		case !n.complete:
+			op.Loaded = true
 			entries = append(entries, op)
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/distance"
-	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/optional"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/threshold"
@@ -70,10 +69,8 @@ func (l *listStore) Entry(key []byte, at uint64) (op vecindex.Op, ok bool, err e
 		if l.lookup, err = l.store.Lookup(); err != nil {
 			return op, false, err
 		}
-		l.lookup.IgnoreMarked() // the index learns of those when they are resolved
 	}
-	v, ok, err := l.lookup.At(l.prefixed(key), hlc.Timestamp(min(at, uint64(hlc.Max))))
-	return vecindex.Op{Key: key, Value: v.Value, Time: uint64(v.Time), Delete: v.Tombstone}, ok, err
+	return appliedEntry(l.lookup, l.prefixed(key), at)
 }
 
 func (l *listStore) Scan(prefix []byte, f func(key, value []byte) error) error {

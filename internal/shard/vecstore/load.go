@@ -95,7 +95,7 @@ func (o *openIndex) loadRange(ctx context.Context, sn *storage.Snapshot, lo, hi 
 		buf = append(buf, v.Key[tablecodec.IndexPrefixBytes:]...)
 		value := len(buf)
 		buf = append(buf, v.Value...)
-		ops = append(ops, vecindex.Op{Key: buf[key:value:value], Value: buf[value:], Time: uint64(v.Time)})
+		ops = append(ops, vecindex.Op{Key: buf[key:value:value], Value: buf[value:], Time: uint64(v.Time), Loaded: true})
 		if len(ops) == loadBatch {
 			if err := o.index.Apply(ops); err != nil {
 				return err
@@ -123,7 +123,7 @@ func (o *openIndex) loadPrepared(store *storage.Store) error {
 	})
 }
 
-// storedEntries lets an index read back entries whose codes did not fit in the cache.
+// storedEntries lets an index read back entries whose codes did not fit in the cache, and forgotten deletions.
 type storedEntries struct {
 	*storage.Lookup
 	key []byte // buffer that starts with the index prefix
@@ -135,6 +135,19 @@ func (v *Indexes) storedEntries(oid catalog.StorageID) (vecindex.Entries, error)
 		return nil, err
 	}
 	return &storedEntries{l, tablecodec.IndexPrefix(oid)}, nil
+}
+
+// Entry is vecindex.ListStore.Entry for an index without stored lists.
+func (e *storedEntries) Entry(key []byte, at uint64) (vecindex.Op, bool, error) {
+	e.key = append(e.key[:tablecodec.IndexPrefixBytes], key...)
+	return appliedEntry(e.Lookup, e.key, at)
+}
+
+// appliedEntry returns the newest version of an entry at or below a time. The result points into key.
+func appliedEntry(l *storage.Lookup, key []byte, at uint64) (vecindex.Op, bool, error) {
+	l.IgnoreMarked() // the index learns of those when they are resolved
+	v, ok, err := l.At(key, hlc.Timestamp(min(at, uint64(hlc.Max))))
+	return vecindex.Op{Key: key[tablecodec.IndexPrefixBytes:], Value: v.Value, Time: uint64(v.Time), Delete: v.Tombstone}, ok, err
 }
 
 // At implements vecindex.Entries.

@@ -1,0 +1,93 @@
+package vecindex
+
+// A move, a backfill and a change of list write backdated versions, which may be older than others of their
+// row. An index remembers the deletions above its floor and asks the store for the others, so that such
+// a version never revives a deleted row.
+
+// versionReader is the Entry method of a ListStore. An index without one uses its Entries, if they have it.
+type versionReader interface {
+	Entry(key []byte, at uint64) (op Op, ok bool, err error)
+}
+
+// versions returns the reader of the store as it is before the change, or nil if there is none.
+func (c *change) versions() (versionReader, error) {
+	if c.v.disk != nil {
+		return c.v.disk, nil
+	}
+	if c.entries == nil && c.x.entries != nil {
+		entries, err := c.x.entries()
+		if err != nil {
+			return nil, err
+		}
+		c.entries = entries
+	}
+	reader, _ := c.entries.(versionReader)
+	return reader, nil
+}
+
+func (c *change) closeVersions() {
+	if c.entries != nil {
+		_ = c.entries.Close() // its reads have reported their errors
+	}
+}
+
+// forgottenDeletion returns the tombstone that hides an op's version, for an index that has all live rows in
+// memory and none with the op's key. It returns nil if there is none.
+func (c *change) forgottenDeletion(op Op) (*row, error) {
+	if op.Loaded || op.Erase || op.Time >= c.v.floor {
+		return nil, nil
+	}
+	store, err := c.versions()
+	if store == nil {
+		return nil, err
+	}
+	e, ok, err := store.Entry(op.Key, c.v.floor)
+	if err != nil || !ok || !e.Delete {
+		return nil, err
+	}
+	return tombstone(op.Key, e.Time), nil
+}
+
+// skipSuperseded handles a version that is older than its row's newest. One that the store has already only
+// changes its list, which the index may ignore. Any other is history that the index lacks, so the floor rises.
+func (c *change) skipSuperseded(op Op, newest *row) error {
+	known := op.Time >= newest.first || c.v.disk != nil // rows from a ListStore do not know their first version
+	if known && newest.created > c.v.floor {
+		store, err := c.versions()
+		if store != nil {
+			var e Op
+			e, known, err = store.Entry(op.Key, op.Time)
+			known = known && e.Time == op.Time
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if !known {
+		c.v.floor = max(c.v.floor, newest.created)
+	}
+	return nil
+}
+
+// delete ends a row, which may be nil or deleted already. The index keeps the key's latest deletion in
+// any case, because a version before it may still arrive.
+func (c *change) delete(op Op, old *row) {
+	latest, first := op.Time, op.Time
+	if old != nil {
+		before := old.deleted.Load()
+		if c.bury(old, op.Time); before == Never || before == op.Time {
+			return
+		}
+		latest, first = max(before, op.Time), old.first
+	}
+	r := tombstone(op.Key, latest)
+	r.first = first
+	c.x.mu.rows[r.key], c.x.mu.graves = r, append(c.x.mu.graves, r)
+}
+
+// tombstone stands for a deleted row that is in no list.
+func tombstone(key []byte, at uint64) *row {
+	r := &row{key: string(key), created: at, first: at, moved: true}
+	r.deleted.Store(at)
+	return r
+}
