@@ -2,8 +2,10 @@ package storage
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -22,6 +24,7 @@ const collectPauseMax = 20 * time.Millisecond
 // the horizon passes one of its versions, so Collect visits the keys with a version that no earlier
 // call has seen at or below its horizon, and reads only blocks that hold such versions. The first
 // call after Open that has a horizon reads everything. Backdated versions cost only their range of keys.
+// Calls must not overlap.
 func (s *Store) Collect(ctx context.Context, horizon hlc.Timestamp) (removed int, err error) {
 	if err := s.raiseHorizon(horizon); err != nil {
 		return 0, err
@@ -74,12 +77,21 @@ func (b *backdated) note(key []byte, ts hlc.Timestamp) {
 	b.exist = true
 }
 
+// mayPrecede reports whether one of the versions may be an older one of the same key as a physical key.
+func (b *backdated) mayPrecede(k []byte) bool {
+	n := split(k)
+	ts, _ := suffixTime(k[n:])
+	key := userKey(k[:n])
+	return b.exist && b.above < ts && bytes.Compare(b.first, key) <= 0 && bytes.Compare(key, b.last) <= 0
+}
+
 // collection is one pass of Collect over a range of keys.
 type collection struct {
 	store          *Store
 	above, horizon hlc.Timestamp // keys with a version above the one and at or below the other are swept
 	from, end      []byte        // physical keys; the next step begins at from, which is nil after the last
 	left           Changes       // versions above the horizon, for a later call
+	tombstones     [][]byte      // physical keys that the step removes after what they hide
 	done           bool
 	removed        int
 }
@@ -125,7 +137,7 @@ func (c *collection) step(ctx context.Context) (err error) {
 	b := s.db.NewBatch()
 	defer func() { err = errors.Join(err, b.Close(), s.closeIter(all)) }()
 
-	c.from = nil
+	c.from, c.tombstones = nil, c.tombstones[:0]
 	var prefix []byte
 	swept, keys := false, 0
 	for ok := recent.First(); ok; ok = recent.Next() {
@@ -152,10 +164,61 @@ func (c *collection) step(ctx context.Context) (err error) {
 	if err := recent.Error(); err != nil {
 		return err
 	}
-	return s.commitGC(ctx, b)
+	if err := s.commitGC(ctx, b); err != nil {
+		return err
+	}
+	for some := range slices.Chunk(c.tombstones, tombstonesPerLock) {
+		if err := c.removeTombstones(some); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-// sweepKey adds the deletions of one key's garbage to b.
+// tombstonesPerLock bounds how long the removal of tombstones stops the applier.
+var tombstonesPerLock = threshold.Of("storage.tombstonesPerLock", 128, 1, 8)
+
+// removeTombstones deletes tombstones, in ascending order, whose older versions are gone. It excludes the
+// applier, and spares those that hide a backdated version by now. The next Collect visits these keys again.
+func (c *collection) removeTombstones(tombstones [][]byte) (err error) {
+	s := c.store
+	s.apply.Lock()
+	defer s.apply.Unlock()
+	if tombstones, err = c.withoutHiding(tombstones); err != nil {
+		return err
+	}
+	b := s.db.NewBatch()
+	defer b.Close()
+	if err := c.remove(b, tombstones...); err != nil {
+		return err
+	}
+	size := b.Len()
+	if err := s.commit(b); err != nil {
+		return err
+	}
+	return s.apply.ramp.wrote(s.db, size)
+}
+
+// withoutHiding filters out the tombstones that have an older version. The apply lock must be held.
+func (c *collection) withoutHiding(tombstones [][]byte) ([][]byte, error) {
+	s := c.store
+	if !slices.ContainsFunc(tombstones, s.apply.backdated.mayPrecede) {
+		return tombstones, nil
+	}
+	it, err := s.newIter(pointRead)
+	if err != nil {
+		return nil, err
+	}
+	tombstones = slices.DeleteFunc(tombstones, func(k []byte) bool {
+		gone := !it.SeekPrefixGE(k) || !bytes.Equal(it.Key(), k) // with its unit, which may be coming back
+		spared := gone || it.Next()
+		err = cmp.Or(err, it.Error())
+		return spared
+	})
+	return tombstones, errors.Join(err, s.closeIter(it))
+}
+
+// sweepKey adds the deletions of one key's garbage to b, except that of a last tombstone.
 func (c *collection) sweepKey(it *cursor, prefix []byte, b *pebble.Batch) error {
 	w := sweep{b: b, overlays: c.store.overlays.Load()}
 	ok := it.Valid() && samePrefix(it.Key(), prefix) || it.SeekGE(prefix) // the last sweep may have ended here
@@ -169,7 +232,7 @@ func (c *collection) sweepKey(it *cursor, prefix []byte, b *pebble.Batch) error 
 		}
 	}
 	if grave := w.finish(); grave != nil && it.Error() == nil {
-		return c.remove(b, grave)
+		c.tombstones = append(c.tombstones, grave)
 	}
 	return it.Error()
 }

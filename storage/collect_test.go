@@ -3,6 +3,7 @@ package storage
 import (
 	"context"
 	"fmt"
+	"sync"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -188,5 +189,46 @@ func TestCollectBackdated(t *testing.T) {
 	})
 	if got := blocksRead(20, func(b *Batch) { b.PutVersion(Version{Key: []byte("entry"), Time: 10, WriteTime: 10}) }); got > whole/10 {
 		t.Errorf("a round after one backdated version read %d blocks, one over all rows %d", got, whole)
+	}
+}
+
+// interleaved is a context that runs a function when it is first asked for its error. A collection
+// asks between reading a step's keys and deleting their garbage.
+type interleaved struct {
+	context.Context
+	once func()
+}
+
+func (c interleaved) Err() error { c.once(); return nil }
+
+// TestCollectBesideBackdated: a tombstone that is about to be collected goes on hiding an older version
+// that a move writes just then. The next collection removes both.
+func TestCollectBesideBackdated(t *testing.T) {
+	s := openTest(t, vfs.NewMem())
+	defer closeTest(t, s)
+	write := func(lsn wal.LSN, versions ...Version) {
+		mustApply(t, s, lsn, Commit(20, batchOf(func(b *Batch) {
+			for _, v := range versions {
+				b.PutVersion(v)
+			}
+		})))
+	}
+	var deletions []Version
+	for _, key := range []string{"a", "b", "c"} {
+		deletions = append(deletions, Version{Key: []byte(key), Time: 10, Tombstone: true})
+	}
+	write(1, deletions...)
+	ctx := interleaved{t.Context(), sync.OnceFunc(func() {
+		write(2, Version{Key: []byte("a"), Time: 5}, deletions[0], Version{Key: []byte("c"), Time: 5}, deletions[2])
+	})}
+	for _, want := range []int{1, 4} {
+		if removed, err := s.Collect(ctx, 15); removed != want || err != nil {
+			t.Errorf("Collect removed %d (%v), want %d", removed, err, want)
+		}
+		for _, d := range deletions {
+			if v, ok, err := s.Newest(d.Key); ok && !v.Tombstone || err != nil {
+				t.Errorf("the deleted key %s has version %d (%v)", d.Key, v.Time, err)
+			}
+		}
 	}
 }
