@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -145,14 +144,12 @@ func (c *copier) fetch(ctx context.Context, client rpc.ReshardClient, fence *rpc
 	return g.Wait()
 }
 
-// fetchRange copies one range, and after an error resumes behind the last key that it received. It
+// fetchRange copies one range, and after an error resumes with the last key that it received. It
 // does not retry if the source is unavailable, because the tail has then ended too.
 func (c *copier) fetchRange(ctx context.Context, client rpc.ReshardClient, fence *rpc.Fence, r [2][]byte, queue chan batch) error {
-	var after []byte
+	var history historyBuffer
 	for tries := 0; ; tries++ {
-		var last bool
-		var err error
-		after, last, err = c.fetchStream(ctx, client, fence, r, after, queue)
+		last, err := c.fetchStream(ctx, client, fence, r, &history, queue)
 		if err == nil && last {
 			return nil
 		}
@@ -165,37 +162,33 @@ func (c *copier) fetchRange(ctx context.Context, client rpc.ReshardClient, fence
 	}
 }
 
-// fetchStream makes one Copy call. It returns the key after which to resume, and whether it
-// received the last chunk of the range.
-func (c *copier) fetchStream(ctx context.Context, client rpc.ReshardClient, fence *rpc.Fence, r [2][]byte, after []byte, queue chan batch) (resume []byte, last bool, err error) {
+// fetchStream makes one Copy call, and reports whether it received the last chunk of the range.
+func (c *copier) fetchStream(ctx context.Context, client rpc.ReshardClient, fence *rpc.Fence, r [2][]byte, history *historyBuffer, queue chan batch) (last bool, err error) {
 	stream, err := client.Copy(ctx, &rpc.CopyRequest{
-		Fence: fence, Range: &rpc.KeyRange{Start: r[0], End: r[1]}, ResumeAfter: after,
+		Fence: fence, Range: &rpc.KeyRange{Start: r[0], End: r[1]}, ResumeAfter: history.resume(),
 	})
 	if err != nil {
-		return after, false, err
+		return false, err
 	}
 	for {
 		chunk, err := stream.Recv()
 		if err == io.EOF {
-			return after, last, nil
+			return last, nil
 		}
 		if err != nil {
-			return after, false, err
+			return false, err
 		}
 		x, err := decodeChunk(chunk.GetChunk())
 		if err != nil {
-			return after, false, err
+			return false, err
 		}
 		if c.keys != nil {
 			for _, v := range x.versions {
 				c.keys[string(v.Key)] = struct{}{}
 			}
 		}
-		if err := c.enqueueThrottled(ctx, queue, x); err != nil {
-			return after, false, err
-		}
-		if k := chunk.GetChunk().GetLastKey(); len(k) > 0 {
-			after = slices.Clone(k)
+		if err := c.enqueueThrottled(ctx, queue, history.reorder(x, chunk.GetLast())); err != nil {
+			return false, err
 		}
 		last = chunk.GetLast()
 	}
@@ -206,6 +199,11 @@ type batch struct {
 	versions []storage.Version
 	bytes    int
 	end      uint64 // for the tail, the source LSN up to which the batch is complete
+}
+
+// add appends a version, and counts its size in a chunk.
+func (x *batch) add(v storage.Version) {
+	x.versions, x.bytes = append(x.versions, v), x.bytes+len(v.Key)+record.VersionHeadBytes+len(v.Value)
 }
 
 // cut removes and returns the first versions of x, at least one, that have about size bytes.
@@ -238,7 +236,7 @@ func decodeChunk(chunk *rpc.Chunk) (x batch, err error) {
 		if err != nil {
 			return x, err
 		}
-		x.versions, x.bytes = append(x.versions, v), x.bytes+len(k)+len(b)
+		x.add(v)
 	}
 	return x, nil
 }

@@ -8,6 +8,9 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
+// VersionHeadBytes is what AppendVersion writes before the value.
+const VersionHeadBytes = 8 + 8 + 1
+
 // AppendVersion appends the wire form of a row version, without its key: commit time u64, write
 // time u64, tombstone u8, value.
 func AppendVersion(b []byte, v storage.Version) []byte {
