@@ -119,7 +119,7 @@ func (d *dropping) storeInherited(ctx context.Context, lo, hi []byte) error {
 	var batch []storage.Version
 	size := 0
 	flush := func() error {
-		err := cmp.Or(ingest(ctx, d.s, batch, true), d.limit.Pay(ctx, size))
+		err := cmp.Or(ingest(ctx, d.s, batch, fromOverlay), d.limit.Pay(ctx, size))
 		batch, size = nil, 0
 		return err
 	}

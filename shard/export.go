@@ -34,18 +34,27 @@ func (s *Shard) ExportUnits(lo, hi []byte) *storage.Versions {
 // Rows of units that this shard has taken over by now are passed over: it has had all of them, and
 // what their former owner does to what it has left is of no concern.
 func (s *Shard) Ingest(ctx context.Context, versions []storage.Version) error {
-	return ingest(ctx, s, versions, false)
+	return ingest(ctx, s, versions, fromMove)
 }
 
-// ingest is Ingest; with local, the versions come from this shard and belong to its own units.
-func ingest(ctx context.Context, s *Shard, versions []storage.Version, local bool) error {
+// provenance says where ingested versions come from. Only those of a move belong to another shard's units.
+type provenance int
+
+const (
+	fromMove provenance = iota
+	fromBackup
+	fromOverlay // a branch stores the rows that it has been reading all along
+)
+
+// ingest is Ingest for versions of any provenance.
+func ingest(ctx context.Context, s *Shard, versions []storage.Version, from provenance) error {
 	if err := awaitStorage(ctx, s, versions); err != nil {
 		return err
 	}
 	id := txn.ID(s.txids.Add(1))
 	release := func() { s.locks.Release(id) }
 	err := s.shareTables(ctx, id, tablesIn(versions))
-	a := arrival{s: s, local: local, units: unitSet{}, postings: copiedPostings{locker: id}}
+	a := arrival{s: s, from: from, units: unitSet{}, postings: copiedPostings{locker: id}}
 	if err == nil {
 		err = a.takeAll(ctx, versions)
 	}
@@ -96,7 +105,7 @@ type arrival struct {
 	s     *Shard
 	b     storage.Batch
 	units unitSet // of its rows: another shard's
-	local bool    // see ingest
+	from  provenance
 
 	postings copiedPostings
 	vectors  vecstore.Arrivals
@@ -172,7 +181,7 @@ func (a *arrival) take(ctx context.Context, v storage.Version) error {
 		if err != nil {
 			return err
 		}
-		if t.Placer.Spread() && !a.local {
+		if t.Placer.Spread() && a.from == fromMove {
 			if a.s.answersFor(t, tablecodec.UnitOfRowKey(v.Key)) {
 				return nil
 			}
@@ -234,6 +243,9 @@ func (a *arrival) entries(ctx context.Context, t *table, v storage.Version) erro
 	for _, e := range entries {
 		var value []byte
 		if e.Index.IsVector() {
+			if _, inherited := a.s.store().OverlayOf(e.Key); a.from == fromOverlay && !inherited {
+				continue // the branch's own index has the entry, or has deleted it and perhaps collected the tombstone
+			}
 			if value, err = a.vectors.Place(ctx, a.s.vectors, t.Table, e, v, row); err != nil {
 				return err
 			}

@@ -198,6 +198,11 @@ func (s *Shard) Collect() { s.collector.round(s, true) }
 func (s *Shard) garbageHorizon() hlc.Timestamp {
 	serving := s.pipeline.Serving() == nil
 	horizon := s.Visible()
+	if !serving || s.Applied() < s.log.End() {
+		// The next record may rewrite an index entry that the last ones have deleted. However long it
+		// takes to commit or arrive, their tombstones must stay to hide it.
+		horizon = hlc.At(max(0, horizon.Millis()-horizonBehind), 0)
+	}
 	if serving {
 		horizon = min(horizon, pinnedHorizon(s))
 	}

@@ -164,7 +164,7 @@ func TestStandbyCleansUp(t *testing.T) {
 		for i := range 100 {
 			var b storage.Batch
 			b.Put(key, value)
-			times = append(times, hlc.At(int64(i+1)*1000, 0))
+			times = append(times, hlc.At(int64(i+1)*horizonBehind/2, 0))
 			var err error
 			end, err = s.log.Append(1, wal.TypeTxn, 0, 0, func(wal.LSN) (uint64, []byte, error) { return uint64(times[i]), b.Encode(), nil })
 			if err != nil {
@@ -204,10 +204,10 @@ func TestStandbyCleansUp(t *testing.T) {
 		if start := s.log.Start(); start == 0 {
 			t.Errorf("all of the log to %v is kept", end)
 		}
-		s.SetClosed(times[99], end, hlc.At(1e6, 0)) // ahead of what is applied here
+		s.SetClosed(times[99], end, hlc.At(200*horizonBehind, 0)) // ahead of what is applied here
 		time.Sleep(collectEvery + 2*time.Second)
-		if got := s.store().Horizon(); got != times[99] {
-			t.Errorf("the horizon is %v, above what is applied, %v", got, times[99])
+		if got := s.store().Horizon(); got != times[97] {
+			t.Errorf("the horizon is %v, want a minute below what is applied, %v", got, times[97])
 		}
 	})
 }

@@ -95,7 +95,7 @@ func (r *restoring) table(ctx context.Context, cat *catalog.Catalog, rel *catalo
 	if keyless.Rows > 0 {
 		damage = append(damage, keyless)
 	}
-	return damage, ingest(ctx, r.e.Shard, r.versions, true)
+	return damage, ingest(ctx, r.e.Shard, r.versions, fromBackup)
 }
 
 func (r *restoring) globalIndexes(ctx context.Context, cat *catalog.Catalog, rel *catalog.Relation) (list []globalIndex, err error) {

@@ -101,8 +101,9 @@ func (s vectorHost) LogDrop(ctx context.Context, lo, hi []byte) error {
 // newer version. Under the log latch, LogOps omits the ops of units that were dropped after since:
 // their entries would outlive the rows.
 func (s vectorHost) LogOps(ctx context.Context, t *tablecodec.Table, x *tablecodec.Index, ops []vecindex.Op, since hlc.Timestamp) error {
-	if len(ops) == 0 {
-		return nil
+	ops, checked, err := s.stillCurrent(t, ops)
+	if err != nil || len(ops) == 0 {
+		return err
 	}
 	var b storage.Batch
 	units := unitSet{}
@@ -125,7 +126,10 @@ func (s vectorHost) LogOps(ctx context.Context, t *tablecodec.Table, x *tablecod
 	}
 	gone := unitSet{}
 	var last hlc.Timestamp
-	_, err := s.pipeline.Log(ctx, wal.TypeIngest, func(hlc.Timestamp) ([]byte, error) {
+	_, err = s.pipeline.Log(ctx, wal.TypeIngest, func(ts hlc.Timestamp) ([]byte, error) {
+		if ts.Millis()-checked.Millis() > horizonBehind/2 {
+			return nil, errOutdated
+		}
 		for u := range units {
 			if at := s.mu.dropped[u]; at > since {
 				gone[u], last = struct{}{}, max(last, at)
@@ -136,6 +140,12 @@ func (s vectorHost) LogOps(ctx context.Context, t *tablecodec.Table, x *tablecod
 		}
 		return b.Encode(), nil
 	})
+	if errors.Is(err, errOutdated) {
+		if err := s.pipeline.RaiseCeiling(ctx); err != nil { // so that the store has all that is logged by now
+			return err
+		}
+		return s.LogOps(ctx, t, x, ops, since)
+	}
 	if !errors.Is(err, errDropped) {
 		return err
 	}
@@ -149,6 +159,38 @@ func (s vectorHost) LogOps(ctx context.Context, t *tablecodec.Table, x *tablecod
 	})
 	return s.LogOps(ctx, t, x, left, since)
 }
+
+// stillCurrent returns the ops whose rows had not changed by checked. A node may have collected the tombstone
+// that such a change has left, and the op would then revive the entry (T21).
+func (s vectorHost) stillCurrent(t *tablecodec.Table, ops []vecindex.Op) (current []vecindex.Op, checked hlc.Timestamp, err error) {
+	s.PauseApply()() // the index may have had a row before the store
+	checked = s.Visible()
+	rows, err := s.store().Lookup()
+	if err != nil {
+		return nil, 0, err
+	}
+	defer rows.Close() // its reads report their errors
+	rows.Summaries(storage.AnyLayout)
+	key := tablecodec.TablePrefix(t.Rel.StorageID())
+	prefix := len(key)
+	for _, op := range ops {
+		if op.Time != 0 && !vecindex.IsMeta(op.Key) {
+			key = append(key[:prefix], op.Key...)
+			v, ok, err := rows.At(key, hlc.Max)
+			if err != nil {
+				return nil, 0, err
+			}
+			if !ok || uint64(v.Time) > op.Time {
+				continue
+			}
+		}
+		current = append(current, op)
+	}
+	return current, checked, nil
+}
+
+// errOutdated aborts a record whose rows were read too long ago.
+var errOutdated = errors.New("the rows may have changed")
 
 // errDropped aborts a record that has index entries for dropped units.
 var errDropped = errors.New("the units were dropped")

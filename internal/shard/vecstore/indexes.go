@@ -83,7 +83,7 @@ type Host interface {
 	// PauseApply stops the applier between two records until resume is called.
 	PauseApply() (resume func())
 	// LogOps logs changes to an index and waits until they are applied. The caller computed them
-	// from rows read at or after since; the host omits those of units that it has dropped since.
+	// from rows read at or after since; the host omits those of rows that have changed or gone since.
 	LogOps(ctx context.Context, t *tablecodec.Table, x *tablecodec.Index, ops []vecindex.Op, since hlc.Timestamp) error
 	// LogDrop logs the removal of a key range and waits until it is applied.
 	LogDrop(ctx context.Context, lo, hi []byte) error

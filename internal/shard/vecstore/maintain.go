@@ -1,9 +1,11 @@
 package vecstore
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
@@ -143,6 +145,7 @@ func (v *Indexes) maintainIndex(ctx context.Context, t *tablecodec.Table, x *tab
 		return nil
 	}
 	o := v.open(x.StorageID(), x.Shape)
+	var previous []vecindex.Op
 	for range stepsPerPass {
 		if v.host.Serving() != nil {
 			return nil
@@ -151,7 +154,11 @@ func (v *Indexes) maintainIndex(ctx context.Context, t *tablecodec.Table, x *tab
 			if o.arrivals.Load() > 0 {
 				return vecindex.Work{}, false, nil
 			}
-			return ix.Work(load)
+			w, ok, err := ix.Work(load)
+			// The host omits the entries of rows that are being dropped, so the same step may come again.
+			repeated := len(w.Ops) > 0 && slices.EqualFunc(w.Ops, previous, sameWrite)
+			previous = w.Ops
+			return w, ok && !repeated, err
 		})
 		if err != nil || !more {
 			return err
@@ -159,6 +166,10 @@ func (v *Indexes) maintainIndex(ctx context.Context, t *tablecodec.Table, x *tab
 	}
 	v.Wake() // steps may remain
 	return nil
+}
+
+func sameWrite(a, b vecindex.Op) bool {
+	return a.Time == b.Time && bytes.Equal(a.Key, b.Key) && bytes.Equal(a.Value, b.Value)
 }
 
 // reorganize plans one step and logs it. It reports false if there was none.
