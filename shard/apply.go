@@ -424,7 +424,8 @@ func (s *Shard) keepCatalog() {
 
 func (s *Shard) prepareChange(p record.Txn, ts hlc.Timestamp) change {
 	b := p.Batch
-	return change{effect: storage.Prepare(p.GID, ts, b), vectors: func() error { s.vectors.Prepare(p.GID, b); return nil }, after: func() error {
+	effect := storage.Prepare(p.GID, ts, b).Replacing(s.txns.Replaceable(p.GID))
+	return change{effect: effect, vectors: func() error { s.vectors.Prepare(p.GID, b); return nil }, after: func() error {
 		s.txns.ApplyPrepareLocked(p.GID, ts, b)
 		return nil
 	}}

@@ -205,6 +205,9 @@ func (t *Tx) logParts(client context.Context, gid string) (done func(), parts in
 			b.Stage()
 		}
 		part := record.Prepared{GID: record.PartGID(gid, parts), TxID: uint64(t.tx.ID), Batch: b.Encode()}
+		if err := t.e.txns.AwaitInheritedParts(client, part.Batch); err != nil { // the client cannot cancel Prepare
+			return err
+		}
 		_, err := t.e.txns.Prepare(t.e.ctx, part, func(bool) error { return t.mayCommit() })
 		if err == nil || types.CodeOf(err) == "40003" {
 			parts++

@@ -23,6 +23,8 @@ type relocked struct {
 
 // relock takes the locks of unresolved prepared transactions before anyone else can: first those
 // of tables, then those of the rows that they wrote, then those of rows that they only locked.
+// The rows of orphaned parts come last and may fail: those lack their table locks, so a later transaction
+// that locked a whole table can have the same rows.
 func (s *Shard) relock(ctx context.Context) error {
 	owners := map[string]*relocked{}
 	var locking []string // the names of what holds locks beside those of its writes
@@ -52,8 +54,11 @@ func (s *Shard) relock(ctx context.Context) error {
 			return err
 		}
 	}
+	var orphans []string
 	err = s.store().Prepared(func(p storage.Prepared) error {
-		if err := s.relockRows(ctx, owners[record.WholeGID(p.GID)], p); err != nil {
+		if s.txns.Orphaned(p.GID) {
+			orphans = append(orphans, p.GID)
+		} else if err := s.relockRows(ctx, owners[record.WholeGID(p.GID)], p); err != nil {
 			return fmt.Errorf("lock a row that %q has written: %w", p.GID, err)
 		}
 		return nil
@@ -74,6 +79,15 @@ func (s *Shard) relock(ctx context.Context) error {
 			if _, err := s.regain(ctx, o, gid, l); err != nil {
 				return err
 			}
+		}
+	}
+	for _, gid := range orphans {
+		p, _, err := s.store().PreparedAs(gid)
+		if err == nil {
+			err = s.relockRows(ctx, owners[record.WholeGID(gid)], p)
+		}
+		if err != nil && types.CodeOf(err) != "55P03" {
+			return err
 		}
 	}
 	return nil

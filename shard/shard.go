@@ -232,6 +232,7 @@ func connectParts(s *Shard) {
 		ForgettableLocked: s.forgettable, OldestSnapshotLocked: s.oldestSnapshot,
 		RemovedLocked: func(id twophase.ShardID) bool { return s.mu.roster.lacks(id) },
 		EarlyRelease:  earlyRelease{s.locks, s.store, s.Catalog}.plan,
+		IntentAt:      func(key []byte) (storage.Intent, bool, error) { return s.store().IntentAt(key) },
 		OpenLocked:    func(transaction string) bool { return s.mu.open[transaction] != nil },
 	})
 }

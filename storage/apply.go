@@ -23,6 +23,7 @@ type Effect struct {
 
 	summarizer Summarizer
 	derived    *Batch
+	abandoned  *func(gid string) bool // a pointer keeps Effect comparable, as it was released
 }
 
 type effectKind uint8
@@ -289,10 +290,12 @@ var preparedBytesMin = threshold.Of("storage.preparedBytesMin", 32<<10, 256, 8<<
 // writeIntent adds an intent. A large record's values go out of line now, so that they are written
 // once. Others do when they commit, so that readers find them by their commit time.
 func writeIntent(b *writer, there *intents, eff Effect, op Op) (err error) {
-	if _, found, err := there.find(op.Key); err != nil {
+	stored, found, err := there.find(op.Key)
+	if found {
+		err = b.replaceIntent(eff, op.Key, stored)
+	}
+	if err != nil {
 		return err
-	} else if found {
-		return fmt.Errorf("%w: key %x", ErrIntent, op.Key)
 	}
 	var s stub
 	if b.bulk || eff.brings(preparedBytesMin) {
@@ -380,6 +383,9 @@ func resolveIntent(b *writer, there *intents, eff Effect, key []byte, spanned bo
 	value, found, err := there.find(key)
 	if err != nil || !found { // cleaned up with its range
 		return err
+	}
+	if eff.time == 0 && isForeign(eff.gid, key, value) {
+		return b.Set(there.key, value, nil) // again, because a span may cover it
 	}
 	if !spanned {
 		if err := b.Delete(there.key, nil); err != nil {

@@ -59,7 +59,7 @@ func (f *Frozen) Intents(wanted func(key []byte) bool, take func(Intent)) (err e
 			if op.Kind != opIntent || !wanted(op.Key) {
 				continue
 			}
-			if err := f.intent(op.Key, take); err != nil {
+			if err := f.intent(string(userKey(it.Key())), op.Key, take); err != nil {
 				return err
 			}
 		}
@@ -67,13 +67,13 @@ func (f *Frozen) Intents(wanted func(key []byte) bool, take func(Intent)) (err e
 	return it.Error()
 }
 
-func (f *Frozen) intent(key []byte, take func(Intent)) error {
+func (f *Frozen) intent(gid string, key []byte, take func(Intent)) error {
 	it, err := f.newIter(pointRead)
 	if err != nil {
 		return err
 	}
 	in, ok, err := it.intentAt(slices.Clone(key))
-	if ok { // else its table was dropped
+	if ok && in.GID == gid { // else its table was dropped, or it was replaced
 		take(in)
 	}
 	return errors.Join(err, it.Close())

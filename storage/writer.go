@@ -17,6 +17,7 @@ type writer struct {
 	staged     *stagedBatch // the same for a staged batch
 	unstaged   *Batch       // the staged batch that it resolves, if any
 	intents    *Batch       // lists the keys whose intents it writes or removes, if any
+	replaced   string       // the last abandoned transaction whose intent it replaces, if any
 
 	bulk bool        // out-of-line values go to held instead of the batch
 	held []heldValue // they alias the effect's batch

@@ -62,6 +62,9 @@ func (t *Table) loadDecisions(store *storage.Store) error {
 // coordinator's own rows, the decision and the participants. The caller holds the log latch and must
 // append the record. It fails if the transaction has been aborted as abandoned.
 func (t *Table) CommitLocked(ts hlc.Timestamp, gid string, participants []twophase.ShardID, rows storage.Batch) ([]byte, error) {
+	if t.inParts[gid].aborted {
+		return nil, errAbandoned()
+	}
 	payload, err := t.decideLocked(ts, record.Decision{GID: gid, State: twophase.Committed, Participants: participants}, rows)
 	if errors.Is(err, errDecided) {
 		return nil, errAbandoned()
@@ -93,13 +96,13 @@ func outcomeOf(state twophase.State, ts hlc.Timestamp) twophase.Outcome {
 	return twophase.Outcome{State: state, Time: ts}
 }
 
-// abortedLocked reports whether a participant that waited too long has had a transaction aborted. A
+// abortedLocked reports whether a transaction has been aborted, by its router or as abandoned. A
 // decision in flight counts, because it precedes any later record in the log. It can only be an abort:
 // a commit follows the transaction's last PREPARE record.
 func (t *Table) abortedLocked(gid string) bool {
 	_, deciding := t.deciding[gid]
 	deciding = deciding && !seeded("T29 an abort in flight refuses a PREPARE")
-	return deciding || t.decided[gid].outcome.State == twophase.Aborted
+	return deciding || t.inParts[gid].aborted || t.decided[gid].outcome.State == twophase.Aborted
 }
 
 // logDecision logs a decision without rows. check runs under the log latch, and may refuse.

@@ -16,8 +16,12 @@ import (
 // A shard also answers "undecided" or "aborted" for a commit that it has forgotten, which it may do once this
 // shard has resolved it. So Lookup looks for that resolution again after such an answer (T13).
 func (t *Table) Lookup(ctx context.Context, p Preparation, at hlc.Timestamp) (twophase.Outcome, error) {
+	orphan := record.WholeGID(p.GID) != p.GID && t.orphanedOnPrimary(p.GID) // first, since its abort ends that
 	if o, ok := t.Resolved(p); ok {
 		return o, nil
+	}
+	if orphan {
+		return twophase.Outcome{State: twophase.Aborted}, nil
 	}
 	o, remote, err := t.askDeciders(ctx, record.WholeGID(p.GID), at)
 	if err != nil || o.State == twophase.Committed || seeded("T13 a reader looks for the resolution again") {

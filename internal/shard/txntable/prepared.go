@@ -65,6 +65,9 @@ func (t *Table) Prepare(ctx context.Context, p record.Prepared, check func(named
 	if err := commit.Fits(payload); err != nil {
 		return 0, err
 	}
+	if err := t.AwaitInheritedParts(ctx, p.Batch); err != nil {
+		return 0, err
+	}
 	client, _ := twophase.ParseGID(p.GID)
 	named := record.WholeGID(p.GID) == p.GID && client.Own() && client.Owner == t.o.ID
 	return t.o.Pipeline.Commit(ctx, commit.Header{Type: wal.TypePrepare, TxID: p.TxID}, func(hlc.Timestamp) ([]byte, error) {
@@ -120,11 +123,17 @@ func (t *Table) Relock(p storage.Prepared, locks txn.ID) {
 	t.o.Mu.Lock()
 	defer t.o.Mu.Unlock()
 	t.prepared.put(p.GID, stored)
+	if record.WholeGID(p.GID) != p.GID {
+		t.prepared.inherited[p.GID] = true
+	}
 }
 
 func storedTx(p storage.Prepared) *preparedTx {
 	return &preparedTx{time: p.Time, since: time.Now(), written: boundsOf(p.GID, slices.Values(p.Keys))}
 }
+
+// claim is the state of a transaction that is being logged in parts.
+type claim struct{ aborted bool }
 
 // Claim reserves a GID for a transaction that is logged in parts. Until done is called, nobody else
 // can use the GID or abort the transaction as abandoned.
@@ -134,7 +143,7 @@ func (t *Table) Claim(gid string) (done func(), err error) {
 	if err := t.UnusedLocked(gid); err != nil {
 		return func() {}, err
 	}
-	t.inParts[gid] = struct{}{}
+	t.inParts[gid] = claim{}
 	return func() {
 		t.o.Mu.Lock()
 		defer t.o.Mu.Unlock()
@@ -190,7 +199,7 @@ func (t *Table) resolve(ctx context.Context, gid string, o twophase.Outcome, ear
 	var parts []string
 	var whole bool
 	find := func() error {
-		if parts, whole = t.partsOf(gid); len(parts) == 0 && !whole {
+		if parts, whole = t.beginResolve(gid, o); len(parts) == 0 && !whole {
 			return ErrNotPrepared(gid)
 		}
 		return nil
@@ -212,11 +221,15 @@ func (t *Table) resolve(ctx context.Context, gid string, o twophase.Outcome, ear
 	return t.resolvePart(ctx, gid, o, early && len(parts) == 0)
 }
 
-// partsOf lists the prepared parts of a transaction in order, and reports whether it is also
-// prepared under its own GID.
-func (t *Table) partsOf(gid string) (parts []string, whole bool) {
+// beginResolve lists the prepared parts of a transaction in order, and reports whether it is also
+// prepared under its own GID. An abort also stops a session that is still logging parts, because
+// resolving the listed ones releases all of its locks.
+func (t *Table) beginResolve(gid string, o twophase.Outcome) (parts []string, whole bool) {
 	t.o.Mu.Lock()
 	defer t.o.Mu.Unlock()
+	if _, claimed := t.inParts[gid]; claimed && o.State == twophase.Aborted {
+		t.inParts[gid] = claim{aborted: true}
+	}
 	for _, name := range t.prepared.byWhole[gid] {
 		if name != gid {
 			parts = append(parts, name)
@@ -240,6 +253,9 @@ func (t *Table) resolvePart(ctx context.Context, gid string, o twophase.Outcome,
 			return true, nil
 		case p.resolving || !p.applied():
 			return false, nil
+		}
+		if t.orphanedLocked(gid) {
+			o = twophase.Outcome{State: twophase.Aborted} // if it has committed elsewhere, the rest is lost (T16)
 		}
 		p.resolving, prepared, locks = true, Preparation{gid, p.time}, p.locks
 		return true, nil

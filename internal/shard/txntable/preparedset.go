@@ -18,6 +18,9 @@ type preparedSet struct {
 	byLocks multimap[txn.ID]       // the same by the owner of their locks
 	byName  multimap[string]       // the GIDs that this shard coordinates for clients, by the client's name
 
+	inherited map[string]bool // the parts in all that an earlier term has logged
+	partial   map[string]bool // the transactions of which all has nothing but parts
+
 	// Routers' transactions are few and change all the time, and clients' are the opposite.
 	routers, clients preparedGroup
 }
@@ -36,6 +39,7 @@ func (m multimap[K]) remove(key K, name string) {
 func newPreparedSet(shard twophase.ShardID) preparedSet {
 	return preparedSet{
 		shard: shard, all: map[string]*preparedTx{}, byWhole: multimap[string]{}, byLocks: multimap[txn.ID]{}, byName: multimap[string]{},
+		inherited: map[string]bool{}, partial: map[string]bool{},
 		routers: preparedGroup{applied: map[string]*preparedTx{}}, clients: preparedGroup{applied: map[string]*preparedTx{}},
 	}
 }
@@ -50,6 +54,7 @@ func (s *preparedSet) put(name string, p *preparedTx) {
 	}
 	s.all[name] = p
 	s.byWhole.add(whole, name)
+	s.notePartial(whole)
 	if p.locks != 0 {
 		s.byLocks.add(p.locks, name)
 	}
@@ -69,7 +74,9 @@ func (s *preparedSet) remove(name string) *preparedTx {
 		return nil
 	}
 	delete(s.all, name)
+	delete(s.inherited, name)
 	s.byWhole.remove(record.WholeGID(name), name)
+	s.notePartial(record.WholeGID(name))
 	s.byLocks.remove(p.locks, name)
 	if p.clientName != nil {
 		s.byName.remove(*p.clientName, name)
@@ -78,6 +85,14 @@ func (s *preparedSet) remove(name string) *preparedTx {
 		s.groupOf(p).set(name, nil)
 	}
 	return p
+}
+
+func (s *preparedSet) notePartial(gid string) {
+	if s.all[gid] == nil && s.has(gid) {
+		s.partial[gid] = true
+	} else {
+		delete(s.partial, gid)
+	}
 }
 
 func (s *preparedSet) groupOf(p *preparedTx) *preparedGroup {

@@ -44,6 +44,8 @@ type Options struct {
 	Peers    Peers // nil if the shard is a cluster of its own
 	Logger   *slog.Logger
 
+	// IntentAt is that method of the shard's current store.
+	IntentAt func(key []byte) (storage.Intent, bool, error)
 	// ForgettableLocked returns the greatest commit timestamp whose intents no reader on any shard
 	// can meet any more, once all participants have resolved them.
 	ForgettableLocked func() hlc.Timestamp
@@ -66,7 +68,7 @@ type Table struct {
 
 	// Guarded by Options.Mu.
 	prepared    preparedSet
-	inParts     map[string]struct{} // transactions that this node is logging in parts
+	inParts     map[string]claim    // transactions that this node is logging in parts
 	deciding    map[string]struct{} // transactions whose decision is in flight
 	applying    string              // the transaction whose decision is being applied
 	decided     map[string]decision
@@ -79,7 +81,7 @@ type Table struct {
 // New returns an empty table. It needs LoadLocked before use.
 func New(o Options) *Table {
 	return &Table{
-		o: o, prepared: newPreparedSet(o.ID), inParts: map[string]struct{}{}, deciding: map[string]struct{}{},
+		o: o, prepared: newPreparedSet(o.ID), inParts: map[string]claim{}, deciding: map[string]struct{}{},
 		decided: map[string]decision{}, running: map[string]time.Time{}, fenced: map[uint64]struct{}{},
 	}
 }

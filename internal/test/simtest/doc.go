@@ -22,6 +22,7 @@
 //	6       every other time, a snapshot outlasts the cells that it reads
 //	8       a write to the files of a sort or of a large transaction fails
 //	10      nodes have too little transaction memory for some loads
+//	12      the primaries lose power between the parts of a large commit
 //	14      the cluster begins at the protocol version of an earlier release, which rises amid the faults,
 //	        two clients alter one table at once, and a replication slot must have all inserts in the end
 //

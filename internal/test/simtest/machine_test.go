@@ -87,6 +87,9 @@ func (m *machine) powerOn() {
 	if m.sim.shape.sharded() { // its loads make a file of each part
 		l.inParts = pick(m.mu.rng, []int64{0, 0, 0, 0, 1 << 10, 4 << 10, 16 << 10})
 	}
+	if m.sim.failsBetweenParts() {
+		l.inParts = max(l.inParts, 4<<10)
+	}
 	m.mu.life = l
 	m.sim.trace("%s: power on", m.name)
 	m.lives.Go(func() { m.live(l) })

@@ -89,12 +89,12 @@ func (s *sim) relative(_ []string, a slog.Attr) slog.Attr {
 
 func (s *sim) now() string { return fmt.Sprintf("%.4f", time.Since(s.began).Seconds()) }
 
-// logWriter prints the log of all processes, and fails the run for a panic that one has recovered from.
-// It also tells when a router has begun to change a table's cells.
+// logWriter prints the log of all processes, and fails the run for a panic that one has recovered from, or for a
+// second intent on a key. It also tells when a router has begun to change a table's cells.
 type logWriter struct{ sim *sim }
 
 func (w logWriter) Write(b []byte) (int, error) {
-	if bytes.Contains(b, []byte("panic")) {
+	if bytes.Contains(b, []byte("panic")) || bytes.Contains(b, []byte("replacing intents")) {
 		w.sim.fail("%s", bytes.TrimSpace(b))
 		return len(b), nil
 	}
@@ -183,6 +183,9 @@ func (s *sim) run() {
 		}
 		if s.steers() {
 			s.strikeMove(stream(s.seed, 82))
+		}
+		if s.failsBetweenParts() {
+			s.strikeParts(stream(s.seed, 84))
 		}
 		s.inflict(upgrade)
 		s.trace("all faults have ended")

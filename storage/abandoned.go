@@ -1,0 +1,39 @@
+package storage
+
+import "fmt"
+
+// Replacing returns a Prepare that replaces the intents of abandoned transactions instead of failing with
+// ErrIntent. abandoned, unless nil, must be true only of a transaction that can no longer commit. Apply calls it with
+// the apply lock held.
+func (e Effect) Replacing(abandoned func(gid string) bool) Effect {
+	if abandoned != nil {
+		e.abandoned = new(abandoned)
+	}
+	return e
+}
+
+// replaceIntent lets eff overwrite the intent that is stored at key, or returns ErrIntent.
+func (w *writer) replaceIntent(eff Effect, key, stored []byte) error {
+	s, value := cutStub(stored)
+	_, gid, err := decodeNameless(key, value)
+	if err != nil {
+		return err
+	}
+	if string(gid) != w.replaced {
+		if eff.abandoned == nil || !(*eff.abandoned)(string(gid)) {
+			return fmt.Errorf("%w: key %x", ErrIntent, key)
+		}
+		w.replaced = string(gid)
+		w.store.pending.Store(w.store.pending.Load().uncopied())
+		w.store.logger.Warn("replacing intents of an abandoned transaction", "gid", w.replaced, "by", eff.gid)
+	}
+	return deleteValue(w.Batch, key, s)
+}
+
+// isForeign reports whether a stored intent belongs to another transaction than gid. An abort meets such
+// an intent if its own was replaced, or removed with its range.
+func isForeign(gid string, key, stored []byte) bool {
+	_, value := cutStub(stored)
+	_, owner, err := decodeNameless(key, value)
+	return err == nil && string(owner) != gid
+}
