@@ -28,6 +28,7 @@ var placementSettings = []string{placement.DefaultStrategySetting, placement.Gro
 func (i *Info) Asked(b *builtin.Context) string {
 	custom := i.values().custom()
 	custom["check_function_bodies"] = "off" // the router has checked them
+	custom["session_replication_role"], _ = i.Setting("session_replication_role")
 	for _, name := range placementSettings {
 		custom[name], _ = i.Setting(name)
 	}

@@ -48,10 +48,12 @@ func (g grouper) place(p catalog.Placement, o catalog.PlacementOptions) (catalog
 		return g.join(p, o.GroupBy, g.rel.Schema), nil
 	case with != nil && !slices.Equal(with, sql.Name{"none"}):
 		other, err := g.cat().ResolveVisible(g.env.SearchPath, with)
-		if err != nil {
+		if err == nil {
+			p, err = g.colocateWith(p, other)
+		}
+		if err == nil || !g.waivesColocation() {
 			return p, err
 		}
-		return g.colocateWith(p, other)
 	}
 	for _, name := range g.group { // of a dump
 		if other, ok := g.cat().Relation(name[0], name[1]); ok && other.Home() != 0 {
@@ -59,6 +61,16 @@ func (g grouper) place(p catalog.Placement, o catalog.PlacementOptions) (catalog
 		}
 	}
 	return p, nil
+}
+
+// waivesColocation reports whether a table may do without a colocation that has failed, and then removes that option.
+// A replica may: it repeats the definitions of a source whose other tables can be placed differently.
+func (g grouper) waivesColocation() bool {
+	if g.setting("session_replication_role") != "replica" {
+		return false
+	}
+	g.rel.Options = slices.DeleteFunc(slices.Clone(g.rel.Options), func(o sql.Option) bool { return o.Name == "colocate_with" })
+	return true
 }
 
 // staysInSlot gives a table of a group new options if they keep it there, and reports whether they do. So a

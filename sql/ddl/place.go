@@ -40,7 +40,11 @@ func (b *builder) place(o catalog.PlacementOptions) error {
 		b.hideKey()
 	}
 	if p.Strategy == catalog.Hash {
-		if err := b.colocate(o.ColocateWith); err != nil {
+		err := b.colocate(o.ColocateWith)
+		if err != nil && (grouper{b}).waivesColocation() {
+			err = b.colocate(nil)
+		}
+		if err != nil {
 			return err
 		}
 	}
