@@ -15,6 +15,13 @@ import (
 // have: $1 as an argument of CALL has the parameter's type unless the client declares another.
 type Signer interface{ Signature(name sql.Name) []Arg }
 
+// hasProcedure reports whether a procedure is the engine's own. Operators call those during outages, so
+// they must not depend on a current catalog.
+func hasProcedure(e Engine, name sql.Name) bool {
+	signer, ok := e.(Signer)
+	return ok && signer.Signature(name) != nil
+}
+
 // callTypes are the types of a CALL's parameters as far as the client or the procedure says.
 func (s *Session) callTypes(x *sql.Call, declared []types.OID) []types.OID {
 	e, ok := s.engine.(Signer)

@@ -22,13 +22,15 @@ func (s *Session) inner() bool { return s.info.Login == RouterRole && !s.standIn
 // findDatabase finds the database that a client names, also one that was just made elsewhere.
 func findDatabase(ctx context.Context, e Engine, name string) (*catalog.Database, error) {
 	d, ok := e.Catalog().FindDatabase(name)
+	absent := func() error { return types.Errorf("3D000", "database \"%s\" does not exist", name) }
 	if r, lags := e.(Renewer); !ok && lags {
-		if _, err := r.Renew(ctx, nil); err == nil {
-			d, ok = e.Catalog().FindDatabase(name)
+		if _, err := r.Renew(ctx, nil); err != nil {
+			return nil, unconfirmed(absent(), err)
 		}
+		d, ok = e.Catalog().FindDatabase(name)
 	}
 	if !ok {
-		return nil, types.Errorf("3D000", "database \"%s\" does not exist", name)
+		return nil, absent()
 	}
 	return d, nil
 }

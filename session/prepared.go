@@ -220,15 +220,27 @@ func (s *Session) renewed(err error, version uint64) (bool, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), renewTimeout)
 	defer cancel()
 	if _, late := r.Renew(ctx, s.info); late != nil {
-		if types.CodeOf(late) == "57P03" {
-			err = late
-		}
-		return false, err
+		return false, unconfirmed(err, late)
 	}
 	if s.tx.ddl {
 		return draft.Rebase() == nil && s.catalog().Version() != version, err
 	}
 	return s.engine.Catalog().Version() != version, err
+}
+
+// unconfirmed returns the error for a statement that could not be bound with a catalog whose renewal has
+// failed. Such a catalog does not prove that an object is absent (T30).
+func unconfirmed(unbound, renewal error) error {
+	switch {
+	case types.CodeOf(renewal) == "57P03":
+		return renewal
+	case errors.Is(unbound, types.ErrUnknownLabel),
+		slices.Contains([]string{"3D000", "3F000", "42P01", "42703", "42704", "42883"}, types.CodeOf(unbound)):
+		return types.Errorf("57P03", "could not check whether an unknown object was just created").
+			WithDetail("In the last known catalog: %s. The request for a newer one failed: %s.", types.AsError(unbound).Message, types.AsError(renewal).Message).
+			WithHint("Try again when the shard with the lowest number has a primary.")
+	}
+	return unbound
 }
 
 // bindEnv is what statements are bound in.

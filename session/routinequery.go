@@ -143,8 +143,12 @@ func bindProcedure(s *Session, x *sql.Call, st *prepared) (*plan.ProcedureCall, 
 	version := s.catalog().Version()
 	call, err := bind()
 	if call == nil {
-		if again, _ := s.renewed(cmp.Or[error](err, types.Errorf("42883", "no such procedure")), version); again {
+		again, unbound := s.renewed(cmp.Or[error](err, types.Errorf("42883", "procedure %s does not exist", x.Func.Name.String())), version)
+		switch {
+		case again:
 			call, err = bind()
+		case types.CodeOf(unbound) == "57P03" && (err != nil || !hasProcedure(s.engine, x.Func.Name)):
+			return nil, unbound
 		}
 	}
 	return call, positioned(err, st.parsed, st.text)
