@@ -51,7 +51,8 @@ func greet(ctx context.Context, o memberOptions, native string) (*rpc.NodeReply,
 
 // mayFollow checks the standby that a node is to take the log from: one that the shard has, and
 // that does not get its own log from this node. A node whose upstream has been taken out of the
-// shard starts all the same: it follows the primary then.
+// shard starts all the same: it follows the primary then. mayFollow waits while the control store
+// is silent, which says nothing against the upstream.
 func mayFollow(ctx context.Context, o memberOptions) error {
 	switch o.upstream {
 	case "":
@@ -59,11 +60,9 @@ func mayFollow(ctx context.Context, o memberOptions) error {
 	case o.id:
 		return errors.New("a node cannot be its own upstream")
 	}
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
-	defer cancel()
 	nodes, err := registered(ctx, o.store)
 	if err != nil {
-		return err
+		return fmt.Errorf("could not read the control store: %w", err)
 	}
 	var others []string
 	for _, n := range nodes {
@@ -73,7 +72,7 @@ func mayFollow(ctx context.Context, o memberOptions) error {
 	}
 	m, _, err := consensus.ClusterMap(o.store).Load(ctx)
 	if err != nil && !errors.Is(err, consensus.ErrNoMap) {
-		return err
+		return fmt.Errorf("could not read the control store: %w", err)
 	}
 	var s cluster.Shard
 	if m != nil {
