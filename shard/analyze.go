@@ -142,15 +142,16 @@ func (s *sampling) unit(ctx context.Context, store *storage.Store, lo, hi []byte
 	if rows < most {
 		return nil
 	}
-	read, err := store.Size(lo, last)
+	read, err := readableSize(store, lo, last)
 	if err != nil {
 		return err
 	}
-	all, err := store.Size(lo, hi)
+	all, err := readableSize(store, lo, hi)
 	if err != nil {
 		return err
 	}
-	if read == 0 || all <= read { // the store has no size for rows in memory, or those that a branch inherits
+	// The store has no size for rows in memory, which may be most of a rest that looks short.
+	if read == 0 || all <= 2*read {
 		return s.unit(ctx, store, append(last, 0), hi, false)
 	}
 	more := float64(all)/float64(read) - 1 // as many rows again as were read
@@ -171,6 +172,21 @@ func (s *sampling) unit(ctx context.Context, store *storage.Store, lo, hi []byte
 		at = at[n:]
 	}
 	return nil
+}
+
+// readableSize estimates the bytes in files that a scan within one table reads, with those that a branch inherits.
+func readableSize(store *storage.Store, lo, hi []byte) (uint64, error) {
+	own, err := store.Size(lo, hi)
+	o, inherits := store.OverlayOf(lo)
+	if err != nil || !inherits {
+		return own, err
+	}
+	base, end := o.Base[:], tablecodec.PrefixEnd(o.Base[:])
+	if rest, within := bytes.CutPrefix(hi, lo[:len(base)]); within {
+		end = slices.Concat(base, rest)
+	}
+	inherited, err := store.Size(slices.Concat(base, lo[len(base):]), end)
+	return own + inherited, err
 }
 
 // between is a key at some share of the way from one to another, as far as eight bytes tell.

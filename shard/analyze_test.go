@@ -2,6 +2,7 @@ package shard
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,7 +12,11 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/session"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/txn"
 )
 
 // plan gives the lines of EXPLAIN (COSTS OFF), trimmed, with semicolons between.
@@ -79,20 +84,22 @@ func TestAnalyze(t *testing.T) {
 // TestSamplePart holds that a part of a large table is a fair one: its size is known from it,
 // and its rows come from everywhere. That includes rows which the store has only in memory.
 func TestSamplePart(t *testing.T) {
-	t.Run("in files", func(t *testing.T) { checkSamplePart(t, 60_000, true) })
-	t.Run("in memory", func(t *testing.T) { checkSamplePart(t, 8_000, false) })
+	t.Run("in files", func(t *testing.T) { checkSamplePart(t, 60_000, 60_000) })
+	t.Run("in memory", func(t *testing.T) { checkSamplePart(t, 8_000, 0) })
+	t.Run("in both", func(t *testing.T) { checkSamplePart(t, 9_000, 6_000) })
 }
 
-func checkSamplePart(t *testing.T, rows int64, flush bool) {
+func checkSamplePart(t *testing.T, rows, flushed int64) {
 	s := sqlOn(t, openSlots(t, vfs.NewMem(), 0))
+	defer closeShard(t, s.Shard)
 	c := s.session()
 	c.run("CREATE TABLE t (id int PRIMARY KEY, pad text)")
 	for first := int64(0); first < rows; first += 1000 { // the store would ingest a larger batch as a file
 		c.run(fmt.Sprintf("INSERT INTO t SELECT i, md5(i::text) || md5((-i)::text) FROM generate_series(%d, %[1]d + 999) i", first))
-	}
-	if flush {
-		if err := s.store().Flush(); err != nil {
-			t.Fatal(err)
+		if first+1000 == flushed {
+			if err := s.store().Flush(); err != nil {
+				t.Fatal(err)
+			}
 		}
 	}
 	rel, _ := s.Catalog().Relation("public", "t")
@@ -115,6 +122,31 @@ func checkSamplePart(t *testing.T, rows int64, flush bool) {
 	}
 	if slices.Min(quarter) < 60 {
 		t.Errorf("the quarters of the table have %v rows of the sample", quarter)
+	}
+}
+
+// TestSampleOfBranch holds that a sample reads only a part of a large unit that a branch inherits.
+func TestSampleOfBranch(t *testing.T) {
+	const rows = 30_000
+	s := sqlOn(t, openSlots(t, vfs.NewMem(), 0))
+	s.session().run(fmt.Sprintf(`CREATE TABLE parent (id int PRIMARY KEY, pad text); CREATE TABLE branch (id int PRIMARY KEY, pad text);
+		INSERT INTO parent SELECT i, md5(i::text) || md5((-i)::text) FROM generate_series(1, %d) i`, rows))
+	parent, _ := s.Catalog().Relation("public", "parent")
+	branch, _ := s.Catalog().Relation("public", "branch")
+	tb, err := s.table(t.Context(), s.Catalog(), branch)
+	if err = errors.Join(err, s.store().Flush()); err != nil {
+		t.Fatal(err)
+	}
+	lo, base := tablecodec.UnitPrefix(branch.StorageID(), 0), storage.OverlayPrefix(tablecodec.TablePrefix(parent.StorageID()))
+	s.store().UpdateOverlays(map[storage.OverlayPrefix]storage.Overlay{storage.OverlayPrefix(lo): {Base: base, At: s.Visible()}}, nil)
+	sn := s.store().Snapshot(s.Visible(), skipIntents)
+	defer sn.Close()
+	got := &sampling{t: tb, view: txn.View{Snapshot: sn}, want: 500, most: 5000, out: &catalog.Sample{}}
+	if err := got.unit(t.Context(), s.store(), lo, tablecodec.PrefixEnd(lo), true); err != nil {
+		t.Fatal(err)
+	}
+	if got.seen > got.most || got.rows < 0.75*rows || got.rows > 1.25*rows {
+		t.Errorf("%d of %d rows were read, and count as %g", got.seen, rows, got.rows)
 	}
 }
 
