@@ -61,10 +61,10 @@ for example because it is still being built.`,
 	return cmd
 }
 
-// compare shows what a comparison has found.
+// compare shows what a comparison has found, and warnings such as that a node sees only its own shard.
 func (c *client) compare(cmd *cobra.Command, query string) ([][]any, error) {
 	ctx := cmd.Context()
-	conn, err := c.connect(ctx, nil)
+	conn, err := c.connect(ctx, func(notice string) { fmt.Fprintln(cmd.ErrOrStderr(), notice) })
 	if err != nil {
 		return nil, err
 	}
