@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/cluster/relay"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
@@ -25,9 +26,10 @@ type relayer struct {
 // values, or loanTries attempts, the router runs it by its usual plan.
 const (
 	loanGrowth = 8
-	loanMax    = 512
 	loanTries  = 8
 )
+
+var loanMax = threshold.Of("router.loanMax", 512, 8, 64)
 
 func (r relayer) run(ctx context.Context, t *Tx, q *plan.Query, env *exec.Env) (*exec.Result, error) {
 	for try := 1; ; try++ {

@@ -11,6 +11,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/ddl"
@@ -35,7 +36,7 @@ type digestedKey struct {
 }
 
 // digestsKept exceeds the keys that one flight writes.
-const digestsKept = 1 << 14
+var digestsKept = threshold.Of("router.digestsKept", 1<<14, 64, 256)
 
 // checkZone refuses a row whose unit is on a shard outside its zone, or warns once.
 func checkZone(s *statement, rel *catalog.Relation, u placement.Unit, owner cluster.ShardID) error {

@@ -3,6 +3,7 @@ package shard
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/heliosdb/helios/internal/shard/record"
 )
@@ -53,6 +54,27 @@ func TestIntersectionsInMemory(t *testing.T) {
 	for range 4 {
 		for tags, want := range map[string]string{"{0,11}": "450", "{12,24}": "180", "{1,10,22}": "90", "{0,1}": "0", "{1,1}": "1350"} {
 			a.expect("SELECT count(*) FROM t WHERE tags @> '"+tags+"'", want)
+		}
+	}
+}
+
+// TestCountsOfCommonTerms has a term in more than 10,000 rows, so statements share its count for a while.
+// A transaction's own writes must count for it, and for no other.
+func TestCountsOfCommonTerms(t *testing.T) {
+	s := openSQL(t, syncedRoot(t))
+	defer closeShard(t, s.Shard)
+	a, b := s.session(), s.session()
+	a.run("CREATE TABLE t (id int PRIMARY KEY, w tsvector); INSERT INTO t SELECT g, 'cat:1' FROM generate_series(1, 10001) g")
+	a.run("CREATE INDEX ON t USING gin (w)")
+	const counts, before, after = "SELECT bm25_statistics(w, 'cat')::text FROM t", "{10001,10001,10001}", "{10002,10002,10002}"
+	a.expect(counts, before)
+	a.run("BEGIN; INSERT INTO t VALUES (0, 'cat:1')")
+	a.expect(counts, after)
+	b.expect(counts, before)
+	a.run("COMMIT")
+	for limit := time.Now().Add(2 * time.Minute); b.run(counts) != after; time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(limit) {
+			t.Fatal("the count is never renewed")
 		}
 	}
 }

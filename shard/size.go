@@ -2,6 +2,7 @@ package shard
 
 import (
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -55,13 +56,13 @@ func prefixesOf(cat *catalog.Catalog, rel *catalog.Relation, function string) (p
 
 // countedBytes is up to which size keys and values are counted one by one. The files alone say too
 // little of a small relation: most of it may not be flushed yet.
-const countedBytes = 32 << 20
+var countedBytes = threshold.Of("shard.countedBytes", 32<<20, 256, 64<<10)
 
 // bytesUnder is what the keys with a prefix take in the store's files, and no less than those that
 // are there now are long with their values.
 func (s *Shard) bytesUnder(prefix []byte) (int64, error) {
 	flushed, err := s.store().Size(prefix, tablecodec.PrefixEnd(prefix))
-	if err != nil || flushed >= countedBytes {
+	if err != nil || flushed >= uint64(countedBytes) {
 		return int64(flushed), err
 	}
 	sn := s.store().Snapshot(s.store().Visible(), skipIntents)

@@ -31,10 +31,9 @@ const (
 
 // Who removes rows writes, too: a tombstone for each row and index entry. More than removalFree of
 // them have to leave a part of the floor free.
-const (
-	removalShare = 2 // one in
-	removalFree  = 1 << 20
-)
+const removalShare = 2 // one in
+
+var removalFree = threshold.Of[int64]("shard.removalFree", 1<<20, 256, 16<<10)
 
 // writtenTwice: what a transaction writes goes to the log, and to the store behind it.
 const writtenTwice = 2

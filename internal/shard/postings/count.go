@@ -64,7 +64,7 @@ func (c *Counter) Statistics(ctx context.Context, view txn.View, key plan.TermKe
 }
 
 // prefixRowsMax bounds the rows that are remembered in order to count each once for a prefix.
-const prefixRowsMax = 1 << 19
+var prefixRowsMax = threshold.Of("postings.prefixRowsMax", 1<<19, 1, 64)
 
 // count counts the rows that have a term; rows is negative if a prefix has too many.
 func (c *Counter) count(r *Reader, key plan.TermKey, term *types.TSQuery, units []uint32) (n count) {
