@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"runtime"
 	"runtime/debug"
-	"runtime/metrics"
 	"testing"
 	"time"
 
@@ -88,7 +87,11 @@ func TestUniqueIndexOfRows(t *testing.T) {
 // TestDefinitionCost writes a table anew that is larger than what its transaction may hold in
 // memory, with changes that the same transaction has made before.
 func TestDefinitionCost(t *testing.T) {
+	if !inOwnProcess(t) {
+		return
+	}
 	const mb = 1 << 20
+	heap := profileHeap(t)
 	s := sqlOn(t, openSlots(t, vfs.Default, testSlots, func(o *Options) {
 		o.Dir, o.CacheBytes, o.TxSpillBytes = t.TempDir(), mb, 2*mb
 	}))
@@ -99,13 +102,8 @@ func TestDefinitionCost(t *testing.T) {
 		c.run(fmt.Sprintf("INSERT INTO t SELECT i, i, repeat('x', 400000) FROM generate_series(%d, %d) i", i*10, i*10+9))
 	}
 	defer debug.SetGCPercent(debug.SetGCPercent(10))
-	heap := func() uint64 { // what the last collection has left
-		live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-		metrics.Read(live)
-		return live[0].Value.Uint64()
-	}
 	runtime.GC()
-	before, most, done := heap(), uint64(0), make(chan struct{})
+	before, most, done := heap.inUse(), 0, make(chan struct{})
 	go func() {
 		defer close(done)
 		c.run("BEGIN; DELETE FROM t WHERE id < 5; INSERT INTO t SELECT i, i, repeat('x', 400000) FROM generate_series(160, 169) i")
@@ -116,10 +114,12 @@ func TestDefinitionCost(t *testing.T) {
 		case <-done:
 			running = false
 		case <-time.After(5 * time.Millisecond):
-			most = max(most, heap())
+			most = max(most, heap.inUse())
 		}
 	}
-	if !raced && most > before+40*mb { // the race detector keeps more
+	if most < mb {
+		t.Errorf("the heap profile shows only %d bytes", most)
+	} else if !raced && most > before+32*mb { // the race detector keeps more
 		t.Errorf("writing 64 MB anew took %d MB of memory", (most-before)/mb)
 	}
 	c.expect("SELECT count(*), sum(a), sum(length(b)) FROM t", "165 14355 66000000")
