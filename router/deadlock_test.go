@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/heliosdb/helios/types"
@@ -135,33 +136,35 @@ func awaitLocked(c *client, query string) {
 // TestVictimBehindWrite makes the check or the action that a foreign key asks for behind a write a
 // deadlock's victim: the write is undone with it, and says so.
 func TestVictimBehindWrite(t *testing.T) {
-	w := newWorld(t, 2)
-	r := w.newRouter(1)
-	a, b := w.connect(r), w.connect(r)
-	a.must("CREATE TABLE p (id int PRIMARY KEY); CREATE TABLE c (id int PRIMARY KEY, p int REFERENCES p ON DELETE CASCADE)")
-	a.must("INSERT INTO p SELECT g FROM generate_series(1, 20) g")
-	parent := strings.TrimSpace(a.must("SELECT min(id) FROM p WHERE helios_slot % 2 = 0"))
-	a.must("INSERT INTO c SELECT g, " + parent + " FROM generate_series(1, 20) g")
-	child := strings.TrimSpace(a.must("SELECT min(id) FROM c WHERE helios_slot % 2 = 1"))
-	a.must("DELETE FROM c WHERE id <> " + child)
-	insert := "INSERT INTO c VALUES (" + child + ", " + parent + ")"
-	for _, x := range []struct{ first, write, then, end, left string }{
-		{"SELECT * FROM c WHERE id = " + child + " FOR UPDATE", "DELETE FROM p WHERE id = " + parent, "INSERT INTO c VALUES (100, " + parent + ")", "COMMIT", "2"},
-		{"DELETE FROM c; SELECT * FROM p WHERE id = " + parent + " FOR UPDATE", insert, insert, "COMMIT", "1"},
-	} {
-		a.must("BEGIN; " + x.first)
-		behind := make(chan string, 1)
-		go func() { behind <- b.run(x.write) }()
-		time.Sleep(300 * time.Millisecond)
-		out := a.run(x.then)
-		a.run(x.end)
-		if other := <-behind; !strings.Contains(other, "ERROR") || strings.Contains(out, "ERROR") {
-			t.Errorf("%s beside %s: %s%s", x.write, x.then, other, out)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 2)
+		r := w.newRouter(1)
+		a, b := w.connect(r), w.connect(r)
+		a.must("CREATE TABLE p (id int PRIMARY KEY); CREATE TABLE c (id int PRIMARY KEY, p int REFERENCES p ON DELETE CASCADE)")
+		a.must("INSERT INTO p SELECT g FROM generate_series(1, 20) g")
+		parent := strings.TrimSpace(a.must("SELECT min(id) FROM p WHERE helios_slot % 2 = 0"))
+		a.must("INSERT INTO c SELECT g, " + parent + " FROM generate_series(1, 20) g")
+		child := strings.TrimSpace(a.must("SELECT min(id) FROM c WHERE helios_slot % 2 = 1"))
+		a.must("DELETE FROM c WHERE id <> " + child)
+		insert := "INSERT INTO c VALUES (" + child + ", " + parent + ")"
+		for _, x := range []struct{ first, write, then, end, left string }{
+			{"SELECT * FROM c WHERE id = " + child + " FOR UPDATE", "DELETE FROM p WHERE id = " + parent, "INSERT INTO c VALUES (100, " + parent + ")", "COMMIT", "2"},
+			{"DELETE FROM c; SELECT * FROM p WHERE id = " + parent + " FOR UPDATE", insert, insert, "COMMIT", "1"},
+		} {
+			a.must("BEGIN; " + x.first)
+			behind := make(chan string, 1)
+			go func() { behind <- b.run(x.write) }()
+			time.Sleep(300 * time.Millisecond)
+			out := a.run(x.then)
+			a.run(x.end)
+			if other := <-behind; !strings.Contains(other, "ERROR") || strings.Contains(out, "ERROR") {
+				t.Errorf("%s beside %s: %s%s", x.write, x.then, other, out)
+			}
+			if got := a.must("SELECT count(*) FROM c JOIN p ON p.id = c.p"); got != x.left+"\n" {
+				t.Errorf("after %s beside %s there are %sof %s", x.write, x.then, got, x.left)
+			}
 		}
-		if got := a.must("SELECT count(*) FROM c JOIN p ON p.id = c.p"); got != x.left+"\n" {
-			t.Errorf("after %s beside %s there are %sof %s", x.write, x.then, got, x.left)
-		}
-	}
+	})
 }
 
 // TestLocksInOrder has several transactions lock the same rows of two shards in the same order, while

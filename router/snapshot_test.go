@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
@@ -37,70 +38,74 @@ func (w *world) behindRouter(incarnation uint32) *router.Router {
 // TestSnapshotOfUnknownShard holds that a REPEATABLE READ transaction has what was answered before
 // it began on a shard that its router had not heard of, or is told to run again.
 func TestSnapshotOfUnknownShard(t *testing.T) {
-	w := newWorld(t, 3)
-	b := w.connect(w.newRouter(1))
-	b.must("CREATE TABLE t (id int PRIMARY KEY, n int)")
-	b.must("INSERT INTO t SELECT g, 0 FROM generate_series(1, 50) g")
-	b.must("DELETE FROM t WHERE helios_slot = 1")
-	ids := strings.Fields(b.must("SELECT min(id) FROM t GROUP BY helios_slot % 3 ORDER BY helios_slot % 3"))
-	first, third := ids[0], ids[2]
-	next, err := w.mapNow().WithSlot(1, cluster.Owner{Shard: 3, Epoch: 2})
-	if err != nil {
-		t.Fatal(err)
-	}
-	w.show(next)
-	for _, id := range []cluster.ShardID{2, 3} { // shard 1 has not heard either
-		if err := w.node(id).now().shard.Adopt(t.Context(), next); err != nil {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 3)
+		b := w.connect(w.newRouter(1))
+		b.must("CREATE TABLE t (id int PRIMARY KEY, n int)")
+		b.must("INSERT INTO t SELECT g, 0 FROM generate_series(1, 50) g")
+		b.must("DELETE FROM t WHERE helios_slot = 1")
+		ids := strings.Fields(b.must("SELECT min(id) FROM t GROUP BY helios_slot % 3 ORDER BY helios_slot % 3"))
+		first, third := ids[0], ids[2]
+		next, err := w.mapNow().WithSlot(1, cluster.Owner{Shard: 3, Epoch: 2})
+		if err != nil {
 			t.Fatal(err)
 		}
-	}
-	value := 0
-	begin := func(incarnation uint32) *client { // behind a write that was answered
-		a := w.connect(w.behindRouter(incarnation))
-		time.Sleep(5 * time.Millisecond)
-		value++
-		b.must(fmt.Sprintf("UPDATE t SET n = %d WHERE id = %s", value, third))
-		a.must("BEGIN ISOLATION LEVEL REPEATABLE READ")
-		return a
-	}
-	for n := range uint32(3) {
-		a := begin(10 + n)
-		if got := a.must("SELECT n FROM t WHERE id = " + third); got != fmt.Sprintln(value) {
-			t.Errorf("write %d was answered, the first statement has %s", value, got)
+		w.show(next)
+		for _, id := range []cluster.ShardID{2, 3} { // shard 1 has not heard either
+			if err := w.node(id).now().shard.Adopt(t.Context(), next); err != nil {
+				t.Fatal(err)
+			}
 		}
-		a.must("COMMIT")
+		value := 0
+		begin := func(incarnation uint32) *client { // behind a write that was answered
+			a := w.connect(w.behindRouter(incarnation))
+			time.Sleep(5 * time.Millisecond)
+			value++
+			b.must(fmt.Sprintf("UPDATE t SET n = %d WHERE id = %s", value, third))
+			a.must("BEGIN ISOLATION LEVEL REPEATABLE READ")
+			return a
+		}
+		for n := range uint32(3) {
+			a := begin(10 + n)
+			if got := a.must("SELECT n FROM t WHERE id = " + third); got != fmt.Sprintln(value) {
+				t.Errorf("write %d was answered, the first statement has %s", value, got)
+			}
+			a.must("COMMIT")
 
-		a = begin(20 + n)
-		a.must("SELECT n FROM t WHERE id = " + first)
-		start := time.Now()
-		if out := a.run("SELECT n FROM t WHERE id = " + third); !strings.Contains(out, "ERROR 40001") && !strings.HasPrefix(out, fmt.Sprintln(value)) {
-			t.Errorf("write %d was answered, the second statement has %s", value, out)
+			a = begin(20 + n)
+			a.must("SELECT n FROM t WHERE id = " + first)
+			start := time.Now()
+			if out := a.run("SELECT n FROM t WHERE id = " + third); !strings.Contains(out, "ERROR 40001") && !strings.HasPrefix(out, fmt.Sprintln(value)) {
+				t.Errorf("write %d was answered, the second statement has %s", value, out)
+			}
+			if took := time.Since(start); took > time.Second {
+				t.Errorf("it took %v to find out", took)
+			}
+			a.must("ROLLBACK")
 		}
-		if took := time.Since(start); took > time.Second {
-			t.Errorf("it took %v to find out", took)
-		}
-		a.must("ROLLBACK")
-	}
+	})
 }
 
 // TestSnapshotFromAfar holds that a router which has just started has all shards in its snapshots,
 // though it takes it a while to connect to them.
 func TestSnapshotFromAfar(t *testing.T) {
-	w := newWorld(t, 2)
-	a := w.connect(w.newRouter(1))
-	a.must("CREATE TABLE t (id int PRIMARY KEY, n int)")
-	a.must("INSERT INTO t SELECT g, 0 FROM generate_series(1, 50) g")
-	ids := strings.Fields(a.must("SELECT min(id) FROM t GROUP BY helios_slot % 2 ORDER BY helios_slot % 2"))
-	w.afar.Store(300)
-	b := w.connect(w.newRouter(2))
-	b.must("BEGIN ISOLATION LEVEL REPEATABLE READ")
-	b.must("SELECT count(*) FROM t")
-	for _, id := range ids {
-		a.must("UPDATE t SET n = 1 WHERE id = " + id)
-		if got := b.must("SELECT n FROM t WHERE id = " + id); got != "0\n" {
-			t.Errorf("the snapshot has moved: it shows %s", got)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 2)
+		a := w.connect(w.newRouter(1))
+		a.must("CREATE TABLE t (id int PRIMARY KEY, n int)")
+		a.must("INSERT INTO t SELECT g, 0 FROM generate_series(1, 50) g")
+		ids := strings.Fields(a.must("SELECT min(id) FROM t GROUP BY helios_slot % 2 ORDER BY helios_slot % 2"))
+		w.afar.Store(300)
+		b := w.connect(w.newRouter(2))
+		b.must("BEGIN ISOLATION LEVEL REPEATABLE READ")
+		b.must("SELECT count(*) FROM t")
+		for _, id := range ids {
+			a.must("UPDATE t SET n = 1 WHERE id = " + id)
+			if got := b.must("SELECT n FROM t WHERE id = " + id); got != "0\n" {
+				t.Errorf("the snapshot has moved: it shows %s", got)
+			}
 		}
-	}
+	})
 }
 
 // TestKeysBesideWriters: a REPEATABLE READ transaction changes keys while others write, through

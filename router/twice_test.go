@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
@@ -62,38 +63,40 @@ func TestAgainFromOneShard(t *testing.T) {
 // TestAgainAfterOrders inserts rows that go to their shard in two orders. While the second waits
 // for the end of a move, the last row's slot goes to another shard: the first must not count twice.
 func TestAgainAfterOrders(t *testing.T) {
-	for _, before := range []string{"BEGIN; INSERT INTO t VALUES (%s, 0)", "BEGIN; SELECT %s", "SELECT %s"} {
-		w := newWorld(t, 2)
-		c := w.connect(w.newRouter(1))
-		c.must("CREATE TABLE t (k int, v int) WITH (helios.shard_key = 'k')")
-		c.must("INSERT INTO t SELECT g, 0 FROM generate_series(1, 30) g")
-		var stays, goes string
-		var slot int
-		rows := c.must("SELECT k, helios_slot FROM t WHERE helios_slot % 2 = 0 ORDER BY helios_slot")
-		if _, err := fmt.Sscanf(rows[strings.LastIndex(strings.TrimSpace(rows), "\n")+1:], "%s | %d", &goes, &slot); err != nil {
-			t.Fatal(err)
-		}
-		stays, _, _ = strings.Cut(rows, " ")
-		c.must(fmt.Sprintf(before, stays))
-		owner := w.mapNow().Slots[slot]
-		if _, err := w.node(1).now().shard.Seal(t.Context(), []placement.Unit{{N: uint32(slot)}}, []uint32{owner.Epoch}, shard.SealDeadline); err != nil {
-			t.Fatal(err)
-		}
-		flip := time.AfterFunc(100*time.Millisecond, func() {
-			err := w.change(func(m *cluster.Map) (*cluster.Map, error) {
-				return m.WithSlot(slot, cluster.Owner{Shard: 2, Epoch: owner.Epoch + 1})
-			})
-			if err != nil {
-				t.Error(err)
+	synctest.Test(t, func(t *testing.T) {
+		for _, before := range []string{"BEGIN; INSERT INTO t VALUES (%s, 0)", "BEGIN; SELECT %s", "SELECT %s"} {
+			w := newWorld(t, 2)
+			c := w.connect(w.newRouter(1))
+			c.must("CREATE TABLE t (k int, v int) WITH (helios.shard_key = 'k')")
+			c.must("INSERT INTO t SELECT g, 0 FROM generate_series(1, 30) g")
+			var stays, goes string
+			var slot int
+			rows := c.must("SELECT k, helios_slot FROM t WHERE helios_slot % 2 = 0 ORDER BY helios_slot")
+			if _, err := fmt.Sscanf(rows[strings.LastIndex(strings.TrimSpace(rows), "\n")+1:], "%s | %d", &goes, &slot); err != nil {
+				t.Fatal(err)
 			}
-		})
-		c.must(fmt.Sprintf("INSERT INTO t VALUES (%[1]s, 1), (%[1]s, 2), (%[1]s, 3), (%[1]s, 4), (%[2]s, 5)", stays, goes))
-		c.run("COMMIT")
-		if flip.Stop() {
-			t.Error("nobody waited for the move")
+			stays, _, _ = strings.Cut(rows, " ")
+			c.must(fmt.Sprintf(before, stays))
+			owner := w.mapNow().Slots[slot]
+			if _, err := w.node(1).now().shard.Seal(t.Context(), []placement.Unit{{N: uint32(slot)}}, []uint32{owner.Epoch}, shard.SealDeadline); err != nil {
+				t.Fatal(err)
+			}
+			flip := time.AfterFunc(100*time.Millisecond, func() {
+				err := w.change(func(m *cluster.Map) (*cluster.Map, error) {
+					return m.WithSlot(slot, cluster.Owner{Shard: 2, Epoch: owner.Epoch + 1})
+				})
+				if err != nil {
+					t.Error(err)
+				}
+			})
+			c.must(fmt.Sprintf("INSERT INTO t VALUES (%[1]s, 1), (%[1]s, 2), (%[1]s, 3), (%[1]s, 4), (%[2]s, 5)", stays, goes))
+			c.run("COMMIT")
+			if flip.Stop() {
+				t.Error("nobody waited for the move")
+			}
+			if got, want := c.must("SELECT count(*) FROM t WHERE v > 0"), "5\n"; got != want {
+				t.Errorf("%s: of 5 rows there are %s", before, got)
+			}
 		}
-		if got, want := c.must("SELECT count(*) FROM t WHERE v > 0"), "5\n"; got != want {
-			t.Errorf("%s: of 5 rows there are %s", before, got)
-		}
-	}
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/datadriven"
@@ -63,21 +64,23 @@ func TestSequenceBlocks(t *testing.T) {
 // TestSequenceWaitsNoLongerThanItsStatement: values are given once their mark is committed, which may
 // wait for a standby for any time. Who asked need not.
 func TestSequenceWaitsNoLongerThanItsStatement(t *testing.T) {
-	s := openSQL(t, syncedRoot(t))
-	defer closeShard(t, s.Shard)
-	a := s.session()
-	a.run("CREATE SEQUENCE s; SET statement_timeout = '50ms'")
-	s.pauseApplier() // nothing is committed from here on
-	for text, want := range map[string]string{"SELECT nextval('s')": "57014", "SELECT setval('s', 7)": "40003"} {
-		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-		_, err := a.try(ctx, text)
-		if ctx.Err() != nil || types.CodeOf(err) != want {
-			t.Errorf("%s: %v, want %s", text, err, want)
+	synctest.Test(t, func(t *testing.T) {
+		s := openSQL(t, syncedRoot(t))
+		defer closeShard(t, s.Shard)
+		a := s.session()
+		a.run("CREATE SEQUENCE s; SET statement_timeout = '50ms'")
+		s.pauseApplier() // nothing is committed from here on
+		for text, want := range map[string]string{"SELECT nextval('s')": "57014", "SELECT setval('s', 7)": "40003"} {
+			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+			_, err := a.try(ctx, text)
+			if ctx.Err() != nil || types.CodeOf(err) != want {
+				t.Errorf("%s: %v, want %s", text, err, want)
+			}
+			cancel()
 		}
-		cancel()
-	}
-	s.resumeApplier()
-	a.run("RESET statement_timeout; SELECT nextval('s')")
+		s.resumeApplier()
+		a.run("RESET statement_timeout; SELECT nextval('s')")
+	})
 }
 
 // TestNextvalCost holds that many values need few records, that each is given once, whoever draws at

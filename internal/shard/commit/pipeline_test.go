@@ -83,7 +83,10 @@ func TestCommitOutcomes(t *testing.T) {
 	}
 }
 
-func TestRefusedRecordLeavesNothing(t *testing.T) {
+// TestRefusedRecordLeavesNothing runs in fake time: after CeilingAhead, a commit would first log a heartbeat.
+func TestRefusedRecordLeavesNothing(t *testing.T) { synctest.Test(t, refusedRecordLeavesNothing) }
+
+func refusedRecordLeavesNothing(t *testing.T) {
 	n := primary.Start(t, commit.Options{DrainedLocked: func() bool { return true }}, nil)
 	for code, c := range map[string]struct {
 		typ   wal.Type
