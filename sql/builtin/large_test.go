@@ -52,6 +52,7 @@ const (
 // TestLargeArguments calls every function, operator, aggregate and cast with large arguments. Each must
 // return soon after its context has ended, within a cap on memory; errors are fine. A call cannot be
 // stopped from outside, so a child process makes them, and the next one resumes after a failure.
+// The executor implements window functions and ranks: see its TestLargeWindowArguments.
 func TestLargeArguments(t *testing.T) {
 	subjects := largeSubjects()
 	if from, err := strconv.Atoi(os.Getenv(largeFromSetting)); err == nil {
@@ -170,7 +171,7 @@ func callerOf(fn *Func, oids []types.OID) func(*Context, []types.Value) (types.V
 				list = append(list, types.T(oid))
 			}
 			aggregate := AggregateOf(fn.OID)
-			if aggregate.Ordered { // it takes the rows of a sort
+			if aggregate.Hypothetical { // the executor compares its arguments
 				return types.Null, nil
 			}
 			state := aggregate.New(list)
