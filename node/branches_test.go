@@ -32,13 +32,7 @@ func inDatabase(t *testing.T, conn *pgx.Conn, name string) *pgx.Conn {
 
 func createBranch(t *testing.T, conn *pgx.Conn, name string) *pgx.Conn {
 	t.Helper()
-	eventually(t, "the branch", func() error {
-		_, err := conn.Exec(t.Context(), "CALL helios.create_branch('"+name+"')")
-		if err != nil && codeOf(err) != "55006" { // which lasts until the rows of a dropped range are purged
-			t.Fatal(err)
-		}
-		return err
-	})
+	mustExec(t, conn, "CALL helios.create_branch('"+name+"')")
 	return inDatabase(t, conn, name)
 }
 

@@ -3,6 +3,7 @@ package node
 import (
 	"io"
 	"sync"
+	"time"
 
 	"github.com/heliosdb/helios/cluster"
 )
@@ -41,7 +42,9 @@ func (r *historyRun) convert() {
 	r.conn = r.route()
 	r.compare("the converted server", r.conn, true)
 	r.startShard(2)
-	runJob(r.t, r.conn, "reshard(2)")
+	// The job makes a request for each of 512 slots of each table, which is slow under the race detector.
+	mustExec(r.t, r.conn, "CALL helios.reshard(2)")
+	eventuallyWithin(r.t, 5*time.Minute, "the reshard job", jobSatisfies(r.t, r.conn, "state = 'done'"))
 	r.compare("the converted server with a second shard", r.conn, true)
 	wantText(r.t, r.conn, failedChecks, "")
 }

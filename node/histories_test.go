@@ -379,7 +379,14 @@ func (r *historyRun) runBoth(conn *pgx.Conn, text string) bool {
 // mergeBranch runs First in the source and Second in a branch. Their rows differ, so that only the
 // branch's definitions can make the merge refuse.
 func (r *historyRun) mergeBranch(s histories.Step) {
-	dev := createBranch(r.t, r.conn, "dev")
+	eventually(r.t, "the branch", func() error {
+		_, err := r.conn.Exec(r.t.Context(), "CALL helios.create_branch('dev')")
+		if err != nil && codeOf(err) != "55006" { // which lasts until the rows of a dropped range are purged
+			r.t.Fatal(err)
+		}
+		return err
+	})
+	dev := inDatabase(r.t, r.conn, "dev")
 	for _, first := range s.First {
 		r.step(first)
 	}

@@ -186,7 +186,12 @@ func mustExec(t *testing.T, conn *pgx.Conn, text string) {
 // eventually waits until check is content.
 func eventually(t *testing.T, what string, check func() error) {
 	t.Helper()
-	for limit := time.Now().Add(30 * time.Second); ; time.Sleep(20 * time.Millisecond) {
+	eventuallyWithin(t, 30*time.Second, what, check)
+}
+
+func eventuallyWithin(t *testing.T, timeout time.Duration, what string, check func() error) {
+	t.Helper()
+	for limit := time.Now().Add(timeout); ; time.Sleep(20 * time.Millisecond) {
 		err := check()
 		if err == nil {
 			return

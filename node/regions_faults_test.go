@@ -51,6 +51,7 @@ func TestRegionsAmidFaults(t *testing.T) {
 	g.isolate(a)
 	mustExec(t, b.conn, "INSERT INTO counters VALUES (100, 0)")
 	awaitText(t, c.conn, "SELECT n FROM counters WHERE id = 100", "0")
+	defer time.AfterFunc(8*time.Second, stop).Stop() // on a starved machine the writers would outpace replication
 	g.settle()
 	stop()
 	g.settle()

@@ -175,8 +175,8 @@ func (g *testRegions) settle() {
 	for _, r := range g.all {
 		awaitText(g.t, r.conn, "SELECT count(*) FROM helios.regions WHERE state = 'active'", fmt.Sprint(len(g.all)))
 	}
-	eventually(g.t, "equal regions", func() error {
-		ctx, cancel := context.WithTimeout(g.t.Context(), 20*time.Second)
+	eventuallyWithin(g.t, slower*30*time.Second, "equal regions", func() error {
+		ctx, cancel := context.WithTimeout(g.t.Context(), slower*20*time.Second)
 		defer cancel()
 		return cmp.Or(g.all[0].changes.region.Sync(ctx), g.all[0].changes.region.Sync(ctx))
 	})

@@ -67,13 +67,17 @@ func wantText(t *testing.T, conn *pgx.Conn, query, want string) {
 // awaitJob waits until the newest job satisfies a condition on helios.reshard_jobs.
 func awaitJob(t *testing.T, conn *pgx.Conn, condition string) {
 	t.Helper()
-	eventually(t, condition, func() error {
+	eventually(t, condition, jobSatisfies(t, conn, condition))
+}
+
+func jobSatisfies(t *testing.T, conn *pgx.Conn, condition string) func() error {
+	return func() error {
 		got := textOf(t, conn, "SELECT concat_ws(' ', coalesce("+condition+", false), state, moves_done, moves_total, error) FROM helios.reshard_jobs ORDER BY id DESC LIMIT 1")
 		if !strings.HasPrefix(got, "t") {
 			return errors.New(got)
 		}
 		return nil
-	})
+	}
 }
 
 func runJob(t *testing.T, conn *pgx.Conn, call string) {
