@@ -10,6 +10,10 @@ import (
 // TestFindsBrokenBuild holds that the simulation is worth something: in a build that leaves
 // out a rule it soon finds what comes of that.
 func TestFindsBrokenBuild(t *testing.T) {
+	first, count, _ := chosenSeeds(t)
+	if count == 1 { // no one seed has the shapes for all bugs
+		count = 300
+	}
 	for _, bug := range []struct {
 		rule, sign string
 		sharded    bool // whether to try the seeds with several shards, or the others
@@ -22,8 +26,7 @@ func TestFindsBrokenBuild(t *testing.T) {
 		t.Run(bug.rule, func(t *testing.T) {
 			t.Setenv("HELIOS_BUG", bug.rule)
 			sign := regexp.MustCompile(bug.sign + ".{0,200}")
-			const most = 300
-			for seed := uint64(1); seed <= most; seed++ {
+			for seed := first; seed < first+count; seed++ {
 				if shapeOf(seed).sharded() != bug.sharded {
 					continue
 				}
@@ -32,7 +35,7 @@ func TestFindsBrokenBuild(t *testing.T) {
 					return
 				}
 			}
-			t.Errorf("%d seeds, and nothing was found", most)
+			t.Errorf("%d seeds, and nothing was found", count)
 		})
 	}
 }

@@ -84,7 +84,7 @@ var faults = []fault{
 	}},
 }
 
-// switchOver orders a switchover. Half the time its target is cut off, before the order or during the drain,
+// switchOver orders a switchover. Half the time its target is cut off just after the order,
 // and the operator gives up or waits until the primary does.
 func switchOver(s *sim, g *group, rng *rand.Rand) (end func()) {
 	p, b, end := g.primary(), g.standby(rng), func() {}

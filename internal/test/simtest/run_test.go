@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"strconv"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,6 +20,24 @@ import (
 
 // childSeed is the environment variable that tells a child process its seed.
 const childSeed = "HELIOS_SIMULATE"
+
+// chosenSeeds returns the range that HELIOS_SEED and HELIOS_SEEDS select, and false if neither is set.
+func chosenSeeds(t *testing.T) (first, count uint64, ok bool) {
+	number := func(name string) (uint64, bool) {
+		text := strings.TrimSpace(os.Getenv(name))
+		if text == "" {
+			return 0, false
+		}
+		n, err := strconv.ParseUint(text, 10, 64)
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		return n, true
+	}
+	first, chosen := number("HELIOS_SEED")
+	count, counted := number("HELIOS_SEEDS")
+	return max(first, 1), max(count, 1), chosen || counted
+}
 
 // runSeed plays a seed in a process of its own, because a process draws its thresholds once and a
 // panic ends it. It returns what the process printed, and an error if the run failed.

@@ -4,9 +4,7 @@ package simtest
 
 import (
 	"fmt"
-	"os"
 	"regexp"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -48,20 +46,8 @@ func runSeeds(t *testing.T, first, count uint64) {
 
 // seeds says which seeds to run.
 func seeds(t *testing.T) (first, count uint64) {
-	number := func(name string) (uint64, bool) {
-		text := strings.TrimSpace(os.Getenv(name))
-		if text == "" {
-			return 0, false
-		}
-		n, err := strconv.ParseUint(text, 10, 64)
-		if err != nil {
-			t.Fatalf("%s: %v", name, err)
-		}
-		return n, true
-	}
-	seed, chosen := number("HELIOS_SEED")
-	if n, counted := number("HELIOS_SEEDS"); chosen || counted {
-		return max(seed, 1), max(n, 1)
+	if first, count, ok := chosenSeeds(t); ok {
+		return first, count
 	}
 	if testing.Short() {
 		return 1, 10

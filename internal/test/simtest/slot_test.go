@@ -8,12 +8,15 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 )
 
 // decodes reports whether a replication slot lags behind the whole run.
 func (s *sim) decodes() bool { return s.upgrades() }
 
-const createSlot = `SELECT pg_create_logical_replication_slot('lagging', 'test_decoding')
+// createSlot makes a slot that may lag for longer than all outages of a run.
+const createSlot = `SET helios.max_pin_age = '20d'; SELECT pg_create_logical_replication_slot('lagging', 'test_decoding')
 	WHERE NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = 'lagging')`
 
 var decodedInsert = regexp.MustCompile(`^table public\.keyed: INSERT: id\[bigint\]:(\d+)`)
@@ -25,7 +28,8 @@ func (w *workload) checkSlot(ctx context.Context, conn *pgconn.PgConn) error {
 		return err
 	}
 	changes, err := query(ctx, conn, "SELECT data FROM pg_logical_slot_peek_changes('lagging', NULL, NULL)")
-	if refusal, ok := errors.AsType[*pgconn.PgError](err); ok && strings.Contains(refusal.Detail, "placement strategy") { // below protocol 11
+	refusal, refused := errors.AsType[*pgconn.PgError](err)
+	if refused && strings.Contains(refusal.Detail, "placement strategy") && w.sim.firstProtocol() < protocol.Identity {
 		w.sim.trace("the slot is lost: %v", err)
 		return nil
 	} else if err != nil {

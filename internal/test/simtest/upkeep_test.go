@@ -126,8 +126,9 @@ func (l *tender) expire(ctx context.Context, conn *pgconn.PgConn, t *loaded) {
 		return
 	}
 	l.expired++
-	_, err := run(ctx, conn, fmt.Sprintf(`INSERT INTO %s (id, batch, n, embedding)
-		SELECT '-%d.' || n, -%[2]d, -1 - n, ARRAY[n, n, n]::vector FROM generate_series(1, 8) n`, t.name, l.expired))
+	// If the drop fails, the version keeps the tags of these rows apart from those of the loads.
+	_, err := run(ctx, conn, fmt.Sprintf(`INSERT INTO %s (id, batch, n, embedding, version)
+		SELECT '-%d.' || n, -%[2]d, -1 - n, ARRAY[n, n, n]::vector, -1000 FROM generate_series(1, 8) n`, t.name, l.expired))
 	if err != nil || l.w.call(ctx, conn, fmt.Sprintf("drop_range('%s', '-1')", t.name)) != nil {
 		return
 	}
@@ -172,7 +173,7 @@ func (l *tender) outlastCells(ctx context.Context, conn *pgconn.PgConn) error {
 		return err
 	}
 	err = l.w.do(ctx, l.w.sim.routers[1].addr, func(conn *pgconn.PgConn) error { return l.w.call(ctx, conn, "train('tended0', 3)") })
-	if err != nil && codeOf(err) == "" { // a refusal, as for too few rows, leaves less to check
+	if err != nil && (codeOf(err) == "" || l.tables[0].loads[0].outcome == acked) { // else it may have too few rows
 		return err
 	}
 	for range 5 {
