@@ -8,7 +8,7 @@ LDFLAGS := -X main.version=$(VERSION)
 PGO     ?= cmd/helios/cpu.pgo
 BUILD   := $(if $(filter off,$(PGO)),,-pgo $(PGO))
 
-.PHONY: demo build static dist test-install test-compose test-chart test-helm test-alerts test-console test test-long test-pauses units packages plain-node processes race plain figures seeds bugs quick lint format bench ratio performance profile e2e clients acceptance thresholds coverage
+.PHONY: demo build static dist test-install test-compose test-chart test-helm test-alerts test-console test test-long test-pauses units packages plain-node processes race plain figures seeds bugs quick lint format bench ratio performance profile e2e e2e-race clients acceptance thresholds coverage
 MAKEFLAGS += --keep-going
 
 demo: build
@@ -134,6 +134,11 @@ quick:
 
 e2e: build
 	HELIOS=$(CURDIR)/bin/helios $(SUM) standard-verbose -- -tags e2e -count 1 -timeout $(TIMEOUT) -parallel 3 ./internal/test/e2e
+
+# The same with the race detector in every process. It takes over an hour; TESTS selects some.
+e2e-race:
+	$(GO) build -race -ldflags '$(LDFLAGS)' -o bin/helios-race ./cmd/helios
+	HELIOS=$(CURDIR)/bin/helios-race $(SUM) standard-verbose -- -tags e2e -count 1 -timeout 6h -parallel 1 -run '$(TESTS)' ./internal/test/e2e
 
 # What a new user does, at full size, in every order of table, index and load. JOURNEY selects some,
 # as in words/vector. HELIOS_DATA has the real vectors. "e2e" runs one of its journeys.

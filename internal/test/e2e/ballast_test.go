@@ -105,7 +105,7 @@ func (c *trio) dieAmid(statement, count string, all int64) {
 	p, conn := c.primary(), connect(c.t, c.url("router"))
 	ended := make(chan error, 1)
 	go func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+		ctx, cancel := context.WithTimeout(context.Background(), slowdown*2*time.Minute)
 		defer cancel()
 		_, err := conn.Exec(ctx, statement)
 		ended <- err

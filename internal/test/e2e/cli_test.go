@@ -18,7 +18,7 @@ import (
 // command runs helios until it ends by itself.
 func command(t *testing.T, args ...string) (out, errs string, code int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), slowdown*60*time.Second)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, helios, args...)
 	var stdout, stderr strings.Builder

@@ -54,7 +54,7 @@ func run(m *testing.M) (code int, err error) {
 			return 1, fmt.Errorf("%w\n%s", err, out)
 		}
 	}
-	return m.Run(), nil
+	return runTests(m)
 }
 
 // cluster is a running cluster of processes.
@@ -265,8 +265,8 @@ func eventually(t testing.TB, limit time.Duration, what string, check func() (ok
 		switch {
 		case ok:
 			return took
-		case took > limit:
-			t.Fatalf("%s: not within %v: %s", what, limit, state)
+		case took > slowdown*limit:
+			t.Fatalf("%s: not within %v: %s", what, slowdown*limit, state)
 		}
 		time.Sleep(50 * time.Millisecond)
 	}

@@ -49,6 +49,7 @@ func newCollection(t *testing.T, data string) *collection {
 		all = vectordata.Read(t, filepath.Join(dir, "glove100", "base.fvecs"), rows)
 		all = append(all, vectordata.Read(t, filepath.Join(dir, "glove100", "query.fvecs"), 1000)...)
 	} else {
+		t.Logf("the %s are generated; only words are read from HELIOS_DATA", data)
 		generator := vectordata.NewEmbeddings(dims, 1)
 		for n := range rows + 1000 {
 			v, _ := generator.At(n)

@@ -181,7 +181,7 @@ func (e *elastic) startClients(rows int, pause time.Duration) (check func()) {
 // ask runs a query of one text value on a new connection, since the router may have been killed.
 func (e *elastic) ask(query string) (text string) {
 	e.t.Helper()
-	ctx, cancel := context.WithTimeout(e.t.Context(), time.Minute) // a hang fails this test, not all that follow
+	ctx, cancel := context.WithTimeout(e.t.Context(), slowdown*time.Minute) // a hang fails this test, not all that follow
 	defer cancel()
 	eventually(e.t, time.Minute, query, func() (bool, string) {
 		conn, err := pgx.Connect(ctx, e.url)

@@ -55,7 +55,7 @@ func (l *load) client(url string, work func(ctx context.Context, conn *pgx.Conn)
 			}
 		}()
 		for !l.stopping.Load() {
-			ctx, cancel := context.WithTimeout(context.Background(), workLimit)
+			ctx, cancel := context.WithTimeout(context.Background(), slowdown*workLimit)
 			var err error
 			if conn == nil || conn.IsClosed() {
 				conn, err = pgx.Connect(ctx, url)

@@ -105,7 +105,7 @@ func TestReshard(t *testing.T) {
 // reshardTo runs the operator's command to its end.
 func reshardTo(t *testing.T, c *cluster, shards int) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 120*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), slowdown*120*time.Second)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, helios, "reshard", "start", "--shards", itoa(shards), "--wait", "--url", c.url).CombinedOutput()
 	if err != nil {

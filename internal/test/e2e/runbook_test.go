@@ -50,7 +50,7 @@ func (c *cluster) follow(heading string, n, wantCode int) string {
 		c.t.Fatalf("the manual has no block %d under %q", n, heading)
 	}
 	block := strings.NewReplacer("/var/lib/helios", c.dir, "/backup/helios", c.repository()).Replace(blocks[n-1])
-	ctx, cancel := context.WithTimeout(c.t.Context(), 3*time.Minute)
+	ctx, cancel := context.WithTimeout(c.t.Context(), slowdown*3*time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "bash", "-ec", systemctl+block)
 	cmd.Env = append(os.Environ(), "HELIOS="+helios, "HELIOS_URL="+c.url, "CLUSTER="+script, "DIR="+c.dir)
