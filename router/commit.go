@@ -3,6 +3,7 @@ package router
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
@@ -20,7 +21,7 @@ const (
 	// commitOnePhase sends COMMIT to the only shard, which logs one record (T9).
 	commitOnePhase
 	// commitTwoPhase has the participants prepare. The transaction has committed once the coordinator shard,
-	// which is the first written one, has logged its decision (T10).
+	// the first of Tx.order, has logged its decision (T10).
 	commitTwoPhase
 	// commitParallel has all shards prepare at once. The transaction has committed once every PREPARE record
 	// is durable. If the router dies, readers and recovery count those records (T29).
@@ -124,6 +125,9 @@ func (t *Tx) commit(ctx context.Context) error {
 			}
 			return err
 		}
+	}
+	if t.ddl { // routers take the lowest shard's catalog for the newest, so that shard coordinates (T22)
+		slices.Sort(t.order)
 	}
 	gid, stageable := t.stagedGID()
 	switch chooseCommit(commitFacts{moment: atCommit, shards: len(t.order), stageable: stageable}) {

@@ -3,7 +3,6 @@ package router
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
@@ -73,7 +72,7 @@ func (d *driver) run(effects []twophase.Effect) error {
 	d.r.o.Metrics.Commit(began, d.err)
 	if t := d.t; (t.ddl || t.loaded >= loadRowsMin) && d.err == nil {
 		var loading sync.WaitGroup
-		if t.ddl && d.pending > 0 && d.gid.Owner == slices.Min(t.order) { // the router reads the catalog there
+		if t.ddl && d.pending > 0 { // the router reads the catalog at the coordinator shard
 			loading.Go(func() { t.settle(d.ctx) })
 		}
 		d.finish() // the next statement needs the new catalog, or the loaded rows, on every shard

@@ -66,6 +66,11 @@ func (s *Shard) loadLocked() error {
 	if err := s.vectors.Reset(); err != nil {
 		return err
 	}
+	_, defining, err := s.store().IntentAt(catalogcache.MarkKey)
+	if err != nil {
+		return err
+	}
+	s.catalogs.Pending.SetPrepared(defining)
 	return s.loadCatalog(s.store().Visible(), catalogcache.Write{})
 }
 
@@ -299,6 +304,7 @@ func (s *Shard) changesOf(changes []change, records []wal.Record) ([]change, err
 		}
 		c, unread := s.changeOf(rec)
 		if unread != nil || !c.plain {
+			s.catalogs.Pending.EndApply() // the log may be truncated before its turn
 			break
 		}
 		changes = append(changes, c)
@@ -403,6 +409,7 @@ func (s *Shard) catalogAfter(ts hlc.Timestamp, b *storage.Batch) func() error {
 	if !touched {
 		return nil
 	}
+	s.catalogs.Pending.BeginApply(ts)
 	return func() error {
 		first := s.catalogs.NewestLocked() == nil
 		err := s.loadCatalog(ts, written)
@@ -424,6 +431,9 @@ func (s *Shard) keepCatalog() {
 
 func (s *Shard) prepareChange(p record.Txn, ts hlc.Timestamp) change {
 	b := p.Batch
+	if written, _ := catalogcache.WriteOf(b); written.HasMark() {
+		s.catalogs.Pending.SetPrepared(true)
+	}
 	effect := storage.Prepare(p.GID, ts, b).Replacing(s.txns.Replaceable(p.GID))
 	return change{effect: effect, vectors: func() error { s.vectors.Prepare(p.GID, b); return nil }, after: func() error {
 		s.txns.ApplyPrepareLocked(p.GID, ts, b)
@@ -452,9 +462,15 @@ func (s *Shard) resolveChange(r record.Txn, ts hlc.Timestamp) (change, error) {
 	if err != nil {
 		return change{}, err
 	}
+	if !written.Empty() {
+		s.catalogs.Pending.BeginApply(ts)
+	}
 	s.txns.BeginResolution(r.GID, ts)
 	return change{effect: storage.Resolve(r.GID, ts, s.txns.StoredOutcome(r.GID, ts)), vectors: func() error { return s.vectors.Resolve(r.GID, ts) }, after: func() error {
 		s.txns.ApplyResolutionLocked(r.GID, ts)
+		if written.HasMark() {
+			s.catalogs.Pending.SetPrepared(false)
+		}
 		if !written.Empty() && ts != 0 {
 			return s.loadCatalog(s.store().Visible(), written)
 		}

@@ -20,6 +20,9 @@ import (
 
 // sameSchema refuses to run a plan that was made for other definitions than the snapshot's.
 func (t *Tx) sameSchema(q *plan.Query, params []types.Value, m statementContext, r *reading) error {
+	if err := r.awaitCatalog(); err != nil {
+		return err
+	}
 	if t.draft != nil && !t.repeatable(m) && !m.fixed() {
 		return t.sameBase(q, params, m)
 	}

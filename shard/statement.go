@@ -134,11 +134,18 @@ func (t *Tx) query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 		if !env.Nested.Repeatable() { // the session undoes what its routines did
 			return nil, session.Replan(types.Errorf("40001", "could not serialize access due to concurrent update"))
 		}
+		defining := t.e.catalogs.Pending.Prepared() // it may be resolved just above the snapshot
 		r, err := t.reading(ctx, m, &from, rows)
 		if err != nil {
 			return nil, err
 		}
-		if err := t.sameSchema(q, env.Params, m, r); err != nil {
+		if rows && (defining || t.e.catalogs.Pending.Prepared()) {
+			err = r.resolveDefinitions(q, env.Params, m.Schema)
+		}
+		if err == nil {
+			err = t.sameSchema(q, env.Params, m, r)
+		}
+		if err != nil {
 			r.close()
 			return nil, err
 		}

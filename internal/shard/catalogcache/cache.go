@@ -32,6 +32,8 @@ const DefinitionsPerFlush = 128
 
 // Cache holds the catalogs of one node. It has no goroutines.
 type Cache struct {
+	Pending Pending
+
 	mu          *syncutil.Mutex
 	store       func() *storage.Store
 	withVirtual func(*catalog.Catalog) *catalog.Catalog
@@ -70,6 +72,7 @@ type Change struct {
 // LoadLocked reads the catalog as of ts, after a write to its rows; an empty store has none. It calls
 // prepare before statements can see a new version, but not if only statistics have changed.
 func (c *Cache) LoadLocked(ts hlc.Timestamp, written Write, prepare func(Change) error) error {
+	defer c.Pending.EndApply()
 	sn := c.snapshot(ts)
 	defer sn.Close()
 	mark, ok, err := sn.Get(MarkKey)

@@ -70,8 +70,7 @@ func (c *Cache) apply(w Write, old *catalog.Catalog, sn *storage.Snapshot, versi
 		earlier := c.snapshot(version - 1)
 		defer earlier.Close()
 		mark, _, err := earlier.Get(MarkKey)
-		marked := slices.ContainsFunc(w.keys, func(key []byte) bool { return key[0] == MarkKey[0] })
-		if err != nil || !marked || uint64(mark.Time) != old.Version() {
+		if err != nil || !w.HasMark() || uint64(mark.Time) != old.Version() {
 			return nil
 		}
 	}

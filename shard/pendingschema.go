@@ -1,0 +1,72 @@
+package shard
+
+import (
+	"cmp"
+	"context"
+	"maps"
+
+	"github.com/heliosdb/helios/internal/shard/catalogcache"
+	"github.com/heliosdb/helios/internal/shard/commit"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/txntable"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/twophase"
+	"github.com/heliosdb/helios/types"
+)
+
+// A transaction's rows are visible from its commit on, but its definitions reach the catalog cache later. These
+// methods keep a statement from seeing the rows without the definitions (T22).
+
+// resolveDefinitions reads the catalog rows of a plan, as the first reads of the snapshot. It thus meets the intents
+// of a prepared definition as it would those of rows (T8), and returns when a commit that it sees is applied.
+// Readers of other tables do not depend on the coordinator shard, unless their router already has its
+// catalog: planned is that version, or 0.
+func (r *reading) resolveDefinitions(q *plan.Query, params []types.Value, planned uint64) error {
+	cat := r.s.Catalog()
+	keys := usedRows(q, params, cat)
+	for i, key := range keys {
+		keys[i] = append([]byte{tablecodec.CatalogTag}, key...)
+	}
+	if planned > cat.Version() {
+		keys = append(keys, catalogcache.MarkKey)
+	}
+	for _, key := range keys {
+		if _, _, err := r.snap.Get(key); err != nil {
+			return sqlError(err)
+		}
+	}
+	r.mu.Lock()
+	met := maps.Clone(r.mu.outcomes)
+	r.mu.Unlock()
+	for p, o := range met {
+		if o.State == twophase.Committed && o.Time <= r.at {
+			if err := r.awaitResolution(p, o); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// awaitResolution returns when a committed transaction is applied here. A primary logs the resolution itself.
+func (r *reading) awaitResolution(p txntable.Preparation, o twophase.Outcome) error {
+	if _, leading := r.s.Leading(); !leading {
+		ctx, cancel := context.WithTimeoutCause(r.ctx, replicaWait, errBehind())
+		defer cancel()
+		return r.s.txns.WaitResolved(ctx, p)
+	}
+	err := commitIntents(r.ctx, r.s, p, o)
+	if types.CodeOf(err) == "40003" { // the reader has committed nothing
+		return cmp.Or[error](context.Cause(r.ctx), commit.NotPrimary())
+	}
+	return err
+}
+
+// awaitCatalog returns when the cache has the catalog that the store shows at the snapshot.
+func (r *reading) awaitCatalog() error {
+	pending := &r.s.catalogs.Pending
+	if !pending.Applying(r.at) {
+		return nil
+	}
+	return r.s.pipeline.Wait(r.ctx, func() (bool, error) { return !pending.Applying(r.at), nil })
+}
