@@ -135,6 +135,13 @@ func TestNotifications(t *testing.T) {
 		mustExec(t, sender, "NOTIFY d, 'here'")
 		wantPayloads(t, listener, "here")
 
+		// DDL changes the coordinator shard, which stores the notifications.
+		mustExec(t, sender, "CREATE TABLE migrations (n int PRIMARY KEY) WITH (helios.strategy = 'hash')")
+		for n := range 6 {
+			mustExec(t, sender, fmt.Sprintf("INSERT INTO migrations VALUES (%d); CREATE TABLE m%[1]d (id int); NOTIFY d, 'migrated'", n))
+			wantPayloads(t, listener, "migrated")
+		}
+
 		// Large transactions.
 		for i := range 3 {
 			mustExec(t, sender, fmt.Sprintf("SELECT pg_notify(CASE i WHEN 400 THEN 'd' ELSE 'x' END, CASE i WHEN 400 THEN '%d' ELSE i || repeat('x', 7900) END) FROM generate_series(1, 400) i", i))

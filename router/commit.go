@@ -126,9 +126,7 @@ func (t *Tx) commit(ctx context.Context) error {
 			return err
 		}
 	}
-	if t.ddl { // routers take the lowest shard's catalog for the newest, so that shard coordinates (T22)
-		slices.Sort(t.order)
-	}
+	t.chooseCoordinator()
 	gid, stageable := t.stagedGID()
 	switch chooseCommit(commitFacts{moment: atCommit, shards: len(t.order), stageable: stageable}) {
 	case commitNothing:
@@ -140,6 +138,14 @@ func (t *Tx) commit(ctx context.Context) error {
 	}
 	d, effects := t.newDriver(ctx, gid)
 	return d.run(effects)
+}
+
+// chooseCoordinator puts the coordinator shard first in the order, after the last statement. With DDL it is
+// the lowest shard, because routers take that shard's catalog for the newest (T22).
+func (t *Tx) chooseCoordinator() {
+	if t.ddl {
+		slices.Sort(t.order)
+	}
 }
 
 // commitOne ends a transaction that wrote on one shard.

@@ -27,6 +27,7 @@ func (t *Tx) Notify(ctx context.Context, batch []byte) error {
 		if err != nil {
 			return err
 		}
+		t.chooseCoordinator()
 		return public(t.notifyOn(ctx, m, t.order[0], batch))
 	}
 	return public(clusterHistory{t.r}.repeat(ctx, func(m *cluster.Map) error {

@@ -66,6 +66,7 @@ func (x *serialTx) describe(c *shardproto.Context, s *statement) {
 }
 
 // noteWrite makes the first written shard the coordinator shard, which then need not prepare its rows.
+// DDL overrides that: see chooseCoordinator.
 func (x *serialTx) noteWrite(order []cluster.ShardID, id cluster.ShardID) {
 	if x != nil && !x.wrote {
 		x.wrote = true
