@@ -20,6 +20,7 @@ func TestUnresolvedDefinition(t *testing.T) {
 		{"truncate, all shards", "TRUNCATE t", "SELECT count(*) = 0 FROM t", "t\n"},
 		{"drop", "DROP TABLE t", "SELECT id FROM t WHERE id = :id", "42P01"},
 		{"label", "ALTER TYPE mood RENAME VALUE 'a' TO 'b'", "SELECT mood::text FROM t WHERE id = :id", "b\n"},
+		{"partition", "CREATE TABLE p2 PARTITION OF p FOR VALUES IN (2); INSERT INTO p SELECT id, 2 FROM t", "SELECT k FROM p WHERE id = :id", "2\n"},
 		{"snapshot", "TRUNCATE t", "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM t WHERE id = :id", "0\n"},
 	} {
 		for n := range 4 {
@@ -54,6 +55,33 @@ func TestUnresolvedDefinitionSparesOtherTables(t *testing.T) {
 	})
 }
 
+// TestUnresolvedDefinitionWithNewPlan reads any table at the participant, through a router that has the new catalog.
+func TestUnresolvedDefinitionWithNewPlan(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		u := newUnresolved(t)
+		defer u.commit(0, "TRUNCATE t")()
+		u.reader.must("SELECT id FROM t WHERE id = " + u.ids[0])
+		began := time.Now()
+		u.reader.must("SELECT n FROM flags WHERE id = " + u.ids[1])
+		if waited := time.Since(began); waited > 50*time.Millisecond {
+			t.Errorf("the reader waited for %v", waited)
+		}
+	})
+}
+
+// TestDefinitionAboveOptimisticSnapshot reads through a router that has not heard of an acknowledged TRUNCATE.
+// No row has a newer version that would restart the statement (T6).
+func TestDefinitionAboveOptimisticSnapshot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		u := newUnresolved(t)
+		u.reader.must("SELECT count(*) FROM t")
+		u.writer.must("TRUNCATE t")
+		if got := u.reader.must("SELECT count(*) FROM t"); got != "0\n" {
+			t.Errorf("the count is %s", got)
+		}
+	})
+}
+
 // unresolved is two shards, and three clients with a router each.
 type unresolved struct {
 	w                     *world
@@ -66,6 +94,7 @@ func newUnresolved(t *testing.T) unresolved {
 	c := w.connect(w.newRouter(1))
 	c.must("CREATE TYPE mood AS ENUM ('a'); CREATE TABLE t (id int PRIMARY KEY, mood mood); CREATE TABLE flags (id int PRIMARY KEY, n int)")
 	c.must("INSERT INTO t SELECT g, 'a' FROM generate_series(1, 21) g; INSERT INTO flags SELECT id, 0 FROM t")
+	c.must("CREATE TABLE p (id int, k int) PARTITION BY LIST (k) WITH (helios.shard_key = 'id'); CREATE TABLE p1 PARTITION OF p FOR VALUES IN (1)")
 	ids := strings.Fields(c.must("SELECT min(id) FROM t GROUP BY helios_slot % 2 ORDER BY helios_slot % 2"))
 	time.Sleep(time.Second) // until those are resolved
 	return unresolved{w, c, w.connect(w.newRouter(2)), w.connect(w.newRouter(3)), ids}

@@ -5,10 +5,12 @@ import (
 	"context"
 	"maps"
 
+	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/catalogcache"
 	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/shard/txntable"
+	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/types"
@@ -17,13 +19,26 @@ import (
 // A transaction's rows are visible from its commit on, but its definitions reach the catalog cache later. These
 // methods keep a statement from seeing the rows without the definitions (T22).
 
+// mayMissDefinitions reports whether a definition is prepared, or lies above an optimistic snapshot. Either may
+// have committed before the statement began, and need not have left a row version that would show it (T6).
+func (r *reading) mayMissDefinitions() bool {
+	pending := &r.s.catalogs.Pending
+	return pending.Prepared() || !r.fixed && (pending.Applying(hlc.Max) || r.s.Catalog().Version() > uint64(r.at))
+}
+
 // resolveDefinitions reads the catalog rows of a plan, as the first reads of the snapshot. It thus meets the intents
 // of a prepared definition as it would those of rows (T8), and returns when a commit that it sees is applied.
+// It asks for a restart if the snapshot is too low for one.
 // Readers of other tables do not depend on the coordinator shard, unless their router already has its
 // catalog: planned is that version, or 0.
 func (r *reading) resolveDefinitions(q *plan.Query, params []types.Value, planned uint64) error {
 	cat := r.s.Catalog()
 	keys := usedRows(q, params, cat)
+	for _, rel := range q.Relations { // a new partition rewrites its parent, which no fragment names
+		for _, parent := range cat.Ancestors(rel) {
+			keys = append(keys, catalog.RelationKey(parent.OID))
+		}
+	}
 	for i, key := range keys {
 		keys[i] = append([]byte{tablecodec.CatalogTag}, key...)
 	}
@@ -34,6 +49,9 @@ func (r *reading) resolveDefinitions(q *plan.Query, params []types.Value, planne
 		if _, _, err := r.snap.Get(key); err != nil {
 			return sqlError(err)
 		}
+	}
+	if err := r.check(); err != nil {
+		return err
 	}
 	r.mu.Lock()
 	met := maps.Clone(r.mu.outcomes)

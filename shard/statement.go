@@ -139,17 +139,16 @@ func (t *Tx) query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 		if err != nil {
 			return nil, err
 		}
-		if rows && (defining || t.e.catalogs.Pending.Prepared()) {
+		if rows && (defining || r.mayMissDefinitions()) {
 			err = r.resolveDefinitions(q, env.Params, m.Schema)
 		}
 		if err == nil {
 			err = t.sameSchema(q, env.Params, m, r)
 		}
-		if err != nil {
-			r.close()
-			return nil, err
+		var res *exec.Result
+		if err == nil {
+			res, err = t.execute(ctx, q, env, source{e: t.e, t: t, r: r, m: m}, mark)
 		}
-		res, err := t.execute(ctx, q, env, source{e: t.e, t: t, r: r, m: m}, mark)
 		if err == nil && res.Whole() {
 			err = r.check()
 		} else if err == nil {

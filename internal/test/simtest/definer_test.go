@@ -9,7 +9,8 @@ import (
 )
 
 // definer runs two definitions of one table at once, often at different routers. Each adds a column, which
-// the other must not undo by writing the table as it was when it began.
+// the other must not undo by writing the table as it was when it began. Like a migration tool, it records
+// the column in a row of the same transaction.
 type definer struct {
 	w       *workload
 	columns []outcome // by their numbers
@@ -21,7 +22,8 @@ func (d *definer) defineOnce(ctx context.Context, conn *pgconn.PgConn, rng *rand
 	if first >= most {
 		return
 	}
-	if _, err := run(ctx, conn, "CREATE TABLE IF NOT EXISTS widened (id int) WITH (helios.strategy = 'hash')"); err != nil {
+	if _, err := run(ctx, conn, `CREATE TABLE IF NOT EXISTS widened (id int) WITH (helios.strategy = 'hash');
+		CREATE TABLE IF NOT EXISTS migrations (n int PRIMARY KEY) WITH (helios.strategy = 'hash')`); err != nil {
 		return
 	}
 	if rng.IntN(2) == 0 {
@@ -30,12 +32,32 @@ func (d *definer) defineOnce(ctx context.Context, conn *pgconn.PgConn, rng *rand
 	d.columns = append(d.columns, failed, failed)
 	add := func(n int) work {
 		return func(ctx context.Context, conn *pgconn.PgConn, _ *rand.Rand) {
-			_, err := run(ctx, conn, fmt.Sprintf("ALTER TABLE widened ADD c%d int", n))
+			_, err := run(ctx, conn, fmt.Sprintf("INSERT INTO migrations VALUES (%d); ALTER TABLE widened ADD c%[1]d int", n))
 			d.columns[n] = judge(err)
 		}
 	}
 	defer d.w.beside(ctx, rng, add(first+1))()
+	defer d.w.beside(ctx, rng, d.watch(first))()
 	add(first)(ctx, conn, rng)
+}
+
+// watch waits briefly for the row of a column, and must then find the column.
+func (d *definer) watch(n int) work {
+	return func(ctx context.Context, conn *pgconn.PgConn, _ *rand.Rand) {
+		for range 50 {
+			row := conn.ExecParams(ctx, fmt.Sprint("SELECT n FROM migrations WHERE n = ", n), nil, nil, nil, nil).Read()
+			if row.Err != nil {
+				return
+			}
+			if len(row.Rows) == 0 {
+				continue
+			}
+			if _, err := run(ctx, conn, fmt.Sprintf("SELECT c%d FROM widened", n)); codeOf(err) == "42703" {
+				d.w.sim.fail("torn: the row of the column c%d is there without it", n)
+			}
+			return
+		}
+	}
 }
 
 // check compares the columns with what their clients were told.
