@@ -68,10 +68,13 @@ func (h *heldRows) Next(ctx context.Context) ([]types.Row, error) {
 		return nil, io.EOF
 	}
 	batch, err := h.rest.Next(ctx)
-	if err != nil && err != io.EOF {
-		err = public(err)
+	switch {
+	case err == nil || err == io.EOF:
+		return batch, err
+	case judge(err) == noPrimary: // too late to wait for another
+		return batch, serialization(err, "a shard has lost its primary")
 	}
-	return batch, err
+	return batch, public(err)
 }
 
 func (h *heldRows) Close() error { return h.rest.Close() }

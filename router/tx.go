@@ -148,7 +148,7 @@ func (t *Tx) run(ctx context.Context, d *plan.Query, env *exec.Env) (*exec.Resul
 	if !d.ReadOnly {
 		t.open.finish(ctx)
 	}
-	tries := attempts{limit: time.Now().Add(t.r.o.Limits.Hold), whole: t.o.Alone && len(t.links) == 0, backoff: statementBackoff()}
+	tries := attempts{whole: t.o.Alone && len(t.links) == 0, backoff: statementBackoff()}
 	replanned := t.refused.take(d)
 	for {
 		s := &t.first
@@ -200,7 +200,7 @@ func (t *Tx) run(ctx context.Context, d *plan.Query, env *exec.Env) (*exec.Resul
 
 // attempts counts why a statement ran again.
 type attempts struct {
-	limit    time.Time // for shards without primary
+	limit    time.Time // of the hold; zero before the first refusal
 	pin      bool      // gather the snapshot first
 	patient  bool      // a hasty attempt has met a lock
 	maps     int
@@ -209,6 +209,15 @@ type attempts struct {
 	standbys int  // that have failed it
 	whole    bool // the statement is all that the transaction has done: no check or action behind another
 	backoff  retry.Backoff
+}
+
+// heldFor reports whether hold has passed since its first call. The time that a statement has run before a
+// shard refuses it does not count.
+func (a *attempts) heldFor(hold time.Duration) bool {
+	if a.limit.IsZero() {
+		a.limit = time.Now().Add(hold)
+	}
+	return time.Now().After(a.limit)
 }
 
 const (
@@ -306,7 +315,7 @@ func (t *Tx) retry(ctx context.Context, s *statement, err error, a *attempts) er
 		a.pin, a.patient = true, a.patient || s.hasty // only a patient attempt keeps its locks for the next
 		return nil
 	default:
-		if time.Now().After(a.limit) || remote.Held(err) {
+		if a.heldFor(t.r.o.Limits.Hold) || remote.Held(err) {
 			return unavailable(err)
 		}
 		if s.node != "" {
@@ -322,7 +331,7 @@ func (t *Tx) retry(ctx context.Context, s *statement, err error, a *attempts) er
 // remap gets a newer map for a statement that a shard has refused, unless that is of no use.
 func (t *Tx) remap(ctx context.Context, s *statement, refusal error, a *attempts) error {
 	t.r.stats.staleMaps.Add(1)
-	if a.maps++; a.maps > mapTries && time.Now().After(a.limit) {
+	if a.maps++; a.heldFor(t.r.o.Limits.Hold) && a.maps > mapTries {
 		return public(refusal)
 	}
 	if t.r.o.OneShard != nil && t.r.o.OneShard() {
@@ -354,10 +363,11 @@ func (t *Tx) dropSnapshot() bool {
 
 // unavailable is the answer when no primary was found in time.
 func unavailable(err error) error {
-	if types.CodeOf(err) == "57P03" {
+	if remote.Held(err) {
 		return err
 	}
-	e := types.Errorf("57P03", "a shard of the statement cannot be reached")
+	e := types.Errorf("57P03", "a shard of the statement cannot be reached").
+		WithHint("Try again. helios status shows whether every shard has a primary.")
 	e.Detail, e.Cause = types.AsError(err).Message, err
 	return e
 }
