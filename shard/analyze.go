@@ -146,7 +146,12 @@ func (s *sampling) unit(ctx context.Context, store *storage.Store, lo, hi []byte
 	if err != nil {
 		return err
 	}
-	all, err := readableSize(store, lo, hi)
+	end := s.view.Scan(last, hi, true)
+	defer end.Close()
+	if !end.Next() {
+		return end.Err()
+	}
+	all, err := readableSize(store, lo, end.Row().Key) // a branch's parent may have grown beyond that
 	if err != nil {
 		return err
 	}
@@ -156,11 +161,6 @@ func (s *sampling) unit(ctx context.Context, store *storage.Store, lo, hi []byte
 	}
 	more := float64(all)/float64(read) - 1 // as many rows again as were read
 	s.rows, s.bytes = s.rows+more*float64(rows), s.bytes+more*float64(bytes)
-	end := s.view.Scan(last, hi, true)
-	defer end.Close()
-	if !end.Next() {
-		return end.Err()
-	}
 	// The rest gets its share of the places: each piece takes those of some rows.
 	places := int(float64(len(s.out.Rows)) * more / (1 + more))
 	at := rand.Perm(len(s.out.Rows))[:places]

@@ -125,7 +125,8 @@ func checkSamplePart(t *testing.T, rows, flushed int64) {
 	}
 }
 
-// TestSampleOfBranch holds that a sample reads only a part of a large unit that a branch inherits.
+// TestSampleOfBranch holds that a sample reads only a part of a large unit that a branch inherits, and does
+// not count the rows that the parent has appended since.
 func TestSampleOfBranch(t *testing.T) {
 	const rows = 30_000
 	s := sqlOn(t, openSlots(t, vfs.NewMem(), 0))
@@ -139,6 +140,10 @@ func TestSampleOfBranch(t *testing.T) {
 	}
 	lo, base := tablecodec.UnitPrefix(branch.StorageID(), 0), storage.OverlayPrefix(tablecodec.TablePrefix(parent.StorageID()))
 	s.store().UpdateOverlays(map[storage.OverlayPrefix]storage.Overlay{storage.OverlayPrefix(lo): {Base: base, At: s.Visible()}}, nil)
+	s.session().run(fmt.Sprintf("INSERT INTO parent SELECT id + %d, pad FROM parent", rows))
+	if err := s.store().Flush(); err != nil {
+		t.Fatal(err)
+	}
 	sn := s.store().Snapshot(s.Visible(), skipIntents)
 	defer sn.Close()
 	got := &sampling{t: tb, view: txn.View{Snapshot: sn}, want: 500, most: 5000, out: &catalog.Sample{}}
