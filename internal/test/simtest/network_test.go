@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -186,7 +187,7 @@ func (h *host) dial(ctx context.Context, addr string) (net.Conn, error) {
 		}
 		cut, changed := h.net.isCut(h.name, l.host.name)
 		if !cut {
-			return h.connect(l)
+			return h.connect(ctx, l)
 		}
 		select {
 		case <-changed:
@@ -196,7 +197,8 @@ func (h *host) dial(ctx context.Context, addr string) (net.Conn, error) {
 	}
 }
 
-func (h *host) connect(l *listener) (net.Conn, error) {
+// connect waits while the listener's backlog is full.
+func (h *host) connect(ctx context.Context, l *listener) (net.Conn, error) {
 	h.net.mu.Lock()
 	h.net.mu.port++
 	local := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: h.net.mu.port}
@@ -215,10 +217,11 @@ func (h *host) connect(l *listener) (net.Conn, error) {
 	case l.queue <- theirs:
 		return mine, nil
 	case <-l.closed:
-		h.remove(mine)
-		l.host.remove(theirs)
-		return nil, errRefused
+	case <-ctx.Done():
 	}
+	h.remove(mine)
+	l.host.remove(theirs)
+	return nil, cmp.Or(ctx.Err(), errRefused)
 }
 
 type listener struct {

@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"context"
 	"errors"
 	"net"
 	"syscall"
@@ -48,4 +49,20 @@ func TestWriteFailsNoEarlierThanRead(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestDialTimesOutAtFullBacklog holds that nodes which dial each other before they accept do not wait for ever.
+func TestDialTimesOutAtFullBacklog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork(stream(1, 1))
+		_, err := n.host("server").listen("127.0.0.1:1")
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		for client := n.host("client"); err == nil; {
+			_, err = client.dial(ctx, "127.0.0.1:1")
+		}
+		if !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("got %v, want a timeout", err)
+		}
+	})
 }
