@@ -16,7 +16,8 @@ type victim struct {
 }
 
 // outage lets several processes fail at one moment, and return one by one in any order. One of the
-// intervals between their returns is long.
+// intervals between their returns is long. In a supervised outage that is the last one: the other processes
+// are restarted within a second, as systemd would do it, and meet the requests that are still being retried.
 func (s *sim) outage(rng *rand.Rand) {
 	s.activity.warmUp(rng)
 	total := rng.IntN(8) == 0
@@ -29,10 +30,13 @@ func (s *sim) outage(rng *rand.Rand) {
 		}
 		victims = slices.Insert(victims, at, victim{"the control store", s.store.crash()})
 	}
-	long := rng.IntN(len(victims))
+	long, supervised := rng.IntN(len(victims)), rng.IntN(2) == 0
+	if supervised {
+		long = len(victims) - 1
+	}
 	for i, v := range victims {
 		wait := between(rng, time.Millisecond, time.Second)
-		if rng.IntN(2) == 0 { // the process before it has time to start, and to meet the others
+		if !supervised && rng.IntN(2) == 0 { // the process before it has time to start, and to meet the others
 			wait = between(rng, 3*time.Second, 12*time.Second)
 		}
 		switch {
