@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/internal/retry"
-	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/ddl"
 	"github.com/heliosdb/helios/sql/exec"
@@ -22,16 +21,16 @@ func (t *Tx) DDL(ctx context.Context, stmt sql.Statement, env *exec.Env) (string
 		return t.maintenance(ctx, stmt)
 	}
 	t.then = nil // a definition builds on the newest
-	limit, backoff := time.Now().Add(t.r.o.Limits.Hold), retry.NewBackoff(10*time.Millisecond, 250*time.Millisecond)
+	wait, backoff := newPrimaryWait(t.r.o.Limits.Hold), retry.NewBackoff(10*time.Millisecond, 250*time.Millisecond)
 	for tries := 0; ; {
 		tag, err := t.defineWaiting(ctx, stmt, env)
 		if err == nil || t.draft != nil || len(t.order) > 0 {
 			return tag, public(err)
 		}
 		if moved := judge(err) == staleMap; moved || passing(err) { // nothing is done before the transaction commits
-			if late := time.Now().After(limit); late && moved {
+			if moved && time.Now().After(wait.limit) {
 				return tag, public(err)
-			} else if late || remote.Held(err) {
+			} else if !moved && wait.over(err) {
 				return tag, unavailable(err)
 			}
 			if err := cmp.Or(t.r.refresh(ctx, t.r.o.Map()), sleep(ctx, backoff.Next())); err != nil {
@@ -43,7 +42,7 @@ func (t *Tx) DDL(ctx context.Context, stmt sql.Statement, env *exec.Env) (string
 		// the transaction began there says 40001. Whose catalog is old again was not the first again.
 		changed, rerr := t.r.renew(ctx)
 		old := isStaleCatalog(err)
-		if tries++; rerr != nil || !changed && !old && types.CodeOf(err) != "40001" || tries > mapTries && !(old && time.Now().Before(limit)) {
+		if tries++; rerr != nil || !changed && !old && types.CodeOf(err) != "40001" || tries > mapTries && !(old && time.Now().Before(wait.limit)) {
 			return tag, public(err)
 		}
 	}

@@ -72,7 +72,7 @@ func (h *heldRows) Next(ctx context.Context) ([]types.Row, error) {
 	case err == nil || err == io.EOF:
 		return batch, err
 	case judge(err) == noPrimary: // too late to wait for another
-		return batch, serialization(err, "a shard has lost its primary")
+		return batch, serialization(err, "a shard became unavailable")
 	}
 	return batch, public(err)
 }

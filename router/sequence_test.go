@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
@@ -59,7 +60,9 @@ func TestRestartThroughAnotherRouter(t *testing.T) {
 
 // TestNextvalWithoutPrimary: who draws a value while the sequence's shard has no primary waits as
 // any statement that writes, no longer than it wants, and not behind others.
-func TestNextvalWithoutPrimary(t *testing.T) {
+func TestNextvalWithoutPrimary(t *testing.T) { synctest.Test(t, nextvalWithoutPrimary) }
+
+func nextvalWithoutPrimary(t *testing.T) {
 	w := newWorld(t, 1)
 	w.limits.Hold = 2 * time.Second
 	r := w.newRouter(1)

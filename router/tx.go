@@ -14,7 +14,6 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/internal/throttle"
-	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -148,7 +147,7 @@ func (t *Tx) run(ctx context.Context, d *plan.Query, env *exec.Env) (*exec.Resul
 	if !d.ReadOnly {
 		t.open.finish(ctx)
 	}
-	tries := attempts{whole: t.o.Alone && len(t.links) == 0, backoff: statementBackoff()}
+	tries := attempts{wait: newPrimaryWait(t.r.o.Limits.Hold), whole: t.o.Alone && len(t.links) == 0, backoff: statementBackoff()}
 	replanned := t.refused.take(d)
 	for {
 		s := &t.first
@@ -200,24 +199,15 @@ func (t *Tx) run(ctx context.Context, d *plan.Query, env *exec.Env) (*exec.Resul
 
 // attempts counts why a statement ran again.
 type attempts struct {
-	limit    time.Time // of the hold; zero before the first refusal
-	pin      bool      // gather the snapshot first
-	patient  bool      // a hasty attempt has met a lock
+	wait     primaryWait
+	pin      bool // gather the snapshot first
+	patient  bool // a hasty attempt has met a lock
 	maps     int
 	restarts int
 	victims  int  // of deadlocks
 	standbys int  // that have failed it
 	whole    bool // the statement is all that the transaction has done: no check or action behind another
 	backoff  retry.Backoff
-}
-
-// heldFor reports whether hold has passed since its first call. The time that a statement has run before a
-// shard refuses it does not count.
-func (a *attempts) heldFor(hold time.Duration) bool {
-	if a.limit.IsZero() {
-		a.limit = time.Now().Add(hold)
-	}
-	return time.Now().After(a.limit)
 }
 
 const (
@@ -315,7 +305,7 @@ func (t *Tx) retry(ctx context.Context, s *statement, err error, a *attempts) er
 		a.pin, a.patient = true, a.patient || s.hasty // only a patient attempt keeps its locks for the next
 		return nil
 	default:
-		if a.heldFor(t.r.o.Limits.Hold) || remote.Held(err) {
+		if a.wait.over(err) {
 			return unavailable(err)
 		}
 		if s.node != "" {
@@ -331,7 +321,7 @@ func (t *Tx) retry(ctx context.Context, s *statement, err error, a *attempts) er
 // remap gets a newer map for a statement that a shard has refused, unless that is of no use.
 func (t *Tx) remap(ctx context.Context, s *statement, refusal error, a *attempts) error {
 	t.r.stats.staleMaps.Add(1)
-	if a.maps++; a.heldFor(t.r.o.Limits.Hold) && a.maps > mapTries {
+	if a.maps++; a.maps > mapTries && time.Now().After(a.wait.limit) {
 		return public(refusal)
 	}
 	if t.r.o.OneShard != nil && t.r.o.OneShard() {
@@ -359,17 +349,6 @@ func (t *Tx) dropSnapshot() bool {
 		t.fixed, t.covered, t.scope, t.then = 0, nil, cluster.None, nil
 	}
 	return t.fixed == 0
-}
-
-// unavailable is the answer when no primary was found in time.
-func unavailable(err error) error {
-	if remote.Held(err) {
-		return err
-	}
-	e := types.Errorf("57P03", "a shard of the statement cannot be reached").
-		WithHint("Try again. helios status shows whether every shard has a primary.")
-	e.Detail, e.Cause = types.AsError(err).Message, err
-	return e
 }
 
 // replan loads the newer catalog and asks the session to plan the statement again.

@@ -39,3 +39,14 @@ func TimestampOf(err error) hlc.Timestamp {
 	}
 	return hlc.Timestamp(n)
 }
+
+// IsNotPrimary reports whether a node has refused a statement because it is not the serving primary.
+func IsNotPrimary(err error) bool { return isUnavailable(err, "this node is not the shard's primary") }
+
+// WasHeld reports whether a shard has waited in vain for the primary of another.
+func WasHeld(err error) bool { return isUnavailable(err, "no primary of shard ") }
+
+// isUnavailable tells the kinds of 57P03 apart by their messages, which is all that released nodes send.
+func isUnavailable(err error, prefix string) bool {
+	return types.CodeOf(err) == "57P03" && strings.HasPrefix(types.AsError(err).Message, prefix)
+}

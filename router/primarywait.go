@@ -1,0 +1,49 @@
+package router
+
+import (
+	"time"
+
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/remote"
+	"github.com/heliosdb/helios/types"
+)
+
+// primaryWait bounds how long a statement is repeated for a shard without a primary.
+type primaryWait struct {
+	hold    time.Duration
+	limit   time.Time
+	refused bool
+}
+
+func newPrimaryWait(hold time.Duration) primaryWait {
+	return primaryWait{hold: hold, limit: time.Now().Add(hold)}
+}
+
+// over reports whether the statement must fail after this error. The time for which it ran before it
+// first lost a primary does not count. Other errors may come at the end of a wait, which does.
+func (w *primaryWait) over(refusal error) bool {
+	first := !w.refused
+	switch w.refused = true; {
+	case remote.Held(refusal):
+		return true
+	case shardproto.WasHeld(refusal): // the shard gives up a little early, and would wait as long again
+		return time.Until(w.limit) < w.hold/10
+	case first && lostPrimary(refusal):
+		w.limit = time.Now().Add(w.hold)
+	}
+	return time.Until(w.limit) <= 0
+}
+
+// lostPrimary reports whether an error that passes is a broken connection, or a node's denial that it is primary.
+func lostPrimary(err error) bool { return judge(err) != noPrimary || shardproto.IsNotPrimary(err) }
+
+// unavailable is the answer when no primary was found in time.
+func unavailable(err error) error {
+	if !lostPrimary(err) {
+		return err
+	}
+	e := types.Errorf("57P03", "a shard of the statement cannot be reached").
+		WithHint("Try again. helios status shows whether every shard has a primary.")
+	e.Detail, e.Cause = types.AsError(err).Message, err
+	return e
+}
