@@ -36,8 +36,8 @@ func (h repairHost) repairer() *repair.Repairer {
 	})
 }
 
-// connect opens a session of the first superuser inside the process.
-func (h repairHost) connect(ctx context.Context, database types.OID) (*pgclient.Conn, error) {
+// connect implements repair.Options.Connect with a connection inside the process.
+func (h repairHost) connect(ctx context.Context, database types.OID, as string) (*pgclient.Conn, error) {
 	config, err := pgenv.Without(pgx.ParseConfig, "host=memory sslmode=disable password=none")
 	if err != nil {
 		return nil, err
@@ -53,13 +53,12 @@ func (h repairHost) connect(ctx context.Context, database types.OID) (*pgclient.
 	}
 	config.LookupFunc = func(_ context.Context, host string) ([]string, error) { return []string{host}, nil }
 	config.DialFunc = func(ctx context.Context, _, _ string) (net.Conn, error) { return h.f.changes.subscriber.Dial(ctx) }
-	conn, err := pgclient.New(config, "helios repair").Connect(ctx)
-	if err == nil {
-		if err = conn.Run(ctx, pgclient.RunAsOwners); err != nil {
-			conn.Close()
-		}
+	if as == "" {
+		config.RuntimeParams["helios.restrict_functions"] = "on"
+	} else {
+		config.RuntimeParams["helios.login_as"] = as
 	}
-	return conn, err
+	return pgclient.New(config, "helios repair").Connect(ctx)
 }
 
 // Inspect implements repair.Nodes.

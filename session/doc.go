@@ -28,7 +28,7 @@
 //	statements     dispatch.go plancache.go autocommit.go explain.go call.go copy.go copyhint.go repetition.go partial.go
 //	transactions   transaction.go resource.go snapshot.go tablelocks.go advisory.go notifications.go
 //	constraints    foreign.go uniquekey.go exclusion.go deferred.go constraints.go
-//	user code      trigger.go routine.go restricted.go privilege.go
+//	user code      trigger.go routine.go restricted.go loginas.go privilege.go
 //	settings       settings.go set.go check.go info.go
 //	relaying       relay.go relayed.go
 //	temporary      temp.go tempschema.go

@@ -141,6 +141,9 @@ func (h *Host) Open(ctx context.Context, conn *pgwire.ConnInfo, client pgwire.Cl
 	if err := h.admit(cat, conn, db, own); err != nil {
 		return nil, err
 	}
+	if conn, err = loginAs(cat, conn); err != nil {
+		return nil, err
+	}
 	role, _ := cat.Role(conn.User)
 	s := &Session{
 		host: h, engine: engine, client: client,

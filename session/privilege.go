@@ -23,6 +23,9 @@ func (s *Session) permitted(st *prepared) error {
 			return err
 		}
 	}
+	if err := s.restrictor.authorizeStored(e.query.StoredEffect); err != nil {
+		return err
+	}
 	if e.permitted.Load() {
 		return nil
 	}

@@ -89,7 +89,7 @@ func (r searcher) sample(ctx context.Context, env *exec.Env, scan *plan.Scan) re
 
 // open begins a session with the searcher's role and settings.
 func (r searcher) open(ctx context.Context) (*Local, error) {
-	l, err := r.host.OpenLocal(ctx, r.database, "", "")
+	l, err := r.host.OpenLocal(ctx, r.database, r.settings.sessionUser(), "")
 	if err != nil {
 		return nil, err
 	}
@@ -100,7 +100,7 @@ func (r searcher) open(ctx context.Context) (*Local, error) {
 		"application_name": "helios recall check", "statement_timeout": "0", "extra_float_digits": "1",
 	})
 	l.s.info.client = true
-	l.s.values = nil // or the superuser's start values might stay
+	l.s.values = nil // or the start values of a Local might stay
 	l.s.setValues(settings)
 	return l, nil
 }

@@ -70,6 +70,21 @@ func (r *restrictor) authorize(f *catalog.Function, run func() error) error {
 	return r.run(r.author, run)
 }
 
+// authorizeStored is authorize for a built-in function with side effects, which a view, default, check
+// or other stored expression of the statement calls. It cannot change roles for one call, so it refuses
+// the statement unless that already runs as the expression's owner. function is "" if there is none.
+func (r *restrictor) authorizeStored(function string) error {
+	s := r.session
+	if function == "" || !s.values.often().restrictFunctions || r.active() {
+		return nil
+	}
+	if isAuthor := r.author == s.roleOID(s.catalog()); isAuthor || !s.values.on("is_superuser") {
+		return nil
+	}
+	return types.Errorf("42501", "function %s cannot run with the privileges of this session", function).
+		WithDetail("%s is on, and a stored expression calls the function.", restrictFunctionsSetting)
+}
+
 // name makes a role the one that authorize runs routines as, until undo is called.
 func (r *restrictor) name(role types.OID) (undo func()) {
 	outer := r.author
@@ -87,8 +102,11 @@ func (r *restrictor) authorOf(stmt sql.Statement) types.OID {
 	case *sql.CreateIndex:
 		table = x.Table
 	case *sql.CreateTable:
+		if x.Query != nil { // it may read anybody's views
+			return 0
+		}
 		return s.roleOID(s.catalog())
-	case *sql.Select: // a repair evaluates a table's constraints so, as the table's owner
+	case *sql.Select: // an owner's query of one table, as to evaluate its constraints
 		if table = onlyTable(x); table == nil {
 			return 0
 		}

@@ -31,6 +31,8 @@ type Query struct {
 	RowByRow bool           // each row passes through all nodes before the next is computed
 	Triggers []*ir.Triggers // those that the session fires before and after it
 	Framed   bool           // of a distributed query: shards are asked for what belongs to single rows
+	// StoredEffect names a built-in function with side effects that a stored expression calls; "" if none does.
+	StoredEffect string
 	// Target is the relation that the statement writes to, nil for none.
 	Target *catalog.Relation
 	// Relations are all relations read or written, views expanded.
@@ -94,6 +96,7 @@ func bind(stmt sql.Statement, env binder.Env) (*Query, error) {
 		ReadOnly:       ir.ReadOnly(s.Root),
 		Volatile:       s.Volatile,
 		OfServer:       s.OfServer,
+		StoredEffect:   s.StoredEffect,
 		Relations:      s.Relations,
 		Permissions:    s.Permissions,
 		CatalogVersion: env.Catalog.Version(),

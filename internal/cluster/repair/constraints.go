@@ -15,6 +15,7 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/types"
 )
 
 // About returns a Finding about a table, or about something of it that has a name.
@@ -29,7 +30,7 @@ func (r *Repairer) eachDatabase(ctx context.Context, step Step, wanted func(*cat
 		if !slices.ContainsFunc(slices.Collect(cat.In(d.OID).Relations()), wanted) {
 			continue
 		}
-		conn, err := r.o.Connect(ctx, d.OID)
+		conn, err := r.o.Connect(ctx, d.OID, "")
 		if lasting(err) { // it accepts no connections
 			all = append(all, Finding{Step: step, Result: Unchecked, Database: d.Name, Detail: serverMessage(err)})
 			continue
@@ -110,10 +111,12 @@ func (r *Repairer) constraints(ctx context.Context, lost bool) ([]Finding, error
 	whole := r.o.Catalog()
 	hasRules := func(rel *catalog.Relation) bool { return len(rulesOf(whole, rel, lost)) > 0 }
 	return r.eachDatabase(ctx, Constraints, hasRules, func(cat *catalog.Catalog, conn *pgclient.Conn) (all []Finding, err error) {
+		owner := ownerSession{connect: r.o.Connect, database: cat.Database().OID}
+		defer owner.close()
 		for rel := range cat.Relations() {
 			for _, x := range rulesOf(cat, rel, lost) {
 				f := About(Constraints, cat, rel, x.name)
-				if f.Rows, err = x.count(ctx, conn); f.Rows > 0 {
+				if f.Rows, err = x.count(ctx, conn, &owner); f.Rows > 0 {
 					f.Result, f.Detail, f.Inspect = Conflict, fmt.Sprintf(x.detail, f.Rows), x.query
 				} else if lasting(err) {
 					f.Result, f.Detail = Unchecked, serverMessage(err)
@@ -127,14 +130,41 @@ func (r *Repairer) constraints(ctx context.Context, lost bool) ([]Finding, error
 	})
 }
 
-func (x rule) count(ctx context.Context, conn *pgclient.Conn) (rows int64, err error) {
+// count returns the number of rows that break the rule. The superuser's session evaluates only Helios'
+// own expressions.
+func (x rule) count(ctx context.Context, superuser *pgclient.Conn, owner *ownerSession) (rows int64, err error) {
+	conn := superuser
 	if x.role != "" {
-		if err := conn.Run(ctx, "SET SESSION AUTHORIZATION "+sql.QuoteIdent(x.role)); err != nil {
+		if conn, err = owner.of(ctx, x.role); err != nil {
 			return 0, err
 		}
-		defer func() { err = errors.Join(err, conn.Run(ctx, "RESET SESSION AUTHORIZATION")) }()
 	}
 	return pgclient.Value[int64](ctx, conn, "SELECT pg_catalog.count(*) FROM ("+x.query+") AS broken")
+}
+
+// ownerSession keeps one session at a time, of the owner whose expressions are being evaluated.
+type ownerSession struct {
+	connect  func(ctx context.Context, database types.OID, role string) (*pgclient.Conn, error)
+	database types.OID
+	role     string
+	conn     *pgclient.Conn // nil if none is open
+}
+
+// of returns a session of a role, which is valid until the next call.
+func (o *ownerSession) of(ctx context.Context, role string) (_ *pgclient.Conn, err error) {
+	if o.conn == nil || o.role != role {
+		o.close()
+		o.role = role
+		o.conn, err = o.connect(ctx, o.database, role)
+	}
+	return o.conn, err
+}
+
+func (o *ownerSession) close() {
+	if o.conn != nil {
+		o.conn.Close()
+		o.conn = nil
+	}
 }
 
 // rulesOf lists the constraints of a table that rows on different shards can break together, and after a

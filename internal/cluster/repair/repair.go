@@ -41,8 +41,9 @@ type Options struct {
 	Shards   Shards
 	Nodes    Nodes
 
-	// Connect opens a superuser's session of this router in a database.
-	Connect func(ctx context.Context, database types.OID) (*pgclient.Conn, error)
+	// Connect opens a session of this router in a database. A role's session has no way to other
+	// privileges than that role's. The role "" is a superuser, whose session refuses user code.
+	Connect func(ctx context.Context, database types.OID, role string) (*pgclient.Conn, error)
 	// Exclusive runs work while no other router does.
 	Exclusive func(ctx context.Context, work func(context.Context) error) error
 }

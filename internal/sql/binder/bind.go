@@ -19,6 +19,7 @@ type Statement struct {
 	Permissions  []*Permission
 	Dependencies []types.OID // see catalog.Dependencies
 	Volatile     bool        // it calls a volatile function
+	StoredEffect string      // see binder.noteCall
 	OfServer     bool        // it calls one about the server that the client is connected to
 	Barriers     bool        // the plan has security barriers, which the optimizer must lower
 }
@@ -41,7 +42,7 @@ func Bind(stmt sql.Statement, env Env, w *ir.Budget) (Statement, error) {
 	return Statement{
 		Root: b.fillParams(root), Env: b.env, ParamTypes: params,
 		Relations: b.relations, Permissions: b.permissions, Dependencies: dependencies.End(),
-		Volatile: b.volatile, OfServer: b.ofServer, Barriers: b.barriers,
+		Volatile: b.volatile, StoredEffect: b.storedEffect, OfServer: b.ofServer, Barriers: b.barriers,
 	}, nil
 }
 
@@ -102,6 +103,8 @@ type binder struct {
 	volatile  bool
 	ofServer  bool
 	barriers  bool // the plan has one
+
+	storedEffect string // see noteCall
 
 	permissions []*Permission
 	as          types.OID // Permission.As of what is bound now

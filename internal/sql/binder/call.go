@@ -188,9 +188,7 @@ func (k *block) callArgs(call *builtin.Call, args []ir.Expr) ([]ir.Expr, error) 
 
 // finishCall notes what the call is and puts a set-returning one where it belongs.
 func (k *block) finishCall(c *ir.Call) (ir.Expr, error) {
-	if c.Fn.Volatility == 'v' {
-		k.b.volatile = true
-	}
+	k.b.noteCall(c.Fn)
 	k.b.ofServer = k.b.ofServer || c.Fn.OfServer()
 	if c.Fn.ReadsDefinitions() {
 		k.b.env.Catalog.DependOnAll()
@@ -361,9 +359,7 @@ func (k *block) operatorCall(name string, op *builtin.Operator, call *builtin.Ca
 			args = keys
 		}
 	}
-	if op.Fn.Volatility == 'v' {
-		k.b.volatile = true
-	}
+	k.b.noteCall(op.Fn)
 	typ := types.T(call.Ret)
 	if op.Fn.RetType != nil {
 		typ = op.Fn.RetType(ir.TypesOf(args))
