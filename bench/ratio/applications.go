@@ -21,7 +21,7 @@ func applications() (list []*item) {
 	add := func(name, helios string, first float64, d dataset, w workload) {
 		it := &item{name: "item=" + name, helios: helios, postgres: "postgres", first: first, data: d}
 		it.measure = func(ctx context.Context, o options, helios, postgres *server) (*line, error) {
-			return it.turns(ctx, o, "1/CPU-s", helios, postgres, func(ctx context.Context, s *server) (float64, error) {
+			return it.turns(ctx, o, "1/CPU-s", false, helios, postgres, func(ctx context.Context, s *server) (float64, error) {
 				return w.run(ctx, o, s, s == helios)
 			})
 		}

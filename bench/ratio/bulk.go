@@ -18,16 +18,12 @@ type work func(ctx context.Context, o options, s *server) (float64, error)
 func standardItem(name, unit string, lower bool, first float64, d dataset, run work) *item {
 	it := &item{name: "item=" + name + "/at=router/shards=3", helios: standardSetup, postgres: "postgres", first: first, data: d}
 	it.measure = func(ctx context.Context, o options, helios, postgres *server) (*line, error) {
-		l, err := it.turns(ctx, o, unit, helios, postgres, func(ctx context.Context, s *server) (float64, error) {
+		return it.turns(ctx, o, unit, lower, helios, postgres, func(ctx context.Context, s *server) (float64, error) {
 			if err := quiesce(ctx, []*server{helios, postgres}); err != nil {
 				return 0, err
 			}
 			return run(ctx, o, s)
 		})
-		if l != nil {
-			l.lower = lower
-		}
-		return l, err
 	}
 	return it
 }
@@ -36,15 +32,15 @@ func standardItem(name, unit string, lower bool, first float64, d dataset, run w
 func bulkItems() []*item {
 	list := []*item{
 		standardItem("queue", "1/s", false, 0.2, queue, func(ctx context.Context, o options, s *server) (float64, error) {
-			return bench(ctx, o, s, queueScript, 4, o.seconds)
+			return bench(ctx, o, s, queueScript, 4)
 		}),
 		standardItem("upsert-500", "ms", true, 0.25, contacts, func(ctx context.Context, o options, s *server) (float64, error) {
-			rate, err := bench(ctx, o, s, upsertScript, 1, o.seconds)
+			rate, err := bench(ctx, o, s, upsertScript, 1)
 			return 1000 / rate, err
 		}),
 		standardItem("pgbench-init", "s", true, 0.33, dataset{}, initPgbench),
 		standardItem("pgbench-tpcb", "1/s", false, 0.33, pgbenchTables, func(ctx context.Context, o options, s *server) (float64, error) {
-			return bench(ctx, o, s, pgbenchScript(pgbenchScale(o)), 8, o.seconds)
+			return bench(ctx, o, s, pgbenchScript(pgbenchScale(o)), 8)
 		}),
 		standardItem("add-foreign-key", "s", true, 0.25, facts, addForeignKey),
 		standardItem("restore-dump", "s", true, 0.33, facts, restoreDump),

@@ -26,8 +26,8 @@ const (
 type corpus struct {
 	name string
 	read func() (vectordata.Set, error)
-	// cosine makes it like an application's table: searched by cosine, with 200 bytes of text in each row. The
-	// vectors must have length 1, so that L2 gives the same neighbours.
+	// cosine makes it like an application's table: searched by cosine, with 200 bytes of text and an indexed
+	// tenant in each row. The vectors must have length 1, so that L2 gives the same neighbours.
 	cosine   bool
 	byVector bool // Helios places it so
 	vectordata.Set
@@ -38,7 +38,8 @@ type corpus struct {
 type indexed struct {
 	s            *server
 	name, method string
-	operator     string        // of its searches
+	orderBy      string        // of its searches
+	indexes      []string      // that ensureIndex has built
 	took         time.Duration // of the processor, to build the index and have it on disk
 	bytes        int64         // of the index then
 	next         int           // the least id that no row has had
@@ -72,10 +73,11 @@ func (c *corpus) indexed(ctx context.Context, s *server, method string) (t *inde
 			return nil, err
 		}
 	}
-	t = &indexed{s: s, name: c.name + "_" + method, method: method, operator: "<->"}
+	t = &indexed{s: s, name: c.name + "_" + method, method: method, orderBy: "v <-> $1::vector"}
 	text, placement := "", ""
 	if c.cosine {
-		t.operator, text = "<=>", ", body text NOT NULL DEFAULT repeat('text ', 40)"
+		t.orderBy = byCosine
+		text = fmt.Sprintf(", body text NOT NULL DEFAULT repeat('text ', 40), tenant integer GENERATED ALWAYS AS (id %% %d) STORED", tenantCount)
 	}
 	if c.byVector {
 		placement = " WITH (helios.strategy = 'vector', helios.shard_key = 'v', helios.metric = 'cosine')"
@@ -86,6 +88,9 @@ func (c *corpus) indexed(ctx context.Context, s *server, method string) (t *inde
 	}
 	if s.pgvector() { // long vectors would lie in a table of their own
 		create = append(create, "ALTER TABLE "+t.name+" ALTER v SET STORAGE PLAIN")
+	}
+	if c.cosine {
+		create = append(create, "CREATE INDEX ON "+t.name+" (tenant)")
 	}
 	if err := execute(ctx, s.url, create...); err != nil {
 		return nil, err

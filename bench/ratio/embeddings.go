@@ -4,10 +4,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/heliosdb/helios/distance"
@@ -15,51 +15,43 @@ import (
 )
 
 const (
-	embeddingRows = 100_000
-	searchRecall  = 0.95
-	searchClients = 8
+	embeddingRows    = 100_000
+	embeddingQueries = 20_000
+	searchRecall     = 0.95
+	searchClients    = 8
+	tenantCount      = 100
 )
 
-// vectorWorkloads builds HNSW indexes by cosine and searches them: on generated embeddings, under both
-// placements, and on the word vectors in dir.
+// vectorWorkloads builds indexes by cosine and searches them: on generated embeddings, with and without a
+// tenant filter, and on the word vectors in dir.
 func vectorWorkloads(dir string) []benchmark {
-	passages := &collection{corpus: corpus{name: "passages", cosine: true, read: generatePassages}}
-	placed := &collection{corpus: corpus{name: "placed", cosine: true, byVector: true, read: generatePassages}, peer: passages}
-	words := &collection{corpus: corpus{name: "words", cosine: true, read: func() (vectordata.Set, error) {
+	passages := newCollection("passages", generatePassages)
+	words := newCollection("words", func() (vectordata.Set, error) {
 		s, err := readWords(dir)
 		for _, v := range slices.Concat(s.Rows, s.Queries) {
 			distance.Normalize(v)
 		}
 		return s, err
-	}}}
-	search := func(name string, c *collection, brief bool) benchmark {
+	})
+	search := func(name string, c *collection, tenants int) benchmark {
 		return benchmark{
-			name: fmt.Sprintf("vector search, %s, %d clients", name, searchClients), unit: "per second", brief: brief,
-			data: dataset{c.name + " with an index", func(ctx context.Context, _ options, s *server) error {
-				_, err := c.on(s).index(ctx, s)
-				return err
-			}},
-			run: func(ctx context.Context, o options, s *server) (float64, error) { return c.on(s).search(ctx, o, s) },
+			name: name, unit: "per second", brief: true,
+			enter: func(ctx context.Context, o options, f *field) ([]*contender, error) {
+				return c.searchers(ctx, o, f, tenants)
+			},
 		}
 	}
 	return []benchmark{
-		{
-			name: "vector index on 100,000 rows of 768 dimensions", unit: "seconds", lower: true, once: true, brief: true,
-			data: dataset{passages.name, func(ctx context.Context, _ options, s *server) error {
-				_, err := passages.indexed(ctx, s, none)
-				return err
-			}},
-			run: func(ctx context.Context, _ options, s *server) (float64, error) { return passages.index(ctx, s) },
-		},
-		search("768 dimensions", passages, true),
-		search("768 dimensions, placed by vector", placed, true),
-		search("100 dimensions", words, false),
+		{name: "HNSW index on 100,000 generated embeddings", unit: "seconds", lower: true, once: true, enter: passages.builders},
+		search("search of generated embeddings", passages, 0),
+		search(fmt.Sprintf("search of one of their %d tenants", tenantCount), passages, tenantCount),
+		search("search of real word vectors", words, 0),
 	}
 }
 
 func generatePassages() (s vectordata.Set, err error) {
 	generator := vectordata.NewEmbeddings(768, 1)
-	for n := range embeddingRows + 1000 {
+	for n := range embeddingRows + embeddingQueries {
 		v, _ := generator.At(n)
 		s.Rows = append(s.Rows, v)
 	}
@@ -67,84 +59,171 @@ func generatePassages() (s vectordata.Set, err error) {
 	return s, nil
 }
 
-// collection is a corpus with what the headline's searches have learned of each server.
+// collection is one set of vectors in the tables that the contenders search.
 type collection struct {
-	corpus
-	peer     *collection // has the same rows on PostgreSQL, which knows no placement; nil for itself
-	built    []*server
-	settings map[*server]string // the cheapest that reach searchRecall
+	plain, placed, lists *corpus // placed is by vector; lists has pgvector's ivfflat index
 }
 
-func (c *collection) on(s *server) *collection {
-	if c.peer != nil && s.pgvector() {
-		return c.peer
+func newCollection(name string, read func() (vectordata.Set, error)) *collection {
+	read = sync.OnceValues(read)
+	return &collection{
+		plain:  &corpus{name: name, cosine: true, read: read},
+		placed: &corpus{name: name + "_placed", cosine: true, byVector: true, read: read},
+		lists:  &corpus{name: name + "_lists", cosine: true, read: read},
 	}
-	return c
 }
 
-// index builds a server's index unless it has one, and returns the seconds until searches can use it.
-func (c *collection) index(ctx context.Context, s *server) (float64, error) {
-	t, err := c.indexed(ctx, s, none)
-	if err != nil || slices.Contains(c.built, s) {
-		return 0, err
+// access is a way to search a table.
+type access struct {
+	method  string // hnsw or ivfflat; none for an exact search
+	index   string // what follows USING
+	orderBy string
+}
+
+const byCosine = "v <=> $1::vector"
+
+var (
+	graphAccess = access{hnsw, "hnsw (v vector_cosine_ops)", byCosine}
+	listAccess  = access{ivfflat, "ivfflat (v vector_cosine_ops) WITH (lists = 316)", byCosine} // the root of the rows
+	exactAccess = access{none, "", "(" + byCosine + ") + 0"}
+)
+
+// halfAccess is pgvector's index of half precision.
+func halfAccess(dims int) access {
+	half := fmt.Sprintf("::halfvec(%d)", dims)
+	return access{hnsw, "hnsw ((v" + half + ") halfvec_cosine_ops)", "v" + half + " <=> $1::vector" + half}
+}
+
+// ensureIndex builds an index unless the table has it, and returns the seconds until searches can use it.
+func (t *indexed) ensureIndex(ctx context.Context, using string) (float64, error) {
+	if using == "" || slices.Contains(t.indexes, using) {
+		return 0, nil
 	}
-	c.built = append(c.built, s)
-	conn, err := pgx.Connect(ctx, s.url)
+	t.indexes = append(t.indexes, using)
+	conn, err := t.s.connection(ctx)
 	if err != nil {
 		return 0, err
 	}
-	defer conn.Close(ctx)
 	began := time.Now()
-	if _, err = conn.Exec(ctx, "SET maintenance_work_mem = '1GB'; CREATE INDEX ON "+t.name+" USING hnsw (v vector_cosine_ops)"); err == nil {
+	if _, err = conn.Exec(ctx, "SET maintenance_work_mem = '1GB'; CREATE INDEX ON "+t.name+" USING "+using); err == nil {
 		err = t.measured(ctx, conn)
 	}
 	return time.Since(began).Seconds(), err
 }
 
-// search returns a server's searches per second, each for the key and text of ten rows.
-func (c *collection) search(ctx context.Context, o options, s *server) (float64, error) {
-	t, err := c.indexed(ctx, s, none)
-	if err != nil {
-		return 0, err
+// builders returns contenders whose one turn builds the HNSW index.
+func (c *collection) builders(ctx context.Context, _ options, f *field) (all []*contender, err error) {
+	for _, s := range []*server{f.oneShard, f.threeShards, f.replicated} {
+		t, err := c.plain.indexed(ctx, s, none)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, &contender{name: f.nameOf(s), server: s, turn: func(ctx context.Context) (float64, error) {
+			return t.ensureIndex(ctx, graphAccess.index)
+		}})
 	}
-	sides := make([]*side, searchClients)
-	for i := range sides {
-		if sides[i], err = t.connect(ctx, "id, body", "", c.Queries); err != nil {
-			return 0, err
-		}
-		defer sides[i].conn.Close(ctx)
-	}
-	if c.settings[s] == "" {
-		if err := sides[0].reach(ctx, searchRecall, truth(c.Rows, c.Queries, anyRow)); err != nil {
-			return 0, err
-		}
-		if sides[0].recall < searchRecall {
-			return 0, fmt.Errorf("recall is only %.3f with %s", sides[0].recall, sides[0].setting)
-		}
-		if c.settings == nil {
-			c.settings = map[*server]string{}
-		}
-		c.settings[s] = sides[0].setting
-	}
-	return searchRate(ctx, sides, c.settings[s], time.Duration(o.seconds)*time.Second)
+	return all, nil
 }
 
-// searchRate returns the searches per second that all sides complete together.
-func searchRate(ctx context.Context, sides []*side, setting string, length time.Duration) (float64, error) {
-	var searches atomic.Int64
+// searchers returns a contender for each placement of Helios and each index of pgvector, tuned to searchRecall.
+// With tenants, each search is among the rows of another one.
+func (c *collection) searchers(ctx context.Context, o options, f *field, tenants int) (all []*contender, err error) {
+	set, err := c.plain.read()
+	if err != nil {
+		return nil, err
+	}
+	type entrant struct {
+		name   string
+		server *server
+		rows   *corpus
+		access access
+	}
+	entrants := []entrant{
+		{oneShardName, f.oneShard, c.plain, graphAccess},
+		{threeShardsName, f.threeShards, c.plain, graphAccess},
+		{"three shards, by vector", f.threeShards, c.placed, graphAccess},
+		{"pgvector, `hnsw`", f.replicated, c.plain, graphAccess},
+	}
+	if tenants > 0 {
+		entrants[3].name = "pgvector, the planner's choice"
+		entrants = append(entrants, entrant{"pgvector, exact by the b-tree", f.replicated, c.plain, exactAccess})
+	} else {
+		entrants = append(entrants, entrant{"pgvector, `hnsw` of `halfvec`", f.replicated, c.plain, halfAccess(len(set.Rows[0]))},
+			entrant{"pgvector, `ivfflat`", f.replicated, c.lists, listAccess})
+	}
+	want := truth(set.Rows, set.Queries, func(query, id int) bool { return tenants == 0 || id%tenants == tenantOf(query, tenants) })
+	for _, e := range entrants {
+		t, err := e.rows.indexed(ctx, e.server, none)
+		if err == nil {
+			_, err = t.ensureIndex(ctx, e.access.index)
+		}
+		x := &contender{name: e.name, server: e.server}
+		if err == nil {
+			err = x.prepareSearches(ctx, o, t, e.access, set.Queries, tenants, want)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", e.name, err)
+		}
+		all = append(all, x)
+	}
+	return all, nil
+}
+
+// prepareSearches connects the contender's clients, and gives them the cheapest setting that reaches searchRecall.
+func (c *contender) prepareSearches(ctx context.Context, o options, t *indexed, a access, queries [][]float32, tenants int, want [][]int) (err error) {
+	view, where := *t, ""
+	view.method, view.orderBy = a.method, a.orderBy
+	if tenants > 0 {
+		where = "WHERE tenant = $2"
+	}
+	clients := make([]*side, searchClients)
+	for i := range clients {
+		if clients[i], err = view.connect(ctx, "id, body", where, queries); err != nil {
+			return err
+		}
+		clients[i].tenants, t.s.opened = tenants, append(t.s.opened, clients[i].conn)
+		if tenants > 0 && t.s.pgvector() { // or its index returns too few rows
+			if _, err := clients[i].conn.Exec(ctx, "SET hnsw.iterative_scan = relaxed_order"); err != nil {
+				return err
+			}
+		}
+	}
+	first := clients[0]
+	if err := first.reach(ctx, searchRecall, want); err != nil {
+		return err
+	}
+	if first.recall < searchRecall {
+		return fmt.Errorf("recall is only %.3f with %s", first.recall, first.setting)
+	}
+	for _, x := range clients {
+		if _, err := x.conn.Exec(ctx, "SET "+first.setting); err != nil {
+			return err
+		}
+	}
+	if c.setting, c.recall = first.setting, first.recall; a.method == none {
+		c.setting = ""
+	}
+	var next atomic.Int64 // runs on from turn to turn, so that no turn repeats the queries of the last
+	c.turn = func(ctx context.Context) (float64, error) {
+		return searchRate(ctx, clients, &next, time.Duration(o.seconds)*time.Second)
+	}
+	return nil
+}
+
+// searchRate returns the searches per second that all clients complete together, from query number next on.
+func searchRate(ctx context.Context, clients []*side, next *atomic.Int64, length time.Duration) (float64, error) {
 	var group errgroup.Group
-	began := time.Now()
-	for _, x := range sides {
-		group.Go(func() error {
-			_, err := x.conn.Exec(ctx, "SET "+setting)
+	began, first := time.Now(), next.Load()
+	for _, x := range clients {
+		group.Go(func() (err error) {
 			for err == nil && time.Since(began) < length {
-				_, err = x.search(ctx, x.queries[searches.Add(1)%int64(len(x.queries))])
+				_, err = x.search(ctx, int(next.Add(1)))
 			}
 			return err
 		})
 	}
-	if err := group.Wait(); err != nil {
-		return 0, err
-	}
-	return float64(searches.Load()) / time.Since(began).Seconds(), nil
+	err := group.Wait()
+	searches := float64(next.Load() - first)
+	clients[0].s.operations += searches
+	return searches / time.Since(began).Seconds(), err
 }

@@ -2,12 +2,10 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"runtime"
-	"slices"
 	"strings"
 )
 
@@ -17,161 +15,122 @@ const (
 	autoSetup     = "router/auto/shards=3"
 )
 
-// benchmark is one row of the headline table.
+// The names of contenders in the tables.
+const (
+	oneShardName    = "one shard"
+	threeShardsName = "three shards, by hash"
+	replicatedName  = "PostgreSQL with a standby"
+	aloneName       = "PostgreSQL alone"
+)
+
+// field is the servers of the headline. Helios' two are databases of one cluster, because a second cluster
+// would use processor time during every other server's turns.
+type field struct {
+	oneShard, threeShards *server
+	replicated, alone     *server
+}
+
+func (f *field) all() []*server { return []*server{f.oneShard, f.threeShards, f.replicated, f.alone} }
+
+func (f *field) nameOf(s *server) string {
+	return map[*server]string{f.oneShard: oneShardName, f.threeShards: threeShardsName, f.replicated: replicatedName, f.alone: aloneName}[s]
+}
+
+func startField(ctx context.Context, w *world) (f *field, err error) {
+	f = &field{}
+	if f.threeShards, err = w.start(ctx, standardSetup); err != nil {
+		return nil, err
+	}
+	if f.replicated, err = w.start(ctx, "postgres+standby"); err != nil {
+		return nil, err
+	}
+	if f.alone, err = w.start(ctx, "postgres"); err != nil {
+		return nil, err
+	}
+	cluster := f.threeShards
+	f.oneShard = &server{name: autoSetup, url: strings.Replace(cluster.url, "/heliosdb", "/grouped", 1), pids: cluster.pids, loaded: map[string]bool{}}
+	return f, execute(ctx, cluster.url, "CREATE DATABASE grouped", "ALTER DATABASE grouped SET helios.default_strategy = 'auto'",
+		"CALL helios.set_auto_placement('pause')") // no table leaves its group in the middle of the rounds
+}
+
+// benchmark is one workload of the headline.
 type benchmark struct {
 	name, unit string
 	lower      bool // a smaller figure is better
 	once       bool // too slow to warm up and repeat
 	brief      bool // the README shows it too
-	data       dataset
-	run        func(ctx context.Context, o options, s *server) (float64, error)
+	// enter loads the data and returns the contenders.
+	enter func(context.Context, options, *field) ([]*contender, error)
 }
 
-// figures holds a workload's result of each round on each server.
-type figures struct {
+// result is a workload with its measured contenders.
+type result struct {
 	benchmark
-	auto, hash, postgres, replicated []float64
+	contenders []*contender
 }
 
-// headline measures every workload on the standard set-up with either default strategy, and on PostgreSQL with
-// and without a synchronous standby, and replaces the table in the given pages.
+// headline measures every workload, and replaces the tables in the given pages. It fails, after it has
+// written them, if a contender's rounds disagree.
 func headline(ctx context.Context, w *world, pages []string) error {
-	var servers [4]*server
-	for i, kind := range []string{autoSetup, standardSetup, "postgres", "postgres+standby"} {
-		var err error
-		if servers[i], err = w.start(ctx, kind); err != nil {
-			return err
-		}
+	f, err := startField(ctx, w)
+	if err != nil {
+		return err
 	}
 	list := workloads(w.o)
-	if err := execute(ctx, servers[2].url, "CREATE EXTENSION vector"); err != nil || os.Getenv("HELIOS_DATA") == "" {
+	if err := execute(ctx, f.replicated.url, "CREATE EXTENSION vector"); err != nil || os.Getenv("HELIOS_DATA") == "" {
 		if len(pages) > 0 {
 			return fmt.Errorf("the vector rows need HELIOS_DATA and a PostgreSQL with pgvector (%v); without -write, the other rows are printed", err)
 		}
 	} else {
 		list = append(vectorWorkloads(filepath.Join(os.Getenv("HELIOS_DATA"), "glove100")), list...)
 	}
-	var results []figures
-	fmt.Println(headlineHeader)
-	for _, load := range list {
-		if !w.o.run.MatchString(load.name) {
+	var results []result
+	var unsteady []error
+	for _, b := range list {
+		if !w.o.run.MatchString(b.name) {
 			continue
 		}
-		f, err := load.measure(ctx, w.o, servers)
+		r, err := b.measure(ctx, w.o, f)
 		if err != nil {
-			return fmt.Errorf("%s: %w", load.name, err)
+			return fmt.Errorf("%s: %w", b.name, err)
 		}
-		fmt.Println(f.row())
-		results = append(results, f)
+		fmt.Print(r.details())
+		if results = append(results, r); !allSteady(r.contenders) {
+			unsteady = append(unsteady, fmt.Errorf("%s: the earlier and the later rounds disagree", b.name))
+		}
 	}
 	for _, page := range pages {
-		if err := replaceTable(page, tableOf(results, filepath.Base(page) == "README.md")+"\n"+provenance(w.o)); err != nil {
+		tables := searchTable(results) + "\n" + statementTable(results)
+		if filepath.Base(page) == "README.md" {
+			tables = briefTable(results)
+		}
+		if err := replaceTable(page, tables+"\n"+provenance(w.o, len(unsteady) > 0)); err != nil {
 			return err
 		}
 	}
-	return nil
+	return errors.Join(unsteady...)
 }
 
-// tableOf returns the table of all results, or of the brief ones.
-func tableOf(results []figures, brief bool) string {
-	table := headlineHeader + "\n"
-	for _, f := range results {
-		if f.brief || !brief {
-			table += f.row() + "\n"
+// measure lets the contenders take turns. After each turn all servers finish their background work, so that
+// none is charged for another's.
+func (b benchmark) measure(ctx context.Context, o options, f *field) (result, error) {
+	defer func() {
+		for _, s := range f.all() {
+			s.disconnect()
+		}
+	}()
+	settle := func() error { return quiesce(ctx, f.all()) }
+	contenders, err := b.enter(ctx, o, f)
+	if err == nil {
+		err = settle()
+	}
+	if err == nil && !b.once {
+		err = interleave(ctx, contenders, o.rounds, b.lower, settle)
+	}
+	for _, c := range contenders {
+		if err == nil && b.once {
+			err = c.measure(ctx, settle)
 		}
 	}
-	return table
-}
-
-// measure loads the data, warms each server up, and then lets the servers take turns. Before each
-// turn, all servers finish their background work, so that none is charged for another's.
-func (l benchmark) measure(ctx context.Context, o options, servers [4]*server) (figures, error) {
-	f := figures{benchmark: l}
-	for _, s := range servers {
-		if err := ready(ctx, o, s, l.data); err != nil {
-			return f, err
-		}
-	}
-	first, last := 0, o.rounds // round 0 is the warm-up
-	if l.once {
-		first, last = 1, 1
-	}
-	for round := first; round <= last; round++ {
-		for i, results := range []*[]float64{&f.auto, &f.hash, &f.postgres, &f.replicated} {
-			if err := quiesce(ctx, servers[:]); err != nil {
-				return f, err
-			}
-			x, err := l.run(ctx, o, servers[i])
-			if err != nil {
-				return f, fmt.Errorf("%s: %w", servers[i].name, err)
-			}
-			if round > 0 {
-				*results = append(*results, x)
-			}
-		}
-	}
-	return f, nil
-}
-
-const headlineHeader = "| workload | Helios, `auto` | Helios, `hash` | PostgreSQL | ratio, `auto` | ratio, `hash` | " +
-	"PostgreSQL with a standby | ratio, `auto` | ratio, `hash` |\n|---|--:|--:|--:|--:|--:|--:|--:|--:|"
-
-// row formats the medians. A ratio above 1 means that Helios is faster.
-func (f figures) row() string {
-	auto, hash := median(f.auto), median(f.hash)
-	cells := []string{f.name + ", " + f.unit, significant(auto, 3), significant(hash, 3)}
-	for _, peer := range []float64{median(f.postgres), median(f.replicated)} {
-		l := line{lower: f.lower}
-		cells = append(cells, significant(peer, 3), "**"+significant(l.ratio(auto, peer), 2)+"**", "**"+significant(l.ratio(hash, peer), 2)+"**")
-	}
-	return "| " + strings.Join(cells, " | ") + " |"
-}
-
-// provenance names the build and the machine of a table.
-func provenance(o options) string {
-	version := func(program string, args ...string) string {
-		out, err := exec.Command(program, args...).Output()
-		if err != nil {
-			return "unknown"
-		}
-		return strings.TrimSpace(string(out))
-	}
-	postgres := strings.Fields(version(filepath.Join(o.postgres, "postgres"), "--version"))
-	return fmt.Sprintf("Commit `%s` and PostgreSQL %s on %d cores; medians of %d interleaved rounds. "+
-		"With `auto` the tables that name no placement are on one of the three shards, and with `hash` they are spread over all.",
-		version("git", "rev-parse", "--short=8", "HEAD"), postgres[min(2, len(postgres)-1)], runtime.NumCPU(), o.rounds)
-}
-
-// The comments that enclose the table in a page.
-const (
-	tableBegin = "<!-- make performance -->\n"
-	tableEnd   = "<!-- end of make performance -->\n"
-)
-
-// replaceTable replaces what stands between the two comments of a page.
-func replaceTable(page, table string) error {
-	text, err := os.ReadFile(page)
-	if err != nil {
-		return err
-	}
-	before, rest, _ := strings.Cut(string(text), tableBegin)
-	_, after, found := strings.Cut(rest, tableEnd)
-	if !found {
-		return fmt.Errorf("%s lacks the comments %q and %q", page, tableBegin, tableEnd)
-	}
-	return os.WriteFile(page, []byte(before+tableBegin+table+"\n"+tableEnd+after), 0o644)
-}
-
-// significant formats x with the given number of significant digits, and separates thousands.
-func significant(x float64, digits int) string {
-	var rounded float64
-	var exponent int
-	scientific := fmt.Sprintf("%.*e", digits-1, x)
-	_, _ = fmt.Sscanf(scientific, "%g", &rounded)
-	_, _ = fmt.Sscanf(scientific[strings.IndexByte(scientific, 'e')+1:], "%d", &exponent)
-	text := []byte(fmt.Sprintf("%.*f", max(0, digits-1-exponent), rounded))
-	for at := exponent - 2; at > 0; at -= 3 {
-		text = slices.Insert(text, at, ',')
-	}
-	return string(text)
+	return result{b, contenders}, err
 }

@@ -127,7 +127,7 @@ END;
 func copies(helios, postgres, at string, first, goal float64) *item {
 	it := &item{name: "item=copy/at=" + at, helios: helios, postgres: postgres, first: first, goal: goal}
 	it.measure = func(ctx context.Context, o options, helios, postgres *server) (*line, error) {
-		return it.turns(ctx, o, "rows/s", helios, postgres, copyRows)
+		return it.turns(ctx, o, "rows/s", false, helios, postgres, copyRows)
 	}
 	return it
 }
@@ -138,7 +138,7 @@ func copyRows(ctx context.Context, s *server) (float64, error) {
 		"CREATE TABLE copied (id bigint PRIMARY KEY, branch integer, balance integer, filler char(84))"); err != nil {
 		return 0, err
 	}
-	return load(ctx, s.url, "copied", 200_000, func(dst []byte, n int) []byte {
+	return load(ctx, s, "copied", 200_000, func(dst []byte, n int) []byte {
 		return fmt.Appendf(dst, "%d\t%d\t0\t\n", n+1, n/1000+1)
 	})
 }
@@ -148,7 +148,7 @@ func copyRows(ctx context.Context, s *server) (float64, error) {
 func started() *item {
 	it := &item{name: "item=start/at=shard", helios: "shard", postgres: "postgres", data: gigabyte}
 	it.measure = func(ctx context.Context, o options, helios, postgres *server) (*line, error) {
-		l, err := it.turns(ctx, o, "s", helios, postgres, func(ctx context.Context, s *server) (float64, error) {
+		return it.turns(ctx, o, "s", true, helios, postgres, func(ctx context.Context, s *server) (float64, error) {
 			if s.restart == nil {
 				return 0, fmt.Errorf("the server cannot be restarted from here")
 			}
@@ -159,10 +159,6 @@ func started() *item {
 			err := s.restart(ctx)
 			return time.Since(began).Seconds(), err
 		})
-		if l != nil {
-			l.lower = true
-		}
-		return l, err
 	}
 	return it
 }
@@ -186,7 +182,7 @@ func restarted() *item {
 				if err := settled(ctx, side.s); err != nil {
 					return nil, err
 				}
-				before, err := bench(ctx, o, side.s, script, 1, o.seconds)
+				before, err := benchOnce(ctx, o, side.s, script, 1, o.seconds)
 				if err != nil {
 					return nil, err
 				}
@@ -196,7 +192,7 @@ func restarted() *item {
 				if err := side.s.restart(ctx); err != nil {
 					return nil, err
 				}
-				after, err := bench(ctx, o, side.s, script, 1, o.seconds)
+				after, err := benchOnce(ctx, o, side.s, script, 1, o.seconds)
 				if err != nil {
 					return nil, err
 				}

@@ -69,7 +69,7 @@ func leaveStep(ctx context.Context, o options, s *server) (rate float64, phase s
 	if err := conn.QueryRow(ctx, state).Scan(&first); err != nil {
 		return 0, "", err
 	}
-	if rate, err = bench(ctx, o, s, pgbenchScript(pgbenchScale(o)), 8, o.seconds); err != nil {
+	if rate, err = benchOnce(ctx, o, s, pgbenchScript(pgbenchScale(o)), 8, o.seconds); err != nil {
 		return 0, "", err
 	}
 	if err = conn.QueryRow(ctx, state).Scan(&phase); phase != first {

@@ -1,18 +1,11 @@
 package main
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"encoding/base64"
-	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"strconv"
 	"strings"
 	"time"
 
@@ -88,6 +81,7 @@ func ready(ctx context.Context, o options, s *server, d dataset) error {
 		return nil
 	}
 	s.loaded[d.name] = true
+	defer s.disconnect() // the server may be restarted before its next load
 	if err := d.make(ctx, o, s); err != nil {
 		return fmt.Errorf("load %s into %s: %w", d.name, s.name, err)
 	}
@@ -100,7 +94,7 @@ func table(ctx context.Context, s *server, name, columns string, rows int, line 
 		return err
 	}
 	for from := 0; from < rows; from += 100_000 { // pieces, as loaders send them
-		if _, err := load(ctx, s.url, name, min(100_000, rows-from), func(dst []byte, n int) []byte { return line(dst, from+n) }); err != nil {
+		if _, err := load(ctx, s, name, min(100_000, rows-from), func(dst []byte, n int) []byte { return line(dst, from+n) }); err != nil {
 			return err
 		}
 	}
@@ -109,16 +103,15 @@ func table(ctx context.Context, s *server, name, columns string, rows int, line 
 
 // load copies rows into a table and gives how many came in a second. The text is made
 // before the clock runs.
-func load(ctx context.Context, url, table string, rows int, line func(dst []byte, n int) []byte) (float64, error) {
+func load(ctx context.Context, s *server, table string, rows int, line func(dst []byte, n int) []byte) (float64, error) {
 	var text []byte
 	for n := range rows {
 		text = line(text, n)
 	}
-	conn, err := pgx.Connect(ctx, url)
+	conn, err := s.connection(ctx)
 	if err != nil {
 		return 0, err
 	}
-	defer conn.Close(ctx)
 	began := time.Now()
 	tag, err := conn.PgConn().CopyFrom(ctx, bytes.NewReader(text), "COPY "+table+" FROM STDIN")
 	if err == nil && tag.RowsAffected() != int64(rows) {
@@ -145,20 +138,22 @@ func execute(ctx context.Context, url string, statements ...string) error {
 // bench measures an item with a pgbench script in prepared mode.
 func (it *item) bench(script string, clients int) func(context.Context, options, *server, *server) (*line, error) {
 	return func(ctx context.Context, o options, helios, postgres *server) (*line, error) {
-		return it.turns(ctx, o, "1/s", helios, postgres, func(ctx context.Context, s *server) (float64, error) {
-			return bench(ctx, o, s, script, clients, o.seconds)
+		return it.turns(ctx, o, "1/s", false, helios, postgres, func(ctx context.Context, s *server) (float64, error) {
+			return bench(ctx, o, s, script, clients)
 		})
 	}
 }
 
-// turns loads, warms both sides once, then lets them work in turn.
-func (it *item) turns(ctx context.Context, o options, unit string, helios, postgres *server, work func(context.Context, *server) (float64, error)) (*line, error) {
-	l := &line{item: it, unit: unit}
+// turns loads the data, warms both sides until they are level, and lets them work in turn. lower says that a
+// smaller figure is better.
+func (it *item) turns(ctx context.Context, o options, unit string, lower bool, helios, postgres *server, work func(context.Context, *server) (float64, error)) (*line, error) {
+	l := &line{item: it, unit: unit, lower: lower}
 	for _, s := range []*server{postgres, helios} {
+		defer s.disconnect()
 		if err := ready(ctx, o, s, it.data); err != nil {
 			return nil, err
 		}
-		if _, err := work(ctx, s); err != nil {
+		if err := warm(lower, func() (float64, error) { return work(ctx, s) }); err != nil {
 			return nil, fmt.Errorf("%s: %w", s.name, err)
 		}
 	}
@@ -177,34 +172,4 @@ func (it *item) turns(ctx context.Context, o options, unit string, helios, postg
 		}
 	}
 	return l, nil
-}
-
-// bench runs pgbench and gives transactions per second, the time to connect left out.
-func bench(ctx context.Context, o options, s *server, script string, clients, seconds int) (float64, error) {
-	cmd := exec.CommandContext(ctx, filepath.Join(o.postgres, "pgbench"), "-n", "-M", "prepared", "-c", strconv.Itoa(clients),
-		"-T", strconv.Itoa(seconds), "-f", "/dev/stdin", s.url)
-	cmd.Stdin = strings.NewReader(script)
-	cmd.Env = os.Environ()
-	var said bytes.Buffer
-	cmd.Stderr = &said
-	out, err := cmd.Output()
-	if err != nil {
-		return 0, fmt.Errorf("pgbench: %w: %s", err, firstLines(&said))
-	}
-	for lines := bufio.NewScanner(bytes.NewReader(out)); lines.Scan(); {
-		if rest, ok := strings.CutPrefix(lines.Text(), "tps = "); ok {
-			number, _, _ := strings.Cut(rest, " ")
-			return strconv.ParseFloat(number, 64)
-		}
-	}
-	return 0, errors.New("pgbench told no tps")
-}
-
-// firstLines is the beginning of what a command said.
-func firstLines(r io.Reader) string {
-	text, err := io.ReadAll(io.LimitReader(r, 500))
-	if err != nil {
-		return err.Error()
-	}
-	return strings.TrimSpace(string(text))
 }

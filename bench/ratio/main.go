@@ -1,5 +1,6 @@
 // Command ratio compares Helios with PostgreSQL 15 on one machine: each item runs on both
-// in turn (A B A B …), both warmed, PostgreSQL with fsync on, and its line gives the ratio
+// in turn (A B A B …), both warmed until their rate is level and on connections that stay open,
+// PostgreSQL with fsync on, and its line gives the ratio
 // of the medians and what each side's processes hold in memory.
 //
 //	make build && go run ./bench/ratio                    # all items, to the terminal
@@ -63,8 +64,8 @@ func main() {
 
 func parseOptions() (o options, err error) {
 	run := flag.String("run", "", "run only items whose name matches this regular expression")
-	flag.IntVar(&o.rounds, "rounds", 3, "how often each side runs an item")
-	flag.IntVar(&o.seconds, "seconds", 3, "length of one run")
+	flag.IntVar(&o.rounds, "rounds", 4, "how often each side runs an item")
+	flag.IntVar(&o.seconds, "seconds", 2, "length of one run")
 	flag.IntVar(&o.rows, "rows", 1_000_000, "rows of the large table; the small one has a tenth")
 	flag.IntVar(&o.vectors, "vectors", 30_000, "rows of each made-up table of vectors")
 	flag.IntVar(&o.docs, "documents", 1_000_000, "rows of the table for keyword search; the jsonb table has a fifth, the hybrid one a tenth")
@@ -73,7 +74,7 @@ func parseOptions() (o options, err error) {
 	flag.StringVar(&o.peer, "peer", "", "connection string of a running PostgreSQL to compare with; the items replace their tables there")
 	flag.StringVar(&o.save, "save", "", "write the table to bench/results/DATE-NAME.md, too")
 	flag.BoolVar(&o.keep, "keep", false, "leave data directories and logs behind")
-	flag.BoolVar(&o.headline, "headline", false, "measure the headline table: three shards against PostgreSQL with and without a standby")
+	flag.BoolVar(&o.headline, "headline", false, "measure the headline tables: one and three shards against PostgreSQL with and without a standby")
 	flag.StringVar(&o.write, "write", "", "with -headline: the pages whose table to replace, separated by spaces")
 	flag.DurationVar(&o.soak, "soak", 0, "run a mixed load on three shards for so long, at least 30s, and fail if its rate decays")
 	flag.BoolVar(&o.leave, "leave", false, "run TPC-B on -rows accounts while they leave their group, and fail below half its rate")

@@ -15,12 +15,12 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// postgresSettings are what both a lone PostgreSQL and a pair run with: memory as a small
-// server would have it, all promises of durability, no parallel query.
+// postgresSettings are what both a lone PostgreSQL and a pair run with: buffers that hold
+// every table and index, all promises of durability, no parallel query.
 const postgresSettings = `
 listen_addresses = '127.0.0.1'
 unix_socket_directories = ''
-shared_buffers = 1GB
+shared_buffers = 4GB
 work_mem = 64MB
 max_wal_size = 8GB
 max_connections = 100

@@ -28,6 +28,7 @@ type side struct {
 	query   string
 	queries [][]float32
 	asked   int     // how many of them, round and round
+	tenants int     // whose number is the second parameter; 0 for none
 	setting string  // how far it has the server look
 	recall  float64 // that it gets so
 }
@@ -52,7 +53,7 @@ func (t *indexed) connect(ctx context.Context, columns, where string, queries []
 	if err != nil {
 		return nil, err
 	}
-	query := fmt.Sprintf("SELECT %s FROM %s %s ORDER BY v %s $1::vector LIMIT %d", columns, t.name, where, t.operator, neighbours)
+	query := fmt.Sprintf("SELECT %s FROM %s %s ORDER BY %s LIMIT %d", columns, t.name, where, t.orderBy, neighbours)
 	if _, err = conn.Prepare(ctx, "search", query); err == nil && t.s.pgvector() {
 		_, err = conn.Exec(ctx, "SET enable_seqscan = off")
 	}
@@ -65,8 +66,16 @@ func (t *indexed) connect(ctx context.Context, columns, where string, queries []
 // binaryForm has all parameters, or all columns, go in their binary form.
 var binaryForm = []int16{1}
 
-func (x *side) search(ctx context.Context, vector []float32) (ids []int, err error) {
-	rows := x.conn.PgConn().ExecPrepared(ctx, "search", [][]byte{appendVector(nil, vector)}, binaryForm, binaryForm)
+// tenantOf returns the tenant of search number n, which differs from that of the search before.
+func tenantOf(n, tenants int) int { return n * 37 % tenants }
+
+// search runs search number n.
+func (x *side) search(ctx context.Context, n int) (ids []int, err error) {
+	params := [][]byte{appendVector(nil, x.queries[n%len(x.queries)])}
+	if x.tenants > 0 {
+		params = append(params, binary.BigEndian.AppendUint32(nil, uint32(tenantOf(n, x.tenants))))
+	}
+	rows := x.conn.PgConn().ExecPrepared(ctx, "search", params, binaryForm, binaryForm)
 	for rows.NextRow() {
 		ids = append(ids, int(binary.BigEndian.Uint32(rows.Values()[0])))
 	}
@@ -82,7 +91,7 @@ func (x *side) settings() (name string, values []float64) {
 	case !x.s.pgvector():
 		return "helios.recall_target", []float64{0.5, 0.7, 0.8, 0.85, 0.9, 0.93, 0.94, 0.95, 0.96, 0.97, 0.98, 0.985, 0.99, 0.995, 0.999}
 	case x.method == ivfflat:
-		return "ivfflat.probes", []float64{10, 14, 17, 20, 23, 26, 30, 34, 38, 43, 48, 54, 60, 70, 80, 100}
+		return "ivfflat.probes", []float64{1, 2, 3, 4, 5, 6, 8, 10, 12, 14, 17, 20, 23, 26, 30, 34, 38, 43, 48, 54, 60, 70, 80, 100}
 	}
 	return "hnsw.ef_search", []float64{10, 12, 14, 16, 18, 20, 23, 26, 30, 35, 40, 50, 60, 70, 85, 100, 115, 135, 160, 190, 220, 250, 280, 320, 400, 600, 1000}
 }
@@ -112,7 +121,7 @@ func (x *side) set(ctx context.Context, setting string, want [][]int) error {
 	}
 	found := 0
 	for i, ids := range want {
-		got, err := x.search(ctx, x.queries[i])
+		got, err := x.search(ctx, i)
 		if err != nil {
 			return err
 		}
@@ -127,17 +136,17 @@ func (x *side) set(ctx context.Context, setting string, want [][]int) error {
 }
 
 // truth gives the neighbours of the first queries among the rows that count, by comparing them all.
-func truth(rows, queries [][]float32, counts func(id int) bool) [][]int {
+func truth(rows, queries [][]float32, counts func(query, id int) bool) [][]int {
 	type hit struct {
 		id int
 		d  float64
 	}
 	hits := make([][]hit, min(checked, len(queries)))
 	for id, v := range rows {
-		if !counts(id) {
-			continue
-		}
 		for i, near := range hits {
+			if !counts(i, id) {
+				continue
+			}
 			d := distance.L2Squared.Distance(queries[i], v)
 			if len(near) < neighbours || d < near[neighbours-1].d {
 				near = append(near, hit{id, d})
@@ -155,7 +164,7 @@ func truth(rows, queries [][]float32, counts func(id int) bool) [][]int {
 	return out
 }
 
-func anyRow(int) bool { return true }
+func anyRow(_, _ int) bool { return true }
 
 // searches compares the speeds at the least setting of each side that gets a recall.
 func (d *duel) searches(ctx context.Context, column string, recall float64) (*line, error) {
@@ -171,7 +180,7 @@ func (d *duel) searches(ctx context.Context, column string, recall float64) (*li
 // filtered compares searches among one row in so many. pgvector gets nowhere near Helios' recall:
 // both have their defaults, but that pgvector goes on until it has enough rows.
 func (d *duel) filtered(ctx context.Context, every int) (*line, error) {
-	want := truth(d.Rows, d.Queries, func(id int) bool { return id%every == 3 })
+	want := truth(d.Rows, d.Queries, func(_, id int) bool { return id%every == 3 })
 	return d.sides(ctx, "id", fmt.Sprintf("WHERE label %% %d = 3", every), func(p, h *side) (*line, error) {
 		if err := cmp.Or(p.set(ctx, "hnsw.iterative_scan = relaxed_order", want), h.set(ctx, "helios.recall_target = 0.95", want)); err != nil {
 			return nil, err
@@ -185,7 +194,7 @@ func (d *duel) filtered(ctx context.Context, every int) (*line, error) {
 func (d *duel) speeds(ctx context.Context, p, h *side) (*line, error) {
 	l, err := d.paces(p, h, "searches", func(x *side) error {
 		x.asked++
-		_, err := x.search(ctx, x.queries[x.asked%len(x.queries)])
+		_, err := x.search(ctx, x.asked)
 		return err
 	})
 	if err != nil {

@@ -28,6 +28,35 @@ type server struct {
 	restart func(ctx context.Context) error // after a kill -9; nil if it cannot be
 	stop    func() error
 	loaded  map[string]bool // data sets
+
+	// The clients of the current workload, which stay connected from turn to turn.
+	clients *pgbench
+	conn    *pgx.Conn
+	opened  []*pgx.Conn // conn among them
+
+	operations float64 // transactions and searches that clients have completed
+}
+
+// connection returns the current workload's connection for single statements.
+func (s *server) connection(ctx context.Context) (_ *pgx.Conn, err error) {
+	if s.conn == nil {
+		if s.conn, err = pgx.Connect(ctx, s.url); err != nil {
+			return nil, err
+		}
+		s.opened = append(s.opened, s.conn)
+	}
+	return s.conn, nil
+}
+
+// disconnect ends the clients of the current workload.
+func (s *server) disconnect() {
+	if s.clients != nil {
+		s.clients.close()
+	}
+	for _, conn := range s.opened {
+		_ = conn.Close(context.Background()) // their work is done
+	}
+	s.clients, s.conn, s.opened = nil, nil, nil
 }
 
 // startLimit bounds the start of a server.

@@ -36,7 +36,7 @@ func soak(ctx context.Context, w *world) error {
 	fmt.Println("| until second | transactions a second | memory, MB | disk, MB |\n|--:|--:|--:|--:|")
 	var rates []float64
 	for step := 1; step <= soakSteps; step++ {
-		rate, err := bench(ctx, w.o, s, soakScript, 8, seconds)
+		rate, err := benchOnce(ctx, w.o, s, soakScript, 8, seconds)
 		if err == nil {
 			err = execute(ctx, s.url, "TRUNCATE history")
 		}

@@ -8,52 +8,74 @@ import (
 
 // workloads lists the rows of the headline table, except those that need pgvector.
 func workloads(o options) []benchmark {
-	throughput := func(name string, data dataset, clients int, script string) benchmark {
+	throughput := func(name string, data dataset, writing bool, clients int, script string) benchmark {
 		return benchmark{
-			name: fmt.Sprintf("%s, %d clients", name, clients), unit: "per second", data: data,
-			run: func(ctx context.Context, o options, s *server) (float64, error) {
-				return bench(ctx, o, s, script, clients, o.seconds)
-			},
+			name: fmt.Sprintf("%s, %d clients", name, clients), unit: "per second",
+			enter: onEachServer(data, writing, func(ctx context.Context, o options, s *server) (float64, error) {
+				return bench(ctx, o, s, script, clients)
+			}),
 		}
 	}
 	latency := func(name, script string) benchmark {
 		return benchmark{
-			name: name, unit: "ms", lower: true, data: indexedFacts,
-			run: func(ctx context.Context, o options, s *server) (float64, error) {
-				rate, err := bench(ctx, o, s, script, 1, o.seconds)
+			name: name, unit: "ms", lower: true,
+			enter: onEachServer(indexedFacts, reads, func(ctx context.Context, o options, s *server) (float64, error) {
+				rate, err := bench(ctx, o, s, script, 1)
 				return 1000 / rate, err
-			},
+			}),
+		}
+	}
+	afterCopy := func(command string) benchmark {
+		return benchmark{
+			name: command + " of 200,000 rows", unit: "ms", lower: true,
+			enter: onEachServer(dataset{}, writes, func(ctx context.Context, _ options, s *server) (float64, error) {
+				if _, err := copyRows(ctx, s); err != nil {
+					return 0, err
+				}
+				took, err := elapsed(ctx, s, command+" copied")
+				return 1000 * took, err
+			}),
 		}
 	}
 	brief := func(b benchmark) benchmark { b.brief = true; return b }
 	return []benchmark{
-		brief(throughput("point select", accounts, 8, pointSelect)),
-		throughput("point select", accounts, 32, pointSelect),
-		throughput("single-row update", accounts, 8, singleUpdate),
-		throughput("pgbench simple-update", bank, 8, transaction("")),
-		brief(throughput("pgbench TPC-B", bank, 8, transaction(tellerAndBranch))),
-		brief(throughput("job queue with SKIP LOCKED", queue, 4, queueScript)),
-		throughput("order entry after TPC-C", orderEntry, 8, orderEntryScript),
-		{name: "COPY", unit: "rows per second", run: func(ctx context.Context, _ options, s *server) (float64, error) { return copyRows(ctx, s) }},
-		{name: "DROP TABLE of 200,000 rows", unit: "ms", lower: true, run: func(ctx context.Context, _ options, s *server) (float64, error) {
-			if _, err := copyRows(ctx, s); err != nil {
-				return 0, err
-			}
-			took, err := elapsed(ctx, s, "DROP TABLE copied")
-			return 1000 * took, err
-		}},
-		{name: "TRUNCATE of 200,000 rows", unit: "ms", lower: true, run: func(ctx context.Context, _ options, s *server) (float64, error) {
-			if _, err := copyRows(ctx, s); err != nil {
-				return 0, err
-			}
-			took, err := elapsed(ctx, s, "TRUNCATE copied")
-			return 1000 * took, err
-		}},
+		brief(throughput("point select", accounts, reads, 8, pointSelect)),
+		throughput("point select", accounts, reads, 32, pointSelect),
+		throughput("single-row update", accounts, writes, 8, singleUpdate),
+		throughput("pgbench simple-update", bank, writes, 8, transaction("")),
+		brief(throughput("pgbench TPC-B", bank, writes, 8, transaction(tellerAndBranch))),
+		brief(throughput("job queue with SKIP LOCKED", queue, writes, 4, queueScript)),
+		throughput("order entry after TPC-C", orderEntry, writes, 8, orderEntryScript),
+		{name: "COPY", unit: "rows per second", enter: onEachServer(dataset{}, writes, func(ctx context.Context, _ options, s *server) (float64, error) {
+			return copyRows(ctx, s)
+		})},
+		afterCopy("DROP TABLE"),
+		afterCopy("TRUNCATE"),
 		latency("100 rows by a secondary index", rangeScan("day", o.rows)),
 		latency("100 rows by the primary key", rangeScan("id", o.rows)),
 		latency("20 rows, each with a count in a subquery", "SELECT t.id, (SELECT count(*) FROM facts f WHERE f.thing = t.id) FROM things t ORDER BY t.id LIMIT 20;\n"),
 		latency("aggregate over "+significant(float64(o.rows), 3)+" rows", aggregateQuery),
 		latency("the same rows joined to a tenth as many", joinQuery),
+	}
+}
+
+// Whether a workload writes.
+const reads, writes = false, true
+
+// onEachServer returns a benchmark.enter whose contenders all do the same work. PostgreSQL without a standby
+// takes part only in writes, because a standby does not change its reads.
+func onEachServer(data dataset, writing bool, run work) func(context.Context, options, *field) ([]*contender, error) {
+	return func(ctx context.Context, o options, f *field) (all []*contender, err error) {
+		for _, s := range f.all() {
+			if s == f.alone && !writing {
+				continue
+			}
+			if err := ready(ctx, o, s, data); err != nil {
+				return nil, err
+			}
+			all = append(all, &contender{name: f.nameOf(s), server: s, turn: func(ctx context.Context) (float64, error) { return run(ctx, o, s) }})
+		}
+		return all, nil
 	}
 }
 
@@ -73,9 +95,13 @@ var (
 	}}
 )
 
-// elapsed returns the seconds that statements take.
-func elapsed(ctx context.Context, s *server, statements ...string) (float64, error) {
+// elapsed returns the seconds that a statement takes on an open connection.
+func elapsed(ctx context.Context, s *server, statement string) (float64, error) {
+	conn, err := s.connection(ctx)
+	if err != nil {
+		return 0, err
+	}
 	began := time.Now()
-	err := execute(ctx, s.url, statements...)
+	err = conn.PgConn().Exec(ctx, statement).Close()
 	return time.Since(began).Seconds(), err
 }

@@ -50,7 +50,7 @@ func (d *duel) churn(ctx context.Context) (*line, error) {
 	for i := 1; i < len(queries); i += 2 {
 		queries[i] = vectordata.Shifted(queries[i])
 	}
-	later := truth(rows, queries, func(id int) bool { return id >= n || id%2 == 1 })
+	later := truth(rows, queries, func(_, id int) bool { return id >= n || id%2 == 1 })
 	return d.sides(ctx, "id", "", func(p, h *side) (*line, error) {
 		if err := cmp.Or(p.reach(ctx, 0.95, want), h.set(ctx, "helios.recall_target = 0.95", want)); err != nil {
 			return nil, err

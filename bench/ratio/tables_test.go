@@ -1,0 +1,59 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestTables(t *testing.T) {
+	helios, postgres := &server{}, &server{name: "postgres+standby"}
+	searcher := func(name string, s *server, setting string, rates ...float64) *contender {
+		return &contender{name: name, server: s, setting: setting, recall: 0.96, figures: rates, cpu: time.Second, operations: 2000}
+	}
+	results := []result{
+		{benchmark{name: "search", brief: true}, []*contender{
+			searcher(oneShardName, helios, "helios.recall_target = 0.9", 4000, 4000), searcher(threeShardsName, helios, "", 500, 1500),
+			searcher("graph", postgres, "", 1000), searcher("lists", postgres, "", 2000), searcher("exact", postgres, "", 10),
+		}},
+		{benchmark{name: "scan", unit: "ms", lower: true}, []*contender{
+			{name: oneShardName, server: helios, figures: []float64{100}},
+			{name: threeShardsName, server: helios, figures: []float64{1234}},
+			{name: replicatedName, server: postgres, figures: []float64{2_468_000}},
+			{name: aloneName, server: postgres, figures: []float64{0.5}},
+		}},
+	}
+	for _, c := range []struct {
+		table, row string
+		lines      int
+	}{
+		{briefTable(results), "| search | one shard | 4,000 | 2,000 | **2.0** |\n|  | three shards | 1,000 † | 2,000 | **0.50** † |\n", 4},
+		{searchTable(results), "| search | one shard | recall_target = 0.9 | 0.960 | 0.50 | 4,000 | **2.0** |\n", 7},
+		{statementTable(results), "| scan, ms | 0.500 | 2,470,000 | 100 | **25,000** | 1,230 | **2,000** |\n", 3},
+	} {
+		if !strings.Contains(c.table, c.row) || strings.Count(c.table, "\n") != c.lines {
+			t.Errorf("want %d lines with\n%sgot\n%s", c.lines, c.row, c.table)
+		}
+	}
+}
+
+func TestReplaceTable(t *testing.T) {
+	page := filepath.Join(t.TempDir(), "page.md")
+	if err := os.WriteFile(page, []byte("a\n"+tableBegin+"old\n"+tableEnd+"z\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if err := replaceTable(page, "new"); err != nil {
+		t.Fatal(err)
+	}
+	if got, _ := os.ReadFile(page); string(got) != "a\n"+tableBegin+"new\n"+tableEnd+"z\n" {
+		t.Errorf("the page is %q", got)
+	}
+	if err := os.WriteFile(page, []byte("a\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if err := replaceTable(page, "new"); err == nil {
+		t.Error("a page without the comments was accepted")
+	}
+}
