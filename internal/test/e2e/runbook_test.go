@@ -31,15 +31,12 @@ const systemctl = `systemctl() {
 helios() { "$HELIOS" "$@"; }
 `
 
-// follow runs the nth shell block under a heading of docs/operations.md, and requires its exit code.
-// The cluster's directory stands for /var/lib/helios, and its subdirectory backup for /backup/helios.
+// follow runs the nth shell block under a heading of docs/operations.md or docs/recovery.md, and requires
+// its exit code. The cluster's directory stands for /var/lib/helios, and its subdirectory backup for /backup/helios.
 func (c *cluster) follow(heading string, n, wantCode int) string {
 	c.t.Helper()
-	page, err := os.ReadFile("../../../docs/operations.md")
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	_, section, _ := strings.Cut(string(page), "# "+heading+"\n")
+	pages := string(readFile(c.t, "../../../docs/operations.md")) + string(readFile(c.t, "../../../docs/recovery.md"))
+	_, section, _ := strings.Cut(pages, "# "+heading+"\n")
 	var blocks []string
 	for _, m := range fencedBlock.FindAllStringSubmatch(section, -1) {
 		if m[2] == "sh" {
