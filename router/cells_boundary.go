@@ -17,7 +17,7 @@ import (
 
 // Rows at the borders of shards may have a copy on a second one (helios.border_copies). This is
 // what statements do about them: searches read them, changes remove them. The keeper of cells makes
-// them (borderwork.go). See docs/internals/vector-routing.md.
+// them (cells_boundary_worker.go). See docs/internals/vector-routing.md.
 
 // termsOf changes with every failover. One may have taken back a shard's part of a transaction,
 // so that copies from before it do not count.

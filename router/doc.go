@@ -22,11 +22,11 @@
 // Each has a pipelined form, in which an autocommit statement's last requests carry the first round.
 //
 // The protocols are step functions without I/O, in packages twophase and internal/cluster/staged. A driver
-// (commitdriver.go) turns their effects into requests and the answers into events. A new kind of commit
+// (commit_driver.go) turns their effects into requests and the answers into events. A new kind of commit
 // needs a commitKind with its cases in chooseCommit and Tx.commit, a step function for Tx.newDriver to start,
 // and a form of twophase.GID by which shards recognize it. What shards must remember and recover of it belongs
-// in internal/shard/txntable. A pipelined form also adds its requests in write.go and gather.go. A protocol
-// version keeps it off during a rolling upgrade, as protocol.Staged does in staged.go.
+// in internal/shard/txntable. A pipelined form also adds its requests in write.go and read.go. A protocol
+// version keeps it off during a rolling upgrade, as protocol.Staged does in commit_staged.go.
 //
 // # Invariants
 //
@@ -36,24 +36,36 @@
 //   - An error other than 40003 means that nothing has committed.
 //   - A decision is reported as delivered only when every participant has resolved it (T13).
 //
-// # Files
+// # Topics
 //
-//	transactions   tx.go statement.go errors.go replan.go remap.go serial.go
-//	snapshots      snapshot.go question.go hold.go anywhere.go balanced.go balancer.go
-//	connections    link.go ask.go stream.go lost.go
-//	reads          route.go gather.go merge.go direct.go keyjoin.go uniquelookup.go relay.go
-//	writes         write.go change.go upsert.go shardupsert.go keytable.go haste.go copy.go load.go
-//	commits        commit.go commitdriver.go pipelined.go staged.go prepare.go finisher.go
-//	locks          deadlock.go tablelocks.go advisory.go claims.go
-//	definitions    ddl.go define.go catalog.go catalogdelta.go online.go replace.go sequence.go
-//	vectors        near.go nearstages.go nearrefused.go nearquota.go each.go cells.go train.go runs.go borders.go
-//	placement      placements.go shadow.go backfill.go ranges.go rehash.go autoplace.go
+// The name of each file begins with its topic, as in commit.go and commit_driver.go.
+//
+//   - router: the Router, its options and counters, the test cluster, and tests that span several topics.
+//   - tx: sessions, transactions, savepoints and statements. Tx.run (tx_retry.go) is the retry loop.
+//   - snapshot: choosing a timestamp that is valid on all shards, keeping its row versions from garbage
+//     collection, and reading at it on standbys.
+//   - conn: connections to shards. A link sends a pipeline of requests in one round trip, and a stream reads
+//     the rows of one of them.
+//   - read: routing a plan's fragments to shards, merging their rows, and EXPLAIN.
+//   - write: INSERT, UPDATE, DELETE, upserts, COPY, foreign keys and sequences. A writeBatch holds the
+//     requests of one round trip to each shard.
+//   - globalindex: global unique indexes, the hidden tables that enforce keys without the shard key.
+//   - commit: the commit protocols above, PREPARE TRANSACTION, and recovery from a lost reply.
+//   - lock: the order of row locks, table and advisory locks, pg_locks, and distributed deadlock detection.
+//   - ddl: schema changes on all shards, the cached catalog, and ANALYZE.
+//   - knn: nearest-neighbour searches: which cells and shards they ask, and when they make a second pass.
+//   - cells: training the cells of vector-placed tables, moving rows into them, calibration and boundary
+//     replicas.
+//   - placement: assigning a table's units to shards, and changing its placement online through a shadow
+//     table.
+//   - changes: the cluster-wide history of row changes, its pins, and LISTEN and NOTIFY.
+//   - repair: consistency checks, and repairs after a shard has lost commits.
 //
 // # Example
 //
 //	BEGIN; UPDATE account SET n = n - 1 WHERE id = 1; UPDATE account SET n = n + 1 WHERE id = 2; COMMIT
 //
-// route.go finds id 1 on shard 1 and id 2 on shard 2. Each UPDATE binds a link, a connection that the
+// read_route.go finds id 1 on shard 1 and id 2 on shard 2. Each UPDATE binds a link, a connection that the
 // transaction keeps, and sends BEGIN, the statement context and its SQL in one round trip. At COMMIT the
 // transaction is small, so chooseCommit returns commitParallel. The driver sends PREPARE TRANSACTION
 // 'hs:…:1.2' to both shards, and acknowledges the client at the greater prepare timestamp. COMMIT PREPARED

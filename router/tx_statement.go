@@ -33,7 +33,7 @@ type statement struct {
 	gather bool // the snapshot from all primaries
 
 	mayHurry bool // see canUndo
-	hasty    bool // shards refuse it rather than wait for a lock: see haste.go
+	hasty    bool // shards refuse it rather than wait for a lock: see write_optimistic.go
 	patient  bool // an attempt before was refused so
 	trying   bool // its flights are a trial of a rowLocker
 

@@ -14,7 +14,7 @@ import (
 // own, its key table: hashed by the key, so that rows with equal keys meet on one shard. Its
 // columns are the key's, then those of the row's primary key that are not among them, then
 // the slot or cell in which the row lies. So it also leads from a key to its row. Routers
-// write it in the transaction that writes the row (router/keytable.go). That of a deferrable
+// write it in the transaction that writes the row (router/globalindex.go). That of a deferrable
 // key has room for equal keys, of different rows: its shard lets one transaction at a time
 // write a key, and the router's session looks for equal ones when it is time.
 //

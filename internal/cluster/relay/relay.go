@@ -14,7 +14,7 @@
 // takes back those that were not used, so a session's values ascend whichever way its statements go.
 // [Memory] learns how many a statement needs, and which statements are refused.
 //
-// session/relay.go has the client's side and session/relayed.go the shard's; router/relay.go lends and sends.
+// session/relay.go has the client's side and session/relayed.go the shard's; router/tx_relay.go lends and sends.
 package relay
 
 import (
