@@ -66,7 +66,7 @@ func (w *work) coverLinks() bool {
 			return false
 		}
 	}
-	if _, stageable := t.stagedGID(); len(t.links) > 1 && (!stageable || !w.s.hurry()) {
+	if _, stageable := t.stagedGID(); len(t.links) > 1 && (!stageable || !w.s.attempt.tryOptimistic()) {
 		return false
 	}
 	for id := range t.links {

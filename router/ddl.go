@@ -61,7 +61,7 @@ func (t *Tx) define(ctx context.Context, stmt sql.Statement, env *exec.Env, wait
 	defer done()
 	tag, err := d.run(ctx, stmt)
 	if errors.Is(err, errNotAtOnce) {
-		d.hasty, d.s.defining, d.s.patient, env.Builtin = nil, nil, true, session.Renewed(env.Builtin)
+		d.hasty, d.s.defining, d.s.attempt.locking, env.Builtin = nil, nil, lockOrdered, session.Renewed(env.Builtin)
 		tag, err = d.run(ctx, stmt)
 	}
 	if errors.Is(err, errOvertaken) {

@@ -35,7 +35,7 @@ const hastyDefinitionWait = 10 * time.Millisecond
 // Defer makes the definition hasty if it begins its transaction, and a failure would waste little work and
 // leave no trace.
 func (d definer) Defer(before *catalog.Catalog, change ddl.Change, f catalog.Footprint) bool {
-	if d.s.patient || len(d.t.order) > 0 || d.t.draft != nil || f.All || !d.t.r.o.reached(protocol.Groups) {
+	if d.s.attempt.ordered() || len(d.t.order) > 0 || d.t.draft != nil || f.All || !d.t.r.o.reached(protocol.Groups) {
 		return false
 	}
 	for _, fill := range change.Fills {
@@ -58,8 +58,12 @@ func (d definer) Defer(before *catalog.Catalog, change ddl.Change, f catalog.Foo
 func (h *hastyDefinition) send(ctx context.Context, after *catalog.Catalog) error {
 	d, seals := h.d, h.seals(after)
 	wait := d.wait
-	d.s.hasty, d.wait = true, hastyDefinitionWait
-	defer func() { d.s.hasty, d.wait = false, wait }()
+	d.s.attempt.setOptimistic(true)
+	d.wait = hastyDefinitionWait
+	defer func() {
+		d.s.attempt.setOptimistic(false)
+		d.wait = wait
+	}()
 	w, statements := d.s.newWork(), d.statements(ctx, d.text)
 	for i, id := range serving(d.s.m) {
 		lock, err := h.lock(i == 0)

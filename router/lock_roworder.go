@@ -27,7 +27,7 @@ const (
 
 // run locks n rows. A hasty attempt is one trial of the whole statement, and so needs no others.
 func (r rowLocker) run(ctx context.Context, n int) error {
-	if n == 1 || r.s.t.o.Info == nil || r.s.hurry() {
+	if n == 1 || r.s.t.o.Info == nil || r.s.attempt.tryOptimistic() {
 		return r.lock(0, n)
 	}
 	for from, size := 0, n; from < n; {

@@ -257,7 +257,7 @@ func (gr *gatherRows) ask(ctx context.Context, targets []target) error {
 	s.r.stats.flights.Add(1)
 	inTurn := gr.write && len(targets) > 1 && (!s.autocommit || locksRows(gr.g.Fragment))
 	last := gr.write && !inTurn && len(targets) > 1 && endsStatement(s.q.Root, gr.g) && reachesAll(targets, s.t.order)
-	hasty := inTurn && !gr.g.Everywhere && s.hurry()
+	hasty := inTurn && !gr.g.Everywhere && s.attempt.tryOptimistic()
 	if kind := chooseCommit(s.commitFacts(len(targets), last)); kind == commitTwoPhasePipelined {
 		s.commit = kind
 		for _, t := range targets { // in order: the first is the owner

@@ -37,7 +37,7 @@ func (s *statement) runDirect(ctx context.Context, d *plan.Direct) (res *exec.Re
 	if err != nil || !ok {
 		return nil, false, err
 	}
-	if s.gather { // a shard has told what the snapshot has to be
+	if s.attempt.pinSnapshot { // a shard has told what the snapshot has to be
 		s.at = s.r.Heard()
 	}
 	text, args := d.Gather.SQL()

@@ -44,7 +44,7 @@ func (s *statement) mayBalance() bool {
 	}
 	t.mayWrite = t.mayWrite || !q.ReadOnly || q.Volatile && q.Nests
 	return (t.o.ReadOnly || t.o.Alone || t.o.Implicit && !t.Repeats() && (!s.env.InRoutine || t.nestsReads)) &&
-		!t.mayWrite && !t.o.Serializable && !s.gather && len(t.links) == 0 && t.draft == nil && t.scope == cluster.None &&
+		!t.mayWrite && !t.o.Serializable && !s.attempt.pinSnapshot && len(t.links) == 0 && t.draft == nil && t.scope == cluster.None &&
 		s.env.Follows == exec.FollowsNone && s.r.o.OneShard == nil && s.r.o.reached(protocol.CollationVersions) &&
 		(s.env.Relay == nil || !s.env.Relay.Routines) // their statements would choose snapshots of their own
 }

@@ -22,7 +22,7 @@ import (
 // has all rows then.
 func (s *statement) readsAnywhere() bool {
 	t := s.t
-	return s.r.o.Reads != nil && len(s.m.Shards) == 1 && s.q.ReadOnly && !s.q.Volatile && !s.gather &&
+	return s.r.o.Reads != nil && len(s.m.Shards) == 1 && s.q.ReadOnly && !s.q.Volatile && !s.attempt.pinSnapshot &&
 		(t.o.ReadOnly || t.o.Alone || t.o.Implicit && !t.Repeats()) &&
 		len(t.links) == 0 && t.draft == nil && !t.readsPrimary()
 }

@@ -25,17 +25,14 @@ import (
 // restart), or one gathered from all primaries (pinned, nothing newer can matter), or the
 // transaction's own (REPEATABLE READ).
 type statement struct {
-	t      *Tx
-	r      *Router
-	q      *plan.Query
-	env    *exec.Env
-	m      *cluster.Map
-	gather bool // the snapshot from all primaries
+	t   *Tx
+	r   *Router
+	q   *plan.Query
+	env *exec.Env
+	m   *cluster.Map
 
-	mayHurry bool // see canUndo
-	hasty    bool // shards refuse it rather than wait for a lock: see write_optimistic.go
-	patient  bool // an attempt before was refused so
-	trying   bool // its flights are a trial of a rowLocker
+	attempt attemptState
+	trying  bool // its flights are a trial of a rowLocker
 
 	explain string // the options of EXPLAIN ANALYZE, if it explains this statement
 
@@ -153,7 +150,6 @@ func (s *statement) run(ctx context.Context) (*exec.Result, error) {
 	// What the router checks afterwards cannot have committed by then.
 	s.autocommit = s.t.o.Alone && len(s.t.links) == 0 && !(s.q.Watched && s.q.Spread())
 	s.balance(ctx)
-	s.mayHurry = !s.q.ReadOnly && s.canUndo()
 	if d := s.mayBeDirect(); d != nil {
 		if s.readsAnywhere() {
 			if err := s.chooseNode(ctx, true, false); err != nil {
@@ -210,7 +206,7 @@ func (s *statement) choose(ctx context.Context) error {
 	if s.balanced != nil {
 		return nil
 	}
-	if w := s.q.PointWrite(); (w != nil && w.New != nil || !s.gather && upsertsValues(s.q.Root)) && s.t.o.Isolation == session.ReadCommitted {
+	if w := s.q.PointWrite(); (w != nil && w.New != nil || !s.attempt.pinSnapshot && upsertsValues(s.q.Root)) && s.t.o.Isolation == session.ReadCommitted {
 		return nil // reads no shard
 	}
 	gather, several, changes := shape(s.q.Root)
@@ -229,13 +225,13 @@ func (s *statement) choose(ctx context.Context) error {
 			return err
 		}
 		if one {
-			if s.gather { // the shard has told above what it has to be
+			if s.attempt.pinSnapshot { // the shard has told above what it has to be
 				s.at = s.r.Heard()
 			}
 			return nil
 		}
 	}
-	if s.at = max(s.r.Heard(), s.t.s.lastCommit()); s.at != 0 && !s.gather && !(changes && skipsLocked(s.q.Root)) && !(several && searchesInPages(s.q.Root)) {
+	if s.at = max(s.r.Heard(), s.t.s.lastCommit()); s.at != 0 && !s.attempt.pinSnapshot && !(changes && skipsLocked(s.q.Root)) && !(several && searchesInPages(s.q.Root)) {
 		return nil
 	}
 	var err error
@@ -387,7 +383,7 @@ func (s *statement) contextFor(l *link, cells shardproto.Cells) shardproto.Conte
 	if s.mode != shardproto.Fixed { // a fixed snapshot needs its own catalog
 		c.Replanned, c.Uses = s.replanned, s.uses
 	}
-	c.Explain, c.ShortLockWait = s.explain, s.hasty && (!l.bound || s.partOn(l)) // else a refusal could not be undone
+	c.Explain, c.ShortLockWait = s.explain, s.attempt.optimistic() && (!l.bound || s.partOn(l)) // else a refusal could not be undone
 	if c.Base = s.base(); s.defining != nil {
 		c.FirstOID, c.Groups = s.defining.change.Edit.Drawn()[0], s.defining.groups
 	}

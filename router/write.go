@@ -87,7 +87,7 @@ func (w *work) run(ctx context.Context, whole bool) error {
 		whole = w.coverLinks()
 	}
 	if w.locks && len(w.shards) > 1 && !w.copies && !w.s.trying {
-		w.inTurn = !w.s.hurry() && (w.inTurn || w.s.patient)
+		w.inTurn = !w.s.attempt.tryOptimistic() && (w.inTurn || w.s.attempt.ordered())
 		whole = whole && !w.inTurn // a shard that is never reached would count as prepared
 	}
 	facts := w.s.commitFacts(len(w.shards), whole)
@@ -381,13 +381,14 @@ func (s *statement) insertAll(ctx context.Context, env *exec.Env, n *plan.Insert
 	}
 	whole := s.q != nil && oneBatch(n, s.q.Root, env.OnlyBatch && len(s.t.links) == 0)
 	if whole && w.addParents(env, n, at) {
-		env.Log.Checked, s.hasty = true, len(w.shards) > 1
+		env.Log.Checked = true
+		s.attempt.setOptimistic(len(w.shards) > 1)
 		s.autocommit = s.t.o.Alone && len(s.t.links) == 0 && len(s.q.Triggers) == 0 // nothing is left to do afterwards
 	} else if len(keys) > 0 && len(w.shards) > 1 && len(at) == 1 && whole {
-		if s.patient {
+		if s.attempt.ordered() {
 			return s.insertInOrder(ctx, n.Rel, keys, at)
 		}
-		s.hasty = true
+		s.attempt.setOptimistic(true)
 	}
 	err := w.run(ctx, whole)
 	if w.committed {

@@ -65,7 +65,7 @@ var errOneByOne = types.Errorf("55000", "the foreign keys need a statement each"
 // EnforceKeys tries the checks and actions that the last statement's changes need, in few round trips. Unless
 // it is done or fails, it has had no effect.
 func (t *Tx) EnforceKeys(ctx context.Context, entries []*exec.KeyEntry) (done bool, err error) {
-	s := &statement{t: t, r: t.r, env: &exec.Env{}, hasty: true}
+	s := &statement{t: t, r: t.r, env: &exec.Env{}, attempt: attemptState{locking: lockBrief}}
 	if !s.canUndo() || t.o.Isolation != session.ReadCommitted || t.r.o.Reads != nil {
 		return false, nil
 	}

@@ -27,7 +27,7 @@ import (
 // without that of another statement.
 func (s *statement) canUndo() bool {
 	t := s.t
-	if s.patient || s.env.Nested != nil || s.explain != "" || t.o.Info == nil || t.serial != nil || t.draft != nil {
+	if s.env.Nested != nil || s.explain != "" || t.o.Info == nil || t.serial != nil || t.draft != nil {
 		return false
 	}
 	for _, l := range t.links {
@@ -36,12 +36,6 @@ func (s *statement) canUndo() bool {
 		}
 	}
 	return true
-}
-
-// hurry makes the rest of the attempt hasty if it may be, and reports whether it may.
-func (s *statement) hurry() bool {
-	s.hasty = s.hasty || s.mayHurry
-	return s.mayHurry
 }
 
 // step is a position in the order of a work.
@@ -87,7 +81,7 @@ var parentsMax = threshold.Of("router.parentsMax", 32, 2, 8)
 func (w *work) addParents(env *exec.Env, n *plan.Insert, at []placed) bool {
 	s := w.s
 	// A check must see the newest parent, so the statement must have no snapshot.
-	if env.Log == nil || env.Log.Keep || len(n.Watches) == 0 || len(at) > parentsMax || w.copies || !s.mayHurry || s.at != 0 || s.t.o.Isolation != session.ReadCommitted {
+	if env.Log == nil || env.Log.Keep || len(n.Watches) == 0 || len(at) > parentsMax || w.copies || !s.attempt.mayBeOptimistic() || s.at != 0 || s.t.o.Isolation != session.ReadCommitted {
 		return false
 	}
 	entries, err := env.NewKeys(n, placedRows(at))
@@ -153,7 +147,7 @@ func lockParent(key *exec.MissingParent) remote.Statement {
 // only says that the node has no other rows.
 func (c *changing) goTogether(n plan.Node, returning []plan.Expr, only bool) {
 	s := c.s
-	if !s.mayHurry || s.q.Root != n || s.q.Watched && !s.q.Spread() || !c.placer.Spread() || c.placer.Borders() != nil {
+	if !s.attempt.mayBeOptimistic() || s.q.Root != n || s.q.Watched && !s.q.Spread() || !c.placer.Spread() || c.placer.Borders() != nil {
 		return
 	}
 	// A backfill enters the key of a row that it has locked. The old entry may be deleted only once the row is.
@@ -170,7 +164,7 @@ var fewRows = threshold.Of("router.fewRows", 128, 2, 8)
 // mayCommit reports whether the flight of the changes can carry the commit, if they are the statement's last.
 func (c *changing) mayCommit() bool {
 	// A flight that commits keeps no locks if it is restarted, so only the first attempt has one.
-	return c.sure && c.s.autocommit && !c.s.gather && len(c.changes) <= fewRows && c.t.rel.Placement.Shadow == 0 && c.placer.Borders() == nil &&
+	return c.sure && c.s.autocommit && !c.s.attempt.pinSnapshot && len(c.changes) <= fewRows && c.t.rel.Placement.Shadow == 0 && c.placer.Borders() == nil &&
 		!handsOver(c.t.rel)
 }
 

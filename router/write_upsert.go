@@ -81,7 +81,7 @@ func (s *statement) insertOrLock(ctx context.Context, n *plan.Insert, t tableSQL
 			}
 		}
 		met, err := s.insertNew(ctx, n, t, at, some, out)
-		if err == nil && n.OnConflict.DoUpdate && !s.hasty && len(todo) > 1 {
+		if err == nil && n.OnConflict.DoUpdate && !s.attempt.optimistic() && len(todo) > 1 {
 			var found []exec.Change
 			if found, err = s.lockExisting(ctx, n, t, at, met, false); err == nil && slices.ContainsFunc(found, func(c exec.Change) bool { return c.Old == nil }) {
 				err = errConflictNewer()

@@ -1,0 +1,301 @@
+package router
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/internal/throttle"
+	"github.com/heliosdb/helios/session"
+	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/types"
+)
+
+// run executes a distributed plan, and repeats it while it fails for a reason that the router can remove.
+//
+// Each attempt is a new statement, whose attemptState comes from chooseAttempt. An attempt has succeeded once
+// it returns a result, so the client never sees a row of a failed one. After a failure Tx.retry decides:
+//
+//	failure             before the next attempt                bound
+//	errTooBig           pin the snapshot                       once: a pinned result is not buffered
+//	a standby fails     choose another node                    standbyTries, then only primaries
+//	deadlock (40P01)    roll the transaction back              victimTries, if it has done nothing else
+//	optimistic, 55P03   undo; lock in order from now on        once
+//	newer               undo; pin a newer snapshot             restartTries
+//	staleMap            undo; refresh the map; back off        both mapTries and Limits.Hold
+//	staleMade           undo; reload the catalog               the session's, which plans again; unknownTries
+//	                                                           for a name that a shard does not know
+//	noPrimary,          undo; refresh the map; back off        Limits.Hold: see primaryWait
+//	neverSent,
+//	lostAnswer
+//	final               the client gets the error
+//
+// Undoing (statement.undo) rolls each shard back to the statement's savepoint, or ends the shard's part of
+// the transaction if this attempt began it. Earlier statements keep their writes and locks. If these cannot
+// be kept, as after a broken connection, the statement fails, with 40001 unless the shard's error is public.
+// The attempt's own locks are released, with one exception: after newer, an attempt that was not optimistic
+// keeps the row locks that it took under its savepoint, so that no other writer can get to those rows first
+// again. An optimistic attempt took its locks out of order, and keeping them could cause a deadlock.
+//
+// No write takes effect twice (I15). If the attempt carried its own COMMIT, Tx.lostWrite first asks the shard
+// whether it has committed. If it carried PREPAREs, Tx.abandon aborts them. A statement that has committed by
+// a parallel commit is never repeated.
+//
+// A REPEATABLE READ transaction takes a new snapshot only while no statement has succeeded at the old one.
+// After that, newer is a serialization failure. If routines have run during an attempt that writes or is
+// volatile, only the session can undo their effects, so run asks it to plan the statement again.
+func (t *Tx) run(ctx context.Context, d *plan.Query, env *exec.Env) (*exec.Result, error) {
+	t.r.stats.statements.Add(1)
+	if t.o.Info != nil { // a client's
+		throttle.NoteForeground()
+	}
+	if t.o.Serializable {
+		if err := t.beginSerial(ctx, d); err != nil {
+			return nil, err
+		}
+	}
+	if !d.ReadOnly {
+		t.open.finish(ctx)
+	}
+	tries := attempts{wait: newPrimaryWait(t.r.o.Limits.Hold), whole: t.o.Alone && len(t.links) == 0, backoff: statementBackoff()}
+	replanned := t.refused.take(d)
+	for {
+		s := &t.first
+		if s.t != nil || !t.o.Alone { // others may still be read
+			s = &statement{}
+		}
+		s.t, s.r, s.q, s.env = t, t.r, d, env
+		t.running, s.replanned, s.explain = s, replanned, t.explain.adopt(s)
+		s.attempt = chooseAttempt(s.attemptFacts(&tries))
+		cat := t.Catalog()
+		res, err := s.runWatched(ctx)
+		if err == nil {
+			if err := s.checkPruning(ctx, res); err != nil {
+				return nil, err
+			}
+			if replanned {
+				t.replans = 0
+			}
+			if t.fixed != 0 && t.draft == nil && cat.Version() == d.CatalogVersion {
+				t.then = cat // shards show the snapshot by no other
+			}
+			if t.fixed != 0 {
+				t.node, t.shown = s.node, true
+			}
+			if t.begun = s.commit; t.begun == commitTwoPhasePipelined { // until the commit, which waits for the client to read its rows
+				t.r.watched.add(t.gid(), nil)
+			}
+			return res, nil
+		}
+		s.closeStreams()
+		if s.staged > 0 {
+			return s.resultAfterCommit(err)
+		}
+		if s.commit == commitTwoPhasePipelined {
+			t.abandon(ctx, err)
+			s.mu.fresh, t.preparesAtCommit = nil, true
+		}
+		if err := t.retry(ctx, s, err, &tries); err != nil {
+			if d, ok := errors.AsType[*doneError](err); ok {
+				t.dropLinks(ctx)
+				return exec.Changed(s.q, d.rows), nil
+			}
+			return nil, err
+		}
+		if !env.Nested.Repeatable() && (d.Volatile || !d.ReadOnly) { // the session undoes what its routines did
+			return nil, session.Replan(public(err))
+		}
+	}
+}
+
+// attempts counts why a statement ran again.
+type attempts struct {
+	wait     primaryWait
+	pin      bool // gather the snapshot first
+	ordered  bool // an optimistic attempt has failed, so the next ones lock in order
+	maps     int
+	restarts int
+	victims  int  // of deadlocks
+	standbys int  // that have failed it
+	whole    bool // the statement is all that the transaction has done: no check or action behind another
+	backoff  retry.Backoff
+}
+
+const (
+	mapTries     = 5
+	restartTries = 10_000 // each run has the rows locked that the one before met
+	unknownTries = 8      // for a name that the router knows and a shard does not
+	victimTries  = 10     // each takes the seconds until a deadlock is found
+)
+
+// errTooBig asks to run the statement again pinned: its result does not fit the buffer.
+var errTooBig = errors.New("the result does not fit the buffer")
+
+// unknownThere tells whether a shard does not know a table or column of the plan: its catalog
+// may be ahead of the plan's, or behind it, for a moment.
+func unknownThere(err error) bool {
+	code := types.CodeOf(err)
+	return code == "42703" || code == "42P01"
+}
+
+// verdictOn is judge, with what the statement and its transaction know.
+func (t *Tx) verdictOn(s *statement, err error) verdict {
+	v := judge(err)
+	switch {
+	case v != final:
+	case s.committed != nil && types.CodeOf(err) == "40003":
+		return lostAnswer // it is known now: not committed
+	case unknownThere(err) && t.replans < unknownTries:
+		return staleMade
+	}
+	return v
+}
+
+// retry undoes a failed attempt and waits for what it needs; the error ends the statement.
+func (t *Tx) retry(ctx context.Context, s *statement, err error, a *attempts) error {
+	if s.env.Nested.Final() {
+		return err
+	}
+	if errors.Is(err, errTooBig) {
+		a.pin = true
+		return nil
+	}
+	if s.balanced.standbyFailed() && ctx.Err() == nil {
+		a.standbys++
+		a.pin = a.pin || a.standbys == standbyTries
+		return nil
+	}
+	if l := s.committed; l != nil {
+		if err := t.lostWrite(ctx, s, l, err); err != nil {
+			return err
+		}
+	}
+	if t.then != nil && s.env.Follows >= exec.FollowsNewest && unknownThere(err) { // newest rows, by an old catalog
+		return types.Errorf("40001", "could not serialize access due to concurrent schema change")
+	}
+	v := t.verdictOn(s, err)
+	if v == final && types.CodeOf(err) == "40P01" && a.whole && a.victims < victimTries && ctx.Err() == nil {
+		a.victims++
+		t.r.stats.deadlocks.Add(1)
+		t.letGo(ctx)
+		return nil
+	}
+	if s.attempt.optimistic() && types.CodeOf(err) == "55P03" && ctx.Err() == nil && s.undo(ctx, false) {
+		t.r.stats.yields.Add(1)
+		a.ordered = true
+		return nil
+	}
+	if v == final {
+		return err
+	}
+	if ctx.Err() != nil {
+		return cancelled(ctx)
+	}
+	if s.env.Nested.Repeatable() && !s.undo(ctx, v == newer && !s.attempt.optimistic()) {
+		return public(err)
+	}
+	if v == staleMade && s.mode == shardproto.Fixed && (s.q.ReadOnly || isStaleCatalog(err) && t.mayLagSnapshot(err)) && t.draft == nil && (t.shown || t.replans >= 2) {
+		return t.replanThen(ctx, err)
+	}
+	again := t.dropSnapshot() || s.mode != shardproto.Fixed // a check of keys reads what is newest
+	switch v {
+	case staleMap:
+		if err := t.remap(ctx, s, err, a); err != nil {
+			return err
+		}
+	case staleMade:
+		t.r.stats.staleSchemas.Add(1)
+		t.refused.note(s, err)
+		return t.replan(ctx, err)
+	case newer:
+		t.r.stats.restarts.Add(1)
+		t.r.hear(shardproto.TimestampOf(err))
+		if a.restarts++; a.restarts > restartTries || !again {
+			return public(err)
+		}
+		a.pin, a.ordered = true, a.ordered || s.attempt.optimistic() // only a patient attempt keeps its locks for the next
+		return nil
+	default:
+		if a.wait.over(err) {
+			return unavailable(err)
+		}
+		if s.node != "" {
+			break // another node is there already
+		}
+		if err := t.r.refresh(ctx, s.m); err != nil {
+			return err
+		}
+	}
+	return sleep(ctx, a.backoff.Next())
+}
+
+// remap gets a newer map for a statement that a shard has refused, unless that is of no use.
+func (t *Tx) remap(ctx context.Context, s *statement, refusal error, a *attempts) error {
+	t.r.stats.staleMaps.Add(1)
+	if a.maps++; a.maps > mapTries && time.Now().After(a.wait.limit) {
+		return public(refusal)
+	}
+	if t.r.o.OneShard != nil && t.r.o.OneShard() {
+		return types.Errorf("0A000", "the statement needs rows that belong to another shard").
+			WithHint("Connect to a router: it knows which shard has which row.")
+	}
+	return t.r.refresh(ctx, s.m)
+}
+
+// letGo takes back all that the transaction has done and locked, so that others get on: for a
+// deadlock's victim whose only statement runs again.
+func (t *Tx) letGo(ctx context.Context) {
+	for _, id := range slices.Clone(t.order) {
+		t.unbind(ctx, t.links[id])
+	}
+	t.dropSnapshot()
+}
+
+// dropSnapshot has the transaction's next run take its snapshot anew: what the last one met may
+// have been acknowledged before the transaction began, on a shard that the snapshot does not cover.
+// It is false if a statement has shown the snapshot before: it stays.
+func (t *Tx) dropSnapshot() bool {
+	if t.fixed != 0 && !t.shown {
+		t.r.snapshots.remove(t)
+		t.fixed, t.covered, t.scope, t.then = 0, nil, cluster.None, nil
+	}
+	return t.fixed == 0
+}
+
+// replan loads the newer catalog and asks the session to plan the statement again.
+func (t *Tx) replan(ctx context.Context, cause error) error {
+	if t.draft != nil && !t.concurrent {
+		return public(cause)
+	}
+	// One shard may be ahead of another for a moment. What was loaded before the pause could be old after it.
+	t.replans++
+	if err := sleep(ctx, min(time.Millisecond<<t.replans, 250*time.Millisecond)); err != nil {
+		return err
+	}
+	if err := t.r.reload(ctx, 0); err != nil {
+		return err
+	}
+	return cmp.Or(t.Rebase(), session.Replan(cause))
+}
+
+// replanThen is replan with the catalog at the transaction's snapshot, which the router may never
+// have had: it was behind then, or who was asked first had yet to hear of a definition.
+func (t *Tx) replanThen(ctx context.Context, cause error) error {
+	t.r.stats.staleSchemas.Add(1)
+	again := t.replan(ctx, cause)
+	if !session.WantsReplan(again) {
+		return again
+	}
+	cat, err := t.r.catalogAt(ctx, t.fixed)
+	if err != nil {
+		return public(err)
+	}
+	t.then = cat.In(t.database)
+	return again
+}
