@@ -13,68 +13,68 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// CellKeeper gives vector-placed tables their cells without being asked: the first ones once
-// a table has rows enough, others where its rows no longer fit them, and it finishes trainings that
-// were cut short. It makes the copies of border rows. It also takes the units of dropped tables out of the cluster map. One router
-// of a cluster has one at work.
+// CellKeeper is the maintenance worker of vector-placed tables. It trains a table once it has enough rows,
+// adjusts cells that no longer fit their rows, finishes interrupted trainings, and writes boundary replicas.
+// It also removes the units of dropped tables from the cluster map. One router of a cluster runs it.
 type CellKeeper struct {
 	r      *Router
-	rows   map[types.OID]float64              // by table, at the last look
-	fits   map[types.OID]fitted               // tables whose cells have been looked at
-	former map[types.OID]map[uint32]time.Time // cells that are in force no more, and when they were first seen empty
-	from   float64                            // how many rows a table has when it gets its first cells
-	keep   time.Duration                      // how long former cells stay on the map
+	rows   map[types.OID]float64              // by table, in the last round
+	fits   map[types.OID]checkedState         // the state in which each table's cells were last checked
+	former map[types.OID]map[uint32]time.Time // retired cells, and when each was first seen empty
+	from   float64                            // the row count at which a table is first trained
+	keep   time.Duration                      // how long retired cells stay in the cluster map
 
-	counted time.Time // when the rows of tables without cells were counted
+	counted time.Time // when the rows of untrained tables were last counted
 
-	trials map[types.OID]trial // of young rows
+	validations map[types.OID]validation // the last recall validation of each table's uncalibrated rows
 	// resting is until when new statistics alone make no check of a table's calibration due. A check reads
 	// the table, and steady writes renew the statistics at every look.
 	resting map[types.OID]time.Time
 
-	storage  map[types.OID]uint32 // the space of each table at the last look
-	released map[uint32]time.Time // when a table was first seen with another space
+	storage  map[types.OID]uint32 // the unit space of each table in the last round
+	released map[uint32]time.Time // by space: when its table was first seen with another one
 
-	pinned hlc.Timestamp // the oldest pin at the last look; units that it can see stay on the map
+	pinned hlc.Timestamp // the oldest pin in the last round; units that it can see stay on the map
 
-	copiers map[types.OID]*copier
-	rest    time.Duration // restFactor
+	replicaWorkers map[types.OID]*replicaWorker
+	rest           time.Duration // restFactor
 }
 
-// fitted is a look at a table's cells: another one tells nothing new before it has other
-// cells, or other statistics because many of its rows are new.
-type fitted struct {
+// checkedState identifies the cells and statistics of a table at a check. Another check finds nothing new
+// until the table has other cells, or new statistics because many rows have changed.
+type checkedState struct {
 	generation uint32
 	analyzed   int64
 }
 
-// trainedFrom is how many rows a table has when it gets its first cells; a search of
-// fewer is fast enough when it asks every shard.
+// trainedFrom is the row count at which a table is first trained. A search of fewer rows is fast enough on
+// all shards.
 var trainedFrom = threshold.Of("router.trainedFrom", 10_000, 768, 1<<10)
 
 const (
-	// settled is the growth between two looks up to which a table is not being loaded: the
-	// first rows of a load may say little about the others.
-	settled = 1.2
+	// calmGrowth is the factor by which a table may grow between two rounds without counting as being loaded.
+	// Training waits for the end of a load, whose first rows may say little about the others.
+	calmGrowth = 1.2
 	// countEvery is how often the rows of tables without cells are counted.
 	countEvery = time.Minute
 )
 
-// NewCellKeeper makes a keeper that has seen no table yet.
+// NewCellKeeper returns a maintenance worker for the router's vector-placed tables. The caller runs Tend
+// periodically.
 func (r *Router) NewCellKeeper() *CellKeeper {
 	return &CellKeeper{
-		r: r, rows: map[types.OID]float64{}, fits: map[types.OID]fitted{}, former: map[types.OID]map[uint32]time.Time{}, from: float64(trainedFrom), keep: 2 * shardproto.SnapshotKept,
-		trials: map[types.OID]trial{}, resting: map[types.OID]time.Time{}, copiers: map[types.OID]*copier{}, rest: restFactor, pinned: hlc.Max, released: map[uint32]time.Time{},
+		r: r, rows: map[types.OID]float64{}, fits: map[types.OID]checkedState{}, former: map[types.OID]map[uint32]time.Time{}, from: float64(trainedFrom), keep: 2 * shardproto.SnapshotKept,
+		validations: map[types.OID]validation{}, resting: map[types.OID]time.Time{}, replicaWorkers: map[types.OID]*replicaWorker{}, rest: restFactor, pinned: hlc.Max, released: map[uint32]time.Time{},
 	}
 }
 
-// Tend looks at every table, by the statistics that are kept of it, and trains those that are
-// due, one after the other. The errors of tables are joined: each is tried again at the next
-// look.
+// Tend runs one round of maintenance. It judges every vector-placed table by its statistics, and trains,
+// adjusts, replicates and validates those that are due, one after the other. It joins the tables' errors; the
+// next round tries each again.
 func (k *CellKeeper) Tend(ctx context.Context) error {
 	errs := []error{k.recount(ctx)}
 	cat := k.r.Catalog()
-	errs = append(errs, k.forget(ctx, cat))
+	errs = append(errs, k.dropReleasedUnits(ctx, cat))
 	rows := make(map[types.OID]float64, len(k.rows))
 	for rel := range cat.Relations() {
 		if rel.Placement.Strategy != catalog.Vector || rel.Hidden || cat.BaseOf(rel) != 0 || ctx.Err() != nil { // moving inherited rows would copy them
@@ -84,23 +84,23 @@ func (k *CellKeeper) Tend(ctx context.Context) error {
 			rows[rel.OID] = s.Rows
 		}
 		before, seen := k.rows[rel.OID]
-		calm := seen && rows[rel.OID] <= settled*before
+		calm := seen && rows[rel.OID] <= calmGrowth*before
 		rested := !time.Now().Before(k.resting[rel.OID])
 		what, err := k.due(rel, rows[rel.OID], calm)
 		if what == adjust && !rested && k.fits[rel.OID].generation == rel.Placement.Generation {
 			what = nothing
 		}
-		if gone := k.gone(rel); what == nothing && len(gone) > 0 {
+		if gone := k.expiredCells(rel); what == nothing && len(gone) > 0 {
 			what = drop
 		}
 		if err == nil && what != nothing {
 			err = k.train(ctx, rel.OID, what)
 		}
 		if err == nil {
-			err = k.tendBorders(ctx, rel.OID, calm)
+			err = k.maintainReplicas(ctx, rel.OID, calm)
 		}
 		if err == nil {
-			err = k.tendYoung(ctx, rel.OID, calm, rested)
+			err = k.maintainCalibration(ctx, rel.OID, calm, rested)
 		}
 		if err != nil {
 			errs = append(errs, types.Errorf(types.CodeOf(err), "cells of table %q: %w", rel.Name, err))
@@ -110,8 +110,9 @@ func (k *CellKeeper) Tend(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// recount analyses the tables that have rows enough for their first cells while their statistics
-// do not say so: a router that has died has taken along its counts of what was written.
+// recount counts the rows of untrained tables, and analyzes those that are large enough for training although
+// their statistics say otherwise. That happens when a router dies with the write counts that trigger
+// auto-analyze.
 func (k *CellKeeper) recount(ctx context.Context) error {
 	cat := k.r.Catalog()
 	if cat.OneShard() || time.Since(k.counted) < countEvery {
@@ -137,12 +138,12 @@ func (k *CellKeeper) recount(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// gone lists the former cells of a table that no snapshot needs any more: they were first seen
-// without rows long ago. Those with numbers above all in force stay: the next ones are numbered
-// from there, and no number has two histories of owners.
-func (k *CellKeeper) gone(rel *catalog.Relation) (cells []uint32) {
+// expiredCells returns a table's retired cells that no snapshot or pin needs any more, because they were
+// first seen empty long ago. Cells numbered above all current ones stay: new cells are numbered from them, so
+// that no number has two histories of owners.
+func (k *CellKeeper) expiredCells(rel *catalog.Relation) (cells []uint32) {
 	if rel.Placement.State != catalog.Trained {
-		return nil // rows are on their way
+		return nil // rows are still being moved
 	}
 	m, err := k.r.clusterMap()
 	if err != nil {
@@ -173,19 +174,19 @@ func (k *CellKeeper) gone(rel *catalog.Relation) (cells []uint32) {
 	return cells
 }
 
-// task is what a table's cells need.
+// task is the maintenance that a table's cells need.
 type task uint8
 
 const (
-	nothing task = iota
-	finish       // rows are on their way to cells that are in force
-	renew        // new cells
-	adjust       // other cells where rows are too many or too few, or to learn anew, if there is need
-	relearn      // adjust, and there is need
-	drop         // its former cells are to leave the cluster map
+	nothing     task = iota
+	finish           // finish moving rows to the current cells
+	trainCells       // train new cells
+	adjust           // if needed, split or merge cells, or recalibrate
+	recalibrate      // like adjust, but recalibration is known to be needed
+	drop             // remove retired cells from the cluster map
 )
 
-// due says what a table needs that has so many rows; calm that it is not being loaded.
+// due returns the maintenance that a table of so many rows needs. calm says that it is not being loaded.
 func (k *CellKeeper) due(rel *catalog.Relation, rows float64, calm bool) (task, error) {
 	switch {
 	case k.r.Catalog().OneShard():
@@ -195,37 +196,39 @@ func (k *CellKeeper) due(rel *catalog.Relation, rows float64, calm bool) (task, 
 	case rows < k.from || !calm:
 		return nothing, nil
 	case rel.Placement.State != catalog.Trained:
-		return renew, nil
+		return trainCells, nil
 	}
-	if k.fits[rel.OID] == k.look(rel) {
+	if k.fits[rel.OID] == k.stateOf(rel) {
 		return nothing, nil
 	}
 	return adjust, nil
 }
 
-func (k *CellKeeper) look(rel *catalog.Relation) fitted {
-	f := fitted{generation: rel.Placement.Generation}
+func (k *CellKeeper) stateOf(rel *catalog.Relation) checkedState {
+	f := checkedState{generation: rel.Placement.Generation}
 	if s := k.r.Catalog().Statistics(rel.OID); s != nil {
 		f.analyzed = s.Analyzed
 	}
 	return f
 }
 
-// restAfter lengthens a table's rest for a check that has just ended.
+// restAfter postpones a table's next calibration check, in proportion to the duration of the check that
+// started at began.
 func (k *CellKeeper) restAfter(table types.OID, began time.Time) {
 	now := time.Now()
 	k.resting[table] = now.Add(max(0, k.resting[table].Sub(now)) + k.rest*now.Sub(began))
 }
 
-// train does what is due, unless somebody else has done so meanwhile.
+// train performs a task under the table's training lock. It does nothing if another router has changed the
+// table's cells meanwhile.
 func (k *CellKeeper) train(ctx context.Context, table types.OID, what task) error {
 	before, ok := k.r.Catalog().ByOID(table)
 	if !ok {
 		return nil
 	}
-	return k.r.training(ctx, table, func(ctx context.Context) error {
+	return k.r.withTrainingLock(ctx, table, func(ctx context.Context) error {
 		t := &trainer{r: k.r, notice: func(text string) { k.r.log.Info("cells", "table", before.Name, "what", text) }}
-		if err := t.look(table); err != nil {
+		if err := t.loadTable(table); err != nil {
 			return nil //nolint:nilerr // it was dropped
 		}
 		if t.rel.Placement.Generation != before.Placement.Generation || t.rel.Placement.State != before.Placement.State {
@@ -233,19 +236,19 @@ func (k *CellKeeper) train(ctx context.Context, table types.OID, what task) erro
 		}
 		switch what {
 		case drop:
-			return t.dropCells(ctx, k.gone(t.rel))
-		case renew:
+			return t.dropCells(ctx, k.expiredCells(t.rel))
+		case trainCells:
 			if err := t.makeCells(ctx); err != nil {
 				return err
 			}
-		case adjust, relearn:
-			look, began := k.look(t.rel), time.Now()
-			changed, err := t.adjustCells(ctx, what == relearn)
+		case adjust, recalibrate:
+			look, began := k.stateOf(t.rel), time.Now()
+			changed, err := t.adjustCells(ctx, what == recalibrate)
 			if !changed && err == nil {
 				k.restAfter(table, began)
 			}
 			if err != nil {
-				if !passing(err) && ctx.Err() == nil {
+				if !isTransient(err) && ctx.Err() == nil {
 					k.fits[table] = look
 				}
 				return err
@@ -255,6 +258,6 @@ func (k *CellKeeper) train(ctx context.Context, table types.OID, what task) erro
 				return nil
 			}
 		}
-		return t.settle(ctx)
+		return t.finishTraining(ctx)
 	})
 }

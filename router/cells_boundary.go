@@ -15,12 +15,12 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// Rows at the borders of shards may have a copy on a second one (helios.border_copies). This is
-// what statements do about them: searches read them, changes remove them. The keeper of cells makes
-// them (cells_boundary_worker.go). See docs/internals/vector-routing.md.
+// A row near the edge of its cell may have a boundary replica on a second shard (helios.border_copies). This
+// file has the statements' side: searches read replicas, and updates and deletes remove them. The CellKeeper
+// writes them (cells_boundary_worker.go). See docs/internals/vector-routing.md.
 
-// termsOf changes with every failover. One may have taken back a shard's part of a transaction,
-// so that copies from before it do not count.
+// termsOf returns a checksum of the shards' terms, which changes with every failover. A failover may have
+// lost one shard's part of a transaction, so boundary replicas made under other terms are not trusted.
 func termsOf(m *cluster.Map) (sum uint64) {
 	for _, s := range m.Shards {
 		sum += uint64(s.Term) + uint64(s.ID)<<32
@@ -28,11 +28,11 @@ func termsOf(m *cluster.Map) (sum uint64) {
 	return sum
 }
 
-// countsOnCopies tells whether a search may ask for copies in place of rows. They are complete when
-// the keeper has been through the table since its statistics were made: these are made anew when a
-// tenth of the rows has changed. Who locks or changes what is found, or asks where it lies, needs the
-// rows themselves.
-func (s *statement) countsOnCopies(g *plan.Gather, p *placement.Placer) bool {
+// mayReadReplicas reports whether a search may read boundary replicas in place of their rows. The replicas
+// count as complete once the maintenance worker has scanned the table since its last ANALYZE, which runs when
+// a tenth of the rows has changed. A statement that locks or changes what it finds, or reads a row's slot,
+// needs the rows themselves.
+func (s *statement) mayReadReplicas(g *plan.Gather, p *placement.Placer) bool {
 	rel, b := g.Rels[0].Rel, p.Borders()
 	if b == nil || g.KNN.Filtered || g.KNN.Within != nil || rel.Placement.BordersTerms != termsOf(s.m) {
 		return false
@@ -56,10 +56,10 @@ func (s *statement) countsOnCopies(g *plan.Gather, p *placement.Placer) bool {
 	return plain && scans == 1
 }
 
-// dropCopies adds to the work that the copies of the changed rows go, whether they have been made
-// yet or not. The rows are locked by now, so that none is being made.
-func (c *changing) dropCopies(ctx context.Context, w *work) error {
-	if err := c.knowsBorders(ctx); err != nil || c.placer.Borders() == nil {
+// dropReplicas adds requests to w that delete the boundary replicas of the changed rows, whether or not these
+// exist yet. The rows are locked by now, so no replica of them is being written.
+func (c *changeBatch) dropReplicas(ctx context.Context, w *writeBatch) error {
+	if err := c.checkBoundaries(ctx); err != nil || c.placer.Borders() == nil {
 		return err
 	}
 	var copies []placement.Copy
@@ -71,17 +71,18 @@ func (c *changing) dropCopies(ctx context.Context, w *work) error {
 			copies = append(copies, one)
 		}
 	}
-	return w.addCopies(shardproto.DropCopies, c.t.rel, copies)
+	return w.addReplicaCalls(shardproto.DropCopies, c.t.rel, copies)
 }
 
-// knowsBorders holds that no other rows get copies than the statement knows of. Shards see to that,
-// but for a statement that changes the newest rows by the catalog of an older snapshot.
-func (c *changing) knowsBorders(ctx context.Context) error {
+// checkBoundaries fails with 40001 if the table's boundary definition is newer than the statement's. Shards
+// check that themselves, except for a statement that changes the newest rows by the catalog of an older
+// snapshot.
+func (c *changeBatch) checkBoundaries(ctx context.Context) error {
 	s, rel := c.s, c.t.rel
 	if s.schema != 0 || s.t.draft != nil || rel.Placement.Strategy != catalog.Vector {
 		return nil
 	}
-	if _, err := s.r.renew(ctx); err != nil {
+	if _, err := s.r.refreshCatalog(ctx); err != nil {
 		return err
 	}
 	if now, ok := s.r.Catalog().ByOID(rel.OID); ok && !bytes.Equal(now.Placement.Borders, rel.Placement.Borders) {
@@ -90,15 +91,17 @@ func (c *changing) knowsBorders(ctx context.Context) error {
 	return nil
 }
 
-// addCopies adds a call of a function on each shard that some of the copies belong on.
-func (w *work) addCopies(call string, rel *catalog.Relation, copies []placement.Copy) error {
-	return w.s.dealCopies(rel, copies, func(t target, list remote.Param) {
+// addReplicaCalls adds one request for each shard that some of the boundary replicas belong on. It runs call
+// with the table and that shard's replicas.
+func (w *writeBatch) addReplicaCalls(call string, rel *catalog.Relation, copies []placement.Copy) error {
+	return w.s.groupReplicas(rel, copies, func(t target, list remote.Param) {
 		w.add(t.shard, remote.Statement{SQL: call, Params: []remote.Param{oidParam(rel.OID), list}}, nil, nil)
 	})
 }
 
-// dealCopies lists copies for each shard that has some of their cells.
-func (s *statement) dealCopies(rel *catalog.Relation, copies []placement.Copy, each func(t target, list remote.Param)) error {
+// groupReplicas groups boundary replicas by the shard that owns their cell, and calls each with every such
+// shard and its list as a JSON parameter.
+func (s *statement) groupReplicas(rel *catalog.Relation, copies []placement.Copy, each func(t target, list remote.Param)) error {
 	var targets targetSet
 	byShard := map[cluster.ShardID][]placement.Copy{}
 	for _, c := range copies {

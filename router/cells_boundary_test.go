@@ -101,7 +101,7 @@ func (b *bordered) uses(c *client, words func(query string) string) bool {
 
 func plainly(query string) string { return query }
 
-// counted has the keeper look, after which there are copies that searches count on.
+// counted has the maintenance worker look, after which there are copies that searches count on.
 func (b *bordered) counted(when string) {
 	b.t.Helper()
 	b.tend()
@@ -180,7 +180,7 @@ func TestBorderCopies(t *testing.T) {
 	b.gone(rows)
 }
 
-// gone holds that the keeper removes copies that are out of use, and then their cells but one.
+// gone holds that the maintenance worker removes copies that are out of use, and then their cells but one.
 func (b *bordered) gone(rows int64) {
 	b.t.Helper()
 	b.keeper.Keep(0)

@@ -17,49 +17,49 @@ import (
 	"github.com/heliosdb/helios/vectorpart"
 )
 
-// copier keeps the copies of one table's border rows. It may be lost at any time: the next one goes
-// through all rows once more.
+// replicaWorker maintains the boundary replicas of one table. Its state may be lost at any time: a new worker
+// scans all rows again. Its steps are:
 //
-// Outline:
-//
-//	empty the border cells that are in force no more; later take them off the map
-//	if the table has no borders, or they no longer fit: learn them; cluster map: their
-//	    cells; catalog: the borders, so that changes of rows remove copies from here on
-//	wait on each shard for the transactions that had written to the table before
-//	each cell, some rows in a transaction: lock those that get a copy and are newer
-//	    than the last pass, write their copies
-//	statistics: searches may count on copies
-type copier struct {
+//   - Empty the boundary cells that are no longer in use, and later remove them from the cluster map.
+//   - If the table has no boundaries, or they no longer fit, compute them. Add their cells to the cluster
+//     map, and store them in the catalog, so that row changes remove replicas from then on.
+//   - On each shard, wait for the transactions that had written to the table before.
+//   - Scan each cell in small transactions: lock the rows that need a replica and are newer than the last
+//     pass, and write their replicas.
+//   - Record in the statistics that searches may rely on the replicas.
+type replicaWorker struct {
 	t       trainer
-	emptied map[uint32]time.Time // former border cells, and when
+	emptied map[uint32]time.Time // retired boundary cells, and when each was emptied
 
-	first    uint32           // of the borders whose writers were waited for
-	analyzed int64            // the statistics of the last pass over all rows
-	learned  int64            // those with which it learned last
-	since    map[uint32]int64 // by cell: rows up to this time have their copies
+	first    uint32           // Borders.First of the boundaries whose earlier writers have ended
+	analyzed int64            // Statistics.Analyzed at the last full pass
+	computed int64            // Statistics.Analyzed when it last computed boundaries
+	since    map[uint32]int64 // by cell: rows written up to this time have their replicas
 	next     time.Time        // of the next pass, unless there are new statistics
 }
 
 const (
-	// restFactor is how many times as long as a pass over a table has taken the next one waits.
+	// restFactor throttles maintenance: the pause after a pass over a table is this multiple of the pass's
+	// duration.
 	restFactor = 20
-	// writersPatience is how long the keeper waits for writers at one look.
-	writersPatience = 10 * time.Second
-	// copyTries bounds how often one transaction of a copier is tried.
+	// writersTimeout bounds the wait for a table's writers in one maintenance round.
+	writersTimeout = 10 * time.Second
+	// copyTries bounds the attempts of one transaction of a replicaWorker.
 	copyTries = 20
 )
 
-// tendBorders does what the copies of a table need; calm says that it is not being loaded.
-func (k *CellKeeper) tendBorders(ctx context.Context, table types.OID, calm bool) error {
-	c := k.copiers[table]
+// maintainReplicas runs one round of a table's replicaWorker. It computes new boundaries only if calm says
+// that the table is not being loaded.
+func (k *CellKeeper) maintainReplicas(ctx context.Context, table types.OID, calm bool) error {
+	c := k.replicaWorkers[table]
 	if c == nil {
-		c = &copier{t: trainer{r: k.r}, emptied: map[uint32]time.Time{}}
+		c = &replicaWorker{t: trainer{r: k.r}, emptied: map[uint32]time.Time{}}
 	}
 	rel, ok := k.r.Catalog().ByOID(table)
 	if !ok {
 		return nil
 	}
-	c.t.rel, k.copiers[table] = rel, c
+	c.t.rel, k.replicaWorkers[table] = rel, c
 	if err := c.sweep(ctx, k.keep); err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ func (k *CellKeeper) tendBorders(ctx context.Context, table types.OID, calm bool
 	if rel.Placement.Copies == 0 || rel.Placement.State != catalog.Trained || known == nil || known.Rows < 2*learnMin {
 		return nil
 	}
-	m, p, err := c.look()
+	m, p, err := c.reload()
 	if err != nil {
 		return err
 	}
@@ -75,19 +75,20 @@ func (k *CellKeeper) tendBorders(ctx context.Context, table types.OID, calm bool
 		if !calm {
 			return nil
 		}
-		if err := c.learn(ctx, known); err != nil {
+		if err := c.chooseBoundaries(ctx, known); err != nil {
 			return err
 		}
 	}
-	if k.trialDue(c.t.rel) { // rows that are young no more are taken to have their copies
+	if k.validationDue(c.t.rel) { // rows that become calibrated are assumed to have their replicas
 		c.next = time.Time{}
 	}
-	return c.keepUp(ctx, known, k.rest)
+	return c.catchUp(ctx, known, k.rest)
 }
 
-// look takes the table and the map as they are now.
-func (c *copier) look() (*cluster.Map, *placement.Placer, error) {
-	if err := c.t.look(c.t.rel.OID); err != nil {
+// reload updates the worker's table from the router's catalog, and returns the current cluster map and the
+// table's placer.
+func (c *replicaWorker) reload() (*cluster.Map, *placement.Placer, error) {
+	if err := c.t.loadTable(c.t.rel.OID); err != nil {
 		return nil, nil, err
 	}
 	m, err := c.t.r.clusterMap()
@@ -98,17 +99,17 @@ func (c *copier) look() (*cluster.Map, *placement.Placer, error) {
 	return m, p, err
 }
 
-// learn puts new borders in force. Their cells have numbers that none had before, so that copies of
-// former ones are out of everybody's reach.
-func (c *copier) learn(ctx context.Context, known *catalog.Statistics) error {
+// chooseBoundaries computes new boundaries from a sample, and installs them in the cluster map and the
+// catalog. Their cells get unused numbers, so that no statement can reach the replicas of former boundaries.
+func (c *replicaWorker) chooseBoundaries(ctx context.Context, known *catalog.Statistics) error {
 	t := &c.t
-	c.learned = known.Analyzed
-	return t.r.training(ctx, t.rel.OID, func(ctx context.Context) error {
+	c.computed = known.Analyzed
+	return t.r.withTrainingLock(ctx, t.rel.OID, func(ctx context.Context) error {
 		sample, _, err := t.sample(ctx)
 		if err != nil {
 			return err
 		}
-		m, p, err := c.look()
+		m, p, err := c.reload()
 		if err != nil || t.rel.Placement.State != catalog.Trained || t.rel.Placement.Copies == 0 || len(sample) < learnMin {
 			return err
 		}
@@ -122,7 +123,7 @@ func (c *copier) learn(ctx context.Context, known *catalog.Statistics) error {
 		if err != nil {
 			return types.Errorf("22000", "cannot choose boundary replicas for table %q: %w", t.rel.Name, err)
 		}
-		if err := c.deal(ctx, b); err != nil {
+		if err := c.assignCells(ctx, b); err != nil {
 			return err
 		}
 		t.r.log.Info("cells", "table", t.rel.Name, "what", fmt.Sprintf("%d boundary replica cells, from a sample of %d vectors", b.Len(), len(sample)))
@@ -133,8 +134,9 @@ func (c *copier) learn(ctx context.Context, known *catalog.Statistics) error {
 	})
 }
 
-// deal puts border cells on the map, as it is after the time that learning took.
-func (c *copier) deal(ctx context.Context, b *vectorpart.Borders) error {
+// assignCells adds the boundary cells and their owners to the newest cluster map. It fails with 40001 if the
+// table's cells have changed since the boundaries were computed.
+func (c *replicaWorker) assignCells(ctx context.Context, b *vectorpart.Borders) error {
 	m, err := c.t.r.clusterMap()
 	if err != nil {
 		return err
@@ -151,10 +153,10 @@ func (c *copier) deal(ctx context.Context, b *vectorpart.Borders) error {
 	return c.t.r.o.AssignUnits(ctx, c.t.rel.Space(), set)
 }
 
-// keepUp makes the copies that are missing: of all rows if the borders or the statistics are new,
-// else of those written since the last pass, after a rest.
-func (c *copier) keepUp(ctx context.Context, known *catalog.Statistics, rest time.Duration) error {
-	_, p, err := c.look()
+// catchUp writes the missing boundary replicas. It scans all rows if the boundaries or the statistics are
+// new, and otherwise, after a pause, the rows written since the last pass.
+func (c *replicaWorker) catchUp(ctx context.Context, known *catalog.Statistics, rest time.Duration) error {
+	_, p, err := c.reload()
 	if err != nil || p.Borders() == nil || p.Borders().Len() == 0 {
 		return err
 	}
@@ -173,24 +175,24 @@ func (c *copier) keepUp(ctx context.Context, known *catalog.Statistics, rest tim
 	}
 	began, all := time.Now(), tally{}
 	for _, u := range p.Units()[placement.UntrainedCells:] {
-		if err := c.pass(ctx, u.N, &all); err != nil {
+		if err := c.replicateCell(ctx, u.N, &all); err != nil {
 			return err
 		}
 	}
 	c.analyzed, c.next = known.Analyzed, time.Now().Add(rest*time.Since(began))
-	if whole && float64(all.copies) > b.Share*float64(all.rows) && c.learned != known.Analyzed {
-		return c.learn(ctx, known) // the rows have drifted to the borders
+	if whole && float64(all.copies) > b.Share*float64(all.rows) && c.computed != known.Analyzed {
+		return c.chooseBoundaries(ctx, known) // the rows have drifted to the boundaries
 	}
 	if known.Copied == b.First || all.busy > all.rows/100 {
 		return nil
 	}
-	return c.complete(ctx, known, b.First)
+	return c.markComplete(ctx, known, b.First)
 }
 
-// waitWriters waits for those who may change a row without a thought of its copy. Once all shards
-// have the borders nobody else begins to.
-func (c *copier) waitWriters(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, writersPatience)
+// waitWriters waits until all shards have the new boundaries, and then for the transactions that began
+// before, which may change a row without removing its replica.
+func (c *replicaWorker) waitWriters(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, writersTimeout)
 	defer cancel()
 	r := c.t.r
 	m, err := r.clusterMap()
@@ -200,7 +202,7 @@ func (c *copier) waitWriters(ctx context.Context) error {
 	version := r.Catalog().Version()
 	for _, id := range serving(m) {
 		for {
-			text, err := r.ask(ctx, primaryOf(id), shardproto.CatalogVersion)
+			text, err := r.queryValue(ctx, primaryOf(id), shardproto.CatalogVersion)
 			if err != nil {
 				return err
 			}
@@ -215,11 +217,12 @@ func (c *copier) waitWriters(ctx context.Context) error {
 	return c.t.waitWriters(ctx)
 }
 
-// tally counts the rows of a pass: all, those that were copied, and those that were being changed.
+// tally counts the rows of a pass: those scanned, those replicated, and those skipped because a writer had
+// locked them.
 type tally struct{ rows, copies, busy int }
 
-// pass makes the copies of one cell's rows.
-func (c *copier) pass(ctx context.Context, cell uint32, all *tally) error {
+// replicateCell writes the missing boundary replicas of one cell's rows, and adds its counts to all.
+func (c *replicaWorker) replicateCell(ctx context.Context, cell uint32, all *tally) error {
 	var from []byte
 	began, busy := int64(0), all.busy
 	for {
@@ -231,8 +234,8 @@ func (c *copier) pass(ctx context.Context, cell uint32, all *tally) error {
 			if err != nil {
 				return err
 			}
-			w := s.newWork()
-			if err := w.addCopies(shardproto.PutCopies, c.t.rel, found.Copies); err != nil {
+			w := s.newBatch()
+			if err := w.addReplicaCalls(shardproto.PutCopies, c.t.rel, found.Copies); err != nil {
 				return err
 			}
 			return w.run(ctx, false)
@@ -248,35 +251,37 @@ func (c *copier) pass(ctx context.Context, cell uint32, all *tally) error {
 			break
 		}
 	}
-	if all.busy == busy { // else their writers may roll back, and leave them as old as they are
+	if all.busy == busy { // else their writers may roll back, and leave rows older than began without replicas
 		c.since[cell] = began
 	}
 	return nil
 }
 
-// call calls a function of the table on the shard of a cell.
-func (c *copier) call(ctx context.Context, s *statement, cell uint32, query string, got func([]byte) error, params ...remote.Param) error {
+// call runs query on the shard that owns a cell, with the table's OID before params, and passes the result to
+// got.
+func (c *replicaWorker) call(ctx context.Context, s *statement, cell uint32, query string, got func([]byte) error, params ...remote.Param) error {
 	id, err := s.owner(placement.Unit{Space: c.t.rel.Space(), N: cell})
 	if err != nil {
 		return err
 	}
-	w := s.newWork()
+	w := s.newBatch()
 	st := remote.Statement{SQL: query, Params: append([]remote.Param{oidParam(c.t.rel.OID)}, params...), Result: remote.Binary}
 	w.add(id, st, nil, func(a answer) error { return got(a.rows[0][0]) })
 	return w.run(ctx, false)
 }
 
-// transact runs work in a transaction, again if it meets a change that another look is beyond.
-func (c *copier) transact(ctx context.Context, work func(context.Context, *statement) error) error {
+// transact runs work in an internal transaction, and retries errors that trainer.prepareRetry accepts, up to
+// copyTries times.
+func (c *replicaWorker) transact(ctx context.Context, work func(context.Context, *statement) error) error {
 	for tries := 1; ; tries++ {
 		err := c.once(ctx, work)
-		if err == nil || tries == copyTries || !c.t.again(ctx, err) {
+		if err == nil || tries == copyTries || !c.t.prepareRetry(ctx, err) {
 			return err
 		}
 	}
 }
 
-func (c *copier) once(ctx context.Context, work func(context.Context, *statement) error) error {
+func (c *replicaWorker) once(ctx context.Context, work func(context.Context, *statement) error) error {
 	r := c.t.r
 	m, err := r.clusterMap()
 	if err != nil {
@@ -293,18 +298,18 @@ func (c *copier) once(ctx context.Context, work func(context.Context, *statement
 	return tx.Commit(ctx)
 }
 
-// complete notes in the statistics that the rows which they tell of have their copies, unless there
-// are newer ones by now.
-func (c *copier) complete(ctx context.Context, known *catalog.Statistics, first uint32) error {
-	return c.t.r.noteInStatistics(ctx, known.Table, func(s *catalog.Statistics) bool {
+// markComplete records in the table's statistics that its boundary replicas are complete, unless the table
+// has been analyzed again since known.
+func (c *replicaWorker) markComplete(ctx context.Context, known *catalog.Statistics, first uint32) error {
+	return c.t.r.updateStatistics(ctx, known.Table, func(s *catalog.Statistics) bool {
 		s.Copied = first
 		return s.Analyzed == known.Analyzed
 	})
 }
 
-// sweep empties the border cells that are in force no more, and takes them off the map when no
-// snapshot needs them. The last one stays: the next ones are numbered from there.
-func (c *copier) sweep(ctx context.Context, keep time.Duration) error {
+// sweep empties the boundary cells that are no longer in use, and removes them from the cluster map after
+// keep, when no snapshot needs them. The highest one stays, because new cells are numbered from it.
+func (c *replicaWorker) sweep(ctx context.Context, keep time.Duration) error {
 	m, err := c.t.r.clusterMap()
 	if err != nil {
 		return err
@@ -336,11 +341,11 @@ func (c *copier) sweep(ctx context.Context, keep time.Duration) error {
 	if len(gone) == 0 {
 		return nil
 	}
-	return c.t.r.training(ctx, c.t.rel.OID, func(ctx context.Context) error { return c.t.dropCells(ctx, gone) })
+	return c.t.r.withTrainingLock(ctx, c.t.rel.OID, func(ctx context.Context) error { return c.t.dropCells(ctx, gone) })
 }
 
-// empty removes the copies of a border cell.
-func (c *copier) empty(ctx context.Context, cell uint32) error {
+// empty deletes all replicas in a boundary cell, in batches.
+func (c *replicaWorker) empty(ctx context.Context, cell uint32) error {
 	for more := true; more; {
 		err := c.transact(ctx, func(ctx context.Context, s *statement) error {
 			return c.call(ctx, s, cell, shardproto.ClearCopies, func(raw []byte) error {

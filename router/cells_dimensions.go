@@ -33,7 +33,7 @@ func (t *trainer) dims() int {
 	return p.Dims()
 }
 
-// fits returns the SQL condition that a row's vector belongs in a trained cell.
+// fits returns the SQL condition that a row has a vector of the length that trained cells hold.
 func (t *trainer) fits() string {
 	if t.declaredDims() > 0 || t.dims() == 0 {
 		return t.vector() + " IS NOT NULL"
@@ -41,7 +41,8 @@ func (t *trainer) fits() string {
 	return fmt.Sprintf("vector_dims(%s) = %d", t.vector(), t.dims())
 }
 
-// chooseDims finds the most common length of the table's vectors, unless the column declares one.
+// chooseDims sets t.commonDims to the most common length of the table's vectors, unless the column declares
+// one.
 func (t *trainer) chooseDims(ctx context.Context) error {
 	if t.declaredDims() > 0 {
 		return nil
@@ -71,7 +72,7 @@ func (t *trainer) countByDims(ctx context.Context, id cluster.ShardID, counts ma
 	st := remote.Statement{Once: true, SQL: fmt.Sprintf("SELECT vector_dims(%s), count(*) FROM %s AS t WHERE %[1]s IS NOT NULL GROUP BY 1", t.vector(), sqlOf(t.rel).name)}
 	var rows [][][]byte
 	err := t.r.shardsIn(t.rel.Database).Do(ctx, id, remote.Primary, func(c *remote.Conn) (err error) {
-		rows, err = askOn(ctx, c, st)
+		rows, err = queryOn(ctx, c, st)
 		return err
 	})
 	for _, row := range rows {

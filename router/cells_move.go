@@ -24,16 +24,16 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// One transaction moves moveBatch rows at least, and as many more as come to batchBytes: it takes the
-// same round trips for all.
+// One transaction moves at least moveBatch rows, and more until they take batchBytes, up to moveBatchMax. Its
+// round trips do not depend on their number.
 var (
 	moveBatch    = threshold.Of("router.moveBatch", 256, 4, 32)
 	moveBatchMax = threshold.Of("router.moveBatchMax", 2048, 32, 128)
 	batchBytes   = threshold.Of("router.batchBytes", 1<<20, 1<<10, 32<<10)
 )
 
-// source is where rows lie that belong elsewhere: cells of one shard and, for strays, of their
-// rows only those that are nearer to another cell.
+// source is a set of cells on one shard from which a training moves rows. With strays, the cells stay in use,
+// and only rows that are nearer to another centroid move.
 type source struct {
 	shard  cluster.ShardID
 	cells  []uint32
@@ -43,8 +43,8 @@ type source struct {
 	resume types.Value
 }
 
-// movePass moves the rows that lie in other cells than theirs, as far as nobody holds them
-// locked; left is how many remain.
+// movePass moves all misplaced rows that are not locked to their cells. It returns how many it has moved, and
+// how many remain.
 func (t *trainer) movePass(ctx context.Context) (moved int, left int64, err error) {
 	m, err := t.r.clusterMap()
 	if err != nil {
@@ -63,33 +63,33 @@ func (t *trainer) movePass(ctx context.Context) (moved int, left int64, err erro
 		}
 	}
 	space := t.rel.Space()
-	pass := &movingRows{yielder: throttle.NewYielder(func() int64 { return t.r.asked.of(m, space) })}
-	var g errgroup.Group // none is cut short by what befalls another
+	pass := &movingRows{yielder: throttle.NewYielder(func() int64 { return t.r.asked.total(m, space) })}
+	var g errgroup.Group // without a context: one worker's error does not cancel the others
 	if t.r.o.reached(protocol.Staged) {
 		mover := runMover{*t, pass}
 		g.Go(func() error { return mover.moveAll(ctx, cells) })
 	} else {
 		for _, own := range byShard {
-			mover := *t // it looks at the table by itself
+			mover := *t // each worker updates its own rel
 			g.Go(func() error { return mover.emptyAll(ctx, own, pass) })
 		}
 	}
 	err = t.awaitMovers(&g, pass)
 	moved = int(pass.moved.Load())
-	if rel, ok := t.r.Catalog().ByOID(t.rel.OID); ok { // it may have got another name meanwhile
+	if rel, ok := t.r.Catalog().ByOID(t.rel.OID); ok { // it may have been renamed meanwhile
 		t.rel = rel
 	}
 	if err != nil {
 		return moved, 0, err
 	}
-	if err := t.r.refresh(ctx, m); err != nil {
+	if err := t.r.refreshMap(ctx, m); err != nil {
 		return moved, 0, err
 	}
 	left, err = t.countLeft(ctx)
 	return moved, left, err
 }
 
-// movingRows is what the workers of one pass share.
+// movingRows is the throttle and the progress counter that the workers of one movePass share.
 type movingRows struct {
 	yielder *throttle.Yielder // to searches of the table through this router
 	moved   atomic.Int64
@@ -111,7 +111,7 @@ func (t *trainer) awaitMovers(g *errgroup.Group, pass *movingRows) error {
 	}
 }
 
-// emptyAll moves the rows of the sources of one shard by SQL.
+// emptyAll moves the rows of one shard's sources row by row, for a protocol version without sorted runs.
 func (t *trainer) emptyAll(ctx context.Context, sources []source, pass *movingRows) error {
 	for _, from := range sources {
 		if err := t.empty(ctx, from, pass); err != nil {
@@ -121,7 +121,8 @@ func (t *trainer) emptyAll(ctx context.Context, sources []source, pass *movingRo
 	return nil
 }
 
-// empty moves rows of a source until it finds none, or has to wait for others.
+// empty moves a source's rows in batches until it finds no unlocked one. It leaves the rest to the next pass
+// after a conflict or a transient error.
 func (t *trainer) empty(ctx context.Context, from source, pass *movingRows) (err error) {
 	for rows := moveBatch; ; {
 		var n, bytes int
@@ -129,7 +130,7 @@ func (t *trainer) empty(ctx context.Context, from source, pass *movingRows) (err
 		pass.moved.Add(int64(n))
 		rows = nextBatch(n, bytes)
 		switch {
-		case types.CodeOf(err) == "40001" || types.CodeOf(err) == "40P01" || passing(err) || judge(err) == staleMap:
+		case types.CodeOf(err) == "40001" || types.CodeOf(err) == "40P01" || isTransient(err) || classify(err) == staleMap:
 			return nil // the next pass tries again, with the newest map
 		case err != nil || n == 0:
 			return err
@@ -137,7 +138,7 @@ func (t *trainer) empty(ctx context.Context, from source, pass *movingRows) (err
 	}
 }
 
-// nextBatch is how many rows to move after so many of so many bytes.
+// nextBatch returns the size of the next batch to move, given the rows and bytes of the last one.
 func nextBatch(rows, bytes int) int {
 	if rows == 0 {
 		return moveBatch
@@ -145,8 +146,8 @@ func nextBatch(rows, bytes int) int {
 	return min(max(batchBytes/max(1, bytes/rows), moveBatch), moveBatchMax)
 }
 
-// sources lists where rows with a vector may lie that belong elsewhere: in cells from before the
-// first training and of former ones, and in those that have stayed while others changed.
+// sources lists the cells that may hold misplaced vectors: the untrained cells, those of former trainings,
+// and those that were kept while others changed.
 func (t *trainer) sources(m *cluster.Map) ([]source, error) {
 	p, err := t.r.placer(m, t.rel)
 	if err != nil {
@@ -171,8 +172,8 @@ func (t *trainer) sources(m *cluster.Map) ([]source, error) {
 	return out, nil
 }
 
-// which is the condition of a source's rows.
-func (t *trainer) which(from source) string {
+// misplacedWhere returns the WHERE clause that selects the rows to move out of a source.
+func (t *trainer) misplacedWhere(from source) string {
 	text := " WHERE " + t.fits()
 	if t.declaredDims() == 0 { // a retired cell is emptied whatever its vectors' length
 		text = fmt.Sprintf(" WHERE (t.helios_slot >= %d OR %s)", placement.UntrainedCells, t.fits())
@@ -183,24 +184,25 @@ func (t *trainer) which(from source) string {
 	return text
 }
 
-// remaining is which, from the key at which the source resumes.
-func (t *trainer) remaining(from source) (where string, params []remote.Param) {
+// remainingWhere is misplacedWhere limited to the keys from the source's resume point on.
+func (t *trainer) remainingWhere(from source) (where string, params []remote.Param) {
 	if from.resume.IsNull() {
-		return t.which(from), nil
+		return t.misplacedWhere(from), nil
 	}
 	key := t.rel.Columns[t.rel.PrimaryKey.Keys[0].Column-1]
-	return t.which(from) + " AND " + column(key.Name) + " >= $1", []remote.Param{param(key.Type, from.resume)}
+	return t.misplacedWhere(from) + " AND " + column(key.Name) + " >= $1", []remote.Param{param(key.Type, from.resume)}
 }
 
-// rowsOf reads some whole rows of a source with their cells and write times, locking them.
-func (t *trainer) rowsOf(from source, most int, dated bool) (remote.Statement, []types.Type) {
+// lockQuery returns the query that locks and reads up to most rows to move from a source, with their cells
+// and write times, and its column types. It skips locked rows.
+func (t *trainer) lockQuery(from source, most int, dated bool) (remote.Statement, []types.Type) {
 	text := "SELECT "
 	var columns []types.Type
 	for _, i := range visibleAttrs(t.rel) {
 		text += column(t.rel.Columns[i].Name) + ", "
 		columns = append(columns, t.rel.Columns[i].Type)
 	}
-	where, params := t.remaining(from)
+	where, params := t.remainingWhere(from)
 	text += "t.helios_slot, " + writeTimeOf(t.rel, dated) + " FROM " + sqlOf(t.rel).name + " AS t" + where
 	text += " LIMIT " + strconv.Itoa(most) + " FOR UPDATE SKIP LOCKED"
 	return remote.Statement{SQL: text, Params: params, Result: remote.Binary}, append(columns, types.T(types.Int4OID), types.T(types.Int8OID))
@@ -210,8 +212,8 @@ func (t *trainer) vector() string {
 	return column(t.rel.Columns[t.rel.Placement.VectorColumn-1].Name)
 }
 
-// inMove runs work in a transaction of its own, with the newest map and definition of the table. It commits
-// if work has moved rows.
+// inMove runs work in an internal transaction, with the newest cluster map and table definition. It commits
+// if work has moved rows, and rolls back otherwise.
 func (t *trainer) inMove(ctx context.Context, work func(context.Context, *statement) (moved bool, err error)) error {
 	tx := t.r.internal(t.rel.Database)
 	if t.r.o.reached(protocol.Serializable) {
@@ -221,7 +223,7 @@ func (t *trainer) inMove(ctx context.Context, work func(context.Context, *statem
 	if err != nil {
 		return err
 	}
-	cat := t.r.Catalog() // rows are read and written with the columns of the version that shards are told
+	cat := t.r.Catalog() // rows are read and written by the catalog version that shards check
 	rel, ok := cat.ByOID(t.rel.OID)
 	if !ok {
 		return types.Errorf("42P01", "table %q was dropped while its rows were moved", t.rel.Name)
@@ -231,7 +233,7 @@ func (t *trainer) inMove(ctx context.Context, work func(context.Context, *statem
 	}
 	t.rel = rel
 	s := &statement{t: tx, r: t.r, m: m, settings: tx.settings(), schema: cat.Version()}
-	working, done := s.watched(ctx) // it waits for keys while it has rows, and for nothing when it commits
+	working, done := s.watched(ctx) // it waits for index keys while it holds row locks, but for nothing when it commits
 	defer s.cancel(nil)
 	defer done()
 	moved, err := work(working, s)
@@ -241,12 +243,12 @@ func (t *trainer) inMove(ctx context.Context, work func(context.Context, *statem
 	return tx.Commit(ctx)
 }
 
-// moveSome moves some rows of a source in one transaction, and tells how many and how large.
+// moveSome moves up to most rows of a source in one transaction, and returns their number and size.
 func (t *trainer) moveSome(ctx context.Context, from *source, most int) (rows, bytes int, err error) {
 	var changes []exec.Change
 	before := t.rel
 	err = t.inMove(ctx, func(ctx context.Context, s *statement) (_ bool, err error) {
-		if t.rel != before { // it may have another key
+		if t.rel != before { // its primary key may have changed
 			from.resume = types.Null
 		}
 		var written []hlc.Timestamp
@@ -264,9 +266,9 @@ func (t *trainer) moveSome(ctx context.Context, from *source, most int) (rows, b
 
 // lockSome locks and reads rows to move with their write times, and counts their bytes.
 func (t *trainer) lockSome(ctx context.Context, s *statement, from source, most int) (changes []exec.Change, written []hlc.Timestamp, bytes int, err error) {
-	st, columns := t.rowsOf(from, most, t.r.o.identityProtocol(ctx) != 0)
+	st, columns := t.lockQuery(from, most, t.r.o.identityProtocol(ctx) != 0)
 	attrs := visibleAttrs(t.rel)
-	w := s.newWork()
+	w := s.newBatch()
 	w.add(from.shard, st, shardproto.Cells{t.rel.OID: slices.Clone(from.cells)}, func(a answer) error {
 		for _, raw := range a.rows {
 			row := make(types.Row, len(t.rel.Columns))
@@ -295,8 +297,8 @@ func (t *trainer) lockSome(ctx context.Context, s *statement, from source, most 
 	return changes, written, bytes, err
 }
 
-// countLeft counts the rows that are not where their vectors belong, and notes in which cells they
-// are: nobody puts more into others.
+// countLeft counts the rows that are still in the wrong cell, and records their cells in t.left. No writer
+// adds misplaced rows to other cells.
 func (t *trainer) countLeft(ctx context.Context) (int64, error) {
 	m, err := t.r.clusterMap()
 	if err != nil {
@@ -309,11 +311,11 @@ func (t *trainer) countLeft(ctx context.Context) (int64, error) {
 	tx := t.r.internal(t.rel.Database)
 	s := &statement{t: tx, r: t.r, m: m, settings: tx.settings()}
 	var left int64
-	w := s.newWork()
+	w := s.newBatch()
 	w.reads = true
 	found := map[uint32]bool{}
 	for _, from := range sources {
-		query := "SELECT t.helios_slot, count(*) FROM " + sqlOf(t.rel).name + " AS t" + t.which(from) + " GROUP BY t.helios_slot"
+		query := "SELECT t.helios_slot, count(*) FROM " + sqlOf(t.rel).name + " AS t" + t.misplacedWhere(from) + " GROUP BY t.helios_slot"
 		w.add(from.shard, remote.Statement{SQL: query}, shardproto.Cells{t.rel.OID: from.cells}, func(a answer) error {
 			for _, row := range a.rows {
 				cell, err := strconv.ParseUint(string(row[0]), 10, 32)

@@ -31,15 +31,16 @@ import (
 
 const (
 
-	// runTries bounds how often a run meets a change before the pass starts anew.
+	// runTries bounds the attempts to move one run, before the pass starts anew.
 	runTries = 5
 )
 
 var (
-	// A round lists about listedMax rows, and at most listedPerCell of each cell.
+	// One round of a runMover lists about listedMax rows, and at most listedPerCell of each cell.
 	listedMax     = threshold.Of("router.listedMax", 1<<20, 256, 4<<10)
 	listedPerCell = threshold.Of("router.listedPerCell", 1<<16, 16, 256)
-	// runBytes is enough for the store to ingest a run, and too little for a commit in parts.
+	// runBytes is the target size of a run: enough for the store to ingest it as a sorted table, and too
+	// little for a commit in parts.
 	runBytes   = threshold.Of("router.runBytes", 3<<19, 2<<10, 32<<10)
 	runRowsMax = threshold.Of("router.runRowsMax", 1024, 4, 64)
 )
@@ -52,7 +53,8 @@ type strayRow struct {
 
 func (r strayRow) from() uint32 { return binary.BigEndian.Uint32(r.key) }
 
-// runMover moves rows for a trainer. Each goroutine works with its own copy.
+// runMover moves a training's misplaced rows to their cells in sorted runs. Each goroutine works with its own
+// copy.
 type runMover struct {
 	trainer
 	pass *movingRows
@@ -76,7 +78,8 @@ func (v runMover) moveAll(ctx context.Context, sources []source) error {
 	return nil
 }
 
-// list lists the rows of a round. It returns the sources that it has not come to, and those with more rows.
+// list reads the keys and destinations of about listedMax misplaced rows. It also returns the sources that it
+// has not reached, and those that have more rows.
 func (v runMover) list(ctx context.Context, sources []source) (rows []strayRow, unread, unfinished []source, err error) {
 	for unread = sources; len(unread) > 0 && len(rows) < listedMax && err == nil; {
 		m, mapErr := v.r.clusterMap()
@@ -84,7 +87,7 @@ func (v runMover) list(ctx context.Context, sources []source) (rows []strayRow, 
 			return nil, nil, nil, mapErr
 		}
 		tx := v.r.internal(v.rel.Database)
-		w := (&statement{t: tx, r: v.r, m: m, settings: tx.settings()}).newWork()
+		w := (&statement{t: tx, r: v.r, m: m, settings: tx.settings()}).newBatch()
 		w.reads = true
 		var later []source
 		for _, from := range unread {
@@ -105,17 +108,18 @@ func (v runMover) list(ctx context.Context, sources []source) (rows []strayRow, 
 	return rows, unread, unfinished, err
 }
 
-// listing reads the primary key and the new cell of a source's rows.
+// listing returns the query for the primary key and the destination cell of a source's misplaced rows.
 func (v runMover) listing(from source) remote.Statement {
 	t := sqlOf(v.rel)
-	where, params := v.remaining(from)
+	where, params := v.remainingWhere(from)
 	return remote.Statement{Params: params, Result: remote.Binary, SQL: fmt.Sprintf("SELECT %s, coalesce(%s, 0) FROM %s AS t%s LIMIT %d",
 		t.keyList(), shardproto.CellFor(v.rel.OID, v.vector()), t.name, where, v.perCell())}
 }
 
 func (v runMover) perCell() int { return cmp.Or(v.listedMost, listedPerCell) }
 
-// appendListed appends the rows of a cell that a listing has returned, and gives the first key column of the last.
+// appendListed decodes the reply to a listing of one cell, and appends its rows. It also returns the first
+// key column of the last, at which to resume.
 func (v runMover) appendListed(rows []strayRow, cell uint32, a answer) (_ []strayRow, last types.Value, err error) {
 	keys, row := v.rel.PrimaryKey.Keys, make(types.Row, len(v.rel.Columns))
 	var columns []plan.Col
@@ -149,7 +153,7 @@ func (v runMover) moveListed(ctx context.Context, rows []strayRow) error {
 		owner, _ := m.Cell(v.rel.Space(), row.to)
 		byShard[owner.Shard] = append(byShard[owner.Shard], row)
 	}
-	var g errgroup.Group // none is cut short by what befalls another
+	var g errgroup.Group // without a context: one worker's error does not cancel the others
 	for _, own := range byShard {
 		g.Go(func() error { return v.moveRuns(ctx, own) })
 	}
@@ -169,7 +173,7 @@ func (v runMover) moveRuns(ctx context.Context, rows []strayRow) (err error) {
 			})
 		})
 		if err != nil {
-			if try == runTries || !v.again(ctx, err) {
+			if try == runTries || !v.prepareRetry(ctx, err) {
 				return err
 			}
 			continue
@@ -197,10 +201,10 @@ type movedRow struct {
 	element types.Value // as the shard has sent it
 }
 
-// moveRun moves those of some rows that are still in their cells and not locked. They keep their write
-// times, and their entries in global unique indexes, their replicas and the table's shadow follow.
+// moveRun moves the rows of a run that are still in their old cells and not locked, and returns them. They
+// keep their write times, and their global index entries, boundary replicas and shadow rows are updated.
 func moveRun(ctx context.Context, s *statement, rel *catalog.Relation, run []strayRow) ([]movedRow, error) {
-	c, err := newChanging(ctx, s, rel, nil, nil)
+	c, err := newChangeBatch(ctx, s, rel, nil, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -227,20 +231,21 @@ func moveRun(ctx context.Context, s *statement, rel *catalog.Relation, run []str
 			arriving[fresh.shards[0]] = append(arriving[fresh.shards[0]], m.element)
 		}
 	}
-	w := s.newWork()
+	w := s.newBatch()
 	for id, elements := range arriving {
 		w.add(id, remote.Statement{SQL: shardproto.ReceiveRows, Params: []remote.Param{
 			oidParam(rel.OID), param(rowListType, types.NewArray(types.ByteaOID, elements)),
 		}}, nil, nil)
 	}
-	if err := c.follow(ctx, w); err != nil {
+	if err := c.finishChanges(ctx, w); err != nil {
 		return nil, err
 	}
 	return moved, s.writeShadow(ctx, rel, nil, placedRows(c.fresh), written...)
 }
 
-// takeRun calls helios.rehome_rows on the shards that have rows of a run.
-func takeRun(ctx context.Context, c *changing, run []strayRow) (moved []movedRow, err error) {
+// takeRun has the source shards lock a run's rows and take them out of their cells, by helios.rehome_rows,
+// and returns those rows.
+func takeRun(ctx context.Context, c *changeBatch, run []strayRow) (moved []movedRow, err error) {
 	rel, byShard := c.t.rel, map[cluster.ShardID][]types.Value{}
 	for _, row := range run {
 		if owner, ok := c.s.m.Cell(rel.Space(), row.from()); ok { // else another training has emptied it
@@ -248,8 +253,8 @@ func takeRun(ctx context.Context, c *changing, run []strayRow) (moved []movedRow
 		}
 	}
 	whole := rel.Placement.Shadow != 0 || c.placer.Borders() != nil ||
-		slices.ContainsFunc(c.keys, func(k *keyTable) bool { return !k.survives([]int{int(rel.Placement.VectorColumn) - 1}) })
-	w, columns := c.s.newWork(), columnTypes(rel)
+		slices.ContainsFunc(c.keys, func(k *globalIndex) bool { return !k.survives([]int{int(rel.Placement.VectorColumn) - 1}) })
+	w, columns := c.s.newBatch(), columnTypes(rel)
 	for id, keys := range byShard {
 		w.add(id, remote.Statement{SQL: shardproto.RehomeRows, Result: remote.Binary, Params: []remote.Param{
 			oidParam(rel.OID), param(rowListType, types.NewArray(types.ByteaOID, keys)), param(types.T(types.BoolOID), types.Bool(whole)),

@@ -26,8 +26,8 @@ func movable(w *world, c *client) (queries, want string) {
 	return queries, c.must(queries)
 }
 
-// afterFlight calls then when the answer to the n-th flight after the first call of helios.rehome_rows has come.
-func (w *world) afterFlight(n int, then func()) {
+// afterRoundTrip calls then when the answer to the n-th round trip after the first call of helios.rehome_rows has come.
+func (w *world) afterRoundTrip(n int, then func()) {
 	arm := func(text string, skip int, then func()) {
 		w.fault.mu.Lock()
 		defer w.fault.mu.Unlock()
@@ -59,7 +59,7 @@ func (w *world) recoverUntil(ctx context.Context) {
 	}
 }
 
-// TestMoveSurvivesKills kills a shard or the router after each flight of a move in turn. Every row is there
+// TestMoveSurvivesKills kills a shard or the router after each round trip of a move in turn. Every row is there
 // once, with its write time, before the training is taken up again and afterwards.
 func TestMoveSurvivesKills(t *testing.T) {
 	for _, victim := range []cluster.ShardID{1, 2, cluster.None} {
@@ -93,7 +93,7 @@ func killMove(t *testing.T, victim cluster.ShardID, step int) {
 		w.node(2).refuse.Store(cut)
 	}
 	killed := make(chan struct{})
-	w.afterFlight(step, func() {
+	w.afterRoundTrip(step, func() {
 		defer close(killed)
 		if victim == cluster.None {
 			cutOff(true)
@@ -109,7 +109,7 @@ func killMove(t *testing.T, victim cluster.ShardID, step int) {
 	select {
 	case <-killed:
 	case <-time.After(time.Minute):
-		t.Fatal("the training has fewer flights")
+		t.Fatal("the training has fewer round trips")
 	}
 	r.Kill()
 	r.Close()
@@ -170,7 +170,7 @@ func TestMoveBeforeSortedRuns(t *testing.T) {
 	r.SetProtocol(protocol.Staged - 1)
 	c := w.connect(r)
 	queries, want := movable(w, c)
-	w.afterFlight(0, func() { t.Error("the router called helios.rehome_rows") })
+	w.afterRoundTrip(0, func() { t.Error("the router called helios.rehome_rows") })
 	for _, cells := range []int{2, 3} {
 		if err := r.Train(t.Context(), c.s.Info(), "t", cells); err != nil {
 			t.Fatal(err)

@@ -13,8 +13,8 @@ import (
 	"github.com/heliosdb/helios/vectorpart"
 )
 
-// assignCurrent is assign on the newest map. It retries if a reshard changes that map, because
-// repeating the whole training would take long enough to meet the next cutover.
+// assignCurrent calls trainer.assign with the newest cluster map. It retries if a reshard changes that map,
+// because repeating the whole training would take long enough to meet the next cutover.
 func (t *trainer) assignCurrent(ctx context.Context, set *centroids.Set, coverage *vectorpart.Coverage) (map[uint32]cluster.ShardID, error) {
 	for try := 1; ; try++ {
 		m, err := t.r.clusterMap()
@@ -25,14 +25,14 @@ func (t *trainer) assignCurrent(ctx context.Context, set *centroids.Set, coverag
 		if stale := errors.Is(err, cluster.ErrStale) || types.CodeOf(err) == "40001"; !stale || try == mapTries {
 			return owners, err
 		}
-		if err := t.r.refresh(ctx, m); err != nil {
+		if err := t.r.refreshMap(ctx, m); err != nil {
 			return nil, err
 		}
 	}
 }
 
-// assign deals the new cells to the active shards; those that have an owner stay where they are.
-// It gives the owners of all.
+// assign distributes a training's new cells over the active shards and stores that in the cluster map. Cells
+// that have an owner keep it. It returns the owners of all cells of set.
 func (t *trainer) assign(ctx context.Context, m *cluster.Map, set *centroids.Set, coverage *vectorpart.Coverage) (map[uint32]cluster.ShardID, error) {
 	var shards []vectorpart.Shard
 	for _, s := range m.Shards {
@@ -49,7 +49,7 @@ func (t *trainer) assign(ctx context.Context, m *cluster.Map, set *centroids.Set
 	}
 	var err error
 	if len(owned) == 0 {
-		owners, err = t.deal(m, set, coverage, shards)
+		owners, err = t.chooseOwners(m, set, coverage, shards)
 	} else {
 		var moves []vectorpart.Move
 		moves, err = vectorpart.Rebalance(set, owned, shards)
@@ -60,7 +60,7 @@ func (t *trainer) assign(ctx context.Context, m *cluster.Map, set *centroids.Set
 	if err != nil {
 		return nil, types.Errorf("XX000", "cannot assign the cells of table %q to shards: %w", t.rel.Name, err)
 	}
-	// A table that was placed anew counts its generations from 1 again; the map never goes back.
+	// After a placement change a table counts its generations from 1 again, but the map's never decreases.
 	next := cluster.CellSet{Generation: max(set.Generation, old.Generation), Cells: slices.Clone(old.Cells)}
 	for _, c := range set.Cells {
 		if _, ok := owned[c.ID]; !ok {
@@ -71,8 +71,9 @@ func (t *trainer) assign(ctx context.Context, m *cluster.Map, set *centroids.Set
 	return owners, t.r.o.AssignUnits(ctx, t.rel.Space(), next)
 }
 
-// deal chooses the owners of cells that are all new. The rows of a trained table mostly keep their shards.
-func (t *trainer) deal(m *cluster.Map, set *centroids.Set, coverage *vectorpart.Coverage, shards []vectorpart.Shard) (map[uint32]cluster.ShardID, error) {
+// chooseOwners chooses the shards of a set of cells that are all new. If the table was trained before, most
+// rows keep their shards.
+func (t *trainer) chooseOwners(m *cluster.Map, set *centroids.Set, coverage *vectorpart.Coverage, shards []vectorpart.Shard) (map[uint32]cluster.ShardID, error) {
 	if t.rel.Placement.State != catalog.Trained {
 		return vectorpart.Assign(set, coverage, shards)
 	}

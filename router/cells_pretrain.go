@@ -20,18 +20,19 @@ import (
 // Training commits by itself, and is only an optimization: if it fails, the rows go to the
 // untrained cells and the maintenance worker trains the table later.
 type pretrainer struct {
-	trainer trainer
-	column  int // of the vector, in the rows of the COPY
-	rows    []types.Row
-	counted *exec.Spool // counts rows against the memory of statements
-	work    *exec.Workspace
-	vectors map[int][][]float32 // of rows, by length
-	wanted  int                 // rows to hold
-	crowded bool                // memory permits no more rows
+	trainer    trainer
+	column     int // of the vector, in the rows of the COPY
+	rows       []types.Row
+	counted    *exec.Spool // counts rows against the memory of statements
+	work       *exec.Workspace
+	vectors    map[int][][]float32 // of rows, by length
+	wanted     int                 // rows to hold
+	memoryFull bool                // memory permits no more rows
 }
 
 const (
-	// pretrainLeast is the smallest sample per cell, for when memory ends it early.
+	// pretrainLeast is the fewest sample vectors per cell with which a COPY trains its table, when memory
+	// limits the sample.
 	pretrainLeast = 32
 	// pretrainWait bounds the wait for another training of the table.
 	pretrainWait = 30 * time.Second
@@ -63,13 +64,14 @@ func newPretrainer(c *copySink) *pretrainer {
 	return p
 }
 
-// hold keeps rows, or reports that it takes no more.
+// hold buffers rows for the training sample. It returns false, without taking them, once it has enough rows
+// or memory is short.
 func (p *pretrainer) hold(rows []types.Row) (held bool, err error) {
 	if p.work != nil && p.work.Limit() > 0 {
 		used, _, _ := p.work.Usage()
-		p.crowded = used+rowsBytes(rows) > p.work.Limit()/2
+		p.memoryFull = used+rowsBytes(rows) > p.work.Limit()/2
 	}
-	if p.crowded || len(p.rows) >= p.wanted {
+	if p.memoryFull || len(p.rows) >= p.wanted {
 		return false, nil
 	}
 	for _, row := range rows {
@@ -82,7 +84,8 @@ func (p *pretrainer) hold(rows []types.Row) (held bool, err error) {
 	return true, p.counted.Add(rows...)
 }
 
-// train gives the table cells for the most common length of vector, if enough rows are held.
+// train trains the table on the held vectors of the most common length, if they are enough. It only logs a
+// failure.
 func (p *pretrainer) train(ctx context.Context) {
 	var sample [][]float32
 	for _, vectors := range p.vectors {
@@ -91,14 +94,14 @@ func (p *pretrainer) train(ctx context.Context) {
 		}
 	}
 	t := &p.trainer
-	if len(sample) < pretrainLeast*t.cells || !p.crowded && len(p.rows) < min(p.wanted, trainedFrom) {
+	if len(sample) < pretrainLeast*t.cells || !p.memoryFull && len(p.rows) < min(p.wanted, trainedFrom) {
 		return
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	timeout := time.AfterFunc(pretrainWait, cancel)
 	defer timeout.Stop()
-	err := t.r.training(ctx, t.rel.OID, func(ctx context.Context) error {
+	err := t.r.withTrainingLock(ctx, t.rel.OID, func(ctx context.Context) error {
 		timeout.Stop()
 		return t.trainEmpty(ctx, sample)
 	})
@@ -107,13 +110,14 @@ func (p *pretrainer) train(ctx context.Context) {
 	}
 }
 
-// trainEmpty trains the table on vectors that it does not hold yet, unless it has cells or vectors.
+// trainEmpty trains an empty, untrained table on a sample of vectors that are yet to be inserted. It does
+// nothing if the table has cells or vectors by now.
 func (t *trainer) trainEmpty(ctx context.Context, sample [][]float32) error {
 	if err := t.r.reload(ctx, 0); err != nil {
 		return err
 	}
 	before := t.rel
-	if err := t.look(before.OID); err != nil {
+	if err := t.loadTable(before.OID); err != nil {
 		return err
 	}
 	p, column := t.rel.Placement, before.Placement.VectorColumn
@@ -135,16 +139,16 @@ func (t *trainer) trainEmpty(ctx context.Context, sample [][]float32) error {
 	if err != nil {
 		return err
 	}
-	if err := t.enforce(ctx, set, sample); err != nil {
+	if err := t.install(ctx, set, sample); err != nil {
 		return err
 	}
 	t.notice(fmt.Sprintf("%d cells trained on the first %d vectors", len(set.Cells), len(sample)))
 	ctx, cancel := context.WithTimeout(ctx, t.lockWait)
 	defer cancel()
-	return t.settle(ctx)
+	return t.finishTraining(ctx)
 }
 
-// close stops counting the held rows. p may be nil.
+// close releases the memory accounting of the held rows. p may be nil.
 func (p *pretrainer) close() {
 	if p != nil {
 		_ = p.counted.Close() // it has no file, so this cannot fail

@@ -12,9 +12,10 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// forget takes the units of released storage out of the cluster map. The transaction that drops a
-// table or changes its placement does not: it may still be rolled back.
-func (k *CellKeeper) forget(ctx context.Context, cat *catalog.Catalog) error {
+// dropReleasedUnits removes from the cluster map the units of dropped or replaced storage that no snapshot or
+// pin needs. The transaction that drops a table or changes its placement cannot do so, because it may still
+// be rolled back.
+func (k *CellKeeper) dropReleasedUnits(ctx context.Context, cat *catalog.Catalog) error {
 	k.noteStorage(cat)
 	m, err := k.r.clusterMap()
 	if err != nil {
@@ -43,7 +44,8 @@ func (k *CellKeeper) forget(ctx context.Context, cat *catalog.Catalog) error {
 	return nil
 }
 
-// noteStorage drops what the keeper knows of the cells of tables that are gone or have other units.
+// noteStorage drops the worker's state for tables that were dropped or have got new storage, and records when
+// their old storage was released.
 func (k *CellKeeper) noteStorage(cat *catalog.Catalog) {
 	now := map[types.OID]uint32{}
 	for rel := range cat.Relations() {
@@ -57,8 +59,8 @@ func (k *CellKeeper) noteStorage(cat *catalog.Catalog) {
 		}
 		delete(k.fits, table)
 		delete(k.former, table)
-		delete(k.trials, table)
-		delete(k.copiers, table)
+		delete(k.validations, table)
+		delete(k.replicaWorkers, table)
 		if now[table] != 0 && cat.SpaceReleased(id) {
 			k.released[id] = time.Now()
 		}
@@ -68,7 +70,7 @@ func (k *CellKeeper) noteStorage(cat *catalog.Catalog) {
 
 // inGracePeriod reports whether snapshots may still read the former storage of a table that exists.
 func (k *CellKeeper) inGracePeriod(cat *catalog.Catalog, id uint32) bool {
-	if rel, ok := cat.ByOID(types.OID(id)); ok && !rel.Hidden && k.released[id].IsZero() { // its first storage, replaced before the first look
+	if rel, ok := cat.ByOID(types.OID(id)); ok && !rel.Hidden && k.released[id].IsZero() { // its first storage, replaced before the worker's first round
 		k.released[id] = time.Now()
 	}
 	return time.Since(k.released[id]) < k.keep

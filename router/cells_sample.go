@@ -18,18 +18,18 @@ const (
 	sampleBytes   = 512 << 20 // of vectors; training holds them more than once
 )
 
-// trainRows is how many vectors training for so many cells looks at.
+// trainRows returns the sample size for training so many cells, limited by memory.
 func trainRows(cells, dims int) int {
 	return min(max(sampleMin, samplePerCell*cells), int(min(sampleBytes, memlimit.Divide(1).Statements/2))/(4*max(dims, 1)))
 }
 
-// count counts the table's vectors on all shards; and is more of the condition, if any.
+// count counts the table's vectors on all shards. and is an extra condition that begins with " AND ", or "".
 func (t *trainer) count(ctx context.Context, m *cluster.Map, and string) (rows int64, err error) {
 	query := "SELECT count(*)" + t.withVector() + and
 	for _, id := range serving(m) {
-		text, err := t.r.ask(ctx, endpoint{shard: id, database: t.rel.Database}, query)
-		for judge(err) == newer && sleep(ctx, 10*time.Millisecond) == nil { // a commit is on its way there
-			text, err = t.r.ask(ctx, endpoint{shard: id, database: t.rel.Database}, query)
+		text, err := t.r.queryValue(ctx, endpoint{shard: id, database: t.rel.Database}, query)
+		for classify(err) == newerVersion && sleep(ctx, 10*time.Millisecond) == nil { // a commit is in progress there
+			text, err = t.r.queryValue(ctx, endpoint{shard: id, database: t.rel.Database}, query)
 		}
 		if err != nil {
 			return 0, err
@@ -43,7 +43,8 @@ func (t *trainer) count(ctx context.Context, m *cluster.Map, and string) (rows i
 	return rows, nil
 }
 
-// sample reads a random part of the vectors from all shards, and counts them all.
+// sample returns a random sample of the table's vectors from all shards, sized for training, and the total
+// count. It records the time and the count in t.
 func (t *trainer) sample(ctx context.Context) (sample [][]float32, rows int64, err error) {
 	m, err := t.r.clusterMap()
 	if err != nil {
@@ -61,26 +62,27 @@ func (t *trainer) sample(ctx context.Context) (sample [][]float32, rows int64, e
 	}
 	t.sampled, t.rows = at, rows
 	want := trainRows(t.cellCount(m, rows), t.dims())
-	sample, err = t.some(ctx, m, "", float64(want)/float64(rows))
+	sample, err = t.sampleShare(ctx, m, "", float64(want)/float64(rows))
 	return sample, rows, err
 }
 
-// withVector is FROM and WHERE for the rows that have a vector.
+// withVector returns the FROM and WHERE clauses for the rows whose vectors belong in trained cells.
 func (t *trainer) withVector() string {
 	return " FROM " + sqlOf(t.rel).name + " AS t WHERE " + t.fits()
 }
 
-// some reads a random share of the vectors that count would count.
-func (t *trainer) some(ctx context.Context, m *cluster.Map, and string, share float64) (sample [][]float32, err error) {
+// sampleShare reads a random fraction share of the table's vectors from all shards. and is an extra
+// condition, as for count.
+func (t *trainer) sampleShare(ctx context.Context, m *cluster.Map, and string, share float64) (sample [][]float32, err error) {
 	st := remote.Statement{SQL: "SELECT " + t.vector() + t.withVector() + and, Result: remote.Binary}
 	if share < 1 {
 		st.SQL += " AND random() < $1::float8"
 		st.Params = []remote.Param{textParam(strconv.FormatFloat(share, 'f', -1, 64))}
 	}
-	st.Once = true // under that name there may be other vectors next time
+	st.Once = true // the name may denote a table with another vector type next time
 	for _, id := range serving(m) {
 		part, err := t.vectors(ctx, id, st)
-		for judge(err) == newer && sleep(ctx, 10*time.Millisecond) == nil { // a commit is on its way there
+		for classify(err) == newerVersion && sleep(ctx, 10*time.Millisecond) == nil { // a commit is in progress there
 			part, err = t.vectors(ctx, id, st)
 		}
 		if err != nil {
@@ -93,7 +95,7 @@ func (t *trainer) some(ctx context.Context, m *cluster.Map, and string, share fl
 
 func (t *trainer) vectors(ctx context.Context, id cluster.ShardID, st remote.Statement) (out [][]float32, err error) {
 	err = t.r.shardsIn(t.rel.Database).Do(ctx, id, remote.Primary, func(c *remote.Conn) error {
-		rows, err := askOn(ctx, c, st)
+		rows, err := queryOn(ctx, c, st)
 		if err != nil {
 			return err
 		}
@@ -110,11 +112,12 @@ func (t *trainer) vectors(ctx context.Context, id cluster.ShardID, st remote.Sta
 	return out, err
 }
 
-// learnedUpTo is the time up to which rows count as learned from once they have moved, which writes them
-// anew. That is now if the table is known to have as many as when the sample was taken; else those that
-// have moved are young with those that have come, until the keeper has tried them.
-func (t *trainer) learnedUpTo(ctx context.Context) hlc.Timestamp {
-	if t.sampled == 0 { // another has begun this training
+// calibratedAfterMove returns the time up to which rows count as calibrated after a training's move, which
+// rewrites them. That is now if the table still has as many rows as when it was sampled. Otherwise it is the
+// time of the sample, so that moved and new rows alike are uncalibrated until the maintenance worker has
+// validated their recall.
+func (t *trainer) calibratedAfterMove(ctx context.Context) hlc.Timestamp {
+	if t.sampled == 0 { // another trainer began this training
 		return hlc.Timestamp(t.rel.Placement.Learned)
 	}
 	m, err := t.r.clusterMap()

@@ -14,34 +14,35 @@ import (
 	"github.com/heliosdb/helios/sql/catalog"
 )
 
-// Cell is a unit that a table has for itself.
+// Cell is a placement unit that belongs to one table, unlike a hash slot.
 type Cell = placement.Unit
 
-// CellStats is what is known of a cell beside its owner.
+// CellStats describes a cell for operators. Its owner is in the cluster map.
 type CellStats struct {
-	Counted     bool // its shard has counted it
+	Counted     bool // its shard has reported Rows and Bytes
 	Rows, Bytes int64
 
-	Untrained bool // it has rows from before the first centroids, and those without a vector
-	Unused    bool // it is of another generation than that in force
+	Untrained bool // it holds rows from before the first training, and rows without a vector
+	Unused    bool // it is not of the current generation
 
 	Centroid []float32 // of a trained cell; read only
-	Radius   float64   // greatest distance from there of the rows that were looked at in training
+	Radius   float64   // greatest distance from Centroid among the training sample's rows
 
 	Queries int64 // nearest-neighbour searches through this router that asked it
 }
 
-// cellsPatience is how long shards may take to say how many rows their cells have.
-const cellsPatience = time.Second
+// cellStatsTimeout bounds the wait for the shards' row counts in CellStats.
+const cellStatsTimeout = time.Second
 
-// CellStats tells of every cell on the map. A shard that does not answer in time has counted nothing.
+// CellStats returns the statistics of every cell in the cluster map. Counted is false for the cells of a
+// shard that does not answer in time.
 func (r *Router) CellStats(ctx context.Context) (map[Cell]CellStats, error) {
 	m, err := r.clusterMap()
 	if err != nil {
 		return nil, err
 	}
 	out := map[Cell]CellStats{}
-	asked := r.asked.on(m)
+	asked := r.asked.countersFor(m)
 	for table, set := range m.CellSets {
 		released := r.Catalog().SpaceReleased(table)
 		for _, c := range set.Cells {
@@ -62,11 +63,11 @@ func (r *Router) CellStats(ctx context.Context) (map[Cell]CellStats, error) {
 	}
 	var lock syncutil.Mutex
 	var wait sync.WaitGroup
-	ctx, cancel := context.WithTimeout(ctx, cellsPatience)
+	ctx, cancel := context.WithTimeout(ctx, cellStatsTimeout)
 	defer cancel()
 	for _, id := range serving(m) {
 		wait.Go(func() {
-			text, err := r.ask(ctx, primaryOf(id), shardproto.UnitRows)
+			text, err := r.queryValue(ctx, primaryOf(id), shardproto.UnitRows)
 			if err != nil {
 				r.log.Debug("rows of cells", "shard", id, "err", err)
 				return
@@ -80,7 +81,7 @@ func (r *Router) CellStats(ctx context.Context) (map[Cell]CellStats, error) {
 	return out, nil
 }
 
-// addCentroids tells what the cells of a vector-placed table are for.
+// addCentroids fills in the centroid, radius and state of each cell of a vector-placed table.
 func (r *Router) addCentroids(m *cluster.Map, rel *catalog.Relation, out map[Cell]CellStats) {
 	p, err := r.placer(m, rel)
 	if err != nil {
@@ -96,7 +97,7 @@ func (r *Router) addCentroids(m *cluster.Map, rel *catalog.Relation, out map[Cel
 	}
 }
 
-// markUnused marks the units on the map that an earlier placement of a table has left behind.
+// markUnused sets Unused for a table's units that an earlier placement has left in the cluster map.
 func markUnused(r *Router, m *cluster.Map, rel *catalog.Relation, out map[Cell]CellStats) {
 	p, err := r.placer(m, rel)
 	if err != nil {
@@ -114,7 +115,8 @@ func markUnused(r *Router, m *cluster.Map, rel *catalog.Relation, out map[Cell]C
 	}
 }
 
-// addUnitRows takes what a shard says of the cells that it owns; of others it may know the past.
+// addUnitRows parses a shard's row counts into out. It ignores cells that the shard does not own, whose
+// counts may be outdated.
 func addUnitRows(m *cluster.Map, id cluster.ShardID, text string, out map[Cell]CellStats) {
 	for line := range strings.Lines(text) {
 		count, err := shardproto.ParseUnitCount(line)
@@ -136,14 +138,14 @@ type askedCells struct {
 	now   atomic.Pointer[cellCounters]
 }
 
-// cellCounters are those of the cells of one version of the map; they are handed on to the next.
+// cellCounters are the search counters of the cells of one map version. The next version inherits them.
 type cellCounters struct {
 	ownership uint64
 	cells     map[Cell]*atomic.Int64
 }
 
-// on gives the counters of all cells on a map, or on a newer one.
-func (a *askedCells) on(m *cluster.Map) *cellCounters {
+// countersFor returns the counters of all cells of m, or of a newer map.
+func (a *askedCells) countersFor(m *cluster.Map) *cellCounters {
 	if c := a.now.Load(); c != nil && c.ownership >= m.Ownership {
 		return c
 	}
@@ -169,9 +171,9 @@ func (a *askedCells) on(m *cluster.Map) *cellCounters {
 	return next
 }
 
-// of returns how often searches have asked any cell of a table.
-func (a *askedCells) of(m *cluster.Map, space uint32) (sum int64) {
-	for cell, n := range a.on(m).cells {
+// total returns the sum of the search counters of a table's cells.
+func (a *askedCells) total(m *cluster.Map, space uint32) (sum int64) {
+	for cell, n := range a.countersFor(m).cells {
 		if cell.Space == space {
 			sum += n.Load()
 		}
@@ -179,7 +181,7 @@ func (a *askedCells) of(m *cluster.Map, space uint32) (sum int64) {
 	return sum
 }
 
-// note counts a search that asks targets for rows of a table.
+// note increments the counter of each of a table's cells that a search asks in targets.
 func (a *askedCells) note(m *cluster.Map, table *catalog.Relation, targets []target) {
 	if table == nil {
 		return
@@ -188,7 +190,7 @@ func (a *askedCells) note(m *cluster.Map, table *catalog.Relation, targets []tar
 	if !ok {
 		return
 	}
-	counters := a.on(m)
+	counters := a.countersFor(m)
 	count := func(cell uint32) {
 		if n := counters.cells[Cell{Space: table.Space(), N: cell}]; n != nil {
 			n.Add(1)

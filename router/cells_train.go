@@ -22,20 +22,19 @@ import (
 	"github.com/heliosdb/helios/vectorpart"
 )
 
-// trainer makes the cells of a vector-placed table and moves its rows there.
+// trainer computes the cells of a vector-placed table and moves its rows into them. Its steps are:
 //
-// Outline:
+//   - Sample the vectors, train centroids, and calibrate the routing of searches.
+//   - Store the owners of the new cells in the cluster map, with near cells on the same shard.
+//   - Store the new cells in the catalog, in state moving. Later statements write rows to the new cells, and
+//     searches ask both the old and the new ones.
+//   - On each shard, wait for the transactions that had written to the table before.
+//   - Move the misplaced rows in small transactions, which lock, delete and insert them, and update their
+//     index entries.
+//   - Set the state in the catalog to trained.
 //
-//	sample the vectors, train centroids, learn where neighbours lie
-//	cluster map: who owns the new cells, near ones together
-//	catalog: the new cells, state moving; statements that begin from here on write rows
-//	    where their vectors belong, and searches ask where either cells place them
-//	wait on each shard for the transactions that had written to the table before
-//	rows in other cells: locked, deleted, inserted and relocated, a few in a transaction
-//	catalog: state trained
-//
-// Cells that no longer fit the rows are split and merged in the same way: all others stay, and
-// of their rows only those move that are nearer to a new one.
+// Cells that no longer fit the rows are split and merged in the same way. All other cells stay, and only
+// those of their rows move that are nearer to a new one.
 type trainer struct {
 	r      *Router
 	rel    *catalog.Relation
@@ -43,18 +42,18 @@ type trainer struct {
 	left   map[uint32]bool // cells with rows that are still to be moved; nil: not known
 	notice func(string)
 
-	lockWait   time.Duration // bounds each change of the catalog; 0: nothing does
+	lockWait   time.Duration // bounds each change of the catalog; 0 for no limit
 	listedMost int           // replaces listedPerCell in tests
 
-	sampled hlc.Timestamp // just before its last sample
+	sampled hlc.Timestamp // a timestamp just before its last sample
 	rows    int64         // with a vector, at that time
 
 	commonDims int // while makeCells runs on a column without declared dimensions
 }
 
-// Train makes cells for a vector-placed table: cells of them or, for 0, as many as its
-// option says or its rows ask for. It returns when every row is in its cell; a training
-// that was cut short is finished by the next one. The session is told of progress.
+// Train divides a vector-placed table into the given number of cells. For 0, the table's option or its size
+// decides. It returns when every row is in its cell, and sends the session notices of its progress. An
+// interrupted training is finished by the next one.
 func (r *Router) Train(ctx context.Context, info *session.Info, table string, cells int) error {
 	rel, err := r.ownTable(table, info)
 	if err != nil {
@@ -77,17 +76,18 @@ func (r *Router) Train(ctx context.Context, info *session.Info, table string, ce
 	return (&trainer{r: r, rel: rel, cells: cells, notice: notice}).run(ctx)
 }
 
-// trainTries bounds how often a training is taken up again.
+// trainTries bounds how often a training resumes after a retryable error.
 const trainTries = 10
 
-// run trains the table. When it has lost its lock or met a change, it goes on with what is left to do.
+// run trains the table under its training lock. After losing the lock or another retryable error, it resumes
+// with the steps that are left.
 func (t *trainer) run(ctx context.Context) error {
 	var before *catalog.Relation // as the first turn found it
 	turn := func(ctx context.Context) error {
 		if err := t.r.reload(ctx, 0); err != nil { // another router may have had the lock
 			return err
 		}
-		if err := t.look(t.rel.OID); err != nil {
+		if err := t.loadTable(t.rel.OID); err != nil {
 			return err
 		}
 		before, t.left = cmp.Or(before, t.rel), nil
@@ -99,28 +99,30 @@ func (t *trainer) run(ctx context.Context) error {
 		if t.rel.Placement.State != catalog.Moving {
 			return nil
 		}
-		return t.settle(ctx)
+		return t.finishTraining(ctx)
 	}
 	for try := 1; ; try++ {
-		err := t.r.training(ctx, t.rel.OID, turn)
+		err := t.r.withTrainingLock(ctx, t.rel.OID, turn)
 		switch {
 		case err == nil:
 			return nil
 		case ctx.Err() != nil:
 			return cancelled(ctx)
-		case try == trainTries || types.CodeOf(err) == "55P03" || !t.again(ctx, err): // for locks it has waited
-			return public(err)
+		case try == trainTries || types.CodeOf(err) == "55P03" || !t.prepareRetry(ctx, err): // it has already waited for locks
+			return clientError(err)
 		}
 	}
 }
 
-// training runs work while nobody else trains a table: two trainings would undo each other.
-func (r *Router) training(ctx context.Context, table types.OID, work func(context.Context) error) error {
+// withTrainingLock runs work under the cluster-wide lock for training a table, since two trainings would undo
+// each other.
+func (r *Router) withTrainingLock(ctx context.Context, table types.OID, work func(context.Context) error) error {
 	return r.o.Exclusive(ctx, fmt.Sprintf("train-%d", table), work)
 }
 
-// look takes the table as the catalog has it now.
-func (t *trainer) look(table types.OID) error {
+// loadTable sets t.rel to the table's definition in the router's catalog. It fails if the table was dropped,
+// or its primary key's global index is still being backfilled.
+func (t *trainer) loadTable(table types.OID) error {
 	rel, ok := t.r.Catalog().ByOID(table)
 	if !ok {
 		return types.Errorf("42P01", "the table was dropped before it was trained")
@@ -132,18 +134,19 @@ func (t *trainer) look(table types.OID) error {
 	return nil
 }
 
-// settle brings every row into the cells in force, and ends the training.
-func (t *trainer) settle(ctx context.Context) error {
+// finishTraining waits for earlier writers, moves every row into the current cells, and marks the table as
+// trained.
+func (t *trainer) finishTraining(ctx context.Context) error {
 	if err := t.waitWriters(ctx); err != nil {
 		return err
 	}
 	if err := t.moveRows(ctx); err != nil {
 		return err
 	}
-	return t.setPlacement(ctx, catalog.Trained, t.rel.Placement.Generation, nil, t.learnedUpTo(ctx))
+	return t.setPlacement(ctx, catalog.Trained, t.rel.Placement.Generation, nil, t.calibratedAfterMove(ctx))
 }
 
-// ownTable finds a table by its written name, which the session's user must own.
+// ownTable resolves a table name as written in SQL, and fails unless the session's user owns the table.
 func (r *Router) ownTable(table string, info *session.Info) (*catalog.Relation, error) {
 	e, err := sql.ParseExpr(table)
 	ref, ok := e.(*sql.ColumnRef)
@@ -165,7 +168,7 @@ func (r *Router) ownTable(table string, info *session.Info) (*catalog.Relation, 
 	return rel, err
 }
 
-// makeCells trains, and puts the new cells in force.
+// makeCells samples the table, computes a new generation of cells, and installs it. It moves no rows.
 func (t *trainer) makeCells(ctx context.Context) error {
 	if err := t.chooseDims(ctx); err != nil {
 		return err
@@ -184,7 +187,7 @@ func (t *trainer) makeCells(ctx context.Context) error {
 		return err
 	}
 	t.notice(fmt.Sprintf("%d cells trained on a sample of %d of the %d vectors", len(set.Cells), len(sample), max(rows, int64(len(sample)))))
-	return t.enforce(ctx, set, sample)
+	return t.install(ctx, set, sample)
 }
 
 // centroidsOf computes the table's next generation of cells.
@@ -199,7 +202,8 @@ func (t *trainer) centroidsOf(m *cluster.Map, sample [][]float32, cells int) (*c
 	return set, nil
 }
 
-// nextCell is above the number of every cell on the map, in force or not, but for border cells.
+// nextCell returns the first unused cell number: above all the table's cells in the cluster map, current or
+// retired, except boundary cells.
 func (t *trainer) nextCell(m *cluster.Map) uint32 {
 	next := uint32(placement.UntrainedCells)
 	for _, c := range m.CellSets[t.rel.Space()].Cells {
@@ -210,8 +214,9 @@ func (t *trainer) nextCell(m *cluster.Map) uint32 {
 	return next
 }
 
-// adjustCells puts cells in force that fit the table's rows better, or the same ones anew if their
-// neighbours no longer lie where it was learned, which may be known, and tells whether it has.
+// adjustCells splits and merges cells whose sizes no longer fit the table's rows. If none needs that but the
+// calibration is outdated, it recalibrates the same cells; outdated says that this is already known. It
+// reports whether it has installed a new generation.
 func (t *trainer) adjustCells(ctx context.Context, outdated bool) (bool, error) {
 	sample, rows, err := t.sample(ctx)
 	if err != nil {
@@ -234,7 +239,7 @@ func (t *trainer) adjustCells(ctx context.Context, outdated bool) (bool, error) 
 	before.NextID = max(before.NextID, t.nextCell(m))
 	set := &before
 	if t.rel.Placement.NumCentroids == 0 { // else the table's owner has said how many
-		if set, err = before.Adjust(sample, mean/crowded/crowded, mean*crowded); err != nil {
+		if set, err = before.Adjust(sample, mean/splitFactor/splitFactor, mean*splitFactor); err != nil {
 			return false, err
 		}
 	}
@@ -251,15 +256,16 @@ func (t *trainer) adjustCells(ctx context.Context, outdated bool) (bool, error) 
 		what = "searches miss their recall target: recalibrating"
 	}
 	t.notice(fmt.Sprintf("%s, from a sample of %d of %d vectors", what, len(sample), rows))
-	return true, t.enforce(ctx, set, sample)
+	return true, t.install(ctx, set, sample)
 }
 
 // outgrown is how many times rowsPerCell the average cell may hold before all are split. That
 // moves every row, which a table that was trained at the start of its load should be spared.
 const outgrown = 16
 
-// adjustedCount is the number of cells whose mean size an adjustment aims at. The shards ask for least
-// cells, and the rows for most. A new shard raises only the former, and so splits no table as a whole.
+// adjustedCount returns the number of cells whose mean size an adjustment aims at. The number of shards calls
+// for least cells, and the number of rows for most. A new shard raises only the former, and so splits no
+// table as a whole.
 func adjustedCount(present, least, most int) int {
 	if most/outgrown > present {
 		return most
@@ -267,11 +273,13 @@ func adjustedCount(present, least, most int) int {
 	return min(most, max(present, least))
 }
 
-// crowded is how many times as many rows as it should have a cell has when it is split.
-const crowded = 3
+// splitFactor is the multiple of the target size at which a cell is split. A cell below the target divided by
+// its square is merged.
+const splitFactor = 3
 
-// enforce learns where neighbours lie, gives the new cells to shards, and puts the set in force.
-func (t *trainer) enforce(ctx context.Context, set *centroids.Set, sample [][]float32) (err error) {
+// install calibrates a set of cells on the sample, assigns the new ones to shards, and stores the set in the
+// catalog in state moving.
+func (t *trainer) install(ctx context.Context, set *centroids.Set, sample [][]float32) (err error) {
 	var coverage *vectorpart.Coverage
 	if len(sample) >= learnMin {
 		if coverage, err = vectorpart.Learn(set, sample, set.Generation); err != nil {
@@ -285,20 +293,20 @@ func (t *trainer) enforce(ctx context.Context, set *centroids.Set, sample [][]fl
 	if coverage != nil {
 		coverage = coverage.Settle(set, owners)
 	}
-	learned := cmp.Or(knownUpTo(t.r.Catalog(), t.rel), t.sampled) // young rows stay so until all have moved
+	learned := cmp.Or(calibratedUpTo(t.r.Catalog(), t.rel), t.sampled) // uncalibrated rows stay so until all have moved
 	return t.setPlacement(ctx, catalog.Moving, uint32(set.Generation), vectorpart.Encode(set, coverage), learned)
 }
 
-// waitWriters waits for the transactions that may have written rows to the old cells. It
-// locks nothing, so it can stand in nobody's way.
+// waitWriters waits for the transactions that may have written rows to the old cells. It takes no locks, so
+// it blocks nobody.
 func (t *trainer) waitWriters(ctx context.Context) error {
 	m, err := t.r.clusterMap()
 	if err != nil {
 		return err
 	}
 	for _, id := range serving(m) {
-		err := t.r.until(ctx, func() error {
-			_, err := t.r.ask(ctx, primaryOf(id), shardproto.WaitWriters, param(types.T(types.OIDOID), types.Int(int64(t.rel.OID))))
+		err := t.r.retryTransient(ctx, func() error {
+			_, err := t.r.queryValue(ctx, primaryOf(id), shardproto.WaitWriters, param(types.T(types.OIDOID), types.Int(int64(t.rel.OID))))
 			return err
 		})
 		if err != nil {
@@ -308,12 +316,12 @@ func (t *trainer) waitWriters(ctx context.Context) error {
 	return nil
 }
 
-// learnMin is the least sample that vectorpart learns from.
+// learnMin is the smallest sample from which vectorpart can calibrate.
 const learnMin = 100
 
 var metrics = map[string]distance.Metric{"": distance.L2, "l2": distance.L2, "cosine": distance.Cosine, "ip": distance.InnerProduct}
 
-// rowsPerCell is how many rows a cell has when nobody says how many cells there are.
+// rowsPerCell is the target size of a cell when the user does not choose the number of cells.
 const rowsPerCell = 4000
 
 func (t *trainer) cellCount(m *cluster.Map, rows int64) int {
@@ -326,15 +334,16 @@ func (t *trainer) cellCount(m *cluster.Map, rows int64) int {
 	return int(max(int64(16*len(serving(m))), rows/rowsPerCell))
 }
 
-// internal begins a transaction of the router's own in a database.
+// internal begins a transaction without a client session, for the router's own work in a database.
 func (r *Router) internal(database types.OID) *Tx {
-	s := &sessionState{answered: &r.answered}
+	s := &sessionState{acknowledged: &r.acknowledged}
 	s.mu.current = map[types.OID]int64{}
 	return &Tx{r: r, s: s, database: database, links: map[cluster.ShardID]*link{}}
 }
 
-// setPlacement changes the table's placement in the catalog on all shards. The table's
-// lock keeps writers out meanwhile: whoever writes afterwards has planned with the new one.
+// setPlacement stores the table's training state, generation, encoded cells and calibration time in the
+// catalog on all shards. The table's lock keeps writers out meanwhile, so every later writer has planned with
+// the new placement.
 func (t *trainer) setPlacement(ctx context.Context, state string, generation uint32, blob []byte, learned hlc.Timestamp) error {
 	return t.define(ctx, remote.Statement{SQL: shardproto.SetPlacement, Params: []remote.Param{
 		oidParam(t.rel.OID), textParam(state), param(types.T(types.Int4OID), types.Int(int64(generation))), bytesParam(blob),
@@ -342,21 +351,22 @@ func (t *trainer) setPlacement(ctx context.Context, state string, generation uin
 	}})
 }
 
-// define runs a statement that changes the table in the catalog on all shards.
+// define commits a statement that changes the table's catalog entry on all shards, with retries, and updates
+// t.rel.
 func (t *trainer) define(ctx context.Context, st remote.Statement) error {
 	if t.lockWait > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, t.lockWait)
 		defer cancel()
 	}
-	err := t.r.until(ctx, func() error {
+	err := t.r.retryTransient(ctx, func() error {
 		tx := t.r.internal(t.rel.Database)
 		err := t.defineIn(ctx, tx, st)
 		if err == nil {
 			tx.ddl = true
-			return passingIfMoved(tx.Commit(ctx))
+			return transientIfMoved(tx.Commit(ctx))
 		}
-		return errors.Join(passingIfMoved(err), tx.Rollback(ctx))
+		return errors.Join(transientIfMoved(err), tx.Rollback(ctx))
 	})
 	if err != nil {
 		return err
@@ -373,7 +383,7 @@ func (t *trainer) defineIn(ctx context.Context, tx *Tx, st remote.Statement) err
 	if err := tx.onAll(ctx, shardproto.LockCatalog, true); err != nil {
 		return err
 	}
-	if _, err := t.r.renew(ctx); err != nil {
+	if _, err := t.r.refreshCatalog(ctx); err != nil {
 		return err
 	}
 	if now, ok := t.r.Catalog().ByOID(t.rel.OID); ok && placedAnew(t.rel, now) {
@@ -383,7 +393,7 @@ func (t *trainer) defineIn(ctx context.Context, tx *Tx, st remote.Statement) err
 	if err != nil {
 		return err
 	}
-	w := (&statement{t: tx, r: t.r, m: m, settings: tx.settings()}).newWork()
+	w := (&statement{t: tx, r: t.r, m: m, settings: tx.settings()}).newBatch()
 	for _, id := range serving(m) {
 		w.add(id, st, nil, nil)
 	}
@@ -398,7 +408,7 @@ func placedAnew(was, now *catalog.Relation) bool {
 		now.Placement.State == catalog.Untrained && was.Placement.State != catalog.Untrained
 }
 
-// dropCells takes empty cells off the map.
+// dropCells removes cells, which must be empty, from the cluster map.
 func (t *trainer) dropCells(ctx context.Context, empty []uint32) error {
 	m, err := t.r.clusterMap()
 	if err != nil {
@@ -409,24 +419,24 @@ func (t *trainer) dropCells(ctx context.Context, empty []uint32) error {
 	return t.r.o.AssignUnits(ctx, t.rel.Space(), next)
 }
 
-// moveTries bounds how often rows that others hold locked are tried again.
+// moveTries bounds the passes that retry rows which other transactions have locked.
 const moveTries = 600
 
-// again tells whether the mover met a change that another look will be beyond: a row that
-// a writer has changed, a unit that has moved, a shard without primary.
-func (t *trainer) again(ctx context.Context, err error) bool {
-	v := judge(err)
-	if unknownThere(err) {
-		v = staleMade
+// prepareRetry reports whether maintenance work can be retried after err, such as a conflict with a writer, a
+// moved unit or a shard without a primary. If so, it first refreshes what was outdated, and pauses briefly.
+func (t *trainer) prepareRetry(ctx context.Context, err error) bool {
+	v := classify(err)
+	if isUnknownName(err) {
+		v = staleSchema
 	}
 	switch v {
-	case newer:
-		t.r.hear(shardproto.TimestampOf(err))
-	case staleMade: // a column or an index has come or gone
+	case newerVersion:
+		t.r.observe(shardproto.TimestampOf(err))
+	case staleSchema: // a column or an index has come or gone
 		// The pause comes first, because a catalog that was loaded before it could be stale again.
-		return sleep(ctx, 10*time.Millisecond) == nil && t.r.reload(ctx, 0) == nil && t.look(t.rel.OID) == nil
+		return sleep(ctx, 10*time.Millisecond) == nil && t.r.reload(ctx, 0) == nil && t.loadTable(t.rel.OID) == nil
 	case staleMap, noPrimary, neverSent, lostAnswer:
-		if m := t.r.o.Map(); m != nil && t.r.refresh(ctx, m) != nil {
+		if m := t.r.o.Map(); m != nil && t.r.refreshMap(ctx, m) != nil {
 			return false
 		}
 	default:
@@ -437,12 +447,13 @@ func (t *trainer) again(ctx context.Context, err error) bool {
 	return sleep(ctx, 10*time.Millisecond) == nil
 }
 
-// moveRows moves rows until none lies in a cell that the table's cells do not contain.
+// moveRows repeats movePass until no row is in the wrong cell. It fails with 55P03 if rows stay locked for
+// moveTries passes.
 func (t *trainer) moveRows(ctx context.Context) error {
 	total := 0
 	for range moveTries {
 		moved, left, err := t.movePass(ctx)
-		if err != nil && !t.again(ctx, err) {
+		if err != nil && !t.prepareRetry(ctx, err) {
 			return err
 		}
 		if err != nil {

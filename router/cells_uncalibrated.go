@@ -13,12 +13,13 @@ import (
 	"github.com/heliosdb/helios/vectorpart"
 )
 
-// What was learned of a table's cells is known to hold for the rows that were written up to a time.
-// The others are young: searches that meet them ask more, until the keeper has tried them or the table
-// is learned anew. See docs/internals/vector-routing.md.
+// A table's calibration is known to hold for the rows written up to some time. Later rows are uncalibrated:
+// searches that meet them ask more cells, until the maintenance worker has validated their recall or the
+// table is recalibrated. See docs/internals/vector-routing.md.
 
-// knownUpTo is that time; 0 for cells of a former version that nobody has tried yet.
-func knownUpTo(cat *catalog.Catalog, rel *catalog.Relation) hlc.Timestamp {
+// calibratedUpTo returns the write time up to which a table's rows are calibrated. It is 0 for cells from an
+// earlier release whose recall has not been validated yet.
+func calibratedUpTo(cat *catalog.Catalog, rel *catalog.Relation) hlc.Timestamp {
 	at := rel.Placement.Learned
 	if s := cat.Statistics(rel.OID); s != nil {
 		at = max(at, s.Tried)
@@ -26,99 +27,102 @@ func knownUpTo(cat *catalog.Catalog, rel *catalog.Relation) hlc.Timestamp {
 	return hlc.Timestamp(at)
 }
 
-// ages tells the young rows of a search by their last column, helios_written.
-type ages struct {
-	known hlc.Timestamp // 0: no row counts as young
-	met   bool          // a shard has answered with one
+// rowAges recognizes the uncalibrated rows among a search's results by their last column, helios_written.
+type rowAges struct {
+	known hlc.Timestamp // the table's calibratedUpTo; with 0 no row counts as uncalibrated
+	met   bool          // a shard has returned an uncalibrated row
 }
 
-func (a *ages) young(row types.Row) bool {
+func (a *rowAges) uncalibrated(row types.Row) bool {
 	written := row[len(row)-1]
 	return written.IsNull() || hlc.Timestamp(written.AsInt()) > a.known
 }
 
-// meet looks at rows that a shard has answered with.
-func (a *ages) meet(rows []types.Row) {
+// noteRows sets a.met if any of the rows that a shard has returned is uncalibrated.
+func (a *rowAges) noteRows(rows []types.Row) {
 	for i := 0; i < len(rows) && a.known != 0 && !a.met; i++ {
-		a.met = a.young(rows[i])
+		a.met = a.uncalibrated(rows[i])
 	}
 }
 
-// share is that of the young among rows that have been met. Copies have no age, and do not count.
-func (a *ages) share(rows []types.Row) float64 {
+// share returns the fraction of rows that are uncalibrated; all must have passed noteRows. Boundary replicas
+// have no write time, and do not count.
+func (a *rowAges) share(rows []types.Row) float64 {
 	if !a.met {
 		return 0
 	}
-	young, dated := 0.0, 0.0
+	uncalibrated, dated := 0.0, 0.0
 	for _, row := range rows {
-		if a.young(row) {
-			young, dated = young+1, dated+1
+		if a.uncalibrated(row) {
+			uncalibrated, dated = uncalibrated+1, dated+1
 		} else if row[len(row)-1].AsInt() != 0 {
 			dated++
 		}
 	}
-	return young / max(dated, 1)
+	return uncalibrated / max(dated, 1)
 }
 
-// trial is the keeper's last look at the young rows of a table.
-type trial struct {
-	of     fitted
-	next   time.Time // of the next one, unless there are other cells or statistics
-	missed int64     // how many there were when searches for them missed their target; 0: they did not
+// validation is the result of the maintenance worker's last recall validation of a table's uncalibrated rows.
+type validation struct {
+	of     checkedState
+	next   time.Time // when the next is due, unless cells or statistics change
+	missed int64     // the number of those rows if searches missed their target; else 0
 }
 
 const (
-	// tryRest is how many times as long as a look at young rows has taken the next one waits, at least
+	// tryRest throttles recall validation: the pause after one is this multiple of its duration, and at least
 	// countEvery.
 	tryRest = 100
-	// manyYoung is the share of a table's rows from which it is learned anew if searches for them miss their
-	// target. Fewer would count for too little in what is learned: they are better found while young.
-	manyYoung = 0.2
+	// recalibrateShare is the share of uncalibrated rows at which a table is recalibrated, if searches for
+	// them miss their target. Fewer would weigh too little in the calibration, and are found better while
+	// searches treat them as uncalibrated.
+	recalibrateShare = 0.2
 )
 
-// tendYoung ends the youth of a table's rows if searches find them as they do the others, also while it
-// grows; else, when they are many and the table is calm, by learning anew.
-func (k *CellKeeper) tendYoung(ctx context.Context, table types.OID, calm, rested bool) error {
+// maintainCalibration marks a table's newer rows as calibrated once sample searches for them reach the recall
+// target, even while the table grows. If they miss it, are many, and the table is not being loaded (calm), it
+// recalibrates the table. rested says that the pause after the last check is over.
+func (k *CellKeeper) maintainCalibration(ctx context.Context, table types.OID, calm, rested bool) error {
 	cat := k.r.Catalog()
 	rel, ok := cat.ByOID(table)
 	known := cat.Statistics(table)
 	if !ok || known == nil || rel.Placement.State != catalog.Trained || cat.OneShard() || !plan.HasWritten(rel) {
 		return nil
 	}
-	last := k.trials[table]
-	if k.trialDue(rel) && (rested || last.of.generation != rel.Placement.Generation || time.Now().After(last.next)) {
+	last := k.validations[table]
+	if k.validationDue(rel) && (rested || last.of.generation != rel.Placement.Generation || time.Now().After(last.next)) {
 		if last.of.generation != rel.Placement.Generation {
 			last.missed = 0
 		}
 		began := time.Now()
-		missed, err := (&trainer{r: k.r, rel: rel}).tryYoung(ctx, last.missed)
-		if err != nil && (passing(err) || ctx.Err() != nil) {
+		missed, err := (&trainer{r: k.r, rel: rel}).validateRecall(ctx, last.missed)
+		if err != nil && (isTransient(err) || ctx.Err() != nil) {
 			return err
 		}
 		k.restAfter(table, began)
-		last = trial{k.look(rel), time.Now().Add(max(countEvery, tryRest*time.Since(began))), missed}
-		if k.trials[table] = last; err != nil {
+		last = validation{k.stateOf(rel), time.Now().Add(max(countEvery, tryRest*time.Since(began))), missed}
+		if k.validations[table] = last; err != nil {
 			return err
 		}
 	}
-	if calm && known.Rows >= k.from && float64(last.missed) >= manyYoung*known.Rows {
-		last.missed = 0 // should it fail, not before they have been tried again
-		k.trials[table] = last
-		return k.train(ctx, table, relearn)
+	if calm && known.Rows >= k.from && float64(last.missed) >= recalibrateShare*known.Rows {
+		last.missed = 0 // if recalibration fails, validate again before the next try
+		k.validations[table] = last
+		return k.train(ctx, table, recalibrate)
 	}
 	return nil
 }
 
-func (k *CellKeeper) trialDue(rel *catalog.Relation) bool {
-	last := k.trials[rel.OID]
-	return last.of != k.look(rel) || time.Now().After(last.next)
+func (k *CellKeeper) validationDue(rel *catalog.Relation) bool {
+	last := k.validations[rel.OID]
+	return last.of != k.stateOf(rel) || time.Now().After(last.next)
 }
 
-// tryYoung tries searches for the young rows, and notes in the statistics if these find what they aim at.
-// Else it tells how many the rows are. So many have missed before: it takes a tenth more or less to
-// try again, lest they pass by chance.
-func (t *trainer) tryYoung(ctx context.Context, before int64) (missed int64, err error) {
-	if err := t.r.RenewStatistics(ctx); err != nil { // an earlier keeper may have tried these rows
+// validateRecall runs sample searches for the uncalibrated rows. If these reach their target, it marks the
+// rows as calibrated in the statistics. Otherwise it returns the number of those rows. before is that number
+// from the last failure: the count must change by a tenth before another try, lest the rows pass by chance.
+func (t *trainer) validateRecall(ctx context.Context, before int64) (missed int64, err error) {
+	if err := t.r.RenewStatistics(ctx); err != nil { // an earlier maintenance worker may have validated these rows
 		return 0, err
 	}
 	m, err := t.r.clusterMap()
@@ -129,7 +133,7 @@ func (t *trainer) tryYoung(ctx context.Context, before int64) (missed int64, err
 	if err != nil {
 		return 0, err
 	}
-	newer := " AND t.helios_written > " + strconv.FormatUint(uint64(knownUpTo(t.r.Catalog(), t.rel)), 10)
+	newer := " AND t.helios_written > " + strconv.FormatUint(uint64(calibratedUpTo(t.r.Catalog(), t.rel)), 10)
 	rows, err := t.count(ctx, m, newer)
 	switch {
 	case err != nil || rows < vectorpart.YoungLeast:
@@ -137,7 +141,7 @@ func (t *trainer) tryYoung(ctx context.Context, before int64) (missed int64, err
 	case 10*max(rows-before, before-rows) < before:
 		return before, nil
 	}
-	young, err := t.some(ctx, m, newer, vectorpart.YoungMost/float64(rows))
+	uncalibrated, err := t.sampleShare(ctx, m, newer, vectorpart.YoungMost/float64(rows))
 	if err != nil {
 		return 0, err
 	}
@@ -153,7 +157,7 @@ func (t *trainer) tryYoung(ctx context.Context, before int64) (missed int64, err
 	if err != nil {
 		return 0, err
 	}
-	holds, err := part.Holds(sample, young)
+	holds, err := part.Holds(sample, uncalibrated)
 	if err != nil {
 		return 0, err
 	}
@@ -161,7 +165,7 @@ func (t *trainer) tryYoung(ctx context.Context, before int64) (missed int64, err
 	if !holds {
 		return rows, nil
 	}
-	return 0, t.r.noteInStatistics(ctx, t.rel.OID, func(s *catalog.Statistics) bool {
+	return 0, t.r.updateStatistics(ctx, t.rel.OID, func(s *catalog.Statistics) bool {
 		s.Tried = max(s.Tried, uint64(at))
 		return true
 	})

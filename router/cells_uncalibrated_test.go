@@ -79,20 +79,20 @@ func (a aging) holds(c *client, when string, queries [][]float32) {
 	}
 }
 
-// wary holds whether some searches of a client go on because of young rows.
+// wary holds whether some searches of a client go on because of uncalibrated rows.
 func (a aging) wary(c *client, when string, queries [][]float32, want bool) {
 	a.t.Helper()
 	got := slices.ContainsFunc(queries, func(q []float32) bool {
 		return strings.Contains(c.must("EXPLAIN ANALYZE "+a.search(q)), "written since calibration")
 	})
 	if got != want {
-		a.t.Errorf("%s: searches go on for young rows: %t", when, got)
+		a.t.Errorf("%s: searches go on for uncalibrated rows: %t", when, got)
 	}
 }
 
-// TestYoungRows: rows that are half like the old ones are found from the next statement on, through
-// any router, with copies and without, and the keeper does not take them for old ones.
-func TestYoungRows(t *testing.T) {
+// TestUncalibratedRows: rows that are half like the old ones are found from the next statement on, through
+// any router, with copies and without, and the maintenance worker does not take them for old ones.
+func TestUncalibratedRows(t *testing.T) {
 	for _, x := range []struct {
 		metric   distance.Metric
 		name, op string
@@ -118,14 +118,14 @@ func TestYoungRows(t *testing.T) {
 			a.c.must("ALTER TABLE v RESET (helios.border_copies)")
 			a.c.must("ANALYZE v")
 			a.tend()
-			a.holds(a.c, "without copies, after a look of the keeper", queries)
+			a.holds(a.c, "without copies, after a look of the maintenance worker", queries)
 		})
 	}
 }
 
-// TestYouthEnds: rows of the old kind cost more only until the keeper has tried them, whatever is
+// TestRowsBecomeCalibrated: rows of the old kind cost more only until the maintenance worker has validated them, whatever is
 // analysed or indexed afterwards; many of another kind until it has learned from them.
-func TestYouthEnds(t *testing.T) {
+func TestRowsBecomeCalibrated(t *testing.T) {
 	a := newAging(t, distance.L2, "l2", "<->")
 	a.c.must("ALTER TABLE v RESET (helios.border_copies)")
 	queries := a.usual(60)
@@ -159,7 +159,7 @@ func TestYouthEnds(t *testing.T) {
 	before := a.rel().Placement.Learned
 	err := a.r.TrainTelling(t.Context(), a.c.s.Info(), "v", func(string) {
 		if a.rel().Placement.Learned != before {
-			t.Error("rows are young no more while others still move")
+			t.Error("rows count as calibrated while others still move")
 		}
 	})
 	if err != nil {

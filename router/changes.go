@@ -18,18 +18,18 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// NewHistory returns the history of all shards.
+// NewHistory returns the history of row changes of the whole cluster, read through r.
 func NewHistory(r *Router) history.Source { return clusterHistory{r} }
 
 type clusterHistory struct{ r *Router }
 
-// retryPause separates the attempts of a reader of history.
+// retryPause is the delay before a reader of the history retries.
 const retryPause = 50 * time.Millisecond
 
-// Recover waits for a newer map. It does not give up while a shard lacks a primary: a consumer of
-// changes has nothing better to do than wait.
+// Recover prepares a retry after err: it refreshes the cluster map and pauses, or returns err if that is
+// final. It never gives up on a shard without a primary, since a consumer of changes can only wait.
 func (h clusterHistory) Recover(ctx context.Context, err error) error {
-	switch v := judge(err); {
+	switch v := classify(err); {
 	case ctx.Err() != nil:
 		return cancelled(ctx)
 	case v == final && !remote.Held(err):
@@ -37,7 +37,7 @@ func (h clusterHistory) Recover(ctx context.Context, err error) error {
 	}
 	wait, cancel := context.WithTimeout(ctx, 5*retryPause)
 	defer cancel()
-	if err := h.r.refresh(wait, h.r.o.Map()); err != nil {
+	if err := h.r.refreshMap(wait, h.r.o.Map()); err != nil {
 		return err
 	}
 	if sleep(ctx, retryPause) != nil {
@@ -56,7 +56,7 @@ func (h clusterHistory) repeat(ctx context.Context, f func(m *cluster.Map) error
 		if err == nil {
 			return nil
 		}
-		if time.Now().After(limit) && judge(err) != final {
+		if time.Now().After(limit) && classify(err) != final {
 			return unavailable(err)
 		}
 		if err := h.Recover(ctx, err); err != nil {
@@ -65,7 +65,8 @@ func (h clusterHistory) repeat(ctx context.Context, f func(m *cluster.Map) error
 	}
 }
 
-// eachShard calls f for all serving shards at once; i counts from the lowest.
+// eachShard calls f for all serving shards in parallel, and returns the first error. i is the shard's
+// position among them.
 func eachShard(m *cluster.Map, f func(i int, id cluster.ShardID) error) error {
 	var g errgroup.Group
 	for i, id := range serving(m) {
@@ -74,13 +75,14 @@ func eachShard(m *cluster.Map, f func(i int, id cluster.ShardID) error) error {
 	return g.Wait()
 }
 
-// Now gathers a timestamp as T7 does, but leaves no shard out.
+// Now returns a timestamp at or above every acknowledged commit, and advances all shards' clocks to it.
+// Unlike a statement's snapshot (T7), it waits for every shard.
 func (h clusterHistory) Now(ctx context.Context) (at hlc.Timestamp, err error) {
 	err = h.repeat(ctx, func(m *cluster.Map) error {
 		views := make([]shardproto.View, len(m.Shards))
 		err := eachShard(m, func(i int, id cluster.ShardID) (err error) {
 			views[i], err = h.r.view(ctx, id, h.r.Heard())
-			h.r.hear(views[i].Visible)
+			h.r.observe(views[i].Visible)
 			return err
 		})
 		if at = h.r.Heard(); err != nil {
@@ -98,13 +100,13 @@ func (h clusterHistory) Now(ctx context.Context) (at hlc.Timestamp, err error) {
 
 func (h clusterHistory) CatalogAt(ctx context.Context, at hlc.Timestamp) (cat *catalog.Catalog, err error) {
 	err = h.repeat(ctx, func(m *cluster.Map) error {
-		// An empty window waits for the definitions that commit at or below its timestamp.
+		// Opening an empty window waits for DDL that commits at or below its timestamp.
 		c, err := openWindow(ctx, h.r, serving(m)[0], history.Request{After: at, Until: at, Ownership: m.Ownership})
 		if err != nil {
 			return err
 		}
 		c.Close()
-		if _, err := h.r.renew(ctx); err != nil {
+		if _, err := h.r.refreshCatalog(ctx); err != nil {
 			return err
 		}
 		cat, err = h.r.catalogAt(ctx, at)
@@ -136,8 +138,8 @@ func (h clusterHistory) Open(ctx context.Context, request history.Request) ([]hi
 	return nil, err
 }
 
-// remoteWindow reads a window that a shard keeps in one session. It holds that connection only
-// while chunks remain to be fetched.
+// remoteWindow is a history.Cursor over a window of changes that one shard session keeps open. It holds the
+// connection only while chunks remain to be fetched.
 type remoteWindow struct {
 	conn    *remote.Conn
 	chunk   []byte
@@ -157,7 +159,7 @@ func openWindow(ctx context.Context, r *Router, id cluster.ShardID, request hist
 }
 
 func (w *remoteWindow) fetch(ctx context.Context, query string, params ...remote.Param) error {
-	rows, err := askOn(ctx, w.conn, remote.Statement{SQL: query, Params: params, Result: remote.Binary})
+	rows, err := queryOn(ctx, w.conn, remote.Statement{SQL: query, Params: params, Result: remote.Binary})
 	if err == nil && (len(rows) != 1 || len(rows[0][0]) == 0) {
 		err = types.Errorf("XX000", "a shard returned no chunk of changes")
 	}
@@ -184,7 +186,7 @@ func (w *remoteWindow) Next(ctx context.Context) (chunk []byte, more bool, err e
 	return w.chunk, w.conn != nil, nil
 }
 
-// Close ends the shard's session if that has the window open still, which frees it.
+// Close discards the connection if the window is still open, which frees the window on the shard.
 func (w *remoteWindow) Close() {
 	if w.conn != nil {
 		w.conn.Discard()
@@ -199,7 +201,7 @@ func (h clusterHistory) Pins(ctx context.Context) (state history.State, err erro
 		return state, nil // none can exist, and shards may lack the function
 	}
 	ask := func(id cluster.ShardID) (history.State, error) {
-		text, err := h.r.ask(ctx, primaryOf(id), shardproto.PinState)
+		text, err := h.r.queryValue(ctx, primaryOf(id), shardproto.PinState)
 		if err != nil {
 			return history.State{}, err
 		}
@@ -243,21 +245,22 @@ func (h clusterHistory) UpdatePin(ctx context.Context, name string, exclusive bo
 	})
 }
 
-// writePin edits a pin under its lock on the lowest shard, and writes the result on all shards.
+// writePin applies edit to a history pin under its lock on the lowest shard, and writes the result to all
+// shards. With exclusive it first takes the catalog lock on each.
 func writePin(ctx context.Context, s *statement, name string, exclusive bool, edit history.Edit) error {
 	ids := serving(s.m)
 	for _, id := range ids {
 		if !exclusive {
 			break
 		}
-		w := s.newWork()
+		w := s.newBatch()
 		w.add(id, remote.Statement{SQL: shardproto.LockCatalog}, nil, nil)
 		if err := w.run(ctx, false); err != nil {
 			return err
 		}
 	}
 	var state history.State
-	w := s.newWork()
+	w := s.newBatch()
 	w.add(ids[0], remote.Statement{SQL: shardproto.LockPin, Params: []remote.Param{textParam(name)}}, nil, func(a answer) (err error) {
 		state, err = history.Decode[history.State](a.rows[0][0])
 		return err
@@ -273,26 +276,28 @@ func writePin(ctx context.Context, s *statement, name string, exclusive bool, ed
 	if next != nil {
 		text = string(history.Encode(*next))
 	}
-	w = s.newWork()
+	w = s.newBatch()
 	for _, id := range ids {
 		w.add(id, remote.Statement{SQL: shardproto.WritePin, Params: []remote.Param{textParam(name), textParam(text)}}, nil, nil)
 	}
 	return w.run(ctx, false)
 }
 
-// ShareSnapshot implements session.SnapshotSharer.
+// ShareSnapshot returns the transaction's fixed snapshot, or 0, and keeps retries from replacing it. It
+// implements session.SnapshotSharer.
 func (t *Tx) ShareSnapshot() uint64 {
 	t.shown = t.fixed != 0
 	return uint64(t.fixed)
 }
 
-// UseSnapshot implements session.SnapshotSharer.
+// UseSnapshot makes the transaction read at another's snapshot, with the catalog of that time. It implements
+// session.SnapshotSharer.
 func (t *Tx) UseSnapshot(ctx context.Context, at uint64) error {
 	cat, err := clusterHistory{t.r}.CatalogAt(ctx, hlc.Timestamp(at))
 	if err != nil {
 		return err
 	}
-	t.fixed, t.then, t.shown = hlc.Timestamp(at), cat.In(t.database), true
+	t.fixed, t.snapshotCatalog, t.shown = hlc.Timestamp(at), cat.In(t.database), true
 	t.r.snapshots.add(t, t.fixed)
 	return nil
 }

@@ -19,8 +19,8 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// Notify implements session.Notifier. The coordinator shard stores the batch, so notifications add
-// no participant to a commit.
+// Notify stores a batch of notifications with the transaction, on its coordinator shard, so that they add no
+// participant to the commit. It implements session.Notifier.
 func (t *Tx) Notify(ctx context.Context, batch []byte) error {
 	if len(t.order) > 0 {
 		m, err := t.r.clusterMap()
@@ -28,9 +28,9 @@ func (t *Tx) Notify(ctx context.Context, batch []byte) error {
 			return err
 		}
 		t.chooseCoordinator()
-		return public(t.notifyOn(ctx, m, t.order[0], batch))
+		return clientError(t.notifyOn(ctx, m, t.order[0], batch))
 	}
-	return public(clusterHistory{t.r}.repeat(ctx, func(m *cluster.Map) error {
+	return clientError(clusterHistory{t.r}.repeat(ctx, func(m *cluster.Map) error {
 		id := t.scope
 		if id == cluster.None { // any shard will do, but one without slots may be about to leave
 			id = m.Slots[t.o.Info.PID%uint32(len(m.Slots))].Shard
@@ -51,7 +51,7 @@ func (t *Tx) notifyOn(ctx context.Context, m *cluster.Map, id cluster.ShardID, b
 			return err
 		}
 	}
-	w := (&statement{t: t, r: t.r, m: m, settings: t.settings()}).newWork()
+	w := (&statement{t: t, r: t.r, m: m, settings: t.settings()}).newBatch()
 	params := []remote.Param{{Type: types.ByteaOID, Format: remote.Binary, Value: batch}, unsignedParam(t.r.Heard())}
 	w.add(id, remote.Statement{SQL: shardproto.Notify, Params: params}, nil, nil)
 	return w.run(ctx, true)
@@ -85,7 +85,7 @@ const notificationRefresh = 5 * time.Second
 type notificationCursor struct {
 	history   clusterHistory
 	after     hlc.Timestamp
-	ownership uint64 // of the last read
+	ownership uint64 // the map's ownership version at the last read
 	lastRead  time.Time
 
 	// shards are those that may have commits above after; the value is true during a poll. A shard
@@ -130,7 +130,7 @@ func (c *notificationCursor) Next(ctx context.Context) (notify.Window, error) {
 		if err == nil {
 			return w, nil
 		}
-		if c.hasLeaver() && judge(err) == final { // its poll tells whether anything is lost
+		if c.hasLeaver() && classify(err) == final { // its poll will show whether anything is lost
 			err = types.Errorf("57P03", "a shard is leaving: %w", err)
 		}
 		if err := c.history.Recover(ctx, err); err != nil {
@@ -140,7 +140,8 @@ func (c *notificationCursor) Next(ctx context.Context) (notify.Window, error) {
 	}
 }
 
-// startPolls polls the shards that are not being polled. It fails if one has left the map before its end.
+// startPolls starts a long poll on each shard that has none. It fails if a shard has left the cluster map
+// before reporting its last notifications.
 func (c *notificationCursor) startPolls(m *cluster.Map) error {
 	for id, polling := range c.shards {
 		if polling {
@@ -157,7 +158,7 @@ func (c *notificationCursor) startPolls(m *cluster.Map) error {
 }
 
 func (c *notificationCursor) poll(id cluster.ShardID, after hlc.Timestamp) {
-	text, err := c.history.r.ask(c.ctx, primaryOf(id), shardproto.AwaitNotifications, unsignedParam(after))
+	text, err := c.history.r.queryValue(c.ctx, primaryOf(id), shardproto.AwaitNotifications, unsignedParam(after))
 	result := pollResult{id, shardproto.NotificationState(text)}
 	if err != nil && sleep(c.ctx, retryPause) == nil {
 		result.state = shardproto.NotificationsPending // the read waits for the shard, or reports the error
@@ -176,7 +177,7 @@ func (c *notificationCursor) note(result pollResult) bool {
 	return result.state != shardproto.NoNotifications
 }
 
-// collect notes the polls that have ended. The caller reads afterwards.
+// collect records the results of all polls that have ended, without waiting. The caller must read afterwards.
 func (c *notificationCursor) collect() {
 	for {
 		select {
@@ -207,7 +208,8 @@ func (c *notificationCursor) readToNow(ctx context.Context, m *cluster.Map) (not
 	return c.read(ctx, m, now)
 }
 
-// read advances the cursor, at most to until.
+// read returns the notifications of all shards after the cursor's position, at most up to until, and advances
+// the cursor.
 func (c *notificationCursor) read(ctx context.Context, m *cluster.Map, until hlc.Timestamp) (notify.Window, error) {
 	current := serving(m)
 	ids := slices.AppendSeq(slices.Clone(current), maps.Keys(c.shards))
@@ -236,7 +238,7 @@ func (c *notificationCursor) read(ctx context.Context, m *cluster.Map, until hlc
 	w := notify.Merge(windows)
 	c.after, c.ownership, c.lastRead = w.Until, m.Ownership, time.Now()
 	if n := len(w.Commits); n > 0 { // a proxy's reads on standbys then show what the notifications announce
-		raise(&c.history.r.answered, w.Commits[n-1].Time)
+		raise(&c.history.r.acknowledged, w.Commits[n-1].Time)
 	}
 	return w, nil
 }
@@ -244,7 +246,7 @@ func (c *notificationCursor) read(ctx context.Context, m *cluster.Map, until hlc
 func (c *notificationCursor) readShard(ctx context.Context, id cluster.ShardID, until hlc.Timestamp, ownership uint64) (w notify.Window, err error) {
 	params := []remote.Param{unsignedParam(c.after), unsignedParam(until), unsignedParam(ownership)}
 	err = c.history.r.o.Shards.Do(ctx, id, remote.Primary, func(conn *remote.Conn) error {
-		rows, err := askOn(ctx, conn, remote.Statement{SQL: shardproto.ReadNotifications, Params: params, Result: remote.Binary})
+		rows, err := queryOn(ctx, conn, remote.Statement{SQL: shardproto.ReadNotifications, Params: params, Result: remote.Binary})
 		if err == nil {
 			w, err = notify.DecodeWindow(rows[0][0])
 		}

@@ -34,7 +34,7 @@ const (
 	commitParallelPipelined
 )
 
-// commitMoment is when the router chooses.
+// commitMoment is the point in a transaction at which chooseCommit is called.
 type commitMoment uint8
 
 const (
@@ -46,13 +46,13 @@ const (
 // commitFacts is all that the choice of a commitKind depends on.
 type commitFacts struct {
 	moment commitMoment
-	shards int // that the requests write, or at the commit that the transaction has worked on
+	shards int // that the requests write or, at the commit, that the transaction has worked on
 
 	// stageable says that the transaction meets the conditions of a parallel commit: see Tx.stagedGID.
 	stageable bool
 	// validates says that other shards must first validate what a serializable transaction has read there.
 	validates bool
-	// preparesAtCommit is Tx.preparesAtCommit.
+	// preparesAtCommit rules out a pipelined PREPARE: see Tx.preparesAtCommit.
 	preparesAtCommit bool
 }
 
@@ -78,7 +78,8 @@ func chooseCommit(f commitFacts) commitKind {
 	return commitTwoPhase
 }
 
-// commitFacts describes a write of the statement to so many shards. last says that it has no other.
+// commitFacts returns the facts for a write of the statement to so many shards. last says that it is the
+// statement's only remaining write.
 func (s *statement) commitFacts(shards int, last bool) commitFacts {
 	f := commitFacts{shards: shards, preparesAtCommit: s.t.preparesAtCommit}
 	if last && s.autocommit {
@@ -87,7 +88,8 @@ func (s *statement) commitFacts(shards int, last bool) commitFacts {
 	return f
 }
 
-// Commit makes the transaction durable, unless its statement has done so.
+// Commit commits and ends the transaction. If its only statement has already committed, nothing is left to
+// send.
 func (t *Tx) Commit(ctx context.Context) error {
 	t.closeStreams()
 	if t.serial != nil {
@@ -96,7 +98,7 @@ func (t *Tx) Commit(ctx context.Context) error {
 		}
 	}
 	if t.concurrent && t.draft != nil {
-		if err := t.seal(ctx); err != nil {
+		if err := t.finalizeDDL(ctx); err != nil {
 			return t.refusePrepare(ctx, err)
 		}
 	}
@@ -104,22 +106,22 @@ func (t *Tx) Commit(ctx context.Context) error {
 	err := t.commit(ctx)
 	if err == nil && t.ddl {
 		for _, seq := range t.made {
-			t.r.sequences.keep(seq)
+			t.r.sequences.markCommitted(seq)
 		}
-		t.settle(ctx)
+		t.adoptCommittedCatalog(ctx)
 	}
 	return err
 }
 
-// commit runs the rounds that are left, until the client can be answered. Participants learn the
-// outcome in the background.
+// commit runs the remaining rounds of the commit protocol, until the outcome can be reported to the client.
+// Participants learn it in the background.
 func (t *Tx) commit(ctx context.Context) error {
 	if t.begun == commitTwoPhasePipelined {
-		d, _ := t.newDriver(ctx, t.name())
+		d, _ := t.newDriver(ctx, t.fullGID())
 		return d.run(d.takePrepared(lastError))
 	}
 	for _, id := range t.order {
-		if err := t.links[id].free(); err != nil {
+		if err := t.links[id].drain(); err != nil {
 			if len(t.order) > 1 {
 				err = cmp.Or(t.Rollback(ctx), err)
 			}
@@ -134,7 +136,7 @@ func (t *Tx) commit(ctx context.Context) error {
 	case commitOnePhase:
 		return t.commitOne(ctx, t.links[t.order[0]])
 	case commitTwoPhase:
-		gid = t.name()
+		gid = t.fullGID()
 	}
 	d, effects := t.newDriver(ctx, gid)
 	return d.run(effects)
@@ -148,34 +150,35 @@ func (t *Tx) chooseCoordinator() {
 	}
 }
 
-// commitOne ends a transaction that wrote on one shard.
+// commitOne sends COMMIT to the transaction's only shard. If the reply is lost, it asks the shard for the
+// outcome.
 func (t *Tx) commitOne(ctx context.Context, l *link) error {
-	t.r.stats.flights.Add(1)
-	l.note()
+	t.r.stats.roundTrips.Add(1)
+	l.noteSend()
 	statements := make([]remote.Statement, 0, 2)
 	if set, needed := setContext(nil, &shardproto.Context{Above: t.r.ahead()}, shardproto.Versions{}); needed && l.conn.TxStatus() == 'T' {
 		statements = append(statements, set)
 	}
-	under := t.s.lasting(ctx)
-	defer t.s.keep(under)
+	under := t.s.takeContext(ctx)
+	defer t.s.keepContext(under)
 	tag, err := l.conn.Run(under.ctx, append(statements, remote.Statement{SQL: "COMMIT"})...)
 	if err != nil {
-		if l.lost(l.failed(err)) {
+		if l.outcomeUnknown(l.noteError(err)) {
 			return t.lostCommit(ctx, l, err)
 		}
-		if judge(err) == neverSent {
+		if classify(err) == neverSent {
 			return errLostSession(l.shard)
 		}
-		return public(err)
+		return clientError(err)
 	}
-	if tag != "COMMIT" { // its block had failed
+	if tag != "COMMIT" { // the shard's transaction was already aborted
 		return errLostSession(l.shard)
 	}
-	t.committedAt(l.hear())
+	t.committedAt(l.observe())
 	return nil
 }
 
-// committedAt notes when the transaction has committed.
+// committedAt records the commit timestamp in the transaction and its session.
 func (t *Tx) committedAt(ts hlc.Timestamp) {
 	t.at = ts
 	t.s.committed(ts)

@@ -55,7 +55,7 @@ func TestContention(t *testing.T) {
 	t.Logf("restarts=%d of %d", a.Stats().Restarts, wide)
 }
 
-// TestPrepareTravels breaks autocommit writes over several shards in their only flight to
+// TestPrepareTravels breaks autocommit writes over several shards in their only round trip to
 // the shards: what has prepared elsewhere is taken back, and nobody waits for its locks.
 func TestPrepareTravels(t *testing.T) {
 	w := newWorld(t, 3)

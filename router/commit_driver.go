@@ -35,27 +35,28 @@ type coordinator interface {
 	Step(twophase.Event) []twophase.Effect
 }
 
-// driver turns the effects of a coordinator into statements and their answers into
-// events. Until the client is answered it is the session's; afterwards a goroutine of the
-// router goes on with it.
+// driver runs a commit protocol: it turns the coordinator's effects into requests to shards, and their
+// replies into events. It runs on the session's goroutine until the client's result is known, and then on one
+// of the router's.
 type driver struct {
 	t            *Tx
 	r            *Router
 	ctx          context.Context
 	coordinator  coordinator
 	gid          twophase.GID
-	participants []cluster.ShardID // that prepare
+	participants []cluster.ShardID // the shards that prepare
 	events       chan twophase.Event
 	began        time.Time // before the first request that can commit the transaction
 
 	answered bool
-	aborted  bool                  // certainly
+	aborted  bool                  // the transaction is known to have aborted
 	err      error                 // for the client
 	pending  int                   // effects whose event is still to come
-	last     func() twophase.Event // one of them that does not run yet
+	last     func() twophase.Event // the latest of them, which has not been started yet
 }
 
-// run goes on until the client's answer is known.
+// run drives the protocol from the given effects until the client's result is known, and returns it. The rest
+// runs in the background, except after DDL or a bulk load.
 func (d *driver) run(effects []twophase.Effect) error {
 	d.r.watched.add(d.t.gid(), nil)
 	defer d.r.watched.remove(d.t.gid())
@@ -73,7 +74,7 @@ func (d *driver) run(effects []twophase.Effect) error {
 	if t := d.t; (t.ddl || t.loaded >= loadRowsMin) && d.err == nil {
 		var loading sync.WaitGroup
 		if t.ddl && d.pending > 0 { // the router reads the catalog at the coordinator shard
-			loading.Go(func() { t.settle(d.ctx) })
+			loading.Go(func() { t.adoptCommittedCatalog(d.ctx) })
 		}
 		d.finish() // the next statement needs the new catalog, or the loaded rows, on every shard
 		loading.Wait()
@@ -83,17 +84,18 @@ func (d *driver) run(effects []twophase.Effect) error {
 	return d.err
 }
 
-// takePrepared gives the coordinator the answers to PREPAREs that were pipelined with a statement, in
-// place of its first effects, and returns the next ones. errOf returns the error of a link's requests.
+// takePrepared feeds the coordinator the replies to PREPAREs that were pipelined with a statement, in place
+// of running its first effects, and returns the next effects. errOf returns the error of a link's requests.
 func (d *driver) takePrepared(errOf func(*link) error) (effects []twophase.Effect) {
 	for _, id := range d.participants {
 		l := d.t.links[id]
-		effects = append(effects, d.coordinator.Step(l.preparedWith(errOf(l)))...)
+		effects = append(effects, d.coordinator.Step(l.prepareEvent(errOf(l)))...)
 	}
 	return effects
 }
 
-// finish delivers what is left.
+// finish runs the protocol's remaining effects, such as telling participants the outcome, until none is
+// pending.
 func (d *driver) finish() {
 	for d.pending > 0 {
 		for _, effect := range d.coordinator.Step(d.await()) {
@@ -102,17 +104,17 @@ func (d *driver) finish() {
 	}
 }
 
-// do starts an effect; those that are answered send an event.
+// do performs or schedules one effect. An effect that expects a reply later yields an event for await.
 func (d *driver) do(e twophase.Effect) {
 	switch e.Kind {
 	case twophase.Prepare:
 		d.start(func() twophase.Event { return d.prepare(e.Shard) })
 		if len(d.participants) == d.pending {
-			d.r.stats.flights.Add(1) // all of them at the same time
+			d.r.stats.roundTrips.Add(1) // all of them at the same time
 		}
 	case twophase.CommitOwner:
-		d.r.stats.flights.Add(1)
-		d.start(func() twophase.Event { return d.commitOwner(e) })
+		d.r.stats.roundTrips.Add(1)
+		d.start(func() twophase.Event { return d.commitCoordinator(e) })
 	case twophase.Rollback:
 		d.detach()
 		d.t.links[e.Shard].rollback(d.ctx)
@@ -130,24 +132,24 @@ func (d *driver) do(e twophase.Effect) {
 	case twophase.Answer:
 		d.answered = true
 		if e.Err != nil {
-			d.err, d.aborted = public(e.Err), e.Outcome.State == twophase.Aborted
+			d.err, d.aborted = clientError(e.Err), e.Outcome.State == twophase.Aborted
 			return
 		}
-		d.r.hear(e.Time)
+		d.r.observe(e.Time)
 		d.t.committedAt(e.Time)
 	case twophase.Done:
 		d.r.finished.forget(d.gid)
 	}
 }
 
-// start has f carried out, at the latest when an event is awaited.
+// start schedules f, which produces an event. It begins when the next effect is scheduled, or in await.
 func (d *driver) start(f func() twophase.Event) {
 	d.detach()
 	d.pending++
 	d.last = f
 }
 
-// detach lets the effect that was started last run beside the driver.
+// detach starts the most recently scheduled effect in its own goroutine, unless it has started.
 func (d *driver) detach() {
 	if f := d.last; f != nil {
 		d.last = nil
@@ -155,7 +157,7 @@ func (d *driver) detach() {
 	}
 }
 
-// await gives the next event. An effect that is the only one under way needs no goroutine.
+// await returns the next event. If only one effect is pending, it runs that on the caller's goroutine.
 func (d *driver) await() twophase.Event {
 	if d.pending--; d.pending == 0 && d.last != nil {
 		f := d.last
@@ -166,48 +168,49 @@ func (d *driver) await() twophase.Event {
 	return <-d.events
 }
 
-// prepare makes a participant's part durable.
+// prepare sends PREPARE TRANSACTION to a participant, and returns the result as an event.
 func (d *driver) prepare(id cluster.ShardID) twophase.Event {
 	l := d.t.links[id]
-	return l.preparedWith(l.guarded(func() error {
+	return l.prepareEvent(l.guarded(func() error {
 		set, needed := setContext(nil, &shardproto.Context{Above: d.r.ahead()}, shardproto.Versions{})
 		if !needed || !d.gid.Staged() {
 			return l.exec(d.ctx, shardproto.Prepare(d.gid))
 		}
-		_, err := l.conn.Run(d.ctx, set, prepareOrder(d.gid)) // its timestamp may be the commit's (T1)
-		l.hear()
-		return l.failed(err)
+		_, err := l.conn.Run(d.ctx, set, prepareRequest(d.gid)) // its timestamp may be the commit's (T1)
+		l.observe()
+		return l.noteError(err)
 	}))
 }
 
-// preparedWith tells what a flight that ended with PREPARE TRANSACTION, and with err, means.
-func (l *link) preparedWith(err error) twophase.Event {
+// prepareEvent classifies the result of a pipeline that ended with PREPARE TRANSACTION: prepared, certainly
+// failed, or unknown. err is the pipeline's error.
+func (l *link) prepareEvent(err error) twophase.Event {
 	id := l.shard
 	switch {
 	case err == nil && l.open && l.conn.TxStatus() == 'I':
-		return twophase.Event{Kind: twophase.Prepared, Shard: id, Time: l.hear()}
+		return twophase.Event{Kind: twophase.Prepared, Shard: id, Time: l.observe()}
 	case err == nil:
 		return twophase.Event{Kind: twophase.PrepareFailed, Shard: id, Err: errLostSession(id)}
-	case !l.dead && l.conn.TxStatus() == 'E': // it did not come to the PREPARE
+	case !l.dead && l.conn.TxStatus() == 'E': // it failed before the PREPARE
 		return twophase.Event{Kind: twophase.PrepareFailed, Shard: id, Err: err}
 	}
-	switch judge(err) {
+	switch classify(err) {
 	case lostAnswer:
 		return twophase.Event{Kind: twophase.PrepareUnknown, Shard: id, Err: serialization(err, "the connection to a shard was lost")}
 	case neverSent:
 		return twophase.Event{Kind: twophase.PrepareFailed, Shard: id, Err: errLostSession(id)}
 	}
 	if code := types.CodeOf(err); code == "40003" || code == "57014" || l.dead && !remote.NotSent(err) {
-		// Logged, perhaps: the wait for it was cut short. A connection that is given up reports the
-		// context's cause, such as a deadlock, as if the shard had refused.
+		// The PREPARE may be logged: only the wait for it was cut short. A connection that is given up
+		// reports the context's cause, such as a deadlock, as if the shard had refused.
 		return twophase.Event{Kind: twophase.PrepareUnknown, Shard: id, Err: err}
 	}
 	return twophase.Event{Kind: twophase.PrepareFailed, Shard: id, Err: err}
 }
 
-// commitOwner has the owner append the commit point: one record with its rows, the
-// decision and the participants.
-func (d *driver) commitOwner(e twophase.Effect) twophase.Event {
+// commitCoordinator has the coordinator shard log the commit point: one record with its rows, the decision
+// and the participants. It returns the result as an event.
+func (d *driver) commitCoordinator(e twophase.Effect) twophase.Event {
 	l := d.t.links[e.Shard]
 	request := shardproto.CommitRequest{GID: d.gid.String(), Above: max(e.Time, d.r.Heard()), Participants: d.participants}
 	tag := ""
@@ -225,25 +228,26 @@ func (d *driver) commitOwner(e twophase.Effect) twophase.Event {
 	})
 	switch {
 	case err == nil && tag == "COMMIT":
-		return twophase.Event{Kind: twophase.OwnerCommitted, Time: l.hear()}
+		return twophase.Event{Kind: twophase.OwnerCommitted, Time: l.observe()}
 	case err == nil:
 		return twophase.Event{Kind: twophase.OwnerRefused, Err: errLostSession(e.Shard)}
 	}
-	v, code := judge(err), types.CodeOf(err)
+	v, code := classify(err), types.CodeOf(err)
 	if v == lostAnswer || code == "40003" || code == "57014" || panicked(err) {
 		return twophase.Event{Kind: twophase.OwnerUnknown, Err: serialization(err, "the connection to the coordinator shard was lost")}
 	}
 	return twophase.Event{Kind: twophase.OwnerRefused, Err: err}
 }
 
-// decide asks the primary of the owner or of a member, whoever it is now, what became of the
-// transaction; if nothing is logged there, it is aborted by that.
+// decide asks the current primary of the coordinator shard, or of a parallel commit's member, for the
+// transaction's outcome. If the shard has logged nothing, the request aborts the transaction. decide retries
+// for up to Limits.Decide.
 func (d *driver) decide(id cluster.ShardID) twophase.Event {
 	ctx, cancel := context.WithTimeout(d.r.ctx, d.r.o.Limits.Decide)
 	defer cancel()
 	var o twophase.Outcome
-	err := d.r.until(ctx, func() error {
-		text, err := d.r.ask(ctx, primaryOf(id), shardproto.Abandon, textParam(d.gid.String()))
+	err := d.r.retryTransient(ctx, func() error {
+		text, err := d.r.queryValue(ctx, primaryOf(id), shardproto.Abandon, textParam(d.gid.String()))
 		if err == nil {
 			o, err = twophase.ParseOutcome(text)
 		}
@@ -252,7 +256,7 @@ func (d *driver) decide(id cluster.ShardID) twophase.Event {
 	if err == nil && o.State == twophase.Aborted && mayBeForgotten(d.began, time.Now()) {
 		err = errors.New("the shard may have forgotten a commit")
 	}
-	if err != nil { // the participants ask it themselves: it must not forget
+	if err != nil { // the participants will ask the shard themselves, so it must keep the decision
 		d.r.log.Warn("the outcome of a commit is not known", "gid", d.gid, "err", err)
 		d.r.finished.keep(d.gid)
 		return twophase.Event{Kind: twophase.NoOutcome, Shard: id, Err: unknownOutcome(err)}
@@ -267,24 +271,25 @@ func mayBeForgotten(began, now time.Time) bool {
 	return max(now.Sub(began), now.Round(0).Sub(began.Round(0))) > shardproto.CommitKept*9/10
 }
 
-// resolve tells a participant the outcome, again and again until it has heard: its intents
-// keep others waiting. A participant that is gone for longer asks the owner itself.
+// resolve delivers the outcome to a participant, whose intents keep others waiting. If that stays unreachable
+// for Limits.Decide, the decision is kept, and the participant later asks the coordinator shard itself.
 func (d *driver) resolve(e twophase.Effect) twophase.Event {
-	if !d.r.tell(e.Shard, d.gid, e.Outcome) {
+	if !d.r.sendOutcome(e.Shard, d.gid, e.Outcome) {
 		d.r.finished.keep(d.gid)
 	}
 	return twophase.Event{Kind: twophase.Resolved, Shard: e.Shard}
 }
 
-// tell tells a participant the outcome; false when it could not be reached in time.
-func (r *Router) tell(id cluster.ShardID, gid twophase.GID, o twophase.Outcome) bool {
+// sendOutcome commits or rolls back a prepared transaction on a participant, retrying for up to
+// Limits.Decide. It reports whether it has succeeded.
+func (r *Router) sendOutcome(id cluster.ShardID, gid twophase.GID, o twophase.Outcome) bool {
 	text := shardproto.Resolve(gid, o)
 	ctx, cancel := context.WithTimeout(r.ctx, r.o.Limits.Decide)
 	defer cancel()
-	err := r.until(ctx, func() error {
+	err := r.retryTransient(ctx, func() error {
 		return r.o.Shards.Do(ctx, id, remote.Primary, func(c *remote.Conn) error {
 			_, err := c.Run(ctx, remote.Statement{SQL: text, Once: true})
-			if types.CodeOf(err) == "42704" { // it has heard already
+			if types.CodeOf(err) == "42704" { // already resolved
 				return nil
 			}
 			return err

@@ -13,14 +13,14 @@ import (
 	"github.com/heliosdb/helios/twophase"
 )
 
-// finisher has owners forget decisions that every participant has heard.
+// finisher tells shards, in batches, to forget the commit decisions that every participant has resolved.
 type finisher struct {
 	wake chan struct{}
 	mu   struct {
 		syncutil.Mutex
 		stopped bool
 		gids    map[cluster.ShardID][]string
-		kept    map[twophase.GID]bool // a participant has not heard: the owner must not forget
+		kept    map[twophase.GID]bool // not resolved by some participant, so the decision must be kept
 	}
 }
 
@@ -58,7 +58,8 @@ func (f *finisher) stop() {
 	}
 }
 
-// run tells owners once a second, many decisions at a time, and once more at the end.
+// run flushes the finished decisions once a second, and once more at shutdown. On each tick it also refreshes
+// the catalog and renews the snapshot holds.
 func (f *finisher) run(r *Router) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
@@ -66,7 +67,7 @@ func (f *finisher) run(r *Router) {
 		select {
 		case <-tick.C:
 			f.flush(r)
-			r.follow()
+			r.pollCatalog()
 			r.holdSnapshots()
 		case <-f.wake:
 			f.flush(r)
@@ -75,16 +76,17 @@ func (f *finisher) run(r *Router) {
 	}
 }
 
-// follow keeps the catalog near the newest one, for what a statement reads in pg_catalog.
-func (r *Router) follow() {
+// pollCatalog loads a newer catalog if there is one, so that queries of pg_catalog, which ask no shard, lag
+// little.
+func (r *Router) pollCatalog() {
 	ctx, cancel := context.WithTimeout(r.ctx, time.Second)
 	defer cancel()
-	if _, err := r.renew(ctx); err != nil {
+	if _, err := r.refreshCatalog(ctx); err != nil {
 		r.log.Debug("could not check for a newer catalog", "err", err)
 	}
 }
 
-// forgetMax bounds the gids of one statement.
+// forgetMax bounds the GIDs in one request to forget decisions.
 var forgetMax = threshold.Of("router.forgetMax", 1000, 2, 32)
 
 func (f *finisher) flush(r *Router) {
@@ -95,9 +97,9 @@ func (f *finisher) flush(r *Router) {
 	for owner, list := range gids {
 		for part := range slices.Chunk(list, forgetMax) {
 			ctx, cancel := context.WithTimeout(r.ctx, 5*time.Second)
-			_, err := r.ask(ctx, primaryOf(owner), shardproto.Forget, textParam(strings.Join(part, ",")))
+			_, err := r.queryValue(ctx, primaryOf(owner), shardproto.Forget, textParam(strings.Join(part, ",")))
 			cancel()
-			if err != nil { // the owner keeps them: nothing is lost but room
+			if err != nil { // the shard keeps them, which only costs space
 				r.log.Debug("forget", "shard", owner, "err", err)
 			}
 		}

@@ -13,14 +13,13 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// A connection may break after a COMMIT on one shard was sent and before its answer has
-// come. Each session of a shard has a number, which the log's records carry; the shard's
-// primary, this one or the next, tells whether the session has committed anything above
-// the timestamp that the router had heard over the connection, and from then on refuses
-// what might still come of it.
+// A connection may break after a single-shard COMMIT was sent and before its reply has come. Each shard
+// session has a number, which its log records carry. The shard's primary, the same or a new one, can
+// therefore say whether the session has committed anything above the last timestamp that the router saw on
+// the connection. From then on it refuses any late commit of that session.
 
-// sessionOutcome asks for the fate of the last flight over a connection that broke. It goes
-// on for as long as a client may be kept waiting for a primary, whatever the client does.
+// sessionOutcome asks a shard whether the last pipeline over a broken connection has committed. It retries
+// for up to Limits.Hold, even if the client cancels, and returns 40003 if the outcome stays unknown.
 func (r *Router) sessionOutcome(l *link, cause error) (twophase.Outcome, error) {
 	var o twophase.Outcome
 	if seeded("a lost write is not run again") {
@@ -32,8 +31,8 @@ func (r *Router) sessionOutcome(l *link, cause error) (twophase.Outcome, error) 
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, r.o.Limits.Hold)
 	defer cancel()
-	err := r.until(ctx, func() error {
-		text, err := r.ask(ctx, primaryOf(l.shard), shardproto.SessionOutcome,
+	err := r.retryTransient(ctx, func() error {
+		text, err := r.queryValue(ctx, primaryOf(l.shard), shardproto.SessionOutcome,
 			bigintParam(l.last.session), bigintParam(strconv.FormatUint(uint64(l.last.heard), 10)))
 		if err == nil {
 			o, err = twophase.ParseOutcome(text)
@@ -47,10 +46,10 @@ func (r *Router) sessionOutcome(l *link, cause error) (twophase.Outcome, error) 
 	return o, nil
 }
 
-// lost tells that a flight which was to commit may have done so: its answer has not come,
-// or the shard itself could not tell.
-func (l *link) lost(err error) bool {
-	switch judge(err) {
+// outcomeUnknown reports whether a committing pipeline that failed with err may still have committed: its
+// reply was lost, or the shard itself could not tell.
+func (l *link) outcomeUnknown(err error) bool {
+	switch classify(err) {
 	case neverSent:
 		return false
 	case lostAnswer:
@@ -59,9 +58,10 @@ func (l *link) lost(err error) bool {
 	return l.dead || types.CodeOf(err) == "40003"
 }
 
-// lostCommit finds out what became of a COMMIT on one shard.
+// lostCommit determines the outcome of a single-shard COMMIT whose reply was lost. It returns nil if that has
+// committed, 40001 if not, and 40003 if it cannot tell.
 func (t *Tx) lostCommit(ctx context.Context, l *link, cause error) error {
-	if ctx.Err() != nil { // the client does not wait
+	if ctx.Err() != nil { // the client has cancelled
 		return unknownOutcome(cause)
 	}
 	o, err := t.r.sessionOutcome(l, cause)
@@ -71,27 +71,27 @@ func (t *Tx) lostCommit(ctx context.Context, l *link, cause error) error {
 	case o.State == twophase.Aborted:
 		return errLostSession(l.shard)
 	}
-	t.r.hear(o.Time)
+	t.r.observe(o.Time)
 	t.committedAt(o.Time)
 	return nil
 }
 
-// doneError says that a statement which committed by itself has done its work: the shard's log
-// has how many rows it changed.
+// doneError tells Tx.run that a self-committing statement succeeded although its reply was lost. rows is its
+// row count, from the shard's log.
 type doneError struct{ rows int64 }
 
 func (e *doneError) Error() string { return fmt.Sprintf("the statement has changed %d rows", e.rows) }
 
-// lostWrite finds out what became of a statement that committed by itself: nil when it did
-// nothing and may run again, a doneError if it has committed and all of its answer is known. Rows
-// that it was to return are lost with the answer, and so is the number of very many.
+// lostWrite determines the outcome of a failed statement that carried its own commit. It returns nil if that
+// had no effect and may run again, and a doneError if it has committed and its whole result is known.
+// Otherwise it returns 40003: returned rows are lost with the reply, and so is a very large row count.
 func (t *Tx) lostWrite(ctx context.Context, s *statement, l *link, cause error) error {
 	switch {
-	case l.err == nil: // the shard did its part, and the router could not do its own
+	case l.err == nil: // the shard committed, and the router failed afterwards
 		return hasCommitted(cause, t.s.lastCommit())
-	case !l.lost(l.err):
+	case !l.outcomeUnknown(l.err):
 		return nil
-	case ctx.Err() != nil: // the client does not wait
+	case ctx.Err() != nil: // the client has cancelled
 		return unknownOutcome(cause)
 	}
 	o, err := t.r.sessionOutcome(l, cause)
@@ -101,7 +101,7 @@ func (t *Tx) lostWrite(ctx context.Context, s *statement, l *link, cause error) 
 	case o.State == twophase.Aborted:
 		return nil
 	}
-	t.r.hear(o.Time)
+	t.r.observe(o.Time)
 	t.committedAt(o.Time)
 	if w := s.q.PointWrite(); w != nil && w.New != nil {
 		return &doneError{1}
@@ -114,14 +114,14 @@ func (t *Tx) lostWrite(ctx context.Context, s *statement, l *link, cause error) 
 	return hasCommitted(cause, o.Time)
 }
 
-// sessionRows asks how many rows the last flight over a broken connection changed, which has
-// committed; -1 if nobody knows.
+// sessionRows asks a shard how many rows the last, committed pipeline over a broken connection has changed.
+// It returns -1 if that is unknown.
 func (r *Router) sessionRows(l *link) int64 {
 	ctx, cancel := context.WithTimeout(r.ctx, r.o.Limits.Hold)
 	defer cancel()
 	n := int64(-1)
-	err := r.until(ctx, func() error {
-		text, err := r.ask(ctx, primaryOf(l.shard), shardproto.SessionRows,
+	err := r.retryTransient(ctx, func() error {
+		text, err := r.queryValue(ctx, primaryOf(l.shard), shardproto.SessionRows,
 			bigintParam(l.last.session), bigintParam(strconv.FormatUint(uint64(l.last.heard), 10)))
 		if err == nil {
 			n, err = strconv.ParseInt(text, 10, 64)
@@ -135,7 +135,7 @@ func (r *Router) sessionRows(l *link) int64 {
 	return n
 }
 
-// hasCommitted is the answer to a write that took effect and whose result is lost.
+// hasCommitted returns the error 40003 for a write that is known to have committed, but whose result is lost.
 func hasCommitted(cause error, at hlc.Timestamp) error {
 	e := types.Errorf("40003", "the result of the statement is lost: the connection to the shard broke").
 		WithDetail("It has committed, at %d; the rows that it changed are not known.", uint64(at))

@@ -182,7 +182,7 @@ func TestAdvisoryLockAfterLostConnection(t *testing.T) {
 	c.must("SELECT pg_advisory_lock(123456789)")
 }
 
-// TestLostAnswerOfLastWrite breaks the connection at the flight that carries a statement's last write and its
+// TestLostAnswerOfLastWrite breaks the connection at the round trip that carries a statement's last write and its
 // COMMIT. The statement takes effect once, and the client hears only what is true.
 func TestLostAnswerOfLastWrite(t *testing.T) {
 	t.Parallel()

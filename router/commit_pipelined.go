@@ -15,32 +15,35 @@ import (
 // If a shard fails or wants the statement to run again, the coordinator shard logs an abort, as for any
 // abandoned transaction. The statement then runs again under another GID, and prepares at its commit.
 
-// prepareOrder makes a participant's part durable.
-func prepareOrder(gid twophase.GID) remote.Statement {
+// prepareRequest returns the PREPARE TRANSACTION statement for gid.
+func prepareRequest(gid twophase.GID) remote.Statement {
 	return remote.Statement{SQL: shardproto.Prepare(gid), Once: true}
 }
 
 func lastError(l *link) error { return l.err }
 
-// errRolledBack is why a prepared statement is abandoned when nothing has failed.
+// errRolledBack is the cause given to Tx.abandon when a transaction with pipelined PREPAREs is rolled back
+// without a failure.
 var errRolledBack = types.Errorf("40001", "the transaction was rolled back")
 
-// abandon takes back a statement that was sent with its PREPAREs. Participants that hold
-// intents drop them once the owner has logged the abort, in the background.
+// abandon aborts a statement that was sent with pipelined PREPAREs, and drops the transaction's links.
+// Prepared participants discard their intents in the background, once the coordinator shard has logged the
+// abort.
 func (t *Tx) abandon(ctx context.Context, cause error) {
 	t.begun = commitLater
 	if len(t.order) > 1 { // else no participant was reached, and nothing is prepared
-		d, _ := t.newDriver(ctx, t.name())
+		d, _ := t.newDriver(ctx, t.fullGID())
 		effects := d.takePrepared(lastError)
 		if len(effects) == 1 && effects[0].Kind == twophase.CommitOwner {
 			effects = d.coordinator.Step(twophase.Event{Kind: twophase.OwnerRefused, Err: cause})
 		}
-		d.run(effects) // its error is the cause
+		d.run(effects) // it returns cause
 	}
 	t.dropLinks(ctx)
 }
 
-// dropLinks ends what is still open on the shards. Further work of the transaction gets another gid.
+// dropLinks rolls back whatever is still open on the shards, and releases all links. Further work of the
+// transaction gets another GID.
 func (t *Tx) dropLinks(ctx context.Context) {
 	for _, l := range t.links {
 		l.rollback(ctx)
@@ -49,14 +52,15 @@ func (t *Tx) dropLinks(ctx context.Context) {
 	t.order, t.seq, t.gidText = nil, 0, ""
 }
 
-// commitOrder ends a transaction that has worked on one shard, in the flight of its statement's last write.
-func commitOrder(m *cluster.Map) order {
-	return order{Context: shardproto.Context{Versions: shardproto.Versions{Ownership: m.Ownership}}, Statement: remote.Statement{SQL: "COMMIT"}, bare: true}
+// commitRequest returns the COMMIT that is pipelined after the last write of an autocommit statement on one
+// shard.
+func commitRequest(m *cluster.Map) shardRequest {
+	return shardRequest{Context: shardproto.Context{Versions: shardproto.Versions{Ownership: m.Ownership}}, Statement: remote.Statement{SQL: "COMMIT"}, bare: true}
 }
 
-// coverLinks reports whether the last flight of an autocommit statement can carry its commit although earlier
-// flights have taken locks. If so it extends the work to their shards, which must all prepare.
-func (w *work) coverLinks() bool {
+// coverLinks reports whether the batch, the last of an autocommit statement, can carry the commit although
+// earlier requests have taken locks. If so it extends the batch to their shards, which must all prepare.
+func (w *writeBatch) coverLinks() bool {
 	t := w.s.t
 	if w.copies || t.preparesAtCommit {
 		return false
@@ -71,7 +75,7 @@ func (w *work) coverLinks() bool {
 	}
 	for id := range t.links {
 		if w.shards[id] == nil {
-			w.shards[id] = &shardWork{}
+			w.shards[id] = &shardBatch{}
 		}
 	}
 	return true

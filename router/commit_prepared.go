@@ -14,11 +14,12 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// A client's own PREPARE TRANSACTION 'x'. Its owner is the shard with the lowest number,
-// where every router finds 'x' and where the name is unique; it prepares last, so that
-// what it lists is prepared everywhere.
+// This file implements a client's PREPARE TRANSACTION 'x'. Its coordinator shard is the lowest-numbered one,
+// where every router finds 'x' and where the name is unique. That shard prepares last, so whatever it lists
+// is prepared everywhere.
 
-// Prepare makes the transaction durable without deciding it.
+// Prepare implements PREPARE TRANSACTION: it makes the transaction durable on all its shards, without
+// deciding it. After an error the transaction is rolled back.
 func (t *Tx) Prepare(ctx context.Context, name string) error {
 	t.closeStreams()
 	if t.ddl {
@@ -35,8 +36,8 @@ func (t *Tx) Prepare(ctx context.Context, name string) error {
 		return t.refusePrepare(ctx, err)
 	}
 	owner := serving(m)[0]
-	if err := t.bindOwner(ctx, owner); err != nil {
-		return t.refusePrepare(ctx, public(err))
+	if err := t.bindCoordinator(ctx, owner); err != nil {
+		return t.refusePrepare(ctx, clientError(err))
 	}
 	gid := twophase.GID{
 		Incarnation: t.r.o.Incarnation, Seq: t.seq, Owner: owner,
@@ -48,14 +49,14 @@ func (t *Tx) Prepare(ctx context.Context, name string) error {
 	c, effects := twophase.New(gid, participants)
 	d := t.driverOf(ctx, c, gid, c.Participants)
 	failed := d.prepareAll(effects)
-	if err := t.prepareOwner(ctx, d, failed); err != nil {
-		return public(err)
+	if err := t.prepareCoordinator(ctx, d, failed); err != nil {
+		return clientError(err)
 	}
 	return nil
 }
 
-// awaitDuties returns the cluster map once its lowest shard is not yielding its duties, or after
-// Limits.Hold; the shard then refuses the transaction.
+// awaitDuties returns the cluster map once its lowest shard is not handing its coordinator duties to another,
+// or after Limits.Hold. In the latter case the shard will refuse the transaction.
 func awaitDuties(ctx context.Context, r *Router) (*cluster.Map, error) {
 	for deadline := time.Now().Add(r.o.Limits.Hold); ; {
 		m, err := r.clusterMap()
@@ -73,14 +74,14 @@ func (t *Tx) refusePrepare(ctx context.Context, err error) error {
 	return err
 }
 
-// bindOwner makes the owner one of the transaction's shards, written or not.
-func (t *Tx) bindOwner(ctx context.Context, id cluster.ShardID) error {
+// bindCoordinator returns the transaction a link to the coordinator shard, even if it has not written there.
+func (t *Tx) bindCoordinator(ctx context.Context, id cluster.ShardID) error {
 	if t.seq == 0 {
-		t.number()
-		t.s.named(t.gid(), false)
+		t.assignGID()
+		t.s.setLockName(t.gid(), false)
 	}
 	for _, l := range t.links {
-		if err := l.free(); err != nil {
+		if err := l.drain(); err != nil {
 			return err
 		}
 	}
@@ -96,13 +97,13 @@ func (t *Tx) bindOwner(ctx context.Context, id cluster.ShardID) error {
 	return nil
 }
 
-// prepareAll prepares the participants, all at the same time, and gives the coordinator's
-// effects once all have answered: to commit at the owner, or to take everything back.
+// prepareAll prepares the participants in parallel, and returns the coordinator's effects once all have
+// replied: to commit on the coordinator shard, or to abort.
 func (d *driver) prepareAll(effects []twophase.Effect) []twophase.Effect {
 	if len(d.participants) == 0 {
 		return effects
 	}
-	d.r.stats.flights.Add(1)
+	d.r.stats.roundTrips.Add(1)
 	events := make([]twophase.Event, len(effects))
 	var wg sync.WaitGroup
 	for i, e := range effects {
@@ -116,14 +117,15 @@ func (d *driver) prepareAll(effects []twophase.Effect) []twophase.Effect {
 	return out
 }
 
-// prepareOwner prepares the owner above all others, in the place of the coordinator's
-// commit; from then on the transaction is its client's to end.
-func (t *Tx) prepareOwner(ctx context.Context, d *driver, effects []twophase.Effect) error {
+// prepareCoordinator prepares the coordinator shard, above the participants' timestamps, where the protocol
+// would commit it. From then on only the client ends the transaction. If a participant has failed, it runs
+// the abort instead.
+func (t *Tx) prepareCoordinator(ctx context.Context, d *driver, effects []twophase.Effect) error {
 	if effects[0].Kind != twophase.CommitOwner {
 		return d.run(effects)
 	}
 	gid, l := d.gid, t.links[d.gid.Owner]
-	t.r.stats.flights.Add(1)
+	t.r.stats.roundTrips.Add(1)
 	var before []remote.Statement
 	if !l.open {
 		before = append(before, remote.Statement{SQL: "BEGIN"})
@@ -131,11 +133,11 @@ func (t *Tx) prepareOwner(ctx context.Context, d *driver, effects []twophase.Eff
 	before = append(before, remote.Statement{SQL: shardproto.SetContext, Params: []remote.Param{textParam(shardproto.PrepareAbove(effects[0].Time))}})
 	l.open = true
 	_, err := l.conn.Run(ctx, append(before, remote.Statement{SQL: shardproto.Prepare(gid), Once: true})...)
-	switch e := l.preparedWith(l.failed(err)); e.Kind {
+	switch e := l.prepareEvent(l.noteError(err)); e.Kind {
 	case twophase.Prepared:
 		return nil
 	case twophase.PrepareUnknown:
-		// Prepared, or the owner says that it never will be.
+		// Either it is prepared, or the coordinator shard guarantees that it never will be.
 		if got := d.decide(gid.Owner); got.Kind == twophase.OutcomeIs && got.Outcome.State == twophase.Undecided {
 			return nil
 		}
@@ -145,17 +147,18 @@ func (t *Tx) prepareOwner(ctx context.Context, d *driver, effects []twophase.Eff
 	}
 }
 
-// CommitPrepared ends a client's prepared transaction.
+// CommitPrepared implements COMMIT PREPARED.
 func (r *Router) CommitPrepared(ctx context.Context, info *session.Info, name string) error {
 	return r.finishPrepared(ctx, info, name, true)
 }
 
-// RollbackPrepared ends a client's prepared transaction.
+// RollbackPrepared implements ROLLBACK PREPARED.
 func (r *Router) RollbackPrepared(ctx context.Context, info *session.Info, name string) error {
 	return r.finishPrepared(ctx, info, name, false)
 }
 
-// finishPrepared has the owner decide, then tells the others in the background.
+// finishPrepared has the coordinator shard commit or roll back a client's prepared transaction, and delivers
+// the outcome to the other shards in the background.
 func (r *Router) finishPrepared(ctx context.Context, info *session.Info, name string, commit bool) error {
 	m, err := r.clusterMap()
 	if err != nil {
@@ -163,20 +166,20 @@ func (r *Router) finishPrepared(ctx context.Context, info *session.Info, name st
 	}
 	// On a standby the session checks roles against the node's catalog, which may be newer than this one.
 	if _, known := r.Catalog().Role(info.User()); !known {
-		if _, err := r.renew(ctx); err != nil {
-			return public(err)
+		if _, err := r.refreshCatalog(ctx); err != nil {
+			return clientError(err)
 		}
 	}
 	shards := serving(m)
-	text, err := askWaiting(ctx, r, shards[0], shardproto.FinishPrepared, textParam(name),
+	text, err := queryAwaitingPrimary(ctx, r, shards[0], shardproto.FinishPrepared, textParam(name),
 		param(types.T(types.BoolOID), types.Bool(commit)), param(types.T(types.OIDOID), types.Int(int64(info.DatabaseOID))),
 		param(types.T(types.OIDOID), types.Int(int64(r.Catalog().RoleOID(info.User())))), textParam(shardproto.FormatShards(shards[1:])))
-	switch judge(err) {
+	switch classify(err) {
 	case lostAnswer:
 		return unknownOutcome(err)
 	case final:
 	default:
-		return public(err)
+		return clientError(err)
 	}
 	if err != nil {
 		return err
@@ -187,24 +190,24 @@ func (r *Router) finishPrepared(ctx context.Context, info *session.Info, name st
 	}
 	gid, o := finished.GID, finished.Outcome
 	if o.State == twophase.Committed {
-		r.hear(o.Time)
+		r.observe(o.Time)
 		r.session(info).committed(o.Time)
 	}
-	r.work.Go(func() { r.tellAll(gid, o, shards[1:]) })
+	r.work.Go(func() { r.sendOutcomeToAll(gid, o, shards[1:]) })
 	return nil
 }
 
-// askWaiting sends a query to a shard's primary, and retries for up to Limits.Hold while the query
+// queryAwaitingPrimary sends a query to a shard's primary, and retries for up to Limits.Hold while the query
 // certainly had no effect because the shard has no serving primary. A lost reply is not retried.
-func askWaiting(ctx context.Context, r *Router, id cluster.ShardID, query string, params ...remote.Param) (string, error) {
+func queryAwaitingPrimary(ctx context.Context, r *Router, id cluster.ShardID, query string, params ...remote.Param) (string, error) {
 	deadline := time.Now().Add(r.o.Limits.Hold)
 	for backoff := statementBackoff(); ; {
 		m := r.o.Map()
-		text, err := r.ask(ctx, primaryOf(id), query, params...)
-		if v := judge(err); v != noPrimary && v != neverSent || remote.Held(err) || time.Now().After(deadline) {
+		text, err := r.queryValue(ctx, primaryOf(id), query, params...)
+		if v := classify(err); v != noPrimary && v != neverSent || remote.Held(err) || time.Now().After(deadline) {
 			return text, err
 		}
-		if err := r.refresh(ctx, m); err != nil {
+		if err := r.refreshMap(ctx, m); err != nil {
 			return "", err
 		}
 		if err := sleep(ctx, backoff.Next()); err != nil {
@@ -213,12 +216,13 @@ func askWaiting(ctx context.Context, r *Router, id cluster.ShardID, query string
 	}
 }
 
-// tellAll tells every shard that may have a part the outcome, then the owner that all know.
-func (r *Router) tellAll(gid twophase.GID, o twophase.Outcome, shards []cluster.ShardID) {
+// sendOutcomeToAll delivers a transaction's outcome to the given shards in parallel. If all have received it,
+// the coordinator shard may forget the decision.
+func (r *Router) sendOutcomeToAll(gid twophase.GID, o twophase.Outcome, shards []cluster.ShardID) {
 	heard := make([]bool, len(shards))
 	var wg sync.WaitGroup
 	for i, id := range shards {
-		wg.Go(func() { heard[i] = r.tell(id, gid, o) })
+		wg.Go(func() { heard[i] = r.sendOutcome(id, gid, o) })
 	}
 	wg.Wait()
 	if !slices.Contains(heard, false) {
@@ -226,18 +230,18 @@ func (r *Router) tellAll(gid twophase.GID, o twophase.Outcome, shards []cluster.
 	}
 }
 
-// listPrepared leaves out what routers have prepared.
+// listPrepared is the query for clients' prepared transactions. It omits those of the routers' own commits.
 const listPrepared = "SELECT transaction, gid, prepared, owner, database FROM pg_prepared_xacts WHERE owner IS DISTINCT FROM '" + session.RouterRole + "'"
 
-// preparedRows are the transactions that clients have prepared, for pg_prepared_xacts.
+// preparedRows returns the rows of pg_prepared_xacts: the transactions that clients have prepared.
 func (r *Router) preparedRows(ctx context.Context, m *cluster.Map) ([]types.Row, error) {
 	var rows [][][]byte
 	err := r.o.Shards.Do(ctx, serving(m)[0], remote.Primary, func(c *remote.Conn) (err error) {
-		rows, err = askOn(ctx, c, remote.Statement{SQL: listPrepared, Result: remote.Binary})
+		rows, err = queryOn(ctx, c, remote.Statement{SQL: listPrepared, Result: remote.Binary})
 		return err
 	})
 	if err != nil {
-		return nil, public(err)
+		return nil, clientError(err)
 	}
 	columns := []types.OID{types.XIDOID, types.TextOID, types.TimestampTZOID, types.NameOID, types.NameOID}
 	out := make([]types.Row, len(rows))

@@ -15,12 +15,13 @@ import (
 
 // The conditions of a parallel commit (T29), and its pipelined form. Records and settings call it a staged commit.
 
-// stagedSetting lets a session use two-phase commit only.
+// stagedSetting is the setting that, when off, restricts a session to two-phase commit.
 const stagedSetting = "helios.staged_commit"
 
-// stagedGID returns the GID of a staged commit over the transaction's links; false if it needs two
-// phases. A serializable transaction does: as a participant it would fail more of its rivals. So
-// does the router's own work, which has no session and gains nothing from a shorter wait.
+// stagedGID returns the GID for a parallel commit over the transaction's links, or false if it needs
+// two-phase commit. A serializable transaction does, because as a participant it would fail more concurrent
+// transactions. So does the router's internal work, which has no session and gains nothing from a shorter
+// wait.
 func (t *Tx) stagedGID() (twophase.GID, bool) {
 	if len(t.order) < 2 {
 		return twophase.GID{}, false
@@ -40,10 +41,10 @@ func (t *Tx) stagedGID() (twophase.GID, bool) {
 	return twophase.GID{Incarnation: t.r.o.Incarnation, Seq: t.seq, Owner: members[0], Members: members}, true
 }
 
-// stagedGID is Tx.stagedGID for the flights of an autocommit statement, which then commit it by
-// themselves. That needs a statement whose result the router knows without the shards' answers:
-// these may be lost, and nothing may fail afterwards.
-func (w *work) stagedGID() (twophase.GID, bool) {
+// stagedGID is Tx.stagedGID for a batch that is to carry the parallel commit of an autocommit statement. It
+// also requires that the router knows the statement's result without the shards' replies: these may be lost,
+// and nothing may fail after the commit.
+func (w *writeBatch) stagedGID() (twophase.GID, bool) {
 	if w.copies || len(w.s.t.order) != len(w.shards) {
 		return twophase.GID{}, false
 	}
@@ -55,12 +56,12 @@ func (w *work) stagedGID() (twophase.GID, bool) {
 	return w.s.t.stagedGID()
 }
 
-func (x *shardWork) awaitsAnswer() bool {
+func (x *shardBatch) awaitsAnswer() bool {
 	return slices.ContainsFunc(x.done, func(f func(answer) error) bool { return f != nil })
 }
 
-func (x *shardWork) bytes() (n int) {
-	for _, o := range x.orders {
+func (x *shardBatch) bytes() (n int) {
+	for _, o := range x.requests {
 		n += len(o.Copy)
 		for _, p := range o.Params {
 			n += len(p.Value)
@@ -69,12 +70,13 @@ func (x *shardWork) bytes() (n int) {
 	return n
 }
 
-// runStaged sends the flights with a PREPARE each, and ends the transaction. If that is aborted it
-// returns the shards' error, on which the statement may run again.
-func (w *work) runStaged(ctx context.Context, gid twophase.GID, ids []cluster.ShardID, links []*link) error {
+// runStaged sends each shard's requests followed by PREPARE, completes the parallel commit, and drops the
+// transaction's links. If the commit is aborted it returns the shards' error, after which the statement may
+// run again.
+func (w *writeBatch) runStaged(ctx context.Context, gid twophase.GID, ids []cluster.ShardID, links []*link) error {
 	s, t := w.s, w.s.t
 	for _, x := range w.shards {
-		x.orders = append(x.orders, order{Statement: prepareOrder(gid), bare: true})
+		x.requests = append(x.requests, shardRequest{Statement: prepareRequest(gid), bare: true})
 	}
 	d, _ := t.newDriver(ctx, gid)
 	_, errs := w.sendAll(ctx, ids, links)
@@ -87,8 +89,8 @@ func (w *work) runStaged(ctx context.Context, gid twophase.GID, ids []cluster.Sh
 	return cmp.Or(w.failure(ids, errs), err)
 }
 
-// resultAfterCommit is the answer to a statement that was interrupted after its staged commit. Any error
-// but 40003 would tell the client that nothing took effect.
+// resultAfterCommit returns the result of a statement that was interrupted after its parallel commit: its row
+// count or, if it was to return rows, 40003. Any other error would tell the client that nothing took effect.
 func (s *statement) resultAfterCommit(cause error) (*exec.Result, error) {
 	if len(s.q.Columns) == 0 {
 		return exec.Changed(s.q, s.staged), nil

@@ -20,69 +20,74 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// link is a connection to a shard's primary while a statement or transaction has it.
+// link is a pooled connection to a shard, normally to its primary, while a statement or transaction uses it.
 type link struct {
 	r     *Router
 	shard cluster.ShardID
 	conn  *remote.Conn
-	bound bool  // belongs to a transaction, inside a block from its first flight on
-	named bool  // the shard knows which transaction it is
+	bound bool  // it belongs to a transaction, and its first pipeline sends BEGIN
+	named bool  // the shard has received the transaction's GID
 	dead  bool  // the connection is lost, and with it what the transaction did there
-	err   error // of the last flight
-	last  flightNote
-	block
+	err   error // of the last pipeline
+	last  sendNote
+	remoteTx
 
 	discard bool           // the connection must not be used again
-	alone   *atomic.Uint64 // of a session whose write commits by itself over it
-	held    *atomic.Int32  // of the transaction that has it; nil: it does not count
+	alone   *atomic.Uint64 // sessionState.alone, while the link carries a write that commits by itself
+	held    *atomic.Int32  // Tx.held, which counts this link; may be nil
 	stream  *stream        // rows that are still being read from it
 
-	node     *balance.Node // that counts a balanced read; may be nil
+	node     *balance.Node // the node whose load counts this balanced read; may be nil
 	balanced *balancedRead // nil unless the node is a standby
 }
 
-// block is what a shard has heard of a transaction, and is to hear with the next flight.
-type block struct {
+// remoteTx tracks a transaction's state on one shard: what has been sent there, and what the next pipeline
+// must send first.
+type remoteTx struct {
 	open   bool // BEGIN was sent
-	saved  int  // savepoints of the transaction that the shard has heard of
-	mark   bool // the next flight makes a savepoint for the running statement
-	marked bool // it has been made
-	try    bool // the same two for the trial of a rowLocker
+	saved  int  // how many of the transaction's savepoints were sent
+	mark   bool // the next pipeline makes a savepoint for the running statement
+	marked bool // that savepoint exists
+	try    bool // try and tried are mark and marked for the savepoint of a rowLocker's trial
 	tried  bool
-	queued []string // statements to send ahead of the next flight
+	queued []string // statements to send at the start of the next pipeline
 }
 
-// flightNote is what was known of the shard's session when the last flight went out.
-type flightNote struct {
+// sendNote identifies the shard's session and its last reported timestamp just before a pipeline was sent. If
+// the reply is lost, these let the router ask whether the pipeline has committed.
+type sendNote struct {
 	session string // its number in the shard's log; "" if it has not said
 	heard   hlc.Timestamp
 }
 
-func (l *link) note() { l.last = flightNote{l.conn.Parameter(shardproto.SessionParameter), l.hear()} }
+func (l *link) noteSend() {
+	l.last = sendNote{l.conn.Parameter(shardproto.SessionParameter), l.observe()}
+}
 
-// unknown is an ownership version that no map has: the shard must be told anew.
+// unknown is a version that no map or catalog has. It forces the next pipeline to send the versions again.
 const unknown = ^uint64(0)
 
-// told is what a shard's session knows of its router, kept with the pooled connection.
-type told struct {
+// remoteSession caches the state of the shard's session behind a pooled connection, such as the versions and
+// settings already sent, so that pipelines send only changes.
+type remoteSession struct {
 	shardproto.Versions
 	settings settings
-	lost     session.Lost // what failovers have taken from the shard's history
+	lost     session.Lost // the commits that the shard's failovers have lost
 	catalog  string       // the last shardproto.CatalogParameter
 
-	statements []remote.Statement // room for the next flight
+	statements []remote.Statement // reused buffer for the next pipeline
 	lead       []int
 	context    [128]byte
 }
 
-// forget notes that a flight has failed: what was said in it may not have been heard, and a
-// setting made in it is undone.
-func (t *told) forget() { t.Ownership, t.Schema, t.settings = unknown, unknown, settings{} }
+// forget invalidates the cached versions and settings after a failed pipeline. The shard may not have
+// received them, and a rollback undoes SET.
+func (t *remoteSession) forget() { t.Ownership, t.Schema, t.settings = unknown, unknown, settings{} }
 
-func (l *link) told() *told {
-	t, ok := l.conn.State.(*told)
+func (l *link) remoteSession() *remoteSession {
+	t, ok := l.conn.State.(*remoteSession)
 	if !ok {
-		t = &told{}
+		t = &remoteSession{}
 		l.conn.State = t
 		if text := l.conn.Parameter(shardproto.LostParameter); text != "" {
 			var err error
@@ -97,38 +102,38 @@ func (l *link) told() *told {
 	return t
 }
 
-// survived fails once if the session's last commit, or the one whose token it was given, may
-// have been lost when the shard failed over: it must not read older data without a word. A new
-// primary's connections are younger than its term, as it ends those that are not.
-func (s *sessionState) survived(l *link) error {
-	if lost := l.told().lost; len(lost) > 0 && s.info != nil {
+// checkLostCommit fails, once, if a failover of the link's shard may have lost the session's last commit, or
+// the one whose token it was given. The session must not silently read older data. A new primary closes all
+// connections from before its term, so every connection has the current list of losses.
+func (s *sessionState) checkLostCommit(l *link) error {
+	if lost := l.remoteSession().lost; len(lost) > 0 && s.info != nil {
 		return s.info.Survived(lost)
 	}
 	return nil
 }
 
-// order is a statement for a shard with what is said ahead of it.
-type order struct {
+// shardRequest is a statement for a shard, with the statement context that is sent before it.
+type shardRequest struct {
 	shardproto.Context
 	remote.Statement
-	bare bool // it reads no rows: nothing but the ownership is said ahead
+	bare bool // it reads no rows, like COMMIT, so its context has only the ownership version
 }
 
-// flight lists what goes out for some orders: settings, BEGIN and savepoints that are
-// due, then each order's context and statement. lead is how many results come before
-// each order's own. Both are valid until the connection's next flight.
-func (l *link) flight(set settings, savepoints int, orders []order) (all []remote.Statement, lead []int) {
+// buildPipeline returns all statements to send for some requests: changed settings, BEGIN and savepoints that
+// are due, then each request's context and statement. It records them as sent. lead[i] is how many results to
+// skip before that of request i. Both slices are valid until the connection's next pipeline.
+func (l *link) buildPipeline(set settings, savepoints int, requests []shardRequest) (all []remote.Statement, lead []int) {
 	before := 0
 	add := func(sql string, params ...remote.Param) {
 		all = append(all, remote.Statement{SQL: sql, Params: params})
 		before++
 	}
-	t := l.told()
+	t := l.remoteSession()
 	all, lead = t.statements[:0], t.lead[:0]
 	for i, value := range set {
 		if value != "" && value != t.settings[i] {
-			// SET is no query: it does not look at what the connection was told of the map before.
-			add("SET " + passed[i] + " = " + sql.QuoteLiteral(value))
+			// Unlike a query, SET is not checked against the map version that the connection last received.
+			add("SET " + forwardedSettings[i] + " = " + sql.QuoteLiteral(value))
 			t.settings[i] = value
 		}
 	}
@@ -151,7 +156,7 @@ func (l *link) flight(set settings, savepoints int, orders []order) (all []remot
 			l.try, l.tried = false, true
 		}
 	}
-	for _, o := range orders {
+	for _, o := range requests {
 		o.Version = o.Schema
 		if o.bare {
 			o.Schema = t.Schema
@@ -175,8 +180,8 @@ func (l *link) flight(set settings, savepoints int, orders []order) (all []remot
 	return all, lead
 }
 
-// setContext returns the statement that sends c to a connection that remembers known, and whether
-// the shard needs it. It encodes into buffer, which may be nil; one on the stack would escape.
+// setContext returns the statement that sends c to a shard session that already has the versions known, and
+// whether the shard needs it. It encodes into buffer, which may be nil; one on the stack would escape.
 func setContext(buffer []byte, c *shardproto.Context, known shardproto.Versions) (set remote.Statement, needed bool) {
 	text := c.Append(buffer[:0], known)
 	if len(text) == 0 {
@@ -186,35 +191,35 @@ func setContext(buffer []byte, c *shardproto.Context, known shardproto.Versions)
 	return remote.Statement{SQL: shardproto.SetContext, Params: []remote.Param{param}}, true
 }
 
-// savepointName is what shards call the savepoint with a number: a client may give one name to
-// several, and what it has released is still there until the next flight.
+// savepointName returns the name on shards of the transaction's i-th savepoint. The client's names will not
+// do: it may use one several times, and a savepoint that it has released exists until the next pipeline.
 func savepointName(i int) string { return "s" + strconv.Itoa(i) }
 
 func textParam(s string) remote.Param {
 	return remote.Param{Type: types.TextOID, Format: remote.Text, Value: []byte(s)}
 }
 
-// send makes a flight and stands before its first result. The caller must end it with
-// finish.
-func (l *link) send(ctx context.Context, set settings, savepoints int, orders []order) (*remote.Rows, []int, error) {
-	if err := l.free(); err != nil {
+// send sends requests as one pipeline, and returns its results and buildPipeline's lead counts. The caller
+// must end the pipeline with finish.
+func (l *link) send(ctx context.Context, set settings, savepoints int, requests []shardRequest) (*remote.Rows, []int, error) {
+	if err := l.drain(); err != nil {
 		return nil, nil, err
 	}
-	before := l.block
-	statements, lead := l.flight(set, savepoints, orders)
-	l.note()
+	before := l.remoteTx
+	statements, lead := l.buildPipeline(set, savepoints, requests)
+	l.noteSend()
 	rows, err := l.conn.Exec(ctx, statements...)
-	clear(statements) // the next flight may be long in coming
+	clear(statements) // do not retain the parameters until the next pipeline
 	if err != nil {
 		if remote.NotSent(err) {
-			l.block = before
+			l.remoteTx = before
 		}
-		return nil, nil, l.failed(err)
+		return nil, nil, l.noteError(err)
 	}
 	return rows, lead, nil
 }
 
-// skip reads past results; false if an error came first.
+// skip advances rows past n results, and returns false if an error came first.
 func skip(rows *remote.Rows, n int) bool {
 	for range n {
 		if !rows.NextResult() {
@@ -224,64 +229,66 @@ func skip(rows *remote.Rows, n int) bool {
 	return true
 }
 
-// finish reads to the end of a flight, hears the shard's timestamp and gives the error.
+// finish reads to the end of a pipeline, records the shard's timestamp, and returns the pipeline's error.
 func (l *link) finish(rows *remote.Rows) error {
 	err := rows.Close()
-	l.hear()
-	return l.failed(err)
+	l.observe()
+	return l.noteError(err)
 }
 
-// hear notes the timestamp that the shard has reported last, and gives it.
-func (l *link) hear() hlc.Timestamp {
+// observe returns the timestamp that the shard last reported on this connection, or 0, and raises the
+// router's to it. It also notes whether the shard has reported another catalog version.
+func (l *link) observe() hlc.Timestamp {
 	if l.conn == nil {
 		return 0
 	}
-	if text := l.conn.Parameter(shardproto.CatalogParameter); text != "" && text != l.told().catalog {
-		l.told().catalog = text
-		l.r.catalogs.behind.Store(true)
+	if text := l.conn.Parameter(shardproto.CatalogParameter); text != "" && text != l.remoteSession().catalog {
+		l.remoteSession().catalog = text
+		l.r.catalogs.outdated.Store(true)
 	}
 	ts, err := shardproto.ParseTimestamp(l.conn.Parameter(shardproto.TimestampParameter))
 	if err != nil {
 		return 0 // the shard has reported none yet
 	}
-	l.r.hear(ts)
+	l.r.observe(ts)
 	return ts
 }
 
 // lacks returns ts unless the shard has reported one as great, and 0 otherwise. A session passes its
 // last commit, which its next write must exceed whatever the wall clocks say (T1).
 func (l *link) lacks(ts hlc.Timestamp) hlc.Timestamp {
-	if l.hear() >= ts {
+	if l.observe() >= ts {
 		return 0
 	}
 	return ts
 }
 
-// failed notes what an error means for the connection.
-func (l *link) failed(err error) error {
+// noteError updates the link's state after a pipeline, and returns err. An error may mark the link as dead or
+// to be discarded, and invalidates the cached session state.
+func (l *link) noteError(err error) error {
 	l.err = err
 	if err == nil {
 		return nil
 	}
 	if l.balanced != nil {
-		l.balanced.heard(l.node, err)
+		l.balanced.noteError(l.node, err)
 	}
 	if code := types.CodeOf(err); code == "08006" || code == "57P01" || code == "57P02" {
 		l.dead = true
 	}
 	if types.CodeOf(err) == "40003" {
-		l.discard = true // the shard will be asked, and refuses what comes of the session then
+		l.discard = true // once asked for the outcome, the shard refuses further commits of this session
 	}
 	if l.conn != nil {
 		l.dead = l.dead || l.conn.Broken()
-		l.told().forget()
+		l.remoteSession().forget()
 		l.named = false
 	}
 	return err
 }
 
-// guarded runs what a goroutine does with the connection for a statement. Nobody knows where a
-// panic has left it.
+// guarded calls f, which uses the connection, and returns a panic as an error. After a panic the connection's
+// state is unknown, so the link is marked as dead.
 func (l *link) guarded(f func() error) error {
 	err := types.Guarded(f)
 	if panicked(err) {
@@ -290,15 +297,15 @@ func (l *link) guarded(f func() error) error {
 	return err
 }
 
-// panicked tells whether a goroutine's panic was the error.
+// panicked reports whether err is a recovered panic.
 func panicked(err error) bool {
 	_, ok := errors.AsType[*types.Panic](err)
 	return ok
 }
 
-// free makes the connection ready for another flight: rows still to be read from it are
-// read into memory.
-func (l *link) free() error {
+// drain makes the connection ready for another pipeline, by spooling the unread rows of its stream. It fails
+// if the link is dead.
+func (l *link) drain() error {
 	if l.dead {
 		return errLostSession(l.shard)
 	}
@@ -310,26 +317,26 @@ func (l *link) free() error {
 	return s.detach()
 }
 
-// errLostSession tells that a shard lost what the transaction did there.
+// errLostSession returns the error 40001 for a shard that has lost its part of the transaction.
 func errLostSession(id cluster.ShardID) error {
 	return types.Errorf("40001", "could not continue: shard %d has lost its part of the transaction", id).
 		WithHint("The shard failed over or the connection broke. Run the transaction again.")
 }
 
-// exec sends plain statements without answers of interest: COMMIT, ROLLBACK and such.
+// exec runs a statement whose result is not needed, such as COMMIT or ROLLBACK.
 func (l *link) exec(ctx context.Context, text string) error {
-	if err := l.free(); err != nil {
+	if err := l.drain(); err != nil {
 		return err
 	}
 	_, err := l.conn.Run(ctx, remote.Statement{SQL: text, Once: !isPlain(text)})
-	l.hear()
-	return l.failed(err)
+	l.observe()
+	return l.noteError(err)
 }
 
 func isPlain(text string) bool { return text == "COMMIT" || text == "ROLLBACK" || text == "BEGIN" }
 
-// rollback ends the shard's part of a transaction without a trace; when the shard cannot
-// be told, the connection is given up, which has the same effect.
+// rollback rolls back the shard's part of the transaction, and releases the link. If the shard cannot be
+// reached, the connection is given up, which has the same effect.
 func (l *link) rollback(ctx context.Context) {
 	if l.conn == nil {
 		return
@@ -344,14 +351,14 @@ func (l *link) rollback(ctx context.Context) {
 		if err := l.exec(ctx, "ROLLBACK"); err != nil {
 			l.r.log.Debug("rollback", "shard", l.shard, "err", err)
 		}
-		l.told().settings = settings{}
+		l.remoteSession().settings = settings{}
 	}
 	l.release()
 }
 
 const rollbackTimeout = 5 * time.Second
 
-// release gives the connection back to its pool.
+// release returns the connection to its pool, or closes it if discard is set. A second call is harmless.
 func (l *link) release() {
 	if l.alone != nil {
 		l.alone.Store(0)
@@ -371,7 +378,7 @@ func (l *link) release() {
 	}
 }
 
-// inDatabase finds connections to one database on the shards.
+// inDatabase returns the connection pools for one database; 0 is the default database.
 func inDatabase(shards *remote.Shards, database types.OID) *remote.Shards {
 	if database == 0 || database == catalog.DatabaseOID {
 		return shards
@@ -381,8 +388,8 @@ func inDatabase(shards *remote.Shards, database types.OID) *remote.Shards {
 
 func (r *Router) shardsIn(database types.OID) *remote.Shards { return inDatabase(r.o.Shards, database) }
 
-// connect gives a link to a shard's primary in a session's database; more says that the
-// caller holds another.
+// connect returns a link to a shard's primary in a database. more says that the caller already holds a
+// connection.
 func (r *Router) connect(ctx context.Context, database types.OID, id cluster.ShardID, more bool) (*link, error) {
 	shards := r.shardsIn(database)
 	get := shards.Get

@@ -12,15 +12,16 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// until calls f again while it fails for a reason that passes.
-func (r *Router) until(ctx context.Context, f func() error) error {
+// retryTransient calls f until it succeeds, fails with an error that is not transient, or ctx ends. Between
+// calls it refreshes the cluster map and backs off.
+func (r *Router) retryTransient(ctx context.Context, f func() error) error {
 	for backoff := retry.NewBackoff(10*time.Millisecond, time.Second); ; {
 		err := types.Guarded(f)
-		if err == nil || !passing(err) {
+		if err == nil || !isTransient(err) {
 			return err
 		}
 		if m := r.o.Map(); m != nil {
-			if err := r.refresh(ctx, m); err != nil {
+			if err := r.refreshMap(ctx, m); err != nil {
 				return err
 			}
 		}
@@ -30,26 +31,27 @@ func (r *Router) until(ctx context.Context, f func() error) error {
 	}
 }
 
-// endpoint says where a call goes.
+// endpoint is the destination of Router.queryValue.
 type endpoint struct {
 	shard    cluster.ShardID
-	database types.OID // 0 for the first one
+	database types.OID // 0 for the default database
 	anyNode  bool      // a proxy may ask a standby while the primary is away
 }
 
 func primaryOf(id cluster.ShardID) endpoint { return endpoint{shard: id} }
 
-// ask sends a query of one value to a shard, and returns that value as text.
-func (r *Router) ask(ctx context.Context, at endpoint, query string, params ...remote.Param) (text string, err error) {
+// queryValue runs a query on a shard outside any transaction, and returns the first column of its last row as
+// text.
+func (r *Router) queryValue(ctx context.Context, at endpoint, query string, params ...remote.Param) (text string, err error) {
 	shards, from := r.shardsIn(at.database), remote.Primary
 	if at.anyNode {
 		shards, from = r.source()
 	}
 	err = shards.Do(ctx, at.shard, from, func(c *remote.Conn) error {
 		var rows [][][]byte
-		rows, err = askOn(ctx, c, remote.Statement{SQL: query, Params: params})
+		rows, err = queryOn(ctx, c, remote.Statement{SQL: query, Params: params})
 		if ts, perr := shardproto.ParseTimestamp(c.Parameter(shardproto.TimestampParameter)); perr == nil {
-			r.hear(ts)
+			r.observe(ts)
 		}
 		if err == nil && len(rows) > 0 {
 			text = string(rows[len(rows)-1][0])
@@ -59,11 +61,11 @@ func (r *Router) ask(ctx context.Context, at endpoint, query string, params ...r
 	return text, err
 }
 
-// askOn runs statements that have nothing to do with who owns what, and gives all their
-// rows. What the connection was told of the map before does not hold for them.
-func askOn(ctx context.Context, c *remote.Conn, statements ...remote.Statement) (out [][][]byte, err error) {
+// queryOn runs statements on a connection and returns copies of all their rows. It is for statements that do
+// not depend on ownership, so it first clears the map version that the shard's session would otherwise check.
+func queryOn(ctx context.Context, c *remote.Conn, statements ...remote.Statement) (out [][][]byte, err error) {
 	ahead := 0
-	if t, ok := c.State.(*told); ok && t.Ownership != 0 {
+	if t, ok := c.State.(*remoteSession); ok && t.Ownership != 0 {
 		set, _ := setContext(nil, &shardproto.Context{}, shardproto.Versions{Ownership: t.Ownership})
 		t.Ownership, ahead = 0, 1
 		statements = append([]remote.Statement{set}, statements...)
@@ -85,7 +87,7 @@ func askOn(ctx context.Context, c *remote.Conn, statements ...remote.Statement) 
 		}
 	}
 	if err := rows.Close(); err != nil {
-		if t, ok := c.State.(*told); ok {
+		if t, ok := c.State.(*remoteSession); ok {
 			t.forget()
 		}
 		return out, err

@@ -5,21 +5,21 @@ import (
 	"time"
 )
 
-// passed are the settings that shards need to compute as the router would, to wait as long
-// for locks, and to plan as the client asks.
-var passed = [...]string{
+// forwardedSettings names the session settings that are sent to shards, so that they compute as the router
+// would, wait as long for locks, and plan as the client asks.
+var forwardedSettings = [...]string{
 	"TimeZone", "DateStyle", "IntervalStyle", "extra_float_digits", "bytea_output", "lock_timeout", "work_mem",
 	"helios.recall_target", "helios.vector_exact", "hnsw.ef_search", "ivfflat.probes",
 	"pg_trgm.similarity_threshold", "pg_trgm.strict_word_similarity_threshold", "pg_trgm.word_similarity_threshold",
 	"enable_seqscan", "enable_indexscan", "enable_bitmapscan", "enable_nestloop", "enable_hashjoin", "enable_mergejoin",
 }
 
-// settings are the values of passed; "" is one that is not known.
-type settings [len(passed)]string
+// settings holds the values of forwardedSettings, in that order; "" means unknown.
+type settings [len(forwardedSettings)]string
 
 // byKey returns settings under which a join probes an index for each row, in the rows' order.
 func (s settings) byKey() settings {
-	for i, name := range passed {
+	for i, name := range forwardedSettings {
 		switch name {
 		case "enable_hashjoin":
 			s[i] = "off"
@@ -30,38 +30,39 @@ func (s settings) byKey() settings {
 	return s
 }
 
-// impatient returns settings under which a shard waits only briefly for a lock. Unlike Context.ShortLockWait,
-// they let a restarted statement keep the locks that it got.
-func (s settings) impatient() settings {
-	s[slices.Index(passed[:], "lock_timeout")] = "10ms"
+// withShortLockTimeout returns settings under which a shard waits only briefly for a lock. Unlike
+// Context.ShortLockWait, they let a restarted statement keep the locks that it got.
+func (s settings) withShortLockTimeout() settings {
+	s[slices.Index(forwardedSettings[:], "lock_timeout")] = "10ms"
 	return s
 }
 
-// settings are the session's, read anew when one has changed.
+// settings returns the session's values of forwardedSettings, cached until one changes, or defaults for an
+// internal transaction.
 func (t *Tx) settings() settings {
 	if t.o.Info == nil {
 		own := settings{"UTC"}
-		own[slices.Index(passed[:], "enable_hashjoin")] = "on" // byKey may have left it off
-		own[slices.Index(passed[:], "lock_timeout")] = "0"     // and impatient, short
+		own[slices.Index(forwardedSettings[:], "enable_hashjoin")] = "on" // byKey may have left it off
+		own[slices.Index(forwardedSettings[:], "lock_timeout")] = "0"     // withShortLockTimeout may have left it short
 		return own
 	}
 	now := t.o.Info.Settings()
-	if known := t.s.passed.Load(); known != nil && known.of == now {
+	if known := t.s.settings.Load(); known != nil && known.of == now {
 		return known.settings
 	}
-	read := &passedSettings{of: now, staleness: stalenessOf(t.o.Info.Raw)}
-	for i, name := range passed {
+	read := &cachedSettings{of: now, staleness: stalenessOf(t.o.Info.Raw)}
+	for i, name := range forwardedSettings {
 		read.settings[i], _ = t.o.Info.Raw(name)
 	}
 	if read.settings[0] == "" {
 		read.settings[0] = "UTC"
 	}
-	t.s.passed.Store(read)
+	t.s.settings.Store(read)
 	return read.settings
 }
 
-// passedSettings are the settings of one state of a session's.
-type passedSettings struct {
+// cachedSettings caches the settings derived from one version, of, of a session's settings.
+type cachedSettings struct {
 	of        any
 	staleness time.Duration // that balanced reads permit; 0 if reads are not balanced
 	settings

@@ -24,22 +24,22 @@ type stream struct {
 	columns []plan.Col
 	memory  exec.Memory // for what is read ahead once the connection is needed
 	count   bool        // the result is the number of rows written, taken from the tag
-	wait    bool        // the statement commits by itself: whoever cancels it hears what became of it
+	wait    bool        // the statement commits by itself, so a reader that cancels still waits for the outcome
 	cancel  context.CancelFunc
-	release func(*link) // what becomes of the link at the end
+	release func(*link) // disposes of the link when the stream is closed; may be nil
 	ended   func()      // called when all rows were read and the link is still there; may be nil
 	done    chan struct{}
 	decoded int // rows so far
 	few     int // rows that the result has at most, if those are less than a batch; else 0
 
-	answered func(tag string) // called when the flight has ended, also with an error; may be nil
+	answered func(tag string) // called when the pipeline has ended, also with an error; may be nil
 
 	mu struct {
 		syncutil.Mutex
 		wake    chan struct{} // closed when anything below changes; nil while nobody waits
 		batches [][]types.Row
-		ahead   *exec.Spool // of the rows behind the batches, once they are read without waiting
-		late    exec.Rows   // what is left of ahead
+		ahead   *exec.Spool // the rows after batches, once the stream is detached
+		late    exec.Rows   // the unread rest of ahead
 		discard bool        // nobody reads any more
 		ended   bool
 		err     error
@@ -54,20 +54,22 @@ var (
 	slabRows    = threshold.Of("router.slabRows", 32, 1, 8) // that share an allocation
 )
 
-// newStream starts to read the last order of a flight; lead results come before it.
+// newStream attaches s to its link and starts its reading goroutine, which first skips s.lead results of the
+// pipeline.
 func newStream(s *stream) *stream {
 	go s.attach().read()
 	return s
 }
 
-// attach makes the stream its link's. The caller must then run read in a goroutine, or call readFirst.
+// attach registers the stream as its link's current one. The caller must then run read in a goroutine, or
+// call readFirst.
 func (s *stream) attach() *stream {
 	s.done = make(chan struct{})
 	s.link.stream = s
 	return s
 }
 
-// read is the goroutine.
+// read is the body of the stream's goroutine: it reads all remaining rows, and ends the stream.
 func (s *stream) read() { s.end(types.Guarded(func() error { return s.readRows(false) })) }
 
 // readFirst waits for the first batch, and starts the goroutine if more may follow. It reports whether the
@@ -81,7 +83,8 @@ func (s *stream) readFirst() (complete bool) {
 	return s.end(err)
 }
 
-// end finishes the flight, and reports whether it has succeeded.
+// end finishes the pipeline after reading has stopped with err, runs the callbacks, and wakes the reader. It
+// reports whether the stream has succeeded.
 func (s *stream) end(err error) bool {
 	defer close(s.done)
 	whole, tag := err == nil, s.rows.Tag()
@@ -143,7 +146,7 @@ func (s *stream) readRows(once bool) error {
 				return errMoreRows
 			}
 			if !kept {
-				// What is left is read past, or cancelled when it is much.
+				// Skip the remaining rows, or cancel the query if they are many.
 				if skipped += len(batch); (skipped > discardMax || size >= streamBytes) && !s.link.bound {
 					return errDiscarded
 				}
@@ -174,7 +177,7 @@ func decode(columns []plan.Col, raw [][]byte) (types.Row, error) {
 	return row, nil
 }
 
-// decodeInto is decode into a row of NULLs.
+// decodeInto decodes binary values into row, which must be all NULL.
 func decodeInto(row types.Row, columns []plan.Col, raw [][]byte) (err error) {
 	if len(raw) != len(columns) {
 		return types.Errorf("08P01", "a shard returned %d columns instead of %d", len(raw), len(columns))
@@ -194,7 +197,7 @@ func decodeInto(row types.Row, columns []plan.Col, raw [][]byte) (err error) {
 	return nil
 }
 
-// affected reads the number of rows of a command tag.
+// affected parses the row count at the end of a command tag, and reports whether there is one.
 func affected(tag string) (int64, bool) {
 	n, scale := int64(0), int64(1)
 	i := len(tag)
@@ -206,8 +209,8 @@ func affected(tag string) (int64, bool) {
 	return n, i < len(tag)
 }
 
-// push hands a batch to the reader, waiting while it has enough; kept is false when
-// nobody reads.
+// push hands a batch to the reader, and blocks while streamAhead batches are queued. kept is false if the
+// stream was abandoned.
 func (s *stream) push(batch []types.Row) (kept bool, err error) {
 	for {
 		s.mu.Lock()
@@ -231,7 +234,7 @@ func (s *stream) push(batch []types.Row) (kept bool, err error) {
 	}
 }
 
-// announce wakes whoever waits; mu is held.
+// announce wakes the goroutines that wait for a change of the stream's state. The caller holds mu.
 func (s *stream) announce() {
 	if s.mu.wake != nil {
 		close(s.mu.wake)
@@ -239,7 +242,8 @@ func (s *stream) announce() {
 	}
 }
 
-// changes returns the channel that the next announcement closes, or nil if none is to come; mu is held.
+// changes returns the channel that the next announce closes, or nil if the stream has ended. The caller holds
+// mu.
 func (s *stream) changes() <-chan struct{} {
 	if s.mu.wake == nil && !s.mu.ended {
 		s.mu.wake = make(chan struct{})
@@ -247,14 +251,14 @@ func (s *stream) changes() <-chan struct{} {
 	return s.mu.wake
 }
 
-// next gives the next batch, or io.EOF.
+// next waits for the next batch, and returns it, the stream's error, or io.EOF.
 func (s *stream) next(ctx context.Context) ([]types.Row, error) {
 	for {
 		if batch, ok := s.ready(); ok {
 			return batch, nil
 		}
 		s.mu.Lock()
-		if len(s.mu.batches) > 0 { // come since
+		if len(s.mu.batches) > 0 { // it has arrived meanwhile
 			s.mu.Unlock()
 			continue
 		}
@@ -275,7 +279,7 @@ func (s *stream) next(ctx context.Context) ([]types.Row, error) {
 		}
 		gone := ctx.Done()
 		if s.wait {
-			gone = nil // the flight has the same context: it ends soon
+			gone = nil // the pipeline has the same context, so it ends soon
 		}
 		select {
 		case <-wake:
@@ -285,8 +289,8 @@ func (s *stream) next(ctx context.Context) ([]types.Row, error) {
 	}
 }
 
-// begun waits until there are rows, and gives the error of a stream that has ended without.
-func (s *stream) begun(ctx context.Context) error {
+// awaitFirst waits until the stream has rows or has ended, and returns its error, if it has one by then.
+func (s *stream) awaitFirst(ctx context.Context) error {
 	for {
 		s.mu.Lock()
 		rows, ended, err, wake := len(s.mu.batches) > 0, s.mu.ended, s.mu.err, s.changes()
@@ -302,7 +306,7 @@ func (s *stream) begun(ctx context.Context) error {
 	}
 }
 
-// ready gives a batch that is in memory already.
+// ready returns the next batch if one is queued, without waiting.
 func (s *stream) ready() ([]types.Row, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -315,7 +319,8 @@ func (s *stream) ready() ([]types.Row, bool) {
 	return batch, true
 }
 
-// detach reads the rest, into memory and a file, so that the connection is free.
+// detach reads all remaining rows into a spool, so that the connection is free for other requests. It returns
+// the stream's error.
 func (s *stream) detach() error {
 	s.mu.Lock()
 	if s.mu.ahead == nil && !s.mu.discard {
@@ -329,7 +334,7 @@ func (s *stream) detach() error {
 	return s.mu.err
 }
 
-// abandon drops the rest.
+// abandon discards all unread rows, and waits until the stream has ended.
 func (s *stream) abandon() {
 	s.mu.Lock()
 	s.mu.discard, s.mu.batches = true, nil
@@ -339,12 +344,12 @@ func (s *stream) abandon() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.mu.ahead != nil {
-		_ = s.mu.ahead.Close() // a file that is to vanish
+		_ = s.mu.ahead.Close() // a temporary file
 		s.mu.ahead, s.mu.late = nil, nil
 	}
 }
 
-// close drops what was not read and gives the link back.
+// close abandons the stream and releases its link, if that was borrowed.
 func (s *stream) close() {
 	s.abandon()
 	if s.link.stream == s {

@@ -7,14 +7,15 @@ import (
 	"github.com/heliosdb/helios/sql/exec"
 )
 
-// weighed is the context of a session's statements; package remote asks it how much memory one
-// that changes rows takes while it waits for a primary.
+// weighed is a context from which package remote learns how much memory the session's writing statement holds
+// while it waits for a primary.
 type weighed struct {
 	context.Context
 	s *sessionState
 }
 
-// Value gives the weight of the statement under way.
+// Value returns the running write's weight function for the key remote.Weight, and otherwise the parent's
+// value.
 func (w *weighed) Value(key any) any {
 	if key == (remote.Weight{}) {
 		if by := w.s.writes.Load(); by != nil {
@@ -24,11 +25,11 @@ func (w *weighed) Value(key any) any {
 	return w.Context.Value(key)
 }
 
-// weighed gives what a statement waits under, or a function on its behalf.
+// weighed wraps ctx so that waits for a primary under it count the memory of the session's running write.
 func (s *sessionState) weighed(ctx context.Context) context.Context { return &weighed{ctx, s} }
 
-// weight is about the size of the statement's text, arguments and the rows of a COPY; the router's
-// own have neither session nor environment.
+// weight estimates the bytes that the statement holds: its text, its arguments and the rows of a COPY.
+// Internal statements have neither session nor environment.
 func (s *statement) weight() (n int64) {
 	n = s.t.copying
 	if s.t.o.Info != nil {

@@ -23,30 +23,32 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// errStaleCatalog tells that somebody else has changed the catalog since it was loaded.
+// errStaleCatalog means that another transaction has changed the catalog since the router loaded it.
 var errStaleCatalog = types.Errorf(shardproto.StaleSchema, "the catalog has changed")
 
-// errOvertaken is errStaleCatalog for a definition that holds the catalog's lock.
+// errOvertaken is errStaleCatalog for a DDL statement that found the newer catalog once it held the catalog
+// lock.
 var errOvertaken = types.Errorf(shardproto.StaleSchema, "the catalog has changed before it was locked")
 
 func isStaleCatalog(err error) bool { return types.CodeOf(err) == shardproto.StaleSchema }
 
-// definition is one DDL under way.
+// definition is the state of one DDL statement while it runs.
 type definition struct {
-	s       *statement
-	t       *Tx
-	env     *exec.Env
-	before  *catalog.Catalog
-	change  ddl.Change
-	text    string
-	wait    time.Duration    // for each lock; 0 for as long as it takes
-	locked  uint64           // the catalog's version when its lock was taken
-	version protocol.Version // ddl.Env.Protocol, on the router and on all shards
-	groups  []uint32         // shardproto.Context.Groups
-	hasty   *hastyDefinition // nil if it takes its steps in turn
+	s          *statement
+	t          *Tx
+	env        *exec.Env
+	before     *catalog.Catalog
+	change     ddl.Change
+	text       string
+	wait       time.Duration         // timeout for each lock; 0 for none
+	locked     uint64                // the catalog's version when its lock was taken
+	version    protocol.Version      // ddl.Env.Protocol, on the router and on all shards
+	groups     []uint32              // shardproto.Context.Groups
+	optimistic *optimisticDefinition // nil if it runs its steps in order
 }
 
-// define runs one DDL, which waits for no lock longer than wait; 0 is for ever.
+// define runs one DDL statement on the router and all shards, and returns its command tag. wait bounds each
+// lock wait; 0 means no limit.
 func (t *Tx) define(ctx context.Context, stmt sql.Statement, env *exec.Env, wait time.Duration) (string, error) {
 	m, err := t.r.clusterMap()
 	if err != nil {
@@ -60,8 +62,8 @@ func (t *Tx) define(ctx context.Context, stmt sql.Statement, env *exec.Env, wait
 	ctx, done := d.s.watched(ctx)
 	defer done()
 	tag, err := d.run(ctx, stmt)
-	if errors.Is(err, errNotAtOnce) {
-		d.hasty, d.s.defining, d.s.attempt.locking, env.Builtin = nil, nil, lockOrdered, session.Renewed(env.Builtin)
+	if errors.Is(err, errNeedsOrderedDDL) {
+		d.optimistic, d.s.defining, d.s.attempt.locking, env.Builtin = nil, nil, lockOrdered, session.Renewed(env.Builtin)
 		tag, err = d.run(ctx, stmt)
 	}
 	if errors.Is(err, errOvertaken) {
@@ -74,7 +76,8 @@ func (t *Tx) define(ctx context.Context, stmt sql.Statement, env *exec.Env, wait
 	return tag, err
 }
 
-// run applies the statement to the router's catalog, then has the shards do it.
+// run applies the statement to a copy of the router's catalog, then on the shards, and returns its command
+// tag.
 func (d *definition) run(ctx context.Context, stmt sql.Statement) (string, error) {
 	t, env := d.t, d.env
 	stmt, err := hidePasswords(stmt, t.r.o.Password)
@@ -86,7 +89,7 @@ func (d *definition) run(ctx context.Context, stmt sql.Statement) (string, error
 		t.concurrent = t.r.o.reached(protocol.Serializable)
 	}
 	if apply := (definer{d, ctx, stmt}); t.concurrent {
-		defer d.letGo(context.WithoutCancel(ctx)) // unless the definition is made
+		defer d.releaseShards(context.WithoutCancel(ctx)) // no effect once the statement has succeeded
 		d.before, d.change, err = ddllock.Apply(ctx, apply, d.before, stmt)
 		d.s.defining = d
 	} else {
@@ -98,8 +101,8 @@ func (d *definition) run(ctx context.Context, stmt sql.Statement) (string, error
 	d.text = sql.Print(ddl.Effective(stmt))
 	rows, err := d.change.Edit.Rows()
 	if err == nil && len(rows) == 0 && t.draft == nil && len(t.order) == 0 && !t.concurrent {
-		// What IF EXISTS does not find another router may have made a moment ago.
-		changed, err := t.r.renew(ctx)
+		// Another router may just have created what IF EXISTS did not find.
+		changed, err := t.r.refreshCatalog(ctx)
 		if err != nil {
 			return "", err
 		}
@@ -111,27 +114,27 @@ func (d *definition) run(ctx context.Context, stmt sql.Statement) (string, error
 		if env.Log != nil {
 			env.Log.Online = d.change.Online
 		}
-		d.tell()
+		d.sendNotices()
 		return d.change.Tag, err
 	}
 	after := d.change.Edit.Draft(rows).WithVirtual(t.r.catalogs.relations)
 	if err := d.send(ctx, after); err != nil {
 		if !errors.Is(err, errOvertaken) {
-			d.letGo(context.WithoutCancel(ctx))
+			d.releaseShards(context.WithoutCancel(ctx))
 		}
 		return "", err
 	}
-	d.tell()
+	d.sendNotices()
 	if env.Log != nil {
 		env.Log.Added, env.Log.Online = append(env.Log.Added, d.change.Keys...), d.change.Online
 	}
-	return d.follow(ctx)
+	return d.runFollowUp(ctx)
 }
 
-// rerun is run with the newest catalog. The catalog's lock stays held meanwhile, so that no other
-// definition can come first again.
+// rerun reloads the catalog and runs the statement again. The catalog lock stays held meanwhile, so that no
+// other DDL can overtake it again.
 func (d *definition) rerun(ctx context.Context, stmt sql.Statement) (string, error) {
-	defer d.letGo(context.WithoutCancel(ctx)) // unless the definition is made
+	defer d.releaseShards(context.WithoutCancel(ctx)) // no effect once the statement has succeeded
 	if err := d.t.r.reload(ctx, d.locked); err != nil {
 		return "", err
 	}
@@ -139,15 +142,17 @@ func (d *definition) rerun(ctx context.Context, stmt sql.Statement) (string, err
 	return d.run(ctx, stmt)
 }
 
-// tell sends the notices, once the definition is made: it may be tried several times.
-func (d *definition) tell() {
+// sendNotices sends the statement's notices to the client. It is called only after the last attempt, so that
+// none is repeated.
+func (d *definition) sendNotices() {
 	for _, n := range d.change.Notices {
 		d.t.o.Info.Notice(n)
 	}
 }
 
-// send has all shards apply the statement. Rows that a new primary key or a conversion puts
-// elsewhere are taken out before and inserted again after it.
+// send applies the statement on all shards, makes after the transaction's draft catalog, and backfills new
+// global indexes. Rows that a new primary key or a type conversion relocates are read out before, and
+// inserted again afterwards.
 func (d *definition) send(ctx context.Context, after *catalog.Catalog) error {
 	if err := d.lock(ctx); err != nil {
 		return err
@@ -158,15 +163,15 @@ func (d *definition) send(ctx context.Context, after *catalog.Catalog) error {
 	moved := map[types.OID]*exec.Spool{}
 	defer func() {
 		for _, rows := range moved {
-			_ = rows.Close() // a file that is to vanish
+			_ = rows.Close() // a temporary file
 		}
 	}()
 	if err := d.takeOut(ctx, after, moved); err != nil {
 		return err
 	}
 	var err error
-	if d.hasty != nil {
-		err = d.hasty.send(ctx, after)
+	if d.optimistic != nil {
+		err = d.optimistic.send(ctx, after)
 	} else {
 		err = d.onShards(ctx, d.text)
 	}
@@ -179,14 +184,14 @@ func (d *definition) send(ctx context.Context, after *catalog.Catalog) error {
 		if f.Kind == ddl.SetSequence {
 			counter := f.Counter(after)
 			_, committed := d.t.r.Catalog().Counter(counter)
-			if d.t.r.sequences.goOn(counter, f.Value, false, !committed); !committed {
+			if d.t.r.sequences.reset(counter, f.Value, false, !committed); !committed {
 				d.t.made = append(d.t.made, counter)
 			}
 		}
 	}
 	for _, f := range d.change.Fills {
 		if f.Kind == ddl.FillKeys {
-			if err := d.fillKeys(ctx, f.Table, f.Index); err != nil {
+			if err := d.backfillGlobalIndex(ctx, f.Table, f.Index); err != nil {
 				return err
 			}
 		}
@@ -205,7 +210,7 @@ func (d *definition) send(ctx context.Context, after *catalog.Catalog) error {
 	return nil
 }
 
-// statements returns the requests that run a text on a shard as the session would.
+// statements returns the requests that run a DDL text on a shard with the session's role and settings.
 func (d *definition) statements(ctx context.Context, text string) []remote.Statement {
 	var more []string
 	if d.mayBulkLoad(ctx) {
@@ -218,12 +223,12 @@ func (d *definition) statements(ctx context.Context, text string) []remote.State
 	return append(d.preamble(text, more...), setLocal("lock_timeout", milliseconds(d.t.o.Info.LockTimeout()), "role", "none"))
 }
 
-// onShards runs a text on every shard inside the transaction: on the lowest one first,
-// where the catalog's lock is, then on the others at the same time.
+// onShards runs a SQL text on every shard inside the transaction: first on the lowest, which has the catalog
+// lock, then on the others in parallel.
 func (d *definition) onShards(ctx context.Context, text string) error {
 	statements := d.statements(ctx, text)
 	for _, part := range [][]cluster.ShardID{serving(d.s.m)[:1], serving(d.s.m)[1:]} {
-		w := d.s.newWork()
+		w := d.s.newBatch()
 		for _, id := range part {
 			for _, st := range statements {
 				w.add(id, st, nil, nil)
@@ -236,8 +241,9 @@ func (d *definition) onShards(ctx context.Context, text string) error {
 	return nil
 }
 
-// mayBulkLoad reports whether shards may log index entries ahead of the commit. A fixed snapshot
-// would not see them. A definition does not wait long for the control store to permit that.
+// mayBulkLoad reports whether shards may log a new index's entries ahead of the commit. A REPEATABLE READ
+// snapshot would not see them. It waits at most a second for the control store to confirm the protocol
+// version.
 func (d *definition) mayBulkLoad(ctx context.Context) bool {
 	if d.t.Repeats() || !slices.ContainsFunc(d.change.Fills, func(f ddl.Fill) bool { return f.Kind == ddl.FillIndex }) {
 		return false
@@ -247,7 +253,7 @@ func (d *definition) mayBulkLoad(ctx context.Context) bool {
 	return requireProtocol(ctx, d.t.r, protocol.BulkIndex) == nil
 }
 
-// reached reports whether the cluster had a protocol version when this process last looked.
+// reached reports whether the cluster's protocol version, as last read, is at least v.
 func (o *Options) reached(v protocol.Version) bool { return o.Protocol == nil || o.Protocol() >= v }
 
 // identityProtocol returns the cluster's version if it has reached protocol.Identity, and otherwise 0.
@@ -267,14 +273,14 @@ func (o *Options) identityProtocol(ctx context.Context) protocol.Version {
 	return max(o.Protocol(), protocol.Identity)
 }
 
-// lock takes the catalog's lock on the lowest shard, and looks whether the catalog that the
-// router planned with is still the newest: it then stays so.
+// lock takes the catalog lock on the lowest shard. It returns errOvertaken unless the catalog that the router
+// planned with is still the newest, which the lock then preserves. Concurrent DDL skips this.
 func (d *definition) lock(ctx context.Context) error {
 	id, err := lowestOf(d.s.m)
-	if err != nil || d.t.concurrent { // that has locked its footprint instead
+	if err != nil || d.t.concurrent { // concurrent DDL has locked its footprint instead
 		return err
 	}
-	w := d.s.newWork()
+	w := d.s.newBatch()
 	for _, st := range d.preamble(shardproto.LockCatalog) {
 		w.add(id, st, nil, nil)
 	}
@@ -288,8 +294,8 @@ func (d *definition) lock(ctx context.Context) error {
 	return w.run(ctx, false)
 }
 
-// preamble puts the session's user, search path and lock timeout ahead of a text, and what else
-// its expressions may ask of the session. more are further settings, as for setLocal.
+// preamble returns requests that set the session's role, search path, lock timeout and the other values that
+// expressions may read, followed by text. more are further settings, as for setLocal.
 func (d *definition) preamble(text string, more ...string) []remote.Statement {
 	info := d.t.o.Info
 	var path []string
@@ -300,8 +306,8 @@ func (d *definition) preamble(text string, more ...string) []remote.Statement {
 	return []remote.Statement{setLocal(append(settings, more...)...), {SQL: text, Once: true}}
 }
 
-// setLocal changes settings on a shard until the transaction ends, given each name and its value. They share
-// a statement, because a transaction with definitions plans every statement anew.
+// setLocal returns a statement that changes settings on a shard until the transaction ends. pairs alternates
+// names and values. They share one statement, because a transaction with DDL plans every statement anew.
 func setLocal(pairs ...string) (st remote.Statement) {
 	var calls []string
 	for i := 0; i < len(pairs); i += 2 {
@@ -316,13 +322,13 @@ func milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseco
 
 func lockTimeout(d time.Duration) remote.Statement { return setLocal("lock_timeout", milliseconds(d)) }
 
-// follow runs the statement that a DDL brings with it: the INSERT of CREATE TABLE AS, or
-// the UPDATE that fills a new column.
-func (d *definition) follow(ctx context.Context) (string, error) {
+// runFollowUp runs the DML that a DDL statement implies, if any: the INSERT of CREATE TABLE AS, or the UPDATE
+// that fills a new column. It returns the command tag.
+func (d *definition) runFollowUp(ctx context.Context) (string, error) {
 	if d.change.Then == nil {
 		return d.change.Tag, nil
 	}
-	d.t.EndStatement(nil) // running it again must not undo the definition
+	d.t.EndStatement(nil) // a retry of the DML must not undo the DDL
 	d.env.Builtin = session.Renewed(d.env.Builtin)
 	q, err := plan.Bind(d.change.Then, plan.Env{
 		Catalog: d.t.Catalog(), SearchPath: d.t.o.Info.SearchPath(), Functions: d.t.r.Functions(), Builtin: d.env.Builtin, Backfill: true,
@@ -331,13 +337,13 @@ func (d *definition) follow(ctx context.Context) (string, error) {
 		return "", err
 	}
 	then := *d.env
-	then.Follows = exec.FollowsNewest // all rows there are, as the definition saw them
+	then.Follows = exec.FollowsNewest // all existing rows, as the DDL saw them
 	if err := d.announceBackfill(ctx, true); err != nil {
 		return "", err
 	}
 	res, err := d.t.Query(ctx, q, &then)
 	if err != nil {
-		return "", public(err)
+		return "", clientError(err)
 	}
 	if d.change.Tag == "SELECT" {
 		return fmt.Sprintf("SELECT %d", res.Count()), res.Rows.Close()
@@ -359,15 +365,15 @@ func (d *definition) announceBackfill(ctx context.Context, begins bool) error {
 	if begins {
 		table = update.Table.Name.String()
 	}
-	w := d.s.newWork()
+	w := d.s.newBatch()
 	for _, id := range serving(d.s.m) {
 		w.add(id, setLocal(session.BackfillSetting, table), nil, nil)
 	}
 	return w.run(ctx, false)
 }
 
-// onAll runs a text on every shard inside the transaction; in order when two of them must
-// not meet crosswise.
+// onAll runs a SQL text on every shard inside the transaction. With inOrder it visits one shard after the
+// other, so that two callers that take locks cannot deadlock.
 func (t *Tx) onAll(ctx context.Context, text string, inOrder bool) error {
 	m, err := t.r.clusterMap()
 	if err != nil {
@@ -376,20 +382,21 @@ func (t *Tx) onAll(ctx context.Context, text string, inOrder bool) error {
 	s := &statement{t: t, r: t.r, m: m, settings: t.settings()}
 	ctx, done := s.watched(ctx)
 	defer done()
-	w := s.newWork()
+	w := s.newBatch()
 	for _, id := range serving(m) {
 		w.add(id, remote.Statement{SQL: text, Once: true}, nil, nil)
 		if inOrder {
 			if err := w.run(ctx, false); err != nil {
-				return deadlocked(ctx, public(err))
+				return deadlocked(ctx, clientError(err))
 			}
-			w = s.newWork()
+			w = s.newBatch()
 		}
 	}
-	return deadlocked(ctx, public(w.run(ctx, false)))
+	return deadlocked(ctx, clientError(w.run(ctx, false)))
 }
 
-// maintenance runs ANALYZE, VACUUM and CHECKPOINT on every shard, each on its own.
+// maintenance runs ANALYZE, VACUUM or CHECKPOINT on every shard, outside the transaction, and returns the
+// command tag.
 func (t *Tx) maintenance(ctx context.Context, stmt sql.Statement) (string, error) {
 	tag := "CHECKPOINT"
 	if a, ok := stmt.(*sql.Analyze); ok {
@@ -397,7 +404,7 @@ func (t *Tx) maintenance(ctx context.Context, stmt sql.Statement) (string, error
 			tag = "VACUUM"
 		}
 		if a.Samples() {
-			return tag, public(t.analyze(ctx, a))
+			return tag, clientError(t.analyze(ctx, a))
 		}
 	} else if _, ok := stmt.(*sql.Checkpoint); !ok {
 		return "", types.Errorf("0A000", "this statement is not supported")
@@ -413,14 +420,14 @@ func (t *Tx) maintenance(ctx context.Context, stmt sql.Statement) (string, error
 			return err
 		})
 		if err != nil {
-			return "", public(err)
+			return "", clientError(err)
 		}
 	}
 	return tag, nil
 }
 
-// hidePasswords puts verifiers in the place of passwords given in clear: their salt is
-// random, so one place makes them and all shards store the same.
+// hidePasswords returns the statement with clear-text passwords replaced by verifiers. Their salt is random,
+// so the router computes them once, and all shards store the same.
 func hidePasswords(stmt sql.Statement, verifier func(string) (string, error)) (sql.Statement, error) {
 	hide := func(options []sql.Option) ([]sql.Option, error) {
 		out := append([]sql.Option(nil), options...)
@@ -450,15 +457,15 @@ func hidePasswords(stmt sql.Statement, verifier func(string) (string, error)) (s
 	return stmt, nil
 }
 
-// settle makes a committed DDL the router's own catalog; its version is the transaction's
-// commit timestamp.
-func (t *Tx) settle(ctx context.Context) {
+// adoptCommittedCatalog loads the catalog that the transaction's DDL has committed, whose version is the
+// commit timestamp. It only logs a failure.
+func (t *Tx) adoptCommittedCatalog(ctx context.Context) {
 	version := uint64(t.at)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
 	var err error
 	if t.idempotent { // no catalog may ever have that version
-		_, err = t.r.renew(ctx)
+		_, err = t.r.refreshCatalog(ctx)
 	} else {
 		err = t.r.reload(ctx, version)
 	}

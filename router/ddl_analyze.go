@@ -15,11 +15,11 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// sampleRows is how many rows ANALYZE looks at, those of all shards together.
+// sampleRows is the size of ANALYZE's sample of a table, over all shards together.
 const sampleRows = 30_000
 
-// analyze is ANALYZE: each shard gives a sample of its rows, and what they say together is
-// written on all shards, in a transaction for each table.
+// analyze runs ANALYZE. For each table it combines row samples from the shards into statistics, and writes
+// these to all shards in a separate transaction.
 func (t *Tx) analyze(ctx context.Context, x *sql.Analyze) error {
 	cat, info := t.Catalog(), t.o.Info
 	list, err := ddl.Analyzed(cat, x, info.User(), info.SearchPath(), info.Notice)
@@ -30,7 +30,7 @@ func (t *Tx) analyze(ctx context.Context, x *sql.Analyze) error {
 	auto := strings.EqualFold(name, session.AutoAnalyzeName)
 	for _, rel := range list {
 		if _, committed := t.r.Catalog().ByOID(rel.OID); !committed {
-			continue // the table may never be: it is analysed by itself when it is
+			continue // its creation may be rolled back; auto-analyze handles it after the commit
 		}
 		if err := t.analyzeTable(ctx, x, rel, auto); err != nil {
 			return err
@@ -39,7 +39,8 @@ func (t *Tx) analyze(ctx context.Context, x *sql.Analyze) error {
 	return t.r.reload(ctx, 0)
 }
 
-// analyzeTable does it for one table; auto says that no client has asked.
+// analyzeTable samples one table and stores its statistics. auto marks an ANALYZE that no client has
+// requested.
 func (t *Tx) analyzeTable(ctx context.Context, x *sql.Analyze, rel *catalog.Relation, auto bool) error {
 	samples, err := t.Catalog().SampleLeaves(rel, sampleRows, func(leaf *catalog.Relation, want int) ([]*catalog.Sample, error) {
 		return t.samples(ctx, leaf, want)
@@ -50,8 +51,7 @@ func (t *Tx) analyzeTable(ctx context.Context, x *sql.Analyze, rel *catalog.Rela
 	return t.r.setStatistics(ctx, ddl.StatisticsOf(t.Catalog(), x, rel, samples, auto))
 }
 
-// samples asks all shards that have rows of a table, at the same time; what the transaction
-// has written counts.
+// samples draws about want rows of a table from its shards in parallel. It sees the transaction's own writes.
 func (t *Tx) samples(ctx context.Context, rel *catalog.Relation, want int) (out []*catalog.Sample, err error) {
 	m, err := t.r.clusterMap()
 	if err != nil {
@@ -61,7 +61,7 @@ func (t *Tx) samples(ctx context.Context, rel *catalog.Relation, want int) (out 
 	if rel.Placement.Strategy == catalog.Reference {
 		ids = ids[:1]
 	}
-	w := (&statement{t: t, r: t.r, m: m, settings: t.settings()}).newWork()
+	w := (&statement{t: t, r: t.r, m: m, settings: t.settings()}).newBatch()
 	w.reads = true
 	for _, id := range ids {
 		w.add(id, remote.Statement{SQL: shardproto.SampleTable, Result: remote.Binary, Params: []remote.Param{
@@ -75,20 +75,21 @@ func (t *Tx) samples(ctx context.Context, rel *catalog.Relation, want int) (out 
 	return out, w.run(ctx, false)
 }
 
-// setStatistics writes the statistics of a table on all shards.
+// setStatistics writes a table's statistics to all shards in one internal transaction, retrying transient
+// errors.
 func (r *Router) setStatistics(ctx context.Context, s *catalog.Statistics) error {
 	value, err := json.Marshal(s)
 	if err != nil {
 		return err
 	}
-	return r.until(ctx, func() error {
+	return r.retryTransient(ctx, func() error {
 		m, err := r.clusterMap()
 		if err != nil {
 			return err
 		}
 		tx := r.internal(0)
-		w := (&statement{t: tx, r: r, m: m, settings: tx.settings()}).newWork()
-		w.copies = true // the deadlock detector does not watch this transaction
+		w := (&statement{t: tx, r: r, m: m, settings: tx.settings()}).newBatch()
+		w.copies = true // lock the first shard first, since the deadlock detector does not watch this transaction
 		for _, id := range serving(m) {
 			w.add(id, remote.Statement{
 				SQL:    shardproto.SetStatistics,
@@ -102,9 +103,9 @@ func (r *Router) setStatistics(ctx context.Context, s *catalog.Statistics) error
 	})
 }
 
-// noteInStatistics writes the newest statistics of a table, if it has any, as note changes them, unless
-// that says false.
-func (r *Router) noteInStatistics(ctx context.Context, table types.OID, note func(*catalog.Statistics) bool) error {
+// updateStatistics applies note to a copy of a table's newest statistics, and stores the result on all
+// shards. It stores nothing if the table has no statistics or note returns false.
+func (r *Router) updateStatistics(ctx context.Context, table types.OID, note func(*catalog.Statistics) bool) error {
 	if err := r.RenewStatistics(ctx); err != nil {
 		return err
 	}
@@ -125,7 +126,7 @@ func (r *Router) noteInStatistics(ctx context.Context, table types.OID, note fun
 // RenewStatistics loads statistics that another router has made.
 func (r *Router) RenewStatistics(ctx context.Context) error { return r.reload(ctx, 0) }
 
-// Spread tells whether several shards share the rows of tables.
+// Spread reports whether the cluster has more than one serving shard.
 func (r *Router) Spread() bool {
 	m, err := r.clusterMap()
 	return err == nil && len(serving(m)) > 1

@@ -21,14 +21,14 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// catalogs holds the newest catalog and what is made from it.
+// catalogs caches the newest catalog and the objects compiled from it.
 type catalogs struct {
 	current   atomic.Pointer[catalogView]
-	relations []*catalog.Relation // virtual ones
-	lost      atomic.Uint64       // a version that a failover has taken back: an older one may follow it
-	behind    atomic.Bool         // a shard has reported a newer catalog since the last look for one
+	relations []*catalog.Relation // the virtual relations
+	lost      atomic.Uint64       // a version that a failover has lost, so an older one may replace it
+	outdated  atomic.Bool         // a shard has reported a newer catalog since the last refresh
 
-	loading chan struct{} // has room for the one that reloads
+	loading chan struct{} // a semaphore of one, held during a reload
 	reader  catalogReader
 	placers sync.Map // *catalog.Relation → *placement.Placer
 	inserts sync.Map // *catalog.Relation → *oneRowSQL
@@ -36,7 +36,7 @@ type catalogs struct {
 	partitioners sync.Map // partitionerKey → *vectorpart.Partitioner
 }
 
-// catalogView is a catalog with pg_catalog over it.
+// catalogView is a catalog with the cached pg_catalog views of its databases.
 type catalogView struct {
 	cat   *catalog.Catalog
 	views sync.Map // *catalog.Catalog of a database → *pgcatalog.View
@@ -50,12 +50,12 @@ func (c *catalogs) init(r *Router) {
 // Catalog is the newest catalog that the router has loaded.
 func (r *Router) Catalog() *catalog.Catalog { return r.catalogs.current.Load().cat }
 
-// Lookup answers the catalog questions of functions for a session.
+// Lookup returns the catalog interface that built-in functions use in a session, including its sequences.
 func (r *Router) Lookup(cat *catalog.Catalog, info *session.Info) builtin.Catalog {
 	return r.viewOf(cat).Lookup(info, &sequences{r: r, cat: cat, s: r.session(info)})
 }
 
-// viewOf gives pg_catalog over a catalog; that of a transaction's own catalog is not kept.
+// viewOf returns the pg_catalog view of a catalog. Only views of the router's current catalog are cached.
 func (r *Router) viewOf(cat *catalog.Catalog) *pgcatalog.View {
 	v := r.catalogs.current.Load()
 	if v.cat.In(cat.Database().OID) != cat {
@@ -68,7 +68,8 @@ func (r *Router) viewOf(cat *catalog.Catalog) *pgcatalog.View {
 	return view.(*pgcatalog.View)
 }
 
-// LastValue is what pg_sequences shows of a sequence, as its shard knows it.
+// LastValue returns a sequence's last_value for pg_sequences. It returns false if the sequence is unused or
+// its shard does not answer.
 func (r *Router) LastValue(seq types.OID) (int64, bool) {
 	rel, ok := r.Catalog().ByOID(seq)
 	if !ok || rel.Sequence == nil {
@@ -80,12 +81,15 @@ func (r *Router) LastValue(seq types.OID) (int64, bool) {
 	return value, called && err == nil
 }
 
-// Renew loads the catalog if a shard has a newer one or has lost this one, and tells whether it had.
-func (r *Router) Renew(ctx context.Context, _ *session.Info) (bool, error) { return r.renew(ctx) }
+// Renew reloads the catalog if the lowest shard has a newer one, or a failover has lost the cached one. It
+// reports whether the catalog has changed.
+func (r *Router) Renew(ctx context.Context, _ *session.Info) (bool, error) {
+	return r.refreshCatalog(ctx)
+}
 
-func (r *Router) renew(ctx context.Context) (bool, error) {
+func (r *Router) refreshCatalog(ctx context.Context) (bool, error) {
 	before := r.Catalog().Version()
-	defer r.catalogs.behind.CompareAndSwap(r.catalogs.behind.Load(), false)
+	defer r.catalogs.outdated.CompareAndSwap(r.catalogs.outdated.Load(), false)
 	newest, err := r.newestVersion(ctx)
 	switch {
 	case err != nil:
@@ -98,7 +102,7 @@ func (r *Router) renew(ctx context.Context) (bool, error) {
 	return err == nil && r.Catalog().Version() != before, err
 }
 
-// lowest is the shard where every change of the catalog begins.
+// lowest returns the lowest-numbered serving shard, where every catalog change begins.
 func (r *Router) lowest() (cluster.ShardID, error) {
 	m, err := r.clusterMap()
 	if err != nil {
@@ -128,7 +132,7 @@ func (r *Router) newestVersion(ctx context.Context) (uint64, error) {
 		query, column = shardproto.PrimaryCatalogVersion, 1
 	}
 	err = shards.Do(ctx, id, from, func(c *remote.Conn) error {
-		rows, err := askOn(ctx, c, remote.Statement{SQL: query})
+		rows, err := queryOn(ctx, c, remote.Statement{SQL: query})
 		if err == nil && len(rows) > 0 {
 			text = string(rows[len(rows)-1][column])
 		}
@@ -141,7 +145,8 @@ func (r *Router) newestVersion(ctx context.Context) (uint64, error) {
 	return uint64(ts), err
 }
 
-// reload loads the catalog from a shard until its version is at least this one.
+// reload loads the catalog from the shards, and retries for up to Limits.Hold until its version reaches
+// atLeast. With 0 it always loads, and accepts any version.
 func (r *Router) reload(ctx context.Context, atLeast uint64) error {
 	c := &r.catalogs
 	select {
@@ -164,7 +169,7 @@ func (r *Router) reload(ctx context.Context, atLeast uint64) error {
 			err = types.Errorf("57P03", "no shard has catalog version %d yet", atLeast)
 		}
 		pause := backoff.Next()
-		if !passing(err) || remote.Held(err) || time.Until(limit) < pause {
+		if !isTransient(err) || remote.Held(err) || time.Until(limit) < pause {
 			return err
 		}
 		if err := sleep(ctx, pause); err != nil {
@@ -173,22 +178,25 @@ func (r *Router) reload(ctx context.Context, atLeast uint64) error {
 	}
 }
 
-// noteLost looks whether the current catalog is among what failovers have taken from a shard (T16).
+// noteLost marks the cached catalog as lost if its version is among the commits that a shard's failovers have
+// lost (T16).
 func (c *catalogs) noteLost(lost session.Lost) {
 	if v := c.current.Load(); v != nil && lost.Check(v.cat.Version()) != nil {
 		c.lost.Store(v.cat.Version())
 	}
 }
 
-// stays tells whether the current catalog is not to give way to one of a version.
-func (c *catalogs) stays(current, version uint64) bool {
+// keepsCurrent reports whether the cached catalog, of version current, stays when one of the given version is
+// loaded: that one is equal, or older while the cached one is not lost.
+func (c *catalogs) keepsCurrent(current, version uint64) bool {
 	return version == current || version < current && c.lost.Load() != current
 }
 
-// adopt makes a catalog the newest.
+// adopt installs a loaded catalog as the router's current one, unless keepsCurrent holds. From one of equal
+// version it takes only newer statistics.
 func (r *Router) adopt(cat *catalog.Catalog) {
 	cat = cat.WithVirtual(r.catalogs.relations)
-	if v := r.catalogs.current.Load(); v != nil && r.catalogs.stays(v.cat.Version(), cat.Version()) {
+	if v := r.catalogs.current.Load(); v != nil && r.catalogs.keepsCurrent(v.cat.Version(), cat.Version()) {
 		if v.cat.Version() == cat.Version() && cat.LastAnalyze() > v.cat.LastAnalyze() {
 			newer := v.cat.WithStatisticsOf(cat)
 			r.catalogs.current.Store(&catalogView{cat: newer})
@@ -199,7 +207,7 @@ func (r *Router) adopt(cat *catalog.Catalog) {
 	r.catalogs.placers.Clear()
 	r.catalogs.inserts.Clear()
 	r.catalogs.current.Store(&catalogView{cat: cat})
-	r.hear(hlc.Timestamp(cat.Version())) // what is planned with it must not be read before it
+	r.observe(hlc.Timestamp(cat.Version())) // plans made with it must not read at an earlier timestamp
 }
 
 // load reads the catalog from any shard that answers.
@@ -222,9 +230,9 @@ func (r *Router) load(ctx context.Context) (*catalog.Catalog, error) {
 	return nil, err
 }
 
-// newest returns the catalog that a pending repair will give to all shards. Writes that were planned with
-// an older one could go to storage that the repair drops. A shard that does not answer may have the
-// router's current catalog.
+// newest loads the catalog of every shard and returns the newest, which a pending repair will give to all of
+// them. Writes that were planned with an older one could go to storage that the repair drops. A shard that
+// does not answer is assumed to have the router's current catalog.
 func (c *catalogs) newest(cat *catalog.Catalog, shards []cluster.ShardID, load func(cluster.ShardID) (*catalog.Catalog, error)) *catalog.Catalog {
 	for _, id := range shards {
 		other, err := load(id)
@@ -238,7 +246,8 @@ func (c *catalogs) newest(cat *catalog.Catalog, shards []cluster.ShardID, load f
 	return cat
 }
 
-// source is where the catalog is read: at the primary, which a proxy can do without.
+// source returns the connection pool and the kind of node from which to read the catalog: the primary or, in
+// a proxy, any node.
 func (r *Router) source() (*remote.Shards, remote.ReadFrom) {
 	if r.o.Reads != nil {
 		return r.o.Reads, remote.Anybody
@@ -263,7 +272,7 @@ func (r *Router) loadFrom(ctx context.Context, id cluster.ShardID) (cat *catalog
 	return cat, err
 }
 
-// catalogAt gives the catalog that a snapshot sees, once the newest has been loaded.
+// catalogAt returns the catalog as of a snapshot. The caller must have loaded the newest catalog first.
 func (r *Router) catalogAt(ctx context.Context, at hlc.Timestamp) (*catalog.Catalog, error) {
 	if cat := r.Catalog(); hlc.Timestamp(cat.Version()) <= at {
 		return cat, nil
@@ -272,7 +281,7 @@ func (r *Router) catalogAt(ctx context.Context, at hlc.Timestamp) (*catalog.Cata
 	if err != nil {
 		return nil, err
 	}
-	text, err := r.ask(ctx, endpoint{shard: id, anyNode: true}, shardproto.CatalogAt(at))
+	text, err := r.queryValue(ctx, endpoint{shard: id, anyNode: true}, shardproto.CatalogAt(at))
 	if err != nil {
 		return nil, err
 	}
@@ -294,10 +303,10 @@ func parseCatalog(text string) (*catalog.Catalog, error) {
 
 var errChanged = errors.New("the catalog changed while it was read")
 
-// readCatalog reads version, rows and version again. The rows come as pairs of key and
-// value, the versions alone.
+// readCatalog reads all rows of a node's catalog, and its version before and after them. It returns
+// errChanged if the two versions differ.
 func readCatalog(ctx context.Context, c *remote.Conn) (version uint64, rows []catalog.Change, err error) {
-	found, err := askOn(ctx, c,
+	found, err := queryOn(ctx, c,
 		remote.Statement{SQL: shardproto.CatalogVersion},
 		remote.Statement{SQL: "SELECT key, value FROM helios.catalog_rows", Result: remote.Binary},
 		remote.Statement{SQL: shardproto.CatalogVersion},
@@ -323,7 +332,7 @@ func readCatalog(ctx context.Context, c *remote.Conn) (version uint64, rows []ca
 	return uint64(versions[0]), rows, nil
 }
 
-// placer gives the compiled placement of a relation.
+// placer returns the cached Placer of a relation, which maps its rows and keys to units.
 func (r *Router) placer(m *cluster.Map, rel *catalog.Relation) (*placement.Placer, error) {
 	if p, ok := r.catalogs.placers.Load(rel); ok {
 		return p.(*placement.Placer), nil

@@ -13,8 +13,8 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// catalogReader reads the catalog from nodes. It keeps what it last read from each of a few, so
-// that it has to fetch only the rows that changed since. It is for the holder of catalogs.loading.
+// catalogReader reads the catalog from nodes incrementally. It remembers the last catalog of each of a few
+// nodes, and fetches only the rows that have changed since. The caller must hold catalogs.loading.
 type catalogReader struct {
 	known []knownCatalog // the most recent last
 }
@@ -53,7 +53,8 @@ func (r *catalogReader) read(ctx context.Context, c *remote.Conn) (cat *catalog.
 	return cat, nil
 }
 
-// changes asks a node what changed since the known revisions.
+// changes asks a node for the catalog rows that have changed since one of the known revisions. A node too old
+// to support that yields an empty delta.
 func (r *catalogReader) changes(ctx context.Context, c *remote.Conn) (delta catalog.Delta, err error) {
 	revisions := make([]catalog.Revision, len(r.known))
 	for i, k := range r.known {
@@ -63,7 +64,7 @@ func (r *catalogReader) changes(ctx context.Context, c *remote.Conn) (delta cata
 	if err != nil {
 		return delta, err
 	}
-	rows, err := askOn(ctx, c, remote.Statement{SQL: shardproto.CatalogChanges, Params: []remote.Param{textParam(string(list))}})
+	rows, err := queryOn(ctx, c, remote.Statement{SQL: shardproto.CatalogChanges, Params: []remote.Param{textParam(string(list))}})
 	if types.CodeOf(err) == "42883" { // a node of release b9ead5c
 		return delta, nil
 	}
@@ -74,7 +75,7 @@ func (r *catalogReader) changes(ctx context.Context, c *remote.Conn) (delta cata
 	return delta, err
 }
 
-// readWhole reads all rows of a node's catalog.
+// readWhole loads a node's complete catalog, and retries if it changes during the read.
 func readWhole(ctx context.Context, c *remote.Conn) (*catalog.Catalog, error) {
 	for range 10 {
 		version, rows, err := readCatalog(ctx, c)

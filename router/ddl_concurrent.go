@@ -17,7 +17,7 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// definer applies a statement on the router, beside the definitions of other open transactions
+// definer applies a DDL statement to the router's catalog while other open transactions may run DDL too
 // (T22). It implements ddllock.Transaction.
 type definer struct {
 	*definition
@@ -43,7 +43,9 @@ func (d definer) Apply(cat *catalog.Catalog) (ddl.Change, error) {
 	return change, err
 }
 
-// Lock waits as long as the session permits: these locks keep no reader or writer of rows waiting.
+// Lock locks a statement's footprint in the catalog on the lowest shard, and returns the first OID reserved
+// for it. It waits for the session's whole lock_timeout, because these locks block no reader or writer of
+// rows.
 func (d definer) Lock(ctx context.Context, f catalog.Footprint) (types.OID, error) {
 	request, err := json.Marshal(f)
 	if err != nil {
@@ -54,7 +56,7 @@ func (d definer) Lock(ctx context.Context, f catalog.Footprint) (types.OID, erro
 		return 0, err
 	}
 	var got shardproto.Reservation
-	w := d.s.newWork()
+	w := d.s.newBatch()
 	w.add(id, lockTimeout(d.t.o.Info.LockTimeout()), nil, nil)
 	w.add(id, remote.Statement{SQL: shardproto.LockDefinition, Params: []remote.Param{textParam(string(request))}}, nil, func(a answer) (err error) {
 		got, err = shardproto.ParseReservation(string(a.rows[0][0]))
@@ -71,7 +73,7 @@ func (d definer) Newest(ctx context.Context) (cat *catalog.Catalog, err error) {
 	case d.locked > known:
 		err = r.reload(ctx, d.locked)
 	case d.locked < known: // nothing is locked yet, or a failover may have lost the router's version
-		_, err = r.renew(ctx)
+		_, err = r.refreshCatalog(ctx)
 	}
 	if err != nil {
 		return nil, err
@@ -83,7 +85,8 @@ func (d definer) Newest(ctx context.Context) (cat *catalog.Catalog, err error) {
 	return d.t.Catalog(), nil
 }
 
-// Rebase moves the transaction's draft onto the router's catalog.
+// Rebase reapplies the transaction's uncommitted DDL on top of the router's newest catalog. It fails with
+// 40001 if they conflict.
 func (t *Tx) Rebase() error {
 	base := t.r.Catalog()
 	if !t.concurrent || t.draft == nil || t.draft.Version() == base.Version() {
@@ -97,7 +100,8 @@ func (t *Tx) Rebase() error {
 	return nil
 }
 
-// base returns the version of the catalog on which the statement's draft builds; 0 without one.
+// base returns the version of the committed catalog on which the transaction's concurrent DDL builds, or 0 if
+// it has none.
 func (s *statement) base() uint64 {
 	switch t := s.t; {
 	case s.defining != nil:
@@ -110,9 +114,9 @@ func (s *statement) base() uint64 {
 	return s.t.draft.Version()
 }
 
-// seal completes the transaction's definitions on the lowest shard, which orders them among those
-// of others, and then alike on the other shards.
-func (t *Tx) seal(ctx context.Context) error {
+// finalizeDDL completes the transaction's concurrent DDL before the commit. The lowest shard orders it among
+// the DDL of other transactions, and the other shards then follow that decision.
+func (t *Tx) finalizeDDL(ctx context.Context) error {
 	m, err := t.r.clusterMap()
 	if err != nil {
 		return err
@@ -122,7 +126,7 @@ func (t *Tx) seal(ctx context.Context) error {
 	defer done()
 	ids, sealing := slices.Sorted(slices.Values(t.order)), "{}"
 	for _, part := range [][]cluster.ShardID{ids[:1], ids[1:]} {
-		w := s.newWork()
+		w := s.newBatch()
 		for _, id := range part {
 			w.add(id, remote.Statement{SQL: shardproto.SealDefinitions, Params: []remote.Param{textParam(sealing)}}, nil, func(a answer) error {
 				sealing = string(a.rows[0][0])
@@ -133,7 +137,7 @@ func (t *Tx) seal(ctx context.Context) error {
 			if types.CodeOf(err) == "57P03" {
 				err = serialization(err, "a shard has lost its primary")
 			}
-			return deadlocked(ctx, public(err))
+			return deadlocked(ctx, clientError(err))
 		}
 	}
 	return nil

@@ -14,9 +14,9 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// exchanges reports whether the shards can pass a table's rows to their new places as they are stored.
-// That takes a new primary key for a hash-placed table, no change of any value, and old rows that stay
-// readable because their storage is retired.
+// exchanges reports whether the shards can redistribute a table's rows in their stored form, without the
+// router decoding them. That requires a new primary key for a hash-placed table, no change of any value, and
+// old rows that stay readable because their storage is retired.
 func (d *definition) exchanges(f ddl.Fill, after *catalog.Catalog) bool {
 	old, existed := d.before.ByOID(f.Table)
 	rel, exists := after.ByOID(f.Table)
@@ -31,16 +31,17 @@ func (d *definition) exchanges(f ddl.Fill, after *catalog.Catalog) bool {
 		!slices.ContainsFunc(rel.Indexes, func(x *catalog.Index) bool { return !x.Backfilled() || x.MaxSim() || x.Deferrable })
 }
 
-// exchange carries the rows of a table between the shards, and then fills its global unique indexes. In
-// each round every shard gets what the others returned in the round before, so the router holds little.
+// exchange redistributes the stored rows of a table among the shards, and then backfills its global unique
+// indexes. In each round every shard gets what the others returned in the round before, so the router holds
+// little.
 func (d *definition) exchange(ctx context.Context, table types.OID) error {
 	old, _ := d.before.ByOID(table)
 	rel, _ := d.t.draft.ByOID(table)
-	reading, w := serving(d.s.m), d.s.newWork()
+	reading, w := serving(d.s.m), d.s.newBatch()
 	for _, id := range reading {
 		w.add(id, remote.Statement{SQL: shardproto.BeginExchange, Params: []remote.Param{oidParam(table), oidParam(types.OID(old.StorageID()))}}, nil, nil)
 	}
-	for bound := (rowsByShard{}); len(reading) > 0; w = d.s.newWork() {
+	for bound := (rowsByShard{}); len(reading) > 0; w = d.s.newBatch() {
 		var still []cluster.ShardID
 		next := rowsByShard{}
 		for _, id := range serving(d.s.m) {
@@ -68,7 +69,7 @@ func (d *definition) exchange(ctx context.Context, table types.OID) error {
 		return notUnique(err, rel.Declared(rel.PrimaryKey))
 	}
 	for _, x := range rel.AllIndexes() {
-		if err := d.fillKeys(ctx, table, x.OID); err != nil {
+		if err := d.backfillGlobalIndex(ctx, table, x.OID); err != nil {
 			return err
 		}
 	}

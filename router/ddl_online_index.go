@@ -15,8 +15,8 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// FillIndex fills an index on all shards while others write (shard/online.go), and puts it
-// into use. The shards work at the same time.
+// FillIndex backfills an index on all shards in parallel while clients write, then its global index if it has
+// one, and marks it as valid. info may be nil.
 func (r *Router) FillIndex(ctx context.Context, info *session.Info, index types.OID) error {
 	m, err := r.clusterMap()
 	if err != nil {
@@ -30,7 +30,7 @@ func (r *Router) FillIndex(ctx context.Context, info *session.Info, index types.
 	defer stop()
 	var all sync.WaitGroup
 	var once sync.Once
-	var first error // what the others are stopped for says less
+	var first error // the other shards' errors only follow from it
 	for _, id := range serving(m) {
 		all.Go(func() {
 			if err := r.fillShard(filling, &s.names, id, index); err != nil {
@@ -41,23 +41,23 @@ func (r *Router) FillIndex(ctx context.Context, info *session.Info, index types.
 	}
 	all.Wait()
 	if first != nil {
-		return public(first)
+		return clientError(first)
 	}
 	if err := buildGlobalIndex(ctx, &Placements{r: r}, info, index); err != nil {
-		return public(err)
+		return clientError(err)
 	}
-	return public(r.until(ctx, func() error { return r.useIndex(ctx, s, index) }))
+	return clientError(r.retryTransient(ctx, func() error { return r.useIndex(ctx, s, index) }))
 }
 
-// fillShard has one shard write the index's entries, part by part.
+// fillShard backfills an index on one shard, one batch for each request.
 func (r *Router) fillShard(ctx context.Context, names *lockNames, id cluster.ShardID, index types.OID) error {
 	var from []byte
 	for {
 		var next []byte
-		err := r.until(ctx, func() error {
+		err := r.retryTransient(ctx, func() error {
 			return r.o.Shards.Do(ctx, id, remote.Primary, func(c *remote.Conn) error {
-				defer names.serves(backend(id, c.PID()))()
-				rows, err := askOn(ctx, c, remote.Statement{SQL: shardproto.FillIndex, Result: remote.Binary, Params: []remote.Param{
+				defer names.addBackend(backend(id, c.PID()))()
+				rows, err := queryOn(ctx, c, remote.Statement{SQL: shardproto.FillIndex, Result: remote.Binary, Params: []remote.Param{
 					param(types.T(types.OIDOID), types.Int(int64(index))), param(types.T(types.ByteaOID), types.Bytes(append([]byte{}, from...))),
 				}})
 				if err == nil {
@@ -71,7 +71,7 @@ func (r *Router) fillShard(ctx context.Context, names *lockNames, id cluster.Sha
 			return err
 		case len(next) == 0:
 			return nil
-		case bytes.Equal(next, from): // somebody has the row
+		case bytes.Equal(next, from): // another transaction has locked the next row
 			if err := sleep(ctx, 5*time.Millisecond); err != nil {
 				return err
 			}
@@ -87,35 +87,36 @@ func (r *Router) useIndex(ctx context.Context, s *sessionState, index types.OID)
 	return tx.redefine(ctx, "helios.use_index("+strconv.Itoa(int(index))+")")
 }
 
-// redefine has all shards change their catalogs by a function, and ends the transaction.
+// redefine calls a catalog-changing SQL function on all shards under the catalog lock, and then commits, or
+// rolls back after an error.
 func (t *Tx) redefine(ctx context.Context, call string) error {
 	err := t.onAll(ctx, shardproto.LockCatalog, true)
 	if err == nil {
 		err = t.onAll(ctx, "SELECT "+call, false)
 	}
 	if err != nil {
-		return errors.Join(passingIfMoved(err), t.Rollback(ctx))
+		return errors.Join(transientIfMoved(err), t.Rollback(ctx))
 	}
 	t.ddl, t.idempotent = true, true
-	return passingIfMoved(t.Commit(ctx))
+	return transientIfMoved(t.Commit(ctx))
 }
 
-// SpreadKeys readies a cluster of one shard for a second one: unique keys that do not say where a row
-// lies get their key tables, which are filled while others write. What was begun before, and cut
-// short, is finished.
+// SpreadKeys prepares a cluster of one shard for a second one. It creates a global unique index for each
+// unique key that does not determine its row's unit, and backfills these while clients write. It also
+// finishes an interrupted earlier call.
 func (r *Router) SpreadKeys(ctx context.Context) error {
-	if _, err := r.renew(ctx); err != nil {
-		return public(err)
+	if _, err := r.refreshCatalog(ctx); err != nil {
+		return clientError(err)
 	}
 	if r.Catalog().OneShard() {
-		err := r.until(ctx, func() error { return r.internal(0).redefine(ctx, "helios.spread_keys()") })
+		err := r.retryTransient(ctx, func() error { return r.internal(0).redefine(ctx, "helios.spread_keys()") })
 		if err == nil {
-			_, err = r.renew(ctx)
+			_, err = r.refreshCatalog(ctx)
 		}
 		if err != nil {
-			return public(err)
+			return clientError(err)
 		}
-		if r.Catalog().OneShard() { // it does not say yet what is to be filled
+		if r.Catalog().OneShard() { // this catalog does not list the indexes to backfill yet
 			return types.Errorf("57P03", "the new catalog has not arrived yet")
 		}
 	}

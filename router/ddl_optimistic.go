@@ -15,25 +15,27 @@ import (
 	"github.com/heliosdb/helios/sql/ddl"
 )
 
-// hastyDefinition sends the steps of T22 to all shards in one flight. It assumes what they would answer if no
-// other definition were under way: that the router's catalog is the newest, and that its next numbers are free.
+// optimisticDefinition sends all steps of a DDL statement (T22) to all shards in one round trip. It assumes
+// what they would answer if no other DDL were running: that the router's catalog is the newest, and that its
+// next OIDs are free.
 //
-// Every shard first locks the numbers and checks that assumption, because a definition resets what is stored
-// under them even if it is rolled back. After any failure the transaction is rolled back, and the statement
-// takes the steps in turn.
-type hastyDefinition struct {
+// Every shard first locks the OIDs and checks that assumption, because DDL resets what is stored under them
+// even if it is rolled back. After any failure the transaction is rolled back, and the statement runs its
+// steps in order.
+type optimisticDefinition struct {
 	d         *definition
 	footprint catalog.Footprint
 }
 
-// errNotAtOnce says that a hastyDefinition has failed.
-var errNotAtOnce = errors.New("the definition must take its steps in turn")
+// errNeedsOrderedDDL means that an optimisticDefinition has failed, and the statement must run its steps in
+// order.
+var errNeedsOrderedDDL = errors.New("the definition must take its steps in turn")
 
-// hastyDefinitionWait bounds its wait for each lock.
-const hastyDefinitionWait = 10 * time.Millisecond
+// optimisticDefinitionWait bounds each lock wait of an optimisticDefinition.
+const optimisticDefinitionWait = 10 * time.Millisecond
 
-// Defer makes the definition hasty if it begins its transaction, and a failure would waste little work and
-// leave no trace.
+// Defer reports whether locking the footprint can be left to an optimisticDefinition, and sets one up if so.
+// The statement must begin its transaction, and a failure must waste little work and leave no trace.
 func (d definer) Defer(before *catalog.Catalog, change ddl.Change, f catalog.Footprint) bool {
 	if d.s.attempt.ordered() || len(d.t.order) > 0 || d.t.draft != nil || f.All || !d.t.r.o.reached(protocol.Groups) {
 		return false
@@ -44,27 +46,28 @@ func (d definer) Defer(before *catalog.Catalog, change ddl.Change, f catalog.Foo
 			return false
 		}
 	}
-	for _, rel := range change.Edit.Relations() { // units are given out before the flight
+	for _, rel := range change.Edit.Relations() { // units are assigned before the round trip
 		own := slices.Contains([]catalog.Strategy{catalog.Range, catalog.Geo, catalog.Vector}, rel.Placement.Strategy)
 		if own || change.Edit.Catalog().BranchOf(rel) != nil {
 			return false
 		}
 	}
-	d.hasty = &hastyDefinition{d.definition, f}
+	d.optimistic = &optimisticDefinition{d.definition, f}
 	return true
 }
 
-// send runs the flight. after is the transaction's draft with the definition.
-func (h *hastyDefinition) send(ctx context.Context, after *catalog.Catalog) error {
-	d, seals := h.d, h.seals(after)
+// send runs the statement on all shards in one round trip, or returns errNeedsOrderedDDL. after is the
+// transaction's draft catalog with the statement applied.
+func (h *optimisticDefinition) send(ctx context.Context, after *catalog.Catalog) error {
+	d, seals := h.d, h.canFinalize(after)
 	wait := d.wait
 	d.s.attempt.setOptimistic(true)
-	d.wait = hastyDefinitionWait
+	d.wait = optimisticDefinitionWait
 	defer func() {
 		d.s.attempt.setOptimistic(false)
 		d.wait = wait
 	}()
-	w, statements := d.s.newWork(), d.statements(ctx, d.text)
+	w, statements := d.s.newBatch(), d.statements(ctx, d.text)
 	for i, id := range serving(d.s.m) {
 		lock, err := h.lock(i == 0)
 		if err != nil {
@@ -74,7 +77,7 @@ func (h *hastyDefinition) send(ctx context.Context, after *catalog.Catalog) erro
 			w.add(id, st, nil, nil)
 		}
 		if seals {
-			h.addSeal(w, id, i == 0)
+			h.addFinalize(w, id, i == 0)
 		}
 	}
 	if err := w.run(ctx, false); err != nil {
@@ -82,14 +85,15 @@ func (h *hastyDefinition) send(ctx context.Context, after *catalog.Catalog) erro
 			return err
 		}
 		d.t.r.stats.yields.Add(1)
-		return errNotAtOnce
+		return errNeedsOrderedDDL
 	}
 	d.t.concurrent = !seals
 	return nil
 }
 
-// lock returns the request that takes a shard's locks, and fails unless the assumption holds there.
-func (h *hastyDefinition) lock(lowest bool) (remote.Statement, error) {
+// lock returns the request that takes the statement's locks on a shard. That request fails unless the shard
+// has the assumed catalog version and the OIDs are free.
+func (h *optimisticDefinition) lock(lowest bool) (remote.Statement, error) {
 	f, want := h.footprint, shardproto.Reservation{Version: h.d.before.Version()}
 	if !lowest {
 		f.Locks = nil
@@ -101,9 +105,9 @@ func (h *hastyDefinition) lock(lowest bool) (remote.Statement, error) {
 	return remote.Statement{SQL: shardproto.LockDefinitionAs, Params: []remote.Param{textParam(string(request)), textParam(want.String())}}, err
 }
 
-// seals reports whether the flight can carry the seal: the definition is all of its transaction, and no number
-// of another transaction needs the lowest shard's decision.
-func (h *hastyDefinition) seals(after *catalog.Catalog) bool {
+// canFinalize reports whether the same round trip can also do the work of Tx.finalizeDDL: the statement is
+// the whole transaction, and no OID of another transaction needs the lowest shard's decision.
+func (h *optimisticDefinition) canFinalize(after *catalog.Catalog) bool {
 	for range after.Passed(h.d.before) {
 		return false
 	}
@@ -112,8 +116,9 @@ func (h *hastyDefinition) seals(after *catalog.Catalog) bool {
 		!slices.ContainsFunc(c.Fills, func(f ddl.Fill) bool { return f.Kind == ddl.FillKeys || f.TakesOut() })
 }
 
-// addSeal seals on the assumed base. The lowest shard still decides, and must agree.
-func (h *hastyDefinition) addSeal(w *work, id cluster.ShardID, lowest bool) {
+// addFinalize adds the requests that finalize the DDL on a shard, on top of the assumed catalog version. The
+// lowest shard still chooses the version itself, and the attempt fails if it disagrees.
+func (h *optimisticDefinition) addFinalize(w *writeBatch, id cluster.ShardID, lowest bool) {
 	want := shardproto.SealOn(h.d.before.Version())
 	request := want
 	if lowest {
@@ -122,7 +127,7 @@ func (h *hastyDefinition) addSeal(w *work, id cluster.ShardID, lowest bool) {
 	w.add(id, lockTimeout(h.d.wait), nil, nil)
 	w.add(id, remote.Statement{SQL: shardproto.SealDefinitions, Params: []remote.Param{textParam(request)}}, nil, func(a answer) error {
 		if string(a.rows[0][0]) != want {
-			return errNotAtOnce
+			return errNeedsOrderedDDL
 		}
 		return nil
 	})

@@ -22,9 +22,9 @@ func TestDefinitionCosts(t *testing.T) {
 	}
 }
 
-// TestHastyDefinitionChecksItsNumbers lets a router define with an outdated catalog. Its first attempt draws
+// TestOptimisticDefinitionChecksItsNumbers lets a router define with an outdated catalog. Its first attempt draws
 // the number of a sequence that is in use, and must not restart that on any shard.
-func TestHastyDefinitionChecksItsNumbers(t *testing.T) {
+func TestOptimisticDefinitionChecksItsNumbers(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 3)
 	a, b := w.connect(w.newRouter(1)), w.connect(w.newRouter(2))

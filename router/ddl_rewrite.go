@@ -16,18 +16,17 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// Definitions that put rows elsewhere, or give them keys in a key table, read all rows of the
-// table first and write then, piece by piece. In between the rows are in memory as far as
-// work_mem goes, then in a file.
+// DDL that relocates rows, or backfills a global index, first reads all rows of the table and then writes
+// them piece by piece. In between the rows are spooled: in memory up to work_mem, and then in a file.
 
-// Bounds of a piece.
+// These bound the rows and bytes that such DDL writes at a time.
 var (
 	pieceRows  = threshold.Of("router.pieceRows", 4096, 8, 128)
 	pieceBytes = threshold.Of[int64]("router.pieceBytes", 4<<20, 4<<10, 64<<10)
 )
 
-// takeOut moves the rows of tables whose placement the statement changes to moved, unless the shards
-// exchange them.
+// takeOut locks the tables whose rows the statement relocates, and spools their rows into moved, unless the
+// shards can exchange them directly.
 func (d *definition) takeOut(ctx context.Context, after *catalog.Catalog, moved map[types.OID]*exec.Spool) error {
 	for _, f := range d.change.Fills {
 		if !f.TakesOut() {
@@ -53,11 +52,11 @@ func (d *definition) takeOut(ctx context.Context, after *catalog.Catalog, moved 
 		if err := d.readAll(ctx, rel, rows.Add); err != nil {
 			return err
 		}
-		if rows.Len() == 0 || d.version != 0 { // with that, the shards delete them as part of the definition
+		if rows.Len() == 0 || d.version != 0 { // from protocol.Identity on, the shards delete them as part of the DDL
 			continue
 		}
 		empty := "TRUNCATE " + name
-		if len(rel.Referenced) > 0 { // the rows come back: what points to them may stay
+		if len(rel.Referenced) > 0 { // the rows come back, so their children may stay
 			empty = "DELETE FROM " + name
 		}
 		if err := d.t.onAll(ctx, empty, true); err != nil {
@@ -67,8 +66,8 @@ func (d *definition) takeOut(ctx context.Context, after *catalog.Catalog, moved 
 	return nil
 }
 
-// readAll reads a whole table over the transaction's own connections. Behind the columns that
-// are there a row has the slot or cell where it was, and its write time.
+// readAll reads a whole table over the transaction's own connections, and passes the rows to keep. Each has
+// the columns that are not dropped, then its slot or cell, then its write time.
 func (d *definition) readAll(ctx context.Context, rel *catalog.Relation, keep func(...types.Row) error) error {
 	t := sqlOf(rel)
 	var names []string
@@ -83,20 +82,20 @@ func (d *definition) readAll(ctx context.Context, rel *catalog.Relation, keep fu
 	if rel.Placement.Strategy == catalog.Reference {
 		shards = shards[:1]
 	}
-	d.t.r.stats.flights.Add(1)
+	d.t.r.stats.roundTrips.Add(1)
 	streams := make([]*stream, 0, len(shards))
 	defer func() {
 		for _, x := range streams {
 			x.close()
 		}
 	}()
-	for _, id := range shards { // all are at work while the first is read
+	for _, id := range shards { // all shards start before the first is read
 		l, err := d.s.link(ctx, id, writesPart)
 		if err != nil {
 			return err
 		}
-		flight, cancel := context.WithCancel(ctx)
-		rows, lead, err := l.send(flight, d.s.settings, len(d.t.savepoints), []order{{Context: d.s.contextFor(l, nil), Statement: st}})
+		sending, cancel := context.WithCancel(ctx)
+		rows, lead, err := l.send(sending, d.s.settings, len(d.t.savepoints), []shardRequest{{Context: d.s.contextFor(l, nil), Statement: st}})
 		if err != nil {
 			cancel()
 			return err
@@ -111,7 +110,8 @@ func (d *definition) readAll(ctx context.Context, rel *catalog.Relation, keep fu
 	return nil
 }
 
-// pieces gives the rows of readAll again, some at a time.
+// pieces decodes the spooled rows of readAll, and passes them to f in pieces of about pieceRows rows or
+// pieceBytes bytes.
 func pieces(ctx context.Context, rel *catalog.Relation, rows *exec.Spool, f func([]placed) error) error {
 	attrs := visibleAttrs(rel)
 	var piece []placed
@@ -148,8 +148,9 @@ func pieces(ctx context.Context, rel *catalog.Relation, rows *exec.Spool, f func
 	}
 }
 
-// fillKeys fills the key table of a new unique index; 23505 if two rows have equal keys.
-func (d *definition) fillKeys(ctx context.Context, table, index types.OID) error {
+// backfillGlobalIndex writes the entries of a new global unique index inside the DDL transaction. It fails
+// with 23505 if two rows have equal keys.
+func (d *definition) backfillGlobalIndex(ctx context.Context, table, index types.OID) error {
 	rel, ok := d.t.draft.ByOID(table)
 	if !ok {
 		return nil // dropped by the same statement
@@ -159,7 +160,7 @@ func (d *definition) fillKeys(ctx context.Context, table, index types.OID) error
 		return nil
 	}
 	rows := exec.NewSpool(d.env.Memory)
-	defer rows.Close() //nolint:errcheck // a file that is to vanish
+	defer rows.Close() //nolint:errcheck // a temporary file
 	progress, total, loaded := d.t.o.Info.BeginIndexBuild(table, index, false), int64(0), int64(0)
 	defer progress.End()
 	err := d.readAll(ctx, rel, func(batch ...types.Row) error {
@@ -170,15 +171,15 @@ func (d *definition) fillKeys(ctx context.Context, table, index types.OID) error
 	if err != nil {
 		return err
 	}
-	k, err := d.s.keyTable(ctx, rel, x)
+	k, err := d.s.globalIndex(ctx, rel, x)
 	if err != nil {
 		return err
 	}
 	return pieces(ctx, rel, rows, func(at []placed) error {
 		progress.Loaded(loaded, total)
 		loaded += int64(len(at))
-		w := d.s.newWork()
-		if err := d.s.addKeys(w, []*keyTable{k}, at); err != nil {
+		w := d.s.newBatch()
+		if err := d.s.addKeys(w, []*globalIndex{k}, at); err != nil {
 			return err
 		}
 		if err := w.run(ctx, false); err != nil {
@@ -188,7 +189,8 @@ func (d *definition) fillKeys(ctx context.Context, table, index types.OID) error
 	})
 }
 
-// notUnique words a duplicate key for who makes the index.
+// notUnique rewrites a duplicate key error as PostgreSQL's "could not create unique index". It returns other
+// errors unchanged.
 func notUnique(err error, x *catalog.Index) error {
 	e := types.AsError(err)
 	if e.Code != "23505" {
@@ -200,7 +202,8 @@ func notUnique(err error, x *catalog.Index) error {
 	return made
 }
 
-// putBack inserts the rows of a table under its new definition.
+// putBack converts the rows that takeOut has spooled to the table's new definition, and inserts them with
+// their original write times.
 func (d *definition) putBack(ctx context.Context, f ddl.Fill, taken *exec.Spool) error {
 	before, _ := d.before.ByOID(f.Table)
 	rel, ok := d.t.draft.ByOID(f.Table)

@@ -12,54 +12,56 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// DDL changes the catalog: the router applies the statement to its own copy first, so
-// that errors cost nothing, then every shard applies it inside one distributed
-// transaction. The shard with the lowest number has the locks that keep related definitions apart, so
-// it goes first and alone, unless the definition is hasty. All shards apply it to the same catalog, and draw the same numbers.
+// DDL runs a schema change or a maintenance statement, and returns its command tag. The router applies a
+// change to its own copy of the catalog first, so that errors cost nothing. Then every shard applies it
+// inside one distributed transaction. The lowest shard has the locks that keep related changes apart, so it
+// goes first and alone, unless the attempt is optimistic. All shards apply it to the same catalog, and draw
+// the same OIDs.
 func (t *Tx) DDL(ctx context.Context, stmt sql.Statement, env *exec.Env) (string, error) {
 	if !ddl.Is(stmt) {
 		return t.maintenance(ctx, stmt)
 	}
-	t.then = nil // a definition builds on the newest
+	t.snapshotCatalog = nil // DDL builds on the newest catalog
 	wait, backoff := newPrimaryWait(t.r.o.Limits.Hold), retry.NewBackoff(10*time.Millisecond, 250*time.Millisecond)
 	for tries := 0; ; {
 		tag, err := t.defineWaiting(ctx, stmt, env)
 		if err == nil || t.draft != nil || len(t.order) > 0 {
-			return tag, public(err)
+			return tag, clientError(err)
 		}
-		if moved := judge(err) == staleMap; moved || passing(err) { // nothing is done before the transaction commits
+		if moved := classify(err) == staleMap; moved || isTransient(err) { // nothing takes effect before the commit
 			if moved && time.Now().After(wait.limit) {
-				return tag, public(err)
-			} else if !moved && wait.over(err) {
+				return tag, clientError(err)
+			} else if !moved && wait.expired(err) {
 				return tag, unavailable(err)
 			}
-			if err := cmp.Or(t.r.refresh(ctx, t.r.o.Map()), sleep(ctx, backoff.Next())); err != nil {
+			if err := cmp.Or(t.r.refreshMap(ctx, t.r.o.Map()), sleep(ctx, backoff.Next())); err != nil {
 				return tag, err
 			}
 			continue
 		}
-		// Also a name that is there, or is not, may be news. A shard that has another primary since
-		// the transaction began there says 40001. Whose catalog is old again was not the first again.
-		changed, rerr := t.r.renew(ctx)
+		// An outdated catalog may also explain why a name exists or does not. A shard whose primary has
+		// changed since the transaction began there reports 40001. A catalog that is stale once more means
+		// that other DDL came first again.
+		changed, rerr := t.r.refreshCatalog(ctx)
 		old := isStaleCatalog(err)
 		if tries++; rerr != nil || !changed && !old && types.CodeOf(err) != "40001" || tries > mapTries && !(old && time.Now().Before(wait.limit)) {
-			return tag, public(err)
+			return tag, clientError(err)
 		}
 	}
 }
 
-// A definition locks its tables on every shard. While it waits on one for a transaction that
-// has written there, that transaction may come to write on another, and everybody else waits
-// for both. So a definition that begins its transaction waits for a moment only: then it gives
-// all its locks back, lets the others pass and tries again, until lock_timeout has passed. One
-// that has more to lose waits as long as it takes; T25 finds its deadlocks.
+// DDL locks its tables on every shard. While it waits on one shard for a writer, that writer may need another
+// shard, and everybody else queues behind both. So DDL that begins its transaction waits only for lockMoment.
+// Then it releases all its locks, lets the others pass for lockRespite and tries again, until lock_timeout
+// has passed. DDL with earlier work to lose waits without this limit; T25 finds its deadlocks.
 
 const (
-	lockMoment  = 500 * time.Millisecond // shorter than a shard takes to look for deadlocks
+	lockMoment  = 500 * time.Millisecond // shorter than a shard waits before it looks for deadlocks
 	lockRespite = 100 * time.Millisecond
 )
 
-// defineWaiting is define, which waits for the locks of others.
+// defineWaiting calls Tx.define. If the statement begins its transaction, it waits for locks in short
+// attempts, between which it holds none, until lock_timeout has passed.
 func (t *Tx) defineWaiting(ctx context.Context, stmt sql.Statement, env *exec.Env) (string, error) {
 	limit, start := t.o.Info.LockTimeout(), time.Now()
 	defer t.s.paused.Store(nil)
@@ -89,8 +91,9 @@ func (t *Tx) defineWaiting(ctx context.Context, stmt sql.Statement, env *exec.En
 	}
 }
 
-// letGo ends what a definition has begun on shards, if the transaction has nothing else there.
-func (d *definition) letGo(ctx context.Context) {
+// releaseShards rolls back the shard transactions that the DDL statement has opened, which releases their
+// locks. It does nothing if the transaction has a draft catalog or earlier work on a shard.
+func (d *definition) releaseShards(ctx context.Context) {
 	if d.t.draft != nil || len(d.t.order) != len(d.s.mu.fresh) {
 		return
 	}

@@ -54,19 +54,19 @@ func (r *Router) TrainTelling(ctx context.Context, info *session.Info, table str
 	return (&trainer{r: r, rel: rel, notice: notice}).run(ctx)
 }
 
-// TrainFrom has the keeper give cells to tables that have so many rows.
+// TrainFrom has the maintenance worker give cells to tables that have so many rows.
 func (k *CellKeeper) TrainFrom(rows float64) { k.from = rows }
 
-// Keep has the keeper take former cells off the map after a while.
+// Keep has the maintenance worker take former cells off the map after a while.
 func (k *CellKeeper) Keep(d time.Duration) { k.keep = d }
 
 // TrainRows is how many vectors training for so many cells looks at.
 func TrainRows(cells, dims int) int { return trainRows(cells, dims) }
 
-// NoRest has the keeper look for rows without their copies, and check calibration, each time.
+// NoRest has the maintenance worker look for rows without their copies, and check calibration, each time.
 func (k *CellKeeper) NoRest() { k.rest = 0 }
 
-// LongRest has the keeper rest for longer than any test takes.
+// LongRest has the maintenance worker rest for longer than any test takes.
 func (k *CellKeeper) LongRest() { k.rest = 1e6 }
 
 // Copies runs a query of one column over the border cells in force, and over all other cells, at
@@ -85,7 +85,7 @@ func (r *Router) Copies(ctx context.Context, rel *catalog.Relation, query string
 		return nil, nil, err
 	}
 	s.settings = s.t.settings()
-	w := s.newWork()
+	w := s.newBatch()
 	w.reads = true
 	into := func(list *[]string) func(answer) error {
 		return func(a answer) error {
@@ -114,8 +114,8 @@ func (r *Router) Copies(ctx context.Context, rel *catalog.Relation, query string
 // KeepCopies notes the copies that the rows of a table get now. Restore writes them, whatever has
 // become of the rows.
 func (r *Router) KeepCopies(ctx context.Context, rel *catalog.Relation) (restore func() error, err error) {
-	c := &copier{t: trainer{r: r, rel: rel}}
-	_, p, err := c.look()
+	c := &replicaWorker{t: trainer{r: r, rel: rel}}
+	_, p, err := c.reload()
 	if err != nil {
 		return nil, err
 	}
@@ -133,8 +133,8 @@ func (r *Router) KeepCopies(ctx context.Context, rel *catalog.Relation) (restore
 	}
 	return func() error {
 		return c.once(ctx, func(ctx context.Context, s *statement) error {
-			w := s.newWork()
-			if err := w.addCopies(shardproto.PutCopies, rel, copies); err != nil {
+			w := s.newBatch()
+			if err := w.addReplicaCalls(shardproto.PutCopies, rel, copies); err != nil {
 				return err
 			}
 			return w.run(ctx, false)
@@ -144,7 +144,7 @@ func (r *Router) KeepCopies(ctx context.Context, rel *catalog.Relation) (restore
 
 // Upkeep does the work on rows that Run would find now.
 func (p *Placements) Upkeep(ctx context.Context) error {
-	if _, err := p.r.renew(ctx); err != nil {
+	if _, err := p.r.refreshCatalog(ctx); err != nil {
 		return err
 	}
 	for rel := range p.r.Catalog().Relations() {
@@ -183,7 +183,7 @@ func (r *Router) FinishTraining(ctx context.Context, info *session.Info, table s
 	if err != nil || rel.Placement.State != catalog.Moving {
 		return err
 	}
-	return (&trainer{r: r, rel: rel, notice: notice, listedMost: perCell}).settle(ctx)
+	return (&trainer{r: r, rel: rel, notice: notice, listedMost: perCell}).finishTraining(ctx)
 }
 
 // SetProtocol sets the cluster's protocol version for a router that is not in use yet.

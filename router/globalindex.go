@@ -17,33 +17,35 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// A unique key that does not say where its row lies, such as the primary key of a
-// vector-placed table, is held up by a hidden table, its key table: hashed by the key, with
-// the rest of the row's primary key and the slot or cell where the row lies. It is written in
-// the same transaction as the row. Two rows with equal keys meet there, under the lock of
-// its own primary key; and it leads from a key to its row.
+// A unique key that does not determine its row's unit, such as the primary key of a vector-placed table, is
+// enforced by a global unique index. That is a hidden table, hashed by the key, whose entries hold the rest
+// of the row's primary key and the row's slot or cell. An entry is written in the same transaction as its
+// row. Two rows with equal keys therefore conflict on the hidden table's primary key, and a lookup there
+// leads from a key to its row.
 
-// keyTable is the key table of one unique index.
-type keyTable struct {
-	rel   *catalog.Relation // the user's
+// globalIndex is one global unique index: the user's table and index, and the hidden table that stores the
+// entries.
+type globalIndex struct {
+	rel   *catalog.Relation // the indexed table
 	index *exec.Index
 	tableSQL
 }
 
-// entry is a row's place in a key table; row nil for a row without.
+// entry is a row's entry in a global index, with the entry's own place. Its row is nil if the indexed row
+// needs no entry.
 type entry struct {
 	placed
 	id string // equal for equal keys
 }
 
-// keyTables gives the key tables of a relation, that of the primary key first.
-func (s *statement) keyTables(ctx context.Context, rel *catalog.Relation) ([]*keyTable, error) {
-	var out []*keyTable
+// globalIndexes returns the global unique indexes of a relation, that of the primary key first.
+func (s *statement) globalIndexes(ctx context.Context, rel *catalog.Relation) ([]*globalIndex, error) {
+	var out []*globalIndex
 	for _, x := range rel.AllIndexes() {
 		if x.Global == 0 {
 			continue
 		}
-		k, err := s.keyTable(ctx, rel, x)
+		k, err := s.globalIndex(ctx, rel, x)
 		if err != nil {
 			return nil, err
 		}
@@ -52,26 +54,27 @@ func (s *statement) keyTables(ctx context.Context, rel *catalog.Relation) ([]*ke
 	return out, nil
 }
 
-func (s *statement) keyTable(ctx context.Context, rel *catalog.Relation, x *catalog.Index) (*keyTable, error) {
+func (s *statement) globalIndex(ctx context.Context, rel *catalog.Relation, x *catalog.Index) (*globalIndex, error) {
 	cat := s.t.Catalog()
 	hidden, ok := cat.ByOID(x.Global)
 	if !ok {
 		return nil, types.Errorf("XX001", "the global unique index of %q is missing", x.Name)
 	}
-	ix, err := s.compiled(ctx, rel, x)
+	ix, err := s.compileIndex(ctx, rel, x)
 	if err != nil {
 		return nil, err
 	}
-	return &keyTable{rel: rel, index: ix, tableSQL: sqlOf(hidden)}, nil
+	return &globalIndex{rel: rel, index: ix, tableSQL: sqlOf(hidden)}, nil
 }
 
-// compiled is an index with what makes the keys of a row.
-func (s *statement) compiled(ctx context.Context, rel *catalog.Relation, x *catalog.Index) (*exec.Index, error) {
+// compileIndex compiles an index's expressions and predicate, so that the router can compute a row's keys.
+func (s *statement) compileIndex(ctx context.Context, rel *catalog.Relation, x *catalog.Index) (*exec.Index, error) {
 	return exec.CompileIndex(ctx, rel, x, plan.Env{Catalog: s.t.Catalog(), SearchPath: []string{"public"}})
 }
 
-// entryOf makes the entry of a row that lies in a slot or cell, if it has one.
-func (s *statement) entryOf(k *keyTable, row types.Row, cell uint32) (entry, error) {
+// entryOf builds the global index entry of a row that is stored in the given slot or cell. The entry is empty
+// if row is nil or is not indexed.
+func (s *statement) entryOf(k *globalIndex, row types.Row, cell uint32) (entry, error) {
 	if row == nil {
 		return entry{}, nil
 	}
@@ -89,8 +92,9 @@ func (s *statement) entryOf(k *keyTable, row types.Row, cell uint32) (entry, err
 	return entry{at[0], k.keyOf(out)}, nil
 }
 
-// addKeys adds the entries of new rows to the work, ahead of the rows themselves.
-func (s *statement) addKeys(w *work, tables []*keyTable, at []placed) error {
+// addKeys adds the inserts of new rows' global index entries to w. Callers add them before the rows
+// themselves.
+func (s *statement) addKeys(w *writeBatch, tables []*globalIndex, at []placed) error {
 	for _, k := range tables {
 		var rows []placed
 		for _, p := range at {
@@ -107,9 +111,10 @@ func (s *statement) addKeys(w *work, tables []*keyTable, at []placed) error {
 	return nil
 }
 
-// enter writes the entries of those of the rows whose keys are free, and gives these rows;
-// made are those that have an entry. With locate, the same flight finds where the other keys' rows lie.
-func (s *statement) enter(ctx context.Context, k *keyTable, at []placed, todo []int, locate bool) (free, made []int, err error) {
+// insertEntries inserts the global index entries of the rows at positions todo, skipping keys that are taken.
+// It returns the positions without a conflict as free, and those of them that got an entry as made. With
+// locate, the same round trip looks up the units of the conflicting rows.
+func (s *statement) insertEntries(ctx context.Context, k *globalIndex, at []placed, todo []int, locate bool) (free, made []int, err error) {
 	byKey := map[string]int{}
 	byShard := map[cluster.ShardID][]types.Row{}
 	for _, i := range todo {
@@ -124,7 +129,7 @@ func (s *statement) enter(ctx context.Context, k *keyTable, at []placed, todo []
 		byKey[e.id] = i
 		byShard[e.shards[0]] = append(byShard[e.shards[0]], e.row)
 	}
-	w := s.newLocking()
+	w := s.newLockingBatch()
 	for id, list := range byShard {
 		for _, st := range k.insert(list, " ON CONFLICT DO NOTHING RETURNING "+k.keyList(), remote.Binary) {
 			w.add(id, st, nil, func(a answer) error {
@@ -152,15 +157,15 @@ func (s *statement) enter(ctx context.Context, k *keyTable, at []placed, todo []
 	return free, made, nil
 }
 
-// remove adds to the work that an entry goes.
-func (k *keyTable) remove(w *work, e entry) {
+// remove adds the DELETE of an entry to w.
+func (k *globalIndex) remove(w *writeBatch, e entry) {
 	where, params := k.tableSQL.where(e.row, 1)
 	w.add(e.shards[0], remote.Statement{SQL: "DELETE FROM " + k.name + " AS t WHERE " + where, Params: params}, nil, nil)
 }
 
-// survives reports whether a row that stays in its unit keeps its entry when some columns are set, given
-// by their positions.
-func (k *keyTable) survives(set []int) bool {
+// survives reports whether a row's entry stays unchanged when an update assigns the columns at positions set,
+// and the row stays in its unit.
+func (k *globalIndex) survives(set []int) bool {
 	key, plain := k.index.Columns()
 	primary, _ := k.rel.PrimaryKey.Columns()
 	return plain && k.index.Where == nil && !slices.ContainsFunc(slices.Concat(key, primary), func(num int16) bool { return slices.Contains(set, int(num)-1) })
@@ -168,16 +173,16 @@ func (k *keyTable) survives(set []int) bool {
 
 // respelled reports whether two entries of equal keys store them differently, as 1.0 and 1.00. Checks compare
 // the stored form.
-func (k *keyTable) respelled(before, after types.Row) bool {
+func (k *globalIndex) respelled(before, after types.Row) bool {
 	n := len(k.tableSQL.rel.Placement.KeyColumns)
 	columns := columnTypes(k.tableSQL.rel)[:n]
 	return !bytes.Equal(types.AppendRow(nil, columns, before[:n]), types.AppendRow(nil, columns, after[:n]))
 }
 
-// follow adds what a change of a row does to its entry: gone with the row or its key, new
-// with the new one, or leading to its new place. The last kind is collected in relocated, so that many
-// share a statement.
-func (k *keyTable) follow(w *work, x exec.Change, old, fresh placed, relocated *changing) error {
+// addChange adds the index maintenance for one row change to w: it deletes the old entry and inserts the new
+// one. If the key is unchanged and only the row's location or primary key differs, it appends an update to
+// relocated instead, so that many share a statement.
+func (k *globalIndex) addChange(w *writeBatch, x exec.Change, old, fresh placed, relocated *changeBatch) error {
 	before, err := w.s.entryOf(k, x.Old, old.unit.N)
 	if err != nil {
 		return err
@@ -205,15 +210,15 @@ func (k *keyTable) follow(w *work, x exec.Change, old, fresh placed, relocated *
 	}
 	if differs {
 		c.s, c.t, c.changes = w.s, k.tableSQL, append(c.changes, exec.Change{Old: before.row, New: after.row})
-		c.singly = k.index.Filling || k.index.GlobalFilling || k.index.GlobalDamaged // a shard locks an entry that it does not see only by its key
+		c.singly = k.index.Filling || k.index.GlobalFilling || k.index.GlobalDamaged // a shard locks an entry that it cannot see only when asked by key
 		c.old, c.fresh = append(c.old, before.placed), append(c.fresh, after.placed)
 		c.moves, c.done = append(c.moves, false), append(c.done, false)
 	}
 	return nil
 }
 
-// nameConstraint words a duplicate key found in a key table for the user, who knows the table
-// and its constraint.
+// nameConstraint rewrites a duplicate key error from a global index's hidden table so that it names the
+// user's table and constraint. It returns other errors unchanged.
 func nameConstraint(s *statement, rel *catalog.Relation, err error) error {
 	cat := s.t.Catalog()
 	var e *types.Error
@@ -238,7 +243,7 @@ func nameConstraint(s *statement, rel *catalog.Relation, err error) error {
 	return err
 }
 
-// indexText names an index's keys as error messages do.
+// indexText formats an index's key columns as error messages show them.
 func indexText(rel *catalog.Relation, x *catalog.Index) string {
 	var names []string
 	for _, key := range x.Keys {
@@ -251,9 +256,10 @@ func indexText(rel *catalog.Relation, x *catalog.Index) string {
 	return strings.Join(names, ", ")
 }
 
-// locate adds lookups that set placed.existing of some new rows, unless it is set or no row has their key.
-// They lock no entry: all who change one have locked its row before.
-func (k *keyTable) locate(w *work, at []placed, some []int) error {
+// locate adds index lookups to w that set placed.existing, the unit of the conflicting row, for the new rows
+// at positions some. It skips those already set. The lookups lock no entry, because whoever changes one has
+// locked its row before.
+func (k *globalIndex) locate(w *writeBatch, at []placed, some []int) error {
 	p, err := w.s.r.placer(w.s.m, k.rel)
 	if err != nil {
 		return err
@@ -288,8 +294,8 @@ func (k *keyTable) locate(w *work, at []placed, some []int) error {
 	return nil
 }
 
-// cellQuery reads where the row of an entry lies.
-func (k *keyTable) cellQuery(entry types.Row) remote.Statement {
+// cellQuery returns the query that reads the slot or cell stored in the entry with a given key.
+func (k *globalIndex) cellQuery(entry types.Row) remote.Statement {
 	where, params := k.tableSQL.where(entry, 1)
 	columns := k.tableSQL.rel.Columns
 	return remote.Statement{
@@ -303,8 +309,8 @@ func parseCell(raw []byte) (uint32, error) {
 	return uint32(v.AsInt()), err
 }
 
-// cellTargets finds the cells of the rows that a fragment reads by primary key; done is
-// false when it does not.
+// cellTargets adds to found the cells of the rows that a fragment reads by primary key, which it looks up in
+// the global index. done is false if the fragment does not read that way.
 func (s *statement) cellTargets(ctx context.Context, env *exec.Env, g *plan.Gather, rel *catalog.Relation, found *targetSet) (done bool, err error) {
 	conds := primaryKeyConds(g, rel)
 	if conds == nil || !rel.PrimaryKey.Locates() {
@@ -325,12 +331,12 @@ func (s *statement) cellTargets(ctx context.Context, env *exec.Env, g *plan.Gath
 		}
 		found.addCell(id, rel.OID, cell)
 	}
-	if len(found.shards) == 0 { // no such row: any shard says so
+	if len(found.shards) == 0 { // no such row: any one shard returns the empty result
 		p, err := s.r.placer(s.m, rel)
 		if err != nil {
 			return false, err
 		}
-		return true, s.allOwnersOne(p, rel, found)
+		return true, s.addAnyOwner(p, rel, found)
 	}
 	return true, nil
 }
@@ -338,8 +344,8 @@ func (s *statement) cellTargets(ctx context.Context, env *exec.Env, g *plan.Gath
 // lookupsMax bounds the primary keys looked up one by one; with more, all cells are read.
 var lookupsMax = threshold.Of("router.lookupsMax", 256, 2, 16)
 
-// primaryKeyConds gives the values that a fragment's only scan fixes the primary key to,
-// nil if it does not.
+// primaryKeyConds returns the conditions by which a fragment's only scan of rel fixes the whole primary key,
+// or nil.
 func primaryKeyConds(g *plan.Gather, rel *catalog.Relation) []plan.KeyCond {
 	var conds []plan.KeyCond
 	scans := 0
@@ -360,13 +366,14 @@ func primaryKeyConds(g *plan.Gather, rel *catalog.Relation) []plan.KeyCond {
 	return conds
 }
 
-// readCells looks keys of a global unique index up at the statement's snapshot.
+// readCells looks keys up in a global unique index at the statement's snapshot, and returns the slots or
+// cells of the rows that exist.
 func (s *statement) readCells(ctx context.Context, rel *catalog.Relation, x *catalog.Index, keys [][]types.Value) ([]uint32, error) {
-	k, err := s.keyTable(ctx, rel, x)
+	k, err := s.globalIndex(ctx, rel, x)
 	if err != nil {
 		return nil, err
 	}
-	w := s.newWork()
+	w := s.newBatch()
 	w.reads = true
 	var cells []uint32
 	for _, key := range keys {

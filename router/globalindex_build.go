@@ -28,7 +28,7 @@ func buildGlobalIndex(ctx context.Context, p *Placements, info *session.Info, in
 		cat := p.r.Catalog()
 		entry, ok := cat.ByOID(index)
 		if !ok {
-			if changed, err := p.r.renew(ctx); err != nil || !changed {
+			if changed, err := p.r.refreshCatalog(ctx); err != nil || !changed {
 				return cmp.Or(err, errIndexDropped())
 			}
 			continue
@@ -41,7 +41,7 @@ func buildGlobalIndex(ctx context.Context, p *Placements, info *session.Info, in
 			return nil
 		}
 		enter := func(ctx context.Context, s *statement, rel *catalog.Relation, rows []placed) error {
-			k, err := keyTableOf(ctx, s, rel.OID, index)
+			k, err := globalIndexOf(ctx, s, rel.OID, index)
 			if err != nil {
 				return err
 			}
@@ -87,19 +87,20 @@ func (o *Options) whereIndexed(rel *catalog.Relation, x *catalog.Index) string {
 	return text
 }
 
-// keyTableOf returns the key table of an index in the statement's catalog.
-func keyTableOf(ctx context.Context, s *statement, table, index types.OID) (*keyTable, error) {
+// globalIndexOf returns the global index of a table's unique index in the statement's catalog, or an error if
+// it was dropped.
+func globalIndexOf(ctx context.Context, s *statement, table, index types.OID) (*globalIndex, error) {
 	if rel, ok := s.t.Catalog().ByOID(table); ok {
 		if x, ok := rel.IndexByOID(index); ok {
-			return s.keyTable(ctx, rel, x)
+			return s.globalIndex(ctx, rel, x)
 		}
 	}
 	return nil, errIndexDropped()
 }
 
-// enterRows writes the missing entries of locked rows. It calls duplicate with each row whose key
-// has the entry of another row, and ends with its error.
-func enterRows(ctx context.Context, s *statement, k *keyTable, at []placed, duplicate func(placed) error) (err error) {
+// enterRows writes the missing global index entries of locked rows. It calls duplicate with each row whose
+// key has the entry of another row, and stops at the first error that this returns.
+func enterRows(ctx context.Context, s *statement, k *globalIndex, at []placed, duplicate func(placed) error) (err error) {
 	entries, taken := make([]entry, len(at)), map[string]bool{}
 	var todo, repeated []int
 	for i, p := range at {
@@ -115,7 +116,7 @@ func enterRows(ctx context.Context, s *statement, k *keyTable, at []placed, dupl
 			taken[entries[i].id], todo = true, append(todo, i)
 		}
 	}
-	_, made, err := s.enter(ctx, k, at, todo, false)
+	_, made, err := s.insertEntries(ctx, k, at, todo, false)
 	if err != nil {
 		return err
 	}
@@ -124,7 +125,7 @@ func enterRows(ctx context.Context, s *statement, k *keyTable, at []placed, dupl
 	for _, c := range k.tableSQL.rel.Columns {
 		names, columns = append(names, column(c.Name)), append(columns, plan.Col{Type: c.Type})
 	}
-	w := s.newWork()
+	w := s.newBatch()
 	for _, i := range slices.Concat(todo, repeated) {
 		if _, entered := slices.BinarySearch(made, i); entered {
 			continue

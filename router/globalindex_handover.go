@@ -9,20 +9,22 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// After a shard has lost commits, several rows can have one key of a global unique index, which has
-// room for one entry. A change that takes the key from one of them removes that entry. While the index
-// is marked as damaged, the change therefore looks for a row that still has the key, and enters that
-// one: the key stays protected, and upserts find its row.
+// After a shard has lost commits, several rows can share a key of a global unique index, which stores only
+// one entry for it. A change that takes the key from one of them removes that entry. While the index is
+// marked as damaged, the change therefore looks for another row with the key, and writes its entry: the key
+// stays protected, and upserts find its row.
 
-// handsOver reports whether changes of a table's rows must be followed by handOverEntries.
+// handsOver reports whether a table has a damaged global index, so that changes of its rows must call
+// handOverEntries.
 func handsOver(rel *catalog.Relation) bool {
 	return slices.ContainsFunc(rel.AllIndexes(), func(x *catalog.Index) bool { return x.GlobalDamaged })
 }
 
-// handOverEntries enters the rows that share a key with one that the batch has deleted or changed.
-func (c *changing) handOverEntries(ctx context.Context) error {
+// handOverEntries restores, in each damaged global index, the entries of other rows that share a key with a
+// row that the batch has deleted or changed.
+func (c *changeBatch) handOverEntries(ctx context.Context) error {
 	for _, k := range c.keys {
-		if !k.index.GlobalDamaged || k.index.Deferrable { // that has an entry for each row
+		if !k.index.GlobalDamaged || k.index.Deferrable { // a deferrable index has an entry for each row
 			continue
 		}
 		heirs, err := c.lockHeirs(ctx, k)
@@ -37,8 +39,8 @@ func (c *changing) handOverEntries(ctx context.Context) error {
 }
 
 // lockHeirs locks and returns the rows, on any shard, that have a key whose entry the batch has removed.
-func (c *changing) lockHeirs(ctx context.Context, k *keyTable) (heirs []placed, err error) {
-	rel, w := c.t.rel, c.s.newWork()
+func (c *changeBatch) lockHeirs(ctx context.Context, k *globalIndex) (heirs []placed, err error) {
+	rel, w := c.t.rel, c.s.newBatch()
 	selects, columns := wholeRow(rel)
 	for i, x := range c.changes {
 		if lost, err := c.losesKey(k, i); err != nil {
@@ -71,8 +73,8 @@ func (c *changing) lockHeirs(ctx context.Context, k *keyTable) (heirs []placed, 
 	return heirs, err
 }
 
-// losesKey reports whether a change has taken a key from its row.
-func (c *changing) losesKey(k *keyTable, i int) (bool, error) {
+// losesKey reports whether change i has deleted its row or changed its key in the global index k.
+func (c *changeBatch) losesKey(k *globalIndex, i int) (bool, error) {
 	x := c.changes[i]
 	if !c.done[i] || x.New != nil && k.survives(c.set) {
 		return false, nil

@@ -10,8 +10,8 @@ import (
 	"github.com/heliosdb/helios/sql/plan"
 )
 
-// uniqueLookupShards is from how many shards on a lookup in a global unique index, followed by a read on one
-// shard, takes fewer requests than asking all.
+// uniqueLookupShards is the least number of shards at which a lookup in a global unique index, followed by a
+// read on one shard, takes fewer requests than asking all.
 var uniqueLookupShards = threshold.Of("router.uniqueLookupShards", 3, 2, 2)
 
 // uniqueLookup finds the slot of the only row that a Gather reads through a global unique index.
@@ -49,7 +49,8 @@ func (u uniqueLookup) targets(ctx context.Context, env *exec.Env) ([]target, err
 	return found.list(), err
 }
 
-// mayWiden tells that other shards may be asked after those that a Gather begins with.
-func mayWiden(g *plan.Gather) bool {
+// mayAskMoreShards reports whether a Gather may need other shards after its first ones: it depends on an
+// outer row, looks up a global index, or is a search that may make a second pass.
+func mayAskMoreShards(g *plan.Gather) bool {
 	return plan.ReadsOuter(g) || len(g.Rels) == 1 && g.Rels[0].Unique != nil || g.KNN != nil && g.Rels[0].Rel.Placement.Strategy == catalog.Vector
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestDriverDiesBeforeGrowth ends the one who makes and fills the key tables of a lone shard at each
+// TestDriverDiesBeforeGrowth ends the one who makes and fills the global indexes of a lone shard at each
 // of its messages, before and after the shard has heard it: clients go on, and the next one finishes.
 func TestDriverDiesBeforeGrowth(t *testing.T) {
 	t.Parallel()
@@ -48,7 +48,7 @@ func dieInSpread(t *testing.T, step int, heard bool) (died bool) {
 	for rel := range next.Catalog().Relations() {
 		for _, x := range rel.AllIndexes() {
 			if x.GlobalFilling || x.Unique && !x.Primary && !x.Hidden && x.Global == 0 {
-				t.Errorf("the key table of %s is not in use", x.Name)
+				t.Errorf("the global index of %s is not in use", x.Name)
 			}
 		}
 	}

@@ -19,13 +19,14 @@ import (
 	"github.com/heliosdb/helios/vectorpart"
 )
 
-// search is what a nearest-neighbour search asks.
+// search is the routing state of one nearest-neighbour search: the shards and cells of its first pass, and
+// how to choose a second.
 type search struct {
-	near   []target        // at first
-	rest   func() []target // all others, which few searches need
-	copies bool            // near has border cells; rest is all cells then, and what was found before does not count
+	near   []target        // the first pass
+	rest   func() []target // all remaining cells, which few searches need
+	copies bool            // near has boundary cells; rest is then all cells, and replaces the first pass's rows
 	table  *catalog.Relation
-	recall float64 // that shards aim at in these cells; 0: helios.recall_target
+	recall float64 // the shards' target within these cells; 0 for helios.recall_target
 
 	// whole says that a shard which is asked searches all its cells, so that none is asked twice.
 	whole  bool
@@ -39,16 +40,18 @@ type search struct {
 	refused *refusedRows // of a filtered search
 	quota   *quota       // of a table that is placed by hash
 
-	// Calibration does not say where newer rows are. beyond is what to ask besides if those found are
-	// young, or nearer or farther than predicted, and why; after copies it replaces the first pass.
-	ages
+	// Calibration does not cover newer rows. beyond returns the targets of a second pass, and the reason, if
+	// the rows found are uncalibrated, or nearer or farther than predicted. After boundary replicas were
+	// read, that pass replaces the first.
+	rowAges
 	beyond func(vectorpart.Found) (_ []target, why string, _ error)
-	why    string // of its second step
+	why    string // the reason for the second pass
 }
 
-// more gives what a search has to ask besides, after it has found rows: all other cells if they
-// are fewer than k, and those within their reach if calibration does not hold for them.
-func (x *search) more(found []types.Row, keys []plan.SortKey, k int64) (out []target, err error) {
+// secondPass returns what a search must ask after its first pass has found some rows: the shards that filled
+// their quota, all other cells if the rows are fewer than k, or the cells within their distance if
+// calibration does not hold for them.
+func (x *search) secondPass(found []types.Row, keys []plan.SortKey, k int64) (out []target, err error) {
 	if x.quota != nil {
 		return x.quota.exceeded(found, keys, k), nil
 	}
@@ -75,9 +78,9 @@ func (x *search) more(found []types.Row, keys []plan.SortKey, k int64) (out []ta
 	return out, err
 }
 
-// nearTargets chooses the cells of a nearest-neighbour search: those that hold the wanted
-// share of the neighbours, and every cell whose rows are not where their vectors belong.
-// A batched search shares its round trips with others, so it asks no shard ahead.
+// nearTargets routes a nearest-neighbour search. It chooses the cells that hold the wanted share of the
+// neighbours, and every cell whose rows may be misplaced. A batched search shares its round trips with
+// others, so it does not ask the nearest shard first.
 func (s *statement) nearTargets(ctx context.Context, env *exec.Env, g *plan.Gather, batched bool) (search, error) {
 	rel := g.Rels[0].Rel
 	p, err := s.r.placer(s.m, rel)
@@ -90,9 +93,9 @@ func (s *statement) nearTargets(ctx context.Context, env *exec.Env, g *plan.Gath
 			return search{}, err
 		}
 		if rel.Placement.Strategy == catalog.Vector {
-			s.note(g, len(all.shards), placement.UntrainedCells, placement.UntrainedCells, "all cells: not trained yet")
+			s.noteGather(g, len(all.shards), placement.UntrainedCells, placement.UntrainedCells, "all cells: not trained yet")
 		} else {
-			s.note(g, len(all.shards), 0, 0, "")
+			s.noteGather(g, len(all.shards), 0, 0, "")
 		}
 		x := search{near: all.list(), rest: func() []target { return nil }}
 		x.quota, err = s.quotaOf(ctx, env, g, x.near)
@@ -102,15 +105,16 @@ func (s *statement) nearTargets(ctx context.Context, env *exec.Env, g *plan.Gath
 	if err != nil {
 		return search{}, err
 	}
-	// Cells that were made for another column say nothing of a row, those without a vector for them
-	// among them. These rows are wanted, too, where they may come first.
+	// Cells trained on another column say nothing about this search, so all are needed, including those of
+	// rows without a placing vector. The same holds for an order in which rows without a vector may come
+	// first.
 	other := g.KNN.Column != rel.Placement.VectorColumn || !g.KNN.ByDistance()
 	x.copies = len(route.Copies) > 0
 	// While rows move, the route's cells may be empty, and an index would visit every row to find none.
 	x.whole = x.whole || g.KNN.Index != nil && rel.Placement.State == catalog.Moving && !x.copies
 	passes := newCellPasses(s.m.CellSets[rel.Space()], route, other || rel.Placement.State != catalog.Trained && !route.WithFormer)
 	if x.whole {
-		passes.widenToShards()
+		passes.extendToShards()
 	}
 	chosen := passes.targets(rel.OID, firstPass)
 	asked := chosen.cells(rel.OID)
@@ -130,12 +134,13 @@ func (s *statement) nearTargets(ctx context.Context, env *exec.Env, g *plan.Gath
 		x.leadWith(best.Shard)
 		route.Reason += "; nearest shard first"
 	}
-	s.note(g, len(chosen.shards), asked, passes.routed(), route.Reason)
+	s.noteGather(g, len(chosen.shards), asked, passes.routed(), route.Reason)
 	x.rest = func() []target { return passes.targets(rel.OID, rest).list() }
 	return x, nil
 }
 
-// quotaOf returns the quota of a search that is not routed by cells, or nil.
+// quotaOf returns the per-shard row quota for an approximate index search of a hash-placed table, or nil if
+// none applies.
 func (s *statement) quotaOf(ctx context.Context, env *exec.Env, g *plan.Gather, shards []target) (*quota, error) {
 	rel, index := g.Rels[0].Rel, g.KNN.Index
 	if rel.Placement.Strategy != catalog.Hash || index == nil || index.MaxSim() || !s.r.o.reached(protocol.CollationVersions) || aimOf(s.t.o.Info, g) >= 1 {
@@ -145,7 +150,7 @@ func (s *statement) quotaOf(ctx context.Context, env *exec.Env, g *plan.Gather, 
 	return newQuota(s.m.Slots, shards, k), err
 }
 
-// addCells adds cells of a table, each on its shard.
+// addCells adds cells of a table to found, each under the shard that owns it.
 func (s *statement) addCells(rel *catalog.Relation, cells []uint32, found *targetSet) error {
 	for _, cell := range cells {
 		id, err := s.owner(placement.Unit{Space: rel.Space(), N: cell})
@@ -157,7 +162,8 @@ func (s *statement) addCells(rel *catalog.Relation, cells []uint32, found *targe
 	return nil
 }
 
-// nearCells asks the partitioner which cells hold the neighbours of the query.
+// nearCells returns the partitioner's route for a search of a trained table, or all cells if it cannot be
+// routed, and the search's initial state.
 func (s *statement) nearCells(ctx context.Context, env *exec.Env, g *plan.Gather, p *placement.Placer) (vectorpart.Route, search, error) {
 	rel, x := g.Rels[0].Rel, search{}
 	part, err := s.r.partitioner(s.m, rel, p)
@@ -187,15 +193,16 @@ func (s *statement) nearCells(ctx context.Context, env *exec.Env, g *plan.Gather
 	x.whole = g.KNN.Filtered && g.KNN.Index != nil && rel.Placement.State == catalog.Trained
 	x.bounded = g.KNN.Index != nil && g.KNN.Op != "<#>" && len(g.Rels) == 1 && s.r.o.reached(protocol.OutOfLine)
 	part = part.Holding(s.vectorsOf(rel))
-	route, err := firstRoute(part, g.KNN, q.AsVector(), int(min(max(k, 1), routedMax)), recall, s.countsOnCopies(g, p))
+	route, err := firstRoute(part, g.KNN, q.AsVector(), int(min(max(k, 1), routedMax)), recall, s.mayReadReplicas(g, p))
 	if err != nil {
 		return route, x, types.Errorf("22000", "%s", err)
 	}
-	s.secondStep(&x, g, part, route, q.AsVector())
+	s.planSecondPass(&x, g, part, route, q.AsVector())
 	return route, x, nil
 }
 
-// whyAllCells returns why a search for k rows near q cannot be routed, or "". It plans for aim, to reach target.
+// whyAllCells returns the reason why a search for k rows near q must ask all cells, or "" if it can be
+// routed. target is the user's recall target, and aim the possibly higher recall that the search plans for.
 func whyAllCells(g *plan.Gather, part *vectorpart.Partitioner, q types.Value, k int64, aim, target float64) string {
 	placed := g.Rels[0].Rel.Placement
 	switch op := metricOperators[placed.Metric]; {
@@ -207,7 +214,7 @@ func whyAllCells(g *plan.Gather, part *vectorpart.Partitioner, q types.Value, k 
 		return "exact"
 	case aim >= recallmonitor.Exhaustive && aim > target: // calibration has failed the checks
 		return fmt.Sprintf("recall %g is outside the calibrated range", aim)
-	case len(q.AsVector()) != part.Set().Dims: // the operator says so, if a row comes to it
+	case len(q.AsVector()) != part.Set().Dims: // the operator reports the mismatch if it meets a row
 		return "exact"
 	case op != "" && op != g.KNN.Op:
 		return fmt.Sprintf("the table is placed for operator %s, the query uses %s", op, g.KNN.Op)
@@ -219,7 +226,8 @@ func whyAllCells(g *plan.Gather, part *vectorpart.Partitioner, q types.Value, k 
 	return ""
 }
 
-// aimOf is the recall that a Gather's search plans for.
+// aimOf returns the recall that a Gather's search plans for: the session's target, or more if the recall
+// monitor has raised it.
 func aimOf(info *session.Info, g *plan.Gather) float64 {
 	if scans := g.Searches(); len(scans) == 1 {
 		return info.SearchAim(scans[0])
@@ -227,8 +235,8 @@ func aimOf(info *session.Info, g *plan.Gather) float64 {
 	return info.Recall(g.KNN.Index)
 }
 
-// monitor offers a Gather's searches for checks of their recall. If these have raised an aim, the
-// shards are told the highest.
+// monitor offers a Gather's searches to the recall monitor for sampling. If the monitor has raised their
+// aims, it sets gr.recall to the highest, which is sent to the shards.
 func (gr *gatherRows) monitor(ctx context.Context) {
 	info, routed := gr.s.t.o.Info, gr.recall != 0
 	if info == nil {
@@ -242,14 +250,14 @@ func (gr *gatherRows) monitor(ctx context.Context) {
 	}
 }
 
-// secondStep tells a search how to go on behind a route.
-func (s *statement) secondStep(x *search, g *plan.Gather, part *vectorpart.Partitioner, route vectorpart.Route, q []float32) {
+// planSecondPass sets up x to decide, after the first pass along route, whether and where to search further.
+func (s *statement) planSecondPass(x *search, g *plan.Gather, part *vectorpart.Partitioner, route vectorpart.Route, q []float32) {
 	rel := g.Rels[0].Rel
 	if route.Refusals > 0 && s.r.o.reached(protocol.CollationVersions) {
 		x.refused = &refusedRows{wanted: route.Refusals}
 	}
 	if g.Dated {
-		x.known = knownUpTo(s.r.Catalog(), rel)
+		x.known = calibratedUpTo(s.r.Catalog(), rel)
 	}
 	x.beyond = func(f vectorpart.Found) ([]target, string, error) {
 		next, err := part.Beyond(route, q, f)
@@ -262,7 +270,7 @@ func (s *statement) secondStep(x *search, g *plan.Gather, part *vectorpart.Parti
 	}
 }
 
-// routedMax bounds the rows that a route is chosen for.
+// routedMax caps the number of rows k for which a route is computed.
 const routedMax = 1 << 20
 
 // firstRoute chooses the cells of a search's first pass.
@@ -278,7 +286,8 @@ func firstRoute(part *vectorpart.Partitioner, by *plan.KNN, q []float32, k int, 
 	return part.Route(q, k, recall)
 }
 
-// vectorsOf is how many vectors a table has by its statistics, 0 without any.
+// vectorsOf estimates from a table's statistics how many of its rows have a vector. It returns 0 without
+// statistics.
 func (s *statement) vectorsOf(rel *catalog.Relation) float64 {
 	known := s.r.Catalog().Statistics(rel.OID)
 	if c := known.Column(&rel.Columns[rel.Placement.VectorColumn-1]); c != nil {
@@ -287,16 +296,16 @@ func (s *statement) vectorsOf(rel *catalog.Relation) float64 {
 	return 0
 }
 
-// shareMisses says how much of what a search may miss is lost by not asking cells, and how much
-// by the vector indexes of the shards that are asked. An index that finds 0.99 of word vectors
-// takes a tenth more processor time than one that finds 0.95; to ask for that many more neighbours
-// takes twice the shards. So the cells may lose most.
+// shareMisses splits a recall target into one for the choice of cells and one for the shards' vector indexes.
+// An index that finds 0.99 of word vectors takes a tenth more processor time than one that finds 0.95, while
+// routing for that many more neighbours takes twice the shards. So the cells get most of the permitted
+// misses.
 func shareMisses(recall float64) (cells, within float64) {
 	miss := 1 - recall
 	return 1 - miss*(1-missedWithin), 1 - miss*missedWithin
 }
 
-// missedWithin is the share of the misses that is left to vector indexes.
+// missedWithin is the share of a search's permitted misses that is allotted to the vector indexes.
 const missedWithin = 0.2
 
 var metricOperators = map[string]string{"l2": "<->", "cosine": "<=>", "ip": "<#>"}

@@ -10,9 +10,9 @@ import (
 
 var _ exec.NearestSource = (*statement)(nil)
 
-// NearestEach runs a nearest-neighbour search in each of several environments, such as for each
-// row beside a LATERAL. A search goes to the shards that its cells need; each shard gets all of
-// its searches in one flight.
+// NearestEach runs a nearest-neighbour search once for each environment, such as for each outer row of a
+// LATERAL join. Each search goes to the shards of its cells, and each shard gets all its searches of a pass
+// in one round trip.
 func (s *statement) NearestEach(ctx context.Context, envs []*exec.Env, g *plan.Gather) (found [][]types.Row, err error) {
 	err = s.byNewestMap(ctx, func(s *statement) (err error) {
 		found, err = s.nearestEach(ctx, envs, g)
@@ -36,7 +36,7 @@ func (s *statement) nearestEach(ctx context.Context, envs []*exec.Env, g *plan.G
 	}
 	others := make([][]target, len(envs))
 	for i, gr := range all {
-		if others[i], err = gr.others(found[i]); err != nil {
+		if others[i], err = gr.secondPassTargets(found[i]); err != nil {
 			return nil, err
 		}
 		if i == len(all)-1 && len(others[i]) > 0 { // EXPLAIN shows the route of the last search
@@ -49,18 +49,19 @@ func (s *statement) nearestEach(ctx context.Context, envs []*exec.Env, g *plan.G
 	return found, s.searchEach(ctx, all, found, func(i int) []target { return others[i] })
 }
 
-// searchEach asks targets for each search, and adds what they find.
+// searchEach runs one pass of a batch of searches. It sends search i to targets(i), and merges the results
+// into found[i].
 func (s *statement) searchEach(ctx context.Context, all []*gatherRows, found [][]types.Row, targets func(i int) []target) error {
-	w := s.newWork()
+	w := s.newBatch()
 	w.reads = true
 	for i, gr := range all {
-		if len(all) > 1 { // a shard reports once for each flight
+		if len(all) > 1 { // a shard reports once for each pipeline
 			gr.refused = nil
 		}
-		w.answered, w.refusals = gr.answered, gr.refused.count()
+		w.answered, w.refusals = gr.noteReports, gr.refused.count()
 		w.recall = max(w.recall, gr.recall) // 0 for a search that finds nothing
 		for _, t := range targets(i) {
-			w.add(t.shard, gr.order, t.cells, func(a answer) error {
+			w.add(t.shard, gr.request, t.cells, func(a answer) error {
 				rows := make([]types.Row, len(a.rows))
 				for j, raw := range a.rows {
 					var err error
@@ -68,13 +69,13 @@ func (s *statement) searchEach(ctx context.Context, all []*gatherRows, found [][
 						return err
 					}
 				}
-				gr.meet(rows)
+				gr.noteRows(rows)
 				gr.quota.note(t, rows)
 				found[i] = gr.quota.merge(gr.g.MergeKeys, found[i], rows, gr.k)
 				return nil
 			})
-			orders := w.shards[t.shard].orders
-			orders[len(orders)-1].Quota = gr.quota.count()
+			requests := w.shards[t.shard].requests
+			requests[len(requests)-1].Quota = gr.quota.count()
 		}
 	}
 	return w.run(ctx, false)

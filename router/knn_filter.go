@@ -17,7 +17,7 @@ type refusedRows struct {
 	}
 }
 
-// count returns Context.Refusals.
+// count returns how many rejected rows each shard should report, for Context.Refusals. r may be nil.
 func (r *refusedRows) count() int {
 	if r == nil {
 		return 0
@@ -25,8 +25,8 @@ func (r *refusedRows) count() int {
 	return r.wanted
 }
 
-// hear takes the report of a shard that has answered.
-func (r *refusedRows) hear(l *link) {
+// record stores the report of rejected rows that a shard has sent over l. r may be nil.
+func (r *refusedRows) record(l *link) {
 	if r != nil {
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -34,7 +34,8 @@ func (r *refusedRows) hear(l *link) {
 	}
 }
 
-// within returns vectorpart.Found.Refused for a pass that has asked so many shards.
+// within returns how many rows within distance the filter has rejected on the given number of shards, for
+// vectorpart.Found.Refused. It returns routedMax if the reports do not tell.
 func (r *refusedRows) within(distance float64, shards int) (rows int) {
 	if r == nil {
 		return routedMax

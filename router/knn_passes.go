@@ -9,7 +9,7 @@ import (
 	"github.com/heliosdb/helios/vectorpart"
 )
 
-// cellPass says when a search asks a cell; 0 is never.
+// cellPass is the pass in which a nearest-neighbour search reads a cell; 0 means never.
 type cellPass uint8
 
 const (
@@ -24,8 +24,8 @@ type cellPasses struct {
 	passes []cellPass
 }
 
-// newCellPasses follows a route. With unrouted, the cells that the route does not know may hold wanted
-// rows, and are asked first. Border cells are left to the caller.
+// newCellPasses assigns a table's cells to passes as a route prescribes. With unrouted, cells that the route
+// does not list may hold wanted rows, and join the first pass. Boundary cells are left to the caller.
 func newCellPasses(set cluster.CellSet, route vectorpart.Route, unrouted bool) cellPasses {
 	p := cellPasses{set.Cells, make([]cellPass, len(set.Cells))}
 	for i, o := range p.cells {
@@ -43,7 +43,7 @@ func newCellPasses(set cluster.CellSet, route vectorpart.Route, unrouted bool) c
 }
 
 func (p cellPasses) assign(cells []uint32, pass cellPass) {
-	offset := 0 // of the last cell's position from its number: those of one training are consecutive
+	offset := 0 // the last cell's index minus its number: the cells of one training are consecutive
 	for _, cell := range cells {
 		i := int(cell) + offset
 		if i < 0 || i >= len(p.cells) || p.cells[i].Cell != cell {
@@ -55,8 +55,9 @@ func (p cellPasses) assign(cells []uint32, pass cellPass) {
 	}
 }
 
-// widenToShards makes each shard of the first pass search its cells of the second pass too.
-func (p cellPasses) widenToShards() {
+// extendToShards moves a shard's second-pass cells into the first pass, if the first pass asks that shard
+// anyway.
+func (p cellPasses) extendToShards() {
 	asked := map[cluster.ShardID]bool{}
 	for i, o := range p.cells {
 		if p.passes[i] == firstPass {
@@ -80,7 +81,7 @@ func (p cellPasses) onShard(id cluster.ShardID, pass cellPass) (cells []uint32) 
 	return cells
 }
 
-// routed counts the cells of both passes.
+// routed counts the cells of the first and second passes.
 func (p cellPasses) routed() (n int) {
 	for _, pass := range p.passes {
 		if pass&(firstPass|secondPass) != 0 {

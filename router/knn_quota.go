@@ -15,7 +15,8 @@ import (
 // more if the last row of its quota is among the best k; it is then asked again, for k. So the quota
 // affects only the cost, also where near rows share a shard key.
 
-// quota is the state of such a search. A nil *quota asks for all k rows.
+// quota limits the rows that each shard returns in the first pass of a search of a hash-placed table. A nil
+// *quota asks each for all k rows.
 type quota struct {
 	rows int
 	full []fullQuota
@@ -27,7 +28,8 @@ type fullQuota struct {
 	last types.Row
 }
 
-// overQuotaShare is the share of the searches that may have to ask a shard again.
+// overQuotaShare is the tolerated share of searches that must ask a shard again because its quota was too
+// small.
 const overQuotaShare = 0.1
 
 // newQuota returns the quota for k rows of a table that is placed by hash, or nil if it would be k.
@@ -67,7 +69,7 @@ func binomialQuota(k int, p, tail float64) int {
 	return k
 }
 
-// count returns Context.Quota.
+// count returns the rows to ask of each shard, for Context.Quota, or 0 for no quota. q may be nil.
 func (q *quota) count() int {
 	if q == nil {
 		return 0
@@ -75,14 +77,15 @@ func (q *quota) count() int {
 	return q.rows
 }
 
-// note takes a shard's rows, in order.
+// note records a shard whose sorted rows have filled the quota, with the last of them. q may be nil.
 func (q *quota) note(t target, rows []types.Row) {
 	if q.count() > 0 && len(rows) >= q.rows {
 		q.full = append(q.full, fullQuota{t, rows[q.rows-1]})
 	}
 }
 
-// exceeded ends the quota, and returns the shards that may have more of the k rows than it let them return.
+// exceeded lifts the quota, and returns the shards that may have more of the best k rows than it let them
+// return.
 func (q *quota) exceeded(found []types.Row, keys []plan.SortKey, k int64) (again []target) {
 	for _, f := range q.full {
 		if int64(len(found)) < k || exec.CompareRows(keys, f.last, found[k-1]) < 0 {
@@ -94,8 +97,8 @@ func (q *quota) exceeded(found []types.Row, keys []plan.SortKey, k int64) (again
 	return again
 }
 
-// merge returns the first k of two sorted lists of rows. Keys end with the primary key, so equal rows are
-// one that a shard has returned twice.
+// merge returns the first k rows of two sorted lists. After a quota was lifted it drops duplicates: sort keys
+// end with the primary key, so equal rows are one that a shard has returned twice.
 func (q *quota) merge(keys []plan.SortKey, a, b []types.Row, k int64) []types.Row {
 	if k > 0 && int64(len(a)) == k && (len(b) == 0 || exec.CompareRows(keys, a[k-1], b[0]) < 0) {
 		return a

@@ -11,33 +11,34 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// stages divides the first pass. A bounded search asks the most promising shard ahead of the others:
-// their rows are mostly far away, and the nearest of those would be the most expensive to find.
-func (x *search) stages() (lead, later []target) {
+// splitFirstPass divides the first pass into the shards to ask at once and those to ask later. A bounded
+// search asks the most promising shard first, to get a distance bound for the others: their rows are mostly
+// far away, and the nearest of those would be the most expensive to find.
+func (x *search) splitFirstPass() (lead, later []target) {
 	if !x.bounded || len(x.near) < 2 {
 		return x.near, nil
 	}
 	return x.near[:1], x.near[1:]
 }
 
-// leadWith makes a shard the first of those asked.
+// leadWith moves a shard to the front of the first pass.
 func (x *search) leadWith(id cluster.ShardID) {
 	if i := slices.IndexFunc(x.near, func(t target) bool { return t.shard == id }); i > 0 {
 		x.near[0], x.near[i] = x.near[i], x.near[0]
 	}
 }
 
-// startNearest reads the nearest rows of the cells that were asked, and goes on with others where
-// these may have nearer ones.
+// startNearest runs a nearest-neighbour search to its end: the rest of the first pass and, if other cells may
+// have nearer rows, a second pass. It sets gr.source to the best k rows.
 func (gr *gatherRows) startNearest(ctx context.Context) error {
 	rows, err := gr.readNearest(ctx)
-	if _, later := gr.stages(); err == nil && len(later) > 0 {
-		rows, err = gr.improve(ctx, rows, later)
+	if _, later := gr.splitFirstPass(); err == nil && len(later) > 0 {
+		rows, err = gr.searchMore(ctx, rows, later)
 	}
 	if err != nil {
 		return err
 	}
-	others, err := gr.others(rows)
+	others, err := gr.secondPassTargets(rows)
 	if err != nil {
 		return err
 	}
@@ -46,7 +47,7 @@ func (gr *gatherRows) startNearest(ctx context.Context) error {
 		if gr.copies {
 			rows = nil
 		}
-		if rows, err = gr.improve(ctx, rows, others); err != nil {
+		if rows, err = gr.searchMore(ctx, rows, others); err != nil {
 			return err
 		}
 	}
@@ -54,8 +55,9 @@ func (gr *gatherRows) startNearest(ctx context.Context) error {
 	return nil
 }
 
-// improve asks more shards, and merges their rows with those found.
-func (gr *gatherRows) improve(ctx context.Context, found []types.Row, targets []target) ([]types.Row, error) {
+// searchMore asks further targets, bounded by the k-th distance so far if the search permits, and returns the
+// best k of their rows and found.
+func (gr *gatherRows) searchMore(ctx context.Context, found []types.Row, targets []target) ([]types.Row, error) {
 	gr.closeStreams()
 	if gr.bound = 0; gr.bounded && gr.k > 0 && int64(len(found)) >= gr.k {
 		last := found[gr.k-1][gr.g.MergeKeys[0].Expr.(*plan.Column).Index]
@@ -63,21 +65,22 @@ func (gr *gatherRows) improve(ctx context.Context, found []types.Row, targets []
 			gr.bound = last.AsFloat()
 		}
 	}
-	if err := gr.ask(ctx, targets); err != nil {
+	if err := gr.openStreams(ctx, targets); err != nil {
 		return nil, err
 	}
 	more, err := gr.readNearest(ctx)
 	return gr.quota.merge(gr.g.MergeKeys, found, more, gr.k), err
 }
 
-// noteSecondPass tells EXPLAIN that a search which has found some rows asks other cells too.
+// noteSecondPass records a search's second pass for EXPLAIN, unless it only follows a quota.
 func (gr *gatherRows) noteSecondPass(others []target, found []types.Row) {
 	if gr.quota == nil {
-		gr.s.noteMore(gr.g, gr.near, others, int64(len(found)) < gr.k, gr.why)
+		gr.s.noteSecondPass(gr.g, gr.near, others, int64(len(found)) < gr.k, gr.why)
 	}
 }
 
-// readQuotas is readNearest for the first pass of a search with a quota.
+// readQuotas reads the first pass of a search with a quota. It returns the best k rows, and notes the shards
+// that filled the quota.
 func (gr *gatherRows) readQuotas(ctx context.Context) (found []types.Row, err error) {
 	var rows []types.Row
 	for _, x := range gr.streams {
@@ -120,13 +123,13 @@ func (gr *gatherRows) readNearest(ctx context.Context) ([]types.Row, error) {
 		}
 		rows = append(rows, batch...)
 	}
-	gr.meet(rows)
+	gr.noteRows(rows)
 	for _, h := range m.heads {
-		gr.meet(h.batch)
+		gr.noteRows(h.batch)
 	}
 	// All shards must have answered: one may yet ask for a restart.
 	for _, x := range gr.streams {
-		if err := x.each(ctx, func(rest ...types.Row) error { gr.meet(rest); return nil }); err != nil {
+		if err := x.each(ctx, func(rest ...types.Row) error { gr.noteRows(rest); return nil }); err != nil {
 			return nil, err
 		}
 	}

@@ -96,7 +96,7 @@ func fewer(t *testing.T, checks string) {
 	})
 }
 
-// sound holds that all indexes and key tables say what the rows do.
+// sound holds that all indexes and global indexes say what the rows do.
 func (w *world) sound(r *router.Router) {
 	w.t.Helper()
 	err := r.Check(w.t.Context(), func(rel *catalog.Relation, found router.TableChecks) {
@@ -344,8 +344,8 @@ func TestNearestEach(t *testing.T) {
 		if got := c.must(query); got != "303\n" {
 			t.Errorf("%s: %s", query, got)
 		}
-		if flights := r.Stats().RoundTrips - before; flights > 12 {
-			t.Errorf("%s: %d flights", query, flights)
+		if trips := r.Stats().RoundTrips - before; trips > 12 {
+			t.Errorf("%s: %d round trips", query, trips)
 		}
 		if plan := c.must("EXPLAIN " + query); !strings.Contains(plan, "Helios Gather Nearest") {
 			t.Errorf("%s\n%s", query, plan)

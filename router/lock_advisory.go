@@ -17,11 +17,11 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// Advisory locks of a router's sessions lie on the shard with the lowest number, where they
-// stay whatever slots move: a session keeps a connection to it as long as it holds one. The
-// connection is not that of a transaction, since locks outlive those. It is counted apart from
-// others: who waits for a lock leaves enough of them for who holds it. For the search for deadlocks
-// the session has a name as transactions have, and is one with its transaction.
+// A router takes its sessions' advisory locks on the lowest-numbered shard, where they stay when slots move.
+// A session keeps a connection to that shard while it holds any. This is not a transaction's connection,
+// since the locks outlive transactions. The pool counts these connections separately, so that waiters cannot
+// use up those that lock holders need. For deadlock detection the session has a name like a transaction's,
+// and counts as one node with its transaction.
 
 // advisoryLink is a session's connection for advisory locks.
 type advisoryLink struct {
@@ -30,22 +30,23 @@ type advisoryLink struct {
 	held map[session.AdvisoryKey]bool
 }
 
-// AdvisoryLock takes a lock for a session. A session that holds none yet has nothing to lose with
-// the connection: it looks for the new primary, as long as a statement may wait for one.
+// AdvisoryLock takes an advisory lock for a session. Without wait, ok is false if another session holds it. A
+// session that holds no lock yet loses nothing with its connection, so it retries across a failover, for up
+// to Limits.Hold.
 func (r *Router) AdvisoryLock(ctx context.Context, info *session.Info, key session.AdvisoryKey, exclusive, wait bool) (ok bool, err error) {
 	s := r.session(info)
-	var limit time.Time // since when there was no primary, and some more
+	var limit time.Time // until when to wait for a primary
 	for backoff := statementBackoff(); ; {
 		m, _ := r.clusterMap()
 		began := time.Now()
 		ok, err = r.advisoryLock(ctx, info, s, key, exclusive, wait)
-		if limit.IsZero() || time.Since(began) > r.o.Limits.Hold { // it has waited for the lock
+		if limit.IsZero() || time.Since(began) > r.o.Limits.Hold { // the time was spent waiting for the lock
 			limit = time.Now().Add(r.o.Limits.Hold)
 		}
-		if err == nil || len(s.advisory.held) > 0 || m == nil || !passing(err) || remote.Held(err) || time.Now().After(limit) {
-			return ok, public(err)
+		if err == nil || len(s.advisory.held) > 0 || m == nil || !isTransient(err) || remote.Held(err) || time.Now().After(limit) {
+			return ok, clientError(err)
 		}
-		if err := r.refresh(ctx, m); err != nil {
+		if err := r.refreshMap(ctx, m); err != nil {
 			return false, err
 		}
 		if err := sleep(ctx, backoff.Next()); err != nil {
@@ -54,7 +55,7 @@ func (r *Router) AdvisoryLock(ctx context.Context, info *session.Info, key sessi
 	}
 }
 
-// advisoryLock is one try.
+// advisoryLock makes one attempt of AdvisoryLock, under the deadlock detector.
 func (r *Router) advisoryLock(ctx context.Context, info *session.Info, s *sessionState, key session.AdvisoryKey, exclusive, wait bool) (bool, error) {
 	l, err := r.advisoryLink(ctx, info, s)
 	if err != nil {
@@ -66,19 +67,19 @@ func (r *Router) advisoryLock(ctx context.Context, info *session.Info, s *sessio
 	name := s.lockName()
 	r.watched.add(name, cancel)
 	defer r.watched.remove(name)
-	rows, err := askOn(ctx, l.link.conn, remote.Statement{
+	rows, err := queryOn(ctx, l.link.conn, remote.Statement{
 		SQL: shardproto.AdvisoryLock,
 		Params: []remote.Param{
 			textParam(l.name), textParam(key.String()), boolParam(exclusive), boolParam(wait),
 			{Type: types.Int8OID, Format: remote.Text, Value: []byte(orZero(timeout))},
 		},
 	})
-	l.link.hear()
-	if err = l.link.failed(err); err != nil {
+	l.link.observe()
+	if err = l.link.noteError(err); err != nil {
 		if types.CodeOf(err) == "57014" { // perhaps just when the lock was granted
 			l.unlock(context.WithoutCancel(ctx), key, l.held[key])
 		}
-		l.drop()
+		l.releaseIfIdle()
 		return false, deadlocked(ctx, err)
 	}
 	ok := string(rows[len(rows)-1][0]) == "t"
@@ -88,7 +89,7 @@ func (r *Router) advisoryLock(ctx context.Context, info *session.Info, s *sessio
 		}
 		l.held[key] = true
 	}
-	l.drop()
+	l.releaseIfIdle()
 	return ok, nil
 }
 
@@ -107,7 +108,7 @@ func boolParam(b bool) remote.Param {
 	return remote.Param{Type: types.BoolOID, Format: remote.Text, Value: []byte(text)}
 }
 
-// advisoryLink gives the session's connection for advisory locks.
+// advisoryLink returns the session's connection for advisory locks, and opens it if there is none.
 func (r *Router) advisoryLink(ctx context.Context, info *session.Info, s *sessionState) (*advisoryLink, error) {
 	l := &s.advisory
 	if l.link != nil {
@@ -123,7 +124,7 @@ func (r *Router) advisoryLink(ctx context.Context, info *session.Info, s *sessio
 	}
 	if l.name == "" {
 		l.name = twophase.GID{Incarnation: r.o.Incarnation, Seq: r.seq.Add(1)}.Transaction()
-		s.named(l.name, true)
+		s.setLockName(l.name, true)
 	}
 	conn, err := r.shardsIn(info.DatabaseOID).GetKept(ctx, ids[0], remote.Primary)
 	if err != nil {
@@ -133,7 +134,7 @@ func (r *Router) advisoryLink(ctx context.Context, info *session.Info, s *sessio
 	return l, nil
 }
 
-// lost tells that the connection broke, and with it went the locks.
+// lost returns 40001 if the connection has broken, which has released the session's locks.
 func (l *advisoryLink) lost() error {
 	if l.link.dead || l.link.conn.Broken() {
 		return types.Errorf("40001", "advisory locks were lost: the connection to their shard broke").
@@ -142,15 +143,15 @@ func (l *advisoryLink) lost() error {
 	return nil
 }
 
-// drop gives the connection back when no lock is left.
-func (l *advisoryLink) drop() {
+// releaseIfIdle returns the connection to its pool if the session holds no advisory lock.
+func (l *advisoryLink) releaseIfIdle() {
 	if len(l.held) == 0 && l.link != nil {
 		l.link.release()
 		l.link = nil
 	}
 }
 
-// AdvisoryUnlock gives a lock back, or makes it a shared one.
+// AdvisoryUnlock releases a session's advisory lock or, with keepShared, downgrades it to a shared one.
 func (r *Router) AdvisoryUnlock(ctx context.Context, info *session.Info, key session.AdvisoryKey, keepShared bool) error {
 	s := r.session(info)
 	l := &s.advisory
@@ -161,24 +162,26 @@ func (r *Router) AdvisoryUnlock(ctx context.Context, info *session.Info, key ses
 	if !keepShared {
 		delete(l.held, key)
 	}
-	l.drop()
-	return public(err)
+	l.releaseIfIdle()
+	return clientError(err)
 }
 
-// unlock has the shard give a lock back, or make it a shared one.
+// unlock asks the shard to release or downgrade a lock. After an error the connection is marked for
+// discarding.
 func (l *advisoryLink) unlock(ctx context.Context, key session.AdvisoryKey, keepShared bool) error {
 	ctx, cancel := context.WithTimeout(ctx, rollbackTimeout)
 	defer cancel()
-	_, err := askOn(ctx, l.link.conn, remote.Statement{
+	_, err := queryOn(ctx, l.link.conn, remote.Statement{
 		SQL: shardproto.AdvisoryUnlock, Params: []remote.Param{textParam(key.String()), boolParam(keepShared)},
 	})
-	if err = l.link.failed(err); err != nil {
-		l.link.discard = true // its locks go with it
+	if err = l.link.noteError(err); err != nil {
+		l.link.discard = true // closing it releases its locks
 	}
 	return err
 }
 
-// AdvisoryCheck tells whether the session's locks are still there.
+// AdvisoryCheck returns an error if the session has lost its advisory locks, as after a failover of their
+// shard.
 func (r *Router) AdvisoryCheck(ctx context.Context, info *session.Info) error {
 	s := r.session(info)
 	l := &s.advisory
@@ -187,29 +190,29 @@ func (r *Router) AdvisoryCheck(ctx context.Context, info *session.Info) error {
 	}
 	err := l.lost()
 	if err == nil {
-		_, err = askOn(ctx, l.link.conn, remote.Statement{SQL: shardproto.AdvisoryCheck})
-		if err = l.link.failed(err); types.CodeOf(err) != "40001" {
+		_, err = queryOn(ctx, l.link.conn, remote.Statement{SQL: shardproto.AdvisoryCheck})
+		if err = l.link.noteError(err); types.CodeOf(err) != "40001" {
 			err = l.lost()
 		}
 	}
 	if err != nil {
 		l.link.discard = true
 		l.held = nil
-		l.drop()
+		l.releaseIfIdle()
 	}
 	return err
 }
 
-// lockNames are what a session is called in the lock tables of shards.
+// lockNames are the identities under which a session appears in the shards' lock tables.
 type lockNames struct {
 	syncutil.Mutex
 	session     string   // for advisory locks, "" for none
 	transaction string   // the running one, "" for none
-	backends    []uint64 // that work for it outside its transactions
+	backends    []uint64 // shard sessions that work for it outside its transactions
 }
 
-// serves notes that a shard's session works for this one, until done is called.
-func (n *lockNames) serves(backend uint64) (done func()) {
+// addBackend records that a shard session works on behalf of this session, until done is called.
+func (n *lockNames) addBackend(backend uint64) (done func()) {
 	n.Lock()
 	defer n.Unlock()
 	n.backends = append(n.backends, backend)
@@ -220,8 +223,9 @@ func (n *lockNames) serves(backend uint64) (done func()) {
 	}
 }
 
-// named notes what the session, or its transaction, is called from now on.
-func (s *sessionState) named(name string, session bool) {
+// setLockName sets the name of the session in the shards' lock tables or, if session is false, that of its
+// transaction.
+func (s *sessionState) setLockName(name string, session bool) {
 	s.names.Lock()
 	defer s.names.Unlock()
 	if session {
@@ -241,9 +245,9 @@ func (s *sessionState) lockName() string {
 	return s.names.session
 }
 
-// sameWaits gives the waits with the sessions of this router under the names of their
-// transactions: what the one holds and what the other waits for is one session's.
-func (r *Router) sameWaits(waits map[wait]bool) map[wait]bool {
+// mergeSessionWaits returns the wait-for edges with each of this router's sessions renamed to its running
+// transaction. A session's advisory locks and its transaction's locks then belong to one node of the graph.
+func (r *Router) mergeSessionWaits(waits map[wait]bool) map[wait]bool {
 	names := map[string]string{}
 	r.eachSession(func(_ *session.Info, s *sessionState) {
 		s.names.Lock()
@@ -276,11 +280,11 @@ func (r *Router) eachSession(f func(*session.Info, *sessionState)) {
 	}
 }
 
-// backend names a session of a shard: sessionState.alone.
+// backend packs a shard and the process ID of a session there into one identifier.
 func backend(id cluster.ShardID, pid uint32) uint64 { return uint64(id)<<32 | uint64(pid) }
 
-// Locks are the locks on each shard, with the processes of all routers' sessions. With an error
-// come those of the shards that have answered.
+// Locks returns each shard's locks for pg_locks, labelled with the process IDs of the routers' sessions. With
+// an error it still returns the locks of the shards that have answered.
 func (r *Router) Locks(ctx context.Context) ([][]session.Lock, error) {
 	m, err := r.clusterMap()
 	if err != nil {
@@ -292,7 +296,7 @@ func (r *Router) Locks(ctx context.Context) ([][]session.Lock, error) {
 	defer cancel()
 	var asked sync.WaitGroup
 	for i, id := range shards {
-		asked.Go(func() { texts[i], errs[i] = r.ask(asking, primaryOf(id), shardproto.Locks) })
+		asked.Go(func() { texts[i], errs[i] = r.queryValue(asking, primaryOf(id), shardproto.Locks) })
 	}
 	owners := clusterLockOwners(ctx, r)
 	asked.Wait()
@@ -317,5 +321,5 @@ func (r *Router) Locks(ctx context.Context) ([][]session.Lock, error) {
 		out = append(out, locks)
 	}
 	out, err = withPausedWaits(out, owners.Paused)
-	return out, public(cmp.Or(err, cmp.Or(errs...)))
+	return out, clientError(cmp.Or(err, cmp.Or(errs...)))
 }

@@ -9,30 +9,32 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// claims remembers the latest rows that the router's sessions have locked with SKIP LOCKED under a LIMIT.
-// The workers of a job queue read the same candidates at about the same time. Those who come second skip
-// the rows of the first without asking the shards. That is what a shard might have answered: the rows were
-// locked during their statement.
+// claims remembers the latest rows that the router's sessions have locked with SKIP LOCKED under a LIMIT. The
+// workers of a job queue read the same candidates at about the same time. Later workers skip the rows of the
+// first without asking the shards. A shard could have given the same result, since the rows were locked
+// during their statement.
 type claims struct {
-	settled atomic.Uint64 // counts the claims that the shards have answered
+	answered atomic.Uint64 // counts the claims that the shards have answered
 
 	mu     syncutil.Mutex
 	latest [claimsKept]*claim
 	next   int
 }
 
-// claimsKept bounds the memory. A worker asks the shards about the rows of a forgotten claim.
+// claimsKept is how many recent claims are remembered. A worker asks the shards about the rows of a forgotten
+// claim.
 const claimsKept = 64
 
-// claim is one request for row locks. claims.mu guards it.
+// claim is the set of rows that one SKIP LOCKED request tries to lock, or has locked. claims.mu guards it.
 type claim struct {
-	owner   *sessionState
-	table   types.OID
-	keys    map[string]struct{}
-	settled uint64 // claims.settled after the shards' answer; 0 before that
+	owner    *sessionState
+	table    types.OID
+	keys     map[string]struct{}
+	answered uint64 // claims.answered after the shards' reply; 0 before that
 }
 
-// claimable reports whether any two Locks of this kind exclude each other from a row.
+// claimable reports whether a Lock may use claims: it is SKIP LOCKED under a LIMIT, and exclusive, so no two
+// such Locks get the same row.
 func claimable(n *plan.Lock) bool {
 	return n.Wait == "skip locked" && (n.Strength == "update" || n.Strength == "no key update") && n.Refills != nil
 }
@@ -45,8 +47,8 @@ func claimKey(n *plan.Lock, row types.Row) string {
 	return string(key)
 }
 
-// take claims the rows that no other session has claimed since c.settled was since, and returns them. The
-// caller must settle the claim, which is nil if there are no rows.
+// take claims and returns those of the rows that no other session has claimed since c.answered was since. The
+// caller must pass the claim to confirm. It is nil if no row is free.
 func (c *claims) take(owner *sessionState, n *plan.Lock, rows []types.Row, since uint64) (free []types.Row, own *claim) {
 	own = &claim{owner: owner, table: n.Targets[0].Rel.OID, keys: make(map[string]struct{}, len(rows))}
 	keys := make([]string, len(rows))
@@ -57,7 +59,7 @@ func (c *claims) take(owner *sessionState, n *plan.Lock, rows []types.Row, since
 	defer c.mu.Unlock()
 	var rivals []*claim
 	for _, other := range c.latest {
-		if other != nil && other.owner != owner && other.table == own.table && (other.settled == 0 || other.settled > since) {
+		if other != nil && other.owner != owner && other.table == own.table && (other.answered == 0 || other.answered > since) {
 			rivals = append(rivals, other)
 		}
 	}
@@ -73,8 +75,8 @@ func (c *claims) take(owner *sessionState, n *plan.Lock, rows []types.Row, since
 	return free, own
 }
 
-// settle reduces a claim to the rows that the shards have locked.
-func (c *claims) settle(own *claim, n *plan.Lock, locked []types.Row) {
+// confirm reduces a claim to the rows that the shards have actually locked, and marks it as answered.
+func (c *claims) confirm(own *claim, n *plan.Lock, locked []types.Row) {
 	keys := own.keys // others only read it
 	if len(locked) < len(keys) {
 		keys = make(map[string]struct{}, len(locked))
@@ -84,5 +86,5 @@ func (c *claims) settle(own *claim, n *plan.Lock, locked []types.Row) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	own.keys, own.settled = keys, c.settled.Add(1)
+	own.keys, own.answered = keys, c.answered.Add(1)
 }

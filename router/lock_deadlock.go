@@ -14,13 +14,12 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// Deadlocks over several shards (T25). A shard finds those among its own locks. When a
-// statement that holds locks has been running for a second, its router collects who waits
-// for whom from all shards; of a cycle that the next collection shows again, wait by wait,
-// the youngest member is cancelled. All routers see the same cycle and agree on it; the
-// one whose transaction it is does it.
+// Distributed deadlock detection (T25). A shard finds the deadlocks among its own locks. When a statement
+// that holds locks has run for a second, its router collects the wait-for edges of all shards. If two
+// consecutive collections show the same cycle, edge for edge, its newest transaction is cancelled. All
+// routers see the same cycle and choose the same victim; the victim's own router cancels it.
 
-// deadlockTick is how often a router looks, and how long a statement runs before it does.
+// deadlockTick is the interval of deadlock detection, and how long a statement must have run to trigger it.
 const deadlockTick = time.Second
 
 // errDeadlock ends the statement of a victim.
@@ -28,7 +27,8 @@ var errDeadlock = types.Errorf("40P01", "deadlock detected").
 	WithDetail("Transactions on several shards wait for one another's locks.").
 	WithHint("Run the transaction again.")
 
-// watched are the statements that may wait for locks while they hold others.
+// watched is the deadlock detector's registry of statements that may wait for locks while they hold others,
+// and of running commits.
 type watched struct {
 	mu syncutil.Mutex
 	by map[string]watch // by their transaction's name
@@ -54,8 +54,8 @@ func (w *watched) remove(gid string) {
 	delete(w.by, gid)
 }
 
-// long gives the transactions whose statement, or commit, has been running for long.
-func (w *watched) long() (gids []string) {
+// longRunning returns the transactions whose statement or commit has run for longer than deadlockTick.
+func (w *watched) longRunning() (gids []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for gid, x := range w.by {
@@ -74,7 +74,7 @@ func (w *watched) cancel(gid string) {
 	}
 }
 
-// watchDeadlocks looks for deadlocks until the router ends.
+// watchDeadlocks runs distributed deadlock detection until the router is closed.
 func (r *Router) watchDeadlocks() {
 	tick := time.NewTicker(deadlockTick)
 	defer tick.Stop()
@@ -85,12 +85,12 @@ func (r *Router) watchDeadlocks() {
 			return
 		case <-tick.C:
 		}
-		running := r.watched.long()
+		running := r.watched.longRunning()
 		if len(running) == 0 {
 			before = nil
 			continue
 		}
-		now := r.sameWaits(r.lockWaits(running))
+		now := r.mergeSessionWaits(r.lockWaits(running))
 		for w := range before {
 			if !now[w] {
 				delete(before, w)
@@ -104,15 +104,15 @@ func (r *Router) watchDeadlocks() {
 	}
 }
 
-// wait is an edge of the graph of who waits for whom.
+// wait is an edge of the wait-for graph.
 type wait struct {
 	shard          cluster.ShardID
 	waiter, holder string
 	number         uint64
 }
 
-// lockWaits collects the waits of all shards; one that does not answer has none. Shards hear
-// what is still running here, so that nobody takes it for abandoned (T11).
+// lockWaits collects the wait-for edges of all shards, skipping those that do not answer. It also sends them
+// the running transactions, so that they do not treat these as abandoned (T11).
 func (r *Router) lockWaits(running []string) map[wait]bool {
 	m, err := r.clusterMap()
 	if err != nil {
@@ -125,7 +125,7 @@ func (r *Router) lockWaits(running []string) map[wait]bool {
 	all := map[wait]bool{}
 	for _, id := range serving(m) {
 		wg.Go(func() {
-			text, err := r.ask(ctx, primaryOf(id), shardproto.LockWaits, textParam(strings.Join(running, " ")))
+			text, err := r.queryValue(ctx, primaryOf(id), shardproto.LockWaits, textParam(strings.Join(running, " ")))
 			if err != nil {
 				r.log.Debug("collect lock waits", "shard", id, "err", err)
 			}
@@ -142,8 +142,8 @@ func (r *Router) lockWaits(running []string) map[wait]bool {
 	return all
 }
 
-// victims gives the youngest member of each cycle, one for each set of transactions that
-// wait for one another.
+// victims returns the transactions to cancel: the newest member of each of a set of disjoint cycles in the
+// wait-for graph.
 func victims(waits map[wait]bool) []string {
 	next := map[string][]string{}
 	for w := range waits {
@@ -159,12 +159,12 @@ func victims(waits map[wait]bool) []string {
 		for _, n := range cycle {
 			done[n] = true
 		}
-		out = append(out, slices.MaxFunc(cycle, younger))
+		out = append(out, slices.MaxFunc(cycle, compareVictims))
 	}
 	return out
 }
 
-// cycleFrom gives the members of a cycle through start, nil if there is none.
+// cycleFrom returns the members of a cycle through start in the graph next, or nil if there is none.
 func cycleFrom(start string, next map[string][]string) []string {
 	seen := map[string]bool{}
 	var path []string
@@ -190,9 +190,10 @@ func cycleFrom(start string, next map[string][]string) []string {
 	return path
 }
 
-// younger orders transactions by their number, which grows in each router, then by name;
-// those without a router's name come first, since nobody can cancel them.
-func younger(a, b string) int {
+// compareVictims orders transaction names so that the best deadlock victim is the greatest: by sequence
+// number, which grows in each router, then by name. Transactions local to a shard sort first, since no router
+// can cancel them.
+func compareVictims(a, b string) int {
 	an, bn := strings.Split(a, ":"), strings.Split(b, ":")
 	if an[0] != bn[0] {
 		return strings.Compare(bn[0], an[0]) // "hx" before "local"
@@ -206,7 +207,8 @@ func younger(a, b string) int {
 	return strings.Compare(a, b)
 }
 
-// deadlocked gives the reason of a statement's end when it is a deadlock's victim.
+// deadlocked returns errDeadlock in place of a non-nil err if the deadlock detector has cancelled ctx, and
+// otherwise err.
 func deadlocked(ctx context.Context, err error) error {
 	if err != nil && errors.Is(context.Cause(ctx), errDeadlock) {
 		return errDeadlock

@@ -94,7 +94,7 @@ func TestWideUpdates(t *testing.T) {
 }
 
 // TestVictimRunsAgain has a statement that is all of its transaction wait for one that then wants a row
-// of it: the younger statement lets go, and changes its rows after the other one's COMMIT. With several
+// of it: the newer statement lets go, and changes its rows after the other one's COMMIT. With several
 // such rows, its second run could close a new cycle within their shard, whose victim may be either.
 func TestVictimRunsAgain(t *testing.T) {
 	w := newWorld(t, 2)

@@ -28,7 +28,7 @@ func LockOwners(r *Router) routers.Owners {
 	return o
 }
 
-// clusterLockOwners adds the sessions of the other routers that answer.
+// clusterLockOwners returns LockOwners merged over this router and all others that answer.
 func clusterLockOwners(ctx context.Context, r *Router) routers.Owners {
 	owners := LockOwners(r)
 	replies, _ := r.o.Routers.Ask(ctx, routers.Request{Op: routers.LockOwners})

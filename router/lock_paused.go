@@ -9,19 +9,20 @@ import (
 	"github.com/heliosdb/helios/session"
 )
 
-// Between two attempts a definition stands in no shard's queue (see lockMoment), but its client still
-// waits. pg_locks then shows what the definition waited for during its last attempt.
+// Between two attempts a DDL statement is in no shard's lock queue (see lockMoment), but its client still
+// waits. pg_locks then shows what it waited for during its last attempt.
 
-// pausedWait is the wait of a definition between two attempts.
+// pausedWait is the lock wait that pg_locks shows for a DDL statement between two attempts.
 type pausedWait struct {
 	locks string // the wait and the locks on its object, as lines of session.Lock.Text
 	until time.Time
 }
 
-// requeueTime is how long the next attempt may take to reach its lock.
+// requeueTime is the time allowed for the next attempt of a DDL statement to queue for its lock again.
 const requeueTime = 100 * time.Millisecond
 
-// sampleWait notes what a session waits for in the middle of an attempt, unless stop is called before.
+// sampleWait starts a timer that stores the session's lock wait in s.paused halfway through a DDL attempt.
+// stop cancels it.
 func sampleWait(ctx context.Context, list session.LockLister, s *sessionState) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	until, sampled := time.Now().Add(lockMoment+lockRespite+requeueTime), make(chan struct{})
@@ -37,7 +38,8 @@ func sampleWait(ctx context.Context, list session.LockLister, s *sessionState) (
 	}
 }
 
-// locksAwaited returns the first wait of a process, and the locks that are granted on its object.
+// locksAwaited returns, as lines of text, the first lock that a process waits for and the locks granted on
+// the same object. It returns "" if the process does not wait.
 func locksAwaited(shards [][]session.Lock, pid uint32) string {
 	for _, locks := range shards {
 		i := slices.IndexFunc(locks, func(l session.Lock) bool { return l.PID == pid && !l.Granted })
@@ -56,7 +58,8 @@ func locksAwaited(shards [][]session.Lock, pid uint32) string {
 	return ""
 }
 
-// withPausedWaits adds each paused wait as a shard of its own, unless its process stands in a queue again.
+// withPausedWaits appends each paused wait to the shards' lock lists as a list of its own, unless its process
+// is in a real queue again.
 func withPausedWaits(shards [][]session.Lock, paused []string) ([][]session.Lock, error) {
 	for _, text := range paused {
 		var locks []session.Lock

@@ -7,7 +7,8 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// PostgreSQL locks an upsert's rows in the order of its source, so transactions that sort their keys never
+// rowLocker locks the rows of an upsert across shards without causing deadlocks that PostgreSQL would not
+// have. PostgreSQL locks them in the order of the source, so transactions that sort their keys never
 // deadlock. Shard order cannot give that, because every batch and statement begins at the first shard again.
 // A rowLocker keeps the property that matters: it waits for a row only while it holds no later one (T25).
 //
@@ -15,7 +16,7 @@ import (
 // fails releases its locks, and the next one is smaller. A single row waits as long as it takes.
 type rowLocker struct {
 	s *statement
-	// lock takes the locks of the rows from one position up to another. It may be called again for the same rows.
+	// lock takes the locks of the rows at positions [from, to). It may be called again for the same rows.
 	lock func(from, to int) error
 }
 
@@ -25,7 +26,8 @@ const (
 	trialGrowth    = 2
 )
 
-// run locks n rows. A hasty attempt is one trial of the whole statement, and so needs no others.
+// run locks n rows in trials of adaptive size. An optimistic attempt is itself a trial of the whole
+// statement, so it locks all rows at once.
 func (r rowLocker) run(ctx context.Context, n int) error {
 	if n == 1 || r.s.t.o.Info == nil || r.s.attempt.tryOptimistic() {
 		return r.lock(0, n)
@@ -45,8 +47,9 @@ func (r rowLocker) run(ctx context.Context, n int) error {
 	return nil
 }
 
-// try reports whether it has locked all of some rows; otherwise it has locked none. A row that is newer than
-// the snapshot fails a trial too, since the restarted statement would keep the locks of later rows.
+// try runs one trial for the rows [from, to), and reports whether it has locked them all; otherwise it has
+// locked none. A row that is newer than the snapshot fails a trial too, since the restarted statement would
+// keep the locks of later rows.
 func (r rowLocker) try(ctx context.Context, from, to int) (done bool, err error) {
 	if to-from == 1 {
 		return true, r.lock(from, to)
@@ -63,12 +66,12 @@ func (r rowLocker) try(ctx context.Context, from, to int) (done bool, err error)
 	if code := types.CodeOf(err); err == nil || code != "55P03" && code != shardproto.Restart || ctx.Err() != nil {
 		return true, err
 	}
-	s.r.stats.flights.Add(1)
+	s.r.stats.roundTrips.Add(1)
 	return false, s.t.each(func(l *link) error {
 		if !l.tried {
 			return nil
 		}
-		l.told().settings = settings{} // those made since are undone, too
+		l.remoteSession().settings = settings{} // the rollback also undoes SET
 		return l.exec(ctx, "ROLLBACK TO SAVEPOINT "+trialSavepoint)
 	})
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// Gate implements session.Gatekeeper on the lowest shard. A transaction that holds no gate
-// afterwards is left as it was.
+// Gate takes or waits for a table's cluster-wide lock, its gate, on the lowest shard. If the transaction
+// holds no gate afterwards, it is left as it was. It implements session.Gatekeeper.
 func (t *Tx) Gate(ctx context.Context, table types.OID, mode tablelock.Mode, action tablelock.Action) error {
 	if !t.r.o.reached(protocol.Serializable) {
 		return nil
@@ -35,7 +35,7 @@ func (t *Tx) Gate(ctx context.Context, table types.OID, mode tablelock.Mode, act
 	watched, done := s.watched(ctx)
 	defer done()
 	defer t.releaseMarks()
-	w := s.newWork()
+	w := s.newBatch()
 	w.add(id, remote.Statement{SQL: shardproto.TableGate, Params: []remote.Param{
 		param(types.T(types.OIDOID), types.Int(int64(table))), textParam(mode.String()), textParam(string(action)),
 	}}, nil, nil)
@@ -43,10 +43,10 @@ func (t *Tx) Gate(ctx context.Context, table types.OID, mode tablelock.Mode, act
 	switch {
 	case err == nil && action != tablelock.Pass:
 		return nil
-	case !s.undo(ctx, false) && passing(err):
+	case !s.undo(ctx, false) && isTransient(err):
 		return errLostSession(id)
-	case action == tablelock.Pass && passing(err): // a shard that is down must not stop the reads of others
+	case action == tablelock.Pass && isTransient(err): // a shard that is down must not stop the reads of others
 		return nil
 	}
-	return public(err)
+	return clientError(err)
 }

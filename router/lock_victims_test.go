@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestVictims finds the youngest member of each cycle.
+// TestVictims finds the newest member of each cycle.
 func TestVictims(t *testing.T) {
 	for _, x := range []struct{ waits, want string }{
 		{"", "[]"},

@@ -28,7 +28,7 @@ type Placements struct {
 	r          *Router
 	now        func() time.Time
 	checkpoint time.Duration // between two writes of a copy's cursor to the catalog
-	keep       time.Duration // how long an empty retired table stays in the catalog
+	keep       time.Duration // how long a purged, retired table stays in the catalog
 }
 
 // NewPlacements returns the placement operations of a router.
@@ -43,7 +43,8 @@ type ChangeOptions struct {
 	RowsPerSecond int64 // 0 is no limit
 }
 
-// Alter gives a table the placement options, written as in ALTER TABLE … SET (options).
+// Alter starts an online change of a table's placement. options are written as in ALTER TABLE … SET
+// (options).
 func (p *Placements) Alter(ctx context.Context, info *session.Info, table, options string, o ChangeOptions) error {
 	rel, err := p.resolve(ctx, info, table)
 	if err != nil {
@@ -56,7 +57,7 @@ func (p *Placements) Alter(ctx context.Context, info *session.Info, table, optio
 	return p.change(ctx, info, rel, ddl.Step{Options: parsed}, o)
 }
 
-// parseOptions reads what stands in the parentheses of ALTER TABLE … SET.
+// parseOptions parses the text between the parentheses of ALTER TABLE … SET.
 func parseOptions(options string) ([]sql.Option, error) {
 	stmt, err := sql.ParseOne("ALTER TABLE t SET (" + options + ")")
 	alter, ok := stmt.(*sql.AlterTable)
@@ -67,13 +68,13 @@ func parseOptions(options string) ([]sql.Option, error) {
 	return alter.Cmds[0].Options, nil
 }
 
-// resolve finds a table of the session's user in the newest catalog.
+// resolve refreshes the catalog, and finds an ordinary table by name, which the session's user must own.
 func (p *Placements) resolve(ctx context.Context, info *session.Info, table string) (*catalog.Relation, error) {
 	if err := requireProtocol(ctx, p.r, protocol.Elastic); err != nil {
 		return nil, err
 	}
-	if _, err := p.r.renew(ctx); err != nil {
-		return nil, public(err)
+	if _, err := p.r.refreshCatalog(ctx); err != nil {
+		return nil, clientError(err)
 	}
 	rel, err := p.r.ownTable(table, info)
 	if err == nil && (rel.Kind != catalog.KindTable || rel.Hidden || rel.Virtual || rel.Materialized()) {
@@ -82,7 +83,7 @@ func (p *Placements) resolve(ctx context.Context, info *session.Info, table stri
 	return rel, err
 }
 
-// requireProtocol refuses while the cluster is below the needed version; 0 needs none.
+// requireProtocol returns an error while the cluster's protocol version is below needed; 0 needs none.
 func requireProtocol(ctx context.Context, r *Router, needed protocol.Version) error {
 	if r.o.RequireProtocol == nil || needed == 0 {
 		return nil
@@ -90,10 +91,11 @@ func requireProtocol(ctx context.Context, r *Router, needed protocol.Version) er
 	return r.o.RequireProtocol(ctx, needed)
 }
 
-// change begins an online change of a table's options, which are those of step.
+// change begins an online change of a table's placement to the options in step. Depending on o it only
+// describes the change, or also waits for its end.
 func (p *Placements) change(ctx context.Context, info *session.Info, rel *catalog.Relation, step ddl.Step, o ChangeOptions) error {
 	step.Kind, step.Table, step.SearchPath, step.State.RowsPerSecond = ddl.BeginChange, rel.OID, info.SearchPath(), o.RowsPerSecond
-	planned, err := p.try(p.r.Catalog(), step, inputSettings(info))
+	planned, err := p.simulate(p.r.Catalog(), step, inputSettings(info))
 	if err != nil {
 		return err
 	}
@@ -112,14 +114,14 @@ func (p *Placements) change(ctx context.Context, info *session.Info, rel *catalo
 	return p.await(ctx, info, shadowIn(made, rel.OID).OID)
 }
 
-// shadowIn returns the shadow of a table that has one.
+// shadowIn returns the shadow table of a table whose placement is being changed in cat.
 func shadowIn(cat *catalog.Catalog, table types.OID) *catalog.Relation {
 	rel, _ := cat.ByOID(table)
 	shadow, _ := cat.ByOID(rel.Placement.Shadow)
 	return shadow
 }
 
-// describe tells the session what a change would do.
+// describe sends the session notices about what a placement change would do, for a dry run.
 func (p *Placements) describe(info *session.Info, rel, shadow *catalog.Relation) {
 	sendNotice(info, "table %q would go from %s to %s", rel.Name, placementText(rel), placementText(shadow))
 	if s := p.r.Catalog().Statistics(rel.OID); s != nil {
@@ -134,7 +136,7 @@ func (p *Placements) describe(info *session.Info, rel, shadow *catalog.Relation)
 	}
 }
 
-// placementText reads as "hash (tenant_id)".
+// placementText formats a table's placement, such as "hash (tenant_id)".
 func placementText(rel *catalog.Relation) string {
 	p := rel.Placement
 	text := string(p.StrategyOption())
@@ -150,7 +152,7 @@ func placementText(rel *catalog.Relation) string {
 	return text
 }
 
-// inputSettings returns the settings by which a session's text becomes a value.
+// inputSettings returns the session's settings for parsing values from text, such as its time zone.
 func inputSettings(info *session.Info) *types.Settings {
 	zone, _ := info.Setting("TimeZone")
 	location, _ := types.LoadLocation(zone) // validated by SET
@@ -161,8 +163,8 @@ func sendNotice(info *session.Info, format string, args ...any) {
 	info.Notice(&types.Error{Code: "00000", Severity: "NOTICE", Message: fmt.Sprintf(format, args...)})
 }
 
-// await drives a change to its end, or waits while another router does. The change goes on
-// without the session if that is cancelled.
+// await drives a placement change to its end, or waits while another router does. If the session is
+// cancelled, the change goes on in the background.
 func (p *Placements) await(ctx context.Context, info *session.Info, shadow types.OID) error {
 	for {
 		err := p.drive(ctx, shadow, func(rows int64) { sendNotice(info, "%d rows copied", rows) })
@@ -170,7 +172,7 @@ func (p *Placements) await(ctx context.Context, info *session.Info, shadow types
 			return cancelled(ctx)
 		}
 		if err != nil && types.CodeOf(err) != "40001" { // else the router lost its lock
-			return public(err)
+			return clientError(err)
 		}
 		switch rel, ok := p.r.Catalog().ByStorage(catalog.StorageID(shadow)); {
 		case !ok || rel.Retired():
@@ -184,12 +186,13 @@ func (p *Placements) await(ctx context.Context, info *session.Info, shadow types
 	}
 }
 
-// Pause stops the copying of a table's rows. Writers go on writing both placements.
+// Pause suspends the backfill of a table's placement change. Writers go on writing both placements.
 func (p *Placements) Pause(ctx context.Context, info *session.Info, table string) error {
 	return p.control(ctx, info, table, ddl.SetTransition, func(t *catalog.Transition) { t.Paused = true })
 }
 
-// Resume continues the copying in the background. A negative rowsPerSecond keeps the limit.
+// Resume continues a paused backfill in the background, with a new rate limit. A negative rowsPerSecond keeps
+// the old one.
 func (p *Placements) Resume(ctx context.Context, info *session.Info, table string, rowsPerSecond int64) error {
 	return p.control(ctx, info, table, ddl.SetTransition, func(t *catalog.Transition) {
 		if t.Paused = false; rowsPerSecond >= 0 {
@@ -214,8 +217,9 @@ func (p *Placements) control(ctx context.Context, info *session.Info, table stri
 	return p.transition(ctx, kind, rel.Placement.Shadow, rel.OID, info.LockTimeout(), edit)
 }
 
-// transition applies a step to a hidden table whose source is as given. It edits the table's
-// state under the catalog lock, so that a checkpoint cannot undo a concurrent pause.
+// transition commits a step of the given kind for a shadow or retired table, after applying edit to its
+// Transition and setting its source. It does so under the catalog lock, so that a checkpoint cannot undo a
+// concurrent pause. limit is as for apply.
 func (p *Placements) transition(ctx context.Context, kind ddl.StepKind, table, source types.OID, limit time.Duration, edit func(*catalog.Transition)) error {
 	_, err := p.applyBuilt(ctx, limit, func(cat *catalog.Catalog) ddl.Step {
 		step := ddl.Step{Kind: kind, Table: table}
@@ -229,8 +233,9 @@ func (p *Placements) transition(ctx context.Context, kind ddl.StepKind, table, s
 	return err
 }
 
-// try applies a step to a copy of a catalog. It reads values with a session's settings, if given.
-func (p *Placements) try(cat *catalog.Catalog, step ddl.Step, settings *types.Settings) (ddl.Change, error) {
+// simulate applies a step to a copy of a catalog, without touching the shards. It parses values with
+// settings, which may be nil.
+func (p *Placements) simulate(cat *catalog.Catalog, step ddl.Step, settings *types.Settings) (ddl.Change, error) {
 	functions := &builtin.Context{}
 	if settings != nil {
 		*functions.IO() = *settings
@@ -245,13 +250,14 @@ const (
 	stepLockRespite = 300 * time.Millisecond
 )
 
-// apply commits a step on all shards and returns the catalog that it made. It fails with 55P03 if
-// it cannot get its locks within limit; 0 is no limit.
+// apply commits a placement step on all shards, with retries, and returns the resulting catalog. It fails
+// with 55P03 if it cannot get its locks within limit; 0 is no limit.
 func (p *Placements) apply(ctx context.Context, step ddl.Step, limit time.Duration) (*catalog.Catalog, error) {
 	return p.applyBuilt(ctx, limit, func(*catalog.Catalog) ddl.Step { return step })
 }
 
-// applyBuilt is apply for a step that depends on the newest catalog.
+// applyBuilt is Placements.apply for a step that build derives from the newest catalog, under the catalog
+// lock.
 func (p *Placements) applyBuilt(ctx context.Context, limit time.Duration, build func(*catalog.Catalog) ddl.Step) (*catalog.Catalog, error) {
 	for start := time.Now(); ; {
 		m, err := p.r.clusterMap()
@@ -268,8 +274,8 @@ func (p *Placements) applyBuilt(ctx context.Context, limit time.Duration, build 
 			if err = tx.Commit(ctx); err == nil {
 				return made, nil
 			}
-			if code := types.CodeOf(err); code != "40001" && judge(err) != staleMap { // it may have committed
-				return nil, public(err)
+			if code := types.CodeOf(err); code != "40001" && classify(err) != staleMap { // it may have committed
+				return nil, clientError(err)
 			}
 		} else {
 			err = errors.Join(err, tx.Rollback(context.WithoutCancel(ctx)))
@@ -277,7 +283,7 @@ func (p *Placements) applyBuilt(ctx context.Context, limit time.Duration, build 
 		locked := types.CodeOf(err) == "55P03"
 		switch {
 		case locked && limit > 0 && time.Since(start) >= limit, !p.retryable(ctx, err):
-			return nil, public(err)
+			return nil, clientError(err)
 		case locked:
 			if err := sleep(ctx, stepLockRespite); err != nil {
 				return nil, cancelled(ctx)
@@ -290,7 +296,7 @@ func (p *Placements) applyIn(ctx context.Context, tx *Tx, build func(*catalog.Ca
 	if err := tx.onAll(ctx, shardproto.LockCatalog, true); err != nil {
 		return nil, err
 	}
-	if _, err := p.r.renew(ctx); err != nil {
+	if _, err := p.r.refreshCatalog(ctx); err != nil {
 		return nil, err
 	}
 	d := &definition{s: &statement{t: tx, r: p.r, settings: tx.settings()}, t: tx, before: p.r.Catalog()}
@@ -300,13 +306,13 @@ func (p *Placements) applyIn(ctx context.Context, tx *Tx, build func(*catalog.Ca
 	if err != nil {
 		return nil, err
 	}
-	if d.change, err = p.try(d.before, step, nil); err != nil {
+	if d.change, err = p.simulate(d.before, step, nil); err != nil {
 		return nil, err
 	}
 	if err := errors.Join(d.renewMap(ctx), d.assignUnits(ctx)); err != nil {
 		return nil, err
 	}
-	w := d.s.newWork()
+	w := d.s.newBatch()
 	for _, id := range serving(d.s.m) {
 		w.add(id, lockTimeout(stepLockWait), nil, nil)
 		w.add(id, remote.Statement{
@@ -316,19 +322,19 @@ func (p *Placements) applyIn(ctx context.Context, tx *Tx, build func(*catalog.Ca
 	return d.change.Edit.Catalog(), w.run(ctx, false)
 }
 
-// retryable reports whether a transaction that failed may succeed when it runs again. It first
-// loads the map or catalog that the transaction lacked.
+// retryable reports whether a transaction that failed with err may succeed when it runs again. If so, it
+// first refreshes the map, catalog or timestamp that was outdated, and pauses briefly.
 func (p *Placements) retryable(ctx context.Context, err error) bool {
 	pause := 10 * time.Millisecond
-	switch v := judge(err); {
+	switch v := classify(err); {
 	case ctx.Err() != nil:
 		return false
-	case v == newer:
-		p.r.hear(shardproto.TimestampOf(err))
-	case v == staleMade:
-		_, _ = p.r.renew(ctx) // a failure shows in the next attempt
-	case v == staleMap || passing(err):
-		_ = p.r.refresh(ctx, p.r.o.Map()) // as above
+	case v == newerVersion:
+		p.r.observe(shardproto.TimestampOf(err))
+	case v == staleSchema:
+		_, _ = p.r.refreshCatalog(ctx) // a failure shows in the next attempt
+	case v == staleMap || isTransient(err):
+		_ = p.r.refreshMap(ctx, p.r.o.Map()) // as above
 		pause = 100 * time.Millisecond
 	case !slices.Contains([]string{"40001", "40P01", "55P03"}, types.CodeOf(err)):
 		return false

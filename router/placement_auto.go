@@ -9,11 +9,13 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// automaticLockWait bounds the attempts of an automatic change to lock its table, until the next round.
+// automaticLockWait bounds how long an automatic placement change tries to lock its table. It tries again in
+// the next round.
 const automaticLockWait = 2 * time.Second
 
-// BeginAutomatic starts to take a table with strategy auto out of its group; Run copies the rows. The change
-// yields to users' DDL. It fails with 55P03 if the table's writers do not pause.
+// BeginAutomatic starts the placement change that moves a table with strategy auto out of its colocation
+// group; Run copies the rows. The change yields to users' DDL. It fails with 55P03 if the table's writers do
+// not pause.
 func (p *Placements) BeginAutomatic(ctx context.Context, table types.OID, options string, rowsPerSecond int64) error {
 	parsed, err := parseOptions(options)
 	if err != nil {
@@ -24,7 +26,8 @@ func (p *Placements) BeginAutomatic(ctx context.Context, table types.OID, option
 	return err
 }
 
-// PauseAutomatic pauses or resumes the copy of a table that has a shadow.
+// PauseAutomatic pauses or resumes the backfill of a table's placement change. It fails with 55000 if there
+// is none.
 func (p *Placements) PauseAutomatic(ctx context.Context, table types.OID, paused bool) error {
 	rel, ok := p.r.Catalog().ByOID(table)
 	if !ok || rel.Placement.Shadow == 0 {
@@ -33,13 +36,13 @@ func (p *Placements) PauseAutomatic(ctx context.Context, table types.OID, paused
 	return p.transition(ctx, ddl.SetTransition, rel.Placement.Shadow, table, automaticLockWait, func(t *catalog.Transition) { t.Paused = paused })
 }
 
-// automaticRest is how many times as long as a batch took an automatic copy, or the purge of a retired table,
-// then pauses.
+// automaticRest throttles an automatic backfill and the purge of a retired table: after each batch they pause
+// for this multiple of its duration.
 const automaticRest = 3
 
-// restAfter returns the pause after a batch of a copy. One that nobody has asked for leaves most of the time
-// to clients. It stops doing so when it has copied twice the expected rows, because it would never
-// overtake clients that append faster.
+// restAfter returns how long a backfill pauses after a batch, to obey its rate limit. An automatic one also
+// leaves most of the time to clients. It stops doing so once it has copied twice the expected rows, because
+// it would never overtake clients that append faster.
 func restAfter(state *catalog.Transition, took time.Duration, batch, copied, expected int64) (rest time.Duration) {
 	if state.RowsPerSecond > 0 {
 		rest = time.Duration(batch)*time.Second/time.Duration(state.RowsPerSecond) - took

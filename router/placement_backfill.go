@@ -20,25 +20,26 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// One transaction of a walk takes at most so many rows, bytes and units. A writer of one of its
-// rows waits until it commits.
+// These bound the rows, bytes and units of one transaction of a walk. A writer of one of its rows waits until
+// it commits.
 var (
 	walkRows  = threshold.Of("router.walkRows", 512, 4, 64)
 	walkBytes = threshold.Of("router.walkBytes", 1<<20, 1<<10, 32<<10)
 	walkUnits = threshold.Of("router.walkUnits", 64, 8, 32)
 )
 
-// exclusive runs work on a table while no other router does.
+// exclusive runs work under a cluster-wide lock on the table's placement work.
 func (p *Placements) exclusive(ctx context.Context, table types.OID, work func(context.Context) error) error {
 	return p.r.o.Exclusive(ctx, fmt.Sprintf("placement-%d", table), work)
 }
 
-// drive copies the rows of a shadow's source and makes the switch. It returns early, without
-// error, if the change is paused or has ended. Copying a row twice is harmless, so the lock only
-// saves work, and the cursor in the catalog may lag.
+// drive backfills a shadow table from its source table, and then switches the table to the new placement. It
+// returns early, without error, if the change is paused or has ended, and aborts a change that cannot
+// succeed. Copying a row twice is harmless, so the lock only saves work, and the cursor in the catalog may
+// lag.
 func (p *Placements) drive(ctx context.Context, shadow types.OID, progress func(rows int64)) error {
 	return p.exclusive(ctx, shadow, func(ctx context.Context) error {
-		if _, err := p.r.renew(ctx); err != nil {
+		if _, err := p.r.refreshCatalog(ctx); err != nil {
 			return err
 		}
 		state := p.stateOf(shadow)
@@ -51,13 +52,13 @@ func (p *Placements) drive(ctx context.Context, shadow types.OID, progress func(
 			progress(w.rows)
 			err = p.finish(ctx, w.table, shadow)
 		}
-		if hopeless(err) {
+		if isPermanentFailure(err) {
 			if failed := p.transition(ctx, ddl.AbortChange, shadow, w.table, 0, func(*catalog.Transition) {}); failed == nil {
 				return types.AsError(err).WithDetail("The placement change was aborted.")
 			}
 		}
 		if err != nil && ctx.Err() == nil {
-			if _, renewed := p.r.renew(ctx); renewed == nil && p.stateOf(shadow) == nil {
+			if _, renewed := p.r.refreshCatalog(ctx); renewed == nil && p.stateOf(shadow) == nil {
 				return nil // it was aborted, or the commit of the switch succeeded after all
 			}
 		}
@@ -65,7 +66,8 @@ func (p *Placements) drive(ctx context.Context, shadow types.OID, progress func(
 	})
 }
 
-// stateOf returns the state of a shadow, or nil if the table is none.
+// stateOf returns the state of the placement change that fills a shadow table, or nil if the OID is not an
+// active shadow.
 func (p *Placements) stateOf(shadow types.OID) *catalog.Transition {
 	if rel, ok := p.r.Catalog().ByOID(shadow); ok && !rel.Retired() {
 		return rel.Transition
@@ -73,8 +75,8 @@ func (p *Placements) stateOf(shadow types.OID) *catalog.Transition {
 	return nil
 }
 
-// walk visits the rows of a table in storage order, in short transactions. It copies them to a
-// shadow, passes them to visit, or deletes them.
+// walk scans the rows of a table in storage order, in short transactions. It copies them to a shadow table,
+// passes them to visit, or deletes them.
 type walk struct {
 	p       *Placements
 	table   types.OID
@@ -89,7 +91,8 @@ type walk struct {
 	done bool
 }
 
-// copyAll copies until the walk is done, or the change is paused or has ended.
+// copyAll backfills the shadow table until the walk is done, or the change is paused or has ended. It obeys
+// the rate limit, and checkpoints its cursor in the catalog.
 func (w *walk) copyAll(ctx context.Context, progress func(rows int64)) error {
 	var expected int64
 	if s := w.p.r.Catalog().Statistics(w.table); s != nil {
@@ -127,8 +130,8 @@ func (w *walk) copyAll(ctx context.Context, progress func(rows int64)) error {
 	return nil
 }
 
-// purge deletes the rows of some units of a table, or of all for nil. Older snapshots keep them. After
-// each batch it pauses for rest times as long as that took.
+// purge deletes the rows in some units of a table, or in all if units is nil. Older snapshots still see them.
+// After each batch it pauses for rest times the batch's duration.
 func (p *Placements) purge(ctx context.Context, table types.OID, units []uint32, rest time.Duration) error {
 	for w := (&walk{p: p, table: table, deletes: true, only: units}); !w.done; {
 		start := time.Now()
@@ -142,7 +145,8 @@ func (p *Placements) purge(ctx context.Context, table types.OID, units []uint32,
 	return nil
 }
 
-// step runs one transaction. After a transient failure it returns nil with the cursor unchanged.
+// step processes up to limit rows in one transaction. After a transient failure it returns nil with the
+// cursor unchanged.
 func (w *walk) step(ctx context.Context, limit int) error {
 	r := w.p.r
 	m, err := r.clusterMap()
@@ -155,7 +159,7 @@ func (w *walk) step(ctx context.Context, limit int) error {
 		return types.Errorf("55000", "table with OID %d has changed while its rows were read", w.table)
 	}
 	tx := r.internal(rel.Database)
-	tx.then = cat.In(rel.Database)
+	tx.snapshotCatalog = cat.In(rel.Database)
 	s := &statement{t: tx, r: r, m: m, settings: tx.settings(), schema: cat.Version()}
 	working, done := s.watched(ctx)
 	defer s.cancel(nil)
@@ -173,7 +177,8 @@ func (w *walk) step(ctx context.Context, limit int) error {
 	return err
 }
 
-// advance takes up to limit rows from the cursor on, and moves the cursor behind them.
+// advance locks up to limit rows from the cursor on, copies, visits or deletes them, and moves the cursor
+// past them.
 func (w *walk) advance(ctx context.Context, s *statement, rel *catalog.Relation, limit int) error {
 	units, err := unitsOf(s, rel)
 	if err != nil {
@@ -230,7 +235,8 @@ func (w *walk) advance(ctx context.Context, s *statement, rel *catalog.Relation,
 	return w.visit(ctx, s, rel, locked)
 }
 
-// read calls helios.walk_rows for one unit, and returns the elements of its result.
+// read calls helios.walk_rows for one unit. The first element of the result is the key at which to resume, or
+// NULL at the unit's end; the others are encoded rows.
 func (w *walk) read(ctx context.Context, s *statement, rel *catalog.Relation, u placement.Unit, limit int, wait bool) (list []types.Value, err error) {
 	shards := serving(s.m)
 	switch {
@@ -246,10 +252,10 @@ func (w *walk) read(ctx context.Context, s *statement, rel *catalog.Relation, u 
 	return w.readOn(ctx, s, rel, shards, u.N, limit, wait)
 }
 
-// readOn is read on the given shards.
+// readOn is walk.read on the given shards. It returns the last shard's result.
 func (w *walk) readOn(ctx context.Context, s *statement, rel *catalog.Relation, shards []cluster.ShardID, unit uint32, limit int, wait bool) (list []types.Value, err error) {
 	flag := func(on bool) remote.Param { return param(types.T(types.BoolOID), types.Bool(on)) }
-	work, call := s.newWork(), shardproto.WalkRows
+	work, call := s.newBatch(), shardproto.WalkRows
 	if w.dated {
 		call = shardproto.WalkDatedRows
 	}
@@ -280,7 +286,8 @@ func (p *Placements) compareCounts(ctx context.Context, table, shadow types.OID)
 	return err
 }
 
-// countBoth counts, at one snapshot, the rows of a table that pass a WHERE clause and all of another.
+// countBoth counts, at one snapshot, the rows of table that pass the WHERE clause where, and all rows of
+// other.
 func (p *Placements) countBoth(ctx context.Context, table types.OID, where string, other types.OID) (counts [2]int64, err error) {
 	m, err := p.r.clusterMap()
 	if err != nil {
@@ -302,7 +309,7 @@ func (p *Placements) countBoth(ctx context.Context, table types.OID, where strin
 		if rel.Placement.Strategy == catalog.Reference {
 			shards = shards[:1]
 		}
-		w := (&statement{t: tx, r: p.r, m: m, settings: tx.settings(), at: at, mode: shardproto.Pinned}).newWork()
+		w := (&statement{t: tx, r: p.r, m: m, settings: tx.settings(), at: at, mode: shardproto.Pinned}).newBatch()
 		w.reads = true
 		for _, id := range shards {
 			w.add(id, remote.Statement{SQL: "SELECT count(*) FROM " + sqlOf(rel).name + " AS t" + where}, nil, func(a answer) error {
@@ -319,7 +326,8 @@ func (p *Placements) countBoth(ctx context.Context, table types.OID, where strin
 	return counts, nil
 }
 
-// finish verifies a complete shadow and makes the switch.
+// finish checks that a backfilled shadow has as many rows as its table, and then switches the table to the
+// new placement.
 func (p *Placements) finish(ctx context.Context, table, shadow types.OID) error {
 	for {
 		err := p.compareCounts(ctx, table, shadow)
@@ -332,9 +340,9 @@ func (p *Placements) finish(ctx context.Context, table, shadow types.OID) error 
 	}
 }
 
-// hopeless reports whether a change can never succeed: a row has no place in the new placement, or
-// the shadow differs from its table.
-func hopeless(err error) bool {
+// isPermanentFailure reports whether an error means that a placement change can never succeed: a row is
+// invalid under the new placement, or the shadow differs from its table.
+func isPermanentFailure(err error) bool {
 	code := types.CodeOf(err)
 	return strings.HasPrefix(code, "22") || strings.HasPrefix(code, "23") || code == "XX001"
 }

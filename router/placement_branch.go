@@ -9,15 +9,15 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// inheritUnits gives the ranges, zone units or cells of a new branch's table the owners that those of
-// its base have, because the inherited rows are stored there.
+// inheritUnits assigns the ranges, zone units or cells of a new branch's table to the shards that own those
+// of its base table, because the inherited rows are stored there.
 func (d *definition) inheritUnits(ctx context.Context, table, base uint32) error {
 	set := inheritedCells(d.s.m, base)
 	if len(set.Cells) == 0 {
 		return nil
 	}
 	for i, c := range set.Cells {
-		left, _ := d.s.m.Cell(table, c.Cell) // by a definition that was rolled back
+		left, _ := d.s.m.Cell(table, c.Cell) // left by DDL that was rolled back
 		set.Cells[i].Owner = cluster.Owner{Shard: c.Shard, Epoch: left.Epoch + 1}
 	}
 	set.Generation = max(set.Generation, d.s.m.CellSets[table].Generation)
@@ -30,7 +30,8 @@ func inheritedCells(m *cluster.Map, base uint32) cluster.CellSet {
 	return set
 }
 
-// newBase returns the space of the base of a table that the definition adds to a new branch, or 0.
+// newBase returns the unit space of rel's base table if this DDL statement adds rel to a new branch, and
+// otherwise 0.
 func (d *definition) newBase(rel *catalog.Relation) uint32 {
 	b := d.change.Edit.Catalog().BranchOf(rel)
 	if _, existed := d.before.ByOID(rel.OID); existed || b == nil {

@@ -13,10 +13,12 @@ import (
 const (
 	// policyEvery is how often Run applies the range policies that it has seen before.
 	policyEvery = time.Minute
-	// policyLockWait bounds the attempts to lock a table for its policy, until the next time.
+	// policyLockWait bounds how long Run tries to lock a table for its range policy, before it leaves that to
+	// the next round.
 	policyLockWait = 5 * time.Second
-	// upkeepWorkers bounds the tables that Run copies, or rids of dropped ranges, at the same time. Retired
-	// tables take turns apart from those: nobody waits for their purge, which pauses for clients.
+	// upkeepWorkers bounds the tables that Run backfills, or purges of dropped ranges, at the same time.
+	// Retired tables are purged one at a time apart from those, because nobody waits for that, and it pauses
+	// for clients.
 	upkeepWorkers = 4
 )
 
@@ -30,7 +32,7 @@ func (p *Placements) Run(ctx context.Context, interval time.Duration) {
 	live, retired := make(chan struct{}, upkeepWorkers), make(chan struct{}, 1)
 	var applied map[types.OID]catalog.RangePolicy
 	for round := (time.Time{}); sleep(ctx, interval) == nil; {
-		if _, err := p.r.renew(ctx); err != nil {
+		if _, err := p.r.refreshCatalog(ctx); err != nil {
 			continue
 		}
 		if time.Since(round) >= policyEvery {
@@ -68,7 +70,8 @@ func (p *Placements) report(ctx context.Context, rel *catalog.Relation, err erro
 	}
 }
 
-// due returns the work on a table's rows that is waiting, or nil.
+// due returns the background work that a table needs now, or nil: a backfill, a purge, the removal of a
+// retired table, or a conversion for zones.
 func (p *Placements) due(rel *catalog.Relation) func(context.Context) error {
 	state := rel.Transition
 	switch {

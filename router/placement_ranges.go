@@ -22,15 +22,15 @@ func (p *Placements) MergeRanges(ctx context.Context, info *session.Info, table,
 	return p.changeBound(ctx, info, ddl.MergeRanges, table, value, o)
 }
 
-// changeBound changes only the catalog if one side of the split point is empty. Otherwise it
-// changes the table's placement online.
+// changeBound adds or removes a split point of a range-placed table. If one side of it has no rows, only the
+// catalog changes. Otherwise it starts an online placement change.
 func (p *Placements) changeBound(ctx context.Context, info *session.Info, kind ddl.StepKind, table, value string, o ChangeOptions) error {
 	rel, at, err := p.resolveRange(ctx, info, table, value)
 	if err != nil {
 		return err
 	}
 	step := ddl.Step{Kind: kind, Table: rel.OID, Value: at.Value}
-	planned, err := p.try(p.r.Catalog(), step, nil)
+	planned, err := p.simulate(p.r.Catalog(), step, nil)
 	if err != nil {
 		return err
 	}
@@ -45,7 +45,8 @@ func (p *Placements) changeBound(ctx context.Context, info *session.Info, kind d
 	return p.change(ctx, info, rel, begin, o)
 }
 
-// withoutMoving tries a split or merge with the rows on either side; done is false if both have rows.
+// withoutMoving tries a split or merge that moves no rows, keeping first the lower and then the upper side in
+// place. done is false if both sides have rows.
 func (p *Placements) withoutMoving(ctx context.Context, step ddl.Step, limit time.Duration) (done bool, err error) {
 	for _, step.KeepUpper = range []bool{false, true} {
 		if _, err := p.apply(ctx, step, limit); types.CodeOf(err) != "23514" {
@@ -70,7 +71,8 @@ func (p *Placements) DropRange(ctx context.Context, info *session.Info, table, v
 	return p.dropRange(ctx, rel, at.Index-1, info.LockTimeout())
 }
 
-// dropRange drops the range with an index in rel, unless its bounds have changed since.
+// dropRange drops the range at position index of rel, and fails if its bounds have changed since rel was
+// read.
 func (p *Placements) dropRange(ctx context.Context, rel *catalog.Relation, index int, limit time.Duration) error {
 	lower, upper := rel.Placement.RangeBounds(index)
 	_, err := p.apply(ctx, ddl.Step{Kind: ddl.DropRange, Table: rel.OID, Value: upper, Bounds: [2]string{lower, upper}}, limit)

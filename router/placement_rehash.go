@@ -16,15 +16,16 @@ type RehashOptions struct {
 	BytesPerSecond int64 // 0 is no limit
 }
 
-// rehashLockWait bounds the wait for a table's writers, so that the caller notices a pause or an abort.
+// rehashLockWait bounds the wait for a table's writers in Rehash, so that the caller notices a pause or an
+// abort.
 const rehashLockWait = time.Second
 
 // Rehash spreads over all slots the tables that the conversion of a standalone server has left in
 // one. Each call starts the placement change of the next table, or passes the options to the one in
 // progress; Run copies the rows. The caller repeats it until the returned table name is empty.
 func (p *Placements) Rehash(ctx context.Context, o RehashOptions) (table string, err error) {
-	if _, err := p.r.renew(ctx); err != nil {
-		return "", public(err)
+	if _, err := p.r.refreshCatalog(ctx); err != nil {
+		return "", clientError(err)
 	}
 	cat := p.r.Catalog()
 	left := cat.ToRehash()

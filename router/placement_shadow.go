@@ -13,10 +13,10 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// writeShadow repeats changes of a table in its shadow, if it has one, and in the shadow's key
-// tables. The caller has made the changes in the table and holds the rows' locks, so writers and
-// the backfill reach the shadow in the same order as the table. times are the write times of rows
-// that are only copied.
+// writeShadow repeats deletes and writes of a table's rows in its shadow table, if it has one, and in the
+// shadow's global indexes. The caller has made the changes in the table and holds the rows' locks, so writers
+// and the backfill reach the shadow in the same order as the table. times are the write times of rows that
+// are only copied.
 func (s *statement) writeShadow(ctx context.Context, rel *catalog.Relation, deleted, written []types.Row, times ...hlc.Timestamp) error {
 	if rel.Placement.Shadow == 0 {
 		return nil
@@ -25,7 +25,7 @@ func (s *statement) writeShadow(ctx context.Context, rel *catalog.Relation, dele
 	if !ok {
 		return errStaleCatalog
 	}
-	keys, err := s.keyTables(ctx, shadow)
+	keys, err := s.globalIndexes(ctx, shadow)
 	if err != nil {
 		return err
 	}
@@ -35,7 +35,7 @@ func (s *statement) writeShadow(ctx context.Context, rel *catalog.Relation, dele
 			return err
 		}
 	}
-	w := s.newWork()
+	w := s.newBatch()
 	replaceShadowRows(w, shadow, at[0], at[1])
 	addWriteTimes(w, shadow, at[1], times)
 	for _, k := range keys {
@@ -56,9 +56,9 @@ func (s *statement) writeShadow(ctx context.Context, rel *catalog.Relation, dele
 	return w.run(ctx, false)
 }
 
-// replaceShadowRows adds to the work that some rows of a hidden table are deleted, and then others written.
-// A write replaces the row at its key, which therefore needs no deletion.
-func replaceShadowRows(w *work, rel *catalog.Relation, deleted, written []placed) {
+// replaceShadowRows adds requests to w that delete some rows of a hidden table and then write others. A write
+// replaces the row at its key, which therefore needs no deletion.
+func replaceShadowRows(w *writeBatch, rel *catalog.Relation, deleted, written []placed) {
 	if len(deleted) > 0 && len(written) > 0 {
 		type address struct {
 			unit placement.Unit
@@ -74,8 +74,8 @@ func replaceShadowRows(w *work, rel *catalog.Relation, deleted, written []placed
 	addShadowRows(w, rel, written, false)
 }
 
-// addShadowRows adds to the work that rows of a hidden table are deleted, or else written.
-func addShadowRows(w *work, rel *catalog.Relation, at []placed, remove bool) {
+// addShadowRows adds requests to w that write rows of a hidden table or, with remove, delete them.
+func addShadowRows(w *writeBatch, rel *catalog.Relation, at []placed, remove bool) {
 	columns := columnTypes(rel)
 	byShard := map[cluster.ShardID][]types.Value{}
 	for _, p := range at {
@@ -112,7 +112,7 @@ func placedRows(at []placed) []types.Row {
 }
 
 // writeShadow repeats the changes that found their rows in the table's shadow.
-func (c *changing) writeShadow(ctx context.Context) error {
+func (c *changeBatch) writeShadow(ctx context.Context) error {
 	if c.t.rel.Placement.Shadow == 0 {
 		return nil
 	}
@@ -128,9 +128,9 @@ func (c *changing) writeShadow(ctx context.Context) error {
 	return c.s.writeShadow(ctx, c.t.rel, deleted, written)
 }
 
-// insertShadowed runs the work that inserts rows and their keys, then writes the table's shadow.
-// A single row with keys takes its locks in order, as in insertInOrder.
-func (s *statement) insertShadowed(ctx context.Context, w *work, rel *catalog.Relation, keys []*keyTable, at []placed) (err error) {
+// insertShadowed runs w, which inserts rows and their global index entries, and then writes the rows to the
+// table's shadow. A single row with entries goes through insertInOrder instead of w.
+func (s *statement) insertShadowed(ctx context.Context, w *writeBatch, rel *catalog.Relation, keys []*globalIndex, at []placed) (err error) {
 	if len(keys) > 0 && len(at) == 1 {
 		err = s.insertInOrder(ctx, rel, keys, at)
 	} else {

@@ -27,9 +27,9 @@ func TestShadowDeletesOnlyVacatedKeys(t *testing.T) {
 		"another unit":  {row(2, 1, 1), 2},
 		"deleted":       {nil, 1},
 	} {
-		w := new(statement).newWork()
-		if replaceShadowRows(w, rel, row(1, 1, 1), c.written); len(w.shards[1].orders) != c.statements {
-			t.Errorf("%s: %d statements, want %d", name, len(w.shards[1].orders), c.statements)
+		w := new(statement).newBatch()
+		if replaceShadowRows(w, rel, row(1, 1, 1), c.written); len(w.shards[1].requests) != c.statements {
+			t.Errorf("%s: %d statements, want %d", name, len(w.shards[1].requests), c.statements)
 		}
 	}
 }

@@ -52,7 +52,7 @@ func (c *client) gives(query, want string) {
 	}
 }
 
-// consistent compares all tables with their indexes and key tables.
+// consistent compares all tables with their indexes and global indexes.
 func (o operator) consistent() {
 	o.t.Helper()
 	o.ok(o.r.Check(o.t.Context(), func(rel *catalog.Relation, found router.TableChecks) {

@@ -12,13 +12,13 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// assignUnits gives owners to the ranges, zone units and cells that a definition adds. Shards
-// adopt them from the cluster map. It runs before the definition is written, because a shard
-// refuses to commit a catalog change if ownership changed in between.
+// assignUnits returns owners to the ranges, zone units and cells that a DDL statement adds. Shards adopt them
+// from the cluster map. It runs before the DDL is written, because a shard refuses to commit a catalog change
+// if ownership changed in between.
 //
-// The map is not part of the transaction. So a definition only adds to it, and never takes a unit
-// that may have rows from its owner: after a rollback the earlier placement still finds its rows,
-// and the added units stay unused.
+// The map is not part of the transaction. So DDL only adds to it, and never takes a unit that may have rows
+// from its owner: after a rollback the earlier placement still finds its rows, and the added units stay
+// unused.
 func (d *definition) assignUnits(ctx context.Context) error {
 	for _, rel := range d.change.Edit.Relations() {
 		if rel.Virtual || rel.Kind != catalog.KindTable {
@@ -56,7 +56,8 @@ func lacksRange(m *cluster.Map, rel *catalog.Relation) bool {
 	return rel.Placement.Strategy == catalog.Range && !owned
 }
 
-// assignTable is assignUnits for one table; old is nil if the definition creates it.
+// assignTable stores owners for one table's new units in the cluster map. old is the table before the
+// statement, or nil if the statement creates it.
 func (d *definition) assignTable(ctx context.Context, old, rel *catalog.Relation) error {
 	p, err := placement.For(rel, d.s.m.SlotCount())
 	if err != nil {
@@ -76,7 +77,7 @@ func (d *definition) assignTable(ctx context.Context, old, rel *catalog.Relation
 	if units, err = addedUnits(d.s.m, old, units); err != nil {
 		return err
 	}
-	set, err := dealUnits(d.s.m, rel, units)
+	set, err := distributeUnits(d.s.m, rel, units)
 	if err != nil {
 		return err
 	}
@@ -100,7 +101,7 @@ func addedUnits(m *cluster.Map, old *catalog.Relation, units []placement.Unit) (
 	return slices.DeleteFunc(units, func(u placement.Unit) bool { return used[u] }), nil
 }
 
-// renewMap takes the map that the router just changed.
+// renewMap makes the statement use the router's newest cluster map, such as one that it has just changed.
 func (d *definition) renewMap(ctx context.Context) error {
 	m, err := d.t.r.clusterMap()
 	if err != nil {
@@ -110,12 +111,11 @@ func (d *definition) renewMap(ctx context.Context) error {
 	return nil
 }
 
-// dealUnits returns the table's units on the map together with the given ones. It spreads new units
-// evenly over the active shards; those of a zone over the shards in that zone or, if there are
-// none, over one of all. A unit that is on the map keeps its owner, unless it now belongs to a zone
-// and its owner does not: such a unit is left over and empty, since a new zone never gets the
-// number of a unit in use.
-func dealUnits(m *cluster.Map, rel *catalog.Relation, units []placement.Unit) (cluster.CellSet, error) {
+// distributeUnits returns the table's cell set with owners for the given units added. It spreads new units
+// evenly over the active shards, and a zone's units over the shards in that zone or, if there are none, onto
+// one active shard. A unit already in the map keeps its owner, unless it now belongs to a zone and its owner
+// does not. Such a unit is left over and empty, since a new zone never gets the number of a unit in use.
+func distributeUnits(m *cluster.Map, rel *catalog.Relation, units []placement.Unit) (cluster.CellSet, error) {
 	var active []cluster.ShardID
 	inZone := map[string][]cluster.ShardID{}
 	for _, s := range m.Shards {

@@ -19,15 +19,16 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// residency is what one statement keeps to hold the values of a zone's rows inside the zone.
+// residency is one statement's state for tables with zones: whether it has warned of a row outside its zone,
+// and the keys behind the digests that it has written to global indexes.
 type residency struct {
 	mu     syncutil.Mutex
 	warned bool
-	keys   []digestedKey // a ring of the last ones
+	keys   []digestedKey // a ring buffer of the latest
 	next   int
 }
 
-// digestedKey lets an error about a digest name the values behind it.
+// digestedKey maps a digest in a global index back to its row, so that an error can show the key's values.
 type digestedKey struct {
 	digest []byte
 	rel    *catalog.Relation
@@ -35,10 +36,11 @@ type digestedKey struct {
 	row    types.Row
 }
 
-// digestsKept exceeds the keys that one flight writes.
+// digestsKept bounds residency.keys. It exceeds the keys that one round trip writes.
 var digestsKept = threshold.Of("router.digestsKept", 1<<14, 64, 256)
 
-// checkZone refuses a row whose unit is on a shard outside its zone, or warns once.
+// checkZone checks that a row's unit is on a shard in the row's zone. If not, it fails under
+// Options.StrictZones, and otherwise warns once for each statement.
 func checkZone(s *statement, rel *catalog.Relation, u placement.Unit, owner cluster.ShardID) error {
 	zone := rel.Placement.Zones[placement.ZoneOf(u.N)].Name
 	if shard, _ := s.m.Shard(owner); shard.Zone == zone || keepsZones(s.t.Catalog(), rel) {
@@ -62,8 +64,8 @@ func checkZone(s *statement, rel *catalog.Relation, u placement.Unit, owner clus
 	return nil
 }
 
-// keepsZones reports whether a table is the shadow of one with the same zones. Its rows were judged when
-// they were written to that table.
+// keepsZones reports whether a table is the shadow of one with the same zones. Its rows were already checked
+// when they were written to that table.
 func keepsZones(cat *catalog.Catalog, rel *catalog.Relation) bool {
 	if rel.Transition == nil {
 		return false
@@ -102,8 +104,9 @@ func (z *residency) reveal(err error) error {
 	return err
 }
 
-// zoneUpkeep returns the work that makes a table of an earlier release keep its values inside their
-// zones, or nil. Its global indexes are replaced by an online placement change, one table at a time.
+// zoneUpkeep returns the work that stops a table from an earlier release from storing values outside their
+// zones, or nil. It drops the values in its statistics, or replaces its global indexes with ones of digests,
+// by an online placement change of one table at a time.
 func zoneUpkeep(p *Placements, rel *catalog.Relation) func(context.Context) error {
 	cat := p.r.Catalog()
 	if rel.Hidden || !cat.Zoned(rel) {
@@ -111,7 +114,7 @@ func zoneUpkeep(p *Placements, rel *catalog.Relation) func(context.Context) erro
 	}
 	if s := cat.Statistics(rel.OID); s != nil && s.HasValues() {
 		return func(ctx context.Context) error {
-			return p.r.noteInStatistics(ctx, rel.OID, func(s *catalog.Statistics) bool { s.DropValues(); return true })
+			return p.r.updateStatistics(ctx, rel.OID, func(s *catalog.Statistics) bool { s.DropValues(); return true })
 		}
 	}
 	plain := func(x *catalog.Index) bool { keys, ok := cat.ByOID(x.Global); return ok && keys.DigestKey == nil }

@@ -20,9 +20,9 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// Gather runs a fragment on the shards that it concerns. Nothing is computed or sent before
-// the first row is asked for: what nobody reads cannot fail, and a statement that reads
-// several Gathers over one connection reads them one after the other. An eager Gather is the exception.
+// Gather returns the rows of a plan fragment from the shards that it concerns. Unless it is eager, nothing is
+// computed or sent before the first row is requested. So a Gather that nobody reads cannot fail, and several
+// Gathers over one connection are read one after the other.
 func (s *statement) Gather(ctx context.Context, env *exec.Env, g *plan.Gather) (exec.Rows, error) {
 	gr := &gatherRows{s: s, env: env, g: g, columns: g.Columns}
 	if g.Relayed {
@@ -33,7 +33,7 @@ func (s *statement) Gather(ctx context.Context, env *exec.Env, g *plan.Gather) (
 	if gr.count {
 		gr.columns = []plan.Col{{Type: types.T(types.Int8OID)}}
 	}
-	if g.Eager && s.q != nil && s.q.ReadOnly && s.at != 0 && !s.flowing && !s.linked() { // each stream then has its own connection
+	if g.Eager && s.q != nil && s.q.ReadOnly && s.at != 0 && !s.streaming && !s.linked() { // each stream then has its own connection
 		gr.early = &earlySend{gr.send(ctx)}
 	}
 	return gr, nil
@@ -42,7 +42,7 @@ func (s *statement) Gather(ctx context.Context, env *exec.Env, g *plan.Gather) (
 // earlySend is the outcome of sending an eager Gather. Its error is reported with the first row.
 type earlySend struct{ err error }
 
-// rowsWanted is how many rows a nearest-neighbour search gives; NULL is all.
+// rowsWanted evaluates the LIMIT of a nearest-neighbour search. NULL yields math.MaxInt64.
 func rowsWanted(ctx context.Context, env *exec.Env, n *plan.KNN) (int64, error) {
 	k, err := exec.EvalConst(ctx, n.K, env)
 	if err != nil || k.IsNull() {
@@ -51,14 +51,14 @@ func rowsWanted(ctx context.Context, env *exec.Env, n *plan.KNN) (int64, error) 
 	return k.AsInt(), nil
 }
 
-// fragment is the statement that a Gather sends.
+// fragment returns the SQL of a Gather's fragment with its parameters evaluated.
 func (s *statement) fragment(ctx context.Context, env *exec.Env, g *plan.Gather) (remote.Statement, error) {
 	text, args := g.SQL()
 	params, err := paramsOf(ctx, env, args)
 	return remote.Statement{SQL: text, Params: params, Result: remote.Binary}, err
 }
 
-// paramsOf computes the values that a statement for shards takes along.
+// paramsOf evaluates expressions into binary parameters for a shard.
 func paramsOf(ctx context.Context, env *exec.Env, args []plan.Expr) (params []remote.Param, err error) {
 	for _, arg := range args {
 		v, err := exec.EvalConst(ctx, arg, env)
@@ -70,28 +70,27 @@ func paramsOf(ctx context.Context, env *exec.Env, args []plan.Expr) (params []re
 	return params, nil
 }
 
-// param encodes a value for a shard.
+// param encodes a value as a binary parameter for a shard.
 func param(t types.Type, v types.Value) remote.Param {
 	p, _ := paramIn([]byte{}, t, v)
 	return p
 }
 
-// paramIn is param with the value's bytes behind those in room, and gives the longer room.
-func paramIn(room []byte, t types.Type, v types.Value) (remote.Param, []byte) {
+// paramIn is param that appends the value's bytes to buf. It also returns the extended buffer.
+func paramIn(buf []byte, t types.Type, v types.Value) (remote.Param, []byte) {
 	if t.OID == types.UnknownOID {
 		t = types.T(types.TextOID)
 	}
 	p := remote.Param{Type: t.OID, Format: remote.Binary}
 	if !v.IsNull() {
-		at := len(room)
-		room = types.AppendBinary(room, t, types.Relabel(t, v, nil))
-		p.Value = room[at:len(room):len(room)]
+		at := len(buf)
+		buf = types.AppendBinary(buf, t, types.Relabel(t, v, nil))
+		p.Value = buf[at:len(buf):len(buf)]
 	}
-	return p, room
+	return p, buf
 }
 
-// writes tells whether a fragment writes or locks rows, and whether its result is the
-// number of them.
+// writes reports whether a fragment writes or locks rows, and whether its result is only a row count.
 func writes(n plan.Node) (write, count bool) {
 	plan.EachNode(n, func(n plan.Node) bool {
 		switch n := n.(type) {
@@ -117,17 +116,17 @@ func locksRows(n plan.Node) (found bool) {
 	return found
 }
 
-// gatherRows is a Gather under way.
+// gatherRows is the iterator of a running Gather: it sends the fragment to shards and combines their streams.
 type gatherRows struct {
 	s            *statement
 	env          *exec.Env
 	g            *plan.Gather
-	order        remote.Statement
+	request      remote.Statement
 	columns      []plan.Col
 	write, count bool
-	search             // what it asks: near alone but for nearest neighbours
+	search             // the shards to ask; other than a nearest-neighbour search, it uses only near
 	k            int64 // rows wanted of a nearest-neighbour search
-	held         int64 // memory of its rows
+	held         int64 // bytes of rows charged to the statement's memory
 	batched      bool  // it is one of the searches of a NearestEach
 
 	early   *earlySend
@@ -138,7 +137,8 @@ type gatherRows struct {
 	}
 }
 
-// Next gives the next rows.
+// Next returns the next batch of rows, or io.EOF. The first call sends the fragment, unless the Gather is
+// eager.
 func (gr *gatherRows) Next(ctx context.Context) ([]types.Row, error) {
 	if gr.source == nil {
 		err := gr.s.byNewestMap(ctx, func(s *statement) error {
@@ -160,7 +160,7 @@ func (gr *gatherRows) Next(ctx context.Context) ([]types.Row, error) {
 	return gr.source.next(ctx)
 }
 
-// Close ends what is still being read.
+// Close closes the shards' streams and releases the memory of buffered rows.
 func (gr *gatherRows) Close() error {
 	gr.closeStreams()
 	held := gr.held
@@ -178,8 +178,9 @@ func (gr *gatherRows) closeStreams() {
 	}
 }
 
-// fewRows returns how many rows each shard gives a search at most, or 0 if that may be a batch or more. Such
-// short results are never broken off one by one, so their flights share one watch of the context.
+// fewRows returns the most rows that a shard can return for a nearest-neighbour search, or 0 if that may be a
+// batch or more. Such short results are never cancelled individually, so their streams share one watch of the
+// context.
 func (gr *gatherRows) fewRows() int {
 	if gr.g.KNN == nil || gr.write || gr.k >= int64(streamBatch) {
 		return 0
@@ -187,10 +188,10 @@ func (gr *gatherRows) fewRows() int {
 	return cmp.Or(gr.quota.count(), int(gr.k))
 }
 
-// prepare finds what to send and where to.
+// prepare evaluates the fragment's parameters and chooses the shards and cells to ask.
 func (gr *gatherRows) prepare(ctx context.Context) (err error) {
 	s, g := gr.s, gr.g
-	if gr.order, err = s.fragment(ctx, gr.env, g); err != nil {
+	if gr.request, err = s.fragment(ctx, gr.env, g); err != nil {
 		return err
 	}
 	if g.KNN != nil {
@@ -206,7 +207,7 @@ func (gr *gatherRows) prepare(ctx context.Context) (err error) {
 	if gr.near, err = s.targets(ctx, gr.env, g); err != nil {
 		return err
 	}
-	s.note(g, len(gr.near), 0, 0, "")
+	s.noteGather(g, len(gr.near), 0, 0, "")
 	gr.search = search{near: gr.near}
 	gr.monitor(ctx)
 	return nil
@@ -216,15 +217,16 @@ func (gr *gatherRows) send(ctx context.Context) error {
 	if err := gr.prepare(ctx); err != nil {
 		return err
 	}
-	lead, _ := gr.stages()
-	return gr.ask(ctx, lead)
+	lead, _ := gr.splitFirstPass()
+	return gr.openStreams(ctx, lead)
 }
 
-// start begins to read what send has asked for.
+// start sets gr.source to combine the open streams: by concatenation, ordered merge or nearest-neighbour
+// passes.
 func (gr *gatherRows) start(ctx context.Context) error {
-	if gr.s.remaps() { // no shard's rows are given while another may still refuse
+	if gr.s.remaps() { // return no rows while another shard may still refuse
 		for _, x := range gr.streams {
-			if err := x.begun(ctx); judge(err) != final {
+			if err := x.awaitFirst(ctx); classify(err) != final {
 				return err
 			}
 		}
@@ -242,25 +244,26 @@ func (gr *gatherRows) start(ctx context.Context) error {
 	return nil
 }
 
-// inlineShards is up to how many shards the statement's own goroutine sends a read to, one after another.
+// inlineShards is the most shards to which the statement's own goroutine sends a read, one after another.
 // Writing to a socket, and reading a few rows, takes less time than starting a goroutine and waiting for it.
 var inlineShards = threshold.Of("router.inlineShards", 8, 1, 2)
 
-// inlineSearchShards is the same for a nearest-neighbour search, which needs all answers before its first row.
+// inlineSearchShards replaces inlineShards for a nearest-neighbour search, which needs all replies before its
+// first row.
 var inlineSearchShards = threshold.Of("router.inlineSearchShards", 64, 1, 2)
 
-// ask sends the fragment to shards, all at the same time. Rows that all shards have are written
-// on the first one ahead of the others, and others in turn where newLocking says so, as by
-// work.sendAll.
-func (gr *gatherRows) ask(ctx context.Context, targets []target) error {
+// openStreams sends the fragment to the targets, normally in parallel, and adds a stream for each. As in
+// writeBatch.sendAll, a reference table is written on the first shard before the others, and writes that may
+// wait for locks go shard by shard unless the attempt is optimistic.
+func (gr *gatherRows) openStreams(ctx context.Context, targets []target) error {
 	s := gr.s
-	s.r.stats.flights.Add(1)
+	s.r.stats.roundTrips.Add(1)
 	inTurn := gr.write && len(targets) > 1 && (!s.autocommit || locksRows(gr.g.Fragment))
 	last := gr.write && !inTurn && len(targets) > 1 && endsStatement(s.q.Root, gr.g) && reachesAll(targets, s.t.order)
-	hasty := inTurn && !gr.g.Everywhere && s.attempt.tryOptimistic()
+	optimistic := inTurn && !gr.g.Everywhere && s.attempt.tryOptimistic()
 	if kind := chooseCommit(s.commitFacts(len(targets), last)); kind == commitTwoPhasePipelined {
 		s.commit = kind
-		for _, t := range targets { // in order: the first is the owner
+		for _, t := range targets { // in order: the first is the coordinator shard
 			if _, err := s.link(ctx, t.shard, writesPart); err != nil {
 				return err
 			}
@@ -277,13 +280,13 @@ func (gr *gatherRows) ask(ctx context.Context, targets []target) error {
 	for i, t := range targets {
 		one := func() {
 			errs[i] = types.Guarded(func() (err error) {
-				if gr.streams[first+i], err = gr.askOne(ctx, t, len(targets)); err == nil && !inline {
+				if gr.streams[first+i], err = gr.openStream(ctx, t, len(targets)); err == nil && !inline {
 					go gr.streams[first+i].read()
 				}
 				return err
 			})
 		}
-		ahead := inTurn && !hasty && !gr.g.Everywhere || i == 0 && gr.g.Everywhere
+		ahead := inTurn && !optimistic && !gr.g.Everywhere || i == 0 && gr.g.Everywhere
 		switch {
 		case i == len(targets)-1 || inline:
 			one()
@@ -291,7 +294,7 @@ func (gr *gatherRows) ask(ctx context.Context, targets []target) error {
 			if one(); errs[i] == nil {
 				errs[i] = gr.streams[first+i].detach()
 			}
-			s.r.stats.flights.Add(1) // the others
+			s.r.stats.roundTrips.Add(1) // the round trip to the remaining shards
 		default:
 			wg.Go(one)
 		}
@@ -300,7 +303,7 @@ func (gr *gatherRows) ask(ctx context.Context, targets []target) error {
 		}
 	}
 	wg.Wait()
-	for i := 0; hasty && i < len(errs); i++ { // a LIMIT must not hide a refusal
+	for i := 0; optimistic && i < len(errs); i++ { // a LIMIT must not hide a refusal
 		if errs[i] == nil {
 			errs[i] = gr.streams[first+i].detach()
 		}
@@ -315,7 +318,7 @@ func (gr *gatherRows) ask(ctx context.Context, targets []target) error {
 	s.mu.Lock()
 	s.mu.streams = append(s.mu.streams, gr.streams[first:]...)
 	s.mu.Unlock()
-	// What says that writes were lost comes first: the session is told once.
+	// An error about lost writes comes first, because the session gets it only once.
 	slices.SortStableFunc(errs, func(a, b error) int { return lossFirst(a) - lossFirst(b) })
 	if inline {
 		return readFirstBatches(ctx, gr.streams[first:], errors.Join(errs...))
@@ -323,8 +326,8 @@ func (gr *gatherRows) ask(ctx context.Context, targets []target) error {
 	return errors.Join(errs...)
 }
 
-// readFirstBatches reads short results on the caller's goroutine. After a long one, or an error such as
-// that of sending, the other streams get their own.
+// readFirstBatches reads short results on the caller's goroutine. After a long result or an error, including
+// the send error err, it starts a goroutine for each remaining stream.
 func readFirstBatches(ctx context.Context, streams []*stream, err error) error {
 	short := err == nil
 	for _, x := range streams {
@@ -347,8 +350,9 @@ func lossFirst(err error) int {
 	return 1
 }
 
-// askOne sends the fragment to one shard.
-func (gr *gatherRows) askOne(ctx context.Context, t target, shards int) (*stream, error) {
+// openStream sends the fragment to one of a Gather's shards, with a pipelined PREPARE or COMMIT if one is
+// due. The caller must start reading the returned stream.
+func (gr *gatherRows) openStream(ctx context.Context, t target, shards int) (*stream, error) {
 	s := gr.s
 	what := readsOnly
 	if gr.write {
@@ -366,30 +370,30 @@ func (gr *gatherRows) askOne(ctx context.Context, t target, shards int) (*stream
 	if few == 0 {
 		ctx, cancel = context.WithCancel(ctx)
 	}
-	orders := []order{{Context: s.contextFor(l, t.cells), Statement: gr.order}}
-	orders[0].Continues, orders[0].Recall, orders[0].Bound = s.partOn(l), gr.recall, gr.bound
-	orders[0].Refusals, orders[0].Quota = gr.refused.count(), gr.quota.count()
+	requests := []shardRequest{{Context: s.contextFor(l, t.cells), Statement: gr.request}}
+	requests[0].Continues, requests[0].Recall, requests[0].Bound = s.mayHaveWritten(l), gr.recall, gr.bound
+	requests[0].Refusals, requests[0].Quota = gr.refused.count(), gr.quota.count()
 	if gr.g.SkipLocked != 0 && s.r.o.reached(protocol.Identity) {
-		orders[0].SkipLocked = gr.g.SkipLocked
+		requests[0].SkipLocked = gr.g.SkipLocked
 	}
 	if s.commit == commitTwoPhasePipelined && t.shard != s.t.order[0] {
-		orders = append(orders, order{Context: shardproto.Context{Versions: shardproto.Versions{Ownership: s.m.Ownership}}, Statement: prepareOrder(s.t.name()), bare: true})
+		requests = append(requests, shardRequest{Context: shardproto.Context{Versions: shardproto.Versions{Ownership: s.m.Ownership}}, Statement: prepareRequest(s.t.fullGID()), bare: true})
 	}
 	if byItself && l.bound {
-		orders = append(orders, commitOrder(s.m))
+		requests = append(requests, commitRequest(s.m))
 	}
 	var answered func(tag string)
 	if gr.g.Relayed {
-		if err := l.free(); err != nil { // its last stream may still be using the connection
+		if err := l.drain(); err != nil { // its last stream may still be using the connection
 			cancel()
 			return nil, err
 		}
-		answered = relayer{Call: gr.env.Relay}.prepare(l, &orders[0])
+		answered = relayer{Call: gr.env.Relay}.prepare(l, &requests[0])
 	}
 	var rows *remote.Rows
 	var lead []int
 	err = l.guarded(func() (err error) {
-		rows, lead, err = l.send(ctx, s.settings, len(s.t.savepoints), orders)
+		rows, lead, err = l.send(ctx, s.settings, len(s.t.savepoints), requests)
 		return err
 	})
 	if err != nil {
@@ -404,14 +408,14 @@ func (gr *gatherRows) askOne(ctx context.Context, t target, shards int) (*stream
 		memory: gr.env.Memory, wait: byItself, cancel: cancel, answered: answered,
 	}
 	if s.explain != "" || gr.refused != nil {
-		x.ended = func() { gr.answered(l) }
+		x.ended = func() { gr.noteReports(l) }
 	}
 	if !l.bound {
 		x.release = func(l *link) {
 			if s.committed != nil {
-				s.t.s.committed(l.hear())
+				s.t.s.committed(l.observe())
 			} else if s.r.o.Reads != nil {
-				s.t.s.saw(l.hear())
+				s.t.s.noteSeen(l.observe())
 			}
 			l.release()
 		}
@@ -419,15 +423,16 @@ func (gr *gatherRows) askOne(ctx context.Context, t target, shards int) (*stream
 	return x.attach(), nil
 }
 
-// answered takes what a shard has reported beside its rows.
-func (gr *gatherRows) answered(l *link) {
-	if gr.refused.hear(l); gr.s.explain != "" {
-		gr.s.heardPlan(gr.g, l.conn.Parameter("helios.plan"))
+// noteReports collects what a shard has reported beside its rows: the rows that its filter rejected, and its
+// plan for EXPLAIN ANALYZE.
+func (gr *gatherRows) noteReports(l *link) {
+	if gr.refused.record(l); gr.s.explain != "" {
+		gr.s.noteShardPlan(gr.g, l.conn.Parameter("helios.plan"))
 	}
 }
 
-// wholeStatement tells whether a Gather is all that a statement does on shards, so that
-// nothing in the router can fail after the shard has committed it.
+// wholeStatement reports whether a Gather is the root of the plan, so that nothing in the router can fail
+// after the shard has committed it.
 func wholeStatement(root plan.Node, g *plan.Gather) bool { return root == plan.Node(g) }
 
 // endsStatement is wholeStatement that permits sub-plans before the Gather, such as the locking
@@ -446,8 +451,8 @@ func reachesAll(targets []target, shards []cluster.ShardID) bool {
 	})
 }
 
-// startEverywhere waits for all shards and lets the rows of one through: all have done
-// the same.
+// startEverywhere waits for a write that every shard runs on its copy of a reference table, and yields only
+// the first shard's rows.
 func (gr *gatherRows) startEverywhere(ctx context.Context) error {
 	first := gr.env.NewSpool()
 	for i, x := range gr.streams {
@@ -463,14 +468,15 @@ func (gr *gatherRows) startEverywhere(ctx context.Context) error {
 	return nil
 }
 
-// spoolSource gives rows that were kept.
+// spoolSource adapts spooled rows to gatherRows.source.
 type spoolSource struct{ exec.Rows }
 
 func (s *spoolSource) next(ctx context.Context) ([]types.Row, error) { return s.Next(ctx) }
 
-// others is what a nearest-neighbour search has to ask besides, after it has found rows.
-func (gr *gatherRows) others(found []types.Row) ([]target, error) {
-	targets, err := gr.more(found, gr.g.MergeKeys, gr.k)
+// secondPassTargets returns the shards and cells that a nearest-neighbour search must still ask, given the
+// rows of its first pass. It also updates the search metrics.
+func (gr *gatherRows) secondPassTargets(found []types.Row) ([]target, error) {
+	targets, err := gr.secondPass(found, gr.g.MergeKeys, gr.k)
 	if !gr.s.t.o.Info.Background() {
 		gr.s.r.asked.note(gr.s.m, gr.table, targets)
 		gr.s.r.o.Metrics.Search(distinctShards(gr.near, targets))
@@ -478,7 +484,7 @@ func (gr *gatherRows) others(found []types.Row) ([]target, error) {
 	return targets, err
 }
 
-// each reads to the end; keep gets the rows, nil for nobody.
+// each reads the stream to its end, and passes every batch to keep, which may be nil.
 func (s *stream) each(ctx context.Context, keep func(...types.Row) error) error {
 	for {
 		batch, err := s.next(ctx)
@@ -494,8 +500,8 @@ func (s *stream) each(ctx context.Context, keep func(...types.Row) error) error 
 	}
 }
 
-// note keeps what a Gather asked, for EXPLAIN.
-func (s *statement) note(g *plan.Gather, shards, cells, cellsAll int, reason string) {
+// noteGather records for EXPLAIN how many shards and cells a Gather asks, and why.
+func (s *statement) noteGather(g *plan.Gather, shards, cells, cellsAll int, reason string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.mu.touched.gathers == nil {
@@ -506,8 +512,9 @@ func (s *statement) note(g *plan.Gather, shards, cells, cellsAll int, reason str
 	}
 }
 
-// noteMore keeps that others were asked as well.
-func (s *statement) noteMore(g *plan.Gather, near, others []target, short bool, why string) {
+// noteSecondPass adds a search's second pass, over others, to its EXPLAIN counts. short says that the first
+// pass found too few rows.
+func (s *statement) noteSecondPass(g *plan.Gather, near, others []target, short bool, why string) {
 	var all targetSet
 	for _, t := range slices.Concat(near, others) {
 		all.add(t.shard)

@@ -9,9 +9,9 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// keepRows reads all rows of a statement that writes or locks: it has done its work then, and
-// cannot simply run again.
-func keepRows(ctx context.Context, rows exec.Rows, memory exec.Memory) (exec.Rows, error) {
+// spoolRows reads all rows into a spool, closes rows, and returns an iterator over the spool. A statement
+// that writes or locks has then done all its work, which could not simply be repeated later.
+func spoolRows(ctx context.Context, rows exec.Rows, memory exec.Memory) (exec.Rows, error) {
 	all := exec.NewSpool(memory)
 	for {
 		batch, err := rows.Next(ctx)
@@ -27,15 +27,15 @@ func keepRows(ctx context.Context, rows exec.Rows, memory exec.Memory) (exec.Row
 	}
 }
 
-// heldRows gives rows that were read ahead, then the rest.
+// heldRows yields the batches that holdRows has buffered, and then the remaining rows.
 type heldRows struct {
 	batches [][]types.Row
 	rest    exec.Rows
 	ended   bool
 }
 
-// holdRows reads all rows, or with limit 0 the first batch: nothing is released before
-// the shards have had their say. Over the limit it gives errTooBig.
+// holdRows buffers all rows or, with limit 0, the first batch, so that the client sees none while a shard may
+// still ask for a retry. It returns errTooBig beyond limit bytes.
 func holdRows(ctx context.Context, rows exec.Rows, limit int) (*heldRows, error) {
 	h := &heldRows{rest: rows}
 	size := int64(0)
@@ -71,10 +71,10 @@ func (h *heldRows) Next(ctx context.Context) ([]types.Row, error) {
 	switch {
 	case err == nil || err == io.EOF:
 		return batch, err
-	case judge(err) == noPrimary: // too late to wait for another
+	case classify(err) == noPrimary: // too late to wait for a new primary
 		return batch, serialization(err, "a shard became unavailable")
 	}
-	return batch, public(err)
+	return batch, clientError(err)
 }
 
 func (h *heldRows) Close() error { return h.rest.Close() }

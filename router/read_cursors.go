@@ -21,8 +21,8 @@ type openResult struct {
 	err    error // of reading ahead; the reader gets it
 }
 
-// add registers the rows of a query, if it reads in several steps. One that calls routines or volatile
-// functions is left to tap: they must run when the client fetches.
+// add registers the rows of a query that reads shards in several steps, and returns their wrapper. A query
+// that calls routines or volatile functions is left to tap, because these must run when the client fetches.
 func (o *openResults) add(q *plan.Query, rows exec.Rows, memory exec.Memory) exec.Rows {
 	if _, several, _ := shape(q.Root); !several || q.Volatile || q.Nests {
 		return rows
@@ -30,8 +30,8 @@ func (o *openResults) add(q *plan.Query, rows exec.Rows, memory exec.Memory) exe
 	return o.register(rows, memory)
 }
 
-// tap returns what registers the reads below the calls of such a query, or nil if it has none or they
-// cannot be told apart.
+// tap returns an exec.Tap that registers the part of a read-only plan below its routines and volatile
+// functions. It returns nil if the plan has no such calls, or no separable part that reads in several steps.
 func (o *openResults) tap(q *plan.Query, memory exec.Memory) *exec.Tap {
 	if !q.Volatile && !q.Nests || !q.ReadOnly {
 		return nil
@@ -49,12 +49,13 @@ func (o *openResults) register(rows exec.Rows, memory exec.Memory) exec.Rows {
 	return r
 }
 
-// finish spools the remaining rows of all results.
+// finish spools the remaining rows of all registered results, so that the transaction's later writes cannot
+// affect them.
 func (o *openResults) finish(ctx context.Context) {
 	list := o.list
 	o.list = nil
 	for _, r := range list {
-		if rows, err := keepRows(ctx, r.Rows, r.memory); err != nil {
+		if rows, err := spoolRows(ctx, r.Rows, r.memory); err != nil {
 			r.err = err
 		} else {
 			r.Rows = rows

@@ -12,45 +12,45 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// directRoom is what a direct statement needs, kept with its transaction.
-type directRoom struct {
-	orders [1]order
-	params [8]remote.Param
-	bytes  [64]byte
-	key    [2]types.Value
+// directBuffers is scratch space for statement.runDirect, embedded in Tx to avoid allocations.
+type directBuffers struct {
+	requests [1]shardRequest
+	params   [8]remote.Param
+	bytes    [64]byte
+	key      [2]types.Value
 }
 
-// mayBeDirect gives the statement's short way, nil if there is none: a snapshot that is the
-// transaction's is the general way's work, as is to tell what was asked.
-func (s *statement) mayBeDirect() *plan.Direct {
+// directPlan returns the statement's plan for the single-shard fast path, or nil. REPEATABLE READ, foreign
+// key checks, EXPLAIN ANALYZE and single-shard transaction scopes need the general path.
+func (s *statement) directPlan() *plan.Direct {
 	if s.t.o.Isolation == session.RepeatableRead || s.env.Follows != exec.FollowsNone || s.explain != "" || s.t.scope != cluster.None {
 		return nil
 	}
 	return s.q.Direct()
 }
 
-// runDirect runs a statement of one shard whose answer is a word: no operator, no goroutine,
-// one flight. All that shards check and all that is done about their refusals is as for any
-// other statement. done is false if the key leads to no shard.
+// runDirect is the fast path for a statement on one shard that returns at most one row or a row count. It
+// needs no executor operator and no goroutine, and takes one round trip. Shard checks and retries work as for
+// any other statement. done is false if the key maps to no shard, and the general path must run.
 func (s *statement) runDirect(ctx context.Context, d *plan.Direct) (res *exec.Result, done bool, err error) {
 	id, ok, err := s.directShard(d)
 	if err != nil || !ok {
 		return nil, false, err
 	}
-	if s.attempt.pinSnapshot { // a shard has told what the snapshot has to be
+	if s.attempt.pinSnapshot { // a shard has reported the least valid snapshot
 		s.at = s.r.Heard()
 	}
 	text, args := d.Gather.SQL()
-	room := s.directOrder(text)
+	buf := s.beginDirect(text)
 	for _, e := range args {
 		v, err := s.env.KeyValue(e)
 		if err != nil {
 			return nil, false, err
 		}
-		room = s.directParam(room, e.Type(), v)
+		buf = s.directParam(buf, e.Type(), v)
 	}
 	s.r.stats.oneShard.Add(1)
-	row, n, err := s.flyDirect(ctx, id, d.Gather.Columns)
+	row, n, err := s.sendDirect(ctx, id, d.Gather.Columns)
 	if err != nil {
 		return nil, false, err
 	}
@@ -60,18 +60,18 @@ func (s *statement) runDirect(ctx context.Context, d *plan.Direct) (res *exec.Re
 	return exec.Changed(s.q, n), true, nil
 }
 
-// insertDirect is the same for a row whose INSERT is all that the statement does on shards.
+// insertDirect is the fast path for an INSERT of one row that is all that the statement does on shards.
 func (s *statement) insertDirect(ctx context.Context, rel *catalog.Relation, id cluster.ShardID, row types.Row) error {
 	t := s.r.oneRowSQL(rel)
-	room := s.directOrder(t.text)
+	buf := s.beginDirect(t.text)
 	for _, i := range t.cols {
-		room = s.directParam(room, rel.Columns[i].Type, row[i])
+		buf = s.directParam(buf, rel.Columns[i].Type, row[i])
 	}
-	_, _, err := s.flyDirect(ctx, id, nil)
+	_, _, err := s.sendDirect(ctx, id, nil)
 	return err
 }
 
-// oneRowSQL is the INSERT of one row into a table.
+// oneRowSQL is the cached text of a table's single-row INSERT.
 type oneRowSQL struct {
 	tableSQL
 	text string
@@ -87,24 +87,27 @@ func (r *Router) oneRowSQL(rel *catalog.Relation) *oneRowSQL {
 	return t
 }
 
-// directOrder begins the statement's order, and gives room for the bytes of its arguments.
-func (s *statement) directOrder(text string) []byte {
-	room := &s.t.room
-	room.orders[0] = order{Statement: remote.Statement{SQL: text, Params: room.params[:0], Result: remote.Binary}}
-	return room.bytes[:0]
+// beginDirect resets the transaction's direct request to a SQL text without parameters, and returns an empty
+// buffer for their bytes.
+func (s *statement) beginDirect(text string) []byte {
+	buf := &s.t.buffers
+	buf.requests[0] = shardRequest{Statement: remote.Statement{SQL: text, Params: buf.params[:0], Result: remote.Binary}}
+	return buf.bytes[:0]
 }
 
-// directParam adds an argument to it, and gives the longer room.
-func (s *statement) directParam(room []byte, t types.Type, v types.Value) []byte {
-	p, room := paramIn(room, t, v)
-	o := &s.t.room.orders[0]
+// directParam appends a parameter to the direct request. It encodes the value into buf, and returns the
+// extended buffer.
+func (s *statement) directParam(buf []byte, t types.Type, v types.Value) []byte {
+	p, buf := paramIn(buf, t, v)
+	o := &s.t.buffers.requests[0]
 	o.Params = append(o.Params, p)
-	return room
+	return buf
 }
 
-// flyDirect sends the order to a shard, and gives what oneAnswer does.
-func (s *statement) flyDirect(ctx context.Context, id cluster.ShardID, columns []plan.Col) (row types.Row, n int64, err error) {
-	s.r.stats.flights.Add(1)
+// sendDirect sends the direct request to a shard, and returns its row, if any, and the row count of its
+// command tag.
+func (s *statement) sendDirect(ctx context.Context, id cluster.ShardID, columns []plan.Col) (row types.Row, n int64, err error) {
+	s.r.stats.roundTrips.Add(1)
 	what := readsOnly
 	if !s.q.ReadOnly {
 		what = s.writing(true)
@@ -116,28 +119,29 @@ func (s *statement) flyDirect(ctx context.Context, id cluster.ShardID, columns [
 	if what == writesByItself {
 		s.committed = l
 	}
-	orders := s.t.room.orders[:]
-	orders[0].Context = s.contextFor(l, nil)
-	orders[0].Continues = s.partOn(l)
-	row, n, err = l.oneAnswer(ctx, s, orders, columns)
+	requests := s.t.buffers.requests[:]
+	requests[0].Context = s.contextFor(l, nil)
+	requests[0].Continues = s.mayHaveWritten(l)
+	row, n, err = l.queryRow(ctx, s, requests, columns)
 	if !l.bound {
 		if err == nil && what == writesByItself {
-			s.t.s.committed(l.hear())
+			s.t.s.committed(l.observe())
 		} else if err == nil && s.r.o.Reads != nil {
-			s.t.s.saw(l.hear())
+			s.t.s.noteSeen(l.observe())
 		}
 		l.release()
 	}
 	return row, n, err
 }
 
-// directShard finds the shard by the hash of the key; ok is false for a key that no row has.
+// directShard returns the shard that owns a direct plan's key. ok is false for a key that no row can have,
+// such as NULL.
 func (s *statement) directShard(d *plan.Direct) (id cluster.ShardID, ok bool, err error) {
 	p, err := s.r.placer(s.m, d.Rel)
 	if err != nil {
 		return 0, false, err
 	}
-	key := s.t.room.key[:0]
+	key := s.t.buffers.key[:0]
 	for _, e := range d.Key {
 		v, err := s.env.KeyValue(e)
 		if err != nil || v.IsNull() {
@@ -153,10 +157,10 @@ func (s *statement) directShard(d *plan.Direct) (id cluster.ShardID, ok bool, er
 	return id, err == nil, err
 }
 
-// oneAnswer makes a flight of one order and gives the row that it answers, if any, and the
-// number of its tag.
-func (l *link) oneAnswer(ctx context.Context, s *statement, orders []order, columns []plan.Col) (row types.Row, n int64, err error) {
-	rows, lead, err := l.send(ctx, s.settings, len(s.t.savepoints), orders)
+// queryRow sends a pipeline with one request, and returns its result row, if any, and the row count of its
+// command tag.
+func (l *link) queryRow(ctx context.Context, s *statement, requests []shardRequest, columns []plan.Col) (row types.Row, n int64, err error) {
+	rows, lead, err := l.send(ctx, s.settings, len(s.t.savepoints), requests)
 	if err != nil {
 		return nil, 0, err
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/heliosdb/helios/sql/plan"
 )
 
-// Explain tells how a plan runs: beside each Gather stand the shards and cells that it asks
-// of all there are.
+// Explain implements EXPLAIN. It sets the distributed plan in out, and annotates each Gather with how many of
+// the shards and cells it asks.
 func (t *Tx) Explain(ctx context.Context, q *plan.Query, env *exec.Env, out *plan.Explanation) (err error) {
 	d := q
 	if env.Relay == nil {
@@ -32,8 +32,8 @@ func (t *Tx) Explain(ctx context.Context, q *plan.Query, env *exec.Env, out *pla
 	return nil
 }
 
-// describe tells what a Gather would ask; what depends on values that are not known yet
-// it does not.
+// describe returns EXPLAIN's annotation of a Gather that has not run: the shards and cells that it would ask,
+// or a placeholder if that depends on values not known yet.
 func (s *statement) describe(ctx context.Context, g *plan.Gather) string {
 	if _, args := g.SQL(); readsOuter(args) {
 		return "shards=by row"
@@ -47,12 +47,12 @@ func (s *statement) describe(ctx context.Context, g *plan.Gather) string {
 		return "shards=unknown until run"
 	}
 	if s.mu.touched.gathers[g] == nil {
-		s.note(g, len(targets), 0, 0, "")
+		s.noteGather(g, len(targets), 0, 0, "")
 	}
 	return s.mu.touched.gathers[g].String()
 }
 
-// String is how EXPLAIN shows it.
+// String formats the counts as EXPLAIN shows them.
 func (g *gatherStats) String() string {
 	text := fmt.Sprintf("shards=%d/%d", g.shards, g.shardsAll)
 	if g.cellsAll > 0 {
@@ -61,7 +61,7 @@ func (g *gatherStats) String() string {
 	return text
 }
 
-// analysis is an EXPLAIN ANALYZE under way. The functions and triggers of its statement run other
+// analysis is the state of a running EXPLAIN ANALYZE. The functions and triggers of its statement run other
 // statements in the same transaction, which it does not explain.
 type analysis struct {
 	options   string
@@ -69,7 +69,8 @@ type analysis struct {
 	statement *statement // its last attempt
 }
 
-// adopt keeps s if it is the explained statement, and then returns the options. a may be nil.
+// adopt records s as the latest attempt if it is the explained statement, and then returns the EXPLAIN
+// options. Otherwise it returns "". a may be nil.
 func (a *analysis) adopt(s *statement) (options string) {
 	if a == nil || a.env != s.env {
 		return ""
@@ -78,7 +79,8 @@ func (a *analysis) adopt(s *statement) (options string) {
 	return a.options
 }
 
-// explainRun is EXPLAIN ANALYZE.
+// explainRun implements EXPLAIN ANALYZE: it runs the query, discards its rows, and reports what each Gather
+// asked and its slowest shard's plan.
 func (t *Tx) explainRun(ctx context.Context, q *plan.Query, env *exec.Env, out *plan.Explanation) error {
 	outer, run := t.explain, &analysis{options: out.Encode(), env: env}
 	t.explain = run
@@ -112,8 +114,9 @@ func (t *Tx) explainRun(ctx context.Context, q *plan.Query, env *exec.Env, out *
 	return nil
 }
 
-// heardPlan keeps what a shard tells of the plan that it ran, if no other took longer.
-func (s *statement) heardPlan(g *plan.Gather, text string) {
+// noteShardPlan records the plan that a shard reports for a Gather under EXPLAIN ANALYZE, if that shard is
+// the slowest so far.
+func (s *statement) noteShardPlan(g *plan.Gather, text string) {
 	took, inner, ok := strings.Cut(text, " ")
 	n, err := strconv.ParseInt(took, 10, 64)
 	if !ok || err != nil {

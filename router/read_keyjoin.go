@@ -24,18 +24,20 @@ type keyJoin struct {
 	selects string // the select list
 	locking string // FOR UPDATE or the like, without a table; "" for none
 	waiting string // NOWAIT, SKIP LOCKED or ""
-	inCells bool   // the requests name the cells of their rows, by whose primary key they go
+	inCells bool   // the key is the primary key, and requests name their rows' cells
 	byShard map[cluster.ShardID][]keyRequest
 }
 
-// keyRequest asks for the row with the key columns of row. found gets its binary values, if it exists.
+// keyRequest asks a keyJoin for the row whose key columns equal those of row. found gets its binary values,
+// if it exists.
 type keyRequest struct {
 	row   types.Row
 	found func(values [][]byte) error
 	cell  uint32 // of the row, if the join is inCells
 }
 
-// newKeyJoin returns nil if arrays cannot carry the key's values as they are.
+// newKeyJoin returns a join that selects the given list by key, or nil if the key has an expression or a type
+// that arrays cannot carry.
 func newKeyJoin(t tableSQL, key []catalog.IndexKey, selects string) *keyJoin {
 	for _, k := range key {
 		if k.Column == 0 || !fitsArray(t.rel.Columns[k.Column-1].Type.OID) {
@@ -51,8 +53,8 @@ func fitsArray(oid types.OID) bool {
 	return types.ArrayOf(oid) != 0 && !types.IsArray(oid) && !types.IsComposite(oid)
 }
 
-// take adds a request, and reports whether it could: not to a nil join, not for a NULL, and in one
-// cell only if the join is inCells. The caller then sends a statement of its own.
+// take adds a request for a shard, and reports whether it could. It refuses if j is nil, the key has a NULL,
+// or the presence of cells does not match inCells. The caller then sends a statement of its own.
 func (j *keyJoin) take(id cluster.ShardID, cells shardproto.Cells, r keyRequest) bool {
 	if j == nil || (cells != nil) != j.inCells || slices.ContainsFunc(j.key, func(k catalog.IndexKey) bool { return r.row[k.Column-1].IsNull() }) {
 		return false
@@ -64,8 +66,8 @@ func (j *keyJoin) take(id cluster.ShardID, cells shardproto.Cells, r keyRequest)
 	return true
 }
 
-// addTo adds the statements of all requests.
-func (j *keyJoin) addTo(w *work) {
+// addTo adds the statements for all collected requests to w. j may be nil.
+func (j *keyJoin) addTo(w *writeBatch) {
 	if j == nil {
 		return
 	}
@@ -97,7 +99,8 @@ func (j *keyJoin) addTo(w *work) {
 	}
 }
 
-// cellsOf returns the cells of requests that are in their order, or nil unless the join is inCells.
+// cellsOf returns the distinct cells of requests, which must be sorted by cell, or nil unless the join is
+// inCells.
 func (j *keyJoin) cellsOf(requests ...keyRequest) shardproto.Cells {
 	if !j.inCells {
 		return nil
@@ -109,9 +112,9 @@ func (j *keyJoin) cellsOf(requests ...keyRequest) shardproto.Cells {
 	return shardproto.Cells{j.t.rel.OID: slices.Compact(cells)}
 }
 
-// addUnordered adds one statement that takes the rows in any order. That suits locks which do not wait,
-// and costs a shard less than a join.
-func (j *keyJoin) addUnordered(w *work, id cluster.ShardID, requests []keyRequest) {
+// addUnordered adds one statement with = ANY that locks a shard's rows in any order. That suits locks which
+// do not wait, and costs a shard less than a join.
+func (j *keyJoin) addUnordered(w *writeBatch, id cluster.ShardID, requests []keyRequest) {
 	c, values := j.t.rel.Columns[j.key[0].Column-1], make([]types.Value, len(requests))
 	byKey := make(map[string][]keyRequest, len(requests))
 	for i, r := range requests {
@@ -138,7 +141,7 @@ func (j *keyJoin) addUnordered(w *work, id cluster.ShardID, requests []keyReques
 	})
 }
 
-// firstRow passes the first row of an answer to found, if there is one.
+// firstRow returns a reply handler that passes the first row, if there is one, to found.
 func firstRow(found func(values [][]byte) error) func(answer) error {
 	return func(a answer) error {
 		if len(a.rows) == 0 {

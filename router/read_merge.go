@@ -10,7 +10,7 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// concat gives the rows of streams as they come, whichever shard answers first.
+// concat yields all rows of its streams, one stream after the other.
 type concat struct {
 	streams []*stream
 }
@@ -27,12 +27,12 @@ func (c *concat) next(ctx context.Context) ([]types.Row, error) {
 	return nil, io.EOF
 }
 
-// merge gives the rows of sorted streams in order (a k-way merge over a heap). Rows that
-// are equal in the keys come in the order of the streams.
+// merge yields the rows of sorted streams in order, by a k-way merge over a heap. Rows with equal keys come
+// in the order of the streams.
 type merge struct {
 	keys    []plan.SortKey
 	heads   []mergeHead
-	pending []mergeHead // not read yet
+	pending []mergeHead // streams whose next batch must be read before the merge goes on
 	// limit, if not 0, is the LIMIT of each stream. The merge ends with a stream that has reached it,
 	// whose shard may have rows that precede the remaining ones.
 	limit int64
@@ -102,7 +102,7 @@ func (m *merge) next(ctx context.Context) ([]types.Row, error) {
 			heap.Fix(m, 0)
 			continue
 		}
-		// The stream has nothing at hand: what is merged so far goes on first.
+		// The stream has no batch ready, so return what is merged before waiting for it.
 		m.pending = append(m.pending, heap.Pop(m).(mergeHead))
 		break
 	}
@@ -128,7 +128,7 @@ func mergeSorted(keys []plan.SortKey, a, b []types.Row) []types.Row {
 	return append(append(out, a...), b...)
 }
 
-// sliceSource gives rows in memory.
+// sliceSource yields rows from memory in batches.
 type sliceSource struct{ rows []types.Row }
 
 func (s *sliceSource) next(context.Context) ([]types.Row, error) {

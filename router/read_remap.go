@@ -9,19 +9,21 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 )
 
-// A statement that meets a newer map runs again, as long as the client has seen nothing of it. One
-// that reads at a snapshot which holds on all shards can go on afterwards, too: whoever owns rows has
-// their former versions, so each of its Gathers may go by another map.
+// A statement that meets a newer cluster map runs again, as long as the client has seen none of its rows. A
+// read at a snapshot that is valid on all shards can continue even after that: the new owner of rows has
+// their former versions, so each Gather may use another map.
 
-// remaps tells whether the statement is of that kind.
+// remaps reports whether the statement may switch to a newer cluster map midway: it is read-only, at a
+// snapshot that is valid on all shards.
 func (s *statement) remaps() bool {
 	return s.q != nil && s.q.ReadOnly && s.at != 0 && s.mode != shardproto.Fresh
 }
 
-// byNewestMap runs a part of the statement that has given no rows when it fails, again while shards
-// know of a newer map or a standby fails it.
+// byNewestMap runs part, which must yield no rows if it fails. If the client already has rows of a statement
+// that remaps, it retries part for up to Limits.Hold after a stale map or a standby's failure. Otherwise
+// errors are left to Tx.run.
 func (s *statement) byNewestMap(ctx context.Context, part func(*statement) error) error {
-	if !s.flowing || !s.remaps() {
+	if !s.streaming || !s.remaps() {
 		return part(s)
 	}
 	limit := time.Now().Add(s.r.o.Limits.Hold)
@@ -30,14 +32,14 @@ func (s *statement) byNewestMap(ctx context.Context, part func(*statement) error
 		if err != nil {
 			return err
 		}
-		if err = s.by(m, part); err != nil && s.balanced.standbyFailed() && time.Now().Before(limit) {
+		if err = s.withMap(m, part); err != nil && s.balanced.standbyFailed() && time.Now().Before(limit) {
 			continue
 		}
-		if judge(err) != staleMap || s.linked() || time.Now().After(limit) {
+		if classify(err) != staleMap || s.linked() || time.Now().After(limit) {
 			return err
 		}
 		s.r.stats.staleMaps.Add(1)
-		if err := s.r.refresh(ctx, m); err != nil {
+		if err := s.r.refreshMap(ctx, m); err != nil {
 			return err
 		}
 		if err := sleep(ctx, backoff.Next()); err != nil {
@@ -46,15 +48,16 @@ func (s *statement) byNewestMap(ctx context.Context, part func(*statement) error
 	}
 }
 
-// linked tells whether the transaction has work of its own on a shard, which a refusal may have ended.
+// linked reports whether the transaction is open on any shard, where a refusal may have aborted its work.
 func (s *statement) linked() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.t.links) > 0
 }
 
-// by runs a part of the statement by a map. Other parts may still go by the statement's own.
-func (s *statement) by(m *cluster.Map, part func(*statement) error) error {
+// withMap runs part on a copy of the statement that uses the cluster map m, while other parts may still use
+// the old one. It passes s itself if ownership is unchanged or the transaction is open on a shard.
+func (s *statement) withMap(m *cluster.Map, part func(*statement) error) error {
 	if m.Ownership == s.m.Ownership || s.linked() {
 		return part(s)
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/heliosdb/helios/vectorpart"
 )
 
-// target is a shard to ask and the cells to read there, nil for all it owns.
+// target is a shard to ask and the cells to read there; nil cells means all that it owns.
 type target struct {
 	shard cluster.ShardID
 	cells shardproto.Cells
@@ -50,7 +50,7 @@ func (s *statement) targets(ctx context.Context, env *exec.Env, g *plan.Gather) 
 	return found.list(), s.checkFanout(len(found.shards))
 }
 
-// everywhere is all shards: for writes to reference tables.
+// everywhere returns all serving shards as targets, for writes to reference tables.
 func (s *statement) everywhere() []target {
 	var out []target
 	for _, id := range serving(s.m) {
@@ -59,8 +59,8 @@ func (s *statement) everywhere() []target {
 	return out
 }
 
-// anywhere picks a shard for rows that all have: one where the transaction has written,
-// which may have changed them, else each that is up in turn.
+// anywhere picks one shard for a read that any can answer. It prefers one that the transaction has written
+// on, which has its changes, and otherwise rotates among those that are up.
 func (s *statement) anywhere(ctx context.Context) ([]target, error) {
 	s.mu.Lock()
 	own := slices.Clone(s.t.order)
@@ -75,7 +75,7 @@ func (s *statement) anywhere(ctx context.Context) ([]target, error) {
 	return []target{{shard: firstReachable(ctx, &s.r.o, ids, int(s.r.turn.Add(1)))}}, nil
 }
 
-// checkFanout refuses a statement that asks more shards than the operator allows.
+// checkFanout fails with 54000 if n shards exceed Limits.FanoutMax.
 func (s *statement) checkFanout(n int) error {
 	if most := s.r.o.Limits.FanoutMax; most > 0 && n > most {
 		return types.Errorf("54000", "the statement needs %d shards, at most %d are allowed", n, most).
@@ -108,7 +108,7 @@ func (t *targetSet) addCell(id cluster.ShardID, table types.OID, cell uint32) {
 	}
 }
 
-// cells counts those of a table.
+// cells counts the cells of a table in the set.
 func (t *targetSet) cells(table types.OID) (n int) {
 	for _, c := range t.shards {
 		n += len(c[table])
@@ -125,7 +125,7 @@ func (t *targetSet) list() []target {
 	return out
 }
 
-// routeTargets adds the shards that one relation's route leads to.
+// routeTargets adds to found the shards that may hold a relation's rows, given the conditions of its route.
 func (s *statement) routeTargets(ctx context.Context, env *exec.Env, g *plan.Gather, route plan.Route, found *targetSet) error {
 	p, err := s.r.placer(s.m, route.Rel)
 	if err != nil {
@@ -167,7 +167,7 @@ func (s *statement) routeTargets(ctx context.Context, env *exec.Env, g *plan.Gat
 	return s.addUnits(p, route.Rel, units, found)
 }
 
-// rangeTargets adds the shards of a range-placed relation's rows between two keys.
+// rangeTargets adds to found the shards of a range-placed relation's rows between the route's bounds.
 func (s *statement) rangeTargets(ctx context.Context, env *exec.Env, p *placement.Placer, route plan.Route, found *targetSet) error {
 	var ends [2]*types.Value
 	for i, b := range []*plan.Bound{route.Low, route.High} {
@@ -179,15 +179,15 @@ func (s *statement) rangeTargets(ctx context.Context, env *exec.Env, p *placemen
 			return err
 		}
 		if v.IsNull() { // no row is above or below NULL
-			return s.allOwnersOne(p, route.Rel, found)
+			return s.addAnyOwner(p, route.Rel, found)
 		}
 		ends[i] = &v
 	}
 	return s.addUnits(p, route.Rel, p.Between(ends[0], ends[1]), found)
 }
 
-// zoneTargets adds the shards of a geo-placed relation's rows: of those with certain
-// primary keys, of a zone, or of all.
+// zoneTargets adds to found the shards of a geo-placed relation's rows, narrowed by the route's primary keys
+// or zones if it has any.
 func (s *statement) zoneTargets(ctx context.Context, env *exec.Env, p *placement.Placer, route plan.Route, found *targetSet) error {
 	keys, fixed, err := keyValues(ctx, env, route)
 	if err != nil {
@@ -215,13 +215,13 @@ func (s *statement) zoneTargets(ctx context.Context, env *exec.Env, p *placement
 	return s.addUnits(p, route.Rel, units, found)
 }
 
-// keyHas tells whether a column is in a relation's primary key.
+// keyHas reports whether a column is in a relation's primary key.
 func keyHas(rel *catalog.Relation, num int16) bool {
 	return slices.ContainsFunc(rel.PrimaryKey.Keys, func(k catalog.IndexKey) bool { return k.Column == num })
 }
 
-// addUnits adds the owners of units; one shard, which answers with no rows, when there
-// are none because no value can match.
+// addUnits adds the owners of units to found. If found stays empty because no value can match, it adds one
+// shard, which will return no rows.
 func (s *statement) addUnits(p *placement.Placer, rel *catalog.Relation, units []placement.Unit, found *targetSet) error {
 	for _, u := range units {
 		id, err := s.owner(u)
@@ -231,16 +231,17 @@ func (s *statement) addUnits(p *placement.Placer, rel *catalog.Relation, units [
 		found.add(id)
 	}
 	if len(found.shards) == 0 {
-		return s.allOwnersOne(p, rel, found)
+		return s.addAnyOwner(p, rel, found)
 	}
 	return nil
 }
 
-// combinationsMax bounds the keys made of IN lists; with more, all shards are asked.
+// combinationsMax bounds the key combinations that are expanded from IN lists. With more, all shards are
+// asked.
 var combinationsMax = threshold.Of("router.combinationsMax", 4096, 2, 32)
 
-// keyValues gives the key values that a route leads to; fixed is false when it does not
-// say. NULLs match nothing and are left out.
+// keyValues evaluates the combinations of key values that a route selects, omitting NULLs, which match
+// nothing. fixed is false if the route does not fix the key.
 func keyValues(ctx context.Context, env *exec.Env, route plan.Route) (keys [][]types.Value, fixed bool, err error) {
 	if len(route.Keys) == 0 {
 		return nil, false, nil
@@ -248,7 +249,7 @@ func keyValues(ctx context.Context, env *exec.Env, route plan.Route) (keys [][]t
 	return exec.KeyCombinations(ctx, env, route.Keys, combinationsMax)
 }
 
-// owner gives the shard that owns a unit in the statement's map.
+// owner returns the shard that owns a unit in the statement's map.
 func (s *statement) owner(u placement.Unit) (cluster.ShardID, error) { return ownerOf(s.m, u) }
 
 func ownerOf(m *cluster.Map, u placement.Unit) (cluster.ShardID, error) {
@@ -266,7 +267,7 @@ func ownerOf(m *cluster.Map, u placement.Unit) (cluster.ShardID, error) {
 	return o.Shard, nil
 }
 
-// staleUnit says that a unit has no owner in the router's map: a newer one may name it.
+// staleUnit returns the stale-map error for a unit that has no owner in m, since a newer map may name one.
 func staleUnit(m *cluster.Map, u placement.Unit) error {
 	return types.Errorf(shardproto.StaleMap, "%s has no owner in version %d of the cluster map", u, m.Version)
 }
@@ -274,7 +275,7 @@ func staleUnit(m *cluster.Map, u placement.Unit) error {
 // allOwners adds every shard that owns rows of a relation.
 func (s *statement) allOwners(p *placement.Placer, rel *catalog.Relation, found *targetSet) error {
 	if !p.Own() {
-		var added [64]cluster.ShardID // spares most slots a lookup in the set
+		var added [64]cluster.ShardID // a small cache that spares most slots a lookup in the set
 		for _, o := range s.m.Slots {
 			if last := &added[int(o.Shard)%len(added)]; o.Shard != cluster.None && o.Shard != *last {
 				*last = o.Shard
@@ -295,8 +296,8 @@ func (s *statement) allOwners(p *placement.Placer, rel *catalog.Relation, found 
 	return nil
 }
 
-// allOwnersOne adds one of the shards that own rows of a relation.
-func (s *statement) allOwnersOne(p *placement.Placer, rel *catalog.Relation, found *targetSet) error {
+// addAnyOwner adds to found one of the shards that own rows of a relation.
+func (s *statement) addAnyOwner(p *placement.Placer, rel *catalog.Relation, found *targetSet) error {
 	var all targetSet
 	if err := s.allOwners(p, rel, &all); err != nil {
 		return err
@@ -307,14 +308,14 @@ func (s *statement) allOwnersOne(p *placement.Placer, rel *catalog.Relation, fou
 	return nil
 }
 
-// partitionerKey names a compiled partitioner: it changes with the table's cells and with
-// their owners.
+// partitionerKey is the cache key of a partitioner, which changes with the table's cells and with their
+// owners.
 type partitionerKey struct {
 	rel       *catalog.Relation
 	ownership uint64
 }
 
-// partitioner gives the trained cells with their owners in a map.
+// partitioner returns the cached search router of a table: its trained cells with their owners in m.
 func (r *Router) partitioner(m *cluster.Map, rel *catalog.Relation, p *placement.Placer) (*vectorpart.Partitioner, error) {
 	key := partitionerKey{rel, m.Ownership}
 	if part, ok := r.catalogs.partitioners.Load(key); ok {

@@ -12,7 +12,8 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// Scan reads a relation that code provides; all others come through Gather.
+// Scan reads a virtual relation, such as one of pg_catalog, on the router. Stored tables are read through
+// Gather.
 func (s *statement) Scan(ctx context.Context, env *exec.Env, n *plan.Scan) (exec.Rows, error) {
 	if !n.Rel.Virtual {
 		return nil, types.Errorf("XX000", "a router was asked to scan %q", n.Rel.Name)
@@ -70,7 +71,8 @@ func (s *statement) virtualRows(ctx context.Context, n *plan.Scan, params []type
 	return s.r.viewOf(info.Catalog(s.t.Catalog())).RowsFor(n, params, info)
 }
 
-// Scans are the counts of all shards together: one statement may scan a table on each.
+// Scans returns each relation's scan and row counts, summed over all shards. One statement may count a scan
+// on each.
 func (r *Router) Scans(ctx context.Context) (map[types.OID]catalog.ScanCount, error) {
 	m, err := r.clusterMap()
 	if err != nil {
@@ -78,9 +80,9 @@ func (r *Router) Scans(ctx context.Context) (map[types.OID]catalog.ScanCount, er
 	}
 	out := map[types.OID]catalog.ScanCount{}
 	for _, id := range serving(m) {
-		text, err := r.ask(ctx, endpoint{shard: id, anyNode: true}, shardproto.Scans)
+		text, err := r.queryValue(ctx, endpoint{shard: id, anyNode: true}, shardproto.Scans)
 		if err != nil {
-			return nil, public(err)
+			return nil, clientError(err)
 		}
 		for line := range strings.Lines(text) {
 			n, err := shardproto.ParseScanCount(line)

@@ -20,22 +20,23 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// NewRepairs returns the steps of a repair that work on shards directly.
+// NewRepairs returns the router's implementation of repair.Shards: the steps of a repair that read and write
+// shards.
 func NewRepairs(p *Placements) repair.Shards { return repairs{p} }
 
 type repairs struct{ p *Placements }
 
-// retried runs f until it succeeds, fails for good, or a shard has been away for Limits.Hold.
+// retried runs f until it succeeds, fails with an error that is not retryable, or Limits.Hold has passed.
 func (x repairs) retried(ctx context.Context, f func() error) error {
 	for limit := time.Now().Add(x.p.r.o.Limits.Hold); ; {
 		err := f()
 		if err == nil || time.Now().After(limit) || !x.p.retryable(ctx, err) {
-			return public(err)
+			return clientError(err)
 		}
 	}
 }
 
-// transaction runs f in a transaction of the router's own, and commits it.
+// transaction runs f in an internal transaction and commits it, with retries.
 func (x repairs) transaction(ctx context.Context, database types.OID, f func(context.Context, *statement) error) error {
 	r := x.p.r
 	return x.retried(ctx, func() error {
@@ -55,10 +56,11 @@ func (x repairs) transaction(ctx context.Context, database types.OID, f func(con
 	})
 }
 
-// lockOnAll takes a lock on one shard after the other, in the order of all who lock several.
+// lockOnAll runs a locking statement on one shard after the other, in the ascending order that prevents
+// deadlocks.
 func lockOnAll(ctx context.Context, s *statement, lock remote.Statement) error {
 	for _, id := range serving(s.m) {
-		w := s.newWork()
+		w := s.newBatch()
 		w.add(id, lock, nil, nil)
 		if err := w.run(ctx, false); err != nil {
 			return err
@@ -73,12 +75,12 @@ type shardCatalog struct {
 	shardproto.CatalogSummary
 }
 
-// summaries lists the serving shards, the most complete one first: one without a pending loss, or else
-// the one whose log has survived furthest.
+// summaries returns the catalog summaries of the serving shards, the most complete shard first: one without a
+// pending loss, or else the one whose log has survived furthest.
 func (x repairs) summaries(ctx context.Context, m *cluster.Map, pending []repair.Loss) ([]shardCatalog, error) {
 	all := make([]shardCatalog, len(serving(m)))
 	err := eachShard(m, func(i int, id cluster.ShardID) error {
-		text, err := x.p.r.ask(ctx, primaryOf(id), shardproto.SummarizeCatalog)
+		text, err := x.p.r.queryValue(ctx, primaryOf(id), shardproto.SummarizeCatalog)
 		if all[i].id = id; err == nil {
 			all[i].CatalogSummary, err = shardproto.ParseCatalogSummary(text)
 		}
@@ -96,8 +98,8 @@ func (x repairs) summaries(ctx context.Context, m *cluster.Map, pending []repair
 	return all, err
 }
 
-// behind returns the shard with the newest catalog, and those whose catalog differs from it.
-func (x repairs) behind(ctx context.Context, m *cluster.Map) (source shardCatalog, others []cluster.ShardID, err error) {
+// compareCatalogs returns the shard with the newest catalog, and those whose catalog differs from it.
+func (x repairs) compareCatalogs(ctx context.Context, m *cluster.Map) (source shardCatalog, others []cluster.ShardID, err error) {
 	all, err := x.summaries(ctx, m, nil)
 	if err != nil {
 		return source, nil, err
@@ -112,15 +114,16 @@ func (x repairs) behind(ctx context.Context, m *cluster.Map) (source shardCatalo
 	return source, others, nil
 }
 
-// Catalogs implements repair.Shards. Catalogs also differ for a moment while a definition commits, so
-// a difference is confirmed under the catalog's lock.
+// Catalogs compares the shards' catalogs and, with mend, gives all of them the newest. Catalogs also differ
+// for a moment while DDL commits, so a difference is confirmed under the catalog lock. It implements
+// repair.Shards.
 func (x repairs) Catalogs(ctx context.Context, mend bool, record func([]repair.Finding) error) (found []repair.Finding, err error) {
 	err = x.transaction(ctx, 0, func(ctx context.Context, s *statement) error {
 		found = []repair.Finding{{Step: repair.Catalog, Result: repair.Equal}}
-		source, others, err := x.behind(ctx, s.m)
+		source, others, err := x.compareCatalogs(ctx, s.m)
 		if err == nil && len(others) > 0 {
 			if err = lockOnAll(ctx, s, remote.Statement{SQL: shardproto.LockCatalog}); err == nil {
-				source, others, err = x.behind(ctx, s.m)
+				source, others, err = x.compareCatalogs(ctx, s.m)
 			}
 		}
 		if err != nil || len(others) == 0 {
@@ -139,12 +142,13 @@ func (x repairs) Catalogs(ctx context.Context, mend bool, record func([]repair.F
 		return record(damage)
 	})
 	if err == nil {
-		_, err = x.p.r.renew(ctx)
+		_, err = x.p.r.refreshCatalog(ctx)
 	}
 	return found, err
 }
 
-// MarkRebuilt implements repair.Shards.
+// MarkRebuilt marks in the catalog the branch tables that found reports as rebuilt. It implements
+// repair.Shards.
 func (x repairs) MarkRebuilt(ctx context.Context, found []repair.Finding) error {
 	cat := x.p.r.Catalog()
 	rebuilt := func(rel *catalog.Relation) bool {
@@ -159,7 +163,8 @@ func (x repairs) MarkRebuilt(ctx context.Context, found []repair.Finding) error 
 	})
 }
 
-// AbortChanges implements repair.Shards. A change that Helios has begun by itself begins again, and is no conflict.
+// AbortChanges aborts all placement changes in progress, whose shadows may lack lost rows. A user's change is
+// recorded as a conflict; an automatic one restarts by itself. It implements repair.Shards.
 func (x repairs) AbortChanges(ctx context.Context, record func([]repair.Finding) error) (found []repair.Finding, err error) {
 	err = x.eachTable(func(rel *catalog.Relation) bool { return rel.Placement.Shadow != 0 }, func(rel *catalog.Relation) error {
 		f := repair.About(repair.Catalog, x.p.r.Catalog(), rel, "(placement change)")
@@ -184,9 +189,10 @@ func shardsHave(ids []cluster.ShardID) string {
 	return fmt.Sprintf("shards %v have", ids)
 }
 
-// spreadCatalog gives the catalog of source to others. All shards commit it under a new version.
+// spreadCatalog replaces the catalog of others with that of source, and returns the damage that they report.
+// All shards commit it under a new version.
 func (x repairs) spreadCatalog(ctx context.Context, s *statement, source shardCatalog, others []cluster.ShardID) (found []repair.Finding, err error) {
-	text, err := s.r.ask(ctx, primaryOf(source.id), shardproto.CatalogAt(hlc.Timestamp(source.Version)))
+	text, err := s.r.queryValue(ctx, primaryOf(source.id), shardproto.CatalogAt(hlc.Timestamp(source.Version)))
 	if err != nil {
 		return nil, err
 	}
@@ -194,7 +200,7 @@ func (x repairs) spreadCatalog(ctx context.Context, s *statement, source shardCa
 	if err != nil {
 		return nil, err
 	}
-	w := s.newWork()
+	w := s.newBatch()
 	for _, id := range serving(s.m) {
 		rows := ""
 		if slices.Contains(others, id) {
@@ -211,7 +217,8 @@ func (x repairs) spreadCatalog(ctx context.Context, s *statement, source shardCa
 	return found, err
 }
 
-// eachTable calls f with the tables for which wanted holds. It passes over one that is dropped meanwhile.
+// eachTable calls f with each ordinary table that wanted accepts. It ignores the error of a table that is
+// dropped meanwhile.
 func (x repairs) eachTable(wanted func(*catalog.Relation) bool, f func(*catalog.Relation) error) error {
 	for rel := range x.p.r.Catalog().Relations() {
 		if rel.Kind != catalog.KindTable || rel.Hidden || rel.Local() || rel.Partitioned() || !wanted(rel) {
@@ -226,7 +233,8 @@ func (x repairs) eachTable(wanted func(*catalog.Relation) bool, f func(*catalog.
 	return nil
 }
 
-// References implements repair.Shards.
+// References compares the copies of each reference table with that on the most complete shard and, with mend,
+// makes them equal. It implements repair.Shards.
 func (x repairs) References(ctx context.Context, mend bool, pending []repair.Loss) (found []repair.Finding, err error) {
 	isReference := func(rel *catalog.Relation) bool { return rel.Placement.Strategy == catalog.Reference }
 	var shards []shardCatalog
@@ -245,8 +253,8 @@ func (x repairs) References(ctx context.Context, mend bool, pending []repair.Los
 			}
 			return err
 		})
-		if err == nil && len(others) > 0 { // the table may have been spread since it was listed
-			_, err = x.p.r.renew(ctx)
+		if err == nil && len(others) > 0 { // the table may have got another placement since it was listed
+			_, err = x.p.r.refreshCatalog(ctx)
 			if now, ok := x.p.r.Catalog().ByOID(rel.OID); !ok || !isReference(now) {
 				return err
 			}
@@ -266,10 +274,10 @@ func (x repairs) References(ctx context.Context, mend bool, pending []repair.Los
 	return found, err
 }
 
-// differingCopies counts the rows of a reference table on source, and lists the shards that have others.
+// differingCopies counts the rows of a reference table on source, and lists the shards whose copy differs.
 func differingCopies(ctx context.Context, s *statement, rel *catalog.Relation, source cluster.ShardID) (rows int64, others []cluster.ShardID, err error) {
 	copies := map[cluster.ShardID]*exec.TableCheck{source: {}}
-	w := s.newWork()
+	w := s.newBatch()
 	for _, id := range serving(s.m) {
 		copies[id] = &exec.TableCheck{}
 		addCheck(w, id, shardproto.CheckTable, nil, copies[id].Add, oidParam(rel.OID))
@@ -295,7 +303,7 @@ func (x repairs) copyReference(ctx context.Context, rel *catalog.Relation, sourc
 			if err := lockOnAll(ctx, s, remote.Statement{SQL: shardproto.LockTable, Params: []remote.Param{oidParam(rel.OID)}}); err != nil {
 				return err
 			}
-			if err := x.lostNoMore(ctx, source); err != nil {
+			if err := x.checkNoNewLoss(ctx, source); err != nil {
 				return err
 			}
 			list, err := (&walk{at: catalog.Cursor{Key: from}}).readOn(ctx, s, rel, []cluster.ShardID{source.id}, 0, walkRows, true)
@@ -305,7 +313,7 @@ func (x repairs) copyReference(ctx context.Context, rel *catalog.Relation, sourc
 			if next, n, done = nil, 0, list[0].IsNull(); !done {
 				next = list[0].AsBytes()
 			}
-			w := s.newWork()
+			w := s.newBatch()
 			for _, id := range others {
 				params := []remote.Param{oidParam(rel.OID), bytesParam(from), bytesParam(next), param(rowListType, types.NewArray(types.ByteaOID, list[1:]))}
 				w.add(id, remote.Statement{SQL: shardproto.ReplaceRows, Params: params, Result: remote.Binary}, nil, func(a answer) error {
@@ -324,9 +332,10 @@ func (x repairs) copyReference(ctx context.Context, rel *catalog.Relation, sourc
 	return changed, nil
 }
 
-// lostNoMore fails if a shard has lost commits since its summary, so that the next attempt chooses another source.
-func (x repairs) lostNoMore(ctx context.Context, source shardCatalog) error {
-	text, err := x.p.r.ask(ctx, primaryOf(source.id), shardproto.SummarizeCatalog)
+// checkNoNewLoss fails if source has lost commits since its summary, so that the next attempt chooses another
+// source.
+func (x repairs) checkNoNewLoss(ctx context.Context, source shardCatalog) error {
+	text, err := x.p.r.queryValue(ctx, primaryOf(source.id), shardproto.SummarizeCatalog)
 	if err != nil {
 		return err
 	}
@@ -337,7 +346,8 @@ func (x repairs) lostNoMore(ctx context.Context, source shardCatalog) error {
 	return err
 }
 
-// GlobalIndexes implements repair.Shards.
+// GlobalIndexes compares each global unique index with its table and, with mend, repairs it. Duplicate keys
+// are reported as conflicts. It implements repair.Shards.
 func (x repairs) GlobalIndexes(ctx context.Context, mend bool) (found []repair.Finding, err error) {
 	hasGlobal := func(rel *catalog.Relation) bool {
 		return slices.ContainsFunc(rel.AllIndexes(), (*catalog.Index).Gathered)
@@ -373,7 +383,7 @@ func (x repairs) GlobalIndexes(ctx context.Context, mend bool) (found []repair.F
 	return found, err
 }
 
-// check compares the newest definition of a table with its indexes.
+// check runs checkTable on a table, with retries.
 func (x repairs) check(ctx context.Context, rel *catalog.Relation) (checks TableChecks, err error) {
 	err = x.retried(ctx, func() (err error) {
 		checks, err = x.p.r.checkTable(ctx, rel)

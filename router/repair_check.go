@@ -14,12 +14,12 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// TableChecks are what all shards together have found of a table and its key tables, by
-// number.
+// TableChecks holds the check results of a table and of its global indexes' hidden tables, by OID, summed
+// over all shards.
 type TableChecks map[types.OID]*exec.TableCheck
 
-// Check compares each table with its indexes, key tables and copies of border rows, at a snapshot
-// of its own, and passes on what was found. It leaves out a table that is dropped meanwhile.
+// Check compares each table with its indexes, global indexes and boundary replicas, at one snapshot for each
+// table, and passes the results to each. It skips a table that is dropped meanwhile.
 func (r *Router) Check(ctx context.Context, each func(*catalog.Relation, TableChecks)) error {
 	for rel := range r.Catalog().Relations() {
 		if rel.Kind != catalog.KindTable || rel.Hidden || rel.Local() {
@@ -28,7 +28,7 @@ func (r *Router) Check(ctx context.Context, each func(*catalog.Relation, TableCh
 		t := &trainer{r: r, rel: rel}
 		found, err := t.check(ctx)
 		for tries := 0; err != nil; tries++ {
-			if tries == moveTries || !t.again(ctx, err) {
+			if tries == moveTries || !t.prepareRetry(ctx, err) {
 				break
 			}
 			found, err = t.check(ctx)
@@ -37,19 +37,20 @@ func (r *Router) Check(ctx context.Context, each func(*catalog.Relation, TableCh
 			continue
 		}
 		if err != nil {
-			return public(err)
+			return clientError(err)
 		}
 		each(t.rel, found)
 	}
 	return nil
 }
 
-// check is checkTable for a table whose definition may be outdated. Shards compute the keys of the global
-// indexes that they have at the snapshot, which an earlier definition would compare with other key tables.
+// check runs checkTable, and returns errStaleCatalog after updating t.rel if the table's global indexes have
+// changed. Shards compute the keys of the global indexes that they have at the snapshot, which an outdated
+// definition would compare with the wrong hidden tables.
 func (t *trainer) check(ctx context.Context) (TableChecks, error) {
 	found, err := t.r.checkTable(ctx, t.rel)
 	if err == nil {
-		_, err = t.r.renew(ctx)
+		_, err = t.r.refreshCatalog(ctx)
 	}
 	if err != nil {
 		return nil, err
@@ -73,7 +74,7 @@ func (r *Router) checkTable(ctx context.Context, rel *catalog.Relation) (TableCh
 			found[x.Global] = &exec.TableCheck{}
 		}
 	}
-	w := s.newWork()
+	w := s.newBatch()
 	for _, id := range serving(s.m) {
 		for oid, all := range found {
 			addCheck(w, id, shardproto.CheckTable, nil, all.Add, oidParam(oid))
@@ -82,11 +83,12 @@ func (r *Router) checkTable(ctx context.Context, rel *catalog.Relation) (TableCh
 	if err := w.run(ctx, false); err != nil {
 		return nil, err
 	}
-	found[rel.OID].Copies, err = s.checkCopies(ctx, rel)
+	found[rel.OID].Copies, err = s.checkReplicas(ctx, rel)
 	return found, err
 }
 
-// pinned returns a statement that reads a database on all shards, at a snapshot that leaves none out.
+// pinned returns an internal statement that reads a database at a pinned snapshot of all shards. It fails
+// with 57P03 if a shard does not answer.
 func (p *Placements) pinned(ctx context.Context, database types.OID) (*statement, error) {
 	m, err := p.r.clusterMap()
 	if err != nil {
@@ -105,8 +107,8 @@ func (p *Placements) pinned(ctx context.Context, database types.OID) (*statement
 	return &statement{t: tx, r: p.r, m: m, settings: tx.settings(), at: at, mode: shardproto.Pinned}, nil
 }
 
-// addCheck adds the call of a function that reads, and tells in JSON what it has found.
-func addCheck[T any](w *work, id cluster.ShardID, query string, cells shardproto.Cells, got func(T), params ...remote.Param) {
+// addCheck adds a read-only query that returns JSON to w, and passes the decoded result to got.
+func addCheck[T any](w *writeBatch, id cluster.ShardID, query string, cells shardproto.Cells, got func(T), params ...remote.Param) {
 	w.reads = true
 	w.add(id, remote.Statement{SQL: query, Result: remote.Binary, Params: params}, cells, func(a answer) error {
 		var found T
@@ -116,9 +118,9 @@ func addCheck[T any](w *work, id cluster.ShardID, query string, cells shardproto
 	})
 }
 
-// checkCopies compares the copies in the border cells of a table with their rows, some at a time.
-// Those from before a failover may differ, and nobody reads them.
-func (s *statement) checkCopies(ctx context.Context, rel *catalog.Relation) (*exec.CopyCheck, error) {
+// checkReplicas compares a table's boundary replicas with their rows, in batches. It returns nil for replicas
+// from before a failover, which may differ and which nobody reads.
+func (s *statement) checkReplicas(ctx context.Context, rel *catalog.Relation) (*exec.CopyCheck, error) {
 	p, err := s.r.placer(s.m, rel)
 	if err != nil || p.Borders() == nil || rel.Placement.BordersTerms != termsOf(s.m) {
 		return nil, err
@@ -127,7 +129,7 @@ func (s *statement) checkCopies(ctx context.Context, rel *catalog.Relation) (*ex
 	for _, o := range s.m.CellSets[rel.Space()].Cells {
 		var some placement.BorderRows
 		for more := p.Borders().Has(o.Cell); more; more = some.Next != nil {
-			w := s.newWork()
+			w := s.newBatch()
 			addCheck(w, o.Shard, shardproto.ListCopies, shardproto.Cells{rel.OID: {o.Cell}}, func(next placement.BorderRows) { some = next },
 				oidParam(rel.OID), bigParam(int64(o.Cell)), bytesParam(some.Next))
 			if err := w.run(ctx, false); err != nil {
@@ -141,10 +143,11 @@ func (s *statement) checkCopies(ctx context.Context, rel *catalog.Relation) (*ex
 	return all, nil
 }
 
-// checkOriginals has the shards of their rows look at some copies of a border cell.
+// checkOriginals sends some replicas of a boundary cell to the shards of their original rows for comparison,
+// and adds the results to all.
 func (s *statement) checkOriginals(ctx context.Context, rel *catalog.Relation, border uint32, copies []placement.Copy, all *exec.CopyCheck) error {
-	w := s.newWork()
-	err := s.dealCopies(rel, copies, func(t target, list remote.Param) {
+	w := s.newBatch()
+	err := s.groupReplicas(rel, copies, func(t target, list remote.Param) {
 		addCheck(w, t.shard, shardproto.CheckCopies, t.cells, all.Add, oidParam(rel.OID), bigParam(int64(border)), list)
 	})
 	if err != nil {

@@ -12,12 +12,12 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// indexMender makes a global index match its table while clients write. It deletes the entries that no
-// row accounts for, and then adds the missing ones, whose keys those may have held.
+// indexMender makes a global index match its table while clients write. It deletes the entries that no row
+// accounts for, and then adds the missing ones, whose keys those may have held.
 //
-// An entry may hold only digests, so the mender cannot look its row up. It collects the hashes of the
-// entries that the rows should have instead. An entry that nobody has written since that walk began is
-// right only if its row stayed in place throughout, and then the walk has seen the row.
+// An entry may hold only digests, so the mender cannot look its row up. It collects the hashes of the entries
+// that the rows should have instead. An entry that nobody has written since that walk began is right only if
+// its row stayed in place throughout, and then the walk has seen the row.
 type indexMender struct {
 	repairs
 	rel   *catalog.Relation
@@ -30,8 +30,8 @@ type indexMender struct {
 // mendHashes bounds the hashes in memory, at 8 bytes each. A larger index takes several passes.
 var mendHashes = threshold.Of[int64]("router.mendHashes", 16<<20, 256, 4096)
 
-// mendTries bounds the attempts. One fails only if a client deletes a row that had lost its entry,
-// and with it the entry of another row.
+// mendTries bounds the attempts to repair a global index. One fails only if a client deletes a row that had
+// lost its entry, and with it the entry of another row.
 const mendTries = 3
 
 // globalFault describes how the global index of x differs from the table, or returns "".
@@ -43,8 +43,8 @@ func (c TableChecks) globalFault(rel *catalog.Relation, x *catalog.Index) string
 	return ""
 }
 
-// run begins with a check of the table, and ends when the index lacks only the entries of duplicates.
-// The index is marked as damaged from its first fault until a run finds none.
+// run repairs the index, given a check of its table, until it lacks only the entries of rows with duplicate
+// keys. The index is marked as damaged from its first fault until a run leaves none.
 func (m *indexMender) run(ctx context.Context, checks TableChecks) error {
 	faulty := checks.globalFault(m.rel, m.index) != ""
 	if faulty && !m.index.GlobalDamaged {
@@ -61,7 +61,7 @@ func (m *indexMender) run(ctx context.Context, checks TableChecks) error {
 func (m *indexMender) mark(ctx context.Context, kind ddl.StepKind) error {
 	_, err := m.p.apply(ctx, ddl.Step{Kind: kind, Table: m.rel.OID, Index: m.index.OID}, 0)
 	if err == nil {
-		_, err = m.p.r.renew(ctx)
+		_, err = m.p.r.refreshCatalog(ctx)
 	}
 	return err
 }
@@ -94,7 +94,7 @@ func hashOfEntry(keys *catalog.Relation, entry types.Row) uint64 {
 	return exec.SumRow(types.AppendRow(nil, columnTypes(keys), entry))
 }
 
-// dropStale deletes those entries without a row whose hashes belong to a pass.
+// dropStale deletes the index entries that no row accounts for, among those whose hashes inPass accepts.
 func (m *indexMender) dropStale(ctx context.Context, inPass func(hash uint64) bool) error {
 	var began hlc.Timestamp
 	err := m.retried(ctx, func() error {
@@ -108,7 +108,7 @@ func (m *indexMender) dropStale(ctx context.Context, inPass func(hash uint64) bo
 		return err
 	}
 	var wanted []uint64
-	err = m.walk(ctx, m.rel.OID, func(ctx context.Context, s *statement, k *keyTable, rows []placed) error {
+	err = m.walk(ctx, m.rel.OID, func(ctx context.Context, s *statement, k *globalIndex, rows []placed) error {
 		for _, p := range rows {
 			entry, err := k.index.KeyRow(p.row, p.unit.N)
 			if err != nil {
@@ -124,8 +124,8 @@ func (m *indexMender) dropStale(ctx context.Context, inPass func(hash uint64) bo
 		return err
 	}
 	slices.Sort(wanted)
-	return m.walk(ctx, m.index.Global, func(ctx context.Context, s *statement, k *keyTable, entries []placed) error {
-		w := s.newWork()
+	return m.walk(ctx, m.index.Global, func(ctx context.Context, s *statement, k *globalIndex, entries []placed) error {
+		w := s.newBatch()
 		for _, e := range entries {
 			hash := hashOfEntry(k.tableSQL.rel, e.row)
 			if _, hasRow := slices.BinarySearch(wanted, hash); hasRow || !inPass(hash) || e.written > began {
@@ -144,7 +144,7 @@ func (m *indexMender) dropStale(ctx context.Context, inPass func(hash uint64) bo
 func (m *indexMender) addMissing(ctx context.Context) error {
 	seen := map[string]bool{} // a batch may run again
 	m.duplicates, m.first = 0, nil
-	return m.walk(ctx, m.rel.OID, func(ctx context.Context, s *statement, k *keyTable, rows []placed) error {
+	return m.walk(ctx, m.rel.OID, func(ctx context.Context, s *statement, k *globalIndex, rows []placed) error {
 		return enterRows(ctx, s, k, rows, func(p placed) error {
 			if id := string(exec.KeyID(types.Row{types.Int(int64(p.unit.N)), types.Text(sqlOf(k.rel).keyOf(p.row))})); !seen[id] {
 				if seen[id] = true; m.first == nil {
@@ -157,10 +157,11 @@ func (m *indexMender) addMissing(ctx context.Context) error {
 	})
 }
 
-// walk visits the rows of the table, or the entries of the index, with their write times.
-func (m *indexMender) walk(ctx context.Context, table types.OID, visit func(context.Context, *statement, *keyTable, []placed) error) error {
+// walk scans and locks the rows of the table, or the entries of the index, in batches, and passes them to
+// visit with their write times.
+func (m *indexMender) walk(ctx context.Context, table types.OID, visit func(context.Context, *statement, *globalIndex, []placed) error) error {
 	w := &walk{p: m.p, table: table, dated: true, visit: func(ctx context.Context, s *statement, _ *catalog.Relation, rows []placed) error {
-		k, err := keyTableOf(ctx, s, m.rel.OID, m.index.OID)
+		k, err := globalIndexOf(ctx, s, m.rel.OID, m.index.OID)
 		if err != nil {
 			return err
 		}
@@ -177,7 +178,8 @@ func (m *indexMender) walk(ctx context.Context, table types.OID, visit func(cont
 	return nil
 }
 
-// rebuildGlobalIndex is the part of REINDEX CONCURRENTLY that concerns a complete global index.
+// rebuildGlobalIndex checks and repairs a complete global index for REINDEX CONCURRENTLY. It fails with 23505
+// if rows have duplicate keys.
 func rebuildGlobalIndex(ctx context.Context, p *Placements, rel *catalog.Relation, x *catalog.Index) error {
 	m := &indexMender{repairs: repairs{p}, rel: rel, index: x}
 	checks, err := m.check(ctx, rel)

@@ -25,35 +25,35 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// Router is one database over shards as sessions see it (session.Engine). It is safe for
-// concurrent use.
+// Router presents a cluster's shards to sessions as one database. It implements session.Engine, and is safe
+// for concurrent use.
 //
-// Threads: the finisher tells participants of decided transactions; each resolution runs
-// in a goroutine of its own. New starts the finisher, Close waits for all.
+// Goroutines: New starts the finisher and the deadlock detector, and each commit may start more to deliver
+// its outcome. Close waits for all.
 type Router struct {
 	o      Options
 	log    *slog.Logger
 	ctx    context.Context
 	cancel context.CancelFunc
-	work   sync.WaitGroup // the finisher and what runs in the background
+	work   sync.WaitGroup // all background goroutines
 
-	heard    atomic.Uint64 // hlc.Timestamp: the greatest that a shard has told
-	answered atomic.Uint64 // hlc.Timestamp: the newest commit that a client was told of
-	seq      atomic.Uint64 // of distributed transactions
-	turn     atomic.Uint32 // which shard answers for a reference table next
-	rowIDs   rowIDs
-	stats    counters
-	asked    askedCells
+	heard        atomic.Uint64 // hlc.Timestamp: the greatest that a shard has reported
+	acknowledged atomic.Uint64 // hlc.Timestamp: the newest commit acknowledged to a client
+	seq          atomic.Uint64 // the last sequence number of a GID
+	turn         atomic.Uint32 // rotates the reads of reference tables among the shards
+	rowIDs       rowIDs
+	stats        counters
+	asked        askedCells
 
-	catalogs  catalogs
-	claims    claims
-	gathers   gathers
-	questions questions
-	sequences sequenceBlocks
-	finished  finisher
-	snapshots snapshots
-	balancer  *balancer
-	watched   watched
+	catalogs     catalogs
+	claims       claims
+	gathers      gathers
+	viewRequests viewRequests
+	sequences    sequenceBlocks
+	finished     finisher
+	snapshots    snapshots
+	balancer     *balancer
+	watched      watched
 
 	mu struct {
 		syncutil.Mutex
@@ -63,33 +63,32 @@ type Router struct {
 
 var _ session.Engine = (*Router)(nil)
 
-// Options say what a Router stands on.
+// Options are the dependencies and limits of a Router. Map and Shards are required.
 type Options struct {
-	// Map gives the newest cluster map known here; nil while none was heard.
+	// Map returns the newest cluster map that this process has, or nil before the first.
 	Map func() *cluster.Map
-	// Refresh fetches the map until it is newer than a version, or ctx ends; nil if Map is
-	// all there is. The map it gives is the newest, perhaps not newer than asked for.
+	// Refresh fetches the cluster map until its version exceeds newerThan or ctx ends, and returns the
+	// newest, which may not be newer. If it is nil, the router relies on Map alone.
 	Refresh func(ctx context.Context, newerThan uint64) (*cluster.Map, error)
-	// Shards finds connections, as the role helios_router.
+	// Shards provides connections to the shards, as the role helios_router.
 	Shards *remote.Shards
-	// Reads finds connections to any node of the only shard, for statements that read: the
-	// router is a proxy then. nil: primaries alone answer.
+	// Reads provides connections to any node of the only shard, for statements that read, and so makes the
+	// router a proxy. If it is nil, reads go through Shards.
 	Reads *remote.Shards
-	// Led tells a proxy whether the primary answers; nil: it does.
+	// Led reports to a proxy whether the primary is reachable; nil means that it is.
 	Led func() bool
-	// CutQuiet closes the connections of Shards to a node on which somebody waits and nothing has come
-	// since a time. nil: a balanced read waits for a standby that hangs.
+	// CutQuiet closes those connections of Shards to a node that await a reply and have received nothing
+	// since a time. If it is nil, a balanced read waits for a standby that hangs.
 	CutQuiet func(addr string, since time.Time)
-	// Incarnation numbers this start of this router; no two starts in a cluster have the
-	// same.
+	// Incarnation identifies this start of this router, and is unique in the cluster.
 	Incarnation uint32
 	// Wall is the time in milliseconds since 1970; nil is the machine's clock.
 	Wall func() int64
-	// AssignUnits writes to the control store who owns a table's units; shards adopt it.
-	// It returns once the map is stored. nil refuses such tables.
+	// AssignUnits stores the owners of a table's units in the cluster map, from which shards adopt them. It
+	// returns once the control store has the map. If it is nil, tables with units of their own are refused.
 	AssignUnits func(ctx context.Context, table uint32, set cluster.CellSet) error
-	// Exclusive runs work while no other router does work of the same name; its context ends
-	// when that can no longer be held, and it fails with 40001 then. nil: there is no other router.
+	// Exclusive runs work under a cluster-wide lock of the given name. If the lock is lost, it cancels work's
+	// context and fails with 40001. nil means that there is no other router.
 	Exclusive func(ctx context.Context, name string, work func(context.Context) error) error
 
 	// Protocol returns the cluster's protocol version as last read, without waiting; nil: the newest.
@@ -98,49 +97,49 @@ type Options struct {
 	// so that no process receives a format that it cannot read. nil permits everything.
 	RequireProtocol func(ctx context.Context, needed protocol.Version) error
 
-	// Password is ddl.Env.Password.
+	// Password computes the verifier to store for a clear-text password: see ddl.Env.Password.
 	Password func(password string) (verifier string, err error)
-	// Procedures answer CALL by qualified name ("helios.train").
+	// Procedures implement CALL, by qualified name such as "helios.train".
 	Procedures map[string]Procedure
-	// Signature tells their parameters; nil: nobody knows.
+	// Signature returns the parameters of a procedure. It may be nil.
 	Signature func(name string) []session.Arg
 	// Functions are added to the built-in ones.
 	Functions []*builtin.Func
-	// Relations are defined beside pg_catalog's; Virtual gives their rows, ok false for
-	// those it does not know.
+	// Relations are virtual relations in addition to pg_catalog's. Virtual returns their rows, with ok false
+	// for a relation that it does not know.
 	Relations []*catalog.Relation
 	Virtual   func(ctx context.Context, info *session.Info, rel *catalog.Relation) (rows []types.Row, ok bool, err error)
 
-	// OneShard tells that Map shows one shard of several: what belongs to another one is
-	// refused, not looked for.
+	// OneShard reports whether Map shows only one shard of a larger cluster. Statements that need another
+	// shard's rows then fail instead of waiting for a newer map.
 	OneShard func() bool
 
 	// Routers are the other routers, whose sessions pg_locks names; nil: there are none.
 	Routers *routers.Group
-	// Repairs holds DDL and nextval back after a shard has lost commits; nil: nothing does.
+	// Repairs blocks DDL and nextval after a shard has lost commits, until they are safe. It may be nil.
 	Repairs *repair.Gate
 
-	// Heartbeats knows the shards that are silent; nil: none is known to be.
+	// Heartbeats reports the shards that have stopped responding. It may be nil.
 	Heartbeats *liveness.Heartbeats
 	// StrictZones refuses a row that would be stored outside its zone. Otherwise the client gets a warning.
 	StrictZones bool
 
-	// Metrics counts searches and two-phase commits; nil: nothing does.
+	// Metrics counts searches and two-phase commits. It may be nil.
 	Metrics *sqlmetrics.Router
 
 	Logger *slog.Logger
 	Limits Limits
 }
 
-// Procedure is what CALL runs; the result is nil unless it returns a row.
+// Procedure is the implementation of a CALL. Its result is nil unless it returns a row.
 type Procedure func(ctx context.Context, info *session.Info, args []session.Arg) (*exec.Result, error)
 
-// Limits bound what a statement may take; zero values mean the defaults.
+// Limits bound a statement's buffers, waits and fan-out. Zero values mean the defaults.
 type Limits struct {
 	BufferBytes   int           // of a result held back until every shard has answered (1 MiB)
 	Hold          time.Duration // to wait for a shard without primary (30 s)
 	GatherSilence time.Duration // after which a primary is left out of a snapshot (200 ms)
-	Decide        time.Duration // to find out what became of a commit (30 s)
+	Decide        time.Duration // to determine or deliver the outcome of a commit (30 s)
 	FanoutMax     int           // shards of one statement; 0: no bound
 }
 
@@ -191,8 +190,8 @@ func New(ctx context.Context, o Options) (*Router, error) {
 	return r, nil
 }
 
-// Close waits until decided transactions were told to their participants, or a second
-// has passed. Sessions must have ended.
+// Close stops the background work. It waits up to a second for commit outcomes to reach their participants.
+// Sessions must have ended.
 func (r *Router) Close() {
 	stop := time.AfterFunc(time.Second, r.cancel)
 	r.balancer.close()
@@ -202,10 +201,10 @@ func (r *Router) Close() {
 	r.cancel()
 }
 
-// hear notes a timestamp that a shard has told.
-func (r *Router) hear(ts hlc.Timestamp) { raise(&r.heard, ts) }
+// observe raises the router's greatest known timestamp to one that a shard has reported.
+func (r *Router) observe(ts hlc.Timestamp) { raise(&r.heard, ts) }
 
-// raise makes a timestamp no less than ts.
+// raise atomically sets to to the maximum of its value and ts.
 func raise(to *atomic.Uint64, ts hlc.Timestamp) {
 	for {
 		old := to.Load()
@@ -215,7 +214,7 @@ func raise(to *atomic.Uint64, ts hlc.Timestamp) {
 	}
 }
 
-// Heard is the greatest timestamp that a shard has told.
+// Heard returns the greatest timestamp that any shard has reported to this router.
 func (r *Router) Heard() hlc.Timestamp { return hlc.Timestamp(r.heard.Load()) }
 
 // Begin starts a transaction; it touches no shard.
@@ -223,7 +222,7 @@ func (r *Router) Begin(_ context.Context, o session.TxOptions) (session.Tx, erro
 	return r.begin(o), nil
 }
 
-// Functions are the router's own functions and the administration's.
+// Functions returns Options.Functions, the SQL functions in addition to the built-in ones.
 func (r *Router) Functions() []*builtin.Func { return r.o.Functions }
 
 // Call runs a procedure.
@@ -234,7 +233,7 @@ func (r *Router) Call(ctx context.Context, info *session.Info, name sql.Name, ar
 	return nil, types.Errorf("42883", "procedure %s does not exist", name.String())
 }
 
-// Signature tells the parameters of a procedure, nil if there is none.
+// Signature returns the parameters of a procedure, or nil if it is unknown.
 func (r *Router) Signature(name sql.Name) []session.Arg {
 	if r.o.Signature == nil {
 		return nil
@@ -242,7 +241,7 @@ func (r *Router) Signature(name sql.Name) []session.Arg {
 	return r.o.Signature(procedureName(name))
 }
 
-// procedureName is a procedure's name with its schema.
+// procedureName returns a procedure's qualified name. The default schema is helios.
 func procedureName(name sql.Name) string {
 	if len(name) == 1 {
 		return "helios." + name[0]
@@ -250,8 +249,9 @@ func procedureName(name sql.Name) string {
 	return name.String()
 }
 
-// refresh gets a map newer than one; the old one is answered when there is no newer.
-func (r *Router) refresh(ctx context.Context, m *cluster.Map) error {
+// refreshMap waits up to a second for a cluster map newer than m, which may be nil. It is no error if none
+// arrives.
+func (r *Router) refreshMap(ctx context.Context, m *cluster.Map) error {
 	r.stats.refreshes.Add(1)
 	if r.o.Refresh == nil {
 		return nil
@@ -268,7 +268,7 @@ func (r *Router) refresh(ctx context.Context, m *cluster.Map) error {
 	return nil
 }
 
-// clusterMap gives the newest map: 57P03 while there is none.
+// clusterMap returns the newest cluster map, or 57P03 before the first has arrived.
 func (r *Router) clusterMap() (*cluster.Map, error) {
 	if m := r.o.Map(); m != nil {
 		return m, nil
@@ -276,7 +276,7 @@ func (r *Router) clusterMap() (*cluster.Map, error) {
 	return nil, types.Errorf("57P03", "the router has not received the cluster map yet")
 }
 
-// serving lists the shards that hold rows: all but those that join or are dead.
+// serving returns the shards that hold rows, which are the active and the draining ones, in the map's order.
 func serving(m *cluster.Map) []cluster.ShardID {
 	var ids []cluster.ShardID
 	for _, s := range m.Shards {

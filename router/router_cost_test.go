@@ -9,7 +9,7 @@ import (
 )
 
 // TestCosts holds how many round trips to shards each class of statement waits for.
-// Parallel flights count once. docs/internals/transactions.md has the table.
+// Parallel round trips count once. docs/internals/transactions.md has the table.
 func TestCosts(t *testing.T) {
 	w := newWorld(t, 3)
 	r := w.newRouter(1)

@@ -2,9 +2,9 @@ package router
 
 import "sync/atomic"
 
-// counters only grow.
+// counters are the monotonic counters behind Stats.
 type counters struct {
-	flights      atomic.Int64
+	roundTrips   atomic.Int64
 	statements   atomic.Int64
 	oneShard     atomic.Int64
 	restarts     atomic.Int64
@@ -22,12 +22,12 @@ type counters struct {
 type Stats struct {
 	Statements   int64 // run for clients
 	OneShard     int64 // of these, sent whole to one shard
-	RoundTrips   int64 // flights to shards that a client's statement or COMMIT waited for; parallel ones count once
+	RoundTrips   int64 // to shards, that a client's statement or COMMIT waited for; parallel ones count once
 	Restarts     int64 // statements run again above a newer version
-	Yields       int64 // statements run again in the order of their locks, because they met one
-	Deadlocks    int64 // autocommit statements run again as victims
-	StaleMaps    int64 // answers that the router's map was old
-	StaleSchemas int64 // answers that the router's catalog was old
+	Yields       int64 // optimistic attempts that met a lock, and ran again in lock order
+	Deadlocks    int64 // autocommit statements run again as deadlock victims
+	StaleMaps    int64 // replies that the router's map was outdated
+	StaleSchemas int64 // replies that the router's catalog was outdated
 	Gathers      int64 // snapshots gathered from all primaries
 	Distributed  int64 // transactions committed over several shards
 	Reloads      int64 // of the catalog
@@ -36,7 +36,7 @@ type Stats struct {
 // Stats reads the counters.
 func (r *Router) Stats() Stats {
 	return Stats{
-		Statements: r.stats.statements.Load(), OneShard: r.stats.oneShard.Load(), RoundTrips: r.stats.flights.Load(),
+		Statements: r.stats.statements.Load(), OneShard: r.stats.oneShard.Load(), RoundTrips: r.stats.roundTrips.Load(),
 		Restarts: r.stats.restarts.Load(), StaleMaps: r.stats.staleMaps.Load(), StaleSchemas: r.stats.staleSchemas.Load(),
 		Gathers: r.stats.gathered.Load(), Distributed: r.stats.distributed.Load(), Reloads: r.stats.reloads.Load(),
 		Yields: r.stats.yields.Load(), Deadlocks: r.stats.deadlocks.Load(),

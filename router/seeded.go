@@ -2,6 +2,6 @@
 
 package router
 
-// seeded tells whether a rule is left out on purpose. It is so only in builds that are
-// broken for the tests to find out (tag chaosbug).
+// seeded reports whether a protocol rule is deliberately broken, to check that the tests notice. It is always
+// false without the build tag chaosbug.
 func seeded(string) bool { return false }

@@ -4,5 +4,5 @@ package router
 
 import "os"
 
-// seeded tells whether HELIOS_BUG names this rule.
+// seeded reports whether HELIOS_BUG names this rule, which the router then deliberately breaks.
 func seeded(rule string) bool { return os.Getenv("HELIOS_BUG") == rule }

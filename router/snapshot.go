@@ -15,8 +15,8 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// ahead gives the greatest timestamp heard if that is ahead of the time of day, else 0. A shard whose
-// clock is not may have to be told: what is written after something else has to be above it (T1).
+// ahead returns the greatest observed timestamp if it is ahead of the wall clock, and otherwise 0. Writes
+// send it to shards, whose clocks may lag it: a later write must get a greater timestamp (T1).
 func (r *Router) ahead() hlc.Timestamp {
 	if heard := r.Heard(); heard.Millis() > r.o.Wall() && !seeded("T1 a write is above what was heard") {
 		return heard
@@ -24,14 +24,16 @@ func (r *Router) ahead() hlc.Timestamp {
 	return 0
 }
 
-// covered holds the shards that a snapshot was gathered from, each with the silent ones that decide
-// what was prepared there: that may have been acknowledged, above the snapshot. Nil are all that it is
-// for; of a shard that is not there, silent or not heard of yet, nothing is known.
+// covered says where a gathered snapshot is known to include all acknowledged commits. Its keys are the
+// shards that replied. Each value lists the silent shards that coordinate transactions prepared on that
+// shard, which may have been acknowledged above the snapshot. Nothing is known of a shard without a key. A
+// nil map covers all shards that the snapshot is meant for.
 type covered map[cluster.ShardID][]cluster.ShardID
 
-// reading says how a shard reads at the snapshot, if it does so in the mode given where that is
-// complete, and of which shards' decisions it may lack some.
-func (c covered) reading(id cluster.ShardID, complete shardproto.SnapshotMode) (shardproto.SnapshotMode, []cluster.ShardID) {
+// modeFor returns the snapshot mode for a shard, and the silent coordinator shards whose decisions the
+// snapshot may lack there. The mode is complete if the snapshot covers the shard, and otherwise Fresh, in
+// which a newer version restarts the statement.
+func (c covered) modeFor(id cluster.ShardID, complete shardproto.SnapshotMode) (shardproto.SnapshotMode, []cluster.ShardID) {
 	silent, told := c[id]
 	if c == nil || told || seeded("T7 a snapshot without a shard refuses what is newer there") {
 		return complete, silent
@@ -39,14 +41,15 @@ func (c covered) reading(id cluster.ShardID, complete shardproto.SnapshotMode) (
 	return shardproto.Fresh, nil
 }
 
-// gathers runs one gather at a time; whoever asks before it starts shares it.
+// gathers batches the requests for snapshots: one gather runs at a time, and all callers that arrive before
+// the next one starts share its result.
 type gathers struct {
 	mu      syncutil.Mutex
 	next    *gather // not started yet
 	running bool
 }
 
-// gather is the greatest visible timestamp over all primaries.
+// gather is one collection of a snapshot from all primaries. Its result is valid once done is closed.
 type gather struct {
 	done    chan struct{}
 	at      hlc.Timestamp
@@ -54,9 +57,9 @@ type gather struct {
 	err     error
 }
 
-// snapshot gives a timestamp at or above everything that was acknowledged before the
-// call, by asking all primaries, not only those that the statement needs: a commit
-// acknowledged elsewhere may have left intents here whose decision is not known yet.
+// snapshot returns a timestamp at or above every commit acknowledged before the call, and the shards that it
+// covers. It asks all primaries, not only those that the statement needs: a commit acknowledged elsewhere may
+// have left intents on those whose decision is not known there yet.
 func (r *Router) snapshot(ctx context.Context) (hlc.Timestamp, covered, error) {
 	g := &r.gathers
 	g.mu.Lock()
@@ -96,7 +99,8 @@ func (r *Router) gatherAll() {
 	}
 }
 
-// gatherOnce asks every primary for its view; one that is silent for too long is left out.
+// gatherOnce computes a snapshot as the greatest visible timestamp of all primaries, and advances lagging
+// clocks to it. It leaves out a primary that is silent for Limits.GatherSilence.
 func (r *Router) gatherOnce(ctx context.Context) (hlc.Timestamp, covered, error) {
 	m, err := r.clusterMap()
 	if err != nil {
@@ -115,7 +119,7 @@ func (r *Router) gatherOnce(ctx context.Context) (hlc.Timestamp, covered, error)
 	for _, v := range views {
 		at = max(at, v.Visible)
 	}
-	r.hear(at)
+	r.observe(at)
 	var behind []cluster.ShardID
 	for id, v := range views {
 		if v.Clock < at {
@@ -123,12 +127,12 @@ func (r *Router) gatherOnce(ctx context.Context) (hlc.Timestamp, covered, error)
 		}
 	}
 	if len(behind) > 0 && !seeded("T7 what commits after a snapshot is above it") {
-		r.views(ctx, behind, at) //nolint:errcheck // who is silent now hears of it with the first read
+		r.views(ctx, behind, at) //nolint:errcheck // a shard that is silent now learns it with the first read
 	}
 	return at, coveredBy(views), nil
 }
 
-// coveredBy tells what a snapshot from these views covers.
+// coveredBy returns the coverage of a snapshot that was computed from these views.
 func coveredBy(views map[cluster.ShardID]shardproto.View) covered {
 	out := covered{}
 	for id, v := range views {
@@ -140,15 +144,15 @@ func coveredBy(views map[cluster.ShardID]shardproto.View) covered {
 	return out
 }
 
-// views asks primaries for their views, all at the same time, and has them push their clocks to
-// least. The error is of those that are silent.
+// views asks primaries for their views in parallel, and has them advance their clocks to least. It returns
+// the views of those that replied in time, and the joined errors of the others.
 func (r *Router) views(ctx context.Context, ids []cluster.ShardID, least hlc.Timestamp) (map[cluster.ShardID]shardproto.View, error) {
-	r.stats.flights.Add(1)
+	r.stats.roundTrips.Add(1)
 	errs := make([]error, len(ids))
 	list := make([]shardproto.View, len(ids))
 	var wg sync.WaitGroup
 	for i, id := range ids {
-		wg.Go(func() { list[i], errs[i] = r.soon(ctx, id, least) })
+		wg.Go(func() { list[i], errs[i] = r.viewWithTimeout(ctx, id, least) })
 	}
 	wg.Wait()
 	out := map[cluster.ShardID]shardproto.View{}
@@ -162,9 +166,10 @@ func (r *Router) views(ctx context.Context, ids []cluster.ShardID, least hlc.Tim
 	return out, errors.Join(errs...)
 }
 
-// view asks one primary.
+// view advances one primary's clock to least, and returns its view: its clock, its visible timestamp and the
+// coordinator shards of its prepared transactions.
 func (r *Router) view(ctx context.Context, id cluster.ShardID, least hlc.Timestamp) (shardproto.View, error) {
-	text, err := r.ask(ctx, primaryOf(id), shardproto.Snapshot, remote.Param{
+	text, err := r.queryValue(ctx, primaryOf(id), shardproto.Snapshot, remote.Param{
 		Type: types.Int8OID, Format: remote.Text, Value: strconv.AppendUint(nil, uint64(least), 10),
 	})
 	if err != nil {

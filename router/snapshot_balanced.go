@@ -18,18 +18,21 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// readHistory is what keeps a session's balanced reads from going back behind its other statements, whose
-// snapshots the shards may have chosen. A round that began after such a statement has all that it saw.
+// readHistory keeps a session's balanced reads from seeing older data than its other statements, whose
+// snapshots the shards may have chosen. A balancer round that began after such a statement includes all that
+// it saw.
 type readHistory struct {
-	after   uint64 // rounds up to this number may lack something
+	after   uint64 // rounds up to this number may be too old
 	pending bool   // a statement has begun since after was set
-	// passed tells that the last statement was a balanced read that found no round, and went to the primaries.
-	// The next one gathers a round. So a session that alternates writes and reads pays for none.
+	// passed says that the last statement was a balanced read that found no usable round, and went to the
+	// primaries. Only the next such read gathers a round, so a session that alternates writes and reads never
+	// pays for one.
 	passed bool
 }
 
-// settle notes that the session's statements on the primaries have taken their snapshots.
-func (h *readHistory) settle(b *balancer) {
+// requireNewerRound rules out the rounds begun so far, if a statement has run on the primaries since the last
+// call. That statement must have taken its snapshot by now.
+func (h *readHistory) requireNewerRound(b *balancer) {
 	if h.pending {
 		h.after, h.pending = b.begun.Load(), false
 	}
@@ -46,17 +49,17 @@ func (s *statement) mayBalance() bool {
 	return (t.o.ReadOnly || t.o.Alone || t.o.Implicit && !t.Repeats() && (!s.env.InRoutine || t.nestsReads)) &&
 		!t.mayWrite && !t.o.Serializable && !s.attempt.pinSnapshot && len(t.links) == 0 && t.draft == nil && t.scope == cluster.None &&
 		s.env.Follows == exec.FollowsNone && s.r.o.OneShard == nil && s.r.o.reached(protocol.CollationVersions) &&
-		(s.env.Relay == nil || !s.env.Relay.Routines) // their statements would choose snapshots of their own
+		(s.env.Relay == nil || !s.env.Relay.Routines) // a routine's statements would choose their own snapshots
 }
 
-// balance gives the statement a snapshot that standbys can serve, if its session asks for that. Otherwise
-// it leaves s.balanced nil.
+// balance sets s.balanced and a snapshot that standbys can serve, if the session asks for balanced reads and
+// the statement qualifies. Otherwise it leaves s.balanced nil.
 func (s *statement) balance(ctx context.Context) {
 	t, b := s.t, s.r.balancer
 	if t.o.Info == nil || t.o.Info.Background() {
 		return
 	}
-	h, bound := &t.s.reads, t.s.passed.Load().staleness
+	h, bound := &t.s.reads, t.s.settings.Load().staleness
 	if bound < roundsPerBound*roundEveryMin || !s.mayBalance() {
 		h.pending, h.passed = h.pending || len(s.q.Relations) > 0 || s.q.Volatile, false
 		return
@@ -65,7 +68,7 @@ func (s *statement) balance(ctx context.Context) {
 		h.pending = h.pending || s.q.Volatile // after an advisory lock, reads must be current
 		return
 	}
-	h.settle(b)
+	h.requireNewerRound(b)
 	need := balance.Need{After: h.after, Floor: max(t.s.lastSeen(), hlc.Timestamp(s.q.CatalogVersion))}
 	round := b.choose(need, bound)
 	if t.fixed == 0 {
@@ -85,26 +88,26 @@ func (s *statement) balance(ctx context.Context) {
 	if t.fixed != 0 {
 		s.at, s.covered, s.mode = t.fixed, t.covered, shardproto.Fixed
 	}
-	t.s.saw(s.at)
+	t.s.noteSeen(s.at)
 	s.balanced = &balancedRead{b: b, at: s.at, covered: s.covered}
 }
 
-// balancedRead is one attempt of a statement that standbys may answer.
+// balancedRead is the state of one attempt of a statement that standbys may answer.
 type balancedRead struct {
 	b       *balancer
 	at      hlc.Timestamp
 	covered covered
-	failed  atomic.Bool // a standby has, so the statement may run again whatever its error
+	failed  atomic.Bool // a standby has failed, so the statement may be retried whatever its error
 }
 
-// standbyTries is how often a statement runs again after the failure of a standby before it keeps to the
-// primaries.
+// standbyTries is how many failures of standbys a statement tolerates before it uses only primaries.
 const standbyTries = 3
 
-// connect returns a link to the node whose turn it is. primary makes one to the shard's primary.
+// connect returns a link to the node of a shard that the balancer picks. It skips standbys that it cannot
+// reach, and calls primary if the choice is the primary.
 func (r *balancedRead) connect(ctx context.Context, shards *remote.Shards, id cluster.ShardID, primary func() (*link, error)) (*link, error) {
 	at := r.at
-	if silent, ok := r.covered[id]; r.covered != nil && (!ok || len(silent) > 0) { // only the primary can tell what it lacks (T7)
+	if silent, ok := r.covered[id]; r.covered != nil && (!ok || len(silent) > 0) { // only the primary can detect what the snapshot lacks (T7)
 		at = 0
 	}
 	for try := 1; ; try++ {
@@ -133,7 +136,7 @@ func (r *balancedRead) connect(ctx context.Context, shards *remote.Shards, id cl
 	}
 }
 
-// locate tells a node how far it is from this host, by a connection to it.
+// locate records a node's network distance from this host, judged by the peer address of a connection to it.
 func locate(n *balance.Node, conn *remote.Conn) {
 	n.Locate(func() balance.Distance {
 		peer, ok := conn.RemoteAddr().(*net.TCPAddr)
@@ -155,15 +158,16 @@ var ownNetworks = sync.OnceValue(func() (own []netip.Prefix) {
 	return own
 })
 
-// heard takes the error of a standby. One that the primary may not share has the standby passed over.
-func (r *balancedRead) heard(n *balance.Node, err error) {
-	if code := types.CodeOf(err); passing(err) || code == "40001" || code == "72000" || code == "XX001" {
+// noteError handles an error from a standby. If the primary might not fail the same way, it takes the standby
+// out of rotation and marks the attempt for a retry.
+func (r *balancedRead) noteError(n *balance.Node, err error) {
+	if code := types.CodeOf(err); isTransient(err) || code == "40001" || code == "72000" || code == "XX001" {
 		r.b.passOver(n)
 		r.failed.Store(true)
 	}
 }
 
-// standbyFailed reports, once, that a standby has failed the statement. r may be nil.
+// standbyFailed reports whether a standby has failed the attempt, and clears that flag. r may be nil.
 func (r *balancedRead) standbyFailed() bool { return r != nil && r.failed.Swap(false) }
 
 // stalenessOf returns helios.max_staleness, or 0 unless reads are balanced.

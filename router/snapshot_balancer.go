@@ -17,11 +17,13 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// balancer keeps the state for helios.read_from = 'balanced' (T31). While sessions read so, it gathers a
-// snapshot several times within their staleness bound, and has each standby confirm that it can serve it.
-// Package balance chooses snapshots and nodes from that, so a statement costs no further round trip.
+// balancer keeps the state for helios.read_from = 'balanced' (T31). While sessions use that, it gathers a
+// snapshot (a round) several times within their staleness bound, and has each standby confirm that it can
+// serve it. Package balance chooses snapshots and nodes from that, so a statement costs no further round
+// trip.
 //
-// Threads: run, from the first balanced read until none has come for balanceIdle; one probe for each standby.
+// Goroutines: run, from the first balanced read until none has come for balanceIdle; one probe for each
+// standby.
 type balancer struct {
 	snapshot func(context.Context) (hlc.Timestamp, covered, error)
 	hold     func(hlc.Timestamp) // keeps the versions of a snapshot; 0 releases it
@@ -37,7 +39,7 @@ type balancer struct {
 		balance.Nodes
 		running            bool
 		used               time.Time     // by the last read
-		strictest, loosest time.Duration // of the bounds of the reads since run has started
+		strictest, loosest time.Duration // staleness bounds of the reads since run has started
 	}
 }
 
@@ -45,10 +47,11 @@ const (
 	// roundsPerBound is how often a snapshot is gathered within the strictest staleness bound, so that a
 	// standby may miss some rounds.
 	roundsPerBound = 4
-	// The time between two rounds is within these limits. Stricter bounds are served by the primaries.
+	// These limit the interval between two rounds. Reads with a stricter staleness bound are served by the
+	// primaries.
 	roundEveryMin, roundEveryMax = 5 * time.Millisecond, 250 * time.Millisecond
 	balanceIdle                  = time.Minute
-	// probeMax is how long a standby may be silent. One that only lags says so sooner.
+	// probeMax is the timeout of a probe of a standby. One that only lags replies sooner.
 	probeMax = 3 * time.Second
 )
 
@@ -65,13 +68,14 @@ func newBalancer(ctx context.Context, o *Options, snapshot func(context.Context)
 	return b
 }
 
-// close ends the threads. Sessions must have ended.
+// close stops the balancer's goroutines and waits for them. Sessions must have ended.
 func (b *balancer) close() {
 	b.cancel()
 	b.threads.Wait()
 }
 
-// choose returns the round for a read, or nil if none is recent enough. It keeps the rounds going.
+// choose returns the round whose snapshot a read uses, or nil if none is within the staleness bound. It
+// starts the background rounds if they are not running.
 func (b *balancer) choose(need balance.Need, bound time.Duration) *balance.Round {
 	now := time.Now()
 	b.mu.Lock()
@@ -102,7 +106,8 @@ func (b *balancer) run() {
 	}
 }
 
-// gather makes a round, and starts the probes for it. It returns nil if no primary has answered.
+// gather takes a snapshot from the primaries as a new round, and starts to probe the standbys for it. It
+// returns nil if no primary has answered.
 func (b *balancer) gather(ctx context.Context) *balance.Round {
 	round := &balance.Round{Number: b.begun.Add(1), Began: time.Now()}
 	at, covers, err := b.snapshot(ctx)
@@ -124,8 +129,8 @@ func (b *balancer) gather(ctx context.Context) *balance.Round {
 	return round
 }
 
-// probe asks a standby whether it can serve a round. Reads that wait for a silent one are cut off, and
-// run again elsewhere.
+// probe asks a standby whether it can serve a round's snapshot, and records the result. After a timeout it
+// closes the connections of reads that wait for that standby, so that they run again elsewhere.
 func (b *balancer) probe(p balance.Probe, ownership uint64) {
 	ctx, cancel := context.WithTimeout(b.ctx, probeMax)
 	defer cancel()
@@ -137,7 +142,7 @@ func (b *balancer) probe(p balance.Probe, ownership uint64) {
 			return err
 		}
 		defer conn.Release()
-		reply, err = askOn(ctx, conn, remote.Statement{SQL: shardproto.AwaitSnapshot, Params: []remote.Param{
+		reply, err = queryOn(ctx, conn, remote.Statement{SQL: shardproto.AwaitSnapshot, Params: []remote.Param{
 			bigintParam(strconv.FormatUint(uint64(p.Round.At), 10)), bigintParam(strconv.FormatUint(ownership, 10)),
 		}})
 		return err
@@ -164,7 +169,7 @@ func (b *balancer) pick(id cluster.ShardID, at hlc.Timestamp) *balance.Node {
 	return b.mu.Pick(id, at)
 }
 
-// passOver gives a standby no reads until it has confirmed a round again.
+// passOver takes a standby out of rotation until it has confirmed a round again.
 func (b *balancer) passOver(n *balance.Node) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

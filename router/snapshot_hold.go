@@ -12,19 +12,19 @@ import (
 	"github.com/heliosdb/helios/internal/syncutil"
 )
 
-// snapshots are the fixed snapshots of open transactions. Shards keep the versions that
-// the oldest of them needs: they hear of it every few seconds, once it is old enough to
-// matter, and forget it when the router falls silent (T21).
+// snapshots registers the fixed snapshots of open transactions, so that shards keep the row versions that the
+// oldest needs. The router reports that one every few seconds, once it is old enough to matter. Shards drop
+// the hold when the router falls silent (T21).
 type snapshots struct {
 	mu   syncutil.Mutex
 	open map[*Tx]hlc.Timestamp
 
-	told time.Time // the finisher's
-	held bool      // shards know of one
+	reported time.Time // of the last report; only the finisher's goroutine uses it
+	held     bool      // the last report named a snapshot
 }
 
 const (
-	holdAfter = 20 * time.Second // younger snapshots are above every horizon
+	holdAfter = 20 * time.Second // newer snapshots are above every garbage collection horizon
 	holdEvery = 5 * time.Second
 )
 
@@ -43,7 +43,7 @@ func (s *snapshots) remove(t *Tx) {
 	delete(s.open, t)
 }
 
-// oldest gives the oldest snapshot between two ages, 0 if there is none.
+// oldest returns the oldest open snapshot whose age is between holdAfter and shardproto.SnapshotKept, or 0.
 func (s *snapshots) oldest(now hlc.Timestamp) (at hlc.Timestamp) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -56,18 +56,19 @@ func (s *snapshots) oldest(now hlc.Timestamp) (at hlc.Timestamp) {
 	return at
 }
 
-// holdSnapshots tells the primaries what to keep; the finisher calls it once a second.
+// holdSnapshots reports the oldest open snapshot to all primaries, at most every holdEvery, so that they keep
+// its row versions. The finisher calls it once a second.
 func (r *Router) holdSnapshots() {
 	s := &r.snapshots
 	oldest := s.oldest(max(r.Heard(), hlc.At(r.o.Wall(), 0)))
-	if oldest == 0 && !s.held || time.Since(s.told) < holdEvery {
+	if oldest == 0 && !s.held || time.Since(s.reported) < holdEvery {
 		return
 	}
 	m, err := r.clusterMap()
 	if err != nil {
 		return
 	}
-	s.told, s.held = time.Now(), oldest != 0
+	s.reported, s.held = time.Now(), oldest != 0
 	ctx, cancel := context.WithTimeout(r.ctx, holdEvery)
 	defer cancel()
 	var wg sync.WaitGroup
@@ -78,7 +79,7 @@ func (r *Router) holdSnapshots() {
 }
 
 func (r *Router) holdAt(ctx context.Context, id cluster.ShardID, oldest hlc.Timestamp) {
-	_, err := r.ask(ctx, primaryOf(id), shardproto.HoldSnapshot,
+	_, err := r.queryValue(ctx, primaryOf(id), shardproto.HoldSnapshot,
 		textParam("router "+strconv.FormatUint(uint64(r.o.Incarnation), 10)), bigintParam(strconv.FormatUint(uint64(oldest), 10)))
 	if err != nil {
 		r.log.Debug("hold a snapshot", "shard", id, "err", err)

@@ -29,7 +29,7 @@ func TestHoldSnapshot(t *testing.T) {
 		return false
 	}
 	if !held(0) {
-		t.Error("a young snapshot is held")
+		t.Error("a recent snapshot is held")
 	}
 	w.ahead.Store(30_000)
 	if !held(2) {

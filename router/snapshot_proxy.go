@@ -12,14 +12,14 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// A proxy is a router over one shard that lets every node of it answer reads. A statement
-// goes to one node, whichever is next. It waits there for what any session of the proxy was told
-// is committed, and for what its own has seen: no session goes back in time. While the primary does
-// not answer it waits for the latter alone: no standby may know what was committed last.
+// A proxy is a router over one shard that lets any of the shard's nodes answer reads, in rotation. The chosen
+// node waits until it has applied every commit that the proxy has acknowledged, and everything that the
+// session has seen, so no session goes back in time. While the primary is unreachable the node waits only for
+// the latter, because possibly no standby knows the last commit.
 
-// readsAnywhere tells whether any node may answer the statement. One that ran into something
-// newer (gather) runs on the primary. So do all once the cluster has got a second shard: no node
-// has all rows then.
+// readsAnywhere reports whether a proxy may send the statement to any node of its shard. An attempt with a
+// pinned snapshot, as after meeting a newer version, runs on the primary. So does every statement once the
+// cluster has a second shard, because no node has all rows then.
 func (s *statement) readsAnywhere() bool {
 	t := s.t
 	return s.r.o.Reads != nil && len(s.m.Shards) == 1 && s.q.ReadOnly && !s.q.Volatile && !s.attempt.pinSnapshot &&
@@ -27,13 +27,13 @@ func (s *statement) readsAnywhere() bool {
 		len(t.links) == 0 && t.draft == nil && !t.readsPrimary()
 }
 
-// Repeats tells whether all statements of the transaction read one snapshot.
+// Repeats reports whether the transaction is REPEATABLE READ, so that all its statements read one snapshot.
 func (t *Tx) Repeats() bool { return t.o.Isolation == session.RepeatableRead }
 
-// chooseNode finds the node that answers. Several reads of one statement, or all of a
-// transaction that repeats them, are at one timestamp of a node. A statement without tables
-// needs no node to be computed, but a proxy does not speak for a shard that is gone: one has to
-// be there.
+// chooseNode picks the node that answers a proxy's statement. reads says that the plan reads a shard, and
+// several that it does so more than once. Several reads, or those of a REPEATABLE READ transaction, share one
+// timestamp from that node. A statement without tables only pings a node, so that a proxy does not answer for
+// a shard that is down.
 func (s *statement) chooseNode(ctx context.Context, reads, several bool) error {
 	if s.t.Repeats() {
 		reads, several = true, true // the first statement takes the snapshot, whatever it reads
@@ -47,10 +47,10 @@ func (s *statement) chooseNode(ctx context.Context, reads, several bool) error {
 	}
 	defer conn.Release()
 	if !reads {
-		s.r.routed(ctx, s.m, true, conn.Addr())
+		s.r.logRouting(ctx, s.m, true, conn.Addr())
 		return conn.Ping(ctx)
 	}
-	s.node, s.floor = conn.Addr(), s.leastSeen()
+	s.node, s.floor = conn.Addr(), s.readFloor()
 	if !several {
 		return nil
 	}
@@ -58,7 +58,7 @@ func (s *statement) chooseNode(ctx context.Context, reads, several bool) error {
 		s.at, s.mode, s.floor = s.t.fixed, shardproto.Fixed, s.t.fixed
 		return nil
 	}
-	if _, err := askOn(ctx, conn, remote.Statement{SQL: shardproto.CatalogVersion}); err != nil {
+	if _, err := queryOn(ctx, conn, remote.Statement{SQL: shardproto.CatalogVersion}); err != nil {
 		return err
 	}
 	now, err := shardproto.ParseTimestamp(conn.Parameter(shardproto.TimestampParameter))
@@ -66,7 +66,7 @@ func (s *statement) chooseNode(ctx context.Context, reads, several bool) error {
 		return err
 	}
 	s.at, s.mode = max(now, s.floor, hlc.Timestamp(s.q.CatalogVersion)), shardproto.Pinned
-	s.t.s.saw(s.at)
+	s.t.s.noteSeen(s.at)
 	if s.t.Repeats() {
 		s.t.fixed, s.mode = s.at, shardproto.Fixed
 		s.r.snapshots.add(s.t, s.at)
@@ -74,8 +74,8 @@ func (s *statement) chooseNode(ctx context.Context, reads, several bool) error {
 	return nil
 }
 
-// anyNode gives a connection to the node that has answered the transaction before, which shows
-// its snapshot already, or else to the next.
+// anyNode returns a connection to the node that last answered the transaction, which already has its
+// snapshot, or else to the next node in rotation.
 func (s *statement) anyNode(ctx context.Context) (*remote.Conn, error) {
 	if addr := s.t.node; addr != "" {
 		s.t.node = "" // until it answers again
@@ -90,22 +90,23 @@ func (s *statement) anyNode(ctx context.Context) (*remote.Conn, error) {
 	return get(ctx, s.m.Shards[0].ID, remote.Any)
 }
 
-// connectNode gives a link to the node that was chosen.
+// connectNode returns a link to the node that chooseNode has picked. It fails if a failover has lost commits
+// that the transaction's snapshot includes.
 func (s *statement) connectNode(ctx context.Context, database types.OID, id cluster.ShardID, _ bool) (*link, error) {
 	conn, err := inDatabase(s.r.o.Reads, database).At(ctx, s.node)
 	if err != nil {
 		return nil, err
 	}
 	l := &link{r: s.r, shard: id, conn: conn}
-	if err := l.told().lost.Check(uint64(s.t.fixed)); err != nil { // the snapshot shows what is gone
+	if err := l.remoteSession().lost.Check(uint64(s.t.fixed)); err != nil { // the snapshot includes lost commits
 		l.release()
 		return nil, err
 	}
 	return l, nil
 }
 
-// routed logs where a part of a statement goes.
-func (r *Router) routed(ctx context.Context, m *cluster.Map, reads bool, addr string) {
+// logRouting logs, at debug level, the node to which a part of a statement is sent.
+func (r *Router) logRouting(ctx context.Context, m *cluster.Map, reads bool, addr string) {
 	if !r.log.Enabled(ctx, slog.LevelDebug) {
 		return
 	}
@@ -123,31 +124,32 @@ func (r *Router) routed(ctx context.Context, m *cluster.Map, reads bool, addr st
 	r.log.Debug("routing", "kind", kind, "backend", backend, "address", addr)
 }
 
-// saw notes up to where a read may have shown what is committed.
-func (s *sessionState) saw(ts hlc.Timestamp) {
+// noteSeen records that the session may have read commits up to ts.
+func (s *sessionState) noteSeen(ts hlc.Timestamp) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.seen = max(s.mu.seen, ts)
 }
 
-// leastSeen is what the session's next read must show at least.
-func (s *statement) leastSeen() hlc.Timestamp {
+// readFloor returns the timestamp that a node must have reached to answer the session's next read: what the
+// session has seen and, while the primary is reachable, every commit that the proxy has acknowledged.
+func (s *statement) readFloor() hlc.Timestamp {
 	own := s.t.s.lastSeen()
 	if s.r.o.Led != nil && !s.r.o.Led() {
 		return own
 	}
-	return max(own, hlc.Timestamp(s.r.answered.Load()))
+	return max(own, hlc.Timestamp(s.r.acknowledged.Load()))
 }
 
-// lastSeen is the newest that the session has seen or committed.
+// lastSeen returns the newest timestamp that the session has read or committed at.
 func (s *sessionState) lastSeen() hlc.Timestamp {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return max(s.mu.seen, s.mu.commit)
 }
 
-// readsPrimary tells whether the session wants the primary's answers alone, or chooses its nodes by
-// balanced reads.
+// readsPrimary reports whether helios.read_from keeps the session's reads out of the proxy's rotation: it
+// asks for the primary, or for balanced reads.
 func (t *Tx) readsPrimary() bool {
 	if t.o.Info == nil {
 		return false

@@ -10,56 +10,57 @@ import (
 	"github.com/heliosdb/helios/internal/syncutil"
 )
 
-// questions are the questions for views that are under way, one at a time for each primary. Nobody
-// waits long for an answer, but none is broken off: its connection, which takes several round trips
-// to be made, is there for the next one.
-type questions struct {
-	mu    syncutil.Mutex
-	lines map[asked]*line
+// viewRequests serializes the requests for snapshot views, one at a time for each primary. Callers wait only
+// briefly for a reply, but do not cancel the request: its connection, which takes several round trips to
+// open, then serves the next one.
+type viewRequests struct {
+	mu     syncutil.Mutex
+	queues map[primaryID]*viewQueue
 }
 
-// asked is a primary as the cluster map has it.
-type asked struct {
+// primaryID identifies a shard's current primary in the cluster map.
+type primaryID struct {
 	shard cluster.ShardID
 	node  string
 }
 
-// line is where the questions to one primary wait for one another.
-type line struct {
-	turn  chan struct{} // holds something while a question is under way
-	began time.Time     // the first question
+// viewQueue is the queue of view requests to one primary.
+type viewQueue struct {
+	turn  chan struct{} // a semaphore of one, held while a request runs
+	began time.Time     // time of the first request
 }
 
 const (
-	// questionMax bounds a question that nobody waits for any more.
-	questionMax = 2 * time.Second
-	// connectTimes is how many times as long as for others a gather waits for the first answer of a
-	// primary: connecting takes seven round trips.
+	// viewRequestMax is the timeout of a view request, which may outlive its caller's wait.
+	viewRequestMax = 2 * time.Second
+	// connectTimes multiplies Limits.GatherSilence for the first reply of a primary, because connecting takes
+	// seven round trips.
 	connectTimes = 5
 )
 
-func (q *questions) line(to asked) *line {
+func (q *viewRequests) queue(to primaryID) *viewQueue {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	l := q.lines[to]
+	l := q.queues[to]
 	if l == nil {
-		if q.lines == nil {
-			q.lines = map[asked]*line{}
+		if q.queues == nil {
+			q.queues = map[primaryID]*viewQueue{}
 		}
-		l = &line{turn: make(chan struct{}, 1), began: time.Now()}
-		q.lines[to] = l
+		l = &viewQueue{turn: make(chan struct{}, 1), began: time.Now()}
+		q.queues[to] = l
 	}
 	return l
 }
 
-// soon asks one primary for its view, and waits for the answer as long as a snapshot may.
-func (r *Router) soon(ctx context.Context, id cluster.ShardID, least hlc.Timestamp) (shardproto.View, error) {
-	to := asked{shard: id}
+// viewWithTimeout asks one primary for its view, as Router.view does, but gives up after
+// Limits.GatherSilence. A primary that is new to the router gets longer.
+func (r *Router) viewWithTimeout(ctx context.Context, id cluster.ShardID, least hlc.Timestamp) (shardproto.View, error) {
+	to := primaryID{shard: id}
 	if m := r.o.Map(); m != nil {
 		s, _ := m.Shard(id)
 		to.node = s.Primary
 	}
-	l := r.questions.line(to)
+	l := r.viewRequests.queue(to)
 	silence := r.o.Limits.GatherSilence
 	if to.node != "" {
 		silence = max(silence, connectTimes*silence-time.Since(l.began))
@@ -78,7 +79,7 @@ func (r *Router) soon(ctx context.Context, id cluster.ShardID, least hlc.Timesta
 	answers := make(chan answer, 1)
 	r.work.Go(func() {
 		defer func() { <-l.turn }()
-		asking, cancel := context.WithTimeout(r.ctx, questionMax)
+		asking, cancel := context.WithTimeout(r.ctx, viewRequestMax)
 		defer cancel()
 		v, err := r.view(asking, id, least)
 		answers <- answer{v, err}

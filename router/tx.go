@@ -17,9 +17,9 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// Tx is one transaction. It has a connection of its own to each shard where it wrote or
-// locked; BEGIN and SAVEPOINT travel with the first statement that goes there. What it
-// only reads comes over connections borrowed for the statement.
+// Tx is one client or internal transaction. It keeps a link to each shard where it has written or locked, and
+// sends BEGIN and SAVEPOINT with the first statement that goes there. It reads other shards over connections
+// that are borrowed for one statement.
 type Tx struct {
 	r *Router
 	o session.TxOptions
@@ -27,21 +27,22 @@ type Tx struct {
 
 	links      map[cluster.ShardID]*link
 	database   types.OID
-	order      []cluster.ShardID  // of links, first written first: the first is the owner
+	order      []cluster.ShardID  // of links, by first write; the first is the coordinator shard
 	savepoints []string           // open ones, oldest first
-	drafts     []*catalog.Catalog // draft at each of them
-	seq        uint64             // of its gid; 0 while nothing was written
-	gidText    string             // made with it
+	drafts     []*catalog.Catalog // the value of draft at each savepoint
+	seq        uint64             // of its GID; 0 while nothing was written
+	gidText    string             // the GID as text, set with seq
 	held       atomic.Int32       // connections that it has, or is about to get
 
-	fixed   hlc.Timestamp    // REPEATABLE READ: the snapshot, once chosen
-	then    *catalog.Catalog // the catalog at that snapshot, once a statement has run with it
-	covered covered          // shards that it was gathered from
-	shown   bool             // a statement has succeeded at it
-	scope   cluster.ShardID
-	node    string // REPEATABLE READ at any node of a proxy's shard: which answered last
+	fixed           hlc.Timestamp    // REPEATABLE READ: the snapshot, once chosen
+	snapshotCatalog *catalog.Catalog // the catalog at that snapshot, once a statement has run with it
+	covered         covered          // the shards that the snapshot was gathered from
+	shown           bool             // a statement has succeeded at the snapshot, which therefore stays
+	scope           cluster.ShardID
+	node            string // in a proxy, under REPEATABLE READ: the node that answered last
 
-	// For balanced reads: a statement may have written; the client's statement calls functions that only read.
+	// For balanced reads: mayWrite says that a statement may have written, and nestsReads that the client's
+	// statement calls only functions that read.
 	mayWrite, nestsReads bool
 
 	serial *serialTx // nil unless it is serializable and may write
@@ -50,12 +51,12 @@ type Tx struct {
 	// preparesAtCommit rules out a pipelined PREPARE: after one has failed, and if it is serializable.
 	preparesAtCommit bool
 
-	draft      *catalog.Catalog // its own DDL
-	made       []types.OID      // sequences of the draft that are its own
+	draft      *catalog.Catalog // the catalog with its uncommitted DDL, or nil
+	made       []types.OID      // sequences that it has created or restarted
 	ddl        bool
 	idempotent bool          // its DDL may have changed nothing
-	concurrent bool          // its definitions run beside those of others, and need a seal
-	at         hlc.Timestamp // when it has committed
+	concurrent bool          // its DDL runs beside that of others, and needs finalizeDDL
+	at         hlc.Timestamp // the commit timestamp
 	running    *statement
 	explain    *analysis // the innermost EXPLAIN ANALYZE under way
 	replans    int
@@ -66,8 +67,8 @@ type Tx struct {
 
 	pretrainer *pretrainer // of the COPY under way, whose sink is not told of a failure
 
-	first statement // of a transaction that has no other
-	room  directRoom
+	first   statement // storage for an autocommit statement, to save an allocation
+	buffers directBuffers
 }
 
 var _ session.Tx = (*Tx)(nil)
@@ -76,7 +77,7 @@ func (r *Router) begin(o session.TxOptions) *Tx {
 	return &Tx{r: r, o: o, s: r.session(o.Info), database: o.Info.DatabaseOID}
 }
 
-// enlist makes a link the transaction's own.
+// enlist adds a link to the transaction's links, last in their order.
 func (t *Tx) enlist(l *link) {
 	if t.links == nil {
 		t.links = map[cluster.ShardID]*link{}
@@ -84,38 +85,38 @@ func (t *Tx) enlist(l *link) {
 	t.links[l.shard], t.order = l, append(t.order, l.shard)
 }
 
-// Catalog is the catalog of the session's database as the transaction sees it.
+// Catalog returns the catalog of the session's database as the transaction sees it: with its own DDL, as of
+// its snapshot, or else the router's newest.
 func (t *Tx) Catalog() *catalog.Catalog {
 	switch {
 	case t.draft != nil:
 		if t.running == nil {
-			_ = t.Rebase() // a shard refuses the outdated draft, at the latest at the seal
+			_ = t.Rebase() // a shard refuses an outdated draft, at the latest in finalizeDDL
 		}
 		return t.draft
-	case t.then != nil:
-		return t.then
+	case t.snapshotCatalog != nil:
+		return t.snapshotCatalog
 	}
 	return t.r.Catalog().In(t.database)
 }
 
-// gid names the transaction to shards, without its owner. Its number is drawn with the
-// first link.
+// gid returns the transaction's name in the shards' lock tables: its GID without the coordinator shard. It is
+// "" before the first link.
 func (t *Tx) gid() string { return t.gidText }
 
-// number draws the transaction's gid.
-func (t *Tx) number() {
+// assignGID returns the transaction the router's next sequence number, and the name that follows from it.
+func (t *Tx) assignGID() {
 	t.seq = t.r.seq.Add(1)
 	t.gidText = twophase.GID{Incarnation: t.r.o.Incarnation, Seq: t.seq}.Transaction()
 }
 
-// name is the full gid, once the owner is known.
-func (t *Tx) name() twophase.GID {
+// fullGID returns the transaction's GID including its coordinator shard. The transaction must have a link.
+func (t *Tx) fullGID() twophase.GID {
 	return twophase.GID{Incarnation: t.r.o.Incarnation, Seq: t.seq, Owner: t.order[0]}
 }
 
-// Query runs a statement. What a shard answers because the router's map, catalog or
-// snapshot was old is tried again, as long as the client has seen nothing of it and the
-// transaction loses nothing by it.
+// Query distributes a plan over the shards and runs it. It retries errors caused by an outdated map, catalog
+// or snapshot, as long as the client has seen no row and the transaction loses no earlier work: see Tx.run.
 func (t *Tx) Query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Result, error) {
 	if env.Relay != nil {
 		return relayer{env.Relay, &sequences{r: t.r, cat: t.Catalog(), s: t.s}}.run(ctx, t, q, env)
@@ -127,28 +128,28 @@ func (t *Tx) Query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 	return t.run(ctx, d, env)
 }
 
-// EndStatement notes that a statement is over.
+// EndStatement releases the finished statement's savepoints and any rows that its COPY still holds.
 func (t *Tx) EndStatement(error) {
 	t.releaseMarks()
 	t.pretrainer.close()
 	t.running, t.pretrainer = nil, nil
 }
 
-// Savepoint notes a savepoint; shards hear of it with the next statement they get.
+// Savepoint records a savepoint. Each shard creates it with the next pipeline that it gets.
 func (t *Tx) Savepoint(_ context.Context, name string) error {
 	t.savepoints, t.drafts = append(t.savepoints, name), append(t.drafts, t.draft)
 	return nil
 }
 
-// RollbackTo goes back on all shards that have heard of the savepoint; the others did
-// nothing since.
+// RollbackTo rolls back to a savepoint on all shards that have created it, and restores the draft catalog.
+// The other shards have done nothing since.
 func (t *Tx) RollbackTo(ctx context.Context, name string) error {
 	i := t.findSavepoint(name)
 	if i < 0 {
 		return types.Errorf("3B001", "savepoint \"%s\" does not exist", name)
 	}
 	for _, l := range t.links { // a statement whose function has caught an error reads on
-		_ = l.free() // its stream reports the error
+		_ = l.drain() // its stream reports the error
 	}
 	t.closeStreams()
 	t.running = nil
@@ -172,17 +173,18 @@ func (t *Tx) RollbackTo(ctx context.Context, name string) error {
 	return t.each(func(l *link) error {
 		l.mark, l.marked = false, false
 		if l.saved <= i {
-			// Bound, and perhaps written, since the savepoint was made, or not used since.
+			// The shard has received nothing since the savepoint was made.
 			return nil
 		}
 		l.queued, l.saved = nil, i+1
 		err := l.exec(ctx, "ROLLBACK TO SAVEPOINT "+savepointName(i))
-		l.told().settings = settings{} // those made since are undone, too
+		l.remoteSession().settings = settings{} // the rollback also undoes SET
 		return err
 	})
 }
 
-// Release forgets savepoints.
+// Release removes a savepoint and all later ones. Each shard releases them with the next pipeline that it
+// gets.
 func (t *Tx) Release(_ context.Context, name string) error {
 	i := t.findSavepoint(name)
 	if i < 0 {
@@ -206,7 +208,7 @@ func (t *Tx) findSavepoint(name string) int {
 	return -1
 }
 
-// each calls f for every link at the same time and gives the first error.
+// each calls f for every link of the transaction in parallel, and returns the first error in their order.
 func (t *Tx) each(f func(*link) error) error {
 	var wg sync.WaitGroup
 	errs := make([]error, len(t.order))
@@ -227,7 +229,7 @@ func (t *Tx) each(f func(*link) error) error {
 	return nil
 }
 
-// closeStreams ends what is still read from the transaction's own connections.
+// closeStreams discards the unread rows of the running statement and of all the transaction's links.
 func (t *Tx) closeStreams() {
 	if t.running != nil {
 		t.running.closeStreams()
@@ -240,14 +242,14 @@ func (t *Tx) closeStreams() {
 	}
 }
 
-// unbind ends a shard's part without a trace.
+// unbind rolls back the transaction's part on one shard, and removes its link.
 func (t *Tx) unbind(ctx context.Context, l *link) {
 	l.rollback(ctx)
 	delete(t.links, l.shard)
 	t.order = slices.DeleteFunc(t.order, func(id cluster.ShardID) bool { return id == l.shard })
 }
 
-// Rollback undoes everything.
+// Rollback rolls the transaction back on all shards, and ends it.
 func (t *Tx) Rollback(ctx context.Context) error {
 	t.closeStreams()
 	if t.begun == commitTwoPhasePipelined {
@@ -261,27 +263,28 @@ func (t *Tx) Rollback(ctx context.Context) error {
 	return err
 }
 
-// end forgets the links, whose connections are given back.
+// end releases the transaction's connections, its lock name and its snapshot, after a commit, prepare or
+// rollback.
 func (t *Tx) end() {
-	if t.r.o.Reads != nil && len(t.order) > 0 { // what it has read beside its writes
-		t.s.saw(t.r.Heard())
+	if t.r.o.Reads != nil && len(t.order) > 0 { // it may have read on the primary beside its writes
+		t.s.noteSeen(t.r.Heard())
 	}
 	if t.o.Info != nil {
-		t.s.reads.settle(t.r.balancer)
+		t.s.reads.requireNewerRound(t.r.balancer)
 	}
 	for _, l := range t.links {
 		l.release()
 	}
 	clear(t.links)
 	t.order, t.running = nil, nil
-	t.s.named("", false)
+	t.s.setLockName("", false)
 	if t.fixed != 0 {
 		t.r.snapshots.remove(t)
 	}
 }
 
-// Lock is LOCK TABLE: on every shard, in their order, so that two of them cannot lock
-// one another out.
+// Lock implements LOCK TABLE. It locks the table on every shard in ascending order, so that two such
+// statements cannot deadlock.
 func (t *Tx) Lock(ctx context.Context, rel *catalog.Relation, mode string, noWait bool) error {
 	text := "LOCK TABLE " + sql.Name{rel.Schema, rel.Name}.String() + " IN " + mode + " MODE"
 	if noWait {

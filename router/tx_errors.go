@@ -12,27 +12,28 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// What a shard's answer means for the statement.
+// verdict classifies a shard's error by how the router can recover from it. Tx.run explains what follows
+// each.
 type verdict int
 
 const (
-	final      verdict = iota // the client's to know
-	staleMap                  // ZH001: another shard owns what was asked for
-	staleMade                 // ZH003: planned for another catalog
-	newer                     // ZH002: run again at or above a timestamp
-	noPrimary                 // 57P03: nothing was done, look for the new primary
-	neverSent                 // the connection broke before anything was sent
-	lostAnswer                // the connection broke afterwards: done or not, nobody knows
+	final        verdict = iota // not retried: the client gets it
+	staleMap                    // ZH001: another shard owns what was asked for
+	staleSchema                 // ZH003: planned with another catalog version
+	newerVersion                // ZH002: run again at or above a timestamp
+	noPrimary                   // 57P03: nothing was done, look for the new primary
+	neverSent                   // the connection broke before anything was sent
+	lostAnswer                  // the connection broke after sending: the outcome is unknown
 )
 
-func judge(err error) verdict {
+func classify(err error) verdict {
 	switch types.CodeOf(err) {
 	case shardproto.StaleMap:
 		return staleMap
 	case shardproto.StaleSchema:
-		return staleMade
+		return staleSchema
 	case shardproto.Restart:
-		return newer
+		return newerVersion
 	case "57P03":
 		return noPrimary
 	case "08006", "08001", "57P01", "57P02":
@@ -41,42 +42,44 @@ func judge(err error) verdict {
 		}
 		return lostAnswer
 	case "0A000", "26000":
-		if remote.Outdated(err) { // how a shard's answer looks is the router's concern alone
-			return staleMade
+		if remote.Outdated(err) { // only the router sees the result format of a shard's prepared statement
+			return staleSchema
 		}
 	}
 	return final
 }
 
-// passing tells errors that another try may not meet.
-func passing(err error) bool {
-	v := judge(err)
+// isTransient reports whether an error is a missing primary or a broken connection, which a later attempt may
+// not meet.
+func isTransient(err error) bool {
+	v := classify(err)
 	return v == noPrimary || v == neverSent || v == lostAnswer
 }
 
-// passingIfMoved makes an error pass that a change of the cluster map has caused, so that Router.until
-// repeats a transaction of the router's own with the newest map.
-func passingIfMoved(err error) error {
-	if e, ok := errors.AsType[*types.Error](err); ok && (judge(e) == staleMap || e.Cause != nil && judge(e.Cause) == staleMap) {
+// transientIfMoved converts an error caused by a stale cluster map into the transient 57P03, so that
+// Router.retryTransient repeats an internal transaction with the newest map.
+func transientIfMoved(err error) error {
+	if e, ok := errors.AsType[*types.Error](err); ok && (classify(e) == staleMap || e.Cause != nil && classify(e.Cause) == staleMap) {
 		return types.Errorf("57P03", "the cluster map is changing: %s", e.Message)
 	}
 	return err
 }
 
-// public turns what must not reach a client into what may.
-func public(err error) error {
+// clientError converts internal errors, such as a stale map, catalog or snapshot or a lost connection, into
+// serialization failures (40001). It returns other errors unchanged.
+func clientError(err error) error {
 	if err == nil {
 		return nil
 	}
 	if relay.IsRefusal(err) { // after rows have been passed on
 		return serialization(err, "a shard has handed the statement back")
 	}
-	switch judge(err) {
+	switch classify(err) {
 	case staleMap:
 		return serialization(err, "the rows have moved to another shard")
-	case staleMade:
+	case staleSchema:
 		return serialization(err, "the schema has changed")
-	case newer:
+	case newerVersion:
 		return serialization(err, "a newer row version was found")
 	case neverSent, lostAnswer:
 		return serialization(err, "the connection to a shard was lost")
@@ -91,10 +94,10 @@ func serialization(cause error, why string) error {
 	return e
 }
 
-// unknownOutcome is the answer when a commit's fate cannot be found out in time.
+// unknownOutcome returns the error 40003, for a commit whose outcome could not be determined in time.
 func unknownOutcome(cause error) *types.Error {
 	why := "the connection to the shard broke"
-	if types.CodeOf(cause) == "40003" { // the shard's own word
+	if types.CodeOf(cause) == "40003" { // reported by the shard itself
 		why = "it was logged, and the wait for the standby was interrupted"
 	}
 	e := types.Errorf("40003", "the outcome of the statement is unknown: %s", why).
@@ -116,7 +119,8 @@ func sleep(ctx context.Context, d time.Duration) error {
 	return nil
 }
 
-// cancelled words the end of a context.
+// cancelled returns the client's error for a context that has ended: its cause if that has a SQLSTATE, and
+// otherwise 57014.
 func cancelled(ctx context.Context) error {
 	cause := context.Cause(ctx)
 	if e := types.AsError(cause); e.Code != "XX000" {

@@ -8,7 +8,7 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// primaryWait bounds how long a statement is repeated for a shard without a primary.
+// primaryWait bounds how long a statement is retried while a shard has no primary.
 type primaryWait struct {
 	hold    time.Duration
 	limit   time.Time
@@ -19,9 +19,10 @@ func newPrimaryWait(hold time.Duration) primaryWait {
 	return primaryWait{hold: hold, limit: time.Now().Add(hold)}
 }
 
-// over reports whether the statement must fail after this error. The time for which it ran before it
-// first lost a primary does not count. Other errors may come at the end of a wait, which does.
-func (w *primaryWait) over(refusal error) bool {
+// expired reports whether the statement must stop retrying after this error. The limit restarts when it first
+// loses a primary, so its earlier running time does not count. Other errors may come at the end of a wait,
+// which does count.
+func (w *primaryWait) expired(refusal error) bool {
 	first := !w.refused
 	switch w.refused = true; {
 	case remote.Held(refusal):
@@ -34,10 +35,12 @@ func (w *primaryWait) over(refusal error) bool {
 	return time.Until(w.limit) <= 0
 }
 
-// lostPrimary reports whether an error that passes is a broken connection, or a node's denial that it is primary.
-func lostPrimary(err error) bool { return judge(err) != noPrimary || shardproto.IsNotPrimary(err) }
+// lostPrimary reports whether a transient error is a broken connection, or a node's denial that it is
+// primary.
+func lostPrimary(err error) bool { return classify(err) != noPrimary || shardproto.IsNotPrimary(err) }
 
-// unavailable is the answer when no primary was found in time.
+// unavailable returns the client's error 57P03 for a primary that was not found in time. Other transient
+// errors are returned unchanged.
 func unavailable(err error) error {
 	if !lostPrimary(err) {
 		return err

@@ -15,15 +15,16 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// relayer runs a statement that goes whole to the shard of a group: see package relay. Its plan is one
-// Gather, so snapshots, retries and commits are those of any fragment for one shard.
+// relayer runs a statement that is sent unchanged to the one shard of a colocation group: see package relay.
+// Its plan is one Gather, so snapshots, retries and commits are those of any fragment for one shard.
 type relayer struct {
 	*relay.Call
 	sequences *sequences
 }
 
-// A loan that proves too small grows by loanGrowth, and the statement is sent again. Beyond loanMax
-// values, or loanTries attempts, the router runs it by its usual plan.
+// A loan is a set of sequence values that the router draws in advance and sends with a relayed statement. One
+// that proves too small grows by loanGrowth, and the statement is sent again. Beyond loanMax values, or
+// loanTries attempts, the router runs the statement by its usual plan.
 const (
 	loanGrowth = 8
 	loanTries  = 8
@@ -34,16 +35,16 @@ var loanMax = threshold.Of("router.loanMax", 512, 8, 64)
 func (r relayer) run(ctx context.Context, t *Tx, q *plan.Query, env *exec.Env) (*exec.Result, error) {
 	for try := 1; ; try++ {
 		if err := r.lend(); err != nil { // such as the end of a sequence, which the statement may never reach
-			r.settle(ctx, nil)
+			r.closeLoans(ctx, nil)
 			r.Heard, r.Report.Transient = true, true
 			return nil, relay.Refusal("cannot get its sequence values in advance")
 		}
 		res, err := t.run(ctx, q, env)
 		switch {
 		case relay.IsRefusal(err), r.Heard && session.WantsReplan(err):
-			r.settle(ctx, nil)
+			r.closeLoans(ctx, nil)
 		case r.Heard:
-			r.settle(ctx, r.Report.Draws)
+			r.closeLoans(ctx, r.Report.Draws)
 		} // without an answer, any value may be in a committed row
 		if err == nil {
 			return r.result(q, res), nil
@@ -56,7 +57,7 @@ func (r relayer) run(ctx context.Context, t *Tx, q *plan.Query, env *exec.Env) (
 	}
 }
 
-// result gives a write the row count of the shard's command tag.
+// result returns res, for a write with the row count from the shard's command tag.
 func (r relayer) result(q *plan.Query, res *exec.Result) *exec.Result {
 	if q.Kind == "SELECT" || !r.Heard { // without an answer, Tx.run has asked for the count
 		return res
@@ -66,7 +67,7 @@ func (r relayer) result(q *plan.Query, res *exec.Result) *exec.Result {
 	return counted
 }
 
-// withoutPosition removes a position in the relayed text, which is not the client's.
+// withoutPosition removes an error's position, which refers to the relayed text and not to the client's.
 func withoutPosition(err error) error {
 	if e := types.AsError(err); e.Position != 0 && !session.WantsReplan(err) {
 		bare := *e
@@ -76,7 +77,7 @@ func withoutPosition(err error) error {
 	return err
 }
 
-// lend draws the wanted values for the next attempt.
+// lend draws the sequence values that the next attempt takes to the shard, into r.Request.Loans.
 func (r relayer) lend() error {
 	q := r.sequences
 	r.Request.Loans = nil
@@ -102,8 +103,9 @@ func (r relayer) lend() error {
 	return nil
 }
 
-// settle makes the drawn values the session's, and returns the others to the router's blocks.
-func (r relayer) settle(ctx context.Context, draws []relay.Draw) {
+// closeLoans records the values that the shard has drawn for the session's currval and lastval, and returns
+// the unused ones to the router's blocks.
+func (r relayer) closeLoans(ctx context.Context, draws []relay.Draw) {
 	q, used := r.sequences, relay.Report{Draws: draws}
 	for _, loan := range r.Request.Loans {
 		unused := loan.Values[min(used.Used(loan.Sequence), len(loan.Values)):]
@@ -118,8 +120,8 @@ func (r relayer) settle(ctx context.Context, draws []relay.Draw) {
 	}
 }
 
-// takeBack puts values in front of the block again, as far as nothing was drawn after them. The others
-// leave a gap, as the values of a transaction that is rolled back do.
+// takeBack returns unused values to the front of the block, provided that nothing was drawn after them. The
+// others leave a gap, as the values of a transaction that is rolled back do.
 func (b *sequenceBlock) takeBack(ctx context.Context, values []int64) {
 	if b.take(ctx) != nil {
 		return
@@ -133,16 +135,16 @@ func (b *sequenceBlock) takeBack(ctx context.Context, values []int64) {
 	}
 }
 
-// prepare makes the order of an attempt over a link that of the relayed statement. It returns the function
-// that takes the shard's answer, or nil if rows stream and there is nothing to take.
-func (r relayer) prepare(l *link, o *order) (answered func(tag string)) {
+// prepare turns o into the request of the relayed statement, for one attempt over l. It returns the function
+// that reads the shard's report at the end, or nil if rows stream and there is no report.
+func (r relayer) prepare(l *link, o *shardRequest) (answered func(tag string)) {
 	r.Request.ID = rand.Uint64()
 	r.Heard, r.Report, r.Notices = false, relay.Report{}, nil
 	o.Relay, o.SQL, o.Once = r.Request.String(), r.Text, r.Once
 	if !r.Held {
 		return nil
 	}
-	l.conn.Notices() // of earlier statements
+	l.conn.Notices() // discard those of earlier statements
 	return func(tag string) {
 		if l.dead || types.CodeOf(l.err) == "40003" {
 			return

@@ -23,8 +23,8 @@ type refusal struct {
 	version uint64 // of the shard's catalog
 }
 
-// refusals are the statements of a transaction that its session is planning again. Their triggers
-// may run other statements first.
+// refusals are the refused plans of a transaction that its session is planning again. There can be several,
+// because triggers may run other statements first.
 type refusals []refusal
 
 // note records the statement that a shard has refused with err.
@@ -36,8 +36,8 @@ func (rs *refusals) note(s *statement, err error) {
 	}
 }
 
-// take reports whether q replaces a refused plan and has a catalog that is new enough. A refusal
-// counts once.
+// take reports whether q replaces a refused plan and was planned with a catalog that is new enough. It
+// removes that refusal and all later ones.
 func (rs *refusals) take(q *plan.Query) bool {
 	same := func(a, b *catalog.Relation) bool { return a.OID == b.OID }
 	for i, r := range slices.Backward(*rs) {
@@ -49,7 +49,7 @@ func (rs *refusals) take(q *plan.Query) bool {
 	return false
 }
 
-// usesMax bounds the relations that a statement lists for the shards.
+// usesMax is the most relations for which a statement sends its dependencies to the shards.
 var usesMax = threshold.Of("router.usesMax", 256, 1, 4)
 
 // dependencies returns the relations and names by which shards can tell that newer DDL does not concern a
@@ -83,29 +83,30 @@ func (o *Options) dependencies(q *plan.Query) (used []types.OID) {
 	return slices.Compact(used)
 }
 
-// mayLagSnapshot reports whether a refused plan's catalog may be older than the transaction's
-// snapshot: a first statement that asks no shard fixes the router's catalog unchecked.
+// mayLagSnapshot reports whether a refused plan's catalog may be older than the transaction's snapshot. That
+// happens when a first statement that asks no shard fixes the router's catalog unchecked.
 func (t *Tx) mayLagSnapshot(refusal error) bool {
-	return t.then == nil || uint64(shardproto.TimestampOf(refusal)) > t.then.Version()
+	return t.snapshotCatalog == nil || uint64(shardproto.TimestampOf(refusal)) > t.snapshotCatalog.Version()
 }
 
-// checkPruning has a statement planned again that found no partition to ask, if the router's
-// catalog is outdated. Another router may have added one. It does the same for a query of pg_catalog once a
-// shard has served rows of a newer catalog, so that a client never sees rows without their definitions.
+// checkPruning guards a statement that asked no shard, so that none has checked its catalog version. If it
+// reads a partitioned table and a newer catalog exists, it asks for a new plan: another router may have added
+// a partition. It does the same for a query of pg_catalog once a shard has reported a newer catalog, so that
+// a client never sees rows without their definitions.
 func (s *statement) checkPruning(ctx context.Context, res *exec.Result) error {
 	s.mu.Lock()
 	asked := s.mu.asked
 	s.mu.Unlock()
 	t := s.t
-	behind := t.r.catalogs.behind.Load()
+	behind := t.r.catalogs.outdated.Load()
 	doubtful := func(rel *catalog.Relation) bool {
 		return rel.Partitioned() || behind && rel.Virtual && rel.Schema != "helios"
 	}
-	if asked || t.then != nil || t.draft != nil || s.q.Volatile || !slices.ContainsFunc(s.q.Relations, doubtful) {
+	if asked || t.snapshotCatalog != nil || t.draft != nil || s.q.Volatile || !slices.ContainsFunc(s.q.Relations, doubtful) {
 		return nil
 	}
-	_, err := t.r.renew(ctx)
-	if err = public(err); err == nil && t.r.Catalog().Version() > s.q.CatalogVersion && t.dropSnapshot() {
+	_, err := t.r.refreshCatalog(ctx)
+	if err = clientError(err); err == nil && t.r.Catalog().Version() > s.q.CatalogVersion && t.dropSnapshot() {
 		err = session.Replan(errStaleCatalog)
 	}
 	if err != nil {

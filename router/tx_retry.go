@@ -52,7 +52,7 @@ import (
 // volatile, only the session can undo their effects, so run asks it to plan the statement again.
 func (t *Tx) run(ctx context.Context, d *plan.Query, env *exec.Env) (*exec.Result, error) {
 	t.r.stats.statements.Add(1)
-	if t.o.Info != nil { // a client's
+	if t.o.Info != nil { // a client's statement
 		throttle.NoteForeground()
 	}
 	if t.o.Serializable {
@@ -67,7 +67,7 @@ func (t *Tx) run(ctx context.Context, d *plan.Query, env *exec.Env) (*exec.Resul
 	replanned := t.refused.take(d)
 	for {
 		s := &t.first
-		if s.t != nil || !t.o.Alone { // others may still be read
+		if s.t != nil || !t.o.Alone { // an earlier statement's rows may still be read
 			s = &statement{}
 		}
 		s.t, s.r, s.q, s.env = t, t.r, d, env
@@ -83,7 +83,7 @@ func (t *Tx) run(ctx context.Context, d *plan.Query, env *exec.Env) (*exec.Resul
 				t.replans = 0
 			}
 			if t.fixed != 0 && t.draft == nil && cat.Version() == d.CatalogVersion {
-				t.then = cat // shards show the snapshot by no other
+				t.snapshotCatalog = cat // shards serve the snapshot only with this catalog
 			}
 			if t.fixed != 0 {
 				t.node, t.shown = s.node, true
@@ -109,55 +109,59 @@ func (t *Tx) run(ctx context.Context, d *plan.Query, env *exec.Env) (*exec.Resul
 			return nil, err
 		}
 		if !env.Nested.Repeatable() && (d.Volatile || !d.ReadOnly) { // the session undoes what its routines did
-			return nil, session.Replan(public(err))
+			return nil, session.Replan(clientError(err))
 		}
 	}
 }
 
-// attempts counts why a statement ran again.
+// attempts is the state that Tx.run carries from one attempt of a statement to the next: the retries used,
+// and what the next must do differently.
 type attempts struct {
 	wait     primaryWait
-	pin      bool // gather the snapshot first
+	pin      bool // pin the snapshot from now on
 	ordered  bool // an optimistic attempt has failed, so the next ones lock in order
 	maps     int
 	restarts int
-	victims  int  // of deadlocks
-	standbys int  // that have failed it
-	whole    bool // the statement is all that the transaction has done: no check or action behind another
+	victims  int  // retries as a deadlock's victim
+	standbys int  // retries after a standby's failure
+	whole    bool // the statement is all that the transaction has done, not a check or action after another
 	backoff  retry.Backoff
 }
 
 const (
 	mapTries     = 5
-	restartTries = 10_000 // each run has the rows locked that the one before met
+	restartTries = 10_000 // each attempt keeps the locks on the rows that the one before met
 	unknownTries = 8      // for a name that the router knows and a shard does not
-	victimTries  = 10     // each takes the seconds until a deadlock is found
+	victimTries  = 10     // each costs the seconds until a deadlock is found
 )
 
-// errTooBig asks to run the statement again pinned: its result does not fit the buffer.
+// errTooBig means that a result exceeds Limits.BufferBytes, so the statement must run again at a pinned
+// snapshot, which needs no buffering.
 var errTooBig = errors.New("the result does not fit the buffer")
 
-// unknownThere tells whether a shard does not know a table or column of the plan: its catalog
-// may be ahead of the plan's, or behind it, for a moment.
-func unknownThere(err error) bool {
+// isUnknownName reports whether a shard does not know a table or column of the plan. Its catalog may be ahead
+// of the plan's, or behind it, for a moment.
+func isUnknownName(err error) bool {
 	code := types.CodeOf(err)
 	return code == "42703" || code == "42P01"
 }
 
-// verdictOn is judge, with what the statement and its transaction know.
+// verdictOn refines classify with the statement's state. It also retries a self-committing write that is
+// known not to have committed, and treats a name unknown to a shard as a stale catalog.
 func (t *Tx) verdictOn(s *statement, err error) verdict {
-	v := judge(err)
+	v := classify(err)
 	switch {
 	case v != final:
 	case s.committed != nil && types.CodeOf(err) == "40003":
-		return lostAnswer // it is known now: not committed
-	case unknownThere(err) && t.replans < unknownTries:
-		return staleMade
+		return lostAnswer // lostWrite has found that it did not commit
+	case isUnknownName(err) && t.replans < unknownTries:
+		return staleSchema
 	}
 	return v
 }
 
-// retry undoes a failed attempt and waits for what it needs; the error ends the statement.
+// retry handles a failed attempt, by the table at Tx.run: it undoes the attempt, refreshes what was outdated,
+// and backs off. It returns nil if the statement should run again, and otherwise the error that ends it.
 func (t *Tx) retry(ctx context.Context, s *statement, err error, a *attempts) error {
 	if s.env.Nested.Final() {
 		return err
@@ -176,14 +180,14 @@ func (t *Tx) retry(ctx context.Context, s *statement, err error, a *attempts) er
 			return err
 		}
 	}
-	if t.then != nil && s.env.Follows >= exec.FollowsNewest && unknownThere(err) { // newest rows, by an old catalog
+	if t.snapshotCatalog != nil && s.env.Follows >= exec.FollowsNewest && isUnknownName(err) { // newest rows, by an old catalog
 		return types.Errorf("40001", "could not serialize access due to concurrent schema change")
 	}
 	v := t.verdictOn(s, err)
 	if v == final && types.CodeOf(err) == "40P01" && a.whole && a.victims < victimTries && ctx.Err() == nil {
 		a.victims++
 		t.r.stats.deadlocks.Add(1)
-		t.letGo(ctx)
+		t.releaseAll(ctx)
 		return nil
 	}
 	if s.attempt.optimistic() && types.CodeOf(err) == "55P03" && ctx.Err() == nil && s.undo(ctx, false) {
@@ -197,11 +201,11 @@ func (t *Tx) retry(ctx context.Context, s *statement, err error, a *attempts) er
 	if ctx.Err() != nil {
 		return cancelled(ctx)
 	}
-	if s.env.Nested.Repeatable() && !s.undo(ctx, v == newer && !s.attempt.optimistic()) {
-		return public(err)
+	if s.env.Nested.Repeatable() && !s.undo(ctx, v == newerVersion && !s.attempt.optimistic()) {
+		return clientError(err)
 	}
-	if v == staleMade && s.mode == shardproto.Fixed && (s.q.ReadOnly || isStaleCatalog(err) && t.mayLagSnapshot(err)) && t.draft == nil && (t.shown || t.replans >= 2) {
-		return t.replanThen(ctx, err)
+	if v == staleSchema && s.mode == shardproto.Fixed && (s.q.ReadOnly || isStaleCatalog(err) && t.mayLagSnapshot(err)) && t.draft == nil && (t.shown || t.replans >= 2) {
+		return t.replanAtSnapshot(ctx, err)
 	}
 	again := t.dropSnapshot() || s.mode != shardproto.Fixed // a check of keys reads what is newest
 	switch v {
@@ -209,69 +213,71 @@ func (t *Tx) retry(ctx context.Context, s *statement, err error, a *attempts) er
 		if err := t.remap(ctx, s, err, a); err != nil {
 			return err
 		}
-	case staleMade:
+	case staleSchema:
 		t.r.stats.staleSchemas.Add(1)
 		t.refused.note(s, err)
 		return t.replan(ctx, err)
-	case newer:
+	case newerVersion:
 		t.r.stats.restarts.Add(1)
-		t.r.hear(shardproto.TimestampOf(err))
+		t.r.observe(shardproto.TimestampOf(err))
 		if a.restarts++; a.restarts > restartTries || !again {
-			return public(err)
+			return clientError(err)
 		}
-		a.pin, a.ordered = true, a.ordered || s.attempt.optimistic() // only a patient attempt keeps its locks for the next
+		a.pin, a.ordered = true, a.ordered || s.attempt.optimistic() // only an attempt that is not optimistic keeps its locks for the next
 		return nil
 	default:
-		if a.wait.over(err) {
+		if a.wait.expired(err) {
 			return unavailable(err)
 		}
 		if s.node != "" {
-			break // another node is there already
+			break // a proxy just tries another node
 		}
-		if err := t.r.refresh(ctx, s.m); err != nil {
+		if err := t.r.refreshMap(ctx, s.m); err != nil {
 			return err
 		}
 	}
 	return sleep(ctx, a.backoff.Next())
 }
 
-// remap gets a newer map for a statement that a shard has refused, unless that is of no use.
+// remap refreshes the cluster map after a shard has refused a statement for a stale one. It returns the
+// client's error instead if the retries are used up, or the router sees only one shard.
 func (t *Tx) remap(ctx context.Context, s *statement, refusal error, a *attempts) error {
 	t.r.stats.staleMaps.Add(1)
 	if a.maps++; a.maps > mapTries && time.Now().After(a.wait.limit) {
-		return public(refusal)
+		return clientError(refusal)
 	}
 	if t.r.o.OneShard != nil && t.r.o.OneShard() {
 		return types.Errorf("0A000", "the statement needs rows that belong to another shard").
 			WithHint("Connect to a router: it knows which shard has which row.")
 	}
-	return t.r.refresh(ctx, s.m)
+	return t.r.refreshMap(ctx, s.m)
 }
 
-// letGo takes back all that the transaction has done and locked, so that others get on: for a
-// deadlock's victim whose only statement runs again.
-func (t *Tx) letGo(ctx context.Context) {
+// releaseAll rolls back the transaction's work on all shards, which releases its locks, and drops its
+// snapshot if it can. It is for a deadlock victim whose only statement runs again.
+func (t *Tx) releaseAll(ctx context.Context) {
 	for _, id := range slices.Clone(t.order) {
 		t.unbind(ctx, t.links[id])
 	}
 	t.dropSnapshot()
 }
 
-// dropSnapshot has the transaction's next run take its snapshot anew: what the last one met may
-// have been acknowledged before the transaction began, on a shard that the snapshot does not cover.
-// It is false if a statement has shown the snapshot before: it stays.
+// dropSnapshot discards the transaction's fixed snapshot unless a statement has succeeded at it, and reports
+// whether the next attempt takes a new one. What the last attempt met may have been acknowledged before the
+// transaction began, on a shard that the snapshot does not cover.
 func (t *Tx) dropSnapshot() bool {
 	if t.fixed != 0 && !t.shown {
 		t.r.snapshots.remove(t)
-		t.fixed, t.covered, t.scope, t.then = 0, nil, cluster.None, nil
+		t.fixed, t.covered, t.scope, t.snapshotCatalog = 0, nil, cluster.None, nil
 	}
 	return t.fixed == 0
 }
 
-// replan loads the newer catalog and asks the session to plan the statement again.
+// replan reloads the catalog after a growing pause, and returns the error that makes the session plan the
+// statement again. A transaction whose DDL cannot be rebased fails instead.
 func (t *Tx) replan(ctx context.Context, cause error) error {
 	if t.draft != nil && !t.concurrent {
-		return public(cause)
+		return clientError(cause)
 	}
 	// One shard may be ahead of another for a moment. What was loaded before the pause could be old after it.
 	t.replans++
@@ -284,9 +290,9 @@ func (t *Tx) replan(ctx context.Context, cause error) error {
 	return cmp.Or(t.Rebase(), session.Replan(cause))
 }
 
-// replanThen is replan with the catalog at the transaction's snapshot, which the router may never
-// have had: it was behind then, or who was asked first had yet to hear of a definition.
-func (t *Tx) replanThen(ctx context.Context, cause error) error {
+// replanAtSnapshot is Tx.replan with the catalog as of the transaction's snapshot. The router may never have
+// had that one: it lagged then, or the first shard that it asked had yet to apply some DDL.
+func (t *Tx) replanAtSnapshot(ctx context.Context, cause error) error {
 	t.r.stats.staleSchemas.Add(1)
 	again := t.replan(ctx, cause)
 	if !session.WantsReplan(again) {
@@ -294,8 +300,8 @@ func (t *Tx) replanThen(ctx context.Context, cause error) error {
 	}
 	cat, err := t.r.catalogAt(ctx, t.fixed)
 	if err != nil {
-		return public(err)
+		return clientError(err)
 	}
-	t.then = cat.In(t.database)
+	t.snapshotCatalog = cat.In(t.database)
 	return again
 }

@@ -25,11 +25,12 @@ type serialTx struct {
 	parents []types.OID
 }
 
-// SetModes implements session.ModeSetter.
+// SetModes replaces the transaction's options, such as its isolation level. It implements session.ModeSetter.
 func (t *Tx) SetModes(o session.TxOptions) { t.o = o }
 
-// beginSerial notes a statement of a serializable transaction. A query that is the whole
-// transaction needs only its snapshot.
+// beginSerial is called before each statement of a SERIALIZABLE transaction. It sets up read validation, and
+// records the partitioned tables that q reads. A read-only transaction, or a query that is the whole
+// transaction, needs only its snapshot.
 func (t *Tx) beginSerial(ctx context.Context, q *plan.Query) error {
 	if t.serial == nil {
 		if t.o.ReadOnly || t.o.Alone && q.ReadOnly {
@@ -51,16 +52,18 @@ func (t *Tx) beginSerial(ctx context.Context, q *plan.Query) error {
 	return nil
 }
 
-// checksKeys reports whether the session runs the statement to enforce a key.
+// checksKeys reports whether the session runs the statement internally, to enforce a foreign or deferrable
+// key.
 func (s *statement) checksKeys() bool { return s.env != nil && s.env.Follows != exec.FollowsNone }
 
-// recordsReads reports whether the statement's reads need the transaction's own links. A failed
-// check of keys matters only if a savepoint lets the transaction go on.
+// recordsReads reports whether the statement must read over the transaction's own links, so that shards can
+// validate its reads at a serializable commit. A failed check of keys matters only if a savepoint lets the
+// transaction go on.
 func (s *statement) recordsReads() bool {
 	return s.t.serial != nil && !s.t.serial.mover && (!s.checksKeys() || len(s.t.savepoints) > 0)
 }
 
-// describe completes the context of a statement.
+// describe sets the fields of a statement context that a serializable transaction needs.
 func (x *serialTx) describe(c *shardproto.Context, s *statement) {
 	c.Serializable, c.SerialSnapshot, c.ChecksKeys = true, s.t.fixed, x.mover || s.checksKeys()
 }
@@ -75,14 +78,15 @@ func (x *serialTx) noteWrite(order []cluster.ShardID, id cluster.ShardID) {
 	}
 }
 
-// endReads runs before a serializable transaction commits or prepares. One that has only read is
-// serialized at its snapshot, and leaves its shards without validation.
+// endReads runs before a serializable transaction commits or prepares. One that has only read is serialized
+// at its snapshot, and releases its shards without validation. One that has written registers its reads of
+// partitioned tables' definitions on the coordinator shard.
 func (t *Tx) endReads(ctx context.Context) error {
 	if !t.serial.wrote {
 		err := t.each(func(l *link) error { l.rollback(ctx); return nil })
 		clear(t.links)
 		if t.order = nil; t.r.o.Reads != nil {
-			t.s.saw(t.r.Heard())
+			t.s.noteSeen(t.r.Heard())
 		}
 		return err
 	}
@@ -93,10 +97,10 @@ func (t *Tx) endReads(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	w := (&statement{t: t, r: t.r, m: m, settings: t.settings()}).newWork()
+	w := (&statement{t: t, r: t.r, m: m, settings: t.settings()}).newBatch()
 	w.reads = true
 	for _, oid := range t.serial.parents {
 		w.add(t.order[0], remote.Statement{SQL: shardproto.ReadDefinition, Params: []remote.Param{param(types.T(types.OIDOID), types.Int(int64(oid)))}}, nil, nil)
 	}
-	return public(w.run(ctx, false))
+	return clientError(w.run(ctx, false))
 }

@@ -14,17 +14,17 @@ import (
 
 // sessionState is what the router keeps for a session.
 type sessionState struct {
-	info     *session.Info
-	answered *atomic.Uint64 // the router's
+	info         *session.Info
+	acknowledged *atomic.Uint64 // points to Router.acknowledged
 
 	advisory advisoryLink // used by the session's goroutine alone
 	reads    readHistory  // likewise
 	names    lockNames
-	passed   atomic.Pointer[passedSettings]
-	under    atomic.Pointer[lasting]
-	writes   atomic.Pointer[statement]  // the one under way that changes rows; nil for none
-	paused   atomic.Pointer[pausedWait] // of its definition
-	alone    atomic.Uint64              // shard << 32 | process there, while a write that commits by itself is under way
+	settings atomic.Pointer[cachedSettings]
+	reusable atomic.Pointer[reusableContext]
+	writes   atomic.Pointer[statement]  // the running statement that changes rows, or nil
+	paused   atomic.Pointer[pausedWait] // of its DDL statement
+	alone    atomic.Uint64              // backend(shard, pid), while a write that commits by itself is running
 
 	mu struct {
 		syncutil.Mutex
@@ -35,29 +35,30 @@ type sessionState struct {
 	}
 }
 
-// session gives the state kept for a session, made at its first use.
+// session returns the router's state for a session, and creates it at first use.
 func (r *Router) session(info *session.Info) *sessionState {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s := r.mu.sessions[info]
 	if s == nil {
-		s = &sessionState{info: info, answered: &r.answered}
+		s = &sessionState{info: info, acknowledged: &r.acknowledged}
 		s.mu.current = map[types.OID]int64{}
 		r.mu.sessions[info] = s
 	}
 	return s
 }
 
-// Forget frees what is kept for a session.
+// Forget discards a session's sequence values or, with ForgetAll, all its state, including its advisory
+// locks.
 func (r *Router) Forget(_ context.Context, info *session.Info, what session.Forget) {
 	switch what {
 	case session.ForgetAll:
 		if l := &r.session(info).advisory; l.link != nil {
-			l.link.discard = true // what is locked over it goes with it
+			l.link.discard = true // closing it releases its locks
 			l.held = nil
-			l.drop()
+			l.releaseIfIdle()
 		}
-		r.session(info).under.Swap(nil).end()
+		r.session(info).reusable.Swap(nil).end()
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		delete(r.mu.sessions, info)
@@ -70,46 +71,48 @@ func (r *Router) Forget(_ context.Context, info *session.Info, what session.Forg
 	}
 }
 
-// lasting is a context under which a session's brief statements run one after another: weighed,
-// watched and ready to be cancelled, once for all.
-type lasting struct {
+// reusableContext is a cancellable context that a session's short statements share one after another, so that
+// the weight and the cancellation watch are set up only once.
+type reusableContext struct {
 	of, ctx context.Context
 	cancel  context.CancelCauseFunc
 	unwatch func() bool
 }
 
-// lasting gives the context of a session's calls in a form that costs a flight nothing. It is
-// the caller's alone until it is kept again.
-func (s *sessionState) lasting(ctx context.Context) *lasting {
-	l := s.under.Swap(nil)
+// takeContext returns the session's reusableContext if it derives from ctx and is still live, and otherwise a
+// new one. The caller owns it until it calls keepContext.
+func (s *sessionState) takeContext(ctx context.Context) *reusableContext {
+	l := s.reusable.Swap(nil)
 	if l != nil && l.of == ctx && l.ctx.Err() == nil {
 		return l
 	}
 	l.end()
-	l = &lasting{of: ctx}
+	l = &reusableContext{of: ctx}
 	ctx, l.cancel = context.WithCancelCause(s.weighed(ctx))
 	l.ctx, l.unwatch = remote.Watched(ctx)
 	return l
 }
 
-// keep has a context serve the next statement, too. One with a deadline was a statement's own.
-func (s *sessionState) keep(l *lasting) {
+// keepContext stores a context for the session's next statement. It ends one with a deadline instead, which
+// belonged to a single statement.
+func (s *sessionState) keepContext(l *reusableContext) {
 	if _, limited := l.of.Deadline(); !limited {
-		l = s.under.Swap(l)
+		l = s.reusable.Swap(l)
 	}
 	l.end()
 }
 
-func (l *lasting) end() {
+func (l *reusableContext) end() {
 	if l != nil {
 		l.unwatch()
 		l.cancel(nil)
 	}
 }
 
-// committed notes the timestamp of a commit of the session, ahead of the answer.
+// committed records a commit timestamp of the session, and reports it to the client as helios.last_commit_ts.
+// It is called before the commit is acknowledged.
 func (s *sessionState) committed(ts hlc.Timestamp) {
-	raise(s.answered, ts)
+	raise(s.acknowledged, ts)
 	s.mu.Lock()
 	s.mu.commit = max(s.mu.commit, ts)
 	now := s.mu.commit
@@ -126,8 +129,8 @@ func (s *sessionState) lastCommit() hlc.Timestamp {
 	return s.mu.commit
 }
 
-// Setting takes the session's token. One from the future is refused: a client cannot push the
-// cluster's clock.
+// Setting handles SET of the session's read-your-writes token, and returns false for any other setting. It
+// refuses a token from the future, so that a client cannot advance the cluster's clock.
 func (r *Router) Setting(ctx context.Context, info *session.Info, name, value string) (bool, error) {
 	if !session.IsToken(name) {
 		return false, nil

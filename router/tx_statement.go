@@ -17,13 +17,13 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// statement is one attempt to run a statement; it is the plan's exec.Source.
+// statement is one attempt to run a statement. It is the exec.Source through which the plan reaches the
+// shards.
 //
-// Its snapshot is one of four kinds. With at 0 each shard shows what is visible there:
-// right when one shard has everything, or nothing is read. Otherwise all shards are read
-// at at: the greatest timestamp heard (a shard that meets a newer version asks for a
-// restart), or one gathered from all primaries (pinned, nothing newer can matter), or the
-// transaction's own (REPEATABLE READ).
+// Its snapshot is one of four kinds. If at is 0, each shard reads its own newest state, which is correct when
+// one shard has everything or nothing is read. Otherwise all shards read at at, which is one of these: the
+// greatest observed timestamp, where a shard that meets a newer version asks for a restart; one gathered from
+// all primaries (pinned), where nothing newer can matter; or the transaction's fixed one (REPEATABLE READ).
 type statement struct {
 	t   *Tx
 	r   *Router
@@ -32,7 +32,7 @@ type statement struct {
 	m   *cluster.Map
 
 	attempt attemptState
-	trying  bool // its flights are a trial of a rowLocker
+	trying  bool // its requests are a trial of a rowLocker
 
 	explain string // the options of EXPLAIN ANALYZE, if it explains this statement
 
@@ -43,20 +43,20 @@ type statement struct {
 	at         hlc.Timestamp
 	mode       shardproto.SnapshotMode
 	covered    covered
-	committed  *link      // a write was sent over it that commits by itself
+	committed  *link      // the link of a write that carries its own commit, once sent
 	autocommit bool       // nothing but this statement is in its transaction
-	staged     int64      // rows that it has committed by a staged commit
+	staged     int64      // rows that it has committed by a parallel commit
 	commit     commitKind // chosen for its latest requests
-	flowing    bool       // the client may have rows of it
+	streaming  bool       // the client may have received some of its rows
 	own        map[types.OID]*ownRows
 	cancel     context.CancelCauseFunc
 
-	claimsBefore uint64 // claims.settled when it began
+	claimsBefore uint64 // claims.answered when it began
 
-	defining *definition // set once it has locked its footprint
+	defining *definition // the DDL statement, once it has locked its footprint
 
-	known []target // of the only Gather, when choose has found them
-	node  string   // address of the node that answers a statement which any node may; else ""
+	known []target // the targets of the only Gather, if chooseSnapshot has computed them
+	node  string   // in a proxy, the address of the node that answers; else ""
 	floor hlc.Timestamp
 
 	balanced *balancedRead // nil unless standbys may answer
@@ -64,8 +64,8 @@ type statement struct {
 	mu struct { // gathers of one statement may start at the same time
 		syncutil.Mutex
 		streams []*stream
-		fresh   []*link // bound by this statement
-		used    []*link // bound before and used without a mark
+		fresh   []*link // links that this statement has bound to the transaction
+		used    []*link // links bound earlier, which it has used without a savepoint
 		touched fanout
 		asked   bool // some shard has checked the plan's catalog version
 	}
@@ -73,12 +73,12 @@ type statement struct {
 	zones residency
 }
 
-// fanout counts what a statement asked, for EXPLAIN.
+// fanout records what each Gather of a statement has asked, for EXPLAIN.
 type fanout struct {
 	gathers map[*plan.Gather]*gatherStats
 }
 
-// gatherStats is how much of a table's places one Gather asked.
+// gatherStats counts the shards and cells that one Gather has asked, and how many exist, for EXPLAIN.
 type gatherStats struct {
 	shards, shardsAll int
 	cells, cellsAll   int
@@ -87,13 +87,13 @@ type gatherStats struct {
 	took              int64  // microseconds
 }
 
-// runWatched runs the plan; while a statement that writes or locks, or checks deferred keys, holds
-// locks, the router looks for deadlocks that it may be part of.
+// runWatched calls statement.run. A statement that writes, locks or checks deferred keys runs under the
+// deadlock detector.
 func (s *statement) runWatched(ctx context.Context) (*exec.Result, error) {
 	watch := s.watched
-	if s.q.Brief() && (!s.q.ReadOnly || s.mayBeDirect() != nil) { // nothing of it goes on afterwards
-		l := s.t.s.lasting(ctx)
-		defer s.t.s.keep(l)
+	if s.q.Brief() && (!s.q.ReadOnly || s.directPlan() != nil) { // nothing uses the context after it returns
+		l := s.t.s.takeContext(ctx)
+		defer s.t.s.keepContext(l)
 		ctx, watch = l.ctx, func(ctx context.Context) (context.Context, func()) { return ctx, s.watchedBy(l.cancel) }
 	}
 	if s.q.ReadOnly && s.env.Follows != exec.FollowsSettled {
@@ -105,8 +105,8 @@ func (s *statement) runWatched(ctx context.Context) (*exec.Result, error) {
 	return res, deadlocked(ctx, err)
 }
 
-// watched has the router look for deadlocks while the statement holds locks, until done is
-// called. The context of a victim is cancelled; it outlives done, since rows may still come.
+// watched puts the statement under the deadlock detector, from its first lock until done is called. The
+// returned context is cancelled if it becomes a victim. It outlives done, since rows may still be read.
 func (s *statement) watched(ctx context.Context) (_ context.Context, done func()) {
 	ctx, cancel := context.WithCancelCause(s.t.s.weighed(ctx))
 	return ctx, s.watchedBy(cancel)
@@ -135,22 +135,22 @@ func (s *statement) watch() {
 	}
 }
 
-// run runs the plan. A reading statement whose shards may still ask for a restart is held
-// back until all have answered.
+// run chooses the snapshot and executes the plan once. It buffers the rows of a query while a shard may still
+// ask for a restart, and spools those of one that writes or locks.
 func (s *statement) run(ctx context.Context) (*exec.Result, error) {
 	var err error
 	if s.m, err = s.r.clusterMap(); err != nil {
 		return nil, err
 	}
-	s.settings, s.claimsBefore = s.t.settings(), s.r.claims.settled.Load()
-	if s.t.draft == nil && !(s.t.then != nil && s.env.Follows >= exec.FollowsNewest) {
-		s.schema = s.q.CatalogVersion // but for what reads the newest rows by the snapshot's catalog
+	s.settings, s.claimsBefore = s.t.settings(), s.r.claims.answered.Load()
+	if s.t.draft == nil && !(s.t.snapshotCatalog != nil && s.env.Follows >= exec.FollowsNewest) {
+		s.schema = s.q.CatalogVersion // except for reads of the newest rows by the snapshot's catalog
 		s.uses = s.r.o.dependencies(s.q)
 	}
-	// What the router checks afterwards cannot have committed by then.
+	// A statement whose foreign keys the router checks afterwards must not commit by itself.
 	s.autocommit = s.t.o.Alone && len(s.t.links) == 0 && !(s.q.Watched && s.q.Spread())
 	s.balance(ctx)
-	if d := s.mayBeDirect(); d != nil {
+	if d := s.directPlan(); d != nil {
 		if s.readsAnywhere() {
 			if err := s.chooseNode(ctx, true, false); err != nil {
 				return nil, err
@@ -160,7 +160,7 @@ func (s *statement) run(ctx context.Context) (*exec.Result, error) {
 			return res, err
 		}
 	}
-	if err := s.choose(ctx); err != nil {
+	if err := s.chooseSnapshot(ctx); err != nil {
 		return nil, err
 	}
 	env := *s.env
@@ -168,26 +168,26 @@ func (s *statement) run(ctx context.Context) (*exec.Result, error) {
 		env.Tap = s.t.open.tap(s.q, env.Memory)
 	}
 	if !s.q.Spread() {
-		env.Log = nil // the shards look after the keys that they change
+		env.Log = nil // the shards enforce the foreign keys themselves
 	}
 	res, err := exec.Run(ctx, s.q, &env)
 	if err != nil {
 		return nil, err
 	}
-	if l := s.committed; l != nil && l.bound { // its last flight had the COMMIT
-		s.t.s.committed(l.hear())
+	if l := s.committed; l != nil && l.bound { // its last pipeline carried the COMMIT
+		s.t.s.committed(l.observe())
 		s.t.dropLinks(ctx)
 	}
 	if s.q.Kind != "SELECT" {
 		return res, nil
 	}
 	if !s.q.ReadOnly || env.Relay != nil && env.Relay.Held {
-		if res.Rows, err = keepRows(ctx, res.Rows, s.env.Memory); err != nil {
+		if res.Rows, err = spoolRows(ctx, res.Rows, s.env.Memory); err != nil {
 			return nil, err
 		}
 		return res, nil
 	}
-	limit := 0 // rows are let through once the first have come
+	limit := 0 // buffer only the first batch
 	if s.at != 0 && s.mode == shardproto.Fresh {
 		limit = s.r.o.Limits.BufferBytes
 	}
@@ -195,14 +195,15 @@ func (s *statement) run(ctx context.Context) (*exec.Result, error) {
 	if err != nil {
 		return nil, errors.Join(err, res.Rows.Close())
 	}
-	if res.Rows, s.flowing = held, true; !held.ended && !s.t.o.Alone {
+	if res.Rows, s.streaming = held, true; !held.ended && !s.t.o.Alone {
 		res.Rows = s.t.open.add(s.q, held, s.env.Memory)
 	}
 	return res, nil
 }
 
-// choose finds the statement's snapshot.
-func (s *statement) choose(ctx context.Context) error {
+// chooseSnapshot sets the statement's snapshot and its mode, to the cheapest kind that is correct for the
+// plan and the isolation level.
+func (s *statement) chooseSnapshot(ctx context.Context) error {
 	if s.balanced != nil {
 		return nil
 	}
@@ -225,7 +226,7 @@ func (s *statement) choose(ctx context.Context) error {
 			return err
 		}
 		if one {
-			if s.attempt.pinSnapshot { // the shard has told above what it has to be
+			if s.attempt.pinSnapshot { // the shard has reported the least valid snapshot
 				s.at = s.r.Heard()
 			}
 			return nil
@@ -254,11 +255,12 @@ func searchesInPages(root plan.Node) (found bool) {
 	return found
 }
 
-// chooseFixed is the snapshot of a REPEATABLE READ transaction, gathered once.
+// chooseFixed makes the statement read at its REPEATABLE READ transaction's snapshot, which it takes if this
+// is the first statement.
 func (s *statement) chooseFixed(ctx context.Context, gather *plan.Gather, several bool) (err error) {
 	t := s.t
 	if t.fixed == 0 {
-		if scope, _ := t.o.Info.Setting("helios.tx_scope"); scope == "single" && gather != nil && !several && !mayWiden(gather) {
+		if scope, _ := t.o.Info.Setting("helios.tx_scope"); scope == "single" && gather != nil && !several && !mayAskMoreShards(gather) {
 			if err := s.chooseSingle(ctx, gather); err != nil {
 				return err
 			}
@@ -275,9 +277,10 @@ func (s *statement) chooseFixed(ctx context.Context, gather *plan.Gather, severa
 	return nil
 }
 
-// chooseSingle takes the snapshot of a REPEATABLE READ transaction from the one shard that its first
-// statement needs, if there is one alone and nothing is prepared there that others decide: it may be
-// acknowledged already, above what is visible there.
+// chooseSingle takes a REPEATABLE READ snapshot from the one shard that the first statement needs, and
+// confines the transaction to it. It does nothing if the statement needs several, or if that shard has
+// prepared transactions that other shards decide: these may already be acknowledged, above what is visible
+// there.
 func (s *statement) chooseSingle(ctx context.Context, g *plan.Gather) error {
 	targets, err := s.targets(ctx, s.env, g)
 	if err != nil || len(targets) != 1 {
@@ -290,9 +293,9 @@ func (s *statement) chooseSingle(ctx context.Context, g *plan.Gather) error {
 	return err
 }
 
-// shape looks what a plan asks of shards: its Gather if there is one alone, whether there
-// are several, or one that each round of a recursion runs, and whether rows are changed or locked
-// by the router itself.
+// shape summarizes how a plan uses shards. gather is its last Gather, or nil. several says that it may read
+// shards more than once, as with several Gathers, a recursion or InitPlans. changes says that the router
+// itself changes or locks rows.
 func shape(root plan.Node) (gather *plan.Gather, several, changes bool) {
 	plan.EachNode(root, func(n plan.Node) bool {
 		switch n := n.(type) {
@@ -335,8 +338,8 @@ func asksShards(n plan.Node) bool {
 	return found
 }
 
-// oneShard tells whether a statement's only Gather leads to one shard, which then may
-// choose the snapshot.
+// oneShard reports whether a statement's only Gather needs at most one shard, which may then choose the
+// snapshot itself. It caches the targets in s.known.
 func (s *statement) oneShard(ctx context.Context, g *plan.Gather) (bool, error) {
 	if _, args := g.SQL(); readsOuter(args) || g.Everywhere || g.KNN != nil || readsVectorPlaced(g) {
 		return false, nil
@@ -355,8 +358,8 @@ func (s *statement) oneShard(ctx context.Context, g *plan.Gather) (bool, error) 
 	return len(targets) <= 1, nil
 }
 
-// readsVectorPlaced tells whether a Gather has to look a cell up first, which must be at
-// the same snapshot.
+// readsVectorPlaced reports whether a Gather reads a vector-placed table. It may then look a cell up first,
+// which needs the same snapshot.
 func readsVectorPlaced(g *plan.Gather) bool {
 	return slices.ContainsFunc(g.Rels, func(r plan.Route) bool { return r.Rel.Placement.Strategy == catalog.Vector })
 }
@@ -376,21 +379,21 @@ func readsOuter(list []plan.Expr) bool {
 // contextFor returns the statement context that precedes each of the statement's requests to a shard.
 func (s *statement) contextFor(l *link, cells shardproto.Cells) shardproto.Context {
 	c := shardproto.Context{Versions: shardproto.Versions{Ownership: s.m.Ownership, Schema: s.schema}, Snapshot: s.at, Cells: cells}
-	c.RouterChecksKeys = s.q == nil || s.q.Spread() // what the router does of itself breaks none
+	c.RouterChecksKeys = s.q == nil || s.q.Spread() // the router's internal writes violate no foreign key
 	c.Balanced = l.balanced != nil
 	c.AnyNode, c.Floor = s.node != "" || c.Balanced, s.floor
 	c.ChecksDeferred = s.env != nil && s.env.Follows == exec.FollowsSettled
 	if s.mode != shardproto.Fixed { // a fixed snapshot needs its own catalog
 		c.Replanned, c.Uses = s.replanned, s.uses
 	}
-	c.Explain, c.ShortLockWait = s.explain, s.attempt.optimistic() && (!l.bound || s.partOn(l)) // else a refusal could not be undone
+	c.Explain, c.ShortLockWait = s.explain, s.attempt.optimistic() && (!l.bound || s.mayHaveWritten(l)) // else a refusal could not be undone
 	if c.Base = s.base(); s.defining != nil {
 		c.FirstOID, c.Groups = s.defining.change.Edit.Drawn()[0], s.defining.groups
 	}
 	if s.t.serial != nil {
 		s.t.serial.describe(&c, s)
 	}
-	c.Mode, c.Silent = s.covered.reading(l.shard, s.mode)
+	c.Mode, c.Silent = s.covered.modeFor(l.shard, s.mode)
 	if s.q == nil || !s.q.ReadOnly {
 		c.Above = max(s.r.ahead(), l.lacks(s.t.s.lastCommit()))
 	}
@@ -400,25 +403,27 @@ func (s *statement) contextFor(l *link, cells shardproto.Cells) shardproto.Conte
 	return c
 }
 
-// partOn tells whether the statement may have written on a shard already: its mark there,
-// or the transaction's begin, is where the shard has to look back to.
-func (s *statement) partOn(l *link) bool {
+// mayHaveWritten reports whether the statement writes and has a boundary of its own on l's shard: its
+// savepoint, or the start of the transaction there. The shard then counts everything since that boundary as
+// this statement's work.
+func (s *statement) mayHaveWritten(l *link) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return (s.q == nil || !s.q.ReadOnly) && l.bound && (l.mark || l.marked || slices.Contains(s.mu.fresh, l))
 }
 
-// part says what a flight of the statement does on its shard.
+// part says what a pipeline of the statement does on its shard, which decides how it can be undone.
 type part uint8
 
 const (
 	readsOnly      part = iota
-	writesPart          // other flights or orders write, too
-	writesAll           // the only order: if the shard refuses it, nothing was done
-	writesByItself      // and it commits by itself
+	writesPart          // other requests of the statement write, too
+	writesAll           // the only write request: if the shard refuses it, nothing was done
+	writesByItself      // writesAll, and it carries its own commit
 )
 
-// writing classes a flight that writes; only says that there is no other order.
+// writing returns the part of a pipeline that writes. only says that it is the statement's only write
+// request.
 func (s *statement) writing(only bool) part {
 	switch {
 	case chooseCommit(s.commitFacts(1, only)) == commitOnePhasePipelined:
@@ -429,8 +434,9 @@ func (s *statement) writing(only bool) part {
 	return writesPart
 }
 
-// link gives the connection for a part of the statement: the transaction's own when it
-// has one or the part writes, else one borrowed until the part's rows are read.
+// link returns the connection for a part of the statement on a shard. That is the transaction's link if there
+// is one. Otherwise it is a new link, bound to the transaction if the part writes or its reads need
+// validation, and else borrowed until the part's rows are read.
 func (s *statement) link(ctx context.Context, id cluster.ShardID, p part) (*link, error) {
 	if s.t.scope != cluster.None && id != s.t.scope {
 		return nil, types.Errorf("40001", "the transaction's snapshot covers shard %d alone, the statement needs shard %d", s.t.scope, id).
@@ -449,11 +455,11 @@ func (s *statement) link(ctx context.Context, id cluster.ShardID, p part) (*link
 	if err != nil {
 		return nil, err
 	}
-	if err := s.t.s.survived(l); err != nil {
+	if err := s.t.s.checkLostCommit(l); err != nil {
 		l.release()
 		return nil, err
 	}
-	s.r.routed(ctx, s.m, p == readsOnly, l.conn.Addr())
+	s.r.logRouting(ctx, s.m, p == readsOnly, l.conn.Addr())
 	if p == writesByItself {
 		l.alone = &s.t.s.alone
 		l.alone.Store(backend(id, l.conn.PID()))
@@ -466,8 +472,8 @@ func (s *statement) link(ctx context.Context, id cluster.ShardID, p part) (*link
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.t.seq == 0 {
-		s.t.number()
-		s.t.s.named(s.t.gid(), false)
+		s.t.assignGID()
+		s.t.s.setLockName(s.t.gid(), false)
 	}
 	if s.t.enlist(l); p != readsOnly {
 		s.t.serial.noteWrite(s.t.order, id)
@@ -477,11 +483,13 @@ func (s *statement) link(ctx context.Context, id cluster.ShardID, p part) (*link
 	return l, nil
 }
 
-// linksPerShard bounds the connections of one transaction, since pools grow on demand.
+// linksPerShard bounds the connections of one transaction, on average over the shards, since pools grow on
+// demand.
 const linksPerShard = 256
 
-// connect gives another connection. The transaction may have some: its own, and those from
-// which a cursor or another part of the statement still reads.
+// connect gets another connection to a shard, from the node that the statement reads on, and counts it
+// against linksPerShard. The transaction may already hold some: its own, and those from which a cursor or
+// another part of the statement still reads.
 func (s *statement) connect(ctx context.Context, id cluster.ShardID) (l *link, err error) {
 	connect := s.r.connect
 	if s.node != "" {
@@ -507,13 +515,13 @@ func (s *statement) connect(ctx context.Context, id cluster.ShardID) (l *link, e
 	return l, nil
 }
 
-// mayRestart tells whether a shard may ask to run the statement again above a version that
-// it has met.
+// mayRestart reports whether a shard that meets a newer row version may ask to run the statement again at a
+// later snapshot.
 func (s *statement) mayRestart() bool { return s.at != 0 && s.mode != shardproto.Fixed }
 
-// reuse notes how the statement can be undone on a shard where the transaction has worked
-// before: by a savepoint of its own, if it may succeed there and fail elsewhere. A shard
-// that asks for another run has undone its part by itself.
+// reuse prepares to undo the statement on a link that the transaction already has. It schedules a savepoint
+// if the statement may succeed there and fail elsewhere. A shard that asks for a retry has undone its own
+// part.
 func (s *statement) reuse(l *link, p part) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -529,9 +537,9 @@ func (s *statement) reuse(l *link, p part) {
 	}
 }
 
-// undo takes back what the attempt did; false when it cannot, because a shard's earlier
-// work would be lost. With keepLocks the rows stay locked where the attempt has made a savepoint,
-// so that nobody else can come first to them again.
+// undo rolls back the attempt's work on all shards. It returns false if that would lose a shard's earlier
+// work in the transaction. With keepLocks the rows stay locked where the attempt has made a savepoint, so
+// that no other transaction can get to them first again.
 func (s *statement) undo(ctx context.Context, keepLocks bool) bool {
 	for _, l := range s.mu.used {
 		if l.dead || !l.marked && l.conn.TxStatus() == 'E' {
@@ -550,7 +558,7 @@ func (s *statement) undo(ctx context.Context, keepLocks bool) bool {
 			ok = ok && bound
 			continue
 		}
-		l.told().settings = settings{} // those made since are undone, too
+		l.remoteSession().settings = settings{} // the rollback also undoes SET
 		l.queued = append(l.queued, "RELEASE SAVEPOINT "+twophase.StatementMark)
 		undone = append(undone, l)
 	}
@@ -563,7 +571,7 @@ func (s *statement) undo(ctx context.Context, keepLocks bool) bool {
 	return ok
 }
 
-// releaseMarks forgets the savepoints that the statement made for itself.
+// releaseMarks queues the release of the last statement's own savepoints, for each link's next pipeline.
 func (t *Tx) releaseMarks() {
 	for _, l := range t.links {
 		if l.marked {
@@ -573,7 +581,7 @@ func (t *Tx) releaseMarks() {
 	}
 }
 
-// closeStreams ends what is still being read.
+// closeStreams closes all streams that the statement has opened, discarding their unread rows.
 func (s *statement) closeStreams() {
 	s.mu.Lock()
 	streams := s.mu.streams

@@ -10,8 +10,8 @@ import (
 
 func TestPassingIfMoved(t *testing.T) {
 	moved := types.Errorf(shardproto.StaleMap, "stale map")
-	for err, want := range map[error]bool{moved: true, public(moved): true, public(errStaleCatalog): false, nil: false} {
-		if got := passing(errors.Join(passingIfMoved(err))); got != want {
+	for err, want := range map[error]bool{moved: true, clientError(moved): true, clientError(errStaleCatalog): false, nil: false} {
+		if got := isTransient(errors.Join(transientIfMoved(err))); got != want {
 			t.Errorf("%v passes: %t, want %t", err, got, want)
 		}
 	}

@@ -18,71 +18,77 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// work is what a statement writes on each shard, in one flight per shard.
-type work struct {
+// writeBatch collects requests for several shards, and sends those of each shard as one pipeline. Most are
+// writes or locks, but it also serves reads with small results.
+type writeBatch struct {
 	s        *statement
-	shards   map[cluster.ShardID]*shardWork
+	shards   map[cluster.ShardID]*shardBatch
 	reads    bool    // it only reads
 	copies   bool    // it writes or locks rows that several shards have
-	inTurn   bool    // one shard after the other, in their order
-	locks    bool    // it may wait for rows that others have: see newLocking
+	inTurn   bool    // send to one shard after the other, in ascending order
+	locks    bool    // it may wait for row locks: see newLockingBatch
 	byKey    bool    // its joins look rows up by an index, whatever the statistics say
-	recall   float64 // that nearest-neighbour searches aim at on shards; 0: helios.recall_target
+	recall   float64 // the shards' target for nearest-neighbour searches; 0 for helios.recall_target
 	refusals int     // Context.Refusals of such a search
 
 	step      step // of what is added next
-	committed bool // its flights were a staged commit, which has succeeded
+	committed bool // it carried a parallel commit, which has succeeded
 
 	answered func(*link) // if not nil, it is called after each shard's last answer
 }
 
-// shardWork is one shard's flight. Each order's answer goes to its done.
-type shardWork struct {
-	orders []order
-	done   []func(answer) error
-	cells  []shardproto.Cells
-	steps  []step
+// shardBatch is one shard's part of a writeBatch. The slices are parallel: each request has its reply
+// handler, cells and step.
+type shardBatch struct {
+	requests []shardRequest
+	done     []func(answer) error
+	cells    []shardproto.Cells
+	steps    []step
 
-	answers int // orders that have succeeded
+	answers int // how many requests have succeeded
 }
 
-// answer is what a shard said to one order: its tag and, when asked for, its rows.
+// answer is a shard's reply to one request: its command tag and its raw rows.
 type answer struct {
 	tag  string
 	rows [][][]byte
 }
 
-func (s *statement) newWork() *work { return &work{s: s, shards: map[cluster.ShardID]*shardWork{}} }
+func (s *statement) newBatch() *writeBatch {
+	return &writeBatch{s: s, shards: map[cluster.ShardID]*shardBatch{}}
+}
 
-// newLocking is newWork for what may wait for rows that others have. Two who went to all shards at
-// once could each be the first on one, so such work is hasty or goes through the shards in turn. An autocommit
-// statement that cannot be hasty takes the risk, since it runs again after a deadlock.
-func (s *statement) newLocking() *work {
-	w := s.newWork()
+// newLockingBatch returns a batch for requests that may wait for row locks. Two statements that went to all
+// shards at once could each come first on one, and deadlock. So such a batch is optimistic, or visits the
+// shards in order. An autocommit statement that cannot be optimistic takes the risk, since it runs again
+// after a deadlock.
+func (s *statement) newLockingBatch() *writeBatch {
+	w := s.newBatch()
 	w.locks, w.inTurn = true, !s.autocommit
 	return w
 }
 
-// add puts a statement into a shard's flight. cells says in which cells it finds its
-// rows; done may be nil.
-func (w *work) add(id cluster.ShardID, st remote.Statement, cells shardproto.Cells, done func(answer) error) {
+// add appends a statement to a shard's requests. cells limits it to those cells, or is nil. done handles its
+// reply, and may be nil.
+func (w *writeBatch) add(id cluster.ShardID, st remote.Statement, cells shardproto.Cells, done func(answer) error) {
 	x := w.shards[id]
 	if x == nil {
-		x = &shardWork{}
+		x = &shardBatch{}
 		w.shards[id] = x
 	}
-	x.orders = append(x.orders, order{Statement: st})
+	x.requests = append(x.requests, shardRequest{Statement: st})
 	x.cells = append(x.cells, cells)
 	x.done, x.steps = append(x.done, done), append(x.steps, w.step)
 }
 
-// run sends all flights and waits for them. whole says that this is all that the statement
-// does on shards.
-func (w *work) run(ctx context.Context, whole bool) error {
+// run sends the batch, waits for all shards, and calls the reply handlers if all have succeeded. whole says
+// that the statement does nothing else on shards, so that an autocommit statement's batch may carry the
+// commit.
+func (w *writeBatch) run(ctx context.Context, whole bool) error {
 	if len(w.shards) == 0 {
 		return nil
 	}
-	w.s.r.stats.flights.Add(1)
+	w.s.r.stats.roundTrips.Add(1)
 	if whole && w.s.autocommit && len(w.s.t.links) > 0 {
 		whole = w.coverLinks()
 	}
@@ -95,7 +101,7 @@ func (w *work) run(ctx context.Context, whole bool) error {
 	what := readsOnly
 	if !w.reads {
 		what = w.s.writing(whole && len(w.shards) == 1)
-		if what == writesAll && !w.oneOrder() {
+		if what == writesAll && !w.singleRequest() {
 			what = writesPart
 		}
 	}
@@ -106,7 +112,7 @@ func (w *work) run(ctx context.Context, whole bool) error {
 	}
 	slices.Sort(ids)
 	links := make([]*link, len(ids))
-	for i, id := range ids { // in order, so that the first shard is the owner every time
+	for i, id := range ids { // in order, so that the lowest shard is always the coordinator shard
 		var err error
 		if links[i], err = w.s.link(ctx, id, what); err != nil {
 			w.release(links[:i])
@@ -114,7 +120,7 @@ func (w *work) run(ctx context.Context, whole bool) error {
 		}
 	}
 	defer w.release(links)
-	if w.s.commit == commitTwoPhasePipelined { // only the connections show whether the shards can stage it
+	if w.s.commit == commitTwoPhasePipelined { // only the connections show whether the shards permit a parallel commit
 		var gid twophase.GID
 		gid, facts.stageable = w.stagedGID()
 		if w.s.commit = chooseCommit(facts); w.s.commit == commitParallelPipelined {
@@ -124,7 +130,7 @@ func (w *work) run(ctx context.Context, whole bool) error {
 	if byItself {
 		w.s.committed = links[0]
 		if x := w.shards[ids[0]]; links[0].bound {
-			x.orders = append(x.orders, commitOrder(w.s.m))
+			x.requests = append(x.requests, commitRequest(w.s.m))
 		}
 	}
 	answers, errs := w.sendAll(ctx, ids, links)
@@ -132,7 +138,7 @@ func (w *work) run(ctx context.Context, whole bool) error {
 		return nil
 	}
 	if byItself && errs[0] == nil {
-		w.s.t.s.committed(links[0].hear())
+		w.s.t.s.committed(links[0].observe())
 	}
 	if err := w.failure(ids, errs); err != nil {
 		return err
@@ -140,8 +146,8 @@ func (w *work) run(ctx context.Context, whole bool) error {
 	return w.deliver(ids, links, answers)
 }
 
-// deliver passes the shards' answers on.
-func (w *work) deliver(ids []cluster.ShardID, links []*link, answers [][]answer) error {
+// deliver passes each reply to its handler, shard by shard, and stops at the first error.
+func (w *writeBatch) deliver(ids []cluster.ShardID, links []*link, answers [][]answer) error {
 	for i, id := range ids {
 		if w.answered != nil {
 			w.answered(links[i])
@@ -158,28 +164,27 @@ func (w *work) deliver(ids []cluster.ShardID, links []*link, answers [][]answer)
 	return nil
 }
 
-// oneOrder tells whether a shard that refuses what it is sent has done nothing: of several orders it
-// keeps those before.
-func (w *work) oneOrder() bool {
+// singleRequest reports whether no shard has more than one request. Only then has a shard that refuses done
+// nothing: of several requests it keeps the earlier ones.
+func (w *writeBatch) singleRequest() bool {
 	for _, x := range w.shards {
-		if len(x.orders) > 1 {
+		if len(x.requests) > 1 {
 			return false
 		}
 	}
 	return true
 }
 
-// sendAll sends the flights at the same time and gives their answers and errors. Rows that
-// several shards have are written on the first one ahead of the others: of two who change a row,
-// one has it on all shards then, and not each of them on one. With inTurn each shard waits for the
-// one before.
-func (w *work) sendAll(ctx context.Context, ids []cluster.ShardID, links []*link) ([][]answer, []error) {
+// sendAll sends the shards' pipelines in parallel, and returns their replies and errors by position. Rows
+// that several shards hold are written on the first shard before the others, so that two writers of a row
+// cannot each lock one copy. With inTurn each shard waits for the one before.
+func (w *writeBatch) sendAll(ctx context.Context, ids []cluster.ShardID, links []*link) ([][]answer, []error) {
 	answers, errs := make([][]answer, len(ids)), make([]error, len(ids))
 	var wg sync.WaitGroup
 	for i, id := range ids {
 		if w.s.commit == commitTwoPhasePipelined && i > 0 {
 			x := w.shards[id]
-			x.orders = append(x.orders, order{Statement: prepareOrder(w.s.t.name()), bare: true})
+			x.requests = append(x.requests, shardRequest{Statement: prepareRequest(w.s.t.fullGID()), bare: true})
 		}
 		one := func() {
 			errs[i] = links[i].guarded(func() (err error) {
@@ -194,7 +199,7 @@ func (w *work) sendAll(ctx context.Context, ids []cluster.ShardID, links []*link
 			if one(); errs[i] != nil {
 				return answers, errs
 			}
-			w.s.r.stats.flights.Add(1) // the others
+			w.s.r.stats.roundTrips.Add(1) // the round trip to the remaining shards
 		default:
 			wg.Go(one)
 		}
@@ -203,23 +208,23 @@ func (w *work) sendAll(ctx context.Context, ids []cluster.ShardID, links []*link
 	return answers, errs
 }
 
-// knownWithoutAnswer tells whether a flight that commits by itself, and whose answer was
-// lost, has committed and was not to say anything that the router does not know.
-func (w *work) knownWithoutAnswer(ctx context.Context, id cluster.ShardID, l *link) bool {
-	if w.shards[id].awaitsAnswer() || ctx.Err() != nil || !l.lost(l.err) {
+// knownWithoutAnswer reports whether a self-committing pipeline whose reply was lost can count as a success:
+// no handler needs the reply, and the shard confirms the commit. It then records the commit timestamp.
+func (w *writeBatch) knownWithoutAnswer(ctx context.Context, id cluster.ShardID, l *link) bool {
+	if w.shards[id].awaitsAnswer() || ctx.Err() != nil || !l.outcomeUnknown(l.err) {
 		return false
 	}
 	o, err := w.s.r.sessionOutcome(l, l.err)
 	if err != nil || o.State != twophase.Committed {
 		return false
 	}
-	w.s.r.hear(o.Time)
+	w.s.r.observe(o.Time)
 	w.s.t.s.committed(o.Time)
 	return true
 }
 
-// release gives back the links that were borrowed.
-func (w *work) release(links []*link) {
+// release returns the links that are not bound to the transaction to their pools.
+func (w *writeBatch) release(links []*link) {
 	for _, l := range links {
 		if !l.bound {
 			l.release()
@@ -227,43 +232,42 @@ func (w *work) release(links []*link) {
 	}
 }
 
-// firstOf gives the error that matters most: one that ends the statement before one that
-// asks for another try.
+// firstOf returns the first final error of errs or, if there is none, the first retryable one.
 func firstOf(errs []error) error {
 	var first error
 	for _, err := range errs {
-		if err != nil && (first == nil || judge(first) != final && judge(err) == final) {
+		if err != nil && (first == nil || classify(first) != final && classify(err) == final) {
 			first = err
 		}
 	}
 	return first
 }
 
-func (w *work) send(ctx context.Context, l *link, x *shardWork) ([]answer, error) {
-	for i := range x.orders {
-		if x.orders[i].bare {
-			x.orders[i].Ownership = w.s.m.Ownership
+func (w *writeBatch) send(ctx context.Context, l *link, x *shardBatch) ([]answer, error) {
+	for i := range x.requests {
+		if x.requests[i].bare {
+			x.requests[i].Ownership = w.s.m.Ownership
 			continue
 		}
-		quota := x.orders[i].Quota
-		x.orders[i].Context = w.s.contextFor(l, x.cells[i])
-		x.orders[i].Quota = quota
-		x.orders[i].Recall, x.orders[i].Refusals = w.recall, w.refusals
-		x.orders[i].Continues = w.reads && w.s.q != nil && w.s.partOn(l)
+		quota := x.requests[i].Quota
+		x.requests[i].Context = w.s.contextFor(l, x.cells[i])
+		x.requests[i].Quota = quota
+		x.requests[i].Recall, x.requests[i].Refusals = w.recall, w.refusals
+		x.requests[i].Continues = w.reads && w.s.q != nil && w.s.mayHaveWritten(l)
 	}
 	set := w.s.settings
 	if w.byKey {
 		set = set.byKey()
 	}
 	if w.s.trying {
-		set, l.try = set.impatient(), !l.tried
+		set, l.try = set.withShortLockTimeout(), !l.tried
 	}
-	rows, lead, err := l.send(ctx, set, len(w.s.t.savepoints), x.orders)
+	rows, lead, err := l.send(ctx, set, len(w.s.t.savepoints), x.requests)
 	if err != nil {
 		return nil, err
 	}
-	answers := make([]answer, 0, len(x.orders))
-	for i := range x.orders {
+	answers := make([]answer, 0, len(x.requests))
+	for i := range x.requests {
 		if !skip(rows, lead[i]) || !rows.NextResult() {
 			break
 		}
@@ -285,8 +289,8 @@ func (w *work) send(ctx context.Context, l *link, x *shardWork) ([]answer, error
 	if err := l.finish(rows); err != nil {
 		return nil, err
 	}
-	if len(answers) != len(x.orders) {
-		return nil, types.Errorf("08P01", "shard %d returned %d results for %d statements", l.shard, len(answers), len(x.orders))
+	if len(answers) != len(x.requests) {
+		return nil, types.Errorf("08P01", "shard %d returned %d results for %d statements", l.shard, len(answers), len(x.requests))
 	}
 	return answers, nil
 }
@@ -297,11 +301,11 @@ type placed struct {
 	unit   placement.Unit
 	shards []cluster.ShardID
 
-	written  hlc.Timestamp   // of a row that a definition has read; 0 for unknown
+	written  hlc.Timestamp   // the write time, if the row was read for a move; 0 for unknown
 	existing *placement.Unit // where an upsert last saw the row that this one conflicts with; nil for unknown
 }
 
-// place finds where rows live.
+// place computes the unit and the shards of each row. For a reference table these are all serving shards.
 func (s *statement) place(rel *catalog.Relation, rows []types.Row) ([]placed, error) {
 	p, err := s.r.placer(s.m, rel)
 	if err != nil {
@@ -334,8 +338,9 @@ func (s *statement) place(rel *catalog.Relation, rows []types.Row) ([]placed, er
 	return out, nil
 }
 
-// Insert writes new rows: to the shards where they belong and, for a vector-placed table,
-// to key tables, where duplicates of keys without the shard key are found.
+// Insert writes a batch of new rows to their shards, and their entries to the table's global unique indexes,
+// which detect duplicates of keys without the shard key. It also handles ON CONFLICT, and returns the rows as
+// written.
 func (s *statement) Insert(ctx context.Context, env *exec.Env, n *plan.Insert, rows []types.Row, conflict exec.Conflict) ([]types.Row, error) {
 	rows = s.r.fillRowIDs(n.Rel, rows)
 	at, err := s.place(n.Rel, rows)
@@ -345,7 +350,7 @@ func (s *statement) Insert(ctx context.Context, env *exec.Env, n *plan.Insert, r
 	if n.OnConflict != nil {
 		return s.upsert(ctx, env, n, at, conflict)
 	}
-	keys, err := s.keyTables(ctx, n.Rel)
+	keys, err := s.globalIndexes(ctx, n.Rel)
 	if err != nil {
 		return nil, err
 	}
@@ -369,9 +374,10 @@ func (s *statement) Insert(ctx context.Context, env *exec.Env, n *plan.Insert, r
 	return rows, nil
 }
 
-// insertAll writes rows and their keys, in one flight for each shard.
-func (s *statement) insertAll(ctx context.Context, env *exec.Env, n *plan.Insert, keys []*keyTable, at []placed) error {
-	w := s.newWork()
+// insertAll writes rows and their global index entries, normally in one round trip. If they are the whole
+// statement, that may also carry the foreign key checks and the commit.
+func (s *statement) insertAll(ctx context.Context, env *exec.Env, n *plan.Insert, keys []*globalIndex, at []placed) error {
+	w := s.newBatch()
 	if err := s.addKeys(w, keys, at); err != nil {
 		return err
 	}
@@ -397,12 +403,12 @@ func (s *statement) insertAll(ctx context.Context, env *exec.Env, n *plan.Insert
 	return err
 }
 
-// insertInOrder writes the keys of a row one after the other, and then the row. The first attempt
-// goes to all shards at once and is hasty, it waits for no lock: with the row's place it could keep
-// out another who has the key.
-func (s *statement) insertInOrder(ctx context.Context, rel *catalog.Relation, keys []*keyTable, at []placed) error {
+// insertInOrder writes a row's global index entries one after the other, and then the row. It follows a
+// failed optimistic attempt, which went to all shards at once and could not wait: while holding the row's
+// lock it could have blocked another writer that holds the key.
+func (s *statement) insertInOrder(ctx context.Context, rel *catalog.Relation, keys []*globalIndex, at []placed) error {
 	for i := range keys {
-		w := s.newWork()
+		w := s.newBatch()
 		if err := s.addKeys(w, keys[i:i+1], at); err != nil {
 			return err
 		}
@@ -410,15 +416,16 @@ func (s *statement) insertInOrder(ctx context.Context, rel *catalog.Relation, ke
 			return err
 		}
 	}
-	w := s.newWork()
+	w := s.newBatch()
 	s.addInserts(w, rel, at, false)
 	return w.run(ctx, false)
 }
 
-// oneWriter tells whether a node is all of the statement that writes.
+// oneWriter reports whether n is the root of the plan, and so the statement's only node that writes. It is
+// true for internal statements.
 func (s *statement) oneWriter(n plan.Node) bool { return s.q == nil || s.q.Root == n }
 
-// oneBatch tells whether an INSERT hands all its rows to one call and computes nothing
+// oneBatch reports whether an INSERT hands all its rows to one call and computes nothing
 // afterwards that could fail. only says that its source has ended with this batch.
 func oneBatch(n *plan.Insert, root plan.Node, only bool) bool {
 	if root != plan.Node(n) || n.Triggers != nil && n.Triggers.Nests {
@@ -427,8 +434,9 @@ func oneBatch(n *plan.Insert, root plan.Node, only bool) bool {
 	return onlyColumns(n.Returning) && (only || exec.OneBatch(n.Source))
 }
 
-// addInserts adds plain inserts of rows to the work; moved says that they were in the table.
-func (s *statement) addInserts(w *work, rel *catalog.Relation, at []placed, moved bool) {
+// addInserts adds plain inserts of rows to w, as COPY if they are many. moved says that they were in the
+// table before, and are only being relocated.
+func (s *statement) addInserts(w *writeBatch, rel *catalog.Relation, at []placed, moved bool) {
 	t := sqlOf(rel)
 	byShard := map[cluster.ShardID][]types.Row{}
 	for _, p := range at {
@@ -438,7 +446,7 @@ func (s *statement) addInserts(w *work, rel *catalog.Relation, at []placed, move
 		}
 	}
 	for id, rows := range byShard {
-		statements := t.copies(rows, moved)
+		statements := t.copyStatements(rows, moved)
 		if statements == nil {
 			statements = t.insert(rows, "", remote.Text)
 		} else {
@@ -450,7 +458,8 @@ func (s *statement) addInserts(w *work, rel *catalog.Relation, at []placed, move
 	}
 }
 
-// fillRowIDs draws the hidden keys of rows of a table without a primary key.
+// fillRowIDs returns the rows with their missing hidden row IDs generated, for a table without a declared
+// primary key.
 func (r *Router) fillRowIDs(rel *catalog.Relation, rows []types.Row) []types.Row {
 	c, ok := rel.RowID()
 	if !ok {
@@ -467,8 +476,8 @@ func (r *Router) fillRowIDs(rel *catalog.Relation, rows []types.Row) []types.Row
 	return out
 }
 
-// rowIDs draws hidden row ids: seconds since 2020 in the upper bits, a counter and the
-// router's incarnation, so that no two routers draw the same.
+// rowIDs generates hidden row IDs from the seconds since 2020, a counter and the router's incarnation, so
+// that no two routers generate the same.
 type rowIDs struct {
 	mu   syncutil.Mutex
 	last int64

@@ -15,8 +15,8 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// Many new rows go to a shard by COPY in the binary format, in the flight that an INSERT
-// would have made: the shard then neither parses nor evaluates a value.
+// Many new rows go to a shard by binary COPY, in the same round trip as an INSERT would: the shard then
+// neither parses nor evaluates a value. copyHead is the header of that format.
 
 const copyHead = "PGCOPY\n\xff\r\n\x00\x00\x00\x00\x00\x00\x00\x00\x00"
 
@@ -25,22 +25,23 @@ var (
 	// loadRowsMin is the size from which a load is acknowledged only when all participants have stored
 	// its rows. Whatever uses the table next would otherwise wait for that.
 	loadRowsMin = threshold.Of("router.loadRowsMin", 4096, 8, 128)
-	// Bounds of one COPY, within which the shard takes it as one statement.
+	// These bound one COPY request, so that the shard executes it as one statement.
 	copyRows  = threshold.Of("router.copyRows", 1000, 8, 128)
 	copyCells = threshold.Of("router.copyCells", 50_000, 64, 1<<10)
 	copyBytes = threshold.Of("router.copyBytes", 1<<20, 1<<10, 32<<10)
 )
 
-// InsertRows implements exec.BulkSource.
+// InsertRows returns how many rows of a bulk insert the executor should pass at a time. It implements
+// exec.BulkSource.
 func (s *statement) InsertRows() int { return loadRows(s.m) }
 
-// loadRows is how many rows of a load go out in one round trip: a little less than one full COPY for
+// loadRows returns how many rows of a load to send in one round trip: a little less than one full COPY for
 // each shard, since their shares vary.
 func loadRows(m *cluster.Map) int { return copyRows * 9 / 10 * len(m.Shards) }
 
-// copies gives the statements that copy rows, none if they are too few. Rows that have moved go
-// this way if the table has domains or checks that are NOT VALID, which COPY can leave alone.
-func (t tableSQL) copies(rows []types.Row, moved bool) (out []remote.Statement) {
+// copyStatements returns binary COPY statements that insert rows, or nil if they are too few. Rows that are
+// only being moved always use COPY if the table has domains or NOT VALID checks, which COPY can skip.
+func (t tableSQL) copyStatements(rows []types.Row, moved bool) (out []remote.Statement) {
 	moved = moved && (slices.ContainsFunc(t.rel.Columns, func(c catalog.Column) bool { return c.Domain != 0 && !c.Dropped }) ||
 		slices.ContainsFunc(t.rel.Constraints, func(c catalog.Constraint) bool { return c.Kind == 'c' && !c.Valid }))
 	if len(rows) < copyMin && !moved {
@@ -78,7 +79,7 @@ func (t tableSQL) copyText(moved bool) string {
 	return "COPY " + t.name + " (" + strings.Join(names, ", ") + ") FROM STDIN (" + options + ")"
 }
 
-// appendCopy appends a row in the binary format.
+// appendCopy appends a row in COPY's binary format.
 func (t tableSQL) appendCopy(data []byte, row types.Row) []byte {
 	data = binary.BigEndian.AppendUint16(data, uint16(len(t.cols)))
 	for _, c := range t.cols {
@@ -92,7 +93,8 @@ func (t tableSQL) appendCopy(data []byte, row types.Row) []byte {
 	return data
 }
 
-// withoutLines takes the lines of such a COPY out of an error: they are not the client's.
+// withoutLines removes the context of an internal COPY from an error, since its line numbers mean nothing to
+// the client.
 func withoutLines(err error) error {
 	var e *types.Error
 	if !errors.As(err, &e) || !strings.HasPrefix(e.Where, "COPY ") {

@@ -18,17 +18,18 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// cascade is a hasty attempt at the checks and actions of foreign keys that follow a statement. It sends one
-// flight for each level, with the steps of all tables and the removal of the previous level's global index
-// entries. Levels cannot share a flight: children may be read only once their parents are locked.
+// cascade is an optimistic attempt at the foreign key checks and actions that follow a statement. It takes
+// one round trip for each level of references, with the steps of all tables and the removal of the previous
+// level's global index entries. Levels cannot share a round trip: children may be read only once their
+// parents are locked.
 //
-// It handles success only. If a check fails, a lock is taken or a level is large, it undoes all levels, and
-// the session runs a statement for each step. That finds PostgreSQL's error.
+// It handles success only. If a check fails, a lock is busy or a level is large, it undoes all levels, and
+// the session runs a statement for each step. That produces the same error as PostgreSQL.
 type cascade struct {
 	s   *statement
 	cat *catalog.Catalog
 
-	w       *work             // the level's flight
+	w       *writeBatch       // the requests of the current level
 	located bool              // each of its keys names one shard, so the shards need no common snapshot
 	missing []map[string]bool // the keys of the parents that each check has yet to find
 	deleted []*deletedRows
@@ -59,11 +60,11 @@ type deletedRows struct {
 // cascadeMax bounds the keys of a step, and the rows that a shard returns for it.
 var cascadeMax = threshold.Of("router.cascadeMax", 2048, 2, 32)
 
-// errOneByOne leaves the foreign keys to the session.
+// errOneByOne abandons a cascade, so that the session enforces the foreign keys with one statement each.
 var errOneByOne = types.Errorf("55000", "the foreign keys need a statement each")
 
-// EnforceKeys tries the checks and actions that the last statement's changes need, in few round trips. Unless
-// it is done or fails, it has had no effect.
+// EnforceKeys tries to run the foreign key checks and actions for the last statement's changes in few round
+// trips. If it returns false without an error, it has had no effect, and the session must enforce them.
 func (t *Tx) EnforceKeys(ctx context.Context, entries []*exec.KeyEntry) (done bool, err error) {
 	s := &statement{t: t, r: t.r, env: &exec.Env{}, attempt: attemptState{locking: lockBrief}}
 	if !s.canUndo() || t.o.Isolation != session.ReadCommitted || t.r.o.Reads != nil {
@@ -74,7 +75,7 @@ func (t *Tx) EnforceKeys(ctx context.Context, entries []*exec.KeyEntry) (done bo
 	}
 	c := &cascade{s: s, cat: t.Catalog()}
 	steps, ok := c.firstSteps(entries)
-	if !ok || len(steps) == 0 || len(steps) == 1 && steps[0].kind == lockParents { // as quick by a statement
+	if !ok || len(steps) == 0 || len(steps) == 1 && steps[0].kind == lockParents { // a statement is as fast
 		return false, nil
 	}
 	s.settings, s.schema = t.settings(), c.cat.Version()
@@ -85,14 +86,15 @@ func (t *Tx) EnforceKeys(ctx context.Context, entries []*exec.KeyEntry) (done bo
 		return true, nil
 	case ctx.Err() != nil:
 		return false, cancelled(ctx)
-	case types.CodeOf(err) == "40001" || !s.undo(ctx, false): // a session hears only once of lost commits
-		return false, public(err)
+	case types.CodeOf(err) == "40001" || !s.undo(ctx, false): // lost commits are reported to a session only once
+		return false, clientError(err)
 	}
 	t.r.stats.yields.Add(1)
 	return false, nil
 }
 
-// firstSteps returns the steps of a statement's log, and whether these and all that may follow are plain.
+// firstSteps turns a statement's logged key changes into the first level of steps. ok is false if a cascade
+// cannot handle these or any step that may follow.
 func (c *cascade) firstSteps(entries []*exec.KeyEntry) (steps []keyStep, ok bool) {
 	seen := map[types.OID]bool{}
 	for _, e := range entries {
@@ -111,7 +113,7 @@ func (c *cascade) firstSteps(entries []*exec.KeyEntry) (steps []keyStep, ok bool
 			}
 			step.kind, step.keys = kind, append(step.keys, key)
 		}
-		if !c.plain(step, seen) {
+		if !c.supports(step, seen) {
 			return nil, false
 		}
 		steps = append(steps, step)
@@ -119,7 +121,8 @@ func (c *cascade) firstSteps(entries []*exec.KeyEntry) (steps []keyStep, ok bool
 	return steps, true
 }
 
-// stepAfter returns what follows when a parent is deleted or loses its key, if a cascade can do that.
+// stepAfter returns the step that a foreign key requires when a parent row is deleted or its key changes, and
+// whether a cascade supports it.
 func stepAfter(k *plan.ForeignKey, deleted bool) (stepKind, bool) {
 	action := k.OnUpdate
 	if deleted {
@@ -134,11 +137,11 @@ func stepAfter(k *plan.ForeignKey, deleted bool) (stepKind, bool) {
 	return detachChildren, action == "set null" && len(k.SetColumns) == 0
 }
 
-// plain reports whether a step, and each that may follow it, needs nothing of the router but global index
-// entries. seen holds the tables whose deletions it has examined.
-func (c *cascade) plain(step keyStep, seen map[types.OID]bool) bool {
+// supports reports whether the shards can run a step, and all that may follow it, while the router only
+// removes global index entries. seen holds the tables whose deletions it has already examined.
+func (c *cascade) supports(step keyStep, seen map[types.OID]bool) bool {
 	child := step.Child
-	if step.Kind != 'f' || step.Deferrable || !c.current(child) || !c.current(step.Parent) {
+	if step.Kind != 'f' || step.Deferrable || !c.usable(child) || !c.usable(step.Parent) {
 		return false
 	}
 	for i, num := range step.RefColumns { // keys are taken from the parents' rows without a cast
@@ -168,18 +171,19 @@ func (c *cascade) plain(step keyStep, seen map[types.OID]bool) bool {
 			return true
 		}
 		kind, ok := stepAfter(k, true)
-		return !ok || !c.plain(keyStep{ForeignKey: k, kind: kind}, seen)
+		return !ok || !c.supports(keyStep{ForeignKey: k, kind: kind}, seen)
 	})
 }
 
-// current reports whether a table is still as the statement has seen it, and stores its rows on shards that
-// any key may be sent to.
-func (c *cascade) current(rel *catalog.Relation) bool {
+// usable reports whether a table's definition is unchanged since the statement was planned, and the table is
+// neither partitioned, a partition, local nor placed by zone.
+func (c *cascade) usable(rel *catalog.Relation) bool {
 	now, ok := c.cat.ByOID(rel.OID)
 	return ok && (now == rel || now.Same(rel)) && !rel.Partitioned() && rel.Partition == nil && !rel.Local() && rel.Placement.Strategy != catalog.Geo
 }
 
-// nullsInPlace reports whether setting some columns to NULL neither moves a row nor concerns another key.
+// nullsInPlace reports whether setting some columns to NULL neither moves a row nor affects another key or a
+// generated column.
 func nullsInPlace(rel *catalog.Relation, columns []int16) bool {
 	among := func(list []int16) bool {
 		return slices.ContainsFunc(list, func(num int16) bool { return slices.Contains(columns, num) })
@@ -195,7 +199,7 @@ func nullsInPlace(rel *catalog.Relation, columns []int16) bool {
 
 func (c *cascade) run(ctx context.Context, steps []keyStep) (err error) {
 	s := c.s
-	for c.w = s.newWork(); len(steps) > 0 || len(c.w.shards) > 0; {
+	for c.w = s.newBatch(); len(steps) > 0 || len(c.w.shards) > 0; {
 		c.w.reads, c.located, c.deleted = len(c.w.shards) == 0, true, nil
 		for _, step := range steps {
 			if err := c.add(step); err != nil {
@@ -211,15 +215,16 @@ func (c *cascade) run(ctx context.Context, steps []keyStep) (err error) {
 		if slices.ContainsFunc(c.missing, func(keys map[string]bool) bool { return len(keys) > 0 }) {
 			return errOneByOne
 		}
-		c.w = s.newWork()
-		if steps, err = c.follow(ctx); err != nil {
+		c.w = s.newBatch()
+		if steps, err = c.nextLevel(ctx); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// add puts a step into the flights of the shards that may have its rows.
+// add adds a step's requests to the current level's batch, for the shards that may have its rows. It returns
+// errOneByOne if the step is too large or cannot be routed.
 func (c *cascade) add(step keyStep) error {
 	rel, columns := step.Child, step.Columns
 	if step.kind == lockParents {
@@ -253,13 +258,14 @@ func (c *cascade) add(step keyStep) error {
 	return c.s.checkFanout(len(byShard))
 }
 
-// expectsMany reports whether the statistics promise more children than a step may return.
+// expectsMany reports whether the statistics predict more than cascadeMax child rows for a step.
 func (c *cascade) expectsMany(step keyStep) bool {
 	children, parents := c.cat.Statistics(step.Child.OID), c.cat.Statistics(step.Parent.OID)
 	return children != nil && parents != nil && children.Rows*float64(len(step.keys)) > max(parents.Rows, 1)*float64(cascadeMax)
 }
 
-// request returns the text before and after the condition of a step, and what takes a shard's answer.
+// request returns the SQL before and after a step's WHERE condition, and the handler of a shard's reply,
+// which may be nil.
 func (c *cascade) request(step keyStep, table string) (head, tail string, done func(answer) error) {
 	switch step.kind {
 	case lockParents:
@@ -290,7 +296,8 @@ func (c *cascade) request(step keyStep, table string) (head, tail string, done f
 	return "WITH gone AS (DELETE FROM " + table + " WHERE ", tail, func(a answer) error { return gone.keep(a, attrs, columns) }
 }
 
-// expect notes that parents are missing, and returns what takes the keys of those that a shard has locked.
+// expect registers parent keys that must be found, and returns a reply handler that ticks off those that a
+// shard has locked.
 func (c *cascade) expect(keys []types.Row, columns []plan.Col) func(answer) error {
 	missing := make(map[string]bool, len(keys))
 	for _, key := range keys {
@@ -317,7 +324,7 @@ func attrsOf(columns []int16) []int {
 	return attrs
 }
 
-// selectList returns the text and the types of the columns at some positions.
+// selectList returns the SQL select list and the types of a table's columns at the given positions.
 func selectList(rel *catalog.Relation, attrs []int) (string, []plan.Col) {
 	names, columns := make([]string, len(attrs)), make([]plan.Col, len(attrs))
 	for i, attr := range attrs {
@@ -341,7 +348,7 @@ func (c *cascade) keyAttrs(rel *catalog.Relation) []int {
 		columns = slices.Concat(columns, key, primary)
 	}
 	for _, ref := range rel.Referenced {
-		k, _ := plan.NewForeignKey(c.cat, ref) // plain has found it
+		k, _ := plan.NewForeignKey(c.cat, ref) // supports has found it
 		columns = append(columns, k.RefColumns...)
 	}
 	slices.Sort(columns)
@@ -366,8 +373,8 @@ func (d *deletedRows) keep(a answer, attrs []int, columns []plan.Col) error {
 	return nil
 }
 
-// matching returns conditions that together find the rows with some keys: one for all keys of a single
-// column, and otherwise one for each key.
+// matching returns WHERE conditions, with parameters, that together select the rows with the given keys: one
+// for all keys of a single column, and otherwise one for each key.
 func matching(rel *catalog.Relation, columns []int16, typs []types.Type, keys []types.Row) (out []remote.Statement) {
 	if len(columns) == 1 && len(keys) > 1 {
 		oid, values := typs[0].OID, make([]types.Value, len(keys))
@@ -389,10 +396,11 @@ func matching(rel *catalog.Relation, columns []int16, typs []types.Type, keys []
 	return out
 }
 
-// follow adds the removal of the deleted rows' global index entries, and returns the next level's steps.
-func (c *cascade) follow(ctx context.Context) (steps []keyStep, err error) {
+// nextLevel adds the removal of the deleted rows' global index entries to the batch, and returns the steps
+// for those rows' children.
+func (c *cascade) nextLevel(ctx context.Context) (steps []keyStep, err error) {
 	for _, d := range c.deleted {
-		tables, err := c.s.keyTables(ctx, d.rel)
+		tables, err := c.s.globalIndexes(ctx, d.rel)
 		if err != nil {
 			return nil, err
 		}
@@ -406,7 +414,7 @@ func (c *cascade) follow(ctx context.Context) (steps []keyStep, err error) {
 			}
 		}
 		for _, ref := range d.rel.Referenced {
-			k, _ := plan.NewForeignKey(c.cat, ref) // plain has found it
+			k, _ := plan.NewForeignKey(c.cat, ref) // supports has found it
 			kind, _ := stepAfter(k, true)
 			if keys := d.keysOf(k.RefColumns); len(keys) > 0 {
 				steps = append(steps, keyStep{k, kind, keys})
@@ -416,7 +424,8 @@ func (c *cascade) follow(ctx context.Context) (steps []keyStep, err error) {
 	return steps, nil
 }
 
-// keysOf returns the rows' values of a unique key, without those that nothing can point to.
+// keysOf returns the deleted rows' values in some columns. It omits keys with a NULL, which nothing can
+// reference.
 func (d *deletedRows) keysOf(columns []int16) (keys []types.Row) {
 	for _, row := range d.rows {
 		key := make(types.Row, len(columns))

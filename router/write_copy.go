@@ -14,27 +14,27 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// copySink takes the rows of COPY FROM: each batch is an INSERT of parameters, so that
-// defaults, checks and placement are those of INSERT, all in one transaction.
+// copySink receives the rows of COPY FROM. It runs each batch as an INSERT, so that defaults, checks and
+// placement are those of INSERT, all in one transaction.
 type copySink struct {
 	t       *Tx
 	rel     types.OID
 	opened  *catalog.Relation // as the session saw it
 	cols    []int16
-	q       *plan.Query // distributed
+	q       *plan.Query // the distributed plan of the INSERT
 	where   sql.Expr    // which rows are stored, nil for all
 	env     *exec.Env
 	first   *pretrainer // while it holds rows back
-	batch   int         // rows that go out together
-	sent    int         // before the pending
+	batch   int         // rows in a batch
+	sent    int         // rows sent so far
 	pending []types.Row
-	bytes   int64 // of the pending
+	bytes   int64 // size of pending
 	rows    int64
 }
 
 var copyStep = threshold.Of("router.copyStep", 512, 4, 64) // the executor joins batches of so many
 
-// Rows go out at least copyBatch at a time, large ones when they have copyHeld bytes.
+// A COPY sends its rows in batches of at least copyBatch, or as soon as they take copyHeld bytes.
 var (
 	copyBatch = threshold.Of("router.copyBatch", 1024, 4, 64)
 	copyHeld  = threshold.Of[int64]("router.copyHeld", 4<<20, 4<<10, 64<<10)
@@ -53,8 +53,8 @@ func (t *Tx) CopyIn(ctx context.Context, rel *catalog.Relation, cols []int16, wh
 	return c, c.bind()
 }
 
-// bind plans the INSERT of one row of parameters. Whether the session may do that it asked of a
-// catalog that may have been older.
+// bind plans the INSERT of one row of parameters. It checks permissions and triggers again, because the
+// session may have checked them against an older catalog.
 func (c *copySink) bind() error {
 	rel, ok := c.t.Catalog().ByOID(c.rel)
 	if !ok {
@@ -77,7 +77,7 @@ func (c *copySink) bind() error {
 	return err
 }
 
-// Write takes rows; they go out in batches.
+// Write buffers rows, and sends each batch that is full.
 func (c *copySink) Write(ctx context.Context, rows []types.Row) error {
 	if p := c.first; p != nil {
 		if held, err := p.hold(rows); held || err != nil {
@@ -101,7 +101,8 @@ func (c *copySink) Write(ctx context.Context, rows []types.Row) error {
 	return nil
 }
 
-// release trains the table on the rows that were held back for that, if any, and sends them.
+// release trains the table on the rows that the pretrainer has held back, if there is one, and then writes
+// them.
 func (c *copySink) release(ctx context.Context) error {
 	p := c.first
 	if p == nil {
@@ -121,8 +122,7 @@ func (c *copySink) release(ctx context.Context) error {
 	return nil
 }
 
-// flush sends the first n rows: the plan of one row with parameters becomes that of many
-// rows of constants.
+// flush inserts the first n pending rows in one statement, and plans it again if the catalog has changed.
 func (c *copySink) flush(ctx context.Context, n int) error {
 	c.t.copying = c.bytes
 	defer func() { c.t.copying = 0 }()
@@ -136,7 +136,7 @@ func (c *copySink) flush(ctx context.Context, n int) error {
 			continue
 		}
 		if err != nil {
-			return public(err)
+			return clientError(err)
 		}
 		c.bytes -= rowsBytes(c.pending[:n])
 		c.pending, c.sent = c.pending[n:], c.sent+n
@@ -146,7 +146,7 @@ func (c *copySink) flush(ctx context.Context, n int) error {
 	}
 }
 
-// Close sends what is left and gives the number of rows.
+// Close sends the remaining rows, and returns how many rows the COPY has inserted.
 func (c *copySink) Close(ctx context.Context) (int64, error) {
 	if err := c.release(ctx); err != nil {
 		return 0, err

@@ -11,7 +11,7 @@ import (
 )
 
 // TestForeignKeyCosts holds that foreign keys whose two rows are on one shard are looked
-// after there, within the flight that writes.
+// after there, within the round trip that writes.
 func TestForeignKeyCosts(t *testing.T) {
 	w := newWorld(t, 3)
 	r := w.newRouter(1)

@@ -15,41 +15,44 @@ import (
 
 // A statement's writes and checks have an order that prevents deadlocks and decides which error the client
 // gets: shard by shard, a row before its global index entries, and foreign keys last (T24, T25). Following it
-// costs a round trip for each step. So the first attempt is hasty: it puts all steps into one work, and sends
-// them at once.
+// costs a round trip for each step. So the first attempt is optimistic: it puts all steps into one
+// writeBatch, and sends them at once.
 //
-//   - Shards let a hasty attempt wait only briefly for a lock. It is then undone, and the next attempt is
-//     patient: it follows the order.
-//   - Each step fails on its shard if anything is wrong, so the router needs no answer before it commits.
+//   - Shards let an optimistic attempt wait only briefly for a lock. It is then undone, and the next attempt
+//     follows the order.
+//   - Each step fails on its shard if anything is wrong, so the router needs no reply before it commits.
 //   - Of several errors, that of the earliest step counts, as if the later steps had never been sent.
 
-// canUndo reports whether the statement, which has not begun, may be hasty: all its work can be taken back
-// without that of another statement.
+// canUndo reports whether all work of the statement, which has not begun, could be rolled back without that
+// of another statement. An optimistic attempt requires this.
 func (s *statement) canUndo() bool {
 	t := s.t
 	if s.env.Nested != nil || s.explain != "" || t.o.Info == nil || t.serial != nil || t.draft != nil {
 		return false
 	}
 	for _, l := range t.links {
-		if l.marked { // by a statement around this one
+		if l.marked { // by an enclosing statement
 			return false
 		}
 	}
 	return true
 }
 
-// step is a position in the order of a work.
+// step is the position of a request in the logical order of a writeBatch. It decides which of several errors
+// the client gets.
 type step struct {
 	rank int
-	// missing is what a division by zero means, for the check of a foreign key; else nil.
+	// missing is the error to report for a division by zero, by which a foreign key check fails: see
+	// lockParent. It is nil for other steps.
 	missing *exec.MissingParent
 }
 
-// then begins the next step. What is added from now on belongs to it.
-func (w *work) then(missing *exec.MissingParent) { w.step = step{w.step.rank + 1, missing} }
+// nextStep begins the next step, to which the requests added from now on belong. missing is set for a foreign
+// key check.
+func (w *writeBatch) nextStep(missing *exec.MissingParent) { w.step = step{w.step.rank + 1, missing} }
 
 // failure returns the error of the earliest step that has failed. errs are those of the shards.
-func (w *work) failure(ids []cluster.ShardID, errs []error) error {
+func (w *writeBatch) failure(ids []cluster.ShardID, errs []error) error {
 	var earliest step
 	var found []error
 	for i, err := range errs {
@@ -73,19 +76,20 @@ func (w *work) failure(ids []cluster.ShardID, errs []error) error {
 	return err
 }
 
-// parentsMax bounds the keys that are checked in the flight of their rows, each by its own statement.
+// parentsMax bounds the foreign key values that are checked in the same round trip as their rows, each by its
+// own statement.
 var parentsMax = threshold.Of("router.parentsMax", 32, 2, 8)
 
-// addParents adds a step for each foreign key value of an INSERT's rows, which must be all that the statement
-// writes. It adds none, and returns false, unless it can check them all.
-func (w *work) addParents(env *exec.Env, n *plan.Insert, at []placed) bool {
+// addParents adds a step that checks and locks the parent of each foreign key value of an INSERT's rows,
+// which must be all that the statement writes. It adds none, and returns false, unless it can check them all.
+func (w *writeBatch) addParents(env *exec.Env, n *plan.Insert, at []placed) bool {
 	s := w.s
 	// A check must see the newest parent, so the statement must have no snapshot.
 	if env.Log == nil || env.Log.Keep || len(n.Watches) == 0 || len(at) > parentsMax || w.copies || !s.attempt.mayBeOptimistic() || s.at != 0 || s.t.o.Isolation != session.ReadCommitted {
 		return false
 	}
 	entries, err := env.NewKeys(n, placedRows(at))
-	if err != nil { // the usual way meets it again
+	if err != nil { // the general path will meet the error again
 		return false
 	}
 	var keys []*exec.MissingParent
@@ -100,22 +104,24 @@ func (w *work) addParents(env *exec.Env, n *plan.Insert, at []placed) bool {
 		}
 	}
 	for i, key := range keys {
-		w.then(key)
+		w.nextStep(key)
 		w.add(shards[i], lockParent(key), nil, nil)
 	}
 	return true
 }
 
-// parentShard returns a shard that has the row to which a key points, if the key alone says so.
-func (w *work) parentShard(k *plan.ForeignKey, key types.Row) (id cluster.ShardID, ok bool) {
+// parentShard returns a shard that has the parent row of a foreign key value. ok is false if the value alone
+// does not determine one, or the key is deferrable.
+func (w *writeBatch) parentShard(k *plan.ForeignKey, key types.Row) (id cluster.ShardID, ok bool) {
 	if k.Kind != 'f' || k.Deferrable {
 		return id, false
 	}
 	return w.shardOf(k.Parent, k.RefColumns, k.Types, key)
 }
 
-// shardOf returns a shard that has all rows with a key in some columns, if the key alone says so.
-func (w *work) shardOf(rel *catalog.Relation, columns []int16, typs []types.Type, key types.Row) (id cluster.ShardID, ok bool) {
+// shardOf returns a shard that has all rows whose columns equal key. ok is false if those columns do not
+// determine the shard.
+func (w *writeBatch) shardOf(rel *catalog.Relation, columns []int16, typs []types.Type, key types.Row) (id cluster.ShardID, ok bool) {
 	p := &rel.Placement
 	if rel.Partitioned() || rel.Local() || p.Strategy == catalog.Vector || p.Strategy == catalog.Geo ||
 		slices.ContainsFunc(p.KeyColumns, func(num int16) bool { return !slices.Contains(columns, num) }) {
@@ -135,22 +141,25 @@ func (w *work) shardOf(rel *catalog.Relation, columns []int16, typs []types.Type
 	return at[0].shards[max(slices.IndexFunc(at[0].shards, func(id cluster.ShardID) bool { return w.shards[id] != nil }), 0)], true
 }
 
-// lockParent locks the row to which a key points. If there is none, it fails by a division by zero.
+// lockParent returns a statement that locks the parent row of a foreign key value, and fails with a division
+// by zero if there is none.
 func lockParent(key *exec.MissingParent) remote.Statement {
 	st := matching(key.Parent, key.RefColumns, key.Types, []types.Row{key.Key})[0]
 	st.SQL = "SELECT 1 / pg_catalog.count(*) FROM (SELECT 1 FROM " + sqlOf(key.Parent).name + " AS t WHERE " + st.SQL + " FOR KEY SHARE) found"
 	return st
 }
 
-// goTogether lets the changes of a statement's only writing node go in one flight with what follows from
-// them. Each will find its row: a shard restarts the statement if another transaction has changed it.
-// only says that the node has no other rows.
-func (c *changing) goTogether(n plan.Node, returning []plan.Expr, only bool) {
+// planSingleRoundTrip lets the batch send its changes together with the index entries and moves that depend
+// on them, and perhaps with the commit, if n is the statement's only writing node. Each change will find its
+// row: a shard restarts the statement if another transaction has changed it. only says that n has no other
+// batch.
+func (c *changeBatch) planSingleRoundTrip(n plan.Node, returning []plan.Expr, only bool) {
 	s := c.s
 	if !s.attempt.mayBeOptimistic() || s.q.Root != n || s.q.Watched && !s.q.Spread() || !c.placer.Spread() || c.placer.Borders() != nil {
 		return
 	}
-	// A backfill enters the key of a row that it has locked. The old entry may be deleted only once the row is.
+	// A backfill writes the entry of a row that it has locked. So the old entry may be deleted only after the
+	// row is locked.
 	if slices.ContainsFunc(c.t.rel.AllIndexes(), func(x *catalog.Index) bool { return x.Global != 0 && (x.Filling || x.GlobalFilling || x.GlobalDamaged) }) {
 		return
 	}
@@ -158,12 +167,12 @@ func (c *changing) goTogether(n plan.Node, returning []plan.Expr, only bool) {
 	c.whole = only && len(s.t.links) == 0 && onlyColumns(returning) && c.mayCommit()
 }
 
-// fewRows is up to how many rows a request that may be in vain costs less than a round trip.
+// fewRows is the most rows for which a speculative request costs less than an extra round trip.
 var fewRows = threshold.Of("router.fewRows", 128, 2, 8)
 
-// mayCommit reports whether the flight of the changes can carry the commit, if they are the statement's last.
-func (c *changing) mayCommit() bool {
-	// A flight that commits keeps no locks if it is restarted, so only the first attempt has one.
+// mayCommit reports whether the batch's requests can carry the commit, if they are the statement's last.
+func (c *changeBatch) mayCommit() bool {
+	// A pipeline that commits keeps no locks if it is restarted, so only the first attempt uses one.
 	return c.sure && c.s.autocommit && !c.s.attempt.pinSnapshot && len(c.changes) <= fewRows && c.t.rel.Placement.Shadow == 0 && c.placer.Borders() == nil &&
 		!handsOver(c.t.rel)
 }

@@ -51,8 +51,8 @@ func TestSpreadWriteCosts(t *testing.T) {
 	c.gives("SELECT count(*) FROM comments WHERE author = 9 OR post NOT IN (SELECT id FROM posts)", "0\n")
 }
 
-// TestErrorsOfOneFlight breaks several constraints at once, wherever their rows lie.
-func TestErrorsOfOneFlight(t *testing.T) {
+// TestErrorsOfOneRoundTrip breaks several constraints at once, wherever their rows lie.
+func TestErrorsOfOneRoundTrip(t *testing.T) {
 	w := newWorld(t, 3)
 	c := w.connect(w.newRouter(1))
 	c.must(blog)
@@ -79,9 +79,9 @@ func TestErrorsOfOneFlight(t *testing.T) {
 	c.gives("SELECT (SELECT count(*) FROM posts), (SELECT count(*) FROM comments), count(DISTINCT email) FROM users", "100|300|40")
 }
 
-// TestHasteYields makes statements meet rows that another transaction deletes. They must wait for it
+// TestOptimisticAttemptYields makes statements meet rows that another transaction deletes. They must wait for it
 // without an error, and keep their transaction's earlier work.
-func TestHasteYields(t *testing.T) {
+func TestOptimisticAttemptYields(t *testing.T) {
 	w := newWorld(t, 3)
 	r := w.newRouter(1)
 	c, other := w.connect(r), w.connect(r)

@@ -17,42 +17,43 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// A sequence lives on one shard: the owner of the slot that its number hashes to, as a
-// key would. Routers take blocks of values there; a block is logged before it is used, so
-// no value is given twice, also after a failover. As with CACHE in PostgreSQL, values
-// come in order within a block only, and what is left of one when the router ends is
-// never used. Neither is what is left when the shard has another primary: in mode async
-// that may not know of the block, and give it again.
+// A sequence is stored on one shard: the owner of the slot that its OID hashes to. Routers reserve blocks of
+// values there. A block is logged before it is used, so no value is returned twice, even after a failover. As
+// with CACHE in PostgreSQL, values are ordered only within a block, and the rest of a block is lost when the
+// router stops. It is also dropped when the shard gets another primary, which in async mode may not know of
+// the block, and hand it out again.
 
-// sequenceBlocks are the values that the router has taken and not given out.
+// sequenceBlocks holds, for each sequence, the values that the router has reserved and not yet handed out.
 type sequenceBlocks struct {
 	mu     syncutil.Mutex
 	blocks map[types.OID]*sequenceBlock
 }
 
 type sequenceBlock struct {
-	turn   chan struct{} // holds one: whoever put it there may use the rest, and refill it
+	turn   chan struct{} // a semaphore of one, whose holder may use and refill the block
 	next   int64
 	left   int64
-	called bool // nothing is left, and next is the last value given
-	fresh  bool // only for the transaction that makes the sequence, until it commits
+	called bool // nothing is left, and next is the last value returned
+	fresh  bool // only for the transaction that creates the sequence, until it commits
 	step   int64
-	from   giver
-	of     catalog.Sequence // as it was when the block was taken
+	from   blockIssuer
+	of     catalog.Sequence // the definition when the block was reserved
 	pace   blockPace
 }
 
-// giver is the primary that a block was taken from.
-type giver struct {
+// blockIssuer identifies the primary, by shard and term, that issues a sequence's blocks.
+type blockIssuer struct {
 	shard cluster.ShardID
 	term  uint32
 }
 
-// blockDefault is how many values a router takes at once unless the sequence says more.
+// blockDefault is how many values a router reserves at once, unless the sequence's CACHE or its rate of use
+// asks for more.
 const blockDefault = 32
 
-// blockPace sizes the blocks of a busy sequence, each of which costs a round trip and a sync. A block is
-// a small share of what was drawn in a row, so the gap that a router's end leaves is small by comparison.
+// blockPace sizes the blocks of a busy sequence, each of which costs a round trip and a sync. A block is a
+// small share of the values drawn in the current burst, so the gap that a router's exit leaves is small by
+// comparison.
 type blockPace struct {
 	taken time.Time // of the last block
 	drawn int64     // in blocks that each lasted less than blockLife
@@ -65,7 +66,7 @@ const (
 
 var blockMax = threshold.Of[int64]("router.blockMax", 1024, 32, 128)
 
-// next returns the size of a block that is taken now.
+// next returns the size of the block to reserve now, and counts it.
 func (p *blockPace) next(now time.Time) int64 {
 	if now.Sub(p.taken) >= blockLife {
 		p.drawn = 0
@@ -99,14 +100,14 @@ func (b *sequenceBlock) take(ctx context.Context) error {
 
 func (b *sequenceBlock) leave() { <-b.turn }
 
-// turnSoon is how long it takes at most until one's turn while the sequence's shard answers.
+// turnSoon is the longest that a caller should wait for a block's lock while the sequence's shard responds.
 const turnSoon = 250 * time.Millisecond
 
-// block gives the block of a sequence to one caller at a time, until it leaves it. One that a
-// transaction drew for a sequence of its own is of no use when another one has committed it: the
-// number was given again.
-func (r *Router) block(ctx context.Context, seq types.OID) (*sequenceBlock, error) {
-	b, err := r.await(ctx, seq)
+// lockBlock locks and returns the block of a sequence; the caller must call leave. It empties a block that
+// was drawn for an uncommitted sequence once that OID is committed, since another transaction has then reused
+// the OID.
+func (r *Router) lockBlock(ctx context.Context, seq types.OID) (*sequenceBlock, error) {
+	b, err := r.awaitBlock(ctx, seq)
 	if err != nil {
 		return nil, err
 	}
@@ -116,9 +117,9 @@ func (r *Router) block(ctx context.Context, seq types.OID) (*sequenceBlock, erro
 	return b, nil
 }
 
-// await waits for one's turn with a block. Who waits for long does so for a primary, and is counted
-// with those who do.
-func (r *Router) await(ctx context.Context, seq types.OID) (*sequenceBlock, error) {
+// awaitBlock waits for the lock of a sequence's block, and returns the block. A caller that waits longer than
+// turnSoon is in effect waiting for a primary, and is counted among such waiters.
+func (r *Router) awaitBlock(ctx context.Context, seq types.OID) (*sequenceBlock, error) {
 	b := r.sequences.of(seq)
 	select {
 	case b.turn <- struct{}{}:
@@ -130,7 +131,7 @@ func (r *Router) await(ctx context.Context, seq types.OID) (*sequenceBlock, erro
 	if b.take(soon) == nil {
 		return b, nil
 	}
-	from, err := r.giver(seq)
+	from, err := r.issuer(seq)
 	if err != nil {
 		return nil, err
 	}
@@ -142,17 +143,19 @@ func (r *Router) await(ctx context.Context, seq types.OID) (*sequenceBlock, erro
 	return b, b.take(ctx)
 }
 
-// goOn forgets what is left of a block: the sequence goes on behind a value, or with it when
-// it was not called. A shard is asked for it, except for a sequence that no shard knows yet.
-func (b *sequenceBlocks) goOn(seq types.OID, value int64, called, fresh bool) {
+// reset discards the rest of a block, so that the sequence continues after value, or with it if called is
+// false. The next value comes from the shard, except for an uncommitted (fresh) sequence, which no shard
+// knows yet.
+func (b *sequenceBlocks) reset(seq types.OID, value int64, called, fresh bool) {
 	x := b.of(seq)
 	x.turn <- struct{}{}
 	defer x.leave()
 	x.next, x.left, x.called, x.fresh = value, 0, called, fresh
 }
 
-// keep lets everybody use what is left of a transaction's block: its sequence is committed.
-func (b *sequenceBlocks) keep(seq types.OID) {
+// markCommitted lets all sessions use the rest of a block, once the transaction that created its sequence has
+// committed.
+func (b *sequenceBlocks) markCommitted(seq types.OID) {
 	x := b.of(seq)
 	x.turn <- struct{}{}
 	defer x.leave()
@@ -168,25 +171,25 @@ func sequenceShard(m *cluster.Map, seq types.OID) (cluster.ShardID, error) {
 	return cluster.None, types.Errorf("57P03", "no shard owns slot %d, where sequence %d is kept", slot, seq)
 }
 
-// errNewGiver makes Nextval begin again, after a failover or a move during its call.
-var errNewGiver = errors.New("the sequence has another primary")
+// errNewIssuer makes Nextval start again, after a failover or a move of the sequence during its call.
+var errNewIssuer = errors.New("the sequence has another primary")
 
-// nextval draws a value.
+// nextval returns the next value from the router's block of a sequence, and reserves a new block when needed.
 func (r *Router) nextval(ctx context.Context, rel *catalog.Relation) (int64, error) {
 	if err := r.o.Repairs.AwaitSequences(ctx, r.o.Map()); err != nil {
 		return 0, err
 	}
-	b, err := r.block(ctx, rel.OID)
+	b, err := r.lockBlock(ctx, rel.OID)
 	if err != nil {
 		return 0, err
 	}
 	defer b.leave()
-	from, err := r.giver(rel.OID)
+	from, err := r.issuer(rel.OID)
 	if err != nil {
 		return 0, err
 	}
 	now := rel.Sequence
-	if committed, ok := r.Catalog().Counter(rel.OID); ok { // by which the shard counts
+	if committed, ok := r.Catalog().Counter(rel.OID); ok { // the shard counts by the committed definition
 		now = committed.Sequence
 	}
 	if b.left > 0 && !now.CountsAs(&b.of) {
@@ -198,9 +201,9 @@ func (r *Router) nextval(ctx context.Context, rel *catalog.Relation) (int64, err
 		if err := r.refill(ctx, rel, b); err != nil {
 			return 0, err
 		}
-		if now, err := r.giver(rel.OID); err == nil && now != from && !b.fresh { // the block may be of a primary that has lost its mark
+		if now, err := r.issuer(rel.OID); err == nil && now != from && !b.fresh { // the block may come from a primary whose record of it is lost
 			b.left = 0
-			return 0, errNewGiver
+			return 0, errNewIssuer
 		}
 		b.from, b.of = from, *now
 	}
@@ -213,24 +216,24 @@ func (r *Router) nextval(ctx context.Context, rel *catalog.Relation) (int64, err
 	return v, nil
 }
 
-// giver tells who gives blocks of a sequence now.
-func (r *Router) giver(seq types.OID) (giver, error) {
+// issuer returns the primary that currently issues the blocks of a sequence.
+func (r *Router) issuer(seq types.OID) (blockIssuer, error) {
 	m, err := r.clusterMap()
 	if err != nil {
-		return giver{}, err
+		return blockIssuer{}, err
 	}
 	id, err := sequenceShard(m, seq)
 	s, _ := m.Shard(id)
-	return giver{id, s.Term}, err
+	return blockIssuer{id, s.Term}, err
 }
 
-// refill takes a block; the turn is its.
+// refill reserves a new block of a sequence on its shard. The caller holds the block's lock.
 func (r *Router) refill(ctx context.Context, rel *catalog.Relation, b *sequenceBlock) error {
 	want := max(b.pace.next(time.Now())*r.Catalog().RegionOf(rel).Stripes(), rel.Sequence.Cache)
 	if _, committed := r.Catalog().Counter(rel.OID); !committed {
-		return r.startNew(ctx, rel, b, want)
+		return r.refillUncommitted(ctx, rel, b, want)
 	}
-	answer, err := r.askSequence(ctx, rel.OID, shardproto.SequenceBlock, strconv.FormatInt(want, 10))
+	answer, err := r.querySequence(ctx, rel.OID, shardproto.SequenceBlock, strconv.FormatInt(want, 10))
 	if err != nil {
 		return err
 	}
@@ -243,12 +246,13 @@ func (r *Router) refill(ctx context.Context, rel *catalog.Relation, b *sequenceB
 	return nil
 }
 
-// giveBack returns what is left of a block of a sequence that was altered: it goes on behind
-// the value given last, unless another router has drawn a block since. The turn is its.
+// giveBack returns the unused rest of a block to the shard after ALTER SEQUENCE. The sequence then continues
+// after the last value handed out, unless another router has reserved a block since. The caller holds the
+// block's lock.
 func (r *Router) giveBack(ctx context.Context, seq types.OID, b *sequenceBlock) error {
 	end, last := b.next+(b.left-1)*b.step, b.next-b.step
 	if _, committed := r.Catalog().Counter(seq); committed {
-		_, err := r.askSequence(ctx, seq, shardproto.SequenceReturn,
+		_, err := r.querySequence(ctx, seq, shardproto.SequenceReturn,
 			strconv.FormatInt(end, 10), strconv.FormatInt(last, 10))
 		if err != nil {
 			return err
@@ -258,9 +262,9 @@ func (r *Router) giveBack(ctx context.Context, seq types.OID, b *sequenceBlock) 
 	return nil
 }
 
-// startNew takes the first block of a sequence that the running transaction has made: no
-// shard knows it yet, but the mark may be set.
-func (r *Router) startNew(ctx context.Context, rel *catalog.Relation, b *sequenceBlock, want int64) error {
+// refillUncommitted reserves a block of a sequence that the running transaction has created. Its shard does
+// not know the definition yet, so the router computes the block and only stores its end there.
+func (r *Router) refillUncommitted(ctx context.Context, rel *catalog.Relation, b *sequenceBlock, want int64) error {
 	q := rel.Sequence
 	start, ok := q.Start, true
 	if b.fresh {
@@ -282,33 +286,34 @@ func (r *Router) startNew(ctx context.Context, rel *catalog.Relation, b *sequenc
 	return nil
 }
 
-// setSequence has a sequence go on behind a value, or with it when it was not called.
+// setSequence stores a sequence's position on its shard: it continues after value, or with it if called is
+// false.
 func (r *Router) setSequence(ctx context.Context, seq types.OID, value int64, called bool) error {
-	_, err := r.askSequence(ctx, seq, shardproto.SequenceSet, shardproto.Mark{Value: value, Called: called}.String())
+	_, err := r.querySequence(ctx, seq, shardproto.SequenceSet, shardproto.Mark{Value: value, Called: called}.String())
 	return err
 }
 
-// startSequences has the sequences that a definition has made begin at their start, as the shards
-// have: their numbers may have been used by a transaction that was rolled back, or by this one
-// behind a savepoint.
+// startSequences resets the router's blocks of newly created sequences to their start values, as the shards
+// have done. Their OIDs may have been used before by DDL that was rolled back, in another transaction or to a
+// savepoint of this one.
 func (t *Tx) startSequences(before *catalog.Catalog, changed []*catalog.Relation) {
 	for _, rel := range changed {
 		if _, old := before.ByOID(rel.OID); !old && rel.Sequence != nil {
-			t.r.sequences.goOn(rel.OID, rel.Sequence.Start, false, true)
+			t.r.sequences.reset(rel.OID, rel.Sequence.Start, false, true)
 			t.made = append(t.made, rel.OID)
 		}
 	}
 }
 
-// sequenceState tells where a sequence stands: what this router has given last, if the newest
-// block is its own, else the end of that block.
+// sequenceState returns a sequence's last_value and is_called. The value is the last that this router has
+// handed out if it owns the newest block, and otherwise the end of that block.
 func (r *Router) sequenceState(ctx context.Context, rel *catalog.Relation) (value int64, called bool, err error) {
-	b, err := r.block(ctx, rel.OID)
+	b, err := r.lockBlock(ctx, rel.OID)
 	if err != nil {
 		return 0, false, err
 	}
 	defer b.leave()
-	state, err := r.askSequence(ctx, rel.OID, shardproto.SequenceState)
+	state, err := r.querySequence(ctx, rel.OID, shardproto.SequenceState)
 	if err != nil || state == "" {
 		return rel.Sequence.Start, false, err
 	}
@@ -326,10 +331,10 @@ func (r *Router) sequenceState(ctx context.Context, rel *catalog.Relation) (valu
 	return value, called, nil
 }
 
-// askSequence calls a function at the sequence's shard, wherever it has moved to. $1 is the
-// sequence, $2 the cluster's number of slots, then come the arguments.
-func (r *Router) askSequence(ctx context.Context, seq types.OID, query string, args ...string) (answer string, err error) {
-	r.stats.flights.Add(1)
+// querySequence runs a query on the shard that currently stores a sequence, and retries across moves and
+// failovers for up to Limits.Hold. $1 is the sequence, $2 the cluster's number of slots, and args follow.
+func (r *Router) querySequence(ctx context.Context, seq types.OID, query string, args ...string) (answer string, err error) {
+	r.stats.roundTrips.Add(1)
 	limit := time.Now().Add(r.o.Limits.Hold)
 	for backoff := statementBackoff(); ; {
 		m, err := r.clusterMap()
@@ -342,19 +347,19 @@ func (r *Router) askSequence(ctx context.Context, seq types.OID, query string, a
 			for _, arg := range args {
 				params = append(params, textParam(arg))
 			}
-			answer, err = r.ask(ctx, primaryOf(id), query, params...)
+			answer, err = r.queryValue(ctx, primaryOf(id), query, params...)
 		}
-		v := judge(err)
-		if types.CodeOf(err) == "40003" { // the primary gave up its role before it knew: another block is as good
+		v := classify(err)
+		if types.CodeOf(err) == "40003" { // the primary stepped down before it knew the outcome; another block is as good
 			v = lostAnswer
 		}
 		if err == nil || v == final || v == lostAnswer && query != shardproto.SequenceBlock {
-			return answer, public(err)
+			return answer, clientError(err)
 		}
 		if time.Now().After(limit) || remote.Held(err) {
-			return "", public(err)
+			return "", clientError(err)
 		}
-		if err := r.refresh(ctx, m); err != nil {
+		if err := r.refreshMap(ctx, m); err != nil {
 			return "", err
 		}
 		if err := sleep(ctx, backoff.Next()); err != nil {
@@ -363,19 +368,19 @@ func (r *Router) askSequence(ctx context.Context, seq types.OID, query string, a
 	}
 }
 
-// sequences are the sequences as one session sees them.
+// sequences implements the sequence and size functions for one session.
 type sequences struct {
 	r   *Router
 	cat *catalog.Catalog
 	s   *sessionState
 }
 
-// callTimeout bounds a call of a function that has no context of its own.
+// callTimeout bounds a request to shards on behalf of a SQL function that has no deadline of its own.
 const callTimeout = 30 * time.Second
 
-// ask runs what a function asks of a shard: while its statement lasts, and no longer than one that
-// writes waits for a primary.
-func (q *sequences) ask(f func(context.Context) error) error {
+// withHold runs f, a sequence function's request to a shard, under the statement's context and with a timeout
+// of Limits.Hold, after which it fails with 57P03.
+func (q *sequences) withHold(f func(context.Context) error) error {
 	under := q.s.info.Context()
 	ctx := &lazyTimeout{parent: q.s.weighed(under), timeout: q.r.o.Limits.Hold}
 	defer ctx.stop()
@@ -397,19 +402,19 @@ func (q *sequences) relation(seq types.OID) (*catalog.Relation, error) {
 	return q.cat.NewestCounterOf(rel, q.r.Catalog()), nil
 }
 
-// onCounter asks f of the counter of a sequence. A shard refuses one that a RESTART through another
-// router has replaced, and f then runs again on the new one.
+// onCounter calls f with the relation that holds a sequence's counter. A shard refuses a counter that a
+// RESTART through another router has replaced, and f then runs again with the new one.
 func (q *sequences) onCounter(seq types.OID, f func(context.Context, *catalog.Relation) error) error {
 	rel, err := q.relation(seq)
 	if err != nil {
 		return err
 	}
-	return q.ask(func(ctx context.Context) error {
+	return q.withHold(func(ctx context.Context) error {
 		err := f(ctx, rel)
 		if err == nil || types.CodeOf(err) != "42P01" {
 			return err
 		}
-		if _, err := q.r.renew(ctx); err != nil {
+		if _, err := q.r.refreshCatalog(ctx); err != nil {
 			return err
 		}
 		if rel, err = q.relation(seq); err != nil {
@@ -419,12 +424,12 @@ func (q *sequences) onCounter(seq types.OID, f func(context.Context, *catalog.Re
 	})
 }
 
-// Nextval draws the next value.
+// Nextval implements nextval, and records the value for the session's currval and lastval.
 func (q *sequences) Nextval(seq types.OID) (int64, error) {
 	var v int64
 	err := q.onCounter(seq, func(ctx context.Context, rel *catalog.Relation) (err error) {
 		v, err = q.cat.RegionOf(rel).Draw(rel, func() (v int64, err error) {
-			for err = errNewGiver; errors.Is(err, errNewGiver); {
+			for err = errNewIssuer; errors.Is(err, errNewIssuer); {
 				v, err = q.r.nextval(ctx, rel)
 			}
 			return v, err
@@ -440,7 +445,7 @@ func (q *sequences) Nextval(seq types.OID) (int64, error) {
 	return v, nil
 }
 
-// Currval is the value drawn last in this session.
+// Currval returns the value that this session last drew from a sequence, or 55000.
 func (q *sequences) Currval(seq types.OID) (int64, error) {
 	rel, err := q.relation(seq)
 	if err != nil {
@@ -455,7 +460,7 @@ func (q *sequences) Currval(seq types.OID) (int64, error) {
 	return v, nil
 }
 
-// Lastval is the value drawn last in this session of any sequence.
+// Lastval returns the value that this session last drew from any sequence, or 55000.
 func (q *sequences) Lastval() (int64, error) {
 	q.s.mu.Lock()
 	defer q.s.mu.Unlock()
@@ -466,8 +471,8 @@ func (q *sequences) Lastval() (int64, error) {
 	return v, nil
 }
 
-// Setval makes the sequence go on after a value, or with it when it was not called. Other
-// routers first use up the blocks they have.
+// Setval makes the sequence continue after value, or with it if called is false. Other routers first use up
+// the blocks that they have.
 func (q *sequences) Setval(seq types.OID, value int64, called bool) error {
 	rel, err := q.relation(seq)
 	if err != nil {
@@ -487,7 +492,7 @@ func (q *sequences) Setval(seq types.OID, value int64, called bool) error {
 		return err
 	}
 	_, committed := q.r.Catalog().Counter(rel.OID)
-	q.r.sequences.goOn(rel.OID, value, called, !committed)
+	q.r.sequences.reset(rel.OID, value, called, !committed)
 	if called {
 		q.s.mu.Lock()
 		defer q.s.mu.Unlock()
@@ -496,7 +501,7 @@ func (q *sequences) Setval(seq types.OID, value int64, called bool) error {
 	return nil
 }
 
-// StateOf tells where a sequence stands.
+// StateOf returns a sequence's last_value and is_called.
 func (q *sequences) StateOf(seq types.OID) (value int64, called bool, err error) {
 	err = q.onCounter(seq, func(ctx context.Context, rel *catalog.Relation) (err error) {
 		value, called, err = q.r.sequenceState(ctx, rel)
@@ -505,10 +510,11 @@ func (q *sequences) StateOf(seq types.OID) (value int64, called bool, err error)
 	return value, called, err
 }
 
-// NextID draws the number of a transaction.
+// NextID returns a new cluster-wide unique number for use as a transaction ID.
 func (q *sequences) NextID() int64 { return q.r.rowIDs.next(q.r.o.Wall()) }
 
-// Size answers the size functions by the sum over the shards.
+// Size implements pg_relation_size and its relatives, as the sum over all shards. It returns false for an
+// unknown relation.
 func (q *sequences) Size(function string, args []types.Value) (int64, bool, error) {
 	switch function {
 	case "pg_database_size":
@@ -520,7 +526,7 @@ func (q *sequences) Size(function string, args []types.Value) (int64, bool, erro
 	if !ok || rel.Local() || len(args) > 1 && args[1].AsText() != "main" {
 		return 0, ok, nil
 	}
-	return q.sum(fmt.Sprintf("SELECT coalesce(%s(%d::oid), 0)", function, rel.OID)) // they may not know it yet
+	return q.sum(fmt.Sprintf("SELECT coalesce(%s(%d::oid), 0)", function, rel.OID)) // a shard may not know it yet
 }
 
 // sum adds up the sizes that the shards answer to a query.
@@ -533,9 +539,9 @@ func (q *sequences) sum(query string) (int64, bool, error) {
 	defer cancel()
 	var sum int64
 	for _, id := range serving(m) {
-		text, err := q.r.ask(ctx, endpoint{shard: id, anyNode: true}, query)
+		text, err := q.r.queryValue(ctx, endpoint{shard: id, anyNode: true}, query)
 		if err != nil {
-			return 0, false, public(err)
+			return 0, false, clientError(err)
 		}
 		n, err := strconv.ParseInt(text, 10, 64)
 		if err != nil {

@@ -14,10 +14,12 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// column names a column of the table t. A hidden one is found by its qualified name alone.
+// column returns a quoted column name qualified with the alias t. A hidden column is found only by its
+// qualified name.
 func column(name string) string { return "t." + sql.QuoteIdent(name) }
 
-// quoteStored returns an expression of the catalog as a part of a fragment, with its collations.
+// quoteStored wraps an expression from the catalog for use in a fragment, so that shards evaluate it with its
+// stored collations.
 func (o *Options) quoteStored(text string) string {
 	if o.reached(protocol.CollationVersions) {
 		return "helios.stored(" + text + ")"
@@ -25,7 +27,7 @@ func (o *Options) quoteStored(text string) string {
 	return "(" + text + ")"
 }
 
-// tableSQL is how the router names a relation and its columns to shards.
+// tableSQL builds the SQL statements that the router sends to shards for one table.
 type tableSQL struct {
 	rel  *catalog.Relation
 	name string
@@ -42,17 +44,18 @@ func sqlOf(rel *catalog.Relation) tableSQL {
 	return t
 }
 
-// chunks are the numbers of rows that an INSERT may have: few, so that every shard knows
-// the statements after a while.
+// chunks are the permitted row counts of an INSERT. They are few, so that shards soon have all such
+// statements prepared.
 var chunks = []int{256, 64, 16, 8, 7, 6, 5, 4, 3, 2, 1}
 
 // paramsMax is the protocol's bound on parameters.
 const paramsMax = 65535
 
-// insertBytes is the size of rows from which an INSERT gets no more.
+// insertBytes is the size of rows at which an INSERT statement is closed and the next one begins.
 var insertBytes = threshold.Of[int64]("router.insertBytes", 4<<20, 1<<10, 64<<10)
 
-// insert gives the statements that insert rows.
+// insert returns INSERT statements for rows, split into chunks. Each ends with tail, and asks for the format
+// result.
 func (t tableSQL) insert(rows []types.Row, tail string, result int16) []remote.Statement {
 	return t.insertAfter(nil, rows, tail, result)
 }
@@ -85,7 +88,7 @@ func (t tableSQL) insertAfter(args []remote.Param, rows []types.Row, tail string
 	return out
 }
 
-// insertText is an INSERT of rows whose parameters follow so many others.
+// insertText returns the text of an INSERT of so many rows, whose parameters are numbered from others+1.
 func (t tableSQL) insertText(others, rows int) string {
 	var b strings.Builder
 	b.WriteString("INSERT INTO " + t.name + " AS t (")
@@ -115,7 +118,7 @@ func (t tableSQL) insertText(others, rows int) string {
 	return b.String()
 }
 
-// where gives a condition on the primary key with parameters from $first on.
+// where returns the condition that selects a row by its primary key, with parameters from $first on.
 func (t tableSQL) where(row types.Row, first int) (text string, params []remote.Param) {
 	var b strings.Builder
 	for i, k := range t.rel.PrimaryKey.Keys {
@@ -133,7 +136,7 @@ func (t tableSQL) where(row types.Row, first int) (text string, params []remote.
 	return b.String(), params
 }
 
-// keyList names the primary key's columns.
+// keyList returns the select list of the primary key's columns.
 func (t tableSQL) keyList() string {
 	var names []string
 	for _, k := range t.rel.PrimaryKey.Keys {
@@ -151,7 +154,7 @@ func (t tableSQL) keyOf(row types.Row) string {
 	return string(key)
 }
 
-// keysIn decodes keys that a shard returned.
+// keysIn returns the set of primary keys in a shard's reply, encoded as by keyOf.
 func (t tableSQL) keysIn(a answer) (map[string]bool, error) {
 	out := make(map[string]bool, len(a.rows))
 	for _, raw := range a.rows {

@@ -25,8 +25,9 @@ func writeTimeOf(rel *catalog.Relation, dated bool) string {
 	return "t.helios_written"
 }
 
-// addWriteTimes adds to the work that rows which the transaction has inserted keep their write times.
-func addWriteTimes(w *work, rel *catalog.Relation, at []placed, written []hlc.Timestamp) {
+// addWriteTimes adds requests to w that give rows, which the transaction has inserted, their original write
+// times. It skips times of 0.
+func addWriteTimes(w *writeBatch, rel *catalog.Relation, at []placed, written []hlc.Timestamp) {
 	byShard := map[cluster.ShardID][]types.Value{}
 	for i, t := range written {
 		if t == 0 {
@@ -45,13 +46,13 @@ func addWriteTimes(w *work, rel *catalog.Relation, at []placed, written []hlc.Ti
 	}
 }
 
-// keepWriteTimes gives rows that the statement has inserted the times at which they were written.
+// keepWriteTimes restores the original write times of rows that the statement has inserted again.
 func (s *statement) keepWriteTimes(ctx context.Context, rel *catalog.Relation, rows []types.Row, written []hlc.Timestamp) error {
 	at, err := s.place(rel, rows)
 	if err != nil {
 		return err
 	}
-	w := s.newWork()
+	w := s.newBatch()
 	addWriteTimes(w, rel, at, written)
 	return w.run(ctx, false)
 }

@@ -19,13 +19,14 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// Update replaces rows that the router has read.
+// Update applies a batch of updates to rows that the router has read, and reports which of them found their
+// row.
 func (s *statement) Update(ctx context.Context, env *exec.Env, n *plan.Update, changes []exec.Change) ([]bool, error) {
-	c, err := newChanging(ctx, s, n.Rel, changes, n.Set)
+	c, err := newChangeBatch(ctx, s, n.Rel, changes, n.Set)
 	if err != nil {
 		return nil, err
 	}
-	c.goTogether(n, n.Returning, env.OnlyBatch)
+	c.planSingleRoundTrip(n, n.Returning, env.OnlyBatch)
 	done, err := c.apply(ctx)
 	if err != nil || s.oneWriter(n) {
 		return done, err
@@ -39,22 +40,22 @@ func (s *statement) Update(ctx context.Context, env *exec.Env, n *plan.Update, c
 	return done, err
 }
 
-// Delete deletes rows that the router has read.
+// Delete deletes a batch of rows that the router has read, and reports which of them it found.
 func (s *statement) Delete(ctx context.Context, env *exec.Env, n *plan.Delete, changes []exec.Change) ([]bool, error) {
-	c, err := newChanging(ctx, s, n.Rel, changes, nil)
+	c, err := newChangeBatch(ctx, s, n.Rel, changes, nil)
 	if err != nil {
 		return nil, err
 	}
-	c.goTogether(n, n.Returning, env.OnlyBatch)
+	c.planSingleRoundTrip(n, n.Returning, env.OnlyBatch)
 	return c.apply(ctx)
 }
 
-// changing is a batch of changes to one relation.
-type changing struct {
+// changeBatch is a batch of updates or deletes of one relation's rows, with each row's old and new place.
+type changeBatch struct {
 	s       *statement
 	t       tableSQL
 	placer  *placement.Placer
-	keys    []*keyTable
+	keys    []*globalIndex
 	set     []int // positions of the columns that an update sets
 	changes []exec.Change
 	old     []placed
@@ -67,14 +68,14 @@ type changing struct {
 	whole   bool // the changes are all that an autocommit statement does
 }
 
-// newChanging locates the rows of a batch.
-func newChanging(ctx context.Context, s *statement, rel *catalog.Relation, changes []exec.Change, set []plan.Assign) (*changing, error) {
-	c := &changing{s: s, t: sqlOf(rel), changes: changes, moves: make([]bool, len(changes)), done: make([]bool, len(changes))}
+// newChangeBatch returns the batch for some changes, with the old and new places of their rows computed.
+func newChangeBatch(ctx context.Context, s *statement, rel *catalog.Relation, changes []exec.Change, set []plan.Assign) (*changeBatch, error) {
+	c := &changeBatch{s: s, t: sqlOf(rel), changes: changes, moves: make([]bool, len(changes)), done: make([]bool, len(changes))}
 	var err error
 	if c.placer, err = s.r.placer(s.m, rel); err != nil {
 		return nil, err
 	}
-	if c.keys, err = s.keyTables(ctx, rel); err != nil {
+	if c.keys, err = s.globalIndexes(ctx, rel); err != nil {
 		return nil, err
 	}
 	for _, a := range set {
@@ -83,28 +84,28 @@ func newChanging(ctx context.Context, s *statement, rel *catalog.Relation, chang
 	return c, c.locate()
 }
 
-// apply updates or deletes rows where they are, and reports which changes found theirs. A row whose new
-// version belongs elsewhere is deleted there and inserted here, and its key tables follow, all in the
-// transaction: whoever reads at one timestamp finds it exactly once.
-func (c *changing) apply(ctx context.Context) ([]bool, error) {
-	s, rel, w := c.s, c.t.rel, c.s.newLocking()
+// apply updates or deletes the rows on their shards, and reports which changes found their row. A row whose
+// new version belongs in another unit is deleted and inserted there, and its global index entries follow. All
+// this happens in the transaction, so a reader at any one timestamp finds the row exactly once.
+func (c *changeBatch) apply(ctx context.Context) ([]bool, error) {
+	s, rel, w := c.s, c.t.rel, c.s.newLockingBatch()
 	c.addOld(w)
-	if c.sure { // what follows from a change need not wait for the answer
-		w.then(nil)
+	if c.sure { // the dependent writes need not wait for the reply
+		w.nextStep(nil)
 		c.done = slices.Repeat([]bool{true}, len(c.changes))
 	} else if err := w.run(ctx, false); err != nil {
 		return nil, nameConstraint(s, rel, err)
 	} else {
-		w = s.newWork()
+		w = s.newBatch()
 	}
-	if err := c.follow(ctx, w); err != nil {
+	if err := c.finishChanges(ctx, w); err != nil {
 		return nil, nameConstraint(s, rel, withoutLines(err))
 	}
 	return c.done, c.writeShadow(ctx)
 }
 
-// locate finds where each row is and where its new version belongs.
-func (c *changing) locate() error {
+// locate computes each row's current place, the place of its new version, and whether it must move.
+func (c *changeBatch) locate() error {
 	rel := c.t.rel
 	c.old, c.fresh = make([]placed, len(c.changes)), make([]placed, len(c.changes))
 	for i, x := range c.changes {
@@ -126,8 +127,8 @@ func (c *changing) locate() error {
 	return nil
 }
 
-// whereIs gives a row's place: the unit in which it was found or, when that is not known,
-// where it belongs.
+// whereIs returns a row's place: the unit slot in which it was read or, if slot is negative, the one that its
+// values map to.
 func (s *statement) whereIs(p *placement.Placer, rel *catalog.Relation, row types.Row, slot int32) (placed, error) {
 	if !p.Spread() || slot < 0 {
 		at, err := s.place(rel, []types.Row{row})
@@ -144,8 +145,9 @@ func (s *statement) whereIs(p *placement.Placer, rel *catalog.Relation, row type
 	return placed{row: row, unit: u, shards: []cluster.ShardID{id}}, err
 }
 
-// cellsOf restricts a statement by primary key to the cells where the rows of some changes are.
-func (c *changing) cellsOf(changes ...int) shardproto.Cells {
+// cellsOf returns the cells that hold the old rows of some changes, to which a request by primary key can be
+// limited. It returns nil unless the table is placed by vector.
+func (c *changeBatch) cellsOf(changes ...int) shardproto.Cells {
 	if c.t.rel.Placement.Strategy != catalog.Vector {
 		return nil
 	}
@@ -157,8 +159,8 @@ func (c *changing) cellsOf(changes ...int) shardproto.Cells {
 	return shardproto.Cells{c.t.rel.OID: slices.Compact(cells)}
 }
 
-// addRow adds the statement for one change.
-func (c *changing) addRow(w *work, id cluster.ShardID, i int) {
+// addRow adds the UPDATE or DELETE of change i to a shard's requests.
+func (c *changeBatch) addRow(w *writeBatch, id cluster.ShardID, i int) {
 	var st remote.Statement
 	if c.inPlace(i) {
 		st = c.updating(c.changes[i])
@@ -176,12 +178,12 @@ func (c *changing) addRow(w *work, id cluster.ShardID, i int) {
 	w.add(id, st, c.cellsOf(i), done)
 }
 
-func (c *changing) deletion(row types.Row) remote.Statement {
+func (c *changeBatch) deletion(row types.Row) remote.Statement {
 	where, params := c.t.where(row, 1)
 	return remote.Statement{SQL: "DELETE FROM " + c.t.name + " AS t WHERE " + where, Params: params}
 }
 
-func (c *changing) updating(x exec.Change) remote.Statement {
+func (c *changeBatch) updating(x exec.Change) remote.Statement {
 	var set []string
 	var st remote.Statement
 	for _, i := range c.set {
@@ -199,11 +201,11 @@ func (c *changing) updating(x exec.Change) remote.Statement {
 	return st
 }
 
-// follow inserts the rows that move at their new places and keeps key tables and copies in step, in the
-// flight of w.
-func (c *changing) follow(ctx context.Context, w *work) error {
+// finishChanges inserts the rows that move at their new places, and updates global index entries and boundary
+// replicas. It adds these requests to w, and runs w.
+func (c *changeBatch) finishChanges(ctx context.Context, w *writeBatch) error {
 	var fresh []placed
-	relocated, kept := make([]changing, len(c.keys)), make([]bool, len(c.keys))
+	relocated, kept := make([]changeBatch, len(c.keys)), make([]bool, len(c.keys))
 	for n, k := range c.keys {
 		kept[n] = k.survives(c.set)
 	}
@@ -220,7 +222,7 @@ func (c *changing) follow(ctx context.Context, w *work) error {
 			if kept[n] && c.inPlace(i) {
 				continue
 			}
-			if err := k.follow(w, x, c.old[i], c.fresh[i], &relocated[n]); err != nil {
+			if err := k.addChange(w, x, c.old[i], c.fresh[i], &relocated[n]); err != nil {
 				return err
 			}
 		}
@@ -229,7 +231,7 @@ func (c *changing) follow(ctx context.Context, w *work) error {
 		relocated[n].addOld(w)
 	}
 	c.s.addInserts(w, c.t.rel, fresh, true)
-	if err := c.dropCopies(ctx, w); err != nil {
+	if err := c.dropReplicas(ctx, w); err != nil {
 		return err
 	}
 	err := w.run(ctx, c.whole)
@@ -242,24 +244,25 @@ func (c *changing) follow(ctx context.Context, w *work) error {
 	return c.handOverEntries(ctx)
 }
 
-// Lock locks the rows that a batch carries, and gives those to pass on.
+// Lock locks on their shards the table rows from which a batch of result rows comes. It returns the result
+// rows for which it got all locks.
 func (s *statement) Lock(ctx context.Context, _ *exec.Env, n *plan.Lock, rows []types.Row) (locked []types.Row, err error) {
 	if claimable(n) && s.t.o.Isolation == session.ReadCommitted { // a fixed snapshot fails on a changed row
 		var own *claim
 		if rows, own = s.r.claims.take(s.t.s, n, rows, s.claimsBefore); own == nil {
 			return nil, nil
 		}
-		defer func() { s.r.claims.settle(own, n, locked) }()
+		defer func() { s.r.claims.confirm(own, n, locked) }()
 	}
 	return s.lockOnShards(ctx, n, rows)
 }
 
-// lockOnShards requests the locks. Where it may wait for others that do the same, all go through the
-// shards in one order: each shard's first comer would have some of the rows else, and none all of them.
+// lockOnShards sends the lock requests of statement.Lock. Requests that may wait for each other visit the
+// shards in one order. Otherwise two statements could each come first on some shard, and deadlock.
 func (s *statement) lockOnShards(ctx context.Context, n *plan.Lock, rows []types.Row) ([]types.Row, error) {
 	missing := make([]int, len(rows)) // targets of each row that are not locked
-	w := s.newWork()
-	w.inTurn = n.Wait == "" && n.Strength != "key share" // who points to rows does not keep others from it
+	w := s.newBatch()
+	w.inTurn = n.Wait == "" && n.Strength != "key share" // key share locks do not block each other
 	w.locks = w.inTurn
 	for _, target := range n.Targets {
 		p, err := s.r.placer(s.m, target.Rel)
@@ -295,7 +298,7 @@ func (s *statement) lockOnShards(ctx context.Context, n *plan.Lock, rows []types
 	return out, nil
 }
 
-func (s *statement) addLock(w *work, join *keyJoin, n *plan.Lock, target plan.LockTarget, p *placement.Placer, row types.Row, locked func()) error {
+func (s *statement) addLock(w *writeBatch, join *keyJoin, n *plan.Lock, target plan.LockTarget, p *placement.Placer, row types.Row, locked func()) error {
 	whole := make(types.Row, len(target.Rel.Columns))
 	for i, k := range target.Rel.PrimaryKey.Keys {
 		whole[k.Column-1] = row[target.Key[i]]
@@ -340,8 +343,8 @@ func (s *statement) addLock(w *work, join *keyJoin, n *plan.Lock, target plan.Lo
 	return nil
 }
 
-// oneOf gives one of the shards that have a row, one where the transaction has written if it
-// can: whoever deletes the row or changes its keys locks it on all of them.
+// oneOf picks one of the shards that hold a copy of a row, preferably one that the transaction has written
+// on. A key share lock there suffices, because whoever deletes the row or changes its keys locks all copies.
 func (s *statement) oneOf(shards []cluster.ShardID) []cluster.ShardID {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -353,7 +356,7 @@ func (s *statement) oneOf(shards []cluster.ShardID) []cluster.ShardID {
 	return shards[:1]
 }
 
-// visibleAttrs are the positions of the columns that exist, hidden ones included.
+// visibleAttrs returns the positions of a table's columns that are not dropped, including hidden ones.
 func visibleAttrs(rel *catalog.Relation) []int {
 	var out []int
 	for i := range rel.Columns {

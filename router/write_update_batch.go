@@ -19,9 +19,9 @@ import (
 // statement for each.
 var setMin = threshold.Of("router.setMin", 16, 2, 8)
 
-// addOld adds what happens at the places of the old rows. Each shard gets its changes in their
-// order, on which unique indexes depend, and consecutive ones of one kind as a single statement.
-func (c *changing) addOld(w *work) {
+// addOld adds the UPDATEs and DELETEs at the old rows' places to w. Each shard gets its changes in their
+// order, on which unique indexes depend, and long runs of one kind as a single statement.
+func (c *changeBatch) addOld(w *writeBatch) {
 	byShard := map[cluster.ShardID][]int{}
 	for i, p := range c.old {
 		w.copies = w.copies || len(p.shards) > 1
@@ -48,9 +48,9 @@ func (c *changing) addOld(w *work) {
 	}
 }
 
-// spansCells reports whether one statement can make some changes in several cells. They then go in the
-// order of their cells, so no unique index may depend on the order of updates.
-func (c *changing) spansCells(changes []int) bool {
+// spansCells reports whether one statement can apply these changes although their rows are in several cells.
+// They are then reordered by cell, so no unique index may depend on the order of updates.
+func (c *changeBatch) spansCells(changes []int) bool {
 	unique := func(x *catalog.Index) bool { return x.Unique || x.Excludes != nil }
 	return len(changes) >= setMin && keyInOneCell(c.t.rel) &&
 		!(slices.ContainsFunc(c.t.rel.Indexes, unique) && slices.ContainsFunc(changes, c.inPlace))
@@ -64,7 +64,7 @@ func keyInOneCell(rel *catalog.Relation) bool {
 }
 
 // sortByCell puts deletions before updates, and each kind in the order of the rows' cells.
-func (c *changing) sortByCell(changes []int) {
+func (c *changeBatch) sortByCell(changes []int) {
 	rank := func(i int) uint64 {
 		if c.inPlace(i) {
 			return 1<<32 | uint64(c.old[i].unit.N)
@@ -75,10 +75,10 @@ func (c *changing) sortByCell(changes []int) {
 }
 
 // inPlace reports whether a change is an UPDATE at the old row's place, and not a DELETE.
-func (c *changing) inPlace(i int) bool { return c.changes[i].New != nil && !c.moves[i] }
+func (c *changeBatch) inPlace(i int) bool { return c.changes[i].New != nil && !c.moves[i] }
 
-// setLength returns how many of the first changes one statement can make, at least 1.
-func (c *changing) setLength(changes []int, spansCells bool) int {
+// setLength returns how many of the leading changes one statement over arrays can apply; at least 1.
+func (c *changeBatch) setLength(changes []int, spansCells bool) int {
 	first, rel := changes[0], c.t.rel
 	if len(changes) < setMin || c.singly || !c.fitsArrays(c.inPlace(first)) {
 		return 1
@@ -93,9 +93,9 @@ func (c *changing) setLength(changes []int, spansCells bool) int {
 	return len(changes)
 }
 
-// fitsArrays reports whether unnest returns the values of the key, and those that an update sets,
-// as they are.
-func (c *changing) fitsArrays(update bool) bool {
+// fitsArrays reports whether the primary key's values, and for an update the assigned ones, survive being
+// sent as arrays and unnested.
+func (c *changeBatch) fitsArrays(update bool) bool {
 	unfit := func(attr int) bool { return !fitsArray(c.t.rel.Columns[attr].Type.OID) }
 	if update && slices.ContainsFunc(c.set, unfit) {
 		return false
@@ -103,15 +103,16 @@ func (c *changing) fitsArrays(update bool) bool {
 	return !slices.ContainsFunc(c.t.rel.PrimaryKey.Keys, func(k catalog.IndexKey) bool { return unfit(int(k.Column) - 1) })
 }
 
-// addSet adds one statement for several changes.
-func (c *changing) addSet(w *work, id cluster.ShardID, changes []int) {
+// addSet adds one UPDATE or DELETE over arrays for several changes on a shard, and marks those that find
+// their row as done.
+func (c *changeBatch) addSet(w *writeBatch, id cluster.ShardID, changes []int) {
 	at := c.old[changes[0]]
 	if w.byKey = true; c.sure {
 		w.add(id, c.setStatement(changes), c.cellsOf(changes...), nil)
 		return
 	}
 	w.add(id, c.setStatement(changes), c.cellsOf(changes...), func(a answer) error {
-		if id != at.shards[0] { // of several copies the first counts
+		if id != at.shards[0] { // for a reference table only the first shard's reply counts
 			return nil
 		}
 		for _, row := range a.rows {
@@ -125,9 +126,9 @@ func (c *changing) addSet(w *work, id cluster.ShardID, changes []int) {
 	})
 }
 
-// setStatement joins the table with one array for each column. The statement returns the positions,
-// from 1, of the changes that found their row.
-func (c *changing) setStatement(changes []int) remote.Statement {
+// setStatement builds an UPDATE or DELETE that joins the table with one array for each column. The statement
+// returns the positions, from 1, of the changes that found their row.
+func (c *changeBatch) setStatement(changes []int) remote.Statement {
 	st := remote.Statement{Result: remote.Text}
 	var arrays, names, keys, set []string
 	send := func(attr int, from []placed) (ref string) {

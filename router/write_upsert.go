@@ -17,8 +17,9 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// upsert is INSERT … ON CONFLICT: rows that find no other are inserted; for the others
-// DO UPDATE locks the existing row and changes it, DO NOTHING leaves it.
+// upsert runs a batch of INSERT … ON CONFLICT. It inserts the rows without a conflict. For the others, DO
+// UPDATE locks and changes the existing row, and DO NOTHING skips it. It returns the written row for each
+// proposed one, or nil.
 func (s *statement) upsert(ctx context.Context, env *exec.Env, n *plan.Insert, at []placed, conflict exec.Conflict) ([]types.Row, error) {
 	if pushed, err := newShardUpsert(ctx, s, env, n, at); err != nil {
 		return nil, err
@@ -61,13 +62,15 @@ func (s *statement) upsert(ctx context.Context, env *exec.Env, n *plan.Insert, a
 	}
 }
 
-// errConflictNewer has the statement run again, at a snapshot that has the rows in its way.
+// errConflictNewer returns the error that restarts an upsert at a snapshot that includes its conflicting
+// rows.
 func errConflictNewer() error {
 	return types.Errorf(shardproto.Restart, "the conflicting rows of ON CONFLICT are newer than the snapshot")
 }
 
-// insertOrLock is insertNew in the order of the rows. DO UPDATE may wait for any of the returned rows
-// afterwards: they are locked already, or the attempt is hasty, or there is only one.
+// insertOrLock runs insertNew under a rowLocker, so that locks are taken in the order of the rows, and
+// returns the positions that conflict. DO UPDATE may safely wait for any of those afterwards: they are locked
+// already, or the attempt is optimistic, or there is only one.
 func (s *statement) insertOrLock(ctx context.Context, n *plan.Insert, t tableSQL, at []placed, todo []int, out []types.Row) (left []int, err error) {
 	err = rowLocker{s, func(from, to int) error {
 		some := todo[from:to]
@@ -75,7 +78,7 @@ func (s *statement) insertOrLock(ctx context.Context, n *plan.Insert, t tableSQL
 			out[i], at[i].existing = nil, nil
 		}
 		if o := n.OnConflict; n.Rel.Placement.Strategy == catalog.Reference && o.DoUpdate && !o.KeepsKeys(n.Rel) {
-			// The inserts below leave a lock that two may have, and neither could strengthen then.
+			// The inserts below leave a shared lock, which two holders could not both upgrade.
 			if _, err := s.lockExisting(ctx, n, t, at, some, false); err != nil {
 				return err
 			}
@@ -99,7 +102,8 @@ func (s *statement) insertOrLock(ctx context.Context, n *plan.Insert, t tableSQL
 // UPDATE may not change them; shards cannot tell them from older rows of the transaction.
 type ownRows struct{ *exec.KeySet }
 
-// ownRows gives the own rows of a table, nil if no part of the statement asks for them.
+// ownRows returns the set of a table's rows that the statement has written, or nil if no upsert of the
+// statement needs it.
 func (s *statement) ownRows(env *exec.Env, rel *catalog.Relation) *ownRows {
 	own, known := s.own[rel.OID]
 	if known {
@@ -115,7 +119,7 @@ func (s *statement) ownRows(env *exec.Env, rel *catalog.Relation) *ownRows {
 	return own
 }
 
-// note adds a row that was written; nil is none.
+// note adds a written row to the set. It does nothing if o or row is nil.
 func (o *ownRows) note(ctx context.Context, t tableSQL, row types.Row) error {
 	if o == nil || row == nil {
 		return nil
@@ -124,11 +128,11 @@ func (o *ownRows) note(ctx context.Context, t tableSQL, row types.Row) error {
 	return err
 }
 
-// insertNew inserts those of the rows that conflict with none and gives the others. Shards
-// tell the rows that they have inserted by their keys: rows that share one go one after the
-// other.
+// insertNew inserts the rows at positions todo that have no conflict, stores them in out, and returns the
+// other positions. Shards identify inserted rows by their keys, so rows that share a key are sent in separate
+// rounds.
 func (s *statement) insertNew(ctx context.Context, n *plan.Insert, t tableSQL, at []placed, todo []int, out []types.Row) (left []int, err error) {
-	keys, err := s.keyTables(ctx, n.Rel)
+	keys, err := s.globalIndexes(ctx, n.Rel)
 	if err != nil {
 		return nil, err
 	}
@@ -162,8 +166,8 @@ func (s *statement) insertNew(ctx context.Context, n *plan.Insert, t tableSQL, a
 	return left, nil
 }
 
-// keyIDs tells a row's primary key and its keys in key tables from those of other rows.
-func (s *statement) keyIDs(t tableSQL, keys []*keyTable, p placed) ([]string, error) {
+// keyIDs returns comparable encodings of a row's primary key and of its keys in global indexes.
+func (s *statement) keyIDs(t tableSQL, keys []*globalIndex, p placed) ([]string, error) {
 	ids := []string{t.keyOf(p.row)}
 	for _, k := range keys {
 		e, err := s.entryOf(k, p.row, 0)
@@ -177,13 +181,13 @@ func (s *statement) keyIDs(t tableSQL, keys []*keyTable, p placed) ([]string, er
 	return ids, nil
 }
 
-// insertDistinct inserts those of the rows, which have different keys, that conflict with
-// none: first what they have in key tables that count, then the rows where they belong. What
-// was entered for a row that runs into another then is taken back.
-func (s *statement) insertDistinct(ctx context.Context, n *plan.Insert, t tableSQL, keys []*keyTable, at []placed, todo []int, out []types.Row) error {
-	entered := map[*keyTable][]int{}
+// insertDistinct is one round of insertNew, for rows with distinct keys. It inserts their entries in the
+// arbiter global indexes, then the rows, then their other entries. It removes the entries of a row that turns
+// out to conflict.
+func (s *statement) insertDistinct(ctx context.Context, n *plan.Insert, t tableSQL, keys []*globalIndex, at []placed, todo []int, out []types.Row) error {
+	entered := map[*globalIndex][]int{}
 	chosen := todo
-	var others []*keyTable
+	var others []*globalIndex
 	for _, k := range keys {
 		o := n.OnConflict
 		if len(o.Arbiters) > 0 && !slices.ContainsFunc(o.Arbiters, func(x *catalog.Index) bool { return x.OID == k.index.OID }) {
@@ -192,7 +196,7 @@ func (s *statement) insertDistinct(ctx context.Context, n *plan.Insert, t tableS
 		}
 		var err error
 		locate := o.DoUpdate && len(o.Arbiters) == 1 && len(chosen) <= fewRows
-		if chosen, entered[k], err = s.enter(ctx, k, at, chosen, locate); err != nil {
+		if chosen, entered[k], err = s.insertEntries(ctx, k, at, chosen, locate); err != nil {
 			return err
 		}
 	}
@@ -200,7 +204,7 @@ func (s *statement) insertDistinct(ctx context.Context, n *plan.Insert, t tableS
 	for _, i := range chosen {
 		byKey[t.keyOf(at[i].row)] = i
 	}
-	w := s.newLocking()
+	w := s.newLockingBatch()
 	s.addNewRows(w, n, t, at, chosen, func(found map[string]bool) {
 		for key := range found {
 			if i, ok := byKey[key]; ok {
@@ -211,7 +215,7 @@ func (s *statement) insertDistinct(ctx context.Context, n *plan.Insert, t tableS
 	if err := w.run(ctx, false); err != nil {
 		return err
 	}
-	w = s.newWork()
+	w = s.newBatch()
 	var fresh []placed
 	for _, i := range chosen {
 		if out[i] != nil {
@@ -239,8 +243,9 @@ func (s *statement) insertDistinct(ctx context.Context, n *plan.Insert, t tableS
 	return s.writeShadow(ctx, n.Rel, nil, placedRows(fresh))
 }
 
-// addNewRows adds INSERT … ON CONFLICT DO NOTHING of rows to the work.
-func (s *statement) addNewRows(w *work, n *plan.Insert, t tableSQL, at []placed, todo []int, inserted func(map[string]bool)) {
+// addNewRows adds INSERT … ON CONFLICT DO NOTHING for the rows at positions todo to w. inserted gets the
+// primary keys of the rows that were inserted.
+func (s *statement) addNewRows(w *writeBatch, n *plan.Insert, t tableSQL, at []placed, todo []int, inserted func(map[string]bool)) {
 	byShard := map[cluster.ShardID][]types.Row{}
 	first := map[cluster.ShardID]bool{}
 	for _, i := range todo {
@@ -264,8 +269,8 @@ func (s *statement) addNewRows(w *work, n *plan.Insert, t tableSQL, at []placed,
 	}
 }
 
-// arbiterText is the conflict target as the shards infer it: they find the same indexes,
-// which have the same columns, by the conditions of all of them.
+// arbiterText returns the conflict target for the shards' INSERT. The arbiter indexes have the same columns,
+// and it joins all their predicates, so that shards infer the same indexes.
 func arbiterText(n *plan.Insert) string {
 	if len(n.OnConflict.Arbiters) == 0 {
 		return ""
@@ -290,8 +295,9 @@ func arbiterText(n *plan.Insert) string {
 	return text
 }
 
-// arbiterOf is the index that finds the row to update. One without a condition finds all
-// that others on its columns do; of several with conditions each may find a row of its own.
+// arbiterOf returns the index by which DO UPDATE finds the existing row. An index without a predicate finds
+// all rows that others on its columns do. Several partial indexes could each find another row, so they fail
+// with 0A000.
 func arbiterOf(o *plan.OnConflict) (*catalog.Index, error) {
 	for _, x := range o.Arbiters {
 		if x.Where == "" {
@@ -305,16 +311,17 @@ func arbiterOf(o *plan.OnConflict) (*catalog.Index, error) {
 	return o.Arbiters[0], nil
 }
 
-// Existing rows are read and changed in flights, of more rows while these are small.
+// An upsert reads and changes existing rows in batches. These set the first and the greatest number of rows,
+// and the target size.
 var (
 	existingFirst = threshold.Of("router.existingFirst", 4, 1, 2)
 	existingMost  = threshold.Of("router.existingMost", 1024, 4, 64)
 	existingBytes = threshold.Of[int64]("router.existingBytes", 1<<20, 1<<10, 16<<10)
 )
 
-// firstFlight is how many rows the first flight has: as many as fit twice, by the table's
-// statistics. These may be nil.
-func firstFlight(stats *catalog.Statistics) int {
+// firstBatchRows returns how many existing rows an upsert reads in its first round trip: as many as fill half
+// of existingBytes, by the table's statistics. These may be nil.
+func firstBatchRows(stats *catalog.Statistics) int {
 	if stats == nil || stats.Rows < 1 || stats.Bytes < 1 {
 		return existingFirst
 	}
@@ -322,8 +329,9 @@ func firstFlight(stats *catalog.Statistics) int {
 	return int(min(max(float64(existingBytes/margin)*stats.Rows/float64(stats.Bytes), float64(existingFirst)), float64(existingMost)))
 }
 
-// nextFlight is how many rows the flight after one of so many has, which found these.
-func nextFlight(atOnce int, found []exec.Change) int {
+// nextBatchRows returns how many existing rows an upsert reads next, after a round trip that asked for atOnce
+// rows and returned found.
+func nextBatchRows(atOnce int, found []exec.Change) int {
 	size := int64(0)
 	for _, c := range found {
 		size += exec.RowSize(c.Old)
@@ -337,10 +345,11 @@ func nextFlight(atOnce int, found []exec.Change) int {
 	return atOnce
 }
 
-// updateExisting locks the rows that were in the way and changes them; it gives the rows
-// to insert after all, because what was in their way is gone. last says that the statement ends with them.
+// updateExisting locks the rows that conflict with those at positions left, and applies DO UPDATE. It returns
+// the positions to insert after all, because their conflicting row is gone. last says that the statement ends
+// with these rows.
 func (s *statement) updateExisting(ctx context.Context, n *plan.Insert, t tableSQL, at []placed, left []int, out []types.Row, conflict exec.Conflict, own *ownRows, last bool) (todo []int, err error) {
-	atOnce := firstFlight(s.t.Catalog().Statistics(n.Rel.OID))
+	atOnce := firstBatchRows(s.t.Catalog().Statistics(n.Rel.OID))
 	for len(left) > 0 {
 		now := left[:min(atOnce, len(left))]
 		left = left[len(now):]
@@ -348,12 +357,12 @@ func (s *statement) updateExisting(ctx context.Context, n *plan.Insert, t tableS
 		if err != nil {
 			return nil, err
 		}
-		atOnce = nextFlight(atOnce, found)
+		atOnce = nextBatchRows(atOnce, found)
 		var changes []exec.Change
 		var changed, again []int
-		written, moved := map[string]bool{}, false // in this flight
+		written, moved := map[string]bool{}, false // in this batch
 		for j, i := range now {
-			if moved { // what is in the way of the others has changed
+			if moved { // an update has changed a key, so the remaining conflicts may differ
 				again = append(again, i)
 				continue
 			}
@@ -362,7 +371,7 @@ func (s *statement) updateExisting(ctx context.Context, n *plan.Insert, t tableS
 				continue
 			}
 			key := t.keyOf(found[j].Old)
-			if written[key] { // it may be gone, or in nobody's way any more
+			if written[key] { // it may be gone, or no longer conflict
 				again = append(again, i)
 				continue
 			}
@@ -380,7 +389,7 @@ func (s *statement) updateExisting(ctx context.Context, n *plan.Insert, t tableS
 				moved = t.keyOf(next) != key
 			}
 		}
-		c, err := newChanging(ctx, s, n.Rel, changes, n.OnConflict.Set)
+		c, err := newChangeBatch(ctx, s, n.Rel, changes, n.OnConflict.Set)
 		if err != nil {
 			return nil, err
 		}
@@ -416,19 +425,19 @@ func countRows(rows []types.Row) (n int64) {
 	return n
 }
 
-// lockExisting locks the rows that inserts have run into, and returns them. Old is nil for those that are
-// gone, and without read it is empty for the others.
+// lockExisting locks the rows that conflict with those at positions inserts, and returns one Change for each.
+// Old is nil if the row is gone. Otherwise it is the row or, without read, empty.
 func (s *statement) lockExisting(ctx context.Context, n *plan.Insert, t tableSQL, at []placed, inserts []int, read bool) ([]exec.Change, error) {
 	arbiter, err := arbiterOf(n.OnConflict)
 	if err != nil {
 		return nil, err
 	}
 	if arbiter.Gathered() {
-		k, err := s.keyTable(ctx, n.Rel, arbiter)
+		k, err := s.globalIndex(ctx, n.Rel, arbiter)
 		if err != nil {
 			return nil, err
 		}
-		w := s.newWork()
+		w := s.newBatch()
 		if err = k.locate(w, at, inserts); err == nil {
 			err = w.run(ctx, false)
 		}
@@ -437,7 +446,7 @@ func (s *statement) lockExisting(ctx context.Context, n *plan.Insert, t tableSQL
 		}
 	}
 	found := make([]exec.Change, len(inserts))
-	w := s.newLocking()
+	w := s.newLockingBatch()
 	selects, columns := wholeRow(t.rel)
 	if !read {
 		selects = "1"
@@ -490,8 +499,8 @@ func (s *statement) lockExisting(ctx context.Context, n *plan.Insert, t tableSQL
 	return found, w.run(ctx, false)
 }
 
-// lockText is the lock that DO UPDATE needs on a row, as PostgreSQL's: one that leaves the row's keys
-// alone lets others point to it.
+// lockText returns the locking clause that DO UPDATE needs, as in PostgreSQL: an update that leaves the keys
+// alone does not block foreign key checks.
 func lockText(n *plan.Insert) string {
 	if n.OnConflict.KeepsKeys(n.Rel) {
 		return " FOR NO KEY UPDATE"
@@ -508,11 +517,11 @@ func wholeRow(rel *catalog.Relation) (selects string, cols []plan.Col) {
 	return selects + "t.helios_slot", append(cols, plan.Col{Name: "helios_slot", Type: types.T(types.Int4OID)})
 }
 
-// selectBy reads a row by a unique index.
+// selectBy returns a query for selects of the stored row that has the same key as row in a unique index.
 func (s *statement) selectBy(ctx context.Context, t tableSQL, x *catalog.Index, row types.Row, selects string) (remote.Statement, error) {
 	var conds []string
 	st := remote.Statement{Result: remote.Binary}
-	keys, err := s.compiled(ctx, t.rel, x)
+	keys, err := s.compileIndex(ctx, t.rel, x)
 	if err != nil {
 		return st, err
 	}
@@ -525,7 +534,7 @@ func (s *statement) selectBy(ctx context.Context, t tableSQL, x *catalog.Index, 
 		if err != nil {
 			return st, err
 		}
-		if v.IsNull() { // meets another NULL where they count as equal
+		if v.IsNull() { // the index treats NULLs as equal
 			conds = append(conds, text+" IS NULL")
 			continue
 		}

@@ -25,7 +25,8 @@ type shardUpsert struct {
 	own   *ownRows       // nil if the batch is all that the statement writes
 }
 
-// newShardUpsert returns nil if the router must resolve the batch's conflicts itself.
+// newShardUpsert prepares a batch of an upsert for execution on the shards. It returns nil if the router must
+// resolve the batch's conflicts itself.
 func newShardUpsert(ctx context.Context, s *statement, env *exec.Env, n *plan.Insert, at []placed) (*shardUpsert, error) {
 	if n.ShardUpsert() == nil {
 		return nil, nil
@@ -68,7 +69,8 @@ func (u *shardUpsert) keyOf(row types.Row) string {
 	return string(key)
 }
 
-// run returns a row for each one written, in which the columns that the statement reads are the stored ones.
+// run executes the upsert, and returns one row for each proposed row, or nil where none was written. The
+// columns that the statement reads have their stored values.
 func (u *shardUpsert) run(ctx context.Context) ([]types.Row, error) {
 	out := make([]types.Row, len(u.at))
 	send := func(from, to int) error { return u.send(ctx, from, to, out) }
@@ -84,7 +86,7 @@ func (u *shardUpsert) run(ctx context.Context) ([]types.Row, error) {
 	return out, err
 }
 
-// send writes the rows from one position up to another, in one flight.
+// send upserts the rows at positions [from, to) in one round trip, and stores their results in out.
 func (u *shardUpsert) send(ctx context.Context, from, to int, out []types.Row) error {
 	byShard := map[cluster.ShardID][]types.Row{}
 	clear(out[from:to])
@@ -97,13 +99,13 @@ func (u *shardUpsert) send(ctx context.Context, from, to int, out []types.Row) e
 	if u.Returned != nil {
 		keep = func(a answer) error { return u.keepReturned(a, out) }
 	}
-	w := u.s.newLocking()
+	w := u.s.newLockingBatch()
 	for id, rows := range byShard {
 		for _, st := range u.t.insertAfter(u.args, rows, u.Clause, remote.Binary) {
 			w.add(id, st, nil, keep)
 		}
 	}
-	// A flight may commit by itself only if the result is known without its answer, which can be lost.
+	// A pipeline may commit by itself only if the result is known without its reply, which can be lost.
 	all := to-from == len(u.at) && !u.s.trying
 	err := w.run(ctx, all && keep == nil && u.own == nil && oneBatch(u.n, u.s.q.Root, len(u.s.t.links) == 0))
 	if w.committed {
