@@ -55,7 +55,7 @@ const (
 	// calmGrowth is the factor by which a table may grow between two rounds without counting as being loaded.
 	// Training waits for the end of a load, whose first rows may say little about the others.
 	calmGrowth = 1.2
-	// countEvery is how often the rows of tables without cells are counted.
+	// countEvery is how often the maintenance worker counts the rows of untrained tables.
 	countEvery = time.Minute
 )
 

@@ -34,9 +34,9 @@ const (
 	// pretrainLeast is the fewest sample vectors per cell with which a COPY trains its table, when memory
 	// limits the sample.
 	pretrainLeast = 32
-	// pretrainWait bounds the wait for another training of the table.
+	// pretrainWait bounds how long a COPY waits for another training of its table.
 	pretrainWait = 30 * time.Second
-	// pretrainLockWait bounds each wait for other transactions.
+	// pretrainLockWait bounds each wait of a COPY's training for other transactions.
 	pretrainLockWait = 5 * time.Second
 )
 

@@ -190,7 +190,7 @@ func (t *trainer) makeCells(ctx context.Context) error {
 	return t.install(ctx, set, sample)
 }
 
-// centroidsOf computes the table's next generation of cells.
+// centroidsOf trains the table's next generation of centroids on a sample.
 func (t *trainer) centroidsOf(m *cluster.Map, sample [][]float32, cells int) (*centroids.Set, error) {
 	generation := uint64(t.rel.Placement.Generation) + 1
 	set, err := vectorpart.Train(sample, centroids.Options{
@@ -475,7 +475,8 @@ func (t *trainer) moveRows(ctx context.Context) error {
 		WithHint("End the transactions that hold them and CALL helios.train again.")
 }
 
-// ResolveTable finds the table that an argument of a procedure names, which the session must own.
+// ResolveTable resolves the table name in a procedure's argument, and fails unless the session's user owns
+// the table.
 func ResolveTable(r *Router, info *session.Info, name string) (*catalog.Relation, error) {
 	return r.ownTable(name, info)
 }

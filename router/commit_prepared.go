@@ -55,8 +55,9 @@ func (t *Tx) Prepare(ctx context.Context, name string) error {
 	return nil
 }
 
-// awaitDuties returns the cluster map once its lowest shard is not handing its coordinator duties to another,
-// or after Limits.Hold. In the latter case the shard will refuse the transaction.
+// awaitDuties returns the cluster map once its lowest shard is not handing its duties, which include clients'
+// prepared transactions, to another, or after Limits.Hold. In the latter case the shard will refuse the
+// transaction.
 func awaitDuties(ctx context.Context, r *Router) (*cluster.Map, error) {
 	for deadline := time.Now().Add(r.o.Limits.Hold); ; {
 		m, err := r.clusterMap()
@@ -74,7 +75,7 @@ func (t *Tx) refusePrepare(ctx context.Context, err error) error {
 	return err
 }
 
-// bindCoordinator returns the transaction a link to the coordinator shard, even if it has not written there.
+// bindCoordinator gives the transaction a link to the coordinator shard, even if it has not written there.
 func (t *Tx) bindCoordinator(ctx context.Context, id cluster.ShardID) error {
 	if t.seq == 0 {
 		t.assignGID()

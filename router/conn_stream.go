@@ -168,7 +168,7 @@ func (s *stream) readRows(once bool) error {
 	return nil
 }
 
-// decode reads a row of binary values.
+// decode parses a shard's binary values into a new row.
 func decode(columns []plan.Col, raw [][]byte) (types.Row, error) {
 	row := make(types.Row, len(raw))
 	if err := decodeInto(row, columns, raw); err != nil {

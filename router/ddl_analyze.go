@@ -123,7 +123,7 @@ func (r *Router) updateStatistics(ctx context.Context, table types.OID, note fun
 	return r.RenewStatistics(ctx)
 }
 
-// RenewStatistics loads statistics that another router has made.
+// RenewStatistics reloads the catalog, to pick up statistics that another router has stored.
 func (r *Router) RenewStatistics(ctx context.Context) error { return r.reload(ctx, 0) }
 
 // Spread reports whether the cluster has more than one serving shard.

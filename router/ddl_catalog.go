@@ -47,7 +47,7 @@ func (c *catalogs) init(r *Router) {
 	c.relations = append(append(c.relations, pgcatalog.Relations()...), r.o.Relations...)
 }
 
-// Catalog is the newest catalog that the router has loaded.
+// Catalog returns the newest catalog that the router has loaded.
 func (r *Router) Catalog() *catalog.Catalog { return r.catalogs.current.Load().cat }
 
 // Lookup returns the catalog interface that built-in functions use in a session, including its sequences.
@@ -292,7 +292,7 @@ func (r *Router) catalogAt(ctx context.Context, at hlc.Timestamp) (*catalog.Cata
 	return cat.WithVirtual(r.catalogs.relations), nil
 }
 
-// parseCatalog reads the answer to shardproto.CatalogAt.
+// parseCatalog decodes the result of the query shardproto.CatalogAt.
 func parseCatalog(text string) (*catalog.Catalog, error) {
 	var stored catalog.Stored
 	if err := json.Unmarshal([]byte(text), &stored); err != nil {

@@ -19,7 +19,7 @@ type catalogReader struct {
 	known []knownCatalog // the most recent last
 }
 
-// knownCatalog is a catalog that holds at least what a node had at one of its revisions.
+// knownCatalog is a cached catalog that is at least as new as what a node had at the given revision.
 type knownCatalog struct {
 	revision catalog.Revision
 	cat      *catalog.Catalog

@@ -341,7 +341,7 @@ func (s *statement) cellTargets(ctx context.Context, env *exec.Env, g *plan.Gath
 	return true, nil
 }
 
-// lookupsMax bounds the primary keys looked up one by one; with more, all cells are read.
+// lookupsMax bounds the primary keys that a read looks up in a global index. With more, it reads all cells.
 var lookupsMax = threshold.Of("router.lookupsMax", 256, 2, 16)
 
 // primaryKeyConds returns the conditions by which a fragment's only scan of rel fixes the whole primary key,

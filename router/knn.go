@@ -273,7 +273,8 @@ func (s *statement) planSecondPass(x *search, g *plan.Gather, part *vectorpart.P
 // routedMax caps the number of rows k for which a route is computed.
 const routedMax = 1 << 20
 
-// firstRoute chooses the cells of a search's first pass.
+// firstRoute chooses the cells of a search's first pass, allowing for its filter and over-fetch. replicas
+// permits boundary replicas.
 func firstRoute(part *vectorpart.Partitioner, by *plan.KNN, q []float32, k int, recall float64, replicas bool) (vectorpart.Route, error) {
 	recall = 1 - (1-recall)/max(by.OverFetch, 1) // the rows that are missed may be the only ones that count
 	if by.Filtered {

@@ -235,7 +235,8 @@ func (s *sessionState) setLockName(name string, session bool) {
 	}
 }
 
-// lockName is the name under which the session waits: its transaction's, if it has one.
+// lockName returns the name under which the session waits for locks on shards: its transaction's if it has
+// one, and otherwise its own.
 func (s *sessionState) lockName() string {
 	s.names.Lock()
 	defer s.names.Unlock()

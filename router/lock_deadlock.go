@@ -22,7 +22,7 @@ import (
 // deadlockTick is the interval of deadlock detection, and how long a statement must have run to trigger it.
 const deadlockTick = time.Second
 
-// errDeadlock ends the statement of a victim.
+// errDeadlock is the error of the statement that the deadlock detector cancels.
 var errDeadlock = types.Errorf("40P01", "deadlock detected").
 	WithDetail("Transactions on several shards wait for one another's locks.").
 	WithHint("Run the transaction again.")

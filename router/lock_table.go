@@ -11,8 +11,8 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// Gate takes or waits for a table's cluster-wide lock, its gate, on the lowest shard. If the transaction
-// holds no gate afterwards, it is left as it was. It implements session.Gatekeeper.
+// Gate performs an action at a table's gate on the lowest shard, where new statements queue behind a LOCK
+// TABLE. If the transaction holds no gate afterwards, it is left as it was. It implements session.Gatekeeper.
 func (t *Tx) Gate(ctx context.Context, table types.OID, mode tablelock.Mode, action tablelock.Action) error {
 	if !t.r.o.reached(protocol.Serializable) {
 		return nil

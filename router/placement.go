@@ -201,7 +201,7 @@ func (p *Placements) Resume(ctx context.Context, info *session.Info, table strin
 	})
 }
 
-// Abort ends a table's placement change and leaves the table as it was.
+// Abort cancels a table's placement change, and leaves the table as it was.
 func (p *Placements) Abort(ctx context.Context, info *session.Info, table string) error {
 	return p.control(ctx, info, table, ddl.AbortChange, func(*catalog.Transition) {})
 }
@@ -243,8 +243,8 @@ func (p *Placements) simulate(cat *catalog.Catalog, step ddl.Step, settings *typ
 	return ddl.ApplyStep(cat, step, ddl.Env{Bind: plan.Env{Functions: p.r.Functions(), Builtin: functions}})
 }
 
-// A step waits for a table's lock only briefly, because new writers queue behind it. Then it
-// lets them pass, and tries again.
+// A placement step waits for a table's lock only for stepLockWait, because new writers queue behind it. Then
+// it lets them pass for stepLockRespite, and tries again.
 const (
 	stepLockWait    = 200 * time.Millisecond
 	stepLockRespite = 300 * time.Millisecond

@@ -44,8 +44,8 @@ func (d *definition) newBase(rel *catalog.Relation) uint32 {
 	return uint32(stored)
 }
 
-// checkInheritedUnits fails if a base's unit has moved since inheritUnits. The shards refuse the
-// commit if one moves later.
+// checkInheritedUnits fails with 40001 if a unit of a new branch's base table has moved since inheritUnits.
+// The shards refuse the commit if one moves later.
 func (d *definition) checkInheritedUnits() error {
 	for _, rel := range d.change.Edit.Relations() {
 		for _, c := range inheritedCells(d.s.m, d.newBase(rel)).Cells {

@@ -45,8 +45,8 @@ func (p *Placements) changeBound(ctx context.Context, info *session.Info, kind d
 	return p.change(ctx, info, rel, begin, o)
 }
 
-// withoutMoving tries a split or merge that moves no rows, keeping first the lower and then the upper side in
-// place. done is false if both sides have rows.
+// withoutMoving tries a split or merge that moves no rows, assuming first that all rows are below the split
+// point and then that all are above it. done is false if both sides have rows.
 func (p *Placements) withoutMoving(ctx context.Context, step ddl.Step, limit time.Duration) (done bool, err error) {
 	for _, step.KeepUpper = range []bool{false, true} {
 		if _, err := p.apply(ctx, step, limit); types.CodeOf(err) != "23514" {

@@ -54,7 +54,7 @@ func (p *Placements) Rehash(ctx context.Context, o RehashOptions) (table string,
 	return rel.Name, err
 }
 
-// assumedRowBytes is the size of a row of a table without statistics.
+// assumedRowBytes is the row size that rate limits assume for a table without statistics.
 const assumedRowBytes = 256
 
 // rowsPerSecond converts a rate limit from bytes to rows; 0 stays 0.

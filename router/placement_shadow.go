@@ -111,7 +111,7 @@ func placedRows(at []placed) []types.Row {
 	return rows
 }
 
-// writeShadow repeats the changes that found their rows in the table's shadow.
+// writeShadow repeats the batch's applied changes in the table's shadow, if it has one.
 func (c *changeBatch) writeShadow(ctx context.Context) error {
 	if c.t.rel.Placement.Shadow == 0 {
 		return nil

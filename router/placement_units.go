@@ -12,7 +12,7 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// assignUnits returns owners to the ranges, zone units and cells that a DDL statement adds. Shards adopt them
+// assignUnits gives owners to the ranges, zone units and cells that a DDL statement adds. Shards adopt them
 // from the cluster map. It runs before the DDL is written, because a shard refuses to commit a catalog change
 // if ownership changed in between.
 //

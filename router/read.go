@@ -435,8 +435,8 @@ func (gr *gatherRows) noteReports(l *link) {
 // after the shard has committed it.
 func wholeStatement(root plan.Node, g *plan.Gather) bool { return root == plan.Node(g) }
 
-// endsStatement is wholeStatement that permits sub-plans before the Gather, such as the locking
-// subquery of a job queue.
+// endsStatement reports whether a Gather is the last thing that a plan runs: its root, apart from InitPlans
+// before it, such as the locking subquery of a job queue.
 func endsStatement(root plan.Node, g *plan.Gather) bool {
 	if init, ok := root.(*plan.InitPlans); ok {
 		root = init.Body

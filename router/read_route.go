@@ -22,7 +22,7 @@ type target struct {
 	cells shardproto.Cells
 }
 
-// targets finds the shards that a Gather's fragment must run on.
+// targets returns the shards, and where known the cells, on which a Gather's fragment must run.
 func (s *statement) targets(ctx context.Context, env *exec.Env, g *plan.Gather) ([]target, error) {
 	if s.known != nil {
 		known := s.known
@@ -249,7 +249,7 @@ func keyValues(ctx context.Context, env *exec.Env, route plan.Route) (keys [][]t
 	return exec.KeyCombinations(ctx, env, route.Keys, combinationsMax)
 }
 
-// owner returns the shard that owns a unit in the statement's map.
+// owner returns the shard that owns a unit in the statement's map, or a stale-map error.
 func (s *statement) owner(u placement.Unit) (cluster.ShardID, error) { return ownerOf(s.m, u) }
 
 func ownerOf(m *cluster.Map, u placement.Unit) (cluster.ShardID, error) {
@@ -272,7 +272,7 @@ func staleUnit(m *cluster.Map, u placement.Unit) error {
 	return types.Errorf(shardproto.StaleMap, "%s has no owner in version %d of the cluster map", u, m.Version)
 }
 
-// allOwners adds every shard that owns rows of a relation.
+// allOwners adds to found every shard that owns a unit of a relation.
 func (s *statement) allOwners(p *placement.Placer, rel *catalog.Relation, found *targetSet) error {
 	if !p.Own() {
 		var added [64]cluster.ShardID // a small cache that spares most slots a lookup in the set

@@ -27,7 +27,8 @@ type indexMender struct {
 	first      error // 23505 for one of them
 }
 
-// mendHashes bounds the hashes in memory, at 8 bytes each. A larger index takes several passes.
+// mendHashes bounds the entry hashes that an indexMender holds in memory, at 8 bytes each. A larger index
+// takes several passes.
 var mendHashes = threshold.Of[int64]("router.mendHashes", 16<<20, 256, 4096)
 
 // mendTries bounds the attempts to repair a global index. One fails only if a client deletes a row that had

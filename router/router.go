@@ -225,7 +225,7 @@ func (r *Router) Begin(_ context.Context, o session.TxOptions) (session.Tx, erro
 // Functions returns Options.Functions, the SQL functions in addition to the built-in ones.
 func (r *Router) Functions() []*builtin.Func { return r.o.Functions }
 
-// Call runs a procedure.
+// Call runs the procedure of Options.Procedures with the given name, or fails with 42883.
 func (r *Router) Call(ctx context.Context, info *session.Info, name sql.Name, args []session.Arg) (*exec.Result, error) {
 	if p, ok := r.o.Procedures[procedureName(name)]; ok {
 		return p(ctx, info, args)

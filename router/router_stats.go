@@ -33,7 +33,7 @@ type Stats struct {
 	Reloads      int64 // of the catalog
 }
 
-// Stats reads the counters.
+// Stats returns the current values of the router's counters.
 func (r *Router) Stats() Stats {
 	return Stats{
 		Statements: r.stats.statements.Load(), OneShard: r.stats.oneShard.Load(), RoundTrips: r.stats.roundTrips.Load(),

@@ -48,7 +48,8 @@ type Tx struct {
 	serial *serialTx // nil unless it is serializable and may write
 
 	begun commitKind // statement.commit of its last statement
-	// preparesAtCommit rules out a pipelined PREPARE: after one has failed, and if it is serializable.
+	// preparesAtCommit rules out a pipelined PREPARE. It is set after one has failed, and in a serializable
+	// transaction.
 	preparesAtCommit bool
 
 	draft      *catalog.Catalog // the catalog with its uncommitted DDL, or nil
@@ -65,7 +66,7 @@ type Tx struct {
 	loaded     int   // rows and global index entries that it has sent by COPY
 	copying    int64 // bytes of the rows that a COPY holds
 
-	pretrainer *pretrainer // of the COPY under way, whose sink is not told of a failure
+	pretrainer *pretrainer // of the running COPY, kept here because its sink does not learn of a failure
 
 	first   statement // storage for an autocommit statement, to save an allocation
 	buffers directBuffers
@@ -104,7 +105,7 @@ func (t *Tx) Catalog() *catalog.Catalog {
 // "" before the first link.
 func (t *Tx) gid() string { return t.gidText }
 
-// assignGID returns the transaction the router's next sequence number, and the name that follows from it.
+// assignGID gives the transaction the router's next sequence number, and the name that follows from it.
 func (t *Tx) assignGID() {
 	t.seq = t.r.seq.Add(1)
 	t.gidText = twophase.GID{Incarnation: t.r.o.Incarnation, Seq: t.seq}.Transaction()

@@ -27,9 +27,9 @@ import (
 //	a standby fails     choose another node                    standbyTries, then only primaries
 //	deadlock (40P01)    roll the transaction back              victimTries, if it has done nothing else
 //	optimistic, 55P03   undo; lock in order from now on        once
-//	newer               undo; pin a newer snapshot             restartTries
+//	newerVersion        undo; pin a newer snapshot             restartTries
 //	staleMap            undo; refresh the map; back off        both mapTries and Limits.Hold
-//	staleMade           undo; reload the catalog               the session's, which plans again; unknownTries
+//	staleSchema         undo; reload the catalog               the session's, which plans again; unknownTries
 //	                                                           for a name that a shard does not know
 //	noPrimary,          undo; refresh the map; back off        Limits.Hold: see primaryWait
 //	neverSent,
@@ -38,18 +38,19 @@ import (
 //
 // Undoing (statement.undo) rolls each shard back to the statement's savepoint, or ends the shard's part of
 // the transaction if this attempt began it. Earlier statements keep their writes and locks. If these cannot
-// be kept, as after a broken connection, the statement fails, with 40001 unless the shard's error is public.
-// The attempt's own locks are released, with one exception: after newer, an attempt that was not optimistic
-// keeps the row locks that it took under its savepoint, so that no other writer can get to those rows first
-// again. An optimistic attempt took its locks out of order, and keeping them could cause a deadlock.
+// be kept, as after a broken connection, the statement fails. The attempt's own locks are released, with one
+// exception: after newerVersion, an attempt that was not optimistic keeps the row locks that it took under
+// its savepoint, so that no other writer can get to those rows first again. An optimistic attempt took its
+// locks out of order, and keeping them could cause a deadlock.
 //
 // No write takes effect twice (I15). If the attempt carried its own COMMIT, Tx.lostWrite first asks the shard
 // whether it has committed. If it carried PREPAREs, Tx.abandon aborts them. A statement that has committed by
 // a parallel commit is never repeated.
 //
 // A REPEATABLE READ transaction takes a new snapshot only while no statement has succeeded at the old one.
-// After that, newer is a serialization failure. If routines have run during an attempt that writes or is
-// volatile, only the session can undo their effects, so run asks it to plan the statement again.
+// After that, newerVersion at that snapshot is a serialization failure. If routines have run during an
+// attempt that writes or is volatile, only the session can undo their effects, so run asks it to plan the
+// statement again. If a routine has failed, its error is final.
 func (t *Tx) run(ctx context.Context, d *plan.Query, env *exec.Env) (*exec.Result, error) {
 	t.r.stats.statements.Add(1)
 	if t.o.Info != nil { // a client's statement

@@ -403,9 +403,8 @@ func (s *statement) contextFor(l *link, cells shardproto.Cells) shardproto.Conte
 	return c
 }
 
-// mayHaveWritten reports whether the statement writes and has a boundary of its own on l's shard: its
-// savepoint, or the start of the transaction there. The shard then counts everything since that boundary as
-// this statement's work.
+// mayHaveWritten reports whether the statement may already have written on l's shard, after its own savepoint
+// or the start of the transaction there. Its later parts must then read the rows as they were at that point.
 func (s *statement) mayHaveWritten(l *link) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -40,7 +40,7 @@ var (
 	copyHeld  = threshold.Of[int64]("router.copyHeld", 4<<20, 4<<10, 64<<10)
 )
 
-// CopyIn opens a table for COPY FROM.
+// CopyIn returns the sink for the rows of a COPY FROM into a table.
 func (t *Tx) CopyIn(ctx context.Context, rel *catalog.Relation, cols []int16, where sql.Expr, env *exec.Env) (session.RowSink, error) {
 	t.open.finish(ctx)
 	m, err := t.r.clusterMap()

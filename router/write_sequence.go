@@ -162,7 +162,7 @@ func (b *sequenceBlocks) markCommitted(seq types.OID) {
 	x.fresh = false
 }
 
-// sequenceShard finds the shard of a sequence.
+// sequenceShard returns the shard that stores a sequence: the owner of its slot in m.
 func sequenceShard(m *cluster.Map, seq types.OID) (cluster.ShardID, error) {
 	slot := placement.SequenceUnit(seq, m.SlotCount()).N
 	if id := m.Slots[slot].Shard; id != cluster.None {
@@ -529,7 +529,7 @@ func (q *sequences) Size(function string, args []types.Value) (int64, bool, erro
 	return q.sum(fmt.Sprintf("SELECT coalesce(%s(%d::oid), 0)", function, rel.OID)) // a shard may not know it yet
 }
 
-// sum adds up the sizes that the shards answer to a query.
+// sum runs a query for a size on every shard, and returns the total.
 func (q *sequences) sum(query string) (int64, bool, error) {
 	m, err := q.r.clusterMap()
 	if err != nil {

@@ -48,7 +48,7 @@ func sqlOf(rel *catalog.Relation) tableSQL {
 // statements prepared.
 var chunks = []int{256, 64, 16, 8, 7, 6, 5, 4, 3, 2, 1}
 
-// paramsMax is the protocol's bound on parameters.
+// paramsMax is the most parameters that PostgreSQL's wire protocol permits in a statement.
 const paramsMax = 65535
 
 // insertBytes is the size of rows at which an INSERT statement is closed and the next one begins.
@@ -60,7 +60,8 @@ func (t tableSQL) insert(rows []types.Row, tail string, result int16) []remote.S
 	return t.insertAfter(nil, rows, tail, result)
 }
 
-// insertAfter is insert for a tail with parameters, which come before those of the rows.
+// insertAfter is tableSQL.insert for a tail with parameters, args, which are numbered before those of the
+// rows.
 func (t tableSQL) insertAfter(args []remote.Param, rows []types.Row, tail string, result int16) []remote.Statement {
 	var out []remote.Statement
 	for len(rows) > 0 {

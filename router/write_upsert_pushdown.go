@@ -11,9 +11,9 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// shardUpsert is a batch of an INSERT whose ON CONFLICT DO UPDATE runs on the shards, in one flight. A shard
-// gets several statements and cannot tell that two of them change one row, so the router sends only batches
-// in which that cannot happen.
+// shardUpsert is a batch of an INSERT whose ON CONFLICT DO UPDATE runs on the shards, in one round trip. A
+// shard gets several statements and cannot tell that two of them change one row, so the router sends only
+// batches in which that cannot happen.
 type shardUpsert struct {
 	*plan.ShardUpsert
 	s     *statement
