@@ -18,7 +18,7 @@ import (
 // A shard that is all of its cluster needs no key tables (sql/ddl/global.go). Before it gets
 // company they are made, empty, and from then on routers keep them; sessions of this node's own
 // clients write these tables no more. Then each is filled as an index is that others write to
-// (online.go), and at last put into use.
+// (ddl_backfill.go), and at last put into use.
 
 // spreadKeys makes the key tables of all databases, unless they are there.
 func (t *Tx) spreadKeys(ctx context.Context) error {

@@ -27,18 +27,33 @@
 //   - An answer that another process takes as proof of absence comes from a serving primary (T30).
 //   - Background work may fail or panic without stopping the shard; the applier may not.
 //
-// # Files
+// # Topics
 //
-//	state machine  shard.go apply.go lead.go relock.go replica.go stores.go lost.go
-//	commits        tx.go commit.go decide.go own.go parts.go partsize.go release.go serial.go
-//	snapshots      snapshot.go inflight.go hold.go pins.go collector.go
-//	statements     engine.go statement.go context.go functions.go
-//	reads          source.go access.go point.go behind.go indexonly.go inverted.go
-//	writes         write.go upsert.go load.go space.go pace.go
-//	definitions    ddl.go define.go indexbuild.go online.go rewrite.go retire.go
-//	vectors        vectors.go nearest.go nearsets.go borders.go rehome.go
-//	moves          units.go move.go export.go standing.go drop.go roster.go
-//	change stream  history.go window.go notifications.go branch.go
+// Each file is named TOPIC.go or TOPIC_what.go. shard.go has [Shard] and its options.
+//
+//   - replica: one node's copy of the state machine. It applies the log, is promoted, drained and demoted,
+//     sends and installs base backups, and records what a lossy failover has lost.
+//   - commit: how a transaction ends. It commits in one record, in two phases, or in parts if it is large,
+//     after the checks of SERIALIZABLE and of deferrable keys.
+//   - snapshot: the timestamp at which a statement reads, on a primary or a standby, and what it must wait
+//     for. Garbage collection removes the versions that no snapshot needs.
+//   - engine: sessions, transactions and statements. It has the context that a router sends with a
+//     statement, the statement's retry loop, sequences, and the SQL functions that routers call.
+//   - read: table scans, point reads, lookups through B-trees and inverted indexes, and virtual relations.
+//   - write: INSERT, UPDATE, DELETE, COPY and row locks, with unique checks, the pacing of large writes, and
+//     the floor of free disk space.
+//   - lock: table, advisory and span locks, the early release of row locks, the wait-for graph, and how a
+//     new primary reacquires the locks of prepared transactions.
+//   - ddl: the catalog and its changes, with their work on stored rows: index builds, online backfills,
+//     rewrites, placement changes and branches.
+//   - knn: nearest-neighbour search through vector and MaxSim indexes, with filters. It also writes those
+//     indexes' entries, keeps boundary replicas, and relocates rows between cells.
+//   - move: which units the shard owns, and its steps as the source or target of a move: copy, tail, seal,
+//     cutover and drop. It also covers a shard that joins or leaves the cluster.
+//   - changes: the change stream and its pins, branch diffs, and LISTEN/NOTIFY.
+//   - repair: checks of indexes against rows and of standbys against their primary, the repair of a catalog
+//     that has lost definitions, and the restore of rows from a backup.
+//   - stats: ANALYZE, row and scan counts, relation sizes, and the sampled load that guides rebalancing.
 //
 // # Example
 //
