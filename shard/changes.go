@@ -29,7 +29,7 @@ type localHistory struct {
 
 func (h localHistory) check() error {
 	if h.e.o.Shards != nil && h.e.o.Shards() > 1 {
-		return notHere("using pins, replication slots and exported snapshots")
+		return errNeedsRouter("using pins, replication slots and exported snapshots")
 	}
 	return h.e.pipeline.Serving()
 }
@@ -37,7 +37,7 @@ func (h localHistory) check() error {
 func (h localHistory) Now(context.Context) (hlc.Timestamp, error) { return h.e.Visible(), h.check() }
 
 func (h localHistory) CatalogAt(ctx context.Context, at hlc.Timestamp) (*catalog.Catalog, error) {
-	if err := settleUpTo(ctx, h.e.Shard, at, at); err != nil {
+	if err := resolveUpTo(ctx, h.e.Shard, at, at); err != nil {
 		return nil, historyError(err)
 	}
 	if cat := h.e.catalogs.At(at); cat != nil {
@@ -57,7 +57,7 @@ func (h localHistory) Open(ctx context.Context, r history.Request) ([]history.Cu
 
 func (h localHistory) Recover(_ context.Context, err error) error {
 	if types.CodeOf(err) == shardproto.StaleMap {
-		return notHere("reading the change stream")
+		return errNeedsRouter("reading the change stream")
 	}
 	return err
 }
@@ -158,7 +158,7 @@ func lockPin(ctx context.Context, c *conn, name string) (*Tx, error) {
 	if t == nil {
 		return nil, types.Errorf("25P01", "a pin can be changed only in a transaction")
 	}
-	if err := t.writesEverywhere(t.last.Ownership); err != nil {
+	if err := t.noteWriteToAllShards(t.last.Ownership); err != nil {
 		return nil, err
 	}
 	return t, t.tx.Lock(ctx, pinKey(name), txn.Update, txn.Block, 0)
@@ -206,6 +206,6 @@ func (t *Tx) ShareSnapshot() uint64 { return uint64(t.fixed) }
 
 // UseSnapshot implements session.SnapshotSharer.
 func (t *Tx) UseSnapshot(_ context.Context, at uint64) error {
-	t.e.fix(t, hlc.Timestamp(at))
+	t.e.fixSnapshot(t, hlc.Timestamp(at))
 	return nil
 }

@@ -30,7 +30,7 @@ func openDiff(ctx context.Context, e *Engine, r history.Request) (history.Cursor
 }
 
 func (c *diffCursor) collect(ctx context.Context) error {
-	if err := c.e.agree(ctx, routedBy(c.r.Ownership)); err != nil {
+	if err := c.e.syncOwnership(ctx, routedBy(c.r.Ownership)); err != nil {
 		return err
 	}
 	owned, rel, err := (&storedRows{e: c.e, r: c.r}).table(ctx)
@@ -46,7 +46,7 @@ func (c *diffCursor) collect(ctx context.Context) error {
 	it.Heed(ctx)
 	var key []byte
 	for it.Next() && !it.Interrupted() {
-		if v := it.Version(); v.Time > c.r.After && sends(owned, c.r.Common, rel, tablecodec.UnitOfRowKey(v.Key)) {
+		if v := it.Version(); v.Time > c.r.After && reportsUnit(owned, c.r.Common, rel, tablecodec.UnitOfRowKey(v.Key)) {
 			key = appendRowItemKey(key[:0], 0, history.KindRow, rel.OID, v.Key)
 			if err := c.keys.add(key); err != nil {
 				return err

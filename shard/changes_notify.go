@@ -24,14 +24,14 @@ const (
 // Notify implements session.Notifier. A read-only transaction may notify, as in PostgreSQL.
 func (t *Tx) Notify(_ context.Context, batch []byte) error {
 	if _, leading := t.e.Leading(); !leading {
-		return t.lost(commit.NotPrimary(), !t.tx.Dirty())
+		return t.failoverError(commit.NotPrimary(), !t.tx.Dirty())
 	}
 	t.notifies, t.grew = true, true
 	return t.tx.Put(notify.Key, batch)
 }
 
-// announce wakes the readers of notifications, after the transaction's record is applied.
-func (t *Tx) announce() {
+// wakeListeners wakes the readers of notifications, after the transaction's record is applied.
+func (t *Tx) wakeListeners() {
 	if t.notifies {
 		t.e.notified.Broadcast()
 	}
@@ -44,10 +44,10 @@ type notificationLog struct{ e *Engine }
 func (l notificationLog) read(ctx context.Context, after, until hlc.Timestamp) (w notify.Window, err error) {
 	err = l.e.pipeline.Serving()
 	if err == nil {
-		err = l.e.admit(ctx, until, nil)
+		err = l.e.awaitReadable(ctx, until, nil)
 	}
 	if err == nil {
-		err = l.survived(after)
+		err = l.checkNotLost(after)
 	}
 	if err == nil {
 		w, err = notify.Read(l.e.store(), after, until)
@@ -55,8 +55,8 @@ func (l notificationLog) read(ctx context.Context, after, until hlc.Timestamp) (
 	return w, notificationError(err)
 }
 
-// survived returns an error if a failover may have lost commits above a timestamp (T16).
-func (l notificationLog) survived(after hlc.Timestamp) error {
+// checkNotLost returns an error if a failover may have lost commits above a timestamp (T16).
+func (l notificationLog) checkNotLost(after hlc.Timestamp) error {
 	l.e.mu.Lock()
 	defer l.e.mu.Unlock()
 	if after < l.e.mu.lossy {
@@ -86,10 +86,10 @@ func (l notificationLog) state(ctx context.Context, after hlc.Timestamp) (shardp
 	e.mu.Unlock()
 	err := e.pipeline.Serving()
 	if left && err == nil { // it accepts no more commits, but some may be in flight
-		err = e.admit(ctx, e.clock.Last(), nil)
+		err = e.awaitReadable(ctx, e.clock.Last(), nil)
 	}
 	if err == nil {
-		err = l.survived(after)
+		err = l.checkNotLost(after)
 	}
 	found := false
 	if err == nil {
@@ -119,9 +119,9 @@ func (l notificationLog) await(ctx context.Context, after hlc.Timestamp) (shardp
 	return l.state(ctx, after)
 }
 
-// followed reports whether a router may still be reading. A shard that leaves stays in the cluster
+// hasReaders reports whether a router may still be reading. A shard that leaves stays in the cluster
 // map meanwhile, so that its last notifications are delivered. Routers stop asking at its end.
-func (l notificationLog) followed() bool {
+func (l notificationLog) hasReaders() bool {
 	last := l.e.polled.Load()
 	return last != nil && time.Since(*last) < readerSilence
 }
@@ -152,7 +152,7 @@ func notificationFunctions(e *Engine) []*builtin.Func {
 			e.polled.Store(new(time.Now()))
 			w, err := log.read(ctx, timestamp(a[0]), timestamp(a[1]))
 			if err == nil { // after the read: a shard that joins later commits above the window
-				err = e.agree(ctx, routedBy(uint64(a[2].AsInt())))
+				err = e.syncOwnership(ctx, routedBy(uint64(a[2].AsInt())))
 			}
 			return types.Bytes(w.Encode()), err
 		}),
@@ -177,7 +177,7 @@ type localNotifications struct {
 func (c *localNotifications) check() error {
 	e := c.log.e
 	if e.o.Shards != nil && e.o.Shards() > 1 {
-		return notHere("LISTEN")
+		return errNeedsRouter("LISTEN")
 	}
 	if _, leading := e.Leading(); !leading {
 		return commit.NotPrimary()

@@ -25,13 +25,13 @@ func (c *storedRows) Next(ctx context.Context) (chunk []byte, more bool, err err
 }
 
 func (c *storedRows) fill(ctx context.Context) (chunk []byte, more bool, err error) {
-	if err := c.e.agree(ctx, routedBy(c.r.Ownership)); err != nil {
+	if err := c.e.syncOwnership(ctx, routedBy(c.r.Ownership)); err != nil {
 		return nil, false, err
 	}
 	if err := c.e.pipeline.Serving(); err != nil {
 		return nil, false, err
 	}
-	r, err := c.e.read(ctx, c.r.Until, &start{}, true)
+	r, err := c.e.openPrimarySnapshot(ctx, c.r.Until, &restartState{}, true)
 	if err != nil {
 		return nil, false, err
 	}
@@ -54,7 +54,7 @@ func (c *storedRows) fill(ctx context.Context) (chunk []byte, more bool, err err
 			c.r.Start = bytes.Clone(v.Key[len(prefix):])
 			return chunk, true, nil
 		}
-		if sends(owned, c.r.Common, rel, tablecodec.UnitOfRowKey(v.Key)) {
+		if reportsUnit(owned, c.r.Common, rel, tablecodec.UnitOfRowKey(v.Key)) {
 			key = append(history.AppendHead(key[:0], 0, history.KindStored), v.Key[len(prefix):]...)
 			chunk = history.AppendItem(chunk, history.Item{Key: key, New: v.Value})
 		}
@@ -68,7 +68,7 @@ func (c *storedRows) table(ctx context.Context) (unitSet, *catalog.Relation, err
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := settleUpTo(ctx, c.e.Shard, c.r.Until, c.r.Until); err != nil { // the catalog may be prepared
+	if err := resolveUpTo(ctx, c.e.Shard, c.r.Until, c.r.Until); err != nil { // the catalog may be prepared
 		return nil, nil, err
 	}
 	cat := c.e.catalogs.At(c.r.Until)

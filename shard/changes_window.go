@@ -86,10 +86,10 @@ func historyError(err error) error {
 }
 
 func (w *window) open(ctx context.Context) error {
-	if err := w.e.agree(ctx, routedBy(w.r.Ownership)); err != nil {
+	if err := w.e.syncOwnership(ctx, routedBy(w.r.Ownership)); err != nil {
 		return err
 	}
-	if err := settleUpTo(ctx, w.e.Shard, w.r.After, w.r.Until); err != nil {
+	if err := resolveUpTo(ctx, w.e.Shard, w.r.After, w.r.Until); err != nil {
 		return err
 	}
 	written, err := w.store.Written(windowTags, w.r.After, w.r.Until)
@@ -120,13 +120,13 @@ func (w *window) open(ctx context.Context) error {
 	return w.keys.finish()
 }
 
-// settleUpTo returns when every commit at or below until is stored as versions, and no other can
+// resolveUpTo returns when every commit at or below until is stored as versions, and no other can
 // follow (T3, T8).
-func settleUpTo(ctx context.Context, s *Shard, after, until hlc.Timestamp) error {
+func resolveUpTo(ctx context.Context, s *Shard, after, until hlc.Timestamp) error {
 	if err := s.pipeline.Serving(); err != nil {
 		return err
 	}
-	if err := s.admit(ctx, until, nil); err != nil {
+	if err := s.awaitReadable(ctx, until, nil); err != nil {
 		return err
 	}
 	waiting := s.txns.PreparedUpTo(until)
@@ -165,14 +165,14 @@ func commitIntents(ctx context.Context, s *Shard, p txntable.Preparation, o twop
 // it after it has opened its iterator, which then holds all versions of these units (T19).
 func ownedUnits(e *Engine, version uint64) (unitSet, error) {
 	if version == 0 && e.o.Shards != nil && e.o.Shards() > 1 {
-		return nil, notHere("reading the change stream")
+		return nil, errNeedsRouter("reading the change stream")
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if !e.pipeline.LeadingLocked() {
 		return nil, commit.NotPrimary()
 	}
-	if err := e.notBefore(version); err != nil {
+	if err := e.checkMapVersion(version); err != nil {
 		return nil, err
 	}
 	u := e.mu.units
@@ -184,7 +184,7 @@ func ownedUnits(e *Engine, version uint64) (unitSet, error) {
 		if x.State == record.UnitGone {
 			continue
 		}
-		if err := u.may(unit, false); err != nil {
+		if err := u.checkAccess(unit, false); err != nil {
 			return nil, err
 		}
 		owned[unit] = struct{}{}
@@ -193,8 +193,8 @@ func ownedUnits(e *Engine, version uint64) (unitSet, error) {
 	return owned, nil
 }
 
-// sends reports whether this shard is the one that reports a table's rows in a unit.
-func sends(owned unitSet, common bool, rel *catalog.Relation, unit uint32) bool {
+// reportsUnit reports whether this shard is the one that reports a table's rows in a unit.
+func reportsUnit(owned unitSet, common bool, rel *catalog.Relation, unit uint32) bool {
 	if rel.Placement.Strategy == catalog.Reference {
 		return common
 	}
@@ -202,8 +202,8 @@ func sends(owned unitSet, common bool, rel *catalog.Relation, unit uint32) bool 
 	return ok && !cluster.IsBorder(unit) && !slices.Contains(rel.Placement.DroppedRanges, unit)
 }
 
-// shows reports whether a relation belongs to the requested database, and is not Helios' own.
-func (w *window) shows(rel *catalog.Relation) bool {
+// includes reports whether a relation belongs to the requested database, and is not Helios' own.
+func (w *window) includes(rel *catalog.Relation) bool {
 	return !rel.Hidden && (w.r.Database == 0 || w.cat.In(rel.Database).Database().OID == w.r.Database)
 }
 
@@ -344,7 +344,7 @@ func (w *window) appendRow(chunk []byte, it history.Item, versions *storage.Revi
 	if former {
 		rel, ok = w.before.ByStorage(id)
 	}
-	if !ok || !w.shows(rel) || !sends(w.owned, w.r.Common, rel, unit) {
+	if !ok || !w.includes(rel) || !reportsUnit(w.owned, w.r.Common, rel, unit) {
 		return chunk, nil
 	}
 	w.key = slices.Grow(w.key[:0], tablecodec.UnitPrefixBytes)[:tablecodec.UnitPrefixBytes]
@@ -393,14 +393,14 @@ func (w *window) applyCatalog() error {
 		oid := types.OID(binary.BigEndian.Uint32(row.Key[1:]))
 		old, existed := w.cat.ByOID(oid)
 		rel, exists := next.ByOID(oid)
-		if !existed && exists && next.BaseOf(rel) != 0 && w.shows(rel) {
+		if !existed && exists && next.BaseOf(rel) != 0 && w.includes(rel) {
 			w.inherited = append(w.inherited, tablecodec.TablePrefix(rel.StorageID()))
 		}
-		if !existed || !exists || !w.shows(rel) {
+		if !existed || !exists || !w.includes(rel) {
 			continue
 		}
 		for _, unit := range rel.Placement.DroppedRanges {
-			if sends(w.owned, w.r.Common, old, unit) {
+			if reportsUnit(w.owned, w.r.Common, old, unit) {
 				w.dropped = append(w.dropped, tablecodec.UnitPrefix(rel.StorageID(), unit))
 			}
 		}

@@ -17,12 +17,12 @@ import (
 const MaxRecordBytes = commit.MaxRecordBytes
 
 // Commit makes the transaction durable and visible, in that order, and only then returns.
-func (t *Tx) Commit(ctx context.Context) error { return t.lost(t.commit(ctx), t.o.Implicit) }
+func (t *Tx) Commit(ctx context.Context) error { return t.failoverError(t.commit(ctx), t.o.Implicit) }
 
 func (t *Tx) commit(ctx context.Context) error {
 	request := t.c.takeCommit()
-	defer t.e.leave(t)
-	if request == nil && t.tx.Writes() == 0 && !t.unsealed() {
+	defer t.e.unregisterTx(t)
+	if request == nil && t.tx.Writes() == 0 && !t.needsFinalizing() {
 		lost := !t.o.Implicit && t.tx.Dirty() && t.lostLocks()
 		t.tx.End()
 		if lost {
@@ -40,14 +40,14 @@ func (t *Tx) commit(ctx context.Context) error {
 		return t.inBackground(ctx, func(answer func(hlc.Timestamp, error)) { t.commitInParts(ctx, request, answer) })
 	}
 	if request != nil {
-		return t.commitAsOwner(ctx, request)
+		return t.commitAsCoordinator(ctx, request)
 	}
 	payload := t.tx.Batch(false).Encode() // ahead of the log latch, which others wait for
-	placed := t.placedLast()
+	placed := t.lastVectorEntry()
 	ts, err := t.log(ctx, wal.TypeTxn, func(hlc.Timestamp) ([]byte, error) { return payload, nil })
 	if err == nil {
 		placed.Cache(ts)
-		t.c.committed(ts)
+		t.c.noteCommit(ts)
 	}
 	return err
 }
@@ -60,9 +60,9 @@ func (t *Tx) lostLocks() bool {
 	return t.ended.Load() || !t.e.pipeline.LeadsInLocked(t.term)
 }
 
-// lost words 57P03 for who asked. A router runs again at the new primary what was alone; all
+// failoverError words 57P03 for who asked. A router runs again at the new primary what was alone; all
 // others had something here that is lost.
-func (t *Tx) lost(err error, alone bool) error {
+func (t *Tx) failoverError(err error, alone bool) error {
 	if types.CodeOf(err) != "57P03" || alone && (t.c.info.Login == RouterRole || !t.ended.Load()) {
 		return err
 	}
@@ -79,7 +79,7 @@ func errLostLocks() *types.Error {
 // once when it is refused.
 func (t *Tx) log(ctx context.Context, typ wal.Type, build func(ts hlc.Timestamp) ([]byte, error)) (hlc.Timestamp, error) {
 	t.over = true
-	if err := t.ready(); err != nil {
+	if err := t.reserveSpace(); err != nil {
 		t.tx.End()
 		return 0, err
 	}
@@ -92,7 +92,7 @@ func (t *Tx) log(ctx context.Context, typ wal.Type, build func(ts hlc.Timestamp)
 			return nil, err
 		}
 		return build(ts)
-	}, t.end)
+	}, t.releaseResources)
 }
 
 // mayCommit holds that nothing has moved since the writes, nor the locks been lost with a
@@ -104,29 +104,29 @@ func (t *Tx) mayCommit() error {
 	if t.ended.Load() {
 		return commit.NotPrimary()
 	}
-	if err := cmp.Or(t.e.sameShards(t.everywhere), t.e.mayWrite(&t.units), t.serial.unitsStay(t.e.mu.units), t.e.mu.roster.mayCommit(t.e.opts.ID)); err != nil {
-		return t.mapChanged(err)
+	if err := cmp.Or(t.e.checkShardSet(t.everywhere), t.e.mayWrite(&t.units), t.serial.checkUnitsOwned(t.e.mu.units), t.e.mu.roster.mayCommit(t.e.opts.ID)); err != nil {
+		return t.staleMapError(err)
 	}
 	t.sent = true
 	return nil
 }
 
-// mapChanged turns a refusal that a new cluster map has caused into ZH001 for a router, which then
+// staleMapError turns a refusal that a new cluster map has caused into ZH001 for a router, which then
 // repeats an autocommit write or definition.
-func (t *Tx) mapChanged(err error) error {
+func (t *Tx) staleMapError(err error) error {
 	if defines := t.draft != nil && t.o.Info.Login == RouterRole; t.last.Schema == 0 && !defines {
 		return err
 	}
 	return types.Errorf(shardproto.StaleMap, "stale map: %w", err)
 }
 
-// writesEverywhere notes that what is written has to be on every shard. It refuses a statement that was
+// noteWriteToAllShards notes that what is written has to be on every shard. It refuses a statement that was
 // routed by an ownership version from before the set of shards last changed, because that would miss a new shard.
-func (t *Tx) writesEverywhere(ownership uint64) error {
+func (t *Tx) noteWriteToAllShards(ownership uint64) error {
 	t.e.mu.Lock()
 	defer t.e.mu.Unlock()
 	if ownership != 0 && ownership < t.e.mu.members {
-		return t.e.notBefore(ownership)
+		return t.e.checkMapVersion(ownership)
 	}
 	if t.everywhere == 0 {
 		t.everywhere = t.e.mu.members
@@ -134,9 +134,9 @@ func (t *Tx) writesEverywhere(ownership uint64) error {
 	return nil
 }
 
-// commitAsOwner is the commit point of a distributed transaction: one record with this
+// commitAsCoordinator is the commit point of a distributed transaction: one record with this
 // shard's rows, the decision and the participants, above every prepare.
-func (t *Tx) commitAsOwner(ctx context.Context, o *shardproto.CommitRequest) error {
+func (t *Tx) commitAsCoordinator(ctx context.Context, o *shardproto.CommitRequest) error {
 	if !seeded("T10 a commit is above its prepares") {
 		t.e.clock.Observe(o.Above)
 	}
@@ -145,7 +145,7 @@ func (t *Tx) commitAsOwner(ctx context.Context, o *shardproto.CommitRequest) err
 		return t.e.txns.CommitLocked(ts, o.GID, o.Participants, *rows)
 	})
 	if err == nil {
-		t.c.committed(ts)
+		t.c.noteCommit(ts)
 	}
 	return err
 }
@@ -153,7 +153,7 @@ func (t *Tx) commitAsOwner(ctx context.Context, o *shardproto.CommitRequest) err
 // Rollback undoes everything.
 func (t *Tx) Rollback(context.Context) error {
 	t.c.takeCommit()
-	t.e.leave(t)
+	t.e.unregisterTx(t)
 	if !t.over {
 		t.over = true
 		t.tx.End()
@@ -170,16 +170,16 @@ func (t *Tx) Prepare(ctx context.Context, name string) error {
 	gid, err := t.gidFor(ctx, name)
 	if err != nil {
 		t.Rollback(ctx)
-		return t.lost(err, false)
+		return t.failoverError(err, false)
 	}
-	return t.lost(t.prepare(ctx, gid), false)
+	return t.failoverError(t.prepare(ctx, gid), false)
 }
 
 func (t *Tx) prepare(ctx context.Context, gid string) error {
-	defer t.e.leave(t)
+	defer t.e.unregisterTx(t)
 	t.over = true
 	t.e.locks.Leave(t.tx.ID)
-	t.pushed()
+	t.observePrepareFloor()
 	alone := t.o.Info.Login != RouterRole
 	if alone && t.tx.Writes() == 0 {
 		t.serial = nil // it is serialized at its snapshot
@@ -191,11 +191,11 @@ func (t *Tx) prepare(ctx context.Context, gid string) error {
 	if choosePartSize(t, true) {
 		return t.inBackground(ctx, func(answer func(hlc.Timestamp, error)) { t.prepareInParts(ctx, gid, answer) })
 	}
-	err := t.ready()
+	err := t.reserveSpace()
 	var ts hlc.Timestamp
 	if err == nil {
 		ts, err = t.logPrepare(ctx, gid)
-		t.e.space.wroteAll(&t.room)
+		t.e.space.wroteAll(&t.reserved)
 	}
 	t.tx.Clear()
 	if err != nil {
@@ -204,7 +204,7 @@ func (t *Tx) prepare(ctx context.Context, gid string) error {
 		}
 		return err
 	}
-	t.c.heard(ts)
+	t.c.reportTimestamp(ts)
 	return nil
 }
 
@@ -212,7 +212,7 @@ func (t *Tx) prepare(ctx context.Context, gid string) error {
 // written. mu is held.
 func (s *Shard) mayWrite(written *writtenUnits) error {
 	for u := range written.all {
-		if err := s.mu.units.may(u, true); err != nil && !seeded("T19 a commit looks at who owns its rows") {
+		if err := s.mu.units.checkAccess(u, true); err != nil && !seeded("T19 a commit looks at who owns its rows") {
 			return types.Errorf("40001", "could not commit: %s moved to another shard", u).
 				WithHint("Run the transaction again.")
 		}
@@ -220,10 +220,10 @@ func (s *Shard) mayWrite(written *writtenUnits) error {
 	return nil
 }
 
-// sameShards holds, under the log latch, that what went to all shards went to all that
+// checkShardSet holds, under the log latch, that what went to all shards went to all that
 // there are now: reference tables and the catalog. version is that of the set of shards
 // when the transaction first wrote such, 0 for none. mu is held.
-func (s *Shard) sameShards(version uint64) error {
+func (s *Shard) checkShardSet(version uint64) error {
 	if version != 0 && (version != s.mu.members || s.mu.roster.admitting()) {
 		return types.Errorf("40001", "could not commit: the set of shards has changed").WithHint("Run the transaction again.")
 	}

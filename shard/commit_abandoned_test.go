@@ -20,8 +20,8 @@ import (
 // shard 3.
 type otherShards struct {
 	Peers
-	mu   sync.Mutex
-	told map[string]int
+	mu       sync.Mutex
+	resolved map[string]int
 }
 
 func (*otherShards) silent(ctx context.Context, id cluster.ShardID) error {
@@ -45,7 +45,7 @@ func (o *otherShards) Resolve(ctx context.Context, id cluster.ShardID, gid twoph
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.told[gid.String()]++
+	o.resolved[gid.String()]++
 	return nil
 }
 
@@ -70,7 +70,7 @@ func TestSettleWhileCollecting(t *testing.T) {
 func TestSettleBesideSilentShard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const silent = 30
-		peers := &otherShards{told: map[string]int{}}
+		peers := &otherShards{resolved: map[string]int{}}
 		s := openSlots(t, vfs.NewMem(), testSlots, func(o *Options) { o.Peers = peers })
 		defer closeShard(t, s)
 		for i := range silent {
@@ -86,13 +86,13 @@ func TestSettleBesideSilentShard(t *testing.T) {
 		time.Sleep(shardproto.CommitKept + 2*time.Minute)
 		peers.mu.Lock()
 		defer peers.mu.Unlock()
-		for gid, n := range peers.told {
+		for gid, n := range peers.resolved {
 			if n != 1 {
 				t.Errorf("%s was told %d times", gid, n)
 			}
 		}
-		if len(peers.told) != silent+1 {
-			t.Errorf("%d transactions were told to the shard that answers, want %d", len(peers.told), silent+1)
+		if len(peers.resolved) != silent+1 {
+			t.Errorf("%d transactions were told to the shard that answers, want %d", len(peers.resolved), silent+1)
 		}
 		if o, err := s.Outcome(t.Context(), "hx:2:100:1", hlc.Timestamp(0)); err != nil || o.State != twophase.Undecided {
 			t.Errorf("the decision that all have heard is still running: %v, %v", o, err)

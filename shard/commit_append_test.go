@@ -37,7 +37,7 @@ func TestTooLargeForTheLog(t *testing.T) {
 	a.run("CREATE TABLE t (id int PRIMARY KEY)")
 	a.run("INSERT INTO t VALUES (1)")
 	at := s.Clock().Last()
-	r, err := s.readReplica(t.Context(), at, 0, false)
+	r, err := s.openStandbySnapshot(t.Context(), at, 0, false)
 	if err != nil {
 		t.Fatal(err)
 	}

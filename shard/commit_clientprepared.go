@@ -24,8 +24,8 @@ func (t *Tx) gidFor(ctx context.Context, name string) (string, error) {
 	if info.Login == RouterRole {
 		return name, nil
 	}
-	if !t.e.whole(info) {
-		return "", notHere("PREPARE TRANSACTION")
+	if !t.e.seesWholeCluster(info) {
+		return "", errNeedsRouter("PREPARE TRANSACTION")
 	}
 	if t.serial != nil && t.e.o.protocol() < protocol.Serializable {
 		return "", types.Errorf("55000", "a serializable transaction cannot be prepared below protocol version %d", protocol.Serializable).
@@ -87,7 +87,7 @@ func (s *Shard) superuser(oid types.OID) bool {
 // CommitPrepared commits a prepared transaction: of a client by its name, of a router by its gid,
 // or gid@timestamp when a router tells the outcome.
 func (e *Engine) CommitPrepared(ctx context.Context, info *session.Info, name string) error {
-	if e.endsOwn(info, name) {
+	if e.isClientName(info, name) {
 		return e.finishOwn(ctx, info, name, true)
 	}
 	if gid, o, ok := shardproto.ParseCommitted(name); gid != name {
@@ -106,7 +106,7 @@ func (e *Engine) CommitPrepared(ctx context.Context, info *session.Info, name st
 // RollbackPrepared rolls a prepared transaction back; one that a router prepared only
 // when its owner says so, or a router tells that it did.
 func (e *Engine) RollbackPrepared(ctx context.Context, info *session.Info, name string) error {
-	if e.endsOwn(info, name) {
+	if e.isClientName(info, name) {
 		return e.finishOwn(ctx, info, name, false)
 	}
 	if info.Login == RouterRole {
@@ -119,31 +119,31 @@ func (e *Engine) RollbackPrepared(ctx context.Context, info *session.Info, name 
 	return err
 }
 
-// endsOwn tells whether a name is one that a client has given. Clients of one shard of several can
+// isClientName tells whether a name is one that a client has given. Clients of one shard of several can
 // also name what routers have left there.
-func (e *Engine) endsOwn(info *session.Info, name string) bool {
+func (e *Engine) isClientName(info *session.Info, name string) bool {
 	if info.Login == RouterRole {
 		return false
 	}
 	gid, err := twophase.ParseGID(name)
-	return e.whole(info) || err != nil || gid.Own()
+	return e.seesWholeCluster(info) || err != nil || gid.Own()
 }
 
 func (e *Engine) finishOwn(ctx context.Context, info *session.Info, name string, commit bool) error {
-	if !e.whole(info) { // which does not know who has a part in it
-		return notHere("ending a client's prepared transaction")
+	if !e.seesWholeCluster(info) { // which does not know who has a part in it
+		return errNeedsRouter("ending a client's prepared transaction")
 	}
 	end := Ending{Name: name, Commit: commit, Database: info.DatabaseOID, Role: e.Catalog().RoleOID(info.User())}
 	_, o, err := e.FinishOwn(ctx, end)
 	if err == nil && commit {
-		e.conn(info).committed(o.Time)
+		e.conn(info).noteCommit(o.Time)
 	}
 	return err
 }
 
-// pushed takes the timestamp that a router says ahead of PREPARE TRANSACTION: the greatest
+// observePrepareFloor takes the timestamp that a router says ahead of PREPARE TRANSACTION: the greatest
 // at which others have prepared.
-func (t *Tx) pushed() {
+func (t *Tx) observePrepareFloor() {
 	if m := t.c.takeContext(); m.Snapshot != 0 {
 		t.e.clock.Observe(m.Snapshot)
 	}

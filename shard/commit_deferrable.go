@@ -9,9 +9,9 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// claim notes that a row gets a value of a deferrable unique key. Others may give it to rows of
+// claimDeferrable notes that a row gets a value of a deferrable unique key. Others may give it to rows of
 // theirs, too: who is right is seen when the key is checked (txn/settle.go).
-func (t *Tx) claim(ctx context.Context, e tablecodec.Entry) error {
+func (t *Tx) claimDeferrable(ctx context.Context, e tablecodec.Entry) error {
 	key := e.ValueLock()
 	if err := t.tx.Lock(ctx, key, txn.KeyShare, txn.Block, 0); err != nil {
 		return err
@@ -23,9 +23,9 @@ func (t *Tx) claim(ctx context.Context, e tablecodec.Entry) error {
 	return nil
 }
 
-// settle waits until the deferrable keys of the tables that a statement reads can be checked, if
+// awaitDeferrableKeys waits until the deferrable keys of the tables that a statement reads can be checked, if
 // the statement is to do that.
-func (t *Tx) settle(ctx context.Context, m statementContext, q *plan.Query) error {
+func (t *Tx) awaitDeferrableKeys(ctx context.Context, m statementContext, q *plan.Query) error {
 	if !m.ChecksDeferred {
 		return nil
 	}

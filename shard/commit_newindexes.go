@@ -8,15 +8,15 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// ownIndexes are the storage ids of B-trees that only one transaction's catalog has. Nobody else reads
+// newIndexes are the storage ids of B-trees that only one transaction's catalog has. Nobody else reads
 // their entries before it commits, so they need no intents: it bulk loads them as an index build does.
-type ownIndexes map[catalog.StorageID]bool
+type newIndexes map[catalog.StorageID]bool
 
-func ownIndexesOf(t *Tx) ownIndexes {
+func newIndexesOf(t *Tx) newIndexes {
 	if t.draft == nil || t.defining.version < protocol.Identity {
 		return nil
 	}
-	own, committed := ownIndexes{}, t.e.Catalog()
+	own, committed := newIndexes{}, t.e.Catalog()
 	for rel := range t.draft.Relations() {
 		if rel.Kind != catalog.KindTable || rel.Virtual || !t.defines(rel) {
 			continue
@@ -30,8 +30,8 @@ func ownIndexesOf(t *Tx) ownIndexes {
 	return own
 }
 
-// hold reports whether a part of the transaction has nothing but their entries.
-func (own ownIndexes) hold(part *storage.Batch) bool {
+// covers reports whether a part of the transaction has nothing but their entries.
+func (own newIndexes) covers(part *storage.Batch) bool {
 	for op := range part.Ops() {
 		if id, ok := tablecodec.IndexOfKey(op.Key); op.Kind == storage.OpLock || !ok || !own[id] {
 			return false

@@ -18,16 +18,16 @@ import (
 // the locks for as long as any write is staged.
 var afterRows = []byte{tablecodec.RowTag + 1}
 
-// staging chooses the parts of a transaction that are staged.
-type staging struct {
+// partPacker chooses the parts of a transaction that are staged.
+type partPacker struct {
 	permitted bool
 	// vectors are the storage ids of tables with a vector index or large vectors, and of their indexes.
 	// A vector index follows intents, and an intent's out-of-line value is written only once anyway.
 	vectors map[catalog.StorageID]bool
 }
 
-func newStaging(version protocol.Version, cat *catalog.Catalog) staging {
-	s := staging{permitted: version >= protocol.Serializable, vectors: map[catalog.StorageID]bool{}}
+func newPartPacker(version protocol.Version, cat *catalog.Catalog) partPacker {
+	s := partPacker{permitted: version >= protocol.Serializable, vectors: map[catalog.StorageID]bool{}}
 	for rel := range cat.Relations() {
 		if !slices.ContainsFunc(rel.Indexes, (*catalog.Index).IsVector) && !tablecodec.HasLargeVectors(rel) {
 			continue
@@ -40,8 +40,8 @@ func newStaging(version protocol.Version, cat *catalog.Catalog) staging {
 	return s
 }
 
-// takes reports whether a part writes something, and nothing that needs an intent.
-func (s staging) takes(part *storage.Batch) (writes bool) {
+// canPack reports whether a part writes something, and nothing that needs an intent.
+func (s partPacker) canPack(part *storage.Batch) (writes bool) {
 	if !s.permitted {
 		return false
 	}

@@ -67,10 +67,10 @@ func TestWhatIsStaged(t *testing.T) {
 		}
 		var part storage.Batch
 		part.Put(tablecodec.UnitPrefix(rel.StorageID(), 0), nil)
-		if got := newStaging(protocol.Serializable, s.Catalog()).takes(&part); got != (rel.Name == "plain") {
+		if got := newPartPacker(protocol.Serializable, s.Catalog()).canPack(&part); got != (rel.Name == "plain") {
 			t.Errorf("%s is staged: %t", rel.Name, got)
 		}
-		if newStaging(protocol.Identity, s.Catalog()).takes(&part) {
+		if newPartPacker(protocol.Identity, s.Catalog()).canPack(&part) {
 			t.Errorf("%s is staged for nodes that cannot apply it", rel.Name)
 		}
 	}

@@ -39,15 +39,15 @@ func (s *Shard) spill() (*storage.Scratch, error) {
 // locksLeast is how many locks a transaction may take however little memory it has.
 var locksLeast = threshold.Of("shard.locksLeast", 1000, 64, 256)
 
-// locksMost is how many locks a transaction takes before it asks for a table as a whole: as
+// escalationThreshold is how many locks a transaction takes before it asks for a table as a whole: as
 // many as have room beside its changes.
-func (s *Shard) locksMost() int { return max(locksLeast, int(s.opts.TxSpillBytes>>11)) }
+func (s *Shard) escalationThreshold() int { return max(locksLeast, int(s.opts.TxSpillBytes>>11)) }
 
-// relieve has a transaction with very many locks take the table for itself, if nobody else has
+// maybeEscalate has a transaction with very many locks take the table for itself, if nobody else has
 // written there: one lock then stands for all, and other writers wait. If somebody has, it
 // tries again later.
-func (t *Tx) relieve(ctx context.Context, rel *catalog.Relation) error {
-	if t.tx.Locks()-t.spanLocks < cmp.Or(t.many, t.e.locksMost()) {
+func (t *Tx) maybeEscalate(ctx context.Context, rel *catalog.Relation) error {
+	if t.tx.Locks()-t.spanLocks < cmp.Or(t.escalateAt, t.e.escalationThreshold()) {
 		return nil
 	}
 	return escalate(ctx, t, rel)
@@ -65,14 +65,14 @@ func escalate(ctx context.Context, t *Tx, rel *catalog.Relation) error {
 	alone := tablecodec.TableLock(rel.StorageID())
 	err := t.tx.Lock(ctx, alone, txn.Update, txn.NoWait, 0)
 	if types.CodeOf(err) == "55P03" {
-		t.many = t.tx.Locks() / 4 * 5
+		t.escalateAt = t.tx.Locks() / 4 * 5
 		return nil
 	}
 	if err != nil {
 		return err
 	}
 	t.tx.Cover(alone, all...)
-	t.many = t.tx.Locks() + t.e.locksMost()
+	t.escalateAt = t.tx.Locks() + t.e.escalationThreshold()
 	return nil
 }
 
@@ -80,8 +80,8 @@ func escalate(ctx context.Context, t *Tx, rel *catalog.Relation) error {
 // read when the record that changes it is applied.
 var afterCatalog = []byte{tablecodec.CatalogTag + 1}
 
-// ending is how a commit or a prepare went.
-type ending struct {
+// commitResult is how a commit or a prepare went.
+type commitResult struct {
 	ts  hlc.Timestamp
 	err error
 }
@@ -89,12 +89,12 @@ type ending struct {
 // inBackground has work end the transaction, which goes on when its client does not wait: what
 // is begun in parts has to be ended, too.
 func (t *Tx) inBackground(ctx context.Context, work func(answer func(hlc.Timestamp, error))) error {
-	done := make(chan ending, 1)
-	t.e.threads.Go(func() { work(func(ts hlc.Timestamp, err error) { done <- ending{ts, err} }) })
+	done := make(chan commitResult, 1)
+	t.e.threads.Go(func() { work(func(ts hlc.Timestamp, err error) { done <- commitResult{ts, err} }) })
 	select {
 	case end := <-done:
 		if end.err == nil {
-			t.c.committed(end.ts)
+			t.c.noteCommit(end.ts)
 		}
 		return end.err
 	case <-ctx.Done():
@@ -135,7 +135,7 @@ func (t *Tx) commitInParts(client context.Context, o *shardproto.CommitRequest, 
 	} else if err := s.ResolvePrepared(s.ctx, o.GID, twophase.Outcome{State: twophase.Committed, Time: ts}); err != nil {
 		s.logger.Debug("parts of a transaction are left to the next primary", "shard", s.opts.ID, "gid", o.GID, "err", err)
 	}
-	t.announce()
+	t.wakeListeners()
 	answer(ts, nil)
 }
 
@@ -175,33 +175,33 @@ func (t *Tx) logParts(client context.Context, gid string) (done func(), parts in
 	unclaim, err := t.e.txns.Claim(gid)
 	done = func() {
 		unclaim()
-		t.e.space.wroteAll(&t.room)
+		t.e.space.wroteAll(&t.reserved)
 	}
 	if err == nil {
-		err = t.ready()
+		err = t.reserveSpace()
 	}
 	if err != nil {
 		return done, 0, err
 	}
-	own, staging := ownIndexesOf(t), newStaging(t.e.o.protocol(), cmp.Or(t.draft, t.e.Catalog().In(t.o.Info.DatabaseOID)))
+	own, packer := newIndexesOf(t), newPartPacker(t.e.o.protocol(), cmp.Or(t.draft, t.e.Catalog().In(t.o.Info.DatabaseOID)))
 	logPart := func(b *storage.Batch) error {
 		if err := client.Err(); err != nil {
 			return context.Cause(client)
 		}
 		pace(client, t, b.Count())
-		if !t.needsNoRoom() {
-			if err := t.e.space.still(&t.room, int64(b.Size()), !t.grew); err != nil {
+		if !t.isSmallDeletion() {
+			if err := t.e.space.checkReserved(&t.reserved, int64(b.Size()), !t.grew); err != nil {
 				return err
 			}
 		}
-		if own.hold(b) {
-			defer t.e.space.wrote(&t.room, int64(b.Size()))
+		if own.covers(b) {
+			defer t.e.space.wrote(&t.reserved, int64(b.Size()))
 			return logBulk(t.e.ctx, t.e.Shard, t.term, wal.TypeIngest, b)
 		}
 		if parts == 0 {
 			t.logGuard(b)
 		}
-		if staging.takes(b) {
+		if packer.canPack(b) {
 			b.Stage()
 		}
 		part := record.Prepared{GID: record.PartGID(gid, parts), TxID: uint64(t.tx.ID), Batch: b.Encode()}
@@ -212,7 +212,7 @@ func (t *Tx) logParts(client context.Context, gid string) (done func(), parts in
 		if err == nil || types.CodeOf(err) == "40003" {
 			parts++
 		}
-		t.e.space.wrote(&t.room, int64(b.Size()))
+		t.e.space.wrote(&t.reserved, int64(b.Size()))
 		return err
 	}
 	if err = t.tx.Parts(afterCatalog, afterRows, t.partSize, logPart); err == nil {
@@ -223,7 +223,7 @@ func (t *Tx) logParts(client context.Context, gid string) (done func(), parts in
 
 // logDecision is the commit point.
 func (t *Tx) logDecision(o *shardproto.CommitRequest) (hlc.Timestamp, error) {
-	catalog, err := t.ownCatalog()
+	catalog, err := t.catalogWrites()
 	if err != nil {
 		return 0, err
 	}
@@ -235,8 +235,8 @@ func (t *Tx) logDecision(o *shardproto.CommitRequest) (hlc.Timestamp, error) {
 	}, func() {})
 }
 
-// ownCatalog is what a transaction in parts changes in the catalog.
-func (t *Tx) ownCatalog() (rows storage.Batch, err error) {
+// catalogWrites is what a transaction in parts changes in the catalog.
+func (t *Tx) catalogWrites() (rows storage.Batch, err error) {
 	err = t.tx.Parts(nil, afterCatalog, MaxRecordBytes, func(b *storage.Batch) error { rows = *b; return nil })
 	return rows, err
 }

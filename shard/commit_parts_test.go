@@ -59,7 +59,7 @@ func TestManyLocks(t *testing.T) {
 	defer closeShard(t, s.Shard)
 	c, other := s.session(), s.session()
 	c.run("CREATE TABLE t (id int PRIMARY KEY, x int UNIQUE); CREATE TABLE u (id int PRIMARY KEY)")
-	c.run(fmt.Sprintf("INSERT INTO t SELECT i, i FROM generate_series(1, %d) i", s.locksMost()+1000))
+	c.run(fmt.Sprintf("INSERT INTO t SELECT i, i FROM generate_series(1, %d) i", s.escalationThreshold()+1000))
 	other.run("SET lock_timeout = 10")
 
 	other.run("BEGIN; UPDATE t SET x = -1 WHERE id = 1")

@@ -85,7 +85,7 @@ func writeRow(t *testing.T, s *Shard, key, value string) *Tx {
 	return &Tx{e: e, c: &conn{info: &session.Info{}, session: newSession()}, tx: tx, term: s.pipeline.Term()}
 }
 
-func value(t *testing.T, r *reading, key string) string {
+func value(t *testing.T, r *readSnapshot, key string) string {
 	t.Helper()
 	row, ok, err := txn.View{Snapshot: r.snap}.Get([]byte(key))
 	if err != nil {
@@ -110,7 +110,7 @@ func TestDoubted(t *testing.T) {
 		t.Fatal(err)
 	}
 	read := func(keys ...string) error {
-		r, err := s.read(t.Context(), at, &start{}, true)
+		r, err := s.openPrimarySnapshot(t.Context(), at, &restartState{}, true)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -121,7 +121,7 @@ func TestDoubted(t *testing.T) {
 				t.Errorf("the snapshot shows %s: %q", key, got)
 			}
 		}
-		return r.check()
+		return r.checkRestart()
 	}
 	commit := func(gid string) hlc.Timestamp {
 		o := twophase.Outcome{State: twophase.Committed, Time: hlc.Timestamp(uint64(s.clock.Last()) + 5)}
@@ -160,8 +160,8 @@ func TestResolvedMeanwhile(t *testing.T) {
 	const gid = "hx:1:1:2"
 	prepareRow(t, s, gid, "xk", "new")
 	answered := hlc.Timestamp(uint64(s.clock.Last()) + 5)
-	var from start
-	r, err := s.read(t.Context(), 0, &from, false)
+	var from restartState
+	r, err := s.openPrimarySnapshot(t.Context(), 0, &from, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -172,13 +172,13 @@ func TestResolvedMeanwhile(t *testing.T) {
 	if got := value(t, r, "xk"); got != "none" {
 		t.Errorf("the snapshot shows %q", got)
 	}
-	if err := r.check(); types.CodeOf(err) != "ZH002" || r.mu.decided != answered {
+	if err := r.checkRestart(); types.CodeOf(err) != "ZH002" || r.mu.decided != answered {
 		t.Errorf("check: %v, decided %v; want ZH002 and %v", err, r.mu.decided, answered)
 	}
 	// The second run does not begin again for what was prepared after the statement began.
 	prepareRow(t, s, "hx:1:2:2", "xl", "later")
 	from.floor = r.mu.decided
-	again, err := s.read(t.Context(), 0, &from, false)
+	again, err := s.openPrimarySnapshot(t.Context(), 0, &from, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -190,7 +190,7 @@ func TestResolvedMeanwhile(t *testing.T) {
 	if got := value(t, again, "xk") + value(t, again, "xl"); got != "newnone" {
 		t.Errorf("the second run shows %q", got)
 	}
-	if err := again.check(); err != nil {
+	if err := again.checkRestart(); err != nil {
 		t.Errorf("the second run: %v", err)
 	}
 }
@@ -203,10 +203,10 @@ func TestForgottenOutcome(t *testing.T) {
 	const gid = "hx:1:1:1"
 	prepareRow(t, s, gid, "xk", "new")
 	owner := writeRow(t, s, "xo", "new")
-	if err := owner.commitAsOwner(t.Context(), &shardproto.CommitRequest{GID: gid, Participants: []twophase.ShardID{2}}); err != nil {
+	if err := owner.commitAsCoordinator(t.Context(), &shardproto.CommitRequest{GID: gid, Participants: []twophase.ShardID{2}}); err != nil {
 		t.Fatal(err)
 	}
-	r, err := s.read(t.Context(), s.Visible(), &start{}, true)
+	r, err := s.openPrimarySnapshot(t.Context(), s.Visible(), &restartState{}, true)
 	if err != nil {
 		t.Fatal(err)
 	}

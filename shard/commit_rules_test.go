@@ -70,12 +70,12 @@ func soon(s *Shard) hlc.Timestamp { return hlc.At(s.clock.Last().Millis()+2000, 
 // and whether it would have to begin again.
 func readAt(t *testing.T, s *Shard, at hlc.Timestamp, key string) (string, error) {
 	t.Helper()
-	r, err := s.read(t.Context(), at, &start{}, false)
+	r, err := s.openPrimarySnapshot(t.Context(), at, &restartState{}, false)
 	if err != nil {
 		return "", err
 	}
 	defer r.close()
-	return value(t, r, key), r.check()
+	return value(t, r, key), r.checkRestart()
 }
 
 // committedAbove holds that what comes next is above a timestamp.
@@ -175,7 +175,7 @@ func newerIsMet(t *testing.T) {
 // decideHere commits a transaction that is prepared here and owned here.
 func decideHere(t *testing.T, s *Shard, gid string, above hlc.Timestamp) hlc.Timestamp {
 	t.Helper()
-	if err := writeRow(t, s, "xo", "new").commitAsOwner(t.Context(), &shardproto.CommitRequest{GID: gid, Above: above}); err != nil {
+	if err := writeRow(t, s, "xo", "new").commitAsCoordinator(t.Context(), &shardproto.CommitRequest{GID: gid, Above: above}); err != nil {
 		t.Fatal(err)
 	}
 	o, err := s.Outcome(t.Context(), gid, 0)
@@ -199,7 +199,7 @@ func decisionIsMet(t *testing.T) {
 	s := openShard(t, vfs.NewMem())
 	defer closeShard(t, s)
 	prepareRow(t, s, "hx:1:1:2", "xk", "new")
-	r, err := s.read(t.Context(), 0, &start{}, false)
+	r, err := s.openPrimarySnapshot(t.Context(), 0, &restartState{}, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -209,7 +209,7 @@ func decisionIsMet(t *testing.T) {
 		t.Fatal(err)
 	}
 	value(t, r, "xk")
-	if err := r.check(); types.CodeOf(err) != "ZH002" {
+	if err := r.checkRestart(); types.CodeOf(err) != "ZH002" {
 		t.Errorf("a read below an answered commit: %v, want ZH002", err)
 	}
 }

@@ -44,8 +44,8 @@ func (s *serialTx) noteUnits(rel *catalog.Relation, set *ownedSet) {
 
 // The patience of a committing transaction. A definition has more work to lose.
 const (
-	serialPatience     = time.Second
-	definitionPatience = 10 * time.Second
+	serialCommitWait     = time.Second
+	definitionCommitWait = 10 * time.Second
 )
 
 // beginSerial notes a statement of a serializable transaction, and returns where it records its
@@ -125,18 +125,18 @@ func (t *Tx) validate(ctx context.Context, g serial.Guard) error {
 	if t.serial == nil && t.draft == nil {
 		return nil
 	}
-	if err := t.sealOwn(ctx); err != nil {
+	if err := t.finalizeOwnDefinitions(ctx); err != nil {
 		return err
 	}
 	guard := new(serial.Guard) // g stays on the stack of other transactions
 	*guard = g
-	guard.ID, guard.Name, guard.Patience = uint64(t.tx.ID), t.gid, definitionPatience
+	guard.ID, guard.Name, guard.Patience = uint64(t.tx.ID), t.gid, definitionCommitWait
 	if t.serial != nil {
 		t.serial.validated = t.serial.reads.Take()
 		guard.Reads, guard.Writes = t.serial.validated, t.tx.WriteSet()
-		guard.Snapshot, guard.Patience = t.serialSnapshot(), serialPatience
+		guard.Snapshot, guard.Patience = t.serialSnapshot(), serialCommitWait
 	} else {
-		rows, err := t.ownCatalog()
+		rows, err := t.catalogWrites()
 		if err != nil {
 			return err
 		}
@@ -149,16 +149,16 @@ func (t *Tx) validate(ctx context.Context, g serial.Guard) error {
 	if err := t.e.locks.Guards().Enter(ctx, guard, t.guardOutcome); err != nil {
 		return err
 	}
-	if err := t.noCommittedIntents(ctx, guard.Snapshot, guard.Reads); err != nil { // first, since they become versions
+	if err := t.checkNoCommittedIntents(ctx, guard.Snapshot, guard.Reads); err != nil { // first, since they become versions
 		return err
 	}
 	return unchangedSince(t.e.store(), guard.Snapshot, guard.Reads)
 }
 
-// noCommittedIntents returns 40001 if a key that was read has an intent of a transaction that has
+// checkNoCommittedIntents returns 40001 if a key that was read has an intent of a transaction that has
 // committed above the snapshot, or whose outcome cannot be learned. Writers of other isolation levels have
 // no guard, and may be acknowledged before they are resolved here. Those in parts are too large to look through.
-func (t *Tx) noCommittedIntents(ctx context.Context, at hlc.Timestamp, reads serial.Spans) error {
+func (t *Tx) checkNoCommittedIntents(ctx context.Context, at hlc.Timestamp, reads serial.Spans) error {
 	if len(reads) == 0 {
 		return nil
 	}
@@ -219,9 +219,9 @@ func unchangedSince(store *storage.Store, at hlc.Timestamp, reads serial.Spans) 
 	return sqlError(err)
 }
 
-// unitsStay refuses a commit if a unit that the transaction has read is moving or has moved: its
+// checkUnitsOwned refuses a commit if a unit that the transaction has read is moving or has moved: its
 // new owner knows nothing of the guard (T19). The shard's mu is held.
-func (s *serialTx) unitsStay(own *units) error {
+func (s *serialTx) checkUnitsOwned(own *units) error {
 	if s == nil {
 		return nil
 	}
@@ -231,7 +231,7 @@ func (s *serialTx) unitsStay(own *units) error {
 				continue
 			}
 			for _, n := range slices.Concat(set.list, set.borders.list) {
-				if u := (placement.Unit{Space: set.space, N: n}); own.may(u, true) != nil && s.touches(rel, n) {
+				if u := (placement.Unit{Space: set.space, N: n}); own.checkAccess(u, true) != nil && s.touches(rel, n) {
 					return types.Errorf("40001", "could not commit: %s moved to another shard", u).WithHint("Run the transaction again.")
 				}
 			}

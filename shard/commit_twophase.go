@@ -76,9 +76,9 @@ func (s *Shard) forgettable() hlc.Timestamp {
 // decidedWait bounds the outcome lookup of NOWAIT and SKIP LOCKED.
 const decidedWait = time.Second
 
-// endDecided ends here those of some prepared transactions that routers have decided, and tells
+// resolveDecided ends here those of some prepared transactions that routers have decided, and tells
 // whether there were any. It asks for each once.
-func (t *Tx) endDecided(ctx context.Context, ids []txn.ID) (ended bool, err error) {
+func (t *Tx) resolveDecided(ctx context.Context, ids []txn.ID) (ended bool, err error) {
 	s := t.e.Shard
 	for _, p := range s.txns.Holding(ids) {
 		if _, asked := t.held[p]; asked {
@@ -115,7 +115,7 @@ func (t *Tx) logPrepare(ctx context.Context, gid string) (hlc.Timestamp, error) 
 	}
 	p := record.Prepared{GID: gid, TxID: uint64(t.tx.ID)}
 	if t.partSize > 0 { // the rest is prepared in parts
-		b, err := t.ownCatalog()
+		b, err := t.catalogWrites()
 		if err != nil {
 			return 0, err
 		}
@@ -133,7 +133,7 @@ func (t *Tx) logPrepare(ctx context.Context, gid string) (hlc.Timestamp, error) 
 		}
 		if err := t.e.mu.roster.mayPrepare(gid, named); err != nil {
 			if !named {
-				err = t.mapChanged(err)
+				err = t.staleMapError(err)
 			}
 			return err
 		}

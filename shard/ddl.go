@@ -30,15 +30,15 @@ func (t *Tx) DDL(ctx context.Context, stmt sql.Statement, env *exec.Env) (string
 		t.e.enlist(t, m.GID)
 	}
 	if err := cmp.Or(t.e.pipeline.Serving(), t.writable()); err != nil {
-		return "", t.lost(err, !t.tx.Dirty())
+		return "", t.failoverError(err, !t.tx.Dirty())
 	}
-	if !t.e.whole(t.o.Info) {
-		return "", notHere("changing the schema")
+	if !t.e.seesWholeCluster(t.o.Info) {
+		return "", errNeedsRouter("changing the schema")
 	}
 	if tag, ok, err := t.maintain(ctx, stmt, env.Builtin.SearchPath); ok {
 		return tag, err
 	}
-	if err := t.askClient(env.Builtin); err != nil {
+	if err := t.takeDefinitionSettings(env.Builtin); err != nil {
 		return "", err
 	}
 	before, change, err := definer{t, stmt, env}.run(ctx)
@@ -47,7 +47,7 @@ func (t *Tx) DDL(ctx context.Context, stmt sql.Statement, env *exec.Env) (string
 	}
 	t.functions = env.Builtin
 	if t.o.Info.Login != RouterRole && slices.ContainsFunc(change.Fills, func(f ddl.Fill) bool { return f.Kind == ddl.FillKeys }) {
-		return "", notHere("creating a global unique index")
+		return "", errNeedsRouter("creating a global unique index")
 	}
 	if t.o.Info.Login != RouterRole && change.SetsPolicy {
 		return "", types.Errorf("0A000", "helios.range_interval and helios.retention need a router, which applies them")
@@ -71,13 +71,13 @@ func (t *Tx) DDL(ctx context.Context, stmt sql.Statement, env *exec.Env) (string
 	if env.Log != nil {
 		env.Log.Online = change.Online
 	}
-	if env.Log != nil && !routes(t.o.Info) { // else the router checks the rows of all shards
+	if env.Log != nil && !isRouter(t.o.Info) { // else the router checks the rows of all shards
 		env.Log.Added = append(env.Log.Added, change.Keys...)
 	}
 	if t.o.Info.Login == RouterRole { // the router runs what follows itself: it concerns all shards
 		return change.Tag, nil
 	}
-	count, err := t.follow(ctx, change.Then, env)
+	count, err := t.runFollowUp(ctx, change.Then, env)
 	if err == nil && change.Rest != nil {
 		return t.DDL(ctx, change.Rest, env)
 	}
@@ -87,9 +87,9 @@ func (t *Tx) DDL(ctx context.Context, stmt sql.Statement, env *exec.Env) (string
 	return change.Tag, err
 }
 
-// askClient has the functions of a router's definition see the session of its client, and takes
+// takeDefinitionSettings has the functions of a router's definition see the session of its client, and takes
 // the router's permission to bulk load and its protocol version.
-func (t *Tx) askClient(functions *builtin.Context) error {
+func (t *Tx) takeDefinitionSettings(functions *builtin.Context) error {
 	t.c.mu.Lock()
 	defer t.c.mu.Unlock()
 	t.defining.bulk, t.c.mu.bulk = t.c.mu.bulk, false
@@ -103,8 +103,8 @@ func (t *Tx) askClient(functions *builtin.Context) error {
 	return session.AskClient(functions, text)
 }
 
-// follow runs the statement that a DDL brings with it, if any.
-func (t *Tx) follow(ctx context.Context, stmt sql.Statement, env *exec.Env) (int64, error) {
+// runFollowUp runs the statement that a DDL brings with it, if any.
+func (t *Tx) runFollowUp(ctx context.Context, stmt sql.Statement, env *exec.Env) (int64, error) {
 	if stmt == nil {
 		return 0, nil
 	}
@@ -144,7 +144,7 @@ func (t *Tx) alter(ctx context.Context, before *catalog.Catalog, change ddl.Chan
 		return err
 	}
 	if err := dropOrphansIn(ctx, t.e.Shard, t.term, change.Edit.Drawn()); err != nil {
-		return t.lost(err, false)
+		return t.failoverError(err, false)
 	}
 	if t.concurrent { // the seal writes the counter and the mark
 		rows = slices.DeleteFunc(rows, func(r catalog.Change) bool { return catalog.IsCounter(r.Key) })
@@ -165,7 +165,7 @@ func (t *Tx) alter(ctx context.Context, before *catalog.Catalog, change ddl.Chan
 			continue // written with the rows
 		}
 		converted[f.Table] = converted[f.Table] || f.Kind == ddl.FillConvert
-		if err := t.fill(ctx, before, after, f); err != nil {
+		if err := t.applyFill(ctx, before, after, f); err != nil {
 			return err
 		}
 	}
@@ -201,9 +201,9 @@ func (t *Tx) startSequences(ctx context.Context, before *catalog.Catalog, change
 	return nil
 }
 
-// fill does to a table's rows what a change of the catalog demands. It keeps writers
+// applyFill does to a table's rows what a change of the catalog demands. It keeps writers
 // out first.
-func (t *Tx) fill(ctx context.Context, before, after *catalog.Catalog, f ddl.Fill) error {
+func (t *Tx) applyFill(ctx context.Context, before, after *catalog.Catalog, f ddl.Fill) error {
 	switch f.Kind {
 	case ddl.LockTable, ddl.FillKeys: // a router fills them
 		return t.excludeWriters(ctx, before, f.Table)
@@ -239,7 +239,7 @@ func (t *Tx) fill(ctx context.Context, before, after *catalog.Catalog, f ddl.Fil
 	case ddl.FillIndex:
 		return t.fillIndex(ctx, before, after, f)
 	}
-	if err := t.answerFor(ctx, before, f.Table); err != nil {
+	if err := t.registerOwnedUnits(ctx, before, f.Table); err != nil {
 		return err
 	}
 	switch f.Kind {
@@ -253,10 +253,10 @@ func (t *Tx) fill(ctx context.Context, before, after *catalog.Catalog, f ddl.Fil
 	return types.Errorf("0A000", "%s is not supported", f.Kind)
 }
 
-// answerFor has the shard look after its units of a table until the transaction commits, or else
+// registerOwnedUnits has the shard look after its units of a table until the transaction commits, or else
 // it does not commit: each row is to be looked at by one shard, however units move meanwhile. All
 // shards go by the map that the router has named, in which each unit has one owner.
-func (t *Tx) answerFor(ctx context.Context, cat *catalog.Catalog, oid types.OID) error {
+func (t *Tx) registerOwnedUnits(ctx context.Context, cat *catalog.Catalog, oid types.OID) error {
 	rel, ok := cat.ByOID(oid)
 	if !ok {
 		return nil // a new table has no rows
@@ -265,7 +265,7 @@ func (t *Tx) answerFor(ctx context.Context, cat *catalog.Catalog, oid types.OID)
 	if err != nil {
 		return err
 	}
-	if err := t.e.agree(ctx, t.defining); err != nil {
+	if err := t.e.syncOwnership(ctx, t.defining); err != nil {
 		return err
 	}
 	s := &source{e: t.e, t: t, m: t.defining}
@@ -274,7 +274,7 @@ func (t *Tx) answerFor(ctx context.Context, cat *catalog.Catalog, oid types.OID)
 		return err
 	}
 	for _, n := range own.list {
-		if err := s.touch(ctx, tb, tb.Unit(n)); err != nil {
+		if err := s.registerWrite(ctx, tb, tb.Unit(n)); err != nil {
 			return err
 		}
 	}
@@ -303,9 +303,9 @@ func (t *Tx) clear(ctx context.Context, cat *catalog.Catalog, oid types.OID, mov
 	return t.clearPrefix(ctx, tablecodec.TablePrefix(rel.StorageID()), moved)
 }
 
-// newest opens a snapshot of everything committed, for work under a table's lock.
-func (t *Tx) newest(ctx context.Context) (*source, error) {
-	r, err := t.e.read(ctx, 0, &start{}, false)
+// newestSource opens a snapshot of everything committed, for work under a table's lock.
+func (t *Tx) newestSource(ctx context.Context) (*source, error) {
+	r, err := t.e.openPrimarySnapshot(ctx, 0, &restartState{}, false)
 	if err != nil {
 		return nil, err
 	}
@@ -313,7 +313,7 @@ func (t *Tx) newest(ctx context.Context) (*source, error) {
 }
 
 func (t *Tx) clearPrefix(ctx context.Context, prefix []byte, moved bool) error {
-	s, err := t.newest(ctx)
+	s, err := t.newestSource(ctx)
 	if err != nil {
 		return err
 	}
@@ -321,7 +321,7 @@ func (t *Tx) clearPrefix(ctx context.Context, prefix []byte, moved bool) error {
 	it := s.view().Scan(prefix, tablecodec.PrefixEnd(prefix), false)
 	defer it.Close()
 	for it.Next() {
-		if err := t.shrink(); err != nil {
+		if err := t.admitDelete(); err != nil {
 			return err
 		}
 		var written hlc.Timestamp
@@ -335,8 +335,8 @@ func (t *Tx) clearPrefix(ctx context.Context, prefix []byte, moved bool) error {
 	return it.Err()
 }
 
-// ownRows calls f with the rows of a table that the shard answers for, not with copies.
-func (t *Tx) ownRows(ctx context.Context, tb *table, f func(row types.Row) error) error {
+// eachOwnedRow calls f with the rows of a table that the shard answers for, not with copies.
+func (t *Tx) eachOwnedRow(ctx context.Context, tb *table, f func(row types.Row) error) error {
 	return t.eachRow(ctx, tb, func(unit uint32, own bool, row types.Row, _ hlc.Timestamp) error {
 		if !own || cluster.IsBorder(unit) {
 			return nil
@@ -348,7 +348,7 @@ func (t *Tx) ownRows(ctx context.Context, tb *table, f func(row types.Row) error
 // eachRow calls f with all rows of a table that the shard holds, and whether it answers for them. One
 // of another shard that cannot be read is from before a conversion: it is about to come converted.
 func (t *Tx) eachRow(ctx context.Context, tb *table, f func(unit uint32, own bool, row types.Row, written hlc.Timestamp) error) error {
-	s, err := t.newest(ctx)
+	s, err := t.newestSource(ctx)
 	if err != nil {
 		return err
 	}
@@ -362,7 +362,7 @@ func (t *Tx) eachRow(ctx context.Context, tb *table, f func(unit uint32, own boo
 			pace(ctx, t, batchRows/readsPerKey)
 		}
 		if n := tablecodec.UnitOfRowKey(it.Row().Key); n != unit || !known {
-			unit, own, known = n, t.e.answersFor(tb, n), true
+			unit, own, known = n, t.e.ownsUnit(tb, n), true
 		}
 		row, err := tb.Decode(it.Row().Value, nil)
 		if err != nil && !own {
@@ -394,7 +394,7 @@ func (t *Tx) fillIndex(ctx context.Context, before, after *catalog.Catalog, f dd
 	}
 	// Columns alone cannot be amiss: then it does not matter whose the rows are, and units may move.
 	if _, columns := x.Columns(); x.Unique || !columns || x.Where != "" {
-		if err := t.answerFor(ctx, before, f.Table); err != nil {
+		if err := t.registerOwnedUnits(ctx, before, f.Table); err != nil {
 			return err
 		}
 	}
@@ -411,7 +411,7 @@ func (t *Tx) fillIndex(ctx context.Context, before, after *catalog.Catalog, f dd
 // checkUnique holds that no two rows of this shard have the same value in a new index. Entries of
 // equal values lie side by side, so none has to be remembered but the last.
 func (t *Tx) checkUnique(ctx context.Context, tb *table, x *tablecodec.Index, progress *Building) error {
-	s, err := t.newest(ctx)
+	s, err := t.newestSource(ctx)
 	if err != nil {
 		return err
 	}
@@ -427,7 +427,7 @@ func (t *Tx) checkUnique(ctx context.Context, tb *table, x *tablecodec.Index, pr
 		if row, unit, err = x.AppendRowKeyOf(row[:0], tb.Rel.StorageID(), key); err != nil {
 			return err
 		}
-		if !t.e.answersFor(tb, unit) {
+		if !t.e.ownsUnit(tb, unit) {
 			continue
 		}
 		value := key[:len(key)-(len(row)-tablecodec.IndexPrefixBytes)] // what follows is that of the row's key, behind a prefix as long
@@ -474,7 +474,7 @@ func (t *Tx) checkRows(ctx context.Context, before, after *catalog.Catalog, f dd
 		if err != nil {
 			return err
 		}
-		return t.ownRows(ctx, tb, holds)
+		return t.eachOwnedRow(ctx, tb, holds)
 	})
 }
 
@@ -501,7 +501,7 @@ func (e *Engine) setPlacement(ctx context.Context, c *conn, args []types.Value) 
 	if again {
 		return types.Text(""), nil
 	}
-	if err := sameMetric(rel, blob); err != nil {
+	if err := checkMetric(rel, blob); err != nil {
 		return types.Null, err
 	}
 	next.Placement.State, next.Placement.Generation, next.Placement.Former = args[1].AsText(), generation, nil
@@ -535,7 +535,7 @@ func (t *Tx) maintain(ctx context.Context, stmt sql.Statement, path []string) (t
 		if tag = "ANALYZE"; x.Vacuum {
 			tag = "VACUUM"
 		}
-		if x.Samples() && !routes(t.o.Info) { // a router does it by itself
+		if x.Samples() && !isRouter(t.o.Info) { // a router does it by itself
 			err = t.analyze(ctx, x, path)
 		}
 		return tag, true, err

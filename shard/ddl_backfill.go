@@ -28,13 +28,13 @@ import (
 // fillPartRows is how many rows are a part.
 var fillPartRows = threshold.Of("shard.fillPartRows", 512, 4, 64)
 
-// errFillDropped tells that the index went while it was filled.
-var errFillDropped = types.Errorf("42704", "the index was dropped while it was built")
+// errIndexDropped tells that the index went while it was filled.
+var errIndexDropped = types.Errorf("42704", "the index was dropped while it was built")
 
-// fillPart writes the entries of an index for the rows from a key on (nil: the first), and
+// backfillPart writes the entries of an index for the rows from a key on (nil: the first), and
 // tells where to go on: nil after the last. 23505 when a unique one would have two.
-func (t *Tx) fillPart(ctx context.Context, index types.OID, from []byte) (next []byte, err error) {
-	rel, err := t.e.indexed(ctx, index)
+func (t *Tx) backfillPart(ctx context.Context, index types.OID, from []byte) (next []byte, err error) {
+	rel, err := t.e.awaitIndexedTable(ctx, index)
 	if err != nil {
 		return nil, err
 	}
@@ -50,18 +50,18 @@ func (t *Tx) fillPart(ctx context.Context, index types.OID, from []byte) (next [
 		t.e.builds.setWait(index, writersWait{})
 	}
 	if err := t.tx.Lock(ctx, tablecodec.TableLock(rel.StorageID()), txn.KeyShare, txn.Skip, 0); err != nil {
-		return from, taken(err) // somebody writes the whole table: it is not free
+		return from, ignoreSkipped(err) // somebody writes the whole table: it is not free
 	}
 	tb, err := t.e.table(ctx, t.e.Catalog(), rel)
 	if err != nil {
 		return nil, err
 	}
-	s, err := t.newest(ctx)
+	s, err := t.newestSource(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer s.r.close()
-	fill, err := s.filler(ctx, tb, index)
+	fill, err := s.backfillFunc(ctx, tb, index)
 	if err != nil || fill == nil {
 		return nil, err
 	}
@@ -80,11 +80,11 @@ func (t *Tx) fillPart(ctx context.Context, index types.OID, from []byte) (next [
 	return nil, it.Err()
 }
 
-// filler gives what writes the entry of a row: in the index or, when that has them, in its key
+// backfillFunc gives what writes the entry of a row: in the index or, when that has them, in its key
 // table; nil for nothing.
-func (s *source) filler(ctx context.Context, tb *table, index types.OID) (func(context.Context, []byte) (bool, error), error) {
+func (s *source) backfillFunc(ctx context.Context, tb *table, index types.OID) (func(context.Context, []byte) (bool, error), error) {
 	if x, ok := tb.Rel.IndexByOID(index); ok && x.GlobalFilling {
-		f, err := s.keyFiller(ctx, tb, x)
+		f, err := s.newGlobalBackfill(ctx, tb, x)
 		if err != nil {
 			return nil, err
 		}
@@ -94,27 +94,27 @@ func (s *source) filler(ctx context.Context, tb *table, index types.OID) (func(c
 	if x == nil || x.IsVector() { // a build fills it
 		return nil, nil
 	}
-	return func(ctx context.Context, key []byte) (bool, error) { return s.fillRow(ctx, tb, x, key) }, nil
+	return func(ctx context.Context, key []byte) (bool, error) { return s.backfillRow(ctx, tb, x, key) }, nil
 }
 
-// rowToFill locks a row against changes and reads it as it is now: nil if it is gone, or not free.
-func (s *source) rowToFill(ctx context.Context, tb *table, key []byte) (row types.Row, free bool, err error) {
+// tryLockRow locks a row against changes and reads it as it is now: nil if it is gone, or not free.
+func (s *source) tryLockRow(ctx context.Context, tb *table, key []byte) (row types.Row, free bool, err error) {
 	if err := s.t.tx.Lock(ctx, key, txn.Share, txn.Skip, 0); err != nil {
-		return nil, false, taken(err)
+		return nil, false, ignoreSkipped(err)
 	}
 	value, ok, err := s.t.tx.Newest(key)
 	if err != nil || !ok {
 		return nil, err == nil, err
 	}
-	if row, err = tb.Decode(value, nil); err != nil && !s.e.answersFor(tb, tablecodec.UnitOfRowKey(key)) {
+	if row, err = tb.Decode(value, nil); err != nil && !s.e.ownsUnit(tb, tablecodec.UnitOfRowKey(key)) {
 		return nil, true, nil // see eachRow
 	}
 	return row, err == nil, err
 }
 
-// indexed finds the table of an index, which a router may have heard of before this shard.
-func (e *Engine) indexed(ctx context.Context, index types.OID) (rel *catalog.Relation, err error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, 10*time.Second, errFillDropped)
+// awaitIndexedTable finds the table of an index, which a router may have heard of before this shard.
+func (e *Engine) awaitIndexedTable(ctx context.Context, index types.OID) (rel *catalog.Relation, err error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, 10*time.Second, errIndexDropped)
 	defer cancel()
 	return rel, e.pipeline.Wait(ctx, func() (bool, error) {
 		cat := e.catalogs.NewestLocked()
@@ -126,15 +126,15 @@ func (e *Engine) indexed(ctx context.Context, index types.OID) (rel *catalog.Rel
 	})
 }
 
-// fillRow writes the entry of one row as it is now; free is false when another transaction
+// backfillRow writes the entry of one row as it is now; free is false when another transaction
 // has the row or its value.
-func (s *source) fillRow(ctx context.Context, tb *table, x *tablecodec.Index, key []byte) (free bool, err error) {
-	row, free, err := s.rowToFill(ctx, tb, key)
+func (s *source) backfillRow(ctx context.Context, tb *table, x *tablecodec.Index, key []byte) (free bool, err error) {
+	row, free, err := s.tryLockRow(ctx, tb, key)
 	if row == nil || err != nil {
 		return free, err
 	}
 	entries, err := tb.AppendEntries(nil, x, tablecodec.UnitOfRowKey(key), row)
-	own := s.e.answersFor(tb, tablecodec.UnitOfRowKey(key))
+	own := s.e.ownsUnit(tb, tablecodec.UnitOfRowKey(key))
 	if err != nil && own {
 		return false, err
 	}
@@ -143,11 +143,11 @@ func (s *source) fillRow(ctx context.Context, tb *table, x *tablecodec.Index, ke
 	}
 	if e := entries[0]; own && e.Distinct() {
 		if err := s.t.tx.Lock(ctx, e.ValueLock(), txn.Update, txn.Skip, 0); err != nil {
-			return false, taken(err)
+			return false, ignoreSkipped(err)
 		}
-		other, err := s.holder(tb, e, nil, func(storage.Intent) (hlc.Timestamp, error) { return 0, txn.ErrSkipped })
+		other, err := s.findValueHolder(tb, e, nil, func(storage.Intent) (hlc.Timestamp, error) { return 0, txn.ErrSkipped })
 		if err != nil {
-			return false, taken(err)
+			return false, ignoreSkipped(err)
 		}
 		if other != nil {
 			return false, exec.DuplicatedKey(tb.Rel, x.Compiled(), row)
@@ -156,8 +156,8 @@ func (s *source) fillRow(ctx context.Context, tb *table, x *tablecodec.Index, ke
 	return true, putEntries(s.t.tx, entries)
 }
 
-// taken passes over that a lock is not free.
-func taken(err error) error {
+// ignoreSkipped passes over that a lock is not free.
+func ignoreSkipped(err error) error {
 	if errors.Is(err, txn.ErrSkipped) {
 		return nil
 	}
@@ -172,7 +172,7 @@ func (t *Tx) setValid(ctx context.Context, index types.OID) error {
 	before := t.Catalog()
 	x, ok := before.ByOID(index)
 	if !ok {
-		return errFillDropped
+		return errIndexDropped
 	}
 	table, _ := before.ByOID(x.Parent)
 	next := table.Clone()
@@ -203,21 +203,21 @@ func (e *Engine) FillIndex(ctx context.Context, info *session.Info, index types.
 	for first := true; first || from != nil; first = false {
 		before := from
 		err := part(func(t *Tx) (err error) {
-			from, err = t.fillPart(ctx, index, before)
+			from, err = t.backfillPart(ctx, index, before)
 			return err
 		})
 		if err != nil {
 			return sqlError(err)
 		}
-		if err := pauseAt(ctx, before, from); err != nil {
+		if err := pauseIfBlocked(ctx, before, from); err != nil {
 			return err
 		}
 	}
 	return sqlError(part(func(t *Tx) error { return t.setValid(ctx, index) }))
 }
 
-// pauseAt waits a little for whoever has the row that a part began and ended at.
-func pauseAt(ctx context.Context, from, next []byte) error {
+// pauseIfBlocked waits a little for whoever has the row that a part began and ended at.
+func pauseIfBlocked(ctx context.Context, from, next []byte) error {
 	if next == nil || !slices.Equal(from, next) {
 		return nil
 	}
@@ -251,7 +251,7 @@ func (e *Engine) indexFunctions() []*builtin.Func {
 			if err != nil {
 				return types.Null, err
 			}
-			next, err := t.fillPart(ctx, types.OID(a[0].AsInt()), a[1].AsBytes())
+			next, err := t.backfillPart(ctx, types.OID(a[0].AsInt()), a[1].AsBytes())
 			return types.Bytes(next), err
 		}),
 		function("spread_keys", types.VoidOID, nil, func(ctx context.Context, c *conn, _ []types.Value) (types.Value, error) {
@@ -259,7 +259,7 @@ func (e *Engine) indexFunctions() []*builtin.Func {
 			if err != nil {
 				return types.Null, err
 			}
-			return types.Text(""), t.spreadKeys(ctx)
+			return types.Text(""), t.createGlobalIndexes(ctx)
 		}),
 		function("use_index", types.VoidOID, []types.OID{oid}, func(ctx context.Context, c *conn, a []types.Value) (types.Value, error) {
 			t, err := own(c)

@@ -90,7 +90,7 @@ func EachToCopy(s *Shard, lo, hi []byte, f func(storage.Version) error) error {
 
 // unshare copies a unit of a table into the branches that still read it on this shard, so that the
 // table's own rows can be dropped.
-func (d *dropping) unshare(ctx context.Context, table catalog.StorageID, unit uint32) error {
+func (d *unitDrop) unshare(ctx context.Context, table catalog.StorageID, unit uint32) error {
 	s := d.s
 	for prefix, o := range s.store().Overlays() {
 		if o.Base != storage.OverlayPrefix(tablecodec.TablePrefix(table)) {
@@ -115,7 +115,7 @@ func (d *dropping) unshare(ctx context.Context, table catalog.StorageID, unit ui
 	return nil
 }
 
-func (d *dropping) storeInherited(ctx context.Context, lo, hi []byte) error {
+func (d *unitDrop) storeInherited(ctx context.Context, lo, hi []byte) error {
 	var batch []storage.Version
 	size := 0
 	flush := func() error {
@@ -150,7 +150,7 @@ func convertedSince(s *Shard, t *table, v storage.Version) bool {
 // dropOverlay deletes the keys that a branch has written under prefixes that are dropped.
 // Inherited keys need no tombstones then, so the cost follows the branch's changes.
 func dropOverlay(ctx context.Context, t *Tx, prefixes ...[]byte) error {
-	s, err := t.newest(ctx)
+	s, err := t.newestSource(ctx)
 	if err != nil {
 		return err
 	}
@@ -159,7 +159,7 @@ func dropOverlay(ctx context.Context, t *Tx, prefixes ...[]byte) error {
 		it := s.r.snap.ScanOwn(prefix, tablecodec.PrefixEnd(prefix))
 		for err == nil && it.Next() {
 			if v := it.Version(); !v.Tombstone {
-				err = cmp.Or(t.shrink(), t.tx.Delete(slices.Clone(v.Key)))
+				err = cmp.Or(t.admitDelete(), t.tx.Delete(slices.Clone(v.Key)))
 			}
 		}
 		if err := cmp.Or(err, it.Close()); err != nil {
@@ -196,7 +196,7 @@ func (w *window) appendInherited(chunk []byte) ([]byte, error) {
 			w.inherited[0] = bytes.Clone(v.Key)
 			return chunk, nil
 		}
-		if sends(w.owned, w.r.Common, rel, tablecodec.UnitOfRowKey(v.Key)) {
+		if reportsUnit(w.owned, w.r.Common, rel, tablecodec.UnitOfRowKey(v.Key)) {
 			w.key = appendRowItemKey(w.key[:0], w.at, history.KindDropped, rel.OID, v.Key)
 			chunk = history.AppendItem(chunk, history.Item{Key: w.key, New: v.Value})
 		}

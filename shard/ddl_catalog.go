@@ -19,7 +19,7 @@ func (s *Shard) loadCatalog(ts hlc.Timestamp, written catalogcache.Write) error 
 		}
 		s.tables.Clear() // of relations that were replaced, and of drafts
 		if c.Flush {
-			s.threads.Go(s.keepCatalog)
+			s.threads.Go(s.flushCatalog)
 		}
 		if c.Vectors {
 			s.vectors.Wake()

@@ -29,9 +29,9 @@ import (
 // the lowest shard (T22). A number is reserved by a lock on it, on every shard. The mark and the
 // counter, which all definitions write, wait for the seal just before the commit.
 
-// sealLock is held from a definition's seal to its end, and while numbers are reserved. So the seal
+// finalizeLock is held from a definition's seal to its end, and while numbers are reserved. So the seal
 // knows of every open transaction's numbers.
-const sealLock = "Seal"
+const finalizeLock = "Seal"
 
 func footprintLock(key string) string { return "D" + key }
 
@@ -157,7 +157,7 @@ func (t *Tx) followBase() {
 func awaitBase(ctx context.Context, s *Shard, version uint64) (*catalog.Catalog, error) {
 	at := hlc.Timestamp(version)
 	if s.Catalog().Version() < version && s.lostSpans().Check(version) == nil {
-		if err := settleUpTo(ctx, s, hlc.Max, at); err != nil {
+		if err := resolveUpTo(ctx, s, hlc.Max, at); err != nil {
 			return nil, err
 		}
 	}
@@ -173,10 +173,10 @@ func (t *Tx) lockFootprint(ctx context.Context, f catalog.Footprint) (err error)
 	if f.All {
 		return t.lockMark(ctx)
 	}
-	if err := t.writesEverywhere(t.last.Ownership); err != nil {
+	if err := t.noteWriteToAllShards(t.last.Ownership); err != nil {
 		return err
 	}
-	err = t.shareWidely(ctx, string(catalogcache.MarkKey))
+	err = t.lockSharedScope(ctx, string(catalogcache.MarkKey))
 	for _, key := range slices.Sorted(maps.Keys(f.Locks)) {
 		switch {
 		case err != nil:
@@ -184,7 +184,7 @@ func (t *Tx) lockFootprint(ctx context.Context, f catalog.Footprint) (err error)
 		case f.Locks[key]:
 			err = t.lockUncounted(ctx, footprintLock(key), txn.Update)
 		case catalog.IsDatabaseLock(key):
-			err = t.shareWidely(ctx, footprintLock(key))
+			err = t.lockSharedScope(ctx, footprintLock(key))
 		default:
 			err = t.lockUncounted(ctx, footprintLock(key), txn.Share)
 		}
@@ -197,17 +197,17 @@ func (t *Tx) lockUncounted(ctx context.Context, key string, mode txn.Mode) error
 	return t.e.locks.Acquire(ctx, t.tx.ID, key, mode, txn.Block, t.o.Info.LockTimeout())
 }
 
-// queuePatience is how long a definition stays behind one that waits for a whole database or catalog.
+// overtakeAfter is how long a definition stays behind one that waits for a whole database or catalog.
 // That is enough for short transactions to drain; an open migration must not stop unrelated work.
-const queuePatience = 250 * time.Millisecond
+const overtakeAfter = 250 * time.Millisecond
 
-// shareWidely takes a lock that all definitions of a database, or of the cluster, share.
-func (t *Tx) shareWidely(ctx context.Context, key string) error {
+// lockSharedScope takes a lock that all definitions of a database, or of the cluster, share.
+func (t *Tx) lockSharedScope(ctx context.Context, key string) error {
 	if t.last.ShortLockWait { // the router tries again, patiently
 		return t.tx.Lock(ctx, []byte(key), txn.Share, txn.Block, 0)
 	}
-	if limit := t.o.Info.LockTimeout(); limit == 0 || limit > 2*queuePatience {
-		if err := t.e.locks.Acquire(ctx, t.tx.ID, key, txn.Share, txn.Block, queuePatience); err != nil && types.CodeOf(err) != "55P03" {
+	if limit := t.o.Info.LockTimeout(); limit == 0 || limit > 2*overtakeAfter {
+		if err := t.e.locks.Acquire(ctx, t.tx.ID, key, txn.Share, txn.Block, overtakeAfter); err != nil && types.CodeOf(err) != "55P03" {
 			return err
 		}
 	}
@@ -219,10 +219,10 @@ func (t *Tx) reserveOIDs(ctx context.Context, n int) (first types.OID, err error
 	if n == 0 {
 		return 0, nil
 	}
-	if err := t.lockUncounted(ctx, sealLock, txn.Update); err != nil {
+	if err := t.lockUncounted(ctx, finalizeLock, txn.Update); err != nil {
 		return 0, err
 	}
-	defer t.e.locks.ReleaseKey(t.tx.ID, sealLock)
+	defer t.e.locks.ReleaseKey(t.tx.ID, finalizeLock)
 	first = t.e.Catalog().NextOID()
 	if t.draft != nil {
 		first = max(first, t.draft.NextOID())
@@ -242,19 +242,19 @@ func (t *Tx) lockOIDs(ctx context.Context, r catalog.OIDRange) (err error) {
 	return err
 }
 
-// sealing is how a definition commits. The lowest shard decides it, and the router passes it to the others.
-type sealing struct {
+// finalization is how a definition commits. The lowest shard decides it, and the router passes it to the others.
+type finalization struct {
 	Base    uint64            `json:"base"`
 	Pending catalog.OIDRanges `json:"pending,omitempty"`
 }
 
-// seal writes what remains of the transaction's definitions, and keeps others from committing theirs
+// finalizeDefinitions writes what remains of the transaction's definitions, and keeps others from committing theirs
 // until it ends. It decides s unless that has a base.
-func (t *Tx) seal(ctx context.Context, s *sealing) error {
-	if !t.unsealed() {
+func (t *Tx) finalizeDefinitions(ctx context.Context, s *finalization) error {
+	if !t.needsFinalizing() {
 		return nil
 	}
-	if err := t.lockUncounted(ctx, sealLock, txn.Update); err != nil {
+	if err := t.lockUncounted(ctx, finalizeLock, txn.Update); err != nil {
 		return err
 	}
 	decides := s.Base == 0
@@ -285,17 +285,17 @@ func (t *Tx) seal(ctx context.Context, s *sealing) error {
 	return t.tx.Put(catalogcache.MarkKey, nil)
 }
 
-func (t *Tx) unsealed() bool { return t.concurrent && t.draft != nil && t.draft.Edited() }
+func (t *Tx) needsFinalizing() bool { return t.concurrent && t.draft != nil && t.draft.Edited() }
 
-// sealOwn seals the definitions of the shard's own client. A router must have sealed its own.
-func (t *Tx) sealOwn(ctx context.Context) error {
-	if t.unsealed() && t.o.Info.Login == RouterRole {
+// finalizeOwnDefinitions seals the definitions of the shard's own client. A router must have sealed its own.
+func (t *Tx) finalizeOwnDefinitions(ctx context.Context) error {
+	if t.needsFinalizing() && t.o.Info.Login == RouterRole {
 		return types.Errorf("XX000", "a router commits definitions that it has not sealed")
 	}
-	if !t.unsealed() {
+	if !t.needsFinalizing() {
 		return nil
 	}
-	return t.seal(ctx, new(sealing))
+	return t.finalizeDefinitions(ctx, new(finalization))
 }
 
 // definitionFunctions are a shard's part in a router's concurrent definitions. Both take JSON.
@@ -320,11 +320,11 @@ func definitionFunctions() []*builtin.Func {
 			return shardproto.Reservation{Version: t.e.Catalog().Version(), First: first}.String(), err
 		}),
 		declare("seal_definitions", func(ctx context.Context, t *Tx, text []byte) (string, error) {
-			var s sealing
+			var s finalization
 			if err := json.Unmarshal(text, &s); err != nil {
 				return "", types.Errorf("22023", "invalid seal of definitions: %w", err)
 			}
-			if err := t.seal(ctx, &s); err != nil {
+			if err := t.finalizeDefinitions(ctx, &s); err != nil {
 				return "", err
 			}
 			reply, err := json.Marshal(s)

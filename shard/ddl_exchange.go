@@ -30,7 +30,7 @@ type exchange struct {
 	row    types.Row
 	buf    []byte
 
-	from *reading
+	from *readSnapshot
 	old  *txn.Iterator   // nil after the last row
 	rows *extsort.Sorter // the new keys, with the write time u64 and the stored row
 }
@@ -61,7 +61,7 @@ func beginExchange(ctx context.Context, t *Tx, a []types.Value) (types.Value, er
 	if err := escalate(ctx, t, tb.Rel); err != nil { // nobody else knows the storage, so this succeeds
 		return types.Null, err
 	}
-	s, err := t.newest(ctx)
+	s, err := t.newestSource(ctx)
 	if err != nil {
 		return types.Null, err
 	}
@@ -70,7 +70,7 @@ func beginExchange(ctx context.Context, t *Tx, a []types.Value) (types.Value, er
 		from: s.r, old: s.view().Scan(prefix, tablecodec.PrefixEnd(prefix), false), rows: newSorter(t.e.Shard, 1),
 	}
 	for slot := range x.owned {
-		x.owned[slot] = t.e.answersFor(tb, uint32(slot))
+		x.owned[slot] = t.e.ownsUnit(tb, uint32(slot))
 	}
 	for _, c := range tb.Rel.Columns {
 		x.kept = append(x.kept, !c.Dropped)
@@ -200,7 +200,7 @@ func (x *exchange) writeRows(ctx context.Context, t *Tx, sorters []*extsort.Sort
 	return putSorted(ctx, t, x.rows, func(key, dated []byte) (value []byte, written hlc.Timestamp, err error) {
 		value, slot := dated[8:], tablecodec.UnitOfRowKey(key)
 		if last == nil || slot != tablecodec.UnitOfRowKey(last) {
-			err = s.touch(ctx, tb, tb.Unit(slot))
+			err = s.registerWrite(ctx, tb, tb.Unit(slot))
 		}
 		if err := cmp.Or(err, x.decode(value, x.kept)); err != nil {
 			return nil, 0, err
@@ -227,7 +227,7 @@ func putSorted(ctx context.Context, t *Tx, sorted *extsort.Sorter, stored func(k
 	if sorted.Bytes() == 0 {
 		return nil
 	}
-	if err := cmp.Or(t.grow(), t.e.space.take(t.tx.Bytes()+sorted.Bytes())); err != nil {
+	if err := cmp.Or(t.admitWrite(), t.e.space.admit(t.tx.Bytes()+sorted.Bytes())); err != nil {
 		return err
 	}
 	keys := 0

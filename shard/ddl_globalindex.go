@@ -20,8 +20,8 @@ import (
 // clients write these tables no more. Then each is filled as an index is that others write to
 // (ddl_backfill.go), and at last put into use.
 
-// spreadKeys makes the key tables of all databases, unless they are there.
-func (t *Tx) spreadKeys(ctx context.Context) error {
+// createGlobalIndexes makes the key tables of all databases, unless they are there.
+func (t *Tx) createGlobalIndexes(ctx context.Context) error {
 	if err := t.lockCatalog(ctx); err != nil {
 		return err
 	}
@@ -38,35 +38,35 @@ func (t *Tx) spreadKeys(ctx context.Context) error {
 	return t.alter(ctx, before, change)
 }
 
-// keyFiller writes the entries of one key table.
-type keyFiller struct {
+// globalBackfill writes the entries of one key table.
+type globalBackfill struct {
 	s     *source
 	tb    *table // the user's
 	index *exec.Index
 	keys  *table
 }
 
-func (s *source) keyFiller(ctx context.Context, tb *table, x *catalog.Index) (*keyFiller, error) {
+func (s *source) newGlobalBackfill(ctx context.Context, tb *table, x *catalog.Index) (*globalBackfill, error) {
 	cat := s.e.Catalog()
 	hidden, ok := cat.ByOID(x.Global)
 	if !ok {
-		return nil, errFillDropped
+		return nil, errIndexDropped
 	}
 	keys, err := s.e.table(ctx, cat, hidden)
 	if err != nil {
 		return nil, err
 	}
 	index, err := exec.CompileIndex(ctx, tb.Rel, x, tablecodec.IndexEnv(cat, tb.Rel))
-	return &keyFiller{s, tb, index, keys}, err
+	return &globalBackfill{s, tb, index, keys}, err
 }
 
 // fill writes the entry of one row as it is now, unless whoever wrote the row has; free is false
 // when another transaction has the row or its key.
-func (f *keyFiller) fill(ctx context.Context, key []byte) (free bool, err error) {
+func (f *globalBackfill) fill(ctx context.Context, key []byte) (free bool, err error) {
 	if cluster.IsBorder(tablecodec.UnitOfRowKey(key)) {
 		return true, nil
 	}
-	row, free, err := f.s.rowToFill(ctx, f.tb, key)
+	row, free, err := f.s.tryLockRow(ctx, f.tb, key)
 	if row == nil || err != nil {
 		return free, err
 	}
@@ -80,7 +80,7 @@ func (f *keyFiller) fill(ctx context.Context, key []byte) (free bool, err error)
 	}
 	at := tablecodec.RowKey(f.keys.Rel, unit, entry)
 	if err := f.s.t.tx.Lock(ctx, at, txn.Update, txn.Skip, 0); err != nil {
-		return false, taken(err)
+		return false, ignoreSkipped(err)
 	}
 	if _, exists, err := f.s.t.tx.Newest(at); err != nil || exists {
 		return err == nil, err
@@ -88,11 +88,11 @@ func (f *keyFiller) fill(ctx context.Context, key []byte) (free bool, err error)
 	return true, f.s.store(ctx, f.keys, unit, at, entry)
 }
 
-// keptByRouters refuses to write a table with a unique key that is held up over all shards, but
+// checkWriteNeedsRouter refuses to write a table with a unique key that is held up over all shards, but
 // to those who look after its key tables: routers, and this shard's standbys while it is the only
 // one.
-func (e *Engine) keptByRouters(info *session.Info, rel *catalog.Relation) error {
-	if !keptElsewhere(rel) && rel.Placement.Shadow == 0 || info.Login == RouterRole && e.whole(info) {
+func (e *Engine) checkWriteNeedsRouter(info *session.Info, rel *catalog.Relation) error {
+	if !hasGlobalIndex(rel) && rel.Placement.Shadow == 0 || info.Login == RouterRole && e.seesWholeCluster(info) {
 		return nil
 	}
 	if rel.Placement.Shadow != 0 {

@@ -52,7 +52,7 @@ func buildIndex(ctx context.Context, t *Tx, tb *table, x *tablecodec.Index, bulk
 			return err
 		}
 		if !own { // copiedPostings needs one commit time for all entries of a row that is still arriving
-			return cmp.Or(context.Cause(ctx), t.grow(), putEntries(t.tx, entries))
+			return cmp.Or(context.Cause(ctx), t.admitWrite(), putEntries(t.tx, entries))
 		}
 		progress.Done.Add(1)
 		total += int64(len(entries))
@@ -73,7 +73,7 @@ func buildIndex(ctx context.Context, t *Tx, tb *table, x *tablecodec.Index, bulk
 	const checkEvery = 1024
 	return sorter.Each(func(key, value []byte) error {
 		if progress.Done.Add(1)%checkEvery == 1 {
-			if err := cmp.Or(context.Cause(ctx), t.grow()); err != nil {
+			if err := cmp.Or(context.Cause(ctx), t.admitWrite()); err != nil {
 				return err
 			}
 		}
@@ -96,10 +96,10 @@ func bulkLoad(ctx context.Context, t *Tx, sorted *extsort.Sorter, recordBytes in
 	flush := func() error {
 		defer progress.Done.Add(int64(b.Count()))
 		pace(ctx, t, b.Count())
-		if err := cmp.Or(context.Cause(ctx), t.e.space.take(int64(b.Size()))); err != nil {
+		if err := cmp.Or(context.Cause(ctx), t.e.space.admit(int64(b.Size()))); err != nil {
 			return err
 		}
-		return t.lost(logBulk(ctx, t.e.Shard, t.term, wal.TypeIngest, &b), false)
+		return t.failoverError(logBulk(ctx, t.e.Shard, t.term, wal.TypeIngest, &b), false)
 	}
 	err := sorted.Each(func(key, value []byte) error {
 		if recordBytes > shared && sharesLog(t) {
@@ -208,7 +208,7 @@ func collectOrphans(s *Shard) error {
 	id := txn.ID(s.txids.Add(1))
 	defer s.locks.Release(id)
 	if err := s.locks.Acquire(ctx, id, string(catalogcache.MarkKey), txn.Update, txn.Skip, 0); err != nil {
-		return taken(err)
+		return ignoreSkipped(err)
 	}
 	return dropOrphansIn(ctx, s, term, catalog.OIDRange{s.Catalog().NextOID(), math.MaxUint32})
 }

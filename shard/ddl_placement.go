@@ -67,7 +67,7 @@ func tableToWrite(ctx context.Context, t *Tx, oid types.Value) (*source, *table,
 		return nil, nil, types.Errorf("42P01", "table with OID %d does not exist", oid.AsInt())
 	}
 	s := &source{e: t.e, t: t}
-	tb, err := s.begin(ctx, rel)
+	tb, err := s.beginWrite(ctx, rel)
 	return s, tb, err
 }
 
@@ -82,7 +82,7 @@ func writeShadow(ctx context.Context, t *Tx, a []types.Value) (types.Value, erro
 	if !tb.Rel.Hidden {
 		return types.Null, types.Errorf("42809", "%q is not a shadow table", tb.Rel.Name)
 	}
-	if err := t.grow(); err != nil {
+	if err := t.admitWrite(); err != nil {
 		return types.Null, err
 	}
 	for _, stored := range a[1].AsArray().Elems {
@@ -158,10 +158,10 @@ func walkRows(ctx context.Context, t *Tx, a []types.Value) (types.Value, error) 
 	if purge && !tb.Rel.Retired() && !tb.Placer.Dropped(unit) {
 		return types.Null, types.Errorf("55000", "unit %d of table %q is in use", unit, tb.Rel.Name)
 	}
-	if err := s.touch(ctx, tb, tb.Unit(unit)); err != nil {
+	if err := s.registerWrite(ctx, tb, tb.Unit(unit)); err != nil {
 		return types.Null, err
 	}
-	if s, err = t.newest(ctx); err != nil {
+	if s, err = t.newestSource(ctx); err != nil {
 		return types.Null, err
 	}
 	defer s.r.close()
@@ -193,7 +193,7 @@ func walkRows(ctx context.Context, t *Tx, a []types.Value) (types.Value, error) 
 }
 
 func (s *source) purgeRow(ctx context.Context, tb *table, key []byte) error {
-	if err := s.t.shrink(); err != nil {
+	if err := s.t.admitDelete(); err != nil {
 		return err
 	}
 	if err := s.t.tx.Lock(ctx, key, txn.Update, txn.Block, 0); err != nil {
@@ -209,7 +209,7 @@ func (s *source) holdRow(ctx context.Context, tb *table, key []byte, wait, dated
 			return nil, false, err
 		}
 	}
-	row, free, err := s.rowToFill(ctx, tb, key)
+	row, free, err := s.tryLockRow(ctx, tb, key)
 	if row == nil {
 		return nil, free, err
 	}
@@ -236,10 +236,10 @@ func (t *Tx) checkRange(ctx context.Context, after *catalog.Catalog, f ddl.Fill)
 		return err
 	}
 	unit := uint32(f.Value)
-	if !t.e.answersFor(tb, unit) {
+	if !t.e.ownsUnit(tb, unit) {
 		return nil
 	}
-	s, err := t.newest(ctx)
+	s, err := t.newestSource(ctx)
 	if err != nil {
 		return err
 	}

@@ -27,7 +27,7 @@ func rewriteRows(ctx context.Context, t *Tx, before, after *catalog.Catalog, f d
 		return nil
 	}
 	if f.TakesOut() && t.o.Info.Login == RouterRole && t.defining.version >= protocol.Identity {
-		return vacate(ctx, t, before, after, f)
+		return removeForReinsert(ctx, t, before, after, f)
 	}
 	rel, _ := after.ByOID(f.Table)
 	from, err := t.e.table(ctx, before, old)
@@ -38,7 +38,7 @@ func rewriteRows(ctx context.Context, t *Tx, before, after *catalog.Catalog, f d
 	if err != nil {
 		return err
 	}
-	s, err := t.newest(ctx)
+	s, err := t.newestSource(ctx)
 	if err != nil {
 		return err
 	}
@@ -56,9 +56,9 @@ func rewriteRows(ctx context.Context, t *Tx, before, after *catalog.Catalog, f d
 		case !own || cluster.IsBorder(unit):
 			return nil
 		case f.TakesOut() && !whole && to.Placer.Spread():
-			return notHere("changing the placement of a table")
+			return errNeedsRouter("changing the placement of a table")
 		}
-		if err := cmp.Or(empty(), t.grow()); err != nil {
+		if err := cmp.Or(empty(), t.admitWrite()); err != nil {
 			return err
 		}
 		next, err := convert(row)
@@ -73,13 +73,13 @@ func rewriteRows(ctx context.Context, t *Tx, before, after *catalog.Catalog, f d
 	return empty()
 }
 
-// vacate deletes the rows that a router has read and is about to put back, with their entries in
+// removeForReinsert deletes the rows that a router has read and is about to put back, with their entries in
 // the key tables that the definition keeps.
-func vacate(ctx context.Context, t *Tx, before, after *catalog.Catalog, f ddl.Fill) error {
+func removeForReinsert(ctx context.Context, t *Tx, before, after *catalog.Catalog, f ddl.Fill) error {
 	old, _ := before.ByOID(f.Table)
 	for _, x := range old.AllIndexes() {
 		if _, kept := after.ByOID(x.Global); kept {
-			if err := t.fill(ctx, before, after, ddl.Fill{Kind: ddl.FillEmpty, Table: x.Global}); err != nil {
+			if err := t.applyFill(ctx, before, after, ddl.Fill{Kind: ddl.FillEmpty, Table: x.Global}); err != nil {
 				return err
 			}
 		}

@@ -18,23 +18,23 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// sameSchema refuses to run a plan that was made for other definitions than the snapshot's.
-func (t *Tx) sameSchema(q *plan.Query, params []types.Value, m statementContext, r *reading) error {
+// checkSchema refuses to run a plan that was made for other definitions than the snapshot's.
+func (t *Tx) checkSchema(q *plan.Query, params []types.Value, m statementContext, r *readSnapshot) error {
 	if err := r.awaitCatalog(); err != nil {
 		return err
 	}
 	if t.draft != nil && !t.repeatable(m) && !m.fixed() {
-		return t.sameBase(q, params, m)
+		return t.checkDraftBase(q, params, m)
 	}
 	cat := t.e.catalogs.At(r.at)
 	if cat == nil {
 		return types.Errorf("57P03", "the shard is not set up yet")
 	}
 	if t.draft != nil {
-		return cmp.Or(sameTables(q, cat, t.e.Catalog()), t.sameBase(q, params, m))
+		return cmp.Or(checkTablesUnchanged(q, cat, t.e.Catalog()), t.checkDraftBase(q, params, m))
 	}
 	if m.Schema != 0 && m.Schema != cat.Version() {
-		if err := t.routerSchema(q, params, m, cat, r.at); err != nil {
+		if err := t.checkRouterSchema(q, params, m, cat, r.at); err != nil {
 			return err
 		}
 	}
@@ -52,9 +52,9 @@ func (t *Tx) sameSchema(q *plan.Query, params []types.Value, m statementContext,
 	return nil
 }
 
-// sameBase refuses a plan of a transaction with definitions, if others have changed what it uses since
+// checkDraftBase refuses a plan of a transaction with definitions, if others have changed what it uses since
 // the base of its draft.
-func (t *Tx) sameBase(q *plan.Query, params []types.Value, m statementContext) error {
+func (t *Tx) checkDraftBase(q *plan.Query, params []types.Value, m statementContext) error {
 	base := cmp.Or(m.Base, q.CatalogVersion)
 	if !t.concurrent || base >= t.e.Catalog().Version() {
 		return nil
@@ -69,9 +69,9 @@ func (t *Tx) sameBase(q *plan.Query, params []types.Value, m statementContext) e
 	return session.Replan(types.Errorf("40001", "could not serialize access due to a concurrent schema change"))
 }
 
-// sameTables refuses tables that others have defined since a fixed snapshot. A transaction with DDL
+// checkTablesUnchanged refuses tables that others have defined since a fixed snapshot. A transaction with DDL
 // of its own plans by the newest catalog, which does not describe their rows at that snapshot.
-func sameTables(q *plan.Query, snapshot, newest *catalog.Catalog) error {
+func checkTablesUnchanged(q *plan.Query, snapshot, newest *catalog.Catalog) error {
 	for _, rel := range q.Relations {
 		now, committed := newest.ByOID(rel.OID)
 		if !committed || !stored(rel) || rel.Kind != catalog.KindTable {
@@ -97,15 +97,15 @@ func (t *Tx) lockNewestCatalog(ctx context.Context) error {
 }
 
 func (t *Tx) lockMark(ctx context.Context) error {
-	if err := t.writesEverywhere(t.last.Ownership); err != nil {
+	if err := t.noteWriteToAllShards(t.last.Ownership); err != nil {
 		return err
 	}
 	return t.tx.Lock(ctx, catalogcache.MarkKey, txn.Update, txn.Block, 0)
 }
 
-// routerSchema refuses a fragment that its router planned for another version than cat, the catalog
+// checkRouterSchema refuses a fragment that its router planned for another version than cat, the catalog
 // at a snapshot (T22). If cat is newer, the error's detail is its version.
-func (t *Tx) routerSchema(q *plan.Query, params []types.Value, m statementContext, cat *catalog.Catalog, at hlc.Timestamp) error {
+func (t *Tx) checkRouterSchema(q *plan.Query, params []types.Value, m statementContext, cat *catalog.Catalog, at hlc.Timestamp) error {
 	stale := types.Errorf(shardproto.StaleSchema, "stale schema: the shard's catalog is %d, the plan's %d", cat.Version(), m.Schema)
 	if m.Schema > cat.Version() || t.e.lostSpans().Check(m.Schema) != nil {
 		return stale

@@ -62,10 +62,10 @@
 //  1. Shard 2 gets PREPARE TRANSACTION. Tx.logPrepare appends its writes as a PREPARE record, and the
 //     transaction table takes over its locks. When the record is committed, the applier stores the writes as
 //     intents, and the router gets the prepare timestamp.
-//  2. Shard 1 gets COMMIT with that timestamp. Tx.commitAsOwner appends one DECISION record above it, with
-//     the shard's own rows and the participants. This is the commit point.
-//  3. A reader on shard 2 meets an intent. reading.resolve asks shard 1 through [Peers], and sees the row if
-//     it has committed at or below the snapshot. "Undecided" promises a commit above the snapshot.
+//  2. Shard 1 gets COMMIT with that timestamp. Tx.commitAsCoordinator appends one DECISION record above it,
+//     with the shard's own rows and the participants. This is the commit point.
+//  3. A reader on shard 2 meets an intent. readSnapshot.resolve asks shard 1 through [Peers], and sees the row
+//     if it has committed at or below the snapshot. "Undecided" promises a commit above the snapshot.
 //  4. Shard 2 gets COMMIT PREPARED. It releases the row locks, and a RESOLVE record turns the intents into
 //     versions. If the router has died, shard 2 asks shard 1 after five seconds.
 //

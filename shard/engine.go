@@ -92,13 +92,13 @@ func NewEngine(s *Shard, o EngineOptions) *Engine {
 // conn is what the shard keeps for one session: what a router said ahead of the next
 // statement, and values of sequences.
 type conn struct {
-	info    *session.Info
-	session uint64 // its number in the log's records
-	scratch scratch
-	told    hlc.Timestamp  // reported to a router last
-	staging string         // the last value of shardproto.StagingParameter
-	window  history.Cursor // that a router is reading; nil for none
-	lost    session.Lost   // what the shard had lost when the session began
+	info     *session.Info
+	session  uint64 // its number in the log's records
+	scratch  scratch
+	reported hlc.Timestamp  // reported to a router last
+	staging  string         // the last value of shardproto.StagingParameter
+	window   history.Cursor // that a router is reading; nil for none
+	lost     session.Lost   // what the shard had lost when the session began
 
 	mu struct {
 		syncutil.Mutex
@@ -162,16 +162,16 @@ func (e *Engine) Report(info *session.Info) [][2]string {
 	}
 }
 
-// committed notes the timestamp of a commit of the session.
-func (c *conn) committed(ts hlc.Timestamp) {
+// noteCommit notes the timestamp of a commit of the session.
+func (c *conn) noteCommit(ts hlc.Timestamp) {
 	c.info.SetToken(uint64(ts))
-	c.heard(ts)
+	c.reportTimestamp(ts)
 }
 
-// heard reports a timestamp to a router.
-func (c *conn) heard(ts hlc.Timestamp) {
-	if c.info.Login == RouterRole && ts != c.told {
-		c.told = ts
+// reportTimestamp reports a timestamp to a router.
+func (c *conn) reportTimestamp(ts hlc.Timestamp) {
+	if c.info.Login == RouterRole && ts != c.reported {
+		c.reported = ts
 		c.info.ParameterStatus(shardproto.TimestampParameter, strconv.FormatUint(uint64(ts), 10))
 	}
 }
@@ -197,21 +197,21 @@ func (e *Engine) Begin(ctx context.Context, o session.TxOptions) (session.Tx, er
 	}
 	// A router draws values of sequences in the middle of its transactions.
 	awaited := o.Info.Login == RouterRole && shardproto.IsSequenceCall(o.Info.Activity().Query)
-	if err := e.enter(ctx, awaited); err != nil {
+	if err := e.admitTx(ctx, awaited); err != nil {
 		return nil, err
 	}
 	return e.begin(o), nil
 }
 
-// agree holds that router and shard have the same ownership in mind: an older shard
+// syncOwnership holds that router and shard have the same ownership in mind: an older shard
 // waits for its map, an older router is told.
-func (e *Engine) agree(ctx context.Context, m statementContext) error {
+func (e *Engine) syncOwnership(ctx context.Context, m statementContext) error {
 	version, anyNode := m.Ownership, m.AnyNode
 	if version == 0 {
 		return nil
 	}
 	agreed := func() (bool, error) {
-		if err := e.notBefore(version); err != nil {
+		if err := e.checkMapVersion(version); err != nil {
 			return false, err
 		}
 		if !e.pipeline.LeadingLocked() && !anyNode || e.mu.roster.closed(e.opts.ID) {
@@ -230,10 +230,10 @@ func (e *Engine) agree(ctx context.Context, m statementContext) error {
 	return e.pipeline.Wait(ctx, agreed)
 }
 
-// notBefore refuses a statement planned with an older ownership than the shard's; e.mu is
+// checkMapVersion refuses a statement planned with an older ownership than the shard's; e.mu is
 // held. The records of a new map are applied before the map counts as adopted, so both are
 // compared.
-func (e *Engine) notBefore(version uint64) error {
+func (e *Engine) checkMapVersion(version uint64) error {
 	if own := max(e.mu.adopted, e.mu.units.version); version != 0 && version < own {
 		return types.Errorf(shardproto.StaleMap, "stale map: version %d is older than the shard's %d", version, own)
 	}
@@ -248,9 +248,9 @@ func (e *Engine) enlist(t *Tx, gid string) {
 	e.mu.open[gid] = t
 }
 
-func (e *Engine) leave(t *Tx) {
+func (e *Engine) unregisterTx(t *Tx) {
 	t.dropExchange()
-	e.leaves(t, false)
+	e.uncountTx(t, false)
 	resetStaging(t)
 	if t.gid == "" && t.fixed == 0 {
 		return
@@ -325,7 +325,7 @@ var routerSettings = []string{shardproto.ContextSetting, shardproto.CommitSettin
 func (e *Engine) Setting(ctx context.Context, info *session.Info, name, value string) (bool, error) {
 	switch {
 	case session.IsToken(name):
-		return true, e.takeToken(ctx, info, name, value)
+		return true, e.setToken(ctx, info, name, value)
 	case !slices.Contains(routerSettings, name):
 		return false, nil
 	}
@@ -369,8 +369,8 @@ func (e *Engine) Setting(ctx context.Context, info *session.Info, name, value st
 // tokenWait is how long a session that is given a token waits for the node to show as much.
 const tokenWait = 5 * time.Second
 
-// takeToken returns when all that a token stands for is visible here, as it stays.
-func (e *Engine) takeToken(ctx context.Context, info *session.Info, name, value string) error {
+// setToken returns when all that a token stands for is visible here, as it stays.
+func (e *Engine) setToken(ctx context.Context, info *session.Info, name, value string) error {
 	ts, err := strconv.ParseUint(value, 10, 63)
 	if err != nil {
 		return types.Errorf("22023", "invalid value for parameter %q: %q", name, value)
@@ -394,8 +394,8 @@ func (e *Engine) takeToken(ctx context.Context, info *session.Info, name, value 
 // say: they may do what a client of this node may.
 const ForwardedSetting = "helios.forwarded"
 
-// routes tells whether a session is a router's, which knows all shards.
-func routes(info *session.Info) bool {
+// isRouter tells whether a session is a router's, which knows all shards.
+func isRouter(info *session.Info) bool {
 	if info.Login != RouterRole {
 		return false
 	}
@@ -403,16 +403,16 @@ func routes(info *session.Info) bool {
 	return v != "on"
 }
 
-// whole tells whether a session may change what every shard has to have.
-func (e *Engine) whole(info *session.Info) bool {
-	if e.o.Alone || routes(info) {
+// seesWholeCluster tells whether a session may change what every shard has to have.
+func (e *Engine) seesWholeCluster(info *session.Info) bool {
+	if e.o.Alone || isRouter(info) {
 		return true
 	}
 	return e.o.Shards != nil && e.o.Shards() <= 1
 }
 
 // Partial reports whether a session sees one shard of several.
-func (e *Engine) Partial(info *session.Info) bool { return !e.whole(info) }
+func (e *Engine) Partial(info *session.Info) bool { return !e.seesWholeCluster(info) }
 
 // trusted tells whether a session may speak as a router: one, or a superuser who looks
 // for a fault.

@@ -15,12 +15,12 @@ const PlanParameter = "helios.plan"
 // explainedRows reports the plan when the rows are closed.
 type explainedRows struct {
 	exec.Rows
-	t       *Tx
-	q       *plan.Query
-	env     *exec.Env
-	options string
-	since   time.Time
-	told    bool
+	t        *Tx
+	q        *plan.Query
+	env      *exec.Env
+	options  string
+	since    time.Time
+	reported bool
 
 	searches *[]string // by vector indexes
 }
@@ -35,8 +35,8 @@ func (t *Tx) explained(rows exec.Rows, q *plan.Query, env *exec.Env, options str
 
 func (r *explainedRows) Close() error {
 	err := r.Rows.Close()
-	if !r.told {
-		r.told, r.t.searches = true, nil
+	if !r.reported {
+		r.reported, r.t.searches = true, nil
 		x := &plan.Explanation{
 			Root: r.q.Root, Catalog: r.t.Catalog(), Actuals: r.env.Actuals, ExplainOptions: plan.DecodeExplainOptions(r.options),
 			Searches: *r.searches,

@@ -75,7 +75,7 @@ func primaryQuery(name string, ret types.OID, args []types.OID, f func(ctx conte
 // ownFunctions are what routers and other shards call; every one is plain SQL, so that
 // an operator can call it, too.
 func (e *Engine) ownFunctions() []*builtin.Func {
-	return slices.Concat(e.statementFunctions(), e.outcomeFunctions(), e.sequenceFunctions(), e.moveFunctions(), e.standingFunctions(), e.digestFunctions(), e.advisoryFunctions(), e.indexFunctions(), e.analyzeFunctions(), e.compareFunctions(), e.checkFunctions(), e.borderFunctions(), rosterFunctions(e), usageFunctions(e), transitionFunctions(e), historyFunctions(e), notificationFunctions(e), definitionFunctions(), repairFunctions(e))
+	return slices.Concat(e.statementFunctions(), e.outcomeFunctions(), e.sequenceFunctions(), e.moveFunctions(), e.progressFunctions(), e.digestFunctions(), e.advisoryFunctions(), e.indexFunctions(), e.analyzeFunctions(), e.compareFunctions(), e.checkFunctions(), e.borderFunctions(), rosterFunctions(e), usageFunctions(e), transitionFunctions(e), historyFunctions(e), notificationFunctions(e), definitionFunctions(), repairFunctions(e))
 }
 
 // statementFunctions go with a router's statements: what a shard is told and what it tells.
@@ -176,8 +176,8 @@ func (e *Engine) sequenceFunctions() []*builtin.Func {
 	text, big, oid := types.TextOID, types.Int8OID, types.OIDOID
 	return []*builtin.Func{
 		function("sequence_block", text, []types.OID{oid, big, types.Int4OID}, func(ctx context.Context, c *conn, a []types.Value) (types.Value, error) {
-			if !e.whole(c.info) {
-				return types.Null, notHere("nextval")
+			if !e.seesWholeCluster(c.info) {
+				return types.Null, errNeedsRouter("nextval")
 			}
 			first, n, step, err := e.SequenceBlock(ctx, types.OID(a[0].AsInt()), a[1].AsInt(), int(a[2].AsInt()))
 			return types.Text(shardproto.Block{First: first, Count: n, Step: step}.String()), err
@@ -251,8 +251,8 @@ func (q *sequences) relation(seq types.OID) (*catalog.Relation, error) {
 
 // Nextval draws the next value.
 func (q *sequences) Nextval(seq types.OID) (int64, error) {
-	if !q.e.whole(q.c.info) {
-		return 0, notHere("nextval")
+	if !q.e.seesWholeCluster(q.c.info) {
+		return 0, errNeedsRouter("nextval")
 	}
 	rel, err := q.relation(seq)
 	if err != nil {
@@ -321,8 +321,8 @@ func (q *sequences) Setval(seq types.OID, value int64, called bool) error {
 
 // StateOf tells where a sequence stands.
 func (q *sequences) StateOf(seq types.OID) (value int64, called bool, err error) {
-	if !q.e.whole(q.c.info) {
-		return 0, false, notHere("to read a sequence")
+	if !q.e.seesWholeCluster(q.c.info) {
+		return 0, false, errNeedsRouter("to read a sequence")
 	}
 	rel, err := q.relation(seq)
 	if err != nil {
@@ -339,8 +339,8 @@ func (q *sequences) StateOf(seq types.OID) (value int64, called bool, err error)
 // NextID draws the number of a transaction.
 func (q *sequences) NextID() int64 { return q.e.rowID() }
 
-// notHere refuses what only a router can do in a cluster of several shards.
-func notHere(what string) *types.Error {
+// errNeedsRouter refuses what only a router can do in a cluster of several shards.
+func errNeedsRouter(what string) *types.Error {
 	return types.Errorf("0A000", "%s is not possible on one shard of several", what).
 		WithHint("Connect to a router.")
 }

@@ -73,7 +73,7 @@ func (s *Shard) ownsSequence(seq types.OID, slots int) error {
 	if slots == 0 {
 		return nil
 	}
-	return s.mu.units.may(placement.SequenceUnit(seq, slots), true)
+	return s.mu.units.checkAccess(placement.SequenceUnit(seq, slots), true)
 }
 
 // SequenceMarks lists the sequences of some sealed units that have been used, as OID=mark

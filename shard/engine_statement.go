@@ -23,12 +23,12 @@ import (
 )
 
 // conflictAt is the timestamp that a row to be written must not be younger than.
-func (t *Tx) conflictAt(r *reading) hlc.Timestamp { return r.at }
+func (t *Tx) conflictAt(r *readSnapshot) hlc.Timestamp { return r.at }
 
-// reading opens the snapshot of a statement, not below the floor if nobody has chosen it yet.
+// openSnapshot opens the snapshot of a statement, not below the floor if nobody has chosen it yet.
 // A router that reads rows takes this node for the primary: by an old map it may be a
 // standby by now, or one that has just been started and is behind.
-func (t *Tx) reading(ctx context.Context, m statementContext, from *start, rows bool) (*reading, error) {
+func (t *Tx) openSnapshot(ctx context.Context, m statementContext, from *restartState, rows bool) (*readSnapshot, error) {
 	at, fixed := m.Snapshot, m.Mode != shardproto.Fresh
 	if t.repeatable(m) {
 		if t.fixed != 0 {
@@ -44,10 +44,10 @@ func (t *Tx) reading(ctx context.Context, m statementContext, from *start, rows 
 		if rows {
 			floor = max(floor, t.c.token())
 		}
-		r, err := t.e.readReplica(ctx, at, floor, fixed)
+		r, err := t.e.openStandbySnapshot(ctx, at, floor, fixed)
 		if err == nil && rows {
-			if err = t.e.notLost(t.c); err == nil && m.Balanced {
-				err = t.e.followsMap(m.Ownership)
+			if err = t.e.checkNotLost(t.c); err == nil && m.Balanced {
+				err = t.e.checkAppliedOwnership(m.Ownership)
 			}
 			if err != nil {
 				r.close()
@@ -55,17 +55,17 @@ func (t *Tx) reading(ctx context.Context, m statementContext, from *start, rows 
 			}
 		}
 		if err == nil && t.repeatable(m) {
-			t.e.fix(t, r.at)
+			t.e.fixSnapshot(t, r.at)
 		}
 		return r, err
 	}
 	if rows {
-		if err := t.e.notLost(t.c); err != nil {
+		if err := t.e.checkNotLost(t.c); err != nil {
 			return nil, err
 		}
 	}
 	from.floor = max(from.floor, m.Floor)
-	r, err := t.e.read(ctx, at, from, fixed)
+	r, err := t.e.openPrimarySnapshot(ctx, at, from, fixed)
 	if at != 0 && types.CodeOf(err) == "72000" && !m.fixed() && !t.repeatable(m) {
 		return nil, shardproto.RestartAt(t.e.Visible()) // a router that has heard nothing for long
 	}
@@ -80,7 +80,7 @@ func (t *Tx) reading(ctx context.Context, m statementContext, from *start, rows 
 		return nil, err
 	}
 	if r.silent = m.Silent; t.repeatable(m) {
-		t.e.fix(t, r.at)
+		t.e.fixSnapshot(t, r.at)
 	}
 	return r, nil
 }
@@ -98,7 +98,7 @@ func (t *Tx) Query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 		err = commit.NotPrimary()
 	}
 	if err != nil && types.CodeOf(err) == "57P03" {
-		if err = t.lost(err, !worked); t.o.Alone && !worked && types.CodeOf(err) == "40001" {
+		if err = t.failoverError(err, !worked); t.o.Alone && !worked && types.CodeOf(err) == "40001" {
 			err = session.Anew(err)
 		}
 		return nil, err
@@ -113,9 +113,9 @@ func (t *Tx) Query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 	return res, err
 }
 
-// hastyWait is how long a statement waits for a lock that its router would rather send again in
+// optimisticLockWait is how long a statement waits for a lock that its router would rather send again in
 // another order: long enough for a transaction that is decided to end.
-const hastyWait = 10 * time.Millisecond
+const optimisticLockWait = 10 * time.Millisecond
 
 // query runs a statement. A writing one that meets a row which somebody else has changed
 // since its snapshot runs again above it, keeping its locks, unless the snapshot is the
@@ -129,13 +129,13 @@ func (t *Tx) query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 		readDefinitions(m.reads, q.Relations)
 	}
 	mark, first := t.tx.Mark(), t.fixed == 0
-	from := start{reads: readSetOf(q)}
+	from := restartState{reads: readSetOf(q)}
 	for {
 		if !env.Nested.Repeatable() { // the session undoes what its routines did
 			return nil, session.Replan(types.Errorf("40001", "could not serialize access due to concurrent update"))
 		}
 		defining := t.e.catalogs.Pending.Prepared() // it may be resolved just above the snapshot
-		r, err := t.reading(ctx, m, &from, rows)
+		r, err := t.openSnapshot(ctx, m, &from, rows)
 		if err != nil {
 			return nil, err
 		}
@@ -143,16 +143,16 @@ func (t *Tx) query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 			err = r.resolveDefinitions(q, env.Params, m.Schema)
 		}
 		if err == nil {
-			err = t.sameSchema(q, env.Params, m, r)
+			err = t.checkSchema(q, env.Params, m, r)
 		}
 		var res *exec.Result
 		if err == nil {
 			res, err = t.execute(ctx, q, env, source{e: t.e, t: t, r: r, m: m}, mark)
 		}
 		if err == nil && res.Whole() {
-			err = r.check()
+			err = r.checkRestart()
 		} else if err == nil {
-			if err = r.settle(ctx, res); err == nil {
+			if err = r.checkBeforeFirstRow(ctx, res); err == nil {
 				res.Rows = t.readRows(q, m, r, t.explained(res.Rows, q, env, m.Explain), mark)
 				return res, nil
 			}
@@ -166,7 +166,7 @@ func (t *Tx) query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 		}
 		if decided := r.decidedAbove(); decided > 0 && m.Snapshot == 0 && (first || m.newest) && types.CodeOf(err) == shardproto.Restart {
 			if from.floor = max(from.floor, decided); first {
-				t.e.fix(t, 0)
+				t.e.fixSnapshot(t, 0)
 			}
 			t.tx.Undo(mark)
 			continue
@@ -191,25 +191,25 @@ func (t *Tx) query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 // true if it touches stored rows.
 func (t *Tx) admit(ctx context.Context, m statementContext, q *plan.Query, env *exec.Env, rows bool) error {
 	if m.ShortLockWait {
-		t.tx.SetLockTimeout(hastyWait)
+		t.tx.SetLockTimeout(optimisticLockWait)
 	}
 	if m.Explain != "" {
 		env.Actuals, t.searches = make(plan.Actuals), new([]string)
 	}
 	if m.Refusals > 0 {
-		t.reportRefused(shardproto.RefusedUnknown)
+		t.reportRejected(shardproto.RefusedUnknown)
 	}
 	if m.GID != "" {
 		t.e.enlist(t, m.GID)
 	}
-	if q.Watched && q.Spread() && !t.e.whole(t.o.Info) {
-		return notHere("writing a table with cross-shard foreign keys")
+	if q.Watched && q.Spread() && !t.e.seesWholeCluster(t.o.Info) {
+		return errNeedsRouter("writing a table with cross-shard foreign keys")
 	}
 	if rows { // only rows have owners: a setting may come ahead of the map's version
-		if err := t.e.agree(ctx, m); err != nil {
+		if err := t.e.syncOwnership(ctx, m); err != nil {
 			return err
 		}
-		if err := t.settle(ctx, m, q); err != nil {
+		if err := t.awaitDeferrableKeys(ctx, m, q); err != nil {
 			return err
 		}
 	}
@@ -219,8 +219,8 @@ func (t *Tx) admit(ctx context.Context, m statementContext, q *plan.Query, env *
 	return nil
 }
 
-// began is where the client's statement began, of which a router sends this one as a part.
-func (t *Tx) began(m statementContext, here txn.Mark) txn.Mark {
+// statementStart is where the client's statement began, of which a router sends this one as a part.
+func (t *Tx) statementStart(m statementContext, here txn.Mark) txn.Mark {
 	if !m.Continues {
 		return here
 	}
@@ -235,7 +235,7 @@ func (t *Tx) execute(ctx context.Context, q *plan.Query, env *exec.Env, s source
 		p = nil
 	}
 	if p == nil || t.tx.Writes() > 0 {
-		s.before = t.tx.Before(t.began(s.m, here))
+		s.before = t.tx.Before(t.statementStart(s.m, here))
 	}
 	if p == nil && (q.PointWrite() == nil || env.Actuals != nil) { // its rows may be read beside the next statement's
 		src := s // the parameter shall not escape
@@ -253,14 +253,14 @@ func (t *Tx) execute(ctx context.Context, q *plan.Query, env *exec.Env, s source
 	return exec.Point(q, row), nil
 }
 
-// settle finds out whether a statement whose first rows can be read has to begin again.
-func (r *reading) settle(ctx context.Context, res *exec.Result) error {
+// checkBeforeFirstRow finds out whether a statement whose first rows can be read has to begin again.
+func (r *readSnapshot) checkBeforeFirstRow(ctx context.Context, res *exec.Result) error {
 	if r.chosen {
-		if err := ahead(ctx, res); err != nil {
+		if err := prefetch(ctx, res); err != nil {
 			return err
 		}
 	}
-	return r.check()
+	return r.checkRestart()
 }
 
 // aheadRows is how many rows of a statement whose snapshot the shard chose are read before
@@ -270,12 +270,12 @@ var (
 	aheadBytes = threshold.Of[int64]("shard.aheadBytes", 16<<20, 4<<10, 64<<10)
 )
 
-// aheadRooms are lists for rows read ahead, which statements use one after the other.
-var aheadRooms = sync.Pool{New: func() any { return new([]types.Row) }}
+// prefetchPool are lists for rows read ahead, which statements use one after the other.
+var prefetchPool = sync.Pool{New: func() any { return new([]types.Row) }}
 
-// ahead reads the first rows of a result, or all.
-func ahead(ctx context.Context, res *exec.Result) error {
-	read := &aheadOf{Rows: res.Rows, first: aheadRooms.Get().(*[]types.Row)}
+// prefetch reads the first rows of a result, or all.
+func prefetch(ctx context.Context, res *exec.Result) error {
+	read := &prefetchedRows{Rows: res.Rows, first: prefetchPool.Get().(*[]types.Row)}
 	res.Rows = read
 	for size := int64(0); len(*read.first) < aheadRows && size < aheadBytes; {
 		batch, err := read.Rows.Next(ctx)
@@ -294,18 +294,18 @@ func ahead(ctx context.Context, res *exec.Result) error {
 	return nil
 }
 
-// aheadOf gives the rows that were read ahead, then the rest.
-type aheadOf struct {
+// prefetchedRows gives the rows that were read ahead, then the rest.
+type prefetchedRows struct {
 	exec.Rows
-	first *[]types.Row // nil once closed
-	given bool
-	ended bool
+	first    *[]types.Row // nil once closed
+	returned bool
+	ended    bool
 }
 
-func (a *aheadOf) Next(ctx context.Context) ([]types.Row, error) {
+func (a *prefetchedRows) Next(ctx context.Context) ([]types.Row, error) {
 	switch {
-	case !a.given && a.first != nil && len(*a.first) > 0:
-		a.given = true
+	case !a.returned && a.first != nil && len(*a.first) > 0:
+		a.returned = true
 		return *a.first, nil
 	case a.ended:
 		return nil, io.EOF
@@ -313,11 +313,11 @@ func (a *aheadOf) Next(ctx context.Context) ([]types.Row, error) {
 	return a.Rows.Next(ctx)
 }
 
-func (a *aheadOf) Close() error {
+func (a *prefetchedRows) Close() error {
 	if a.first != nil {
 		clear(*a.first) // keeps no row alive
 		*a.first = (*a.first)[:0]
-		aheadRooms.Put(a.first)
+		prefetchPool.Put(a.first)
 		a.first = nil
 	}
 	return a.Rows.Close()
@@ -327,14 +327,14 @@ func (a *aheadOf) Close() error {
 // snapshot turned out too old.
 type readRows struct {
 	exec.Rows
-	r      *reading
+	r      *readSnapshot
 	router bool     // who reads knows what RESTART means
 	fixed  bool     // nothing would come of it: the snapshot is the transaction's
 	tx     *txn.Tx  // of a writing statement, which is read to its end before another begins
 	mark   txn.Mark // where it began
 }
 
-func (t *Tx) readRows(q *plan.Query, m statementContext, r *reading, rows exec.Rows, mark txn.Mark) *readRows {
+func (t *Tx) readRows(q *plan.Query, m statementContext, r *readSnapshot, rows exec.Rows, mark txn.Mark) *readRows {
 	out := &readRows{Rows: rows, r: r, router: t.c.info.Login == RouterRole, fixed: t.repeatable(m) || m.fixed()}
 	if !q.ReadOnly {
 		out.tx, out.mark = t.tx, mark
@@ -345,24 +345,24 @@ func (t *Tx) readRows(q *plan.Query, m statementContext, r *reading, rows exec.R
 func (r *readRows) Next(ctx context.Context) ([]types.Row, error) {
 	rows, err := r.Rows.Next(ctx)
 	if err == io.EOF {
-		if stale := r.r.check(); stale != nil && !r.router {
+		if stale := r.r.checkRestart(); stale != nil && !r.router {
 			return nil, types.Errorf("40001", "could not serialize access: a newer row version was found while the statement ran").
 				WithHint("Run the transaction again.")
 		} else if stale != nil {
-			return nil, r.again(stale)
+			return nil, r.undoForRetry(stale)
 		}
 	}
 	if newer, ok := errors.AsType[*txn.NewerError](err); ok { // of a row to be locked
 		if r.router && !r.fixed {
-			return nil, r.again(shardproto.RestartAt(newer.Time))
+			return nil, r.undoForRetry(shardproto.RestartAt(newer.Time))
 		}
 		return nil, types.Errorf("40001", "could not serialize access due to concurrent update")
 	}
 	return rows, sqlError(err)
 }
 
-// again takes back what the statement did, since the router runs it again.
-func (r *readRows) again(err error) error {
+// undoForRetry takes back what the statement did, since the router runs it again.
+func (r *readRows) undoForRetry(err error) error {
 	if r.tx != nil {
 		r.tx.Undo(r.mark)
 	}

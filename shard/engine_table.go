@@ -41,7 +41,7 @@ func (s *Shard) table(ctx context.Context, cat *catalog.Catalog, rel *catalog.Re
 	}
 	t := &table{Table: compiled, accesses: &s.counters.accesses}
 	if rel.PrimaryKey != nil {
-		t.byKey = s.scanned(rel.PrimaryKey.OID)
+		t.byKey = s.scanCounter(rel.PrimaryKey.OID)
 	}
 	s.tables.Store(rel, t)
 	return t, nil

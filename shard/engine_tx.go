@@ -43,8 +43,8 @@ type Tx struct {
 	sent       bool                              // its record is logged, or a part of it; the shard's mu guards it
 	held       map[txntable.Preparation]struct{} // what was found undecided when it held a row
 	grew       bool                              // has written rows, not only deleted some
-	room       grant                             // on the disk, for its records
-	many       int                               // locks at which it tries to do with fewer; 0: locksMost
+	reserved   reservation                       // on the disk, for its records
+	escalateAt int                               // locks at which it tries to do with fewer; 0: escalationThreshold
 
 	smallCommits int64 // of the shard when it began
 	partSize     int   // bytes of each part in which it is logged; 0 for one record
@@ -159,7 +159,7 @@ func (t *Tx) writable() error {
 
 // EndStatement reports the timestamp that a router hears of.
 func (t *Tx) EndStatement(error) {
-	t.c.heard(t.e.Visible())
+	t.c.reportTimestamp(t.e.Visible())
 	if !t.o.Implicit && t.tx.Dirty() {
 		reportStaging(t)
 	}
@@ -174,7 +174,7 @@ func (t *Tx) lock(ctx context.Context, key []byte, mode txn.Mode, wait txn.Wait,
 		if wait&^txn.Pass == txn.Block || types.CodeOf(err) != "55P03" {
 			return err
 		}
-		if ended, failed := t.endDecided(ctx, t.e.locks.Holders(string(key))); !ended || failed != nil {
+		if ended, failed := t.resolveDecided(ctx, t.e.locks.Holders(string(key))); !ended || failed != nil {
 			return cmp.Or(failed, err)
 		}
 	}
@@ -183,7 +183,7 @@ func (t *Tx) lock(ctx context.Context, key []byte, mode txn.Mode, wait txn.Wait,
 // heldByOther reports whether SKIP LOCKED would skip a row now, without locking it or logging anything.
 // It shares the outcomes that the statement has asked for. A holder that is decided does not count, since
 // lock ends it, unless it has committed above a gathered snapshot: it then held the row during the statement.
-func (t *Tx) heldByOther(r *reading, key []byte, gathered bool) bool {
+func (t *Tx) heldByOther(r *readSnapshot, key []byte, pinned bool) bool {
 	if !t.e.locks.HeldByOther(t.tx.ID, string(key), txn.NoKeyUpdate) {
 		return false
 	}
@@ -195,7 +195,7 @@ func (t *Tx) heldByOther(r *reading, key []byte, gathered bool) bool {
 		o, err := r.outcome(wait, p)
 		if cancel(); err != nil {
 			t.noteHeld(p)
-		} else if o.State != twophase.Undecided && (o.Time <= r.at || !gathered) {
+		} else if o.State != twophase.Undecided && (o.Time <= r.at || !pinned) {
 			return false
 		}
 	}

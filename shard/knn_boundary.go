@@ -58,18 +58,18 @@ func (e *Engine) borderFunctions() []*builtin.Func {
 	}
 }
 
-// borderWork is what a function does with the table that is its first argument, and with the others.
-type borderWork func(ctx context.Context, s *source, t *table, args []types.Value) (types.Value, error)
+// borderFunc is what a function does with the table that is its first argument, and with the others.
+type borderFunc func(ctx context.Context, s *source, t *table, args []types.Value) (types.Value, error)
 
 // borderFunction makes a function that writes or locks rows of a table. One that does not wait for
 // the table's lock is in no deadlock with DDL.
-func (e *Engine) borderFunction(name string, ret types.OID, args []types.OID, waits bool, work borderWork) *builtin.Func {
+func (e *Engine) borderFunction(name string, ret types.OID, args []types.OID, waits bool, work borderFunc) *builtin.Func {
 	return function(name, ret, append([]types.OID{types.OIDOID}, args...), func(ctx context.Context, c *conn, a []types.Value) (types.Value, error) {
 		t := c.tx()
 		if t == nil {
 			return types.Null, types.Errorf("25P01", "helios.%s needs a transaction", name)
 		}
-		if err := e.agree(ctx, t.last); err != nil {
+		if err := e.syncOwnership(ctx, t.last); err != nil {
 			return types.Null, err
 		}
 		rel, err := vectorPlaced(t.Catalog(), a[0])
@@ -82,7 +82,7 @@ func (e *Engine) borderFunction(name string, ret types.OID, args []types.OID, wa
 			}
 		}
 		s := &source{e: e, t: t, m: t.last}
-		tb, err := s.begin(ctx, rel)
+		tb, err := s.beginWrite(ctx, rel)
 		if err != nil {
 			return types.Null, err
 		}
@@ -99,8 +99,8 @@ func vectorPlaced(cat *catalog.Catalog, oid types.Value) (*catalog.Relation, err
 	return rel, nil
 }
 
-// sameMetric refuses cells that were trained for a metric that the table no longer has.
-func sameMetric(rel *catalog.Relation, cells []byte) error {
+// checkMetric refuses cells that were trained for a metric that the table no longer has.
+func checkMetric(rel *catalog.Relation, cells []byte) error {
 	if len(cells) == 0 {
 		return nil
 	}
@@ -152,10 +152,10 @@ func (e *Engine) setBorders(ctx context.Context, c *conn, a []types.Value) (type
 // borderRows goes through a cell from a primary key on. It locks the rows that get a copy and were
 // written after since, and gives them as they are then.
 func (s *source) borderRows(ctx context.Context, t *table, cell uint32, from []byte, since hlc.Timestamp) (*placement.BorderRows, error) {
-	if err := s.touch(ctx, t, t.Unit(cell)); err != nil {
+	if err := s.registerWrite(ctx, t, t.Unit(cell)); err != nil {
 		return nil, err
 	}
-	r, err := s.e.read(ctx, 0, &start{}, false)
+	r, err := s.e.openPrimarySnapshot(ctx, 0, &restartState{}, false)
 	if err != nil {
 		return nil, err
 	}
@@ -180,7 +180,7 @@ func (s *source) borderRows(ctx context.Context, t *table, cell uint32, from []b
 		if _, ok := t.Placer.CopyOf(cell, row); !ok {
 			continue
 		}
-		row, free, err := s.rowToFill(ctx, t, slices.Clone(v.Key))
+		row, free, err := s.tryLockRow(ctx, t, slices.Clone(v.Key))
 		if err != nil {
 			return nil, err
 		}
@@ -199,7 +199,7 @@ func (s *source) borderRows(ctx context.Context, t *table, cell uint32, from []b
 }
 
 // eachCopy is the work of a function whose argument lists copies.
-func eachCopy(f func(s *source, ctx context.Context, t *table, c placement.Copy) error) borderWork {
+func eachCopy(f func(s *source, ctx context.Context, t *table, c placement.Copy) error) borderFunc {
 	return func(ctx context.Context, s *source, t *table, a []types.Value) (types.Value, error) {
 		copies, err := readCopies(a[0])
 		if err != nil {
@@ -227,7 +227,7 @@ func readCopies(list types.Value) (copies []placement.Copy, err error) {
 // lockCopy locks the place of a copy, and gives what is there now: it may be newer than any
 // snapshot of the transaction.
 func (s *source) lockCopy(ctx context.Context, t *table, c placement.Copy, wait txn.Wait) (key, value []byte, there bool, err error) {
-	if err := s.touch(ctx, t, t.Unit(c.Cell)); err != nil {
+	if err := s.registerWrite(ctx, t, t.Unit(c.Cell)); err != nil {
 		return nil, nil, false, err
 	}
 	key = append(tablecodec.UnitPrefix(t.Rel.StorageID(), c.Cell), c.Key...)
@@ -252,7 +252,7 @@ func (s *source) putCopy(ctx context.Context, t *table, c placement.Copy) error 
 	if err != nil {
 		return err
 	}
-	if err := s.t.grow(); err != nil {
+	if err := s.t.admitWrite(); err != nil {
 		return err
 	}
 	return s.store(ctx, t, c.Cell, key, row)
@@ -268,7 +268,7 @@ func (s *source) dropCopy(ctx context.Context, t *table, c placement.Copy) error
 	if err != nil {
 		return err
 	}
-	if err := s.t.shrink(); err != nil {
+	if err := s.t.admitDelete(); err != nil {
 		return err
 	}
 	return s.remove(ctx, t, key, row)
@@ -279,10 +279,10 @@ func (s *source) clearCopies(ctx context.Context, t *table, cell uint32) (n int,
 	if !cluster.IsBorder(cell) || t.Placer.Borders().Has(cell) {
 		return 0, errBorders(t.Rel)
 	}
-	if err := s.touch(ctx, t, t.Unit(cell)); err != nil {
+	if err := s.registerWrite(ctx, t, t.Unit(cell)); err != nil {
 		return 0, err
 	}
-	r, err := s.e.read(ctx, 0, &start{}, false)
+	r, err := s.e.openPrimarySnapshot(ctx, 0, &restartState{}, false)
 	if err != nil {
 		return 0, err
 	}
@@ -298,9 +298,9 @@ func (s *source) clearCopies(ctx context.Context, t *table, cell uint32) (n int,
 	return n, it.Err()
 }
 
-// inForce refuses border cells that the table does not have at a statement's snapshot: nobody
+// checkBorderCells refuses border cells that the table does not have at a statement's snapshot: nobody
 // removes their copies when rows change.
-func (t *table) inForce(cells []uint32) error {
+func (t *table) checkBorderCells(cells []uint32) error {
 	for _, cell := range cells {
 		if cluster.IsBorder(cell) && !t.Placer.Borders().Has(cell) {
 			return types.Errorf(shardproto.StaleSchema, "stale schema: table %q has no boundary replica cell %d", t.Rel.Name, cell)

@@ -25,8 +25,8 @@ func (s *source) putEntry(ctx context.Context, e tablecodec.Entry, row types.Row
 	return s.t.tx.Put(e.Key, p.Value)
 }
 
-// placedLast gives the vector that the transaction has placed last, unless that was taken back.
-func (t *Tx) placedLast() *vecstore.Placed {
+// lastVectorEntry gives the vector that the transaction has placed last, unless that was taken back.
+func (t *Tx) lastVectorEntry() *vecstore.Placed {
 	if t.placed == nil {
 		return nil
 	}
@@ -54,11 +54,11 @@ func (t *Tx) checkVectors(ctx context.Context, before, after *catalog.Catalog, f
 		return true, nil
 	}
 	// Clients may have been answered for what is prepared here still.
-	if _, err := t.endDecided(ctx, t.e.locks.Holders(string(tablecodec.TableLock(rel.StorageID())))); err != nil {
+	if _, err := t.resolveDecided(ctx, t.e.locks.Holders(string(tablecodec.TableLock(rel.StorageID())))); err != nil {
 		return true, err
 	}
 	since := t.e.Visible()
-	err = t.ownRows(ctx, tb, func(row types.Row) error {
+	err = t.eachOwnedRow(ctx, tb, func(row types.Row) error {
 		_, _, err := x.VectorOf(row)
 		return err
 	})
@@ -66,7 +66,7 @@ func (t *Tx) checkVectors(ctx context.Context, before, after *catalog.Catalog, f
 		return true, err
 	}
 	return true, vecstore.EachRow(ctx, vectorHost{t.e.Shard}, tb.Rel.StorageID(), func(v storage.Version) error {
-		if v.Time <= since || !t.e.answersFor(tb, tablecodec.UnitOfRowKey(v.Key)) {
+		if v.Time <= since || !t.e.ownsUnit(tb, tablecodec.UnitOfRowKey(v.Key)) {
 			return nil
 		}
 		row, err := tb.Decode(v.Value, x.Reads)
@@ -83,7 +83,7 @@ func (t *Tx) clearEntries(ctx context.Context, tb *table) error {
 	if len(tb.Vectors) == 0 {
 		return nil
 	}
-	s, err := t.newest(ctx)
+	s, err := t.newestSource(ctx)
 	if err != nil {
 		return err
 	}
@@ -92,7 +92,7 @@ func (t *Tx) clearEntries(ctx context.Context, tb *table) error {
 	it := s.view().Scan(prefix, tablecodec.PrefixEnd(prefix), false)
 	defer it.Close()
 	for it.Next() {
-		if err := t.shrink(); err != nil {
+		if err := t.admitDelete(); err != nil {
 			return err
 		}
 		for _, x := range tb.Vectors {

@@ -14,11 +14,11 @@ import (
 // would cost, so a filter that passes the near rows, or whose verdicts are cached, pays nothing. Costs are
 // in entries of an index.
 type narrowing struct {
-	paths []*plan.Access
-	least int // matches to expect after an attempt that found too many
-	spent int // on attempts
-	keys  int // of the set; 0 before there is one
-	set   *vecindex.KeySet
+	paths       []*plan.Access
+	minExpected int // matches to expect after an attempt that found too many
+	spent       int // on attempts
+	keys        int // of the set; 0 before there is one
+	set         *vecindex.KeySet
 }
 
 const (
@@ -40,32 +40,32 @@ func filterPaths(n *plan.Scan) []*plan.Access {
 }
 
 // narrower returns vecindex.Query.Narrow, or nil.
-func (n *near) narrower(ctx context.Context) func() (*vecindex.KeySet, error) {
+func (n *vectorSearch) narrower(ctx context.Context) func() (*vecindex.KeySet, error) {
 	w := &n.narrowing
 	if w.paths = filterPaths(n.n); len(w.paths) == 0 && n.by.Matches != nil {
 		w.paths = []*plan.Access{n.by.Matches}
 	}
-	if len(w.paths) == 0 || n.k == all || n.among != nil {
+	if len(w.paths) == 0 || n.k == allRows || n.among != nil {
 		return nil
 	}
 	guessed := slices.ContainsFunc(w.paths, (*plan.Access).Inverted) // the planner has no statistics of terms
 	return func() (*vecindex.KeySet, error) {
 		share := n.by.Share
 		if guessed {
-			share = min(share, float64(len(n.shown)+1)/float64(len(n.shown)+n.refused+1))
+			share = min(share, float64(len(n.accepted)+1)/float64(len(n.accepted)+n.rejected+1))
 		}
-		expected := max(int(share*float64(n.view.Rows())), w.least)
-		wasted := entriesPerRead*min(n.fetched, n.refused) + entriesPerTest*n.refused
+		expected := max(int(share*float64(n.view.Rows())), w.minExpected)
+		wasted := entriesPerRead*min(n.fetched, n.rejected) + entriesPerTest*n.rejected
 		// What the search would waste in all, if rows that pass were spread evenly.
-		due := float64(wasted) / float64(n.refused) * testedPerHit * float64(n.k) * float64(n.view.Rows()) / float64(expected+1)
+		due := float64(wasted) / float64(n.rejected) * testedPerHit * float64(n.k) * float64(n.view.Rows()) / float64(expected+1)
 		if expected > narrowedMax || wasted < expected && (8*wasted < expected || due < float64(expected)) {
 			return nil, nil
 		}
 		limit := min(max(4*expected, 8*wasted), narrowedMax) + 1
-		m := matches{left: limit, set: new(vecindex.KeySet)}
+		m := matchCounter{left: limit, set: new(vecindex.KeySet)}
 		err := m.addAll(ctx, n.env, n.scan, w.paths)
 		if w.spent += limit - m.left; err != nil || m.left == 0 {
-			w.least = 2 * limit
+			w.minExpected = 2 * limit
 			return nil, err
 		}
 		w.keys, w.set = max(limit-m.left, 1), m.set

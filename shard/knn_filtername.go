@@ -7,22 +7,22 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// condition names what a filter says of the rows of a scan: filters of one name hold for the
+// filterName names what a filter says of the rows of a scan: filters of one name hold for the
 // same versions of rows. ok is false when it depends on more than the row, or is made of what
 // is not looked into here.
-func condition(n *plan.Scan, params []types.Value) (name string, ok bool) {
-	c := conditionName{n: n, params: params}
+func filterName(n *plan.Scan, params []types.Value) (name string, ok bool) {
+	c := filterNamer{n: n, params: params}
 	ok = n.Filter != nil && c.add(n.Filter)
 	return string(c.text), ok
 }
 
-type conditionName struct {
+type filterNamer struct {
 	n      *plan.Scan
 	params []types.Value
 	text   []byte
 }
 
-func (c *conditionName) add(e plan.Expr) bool {
+func (c *filterNamer) add(e plan.Expr) bool {
 	switch e := e.(type) {
 	case *plan.Const:
 		return c.value(e.Typ, e.Value)
@@ -47,7 +47,7 @@ func (c *conditionName) add(e plan.Expr) bool {
 	return false
 }
 
-func (c *conditionName) all(args []plan.Expr) bool {
+func (c *filterNamer) all(args []plan.Expr) bool {
 	c.number('(', len(args))
 	for _, a := range args {
 		if !c.add(a) {
@@ -57,12 +57,12 @@ func (c *conditionName) all(args []plan.Expr) bool {
 	return true
 }
 
-func (c *conditionName) number(kind byte, n int) {
+func (c *filterNamer) number(kind byte, n int) {
 	c.text = binary.BigEndian.AppendUint32(append(c.text, kind), uint32(n))
 }
 
 // value adds the stored form, which keeps everything that a function may see.
-func (c *conditionName) value(t types.Type, v types.Value) bool {
+func (c *filterNamer) value(t types.Type, v types.Value) bool {
 	if v.Kind() == types.KindVector { // a distance to the query: it will not come again
 		return false
 	}

@@ -16,21 +16,21 @@ var sweepPassingMax = threshold.Of("shard.sweepPassingMax", 1<<15, 8, 256)
 // filterSweep evaluates the filter of a search for a range of rows, for the index's memo.
 type filterSweep struct {
 	*scan
-	shapes *shaper               // of the filter's columns
-	skip   func(key string) bool // rows for which the index does not answer
+	decoder *rowDecoder           // of the filter's columns
+	skip    func(key string) bool // rows for which the index does not answer
 
 	from, before string          // the range that it has covered; "" is no bound
-	unrefused    map[string]bool // true for rows that pass, false for those that made the filter fail
+	notRejected  map[string]bool // true for rows that pass, false for those that made the filter fail
 }
 
 // sweepFilter lets the index remember the search's set of keys, and have a part of the table swept, if
 // searches have wasted enough reads.
-func (n *near) sweepFilter(ctx context.Context, q vecindex.Query) error {
-	w, wasted := &n.narrowing, min(n.fetched, n.refused)
+func (n *vectorSearch) sweepFilter(ctx context.Context, q vecindex.Query) error {
+	w, wasted := &n.narrowing, min(n.fetched, n.rejected)
 	if w.set == nil {
 		wasted += w.spent / entriesPerRead
 	} else {
-		if err := cmp.Or(n.s.r.check(), n.s.kept(n.units)); err != nil { // the set may lack a row
+		if err := cmp.Or(n.s.r.checkRestart(), n.s.checkUnitsOwned(n.units)); err != nil { // the set may lack a row
 			return err
 		}
 		n.view.SweepBy(q.Memo, q.At, w.set, w.spent, q.Skip)
@@ -44,9 +44,9 @@ func (n *near) sweepFilter(ctx context.Context, q vecindex.Query) error {
 			return true
 		})
 		s := &filterSweep{
-			scan: n.scan, shapes: newShaper(n.t, n.n.Attrs, n.t.ColumnsOf(nil, attrs)), skip: q.Skip, from: from, unrefused: map[string]bool{},
+			scan: n.scan, decoder: newRowDecoder(n.t, n.n.Attrs, n.t.ColumnsOf(nil, attrs)), skip: q.Skip, from: from, notRejected: map[string]bool{},
 		}
-		err := cmp.Or(s.run(ctx, rows), n.s.r.check(), n.s.kept(n.units)) // a row that has vanished would count as refused
+		err := cmp.Or(s.run(ctx, rows), n.s.r.checkRestart(), n.s.checkUnitsOwned(n.units)) // a row that has vanished would count as refused
 		return s.before, s.verdict, err
 	})
 }
@@ -59,20 +59,20 @@ func (s *filterSweep) run(ctx context.Context, rows int) error {
 		if lo >= string(r.hi) {
 			continue
 		}
-		it := s.s.view().Summaries(s.t.SummariesFor(s.shapes.need)).Scan([]byte(lo), r.hi, false)
+		it := s.s.view().Summaries(s.t.SummariesFor(s.decoder.need)).Scan([]byte(lo), r.hi, false)
 		it.Heed(ctx)
 		var err error
 		for ; err == nil && s.before == "" && it.Next(); rows-- {
 			row := it.Row()
 			key := row.Key[len(prefix):]
-			if rows <= 0 || len(s.unrefused) == sweepPassingMax {
+			if rows <= 0 || len(s.notRejected) == sweepPassingMax {
 				s.before = string(key)
 			} else if r.wanted != nil && !r.wanted(row.Key) {
 				continue
-			} else if _, err = s.shapes.decode(row); err == nil {
+			} else if _, err = s.decoder.decode(row); err == nil {
 				// An error of the filter is for the search that reaches the row.
-				if pass, failed := s.filter(s.shapes.shape(tablecodec.UnitOfRowKey(row.Key))); pass || failed != nil {
-					s.unrefused[string(key)] = failed == nil
+				if pass, failed := s.filter(s.decoder.project(tablecodec.UnitOfRowKey(row.Key))); pass || failed != nil {
+					s.notRejected[string(key)] = failed == nil
 				}
 			}
 		}
@@ -87,6 +87,6 @@ func (s *filterSweep) verdict(key string) (known, holds bool) {
 	if key < s.from || s.before != "" && key >= s.before || s.skip(key) {
 		return false, false
 	}
-	holds, found := s.unrefused[key]
+	holds, found := s.notRejected[key]
 	return holds || !found, holds
 }

@@ -121,7 +121,7 @@ func (s vectorHost) LogOps(ctx context.Context, t *tablecodec.Table, x *tablecod
 			b.Put(key, op.Value)
 		}
 	}
-	if err := s.space.take(int64(b.Size())); err != nil {
+	if err := s.space.admit(int64(b.Size())); err != nil {
 		return err
 	}
 	gone := unitSet{}

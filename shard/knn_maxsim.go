@@ -84,7 +84,7 @@ type setCandidate struct {
 // read all rows instead.
 func searchSets(ctx context.Context, env *exec.Env, c *scan) (exec.Rows, error) {
 	s := &setSearch{scan: c, env: env, x: c.t.Index(c.n.Nearest.Index.OID)}
-	if ok, err := s.wanted(ctx); !ok || err != nil {
+	if ok, err := s.evalParams(ctx); !ok || err != nil {
 		return nil, err
 	}
 	if err := requireEntries(c.s, c.t, s.x.Index, c.units); err != nil {
@@ -101,10 +101,10 @@ func searchSets(ctx context.Context, env *exec.Env, c *scan) (exec.Rows, error) 
 		return nil, sqlError(err)
 	}
 	s.note("Vector Index %s: %s rows compared=%d", s.x.Name, candidates, s.compared)
-	count := c.s.e.scanned(s.x.OID)
+	count := c.s.e.scanCounter(s.x.OID)
 	count.scans.Add(1)
 	count.rows.Add(int64(len(rows)))
-	return &nearRows{scan: c, env: env, rows: rows, held: s.held}, nil
+	return &searchRows{scan: c, env: env, rows: rows, held: s.held}, nil
 }
 
 func (s *setSearch) note(format string, args ...any) {
@@ -113,15 +113,15 @@ func (s *setSearch) note(format string, args ...any) {
 	}
 }
 
-// wanted reads what is searched for; false if the index is no help.
-func (s *setSearch) wanted(ctx context.Context) (bool, error) {
+// evalParams reads what is searched for; false if the index is no help.
+func (s *setSearch) evalParams(ctx context.Context) (bool, error) {
 	by, info := s.n.Nearest, s.s.t.o.Info
 	k, err := exec.EvalConst(ctx, by.K, s.env)
 	if err != nil || s.x == nil || k.IsNull() || k.AsInt() < 1 || k.AsInt() > setRowsMax {
 		return false, err
 	}
 	q, err := exec.EvalConst(ctx, by.Query, s.env)
-	if _, finite := finite(ctx, by.Score, s.env); err != nil || q.IsNull() || by.Score != nil && !finite {
+	if _, finite := evalFinite(ctx, by.Score, s.env); err != nil || q.IsNull() || by.Score != nil && !finite {
 		return false, err
 	}
 	s.k, s.query, s.recall = int(k.AsInt()), maxsim.Vectors(q), info.SearchAim(s.n)
@@ -132,7 +132,7 @@ func (s *setSearch) wanted(ctx context.Context) (bool, error) {
 		return false, nil
 	}
 	info.SampleSearch(ctx, s.env, s.n)
-	paths, m := s.n.Union, matches{left: fewSets}
+	paths, m := s.n.Union, matchCounter{left: fewSets}
 	if s.n.Access != nil {
 		paths = []*plan.Access{s.n.Access}
 	}
@@ -205,7 +205,7 @@ func (s *setSearch) rerank(ctx context.Context, candidates setCandidates) (rows 
 	}
 	reader := s.s.view().ScatteredReader()
 	defer reader.Close()
-	shapes := newShaper(s.t, s.n.Attrs, s.t.ColumnsOf(nil, s.n.Attrs))
+	decoder := newRowDecoder(s.t, s.n.Attrs, s.t.ColumnsOf(nil, s.n.Attrs))
 	query, ranking, seen := maxsim.NewQuery(s.query), maxsim.NewReranking(s.k, s.recall), map[string]bool{}
 	for {
 		c, ok, err := candidates.next()
@@ -227,10 +227,10 @@ func (s *setSearch) rerank(ctx context.Context, candidates setCandidates) (rows 
 			continue
 		}
 		seen[c.key] = true
-		if _, err := shapes.decode(stored); err != nil {
+		if _, err := decoder.decode(stored); err != nil {
 			return nil, err
 		}
-		row := shapes.shape(unitOfKey(c.key))
+		row := decoder.project(unitOfKey(c.key))
 		document, err := s.document(row, array)
 		if err != nil {
 			return nil, err
@@ -240,7 +240,7 @@ func (s *setSearch) rerank(ctx context.Context, candidates setCandidates) (rows 
 			continue
 		}
 		if s.compared++; ranking.Add(c.estimate, query.Distance(document)) {
-			shapes.keep()
+			decoder.keep()
 			rows, s.held = append(rows, row), s.held+exec.RowSize(row)
 			if s.env.Grow(exec.RowSize(row)) != nil { // a scan does with less
 				return nil, nil

@@ -16,7 +16,7 @@ type preparedKey struct{ gid, key string }
 
 // dropDistant removes those unasked keys from uncertain whose rows are too far to count, whether their
 // transaction commits or not.
-func (n *near) dropDistant(found vecindex.Found, uncertain map[string]bool) error {
+func (n *vectorSearch) dropDistant(found vecindex.Found, uncertain map[string]bool) error {
 	if len(n.unasked) == 0 || n.s.t.tx.Writes() > 0 { // it may have a third version
 		return nil
 	}

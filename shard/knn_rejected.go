@@ -15,13 +15,13 @@ import (
 // (vectorpart/filtered.go). The shard reports those rows' distances. The report is RefusedUnknown from the
 // statement's start until a search that has seen the rejected rows replaces it.
 
-// reportRefused sends the report.
-func (t *Tx) reportRefused(r shardproto.Refused) {
+// reportRejected sends the report.
+func (t *Tx) reportRejected(r shardproto.Refused) {
 	t.o.Info.ParameterStatus(shardproto.RefusedParameter, string(r))
 }
 
-// refusals collects the nearest rows that the filter of a sequential scan rejects.
-type refusals struct {
+// rejectedRows collects the nearest rows that the filter of a sequential scan rejects.
+type rejectedRows struct {
 	metric  distance.Metric
 	query   []float32
 	column  int
@@ -31,8 +31,8 @@ type refusals struct {
 
 var routedMetrics = map[string]distance.Metric{"<->": distance.L2, "<=>": distance.Cosine, "<#>": distance.InnerProduct}
 
-// watchRefused returns nil unless the router wants the report, and the scan reads every row with its vector.
-func (c *scan) watchRefused(ctx context.Context, env *exec.Env) *refusals {
+// watchRejected returns nil unless the router wants the report, and the scan reads every row with its vector.
+func (c *scan) watchRejected(ctx context.Context, env *exec.Env) *rejectedRows {
 	by := c.n.Nearest
 	if c.s.m.Refusals == 0 || by == nil || c.n.Access != nil || c.prefilter != nil {
 		return nil
@@ -43,11 +43,11 @@ func (c *scan) watchRefused(ctx context.Context, env *exec.Env) *refusals {
 	if !isColumn || !routed || err != nil || q.Kind() != types.KindVector {
 		return nil
 	}
-	return &refusals{metric: metric, query: q.AsVector(), column: column.Index, wanted: c.s.m.Refusals}
+	return &rejectedRows{metric: metric, query: q.AsVector(), column: column.Index, wanted: c.s.m.Refusals}
 }
 
 // add notes a rejected row. A nil r ignores it.
-func (r *refusals) add(row types.Row) {
+func (r *rejectedRows) add(row types.Row) {
 	if r == nil || row[r.column].Kind() != types.KindVector || len(row[r.column].AsVector()) != len(r.query) {
 		return
 	}
@@ -58,9 +58,9 @@ func (r *refusals) add(row types.Row) {
 	}
 }
 
-// refusals returns how many rejected rows an index search is to report. A partial index lacks some.
-func (n *near) refusals() int {
-	if n.among != nil || n.x.Where != "" || n.k == all {
+// rejectionsWanted returns how many rejected rows an index search is to report. A partial index lacks some.
+func (n *vectorSearch) rejectionsWanted() int {
+	if n.among != nil || n.x.Where != "" || n.k == allRows {
 		return 0
 	}
 	return n.s.m.Refusals

@@ -46,7 +46,7 @@ func errNotByVector(rel *catalog.Relation) error {
 // tableToMove is tableToWrite for rows that travel in their stored form. Under the table's lock it holds
 // that the shard defines the table as the router does, and so as the other shards of the move.
 func tableToMove(ctx context.Context, t *Tx, oid types.Value) (*source, *table, error) {
-	if err := t.e.agree(ctx, t.last); err != nil {
+	if err := t.e.syncOwnership(ctx, t.last); err != nil {
 		return nil, nil, err
 	}
 	s, tb, err := tableToWrite(ctx, t, oid)
@@ -62,7 +62,7 @@ func tableToMove(ctx context.Context, t *Tx, oid types.Value) (*source, *table, 
 	if tb.Rel.Placement.Strategy != catalog.Vector {
 		return nil, nil, errNotByVector(tb.Rel)
 	}
-	return s, tb, t.grow()
+	return s, tb, t.admitWrite()
 }
 
 // rehomeRows is helios.rehome_rows(table, keys, whole), the first write of its transaction. It takes the rows
@@ -117,12 +117,12 @@ func (r *rehoming) lock(ctx context.Context, wanted []types.Value) (locked [][]b
 	}
 	slices.SortFunc(keys, bytes.Compare)
 	for _, key := range slices.CompactFunc(keys, bytes.Equal) {
-		if err := r.s.touch(ctx, r.tb, r.tb.Unit(tablecodec.UnitOfRowKey(key))); err != nil {
+		if err := r.s.registerWrite(ctx, r.tb, r.tb.Unit(tablecodec.UnitOfRowKey(key))); err != nil {
 			return nil, err
 		}
 		if err := r.s.t.tx.Lock(ctx, key, txn.Update, txn.Skip, 0); err == nil {
 			locked = append(locked, key)
-		} else if taken(err) != nil {
+		} else if ignoreSkipped(err) != nil {
 			return nil, err
 		}
 	}
@@ -166,7 +166,7 @@ func (r *rehoming) take(ctx context.Context, key []byte, kept stayingRow, entrie
 		return err
 	}
 	sent := row
-	if move.Stored = r.s.e.owns(home, r.tb); move.Stored {
+	if move.Stored = r.s.e.mayRead(home, r.tb); move.Stored {
 		if kept.listed, err = r.listed(key, entries); err != nil {
 			return err
 		}
@@ -201,14 +201,14 @@ func (r *rehoming) listed(key []byte, entries []*storage.Lookup) ([][]byte, erro
 // storeAll writes the rows that stay on the shard at their new places.
 func (r *rehoming) storeAll(ctx context.Context) error {
 	for _, unit := range r.places.units {
-		if err := r.s.touch(ctx, r.tb, r.tb.Unit(unit)); err != nil {
+		if err := r.s.registerWrite(ctx, r.tb, r.tb.Unit(unit)); err != nil {
 			return err
 		}
 	}
-	if err := r.s.claimMany(ctx, &r.places); err != nil {
+	if err := r.s.lockAndCheckMany(ctx, &r.places); err != nil {
 		return err
 	}
-	if slices.Contains(r.places.there, true) {
+	if slices.Contains(r.places.exists, true) {
 		return types.Errorf("XX001", "table %q has a primary key in two cells", r.tb.Rel.Name)
 	}
 	for i, kept := range r.staying {
@@ -227,7 +227,7 @@ func (r *rehoming) store(ctx context.Context, key []byte, row types.Row, kept st
 	for _, e := range entries {
 		if i := slices.Index(r.tb.Vectors, e.Index); i >= 0 && kept.listed[i] != nil {
 			err = r.s.t.tx.PutMoved(e.Key, kept.listed[i], kept.written) // see vecindex.Op.Moved
-		} else if err = r.s.unique(ctx, r.tb, e, row, nil); err == nil {
+		} else if err = r.s.checkUnique(ctx, r.tb, e, row, nil); err == nil {
 			err = r.s.putEntry(ctx, e, row)
 		}
 		if err != nil {

@@ -13,7 +13,7 @@ import (
 
 // stored returns the row of a hit, valid until the next call, and caches it in the index. If the
 // hit has its vector, the row may lack it.
-func (n *near) stored(h vecindex.Hit) (row txn.Row, ok bool, err error) {
+func (n *vectorSearch) stored(h vecindex.Hit) (row txn.Row, ok bool, err error) {
 	if p := h.Payload(); p != nil && h.Vector != nil {
 		return vecstore.PayloadRow(p), true, nil
 	}
@@ -28,7 +28,7 @@ func (n *near) stored(h vecindex.Hit) (row txn.Row, ok bool, err error) {
 
 // fetch reads the row of a hit from the store; its bytes are valid until the next call. A version
 // that the index names needs no visibility check, which spares an out-of-line row its stub.
-func (n *near) fetch(h vecindex.Hit) (row txn.Row, ok bool, err error) {
+func (n *vectorSearch) fetch(h vecindex.Hit) (row txn.Row, ok bool, err error) {
 	n.fetched++
 	key := append(tablecodec.TablePrefix(n.t.Rel.StorageID()), h.Key...)
 	if h.Created != 0 && n.t.HasSummaries() {
@@ -45,7 +45,7 @@ func (n *near) fetch(h vecindex.Hit) (row txn.Row, ok bool, err error) {
 }
 
 // release frees what the search needed to read rows.
-func (n *near) release() {
+func (n *vectorSearch) release() {
 	n.loaded.release()
 	n.reader.Close()
 	if n.versions != nil {

@@ -13,10 +13,10 @@ import (
 	"github.com/heliosdb/helios/vecindex"
 )
 
-// few reports whether the scan's condition leaves so few rows, found by other indexes, that comparing
+// filterIsSelective reports whether the scan's condition leaves so few rows, found by other indexes, that comparing
 // them all is quicker than going through lists. If b-trees find them and they may be out of line, it
 // sets among, because a cached vector costs far less than such a row.
-func (n *near) few(ctx context.Context, env *exec.Env) (bool, error) {
+func (n *vectorSearch) filterIsSelective(ctx context.Context, env *exec.Env) (bool, error) {
 	paths := filterPaths(n.n)
 	if len(paths) == 0 {
 		return false, nil
@@ -25,12 +25,12 @@ func (n *near) few(ctx context.Context, env *exec.Env) (bool, error) {
 	if n.name != "" && n.view.HasMatches(n.name, most) {
 		return false, nil
 	}
-	m := matches{left: most}
-	if n.k != all && n.t.HasSummaries() && !slices.ContainsFunc(paths, (*plan.Access).Inverted) {
+	m := matchCounter{left: most}
+	if n.k != allRows && n.t.HasSummaries() && !slices.ContainsFunc(paths, (*plan.Access).Inverted) {
 		m.keys = []string{}
 	}
 	if err := m.addAll(ctx, env, n.scan, paths); err != nil || m.left == 0 {
-		n.many = m.found
+		n.minMatches = m.found
 		return false, err
 	}
 	slices.Sort(m.keys) // several paths, or a stale entry, may lead to one row
@@ -39,16 +39,16 @@ func (n *near) few(ctx context.Context, env *exec.Env) (bool, error) {
 }
 
 // memo returns the memo of the filter, or nil, and tells it what few has counted.
-func (n *near) memo() *vecindex.Memo {
+func (n *vectorSearch) memo() *vecindex.Memo {
 	memo := n.view.Memo(n.name)
-	if n.many > 0 {
-		n.view.NoteMatches(memo, n.many)
+	if n.minMatches > 0 {
+		n.view.NoteMatches(memo, n.minMatches)
 	}
 	return memo
 }
 
-// matches counts the rows that access paths find, up to a limit.
-type matches struct {
+// matchCounter counts the rows that access paths find, up to a limit.
+type matchCounter struct {
 	left  int // until the limit; 0 also if a path cannot find its rows
 	found int
 	keys  []string         // of the rows, without the table's prefix; nil if they are not collected
@@ -60,7 +60,7 @@ type matches struct {
 var matchesMax = threshold.Of("shard.matchesMax", 1<<16, 8, 256)
 
 // addAll adds the rows of each path. It leaves no room if they are too many, or if a path cannot find them.
-func (m *matches) addAll(ctx context.Context, env *exec.Env, c *scan, paths []*plan.Access) error {
+func (m *matchCounter) addAll(ctx context.Context, env *exec.Env, c *scan, paths []*plan.Access) error {
 	for _, a := range paths {
 		if requireEntries(c.s, c.t, a.Index, c.units) != nil {
 			m.left = 0
@@ -75,7 +75,7 @@ func (m *matches) addAll(ctx context.Context, env *exec.Env, c *scan, paths []*p
 	return nil
 }
 
-func (m *matches) add(ctx context.Context, env *exec.Env, c *scan, a *plan.Access) error {
+func (m *matchCounter) add(ctx context.Context, env *exec.Env, c *scan, a *plan.Access) error {
 	if a.Inverted() {
 		found, err := countCandidates(ctx, env, c, a, m.left, m.set)
 		m.left, m.found = m.left-found, m.found+found
@@ -100,7 +100,7 @@ func (m *matches) add(ctx context.Context, env *exec.Env, c *scan, a *plan.Acces
 }
 
 // collect adds the row of an entry of an index, or of a row key if that is nil.
-func (m *matches) collect(t *table, by *tablecodec.Index, key []byte) (err error) {
+func (m *matchCounter) collect(t *table, by *tablecodec.Index, key []byte) (err error) {
 	if len(m.keys) == matchesMax {
 		m.keys = nil
 	}
@@ -122,7 +122,7 @@ func (m *matches) collect(t *table, by *tablecodec.Index, key []byte) (err error
 }
 
 // find searches the index, and adds the keys that it cannot answer for to uncertain.
-func (n *near) find(q vecindex.Query, uncertain map[string]bool) (vecindex.Found, error) {
+func (n *vectorSearch) find(q vecindex.Query, uncertain map[string]bool) (vecindex.Found, error) {
 	if n.among == nil {
 		return n.view.Search(q)
 	}
@@ -134,7 +134,7 @@ func (n *near) find(q vecindex.Query, uncertain map[string]bool) (vecindex.Found
 }
 
 // recordReads records all rows that the search chooses from, since it finds them in memory.
-func (n *near) recordReads() {
+func (n *vectorSearch) recordReads() {
 	reads := n.s.m.reads
 	if reads == nil {
 		return

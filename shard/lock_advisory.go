@@ -149,12 +149,12 @@ func (e *Engine) forgetAdvisory(c *conn) {
 	c.mu.Unlock()
 	if id != 0 {
 		e.locks.Release(id)
-		e.label(id, "")
+		e.setLockLabel(id, "")
 	}
 }
 
-// label notes the name that a router has for a session; "" forgets it.
-func (e *Engine) label(id txn.ID, name string) {
+// setLockLabel notes the name that a router has for a session; "" forgets it.
+func (e *Engine) setLockLabel(id txn.ID, name string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if name == "" {
@@ -185,7 +185,7 @@ func (e *Engine) advisoryFunctions() []*builtin.Func {
 			if err != nil {
 				return types.Null, err
 			}
-			e.label(id, a[0].AsText())
+			e.setLockLabel(id, a[0].AsText())
 			ok, err := e.advisoryLock(ctx, c, key, a[2].AsBool(), a[3].AsBool(), time.Duration(a[4].AsInt())*time.Millisecond)
 			return types.Bool(ok), err
 		}),

@@ -18,7 +18,7 @@ func TestLocksEscalateForEachTable(t *testing.T) {
 			c.run(fmt.Sprintf("INSERT INTO %s SELECT 100 * i + %d FROM generate_series(1, 200) i", table, i))
 		}
 	}
-	if n := len(s.locks.List()); n > s.locksMost() {
+	if n := len(s.locks.List()); n > s.escalationThreshold() {
 		t.Errorf("%d locks are left", n)
 	}
 	c.run("ROLLBACK")

@@ -14,8 +14,8 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// relocked is a prepared transaction, with all its parts, whose locks are being taken again.
-type relocked struct {
+// recoveredTx is a prepared transaction, with all its parts, whose locks are being taken again.
+type recoveredTx struct {
 	id    txn.ID
 	rows  map[catalog.StorageID]int      // how many it has written, by table
 	whole map[catalog.StorageID]struct{} // tables that it has for itself: one lock stands for all of a row
@@ -26,12 +26,12 @@ type relocked struct {
 // The rows of orphaned parts come last and may fail: those lack their table locks, so a later transaction
 // that locked a whole table can have the same rows.
 func (s *Shard) relock(ctx context.Context) error {
-	owners := map[string]*relocked{}
+	owners := map[string]*recoveredTx{}
 	var locking []string // the names of what holds locks beside those of its writes
 	err := s.store().Prepared(func(p storage.Prepared) error {
 		o := owners[record.WholeGID(p.GID)]
 		if o == nil {
-			o = &relocked{txn.ID(s.txids.Add(1)), map[catalog.StorageID]int{}, map[catalog.StorageID]struct{}{}}
+			o = &recoveredTx{txn.ID(s.txids.Add(1)), map[catalog.StorageID]int{}, map[catalog.StorageID]struct{}{}}
 			owners[record.WholeGID(p.GID)] = o
 		}
 		s.txns.Relock(p, o.id)
@@ -50,7 +50,7 @@ func (s *Shard) relock(ctx context.Context) error {
 		return err
 	}
 	for _, o := range owners {
-		if err := s.relieveAgain(ctx, o); err != nil {
+		if err := s.escalateRecovered(ctx, o); err != nil {
 			return err
 		}
 	}
@@ -76,7 +76,7 @@ func (s *Shard) relock(ctx context.Context) error {
 			if _, table := tablecodec.TableOfLock(l.Key); table || l.Key[0] == guardTag || o.covers(l.Key) {
 				continue
 			}
-			if _, err := s.regain(ctx, o, gid, l); err != nil {
+			if _, err := s.reacquire(ctx, o, gid, l); err != nil {
 				return err
 			}
 		}
@@ -94,7 +94,7 @@ func (s *Shard) relock(ctx context.Context) error {
 }
 
 // covers tells whether the lock of a table stands for that of a row.
-func (o *relocked) covers(key []byte) bool {
+func (o *recoveredTx) covers(key []byte) bool {
 	table, row := tableOfRow(key)
 	_, whole := o.whole[table]
 	return row && whole
@@ -109,13 +109,13 @@ func tableOfRow(key []byte) (catalog.StorageID, bool) {
 }
 
 // relockTables takes the locks of tables that something prepared holds.
-func (s *Shard) relockTables(ctx context.Context, o *relocked, p storage.Prepared) error {
+func (s *Shard) relockTables(ctx context.Context, o *recoveredTx, p storage.Prepared) error {
 	for _, l := range p.Locks {
 		table, ok := tablecodec.TableOfLock(l.Key)
 		if !ok {
 			continue
 		}
-		taken, err := s.regain(ctx, o, p.GID, l)
+		taken, err := s.reacquire(ctx, o, p.GID, l)
 		if err != nil {
 			return err
 		}
@@ -126,12 +126,12 @@ func (s *Shard) relockTables(ctx context.Context, o *relocked, p storage.Prepare
 	return nil
 }
 
-// relieveAgain takes a table as a whole where the locks of all its rows would need much memory,
-// as Tx.relieve does. A transaction whose end was under way may have logged its rows and not yet
+// escalateRecovered takes a table as a whole where the locks of all its rows would need much memory,
+// as Tx.maybeEscalate does. A transaction whose end was under way may have logged its rows and not yet
 // the lock that it had for them.
-func (s *Shard) relieveAgain(ctx context.Context, o *relocked) error {
+func (s *Shard) escalateRecovered(ctx context.Context, o *recoveredTx) error {
 	for table, rows := range o.rows {
-		if _, whole := o.whole[table]; whole || rows < s.locksMost() {
+		if _, whole := o.whole[table]; whole || rows < s.escalationThreshold() {
 			continue
 		}
 		switch err := s.locks.Acquire(ctx, o.id, string(tablecodec.TableLock(table)), txn.Update, txn.NoWait, 0); {
@@ -147,7 +147,7 @@ func (s *Shard) relieveAgain(ctx context.Context, o *relocked) error {
 // relockRows takes the locks of rows that something prepared has written, in the modes that it had
 // them: no two have one in common that conflict. Many go as a run, which takes less memory. Nobody
 // locks the entries of an index.
-func (s *Shard) relockRows(ctx context.Context, o *relocked, p storage.Prepared) error {
+func (s *Shard) relockRows(ctx context.Context, o *recoveredTx, p storage.Prepared) error {
 	weaker := map[string]txn.Mode{}
 	for _, l := range p.Locks {
 		weaker[string(l.Key)] = txn.Mode(l.Strength)
@@ -177,8 +177,8 @@ func (s *Shard) relockRows(ctx context.Context, o *relocked, p storage.Prepared)
 	return nil
 }
 
-// regain takes a lock that something prepared holds beside those of its writes.
-func (s *Shard) regain(ctx context.Context, o *relocked, gid string, l storage.Lock) (taken bool, err error) {
+// reacquire takes a lock that something prepared holds beside those of its writes.
+func (s *Shard) reacquire(ctx context.Context, o *recoveredTx, gid string, l storage.Lock) (taken bool, err error) {
 	err = s.locks.Acquire(ctx, o.id, string(l.Key), txn.Mode(l.Strength), txn.NoWait, 0)
 	if types.CodeOf(err) != "55P03" {
 		return err == nil, err

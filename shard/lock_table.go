@@ -58,12 +58,12 @@ func (t *Tx) Lock(ctx context.Context, rel *catalog.Relation, words string, noWa
 	}
 	if t.hasModes() {
 		if err := t.lock(ctx, relationLock(declaredTag, rel.OID), txn.OfTable(mode), wait, 0); err != nil {
-			return t.lost(err, alone)
+			return t.failoverError(err, alone)
 		}
 	}
 	for {
 		if err := t.lock(ctx, tablecodec.TableLock(rel.StorageID()), t.tableMode(mode), wait, 0); err != nil {
-			return t.lost(err, alone)
+			return t.failoverError(err, alone)
 		}
 		switch now, exists := t.e.Catalog().ByOID(rel.OID); {
 		case t.defines(rel):
@@ -86,9 +86,9 @@ func (t *Tx) Gate(ctx context.Context, table types.OID, mode tablelock.Mode, act
 	key, alone := relationLock(gateTag, table), !t.tx.Dirty()
 	switch t.tx.SetLockTimeout(t.o.Info.LockTimeout()); action {
 	case tablelock.Hold:
-		return t.lost(t.lock(ctx, key, txn.OfTable(mode), txn.Block, 0), alone)
+		return t.failoverError(t.lock(ctx, key, txn.OfTable(mode), txn.Block, 0), alone)
 	case tablelock.TryHold:
-		return t.lost(t.lock(ctx, key, txn.OfTable(mode), txn.NoWait, 0), alone)
+		return t.failoverError(t.lock(ctx, key, txn.OfTable(mode), txn.NoWait, 0), alone)
 	}
 	err := t.lockUncounted(ctx, string(key), txn.OfTable(mode))
 	if err == nil {

@@ -45,7 +45,7 @@ func (s *Shard) Adopt(ctx context.Context, m *cluster.Map) error {
 		s.mu.Unlock()
 		return nil
 	}
-	own, lost := s.mu.units.adopt(m, s.opts.ID)
+	own, lost := s.mu.units.diff(m, s.opts.ID)
 	s.mu.Unlock()
 	if len(own.Units) > 0 && !seeded("T20 a new owner begins above the old one's reads") {
 		s.clock.Observe(own.Floor)
@@ -56,7 +56,7 @@ func (s *Shard) Adopt(ctx context.Context, m *cluster.Map) error {
 		}
 		for chunk := range slices.Chunk(o.Units, ownedPerRecord) {
 			if _, err := s.pipeline.Log(ctx, wal.TypeOwn, func(hlc.Timestamp) ([]byte, error) {
-				o.Units = slices.DeleteFunc(slices.Clone(chunk), s.mu.units.knows) // the answer of an earlier try may have been lost
+				o.Units = slices.DeleteFunc(slices.Clone(chunk), s.mu.units.hasEpoch) // the answer of an earlier try may have been lost
 				return o.Encode(), nil
 			}); err != nil {
 				return fmt.Errorf("adopt map version %d: %w", m.Version, err)
@@ -115,9 +115,9 @@ func (s *Shard) Seal(ctx context.Context, units []placement.Unit, epochs []uint3
 	if len(epochs) != len(units) {
 		return 0, types.Errorf("22023", "%d epochs for %d units", len(epochs), len(units))
 	}
-	heard, cancel := context.WithTimeoutCause(ctx, SealDeadline, errUnitState)
+	wait, cancel := context.WithTimeoutCause(ctx, SealDeadline, errUnitState)
 	defer cancel()
-	err := s.pipeline.Wait(heard, func() (bool, error) { return s.mu.units.since(units, epochs), nil })
+	err := s.pipeline.Wait(wait, func() (bool, error) { return s.mu.units.hasEpochs(units, epochs), nil })
 	if err != nil {
 		return 0, err
 	}
@@ -127,7 +127,7 @@ func (s *Shard) Seal(ctx context.Context, units []placement.Unit, epochs []uint3
 				return nil, errUnitState
 			}
 		}
-		payload, err := s.turn(units, record.UnitOwned, record.UnitSealed, ts)
+		payload, err := s.changeUnitState(units, record.UnitOwned, record.UnitSealed, ts)
 		if err == nil { // writes wait from here on, whether or not the caller hears of it
 			term := s.pipeline.TermLocked()
 			s.threads.Go(func() { s.unsealAfter(term, ts, units, deadline) })
@@ -140,19 +140,19 @@ func (s *Shard) Seal(ctx context.Context, units []placement.Unit, epochs []uint3
 	return s.Applied(), nil
 }
 
-// takeUnits makes the ownership in memory that of the log, at the start of a term: a record
+// reloadUnits makes the ownership in memory that of the log, at the start of a term: a record
 // that this node had appended in an earlier one may be lost. Whoever sealed units or turned
 // their reads off may be gone, so their deadlines begin anew. A map that the node received as a
 // standby stops counting as adopted if the log lacks its changes: routers that have it wait for Adopt,
 // because the shard would not find the rows that it has just been given. mu is held.
-func (s *Shard) takeUnits(term uint32) error {
+func (s *Shard) reloadUnits(term uint32) error {
 	own, err := loadUnits(s.store())
 	if err != nil {
 		return err
 	}
 	s.mu.units = own
 	if m := s.mu.roster.m; m != nil {
-		if gained, lost := own.adopt(m, s.opts.ID); len(gained.Units)+len(lost.Units) > 0 {
+		if gained, lost := own.diff(m, s.opts.ID); len(gained.Units)+len(lost.Units) > 0 {
 			s.mu.adopted = 0
 		}
 	}
@@ -171,8 +171,8 @@ func (s *Shard) takeUnits(term uint32) error {
 
 // unsealAfter gives units back when the move's driver is not heard of before the deadline.
 func (s *Shard) unsealAfter(term uint32, since hlc.Timestamp, units []placement.Unit, deadline time.Duration) {
-	for s.passed(deadline) {
-		left := s.still(term, since, record.UnitSealed, units) // after reads-off the control store decides
+	for s.sleepUntilDeadline(deadline) {
+		left := s.unitsStillIn(term, since, record.UnitSealed, units) // after reads-off the control store decides
 		if len(left) == 0 {
 			return
 		}
@@ -186,8 +186,8 @@ func (s *Shard) unsealAfter(term uint32, since hlc.Timestamp, units []placement.
 	}
 }
 
-// passed waits for a deadline; false when the shard closes meanwhile.
-func (s *Shard) passed(deadline time.Duration) bool {
+// sleepUntilDeadline waits for a deadline; false when the shard closes meanwhile.
+func (s *Shard) sleepUntilDeadline(deadline time.Duration) bool {
 	select {
 	case <-time.After(min(max(deadline, SealDeadline), SealDeadlineMax)):
 		return true
@@ -196,9 +196,9 @@ func (s *Shard) passed(deadline time.Duration) bool {
 	}
 }
 
-// still lists the units that have been in a state since a timestamp or longer, none unless this node
+// unitsStillIn lists the units that have been in a state since a timestamp or longer, none unless this node
 // leads in the term. A unit that entered the state again later has a deadline of its own.
-func (s *Shard) still(term uint32, since hlc.Timestamp, state record.UnitState, units []placement.Unit) []placement.Unit {
+func (s *Shard) unitsStillIn(term uint32, since hlc.Timestamp, state record.UnitState, units []placement.Unit) []placement.Unit {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.pipeline.LeadsInLocked(term) {
@@ -214,13 +214,13 @@ var errUnitState = types.Errorf("55000", "the units are not in the state that th
 
 // setState logs a change of units that are all in state from.
 func (s *Shard) setState(ctx context.Context, typ wal.Type, units []placement.Unit, from, to record.UnitState) error {
-	_, err := s.pipeline.Log(ctx, typ, func(ts hlc.Timestamp) ([]byte, error) { return s.turn(units, from, to, ts) })
+	_, err := s.pipeline.Log(ctx, typ, func(ts hlc.Timestamp) ([]byte, error) { return s.changeUnitState(units, from, to, ts) })
 	return err
 }
 
-// turn changes the state of units in memory and gives the payload of the record at ts: from the
+// changeUnitState changes the state of units in memory and gives the payload of the record at ts: from the
 // record on nothing of them may commit that was free before. All change or none; mu is held.
-func (s *Shard) turn(units []placement.Unit, from, to record.UnitState, ts hlc.Timestamp) ([]byte, error) {
+func (s *Shard) changeUnitState(units []placement.Unit, from, to record.UnitState, ts hlc.Timestamp) ([]byte, error) {
 	var o record.Ownership
 	for _, u := range units {
 		x, ok := s.mu.units.state[u]
@@ -283,7 +283,7 @@ func (s *Shard) holdsUnits(p storage.Prepared, units []placement.Unit) bool {
 }
 
 func (s *Shard) inUnits(key []byte, units []placement.Unit) bool {
-	if table, ok := tablecodec.TableOfLock(key); ok { // may stand for the locks of rows, see Tx.relieve
+	if table, ok := tablecodec.TableOfLock(key); ok { // may stand for the locks of rows, see Tx.maybeEscalate
 		space := spaceOfStorage(s.Catalog(), table)
 		return slices.ContainsFunc(units, func(u placement.Unit) bool { return u.Space == space || u.Space == 0 })
 	}
@@ -311,7 +311,7 @@ func (s *Shard) ReadsOff(ctx context.Context, units []placement.Unit, deadline t
 	var at hlc.Timestamp
 	_, err := s.pipeline.Log(ctx, wal.TypeReadsOff, func(ts hlc.Timestamp) ([]byte, error) {
 		at = ts
-		payload, err := s.turn(units, record.UnitSealed, record.UnitReadsOff, ts)
+		payload, err := s.changeUnitState(units, record.UnitSealed, record.UnitReadsOff, ts)
 		if err == nil && s.opts.Undo != nil {
 			term := s.pipeline.TermLocked()
 			s.threads.Go(func() { s.undoAfter(term, ts, units, deadline) })
@@ -324,8 +324,8 @@ func (s *Shard) ReadsOff(ctx context.Context, units []placement.Unit, deadline t
 // undoAfter has the control store give the units back when the move's driver is not heard
 // of: the flip or this, whichever is first, decides.
 func (s *Shard) undoAfter(term uint32, since hlc.Timestamp, units []placement.Unit, deadline time.Duration) {
-	for s.passed(deadline) {
-		left := s.still(term, since, record.UnitReadsOff, units)
+	for s.sleepUntilDeadline(deadline) {
+		left := s.unitsStillIn(term, since, record.UnitReadsOff, units)
 		if len(left) == 0 {
 			return
 		}
@@ -340,7 +340,7 @@ func (s *Shard) Owns(units []placement.Unit) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, u := range units {
-		if s.mu.units.may(u, true) != nil {
+		if s.mu.units.checkAccess(u, true) != nil {
 			return false
 		}
 	}
@@ -376,14 +376,14 @@ func (s *Shard) Ranges(units []placement.Unit) [][2][]byte {
 	return out
 }
 
-// owns tells whether the shard may read a unit of a table.
-func (s *Shard) owns(u placement.Unit, t *table) bool {
+// mayRead tells whether the shard may read a unit of a table.
+func (s *Shard) mayRead(u placement.Unit, t *table) bool {
 	if !t.Placer.Spread() {
 		return true
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.mu.units.may(u, false) == nil
+	return s.mu.units.checkAccess(u, false) == nil
 }
 
 // FormatEpochs spells the epochs of units, which are in the order of ParseUnits then.

@@ -22,7 +22,7 @@ import (
 // a move left behind, or copied in vain. It may be repeated, and goes on where it ended. Entries
 // that a copied row had before it changed stay: readers pass them over.
 func (s *Shard) DropUnits(ctx context.Context, units []placement.Unit) error {
-	return (&dropping{s: s, units: units, limit: throttle.New(0)}).run(ctx)
+	return (&unitDrop{s: s, units: units, limit: throttle.New(0)}).run(ctx)
 }
 
 // dropUnitsCall implements helios.drop_units(units [, bytes per second of log]).
@@ -32,11 +32,11 @@ func dropUnitsCall(s *Shard) func(context.Context, *conn, []types.Value) (types.
 		if err != nil {
 			return types.Null, err
 		}
-		return types.Text(""), (&dropping{s: s, units: units, limit: rateArgument(a, 1)}).run(ctx)
+		return types.Text(""), (&unitDrop{s: s, units: units, limit: rateArgument(a, 1)}).run(ctx)
 	}
 }
 
-func (d *dropping) run(ctx context.Context) error {
+func (d *unitDrop) run(ctx context.Context) error {
 	s := d.s
 	for _, u := range d.units {
 		for _, rel := range s.tablesOf(u) {
@@ -56,8 +56,8 @@ func (d *dropping) run(ctx context.Context) error {
 	return d.flush(ctx)
 }
 
-// dropping gathers what DropUnits removes, and logs it in parts.
-type dropping struct {
+// unitDrop gathers what DropUnits removes, and logs it in parts.
+type unitDrop struct {
 	s      *Shard
 	units  []placement.Unit
 	common bool // of what every shard has
@@ -70,20 +70,20 @@ type dropping struct {
 var dropBytes = threshold.Of("shard.dropBytes", 128<<10, 256, 8<<10)
 
 // drop removes the rows of a unit in one table, then the entries of its vector indexes.
-func (d *dropping) drop(ctx context.Context, t *table, u placement.Unit) error {
-	if err := d.rows(ctx, t, u); err != nil {
+func (d *unitDrop) drop(ctx context.Context, t *table, u placement.Unit) error {
+	if err := d.dropRows(ctx, t, u); err != nil {
 		return err
 	}
 	for _, x := range t.Vectors {
-		if err := d.vectors(ctx, x, u); err != nil {
+		if err := d.dropVectorEntries(ctx, x, u); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// vectors removes the entries of a unit in a vector index, whether they have rows or not.
-func (d *dropping) vectors(ctx context.Context, x *tablecodec.Index, u placement.Unit) error {
+// dropVectorEntries removes the entries of a unit in a vector index, whether they have rows or not.
+func (d *unitDrop) dropVectorEntries(ctx context.Context, x *tablecodec.Index, u placement.Unit) error {
 	lo := binary.BigEndian.AppendUint32(tablecodec.IndexPrefix(x.StorageID()), u.N)
 	it := d.s.ExportUnits(lo, tablecodec.PrefixEnd(lo))
 	defer it.Close()
@@ -107,9 +107,9 @@ func (d *dropping) vectors(ctx context.Context, x *tablecodec.Index, u placement
 	return it.Err()
 }
 
-// rows removes the rows of a unit in one table. Those with other index entries are looked at one by
+// dropRows removes the rows of a unit in one table. Those with other index entries are looked at one by
 // one, and go in the record of their entries: what is left can be found by what is left of the rows.
-func (d *dropping) rows(ctx context.Context, t *table, u placement.Unit) error {
+func (d *unitDrop) dropRows(ctx context.Context, t *table, u placement.Unit) error {
 	lo, hi := tablecodec.UnitRange(t.Rel.StorageID(), u)
 	it := d.s.ExportUnits(lo, hi)
 	defer it.Close()
@@ -133,16 +133,16 @@ func (d *dropping) rows(ctx context.Context, t *table, u placement.Unit) error {
 			last = append(last[:0], v.Key...)
 		}
 		if !v.Tombstone {
-			d.entries(t, u, v.Value)
+			d.dropEntries(t, u, v.Value)
 		}
 	}
 	d.b.DeleteRange(lo, hi)
 	return it.Err()
 }
 
-// entries removes the index entries of a row version. One that cannot be read any more, as the
+// dropEntries removes the index entries of a row version. One that cannot be read any more, as the
 // table has changed since the row was left behind, keeps them.
-func (d *dropping) entries(t *table, u placement.Unit, value []byte) {
+func (d *unitDrop) dropEntries(t *table, u placement.Unit, value []byte) {
 	row, err := t.Decode(value, nil)
 	if err != nil {
 		return
@@ -159,11 +159,11 @@ func (d *dropping) entries(t *table, u placement.Unit, value []byte) {
 }
 
 // erase removes all versions of one key.
-func (d *dropping) erase(key []byte) {
+func (d *unitDrop) erase(key []byte) {
 	d.b.DeleteRange(key, tablecodec.PrefixEnd(append(slices.Clone(key), 0)))
 }
 
-func (d *dropping) flush(ctx context.Context) error {
+func (d *unitDrop) flush(ctx context.Context) error {
 	if d.b.Count() == 0 {
 		return nil
 	}

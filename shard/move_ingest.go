@@ -54,12 +54,12 @@ func ingest(ctx context.Context, s *Shard, versions []storage.Version, from prov
 	id := txn.ID(s.txids.Add(1))
 	release := func() { s.locks.Release(id) }
 	err := s.shareTables(ctx, id, tablesIn(versions))
-	a := arrival{s: s, from: from, units: unitSet{}, postings: copiedPostings{locker: id}}
+	a := ingestBatch{s: s, from: from, units: unitSet{}, postings: copiedPostings{locker: id}}
 	if err == nil {
-		err = a.takeAll(ctx, versions)
+		err = a.addAll(ctx, versions)
 	}
 	if err == nil {
-		err = s.space.take(int64(a.b.Size()))
+		err = s.space.admit(int64(a.b.Size()))
 	}
 	if err != nil || a.b.Count() == 0 {
 		release()
@@ -94,14 +94,14 @@ func awaitStorage(ctx context.Context, s *Shard, versions []storage.Version) err
 	if len(s.txns.PreparedUpTo(newest)) == 0 {
 		return nil
 	}
-	return settleUpTo(ctx, s, hlc.Max, max(newest, s.Visible()))
+	return resolveUpTo(ctx, s, hlc.Max, max(newest, s.Visible()))
 }
 
 // errTakenOver says that units have become the shard's own while their rows were on the way.
 var errTakenOver = errors.New("the units are this shard's now")
 
-// arrival is a record of what another shard has sent.
-type arrival struct {
+// ingestBatch is a record of what another shard has sent.
+type ingestBatch struct {
 	s     *Shard
 	b     storage.Batch
 	units unitSet // of its rows: another shard's
@@ -112,10 +112,10 @@ type arrival struct {
 
 	// Rows come unit by unit, and many have one time. The table's lock keeps its definition.
 	last struct {
-		unit  []byte // the beginning of its keys; nil: none
-		table *table
-		time  hlc.Timestamp
-		then  *table // the table at that time
+		unit   []byte // the beginning of its keys; nil: none
+		table  *table
+		time   hlc.Timestamp
+		atTime *table // the table at that time
 
 		released hlc.Timestamp // when the table got other storage; 0 if it has not
 	}
@@ -149,7 +149,7 @@ func (s *Shard) shareTables(ctx context.Context, id txn.ID, tables []catalog.Sto
 	return nil
 }
 
-func (a *arrival) takeAll(ctx context.Context, versions []storage.Version) error {
+func (a *ingestBatch) addAll(ctx context.Context, versions []storage.Version) error {
 	const times = 17 // what a version has beside the fields of any op
 	var size int64
 	for _, v := range versions {
@@ -158,14 +158,14 @@ func (a *arrival) takeAll(ctx context.Context, versions []storage.Version) error
 	a.b.Grow(len(versions), size+size/8) // index entries add to it, and growing would copy the whole record
 	for _, v := range versions {
 		a.s.clock.Observe(v.Time) // the record is younger than what it holds: a catalog is read as of then
-		if err := a.take(ctx, v); err != nil {
+		if err := a.add(ctx, v); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (a *arrival) take(ctx context.Context, v storage.Version) error {
+func (a *ingestBatch) add(ctx context.Context, v storage.Version) error {
 	if len(v.Key) < 9 || v.Key[0] != tablecodec.RowTag {
 		a.b.PutVersion(v)
 		return nil
@@ -182,12 +182,12 @@ func (a *arrival) take(ctx context.Context, v storage.Version) error {
 			return err
 		}
 		if t.Placer.Spread() && a.from == fromMove {
-			if a.s.answersFor(t, tablecodec.UnitOfRowKey(v.Key)) {
+			if a.s.ownsUnit(t, tablecodec.UnitOfRowKey(v.Key)) {
 				return nil
 			}
 			a.units[t.Unit(tablecodec.UnitOfRowKey(v.Key))] = struct{}{}
 		}
-		last.unit, last.table, last.then, last.released = unit, t, nil, released
+		last.unit, last.table, last.atTime, last.released = unit, t, nil, released
 	}
 	a.b.PutVersion(v)
 	if last.released != 0 && v.Time >= last.released {
@@ -195,14 +195,14 @@ func (a *arrival) take(ctx context.Context, v storage.Version) error {
 		// committed definition of the storage has. No snapshot reads it, so it needs no entries.
 		return nil
 	}
-	if last.then == nil || last.time != v.Time {
-		then, err := a.s.tableThen(ctx, last.table, v.Time)
+	if last.atTime == nil || last.time != v.Time {
+		then, err := a.s.tableAt(ctx, last.table, v.Time)
 		if err != nil {
 			return err
 		}
-		last.time, last.then = v.Time, then
+		last.time, last.atTime = v.Time, then
 	}
-	if len(last.then.Indexes)+len(last.table.Inverted) == 0 || convertedSince(a.s, last.then, v) {
+	if len(last.atTime.Indexes)+len(last.table.Inverted) == 0 || convertedSince(a.s, last.atTime, v) {
 		return nil
 	}
 	if len(last.table.Inverted) > 0 {
@@ -210,12 +210,12 @@ func (a *arrival) take(ctx context.Context, v storage.Version) error {
 			return err
 		}
 	}
-	return a.entries(ctx, last.then, v)
+	return a.addEntries(ctx, last.atTime, v)
 }
 
-// entries adds the index entries of a copied row version. Entries of versions that a later one
+// addEntries adds the index entries of a copied row version. Entries of versions that a later one
 // replaced lead to rows that no longer have the value: readers check.
-func (a *arrival) entries(ctx context.Context, t *table, v storage.Version) error {
+func (a *ingestBatch) addEntries(ctx context.Context, t *table, v storage.Version) error {
 	gone := func(x *tablecodec.Index) { // a vector index tells by itself which version of a row it has
 		a.b.PutVersion(storage.Version{Key: append(tablecodec.IndexPrefix(x.StorageID()), v.Key[5:]...), Time: v.Time, WriteTime: v.WriteTime, Tombstone: true})
 	}
@@ -251,7 +251,7 @@ func (a *arrival) entries(ctx context.Context, t *table, v storage.Version) erro
 			}
 		}
 		a.b.PutVersion(storage.Version{Key: e.Key, Value: value, Time: v.Time, WriteTime: v.WriteTime})
-		end, err := a.s.unreadable(ctx, t, e, v.Time)
+		end, err := a.s.undecodableSince(ctx, t, e, v.Time)
 		if err != nil {
 			return err
 		}
@@ -265,10 +265,10 @@ func (a *arrival) entries(ctx context.Context, t *table, v storage.Version) erro
 	return nil
 }
 
-// unreadable gives the time of the definition that has changed an index's types so that an entry
+// undecodableSince gives the time of the definition that has changed an index's types so that an entry
 // from before cannot be read by them, 0 if there is none. It has deleted such entries where the
 // row was.
-func (s *Shard) unreadable(ctx context.Context, t *table, e tablecodec.Entry, ts hlc.Timestamp) (hlc.Timestamp, error) {
+func (s *Shard) undecodableSince(ctx context.Context, t *table, e tablecodec.Entry, ts hlc.Timestamp) (hlc.Timestamp, error) {
 	if e.Index.IsVector() {
 		return 0, nil
 	}
@@ -292,10 +292,10 @@ func (s *Shard) unreadable(ctx context.Context, t *table, e tablecodec.Entry, ts
 	return 0, nil
 }
 
-// tableThen is a table as it was at ts if its rows were converted since: those from before are
+// tableAt is a table as it was at ts if its rows were converted since: those from before are
 // stored, and found, by the types that their columns had. The version may also be younger than t,
 // with a column more.
-func (s *Shard) tableThen(ctx context.Context, t *table, ts hlc.Timestamp) (*table, error) {
+func (s *Shard) tableAt(ctx context.Context, t *table, ts hlc.Timestamp) (*table, error) {
 	cat := s.catalogs.RecentAt(ts)
 	if cat == nil { // a pin can keep versions that are older than the catalogs in memory
 		cat = s.catalogs.At(max(ts, s.store().Horizon()))

@@ -162,7 +162,7 @@ func TestRowsYoungerThanTheirTable(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.run("ALTER TABLE t ADD COLUMN x int; INSERT INTO t VALUES (2, 7)")
-	then, err := s.tableThen(t.Context(), before, s.Visible())
+	then, err := s.tableAt(t.Context(), before, s.Visible())
 	if err != nil || len(then.Types) != 2 {
 		t.Errorf("the row is read by %d columns: %v", len(then.Types), err)
 	}

@@ -28,7 +28,7 @@ func CatalogRanges() (rows, mark [][2][]byte) {
 
 // KeepCatalog removes the catalog's rows but those whose keys another shard has sent.
 func (s *Shard) KeepCatalog(ctx context.Context, sent map[string]struct{}) error {
-	d := &dropping{s: s, common: true, limit: throttle.New(0)}
+	d := &unitDrop{s: s, common: true, limit: throttle.New(0)}
 	rows, _ := CatalogRanges()
 	it := s.ExportUnits(rows[0][0], rows[0][1])
 	defer it.Close()

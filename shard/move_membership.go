@@ -101,7 +101,7 @@ func admitAdvisory(e *Engine, c *conn) (done func(), err error) {
 	c.mu.Unlock()
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if !holds && routes(c.info) && !e.mu.roster.hasDuties(e.opts.ID) {
+	if !holds && isRouter(c.info) && !e.mu.roster.hasDuties(e.opts.ID) {
 		return nil, types.Errorf("57P03", "advisory locks are moving to another shard")
 	}
 	e.lockers.Add(1)
@@ -137,7 +137,7 @@ func rosterFunctions(e *Engine) []*builtin.Func {
 		primaryQuery("involving", types.Int4OID, []types.OID{types.Int4OID}, func(_ context.Context, _ *conn, a []types.Value) (types.Value, error) {
 			id := cluster.ShardID(a[0].AsInt())
 			n := e.txns.Involving(id)
-			if id == e.opts.ID && (notificationLog{e}).followed() {
+			if id == e.opts.ID && (notificationLog{e}).hasReaders() {
 				n++
 			}
 			return types.Int(int64(n)), nil

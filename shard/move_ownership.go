@@ -20,23 +20,23 @@ type units struct {
 	state   map[placement.Unit]record.OwnedUnit
 	sets    map[uint32]*ownedSet // by space, made when asked for since the last change
 
-	mapped   uint64  // the ownership version that asMapped has accepted since the last change
+	mapped   uint64  // the ownership version that checkMatchesMap has accepted since the last change
 	readable unitSet // what ownedUnits returned since the last change; immutable
 
-	// settled holds the cells of each table as a map had them when they needed no record. While
+	// unchanged holds the cells of each table as a map had them when they needed no record. While
 	// later maps have the same, and no unit of the table changes here, adopt skips the table.
-	settled map[uint32]cluster.CellSet
+	unchanged map[uint32]cluster.CellSet
 }
 
 func newUnits() *units {
-	return &units{state: map[placement.Unit]record.OwnedUnit{}, sets: map[uint32]*ownedSet{}, settled: map[uint32]cluster.CellSet{}}
+	return &units{state: map[placement.Unit]record.OwnedUnit{}, sets: map[uint32]*ownedSet{}, unchanged: map[uint32]cluster.CellSet{}}
 }
 
 // set changes one unit.
 func (u *units) set(x record.OwnedUnit) {
 	u.state[x.Unit], u.readable, u.mapped = x, nil, 0
 	delete(u.sets, x.Unit.Space)
-	delete(u.settled, x.Unit.Space)
+	delete(u.unchanged, x.Unit.Space)
 }
 
 // apply takes a record that is applied. A primary may have logged more of a unit after it.
@@ -49,12 +49,12 @@ func (u *units) apply(ts hlc.Timestamp, o record.Ownership) {
 	}
 }
 
-// knows tells whether the shard has heard of a unit's epoch.
-func (u *units) knows(x record.OwnedUnit) bool { return u.state[x.Unit].Epoch >= x.Epoch }
+// hasEpoch tells whether the shard has heard of a unit's epoch.
+func (u *units) hasEpoch(x record.OwnedUnit) bool { return u.state[x.Unit].Epoch >= x.Epoch }
 
-// may tells whether a statement may read (or write) a unit; the error is what a router
+// checkAccess tells whether a statement may read (or write) a unit; the error is what a router
 // or client gets otherwise.
-func (u *units) may(unit placement.Unit, write bool) error {
+func (u *units) checkAccess(unit placement.Unit, write bool) error {
 	x, ok := u.state[unit]
 	switch {
 	case !ok || x.State == record.UnitGone:
@@ -65,9 +65,9 @@ func (u *units) may(unit placement.Unit, write bool) error {
 	return nil
 }
 
-// answersFor tells whether a unit of a table is this shard's, though it may be about to move. Rows
+// ownsUnit tells whether a unit of a table is this shard's, though it may be about to move. Rows
 // of others are on their way here, or left behind: their owner may have changed them since.
-func (s *Shard) answersFor(t *table, n uint32) bool {
+func (s *Shard) ownsUnit(t *table, n uint32) bool {
 	if !t.Placer.Spread() {
 		return true
 	}
@@ -88,8 +88,8 @@ func (u *units) moving(unit placement.Unit) bool {
 	return s == record.UnitReadsOff || s == record.UnitSealed
 }
 
-// since tells whether the shard has heard of the units' epochs.
-func (u *units) since(list []placement.Unit, epochs []uint32) bool {
+// hasEpochs tells whether the shard has heard of the units' epochs.
+func (u *units) hasEpochs(list []placement.Unit, epochs []uint32) bool {
 	for i, unit := range list {
 		if u.state[unit].Epoch < epochs[i] {
 			return false
@@ -170,9 +170,9 @@ func (o *ownedSet) withBorders(wanted func(cell uint32) bool) *ownedSet {
 	return o.only(slices.Concat(o.list, slices.DeleteFunc(slices.Clone(o.borders.list), func(n uint32) bool { return !wanted(n) })))
 }
 
-// since tells that nothing of a space has changed since a set of it was made; now is the
+// isCurrent tells that nothing of a space has changed since a set of it was made; now is the
 // present one.
-func (o *ownedSet) since(now *ownedSet) bool { return o == now || o.whole == now && now != nil }
+func (o *ownedSet) isCurrent(now *ownedSet) bool { return o == now || o.whole == now && now != nil }
 
 // bitsOf returns an ascending list as a bitmap.
 func bitsOf(list []uint32) []uint64 {
@@ -204,9 +204,9 @@ func staleMap(unit placement.Unit, epoch uint32, why string) *types.Error {
 		WithHint("Connect to a router: it knows which shard has the row.")
 }
 
-// adopt compares the cluster map with what the shard owns and gives the records to log:
+// diff compares the cluster map with what the shard owns and gives the records to log:
 // units that are new here (OWN) and units that another shard has taken over.
-func (u *units) adopt(m *cluster.Map, me cluster.ShardID) (own, lost record.Ownership) {
+func (u *units) diff(m *cluster.Map, me cluster.ShardID) (own, lost record.Ownership) {
 	own.Version, lost.Version = m.Ownership, m.Ownership
 	own.Floor = hlc.Timestamp(m.Floor)
 	consider := func(unit placement.Unit, o cluster.Owner) {
@@ -224,11 +224,11 @@ func (u *units) adopt(m *cluster.Map, me cluster.ShardID) (own, lost record.Owne
 	for slot, o := range m.Slots {
 		consider(placement.Unit{N: uint32(slot)}, o)
 	}
-	if len(u.settled) > 2*len(m.CellSets) { // most are of dropped tables
-		clear(u.settled)
+	if len(u.unchanged) > 2*len(m.CellSets) { // most are of dropped tables
+		clear(u.unchanged)
 	}
 	for table, set := range m.CellSets {
-		if set.Equal(u.settled[table]) {
+		if set.Equal(u.unchanged[table]) {
 			continue
 		}
 		before := len(own.Units) + len(lost.Units)
@@ -236,7 +236,7 @@ func (u *units) adopt(m *cluster.Map, me cluster.ShardID) (own, lost record.Owne
 			consider(placement.Unit{Space: table, N: c.Cell}, c.Owner)
 		}
 		if len(own.Units)+len(lost.Units) == before {
-			u.settled[table] = set
+			u.unchanged[table] = set
 		}
 	}
 	byUnit := func(a, b record.OwnedUnit) int {

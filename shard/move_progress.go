@@ -84,10 +84,10 @@ func (s *Shard) UnitBytes() (string, error) {
 	return b.String(), nil
 }
 
-// standingFunctions tell the driver of a move all that it needs of the source in one answer: writers
+// progressFunctions tell the driver of a move all that it needs of the source in one answer: writers
 // wait while it asks.
-func (e *Engine) standingFunctions() []*builtin.Func {
-	standing := func(units []placement.Unit, slots int64) (types.Value, error) {
+func (e *Engine) progressFunctions() []*builtin.Func {
+	progress := func(units []placement.Unit, slots int64) (types.Value, error) {
 		x, err := e.Standing(units, int(slots))
 		return types.Text(x.String()), err
 	}
@@ -102,7 +102,7 @@ func (e *Engine) standingFunctions() []*builtin.Func {
 			if err != nil {
 				return types.Null, err
 			}
-			return standing(units, a[1].AsInt())
+			return progress(units, a[1].AsInt())
 		}),
 		primaryQuery("drain", types.TextOID, args, func(ctx context.Context, _ *conn, a []types.Value) (types.Value, error) {
 			units, err := ParseUnits(a[0].AsText())
@@ -112,7 +112,7 @@ func (e *Engine) standingFunctions() []*builtin.Func {
 			if err != nil {
 				return types.Null, err
 			}
-			return standing(units, a[1].AsInt())
+			return progress(units, a[1].AsInt())
 		}),
 	}
 }

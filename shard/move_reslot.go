@@ -79,20 +79,20 @@ func deferReslot(ctx context.Context, t *Tx, _ []types.Value) (types.Value, erro
 	if err := t.lockCatalog(ctx); err != nil {
 		return types.Null, err
 	}
-	s, err := t.newest(ctx)
+	s, err := t.newestSource(ctx)
 	if err != nil {
 		return types.Null, err
 	}
 	defer s.r.close()
 	before := t.Catalog()
 	edit := catalog.NewEdit(before)
-	together := map[types.OID][]*catalog.Relation{} // single tables that share a slot must keep doing so
-	for rel := range t.e.Catalog().Relations() {    // of all databases
+	groups := map[types.OID][]*catalog.Relation{} // single tables that share a slot must keep doing so
+	for rel := range t.e.Catalog().Relations() {  // of all databases
 		if home := cmp.Or(rel.Home(), types.OID(rel.StorageID())); usesSlots(rel) {
-			together[home] = append(together[home], rel)
+			groups[home] = append(groups[home], rel)
 		}
 	}
-	for _, tables := range together {
+	for _, tables := range groups {
 		large, err := largeInOneSlot(s, tables)
 		for i := 0; err == nil && large && i < len(tables); i++ {
 			next := tables[i].Clone()
@@ -133,10 +133,10 @@ func reslotSome(ctx context.Context, t *Tx, rel *catalog.Relation, from []byte) 
 	if err != nil {
 		return nil, err
 	}
-	if err := t.grow(); err != nil {
+	if err := t.admitWrite(); err != nil {
 		return nil, err
 	}
-	s, err := t.newest(ctx)
+	s, err := t.newestSource(ctx)
 	if err != nil {
 		return nil, err
 	}

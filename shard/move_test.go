@@ -206,7 +206,7 @@ func TestDrainedAmidWrites(t *testing.T) {
 	units = []placement.Unit{{N: 2}}
 	answer := make(chan error, 1)
 	if _, _, err := s.pipeline.Append(commit.Header{Type: wal.TypeSeal}, func(ts hlc.Timestamp) ([]byte, error) {
-		return s.turn(units, record.UnitOwned, record.UnitSealed, ts)
+		return s.changeUnitState(units, record.UnitOwned, record.UnitSealed, ts)
 	}, func(err error) { answer <- err }); err != nil {
 		t.Fatal(err)
 	}
@@ -267,7 +267,7 @@ func TestUnitsAheadOfTheLog(t *testing.T) {
 	units := []placement.Unit{{N: 1}}
 	turn := func(from, to record.UnitState) {
 		t.Helper()
-		if _, _, err := s.pipeline.Append(commit.Header{Type: wal.TypeSeal}, func(ts hlc.Timestamp) ([]byte, error) { return s.turn(units, from, to, ts) }, nil); err != nil {
+		if _, _, err := s.pipeline.Append(commit.Header{Type: wal.TypeSeal}, func(ts hlc.Timestamp) ([]byte, error) { return s.changeUnitState(units, from, to, ts) }, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -292,7 +292,7 @@ func TestUnitsAheadOfTheLog(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.mu.Lock()
-		err = errors.Join(change.after(), s.mu.units.may(units[0], true))
+		err = errors.Join(change.after(), s.mu.units.checkAccess(units[0], true))
 		s.mu.Unlock()
 		if types.CodeOf(err) != "ZH001" {
 			t.Errorf("a write after the last seal: %v", err)

@@ -24,7 +24,7 @@ var _ exec.LeadingSource = (*source)(nil)
 type source struct {
 	e *Engine
 	t *Tx
-	r *reading
+	r *readSnapshot
 	m statementContext // of the router, empty for other clients
 	// before is the statement's begin: its reads see nothing of its writes; nil in DDL.
 	before *txn.Before
@@ -135,7 +135,7 @@ func (s *source) scan(ctx context.Context, env *exec.Env, n *plan.Scan, filter f
 		return rows, err
 	}
 	sc.prefilter = newPrefilter(sc.t, n)
-	sc.rejects = sc.watchRefused(ctx, env)
+	sc.rejects = sc.watchRejected(ctx, env)
 	return sc, sc.open(ctx, env)
 }
 
@@ -156,14 +156,14 @@ func (s *source) prepare(ctx context.Context, n *plan.Scan, filter func(types.Ro
 // after a move that is about to end has ended.
 func (s *source) units(ctx context.Context, t *table) (set *ownedSet, err error) {
 	if !t.Placer.Spread() {
-		return unspread, nil
+		return referenceUnits, nil
 	}
 	space := uint32(0)
 	if t.Placer.Own() {
 		space = t.Rel.Space()
 	}
 	only, restricted := s.m.Cells[t.Rel.OID]
-	if err := t.inForce(only); err != nil {
+	if err := t.checkBorderCells(only); err != nil {
 		return nil, err
 	}
 	if restricted && sampled() {
@@ -177,7 +177,7 @@ func (s *source) units(ctx context.Context, t *table) (set *ownedSet, err error)
 	}
 	err = s.e.pipeline.Wait(ctx, func() (bool, error) {
 		if s.e.pipeline.LeadingLocked() || s.m.Balanced { // a move may have ended since the statement began, while this waited above all
-			if err := s.e.notBefore(s.m.Ownership); err != nil {
+			if err := s.e.checkMapVersion(s.m.Ownership); err != nil {
 				return false, err
 			}
 		}
@@ -196,8 +196,8 @@ func (s *source) units(ctx context.Context, t *table) (set *ownedSet, err error)
 	return set, err
 }
 
-// unspread is the only unit of a table whose rows lie on every shard.
-var unspread = &ownedSet{list: []uint32{0}}
+// referenceUnits is the only unit of a table whose rows lie on every shard.
+var referenceUnits = &ownedSet{list: []uint32{0}}
 
 // unitSet are units that something has written to.
 type unitSet map[placement.Unit]struct{}
@@ -210,29 +210,29 @@ type scan struct {
 	filter func(types.Row) (bool, error)
 	units  *ownedSet
 
-	ranges []keyRange
-	walk   *txn.Iterator // over ranges[0], nil before
-	most   int           // rows to give next
-	steps  uint          // keys walked over
-	count  *scanCount
-	read   int64 // rows that count does not have yet
-	rows   *shaper
-	out    []types.Row
+	ranges    []keyRange
+	iter      *txn.Iterator // over ranges[0], nil before
+	batchSize int           // rows to give next
+	steps     uint          // keys walked over
+	count     *scanCount
+	read      int64 // rows that count does not have yet
+	rows      *rowDecoder
+	out       []types.Row
 
 	wholeKeys bool        // each range is one row's key
 	byKey     *txn.Reader // reads them in place of walk; nil before the first
 
 	repeats bool // it runs for each outer row, and parks its iterator in between
-	walkKey walkKey
+	iterKey iteratorKey
 
-	prefilter *shaper   // nil unless the filter is applied to summaries
-	rejects   *refusals // nil unless the router wants to know of rejected rows
+	prefilter *rowDecoder   // nil unless the filter is applied to summaries
+	rejects   *rejectedRows // nil unless the router wants to know of rejected rows
 
 	byTerms *invertedScan // in place of ranges
 	byIndex *tablecodec.Index
-	behind  behind   // rows of its entries
-	top     *topRows // nil: all rows are wanted
-	first   int      // rows still wanted of the primary key's entries; 0: all
+	lookup  indexLookup // rows of its entries
+	top     *topRows    // nil: all rows are wanted
+	first   int         // rows still wanted of the primary key's entries; 0: all
 }
 
 type keyRange struct {
@@ -250,14 +250,14 @@ var (
 
 func (c *scan) open(ctx context.Context, env *exec.Env) error {
 	var err error
-	c.count = c.s.e.scanned(c.t.Rel.OID)
+	c.count = c.s.e.scanCounter(c.t.Rel.OID)
 	a := c.n.Access
 	if a.Inverted() {
 		if c.byTerms, err = openInverted(ctx, env, c); err != nil {
 			return err
 		}
 		if a = nil; c.byTerms != nil {
-			c.count = c.s.e.scanned(c.n.Access.Index.OID)
+			c.count = c.s.e.scanCounter(c.n.Access.Index.OID)
 		}
 	}
 	if a != nil {
@@ -268,7 +268,7 @@ func (c *scan) open(ctx context.Context, env *exec.Env) error {
 		}
 	}
 	if a != nil {
-		c.count, c.repeats = c.s.e.scanned(a.Index.OID), env.InFrame() && !a.Backward
+		c.count, c.repeats = c.s.e.scanCounter(a.Index.OID), env.InFrame() && !a.Backward
 		if err := c.openAccess(ctx, env, a); err != nil {
 			return err
 		}
@@ -281,10 +281,10 @@ func (c *scan) open(ctx context.Context, env *exec.Env) error {
 		}
 	}
 	if c.byIndex != nil {
-		c.openBehind()
+		c.openLookup()
 	}
 	c.count.scans.Add(1)
-	c.rows = newShaper(c.t, c.n.Attrs, c.t.ColumnsOf(c.byIndex, c.n.Attrs))
+	c.rows = newRowDecoder(c.t, c.n.Attrs, c.t.ColumnsOf(c.byIndex, c.n.Attrs))
 	return nil
 }
 
@@ -313,49 +313,49 @@ func (c *scan) unitRanges() []keyRange {
 
 // Next gives the next rows that pass the filter.
 func (c *scan) Next(ctx context.Context) ([]types.Row, error) {
-	c.grow()
+	c.growBatch()
 	next := c.nextRows
 	if c.byIndex != nil {
-		next = c.nextBehind
+		next = c.nextByLookup
 	}
 	if c.first > 0 && (c.n.Filter == nil || c.n.Exact()) {
-		c.most = min(c.first, batchRows)
+		c.batchSize = min(c.first, batchRows)
 	}
 	err := next(ctx)
 	c.count.rows.Add(c.read)
 	if c.read = 0; err != nil {
 		return nil, sqlError(err)
 	}
-	if err := cmp.Or(c.s.r.check(), c.s.kept(c.units)); err != nil {
+	if err := cmp.Or(c.s.r.checkRestart(), c.s.checkUnitsOwned(c.units)); err != nil {
 		return nil, err
 	}
 	if len(c.out) == 0 {
 		if c.rejects != nil {
-			c.s.t.reportRefused(shardproto.RefusedAt(c.rejects.nearest))
+			c.s.t.reportRejected(shardproto.RefusedAt(c.rejects.nearest))
 		}
 		return nil, io.EOF
 	}
 	if c.first > 0 {
 		if c.first -= len(c.out); c.first <= 0 {
-			c.ranges, c.behind.at = nil, len(c.behind.keys.Ends)
+			c.ranges, c.lookup.at = nil, len(c.lookup.keys.Ends)
 		}
 	}
 	return c.out, nil
 }
 
-// grow sets the size of the next batch. If the plan expects few rows to be read, it starts with those.
-func (c *scan) grow() {
+// growBatch sets the size of the next batch. If the plan expects few rows to be read, it starts with those.
+func (c *scan) growBatch() {
 	if expected := c.n.Expected; expected > 0 {
-		c.most = min(max(expected, 2*c.most), batchRows)
+		c.batchSize = min(max(expected, 2*c.batchSize), batchRows)
 	} else {
-		c.most = min(max(firstBatch, 8*c.most), batchRows)
+		c.batchSize = min(max(firstBatch, 8*c.batchSize), batchRows)
 	}
 }
 
 // nextRows fills out by walking over rows.
 func (c *scan) nextRows(ctx context.Context) error {
 	c.out = c.out[:0]
-	for size := 0; len(c.out) < c.most && size < batchBytes; {
+	for size := 0; len(c.out) < c.batchSize && size < batchBytes; {
 		row, ok, err := c.nextStored(ctx)
 		if err != nil || !ok {
 			return err
@@ -370,26 +370,26 @@ func (c *scan) nextRows(ctx context.Context) error {
 		if _, err := c.rows.decode(row); err != nil {
 			return err
 		}
-		shown, err := c.passing(row.Key)
+		out, err := c.filterRow(row.Key)
 		if err != nil {
 			return err
 		}
-		if shown != nil {
-			c.out = append(c.out, shown)
+		if out != nil {
+			c.out = append(c.out, out)
 			size += len(row.Value)
 		}
 	}
 	return nil
 }
 
-// passing gives the row that was decoded last as the scan shows it, nil if it does not pass the
+// filterRow gives the row that was decoded last as the scan shows it, nil if it does not pass the
 // filter.
-func (c *scan) passing(key []byte) (types.Row, error) {
+func (c *scan) filterRow(key []byte) (types.Row, error) {
 	c.read++
-	shown := c.rows.shape(tablecodec.UnitOfRowKey(key))
+	row := c.rows.project(tablecodec.UnitOfRowKey(key))
 	if c.prefilter == nil {
-		if pass, err := c.filter(shown); err != nil || !pass {
-			c.rejects.add(shown)
+		if pass, err := c.filter(row); err != nil || !pass {
+			c.rejects.add(row)
 			return nil, err
 		}
 	}
@@ -401,18 +401,18 @@ func (c *scan) passing(key []byte) (types.Row, error) {
 		c.byTerms.candidates.Accept()
 	}
 	if c.top != nil {
-		c.top.take(c.walk.Row().Key[tablecodec.UnitPrefixBytes:])
+		c.top.take(c.iter.Row().Key[tablecodec.UnitPrefixBytes:])
 	}
-	return shown, nil
+	return row, nil
 }
 
-// kept holds that every unit of a read is still here: one that left on the way may have
+// checkUnitsOwned holds that every unit of a read is still here: one that left on the way may have
 // lost its rows before they were read.
-func (s *source) kept(units *ownedSet) error {
+func (s *source) checkUnitsOwned(units *ownedSet) error {
 	s.e.mu.Lock()
 	defer s.e.mu.Unlock()
 	own := s.e.mu.units
-	if units == unspread || units.since(own.of(units.space)) {
+	if units == referenceUnits || units.isCurrent(own.of(units.space)) {
 		return nil
 	}
 	for _, n := range units.list {
@@ -438,7 +438,7 @@ func (c *scan) nextStored(ctx context.Context) (txn.Row, bool, error) {
 			return txn.Row{}, false, err
 		}
 		wanted := c.ranges[0].wanted
-		for walk := c.walking(ctx); walk.Next(); {
+		for walk := c.iterator(ctx); walk.Next(); {
 			row := walk.Row()
 			if c.top != nil && c.top.past(row.Key[tablecodec.UnitPrefixBytes:]) {
 				break
@@ -447,58 +447,58 @@ func (c *scan) nextStored(ctx context.Context) (txn.Row, bool, error) {
 				return row, true, nil
 			}
 		}
-		if err := c.leaveRange(); err != nil {
+		if err := c.nextRange(); err != nil {
 			return txn.Row{}, false, err
 		}
 	}
 	return txn.Row{}, false, nil
 }
 
-// walking gives the walk over the first range that is left. It ends with ctx.
-func (c *scan) walking(ctx context.Context) *txn.Iterator {
-	if c.walk == nil {
+// iterator gives the walk over the first range that is left. It ends with ctx.
+func (c *scan) iterator(ctx context.Context) *txn.Iterator {
+	if c.iter == nil {
 		r := c.ranges[0]
 		if c.repeats {
-			c.walkKey = walkKey{[tablecodec.IndexPrefixBytes]byte(r.lo), c.units}
-			c.walk = c.s.r.parked.take(c.walkKey)
+			c.iterKey = iteratorKey{[tablecodec.IndexPrefixBytes]byte(r.lo), c.units}
+			c.iter = c.s.r.parked.take(c.iterKey)
 		}
-		if c.walk == nil {
-			c.walk = c.view().Scan(r.lo, r.hi, c.n.Access != nil && c.n.Access.Backward)
+		if c.iter == nil {
+			c.iter = c.view().Scan(r.lo, r.hi, c.n.Access != nil && c.n.Access.Backward)
 		} else {
-			c.view().Resume(c.walk, r.lo, r.hi)
+			c.view().Resume(c.iter, r.lo, r.hi)
 		}
 	}
-	c.walk.Heed(ctx)
-	return c.walk
+	c.iter.Heed(ctx)
+	return c.iter
 }
 
-// endWalk gives up the iterator.
-func (c *scan) endWalk() error {
-	walk := c.walk
-	if c.walk = nil; c.repeats {
-		return c.s.r.parked.park(c.walkKey, walk)
+// releaseIterator gives up the iterator.
+func (c *scan) releaseIterator() error {
+	walk := c.iter
+	if c.iter = nil; c.repeats {
+		return c.s.r.parked.park(c.iterKey, walk)
 	}
 	return walk.Close()
 }
 
-// leaveRange ends the walk over a range and takes it on to the next one.
-func (c *scan) leaveRange() error {
-	if c.ranges = c.ranges[1:]; len(c.ranges) > 0 && c.walk.Err() == nil {
-		return c.walk.Reach(c.s.view(), c.ranges[0].lo, c.ranges[0].hi)
+// nextRange ends the walk over a range and takes it on to the next one.
+func (c *scan) nextRange() error {
+	if c.ranges = c.ranges[1:]; len(c.ranges) > 0 && c.iter.Err() == nil {
+		return c.iter.Reach(c.s.view(), c.ranges[0].lo, c.ranges[0].hi)
 	}
-	return c.endWalk()
+	return c.releaseIterator()
 }
 
 // Close frees the iterator.
 func (c *scan) Close() error {
 	c.ranges = nil
-	err := cmp.Or(c.closeBehind(), c.byTerms.close())
+	err := cmp.Or(c.closeLookup(), c.byTerms.close())
 	c.byTerms = nil
 	if c.byKey != nil {
 		err = cmp.Or(c.byKey.Close(), err)
 	}
-	if c.walk != nil {
-		err = cmp.Or(c.endWalk(), err)
+	if c.iter != nil {
+		err = cmp.Or(c.releaseIterator(), err)
 	}
 	return err
 }
@@ -526,8 +526,8 @@ func (t *table) unitsOf(values []types.Value, units *ownedSet) []uint32 {
 	if t.Placer.Own() && t.Rel.Placement.Strategy != catalog.Range || !t.Placer.Spread() || len(t.Rel.Placement.KeyColumns) == 0 {
 		return all
 	}
-	var room [4]types.Value
-	key := append(room[:0], make([]types.Value, len(t.Rel.Placement.KeyColumns))...)
+	var buf [4]types.Value
+	key := append(buf[:0], make([]types.Value, len(t.Rel.Placement.KeyColumns))...)
 	for i, num := range t.Rel.Placement.KeyColumns {
 		at := slices.IndexFunc(t.Rel.PrimaryKey.Keys, func(k catalog.IndexKey) bool { return k.Column == num })
 		if at < 0 || at >= len(values) {

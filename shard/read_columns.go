@@ -94,7 +94,7 @@ func (c *columnScan) Next(ctx context.Context, b *exec.Batch) error {
 		b.Cols[i].Reset(types.ColumnKind(c.t.Types[a]), exec.ColumnBatch)
 	}
 	rows := &c.stored
-	if err := c.gather(ctx, rows); err != nil {
+	if err := c.readBatch(ctx, rows); err != nil {
 		return sqlError(err)
 	}
 	if err := c.reader.ReadAll(b.Cols, rows.Bytes, rows.Ends, c.t.Missing); err != nil {
@@ -105,7 +105,7 @@ func (c *columnScan) Next(ctx context.Context, b *exec.Batch) error {
 	if c.late == nil && c.reader.Points() { // values of the batch, and what is made of them, go on pointing there
 		rows.Bytes = make([]byte, 0, len(rows.Bytes)+len(rows.Bytes)/8)
 	}
-	if err := cmp.Or(c.s.r.check(), c.s.kept(c.units)); err != nil {
+	if err := cmp.Or(c.s.r.checkRestart(), c.s.checkUnitsOwned(c.units)); err != nil {
 		return err
 	}
 	if b.N == 0 {
@@ -114,18 +114,18 @@ func (c *columnScan) Next(ctx context.Context, b *exec.Batch) error {
 	return nil
 }
 
-// gather fills a batch with the next stored rows, none at the end.
-func (c *columnScan) gather(ctx context.Context, rows *storage.Values) error {
+// readBatch fills a batch with the next stored rows, none at the end.
+func (c *columnScan) readBatch(ctx context.Context, rows *storage.Values) error {
 	rows.Reset()
 	if c.byIndex != nil {
-		return c.gatherBehind(ctx, rows)
+		return c.readBatchByLookup(ctx, rows)
 	}
 	for len(rows.Ends) < exec.ColumnBatch && !rows.Full() && len(c.ranges) > 0 {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if !c.walking(ctx).Gather(rows, exec.ColumnBatch-len(rows.Ends), c.ranges[0].wanted) {
-			if err := c.leaveRange(); err != nil {
+		if !c.iterator(ctx).Gather(rows, exec.ColumnBatch-len(rows.Ends), c.ranges[0].wanted) {
+			if err := c.nextRange(); err != nil {
 				return err
 			}
 		}
@@ -133,21 +133,21 @@ func (c *columnScan) gather(ctx context.Context, rows *storage.Values) error {
 	return nil
 }
 
-// gatherBehind fills a batch with the rows behind index entries.
-func (c *columnScan) gatherBehind(ctx context.Context, rows *storage.Values) error {
+// readBatchByLookup fills a batch with the rows behind index entries.
+func (c *columnScan) readBatchByLookup(ctx context.Context, rows *storage.Values) error {
 	for len(rows.Ends) < exec.ColumnBatch && !rows.Full() {
 		entry, ok, err := c.nextStored(ctx)
 		if err != nil || !ok {
 			return err
 		}
-		key, owned, err := c.behind.rowKey(&c.scan, entry.Key)
+		key, owned, err := c.lookup.rowKey(&c.scan, entry.Key)
 		if err != nil {
 			return err
 		}
 		if !owned {
 			continue
 		}
-		value, err := c.behind.get(&c.scan, key, entry.Key)
+		value, err := c.lookup.get(&c.scan, key, entry.Key)
 		if err != nil {
 			return err
 		}

@@ -9,8 +9,8 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// shaper makes the rows that a scan gives out of stored ones, many in one piece of memory.
-type shaper struct {
+// rowDecoder makes the rows that a scan gives out of stored ones, many in one piece of memory.
+type rowDecoder struct {
 	t       *table
 	attrs   []int         // columns of the rows given, or system columns
 	need    []bool        // columns to decode, nil for all
@@ -18,15 +18,15 @@ type shaper struct {
 	stored  []byte        // of the row at hand, if they do
 	full    types.Row     // the row at hand
 	written hlc.Timestamp // when it was; 0: by this transaction
-	room    types.Row     // for rows to give
+	buf     types.Row     // for rows to give
 	values  types.Keeper
 	rows    int // for how many room was made last
 }
 
 var firstRows = threshold.Of("shard.firstRows", 8, 1, 4)
 
-func newShaper(t *table, attrs []int, need []bool) *shaper {
-	m := &shaper{t: t, attrs: attrs, need: need, full: make(types.Row, len(t.Types))}
+func newRowDecoder(t *table, attrs []int, need []bool) *rowDecoder {
+	m := &rowDecoder{t: t, attrs: attrs, need: need, full: make(types.Row, len(t.Types))}
 	for i, typ := range t.Types {
 		m.points = m.points || (need == nil || need[i]) && types.ColumnKind(typ) == types.KindRecord
 	}
@@ -35,7 +35,7 @@ func newShaper(t *table, attrs []int, need []bool) *shaper {
 
 // decode reads a stored row, whose bytes may change afterwards. The result is valid until the
 // next call.
-func (m *shaper) decode(row txn.Row) (types.Row, error) {
+func (m *rowDecoder) decode(row txn.Row) (types.Row, error) {
 	value := row.Value
 	m.written = row.Written
 	if m.points {
@@ -52,24 +52,24 @@ func (m *shaper) decode(row txn.Row) (types.Row, error) {
 	return m.full, nil
 }
 
-// expect makes room for n rows to come.
-func (m *shaper) expect(n int) {
-	if len(m.room) < len(m.attrs) { // else what is left is used first: rows that pass keep all of it alive
-		m.room = make(types.Row, n*len(m.attrs))
+// reserve makes room for n rows to come.
+func (m *rowDecoder) reserve(n int) {
+	if len(m.buf) < len(m.attrs) { // else what is left is used first: rows that pass keep all of it alive
+		m.buf = make(types.Row, n*len(m.attrs))
 	}
 }
 
-// shape gives the row at hand as the scan gives it. The next call takes it back unless keep
+// project gives the row at hand as the scan gives it. The next call takes it back unless keep
 // comes before.
-func (m *shaper) shape(unit uint32) types.Row {
-	if len(m.room) < len(m.attrs) {
+func (m *rowDecoder) project(unit uint32) types.Row {
+	if len(m.buf) < len(m.attrs) {
 		m.rows = min(max(firstRows, 2*m.rows), batchRows)
-		m.room = make(types.Row, m.rows*len(m.attrs))
+		m.buf = make(types.Row, m.rows*len(m.attrs))
 	}
 	if len(m.attrs) == 0 {
 		return types.Row{}
 	}
-	out := m.room[:len(m.attrs):len(m.attrs)]
+	out := m.buf[:len(m.attrs):len(m.attrs)]
 	for i, a := range m.attrs {
 		switch a {
 		case plan.AttrTableOID:
@@ -86,7 +86,7 @@ func (m *shaper) shape(unit uint32) types.Row {
 }
 
 // writtenIn is helios_written of the row at hand. When a copy was made says nothing of its row.
-func (m *shaper) writtenIn(unit uint32) types.Value {
+func (m *rowDecoder) writtenIn(unit uint32) types.Value {
 	switch {
 	case cluster.IsBorder(unit):
 		return types.Int(0)
@@ -98,11 +98,11 @@ func (m *shaper) writtenIn(unit uint32) types.Value {
 
 // keep says that the row that shape gave is in use. It holds no more memory than its own values:
 // large columns that nobody asked for would stay with it, and not be counted.
-func (m *shaper) keep() {
+func (m *rowDecoder) keep() {
 	if m.points {
-		for i, v := range m.room[:len(m.attrs)] {
-			m.room[i] = m.values.Keep(v)
+		for i, v := range m.buf[:len(m.attrs)] {
+			m.buf[i] = m.values.Keep(v)
 		}
 	}
-	m.room = m.room[len(m.attrs):]
+	m.buf = m.buf[len(m.attrs):]
 }

@@ -85,7 +85,7 @@ func (s *source) CountTerms(ctx context.Context, n *plan.Scan, query types.Value
 		return types.Null, false, err
 	}
 	v, ok, err := c.t.terms.Statistics(ctx, s.view(), *n.Access.Counts, query, c.units.list)
-	return v, ok, cmp.Or(sqlError(err), s.r.check(), s.kept(c.units))
+	return v, ok, cmp.Or(sqlError(err), s.r.checkRestart(), s.checkUnitsOwned(c.units))
 }
 
 // replacePostings updates the inverted indexes for a row that keeps its key.
@@ -116,7 +116,7 @@ type copiedPostings struct {
 	pending map[string]*copiedRow // the rows in the batch, by key
 }
 
-func (p *copiedPostings) add(ctx context.Context, a *arrival, v storage.Version) error {
+func (p *copiedPostings) add(ctx context.Context, a *ingestBatch, v storage.Version) error {
 	t := a.last.table
 	if slices.ContainsFunc(t.Inverted, func(x *tablecodec.Index) bool { return x.Filling }) {
 		// A backfill must not commit the postings of an older version after this one has been stored.
@@ -190,7 +190,7 @@ func (r *copiedRow) neighbours(at hlc.Timestamp) (previous, next storage.Version
 
 // lastPosted returns the time at which the row's stored postings in an index last changed, or 0.
 // Each change writes or deletes all postings of a version, so one of them tells.
-func (r *copiedRow) lastPosted(ctx context.Context, a *arrival, x *tablecodec.Index) (hlc.Timestamp, error) {
+func (r *copiedRow) lastPosted(ctx context.Context, a *ingestBatch, x *tablecodec.Index) (hlc.Timestamp, error) {
 	for _, v := range r.stored {
 		if entries := postingsOf(ctx, a, x, v); len(entries) > 0 {
 			versions, err := versionsOf(a.s, entries[0].Key)
@@ -220,11 +220,11 @@ func versionsOf(s *Shard, key []byte) (out []storage.Version, err error) {
 
 // postingsOf returns the postings of a row version in one index. One that cannot be read or indexed has
 // none; see tablecodec.Table.EntriesOfCopy.
-func postingsOf(ctx context.Context, a *arrival, x *tablecodec.Index, v storage.Version) []tablecodec.Entry {
+func postingsOf(ctx context.Context, a *ingestBatch, x *tablecodec.Index, v storage.Version) []tablecodec.Entry {
 	if v.Time == 0 || v.Tombstone {
 		return nil
 	}
-	t, err := a.s.tableThen(ctx, a.last.table, v.Time)
+	t, err := a.s.tableAt(ctx, a.last.table, v.Time)
 	if err != nil || t.Index(x.OID) == nil || convertedSince(a.s, t, v) {
 		return nil
 	}
@@ -245,8 +245,8 @@ func putPostings(b *storage.Batch, entries []tablecodec.Entry, at hlc.Timestamp,
 	}
 }
 
-// extraPostings counts the postings that belong to no row.
-func (c *checking) extraPostings(ctx context.Context) error {
+// countExtraPostings counts the postings that belong to no row.
+func (c *tableCheck) countExtraPostings(ctx context.Context) error {
 	for _, x := range c.t.Inverted {
 		found, prefix := c.found.Index(x.OID), tablecodec.IndexPrefix(x.StorageID())
 		if found.Filling {

@@ -12,21 +12,21 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// behind gets the rows that index entries lead to, many at once: a scan walks over the entries
+// indexLookup gets the rows that index entries lead to, many at once: a scan walks over the entries
 // first and then reads their rows in the order in which they are stored, so that each is a few
 // steps from the one before, or in a block that was just read. It gives them in the order of
 // the entries.
-type behind struct {
+type indexLookup struct {
 	reader *txn.Reader  // nil before the first row
 	at     int          // the first entry whose row is still to be given
 	fit    int          // how many rows fit into a batch, 0 while all did
 	sorted bool         // the entries come in the order of their rows
 	only   *entryReader // nil unless the entries have all columns
-	*room
+	*lookupBuffers
 }
 
-// room is the memory of a batch of index entries. One scan has it after the other.
-type room struct {
+// lookupBuffers is the memory of a batch of index entries. One scan has it after the other.
+type lookupBuffers struct {
 	entries storage.Values
 	keys    storage.Values // of their rows
 	order   []int          // of some entries by keys, if that is another
@@ -37,45 +37,45 @@ type room struct {
 // roomMax is how many bytes of keys are kept for the next scan.
 var roomMax = threshold.Of("shard.roomMax", 64<<10, 64, 1<<10)
 
-var rooms = sync.Pool{New: func() any { return new(room) }}
+var lookupPool = sync.Pool{New: func() any { return new(lookupBuffers) }}
 
-// openBehind gets memory for the rows behind entries.
-func (c *scan) openBehind() {
-	c.behind.room = rooms.Get().(*room)
-	c.behind.entries.Reset()
-	c.behind.keys.Reset()
-	c.out = c.behind.out
+// openLookup gets memory for the rows behind entries.
+func (c *scan) openLookup() {
+	c.lookup.lookupBuffers = lookupPool.Get().(*lookupBuffers)
+	c.lookup.entries.Reset()
+	c.lookup.keys.Reset()
+	c.out = c.lookup.out
 	if c.indexOnly() {
-		c.behind.only = newEntryReader(c)
+		c.lookup.only = newEntryReader(c)
 	}
 }
 
-// closeBehind gives it back.
-func (c *scan) closeBehind() error {
-	b := &c.behind
-	if b.room == nil {
+// closeLookup gives it back.
+func (c *scan) closeLookup() error {
+	b := &c.lookup
+	if b.lookupBuffers == nil {
 		return nil
 	}
 	if b.out = c.out[:0]; cap(b.entries.Bytes)+cap(b.keys.Bytes) <= roomMax {
 		clear(b.out[:cap(b.out)]) // keeps no row alive
-		rooms.Put(b.room)
+		lookupPool.Put(b.lookupBuffers)
 	}
-	b.room, c.out = nil, nil
+	b.lookupBuffers, c.out = nil, nil
 	if b.reader == nil {
 		return nil
 	}
 	return b.reader.Close()
 }
 
-// nextBehind fills out with rows behind entries.
-func (c *scan) nextBehind(ctx context.Context) error {
-	b := &c.behind
+// nextByLookup fills out with rows behind entries.
+func (c *scan) nextByLookup(ctx context.Context) error {
+	b := &c.lookup
 	for c.out = c.out[:0]; len(c.out) == 0; {
 		if b.at == len(b.keys.Ends) {
 			if len(c.ranges) == 0 {
 				return nil
 			}
-			if err := b.walk(ctx, c); err != nil {
+			if err := b.readEntries(ctx, c); err != nil {
 				return err
 			}
 		}
@@ -83,8 +83,8 @@ func (c *scan) nextBehind(ctx context.Context) error {
 		if b.fit > 0 {
 			n = min(n, b.fit)
 		}
-		size, err := b.rows(c, n)
-		for ; err == nil && size > batchBytes && n > 1; size, err = b.rows(c, n) {
+		size, err := b.fetchRows(c, n)
+		for ; err == nil && size > batchBytes && n > 1; size, err = b.fetchRows(c, n) {
 			n /= 2
 			b.fit = n
 		}
@@ -96,15 +96,15 @@ func (c *scan) nextBehind(ctx context.Context) error {
 		}
 		b.at += n
 		if c.out = slices.DeleteFunc(c.out, func(row types.Row) bool { return row == nil }); len(c.out) == 0 {
-			c.grow()
+			c.growBatch()
 		}
 	}
 	return nil
 }
 
-// rows fills out with the rows of the next n entries, nil for those that do not pass, and gives
+// fetchRows fills out with the rows of the next n entries, nil for those that do not pass, and gives
 // their stored size. It stops amid several that take more than a batch may.
-func (b *behind) rows(c *scan, n int) (size int, err error) {
+func (b *indexLookup) fetchRows(c *scan, n int) (size int, err error) {
 	b.order = b.order[:0]
 	if !b.sorted {
 		for i := range n {
@@ -112,7 +112,7 @@ func (b *behind) rows(c *scan, n int) (size int, err error) {
 		}
 		slices.SortFunc(b.order, func(x, y int) int { return bytes.Compare(b.keys.At(b.at+x), b.keys.At(b.at+y)) })
 	}
-	c.rows.expect(n)
+	c.rows.reserve(n)
 	c.out = slices.Grow(c.out[:0], n)[:n]
 	clear(c.out)
 	for i := range n {
@@ -125,7 +125,7 @@ func (b *behind) rows(c *scan, n int) (size int, err error) {
 		}
 		value, err := b.get(c, key, b.entries.At(b.at+i))
 		if err == nil && value != nil {
-			c.out[i], err = c.passing(key)
+			c.out[i], err = c.filterRow(key)
 		}
 		if err != nil {
 			return 0, err
@@ -140,18 +140,18 @@ func (b *behind) rows(c *scan, n int) (size int, err error) {
 	return size, nil
 }
 
-// walk collects entries, as many as rows are to be given next, and sorts them by their rows.
+// readEntries collects entries, as many as rows are to be given next, and sorts them by their rows.
 // Those of units that the scan does not read have no key.
-func (b *behind) walk(ctx context.Context, c *scan) error {
+func (b *indexLookup) readEntries(ctx context.Context, c *scan) error {
 	b.entries.Reset()
 	b.keys.Reset()
 	b.at = 0
-	for len(b.entries.Ends) < c.most && !b.entries.Full() && len(c.ranges) > 0 {
+	for len(b.entries.Ends) < c.batchSize && !b.entries.Full() && len(c.ranges) > 0 {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if !c.walking(ctx).GatherKeys(&b.entries, c.most-len(b.entries.Ends)) {
-			if err := c.leaveRange(); err != nil {
+		if !c.iterator(ctx).GatherKeys(&b.entries, c.batchSize-len(b.entries.Ends)) {
+			if err := c.nextRange(); err != nil {
 				return err
 			}
 		}
@@ -177,7 +177,7 @@ func (b *behind) walk(ctx context.Context, c *scan) error {
 
 // rowKey gives the key of the row that an entry stands for, valid until the next call, and
 // tells whether it is of a unit that the scan reads.
-func (b *behind) rowKey(c *scan, entry []byte) (key []byte, owned bool, err error) {
+func (b *indexLookup) rowKey(c *scan, entry []byte) (key []byte, owned bool, err error) {
 	var unit uint32
 	b.key, unit, err = c.byIndex.AppendRowKeyOf(b.key[:0], c.t.Rel.StorageID(), entry)
 	return b.key, err == nil && c.units.has(unit), err
@@ -185,7 +185,7 @@ func (b *behind) rowKey(c *scan, entry []byte) (key []byte, owned bool, err erro
 
 // get decodes the row of an entry and gives its stored form, valid until the next call; nil if
 // it is gone or has changed since. An entry that is all the scan needs stands for its row.
-func (b *behind) get(c *scan, key, entry []byte) ([]byte, error) {
+func (b *indexLookup) get(c *scan, key, entry []byte) ([]byte, error) {
 	if b.only.trusts(key) {
 		return entry, b.only.decode(c.rows.full, entry)
 	}

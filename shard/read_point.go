@@ -18,7 +18,7 @@ func (s *source) Point(ctx context.Context, env *exec.Env, p *plan.Point) (types
 	if err != nil {
 		return nil, sqlError(err)
 	}
-	return row, s.r.check()
+	return row, s.r.checkRestart()
 }
 
 // LockUnseen locks the key of a global index entry that is to be changed, and that the snapshot lacks. A
@@ -28,7 +28,7 @@ func (s *source) LockUnseen(ctx context.Context, env *exec.Env, p *plan.Point) e
 	if !p.Rel.Hidden || p.Rel.Parent == 0 || p.Rel.Transition != nil {
 		return nil
 	}
-	t, err := s.begin(ctx, p.Rel)
+	t, err := s.beginWrite(ctx, p.Rel)
 	if err != nil {
 		return err
 	}
@@ -94,7 +94,7 @@ func (s *source) point(ctx context.Context, env *exec.Env, p *plan.Point) (types
 			break
 		}
 	}
-	return row, s.kept(units)
+	return row, s.checkUnitsOwned(units)
 }
 
 // scratch is room that a session's point queries use again.

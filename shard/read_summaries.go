@@ -33,7 +33,7 @@ func (c *scan) view() txn.SummaryView {
 
 // newPrefilter returns a shaper for the columns of a sequential scan's filter, if summaries answer
 // that but lack a column of the scan. The scan then reads large vectors only of the rows that pass.
-func newPrefilter(t *table, n *plan.Scan) *shaper {
+func newPrefilter(t *table, n *plan.Scan) *rowDecoder {
 	if n.Filter == nil || n.Access != nil || !t.HasSummaries() || t.SummariesWith(n.Attrs) != 0 {
 		return nil
 	}
@@ -53,7 +53,7 @@ func newPrefilter(t *table, n *plan.Scan) *shaper {
 	if t.SummariesWith(values) == 0 {
 		return nil
 	}
-	return newShaper(t, n.Attrs, t.ColumnsOf(nil, append(values, nulls...)))
+	return newRowDecoder(t, n.Attrs, t.ColumnsOf(nil, append(values, nulls...)))
 }
 
 // scanPrefiltered is ScanLeading for a scan with a prefilter; ok is false for any other.
@@ -86,13 +86,13 @@ func (c *scan) prefiltered(summary txn.Row) (row txn.Row, ok bool, err error) {
 	if _, err := c.prefilter.decode(summary); err != nil {
 		return row, false, err
 	}
-	if ok, err = c.filter(c.prefilter.shape(tablecodec.UnitOfRowKey(summary.Key))); !ok || err != nil {
+	if ok, err = c.filter(c.prefilter.project(tablecodec.UnitOfRowKey(summary.Key))); !ok || err != nil {
 		c.read++
 		return row, false, err
 	}
 	if c.t.SummariesFor(c.rows.need) != 0 {
 		return summary, true, nil
 	}
-	row, err = c.walk.Whole()
+	row, err = c.iter.Whole()
 	return row, err == nil, err
 }

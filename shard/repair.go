@@ -91,7 +91,7 @@ func replaceRows(ctx context.Context, t *Tx, a []types.Value) (types.Value, erro
 		}
 		wanted[string(tablecodec.RowKey(tb.Rel, 0, row))] = row
 	}
-	if err := cmp.Or(t.grow(), s.touch(ctx, tb, tb.Unit(0))); err != nil {
+	if err := cmp.Or(t.admitWrite(), s.registerWrite(ctx, tb, tb.Unit(0))); err != nil {
 		return types.Null, err
 	}
 	changed, err := eraseUnwanted(ctx, t, tb, a[1].AsBytes(), a[2].AsBytes(), wanted)
@@ -109,7 +109,7 @@ func replaceRows(ctx context.Context, t *Tx, a []types.Value) (types.Value, erro
 // eraseUnwanted deletes the rows of a key range that wanted lacks, and removes from wanted those that
 // are stored already.
 func eraseUnwanted(ctx context.Context, t *Tx, tb *table, from, to []byte, wanted map[string]types.Row) (erased int64, err error) {
-	s, err := t.newest(ctx)
+	s, err := t.newestSource(ctx)
 	if err != nil {
 		return 0, err
 	}

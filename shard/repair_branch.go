@@ -11,10 +11,10 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// branchTable handles a table of a branch whose creation the shard has lost. Such a table reads its
+// repairBranchTable handles a table of a branch whose creation the shard has lost. Such a table reads its
 // parent's rows and index entries as of the branch point, and on this shard those lack every lost
 // definition. Where that matters, the table gets converted rows of its own.
-func (c *catchUp) branchTable(ctx context.Context, rel *catalog.Relation) error {
+func (c *catalogRepair) repairBranchTable(ctx context.Context, rel *catalog.Relation) error {
 	parent, inherits := c.before.ByOID(c.after.BaseOf(rel))
 	if _, known := c.before.ByOID(rel.OID); known || !inherits || !stored(rel) || rel.Hidden || rel.Partitioned() || c.truncated(parent, rel) {
 		return nil
@@ -32,7 +32,7 @@ func (c *catchUp) branchTable(ctx context.Context, rel *catalog.Relation) error 
 	if !convert.Retypes() && len(convert.Computed()) == 0 && sharesStorage(branch, parent, rel) {
 		return nil
 	}
-	c.note(rel, shardproto.RebuiltBranch, "the table was rebuilt from the parent's rows, so the branch cannot be compared or merged")
+	c.noteDamage(rel, shardproto.RebuiltBranch, "the table was rebuilt from the parent's rows, so the branch cannot be compared or merged")
 	if err := c.hideInherited(ctx, branch, rel); err != nil {
 		return err
 	}
@@ -43,7 +43,7 @@ func (c *catchUp) branchTable(ctx context.Context, rel *catalog.Relation) error 
 
 // typesInBranch returns the types of a parent's stored rows. A branch has its own copy of each user-defined
 // type, which stores values alike, and that takes the original's place.
-func (c *catchUp) typesInBranch(parent *table, inherited catalog.BranchTable) []types.Type {
+func (c *catalogRepair) typesInBranch(parent *table, inherited catalog.BranchTable) []types.Type {
 	own := slices.Clone(parent.Types)
 	now, kept := c.after.ByOID(parent.Rel.OID)
 	for i, t := range own {
@@ -56,7 +56,7 @@ func (c *catchUp) typesInBranch(parent *table, inherited catalog.BranchTable) []
 
 // truncated reports whether a lost TRUNCATE has emptied a branch's table, or its parent before the branch
 // point. Storage ids and OIDs come from one counter, so they show the order.
-func (c *catchUp) truncated(parent, rel *catalog.Relation) bool {
+func (c *catalogRepair) truncated(parent, rel *catalog.Relation) bool {
 	forked := catalog.StorageID(rel.OID)
 	now, kept := c.after.ByOID(parent.OID)
 	return rel.Emptied > forked || kept && now.Emptied != parent.Emptied && now.Emptied < forked
@@ -75,7 +75,7 @@ func sharesStorage(branch *catalog.Branch, parent, rel *catalog.Relation) bool {
 
 // hideInherited writes a tombstone over each row and index entry that a branch's table inherits. The
 // store has no overlay for the branch before the catalog commits, so the keys come from the parent.
-func (c *catchUp) hideInherited(ctx context.Context, branch *catalog.Branch, rel *catalog.Relation) error {
+func (c *catalogRepair) hideInherited(ctx context.Context, branch *catalog.Branch, rel *catalog.Relation) error {
 	prefixes := [][2][]byte{{tablecodec.TablePrefix(branch.Tables[rel.OID].BaseStorage()), tablecodec.TablePrefix(catalog.StorageID(rel.OID))}}
 	for _, x := range rel.StoredIndexes() {
 		if base, ok := branch.Indexes[types.OID(x.StorageID())]; ok {
@@ -90,8 +90,8 @@ func (c *catchUp) hideInherited(ctx context.Context, branch *catalog.Branch, rel
 	return nil
 }
 
-func (c *catchUp) hide(ctx context.Context, base, own []byte) error {
-	s, err := c.t.newest(ctx)
+func (c *catalogRepair) hide(ctx context.Context, base, own []byte) error {
+	s, err := c.t.newestSource(ctx)
 	if err != nil {
 		return err
 	}
@@ -99,7 +99,7 @@ func (c *catchUp) hide(ctx context.Context, base, own []byte) error {
 	it := s.view().Scan(base, tablecodec.PrefixEnd(base), false)
 	defer it.Close()
 	for it.Next() {
-		if err := c.t.shrink(); err != nil {
+		if err := c.t.admitDelete(); err != nil {
 			return err
 		}
 		if err := c.t.tx.DeleteMoved(slices.Concat(own, it.Row().Key[len(base):]), it.Row().Written); err != nil {

@@ -36,7 +36,7 @@ func adoptCatalog(ctx context.Context, t *Tx, a []types.Value) (types.Value, err
 	if err := json.Unmarshal([]byte(a[0].AsText()), &want); err != nil {
 		return types.Null, types.Errorf("22023", "invalid catalog: %w", err)
 	}
-	c := &catchUp{t: t, before: t.e.Catalog()}
+	c := &catalogRepair{t: t, before: t.e.Catalog()}
 	have, err := c.before.Rows()
 	if err != nil {
 		return types.Null, err
@@ -47,16 +47,16 @@ func adoptCatalog(ctx context.Context, t *Tx, a []types.Value) (types.Value, err
 	}
 	t.defining = routedBy(uint64(a[1].AsInt()))
 	t.defining.version = protocol.Newest
-	if err := cmp.Or(t.e.agree(ctx, t.defining), t.putCatalogRows(ctx, changes)); err != nil {
+	if err := cmp.Or(t.e.syncOwnership(ctx, t.defining), t.putCatalogRows(ctx, changes)); err != nil {
 		return types.Null, err
 	}
 	for rel := range c.after.Relations() { // first, while their parents have the old rows
-		if err := c.branchTable(ctx, rel); err != nil {
+		if err := c.repairBranchTable(ctx, rel); err != nil {
 			return types.Null, err
 		}
 	}
 	for old := range c.before.Relations() {
-		if err := c.table(ctx, old); err != nil {
+		if err := c.repairTable(ctx, old); err != nil {
 			return types.Null, err
 		}
 	}
@@ -82,20 +82,20 @@ func changesBetween(have, want []catalog.Change) (changes []catalog.Change) {
 	return changes
 }
 
-// catchUp brings a shard's rows and index entries from one catalog to another.
-type catchUp struct {
+// catalogRepair brings a shard's rows and index entries from one catalog to another.
+type catalogRepair struct {
 	t             *Tx
 	before, after *catalog.Catalog
 	damage        []shardproto.Damage
 }
 
-func (c *catchUp) note(rel *catalog.Relation, name, detail string) {
+func (c *catalogRepair) noteDamage(rel *catalog.Relation, name, detail string) {
 	c.damage = append(c.damage, shardproto.Damage{Table: rel.OID, Name: name, Detail: detail})
 }
 
-// table handles one table of the old catalog. A table that only the new one has is empty here, unless
+// repairTable handles one table of the old catalog. A table that only the new one has is empty here, unless
 // it is a branch's.
-func (c *catchUp) table(ctx context.Context, old *catalog.Relation) error {
+func (c *catalogRepair) repairTable(ctx context.Context, old *catalog.Relation) error {
 	rel, kept := c.after.ByOID(old.OID)
 	if !stored(old) || old.Kind != catalog.KindTable || old.Partitioned() || kept && rel.Same(old) {
 		return nil
@@ -104,13 +104,13 @@ func (c *catchUp) table(ctx context.Context, old *catalog.Relation) error {
 		return err
 	}
 	if kept && !rel.Hidden {
-		if err := c.rows(ctx, old, rel); err != nil {
+		if err := c.convertRows(ctx, old, rel); err != nil {
 			return err
 		}
 	}
 	owner, used := c.after.ByStorage(old.StorageID())
 	if !used {
-		return c.t.fill(ctx, c.before, c.after, ddl.Fill{Kind: ddl.DropTable, Table: old.OID})
+		return c.t.applyFill(ctx, c.before, c.after, ddl.Fill{Kind: ddl.DropTable, Table: old.OID})
 	}
 	var unused [][]byte
 	for _, x := range old.StoredIndexes() {
@@ -131,8 +131,8 @@ func storedAs(rel *catalog.Relation, x *catalog.Index) *catalog.Index {
 	return nil
 }
 
-// rows rewrites a table or builds its new indexes. It gives rows up only for a TRUNCATE.
-func (c *catchUp) rows(ctx context.Context, old, rel *catalog.Relation) error {
+// convertRows rewrites a table or builds its new indexes. It gives rows up only for a TRUNCATE.
+func (c *catalogRepair) convertRows(ctx context.Context, old, rel *catalog.Relation) error {
 	from, err := c.t.e.table(ctx, c.before, old)
 	if err != nil {
 		return err
@@ -150,11 +150,11 @@ func (c *catchUp) rows(ctx context.Context, old, rel *catalog.Relation) error {
 	switched := inherited && heir.OID != rel.OID // a shadow table has taken its place
 	moved := switched || !samePlace(old, rel) || renewed && !convert.Retypes()
 	if moved || old.Placement.Generation != rel.Placement.Generation {
-		c.note(rel, "", "rows that a lost change of the placement or primary key had moved to this shard are missing")
+		c.noteDamage(rel, "", "rows that a lost change of the placement or primary key had moved to this shard are missing")
 	}
 	rewrites := moved || convert.Retypes()
 	if !rewrites {
-		err = c.indexes(ctx, old, to)
+		err = c.buildIndexes(ctx, old, to)
 		if rewrites = failsForRow(err); rewrites {
 			if err := c.clearNewIndexes(ctx, old, to); err != nil {
 				return err
@@ -164,7 +164,7 @@ func (c *catchUp) rows(ctx context.Context, old, rel *catalog.Relation) error {
 	if rewrites {
 		err = c.rewrite(ctx, from, to, convert)
 	} else if err == nil && len(convert.Computed()) > 0 {
-		err = c.t.ownRows(ctx, from, func(types.Row) error { convert.Kept(); return nil })
+		err = c.t.eachOwnedRow(ctx, from, func(types.Row) error { convert.Kept(); return nil })
 	}
 	c.damage = append(c.damage, convert.Damage()...)
 	return err
@@ -177,7 +177,7 @@ func failsForRow(err error) bool {
 }
 
 // clearNewIndexes deletes what indexes has built, since that may point to rows which a rewrite leaves out.
-func (c *catchUp) clearNewIndexes(ctx context.Context, old *catalog.Relation, to *table) error {
+func (c *catalogRepair) clearNewIndexes(ctx context.Context, old *catalog.Relation, to *table) error {
 	for _, x := range to.Indexes {
 		if x.Backfilled() && storedAs(old, x.Index) == nil {
 			if err := c.t.clearPrefix(ctx, tablecodec.IndexPrefix(x.StorageID()), false); err != nil {
@@ -199,8 +199,8 @@ func samePlace(old, rel *catalog.Relation) bool {
 // rewrite stores the rows again under the new definition. A row that now belongs to another shard is
 // left out, because that shard received it from the lost statement. A row that cannot be stored, or not with
 // all its values, is saved in a file.
-func (c *catchUp) rewrite(ctx context.Context, from, to *table, convert *conform.Converter) error {
-	t, aside := c.t, newAsideFile(c.t.e.opts, to.Rel.OID, from.Rel, c.before.Version())
+func (c *catalogRepair) rewrite(ctx context.Context, from, to *table, convert *conform.Converter) error {
+	t, saved := c.t, newSavedRowsFile(c.t.e.opts, to.Rel.OID, from.Rel, c.before.Version())
 	cleared := from.Rel.StorageID() != to.Rel.StorageID()
 	unmapped := from.Placer.Own() && from.Rel.Space() != to.Rel.Space() // the map may have dropped the old units
 	err := t.eachRow(ctx, from, func(unit uint32, own bool, old types.Row, written hlc.Timestamp) error {
@@ -217,12 +217,12 @@ func (c *catchUp) rewrite(ctx context.Context, from, to *table, convert *conform
 		if err != nil || whole {
 			return err
 		}
-		return aside.add(old)
+		return saved.add(old)
 	})
-	if err = errors.Join(err, aside.close()); aside.rows > 0 {
+	if err = errors.Join(err, saved.close()); saved.rows > 0 {
 		c.damage = append(c.damage, shardproto.Damage{
-			Table: to.Rel.OID, Name: "(saved rows)", Rows: aside.rows,
-			Detail: fmt.Sprintf("rows do not fit the table's definition; the primary has saved them in %s/%s of its data directory", lostDir, aside.name),
+			Table: to.Rel.OID, Name: "(saved rows)", Rows: saved.rows,
+			Detail: fmt.Sprintf("rows do not fit the table's definition; the primary has saved them in %s/%s of its data directory", lostDir, saved.name),
 		})
 	}
 	for _, x := range to.Indexes {
@@ -235,13 +235,13 @@ func (c *catchUp) rewrite(ctx context.Context, from, to *table, convert *conform
 
 // store writes one converted row, if it belongs to this shard. whole is false if some or all of the row
 // would exist nowhere: it lacks a key or has another row's, an index refuses it, or a cast has failed.
-func (c *catchUp) store(ctx context.Context, to *table, convert *conform.Converter, old types.Row, written hlc.Timestamp) (whole bool, err error) {
+func (c *catalogRepair) store(ctx context.Context, to *table, convert *conform.Converter, old types.Row, written hlc.Timestamp) (whole bool, err error) {
 	t, row := c.t, convert.Row(old)
 	if !convert.HasKey(row) {
 		return false, nil
 	}
 	home, err := to.Placer.Row(row)
-	if err != nil || !t.e.answersFor(to, home.N) {
+	if err != nil || !t.e.ownsUnit(to, home.N) {
 		return err == nil, nil
 	}
 	former, existed := c.before.ByStorage(to.Rel.StorageID())
@@ -254,24 +254,24 @@ func (c *catchUp) store(ctx context.Context, to *table, convert *conform.Convert
 	}
 	convert.Kept()
 	s := &source{e: t.e, t: t, m: t.defining}
-	if err := cmp.Or(t.grow(), s.writeShadowRow(ctx, to, row, false)); err != nil {
+	if err := cmp.Or(t.admitWrite(), s.writeShadowRow(ctx, to, row, false)); err != nil {
 		return false, err
 	}
 	return !convert.Failed(), t.tx.KeepWriteTime(tablecodec.RowKey(to.Rel, home.N, row), written) // a merge must not take it for a write
 }
 
 // noteDuplicates lists a unique index for the error 23505, and returns other errors.
-func (c *catchUp) noteDuplicates(to *table, x *tablecodec.Index, err error) error {
+func (c *catalogRepair) noteDuplicates(to *table, x *tablecodec.Index, err error) error {
 	if err == nil || types.CodeOf(err) != "23505" {
 		return err
 	}
-	c.note(to.Rel, x.Name, "the unique index has duplicate keys")
+	c.noteDamage(to.Rel, x.Name, "the unique index has duplicate keys")
 	return nil
 }
 
-// indexes builds the indexes that the shard lacks. Vector indexes are built in the background. Lost
+// buildIndexes builds the indexes that the shard lacks. Vector indexes are built in the background. Lost
 // deletions may have left rows that a unique index refuses; both stay, for a person to decide.
-func (c *catchUp) indexes(ctx context.Context, old *catalog.Relation, to *table) error {
+func (c *catalogRepair) buildIndexes(ctx context.Context, old *catalog.Relation, to *table) error {
 	for _, x := range to.Indexes {
 		if was := storedAs(old, x.Index); !x.Backfilled() || was != nil && !was.Filling {
 			continue

@@ -25,22 +25,22 @@ import (
 // vector or inverted index none besides. Other indexes may have some of rows that were copied here and
 // have changed since: readers pass them over.
 
-// checking is a check of the rows of a table that this shard has.
-type checking struct {
+// tableCheck is a check of the rows of a table that this shard has.
+type tableCheck struct {
 	s       *source
 	cat     *catalog.Catalog
 	t       *table
 	units   *ownedSet
 	entries *txn.Reader
-	keys    []keyed                       // the indexes with a key table
+	keys    []globalKeyIndex              // the indexes with a key table
 	vectors map[types.OID]*vecindex.Index // in memory
 	found   exec.TableCheck
 
 	postings map[types.OID]int64 // how many entries the rows should have in each index
 }
 
-// keyed is an index with the columns of its key table.
-type keyed struct {
+// globalKeyIndex is an index with the columns of its key table.
+type globalKeyIndex struct {
 	*exec.Index
 	types []types.Type
 }
@@ -54,38 +54,38 @@ func (e *Engine) CheckTable(ctx context.Context, table types.OID) (*exec.TableCh
 // check compares the rows of a table, and the copies of rows that lie here, with its indexes.
 func (t *Tx) check(ctx context.Context, oid types.OID) (*exec.TableCheck, error) {
 	found := &exec.TableCheck{}
-	err := t.checking(ctx, oid, func(c *checking) error {
+	err := t.withTableCheck(ctx, oid, func(c *tableCheck) error {
 		found = &c.found
 		c.units = c.units.withBorders(c.t.Placer.Borders().Has)
 		if err := c.open(ctx); err != nil {
 			return err
 		}
-		if err := c.rows(ctx); err != nil {
+		if err := c.checkRows(ctx); err != nil {
 			return err
 		}
 		for _, x := range c.t.Vectors {
-			if err := c.vectorEntries(ctx, x); err != nil {
+			if err := c.checkVectorEntries(ctx, x); err != nil {
 				return err
 			}
 		}
-		return c.extraPostings(ctx)
+		return c.countExtraPostings(ctx)
 	})
 	return found, err
 }
 
-// checking has a table looked at, if it is there: at the snapshot that a router has named or,
+// withTableCheck has a table looked at, if it is there: at the snapshot that a router has named or,
 // without one, at what is visible now.
-func (t *Tx) checking(ctx context.Context, oid types.OID, look func(*checking) error) error {
-	if err := t.e.agree(ctx, t.last); err != nil {
+func (t *Tx) withTableCheck(ctx context.Context, oid types.OID, look func(*tableCheck) error) error {
+	if err := t.e.syncOwnership(ctx, t.last); err != nil {
 		return err
 	}
-	for from := (&start{}); ; {
-		r, err := t.reading(ctx, t.last, from, true)
+	for from := (&restartState{}); ; {
+		r, err := t.openSnapshot(ctx, t.last, from, true)
 		if err != nil {
 			return err
 		}
 		if err = t.checkAt(ctx, oid, r, look); err == nil {
-			err = r.check()
+			err = r.checkRestart()
 		}
 		from.floor = max(from.floor, r.decidedAbove())
 		r.close()
@@ -95,7 +95,7 @@ func (t *Tx) checking(ctx context.Context, oid types.OID, look func(*checking) e
 	}
 }
 
-func (t *Tx) checkAt(ctx context.Context, oid types.OID, r *reading, look func(*checking) error) error {
+func (t *Tx) checkAt(ctx context.Context, oid types.OID, r *readSnapshot, look func(*tableCheck) error) error {
 	// A definition that the snapshot sees may still be prepared here, and all shards must check by the same.
 	mark, _, err := r.snap.Get(catalogcache.MarkKey)
 	if err != nil {
@@ -113,7 +113,7 @@ func (t *Tx) checkAt(ctx context.Context, oid types.OID, r *reading, look func(*
 	if err != nil {
 		return err
 	}
-	c := &checking{s: &source{e: t.e, t: t, r: r, m: t.last}, cat: cat, t: tb, vectors: map[types.OID]*vecindex.Index{}, postings: map[types.OID]int64{}}
+	c := &tableCheck{s: &source{e: t.e, t: t, r: r, m: t.last}, cat: cat, t: tb, vectors: map[types.OID]*vecindex.Index{}, postings: map[types.OID]int64{}}
 	if c.units, err = c.s.units(ctx, tb); err != nil {
 		return err
 	}
@@ -122,11 +122,11 @@ func (t *Tx) checkAt(ctx context.Context, oid types.OID, r *reading, look func(*
 	if err := look(c); err != nil {
 		return err
 	}
-	return c.s.kept(c.units)
+	return c.s.checkUnitsOwned(c.units)
 }
 
 // open finds the indexes that can be checked.
-func (c *checking) open(ctx context.Context) error {
+func (c *tableCheck) open(ctx context.Context) error {
 	for _, x := range c.t.Rel.AllIndexes() {
 		if x.Global == 0 && c.t.Index(x.OID) == nil {
 			continue
@@ -137,7 +137,7 @@ func (c *checking) open(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			k := keyed{Index: ix}
+			k := globalKeyIndex{Index: ix}
 			for _, col := range hidden.Columns {
 				k.types = append(k.types, col.Type)
 			}
@@ -158,8 +158,8 @@ func (c *checking) open(ctx context.Context) error {
 	return nil
 }
 
-// rows looks at every row.
-func (c *checking) rows(ctx context.Context) error {
+// checkRows looks at every row.
+func (c *tableCheck) checkRows(ctx context.Context) error {
 	prefix := tablecodec.TablePrefix(c.t.Rel.StorageID())
 	it := c.s.r.snap.Scan(prefix, tablecodec.PrefixEnd(prefix), false)
 	defer it.Close()
@@ -182,15 +182,15 @@ func (c *checking) rows(ctx context.Context) error {
 		if !c.t.Placer.Spread() {
 			c.found.Sum += exec.SumRow(canonicalRow(c.t.Table, row))
 		}
-		if err := c.row(unit, row); err != nil {
+		if err := c.checkRow(unit, row); err != nil {
 			return err
 		}
 	}
 	return it.Err()
 }
 
-// row looks for the entries of a row, and adds up what it has in key tables.
-func (c *checking) row(unit uint32, row types.Row) error {
+// checkRow looks for the entries of a row, and adds up what it has in key tables.
+func (c *tableCheck) checkRow(unit uint32, row types.Row) error {
 	for _, k := range c.keys {
 		entry, err := k.KeyRow(row, unit)
 		if err != nil {
@@ -218,7 +218,7 @@ func (c *checking) row(unit uint32, row types.Row) error {
 		c.postings[x.OID] += int64(len(entries))
 		there, right := true, true
 		for i := 0; i < len(entries) && right; i++ {
-			if there, right, err = c.entry(x, entries[i], row); err != nil {
+			if there, right, err = c.checkEntry(x, entries[i], row); err != nil {
 				return err
 			}
 		}
@@ -237,8 +237,8 @@ func (c *checking) row(unit uint32, row types.Row) error {
 	return nil
 }
 
-// entry tells whether a row's entry is there, and whether it is that of the row as it is.
-func (c *checking) entry(x *tablecodec.Index, e tablecodec.Entry, row types.Row) (there, right bool, err error) {
+// checkEntry tells whether a row's entry is there, and whether it is that of the row as it is.
+func (c *tableCheck) checkEntry(x *tablecodec.Index, e tablecodec.Entry, row types.Row) (there, right bool, err error) {
 	stored, there, err := c.entries.Get(e.Key)
 	if err != nil || !there || !x.IsVector() {
 		there = there && bytes.Equal(stored.Value, e.Value)
@@ -248,8 +248,8 @@ func (c *checking) entry(x *tablecodec.Index, e tablecodec.Entry, row types.Row)
 	return true, err == nil && c.vectors[x.OID].View().Holds(stored.Value, vector), err
 }
 
-// vectorEntries looks for entries that no row has, and compares all with what is in memory.
-func (c *checking) vectorEntries(ctx context.Context, x *tablecodec.Index) error {
+// checkVectorEntries looks for entries that no row has, and compares all with what is in memory.
+func (c *tableCheck) checkVectorEntries(ctx context.Context, x *tablecodec.Index) error {
 	found, ix := c.found.Index(x.OID), c.vectors[x.OID]
 	if ix == nil {
 		return nil
@@ -305,9 +305,9 @@ func sumEntry(op vecindex.Op) uint64 {
 	return exec.SumRow(append(b, op.Value...))
 }
 
-// copies lists some copies of a border cell, from a primary key on: each with the cell that its row
+// listCopies lists some copies of a border cell, from a primary key on: each with the cell that its row
 // belongs in, and with a sum in the place of its columns.
-func (c *checking) copies(cell uint32, from []byte) (out placement.BorderRows, err error) {
+func (c *tableCheck) listCopies(cell uint32, from []byte) (out placement.BorderRows, err error) {
 	prefix := tablecodec.UnitPrefix(c.t.Rel.StorageID(), cell)
 	it := c.s.r.snap.Scan(slices.Concat(prefix, from), tablecodec.PrefixEnd(prefix), false)
 	defer it.Close()
@@ -330,9 +330,9 @@ func (c *checking) copies(cell uint32, from []byte) (out placement.BorderRows, e
 	return out, it.Err()
 }
 
-// originals compares what copies has listed of a border cell with the rows. A copy is wrong, too, where
+// checkOriginals compares what copies has listed of a border cell with the rows. A copy is wrong, too, where
 // a change of its row would not look for it.
-func (c *checking) originals(cell uint32, copies []placement.Copy) (found exec.CopyCheck, err error) {
+func (c *tableCheck) checkOriginals(cell uint32, copies []placement.Copy) (found exec.CopyCheck, err error) {
 	for _, x := range copies {
 		found.Copies++
 		stored, there, err := c.entries.Get(append(tablecodec.UnitPrefix(c.t.Rel.StorageID(), x.Cell), x.Key...))
@@ -363,8 +363,8 @@ func (e *Engine) checkFunctions() []*builtin.Func {
 		}),
 		checkFunction("list_copies", ofCell, func(ctx context.Context, t *Tx, table types.OID, a []types.Value) (any, error) {
 			var found placement.BorderRows
-			err := t.checking(ctx, table, func(c *checking) (err error) {
-				found, err = c.copies(uint32(a[0].AsInt()), a[1].AsBytes())
+			err := t.withTableCheck(ctx, table, func(c *tableCheck) (err error) {
+				found, err = c.listCopies(uint32(a[0].AsInt()), a[1].AsBytes())
 				return err
 			})
 			return found, err
@@ -375,8 +375,8 @@ func (e *Engine) checkFunctions() []*builtin.Func {
 				return nil, err
 			}
 			var found exec.CopyCheck
-			err = t.checking(ctx, table, func(c *checking) (err error) {
-				found, err = c.originals(uint32(a[0].AsInt()), copies)
+			err = t.withTableCheck(ctx, table, func(c *tableCheck) (err error) {
+				found, err = c.checkOriginals(uint32(a[0].AsInt()), copies)
 				return err
 			})
 			return found, err

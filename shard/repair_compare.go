@@ -21,8 +21,8 @@ import (
 // keep the state right behind it, which is the same one everywhere. Then the primary sums it up
 // range by range, and asks the others for the same sums.
 
-// frozen is the state that a node keeps for that. Another CHECKPOINT replaces it.
-type frozen struct {
+// checkpointState is the state that a node keeps for that. Another CHECKPOINT replaces it.
+type checkpointState struct {
 	state *storage.Frozen
 	users int  // who sum it up
 	gone  bool // it ends with the last of them
@@ -40,10 +40,10 @@ func (s *Shard) Checkpoint(ctx context.Context) (wal.LSN, error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.mu.frozen == nil {
+	if s.mu.checkpoint == nil {
 		return 0, errNotKept()
 	}
-	return s.mu.frozen.state.At().LSN, nil
+	return s.mu.checkpoint.state.At().LSN, nil
 }
 
 func errNotKept() *types.Error {
@@ -51,29 +51,29 @@ func errNotKept() *types.Error {
 		WithHint("Another comparison has begun, or the node was restarted: compare again.")
 }
 
-// freeze keeps the state that the store has now; mu is held.
-func (s *Shard) freeze() error {
+// keepCheckpoint keeps the state that the store has now; mu is held.
+func (s *Shard) keepCheckpoint() error {
 	state, err := s.store().Freeze()
 	if err != nil {
 		return err
 	}
-	s.thaw()
-	s.mu.frozen = &frozen{state: state, used: time.Now()}
+	s.discardCheckpoint()
+	s.mu.checkpoint = &checkpointState{state: state, used: time.Now()}
 	return nil
 }
 
-// thaw lets the state go that is kept, if any; mu is held.
-func (s *Shard) thaw() {
-	f := s.mu.frozen
-	s.mu.frozen = nil
+// discardCheckpoint lets the state go that is kept, if any; mu is held.
+func (s *Shard) discardCheckpoint() {
+	f := s.mu.checkpoint
+	s.mu.checkpoint = nil
 	if f != nil {
 		f.gone = true
-		s.release(f)
+		s.closeCheckpointIfUnused(f)
 	}
 }
 
-// release ends a state that nobody needs any more; mu is held.
-func (s *Shard) release(f *frozen) {
+// closeCheckpointIfUnused ends a state that nobody needs any more; mu is held.
+func (s *Shard) closeCheckpointIfUnused(f *checkpointState) {
 	if !f.gone || f.users > 0 {
 		return
 	}
@@ -82,12 +82,12 @@ func (s *Shard) release(f *frozen) {
 	}
 }
 
-// thawUnused lets a state go that nobody has asked for in a while.
-func (s *Shard) thawUnused() {
+// discardIdleCheckpoint lets a state go that nobody has asked for in a while.
+func (s *Shard) discardIdleCheckpoint() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if f := s.mu.frozen; f != nil && f.users == 0 && time.Since(f.used) > frozenKept {
-		s.thaw()
+	if f := s.mu.checkpoint; f != nil && f.users == 0 && time.Since(f.used) > frozenKept {
+		s.discardCheckpoint()
 	}
 }
 
@@ -98,7 +98,7 @@ func (s *Shard) atCheckpoint(ctx context.Context, at wal.LSN, f func(*storage.Fr
 		return err
 	}
 	s.mu.Lock()
-	kept := s.mu.frozen
+	kept := s.mu.checkpoint
 	if kept == nil || kept.state.At().LSN != at {
 		s.mu.Unlock()
 		return errNotKept()
@@ -110,7 +110,7 @@ func (s *Shard) atCheckpoint(ctx context.Context, at wal.LSN, f func(*storage.Fr
 		defer s.mu.Unlock()
 		kept.users--
 		kept.used = time.Now()
-		s.release(kept)
+		s.closeCheckpointIfUnused(kept)
 	}()
 	return f(kept.state)
 }

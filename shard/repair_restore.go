@@ -128,7 +128,7 @@ func (r *restoring) add(t *table, global []globalIndex, row types.Row) (own bool
 			r.add(g.keys, nil, entry)
 		}
 	}
-	if own = r.e.answersFor(t, unit.N); own {
+	if own = r.e.ownsUnit(t, unit.N); own {
 		r.versions = append(r.versions, storage.Version{Key: tablecodec.RowKey(t.Rel, unit.N, row), Value: t.Encode(row), Time: r.at, WriteTime: r.at})
 	}
 	return own

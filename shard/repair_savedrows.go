@@ -13,10 +13,10 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// asideFile saves the rows of one table that an adopted catalog has no place for, in COPY's text format
+// savedRowsFile saves the rows of one table that an adopted catalog has no place for, in COPY's text format
 // with a header. The file stays in the node's data directory, and so in the rows' zone. It is created with
 // its first row, and a repeated adoption replaces it.
-type asideFile struct {
+type savedRowsFile struct {
 	fs   vfs.FS
 	dir  string
 	name string
@@ -27,14 +27,14 @@ type asideFile struct {
 	rows int64
 }
 
-// newAsideFile names the file after a table. rel defines the rows.
-func newAsideFile(o Options, table types.OID, rel *catalog.Relation, catalogVersion uint64) *asideFile {
-	return &asideFile{fs: o.FS, dir: o.FS.PathJoin(o.Dir, lostDir), name: fmt.Sprintf("rows-%d-%d.tsv", table, catalogVersion), rel: rel}
+// newSavedRowsFile names the file after a table. rel defines the rows.
+func newSavedRowsFile(o Options, table types.OID, rel *catalog.Relation, catalogVersion uint64) *savedRowsFile {
+	return &savedRowsFile{fs: o.FS, dir: o.FS.PathJoin(o.Dir, lostDir), name: fmt.Sprintf("rows-%d-%d.tsv", table, catalogVersion), rel: rel}
 }
 
 var copyEscapes = strings.NewReplacer(`\`, `\\`, "\t", `\t`, "\n", `\n`, "\r", `\r`)
 
-func (f *asideFile) add(row types.Row) (err error) {
+func (f *savedRowsFile) add(row types.Row) (err error) {
 	if f.file == nil {
 		if err := f.fs.MkdirAll(f.dir, 0o700); err != nil {
 			return err
@@ -54,7 +54,7 @@ func (f *asideFile) add(row types.Row) (err error) {
 	}))
 }
 
-func (f *asideFile) line(field func(*catalog.Column) string) error {
+func (f *savedRowsFile) line(field func(*catalog.Column) string) error {
 	var fields []string
 	for i := range f.rel.Columns {
 		if c := &f.rel.Columns[i]; !c.Dropped && !c.Hidden {
@@ -66,7 +66,7 @@ func (f *asideFile) line(field func(*catalog.Column) string) error {
 }
 
 // close makes the file durable. The caller may drop the rows only after that.
-func (f *asideFile) close() error {
+func (f *savedRowsFile) close() error {
 	if f.file == nil {
 		return nil
 	}

@@ -52,7 +52,7 @@ func (s *Shard) OldestSnapshot() hlc.Timestamp {
 func (s *Shard) oldestSnapshot() hlc.Timestamp {
 	ts, _ := s.store().OldestSnapshot()
 	for t := range s.mu.fixed { // between its statements it has none open
-		if at := s.givenUp(t.fixed); ts == 0 || at < ts {
+		if at := s.clampSnapshot(t.fixed); ts == 0 || at < ts {
 			ts = at
 		}
 	}
@@ -87,23 +87,23 @@ func (s *Shard) Import(_ context.Context, at wal.LSN, take func(has func(give fu
 	if err := s.opts.FS.RemoveAll(dir); err != nil {
 		return err
 	}
-	store, err := s.copied(name, at, take)
+	store, err := s.buildStore(name, at, take)
 	if err != nil {
 		return errors.Join(err, s.opts.FS.RemoveAll(dir))
 	}
-	return s.swap(name, store, at)
+	return s.swapStore(name, store, at)
 }
 
-// copied makes a store of a base copy and opens it. One that is damaged is no help to a copy:
+// buildStore makes a store of a base copy and opens it. One that is damaged is no help to a copy:
 // the next one begins with nothing.
-func (s *Shard) copied(name string, at wal.LSN, take func(has func(give func(storage.Part) error) error, to storage.Taker) error) (*storage.Store, error) {
+func (s *Shard) buildStore(name string, at wal.LSN, take func(has func(give func(storage.Part) error) error, to storage.Taker) error) (*storage.Store, error) {
 	from := s.store()
 	if s.stores.damaged {
 		from = nil
 	}
 	err := storage.Import(storage.Options{FS: s.opts.FS, Dir: s.storeDir(name), Logger: s.logger}, from,
 		func(has func(give func(storage.Part) error) error, to storage.Taker) error {
-			return take(has, &roomTaker{Taker: to, space: s.space})
+			return take(has, &spaceCheckedTaker{Taker: to, space: s.space})
 		})
 	if err != nil {
 		s.stores.damaged = errors.Is(err, storage.ErrCorrupt)
@@ -124,9 +124,9 @@ func (s *Shard) copied(name string, at wal.LSN, take func(has func(give func(sto
 // finds either the copy or the store before it.
 var ErrHalfway = errors.New("a base backup was only partly installed")
 
-// swap puts a complete store in the place of the one in use. Once it has begun there is no
+// swapStore puts a complete store in the place of the one in use. Once it has begun there is no
 // way back: all failures are ErrHalfway.
-func (s *Shard) swap(name string, store *storage.Store, at wal.LSN) error {
+func (s *Shard) swapStore(name string, store *storage.Store, at wal.LSN) error {
 	s.upkeep.Lock()
 	defer s.upkeep.Unlock()
 	s.applying.Lock()
@@ -138,12 +138,12 @@ func (s *Shard) swap(name string, store *storage.Store, at wal.LSN) error {
 	}
 	replaced := s.storeDir(s.stores.name)
 	s.stores.name = name
-	s.breaks.Add(1)
+	s.logGeneration.Add(1)
 	s.mu.Lock()
 	old := s.data.Swap(store)
 	s.mu.units = newUnits()
 	s.catalogs.ResetLocked()
-	s.thaw()
+	s.discardCheckpoint()
 	s.committed.Store(uint64(at))
 	err := s.loadLocked()
 	s.pipeline.AnnounceLocked()

@@ -107,12 +107,12 @@ func (s *Shard) wakeApplier() {
 	}
 }
 
-// apply is the applier: it applies committed records in log order.
-func (s *Shard) apply() {
+// runApplier is the applier: it applies committed records in log order.
+func (s *Shard) runApplier() {
 	for {
 		select {
-		case <-s.applier.turn:
-			s.applyInTurn(s.applyCommitted)
+		case <-s.applier.changeUnitState:
+			s.applyWithToken(s.applyCommitted)
 		case <-s.ctx.Done():
 			return
 		}
@@ -129,13 +129,13 @@ func (s *Shard) apply() {
 func (s *Shard) applyFlushed(own wal.Record) {
 	s.commitUpTo(s.log.Flushed())
 	select {
-	case <-s.applier.turn:
-		s.applyInTurn(func() error {
-			if breaks := s.breaks.Load(); s.Applied() == own.LSN {
-				if _, err := s.applyRecords([]wal.Record{own}, breaks); err != nil {
+	case <-s.applier.changeUnitState:
+		s.applyWithToken(func() error {
+			if generation := s.logGeneration.Load(); s.Applied() == own.LSN {
+				if _, err := s.applyRecords([]wal.Record{own}, generation); err != nil {
 					return fmt.Errorf("%v at %v: %w", own.Type, own.LSN, err)
 				}
-				s.tellApplied()
+				s.notifyApplied()
 			}
 			return s.applyCommitted()
 		})
@@ -144,10 +144,10 @@ func (s *Shard) applyFlushed(own wal.Record) {
 	}
 }
 
-// applyInTurn runs what applies records, for who has taken the turn, and gives that back. After a
+// applyWithToken runs what applies records, for who has taken the turn, and gives that back. After a
 // failure, which a panic is on a session's goroutine too, nothing is applied any more.
-func (s *Shard) applyInTurn(apply func() error) {
-	defer func() { s.applier.turn <- struct{}{} }()
+func (s *Shard) applyWithToken(apply func() error) {
+	defer func() { s.applier.changeUnitState <- struct{}{} }()
 	if s.applier.stuck || s.ctx.Err() != nil {
 		return
 	}
@@ -168,7 +168,7 @@ func (s *Shard) Rewind(lsn wal.LSN) error {
 	s.applying.Lock()
 	defer s.applying.Unlock()
 	s.committed.Store(min(s.committed.Load(), uint64(lsn)))
-	s.breaks.Add(1)
+	s.logGeneration.Add(1)
 	if at := s.Applied(); at > lsn {
 		return fmt.Errorf("records up to %v are applied and cannot be undone", at)
 	}
@@ -179,15 +179,15 @@ func (s *Shard) Rewind(lsn wal.LSN) error {
 // meanwhile, or a base copy took the store's place.
 func (s *Shard) applyCommitted() error {
 	for {
-		breaks := s.breaks.Load()
-		err := s.applyLog(breaks)
-		if s.breaks.Load() == breaks {
+		generation := s.logGeneration.Load()
+		err := s.applyLog(generation)
+		if s.logGeneration.Load() == generation {
 			return err
 		}
 	}
 }
 
-func (s *Shard) applyLog(breaks int64) error {
+func (s *Shard) applyLog(generation int64) error {
 	limit := wal.LSN(s.committed.Load())
 	if s.Applied() >= limit {
 		return nil
@@ -197,22 +197,22 @@ func (s *Shard) applyLog(breaks int64) error {
 		return err
 	}
 	defer r.Close()
-	defer s.tellApplied()
-	var room [4]wal.Record
-	records, untold := room[:0], 0
+	defer s.notifyApplied()
+	var buf [4]wal.Record
+	records, unreported := buf[:0], 0
 	for at := s.Applied(); at < limit; limit = wal.LSN(s.committed.Load()) {
 		if records, err = s.readRecords(r, records[:0], int(min(limit-at, togetherBytes))); err != nil {
 			return err
 		}
 		at = records[len(records)-1].End()
 		for rest := records; len(rest) > 0; {
-			n, err := s.applyRecords(rest, breaks)
+			n, err := s.applyRecords(rest, generation)
 			if err != nil {
 				return fmt.Errorf("%v at %v: %w", rest[n].Type, rest[n].LSN, err)
 			}
-			if rest, untold = rest[n:], untold+n; untold >= tellEvery {
-				s.tellApplied()
-				untold = 0
+			if rest, unreported = rest[n:], unreported+n; unreported >= tellEvery {
+				s.notifyApplied()
+				unreported = 0
 			}
 		}
 	}
@@ -245,19 +245,19 @@ func (s *Shard) readRecords(r *wal.Reader, records []wal.Record, bytes int) ([]w
 
 // applyRecords makes the first record visible, with those behind it if all are plain commits, then
 // lets go who waited for them. It tells how many they were, or which one has failed.
-func (s *Shard) applyRecords(records []wal.Record, breaks int64) (int, error) {
+func (s *Shard) applyRecords(records []wal.Record, generation int64) (int, error) {
 	s.applying.Lock()
 	defer s.applying.Unlock()
-	if s.breaks.Load() != breaks {
-		return 0, errBroken
+	if s.logGeneration.Load() != generation {
+		return 0, errLogReplaced
 	}
-	var changeRoom [4]change
-	var effectRoom [4]storage.Effect
-	changes, err := s.changesOf(changeRoom[:0], records)
+	var changeBuf [4]change
+	var effectBuf [4]storage.Effect
+	changes, err := s.changesOf(changeBuf[:0], records)
 	if err != nil {
 		return 0, err
 	}
-	effects, ts := slices.Grow(effectRoom[:0], len(changes)), hlc.Timestamp(0)
+	effects, ts := slices.Grow(effectBuf[:0], len(changes)), hlc.Timestamp(0)
 	for i, c := range changes {
 		effects, ts = append(effects, summarized(s, records[i], c.effect)), max(ts, hlc.Timestamp(records[i].Time))
 	}
@@ -312,13 +312,13 @@ func (s *Shard) changesOf(changes []change, records []wal.Record) ([]change, err
 	return changes, nil
 }
 
-func (s *Shard) tellApplied() {
+func (s *Shard) notifyApplied() {
 	if s.opts.OnApply != nil {
 		s.opts.OnApply()
 	}
 }
 
-var errBroken = errors.New("the log was truncated, or a base backup replaced the data of the record")
+var errLogReplaced = errors.New("the log was truncated, or a base backup replaced the data of the record")
 
 // change is what a record does to the store and, with mu held, to memory.
 type change struct {
@@ -328,8 +328,8 @@ type change struct {
 	plain   bool         // a commit of rows that does not change the catalog
 }
 
-// written adds what a batch does to vector indexes.
-func (c change) written(s *Shard, b *storage.Batch, ts hlc.Timestamp) change {
+// withVectorWrites adds what a batch does to vector indexes.
+func (c change) withVectorWrites(s *Shard, b *storage.Batch, ts hlc.Timestamp) change {
 	if s.vectors.AnyOpen() {
 		c.vectors = func() error { s.vectors.Commit(b, ts); return nil }
 	}
@@ -350,7 +350,7 @@ func (s *Shard) changeOf(rec wal.Record) (change, error) {
 		b := t.Batch
 		catalogChanged := s.catalogAfter(ts, b)
 		plain := rec.Type == wal.TypeTxn && catalogChanged == nil
-		return change{effect: storage.Commit(ts, b), after: s.commitAfter(rec, b, catalogChanged), plain: plain}.written(s, b, ts), nil
+		return change{effect: storage.Commit(ts, b), after: s.commitAfter(rec, b, catalogChanged), plain: plain}.withVectorWrites(s, b, ts), nil
 	case wal.TypePrepare:
 		return s.prepareChange(t, ts), nil
 	case wal.TypeDecision:
@@ -381,7 +381,7 @@ func (s *Shard) changeOf(rec wal.Record) (change, error) {
 			return nil
 		}}, nil
 	case wal.TypeCheckpoint:
-		return change{effect: storage.Pass(ts), after: s.freeze}, nil
+		return change{effect: storage.Pass(ts), after: s.keepCheckpoint}, nil
 	case wal.TypeSyncSet, wal.TypeHandover:
 		return change{effect: storage.Pass(ts)}, nil
 	}
@@ -414,16 +414,16 @@ func (s *Shard) catalogAfter(ts hlc.Timestamp, b *storage.Batch) func() error {
 		first := s.catalogs.NewestLocked() == nil
 		err := s.loadCatalog(ts, written)
 		if first {
-			s.threads.Go(s.keepCatalog)
+			s.threads.Go(s.flushCatalog)
 		}
 		return err
 	}
 }
 
-// keepCatalog flushes the store. The first catalog must be durable at once: a standby that starts
+// flushCatalog flushes the store. The first catalog must be durable at once: a standby that starts
 // again while there is no primary knows of no committed record but those that its store has, and
 // without a catalog it knows nobody who may log in.
-func (s *Shard) keepCatalog() {
+func (s *Shard) flushCatalog() {
 	if err := s.store().Flush(); err != nil && s.ctx.Err() == nil {
 		s.logger.Warn("flush the catalog", "shard", s.opts.ID, "err", err)
 	}
@@ -454,7 +454,7 @@ func (s *Shard) decisionChange(rec wal.Record, d record.Txn, ts hlc.Timestamp) c
 			return catalogChanged()
 		}
 		return nil
-	}}.written(s, b, ts)
+	}}.withVectorWrites(s, b, ts)
 }
 
 func (s *Shard) resolveChange(r record.Txn, ts hlc.Timestamp) (change, error) {

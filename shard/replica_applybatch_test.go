@@ -40,7 +40,7 @@ func TestAppliedTogether(t *testing.T) {
 	}
 	var counts []int
 	for len(records) > 0 {
-		n, err := s.applyRecords(records, s.breaks.Load())
+		n, err := s.applyRecords(records, s.logGeneration.Load())
 		if err != nil {
 			t.Fatal(err)
 		}

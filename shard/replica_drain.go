@@ -5,33 +5,33 @@ import (
 	"time"
 )
 
-// lastTurn is how long statements that commit by themselves have once the blocks are ended
+// autocommitGrace is how long statements that commit by themselves have once the blocks are ended
 // whose locks they may have waited for.
-const lastTurn = time.Second
+const autocommitGrace = time.Second
 
 // Drain gets a primary ready to hand its role over: it keeps new transactions out until Resume,
 // and returns when none can commit any more and all that did are answered. Those that are open
 // after patience are ended, blocks first. What only reads goes on, and all does if ctx ends before.
-func (e *Engine) Drain(ctx context.Context, patience time.Duration) error {
+func (e *Engine) Drain(ctx context.Context, grace time.Duration) error {
 	e.mu.Lock()
 	e.mu.draining, e.mu.drained = true, false
 	e.mu.Unlock()
 	e.notified.Broadcast() // a router's long poll counts as a transaction
 	defer e.returnReserves()
-	for _, turn := range []struct {
-		patience time.Duration
-		then     func(*Tx) bool // what is ended
+	for _, phase := range []struct {
+		grace     time.Duration
+		terminate func(*Tx) bool // what is ended
 	}{
-		{patience, func(t *Tx) bool { return !t.o.Implicit }},
-		{lastTurn, func(*Tx) bool { return true }},
+		{grace, func(t *Tx) bool { return !t.o.Implicit }},
+		{autocommitGrace, func(*Tx) bool { return true }},
 	} {
-		if e.quiet(ctx, turn.patience) {
+		if e.awaitQuiet(ctx, phase.grace) {
 			return nil
 		}
 		if ctx.Err() != nil { // the role stays here, and so do they
 			return context.Cause(ctx)
 		}
-		e.end(turn.then)
+		e.terminate(phase.terminate)
 	}
 	return e.pipeline.Wait(ctx, e.isQuiet)
 }
@@ -43,16 +43,16 @@ func (e *Engine) isQuiet() (bool, error) {
 	return e.mu.drained, nil
 }
 
-// quiet waits for that, as long as patience lasts.
-func (e *Engine) quiet(ctx context.Context, patience time.Duration) bool {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+// awaitQuiet waits for that, as long as patience lasts.
+func (e *Engine) awaitQuiet(ctx context.Context, timeout time.Duration) bool {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return e.pipeline.Wait(ctx, e.isQuiet) == nil
 }
 
-// end takes the right to commit from open transactions, and their locks, for which others wait:
+// terminate takes the right to commit from open transactions, and their locks, for which others wait:
 // not from those whose record is logged. Their clients hear of it at their next statement.
-func (e *Engine) end(which func(*Tx) bool) {
+func (e *Engine) terminate(which func(*Tx) bool) {
 	e.held.Lock()
 	defer e.held.Unlock()
 	ended := 0
@@ -60,7 +60,7 @@ func (e *Engine) end(which func(*Tx) bool) {
 		c.mu.Lock()
 		t, id := c.mu.tx, c.mu.txid
 		c.mu.Unlock()
-		if t != nil && which(t) && e.leaves(t, true) {
+		if t != nil && which(t) && e.uncountTx(t, true) {
 			ended++
 			if !t.sent { // nor will it be
 				e.locks.Release(id)
@@ -80,9 +80,9 @@ func (s *Shard) Resume() {
 	s.pipeline.AnnounceLocked()
 }
 
-// enter counts a transaction that may write; it waits while the node drains, unless one that is
+// admitTx counts a transaction that may write; it waits while the node drains, unless one that is
 // open waits for it.
-func (s *Shard) enter(ctx context.Context, awaited bool) error {
+func (s *Shard) admitTx(ctx context.Context, awaited bool) error {
 	return s.pipeline.Wait(ctx, func() (bool, error) {
 		if s.mu.draining && s.pipeline.LeadingLocked() && !awaited {
 			return false, nil
@@ -92,9 +92,9 @@ func (s *Shard) enter(ctx context.Context, awaited bool) error {
 	})
 }
 
-// leaves counts a transaction no longer; false if it was not counted. One that is ended so
+// uncountTx counts a transaction no longer; false if it was not counted. One that is ended so
 // cannot commit.
-func (s *Shard) leaves(t *Tx, ended bool) bool {
+func (s *Shard) uncountTx(t *Tx, ended bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if t.left {

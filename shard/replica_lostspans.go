@@ -34,10 +34,10 @@ func (s *Shard) lostSpans() session.Lost {
 	return nil
 }
 
-// notLost refuses a read that might pass over a commit which its session knows of and which a
+// checkNotLost refuses a read that might pass over a commit which its session knows of and which a
 // failover has taken back. A router checks that itself, by what it was told when it connected:
 // a connection from before the failover ends.
-func (e *Engine) notLost(c *conn) error {
+func (e *Engine) checkNotLost(c *conn) error {
 	lost := e.lostSpans()
 	switch {
 	case len(lost) == 0:

@@ -53,7 +53,7 @@ func TestLossyFloor(t *testing.T) {
 		at    hlc.Timestamp
 		lossy bool
 	}{{before, true}, {again.Visible(), false}} {
-		r, err := again.read(t.Context(), x.at, &start{}, true)
+		r, err := again.openPrimarySnapshot(t.Context(), x.at, &restartState{}, true)
 		if _, lossy := err.(*lossyError); lossy != x.lossy {
 			t.Errorf("a read at %v: %v, want lossy=%v", x.at, err, x.lossy)
 		}

@@ -69,7 +69,7 @@ func (s *Shard) KeepLost(ctx context.Context, from wal.LSN) error {
 	}
 	if err == nil {
 		err = s.eachRecord(ctx, from, end, func(rec wal.Record, raw []byte) error {
-			if !tellsOfWrites(rec.Type) {
+			if !hasWrites(rec.Type) {
 				return nil
 			}
 			return file.add(rec, raw)
@@ -136,7 +136,7 @@ func (s *Shard) eachRecord(ctx context.Context, from, end wal.LSN, f func(rec wa
 	return nil
 }
 
-func tellsOfWrites(t wal.Type) bool {
+func hasWrites(t wal.Type) bool {
 	return t == wal.TypeTxn || t == wal.TypePrepare || t == wal.TypeDecision || t == wal.TypeResolve
 }
 
@@ -230,7 +230,7 @@ func (s *Shard) LostWrites(ctx context.Context) ([]LostWrite, error) {
 			return nil, err
 		}
 		size += len(data)
-		writes, err := s.lostIn(ctx, data)
+		writes, err := s.decodeLostFile(ctx, data)
 		if err != nil {
 			return nil, types.Errorf("XX001", "%s: %w", s.opts.FS.PathJoin(dir, name), err)
 		}
@@ -258,8 +258,8 @@ type lostRecord struct {
 	batch *storage.Batch
 }
 
-// lostIn reads one file. A prepared transaction that was rolled back later is not lost.
-func (s *Shard) lostIn(ctx context.Context, data []byte) (out []LostWrite, err error) {
+// decodeLostFile reads one file. A prepared transaction that was rolled back later is not lost.
+func (s *Shard) decodeLostFile(ctx context.Context, data []byte) (out []LostWrite, err error) {
 	records, err := lostRecords(data)
 	if err != nil {
 		return nil, err
@@ -269,7 +269,7 @@ func (s *Shard) lostIn(ctx context.Context, data []byte) (out []LostWrite, err e
 		return nil, err
 	}
 	for _, rec := range records {
-		out = append(out, s.lostOf(ctx, rec, tables)...)
+		out = append(out, s.lostWritesOf(ctx, rec, tables)...)
 	}
 	return out, nil
 }
@@ -364,8 +364,8 @@ func undo(undone map[wal.LSN]bool, records []wal.LSN) {
 	}
 }
 
-// lostOf gives the rows that a record wrote; of a change of definitions, one for all.
-func (s *Shard) lostOf(ctx context.Context, rec lostRecord, tables map[catalog.StorageID][]lostTable) (out []LostWrite) {
+// lostWritesOf gives the rows that a record wrote; of a change of definitions, one for all.
+func (s *Shard) lostWritesOf(ctx context.Context, rec lostRecord, tables map[catalog.StorageID][]lostTable) (out []LostWrite) {
 	defined := false
 	for op := range rec.batch.Ops() {
 		w := LostWrite{

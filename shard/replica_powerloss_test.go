@@ -144,7 +144,7 @@ func checkRecovered(t *testing.T, name string, w *logWrite, disk *vfs.MemFS, who
 	}
 }
 
-// endDecided leads, if need be, for as long as it takes to end what was left in parts or is decided.
+// resolveDecided leads, if need be, for as long as it takes to end what was left in parts or is decided.
 func endDecided(t *testing.T, name string, s *Shard) {
 	t.Helper()
 	left := func() bool {
@@ -275,8 +275,8 @@ func (r *recording) note(name string, p []byte, off int64) {
 	r.mu.writes = append(r.mu.writes, w)
 }
 
-// told notes what a client has been told.
-func (r *recording) told(f func()) {
+// acknowledge notes what a client has been told.
+func (r *recording) acknowledge(f func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	f()
@@ -302,14 +302,14 @@ func recordHistory(t *testing.T, rng *rand.Rand, inParts int64) *recording {
 	c.run("CREATE TABLE notes (id int PRIMARY KEY, text text); CREATE INDEX ON notes (text)")
 	c.run("CREATE TABLE pairs (id int PRIMARY KEY, a int, b int UNIQUE)")
 	c.run("CREATE SEQUENCE s")
-	r.told(func() { r.mu.shard = s })
+	r.acknowledge(func() { r.mu.shard = s })
 	var clients sync.WaitGroup
 	for _, work := range []func(*sqlSession){r.writeNotes, r.writePairs, r.drawAndPrepare} {
 		c := on.session()
 		clients.Go(func() { work(c) })
 	}
 	clients.Wait()
-	r.told(func() { r.mu.shard = nil })
+	r.acknowledge(func() { r.mu.shard = nil })
 	r.writes, r.history = r.mu.writes, historyOf(t, s)
 	return r
 }
@@ -342,15 +342,15 @@ func (r *recording) writePairs(c *sqlSession) {
 func (r *recording) drawAndPrepare(c *sqlSession) {
 	for i := range powerSteps {
 		n := c.number("SELECT nextval('s')")
-		r.told(func() { r.mu.drawn = max(r.mu.drawn, n) })
+		r.acknowledge(func() { r.mu.drawn = max(r.mu.drawn, n) })
 		if i%4 != 1 {
 			continue
 		}
 		gid := fmt.Sprintf("gid %d", i)
 		c.run(fmt.Sprintf("BEGIN; INSERT INTO notes (id, text) VALUES (%d, 'prepared'); PREPARE TRANSACTION '%s'", 1000+i, gid))
-		r.told(func() { r.mu.gids[gid] = true })
+		r.acknowledge(func() { r.mu.gids[gid] = true })
 		c.number("SELECT nextval('s')")
-		r.told(func() { delete(r.mu.gids, gid) })
+		r.acknowledge(func() { delete(r.mu.gids, gid) })
 		c.run(map[bool]string{true: "COMMIT", false: "ROLLBACK"}[i%8 == 1] + fmt.Sprintf(" PREPARED '%s'", gid))
 	}
 }

@@ -40,7 +40,7 @@ func (s *Shard) Lead(ctx context.Context, term uint32) error {
 		s.locks.Reset(commit.NotPrimary())
 		return err
 	}
-	if err := s.take(term); err != nil {
+	if err := s.beginServing(term); err != nil {
 		return err
 	}
 	s.logger.Info("promoted to primary", "shard", s.opts.ID, "term", term, "visible", s.store().Visible())
@@ -52,8 +52,8 @@ func (s *Shard) Lead(ctx context.Context, term uint32) error {
 // stepped down before.
 func (s *Shard) WaitLeading(ctx context.Context) error { return s.pipeline.WaitLeading(ctx) }
 
-// take is the moment from which statements are served.
-func (s *Shard) take(term uint32) error {
+// beginServing is the moment from which statements are served.
+func (s *Shard) beginServing(term uint32) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	err := s.sequences.LoadLocked(s.store())
@@ -61,10 +61,10 @@ func (s *Shard) take(term uint32) error {
 		err = commit.NotPrimary()
 	}
 	if err == nil {
-		err = s.takeUnits(term)
+		err = s.reloadUnits(term)
 	}
 	if err != nil {
-		s.unlock()
+		s.resetLocks()
 		return err
 	}
 	s.pipeline.LeadLocked(term)
@@ -96,12 +96,12 @@ func (s *Shard) StepDown() {
 		return
 	}
 	clear(s.mu.labels)
-	s.unlock()
+	s.resetLocks()
 	s.logger.Info("stepped down", "shard", s.opts.ID, "term", s.pipeline.TermLocked())
 }
 
-// unlock takes all locks away; mu is held.
-func (s *Shard) unlock() {
+// resetLocks takes all locks away; mu is held.
+func (s *Shard) resetLocks() {
 	s.locks.Reset(commit.NotPrimary())
 	s.txns.StepDownLocked()
 }
@@ -127,9 +127,9 @@ func (s *Shard) SetClosed(closed hlc.Timestamp, sent wal.LSN, horizon hlc.Timest
 	s.pipeline.AnnounceLocked()
 }
 
-// keep is the keeper: what a primary has to see to each second, and on every node the release of
+// runMaintenance is the keeper: what a primary has to see to each second, and on every node the release of
 // the log.
-func (s *Shard) keep() {
+func (s *Shard) runMaintenance() {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	var released wal.LSN // where the log ended when some of it was last released
@@ -154,8 +154,8 @@ func (s *Shard) keep() {
 	}
 }
 
-// collect is the collector: it cleans up now and then, and when somebody wakes it.
-func (s *Shard) collect() {
+// runCollector is the collector: it cleans up now and then, and when somebody wakes it.
+func (s *Shard) runCollector() {
 	next := time.NewTimer(time.Second)
 	defer next.Stop()
 	for {
@@ -165,7 +165,7 @@ func (s *Shard) collect() {
 		case <-s.ctx.Done():
 			return
 		}
-		s.thawUnused()
+		s.discardIdleCheckpoint()
 		s.forgetScans()
 		s.collector.round(s, false)
 		next.Reset(collectEvery)
@@ -220,13 +220,13 @@ func (s *Shard) garbageHorizon() hlc.Timestamp {
 	}
 	for t := range s.mu.fixed {
 		if !seeded("T21 garbage waits for those that may still read it") {
-			horizon = min(horizon, s.givenUp(t.fixed))
+			horizon = min(horizon, s.clampSnapshot(t.fixed))
 		}
 	}
 	horizon = min(horizon, s.txns.OldestLocked())
 	s.mu.Unlock()
 	if oldest, ok := s.store().OldestSnapshot(); ok {
-		horizon = min(horizon, s.givenUp(oldest))
+		horizon = min(horizon, s.clampSnapshot(oldest))
 	}
 	return horizon
 }

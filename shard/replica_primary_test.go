@@ -349,9 +349,9 @@ func TestLeadWithLargePrepared(t *testing.T) {
 }
 
 // pauseApplier has nothing applied, by a lone client either, until resumeApplier.
-func (s *Shard) pauseApplier() { <-s.applier.turn }
+func (s *Shard) pauseApplier() { <-s.applier.changeUnitState }
 
-func (s *Shard) resumeApplier() { s.applier.turn <- struct{}{} }
+func (s *Shard) resumeApplier() { s.applier.changeUnitState <- struct{}{} }
 
 // A standby that is to read above what it has asks its primary, and does not wait for a heartbeat.
 func TestStandbyAsksWhatIsClosed(t *testing.T) {
@@ -360,7 +360,7 @@ func TestStandbyAsksWhatIsClosed(t *testing.T) {
 		var s *Shard
 		s, _ = openReplicated(t, syncedRoot(t), func(o *Options) { o.AskClosed = func() { s.SetClosed(at, 0, 0) } })
 		defer closeShard(t, s)
-		r, err := s.readReplica(t.Context(), at, 0, true)
+		r, err := s.openStandbySnapshot(t.Context(), at, 0, true)
 		if err != nil {
 			t.Fatal(err)
 		}

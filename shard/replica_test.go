@@ -117,7 +117,7 @@ func TestImportUnderReaders(t *testing.T) {
 	if err := s.Import(t.Context(), first.at, first.all); err != nil {
 		t.Fatal(err)
 	}
-	r, err := s.readReplica(t.Context(), 0, 0, false)
+	r, err := s.openStandbySnapshot(t.Context(), 0, 0, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -136,17 +136,17 @@ func TestImportUnderReaders(t *testing.T) {
 	if got := s.Applied(); got != first.at {
 		t.Errorf("broken copies left the store at %v, not %v", got, first.at)
 	}
-	before, breaks := crashed(fs), s.breaks.Load()
+	before, generation := crashed(fs), s.logGeneration.Load()
 	if err := s.Import(t.Context(), second.at, second.all); err != nil {
 		t.Fatal(err)
 	}
 	after := crashed(fs)
 	stale := wal.Record{LSN: second.at, Type: wal.TypeDrop}
-	if _, err := s.applyRecords([]wal.Record{stale}, breaks); !errors.Is(err, errBroken) || s.Applied() != second.at {
+	if _, err := s.applyRecords([]wal.Record{stale}, generation); !errors.Is(err, errLogReplaced) || s.Applied() != second.at {
 		t.Errorf("a record read before the copy: %v, the store is at %v", err, s.Applied())
 	}
 
-	now, err := s.readReplica(t.Context(), 0, 0, false)
+	now, err := s.openStandbySnapshot(t.Context(), 0, 0, false)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -54,25 +54,25 @@ type Shard struct {
 	sequences *sequence.Allocator
 	catalogs  *catalogcache.Cache
 
-	applying  syncutil.Mutex               // held while a record is applied, or a base copy put in place
-	losses    atomic.Pointer[session.Lost] // what lossy promotions took from the history
-	breaks    atomic.Int64                 // base copies put in place, and cuts of the log: what was read of it before is void
-	committed atomic.Uint64                // LSN: what is below may be applied
-	advanced  chan struct{}                // wakes the applier
-	notified  notify.Signal                // wakes the readers of notifications
-	collector collector
-	ctx       context.Context
-	cancel    context.CancelFunc
-	threads   sync.WaitGroup
-	txids     atomic.Uint64
-	counters  counters
-	space     *space
-	vectors   *vecstore.Indexes
-	builds    indexBuilds
+	applying      syncutil.Mutex               // held while a record is applied, or a base copy put in place
+	losses        atomic.Pointer[session.Lost] // what lossy promotions took from the history
+	logGeneration atomic.Int64                 // base copies put in place, and cuts of the log: what was read of it before is void
+	committed     atomic.Uint64                // LSN: what is below may be applied
+	advanced      chan struct{}                // wakes the applier
+	notified      notify.Signal                // wakes the readers of notifications
+	collector     collector
+	ctx           context.Context
+	cancel        context.CancelFunc
+	threads       sync.WaitGroup
+	txids         atomic.Uint64
+	counters      counters
+	space         *diskSpace
+	vectors       *vecstore.Indexes
+	builds        indexBuilds
 
 	applier struct {
-		turn  chan struct{} // holds one: who has taken it applies, the applier or a lone client
-		stuck bool          // a record could not be applied
+		changeUnitState chan struct{} // holds one: who has taken it applies, the applier or a lone client
+		stuck           bool          // a record could not be applied
 	}
 
 	upkeep  syncutil.RWMutex // to read for clean-up, to write for a new store in the place of the old one; before mu
@@ -82,22 +82,22 @@ type Shard struct {
 
 	mu struct {
 		syncutil.Mutex
-		units    *units
-		dropped  map[placement.Unit]hlc.Timestamp // the last record here that drops rows of a unit
-		open     map[string]*Tx                   // by gid: what a coordinator may still commit here
-		adopted  uint64                           // ownership version of the map adopted last
-		members  uint64                           // and the version in which its set of shards changed last
-		roster   roster                           // the shards of that map
-		horizon  hlc.Timestamp                    // the primary's for garbage, as a standby heard of it
-		draining bool
-		drained  bool              // while draining: no transaction is left
-		active   int               // transactions that are open
-		holds    map[string]hold   // what standbys and routers read
-		fixed    map[*Tx]struct{}  // transactions here that read at one snapshot to their end
-		labels   map[txn.ID]string // of sessions of routers that have advisory locks
-		frozen   *frozen           // the state that is kept to be compared; nil: none
-		led      time.Time         // when this node became primary
-		lossy    hlc.Timestamp     // snapshots below are not what they were
+		units      *units
+		dropped    map[placement.Unit]hlc.Timestamp // the last record here that drops rows of a unit
+		open       map[string]*Tx                   // by gid: what a coordinator may still commit here
+		adopted    uint64                           // ownership version of the map adopted last
+		members    uint64                           // and the version in which its set of shards changed last
+		roster     roster                           // the shards of that map
+		horizon    hlc.Timestamp                    // the primary's for garbage, as a standby heard of it
+		draining   bool
+		drained    bool              // while draining: no transaction is left
+		active     int               // transactions that are open
+		holds      map[string]hold   // what standbys and routers read
+		fixed      map[*Tx]struct{}  // transactions here that read at one snapshot to their end
+		labels     map[txn.ID]string // of sessions of routers that have advisory locks
+		checkpoint *checkpointState  // the state that is kept to be compared; nil: none
+		led        time.Time         // when this node became primary
+		lossy      hlc.Timestamp     // snapshots below are not what they were
 	}
 }
 
@@ -185,7 +185,7 @@ func Open(o Options) (*Shard, error) {
 	s := &Shard{
 		opts: o, logger: o.Logger, clock: hlc.New(o.Wall), locks: txn.NewLocks(time.Second, o.TxMemory),
 		advanced: make(chan struct{}, 1), collector: collector{wake: make(chan struct{}, 1)},
-		space: &space{fs: o.FS, dir: o.Dir, min: o.FreeBytesMin},
+		space: &diskSpace{fs: o.FS, dir: o.Dir, min: o.FreeBytesMin},
 	}
 	if s.opts.TxSpillBytes == 0 {
 		s.opts.TxSpillBytes = min(txSpillBytes, o.TxMemory.Limit()/4)
@@ -199,16 +199,16 @@ func Open(o Options) (*Shard, error) {
 	s.mu.labels = map[txn.ID]string{}
 	s.mu.units = newUnits()
 	s.vectors = vecstore.New(s.ctx, vectorHost{s}, o.VectorCacheBytes, o.Logger.With("shard", o.ID))
-	s.applier.turn = make(chan struct{}, 1)
-	s.applier.turn <- struct{}{}
+	s.applier.changeUnitState = make(chan struct{}, 1)
+	s.applier.changeUnitState <- struct{}{}
 	s.locks.Reset(commit.NotPrimary())
 	if err := s.open(); err != nil {
 		s.cancel()
 		return nil, err
 	}
-	s.threads.Go(s.apply)
-	s.threads.Go(s.keep)
-	s.threads.Go(s.collect)
+	s.threads.Go(s.runApplier)
+	s.threads.Go(s.runMaintenance)
+	s.threads.Go(s.runCollector)
 	s.threads.Go(s.vectors.Maintain)
 	return s, nil
 }
@@ -248,7 +248,7 @@ func (s *Shard) open() error {
 	if err := s.openStores(); err != nil {
 		return err
 	}
-	err := s.space.start() // with what is left over gone
+	err := s.space.checkStartup() // with what is left over gone
 	if err != nil {
 		return errors.Join(err, s.stores.marker.Close())
 	}
@@ -291,10 +291,10 @@ func (s *Shard) Close() error {
 	s.returnReserves()
 	s.StepDown()
 	s.cancel()
-	s.applier.turn <- <-s.applier.turn // a client that applies has ended, and no other begins
+	s.applier.changeUnitState <- <-s.applier.changeUnitState // a client that applies has ended, and no other begins
 	s.threads.Wait()
 	s.mu.Lock()
-	s.thaw()
+	s.discardCheckpoint()
 	s.mu.Unlock()
 	return errors.Join(s.log.Close(), s.store().Close(), s.stores.marker.Close())
 }

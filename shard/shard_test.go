@@ -147,10 +147,10 @@ func TestUnits(t *testing.T) {
 	slot := placement.Unit{N: 1}
 	check := func(state string, read, write bool) {
 		t.Helper()
-		if got := u.may(slot, false) == nil; got != read {
+		if got := u.checkAccess(slot, false) == nil; got != read {
 			t.Errorf("%s: may read %v, want %v", state, got, read)
 		}
-		if got := u.may(slot, true) == nil; got != write {
+		if got := u.checkAccess(slot, true) == nil; got != write {
 			t.Errorf("%s: may write %v, want %v", state, got, write)
 		}
 	}
@@ -177,12 +177,12 @@ func TestUnits(t *testing.T) {
 		t.Fatal(err)
 	}
 	u = newUnits()
-	own, lost := u.adopt(m, 1)
+	own, lost := u.diff(m, 1)
 	if len(own.Units) != 1 || own.Units[0].N != 0 || len(lost.Units) != 0 {
 		t.Errorf("a new shard takes %v and gives %v", own.Units, lost.Units)
 	}
 	u.apply(0, own)
-	if own, lost = u.adopt(m, 1); len(own.Units)+len(lost.Units) != 0 {
+	if own, lost = u.diff(m, 1); len(own.Units)+len(lost.Units) != 0 {
 		t.Errorf("the same map changes %v, %v", own.Units, lost.Units)
 	}
 	m, err = m.Edit(func(next *cluster.Map) error {
@@ -192,7 +192,7 @@ func TestUnits(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if own, lost = u.adopt(m, 1); len(own.Units) != 0 || len(lost.Units) != 1 || lost.Units[0].State != record.UnitGone {
+	if own, lost = u.diff(m, 1); len(own.Units) != 0 || len(lost.Units) != 1 || lost.Units[0].State != record.UnitGone {
 		t.Errorf("a flip takes %v and gives %v", own.Units, lost.Units)
 	}
 }

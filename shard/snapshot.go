@@ -15,8 +15,8 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// reading is the snapshot of one statement.
-type reading struct {
+// readSnapshot is the snapshot of one statement.
+type readSnapshot struct {
 	s     *Shard
 	snap  *storage.Snapshot
 	at    hlc.Timestamp
@@ -35,7 +35,7 @@ type reading struct {
 	waiting txntable.InDoubt
 	ctx     context.Context // of asking for outcomes
 
-	parked parkedWalks
+	parked iteratorCache
 
 	mu struct {
 		syncutil.Mutex
@@ -44,19 +44,19 @@ type reading struct {
 	}
 }
 
-// start is what a statement keeps of its first snapshot when it begins again.
-type start struct {
+// restartState is what a statement keeps of its first snapshot when it begins again.
+type restartState struct {
 	floor   hlc.Timestamp
 	waiting txntable.InDoubt // prepared when it began
 	known   bool
 	reads   readSet
 }
 
-// read opens a statement's snapshot. With at 0 the shard chooses what is visible now:
+// openPrimarySnapshot opens a statement's snapshot. With at 0 the shard chooses what is visible now:
 // nothing is in flight at or below it. Else the clock is pushed to at and commits in
 // flight at or below it are waited for, so that nothing can appear under the reader. A
 // snapshot that the shard chooses is not below the floor that from keeps.
-func (s *Shard) read(ctx context.Context, at hlc.Timestamp, from *start, fixed bool) (*reading, error) {
+func (s *Shard) openPrimarySnapshot(ctx context.Context, at hlc.Timestamp, from *restartState, fixed bool) (*readSnapshot, error) {
 	if at == 0 && !from.known {
 		from.waiting, from.known = s.txns.InDoubt(), true
 	}
@@ -67,7 +67,7 @@ func (s *Shard) read(ctx context.Context, at hlc.Timestamp, from *start, fixed b
 		}
 		s.mu.Unlock()
 	}
-	r := &reading{s: s, at: at, fixed: fixed, seen: s.store().Visible()}
+	r := &readSnapshot{s: s, at: at, fixed: fixed, seen: s.store().Visible()}
 	if at == 0 {
 		r.at, r.fixed, r.chosen, r.waiting = max(r.seen, from.floor), true, true, from.waiting
 	}
@@ -75,7 +75,7 @@ func (s *Shard) read(ctx context.Context, at hlc.Timestamp, from *start, fixed b
 		if err := s.pipeline.Serving(); err != nil {
 			return nil, err
 		}
-	} else if err := s.admit(ctx, r.at, from.reads); err != nil {
+	} else if err := s.awaitReadable(ctx, r.at, from.reads); err != nil {
 		return nil, err
 	}
 	r.ctx = ctx
@@ -84,7 +84,7 @@ func (s *Shard) read(ctx context.Context, at hlc.Timestamp, from *start, fixed b
 }
 
 // resolve finds out what became of an intent.
-func (r *reading) resolve(in storage.Intent) (hlc.Timestamp, error) {
+func (r *readSnapshot) resolve(in storage.Intent) (hlc.Timestamp, error) {
 	if r.fixed && in.Time > r.at || seeded("T8 intents are resolved") {
 		return 0, nil
 	}
@@ -100,7 +100,7 @@ func (r *reading) resolve(in storage.Intent) (hlc.Timestamp, error) {
 }
 
 // outcome asks once for each transaction, and notes a commit that the statement must begin again above.
-func (r *reading) outcome(ctx context.Context, p txntable.Preparation) (o twophase.Outcome, err error) {
+func (r *readSnapshot) outcome(ctx context.Context, p txntable.Preparation) (o twophase.Outcome, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	asked := p
@@ -133,14 +133,14 @@ func (s *Shard) View(ctx context.Context, least hlc.Timestamp) (string, error) {
 			return "", err
 		}
 	}
-	owners := s.txns.Coordinators() // ahead of what is visible: a transaction is in the one or the other
+	coordinators := s.txns.Coordinators() // ahead of what is visible: a transaction is in the one or the other
 	visible := s.Visible()
 	bound := min(s.clock.Bound(), s.clock.Ceiling())
-	return shardproto.View{Visible: visible, Clock: bound, Coordinators: owners}.String(), s.pipeline.Serving()
+	return shardproto.View{Visible: visible, Clock: bound, Coordinators: coordinators}.String(), s.pipeline.Serving()
 }
 
-// admit makes at a timestamp that this node can serve to a statement with these reads.
-func (s *Shard) admit(ctx context.Context, at hlc.Timestamp, reads readSet) error {
+// awaitReadable makes at a timestamp that this node can serve to a statement with these reads.
+func (s *Shard) awaitReadable(ctx context.Context, at hlc.Timestamp, reads readSet) error {
 	if at < s.store().Horizon() {
 		return types.Errorf("72000", "snapshot too old")
 	}
@@ -163,7 +163,7 @@ func (s *Shard) admit(ctx context.Context, at hlc.Timestamp, reads readSet) erro
 			return err
 		}
 	}
-	if err := awaitInflight(ctx, s, end, reads); err != nil {
+	if err := awaitInFlightRecords(ctx, s, end, reads); err != nil {
 		return err
 	}
 	return s.pipeline.Serving()
@@ -179,10 +179,10 @@ func (e *lossyError) Error() string { return "acknowledged writes were lost sinc
 // replicaWait is how long a statement waits on a standby for what it must see.
 const replicaWait = time.Second
 
-// readReplica opens the snapshot of a statement on a standby: the one at at if that is
+// openStandbySnapshot opens the snapshot of a statement on a standby: the one at at if that is
 // fixed, else what is applied here, and no less than at and floor. It waits a while for
 // what the standby has not heard of yet.
-func (s *Shard) readReplica(ctx context.Context, at, floor hlc.Timestamp, fixed bool) (*reading, error) {
+func (s *Shard) openStandbySnapshot(ctx context.Context, at, floor hlc.Timestamp, fixed bool) (*readSnapshot, error) {
 	least := max(at, floor)
 	if fixed && at > 0 && at < s.store().Horizon() {
 		return nil, types.Errorf("72000", "snapshot too old")
@@ -205,15 +205,15 @@ func errBehind() *types.Error {
 		WithHint("Run it again, or on the primary.")
 }
 
-func (s *Shard) standbyAt(ctx context.Context, at hlc.Timestamp) *reading {
-	r := &reading{s: s, at: at, fixed: true, ctx: ctx}
+func (s *Shard) standbyAt(ctx context.Context, at hlc.Timestamp) *readSnapshot {
+	r := &readSnapshot{s: s, at: at, fixed: true, ctx: ctx}
 	r.snap = s.store().Snapshot(r.at, r.resolve)
 	return r
 }
 
-// check is asked after rows were read: a fresh statement that met a version which was
+// checkRestart is asked after rows were read: a fresh statement that met a version which was
 // visible when it began must begin again above it.
-func (r *reading) check() error {
+func (r *readSnapshot) checkRestart() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if n := r.snap.Newer(); n > 0 { // among what was passed over may be what has been resolved since
@@ -236,14 +236,14 @@ func (r *reading) check() error {
 }
 
 // decidedAbove is the decided of mu.
-func (r *reading) decidedAbove() hlc.Timestamp {
+func (r *readSnapshot) decidedAbove() hlc.Timestamp {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.mu.decided
 }
 
 // close ends the snapshot.
-func (r *reading) close() {
+func (r *readSnapshot) close() {
 	_ = r.parked.close() // their scans have reported what failed
 	r.snap.Close()
 }

@@ -16,9 +16,9 @@ import (
 // those of the router's map. The first does not imply the second: moved rows keep their timestamps, so a
 // standby that has closed a snapshot may still lack rows of it that its shard has received since.
 
-// asMapped returns an error unless the applied units are those of an ownership version, of which m should
+// checkMatchesMap returns an error unless the applied units are those of an ownership version, of which m should
 // be a map. Once a unit's reads are off, its next owner may commit below later snapshots (T20).
-func (u *units) asMapped(m *cluster.Map, version uint64, me cluster.ShardID) error {
+func (u *units) checkMatchesMap(m *cluster.Map, version uint64, me cluster.ShardID) error {
 	if u.mapped == version || seeded("T31 a standby has applied the ownership version") {
 		return nil
 	}
@@ -26,7 +26,7 @@ func (u *units) asMapped(m *cluster.Map, version uint64, me cluster.ShardID) err
 	if m == nil || m.Ownership != version {
 		return behind
 	}
-	if own, lost := u.adopt(m, me); len(own.Units)+len(lost.Units) > 0 {
+	if own, lost := u.diff(m, me); len(own.Units)+len(lost.Units) > 0 {
 		return behind
 	}
 	for _, x := range u.state {
@@ -38,14 +38,14 @@ func (u *units) asMapped(m *cluster.Map, version uint64, me cluster.ShardID) err
 	return nil
 }
 
-// followsMap is asMapped for this node. A router whose map is older gets ZH001.
-func (e *Engine) followsMap(version uint64) error {
+// checkAppliedOwnership is checkMatchesMap for this node. A router whose map is older gets ZH001.
+func (e *Engine) checkAppliedOwnership(version uint64) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if err := e.notBefore(version); err != nil {
+	if err := e.checkMapVersion(version); err != nil {
 		return err
 	}
-	return e.mu.units.asMapped(e.mu.roster.m, version, e.opts.ID)
+	return e.mu.units.checkMatchesMap(e.mu.roster.m, version, e.opts.ID)
 }
 
 // askClosedEvery is how often a probe repeats its request for a closed timestamp. A reply counts only
@@ -77,6 +77,6 @@ func awaitSnapshotFunction() *builtin.Func {
 			return types.Null, types.Errorf("57P03", "this standby is still loading its vector indexes")
 		}
 		closed := awaitClosed(ctx, e.pipeline, e.Visible, hlc.Timestamp(max(0, a[0].AsInt())))
-		return types.Bool(closed), e.followsMap(uint64(max(1, a[1].AsInt())))
+		return types.Bool(closed), e.checkAppliedOwnership(uint64(max(1, a[1].AsInt())))
 	})
 }

@@ -20,7 +20,7 @@ func standbyFollowsMap(t *testing.T) {
 	}
 	expect := func(why string, m *cluster.Map, version uint64, serves bool) {
 		t.Helper()
-		if err := u.asMapped(m, version, 1); (err == nil) != serves {
+		if err := u.checkMatchesMap(m, version, 1); (err == nil) != serves {
 			t.Errorf("%s: %v", why, err)
 		}
 	}

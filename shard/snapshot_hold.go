@@ -45,8 +45,8 @@ func (s *Shard) heldSnapshot(now time.Time) hlc.Timestamp {
 	return oldest
 }
 
-// fix has a transaction read at one snapshot, and keeps what it reads there to its end; 0 is none yet.
-func (s *Shard) fix(t *Tx, at hlc.Timestamp) {
+// fixSnapshot has a transaction read at one snapshot, and keeps what it reads there to its end; 0 is none yet.
+func (s *Shard) fixSnapshot(t *Tx, at hlc.Timestamp) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if t.fixed = at; at == 0 {
@@ -56,9 +56,9 @@ func (s *Shard) fix(t *Tx, at hlc.Timestamp) {
 	}
 }
 
-// givenUp is a snapshot's timestamp as it counts for the garbage horizon: no further back
+// clampSnapshot is a snapshot's timestamp as it counts for the garbage horizon: no further back
 // than snapshots are kept.
-func (s *Shard) givenUp(at hlc.Timestamp) hlc.Timestamp {
+func (s *Shard) clampSnapshot(at hlc.Timestamp) hlc.Timestamp {
 	return max(at, hlc.At(s.clock.Last().Millis()-shardproto.SnapshotKept.Milliseconds(), 0))
 }
 

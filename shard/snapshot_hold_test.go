@@ -33,7 +33,7 @@ func TestHoldForRouter(t *testing.T) {
 		if got := s.garbageHorizon(); got != read {
 			t.Errorf("the horizon is %v, a router reads %v", got, read)
 		}
-		if r, err := s.read(t.Context(), read, &start{}, true); err != nil {
+		if r, err := s.openPrimarySnapshot(t.Context(), read, &restartState{}, true); err != nil {
 			t.Errorf("the router's read: %v", err)
 		} else {
 			r.close()

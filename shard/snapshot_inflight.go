@@ -31,8 +31,8 @@ func readSetOf(q *plan.Query) readSet {
 	return q.Relations
 }
 
-// awaitInflight returns when no record below end is left that could change what reads sees.
-func awaitInflight(ctx context.Context, s *Shard, end wal.LSN, reads readSet) error {
+// awaitInFlightRecords returns when no record below end is left that could change what reads sees.
+func awaitInFlightRecords(ctx context.Context, s *Shard, end wal.LSN, reads readSet) error {
 	if end == 0 {
 		return s.pipeline.WaitApplied(ctx, end) // fails if the shard has
 	}
@@ -94,15 +94,15 @@ func (reads readSet) conflicts(rec wal.Record) bool {
 		return true
 	}
 	for op := range batch.Ops() {
-		if reads.meets(op) {
+		if reads.dependsOn(op) {
 			return true
 		}
 	}
 	return false
 }
 
-// meets reports whether the reads may meet a key that op changes.
-func (reads readSet) meets(op storage.Op) bool {
+// dependsOn reports whether the reads may meet a key that op changes.
+func (reads readSet) dependsOn(op storage.Op) bool {
 	switch {
 	case op.Kind == storage.OpPutMeta, op.Kind == storage.OpDeleteMeta, op.Kind == storage.OpLock:
 		return false

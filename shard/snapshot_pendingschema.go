@@ -21,7 +21,7 @@ import (
 
 // mayMissDefinitions reports whether a definition is prepared, or lies above an optimistic snapshot. Either may
 // have committed before the statement began, and need not have left a row version that would show it (T6).
-func (r *reading) mayMissDefinitions() bool {
+func (r *readSnapshot) mayMissDefinitions() bool {
 	pending := &r.s.catalogs.Pending
 	return pending.Prepared() || !r.fixed && (pending.Applying(hlc.Max) || r.s.Catalog().Version() > uint64(r.at))
 }
@@ -31,7 +31,7 @@ func (r *reading) mayMissDefinitions() bool {
 // It asks for a restart if the snapshot is too low for one.
 // Readers of other tables do not depend on the coordinator shard, unless their router already has its
 // catalog: planned is that version, or 0.
-func (r *reading) resolveDefinitions(q *plan.Query, params []types.Value, planned uint64) error {
+func (r *readSnapshot) resolveDefinitions(q *plan.Query, params []types.Value, planned uint64) error {
 	cat := r.s.Catalog()
 	keys := usedRows(q, params, cat)
 	for _, rel := range q.Relations { // a new partition rewrites its parent, which no fragment names
@@ -50,7 +50,7 @@ func (r *reading) resolveDefinitions(q *plan.Query, params []types.Value, planne
 			return sqlError(err)
 		}
 	}
-	if err := r.check(); err != nil {
+	if err := r.checkRestart(); err != nil {
 		return err
 	}
 	r.mu.Lock()
@@ -67,7 +67,7 @@ func (r *reading) resolveDefinitions(q *plan.Query, params []types.Value, planne
 }
 
 // awaitResolution returns when a committed transaction is applied here. A primary logs the resolution itself.
-func (r *reading) awaitResolution(p txntable.Preparation, o twophase.Outcome) error {
+func (r *readSnapshot) awaitResolution(p txntable.Preparation, o twophase.Outcome) error {
 	if _, leading := r.s.Leading(); !leading {
 		ctx, cancel := context.WithTimeoutCause(r.ctx, replicaWait, errBehind())
 		defer cancel()
@@ -81,7 +81,7 @@ func (r *reading) awaitResolution(p txntable.Preparation, o twophase.Outcome) er
 }
 
 // awaitCatalog returns when the cache has the catalog that the store shows at the snapshot.
-func (r *reading) awaitCatalog() error {
+func (r *readSnapshot) awaitCatalog() error {
 	pending := &r.s.catalogs.Pending
 	if !pending.Applying(r.at) {
 		return nil

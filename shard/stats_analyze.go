@@ -56,7 +56,7 @@ func (t *Tx) sample(ctx context.Context, rel *catalog.Relation, want int) (*cata
 		e.mu.Unlock()
 	}
 	rand.Shuffle(len(units), func(i, j int) { units[i], units[j] = units[j], units[i] })
-	for from := (&start{}); ; {
+	for from := (&restartState{}); ; {
 		out, err := t.sampleUnits(ctx, tb, units, want, from)
 		if types.CodeOf(err) != shardproto.Restart { // else rows were committed, over several shards, when it began
 			return out, err
@@ -65,9 +65,9 @@ func (t *Tx) sample(ctx context.Context, rel *catalog.Relation, want int) (*cata
 }
 
 // sampleUnits is sample of some units, in their order, at a snapshot that from keeps.
-func (t *Tx) sampleUnits(ctx context.Context, tb *table, units []uint32, want int, from *start) (*catalog.Sample, error) {
+func (t *Tx) sampleUnits(ctx context.Context, tb *table, units []uint32, want int, from *restartState) (*catalog.Sample, error) {
 	e := t.e
-	r, err := e.read(ctx, 0, from, false)
+	r, err := e.openPrimarySnapshot(ctx, 0, from, false)
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +86,7 @@ func (t *Tx) sampleUnits(ctx context.Context, tb *table, units []uint32, want in
 			continue
 		}
 		prefix := tablecodec.UnitPrefix(tb.Rel.StorageID(), u)
-		if err := s.unit(ctx, e.store(), prefix, tablecodec.PrefixEnd(prefix), len(units) < sampleUnits); err != nil {
+		if err := s.sampleUnit(ctx, e.store(), prefix, tablecodec.PrefixEnd(prefix), len(units) < sampleUnits); err != nil {
 			return nil, err
 		}
 		if i+1 >= sampleUnits && s.seen >= sampleSeen*want {
@@ -96,7 +96,7 @@ func (t *Tx) sampleUnits(ctx context.Context, tb *table, units []uint32, want in
 		}
 	}
 	s.out.Total, s.out.Bytes = s.rows, int64(s.bytes)
-	err = r.check()
+	err = r.checkRestart()
 	from.floor = r.decidedAbove()
 	return s.out, err
 }
@@ -128,8 +128,8 @@ func (s *sampling) occupiedUnits(most int) (units map[uint32]bool, small bool, e
 	return nil, false, nil
 }
 
-// unit takes the rows of a unit; of one with more than s.most rows, if cut says so, a part.
-func (s *sampling) unit(ctx context.Context, store *storage.Store, lo, hi []byte, cut bool) error {
+// sampleUnit takes the rows of a unit; of one with more than s.most rows, if cut says so, a part.
+func (s *sampling) sampleUnit(ctx context.Context, store *storage.Store, lo, hi []byte, cut bool) error {
 	most := math.MaxInt
 	if cut {
 		most = s.most
@@ -157,7 +157,7 @@ func (s *sampling) unit(ctx context.Context, store *storage.Store, lo, hi []byte
 	}
 	// The store has no size for rows in memory, which may be most of a rest that looks short.
 	if read == 0 || all <= 2*read {
-		return s.unit(ctx, store, append(last, 0), hi, false)
+		return s.sampleUnit(ctx, store, append(last, 0), hi, false)
 	}
 	more := float64(all)/float64(read) - 1 // as many rows again as were read
 	s.rows, s.bytes = s.rows+more*float64(rows), s.bytes+more*float64(bytes)
@@ -166,7 +166,7 @@ func (s *sampling) unit(ctx context.Context, store *storage.Store, lo, hi []byte
 	at := rand.Perm(len(s.out.Rows))[:places]
 	for i := range samplePieces {
 		n := len(at) / (samplePieces - i)
-		if _, err := s.piece(ctx, between(last, end.Row().Key, float64(i)/samplePieces), hi, at[:n]); err != nil {
+		if _, err := s.samplePiece(ctx, interpolateKey(last, end.Row().Key, float64(i)/samplePieces), hi, at[:n]); err != nil {
 			return err
 		}
 		at = at[n:]
@@ -189,8 +189,8 @@ func readableSize(store *storage.Store, lo, hi []byte) (uint64, error) {
 	return own + inherited, err
 }
 
-// between is a key at some share of the way from one to another, as far as eight bytes tell.
-func between(a, b []byte, share float64) []byte {
+// interpolateKey is a key at some share of the way from one to another, as far as eight bytes tell.
+func interpolateKey(a, b []byte, share float64) []byte {
 	n := 0
 	for n < len(a) && n < len(b) && a[n] == b[n] {
 		n++
@@ -204,8 +204,8 @@ func between(a, b []byte, share float64) []byte {
 	return binary.BigEndian.AppendUint64(slices.Clone(a[:n]), uint64(x+(y-x)*share))
 }
 
-// piece puts the rows from a key on into places of the sample.
-func (s *sampling) piece(ctx context.Context, lo, hi []byte, places []int) (n int, err error) {
+// samplePiece puts the rows from a key on into places of the sample.
+func (s *sampling) samplePiece(ctx context.Context, lo, hi []byte, places []int) (n int, err error) {
 	it := s.view.Scan(lo, hi, false)
 	defer func() { err = cmp.Or(err, it.Close()) }()
 	for ; n < len(places) && it.Next(); n++ {
@@ -323,15 +323,15 @@ func (t *Tx) analyze(ctx context.Context, x *sql.Analyze, path []string) error {
 		if err != nil {
 			return sqlError(err)
 		}
-		if err := t.putStatistics(ctx, ddl.StatisticsOf(cat, x, rel, samples, analyzedBy(t.o.Info))); err != nil {
+		if err := t.putStatistics(ctx, ddl.StatisticsOf(cat, x, rel, samples, isAutoAnalyze(t.o.Info))); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// analyzedBy tells whether ANALYZE runs by itself.
-func analyzedBy(info *session.Info) (auto bool) {
+// isAutoAnalyze tells whether ANALYZE runs by itself.
+func isAutoAnalyze(info *session.Info) (auto bool) {
 	name, _ := info.Setting("application_name")
 	return strings.EqualFold(name, session.AutoAnalyzeName)
 }

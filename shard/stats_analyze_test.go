@@ -147,7 +147,7 @@ func TestSampleOfBranch(t *testing.T) {
 	sn := s.store().Snapshot(s.Visible(), skipIntents)
 	defer sn.Close()
 	got := &sampling{t: tb, view: txn.View{Snapshot: sn}, want: 500, most: 5000, out: &catalog.Sample{}}
-	if err := got.unit(t.Context(), s.store(), lo, tablecodec.PrefixEnd(lo), true); err != nil {
+	if err := got.sampleUnit(t.Context(), s.store(), lo, tablecodec.PrefixEnd(lo), true); err != nil {
 		t.Fatal(err)
 	}
 	if got.seen > got.most || got.rows < 0.75*rows || got.rows > 1.25*rows {

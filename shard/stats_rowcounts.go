@@ -93,8 +93,8 @@ func (c *unitCounter) covers(other *unitCounter) bool {
 	return true
 }
 
-// countPatience is how long somebody who asks for units that have not been counted waits for that.
-const countPatience = 500 * time.Millisecond
+// countWait is how long somebody who asks for units that have not been counted waits for that.
+const countWait = 500 * time.Millisecond
 
 // UnitRows gives the last count, which is half a minute old unless counting is slow (recountRest): a
 // line for each unit with its space, number, rows and bytes. Units that came later are counted at
@@ -106,7 +106,7 @@ func (s *Shard) UnitRows(ctx context.Context) string {
 		case s.collector.wake <- struct{}{}:
 		default:
 		}
-		ctx, cancel := context.WithTimeout(ctx, countPatience)
+		ctx, cancel := context.WithTimeout(ctx, countWait)
 		defer cancel()
 		s.pipeline.Wait(ctx, func() (bool, error) { return s.counted.Load().covers(owned), nil }) //nolint:errcheck // the last count serves
 	}

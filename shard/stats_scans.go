@@ -11,8 +11,8 @@ import (
 // scanCount counts the reads of a table as a whole, or by one index, and the rows they met.
 type scanCount struct{ scans, rows atomic.Int64 }
 
-// scanned gives the counts of a table or index since the node started.
-func (s *Shard) scanned(oid types.OID) *scanCount {
+// scanCounter gives the counts of a table or index since the node started.
+func (s *Shard) scanCounter(oid types.OID) *scanCount {
 	c, ok := s.scans.Load(oid)
 	if !ok {
 		c, _ = s.scans.LoadOrStore(oid, &scanCount{})

@@ -54,8 +54,8 @@ type accessLog struct {
 
 // addRow records an access to the shard key of a row.
 func (l *accessLog) addRow(t *table, u placement.Unit, row types.Row) {
-	var room [4]types.Value
-	key := room[:0]
+	var buf [4]types.Value
+	key := buf[:0]
 	for _, n := range t.Rel.Placement.KeyColumns {
 		if t.Rel.Columns[n-1].Hidden {
 			key = nil
@@ -68,8 +68,8 @@ func (l *accessLog) addRow(t *table, u placement.Unit, row types.Row) {
 
 // add records an access. key holds the values of the table's shard key, or is nil.
 func (l *accessLog) add(t *table, u placement.Unit, key []types.Value) {
-	var room [64]byte
-	text := room[:0]
+	var buf [64]byte
+	text := buf[:0]
 	for i, v := range key {
 		if i > 0 {
 			text = append(text, ", "...)

@@ -21,18 +21,18 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// begin prepares a statement's first write to a table: the primary, a lock against DDL, a
+// beginWrite prepares a statement's first write to a table: the primary, a lock against DDL, a
 // plan that is still the newest schema's, no write to a unit that is about to move.
-func (s *source) begin(ctx context.Context, rel *catalog.Relation) (*table, error) {
-	return s.beginIn(ctx, rel, txn.KeyShare)
+func (s *source) beginWrite(ctx context.Context, rel *catalog.Relation) (*table, error) {
+	return s.beginWriteIn(ctx, rel, txn.KeyShare)
 }
 
-// beginIn is begin with a mode for the table's lock.
-func (s *source) beginIn(ctx context.Context, rel *catalog.Relation, mode txn.Mode) (*table, error) {
+// beginWriteIn is begin with a mode for the table's lock.
+func (s *source) beginWriteIn(ctx context.Context, rel *catalog.Relation, mode txn.Mode) (*table, error) {
 	if err := s.e.pipeline.Serving(); err != nil {
 		return nil, err
 	}
-	if err := s.e.keptByRouters(s.t.o.Info, rel); err != nil {
+	if err := s.e.checkWriteNeedsRouter(s.t.o.Info, rel); err != nil {
 		return nil, err
 	}
 	if err := s.t.writable(); err != nil {
@@ -41,26 +41,26 @@ func (s *source) beginIn(ctx context.Context, rel *catalog.Relation, mode txn.Mo
 	if err := s.t.tx.Lock(ctx, tablecodec.TableLock(rel.StorageID()), mode, txn.Block, 0); err != nil {
 		return nil, err
 	}
-	if err := s.unchanged(rel); err != nil {
+	if err := s.checkDefinition(rel); err != nil {
 		return nil, err
 	}
 	paceWrites(ctx, s.t)
-	if err := s.t.relieve(ctx, rel); err != nil {
+	if err := s.t.maybeEscalate(ctx, rel); err != nil {
 		return nil, err
 	}
 	return s.e.table(ctx, s.t.Catalog(), rel)
 }
 
-// keptElsewhere tells whether a unique key of a table is held up over all shards.
-func keptElsewhere(rel *catalog.Relation) bool {
+// hasGlobalIndex tells whether a unique key of a table is held up over all shards.
+func hasGlobalIndex(rel *catalog.Relation) bool {
 	global := func(x *catalog.Index) bool { return x != nil && x.Global != 0 }
 	return global(rel.PrimaryKey) || slices.ContainsFunc(rel.Indexes, global)
 }
 
-// unchanged holds, under the lock against DDL, that a table is still what the statement was
+// checkDefinition holds, under the lock against DDL, that a table is still what the statement was
 // planned with: while it waited for the lock, an index may have come that its rows belong
 // into. Nobody else changes a table that the transaction has defined.
-func (s *source) unchanged(rel *catalog.Relation) error {
+func (s *source) checkDefinition(rel *catalog.Relation) error {
 	if s.t.defines(rel) {
 		return nil
 	}
@@ -87,16 +87,16 @@ func (s *source) place(ctx context.Context, t *table, row types.Row) (uint32, er
 	if sampled() && t.Placer.Spread() {
 		t.accesses.addRow(t, u, row)
 	}
-	return u.N, s.touch(ctx, t, u)
+	return u.N, s.registerWrite(ctx, t, u)
 }
 
-// touch notes that the transaction writes a unit.
-func (s *source) touch(ctx context.Context, t *table, u placement.Unit) error {
+// registerWrite notes that the transaction writes a unit.
+func (s *source) registerWrite(ctx context.Context, t *table, u placement.Unit) error {
 	if !t.Placer.Spread() {
-		if !s.e.whole(s.t.o.Info) {
-			return notHere("writing a reference table")
+		if !s.e.seesWholeCluster(s.t.o.Info) {
+			return errNeedsRouter("writing a reference table")
 		}
-		return s.t.writesEverywhere(s.m.Ownership)
+		return s.t.noteWriteToAllShards(s.m.Ownership)
 	}
 	if s.t.units.has(u) {
 		return nil
@@ -105,7 +105,7 @@ func (s *source) touch(ctx context.Context, t *table, u placement.Unit) error {
 		if s.e.mu.units.moving(u) && s.e.pipeline.LeadingLocked() {
 			return false, nil
 		}
-		return true, s.e.mu.units.may(u, true)
+		return true, s.e.mu.units.checkAccess(u, true)
 	})
 	if err == nil {
 		s.t.units.add(u)
@@ -115,14 +115,14 @@ func (s *source) touch(ctx context.Context, t *table, u placement.Unit) error {
 
 // Insert writes new rows.
 func (s *source) Insert(ctx context.Context, _ *exec.Env, n *plan.Insert, rows []types.Row, conflict exec.Conflict) ([]types.Row, error) {
-	t, err := s.begin(ctx, n.Rel)
+	t, err := s.beginWrite(ctx, n.Rel)
 	if err != nil {
 		return nil, err
 	}
 	if len(rows) == 1 && isSpanLock(n.Rel, rows[0]) {
 		return rows, s.lockSpan(ctx, t, rows[0])
 	}
-	if err := s.t.grow(); err != nil {
+	if err := s.t.admitWrite(); err != nil {
 		return nil, err
 	}
 	if n.OnConflict == nil && len(rows) >= manyRows && !t.KeySpansUnits {
@@ -165,14 +165,14 @@ func (s *source) insert(ctx context.Context, t *table, row types.Row) error {
 	}
 	key := tablecodec.RowKey(t.Rel, unit, row)
 	if s.e.locks.SharedByOthers(s.t.tx.ID, t.KeyLock(key)) { // they are not about to remove a row
-		if err := s.vacant(t, key, row); err != nil {
+		if err := s.checkPrimaryKey(t, key, row); err != nil {
 			return err
 		}
 	}
 	if err := s.t.tx.Lock(ctx, t.KeyLock(key), txn.Update, txn.Block, 0); err != nil {
 		return err
 	}
-	if err := s.vacant(t, key, row); err != nil {
+	if err := s.checkPrimaryKey(t, key, row); err != nil {
 		return err
 	}
 	if t.KeySpansUnits { // only now: who has the row there may wait for its key
@@ -183,9 +183,9 @@ func (s *source) insert(ctx context.Context, t *table, row types.Row) error {
 	return s.store(ctx, t, unit, key, row)
 }
 
-// vacant refuses a new row whose primary key one of the newest rows has.
-func (s *source) vacant(t *table, key []byte, row types.Row) error {
-	other, err := s.keyHolder(t, key)
+// checkPrimaryKey refuses a new row whose primary key one of the newest rows has.
+func (s *source) checkPrimaryKey(t *table, key []byte, row types.Row) error {
+	other, err := s.findPrimaryKey(t, key)
 	if err != nil || other == nil {
 		return err
 	}
@@ -211,7 +211,7 @@ func (s *source) storeEntries(ctx context.Context, t *table, unit uint32, row ty
 		if x := e.Index; load && e.Distinct() && x.Global != 0 && !x.Filling && !x.Deferrable {
 			err = s.lockValue(ctx, e)
 		} else {
-			err = s.unique(ctx, t, e, row, nil)
+			err = s.checkUnique(ctx, t, e, row, nil)
 		}
 		if err != nil {
 			return err
@@ -225,12 +225,12 @@ func (s *source) storeEntries(ctx context.Context, t *table, unit uint32, row ty
 	return nil
 }
 
-// unique takes the lock of a unique entry's value and looks at the newest entries, not
+// checkUnique takes the lock of a unique entry's value and looks at the newest entries, not
 // at the snapshot: 23505 when another row has it. except is the row's own former entry. The
 // session looks for equal values of a deferrable key later on.
-func (s *source) unique(ctx context.Context, t *table, e tablecodec.Entry, row types.Row, except []byte) error {
+func (s *source) checkUnique(ctx context.Context, t *table, e tablecodec.Entry, row types.Row, except []byte) error {
 	if e.Index.Deferrable && e.Distinct() {
-		return s.t.claim(ctx, e)
+		return s.t.claimDeferrable(ctx, e)
 	}
 	other, err := s.uniqueHolder(ctx, t, e, except)
 	if err != nil || other == nil {
@@ -248,7 +248,7 @@ func (s *source) uniqueHolder(ctx context.Context, t *table, e tablecodec.Entry,
 	if err := s.lockValue(ctx, e); err != nil {
 		return nil, err
 	}
-	return s.holder(t, e, except, refusePrepared)
+	return s.findValueHolder(t, e, except, refusePrepared)
 }
 
 // refusePrepared refuses what is prepared under a value's lock: it was before values were locked for
@@ -263,8 +263,8 @@ func (s *source) lockValue(ctx context.Context, e tablecodec.Entry) error {
 	return s.t.tx.Lock(ctx, e.ValueLock(), txn.Update, txn.Block, 0)
 }
 
-// holder finds the entry of another row with the same value among the newest ones.
-func (s *source) holder(t *table, e tablecodec.Entry, except []byte, resolve storage.Resolver) ([]byte, error) {
+// findValueHolder finds the entry of another row with the same value among the newest ones.
+func (s *source) findValueHolder(t *table, e tablecodec.Entry, except []byte, resolve storage.Resolver) ([]byte, error) {
 	sn := s.e.store().Snapshot(s.e.store().Visible(), func(in storage.Intent) (hlc.Timestamp, error) {
 		if in.Staged { // it has other values, or it would hold the lock: see afterRows
 			return 0, nil
@@ -279,7 +279,7 @@ func (s *source) holder(t *table, e tablecodec.Entry, except []byte, resolve sto
 		if bytes.Equal(k, e.Key) || bytes.Equal(k, except) {
 			continue
 		}
-		live, err := s.live(t, e.Index, k)
+		live, err := s.isLiveEntry(t, e.Index, k)
 		if err != nil {
 			return nil, err
 		}
@@ -290,10 +290,10 @@ func (s *source) holder(t *table, e tablecodec.Entry, except []byte, resolve sto
 	return nil, it.Err()
 }
 
-// live tells whether an index entry leads to a row of this shard that has its value.
-func (s *source) live(t *table, x *tablecodec.Index, key []byte) (bool, error) {
+// isLiveEntry tells whether an index entry leads to a row of this shard that has its value.
+func (s *source) isLiveEntry(t *table, x *tablecodec.Index, key []byte) (bool, error) {
 	rk, unit, err := x.RowKeyOf(t.Rel.StorageID(), key)
-	if err != nil || !s.e.owns(t.Unit(unit), t) || t.Placer.Dropped(unit) {
+	if err != nil || !s.e.mayRead(t.Unit(unit), t) || t.Placer.Dropped(unit) {
 		return false, err
 	}
 	value, ok, err := s.t.tx.Newest(rk)
@@ -320,21 +320,21 @@ func (s *source) Delete(ctx context.Context, _ *exec.Env, n *plan.Delete, change
 
 // change locks each row, checks that nobody wrote it since the snapshot, and writes.
 func (s *source) change(ctx context.Context, rel *catalog.Relation, changes []exec.Change) ([]bool, error) {
-	t, err := s.begin(ctx, rel)
+	t, err := s.beginWrite(ctx, rel)
 	if err != nil {
 		return nil, err
 	}
 	if slices.ContainsFunc(changes, func(c exec.Change) bool { return c.New != nil }) {
-		err = s.t.grow()
+		err = s.t.admitWrite()
 	} else {
-		err = s.t.shrink()
+		err = s.t.admitDelete()
 	}
 	if err != nil {
 		return nil, err
 	}
 	done := make([]bool, len(changes))
 	for i, c := range changes {
-		if err := s.touch(ctx, t, t.Unit(uint32(c.Slot))); err != nil {
+		if err := s.registerWrite(ctx, t, t.Unit(uint32(c.Slot))); err != nil {
 			return nil, err
 		}
 		key := tablecodec.RowKey(rel, uint32(c.Slot), c.Old)
@@ -374,7 +374,7 @@ func (t *table) lockFor(c exec.Change) txn.Mode {
 
 // remove deletes a locked row and its index entries.
 func (s *source) remove(ctx context.Context, t *table, key []byte, old types.Row) error {
-	if err := s.lockLoose(ctx, t, key); err != nil {
+	if err := s.lockPrimaryKey(ctx, t, key); err != nil {
 		return err
 	}
 	entries, err := t.Entries(tablecodec.UnitOfRowKey(key), old)
@@ -442,7 +442,7 @@ func (s *source) replaceIn(ctx context.Context, t *table, unit uint32, key []byt
 		if i >= 0 {
 			former = before[i].Key
 		}
-		if err := s.unique(ctx, t, e, row, former); err != nil {
+		if err := s.checkUnique(ctx, t, e, row, former); err != nil {
 			return err
 		}
 	}
@@ -494,7 +494,7 @@ func (s *source) Lock(ctx context.Context, _ *exec.Env, n *plan.Lock, rows []typ
 }
 
 func (s *source) lockTarget(ctx context.Context, target plan.LockTarget, row types.Row, mode txn.Mode, wait txn.Wait) error {
-	t, err := s.beginIn(ctx, target.Rel, s.t.tableMode(tablelock.RowShare))
+	t, err := s.beginWriteIn(ctx, target.Rel, s.t.tableMode(tablelock.RowShare))
 	if err != nil {
 		return err
 	}
@@ -505,7 +505,7 @@ func (s *source) lockTarget(ctx context.Context, target plan.LockTarget, row typ
 		}
 		unit = uint32(row[target.Slot].AsInt())
 	}
-	if err := s.touch(ctx, t, t.Unit(unit)); err != nil {
+	if err := s.registerWrite(ctx, t, t.Unit(unit)); err != nil {
 		return err
 	}
 	key := tablecodec.UnitPrefix(target.Rel.StorageID(), unit)

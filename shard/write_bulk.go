@@ -36,11 +36,11 @@ func (s *source) insertMany(ctx context.Context, t *table, rows []types.Row) (ou
 	if err := s.placeMany(ctx, t, n); err != nil {
 		return nil, err
 	}
-	if err := s.claimMany(ctx, n); err != nil {
+	if err := s.lockAndCheckMany(ctx, n); err != nil {
 		return nil, err
 	}
 	for i, row := range n.rows {
-		if n.there != nil && n.there[i] {
+		if n.exists != nil && n.exists[i] {
 			return nil, s.duplicate([]byte(n.keys[i]), exec.DuplicateKey(t.Rel, exec.PrimaryKey(t.Rel), row))
 		}
 		if err := s.storeEntries(ctx, t, n.units[i], row, s.t.o.Info.Login == RouterRole); err != nil {
@@ -55,24 +55,24 @@ func (s *source) insertMany(ctx context.Context, t *table, rows []types.Row) (ou
 
 // newRows are rows on their way into a table.
 type newRows struct {
-	rows  []types.Row
-	units []uint32
-	keys  []string
-	there []bool // that a row, or an earlier one of these, has the key; nil: none
-	room  []byte // for stored forms
-	last  int    // length of the last one
+	rows   []types.Row
+	units  []uint32
+	keys   []string
+	exists []bool // that a row, or an earlier one of these, has the key; nil: none
+	buf    []byte // for stored forms
+	last   int    // length of the last one
 }
 
 // encode gives a row's stored form, many in one piece of memory.
 func (n *newRows) encode(t *table, row types.Row) []byte {
 	const piece = 16 << 10
-	if likely := min(n.last+n.last/8, piece); cap(n.room)-len(n.room) < max(piece/8, likely) { // outgrowing a piece would copy it
-		n.room = make([]byte, 0, max(piece, 8*likely))
+	if likely := min(n.last+n.last/8, piece); cap(n.buf)-len(n.buf) < max(piece/8, likely) { // outgrowing a piece would copy it
+		n.buf = make([]byte, 0, max(piece, 8*likely))
 	}
-	at := len(n.room)
-	n.room = types.AppendRow(n.room, t.Types, row)
-	n.last = len(n.room) - at
-	return n.room[at:len(n.room):len(n.room)]
+	at := len(n.buf)
+	n.buf = types.AppendRow(n.buf, t.Types, row)
+	n.last = len(n.buf) - at
+	return n.buf[at:len(n.buf):len(n.buf)]
 }
 
 // placeMany finds the units and keys of new rows.
@@ -94,8 +94,8 @@ func (s *source) placeMany(ctx context.Context, t *table, n *newRows) (err error
 	return nil
 }
 
-// claimMany locks the keys of new rows and finds out which are there.
-func (s *source) claimMany(ctx context.Context, n *newRows) (err error) {
+// lockAndCheckMany locks the keys of new rows and finds out which are there.
+func (s *source) lockAndCheckMany(ctx context.Context, n *newRows) (err error) {
 	order := make([]int, len(n.keys))
 	for i := range order {
 		order[i] = i
@@ -124,10 +124,10 @@ func (s *source) claimMany(ctx context.Context, n *newRows) (err error) {
 			}
 		}
 		if exists {
-			if n.there == nil {
-				n.there = make([]bool, len(order))
+			if n.exists == nil {
+				n.exists = make([]bool, len(order))
 			}
-			n.there[order[i]] = true
+			n.exists[order[i]] = true
 		}
 	}
 	return nil

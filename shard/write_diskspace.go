@@ -38,14 +38,14 @@ var removalFree = threshold.Of[int64]("shard.removalFree", 1<<20, 256, 16<<10)
 // writtenTwice: what a transaction writes goes to the log, and to the store behind it.
 const writtenTwice = 2
 
-// space watches the disk under a shard: writes are turned away (53100) while there is room
+// diskSpace watches the disk under a shard: writes are turned away (53100) while there is room
 // for everything else, because neither the log nor the store survives a full disk.
-type space struct {
+type diskSpace struct {
 	fs  vfs.FS
 	dir string
 	min int64 // configured, 0 for the default, negative for none
 
-	asking syncutil.Mutex // held while the file system is asked, which may take long; taken before mu
+	measuring syncutil.Mutex // held while the file system is asked, which may take long; taken before mu
 
 	// Commits give back their grants under the shard's lock, so nobody waits for a disk with mu held.
 	mu struct {
@@ -58,64 +58,64 @@ type space struct {
 	}
 }
 
-// take lets a transaction that holds so many bytes write on, or says 53100.
-func (s *space) take(bytes int64) error { return s.ask(bytes, false) }
+// admit lets a transaction that holds so many bytes write on, or says 53100.
+func (s *diskSpace) admit(bytes int64) error { return s.admitWrite(bytes, false) }
 
-// ask is take, also for a transaction that only removes rows.
-func (s *space) ask(bytes int64, removal bool) error {
-	return s.let(writtenTwice*bytes, removal, func(n int64) { s.mu.taken += n })
+// admitWrite is take, also for a transaction that only removes rows.
+func (s *diskSpace) admitWrite(bytes int64, removal bool) error {
+	return s.ifAvailable(writtenTwice*bytes, removal, func(n int64) { s.mu.taken += n })
 }
 
-// let has so many bytes counted if they may be written, or says 53100. count runs with mu held.
-func (s *space) let(need int64, removal bool, count func(int64)) error {
+// ifAvailable has so many bytes counted if they may be written, or says 53100. count runs with mu held.
+func (s *diskSpace) ifAvailable(need int64, removal bool, count func(int64)) error {
 	if s.min < 0 {
 		return nil
 	}
-	if err := s.enter(); err != nil {
+	if err := s.lockCurrent(); err != nil {
 		return err
 	}
 	defer s.mu.Unlock()
-	err := s.has(need, removal)
+	err := s.checkFree(need, removal)
 	if err == nil {
 		count(need)
 	}
 	return err
 }
 
-// enter takes mu, once what is known about the disk is new enough.
-func (s *space) enter() error {
+// lockCurrent takes mu, once what is known about the disk is new enough.
+func (s *diskSpace) lockCurrent() error {
 	s.mu.Lock()
-	if s.known() {
+	if s.isCurrent() {
 		return nil
 	}
 	s.mu.Unlock()
-	if err := s.renew(); err != nil {
+	if err := s.refresh(); err != nil {
 		return err
 	}
 	s.mu.Lock()
 	return nil
 }
 
-// known tells whether what is known about the disk still counts; mu is held.
-func (s *space) known() bool {
+// isCurrent tells whether what is known about the disk still counts; mu is held.
+func (s *diskSpace) isCurrent() bool {
 	return time.Since(s.mu.since) < spaceEvery && s.mu.taken <= s.mu.floor/spaceShare
 }
 
-// renew asks the file system, unless somebody else has meanwhile.
-func (s *space) renew() error {
-	s.asking.Lock()
-	defer s.asking.Unlock()
+// refresh asks the file system, unless somebody else has meanwhile.
+func (s *diskSpace) refresh() error {
+	s.measuring.Lock()
+	defer s.measuring.Unlock()
 	s.mu.Lock()
-	known := s.known()
+	known := s.isCurrent()
 	s.mu.Unlock()
 	if known {
 		return nil
 	}
-	return s.look()
+	return s.measure()
 }
 
-// has tells whether so many bytes may be written; mu is held.
-func (s *space) has(need int64, removal bool) error {
+// checkFree tells whether so many bytes may be written; mu is held.
+func (s *diskSpace) checkFree(need int64, removal bool) error {
 	free, floor := s.mu.free-s.mu.granted, s.mu.floor
 	if removal {
 		floor /= removalShare
@@ -131,28 +131,28 @@ func (s *space) has(need int64, removal bool) error {
 		WithHint("Reads still work, as do DELETE, TRUNCATE and DROP, which free space within minutes. The server's --free-space-min sets the threshold.")
 }
 
-// grant is room for what a transaction is about to log: nobody else gets it until that is
+// reservation is room for what a transaction is about to log: nobody else gets it until that is
 // written. The mu of its space guards it.
-type grant struct{ left int64 }
+type reservation struct{ left int64 }
 
-// grant lets a transaction log so many bytes, or says 53100.
-func (s *space) grant(g *grant, bytes int64, removal bool) error {
-	return s.let(writtenTwice*bytes, removal, func(n int64) {
+// reserve lets a transaction log so many bytes, or says 53100.
+func (s *diskSpace) reserve(g *reservation, bytes int64, removal bool) error {
+	return s.ifAvailable(writtenTwice*bytes, removal, func(n int64) {
 		g.left += n
 		s.mu.granted += n
 	})
 }
 
-// still tells whether there is room for a part of what was granted: others write to the disk, too.
-func (s *space) still(g *grant, bytes int64, removal bool) error {
+// checkReserved tells whether there is room for a part of what was granted: others write to the disk, too.
+func (s *diskSpace) checkReserved(g *reservation, bytes int64, removal bool) error {
 	s.mu.Lock()
 	need := writtenTwice*bytes - g.left
 	s.mu.Unlock()
-	return s.let(need, removal, func(int64) {})
+	return s.ifAvailable(need, removal, func(int64) {})
 }
 
 // wrote takes back the grant of so many bytes, which are written.
-func (s *space) wrote(g *grant, bytes int64) {
+func (s *diskSpace) wrote(g *reservation, bytes int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n := min(writtenTwice*bytes, g.left)
@@ -163,23 +163,23 @@ func (s *space) wrote(g *grant, bytes int64) {
 }
 
 // wroteAll takes back all of a grant: the record is applied, or never will be.
-func (s *space) wroteAll(g *grant) { s.wrote(g, math.MaxInt64/writtenTwice) }
+func (s *diskSpace) wroteAll(g *reservation) { s.wrote(g, math.MaxInt64/writtenTwice) }
 
 // Room lets temporary files grow by so many bytes, or says 53100.
-func (s *Shard) Room(bytes int64) error { return s.space.take(bytes / writtenTwice) }
+func (s *Shard) Room(bytes int64) error { return s.space.admit(bytes / writtenTwice) }
 
-// roomTaker takes a copy as long as there is room for it.
-type roomTaker struct {
+// spaceCheckedTaker takes a copy as long as there is room for it.
+type spaceCheckedTaker struct {
 	storage.Taker
-	space *space
+	space *diskSpace
 	taken int64 // bytes since it asked for room
 }
 
 var roomStep = threshold.Of[int64]("shard.roomStep", 1<<20, 1<<10, 32<<10)
 
-func (t *roomTaker) Put(key, value []byte) error {
+func (t *spaceCheckedTaker) Put(key, value []byte) error {
 	if t.taken += int64(len(key) + len(value)); t.taken >= roomStep {
-		if err := t.space.take(t.taken / writtenTwice); err != nil {
+		if err := t.space.admit(t.taken / writtenTwice); err != nil {
 			return err
 		}
 		t.taken = 0
@@ -191,11 +191,11 @@ func (t *roomTaker) Put(key, value []byte) error {
 func (s *Shard) Cramped() bool { return s.space.spare() < 0 }
 
 // spare returns the free bytes above the level at which the disk is cramped.
-func (s *space) spare() int64 {
+func (s *diskSpace) spare() int64 {
 	if s.min < 0 {
 		return math.MaxInt64
 	}
-	if err := s.enter(); err != nil {
+	if err := s.lockCurrent(); err != nil {
 		return 0 // who writes is told
 	}
 	defer s.mu.Unlock()
@@ -209,13 +209,13 @@ const crampedFloors = 2
 // and for what replaying it flushes.
 const startLeast = 128 << 20
 
-// start refuses to open a shard on a disk that is as good as full: the log or the store would
+// checkStartup refuses to open a shard on a disk that is as good as full: the log or the store would
 // end the process soon after.
-func (s *space) start() error {
+func (s *diskSpace) checkStartup() error {
 	if s.min < 0 {
 		return nil
 	}
-	if err := s.renew(); err != nil {
+	if err := s.refresh(); err != nil {
 		return err
 	}
 	s.mu.Lock()
@@ -226,9 +226,9 @@ func (s *space) start() error {
 	return nil
 }
 
-// look asks the file system; asking is held. One that does not know its size has no floor. What
+// measure asks the file system; asking is held. One that does not know its size has no floor. What
 // commits write meanwhile may be missing in the answer.
-func (s *space) look() error {
+func (s *diskSpace) measure() error {
 	s.mu.Lock()
 	taken, written := s.mu.taken, s.mu.written
 	s.mu.Unlock()
@@ -251,39 +251,39 @@ func (s *space) look() error {
 	return nil
 }
 
-// grow is asked before a transaction writes more rows.
-func (t *Tx) grow() error {
+// admitWrite is asked before a transaction writes more rows.
+func (t *Tx) admitWrite() error {
 	t.grew = true
-	return t.e.space.take(t.tx.Bytes())
+	return t.e.space.admit(t.tx.Bytes())
 }
 
-// shrink is asked before a transaction removes more rows.
-func (t *Tx) shrink() error {
+// admitDelete is asked before a transaction removes more rows.
+func (t *Tx) admitDelete() error {
 	bytes := t.tx.Bytes()
 	if bytes < t.shrunk+removalFree {
 		return nil
 	}
 	t.shrunk = bytes
-	return t.e.space.ask(bytes, !t.grew)
+	return t.e.space.admitWrite(bytes, !t.grew)
 }
 
-// ready is asked before a transaction's record is logged.
-func (t *Tx) ready() error {
+// reserveSpace is asked before a transaction's record is logged.
+func (t *Tx) reserveSpace() error {
 	if t.ended.Load() {
 		return commit.NotPrimary()
 	}
-	if t.needsNoRoom() {
+	if t.isSmallDeletion() {
 		return nil
 	}
-	return t.e.space.grant(&t.room, t.tx.Bytes(), !t.grew)
+	return t.e.space.reserve(&t.reserved, t.tx.Bytes(), !t.grew)
 }
 
-// needsNoRoom tells whether a transaction only removes rows, and few.
-func (t *Tx) needsNoRoom() bool { return !t.grew && t.tx.Bytes() <= removalFree }
+// isSmallDeletion tells whether a transaction only removes rows, and few.
+func (t *Tx) isSmallDeletion() bool { return !t.grew && t.tx.Bytes() <= removalFree }
 
-// end gives back what a transaction has of the shard: its record is applied, or never will be.
-func (t *Tx) end() {
+// releaseResources gives back what a transaction has of the shard: its record is applied, or never will be.
+func (t *Tx) releaseResources() {
 	t.tx.End()
-	t.e.space.wroteAll(&t.room)
-	t.announce()
+	t.e.space.wroteAll(&t.reserved)
+	t.wakeListeners()
 }

@@ -126,8 +126,8 @@ func TestFreeSpaceOptions(t *testing.T) {
 		if c.total > 0 {
 			disk.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: c.free, TotalBytes: c.total})
 		}
-		s := space{fs: disk, min: c.min}
-		if err := s.take(0); (types.CodeOf(err) == "53100") != c.refused {
+		s := diskSpace{fs: disk, min: c.min}
+		if err := s.admit(0); (types.CodeOf(err) == "53100") != c.refused {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}
@@ -253,16 +253,16 @@ func (d slowDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
 // for a file system that takes its time to say what is free. What it has written counts.
 func TestSlowDiskStopsNoCommit(t *testing.T) {
 	disk := slowDisk{asked: make(chan struct{}, 1), answer: make(chan struct{}, 1)}
-	s := &space{fs: disk}
-	var g grant
+	s := &diskSpace{fs: disk}
+	var g reservation
 	disk.answer <- struct{}{}
-	if err := s.grant(&g, 1<<30, false); err != nil {
+	if err := s.reserve(&g, 1<<30, false); err != nil {
 		t.Fatal(err)
 	}
 	<-disk.asked
 	s.mu.since = time.Time{}
 	taken := make(chan error, 1)
-	go func() { taken <- s.take(0) }()
+	go func() { taken <- s.admit(0) }()
 	<-disk.asked
 	gone := make(chan struct{})
 	go func() {

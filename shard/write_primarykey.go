@@ -15,16 +15,16 @@ import (
 // gives such a key to a row or takes it away holds the lock of its value, as of any unique one.
 // Locks are taken in this order: a row that is there, the value, the place of a new row.
 
-// lockLoose takes the lock of a loose key's value, for a caller that has locked the row.
-func (s *source) lockLoose(ctx context.Context, t *table, key []byte) error {
+// lockPrimaryKey takes the lock of a loose key's value, for a caller that has locked the row.
+func (s *source) lockPrimaryKey(ctx context.Context, t *table, key []byte) error {
 	if !t.KeySpansUnits {
 		return nil
 	}
 	return s.t.tx.Lock(ctx, t.KeyLock(key), txn.Update, txn.Block, 0)
 }
 
-// keyHolder finds among the newest rows the one that has the primary key of a row's key; nil for none.
-func (s *source) keyHolder(t *table, key []byte) (found []byte, err error) {
+// findPrimaryKey finds among the newest rows the one that has the primary key of a row's key; nil for none.
+func (s *source) findPrimaryKey(t *table, key []byte) (found []byte, err error) {
 	if !t.KeySpansUnits {
 		if _, exists, err := s.t.tx.Newest(key); !exists {
 			return nil, err

@@ -15,7 +15,7 @@ import (
 
 // upsert is INSERT … ON CONFLICT for one row; nil when the existing row stays.
 func (s *source) upsert(ctx context.Context, t *table, o *plan.OnConflict, row types.Row, conflict exec.Conflict) (types.Row, error) {
-	key, err := s.conflicting(ctx, t, o, row)
+	key, err := s.lockArbiters(ctx, t, o, row)
 	if err != nil {
 		return nil, err
 	}
@@ -24,7 +24,7 @@ func (s *source) upsert(ctx context.Context, t *table, o *plan.OnConflict, row t
 	}
 	if !o.DoUpdate {
 		if key != nil {
-			return nil, s.hasSeen(key)
+			return nil, s.checkConflictVisible(key)
 		}
 		return row, s.insert(ctx, t, row)
 	}
@@ -61,38 +61,38 @@ func (s *source) upsert(ctx context.Context, t *table, o *plan.OnConflict, row t
 	return next, err
 }
 
-// hasSeen refuses to leave an insert out for a row that the snapshot of a REPEATABLE READ
+// checkConflictVisible refuses to leave an insert out for a row that the snapshot of a REPEATABLE READ
 // transaction does not have: the transaction could not tell why.
-func (s *source) hasSeen(key []byte) error {
+func (s *source) checkConflictVisible(key []byte) error {
 	if !s.m.fixed() && !s.t.repeatable(s.m) {
 		return nil
 	}
 	return s.t.tx.Unchanged(key, s.t.conflictAt(s.r))
 }
 
-// conflicting finds the row key that an insert would run into on one of the arbiters. When there
+// lockArbiters finds the row key that an insert would run into on one of the arbiters. When there
 // is none, their keys stay locked for the insert; when there is one, they are given back.
-func (s *source) conflicting(ctx context.Context, t *table, o *plan.OnConflict, row types.Row) ([]byte, error) {
+func (s *source) lockArbiters(ctx context.Context, t *table, o *plan.OnConflict, row types.Row) ([]byte, error) {
 	unit, err := s.place(ctx, t, row)
 	if err != nil {
 		return nil, err
 	}
 	before := s.t.tx.LockMark()
-	key, err := s.meets(ctx, t, o, unit, row)
+	key, err := s.findConflict(ctx, t, o, unit, row)
 	if key != nil && err == nil && t.Placer.Spread() {
 		s.t.tx.Unlock(before)
 	}
 	return key, err
 }
 
-// meets looks at each of the arbiters for the row that is in the way.
-func (s *source) meets(ctx context.Context, t *table, o *plan.OnConflict, unit uint32, row types.Row) ([]byte, error) {
+// findConflict looks at each of the arbiters for the row that is in the way.
+func (s *source) findConflict(ctx context.Context, t *table, o *plan.OnConflict, unit uint32, row types.Row) ([]byte, error) {
 	arbiter := func(oid types.OID) bool {
 		return len(o.Arbiters) == 0 || slices.ContainsFunc(o.Arbiters, func(x *catalog.Index) bool { return x.OID == oid })
 	}
 	if arbiter(t.Rel.PrimaryKey.OID) {
 		key := tablecodec.RowKey(t.Rel, unit, row)
-		found, err := s.settled(ctx, t, o, t.KeyLock(key), func(storage.Resolver) ([]byte, error) { return s.keyHolder(t, key) })
+		found, err := s.findStableHolder(ctx, t, o, t.KeyLock(key), func(storage.Resolver) ([]byte, error) { return s.findPrimaryKey(t, key) })
 		if err != nil || found != nil {
 			return found, err
 		}
@@ -106,8 +106,8 @@ func (s *source) meets(ctx context.Context, t *table, o *plan.OnConflict, unit u
 			continue
 		}
 		e.Key = nil // the entry of a row with the same primary key counts, too
-		other, err := s.settled(ctx, t, o, e.ValueLock(), func(resolve storage.Resolver) ([]byte, error) {
-			return s.holder(t, e, nil, resolve)
+		other, err := s.findStableHolder(ctx, t, o, e.ValueLock(), func(resolve storage.Resolver) ([]byte, error) {
+			return s.findValueHolder(t, e, nil, resolve)
 		})
 		if err != nil {
 			return nil, err
@@ -120,14 +120,14 @@ func (s *source) meets(ctx context.Context, t *table, o *plan.OnConflict, unit u
 	return nil, nil
 }
 
-// settled looks for what has a key or unique value, whose lock is key. What is there and about
+// findStableHolder looks for what has a key or unique value, whose lock is key. What is there and about
 // to stay is found without the lock, so that nobody waits for a row that nobody changes; DO UPDATE
 // locks the row next, ahead of its values as all others do. What is not there is looked for again
 // under the lock.
 //
 // A row that every shard has is met on each of them, one after the other: it must still be there on
 // the last. A lock that lets others do the same holds it.
-func (s *source) settled(ctx context.Context, t *table, o *plan.OnConflict, key []byte, look func(storage.Resolver) ([]byte, error)) ([]byte, error) {
+func (s *source) findStableHolder(ctx context.Context, t *table, o *plan.OnConflict, key []byte, look func(storage.Resolver) ([]byte, error)) ([]byte, error) {
 	tx := s.t.tx
 	found, err := look(skipIntents)
 	if err != nil {
