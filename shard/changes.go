@@ -16,8 +16,8 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// NewHistory returns the history of a shard that is the only one: a standalone server, or the
-// primary of a one-shard cluster. mayWrite refuses pins while the cluster's protocol lacks them.
+// NewHistory returns the change stream and pins of a shard that is the whole cluster: a standalone server, or
+// the primary of a one-shard cluster. mayWrite refuses pins while the cluster's protocol version lacks them.
 func NewHistory(e *Engine, mayWrite func(context.Context) error) history.Source {
 	return localHistory{e, mayWrite}
 }
@@ -96,7 +96,8 @@ func (h localHistory) UpdatePin(ctx context.Context, name string, exclusive bool
 	return err
 }
 
-// editPin locks a pin and returns the write that edit asks for.
+// editPin locks a pin, and with exclusive also the catalog, calls edit on the pin's current value, and
+// returns the batch that stores the result.
 func (h localHistory) editPin(ctx context.Context, id txn.ID, name string, exclusive bool, edit history.Edit) (*storage.Batch, error) {
 	keys := [][]byte{pinKey(name)}
 	if exclusive {
@@ -121,7 +122,8 @@ func (h localHistory) editPin(ctx context.Context, id txn.ID, name string, exclu
 	return &b, err
 }
 
-// historyFunctions are a shard's part in the history that a router serves.
+// historyFunctions returns the SQL functions with which a router manages pins and reads this shard's part of
+// the change stream.
 func historyFunctions(e *Engine) []*builtin.Func {
 	text := types.TextOID
 	return []*builtin.Func{
@@ -164,7 +166,8 @@ func lockPin(ctx context.Context, c *conn, name string) (*Tx, error) {
 	return t, t.tx.Lock(ctx, pinKey(name), txn.Update, txn.Block, 0)
 }
 
-// writePin is helios.write_pin(name, pin). An empty pin deletes it.
+// writePin implements helios.write_pin(name, pin). It stores a pin in the caller's transaction, or deletes it
+// if pin is empty.
 func writePin(ctx context.Context, c *conn, a []types.Value) (types.Value, error) {
 	name, value := a[0].AsText(), []byte(a[1].AsText())
 	t, err := lockPin(ctx, c, name)
@@ -180,8 +183,8 @@ func writePin(ctx context.Context, c *conn, a []types.Value) (types.Value, error
 	return types.Text(""), t.tx.Put(pinKey(name), value)
 }
 
-// readWindow is helios.read_window(). It returns the next chunk of the session's window, followed
-// by one byte that is 1 if there is more.
+// readWindow implements helios.read_window(). It returns the next chunk of the session's window of changes,
+// followed by one byte that is 1 if there is more.
 func readWindow(ctx context.Context, c *conn, _ []types.Value) (types.Value, error) {
 	if c.window == nil {
 		return types.Null, types.Errorf("55000", "no window is open")

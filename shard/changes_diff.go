@@ -11,13 +11,13 @@ import (
 	"github.com/heliosdb/helios/storage"
 )
 
-// diffCursor is a shard's part of the rows of one table that were written since a branch point. Like
-// a window, it sorts the keys first, and then looks up the rows chunk by chunk.
+// diffCursor is a history.Cursor over this shard's rows of one table that were written since a branch point.
+// Like window, it first sorts the keys, and then looks up the rows chunk by chunk.
 type diffCursor struct {
 	e       *Engine
 	r       history.Request
 	keys    keySorter
-	storage catalog.StorageID // of the table at r.Until
+	storage catalog.StorageID // the table's storage id at r.Until
 }
 
 func openDiff(ctx context.Context, e *Engine, r history.Request) (history.Cursor, error) {

@@ -8,7 +8,7 @@ import (
 	"github.com/heliosdb/helios/storage"
 )
 
-// keySorter returns the distinct keys that were added, in order. It sorts in files once they exceed
+// keySorter collects keys and returns the distinct ones in order. It spills to files once they exceed
 // keySorterBytes.
 type keySorter struct {
 	spill func() (*storage.Scratch, error)

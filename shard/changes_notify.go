@@ -17,7 +17,7 @@ import (
 const (
 	// notificationPoll bounds a wait for notifications.
 	notificationPoll = time.Second
-	// readerSilence is after how long without a call a router no longer counts as a reader.
+	// readerSilence is how long after its last call a router still counts as a reader of notifications.
 	readerSilence = 3 * notificationPoll
 )
 
@@ -30,7 +30,8 @@ func (t *Tx) Notify(_ context.Context, batch []byte) error {
 	return t.tx.Put(notify.Key, batch)
 }
 
-// wakeListeners wakes the readers of notifications, after the transaction's record is applied.
+// wakeListeners wakes the readers of notifications if the transaction sent any. It is called once its record is
+// applied.
 func (t *Tx) wakeListeners() {
 	if t.notifies {
 		t.e.notified.Broadcast()
@@ -40,7 +41,8 @@ func (t *Tx) wakeListeners() {
 // notificationLog reads the notifications that a primary has committed.
 type notificationLog struct{ e *Engine }
 
-// read returns the commits in (after, until], once no other can follow (T3).
+// read returns the notifications committed in (after, until], once no further commit can fall in that range
+// (T3).
 func (l notificationLog) read(ctx context.Context, after, until hlc.Timestamp) (w notify.Window, err error) {
 	err = l.e.pipeline.Serving()
 	if err == nil {
@@ -78,7 +80,8 @@ func notificationError(err error) error {
 	return err
 }
 
-// state tells whether commits above a timestamp exist or can still come.
+// state reports whether notifications above a timestamp exist, may still come, or never will because the
+// shard has left the cluster.
 func (l notificationLog) state(ctx context.Context, after hlc.Timestamp) (shardproto.NotificationState, error) {
 	e := l.e
 	e.mu.Lock()
@@ -104,7 +107,8 @@ func (l notificationLog) state(ctx context.Context, after hlc.Timestamp) (shardp
 	return shardproto.NoNotifications, nil
 }
 
-// await is state after a wait for the shard's next signal, if there is nothing to report yet.
+// await is a long poll of state: if there is nothing to report, it waits up to notificationPoll for the
+// shard's next signal.
 func (l notificationLog) await(ctx context.Context, after hlc.Timestamp) (shardproto.NotificationState, error) {
 	signal := l.e.notified.Next()
 	if state, err := l.state(ctx, after); state != shardproto.NoNotifications {
@@ -119,14 +123,15 @@ func (l notificationLog) await(ctx context.Context, after hlc.Timestamp) (shardp
 	return l.state(ctx, after)
 }
 
-// hasReaders reports whether a router may still be reading. A shard that leaves stays in the cluster
-// map meanwhile, so that its last notifications are delivered. Routers stop asking at its end.
+// hasReaders reports whether a router has recently polled for notifications. A leaving shard stays in the
+// cluster map while one does, so that its last notifications are delivered. Routers stop polling once it
+// reports the end.
 func (l notificationLog) hasReaders() bool {
 	last := l.e.polled.Load()
 	return last != nil && time.Since(*last) < readerSilence
 }
 
-// notificationFunctions are a shard's part in the notifications that routers send and deliver.
+// notificationFunctions returns the SQL functions with which routers send, await and read notifications.
 func notificationFunctions(e *Engine) []*builtin.Func {
 	log, big := notificationLog{e}, types.Int8OID
 	timestamp := func(v types.Value) hlc.Timestamp { return hlc.Timestamp(max(0, v.AsInt())) }

@@ -17,8 +17,8 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// Pins and logged definitions are versioned rows behind the catalog mark. Every shard has them, and
-// one that joins copies them with the catalog. They make no new version of the catalog.
+// Pins and logged definitions are versioned rows whose keys sort just after the catalog mark. Every shard has
+// them, and a joining shard copies them with the catalog. They do not create a new catalog version.
 var (
 	definitionPrefix = []byte{catalogcache.MarkKey[0], 'd'}
 	pinPrefix        = []byte{catalogcache.MarkKey[0], 'p'}
@@ -123,7 +123,7 @@ func logDefinition(t *Tx, stmt sql.Statement, path []string, before *catalog.Cat
 	return t.tx.Put(binary.BigEndian.AppendUint32(slices.Clone(definitionPrefix), t.logged.count), history.Encode(d))
 }
 
-// loggedDefinitions is a transaction's part of the log of definitions.
+// loggedDefinitions tracks the statements that one transaction has logged for the change stream.
 type loggedDefinitions struct {
 	count uint32
 	rest  string // what the last ALTER TABLE left to do; its logged text includes that
@@ -158,8 +158,8 @@ func unfilledColumns(old, rel *catalog.Relation, then sql.Statement) (out []hist
 	return out
 }
 
-// unitClass returns what the unit numbers in a table's row keys stand for: catalog.Hash for slots,
-// catalog.Range for units of the table's own, or catalog.Reference.
+// unitClass returns what the unit numbers in a table's row keys denote: catalog.Hash for slots, catalog.Range
+// for the table's own units, or catalog.Reference.
 func unitClass(rel *catalog.Relation) catalog.Strategy {
 	switch rel.Placement.Strategy {
 	case catalog.Range, catalog.Geo, catalog.Vector:
@@ -170,7 +170,8 @@ func unitClass(rel *catalog.Relation) catalog.Strategy {
 	return catalog.Hash
 }
 
-// relocation counts the moves of slots and of the tables' units that this shard has taken part in.
+// relocation returns a record for the change stream that counts how often this shard's slots, and its units
+// of these tables, have moved. checkRelocations compares such counts.
 func relocation(s *Shard, tables []types.OID) *history.Relocation {
 	r := &history.Relocation{Tables: tables, Shard: uint16(s.opts.ID)}
 	s.mu.Lock()
@@ -183,7 +184,8 @@ func relocation(s *Shard, tables []types.OID) *history.Relocation {
 	return r
 }
 
-// checkRelocations refuses a window that begins before tables were relocated, if units have moved since.
+// checkRelocations refuses a window of changes that begins before a table changed its placement strategy in
+// place, if units have moved since that change.
 func checkRelocations(s *Shard, r history.Request) error {
 	if r.Ownership == 0 || hlc.Timestamp(s.Catalog().Version()) <= r.After {
 		return nil

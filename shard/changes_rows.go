@@ -12,7 +12,7 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// storedRows is a shard's part of a table's rows at a timestamp.
+// storedRows is a history.Cursor over this shard's rows of one table at a timestamp.
 type storedRows struct {
 	e *Engine
 	r history.Request // Start advances with each chunk

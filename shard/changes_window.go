@@ -25,9 +25,9 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// window is a shard's part of the changes between two timestamps. It first sorts the keys and
-// times of the versions, and then looks up the rows chunk by chunk. Between chunks it holds no
-// state of the store, so a slow reader keeps no files from being deleted.
+// window is a history.Cursor over this shard's changes between two timestamps. It first sorts the keys and
+// times of the versions, and then looks up the rows chunk by chunk. Between chunks it holds no state of the
+// store, so a slow reader does not keep files from being deleted.
 type window struct {
 	e     *Engine
 	store *storage.Store
@@ -37,12 +37,12 @@ type window struct {
 	keys  keySorter // item keys; those of rows end in the storage id
 	marks []byte    // the items of sequences, which begin the first chunk
 
-	at        hlc.Timestamp      // of the commit being sent
-	cat       *catalog.Catalog   // as of that commit
-	before    *catalog.Catalog   // as of just before, if the commit has changed it
+	at        hlc.Timestamp      // the timestamp of the commit being sent
+	cat       *catalog.Catalog   // the catalog as of that commit
+	before    *catalog.Catalog   // the catalog just before, if the commit changed it
 	pending   []catalog.Change   // its catalog rows, until all are read
 	emptied   map[types.OID]bool // the tables that it emptied; true for those that it rewrote
-	dropped   [][]byte           // for each range that it dropped, the row key at which to go on
+	dropped   [][]byte           // for each range that it dropped, the row key at which to continue
 	inherited [][]byte           // the same for each table of a branch that it created
 	key       []byte             // buffer
 }
@@ -55,7 +55,8 @@ var (
 // windowTags are the first bytes of the keys that a window reads.
 var windowTags = string([]byte{catalogcache.MarkKey[0], tablecodec.CatalogTag, tablecodec.RowTag})
 
-// openCursor begins to answer a request.
+// openCursor returns the cursor for a history request: a branch's diff, a table's rows at a timestamp, or a
+// window of changes.
 func openCursor(ctx context.Context, e *Engine, r history.Request) (history.Cursor, error) {
 	if r.Diff {
 		return openDiff(ctx, e, r)
@@ -120,8 +121,8 @@ func (w *window) open(ctx context.Context) error {
 	return w.keys.finish()
 }
 
-// resolveUpTo returns when every commit at or below until is stored as versions, and no other can
-// follow (T3, T8).
+// resolveUpTo waits until every commit at or below until is stored as versions, and no other can follow (T3,
+// T8). It resolves prepared transactions as needed. It fails if a failover may have lost commits above after.
 func resolveUpTo(ctx context.Context, s *Shard, after, until hlc.Timestamp) error {
 	if err := s.pipeline.Serving(); err != nil {
 		return err
@@ -151,7 +152,8 @@ func resolveUpTo(ctx context.Context, s *Shard, after, until hlc.Timestamp) erro
 	return nil
 }
 
-// commitIntents returns when the intents of a committed transaction are stored as versions.
+// commitIntents resolves a prepared transaction that has committed, and waits until its intents are stored as
+// versions.
 func commitIntents(ctx context.Context, s *Shard, p txntable.Preparation, o twophase.Outcome) error {
 	if _, noted := s.txns.Resolved(p); !noted {
 		if err := s.ResolvePrepared(ctx, record.WholeGID(p.GID), o); err != nil && types.CodeOf(err) != "42704" {
@@ -193,7 +195,8 @@ func ownedUnits(e *Engine, version uint64) (unitSet, error) {
 	return owned, nil
 }
 
-// reportsUnit reports whether this shard is the one that reports a table's rows in a unit.
+// reportsUnit reports whether this shard is responsible for sending a table's rows in a unit to the change
+// stream. common says that it sends those of reference tables.
 func reportsUnit(owned unitSet, common bool, rel *catalog.Relation, unit uint32) bool {
 	if rel.Placement.Strategy == catalog.Reference {
 		return common
@@ -202,12 +205,12 @@ func reportsUnit(owned unitSet, common bool, rel *catalog.Relation, unit uint32)
 	return ok && !cluster.IsBorder(unit) && !slices.Contains(rel.Placement.DroppedRanges, unit)
 }
 
-// includes reports whether a relation belongs to the requested database, and is not Helios' own.
+// includes reports whether a relation belongs in the window: it is in the requested database, and not hidden.
 func (w *window) includes(rel *catalog.Relation) bool {
 	return !rel.Hidden && (w.r.Database == 0 || w.cat.In(rel.Database).Database().OID == w.r.Database)
 }
 
-// readMarks encodes the marks of the sequences that this shard owns.
+// readMarks encodes the positions of the sequences that this shard owns into w.marks.
 func (w *window) readMarks() error {
 	cat := w.e.Catalog()
 	return sequence.EachStored(w.store, func(oid types.OID, m sequence.Mark) error {
@@ -235,7 +238,8 @@ func (w *window) readMarks() error {
 	})
 }
 
-// collect adds a version to those to send.
+// collect adds the key of a version committed at ts to the sorter, if it is a user table's row, a catalog row
+// or a logged definition.
 func (w *window) collect(key []byte, ts hlc.Timestamp) error {
 	switch {
 	case key[0] == tablecodec.RowTag:
@@ -333,7 +337,8 @@ func (w *window) appendVersion(chunk []byte, it history.Item, versions *storage.
 	return chunk, nil
 }
 
-// appendRow is appendVersion for a row.
+// appendRow looks up the old and new values of the row that an item names, and appends the item if this shard
+// is to send it.
 func (w *window) appendRow(chunk []byte, it history.Item, versions *storage.Revisions) (_ []byte, err error) {
 	end := len(it.Key) - 4
 	id := catalog.StorageID(binary.BigEndian.Uint32(it.Key[end:]))

@@ -42,7 +42,7 @@ func (t *Tx) commit(ctx context.Context) error {
 	if request != nil {
 		return t.commitAsCoordinator(ctx, request)
 	}
-	payload := t.tx.Batch(false).Encode() // ahead of the log latch, which others wait for
+	payload := t.tx.Batch(false).Encode() // encode before taking the log latch, which others wait for
 	placed := t.lastVectorEntry()
 	ts, err := t.log(ctx, wal.TypeTxn, func(hlc.Timestamp) ([]byte, error) { return payload, nil })
 	if err == nil {
@@ -52,16 +52,17 @@ func (t *Tx) commit(ctx context.Context) error {
 	return err
 }
 
-// lostLocks tells whether the primary that gave the transaction its locks is none any more, or
-// hands its role over.
+// lostLocks reports whether the transaction's locks are void, because this node has left the term in which
+// they were taken or has terminated the transaction for a switchover.
 func (t *Tx) lostLocks() bool {
 	t.e.mu.Lock()
 	defer t.e.mu.Unlock()
 	return t.ended.Load() || !t.e.pipeline.LeadsInLocked(t.term)
 }
 
-// failoverError words 57P03 for who asked. A router runs again at the new primary what was alone; all
-// others had something here that is lost.
+// failoverError translates a not-primary error (57P03) for the caller. alone means that the failed statement
+// is the transaction's only work, so that a router can rerun it on the new primary: the error is then kept,
+// except for a direct client whose transaction Drain ended. All others have lost work here, and get 40001.
 func (t *Tx) failoverError(err error, alone bool) error {
 	if types.CodeOf(err) != "57P03" || alone && (t.c.info.Login == RouterRole || !t.ended.Load()) {
 		return err
@@ -69,14 +70,14 @@ func (t *Tx) failoverError(err error, alone bool) error {
 	return errLostLocks()
 }
 
-// errLostLocks ends a transaction whose locks are lost.
+// errLostLocks returns the error (40001) for a transaction whose locks were lost in a change of primary.
 func errLostLocks() *types.Error {
 	return types.Errorf("40001", "could not continue: the shard's primary has changed since the transaction began").
 		WithHint("Run the transaction again.")
 }
 
-// log appends the transaction's record; its locks go when the record is applied, or at
-// once when it is refused.
+// log appends the transaction's commit record and waits for it to be applied. The locks are released then, or
+// at once if the record is refused.
 func (t *Tx) log(ctx context.Context, typ wal.Type, build func(ts hlc.Timestamp) ([]byte, error)) (hlc.Timestamp, error) {
 	t.over = true
 	if err := t.reserveSpace(); err != nil {
@@ -95,8 +96,9 @@ func (t *Tx) log(ctx context.Context, typ wal.Type, build func(ts hlc.Timestamp)
 	}, t.releaseResources)
 }
 
-// mayCommit holds that nothing has moved since the writes, nor the locks been lost with a
-// step-down; the shard's mu is held.
+// mayCommit verifies that the transaction can still commit: the term is unchanged, and neither the units that
+// it used nor the set of shards have changed. On success it marks the transaction as logged. The shard's mu
+// must be held.
 func (t *Tx) mayCommit() error {
 	if t.term != t.e.pipeline.TermLocked() && !seeded("T15 a failover ends open transactions") {
 		return errLostLocks()
@@ -111,8 +113,8 @@ func (t *Tx) mayCommit() error {
 	return nil
 }
 
-// staleMapError turns a refusal that a new cluster map has caused into ZH001 for a router, which then
-// repeats an autocommit write or definition.
+// staleMapError converts a commit error that a new cluster map caused into a stale-map error (ZH001) for a
+// router, which then repeats an autocommit write or definition. For direct clients it returns err.
 func (t *Tx) staleMapError(err error) error {
 	if defines := t.draft != nil && t.o.Info.Login == RouterRole; t.last.Schema == 0 && !defines {
 		return err
@@ -120,8 +122,9 @@ func (t *Tx) staleMapError(err error) error {
 	return types.Errorf(shardproto.StaleMap, "stale map: %w", err)
 }
 
-// noteWriteToAllShards notes that what is written has to be on every shard. It refuses a statement that was
-// routed by an ownership version from before the set of shards last changed, because that would miss a new shard.
+// noteWriteToAllShards records that the transaction writes data that every shard must have, such as the catalog
+// or a reference table. It refuses a statement routed by an ownership version older than the last change of
+// the set of shards, because that would miss a new shard.
 func (t *Tx) noteWriteToAllShards(ownership uint64) error {
 	t.e.mu.Lock()
 	defer t.e.mu.Unlock()
@@ -134,8 +137,8 @@ func (t *Tx) noteWriteToAllShards(ownership uint64) error {
 	return nil
 }
 
-// commitAsCoordinator is the commit point of a distributed transaction: one record with this
-// shard's rows, the decision and the participants, above every prepare.
+// commitAsCoordinator commits a distributed transaction on its coordinator shard. It logs the commit point: one
+// record with this shard's rows, the decision and the participants, at a timestamp above every prepare.
 func (t *Tx) commitAsCoordinator(ctx context.Context, o *shardproto.CommitRequest) error {
 	if !seeded("T10 a commit is above its prepares") {
 		t.e.clock.Observe(o.Above)
@@ -150,7 +153,7 @@ func (t *Tx) commitAsCoordinator(ctx context.Context, o *shardproto.CommitReques
 	return err
 }
 
-// Rollback undoes everything.
+// Rollback discards the transaction's writes and releases its locks.
 func (t *Tx) Rollback(context.Context) error {
 	t.c.takeCommit()
 	t.e.unregisterTx(t)
@@ -161,7 +164,8 @@ func (t *Tx) Rollback(context.Context) error {
 	return nil
 }
 
-// Prepare makes the transaction durable without deciding it.
+// Prepare implements PREPARE TRANSACTION: it makes the transaction's writes and locks durable without
+// deciding it.
 func (t *Tx) Prepare(ctx context.Context, name string) error {
 	if t.notifies { // notify.Key must not get an intent
 		t.Rollback(ctx)
@@ -208,8 +212,8 @@ func (t *Tx) prepare(ctx context.Context, gid string) error {
 	return nil
 }
 
-// mayWrite checks ownership where it matters: under the log latch, against the units
-// written. mu is held.
+// mayWrite returns 40001 unless the shard may still write all the given units. It runs under the log latch,
+// so ownership cannot change before the record is appended. mu must be held.
 func (s *Shard) mayWrite(written *writtenUnits) error {
 	for u := range written.all {
 		if err := s.mu.units.checkAccess(u, true); err != nil && !seeded("T19 a commit looks at who owns its rows") {
@@ -220,9 +224,9 @@ func (s *Shard) mayWrite(written *writtenUnits) error {
 	return nil
 }
 
-// checkShardSet holds, under the log latch, that what went to all shards went to all that
-// there are now: reference tables and the catalog. version is that of the set of shards
-// when the transaction first wrote such, 0 for none. mu is held.
+// checkShardSet returns 40001 if the set of shards has changed, or is about to, since a transaction first wrote
+// data that every shard must have (reference tables and the catalog). version is that of the set at the time,
+// or 0 if there was no such write. It runs under the log latch, with mu held.
 func (s *Shard) checkShardSet(version uint64) error {
 	if version != 0 && (version != s.mu.members || s.mu.roster.admitting()) {
 		return types.Errorf("40001", "could not commit: the set of shards has changed").WithHint("Run the transaction again.")

@@ -49,9 +49,9 @@ func (o *otherShards) Resolve(ctx context.Context, id cluster.ShardID, gid twoph
 	return nil
 }
 
-// TestSettleWhileCollecting abandons a transaction while old versions are collected, which takes
+// TestRecoverWhileCollecting abandons a transaction while old versions are collected, which takes
 // long in a large store: that ends all the same (T11).
-func TestSettleWhileCollecting(t *testing.T) {
+func TestRecoverWhileCollecting(t *testing.T) {
 	s := openSlots(t, vfs.NewMem(), testSlots, func(o *Options) { o.Peers = &otherShards{} })
 	defer closeShard(t, s)
 	s.upkeep.Lock() // Collect gets no further
@@ -65,9 +65,9 @@ func TestSettleWhileCollecting(t *testing.T) {
 	}
 }
 
-// TestSettleBesideSilentShard has transactions left undone with two shards, one of which has no
+// TestRecoverBesideSilentShard has transactions left undone with two shards, one of which has no
 // primary: those with the other end as if it were alone, and their decisions are forgotten.
-func TestSettleBesideSilentShard(t *testing.T) {
+func TestRecoverBesideSilentShard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const silent = 30
 		peers := &otherShards{resolved: map[string]int{}}

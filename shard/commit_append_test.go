@@ -58,7 +58,7 @@ func TestLogFails(t *testing.T) {
 	t.Error("no statement was on its way to the disk when that failed")
 }
 
-// insertAsLogFails gives the SQLSTATE of what is written when the disk fails.
+// insertAsLogFails returns the SQLSTATE of what is written when the disk fails.
 func insertAsLogFails(t *testing.T) string {
 	t.Helper()
 	var broken atomic.Bool

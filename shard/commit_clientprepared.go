@@ -12,13 +12,14 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// A client's own PREPARE TRANSACTION 'x' has a gid of its own for each attempt, which says who
-// prepared it where. Over several shards the written ones prepare first; its owner, the shard with
-// the lowest number, prepares last, with a timestamp above all of theirs. From then on 'x' exists,
-// and only COMMIT PREPARED or ROLLBACK PREPARED ends it: by a decision in the owner's log, as with
-// any other transaction. It is the same to the owner whether a router or a client of this node asks.
+// A client's PREPARE TRANSACTION 'x' gets a new gid for each attempt, which records who prepared it and
+// where. With several shards, those that were written prepare first. The coordinator shard, which is the
+// lowest-numbered one, prepares last, at a timestamp above all of theirs. From then on 'x' exists, and only
+// COMMIT PREPARED or ROLLBACK PREPARED ends it, by a decision in the coordinator shard's log, as for any
+// other transaction. The coordinator shard treats a router's request and a direct client's alike.
 
-// gidFor gives the gid under which to prepare: a router says it, a client gives a name.
+// gidFor returns the gid under which to prepare the transaction. A router passes the gid itself as name; for
+// a direct client, a new gid is built from the name.
 func (t *Tx) gidFor(ctx context.Context, name string) (string, error) {
 	info := t.o.Info
 	if info.Login == RouterRole {
@@ -36,17 +37,17 @@ func (t *Tx) gidFor(ctx context.Context, name string) (string, error) {
 	return gid.String(), err
 }
 
-// Ending is what a client says of a transaction that was prepared.
+// Ending is a client's COMMIT PREPARED or ROLLBACK PREPARED request.
 type Ending struct {
 	Name         string
 	Commit       bool
-	Database     types.OID          // in which it is said
-	Role         types.OID          // who says it
-	Participants []twophase.ShardID // all other shards that may have a part in the transaction
+	Database     types.OID          // of the client's session
+	Role         types.OID          // of the client
+	Participants []twophase.ShardID // all other shards that may take part in the transaction
 }
 
-// FinishOwn decides a transaction that a client has prepared, and gives its gid and the
-// outcome. This shard's own part is ended before the answer.
+// FinishOwn commits or aborts a transaction that a client prepared by name, and returns its gid and outcome.
+// It resolves this shard's part before it returns.
 func (s *Shard) FinishOwn(ctx context.Context, e Ending) (twophase.GID, twophase.Outcome, error) {
 	var gid twophase.GID
 	var ok bool
@@ -84,8 +85,8 @@ func (s *Shard) superuser(oid types.OID) bool {
 	return ok && role.Superuser
 }
 
-// CommitPrepared commits a prepared transaction: of a client by its name, of a router by its gid,
-// or gid@timestamp when a router tells the outcome.
+// CommitPrepared commits a prepared transaction. name is a client's transaction name, a router's gid, or
+// gid@timestamp when a router supplies the outcome.
 func (e *Engine) CommitPrepared(ctx context.Context, info *session.Info, name string) error {
 	if e.isClientName(info, name) {
 		return e.finishOwn(ctx, info, name, true)
@@ -103,8 +104,8 @@ func (e *Engine) CommitPrepared(ctx context.Context, info *session.Info, name st
 	return e.ResolvePrepared(ctx, name, o)
 }
 
-// RollbackPrepared rolls a prepared transaction back; one that a router prepared only
-// when its owner says so, or a router tells that it did.
+// RollbackPrepared rolls back a prepared transaction. One that a router prepared is rolled back only if its
+// coordinator shard confirms the abort, or at a router's request.
 func (e *Engine) RollbackPrepared(ctx context.Context, info *session.Info, name string) error {
 	if e.isClientName(info, name) {
 		return e.finishOwn(ctx, info, name, false)
@@ -119,8 +120,9 @@ func (e *Engine) RollbackPrepared(ctx context.Context, info *session.Info, name 
 	return err
 }
 
-// isClientName tells whether a name is one that a client has given. Clients of one shard of several can
-// also name what routers have left there.
+// isClientName reports whether name denotes a transaction that a client prepared by name, as opposed to a
+// router's gid. A direct client of one shard among several can also name the transactions that routers left
+// there.
 func (e *Engine) isClientName(info *session.Info, name string) bool {
 	if info.Login == RouterRole {
 		return false
@@ -130,7 +132,7 @@ func (e *Engine) isClientName(info *session.Info, name string) bool {
 }
 
 func (e *Engine) finishOwn(ctx context.Context, info *session.Info, name string, commit bool) error {
-	if !e.seesWholeCluster(info) { // which does not know who has a part in it
+	if !e.seesWholeCluster(info) { // one shard does not know the participants
 		return errNeedsRouter("ending a client's prepared transaction")
 	}
 	end := Ending{Name: name, Commit: commit, Database: info.DatabaseOID, Role: e.Catalog().RoleOID(info.User())}
@@ -141,8 +143,8 @@ func (e *Engine) finishOwn(ctx context.Context, info *session.Info, name string,
 	return err
 }
 
-// observePrepareFloor takes the timestamp that a router says ahead of PREPARE TRANSACTION: the greatest
-// at which others have prepared.
+// observePrepareFloor advances the clock to the timestamp that a router sends before PREPARE TRANSACTION: the
+// greatest at which other shards have prepared.
 func (t *Tx) observePrepareFloor() {
 	if m := t.c.takeContext(); m.Snapshot != 0 {
 		t.e.clock.Observe(m.Snapshot)

@@ -9,8 +9,9 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// claimDeferrable notes that a row gets a value of a deferrable unique key. Others may give it to rows of
-// theirs, too: who is right is seen when the key is checked (txn/settle.go).
+// claimDeferrable takes a shared lock on a value of a deferrable unique key that the transaction gives to a
+// row, and remembers it. Others may give the same value to their rows; the conflict is resolved when the key
+// is checked (txn/settle.go).
 func (t *Tx) claimDeferrable(ctx context.Context, e tablecodec.Entry) error {
 	key := e.ValueLock()
 	if err := t.tx.Lock(ctx, key, txn.KeyShare, txn.Block, 0); err != nil {
@@ -23,8 +24,8 @@ func (t *Tx) claimDeferrable(ctx context.Context, e tablecodec.Entry) error {
 	return nil
 }
 
-// awaitDeferrableKeys waits until the deferrable keys of the tables that a statement reads can be checked, if
-// the statement is to do that.
+// awaitDeferrableKeys waits, if the statement checks deferred keys, until the values that the transaction has
+// claimed in its tables' deferrable keys can be checked against other claimants.
 func (t *Tx) awaitDeferrableKeys(ctx context.Context, m statementContext, q *plan.Query) error {
 	if !m.ChecksDeferred {
 		return nil

@@ -8,8 +8,9 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// newIndexes are the storage ids of B-trees that only one transaction's catalog has. Nobody else reads
-// their entries before it commits, so they need no intents: it bulk loads them as an index build does.
+// newIndexes holds the storage ids of the B-trees that exist only in one transaction's draft catalog. Nobody
+// else reads their entries before it commits, so they need no intents, and it bulk loads them as an index
+// build does.
 type newIndexes map[catalog.StorageID]bool
 
 func newIndexesOf(t *Tx) newIndexes {
@@ -30,7 +31,7 @@ func newIndexesOf(t *Tx) newIndexes {
 	return own
 }
 
-// covers reports whether a part of the transaction has nothing but their entries.
+// covers reports whether a part of the transaction consists only of entries of these indexes.
 func (own newIndexes) covers(part *storage.Batch) bool {
 	for op := range part.Ops() {
 		if id, ok := tablecodec.IndexOfKey(op.Key); op.Kind == storage.OpLock || !ok || !own[id] {

@@ -10,15 +10,17 @@ import (
 	"github.com/heliosdb/helios/storage"
 )
 
-// The parts of a large transaction are staged: each node keeps them whole, and writes their keys once,
-// when the transaction has committed. See docs/internals/storage.md.
+// The parts of a large transaction are packed, which package storage calls staged: each node stores a part as
+// one value instead of as intents, and writes its keys only once, when the transaction has committed. See
+// docs/internals/storage.md.
 
-// afterRows is behind the keys of rows and index entries, and before the locks of tables and unique
-// values. Those go into parts that are not staged and so are resolved last: a new primary then has
-// the locks for as long as any write is staged.
+// afterRows is the first key after all rows and index entries, and before the locks of tables and unique
+// values. Those locks go into parts that are not packed, and so are resolved last: a new primary then has the
+// locks for as long as any packed part is unresolved.
 var afterRows = []byte{tablecodec.RowTag + 1}
 
-// partPacker chooses the parts of a transaction that are staged.
+// partPacker chooses which parts of a large transaction are packed into one value instead of written as
+// intents.
 type partPacker struct {
 	permitted bool
 	// vectors are the storage ids of tables with a vector index or large vectors, and of their indexes.
@@ -40,7 +42,7 @@ func newPartPacker(version protocol.Version, cat *catalog.Catalog) partPacker {
 	return s
 }
 
-// canPack reports whether a part writes something, and nothing that needs an intent.
+// canPack reports whether a part can be packed: it writes something, and nothing that needs an intent.
 func (s partPacker) canPack(part *storage.Batch) (writes bool) {
 	if !s.permitted {
 		return false

@@ -19,15 +19,15 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// A large transaction is logged in parts (see choosePartSize): PREPARE
-// records of one name with a number behind it. What decides them all is one small record, as
-// with a transaction over shards of which this one is the owner; until then nobody sees them,
-// and a new primary aborts what was left. docs/internals/storage.md.
+// A large transaction is logged in parts (see choosePartSize): PREPARE records whose gids are the
+// transaction's with a number appended. One small record decides them all, as for a distributed transaction
+// that this shard coordinates. Until then nobody sees them, and a new primary aborts the parts of an
+// undecided transaction. See docs/internals/storage.md.
 
-// spillDir holds a directory for each open transaction that has changes in files.
+// spillDir holds a directory for each open transaction whose changes have spilled to files.
 const spillDir = "open"
 
-// spill makes the files of a transaction that has no room in memory.
+// spill creates the scratch files for a transaction whose changes do not fit in memory.
 func (s *Shard) spill() (*storage.Scratch, error) {
 	dir := s.opts.FS.PathJoin(s.opts.Dir, spillDir)
 	if err := s.opts.FS.MkdirAll(dir, 0o700); err != nil {
@@ -36,16 +36,17 @@ func (s *Shard) spill() (*storage.Scratch, error) {
 	return storage.OpenScratch(s.opts.FS, s.opts.FS.PathJoin(dir, strconv.FormatUint(s.txids.Add(1), 10)), s.logger)
 }
 
-// locksLeast is how many locks a transaction may take however little memory it has.
+// locksLeast is the number of locks that a transaction may take before escalation, however little memory it
+// has.
 var locksLeast = threshold.Of("shard.locksLeast", 1000, 64, 256)
 
-// escalationThreshold is how many locks a transaction takes before it asks for a table as a whole: as
-// many as have room beside its changes.
+// escalationThreshold returns the number of locks at which a transaction tries to escalate to a table lock:
+// as many as fit in memory beside its changes.
 func (s *Shard) escalationThreshold() int { return max(locksLeast, int(s.opts.TxSpillBytes>>11)) }
 
-// maybeEscalate has a transaction with very many locks take the table for itself, if nobody else has
-// written there: one lock then stands for all, and other writers wait. If somebody has, it
-// tries again later.
+// maybeEscalate escalates a transaction with very many locks to an exclusive lock on the table, which then
+// stands for all its row locks there and blocks other writers. If another transaction has written the table,
+// it tries again later.
 func (t *Tx) maybeEscalate(ctx context.Context, rel *catalog.Relation) error {
 	if t.tx.Locks()-t.spanLocks < cmp.Or(t.escalateAt, t.e.escalationThreshold()) {
 		return nil
@@ -53,13 +54,14 @@ func (t *Tx) maybeEscalate(ctx context.Context, rel *catalog.Relation) error {
 	return escalate(ctx, t, rel)
 }
 
-// escalate replaces a transaction's locks in a table by the table's lock, unless others hold that too.
+// escalate replaces a transaction's row and value locks in a table by the exclusive table lock. If others
+// hold the table lock, it does nothing but postpone the next attempt.
 func escalate(ctx context.Context, t *Tx, rel *catalog.Relation) error {
 	all := [][]byte{tablecodec.TablePrefix(rel.StorageID())}
 	for _, x := range rel.AllIndexes() {
 		all = append(all, append([]byte{'u'}, tablecodec.IndexPrefix(x.StorageID())...))
 	}
-	if t.tx.Covers(all...) { // the locks are of another table, whose next write escalates
+	if t.tx.Covers(all...) { // the many locks are on another table, whose next write escalates
 		return nil
 	}
 	alone := tablecodec.TableLock(rel.StorageID())
@@ -76,18 +78,19 @@ func escalate(ctx context.Context, t *Tx, rel *catalog.Relation) error {
 	return nil
 }
 
-// afterCatalog is behind the keys of the catalog, which come with the decision: a catalog is
-// read when the record that changes it is applied.
+// afterCatalog is the first key after the catalog's keys. Those are logged with the decision and not in
+// parts, because a catalog is loaded when the record that changes it is applied.
 var afterCatalog = []byte{tablecodec.CatalogTag + 1}
 
-// commitResult is how a commit or a prepare went.
+// commitResult is the result of a commit or a prepare.
 type commitResult struct {
 	ts  hlc.Timestamp
 	err error
 }
 
-// inBackground has work end the transaction, which goes on when its client does not wait: what
-// is begun in parts has to be ended, too.
+// inBackground runs work, which commits or prepares the transaction, on its own goroutine, and waits for its
+// answer. If ctx ends first, it returns 40003 and work continues, because parts that were logged must be
+// resolved.
 func (t *Tx) inBackground(ctx context.Context, work func(answer func(hlc.Timestamp, error))) error {
 	done := make(chan commitResult, 1)
 	t.e.threads.Go(func() { work(func(ts hlc.Timestamp, err error) { done <- commitResult{ts, err} }) })
@@ -103,9 +106,9 @@ func (t *Tx) inBackground(ctx context.Context, work func(answer func(hlc.Timesta
 	}
 }
 
-// commitInParts logs the parts, then the decision, then what becomes of the parts. It is rolled
-// back if the client is gone before the decision. Whatever ends this node's time as primary
-// leaves the rest to the next one, which finds the decision or none.
+// commitInParts commits a large transaction: it logs the parts, then the decision, then the parts'
+// resolution, and passes the result to answer. It rolls back if the client is gone before the decision. If
+// this node ceases to be primary, the next one finishes the work according to whether it finds the decision.
 func (t *Tx) commitInParts(client context.Context, o *shardproto.CommitRequest, answer func(hlc.Timestamp, error)) {
 	s := t.e.Shard
 	if o == nil {
@@ -139,7 +142,8 @@ func (t *Tx) commitInParts(client context.Context, o *shardproto.CommitRequest, 
 	answer(ts, nil)
 }
 
-// prepareInParts logs the parts, then what makes the transaction a prepared one.
+// prepareInParts prepares a large transaction: it logs the parts and then the final PREPARE record, and
+// passes the result to answer.
 func (t *Tx) prepareInParts(client context.Context, gid string, answer func(hlc.Timestamp, error)) {
 	var ts hlc.Timestamp
 	done, parts, err := t.logParts(client, gid)
@@ -154,14 +158,13 @@ func (t *Tx) prepareInParts(client context.Context, gid string, answer func(hlc.
 	}
 }
 
-// dropParts rolls back what was logged of a transaction that failed. The last part gives the
-// locks back.
+// dropParts aborts the logged parts of a transaction that failed. Resolving the last part releases its locks.
 func (t *Tx) dropParts(gid string, parts int, why error) {
 	if parts == 0 {
 		t.tx.End()
 		return
 	}
-	if types.CodeOf(why) == "40003" { // this node leads no more
+	if types.CodeOf(why) == "40003" { // this node is no longer primary
 		return
 	}
 	if err := t.e.ResolvePrepared(t.e.ctx, gid, twophase.Outcome{State: twophase.Aborted}); err != nil {
@@ -169,8 +172,9 @@ func (t *Tx) dropParts(gid string, parts int, why error) {
 	}
 }
 
-// logParts logs all but the catalog's rows, as long as the client waits, and counts the parts.
-// Until done is called nobody else takes the name, nor the transaction for abandoned.
+// logParts logs all of the transaction's writes except catalog rows as parts, and returns their number. It
+// stops if the client is gone. Until done is called, no other transaction can use the gid, and this one is
+// not treated as abandoned.
 func (t *Tx) logParts(client context.Context, gid string) (done func(), parts int, err error) {
 	unclaim, err := t.e.txns.Claim(gid)
 	done = func() {
@@ -221,7 +225,7 @@ func (t *Tx) logParts(client context.Context, gid string) (done func(), parts in
 	return done, parts, err
 }
 
-// logDecision is the commit point.
+// logDecision logs the commit point of a transaction in parts: the decision, with its catalog rows.
 func (t *Tx) logDecision(o *shardproto.CommitRequest) (hlc.Timestamp, error) {
 	catalog, err := t.catalogWrites()
 	if err != nil {
@@ -235,7 +239,7 @@ func (t *Tx) logDecision(o *shardproto.CommitRequest) (hlc.Timestamp, error) {
 	}, func() {})
 }
 
-// catalogWrites is what a transaction in parts changes in the catalog.
+// catalogWrites returns the transaction's writes to the catalog as one batch.
 func (t *Tx) catalogWrites() (rows storage.Batch, err error) {
 	err = t.tx.Parts(nil, afterCatalog, MaxRecordBytes, func(b *storage.Batch) error { rows = *b; return nil })
 	return rows, err

@@ -13,7 +13,7 @@ func openSpilling(t *testing.T, fs vfs.FS) *sqlShard {
 	return sqlOn(t, openSlots(t, fs, testSlots, func(o *Options) { o.TxSpillBytes, o.SegmentBytes = 4<<10, 4<<20 }))
 }
 
-// TestLargeTransaction holds that a transaction which has no room in memory sees what it did,
+// TestLargeTransaction holds that a transaction which does not fit in memory sees what it did,
 // goes back to savepoints, keeps keys unique, and is seen by others all at once or never.
 func TestLargeTransaction(t *testing.T) {
 	fs := syncedRoot(t)

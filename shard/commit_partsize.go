@@ -8,18 +8,19 @@ import (
 // therefore logged in parts, between which the commits of others pass. See docs/internals/storage.md.
 
 var (
-	// partBytes bounds a part. The store reuses the buffer of such a batch; from 8 MiB on, Pebble would
-	// flush each by itself and keep it on the heap long afterwards.
+	// partBytes bounds the size of a part. The store reuses the buffer of such a batch; from 8 MiB on, Pebble
+	// would flush each by itself and keep it on the heap long afterwards.
 	partBytes = threshold.Of("shard.partBytes", 3<<20, 4<<10, 64<<10)
 
-	// While others commit on the shard, a record has about so many keys and bytes at most.
+	// While others commit on the shard, a record holds at most about this many keys and bytes.
 	sharedPartKeys  = threshold.Of("shard.sharedPartKeys", 2048, 8, 128)
 	sharedPartBytes = threshold.Of[int64]("shard.sharedPartBytes", 256<<10, 1<<10, 16<<10)
-	// A transaction up to this size stays whole: parts would cost it more syncs than they save work.
+	// A transaction up to this size is logged as one record: parts would cost it more syncs than they save
+	// work.
 	wholeKeys  = 2 * sharedPartKeys
 	wholeBytes = threshold.Of[int64]("shard.wholeBytes", 2<<20, 4<<10, 64<<10)
-	// sharedPartsMax makes the parts of a very large transaction larger, because each statement on the
-	// shard looks at all that are prepared.
+	// sharedPartsMax bounds the number of parts by making those of a very large transaction larger, because
+	// each statement on the shard examines all prepared parts.
 	sharedPartsMax = threshold.Of[int64]("shard.sharedPartsMax", 512, 2, 16)
 )
 
@@ -27,7 +28,7 @@ var (
 type writeLoad struct {
 	keys     int
 	bytes    int64
-	spilled  bool // it has no room in memory
+	spilled  bool // it did not fit in memory
 	prepares bool // as one record it would write intents
 	shared   bool // others have committed on the shard since it began
 }
@@ -43,13 +44,13 @@ func (w writeLoad) partSize() int {
 	return 0
 }
 
-// sharedRecordBytes returns the size of a record that small commits can afford to wait for, given the
-// number and bytes of some of its keys.
+// sharedRecordBytes returns the size of a record that concurrent small commits can afford to wait for, given
+// the number and total bytes of a sample of its keys.
 func sharedRecordBytes(keys int, bytes int64) int64 {
 	return min(sharedPartBytes, max(1, bytes/int64(max(keys, 1)))*int64(sharedPartKeys))
 }
 
-// sharesLog reports whether small transactions have committed since t began.
+// sharesLog reports whether small transactions have committed on the shard since t began.
 func sharesLog(t *Tx) bool { return t.e.pipeline.SmallCommits() != t.smallCommits }
 
 // choosePartSize sets t.partSize, and reports whether t is logged in parts.

@@ -153,7 +153,7 @@ func TestDoubted(t *testing.T) {
 }
 
 // TestResolvedMeanwhile begins a statement while a transaction is prepared whose client has
-// been answered by the owner; the outcome arrives before the statement reads.
+// been acknowledged by the coordinator shard; the outcome arrives before the statement reads.
 func TestResolvedMeanwhile(t *testing.T) {
 	s := openShard(t, vfs.NewMem())
 	defer closeShard(t, s)

@@ -56,7 +56,7 @@ func TestRules(t *testing.T) {
 	}
 }
 
-// commitRow commits one row and gives the commit's timestamp.
+// commitRow commits one row and returns the commit's timestamp.
 func commitRow(t *testing.T, s *Shard, key string) (hlc.Timestamp, error) {
 	t.Helper()
 	x := writeRow(t, s, key, "new")
@@ -66,7 +66,7 @@ func commitRow(t *testing.T, s *Shard, key string) (hlc.Timestamp, error) {
 // soon is a timestamp that is soon to come.
 func soon(s *Shard) hlc.Timestamp { return hlc.At(s.clock.Last().Millis()+2000, 0) }
 
-// readAt gives what a statement at a timestamp sees of a row, 0 for one that the shard chooses,
+// readAt returns what a statement at a timestamp sees of a row, 0 for one that the shard chooses,
 // and whether it would have to begin again.
 func readAt(t *testing.T, s *Shard, at hlc.Timestamp, key string) (string, error) {
 	t.Helper()
@@ -204,7 +204,7 @@ func decisionIsMet(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer r.close()
-	answered := twophase.Outcome{State: twophase.Committed, Time: soon(s)} // by the owner, before the read began
+	answered := twophase.Outcome{State: twophase.Committed, Time: soon(s)} // by the coordinator shard, before the read began
 	if err := s.ResolvePrepared(t.Context(), "hx:1:1:2", answered); err != nil {
 		t.Fatal(err)
 	}

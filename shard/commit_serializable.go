@@ -29,7 +29,7 @@ type serialTx struct {
 	validated serial.Spans // reads, from validation on
 }
 
-// unitsRead holds what the shard has owned of a table's space when statements read the table.
+// unitsRead holds the sets of units that the shard owned when statements read a table.
 type unitsRead []*ownedSet
 
 // noteUnits records the units among which a statement looks for a table's rows.
@@ -42,14 +42,15 @@ func (s *serialTx) noteUnits(rel *catalog.Relation, set *ownedSet) {
 	}
 }
 
-// The patience of a committing transaction. A definition has more work to lose.
+// These bound a committing transaction's waits for conflicting transactions that other shards or clients
+// decide. A definition waits longer, because it has more work to lose.
 const (
 	serialCommitWait     = time.Second
 	definitionCommitWait = 10 * time.Second
 )
 
-// beginSerial notes a statement of a serializable transaction, and returns where it records its
-// reads; nil for nowhere.
+// beginSerial starts a statement of a serializable transaction, and returns the set in which to record its
+// reads, or nil if they need not be recorded.
 func (t *Tx) beginSerial(m *statementContext) *serial.Reads {
 	if t.serial == nil {
 		t.serial = &serialTx{units: map[*catalog.Relation]unitsRead{}}
@@ -70,8 +71,8 @@ func (t *Tx) beginSerial(m *statementContext) *serial.Reads {
 // serialSnapshot returns the snapshot above which nothing that the transaction read may change.
 func (t *Tx) serialSnapshot() hlc.Timestamp { return max(t.serial.at, t.fixed) }
 
-// readDefinitions records the catalog rows of tables. A definition can put a table's rows under
-// other keys, or add partitions and cells, which no span of rows covers.
+// readDefinitions adds the catalog rows of the tables to a read set. A definition can move a table's rows to
+// other keys, or add partitions and cells, which no span of row keys covers.
 func readDefinitions(reads *serial.Reads, relations []*catalog.Relation) {
 	for _, rel := range relations {
 		if stored(rel) {
@@ -106,8 +107,9 @@ func touchParents(ctx context.Context, tx *txn.Tx, before *catalog.Catalog, chan
 	return nil
 }
 
-// duplicate returns the error of a unique violation, which tells the client that key exists. A
-// serializable transaction has thereby read it, and cannot learn that of a key above its snapshot.
+// duplicate returns the error for a unique violation on key. The violation tells the client that key exists,
+// so a serializable transaction records it as read, and gets a serialization failure instead if the key was
+// written above its snapshot.
 func (s *source) duplicate(key []byte, violation error) error {
 	if s.m.reads == nil {
 		return violation
@@ -119,8 +121,9 @@ func (s *source) duplicate(key []byte, violation error) error {
 	return violation
 }
 
-// validate enters the transaction in the list of committers, and then checks that nothing that it
-// has read has changed. A definition is sealed, and enters with its catalog rows. g says how it commits.
+// validate runs the commit-time checks of a serializable transaction or one with definitions. It finalizes
+// the definitions, enters the transaction's reads and writes, or its catalog rows, in the list of committers,
+// and then verifies that nothing that it read has changed. g says how the transaction commits.
 func (t *Tx) validate(ctx context.Context, g serial.Guard) error {
 	if t.serial == nil && t.draft == nil {
 		return nil
@@ -128,7 +131,7 @@ func (t *Tx) validate(ctx context.Context, g serial.Guard) error {
 	if err := t.finalizeOwnDefinitions(ctx); err != nil {
 		return err
 	}
-	guard := new(serial.Guard) // g stays on the stack of other transactions
+	guard := new(serial.Guard) // copy, so that g does not escape to the heap for other transactions
 	*guard = g
 	guard.ID, guard.Name, guard.Patience = uint64(t.tx.ID), t.gid, definitionCommitWait
 	if t.serial != nil {
@@ -156,8 +159,8 @@ func (t *Tx) validate(ctx context.Context, g serial.Guard) error {
 }
 
 // checkNoCommittedIntents returns 40001 if a key that was read has an intent of a transaction that has
-// committed above the snapshot, or whose outcome cannot be learned. Writers of other isolation levels have
-// no guard, and may be acknowledged before they are resolved here. Those in parts are too large to look through.
+// committed above the snapshot, or whose outcome cannot be learned. Writers of other isolation levels have no
+// guard, and may be acknowledged before they are resolved here. Those in parts are too large to look through.
 func (t *Tx) checkNoCommittedIntents(ctx context.Context, at hlc.Timestamp, reads serial.Spans) error {
 	if len(reads) == 0 {
 		return nil
@@ -219,8 +222,8 @@ func unchangedSince(store *storage.Store, at hlc.Timestamp, reads serial.Spans) 
 	return sqlError(err)
 }
 
-// checkUnitsOwned refuses a commit if a unit that the transaction has read is moving or has moved: its
-// new owner knows nothing of the guard (T19). The shard's mu is held.
+// checkUnitsOwned returns 40001 if a unit that the transaction has read is moving or has moved, because its new
+// owner would know nothing of the transaction's guard (T19). The shard's mu must be held.
 func (s *serialTx) checkUnitsOwned(own *units) error {
 	if s == nil {
 		return nil
@@ -240,7 +243,8 @@ func (s *serialTx) checkUnitsOwned(own *units) error {
 	return nil
 }
 
-// touches reports whether the reads depend on a unit of a table. The entries of an index are of all units.
+// touches reports whether the validated reads depend on a unit of a table. A read of index entries depends on
+// all units.
 func (s *serialTx) touches(rel *catalog.Relation, unit uint32) bool {
 	return s.validated.Overlaps(serial.Prefix(string(tablecodec.UnitPrefix(rel.StorageID(), unit)))) ||
 		slices.ContainsFunc(rel.StoredIndexes(), func(x *catalog.Index) bool {
@@ -248,15 +252,16 @@ func (s *serialTx) touches(rel *catalog.Relation, unit uint32) bool {
 		})
 }
 
-// A PREPARE record keeps a guard as locks, whose keys are guardTag, guardReads or guardWrites, and the
-// prefix of a table or an index, or a key of the catalog.
+// A PREPARE record stores a transaction's serial.Guard, its read and write sets, as locks. Each key is
+// guardTag, then guardReads or guardWrites, then the prefix of a table or index, or a catalog key.
 const (
 	guardTag    = 'g'
 	guardReads  = 'r'
 	guardWrites = 'w'
 )
 
-// logGuard adds a serializable transaction's guard to a batch that prepares it.
+// logGuard adds a serializable transaction's read and write sets to the batch that prepares it, so that a new
+// primary can restore them.
 func (t *Tx) logGuard(b *storage.Batch) {
 	if t.serial == nil {
 		return

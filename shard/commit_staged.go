@@ -5,22 +5,23 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 )
 
-// mayStage reports whether the shard can be a member of staged commits (T29). An asynchronous one
-// cannot: a PREPARE record that it lost would undo the acknowledged rows of the other members.
+// mayStage reports whether the shard can take part in staged (one-round) commits (T29). An asynchronous one
+// cannot: a PREPARE record that it lost would undo the acknowledged rows of the other participants.
 func (o *EngineOptions) mayStage() bool {
 	return o.protocol() >= protocol.Staged && (o.Async == nil || !o.Async())
 }
 
-// reportStaging tells the router whether a transaction can still commit in one round, if that has changed
-// for the connection. Notifications rule it out, because their key must not get an intent. So does what is
-// written everywhere, such as pins, which routers expect on the first shard as soon as they have committed.
+// reportStaging reports to the router whether a transaction can still commit in one round, if that has
+// changed for the connection. Large writes rule it out. So do notifications, because their key must not get
+// an intent, and data written to every shard, such as pins, which routers expect on the first shard as soon
+// as they have committed.
 func reportStaging(t *Tx) {
 	small := t.tx.Writes() <= shardproto.StagedKeysMax && t.tx.Bytes() <= shardproto.StagedBytesMax && !t.tx.Spilled()
 	t.c.setStaging(small && !t.notifies && t.everywhere == 0 && t.e.o.mayStage())
 }
 
-// resetStaging withdraws a refusal at the end of its transaction: the router may stage the connection's
-// next one with its first statement.
+// resetStaging allows staged commits again at the end of a transaction that ruled them out, since the router
+// may stage the connection's next transaction with its first statement.
 func resetStaging(t *Tx) {
 	if t.c.staging == noStaging {
 		t.c.setStaging(t.e.o.mayStage())

@@ -13,58 +13,58 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// Outcome tells what became of a distributed transaction that this shard owns, to a
-// reader at timestamp at. Undecided is a promise: it will not commit at or below at. A
-// commit record in flight is waited for.
+// Outcome returns the outcome of a distributed transaction that this shard coordinates, for a reader at
+// timestamp at. Undecided promises that it will not commit at or below at. If its commit record is in flight,
+// Outcome waits for it.
 func (s *Shard) Outcome(ctx context.Context, gid string, at hlc.Timestamp) (twophase.Outcome, error) {
 	return s.txns.Outcome(ctx, gid, at)
 }
 
-// Decide gives the outcome of a transaction that this shard owns, and makes it aborted
-// if nothing is logged of it: only a record in the owner's log aborts a transaction that
-// is prepared elsewhere. Undecided is the answer while its client or its router has yet to
-// decide.
+// Decide returns the outcome of a transaction that this shard coordinates, and aborts it if the log has
+// nothing of it. Only a record in the coordinator shard's log can abort a transaction that is prepared
+// elsewhere. The result is Undecided while the transaction's client or router has yet to decide.
 func (s *Shard) Decide(ctx context.Context, gid string) (twophase.Outcome, error) {
 	return s.txns.Decide(ctx, gid)
 }
 
-// Abandon is Decide for the router itself, which is done with the transaction.
+// Abandon is Decide called by the transaction's own router, which has given up on it.
 func (s *Shard) Abandon(ctx context.Context, gid string) (twophase.Outcome, error) {
 	return s.txns.Abandon(ctx, gid)
 }
 
-// ForgetDecisions drops decisions that nobody will ask about any more.
+// ForgetDecisions removes logged decisions that no participant or reader will ask about again.
 func (s *Shard) ForgetDecisions(ctx context.Context, gids []string) error {
 	return s.txns.Forget(ctx, gids)
 }
 
-// ResolvePrepared commits or rolls back a prepared transaction with all its parts; 42704 if
-// there is none.
+// ResolvePrepared commits or rolls back a prepared transaction with all its parts. It returns 42704 if there
+// is none.
 func (s *Shard) ResolvePrepared(ctx context.Context, gid string, o twophase.Outcome) error {
 	return s.txns.Resolve(ctx, gid, o)
 }
 
-// Heard notes that every participant knows a decision. An aborted transaction is forgotten
-// at the next occasion; a committed one only when no snapshot at or above its timestamp
-// can meet an intent of it any more, anywhere (T13).
+// Heard records that every participant knows the decisions of these transactions. An aborted one is forgotten
+// at the next opportunity. A committed one is forgotten only when no snapshot at or above its timestamp, on
+// any shard, can still meet one of its intents (T13).
 func (s *Shard) Heard(gids []string) {
 	s.txns.Delivered(gids)
 }
 
-// StillRunning notes that a router is at work on transactions, named without their owners:
-// none is taken for abandoned for a while.
+// StillRunning records that a router is still working on these transactions, so that they are not treated as
+// abandoned for a while. The names omit the coordinator shard.
 func (s *Shard) StillRunning(gids []string) {
 	s.txns.StillRunning(gids)
 }
 
-// SessionOutcome tells whether a session that a router has lost committed a transaction
-// above a timestamp: the last one that the router had heard of it. If not, it never will.
+// SessionOutcome reports whether a session whose connection a router has lost committed a transaction above
+// after, the last timestamp that the router received from it. If it has not, it never will.
 func (s *Shard) SessionOutcome(ctx context.Context, session uint64, after hlc.Timestamp) (twophase.Outcome, error) {
 	return s.txns.SessionOutcome(ctx, session, after)
 }
 
-// forgettable returns the greatest commit timestamp below every snapshot that a router or standby
-// holds or may still open. Such readers began after the commit was resolved everywhere. mu is held.
+// forgettable returns the timestamp up to which commit decisions may be forgotten: it is below every snapshot
+// that a router or standby holds or may still open. Such readers began after the commit was resolved
+// everywhere. mu must be held.
 func (s *Shard) forgettable() hlc.Timestamp {
 	newest := hlc.At(s.clock.Last().Millis()-horizonBehind, math.MaxUint16)
 	for _, held := range s.mu.holds {
@@ -76,8 +76,8 @@ func (s *Shard) forgettable() hlc.Timestamp {
 // decidedWait bounds the outcome lookup of NOWAIT and SKIP LOCKED.
 const decidedWait = time.Second
 
-// resolveDecided ends here those of some prepared transactions that routers have decided, and tells
-// whether there were any. It asks for each once.
+// resolveDecided looks up the outcomes of the prepared transactions among the lock holders ids, resolves those
+// that are decided, and reports whether there were any. It asks only once about each holder.
 func (t *Tx) resolveDecided(ctx context.Context, ids []txn.ID) (ended bool, err error) {
 	s := t.e.Shard
 	for _, p := range s.txns.Holding(ids) {
@@ -87,7 +87,7 @@ func (t *Tx) resolveDecided(ctx context.Context, ids []txn.ID) (ended bool, err 
 		wait, cancel := context.WithTimeout(ctx, decidedWait)
 		o, err := s.txns.Lookup(wait, p, 0)
 		cancel()
-		if err != nil || o.State == twophase.Undecided { // held, as far as can be told
+		if err != nil || o.State == twophase.Undecided { // treat the lock as held
 			t.noteHeld(p)
 			continue
 		}
@@ -99,7 +99,8 @@ func (t *Tx) resolveDecided(ctx context.Context, ids []txn.ID) (ended bool, err 
 	return ended, nil
 }
 
-// noteHeld keeps the transaction from asking again for the outcome of a lock's holder.
+// noteHeld records that a prepared lock holder is undecided, so that the transaction does not ask for its
+// outcome again.
 func (t *Tx) noteHeld(p txntable.Preparation) {
 	if t.held == nil {
 		t.held = map[txntable.Preparation]struct{}{}
@@ -141,5 +142,5 @@ func (t *Tx) logPrepare(ctx context.Context, gid string) (hlc.Timestamp, error) 
 	})
 }
 
-// maxGID bounds a gid: the name that a client gives has at most 199 bytes, escaped.
+// maxGID bounds the length of a gid. It fits a client's transaction name of up to 199 bytes after escaping.
 const maxGID = 1024

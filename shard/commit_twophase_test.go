@@ -10,7 +10,7 @@ import (
 )
 
 // TestAbortOutlivesPause holds that an abort is kept as long as a router may still commit: it has
-// prepared elsewhere and stands still for long, while a participant has the owner abort (T13).
+// prepared elsewhere and stands still for long, while a participant has the coordinator abort (T13).
 func TestAbortOutlivesPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openSQL(t, syncedRoot(t))

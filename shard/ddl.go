@@ -22,7 +22,7 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// DDL changes the catalog inside the transaction.
+// DDL runs a schema change in the transaction, and returns its command tag.
 func (t *Tx) DDL(ctx context.Context, stmt sql.Statement, env *exec.Env) (string, error) {
 	m := t.c.takeContext()
 	t.defining = m
@@ -74,7 +74,7 @@ func (t *Tx) DDL(ctx context.Context, stmt sql.Statement, env *exec.Env) (string
 	if env.Log != nil && !isRouter(t.o.Info) { // else the router checks the rows of all shards
 		env.Log.Added = append(env.Log.Added, change.Keys...)
 	}
-	if t.o.Info.Login == RouterRole { // the router runs what follows itself: it concerns all shards
+	if t.o.Info.Login == RouterRole { // the router runs follow-up statements itself, because they concern all shards
 		return change.Tag, nil
 	}
 	count, err := t.runFollowUp(ctx, change.Then, env)
@@ -87,8 +87,8 @@ func (t *Tx) DDL(ctx context.Context, stmt sql.Statement, env *exec.Env) (string
 	return change.Tag, err
 }
 
-// takeDefinitionSettings has the functions of a router's definition see the session of its client, and takes
-// the router's permission to bulk load and its protocol version.
+// takeDefinitionSettings consumes the settings that a router sent for the next definition: the client's
+// session, which functions in the definition must see, the permission to bulk load, and the protocol version.
 func (t *Tx) takeDefinitionSettings(functions *builtin.Context) error {
 	t.c.mu.Lock()
 	defer t.c.mu.Unlock()
@@ -103,7 +103,8 @@ func (t *Tx) takeDefinitionSettings(functions *builtin.Context) error {
 	return session.AskClient(functions, text)
 }
 
-// runFollowUp runs the statement that a DDL brings with it, if any.
+// runFollowUp runs the follow-up statement of a schema change, if there is one, such as the one that fills a
+// new table or column. It returns the row count.
 func (t *Tx) runFollowUp(ctx context.Context, stmt sql.Statement, env *exec.Env) (int64, error) {
 	if stmt == nil {
 		return 0, nil
@@ -116,7 +117,7 @@ func (t *Tx) runFollowUp(ctx context.Context, stmt sql.Statement, env *exec.Env)
 		return 0, err
 	}
 	then := *env
-	then.Follows = exec.FollowsNewest // all rows there are, as the definition saw them
+	then.Follows = exec.FollowsNewest // it must see all current rows, as the definition did
 	res, err := t.Query(ctx, q, &then)
 	if err != nil {
 		return 0, err
@@ -124,8 +125,8 @@ func (t *Tx) runFollowUp(ctx context.Context, stmt sql.Statement, env *exec.Env)
 	return res.Count(), res.Rows.Close()
 }
 
-// lockCatalog takes the lock that keeps DDLs apart, and refuses when another one has
-// committed since this transaction's catalog was taken.
+// lockCatalog takes the exclusive lock that serializes schema changes. A transaction with a fixed snapshot
+// gets 40001 if another schema change has committed since that snapshot.
 func (t *Tx) lockCatalog(ctx context.Context) error {
 	before := t.Catalog().Version()
 	if err := t.lockMark(ctx); err != nil {
@@ -137,7 +138,8 @@ func (t *Tx) lockCatalog(ctx context.Context) error {
 	return nil
 }
 
-// alter writes the changed catalog rows and does what the change demands of tables.
+// alter applies a catalog change in the transaction: it writes the changed catalog rows, does the work that
+// the change requires on stored rows and indexes, and makes the result the transaction's draft catalog.
 func (t *Tx) alter(ctx context.Context, before *catalog.Catalog, change ddl.Change) error {
 	rows, err := change.Edit.Rows()
 	if err != nil || len(rows) == 0 && len(change.Fills) == 0 {
@@ -146,7 +148,7 @@ func (t *Tx) alter(ctx context.Context, before *catalog.Catalog, change ddl.Chan
 	if err := dropOrphansIn(ctx, t.e.Shard, t.term, change.Edit.Drawn()); err != nil {
 		return t.failoverError(err, false)
 	}
-	if t.concurrent { // the seal writes the counter and the mark
+	if t.concurrent { // finalizeDefinitions writes the counter and the mark
 		rows = slices.DeleteFunc(rows, func(r catalog.Change) bool { return catalog.IsCounter(r.Key) })
 	} else if err := t.tx.Put(catalogcache.MarkKey, nil); err != nil {
 		return err
@@ -162,7 +164,7 @@ func (t *Tx) alter(ctx context.Context, before *catalog.Catalog, change ddl.Chan
 	converted := map[types.OID]bool{}
 	for _, f := range change.Fills {
 		if f.Kind == ddl.FillIndex && converted[f.Table] {
-			continue // written with the rows
+			continue // the rewrite has already written its entries
 		}
 		converted[f.Table] = converted[f.Table] || f.Kind == ddl.FillConvert
 		if err := t.applyFill(ctx, before, after, f); err != nil {
@@ -189,7 +191,7 @@ func (t *Tx) putCatalogRows(ctx context.Context, rows []catalog.Change) error {
 	return nil
 }
 
-// startSequences has new sequences begin at their start.
+// startSequences resets each newly created sequence among changed to its start value.
 func (t *Tx) startSequences(ctx context.Context, before *catalog.Catalog, changed []*catalog.Relation) error {
 	for _, rel := range changed {
 		if _, old := before.ByOID(rel.OID); !old && !rel.Virtual && rel.Sequence != nil {
@@ -201,14 +203,15 @@ func (t *Tx) startSequences(ctx context.Context, before *catalog.Catalog, change
 	return nil
 }
 
-// applyFill does to a table's rows what a change of the catalog demands. It keeps writers
-// out first.
+// applyFill performs one step that a catalog change requires on stored data, such as building an index,
+// checking a constraint, or rewriting or dropping rows. Unless the step is online, it first locks out the
+// table's writers.
 func (t *Tx) applyFill(ctx context.Context, before, after *catalog.Catalog, f ddl.Fill) error {
 	switch f.Kind {
-	case ddl.LockTable, ddl.FillKeys: // a router fills them
+	case ddl.LockTable, ddl.FillKeys: // a router backfills global unique indexes
 		return t.excludeWriters(ctx, before, f.Table)
 	case ddl.DropSequence:
-		return nil // its number is never given again, so its mark is never read
+		return nil // its OID is never reused, so its mark is never read
 	case ddl.SetSequence:
 		return t.e.SetSequence(ctx, f.Counter(after), f.Value, false, 0)
 	}
@@ -235,7 +238,7 @@ func (t *Tx) applyFill(ctx context.Context, before, after *catalog.Catalog, f dd
 		if x, ok := before.ByOID(f.Index); ok {
 			return t.clearPrefix(ctx, tablecodec.IndexPrefix(x.StorageID()), false)
 		}
-		return nil // made by this statement
+		return nil // the index was created by this statement
 	case ddl.FillIndex:
 		return t.fillIndex(ctx, before, after, f)
 	}
@@ -253,9 +256,9 @@ func (t *Tx) applyFill(ctx context.Context, before, after *catalog.Catalog, f dd
 	return types.Errorf("0A000", "%s is not supported", f.Kind)
 }
 
-// registerOwnedUnits has the shard look after its units of a table until the transaction commits, or else
-// it does not commit: each row is to be looked at by one shard, however units move meanwhile. All
-// shards go by the map that the router has named, in which each unit has one owner.
+// registerOwnedUnits registers all of the shard's units of a table as written by the transaction, so that it
+// cannot commit if one of them moves. Thus exactly one shard processes each row. All shards use the map that
+// the router named, in which each unit has one owner.
 func (t *Tx) registerOwnedUnits(ctx context.Context, cat *catalog.Catalog, oid types.OID) error {
 	rel, ok := cat.ByOID(oid)
 	if !ok {
@@ -281,8 +284,8 @@ func (t *Tx) registerOwnedUnits(ctx context.Context, cat *catalog.Catalog, oid t
 	return nil
 }
 
-// clear deletes all rows of a table and their index entries. They stay readable at older
-// snapshots. With moved the deletions keep the rows' write times, for a rewrite that puts them back.
+// clear deletes all rows of a table and their index entries; older snapshots can still read them. With moved,
+// the deletions keep the rows' write times, for a rewrite that reinserts them.
 func (t *Tx) clear(ctx context.Context, cat *catalog.Catalog, oid types.OID, moved bool) error {
 	rel, ok := cat.ByOID(oid)
 	if !ok {
@@ -303,7 +306,8 @@ func (t *Tx) clear(ctx context.Context, cat *catalog.Catalog, oid types.OID, mov
 	return t.clearPrefix(ctx, tablecodec.TablePrefix(rel.StorageID()), moved)
 }
 
-// newestSource opens a snapshot of everything committed, for work under a table's lock.
+// newestSource returns a source with a snapshot of everything committed, for work under a table lock. The
+// caller must close the snapshot.
 func (t *Tx) newestSource(ctx context.Context) (*source, error) {
 	r, err := t.e.openPrimarySnapshot(ctx, 0, &restartState{}, false)
 	if err != nil {
@@ -335,7 +339,7 @@ func (t *Tx) clearPrefix(ctx context.Context, prefix []byte, moved bool) error {
 	return it.Err()
 }
 
-// eachOwnedRow calls f with the rows of a table that the shard answers for, not with copies.
+// eachOwnedRow calls f for each row of a table in the units that the shard owns, skipping boundary replicas.
 func (t *Tx) eachOwnedRow(ctx context.Context, tb *table, f func(row types.Row) error) error {
 	return t.eachRow(ctx, tb, func(unit uint32, own bool, row types.Row, _ hlc.Timestamp) error {
 		if !own || cluster.IsBorder(unit) {
@@ -345,8 +349,9 @@ func (t *Tx) eachOwnedRow(ctx context.Context, tb *table, f func(row types.Row) 
 	})
 }
 
-// eachRow calls f with all rows of a table that the shard holds, and whether it answers for them. One
-// of another shard that cannot be read is from before a conversion: it is about to come converted.
+// eachRow calls f for each row of a table that the shard stores; own says whether it owns the row's unit. It
+// skips undecodable rows of other shards' units: they predate a type conversion, and their converted versions
+// are about to arrive.
 func (t *Tx) eachRow(ctx context.Context, tb *table, f func(unit uint32, own bool, row types.Row, written hlc.Timestamp) error) error {
 	s, err := t.newestSource(ctx)
 	if err != nil {
@@ -378,7 +383,8 @@ func (t *Tx) eachRow(ctx context.Context, tb *table, f func(unit uint32, own boo
 	return it.Err()
 }
 
-// fillIndex writes the entries of a new index; 23505 when a unique one would have two.
+// fillIndex builds the entries of a new index for the existing rows. It returns 23505 if a unique index has
+// duplicates.
 func (t *Tx) fillIndex(ctx context.Context, before, after *catalog.Catalog, f ddl.Fill) error {
 	if _, ok := before.ByOID(f.Table); !ok {
 		return nil // a new table has no rows
@@ -389,10 +395,11 @@ func (t *Tx) fillIndex(ctx context.Context, before, after *catalog.Catalog, f dd
 		return err
 	}
 	x := tb.Index(f.Index)
-	if x == nil { // routers keep it
+	if x == nil { // a global unique index, which routers maintain
 		return nil
 	}
-	// Columns alone cannot be amiss: then it does not matter whose the rows are, and units may move.
+	// A non-unique index of plain columns cannot fail for any row, so ownership does not matter and units may
+	// move.
 	if _, columns := x.Columns(); x.Unique || !columns || x.Where != "" {
 		if err := t.registerOwnedUnits(ctx, before, f.Table); err != nil {
 			return err
@@ -408,8 +415,8 @@ func (t *Tx) fillIndex(ctx context.Context, before, after *catalog.Catalog, f dd
 	return err
 }
 
-// checkUnique holds that no two rows of this shard have the same value in a new index. Entries of
-// equal values lie side by side, so none has to be remembered but the last.
+// checkUnique returns 23505 if two rows of this shard have the same value in a new unique index. Equal values
+// are adjacent in the index, so it compares each entry only with the previous one.
 func (t *Tx) checkUnique(ctx context.Context, tb *table, x *tablecodec.Index, progress *Building) error {
 	s, err := t.newestSource(ctx)
 	if err != nil {
@@ -430,7 +437,7 @@ func (t *Tx) checkUnique(ctx context.Context, tb *table, x *tablecodec.Index, pr
 		if !t.e.ownsUnit(tb, unit) {
 			continue
 		}
-		value := key[:len(key)-(len(row)-tablecodec.IndexPrefixBytes)] // what follows is that of the row's key, behind a prefix as long
+		value := key[:len(key)-(len(row)-tablecodec.IndexPrefixBytes)] // strip the row key's suffix; both keys have prefixes of equal length
 		if !bytes.Equal(value, last) {
 			last = append(last[:0], value...)
 			continue
@@ -454,7 +461,7 @@ func (t *Tx) checkUnique(ctx context.Context, tb *table, x *tablecodec.Index, pr
 	return it.Err()
 }
 
-// checkRows holds a new NOT NULL or CHECK against the rows there are.
+// checkRows validates a new NOT NULL or CHECK constraint against the existing rows.
 func (t *Tx) checkRows(ctx context.Context, before, after *catalog.Catalog, f ddl.Fill) error {
 	old, ok := before.ByOID(f.Table)
 	if !ok {
@@ -478,8 +485,8 @@ func (t *Tx) checkRows(ctx context.Context, before, after *catalog.Catalog, f dd
 	})
 }
 
-// setPlacement is helios.set_placement(table, state, generation, blob, learned): a step of
-// training, inside the transaction that calls it.
+// setPlacement implements helios.set_placement(table, state, generation, blob, learned). In the caller's
+// transaction, it records a step of a vector-placed table's training in the catalog.
 func (e *Engine) setPlacement(ctx context.Context, c *conn, args []types.Value) (types.Value, error) {
 	t := c.tx()
 	if t == nil {
@@ -494,7 +501,7 @@ func (e *Engine) setPlacement(ctx context.Context, c *conn, args []types.Value) 
 		return types.Null, err
 	}
 	next, generation, blob := rel.Clone(), uint32(args[2].AsInt()), args[3].AsBytes()
-	again := generation == rel.Placement.Generation && bytes.Equal(blob, rel.Placement.Blob) // its answer was lost
+	again := generation == rel.Placement.Generation && bytes.Equal(blob, rel.Placement.Blob) // a retry after a lost reply
 	if last := generation - uint32(min(1, len(blob))); last != rel.Placement.Generation && !again {
 		return types.Null, types.Errorf("40001", "the cells of table %q were changed concurrently", rel.Name)
 	}
@@ -507,7 +514,7 @@ func (e *Engine) setPlacement(ctx context.Context, c *conn, args []types.Value) 
 	next.Placement.State, next.Placement.Generation, next.Placement.Former = args[1].AsText(), generation, nil
 	next.Placement.Learned = uint64(args[4].AsInt())
 	if len(blob) > 0 {
-		if rel.Placement.State == catalog.Trained { // else rows lie where several have put them
+		if rel.Placement.State == catalog.Trained { // otherwise several generations of cells have placed the rows
 			next.Placement.Former = rel.Placement.Blob
 		}
 		next.Placement.Blob = slices.Clone(blob)
@@ -520,22 +527,22 @@ func (e *Engine) setPlacement(ctx context.Context, c *conn, args []types.Value) 
 	return types.Text(""), t.alter(ctx, before, ddl.Change{Edit: edit})
 }
 
-// strays is helios.strays(table, cell, vector): whether a row of that cell belongs to another.
+// strays implements helios.strays(table, cell, vector). It reports whether the vector belongs in another cell
+// than the given one.
 func (e *Engine) strays(ctx context.Context, _ *conn, args []types.Value) (types.Value, error) {
 	cell, err := cellFor(ctx, e, args[0], args[2])
 	return types.Bool(int64(cell) != args[1].AsInt()), err
 }
 
-// maintain runs the statements that change nothing visible. Old versions are collected as
-// the log and the store move on, so VACUUM alone has nothing to do; CHECKPOINT writes what is
-// in memory to disk.
+// maintain runs ANALYZE, VACUUM and CHECKPOINT; ok is false for other statements. Old versions are collected
+// in the background, so VACUUM alone does nothing. CHECKPOINT flushes the store.
 func (t *Tx) maintain(ctx context.Context, stmt sql.Statement, path []string) (tag string, ok bool, err error) {
 	switch x := stmt.(type) {
 	case *sql.Analyze:
 		if tag = "ANALYZE"; x.Vacuum {
 			tag = "VACUUM"
 		}
-		if x.Samples() && !isRouter(t.o.Info) { // a router does it by itself
+		if x.Samples() && !isRouter(t.o.Info) { // a router samples all shards itself
 			err = t.analyze(ctx, x, path)
 		}
 		return tag, true, err

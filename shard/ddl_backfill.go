@@ -19,20 +19,21 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// An index is filled while others write, in parts, each a transaction of its own. Whoever
-// began to write before the index was in the catalog is waited for; all others keep their
-// rows' entries themselves. A part takes the locks of its rows, and of the values of a unique
-// index, only where they are free: where one is not it ends, and the next part begins there.
-// So no writer waits for longer than a part's commit, and none can be in a deadlock with it.
+// An online backfill fills an index while others write, in parts that are each a transaction. It first waits
+// for the writers that began before the index was in the catalog; all later ones maintain their rows' entries
+// themselves. A part locks its rows, and the values of a unique index, without waiting: at the first lock
+// that is taken it ends, and the next part begins there. So no writer waits longer than one part's commit,
+// and none can deadlock with the backfill.
 
-// fillPartRows is how many rows are a part.
+// fillPartRows is the most rows in one part of a backfill.
 var fillPartRows = threshold.Of("shard.fillPartRows", 512, 4, 64)
 
-// errIndexDropped tells that the index went while it was filled.
+// errIndexDropped reports that an index was dropped during its backfill.
 var errIndexDropped = types.Errorf("42704", "the index was dropped while it was built")
 
-// backfillPart writes the entries of an index for the rows from a key on (nil: the first), and
-// tells where to go on: nil after the last. 23505 when a unique one would have two.
+// backfillPart runs one part of an online backfill: it writes the index entries of the rows starting at key
+// from (nil for the first part). It returns the key at which to continue, or nil at the end, and 23505 if a
+// unique index has duplicates.
 func (t *Tx) backfillPart(ctx context.Context, index types.OID, from []byte) (next []byte, err error) {
 	rel, err := t.e.awaitIndexedTable(ctx, index)
 	if err != nil {
@@ -50,7 +51,7 @@ func (t *Tx) backfillPart(ctx context.Context, index types.OID, from []byte) (ne
 		t.e.builds.setWait(index, writersWait{})
 	}
 	if err := t.tx.Lock(ctx, tablecodec.TableLock(rel.StorageID()), txn.KeyShare, txn.Skip, 0); err != nil {
-		return from, ignoreSkipped(err) // somebody writes the whole table: it is not free
+		return from, ignoreSkipped(err) // another transaction has locked the whole table
 	}
 	tb, err := t.e.table(ctx, t.e.Catalog(), rel)
 	if err != nil {
@@ -80,8 +81,8 @@ func (t *Tx) backfillPart(ctx context.Context, index types.OID, from []byte) (ne
 	return nil, it.Err()
 }
 
-// backfillFunc gives what writes the entry of a row: in the index or, when that has them, in its key
-// table; nil for nothing.
+// backfillFunc returns the function that backfills one row, into the local index or into the global unique
+// index. It returns nil if there is nothing to backfill.
 func (s *source) backfillFunc(ctx context.Context, tb *table, index types.OID) (func(context.Context, []byte) (bool, error), error) {
 	if x, ok := tb.Rel.IndexByOID(index); ok && x.GlobalFilling {
 		f, err := s.newGlobalBackfill(ctx, tb, x)
@@ -91,13 +92,14 @@ func (s *source) backfillFunc(ctx context.Context, tb *table, index types.OID) (
 		return f.fill, nil
 	}
 	x := tb.Index(index)
-	if x == nil || x.IsVector() { // a build fills it
+	if x == nil || x.IsVector() { // a vector index is built in the background
 		return nil, nil
 	}
 	return func(ctx context.Context, key []byte) (bool, error) { return s.backfillRow(ctx, tb, x, key) }, nil
 }
 
-// tryLockRow locks a row against changes and reads it as it is now: nil if it is gone, or not free.
+// tryLockRow takes a shared lock on a row without waiting, and returns its newest version, or nil if it is
+// gone. free is false if another transaction holds the row.
 func (s *source) tryLockRow(ctx context.Context, tb *table, key []byte) (row types.Row, free bool, err error) {
 	if err := s.t.tx.Lock(ctx, key, txn.Share, txn.Skip, 0); err != nil {
 		return nil, false, ignoreSkipped(err)
@@ -112,7 +114,8 @@ func (s *source) tryLockRow(ctx context.Context, tb *table, key []byte) (row typ
 	return row, err == nil, err
 }
 
-// awaitIndexedTable finds the table of an index, which a router may have heard of before this shard.
+// awaitIndexedTable returns the table of an index. A router may know the index before this shard does, so it
+// waits up to ten seconds for the catalog to have it.
 func (e *Engine) awaitIndexedTable(ctx context.Context, index types.OID) (rel *catalog.Relation, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, 10*time.Second, errIndexDropped)
 	defer cancel()
@@ -126,8 +129,8 @@ func (e *Engine) awaitIndexedTable(ctx context.Context, index types.OID) (rel *c
 	})
 }
 
-// backfillRow writes the entry of one row as it is now; free is false when another transaction
-// has the row or its value.
+// backfillRow writes the index entries of a row's newest version. free is false if another transaction has
+// locked the row or its unique value.
 func (s *source) backfillRow(ctx context.Context, tb *table, x *tablecodec.Index, key []byte) (free bool, err error) {
 	row, free, err := s.tryLockRow(ctx, tb, key)
 	if row == nil || err != nil {
@@ -156,7 +159,8 @@ func (s *source) backfillRow(ctx context.Context, tb *table, x *tablecodec.Index
 	return true, putEntries(s.t.tx, entries)
 }
 
-// ignoreSkipped passes over that a lock is not free.
+// ignoreSkipped returns nil for txn.ErrSkipped, which means that a lock was taken, and any other error
+// unchanged.
 func ignoreSkipped(err error) error {
 	if errors.Is(err, txn.ErrSkipped) {
 		return nil
@@ -164,7 +168,7 @@ func ignoreSkipped(err error) error {
 	return err
 }
 
-// setValid puts an index into use whose entries are complete.
+// setValid marks a backfilled index as complete in the catalog, so that queries can use it.
 func (t *Tx) setValid(ctx context.Context, index types.OID) error {
 	if err := t.lockCatalog(ctx); err != nil {
 		return err
@@ -187,7 +191,7 @@ func (t *Tx) setValid(ctx context.Context, index types.OID) error {
 	return nil
 }
 
-// FillIndex fills an index while others write, and puts it into use.
+// FillIndex backfills an index without blocking writers, and then marks it as complete.
 func (e *Engine) FillIndex(ctx context.Context, info *session.Info, index types.OID) error {
 	part := func(f func(*Tx) error) error {
 		tx, err := e.Begin(ctx, session.TxOptions{Info: info, Implicit: true})
@@ -216,7 +220,8 @@ func (e *Engine) FillIndex(ctx context.Context, info *session.Info, index types.
 	return sqlError(part(func(t *Tx) error { return t.setValid(ctx, index) }))
 }
 
-// pauseIfBlocked waits a little for whoever has the row that a part began and ended at.
+// pauseIfBlocked sleeps briefly if a part of a backfill made no progress, to let the holder of its first row
+// finish.
 func pauseIfBlocked(ctx context.Context, from, next []byte) error {
 	if next == nil || !slices.Equal(from, next) {
 		return nil
@@ -229,7 +234,8 @@ func pauseIfBlocked(ctx context.Context, from, next []byte) error {
 	}
 }
 
-// indexFunctions let a router fill an index on all shards, and lock a table of any database.
+// indexFunctions returns the SQL functions with which a router backfills an index on all shards, and locks a
+// table of any database.
 func (e *Engine) indexFunctions() []*builtin.Func {
 	oid, raw := types.OIDOID, types.ByteaOID
 	own := func(c *conn) (*Tx, error) {

@@ -13,21 +13,20 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// routerRoleOID is the number of RouterRole in every catalog.
+// routerRoleOID is the OID of RouterRole in every catalog.
 const routerRoleOID = 16390
 
-// bootTime is the version of every first catalog: shards that are set up apart agree.
+// bootTime is the version of every initial catalog, so that shards that are bootstrapped separately agree.
 const bootTime = hlc.Timestamp(1)
 
-// withVirtual adds the relations that code provides.
+// withVirtual returns the catalog with the virtual relations added: pg_catalog, the shard's and the node's.
 func (s *Shard) withVirtual(c *catalog.Catalog) *catalog.Catalog {
 	return c.WithVirtual(slices.Concat(pgcatalog.Relations(), ownRelations(), s.opts.Relations))
 }
 
-// Bootstrap logs the first catalog of a primary that has none: the database, one
-// superuser and the routers' role. The same arguments give the same catalog on every
-// shard; verifier is the superuser's SCRAM-SHA-256 verifier, oneShard tells that the cluster
-// begins with one shard.
+// Bootstrap logs the initial catalog on a primary that has none: the database, one superuser and the routers'
+// role. The same arguments yield the same catalog on every shard. verifier is the superuser's SCRAM-SHA-256
+// verifier, and oneShard says that the cluster starts with one shard.
 func (s *Shard) Bootstrap(ctx context.Context, database, superuser, verifier string, oneShard bool) error {
 	if s.Catalog() != nil {
 		return nil

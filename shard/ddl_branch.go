@@ -33,7 +33,8 @@ func addOverlays(all map[storage.OverlayPrefix]storage.Overlay, b *catalog.Branc
 	}
 }
 
-// readableOverlays returns the overlays of all branches that a snapshot can still see, dropped ones included.
+// readableOverlays returns the overlays of all branches that a snapshot can still see, including dropped
+// ones. An overlay makes a branch's key prefix read through to its parent's as of the branch point.
 func readableOverlays(s *Shard) (map[storage.OverlayPrefix]storage.Overlay, error) {
 	all, lo := map[storage.OverlayPrefix]storage.Overlay{}, []byte{tablecodec.CatalogTag, catalog.DatabaseKey}
 	err := s.store().EachToCopy(lo, tablecodec.PrefixEnd(lo), func(v storage.Version) error {
@@ -50,8 +51,9 @@ func readableOverlays(s *Shard) (map[storage.OverlayPrefix]storage.Overlay, erro
 	return all, err
 }
 
-// openBranches gives the store the overlays of a catalog, before any statement can use that. With
-// reloaded, the shard may not have seen the catalogs before it.
+// openBranches registers the overlays of a new catalog's branches with the store, before any statement can
+// use that catalog. reloaded means that the shard may have skipped earlier catalogs, so all overlays are read
+// again.
 func openBranches(s *Shard, old, next *catalog.Catalog, reloaded bool) error {
 	if reloaded {
 		all, err := readableOverlays(s)
@@ -88,8 +90,8 @@ func EachToCopy(s *Shard, lo, hi []byte, f func(storage.Version) error) error {
 	return s.store().EachToCopy(lo, hi, f)
 }
 
-// unshare copies a unit of a table into the branches that still read it on this shard, so that the
-// table's own rows can be dropped.
+// unshare copies the inherited rows of a table's unit into the branches that still read them on this shard,
+// so that the table's own rows can be dropped.
 func (d *unitDrop) unshare(ctx context.Context, table catalog.StorageID, unit uint32) error {
 	s := d.s
 	for prefix, o := range s.store().Overlays() {
@@ -137,8 +139,8 @@ func (d *unitDrop) storeInherited(ctx context.Context, lo, hi []byte) error {
 	return flush()
 }
 
-// convertedSince reports whether a version is an inherited row that the branch has converted since,
-// so that t cannot decode it.
+// convertedSince reports whether v is a row that a branch inherits and whose column types the branch has
+// since changed, so that t cannot decode it.
 func convertedSince(s *Shard, t *table, v storage.Version) bool {
 	if o, ok := s.store().OverlayOf(v.Key); !ok || v.Time > o.At {
 		return false
@@ -147,8 +149,8 @@ func convertedSince(s *Shard, t *table, v storage.Version) bool {
 	return b == nil || slices.ContainsFunc(b.Tables[t.Rel.OID].Columns, func(c catalog.Column) bool { return !ddl.SameStored(c.Type, t.Rel.Columns[c.Num-1].Type) })
 }
 
-// dropOverlay deletes the keys that a branch has written under prefixes that are dropped.
-// Inherited keys need no tombstones then, so the cost follows the branch's changes.
+// dropOverlay deletes the keys that a branch has written itself under prefixes that are being dropped.
+// Inherited keys need no tombstones, so the cost is proportional to the branch's changes.
 func dropOverlay(ctx context.Context, t *Tx, prefixes ...[]byte) error {
 	s, err := t.newestSource(ctx)
 	if err != nil {
@@ -178,8 +180,8 @@ func storedPrefixes(rel *catalog.Relation) [][]byte {
 	return out
 }
 
-// appendInherited appends inserts for the next rows with which a new branch begins. A consumer of the
-// change stream, such as a backup's archive, has no other way to get them.
+// appendInherited appends to chunk an insert for each of the next rows that a new branch inherits. A consumer
+// of the change stream, such as a backup's archive, has no other way to get them.
 func (w *window) appendInherited(chunk []byte) ([]byte, error) {
 	from := w.inherited[0]
 	rel, _ := w.cat.ByStorage(tablecodec.TableOfRowKey(from))

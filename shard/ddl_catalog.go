@@ -17,7 +17,7 @@ func (s *Shard) loadCatalog(ts hlc.Timestamp, written catalogcache.Write) error 
 		if err := openBranches(s, c.Old, c.New, c.Reloaded); err != nil {
 			return err
 		}
-		s.tables.Clear() // of relations that were replaced, and of drafts
+		s.tables.Clear() // drop the compiled forms of replaced relations and of drafts
 		if c.Flush {
 			s.threads.Go(s.flushCatalog)
 		}
@@ -28,17 +28,17 @@ func (s *Shard) loadCatalog(ts hlc.Timestamp, written catalogcache.Write) error 
 	})
 }
 
-// Catalog is the newest applied catalog, nil before the shard is set up.
+// Catalog returns the newest applied catalog, or nil before the shard is bootstrapped.
 func (s *Shard) Catalog() *catalog.Catalog { return s.catalogs.Newest() }
 
-// WaitCatalog returns the catalog once there is one.
+// WaitCatalog waits until the shard has a catalog, and returns it.
 func (s *Shard) WaitCatalog(ctx context.Context) (*catalog.Catalog, error) {
 	err := s.pipeline.Wait(ctx, func() (bool, error) { return s.catalogs.NewestLocked() != nil, nil })
 	return s.Catalog(), err
 }
 
-// catalogChanges is helios.catalog_changes(revisions): a catalog.Delta from one of the revisions,
-// both as JSON.
+// catalogChanges implements helios.catalog_changes(revisions). It returns the catalog.Delta from one of the
+// caller's known revisions to the newest catalog. Argument and result are JSON.
 func (e *Engine) catalogChanges(_ context.Context, _ *conn, args []types.Value) (types.Value, error) {
 	var known []catalog.Revision
 	if err := json.Unmarshal([]byte(args[0].AsText()), &known); err != nil {

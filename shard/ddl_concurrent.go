@@ -25,12 +25,13 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// From protocol.Serializable on, definitions share the catalog's lock, and lock their footprints on
-// the lowest shard (T22). A number is reserved by a lock on it, on every shard. The mark and the
-// counter, which all definitions write, wait for the seal just before the commit.
+// From protocol.Serializable on, definitions (DDL statements) run concurrently: they share the catalog lock,
+// and lock their footprints on the lowest shard (T22). An OID is reserved by locking it on every shard. The
+// catalog mark and the OID counter, which every definition changes, are written only when the transaction
+// finalizes its definitions, just before it commits.
 
-// finalizeLock is held from a definition's seal to its end, and while numbers are reserved. So the seal
-// knows of every open transaction's numbers.
+// finalizeLock is the key of the lock that a transaction holds from finalizing its definitions until it ends,
+// and briefly while it reserves OIDs. Finalization therefore sees the OIDs of every open transaction.
 const finalizeLock = "Seal"
 
 func footprintLock(key string) string { return "D" + key }
@@ -39,14 +40,15 @@ func oidLock(oid types.OID) string {
 	return string(binary.BigEndian.AppendUint32([]byte{'O'}, uint32(oid)))
 }
 
-// definer applies one statement in a transaction. It implements ddllock.Transaction.
+// definer applies one DDL statement to a transaction's catalog. It implements ddllock.Transaction.
 type definer struct {
 	t    *Tx
 	stmt sql.Statement
 	env  *exec.Env
 }
 
-// run returns the statement's change under all its locks, and the catalog that it is an edit of.
+// run takes the statement's locks and computes its catalog change. before is the catalog that the change
+// edits.
 func (d definer) run(ctx context.Context) (before *catalog.Catalog, change ddl.Change, err error) {
 	t, m := d.t, d.t.defining
 	switch {
@@ -67,7 +69,8 @@ func (d definer) run(ctx context.Context) (before *catalog.Catalog, change ddl.C
 	return before, change, err
 }
 
-// repeat applies a definition whose footprint the router has locked, to the same catalog as the router.
+// repeat applies a definition whose footprint the router has already locked, to the same base catalog and
+// with the same OIDs as the router.
 func (d definer) repeat(ctx context.Context, m statementContext) (before *catalog.Catalog, change ddl.Change, err error) {
 	t := d.t
 	t.concurrent = true
@@ -85,13 +88,13 @@ func (d definer) repeat(ctx context.Context, m statementContext) (before *catalo
 	if change, err = d.Apply(before); err != nil {
 		return nil, change, err
 	}
-	// A transaction that has lost these numbers on the lowest shard may still be using them here.
+	// A transaction that has lost these OIDs on the lowest shard may still be using them here.
 	return before, change, t.lockOIDs(ctx, change.Edit.Drawn())
 }
 
 func (d definer) Apply(cat *catalog.Catalog) (ddl.Change, error) {
 	t, groups := d.t, d.t.defining.Groups
-	placeGroup := func(*catalog.Catalog, types.OID) (number types.OID) { // as the router has
+	placeGroup := func(*catalog.Catalog, types.OID) (number types.OID) { // replay the router's choices
 		if len(groups) > 0 {
 			number, groups = types.OID(groups[0]), groups[1:]
 		}
@@ -110,7 +113,8 @@ func (d definer) Lock(ctx context.Context, f catalog.Footprint) (types.OID, erro
 	return d.t.reserveOIDs(ctx, f.OIDs)
 }
 
-// Newest also makes a transaction with an older snapshot plan by that catalog from now on.
+// Newest returns the transaction's view of the newest catalog. A transaction with an older snapshot plans
+// with that catalog from now on.
 func (d definer) Newest(context.Context) (*catalog.Catalog, error) {
 	t := d.t
 	cat, err := t.draftOn(t.e.Catalog())
@@ -121,7 +125,8 @@ func (d definer) Newest(context.Context) (*catalog.Catalog, error) {
 	return cat, err
 }
 
-// draftOn returns the transaction's catalog on a base, and moves its draft there.
+// draftOn returns base with the transaction's own definitions applied, and rebases the transaction's draft
+// onto it. It returns 40001 if they conflict.
 func (t *Tx) draftOn(base *catalog.Catalog) (*catalog.Catalog, error) {
 	if t.draft == nil {
 		return base.In(t.o.Info.DatabaseOID), nil
@@ -136,7 +141,8 @@ func (t *Tx) draftOn(base *catalog.Catalog) (*catalog.Catalog, error) {
 	return t.draft, nil
 }
 
-// followBase moves the draft onto the newest catalog, or onto the base of the router's next statement.
+// followBase rebases the transaction's draft catalog onto the newest catalog or, for a router, onto the base
+// of its next statement.
 func (t *Tx) followBase() {
 	base := t.e.Catalog()
 	if t.o.Info.Login == RouterRole {
@@ -149,11 +155,12 @@ func (t *Tx) followBase() {
 		base = t.e.catalogs.At(hlc.Timestamp(at))
 	}
 	if base != nil {
-		_, _ = t.draftOn(base) // the statement's check of its tables, or the seal, reports a failure
+		_, _ = t.draftOn(base) // the statement's schema check, or finalization, reports a failure
 	}
 }
 
-// awaitBase returns the catalog of a version, whose transaction may still be prepared here.
+// awaitBase returns the catalog of a given version. If the transaction that created it is still prepared
+// here, it resolves that first. It returns a stale-schema error if the shard has no such version.
 func awaitBase(ctx context.Context, s *Shard, version uint64) (*catalog.Catalog, error) {
 	at := hlc.Timestamp(version)
 	if s.Catalog().Version() < version && s.lostSpans().Check(version) == nil {
@@ -167,7 +174,8 @@ func awaitBase(ctx context.Context, s *Shard, version uint64) (*catalog.Catalog,
 	return nil, types.Errorf(shardproto.StaleSchema, "stale schema: the shard has no catalog of version %d", version)
 }
 
-// lockFootprint takes the catalog's lock and those of a footprint.
+// lockFootprint takes the catalog lock in shared mode and the locks of a definition's footprint. If the
+// footprint covers everything, it takes the catalog lock exclusively.
 func (t *Tx) lockFootprint(ctx context.Context, f catalog.Footprint) (err error) {
 	t.tx.SetLockTimeout(t.o.Info.LockTimeout())
 	if f.All {
@@ -192,18 +200,20 @@ func (t *Tx) lockFootprint(ctx context.Context, f catalog.Footprint) (err error)
 	return err
 }
 
-// lockUncounted takes a lock that does not bring the escalation of row locks nearer.
+// lockUncounted acquires a lock for the transaction that does not count towards lock escalation.
 func (t *Tx) lockUncounted(ctx context.Context, key string, mode txn.Mode) error {
 	return t.e.locks.Acquire(ctx, t.tx.ID, key, mode, txn.Block, t.o.Info.LockTimeout())
 }
 
-// overtakeAfter is how long a definition stays behind one that waits for a whole database or catalog.
-// That is enough for short transactions to drain; an open migration must not stop unrelated work.
+// overtakeAfter is how long a definition queues behind one that waits to lock a whole database or the
+// catalog, before it overtakes. That lets short transactions drain, while an open migration cannot stop
+// unrelated work.
 const overtakeAfter = 250 * time.Millisecond
 
-// lockSharedScope takes a lock that all definitions of a database, or of the cluster, share.
+// lockSharedScope acquires, in shared mode, a lock that all definitions of a database or of the cluster take.
+// It overtakes exclusive waiters after overtakeAfter.
 func (t *Tx) lockSharedScope(ctx context.Context, key string) error {
-	if t.last.ShortLockWait { // the router tries again, patiently
+	if t.last.ShortLockWait { // on a timeout the router retries with an ordered attempt
 		return t.tx.Lock(ctx, []byte(key), txn.Share, txn.Block, 0)
 	}
 	if limit := t.o.Info.LockTimeout(); limit == 0 || limit > 2*overtakeAfter {
@@ -214,7 +224,7 @@ func (t *Tx) lockSharedScope(ctx context.Context, key string) error {
 	return t.tx.Lock(ctx, []byte(key), txn.Share, txn.Block|txn.Pass, 0)
 }
 
-// reserveOIDs locks the lowest n consecutive numbers that are free, and returns the first.
+// reserveOIDs locks the lowest n consecutive free OIDs, and returns the first.
 func (t *Tx) reserveOIDs(ctx context.Context, n int) (first types.OID, err error) {
 	if n == 0 {
 		return 0, nil
@@ -242,14 +252,16 @@ func (t *Tx) lockOIDs(ctx context.Context, r catalog.OIDRange) (err error) {
 	return err
 }
 
-// finalization is how a definition commits. The lowest shard decides it, and the router passes it to the others.
+// finalization says how a transaction's concurrent definitions commit: on which catalog version, and which OIDs
+// other open transactions still reserve. The lowest shard decides it, and the router passes it to the others.
 type finalization struct {
 	Base    uint64            `json:"base"`
 	Pending catalog.OIDRanges `json:"pending,omitempty"`
 }
 
-// finalizeDefinitions writes what remains of the transaction's definitions, and keeps others from committing theirs
-// until it ends. It decides s unless that has a base.
+// finalizeDefinitions rebases the transaction's definitions onto the catalog version in s, writes the OID
+// counter and the catalog mark, and keeps other transactions from committing definitions until this one ends.
+// If s has no base, this shard decides and fills in s.
 func (t *Tx) finalizeDefinitions(ctx context.Context, s *finalization) error {
 	if !t.needsFinalizing() {
 		return nil
@@ -287,7 +299,8 @@ func (t *Tx) finalizeDefinitions(ctx context.Context, s *finalization) error {
 
 func (t *Tx) needsFinalizing() bool { return t.concurrent && t.draft != nil && t.draft.Edited() }
 
-// finalizeOwnDefinitions seals the definitions of the shard's own client. A router must have sealed its own.
+// finalizeOwnDefinitions finalizes the definitions of a direct client's transaction. It fails for a router
+// that has not finalized its own.
 func (t *Tx) finalizeOwnDefinitions(ctx context.Context) error {
 	if t.needsFinalizing() && t.o.Info.Login == RouterRole {
 		return types.Errorf("XX000", "a router commits definitions that it has not sealed")
@@ -298,7 +311,8 @@ func (t *Tx) finalizeOwnDefinitions(ctx context.Context) error {
 	return t.finalizeDefinitions(ctx, new(finalization))
 }
 
-// definitionFunctions are a shard's part in a router's concurrent definitions. Both take JSON.
+// definitionFunctions returns the SQL functions with which a router locks and finalizes concurrent
+// definitions. Both take JSON.
 func definitionFunctions() []*builtin.Func {
 	declare := func(name string, f func(context.Context, *Tx, []byte) (string, error)) *builtin.Func {
 		return function(name, types.TextOID, []types.OID{types.TextOID}, func(ctx context.Context, c *conn, a []types.Value) (types.Value, error) {

@@ -19,12 +19,13 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// exchange is a shard's part in a change of a hash-placed table's primary key. The shard reads its rows
-// from the storage that the definition has retired, and a router carries those of other shards there as
-// stored bytes. Each shard sorts what it gets, and writes it in key order. See docs/internals/storage.md.
+// exchange is a shard's state during a change of a hash-placed table's primary key. The shard reads its rows
+// from the storage that the definition has retired, and a router carries those that now belong to other
+// shards there, as stored bytes. Each shard sorts the rows that it keeps or receives, and writes them in key
+// order. See docs/internals/storage.md.
 type exchange struct {
-	to     *table // under its new definition
-	owned  []bool // by slot
+	to     *table // the table under its new definition
+	owned  []bool // whether the shard owns each slot
 	kept   []bool // the columns that are not dropped
 	placed []bool // the columns that place a row, or are part of its key
 	row    types.Row
@@ -36,13 +37,14 @@ type exchange struct {
 }
 
 var (
-	// exchangeBytes is how much of the old rows one call reads.
+	// exchangeBytes is the number of bytes of old rows that one call reads.
 	exchangeBytes = threshold.Of("shard.exchangeBytes", 1<<20, 512, 16<<10)
-	// exchangeCheck is after how many keys the final write looks for a cancellation.
+	// exchangeCheck is the number of keys that the final write stores between checks for cancellation.
 	exchangeCheck = threshold.Of("shard.exchangeCheck", 4096, 2, 64)
 )
 
-// beginExchange is helios.begin_exchange(table, retired storage id).
+// beginExchange implements helios.begin_exchange(table, retired storage id). It starts an exchange of the
+// table's rows in the transaction, and opens a scan of the retired storage.
 func beginExchange(ctx context.Context, t *Tx, a []types.Value) (types.Value, error) {
 	t.dropExchange()
 	_, tb, err := tableToWrite(ctx, t, a[0])
@@ -87,8 +89,8 @@ func beginExchange(ctx context.Context, t *Tx, a []types.Value) (types.Value, er
 
 var errNoExchange = types.Errorf("55000", "the transaction has not begun an exchange of rows")
 
-// exchangeRows is helios.exchange_rows(rows). It takes rows that other shards have read, and returns the
-// next of its own that belong elsewhere, or NULL once it has returned all.
+// exchangeRows implements helios.exchange_rows(rows). It accepts rows that other shards have read, and
+// returns the next of its own rows that belong on other shards, or NULL once it has returned all.
 func exchangeRows(ctx context.Context, t *Tx, a []types.Value) (types.Value, error) {
 	x := t.exchange
 	if x == nil {
@@ -111,7 +113,8 @@ func exchangeRows(ctx context.Context, t *Tx, a []types.Value) (types.Value, err
 	return types.Bytes(out), err
 }
 
-// read places the next old rows. It keeps those that stay, and returns the others.
+// read reads the next batch of old rows and computes their new slots. It keeps those that stay on this shard,
+// and returns the others, encoded.
 func (x *exchange) read(ctx context.Context) (out []byte, err error) {
 	x.from.ctx = ctx
 	x.old.Heed(ctx)
@@ -147,7 +150,7 @@ func (x *exchange) read(ctx context.Context) (out []byte, err error) {
 
 func (x *exchange) owns(slot uint32) bool { return int(slot) < len(x.owned) && x.owned[slot] }
 
-// decode sets the columns of x.row that need marks. They point into value.
+// decode decodes the columns that need selects into x.row. The values point into value.
 func (x *exchange) decode(value []byte, need []bool) error {
 	stored, err := types.DecodeRow(x.row, value, x.to.Types, need)
 	for i := stored; i < len(x.row); i++ {
@@ -158,15 +161,15 @@ func (x *exchange) decode(value []byte, need []bool) error {
 	return err
 }
 
-// keep sorts in the row that was decoded last.
+// keep adds the row that was decoded last to the sorter, under its new key.
 func (x *exchange) keep(r shardproto.StoredRow) error {
 	key := tablecodec.AppendRowKey(x.buf[:0], x.to.Rel, r.Slot, x.row)
 	x.buf = append(binary.BigEndian.AppendUint64(key, uint64(r.Written)), r.Value...)
 	return x.rows.Add(x.buf[:len(key)], x.buf[len(key):])
 }
 
-// endExchange is helios.end_exchange(). It writes the rows that the shard has got, and their index
-// entries. Only the primary key is checked: the rows have met all other constraints before.
+// endExchange implements helios.end_exchange(). It writes the rows that the shard has kept or received, with
+// their index entries. It checks only the primary key, since the rows already satisfy all other constraints.
 func endExchange(ctx context.Context, t *Tx, _ []types.Value) (_ types.Value, err error) {
 	x := t.exchange
 	if x == nil {

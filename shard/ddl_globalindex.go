@@ -15,12 +15,13 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// A shard that is all of its cluster needs no key tables (sql/ddl/global.go). Before it gets
-// company they are made, empty, and from then on routers keep them; sessions of this node's own
-// clients write these tables no more. Then each is filled as an index is that others write to
-// (ddl_backfill.go), and at last put into use.
+// A shard that is the whole cluster needs no global unique indexes (sql/ddl/global.go). Before a second shard
+// joins, their hidden tables are created empty. From then on routers maintain them, and the node's direct
+// clients can no longer write the indexed tables. Each is then backfilled online (ddl_backfill.go), and
+// finally put into use.
 
-// createGlobalIndexes makes the key tables of all databases, unless they are there.
+// createGlobalIndexes creates the hidden tables of the global unique indexes of all databases, unless they
+// exist.
 func (t *Tx) createGlobalIndexes(ctx context.Context) error {
 	if err := t.lockCatalog(ctx); err != nil {
 		return err
@@ -38,10 +39,10 @@ func (t *Tx) createGlobalIndexes(ctx context.Context) error {
 	return t.alter(ctx, before, change)
 }
 
-// globalBackfill writes the entries of one key table.
+// globalBackfill backfills one global unique index.
 type globalBackfill struct {
 	s     *source
-	tb    *table // the user's
+	tb    *table // the indexed table
 	index *exec.Index
 	keys  *table
 }
@@ -60,8 +61,8 @@ func (s *source) newGlobalBackfill(ctx context.Context, tb *table, x *catalog.In
 	return &globalBackfill{s, tb, index, keys}, err
 }
 
-// fill writes the entry of one row as it is now, unless whoever wrote the row has; free is false
-// when another transaction has the row or its key.
+// fill writes the global index entry of a row's newest version, unless the row's writer already has. free is
+// false if another transaction has locked the row or its entry.
 func (f *globalBackfill) fill(ctx context.Context, key []byte) (free bool, err error) {
 	if cluster.IsBorder(tablecodec.UnitOfRowKey(key)) {
 		return true, nil
@@ -88,9 +89,9 @@ func (f *globalBackfill) fill(ctx context.Context, key []byte) (free bool, err e
 	return true, f.s.store(ctx, f.keys, unit, at, entry)
 }
 
-// checkWriteNeedsRouter refuses to write a table with a unique key that is held up over all shards, but
-// to those who look after its key tables: routers, and this shard's standbys while it is the only
-// one.
+// checkWriteNeedsRouter refuses a write to a table that has a global unique index or an online placement
+// change in progress, unless it comes from those who maintain these: routers, and this shard's standbys while
+// it is the only shard.
 func (e *Engine) checkWriteNeedsRouter(info *session.Info, rel *catalog.Relation) error {
 	if !hasGlobalIndex(rel) && rel.Placement.Shadow == 0 || info.Login == RouterRole && e.seesWholeCluster(info) {
 		return nil

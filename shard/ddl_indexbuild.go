@@ -25,22 +25,23 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// An index that is built under its table's lock has its entries sorted first. Those of a large new
-// index are then bulk loaded: logged in small records of their own, before the transaction ends.
-// No other transaction reads them, because only this one's catalog has the index. If it does not
-// commit, they are orphans under an OID that will be given again. See docs/internals/storage.md.
+// An index that is built under its table's lock has its entries sorted first. The entries of a large new
+// index are then bulk loaded: logged in small separate records before the transaction ends. No other
+// transaction reads them, because only this one's catalog has the index. If it does not commit, they remain
+// as orphans under an OID that will be reused. See docs/internals/storage.md.
 
 var (
 	sortRunBytes = threshold.Of("shard.sortRunBytes", 32<<20, 4<<10, 64<<10)
-	// bulkRecordBytes is the size of a record of a bulk load, unless others commit meanwhile.
+	// bulkRecordBytes is the size of a bulk load's records, which are smaller if others commit meanwhile.
 	bulkRecordBytes = threshold.Of("shard.bulkRecordBytes", 1<<20, 1<<10, 32<<10)
 )
 
-// bulkLock is held while a record that loads or drops uncommitted entries is in flight, which can
-// outlast a cancelled transaction.
+// bulkLock is the key of a lock that is held while a record that loads or drops uncommitted index entries is
+// in flight, which can outlast a cancelled transaction.
 const bulkLock = "bulk index"
 
-// buildIndex writes the entries of all rows. With bulk it may do so outside the transaction.
+// buildIndex sorts and writes the entries of index x for all rows of a table. With bulk, it may log them
+// outside the transaction.
 func buildIndex(ctx context.Context, t *Tx, tb *table, x *tablecodec.Index, bulk bool, progress *Building) (err error) {
 	s := t.e.Shard
 	sorter := newSorter(s, 1)
@@ -121,7 +122,8 @@ func bulkLoad(ctx context.Context, t *Tx, sorted *extsort.Sorter, recordBytes in
 	return flush()
 }
 
-// logBulk logs a batch for a caller that took the catalog's lock in a term, and waits until it is applied.
+// logBulk logs a batch outside any transaction, and waits until it is applied. It fails if the node has left
+// term, in which the caller took the catalog lock.
 func logBulk(ctx context.Context, s *Shard, term uint32, typ wal.Type, b *storage.Batch) error {
 	id := txn.ID(s.txids.Add(1))
 	if err := s.locks.Acquire(ctx, id, bulkLock, txn.Update, txn.Block, 0); err != nil {
@@ -139,7 +141,8 @@ func logBulk(ctx context.Context, s *Shard, term uint32, typ wal.Type, b *storag
 	return commit.Definite(ctx, err)
 }
 
-// firstOrphan returns the prefix of the first stored index whose OID a catalog has not given yet, or nil.
+// firstOrphan returns the key prefix of the first stored index whose OID the catalog has not allocated yet,
+// or nil.
 func firstOrphan(s *Shard, cat *catalog.Catalog) ([]byte, error) {
 	return firstIndexIn(s, catalog.OIDRange{cat.NextOID(), math.MaxUint32})
 }
@@ -157,8 +160,8 @@ func firstIndexIn(s *Shard, oids catalog.OIDRange) ([]byte, error) {
 	return nil, it.Err()
 }
 
-// dropOrphansIn removes what bulk loads under some OIDs have left that were rolled back or interrupted.
-// The caller took locks in a term that keep other transactions from these OIDs.
+// dropOrphansIn deletes the index entries that rolled-back or interrupted bulk loads left under the given
+// OIDs. The caller must hold locks, taken in term, that keep other transactions from using these OIDs.
 func dropOrphansIn(ctx context.Context, s *Shard, term uint32, ranges ...catalog.OIDRange) error {
 	for _, oids := range ranges {
 		if oids[0] == oids[1] {
@@ -190,7 +193,8 @@ func dropOrphansIn(ctx context.Context, s *Shard, term uint32, ranges ...catalog
 	return nil
 }
 
-// collectOrphans frees the space of orphans on a primary, unless a definition is under way.
+// collectOrphans deletes, on a primary, the index entries of bulk loads that never committed. It does nothing
+// while a definition is in progress.
 func collectOrphans(s *Shard) error {
 	term, leading := s.Leading()
 	if !leading || s.Catalog() == nil || s.collector.orphanFree.Swap(term) == term {
@@ -220,7 +224,8 @@ type sortFile struct {
 	path string
 }
 
-// newSorter returns one of so many sorters that share the memory of a sort.
+// newSorter returns an external sorter that may use 1/of of the memory for sorting, and spills to temporary
+// files.
 func newSorter(s *Shard, of int) *extsort.Sorter {
 	return extsort.New(min(sortRunBytes, int(s.opts.TxSpillBytes))/of, func() (extsort.File, error) {
 		fs := s.opts.FS

@@ -16,8 +16,8 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// transitionFunctions are a shard's part in online placement changes and range operations.
-// Lists of rows are arrays of bytea, each element a stored row.
+// transitionFunctions returns the SQL functions for online placement changes and range operations. Lists of
+// rows are arrays of bytea, each element a stored row.
 func transitionFunctions(e *Engine) []*builtin.Func {
 	oid, raw, list := types.OIDOID, types.ByteaOID, types.ArrayOf(types.ByteaOID)
 	return []*builtin.Func{
@@ -42,7 +42,8 @@ func transitionFunctions(e *Engine) []*builtin.Func {
 	}
 }
 
-// placementStep is helios.placement_step(step, ownership version). It applies a ddl.Step.
+// placementStep implements helios.placement_step(step, ownership version). It applies a ddl.Step of an online
+// placement change in the caller's transaction.
 func placementStep(ctx context.Context, t *Tx, a []types.Value) (types.Value, error) {
 	var step ddl.Step
 	if err := json.Unmarshal([]byte(a[0].AsText()), &step); err != nil {
@@ -71,9 +72,10 @@ func tableToWrite(ctx context.Context, t *Tx, oid types.Value) (*source, *table,
 	return s, tb, err
 }
 
-// writeShadow is helios.write_shadow(table, rows, remove). It works on the newest
-// rows under their locks, and not at a snapshot: a writer must replace a row that was copied after
-// its snapshot. It checks no constraint, because the source table has.
+// writeShadow implements helios.write_shadow(table, rows, remove), which writes or deletes rows of the shadow
+// table of an online placement change. It works on the newest rows under their locks, and not at a snapshot:
+// a writer must replace a row that was copied after its snapshot. It checks no constraints, because the
+// source table has.
 func writeShadow(ctx context.Context, t *Tx, a []types.Value) (types.Value, error) {
 	s, tb, err := tableToWrite(ctx, t, a[0])
 	if err != nil {
@@ -141,14 +143,14 @@ func (s *source) erase(tb *table, key []byte) error {
 	return s.t.tx.Delete(key)
 }
 
-// walkRows is helios.walk_rows(table, unit, from, limit, wait, purge [, dated]). It visits up to limit rows
-// of a unit, starting at the encoded primary key from. The first element of the result is the key
-// at which to go on, or NULL after the unit's last row. One element follows for each row.
+// walkRows implements helios.walk_rows(table, unit, from, limit, wait, purge [, dated]). It visits up to
+// limit rows of a unit, starting at the encoded primary key from. The first element of the result is the key
+// at which to continue, or NULL after the unit's last row. One element follows for each row.
 //
-// With purge it deletes the rows, and their elements are empty. Otherwise it locks them against
-// writers, and stops at a row that another transaction holds. Only for the first row, and with
-// wait, does it wait instead, so that a caller without other locks cannot cause a deadlock. With
-// dated, each row follows its write time.
+// With purge it deletes the rows, and their elements are empty. Otherwise it locks them against writers, and
+// stops at a row that another transaction holds. It waits instead only for the first row, and only with wait,
+// so that a caller without other locks cannot cause a deadlock. With dated, each row is preceded by its write
+// time.
 func walkRows(ctx context.Context, t *Tx, a []types.Value) (types.Value, error) {
 	s, tb, err := tableToWrite(ctx, t, a[0])
 	if err != nil {
@@ -202,7 +204,8 @@ func (s *source) purgeRow(ctx context.Context, tb *table, key []byte) error {
 	return s.erase(tb, key)
 }
 
-// holdRow locks a row against writers and returns it with all its columns; nil if it is gone.
+// holdRow locks a row against writers and returns it encoded with all columns, preceded by its write time if
+// dated, or nil if it is gone. Without wait, free is false if another transaction holds the row.
 func (s *source) holdRow(ctx context.Context, tb *table, key []byte, wait, dated bool) (stored []byte, free bool, err error) {
 	if wait {
 		if err := s.t.tx.Lock(ctx, key, txn.Share, txn.Block, 0); err != nil {
@@ -271,8 +274,8 @@ func (s *source) rowsStay(tb *table, unit uint32, firstOnly, backward bool) erro
 	return it.Err()
 }
 
-// visibleUnits returns the owned units of a table, or those of only if restricted, without the
-// units of dropped ranges.
+// visibleUnits returns the owned units of a table, minus those of dropped ranges. If restricted, it returns
+// the owned units among only.
 func visibleUnits(t *table, owned *ownedSet, only []uint32, restricted bool) *ownedSet {
 	switch {
 	case restricted:

@@ -32,19 +32,19 @@ type indexBuilds struct {
 
 type indexBuild struct {
 	Building
-	idleSince time.Time // between the parts of a concurrent build; zero while it works
+	idleSince time.Time // set between the parts of a concurrent build; zero while a part runs
 	wait      writersWait
 }
 
-// writersWait is a concurrent build's wait for the transactions that had written its table. It is in no
-// lock's queue, because later writers must not wait behind it.
+// writersWait describes a concurrent index build's wait for the transactions that had written its table. The
+// build is in no lock's queue, because later writers must not wait behind it.
 type writersWait struct {
 	waiter  txn.ID
 	writers []txn.ID
 	since   time.Time
 }
 
-// setWait notes whom a build waits for. The zero value ends the wait.
+// setWait records the transactions for which an index build waits. The zero value ends the wait.
 func (b *indexBuilds) setWait(index types.OID, w writersWait) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -57,8 +57,8 @@ func (b *indexBuilds) setWait(index types.OID, w writersWait) {
 	}
 }
 
-// appendWaits adds to a shard's rows of pg_locks the builds' waits for those writers that still hold
-// locks. As in PostgreSQL, each is a wait for the writer's transaction.
+// appendWaits adds to a shard's pg_locks rows the waits of index builds for writers that still hold locks. As
+// in PostgreSQL, each appears as a wait for the writer's transaction.
 func (b *indexBuilds) appendWaits(locks []session.Lock, pids map[txn.ID]uint32) []session.Lock {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -69,7 +69,7 @@ func (b *indexBuilds) appendWaits(locks []session.Lock, pids map[txn.ID]uint32) 
 				continue
 			}
 			if !slices.ContainsFunc(locks, func(l session.Lock) bool { return l.Granted && l.Transaction == own.Transaction }) {
-				locks = append(locks, own) // it has locked no row
+				locks = append(locks, own) // the writer has locked no row, so it has no entry yet
 			}
 			w := build.wait
 			locks = append(locks, session.Lock{Owner: uint64(w.waiter), PID: pids[w.waiter], Transaction: uint64(id), Mode: "ShareLock", Since: w.since})
@@ -78,10 +78,10 @@ func (b *indexBuilds) appendWaits(locks []session.Lock, pids map[txn.ID]uint32) 
 	return locks
 }
 
-// buildAbandoned is the pause after which a concurrent build counts as given up by its router.
+// buildAbandoned is the pause between parts after which a concurrent build counts as abandoned by its router.
 const buildAbandoned = 5 * time.Second
 
-// begin returns the progress of an index's build, which it starts or continues.
+// begin starts or resumes the progress report of an index build, and returns it.
 func (b *indexBuilds) begin(table *catalog.Relation, index types.OID) *Building {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -99,7 +99,8 @@ func (b *indexBuilds) begin(table *catalog.Relation, index types.OID) *Building 
 	return &build.Building
 }
 
-// end ends what begin has begun. With more, another part will continue the build.
+// end finishes the progress report that begin started. If more is set, the report is kept for the build's
+// next part.
 func (b *indexBuilds) end(index types.OID, more bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -128,7 +129,8 @@ func (b *indexBuilds) appendTo(list []*Building) []*Building {
 	return list
 }
 
-// enterPhase starts the count of a phase that has total rows or entries; 0 if that is unknown.
+// enterPhase moves a build to a new phase and resets its progress. total is the phase's number of rows or
+// entries, or 0 if unknown.
 func enterPhase(b *Building, phase string, total int64) {
 	b.Done.Store(0)
 	b.Total.Store(total)

@@ -14,9 +14,9 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// retiredPrefixes returns the key prefixes that a step of a definition gives up for good, which need
-// no tombstones. It returns none if the storage stays in use, or if a node of the
-// cluster might not know the markers of package purge.
+// retiredPrefixes returns the key prefixes that a step of a definition abandons permanently, and whose keys
+// therefore need no tombstones. It returns none if the storage stays in use, or if a node of the cluster
+// might not know the markers of package purge.
 func retiredPrefixes(before, after *catalog.Catalog, f ddl.Fill, version protocol.Version) [][]byte {
 	if version < protocol.Identity {
 		return nil
@@ -36,7 +36,7 @@ func retiredPrefixes(before, after *catalog.Catalog, f ddl.Fill, version protoco
 	return nil
 }
 
-// retire leaves the keys with these prefixes to the purge.
+// retire writes a purge marker for each prefix, so that the keys under it are removed in the background.
 func retire(tx *txn.Tx, prefixes [][]byte) error {
 	for _, prefix := range prefixes {
 		if err := tx.Put(purge.MarkerKey(prefix), nil); err != nil {
@@ -46,8 +46,8 @@ func retire(tx *txn.Tx, prefixes [][]byte) error {
 	return nil
 }
 
-// releasedIn returns a function that reports whether no table or index of a catalog, or of a later
-// one, has a key prefix.
+// releasedIn returns a predicate that reports whether a key prefix is unused by every table and index of cat,
+// and of any later catalog.
 func releasedIn(cat *catalog.Catalog) func(purge.Prefix) bool {
 	used := sync.OnceValue(func() map[purge.Prefix]bool {
 		used := map[purge.Prefix]bool{}
@@ -65,8 +65,8 @@ func releasedIn(cat *catalog.Catalog) func(purge.Prefix) bool {
 	}
 }
 
-// requireEntries refuses a read by an index that has been dropped or rebuilt since the snapshot, if
-// units have arrived since then. A move writes the entries of the newest indexes only.
+// requireEntries returns 40001 for a read through an index that has been dropped or rebuilt since the
+// snapshot, if units have arrived since then. A move writes entries only for the newest indexes.
 func requireEntries(s *source, t *table, x *catalog.Index, units *ownedSet) error {
 	if s.r.chosen && s.t.fixed == 0 || s.t.draft != nil {
 		return nil

@@ -20,7 +20,8 @@ import (
 // A rewrite stores every row of a table again: under another key or placement, or with converted
 // columns. The rows keep their write times, so that merges and streams can tell them from writes.
 
-// rewriteRows carries out a ddl.FillReplace or ddl.FillConvert.
+// rewriteRows rewrites all of a table's rows under its new definition, for a ddl.FillReplace or
+// ddl.FillConvert.
 func rewriteRows(ctx context.Context, t *Tx, before, after *catalog.Catalog, f ddl.Fill) error {
 	old, ok := before.ByOID(f.Table)
 	if !ok {
@@ -48,8 +49,8 @@ func rewriteRows(ctx context.Context, t *Tx, before, after *catalog.Catalog, f d
 		return err
 	}
 	whole := t.e.o.Alone || after.OneShard() && old.Placement.Strategy == rel.Placement.Strategy
-	// The old rows go when the walk over them has begun, which sees them to its end. Those that the
-	// shard does not answer for come from their owner, converted.
+	// The old rows are removed once the scan is open, so it still sees them all. Rows of units that the shard
+	// does not own will arrive from their owner, converted.
 	empty := sync.OnceValue(func() error { return removeRewritten(ctx, t, before, f) })
 	err = t.eachRow(ctx, from, func(unit uint32, own bool, row types.Row, written hlc.Timestamp) error {
 		switch {
@@ -73,8 +74,8 @@ func rewriteRows(ctx context.Context, t *Tx, before, after *catalog.Catalog, f d
 	return empty()
 }
 
-// removeForReinsert deletes the rows that a router has read and is about to put back, with their entries in
-// the key tables that the definition keeps.
+// removeForReinsert deletes the rows that a router has read and is about to reinsert, with their entries in
+// the global unique indexes that the definition keeps.
 func removeForReinsert(ctx context.Context, t *Tx, before, after *catalog.Catalog, f ddl.Fill) error {
 	old, _ := before.ByOID(f.Table)
 	for _, x := range old.AllIndexes() {
@@ -95,7 +96,7 @@ func removeRewritten(ctx context.Context, t *Tx, before *catalog.Catalog, f ddl.
 	return t.clear(ctx, before, f.Table, true)
 }
 
-// insertMoved is insert for a row that was written at an earlier time; 0 is this transaction.
+// insertMoved inserts a row and keeps its earlier write time. A written of 0 means this transaction.
 func (s *source) insertMoved(ctx context.Context, t *table, row types.Row, written hlc.Timestamp) error {
 	row, err := s.e.fillHidden(t.Rel, row)
 	if err != nil {
@@ -111,8 +112,9 @@ func (s *source) insertMoved(ctx context.Context, t *table, row types.Row, writt
 	return s.t.tx.KeepWriteTime(tablecodec.RowKey(t.Rel, unit.N, row), written)
 }
 
-// keepWriteTimes is helios.keep_write_times(table, rows). It makes moves of the transaction's
-// inserts of some rows, each given by its write time, unit and primary key.
+// keepWriteTimes implements helios.keep_write_times(table, rows). It gives rows that the transaction has
+// inserted their original write times, so that they count as moved and not as written. Each is given by its
+// write time, unit and primary key.
 func keepWriteTimes(ctx context.Context, t *Tx, a []types.Value) (types.Value, error) {
 	_, tb, err := tableToWrite(ctx, t, a[0])
 	if err != nil {

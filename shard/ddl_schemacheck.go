@@ -18,7 +18,8 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// checkSchema refuses to run a plan that was made for other definitions than the snapshot's.
+// checkSchema returns an error if the plan was made for other definitions than those at the statement's
+// snapshot.
 func (t *Tx) checkSchema(q *plan.Query, params []types.Value, m statementContext, r *readSnapshot) error {
 	if err := r.awaitCatalog(); err != nil {
 		return err
@@ -41,7 +42,7 @@ func (t *Tx) checkSchema(q *plan.Query, params []types.Value, m statementContext
 	if q.CatalogVersion == cat.Version() {
 		return nil
 	}
-	for _, rel := range q.Relations { // the rows may be of other types now
+	for _, rel := range q.Relations { // the rows may have other types now
 		if now, ok := cat.ByOID(rel.OID); stored(rel) && rel.Kind == catalog.KindTable && (!ok || !now.Same(rel)) {
 			if m.Schema != 0 {
 				return types.Errorf(shardproto.StaleSchema, "stale schema: %q differs between the snapshot and the plan", rel.Name)
@@ -52,8 +53,8 @@ func (t *Tx) checkSchema(q *plan.Query, params []types.Value, m statementContext
 	return nil
 }
 
-// checkDraftBase refuses a plan of a transaction with definitions, if others have changed what it uses since
-// the base of its draft.
+// checkDraftBase checks a plan of a transaction that has concurrent definitions. It returns an error if
+// others have changed anything that the plan uses since the base of the transaction's draft.
 func (t *Tx) checkDraftBase(q *plan.Query, params []types.Value, m statementContext) error {
 	base := cmp.Or(m.Base, q.CatalogVersion)
 	if !t.concurrent || base >= t.e.Catalog().Version() {
@@ -69,8 +70,9 @@ func (t *Tx) checkDraftBase(q *plan.Query, params []types.Value, m statementCont
 	return session.Replan(types.Errorf("40001", "could not serialize access due to a concurrent schema change"))
 }
 
-// checkTablesUnchanged refuses tables that others have defined since a fixed snapshot. A transaction with DDL
-// of its own plans by the newest catalog, which does not describe their rows at that snapshot.
+// checkTablesUnchanged returns 40001 if another transaction has redefined a table of the plan since a fixed
+// snapshot. A transaction with its own DDL plans with the newest catalog, which would not describe that
+// table's rows at the snapshot.
 func checkTablesUnchanged(q *plan.Query, snapshot, newest *catalog.Catalog) error {
 	for _, rel := range q.Relations {
 		now, committed := newest.ByOID(rel.OID)
@@ -84,8 +86,8 @@ func checkTablesUnchanged(q *plan.Query, snapshot, newest *catalog.Catalog) erro
 	return nil
 }
 
-// lockNewestCatalog is lockCatalog for a definition, which builds on the newest catalog even if the
-// transaction's snapshot is older.
+// lockNewestCatalog takes the exclusive catalog lock for a definition. Unlike lockCatalog, it lets a
+// transaction with an older snapshot build on the newest catalog.
 func (t *Tx) lockNewestCatalog(ctx context.Context) error {
 	if err := t.lockMark(ctx); err != nil {
 		return err
@@ -103,8 +105,9 @@ func (t *Tx) lockMark(ctx context.Context) error {
 	return t.tx.Lock(ctx, catalogcache.MarkKey, txn.Update, txn.Block, 0)
 }
 
-// checkRouterSchema refuses a fragment that its router planned for another version than cat, the catalog
-// at a snapshot (T22). If cat is newer, the error's detail is its version.
+// checkRouterSchema returns a stale-schema error if the router planned a fragment with another catalog version
+// than cat, the catalog at the snapshot, unless the differences cannot affect it (T22). If cat is newer, the
+// error's detail is its version.
 func (t *Tx) checkRouterSchema(q *plan.Query, params []types.Value, m statementContext, cat *catalog.Catalog, at hlc.Timestamp) error {
 	stale := types.Errorf(shardproto.StaleSchema, "stale schema: the shard's catalog is %d, the plan's %d", cat.Version(), m.Schema)
 	if m.Schema > cat.Version() || t.e.lostSpans().Check(m.Schema) != nil {
@@ -114,7 +117,7 @@ func (t *Tx) checkRouterSchema(q *plan.Query, params []types.Value, m statementC
 		return stale
 	}
 	keys := usedRows(q, params, cat)
-	if q.Watched { // the router has counted on the names of the foreign keys' other tables, and on where their rows are
+	if q.Watched { // the router relied on the names and placement of the tables that foreign keys refer to
 		keys = append(keys, relativeRows(q.Relations, cat)...)
 	}
 	if changed, err := rowsChanged(t.e.store(), keys, m.Schema, at); !changed {
@@ -143,8 +146,8 @@ func relativeRows(tables []*catalog.Relation, cat *catalog.Catalog) (keys [][]by
 	return keys
 }
 
-// rowsChanged reports whether a catalog row is gone at a snapshot, or newer than a version. Timestamps
-// show that even if the catalog of that version is gone.
+// rowsChanged reports whether any of the catalog rows with these keys is missing at snapshot at, or newer
+// than a catalog version. The rows' timestamps show that even if the catalog of that version is gone.
 func rowsChanged(store *storage.Store, keys [][]byte, version uint64, at hlc.Timestamp) (bool, error) {
 	sn := store.Snapshot(at, skipIntents)
 	defer sn.Close()

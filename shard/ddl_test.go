@@ -201,7 +201,7 @@ func TestDefinitionsAnswerForTheirRows(t *testing.T) {
 		a.run("ROLLBACK; SELECT helios.ctx('v=0')")
 		s.adopted(0)
 	}
-	a.run("BEGIN; CREATE INDEX ON t (x)") // nothing is checked, and all rows that lie here get entries
+	a.run("BEGIN; CREATE INDEX ON t (x)") // nothing is checked, and all rows stored here get entries
 	s.turnUnits(2, record.UnitGone, slots()[0])
 	a.run("COMMIT")
 	s.turnUnits(3, record.UnitOwned, slots()[0])

@@ -9,8 +9,8 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// ownUnits gives a shard that is a cluster of its own the units of tables that are placed anew.
-// Routers deal these out themselves; a node's own clients in a cluster cannot.
+// ownUnits makes a standalone shard the owner of the units of tables whose placement is new or changed.
+// Routers assign such units themselves. For a direct client of a cluster node it returns 0A000.
 func (t *Tx) ownUnits(ctx context.Context, before *catalog.Catalog, changed []*catalog.Relation) error {
 	var units []placement.Unit
 	for _, rel := range changed {

@@ -26,11 +26,11 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// RouterRole is the role that routers and nodes connect with; it alone may say what
-// helios.ctx and its like say.
+// RouterRole is the role with which routers and nodes connect. Only it and superusers may use internal
+// settings such as helios.ctx.
 const RouterRole = session.RouterRole
 
-// Engine is a shard as its sessions see it.
+// Engine runs the SQL sessions of routers and direct clients on a shard. It implements session.Engine.
 type Engine struct {
 	*Shard
 	o         EngineOptions
@@ -48,28 +48,30 @@ type Engine struct {
 
 var _ session.Engine = (*Engine)(nil)
 
-// EngineOptions are what a node adds to a shard: views and procedures of its own.
+// EngineOptions configure an Engine with what the node provides: facts about the cluster, and its own views,
+// functions and procedures.
 type EngineOptions struct {
-	// Alone tells that the shard is the whole cluster: clients may change the schema here
-	// and the shard owns every unit.
+	// Alone means that the shard is the whole cluster: it owns every unit, and clients may change the schema
+	// directly.
 	Alone bool
-	// BulkIndexes reports whether the cluster's protocol version permits bulk loads of indexes; nil: only if Alone.
+	// BulkIndexes reports whether the cluster's protocol version permits bulk loads of indexes; nil: only if
+	// Alone.
 	BulkIndexes func() bool
 	// Protocol returns the cluster's protocol version; nil: the newest if Alone, and otherwise none.
 	Protocol func() protocol.Version
 	// Async reports whether a failover may lose commits that the shard has acknowledged; nil: it may not.
 	Async func() bool
-	// Views gives the rows of virtual relations that the node provides, or knows better; ok is
-	// false for others. Relations are their definitions.
+	// Views returns the rows of the virtual relations that the node provides or overrides; ok is false for
+	// others. Options.Relations defines them.
 	Views     func(ctx context.Context, info *session.Info, rel *catalog.Relation) (rows []types.Row, ok bool, err error)
 	Functions []*builtin.Func
-	Shards    func() int                                         // in the cluster; nil: unknown
+	Shards    func() int                                         // the number of shards in the cluster; nil: unknown
 	Password  func(password string) (verifier string, err error) // ddl.Env.Password
 	Call      func(ctx context.Context, info *session.Info, name sql.Name, args []session.Arg) (*exec.Result, error)
-	Signature func(name string) []session.Arg // of what Call runs, by its name with schema; nil: unknown
+	Signature func(name string) []session.Arg // the parameters of a procedure of Call, by qualified name; nil: unknown
 }
 
-// protocol returns the version with which the definitions of the shard's own clients are applied.
+// protocol returns the protocol version under which the definitions of direct clients are applied.
 func (o *EngineOptions) protocol() protocol.Version {
 	switch {
 	case o.Protocol != nil:
@@ -80,7 +82,7 @@ func (o *EngineOptions) protocol() protocol.Version {
 	return 0
 }
 
-// NewEngine serves sessions from a shard.
+// NewEngine returns an Engine that serves sessions from s.
 func NewEngine(s *Shard, o EngineOptions) *Engine {
 	e := &Engine{Shard: s, o: o}
 	e.held.conns = map[*session.Info]*conn{}
@@ -89,21 +91,21 @@ func NewEngine(s *Shard, o EngineOptions) *Engine {
 	return e
 }
 
-// conn is what the shard keeps for one session: what a router said ahead of the next
-// statement, and values of sequences.
+// conn is the shard's state for one session: the settings that a router sent for the next statement, the
+// current transaction, advisory locks and the last values of sequences.
 type conn struct {
 	info     *session.Info
-	session  uint64 // its number in the log's records
+	session  uint64 // identifies the session in log records
 	scratch  scratch
-	reported hlc.Timestamp  // reported to a router last
+	reported hlc.Timestamp  // the last timestamp reported to the router
 	staging  string         // the last value of shardproto.StagingParameter
-	window   history.Cursor // that a router is reading; nil for none
-	lost     session.Lost   // what the shard had lost when the session began
+	window   history.Cursor // the history cursor that a router is reading, or nil
+	lost     session.Lost   // the shard's lost spans when the session began
 
 	mu struct {
 		syncutil.Mutex
-		next    shardproto.Context // of the next statement; its versions outlast it
-		older   bool               // and it is planned with an older catalog
+		next    shardproto.Context // the next statement's context; its versions persist across statements
+		older   bool               // the next statement is planned with an older catalog
 		asked   string             // session.AskedSetting of the next definition, "" for none
 		bulk    bool               // session.BulkIndexSetting of the next definition
 		version protocol.Version   // session.ProtocolSetting of the next definition
@@ -111,7 +113,7 @@ type conn struct {
 		current map[types.OID]int64
 		last    types.OID
 		tx      *Tx    // the transaction that began last
-		txid    txn.ID // its number in the lock table
+		txid    txn.ID // its ID in the lock table
 		locks   advisoryOwner
 	}
 }
@@ -128,7 +130,7 @@ func (e *Engine) conn(info *session.Info) *conn {
 	return c
 }
 
-// tx gives the session's transaction, nil if it is over.
+// tx returns the session's open transaction, or nil.
 func (c *conn) tx() *Tx {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -146,8 +148,8 @@ func (c *conn) takeCommit() *shardproto.CommitRequest {
 	return o
 }
 
-// Report tells a router the session's number in the log, and a timestamp below all that the
-// session will commit.
+// Report returns the parameters that a router receives when it connects: the session's ID in the log, a
+// timestamp below all that the session will commit, the lost spans, and whether commits may be staged.
 func (e *Engine) Report(info *session.Info) [][2]string {
 	if info.Login != RouterRole {
 		return nil
@@ -162,13 +164,14 @@ func (e *Engine) Report(info *session.Info) [][2]string {
 	}
 }
 
-// noteCommit notes the timestamp of a commit of the session.
+// noteCommit records the timestamp of a session's commit as its token, and reports it to the router.
 func (c *conn) noteCommit(ts hlc.Timestamp) {
 	c.info.SetToken(uint64(ts))
 	c.reportTimestamp(ts)
 }
 
-// reportTimestamp reports a timestamp to a router.
+// reportTimestamp sends a timestamp to a router's session as a parameter status, unless it was the last one
+// sent.
 func (c *conn) reportTimestamp(ts hlc.Timestamp) {
 	if c.info.Login == RouterRole && ts != c.reported {
 		c.reported = ts
@@ -176,9 +179,10 @@ func (c *conn) reportTimestamp(ts hlc.Timestamp) {
 	}
 }
 
-// Renew tells whether the catalog is the newest: one that does not know a table may still be
-// on its way through the log, and a statement that needs it is the primary's. If a router has planned with
-// a newer catalog, the shard has yet to hear that a prepared definition has committed, and asks.
+// Renew brings the catalog up to date for a statement that failed to plan, and reports whether it changed. It
+// fails unless this node is a serving primary, because elsewhere a missing table may still be on its way
+// through the log. If a router planned with a newer catalog, Renew resolves the prepared definition that
+// created it.
 func (e *Engine) Renew(ctx context.Context, info *session.Info) (changed bool, err error) {
 	if err := e.pipeline.Serving(); err != nil || info == nil || info.Login != RouterRole {
 		return false, err
@@ -190,7 +194,7 @@ func (e *Engine) Renew(ctx context.Context, info *session.Info) (changed bool, e
 	return e.Catalog().Version() != before, err
 }
 
-// Begin starts a transaction.
+// Begin starts a transaction. It blocks while the primary is draining for a switchover.
 func (e *Engine) Begin(ctx context.Context, o session.TxOptions) (session.Tx, error) {
 	if e.Shard.Catalog() == nil {
 		return nil, types.Errorf("57P03", "the shard is not set up yet")
@@ -203,8 +207,8 @@ func (e *Engine) Begin(ctx context.Context, o session.TxOptions) (session.Tx, er
 	return e.begin(o), nil
 }
 
-// syncOwnership holds that router and shard have the same ownership in mind: an older shard
-// waits for its map, an older router is told.
+// syncOwnership ensures that the router and the shard use the same ownership version. If the shard is behind,
+// it waits up to five seconds for the map. If the router is behind, it returns a stale-map error.
 func (e *Engine) syncOwnership(ctx context.Context, m statementContext) error {
 	version, anyNode := m.Ownership, m.AnyNode
 	if version == 0 {
@@ -230,9 +234,9 @@ func (e *Engine) syncOwnership(ctx context.Context, m statementContext) error {
 	return e.pipeline.Wait(ctx, agreed)
 }
 
-// checkMapVersion refuses a statement planned with an older ownership than the shard's; e.mu is
-// held. The records of a new map are applied before the map counts as adopted, so both are
-// compared.
+// checkMapVersion returns a stale-map error if a statement was planned with an older ownership version than the
+// shard's. The records of a new map are applied before the map counts as adopted, so it compares with both
+// versions. e.mu must be held.
 func (e *Engine) checkMapVersion(version uint64) error {
 	if own := max(e.mu.adopted, e.mu.units.version); version != 0 && version < own {
 		return types.Errorf(shardproto.StaleMap, "stale map: version %d is older than the shard's %d", version, own)
@@ -240,7 +244,7 @@ func (e *Engine) checkMapVersion(version uint64) error {
 	return nil
 }
 
-// enlist notes that a coordinator may still commit this transaction here.
+// enlist registers t under its distributed transaction's gid, to show that a router may still commit it here.
 func (e *Engine) enlist(t *Tx, gid string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -263,11 +267,11 @@ func (e *Engine) unregisterTx(t *Tx) {
 	}
 }
 
-// Functions are the shard's own functions.
+// Functions returns the SQL functions that the shard and its node provide.
 func (e *Engine) Functions() []*builtin.Func { return e.functions }
 
-// InOrder tells in how many parts a scan by an index gives rows, each in its order: by the
-// primary key they come unit by unit.
+// InOrder returns the number of separately sorted runs in which a scan by index x yields rows; 1 means fully
+// sorted. A scan by primary key yields one run for each unit.
 func (e *Engine) InOrder(rel *catalog.Relation, x *catalog.Index) (parts int) {
 	hashed := rel.Placement.Strategy == catalog.Hash
 	if x != rel.PrimaryKey || rel.Placement.Strategy == catalog.Reference || rel.Placement.Strategy == catalog.Single || hashed && e.opts.Slots == 1 || rel.Placement.OneSlot {
@@ -285,7 +289,8 @@ func (e *Engine) InOrder(rel *catalog.Relation, x *catalog.Index) (parts int) {
 	return max(2, len(e.mu.units.of(space).list)) // plans outlive what is owned now
 }
 
-// Forget frees what is kept for a session.
+// Forget frees the shard's state for a session or, with session.ForgetSequences, only its last sequence
+// values.
 func (e *Engine) Forget(_ context.Context, info *session.Info, what session.Forget) {
 	c := e.conn(info)
 	if what == session.ForgetSequences {
@@ -302,7 +307,7 @@ func (e *Engine) Forget(_ context.Context, info *session.Info, what session.Forg
 	delete(e.held.conns, info)
 }
 
-// Call runs a procedure of the node.
+// Call runs one of the stored procedures that the node provides.
 func (e *Engine) Call(ctx context.Context, info *session.Info, name sql.Name, args []session.Arg) (*exec.Result, error) {
 	if e.o.Call == nil {
 		return nil, types.Errorf("42883", "procedure %s does not exist", strings.Join(name, "."))
@@ -310,7 +315,7 @@ func (e *Engine) Call(ctx context.Context, info *session.Info, name sql.Name, ar
 	return e.o.Call(ctx, info, name, args)
 }
 
-// Signature tells the parameters of a procedure of the node, nil if there is none.
+// Signature returns the parameters of one of the node's procedures, or nil if it does not exist.
 func (e *Engine) Signature(name sql.Name) []session.Arg {
 	if e.o.Signature == nil {
 		return nil
@@ -321,7 +326,8 @@ func (e *Engine) Signature(name sql.Name) []session.Arg {
 // routerSettings are the settings that only routers and superusers may make.
 var routerSettings = []string{shardproto.ContextSetting, shardproto.CommitSetting, session.AskedSetting, session.BulkIndexSetting, session.ProtocolSetting}
 
-// Setting takes the settings that a router makes, and the session's token.
+// Setting handles SET for the settings that routers send and for the session's token. It returns false for
+// other names.
 func (e *Engine) Setting(ctx context.Context, info *session.Info, name, value string) (bool, error) {
 	switch {
 	case session.IsToken(name):
@@ -366,10 +372,11 @@ func (e *Engine) Setting(ctx context.Context, info *session.Info, name, value st
 	return true, nil
 }
 
-// tokenWait is how long a session that is given a token waits for the node to show as much.
+// tokenWait is how long setting a token waits for this node to apply the token's timestamp.
 const tokenWait = 5 * time.Second
 
-// setToken returns when all that a token stands for is visible here, as it stays.
+// setToken sets a session's token, after waiting until all commits up to its timestamp are visible here. It
+// fails if they are not applied in time, or were lost in a failover.
 func (e *Engine) setToken(ctx context.Context, info *session.Info, name, value string) error {
 	ts, err := strconv.ParseUint(value, 10, 63)
 	if err != nil {
@@ -390,11 +397,12 @@ func (e *Engine) setToken(ctx context.Context, info *session.Info, name, value s
 	return nil
 }
 
-// ForwardedSetting marks the connections on which a standby forwards what its own clients
-// say: they may do what a client of this node may.
+// ForwardedSetting marks a connection on which a standby forwards its own clients' statements. Such a session
+// may do only what a direct client of this node may.
 const ForwardedSetting = "helios.forwarded"
 
-// isRouter tells whether a session is a router's, which knows all shards.
+// isRouter reports whether a session belongs to a router, as opposed to a direct client or one forwarded by a
+// standby.
 func isRouter(info *session.Info) bool {
 	if info.Login != RouterRole {
 		return false
@@ -403,7 +411,8 @@ func isRouter(info *session.Info) bool {
 	return v != "on"
 }
 
-// seesWholeCluster tells whether a session may change what every shard has to have.
+// seesWholeCluster reports whether a session sees the whole cluster, and so may change data that every shard
+// must have. That is true for routers, and for all clients of the only shard.
 func (e *Engine) seesWholeCluster(info *session.Info) bool {
 	if e.o.Alone || isRouter(info) {
 		return true
@@ -411,11 +420,11 @@ func (e *Engine) seesWholeCluster(info *session.Info) bool {
 	return e.o.Shards != nil && e.o.Shards() <= 1
 }
 
-// Partial reports whether a session sees one shard of several.
+// Partial reports whether a session sees only this shard of a cluster that has several.
 func (e *Engine) Partial(info *session.Info) bool { return !e.seesWholeCluster(info) }
 
-// trusted tells whether a session may speak as a router: one, or a superuser who looks
-// for a fault.
+// trusted reports whether a session may use the routers' internal settings and functions: a router, or a
+// superuser who is debugging.
 func (e *Engine) trusted(info *session.Info) bool {
 	if info.Login == RouterRole {
 		return true
@@ -424,7 +433,7 @@ func (e *Engine) trusted(info *session.Info) bool {
 	return ok && role.Superuser
 }
 
-// view is pg_catalog over a catalog value; one is kept per value.
+// view returns the pg_catalog view of a catalog, from a cache keyed by the catalog's address.
 func (e *Engine) view(cat *catalog.Catalog) *pgcatalog.View {
 	e.held.Lock()
 	defer e.held.Unlock()
@@ -439,20 +448,21 @@ func (e *Engine) view(cat *catalog.Catalog) *pgcatalog.View {
 	return v
 }
 
-// Lookup answers catalog questions of functions for a session.
+// Lookup returns the catalog access that built-in functions use in a session.
 func (e *Engine) Lookup(cat *catalog.Catalog, info *session.Info) builtin.Catalog {
 	c := e.conn(info)
 	return &lookup{Catalog: e.view(cat).Lookup(info, &sequences{e: e, cat: cat, c: c}), e: e, c: c}
 }
 
-// lookup is a session's look-up that the shard's own functions find their session in.
+// lookup is the builtin.Catalog of a session. The shard's own SQL functions find their engine and session
+// through it.
 type lookup struct {
 	builtin.Catalog
 	e *Engine
 	c *conn
 }
 
-// LastValue is the value that a sequence handed out last.
+// LastValue returns the last value that a sequence issued, and false if there is none.
 func (e *Engine) LastValue(seq types.OID) (int64, bool) {
 	rel, ok := e.Catalog().ByOID(seq)
 	if !ok || rel.Sequence == nil {
@@ -462,9 +472,9 @@ func (e *Engine) LastValue(seq types.OID) (int64, bool) {
 	return m.Value, used && m.Called
 }
 
-// rowID draws the hidden key of a row: 40 bits of seconds and a counter, so that rows
-// lie in the order of their writing, then 24 bits of the shard and chance. The seconds are never
-// behind the clock of the shard: a new primary starts that above what the old one has given.
+// rowID generates the hidden key of a row in a table without a primary key. The high 40 bits are seconds, so
+// that rows are stored in insertion order; the low 24 bits start from the shard's ID and count up. The
+// seconds are never behind the shard's clock, which a new primary starts above all that the old one issued.
 func (e *Engine) rowID() int64 {
 	seconds := max(e.opts.Wall(), e.clock.Last().Millis()) / 1000
 	for {
@@ -476,5 +486,5 @@ func (e *Engine) rowID() int64 {
 	}
 }
 
-// newSession draws the number of a session, which no other has in the whole cluster.
+// newSession returns a random session ID, which is unique in the cluster for all practical purposes.
 func newSession() uint64 { return rand.Uint64()>>1 | 1 }

@@ -18,7 +18,7 @@ import (
 )
 
 // BenchmarkRead measures prepared reads of a table of 200,000 rows inside of the process, from
-// Bind to Sync. Beside the time it gives the processor time of all threads.
+// Bind to Sync. Beside the time it reports the processor time of all threads.
 func BenchmarkRead(b *testing.B) {
 	const rows = 200_000
 	db := sqlOn(b, openSlots(b, vfs.NewMem(), 1))
@@ -139,7 +139,7 @@ func vectorsOf(b *testing.B, rows int, room int64) (*sqlShard, *sqlSession) {
 	return db, s
 }
 
-// BenchmarkNearest searches with room for all codes and vectors, and with none.
+// BenchmarkNearest searches with a cache budget for all codes and vectors, and with none.
 func BenchmarkNearest(b *testing.B) {
 	for _, room := range []int64{vecstore.CacheBytes, 0} {
 		b.Run(fmt.Sprintf("room=%d", room), func(b *testing.B) {

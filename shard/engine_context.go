@@ -14,19 +14,20 @@ import (
 	"github.com/heliosdb/helios/sql/plan"
 )
 
-// statementContext is the router's statement context, with what the shard adds to it. It is empty
-// for other clients.
+// statementContext is what a router sends ahead of a statement, such as its snapshot and its map and catalog
+// versions, with what the shard adds to it. The router's part is empty for direct clients.
 type statementContext struct {
 	shardproto.Context
 	bulk    bool             // a definition may bulk load its indexes
-	mode    tablelock.Mode   // in which PostgreSQL locks a definition's tables
-	drawn   catalog.OIDRange // the numbers of a definition's new objects
-	version protocol.Version // with which a definition is applied
+	mode    tablelock.Mode   // the mode in which PostgreSQL would lock a definition's tables
+	drawn   catalog.OIDRange // the OIDs of a definition's new objects
+	version protocol.Version // the protocol version under which a definition is applied
 	newest  bool             // the statement reads the newest rows, whatever the transaction's snapshot
 	reads   *serial.Reads    // where it records its reads; nil unless the transaction is serializable
 }
 
-// routedBy returns the context of a call that names its ownership version in an argument.
+// routedBy returns a statement context with only an ownership version, for a SQL function that gets the
+// version as an argument.
 func routedBy(ownership uint64) (m statementContext) {
 	m.Ownership = ownership
 	return m
@@ -35,9 +36,9 @@ func routedBy(ownership uint64) (m statementContext) {
 // fixed reports whether the statement reads at the snapshot of the router's transaction.
 func (m *statementContext) fixed() bool { return m.Mode == shardproto.Fixed }
 
-// setContext stores the context of a session's next statement, and pushes the clock above which
-// the session must commit. If the snapshot is older than the newest catalog, the statement will be
-// planned with the snapshot's catalog.
+// setContext stores the context that a router sent for the session's next statement, and advances the clock
+// to the timestamp above which the session must commit. If the snapshot is older than the newest catalog, the
+// statement will be planned with the snapshot's catalog.
 func (e *Engine) setContext(ctx context.Context, c *conn, text string) error {
 	c.mu.Lock()
 	next, err := shardproto.Parse(text, c.mu.next.Versions)

@@ -8,11 +8,11 @@ import (
 	"github.com/heliosdb/helios/sql/plan"
 )
 
-// PlanParameter reports to a router how a statement ran that it explains: microseconds, a
-// blank and the plan.
+// PlanParameter is the parameter status in which a shard sends a router the result of EXPLAIN ANALYZE: the
+// microseconds taken, a space, and the plan.
 const PlanParameter = "helios.plan"
 
-// explainedRows reports the plan when the rows are closed.
+// explainedRows wraps a statement's rows, and sends the executed plan in PlanParameter when they are closed.
 type explainedRows struct {
 	exec.Rows
 	t        *Tx
@@ -22,10 +22,11 @@ type explainedRows struct {
 	since    time.Time
 	reported bool
 
-	searches *[]string // by vector indexes
+	searches *[]string // notes on vector index searches
 }
 
-// explained gives rows that do so, if there are options for it.
+// explained wraps rows in explainedRows if the router sent EXPLAIN options, and otherwise returns them
+// unchanged.
 func (t *Tx) explained(rows exec.Rows, q *plan.Query, env *exec.Env, options string) exec.Rows {
 	if options == "" {
 		return rows

@@ -16,8 +16,8 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// RouterFunction makes a function of schema helios that only routers and superusers may
-// call; name comes without the schema.
+// RouterFunction builds a SQL function in schema helios that only routers and superusers may call. name
+// excludes the schema.
 func RouterFunction(name string, ret types.OID, args []types.OID, f func(ctx context.Context, args []types.Value) (types.Value, error)) *builtin.Func {
 	return function(name, ret, args, func(ctx context.Context, _ *conn, args []types.Value) (types.Value, error) { return f(ctx, args) })
 }
@@ -45,7 +45,7 @@ func contextFunction(name string, ret types.OID, args []types.OID, f func(ctx co
 	}
 }
 
-// txFunction is function for work inside the caller's transaction.
+// txFunction builds an internal SQL function that runs f in the caller's transaction, and fails without one.
 func txFunction(name string, ret types.OID, args []types.OID, f func(context.Context, *Tx, []types.Value) (types.Value, error)) *builtin.Func {
 	return function(name, ret, args, func(ctx context.Context, c *conn, a []types.Value) (types.Value, error) {
 		t := c.tx()
@@ -60,8 +60,8 @@ func txFunction(name string, ret types.OID, args []types.OID, f func(context.Con
 	})
 }
 
-// primaryQuery is function for an answer that only a serving primary may give, because the caller takes
-// what it lacks as absent. f must be safe to repeat.
+// primaryQuery builds an internal SQL function that only a serving primary answers, because the caller treats
+// anything missing from the answer as absent. f must be safe to repeat.
 func primaryQuery(name string, ret types.OID, args []types.OID, f func(ctx context.Context, c *conn, args []types.Value) (types.Value, error)) *builtin.Func {
 	return contextFunction(name, ret, args, func(ctx context.Context, l *lookup, args []types.Value) (v types.Value, err error) {
 		err = l.e.pipeline.AsPrimary(func() (err error) {
@@ -72,13 +72,14 @@ func primaryQuery(name string, ret types.OID, args []types.OID, f func(ctx conte
 	})
 }
 
-// ownFunctions are what routers and other shards call; every one is plain SQL, so that
-// an operator can call it, too.
+// ownFunctions returns all internal functions that routers and other shards call. They are plain SQL
+// functions, so that an operator can call them too.
 func (e *Engine) ownFunctions() []*builtin.Func {
 	return slices.Concat(e.statementFunctions(), e.outcomeFunctions(), e.sequenceFunctions(), e.moveFunctions(), e.progressFunctions(), e.digestFunctions(), e.advisoryFunctions(), e.indexFunctions(), e.analyzeFunctions(), e.compareFunctions(), e.checkFunctions(), e.borderFunctions(), rosterFunctions(e), usageFunctions(e), transitionFunctions(e), historyFunctions(e), notificationFunctions(e), definitionFunctions(), repairFunctions(e))
 }
 
-// statementFunctions go with a router's statements: what a shard is told and what it tells.
+// statementFunctions returns the SQL functions that accompany a router's statements: they set the statement
+// context, and report snapshots, lock waits, and the catalog and map versions.
 func (e *Engine) statementFunctions() []*builtin.Func {
 	text, big := types.TextOID, types.Int8OID
 	return []*builtin.Func{
@@ -131,7 +132,8 @@ func (e *Engine) statementFunctions() []*builtin.Func {
 	}
 }
 
-// outcomeFunctions are for distributed transactions that somebody lost sight of.
+// outcomeFunctions returns the SQL functions that look up, decide and forget the outcomes of distributed
+// transactions, mainly for recovery.
 func (e *Engine) outcomeFunctions() []*builtin.Func {
 	text, big := types.TextOID, types.Int8OID
 	return []*builtin.Func{
@@ -171,7 +173,8 @@ func (e *Engine) outcomeFunctions() []*builtin.Func {
 	}
 }
 
-// sequenceFunctions hand out values and move a sequence with its slot.
+// sequenceFunctions returns the SQL functions with which routers allocate, return, set and read the values of
+// sequences.
 func (e *Engine) sequenceFunctions() []*builtin.Func {
 	text, big, oid := types.TextOID, types.Int8OID, types.OIDOID
 	return []*builtin.Func{
@@ -199,7 +202,8 @@ func (e *Engine) sequenceFunctions() []*builtin.Func {
 	}
 }
 
-// moveFunctions are the steps of a move at its source and target.
+// moveFunctions returns the SQL functions that run the steps of a move or a training on its source and target
+// shards.
 func (e *Engine) moveFunctions() []*builtin.Func {
 	text, big, oid := types.TextOID, types.Int8OID, types.OIDOID
 	return []*builtin.Func{
@@ -234,7 +238,7 @@ func (e *Engine) moveFunctions() []*builtin.Func {
 	}
 }
 
-// sequences are the sequences of one session on a shard that is a cluster of its own.
+// sequences implements the sequence and size functions for one session, on a shard that is the whole cluster.
 type sequences struct {
 	e   *Engine
 	cat *catalog.Catalog
@@ -249,7 +253,7 @@ func (q *sequences) relation(seq types.OID) (*catalog.Relation, error) {
 	return q.cat.NewestCounterOf(rel, q.e.Catalog()), nil
 }
 
-// Nextval draws the next value.
+// Nextval implements nextval: it allocates the sequence's next value and remembers it for the session.
 func (q *sequences) Nextval(seq types.OID) (int64, error) {
 	if !q.e.seesWholeCluster(q.c.info) {
 		return 0, errNeedsRouter("nextval")
@@ -260,7 +264,7 @@ func (q *sequences) Nextval(seq types.OID) (int64, error) {
 	}
 	ctx := q.c.info.Context()
 	first, err := q.cat.RegionOf(rel).Draw(rel, func() (int64, error) { return q.e.sequences.Next(ctx, rel) })
-	if ctx.Err() != nil { // a value that nobody has got is lost, which is no matter
+	if ctx.Err() != nil { // the value is skipped, which is harmless
 		return 0, context.Cause(ctx)
 	}
 	if err != nil {
@@ -272,7 +276,7 @@ func (q *sequences) Nextval(seq types.OID) (int64, error) {
 	return first, nil
 }
 
-// Currval is the value drawn last in this session.
+// Currval implements currval: it returns the sequence's last value in this session.
 func (q *sequences) Currval(seq types.OID) (int64, error) {
 	q.c.mu.Lock()
 	defer q.c.mu.Unlock()
@@ -288,7 +292,7 @@ func (q *sequences) Currval(seq types.OID) (int64, error) {
 	return v, nil
 }
 
-// Lastval is the value drawn last of any sequence.
+// Lastval implements lastval: it returns the session's last value of any sequence.
 func (q *sequences) Lastval() (int64, error) {
 	q.c.mu.Lock()
 	defer q.c.mu.Unlock()
@@ -298,7 +302,7 @@ func (q *sequences) Lastval() (int64, error) {
 	return q.c.mu.current[q.c.mu.last], nil
 }
 
-// Setval makes the sequence go on after value, or with it when it was not called.
+// Setval implements setval: the sequence continues after value or, if called is false, with value.
 func (q *sequences) Setval(seq types.OID, value int64, called bool) error {
 	rel, err := q.relation(seq)
 	if err != nil {
@@ -319,7 +323,7 @@ func (q *sequences) Setval(seq types.OID, value int64, called bool) error {
 	return nil
 }
 
-// StateOf tells where a sequence stands.
+// StateOf returns a sequence's current value, and whether that value has been issued.
 func (q *sequences) StateOf(seq types.OID) (value int64, called bool, err error) {
 	if !q.e.seesWholeCluster(q.c.info) {
 		return 0, false, errNeedsRouter("to read a sequence")
@@ -336,10 +340,11 @@ func (q *sequences) StateOf(seq types.OID) (value int64, called bool, err error)
 	return m.Value, m.Called, err
 }
 
-// NextID draws the number of a transaction.
+// NextID returns a new unique number to serve as a transaction ID.
 func (q *sequences) NextID() int64 { return q.e.rowID() }
 
-// errNeedsRouter refuses what only a router can do in a cluster of several shards.
+// errNeedsRouter returns the error (0A000) for an operation that needs a router because the cluster has several
+// shards.
 func errNeedsRouter(what string) *types.Error {
 	return types.Errorf("0A000", "%s is not possible on one shard of several", what).
 		WithHint("Connect to a router.")

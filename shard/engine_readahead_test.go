@@ -9,7 +9,7 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// largeRows gives rows of 600 kB without end, one at a time.
+// largeRows returns rows of 600 kB without end, one at a time.
 type largeRows struct{ given int }
 
 func (l *largeRows) Next(context.Context) ([]types.Row, error) {

@@ -10,9 +10,9 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// SequenceBlock hands out the next n values of a sequence and returns the first one, how many
-// there are and how far apart; none of them, nor anything before, is handed out again after a failover or a move. slots
-// is the cluster's number of slots, which says who owns the sequence; 0 asks nobody.
+// SequenceBlock allocates up to n next values of a sequence, and returns the first, their number and the
+// increment. Neither these nor earlier values are issued again after a failover or a move. slots is the
+// cluster's number of slots, which determines the shard that owns the sequence; 0 skips the ownership check.
 func (s *Shard) SequenceBlock(ctx context.Context, seq types.OID, n int64, slots int) (first, count, step int64, err error) {
 	rel, ok := s.Catalog().Counter(seq)
 	if !ok || rel.Sequence == nil {
@@ -22,8 +22,8 @@ func (s *Shard) SequenceBlock(ctx context.Context, seq types.OID, n int64, slots
 	return first, count, rel.Sequence.Increment, err
 }
 
-// checkCounter refuses the id of a sequence that has been restarted or dropped, which a router with an
-// older catalog may send. That of an open transaction passes.
+// checkCounter returns 42P01 for the counter id of a sequence that has been restarted or dropped, which a
+// router with an older catalog may send. The id of a sequence that an open transaction created passes.
 func checkCounter(cat *catalog.Catalog, id types.OID) error {
 	if _, ok := cat.Counter(id); !ok && cat.Given(id) {
 		return types.Errorf("42P01", "sequence with OID %d does not exist", id)
@@ -31,33 +31,34 @@ func checkCounter(cat *catalog.Catalog, id types.OID) error {
 	return nil
 }
 
-// returnReserves has the log say where sequences stand, so that whoever leads next skips nothing.
+// returnReserves logs the exact position of each sequence, giving up the values reserved ahead, so that the
+// next primary skips none.
 func (s *Shard) returnReserves() {
 	if err := s.sequences.ReturnReserves(); err != nil {
 		s.logger.Debug("values of a sequence are skipped", "shard", s.opts.ID, "err", err)
 	}
 }
 
-// SequenceState tells where a sequence stands, "" for one that was never used; slots as for
-// SequenceBlock.
+// SequenceState returns a sequence's position in the text form of shardproto.ParseMark, or "" if it was never
+// used. slots is as for SequenceBlock.
 func (s *Shard) SequenceState(seq types.OID, slots int) (string, error) {
 	return s.sequences.State(seq, slots)
 }
 
-// SetSequence makes a sequence go on behind a value, or with it when it was not called;
-// slots as for SequenceBlock.
+// SetSequence makes a sequence continue after value or, if called is false, with value. slots is as for
+// SequenceBlock.
 func (s *Shard) SetSequence(ctx context.Context, seq types.OID, value int64, called bool, slots int) error {
 	return s.sequences.Set(ctx, seq, sequence.Mark{Value: value, Called: called}, slots)
 }
 
-// ReturnSequence takes back the end of a block, from behind last to end, if no other was drawn
-// since; slots as for SequenceBlock.
+// ReturnSequence takes back the unused values of a block, those after last up to end, provided that no other
+// block was allocated since. slots is as for SequenceBlock.
 func (s *Shard) ReturnSequence(ctx context.Context, seq types.OID, end, last int64, slots int) error {
 	return s.sequences.Return(ctx, seq, end, last, slots)
 }
 
-// startSequence has a new sequence begin at its start: a transaction that was rolled back may have
-// used the number. Nobody draws values yet, as long as the transaction has the number.
+// startSequence resets a new sequence to its start value, because a rolled-back transaction may have used the
+// same OID. Nobody else can draw from it while this transaction holds the OID.
 func (t *Tx) startSequence(ctx context.Context, rel *catalog.Relation) error {
 	return t.e.sequences.Start(ctx, rel, func() error {
 		if t.term != t.e.pipeline.TermLocked() || t.ended.Load() {
@@ -67,8 +68,8 @@ func (t *Tx) startSequence(ctx context.Context, rel *catalog.Relation) error {
 	})
 }
 
-// ownsSequence refuses to touch a sequence whose slot is another shard's, or is moving:
-// its mark goes to the new owner. mu is held.
+// ownsSequence returns an error if a sequence's slot belongs to another shard or is moving, in which case its
+// position goes to the new owner. mu must be held.
 func (s *Shard) ownsSequence(seq types.OID, slots int) error {
 	if slots == 0 {
 		return nil
@@ -76,14 +77,14 @@ func (s *Shard) ownsSequence(seq types.OID, slots int) error {
 	return s.mu.units.checkAccess(placement.SequenceUnit(seq, slots), true)
 }
 
-// SequenceMarks lists the sequences of some sealed units that have been used, as OID=mark
-// with commas between.
+// SequenceMarks returns the positions of the used sequences in the given sealed units, as comma-separated
+// OID=mark pairs.
 func (s *Shard) SequenceMarks(units []placement.Unit, slots int) string {
 	return s.sequences.Export(func(seq types.OID) bool { return slices.Contains(units, placement.SequenceUnit(seq, slots)) })
 }
 
-// AdoptSequences takes over what SequenceMarks gave at the shard that the units come from, all in
-// one record: writers may wait for it.
+// AdoptSequences installs the sequence positions that SequenceMarks returned on a move's source. It logs them
+// in one record, because writers may be waiting for the cutover.
 func (s *Shard) AdoptSequences(ctx context.Context, text string) error {
 	return s.sequences.Adopt(ctx, text)
 }

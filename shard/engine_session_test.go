@@ -55,7 +55,7 @@ func (s *sqlShard) sessionOf(role string) *sqlSession {
 	return &sqlSession{Session: x, t: s.t}
 }
 
-// try runs a query string and gives its rows: columns with a space between, rows with a bar.
+// try runs a query string and returns its rows: columns with a space between, rows with a bar.
 func (s *sqlSession) try(ctx context.Context, text string) (string, error) {
 	out := resultText{copied: s.copied}
 	err := s.SimpleQuery(ctx, text, &out)
@@ -86,7 +86,7 @@ func (s *sqlSession) refused(text, code string) {
 }
 
 // start runs a query string that has to wait for a lock, and returns when it does; the
-// channel then gives how it ended.
+// channel then reports how it ended.
 func (s *sqlSession) start(on *sqlShard, text string) <-chan error {
 	s.t.Helper()
 	done := make(chan error, 1)

@@ -22,12 +22,14 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// conflictAt is the timestamp that a row to be written must not be younger than.
+// conflictAt returns the timestamp above which a committed version of a row conflicts with the statement's
+// write to it.
 func (t *Tx) conflictAt(r *readSnapshot) hlc.Timestamp { return r.at }
 
-// openSnapshot opens the snapshot of a statement, not below the floor if nobody has chosen it yet.
-// A router that reads rows takes this node for the primary: by an old map it may be a
-// standby by now, or one that has just been started and is behind.
+// openSnapshot opens a statement's snapshot, on a primary or a standby. If neither the router nor the
+// transaction has chosen it, it is not below from.floor. If the statement touches stored rows, a standby
+// refuses a router that expects a primary: the router's map may be old, and a node that has just started may
+// lag.
 func (t *Tx) openSnapshot(ctx context.Context, m statementContext, from *restartState, rows bool) (*readSnapshot, error) {
 	at, fixed := m.Snapshot, m.Mode != shardproto.Fresh
 	if t.repeatable(m) {
@@ -67,7 +69,7 @@ func (t *Tx) openSnapshot(ctx context.Context, m statementContext, from *restart
 	from.floor = max(from.floor, m.Floor)
 	r, err := t.e.openPrimarySnapshot(ctx, at, from, fixed)
 	if at != 0 && types.CodeOf(err) == "72000" && !m.fixed() && !t.repeatable(m) {
-		return nil, shardproto.RestartAt(t.e.Visible()) // a router that has heard nothing for long
+		return nil, shardproto.RestartAt(t.e.Visible()) // the router's timestamp is very old
 	}
 	if lossy, ok := errors.AsType[*lossyError](err); ok {
 		if !m.fixed() && !t.repeatable(m) {
@@ -85,8 +87,8 @@ func (t *Tx) openSnapshot(ctx context.Context, m statementContext, from *restart
 	return r, nil
 }
 
-// Query runs a statement. What it did is taken back when the router has to run it again;
-// the locks stay.
+// Query runs a planned statement. If it fails with an error on which the router retries, its writes are
+// undone but its locks stay.
 func (t *Tx) Query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Result, error) {
 	t.tx.SetLockTimeout(t.o.Info.LockTimeout())
 	mark, worked := t.tx.Mark(), t.tx.Dirty() || t.serial != nil
@@ -113,13 +115,12 @@ func (t *Tx) Query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 	return res, err
 }
 
-// optimisticLockWait is how long a statement waits for a lock that its router would rather send again in
-// another order: long enough for a transaction that is decided to end.
+// optimisticLockWait bounds a lock wait during a router's optimistic attempt, which on a timeout is repeated
+// as an ordered attempt. It is long enough for an already decided transaction to release its locks.
 const optimisticLockWait = 10 * time.Millisecond
 
-// query runs a statement. A writing one that meets a row which somebody else has changed
-// since its snapshot runs again above it, keeping its locks, unless the snapshot is the
-// transaction's or the router's.
+// query runs a statement, retrying where possible. A write that meets a row changed since its snapshot runs
+// again above that change, keeping its locks, unless the snapshot belongs to the transaction or the router.
 func (t *Tx) query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Result, error) {
 	m, rows := t.contextOf(q, env), slices.ContainsFunc(q.Relations, stored)
 	if err := t.admit(ctx, m, q, env, rows); err != nil {
@@ -187,8 +188,8 @@ func (t *Tx) query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 	}
 }
 
-// admit applies a statement's context, and waits until the shard can run the statement. rows is
-// true if it touches stored rows.
+// admit applies a statement's context, and waits until the shard can run the statement. rows is true if it
+// touches stored rows.
 func (t *Tx) admit(ctx context.Context, m statementContext, q *plan.Query, env *exec.Env, rows bool) error {
 	if m.ShortLockWait {
 		t.tx.SetLockTimeout(optimisticLockWait)
@@ -219,26 +220,28 @@ func (t *Tx) admit(ctx context.Context, m statementContext, q *plan.Query, env *
 	return nil
 }
 
-// statementStart is where the client's statement began, of which a router sends this one as a part.
+// statementStart returns the point in the transaction's writes at which the client's statement began. That is
+// here, unless a router sends the current statement as a continuation of it.
 func (t *Tx) statementStart(m statementContext, here txn.Mark) txn.Mark {
 	if !m.Continues {
 		return here
 	}
-	mark, _ := t.tx.MarkOf(twophase.StatementMark) // without one the transaction began with it
+	mark, _ := t.tx.MarkOf(twophase.StatementMark) // without a mark, the statement began the transaction
 	return mark
 }
 
-// execute runs the plan at a snapshot; here is where the statement began.
+// execute runs the plan at the snapshot of s, with a fast path for point queries. here marks the
+// transaction's writes at the start of the statement.
 func (t *Tx) execute(ctx context.Context, q *plan.Query, env *exec.Env, s source, here txn.Mark) (*exec.Result, error) {
 	p := q.Point()
-	if env.Actuals != nil { // a point query has no operators to look at
+	if env.Actuals != nil { // a point query has no operators for EXPLAIN ANALYZE to measure
 		p = nil
 	}
 	if p == nil || t.tx.Writes() > 0 {
 		s.before = t.tx.Before(t.statementStart(s.m, here))
 	}
-	if p == nil && (q.PointWrite() == nil || env.Actuals != nil) { // its rows may be read beside the next statement's
-		src := s // the parameter shall not escape
+	if p == nil && (q.PointWrite() == nil || env.Actuals != nil) { // its rows may still be read while the next statement runs
+		src := s // keeps the parameter from escaping to the heap
 		env.Source = &src
 		return exec.Run(ctx, q, env)
 	}
@@ -253,7 +256,8 @@ func (t *Tx) execute(ctx context.Context, q *plan.Query, env *exec.Env, s source
 	return exec.Point(q, row), nil
 }
 
-// checkBeforeFirstRow finds out whether a statement whose first rows can be read has to begin again.
+// checkBeforeFirstRow returns a restart error if a statement must run again, before any of its rows are sent.
+// If the shard chose the snapshot, it first prefetches the result's first rows.
 func (r *readSnapshot) checkBeforeFirstRow(ctx context.Context, res *exec.Result) error {
 	if r.chosen {
 		if err := prefetch(ctx, res); err != nil {
@@ -263,17 +267,18 @@ func (r *readSnapshot) checkBeforeFirstRow(ctx context.Context, res *exec.Result
 	return r.checkRestart()
 }
 
-// aheadRows is how many rows of a statement whose snapshot the shard chose are read before
-// the first is shown: what they meet can still have it begin again. Large ones are fewer.
+// A statement whose snapshot the shard chose prefetches up to this many rows and bytes before it returns the
+// first, so that what they meet can still restart it unnoticed.
 var (
 	aheadRows  = threshold.Of("shard.aheadRows", 4096, 8, 128)
 	aheadBytes = threshold.Of[int64]("shard.aheadBytes", 16<<20, 4<<10, 64<<10)
 )
 
-// prefetchPool are lists for rows read ahead, which statements use one after the other.
+// prefetchPool pools the slices that hold prefetched rows.
 var prefetchPool = sync.Pool{New: func() any { return new([]types.Row) }}
 
-// prefetch reads the first rows of a result, or all.
+// prefetch reads the first rows of a result into memory, and replaces res.Rows by an iterator that returns them
+// and then the rest.
 func prefetch(ctx context.Context, res *exec.Result) error {
 	read := &prefetchedRows{Rows: res.Rows, first: prefetchPool.Get().(*[]types.Row)}
 	res.Rows = read
@@ -294,7 +299,7 @@ func prefetch(ctx context.Context, res *exec.Result) error {
 	return nil
 }
 
-// prefetchedRows gives the rows that were read ahead, then the rest.
+// prefetchedRows returns a result's prefetched rows, and then the rest.
 type prefetchedRows struct {
 	exec.Rows
 	first    *[]types.Row // nil once closed
@@ -323,15 +328,15 @@ func (a *prefetchedRows) Close() error {
 	return a.Rows.Close()
 }
 
-// readRows closes the statement's snapshot with its rows, and ends with RESTART when the
-// snapshot turned out too old.
+// readRows wraps a statement's rows. It closes the snapshot with them, and ends with a restart error, or
+// 40001 for a direct client, if the snapshot turns out to be too old.
 type readRows struct {
 	exec.Rows
 	r      *readSnapshot
-	router bool     // who reads knows what RESTART means
-	fixed  bool     // nothing would come of it: the snapshot is the transaction's
-	tx     *txn.Tx  // of a writing statement, which is read to its end before another begins
-	mark   txn.Mark // where it began
+	router bool     // the reader is a router, which handles restart errors
+	fixed  bool     // the snapshot is the transaction's, so a restart would not help
+	tx     *txn.Tx  // set for a writing statement, which is read to its end before another begins
+	mark   txn.Mark // where the statement's writes began
 }
 
 func (t *Tx) readRows(q *plan.Query, m statementContext, r *readSnapshot, rows exec.Rows, mark txn.Mark) *readRows {
@@ -352,7 +357,7 @@ func (r *readRows) Next(ctx context.Context) ([]types.Row, error) {
 			return nil, r.undoForRetry(stale)
 		}
 	}
-	if newer, ok := errors.AsType[*txn.NewerError](err); ok { // of a row to be locked
+	if newer, ok := errors.AsType[*txn.NewerError](err); ok { // a row to be locked has changed since the snapshot
 		if r.router && !r.fixed {
 			return nil, r.undoForRetry(shardproto.RestartAt(newer.Time))
 		}
@@ -361,7 +366,7 @@ func (r *readRows) Next(ctx context.Context) ([]types.Row, error) {
 	return rows, sqlError(err)
 }
 
-// undoForRetry takes back what the statement did, since the router runs it again.
+// undoForRetry undoes the statement's writes, because the router will run it again, and returns err.
 func (r *readRows) undoForRetry(err error) error {
 	if r.tx != nil {
 		r.tx.Undo(r.mark)
@@ -370,11 +375,11 @@ func (r *readRows) undoForRetry(err error) error {
 }
 
 func (r *readRows) Close() error {
-	defer r.r.close() // its iterators come first
+	defer r.r.close() // after its iterators are closed
 	return r.Rows.Close()
 }
 
-// Explain tells how a plan runs.
+// Explain fills in the explanation of a plan. For EXPLAIN ANALYZE it runs the plan and discards the rows.
 func (t *Tx) Explain(ctx context.Context, q *plan.Query, env *exec.Env, out *plan.Explanation) error {
 	out.Root = q.Root
 	if !out.Analyze {

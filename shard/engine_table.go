@@ -19,8 +19,8 @@ type table struct {
 	terms    postings.Counter
 }
 
-// tableLock returns the lock key of a table of a catalog, or of one that is newer and so has no
-// other storage id than its OID.
+// tableLock returns the lock key of a table. A table that the catalog does not know is newer, so its storage
+// id equals its OID.
 func tableLock(cat *catalog.Catalog, oid types.OID) []byte {
 	if cat != nil {
 		if rel, ok := cat.ByOID(oid); ok {

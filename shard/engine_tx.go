@@ -27,60 +27,60 @@ type Tx struct {
 	e          *Engine
 	c          *conn
 	o          session.TxOptions
-	tx         *txn.Tx // own
+	tx         *txn.Tx // points to own
 	own        txn.Tx
-	src        source // of a point query or write
+	src        source // reused by point queries and point writes
 	units      writtenUnits
-	fixed      hlc.Timestamp    // REPEATABLE READ: the first statement's snapshot
-	draft      *catalog.Catalog // after own DDL
-	concurrent bool             // its definitions share the catalog's lock, and are not sealed yet
+	fixed      hlc.Timestamp    // under REPEATABLE READ: the first statement's snapshot
+	draft      *catalog.Catalog // the catalog with the transaction's own DDL, or nil
+	concurrent bool             // its definitions share the catalog lock, and are not finalized yet
 	saved      []savedDraft     // oldest first
-	gid        string           // of the distributed transaction it is part of
-	term       uint32           // in which it began; its locks are gone in any later one
+	gid        string           // the name of the distributed transaction that it is part of
+	term       uint32           // the term in which it began; its locks are void in any later one
 	over       bool
-	left       bool                              // no longer counted; the shard's mu guards it
-	ended      atomic.Bool                       // by Drain: it cannot commit any more
-	sent       bool                              // its record is logged, or a part of it; the shard's mu guards it
-	held       map[txntable.Preparation]struct{} // what was found undecided when it held a row
+	left       bool                              // no longer counted as active; guarded by the shard's mu
+	ended      atomic.Bool                       // terminated by Drain: it can no longer commit
+	sent       bool                              // its record, or a part of it, is logged; guarded by the shard's mu
+	held       map[txntable.Preparation]struct{} // prepared lock holders that were found undecided
 	grew       bool                              // has written rows, not only deleted some
-	reserved   reservation                       // on the disk, for its records
-	escalateAt int                               // locks at which it tries to do with fewer; 0: escalationThreshold
+	reserved   reservation                       // disk space reserved for its records
+	escalateAt int                               // the number of locks at which it next tries to escalate; 0: escalationThreshold
 
-	smallCommits int64 // of the shard when it began
+	smallCommits int64 // the shard's count of small commits when it began
 	partSize     int   // bytes of each part in which it is logged; 0 for one record
 	pacer        throttle.Pacer
 	pacedKeys    int // its writes at the last call of paceWrites
 
-	defining  statementContext // said ahead of the definition under way
-	functions *builtin.Context // what the definition under way knows of session and moment
+	defining  statementContext // the context of the definition in progress
+	functions *builtin.Context // the session and time that functions in the current definition see
 
-	exchange *exchange // of rows with other shards, while a router drives one
+	exchange *exchange // its exchange of rows with other shards, while a router drives one
 
 	serial *serialTx // nil unless it is serializable
 
 	logged   loggedDefinitions
 	notifies bool // it has written notify.Key
 
-	spanLocks int // how many of its locks are those of spans, which no escalation replaces
+	spanLocks int // the number of its span locks, which escalation does not replace
 
-	shrunk int64 // bytes of its writes when it last asked whether it may remove more
+	shrunk int64 // bytes of its writes when a deletion last checked the disk space
 
-	claims map[types.OID][]string // locks of the values of deferrable keys, by index, that it has given to rows since it last settled them
+	claims map[types.OID][]string // by index: the locks of deferrable key values that it has claimed since the last check
 
-	placed *vecstore.Placed // the last one that it has written
+	placed *vecstore.Placed // the last vector index entry that it has written
 
-	searches *[]string // what EXPLAIN ANALYZE shows of searches by vector indexes; nil: nobody asks
+	searches *[]string // notes on vector searches for EXPLAIN ANALYZE; nil if not wanted
 
-	changes int          // statements that changed rows
-	changed *exec.Result // of the last of them
+	changes int          // the number of statements that changed rows
+	changed *exec.Result // the result of the last of them
 
-	last       statementContext // said ahead of the statement that ran last
-	everywhere uint64           // version of the set of shards when it first wrote what is on every shard
+	last       statementContext // the context of the last statement
+	everywhere uint64           // the version of the set of shards when it first wrote data that every shard has
 }
 
 var _ session.Tx = (*Tx)(nil)
 
-// writtenUnits are those of a transaction. Most have one.
+// writtenUnits is the set of units that a transaction has written. It avoids a map for the usual single unit.
 type writtenUnits struct {
 	first  placement.Unit
 	any    bool
@@ -124,8 +124,9 @@ func (e *Engine) begin(o session.TxOptions) *Tx {
 	return t
 }
 
-// Catalog is the catalog of the session's database as the transaction sees it. What a router
-// sends is planned for the snapshot that it named: an index that is younger lacks the rows of it.
+// Catalog returns the catalog of the session's database as the transaction sees it: its own draft, the
+// catalog at its snapshot, or the newest. A router's statement is planned for the snapshot that it names,
+// because a newer index lacks that snapshot's rows.
 func (t *Tx) Catalog() *catalog.Catalog {
 	if t.draft != nil {
 		if t.concurrent {
@@ -146,7 +147,7 @@ func (t *Tx) defines(rel *catalog.Relation) bool {
 	return t.draft != nil && t.draft.Owns(catalog.RelationKey(rel.OID))
 }
 
-// writable refuses writes of read-only transactions, and of those that are ended.
+// writable returns an error if the transaction is read-only, or Drain has terminated it.
 func (t *Tx) writable() error {
 	if t.ended.Load() {
 		return commit.NotPrimary()
@@ -157,7 +158,8 @@ func (t *Tx) writable() error {
 	return nil
 }
 
-// EndStatement reports the timestamp that a router hears of.
+// EndStatement reports the visible timestamp to a router after a statement and, in a transaction block with
+// writes or locks, whether its commit can still be staged.
 func (t *Tx) EndStatement(error) {
 	t.c.reportTimestamp(t.e.Visible())
 	if !t.o.Implicit && t.tx.Dirty() {
@@ -165,9 +167,9 @@ func (t *Tx) EndStatement(error) {
 	}
 }
 
-// lock is the lock of a statement that says how it waits. NOWAIT and SKIP LOCKED take for free
-// what a transaction holds here that is decided: its client was told so, and may be the one
-// who asks, while its router's word is still on the way.
+// lock acquires a lock with a statement's wait policy. For NOWAIT and SKIP LOCKED, it first resolves holders
+// that are prepared here but already decided: their client has been acknowledged, and may be the one asking,
+// while the router's resolution is still on its way.
 func (t *Tx) lock(ctx context.Context, key []byte, mode txn.Mode, wait txn.Wait, at hlc.Timestamp) error {
 	for {
 		err := t.tx.Lock(ctx, key, mode, wait, at)
@@ -180,9 +182,9 @@ func (t *Tx) lock(ctx context.Context, key []byte, mode txn.Mode, wait txn.Wait,
 	}
 }
 
-// heldByOther reports whether SKIP LOCKED would skip a row now, without locking it or logging anything.
-// It shares the outcomes that the statement has asked for. A holder that is decided does not count, since
-// lock ends it, unless it has committed above a gathered snapshot: it then held the row during the statement.
+// heldByOther reports whether SKIP LOCKED would skip a row now, without locking it or logging anything. It
+// reuses the outcomes that the statement has looked up. A decided holder does not count, since Tx.lock
+// resolves it, unless it committed above a pinned snapshot: it then held the row during the statement.
 func (t *Tx) heldByOther(r *readSnapshot, key []byte, pinned bool) bool {
 	if !t.e.locks.HeldByOther(t.tx.ID, string(key), txn.NoKeyUpdate) {
 		return false
@@ -202,7 +204,7 @@ func (t *Tx) heldByOther(r *readSnapshot, key []byte, pinned bool) bool {
 	return t.e.locks.HeldByOther(t.tx.ID, string(key), txn.NoKeyUpdate)
 }
 
-// Savepoint marks a point to go back to.
+// Savepoint creates a named savepoint, which also covers the draft catalog.
 func (t *Tx) Savepoint(_ context.Context, name string) error {
 	t.tx.Savepoint(name)
 	t.saved = append(t.saved, savedDraft{name, t.draft})
@@ -215,7 +217,7 @@ type savedDraft struct {
 	draft *catalog.Catalog
 }
 
-// findSaved gives the place of the newest savepoint of a name, which there is.
+// findSaved returns the index in t.saved of the newest savepoint with a name, which must exist.
 func (t *Tx) findSaved(name string) int {
 	for i, s := range slices.Backward(t.saved) {
 		if s.name == name {
@@ -225,11 +227,12 @@ func (t *Tx) findSaved(name string) int {
 	return 0
 }
 
-// RollbackTo goes back to a savepoint. A router's mark of a statement that runs again keeps
-// the locks, so that each run has more of its rows to itself and one run is the last.
+// RollbackTo undoes the transaction's work since a savepoint. Rolling back to a router's statement mark,
+// before a statement is retried, keeps the locks: each attempt then holds more of its rows, so the retries
+// end.
 func (t *Tx) RollbackTo(_ context.Context, name string) error {
 	back := t.tx.RollbackTo
-	if name == twophase.StatementMark && t.c.info.Login == RouterRole && !t.last.ShortLockWait { // that one makes way
+	if name == twophase.StatementMark && t.c.info.Login == RouterRole && !t.last.ShortLockWait { // an optimistic attempt releases its locks
 		back = t.tx.UndoTo
 	}
 	if !back(name) {
@@ -244,7 +247,7 @@ func (t *Tx) RollbackTo(_ context.Context, name string) error {
 	return nil
 }
 
-// Release forgets a savepoint.
+// Release removes a savepoint and all later ones, keeping their work.
 func (t *Tx) Release(_ context.Context, name string) error {
 	if !t.tx.Release(name) {
 		return types.Errorf("3B001", "savepoint %q does not exist", name)

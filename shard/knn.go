@@ -22,55 +22,57 @@ import (
 	"github.com/heliosdb/helios/vecindex"
 )
 
-// vectorSearch is a search by a vector index, for the nearest rows or for all within a distance.
+// vectorSearch is the state of one search through a vector index, either for the k nearest rows or for all rows
+// within a distance.
 type vectorSearch struct {
 	*scan
 	by         *plan.KNN
 	x          *tablecodec.Index
 	view       *vecindex.View
 	query      []float32
-	k          int     // all is for those within a distance
-	within     float64 // rows that are farther do not count
+	k          int     // rows wanted; allRows for a search within a distance
+	within     float64 // the greatest distance that counts
 	recall     float64
 	among      []string // if not nil, the only keys that can match the filter
-	name       string   // of the filter, for the index's memos; "" if its verdicts cannot be remembered
-	minMatches int      // other indexes have just found at least so many rows that may match it
+	name       string   // the filter's name in the index's memos; "" if its results cannot be cached
+	minMatches int      // a lower bound of the filter's matches, just counted through other indexes
 	reader     *txn.Reader
-	need       []bool               // columns of the table that the scan gives
-	accepted   map[string]types.Row // rows that passed the filter, by what follows the index's prefix
+	need       []bool               // the table columns that the scan returns
+	accepted   map[string]types.Row // rows that passed the filter, by key without the table's prefix
 	env        *exec.Env
-	held       int64 // bytes of shown that the statement was told of
+	held       int64 // bytes of accepted that are charged to the statement's memory
 
 	decoder    *rowDecoder
-	needOthers []bool // need without the index's vector
-	covered    bool   // the primary key has all of those
-	fetched    int    // rows that were read from the store
-	rejected   int    // and that the filter has refused
+	needOthers []bool // need, without the indexed vector
+	covered    bool   // the primary key contains all of those columns
+	fetched    int    // rows read from the store
+	rejected   int    // rows rejected by the filter
 	narrowing  narrowing
 	loaded     loadedRows
-	unasked    []preparedKey   // of prepared transactions whose outcome the search has not asked for
+	unasked    []preparedKey   // written by prepared transactions whose outcome the search has not looked up
 	versions   *storage.Lookup // nil before the first row that may be out of line
-	vector     []float32       // buffer of load
+	vector     []float32       // buffer for load
 }
 
-// allRows is more rows than there are.
+// allRows is the k of a search without a limit.
 const allRows = math.MaxInt32
 
-// mostWithin is how many rows within a distance are taken from an index, and how many may be read
-// for that. Of more it is quicker to compare all.
+// mostWithin bounds the rows that a search within a distance takes from an index, and those that it reads to
+// find them. Beyond that, a full scan is faster.
 var mostWithin = threshold.Of("shard.mostWithin", 10_000, 8, 256)
 
-// mostUnlisted is how many rows may always be compared one by one because they are in no list.
+// mostUnlisted is the number of rows not yet assigned to a list that a search always tolerates. It compares
+// those one by one.
 var mostUnlisted = threshold.Of("shard.mostUnlisted", 10_000, 8, 256)
 
-// nearest answers a scan for the nearest rows, or for those within a distance, by a vector index.
-// It gives nil when none can, or when all rows have to be compared anyway: the scan then reads them.
+// nearest answers a scan for the nearest rows, or for those within a distance, through a vector index. It
+// returns nil if no index applies, or if all rows must be compared anyway; the caller then scans the table.
 func (c *scan) nearest(ctx context.Context, env *exec.Env) (exec.Rows, error) {
 	s, t, by := c.s, c.t, cmp.Or(c.n.Nearest, c.n.Reach)
 	if by != nil && by.Index != nil && by.Index.MaxSim() {
 		return searchSets(ctx, env, c)
 	}
-	if by == nil || s.t.tx.Spilled() { // its own rows are in no index, and too many to be looked at one by one
+	if by == nil || s.t.tx.Spilled() { // the transaction's own rows are in no index, and too many to compare one by one
 		return nil, nil
 	}
 	i := slices.IndexFunc(t.Vectors, func(x *tablecodec.Index) bool { return by.Index != nil && x.OID == by.Index.OID })
@@ -81,7 +83,7 @@ func (c *scan) nearest(ctx context.Context, env *exec.Env) (exec.Rows, error) {
 	if ok, err := n.evalParams(ctx, env); !ok || err != nil {
 		return nil, err
 	}
-	if n.k == allRows && !s.e.vectors.Loaded(n.x) { // to compare all rows takes no longer
+	if n.k == allRows && !s.e.vectors.Loaded(n.x) { // a full scan is no slower than loading the index
 		n.noteIndexUnused("the index is not loaded")
 		return nil, nil
 	}
@@ -106,7 +108,7 @@ func (c *scan) nearest(ctx context.Context, env *exec.Env) (exec.Rows, error) {
 	defer n.release()
 	rows, err := n.search(ctx, ix, at)
 	if rows == nil {
-		env.Grow(-n.held) // to give back never fails
+		env.Grow(-n.held) // releasing memory never fails
 	}
 	if errors.Is(err, vecindex.ErrMany) {
 		n.noteIndexUnused("the index search reached too many candidates")
@@ -115,7 +117,7 @@ func (c *scan) nearest(ctx context.Context, env *exec.Env) (exec.Rows, error) {
 	return rows, sqlError(err)
 }
 
-// reasonToScan tells why the index is no help for this search, if it is none.
+// reasonToScan returns the reason why the search should scan the table instead of using the index, or "".
 func (n *vectorSearch) reasonToScan(ctx context.Context, env *exec.Env, at uint64) (why string, err error) {
 	few, err := n.filterIsSelective(ctx, env)
 	switch {
@@ -132,14 +134,15 @@ func (n *vectorSearch) reasonToScan(ctx context.Context, env *exec.Env, at uint6
 	return why, err
 }
 
-// noteIndexUnused tells EXPLAIN ANALYZE why the rows are read without the index.
+// noteIndexUnused records, for EXPLAIN ANALYZE, why the index was not used.
 func (n *vectorSearch) noteIndexUnused(why string) {
 	if notes := n.s.t.searches; notes != nil {
 		*notes = append(*notes, fmt.Sprintf("Index %s not used, exact scan of the matching rows: %s", n.x.Name, why))
 	}
 }
 
-// evalParams reads what is searched for; false when an index is no help.
+// evalParams evaluates the search's parameters: k, the query vector, the recall target and the distance
+// bound. It returns false if an index cannot serve them.
 func (n *vectorSearch) evalParams(ctx context.Context, env *exec.Env) (bool, error) {
 	n.k = allRows
 	if n.by.K != nil {
@@ -171,15 +174,15 @@ func (n *vectorSearch) evalParams(ctx context.Context, env *exec.Env) (bool, err
 	}
 	n.within = math.Inf(1)
 	if r, ok := evalFinite(ctx, n.by.Within, env); ok {
-		n.within = r + 1e-6*math.Abs(r) + 1e-12 // the filter looks at the last digits
+		n.within = r + 1e-6*math.Abs(r) + 1e-12 // allow for rounding; the filter applies the exact bound
 	} else if n.k == allRows {
 		return false, nil
 	}
 	return n.x.Shape.Metric != distance.Cosine || distance.Norm(n.query) > 0, nil
 }
 
-// evalFinite evaluates an expression, which may be nil, that is of use only as a finite number. If it
-// fails, that is for the rows to tell.
+// evalFinite evaluates a constant expression, which may be nil; ok is true only if the result is a finite
+// number. It ignores errors, which evaluating the rows will report.
 func evalFinite(ctx context.Context, e plan.Expr, env *exec.Env) (x float64, ok bool) {
 	if e == nil {
 		return 0, false
@@ -192,10 +195,11 @@ func evalFinite(ctx context.Context, e plan.Expr, env *exec.Env) (x float64, ok 
 	return x, !math.IsInf(x, 0) && !math.IsNaN(x)
 }
 
-// loadsLeast is how many rows a search may read one by one however small the index is.
+// loadsLeast is the number of rows that a search may read one by one, however small the index is.
 var loadsLeast = threshold.Of("shard.loadsLeast", 1000, 16, 256)
 
-// search gives the rows found, in the order of their keys as a scan would.
+// search searches the index at snapshot at, and returns the rows found in key order, as a scan would. It
+// returns nil if the index turns out to be inconsistent with the table.
 func (n *vectorSearch) search(ctx context.Context, ix *vecindex.Index, at uint64) (exec.Rows, error) {
 	own, err := n.uncertainKeys()
 	if err != nil {
@@ -218,9 +222,9 @@ func (n *vectorSearch) search(ctx context.Context, ix *vecindex.Index, at uint64
 		q.Memo = n.memo()
 	}
 	if bound := n.s.m.Bound; bound > 0 && n.k != allRows && n.s.m.Cells[n.t.Rel.OID] != nil {
-		q.Bound = bound * (1 + 1e-6) // rows at the same distance may win by their keys
+		q.Bound = bound * (1 + 1e-6) // rows at exactly the bound may win a tie by their keys
 	}
-	if n.x.Shape.Order == vecindex.Taxicab { // it wants most rows of its lists
+	if n.x.Shape.Order == vecindex.Taxicab { // it needs most rows of its lists
 		q.Loads = q.Most
 	}
 	if n.n.Filter != nil { // otherwise only the final hits are read
@@ -262,7 +266,8 @@ func (n *vectorSearch) search(ctx context.Context, ix *vecindex.Index, at uint64
 	return &searchRows{scan: n.scan, env: n.env, rows: out, held: n.held}, nil
 }
 
-// rowsOf gives the rows that were found and those of the uncertain ones that count, by their keys.
+// rowsOf returns, in key order, the rows that the index found and those of the uncertain keys own that pass
+// the filter.
 func (n *vectorSearch) rowsOf(ctx context.Context, found vecindex.Found, own map[string]bool) ([]types.Row, error) {
 	hits := found.Hits
 	for _, key := range found.Void {
@@ -293,14 +298,14 @@ func (n *vectorSearch) rowsOf(ctx context.Context, found vecindex.Found, own map
 
 var errInconsistentIndex = errors.New("a vector index has an entry without a row")
 
-// reportInconsistency is for a row that the index has and the store has not. It cannot be; were it, the
-// rows would be compared one by one and the index read anew.
+// reportInconsistency logs that the index has a row that the store lacks, which should be impossible, and
+// evicts the index so that it is reloaded. The search then falls back to a scan.
 func (n *vectorSearch) reportInconsistency(key string) {
 	n.s.e.logger.Error("vector index is inconsistent with its table", "index", n.x.Name, "key", []byte(key))
 	n.s.e.vectors.Evict(n.x.StorageID())
 }
 
-// describe is what EXPLAIN ANALYZE shows of a search.
+// describe returns the line that EXPLAIN ANALYZE shows for a search.
 func (n *vectorSearch) describe(st vecindex.Stats) string {
 	if n.among != nil {
 		return fmt.Sprintf("Vector Index %s: the filter matches few rows: rows compared=%d rows read=%d", n.x.Name, st.Compared, n.fetched)
@@ -320,12 +325,13 @@ func (n *vectorSearch) describe(st vecindex.Stats) string {
 		n.x.Name, st.Lists, n.view.Lists(), st.Codes, st.Compared, n.fetched, read, stopped)
 }
 
-// mostUncertain is how many rows are read one by one because the index cannot tell about them. With
-// more the table is read.
+// mostUncertain bounds the rows that a search reads one by one because the index cannot answer for them. With
+// more, it scans the table.
 var mostUncertain = threshold.Of("shard.mostUncertain", 4000, 4, 128)
 
-// uncertainKeys are the rows that only the store can tell about: those of prepared transactions that
-// the snapshot may see, and the transaction's own. They are read, unless dropDistant excludes them.
+// uncertainKeys returns the keys of the rows for which only the store can answer: those written by prepared
+// transactions that the snapshot may see, and the transaction's own. The search reads them all, unless
+// dropDistant excludes some.
 func (n *vectorSearch) uncertainKeys() (map[string]bool, error) {
 	own := map[string]bool{}
 	for gid, keys := range n.view.Prepared() {
@@ -358,8 +364,8 @@ func (n *vectorSearch) uncertainKeys() (map[string]bool, error) {
 	return own, nil
 }
 
-// accept tells whether a row is one that the statement asks for. With a vector the index vouches for
-// the row at the snapshot.
+// accept reports whether a candidate row exists in the statement's units and passes its filter, and keeps it
+// in n.accepted if so. If the hit has a vector, the index guarantees that the row is visible at the snapshot.
 func (n *vectorSearch) accept(h vecindex.Hit) (bool, error) {
 	key := h.Key
 	if _, ok := n.accepted[key]; ok {
@@ -384,8 +390,8 @@ func (n *vectorSearch) accept(h vecindex.Hit) (bool, error) {
 	return err == nil, err
 }
 
-// decode makes a row the one at hand of shapes; ok is false if it is not there. What the index has
-// of it is not read from the store.
+// decode decodes a hit's row into the row decoder; ok is false if the row does not exist. Columns that the
+// index supplies are not read from the store.
 func (n *vectorSearch) decode(h vecindex.Hit) (ok bool, err error) {
 	vector := h.Vector
 	n.decoder.written = hlc.Timestamp(h.Created)
@@ -407,8 +413,9 @@ func (n *vectorSearch) decode(h vecindex.Hit) (ok bool, err error) {
 	return err == nil, err
 }
 
-// chargeMemory counts memory of the rows that are shown. When they are too many a scan, which gives rows as
-// it reads them, does with less; when others leave no room for a few it would not help.
+// chargeMemory charges the memory of accepted rows to the statement. If that fails and they are large, it
+// returns vecindex.ErrMany, because a scan streams its rows and needs less. If even a few rows do not fit, a
+// scan would not help, and it returns the error.
 func (n *vectorSearch) chargeMemory(bytes int64) error {
 	n.held += bytes
 	err := n.env.Grow(bytes)
@@ -418,12 +425,12 @@ func (n *vectorSearch) chargeMemory(bytes int64) error {
 	return err
 }
 
-// unitOfKey reads the unit out of what follows the prefix of a row's key.
+// unitOfKey returns the unit of a row key that lacks the table's prefix.
 func unitOfKey(key string) uint32 {
 	return uint32(key[0])<<24 | uint32(key[1])<<16 | uint32(key[2])<<8 | uint32(key[3])
 }
 
-// load reads the vector of a row that the index does not have in memory.
+// load reads from the store the vector of a row that the index does not have in memory.
 func (n *vectorSearch) load(h vecindex.Hit) ([]float32, error) {
 	found, ok, err := n.fetch(h)
 	if err != nil || !ok {
@@ -437,12 +444,12 @@ func (n *vectorSearch) load(h vecindex.Hit) ([]float32, error) {
 	return vector, err
 }
 
-// searchRows gives the rows of a search.
+// searchRows returns the result of an index search in batches. It implements exec.Rows.
 type searchRows struct {
 	*scan
 	env  *exec.Env
-	rows []types.Row // that are still to be given
-	held int64       // bytes that the statement was told of
+	rows []types.Row // not yet returned
+	held int64       // bytes charged to the statement's memory
 }
 
 func (r *searchRows) Next(context.Context) ([]types.Row, error) {
@@ -458,7 +465,7 @@ func (r *searchRows) Next(context.Context) ([]types.Row, error) {
 	return batch, nil
 }
 
-// Close gives back what the rows have taken.
+// Close releases the rows' memory and closes the scan.
 func (r *searchRows) Close() error {
 	err := r.env.Grow(-r.held)
 	r.rows, r.held = nil, 0

@@ -21,19 +21,20 @@ import (
 	"github.com/heliosdb/helios/vectorpart"
 )
 
-// A copy of a border row is a row of its table in a border cell. It has entries in vector indexes
-// and in no others, only a statement that names its cell reads it, and only the functions here
-// write it. It is made while its row is locked, and goes in the transaction that changes the row: so
-// a snapshot that has a copy has the same row. See docs/internals/vector-routing.md.
+// A boundary replica ("copy" in names) is a duplicate of a row near the edge of its cell, stored in a
+// boundary cell ("border") of the same table. It has entries only in vector indexes, is read only by
+// statements that name its cell, and is written only by the functions in this file. It is created while the
+// original row is locked, and deleted in the transaction that changes that row, so a snapshot that sees a
+// replica sees an identical original. See docs/internals/vector-routing.md.
 
-// Bounds of one call that looks for border rows, or removes copies.
+// Limits of one call that looks for rows to replicate, or removes boundary replicas.
 var (
 	copiesMost      = threshold.Of("shard.copiesMost", 1024, 4, 64)
 	copiesBytes     = threshold.Of("shard.copiesBytes", 1<<20, 1<<10, 16<<10)
 	copiesLookedFor = 16 * copiesMost
 )
 
-// borderFunctions are what routers call to make and remove copies.
+// borderFunctions returns the SQL functions with which routers create and remove boundary replicas.
 func (e *Engine) borderFunctions() []*builtin.Func {
 	bytea, big, oid := types.ByteaOID, types.Int8OID, types.OIDOID
 	return []*builtin.Func{
@@ -58,11 +59,12 @@ func (e *Engine) borderFunctions() []*builtin.Func {
 	}
 }
 
-// borderFunc is what a function does with the table that is its first argument, and with the others.
+// borderFunc is the body of a SQL function on boundary replicas. t is the table that the first SQL argument
+// names, and args are the remaining arguments.
 type borderFunc func(ctx context.Context, s *source, t *table, args []types.Value) (types.Value, error)
 
-// borderFunction makes a function that writes or locks rows of a table. One that does not wait for
-// the table's lock is in no deadlock with DDL.
+// borderFunction builds a SQL function that writes or locks rows of a vector-placed table. Unless waits is
+// set, it fails instead of waiting for the table lock, so it cannot deadlock with DDL.
 func (e *Engine) borderFunction(name string, ret types.OID, args []types.OID, waits bool, work borderFunc) *builtin.Func {
 	return function(name, ret, append([]types.OID{types.OIDOID}, args...), func(ctx context.Context, c *conn, a []types.Value) (types.Value, error) {
 		t := c.tx()
@@ -99,7 +101,7 @@ func vectorPlaced(cat *catalog.Catalog, oid types.Value) (*catalog.Relation, err
 	return rel, nil
 }
 
-// checkMetric refuses cells that were trained for a metric that the table no longer has.
+// checkMetric returns 40001 if the encoded cells were trained for another metric than the table now has.
 func checkMetric(rel *catalog.Relation, cells []byte) error {
 	if len(cells) == 0 {
 		return nil
@@ -118,8 +120,8 @@ func errBorders(rel *catalog.Relation) error {
 	return types.Errorf("40001", "the boundary replica cells of table %q were changed concurrently", rel.Name)
 }
 
-// setBorders is helios.set_borders(table, generation, terms, blob): it says which rows get copies,
-// inside the transaction that calls it.
+// setBorders implements helios.set_borders(table, generation, terms, blob). In the caller's transaction, it
+// stores in the catalog the rule that selects which rows get boundary replicas.
 func (e *Engine) setBorders(ctx context.Context, c *conn, a []types.Value) (types.Value, error) {
 	t := c.tx()
 	if t == nil {
@@ -149,8 +151,9 @@ func (e *Engine) setBorders(ctx context.Context, c *conn, a []types.Value) (type
 	return types.Text(""), t.alter(ctx, before, ddl.Change{Edit: edit})
 }
 
-// borderRows goes through a cell from a primary key on. It locks the rows that get a copy and were
-// written after since, and gives them as they are then.
+// borderRows scans part of a cell, starting at the primary key from, for rows that need a boundary replica
+// and were written after since. It locks them and returns their current values. Rows locked by others are
+// only counted.
 func (s *source) borderRows(ctx context.Context, t *table, cell uint32, from []byte, since hlc.Timestamp) (*placement.BorderRows, error) {
 	if err := s.registerWrite(ctx, t, t.Unit(cell)); err != nil {
 		return nil, err
@@ -198,7 +201,7 @@ func (s *source) borderRows(ctx context.Context, t *table, cell uint32, from []b
 	return out, it.Err()
 }
 
-// eachCopy is the work of a function whose argument lists copies.
+// eachCopy returns a function body that calls f for each boundary replica listed in its argument.
 func eachCopy(f func(s *source, ctx context.Context, t *table, c placement.Copy) error) borderFunc {
 	return func(ctx context.Context, s *source, t *table, a []types.Value) (types.Value, error) {
 		copies, err := readCopies(a[0])
@@ -224,7 +227,7 @@ func readCopies(list types.Value) (copies []placement.Copy, err error) {
 	return copies, nil
 }
 
-// lockCopy locks the place of a copy, and gives what is there now: it may be newer than any
+// lockCopy locks the key of a boundary replica and returns its newest value, which may be newer than any
 // snapshot of the transaction.
 func (s *source) lockCopy(ctx context.Context, t *table, c placement.Copy, wait txn.Wait) (key, value []byte, there bool, err error) {
 	if err := s.registerWrite(ctx, t, t.Unit(c.Cell)); err != nil {
@@ -238,8 +241,8 @@ func (s *source) lockCopy(ctx context.Context, t *table, c placement.Copy, wait 
 	return key, value, there, err
 }
 
-// putCopy writes a copy, unless it is there. Who has its place locked has let go of the row, and
-// is about to end.
+// putCopy writes a boundary replica unless it exists. It can safely wait for the replica's lock: a holder has
+// already released the original row and is about to finish.
 func (s *source) putCopy(ctx context.Context, t *table, c placement.Copy) error {
 	if !t.Placer.Borders().Has(c.Cell) {
 		return errBorders(t.Rel)
@@ -258,7 +261,7 @@ func (s *source) putCopy(ctx context.Context, t *table, c placement.Copy) error 
 	return s.store(ctx, t, c.Cell, key, row)
 }
 
-// dropCopy removes a copy, if it is there.
+// dropCopy deletes a boundary replica if it exists.
 func (s *source) dropCopy(ctx context.Context, t *table, c placement.Copy) error {
 	key, value, there, err := s.lockCopy(ctx, t, c, txn.Block)
 	if !there || err != nil {
@@ -274,7 +277,8 @@ func (s *source) dropCopy(ctx context.Context, t *table, c placement.Copy) error
 	return s.remove(ctx, t, key, row)
 }
 
-// clearCopies removes some copies of a border cell that is in force no more, and counts them.
+// clearCopies deletes up to copiesMost replicas from a boundary cell that is no longer in use, and returns
+// their number.
 func (s *source) clearCopies(ctx context.Context, t *table, cell uint32) (n int, err error) {
 	if !cluster.IsBorder(cell) || t.Placer.Borders().Has(cell) {
 		return 0, errBorders(t.Rel)
@@ -298,8 +302,8 @@ func (s *source) clearCopies(ctx context.Context, t *table, cell uint32) (n int,
 	return n, it.Err()
 }
 
-// checkBorderCells refuses border cells that the table does not have at a statement's snapshot: nobody
-// removes their copies when rows change.
+// checkBorderCells returns a stale-schema error if cells names a boundary cell that the table does not have
+// at the statement's snapshot. Replicas in such a cell are no longer removed when their rows change.
 func (t *table) checkBorderCells(cells []uint32) error {
 	for _, cell := range cells {
 		if cluster.IsBorder(cell) && !t.Placer.Borders().Has(cell) {

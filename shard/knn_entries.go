@@ -12,7 +12,8 @@ import (
 	"github.com/heliosdb/helios/vecindex"
 )
 
-// putEntry writes an index entry of a row.
+// putEntry writes one index entry of a row. For a vector index it first computes the entry's value, which
+// assigns the vector to a list.
 func (s *source) putEntry(ctx context.Context, e tablecodec.Entry, row types.Row) error {
 	if !e.Index.IsVector() {
 		return s.t.tx.Put(e.Key, e.Value)
@@ -25,7 +26,8 @@ func (s *source) putEntry(ctx context.Context, e tablecodec.Entry, row types.Row
 	return s.t.tx.Put(e.Key, p.Value)
 }
 
-// lastVectorEntry gives the vector that the transaction has placed last, unless that was taken back.
+// lastVectorEntry returns the vector index entry that the transaction wrote last, or nil if there is none or it
+// was since undone or overwritten.
 func (t *Tx) lastVectorEntry() *vecstore.Placed {
 	if t.placed == nil {
 		return nil
@@ -36,10 +38,10 @@ func (t *Tx) lastVectorEntry() *vecstore.Placed {
 	return t.placed
 }
 
-// checkVectors looks whether each row there is has its vector for a new index, which a build
-// fills later; done is false for an index of another kind. Writers go on: a second pass looks at what
-// has changed during the first. What a transaction commits after that, and began to write before the
-// index was known, is not refused: such a row counts as one without a vector.
+// checkVectors verifies that each existing row yields a valid vector for a new vector index, which is built
+// later in the background. done is false for other kinds of index. Writers are not blocked, so a second pass
+// checks the rows that changed during the first. A transaction that began to write before the index was
+// known, and commits after that, is not refused: an invalid row then counts as having no vector.
 func (t *Tx) checkVectors(ctx context.Context, before, after *catalog.Catalog, f ddl.Fill) (done bool, err error) {
 	rel, _ := after.ByOID(f.Table)
 	if x, ok := rel.IndexByOID(f.Index); !ok || x.Backfilled() {
@@ -53,7 +55,7 @@ func (t *Tx) checkVectors(ctx context.Context, before, after *catalog.Catalog, f
 	if _, old := before.ByOID(f.Table); !old || x == nil { // a new table has no rows
 		return true, nil
 	}
-	// Clients may have been answered for what is prepared here still.
+	// Transactions that are still prepared here may already have been acknowledged.
 	if _, err := t.resolveDecided(ctx, t.e.locks.Holders(string(tablecodec.TableLock(rel.StorageID())))); err != nil {
 		return true, err
 	}
@@ -77,8 +79,9 @@ func (t *Tx) checkVectors(ctx context.Context, before, after *catalog.Catalog, f
 	})
 }
 
-// clearEntries deletes the vector indexes' entries of all rows: those, too, that are still
-// to be written by a build that has seen the rows. What is written next is all there is.
+// clearEntries empties a table's vector indexes. It deletes the entry of every row, including entries that a
+// running build has yet to write, and marks each index as ready, since only later writes remain to be
+// indexed.
 func (t *Tx) clearEntries(ctx context.Context, tb *table) error {
 	if len(tb.Vectors) == 0 {
 		return nil

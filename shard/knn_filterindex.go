@@ -9,26 +9,26 @@ import (
 	"github.com/heliosdb/helios/vecindex"
 )
 
-// narrowing decides when a filtered search has a btree or an inverted index find the rows that may pass,
-// instead of reading its candidates to test them. It waits until the search has wasted part of what that
-// would cost, so a filter that passes the near rows, or whose verdicts are cached, pays nothing. Costs are
-// in entries of an index.
+// narrowing decides when a filtered search should get the rows that may pass from a B-tree or an inverted
+// index, instead of reading each candidate to test it. It waits until the search has wasted part of what that
+// would cost, so a filter that passes the near rows, or whose results are cached, pays nothing. Costs are
+// measured in index entries.
 type narrowing struct {
 	paths       []*plan.Access
 	minExpected int // matches to expect after an attempt that found too many
-	spent       int // on attempts
-	keys        int // of the set; 0 before there is one
+	spent       int // index entries read by attempts
+	keys        int // size of the set; 0 before there is one
 	set         *vecindex.KeySet
 }
 
 const (
 	// entriesPerRead and entriesPerTest are the cost of a candidate that is read, and of one that is cached.
 	entriesPerRead, entriesPerTest = 40, 2
-	// testedPerHit is about how many rows that pass a search tests for each that it returns.
+	// testedPerHit is roughly how many passing rows a search tests for each row that it returns.
 	testedPerHit = 4
 )
 
-// narrowedMax is the most keys that a set holds with few false matches.
+// narrowedMax bounds the size of a set of filter keys, beyond which it would have too many false matches.
 var narrowedMax = threshold.Of("shard.narrowedMax", 1<<16, 16, 1<<10)
 
 // filterPaths returns access paths that together find all rows which pass a scan's filter, if it has any.
@@ -39,7 +39,8 @@ func filterPaths(n *plan.Scan) []*plan.Access {
 	return n.Union
 }
 
-// narrower returns vecindex.Query.Narrow, or nil.
+// narrower returns the callback vecindex.Query.Narrow, which builds the set of keys that may pass the filter
+// once that is worth its cost. It returns nil if no index serves the filter.
 func (n *vectorSearch) narrower(ctx context.Context) func() (*vecindex.KeySet, error) {
 	w := &n.narrowing
 	if w.paths = filterPaths(n.n); len(w.paths) == 0 && n.by.Matches != nil {

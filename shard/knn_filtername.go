@@ -7,9 +7,9 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// filterName names what a filter says of the rows of a scan: filters of one name hold for the
-// same versions of rows. ok is false when it depends on more than the row, or is made of what
-// is not looked into here.
+// filterName returns a canonical name for a scan's filter: filters with the same name accept the same row
+// versions. ok is false if the filter depends on more than the row, or contains an unsupported kind of
+// expression.
 func filterName(n *plan.Scan, params []types.Value) (name string, ok bool) {
 	c := filterNamer{n: n, params: params}
 	ok = n.Filter != nil && c.add(n.Filter)
@@ -61,9 +61,10 @@ func (c *filterNamer) number(kind byte, n int) {
 	c.text = binary.BigEndian.AppendUint32(append(c.text, kind), uint32(n))
 }
 
-// value adds the stored form, which keeps everything that a function may see.
+// value appends a constant to the name in its stored form, which preserves everything that a function can
+// observe. It returns false for a vector.
 func (c *filterNamer) value(t types.Type, v types.Value) bool {
-	if v.Kind() == types.KindVector { // a distance to the query: it will not come again
+	if v.Kind() == types.KindVector { // probably the query vector, which will not recur
 		return false
 	}
 	c.number('=', int(t.OID))

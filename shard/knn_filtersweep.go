@@ -13,18 +13,19 @@ import (
 // sweepPassingMax is the number of matching rows at which a sweep ends, because it holds their keys.
 var sweepPassingMax = threshold.Of("shard.sweepPassingMax", 1<<15, 8, 256)
 
-// filterSweep evaluates the filter of a search for a range of rows, for the index's memo.
+// filterSweep evaluates a search's filter for a range of rows, to fill the index's cache of filter results.
 type filterSweep struct {
 	*scan
-	decoder *rowDecoder           // of the filter's columns
+	decoder *rowDecoder           // decodes the filter's columns
 	skip    func(key string) bool // rows for which the index does not answer
 
-	from, before string          // the range that it has covered; "" is no bound
-	notRejected  map[string]bool // true for rows that pass, false for those that made the filter fail
+	from, before string          // the key range covered; "" means no bound
+	notRejected  map[string]bool // true for rows that pass, false for those on which the filter raised an error
 }
 
-// sweepFilter lets the index remember the search's set of keys, and have a part of the table swept, if
-// searches have wasted enough reads.
+// sweepFilter improves the index's cache of filter results after a search. It stores the search's set of
+// matching keys, if there is one, and evaluates the filter on part of the table once searches have wasted
+// enough reads.
 func (n *vectorSearch) sweepFilter(ctx context.Context, q vecindex.Query) error {
 	w, wasted := &n.narrowing, min(n.fetched, n.rejected)
 	if w.set == nil {
@@ -46,12 +47,13 @@ func (n *vectorSearch) sweepFilter(ctx context.Context, q vecindex.Query) error 
 		s := &filterSweep{
 			scan: n.scan, decoder: newRowDecoder(n.t, n.n.Attrs, n.t.ColumnsOf(nil, attrs)), skip: q.Skip, from: from, notRejected: map[string]bool{},
 		}
-		err := cmp.Or(s.run(ctx, rows), n.s.r.checkRestart(), n.s.checkUnitsOwned(n.units)) // a row that has vanished would count as refused
+		err := cmp.Or(s.run(ctx, rows), n.s.r.checkRestart(), n.s.checkUnitsOwned(n.units)) // a row that has vanished would count as rejected
 		return s.before, s.verdict, err
 	})
 }
 
-// run scans up to so many rows.
+// run evaluates the filter on up to the given number of rows, starting at s.from, and sets s.before if it
+// stops early.
 func (s *filterSweep) run(ctx context.Context, rows int) error {
 	prefix := tablecodec.TablePrefix(s.t.Rel.StorageID())
 	for _, r := range s.unitRanges() {
@@ -70,7 +72,7 @@ func (s *filterSweep) run(ctx context.Context, rows int) error {
 			} else if r.wanted != nil && !r.wanted(row.Key) {
 				continue
 			} else if _, err = s.decoder.decode(row); err == nil {
-				// An error of the filter is for the search that reaches the row.
+				// An error of the filter is left for the search that reaches the row to report.
 				if pass, failed := s.filter(s.decoder.project(tablecodec.UnitOfRowKey(row.Key))); pass || failed != nil {
 					s.notRejected[string(key)] = failed == nil
 				}

@@ -160,10 +160,10 @@ func (s vectorHost) LogOps(ctx context.Context, t *tablecodec.Table, x *tablecod
 	return s.LogOps(ctx, t, x, left, since)
 }
 
-// stillCurrent returns the ops whose rows had not changed by checked. A node may have collected the tombstone
-// that such a change has left, and the op would then revive the entry (T21).
+// stillCurrent returns the ops whose rows had not changed by the timestamp checked. A node may have collected
+// the tombstone that such a change left, and the op would then revive the entry (T21).
 func (s vectorHost) stillCurrent(t *tablecodec.Table, ops []vecindex.Op) (current []vecindex.Op, checked hlc.Timestamp, err error) {
-	s.PauseApply()() // the index may have had a row before the store
+	s.PauseApply()() // wait for the applier, which updates the index before the store
 	checked = s.Visible()
 	rows, err := s.store().Lookup()
 	if err != nil {

@@ -23,14 +23,15 @@ const (
 )
 
 var (
-	// setRowsMax is the LIMIT above which it does so at once.
+	// setRowsMax is the LIMIT above which a MaxSim search compares all rows from the start.
 	setRowsMax = threshold.Of[int64]("shard.setRowsMax", 10_000, 8, 256)
-	// fewSets is the number of rows, found by another index, up to which it compares just those.
+	// fewSets is the number of filter matches, found through another index, below which a MaxSim search
+	// compares just those rows.
 	fewSets = threshold.Of("shard.fewSets", 1000, 4, 64)
 )
 
-// setSearch is a search by a MaxSim index. It reads rows in the order of the distances that their sketches
-// give, until the remaining ones are unlikely to count.
+// setSearch is a search through a MaxSim index. It reads rows in the order of the distances estimated from
+// their sketches, until the remaining ones are unlikely to be in the result.
 type setSearch struct {
 	*scan
 	env    *exec.Env
@@ -39,23 +40,23 @@ type setSearch struct {
 	k      int
 	recall float64
 
-	compared int // rows
+	compared int // rows whose exact distance was computed
 	held     int64
 }
 
-// setCandidates are the rows that a MaxSim search may compare.
+// setCandidates yields the rows that a MaxSim search may compare, best estimate first.
 type setCandidates interface {
 	// next returns the most promising row that is left, or false.
 	next() (setCandidate, bool, error)
-	// reject says that the last one does not count.
+	// reject says that the last row returned is invisible or filtered out.
 	reject()
-	// complete reports, after the last row, whether these were all that have a distance.
+	// complete reports, after the last row, whether every row that has a distance was returned.
 	complete() bool
 	// String describes the work for EXPLAIN ANALYZE.
 	String() string
 }
 
-// scannedSets are the best rows of all entries of an index, ascending by estimate.
+// scannedSets holds the best candidates from a scan of all entries of a MaxSim index, ascending by estimate.
 type scannedSets struct {
 	rows     []setCandidate
 	all      bool
@@ -96,7 +97,7 @@ func searchSets(ctx context.Context, env *exec.Env, c *scan) (exec.Rows, error) 
 	}
 	rows, err := s.rerank(ctx, candidates)
 	if rows == nil {
-		env.Grow(-s.held) // to give back never fails
+		env.Grow(-s.held) // releasing memory never fails
 		s.note("Index %s not used, exact scan of the matching rows: the index search reached too many candidates", s.x.Name)
 		return nil, sqlError(err)
 	}
@@ -113,7 +114,8 @@ func (s *setSearch) note(format string, args ...any) {
 	}
 }
 
-// evalParams reads what is searched for; false if the index is no help.
+// evalParams evaluates the search's parameters: k, the query vectors and the recall target. It returns false if
+// the index cannot serve them, or if the filter matches few rows.
 func (s *setSearch) evalParams(ctx context.Context) (bool, error) {
 	by, info := s.n.Nearest, s.s.t.o.Info
 	k, err := exec.EvalConst(ctx, by.K, s.env)
@@ -144,7 +146,8 @@ func (s *setSearch) evalParams(ctx context.Context) (bool, error) {
 	return len(paths) == 0, nil
 }
 
-// candidates takes them from the index's lists if it has some for this search, and else from all its entries.
+// candidates returns the search's candidates: from the index's lists if they can serve it, and otherwise from
+// a scan of all its entries.
 func (s *setSearch) candidates(ctx context.Context) (setCandidates, error) {
 	estimator, most := s.x.Sketcher.Estimator(s.query), setCandidatesMin+setCandidatesPerRow*s.k
 	if listed, err := listSets(s, estimator, most); listed != nil || err != nil {
@@ -157,8 +160,9 @@ func (s *setSearch) candidates(ctx context.Context) (setCandidates, error) {
 	return scanned, err
 }
 
-// estimate returns the most promising rows of all entries, which it counts, best first; complete says that
-// they are all that have a distance. It returns none if rows without one would come first.
+// estimate scans all entries of the index, counting them in sketches, and returns the most rows with the best
+// estimates, best first. complete says that these are all rows that have a distance. It returns none if rows
+// without a distance would sort first.
 func (s *setSearch) estimate(ctx context.Context, estimator maxsim.Estimator, most int, sketches *int) (out []setCandidate, complete bool, err error) {
 	worst := float32(math.Inf(1))
 	trim := func() {
@@ -181,7 +185,7 @@ func (s *setSearch) estimate(ctx context.Context, estimator maxsim.Estimator, mo
 			return nil, false, err
 		}
 		estimate := estimator.Distance(sketch)
-		if len(sketch) == 0 && s.n.Nearest.UndefinedFirst || estimate-estimate != 0 { // or it has overflowed
+		if len(sketch) == 0 && s.n.Nearest.UndefinedFirst || estimate-estimate != 0 { // or the estimate has overflowed
 			return nil, false, nil
 		}
 		if len(sketch) == 0 || estimate > worst {
@@ -197,7 +201,8 @@ func (s *setSearch) estimate(ctx context.Context, estimator maxsim.Estimator, mo
 	return out, math.IsInf(float64(worst), 1), it.Err()
 }
 
-// rerank returns rows among which the nearest are, or nil if the candidates do not suffice.
+// rerank computes the exact distances of candidates until the rest are unlikely to matter, and returns rows
+// that include the k nearest. It returns nil if the candidates do not suffice.
 func (s *setSearch) rerank(ctx context.Context, candidates setCandidates) (rows []types.Row, err error) {
 	array, err := exec.CompileExpr(ctx, s.n.Nearest.Key, s.env)
 	if err != nil {
@@ -242,7 +247,7 @@ func (s *setSearch) rerank(ctx context.Context, candidates setCandidates) (rows 
 		if s.compared++; ranking.Add(c.estimate, query.Distance(document)) {
 			decoder.keep()
 			rows, s.held = append(rows, row), s.held+exec.RowSize(row)
-			if s.env.Grow(exec.RowSize(row)) != nil { // a scan does with less
+			if s.env.Grow(exec.RowSize(row)) != nil { // a scan needs less memory
 				return nil, nil
 			}
 		}

@@ -10,18 +10,20 @@ import (
 	"github.com/heliosdb/helios/internal/sql/maxsim"
 )
 
-// listedSets are the candidates of a MaxSim search from its index's lists, and from the entries that the
-// transaction has written. Lists also have entries that the snapshot does not see, so each is looked up.
+// listedSets yields the candidates of a MaxSim search from its index's lists, merged with the entries that
+// the transaction has written. Lists also contain entries that the snapshot does not see, so each is looked
+// up.
 type listedSets struct {
 	s       *setSearch
 	lists   *maxsim.Candidates
 	own     []maxsim.Candidate // ascending by estimate
-	waiting *maxsim.Candidate  // the next of lists, if one of own came first
+	waiting *maxsim.Candidate  // the next candidate from lists, not yet returned
 	left    int                // how many more may be returned
 	listed  bool               // the last one came from lists
 }
 
-// listSets returns nil if the index has no lists that serve the search.
+// listSets returns up to most candidates from the lists of a MaxSim index, or nil if it has no lists that can
+// serve the search.
 func listSets(s *setSearch, estimator maxsim.Estimator, most int) (setCandidates, error) {
 	snap, tx := s.s.r.snap, s.s.t.tx
 	lists, ok := s.s.e.vectors.Sets.Lists(s.x, snap.Time())
@@ -64,7 +66,7 @@ func (l *listedSets) next() (setCandidate, bool, error) {
 		if !ok {
 			break
 		}
-		if l.left--; c.Estimate-c.Estimate != 0 { // it has overflowed
+		if l.left--; c.Estimate-c.Estimate != 0 { // the estimate has overflowed
 			l.left = 0
 			break
 		}
@@ -82,7 +84,7 @@ func (l *listedSets) next() (setCandidate, bool, error) {
 	return setCandidate{}, false, nil
 }
 
-// merged returns the best entry that is left.
+// merged returns the remaining entry with the best estimate, from the lists or the transaction's own writes.
 func (l *listedSets) merged() (c maxsim.Candidate, ok bool) {
 	if l.waiting == nil {
 		if c, ok := l.lists.Next(); ok {

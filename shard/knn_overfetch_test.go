@@ -7,9 +7,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// TestWiden holds that joins, groups and ranks above a table's rows are computed of the nearest ones
-// where that gives their first rows, of more where these are too few, and else of all.
-func TestWiden(t *testing.T) {
+// TestOverFetch holds that joins, groups and ranks above a table's rows are computed of the nearest ones
+// where that yields their first rows, of more where these are too few, and else of all.
+func TestOverFetch(t *testing.T) {
 	db := openSQL(t, vfs.NewMem())
 	defer closeShard(t, db.Shard)
 	s := db.session()

@@ -7,17 +7,17 @@ import (
 	"github.com/heliosdb/helios/vecindex"
 )
 
-// unaskedMax is how many rows of prepared transactions a search compares instead of asking for their
-// outcome. That takes a round trip to the coordinator shard, and may wait for its commit.
+// unaskedMax is the number of rows of prepared transactions that a search compares instead of looking up
+// their outcome. A lookup takes a round trip to the coordinator shard, and may wait for its commit.
 var unaskedMax = threshold.Of("shard.unaskedMax", 16, 1, 4)
 
 // preparedKey is a row's key, without the table's prefix, that a prepared transaction has written.
 type preparedKey struct{ gid, key string }
 
-// dropDistant removes those unasked keys from uncertain whose rows are too far to count, whether their
-// transaction commits or not.
+// dropDistant removes from uncertain the keys of n.unasked whose rows are too far away to be in the result,
+// whether or not their prepared transaction commits.
 func (n *vectorSearch) dropDistant(found vecindex.Found, uncertain map[string]bool) error {
-	if len(n.unasked) == 0 || n.s.t.tx.Writes() > 0 { // it may have a third version
+	if len(n.unasked) == 0 || n.s.t.tx.Writes() > 0 { // this transaction may have written a third version
 		return nil
 	}
 	store := n.s.e.store()
@@ -28,7 +28,7 @@ func (n *vectorSearch) dropDistant(found vecindex.Found, uncertain map[string]bo
 	var committed *storage.Snapshot
 	for _, p := range n.unasked {
 		row := append(tablecodec.TablePrefix(n.t.Rel.StorageID()), p.key...)
-		intent, ok, err := store.IntentAt(row) // first: one that is resolved meanwhile is then a version
+		intent, ok, err := store.IntentAt(row) // read the intent first: if it is resolved meanwhile, it shows up as a version
 		if err != nil {
 			return err
 		}

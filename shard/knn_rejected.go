@@ -15,7 +15,8 @@ import (
 // (vectorpart/filtered.go). The shard reports those rows' distances. The report is RefusedUnknown from the
 // statement's start until a search that has seen the rejected rows replaces it.
 
-// reportRejected sends the report.
+// reportRejected sends the router the distances of the nearest rows that the filter rejected, as a parameter
+// status.
 func (t *Tx) reportRejected(r shardproto.Refused) {
 	t.o.Info.ParameterStatus(shardproto.RefusedParameter, string(r))
 }
@@ -31,7 +32,8 @@ type rejectedRows struct {
 
 var routedMetrics = map[string]distance.Metric{"<->": distance.L2, "<=>": distance.Cosine, "<#>": distance.InnerProduct}
 
-// watchRejected returns nil unless the router wants the report, and the scan reads every row with its vector.
+// watchRejected returns a collector of the rows that the scan's filter rejects. It returns nil unless the
+// router wants the report and the scan reads every row with its vector.
 func (c *scan) watchRejected(ctx context.Context, env *exec.Env) *rejectedRows {
 	by := c.n.Nearest
 	if c.s.m.Refusals == 0 || by == nil || c.n.Access != nil || c.prefilter != nil {
@@ -58,7 +60,8 @@ func (r *rejectedRows) add(row types.Row) {
 	}
 }
 
-// rejectionsWanted returns how many rejected rows an index search is to report. A partial index lacks some.
+// rejectionsWanted returns how many rejected rows an index search must report. It is 0 if the search cannot
+// see them all, as with a partial index.
 func (n *vectorSearch) rejectionsWanted() int {
 	if n.among != nil || n.x.Where != "" || n.k == allRows {
 		return 0

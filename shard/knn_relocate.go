@@ -20,8 +20,8 @@ import (
 // A training moves rows in their stored form and with their write times, so nothing is parsed or checked
 // again. The router maintains the global unique indexes in the same transaction.
 
-// cellFor is helios.cell_for(table, vector): the cell in which a vector belongs. For one that fits no
-// trained cell it is some untrained cell.
+// cellFor implements helios.cell_for(table, vector). It returns the cell in which a vector belongs, or some
+// untrained cell if it fits no trained one.
 func cellFor(ctx context.Context, e *Engine, table, vector types.Value) (uint32, error) {
 	cat := e.Catalog()
 	rel, ok := cat.ByOID(types.OID(table.AsInt()))
@@ -38,13 +38,15 @@ func cellFor(ctx context.Context, e *Engine, table, vector types.Value) (uint32,
 	return t.Placer.Cell(vector)
 }
 
-// errNotByVector is a stale schema to the router, which has planned with another placement.
+// errNotByVector returns the error for a table that is not placed by vector. It is a stale-schema error,
+// because the router planned with another placement.
 func errNotByVector(rel *catalog.Relation) error {
 	return types.Errorf(shardproto.StaleSchema, "stale schema: table %q is not placed by vector", rel.Name)
 }
 
-// tableToMove is tableToWrite for rows that travel in their stored form. Under the table's lock it holds
-// that the shard defines the table as the router does, and so as the other shards of the move.
+// tableToMove is tableToWrite for rows that travel between shards in their stored form. Under the table lock,
+// it verifies that the shard defines the table as the router does, and thus as the other shards of the move
+// do.
 func tableToMove(ctx context.Context, t *Tx, oid types.Value) (*source, *table, error) {
 	if err := t.e.syncOwnership(ctx, t.last); err != nil {
 		return nil, nil, err
@@ -65,10 +67,11 @@ func tableToMove(ctx context.Context, t *Tx, oid types.Value) (*source, *table, 
 	return s, tb, t.admitWrite()
 }
 
-// rehomeRows is helios.rehome_rows(table, keys, whole), the first write of its transaction. It takes the rows
-// with those cells and primary keys out of their cells, unless they belong there, are gone or are locked. It
-// stores those that belong on this shard, each with its place in the vector indexes. It returns a
-// shardproto.RowMove for each row taken; one that it has stored lacks its placing vector unless whole is set.
+// rehomeRows implements helios.rehome_rows(table, keys, whole), which must be the first write of its
+// transaction. It deletes the rows with the given cells and primary keys from those cells, skipping rows that
+// belong there, are gone or are locked. It reinserts those whose new cell is on this shard, each keeping its
+// place in the vector indexes. It returns a shardproto.RowMove for each row moved; a reinserted row omits its
+// placing vector unless whole is set.
 func rehomeRows(ctx context.Context, t *Tx, a []types.Value) (types.Value, error) {
 	if t.tx.Writes() > 0 {
 		return types.Null, types.Errorf("25001", "helios.rehome_rows must be the first write of its transaction")
@@ -88,25 +91,25 @@ func rehomeRows(ctx context.Context, t *Tx, a []types.Value) (types.Value, error
 	return types.NewArray(types.ByteaOID, r.moves), err
 }
 
-// rehoming is one call of rehomeRows.
+// rehoming is the state of one call of rehomeRows, which moves rows to the cells in which they belong.
 type rehoming struct {
 	s     *source
 	tb    *table
 	whole bool
 
 	moves   []types.Value // the reply
-	places  newRows       // of the rows that stay on the shard
+	places  newRows       // the new keys of the rows that stay on the shard
 	staying []stayingRow  // in the same order
 }
 
-// stayingRow is what a row keeps at its new place on the same shard.
+// stayingRow is the data that a row keeps when it moves to another cell on the same shard.
 type stayingRow struct {
 	value   []byte
 	written hlc.Timestamp
 	listed  [][]byte // the value of its entry in each vector index; nil where it has none, as during a backfill
 }
 
-// lock locks the rows that nobody else holds, and returns their keys in order.
+// lock locks the wanted rows, skipping those that others hold, and returns the locked keys in order.
 func (r *rehoming) lock(ctx context.Context, wanted []types.Value) (locked [][]byte, err error) {
 	keys := make([][]byte, len(wanted))
 	for i, element := range wanted {
@@ -129,8 +132,8 @@ func (r *rehoming) lock(ctx context.Context, wanted []types.Value) (locked [][]b
 	return locked, nil
 }
 
-// takeAll reads the newest version of each locked row. Rows and entries have an iterator each, which only
-// moves forward.
+// takeAll reads the newest version of each locked row, and calls take for it. The rows and each vector index
+// have their own iterator, which only moves forward.
 func (r *rehoming) takeAll(ctx context.Context, keys [][]byte) (err error) {
 	lookups := make([]*storage.Lookup, 1+len(r.tb.Vectors))
 	for i := range lookups {
@@ -151,7 +154,8 @@ func (r *rehoming) takeAll(ctx context.Context, keys [][]byte) (err error) {
 	return nil
 }
 
-// take deletes a row that belongs in another cell.
+// take deletes a row if it belongs in another cell, and adds it to the reply. If that cell is on this shard,
+// it queues the row for storeAll.
 func (r *rehoming) take(ctx context.Context, key []byte, kept stayingRow, entries []*storage.Lookup) error {
 	row, err := r.tb.DecodeInPlace(kept.value, nil)
 	if err != nil {
@@ -183,7 +187,7 @@ func (r *rehoming) take(ctx context.Context, key []byte, kept stayingRow, entrie
 	return nil
 }
 
-// listed reads stayingRow.listed.
+// listed returns the value of a row's entry in each vector index, for stayingRow.listed.
 func (r *rehoming) listed(key []byte, entries []*storage.Lookup) ([][]byte, error) {
 	values := make([][]byte, len(entries))
 	for i, x := range r.tb.Vectors {
@@ -237,8 +241,8 @@ func (r *rehoming) store(ctx context.Context, key []byte, row types.Row, kept st
 	return r.s.t.tx.PutMoved(key, kept.value, kept.written)
 }
 
-// receiveRows is helios.receive_rows(table, moves). It stores rows that rehomeRows has taken out on
-// other shards.
+// receiveRows implements helios.receive_rows(table, moves). It inserts the rows that rehomeRows deleted on
+// other shards, keeping their write times.
 func receiveRows(ctx context.Context, t *Tx, a []types.Value) (types.Value, error) {
 	s, tb, err := tableToMove(ctx, t, a[0])
 	if err != nil {

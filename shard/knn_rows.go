@@ -26,8 +26,8 @@ func (n *vectorSearch) stored(h vecindex.Hit) (row txn.Row, ok bool, err error) 
 	return row, ok, err
 }
 
-// fetch reads the row of a hit from the store; its bytes are valid until the next call. A version
-// that the index names needs no visibility check, which spares an out-of-line row its stub.
+// fetch reads the row of a hit from the store; its bytes are valid until the next call. If the index names
+// the row's version, that needs no visibility check, which saves reading the stub of an out-of-line row.
 func (n *vectorSearch) fetch(h vecindex.Hit) (row txn.Row, ok bool, err error) {
 	n.fetched++
 	key := append(tablecodec.TablePrefix(n.t.Rel.StorageID()), h.Key...)
@@ -44,7 +44,7 @@ func (n *vectorSearch) fetch(h vecindex.Hit) (row txn.Row, ok bool, err error) {
 	return n.reader.Get(key)
 }
 
-// release frees what the search needed to read rows.
+// release closes the readers and frees the buffer with which the search read rows.
 func (n *vectorSearch) release() {
 	n.loaded.release()
 	n.reader.Close()
@@ -53,11 +53,11 @@ func (n *vectorSearch) release() {
 	}
 }
 
-// loadedRows are the rows that a search has lately read for their vectors, so that it need not
-// read them again for its filter or its result.
+// loadedRows caches the rows that a search has recently read for their vectors, so that it need not read them
+// again for its filter or its result.
 type loadedRows struct {
 	rows map[string]txn.Row
-	buf  *[]byte // has their values; nil before the first
+	buf  *[]byte // holds the rows' values; nil before the first
 	used int
 }
 
@@ -65,7 +65,7 @@ var loadedBytesMax = threshold.Of("shard.loadedBytesMax", 512<<10, 1<<10, 16<<10
 
 var loadedBuffers = sync.Pool{New: func() any { return new(make([]byte, loadedBytesMax)) }}
 
-// add keeps a copy of a row, unless it is very long. Earlier ones may be dropped for it.
+// add caches a copy of a row, unless it is very long. A full cache is emptied first.
 func (l *loadedRows) add(key string, row txn.Row) {
 	switch {
 	case len(row.Value) > loadedBytesMax/4:

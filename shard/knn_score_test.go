@@ -16,8 +16,8 @@ func (s *sqlSession) scattered(rows int) {
 	s.run("INSERT INTO v VALUES (-1, NULL, 1), (-2, '[0,0,0]', 2)")
 }
 
-// indexed holds whether queries are answered without reading all of v, and that they give what
-// comparing all rows gives.
+// indexed holds whether queries are answered without reading all of v, and that they return what
+// comparing all rows returns.
 func (s *sqlSession) indexed(want bool, queries ...string) {
 	s.t.Helper()
 	for _, q := range queries {

@@ -144,7 +144,7 @@ func TestCancelNearest(t *testing.T) {
 	}
 }
 
-// TestPassedOver: EXPLAIN ANALYZE tells why an index that the plan names was not searched.
+// TestPassedOver: EXPLAIN ANALYZE reports why an index that the plan names was not searched.
 func TestPassedOver(t *testing.T) {
 	db := openSQL(t, syncedRoot(t))
 	s := db.session()

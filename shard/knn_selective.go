@@ -13,9 +13,9 @@ import (
 	"github.com/heliosdb/helios/vecindex"
 )
 
-// filterIsSelective reports whether the scan's condition leaves so few rows, found by other indexes, that comparing
-// them all is quicker than going through lists. If b-trees find them and they may be out of line, it
-// sets among, because a cached vector costs far less than such a row.
+// filterIsSelective reports whether other indexes show that the filter matches so few rows that comparing
+// them all is faster than searching lists. If B-trees find the rows and those may be stored out of line, it
+// sets n.among to their keys, because a cached vector costs far less than reading such a row.
 func (n *vectorSearch) filterIsSelective(ctx context.Context, env *exec.Env) (bool, error) {
 	paths := filterPaths(n.n)
 	if len(paths) == 0 {
@@ -38,7 +38,8 @@ func (n *vectorSearch) filterIsSelective(ctx context.Context, env *exec.Env) (bo
 	return true, nil
 }
 
-// memo returns the memo of the filter, or nil, and tells it what few has counted.
+// memo returns the index's cache of this filter's results, or nil, and stores in it the number of matches
+// that filterIsSelective has counted.
 func (n *vectorSearch) memo() *vecindex.Memo {
 	memo := n.view.Memo(n.name)
 	if n.minMatches > 0 {
@@ -49,17 +50,17 @@ func (n *vectorSearch) memo() *vecindex.Memo {
 
 // matchCounter counts the rows that access paths find, up to a limit.
 type matchCounter struct {
-	left  int // until the limit; 0 also if a path cannot find its rows
+	left  int // rows left until the limit; also 0 if a path is unusable
 	found int
 	keys  []string         // of the rows, without the table's prefix; nil if they are not collected
-	set   *vecindex.KeySet // takes them instead, unless it is nil
+	set   *vecindex.KeySet // collects the keys instead, unless it is nil
 	key   []byte           // buffer
 }
 
 // matchesMax is the number of keys above which matches only counts.
 var matchesMax = threshold.Of("shard.matchesMax", 1<<16, 8, 256)
 
-// addAll adds the rows of each path. It leaves no room if they are too many, or if a path cannot find them.
+// addAll counts the rows of each path. It sets m.left to 0 if they are too many, or if a path cannot be used.
 func (m *matchCounter) addAll(ctx context.Context, env *exec.Env, c *scan, paths []*plan.Access) error {
 	for _, a := range paths {
 		if requireEntries(c.s, c.t, a.Index, c.units) != nil {
@@ -99,7 +100,7 @@ func (m *matchCounter) add(ctx context.Context, env *exec.Env, c *scan, a *plan.
 	return err
 }
 
-// collect adds the row of an entry of an index, or of a row key if that is nil.
+// collect records the row key of an entry of the index by. If by is nil, key is a row key already.
 func (m *matchCounter) collect(t *table, by *tablecodec.Index, key []byte) (err error) {
 	if len(m.keys) == matchesMax {
 		m.keys = nil
@@ -121,7 +122,8 @@ func (m *matchCounter) collect(t *table, by *tablecodec.Index, key []byte) (err 
 	return nil
 }
 
-// find searches the index, and adds the keys that it cannot answer for to uncertain.
+// find runs the query on the index, restricted to n.among if that is set. It adds the keys that the index
+// cannot answer for to uncertain.
 func (n *vectorSearch) find(q vecindex.Query, uncertain map[string]bool) (vecindex.Found, error) {
 	if n.among == nil {
 		return n.view.Search(q)
@@ -133,7 +135,8 @@ func (n *vectorSearch) find(q vecindex.Query, uncertain map[string]bool) (vecind
 	return found, err
 }
 
-// recordReads records all rows that the search chooses from, since it finds them in memory.
+// recordReads adds all rows that the search chooses from to a serializable transaction's read set. A search
+// in memory would otherwise record no reads.
 func (n *vectorSearch) recordReads() {
 	reads := n.s.m.reads
 	if reads == nil {

@@ -52,7 +52,7 @@ func (s *sqlShard) ready(name string) *vecindex.Index {
 	}
 }
 
-// TestDroppedIndexGivesMemoryBack holds that vectors of an index that is gone leave their room
+// TestDroppedIndexGivesMemoryBack holds that vectors of an index that is gone leave their cache space
 // to those of others.
 func TestDroppedIndexGivesMemoryBack(t *testing.T) {
 	db := openSQL(t, vfs.NewMem())
@@ -120,7 +120,7 @@ func TestStandbyHasIndexes(t *testing.T) {
 }
 
 // TestNearest compares searches by an index with the same ones over all rows, while rows come,
-// change and go, whether there is room for its codes or not.
+// change and go, whether the cache budget covers its codes or not.
 func TestNearest(t *testing.T) {
 	for _, room := range []int64{vecstore.CacheBytes, 1 << 12} {
 		t.Run(fmt.Sprintf("room=%d", room), func(t *testing.T) { searches(t, room) })
@@ -187,7 +187,7 @@ func searches(t *testing.T, room int64) {
 	}
 }
 
-// same holds that searches by the index give what comparing all rows gives.
+// same holds that searches by the index return what comparing all rows returns.
 func (s *sqlSession) same(queries ...string) {
 	s.t.Helper()
 	for _, q := range queries {

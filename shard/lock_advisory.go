@@ -15,23 +15,23 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// Advisory locks lie in the shard's lock table beside those of rows, under an ID of the
-// session that holds them. The sessions of routers have theirs on the shard with the lowest
-// number, over a connection that each keeps as long as it holds one.
+// Advisory locks are kept in the shard's lock table next to row locks, under an ID that stands for the
+// holding session. Sessions of routers take theirs on the lowest-numbered shard, over a connection that the
+// session keeps for as long as it holds one.
 
-// advisoryOwner is a session as a holder of advisory locks.
+// advisoryOwner records the advisory locks that one session holds.
 type advisoryOwner struct {
 	id   txn.ID // 0 before its first lock
-	term uint32 // in which it took the first: the locks are gone when that is over
+	term uint32 // of the first lock; all locks are lost when that term ends
 	keys map[session.AdvisoryKey]bool
 }
 
-// lost tells that the owner had locks in a term that is over.
+// lost reports whether the session held locks in a term that has ended.
 func (o *advisoryOwner) lost(term uint32, leading bool) bool {
 	return len(o.keys) > 0 && (!leading || o.term != term)
 }
 
-// advisoryKey is where an advisory lock lies in the lock table.
+// advisoryKey returns the key of an advisory lock in the lock table.
 func advisoryKey(k session.AdvisoryKey) string {
 	b := []byte{'a', 1}
 	if k.Two {
@@ -42,7 +42,8 @@ func advisoryKey(k session.AdvisoryKey) string {
 	return string(binary.BigEndian.AppendUint32(b, uint32(k.Database)))
 }
 
-// AdvisoryLock takes a lock for a session.
+// AdvisoryLock acquires an advisory lock for a session. Without wait, it returns false if another session
+// holds a conflicting lock.
 func (e *Engine) AdvisoryLock(ctx context.Context, info *session.Info, key session.AdvisoryKey, exclusive, wait bool) (bool, error) {
 	return e.advisoryLock(ctx, e.conn(info), key, exclusive, wait, info.LockTimeout())
 }
@@ -78,7 +79,8 @@ func (e *Engine) advisoryLock(ctx context.Context, c *conn, key session.Advisory
 	return true, nil
 }
 
-// advisoryID gives the session's ID in the lock table; its transaction is one with it.
+// advisoryID returns the ID under which a session holds advisory locks, and allocates one if needed. The ID
+// is joined with that of the session's transaction, so the lock table treats both as one owner.
 func (e *Engine) advisoryID(c *conn) (txn.ID, error) {
 	term, leading := e.Leading()
 	c.mu.Lock()
@@ -101,7 +103,7 @@ func errLostAdvisory() error {
 		WithHint("Take them again, and run the transaction again.")
 }
 
-// AdvisoryUnlock gives a lock back, or makes it a shared one.
+// AdvisoryUnlock releases a session's advisory lock or, with keepShared, downgrades it to a shared lock.
 func (e *Engine) AdvisoryUnlock(_ context.Context, info *session.Info, key session.AdvisoryKey, keepShared bool) error {
 	return e.advisoryUnlock(e.conn(info), key, keepShared)
 }
@@ -125,7 +127,7 @@ func (e *Engine) advisoryUnlock(c *conn, key session.AdvisoryKey, keepShared boo
 	return nil
 }
 
-// AdvisoryCheck tells whether a session's locks were lost with the term.
+// AdvisoryCheck returns 40001 if the session's advisory locks were lost in a change of primary.
 func (e *Engine) AdvisoryCheck(_ context.Context, info *session.Info) error {
 	return e.advisoryCheck(e.conn(info))
 }
@@ -141,7 +143,7 @@ func (e *Engine) advisoryCheck(c *conn) error {
 	return nil
 }
 
-// forgetAdvisory gives back what a session that ends has locked.
+// forgetAdvisory releases all advisory locks of a session that is ending.
 func (e *Engine) forgetAdvisory(c *conn) {
 	c.mu.Lock()
 	id := c.mu.locks.id
@@ -153,7 +155,7 @@ func (e *Engine) forgetAdvisory(c *conn) {
 	}
 }
 
-// setLockLabel notes the name that a router has for a session; "" forgets it.
+// setLockLabel records a router's name for the session that holds locks under id. An empty name removes it.
 func (e *Engine) setLockLabel(id txn.ID, name string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -164,7 +166,8 @@ func (e *Engine) setLockLabel(id txn.ID, name string) {
 	e.mu.labels[id] = name
 }
 
-// advisoryFunctions are what routers call for their sessions, and to show pg_locks.
+// advisoryFunctions returns the SQL functions with which routers manage their sessions' advisory locks, and
+// read the shard's locks, scan counts and row counts.
 func (e *Engine) advisoryFunctions() []*builtin.Func {
 	text, boolean := types.TextOID, types.BoolOID
 	return []*builtin.Func{
@@ -218,13 +221,13 @@ func (e *Engine) advisoryFunctions() []*builtin.Func {
 	}
 }
 
-// Locks are the locks of the shard.
+// Locks returns the locks held and awaited on this shard, for pg_locks.
 func (e *Engine) Locks(context.Context) ([][]session.Lock, error) {
 	return [][]session.Lock{e.lockList()}, e.pipeline.Serving()
 }
 
-// lockList gives the locks of tables, rows and sessions. As in PostgreSQL a row's lock is not
-// shown but as its transaction's own, which others wait for.
+// lockList returns the table, row and advisory locks as pg_locks shows them. As in PostgreSQL, a row lock
+// appears only as a lock on its holder's transaction, for which others wait.
 func (e *Engine) lockList() []session.Lock {
 	pids := e.lockPIDs()
 	var out []session.Lock
@@ -249,7 +252,7 @@ func (e *Engine) lockList() []session.Lock {
 			if l.Mode = "ShareLock"; h.Mode == txn.Update {
 				l.Mode = "ExclusiveLock"
 			}
-		default: // of a row, a unique value or the catalog
+		default: // a lock on a row, a unique value or the catalog
 			if !h.Granted {
 				for _, id := range blockers[h.ID] {
 					l.Transaction, l.Mode = uint64(id), "ShareLock"
@@ -267,7 +270,7 @@ func (e *Engine) lockList() []session.Lock {
 	return e.builds.appendWaits(out, pids)
 }
 
-// lockPIDs gives the processes of those in the lock table that are sessions here.
+// lockPIDs maps the lock table IDs of local sessions and their transactions to the sessions' process IDs.
 func (e *Engine) lockPIDs() map[txn.ID]uint32 {
 	e.held.Lock()
 	defer e.held.Unlock()

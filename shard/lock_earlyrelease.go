@@ -12,16 +12,17 @@ import (
 	"github.com/heliosdb/helios/txn"
 )
 
-// earlyRelease lets a participant release its row locks as soon as it learns of the commit (T10). The
-// store then shows the intents to writers as versions. All other locks stay until the versions are
-// stored: index builds under a table's lock, and checks under a unique value's, read by snapshots.
+// earlyRelease lets a participant release its row locks as soon as it learns of the commit (T10). The store
+// then shows the intents to writers as versions. All other locks stay until the versions are stored, because
+// index builds under a table lock and checks under a unique value's lock read at snapshots.
 type earlyRelease struct {
 	locks   *txn.Locks
 	store   func() *storage.Store
 	catalog func() *catalog.Catalog
 }
 
-// earlyLocksMax keeps bulk writes out, whose resolution costs far more than a sync.
+// earlyLocksMax is the most locks that a transaction may hold and still release early. It excludes bulk
+// writes, whose resolution costs far more than a sync.
 var earlyLocksMax = threshold.Of("shard.earlyLocksMax", 1024, 2, 16)
 
 // plan implements txntable.Options.EarlyRelease.
@@ -34,7 +35,7 @@ func (e earlyRelease) plan(gid string, id txn.ID, commit hlc.Timestamp) (release
 			return nil, false
 		case key[0] == tablecodec.RowTag:
 		case key[0] == 'u':
-			lazy = false // its waiters need the record
+			lazy = false // waiters for a unique value need the RESOLVE record at once
 		case mode != txn.KeyShare && mode != txn.OfTable(tablelock.RowShare) || !plainTable(cat, key):
 			return nil, false
 		}

@@ -14,20 +14,20 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// recoveredTx is a prepared transaction, with all its parts, whose locks are being taken again.
+// recoveredTx is a prepared transaction, with all its parts, whose locks a new primary is reacquiring.
 type recoveredTx struct {
 	id    txn.ID
-	rows  map[catalog.StorageID]int      // how many it has written, by table
-	whole map[catalog.StorageID]struct{} // tables that it has for itself: one lock stands for all of a row
+	rows  map[catalog.StorageID]int      // the number of rows written, by table
+	whole map[catalog.StorageID]struct{} // tables that it has locked exclusively, and so needs no row locks in
 }
 
-// relock takes the locks of unresolved prepared transactions before anyone else can: first those
-// of tables, then those of the rows that they wrote, then those of rows that they only locked.
-// The rows of orphaned parts come last and may fail: those lack their table locks, so a later transaction
-// that locked a whole table can have the same rows.
+// relock reacquires the locks of unresolved prepared transactions on a new primary, before it serves: first
+// table locks, then those of written rows, then those of rows that were only locked. The rows of orphaned
+// parts come last and may fail: such parts lack their table locks, so a later transaction that locked a whole
+// table can have written the same rows.
 func (s *Shard) relock(ctx context.Context) error {
 	owners := map[string]*recoveredTx{}
-	var locking []string // the names of what holds locks beside those of its writes
+	var locking []string // the gids that hold locks besides those of their writes
 	err := s.store().Prepared(func(p storage.Prepared) error {
 		o := owners[record.WholeGID(p.GID)]
 		if o == nil {
@@ -93,14 +93,14 @@ func (s *Shard) relock(ctx context.Context) error {
 	return nil
 }
 
-// covers tells whether the lock of a table stands for that of a row.
+// covers reports whether key is that of a row in a table that the transaction has locked exclusively.
 func (o *recoveredTx) covers(key []byte) bool {
 	table, row := tableOfRow(key)
 	_, whole := o.whole[table]
 	return row && whole
 }
 
-// tableOfRow reads the table out of a key; false for one that is no row's.
+// tableOfRow returns the storage id in a row key, and false for any other key.
 func tableOfRow(key []byte) (catalog.StorageID, bool) {
 	if len(key) < tablecodec.UnitPrefixBytes || key[0] != tablecodec.RowTag {
 		return 0, false
@@ -108,7 +108,7 @@ func tableOfRow(key []byte) (catalog.StorageID, bool) {
 	return tablecodec.TableOfRowKey(key), true
 }
 
-// relockTables takes the locks of tables that something prepared holds.
+// relockTables reacquires the table locks of a prepared transaction or part.
 func (s *Shard) relockTables(ctx context.Context, o *recoveredTx, p storage.Prepared) error {
 	for _, l := range p.Locks {
 		table, ok := tablecodec.TableOfLock(l.Key)
@@ -126,9 +126,9 @@ func (s *Shard) relockTables(ctx context.Context, o *recoveredTx, p storage.Prep
 	return nil
 }
 
-// escalateRecovered takes a table as a whole where the locks of all its rows would need much memory,
-// as Tx.maybeEscalate does. A transaction whose end was under way may have logged its rows and not yet
-// the lock that it had for them.
+// escalateRecovered locks a table exclusively if the locks of all rows written there would need too much
+// memory, as Tx.maybeEscalate does. A transaction that was logging its parts may have logged its rows but not
+// yet the table lock that covered them.
 func (s *Shard) escalateRecovered(ctx context.Context, o *recoveredTx) error {
 	for table, rows := range o.rows {
 		if _, whole := o.whole[table]; whole || rows < s.escalationThreshold() {
@@ -144,9 +144,9 @@ func (s *Shard) escalateRecovered(ctx context.Context, o *recoveredTx) error {
 	return nil
 }
 
-// relockRows takes the locks of rows that something prepared has written, in the modes that it had
-// them: no two have one in common that conflict. Many go as a run, which takes less memory. Nobody
-// locks the entries of an index.
+// relockRows reacquires the locks of the rows that a prepared transaction or part has written, in their
+// original modes, so no two transactions conflict. Many sorted keys are locked as one run, which takes less
+// memory. Index entries are never locked.
 func (s *Shard) relockRows(ctx context.Context, o *recoveredTx, p storage.Prepared) error {
 	weaker := map[string]txn.Mode{}
 	for _, l := range p.Locks {
@@ -177,13 +177,14 @@ func (s *Shard) relockRows(ctx context.Context, o *recoveredTx, p storage.Prepar
 	return nil
 }
 
-// reacquire takes a lock that something prepared holds beside those of its writes.
+// reacquire reacquires one logged lock of a prepared transaction, other than those of its writes. If another
+// transaction holds it, it logs a warning and returns false.
 func (s *Shard) reacquire(ctx context.Context, o *recoveredTx, gid string, l storage.Lock) (taken bool, err error) {
 	err = s.locks.Acquire(ctx, o.id, string(l.Key), txn.Mode(l.Strength), txn.NoWait, 0)
 	if types.CodeOf(err) != "55P03" {
 		return err == nil, err
 	}
-	// It stays another's: better than a shard that nobody can lead.
+	// Leave it to the other holder: that is better than a shard that no node can lead.
 	s.logger.Warn("a prepared transaction lost a lock that it had not written under",
 		"shard", s.opts.ID, "gid", gid, "key", fmt.Sprintf("%x", l.Key))
 	return false, nil

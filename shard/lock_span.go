@@ -23,7 +23,8 @@ import (
 // spanLocksMax is how many locks a transaction may hold before it locks whole hashes instead of spans.
 var spanLocksMax = threshold.Of("shard.spanLocksMax", 1<<15, 1<<12, 1<<13)
 
-// isSpanLock reports whether inserting a row stands for the lock of a span.
+// isSpanLock reports whether inserting row into rel is really a request to lock a span for an exclusion
+// constraint.
 func isSpanLock(rel *catalog.Relation, row types.Row) bool {
 	return rel.Hidden && rel.Name == catalog.ExclusionLocks && len(row) == 3 && !row[1].IsNull()
 }
@@ -51,7 +52,8 @@ func (s *source) lockSpan(ctx context.Context, t *table, row types.Row) error {
 	return nil
 }
 
-// spanNode stands for the positions that agree with first in their depth highest bits.
+// spanNode is a node of the binary tree over positions: it covers those that share their depth highest bits
+// with first.
 type spanNode struct {
 	depth byte
 	first uint64

@@ -18,9 +18,10 @@ import (
 // A table has three keys in the lock table, all with PostgreSQL's modes (T28). Writers lock
 // tablecodec.TableLock, and so does whoever must keep them out. The other two go by OID.
 const (
-	// declaredTag is for LOCK TABLE and definitions. Many definitions need not wait for writers.
+	// declaredTag marks the lock that LOCK TABLE and definitions take. It is separate from the writers' lock,
+	// because many definitions need not wait for writers.
 	declaredTag = 'L'
-	// gateTag is for a LOCK TABLE that blocks statements, and for the new statements that wait for it.
+	// gateTag marks the lock that a LOCK TABLE holds to block statements, and that new statements wait for.
 	gateTag = 'G'
 )
 
@@ -28,10 +29,12 @@ func relationLock(tag byte, table types.OID) []byte {
 	return binary.BigEndian.AppendUint32([]byte{tag}, uint32(table))
 }
 
-// hasModes reports whether every node can read the modes of table locks in a PREPARE record.
+// hasModes reports whether the protocol version allows PostgreSQL's table lock modes, that is, whether every
+// node can read them in a PREPARE record.
 func (t *Tx) hasModes() bool { return t.e.o.protocol() >= protocol.Serializable }
 
-// tableMode returns the mode in which to lock a table's rows.
+// tableMode converts a PostgreSQL table lock mode into the mode of the lock on the table's storage. Older
+// protocol versions have only shared and exclusive.
 func (t *Tx) tableMode(m tablelock.Mode) txn.Mode {
 	switch {
 	case t.hasModes():
@@ -42,7 +45,7 @@ func (t *Tx) tableMode(m tablelock.Mode) txn.Mode {
 	return txn.Update
 }
 
-// Lock is LOCK TABLE.
+// Lock implements LOCK TABLE. words is the SQL name of the mode.
 func (t *Tx) Lock(ctx context.Context, rel *catalog.Relation, words string, noWait bool) error {
 	if m := t.c.takeContext(); m.GID != "" {
 		t.e.enlist(t, m.GID)
@@ -78,7 +81,8 @@ func (t *Tx) Lock(ctx context.Context, rel *catalog.Relation, words string, noWa
 	}
 }
 
-// Gate implements session.Gatekeeper.
+// Gate implements session.Gatekeeper. Depending on action, it holds the table's gate lock for a LOCK TABLE
+// that blocks statements, or only waits until a new statement may pass it.
 func (t *Tx) Gate(ctx context.Context, table types.OID, mode tablelock.Mode, action tablelock.Action) error {
 	if !t.hasModes() {
 		return nil
@@ -97,7 +101,7 @@ func (t *Tx) Gate(ctx context.Context, table types.OID, mode tablelock.Mode, act
 	return err
 }
 
-// gateFunction is helios.table_gate(table, mode, action).
+// gateFunction returns the SQL function helios.table_gate(table, mode, action), which calls Tx.Gate.
 func gateFunction() *builtin.Func {
 	return function("table_gate", types.VoidOID, []types.OID{types.OIDOID, types.TextOID, types.TextOID}, func(ctx context.Context, c *conn, a []types.Value) (types.Value, error) {
 		t := c.tx()
@@ -127,7 +131,7 @@ func (t *Tx) declareLocks(ctx context.Context, stmt sql.Statement, before *catal
 	return err
 }
 
-// excludeWriters locks a table for a definition that works on its rows.
+// excludeWriters locks out a table's writers, for a definition that works on its rows.
 func (t *Tx) excludeWriters(ctx context.Context, cat *catalog.Catalog, table types.OID) error {
 	mode := t.defining.mode
 	if !mode.BlocksWriters() {

@@ -12,8 +12,8 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// WaitWriters returns when every transaction that has written to a table here by now is
-// over. Nobody waits for it: who writes later does so by the newest catalog.
+// WaitWriters waits until every transaction that has written a table here so far has ended. It blocks nobody:
+// later writers use the newest catalog.
 func (s *Shard) WaitWriters(ctx context.Context, table types.OID) error {
 	key := string(tableLock(s.Catalog(), table))
 	before := s.locks.Writers(key)
@@ -37,9 +37,9 @@ func (s *Shard) WaitWriters(ctx context.Context, table types.OID) error {
 
 const writersTick = 5 * time.Millisecond
 
-// LockWaits lists who waits for whose locks here, a line for each pair: the waiter, the
-// holder, and the number of the wait. Transactions go by the name that their router gave
-// them; one without a name holds locks on this shard alone.
+// LockWaits returns this shard's edges of the wait-for graph, one line each: waiter, holder and the number of
+// the wait. Transactions appear under the names that their routers gave them; one without such a name holds
+// locks only on this shard.
 func (s *Shard) LockWaits() string {
 	edges := s.locks.Edges()
 	if len(edges) == 0 {
@@ -53,8 +53,8 @@ func (s *Shard) LockWaits() string {
 	return string(b)
 }
 
-// lockNames gives the names of holders of locks: that of a router for its transactions and
-// sessions.
+// lockNames returns a function that names the owners of locks: by their router's name for the transaction or
+// session, and otherwise by a name local to this shard.
 func (s *Shard) lockNames() func(txn.ID) string {
 	names := map[txn.ID]string{}
 	s.mu.Lock()

@@ -25,9 +25,9 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// SealDeadline is how long writes to moving units may wait: the source gives the units
-// back to itself after it, unless its reads are off already; then the control store
-// decides. A driver that is far from the shards asks for more, SealDeadlineMax at most.
+// SealDeadline is how long writes to moving units may be blocked. After it, the source unseals the units
+// itself, unless it has already turned their reads off; then the control store decides. A driver that is far
+// from the shards asks for more, up to SealDeadlineMax.
 const (
 	SealDeadline    = 500 * time.Millisecond
 	SealDeadlineMax = 2 * time.Second
@@ -36,8 +36,8 @@ const (
 // ownedPerRecord bounds the units of one OWN record.
 var ownedPerRecord = threshold.Of("shard.ownedPerRecord", 4096, 128, 512)
 
-// Adopt makes the shard's ownership what the cluster map says. A primary logs what
-// changed; a standby learns of it through the log.
+// Adopt brings the shard's ownership in line with a cluster map. A primary logs the changes; a standby only
+// notes the map, and gets the changes through the log.
 func (s *Shard) Adopt(ctx context.Context, m *cluster.Map) error {
 	s.mu.Lock()
 	if !s.pipeline.LeadingLocked() {
@@ -56,7 +56,7 @@ func (s *Shard) Adopt(ctx context.Context, m *cluster.Map) error {
 		}
 		for chunk := range slices.Chunk(o.Units, ownedPerRecord) {
 			if _, err := s.pipeline.Log(ctx, wal.TypeOwn, func(hlc.Timestamp) ([]byte, error) {
-				o.Units = slices.DeleteFunc(slices.Clone(chunk), s.mu.units.hasEpoch) // the answer of an earlier try may have been lost
+				o.Units = slices.DeleteFunc(slices.Clone(chunk), s.mu.units.hasEpoch) // an earlier attempt may have been logged although its reply was lost
 				return o.Encode(), nil
 			}); err != nil {
 				return fmt.Errorf("adopt map version %d: %w", m.Version, err)
@@ -70,17 +70,18 @@ func (s *Shard) Adopt(ctx context.Context, m *cluster.Map) error {
 	return nil
 }
 
-// noteMap takes what the shard need not log of a map; mu is held.
+// noteMap stores the parts of a cluster map that are not logged: its versions and its set of shards. mu must
+// be held.
 func (s *Shard) noteMap(m *cluster.Map) {
 	s.mu.adopted, s.mu.members = max(s.mu.adopted, m.Ownership), max(s.mu.members, m.Members)
 	s.mu.roster = roster{m}
 	s.notified.Broadcast() // a shard that leaves reports its end before it is gone
 }
 
-// OwnAll makes a shard that is a cluster of its own the owner of every slot; units of
-// tables follow as tables are made. Where nothing moves one slot is enough, and rows that
-// are neighbours by their primary key lie side by side; a store made with more keeps them.
-// It comes before the first statement.
+// OwnAll makes a shard that is the whole cluster the owner of every slot, and of the given units of tables.
+// It must be called before the first statement, and again as tables are created. If Options.Slots is 0, a new
+// store gets one slot, which suffices where nothing moves and keeps rows in primary key order; an existing
+// store keeps its number of slots.
 func (s *Shard) OwnAll(ctx context.Context, tables []placement.Unit) error {
 	o := record.Ownership{Version: 1}
 	s.mu.Lock()
@@ -104,13 +105,13 @@ func (s *Shard) OwnAll(ctx context.Context, tables []placement.Unit) error {
 	return err
 }
 
-// Seal stops new writes to units that are about to move; those in transactions that
-// already wrote there may still commit before the record. It gives the seal's LSN. The
-// units come back by themselves after deadline.
+// Seal blocks new writes to units that are about to move, and returns an LSN that includes the seal record.
+// Transactions that have already written there may still commit before that record. The units are unsealed
+// automatically after deadline.
 //
-// epochs are those of the units in the map that the flip will replace. A shard that has not
-// heard of them waits a little: were it to hear after its reads are off, it would take the
-// units for given back and write to them, and the flip would not notice.
+// epochs are those of the units in the map that the cutover will replace. A shard that has not yet adopted
+// them waits briefly. If it adopted them only after turning reads off, it would consider the units returned
+// and write to them, and the cutover would not notice.
 func (s *Shard) Seal(ctx context.Context, units []placement.Unit, epochs []uint32, deadline time.Duration) (wal.LSN, error) {
 	if len(epochs) != len(units) {
 		return 0, types.Errorf("22023", "%d epochs for %d units", len(epochs), len(units))
@@ -128,7 +129,7 @@ func (s *Shard) Seal(ctx context.Context, units []placement.Unit, epochs []uint3
 			}
 		}
 		payload, err := s.changeUnitState(units, record.UnitOwned, record.UnitSealed, ts)
-		if err == nil { // writes wait from here on, whether or not the caller hears of it
+		if err == nil { // writes are blocked from here on, even if the caller never gets the reply
 			term := s.pipeline.TermLocked()
 			s.threads.Go(func() { s.unsealAfter(term, ts, units, deadline) })
 		}
@@ -140,11 +141,11 @@ func (s *Shard) Seal(ctx context.Context, units []placement.Unit, epochs []uint3
 	return s.Applied(), nil
 }
 
-// reloadUnits makes the ownership in memory that of the log, at the start of a term: a record
-// that this node had appended in an earlier one may be lost. Whoever sealed units or turned
-// their reads off may be gone, so their deadlines begin anew. A map that the node received as a
-// standby stops counting as adopted if the log lacks its changes: routers that have it wait for Adopt,
-// because the shard would not find the rows that it has just been given. mu is held.
+// reloadUnits reloads the ownership from the store at the start of a term, because a record that this node
+// appended in an earlier term may have been lost. The driver that sealed units or turned their reads off may
+// be gone, so their deadlines restart. A map that the node received as a standby stops counting as adopted if
+// the log lacks its changes: routers that have it then wait for Adopt, because the shard would not find the
+// rows that it has just been given. mu must be held.
 func (s *Shard) reloadUnits(term uint32) error {
 	own, err := loadUnits(s.store())
 	if err != nil {
@@ -169,7 +170,8 @@ func (s *Shard) reloadUnits(term uint32) error {
 	return nil
 }
 
-// unsealAfter gives units back when the move's driver is not heard of before the deadline.
+// unsealAfter unseals the units that are still sealed after the deadline, because the move's driver has not
+// continued.
 func (s *Shard) unsealAfter(term uint32, since hlc.Timestamp, units []placement.Unit, deadline time.Duration) {
 	for s.sleepUntilDeadline(deadline) {
 		left := s.unitsStillIn(term, since, record.UnitSealed, units) // after reads-off the control store decides
@@ -186,7 +188,8 @@ func (s *Shard) unsealAfter(term uint32, since hlc.Timestamp, units []placement.
 	}
 }
 
-// sleepUntilDeadline waits for a deadline; false when the shard closes meanwhile.
+// sleepUntilDeadline sleeps for deadline, clamped to between SealDeadline and SealDeadlineMax. It returns
+// false if the shard closes first.
 func (s *Shard) sleepUntilDeadline(deadline time.Duration) bool {
 	select {
 	case <-time.After(min(max(deadline, SealDeadline), SealDeadlineMax)):
@@ -196,8 +199,8 @@ func (s *Shard) sleepUntilDeadline(deadline time.Duration) bool {
 	}
 }
 
-// unitsStillIn lists the units that have been in a state since a timestamp or longer, none unless this node
-// leads in the term. A unit that entered the state again later has a deadline of its own.
+// unitsStillIn returns those of units that have been in state since the timestamp since or longer, or none if
+// this node is not the primary of term. A unit that re-entered the state later has its own deadline.
 func (s *Shard) unitsStillIn(term uint32, since hlc.Timestamp, state record.UnitState, units []placement.Unit) []placement.Unit {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -212,14 +215,15 @@ func (s *Shard) unitsStillIn(term uint32, since hlc.Timestamp, state record.Unit
 
 var errUnitState = types.Errorf("55000", "the units are not in the state that the move expects")
 
-// setState logs a change of units that are all in state from.
+// setState logs a change of the units' state from from to to. It fails unless all are in state from.
 func (s *Shard) setState(ctx context.Context, typ wal.Type, units []placement.Unit, from, to record.UnitState) error {
 	_, err := s.pipeline.Log(ctx, typ, func(ts hlc.Timestamp) ([]byte, error) { return s.changeUnitState(units, from, to, ts) })
 	return err
 }
 
-// changeUnitState changes the state of units in memory and gives the payload of the record at ts: from the
-// record on nothing of them may commit that was free before. All change or none; mu is held.
+// changeUnitState changes the state of units in memory, and returns the payload of the record at ts that logs
+// the change. The new state thus restricts commits from that record on, before it is applied. Either all
+// units change or none. mu must be held.
 func (s *Shard) changeUnitState(units []placement.Unit, from, to record.UnitState, ts hlc.Timestamp) ([]byte, error) {
 	var o record.Ownership
 	for _, u := range units {
@@ -240,9 +244,9 @@ func (s *Shard) changeUnitState(units []placement.Unit, from, to record.UnitStat
 	return payload, nil
 }
 
-// Drained tells whether nothing of sealed units is undecided or in flight: the seal is applied,
-// with it every commit below it, and no prepared transaction has written or locked rows there.
-// Commits above the seal are of other units.
+// Drained reports whether sealed units have no undecided or unapplied writes: the seal and every commit
+// before it are applied, and no prepared transaction has written or locked rows there. Commits after the seal
+// concern other units.
 func (s *Shard) Drained(units []placement.Unit) (bool, error) {
 	sealed, applied, err := s.sealApplied(units)
 	if !applied || err != nil {
@@ -250,15 +254,16 @@ func (s *Shard) Drained(units []placement.Unit) (bool, error) {
 	}
 	drained := true
 	err = s.store().Prepared(func(p storage.Prepared) error {
-		// A guard does not list its units, but one that was logged after the seal has none of these.
+		// A serializable transaction's guard does not list the units read, but one logged after the seal has
+		// read none of these.
 		drained = drained && !s.holdsUnits(p, units) && !(p.Time < sealed && readsRows(p))
 		return nil
 	})
 	return (drained || seeded("T20 a move waits for what is prepared")) && err == nil, err
 }
 
-// sealApplied tells whether the record that sealed units is no longer in flight. sealed is its
-// timestamp, or hlc.Max if an earlier primary logged it.
+// sealApplied reports whether the record that sealed the units has been applied. sealed is its timestamp, or
+// hlc.Max if an earlier primary logged it.
 func (s *Shard) sealApplied(units []placement.Unit) (sealed hlc.Timestamp, applied bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -273,8 +278,8 @@ func (s *Shard) sealApplied(units []placement.Unit) (sealed hlc.Timestamp, appli
 	return sealed, applied, nil
 }
 
-// holdsUnits tells whether a prepared transaction has written or locked rows of units, which do not
-// move before it is decided.
+// holdsUnits reports whether a prepared transaction has written or locked rows of the units, which then
+// cannot move until it is decided.
 func (s *Shard) holdsUnits(p storage.Prepared, units []placement.Unit) bool {
 	return slices.ContainsFunc(p.Keys, func(k []byte) bool { return s.inUnits(k, units) }) ||
 		slices.ContainsFunc(p.Locks, func(l storage.Lock) bool {
@@ -283,7 +288,7 @@ func (s *Shard) holdsUnits(p storage.Prepared, units []placement.Unit) bool {
 }
 
 func (s *Shard) inUnits(key []byte, units []placement.Unit) bool {
-	if table, ok := tablecodec.TableOfLock(key); ok { // may stand for the locks of rows, see Tx.maybeEscalate
+	if table, ok := tablecodec.TableOfLock(key); ok { // a table lock may stand for row locks; see Tx.maybeEscalate
 		space := spaceOfStorage(s.Catalog(), table)
 		return slices.ContainsFunc(units, func(u placement.Unit) bool { return u.Space == space || u.Space == 0 })
 	}
@@ -296,8 +301,8 @@ func (s *Shard) inUnits(key []byte, units []placement.Unit) bool {
 	})
 }
 
-// spaceOfStorage returns the Space of the table with a storage id. A transaction that renews a table's
-// storage also holds the lock of the former one, which the catalog still knows.
+// spaceOfStorage returns the placement.Unit.Space of the table with a storage id. A transaction that gives a
+// table new storage also holds the lock of the former one, which the catalog still knows.
 func spaceOfStorage(cat *catalog.Catalog, id catalog.StorageID) uint32 {
 	if rel, ok := cat.ByStorage(id); ok {
 		return rel.Space()
@@ -305,8 +310,9 @@ func spaceOfStorage(cat *catalog.Catalog, id catalog.StorageID) uint32 {
 	return uint32(id)
 }
 
-// ReadsOff stops fresh reads of sealed units by a record, and gives its timestamp: the
-// new owner starts its clock above it. Without a flip the units are given back after deadline.
+// ReadsOff logs a record that stops fresh reads of sealed units, and returns its timestamp, above which the
+// new owner must start its clock. If no cutover follows within deadline, the shard asks to get the units
+// back.
 func (s *Shard) ReadsOff(ctx context.Context, units []placement.Unit, deadline time.Duration) (hlc.Timestamp, error) {
 	var at hlc.Timestamp
 	_, err := s.pipeline.Log(ctx, wal.TypeReadsOff, func(ts hlc.Timestamp) ([]byte, error) {
@@ -321,8 +327,8 @@ func (s *Shard) ReadsOff(ctx context.Context, units []placement.Unit, deadline t
 	return at, err
 }
 
-// undoAfter has the control store give the units back when the move's driver is not heard
-// of: the flip or this, whichever is first, decides.
+// undoAfter asks the control store to return the units to this shard if their reads are still off after the
+// deadline. Whichever reaches the control store first, the cutover or this request, wins.
 func (s *Shard) undoAfter(term uint32, since hlc.Timestamp, units []placement.Unit, deadline time.Duration) {
 	for s.sleepUntilDeadline(deadline) {
 		left := s.unitsStillIn(term, since, record.UnitReadsOff, units)
@@ -335,7 +341,7 @@ func (s *Shard) undoAfter(term uint32, since hlc.Timestamp, units []placement.Un
 	}
 }
 
-// Owns tells whether the shard may write all these units.
+// Owns reports whether this node is the primary and may write all the given units.
 func (s *Shard) Owns(units []placement.Unit) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -347,7 +353,8 @@ func (s *Shard) Owns(units []placement.Unit) bool {
 	return s.pipeline.LeadingLocked()
 }
 
-// tablesOf lists the tables whose rows lie in a unit's space. A reference table has unit 0 of its own.
+// tablesOf returns the tables whose rows are stored in a unit's space. A reference table has its own space
+// with the single unit 0.
 func (s *Shard) tablesOf(u placement.Unit) []*catalog.Relation {
 	var out []*catalog.Relation
 	for rel := range s.Catalog().Relations() {
@@ -364,7 +371,7 @@ func (s *Shard) tablesOf(u placement.Unit) []*catalog.Relation {
 	return out
 }
 
-// Ranges lists the key ranges that hold the rows of units, by table.
+// Ranges returns the key ranges that hold the rows of units, one for each unit and table.
 func (s *Shard) Ranges(units []placement.Unit) [][2][]byte {
 	var out [][2][]byte
 	for _, u := range units {
@@ -376,7 +383,7 @@ func (s *Shard) Ranges(units []placement.Unit) [][2][]byte {
 	return out
 }
 
-// mayRead tells whether the shard may read a unit of a table.
+// mayRead reports whether the shard may read a unit of a table.
 func (s *Shard) mayRead(u placement.Unit, t *table) bool {
 	if !t.Placer.Spread() {
 		return true
@@ -386,7 +393,8 @@ func (s *Shard) mayRead(u placement.Unit, t *table) bool {
 	return s.mu.units.checkAccess(u, false) == nil
 }
 
-// FormatEpochs spells the epochs of units, which are in the order of ParseUnits then.
+// FormatEpochs formats the epochs of units as a comma-separated list, in the order in which ParseUnits
+// returns the units.
 func FormatEpochs(units []placement.Unit, epochs []uint32) string {
 	order := make([]int, len(units))
 	for i := range order {
@@ -400,7 +408,7 @@ func FormatEpochs(units []placement.Unit, epochs []uint32) string {
 	return strings.Join(parts, ",")
 }
 
-// parseEpochs reads what FormatEpochs wrote.
+// parseEpochs parses the output of FormatEpochs.
 func parseEpochs(text string) ([]uint32, error) {
 	var out []uint32
 	for one := range strings.SplitSeq(text, ",") {
@@ -417,7 +425,7 @@ func compareUnits(a, b placement.Unit) int {
 	return cmp.Or(cmp.Compare(a.Space, b.Space), cmp.Compare(a.N, b.N))
 }
 
-// FormatUnits spells units as SQL functions take them: space:n,n;space:n.
+// FormatUnits formats units as the shard's SQL functions take them: space:n,n;space:n.
 func FormatUnits(units []placement.Unit) string {
 	bySpace := map[uint32][]string{}
 	var spaces []uint32
@@ -434,7 +442,7 @@ func FormatUnits(units []placement.Unit) string {
 	return strings.Join(parts, ";")
 }
 
-// ParseUnits reads what FormatUnits wrote.
+// ParseUnits parses the output of FormatUnits, and returns the units sorted.
 func ParseUnits(text string) ([]placement.Unit, error) {
 	bySpace, err := shardproto.ParseCells(text)
 	if err != nil {

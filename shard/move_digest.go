@@ -13,8 +13,8 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// Settled gives a timestamp at or below which nothing of units commits any more: what is visible
-// now, or just below the oldest transaction that is prepared and holds units there.
+// Settled returns a timestamp at or below which nothing more can commit in the given units: the visible
+// timestamp, or one just below the oldest prepared transaction that holds rows there.
 func (s *Shard) Settled(units []placement.Unit) (hlc.Timestamp, error) {
 	at := s.Visible() // what is prepared later is above it
 	err := s.store().Prepared(func(p storage.Prepared) error {
@@ -26,13 +26,14 @@ func (s *Shard) Settled(units []placement.Unit) (hlc.Timestamp, error) {
 	return at, err
 }
 
-// Digest sums up the rows of units at a timestamp that nothing can commit at or below; with since,
-// what has been committed there after it. 72000 if old versions of that time may be gone.
+// Digest returns a checksum of the units' rows at a timestamp at or below which nothing more can commit. If
+// since is not 0, it covers only what was committed after since. It returns 72000 if versions of that time
+// may have been collected.
 func (s *Shard) Digest(ctx context.Context, units []placement.Unit, since, at hlc.Timestamp) (storage.Digest, error) {
 	return digestUnits(ctx, s, units, since, at, throttle.New(0))
 }
 
-// digestUnits is Digest with a rate limit on reading all rows.
+// digestUnits is Digest with a rate limit, which applies when all rows are read.
 func digestUnits(ctx context.Context, s *Shard, units []placement.Unit, since, at hlc.Timestamp, limit *throttle.Limiter) (storage.Digest, error) {
 	if _, leading := s.Leading(); leading {
 		s.clock.Observe(at)
@@ -58,8 +59,9 @@ func digestUnits(ctx context.Context, s *Shard, units []placement.Unit, since, a
 	return sum, nil
 }
 
-// digestFunctions are what a move compares its source and target by. A digest comes with the term
-// of the primary that has made it: what two of them say does not add up.
+// digestFunctions returns the SQL functions with which a move compares its source and target. Each digest
+// comes with the term of the primary that computed it, because digests from different terms cannot be added
+// up.
 func (e *Engine) digestFunctions() []*builtin.Func {
 	text, big := types.TextOID, types.Int8OID
 	digest := func(ctx context.Context, _ *conn, a []types.Value) (types.Value, error) {

@@ -18,9 +18,9 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// DropUnits removes the rows of units that this shard does not own, with their index entries: what
-// a move left behind, or copied in vain. It may be repeated, and goes on where it ended. Entries
-// that a copied row had before it changed stay: readers pass them over.
+// DropUnits deletes the rows and index entries of units that this shard does not own: what a move left
+// behind, or copied before it was cancelled. It can be repeated, and resumes where it stopped. Stale entries
+// of copied rows that changed later remain; readers skip them.
 func (s *Shard) DropUnits(ctx context.Context, units []placement.Unit) error {
 	return (&unitDrop{s: s, units: units, limit: throttle.New(0)}).run(ctx)
 }
@@ -56,17 +56,17 @@ func (d *unitDrop) run(ctx context.Context) error {
 	return d.flush(ctx)
 }
 
-// unitDrop gathers what DropUnits removes, and logs it in parts.
+// unitDrop collects the deletions of DropUnits, and logs them in bounded records.
 type unitDrop struct {
 	s      *Shard
 	units  []placement.Unit
-	common bool // of what every shard has
+	common bool // drops data that every shard has: the catalog or reference tables
 	b      storage.Batch
 	limit  *throttle.Limiter
 }
 
-// dropBytes is the size at which a record of a drop is logged. Applying it looks up each index entry,
-// and clients' commits wait meanwhile.
+// dropBytes is the size at which a record of deletions is logged. Applying it looks up each index entry, and
+// clients' commits wait meanwhile.
 var dropBytes = threshold.Of("shard.dropBytes", 128<<10, 256, 8<<10)
 
 // drop removes the rows of a unit in one table, then the entries of its vector indexes.
@@ -82,7 +82,7 @@ func (d *unitDrop) drop(ctx context.Context, t *table, u placement.Unit) error {
 	return nil
 }
 
-// dropVectorEntries removes the entries of a unit in a vector index, whether they have rows or not.
+// dropVectorEntries deletes a unit's entries in a vector index, whether or not they have rows.
 func (d *unitDrop) dropVectorEntries(ctx context.Context, x *tablecodec.Index, u placement.Unit) error {
 	lo := binary.BigEndian.AppendUint32(tablecodec.IndexPrefix(x.StorageID()), u.N)
 	it := d.s.ExportUnits(lo, tablecodec.PrefixEnd(lo))
@@ -107,8 +107,9 @@ func (d *unitDrop) dropVectorEntries(ctx context.Context, x *tablecodec.Index, u
 	return it.Err()
 }
 
-// dropRows removes the rows of a unit in one table. Those with other index entries are looked at one by
-// one, and go in the record of their entries: what is left can be found by what is left of the rows.
+// dropRows deletes a unit's rows in one table. If the table has non-vector indexes, it reads each row and
+// deletes it in the same record as its entries, so that the remaining rows always lead to the remaining
+// entries.
 func (d *unitDrop) dropRows(ctx context.Context, t *table, u placement.Unit) error {
 	lo, hi := tablecodec.UnitRange(t.Rel.StorageID(), u)
 	it := d.s.ExportUnits(lo, hi)
@@ -140,8 +141,8 @@ func (d *unitDrop) dropRows(ctx context.Context, t *table, u placement.Unit) err
 	return it.Err()
 }
 
-// dropEntries removes the index entries of a row version. One that cannot be read any more, as the
-// table has changed since the row was left behind, keeps them.
+// dropEntries deletes the non-vector index entries of a row version. If the version can no longer be decoded,
+// because the table has changed since the row was left behind, its entries stay.
 func (d *unitDrop) dropEntries(t *table, u placement.Unit, value []byte) {
 	row, err := t.Decode(value, nil)
 	if err != nil {
@@ -158,7 +159,7 @@ func (d *unitDrop) dropEntries(t *table, u placement.Unit, value []byte) {
 	}
 }
 
-// erase removes all versions of one key.
+// erase adds the removal of all versions of one key to the batch.
 func (d *unitDrop) erase(key []byte) {
 	d.b.DeleteRange(key, tablecodec.PrefixEnd(append(slices.Clone(key), 0)))
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// Former storage is that of a dropped table, or what a table had before TRUNCATE or a change of its
-// placement. Pins and older snapshots still read it.
+// Former storage is that of a dropped table, or the storage that a table had before a TRUNCATE or a change of
+// its placement. Pins and older snapshots still read it.
 
 // eachRelationVersion calls f with the committed versions of tables' definitions above a timestamp,
 // the newest of each first. With base it includes those that were current at that timestamp.
@@ -72,9 +72,9 @@ func RangesToCopy(s *Shard, units []placement.Unit) ([][2][]byte, error) {
 	return ranges, err
 }
 
-// tableStoredUnder finds the table whose rows have a storage id, with its catalog. If the table has
-// other storage by now, it is the last one that had this among the ascending catalogs, and released
-// is the version that followed. rel is nil for a dropped table.
+// tableStoredUnder returns the table whose rows are stored under a storage id, and the catalog that defines
+// it. If the table has since got other storage, that is the last of the ascending catalogs in which it had
+// this one, and released is the next version. rel is nil for a dropped table.
 func tableStoredUnder(newest *catalog.Catalog, catalogs []*catalog.Catalog, id catalog.StorageID) (_ *catalog.Catalog, rel *catalog.Relation, released hlc.Timestamp) {
 	if rel, ok := newest.ByStorage(id); ok {
 		return newest, rel, 0
@@ -88,11 +88,11 @@ func tableStoredUnder(newest *catalog.Catalog, catalogs []*catalog.Catalog, id c
 	return nil, nil, 0
 }
 
-// tableOIDs finds the users' table for each storage id that has rows in a window of changes. A
-// storage id belongs to at most one of them, though a hidden table may have it before or after.
+// tableOIDs maps the storage ids that have rows in a window of changes to the OIDs of user tables. A storage
+// id belongs to at most one user table, though a hidden table may have it before or after.
 type tableOIDs struct {
-	start *catalog.Catalog                // at the beginning of the window
-	later map[catalog.StorageID]types.OID // what definitions have assigned since
+	start *catalog.Catalog                // the catalog at the beginning of the window
+	later map[catalog.StorageID]types.OID // storage ids that definitions have assigned since
 }
 
 func newTableOIDs(store *storage.Store, start, newest *catalog.Catalog, after hlc.Timestamp) (tableOIDs, error) {
@@ -107,7 +107,7 @@ func newTableOIDs(store *storage.Store, start, newest *catalog.Catalog, after hl
 	})
 }
 
-// of returns 0 if no user's table has the storage.
+// of returns the OID of the user table with a storage id, or 0 if there is none.
 func (t tableOIDs) of(id catalog.StorageID) types.OID {
 	if rel, ok := t.start.ByStorage(id); ok && !rel.Hidden {
 		return rel.OID

@@ -20,19 +20,19 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// ExportUnits walks over all versions of one key range above the garbage horizon, the
-// newest at or below it included, for a copy to another shard. It can be resumed from
-// the last key that arrived.
+// ExportUnits returns an iterator over a key range, for copying it to another shard. It yields all versions
+// above the garbage horizon, and the newest at or below it. A copy can be resumed from the last key that
+// arrived.
 func (s *Shard) ExportUnits(lo, hi []byte) *storage.Versions {
 	return s.store().Versions(storage.Export{Lo: lo, Hi: hi, Above: s.store().Horizon(), Base: true})
 }
 
-// Ingest logs versions that another shard sent, as they are: commit times included.
-// Index entries of the rows are made here, with the same times. Until the rows are there
-// they are those of a writer to their tables: a definition waits, or is waited for.
+// Ingest logs row versions that another shard sent, keeping their commit timestamps, and creates their index
+// entries with the same timestamps. It holds a writer's lock on their tables until they are applied, so it
+// and DDL wait for each other.
 //
-// Rows of units that this shard has taken over by now are passed over: it has had all of them, and
-// what their former owner does to what it has left is of no concern.
+// It skips rows of units that this shard already owns: it has all their rows, and later changes to the former
+// owner's leftovers do not matter.
 func (s *Shard) Ingest(ctx context.Context, versions []storage.Version) error {
 	return ingest(ctx, s, versions, fromMove)
 }
@@ -46,7 +46,7 @@ const (
 	fromOverlay // a branch stores the rows that it has been reading all along
 )
 
-// ingest is Ingest for versions of any provenance.
+// ingest logs copied row versions with their index entries, as Shard.Ingest does, for any provenance.
 func ingest(ctx context.Context, s *Shard, versions []storage.Version, from provenance) error {
 	if err := awaitStorage(ctx, s, versions); err != nil {
 		return err
@@ -82,8 +82,8 @@ func ingest(ctx context.Context, s *Shard, versions []storage.Version, from prov
 	return err
 }
 
-// awaitStorage returns when the catalog has the storage of the rows among versions. The sender may have
-// applied the definition that drew it before this shard, and the rows would then get no index entries.
+// awaitStorage waits until the catalog knows the storage ids of the rows among versions. The sender may have
+// applied the definition that allocated one before this shard, and the rows would then get no index entries.
 func awaitStorage(ctx context.Context, s *Shard, versions []storage.Version) error {
 	cat := s.Catalog()
 	pending := func(id catalog.StorageID) bool { return cat != nil && !cat.Given(types.OID(id)) }
@@ -97,22 +97,23 @@ func awaitStorage(ctx context.Context, s *Shard, versions []storage.Version) err
 	return resolveUpTo(ctx, s, hlc.Max, max(newest, s.Visible()))
 }
 
-// errTakenOver says that units have become the shard's own while their rows were on the way.
+// errTakenOver aborts an ingest whose units became this shard's while their rows were in transit.
 var errTakenOver = errors.New("the units are this shard's now")
 
-// ingestBatch is a record of what another shard has sent.
+// ingestBatch builds the log record for a batch of ingested row versions and their index entries.
 type ingestBatch struct {
 	s     *Shard
 	b     storage.Batch
-	units unitSet // of its rows: another shard's
+	units unitSet // the units of its rows, which another shard owns
 	from  provenance
 
 	postings copiedPostings
 	vectors  vecstore.Arrivals
 
-	// Rows come unit by unit, and many have one time. The table's lock keeps its definition.
+	// last caches table lookups, since rows arrive unit by unit and many share a timestamp. The table lock
+	// keeps the definition stable.
 	last struct {
-		unit   []byte // the beginning of its keys; nil: none
+		unit   []byte // the unit's key prefix; nil before the first row
 		table  *table
 		time   hlc.Timestamp
 		atTime *table // the table at that time
@@ -121,7 +122,7 @@ type ingestBatch struct {
 	}
 }
 
-// tablesIn lists the tables that have rows among versions.
+// tablesIn returns the storage ids of the tables that have rows among versions.
 func tablesIn(versions []storage.Version) (tables []catalog.StorageID) {
 	for _, v := range versions {
 		if len(v.Key) >= 9 && v.Key[0] == tablecodec.RowTag && !slices.Contains(tables, tablecodec.TableOfRowKey(v.Key)) {
@@ -131,8 +132,8 @@ func tablesIn(versions []storage.Version) (tables []catalog.StorageID) {
 	return tables
 }
 
-// shareTables takes the locks of a writer to tables. It holds none while it waits for another,
-// so it is in nobody's deadlock.
+// shareTables takes a writer's shared lock on each table. It holds none while it waits for another, so it
+// cannot be part of a deadlock.
 func (s *Shard) shareTables(ctx context.Context, id txn.ID, tables []catalog.StorageID) error {
 	for i := 0; i < len(tables); i++ {
 		key := string(tablecodec.TableLock(tables[i]))
@@ -140,7 +141,7 @@ func (s *Shard) shareTables(ctx context.Context, id txn.ID, tables []catalog.Sto
 		if errors.Is(err, txn.ErrSkipped) {
 			s.locks.Release(id)
 			err = s.locks.Acquire(ctx, id, key, txn.KeyShare, txn.Block, 0)
-			i = -1 // all others again
+			i = -1 // start over
 		}
 		if err != nil {
 			return err
@@ -150,14 +151,14 @@ func (s *Shard) shareTables(ctx context.Context, id txn.ID, tables []catalog.Sto
 }
 
 func (a *ingestBatch) addAll(ctx context.Context, versions []storage.Version) error {
-	const times = 17 // what a version has beside the fields of any op
+	const times = 17 // bytes that a version needs beyond the fields of any op
 	var size int64
 	for _, v := range versions {
 		size += int64(times + len(v.Key) + len(v.Value))
 	}
 	a.b.Grow(len(versions), size+size/8) // index entries add to it, and growing would copy the whole record
 	for _, v := range versions {
-		a.s.clock.Observe(v.Time) // the record is younger than what it holds: a catalog is read as of then
+		a.s.clock.Observe(v.Time) // the record must be newer than its contents, because a catalog is read as of the record
 		if err := a.add(ctx, v); err != nil {
 			return err
 		}
@@ -173,7 +174,7 @@ func (a *ingestBatch) add(ctx context.Context, v storage.Version) error {
 	last := &a.last
 	if unit := v.Key[:tablecodec.UnitPrefixBytes]; !bytes.Equal(unit, last.unit) {
 		cat, rel, released := tableStoredUnder(a.s.Catalog(), a.s.catalogs.Above(0), tablecodec.TableOfRowKey(v.Key))
-		if rel == nil { // dropped meanwhile
+		if rel == nil { // the table was dropped meanwhile
 			a.b.PutVersion(v)
 			return nil
 		}
@@ -213,10 +214,10 @@ func (a *ingestBatch) add(ctx context.Context, v storage.Version) error {
 	return a.addEntries(ctx, last.atTime, v)
 }
 
-// addEntries adds the index entries of a copied row version. Entries of versions that a later one
-// replaced lead to rows that no longer have the value: readers check.
+// addEntries adds the index entries of a copied row version to the record. Entries of versions that were
+// replaced later remain, and point to rows that no longer have the value; readers check for that.
 func (a *ingestBatch) addEntries(ctx context.Context, t *table, v storage.Version) error {
-	gone := func(x *tablecodec.Index) { // a vector index tells by itself which version of a row it has
+	gone := func(x *tablecodec.Index) { // a vector index tracks row versions itself, so it needs tombstones
 		a.b.PutVersion(storage.Version{Key: append(tablecodec.IndexPrefix(x.StorageID()), v.Key[5:]...), Time: v.Time, WriteTime: v.WriteTime, Tombstone: true})
 	}
 	if v.Tombstone {
@@ -265,9 +266,8 @@ func (a *ingestBatch) addEntries(ctx context.Context, t *table, v storage.Versio
 	return nil
 }
 
-// undecodableSince gives the time of the definition that has changed an index's types so that an entry
-// from before cannot be read by them, 0 if there is none. It has deleted such entries where the
-// row was.
+// undecodableSince returns the timestamp of the first definition after ts that changed an index's types so that
+// entry e can no longer be decoded, or 0. That definition deleted such entries on the row's previous shard.
 func (s *Shard) undecodableSince(ctx context.Context, t *table, e tablecodec.Entry, ts hlc.Timestamp) (hlc.Timestamp, error) {
 	if e.Index.IsVector() {
 		return 0, nil
@@ -292,9 +292,8 @@ func (s *Shard) undecodableSince(ctx context.Context, t *table, e tablecodec.Ent
 	return 0, nil
 }
 
-// tableAt is a table as it was at ts if its rows were converted since: those from before are
-// stored, and found, by the types that their columns had. The version may also be younger than t,
-// with a column more.
+// tableAt returns the definition with which to decode a row version written at ts. That is t, unless a
+// column's stored type was different at ts, or the version is newer than t and has more columns.
 func (s *Shard) tableAt(ctx context.Context, t *table, ts hlc.Timestamp) (*table, error) {
 	cat := s.catalogs.RecentAt(ts)
 	if cat == nil { // a pin can keep versions that are older than the catalogs in memory

@@ -17,7 +17,7 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// versions gives all that the shard would send to another one of its rows.
+// versions returns all that the shard would send to another one of its rows.
 func (s *sqlShard) versions() []storage.Version {
 	s.t.Helper()
 	var out []storage.Version
@@ -148,9 +148,9 @@ func TestOwnRowsStay(t *testing.T) {
 	a.expect("SELECT * FROM t", "1 10")
 }
 
-// TestRowsYoungerThanTheirTable holds that a row may arrive while its table gets the column that
+// TestRowsNewerThanTheirTable holds that a row may arrive while its table gets the column that
 // the row has already.
-func TestRowsYoungerThanTheirTable(t *testing.T) {
+func TestRowsNewerThanTheirTable(t *testing.T) {
 	s := openSQL(t, syncedRoot(t))
 	defer closeShard(t, s.Shard)
 	a := s.session()

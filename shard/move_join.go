@@ -14,19 +14,20 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// The catalog and the rows of reference tables are on every shard. One that joins takes both
-// from another one, in the place of what it has: its own first catalog, and what it was sent
-// before, of which the other one may have removed something since and forgotten that.
+// Every shard has the catalog and the rows of reference tables. A joining shard copies both from another
+// shard, and they replace what it has: its own initial catalog, and earlier copies, from which the sender may
+// since have deleted rows and collected the tombstones.
 
-// errJoined refuses to remove what others read and write here.
+// errJoined refuses to drop the catalog or reference tables of a shard that has joined, and so serves them.
 var errJoined = types.Errorf("55000", "the shard has joined the cluster already")
 
-// CatalogRanges are the keys of the catalog, and the one that has it read anew.
+// CatalogRanges returns the key range of the catalog's rows, and that of the mark key, whose update makes a
+// shard reload the catalog.
 func CatalogRanges() (rows, mark [][2][]byte) {
 	return [][2][]byte{{[]byte{tablecodec.CatalogTag}, []byte{tablecodec.CatalogTag + 1}}}, [][2][]byte{{catalogcache.MarkKey, []byte{catalogcache.MarkKey[0] + 1}}}
 }
 
-// KeepCatalog removes the catalog's rows but those whose keys another shard has sent.
+// KeepCatalog deletes every catalog row whose key is not among those that another shard has sent.
 func (s *Shard) KeepCatalog(ctx context.Context, sent map[string]struct{}) error {
 	d := &unitDrop{s: s, common: true, limit: throttle.New(0)}
 	rows, _ := CatalogRanges()
@@ -47,8 +48,8 @@ func (s *Shard) KeepCatalog(ctx context.Context, sent map[string]struct{}) error
 	return d.flush(ctx)
 }
 
-// ReferenceTables gives the unit that stands for the rows of each reference table, and since when
-// the table is defined as it is. Former storage, whose rows a pin or a snapshot may need, has hlc.Max.
+// ReferenceTables returns, for each reference table, the unit that stands for its rows and the timestamp of
+// its current definition. Former storage, whose rows a pin or a snapshot may still need, has hlc.Max.
 func (s *Shard) ReferenceTables() (map[placement.Unit]hlc.Timestamp, error) {
 	out := map[placement.Unit]hlc.Timestamp{}
 	cat := s.Catalog()

@@ -8,10 +8,10 @@ import (
 	"github.com/heliosdb/helios/storage"
 )
 
-// AdoptLists prepares the vector indexes of a move's target for the cells among units: they take over
-// the lists in which the source keeps those rows. fetch reads key ranges from the source, and calls
-// each for one version at a time, the newest of a key first. The caller must call release when the rows
-// have arrived, and also after an error.
+// AdoptLists prepares the vector indexes of a move's target for the cells among units, by copying the lists
+// in which the source stores those rows. fetch reads key ranges from the source and calls each for every
+// version, the newest of a key first. The caller must call release once the rows have arrived, and also after
+// an error.
 func AdoptLists(ctx context.Context, s *Shard, units []placement.Unit, fetch func(ctx context.Context, ranges [][2][]byte, each func(storage.Version)) error) (release func(), err error) {
 	var holds []func()
 	release = func() {
@@ -25,7 +25,7 @@ func AdoptLists(ctx context.Context, s *Shard, units []placement.Unit, fetch fun
 	}
 	cat := s.Catalog()
 	for _, rel := range cat.VectorIndexed() {
-		// Rows that are placed otherwise come from all lists, a few from each.
+		// Under other placements, a unit holds a few rows of every list.
 		if rel.Placement.Strategy != catalog.Vector || len(cells[rel.Space()]) == 0 {
 			continue
 		}

@@ -51,12 +51,14 @@ func (r roster) left(id cluster.ShardID) bool {
 	return !ok || s.State == cluster.Dead
 }
 
-// admitting reports whether a joining shard has got its last copy of the catalog and the reference tables.
+// admitting reports whether a shard is about to join, and has received its final copy of the catalog and the
+// reference tables.
 func (r roster) admitting() bool {
 	return r.m != nil && slices.ContainsFunc(r.m.Shards, func(s cluster.Shard) bool { return s.State == cluster.Joining && s.Yielding })
 }
 
-// hasDuties reports whether a shard accepts new advisory locks and clients' prepared transactions.
+// hasDuties reports whether a shard accepts new advisory locks and clients' prepared transactions: it is the
+// lowest shard, and is not handing these duties over.
 func (r roster) hasDuties(id cluster.ShardID) bool {
 	if r.m == nil {
 		return true
@@ -74,8 +76,8 @@ func (r roster) mayCommit(self cluster.ShardID) error {
 	return nil
 }
 
-// mayPrepare refuses a transaction if a shard that must decide it has left.
-// own is true if a client prepares the transaction and this shard coordinates it.
+// mayPrepare refuses to prepare a transaction if a shard that must decide it has left. own means that a
+// client prepares it and this shard coordinates it, which also requires hasDuties.
 func (r roster) mayPrepare(gid string, own bool) error {
 	for _, id := range txntable.Deciders(gid) {
 		switch {
@@ -108,9 +110,9 @@ func admitAdvisory(e *Engine, c *conn) (done func(), err error) {
 	return func() { e.lockers.Add(-1) }, nil
 }
 
-// duties returns the version of the adopted map, the advisory locks that are held or requested, and
-// the transactions that clients have prepared here. If that map makes the shard yield and both counts
-// are 0, they stay 0.
+// duties returns the version of the adopted map, the number of advisory locks held or requested, and the
+// number of transactions that clients have prepared here. If that map makes the shard hand these duties over
+// and both counts are 0, they stay 0.
 func duties(e *Engine) (version uint64, locks, prepared int) {
 	e.mu.Lock()
 	if m := e.mu.roster.m; m != nil {
@@ -127,7 +129,8 @@ func duties(e *Engine) (version uint64, locks, prepared int) {
 	return version, max(locks, requests), prepared
 }
 
-// rosterFunctions tell the reshard driver when the set of shards may change.
+// rosterFunctions returns the SQL functions from which the reshard driver learns when a shard may join or
+// leave.
 func rosterFunctions(e *Engine) []*builtin.Func {
 	return []*builtin.Func{
 		primaryQuery("duties", types.TextOID, nil, func(context.Context, *conn, []types.Value) (types.Value, error) {

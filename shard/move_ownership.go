@@ -13,18 +13,18 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// units is the shard's own record of what it owns, rebuilt from storage and changed by
-// log records alone: a promoted standby knows what it may serve without asking anyone.
+// units is the shard's table of the units that it owns. It is loaded from the store and changed only by log
+// records, so a promoted standby knows what it may serve without asking anyone.
 type units struct {
-	version uint64 // of the cluster map that the shard has adopted
+	version uint64 // the ownership version of the last applied record
 	state   map[placement.Unit]record.OwnedUnit
-	sets    map[uint32]*ownedSet // by space, made when asked for since the last change
+	sets    map[uint32]*ownedSet // cached by space, until a unit of the space changes
 
 	mapped   uint64  // the ownership version that checkMatchesMap has accepted since the last change
 	readable unitSet // what ownedUnits returned since the last change; immutable
 
-	// unchanged holds the cells of each table as a map had them when they needed no record. While
-	// later maps have the same, and no unit of the table changes here, adopt skips the table.
+	// unchanged holds each table's cells from the last map in which they needed no record. While later maps
+	// have the same cells, and no unit of the table changes here, diff skips the table.
 	unchanged map[uint32]cluster.CellSet
 }
 
@@ -32,14 +32,15 @@ func newUnits() *units {
 	return &units{state: map[placement.Unit]record.OwnedUnit{}, sets: map[uint32]*ownedSet{}, unchanged: map[uint32]cluster.CellSet{}}
 }
 
-// set changes one unit.
+// set stores the state of one unit, and invalidates the cached sets.
 func (u *units) set(x record.OwnedUnit) {
 	u.state[x.Unit], u.readable, u.mapped = x, nil, 0
 	delete(u.sets, x.Unit.Space)
 	delete(u.unchanged, x.Unit.Space)
 }
 
-// apply takes a record that is applied. A primary may have logged more of a unit after it.
+// apply updates the table from an applied ownership record at ts. It leaves alone a unit for which a primary
+// has already logged a later record.
 func (u *units) apply(ts hlc.Timestamp, o record.Ownership) {
 	u.version = max(u.version, o.Version)
 	for _, x := range o.Units {
@@ -49,11 +50,10 @@ func (u *units) apply(ts hlc.Timestamp, o record.Ownership) {
 	}
 }
 
-// hasEpoch tells whether the shard has heard of a unit's epoch.
+// hasEpoch reports whether the table already has x's epoch of the unit, or a later one.
 func (u *units) hasEpoch(x record.OwnedUnit) bool { return u.state[x.Unit].Epoch >= x.Epoch }
 
-// checkAccess tells whether a statement may read (or write) a unit; the error is what a router
-// or client gets otherwise.
+// checkAccess returns a stale-map error unless a statement may read the unit or, with write, write it.
 func (u *units) checkAccess(unit placement.Unit, write bool) error {
 	x, ok := u.state[unit]
 	switch {
@@ -65,8 +65,8 @@ func (u *units) checkAccess(unit placement.Unit, write bool) error {
 	return nil
 }
 
-// ownsUnit tells whether a unit of a table is this shard's, though it may be about to move. Rows
-// of others are on their way here, or left behind: their owner may have changed them since.
+// ownsUnit reports whether the shard owns unit n of a table, even if it is about to move. Rows of other
+// units are still arriving or were left behind, and their owner may have changed them since.
 func (s *Shard) ownsUnit(t *table, n uint32) bool {
 	if !t.Placer.Spread() {
 		return true
@@ -76,19 +76,20 @@ func (s *Shard) ownsUnit(t *table, n uint32) bool {
 	return s.mu.units.has(t.Unit(n)) && !t.Placer.Dropped(n)
 }
 
-// has tells whether a unit is the shard's, in whatever state.
+// has reports whether the shard owns a unit, including one that is sealed or has its reads off.
 func (u *units) has(unit placement.Unit) bool {
 	x, ok := u.state[unit]
 	return ok && x.State != record.UnitGone
 }
 
-// moving tells whether the end of a move decides where the unit is written.
+// moving reports whether a unit is sealed or has its reads off, so that writes must wait for the outcome of
+// its move.
 func (u *units) moving(unit placement.Unit) bool {
 	s := u.state[unit].State
 	return s == record.UnitReadsOff || s == record.UnitSealed
 }
 
-// hasEpochs tells whether the shard has heard of the units' epochs.
+// hasEpochs reports whether the table has, for each unit of list, the corresponding epoch or a later one.
 func (u *units) hasEpochs(list []placement.Unit, epochs []uint32) bool {
 	for i, unit := range list {
 		if u.state[unit].Epoch < epochs[i] {
@@ -98,8 +99,8 @@ func (u *units) hasEpochs(list []placement.Unit, epochs []uint32) bool {
 	return true
 }
 
-// of gives the units of a space that this shard owns, border cells apart: the same set until one
-// of them changes.
+// of returns the units of a space that this shard owns, with boundary cells in a separate subset. It returns
+// the same pointer until one of them changes.
 func (u *units) of(space uint32) *ownedSet {
 	if set := u.sets[space]; set != nil {
 		return set
@@ -132,19 +133,19 @@ func (u *units) of(space uint32) *ownedSet {
 	return set
 }
 
-// ownedSet is what a shard owned of a space at one moment, or a part of it. It is immutable.
+// ownedSet is an immutable snapshot of the units that a shard owns in one space, or a subset of one.
 type ownedSet struct {
 	space    uint32
 	list     []uint32  // ascending
-	slots    []uint64  // list as bits, for the whole set of hash slots, which every scanned row is looked up in
-	readsOff []uint32  // of them, those whose move is about to end
-	sealed   bool      // of the whole: the move of some unit is ending
-	moved    []uint32  // ascending; those of the whole that may have been copied here
-	whole    *ownedSet // that this one is a part of, nil if it is the whole
-	borders  *ownedSet // of the whole: its border cells, which are read only by who names them
+	slots    []uint64  // list as a bitmap; only for the full set of hash slots, in which every scanned row is looked up
+	readsOff []uint32  // the units of list whose reads are off for a cutover
+	sealed   bool      // full set only: some unit is sealed or has its reads off
+	moved    []uint32  // ascending; the units of the full set that may have been copied here
+	whole    *ownedSet // the full set, if this is a subset
+	borders  *ownedSet // full set only: its boundary cells, which are read only by statements that name them
 }
 
-// only gives the part of a set that a statement is restricted to.
+// only returns the subset of o, including its boundary cells, that is also in units.
 func (o *ownedSet) only(units []uint32) *ownedSet {
 	part := &ownedSet{space: o.space, whole: o, moved: o.moved}
 	for _, from := range [...]*ownedSet{o, o.borders} {
@@ -162,7 +163,7 @@ func (o *ownedSet) only(units []uint32) *ownedSet {
 	return part
 }
 
-// withBorders gives a whole set together with some of its border cells.
+// withBorders returns a full set extended by those of its boundary cells that wanted selects.
 func (o *ownedSet) withBorders(wanted func(cell uint32) bool) *ownedSet {
 	if o.borders == nil || len(o.borders.list) == 0 {
 		return o
@@ -170,8 +171,8 @@ func (o *ownedSet) withBorders(wanted func(cell uint32) bool) *ownedSet {
 	return o.only(slices.Concat(o.list, slices.DeleteFunc(slices.Clone(o.borders.list), func(n uint32) bool { return !wanted(n) })))
 }
 
-// isCurrent tells that nothing of a space has changed since a set of it was made; now is the
-// present one.
+// isCurrent reports whether the ownership of a space is unchanged since o was taken. now is the space's current
+// set.
 func (o *ownedSet) isCurrent(now *ownedSet) bool { return o == now || o.whole == now && now != nil }
 
 // bitsOf returns an ascending list as a bitmap.
@@ -190,22 +191,22 @@ func (o *ownedSet) has(n uint32) bool {
 	if word := int(n / 64); word < len(o.slots) {
 		return o.slots[word]>>(n%64)&1 != 0
 	}
-	if last := len(o.list) - 1; last >= 0 && o.list[last]-o.list[0] == uint32(last) { // all of a span
+	if last := len(o.list) - 1; last >= 0 && o.list[last]-o.list[0] == uint32(last) { // the units are consecutive
 		return n-o.list[0] <= uint32(last)
 	}
 	_, found := slices.BinarySearch(o.list, n)
 	return found
 }
 
-// staleMap is STALE_MAP: the router's map and the shard's ownership differ.
+// staleMap returns the stale-map error for a unit on which the router's map and the shard's ownership differ.
 func staleMap(unit placement.Unit, epoch uint32, why string) *types.Error {
 	return types.Errorf(shardproto.StaleMap, "stale map: %s: %s", unit, why).
 		WithDetail("space=%d unit=%d epoch=%d", unit.Space, unit.N, epoch).
 		WithHint("Connect to a router: it knows which shard has the row.")
 }
 
-// diff compares the cluster map with what the shard owns and gives the records to log:
-// units that are new here (OWN) and units that another shard has taken over.
+// diff compares a cluster map with the table, and returns the ownership records to log: the units that shard
+// me has gained, and those that it has lost.
 func (u *units) diff(m *cluster.Map, me cluster.ShardID) (own, lost record.Ownership) {
 	own.Version, lost.Version = m.Ownership, m.Ownership
 	own.Floor = hlc.Timestamp(m.Floor)
@@ -250,8 +251,8 @@ func (u *units) diff(m *cluster.Map, me cluster.ShardID) (own, lost record.Owner
 	return own, lost
 }
 
-// Meta keys of the ownership table: "own/" space u32 n u32, big-endian; the value is
-// epoch u32 and the state. "own" alone holds the adopted version.
+// ownedMeta is the prefix of the ownership table's meta keys: "own/", space u32 and unit u32, big-endian. The
+// value is epoch u32 and the state. The key "own" alone holds the adopted version.
 const ownedMeta = "own/"
 
 func ownedKey(unit placement.Unit) []byte {

@@ -15,17 +15,18 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// Standing is what the source of a move has of its units, for the target to have, too.
+// Standing is the progress of a move's source in the moving units, which the target must reach before the
+// cutover.
 type Standing struct {
-	Settled hlc.Timestamp // nothing of the units commits there or below any more
-	End     wal.LSN       // of the log that has all up to Settled
-	Marks   string        // of the sequences, see SequenceMarks
+	Settled hlc.Timestamp // nothing more can commit in the units at or below it
+	End     wal.LSN       // the end of the log that contains all commits up to Settled
+	Marks   string        // the positions of sequences; see SequenceMarks
 }
 
-// String is the form in which it travels; ParseStanding reads it.
+// String returns the wire form, which ParseStanding reads.
 func (x Standing) String() string { return fmt.Sprintf("%d %d %s", x.Settled, x.End, x.Marks) }
 
-// ParseStanding reads a Standing.
+// ParseStanding parses the output of Standing.String.
 func ParseStanding(text string) (x Standing, err error) {
 	numbers, marks, _ := strings.Cut(text, " ")
 	end, marks, _ := strings.Cut(marks, " ")
@@ -36,13 +37,14 @@ func ParseStanding(text string) (x Standing, err error) {
 	return x, nil
 }
 
-// Standing tells how far units have come here. Under a seal it is all that they will come to.
+// Standing returns this shard's progress as the source of a move of units. Once they are sealed and drained,
+// it is final.
 func (s *Shard) Standing(units []placement.Unit, slots int) (Standing, error) {
 	settled, err := s.Settled(units)
 	return Standing{Settled: settled, Marks: s.SequenceMarks(units, slots), End: s.log.End()}, err
 }
 
-// awaitDrained waits until sealed units are drained, or no longer sealed.
+// awaitDrained polls until the sealed units are drained. It fails if they are unsealed first.
 func (s *Shard) awaitDrained(ctx context.Context, units []placement.Unit) error {
 	for {
 		if drained, err := s.Drained(units); drained || err != nil {
@@ -58,8 +60,8 @@ func (s *Shard) awaitDrained(ctx context.Context, units []placement.Unit) error 
 	}
 }
 
-// UnitBytes estimates what the rows of each unit that the shard owns take on its disk, a line each:
-// space, number, bytes.
+// UnitBytes estimates the disk space of the rows of each unit that the shard owns. It returns one line for
+// each unit: space, number and bytes.
 func (s *Shard) UnitBytes() (string, error) {
 	s.mu.Lock()
 	var owned []placement.Unit
@@ -84,8 +86,8 @@ func (s *Shard) UnitBytes() (string, error) {
 	return b.String(), nil
 }
 
-// progressFunctions tell the driver of a move all that it needs of the source in one answer: writers
-// wait while it asks.
+// progressFunctions returns the SQL functions from which a move's driver gets the source's progress and
+// sizes. The progress comes in one reply, because writers are blocked while the driver asks.
 func (e *Engine) progressFunctions() []*builtin.Func {
 	progress := func(units []placement.Unit, slots int64) (types.Value, error) {
 		x, err := e.Standing(units, int(slots))

@@ -23,11 +23,11 @@ var (
 	reslotBytes = 4 * batchBytes
 )
 
-// reslot is helios.reslot(), which returns the number of slots.
+// reslot implements helios.reslot(), which returns the number of slots.
 //
-// A standalone server keeps all rows of hash-placed and single tables in
-// slot 0. Once it is opened with a cluster's number of slots, reslot moves each such row to its
-// slot, in transactions of its own. It can be repeated after a crash. No client may be connected.
+// A standalone server keeps all rows of hash-placed and single tables in slot 0. Once it is opened with a
+// cluster's number of slots, reslot moves each such row to its proper slot, in transactions of its own. It
+// can be repeated after a crash. No client may be connected.
 func reslot(ctx context.Context, e *Engine, info *session.Info) error {
 	if !e.o.Alone {
 		return types.Errorf("55000", "helios.reslot applies only to a standalone server")
@@ -70,8 +70,8 @@ func usesSlots(rel *catalog.Relation) bool {
 	return !rel.Virtual && !p.OneSlot && (p.Strategy == catalog.Hash || p.Strategy == catalog.Single)
 }
 
-// deferReslot is helios.defer_reslot(). It marks large tables as staying in slot 0, so that the time
-// of reslot does not depend on their size. Routers rehash them online when the cluster grows.
+// deferReslot implements helios.defer_reslot(). It marks large tables as staying in slot 0, so that the
+// duration of reslot does not depend on their size. Routers rehash them online when the cluster grows.
 func deferReslot(ctx context.Context, t *Tx, _ []types.Value) (types.Value, error) {
 	if !t.e.o.Alone || t.e.opts.Slots == 1 {
 		return types.Null, types.Errorf("55000", "helios.defer_reslot applies only to a standalone server that is being converted")
@@ -106,8 +106,8 @@ func deferReslot(ctx context.Context, t *Tx, _ []types.Value) (types.Value, erro
 	return types.Text(""), t.alter(ctx, before, ddl.Change{Edit: edit})
 }
 
-// largeInOneSlot reports whether one of some tables exceeds one transaction of reslot, and none has a row
-// that an interrupted reslot has moved. Such rows come first in a backward scan.
+// largeInOneSlot reports whether one of the tables is too large for one transaction of reslot, and none has a
+// row that an interrupted reslot has already moved. Such rows come first in a backward scan.
 func largeInOneSlot(s *source, tables []*catalog.Relation) (large bool, err error) {
 	for _, rel := range tables {
 		prefix := tablecodec.TablePrefix(rel.StorageID())
@@ -127,7 +127,8 @@ func largeInOneSlot(s *source, tables []*catalog.Relation) (large bool, err erro
 	return large, nil
 }
 
-// reslotSome moves rows of slot 0 from a key on, and returns the key at which to go on, or nil.
+// reslotSome moves a batch of rows from slot 0 to their proper slots, starting at key from. It returns the
+// key at which to continue, or nil at the end.
 func reslotSome(ctx context.Context, t *Tx, rel *catalog.Relation, from []byte) ([]byte, error) {
 	tb, err := t.e.table(ctx, t.e.Catalog(), rel)
 	if err != nil {

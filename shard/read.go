@@ -20,13 +20,13 @@ import (
 
 var _ exec.LeadingSource = (*source)(nil)
 
-// source gives and takes the rows of one statement.
+// source is the executor's access to the shard's tables for one statement: it scans, writes and locks rows.
 type source struct {
 	e *Engine
 	t *Tx
 	r *readSnapshot
-	m statementContext // of the router, empty for other clients
-	// before is the statement's begin: its reads see nothing of its writes; nil in DDL.
+	m statementContext // from the router; empty for direct clients
+	// before marks the start of the statement, so that its reads do not see its own writes. It is nil in DDL.
 	before *txn.Before
 
 	backfill bool // plan.Update.Backfill of the statement
@@ -39,12 +39,12 @@ func (s *source) view() txn.View {
 	return txn.View{Snapshot: s.r.snap, Tx: s.t.tx, Before: s.before, Reads: s.m.reads}
 }
 
-// Gather is a router's; a shard's plans have none.
+// Gather always fails: only a router's plans gather rows from shards.
 func (s *source) Gather(context.Context, *exec.Env, *plan.Gather) (exec.Rows, error) {
 	return nil, types.Errorf("XX000", "a shard was asked to gather")
 }
 
-// Scan reads a table or a virtual one.
+// Scan opens a scan of a stored or virtual table.
 func (s *source) Scan(ctx context.Context, env *exec.Env, n *plan.Scan) (exec.Rows, error) {
 	cond := n.Filter
 	if n.Exact() { // the index has answered it
@@ -73,7 +73,7 @@ func (s *source) Scan(ctx context.Context, env *exec.Env, n *plan.Scan) (exec.Ro
 	return s.union(ctx, env, n, filter)
 }
 
-// union reads a stored table by several access paths, which find all rows together.
+// union scans a stored table through several access paths, whose results together are the rows wanted.
 func (s *source) union(ctx context.Context, env *exec.Env, n *plan.Scan, filter func(types.Row) (bool, error)) (exec.Rows, error) {
 	sc, err := s.prepare(ctx, n, filter)
 	if err != nil {
@@ -82,7 +82,7 @@ func (s *source) union(ctx context.Context, env *exec.Env, n *plan.Scan, filter 
 	if rows, err := sc.nearest(ctx, env); rows != nil || err != nil {
 		return rows, err
 	}
-	// Each access path gives its own rows, but for those that an earlier one has given.
+	// Each access path returns its rows, except those that an earlier path has returned.
 	var all []exec.Rows
 	var before []func(types.Row) (bool, error)
 	for _, a := range n.Union {
@@ -93,7 +93,7 @@ func (s *source) union(ctx context.Context, env *exec.Env, n *plan.Scan, filter 
 			return nil, err
 		}
 		rows, err := s.scan(ctx, env, &one, func(row types.Row) (bool, error) {
-			pass, err := filter(row) // first: it guards the arms
+			pass, err := filter(row) // evaluate the filter first: it guards the conditions of the paths
 			for i := 0; pass && err == nil && i < len(earlier); i++ {
 				pass, err = earlier[i](row)
 				pass = !pass
@@ -111,7 +111,8 @@ func (s *source) union(ctx context.Context, env *exec.Env, n *plan.Scan, filter 
 	return exec.Chain(all...), nil
 }
 
-// ScanLeading leaves out columns that only conditions read which an index or summaries answer.
+// ScanLeading is Scan for only the first width columns. It applies when the other columns serve only
+// conditions that an index or row summaries answer, and otherwise returns false.
 func (s *source) ScanLeading(ctx context.Context, env *exec.Env, n *plan.Scan, width int) (exec.Rows, bool, error) {
 	if n.Rel.Virtual {
 		return nil, false, nil
@@ -125,7 +126,7 @@ func (s *source) ScanLeading(ctx context.Context, env *exec.Env, n *plan.Scan, w
 	return rows, true, err
 }
 
-// scan reads a stored table by one access path, or whole.
+// scan opens a scan of a stored table: through a vector index, through one access path, or sequentially.
 func (s *source) scan(ctx context.Context, env *exec.Env, n *plan.Scan, filter func(types.Row) (bool, error)) (exec.Rows, error) {
 	sc, err := s.prepare(ctx, n, filter)
 	if err != nil {
@@ -139,7 +140,7 @@ func (s *source) scan(ctx context.Context, env *exec.Env, n *plan.Scan, filter f
 	return sc, sc.open(ctx, env)
 }
 
-// prepare makes a scan of a stored table that has read nothing yet.
+// prepare returns an unopened scan of a stored table, with the units that it will read.
 func (s *source) prepare(ctx context.Context, n *plan.Scan, filter func(types.Row) (bool, error)) (*scan, error) {
 	t, err := s.e.table(ctx, s.t.Catalog(), n.Rel)
 	if err != nil {
@@ -152,8 +153,8 @@ func (s *source) prepare(ctx context.Context, n *plan.Scan, filter func(types.Ro
 	return &scan{s: s, t: t, n: n, filter: filter, units: units}, nil
 }
 
-// units gives the units of a table that the statement reads here: those the shard owns,
-// after a move that is about to end has ended.
+// units returns the units of a table that the statement reads here: those that the shard owns, restricted to
+// the cells that the router named, if any. If a unit's reads are off, it waits for the move's cutover.
 func (s *source) units(ctx context.Context, t *table) (set *ownedSet, err error) {
 	if !t.Placer.Spread() {
 		return referenceUnits, nil
@@ -176,7 +177,7 @@ func (s *source) units(ctx context.Context, t *table) (set *ownedSet, err error)
 		t.accesses.add(t, u, nil)
 	}
 	err = s.e.pipeline.Wait(ctx, func() (bool, error) {
-		if s.e.pipeline.LeadingLocked() || s.m.Balanced { // a move may have ended since the statement began, while this waited above all
+		if s.e.pipeline.LeadingLocked() || s.m.Balanced { // a move may have ended since the statement began, especially during this wait
 			if err := s.e.checkMapVersion(s.m.Ownership); err != nil {
 				return false, err
 			}
@@ -196,13 +197,13 @@ func (s *source) units(ctx context.Context, t *table) (set *ownedSet, err error)
 	return set, err
 }
 
-// referenceUnits is the only unit of a table whose rows lie on every shard.
+// referenceUnits is the unit set of a table that has all its rows on every shard: the single unit 0.
 var referenceUnits = &ownedSet{list: []uint32{0}}
 
-// unitSet are units that something has written to.
+// unitSet is a set of units.
 type unitSet map[placement.Unit]struct{}
 
-// scan is a Scan under way: a list of key ranges, each walked in turn.
+// scan is a table scan in progress: it iterates over a list of key ranges in turn.
 type scan struct {
 	s      *source
 	t      *table
@@ -211,37 +212,37 @@ type scan struct {
 	units  *ownedSet
 
 	ranges    []keyRange
-	iter      *txn.Iterator // over ranges[0], nil before
-	batchSize int           // rows to give next
-	steps     uint          // keys walked over
+	iter      *txn.Iterator // over ranges[0]; nil until opened
+	batchSize int           // the size of the next batch
+	steps     uint          // keys visited
 	count     *scanCount
-	read      int64 // rows that count does not have yet
+	read      int64 // rows not yet added to count
 	rows      *rowDecoder
 	out       []types.Row
 
 	wholeKeys bool        // each range is one row's key
-	byKey     *txn.Reader // reads them in place of walk; nil before the first
+	byKey     *txn.Reader // reads them instead of iter; nil before the first
 
-	repeats bool // it runs for each outer row, and parks its iterator in between
+	repeats bool // it runs once for each outer row, and parks its iterator in between
 	iterKey iteratorKey
 
 	prefilter *rowDecoder   // nil unless the filter is applied to summaries
 	rejects   *rejectedRows // nil unless the router wants to know of rejected rows
 
-	byTerms *invertedScan // in place of ranges
+	byTerms *invertedScan // the scan through inverted indexes, used instead of ranges
 	byIndex *tablecodec.Index
-	lookup  indexLookup // rows of its entries
+	lookup  indexLookup // fetches the rows of byIndex's entries
 	top     *topRows    // nil: all rows are wanted
 	first   int         // rows still wanted of the primary key's entries; 0: all
 }
 
 type keyRange struct {
 	lo, hi []byte
-	wanted func(key []byte) bool // nil: every row; otherwise rows of units not owned lie between
+	wanted func(key []byte) bool // nil accepts every row; otherwise it skips rows of units not owned
 }
 
-// A scan gives few rows first, since a LIMIT may want no more, and then more at once.
-// Rows that are stored in more than batchBytes end a batch, too.
+// A scan returns a small batch first, since a LIMIT may want no more, and then larger ones. A batch also ends
+// once its stored rows exceed batchBytes.
 var (
 	firstBatch = threshold.Of("shard.firstBatch", 16, 1, 4)
 	batchRows  = threshold.Of("shard.batchRows", 256, 4, 64)
@@ -291,7 +292,8 @@ func (c *scan) open(ctx context.Context, env *exec.Env) error {
 // unitRangesMax is the number of units above which a scan reads the table as one range.
 var unitRangesMax = threshold.Of("shard.unitRangesMax", 64, 1, 8)
 
-// unitRanges covers the owned units, neighbours together.
+// unitRanges returns key ranges that cover the scan's units, with adjacent units merged. For many units it
+// returns one range with a predicate.
 func (c *scan) unitRanges() []keyRange {
 	lo := tablecodec.TablePrefix(c.t.Rel.StorageID())
 	all := c.units.list
@@ -311,7 +313,7 @@ func (c *scan) unitRanges() []keyRange {
 	return out
 }
 
-// Next gives the next rows that pass the filter.
+// Next returns the next batch of rows that pass the filter, or io.EOF.
 func (c *scan) Next(ctx context.Context) ([]types.Row, error) {
 	c.growBatch()
 	next := c.nextRows
@@ -352,7 +354,7 @@ func (c *scan) growBatch() {
 	}
 }
 
-// nextRows fills out by walking over rows.
+// nextRows fills c.out with the next stored rows that pass the filter.
 func (c *scan) nextRows(ctx context.Context) error {
 	c.out = c.out[:0]
 	for size := 0; len(c.out) < c.batchSize && size < batchBytes; {
@@ -382,8 +384,8 @@ func (c *scan) nextRows(ctx context.Context) error {
 	return nil
 }
 
-// filterRow gives the row that was decoded last as the scan shows it, nil if it does not pass the
-// filter.
+// filterRow returns the output columns of the row that was decoded last, or nil if the filter or SKIP LOCKED
+// excludes it.
 func (c *scan) filterRow(key []byte) (types.Row, error) {
 	c.read++
 	row := c.rows.project(tablecodec.UnitOfRowKey(key))
@@ -406,8 +408,8 @@ func (c *scan) filterRow(key []byte) (types.Row, error) {
 	return row, nil
 }
 
-// checkUnitsOwned holds that every unit of a read is still here: one that left on the way may have
-// lost its rows before they were read.
+// checkUnitsOwned returns a stale-map error if one of the units has left the shard since the set was taken,
+// because its rows may have been dropped before they were read.
 func (s *source) checkUnitsOwned(units *ownedSet) error {
 	s.e.mu.Lock()
 	defer s.e.mu.Unlock()
@@ -424,7 +426,7 @@ func (s *source) checkUnitsOwned(units *ownedSet) error {
 	return nil
 }
 
-// nextStored moves to the next key of the ranges.
+// nextStored returns the next stored row or index entry in the scan's ranges, or false at the end.
 func (c *scan) nextStored(ctx context.Context) (txn.Row, bool, error) {
 	if c.byTerms != nil {
 		return c.byTerms.next(ctx)
@@ -454,7 +456,8 @@ func (c *scan) nextStored(ctx context.Context) (txn.Row, bool, error) {
 	return txn.Row{}, false, nil
 }
 
-// iterator gives the walk over the first range that is left. It ends with ctx.
+// iterator returns the iterator over the current range, opening it or reusing a parked one if needed. The
+// iterator stops when ctx ends.
 func (c *scan) iterator(ctx context.Context) *txn.Iterator {
 	if c.iter == nil {
 		r := c.ranges[0]
@@ -472,7 +475,7 @@ func (c *scan) iterator(ctx context.Context) *txn.Iterator {
 	return c.iter
 }
 
-// releaseIterator gives up the iterator.
+// releaseIterator closes the scan's iterator, or parks it if the scan will be repeated.
 func (c *scan) releaseIterator() error {
 	walk := c.iter
 	if c.iter = nil; c.repeats {
@@ -481,7 +484,7 @@ func (c *scan) releaseIterator() error {
 	return walk.Close()
 }
 
-// nextRange ends the walk over a range and takes it on to the next one.
+// nextRange moves the iterator on to the next range, or releases it after the last.
 func (c *scan) nextRange() error {
 	if c.ranges = c.ranges[1:]; len(c.ranges) > 0 && c.iter.Err() == nil {
 		return c.iter.Reach(c.s.view(), c.ranges[0].lo, c.ranges[0].hi)
@@ -489,7 +492,7 @@ func (c *scan) nextRange() error {
 	return c.releaseIterator()
 }
 
-// Close frees the iterator.
+// Close releases the scan's iterators, readers and buffers.
 func (c *scan) Close() error {
 	c.ranges = nil
 	err := cmp.Or(c.closeLookup(), c.byTerms.close())
@@ -503,7 +506,7 @@ func (c *scan) Close() error {
 	return err
 }
 
-// inUnit gives the end of a range of keys in unit 0 as it is in another unit.
+// inUnit translates a range bound in unit 0 of the table into the same bound in another unit.
 func (t *table) inUnit(key []byte, unit uint32) []byte {
 	if len(key) < tablecodec.UnitPrefixBytes || tablecodec.UnitOfRowKey(key) != 0 {
 		return tablecodec.PrefixEnd(tablecodec.UnitPrefix(t.Rel.StorageID(), unit))
@@ -513,7 +516,8 @@ func (t *table) inUnit(key []byte, unit uint32) []byte {
 	return key
 }
 
-// unitsOf narrows the units of a primary-key prefix when it fixes the shard key.
+// unitsOf returns those of units that can hold rows whose primary key starts with values: at most one if the
+// values determine the shard key, and otherwise all.
 func (t *table) unitsOf(values []types.Value, units *ownedSet) []uint32 {
 	all := units.list
 	if t.Rel.Placement.Strategy == catalog.Single || t.Rel.Placement.OneSlot {

@@ -13,7 +13,8 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// openAccess gives the scan the key ranges of an access path.
+// openAccess sets up the scan to read the key ranges of an access path, in the path's direction and up to its
+// limit.
 func (c *scan) openAccess(ctx context.Context, env *exec.Env, a *plan.Access) (err error) {
 	if a.First != nil && a.Index.OID == c.t.Rel.PrimaryKey.OID {
 		if c.top, err = newTopRows(ctx, env, a); err != nil {
@@ -30,8 +31,8 @@ func (c *scan) openAccess(ctx context.Context, env *exec.Env, a *plan.Access) (e
 	return err
 }
 
-// accessRanges turns an access path into ranges of an index's entries, or of rows if that is nil. Values
-// of an IN list give a range each; NULLs match nothing.
+// accessRanges converts an access path into key ranges. They cover entries of the index by, or table rows if
+// by is nil. Each value of an IN list yields one range; NULL matches nothing.
 func (c *scan) accessRanges(ctx context.Context, env *exec.Env, a *plan.Access) (ranges []keyRange, by *tablecodec.Index, err error) {
 	prefixes, err := exec.KeyPrefixes(ctx, env, a)
 	if err != nil {
@@ -41,7 +42,7 @@ func (c *scan) accessRanges(ctx context.Context, env *exec.Env, a *plan.Access) 
 	if x == nil && !primary {
 		return nil, nil, types.Errorf("XX000", "the plan uses an index that table %q does not have", c.t.Rel.Name)
 	}
-	var units [][]uint32 // of each prefix
+	var units [][]uint32 // the units to search for each prefix
 	seeks := 0
 	for i := 0; primary && i < len(prefixes); i++ {
 		units = append(units, c.t.unitsOf(prefixes[i].Values, c.units))
@@ -58,8 +59,8 @@ func (c *scan) accessRanges(ctx context.Context, env *exec.Env, a *plan.Access) 
 	return ranges, nil, err
 }
 
-// nextByKey is nextStored for ranges that are whole keys. A point read asks the store's Bloom filters, where
-// a seek would load a block of every level.
+// nextByKey is nextStored for ranges that are each one complete primary key. It uses point reads, which
+// consult the store's Bloom filters, whereas a seek would load a block from every level.
 func (c *scan) nextByKey(ctx context.Context) (txn.Row, bool, error) {
 	if c.byKey == nil && len(c.units.list) > 1 {
 		c.byKey = c.view().ScatteredReader()
@@ -80,11 +81,13 @@ func (c *scan) nextByKey(ctx context.Context) (txn.Row, bool, error) {
 	return txn.Row{}, false, nil
 }
 
-// fewUnits is up to how many units a range of the primary key is sought in each, whatever its size.
+// fewUnits is the number of units up to which a primary key range is always sought in each unit separately,
+// instead of through the primary key's index entries.
 var fewUnits = threshold.Of("shard.fewUnits", 4, 1, 2)
 
-// fewerEntries reports whether the ranges have fewer entries than a limit. Fetching the row of an entry
-// costs about one seek, as does finding a range in a unit, whose rows then follow one another.
+// fewerEntries reports whether the index ranges contain fewer than limit entries. It chooses between the
+// index and a seek in each unit: fetching an entry's row costs about one seek, as does finding a range in a
+// unit, whose rows are then consecutive.
 func (c *scan) fewerEntries(ctx context.Context, ranges []keyRange, limit int) bool {
 	if len(ranges) == 0 {
 		return true
@@ -99,10 +102,10 @@ func (c *scan) fewerEntries(ctx context.Context, ranges []keyRange, limit int) b
 			limit--
 		}
 	}
-	return it.Close() == nil && limit > 0 // the scan itself reports what matters of an error
+	return it.Close() == nil && limit > 0 // the scan itself reports any error that matters
 }
 
-// entryRanges returns the ranges of an access path among the entries of its index.
+// entryRanges returns the key ranges of an access path in its index's entries, one for each prefix.
 func entryRanges(ctx context.Context, env *exec.Env, a *plan.Access, prefixes []exec.KeyPrefix) (out []keyRange, err error) {
 	for _, p := range prefixes {
 		r, ok, err := exec.Bounded(ctx, env, a, append(tablecodec.IndexPrefix(a.Index.StorageID()), p.Key...))
@@ -111,7 +114,7 @@ func entryRanges(ctx context.Context, env *exec.Env, a *plan.Access, prefixes []
 		}
 		switch last := len(out) - 1; {
 		case !ok:
-		case last >= 0 && a.First == nil && bytes.Equal(out[last].hi, r.Lo): // consecutive integers need one seek
+		case last >= 0 && a.First == nil && bytes.Equal(out[last].hi, r.Lo): // merge adjacent ranges, such as consecutive integers, into one seek
 			out[last].hi = r.Hi
 		default:
 			out = append(out, keyRange{lo: r.Lo, hi: r.Hi})
@@ -120,7 +123,8 @@ func entryRanges(ctx context.Context, env *exec.Env, a *plan.Access, prefixes []
 	return out, nil
 }
 
-// rowRanges returns the ranges of a primary key's access path among the rows, in each prefix's units.
+// rowRanges returns the key ranges of a primary key access path in the table's rows, one for each prefix and
+// each of its units.
 func (t *table) rowRanges(ctx context.Context, env *exec.Env, a *plan.Access, prefixes []exec.KeyPrefix, units [][]uint32) (out []keyRange, err error) {
 	for i, p := range prefixes {
 		r, ok, err := exec.Bounded(ctx, env, a, append(tablecodec.UnitPrefix(t.Rel.StorageID(), 0), p.Key...))

@@ -22,7 +22,7 @@ func (r *rowCounter) DataRow(types.Row) error              { r.n++; return nil }
 func (r *rowCounter) CommandComplete(string) error         { return nil }
 
 // costOf runs a prepared select again and again, from Bind to Sync, with the parameter that next
-// writes. It gives the allocations of one run, and the rows of all.
+// writes. It returns the allocations of one run, and the rows of all.
 func (s *sqlSession) costOf(runs int, text string, param types.OID, width int, next func(b []byte)) (allocations float64, rows int) {
 	s.t.Helper()
 	ctx := context.Background()

@@ -14,7 +14,8 @@ import (
 
 var _ exec.ColumnSource = (*source)(nil)
 
-// ScanColumns reads a table as columns, straight out of the stored rows.
+// ScanColumns opens a scan that decodes stored rows directly into column batches. It returns false if the
+// scan cannot run that way.
 func (s *source) ScanColumns(ctx context.Context, env *exec.Env, n *plan.Scan) (exec.Columns, bool, error) {
 	if len(n.Union) > 0 || n.Access.Inverted() || n.IndexOnly() && (n.Access.Index != n.Rel.PrimaryKey || n.Rel.Placement.Ordered) {
 		return nil, false, nil
@@ -28,7 +29,7 @@ func (s *source) ScanColumns(ctx context.Context, env *exec.Env, n *plan.Scan) (
 	if err != nil {
 		return nil, false, err
 	}
-	if t.HasSummaries() && t.SummariesWith(n.Attrs) == 0 { // a scan by rows reads vectors only after its filter
+	if t.HasSummaries() && t.SummariesWith(n.Attrs) == 0 { // a row scan is cheaper: it reads vectors only after its filter
 		return nil, false, nil
 	}
 	units, err := s.units(ctx, t)
@@ -40,20 +41,20 @@ func (s *source) ScanColumns(ctx context.Context, env *exec.Env, n *plan.Scan) (
 	return c, true, c.open(ctx, env)
 }
 
-// columnScan is a scan that gives columns. It walks on the statement's own thread:
+// columnScan is a scan that returns column batches. It runs on the statement's own goroutine; see
 // docs/internals/sql.md.
 type columnScan struct {
 	scan
 	reader *types.ColumnReader
-	stored storage.Values // rows of the batch at hand
+	stored storage.Values // stored rows of the current batch
 
-	late   *types.ColumnReader // of the deferred columns; nil before Defer
+	late   *types.ColumnReader // reads the deferred columns; nil before Defer
 	values types.Keeper
 }
 
 var _ exec.StagedColumns = (*columnScan)(nil)
 
-// readerOf returns a reader of some of the scan's columns.
+// readerOf returns a reader that decodes the scan's columns that wanted selects.
 func (c *columnScan) readerOf(wanted func(column int) bool) *types.ColumnReader {
 	into := slices.Repeat([]int{-1}, len(c.t.Types))
 	for i, a := range c.n.Attrs {
@@ -64,17 +65,18 @@ func (c *columnScan) readerOf(wanted func(column int) bool) *types.ColumnReader 
 	return types.NewColumnReader(c.t.Types, into)
 }
 
-// Defer leaves some columns to Complete.
+// Defer excludes the columns that late selects from Next; Complete decodes them on demand.
 func (c *columnScan) Defer(late func(column int) bool) {
 	c.reader, c.late = c.readerOf(func(i int) bool { return !late(i) }), c.readerOf(late)
 }
 
-// Complete decodes the deferred columns of some rows.
+// Complete decodes the columns that Defer excluded, for the given rows of the batch.
 func (c *columnScan) Complete(b *exec.Batch, rows []int32) error {
 	return c.late.ReadSome(b.Cols, c.stored.Bytes, c.stored.Ends, rows, c.t.Missing)
 }
 
-// Keep gives the values of some rows memory of their own.
+// Keep copies the variable-length values of the given rows out of the scan's buffer, so that they outlive the
+// batch.
 func (c *columnScan) Keep(b *exec.Batch, rows []int32) {
 	for i := range b.Cols {
 		if column := &b.Cols[i]; column.Kind == types.KindRecord {
@@ -85,7 +87,7 @@ func (c *columnScan) Keep(b *exec.Batch, rows []int32) {
 	}
 }
 
-// Next gives the next rows.
+// Next decodes the next rows into b, and returns io.EOF after the last.
 func (c *columnScan) Next(ctx context.Context, b *exec.Batch) error {
 	if b.Cols == nil {
 		b.Cols = make([]types.Column, len(c.n.Attrs))
@@ -102,7 +104,7 @@ func (c *columnScan) Next(ctx context.Context, b *exec.Batch) error {
 	}
 	b.N = len(rows.Ends)
 	c.count.rows.Add(int64(b.N))
-	if c.late == nil && c.reader.Points() { // values of the batch, and what is made of them, go on pointing there
+	if c.late == nil && c.reader.Points() { // the batch's values, and results derived from them, still point into the buffer
 		rows.Bytes = make([]byte, 0, len(rows.Bytes)+len(rows.Bytes)/8)
 	}
 	if err := cmp.Or(c.s.r.checkRestart(), c.s.checkUnitsOwned(c.units)); err != nil {
@@ -114,7 +116,7 @@ func (c *columnScan) Next(ctx context.Context, b *exec.Batch) error {
 	return nil
 }
 
-// readBatch fills a batch with the next stored rows, none at the end.
+// readBatch fills rows with the next batch of stored rows. It leaves rows empty at the end of the scan.
 func (c *columnScan) readBatch(ctx context.Context, rows *storage.Values) error {
 	rows.Reset()
 	if c.byIndex != nil {
@@ -133,7 +135,7 @@ func (c *columnScan) readBatch(ctx context.Context, rows *storage.Values) error 
 	return nil
 }
 
-// readBatchByLookup fills a batch with the rows behind index entries.
+// readBatchByLookup fills rows with the stored rows that the next index entries point to.
 func (c *columnScan) readBatchByLookup(ctx context.Context, rows *storage.Values) error {
 	for len(rows.Ends) < exec.ColumnBatch && !rows.Full() {
 		entry, ok, err := c.nextStored(ctx)

@@ -8,7 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// TestCovered: a search for no more than primary keys and vectors reads no row, and gives what the
+// TestCovered: a search for no more than primary keys and vectors reads no row, and returns what the
 // rows have: at an older snapshot and beside a transaction's own changes, too.
 func TestCovered(t *testing.T) {
 	db := openSQL(t, vfs.NewMem())

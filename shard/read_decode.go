@@ -9,18 +9,18 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// rowDecoder makes the rows that a scan gives out of stored ones, many in one piece of memory.
+// rowDecoder decodes stored rows into the rows that a scan returns. Many output rows share one allocation.
 type rowDecoder struct {
 	t       *table
-	attrs   []int         // columns of the rows given, or system columns
+	attrs   []int         // the table or system column of each output column
 	need    []bool        // columns to decode, nil for all
-	points  bool          // some of them point into the stored row
-	stored  []byte        // of the row at hand, if they do
-	full    types.Row     // the row at hand
-	written hlc.Timestamp // when it was; 0: by this transaction
-	buf     types.Row     // for rows to give
+	points  bool          // some decoded values point into the stored row
+	stored  []byte        // a copy of the current stored row, if they do
+	full    types.Row     // the current row, with all the table's columns
+	written hlc.Timestamp // its write time; 0 if this transaction wrote it
+	buf     types.Row     // free space for output rows
 	values  types.Keeper
-	rows    int // for how many room was made last
+	rows    int // rows in the last allocation of buf
 }
 
 var firstRows = threshold.Of("shard.firstRows", 8, 1, 4)
@@ -33,8 +33,8 @@ func newRowDecoder(t *table, attrs []int, need []bool) *rowDecoder {
 	return m
 }
 
-// decode reads a stored row, whose bytes may change afterwards. The result is valid until the
-// next call.
+// decode makes a stored row the current one, and returns it with the needed columns decoded. The row's bytes
+// may change afterwards. The result is valid until the next call.
 func (m *rowDecoder) decode(row txn.Row) (types.Row, error) {
 	value := row.Value
 	m.written = row.Written
@@ -52,15 +52,15 @@ func (m *rowDecoder) decode(row txn.Row) (types.Row, error) {
 	return m.full, nil
 }
 
-// reserve makes room for n rows to come.
+// reserve allocates space for n output rows, unless some is left.
 func (m *rowDecoder) reserve(n int) {
-	if len(m.buf) < len(m.attrs) { // else what is left is used first: rows that pass keep all of it alive
+	if len(m.buf) < len(m.attrs) { // use up the rest first, since kept rows hold the whole allocation alive
 		m.buf = make(types.Row, n*len(m.attrs))
 	}
 }
 
-// project gives the row at hand as the scan gives it. The next call takes it back unless keep
-// comes before.
+// project returns the scan's output columns of the current row, which is in the given unit. The next call
+// overwrites them unless keep is called first.
 func (m *rowDecoder) project(unit uint32) types.Row {
 	if len(m.buf) < len(m.attrs) {
 		m.rows = min(max(firstRows, 2*m.rows), batchRows)
@@ -85,7 +85,8 @@ func (m *rowDecoder) project(unit uint32) types.Row {
 	return out
 }
 
-// writtenIn is helios_written of the row at hand. When a copy was made says nothing of its row.
+// writtenIn returns the system column helios_written of the current row. It is 0 for a boundary replica,
+// whose write time says nothing about its original.
 func (m *rowDecoder) writtenIn(unit uint32) types.Value {
 	switch {
 	case cluster.IsBorder(unit):
@@ -96,8 +97,8 @@ func (m *rowDecoder) writtenIn(unit uint32) types.Value {
 	return types.Int(int64(m.written))
 }
 
-// keep says that the row that shape gave is in use. It holds no more memory than its own values:
-// large columns that nobody asked for would stay with it, and not be counted.
+// keep retains the row that project last returned. It copies the values out of the stored row, so that large
+// unneeded columns do not stay in memory uncounted.
 func (m *rowDecoder) keep() {
 	if m.points {
 		for i, v := range m.buf[:len(m.attrs)] {

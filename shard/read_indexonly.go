@@ -7,14 +7,14 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// A transaction deletes the index entries of a row that it changes. A move does not: it writes an entry
-// for each version that it copies, and a branch does the same when it takes over inherited rows. So an
-// entry of a slot that has never moved stands for a current row, and all others have to be checked.
+// A transaction deletes the index entries of a row that it changes. A move does not: it writes an entry for
+// each version that it copies, and a branch does the same when it takes over inherited rows. So an entry in a
+// slot that has never moved always matches a current row, and all others must be checked against their rows.
 
 // firstEpoch is the epoch of a unit that has never moved.
 const firstEpoch = 1
 
-// entryReader makes the rows of an index-only scan out of index entries.
+// entryReader decodes the rows of an index-only scan from index entries.
 type entryReader struct {
 	t     *table
 	index *tablecodec.Index
@@ -31,7 +31,8 @@ func newEntryReader(c *scan) *entryReader {
 	return &entryReader{t: c.t, index: c.byIndex, need: c.t.ColumnsOf(nil, c.n.Attrs), moved: c.units.moved}
 }
 
-// trusts reports whether the entry that leads to a row key is current. A nil reader trusts none.
+// trusts reports whether the index entry for a row key can be used without checking the row, because its unit
+// has never moved. A nil reader trusts no entry.
 func (r *entryReader) trusts(key []byte) bool {
 	if r == nil {
 		return false
@@ -40,7 +41,7 @@ func (r *entryReader) trusts(key []byte) bool {
 	return !moved
 }
 
-// decode sets the scan's columns in a whole row.
+// decode decodes an index entry into the scan's columns of a full-width row.
 func (r *entryReader) decode(row types.Row, entry []byte) error {
 	return r.t.DecodeEntry(row, r.index, entry, r.need)
 }

@@ -20,14 +20,15 @@ import (
 
 var _ exec.TermCounter = (*source)(nil)
 
-// invertedScan reads the rows that inverted indexes propose. They come in key order, so one
-// iterator steps through the table.
+// invertedScan reads the candidate rows that inverted indexes yield. They come in key order, so one iterator
+// steps forward through the table.
 type invertedScan struct {
 	candidates *postings.Reader
 	rows       *txn.Reader
 }
 
-// openInverted returns nil if the indexes exclude no row.
+// openInverted opens a scan through the inverted indexes of c's access path. It returns nil if they exclude
+// no row.
 func openInverted(ctx context.Context, env *exec.Env, c *scan) (*invertedScan, error) {
 	candidates, err := postings.Open(ctx, env, c.s.view(), c.n, c.units.has)
 	if candidates == nil {
@@ -57,8 +58,8 @@ func (v *invertedScan) close() error {
 	return cmp.Or(v.candidates.Close(), v.rows.Close())
 }
 
-// countCandidates counts the rows that an access path by inverted indexes proposes, up to limit. It
-// adds their keys to set, unless that is nil.
+// countCandidates counts the candidate rows of an access path through inverted indexes, up to limit. It adds
+// their keys to set, unless that is nil.
 func countCandidates(ctx context.Context, env *exec.Env, c *scan, a *plan.Access, limit int, set *vecindex.KeySet) (n int, err error) {
 	one := *c.n
 	one.Access = a
@@ -154,7 +155,7 @@ func (p *copiedPostings) add(ctx context.Context, a *ingestBatch, v storage.Vers
 	return nil
 }
 
-// copiedRow holds the versions of a row that a batch adds to.
+// copiedRow holds the stored and the newly copied versions of one row, to derive its postings from.
 type copiedRow struct {
 	stored []storage.Version // newest first
 	all    []storage.Version // with those in the batch, in any order
@@ -188,8 +189,8 @@ func (r *copiedRow) neighbours(at hlc.Timestamp) (previous, next storage.Version
 	return previous, next
 }
 
-// lastPosted returns the time at which the row's stored postings in an index last changed, or 0.
-// Each change writes or deletes all postings of a version, so one of them tells.
+// lastPosted returns the time at which the row's stored postings in an index last changed, or 0. Each change
+// writes or deletes all postings of a version, so checking one suffices.
 func (r *copiedRow) lastPosted(ctx context.Context, a *ingestBatch, x *tablecodec.Index) (hlc.Timestamp, error) {
 	for _, v := range r.stored {
 		if entries := postingsOf(ctx, a, x, v); len(entries) > 0 {
@@ -245,7 +246,8 @@ func putPostings(b *storage.Batch, entries []tablecodec.Entry, at hlc.Timestamp,
 	}
 }
 
-// countExtraPostings counts the postings that belong to no row.
+// countExtraPostings counts the postings of inverted indexes that belong to no row, and adds them to the
+// findings.
 func (c *tableCheck) countExtraPostings(ctx context.Context) error {
 	for _, x := range c.t.Inverted {
 		found, prefix := c.found.Index(x.OID), tablecodec.IndexPrefix(x.StorageID())

@@ -28,8 +28,8 @@ type parkedIterator struct {
 	it *txn.Iterator
 }
 
-// iteratorKey says which scans may share an iterator. One that is older than a set of units could lack the
-// rows of a unit that has arrived.
+// iteratorKey identifies the scans that may share an iterator. It includes the set of units, because an older
+// iterator could lack the rows of a unit that has arrived since.
 type iteratorKey struct {
 	prefix [tablecodec.IndexPrefixBytes]byte // of the table or index
 	units  *ownedSet
@@ -48,7 +48,7 @@ func (p *iteratorCache) take(key iteratorKey) *txn.Iterator {
 	return it
 }
 
-// park keeps a forward iterator, or closes it.
+// park keeps a forward iterator for reuse, or closes it if the cache is full or closed.
 func (p *iteratorCache) park(key iteratorKey, it *txn.Iterator) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -59,7 +59,7 @@ func (p *iteratorCache) park(key iteratorKey, it *txn.Iterator) error {
 	return it.Park()
 }
 
-// close closes the parked iterators, and those that come later.
+// close closes the parked iterators, and makes park close any later ones.
 func (p *iteratorCache) close() (err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -12,34 +12,33 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// indexLookup gets the rows that index entries lead to, many at once: a scan walks over the entries
-// first and then reads their rows in the order in which they are stored, so that each is a few
-// steps from the one before, or in a block that was just read. It gives them in the order of
-// the entries.
+// indexLookup is a batched index lookup: it fetches the rows that index entries point to, many at a time. It
+// collects a batch of entries and reads their rows in storage order, so that each read is close to the
+// previous one or in a block that was just loaded. It returns the rows in the order of the entries.
 type indexLookup struct {
 	reader *txn.Reader  // nil before the first row
-	at     int          // the first entry whose row is still to be given
-	fit    int          // how many rows fit into a batch, 0 while all did
-	sorted bool         // the entries come in the order of their rows
+	at     int          // the first entry whose row has not been returned
+	fit    int          // rows that fit in a batch; 0 as long as all have fitted
+	sorted bool         // the entries are already in row key order
 	only   *entryReader // nil unless the entries have all columns
 	*lookupBuffers
 }
 
-// lookupBuffers is the memory of a batch of index entries. One scan has it after the other.
+// lookupBuffers holds the memory for a batch of index entries. Scans reuse it through a pool.
 type lookupBuffers struct {
 	entries storage.Values
-	keys    storage.Values // of their rows
-	order   []int          // of some entries by keys, if that is another
-	key     []byte         // of the row at hand, then columns of it
-	out     []types.Row    // of the scan
+	keys    storage.Values // the row key of each entry
+	order   []int          // positions of entries in row key order, unless they are sorted
+	key     []byte         // scratch space for the current row's key, then for its columns
+	out     []types.Row    // the scan's output
 }
 
-// roomMax is how many bytes of keys are kept for the next scan.
+// roomMax is the most bytes of keys that lookup buffers may hold and still be reused by another scan.
 var roomMax = threshold.Of("shard.roomMax", 64<<10, 64, 1<<10)
 
 var lookupPool = sync.Pool{New: func() any { return new(lookupBuffers) }}
 
-// openLookup gets memory for the rows behind entries.
+// openLookup takes buffers from the pool for the scan's batched index lookup.
 func (c *scan) openLookup() {
 	c.lookup.lookupBuffers = lookupPool.Get().(*lookupBuffers)
 	c.lookup.entries.Reset()
@@ -50,7 +49,7 @@ func (c *scan) openLookup() {
 	}
 }
 
-// closeLookup gives it back.
+// closeLookup returns the lookup's buffers to the pool and closes its row reader.
 func (c *scan) closeLookup() error {
 	b := &c.lookup
 	if b.lookupBuffers == nil {
@@ -67,7 +66,7 @@ func (c *scan) closeLookup() error {
 	return b.reader.Close()
 }
 
-// nextByLookup fills out with rows behind entries.
+// nextByLookup fills c.out with the next rows that the scan's index entries point to and that pass its filter.
 func (c *scan) nextByLookup(ctx context.Context) error {
 	b := &c.lookup
 	for c.out = c.out[:0]; len(c.out) == 0; {
@@ -102,8 +101,8 @@ func (c *scan) nextByLookup(ctx context.Context) error {
 	return nil
 }
 
-// fetchRows fills out with the rows of the next n entries, nil for those that do not pass, and gives
-// their stored size. It stops amid several that take more than a batch may.
+// fetchRows fills c.out with the rows of the next n entries, with nil for those that are filtered out, and
+// returns their stored size. If n > 1, it stops early once the size exceeds batchBytes.
 func (b *indexLookup) fetchRows(c *scan, n int) (size int, err error) {
 	b.order = b.order[:0]
 	if !b.sorted {
@@ -140,8 +139,8 @@ func (b *indexLookup) fetchRows(c *scan, n int) (size int, err error) {
 	return size, nil
 }
 
-// readEntries collects entries, as many as rows are to be given next, and sorts them by their rows.
-// Those of units that the scan does not read have no key.
+// readEntries reads the index entries for the next batch, derives their row keys, and notes whether those are
+// already sorted. Entries of units that the scan does not read get an empty key.
 func (b *indexLookup) readEntries(ctx context.Context, c *scan) error {
 	b.entries.Reset()
 	b.keys.Reset()
@@ -175,16 +174,17 @@ func (b *indexLookup) readEntries(ctx context.Context, c *scan) error {
 	return nil
 }
 
-// rowKey gives the key of the row that an entry stands for, valid until the next call, and
-// tells whether it is of a unit that the scan reads.
+// rowKey returns the key of the row that an index entry points to, valid until the next call, and whether the
+// scan reads that row's unit.
 func (b *indexLookup) rowKey(c *scan, entry []byte) (key []byte, owned bool, err error) {
 	var unit uint32
 	b.key, unit, err = c.byIndex.AppendRowKeyOf(b.key[:0], c.t.Rel.StorageID(), entry)
 	return b.key, err == nil && c.units.has(unit), err
 }
 
-// get decodes the row of an entry and gives its stored form, valid until the next call; nil if
-// it is gone or has changed since. An entry that is all the scan needs stands for its row.
+// get decodes the row of an index entry and returns its stored form, valid until the next call. It returns
+// nil if the row is gone or no longer matches the entry. An index-only scan uses the entry instead of the row
+// where it can.
 func (b *indexLookup) get(c *scan, key, entry []byte) ([]byte, error) {
 	if b.only.trusts(key) {
 		return entry, b.only.decode(c.rows.full, entry)

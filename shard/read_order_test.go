@@ -10,7 +10,7 @@ import (
 )
 
 // TestInOrder holds which sorts an index spares, on a server of its own and on the shard of a
-// cluster, where rows lie unit by unit.
+// cluster, where rows are stored unit by unit.
 func TestInOrder(t *testing.T) {
 	const (
 		partly   = "Limit|  ->  Sort|        Sort Key: id|        ->  Index Scan using item_pkey on item|              First by Key: 3"
@@ -46,7 +46,7 @@ func TestInOrder(t *testing.T) {
 }
 
 // TestTopRows holds that the first rows by the primary key, which a shard of a cluster looks for
-// unit by unit, are those that sorting all rows gives.
+// unit by unit, are those that sorting all rows returns.
 func TestTopRows(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)

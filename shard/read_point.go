@@ -12,7 +12,7 @@ import (
 
 var _ exec.PointSource = (*source)(nil)
 
-// Point finds the row that a statement is about to change.
+// Point reads by primary key the row that a statement is about to change. It returns nil if there is none.
 func (s *source) Point(ctx context.Context, env *exec.Env, p *plan.Point) (types.Row, error) {
 	row, err := s.point(ctx, env, p)
 	if err != nil {
@@ -21,9 +21,9 @@ func (s *source) Point(ctx context.Context, env *exec.Env, p *plan.Point) (types
 	return row, s.r.checkRestart()
 }
 
-// LockUnseen locks the key of a global index entry that is to be changed, and that the snapshot lacks. A
-// backfill or a repair enters rows without writing them, so no conflict on the row would show that the entry
-// has come since, or keep it from coming.
+// LockUnseen locks the key of a global unique index entry that a statement wants to change but its snapshot
+// lacks, and fails if the entry has appeared since. A backfill or a repair adds entries without writing their
+// rows, so a conflict on the row would neither reveal nor prevent that.
 func (s *source) LockUnseen(ctx context.Context, env *exec.Env, p *plan.Point) error {
 	if !p.Rel.Hidden || p.Rel.Parent == 0 || p.Rel.Transition != nil {
 		return nil
@@ -49,8 +49,7 @@ func (s *source) LockUnseen(ctx context.Context, env *exec.Env, p *plan.Point) e
 	return s.t.tx.Unchanged(key, s.t.conflictAt(s.r))
 }
 
-// point answers a query of one row by its primary key without operators; nil if there is
-// none.
+// point reads one row by its primary key, without plan operators. It returns nil if there is none.
 func (s *source) point(ctx context.Context, env *exec.Env, p *plan.Point) (types.Row, error) {
 	t, err := s.e.table(ctx, s.t.Catalog(), p.Rel)
 	if err != nil {
@@ -97,7 +96,7 @@ func (s *source) point(ctx context.Context, env *exec.Env, p *plan.Point) (types
 	return row, s.checkUnitsOwned(units)
 }
 
-// scratch is room that a session's point queries use again.
+// scratch holds the buffers that a session's point queries reuse.
 type scratch struct {
 	values types.Row
 	key    []byte
@@ -105,7 +104,7 @@ type scratch struct {
 	need   []bool
 }
 
-// pick decodes some columns of a stored row, which keep pointing into value.
+// pick decodes the columns attrs of a stored row. The values point into value.
 func (t *table) pick(value []byte, unit uint32, attrs []int, s *scratch) (types.Row, error) {
 	if len(s.full) < len(t.Types) {
 		s.full, s.need = make(types.Row, len(t.Types)), make([]bool, len(t.Types))

@@ -11,8 +11,9 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// summarized lets the effect of a record store rows with large vectors out of line. A store that has
-// such rows needs no permission, which a node lacks while it replays its log after a start.
+// summarized returns the effect of a record, set to store rows with large vectors out of line if the protocol
+// version permits. A store that already has such rows needs no permission, which a node lacks while it
+// replays its log at startup.
 func summarized(s *Shard, rec wal.Record, effect storage.Effect) storage.Effect {
 	if len(rec.Payload) < storage.OutOfLineBytesMin && rec.Type != wal.TypeResolve {
 		return effect
@@ -23,7 +24,8 @@ func summarized(s *Shard, rec wal.Record, effect storage.Effect) storage.Effect 
 	return effect
 }
 
-// view returns the statement's view, with summaries if they have all columns that the scan decodes first.
+// view returns the view through which the scan reads. It yields row summaries, which omit out-of-line
+// vectors, if those have all columns that the scan decodes first.
 func (c *scan) view() txn.SummaryView {
 	if c.prefilter != nil {
 		return c.s.view().Summaries(c.t.SummariesWith(nil))
@@ -31,8 +33,9 @@ func (c *scan) view() txn.SummaryView {
 	return c.s.view().Summaries(c.t.SummariesFor(c.rows.need))
 }
 
-// newPrefilter returns a shaper for the columns of a sequential scan's filter, if summaries answer
-// that but lack a column of the scan. The scan then reads large vectors only of the rows that pass.
+// newPrefilter returns a decoder of the columns of a sequential scan's filter, if row summaries can answer
+// the filter but lack another column of the scan. The scan then reads large vectors only for the rows that
+// pass. Otherwise it returns nil.
 func newPrefilter(t *table, n *plan.Scan) *rowDecoder {
 	if n.Filter == nil || n.Access != nil || !t.HasSummaries() || t.SummariesWith(n.Attrs) != 0 {
 		return nil
@@ -81,7 +84,8 @@ func (s *source) scanPrefiltered(ctx context.Context, env *exec.Env, n *plan.Sca
 	return c, true, c.open(ctx, env)
 }
 
-// prefiltered returns the walk's current row with the scan's columns, if its summary passes the filter.
+// prefiltered tests the summary of the iterator's current row against the filter. If it passes, it returns a
+// form of the row that has all the scan's columns.
 func (c *scan) prefiltered(summary txn.Row) (row txn.Row, ok bool, err error) {
 	if _, err := c.prefilter.decode(summary); err != nil {
 		return row, false, err

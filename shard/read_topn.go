@@ -10,18 +10,20 @@ import (
 	"github.com/heliosdb/helios/sql/plan"
 )
 
-// topMost is how many rows a scan wants at most to look for the first ones alone.
+// topMost is the largest LIMIT for which a scan in primary key order tracks the first rows, to stop early in
+// each unit.
 var topMost = threshold.Of[int64]("shard.topMost", 10_000, 2, 32)
 
-// topRows are the keys, without their units, of the first rows that a scan has found so far.
-// Each unit is in the order of keys: what comes behind the last of them there is not wanted.
+// topRows holds the primary keys, without units, of the first rows in key order that a scan has found so far.
+// Each unit is sorted by key, so the scan can leave a unit once it passes the last of them.
 type topRows struct {
 	wanted  int
 	reverse bool
-	keys    [][]byte // a heap, the last one on top
+	keys    [][]byte // a heap with the last key in scan order on top
 }
 
-// newTopRows gives nil where all rows have to be read.
+// newTopRows returns the tracker for an access path's limit, or nil if the limit is NULL, negative or too
+// large.
 func newTopRows(ctx context.Context, env *exec.Env, a *plan.Access) (*topRows, error) {
 	v, err := exec.EvalConst(ctx, a.First, env)
 	if err != nil || v.IsNull() || v.AsInt() < 0 || v.AsInt() > topMost {
@@ -30,12 +32,12 @@ func newTopRows(ctx context.Context, env *exec.Env, a *plan.Access) (*topRows, e
 	return &topRows{wanted: int(v.AsInt()), reverse: a.Backward}, nil
 }
 
-// past tells whether neither a key nor what follows in its unit is among the first.
+// past reports whether key, and so the rest of its unit, sorts after all the rows wanted.
 func (t *topRows) past(key []byte) bool {
 	return len(t.keys) == t.wanted && (t.wanted == 0 || !t.before(key, t.keys[0]))
 }
 
-// take adds the key of a row that is not past; the last one makes room for it.
+// take adds the key of a row that is not past, evicting the last key if the heap is full.
 func (t *topRows) take(key []byte) {
 	if len(t.keys) < t.wanted {
 		heap.Push(t, bytes.Clone(key))
@@ -52,5 +54,5 @@ func (t *topRows) Less(i, j int) bool { return t.before(t.keys[j], t.keys[i]) }
 func (t *topRows) Swap(i, j int)      { t.keys[i], t.keys[j] = t.keys[j], t.keys[i] }
 func (t *topRows) Push(x any)         { t.keys = append(t.keys, x.([]byte)) }
 
-// Pop is never called: the heap only grows.
+// Pop completes heap.Interface. It is never called, because the heap only grows.
 func (t *topRows) Pop() any { panic("shard: a heap of first rows gives nothing back") }

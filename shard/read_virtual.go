@@ -17,16 +17,17 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// catalogRowsOID numbers the one virtual relation of the shard itself.
+// catalogRowsOID is the OID of helios.catalog_rows, the shard's only virtual relation of its own.
 const catalogRowsOID = 16400
 
-// preparedXactsOID is pg_catalog.pg_prepared_xacts.
+// preparedXactsOID is the OID of pg_catalog.pg_prepared_xacts.
 const preparedXactsOID = 12090
 
-// LocksOID is pg_catalog.pg_locks.
+// LocksOID is the OID of pg_catalog.pg_locks.
 const LocksOID = 12073
 
-// ownRelations defines helios.catalog_rows, from which a router loads the catalog.
+// ownRelations returns the shard's own virtual relations: only helios.catalog_rows, from which a router loads
+// the catalog.
 var ownRelations = sync.OnceValue(func() []*catalog.Relation {
 	return []*catalog.Relation{{
 		OID: catalogRowsOID, Schema: "helios", Name: "catalog_rows", Kind: catalog.KindTable, Virtual: true,
@@ -38,7 +39,7 @@ var ownRelations = sync.OnceValue(func() []*catalog.Relation {
 	}}
 })
 
-// virtual scans a relation that code provides.
+// virtual scans a virtual relation, whose rows are computed and not stored.
 func (e *Engine) virtual(ctx context.Context, t *Tx, n *plan.Scan, params []types.Value, filter func(types.Row) (bool, error)) (exec.Rows, error) {
 	rows, err := e.virtualRows(ctx, t, n, params)
 	if err != nil {
@@ -90,7 +91,7 @@ func (e *Engine) virtualRows(ctx context.Context, t *Tx, n *plan.Scan, params []
 	return e.view(t.o.Info.Catalog(t.Catalog())).RowsFor(n, params, t.o.Info)
 }
 
-// catalogRows are the stored rows of the newest catalog.
+// catalogRows returns the stored rows of the newest catalog, for helios.catalog_rows.
 func (e *Engine) catalogRows() ([]types.Row, error) {
 	stored, err := e.storedCatalog(e.store().Visible())
 	var out []types.Row
@@ -118,7 +119,7 @@ func (e *Engine) storedCatalog(at hlc.Timestamp) (catalog.Stored, error) {
 	return out, sqlError(it.Err())
 }
 
-// catalogText is helios.catalog_at(timestamp): the catalog that a snapshot sees, in JSON.
+// catalogText implements helios.catalog_at(timestamp). It returns the catalog that a snapshot sees, as JSON.
 func (e *Engine) catalogText(_ context.Context, _ *conn, args []types.Value) (types.Value, error) {
 	stored, err := e.storedCatalog(hlc.Timestamp(max(0, args[0].AsInt())))
 	if err != nil {
@@ -128,9 +129,9 @@ func (e *Engine) catalogText(_ context.Context, _ *conn, args []types.Value) (ty
 	return types.Text(string(text)), err
 }
 
-// preparedRows are the transactions that are prepared here and not decided yet, as far as this shard
-// knows: those of clients as they know them, and those of routers, which have no number and belong
-// to the cluster, not to a role.
+// preparedRows returns the rows of pg_prepared_xacts: the transactions prepared here that, as far as this
+// shard knows, are undecided. Those of clients appear under their own names. Those of routers have no
+// transaction number, and belong to the routers' role.
 func (e *Engine) preparedRows(t *Tx) ([]types.Row, error) {
 	cat := t.Catalog()
 	var out []types.Row

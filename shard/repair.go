@@ -16,7 +16,8 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// repairFunctions are a shard's part in a repair, and in its own restore (package repair).
+// repairFunctions returns the SQL functions with which package repair mends this shard's catalog and
+// reference tables, and restores its rows.
 func repairFunctions(e *Engine) []*builtin.Func {
 	text, raw := types.TextOID, types.ByteaOID
 	return []*builtin.Func{
@@ -72,9 +73,9 @@ func canonicalRow(t *tablecodec.Table, row types.Row) []byte {
 	return t.Encode(row)
 }
 
-// replaceRows is helios.replace_rows(table, from, to, rows). It makes a range of a reference table's
-// primary keys hold exactly the given rows, and returns how many it had to write or delete. An empty to
-// is the end of the table. The caller has locked the table.
+// replaceRows implements helios.replace_rows(table, from, to, rows). It makes a range of a reference table's
+// primary keys hold exactly the given rows, and returns how many rows it wrote or deleted. An empty to is the
+// end of the table. The caller has locked the table.
 func replaceRows(ctx context.Context, t *Tx, a []types.Value) (types.Value, error) {
 	s, tb, err := tableToWrite(ctx, t, a[0])
 	if err != nil {
@@ -106,8 +107,8 @@ func replaceRows(ctx context.Context, t *Tx, a []types.Value) (types.Value, erro
 	return types.Int(changed + int64(len(wanted))), nil
 }
 
-// eraseUnwanted deletes the rows of a key range that wanted lacks, and removes from wanted those that
-// are stored already.
+// eraseUnwanted deletes the rows in a primary key range that wanted lacks, and removes from wanted the rows
+// that are already stored unchanged.
 func eraseUnwanted(ctx context.Context, t *Tx, tb *table, from, to []byte, wanted map[string]types.Row) (erased int64, err error) {
 	s, err := t.newestSource(ctx)
 	if err != nil {

@@ -11,9 +11,9 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// repairBranchTable handles a table of a branch whose creation the shard has lost. Such a table reads its
-// parent's rows and index entries as of the branch point, and on this shard those lack every lost
-// definition. Where that matters, the table gets converted rows of its own.
+// repairBranchTable repairs a table of a branch whose creation this shard has lost. Such a table reads its
+// parent's rows and index entries as of the branch point, and on this shard those lack every lost schema
+// change. If that matters, the table gets its own converted copy of the rows.
 func (c *catalogRepair) repairBranchTable(ctx context.Context, rel *catalog.Relation) error {
 	parent, inherits := c.before.ByOID(c.after.BaseOf(rel))
 	if _, known := c.before.ByOID(rel.OID); known || !inherits || !stored(rel) || rel.Hidden || rel.Partitioned() || c.truncated(parent, rel) {
@@ -41,8 +41,8 @@ func (c *catalogRepair) repairBranchTable(ctx context.Context, rel *catalog.Rela
 	return err
 }
 
-// typesInBranch returns the types of a parent's stored rows. A branch has its own copy of each user-defined
-// type, which stores values alike, and that takes the original's place.
+// typesInBranch returns the column types with which a branch decodes its parent's stored rows. A branch has
+// its own copy of each user-defined type, with the same stored form, and that copy replaces the original.
 func (c *catalogRepair) typesInBranch(parent *table, inherited catalog.BranchTable) []types.Type {
 	own := slices.Clone(parent.Types)
 	now, kept := c.after.ByOID(parent.Rel.OID)
@@ -54,16 +54,16 @@ func (c *catalogRepair) typesInBranch(parent *table, inherited catalog.BranchTab
 	return own
 }
 
-// truncated reports whether a lost TRUNCATE has emptied a branch's table, or its parent before the branch
-// point. Storage ids and OIDs come from one counter, so they show the order.
+// truncated reports whether a lost TRUNCATE emptied a branch's table, or its parent before the branch point.
+// Storage ids and OIDs come from one counter, so comparing them shows the order.
 func (c *catalogRepair) truncated(parent, rel *catalog.Relation) bool {
 	forked := catalog.StorageID(rel.OID)
 	now, kept := c.after.ByOID(parent.OID)
 	return rel.Emptied > forked || kept && now.Emptied != parent.Emptied && now.Emptied < forked
 }
 
-// sharesStorage reports whether a branch's table finds its rows and all index entries where this shard
-// keeps those of parent.
+// sharesStorage reports whether a branch's table can read its rows and all its index entries from where this
+// shard stores those of parent.
 func sharesStorage(branch *catalog.Branch, parent, rel *catalog.Relation) bool {
 	lacking := func(x *catalog.Index) bool {
 		base := catalog.StorageID(branch.Indexes[types.OID(x.StorageID())])
@@ -73,8 +73,8 @@ func sharesStorage(branch *catalog.Branch, parent, rel *catalog.Relation) bool {
 		samePlace(parent, rel) && parent.Placement.Generation == rel.Placement.Generation && !slices.ContainsFunc(rel.StoredIndexes(), lacking)
 }
 
-// hideInherited writes a tombstone over each row and index entry that a branch's table inherits. The
-// store has no overlay for the branch before the catalog commits, so the keys come from the parent.
+// hideInherited writes a tombstone over each row and index entry that a branch's table inherits. The store
+// has no overlay for the branch until the catalog commits, so the keys are read from the parent.
 func (c *catalogRepair) hideInherited(ctx context.Context, branch *catalog.Branch, rel *catalog.Relation) error {
 	prefixes := [][2][]byte{{tablecodec.TablePrefix(branch.Tables[rel.OID].BaseStorage()), tablecodec.TablePrefix(catalog.StorageID(rel.OID))}}
 	for _, x := range rel.StoredIndexes() {

@@ -21,10 +21,11 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// adoptCatalog is helios.adopt_catalog(catalog, ownership version). It replaces the catalog of a shard
-// that has lost definitions with a catalog.Stored, and does to the shard's rows what those definitions
-// did, as far as the two catalogs show it. With an empty text the shard keeps its catalog. Either way the
-// commit gives the catalog a new version, so that all shards of the transaction agree on one again.
+// adoptCatalog implements helios.adopt_catalog(catalog, ownership version). It replaces the catalog of a
+// shard that has lost schema changes with the given catalog.Stored, and redoes the effect of those changes on
+// the shard's rows, as far as the two catalogs reveal it. If the argument is empty, the shard keeps its
+// catalog. In both cases the commit gives the catalog a new version, so that all shards of the transaction
+// agree on one again.
 func adoptCatalog(ctx context.Context, t *Tx, a []types.Value) (types.Value, error) {
 	if err := t.lockCatalog(ctx); err != nil {
 		return types.Null, err
@@ -50,7 +51,7 @@ func adoptCatalog(ctx context.Context, t *Tx, a []types.Value) (types.Value, err
 	if err := cmp.Or(t.e.syncOwnership(ctx, t.defining), t.putCatalogRows(ctx, changes)); err != nil {
 		return types.Null, err
 	}
-	for rel := range c.after.Relations() { // first, while their parents have the old rows
+	for rel := range c.after.Relations() { // branch tables first, while their parents still have the old rows
 		if err := c.repairBranchTable(ctx, rel); err != nil {
 			return types.Null, err
 		}
@@ -82,7 +83,8 @@ func changesBetween(have, want []catalog.Change) (changes []catalog.Change) {
 	return changes
 }
 
-// catalogRepair brings a shard's rows and index entries from one catalog to another.
+// catalogRepair converts a shard's rows and index entries from one catalog to another during a repair, and
+// collects the damage that it finds.
 type catalogRepair struct {
 	t             *Tx
 	before, after *catalog.Catalog
@@ -93,8 +95,8 @@ func (c *catalogRepair) noteDamage(rel *catalog.Relation, name, detail string) {
 	c.damage = append(c.damage, shardproto.Damage{Table: rel.OID, Name: name, Detail: detail})
 }
 
-// repairTable handles one table of the old catalog. A table that only the new one has is empty here, unless
-// it is a branch's.
+// repairTable brings one table of the old catalog in line with the new catalog, and drops storage that is no
+// longer used. A table that exists only in the new catalog is empty here, unless it belongs to a branch.
 func (c *catalogRepair) repairTable(ctx context.Context, old *catalog.Relation) error {
 	rel, kept := c.after.ByOID(old.OID)
 	if !stored(old) || old.Kind != catalog.KindTable || old.Partitioned() || kept && rel.Same(old) {
@@ -121,7 +123,7 @@ func (c *catalogRepair) repairTable(ctx context.Context, old *catalog.Relation) 
 	return retire(c.t.tx, unused)
 }
 
-// storedAs finds the index of a table that keeps its entries where x does.
+// storedAs returns the index of rel that has the same storage id as x, or nil.
 func storedAs(rel *catalog.Relation, x *catalog.Index) *catalog.Index {
 	for _, y := range rel.StoredIndexes() {
 		if y.StorageID() == x.StorageID() {
@@ -131,7 +133,8 @@ func storedAs(rel *catalog.Relation, x *catalog.Index) *catalog.Index {
 	return nil
 }
 
-// convertRows rewrites a table or builds its new indexes. It gives rows up only for a TRUNCATE.
+// convertRows adapts a table's stored data to its new definition, by rewriting the rows or by building the new
+// indexes. It discards rows only for a lost TRUNCATE.
 func (c *catalogRepair) convertRows(ctx context.Context, old, rel *catalog.Relation) error {
 	from, err := c.t.e.table(ctx, c.before, old)
 	if err != nil {
@@ -176,7 +179,8 @@ func failsForRow(err error) bool {
 	return err != nil && slices.Contains([]string{"22", "23", "2F", "54", "P0"}, types.CodeOf(err)[:2])
 }
 
-// clearNewIndexes deletes what indexes has built, since that may point to rows which a rewrite leaves out.
+// clearNewIndexes deletes the entries that buildIndexes has written, because they may point to rows that a
+// rewrite omits.
 func (c *catalogRepair) clearNewIndexes(ctx context.Context, old *catalog.Relation, to *table) error {
 	for _, x := range to.Indexes {
 		if x.Backfilled() && storedAs(old, x.Index) == nil {
@@ -196,15 +200,15 @@ func samePlace(old, rel *catalog.Relation) bool {
 		a.ZoneColumn == b.ZoneColumn && a.VectorColumn == b.VectorColumn && slices.EqualFunc(old.PrimaryKey.Keys, rel.PrimaryKey.Keys, sameKey)
 }
 
-// rewrite stores the rows again under the new definition. A row that now belongs to another shard is
-// left out, because that shard received it from the lost statement. A row that cannot be stored, or not with
-// all its values, is saved in a file.
+// rewrite converts a table's rows and stores them under the new definition. It omits rows that now belong to
+// another shard, because that shard received them from the lost statement. A row that cannot be stored with
+// all its values is saved in a file.
 func (c *catalogRepair) rewrite(ctx context.Context, from, to *table, convert *conform.Converter) error {
 	t, saved := c.t, newSavedRowsFile(c.t.e.opts, to.Rel.OID, from.Rel, c.before.Version())
 	cleared := from.Rel.StorageID() != to.Rel.StorageID()
 	unmapped := from.Placer.Own() && from.Rel.Space() != to.Rel.Space() // the map may have dropped the old units
 	err := t.eachRow(ctx, from, func(unit uint32, own bool, old types.Row, written hlc.Timestamp) error {
-		if !cleared { // the walk has begun, and sees the old rows to its end
+		if !cleared { // the scan is already open, so it still sees all the old rows
 			cleared = true
 			if err := t.clear(ctx, c.before, from.Rel.OID, true); err != nil {
 				return err
@@ -233,8 +237,8 @@ func (c *catalogRepair) rewrite(ctx context.Context, from, to *table, convert *c
 	return err
 }
 
-// store writes one converted row, if it belongs to this shard. whole is false if some or all of the row
-// would exist nowhere: it lacks a key or has another row's, an index refuses it, or a cast has failed.
+// store writes one converted row if it belongs to this shard. whole is false if some or all of the row's data
+// would be lost: its key is missing or duplicate, an index rejects it, or a cast failed.
 func (c *catalogRepair) store(ctx context.Context, to *table, convert *conform.Converter, old types.Row, written hlc.Timestamp) (whole bool, err error) {
 	t, row := c.t, convert.Row(old)
 	if !convert.HasKey(row) {
@@ -257,10 +261,11 @@ func (c *catalogRepair) store(ctx context.Context, to *table, convert *conform.C
 	if err := cmp.Or(t.admitWrite(), s.writeShadowRow(ctx, to, row, false)); err != nil {
 		return false, err
 	}
-	return !convert.Failed(), t.tx.KeepWriteTime(tablecodec.RowKey(to.Rel, home.N, row), written) // a merge must not take it for a write
+	return !convert.Failed(), t.tx.KeepWriteTime(tablecodec.RowKey(to.Rel, home.N, row), written) // a branch merge must not mistake it for a new write
 }
 
-// noteDuplicates lists a unique index for the error 23505, and returns other errors.
+// noteDuplicates records a unique violation (23505) as damage to index x and returns nil. It returns other
+// errors unchanged.
 func (c *catalogRepair) noteDuplicates(to *table, x *tablecodec.Index, err error) error {
 	if err == nil || types.CodeOf(err) != "23505" {
 		return err
@@ -269,8 +274,9 @@ func (c *catalogRepair) noteDuplicates(to *table, x *tablecodec.Index, err error
 	return nil
 }
 
-// buildIndexes builds the indexes that the shard lacks. Vector indexes are built in the background. Lost
-// deletions may have left rows that a unique index refuses; both stay, for a person to decide.
+// buildIndexes builds the indexes of a table that the shard lacks, except vector indexes, which are built in
+// the background. Lost deletions may have left rows that violate a unique index; both rows are kept and
+// reported, for an operator to decide.
 func (c *catalogRepair) buildIndexes(ctx context.Context, old *catalog.Relation, to *table) error {
 	for _, x := range to.Indexes {
 		if was := storedAs(old, x.Index); !x.Backfilled() || was != nil && !was.Filling {

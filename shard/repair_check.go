@@ -21,37 +21,39 @@ import (
 	"github.com/heliosdb/helios/vecindex"
 )
 
-// A table is checked at one snapshot: every row must have its entry in each index, and a
-// vector or inverted index none besides. Other indexes may have some of rows that were copied here and
-// have changed since: readers pass them over.
+// A table is checked at one snapshot. Every row must have its entry in each index, and vector and inverted
+// indexes must have no other entries. Other indexes may have stale entries of rows that a move copied here
+// and that changed later; readers skip those.
 
-// tableCheck is a check of the rows of a table that this shard has.
+// tableCheck is the state of a consistency check of one table's rows and indexes on this shard.
 type tableCheck struct {
 	s       *source
 	cat     *catalog.Catalog
 	t       *table
 	units   *ownedSet
 	entries *txn.Reader
-	keys    []globalKeyIndex              // the indexes with a key table
-	vectors map[types.OID]*vecindex.Index // in memory
+	keys    []globalKeyIndex              // the global unique indexes
+	vectors map[types.OID]*vecindex.Index // the vector indexes in memory
 	found   exec.TableCheck
 
 	postings map[types.OID]int64 // how many entries the rows should have in each index
 }
 
-// globalKeyIndex is an index with the columns of its key table.
+// globalKeyIndex is a global unique index with the column types of the hidden table that enforces it.
 type globalKeyIndex struct {
 	*exec.Index
 	types []types.Type
 }
 
-// CheckTable compares the rows of a table with its indexes as they are now, apart from all sessions.
+// CheckTable checks that a table's rows and indexes agree at the current snapshot. It runs outside any
+// session.
 func (e *Engine) CheckTable(ctx context.Context, table types.OID) (*exec.TableCheck, error) {
 	t := &Tx{e: e, c: &conn{info: &session.Info{}, lost: e.lostSpans()}} // it writes and locks nothing
 	return t.check(ctx, table)
 }
 
-// check compares the rows of a table, and the copies of rows that lie here, with its indexes.
+// check compares a table's rows and boundary replicas on this shard with its indexes, and returns the
+// findings.
 func (t *Tx) check(ctx context.Context, oid types.OID) (*exec.TableCheck, error) {
 	found := &exec.TableCheck{}
 	err := t.withTableCheck(ctx, oid, func(c *tableCheck) error {
@@ -73,8 +75,8 @@ func (t *Tx) check(ctx context.Context, oid types.OID) (*exec.TableCheck, error)
 	return found, err
 }
 
-// withTableCheck has a table looked at, if it is there: at the snapshot that a router has named or,
-// without one, at what is visible now.
+// withTableCheck calls look with a check of the table, if the table exists. It reads at the snapshot that the
+// router named or, without one, at the current snapshot, and then retries on a restart.
 func (t *Tx) withTableCheck(ctx context.Context, oid types.OID, look func(*tableCheck) error) error {
 	if err := t.e.syncOwnership(ctx, t.last); err != nil {
 		return err
@@ -107,7 +109,7 @@ func (t *Tx) checkAt(ctx context.Context, oid types.OID, r *readSnapshot, look f
 	}
 	rel, ok := cat.ByOID(oid)
 	if !ok || !stored(rel) || rel.Kind != catalog.KindTable {
-		return nil // it is younger, or gone
+		return nil // it was created after the snapshot, or dropped
 	}
 	tb, err := t.e.table(ctx, cat, rel)
 	if err != nil {
@@ -125,7 +127,7 @@ func (t *Tx) checkAt(ctx context.Context, oid types.OID, r *readSnapshot, look f
 	return c.s.checkUnitsOwned(c.units)
 }
 
-// open finds the indexes that can be checked.
+// open prepares the table's indexes for the check, and marks those that are still being built.
 func (c *tableCheck) open(ctx context.Context) error {
 	for _, x := range c.t.Rel.AllIndexes() {
 		if x.Global == 0 && c.t.Index(x.OID) == nil {
@@ -158,7 +160,7 @@ func (c *tableCheck) open(ctx context.Context) error {
 	return nil
 }
 
-// checkRows looks at every row.
+// checkRows checks every row in the shard's units, and computes the table's checksum where one is needed.
 func (c *tableCheck) checkRows(ctx context.Context) error {
 	prefix := tablecodec.TablePrefix(c.t.Rel.StorageID())
 	it := c.s.r.snap.Scan(prefix, tablecodec.PrefixEnd(prefix), false)
@@ -189,7 +191,8 @@ func (c *tableCheck) checkRows(ctx context.Context) error {
 	return it.Err()
 }
 
-// checkRow looks for the entries of a row, and adds up what it has in key tables.
+// checkRow verifies that a row has its entries in each local index, and adds its keys to the checksums of the
+// global unique indexes.
 func (c *tableCheck) checkRow(unit uint32, row types.Row) error {
 	for _, k := range c.keys {
 		entry, err := k.KeyRow(row, unit)
@@ -237,7 +240,7 @@ func (c *tableCheck) checkRow(unit uint32, row types.Row) error {
 	return nil
 }
 
-// checkEntry tells whether a row's entry is there, and whether it is that of the row as it is.
+// checkEntry reports whether an index entry exists, and whether it matches the row's current values.
 func (c *tableCheck) checkEntry(x *tablecodec.Index, e tablecodec.Entry, row types.Row) (there, right bool, err error) {
 	stored, there, err := c.entries.Get(e.Key)
 	if err != nil || !there || !x.IsVector() {
@@ -248,14 +251,15 @@ func (c *tableCheck) checkEntry(x *tablecodec.Index, e tablecodec.Entry, row typ
 	return true, err == nil && c.vectors[x.OID].View().Holds(stored.Value, vector), err
 }
 
-// checkVectorEntries looks for entries that no row has, and compares all with what is in memory.
+// checkVectorEntries counts the entries of a vector index that belong to no row, and compares the stored
+// entries with the index in memory.
 func (c *tableCheck) checkVectorEntries(ctx context.Context, x *tablecodec.Index) error {
 	found, ix := c.found.Index(x.OID), c.vectors[x.OID]
 	if ix == nil {
 		return nil
 	}
 	prefix := tablecodec.IndexPrefix(x.StorageID())
-	c.s.e.applying.Lock() // both as they are at one moment: rows change their lists at any time
+	c.s.e.applying.Lock() // take both at one instant, since rows may change lists at any time
 	view := ix.View()
 	it := c.s.r.snap.Scan(prefix, binary.BigEndian.AppendUint32(slices.Clone(prefix), vecindex.Meta), false)
 	c.s.e.applying.Unlock()
@@ -305,8 +309,8 @@ func sumEntry(op vecindex.Op) uint64 {
 	return exec.SumRow(append(b, op.Value...))
 }
 
-// listCopies lists some copies of a border cell, from a primary key on: each with the cell that its row
-// belongs in, and with a sum in the place of its columns.
+// listCopies lists a batch of the replicas in a boundary cell, starting at the primary key from. Each has the
+// cell of its original row, and a checksum instead of its columns.
 func (c *tableCheck) listCopies(cell uint32, from []byte) (out placement.BorderRows, err error) {
 	prefix := tablecodec.UnitPrefix(c.t.Rel.StorageID(), cell)
 	it := c.s.r.snap.Scan(slices.Concat(prefix, from), tablecodec.PrefixEnd(prefix), false)
@@ -330,8 +334,8 @@ func (c *tableCheck) listCopies(cell uint32, from []byte) (out placement.BorderR
 	return out, it.Err()
 }
 
-// checkOriginals compares what copies has listed of a border cell with the rows. A copy is wrong, too, where
-// a change of its row would not look for it.
+// checkOriginals compares listed replicas of a boundary cell with their original rows on this shard. A replica
+// also counts as wrong if it is in a cell where a change of its row would not look for it.
 func (c *tableCheck) checkOriginals(cell uint32, copies []placement.Copy) (found exec.CopyCheck, err error) {
 	for _, x := range copies {
 		found.Copies++
@@ -354,7 +358,8 @@ func (c *tableCheck) checkOriginals(cell uint32, copies []placement.Copy) (found
 	return found, nil
 }
 
-// checkFunctions are what a router's check and a node's ask a primary.
+// checkFunctions returns the SQL functions with which routers and nodes have a primary check its tables and
+// boundary replicas.
 func (e *Engine) checkFunctions() []*builtin.Func {
 	ofCell := []types.OID{types.Int8OID, types.ByteaOID}
 	return []*builtin.Func{
@@ -384,7 +389,8 @@ func (e *Engine) checkFunctions() []*builtin.Func {
 	}
 }
 
-// checkFunction makes a function that tells in JSON what it finds of the table that is its first argument.
+// checkFunction builds a SQL function that runs find on the table in its first argument, and returns the
+// findings as JSON.
 func checkFunction(name string, args []types.OID, find func(ctx context.Context, t *Tx, table types.OID, args []types.Value) (any, error)) *builtin.Func {
 	return primaryQuery(name, types.TextOID, append([]types.OID{types.OIDOID}, args...), func(ctx context.Context, c *conn, a []types.Value) (types.Value, error) {
 		t := c.tx()

@@ -18,7 +18,7 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// check compares a table with its indexes, and gives what is wrong by index.
+// check compares a table with its indexes, and returns what is wrong by index.
 func (s *sqlSession) check(cat *catalog.Catalog, table *catalog.Relation) string {
 	s.t.Helper()
 	var found exec.TableCheck

@@ -17,22 +17,24 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// The nodes of a shard are compared while they work: a CHECKPOINT record makes each of them
-// keep the state right behind it, which is the same one everywhere. Then the primary sums it up
-// range by range, and asks the others for the same sums.
+// The nodes of a shard are compared while they serve. A CHECKPOINT record makes each node keep the store's
+// state right after that record, which must be identical everywhere. The primary then computes a checksum of
+// each key range, and asks the other nodes for theirs.
 
-// checkpointState is the state that a node keeps for that. Another CHECKPOINT replaces it.
+// checkpointState is the state of the store that a node keeps at a CHECKPOINT record, for comparison with
+// other nodes. The next CHECKPOINT replaces it.
 type checkpointState struct {
 	state *storage.Frozen
-	users int  // who sum it up
-	gone  bool // it ends with the last of them
+	users int  // checksums in progress
+	gone  bool // discarded: the last user closes it
 	used  time.Time
 }
 
-// frozenKept is how long a state is kept that nobody asks for.
+// frozenKept is how long an unused checkpoint state is kept.
 var frozenKept = threshold.Of("shard.frozenKept", 5*time.Minute, 20*time.Second, time.Minute)
 
-// Checkpoint has all nodes of the shard keep their state at one LSN, and returns that.
+// Checkpoint logs a record at which all nodes of the shard keep their state for comparison, and returns the
+// LSN of that state.
 func (s *Shard) Checkpoint(ctx context.Context) (wal.LSN, error) {
 	_, err := s.pipeline.Log(ctx, wal.TypeCheckpoint, func(hlc.Timestamp) ([]byte, error) { return nil, nil })
 	if err != nil {
@@ -51,7 +53,8 @@ func errNotKept() *types.Error {
 		WithHint("Another comparison has begun, or the node was restarted: compare again.")
 }
 
-// keepCheckpoint keeps the state that the store has now; mu is held.
+// keepCheckpoint keeps the store's current state as the checkpoint state, replacing any earlier one. mu must
+// be held.
 func (s *Shard) keepCheckpoint() error {
 	state, err := s.store().Freeze()
 	if err != nil {
@@ -62,7 +65,7 @@ func (s *Shard) keepCheckpoint() error {
 	return nil
 }
 
-// discardCheckpoint lets the state go that is kept, if any; mu is held.
+// discardCheckpoint discards the checkpoint state, if there is one. mu must be held.
 func (s *Shard) discardCheckpoint() {
 	f := s.mu.checkpoint
 	s.mu.checkpoint = nil
@@ -72,7 +75,7 @@ func (s *Shard) discardCheckpoint() {
 	}
 }
 
-// closeCheckpointIfUnused ends a state that nobody needs any more; mu is held.
+// closeCheckpointIfUnused closes a checkpoint state if it is discarded and has no users left. mu must be held.
 func (s *Shard) closeCheckpointIfUnused(f *checkpointState) {
 	if !f.gone || f.users > 0 {
 		return
@@ -82,7 +85,7 @@ func (s *Shard) closeCheckpointIfUnused(f *checkpointState) {
 	}
 }
 
-// discardIdleCheckpoint lets a state go that nobody has asked for in a while.
+// discardIdleCheckpoint discards the checkpoint state if nobody has used it for frozenKept.
 func (s *Shard) discardIdleCheckpoint() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -91,8 +94,8 @@ func (s *Shard) discardIdleCheckpoint() {
 	}
 }
 
-// atCheckpoint runs f with the state that was kept at an LSN, for which it waits: a standby may
-// be behind.
+// atCheckpoint calls f with the checkpoint state kept at an LSN. It first waits for that LSN to be applied,
+// since a standby may lag.
 func (s *Shard) atCheckpoint(ctx context.Context, at wal.LSN, f func(*storage.Frozen) error) error {
 	if err := s.pipeline.WaitApplied(ctx, at); err != nil {
 		return err
@@ -115,18 +118,19 @@ func (s *Shard) atCheckpoint(ctx context.Context, at wal.LSN, f func(*storage.Fr
 	return f(kept.state)
 }
 
-// Stretch is a range of keys, all of one relation, with the sum of what a node has there. The
-// last one is what has no range: ownership, decisions, prepared transactions.
+// Stretch is a key range within one relation, with the checksum of a node's data in it. The final stretch has
+// Rest set, and covers the state that has no key range: ownership, decisions and prepared transactions.
 type Stretch struct {
 	Lo, Hi []byte // an empty Hi means no end
 	Rest   bool
 	Sum    storage.Digest
 }
 
-// stretchBytes is about how much one sum covers.
+// stretchBytes is the approximate amount of data that one checksum covers.
 var stretchBytes = threshold.Of[uint64]("shard.stretchBytes", 32<<20, 4<<10, 64<<10)
 
-// Stretches sums up the state at a checkpoint, one stretch after the other, without a gap.
+// Stretches divides the state at a checkpoint into consecutive stretches without gaps, and calls give with
+// each and its checksum.
 func (s *Shard) Stretches(ctx context.Context, at wal.LSN, give func(Stretch) error) error {
 	return s.atCheckpoint(ctx, at, func(state *storage.Frozen) error {
 		live, err := purge.LivePart(state)
@@ -140,7 +144,7 @@ func (s *Shard) Stretches(ctx context.Context, at wal.LSN, give func(Stretch) er
 			if x.Sum, x.Hi, err = live.Rows(lo, end, stretchBytes); err != nil {
 				return err
 			}
-			if x.Hi == nil { // up to whatever comes next
+			if x.Hi == nil { // extend the stretch to the next stored key
 				if _, x.Hi, err = live.Rows(end, nil, 0); err != nil {
 					return err
 				}
@@ -161,7 +165,7 @@ func (s *Shard) Stretches(ctx context.Context, at wal.LSN, give func(Stretch) er
 	})
 }
 
-// SumAt sums up a stretch as this node has it at a checkpoint.
+// SumAt returns this node's checksum of a stretch at a checkpoint.
 func (s *Shard) SumAt(ctx context.Context, at wal.LSN, x Stretch) (sum storage.Digest, err error) {
 	err = s.atCheckpoint(ctx, at, func(state *storage.Frozen) error {
 		if x.Rest {
@@ -177,7 +181,7 @@ func (s *Shard) SumAt(ctx context.Context, at wal.LSN, x Stretch) (sum storage.D
 	return sum, err
 }
 
-// relationEnd is behind all keys of the relation to which one belongs.
+// relationEnd returns the exclusive upper bound of the keys of the table or index that key belongs to.
 func relationEnd(key []byte) []byte {
 	if len(key) >= 5 && (key[0] == tablecodec.RowTag || key[0] == tablecodec.IndexTag) {
 		return tablecodec.PrefixEnd(key[:5])
@@ -185,7 +189,7 @@ func relationEnd(key []byte) []byte {
 	return tablecodec.PrefixEnd(key[:1])
 }
 
-// NameOf says what lies in a stretch.
+// NameOf describes the contents of a stretch for messages, for example by the name of its table or index.
 func (s *Shard) NameOf(x Stretch) string {
 	key := x.Lo
 	switch {
@@ -208,7 +212,7 @@ func (s *Shard) NameOf(x Stretch) string {
 	return fmt.Sprintf("relation %d, which was dropped", id)
 }
 
-// compareFunctions are what the primary asks the other nodes.
+// compareFunctions returns the SQL functions with which a primary asks the other nodes for their checksums.
 func (e *Engine) compareFunctions() []*builtin.Func {
 	big, bytea := types.Int8OID, types.ByteaOID
 	return []*builtin.Func{

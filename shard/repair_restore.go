@@ -14,9 +14,10 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// restoring is one call of helios.restore_rows. The caller sends all rows of a backup, and the shard
-// keeps what it owns by today's catalog and map: rows, their entries in global indexes, and sequences.
-// So it does not matter where the rows were when the backup was taken. Repeating a call is harmless.
+// restoring is the state of one call of helios.restore_rows. The caller sends all rows of a backup, and the
+// shard keeps what it owns by the current catalog and map: rows, their entries in global unique indexes, and
+// sequences. So it does not matter where the rows were when the backup was taken. Repeating a call is
+// harmless.
 type restoring struct {
 	e        *Engine
 	from     shardproto.RestoredTable
@@ -24,7 +25,7 @@ type restoring struct {
 	versions []storage.Version
 }
 
-// globalIndex is an index with the table that enforces it.
+// globalIndex is a global unique index with the hidden table that enforces it.
 type globalIndex struct {
 	*exec.Index
 	keys *table
@@ -116,8 +117,8 @@ func (r *restoring) globalIndexes(ctx context.Context, cat *catalog.Catalog, rel
 	return list, nil
 }
 
-// add queues a row and its entries in global indexes, as far as they belong to this shard. It reports
-// whether the row does. A row for which the table has no place any more, as in a dropped range, is left out.
+// add queues a row and its entries in global unique indexes, as far as they belong to this shard, and reports
+// whether the row does. It omits a row for which the table no longer has a unit, as in a dropped range.
 func (r *restoring) add(t *table, global []globalIndex, row types.Row) (own bool) {
 	unit, err := t.Placer.Row(row)
 	if err != nil || t.Placer.Dropped(unit.N) {

@@ -13,9 +13,9 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// savedRowsFile saves the rows of one table that an adopted catalog has no place for, in COPY's text format
-// with a header. The file stays in the node's data directory, and so in the rows' zone. It is created with
-// its first row, and a repeated adoption replaces it.
+// savedRowsFile saves the rows of one table that do not fit an adopted catalog, in COPY's text format with a
+// header. The file stays in the node's data directory, and so in the rows' zone. It is created with its first
+// row, and a repeated adoption replaces it.
 type savedRowsFile struct {
 	fs   vfs.FS
 	dir  string
@@ -27,7 +27,8 @@ type savedRowsFile struct {
 	rows int64
 }
 
-// newSavedRowsFile names the file after a table. rel defines the rows.
+// newSavedRowsFile returns the file, not yet created, for a table's OID and a catalog version. rel describes
+// the rows to be saved.
 func newSavedRowsFile(o Options, table types.OID, rel *catalog.Relation, catalogVersion uint64) *savedRowsFile {
 	return &savedRowsFile{fs: o.FS, dir: o.FS.PathJoin(o.Dir, lostDir), name: fmt.Sprintf("rows-%d-%d.tsv", table, catalogVersion), rel: rel}
 }

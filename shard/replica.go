@@ -14,30 +14,30 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// Floor prepares this node to lead: it gives the timestamp above which its clock starts,
-// above all that a predecessor, of which ceiling is known, can have given or promised, and above
-// the time of day: what is lost of a predecessor that was not heard of lately lies below, too (T16).
+// Floor prepares this node for promotion, and returns the timestamp above which its clock starts. That is
+// above the wall time, and above all that a predecessor with the given clock ceiling can have issued or
+// promised. So the lost commits of a predecessor that has been out of contact are below it too (T16).
 func (s *Shard) Floor(ceiling hlc.Timestamp) hlc.Timestamp {
 	s.clock.Observe(max(ceiling, commit.Ceiling(s.Visible())))
 	floor, _ := s.clock.Next()
 	return floor
 }
 
-// Beat appends a heartbeat, through the path that commits take, and gives its end.
+// Beat appends a heartbeat record through the normal commit path, and returns its end LSN.
 func (s *Shard) Beat(context.Context) (wal.LSN, error) { return s.pipeline.Heartbeat(nil) }
 
-// ClosedAt is Closed with the end of the log that goes with it: once everything below is
-// applied, a standby may serve what is closed.
+// ClosedAt returns the closed timestamp, the LSN up to which a standby must apply the log before it may serve
+// that timestamp, and the garbage horizon.
 func (s *Shard) ClosedAt() (closed hlc.Timestamp, end wal.LSN, horizon hlc.Timestamp) {
 	closed, end = s.Closed(), s.log.End()
 	if _, leading := s.Leading(); !leading {
-		end = s.Applied() // which may have grown since: that is no harm
+		end = s.Applied() // it may have grown since, which is harmless
 	}
 	return closed, end, s.store().Horizon()
 }
 
-// OldestSnapshot is the oldest timestamp that is being read here or on standbys behind this
-// node, 0 for none.
+// OldestSnapshot returns the oldest snapshot in use on this node or held by its standbys and routers, or 0 if
+// there is none.
 func (s *Shard) OldestSnapshot() hlc.Timestamp {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -48,10 +48,10 @@ func (s *Shard) OldestSnapshot() hlc.Timestamp {
 	return ts
 }
 
-// oldestSnapshot is OldestSnapshot for who holds s.mu.
+// oldestSnapshot returns the oldest snapshot in use on this node, or 0. s.mu must be held.
 func (s *Shard) oldestSnapshot() hlc.Timestamp {
 	ts, _ := s.store().OldestSnapshot()
-	for t := range s.mu.fixed { // between its statements it has none open
+	for t := range s.mu.fixed { // these have no store snapshot open between statements
 		if at := s.clampSnapshot(t.fixed); ts == 0 || at < ts {
 			ts = at
 		}
@@ -59,28 +59,29 @@ func (s *Shard) oldestSnapshot() hlc.Timestamp {
 	return ts
 }
 
-// HoldSnapshot keeps the garbage horizon at or below what a standby reads; 0 ends it.
+// HoldSnapshot keeps the garbage horizon at or below the oldest snapshot of a standby. An oldest of 0
+// releases the hold.
 func (s *Shard) HoldSnapshot(node string, oldest hlc.Timestamp) { s.hold(node, hold{oldest: oldest}) }
 
-// Export gives one consistent state of the store, for a base copy, to a taker that has the
-// parts that has returns; see storage.Store.Export.
+// Export sends one consistent state of the store to a base backup's receiver. It calls begin with the state's
+// LSN, and skips the parts that has reports the receiver to have; see storage.Store.Export.
 func (s *Shard) Export(_ context.Context, begin func(at wal.LSN) error, has func() (storage.Part, error), to storage.Taker) error {
 	return s.store().Export(func(p storage.Position) error { return begin(p.LSN) }, has, to)
 }
 
-// SizeUpTo estimates the bytes on disk of the parts up to one that ends before end, of all if
-// that is empty.
+// SizeUpTo estimates the bytes on disk of a base backup's parts up to the key end, or of all parts if end is
+// empty.
 func (s *Shard) SizeUpTo(end []byte) uint64 {
 	n, err := s.store().SizeUpTo(end)
 	if err != nil {
-		return 0 // the node stops, or a copy takes the store's place
+		return 0 // the node is stopping, or a base backup is replacing the store
 	}
 	return n
 }
 
-// Import replaces the store by a base copy taken at an LSN, for which take gets only what
-// differs; see storage.Import. The old one stands until the new one is complete on disk, and
-// goes when nobody reads it any more; the caller resets the log.
+// Import replaces the store by a base backup taken at an LSN. take needs to fetch only the parts that differ
+// from the current store; see storage.Import. The old store stays in use until the new one is complete on
+// disk, and is removed after its last reader. The caller must reset the log.
 func (s *Shard) Import(_ context.Context, at wal.LSN, take func(has func(give func(storage.Part) error) error, to storage.Taker) error) error {
 	name := s.nextStore()
 	dir := s.storeDir(name)
@@ -94,8 +95,8 @@ func (s *Shard) Import(_ context.Context, at wal.LSN, take func(has func(give fu
 	return s.swapStore(name, store, at)
 }
 
-// buildStore makes a store of a base copy and opens it. One that is damaged is no help to a copy:
-// the next one begins with nothing.
+// buildStore builds a new store from a base backup and opens it. It reuses matching parts of the current store,
+// unless the previous attempt found that one corrupt.
 func (s *Shard) buildStore(name string, at wal.LSN, take func(has func(give func(storage.Part) error) error, to storage.Taker) error) (*storage.Store, error) {
 	from := s.store()
 	if s.stores.damaged {
@@ -120,12 +121,12 @@ func (s *Shard) buildStore(name string, at wal.LSN, take func(has func(give func
 	return store, nil
 }
 
-// ErrHalfway says that Import failed when the copy was complete: the shard ends, and its next start
-// finds either the copy or the store before it.
+// ErrHalfway means that Import failed after the base backup was complete. The shard fails, and its next start
+// finds either the new store or the old one.
 var ErrHalfway = errors.New("a base backup was only partly installed")
 
-// swapStore puts a complete store in the place of the one in use. Once it has begun there is no
-// way back: all failures are ErrHalfway.
+// swapStore replaces the store in use by a complete new one, and reloads the shard's state from it. It cannot
+// be undone, so every failure is ErrHalfway.
 func (s *Shard) swapStore(name string, store *storage.Store, at wal.LSN) error {
 	s.upkeep.Lock()
 	defer s.upkeep.Unlock()

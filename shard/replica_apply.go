@@ -21,7 +21,8 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// loadLocked rebuilds in memory what the store knows; mu is held.
+// loadLocked rebuilds the shard's in-memory state from the store: ownership, lost spans, sequences, prepared
+// transactions and the catalog. mu must be held.
 func (s *Shard) loadLocked() error {
 	defer s.pipeline.ResetLocked(s.store().Applied().LSN)
 	s.clock.SetCeiling(commit.Ceiling(s.store().Visible()))
@@ -76,21 +77,22 @@ func (s *Shard) loadLocked() error {
 
 const versionMeta = "own"
 
-// lossyMeta holds where the clock of the last term began that answered writes may have been
-// lost before (T16).
+// lossyMeta is the meta key that stores the first timestamp of the latest term whose promotion may have lost
+// acknowledged writes (T16).
 const lossyMeta = "lossy"
 
-// skipIntents passes over what is not decided.
+// skipIntents is a storage.Resolver that treats every intent as uncommitted.
 func skipIntents(storage.Intent) (hlc.Timestamp, error) { return 0, nil }
 
-// Advance says that every record below lsn is committed under the rule in force.
+// Advance declares that every record below lsn is committed under the current sync mode, and wakes the
+// applier.
 func (s *Shard) Advance(lsn wal.LSN) {
 	if s.commitUpTo(lsn) {
 		s.wakeApplier()
 	}
 }
 
-// commitUpTo raises the commit LSN, and tells whether that was lower.
+// commitUpTo raises the commit LSN to lsn, and reports whether it changed.
 func (s *Shard) commitUpTo(lsn wal.LSN) bool {
 	for {
 		old := s.committed.Load()
@@ -107,7 +109,7 @@ func (s *Shard) wakeApplier() {
 	}
 }
 
-// runApplier is the applier: it applies committed records in log order.
+// runApplier is the applier goroutine's loop: it applies committed records in log order until the shard closes.
 func (s *Shard) runApplier() {
 	for {
 		select {
@@ -124,8 +126,9 @@ func (s *Shard) runApplier() {
 	}
 }
 
-// applyFlushed commits what is on disk, and applies it unless somebody else is at that. One of the
-// records is at hand: if it is the next, the log need not be read for it.
+// applyFlushed is the inline commit of a standalone shard. It marks the flushed log as committed and applies
+// it on the caller's goroutine, or wakes the applier if another goroutine is applying. own is the caller's
+// record: if it is next, it is applied without reading the log.
 func (s *Shard) applyFlushed(own wal.Record) {
 	s.commitUpTo(s.log.Flushed())
 	select {
@@ -144,8 +147,8 @@ func (s *Shard) applyFlushed(own wal.Record) {
 	}
 }
 
-// applyWithToken runs what applies records, for who has taken the turn, and gives that back. After a
-// failure, which a panic is on a session's goroutine too, nothing is applied any more.
+// applyWithToken runs apply for a caller that has taken the applier's token, and returns the token afterwards.
+// An error or panic, even on a session's goroutine, fails the shard, and nothing more is applied.
 func (s *Shard) applyWithToken(apply func() error) {
 	defer func() { s.applier.changeUnitState <- struct{}{} }()
 	if s.applier.stuck || s.ctx.Err() != nil {
@@ -161,9 +164,9 @@ func (s *Shard) applyWithToken(apply func() error) {
 	}
 }
 
-// Rewind takes back that records at or above lsn are committed: the log is about to be cut
-// there. None of them is applied any more, nor what takes their place before Advance says so. It
-// fails if some are applied already: that cannot be undone, and a base copy is due.
+// Rewind lowers the commit LSN to lsn before the log is truncated there. Neither the records at or above lsn
+// nor their replacements are applied until Advance commits them. It fails if some are already applied: that
+// cannot be undone, and the node needs a base backup.
 func (s *Shard) Rewind(lsn wal.LSN) error {
 	s.applying.Lock()
 	defer s.applying.Unlock()
@@ -175,8 +178,8 @@ func (s *Shard) Rewind(lsn wal.LSN) error {
 	return nil
 }
 
-// applyCommitted applies what is committed. What it read of the log is void when that was cut
-// meanwhile, or a base copy took the store's place.
+// applyCommitted applies all committed records. It starts over if the log was truncated or a base backup
+// replaced the store meanwhile, since the records that it had read are then invalid.
 func (s *Shard) applyCommitted() error {
 	for {
 		generation := s.logGeneration.Load()
@@ -220,14 +223,16 @@ func (s *Shard) applyLog(generation int64) error {
 }
 
 var (
-	// togetherBytes bounds the records that are read, and applied, at once: the first one's client
-	// waits for the last.
+	// togetherBytes bounds the records that are read and applied as one batch, because the client of the
+	// first waits for the last.
 	togetherBytes = threshold.Of[wal.LSN]("shard.togetherBytes", 64<<10, 256, 8<<10)
-	// tellEvery is after how many records in a row replication is told that the applier got on.
+	// tellEvery is the number of consecutively applied records after which replication is notified of the
+	// progress.
 	tellEvery = threshold.Of("shard.tellEvery", 64, 1, 8)
 )
 
-// readRecords appends the next records that fit into so many bytes, at least one.
+// readRecords reads the next log records, at least one and otherwise up to the given bytes, and appends them
+// to records.
 func (s *Shard) readRecords(r *wal.Reader, records []wal.Record, bytes int) ([]wal.Record, error) {
 	at, raw, err := r.NextBytes(s.ctx, bytes)
 	if err != nil {
@@ -243,8 +248,8 @@ func (s *Shard) readRecords(r *wal.Reader, records []wal.Record, bytes int) ([]w
 	return records, nil
 }
 
-// applyRecords makes the first record visible, with those behind it if all are plain commits, then
-// lets go who waited for them. It tells how many they were, or which one has failed.
+// applyRecords applies the first record, together with those that follow if all are plain commits, and then
+// wakes their waiters. It returns the number applied or, on error, the index of the record that failed.
 func (s *Shard) applyRecords(records []wal.Record, generation int64) (int, error) {
 	s.applying.Lock()
 	defer s.applying.Unlock()
@@ -290,8 +295,9 @@ func (s *Shard) applyRecords(records []wal.Record, generation int64) (int, error
 	return len(changes), nil
 }
 
-// changesOf appends the change of the first record and, if that is plain, those of the plain ones
-// right behind it. One that cannot be read is left to be the first.
+// changesOf appends the change of the first record and, if that is a plain commit, those of the plain commits
+// directly after it. A later record that cannot be decoded ends the batch, and fails as the first of the next
+// one.
 func (s *Shard) changesOf(changes []change, records []wal.Record) ([]change, error) {
 	first, err := s.changeOf(records[0])
 	if changes = append(changes, first); err != nil || !first.plain {
@@ -299,7 +305,7 @@ func (s *Shard) changesOf(changes []change, records []wal.Record) ([]change, err
 	}
 	changes = slices.Grow(changes, len(records)-1)
 	for _, rec := range records[1:] {
-		if rec.Type != wal.TypeTxn { // to read others changes memory
+		if rec.Type != wal.TypeTxn { // decoding other types has side effects
 			break
 		}
 		c, unread := s.changeOf(rec)
@@ -320,15 +326,16 @@ func (s *Shard) notifyApplied() {
 
 var errLogReplaced = errors.New("the log was truncated, or a base backup replaced the data of the record")
 
-// change is what a record does to the store and, with mu held, to memory.
+// change is the effect of one log record on the store, on vector indexes and, through after, which runs with
+// mu held, on memory.
 type change struct {
 	effect  storage.Effect
 	after   func() error
-	vectors func() error // what it does to vector indexes, ahead of the store; nil: nothing
+	vectors func() error // updates vector indexes before the store; may be nil
 	plain   bool         // a commit of rows that does not change the catalog
 }
 
-// withVectorWrites adds what a batch does to vector indexes.
+// withVectorWrites returns c extended to apply the batch, committed at ts, to the open vector indexes.
 func (c change) withVectorWrites(s *Shard, b *storage.Batch, ts hlc.Timestamp) change {
 	if s.vectors.AnyOpen() {
 		c.vectors = func() error { s.vectors.Commit(b, ts); return nil }
@@ -338,7 +345,7 @@ func (c change) withVectorWrites(s *Shard, b *storage.Batch, ts hlc.Timestamp) c
 
 var errUnknownRecord = errors.New("the log has a record that this version does not apply")
 
-// changeOf reads a record.
+// changeOf decodes a log record into the change that applying it makes.
 func (s *Shard) changeOf(rec wal.Record) (change, error) {
 	ts := hlc.Timestamp(rec.Time)
 	t, err := record.Decode(rec)
@@ -388,7 +395,8 @@ func (s *Shard) changeOf(rec wal.Record) (change, error) {
 	return change{}, fmt.Errorf("%w: %v", errUnknownRecord, rec.Type)
 }
 
-// commitAfter notes whose commit a record was, and reloads the catalog when it changes it.
+// commitAfter returns the in-memory step of applying a commit: it records which session committed, and
+// reloads the catalog if the record changed it.
 func (s *Shard) commitAfter(rec wal.Record, b *storage.Batch, catalogChanged func() error) func() error {
 	drop, committed := rec.Type == wal.TypeDrop, txntable.CommitOf(rec)
 	return func() error {
@@ -403,7 +411,8 @@ func (s *Shard) commitAfter(rec wal.Record, b *storage.Batch, catalogChanged fun
 	}
 }
 
-// catalogAfter reloads the catalog when a batch changes it.
+// catalogAfter returns a function that reloads the catalog once the batch is stored, or nil if the batch does
+// not touch the catalog.
 func (s *Shard) catalogAfter(ts hlc.Timestamp, b *storage.Batch) func() error {
 	written, touched := catalogcache.WriteOf(b)
 	if !touched {
@@ -420,9 +429,9 @@ func (s *Shard) catalogAfter(ts hlc.Timestamp, b *storage.Batch) func() error {
 	}
 }
 
-// flushCatalog flushes the store. The first catalog must be durable at once: a standby that starts
-// again while there is no primary knows of no committed record but those that its store has, and
-// without a catalog it knows nobody who may log in.
+// flushCatalog flushes the store to make the catalog durable. The first catalog needs this at once: a standby
+// that restarts while there is no primary knows only the committed records in its store, and without a
+// catalog nobody can log in.
 func (s *Shard) flushCatalog() {
 	if err := s.store().Flush(); err != nil && s.ctx.Err() == nil {
 		s.logger.Warn("flush the catalog", "shard", s.opts.ID, "err", err)
@@ -480,7 +489,7 @@ func (s *Shard) resolveChange(r record.Txn, ts hlc.Timestamp) (change, error) {
 
 // preparedCatalog returns what a prepared transaction writes to the catalog; no keys if nothing.
 func (s *Shard) preparedCatalog(gid string) (catalogcache.Write, error) {
-	if record.WholeGID(gid) != gid { // a part has rows alone
+	if record.WholeGID(gid) != gid { // a part contains only rows
 		return catalogcache.Write{}, nil
 	}
 	p, _, err := s.store().PreparedAs(gid)

@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// autocommitGrace is how long statements that commit by themselves have once the blocks are ended
-// whose locks they may have waited for.
+// autocommitGrace is the extra time that Drain gives autocommit statements after it has terminated the
+// transaction blocks whose locks they may be waiting for.
 const autocommitGrace = time.Second
 
-// Drain gets a primary ready to hand its role over: it keeps new transactions out until Resume,
-// and returns when none can commit any more and all that did are answered. Those that are open
-// after patience are ended, blocks first. What only reads goes on, and all does if ctx ends before.
+// Drain prepares a primary for a switchover. It blocks new transactions until Resume, and returns once none
+// can commit any more and all commits are acknowledged. Transactions still open after grace are terminated,
+// explicit blocks first. Reads continue. If ctx ends first, the remaining transactions continue too.
 func (e *Engine) Drain(ctx context.Context, grace time.Duration) error {
 	e.mu.Lock()
 	e.mu.draining, e.mu.drained = true, false
@@ -20,7 +20,7 @@ func (e *Engine) Drain(ctx context.Context, grace time.Duration) error {
 	defer e.returnReserves()
 	for _, phase := range []struct {
 		grace     time.Duration
-		terminate func(*Tx) bool // what is ended
+		terminate func(*Tx) bool // selects the transactions to terminate
 	}{
 		{grace, func(t *Tx) bool { return !t.o.Implicit }},
 		{autocommitGrace, func(*Tx) bool { return true }},
@@ -28,7 +28,7 @@ func (e *Engine) Drain(ctx context.Context, grace time.Duration) error {
 		if e.awaitQuiet(ctx, phase.grace) {
 			return nil
 		}
-		if ctx.Err() != nil { // the role stays here, and so do they
+		if ctx.Err() != nil { // the switchover is off, so the transactions continue
 			return context.Cause(ctx)
 		}
 		e.terminate(phase.terminate)
@@ -36,22 +36,22 @@ func (e *Engine) Drain(ctx context.Context, grace time.Duration) error {
 	return e.pipeline.Wait(ctx, e.isQuiet)
 }
 
-// isQuiet tells whether no transaction is open and no client waits for its commit; mu is held.
-// From then on sequences, which log outside of transactions, give no more values either.
+// isQuiet reports whether no transaction is open and no client waits for a commit, and records the result.
+// Once it is true, sequences, which log outside transactions, also stop issuing values. mu must be held.
 func (e *Engine) isQuiet() (bool, error) {
 	e.mu.drained = e.mu.active == 0 && e.pipeline.IdleLocked()
 	return e.mu.drained, nil
 }
 
-// awaitQuiet waits for that, as long as patience lasts.
+// awaitQuiet waits up to timeout for isQuiet, and reports whether it became true.
 func (e *Engine) awaitQuiet(ctx context.Context, timeout time.Duration) bool {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return e.pipeline.Wait(ctx, e.isQuiet) == nil
 }
 
-// terminate takes the right to commit from open transactions, and their locks, for which others wait:
-// not from those whose record is logged. Their clients hear of it at their next statement.
+// terminate prevents the open transactions that which selects from committing, and releases their locks unless
+// their record is already logged. Their clients get an error at their next statement.
 func (e *Engine) terminate(which func(*Tx) bool) {
 	e.held.Lock()
 	defer e.held.Unlock()
@@ -62,7 +62,7 @@ func (e *Engine) terminate(which func(*Tx) bool) {
 		c.mu.Unlock()
 		if t != nil && which(t) && e.uncountTx(t, true) {
 			ended++
-			if !t.sent { // nor will it be
+			if !t.sent { // and it can no longer be logged
 				e.locks.Release(id)
 			}
 		}
@@ -72,7 +72,7 @@ func (e *Engine) terminate(which func(*Tx) bool) {
 	}
 }
 
-// Resume ends Drain.
+// Resume admits new transactions again after Drain.
 func (s *Shard) Resume() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -80,8 +80,8 @@ func (s *Shard) Resume() {
 	s.pipeline.AnnounceLocked()
 }
 
-// admitTx counts a transaction that may write; it waits while the node drains, unless one that is
-// open waits for it.
+// admitTx counts a new transaction as active. It blocks while the primary drains, unless awaited says that an
+// open transaction is waiting for this one.
 func (s *Shard) admitTx(ctx context.Context, awaited bool) error {
 	return s.pipeline.Wait(ctx, func() (bool, error) {
 		if s.mu.draining && s.pipeline.LeadingLocked() && !awaited {
@@ -92,8 +92,8 @@ func (s *Shard) admitTx(ctx context.Context, awaited bool) error {
 	})
 }
 
-// uncountTx counts a transaction no longer; false if it was not counted. One that is ended so
-// cannot commit.
+// uncountTx removes a transaction from the count of active ones, and returns false if it was already removed.
+// With ended, the transaction can no longer commit.
 func (s *Shard) uncountTx(t *Tx, ended bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -102,7 +102,7 @@ func (s *Shard) uncountTx(t *Tx, ended bool) bool {
 	}
 	t.left = true
 	t.ended.Store(ended)
-	if s.mu.active--; s.mu.active == 0 && s.mu.draining { // who drains waits for it
+	if s.mu.active--; s.mu.active == 0 && s.mu.draining { // Drain waits for this
 		s.pipeline.AnnounceLocked()
 	}
 	return true

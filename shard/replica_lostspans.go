@@ -10,9 +10,9 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// lostMeta is where each lossy TERM_START is kept whose term this shard has seen begin: under
-// its time, the greatest timestamp that the log had before it. Commits between the two are
-// gone (I14).
+// lostMeta is the prefix of the meta keys that record lossy promotions. The key ends in the timestamp of the
+// TERM_START record, and the value is the greatest timestamp in the log before it. Commits between the two
+// were lost (I14).
 const lostMeta = "lost/"
 
 func putLost(b *storage.Batch, s session.LostSpan) {
@@ -26,7 +26,8 @@ func parseLost(key, value []byte) (s session.LostSpan, err error) {
 	return session.LostSpan{After: binary.LittleEndian.Uint64(value), Floor: binary.BigEndian.Uint64(key[len(lostMeta):])}, nil
 }
 
-// lostSpans is what lossy promotions have taken from the history. Not to be changed.
+// lostSpans returns the timestamp ranges whose commits lossy promotions have lost. The caller must not modify
+// the result.
 func (s *Shard) lostSpans() session.Lost {
 	if l := s.losses.Load(); l != nil {
 		return *l
@@ -34,9 +35,9 @@ func (s *Shard) lostSpans() session.Lost {
 	return nil
 }
 
-// checkNotLost refuses a read that might pass over a commit which its session knows of and which a
-// failover has taken back. A router checks that itself, by what it was told when it connected:
-// a connection from before the failover ends.
+// checkNotLost refuses a read if its session may know of a commit that a failover has since lost. A router
+// checks that itself, using the lost spans that it received on connecting, so a router's connection from
+// before the failover is terminated.
 func (e *Engine) checkNotLost(c *conn) error {
 	lost := e.lostSpans()
 	switch {
@@ -50,10 +51,10 @@ func (e *Engine) checkNotLost(c *conn) error {
 	return nil
 }
 
-// token is the timestamp up to which a client of this node must see what is committed.
+// token returns the timestamp up to which a direct client must see all commits, or 0 for a router.
 func (c *conn) token() hlc.Timestamp {
 	if c.info.Login == RouterRole {
-		return 0 // it says so with each statement
+		return 0 // a router sends its lower bound with each statement
 	}
 	return hlc.Timestamp(c.info.Token())
 }

@@ -27,19 +27,19 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// A failover in async mode, or one that an operator forced, may lose what clients were told
-// of. The old primary still has it in its log. Before it follows the new one and cuts that, it
-// puts the records aside; helios.lost_writes shows them.
+// A failover in async mode, or one that an operator forced, may lose acknowledged writes. The old primary
+// still has them in its log. Before it follows the new primary and truncates its log, it saves these records;
+// the view helios.lost_writes shows them.
 
-// lostDir holds a file for each cut: the records of transactions as they were in the log. It is
-// for operators to delete.
+// lostDir is the directory with one file for each truncation of the log, holding the lost transactions'
+// records verbatim. Only operators delete them.
 const lostDir = "lost"
 
-// lostShown bounds what LostWrites reads: it all has room in memory.
+// lostShown bounds the bytes that LostWrites reads, because it holds them all in memory.
 const lostShown = 64 << 20
 
-// KeepLost puts aside, durably, the transactions that the log has from an LSN on. What was prepared
-// before that and committed after belongs to them.
+// KeepLost durably saves the transactions that the log holds from an LSN on, before the log is truncated
+// there. It includes those that were prepared before that LSN and committed after it.
 func (s *Shard) KeepLost(ctx context.Context, from wal.LSN) error {
 	end := s.log.End()
 	if err := s.log.WaitFlushed(ctx, end); err != nil {
@@ -86,7 +86,7 @@ func (s *Shard) KeepLost(ctx context.Context, from wal.LSN) error {
 	return file.keep()
 }
 
-// committedFrom names the transactions that a part of the log commits and that were prepared.
+// committedFrom returns the gids of the two-phase transactions that commit in the log between from and end.
 func (s *Shard) committedFrom(ctx context.Context, from, end wal.LSN) (map[string]bool, error) {
 	out := map[string]bool{}
 	err := s.eachRecord(ctx, from, end, func(rec wal.Record, _ []byte) error {
@@ -109,7 +109,7 @@ func (s *Shard) committedFrom(ctx context.Context, from, end wal.LSN) (map[strin
 	return out, err
 }
 
-// eachRecord gives f the records between two places of the log, with their bytes.
+// eachRecord calls f with each log record between two LSNs, and its encoded bytes.
 func (s *Shard) eachRecord(ctx context.Context, from, end wal.LSN, f func(rec wal.Record, raw []byte) error) error {
 	r, err := s.log.ReadFrom(from)
 	if err != nil {
@@ -140,7 +140,7 @@ func hasWrites(t wal.Type) bool {
 	return t == wal.TypeTxn || t == wal.TypePrepare || t == wal.TypeDecision || t == wal.TypeResolve
 }
 
-// lostFile is a file of lostDir while it is written; its first record makes it.
+// lostFile writes one file of lostDir. The file is created with its first record.
 type lostFile struct {
 	vfs.File
 	disk    vfs.FS
@@ -160,8 +160,8 @@ func (f *lostFile) add(rec wal.Record, raw []byte) error {
 	return err
 }
 
-// create names the file by place and term of its first record: a second try after a crash makes
-// the same one.
+// create creates the file under a temporary name. The name is derived from the first record's LSN and term,
+// so a retry after a crash produces the same file.
 func (f *lostFile) create(first wal.Record) (err error) {
 	if err := f.disk.MkdirAll(f.dir, 0o700); err != nil {
 		return err
@@ -196,7 +196,7 @@ func syncDir(disk vfs.FS, path string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
-// LostWrite is a row that clients may have been told of, and that a failover took back.
+// LostWrite is a change that may have been acknowledged to a client, and that a failover rolled back.
 type LostWrite struct {
 	Term      uint32 // of the primary that wrote it
 	LSN       wal.LSN
@@ -207,8 +207,8 @@ type LostWrite struct {
 	Row       string    // JSON: the row as written, or the key of a deleted one; empty: not known
 }
 
-// LostWrites gives what failovers took back from this node since it was made, in the order of
-// its log. A table that the lost part defined has the names that it had there, others those of today.
+// LostWrites returns all writes that failovers have rolled back on this node, in log order. A table that the
+// lost records defined appears with its names from there, and other tables with their current names.
 func (s *Shard) LostWrites(ctx context.Context) ([]LostWrite, error) {
 	dir := s.opts.FS.PathJoin(s.opts.Dir, lostDir)
 	names, err := s.opts.FS.List(dir)
@@ -223,7 +223,7 @@ func (s *Shard) LostWrites(ctx context.Context) ([]LostWrite, error) {
 	size := 0
 	for _, name := range names {
 		if !strings.HasSuffix(name, ".log") {
-			continue // a crash cut it short; its records were still in the log then
+			continue // incomplete after a crash; its records were then still in the log
 		}
 		data, err := readAll(s.opts.FS, s.opts.FS.PathJoin(dir, name), lostShown-size)
 		if err != nil {
@@ -252,13 +252,14 @@ func readAll(disk vfs.FS, path string, most int) ([]byte, error) {
 	return data, errors.Join(err, f.Close())
 }
 
-// lostRecord is a record of a file with what it wrote.
+// lostRecord is a saved log record with its decoded writes.
 type lostRecord struct {
 	wal.Record
 	batch *storage.Batch
 }
 
-// decodeLostFile reads one file. A prepared transaction that was rolled back later is not lost.
+// decodeLostFile decodes the writes in one file of lostDir. It omits prepared transactions that were later
+// rolled back.
 func (s *Shard) decodeLostFile(ctx context.Context, data []byte) (out []LostWrite, err error) {
 	records, err := lostRecords(data)
 	if err != nil {
@@ -313,14 +314,14 @@ func lostRecords(data []byte) (out []lostRecord, err error) {
 	return slices.DeleteFunc(out, func(r lostRecord) bool { return undone[r.LSN] }), nil
 }
 
-// lostTable is a table as a lost record defined it.
+// lostTable is a table definition found in a lost record.
 type lostTable struct {
 	from wal.LSN
 	*catalog.Relation
 }
 
-// lostTables gives the definitions among lost records, by number, in the order of the log. The
-// history that went on without them may have given the number of a lost table to another one.
+// lostTables returns the table definitions in the lost records, by storage id and in log order. The history
+// that continued without them may have reused a lost table's id.
 func lostTables(records []lostRecord) (map[catalog.StorageID][]lostTable, error) {
 	out := map[catalog.StorageID][]lostTable{}
 	for _, rec := range records {
@@ -340,13 +341,13 @@ func lostTables(records []lostRecord) (map[catalog.StorageID][]lostTable, error)
 	return out, nil
 }
 
-// lostTable is the table that a lost record wrote to: as it was defined then, else as it is today,
-// else as it was soon after (the first rows of a large transaction are logged ahead of its
+// lostTable returns the definition of the table that a lost record wrote to: the one in force at that record,
+// else the current one, else the first that follows it (a large transaction logs its first rows before its
 // definitions).
 func (s *Shard) lostTable(id catalog.StorageID, at wal.LSN, lost map[catalog.StorageID][]lostTable) (*catalog.Relation, bool) {
 	all := lost[id]
 	now, ok := s.Catalog().ByStorage(id)
-	if len(all) == 0 || ok && at < all[0].from && now.Name == all[0].Name { // it was changed later
+	if len(all) == 0 || ok && at < all[0].from && now.Name == all[0].Name { // the lost definition is a later change of the same table
 		return now, ok
 	}
 	last := 0
@@ -364,7 +365,8 @@ func undo(undone map[wal.LSN]bool, records []wal.LSN) {
 	}
 }
 
-// lostWritesOf gives the rows that a record wrote; of a change of definitions, one for all.
+// lostWritesOf returns a LostWrite for each row that a record wrote, and a single one for all its catalog
+// changes.
 func (s *Shard) lostWritesOf(ctx context.Context, rec lostRecord, tables map[catalog.StorageID][]lostTable) (out []LostWrite) {
 	defined := false
 	for op := range rec.batch.Ops() {
@@ -379,11 +381,11 @@ func (s *Shard) lostWritesOf(ctx context.Context, rec lostRecord, tables map[cat
 			}
 			defined = true
 		case len(op.Key) < tablecodec.UnitPrefixBytes || op.Key[0] != tablecodec.RowTag:
-			continue // entries of indexes, locks, notes
+			continue // index entries, locks and metadata
 		case op.Kind == storage.OpDeleteRange:
 			w.Operation = "truncate"
 		case cluster.IsBorder(tablecodec.UnitOfRowKey(op.Key)):
-			continue // a copy
+			continue // a boundary replica
 		case op.Tombstone:
 			w.Operation = "delete"
 		}
@@ -402,7 +404,8 @@ func (s *Shard) lostWritesOf(ctx context.Context, rec lostRecord, tables map[cat
 	return out
 }
 
-// lostRow is a row as JSON, or what its key tells; empty if the table has changed too much.
+// lostRow returns a written row, or the primary key of a deleted one, as JSON. It returns "" if the table has
+// changed too much to decode it.
 func (s *Shard) lostRow(ctx context.Context, rel *catalog.Relation, op storage.Op) string {
 	if op.Kind == storage.OpDeleteRange {
 		return ""

@@ -11,18 +11,16 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// Permit lets this node lead in a term, until StepDown.
+// Permit allows this node to become primary in a term, until StepDown revokes it.
 func (s *Shard) Permit(term uint32) { s.pipeline.Permit(term) }
 
-// Lead makes this node the shard's primary in a term that it is permitted and whose
-// TERM_START record is in the log and committed. It returns when everything below is
-// applied, the locks of prepared transactions are taken again and the clock stands above
-// what any predecessor can have given or promised. Statements are served as soon as the
-// first two are done: when only the clock is missing, Lead fails and is to be called again,
-// which takes nothing from the transactions that are open by then.
+// Lead makes this node the shard's primary. The term must be permitted, and its TERM_START record logged and
+// committed. Lead returns when (1) the whole log is applied, (2) the locks of prepared transactions are
+// reacquired, and (3) the clock is above every timestamp that a predecessor can have issued or promised.
+// Statements are served after the first two steps. If only the third fails, Lead must be called again, which
+// does not disturb the transactions opened meanwhile.
 //
-// StepDown may come at any time. It takes the permission back, so that a Lead that is
-// still on its way leads no more.
+// StepDown may be called at any time. It revokes the permission, so a Lead in progress does not take effect.
 func (s *Shard) Lead(ctx context.Context, term uint32) error {
 	if now, leading := s.Leading(); leading && now == term {
 		return s.pipeline.RaiseCeiling(ctx)
@@ -44,15 +42,16 @@ func (s *Shard) Lead(ctx context.Context, term uint32) error {
 		return err
 	}
 	s.logger.Info("promoted to primary", "shard", s.opts.ID, "term", term, "visible", s.store().Visible())
-	// The clock may have jumped over the ceiling that the old log allows.
+	// The clock may now be above the ceiling that the old log allows.
 	return s.pipeline.RaiseCeiling(ctx)
 }
 
-// WaitLeading returns when a node that was permitted to lead serves statements; 57P03 if it has
-// stepped down before.
+// WaitLeading waits until a node that was permitted to lead serves statements. It returns 57P03 if the node
+// steps down first.
 func (s *Shard) WaitLeading(ctx context.Context) error { return s.pipeline.WaitLeading(ctx) }
 
-// beginServing is the moment from which statements are served.
+// beginServing completes a promotion: it reloads sequences and ownership, and makes the node serve statements
+// as primary of the term. It fails if the term is no longer permitted.
 func (s *Shard) beginServing(term uint32) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -69,11 +68,11 @@ func (s *Shard) beginServing(term uint32) error {
 	}
 	s.pipeline.LeadLocked(term)
 	s.mu.led = time.Now()
-	s.mu.draining = false // a switchover away from this node, terms ago, is over
+	s.mu.draining = false // left over from a switchover away from this node in an earlier term
 	return nil
 }
 
-// Start makes a standalone shard primary: it claims the next term by itself.
+// Start makes a standalone shard primary, by logging the start of the next term itself.
 func (s *Shard) Start(ctx context.Context) error {
 	term := s.log.LastTerm() + 1
 	end, err := s.log.Append(term, wal.TypeTermStart, 0, 0, func(wal.LSN) (uint64, []byte, error) { return 0, nil, nil })
@@ -87,8 +86,8 @@ func (s *Shard) Start(ctx context.Context) error {
 	return s.Lead(ctx, term)
 }
 
-// StepDown ends this node's time as primary: open transactions fail, commits that wait
-// have an unknown outcome, and only what is committed will be applied.
+// StepDown demotes this node from primary. Open transactions fail, waiting commits get an unknown outcome,
+// and only committed records will be applied.
 func (s *Shard) StepDown() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -100,19 +99,18 @@ func (s *Shard) StepDown() {
 	s.logger.Info("stepped down", "shard", s.opts.ID, "term", s.pipeline.TermLocked())
 }
 
-// resetLocks takes all locks away; mu is held.
+// resetLocks releases all locks and refuses new ones, when the node ceases to be primary. mu must be held.
 func (s *Shard) resetLocks() {
 	s.locks.Reset(commit.NotPrimary())
 	s.txns.StepDownLocked()
 }
 
-// Closed promises that this primary gives no timestamp at or below the result any more:
-// what a standby may serve once it has applied everything sent before. A standby tells what
-// its primary has promised.
+// Closed returns the closed timestamp: the primary will issue no timestamp at or below it, so a standby may
+// serve it after applying everything sent before. On a standby, it returns what the primary has promised.
 func (s *Shard) Closed() hlc.Timestamp { return s.pipeline.Closed() }
 
-// SetClosed notes the primary's promise on a standby; it counts once all that the
-// primary had sent is applied. The primary's garbage horizon counts at once.
+// SetClosed records the primary's closed timestamp on a standby, provided that the log is applied up to sent.
+// It records the primary's garbage horizon in any case.
 func (s *Shard) SetClosed(closed hlc.Timestamp, sent wal.LSN, horizon hlc.Timestamp) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -127,12 +125,12 @@ func (s *Shard) SetClosed(closed hlc.Timestamp, sent wal.LSN, horizon hlc.Timest
 	s.pipeline.AnnounceLocked()
 }
 
-// runMaintenance is the keeper: what a primary has to see to each second, and on every node the release of
-// the log.
+// runMaintenance is the maintenance goroutine's loop. Each second, a primary logs a heartbeat if needed and
+// recovers abandoned distributed transactions, and every node releases log that is no longer needed.
 func (s *Shard) runMaintenance() {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
-	var released wal.LSN // where the log ended when some of it was last released
+	var released wal.LSN // the end of the log at the last release
 	for {
 		select {
 		case <-tick.C:
@@ -140,12 +138,12 @@ func (s *Shard) runMaintenance() {
 			return
 		}
 		if s.pipeline.Serving() == nil {
-			if s.opts.OnFlush == nil { // else replication sees to it
+			if s.opts.OnFlush == nil { // otherwise replication sends heartbeats
 				s.heartbeat()
 			}
 			s.txns.Recover(s.ctx)
 		}
-		// What is kept for others is to stay near its bound.
+		// Release often enough that the log retained for others stays near its bound.
 		if end := s.log.End(); end-released >= wal.LSN(cmp.Or(s.opts.SegmentBytes, int64(maxReplay))) && s.upkeep.TryRLock() {
 			s.releaseLog()
 			s.upkeep.RUnlock()
@@ -154,7 +152,8 @@ func (s *Shard) runMaintenance() {
 	}
 }
 
-// runCollector is the collector: it cleans up now and then, and when somebody wakes it.
+// runCollector is the collector goroutine's loop. It runs a round of garbage collection and row counting
+// periodically, and when it is woken.
 func (s *Shard) runCollector() {
 	next := time.NewTimer(time.Second)
 	defer next.Stop()
@@ -172,8 +171,8 @@ func (s *Shard) runCollector() {
 	}
 }
 
-// heartbeat keeps the ceiling of an idle primary ahead of its clock, through the real
-// commit path.
+// heartbeat logs a heartbeat if needed, to keep the clock ceiling of an idle primary ahead of its clock. The
+// record takes the normal commit path.
 func (s *Shard) heartbeat() {
 	ctx, cancel := context.WithTimeout(s.ctx, 5*time.Second)
 	defer cancel()
@@ -182,19 +181,19 @@ func (s *Shard) heartbeat() {
 	}
 }
 
-const horizonBehind = 60_000 // ms: no read at a younger timestamp is refused
+const horizonBehind = 60_000 // ms for which old versions are always kept
 
 var collectEvery = threshold.Of("shard.collectEvery", 30*time.Second, 2*time.Second, 10*time.Second)
 
-// Collect removes old versions behind the garbage horizon, brings the row counts of units up to date,
-// and removes log that nobody needs.
+// Collect runs a collector round now: it removes versions below the garbage horizon, updates the row counts
+// of units, and releases log that is no longer needed.
 func (s *Shard) Collect() { s.collector.round(s, true) }
 
-// garbageHorizon is below what anyone reads: the primary chooses it, behind its clock, pins and
-// the snapshots that its standbys hold; a standby takes the primary's. On both it stays at or
-// below what is visible, at which whoever comes next reads: a standby may be behind, and nothing
-// gets visible on a primary, however long, while its commits wait for a standby. It is 0, so
-// that nothing is removed, when this node does not know, being a primary without a lease.
+// garbageHorizon returns the timestamp below which no reader needs old versions. A primary keeps it behind
+// its clock, the pins, and the snapshots that routers and standbys hold; a standby uses the primary's. On
+// both it stays at or below the visible timestamp, at which the next reader will read: a standby may lag, and
+// a primary's visible timestamp stands still for as long as its commits wait for a standby. A primary without
+// a lease cannot know the horizon, and returns 0, so that nothing is removed.
 func (s *Shard) garbageHorizon() hlc.Timestamp {
 	serving := s.pipeline.Serving() == nil
 	horizon := s.Visible()
@@ -211,7 +210,7 @@ func (s *Shard) garbageHorizon() hlc.Timestamp {
 	case serving:
 		horizon = min(horizon, hlc.At(s.clock.Last().Millis()-horizonBehind, 0), s.heldSnapshot(time.Now()))
 		if time.Since(s.mu.led) < holdSilence {
-			horizon = 0 // routers have not told yet what they hold
+			horizon = 0 // routers have not yet reported their snapshots to this primary
 		}
 	case !s.pipeline.LeadingLocked():
 		horizon = min(horizon, s.mu.horizon)
@@ -231,8 +230,8 @@ func (s *Shard) garbageHorizon() hlc.Timestamp {
 	return horizon
 }
 
-// releaseLog lets go of log segments that a restart no longer needs. Replication keeps
-// what its standbys still need by a hold.
+// releaseLog removes the log segments that neither a restart nor, according to Options.Hold, a standby needs.
+// It flushes the store if a restart would have to replay more than maxReplay.
 func (s *Shard) releaseLog() {
 	durable, err := s.store().DurableApplied()
 	if err != nil {
@@ -252,5 +251,5 @@ func (s *Shard) releaseLog() {
 	}
 }
 
-// maxReplay is how much log a restart may have to apply again.
+// maxReplay bounds the bytes of log that a restart has to replay.
 var maxReplay = threshold.Of[wal.LSN]("shard.maxReplay", 64<<20, 256<<10, 4<<20)

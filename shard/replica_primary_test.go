@@ -348,7 +348,7 @@ func TestLeadWithLargePrepared(t *testing.T) {
 	}
 }
 
-// pauseApplier has nothing applied, by a lone client either, until resumeApplier.
+// pauseApplier has nothing applied, not even by an inline commit, until resumeApplier.
 func (s *Shard) pauseApplier() { <-s.applier.changeUnitState }
 
 func (s *Shard) resumeApplier() { s.applier.changeUnitState <- struct{}{} }

@@ -11,26 +11,26 @@ import (
 	"github.com/heliosdb/helios/storage"
 )
 
-// storeMarker names, as a file of the shard's directory, the directory of its store: a base
-// copy is made beside the store in use and takes its place by one rename-like step, while
-// readers may still be inside the old one. Without a marker the store is in db.
+// storeMarker is the marker file, in the shard's directory, that names the directory of the store. A base
+// backup is built next to the store in use, and replaces it by one atomic move of the marker, while readers
+// may still use the old one. Without a marker the store is in firstStore.
 const (
 	storeMarker = "store"
 	firstStore  = "db"
 )
 
-// stores is the choice of the store's directory. It is used by one goroutine at a time:
-// Open's, then whoever imports a base copy.
+// stores records which directory holds the store. One goroutine uses it at a time: that of Open, and later
+// the one that imports a base backup.
 type stores struct {
 	marker  *atomicfs.Marker
 	name    string
-	damaged bool // a copy could not read it
+	damaged bool // a base backup found the store corrupt
 }
 
 func (s *Shard) storeDir(name string) string { return s.opts.FS.PathJoin(s.opts.Dir, name) }
 
-// openStores finds the store's directory and removes what base copies that were never
-// finished, or stores that they replaced, have left beside it.
+// openStores locates the store's directory, and removes the directories of unfinished base backups and
+// replaced stores.
 func (s *Shard) openStores() error {
 	fs := s.opts.FS
 	marker, name, err := atomicfs.LocateMarker(fs, s.opts.Dir, storeMarker)
@@ -65,13 +65,13 @@ func (s *Shard) openStore(name string) (*storage.Store, error) {
 	})
 }
 
-// nextStore names the directory of the next base copy.
+// nextStore returns the directory name for the next base backup.
 func (s *Shard) nextStore() string {
 	return fmt.Sprintf("%s.%d", firstStore, s.stores.marker.NextIter())
 }
 
-// moveMarker makes a directory that of the store, durably: its name first, because one sync
-// for both could keep the marker's alone.
+// moveMarker durably makes the named directory that of the store. It syncs the directory's entry first,
+// because with one sync for both, a crash could keep only the marker.
 func (s *Shard) moveMarker(name string) error {
 	if err := syncDir(s.opts.FS, s.opts.Dir); err != nil {
 		return err

@@ -9,11 +9,11 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// termMeta is where place and payload of each TERM_START are kept, under the term: who was
-// primary, and why.
+// termMeta is the prefix of the meta keys that store the LSN and payload of each TERM_START record, by term.
+// The payload says who became primary, and why.
 const termMeta = "term/"
 
-// TermStart is the beginning of a primary's term, as it is in the log.
+// TermStart is the log record that begins a primary's term.
 type TermStart struct {
 	Term uint32
 	LSN  wal.LSN
@@ -24,7 +24,7 @@ func (t TermStart) put(b *storage.Batch) {
 	b.PutMeta(binary.BigEndian.AppendUint32([]byte(termMeta), t.Term), append(binary.LittleEndian.AppendUint64(nil, uint64(t.LSN)), t.Note...))
 }
 
-// TermStarts gives all terms that the applied log began, oldest first.
+// TermStarts returns the TERM_START records of all terms in the applied log, oldest first.
 func (s *Shard) TermStarts() (out []TermStart, err error) {
 	lo := []byte(termMeta)
 	err = s.store().MetaRange(lo, tablecodec.PrefixEnd(lo), func(key, value []byte) error {

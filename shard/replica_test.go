@@ -36,7 +36,7 @@ func openStandby(t *testing.T, fs vfs.FS, change ...func(*Options)) *Shard {
 	return s
 }
 
-// baseCopy is a state as Export gives it.
+// baseCopy is a state as Export returns it.
 type baseCopy struct {
 	at    wal.LSN
 	pairs [][2][]byte
@@ -85,7 +85,7 @@ func storeDirs(t *testing.T, fs vfs.FS) []string {
 	return all
 }
 
-// TestImportUnderReaders holds that a base copy takes the place of a store while a statement
+// TestImportUnderReaders holds that a base backup takes the place of a store while a statement
 // reads the old one to its end, that a crash leaves the old store or the new one, and that a
 // copy which breaks off changes nothing.
 func TestImportUnderReaders(t *testing.T) {
@@ -182,7 +182,7 @@ func TestImportUnderReaders(t *testing.T) {
 }
 
 // TestFloorAboveWall: the clock of a new term starts above the time of day, too. What a predecessor
-// answered since it was last heard of lies below, so that it counts as lost when it is (T16).
+// acknowledged since it was last heard of lies below, so that it counts as lost when it is (T16).
 func TestFloorAboveWall(t *testing.T) {
 	s := openStandby(t, syncedRoot(t))
 	defer closeShard(t, s)
@@ -192,7 +192,7 @@ func TestFloorAboveWall(t *testing.T) {
 	}
 }
 
-// TestImportHalfway: a base copy has taken the store's place when it turns out that it cannot be read.
+// TestImportHalfway: a base backup has taken the store's place when it turns out that it cannot be read.
 // The shard says so and ends.
 func TestImportHalfway(t *testing.T) {
 	p := openShard(t, syncedRoot(t))

@@ -32,17 +32,18 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// Shard is one node's copy of a shard. Its methods may be called by many goroutines.
+// Shard is one node's replica of a shard: its log, its store and the state derived from them. It is safe for
+// concurrent use.
 //
-// Threads: the applier applies committed records; the keeper releases log and, on a primary, logs
-// heartbeats and settles transactions that their coordinator left; the collector removes old
-// versions. Open starts them, Close waits for them.
+// Goroutines: the applier applies committed records. The maintenance worker releases log and, on a primary,
+// logs heartbeats and resolves transactions that their coordinator abandoned. The collector removes old
+// versions. Open starts them, and Close waits for them.
 //
-// Locks: applying and the log latch before mu; no log call while mu is held.
+// Lock order: applying and the log latch come before mu. The log must not be called while mu is held.
 type Shard struct {
 	opts   Options
 	log    *wal.Log
-	data   atomic.Pointer[storage.Store] // replaced by a base copy
+	data   atomic.Pointer[storage.Store] // replaced by a base backup
 	stores stores
 	clock  *hlc.Clock
 	locks  *txn.Locks
@@ -54,10 +55,10 @@ type Shard struct {
 	sequences *sequence.Allocator
 	catalogs  *catalogcache.Cache
 
-	applying      syncutil.Mutex               // held while a record is applied, or a base copy put in place
-	losses        atomic.Pointer[session.Lost] // what lossy promotions took from the history
-	logGeneration atomic.Int64                 // base copies put in place, and cuts of the log: what was read of it before is void
-	committed     atomic.Uint64                // LSN: what is below may be applied
+	applying      syncutil.Mutex               // held while a record is applied or a base backup is installed
+	losses        atomic.Pointer[session.Lost] // the timestamp ranges that lossy promotions have lost
+	logGeneration atomic.Int64                 // counts base backups installed and log truncations, which invalidate records read earlier
+	committed     atomic.Uint64                // the commit LSN: records below it may be applied
 	advanced      chan struct{}                // wakes the applier
 	notified      notify.Signal                // wakes the readers of notifications
 	collector     collector
@@ -71,102 +72,103 @@ type Shard struct {
 	builds        indexBuilds
 
 	applier struct {
-		changeUnitState chan struct{} // holds one: who has taken it applies, the applier or a lone client
+		changeUnitState chan struct{} // holds one token, whose taker applies: the applier or an inline commit
 		stuck           bool          // a record could not be applied
 	}
 
-	upkeep  syncutil.RWMutex // to read for clean-up, to write for a new store in the place of the old one; before mu
-	tables  sync.Map         // *catalog.Relation → *table, of what was read since the catalog last changed
+	upkeep  syncutil.RWMutex // shared by maintenance, exclusive to replace the store; taken before mu
+	tables  sync.Map         // *catalog.Relation → *table; cleared when the catalog changes
 	scans   sync.Map         // types.OID of a table or index → *scanCount
 	counted atomic.Pointer[unitCounter]
 
 	mu struct {
 		syncutil.Mutex
 		units      *units
-		dropped    map[placement.Unit]hlc.Timestamp // the last record here that drops rows of a unit
-		open       map[string]*Tx                   // by gid: what a coordinator may still commit here
+		dropped    map[placement.Unit]hlc.Timestamp // the timestamp of the last record that dropped rows of each unit
+		open       map[string]*Tx                   // by gid: the transactions that a router may still commit here
 		adopted    uint64                           // ownership version of the map adopted last
-		members    uint64                           // and the version in which its set of shards changed last
+		members    uint64                           // the ownership version in which the set of shards last changed
 		roster     roster                           // the shards of that map
-		horizon    hlc.Timestamp                    // the primary's for garbage, as a standby heard of it
+		horizon    hlc.Timestamp                    // on a standby: the primary's garbage horizon
 		draining   bool
 		drained    bool              // while draining: no transaction is left
-		active     int               // transactions that are open
-		holds      map[string]hold   // what standbys and routers read
-		fixed      map[*Tx]struct{}  // transactions here that read at one snapshot to their end
-		labels     map[txn.ID]string // of sessions of routers that have advisory locks
-		checkpoint *checkpointState  // the state that is kept to be compared; nil: none
+		active     int               // the number of open transactions
+		holds      map[string]hold   // the oldest snapshots of standbys and routers
+		fixed      map[*Tx]struct{}  // local transactions that read at one snapshot until they end
+		labels     map[txn.ID]string // routers' names for their sessions that hold advisory locks
+		checkpoint *checkpointState  // the checkpoint state kept for comparison, or nil
 		led        time.Time         // when this node became primary
-		lossy      hlc.Timestamp     // snapshots below are not what they were
+		lossy      hlc.Timestamp     // snapshots below this may lack commits that a failover lost
 	}
 }
 
-// Options of a shard. All fields but those that say otherwise are needed.
+// Options configure a shard. A field is required unless its comment gives a default.
 type Options struct {
 	ID     cluster.ShardID
-	Slots  int    // size of the cluster's slot table; 0 for a cluster of its own, see OwnAll
+	Slots  int    // size of the cluster's slot table; 0 for a standalone shard, see OwnAll
 	FS     vfs.FS // vfs.Default if nil
-	Dir    string // wal/ and the store lie under it
+	Dir    string // contains wal/ and the store
 	Wall   func() int64
 	Logger *slog.Logger
 
 	CacheBytes   int64         // 64 MiB if 0
 	SegmentBytes int64         // of the log, 64 MiB if 0
 	LockTimeout  time.Duration // none if 0
-	// FreeBytesMin of the disk are not written to (53100): 0 for a default by the disk's size,
-	// negative for none.
+	// FreeBytesMin is the free disk space below which writes fail with 53100. 0 selects a default by the
+	// disk's size, and a negative value disables the check.
 	FreeBytesMin int64
-	// TxMemory bounds what open transactions hold; nil: nothing does.
+	// TxMemory bounds the memory of all open transactions; nil means no bound.
 	TxMemory *txn.Budget
-	// TxSpillBytes is what a transaction changes in memory before that goes to files; if 0 it is
-	// 256 MiB, and no more than a quarter of TxMemory.
+	// TxSpillBytes is the size at which a transaction's changes spill from memory to files. If 0, it is 256
+	// MiB, but at most a quarter of TxMemory.
 	TxSpillBytes int64
 	// VectorCacheBytes bounds the cache that the vector indexes share; 1 GiB if 0.
 	VectorCacheBytes int64
 	// OutOfLine reports whether the protocol version permits rows stored out of line; nil: it does.
 	OutOfLine func() bool
-	// StoredLists reports whether it permits the stored lists of vector indexes; nil: it does.
+	// StoredLists reports whether the protocol version permits stored lists of vector indexes; nil: it does.
 	StoredLists func() bool
-	// ListBlocks reports whether it permits those lists in the layout of their scan; nil: it does.
+	// ListBlocks reports whether the protocol version permits storing those lists in the layout in which they
+	// are scanned; nil: it does.
 	ListBlocks func() bool
 	// Busy is wal.Options.Busy. While it is true, large transactions also pause for small ones.
 	Busy func() bool
-	// Lease tells whether this node may still serve as primary; nil: always.
+	// Lease reports whether this node may still serve as primary; nil: always.
 	Lease func() bool
-	// AskClosed has the primary tell its closed timestamp now, not with its next heartbeat: a reader
-	// on this standby waits for it. It must not block; nil: nobody is asked.
+	// AskClosed asks the primary to send its closed timestamp now instead of with its next heartbeat, because
+	// a reader on this standby waits for it. It must not block, and may be nil.
 	AskClosed func()
-	// Peers reaches other shards for the outcome of distributed transactions; nil when
-	// the shard is a cluster of its own.
+	// Peers reaches other shards for the outcomes of distributed transactions. It is nil if the shard is the
+	// whole cluster.
 	Peers Peers
-	// OnFlush is told what is durable on this node, in order; nil makes the shard
-	// standalone: what is durable is committed.
+	// OnFlush is called, in order, with each LSN up to which this node's log is durable. If it is nil the
+	// shard is standalone, and durable records count as committed.
 	OnFlush func(wal.LSN)
-	// Undo asks the control store to give units back whose move stands still after its
-	// reads-off record; nil where nothing moves.
+	// Undo asks the control store to return units to this shard when their move has stalled after the
+	// reads-off record. It is nil where nothing moves.
 	Undo func(ctx context.Context, units []placement.Unit) error
-	// OnApply is told that the applier got on; it must not block.
+	// OnApply is called after the applier has made progress. It must not block.
 	OnApply func()
 	// Relations are virtual relations that the node adds to every catalog.
 	Relations []*catalog.Relation
-	// Hold tells below which LSN others no longer need the log; nil: nobody needs it.
+	// Hold returns the LSN from which others still need the log; nil: nobody needs it.
 	Hold func() wal.LSN
-	// Fatal is told once that the log or the store failed: the process must end.
+	// Fatal is called once if the log or the store fails. The process must then exit.
 	Fatal func(error)
 }
 
 // Peers reaches the primaries of other shards.
 type Peers interface {
-	// Outcome asks the owner what became of a distributed transaction; an undecided one
-	// will not commit at or below at.
+	// Outcome asks the coordinator shard for the outcome of a distributed transaction. An undecided one will
+	// not commit at or below at.
 	Outcome(ctx context.Context, gid twophase.GID, at hlc.Timestamp) (twophase.Outcome, error)
-	// Decide has the owner decide: committed, or aborted from now on.
+	// Decide makes the coordinator shard decide a transaction: unless it has committed, it is aborted.
 	Decide(ctx context.Context, gid twophase.GID) (twophase.Outcome, error)
-	// Resolve tells a participant the outcome.
+	// Resolve delivers a transaction's outcome to a participant.
 	Resolve(ctx context.Context, shard cluster.ShardID, gid twophase.GID, o twophase.Outcome) error
 }
 
-// counters count what the promises about costs are made of.
+// counters holds the shard's statistics of statement restarts and sampled accesses.
 type counters struct {
 	restarts atomic.Int64
 	accesses accessLog
@@ -174,7 +176,8 @@ type counters struct {
 
 var txSpillBytes = threshold.Of[int64]("shard.txSpillBytes", 256<<20, 32<<10, 512<<10)
 
-// Open opens or makes a shard's data on this node. It follows: Lead makes it primary.
+// Open opens or creates a shard's data on this node, and starts its goroutines. The shard begins as a
+// standby; Lead makes it primary.
 func Open(o Options) (*Shard, error) {
 	if o.FS == nil {
 		o.FS = vfs.Default
@@ -213,7 +216,8 @@ func Open(o Options) (*Shard, error) {
 	return s, nil
 }
 
-// connectParts creates the parts that share the shard's mutex.
+// connectParts creates the components that share the shard's mutex: the commit pipeline, sequences, the
+// catalog cache and the transaction table.
 func connectParts(s *Shard) {
 	o := commit.Options{
 		Mu: &s.mu.Mutex, Clock: s.clock, Closing: s.ctx.Done(),
@@ -248,7 +252,7 @@ func (s *Shard) open() error {
 	if err := s.openStores(); err != nil {
 		return err
 	}
-	err := s.space.checkStartup() // with what is left over gone
+	err := s.space.checkStartup() // after leftover files are removed
 	if err != nil {
 		return errors.Join(err, s.stores.marker.Close())
 	}
@@ -285,13 +289,13 @@ func (s *Shard) open() error {
 	return nil
 }
 
-// Close stops the shard. What was appended is on disk afterwards; what is not applied
-// is applied from the log at the next start.
+// Close stops the shard and waits for its goroutines. All appended records are durable afterwards; unapplied
+// ones are replayed at the next start.
 func (s *Shard) Close() error {
 	s.returnReserves()
 	s.StepDown()
 	s.cancel()
-	s.applier.changeUnitState <- <-s.applier.changeUnitState // a client that applies has ended, and no other begins
+	s.applier.changeUnitState <- <-s.applier.changeUnitState // wait for an inline commit that is applying; no other can start
 	s.threads.Wait()
 	s.mu.Lock()
 	s.discardCheckpoint()
@@ -299,42 +303,42 @@ func (s *Shard) Close() error {
 	return errors.Join(s.log.Close(), s.store().Close(), s.stores.marker.Close())
 }
 
-// store is the store in use. A base copy may take its place meanwhile: the old one then
-// answers as long as somebody is inside, and with storage.ErrClosed afterwards.
+// store returns the store in use. A base backup may replace it at any time: the old store then keeps working
+// while it has readers, and returns storage.ErrClosed afterwards.
 func (s *Shard) store() *storage.Store { return s.data.Load() }
 
-// Log is the shard's log, for replication.
+// Log returns the shard's write-ahead log, for replication.
 func (s *Shard) Log() *wal.Log { return s.log }
 
-// ID is the shard's number.
+// ID returns the shard's number.
 func (s *Shard) ID() cluster.ShardID { return s.opts.ID }
 
-// Clock is the shard's clock.
+// Clock returns the shard's hybrid logical clock.
 func (s *Shard) Clock() *hlc.Clock { return s.clock }
 
-// Relations are the virtual relations that the shard adds to its catalogs.
+// Relations returns the virtual relations that the shard and its node add to every catalog.
 func (s *Shard) Relations() []*catalog.Relation {
 	return slices.Concat(ownRelations(), s.opts.Relations)
 }
 
-// WaitVisible returns when everything at or below ts is applied here.
+// WaitVisible waits until every commit at or below ts is applied on this node.
 func (s *Shard) WaitVisible(ctx context.Context, ts hlc.Timestamp) error {
 	return s.pipeline.Wait(ctx, func() (bool, error) { return s.Visible() >= ts || s.pipeline.ClosedLocked() >= ts, nil })
 }
 
-// Applied is the LSN below which every record is applied.
+// Applied returns the LSN below which every record is applied.
 func (s *Shard) Applied() wal.LSN { return s.pipeline.Applied() }
 
-// Visible is the greatest timestamp of what is applied.
+// Visible returns the greatest timestamp among the applied records.
 func (s *Shard) Visible() hlc.Timestamp { return s.store().Visible() }
 
-// Leading tells whether this node is primary, and in which term.
+// Leading reports whether this node is primary, and in which term.
 func (s *Shard) Leading() (term uint32, ok bool) { return s.pipeline.Leading() }
 
 // Stats are counters that only grow while the process runs.
 type Stats struct {
 	LogWrites int64 // records appended as primary
-	Restarts  int64 // statements that ran again above a newer version
+	Restarts  int64 // statements rerun at a later snapshot after a write conflict
 	Log       wal.Stats
 	Store     storage.Stats
 }

@@ -197,7 +197,7 @@ func TestUnits(t *testing.T) {
 	}
 }
 
-// TestKeys holds that the rows of a unit lie in its range, and nothing else does.
+// TestKeys holds that the rows of a unit are stored in its range, and nothing else is.
 func TestKeys(t *testing.T) {
 	rel := &catalog.Relation{OID: 17000, Columns: []catalog.Column{{Num: 1, Name: "id", Type: types.T(types.Int8OID)}}}
 	rel.PrimaryKey = &catalog.Index{Keys: []catalog.IndexKey{{Column: 1}}}

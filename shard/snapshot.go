@@ -15,25 +15,27 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// readSnapshot is the snapshot of one statement.
+// readSnapshot is the snapshot at which one statement reads. It resolves the intents that the statement
+// meets, and tracks whether the statement must restart at a later snapshot.
 type readSnapshot struct {
 	s     *Shard
 	snap  *storage.Snapshot
 	at    hlc.Timestamp
-	seen  hlc.Timestamp // visible when the statement began here
-	fixed bool          // a newer version is no reason to begin again
+	seen  hlc.Timestamp // the visible timestamp when the statement began here
+	fixed bool          // a newer version does not cause a restart
 
-	// These shards were silent when the snapshot was taken. What they decide, of what was prepared here at
-	// or below it, may have been acknowledged before, though committed above it: meeting that, the
-	// statement must begin again.
+	// silent lists the shards that did not answer when the router took the snapshot. A transaction that one
+	// of them coordinates, and that was prepared here at or below the snapshot, may have been acknowledged
+	// earlier and yet commit above it. A statement that meets one must restart.
 	silent []twophase.ShardID
 
-	// The shard chose the snapshot. Of the transactions that were prepared when the statement
-	// began, decided is the greatest commit timestamp above the snapshot: the client may have
-	// been answered before the statement began, so the statement must begin again above it.
+	// chosen means that the shard chose the snapshot. waiting then holds the transactions that were prepared
+	// when the statement began, and mu.decided the greatest of their commit timestamps above the snapshot.
+	// Such a commit may have been acknowledged before the statement began, so the statement must restart
+	// above it.
 	chosen  bool
 	waiting txntable.InDoubt
-	ctx     context.Context // of asking for outcomes
+	ctx     context.Context // for outcome lookups
 
 	parked iteratorCache
 
@@ -44,25 +46,25 @@ type readSnapshot struct {
 	}
 }
 
-// restartState is what a statement keeps of its first snapshot when it begins again.
+// restartState is the state that a statement carries from its first snapshot across restarts.
 type restartState struct {
 	floor   hlc.Timestamp
-	waiting txntable.InDoubt // prepared when it began
+	waiting txntable.InDoubt // the transactions that were prepared when it began
 	known   bool
 	reads   readSet
 }
 
-// openPrimarySnapshot opens a statement's snapshot. With at 0 the shard chooses what is visible now:
-// nothing is in flight at or below it. Else the clock is pushed to at and commits in
-// flight at or below it are waited for, so that nothing can appear under the reader. A
-// snapshot that the shard chooses is not below the floor that from keeps.
+// openPrimarySnapshot opens a statement's snapshot on a primary. If at is 0, the shard chooses the visible
+// timestamp, at or below which nothing is in flight, but no less than from.floor. Otherwise it advances the
+// clock to at and waits for the commits in flight at or below it, so that nothing can appear under the
+// reader.
 func (s *Shard) openPrimarySnapshot(ctx context.Context, at hlc.Timestamp, from *restartState, fixed bool) (*readSnapshot, error) {
 	if at == 0 && !from.known {
 		from.waiting, from.known = s.txns.InDoubt(), true
 	}
-	if last := s.store().LastMarked(); at == 0 && last > from.floor { // it would restart above an early release
+	if last := s.store().LastMarked(); at == 0 && last > from.floor { // below an early-released commit, the statement would only restart
 		s.mu.Lock()
-		if s.pipeline.LeadingLocked() && !s.pipeline.InFlightLocked(0, last) && last <= s.clock.Ceiling() { // and need not wait
+		if s.pipeline.LeadingLocked() && !s.pipeline.InFlightLocked(0, last) && last <= s.clock.Ceiling() { // and raising the floor needs no wait
 			from.floor = last
 		}
 		s.mu.Unlock()
@@ -83,7 +85,8 @@ func (s *Shard) openPrimarySnapshot(ctx context.Context, at hlc.Timestamp, from 
 	return r, nil
 }
 
-// resolve finds out what became of an intent.
+// resolve is the snapshot's storage.Resolver: it returns the commit timestamp of an intent's transaction, or
+// 0 if the intent is to be ignored.
 func (r *readSnapshot) resolve(in storage.Intent) (hlc.Timestamp, error) {
 	if r.fixed && in.Time > r.at || seeded("T8 intents are resolved") {
 		return 0, nil
@@ -93,13 +96,14 @@ func (r *readSnapshot) resolve(in storage.Intent) (hlc.Timestamp, error) {
 	switch {
 	case err != nil || o.State != twophase.Committed:
 		return 0, err
-	case in.Staged && o.Time <= r.at: // only its versions can be read
+	case in.Staged && o.Time <= r.at: // a packed part can be read only once its versions are stored
 		return o.Time, r.s.txns.AwaitPart(r.ctx, p, o)
 	}
 	return o.Time, nil
 }
 
-// outcome asks once for each transaction, and notes a commit that the statement must begin again above.
+// outcome returns the outcome of a prepared transaction, looking it up once per statement. It records a
+// commit above which the statement must restart.
 func (r *readSnapshot) outcome(ctx context.Context, p txntable.Preparation) (o twophase.Outcome, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -123,23 +127,25 @@ func (r *readSnapshot) outcome(ctx context.Context, p txntable.Preparation) (o t
 	return o, nil
 }
 
-// View is what a router must know of this shard for a snapshot over several: the greatest visible
-// timestamp, one that everything which commits from now on is above, and the shards that decide
-// what is prepared here. That may be acknowledged already, and its time may be above both. The
-// clock is pushed to least first.
+// View returns, as an encoded shardproto.View, what a router needs from this shard to choose a snapshot
+// across shards: the visible timestamp, a timestamp below all future commits, and the coordinator shards of
+// the transactions prepared here. Those transactions may already be acknowledged, at timestamps above both.
+// It first advances the clock to least.
 func (s *Shard) View(ctx context.Context, least hlc.Timestamp) (string, error) {
 	if !s.clock.Observe(least) { // a successor must begin above it, too
 		if err := s.pipeline.AwaitCeiling(ctx, least); err != nil {
 			return "", err
 		}
 	}
-	coordinators := s.txns.Coordinators() // ahead of what is visible: a transaction is in the one or the other
+	coordinators := s.txns.Coordinators() // before reading visible, so that each transaction is in one or the other
 	visible := s.Visible()
 	bound := min(s.clock.Bound(), s.clock.Ceiling())
 	return shardproto.View{Visible: visible, Clock: bound, Coordinators: coordinators}.String(), s.pipeline.Serving()
 }
 
-// awaitReadable makes at a timestamp that this node can serve to a statement with these reads.
+// awaitReadable waits until this node can serve a snapshot at at to a statement with the given reads: no
+// commit that they could see may still appear at or below it. It fails if the snapshot is too old, or
+// predates a lossy failover.
 func (s *Shard) awaitReadable(ctx context.Context, at hlc.Timestamp, reads readSet) error {
 	if at < s.store().Horizon() {
 		return types.Errorf("72000", "snapshot too old")
@@ -163,25 +169,25 @@ func (s *Shard) awaitReadable(ctx context.Context, at hlc.Timestamp, reads readS
 			return err
 		}
 	}
-	if err := awaitInFlightRecords(ctx, s, end, reads); err != nil {
+	if err := awaitConflictingRecords(ctx, s, end, reads); err != nil {
 		return err
 	}
 	return s.pipeline.Serving()
 }
 
-// lossyError says that a snapshot is from before a failover that lost answered writes.
+// lossyError reports that a snapshot predates a failover that lost acknowledged writes.
 type lossyError struct{ floor hlc.Timestamp }
 
 func errLossy(floor hlc.Timestamp) error { return &lossyError{floor} }
 
 func (e *lossyError) Error() string { return "acknowledged writes were lost since the snapshot" }
 
-// replicaWait is how long a statement waits on a standby for what it must see.
+// replicaWait is how long a statement waits on a standby for the commits that it must see.
 const replicaWait = time.Second
 
-// openStandbySnapshot opens the snapshot of a statement on a standby: the one at at if that is
-// fixed, else what is applied here, and no less than at and floor. It waits a while for
-// what the standby has not heard of yet.
+// openStandbySnapshot opens a statement's snapshot on a standby. A fixed snapshot is exactly at; any other is
+// the visible timestamp, but no less than at and floor. It waits up to replicaWait for the standby to catch
+// up.
 func (s *Shard) openStandbySnapshot(ctx context.Context, at, floor hlc.Timestamp, fixed bool) (*readSnapshot, error) {
 	least := max(at, floor)
 	if fixed && at > 0 && at < s.store().Horizon() {
@@ -211,12 +217,13 @@ func (s *Shard) standbyAt(ctx context.Context, at hlc.Timestamp) *readSnapshot {
 	return r
 }
 
-// checkRestart is asked after rows were read: a fresh statement that met a version which was
-// visible when it began must begin again above it.
+// checkRestart is called after rows were read, and returns a restart error if the statement must run again at a
+// later snapshot. That is so if it passed over a commit above its snapshot that may have been acknowledged
+// before the statement began.
 func (r *readSnapshot) checkRestart() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if n := r.snap.Newer(); n > 0 { // among what was passed over may be what has been resolved since
+	if n := r.snap.Newer(); n > 0 { // the newer versions may belong to transactions that were resolved meanwhile
 		if len(r.silent) > 0 {
 			r.mu.decided = max(r.mu.decided, r.s.txns.CommittedAcross(r.at, n, r.silent))
 		}
@@ -235,20 +242,21 @@ func (r *readSnapshot) checkRestart() error {
 	return nil
 }
 
-// decidedAbove is the decided of mu.
+// decidedAbove returns the greatest commit timestamp of a prepared transaction above which the statement must
+// restart, or 0.
 func (r *readSnapshot) decidedAbove() hlc.Timestamp {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.mu.decided
 }
 
-// close ends the snapshot.
+// close closes the snapshot and its parked iterators.
 func (r *readSnapshot) close() {
-	_ = r.parked.close() // their scans have reported what failed
+	_ = r.parked.close() // their scans have already reported any error
 	r.snap.Close()
 }
 
-// sqlError words an error of the storage for clients.
+// sqlError translates storage errors into errors with a SQLSTATE for clients, and returns others unchanged.
 func sqlError(err error) error {
 	if errors.Is(err, storage.ErrTooOld) {
 		return types.Errorf("72000", "snapshot too old").WithHint("Run the transaction again.")

@@ -16,8 +16,9 @@ import (
 // those of the router's map. The first does not imply the second: moved rows keep their timestamps, so a
 // standby that has closed a snapshot may still lack rows of it that its shard has received since.
 
-// checkMatchesMap returns an error unless the applied units are those of an ownership version, of which m should
-// be a map. Once a unit's reads are off, its next owner may commit below later snapshots (T20).
+// checkMatchesMap returns an error unless the applied ownership matches the given ownership version, whose map
+// should be m. A unit whose reads are off also fails the check, because its next owner may commit below later
+// snapshots (T20).
 func (u *units) checkMatchesMap(m *cluster.Map, version uint64, me cluster.ShardID) error {
 	if u.mapped == version || seeded("T31 a standby has applied the ownership version") {
 		return nil
@@ -38,7 +39,8 @@ func (u *units) checkMatchesMap(m *cluster.Map, version uint64, me cluster.Shard
 	return nil
 }
 
-// checkAppliedOwnership is checkMatchesMap for this node. A router whose map is older gets ZH001.
+// checkAppliedOwnership returns an error unless this node's applied ownership matches a router's ownership
+// version. A router whose map is older gets ZH001.
 func (e *Engine) checkAppliedOwnership(version uint64) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -64,8 +66,8 @@ func awaitClosed(ctx context.Context, p *commit.Pipeline, visible func() hlc.Tim
 	return false
 }
 
-// awaitSnapshotFunction answers a router's probe: whether this standby can serve a snapshot. It fails if
-// the node is to get no balanced reads at all.
+// awaitSnapshotFunction returns the SQL function with which a router probes whether this standby can serve a
+// snapshot. It fails if the node must not get balanced reads at all.
 func awaitSnapshotFunction() *builtin.Func {
 	args := []types.OID{types.Int8OID, types.Int8OID}
 	return contextFunction("await_snapshot", types.BoolOID, args, func(ctx context.Context, l *lookup, a []types.Value) (types.Value, error) {

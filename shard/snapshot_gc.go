@@ -16,17 +16,17 @@ type collector struct {
 	// orphanFree is the term in which the store was found without orphans; a bulk record resets it.
 	orphanFree atomic.Uint32
 
-	mu          syncutil.Mutex // held during a round, after Shard.upkeep
-	recountFrom time.Time      // changed units are not counted again before
+	mu          syncutil.Mutex // held during a round; taken after Shard.upkeep
+	recountFrom time.Time      // the earliest time at which changed units are counted again
 	purger      purge.Purger
 }
 
-// recountRest is how many times as long as a count took the collector waits before it counts changed
-// units again. Large units that change all the time thus cost 2 % of a processor at most.
+// recountRest is the pause before changed units are counted again, as a multiple of the time that the last
+// count took. Large units that change constantly thus cost at most 2 % of a processor.
 const recountRest = 50
 
-// round collects garbage, counts rows and releases log. With exact it counts changed units even if
-// that is not due. A base copy does not replace the store meanwhile.
+// round runs one pass of maintenance: it counts rows, collects garbage and releases log. With exact, it
+// recounts changed units even if that is not yet due. A base backup cannot replace the store meanwhile.
 func (c *collector) round(s *Shard, exact bool) {
 	s.upkeep.RLock()
 	defer s.upkeep.RUnlock()
@@ -47,14 +47,14 @@ func (c *collector) round(s *Shard, exact bool) {
 	s.releaseLog()
 }
 
-// count counts the units that are new and, when that is due, those that have changed.
+// count updates the row counts of new units and, when a recount is due or exact is set, of changed units.
 func (c *collector) count(s *Shard, exact bool) error {
 	began := time.Now()
 	recount := exact || !began.Before(c.recountFrom)
 	next := s.newUnitCounter()
 	err := next.fill(s.ctx, s.store(), s.counted.Load(), recount)
 	if err != nil {
-		next = nil // the changes were taken: the next round counts all units
+		next = nil // the changes are consumed, so the next round must count all units
 	} else if recount {
 		c.recountFrom = time.Now().Add(recountRest * time.Since(began))
 	}

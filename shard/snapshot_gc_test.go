@@ -106,7 +106,7 @@ func TestSnapshotsAreGivenUp(t *testing.T) {
 
 // TestReadsWhileNothingCommits has a primary wait for the standby that its commits need: the clock
 // goes on, what is visible does not. Reads are answered for as long as that takes, the new standby
-// gets a base copy that it can read, and the primary can start again.
+// gets a base backup that it can read, and the primary can start again.
 func TestReadsWhileNothingCommits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := syncedRoot(t)

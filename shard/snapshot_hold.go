@@ -8,16 +8,17 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 )
 
-// hold keeps the garbage horizon at or below what somebody reads.
+// hold keeps the garbage horizon at or below the oldest snapshot of a router or standby.
 type hold struct {
 	oldest hlc.Timestamp
-	until  time.Time // a router's ends by itself; zero for a standby's, which ends with its stream
+	until  time.Time // when a router's hold expires; zero for a standby's, which ends with its stream
 }
 
 // holdSilence is how long a router may be silent before its hold is dropped.
 const holdSilence = 30 * time.Second
 
-// HoldForRouter keeps what the transactions of a router read, for a while; 0 ends it.
+// HoldForRouter keeps the versions that a router's oldest snapshot needs, for holdSilence. An oldest of 0
+// releases the hold.
 func (s *Shard) HoldForRouter(name string, oldest hlc.Timestamp) {
 	s.hold(name, hold{oldest: oldest, until: time.Now().Add(holdSilence)})
 }
@@ -32,7 +33,8 @@ func (s *Shard) hold(name string, h hold) {
 	s.mu.holds[name] = h
 }
 
-// heldSnapshot is the oldest timestamp that somebody elsewhere reads; mu is held.
+// heldSnapshot returns the oldest snapshot that a router or standby holds, or math.MaxInt64, and removes
+// expired holds. mu must be held.
 func (s *Shard) heldSnapshot(now time.Time) hlc.Timestamp {
 	oldest := hlc.Timestamp(math.MaxInt64)
 	for name, h := range s.mu.holds {
@@ -45,7 +47,8 @@ func (s *Shard) heldSnapshot(now time.Time) hlc.Timestamp {
 	return oldest
 }
 
-// fixSnapshot has a transaction read at one snapshot, and keeps what it reads there to its end; 0 is none yet.
+// fixSnapshot sets the snapshot at which a transaction reads, and protects it from garbage collection until the
+// transaction ends. An at of 0 clears it.
 func (s *Shard) fixSnapshot(t *Tx, at hlc.Timestamp) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -56,13 +59,13 @@ func (s *Shard) fixSnapshot(t *Tx, at hlc.Timestamp) {
 	}
 }
 
-// clampSnapshot is a snapshot's timestamp as it counts for the garbage horizon: no further back
-// than snapshots are kept.
+// clampSnapshot returns the timestamp with which a snapshot holds back the garbage horizon: at, but no older
+// than shardproto.SnapshotKept.
 func (s *Shard) clampSnapshot(at hlc.Timestamp) hlc.Timestamp {
 	return max(at, hlc.At(s.clock.Last().Millis()-shardproto.SnapshotKept.Milliseconds(), 0))
 }
 
-// Holds are the snapshots that standbys and routers hold, by name.
+// Holds returns the oldest snapshot that each standby and router holds, by name.
 func (s *Shard) Holds() map[string]hlc.Timestamp {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -16,14 +16,15 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// A read at a timestamp waits for the records in flight at or below it (T3), and for the clock's
-// ceiling to reach it (T2). Both normally take one log write. While commits wait for a standby that
-// does not answer, the functions here keep a read from waiting for more than it needs.
+// A read at a timestamp waits for the records in flight (appended but not yet applied) at or below it (T3),
+// and for the clock's ceiling to reach it (T2). Both normally take one log write. While commits wait for an
+// unresponsive standby, the functions here keep a read from waiting for more than it needs.
 
 // readSet holds the relations that a statement reads. An empty one stands for the whole store.
 type readSet []*catalog.Relation
 
-// readSetOf returns the relations of a query that reads nothing but their rows and index entries.
+// readSetOf returns the relations of a query that only reads their rows and index entries. For any other
+// query it returns nil, which stands for the whole store.
 func readSetOf(q *plan.Query) readSet {
 	if !q.ReadOnly || q.Volatile || slices.ContainsFunc(q.Relations, (*catalog.Relation).Local) {
 		return nil
@@ -31,10 +32,11 @@ func readSetOf(q *plan.Query) readSet {
 	return q.Relations
 }
 
-// awaitInFlightRecords returns when no record below end is left that could change what reads sees.
-func awaitInFlightRecords(ctx context.Context, s *Shard, end wal.LSN, reads readSet) error {
+// awaitConflictingRecords waits until no unapplied record below end could change what reads sees. It first
+// waits briefly for all of them, and then only for those that conflict.
+func awaitConflictingRecords(ctx context.Context, s *Shard, end wal.LSN, reads readSet) error {
 	if end == 0 {
-		return s.pipeline.WaitApplied(ctx, end) // fails if the shard has
+		return s.pipeline.WaitApplied(ctx, end) // returns an error if the shard has failed
 	}
 	brief, cancel := context.WithTimeoutCause(ctx, commit.Patience, errSlowCommit)
 	defer cancel()
@@ -66,7 +68,7 @@ func (reads readSet) lastConflict(log *wal.Log, from, end wal.LSN) (last wal.LSN
 	return last
 }
 
-// conflicts reports whether applying a record may change what the reads see. In doubt it does.
+// conflicts reports whether applying a record may change what the reads see. It returns true when in doubt.
 func (reads readSet) conflicts(rec wal.Record) bool {
 	encoded, err := rec.Payload, error(nil)
 	switch rec.Type {
@@ -101,7 +103,7 @@ func (reads readSet) conflicts(rec wal.Record) bool {
 	return false
 }
 
-// dependsOn reports whether the reads may meet a key that op changes.
+// dependsOn reports whether op may change a key that the reads depend on.
 func (reads readSet) dependsOn(op storage.Op) bool {
 	switch {
 	case op.Kind == storage.OpPutMeta, op.Kind == storage.OpDeleteMeta, op.Kind == storage.OpLock:

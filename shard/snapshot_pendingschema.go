@@ -19,18 +19,19 @@ import (
 // A transaction's rows are visible from its commit on, but its definitions reach the catalog cache later. These
 // methods keep a statement from seeing the rows without the definitions (T22).
 
-// mayMissDefinitions reports whether a definition is prepared, or lies above an optimistic snapshot. Either may
-// have committed before the statement began, and need not have left a row version that would show it (T6).
+// mayMissDefinitions reports whether a definition is prepared, or has committed above an optimistic snapshot.
+// Either may have been acknowledged before the statement began, without leaving a row version that would
+// reveal it (T6).
 func (r *readSnapshot) mayMissDefinitions() bool {
 	pending := &r.s.catalogs.Pending
 	return pending.Prepared() || !r.fixed && (pending.Applying(hlc.Max) || r.s.Catalog().Version() > uint64(r.at))
 }
 
-// resolveDefinitions reads the catalog rows of a plan, as the first reads of the snapshot. It thus meets the intents
-// of a prepared definition as it would those of rows (T8), and returns when a commit that it sees is applied.
-// It asks for a restart if the snapshot is too low for one.
-// Readers of other tables do not depend on the coordinator shard, unless their router already has its
-// catalog: planned is that version, or 0.
+// resolveDefinitions reads the catalog rows that a plan uses, as the first reads of the snapshot. It thus
+// meets the intents of a prepared definition as it would those of rows (T8), and waits until any commit that
+// the snapshot sees is applied. It returns a restart error if the snapshot is too low for one. Readers of
+// other tables do not depend on the definition's coordinator shard, unless their router already has its
+// catalog; planned is the router's catalog version, or 0.
 func (r *readSnapshot) resolveDefinitions(q *plan.Query, params []types.Value, planned uint64) error {
 	cat := r.s.Catalog()
 	keys := usedRows(q, params, cat)
@@ -66,7 +67,8 @@ func (r *readSnapshot) resolveDefinitions(q *plan.Query, params []types.Value, p
 	return nil
 }
 
-// awaitResolution returns when a committed transaction is applied here. A primary logs the resolution itself.
+// awaitResolution waits until a committed transaction's resolution is applied here. A primary logs the
+// resolution itself.
 func (r *readSnapshot) awaitResolution(p txntable.Preparation, o twophase.Outcome) error {
 	if _, leading := r.s.Leading(); !leading {
 		ctx, cancel := context.WithTimeoutCause(r.ctx, replicaWait, errBehind())
@@ -80,7 +82,7 @@ func (r *readSnapshot) awaitResolution(p txntable.Preparation, o twophase.Outcom
 	return err
 }
 
-// awaitCatalog returns when the cache has the catalog that the store shows at the snapshot.
+// awaitCatalog waits until the catalog cache has the catalog that the store shows at the snapshot.
 func (r *readSnapshot) awaitCatalog() error {
 	pending := &r.s.catalogs.Pending
 	if !pending.Applying(r.at) {

@@ -24,21 +24,21 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// A sample reads whole units in random order: the rows of a hash-placed table are spread over
-// them by chance, so a part of the units is a fair part of the rows. When it has seen enough
-// it ends. Where there are few units, of which one may have many rows, it goes on inside of
-// the unit with short pieces all over the rest, whose size it takes from the store.
+// A sample reads whole units in random order, and stops when it has seen enough rows. Rows of a hash-placed
+// table are spread randomly over the units, so a subset of the units is a fair sample. If there are few
+// units, one may be very large. The sample then reads its start, estimates the size of the rest from the
+// store, and reads short pieces spread over that rest.
 const (
-	sampleSeen   = 10 // times as many rows as are kept
-	sampleUnits  = 16 // at least, before it may end early
+	sampleSeen   = 10 // rows read for each row kept
+	sampleUnits  = 16 // units read before a sample may stop early
 	samplePieces = 100
 )
 
-// sampleUnitRows bounds the rows of a large unit that a sample reads one after the other.
+// sampleUnitRows bounds the rows that a sample reads sequentially from a large unit.
 var sampleUnitRows = threshold.Of("shard.sampleUnitRows", sampleSeen*sampleRows, 768, 1<<10)
 
-// sample reads up to want random rows of a table that this shard has, those that the
-// transaction has written among them.
+// sample returns up to want random rows of a table from this shard's units, including the transaction's own
+// writes.
 func (t *Tx) sample(ctx context.Context, rel *catalog.Relation, want int) (*catalog.Sample, error) {
 	e := t.e
 	tb, err := e.table(ctx, t.Catalog(), rel)
@@ -58,13 +58,14 @@ func (t *Tx) sample(ctx context.Context, rel *catalog.Relation, want int) (*cata
 	rand.Shuffle(len(units), func(i, j int) { units[i], units[j] = units[j], units[i] })
 	for from := (&restartState{}); ; {
 		out, err := t.sampleUnits(ctx, tb, units, want, from)
-		if types.CodeOf(err) != shardproto.Restart { // else rows were committed, over several shards, when it began
+		if types.CodeOf(err) != shardproto.Restart { // a restart means that a multi-shard commit completed as the read began
 			return out, err
 		}
 	}
 }
 
-// sampleUnits is sample of some units, in their order, at a snapshot that from keeps.
+// sampleUnits samples the given units in order, at one snapshot. from carries the snapshot's lower bound
+// across restarts.
 func (t *Tx) sampleUnits(ctx context.Context, tb *table, units []uint32, want int, from *restartState) (*catalog.Sample, error) {
 	e := t.e
 	r, err := e.openPrimarySnapshot(ctx, 0, from, false)
@@ -101,19 +102,19 @@ func (t *Tx) sampleUnits(ctx context.Context, tb *table, units []uint32, want in
 	return s.out, err
 }
 
-// sampling is a sample under way.
+// sampling is the state of a row sample in progress.
 type sampling struct {
 	t           *table
 	view        txn.View
 	want        int // rows to keep
-	most        int // rows of a large unit to read one after the other
+	most        int // rows to read sequentially from a large unit
 	out         *catalog.Sample
 	seen        int
-	rows, bytes float64 // that there are
+	rows, bytes float64 // estimated totals of the table
 }
 
-// occupiedUnits returns the units that have rows, if the table is small: it has fewer rows than most.
-// One scan then saves a seek for each empty unit.
+// occupiedUnits returns the units that have rows, if the table has fewer rows than most; otherwise small is
+// false. For a small table, this one scan saves a seek for each empty unit.
 func (s *sampling) occupiedUnits(most int) (units map[uint32]bool, small bool, err error) {
 	prefix := tablecodec.TablePrefix(s.t.Rel.StorageID())
 	it := s.view.Summaries(storage.AnyLayout).Scan(prefix, tablecodec.PrefixEnd(prefix), false)
@@ -128,7 +129,8 @@ func (s *sampling) occupiedUnits(most int) (units map[uint32]bool, small bool, e
 	return nil, false, nil
 }
 
-// sampleUnit takes the rows of a unit; of one with more than s.most rows, if cut says so, a part.
+// sampleUnit adds the rows of one unit, the keys from lo to hi, to the sample. If cut is set and the unit has
+// more than s.most rows, it reads only pieces of the rest and extrapolates the totals.
 func (s *sampling) sampleUnit(ctx context.Context, store *storage.Store, lo, hi []byte, cut bool) error {
 	most := math.MaxInt
 	if cut {
@@ -151,17 +153,18 @@ func (s *sampling) sampleUnit(ctx context.Context, store *storage.Store, lo, hi 
 	if !end.Next() {
 		return end.Err()
 	}
-	all, err := readableSize(store, lo, end.Row().Key) // a branch's parent may have grown beyond that
+	all, err := readableSize(store, lo, end.Row().Key) // stop at the last visible row: a branch's parent may have grown beyond it
 	if err != nil {
 		return err
 	}
-	// The store has no size for rows in memory, which may be most of a rest that looks short.
+	// The store reports no size for unflushed rows, so a remainder that looks short may be long: read all of
+	// it.
 	if read == 0 || all <= 2*read {
 		return s.sampleUnit(ctx, store, append(last, 0), hi, false)
 	}
-	more := float64(all)/float64(read) - 1 // as many rows again as were read
+	more := float64(all)/float64(read) - 1 // the size of the rest, as a multiple of what was read
 	s.rows, s.bytes = s.rows+more*float64(rows), s.bytes+more*float64(bytes)
-	// The rest gets its share of the places: each piece takes those of some rows.
+	// The rest gets its share of the sample: each piece replaces some of the rows kept so far.
 	places := int(float64(len(s.out.Rows)) * more / (1 + more))
 	at := rand.Perm(len(s.out.Rows))[:places]
 	for i := range samplePieces {
@@ -174,7 +177,8 @@ func (s *sampling) sampleUnit(ctx context.Context, store *storage.Store, lo, hi 
 	return nil
 }
 
-// readableSize estimates the bytes in files that a scan within one table reads, with those that a branch inherits.
+// readableSize estimates the bytes in files that a scan within one table reads, with those that a branch
+// inherits.
 func readableSize(store *storage.Store, lo, hi []byte) (uint64, error) {
 	own, err := store.Size(lo, hi)
 	o, inherits := store.OverlayOf(lo)
@@ -189,7 +193,8 @@ func readableSize(store *storage.Store, lo, hi []byte) (uint64, error) {
 	return own + inherited, err
 }
 
-// interpolateKey is a key at some share of the way from one to another, as far as eight bytes tell.
+// interpolateKey interpolates the key that is the given fraction of the way from a to b, using the eight
+// bytes after their common prefix.
 func interpolateKey(a, b []byte, share float64) []byte {
 	n := 0
 	for n < len(a) && n < len(b) && a[n] == b[n] {
@@ -204,7 +209,7 @@ func interpolateKey(a, b []byte, share float64) []byte {
 	return binary.BigEndian.AppendUint64(slices.Clone(a[:n]), uint64(x+(y-x)*share))
 }
 
-// samplePiece puts the rows from a key on into places of the sample.
+// samplePiece reads consecutive rows starting at lo, and stores them at the given positions of the sample.
 func (s *sampling) samplePiece(ctx context.Context, lo, hi []byte, places []int) (n int, err error) {
 	it := s.view.Scan(lo, hi, false)
 	defer func() { err = cmp.Or(err, it.Close()) }()
@@ -218,7 +223,8 @@ func (s *sampling) samplePiece(ctx context.Context, lo, hi []byte, places []int)
 	return n, ctx.Err()
 }
 
-// read takes rows one after the other, up to most, and tells where it has ended.
+// read feeds up to most consecutive rows of a key range into the reservoir sample. If it stops at that limit,
+// last is the key of the last row read.
 func (s *sampling) read(ctx context.Context, lo, hi []byte, most int) (rows, bytes int, last []byte, err error) {
 	it := s.view.Summaries(storage.AnyLayout).Scan(lo, hi, false)
 	defer func() { err = cmp.Or(err, it.Close()) }()
@@ -251,10 +257,12 @@ func (s *sampling) read(ctx context.Context, lo, hi []byte, most int) (rows, byt
 	return rows, bytes, last, it.Err()
 }
 
-// sampleRows is how many rows ANALYZE looks at, PostgreSQL's 300 for each of 100 parts.
+// sampleRows is the number of rows that ANALYZE samples: as in PostgreSQL, 300 for each of 100 histogram
+// buckets.
 const sampleRows = 30_000
 
-// analyzeFunctions are what a router's ANALYZE calls.
+// analyzeFunctions returns the SQL functions with which a router's ANALYZE samples tables and stores
+// statistics.
 func (e *Engine) analyzeFunctions() []*builtin.Func {
 	return []*builtin.Func{
 		function("sample_table", types.ByteaOID, []types.OID{types.OIDOID, types.Int4OID}, func(ctx context.Context, c *conn, a []types.Value) (types.Value, error) {
@@ -279,7 +287,7 @@ func (e *Engine) analyzeFunctions() []*builtin.Func {
 			}
 			s := &catalog.Statistics{}
 			decoder := json.NewDecoder(bytes.NewReader(a[0].AsBytes()))
-			decoder.DisallowUnknownFields() // the stored row would lack them
+			decoder.DisallowUnknownFields() // reject fields that the stored row would lose
 			if err := decoder.Decode(s); err != nil {
 				return types.Null, types.Errorf("22023", "statistics cannot be read: %w", err)
 			}
@@ -308,7 +316,7 @@ func (t *Tx) putStatistics(ctx context.Context, s *catalog.Statistics) error {
 	return nil
 }
 
-// analyze is ANALYZE on a shard that is a cluster of its own.
+// analyze runs ANALYZE on a shard that is the whole cluster.
 func (t *Tx) analyze(ctx context.Context, x *sql.Analyze, path []string) error {
 	cat := t.Catalog()
 	list, err := ddl.Analyzed(cat, x, t.o.Info.User(), path, t.o.Info.Notice)
@@ -330,7 +338,7 @@ func (t *Tx) analyze(ctx context.Context, x *sql.Analyze, path []string) error {
 	return nil
 }
 
-// isAutoAnalyze tells whether ANALYZE runs by itself.
+// isAutoAnalyze reports whether the session is that of automatic ANALYZE.
 func isAutoAnalyze(info *session.Info) (auto bool) {
 	name, _ := info.Setting("application_name")
 	return strings.EqualFold(name, session.AutoAnalyzeName)

@@ -19,7 +19,7 @@ import (
 	"github.com/heliosdb/helios/txn"
 )
 
-// plan gives the lines of EXPLAIN (COSTS OFF), trimmed, with semicolons between.
+// plan returns the lines of EXPLAIN (COSTS OFF), trimmed, with semicolons between.
 func (s *sqlSession) plan(query string) string {
 	s.t.Helper()
 	lines := strings.Split(s.run("EXPLAIN (COSTS OFF) "+query), "|")

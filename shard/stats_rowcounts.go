@@ -12,17 +12,17 @@ import (
 	"github.com/heliosdb/helios/storage"
 )
 
-// unitRows is how many rows a unit has, and the bytes of their keys and values.
+// unitRows holds a unit's number of rows, and the total bytes of their keys and values.
 type unitRows struct{ rows, bytes int64 }
 
-// unitCounter holds the row counts of the units that tables have for themselves. It does not change
-// once it is filled.
+// unitCounter holds the row counts of the units that belong to a single table, that is, all except hash
+// slots. It is immutable once filled.
 type unitCounter struct {
 	units   map[placement.Unit]*unitRows
-	storage map[uint32]catalog.StorageID // of the table that has each space
+	storage map[uint32]catalog.StorageID // the storage id of the table that owns each space
 }
 
-// newUnitCounter knows the units that this shard owns now.
+// newUnitCounter returns a counter, not yet filled, for the units that this shard owns now.
 func (s *Shard) newUnitCounter() *unitCounter {
 	c := &unitCounter{units: map[placement.Unit]*unitRows{}, storage: map[uint32]catalog.StorageID{}}
 	s.mu.Lock()
@@ -42,8 +42,8 @@ func (s *Shard) newUnitCounter() *unitCounter {
 	return c
 }
 
-// fill counts the units that last, which may be nil, does not have. With recount it also counts those
-// that have changed since the last recount. The others keep their counts.
+// fill computes the counts. It reuses those of last, which may be nil, and scans the units that last lacks.
+// With recount, it also scans the units that have changed since the previous recount.
 func (c *unitCounter) fill(ctx context.Context, store *storage.Store, last *unitCounter, recount bool) error {
 	var changes storage.Changes
 	if recount {
@@ -69,7 +69,7 @@ func (c *unitCounter) fill(ctx context.Context, store *storage.Store, last *unit
 	return nil
 }
 
-// countRows counts the committed rows from lo to before hi.
+// countRows counts the committed rows, and their bytes, with keys in [lo, hi).
 func countRows(ctx context.Context, store *storage.Store, lo, hi []byte) (n unitRows, err error) {
 	sn := store.Snapshot(store.Visible(), skipIntents)
 	defer sn.Close()
@@ -83,7 +83,7 @@ func countRows(ctx context.Context, store *storage.Store, lo, hi []byte) (n unit
 	return n, it.Close()
 }
 
-// covers tells whether a count has all units of another one.
+// covers reports whether c, which may be nil, has a count for every unit of other.
 func (c *unitCounter) covers(other *unitCounter) bool {
 	for u := range other.units {
 		if c == nil || c.units[u] == nil || c.storage[u.Space] != other.storage[u.Space] {
@@ -93,12 +93,12 @@ func (c *unitCounter) covers(other *unitCounter) bool {
 	return true
 }
 
-// countWait is how long somebody who asks for units that have not been counted waits for that.
+// countWait is how long UnitRows waits for new units to be counted.
 const countWait = 500 * time.Millisecond
 
-// UnitRows gives the last count, which is half a minute old unless counting is slow (recountRest): a
-// line for each unit with its space, number, rows and bytes. Units that came later are counted at
-// once; where that takes long, for the next who asks.
+// UnitRows returns the latest row counts, one line for each unit: space, number, rows and bytes. They are up
+// to half a minute old, or older if counting is slow (see recountRest). New units are counted at once; if
+// that takes too long, they appear in a later call.
 func (s *Shard) UnitRows(ctx context.Context) string {
 	owned := s.newUnitCounter()
 	if !s.counted.Load().covers(owned) {

@@ -8,10 +8,11 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// scanCount counts the reads of a table as a whole, or by one index, and the rows they met.
+// scanCount counts the scans of a table or an index, and the rows that they read.
 type scanCount struct{ scans, rows atomic.Int64 }
 
-// scanCounter gives the counts of a table or index since the node started.
+// scanCounter returns the scan counters of a table or index, and creates them if needed. They count from the
+// start of the node.
 func (s *Shard) scanCounter(oid types.OID) *scanCount {
 	c, ok := s.scans.Load(oid)
 	if !ok {
@@ -20,7 +21,7 @@ func (s *Shard) scanCounter(oid types.OID) *scanCount {
 	return c.(*scanCount)
 }
 
-// Scans are the counts of all tables and indexes, by their numbers.
+// Scans returns the scan counts of all tables and indexes, by OID.
 func (e *Engine) Scans(context.Context) (map[types.OID]catalog.ScanCount, error) {
 	out := map[types.OID]catalog.ScanCount{}
 	e.scans.Range(func(oid, c any) bool {
@@ -31,7 +32,7 @@ func (e *Engine) Scans(context.Context) (map[types.OID]catalog.ScanCount, error)
 	return out, nil
 }
 
-// forgetScans drops the counts of tables and indexes that are no more.
+// forgetScans removes the scan counters of dropped tables and indexes.
 func (s *Shard) forgetScans() {
 	cat := s.Catalog()
 	if cat == nil {

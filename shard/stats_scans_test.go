@@ -55,7 +55,7 @@ func TestVectorScans(t *testing.T) {
 	s.expect("SELECT idx_scan, idx_tup_read > 3 FROM pg_stat_user_indexes WHERE indexrelname = 'near'", "2 t")
 }
 
-// TestWaitShown holds that pg_stat_activity tells who waits for a lock, and who for its client.
+// TestWaitShown holds that pg_stat_activity reports who waits for a lock, and who for its client.
 func TestWaitShown(t *testing.T) {
 	s := openSQL(t, vfs.NewMem())
 	defer closeShard(t, s.Shard)

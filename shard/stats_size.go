@@ -7,8 +7,8 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// Size answers the size functions: for the database what the whole store takes on disk, for a
-// relation what it has here.
+// Size implements PostgreSQL's size functions. A database's size is that of the whole store on disk, and a
+// relation's is what this shard stores of it. ok is false for an unknown relation.
 func (q *sequences) Size(function string, args []types.Value) (bytes int64, ok bool, err error) {
 	switch function {
 	case "pg_database_size":
@@ -30,8 +30,9 @@ func (q *sequences) Size(function string, args []types.Value) (bytes int64, ok b
 	return bytes, true, nil
 }
 
-// prefixesOf gives the prefixes of the keys that a size function counts for a relation. An index has
-// its entries and its key table; a primary key has no entries, for rows lie by it.
+// prefixesOf returns the key prefixes that a size function counts for a relation. An index counts its entries
+// and its global unique index's table. A primary key has no entries, because the rows are stored in its
+// order.
 func prefixesOf(cat *catalog.Catalog, rel *catalog.Relation, function string) (prefixes [][]byte) {
 	var indexes []*catalog.Index
 	if function != "pg_indexes_size" {
@@ -54,12 +55,12 @@ func prefixesOf(cat *catalog.Catalog, rel *catalog.Relation, function string) (p
 	return prefixes
 }
 
-// countedBytes is up to which size keys and values are counted one by one. The files alone say too
-// little of a small relation: most of it may not be flushed yet.
+// countedBytes is the size up to which a relation is measured by reading its keys and values. File sizes
+// understate a small relation, most of which may not be flushed yet.
 var countedBytes = threshold.Of("shard.countedBytes", 32<<20, 256, 64<<10)
 
-// bytesUnder is what the keys with a prefix take in the store's files, and no less than those that
-// are there now are long with their values.
+// bytesUnder estimates the size of the keys with a prefix: their bytes in the store's files or, for a small
+// range, the length of its live keys and values if that is more.
 func (s *Shard) bytesUnder(prefix []byte) (int64, error) {
 	flushed, err := s.store().Size(prefix, tablecodec.PrefixEnd(prefix))
 	if err != nil || flushed >= uint64(countedBytes) {
@@ -72,7 +73,7 @@ func (s *Shard) bytesUnder(prefix []byte) (int64, error) {
 		v := it.Version()
 		counted += len(v.Key) + len(v.Value)
 	}
-	if counted == 0 { // files are estimated by blocks, which may be a neighbour's
+	if counted == 0 { // file sizes are estimated by blocks, which may belong to a neighbour
 		return 0, it.Close()
 	}
 	return max(int64(flushed), int64(counted)), it.Close()

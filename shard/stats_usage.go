@@ -21,17 +21,19 @@ import (
 // A shard samples accesses to measure the load on its units and shard keys. An access is a lookup by
 // shard key, an inserted or updated row, a scan of a single table, or a cell that a statement names.
 const (
-	accessSampling = 16 // one access in so many is recorded
+	accessSampling = 16 // one access in this many is recorded
 	accessWindow   = time.Minute
-	accessKeyBytes = 128 // at which the text of a key is cut
+	accessKeyBytes = 128 // the length at which the text of a key is truncated
 )
 
-var accessesKept = threshold.Of("shard.accessesKept", 1<<14, 64, 1<<10) // samples
+var accessesKept = threshold.Of("shard.accessesKept", 1<<14, 64, 1<<10) // samples in the ring
 
-// sampled decides whether to record an access. It is all that the other accesses pay.
+// sampled randomly decides whether to record an access. It is the only cost for accesses that are not
+// recorded.
 func sampled() bool { return rand.Uint32()%accessSampling == 0 }
 
-// accessed identifies what was accessed. key is empty if the table has no visible shard key.
+// accessed identifies the target of an access: a unit, a table and a shard key. key is empty if the table has
+// no visible shard key.
 type accessed struct {
 	unit  placement.Unit
 	table types.OID
@@ -110,7 +112,7 @@ func (l *accessLog) perMinute(now time.Time) map[accessed]int64 {
 	return counts
 }
 
-// sizeSampleBytes is how much of one table's rows in one unit is read to measure them.
+// sizeSampleBytes is how many bytes of one table's rows in one unit are read to estimate their size.
 var sizeSampleBytes = threshold.Of[int64]("shard.sizeSampleBytes", 512<<10, 4<<10, 64<<10)
 
 // unitSizes measures the live rows of each unit that the shard owns, a line each: space, number and
@@ -170,7 +172,7 @@ func rangeSize(ctx context.Context, store *storage.Store, lo, hi []byte, flush f
 	return max(read, int64(float64(read)*float64(whole)/float64(part))), err
 }
 
-// usageFunctions report sizes and load to the reshard driver.
+// usageFunctions returns the SQL functions that report unit sizes and load to the reshard driver.
 func usageFunctions(e *Engine) []*builtin.Func {
 	return []*builtin.Func{
 		primaryQuery("unit_sizes", types.TextOID, nil, func(ctx context.Context, _ *conn, _ []types.Value) (types.Value, error) {

@@ -21,13 +21,14 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// beginWrite prepares a statement's first write to a table: the primary, a lock against DDL, a
-// plan that is still the newest schema's, no write to a unit that is about to move.
+// beginWrite prepares a statement to write a table, and returns the compiled table. It checks that this node is
+// the primary and the session may write, locks the table against DDL, and verifies that the plan still
+// matches the newest definition. It also paces a large transaction and escalates its locks.
 func (s *source) beginWrite(ctx context.Context, rel *catalog.Relation) (*table, error) {
 	return s.beginWriteIn(ctx, rel, txn.KeyShare)
 }
 
-// beginWriteIn is begin with a mode for the table's lock.
+// beginWriteIn is beginWrite with a given mode for the table lock.
 func (s *source) beginWriteIn(ctx context.Context, rel *catalog.Relation, mode txn.Mode) (*table, error) {
 	if err := s.e.pipeline.Serving(); err != nil {
 		return nil, err
@@ -51,15 +52,15 @@ func (s *source) beginWriteIn(ctx context.Context, rel *catalog.Relation, mode t
 	return s.e.table(ctx, s.t.Catalog(), rel)
 }
 
-// hasGlobalIndex tells whether a unique key of a table is held up over all shards.
+// hasGlobalIndex reports whether a global unique index enforces one of a table's unique keys.
 func hasGlobalIndex(rel *catalog.Relation) bool {
 	global := func(x *catalog.Index) bool { return x != nil && x.Global != 0 }
 	return global(rel.PrimaryKey) || slices.ContainsFunc(rel.Indexes, global)
 }
 
-// checkDefinition holds, under the lock against DDL, that a table is still what the statement was
-// planned with: while it waited for the lock, an index may have come that its rows belong
-// into. Nobody else changes a table that the transaction has defined.
+// checkDefinition verifies, under the table lock, that a table's definition is still the one that the
+// statement was planned with. While it waited for the lock, an index may have been added that needs entries
+// for its rows. Nobody else can change a table that the transaction has defined itself.
 func (s *source) checkDefinition(rel *catalog.Relation) error {
 	if s.t.defines(rel) {
 		return nil
@@ -77,8 +78,8 @@ func (s *source) checkDefinition(rel *catalog.Relation) error {
 	return session.Replan(changed)
 }
 
-// place finds the unit of a row and waits while the unit is moving; a row that belongs
-// to another shard is STALE_MAP.
+// place returns the unit in which a row belongs, and registers the write with registerWrite. It returns a
+// stale-map error if another shard owns the unit.
 func (s *source) place(ctx context.Context, t *table, row types.Row) (uint32, error) {
 	u, err := t.Placer.Row(row)
 	if err != nil {
@@ -90,7 +91,8 @@ func (s *source) place(ctx context.Context, t *table, row types.Row) (uint32, er
 	return u.N, s.registerWrite(ctx, t, u)
 }
 
-// registerWrite notes that the transaction writes a unit.
+// registerWrite records that the transaction writes a unit, so that its commit can check the ownership again.
+// It waits while the unit is sealed, and returns a stale-map error if the shard does not own it.
 func (s *source) registerWrite(ctx context.Context, t *table, u placement.Unit) error {
 	if !t.Placer.Spread() {
 		if !s.e.seesWholeCluster(s.t.o.Info) {
@@ -113,7 +115,8 @@ func (s *source) registerWrite(ctx context.Context, t *table, u placement.Unit) 
 	return err
 }
 
-// Insert writes new rows.
+// Insert writes new rows, handling ON CONFLICT, and returns them as stored, with nil for those that were
+// skipped.
 func (s *source) Insert(ctx context.Context, _ *exec.Env, n *plan.Insert, rows []types.Row, conflict exec.Conflict) ([]types.Row, error) {
 	t, err := s.beginWrite(ctx, n.Rel)
 	if err != nil {
@@ -146,7 +149,7 @@ func (s *source) Insert(ctx context.Context, _ *exec.Env, n *plan.Insert, rows [
 	return out, nil
 }
 
-// fillHidden draws the row id of a table without a primary key.
+// fillHidden returns row with a generated row id, if its table has no primary key and the row has no id yet.
 func (e *Engine) fillHidden(rel *catalog.Relation, row types.Row) (types.Row, error) {
 	c, ok := rel.RowID()
 	if !ok || !row[c.Num-1].IsNull() {
@@ -157,14 +160,14 @@ func (e *Engine) fillHidden(rel *catalog.Relation, row types.Row) (types.Row, er
 	return row, nil
 }
 
-// insert stores a row that must not exist, with its index entries.
+// insert locks and writes one new row with its index entries. It returns 23505 if a key is duplicate.
 func (s *source) insert(ctx context.Context, t *table, row types.Row) error {
 	unit, err := s.place(ctx, t, row)
 	if err != nil {
 		return err
 	}
 	key := tablecodec.RowKey(t.Rel, unit, row)
-	if s.e.locks.SharedByOthers(s.t.tx.ID, t.KeyLock(key)) { // they are not about to remove a row
+	if s.e.locks.SharedByOthers(s.t.tx.ID, t.KeyLock(key)) { // holders of a shared lock keep the row, so report a duplicate without waiting
 		if err := s.checkPrimaryKey(t, key, row); err != nil {
 			return err
 		}
@@ -175,7 +178,7 @@ func (s *source) insert(ctx context.Context, t *table, row types.Row) error {
 	if err := s.checkPrimaryKey(t, key, row); err != nil {
 		return err
 	}
-	if t.KeySpansUnits { // only now: who has the row there may wait for its key
+	if t.KeySpansUnits { // only now, because the holder of a row at that key may be waiting for the key's value
 		if err := s.t.tx.Lock(ctx, key, txn.Update, txn.Block, 0); err != nil {
 			return err
 		}
@@ -183,7 +186,7 @@ func (s *source) insert(ctx context.Context, t *table, row types.Row) error {
 	return s.store(ctx, t, unit, key, row)
 }
 
-// checkPrimaryKey refuses a new row whose primary key one of the newest rows has.
+// checkPrimaryKey returns a unique violation if one of the newest rows has the same primary key as a new row.
 func (s *source) checkPrimaryKey(t *table, key []byte, row types.Row) error {
 	other, err := s.findPrimaryKey(t, key)
 	if err != nil || other == nil {
@@ -192,7 +195,7 @@ func (s *source) checkPrimaryKey(t *table, key []byte, row types.Row) error {
 	return s.duplicate(other, exec.DuplicateKey(t.Rel, exec.PrimaryKey(t.Rel), row))
 }
 
-// store writes a new row with its index entries.
+// store writes a new row, whose key the caller has locked and checked, with its index entries.
 func (s *source) store(ctx context.Context, t *table, unit uint32, key []byte, row types.Row) error {
 	if err := s.storeEntries(ctx, t, unit, row, false); err != nil {
 		return err
@@ -200,8 +203,8 @@ func (s *source) store(ctx context.Context, t *table, unit uint32, key []byte, r
 	return s.t.tx.Put(key, t.Encode(row))
 }
 
-// storeEntries writes the index entries of a new row. A load only locks the values that a global unique
-// index checks: its router enters them there in the same statement.
+// storeEntries checks the unique indexes for a new row, and writes its index entries. With load, values that
+// a global unique index checks are only locked, because the router enters them there in the same statement.
 func (s *source) storeEntries(ctx context.Context, t *table, unit uint32, row types.Row, load bool) error {
 	entries, err := t.Entries(unit, row)
 	if err != nil {
@@ -225,9 +228,9 @@ func (s *source) storeEntries(ctx context.Context, t *table, unit uint32, row ty
 	return nil
 }
 
-// checkUnique takes the lock of a unique entry's value and looks at the newest entries, not
-// at the snapshot: 23505 when another row has it. except is the row's own former entry. The
-// session looks for equal values of a deferrable key later on.
+// checkUnique locks the value of a unique index entry, and returns 23505 if another row has it. It checks the
+// newest entries, not the snapshot. except is the row's own former entry. For a deferrable key it only claims
+// the value, and the session checks for duplicates later.
 func (s *source) checkUnique(ctx context.Context, t *table, e tablecodec.Entry, row types.Row, except []byte) error {
 	if e.Index.Deferrable && e.Distinct() {
 		return s.t.claimDeferrable(ctx, e)
@@ -239,8 +242,8 @@ func (s *source) checkUnique(ctx context.Context, t *table, e tablecodec.Entry, 
 	return s.duplicate(other, exec.DuplicateKey(t.Rel, e.Index.Compiled(), row))
 }
 
-// uniqueHolder finds the entry of another row with the same unique value, under the value's
-// lock: nobody can add or remove one meanwhile, prepared transactions included.
+// uniqueHolder locks the value of a unique index entry, and returns the entry of another row with that value,
+// or nil. Under the lock no transaction, even a prepared one, can add or remove such an entry.
 func (s *source) uniqueHolder(ctx context.Context, t *table, e tablecodec.Entry, except []byte) ([]byte, error) {
 	if !e.Distinct() {
 		return nil, nil
@@ -251,22 +254,23 @@ func (s *source) uniqueHolder(ctx context.Context, t *table, e tablecodec.Entry,
 	return s.findValueHolder(t, e, except, refusePrepared)
 }
 
-// refusePrepared refuses what is prepared under a value's lock: it was before values were locked for
-// their removal.
+// refusePrepared is a storage.Resolver that returns 40001 for any intent. Under a value's lock, an intent can
+// come only from a transaction that was prepared before removals locked their values.
 func refusePrepared(in storage.Intent) (hlc.Timestamp, error) {
 	return 0, types.Errorf("40001", "could not serialize access due to the prepared transaction %q", in.GID)
 }
 
-// lockValue takes the lock of a unique value, which whoever gives it to a row or takes it away
-// holds to the end: only then is it known whether it is free. Rows are locked before it.
+// lockValue locks a unique value. A transaction that gives the value to a row, or takes it away, holds this
+// lock until it ends, because only then is it known whether the value is free. Rows are locked before values.
 func (s *source) lockValue(ctx context.Context, e tablecodec.Entry) error {
 	return s.t.tx.Lock(ctx, e.ValueLock(), txn.Update, txn.Block, 0)
 }
 
-// findValueHolder finds the entry of another row with the same value among the newest ones.
+// findValueHolder returns the newest live index entry of another row with the same value as e, ignoring
+// except, or nil. resolve decides about intents.
 func (s *source) findValueHolder(t *table, e tablecodec.Entry, except []byte, resolve storage.Resolver) ([]byte, error) {
 	sn := s.e.store().Snapshot(s.e.store().Visible(), func(in storage.Intent) (hlc.Timestamp, error) {
-		if in.Staged { // it has other values, or it would hold the lock: see afterRows
+		if in.Staged { // a packed part has other values, or it would hold the lock; see afterRows
 			return 0, nil
 		}
 		return resolve(in)
@@ -290,7 +294,8 @@ func (s *source) findValueHolder(t *table, e tablecodec.Entry, except []byte, re
 	return nil, it.Err()
 }
 
-// isLiveEntry tells whether an index entry leads to a row of this shard that has its value.
+// isLiveEntry reports whether an index entry points to a row that this shard owns and whose newest version
+// still has the entry's value.
 func (s *source) isLiveEntry(t *table, x *tablecodec.Index, key []byte) (bool, error) {
 	rk, unit, err := x.RowKeyOf(t.Rel.StorageID(), key)
 	if err != nil || !s.e.mayRead(t.Unit(unit), t) || t.Placer.Dropped(unit) {
@@ -307,18 +312,20 @@ func (s *source) isLiveEntry(t *table, x *tablecodec.Index, key []byte) (bool, e
 	return t.HasEntry(x, unit, row, key)
 }
 
-// Update replaces rows.
+// Update replaces rows, and reports for each change whether it was made.
 func (s *source) Update(ctx context.Context, _ *exec.Env, n *plan.Update, changes []exec.Change) ([]bool, error) {
 	s.backfill = n.Backfill
 	return s.change(ctx, n.Rel, changes)
 }
 
-// Delete deletes rows.
+// Delete deletes rows, and reports for each whether it was deleted.
 func (s *source) Delete(ctx context.Context, _ *exec.Env, n *plan.Delete, changes []exec.Change) ([]bool, error) {
 	return s.change(ctx, n.Rel, changes)
 }
 
-// change locks each row, checks that nobody wrote it since the snapshot, and writes.
+// change updates or deletes rows: it locks each, checks that nobody has written it since the snapshot, and
+// writes. It skips rows that are gone or that this statement has already changed, and reports which changes
+// it made.
 func (s *source) change(ctx context.Context, rel *catalog.Relation, changes []exec.Change) ([]bool, error) {
 	t, err := s.beginWrite(ctx, rel)
 	if err != nil {
@@ -345,7 +352,7 @@ func (s *source) change(ctx context.Context, rel *catalog.Relation, changes []ex
 		}
 		if changed, err := s.before.Changed(key); err != nil {
 			return nil, err
-		} else if changed { // by this statement already
+		} else if changed { // this statement has already changed the row
 			continue
 		}
 		done[i] = true
@@ -363,8 +370,8 @@ func (s *source) change(ctx context.Context, rel *catalog.Relation, changes []ex
 	return done, nil
 }
 
-// lockFor is the lock that a change needs: one that leaves the row's keys alone lets others
-// point to it.
+// lockFor returns the row lock mode that a change needs. An update that keeps the row's keys takes the weaker
+// mode, which lets others reference the row.
 func (t *table) lockFor(c exec.Change) txn.Mode {
 	if c.New != nil && t.SameKeys(c.Old, c.New) {
 		return txn.NoKeyUpdate
@@ -404,8 +411,8 @@ func (s *source) removeEntry(ctx context.Context, e tablecodec.Entry) error {
 	return s.t.tx.Delete(e.Key)
 }
 
-// replace writes a new row in the place of a locked one; a row whose unit or primary key
-// changes goes to its new place.
+// replace replaces a locked row, updating its index entries, and returns the new row's unit. A row whose unit
+// or primary key changes is deleted and inserted under its new key.
 func (s *source) replace(ctx context.Context, t *table, key []byte, old, row types.Row) (unit uint32, err error) {
 	if unit, err = s.place(ctx, t, row); err != nil {
 		return 0, err
@@ -413,7 +420,7 @@ func (s *source) replace(ctx context.Context, t *table, key []byte, old, row typ
 	return unit, s.replaceIn(ctx, t, unit, key, old, row)
 }
 
-// replaceIn is replace for a row that belongs in a unit.
+// replaceIn is replace for a new row whose unit is already known.
 func (s *source) replaceIn(ctx context.Context, t *table, unit uint32, key []byte, old, row types.Row) error {
 	next := tablecodec.RowKey(t.Rel, unit, row)
 	if !bytes.Equal(next, key) {
@@ -453,7 +460,7 @@ func (s *source) replaceIn(ctx context.Context, t *table, unit uint32, key []byt
 			}
 		}
 	}
-	for _, e := range after { // an entry of a vector index has a version for each of its row's
+	for _, e := range after { // a vector index entry gets a new version with each version of its row
 		if e.Index.IsVector() || !slices.ContainsFunc(before, func(b tablecodec.Entry) bool { return bytes.Equal(b.Key, e.Key) }) {
 			if err := s.putEntry(ctx, e, row); err != nil {
 				return err
@@ -467,7 +474,8 @@ func (s *source) replaceIn(ctx context.Context, t *table, unit uint32, key []byt
 	return s.t.tx.Put(key, t.Encode(row))
 }
 
-// Lock locks the rows that a batch carries.
+// Lock implements SELECT … FOR UPDATE and its weaker forms for a batch of rows. It returns the rows that it
+// locked, omitting those that SKIP LOCKED skips.
 func (s *source) Lock(ctx context.Context, _ *exec.Env, n *plan.Lock, rows []types.Row) ([]types.Row, error) {
 	mode := map[string]txn.Mode{
 		"update": txn.Update, "no key update": txn.NoKeyUpdate, "share": txn.Share, "key share": txn.KeyShare,
@@ -500,7 +508,7 @@ func (s *source) lockTarget(ctx context.Context, target plan.LockTarget, row typ
 	}
 	unit := uint32(0)
 	if target.Slot >= 0 {
-		if row[target.Slot].IsNull() { // the outer side of a join without a partner
+		if row[target.Slot].IsNull() { // the null side of an outer join
 			return nil
 		}
 		unit = uint32(row[target.Slot].AsInt())
@@ -524,8 +532,8 @@ func (s *source) lockTarget(ctx context.Context, target plan.LockTarget, row typ
 	return s.t.lock(ctx, key, mode, wait, s.t.conflictAt(s.r))
 }
 
-// lockUnchanged locks a row that nobody may have changed since the snapshot. Under READ COMMITTED,
-// SKIP LOCKED skips such a row instead of restarting: its writer held the lock during the statement.
+// lockUnchanged locks a row, and fails if it has changed since the snapshot. Under READ COMMITTED, SKIP
+// LOCKED skips such a row instead of restarting, because its writer held the lock during the statement.
 func (s *source) lockUnchanged(ctx context.Context, key []byte, mode txn.Mode, wait txn.Wait) error {
 	if wait&^txn.Pass != txn.Skip || mode < txn.NoKeyUpdate || s.t.repeatable(s.m) || s.m.fixed() {
 		return s.t.lock(ctx, key, mode, wait, s.t.conflictAt(s.r))
@@ -539,8 +547,8 @@ func (s *source) lockUnchanged(ctx context.Context, key []byte, mode txn.Mode, w
 	return err
 }
 
-// keysUnchanged tells whether a locked row has the keys that the statement sees, whatever
-// else has changed since.
+// keysUnchanged reports whether the newest version of a locked row has the same keys as the version that the
+// statement sees, whatever else has changed.
 func (s *source) keysUnchanged(t *table, key []byte) (bool, error) {
 	value, ok, err := s.t.tx.Newest(key)
 	if err != nil || !ok {

@@ -12,12 +12,12 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// manyRows is from how many rows on an INSERT is a load: it locks its rows before it looks
-// whether they are there.
+// manyRows is the number of rows from which an INSERT takes the bulk path, which locks all keys first and
+// then checks for duplicates in one pass.
 var manyRows = threshold.Of("shard.manyRows", 64, 2, 16)
 
-// insertMany stores many rows that must not exist. Whether they do is looked up in the order
-// of their keys; they are stored, and their errors come, in the order given.
+// insertMany is the bulk path of INSERT. It checks for duplicate keys in key order, but stores the rows and
+// reports errors in the order given.
 func (s *source) insertMany(ctx context.Context, t *table, rows []types.Row) (out []types.Row, err error) {
 	if _, committed := s.e.Catalog().ByStorage(t.Rel.StorageID()); !committed && s.t.defines(t.Rel) { // nobody else can write there
 		if err := escalate(ctx, s.t, t.Rel); err != nil {
@@ -53,17 +53,17 @@ func (s *source) insertMany(ctx context.Context, t *table, rows []types.Row) (ou
 	return n.rows, nil
 }
 
-// newRows are rows on their way into a table.
+// newRows is a batch of rows being inserted, with the unit and key of each.
 type newRows struct {
 	rows   []types.Row
 	units  []uint32
 	keys   []string
-	exists []bool // that a row, or an earlier one of these, has the key; nil: none
-	buf    []byte // for stored forms
-	last   int    // length of the last one
+	exists []bool // whether an existing row, or an earlier one in the batch, has the key; nil if none does
+	buf    []byte // holds the encoded rows
+	last   int    // length of the last encoded row
 }
 
-// encode gives a row's stored form, many in one piece of memory.
+// encode returns a row's stored form. Many rows share one allocation.
 func (n *newRows) encode(t *table, row types.Row) []byte {
 	const piece = 16 << 10
 	if likely := min(n.last+n.last/8, piece); cap(n.buf)-len(n.buf) < max(piece/8, likely) { // outgrowing a piece would copy it
@@ -75,7 +75,7 @@ func (n *newRows) encode(t *table, row types.Row) []byte {
 	return n.buf[at:len(n.buf):len(n.buf)]
 }
 
-// placeMany finds the units and keys of new rows.
+// placeMany computes the unit and key of each new row.
 func (s *source) placeMany(ctx context.Context, t *table, n *newRows) (err error) {
 	var all []byte
 	ends := make([]int, len(n.rows))
@@ -94,7 +94,7 @@ func (s *source) placeMany(ctx context.Context, t *table, n *newRows) (err error
 	return nil
 }
 
-// lockAndCheckMany locks the keys of new rows and finds out which are there.
+// lockAndCheckMany locks the keys of new rows, and marks the duplicates in n.exists.
 func (s *source) lockAndCheckMany(ctx context.Context, n *newRows) (err error) {
 	order := make([]int, len(n.keys))
 	for i := range order {

@@ -11,20 +11,20 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// copyIn is COPY FROM: each batch is an INSERT of VALUES planned once.
+// copyIn is a COPY FROM in progress. Each batch runs as an INSERT of VALUES that is planned once.
 type copyIn struct {
 	t    *Tx
 	rel  *catalog.Relation
 	cols []int16
-	// where says which rows are stored, nil for all.
+	// where is the WHERE clause of the COPY, or nil.
 	where sql.Expr
 	q     *plan.Query
 	env   exec.Env
 	rows  int64
 }
 
-// CopyIn opens a table for COPY FROM. The rows go the way of INSERT, defaults and checks
-// included: the plan is that of INSERT … VALUES ($1, …), run for every row of a batch.
+// CopyIn opens a table for COPY FROM. Rows take the path of INSERT, including defaults and checks: the plan
+// is that of INSERT … VALUES ($1, …), run for every row of a batch.
 func (t *Tx) CopyIn(_ context.Context, rel *catalog.Relation, cols []int16, where sql.Expr, env *exec.Env) (session.RowSink, error) {
 	c := &copyIn{t: t, rel: rel, cols: cols, where: where, env: *env}
 	return c, c.plan()
@@ -38,7 +38,7 @@ func (c *copyIn) plan() (err error) {
 	return err
 }
 
-// Write stores rows.
+// Write inserts a batch of rows, and plans again if the table's definition has changed.
 func (c *copyIn) Write(ctx context.Context, rows []types.Row) error {
 	opened := c.rel
 	res, err := c.insert(ctx, rows)
@@ -62,8 +62,8 @@ func (c *copyIn) insert(ctx context.Context, rows []types.Row) (*exec.Result, er
 	return c.t.Query(ctx, plan.WithRows(c.q, rows), &env)
 }
 
-// renew takes the newest schema of the table, if it still has the columns that the client
-// sends.
+// renew switches to the table's newest definition. It returns false if the table is gone, or a column that
+// the client sends was dropped or changed its type.
 func (c *copyIn) renew() bool {
 	now, ok := c.t.Catalog().ByOID(c.rel.OID)
 	if !ok {
@@ -78,5 +78,5 @@ func (c *copyIn) renew() bool {
 	return true
 }
 
-// Close ends the COPY.
+// Close ends the COPY and returns the number of rows inserted.
 func (c *copyIn) Close(context.Context) (int64, error) { return c.rows, nil }

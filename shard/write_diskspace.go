@@ -14,59 +14,60 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// The floor for free space that a shard keeps when its node names none: a share of the disk
-// within bounds. Below it what is there can still be deleted, logged and compacted.
+// The default floor of free disk space is a share of the disk, within bounds. The floor leaves space to
+// delete, log and compact the existing data.
 const (
-	floorShare = 20 // one in
+	floorShare = 20 // the floor is 1/20 of the disk
 	floorLeast = 256 << 20
 	floorMost  = 1 << 30
 )
 
-// What is known about the disk counts for a moment, or until an eighth of the floor may have
-// been written.
+// A measurement of free space is valid for a second, or until an eighth of the floor may have been written.
 const (
 	spaceEvery = time.Second
 	spaceShare = 8
 )
 
-// Who removes rows writes, too: a tombstone for each row and index entry. More than removalFree of
-// them have to leave a part of the floor free.
-const removalShare = 2 // one in
+// removalShare limits large deletions, which also write: a tombstone for each row and index entry. One larger
+// than removalFree must leave 1/removalShare of the floor free.
+const removalShare = 2
 
 var removalFree = threshold.Of[int64]("shard.removalFree", 1<<20, 256, 16<<10)
 
-// writtenTwice: what a transaction writes goes to the log, and to the store behind it.
+// writtenTwice is the factor by which writes consume disk space: they go to the log, and then to the store.
 const writtenTwice = 2
 
-// diskSpace watches the disk under a shard: writes are turned away (53100) while there is room
-// for everything else, because neither the log nor the store survives a full disk.
+// diskSpace tracks the free space on a shard's disk. It refuses writes (53100) while there is still enough for
+// everything else, because neither the log nor the store survives a full disk.
 type diskSpace struct {
 	fs  vfs.FS
 	dir string
-	min int64 // configured, 0 for the default, negative for none
+	min int64 // the configured floor; 0 for the default, negative for none
 
-	measuring syncutil.Mutex // held while the file system is asked, which may take long; taken before mu
+	measuring syncutil.Mutex // held during a query of the file system, which may be slow; taken before mu
 
-	// Commits give back their grants under the shard's lock, so nobody waits for a disk with mu held.
+	// Commits return their grants under the shard's lock, so nobody may wait for the disk with mu held.
 	mu struct {
 		syncutil.Mutex
 		free, floor int64
 		since       time.Time
-		taken       int64 // bytes that were let through since
-		granted     int64 // bytes that commits were given and have not written yet
-		written     int64 // bytes of grants that were written, ever
+		taken       int64 // bytes admitted since the last measurement
+		granted     int64 // bytes reserved for commits and not written yet
+		written     int64 // total bytes of grants written
 	}
 }
 
-// admit lets a transaction that holds so many bytes write on, or says 53100.
+// admit admits a write of the given bytes and counts it against the free space, or returns 53100.
 func (s *diskSpace) admit(bytes int64) error { return s.admitWrite(bytes, false) }
 
-// admitWrite is take, also for a transaction that only removes rows.
+// admitWrite is admit with a removal flag, which lets a transaction that only deletes rows use part of the
+// floor.
 func (s *diskSpace) admitWrite(bytes int64, removal bool) error {
 	return s.ifAvailable(writtenTwice*bytes, removal, func(n int64) { s.mu.taken += n })
 }
 
-// ifAvailable has so many bytes counted if they may be written, or says 53100. count runs with mu held.
+// ifAvailable returns 53100 unless need bytes of disk space are available. Otherwise it calls count with
+// them, with mu held.
 func (s *diskSpace) ifAvailable(need int64, removal bool, count func(int64)) error {
 	if s.min < 0 {
 		return nil
@@ -82,7 +83,8 @@ func (s *diskSpace) ifAvailable(need int64, removal bool, count func(int64)) err
 	return err
 }
 
-// lockCurrent takes mu, once what is known about the disk is new enough.
+// lockCurrent locks mu, after measuring the free space again if the last measurement is outdated. On error mu
+// is not held.
 func (s *diskSpace) lockCurrent() error {
 	s.mu.Lock()
 	if s.isCurrent() {
@@ -96,12 +98,12 @@ func (s *diskSpace) lockCurrent() error {
 	return nil
 }
 
-// isCurrent tells whether what is known about the disk still counts; mu is held.
+// isCurrent reports whether the last measurement of free space is still valid. mu must be held.
 func (s *diskSpace) isCurrent() bool {
 	return time.Since(s.mu.since) < spaceEvery && s.mu.taken <= s.mu.floor/spaceShare
 }
 
-// refresh asks the file system, unless somebody else has meanwhile.
+// refresh measures the free space, unless another goroutine has just done so.
 func (s *diskSpace) refresh() error {
 	s.measuring.Lock()
 	defer s.measuring.Unlock()
@@ -114,7 +116,7 @@ func (s *diskSpace) refresh() error {
 	return s.measure()
 }
 
-// checkFree tells whether so many bytes may be written; mu is held.
+// checkFree returns 53100 if writing need bytes would leave less free space than the floor. mu must be held.
 func (s *diskSpace) checkFree(need int64, removal bool) error {
 	free, floor := s.mu.free-s.mu.granted, s.mu.floor
 	if removal {
@@ -131,11 +133,10 @@ func (s *diskSpace) checkFree(need int64, removal bool) error {
 		WithHint("Reads still work, as do DELETE, TRUNCATE and DROP, which free space within minutes. The server's --free-space-min sets the threshold.")
 }
 
-// reservation is room for what a transaction is about to log: nobody else gets it until that is
-// written. The mu of its space guards it.
+// reservation is disk space reserved for what a transaction is about to log. The mu of its diskSpace guards it.
 type reservation struct{ left int64 }
 
-// reserve lets a transaction log so many bytes, or says 53100.
+// reserve reserves disk space in g for logging the given bytes, or returns 53100.
 func (s *diskSpace) reserve(g *reservation, bytes int64, removal bool) error {
 	return s.ifAvailable(writtenTwice*bytes, removal, func(n int64) {
 		g.left += n
@@ -143,7 +144,8 @@ func (s *diskSpace) reserve(g *reservation, bytes int64, removal bool) error {
 	})
 }
 
-// checkReserved tells whether there is room for a part of what was granted: others write to the disk, too.
+// checkReserved returns 53100 if the disk no longer has space for a part of what g reserved, since other
+// processes write to it too.
 func (s *diskSpace) checkReserved(g *reservation, bytes int64, removal bool) error {
 	s.mu.Lock()
 	need := writtenTwice*bytes - g.left
@@ -151,7 +153,7 @@ func (s *diskSpace) checkReserved(g *reservation, bytes int64, removal bool) err
 	return s.ifAvailable(need, removal, func(int64) {})
 }
 
-// wrote takes back the grant of so many bytes, which are written.
+// wrote converts the given bytes of a reservation into used space, once they are written.
 func (s *diskSpace) wrote(g *reservation, bytes int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -162,17 +164,17 @@ func (s *diskSpace) wrote(g *reservation, bytes int64) {
 	s.mu.written += n
 }
 
-// wroteAll takes back all of a grant: the record is applied, or never will be.
+// wroteAll ends a reservation, when the record is applied or never will be.
 func (s *diskSpace) wroteAll(g *reservation) { s.wrote(g, math.MaxInt64/writtenTwice) }
 
-// Room lets temporary files grow by so many bytes, or says 53100.
+// Room admits the given bytes of temporary files, or returns 53100 if the disk is too full.
 func (s *Shard) Room(bytes int64) error { return s.space.admit(bytes / writtenTwice) }
 
-// spaceCheckedTaker takes a copy as long as there is room for it.
+// spaceCheckedTaker wraps the receiver of a base backup, and fails with 53100 when the disk gets too full.
 type spaceCheckedTaker struct {
 	storage.Taker
 	space *diskSpace
-	taken int64 // bytes since it asked for room
+	taken int64 // bytes since the last check of free space
 }
 
 var roomStep = threshold.Of[int64]("shard.roomStep", 1<<20, 1<<10, 32<<10)
@@ -187,7 +189,8 @@ func (t *spaceCheckedTaker) Put(key, value []byte) error {
 	return t.Taker.Put(key, value)
 }
 
-// Cramped reports whether the disk is close to its floor: what only others need should go.
+// Cramped reports whether free disk space is close to its floor, so that data kept only for others, such as
+// log and pinned versions, should be released.
 func (s *Shard) Cramped() bool { return s.space.spare() < 0 }
 
 // spare returns the free bytes above the level at which the disk is cramped.
@@ -196,21 +199,22 @@ func (s *diskSpace) spare() int64 {
 		return math.MaxInt64
 	}
 	if err := s.lockCurrent(); err != nil {
-		return 0 // who writes is told
+		return 0 // writers get the error
 	}
 	defer s.mu.Unlock()
 	return s.mu.free - crampedFloors*s.mu.floor
 }
 
-// crampedFloors: log is given up while there is still so much more free than must be.
+// crampedFloors is the multiple of the floor below which the disk counts as cramped, and retained log is
+// given up.
 const crampedFloors = 2
 
-// startLeast is the most of the floor that a start asks for: for a new segment of the log,
-// and for what replaying it flushes.
+// startLeast caps the free space that opening a shard requires: enough for a new log segment and for what
+// replay flushes.
 const startLeast = 128 << 20
 
-// checkStartup refuses to open a shard on a disk that is as good as full: the log or the store would
-// end the process soon after.
+// checkStartup refuses to open a shard on a nearly full disk, because the log or the store would soon end the
+// process.
 func (s *diskSpace) checkStartup() error {
 	if s.min < 0 {
 		return nil
@@ -226,8 +230,9 @@ func (s *diskSpace) checkStartup() error {
 	return nil
 }
 
-// measure asks the file system; asking is held. One that does not know its size has no floor. What
-// commits write meanwhile may be missing in the answer.
+// measure queries the file system for its free space, and computes the floor; asking must be held. A file
+// system that cannot report its size has no floor. The answer may miss what commits write meanwhile, so that
+// is subtracted.
 func (s *diskSpace) measure() error {
 	s.mu.Lock()
 	taken, written := s.mu.taken, s.mu.written
@@ -251,13 +256,15 @@ func (s *diskSpace) measure() error {
 	return nil
 }
 
-// admitWrite is asked before a transaction writes more rows.
+// admitWrite must be called before a transaction writes more rows. It returns 53100 if the disk lacks space
+// for the transaction.
 func (t *Tx) admitWrite() error {
 	t.grew = true
 	return t.e.space.admit(t.tx.Bytes())
 }
 
-// admitDelete is asked before a transaction removes more rows.
+// admitDelete must be called before a transaction deletes more rows. It checks the disk space each time the
+// writes have grown by removalFree.
 func (t *Tx) admitDelete() error {
 	bytes := t.tx.Bytes()
 	if bytes < t.shrunk+removalFree {
@@ -267,7 +274,8 @@ func (t *Tx) admitDelete() error {
 	return t.e.space.admitWrite(bytes, !t.grew)
 }
 
-// reserveSpace is asked before a transaction's record is logged.
+// reserveSpace must be called before a transaction's record is logged. It reserves disk space for the record,
+// and fails if Drain has terminated the transaction.
 func (t *Tx) reserveSpace() error {
 	if t.ended.Load() {
 		return commit.NotPrimary()
@@ -278,10 +286,12 @@ func (t *Tx) reserveSpace() error {
 	return t.e.space.reserve(&t.reserved, t.tx.Bytes(), !t.grew)
 }
 
-// isSmallDeletion tells whether a transaction only removes rows, and few.
+// isSmallDeletion reports whether a transaction only deletes a few rows, and so may commit however full the
+// disk is.
 func (t *Tx) isSmallDeletion() bool { return !t.grew && t.tx.Bytes() <= removalFree }
 
-// releaseResources gives back what a transaction has of the shard: its record is applied, or never will be.
+// releaseResources releases a transaction's locks and disk reservation, and wakes the readers of its
+// notifications. It is called when the record is applied or never will be.
 func (t *Tx) releaseResources() {
 	t.tx.End()
 	t.e.space.wroteAll(&t.reserved)

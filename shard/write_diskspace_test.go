@@ -12,7 +12,7 @@ import (
 )
 
 // TestFreeSpaceFloor fills a disk: rows are refused with 53100 before it is full, deletes and
-// reads go on, and so do writes when there is room again. A transaction is refused for what
+// reads go on, and so do writes when there is free space again. A transaction is refused for what
 // it holds, too, and then leaves nothing behind.
 func TestFreeSpaceFloor(t *testing.T) {
 	const mb = 1 << 20
@@ -57,8 +57,8 @@ func TestFreeSpaceFloor(t *testing.T) {
 	})
 }
 
-// TestCopyOnFullDisk holds that a base copy breaks off before the disk is full, leaves nothing, and
-// comes through when there is room.
+// TestCopyOnFullDisk holds that a base backup breaks off before the disk is full, leaves nothing, and
+// comes through when there is free space.
 func TestCopyOnFullDisk(t *testing.T) {
 	const mb = 1 << 20
 	p := openSQL(t, syncedRoot(t))
@@ -158,7 +158,7 @@ func TestRemovalsOnFullDisk(t *testing.T) {
 	})
 }
 
-// litteredDisk has no room as long as it has a file.
+// litteredDisk has no free space as long as it has a file.
 type litteredDisk struct {
 	vfs.FS
 	litter []string
@@ -173,9 +173,9 @@ func (d litteredDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	return vfs.DiskUsage{TotalBytes: 1 << 30, AvailBytes: 1 << 29}, nil
 }
 
-// TestStartMakesRoom holds that a start removes what a transaction or a base copy has left on a full
-// disk before it asks for room.
-func TestStartMakesRoom(t *testing.T) {
+// TestStartFreesSpace holds that a start removes what a transaction or a base backup has left on a full
+// disk before it checks the free space.
+func TestStartFreesSpace(t *testing.T) {
 	disk := litteredDisk{vfs.NewMem(), []string{"data/open", "data/db.000007"}}
 	for _, name := range disk.litter {
 		if err := disk.MkdirAll(name, 0o700); err != nil {

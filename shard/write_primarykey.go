@@ -10,12 +10,13 @@ import (
 	"github.com/heliosdb/helios/txn"
 )
 
-// A row's key begins with its unit. Where the primary key does not say which that is, and no key table
-// holds it up, as on a cluster of one shard, the key is loose: an equal one may lie in any unit. Whoever
-// gives such a key to a row or takes it away holds the lock of its value, as of any unique one.
-// Locks are taken in this order: a row that is there, the value, the place of a new row.
+// A row's key begins with its unit. If the primary key does not include the shard key, and no global unique
+// index enforces it, as on a cluster of one shard, an equal primary key may be stored in any unit. A
+// transaction that gives such a key to a row, or takes it away, therefore locks its value, as for any unique
+// key. Locks are taken in this order: an existing row, the key value, the key of a new row.
 
-// lockPrimaryKey takes the lock of a loose key's value, for a caller that has locked the row.
+// lockPrimaryKey locks the value of a row's primary key if that key does not determine the unit, and otherwise
+// does nothing. The caller has locked the row.
 func (s *source) lockPrimaryKey(ctx context.Context, t *table, key []byte) error {
 	if !t.KeySpansUnits {
 		return nil
@@ -23,7 +24,8 @@ func (s *source) lockPrimaryKey(ctx context.Context, t *table, key []byte) error
 	return s.t.tx.Lock(ctx, t.KeyLock(key), txn.Update, txn.Block, 0)
 }
 
-// findPrimaryKey finds among the newest rows the one that has the primary key of a row's key; nil for none.
+// findPrimaryKey looks among the newest rows, in any unit, for one with the same primary key as the row key
+// key. It returns that row's key, or nil.
 func (s *source) findPrimaryKey(t *table, key []byte) (found []byte, err error) {
 	if !t.KeySpansUnits {
 		if _, exists, err := s.t.tx.Newest(key); !exists {
@@ -42,7 +44,8 @@ func (s *source) findPrimaryKey(t *table, key []byte) (found []byte, err error) 
 	return holderIn(there, t.Rel.StorageID(), units.list, slices.Clone(key))
 }
 
-// holderIn tries a key in each of the units.
+// holderIn looks for a row key in each of the units, and returns the first that exists, or nil. It overwrites
+// the prefix of key.
 func holderIn(there *txn.Exists, table catalog.StorageID, units []uint32, key []byte) ([]byte, error) {
 	for _, u := range units {
 		tablecodec.PutUnitPrefix(key, table, u)

@@ -13,7 +13,8 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// upsert is INSERT … ON CONFLICT for one row; nil when the existing row stays.
+// upsert runs INSERT … ON CONFLICT for one row. It returns the row as written, or nil if the existing row
+// stays unchanged.
 func (s *source) upsert(ctx context.Context, t *table, o *plan.OnConflict, row types.Row, conflict exec.Conflict) (types.Row, error) {
 	key, err := s.lockArbiters(ctx, t, o, row)
 	if err != nil {
@@ -61,8 +62,9 @@ func (s *source) upsert(ctx context.Context, t *table, o *plan.OnConflict, row t
 	return next, err
 }
 
-// checkConflictVisible refuses to leave an insert out for a row that the snapshot of a REPEATABLE READ
-// transaction does not have: the transaction could not tell why.
+// checkConflictVisible verifies, at a transaction-wide snapshot, that the conflicting row of ON CONFLICT DO
+// NOTHING is unchanged since that snapshot. Otherwise the transaction would skip an insert because of a row
+// that it cannot see.
 func (s *source) checkConflictVisible(key []byte) error {
 	if !s.m.fixed() && !s.t.repeatable(s.m) {
 		return nil
@@ -70,8 +72,9 @@ func (s *source) checkConflictVisible(key []byte) error {
 	return s.t.tx.Unchanged(key, s.t.conflictAt(s.r))
 }
 
-// lockArbiters finds the row key that an insert would run into on one of the arbiters. When there
-// is none, their keys stay locked for the insert; when there is one, they are given back.
+// lockArbiters returns the key of the row with which an insert would conflict on one of the arbiter indexes,
+// or nil. Without a conflict, the arbiters' values stay locked for the insert. With one they are released,
+// except in a reference table.
 func (s *source) lockArbiters(ctx context.Context, t *table, o *plan.OnConflict, row types.Row) ([]byte, error) {
 	unit, err := s.place(ctx, t, row)
 	if err != nil {
@@ -85,7 +88,8 @@ func (s *source) lockArbiters(ctx context.Context, t *table, o *plan.OnConflict,
 	return key, err
 }
 
-// findConflict looks at each of the arbiters for the row that is in the way.
+// findConflict checks the primary key and each unique index that is an arbiter, and returns the key of the
+// first conflicting row, or nil.
 func (s *source) findConflict(ctx context.Context, t *table, o *plan.OnConflict, unit uint32, row types.Row) ([]byte, error) {
 	arbiter := func(oid types.OID) bool {
 		return len(o.Arbiters) == 0 || slices.ContainsFunc(o.Arbiters, func(x *catalog.Index) bool { return x.OID == oid })
@@ -120,13 +124,13 @@ func (s *source) findConflict(ctx context.Context, t *table, o *plan.OnConflict,
 	return nil, nil
 }
 
-// findStableHolder looks for what has a key or unique value, whose lock is key. What is there and about
-// to stay is found without the lock, so that nobody waits for a row that nobody changes; DO UPDATE
-// locks the row next, ahead of its values as all others do. What is not there is looked for again
-// under the lock.
+// findStableHolder calls look to find the holder of a primary key or unique value, and takes that value's
+// lock, key, only if the answer could change. An existing holder that nobody is changing is returned without
+// the lock, so that nobody waits for it; DO UPDATE locks the row next, before its values, as all writers do.
+// If there is no holder, it looks again under the exclusive lock.
 //
-// A row that every shard has is met on each of them, one after the other: it must still be there on
-// the last. A lock that lets others do the same holds it.
+// A row of a reference table is met on each shard in turn, and must still exist on the last. A shared lock
+// keeps it while letting others do the same.
 func (s *source) findStableHolder(ctx context.Context, t *table, o *plan.OnConflict, key []byte, look func(storage.Resolver) ([]byte, error)) ([]byte, error) {
 	tx := s.t.tx
 	found, err := look(skipIntents)
@@ -144,7 +148,7 @@ func (s *source) findStableHolder(ctx context.Context, t *table, o *plan.OnConfl
 		if found, err = look(refusePrepared); found != nil || err != nil {
 			return found, err
 		}
-		tx.Unlock(before) // two who strengthen it would wait for one another
+		tx.Unlock(before) // two transactions that upgrade the lock would deadlock
 	}
 	if err := tx.Lock(ctx, key, txn.Update, txn.Block, 0); err != nil {
 		return nil, err
