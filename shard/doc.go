@@ -29,7 +29,7 @@
 //
 // # Topics
 //
-// Each file is named TOPIC.go or TOPIC_what.go. shard.go has [Shard] and its options.
+// Each file's name begins with one of these topics. shard.go has [Shard] and its options.
 //
 //   - replica: one node's copy of the state machine. It applies the log, is promoted, drained and demoted,
 //     sends and installs base backups, and records what a lossy failover has lost.

@@ -200,7 +200,6 @@ func (s *source) units(ctx context.Context, t *table) (set *ownedSet, err error)
 // referenceUnits is the unit set of a table that has all its rows on every shard: the single unit 0.
 var referenceUnits = &ownedSet{list: []uint32{0}}
 
-// unitSet is a set of units.
 type unitSet map[placement.Unit]struct{}
 
 // scan is a table scan in progress: it iterates over a list of key ranges in turn.

@@ -59,7 +59,8 @@ func newPrefilter(t *table, n *plan.Scan) *rowDecoder {
 	return newRowDecoder(t, n.Attrs, t.ColumnsOf(nil, append(values, nulls...)))
 }
 
-// scanPrefiltered is ScanLeading for a scan with a prefilter; ok is false for any other.
+// scanPrefiltered opens a sequential scan that applies its filter to row summaries, and returns only the
+// first width columns. ok is false if summaries cannot answer the filter, or would save nothing.
 func (s *source) scanPrefiltered(ctx context.Context, env *exec.Env, n *plan.Scan, width int) (_ exec.Rows, ok bool, err error) {
 	if n.Access != nil || len(n.Union) > 0 || n.Nearest != nil || n.Reach != nil {
 		return nil, false, nil
