@@ -24,10 +24,9 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// A sample reads whole units in random order, and stops when it has seen enough rows. Rows of a hash-placed
-// table are spread randomly over the units, so a subset of the units is a fair sample. If there are few
-// units, one may be very large. The sample then reads its start, estimates the size of the rest from the
-// store, and reads short pieces spread over that rest.
+// A sample is stratified. Each large unit is a stratum of its own: the sample reads its start, estimates the
+// size of the rest from the store, and reads short pieces spread over that rest. The other units are alike,
+// so it reads whole ones in random order until it has seen enough rows, and extrapolates by their number.
 const (
 	sampleSeen   = 10 // rows read for each row kept
 	sampleUnits  = 16 // units read before a sample may stop early
@@ -74,32 +73,24 @@ func (t *Tx) sampleUnits(ctx context.Context, tb *table, units []uint32, want in
 	}
 	defer r.close()
 	view := (&source{e: e, t: t, r: r}).view()
-	s := &sampling{t: tb, view: view, want: want, most: sampleSeen * want, out: &catalog.Sample{}}
-	if len(units) < sampleUnits {
-		s.most = min(sampleSeen*want/max(len(units), 1), sampleUnitRows)
+	if units, err = occupiedUnits(view, tb, units); err != nil {
+		return nil, err
 	}
-	occupied, small, err := s.occupiedUnits(len(units))
+	strata, err := stratify(e.store(), tb, units, want)
 	if err != nil {
 		return nil, err
 	}
-	for i, u := range units {
-		if small && !occupied[u] {
-			continue
-		}
-		prefix := tablecodec.UnitPrefix(tb.Rel.StorageID(), u)
-		if err := s.sampleUnit(ctx, e.store(), prefix, tablecodec.PrefixEnd(prefix), len(units) < sampleUnits); err != nil {
+	samples := make([]*catalog.Sample, len(strata))
+	for i, x := range strata {
+		s := &sampling{t: tb, view: view, want: x.want, most: min(sampleSeen*x.want, sampleUnitRows), out: &catalog.Sample{}}
+		if err := s.sampleStratum(ctx, e.store(), x); err != nil {
 			return nil, err
 		}
-		if i+1 >= sampleUnits && s.seen >= sampleSeen*want {
-			share := float64(i+1) / float64(len(units))
-			s.rows, s.bytes = s.rows/share, s.bytes/share
-			break
-		}
+		samples[i] = s.out
 	}
-	s.out.Total, s.out.Bytes = s.rows, int64(s.bytes)
 	err = r.checkRestart()
 	from.floor = r.decidedAbove()
-	return s.out, err
+	return mergeStrata(samples, want), err
 }
 
 // sampling is the state of a row sample in progress.
@@ -113,20 +104,23 @@ type sampling struct {
 	rows, bytes float64 // estimated totals of the table
 }
 
-// occupiedUnits returns the units that have rows, if the table has fewer rows than most; otherwise small is
-// false. For a small table, this one scan saves a seek for each empty unit.
-func (s *sampling) occupiedUnits(most int) (units map[uint32]bool, small bool, err error) {
-	prefix := tablecodec.TablePrefix(s.t.Rel.StorageID())
-	it := s.view.Summaries(storage.AnyLayout).Scan(prefix, tablecodec.PrefixEnd(prefix), false)
-	defer func() { err = cmp.Or(err, it.Close()) }()
-	units = map[uint32]bool{}
-	for range most {
-		if !it.Next() {
-			return units, true, it.Err()
+// sampleStratum fills s.out. No unit counts for more than its share of the rows to be seen, so one that is
+// unexpectedly large cannot end the sample and be taken for typical.
+func (s *sampling) sampleStratum(ctx context.Context, store *storage.Store, x stratum) error {
+	enough, counted := sampleSeen*s.want, 0
+	for i, u := range x.units {
+		prefix, before := tablecodec.UnitPrefix(s.t.Rel.StorageID(), u), s.seen
+		if err := s.sampleUnit(ctx, store, prefix, tablecodec.PrefixEnd(prefix), len(x.units) == 1); err != nil {
+			return err
 		}
-		units[tablecodec.UnitOfRowKey(it.Row().Key)] = true
+		if counted += min(s.seen-before, enough/sampleUnits+1); i+1 >= sampleUnits && counted >= enough {
+			share := float64(i+1) / float64(len(x.units))
+			s.rows, s.bytes = s.rows/share, s.bytes/share
+			break
+		}
 	}
-	return nil, false, nil
+	s.out.Total, s.out.Bytes = s.rows, int64(s.bytes)
+	return nil
 }
 
 // sampleUnit adds the rows of one unit, the keys from lo to hi, to the sample. If cut is set and the unit has
@@ -166,15 +160,46 @@ func (s *sampling) sampleUnit(ctx context.Context, store *storage.Store, lo, hi 
 	s.rows, s.bytes = s.rows+more*float64(rows), s.bytes+more*float64(bytes)
 	// The rest gets its share of the sample: each piece replaces some of the rows kept so far.
 	places := int(float64(len(s.out.Rows)) * more / (1 + more))
-	at := rand.Perm(len(s.out.Rows))[:places]
-	for i := range samplePieces {
-		n := len(at) / (samplePieces - i)
-		if _, err := s.samplePiece(ctx, interpolateKey(last, end.Row().Key, float64(i)/samplePieces), hi, at[:n]); err != nil {
-			return err
-		}
-		at = at[n:]
+	return s.samplePieces(ctx, store, append(last, 0), slices.Clone(end.Row().Key), rand.Perm(len(s.out.Rows))[:places])
+}
+
+// samplePieces stores rows with keys from lo up to and including last at the given positions of the sample. It
+// halves the range, and divides the positions by the halves' sizes, until each part is one short piece. Keys
+// alone would mislead, because a large tenant's rows fill a tiny part of the key space.
+func (s *sampling) samplePieces(ctx context.Context, store *storage.Store, lo, last []byte, places []int) error {
+	end := append(slices.Clone(last), 0)
+	first, err := s.edgeKey(lo, end, false)
+	if err != nil || first == nil || len(places) == 0 {
+		return err
 	}
-	return nil
+	middle := interpolateKey(first, last, 0.5)
+	if len(places) <= s.want/samplePieces+1 || bytes.Compare(middle, first) <= 0 || bytes.Compare(middle, last) > 0 {
+		_, err := s.samplePiece(ctx, first, end, places)
+		return err
+	}
+	before, err := s.edgeKey(first, middle, true)
+	if err != nil {
+		return err
+	}
+	low, lowErr := readableSize(store, first, before)
+	high, highErr := readableSize(store, middle, last)
+	if err := cmp.Or(lowErr, highErr); err != nil {
+		return err
+	}
+	n := int(float64(len(places)) * float64(low+1) / float64(low+high+2))
+	if err := s.samplePieces(ctx, store, first, before, places[:n]); err != nil {
+		return err
+	}
+	return s.samplePieces(ctx, store, middle, last, places[n:])
+}
+
+// edgeKey returns the first or last key of the rows from lo to before hi, or nil if there is none.
+func (s *sampling) edgeKey(lo, hi []byte, last bool) (key []byte, err error) {
+	it := s.view.Summaries(storage.AnyLayout).Scan(lo, hi, last)
+	if it.Next() {
+		key = slices.Clone(it.Row().Key)
+	}
+	return key, cmp.Or(it.Err(), it.Close())
 }
 
 // readableSize estimates the bytes in files that a scan within one table reads, with those that a branch

@@ -127,9 +127,13 @@ func checkSamplePart(t *testing.T, rows, flushed int64) {
 
 // TestSampleOfBranch holds that a sample reads only a part of a large unit that a branch inherits, and does
 // not count the rows that the parent has appended since.
-func TestSampleOfBranch(t *testing.T) {
+func TestSampleOfBranch(t *testing.T) { synctest.Test(t, checkSampleOfBranch) }
+
+// checkSampleOfBranch needs fake time: the collector would remove its overlay, which the catalog does not know.
+func checkSampleOfBranch(t *testing.T) {
 	const rows = 30_000
 	s := sqlOn(t, openSlots(t, vfs.NewMem(), 0))
+	defer closeShard(t, s.Shard)
 	s.session().run(fmt.Sprintf(`CREATE TABLE parent (id int PRIMARY KEY, pad text); CREATE TABLE branch (id int PRIMARY KEY, pad text);
 		INSERT INTO parent SELECT i, md5(i::text) || md5((-i)::text) FROM generate_series(1, %d) i`, rows))
 	parent, _ := s.Catalog().Relation("public", "parent")
