@@ -11,6 +11,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/monitor/stmttrace"
+	"github.com/heliosdb/helios/internal/sql/plpgsql"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -202,7 +203,9 @@ const cleanupTimeout = 10 * time.Second
 // fail rolls back what the error ends and gives the error to report.
 func (s *Session) fail(ctx context.Context, err error) error {
 	s.standIn.end()
-	err = s.discreet(s.cause(ctx, err))
+	if err = s.discreet(s.cause(ctx, err)); s.info.Login != RouterRole {
+		err = plpgsql.Unmask(err)
+	}
 	s.info.tracker.failed(err)
 	if types.CodeOf(err) == "40P01" {
 		s.counts.deadlocks.Add(1)

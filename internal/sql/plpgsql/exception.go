@@ -50,7 +50,7 @@ func (b *block) guarded(f *frame) (result flow, err error) {
 	if failure == nil || f.in.host.Interrupted(f.ctx) != nil {
 		return result, failure
 	}
-	e := types.AsError(failure)
+	e := types.AsError(Unmask(failure))
 	i := slices.IndexFunc(b.handlers, func(h handler) bool { return h.catches(e.Code) })
 	if i < 0 {
 		return flowNext, failure
@@ -58,7 +58,7 @@ func (b *block) guarded(f *frame) (result flow, err error) {
 	f.vars[b.state.index] = variable{value: types.Text(e.Code), typ: plainType(types.TextOID)}
 	f.vars[b.text.index] = variable{value: types.Text(e.Message), typ: plainType(types.TextOID)}
 	around := f.handling
-	f.handling = e
+	f.handling = types.AsError(failure) // still masked, for RAISE without parameters
 	defer func() { f.handling = around }()
 	return f.execAll(b.handlers[i].body)
 }
@@ -101,7 +101,7 @@ func (s *raise) run(f *frame) (flow, error) {
 	case err != nil:
 		return flowNext, err
 	case s.severity == "":
-		return flowNext, e
+		return flowNext, mask(e)
 	}
 	e.Where = f.stack()
 	f.in.host.Notice(e)
@@ -232,7 +232,7 @@ func (s *diagnostics) run(f *frame) (flow, error) {
 		case "pg_exception_context":
 			v = types.Text(f.handling.Where)
 		default:
-			v = types.Text(*errorFields(f.handling)[stackedItems[item]])
+			v = types.Text(*errorFields(types.AsError(Unmask(f.handling)))[stackedItems[item]])
 		}
 		if err := f.assign(s.targets[i], v, types.T(typ)); err != nil {
 			return flowNext, err
