@@ -3,6 +3,7 @@
 package sqltext
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -184,20 +185,51 @@ func RedactSubscription(text string) string {
 }
 
 // WithoutConstants replaces each string and number with a question mark, and drops comments, in a
-// statement of any kind. The text need not be valid SQL, and may be cut short.
+// statement of any kind. Names count as constants where they can be values: after PASSWORD, and in the
+// value of a setting. The text need not be valid SQL, and may be cut short.
 func WithoutConstants(text string) string {
 	var out strings.Builder
+	var values valueFinder
 	for i := 0; i < len(text); {
 		kind, end := scan(text, i)
-		switch kind {
-		case quoted, number:
-			out.WriteByte('?')
-		case blank:
+		token := text[i:end]
+		switch {
+		case kind == blank:
 			out.WriteByte(' ')
+		case values.next(kind, token), kind == quoted, kind == number:
+			out.WriteByte('?')
 		default:
-			out.WriteString(text[i:end])
+			out.WriteString(token)
 		}
 		i = end
 	}
 	return out.String()
+}
+
+// valueFinder follows the tokens of statements to find the names that are values.
+type valueFinder struct {
+	command  string // the statement's first word, in lower case
+	previous string
+	setting  bool // a SET that names a setting has begun
+	value    bool // and its TO or = has passed
+}
+
+// next takes the next token that is not blank, and reports whether it is a name that stands for a value.
+func (v *valueFinder) next(kind tokenKind, token string) bool {
+	lower, previous := strings.ToLower(token), v.previous
+	if token == ";" {
+		*v = valueFinder{}
+		return false
+	}
+	v.previous, v.command = lower, cmp.Or(v.command, lower)
+	defines := v.command == "set" || v.command == "alter" || v.command == "create"
+	switch isName := kind == word || token[0] == '"'; {
+	case v.value, defines && previous == "password":
+		return isName
+	case defines && lower == "set":
+		v.setting = true
+	case v.setting && (lower == "to" || token == "="):
+		v.value = true
+	}
+	return false
 }
