@@ -83,7 +83,8 @@ spec:
           ports:
             - {name: sql, containerPort: 5432}
             - {name: http, containerPort: 8080}
-          {{- include "helios.probes" "/ready" | nindent 10 }}
+          {{- /* A router opens its HTTP port after its SQL port. /ready would fail on all routers while one shard is down. */}}
+          {{- include "helios.probes" "/health" | nindent 10 }}
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: config, mountPath: /config, readOnly: true}
