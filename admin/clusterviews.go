@@ -78,7 +78,9 @@ func (v *ClusterViews) Rows(ctx context.Context, info *session.Info, rel *catalo
 		rows, err = v.rows(ctx, def)
 		rows = append(rows, info.IndexBuildRows()...)
 	default:
-		rows, err = v.rows(ctx, def)
+		if rows, err = v.rows(ctx, def); v.Catalog != nil {
+			rows = visibleRows(def.name, rows, v.Catalog(), info)
+		}
 	}
 	return rows, true, err
 }
