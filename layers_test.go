@@ -136,9 +136,10 @@ var layers = map[string]layer{
 	"internal/shard/purge":    {6, []string{"internal/shard/tablecodec", "hlc", "storage"}},
 	"internal/shard/vecstore": {6, []string{"internal/shard/extsort", "internal/shard/tablecodec", "internal/sql/maxsim", "internal/throttle", "distance", "hlc", "sql/catalog", "storage", "txn", "types", "vecindex"}},
 
-	"internal/cluster/liveness":  {2, []string{"internal/retry", "cluster"}},
-	"internal/cluster/wallclock": {2, []string{"internal/retry"}},
-	"internal/shard/conform":     {6, []string{"internal/cluster/shardproto", "internal/shard/tablecodec", "sql", "sql/builtin", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "types"}},
+	"internal/cluster/liveness":   {2, []string{"internal/retry", "cluster"}},
+	"internal/cluster/wallclock":  {2, []string{"internal/retry"}},
+	"internal/shard/conform":      {6, []string{"internal/cluster/shardproto", "internal/shard/tablecodec", "sql", "sql/builtin", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "types"}},
+	"internal/cluster/redundancy": {6.5, []string{"cluster", "consensus", "ha", "types"}},
 	"internal/cluster/repair": {6.5, []string{
 		"internal/changes/pgclient", "internal/cluster/copystatus", "internal/cluster/protocol", "internal/cluster/shardproto", "internal/retry",
 		"cluster", "consensus", "ha", "sql", "sql/catalog", "types",

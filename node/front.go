@@ -19,6 +19,7 @@ import (
 	"github.com/heliosdb/helios/hashring"
 	"github.com/heliosdb/helios/internal/cluster/liveness"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/cluster/redundancy"
 	"github.com/heliosdb/helios/internal/cluster/repair"
 	"github.com/heliosdb/helios/internal/monitor/console"
 	"github.com/heliosdb/helios/internal/monitor/diagnostics"
@@ -196,6 +197,9 @@ func (f *front) open(ctx context.Context) error {
 	o.Routers, o.Metrics, o.Functions = f.group, sqlmetrics.NewRouter(f.pools), append(append(o.Functions, f.routerRequest(), wallClockFunction(f.o.world)), f.changes.functions()...)
 	f.diagnostics = newDiagnostics(f.o.world)
 	o.Functions = append(o.Functions, routerDiagnostics(f)...)
+	o.KeepsCopies = func(ctx context.Context, from, to []cluster.ShardID) error {
+		return redundancy.Check(ctx, f.o.store, from, to)
+	}
 	if f.fleet != nil {
 		o.Led = f.fleet.led
 	}

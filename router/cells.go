@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/threshold"
@@ -93,6 +94,9 @@ func (k *CellKeeper) Tend(ctx context.Context) error {
 		if gone := k.expiredCells(rel); what == nothing && len(gone) > 0 {
 			what = drop
 		}
+		if err == nil && what != nothing && what != drop {
+			err = k.keepsCopies(ctx)
+		}
 		if err == nil && what != nothing {
 			err = k.train(ctx, rel.OID, what)
 		}
@@ -108,6 +112,26 @@ func (k *CellKeeper) Tend(ctx context.Context) error {
 	}
 	k.rows = rows
 	return errors.Join(errs...)
+}
+
+// keepsCopies fails while a shard is degraded, because new cells would move rows there from shards that
+// replicate them. It compares only shards with equally many nodes: one that has fewer is the operator's choice.
+func (k *CellKeeper) keepsCopies(ctx context.Context) error {
+	m, err := k.r.clusterMap()
+	if err != nil || k.r.o.KeepsCopies == nil {
+		return err
+	}
+	bySize := map[int][]cluster.ShardID{}
+	for _, id := range serving(m) {
+		s, _ := m.Shard(id)
+		bySize[len(s.Nodes)] = append(bySize[len(s.Nodes)], id)
+	}
+	for _, alike := range bySize {
+		if err := k.r.o.KeepsCopies(ctx, alike, alike); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // recount counts the rows of untrained tables, and analyzes those that are large enough for training although

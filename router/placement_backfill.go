@@ -48,6 +48,9 @@ func (p *Placements) drive(ctx context.Context, shadow types.OID, progress func(
 		}
 		w := &walk{p: p, table: state.Source, shadow: shadow, at: state.Cursor, rows: state.Rows, dated: p.r.o.identityProtocol(ctx) != 0}
 		err := w.copyAll(ctx, progress)
+		if err == nil && w.done && state.Automatic { // a standby may have failed during the copy
+			err = p.keepsCopies(ctx, w.table)
+		}
 		if err == nil && w.done {
 			progress(w.rows)
 			err = p.finish(ctx, w.table, shadow)

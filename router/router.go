@@ -91,6 +91,10 @@ type Options struct {
 	// context and fails with 40001. nil means that there is no other router.
 	Exclusive func(ctx context.Context, name string, work func(context.Context) error) error
 
+	// KeepsCopies fails while rows that move from any of the shards from to any of to would have fewer copies
+	// afterwards. Work that moves rows by itself waits for it. nil permits every move.
+	KeepsCopies func(ctx context.Context, from, to []cluster.ShardID) error
+
 	// Protocol returns the cluster's protocol version as last read, without waiting; nil: the newest.
 	Protocol func() protocol.Version
 	// RequireProtocol returns an error while the cluster's protocol version is below the needed one,

@@ -235,8 +235,9 @@ func (r *round) begin(ctx context.Context, d *Decision) error {
 	switch err := r.Cluster.Begin(ctx, next, d.Options, r.policy.RowsPerSecond); {
 	case err == nil:
 		d.enter(Copying, r.now)
-		d.Current = next
-	case strings.HasPrefix(types.CodeOf(err), "55"): // locked, or an index is being built
+		d.Current, d.Error = next, ""
+	case strings.HasPrefix(types.CodeOf(err), "55"): // locked, an index is being built, or a shard lacks a standby
+		d.Error = types.AsError(err).Message
 	case slices.Contains([]string{"0A", "22", "42"}, types.CodeOf(err)[:2]):
 		d.enter(Failed, r.now)
 		d.Error = types.AsError(err).Message
