@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
@@ -103,6 +104,22 @@ var repairProcedures = []procedure{
 		{name: "shard", typ: types.Int8OID, low: 1, high: 1<<16 - 1},
 		{name: "allow_data_loss", typ: types.BoolOID, optional: true, def: types.Bool(false)},
 	}, (*Procedures).resetShard, false},
+	{"helios.repair_reference", []param{tableParam, {name: "from_shard", typ: types.Int8OID, low: 1, high: 1<<16 - 1}}, (*Procedures).repairReference, false},
+}
+
+func (p *Procedures) repairReference(ctx context.Context, info *session.Info, args []types.Value) (*Table, error) {
+	if p.Repairer == nil || p.Mover == nil {
+		return nil, oneShard("a repair")
+	}
+	rel, err := p.Mover.Table(info, args[0].AsText())
+	if err != nil {
+		return nil, err
+	}
+	changed, err := p.Repairer().ChooseReference(ctx, rel, shardID(args[1]))
+	if err == nil {
+		info.Notice(&types.Error{Code: "00000", Severity: "NOTICE", Message: fmt.Sprintf("%d rows of %q were changed on the other shards", changed, rel.Name)})
+	}
+	return nil, err
 }
 
 func (p *Procedures) resetShard(ctx context.Context, _ *session.Info, args []types.Value) (*Table, error) {

@@ -16,7 +16,6 @@ import (
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/ddl"
-	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -231,119 +230,6 @@ func (x repairs) eachTable(wanted func(*catalog.Relation) bool, f func(*catalog.
 		}
 	}
 	return nil
-}
-
-// References compares the copies of each reference table with that on the most complete shard and, with mend,
-// makes them equal. It implements repair.Shards.
-func (x repairs) References(ctx context.Context, mend bool, pending []repair.Loss) (found []repair.Finding, err error) {
-	isReference := func(rel *catalog.Relation) bool { return rel.Placement.Strategy == catalog.Reference }
-	var shards []shardCatalog
-	err = x.eachTable(isReference, func(rel *catalog.Relation) (err error) {
-		f := repair.About(repair.References, x.p.r.Catalog(), rel, "")
-		var others []cluster.ShardID
-		err = x.retried(ctx, func() error {
-			s, err := x.p.pinned(ctx, rel.Database)
-			if err == nil && len(shards) != len(serving(s.m)) {
-				shards, err = x.summaries(ctx, s.m, pending)
-			}
-			if err == nil {
-				f.Rows, others, err = differingCopies(ctx, s, rel, shards[0].id)
-			} else {
-				shards = nil
-			}
-			return err
-		})
-		if err == nil && len(others) > 0 { // the table may have got another placement since it was listed
-			_, err = x.p.r.refreshCatalog(ctx)
-			if now, ok := x.p.r.Catalog().ByOID(rel.OID); !ok || !isReference(now) {
-				return err
-			}
-		}
-		if err == nil && len(others) > 0 {
-			f.Result, f.Detail = repair.Planned, fmt.Sprintf("%s other rows than shard %d", shardsHave(others), shards[0].id)
-		}
-		if err == nil && len(others) > 0 && mend {
-			f.Result = repair.Repaired
-			f.Rows, err = x.copyReference(ctx, rel, shards[0], others)
-		}
-		if err == nil {
-			found = append(found, f)
-		}
-		return err
-	})
-	return found, err
-}
-
-// differingCopies counts the rows of a reference table on source, and lists the shards whose copy differs.
-func differingCopies(ctx context.Context, s *statement, rel *catalog.Relation, source cluster.ShardID) (rows int64, others []cluster.ShardID, err error) {
-	copies := map[cluster.ShardID]*exec.TableCheck{source: {}}
-	w := s.newBatch()
-	for _, id := range serving(s.m) {
-		copies[id] = &exec.TableCheck{}
-		addCheck(w, id, shardproto.CheckTable, nil, copies[id].Add, oidParam(rel.OID))
-	}
-	if err := w.run(ctx, false); err != nil {
-		return 0, nil, err
-	}
-	for _, id := range serving(s.m) {
-		if copies[id].Rows != copies[source].Rows || copies[id].Sum != copies[source].Sum {
-			others = append(others, id)
-		}
-	}
-	return copies[source].Rows, others, nil
-}
-
-// copyReference makes the copies of a reference table on others equal to that on source, and counts the
-// rows that it changes. Writers of the table wait for one batch at a time.
-func (x repairs) copyReference(ctx context.Context, rel *catalog.Relation, source shardCatalog, others []cluster.ShardID) (changed int64, err error) {
-	for from, done := []byte(nil), false; !done; {
-		var next []byte
-		var n int64
-		err := x.transaction(ctx, rel.Database, func(ctx context.Context, s *statement) error {
-			if err := lockOnAll(ctx, s, remote.Statement{SQL: shardproto.LockTable, Params: []remote.Param{oidParam(rel.OID)}}); err != nil {
-				return err
-			}
-			if err := x.checkNoNewLoss(ctx, source); err != nil {
-				return err
-			}
-			list, err := (&walk{at: catalog.Cursor{Key: from}}).readOn(ctx, s, rel, []cluster.ShardID{source.id}, 0, walkRows, true)
-			if err != nil {
-				return err
-			}
-			if next, n, done = nil, 0, list[0].IsNull(); !done {
-				next = list[0].AsBytes()
-			}
-			w := s.newBatch()
-			for _, id := range others {
-				params := []remote.Param{oidParam(rel.OID), bytesParam(from), bytesParam(next), param(rowListType, types.NewArray(types.ByteaOID, list[1:]))}
-				w.add(id, remote.Statement{SQL: shardproto.ReplaceRows, Params: params, Result: remote.Binary}, nil, func(a answer) error {
-					v, err := types.ParseBinary(types.T(types.Int8OID), a.rows[0][0])
-					n += v.AsInt()
-					return err
-				})
-			}
-			return w.run(ctx, false)
-		})
-		if err != nil {
-			return changed, err
-		}
-		from, changed = next, changed+n
-	}
-	return changed, nil
-}
-
-// checkNoNewLoss fails if source has lost commits since its summary, so that the next attempt chooses another
-// source.
-func (x repairs) checkNoNewLoss(ctx context.Context, source shardCatalog) error {
-	text, err := x.p.r.queryValue(ctx, primaryOf(source.id), shardproto.SummarizeCatalog)
-	if err != nil {
-		return err
-	}
-	now, err := shardproto.ParseCatalogSummary(text)
-	if err == nil && now.LostAt != source.LostAt {
-		return types.Errorf("55000", "shard %d has lost commits during the repair", source.id)
-	}
-	return err
 }
 
 // GlobalIndexes compares each global unique index with its table and, with mend, repairs it. Duplicate keys

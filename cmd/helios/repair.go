@@ -9,28 +9,37 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/spf13/cobra"
+
+	"github.com/heliosdb/helios/sql"
 )
 
 func repairCommand() *cobra.Command {
 	var c client
 	var plan, allowLoss bool
-	var reset uint16
+	var reset, fromShard uint16
+	var reference string
 	cmd := &cobra.Command{
 		Use:   "repair",
 		Short: "Reconcile the shards after one of them has lost commits",
 		Long: `Reconcile the shards after one of them has lost commits. It restores the catalog and the reference
 tables from the other shards, advances sequences, and rebuilds global indexes. It lists orphans and
 duplicates with a query that shows them, and deletes none. A router does the same by itself after
-each lossy failover. The cluster stays online.
+each lossy failover. Copies of a reference table that differ without a recorded loss are a conflict,
+which --reference decides. The cluster stays online.
 The exit code is 0 if all is consistent now, and 3 if conflicts remain or --plan finds work.`,
 		Example: `  helios repair --plan
   helios repair
+  helios repair --reference currencies --from-shard 2
   helios repair --reset-shard 2 --allow-data-loss`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch resets := cmd.Flags().Changed("reset-shard"); {
 			case allowLoss && !resets:
 				return errors.New("--allow-data-loss needs --reset-shard")
+			case cmd.Flags().Changed("reference"):
+				if err := c.chooseReference(cmd, reference, fromShard); err != nil {
+					return err
+				}
 			case resets:
 				if err := c.resetShard(cmd.Context(), reset, allowLoss); err != nil {
 					return err
@@ -43,8 +52,22 @@ The exit code is 0 if all is consistent now, and 3 if conflicts remain or --plan
 	cmd.Flags().BoolVar(&plan, "plan", false, "show what a repair would do, and change nothing")
 	cmd.Flags().Uint16Var(&reset, "reset-shard", 0, "first give up all rows of this shard, whose disks are lost, and let its empty nodes serve")
 	cmd.Flags().BoolVar(&allowLoss, "allow-data-loss", false, "confirm --reset-shard")
-	cmd.MarkFlagsMutuallyExclusive("plan", "reset-shard")
+	cmd.Flags().StringVar(&reference, "reference", "", "first overwrite all copies of this reference table, in the URL's database, with that of --from-shard")
+	cmd.Flags().Uint16Var(&fromShard, "from-shard", 0, "the shard whose copy of --reference is right")
+	cmd.MarkFlagsMutuallyExclusive("plan", "reset-shard", "reference")
+	cmd.MarkFlagsRequiredTogether("reference", "from-shard")
 	return cmd
+}
+
+func (c *client) chooseReference(cmd *cobra.Command, table string, shard uint16) error {
+	ctx := cmd.Context()
+	conn, err := c.dial(ctx, func(notice string) { fmt.Fprintln(cmd.ErrOrStderr(), notice) }) // the table's name needs the user's search path
+	if err != nil {
+		return err
+	}
+	defer conn.Close(context.WithoutCancel(ctx))
+	_, err = conn.Exec(ctx, fmt.Sprintf("CALL helios.repair_reference(%s, %d)", sql.QuoteLiteral(table), shard))
+	return err
 }
 
 func (c *client) resetShard(ctx context.Context, shard uint16, allowLoss bool) error {
@@ -74,7 +97,7 @@ func (c *client) repair(cmd *cobra.Command, plan bool) error {
 	case count["to repair"] > 0:
 		return fmt.Errorf("the shards %w; helios repair mends what is marked \"to repair\"", errDiffers)
 	case count["conflict"] > 0:
-		return fmt.Errorf("rows %w from their constraints; each conflict has a query that shows them", errDiffers)
+		return fmt.Errorf("rows %w from their constraints or their copies; each conflict has a query that shows them", errDiffers)
 	case count["not compared"] > 0:
 		return fmt.Errorf("%d objects could not be compared", count["not compared"])
 	}

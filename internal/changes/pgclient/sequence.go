@@ -137,8 +137,8 @@ func (c *Conn) AdvancePastRows(ctx context.Context, s SerialColumn, rows *Conn) 
 }
 
 // FurthestAhead returns the last value that a column has in the session rows and its sequence has yet
-// to hand out, or nil. It ignores a sequence that cycles, and a value that would exhaust the sequence,
-// because applications store such values as markers.
+// to hand out, or nil. It ignores a sequence that cycles, and values in the last thousandth of what it has
+// left, which would all but exhaust it: applications store such values as markers.
 func (c *Conn) FurthestAhead(ctx context.Context, s SerialColumn, rows *Conn) (*int64, error) {
 	r, err := c.rangeOf(ctx, s.Sequence)
 	if r == nil || r.Cycle {
@@ -152,6 +152,7 @@ func (c *Conn) FurthestAhead(ctx context.Context, s SerialColumn, rows *Conn) (*
 	if r.Increment < 0 {
 		aggregate, ahead, within, end = "min", "<", ">", r.Min
 	}
+	end -= end/1000 - at.Value/1000
 	if !at.Called {
 		ahead += "="
 	}

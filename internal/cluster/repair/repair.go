@@ -26,8 +26,11 @@ type Shards interface {
 	MarkRebuilt(ctx context.Context, found []Finding) error
 	// AbortChanges ends the online placement changes, whose copies may lack lost rows. It calls record first.
 	AbortChanges(ctx context.Context, record func([]Finding) error) ([]Finding, error)
-	// References copies from a shard that has no pending loss, if there is one.
+	// References copies from a shard that has no pending loss, if there is one. Without any pending loss
+	// nothing says which copy is right, so a difference is a conflict.
 	References(ctx context.Context, mend bool, pending []Loss) ([]Finding, error)
+	// CopyReference makes all copies of a reference table equal to that of a shard, and counts the changed rows.
+	CopyReference(ctx context.Context, rel *catalog.Relation, from cluster.ShardID) (int64, error)
 	GlobalIndexes(ctx context.Context, mend bool) ([]Finding, error)
 }
 
@@ -127,6 +130,26 @@ func (r *Repairer) Repair(ctx context.Context) (found []Finding, err error) {
 	return found, err
 }
 
+// ChooseReference resolves a conflict between the copies of a reference table for the copy on one shard. It
+// returns the number of rows that it has changed on the others.
+func (r *Repairer) ChooseReference(ctx context.Context, rel *catalog.Relation, from cluster.ShardID) (changed int64, err error) {
+	err = r.o.Exclusive(ctx, func(ctx context.Context) error {
+		if err := r.ready(ctx); err != nil {
+			return err
+		}
+		if changed, err = r.o.Shards.CopyReference(ctx, rel, from); err != nil {
+			return err
+		}
+		resolved := About(References, r.o.Catalog(), rel, "")
+		return r.update(ctx, func(s *State) {
+			s.Conflicts = slices.DeleteFunc(s.Conflicts, func(f Finding) bool {
+				return f.Step == References && f.Database == resolved.Database && f.Table == resolved.Table
+			})
+		})
+	})
+	return changed, err
+}
+
 // Plan returns what Repair would do, and changes nothing.
 func (r *Repairer) Plan(ctx context.Context) ([]Finding, error) {
 	if err := r.ready(ctx); err != nil {
@@ -142,14 +165,7 @@ func (r *Repairer) Check(ctx context.Context) (found []Finding, diverged bool, e
 	if len(r.o.Map().Shards) < 2 || r.o.Protocol() < protocol.Repair {
 		return nil, false, nil
 	}
-	reading, cancel := context.WithTimeout(ctx, storeWait)
-	defer cancel()
-	steps := []Step{Catalog, References, Constraints}
-	// Without a loss, a sequence is behind its column only if clients chose those values.
-	if losses, err := lossesOf(reading, r.o.Store, r.o.Map()); err == nil && len(losses) > 0 {
-		steps = append(steps, Sequences)
-	}
-	found, err = r.compare(ctx, steps)
+	found, err = r.compare(ctx, []Step{Catalog, References, Constraints, Sequences})
 	return found, catalogsDiffer(found), err
 }
 
@@ -239,6 +255,9 @@ func (r *Repairer) step(ctx context.Context, step Step, mend bool) ([]Finding, e
 	case References:
 		return r.o.Shards.References(ctx, mend, status.Pending)
 	case Sequences:
+		if len(status.Pending)+len(status.Reconciled) == 0 { // then a sequence is behind only if clients chose those values
+			return nil, nil
+		}
 		return r.sequences(ctx, mend)
 	case GlobalIndexes:
 		return r.o.Shards.GlobalIndexes(ctx, mend)

@@ -52,6 +52,10 @@ func (f *fixture) References(context.Context, bool, []Loss) ([]Finding, error) {
 	return f.do(References)
 }
 
+func (f *fixture) CopyReference(context.Context, *catalog.Relation, cluster.ShardID) (int64, error) {
+	return 0, nil
+}
+
 func (f *fixture) GlobalIndexes(context.Context, bool) ([]Finding, error) { return f.do(GlobalIndexes) }
 
 func (f *fixture) must(err error) {

@@ -35,7 +35,7 @@ func (r *router) start() {
 	s, h := r.sim, r.sim.net.host(r.name)
 	config := node.FrontConfig{
 		Parts: s.parts, ID: r.name, Listen: r.addr, Store: s.store.connect(r.name), First: s.founding(), Proxy: r.proxy,
-		World: node.World{Quiet: !s.tends(), Listen: h.listen, Dial: h.dial, Logger: s.log},
+		World: node.World{Quiet: !s.tends() && !s.shape.upkeep, Listen: h.listen, Dial: h.dial, Logger: s.log},
 	}
 	ctx, end := context.WithCancel(context.Background())
 	r.mu.host, r.mu.end = h, end

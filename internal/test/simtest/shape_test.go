@@ -14,6 +14,7 @@ type shape struct {
 	routers int
 	proxy   bool // one more router is a proxy
 	cascade bool // the third node follows the second
+	upkeep  bool // the routers do their background work, whatever the seed
 	mode    ha.Mode
 }
 
