@@ -2,230 +2,315 @@ package vectorpart
 
 import (
 	"cmp"
+	"fmt"
 	"math"
+	"math/rand/v2"
 	"slices"
 
 	"github.com/heliosdb/helios/centroids"
-	"github.com/heliosdb/helios/cluster"
 )
 
-// homes says which shard each cell is on; shards are numbered from 0, in the order of their
-// first cells.
-type homes struct {
-	of     []int // by index of the cell
-	shards int
+// Limits of what Learn looks at; it takes a random part of a larger sample.
+const (
+	minBase     = 20_000    // rows among which neighbours are sought, if there are so many
+	maxBase     = 40_000    // of them, where they are short
+	baseFloats  = 4_000_000 // numbers in all rows beyond minBase
+	minLearners = 8_000     // rows whose neighbours fill the tables, or two fifths; up to a fifth only calibrates
+	minSample   = 100
+	learnedK    = 10 // neighbours that count as mass
+)
+
+// calibratedKs are the k for which held-out queries are counted.
+var calibratedKs = []int{1, 2, 3, 4, 5, 7, 10, 20, 50, 100}
+
+// Learn finds where the neighbours of the table's rows lie. The sample is a
+// random part of the rows, at least 100; it keeps none of it once it is settled ([Coverage.Settle]). Queries are taken
+// to be like rows; where they are not, ask for a higher recall. The set is to be trained with
+// [centroids.Options.HoldOut], or recall is taken for higher than it is.
+//
+// Outline:
+//
+//	landmarks = finer centroids of the sample
+//	the exact nearest rows of each learner, within the sample
+//	table of a landmark = shares of its learners' 10 nearest rows, by cell
+//	each cell leans toward the learners whose neighbours it has
+//	held-out rows choose the shape of the model (fewest cells for a recall),
+//	    and measure the recall of each threshold, and how near and how far neighbours come
+//	those that look harder get lower thresholds than the others
+//
+// A threshold counts with the lower end of its confidence interval (three
+// standard errors), so a target is met, not met half of the time.
+func Learn(set *centroids.Set, sample [][]float32, seed uint64) (*Coverage, error) {
+	l, err := newLearner(set, sample, seed)
+	if err != nil {
+		return nil, err
+	}
+	return l.learn(seed)
 }
 
-func homesOf(cells []centroids.Cell, owner func(cell uint32) cluster.ShardID) homes {
-	var h homes
-	numbers := map[cluster.ShardID]int{}
-	for _, c := range cells {
-		id := owner(c.ID)
-		if _, ok := numbers[id]; !ok {
-			numbers[id] = len(numbers)
+func (l *learner) learn(seed uint64) (c *Coverage, err error) {
+	c = &Coverage{Generation: l.set.Generation, SampleRows: uint64(len(l.base))}
+	for _, cell := range l.set.Cells {
+		c.cells = append(c.cells, cell.ID)
+		c.TableRows += cell.Rows
+	}
+	learners := min(max(minLearners, len(l.base)*2/5), len(l.base)-l.held)
+	if c.landmarks, err = l.trainLandmarks(l.held, l.held+min(learners, minLearners), seed); err != nil {
+		return nil, err
+	}
+	l.neighbours = l.rows.nearest(l.held, l.held+learners, learnedK)
+	for _, row := range l.base[l.held:][:learners] {
+		mark, err := c.landmarks.Nearest(row)
+		if err != nil {
+			return nil, err
 		}
-		h.of = append(h.of, numbers[id])
+		l.marks = append(l.marks, mark.Cell-1)
 	}
-	h.shards = len(numbers)
-	return h
-}
-
-// choice is what a search asks: of some shards those cells that are among the first of a forecast.
-type choice struct {
-	homes []int  // by cell
-	asked []bool // by shard
-	cells int
-}
-
-func (c *choice) has(cell uint32, rank int) bool { return rank < c.cells && c.asked[c.homes[cell]] }
-
-func (c *choice) shards() (n int) {
-	for _, asked := range c.asked {
-		if asked {
-			n++
-		}
+	c.mass = l.tables(len(c.landmarks.Cells), func(row int32) (uint32, bool) { return l.cell[row], true })
+	if c.leaning, err = l.lean(); err != nil {
+		return nil, err
 	}
-	return n
-}
-
-// tail is the share of a threshold that a search leaves out on shards that it asks. Another
-// shard costs far more than some other cells of one.
-const tail = 0.02
-
-// choose takes the fewest shards that leave no more than threshold of the mass uncovered, and of
-// their cells all but a tail; predicted are all cells, the greatest mass first.
-func (h homes) choose(predicted []cellMass, threshold float64) choice {
-	mass, order := make([]float64, h.shards), make([]int, h.shards)
-	for _, m := range predicted {
-		mass[h.of[m.cell]] += float64(m.mass)
+	trials, err := l.trials(&c.model)
+	if err != nil {
+		return nil, err
 	}
-	for i := range order {
-		order[i] = i
+	if c.shape = c.tune(trials); c.shape.lean == 0 || len(c.leaning.weights) == 0 {
+		c.shape.lean, c.leaning = 0, leaning{}
 	}
-	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(mass[b], mass[a]) })
-	c, uncovered := choice{homes: h.of, asked: make([]bool, h.shards)}, 1.0
-	for _, s := range order {
-		if uncovered <= threshold {
-			break
-		}
-		uncovered -= mass[s]
-		c.asked[s] = true
+	c.nearness = l.nearness(&c.model, trials)
+	c.nearness.outlying = l.usualOutlying(trials)
+	c.ceilings = l.ceilings(&c.model, trials)
+	c.tried = &tried{trials, len(l.base), l.base[l.held:][:learners]}
+	c.strata = stratify(trials, varianceOf(l.set))
+	if l.repetitive { // no threshold then reaches any recall, and searches ask all cells
+		c.tried.trials = nil
 	}
-	enough := uncovered + threshold*tail
-	for uncovered = 1; c.cells < len(predicted) && uncovered > enough; c.cells++ {
-		if m := predicted[c.cells]; c.asked[h.of[m.cell]] {
-			uncovered -= float64(m.mass)
-		}
-	}
-	return c
-}
-
-// Settle gives the coverage with what its held-out queries find when the cells lie on these
-// shards. Thresholds that [Learn] measures hold for all, and most are lower than they need be: the
-// last shard that a query asks has more than it lacks. As soon as a cell has another shard they
-// count again. What Learn kept for this is let go.
-func (c *Coverage) Settle(set *centroids.Set, owners map[uint32]cluster.ShardID) *Coverage {
-	next := *c
-	next.tried = nil
-	if c.tried == nil {
-		return &next
-	}
-	h := homesOf(set.Cells, func(cell uint32) cluster.ShardID { return owners[cell] })
-	if h.shards > settledMost {
-		return &next
-	}
-	next.settled = h
-	next.there = c.measure(func(t trial) finding {
+	c.curves = c.measure(func(t trial) finding {
 		predicted := c.predict(c.shape, t.sight)
 		ranks := t.ranks(predicted)
 		return func(threshold float64) (func(int) bool, int) {
-			chosen := h.choose(predicted, threshold)
-			return func(i int) bool { return chosen.has(t.truth[i], ranks[i]-1) }, chosen.shards()
+			n := take(predicted, threshold)
+			return func(i int) bool { return ranks[i] <= n }, n
 		}
 	})
-	for i, curve := range next.there { // what holds anywhere holds here
-		for j := range curve.recall {
-			curve.recall[j] = max(curve.recall[j], c.curves[i].recall[j])
+	return c, nil
+}
+
+// learner is the sample: rows in random order and the cell of each. The first are held out, the
+// learners follow.
+type learner struct {
+	set    *centroids.Set
+	base   [][]float32
+	cell   []uint32 // by row, the index of its cell
+	rows   *exact
+	unused [][]float32 // some of the sample beyond base
+
+	repetitive bool // too few distinct vectors to measure recall by; base has duplicates
+
+	held       int
+	neighbours [][]int32 // by learner
+	marks      []uint32  // by learner, the index of its landmark
+}
+
+func newLearner(set *centroids.Set, sample [][]float32, seed uint64) (*learner, error) {
+	rng := rand.New(rand.NewPCG(seed, 2))
+	l := &learner{set: set}
+	most := min(max(minBase, baseFloats/set.Dims), maxBase)
+	if len(sample) > 2*most { // no more are looked at
+		sample = slices.Clone(sample)
+		rng.Shuffle(len(sample), func(i, j int) { sample[i], sample[j] = sample[j], sample[i] })
+		sample = sample[:2*most]
+	}
+	if distinct := withoutDuplicates(set, sample); len(distinct) >= minSample {
+		sample = distinct
+	} else {
+		l.repetitive = true
+	}
+	var held, others []int
+	for _, i := range rng.Perm(len(sample)) {
+		if len(held) < min(most, len(sample))/5 && centroids.HeldOut(sample[i]) {
+			held = append(held, i)
+		} else {
+			others = append(others, i)
 		}
 	}
-	return &next
-}
-
-// settledMost is on how many shards what held-out queries find can be relied on: of word vectors on
-// 64 shards others found 0.947 where these had found more than 0.95.
-const settledMost = 16
-
-// aim is the recall that held-out queries must have reached for others to reach one. Beyond
-// settledMost even the thresholds that hold anywhere gave 0.899 for 0.9.
-func (h homes) aim(recall float64) float64 {
-	if h.shards > settledMost {
-		return 1 - 0.85*(1-recall)
+	l.held = max(len(held), min(most, len(sample))/8)
+	order := slices.Concat(held, others)
+	for _, i := range order[min(most, len(order)):min(2*most, len(order))] {
+		l.unused = append(l.unused, sample[i])
 	}
-	return recall
-}
-
-// curvesOn gives the curves for cells on some shards.
-func (c *Coverage) curvesOn(h homes) []curve {
-	if len(c.there) > 0 && slices.Equal(c.settled.of, h.of) {
-		return c.there
+	for _, i := range order[:min(most, len(order))] {
+		near, err := set.Nearest(sample[i])
+		if err != nil {
+			return nil, err
+		}
+		l.base, l.cell = append(l.base, sample[i]), append(l.cell, uint32(indexOf(set, near.Cell)))
 	}
-	return c.curves
-}
-
-// tried are held-out queries, and the number of rows among which they were tried.
-type tried struct {
-	trials []trial
-	rows   int
-	others [][]float32 // queries that cells are dealt for: those that measure must have no say in it
-}
-
-// surest is the most queries that the margin for chance is worked out for: those of a client are
-// only some, too.
-const surest = 3000
-
-// finding tells of a held-out query whether it finds its i-th nearest row at a threshold, and how many
-// shards it asks; or cells, if these lie anywhere.
-type finding func(threshold float64) (finds func(i int) bool, cost int)
-
-// tally sums up held-out queries, by threshold.
-type tally struct {
-	queries               float64
-	recall, squares, cost series
-}
-
-func newTally() tally {
-	n := len(thresholds)
-	return tally{0, make(series, n), make(series, n), make(series, n)}
-}
-
-func (t *tally) add(step int, recall float64, cost int) {
-	if step == 0 {
-		t.queries++
+	if len(l.base) < minSample {
+		return nil, fmt.Errorf("%w: calibration needs %d rows, got %d", ErrInvalid, minSample, len(l.base))
 	}
-	t.recall[step] += recall
-	t.squares[step] += recall * recall
-	t.cost[step] += float64(cost)
+	l.rows = newExact(set.Metric, l.base)
+	return l, nil
 }
 
-// outcome uses the tally up.
-func (t tally) outcome() outcome {
-	n := max(t.queries, 1)
-	for i := range thresholds {
-		t.recall[i] /= n
-		t.cost[i] /= n
-		t.squares[i] = math.Sqrt(max(0, t.squares[i]/n-square(t.recall[i])) / min(n, surest))
-	}
-	return outcome{t.queries, t.recall, t.squares, t.cost}
+// trainLandmarks divides the learners base[from:to] into several landmarks for
+// each cell, of some 8 learners each. Held-out rows stay out: they would draw
+// landmarks nearer than a query finds them.
+func (l *learner) trainLandmarks(from, to int, seed uint64) (*centroids.Set, error) {
+	n := to - from
+	k := max(min(8*len(l.set.Cells), n/8), min(len(l.set.Cells), n/4), 1)
+	return centroids.Train(l.base[from:to], centroids.Options{K: k, Metric: l.set.Metric, Seed: seed, Iterations: 6, MaxRatio: 4})
 }
 
-// measure finds the recall of each threshold, for each k that the sample has ten times the rows
-// of.
-func (c *Coverage) measure(try func(trial) finding) (curves []curve) {
-	var tallies [][]tally // by k: of all queries, and of each stratum
-	for _, k := range calibratedKs {
-		if 10*k <= c.tried.rows {
-			each := make([]tally, len(c.strata)+2)
-			for i := range each {
-				each[i] = newTally()
+// tables gives for each landmark the shares of its learners' neighbours, by the cells that these are in.
+func (l *learner) tables(landmarks int, cellOf func(row int32) (uint32, bool)) [][]cellMass {
+	counts, totals := make([]map[uint32]int, landmarks), make([]int, landmarks)
+	for i, mark := range l.marks {
+		if counts[mark] == nil {
+			counts[mark] = make(map[uint32]int)
+		}
+		totals[mark] += len(l.neighbours[i])
+		for _, row := range l.neighbours[i] {
+			if cell, ok := cellOf(row); ok {
+				counts[mark][cell]++
 			}
-			curves, tallies = append(curves, curve{k: k}), append(tallies, each)
 		}
 	}
-	for _, x := range c.tried.trials {
-		with := try(x)
+	mass := make([][]cellMass, len(counts))
+	for mark, cells := range counts {
+		for cell, n := range cells {
+			mass[mark] = append(mass[mark], cellMass{cell, float32(n) / float32(totals[mark])})
+		}
+		slices.SortFunc(mass[mark], func(a, b cellMass) int { return cmp.Compare(a.cell, b.cell) })
+	}
+	return mass
+}
+
+// trial is a held-out query: what prediction needs, and where its nearest rows
+// truly lie.
+type trial struct {
+	sight
+	rows  []int32  // of the sample, nearest first
+	truth []uint32 // indexes of their cells
+
+	stratum int
+}
+
+// trials makes queries of the held-out rows.
+func (l *learner) trials(m *model) ([]trial, error) {
+	trials := make([]trial, l.held)
+	deepest := calibratedKs[len(calibratedKs)-1]
+	for i, near := range l.rows.nearest(0, l.held, deepest) {
+		cells, err := l.set.Ranked(l.base[i], len(l.set.Cells))
+		if err != nil {
+			return nil, err
+		}
+		t := &trials[i]
+		if t.sight, err = m.see(l.base[i], cells); err != nil {
+			return nil, err
+		}
+		t.rows = near
+		for _, row := range near {
+			t.truth = append(t.truth, l.cell[row])
+		}
+	}
+	return trials, nil
+}
+
+// ranks returns, for each true row, how many cells must be taken until its own
+// is among them.
+func (t trial) ranks(predicted []cellMass) []int {
+	ranks := make([]int, len(t.truth))
+	for i, cell := range t.truth {
+		ranks[i] = 1 + slices.IndexFunc(predicted, func(m cellMass) bool { return m.cell == cell })
+	}
+	return ranks
+}
+
+// tune returns the shape that finds the trials' neighbours in the fewest cells: the least surprised,
+// or one that is surer of itself. That spends less on queries whose neighbours are everywhere.
+func (m *model) tune(trials []trial) (best shape) {
+	trials = trials[:min(len(trials), 3000)]
+	fit, fewest := m.fit(trials), math.Inf(1)
+	for _, surer := range []float64{1, 1.25, 1.5, 1.8} {
+		s := shape{fit.sharpness, fit.distance, fit.reach * surer, fit.lean * surer}
+		if cost := m.cost(s, trials); cost < fewest {
+			best, fewest = s, cost
+		}
+	}
+	return best
+}
+
+// cost sums the logarithms of the cells with which the trials reach some recalls.
+func (m *model) cost(s shape, trials []trial) (sum float64) {
+	cells, recall := make([]float64, len(thresholds)), make([]float64, len(thresholds))
+	for _, t := range trials {
+		t.truth = t.truth[:min(learnedK, len(t.truth))]
+		predicted := m.predict(s, t.sight)
+		ranks := t.ranks(predicted)
 		for i, threshold := range thresholds {
-			finds, cost := with(threshold)
-			found, at := 0, 0
-			for j := range x.truth {
-				if finds(j) {
-					found++
-				}
-				if at < len(curves) && curves[at].k == j+1 {
-					r := float64(found) / float64(j+1)
-					tallies[at][0].add(i, r, cost)
-					tallies[at][1+x.stratum].add(i, r, cost)
-					at++
+			n := take(predicted, threshold)
+			cells[i] += float64(n) / float64(len(trials))
+			for _, rank := range ranks {
+				if rank <= n {
+					recall[i] += 1 / float64(len(ranks)*len(trials))
 				}
 			}
 		}
 	}
-	for at := range curves {
-		curves[at].fill(tallies[at])
+	for _, wanted := range []float64{0.9, 0.95, 0.97, 0.99, 0.995} {
+		switch i, _ := slices.BinarySearch(recall, wanted); i {
+		case len(recall):
+			sum += math.Log(float64(len(m.cells)))
+		case 0:
+			sum += math.Log(cells[0])
+		default:
+			sum += math.Log(cells[i] - (cells[i]-cells[i-1])*(recall[i]-wanted)/(recall[i]-recall[i-1]))
+		}
 	}
-	return curves
+	return sum
 }
 
-// fill takes what all queries found, and then those of each stratum.
-func (c *curve) fill(tallies []tally) {
-	var each []outcome
-	for _, t := range tallies {
-		each = append(each, t.outcome())
+// fit returns the shape that is least surprised by where the trials' neighbours
+// are: one part of it after the other, three times.
+func (m *model) fit(trials []trial) shape {
+	trials = trials[:min(len(trials), 600)]
+	best := shape{sharpness: 3, distance: 0.5, reach: 6, lean: 1}
+	least := m.surprise(best, trials)
+	vary := func(part *float64, most float64, steps ...float64) {
+		for _, step := range steps { // in one direction while that helps
+			for range 8 {
+				was := *part
+				*part = min(max(was+step, 0), most)
+				now := m.surprise(best, trials)
+				if !(now < least) {
+					*part = was
+					break
+				}
+				least = now
+			}
+		}
 	}
-	all, each := each[0], each[1:]
-	for i, mean := range all.recall {
-		c.recall = append(c.recall, mean-margin*all.error[i])
+	for range 3 {
+		vary(&best.distance, 1, 0.1, -0.1)
+		vary(&best.reach, 30, 1, -1)
+		vary(&best.lean, 2, 0.25, -0.25)
+		vary(&best.sharpness, 12, 1, -1)
 	}
-	if len(each) > 1 {
-		c.shifts = shifts(all, each)
+	return best
+}
+
+// surprise sums the logarithms of the shares that are predicted for the cells of the trials'
+// neighbours. Unlike cost it does not go by a few rows at the edge, so that small steps tell.
+func (m *model) surprise(s shape, trials []trial) (sum float64) {
+	byCell := make([]float32, len(m.cells))
+	for _, t := range trials {
+		for _, x := range m.shares(s, t.sight) {
+			byCell[x.cell] = x.mass
+		}
+		for _, cell := range t.truth[:min(learnedK, len(t.truth))] {
+			sum -= math.Log(float64(byCell[cell]) + 1e-9)
+		}
 	}
+	return sum
 }
