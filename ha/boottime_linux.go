@@ -8,41 +8,42 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// bootTime is CLOCK_BOOTTIME, which also runs while the machine sleeps. Go's monotonic
-// clock does not, and a lease must not outlive a suspend. Every statement reads it, so
-// the kernel is asked once in bootFresh, and whenever the time of day has jumped, as it
-// does over a suspend. In between it may be ahead by bootFresh, and is never behind.
+// bootTime returns CLOCK_BOOTTIME, which keeps running while the machine is suspended. Go's monotonic clock
+// does not, and a lease must not outlive a suspend. Every statement reads this clock, so the kernel is asked
+// only once per bootTimeMaxAge, and whenever the wall clock has jumped, as it does over a suspend. In
+// between, the result may be ahead by bootTimeMaxAge, but is never behind.
 func bootTime() time.Duration {
 	now := time.Now()
-	if r := bootRead.Load(); r != nil {
-		if boot, ok := r.since(now, now.Round(0)); ok {
+	if r := lastBootReading.Load(); r != nil {
+		if boot, ok := r.extrapolate(now, now.Round(0)); ok {
 			return boot
 		}
 	}
-	r := &bootReading{now, askBootTime()}
-	bootRead.Store(r)
+	r := &bootReading{now, readBootTime()}
+	lastBootReading.Store(r)
 	return r.boot
 }
 
-const bootFresh = time.Millisecond
+const bootTimeMaxAge = time.Millisecond
 
-// bootReading is what the kernel said, and when it was about to be asked.
+// bootReading is a reading of CLOCK_BOOTTIME, with the time just before the system call.
 type bootReading struct {
 	at   time.Time
 	boot time.Duration
 }
 
-// since counts on to now, when day is the time of day; false if the reading no longer holds.
-func (r *bootReading) since(now, day time.Time) (time.Duration, bool) {
+// extrapolate advances the reading to now. day is now without its monotonic part. It returns false if the
+// reading is too old, or the wall clock has jumped.
+func (r *bootReading) extrapolate(now, day time.Time) (time.Duration, bool) {
 	passed := now.Sub(r.at)
 	jump := (day.Sub(r.at) - passed).Abs()
-	return r.boot + passed + jump, passed >= 0 && passed < bootFresh && jump < bootFresh/10
+	return r.boot + passed + jump, passed >= 0 && passed < bootTimeMaxAge && jump < bootTimeMaxAge/10
 }
 
-var bootRead atomic.Pointer[bootReading]
+var lastBootReading atomic.Pointer[bootReading]
 
-// askBootTime never waits: the runtime need not hear of it.
-func askBootTime() time.Duration {
+// readBootTime uses a raw system call: it never blocks, so the Go scheduler need not be notified.
+func readBootTime() time.Duration {
 	var ts unix.Timespec
 	if _, _, errno := unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_BOOTTIME, uintptr(unsafe.Pointer(&ts)), 0); errno != 0 {
 		panic("ha: CLOCK_BOOTTIME: " + errno.Error()) // Linux has had it since 2.6.39

@@ -7,8 +7,8 @@ import (
 
 func TestBootTimeIsNeverBehind(t *testing.T) {
 	for range 10_000 {
-		before, got, after := askBootTime(), bootTime(), askBootTime()
-		if got < before-bootFresh/10 || got > after+bootFresh+bootFresh/10 {
+		before, got, after := readBootTime(), bootTime(), readBootTime()
+		if got < before-bootTimeMaxAge/10 || got > after+bootTimeMaxAge+bootTimeMaxAge/10 {
 			t.Fatalf("%v between %v and %v", got, before, after)
 		}
 	}
@@ -17,15 +17,15 @@ func TestBootTimeIsNeverBehind(t *testing.T) {
 // Over a suspend the time of day and the boot time go on, and the monotonic clock does not.
 func TestBootTimeSeesASuspend(t *testing.T) {
 	r := bootReading{at: time.Now(), boot: time.Hour}
-	now := r.at.Add(bootFresh / 2)
-	if got, ok := r.since(now, now.Round(0)); !ok || got != time.Hour+bootFresh/2 {
+	now := r.at.Add(bootTimeMaxAge / 2)
+	if got, ok := r.extrapolate(now, now.Round(0)); !ok || got != time.Hour+bootTimeMaxAge/2 {
 		t.Errorf("a moment later: %v, %v", got, ok)
 	}
-	if _, ok := r.since(now, now.Round(0).Add(time.Minute)); ok {
+	if _, ok := r.extrapolate(now, now.Round(0).Add(time.Minute)); ok {
 		t.Error("a reading from before a suspend holds")
 	}
-	now = r.at.Add(bootFresh)
-	if _, ok := r.since(now, now.Round(0)); ok {
+	now = r.at.Add(bootTimeMaxAge)
+	if _, ok := r.extrapolate(now, now.Round(0)); ok {
 		t.Error("an old reading holds")
 	}
 }

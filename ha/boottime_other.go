@@ -6,6 +6,6 @@ import "time"
 
 var started = time.Now()
 
-// bootTime is Go's monotonic clock. Where that stands still while the machine
-// sleeps, a sleeping primary must be ended by other means.
+// bootTime returns Go's monotonic clock. On a system where that clock stops during a suspend, a suspended
+// primary must be fenced by other means.
 func bootTime() time.Duration { return time.Since(started) }

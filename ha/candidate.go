@@ -6,131 +6,132 @@ import (
 	"time"
 )
 
-// candidateState is how far a candidacy has come.
+// candidateState is the state of an election that this node has started.
 type candidateState struct {
-	step     candidateStep
-	term     uint32
-	claim    storeOp
-	recruits []recruit // who promised, this node first
-	gone     []string  // who refused or cannot be asked
-	opposed  bool      // someone refused
-	until    time.Duration
-	planned  bool // the last primary gave its role away
+	step        candidateStep
+	term        uint32
+	claim       storeOp
+	electors    []elector // nodes that have promised the term, this node first
+	unavailable []string  // nodes that refused, or are unreachable
+	opposed     bool      // at least one node refused
+	until       time.Duration
+	planned     bool // the previous primary released its lease
 }
 
 type candidateStep int
 
 const (
-	loading  candidateStep = iota // reading the lease afresh
-	sealing                       // collecting promises
-	claiming                      // writing the claim
+	loading    candidateStep = iota // reading the current lease
+	collecting                      // collecting promises
+	claiming                        // writing the new lease to the control store
 )
 
-// lapsed reports whether the lease has run out for sure: the holder stops a
-// margin before its time to live is over, counted from when it sent the last
-// renewal; this node waits a margin longer, counted from when it saw it.
-func (c *Core) lapsed() bool {
+// leaseExpired reports whether the lease has certainly expired. Its holder stops serving one margin before
+// the TTL ends, counted from when it sent the last renewal. This node waits one margin beyond the TTL,
+// counted from when it saw that renewal.
+func (c *Core) leaseExpired() bool {
 	return c.now-c.seen >= max(c.lease.TTL, c.rules.Profile.TTL)+c.rules.Profile.Margin
 }
 
-// mayStand reports whether this node may try to be primary.
-func (c *Core) mayStand() bool {
+// mayCampaign reports whether this node may start an election now.
+func (c *Core) mayCampaign() bool {
 	switch {
-	case c.op != nil || c.busy || c.stuck || c.stopped || !c.known || c.now < c.standby.retry || c.bound(c.rules.Node):
+	case c.op != nil || c.rewriting || c.stuck || c.stopped || !c.known || c.now < c.standby.retry || c.failsafeForbids(c.rules.Node):
 		return false
 	case c.rev == 0:
-		return c.fresh() || c.wish != nil && c.wish.allowLoss
-	case !c.placed() && c.now-c.since < c.rules.Profile.TTL:
-		return false // the map that names the others comes right after the lease, if it has this shard
+		return c.mayBootstrap() || c.promotion != nil && c.promotion.allowLoss
+	case !c.inClusterMap() && c.now-c.since < c.rules.Profile.TTL:
+		return false // the cluster map that lists the other nodes, if it has this shard, arrives soon after the lease
 	case c.lease.Released:
-		anyone := c.lease.Target == "" // it was stopped: its standbys may, and it itself when it is back
-		mine := c.lease.Target == c.rules.Node || anyone && (c.holder() || c.rules.Auto && c.lease.member(c.me()) && !c.short())
-		return mine || c.ordered() || c.lapsed() && (c.rules.Auto || c.holder())
-	case c.holder():
-		return true // it lost the role or was restarted; nobody else has it yet
-	case !c.lapsed():
+		anyone := c.lease.Target == "" // the holder was shut down: a standby may take over, or the holder after its restart
+		mine := c.lease.Target == c.rules.Node || anyone && (c.holdsLease() || c.rules.Auto && c.lease.member(c.me()) && !c.lacksAsyncWrites())
+		return mine || c.promotionRequested() || c.leaseExpired() && (c.rules.Auto || c.holdsLease())
+	case c.holdsLease():
+		return true // it stepped down or restarted, and no other node has taken over
+	case !c.leaseExpired():
 		return false
-	case c.ordered():
+	case c.promotionRequested():
 		return true
 	}
 	turn := c.rules.Profile.Heartbeat * time.Duration(c.rank())
-	return c.rules.Auto && c.lease.member(c.me()) && !c.hears() && c.now-c.seen >= c.lease.TTL+c.rules.Profile.Margin+turn
+	return c.rules.Auto && c.lease.member(c.me()) && !c.hearsPrimary() && c.now-c.seen >= c.lease.TTL+c.rules.Profile.Margin+turn
 }
 
-// ordered reports whether an operator's order has this node stand now. Where it takes over by
-// itself and may lose answered writes by that, only an order that allows it makes it any earlier:
-// until its turn comes, a node that has them may be back.
-func (c *Core) ordered() bool {
+// promotionRequested reports whether an operator's command lets this node start an election now. If the node
+// would fail over automatically and could lose acknowledged writes by that, only a command that allows the
+// loss starts the election early: until then, a node that has those writes may return.
+func (c *Core) promotionRequested() bool {
 	byItself := c.rules.Auto && c.lease.member(c.me())
 	lossy := c.lease.Mode == Async && c.lease.Acks == 0
-	return c.wish != nil && (c.wish.allowLoss || !byItself || !lossy)
+	return c.promotion != nil && (c.promotion.allowLoss || !byItself || !lossy)
 }
 
-// short reports whether this node lacks what the last primary had answered in mode async when it was
-// stopped. That one may soon be back.
-func (c *Core) short() bool {
+// lacksAsyncWrites reports whether this node lacks writes that the previous primary had acknowledged in async
+// mode before its shutdown. That primary may restart soon.
+func (c *Core) lacksAsyncWrites() bool {
 	return c.lease.Mode == Async && c.lease.Acks == 0 && c.position().Compare(c.lease.End) < 0
 }
 
-// placed reports whether this node knows who belongs to the shard: the cluster map names it, too.
-func (c *Core) placed() bool {
-	return named(c.peers, c.rules.Node)
+// inClusterMap reports whether the cluster map lists this node, which then knows the other nodes of its shard.
+func (c *Core) inClusterMap() bool {
+	return hasPeer(c.peers, c.rules.Node)
 }
 
-// fresh reports whether this node may found the shard: it is told to, and no
-// log has anything in it but what a standalone server wrote. A store that lost the lease of a shard with data is
-// for an operator to judge.
-func (c *Core) fresh() bool {
+// mayBootstrap reports whether this node may become the shard's first primary: it is configured to, and no
+// known log holds more than what a standalone server wrote. If the control store has lost the lease of a
+// shard with data, an operator must decide.
+func (c *Core) mayBootstrap() bool {
 	return c.rules.Bootstrap && lastTerm(c.log.terms) == c.rules.Inherited &&
-		!slices.ContainsFunc(c.candidate.recruits, func(r recruit) bool { return r.Position.LastTerm > c.rules.Inherited })
+		!slices.ContainsFunc(c.candidate.electors, func(r elector) bool { return r.Position.LastTerm > c.rules.Inherited })
 }
 
-// Why a promotion is refused, as far as the operator can do something about it.
+// Reasons for refusing a promotion that an operator can act on.
 const (
-	LeaseValid    = "the primary's lease is still valid" // soon it will not be
+	LeaseValid    = "the primary's lease is still valid" // a later attempt may succeed
 	StoreSilent   = "the control store does not answer"
 	NeverLed      = "the control store knows no primary of this shard"
 	MayLoseWrites = "this node may lack writes that clients were told of"
 	OldStore      = "the control store is older than the shard's logs: another one has decided since"
 	Opposed       = "another node of the shard refuses: it serves, or has promised a later term"
-	HasMore       = " has more of the log than this node" // after the name of that one
+	HasMore       = " has more of the log than this node" // follows the name of the other node
 )
 
-// onPromote notes an operator's order, or says why it cannot be.
+// onPromote accepts an operator's command to promote this node, or refuses it with the reason.
 func (c *Core) onPromote(ev promote) {
-	refuse := func(why string) { c.emit(refused{ev.order, why}) }
+	refuse := func(why string) { c.emit(commandRefused{ev.command, why}) }
 	switch {
-	case c.order != nil:
-		refuse(c.order.String() + " is under way")
+	case c.command != nil:
+		refuse(c.command.String() + " is under way")
 	case c.role == Primary:
 		refuse("this node is the primary")
 	case !c.known:
 		refuse(StoreSilent)
-	case c.rev == 0 && !ev.allowLoss && !c.fresh():
+	case c.rev == 0 && !ev.allowLoss && !c.mayBootstrap():
 		refuse(NeverLed)
-	case c.rev != 0 && !c.lapsed() && !c.lease.Released && !c.holder():
+	case c.rev != 0 && !c.leaseExpired() && !c.lease.Released && !c.holdsLease():
 		refuse(LeaseValid)
-	case c.bound(c.rules.Node):
+	case c.failsafeForbids(c.rules.Node):
 		refuse("the primary was in contact recently, although it cannot reach the control store")
 	default:
-		c.order, c.wish = &order{number: ev.order}, &ev
+		c.command, c.promotion = &command{number: ev.command}, &ev
 		c.standby.retry = 0
 	}
 }
 
-// rank is this node's place in the sync set: those behind wait a little longer.
+// rank returns this node's index in the sync set. A node waits one heartbeat for each node before it, so that
+// they do not all start an election at once.
 func (c *Core) rank() int {
 	return max(0, slices.IndexFunc(c.lease.Members, func(m Member) bool { return m.Node == c.rules.Node }))
 }
 
-// considerStanding begins a candidacy with a fresh look at the lease.
-func (c *Core) considerStanding() {
-	if c.owed != nil && c.op == nil {
-		c.payRelease()
+// considerCampaign starts an election if this node may. The first step reads the lease again.
+func (c *Core) considerCampaign() {
+	if c.pendingRelease != nil && c.op == nil {
+		c.writeRelease()
 	}
-	if !c.mayStand() {
-		if c.role == Standby && c.known && !c.holder() && !c.lease.member(c.me()) && !c.hears() {
-			c.excuse("it" + Unpublished + ", so it may lack acknowledged writes")
+	if !c.mayCampaign() {
+		if c.role == Standby && c.known && !c.holdsLease() && !c.lease.member(c.me()) && !c.hearsPrimary() {
+			c.explainNoFailover("it" + Unpublished + ", so it may lack acknowledged writes")
 		}
 		return
 	}
@@ -139,184 +140,184 @@ func (c *Core) considerStanding() {
 	c.load()
 }
 
-// excuse says once why this node does not take over by itself, when no primary has been heard of for
-// longer than a failover takes.
-func (c *Core) excuse(why string) {
-	may := c.rev != 0 && (c.rules.Auto || c.holder())
-	if !may || c.now-c.seen < 2*max(c.lease.TTL, c.rules.Profile.TTL) || slices.Contains(c.excuses, why) {
+// explainNoFailover logs why this node does not take over automatically, once for each reason, when no
+// primary has renewed the lease for longer than a failover takes.
+func (c *Core) explainNoFailover(why string) {
+	may := c.rev != 0 && (c.rules.Auto || c.holdsLease())
+	if !may || c.now-c.seen < 2*max(c.lease.TTL, c.rules.Profile.TTL) || slices.Contains(c.loggedReasons, why) {
 		return
 	}
-	c.excuses = append(c.excuses, why)
+	c.loggedReasons = append(c.loggedReasons, why)
 	c.warn("the primary is unreachable, and this node does not promote itself: %s", why)
 }
 
-// abandon goes back to being a standby, to try again later.
-func (c *Core) abandon(why string) {
-	if c.wish != nil {
-		c.refuseOrder(why)
-	} else if why != OldStore { // that was told
-		c.excuse(why)
+// abandonElection ends the election and makes this node a standby again. It may retry later.
+func (c *Core) abandonElection(why string) {
+	if c.promotion != nil {
+		c.refuseCommand(why)
+	} else if why != OldStore { // already logged
+		c.explainNoFailover(why)
 	}
 	c.setRole(Standby, c.promise.Term)
 	c.standby.retry = c.now + c.rules.Profile.Renew
 	if c.candidate.step != loading {
-		c.standby.term = 0 // follow anew
+		c.standby.term = 0 // makes retarget follow the holder again
 	}
 	c.retarget()
-	c.leaveOffice()
+	c.stopSending()
 	c.candidate = candidateState{}
 }
 
-// onCandidateLoaded goes on with the lease as it is now. Promises are asked
-// for only when the old lease has run out, or its holder sealed itself or is
-// this very node.
+// onCandidateLoaded continues the election with the lease that was just read. Promises are requested only if
+// that lease has expired, was released, or is this node's own.
 func (c *Core) onCandidateLoaded() {
 	switch c.candidate.step {
 	case loading:
-		free := c.rev == 0 || c.lease.Released || c.holder() || c.lapsed()
+		free := c.rev == 0 || c.lease.Released || c.holdsLease() || c.leaseExpired()
 		switch {
-		case !free || c.busy || c.log.written != c.log.flushed:
-			c.abandon(LeaseValid)
-		case c.outdated(): // so it promises no term: one above the other primary's would depose that later
+		case !free || c.rewriting || c.log.written != c.log.flushed:
+			c.abandonElection(LeaseValid)
+		case c.storeOutdated(): // promise no term: a term above the other primary's would depose it later
 			c.distrustStore()
 		default:
-			c.seal()
+			c.requestPromises()
 		}
 	case claiming:
-		if c.holder() && c.lease.Term == c.candidate.term && c.lease.Renewal == c.candidate.claim.lease.Renewal {
-			c.becomePrimary(c.candidate.claim) // only the answer was lost
+		if c.holdsLease() && c.lease.Term == c.candidate.term && c.lease.Renewal == c.candidate.claim.lease.Renewal {
+			c.becomePrimary(c.candidate.claim) // the claim was written, and only the reply was lost
 			return
 		}
-		c.abandon(LeaseValid)
+		c.abandonElection(LeaseValid)
 	}
 }
 
-// outdated reports whether the control store lacks a term that has begun, and no operator has
-// accepted that. Terms begin in the store: this one was restored, or is that of a primary which kept
-// it and was replaced meanwhile.
-func (c *Core) outdated() bool {
-	accepted := c.wish != nil && c.wish.allowLoss
-	return c.rev != 0 && max(c.begun, c.position().LastTerm) > c.lease.Term && !accepted
+// storeOutdated reports whether the control store lacks a term that has begun, unless an operator has
+// accepted the loss. Every term begins in a control store, so this one was restored from a backup, or belongs
+// to a primary that was replaced under another store.
+func (c *Core) storeOutdated() bool {
+	accepted := c.promotion != nil && c.promotion.allowLoss
+	return c.rev != 0 && max(c.maxBegunTerm, c.position().LastTerm) > c.lease.Term && !accepted
 }
 
 func (c *Core) distrustStore() {
 	c.warn(OldStore)
-	c.abandon(OldStore)
+	c.abandonElection(OldStore)
 	c.standby.retry = c.now + c.rules.Profile.TTL
 }
 
-// foundedAnew is how many terms an operator skips who gives a shard with data a new control
-// store. A primary that is away may keep the old one and begin terms there; these stay lower.
-const foundedAnew = 1000
+// newStoreTermGap is the number of terms skipped when an operator gives a shard with data a new control
+// store. An absent primary may keep the old store and begin terms there; the gap keeps those terms lower.
+const newStoreTermGap = 1000
 
-func (c *Core) seal() {
-	term := max(c.lease.Term+1, lastTerm(c.log.terms)+1, c.promise.Term, c.told)
+func (c *Core) requestPromises() {
+	term := max(c.lease.Term+1, lastTerm(c.log.terms)+1, c.promise.Term, c.minNextTerm)
 	if c.rev == 0 {
 		term = max(term, c.promise.Term+1)
 	}
 	if c.rev == 0 && len(c.log.terms) > 0 {
-		term += foundedAnew
+		term += newStoreTermGap
 	}
 	c.dropStream()
 	c.standby.leader = ""
 	c.emit(follow{"", term})
 	c.promiseTerm(term)
-	c.candidate.step = sealing
+	c.candidate.step = collecting
 	c.candidate.term = term
-	c.candidate.recruits = []recruit{c.me()}
+	c.candidate.electors = []elector{c.me()}
 	c.candidate.until = c.now + c.rules.Profile.Seal
 	for _, p := range c.peers {
 		if p.Node != c.rules.Node {
-			c.emit(sendSeal{p.Node, term})
+			c.emit(requestPromise{p.Node, term})
 		}
 	}
 }
 
-func (c *Core) onSealReplied(ev sealReplied) {
-	newest := ev.recruit.Position.LastTerm
-	c.begun, c.told = max(c.begun, newest), max(c.told, newest+1)
+func (c *Core) onPromiseReplied(ev promiseReplied) {
+	newest := ev.elector.Position.LastTerm
+	c.maxBegunTerm, c.minNextTerm = max(c.maxBegunTerm, newest), max(c.minNextTerm, newest+1)
 	if ev.refused {
-		c.told = max(c.told, ev.term)
+		c.minNextTerm = max(c.minNextTerm, ev.term)
 		c.candidate.opposed = true
-		c.onSealFailed(sealFailed{ev.recruit.Node, c.candidate.term})
+		c.onPromiseFailed(promiseFailed{ev.elector.Node, c.candidate.term})
 		return
 	}
-	if c.role != Candidate || c.candidate.step != sealing || ev.term != c.candidate.term {
+	if c.role != Candidate || c.candidate.step != collecting || ev.term != c.candidate.term {
 		return
 	}
-	known := slices.ContainsFunc(c.candidate.recruits, func(r recruit) bool { return r.Node == ev.recruit.Node })
+	known := slices.ContainsFunc(c.candidate.electors, func(r elector) bool { return r.Node == ev.elector.Node })
 	if !known {
-		c.candidate.recruits = append(c.candidate.recruits, ev.recruit)
+		c.candidate.electors = append(c.candidate.electors, ev.elector)
 	}
 }
 
-func (c *Core) onSealFailed(ev sealFailed) {
-	if c.role == Candidate && c.candidate.step == sealing && ev.term == c.candidate.term {
-		c.candidate.gone = append(c.candidate.gone, ev.peer)
+func (c *Core) onPromiseFailed(ev promiseFailed) {
+	if c.role == Candidate && c.candidate.step == collecting && ev.term == c.candidate.term {
+		c.candidate.unavailable = append(c.candidate.unavailable, ev.peer)
 	}
 }
 
-// answered reports whether a node has promised, refused, or cannot be asked.
-func (c *Core) answered(node string) bool {
-	return slices.Contains(c.candidate.gone, node) ||
-		slices.ContainsFunc(c.candidate.recruits, func(r recruit) bool { return r.Node == node })
+// responded reports whether a node has promised, has refused, or is unreachable.
+func (c *Core) responded(node string) bool {
+	return slices.Contains(c.candidate.unavailable, node) ||
+		slices.ContainsFunc(c.candidate.electors, func(r elector) bool { return r.Node == node })
 }
 
-// considerElection claims the term once enough have promised. It waits for all
-// published standbys a while, since those that stay silent are un-published,
-// and for a holder that sealed itself, since it can be published at once. Who
-// goes on with a lease of its own waits for every node: while it was away
-// another one may have become primary by another control store.
+// considerElection claims the term once enough nodes have promised it. Until the election's timeout, it also
+// waits for:
+//   - every member of the sync set, because one that does not respond is removed from the set;
+//   - a holder that released its lease, because it can join the sync set at once;
+//   - every node, if this node holds the lease itself, because another may have become primary under another
+//     control store in its absence.
 func (c *Core) considerElection() {
-	if c.candidate.step != sealing || c.op != nil {
+	if c.candidate.step != collecting || c.op != nil {
 		return
 	}
-	members, all := !c.lease.Released || c.holder() || c.answered(c.lease.Holder), true
+	members, all := !c.lease.Released || c.holdsLease() || c.responded(c.lease.Holder), true
 	for _, m := range c.lease.Members {
-		members = members && c.answered(m.Node)
+		members = members && c.responded(m.Node)
 	}
 	for _, p := range c.peers {
-		all = all && (p.Node == c.rules.Node || c.answered(p.Node))
+		all = all && (p.Node == c.rules.Node || c.responded(p.Node))
 	}
-	members = members && (all || !c.holder())
+	members = members && (all || !c.holdsLease())
 	over := all || c.now >= c.candidate.until
-	ok, lossy := c.lease.elects(c.me(), c.candidate.recruits)
+	ok, lossy := c.lease.elects(c.me(), c.candidate.electors)
 	if lossy && !c.rules.Auto {
-		ok = false // a node that waits for an order loses nothing unless that allows it
+		ok = false // without automatic failover, only an explicit command may lose writes
 	}
-	allowLoss := c.wish != nil && c.wish.allowLoss
-	force, best := !ok && allowLoss && over, c.bestRecruit()
+	allowLoss := c.promotion != nil && c.promotion.allowLoss
+	force, best := !ok && allowLoss && over, c.bestElector()
 	if force {
-		ok, lossy = !c.candidate.opposed && best == c.rules.Node, true // who refuses may know of a primary that serves
+		ok, lossy = !c.candidate.opposed && best == c.rules.Node, true // a node that refuses may know of a serving primary
 	}
-	ok = ok || c.rev == 0 && c.fresh()
+	ok = ok || c.rev == 0 && c.mayBootstrap()
 	switch {
-	case c.outdated():
+	case c.storeOutdated():
 		c.distrustStore()
 	case ok && (members || over):
 		c.claim(lossy, force)
 	case over && c.candidate.opposed:
-		c.abandon(Opposed)
+		c.abandonElection(Opposed)
 	case force && best != c.rules.Node:
-		c.abandon(best + HasMore)
+		c.abandonElection(best + HasMore)
 	case over:
-		c.abandon(MayLoseWrites)
+		c.abandonElection(MayLoseWrites)
 	}
 }
 
-// bestRecruit names whoever has most of those that promised, this node if nobody has more: an
-// operator accepts the loss of what cannot be reached, not of what another node could give.
-func (c *Core) bestRecruit() string {
-	return slices.MaxFunc(c.candidate.recruits, func(a, b recruit) int { return a.Position.Compare(b.Position) }).Node
+// bestElector returns the node with the longest log among those that promised, and this node in a tie. An
+// operator accepts the loss of unreachable records, not of records that a reachable node has.
+func (c *Core) bestElector() string {
+	return slices.MaxFunc(c.candidate.electors, func(a, b elector) int { return a.Position.Compare(b.Position) }).Node
 }
 
-// claim writes the next term. What stays published is proven to have every
-// answered record: all voters if this node was and stays the holder and none
-// of them is missing, else those whose logs are level with this node's.
+// claim writes the lease of the new term. The new sync set keeps only nodes that provably have every
+// acknowledged record: all voters if this node already held the lease and every voter has promised, and
+// otherwise those whose logs end where this node's does.
 func (c *Core) claim(lossy, forced bool) {
 	old, me := c.lease, c.me()
 	next := Lease{
-		Term: c.candidate.term, Holder: me.Node, Incarnation: me.Incarnation, Founder: cmp.Or(old.Founder, c.founder, me.Incarnation), Renewal: c.renewal(),
+		Term: c.candidate.term, Holder: me.Node, Incarnation: me.Incarnation, Founder: cmp.Or(old.Founder, c.founder, me.Incarnation), Renewal: c.nextRenewal(),
 		TTL: c.rules.Profile.TTL, Start: me.Position, Ceiling: old.Ceiling, Lossy: old.Lossy, Forced: old.Forced,
 	}
 	if lossy {
@@ -332,13 +333,13 @@ func (c *Core) claim(lossy, forced bool) {
 	eligible := append(slices.Clone(old.Members), Member{Node: old.Holder, Incarnation: old.Incarnation})
 	proven := func(level bool) (members []Member) {
 		for _, m := range eligible {
-			i := slices.IndexFunc(c.candidate.recruits, func(r recruit) bool {
+			i := slices.IndexFunc(c.candidate.electors, func(r elector) bool {
 				return r.Node == m.Node && r.Incarnation == m.Incarnation
 			})
-			if i <= 0 { // not among the recruits, or this node itself
+			if i <= 0 { // it has not promised, or is this node
 				continue
 			}
-			r := c.candidate.recruits[i]
+			r := c.candidate.electors[i]
 			if c.eligible(r.Class) && (!level || r.Position == me.Position) {
 				members = append(members, r.Member)
 			}

@@ -2,10 +2,10 @@ package ha
 
 import "context"
 
-// A primary may promise only timestamps up to a ceiling above which every successor starts (T2).
-// Committed heartbeats normally keep the ceiling ahead of the clock. While commits wait for a
-// silent standby, the lease does it instead: a successor replaces the lease by compare-and-set,
-// so it has read the last ceiling written there. Reads at new timestamps then go on.
+// A primary may promise only timestamps up to a ceiling, above which every successor starts (T2). Committed
+// heartbeats normally keep the ceiling ahead of the clock. While commits wait for an unresponsive standby,
+// the lease does so instead: a successor replaces the lease by compare-and-set, so it has read the last
+// ceiling written there. Reads at new timestamps can then continue.
 
 // ceilingRaiser is implemented by an Applier whose ceiling a lease renewal may raise.
 type ceilingRaiser interface {

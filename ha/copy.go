@@ -16,25 +16,25 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// BaseCopy tells how far a base copy to a standby is, or how the last one ended.
+// BaseCopy is the progress of a base backup to a standby, or the outcome of the last one.
 type BaseCopy struct {
 	Node         string
 	State        string // copying, done, failed
-	Total, Done  uint64 // bytes on this node's disk, about: of the state, and up to where the copy is
+	Total, Done  uint64 // estimated bytes on this node's disk: of the whole state, and of the part already copied
 	Sent         uint64 // bytes of keys and values that the standby did not have
 	Began, Ended time.Time
 }
 
-// baseCopying is a BaseCopy as it is kept.
-type baseCopying struct {
+// baseBackupState is the state from which a BaseCopy is computed.
+type baseBackupState struct {
 	BaseCopy
-	reached []byte    // up to here the standby has what this node has
-	moved   time.Time // when it last got on
+	reached    []byte    // the standby is up to date below this key
+	progressed time.Time // time of the last progress
 }
 
-// copySender is the giving end of a base copy: the Taker of an Export. It is used by the
-// gRPC handler alone.
-type copySender struct {
+// backupSender is the sending end of a base backup: the Taker that is passed to Export. Only the gRPC handler's
+// goroutine uses it.
+type backupSender struct {
 	node   *Node
 	to     string
 	term   uint32
@@ -44,28 +44,28 @@ type copySender struct {
 	count  int
 }
 
-// BaseCopy sends the shard's state at one LSN.
+// BaseCopy sends a snapshot of the shard's state at one LSN.
 func (s *service) BaseCopy(wire grpc.BidiStreamingServer[rpc.BaseCopyRequest, rpc.BaseCopyChunk]) error {
 	n := s.node
 	first, err := wire.Recv()
 	if err != nil {
 		return err
 	}
-	if err := n.check(first.GetFence()); err != nil {
+	if err := n.checkFence(first.GetFence()); err != nil {
 		return err
 	}
 	if !n.LeaseValid() && !n.relays() {
 		return status.Error(codes.FailedPrecondition, "not primary")
 	}
-	c := &copySender{node: n, to: first.GetNode(), term: n.Term(), wire: wire}
-	n.noteSent(c.to, func(b *baseCopying) {
-		*b = baseCopying{BaseCopy: BaseCopy{Node: c.to, State: "copying", Began: time.Now()}}
+	c := &backupSender{node: n, to: first.GetNode(), term: n.Term(), wire: wire}
+	n.updateBackup(c.to, func(b *baseBackupState) {
+		*b = baseBackupState{BaseCopy: BaseCopy{Node: c.to, State: "copying", Began: time.Now()}}
 	})
-	err = n.opts.Applier.Export(wire.Context(), c.begin, c.has, c)
+	err = n.opts.Applier.Export(wire.Context(), c.begin, c.nextStandbyPart, c)
 	if err == nil {
 		err = c.flush(true)
 	}
-	n.noteSent(c.to, func(b *baseCopying) {
+	n.updateBackup(c.to, func(b *baseBackupState) {
 		b.Ended, b.State = time.Now(), "done"
 		if err != nil {
 			b.State = "failed"
@@ -77,7 +77,7 @@ func (s *service) BaseCopy(wire grpc.BidiStreamingServer[rpc.BaseCopyRequest, rp
 	return nil
 }
 
-func (c *copySender) begin(at wal.LSN) error {
+func (c *backupSender) begin(at wal.LSN) error {
 	base, err := c.node.opts.Log.BaseAt(at)
 	if err != nil {
 		return err
@@ -87,8 +87,8 @@ func (c *copySender) begin(at wal.LSN) error {
 	})
 }
 
-// has returns the next part that the standby has.
-func (c *copySender) has() (Part, error) {
+// nextStandbyPart receives the description of the next part that the standby already has.
+func (c *backupSender) nextStandbyPart() (Part, error) {
 	m, err := c.wire.Recv()
 	if err != nil {
 		return Part{}, fmt.Errorf("ha: what %s has: %w", c.to, err)
@@ -100,17 +100,17 @@ func (c *copySender) has() (Part, error) {
 	return p, nil
 }
 
-func (c *copySender) Part(end []byte, same bool) error {
+func (c *backupSender) Part(end []byte, same bool) error {
 	if err := c.flush(false); err != nil {
 		return err
 	}
 	if same && len(end) > 0 {
-		c.node.noteSent(c.to, func(b *baseCopying) { b.reached = slices.Clone(end) })
+		c.node.updateBackup(c.to, func(b *baseBackupState) { b.reached = slices.Clone(end) })
 	}
 	return c.wire.Send(&rpc.BaseCopyChunk{Fence: c.node.fence(c.term), Part: &rpc.BaseCopyPart{End: end, Same: same}})
 }
 
-func (c *copySender) Put(key, value []byte) error {
+func (c *backupSender) Put(key, value []byte) error {
 	c.packed = rpc.AppendEntry(c.packed, key, value)
 	c.last = append(c.last[:0:0], key...)
 	if c.count++; len(c.packed) < rpc.MaxBatchBytes {
@@ -119,8 +119,8 @@ func (c *copySender) Put(key, value []byte) error {
 	return c.flush(false)
 }
 
-// flush sends the pairs that have gathered.
-func (c *copySender) flush(end bool) error {
+// flush sends the buffered pairs. end marks the last chunk of the backup.
+func (c *backupSender) flush(end bool) error {
 	if c.count == 0 && !end {
 		return nil
 	}
@@ -128,7 +128,7 @@ func (c *copySender) flush(end bool) error {
 	if err := c.wire.Send(m); err != nil {
 		return err
 	}
-	c.node.noteSent(c.to, func(b *baseCopying) {
+	c.node.updateBackup(c.to, func(b *baseBackupState) {
 		b.Sent += uint64(len(c.packed))
 		if c.count > 0 {
 			b.reached = c.last
@@ -138,28 +138,28 @@ func (c *copySender) flush(end bool) error {
 	return nil
 }
 
-func (n *Node) noteSent(to string, change func(*baseCopying)) {
+func (n *Node) updateBackup(to string, change func(*baseBackupState)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.mu.copies[to] == nil {
-		n.mu.copies[to] = &baseCopying{}
+	if n.mu.sendsBackupTo[to] == nil {
+		n.mu.sendsBackupTo[to] = &baseBackupState{}
 	}
-	change(n.mu.copies[to])
-	n.mu.copies[to].moved = time.Now()
+	change(n.mu.sendsBackupTo[to])
+	n.mu.sendsBackupTo[to].progressed = time.Now()
 }
 
-// copies reports whether a base copy to a standby is under way, and gets on as the standby expects;
-// n.mu is held.
-func (n *Node) copies(to string) bool {
-	c := n.mu.copies[to]
-	return c != nil && c.State == "copying" && time.Since(c.moved) < copyPatience*n.opts.Rules.Profile.TTL
+// sendsBackupTo reports whether a base backup to a standby is running and has progressed within the standby's
+// timeout. n.mu is held.
+func (n *Node) sendsBackupTo(to string) bool {
+	c := n.mu.sendsBackupTo[to]
+	return c != nil && c.State == "copying" && time.Since(c.progressed) < backupTimeoutTTLs*n.opts.Rules.Profile.TTL
 }
 
-// BaseCopies lists the last base copy to each standby since this node's start, by name.
+// BaseCopies returns the last base backup to each standby since this node started, sorted by name.
 func (n *Node) BaseCopies() []BaseCopy {
 	n.mu.Lock()
-	copies := make([]baseCopying, 0, len(n.mu.copies))
-	for _, c := range n.mu.copies {
+	copies := make([]baseBackupState, 0, len(n.mu.sendsBackupTo))
+	for _, c := range n.mu.sendsBackupTo {
 		copies = append(copies, *c)
 	}
 	n.mu.Unlock()
@@ -178,13 +178,14 @@ func (n *Node) BaseCopies() []BaseCopy {
 	return all
 }
 
-// copyPatience is for how many lives of a lease a copy waits for its next message. A primary that
-// hangs ends no connection; one that works sends much more often, since it tells of each small part.
-const copyPatience = 5
+// backupTimeoutTTLs is how long a base backup waits for its next message, in lease TTLs. A hung primary does
+// not close the connection, and a working one sends far more often, since it reports every small part.
+const backupTimeoutTTLs = 5
 
-// copyFrom replaces log and state by a copy of the primary's.
-func (n *Node) copyFrom(ctx context.Context, node string) {
-	base, err := n.fetchCopy(ctx, node)
+// takeBaseBackup replaces this node's log and state by a base backup of the given node, and reports the
+// outcome to the core.
+func (n *Node) takeBaseBackup(ctx context.Context, node string) {
+	base, err := n.fetchBaseBackup(ctx, node)
 	if n.ctx.Err() != nil {
 		return
 	}
@@ -198,12 +199,12 @@ func (n *Node) copyFrom(ctx context.Context, node string) {
 	n.post(baseCopied{peer: node, lsn: base.LSN, terms: base.Terms, err: err})
 }
 
-// fetchCopy puts a copy in place. A crash on the way leaves either the old
-// state and log, or the new state and a note of where its log begins.
-func (n *Node) fetchCopy(ctx context.Context, node string) (base wal.Base, err error) {
+// fetchBaseBackup receives and installs a base backup. A crash leaves either the old state and log, or the new
+// state and an entry in the identity file that says where its log begins.
+func (n *Node) fetchBaseBackup(ctx context.Context, node string) (base wal.Base, err error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	conn, err := n.dial(n.leader(ctx, node))
+	conn, err := n.dial(n.locatePrimary(ctx, node))
 	if err != nil {
 		return base, err
 	}
@@ -213,41 +214,42 @@ func (n *Node) fetchCopy(ctx context.Context, node string) (base wal.Base, err e
 		return base, err
 	}
 	if err := wire.Send(&rpc.BaseCopyRequest{Fence: n.fence(0), Node: n.opts.Rules.Node}); err != nil && !errors.Is(err, io.EOF) {
-		return base, err // with EOF, Recv says what is wrong
+		return base, err // after EOF, Recv returns the real error
 	}
-	c := &copyReceiver{wire: wire, stop: stop, patience: copyPatience * n.opts.Rules.Profile.TTL}
+	c := &backupReceiver{wire: wire, stop: stop, timeout: backupTimeoutTTLs * n.opts.Rules.Profile.TTL}
 	first, err := c.next()
 	if err != nil {
 		return base, err
 	}
-	if err := n.check(first.GetFence()); err != nil {
+	if err := n.checkFence(first.GetFence()); err != nil {
 		return base, err
 	}
 	base = wal.Base{LSN: wal.LSN(first.GetLsn()), Prev: first.GetPrev(), Chain: first.GetChain(), Terms: termStarts(first.GetHistory())}
-	// At the same LSN a restart could not tell the copy from what is here; a relay's may be older.
+	// Recovery after a crash could not tell a backup at the same LSN from the current state. A backup from an
+	// upstream standby may also be older than that state.
 	lease := n.Lease()
 	primary := node == lease.Holder && first.GetFence().GetTerm() == lease.Term
 	if at := n.opts.Applier.Applied(); base.LSN == at || base.LSN < at && !primary {
 		return base, fmt.Errorf("ha: the copy is at %v, this node at %v; a later one will do", base.LSN, at)
 	}
-	if err := n.noteCopy(&base); err != nil {
+	if err := n.persistPendingBackup(&base); err != nil {
 		return base, err
 	}
 	switch err := n.opts.Applier.Import(ctx, base.LSN, c.run); {
-	case errors.Is(err, ErrHalfway): // the next start needs the note
+	case errors.Is(err, ErrHalfway): // recovery needs the entry in the identity file
 		return base, err
 	case err != nil:
-		return base, errors.Join(err, n.noteCopy(nil))
+		return base, errors.Join(err, n.persistPendingBackup(nil))
 	}
 	n.log.Info("base backup complete", "primary", node, "lsn", base.LSN, "bytes", c.bytes, "parts", c.parts, "parts_kept", c.kept)
 	if err := n.opts.Log.Reset(base); err != nil {
 		return base, fmt.Errorf("%w: begin the log: %w", ErrHalfway, err)
 	}
-	return base, n.noteCopy(nil)
+	return base, n.persistPendingBackup(nil)
 }
 
-func (n *Node) noteCopy(base *wal.Base) error {
-	return n.remember(func(id *identity) {
+func (n *Node) persistPendingBackup(base *wal.Base) error {
+	return n.updateIdentity(func(id *identity) {
 		id.Copy = base
 		if base != nil {
 			id.Commit = min(id.Commit, base.LSN)
@@ -255,19 +257,19 @@ func (n *Node) noteCopy(base *wal.Base) error {
 	})
 }
 
-// copyReceiver is the taking end of a base copy.
-type copyReceiver struct {
-	wire     grpc.BidiStreamingClient[rpc.BaseCopyRequest, rpc.BaseCopyChunk]
-	stop     func()
-	patience time.Duration // with a message
-	bytes    int           // that came
-	parts    int
-	kept     int // parts that were here
+// backupReceiver is the receiving end of a base backup.
+type backupReceiver struct {
+	wire    grpc.BidiStreamingClient[rpc.BaseCopyRequest, rpc.BaseCopyChunk]
+	stop    func()
+	timeout time.Duration // for each message
+	bytes   int           // received
+	parts   int
+	kept    int // parts that this node already had
 }
 
-// run says what is here and takes what comes, both at once.
-func (c *copyReceiver) run(has func(give func(Part) error) error, to Taker) error {
-	said := make(chan error, 1)
+// run sends the descriptions of the local parts and receives the differing parts, concurrently.
+func (c *backupReceiver) run(has func(give func(Part) error) error, to Taker) error {
+	sendErr := make(chan error, 1)
 	go func() {
 		err := has(func(p Part) error {
 			return c.wire.Send(&rpc.BaseCopyRequest{Part: &rpc.BaseCopyPart{End: p.End, Bytes: p.Bytes, Sum: p.Sum[:]}})
@@ -275,27 +277,27 @@ func (c *copyReceiver) run(has func(give func(Part) error) error, to Taker) erro
 		if err != nil {
 			c.stop()
 		}
-		said <- err
+		sendErr <- err
 	}()
-	err := c.take(to)
+	err := c.receiveAll(to)
 	if err != nil {
 		c.stop()
 	}
-	return errors.Join(err, <-said)
+	return errors.Join(err, <-sendErr)
 }
 
-// next waits for a message, but not for ever.
-func (c *copyReceiver) next() (*rpc.BaseCopyChunk, error) {
-	silent := time.AfterFunc(c.patience, c.stop)
+// next receives one message. It cancels the backup if none arrives within the timeout.
+func (c *backupReceiver) next() (*rpc.BaseCopyChunk, error) {
+	silent := time.AfterFunc(c.timeout, c.stop)
 	m, err := c.wire.Recv()
 	if !silent.Stop() && err != nil {
-		err = fmt.Errorf("no data received for %v: %w", c.patience, err)
+		err = fmt.Errorf("no data received for %v: %w", c.timeout, err)
 	}
 	return m, err
 }
 
-// take gives to the taker what comes, or says why it broke off.
-func (c *copyReceiver) take(to Taker) error {
+// receiveAll passes the received parts and pairs to the Taker, until the last chunk or an error.
+func (c *backupReceiver) receiveAll(to Taker) error {
 	for {
 		m, err := c.next()
 		if err != nil {

@@ -29,8 +29,8 @@ func (sink) Send(*rpc.BaseCopyChunk) error { return nil }
 // that has nothing: all is one part then.
 func TestProgressOfACopy(t *testing.T) {
 	n := &Node{}
-	n.opts.Applier, n.mu.copies = disk{}, map[string]*baseCopying{}
-	c := &copySender{node: n, to: "b", wire: sink{}}
+	n.opts.Applier, n.mu.sendsBackupTo = disk{}, map[string]*baseBackupState{}
+	c := &backupSender{node: n, to: "b", wire: sink{}}
 	done := func(want uint64) {
 		t.Helper()
 		if got := n.BaseCopies()[0]; got.Done != want || got.Total != 200 {

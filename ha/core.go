@@ -1,8 +1,3 @@
-// Package ha keeps a shard's standbys like its primary and makes one of them
-// primary when that is safe: log sender and receiver, commit rules, lag,
-// failure detection, promotion, fencing. Its heart is Core, a step function
-// over events without clock, disk or network; Node joins it to the log, the
-// control store and the wire. docs/internals/transactions.md states what it promises.
 package ha
 
 import (
@@ -15,11 +10,11 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// Role is a node's part in its shard.
+// Role is a node's role in its shard.
 type Role string
 
-// The roles. A candidate collects promises; a sealed node has given its role
-// away and waits for the next term.
+// The roles. A candidate collects promises for a new term. A sealed node has released its lease and waits for
+// the next term.
 const (
 	Standby   Role = "standby"
 	Candidate Role = "candidate"
@@ -27,32 +22,31 @@ const (
 	Sealed    Role = "sealed"
 )
 
-// Rules says how a node plays its part.
+// Rules is a node's configuration.
 type Rules struct {
 	Node        string
-	Incarnation uint64 // drawn when the data directory was made
-	Mode        Mode   // the commit rule of a shard that this node founds
-	Count       int    // of Mode, as in Lease
-	Decrees     bool   // Mode and Count become the rule whenever this node does primary; else the published rule goes on
-	Class       Mode   // whether its flush counts when it is a standby
+	Incarnation uint64 // random; drawn when the data directory was created
+	Mode        Mode   // the commit rule of a shard that this node bootstraps
+	Count       int    // as Lease.Count
+	Decrees     bool   // Mode and Count replace the lease's rule whenever this node becomes primary
+	Class       Mode   // determines whether this node's flush counts for commits while it is a standby
 	Upstream    string // the standby that this one follows instead of the primary; empty: none
-	Auto        bool   // take over when a primary is gone, without being told
-	Bootstrap   bool   // be the first primary of a shard that never had one
-	Inherited   uint32 // the last term of a log that a standalone server wrote; it does not count against Bootstrap
+	Auto        bool   // take over automatically when the primary fails
+	Bootstrap   bool   // become the first primary of a shard that never had one
+	Inherited   uint32 // the last term of a log that a standalone server wrote; such a log does not prevent Bootstrap
 	Profile     Profile
-	Drain       time.Duration // how long open transactions may go on in a switchover, before they are ended
+	Drain       time.Duration // how long a switchover waits for open transactions before it ends them
 }
 
-// switchoverLimit is how long the store may take to answer, and the target of a switchover to get
-// everything, beside what Rules.Drain allows.
+// switchoverLimit is how long a switchover waits for the control store to respond, and, beyond Rules.Drain,
+// for its target to catch up.
 const switchoverLimit = 5 * time.Second
 
-// switchoverLag is how far behind that target may be.
+// switchoverLag is the largest lag, in bytes, with which a standby is accepted as the target of a switchover.
 var switchoverLag = threshold.Of[wal.LSN]("ha.switchoverLag", 1<<20, 4<<10, 64<<10)
 
-// Core is the part of one node in one shard as a state machine: an event in,
-// effects out; the same events give the same effects. It knows the log by LSNs
-// and term starts alone.
+// Core is one node's replication protocol, as a deterministic state machine that turns events into effects.
+// It knows the log only by LSNs and term starts.
 //
 //	          lease lapsed or released,            claim written
 //	          or it is its own holder               in the store
@@ -67,51 +61,51 @@ var switchoverLag = threshold.Of[wal.LSN]("ha.switchoverLag", 1<<20, 4<<10, 64<<
 //	        another claimed
 type Core struct {
 	rules Rules
-	since time.Duration // it runs
+	since time.Duration // when the node started
 	now   time.Duration
 	out   []Effect
 
-	role    Role
-	founder uint64 // as Lease.Founder; 0: not known
-	promise Promise
-	told    uint32 // the least term to claim next, by what others have promised and this node before its start
-	begun   uint32 // the latest term that another node was heard to have begun
-	log     struct {
+	role         Role
+	founder      uint64 // as Lease.Founder; 0: unknown
+	promise      Promise
+	minNextTerm  uint32 // the lowest term to claim next, given other nodes' promises and this node's before it started
+	maxBegunTerm uint32 // the latest term that another node is known to have begun
+	log          struct {
 		terms   []wal.TermStart
-		written wal.LSN // end of what was ordered to be written; primary: at least flushed
+		written wal.LSN // end of the records passed to writeRecords; on a primary at least flushed
 		flushed wal.LSN
 		applied wal.LSN
 	}
-	commit wal.LSN
-	safe   wal.LSN // committed under a rule that counts standbys
-	shown  wal.LSN // committed before this node started, under any rule
-	peers  []Peer
+	commit     wal.LSN
+	safe       wal.LSN // committed under a rule that waits for standbys, so never to be truncated
+	bootCommit wal.LSN // committed before this node started, under any rule
+	peers      []Peer
 
-	lease  Lease
-	rev    int64         // of lease
-	known  bool          // the lease was read at least once
-	seen   time.Duration // when this revision was first seen
-	op     *storeOp      // on its way to the store
-	unsure []storeOp     // swaps of unknown outcome, all on top of rev
+	lease     Lease
+	rev       int64         // the lease's revision in the control store
+	known     bool          // the lease has been read at least once
+	seen      time.Duration // when this revision was first seen
+	op        *storeOp      // the call to the control store that is in progress
+	ambiguous []storeOp     // writes with unknown outcome, all conditional on rev
 
-	busy    bool     // the log is being cut or replaced
-	void    bool     // what this standby has is to be replaced by a copy of the primary
-	stuck   bool     // the commit path hangs
-	stopped bool     // asked to stop
-	owed    *Lease   // a release not yet in the store
-	halted  bool     // asked to halt
-	excuses []string // told since the lease was seen last: why this node does not take over
-	order   *order   // an operator's, under way
-	wish    *promote // what it asks of a node that is not primary yet
+	rewriting      bool     // the log is being truncated or replaced
+	needsBackup    bool     // this standby's state must be replaced by a base backup
+	stuck          bool     // the commit path is hung
+	stopped        bool     // the node is shutting down
+	pendingRelease *Lease   // a release that is not in the control store yet
+	halted         bool     // halt was emitted; all later events are ignored
+	loggedReasons  []string // reasons for not taking over that were logged since the lease last changed
+	command        *command // the operator's command in progress
+	promotion      *promote // that command, if it is a promotion that has not happened yet
 
-	detour    detour
-	fed       time.Duration // when the log that this standby follows last told it anything
-	standby   standbyState
-	candidate candidateState
-	primary   primaryState
+	bypass       bypass
+	lastReceived time.Duration // when this standby last received records or a heartbeat
+	standby      standbyState
+	candidate    candidateState
+	primary      primaryState
 }
 
-// storeOp is a call of the control store.
+// storeOp is a call to the control store: a read of the lease, or a compare-and-set.
 type storeOp struct {
 	swap  bool
 	lease Lease
@@ -119,27 +113,27 @@ type storeOp struct {
 	sent  time.Duration
 }
 
-// Boot is what a node knows of itself when it starts.
+// Boot is the durable state with which a node starts.
 type Boot struct {
-	Founder uint64 // as Lease.Founder; 0: not known
+	Founder uint64 // as Lease.Founder; 0: unknown
 	Promise Promise
 	Terms   []wal.TermStart
 	Flushed wal.LSN // end of the log
-	Applied wal.LSN // and so committed
-	Commit  wal.LSN // committed when it was noted last
+	Applied wal.LSN // applied, and therefore committed
+	Commit  wal.LSN // the commit LSN that was last persisted
 }
 
 // NewCore returns the core of a node that starts at time now, as a standby.
 func NewCore(rules Rules, boot Boot, now time.Duration) *Core {
-	c := &Core{rules: rules, since: now, now: now, role: Standby, founder: boot.Founder, promise: boot.Promise, safe: boot.Promise.Safe, commit: boot.Applied, shown: boot.Commit, detour: detour{since: now}}
+	c := &Core{rules: rules, since: now, now: now, role: Standby, founder: boot.Founder, promise: boot.Promise, safe: boot.Promise.Safe, commit: boot.Applied, bootCommit: boot.Commit, bypass: bypass{since: now}}
 	c.log.terms, c.log.written, c.log.flushed, c.log.applied = boot.Terms, boot.Flushed, boot.Flushed, boot.Applied
 	c.promise.Term = max(c.promise.Term, lastTerm(boot.Terms))
-	c.told = boot.Promise.Term + 1 // a claim of the term promised last may be on its way to the store still
+	c.minNextTerm = boot.Promise.Term + 1 // a claim of the last promised term may still reach the control store
 	return c
 }
 
-// Step takes what happened at time now, by a clock that also runs while the
-// machine sleeps, and returns what is to be done, in order.
+// Step handles an event that happened at time now, and returns the effects to carry out, in order. The clock
+// must keep running while the machine is suspended.
 func (c *Core) Step(now time.Duration, ev Event) []Effect {
 	if c.halted {
 		return nil
@@ -151,20 +145,20 @@ func (c *Core) Step(now time.Duration, ev Event) []Effect {
 	c.dispatch(ev)
 	switch c.role {
 	case Standby, Sealed:
-		c.advanceSafe()
-		c.considerStanding()
+		c.advanceToBootCommit()
+		c.considerCampaign()
 	case Candidate:
 		c.considerElection()
 	case Primary:
-		c.keepLease()
+		c.renewLease()
 		c.advancePrimary()
 		c.considerHandover()
 	}
 	return c.out
 }
 
-// servesUntil is when this node has to stop answering clients, unless its lease is renewed
-// before; 0 if it is no primary. Whoever reads checks it again after the snapshot was chosen.
+// servesUntil returns when this node must stop serving clients unless its lease is renewed, or 0 if it is not
+// the primary. A reader checks it again after choosing its snapshot.
 func (c *Core) servesUntil() time.Duration {
 	switch {
 	case c.role != Primary:
@@ -191,7 +185,7 @@ func (c *Core) dispatch(ev Event) {
 		c.onConnected(ev)
 	case disconnected:
 		c.onDisconnected(ev)
-	case left:
+	case standbyLeft:
 		c.onLeft(ev)
 	case helloReceived:
 		c.onHello(ev)
@@ -205,12 +199,12 @@ func (c *Core) dispatch(ev Event) {
 		c.onAck(ev)
 	case sent:
 		c.onSent(ev)
-	case sealReceived:
-		c.onSeal(ev)
-	case sealReplied:
-		c.onSealReplied(ev)
-	case sealFailed:
-		c.onSealFailed(ev)
+	case promiseRequested:
+		c.onPromiseRequested(ev)
+	case promiseReplied:
+		c.onPromiseReplied(ev)
+	case promiseFailed:
+		c.onPromiseFailed(ev)
 	case flushed:
 		c.onFlushed(ev)
 	case applied:
@@ -231,10 +225,10 @@ func (c *Core) dispatch(ev Event) {
 		c.onDrained(ev)
 	case promote:
 		c.onPromote(ev)
-	case withdrawn:
-		c.onWithdrawn(ev)
-	case lookedAt:
-		c.onLookedAt(ev)
+	case commandCanceled:
+		c.onCommandCanceled(ev)
+	case probed:
+		c.onProbed(ev)
 	case hung:
 		c.onHung(ev)
 	case renewEarly:
@@ -256,21 +250,21 @@ func (c *Core) warn(format string, args ...any) {
 	c.emit(report{levelWarn, fmt.Sprintf(format, args...)})
 }
 
-// onTopology learns who belongs to the shard. What was known of a standby that has been taken out of
-// it, and is not there, is forgotten: no log is kept for it any more.
+// onTopology records the shard's nodes. It forgets a disconnected standby that was removed from the shard, so
+// that the log is no longer retained for it.
 func (c *Core) onTopology(ev topology) {
 	was := c.peers
 	c.peers = ev.peers
 	slices.SortFunc(c.peers, func(a, b Peer) int { return compareNames(a.Node, b.Node) })
 	c.primary.progress = slices.DeleteFunc(c.primary.progress, func(p progress) bool {
-		return p.stream == 0 && named(was, p.member.Node) && !named(c.peers, p.member.Node)
+		return p.stream == 0 && hasPeer(was, p.member.Node) && !hasPeer(c.peers, p.member.Node)
 	})
 	if c.role == Standby {
 		c.retarget()
 	}
 }
 
-func named(peers []Peer, node string) bool {
+func hasPeer(peers []Peer, node string) bool {
 	return slices.ContainsFunc(peers, func(p Peer) bool { return p.Node == node })
 }
 
@@ -283,22 +277,22 @@ func (c *Core) onTick() {
 	}
 }
 
-// me is this node as a recruit of its own.
-func (c *Core) me() recruit {
-	return recruit{Member{c.rules.Node, c.rules.Incarnation, c.rules.Class}, c.position()}
+// me returns this node as a participant in an election.
+func (c *Core) me() elector {
+	return elector{Member{c.rules.Node, c.rules.Incarnation, c.rules.Class}, c.position()}
 }
 
-// position counts only what is on disk, of terms, too.
+// position returns the end of the flushed log. A term counts only once its first record is on disk.
 func (c *Core) position() Position {
 	return Position{Flush: c.log.flushed, LastTerm: termBelow(c.log.terms, c.log.flushed)}
 }
 
-// holder reports whether the lease says that this very node is the primary.
-func (c *Core) holder() bool {
+// holdsLease reports whether the lease names this node, with its current data directory, as the primary.
+func (c *Core) holdsLease() bool {
 	return c.lease.Holder == c.rules.Node && c.lease.Incarnation == c.rules.Incarnation
 }
 
-// promiseTerm makes a promise to obey no lower term.
+// promiseTerm durably promises to reject all lower terms.
 func (c *Core) promiseTerm(term uint32) {
 	if term > c.promise.Term {
 		c.dropRelayed()
@@ -309,34 +303,35 @@ func (c *Core) promiseTerm(term uint32) {
 
 func (c *Core) setRole(role Role, term uint32) {
 	c.role = role
-	c.void = c.void && role != Primary
+	c.needsBackup = c.needsBackup && role != Primary
 	c.emit(setRole{role, term, c.lease.Holder})
 }
 
 func (c *Core) onLeaseSeen(ev leaseSeen) {
 	if ev.rev < c.rev && c.op == nil {
-		c.load() // late news, or the store has gone back
+		c.load() // the notification is late, or the control store was restored
 	}
 	c.observe(ev.lease, ev.rev)
 }
 
-// observe takes over what the store holds at a later revision than known.
+// observe adopts a lease from the control store if its revision is newer than the known one, and changes this
+// node's role to match.
 func (c *Core) observe(lease Lease, rev int64) {
 	first := !c.known
 	c.known = true
-	if rev <= c.rev || !c.belongs(lease) {
+	if rev <= c.rev || !c.checkFounder(lease) {
 		return
 	}
 	old := c.lease
-	c.grant(lease)
-	c.lease, c.rev, c.seen, c.unsure, c.excuses = lease, rev, c.now, nil, nil
-	if c.namesake(old) {
+	c.extendLease(lease)
+	c.lease, c.rev, c.seen, c.ambiguous, c.loggedReasons = lease, rev, c.now, nil, nil
+	if c.duplicateName(old) {
 		c.halted = true
 		c.emit(halt{"the primary is another node with the same name: give this node a unique --node-id and an empty data directory"})
 		return
 	}
 	if lease.Term > old.Term {
-		c.standby.retry, c.standby.bound = 0, 0
+		c.standby.retry, c.standby.failsafeUntil = 0, 0
 	}
 	if !first && old.Holder != "" && lease.Holder != old.Holder {
 		c.emit(failedOver{Failover{
@@ -344,16 +339,16 @@ func (c *Core) observe(lease Lease, rev int64) {
 		}})
 	}
 	if lease.Term > old.Term && lease.Holder != c.rules.Node {
-		c.endOrder(lease.Holder)
+		c.finishCommand(lease.Holder)
 	}
 	switch c.role {
 	case Primary:
-		if !c.holder() || lease.Term != c.primary.term {
+		if !c.holdsLease() || lease.Term != c.primary.term {
 			c.stepDown(fmt.Sprintf("%s holds term %d", lease.Holder, lease.Term))
 		}
 	case Candidate:
-		if c.candidate.step != claiming || !c.holder() || lease.Term != c.candidate.term {
-			c.abandon(LeaseValid)
+		if c.candidate.step != claiming || !c.holdsLease() || lease.Term != c.candidate.term {
+			c.abandonElection(LeaseValid)
 		}
 	case Sealed:
 		if lease.Term > old.Term {
@@ -365,9 +360,9 @@ func (c *Core) observe(lease Lease, rev int64) {
 	}
 }
 
-// belongs reports whether the lease is for the log that this node keeps, and stops a node with
-// another cluster's: as a standby it would replace its rows.
-func (c *Core) belongs(lease Lease) bool {
+// checkFounder reports whether the lease belongs to the same history as this node's log. It halts a node whose
+// data is another cluster's, because as a standby it would replace its rows.
+func (c *Core) checkFounder(lease Lease) bool {
 	switch {
 	case lease.Founder == 0 || lease.Founder == c.founder:
 		return true
@@ -378,47 +373,48 @@ func (c *Core) belongs(lease Lease) bool {
 		return false
 	}
 	c.founder = lease.Founder
-	c.emit(join{lease.Founder})
+	c.emit(persistFounder{lease.Founder})
 	return true
 }
 
-// namesake reports whether another node of this one's name renews the lease. What this node itself
-// sent before it got a new, empty directory has arrived within the time to live.
-func (c *Core) namesake(old Lease) bool {
+// duplicateName reports whether another node with this node's name is renewing the lease. Renewals that this
+// node sent before it got a new, empty directory arrive within one TTL of its start, and do not count.
+func (c *Core) duplicateName(old Lease) bool {
 	return c.lease.Holder == c.rules.Node && c.lease.Incarnation != c.rules.Incarnation &&
 		c.lease.Term == old.Term && c.lease.Renewal != old.Renewal && c.now-c.since >= c.rules.Profile.TTL
 }
 
-// grant extends this node's own lease if the store took one of its renewals.
-func (c *Core) grant(lease Lease) {
+// extendLease extends this primary's time to serve if lease is one of its own renewals.
+func (c *Core) extendLease(lease Lease) {
 	if c.role != Primary || lease.Term != c.primary.term || lease.Holder != c.rules.Node {
 		return
 	}
-	ops := c.unsure
+	ops := c.ambiguous
 	if c.op != nil && c.op.swap {
 		ops = append(slices.Clone(ops), *c.op)
 	}
 	for _, op := range ops {
 		if op.lease.Term == lease.Term && op.lease.Renewal == lease.Renewal {
-			c.primary.validUntil = max(c.primary.validUntil, c.until(op))
-			c.primary.granted, c.primary.answered = max(c.primary.granted, op.sent), c.now
+			c.primary.validUntil = max(c.primary.validUntil, c.leaseDeadline(op))
+			c.primary.granted, c.primary.confirmed = max(c.primary.granted, op.sent), c.now
 			c.ruleChanged(c.lease.rule(), lease)
 		}
 	}
 }
 
-// renewal numbers the next write of the lease. None that may yet reach the store has the same
-// number: so this node learns from the store which one it took, and when that was sent.
-func (c *Core) renewal() uint64 {
+// nextRenewal returns the number for the next write of the lease. It differs from that of every write that may
+// still reach the control store, so the stored lease identifies the write that succeeded, and thereby when it
+// was sent.
+func (c *Core) nextRenewal() uint64 {
 	last := c.lease.Renewal
-	for _, op := range c.unsure {
+	for _, op := range c.ambiguous {
 		last = max(last, op.lease.Renewal)
 	}
 	return last + 1
 }
 
-// until returns when the lease that op wrote is no more to be relied on.
-func (c *Core) until(op storeOp) time.Duration {
+// leaseDeadline returns when this node must stop relying on the lease that op wrote.
+func (c *Core) leaseDeadline(op storeOp) time.Duration {
 	return op.sent + c.rules.Profile.TTL - c.rules.Profile.Margin
 }
 
@@ -443,7 +439,7 @@ func (c *Core) onLeaseLoaded(ev leaseLoaded) {
 		c.storeFailed()
 		return
 	case ev.rev < known:
-		c.storeWentBack(ev)
+		c.onStoreRestored(ev)
 		return
 	}
 	c.observe(ev.lease, ev.rev)
@@ -461,16 +457,16 @@ func (c *Core) onLeaseSwapped(ev leaseSwapped) {
 		return
 	}
 	if ev.err == nil && ev.swapped {
-		c.observe(op.lease, ev.rev) // op still stands, for grant
+		c.observe(op.lease, ev.rev) // extendLease still needs c.op
 		c.op = nil
-		if c.role == Candidate && c.candidate.step == claiming && c.holder() && c.lease.Term == c.candidate.term {
+		if c.role == Candidate && c.candidate.step == claiming && c.holdsLease() && c.lease.Term == c.candidate.term {
 			c.becomePrimary(*op)
 		}
 		return
 	}
 	c.op = nil
 	if ev.err != nil && op.prev == c.rev {
-		c.unsure = append(c.unsure, *op)
+		c.ambiguous = append(c.ambiguous, *op)
 	}
 	c.primary.loaded = false
 	if ev.err != nil && c.role == Primary {
@@ -480,11 +476,11 @@ func (c *Core) onLeaseSwapped(ev leaseSwapped) {
 	}
 }
 
-// storeWentBack takes what a store says that was restored from a copy. A primary cannot renew
-// there what the store has forgotten; whoever is to lead now has to show that no log has a term
-// which the store lacks (considerElection).
-func (c *Core) storeWentBack(ev leaseLoaded) {
-	if !c.belongs(ev.lease) {
+// onStoreRestored adopts the lease of a control store that was restored from a backup. A primary cannot renew a
+// lease that the store has forgotten. The next primary must show that no log has a term which the store
+// lacks; see considerElection.
+func (c *Core) onStoreRestored(ev leaseLoaded) {
+	if !c.checkFounder(ev.lease) {
 		return
 	}
 	if ev.rev == 0 {
@@ -492,23 +488,24 @@ func (c *Core) storeWentBack(ev leaseLoaded) {
 	} else {
 		c.warn("the control store was restored from an older copy, or initialized again")
 	}
-	c.lease, c.rev, c.seen, c.unsure = ev.lease, ev.rev, c.now, nil
+	c.lease, c.rev, c.seen, c.ambiguous = ev.lease, ev.rev, c.now, nil
 	switch c.role {
 	case Primary:
 		c.stepDown("the control store has no record of its lease")
 	case Candidate:
-		c.abandon(OldStore)
+		c.abandonElection(OldStore)
 	}
 }
 
-// storeFailed leaves some time before the next try.
+// storeFailed handles a failed call to the control store. It ends an election or a switchover, and delays the
+// next call.
 func (c *Core) storeFailed() {
 	switch c.role {
 	case Candidate:
-		c.abandon(StoreSilent)
+		c.abandonElection(StoreSilent)
 	case Primary:
 		c.primary.storeRetry = c.now + c.rules.Profile.Heartbeat
-		c.keepRole(StoreSilent)
+		c.abortSwitchover(StoreSilent)
 	}
 }
 
@@ -525,45 +522,45 @@ func (c *Core) onFlushed(ev flushed) {
 	}
 }
 
-// onApplied acks when nothing is left to do: while more is being written, the ack of its flush tells
-// what is applied, too.
+// onApplied sends an ack only if the standby is idle. While more records are being written, the ack of their
+// flush also reports the applied LSN.
 func (c *Core) onApplied(ev applied) {
 	c.log.applied = max(c.log.applied, ev.lsn)
-	if c.role == Standby && c.standby.ok && c.log.applied == c.log.flushed && c.log.written == c.log.flushed {
+	if c.role == Standby && c.standby.streaming && c.log.applied == c.log.flushed && c.log.written == c.log.flushed {
 		c.ack()
 	}
 }
 
-// onSeal answers a candidate. A promise is refused for a term that someone
-// leads already, and by a primary that may serve still.
-func (c *Core) onSeal(ev sealReceived) {
+// onPromiseRequested replies to a candidate's request for a promise. It refuses a term that already has a
+// primary, and refuses while this node's own lease is valid.
+func (c *Core) onPromiseRequested(ev promiseRequested) {
 	led := max(c.lease.Term, lastTerm(c.log.terms))
-	c.told = max(c.told, ev.term)
+	c.minNextTerm = max(c.minNextTerm, ev.term)
 	serving := c.role == Primary && c.now < c.primary.validUntil
-	opposed := ev.term < c.promise.Term || ev.term <= led || serving || c.stopped || c.bound(ev.peer)
+	opposed := ev.term < c.promise.Term || ev.term <= led || serving || c.stopped || c.failsafeForbids(ev.peer)
 	switch {
 	case opposed:
-		c.emit(replySeal{token: ev.token, term: c.promise.Term, recruit: c.me(), refused: true})
+		c.emit(replyPromise{token: ev.token, term: c.promise.Term, elector: c.me(), refused: true})
 		return
-	case c.busy: // its log is about to be another one
-		c.emit(replySeal{token: ev.token, term: ev.term, recruit: c.me(), refused: true, busy: true})
+	case c.rewriting: // its log is about to be truncated or replaced
+		c.emit(replyPromise{token: ev.token, term: ev.term, elector: c.me(), refused: true, rewriting: true})
 		return
 	}
 	switch {
 	case c.role == Primary:
 		c.stepDown(fmt.Sprintf("%s asks for term %d", ev.peer, ev.term))
 	case c.role == Candidate && ev.term > c.candidate.term:
-		c.abandon(Opposed)
+		c.abandonElection(Opposed)
 	}
 	if seeded("no fencing") {
-		c.emit(replySeal{token: ev.token, term: ev.term, recruit: c.me()})
+		c.emit(replyPromise{token: ev.token, term: ev.term, elector: c.me()})
 		return
 	}
 	if ev.term > c.promise.Term {
 		c.dropStream()
 	}
 	c.promiseTerm(ev.term)
-	c.emit(replySeal{token: ev.token, term: c.promise.Term, recruit: c.me()})
+	c.emit(replyPromise{token: ev.token, term: c.promise.Term, elector: c.me()})
 }
 
 func (c *Core) onHung(ev hung) {
@@ -573,15 +570,15 @@ func (c *Core) onHung(ev hung) {
 	}
 }
 
-// onStop ends this node's part. A primary seals itself, so that nobody has to
-// wait for its lease to run out.
+// onStop handles a shutdown. A primary releases its lease, so that its successor need not wait for the lease
+// to expire.
 func (c *Core) onStop() {
 	c.stopped = true
 	switch c.role {
 	case Primary:
 		c.release("")
 	case Candidate:
-		c.abandon("the node is stopping")
+		c.abandonElection("the node is stopping")
 	}
 	c.retarget()
 }

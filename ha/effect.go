@@ -6,37 +6,35 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// Effect is something that a node is to do. The effects of one step are
-// carried out in order, and persist is on disk before the next one begins; what
-// takes long (the store, truncate, baseCopy, dialling) is begun in order and
-// answered by an event.
+// Effect is an action that Core asks its node to carry out. The effects of one step are carried out in order,
+// and persist is on disk before the next one begins. Slow effects (calls to the control store, truncate,
+// baseCopy, dialling) are only started in order, and report their outcome by an event.
 type Effect interface{ effect() }
 
 type (
-	// persist makes a promise durable before anything that follows from it.
+	// persist makes a promise durable before any effect that depends on it.
 	persist struct{ promise Promise }
-	// join notes on disk whose log this node keeps, as Lease.Founder.
-	join struct{ founder uint64 }
+	// persistFounder durably records which history this node's log belongs to; see Lease.Founder.
+	persistFounder struct{ founder uint64 }
 
-	// loadLease and swapLease go to the control store, one at a time.
+	// loadLease and swapLease call the control store. Only one call is in progress at a time.
 	loadLease struct{}
 	swapLease struct {
 		lease Lease
 		prev  int64
 	}
 
-	// follow keeps a stream to a primary, dialling again whenever it breaks;
-	// an empty node ends it.
+	// follow keeps a stream open to a node, and redials whenever it breaks. An empty node closes the stream.
 	follow struct {
 		node string
 		term uint32
 	}
-	// drop ends a stream, of either side.
+	// drop closes a stream, incoming or outgoing.
 	drop struct {
 		peer   string
 		stream uint64
 	}
-	// sendHello shows this node's flushed log to the primary.
+	// sendHello describes this node's flushed log to the primary.
 	sendHello struct {
 		peer   string
 		stream uint64
@@ -49,7 +47,7 @@ type (
 		verdict verdict
 		lsn     wal.LSN
 	}
-	// startSending sends the log from an LSN on.
+	// startSending starts sending the log from an LSN.
 	startSending struct {
 		peer   string
 		stream uint64
@@ -57,59 +55,58 @@ type (
 		from   wal.LSN
 	}
 	sendHeartbeat struct {
-		peer   string
-		stream uint64
-		term   uint32
-		vow    time.Duration // ask for a vow, by this clock; 0: do not
-		commit bool          // it is for the commit LSN alone: records that are about to leave will do
+		peer     string
+		stream   uint64
+		term     uint32
+		failsafe time.Duration // if not 0, requests a failsafe confirmation; the time by this node's clock
+		commit   bool          // it only reports the commit LSN, so outgoing records may replace it
 	}
 	sendAck struct {
-		peer   string
-		stream uint64
-		term   uint32
-		write  wal.LSN
-		flush  wal.LSN
-		apply  wal.LSN
-		vow    time.Duration // when the newest vow was asked for
+		peer     string
+		stream   uint64
+		term     uint32
+		write    wal.LSN
+		flush    wal.LSN
+		apply    wal.LSN
+		failsafe time.Duration // echoes the newest failsafe request
 	}
-	sendSeal struct {
+	requestPromise struct {
 		peer string
 		term uint32
 	}
-	replySeal struct {
-		token   uint64
-		term    uint32
-		recruit recruit
-		refused bool
-		busy    bool // only because of that: as good as away
+	replyPromise struct {
+		token     uint64
+		term      uint32
+		elector   elector
+		refused   bool
+		rewriting bool // refused only because the log is being replaced; counts as unreachable
 	}
 
-	// lookAt asks a standby how far its log is.
-	lookAt struct{ peer string }
+	// probe asks a node for its role, term and flushed LSN.
+	probe struct{ peer string }
 
-	// writeRecords adds records to the log at lsn, without waiting for the disk.
+	// writeRecords appends records to the log at lsn, without waiting for the disk.
 	writeRecords struct {
 		lsn     wal.LSN
 		records []byte
 	}
-	// truncate undoes what was applied above an LSN and cuts the log there.
-	// lossy: clients may have been told of what goes, so it is kept aside.
+	// truncate undoes what was applied above lsn, and truncates the log there. With lossy, the removed
+	// records may have been acknowledged to clients, and are saved first.
 	truncate struct {
 		lsn   wal.LSN
 		lossy bool
 	}
-	// baseCopy replaces log and state by a copy of the primary's; what is here
-	// stays until the copy is complete. lossy: as in truncate, for what the log
-	// has above the LSN.
+	// baseCopy replaces the log and the state by a base backup of peer. The current state remains until the
+	// backup is complete. lossy is as in truncate, for the records above lsn.
 	baseCopy struct {
 		peer  string
 		lsn   wal.LSN
 		lossy bool
 	}
 
-	// appendTermStart begins a term in the log. lossy: answered writes of the
-	// term before may be missing; forced: an operator accepted that; ceiling:
-	// above their timestamps.
+	// appendTermStart appends the first record of a term. lossy means that acknowledged writes of the
+	// previous term may be missing, and forced that an operator accepted this. ceiling is above their
+	// timestamps.
 	appendTermStart struct {
 		term    uint32
 		planned bool
@@ -117,22 +114,22 @@ type (
 		forced  bool
 		ceiling uint64
 	}
-	// appendSyncSet notes the commit rule in the log.
+	// appendSyncSet records the commit rule in the log.
 	appendSyncSet  struct{ lease Lease }
 	appendHandover struct {
 		term   uint32
 		target string
 	}
 
-	// advance: records below lsn are committed, may be applied and shown; safe
-	// is how far they were committed under a rule that counts standbys.
+	// advance reports that the records below lsn are committed, and may be applied and read. Those below safe
+	// were committed under a rule that waits for standbys.
 	advance struct {
 		lsn  wal.LSN
 		safe wal.LSN
 		term uint32
 	}
-	// setRole is a change of role. A primary may append from then on; it
-	// answers clients only after serve.
+	// setRole changes the node's role. A primary may append from then on, but serves clients only after
+	// serve.
 	setRole struct {
 		role    Role
 		term    uint32
@@ -140,25 +137,25 @@ type (
 	}
 	// serve opens the primary to clients.
 	serve struct{ term uint32 }
-	// drain stops new statements and waits for running ones; resume undoes it.
+	// drain blocks new statements and waits for the running ones; resume undoes it.
 	drain  struct{ term uint32 }
 	resume struct{ term uint32 }
 
-	// refused answers a switchover or promote that cannot be, or was undone; obeyed one that
-	// was carried out.
-	refused struct {
-		order  uint64
-		reason string
+	// commandRefused reports that a switchover or promotion is impossible, or was undone. commandDone reports
+	// that it succeeded.
+	commandRefused struct {
+		command uint64
+		reason  string
 	}
-	obeyed struct{ order uint64 }
-	// failedOver tells that the shard has another primary than before.
+	commandDone struct{ command uint64 }
+	// failedOver reports that the shard's primary has changed.
 	failedOver struct{ failover Failover }
-	// report is a line for the log.
+	// report is a message for the server's log.
 	report struct {
 		level   level
 		message string
 	}
-	// halt stops the node for good: going on would break a promise.
+	// halt stops the node permanently, because continuing would break a guarantee.
 	halt struct{ reason string }
 )
 
@@ -169,13 +166,13 @@ const (
 	levelWarn
 )
 
-// Promise is what a node keeps on disk apart from the log.
+// Promise is what a node has durably promised, stored beside its log.
 type Promise struct {
-	Term uint32  `json:"term"` // no lower term is obeyed
-	Safe wal.LSN `json:"safe"` // committed under a rule that counts standbys; never cut
+	Term uint32  `json:"term"` // lower terms are rejected
+	Safe wal.LSN `json:"safe"` // committed under a rule that waits for standbys; the log is never truncated below it
 }
 
-// Failover tells of a change of primary.
+// Failover describes a change of primary.
 type Failover struct {
 	Old, New string
 	Term     uint32
@@ -184,7 +181,7 @@ type Failover struct {
 }
 
 func (persist) effect()         {}
-func (join) effect()            {}
+func (persistFounder) effect()  {}
 func (loadLease) effect()       {}
 func (swapLease) effect()       {}
 func (follow) effect()          {}
@@ -194,9 +191,9 @@ func (replyHello) effect()      {}
 func (startSending) effect()    {}
 func (sendHeartbeat) effect()   {}
 func (sendAck) effect()         {}
-func (sendSeal) effect()        {}
-func (replySeal) effect()       {}
-func (lookAt) effect()          {}
+func (requestPromise) effect()  {}
+func (replyPromise) effect()    {}
+func (probe) effect()           {}
 func (writeRecords) effect()    {}
 func (truncate) effect()        {}
 func (baseCopy) effect()        {}
@@ -208,8 +205,8 @@ func (setRole) effect()         {}
 func (serve) effect()           {}
 func (drain) effect()           {}
 func (resume) effect()          {}
-func (refused) effect()         {}
-func (obeyed) effect()          {}
+func (commandRefused) effect()  {}
+func (commandDone) effect()     {}
 func (failedOver) effect()      {}
 func (report) effect()          {}
 func (halt) effect()            {}

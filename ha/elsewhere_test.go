@@ -63,13 +63,13 @@ func TestStoreOfItsOwn(t *testing.T) {
 	if claim := stand(c, 0, lease); claim != nil {
 		t.Fatalf("it claims term %d and has asked nobody", claim.Term)
 	}
-	c.Step(0, sealReplied{recruit{Member{"s", 2, SemiSync}, Position{1006, 16}}, 1006, true})
+	c.Step(0, promiseReplied{elector{Member{"s", 2, SemiSync}, Position{1006, 16}}, 1006, true})
 	quiet(c, 0) // s answers no more
 
 	c = restarted(lease)
 	c.Step(0, peers)
 	stand(c, 0, lease)
-	claim := claimed(c.Step(0, sealFailed{"s", c.candidate.term}))
+	claim := claimed(c.Step(0, promiseFailed{"s", c.candidate.term}))
 	if claim == nil {
 		t.Fatal("nobody can be asked, and it claims nothing")
 	}
@@ -78,7 +78,7 @@ func TestStoreOfItsOwn(t *testing.T) {
 		t.Fatalf("it is %s", c.role)
 	}
 	lease, rev = *claim, 2
-	c.Step(time.Millisecond, lookedAt{"s", Primary, 1006, 16})
+	c.Step(time.Millisecond, probed{"s", Primary, 1006, 16})
 	if c.role == Primary {
 		t.Fatal("it goes on beside another primary")
 	}
@@ -99,7 +99,7 @@ func TestQuorumBeforeMap(t *testing.T) {
 	c.Step(0, leaseLoaded{lease, 1, nil})
 	var effects []Effect
 	for _, m := range members {
-		effects = slices.Concat(effects, c.Step(0, sealFailed{m.Node, c.candidate.term}))
+		effects = slices.Concat(effects, c.Step(0, promiseFailed{m.Node, c.candidate.term}))
 	}
 	if claim := claimed(effects); claim == nil || claim.Acks != 1 {
 		t.Errorf("with its map it claims %v, want commits to wait for 1", claim)

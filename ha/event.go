@@ -6,16 +6,15 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// Event is something that happened to a node. Events of a stream carry its
-// number, unique for each connection on each side: what comes late from a
-// stream that is no more is ignored.
+// Event is an input to Core. The events of a stream carry its id, which is unique among this node's
+// connections, so late events of a closed stream are ignored.
 type Event interface{ event() }
 
 type (
 	// tick is the passing of time.
 	tick struct{}
 
-	// leaseSeen comes from the watch of the control store. rev 0: no lease yet.
+	// leaseSeen comes from the watch on the control store. rev is 0 if there is no lease yet.
 	leaseSeen struct {
 		lease Lease
 		rev   int64
@@ -32,41 +31,41 @@ type (
 		swapped bool
 		err     error
 	}
-	// topology names the shard's nodes, this one among them.
+	// topology lists the shard's nodes, including this one.
 	topology struct{ peers []Peer }
 
-	// connected: the stream to the primary that follow asked for is open.
+	// connected reports that the stream requested by follow is open.
 	connected struct {
 		peer   string
 		stream uint64
 	}
-	// disconnected: a stream, of either side, has ended.
+	// disconnected reports that a stream, incoming or outgoing, has ended.
 	disconnected struct {
 		peer   string
 		stream uint64
 	}
-	// left: a standby has said that it stops, and its stream is about to end.
-	left struct {
+	// standbyLeft reports that a standby is shutting down, and its stream is about to end.
+	standbyLeft struct {
 		peer   string
 		stream uint64
 	}
-	// helloReceived: a standby shows its log to this node, whose own log ends at end.
-	// same says that both have the same hash chain at the standby's flush LSN, differs
-	// that they surely have not (neither, if the log cannot be read there), kept that
-	// this node can read its log from there on.
+	// helloReceived carries a standby's description of its log. This node's own log ends at end. same means
+	// that both logs have the same hash chain at the standby's flush LSN, and differs that they certainly do
+	// not; neither is set if this log cannot be read there. retained means that this node still has its log
+	// from that LSN on.
 	helloReceived struct {
-		peer    string
-		stream  uint64
-		term    uint32 // promised there
-		address string
-		member  Member
-		history []wal.TermStart
-		flush   wal.LSN
-		end     wal.LSN
-		same    bool
-		differs bool
-		kept    bool
-		cascade bool // it follows a standby, if this node is one
+		peer     string
+		stream   uint64
+		term     uint32 // the sender's promised term
+		address  string
+		member   Member
+		history  []wal.TermStart
+		flush    wal.LSN
+		end      wal.LSN
+		same     bool
+		differs  bool
+		retained bool
+		cascade  bool // the sender is configured to follow a standby
 	}
 	helloReplied struct {
 		peer    string
@@ -87,64 +86,63 @@ type (
 		safe    wal.LSN
 	}
 	heartbeatReceived struct {
-		peer   string
-		stream uint64
-		term   uint32
-		end    wal.LSN
-		commit wal.LSN
-		safe   wal.LSN
-		vow    time.Duration // when it was sent, by the primary's clock, if it asks for a vow
+		peer     string
+		stream   uint64
+		term     uint32
+		end      wal.LSN
+		commit   wal.LSN
+		safe     wal.LSN
+		failsafe time.Duration // if not 0, requests a failsafe confirmation; the time by the primary's clock
 	}
 	ackReceived struct {
-		peer   string
-		stream uint64
-		term   uint32 // promised there
-		write  wal.LSN
-		flush  wal.LSN
-		apply  wal.LSN
-		vow    time.Duration
+		peer     string
+		stream   uint64
+		term     uint32 // the sender's promised term
+		write    wal.LSN
+		flush    wal.LSN
+		apply    wal.LSN
+		failsafe time.Duration
 	}
-	// sent: the stream will carry records up to lsn; told before they leave.
+	// sent reports that the stream will carry the records up to lsn. It is posted before they are sent.
 	sent struct {
 		peer   string
 		stream uint64
 		lsn    wal.LSN
 	}
 
-	// sealReceived asks for a promise; token goes back with the answer.
-	sealReceived struct {
+	// promiseRequested is a candidate's request for a promise. The reply carries the same token.
+	promiseRequested struct {
 		peer  string
 		term  uint32
 		token uint64
 	}
-	sealReplied struct {
-		recruit recruit
-		term    uint32 // promised there
+	promiseReplied struct {
+		elector elector
+		term    uint32 // the sender's promised term
 		refused bool
 	}
-	// sealFailed: the peer cannot be asked.
-	sealFailed struct {
+	// promiseFailed reports that the peer could not be asked for a promise.
+	promiseFailed struct {
 		peer string
 		term uint32
 	}
 
-	// lookedAt answers lookAt.
-	lookedAt struct {
+	// probed answers probe.
+	probed struct {
 		peer  string
 		role  Role
-		term  uint32 // promised there
+		term  uint32 // the peer's promised term
 		flush wal.LSN
 	}
 
-	// flushed: this node's disk holds the log up to lsn; terms is the log's
-	// history, whole.
+	// flushed reports that this node's log is on disk up to lsn. terms is the log's complete term history.
 	flushed struct {
 		lsn   wal.LSN
 		terms []wal.TermStart
 	}
 	applied struct{ lsn wal.LSN }
-	// logEnd: the log ends at lsn, whatever was ordered to be written: after a
-	// write was refused, or appends of a primary that is one no more.
+	// logEnd reports that the log really ends at lsn, whatever writeRecords asked for. It follows a refused
+	// write, and the last appends of a deposed primary.
 	logEnd struct{ lsn wal.LSN }
 	// termStarted answers appendTermStart.
 	termStarted struct {
@@ -156,13 +154,13 @@ type (
 		term uint32
 		end  wal.LSN
 	}
-	// truncated answers truncate; with err nothing was cut.
+	// truncated answers truncate. With err, nothing was truncated.
 	truncated struct {
 		lsn   wal.LSN
 		terms []wal.TermStart
 		err   error
 	}
-	// baseCopied answers baseCopy; with err the old state still stands.
+	// baseCopied answers baseCopy. With err, the old state is unchanged.
 	baseCopied struct {
 		peer  string
 		lsn   wal.LSN
@@ -170,27 +168,25 @@ type (
 		err   error
 	}
 
-	// switchover asks the primary to hand its role to target. order is the number with which
-	// the answer goes back.
+	// switchover asks the primary to hand its role to target. command identifies the reply.
 	switchover struct {
-		target string
-		order  uint64
+		target  string
+		command uint64
 	}
-	// drained answers drain: no statement runs, none starts.
+	// drained answers drain: no statement is running, and none can start.
 	drained struct{ term uint32 }
-	// promote asks a standby to become primary; with allowLoss also if answered
-	// writes may be lost by it.
+	// promote asks a standby to become primary; with allowLoss, even if that may lose acknowledged writes.
 	promote struct {
 		allowLoss bool
-		order     uint64
+		command   uint64
 	}
-	// withdrawn: nobody waits for an order any more.
-	withdrawn struct{ order uint64 }
-	// hung tells whether the disk or the commit path of this node is stuck.
+	// commandCanceled reports that no caller waits for a command any more.
+	commandCanceled struct{ command uint64 }
+	// hung reports whether this node's disk or commit path is hung.
 	hung struct{ stuck bool }
 	// renewEarly asks a primary to renew its lease before that is due.
 	renewEarly struct{}
-	// stop ends the node's part: a primary releases its lease.
+	// stop announces a shutdown. A primary releases its lease.
 	stop struct{}
 )
 
@@ -198,7 +194,7 @@ type (
 type Peer struct {
 	Node     string
 	Address  string // host:port of its Replication service
-	Class    Mode   // empty: not known, counted among the voting copies of a quorum
+	Class    Mode   // empty: unknown, and counted as a voting copy of a quorum
 	Upstream string // the standby that it follows; empty: the primary
 }
 
@@ -223,17 +219,17 @@ func (leaseSwapped) event()      {}
 func (topology) event()          {}
 func (connected) event()         {}
 func (disconnected) event()      {}
-func (left) event()              {}
+func (standbyLeft) event()       {}
 func (helloReceived) event()     {}
 func (helloReplied) event()      {}
 func (appendReceived) event()    {}
 func (heartbeatReceived) event() {}
 func (ackReceived) event()       {}
 func (sent) event()              {}
-func (sealReceived) event()      {}
-func (sealReplied) event()       {}
-func (sealFailed) event()        {}
-func (lookedAt) event()          {}
+func (promiseRequested) event()  {}
+func (promiseReplied) event()    {}
+func (promiseFailed) event()     {}
+func (probed) event()            {}
 func (flushed) event()           {}
 func (applied) event()           {}
 func (logEnd) event()            {}
@@ -244,7 +240,7 @@ func (baseCopied) event()        {}
 func (switchover) event()        {}
 func (drained) event()           {}
 func (promote) event()           {}
-func (withdrawn) event()         {}
+func (commandCanceled) event()   {}
 func (hung) event()              {}
 func (renewEarly) event()        {}
 func (stop) event()              {}

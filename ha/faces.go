@@ -10,14 +10,14 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// Replicator is a primary's view of its log's way to the standbys.
+// Replicator gives access to a primary's log and to the state of its replication.
 type Replicator struct{ node *Node }
 
 // Replicator returns the node's replicator.
 func (n *Node) Replicator() Replicator { return Replicator{n} }
 
-// Records yields every record of the log from an LSN on, in order and without a
-// gap, as soon as it is appended, until ctx ends or the log is cut below.
+// Records yields every record from an LSN on, in order and as soon as it is appended, until ctx ends or the
+// log is truncated below the reader.
 func (r Replicator) Records(ctx context.Context, from wal.LSN) iter.Seq2[wal.Record, error] {
 	return func(yield func(wal.Record, error) bool) {
 		reader, err := r.node.opts.Log.ReadFrom(from)
@@ -43,8 +43,8 @@ func (r Replicator) Wait(ctx context.Context, term uint32, end wal.LSN) error {
 	return r.node.gate.Wait(ctx, term, end)
 }
 
-// Applicator feeds a log's committed records to a function, one after another.
-// A shard's Applier embeds one: it has Advance and Applied.
+// Applicator passes a log's committed records to a function, in order. An Applier can embed one for its
+// Advance and Applied.
 type Applicator struct {
 	log   *wal.Log
 	bell  Bell
@@ -54,19 +54,18 @@ type Applicator struct {
 		syncutil.Mutex
 		commit  wal.LSN
 		applied wal.LSN
-		begun   wal.LSN // end of the record that is being applied, or was last
+		begun   wal.LSN // end of the last record whose application has begun
 	}
 }
 
-// NewApplicator returns an applicator that goes on at applied. bell is rung
-// after each record.
+// NewApplicator returns an applicator that starts at the LSN applied. It rings bell after each record.
 func NewApplicator(log *wal.Log, bell Bell, applied wal.LSN, apply func(wal.Record) error) *Applicator {
 	a := &Applicator{log: log, bell: bell, apply: apply, wake: make(chan struct{}, 1)}
 	a.mu.commit, a.mu.applied, a.mu.begun = applied, applied, applied
 	return a
 }
 
-// Advance says that records below commit are committed.
+// Advance reports that the records below commit are committed.
 func (a *Applicator) Advance(commit wal.LSN, _ uint32) {
 	a.mu.Lock()
 	a.mu.commit = max(a.mu.commit, commit)
@@ -81,8 +80,7 @@ func (a *Applicator) Applied() wal.LSN {
 	return a.mu.applied
 }
 
-// Rewind takes back that what lies at or above an LSN is committed, unless some
-// of it is applied.
+// Rewind lowers the commit LSN to the given one. It fails if a record beyond that LSN has been applied.
 func (a *Applicator) Rewind(_ context.Context, to wal.LSN) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -93,7 +91,7 @@ func (a *Applicator) Rewind(_ context.Context, to wal.LSN) error {
 	return nil
 }
 
-// Jump goes on at an LSN: the state was rewound, or replaced by a copy.
+// Jump continues at an LSN, after the state was rewound or replaced by a base backup.
 func (a *Applicator) Jump(to wal.LSN) {
 	a.mu.Lock()
 	a.mu.commit, a.mu.applied, a.mu.begun = to, to, to
@@ -101,7 +99,7 @@ func (a *Applicator) Jump(to wal.LSN) {
 	a.bell.Ring()
 }
 
-// Run applies until ctx ends (nil) or the log or apply fails.
+// Run applies records until ctx ends, and then returns nil. It returns the error if the log or apply fails.
 func (a *Applicator) Run(ctx context.Context) error {
 	for {
 		err := a.drain(ctx)
@@ -109,7 +107,7 @@ func (a *Applicator) Run(ctx context.Context) error {
 		case ctx.Err() != nil:
 			return nil
 		case errors.Is(err, wal.ErrTruncated):
-			// a Jump is due; wait for it
+			// Wait for the Jump that follows a truncation.
 		case err != nil:
 			return err
 		}
@@ -138,7 +136,7 @@ func (a *Applicator) drain(ctx context.Context) (err error) {
 			return err
 		}
 		if !a.begin(record) {
-			return nil // a Jump, or the end
+			return nil // after a Jump, or at the commit LSN
 		}
 		if err := a.apply(record); err != nil {
 			return err
@@ -156,7 +154,7 @@ func (a *Applicator) drain(ctx context.Context) (err error) {
 	}
 }
 
-// begin reports whether a record is the next to be applied, and notes that it is.
+// begin reports whether a record is committed and the next to apply. If so, it marks the record as begun.
 func (a *Applicator) begin(r wal.Record) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -173,17 +171,17 @@ func (a *Applicator) position() (applied, commit wal.LSN) {
 	return a.mu.applied, a.mu.commit
 }
 
-// FailoverWatcher tells of changes of the primary.
+// FailoverWatcher reports changes of the primary.
 type FailoverWatcher struct{ node *Node }
 
 // FailoverWatcher returns the node's watcher.
 func (n *Node) FailoverWatcher() FailoverWatcher { return FailoverWatcher{n} }
 
-// OnFailover lets hook be called once for every change of primary.
+// OnFailover registers a hook that is called once for every change of primary.
 func (w FailoverWatcher) OnFailover(hook func(Failover)) { w.node.OnFailover(hook) }
 
-// LSNManager tells how far this node's log is. All positions but Current grow
-// through restarts and failovers; Current may lose what was never committed.
+// LSNManager reports the positions of this node's log. All but Current only grow, across restarts and
+// failovers; Current may fall back over uncommitted records.
 type LSNManager struct{ node *Node }
 
 // LSNManager returns the node's positions.
@@ -192,16 +190,16 @@ func (n *Node) LSNManager() LSNManager { return LSNManager{n} }
 // Current is the end of the log.
 func (m LSNManager) Current() wal.LSN { return m.node.opts.Log.End() }
 
-// Flushed is how much of it is on disk.
+// Flushed is the LSN up to which the log is on disk.
 func (m LSNManager) Flushed() wal.LSN { return m.node.opts.Log.Flushed() }
 
-// Committed is how much of it is committed, as far as this node knows.
+// Committed is the LSN up to which this node knows the log to be committed.
 func (m LSNManager) Committed() wal.LSN { return m.node.gate.Commit() }
 
-// Applied is how much of it the shard shows.
+// Applied is the LSN up to which the log is applied and visible.
 func (m LSNManager) Applied() wal.LSN { return m.node.opts.Applier.Applied() }
 
-// SplitBrainProtector answers whether this node may act as primary.
+// SplitBrainProtector reports whether this node may act as primary.
 type SplitBrainProtector struct{ node *Node }
 
 // SplitBrainProtector returns the node's protector.
@@ -210,12 +208,12 @@ func (n *Node) SplitBrainProtector() SplitBrainProtector { return SplitBrainProt
 // ErrNotPrimary says that this node may not serve writes or fresh reads now.
 var ErrNotPrimary = errors.New("ha: this node is not the primary, or its lease has expired")
 
-// Token returns the fencing token, a shard's term: whoever acts with a lower
-// one than another has seen is refused there.
+// Token returns the fencing token, which is the shard's term. A node that has seen a token refuses requests
+// with a lower one.
 func (p SplitBrainProtector) Token() uint32 { return p.node.Term() }
 
-// Check returns nil while this node is the only one that may serve. It is to
-// be asked after a read chose its snapshot, not before.
+// Check returns nil while this node is the only one that may serve. A read must call it after choosing its
+// snapshot, not before.
 func (p SplitBrainProtector) Check() error {
 	if p.node.LeaseValid() {
 		return nil

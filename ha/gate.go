@@ -8,20 +8,19 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// ErrUnknown says that a record is in the log, and that nobody can tell yet
-// whether it will be committed: this node lost its role, or the caller did not
-// want to wait any longer. It never means "no".
+// ErrUnknown means that a record is in the log, but whether it will be committed is not known yet: this node
+// lost its role, or the caller stopped waiting. It never means that the record was aborted.
 var ErrUnknown = errors.New("ha: outcome unknown")
 
-// Gate lets those pass whose records are committed.
+// Gate blocks callers until their records are committed.
 type Gate struct {
 	mu struct {
 		syncutil.Mutex
 		commit wal.LSN
 		safe   wal.LSN
-		term   uint32 // as primary; 0: not primary
+		term   uint32 // the term in which this node is primary; 0: it is not
 		past   struct {
-			term   uint32 // the last one as primary
+			term   uint32 // the previous term in which this node was primary
 			commit wal.LSN
 		}
 		moved chan struct{}
@@ -34,9 +33,9 @@ func newGate(commit wal.LSN) *Gate {
 	return g
 }
 
-// Wait returns nil when the record that this node appended in a term, and that
-// ends at end, is committed. Any error is ErrUnknown: cancelling, losing the
-// role or a timeout never turns "waiting" into "committed" or "aborted".
+// Wait returns nil once the record that this node appended in term, and that ends at end, is committed. Every
+// error is ErrUnknown: a cancellation, a timeout or the loss of the role proves neither a commit nor an
+// abort.
 func (g *Gate) Wait(ctx context.Context, term uint32, end wal.LSN) error {
 	for {
 		g.mu.Lock()
@@ -70,7 +69,7 @@ func (g *Gate) commits() (commit, safe wal.LSN) {
 	return g.mu.commit, g.mu.safe
 }
 
-// advance moves the commit LSN; after a cut of the log it may go back.
+// advance sets the commit LSN and wakes the waiters. After a truncation the LSN may decrease.
 func (g *Gate) advance(commit, safe wal.LSN) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -78,8 +77,8 @@ func (g *Gate) advance(commit, safe wal.LSN) {
 	g.wake()
 }
 
-// enter lets records of a term wait; 0 sends all who wait away.
-func (g *Gate) enter(term uint32) {
+// setTerm sets the term whose records may wait. With 0, all waiters for uncommitted records fail.
+func (g *Gate) setTerm(term uint32) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.mu.term != 0 && g.mu.term != term {

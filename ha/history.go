@@ -2,10 +2,9 @@ package ha
 
 import "github.com/heliosdb/helios/wal"
 
-// forkPoint returns the LSN up to which two logs agree: the lower end of the
-// last term that both have. A term that began at different places in the two
-// logs cannot be (a term has one primary), except by a control store that had
-// lost it: ok is false, and the logs agree up to where the first of them began it.
+// forkPoint returns the LSN up to which two logs agree: the lower end of the last term that both have. A term
+// has one primary, so it begins at the same LSN in both logs, unless a control store lost the term and issued
+// it again. Then ok is false, and the logs agree at most up to the earlier of the two starts.
 func forkPoint(mine []wal.TermStart, myEnd wal.LSN, theirs []wal.TermStart, theirEnd wal.LSN) (fork wal.LSN, ok bool) {
 	i, j := 0, 0
 	for i < len(mine) && j < len(theirs) {

@@ -15,25 +15,26 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// identityFile lies beside the log's segments: one line of JSON (identity),
-// a line with its CRC32C in hex. It is replaced as a whole.
+// identityFile is stored beside the log's segments. It has one line of JSON (identity) and one with that
+// line's CRC32C in hex, and is replaced atomically.
 const identityFile = "ha"
 
 // identityFormat is the version of that file.
 const identityFormat = 1
 
-// identity is what a node keeps on disk apart from log and state.
+// identity is a node's durable state besides its log and its store.
 type identity struct {
 	Format      int       `json:"format,omitempty"` // identityFormat; absent means 1
 	Incarnation uint64    `json:"incarnation"`
 	Founder     uint64    `json:"founder,omitempty"` // as Lease.Founder
 	Promise     Promise   `json:"promise"`
-	Safe        wal.LSN   `json:"safe,omitempty"`   // as Promise.Safe, noted now and then
-	Commit      wal.LSN   `json:"commit,omitempty"` // committed under any rule; noted as Safe is
-	Copy        *wal.Base `json:"copy,omitempty"`   // a base copy whose state may be in place while the log is not
+	Safe        wal.LSN   `json:"safe,omitempty"`   // as Promise.Safe; persisted periodically
+	Commit      wal.LSN   `json:"commit,omitempty"` // committed under any rule; persisted with Safe
+	Copy        *wal.Base `json:"copy,omitempty"`   // a base backup whose state may be installed while its log is not
 }
 
-// openIdentity reads the identity, or draws a new one if no shard has written to the log yet.
+// openIdentity reads the identity, or creates one with a new incarnation if no shard has written to the log
+// yet.
 func openIdentity(fs vfs.FS, dir string, emptyLog bool) (identity, error) {
 	id, err := readIdentity(fs, dir)
 	if errors.Is(err, os.ErrNotExist) {
@@ -68,7 +69,7 @@ func readIdentity(fs vfs.FS, dir string) (identity, error) {
 	return id, nil
 }
 
-// parseIdentity refuses what it does not know, because the next write would drop it.
+// parseIdentity refuses unknown fields and formats, because the next write would drop them.
 func parseIdentity(line []byte) (id identity, err error) {
 	decoder := json.NewDecoder(bytes.NewReader(line))
 	decoder.DisallowUnknownFields()

@@ -8,31 +8,30 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// Lease is what the control store knows about one shard: one document, always
-// replaced as a whole by compare-and-set on its revision. So a claim, a renewal
-// and a change of the sync set can never miss one another.
+// Lease is the control store's record of one shard. It is one document, always replaced as a whole by
+// compare-and-set on its revision, so claims, renewals and changes of the sync set are serialized.
 type Lease struct {
 	Term        uint32        `json:"term"`
 	Holder      string        `json:"holder"`
 	Incarnation uint64        `json:"incarnation"`       // the holder's
-	Founder     uint64        `json:"founder,omitempty"` // the first holder's incarnation: whose log is it; 0: founded before this was noted
+	Founder     uint64        `json:"founder,omitempty"` // the first holder's incarnation, which identifies the log's history; 0 in older leases
 	Renewal     uint64        `json:"renewal"`
 	TTL         time.Duration `json:"ttl"`
-	Released    bool          `json:"released,omitempty"` // the holder has sealed itself
-	Target      string        `json:"target,omitempty"`   // whom a switchover is for
-	End         Position      `json:"end,omitzero"`       // once released: a log that is so long has all that was answered
+	Released    bool          `json:"released,omitempty"` // the holder has stopped serving and given the lease up
+	Target      string        `json:"target,omitempty"`   // the target of a switchover
+	End         Position      `json:"end,omitzero"`       // if released: a log that reaches this position has every acknowledged record
 	Mode        Mode          `json:"mode"`
-	Count       int           `json:"count,omitempty"`  // sync: standbys a commit waits for, 0 is 1; quorum: copies it needs, the primary's among them, 0 is a majority
-	Acks        int           `json:"acks"`             // flushes a commit waits for
-	Members     []Member      `json:"members"`          // the published standbys, best priority first
-	Start       Position      `json:"start"`            // the holder's log when it claimed
-	Ceiling     uint64        `json:"ceiling"`          // no timestamp above it was given when last renewed
-	Lossy       uint32        `json:"lossy,omitempty"`  // the last term that may have begun without some answered writes; 0: none
-	Forced      uint32        `json:"forced,omitempty"` // the last term that only an operator's word began, whatever was lost by it
+	Count       int           `json:"count,omitempty"`  // sync: standbys that a commit waits for, 0 means 1; quorum: copies including the primary's, 0 means a majority
+	Acks        int           `json:"acks"`             // standby flushes that a commit waits for
+	Members     []Member      `json:"members"`          // the sync set, in order of priority
+	Start       Position      `json:"start"`            // the end of the holder's log when it claimed the term
+	Ceiling     uint64        `json:"ceiling"`          // above every timestamp issued before the last renewal
+	Lossy       uint32        `json:"lossy,omitempty"`  // the last term that may have begun without some acknowledged writes; 0: none
+	Forced      uint32        `json:"forced,omitempty"` // the last term that an operator forced to begin, accepting any loss
 }
 
-// ModeOf is what views say of a standby's class under the lease. Quorum is a rule and no class: a
-// standby that has declared nothing stronger is one of the quorum's copies.
+// ModeOf returns the mode that views show for a standby of a class. Quorum is a rule, not a class: under it,
+// a semi-sync standby is shown as one of the quorum's copies.
 func (l Lease) ModeOf(class Mode) Mode {
 	if l.Mode == Quorum && class == SemiSync {
 		return Quorum
@@ -40,7 +39,7 @@ func (l Lease) ModeOf(class Mode) Mode {
 	return class
 }
 
-// InForce is the mode by which the primary confirms commits now: semi-sync is async while there is
+// InForce returns the mode by which the primary acknowledges commits now. Semi-sync is async while there is
 // no standby to wait for.
 func (l Lease) InForce() Mode {
 	if l.Mode == SemiSync && l.Acks == 0 {
@@ -49,9 +48,9 @@ func (l Lease) InForce() Mode {
 	return l.Mode
 }
 
-// Member is a standby that may be promoted, because it has every record that
-// was answered with success and no answer is given without the rule's count of
-// such standbys. A node with a new, empty directory is another member.
+// Member is a standby in the sync set. It may be promoted, because no commit is acknowledged before the
+// rule's number of members have it. A node with a new, empty directory has another incarnation, and so is
+// another member.
 type Member struct {
 	Node        string `json:"node"`
 	Incarnation uint64 `json:"incarnation"`
@@ -69,15 +68,14 @@ func (p Position) Compare(q Position) int {
 	return cmp.Or(cmp.Compare(p.LastTerm, q.LastTerm), cmp.Compare(p.Flush, q.Flush))
 }
 
-// rule is what a commit waits for: the primary's own flush and those of acks
-// of the voters.
+// rule is what a commit waits for: the primary's own flush, and the flushes of acks voters.
 type rule struct {
 	acks   int
 	voters []Member
 }
 
-// rule returns the commit rule of the lease. In sync mode the members of class
-// sync vote; when none is left in the set, those of class semi-sync do.
+// rule returns the lease's commit rule. In sync mode the members of class sync vote, or those of class
+// semi-sync if the set has no others.
 func (l Lease) rule() rule {
 	voters := l.Members
 	if l.Mode == Sync {
@@ -91,7 +89,7 @@ func (l Lease) rule() rule {
 	return rule{acks: l.Acks, voters: voters}
 }
 
-// commit returns the LSN up to which the rule holds.
+// commit returns the LSN up to which the rule is satisfied, given the primary's flushed LSN and each voter's.
 func (r rule) commit(own wal.LSN, flush func(Member) wal.LSN) wal.LSN {
 	switch {
 	case r.acks == 0:
@@ -107,50 +105,49 @@ func (r rule) commit(own wal.LSN, flush func(Member) wal.LSN) wal.LSN {
 	return min(own, flushed[len(flushed)-r.acks])
 }
 
-// recruits returns how many voters must promise a term before one of them may
-// take over: so many that one of any acks voters is among them. 0: no number
-// will do, only the holder itself has everything.
-func (r rule) recruits() int {
+// promisesNeeded returns how many voters must promise a term before one of them may take over: enough to
+// intersect every set of acks voters. 0 means that no number is enough, since only the holder has every
+// record.
+func (r rule) promisesNeeded() int {
 	if r.acks == 0 || len(r.voters) == 0 {
 		return 0
 	}
 	return max(1, len(r.voters)-r.acks+1)
 }
 
-// Wanting reports whether commits wait for more standbys than are published: until then none
-// is confirmed.
+// Wanting reports whether commits wait for more standbys than the sync set has. No commit is acknowledged
+// while that is so.
 func (l Lease) Wanting() bool { r := l.rule(); return r.acks > len(r.voters) }
 
 func (r rule) equal(q rule) bool { return r.acks == q.acks && slices.Equal(r.voters, q.voters) }
 
-// recruit is a node that promised a candidate its term.
-type recruit struct {
+// elector is a node that has promised a candidate's term, with the end of its log.
+type elector struct {
 	Member
 	Position Position
 }
 
-func (l Lease) member(r recruit) bool {
+func (l Lease) member(r elector) bool {
 	return slices.ContainsFunc(l.Members, func(m Member) bool {
 		return m.Node == r.Node && m.Incarnation == r.Incarnation
 	})
 }
 
-// holds reports whether r is the holder with its log whole. Every record ever
-// answered is in the holder's own log.
-func (l Lease) holds(r recruit) bool {
+// holds reports whether r is the lease's holder, and its log reaches the start of its term. The holder's log
+// has every acknowledged record.
+func (l Lease) holds(r elector) bool {
 	return l.Holder == r.Node && l.Incarnation == r.Incarnation && r.Position.Compare(l.Start) >= 0
 }
 
-// elects reports whether me may claim the next term with these recruits, me
-// among them, and whether answered writes may be lost by it: that is so in
-// async mode only.
-func (l Lease) elects(me recruit, recruits []recruit) (ok, lossy bool) {
+// elects reports whether me may claim the next term, given the nodes that have promised it, including me.
+// lossy reports that acknowledged writes may be lost by that, which happens only in async mode.
+func (l Lease) elects(me elector, electors []elector) (ok, lossy bool) {
 	if !l.member(me) && !l.holds(me) {
 		return false, false
 	}
 	r, promised, behind := l.rule(), 0, false
-	whole := l.Released && l.End.LastTerm > 0 && me.Position.Compare(l.End) >= 0 // what others have beyond was not answered
-	for _, other := range recruits {
+	complete := l.Released && l.End.LastTerm > 0 && me.Position.Compare(l.End) >= 0 // longer logs add only unacknowledged records
+	for _, other := range electors {
 		if l.holds(other) && me.Position.Compare(other.Position) >= 0 {
 			return true, false
 		}
@@ -165,11 +162,11 @@ func (l Lease) elects(me recruit, recruits []recruit) (ok, lossy bool) {
 	switch {
 	case seeded("promote a stale standby"):
 		return true, false
-	case behind && !whole:
+	case behind && !complete:
 		return false, false
 	case l.Mode == Async && r.acks == 0:
-		return promised > 0, !whole
+		return promised > 0, !complete
 	}
-	need := r.recruits()
+	need := r.promisesNeeded()
 	return need > 0 && promised >= need, false
 }

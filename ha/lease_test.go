@@ -16,7 +16,7 @@ func TestRecruitsMeetAcks(t *testing.T) {
 		n := rapid.IntRange(1, 6).Draw(t, "voters")
 		r := rule{acks: rapid.IntRange(1, n).Draw(t, "acks"), voters: members(n, Sync)}
 		have := rapid.Permutation(r.voters).Draw(t, "have")[:r.acks]
-		recruits := rapid.Permutation(r.voters).Draw(t, "recruits")[:r.recruits()]
+		recruits := rapid.Permutation(r.voters).Draw(t, "recruits")[:r.promisesNeeded()]
 		for _, m := range recruits {
 			for _, h := range have {
 				if m == h {

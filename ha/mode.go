@@ -6,16 +6,16 @@ import (
 	"time"
 )
 
-// Mode is a commit rule on a primary, and on a standby the class that says for
-// which rules its flush counts.
+// Mode is a commit rule on a primary. On a standby it is a class, which determines the rules for which the
+// standby's flush counts.
 type Mode string
 
 // The modes. Quorum is a rule only, never a class.
 const (
-	Async    Mode = "async"     // commits wait for nobody
-	SemiSync Mode = "semi-sync" // for one standby, as long as one is published
-	Sync     Mode = "sync"      // for a sync standby, however long it takes
-	Quorum   Mode = "quorum"    // for a majority of all voting copies
+	Async    Mode = "async"     // commits wait for no standby
+	SemiSync Mode = "semi-sync" // commits wait for one standby, unless the sync set is empty
+	Sync     Mode = "sync"      // commits wait for a sync standby, however long it takes
+	Quorum   Mode = "quorum"    // commits wait for a majority of all voting copies
 )
 
 // ParseMode reads a mode in any of its spellings.
@@ -39,15 +39,15 @@ func (m Mode) votes() bool { return m == Sync || m == SemiSync }
 
 // Profile is a set of timings that fit together.
 type Profile struct {
-	TTL       time.Duration // a lease lives so long after its last renewal
-	Renew     time.Duration // the holder renews so often
-	Margin    time.Duration // holder stops so much earlier, others wait so much longer
-	Heartbeat time.Duration // both ways on the stream
-	Degrade   time.Duration // a published standby may be silent so long
-	Seal      time.Duration // a candidate waits so long for promises
+	TTL       time.Duration // how long a lease lasts after its last renewal
+	Renew     time.Duration // interval between renewals
+	Margin    time.Duration // the holder stops this long before the TTL ends, and others wait this long after it
+	Heartbeat time.Duration // interval between heartbeats, in both directions of a stream
+	Degrade   time.Duration // how long a member of the sync set may be unresponsive
+	Seal      time.Duration // how long a candidate waits for promises
 }
 
-// DefaultProfile fails over within 15 s and bears pauses of seconds.
+// DefaultProfile fails over within 15 s, and tolerates pauses of several seconds.
 var DefaultProfile = Profile{
 	TTL: 10 * time.Second, Renew: 3 * time.Second, Margin: 2 * time.Second,
 	Heartbeat: 500 * time.Millisecond, Degrade: 10 * time.Second, Seal: time.Second,

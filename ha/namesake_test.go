@@ -34,7 +34,7 @@ func TestNamesakeOfStandby(t *testing.T) {
 	other := p.member
 	other.Incarnation++
 	hello := func(stream uint64) verdict {
-		for _, e := range c.Step(c.now, helloReceived{peer: "n2", stream: stream, term: c.promise.Term, member: other, same: true, kept: true}) {
+		for _, e := range c.Step(c.now, helloReceived{peer: "n2", stream: stream, term: c.promise.Term, member: other, same: true, retained: true}) {
 			if r, ok := e.(replyHello); ok {
 				return r.verdict
 			}

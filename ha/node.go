@@ -19,26 +19,27 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// Options say what a node is made of. All of it but the hooks is needed.
+// Options are the configuration and the dependencies of a Node. All but the hooks are required.
 type Options struct {
 	Cluster string
 	Shard   cluster.ShardID
 	Rules   Rules  // Incarnation is filled in
 	Address string // host:port where this node serves Replication
 	Peers   []Peer // the shard's nodes as far as known
-	// Locate returns host:port of a primary that Peers lacks, as in a shard outside the cluster map, or "". It may be nil.
+	// Locate returns the host:port of a primary that Peers lacks, as in a shard outside the cluster map, or
+	// "". It may be nil.
 	Locate func(ctx context.Context, node string) string
-	// PrimaryHint is host:port where a primary whose address is not known may be found.
+	// PrimaryHint is the host:port to try for a primary whose address is unknown.
 	PrimaryHint string
 
 	Log       *wal.Log // its OnFlush is Bell.Flushed
 	FS        vfs.FS   // vfs.Default if nil
-	Dir       string   // for the node's promises; the log's directory will do
+	Dir       string   // holds the identity file; may be the log's directory
 	Bell      Bell     // also rung by the applier
 	Applier   Applier
 	Authority Authority
 
-	// SlotBytes tells how much of the log is kept for others at most; nil: there is no bound.
+	// SlotBytes returns the most bytes of log to retain for other nodes. If it is nil, there is no limit.
 	SlotBytes func() int64
 
 	Dial    []grpc.DialOption // credentials, and in tests a dialler
@@ -47,69 +48,72 @@ type Options struct {
 	Logger  *slog.Logger
 }
 
-// Node joins a Core to the log, the applier, the control store and the wire.
+// Node connects a Core to the log, the applier, the control store and the network.
 //
-// Threads: loop owns the core; storeCaller makes its calls to the store one by
-// one, storeWatcher watches the lease; follower keeps the stream to the
-// primary; watchdog beats on a primary; noter writes down what is committed;
-// teller calls the hooks. Streams, seals, cuts and copies run on goroutines of
-// their own. Run starts all of them and waits for all of them.
+// Run starts these goroutines, and waits for all of them:
+//   - loop steps the core and carries out its effects;
+//   - storeCaller makes the core's calls to the control store, and storeWatcher watches the lease;
+//   - follower keeps the stream to the primary open;
+//   - watchdog appends heartbeats on a primary, and detects a hung disk;
+//   - persistCommits saves the commit LSN periodically;
+//   - runHooks calls the failover hooks.
+//
+// Streams, requests for promises, truncations and base backups have goroutines of their own.
 type Node struct {
-	opts     Options
-	log      *slog.Logger
-	began    time.Time
-	process  uint64 // in answers to health checks
-	gate     *Gate
-	metrics  metrics
-	wake     chan struct{}
-	told     chan struct{} // wakes the teller
-	nudged   chan struct{} // ends a pause of the follower
-	calls    chan Effect   // to storeCaller
-	targets  chan string   // to follower: whom to follow; the newest wins
-	streams  atomic.Uint64
-	retain   atomic.Uint64 // LSN: what Retain said last
-	lease    atomic.Int64  // validUntil in ns of Now; 0: no primary
-	was      Role          // before the last change; loop's own
-	endDrain func()        // returns when the last drain is over; loop's own
-	copied   string        // whom the last base copy is of; loop's own
-	endCopy  func()        // breaks that copy off; loop's own
-	denied   bool          // a primary did not let this node in, and it has said so; follower's own
+	opts         Options
+	log          *slog.Logger
+	began        time.Time
+	process      uint64 // random; identifies this process in replies to health checks
+	gate         *Gate
+	metrics      metrics
+	wake         chan struct{}
+	wakeHooks    chan struct{} // wakes runHooks
+	endBackoff   chan struct{} // ends the follower's backoff
+	calls        chan Effect   // to storeCaller
+	targets      chan string   // the node that follower is to follow; the newest wins
+	lastID       atomic.Uint64 // of streams and of requests for promises
+	retain       atomic.Uint64 // the LSN that Retain returned last
+	lease        atomic.Int64  // validUntil, in nanoseconds of Options.Now; 0: not primary
+	previousRole Role          // the role before the last change; owned by loop
+	endDrain     func()        // cancels the last drain and waits for it; owned by loop
+	backupSource string        // the source of the last base backup; owned by loop
+	cancelBackup func()        // cancels that base backup; owned by loop
+	denied       bool          // a primary's rejection of the credentials has been logged; owned by follower
 
-	leaving     atomic.Bool // Leave has said goodbye: the follower dials no more
+	leaving     atomic.Bool // Leave has closed the stream, and the follower must not redial
 	commitsWait atomic.Bool // the watchdog's last heartbeat was not committed in time
 
 	threads sync.WaitGroup
 	ctx     context.Context // of Run
 	cancel  context.CancelCauseFunc
 
-	noting syncutil.Mutex // held while the identity is written
+	identityMu syncutil.Mutex // held while the identity is written
 
 	mu struct {
 		syncutil.Mutex
-		core     *Core
-		identity identity
-		mail     []Event
-		closed   bool               // Run is over: nobody may come in
-		closers  map[uint64]*stream // both sides
-		seals    map[uint64]chan replySeal
-		requests []*request
-		ordered  uint64 // number of the last one
-		hooks    []func(Failover)
-		news     []Failover // not yet told
-		watchers map[chan struct{}]struct{}
-		lag      lagMeter
-		grown    struct { // the log, when it was looked at last
+		core        *Core
+		identity    identity
+		events      []Event
+		closed      bool               // Run is ending, and no handler may start
+		streams     map[uint64]*stream // the open streams, incoming and outgoing
+		promises    map[uint64]chan replyPromise
+		commands    []*pendingCommand
+		lastCommand uint64 // the number of the last command
+		hooks       []func(Failover)
+		failovers   []Failover // not yet passed to the hooks
+		watchers    map[chan struct{}]struct{}
+		lag         lagMeter
+		grown       struct { // the log's end, and when it was last seen to change
 			end wal.LSN
 			at  time.Time
 		}
-		lost     map[string]bool // slots that were given up, by node
-		copies   map[string]*baseCopying
-		follower followerState
+		lost          map[string]bool // the nodes whose slots were given up
+		sendsBackupTo map[string]*baseBackupState
+		follower      followerState
 	}
 }
 
-// NewNode reads what the node promised before and puts its parts together.
-// Nothing runs before Run.
+// NewNode reads the node's identity file and returns a node. Nothing runs before Run.
 func NewNode(o Options) (*Node, error) {
 	if o.FS == nil {
 		o.FS = vfs.Default
@@ -130,7 +134,7 @@ func NewNode(o Options) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := finishCopy(o, &id); err != nil {
+	if err := finishBaseBackup(o, &id); err != nil {
 		return nil, err
 	}
 	o.Rules.Incarnation = id.Incarnation
@@ -139,14 +143,14 @@ func NewNode(o Options) (*Node, error) {
 	}
 	n := &Node{
 		opts: o, log: o.Logger.With("node", o.Rules.Node, "shard", o.Shard), gate: newGate(o.Applier.Applied()),
-		wake: make(chan struct{}, 1), told: make(chan struct{}, 1), nudged: make(chan struct{}, 1), calls: make(chan Effect, 4), targets: make(chan string, 1),
-		began: time.Now(), process: rand.Uint64(), was: Standby, endDrain: func() {}, endCopy: func() {},
+		wake: make(chan struct{}, 1), wakeHooks: make(chan struct{}, 1), endBackoff: make(chan struct{}, 1), calls: make(chan Effect, 4), targets: make(chan string, 1),
+		began: time.Now(), process: rand.Uint64(), previousRole: Standby, endDrain: func() {}, cancelBackup: func() {},
 	}
 	n.mu.identity = id
-	n.mu.closers = make(map[uint64]*stream)
-	n.mu.seals = make(map[uint64]chan replySeal)
+	n.mu.streams = make(map[uint64]*stream)
+	n.mu.promises = make(map[uint64]chan replyPromise)
 	n.mu.lost = make(map[string]bool)
-	n.mu.copies = make(map[string]*baseCopying)
+	n.mu.sendsBackupTo = make(map[string]*baseBackupState)
 	n.mu.watchers = make(map[chan struct{}]struct{})
 	promise := id.Promise
 	promise.Safe = max(promise.Safe, id.Safe)
@@ -158,9 +162,9 @@ func NewNode(o Options) (*Node, error) {
 	return n, nil
 }
 
-// finishCopy ends a base copy that a crash cut in two: if the state is there
-// already, the log begins where it was taken.
-func finishCopy(o Options, id *identity) error {
+// finishBaseBackup completes a base backup that a crash interrupted. If its state was installed, the log is
+// reset to the backup's LSN.
+func finishBaseBackup(o Options, id *identity) error {
 	if id.Copy == nil {
 		return nil
 	}
@@ -173,14 +177,13 @@ func finishCopy(o Options, id *identity) error {
 	return id.write(o.FS, o.Dir)
 }
 
-// Run plays the node's part until ctx ends or something breaks that must not:
-// then it returns why, and the process should end. It returns nil after ctx
-// ended. All goroutines are gone when it returns.
+// Run runs the node until ctx ends, and then returns nil. After a fatal error it returns that error, and the
+// process should exit. All its goroutines have ended when it returns.
 func (n *Node) Run(ctx context.Context) error {
 	n.opts.Applier.SetRole(Standby, n.mu.core.promise.Term)
 	stop := context.AfterFunc(ctx, func() { n.cancel(nil) })
 	defer stop()
-	for _, thread := range []func(){n.loop, n.storeCaller, n.storeWatcher, n.follower, n.watchdog, n.noter, n.teller} {
+	for _, thread := range []func(){n.loop, n.storeCaller, n.storeWatcher, n.follower, n.watchdog, n.persistCommits, n.runHooks} {
 		n.threads.Go(thread)
 	}
 	<-n.ctx.Done()
@@ -189,7 +192,7 @@ func (n *Node) Run(ctx context.Context) error {
 	n.mu.Unlock()
 	n.closeStreams()
 	n.threads.Wait()
-	n.gate.enter(0)
+	n.gate.setTerm(0)
 	n.opts.Applier.SetRole(Sealed, 0)
 	if cause := context.Cause(n.ctx); !errors.Is(cause, context.Canceled) {
 		return cause
@@ -197,8 +200,9 @@ func (n *Node) Run(ctx context.Context) error {
 	return nil
 }
 
-// enter counts a gRPC handler among the threads; it must call threads.Done.
-func (n *Node) enter() bool {
+// trackHandler makes Run wait for a gRPC handler, which must then call threads.Done. It returns false if Run is
+// ending.
+func (n *Node) trackHandler() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if !n.mu.closed {
@@ -207,27 +211,26 @@ func (n *Node) enter() bool {
 	return !n.mu.closed
 }
 
-// Stop lets a primary release its lease, so that nobody has to wait for it to
-// run out. Run goes on until its context ends.
+// Stop makes a primary release its lease, so that its successor need not wait for the lease to expire. Run
+// continues until its context ends.
 func (n *Node) Stop(ctx context.Context) error {
 	n.post(stop{})
-	return n.until(ctx, func(c *Core) bool { return c.role != Primary && c.owed == nil && c.op == nil })
+	return n.await(ctx, func(c *Core) bool { return c.role != Primary && c.pendingRelease == nil && c.op == nil })
 }
 
-// Level waits until every standby that streams has applied what is committed
-// here. A primary that stops does so first: nobody tells them later. It gives
-// up after patience, which begins only when not this node alone has all of it, or
-// no standby is getting it.
-func (n *Node) Level(ctx context.Context, patience time.Duration) error {
+// Level waits until every connected standby has applied what is committed here. A primary calls it before a
+// shutdown, after which no node would send them the commit LSN. It gives up after timeout. The timeout does
+// not run while this node has the only copy of acknowledged records and a standby is receiving them.
+func (n *Node) Level(ctx context.Context, timeout time.Duration) error {
 	began, late := n.opts.Now(), false
-	err := n.until(ctx, func(c *Core) bool {
+	err := n.await(ctx, func(c *Core) bool {
 		behind := c.role == Primary && slices.ContainsFunc(c.primary.progress, func(p progress) bool {
 			return p.stream != 0 && p.apply < c.commit
 		})
 		if c.onlyCopy() {
 			began = c.now
 		}
-		late = behind && c.now-began >= patience
+		late = behind && c.now-began >= timeout
 		return !behind || late
 	})
 	if late {
@@ -236,13 +239,13 @@ func (n *Node) Level(ctx context.Context, patience time.Duration) error {
 	return err
 }
 
-// until waits for the core to be as ok says.
-func (n *Node) until(ctx context.Context, ok func(*Core) bool) error {
+// await waits until all posted events are handled and ok returns true. ok is called with n.mu held.
+func (n *Node) await(ctx context.Context, ok func(*Core) bool) error {
 	changed, done := n.subscribe()
 	defer done()
 	for {
 		n.mu.Lock()
-		reached := len(n.mu.mail) == 0 && ok(n.mu.core)
+		reached := len(n.mu.events) == 0 && ok(n.mu.core)
 		n.mu.Unlock()
 		if reached {
 			return nil
@@ -276,21 +279,20 @@ func (n *Node) fail(err error) {
 	n.cancel(err)
 }
 
-// post hands an event to the loop.
+// post queues events for the core, and wakes the loop.
 func (n *Node) post(events ...Event) {
 	n.postQuietly(events...)
 	signal(n.wake)
 }
 
-// postQuietly is post for what the loop needs to know only before what comes next.
+// postQuietly queues events without waking the loop. It suits events that only need to precede later ones.
 func (n *Node) postQuietly(events ...Event) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.mu.mail = append(n.mu.mail, events...)
+	n.mu.events = append(n.mu.events, events...)
 }
 
-// loop feeds the core: what others posted, what the log and the applier did,
-// and the passing of time.
+// loop steps the core with posted events, with the progress of the log and the applier, and with ticks.
 func (n *Node) loop() {
 	ticker := time.NewTicker(n.opts.Rules.Profile.Heartbeat / 5)
 	defer ticker.Stop()
@@ -299,8 +301,8 @@ func (n *Node) loop() {
 		case <-n.ctx.Done():
 			return
 		case <-n.opts.Bell:
-			n.takeMail() // what was sent to standbys is known before it is committed
-			n.takeProgress()
+			n.stepPosted() // the core must know what was sent before it commits it
+			n.stepProgress()
 		case <-n.wake:
 		case <-ticker.C:
 			n.step(tick{})
@@ -311,29 +313,29 @@ func (n *Node) loop() {
 			}
 			n.mu.Unlock()
 		}
-		n.takeMail()
+		n.stepPosted()
 	}
 }
 
-// takeMail feeds the core all that was posted.
-func (n *Node) takeMail() {
+// stepPosted steps the core with every posted event.
+func (n *Node) stepPosted() {
 	for n.ctx.Err() == nil {
 		n.mu.Lock()
-		mail := n.mu.mail
-		n.mu.mail = nil
+		events := n.mu.events
+		n.mu.events = nil
 		n.mu.Unlock()
-		if len(mail) == 0 {
+		if len(events) == 0 {
 			return
 		}
-		for _, ev := range mail {
+		for _, ev := range events {
 			n.step(ev)
 		}
 	}
 }
 
-// takeProgress reads what the bell was rung for. It reads the log itself, so
-// news from before a cut cannot come late.
-func (n *Node) takeProgress() {
+// stepProgress steps the core with the flushed and applied LSNs. It reads them itself, so that a position
+// from before a truncation cannot arrive after it.
+func (n *Node) stepProgress() {
 	n.mu.Lock()
 	wasFlushed, wasApplied := n.mu.core.log.flushed, n.mu.core.log.applied
 	n.mu.Unlock()
@@ -345,7 +347,7 @@ func (n *Node) takeProgress() {
 	}
 }
 
-// step lets the core take an event and carries out what it wants.
+// step passes an event to the core, and carries out the effects.
 func (n *Node) step(ev Event) {
 	n.mu.Lock()
 	effects := n.mu.core.Step(n.opts.Now(), ev)
@@ -353,14 +355,14 @@ func (n *Node) step(ev Event) {
 	n.mu.Unlock()
 	for _, e := range effects {
 		if n.ctx.Err() != nil {
-			return // what follows may rest on what just failed
+			return // later effects may depend on one that has failed
 		}
 		n.perform(e)
 	}
 }
 
-// publish copies what is read without the lock, and wakes who waits for a
-// change. The lock is held.
+// publish updates the lease's deadline, which is read without the lock, and wakes the subscribers. n.mu is
+// held.
 func (n *Node) publish() {
 	c := n.mu.core
 	n.lease.Store(int64(c.servesUntil()))
@@ -369,14 +371,14 @@ func (n *Node) publish() {
 	}
 }
 
-// LeaseValid reports whether this node is a primary that may serve at this
-// very moment. A read checks it after it chose its snapshot.
+// LeaseValid reports whether this node is a primary that may serve at this moment. A read checks it after
+// choosing its snapshot.
 func (n *Node) LeaseValid() bool { return int64(n.opts.Now()) < n.lease.Load() }
 
-// Gate is where commits wait.
+// Gate returns the gate at which commits wait.
 func (n *Node) Gate() *Gate { return n.gate }
 
-// SetPeers tells the node who else belongs to the shard.
+// SetPeers sets the nodes of the shard. If the primary's address has changed, the node reconnects.
 func (n *Node) SetPeers(peers []Peer) {
 	n.mu.Lock()
 	leader := n.mu.core.standby.leader
@@ -402,8 +404,9 @@ func (n *Node) peer(name string) Peer {
 	return Peer{Node: name}
 }
 
-// leader is the primary of a name, with the address where it is or may be.
-func (n *Node) leader(ctx context.Context, name string) Peer {
+// locatePrimary returns the named primary with its address: from the peers, from Options.Locate, or else
+// Options.PrimaryHint.
+func (n *Node) locatePrimary(ctx context.Context, name string) Peer {
 	p := n.peer(name)
 	if p.Address == "" && n.opts.Locate != nil {
 		p.Address = n.opts.Locate(ctx, name)
@@ -414,8 +417,8 @@ func (n *Node) leader(ctx context.Context, name string) Peer {
 	return p
 }
 
-// OnFailover lets hook be called once for every change of primary, one call
-// after another.
+// OnFailover registers a hook that is called once for every change of primary. Hooks are called one at a
+// time.
 func (n *Node) OnFailover(hook func(Failover)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

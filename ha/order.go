@@ -6,84 +6,83 @@ import (
 	"slices"
 )
 
-// order is what an operator wants of this node: one at a time, from when it is accepted until it
-// is answered.
-type order struct {
+// command is an operator's switchover or promotion, from its acceptance until its reply. A node runs one at a
+// time.
+type command struct {
 	number uint64
-	target string // of a switchover; empty: this node is to be primary
+	target string // of a switchover; empty for the promotion of this node
 }
 
-func (o *order) String() string {
+func (o *command) String() string {
 	if o.target == "" {
 		return "a failover to this node"
 	}
 	return "a switchover to " + o.target
 }
 
-// endOrder answers the order under way by who is primary now.
-func (c *Core) endOrder(primary string) {
+// finishCommand replies to the command in progress, which has succeeded if primary is the node that it asked
+// for.
+func (c *Core) finishCommand(primary string) {
 	switch {
-	case c.order == nil:
-	case primary == c.order.target || primary == c.rules.Node && c.order.target == "":
-		c.emit(obeyed{c.order.number})
-		c.order = nil
+	case c.command == nil:
+	case primary == c.command.target || primary == c.rules.Node && c.command.target == "":
+		c.emit(commandDone{c.command.number})
+		c.command = nil
 	case primary == c.rules.Node:
-		c.refuseOrder("the primary role was handed to " + c.order.target + ", which did not take it, and returned to this node")
+		c.refuseCommand("the primary role was handed to " + c.command.target + ", which did not take it, and returned to this node")
 	default:
-		c.refuseOrder(primary + " has become primary meanwhile")
+		c.refuseCommand(primary + " has become primary meanwhile")
 	}
 }
 
-// refuseOrder answers the order under way with why it cannot be, or was undone.
-func (c *Core) refuseOrder(why string) {
-	if c.order != nil {
-		c.emit(refused{c.order.number, why})
+// refuseCommand fails the command in progress, if there is one.
+func (c *Core) refuseCommand(why string) {
+	if c.command != nil {
+		c.emit(commandRefused{c.command.number, why})
 	}
-	c.order, c.wish = nil, nil
+	c.command, c.promotion = nil, nil
 }
 
-// onWithdrawn forgets an order that waits for its moment still: when that comes, it might undo what
-// was ordered since.
-func (c *Core) onWithdrawn(ev withdrawn) {
-	if c.wish != nil && c.wish.order == ev.order && c.role != Candidate {
-		c.refuseOrder("the command was canceled")
+// onCommandCanceled drops a promotion that has not started yet. If it ran later, it could undo a newer command.
+func (c *Core) onCommandCanceled(ev commandCanceled) {
+	if c.promotion != nil && c.promotion.command == ev.command && c.role != Candidate {
+		c.refuseCommand("the command was canceled")
 	}
 }
 
-// request is an order with those who wait for its answer.
-type request struct {
-	number uint64
-	what   Event // the order without its number
-	asked  []chan error
+// pendingCommand is a command with the callers that wait for its outcome.
+type pendingCommand struct {
+	number  uint64
+	event   Event // the command's event with number 0, to recognize duplicates
+	waiters []chan error
 }
 
-// Switchover hands the role of primary to target, without loss; called on the
-// primary. It returns when target has claimed the next term.
+// Switchover hands the primary role to target without loss. It is called on the primary, and returns when
+// target has claimed the next term.
 func (n *Node) Switchover(ctx context.Context, target string) error {
-	return n.order(ctx, func(number uint64) Event { return switchover{target, number} })
+	return n.runCommand(ctx, func(number uint64) Event { return switchover{target, number} })
 }
 
-// Promote makes this standby primary once the lease of the old primary has run
-// out or was released. With allowLoss it does so even if answered writes may be
-// lost by it.
+// Promote makes this standby the primary, once the old primary's lease has expired or was released. With
+// allowLoss it does so even if acknowledged writes may be lost.
 func (n *Node) Promote(ctx context.Context, allowLoss bool) error {
-	return n.order(ctx, func(number uint64) Event { return promote{allowLoss, number} })
+	return n.runCommand(ctx, func(number uint64) Event { return promote{allowLoss, number} })
 }
 
-// order gives an order and returns its answer. Who gives the same one while it is under way has
-// that answer, too.
-func (n *Node) order(ctx context.Context, event func(number uint64) Event) error {
+// runCommand submits a command and waits for its outcome. A caller that submits the same command meanwhile
+// shares that outcome.
+func (n *Node) runCommand(ctx context.Context, event func(number uint64) Event) error {
 	done := make(chan error, 1)
 	n.mu.Lock()
-	i := slices.IndexFunc(n.mu.requests, func(r *request) bool { return r.what == event(0) })
+	i := slices.IndexFunc(n.mu.commands, func(r *pendingCommand) bool { return r.event == event(0) })
 	fresh := i < 0
 	if fresh {
-		n.mu.ordered++
-		i = len(n.mu.requests)
-		n.mu.requests = append(n.mu.requests, &request{number: n.mu.ordered, what: event(0)})
+		n.mu.lastCommand++
+		i = len(n.mu.commands)
+		n.mu.commands = append(n.mu.commands, &pendingCommand{number: n.mu.lastCommand, event: event(0)})
 	}
-	r := n.mu.requests[i]
-	r.asked = append(r.asked, done)
+	r := n.mu.commands[i]
+	r.waiters = append(r.waiters, done)
 	n.mu.Unlock()
 	if fresh {
 		n.post(event(r.number))
@@ -92,45 +91,46 @@ func (n *Node) order(ctx context.Context, event func(number uint64) Event) error
 	case err := <-done:
 		return err
 	case <-ctx.Done():
-		n.leave(r, done)
+		n.stopWaiting(r, done)
 		return ctx.Err()
 	case <-n.ctx.Done():
 		return errors.New("ha: the node has stopped")
 	}
 }
 
-// leave is called by who waits no more. The last one withdraws the order, and nobody joins it then.
-func (n *Node) leave(r *request, done chan error) {
+// stopWaiting removes a caller that has stopped waiting. The last caller cancels the command, which no other
+// can join afterwards.
+func (n *Node) stopWaiting(r *pendingCommand, done chan error) {
 	n.mu.Lock()
-	r.asked = slices.DeleteFunc(r.asked, func(c chan error) bool { return c == done })
-	last := len(r.asked) == 0
+	r.waiters = slices.DeleteFunc(r.waiters, func(c chan error) bool { return c == done })
+	last := len(r.waiters) == 0
 	if last {
-		r.what = nil
+		r.event = nil
 	}
 	n.mu.Unlock()
 	if last {
-		n.post(withdrawn{r.number})
+		n.post(commandCanceled{r.number})
 	}
 }
 
-// answer tells all who wait for an order.
-func (n *Node) answer(number uint64, err error) {
+// replyToCommand passes a command's outcome to all its callers.
+func (n *Node) replyToCommand(number uint64, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	i := slices.IndexFunc(n.mu.requests, func(r *request) bool { return r.number == number })
+	i := slices.IndexFunc(n.mu.commands, func(r *pendingCommand) bool { return r.number == number })
 	if i < 0 {
 		return
 	}
-	for _, done := range n.mu.requests[i].asked {
+	for _, done := range n.mu.commands[i].waiters {
 		done <- err
 	}
-	n.mu.requests = slices.Delete(n.mu.requests, i, i+1)
+	n.mu.commands = slices.Delete(n.mu.commands, i, i+1)
 }
 
-// Refusal is why an operator's order was not carried out.
+// Refusal is the reason why an operator's command was not carried out.
 type Refusal struct {
 	Reason string
-	Later  bool // it may be obeyed once the lease of the old primary has run out
+	Later  bool // it may succeed once the old primary's lease has expired
 }
 
 func (r *Refusal) Error() string { return "ha: " + r.Reason }

@@ -12,42 +12,42 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// perform carries out one effect. What may take long is only begun here.
+// perform carries out one effect. A slow effect is only started here.
 func (n *Node) perform(e Effect) {
 	switch e := e.(type) {
 	case persist:
 		n.persist(e.promise)
-	case join:
-		if err := n.remember(func(id *identity) { id.Founder = e.founder }); err != nil {
+	case persistFounder:
+		if err := n.updateIdentity(func(id *identity) { id.Founder = e.founder }); err != nil {
 			n.fail(fmt.Errorf("ha: note whose log this is: %w", err))
 		}
 	case loadLease, swapLease:
 		n.calls <- e
 	case follow:
-		if e.node != "" && e.node != n.copied {
-			n.endCopy() // of who is no primary any more
+		if e.node != "" && e.node != n.backupSource {
+			n.cancelBackup() // its source is no longer the primary
 		}
 		n.retarget(e.node)
 	case drop:
 		n.closeStream(e.stream)
 	case sendHello:
-		n.tell(e.stream, e)
+		n.enqueue(e.stream, e)
 	case sendAck:
-		n.tell(e.stream, e)
+		n.enqueue(e.stream, e)
 	case replyHello:
-		n.tell(e.stream, e)
+		n.enqueue(e.stream, e)
 	case startSending:
-		n.tell(e.stream, e)
+		n.enqueue(e.stream, e)
 	case sendHeartbeat:
-		n.tell(e.stream, e)
-	case sendSeal:
-		n.threads.Go(func() { n.askSeal(e) })
-	case lookAt:
-		n.threads.Go(func() { n.lookAt(e) })
-	case replySeal:
+		n.enqueue(e.stream, e)
+	case requestPromise:
+		n.threads.Go(func() { n.requestPromise(e) })
+	case probe:
+		n.threads.Go(func() { n.probe(e) })
+	case replyPromise:
 		n.mu.Lock()
-		answer := n.mu.seals[e.token]
-		delete(n.mu.seals, e.token)
+		answer := n.mu.promises[e.token]
+		delete(n.mu.promises, e.token)
 		n.mu.Unlock()
 		if answer != nil {
 			answer <- e
@@ -56,11 +56,11 @@ func (n *Node) perform(e Effect) {
 		n.failedOver(e.failover)
 	case report:
 		n.report(e)
-	case refused:
+	case commandRefused:
 		n.log.Info("refused", "why", e.reason)
-		n.answer(e.order, &Refusal{Reason: e.reason, Later: e.reason == LeaseValid})
-	case obeyed:
-		n.answer(e.order, nil)
+		n.replyToCommand(e.command, &Refusal{Reason: e.reason, Later: e.reason == LeaseValid})
+	case commandDone:
+		n.replyToCommand(e.command, nil)
 	case halt:
 		n.fail(errors.New("ha: " + e.reason))
 	default:
@@ -68,28 +68,28 @@ func (n *Node) perform(e Effect) {
 	}
 }
 
-// performLocal carries out what concerns log and applier.
+// performLocal carries out the effects on the log and the applier.
 func (n *Node) performLocal(e Effect) {
 	switch e := e.(type) {
 	case writeRecords:
 		n.write(e)
 	case truncate:
-		n.threads.Go(func() { n.cut(e) })
+		n.threads.Go(func() { n.truncateLog(e) })
 	case baseCopy:
 		ctx, stop := context.WithCancel(n.ctx)
-		n.copied, n.endCopy = e.peer, stop
+		n.backupSource, n.cancelBackup = e.peer, stop
 		n.threads.Go(func() {
 			defer stop()
 			if n.keepLost(e.lsn, e.lossy) {
-				n.copyFrom(ctx, e.peer)
+				n.takeBaseBackup(ctx, e.peer)
 			}
 		})
 	case appendTermStart:
 		n.startTerm(e)
 	case appendSyncSet:
-		n.note(e.lease.Term, wal.TypeSyncSet, e.lease)
+		n.appendJSON(e.lease.Term, wal.TypeSyncSet, e.lease)
 	case appendHandover:
-		if end, ok := n.note(e.term, wal.TypeHandover, HandoverNote{e.target}); ok {
+		if end, ok := n.appendJSON(e.term, wal.TypeHandover, HandoverNote{e.target}); ok {
 			n.post(handoverAppended{e.term, end})
 		}
 	case advance:
@@ -111,15 +111,15 @@ func (n *Node) performLocal(e Effect) {
 }
 
 func (n *Node) persist(p Promise) {
-	if err := n.remember(func(id *identity) { id.Promise, id.Safe = p, p.Safe }); err != nil {
+	if err := n.updateIdentity(func(id *identity) { id.Promise, id.Safe = p, p.Safe }); err != nil {
 		n.fail(fmt.Errorf("ha: promise term %d: %w", p.Term, err))
 	}
 }
 
-// remember changes the identity and returns when it is on disk.
-func (n *Node) remember(change func(*identity)) error {
-	n.noting.Lock()
-	defer n.noting.Unlock()
+// updateIdentity changes the identity, and returns when it is on disk. change is called with n.mu held.
+func (n *Node) updateIdentity(change func(*identity)) error {
+	n.identityMu.Lock()
+	defer n.identityMu.Unlock()
 	n.mu.Lock()
 	change(&n.mu.identity)
 	id := n.mu.identity
@@ -127,9 +127,9 @@ func (n *Node) remember(change func(*identity)) error {
 	return id.write(n.opts.FS, n.opts.Dir)
 }
 
-// noter writes down up to where the log is committed, so that a node which starts while nobody
-// can tell it shows at least that: often at first, then now and then, and when the node stops.
-func (n *Node) noter() {
+// persistCommits saves the commit LSN in the identity file, so that a node that restarts without a primary
+// can apply at least that much. It does so often at first, then periodically, and at shutdown.
+func (n *Node) persistCommits() {
 	profile := n.opts.Rules.Profile
 	noted, backoff := wal.LSN(0), retry.NewBackoff(profile.Heartbeat, profile.TTL/2)
 	for over := false; !over; {
@@ -140,10 +140,10 @@ func (n *Node) noter() {
 		if max(commit, safe) == noted || over && !errors.Is(context.Cause(n.ctx), context.Canceled) {
 			continue
 		}
-		// What holds now: the log may have been cut since.
-		err := n.remember(func(id *identity) {
+		// Read the positions again: the log may have been truncated meanwhile.
+		err := n.updateIdentity(func(id *identity) {
 			id.Safe = n.mu.core.safe
-			if !n.mu.core.busy {
+			if !n.mu.core.rewriting {
 				id.Commit = n.mu.core.commit
 			}
 		})
@@ -154,25 +154,24 @@ func (n *Node) noter() {
 	}
 }
 
-// forgetCommit takes back what noter wrote of a log that is about to lose all from an LSN on.
-func (n *Node) forgetCommit(from wal.LSN) error {
-	return n.remember(func(id *identity) { id.Commit = min(id.Commit, from) })
+// lowerPersistedCommit lowers the saved commit LSN, before the log is truncated at from.
+func (n *Node) lowerPersistedCommit(from wal.LSN) error {
+	return n.updateIdentity(func(id *identity) { id.Commit = min(id.Commit, from) })
 }
 
-// setRole lets the applier leave its old role before anything else follows
-// from the new one.
+// setRole returns only after the applier has left its old role, so that later effects find the new one.
 func (n *Node) setRole(e setRole) {
 	if e.role != Primary {
-		n.gate.enter(0)
+		n.gate.setTerm(0)
 	}
 	n.opts.Applier.SetRole(e.role, e.term)
 	if e.role == Primary {
-		n.gate.enter(e.term)
-	} else if n.was == Primary {
-		n.endDrain() // or it would end transactions of a later term
+		n.gate.setTerm(e.term)
+	} else if n.previousRole == Primary {
+		n.endDrain() // otherwise it would end transactions of a later term
 		n.post(logEnd{n.opts.Log.End()})
 	}
-	n.was = e.role
+	n.previousRole = e.role
 	n.log.Info("role", "role", e.role, "term", e.term)
 }
 
@@ -188,8 +187,9 @@ func (n *Node) write(e writeRecords) {
 	}
 }
 
-// note appends a record with a JSON payload, if this node may still append.
-func (n *Node) note(term uint32, typ wal.Type, note any) (wal.LSN, bool) {
+// appendJSON appends a record with a JSON payload, and returns its end. It returns false if this node may no
+// longer append in term.
+func (n *Node) appendJSON(term uint32, typ wal.Type, note any) (wal.LSN, bool) {
 	payload, err := json.Marshal(note)
 	if err == nil {
 		var end wal.LSN
@@ -229,16 +229,17 @@ func (n *Node) startTerm(e appendTermStart) {
 	n.post(termStarted{e.term, start, end})
 }
 
-// drain lets transactions end, until endDrain is called at the latest.
+// drain starts waiting for open transactions to end, and posts drained when they have. endDrain cancels the
+// wait.
 func (n *Node) drain(term uint32) {
-	patience := n.opts.Rules.Drain
-	ctx, stop := context.WithTimeout(n.ctx, patience+switchoverLimit)
+	grace := n.opts.Rules.Drain
+	ctx, stop := context.WithTimeout(n.ctx, grace+switchoverLimit)
 	ended := make(chan struct{})
 	n.endDrain = func() { stop(); <-ended }
 	n.threads.Go(func() {
 		defer close(ended)
 		defer stop()
-		if err := n.opts.Applier.Drain(ctx, patience); err != nil {
+		if err := n.opts.Applier.Drain(ctx, grace); err != nil {
 			n.log.Warn("transactions did not end in time", "err", err)
 			return // the core undoes the switchover
 		}
@@ -246,14 +247,14 @@ func (n *Node) drain(term uint32) {
 	})
 }
 
-// cut undoes what was applied above lsn and cuts the log there. Appends that a
-// former primary still had under way may come between; they end.
-func (n *Node) cut(e truncate) {
+// truncateLog undoes what was applied above the LSN, and truncates the log there. It retries while the last
+// appends of a deposed primary are still in progress.
+func (n *Node) truncateLog(e truncate) {
 	if !n.keepLost(e.lsn, e.lossy) {
 		return
 	}
 	lsn := e.lsn
-	if err := n.forgetCommit(lsn); err != nil {
+	if err := n.lowerPersistedCommit(lsn); err != nil {
 		n.fail(fmt.Errorf("ha: note what is committed: %w", err))
 		return
 	}
@@ -275,8 +276,8 @@ func (n *Node) cut(e truncate) {
 	n.post(truncated{lsn: lsn, terms: n.opts.Log.Terms(), err: err})
 }
 
-// keepLost puts answered records aside that the log is to lose. Without that
-// the node stops: it has their only copy.
+// keepLost saves the records from an LSN on, if they may have been acknowledged, before the log loses them.
+// If that fails, it stops the node, which has their only copy, and returns false.
 func (n *Node) keepLost(from wal.LSN, lossy bool) bool {
 	if !lossy {
 		return true
@@ -298,25 +299,25 @@ func (n *Node) report(e report) {
 
 func (n *Node) failedOver(f Failover) {
 	n.mu.Lock()
-	n.mu.news = append(n.mu.news, f)
+	n.mu.failovers = append(n.mu.failovers, f)
 	n.mu.Unlock()
 	n.log.Info("failover", "old", f.Old, "new", f.New, "term", f.Term, "lsn", f.LSN, "planned", f.Planned)
-	signal(n.told)
+	signal(n.wakeHooks)
 }
 
-// teller calls the hooks.
-func (n *Node) teller() {
+// runHooks calls the failover hooks, outside the loop so that they may block.
+func (n *Node) runHooks() {
 	for {
 		select {
 		case <-n.ctx.Done():
 			return
-		case <-n.told:
+		case <-n.wakeHooks:
 		}
 		n.mu.Lock()
-		news, hooks := n.mu.news, n.mu.hooks
-		n.mu.news = nil
+		failovers, hooks := n.mu.failovers, n.mu.hooks
+		n.mu.failovers = nil
 		n.mu.Unlock()
-		for _, f := range news {
+		for _, f := range failovers {
 			for _, hook := range hooks {
 				hook(f)
 			}
@@ -324,7 +325,7 @@ func (n *Node) teller() {
 	}
 }
 
-// signal leaves one token in c.
+// signal puts a token into c, unless it has one. It never blocks.
 func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -352,7 +353,7 @@ func (n *Node) storeCaller() {
 	}
 }
 
-// storeWatcher tells the core of every change of the lease.
+// storeWatcher posts every change of the lease to the core.
 func (n *Node) storeWatcher() {
 	for n.ctx.Err() == nil {
 		err := n.opts.Authority.Watch(n.ctx, func(lease Lease, rev int64) { n.post(leaseSeen{lease, rev}) })

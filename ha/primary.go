@@ -7,67 +7,68 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// primaryState is what a primary keeps for its term.
+// primaryState is a primary's state for one term. An upstream standby also uses progress, for the standbys
+// that follow it.
 type primaryState struct {
 	term       uint32
 	since      time.Duration
-	validUntil time.Duration // it serves before that only
+	validUntil time.Duration // it serves only before this time
 	renewed    time.Duration // when the last renewal was sent
-	granted    time.Duration // when the last one that the store took was sent
-	answered   time.Duration // when the store told of that
-	storeRetry time.Duration // the store failed: not before that
+	granted    time.Duration // when the last successful renewal was sent
+	confirmed  time.Duration // when the control store confirmed that renewal
+	storeRetry time.Duration // after a failure, the control store is not called before this time
 	loaded     bool          // the lease was read after the last failed swap
-	beat       time.Duration // when the last heartbeats went out
-	looked     time.Duration // when it last looked at those that do not follow it
-	end        wal.LSN       // of TERM_START; 0: not appended yet
+	beat       time.Duration // when the last heartbeats were sent
+	probed     time.Duration // when the nodes that do not follow it were last probed
+	end        wal.LSN       // end of the TERM_START record; 0: not appended yet
 	serving    bool
-	progress   []progress      // of standbys, by name
-	waiting    []helloReceived // until TERM_START is there
-	joining    *Lease          // counted already, not yet sent to the store
-	joinUntil  time.Duration   // joining is given up then
-	joinRetry  time.Duration   // and not tried again before that
+	progress   []progress      // of the standbys, sorted by name
+	waiting    []helloReceived // hellos that are answered once TERM_START is appended
+	joining    *Lease          // a changed lease whose rule commits already obey, not yet sent to the control store
+	joinUntil  time.Duration   // when joining is abandoned
+	joinRetry  time.Duration   // after that, when it may be tried again
 	handover   *handover
 }
 
-// progress is how far one standby is.
+// progress is the replication state of one standby.
 type progress struct {
-	member  Member
-	address string
-	cascade bool   // it follows a standby, or would
-	stream  uint64 // 0: disconnected
-	sent    wal.LSN
-	write   wal.LSN
-	flush   wal.LSN
-	apply   wal.LSN
-	told    bool          // apply, since this stream began
-	since   time.Duration // connected
-	heard   time.Duration // last ack
-	fresh   time.Duration // last ack that moved on or had everything
-	vow     time.Duration // when the newest vow it gave was asked for
-	left    bool          // it has said that it stops
+	member     Member
+	address    string
+	cascade    bool   // it is configured to follow a standby
+	stream     uint64 // 0: disconnected
+	sent       wal.LSN
+	write      wal.LSN
+	flush      wal.LSN
+	apply      wal.LSN
+	acked      bool          // it has reported apply on this stream
+	since      time.Duration // when it connected
+	heard      time.Duration // time of its last ack
+	progressed time.Duration // time of its last ack that advanced, or that covered the whole log
+	failsafe   time.Duration // when the newest failsafe request that it confirmed was sent
+	left       bool          // it has announced its shutdown
 }
 
-// handover is a switchover under way.
+// handover is a switchover in progress.
 type handover struct {
 	target   string
-	since    time.Duration // ordered
-	until    time.Duration // it is given up then
+	since    time.Duration // when it was requested
+	until    time.Duration // when it is abandoned
 	draining bool
 	drained  bool
-	end      wal.LSN // of the HANDOVER record; 0: not appended yet
+	end      wal.LSN // end of the HANDOVER record; 0: not appended yet
 }
 
 func (c *Core) becomePrimary(op storeOp) {
 	waiting := c.primary.waiting
 	c.dropRelayed()
 	c.primary = primaryState{
-		term: op.lease.Term, since: c.now, validUntil: c.until(op), renewed: op.sent, granted: op.sent, answered: c.now,
+		term: op.lease.Term, since: c.now, validUntil: c.leaseDeadline(op), renewed: op.sent, granted: op.sent, confirmed: c.now,
 		beat: c.now, waiting: waiting, loaded: true,
 	}
-	c.wish = nil
+	c.promotion = nil
 	c.info("primary of term %d", op.lease.Term)
 	c.setRole(Primary, op.lease.Term)
-	l, last := op.lease, lastTerm(c.log.terms) // a term may have been claimed and never begun
+	l, last := op.lease, lastTerm(c.log.terms) // a term may have been claimed but never begun
 	c.emit(appendTermStart{term: l.Term, planned: c.candidate.planned, lossy: l.Lossy > last, forced: l.Forced > last, ceiling: l.Ceiling})
 }
 
@@ -86,19 +87,20 @@ func (c *Core) onTermStarted(ev termStarted) {
 	}
 }
 
-// stepDown gives up the role. What was answered is safe; what waits for its
-// commit stays in the log, its outcome unknown.
+// stepDown makes this primary a standby. Acknowledged records are safe. Uncommitted ones stay in the log,
+// with an unknown outcome.
 func (c *Core) stepDown(why string) {
 	c.warn("no longer primary of term %d: %s", c.primary.term, why)
-	c.refuseOrder("the primary lost its role before the command completed: " + why)
-	c.leaveOffice()
+	c.refuseCommand("the primary lost its role before the command completed: " + why)
+	c.stopSending()
 	c.standby = standbyState{}
 	c.setRole(Standby, c.promise.Term)
 	c.retarget()
 }
 
-// leaveOffice ends the streams that this node serves.
-func (c *Core) leaveOffice() {
+// stopSending closes the streams that this node sends on, refuses the waiting hellos, and clears the
+// primary's state.
+func (c *Core) stopSending() {
 	for _, p := range c.primary.progress {
 		if p.stream != 0 {
 			c.emit(drop{p.member.Node, p.stream})
@@ -110,10 +112,11 @@ func (c *Core) leaveOffice() {
 	c.primary = primaryState{}
 }
 
-// onHello finds where the standby's log and this one last agree.
+// onHello compares a standby's log with this one, and replies whether the standby can stream, must truncate,
+// or needs a base backup.
 func (c *Core) onHello(ev helloReceived) {
 	if ev.term > c.promise.Term {
-		c.heardTerm(ev.peer, ev.term)
+		c.onHigherTerm(ev.peer, ev.term)
 	}
 	starting := c.role == Candidate || c.role == Primary && c.primary.end == 0
 	if starting && ev.term <= c.promise.Term {
@@ -127,7 +130,7 @@ func (c *Core) onHello(ev helloReceived) {
 		return
 	}
 	if i, found := c.find(ev.peer); found && c.primary.progress[i].stream == ev.stream {
-		c.emit(drop{ev.peer, ev.stream}) // records are on their way already
+		c.emit(drop{ev.peer, ev.stream}) // a second hello, while records are already being sent
 		c.primary.progress[i].stream = 0
 		return
 	} else if p := c.primary.progress; found && p[i].stream != 0 && p[i].member.Incarnation != ev.member.Incarnation {
@@ -135,16 +138,16 @@ func (c *Core) onHello(ev helloReceived) {
 		c.emit(reply)
 		return
 	}
-	if c.role != Primary { // whose log has no terms here before it is on disk
+	if c.role != Primary { // a standby knows the terms of its flushed records only
 		ev.end = min(ev.end, c.log.flushed)
 	}
 	fork, ok := forkPoint(c.log.terms, ev.end, ev.history, ev.flush)
 	if c.role != Primary && fork == ev.end && fork < ev.flush {
-		c.emit(reply) // this node is behind: whether the rest is right is not its to say
+		c.emit(reply) // this standby is behind, and cannot judge the other's extra records
 		return
 	}
-	if ok && ev.kept && ev.differs && fork == ev.flush {
-		fork, ok = termStart(c.log.terms, fork), false // a store that had lost the term let it begin twice
+	if ok && ev.retained && ev.differs && fork == ev.flush {
+		fork, ok = termStart(c.log.terms, fork), false // a control store lost the term and issued it twice
 	}
 	reply.lsn = fork
 	switch {
@@ -152,7 +155,7 @@ func (c *Core) onHello(ev helloReceived) {
 		reply.verdict = verdictBaseCopy
 	case fork < ev.flush:
 		reply.verdict = verdictTruncate
-	case !ev.same || !ev.kept:
+	case !ev.same || !ev.retained:
 		reply.verdict = verdictBaseCopy
 	default:
 		reply.verdict = verdictOK
@@ -164,19 +167,19 @@ func (c *Core) onHello(ev helloReceived) {
 	}
 }
 
-// track begins to count a standby whose log is a prefix of this one.
+// track starts tracking the progress of a standby whose log is a prefix of this one.
 func (c *Core) track(ev helloReceived) {
 	i, found := c.find(ev.peer)
 	if !found {
-		c.primary.progress = slices.Insert(c.primary.progress, i, progress{fresh: c.now})
+		c.primary.progress = slices.Insert(c.primary.progress, i, progress{progressed: c.now})
 	}
 	p := &c.primary.progress[i]
 	if p.stream != 0 && p.stream != ev.stream {
 		c.emit(drop{ev.peer, p.stream})
 	}
-	fresh := p.fresh
+	fresh := p.progressed
 	*p = progress{
-		member: ev.member, address: ev.address, cascade: ev.cascade, stream: ev.stream, since: c.now, heard: c.now, fresh: fresh,
+		member: ev.member, address: ev.address, cascade: ev.cascade, stream: ev.stream, since: c.now, heard: c.now, progressed: fresh,
 		sent: ev.flush, write: ev.flush, flush: ev.flush,
 	}
 }
@@ -193,11 +196,11 @@ func (c *Core) onSent(ev sent) {
 	}
 }
 
-// onAck counts an ack of the current term, of the stream that was matched, and
-// of nothing that this stream has not sent.
+// onAck records a standby's progress. An ack counts only if it is of the current term and stream, and covers
+// nothing that this stream has not sent.
 func (c *Core) onAck(ev ackReceived) {
 	if ev.term > c.streamTerm() {
-		c.heardTerm(ev.peer, ev.term)
+		c.onHigherTerm(ev.peer, ev.term)
 		return
 	}
 	i, ok := c.find(ev.peer)
@@ -211,19 +214,19 @@ func (c *Core) onAck(ev ackReceived) {
 		p.stream = 0
 		return
 	}
-	p.heard, p.told = c.now, true
-	if c.role == Primary && ev.vow > p.vow && ev.vow <= c.now {
-		p.vow = ev.vow
-		c.considerVows()
+	p.heard, p.acked = c.now, true
+	if c.role == Primary && ev.failsafe > p.failsafe && ev.failsafe <= c.now {
+		p.failsafe = ev.failsafe
+		c.extendByFailsafe()
 	}
 	if ev.flush > p.flush || ev.flush >= c.log.flushed {
-		p.fresh = c.now
+		p.progressed = c.now
 	}
 	p.write, p.flush, p.apply = max(p.write, ev.write), max(p.flush, ev.flush), max(p.apply, ev.apply)
 }
 
-// flushOf returns what is known to be on a member's disk. It stays there when
-// the stream ends.
+// flushOf returns the LSN up to which a member is known to have flushed the log, also after its stream has
+// ended.
 func (c *Core) flushOf(m Member) wal.LSN {
 	if i, ok := c.find(m.Node); ok && c.primary.progress[i].member.Incarnation == m.Incarnation {
 		return c.primary.progress[i].flush
@@ -231,9 +234,9 @@ func (c *Core) flushOf(m Member) wal.LSN {
 	return 0
 }
 
-// advancePrimary moves the commit LSN as far as every rule in force allows:
-// that of the lease, and while a change of it is being made, is on its way to
-// the store, or of unknown outcome, that of the changed lease, too.
+// advancePrimary advances the commit LSN as far as every rule that may be in force allows. Those are the
+// lease's rule, and the rule of any change that is being prepared, is being written, or has an unknown
+// outcome.
 func (c *Core) advancePrimary() {
 	if c.role != Primary || c.primary.end == 0 || c.now >= c.primary.validUntil {
 		return
@@ -248,7 +251,7 @@ func (c *Core) advancePrimary() {
 	if c.op != nil && c.op.swap {
 		take(c.op.lease)
 	}
-	for _, op := range c.unsure {
+	for _, op := range c.ambiguous {
 		take(op.lease)
 	}
 	if c.primary.joining != nil {
@@ -260,17 +263,17 @@ func (c *Core) advancePrimary() {
 			c.safe = lsn
 		}
 		c.emit(advance{c.commit, c.safe, c.primary.term})
-		c.tellCommit()
+		c.announceCommit()
 	}
 	if !c.primary.serving && c.commit >= c.primary.end && c.log.applied >= c.primary.end {
 		c.primary.serving = true
 		c.emit(serve{c.primary.term})
-		c.endOrder(c.rules.Node)
+		c.finishCommand(c.rules.Node)
 	}
 }
 
-// onlyCopy reports whether this primary, of mode async, has answered what none of its published
-// standbys has on disk, though one of them streams.
+// onlyCopy reports whether this async primary has acknowledged records that no member of its sync set has
+// flushed, while a member is connected.
 func (c *Core) onlyCopy() bool {
 	streams := false
 	for _, m := range c.lease.Members {
@@ -283,7 +286,7 @@ func (c *Core) onlyCopy() bool {
 	return streams && c.lease.Mode == Async
 }
 
-// heartbeat goes to every stream that this node serves.
+// heartbeat sends a heartbeat on every stream that this node sends on.
 func (c *Core) heartbeat() {
 	c.primary.beat = c.now
 	for _, p := range c.primary.progress {
@@ -291,9 +294,9 @@ func (c *Core) heartbeat() {
 	}
 }
 
-// tellCommit sends the commit LSN in heartbeats of their own to those that have nothing beyond it
-// under way. All others learn it from the records that come next, or when what they have is committed.
-func (c *Core) tellCommit() {
+// announceCommit sends the commit LSN in a heartbeat to each standby that was sent no uncommitted records. The
+// others learn it with the next records, or when theirs are committed.
+func (c *Core) announceCommit() {
 	for _, p := range c.primary.progress {
 		if p.sent <= c.commit {
 			c.beat(p, true)
@@ -307,23 +310,23 @@ func (c *Core) beat(p progress, commit bool) {
 	}
 	beat := sendHeartbeat{peer: p.member.Node, stream: p.stream, term: c.streamTerm(), commit: commit}
 	if c.role == Primary && c.now-c.primary.granted > 2*c.rules.Profile.Renew {
-		beat.vow = c.now
+		beat.failsafe = c.now
 	}
 	c.emit(beat)
 }
 
-// considerVows extends the lease of a primary that cannot reach the store, if
-// every published standby has vowed to promote nobody: all of them, since a
-// few would be enough to promote one of them. Without any it must stop.
-func (c *Core) considerVows() {
+// extendByFailsafe extends the lease of a primary that cannot reach the control store, if every member of the
+// sync set has confirmed that it will take part in no election. All must confirm, because a subset could
+// elect one of them. With an empty sync set the lease is not extended.
+func (c *Core) extendByFailsafe() {
 	oldest := c.now
 	all := true
 	take := func(l Lease) {
 		for _, m := range l.Members {
 			i, ok := c.find(m.Node)
-			all = all && ok && c.primary.progress[i].member == m && c.primary.progress[i].vow > 0
+			all = all && ok && c.primary.progress[i].member == m && c.primary.progress[i].failsafe > 0
 			if all {
-				oldest = min(oldest, c.primary.progress[i].vow)
+				oldest = min(oldest, c.primary.progress[i].failsafe)
 			}
 		}
 	}
@@ -331,7 +334,7 @@ func (c *Core) considerVows() {
 	if c.op != nil && c.op.swap {
 		take(c.op.lease)
 	}
-	for _, op := range c.unsure {
+	for _, op := range c.ambiguous {
 		take(op.lease)
 	}
 	if until := oldest + c.rules.Profile.TTL - c.rules.Profile.Margin; all && len(c.lease.Members) > 0 && until > c.primary.validUntil {
@@ -339,7 +342,8 @@ func (c *Core) considerVows() {
 	}
 }
 
-// tickStreams keeps the streams that this node serves alive, and ends those that are silent.
+// tickStreams sends the heartbeats that are due, and closes the streams of standbys that have been silent for
+// a TTL.
 func (c *Core) tickStreams() {
 	if c.now-c.primary.beat >= c.rules.Profile.Heartbeat {
 		c.heartbeat()
@@ -354,11 +358,11 @@ func (c *Core) tickStreams() {
 
 func (c *Core) tickPrimary() {
 	c.tickStreams()
-	c.considerOthers()
+	c.probeAbsentPeers()
 	if c.primary.joining != nil && c.now >= c.primary.joinUntil {
 		c.primary.joining, c.primary.joinRetry = nil, c.now+c.rules.Profile.Renew
 	}
 	if h := c.primary.handover; h != nil && c.now >= h.until {
-		c.keepRole(TookTooLong)
+		c.abortSwitchover(TookTooLong)
 	}
 }

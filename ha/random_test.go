@@ -290,7 +290,7 @@ func (c *chaos) lastEffect(effects []Effect) int {
 
 func decides(e Effect) bool {
 	switch e.(type) {
-	case persist, join, setRole, truncate, baseCopy, appendTermStart, serve:
+	case persist, persistFounder, setRole, truncate, baseCopy, appendTermStart, serve:
 		return true
 	}
 	return false
@@ -342,7 +342,7 @@ func (c *chaos) heal() {
 			c.start(name)
 		}
 	}
-	c.settle()
+	c.quiesce()
 	for _, name := range c.names {
 		c.tellMap(name)
 		c.step(name, hung{})
@@ -361,13 +361,13 @@ func (c *chaos) checkWhole() {
 		return
 	}
 	c.write(p)
-	c.settle()
+	c.quiesce()
 	if got, want := index(p.core.commit), len(p.log); got != want {
 		c.fail("commit LSN %d, log ends at %d; lease %s", got, want, describe(c.store.lease))
 	}
 	for _, name := range c.names {
 		n := c.nodes[name]
-		if n != p && n.halted == "" && (!n.core.standby.ok || n.applied != p.applied) {
+		if n != p && n.halted == "" && (!n.core.standby.streaming || n.applied != p.applied) {
 			c.fail("%s is not streaming: applied %d of %d", name, n.applied, p.applied)
 		}
 	}

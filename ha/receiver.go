@@ -15,19 +15,19 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// followerState is what the view of the primary shows.
+// followerState is the state of a standby's connection, as pg_replication_primary shows it.
 type followerState struct {
 	peer        Peer
-	state       string // disconnected, connecting, connected, streaming, error: who was reached refuses
+	state       string // disconnected, connecting, connected, streaming, or error if the peer refuses
 	connectedAt time.Time
 	heard       time.Time
 	end         wal.LSN // of the primary's log
-	established bool    // some stream was
+	established bool    // some stream has been established before
 	reconnects  uint64
-	retain      wal.LSN // the primary keeps its log from here on; 0: it has not said
+	retain      wal.LSN // the primary retains its log from this LSN; 0: not reported yet
 }
 
-// retarget tells the follower whom to follow; empty: nobody.
+// retarget sets the node that the follower follows. An empty name disconnects it.
 func (n *Node) retarget(node string) {
 	for {
 		select {
@@ -36,16 +36,15 @@ func (n *Node) retarget(node string) {
 		default:
 		}
 		select {
-		case <-n.targets: // overtaken
+		case <-n.targets: // drop the older target
 		default:
 		}
 	}
 }
 
-// follower keeps a stream to the primary that the core wants to follow. The
-// first attempt is made at once, also after a stream that worked has broken;
-// later ones after longer and longer pauses. News of a primary, and a hello from
-// another node, end a pause.
+// follower keeps a stream open to the node that the core has chosen. It makes the first attempt at once, also
+// after a working stream has broken, and later ones with growing backoff. A new target, or a hello from
+// another node, ends the backoff.
 func (n *Node) follower() {
 	target, attempt := "", 0
 	for {
@@ -63,7 +62,7 @@ func (n *Node) follower() {
 		}
 		attempt++
 		select {
-		case <-n.nudged: // before this attempt: it ends no pause after it
+		case <-n.endBackoff: // a signal from before this attempt must not end the backoff after it
 		default:
 		}
 		began := time.Now()
@@ -93,17 +92,17 @@ func (n *Node) waitBackoff(attempt int) *string {
 	select {
 	case next := <-n.targets:
 		return &next
-	case <-n.nudged:
+	case <-n.endBackoff:
 	case <-time.After(backoff):
 	case <-n.ctx.Done():
 	}
 	return nil
 }
 
-// followOnce runs one stream until it breaks or the target changes. It reports
-// whether records came to flow.
+// followOnce runs one stream until it breaks or the target changes. It returns the new target, if any, and
+// whether streaming was established.
 func (n *Node) followOnce(target string, attempt int) (next *string, established bool) {
-	peer := n.leader(n.ctx, target)
+	peer := n.locatePrimary(n.ctx, target)
 	n.log.Info(fmt.Sprintf("Attempting reconnection to primary (attempt %d)...", attempt), "primary", target, "address", peer.Address)
 	n.setFollower(func(f *followerState) { f.peer, f.state = peer, "connecting" })
 	ctx, cancel := context.WithCancel(n.ctx)
@@ -124,9 +123,9 @@ func (n *Node) followOnce(target string, attempt int) (next *string, established
 	}
 	if next == nil && n.ctx.Err() == nil {
 		n.log.Info("stream to primary ended", "primary", target, "err", err)
-		if word, ok := errors.AsType[refusal](err); ok && word.GRPCStatus().Code() == codes.Unauthenticated && !n.denied {
+		if remote, ok := errors.AsType[statusError](err); ok && remote.GRPCStatus().Code() == codes.Unauthenticated && !n.denied {
 			n.denied = true
-			n.log.Warn("the primary rejects this node", "primary", target, "address", peer.Address, "why", word.GRPCStatus().Message())
+			n.log.Warn("the primary rejects this node", "primary", target, "address", peer.Address, "why", remote.GRPCStatus().Message())
 		}
 	}
 	n.setFollower(func(f *followerState) {
@@ -138,15 +137,14 @@ func (n *Node) followOnce(target string, attempt int) (next *string, established
 	return next, established
 }
 
-// refusal is an error that is the other node's word.
-type refusal interface {
+// statusError is an error with a gRPC status, such as one that the peer returned.
+type statusError interface {
 	error
 	GRPCStatus() *status.Status
 }
 
-// receiver is the standby's end of the stream.
-//
-// Threads: receive takes records and heartbeats, say sends hellos and acks.
+// receiver is the standby's end of a stream. readLoop receives records and heartbeats, and writeLoop sends
+// hellos and acks.
 type receiver struct {
 	node *Node
 	*stream
@@ -156,8 +154,8 @@ type receiver struct {
 	skew        skewMeter
 }
 
-// receive runs a stream to its end, and tells whether records came to flow, or the other node
-// would not have it.
+// receive runs a stream until it ends. It reports whether streaming was established, or whether the peer
+// refused it.
 func (n *Node) receive(ctx context.Context, peer Peer) (established, refused bool, err error) {
 	conn, err := n.dial(peer)
 	if err != nil {
@@ -174,16 +172,16 @@ func (n *Node) receive(ctx context.Context, peer Peer) (established, refused boo
 	defer n.endStream(r.stream)
 	n.log.Info("Connected to primary, starting streaming...", "primary", peer.Node)
 	n.setFollower(func(f *followerState) { f.state, f.connectedAt, f.heard = "connected", time.Now(), time.Now() })
-	said := make(chan error, 1)
-	go func() { said <- r.say(ctx) }()
+	sendErr := make(chan error, 1)
+	go func() { sendErr <- r.writeLoop(ctx) }()
 	n.post(connected{peer.Node, r.id})
-	err = r.hear()
+	err = r.readLoop()
 	cancel()
-	return r.established, !r.established && (r.answered || answers(err)), errors.Join(err, ignoreCanceled(<-said))
+	return r.established, !r.established && (r.answered || isPeerError(err)), errors.Join(err, ignoreCanceled(<-sendErr))
 }
 
-// answers tells whether a stream's error is the other node's word.
-func answers(err error) bool {
+// isPeerError reports whether a stream's error came from the peer, not from the network or a cancellation.
+func isPeerError(err error) bool {
 	switch status.Code(err) {
 	case codes.Unavailable, codes.Canceled, codes.DeadlineExceeded:
 		return false
@@ -208,21 +206,21 @@ func (n *Node) dial(peer Peer) (*grpc.ClientConn, error) {
 	return grpc.NewClient("passthrough:///"+peer.Address, options...)
 }
 
-func (r *receiver) hear() error {
+func (r *receiver) readLoop() error {
 	for {
 		m, err := r.wire.Recv()
 		if err != nil {
 			return err
 		}
 		r.answered = true
-		if err := r.node.check(m.GetFence()); err != nil {
+		if err := r.node.checkFence(m.GetFence()); err != nil {
 			return err
 		}
-		r.take(m)
+		r.handle(m)
 	}
 }
 
-func (r *receiver) take(m *rpc.PrimaryMessage) {
+func (r *receiver) handle(m *rpc.PrimaryMessage) {
 	n, term := r.node, m.GetFence().GetTerm()
 	n.setFollower(func(f *followerState) {
 		f.heard = time.Now()
@@ -247,7 +245,7 @@ func (r *receiver) take(m *rpc.PrimaryMessage) {
 		n.post(helloReplied{r.peer, r.id, term, verdict(reply.GetVerdict()), wal.LSN(reply.GetLsn())})
 	case *rpc.PrimaryMessage_Append:
 		a := body.Append
-		r.note(a.GetSentMs())
+		r.noteSendTime(a.GetSentMs())
 		prev := wal.LSN(a.GetPrev())
 		n.post(appendReceived{
 			peer: r.peer, stream: r.id, term: term, prev: prev, end: prev + wal.LSN(len(a.GetRecords())), records: a.GetRecords(),
@@ -255,18 +253,18 @@ func (r *receiver) take(m *rpc.PrimaryMessage) {
 		})
 	case *rpc.PrimaryMessage_Heartbeat:
 		h := body.Heartbeat
-		r.note(h.GetSentMs())
+		r.noteSendTime(h.GetSentMs())
 		n.metrics.beatReceived()
 		n.opts.Applier.SetClosed(h.GetClosed(), wal.LSN(h.GetClosedLsn()), h.GetHorizon())
 		n.post(heartbeatReceived{
 			peer: r.peer, stream: r.id, term: term, end: wal.LSN(h.GetEnd()),
-			commit: wal.LSN(h.GetCommit()), safe: wal.LSN(h.GetReplicatedCommit()), vow: time.Duration(h.GetClock()),
+			commit: wal.LSN(h.GetCommit()), safe: wal.LSN(h.GetReplicatedCommit()), failsafe: time.Duration(h.GetClock()),
 		})
 	}
 }
 
-func (r *receiver) note(sentMs int64) {
-	if ahead, known := r.skew.note(time.UnixMilli(sentMs), time.Now()); known {
+func (r *receiver) noteSendTime(sentMs int64) {
+	if ahead, known := r.skew.sample(time.UnixMilli(sentMs), time.Now()); known {
 		was := time.Duration(r.node.metrics.skew.Swap(int64(ahead)))
 		if ahead.Abs() > skewMax && was.Abs() <= skewMax {
 			r.node.log.Warn("the clock differs from the primary's: check time synchronization on both machines", "primary", r.peer, "ahead", ahead)
@@ -277,14 +275,14 @@ func (r *receiver) note(sentMs int64) {
 	r.mu.sentMs = sentMs
 }
 
-// say sends hellos and acks.
-func (r *receiver) say(ctx context.Context) error {
+// writeLoop sends hellos and acks.
+func (r *receiver) writeLoop(ctx context.Context) error {
 	for {
 		t, err := r.next(ctx)
 		if err != nil {
 			return err
 		}
-		if t.goodbye {
+		if t.halfClose {
 			return r.wire.CloseSend()
 		}
 		if t.hello {
@@ -301,7 +299,8 @@ func (r *receiver) say(ctx context.Context) error {
 	}
 }
 
-// hello shows the log as it is on disk, and the core the same.
+// hello waits until the whole log is on disk, and describes it to the primary. The core is given the same
+// position.
 func (r *receiver) hello(ctx context.Context) error {
 	n, log := r.node, r.node.opts.Log
 	end := log.End()
@@ -330,18 +329,18 @@ func (r *receiver) ack(a sendAck) error {
 	r.mu.Unlock()
 	return r.wire.Send(&rpc.StandbyMessage{Fence: r.node.fence(a.term), Body: &rpc.StandbyMessage_Ack{Ack: &rpc.Ack{
 		Write: uint64(a.write), Flush: uint64(a.flush), Apply: uint64(a.apply),
-		OldestSnapshot: r.node.opts.Applier.OldestSnapshot(), SentMs: sentMs, AskClosed: ask, Clock: int64(a.vow),
+		OldestSnapshot: r.node.opts.Applier.OldestSnapshot(), SentMs: sentMs, AskClosed: ask, Clock: int64(a.failsafe),
 	}}})
 }
 
-// AskClosed makes the primary send its closed timestamp at once: a reader on
-// this standby waits for one. It does nothing while no stream is open.
+// AskClosed asks the primary to send its closed timestamp at once, because a reader on this standby waits for
+// it. It does nothing while no stream is open.
 func (n *Node) AskClosed() {
 	n.mu.Lock()
 	c := n.mu.core
-	s := n.mu.closers[c.standby.stream]
-	ack := sendAck{term: c.promise.Term, write: c.log.written, flush: c.log.flushed, apply: c.log.applied, vow: c.standby.asking}
-	ok := c.standby.ok
+	s := n.mu.streams[c.standby.stream]
+	ack := sendAck{term: c.promise.Term, write: c.log.written, flush: c.log.flushed, apply: c.log.applied, failsafe: c.standby.failsafe}
+	ok := c.standby.streaming
 	n.mu.Unlock()
 	if s == nil || !ok {
 		return
@@ -349,7 +348,7 @@ func (n *Node) AskClosed() {
 	s.mu.Lock()
 	s.mu.ask = true
 	s.mu.Unlock()
-	s.tell(ack)
+	s.enqueue(ack)
 }
 
 func (n *Node) setFollower(change func(*followerState)) {

@@ -10,24 +10,23 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// A standby may take the log from another standby (Rules.Upstream) instead of the primary, to
-// spare that one's network: a cascade. The standby in between is a relay: it sends what is in
-// its own log and says how far that is committed. Whoever follows one is never waited for by a
-// commit and never published, also while it makes a detour: when the relay gives no log for a
-// while, it follows the primary until the relay is back.
+// A standby may stream the log from another standby (Rules.Upstream), to spare the primary's network. The
+// upstream standby relays its own log and commit LSN. A cascading standby never joins the sync set, and no
+// commit waits for it. If its upstream sends no log for a while, it bypasses the upstream and follows the
+// primary until the upstream is back, still outside the sync set.
 
-// detour is the way around a relay.
-type detour struct {
-	on    bool
-	since time.Duration // when the relay was last of use or, on a detour, last looked at
-	had   wal.LSN       // what this node had then
+// bypass is the state of a cascading standby that may follow the primary instead of its upstream.
+type bypass struct {
+	on      bool
+	since   time.Duration // when the upstream last streamed or, during a bypass, was last probed
+	flushed wal.LSN       // this node's flushed LSN at that probe
 }
 
-// relays reports whether this node may give its log to a standby that asks for it.
-func (c *Core) relays() bool { return c.role == Standby && c.standby.ok && !c.busy }
+// relays reports whether this standby may send its log to another standby.
+func (c *Core) relays() bool { return c.role == Standby && c.standby.streaming && !c.rewriting }
 
-// streamTerm is the term of the streams that this node serves: its own as primary, and as a
-// relay the one that it has promised to obey.
+// streamTerm returns the term of the streams that this node sends on: its own as a primary, and its promised
+// term as an upstream standby.
 func (c *Core) streamTerm() uint32 {
 	if c.role == Primary {
 		return c.primary.term
@@ -35,8 +34,8 @@ func (c *Core) streamTerm() uint32 {
 	return c.promise.Term
 }
 
-// dropRelayed ends the streams that this node serves as a relay: it is about to change its log
-// or its term. The standbys come again and compare.
+// dropRelayed closes the streams that this node sends on as an upstream standby, before its log or its term
+// changes. Their standbys reconnect and compare logs again.
 func (c *Core) dropRelayed() {
 	if c.role == Primary {
 		return
@@ -49,15 +48,15 @@ func (c *Core) dropRelayed() {
 	}
 }
 
-// upstream is whom this node follows when the lease names a holder.
+// upstream returns the node to follow while holder is the primary.
 func (c *Core) upstream(holder string) string {
-	if c.rules.Upstream == "" || holder == "" || c.detour.on || c.circular() {
+	if c.rules.Upstream == "" || holder == "" || c.bypass.on || c.circular() {
 		return holder
 	}
 	return c.rules.Upstream
 }
 
-// circular reports whether this node's relay gets its log, over whatever nodes, from this node.
+// circular reports whether this node's upstream gets its log from this node, directly or through others.
 func (c *Core) circular() bool {
 	at := c.rules.Upstream
 	for range len(c.peers) + 1 {
@@ -70,63 +69,63 @@ func (c *Core) circular() bool {
 	return at == c.rules.Node
 }
 
-// behindAnother reports whether a standby gets its log from a node that is not this one.
-func (c *Core) behindAnother(node string) bool {
+// followsAnother reports whether a standby is configured to follow a standby other than this node.
+func (c *Core) followsAnother(node string) bool {
 	return slices.ContainsFunc(c.peers, func(p Peer) bool { return p.Node == node && p.Upstream != "" && p.Upstream != c.rules.Node })
 }
 
-// considerDetour leaves a relay that gives no log, and looks now and then whether it does again.
-func (c *Core) considerDetour() {
-	d, relay := &c.detour, c.rules.Upstream
+// considerBypass bypasses an upstream that sends no log, and then probes it once per TTL.
+func (c *Core) considerBypass() {
+	d, relay := &c.bypass, c.rules.Upstream
 	switch {
 	case relay == "" || relay == c.lease.Holder:
-		c.detour = detour{since: c.now}
-	case c.standby.leader == "" || c.busy:
+		c.bypass = bypass{since: c.now}
+	case c.standby.leader == "" || c.rewriting:
 		d.since = c.now
-	case !d.on && c.standby.ok:
+	case !d.on && c.standby.streaming:
 		d.since = c.now
 	case !d.on && c.now-d.since >= c.rules.Profile.Degrade:
 		c.warn("upstream %s sends no log: streaming from the primary until it does", relay)
-		c.detour = detour{on: true, since: c.now}
+		c.bypass = bypass{on: true, since: c.now}
 		c.retarget()
-	case d.on && c.standby.ok && c.now-d.since >= c.rules.Profile.TTL:
-		d.since, d.had = c.now, c.log.flushed
-		c.emit(lookAt{relay})
+	case d.on && c.standby.streaming && c.now-d.since >= c.rules.Profile.TTL:
+		d.since, d.flushed = c.now, c.log.flushed
+		c.emit(probe{relay})
 	}
 }
 
-// onLookedAt ends a detour if the relay has what this node had when it asked. A primary adds to
-// its log all the time, so one that nobody tells anything is behind by now.
+// onProbed ends a bypass if the upstream has all that this node had when it probed. A primary appends all
+// the time, so an upstream that receives nothing is behind by then.
 //
-// A primary that finds another one, of a later term, gives way: that one has a control store of
-// its own, which an operator founded while this node was away (considerOthers).
-func (c *Core) onLookedAt(ev lookedAt) {
+// A primary steps down if it finds a primary of a later term. That one runs under another control store,
+// which an operator created in this node's absence; see probeAbsentPeers.
+func (c *Core) onProbed(ev probed) {
 	switch {
 	case c.role == Primary && ev.role == Primary && ev.term > c.primary.term:
-		c.begun, c.told = max(c.begun, ev.term), max(c.told, ev.term+1)
-		c.heardTerm(ev.peer, ev.term)
-	case c.role == Standby && c.detour.on && ev.role == Standby && ev.flush >= c.detour.had:
+		c.maxBegunTerm, c.minNextTerm = max(c.maxBegunTerm, ev.term), max(c.minNextTerm, ev.term+1)
+		c.onHigherTerm(ev.peer, ev.term)
+	case c.role == Standby && c.bypass.on && ev.role == Standby && ev.flush >= c.bypass.flushed:
 		c.info("upstream %s sends the log again", ev.peer)
-		c.detour = detour{since: c.now}
+		c.bypass = bypass{since: c.now}
 		c.retarget()
 	}
 }
 
-// considerOthers has a primary look now and then at the nodes that do not follow it.
-func (c *Core) considerOthers() {
-	if c.now-c.primary.looked < c.rules.Profile.TTL {
+// probeAbsentPeers makes a primary probe the nodes that do not follow it, once per TTL.
+func (c *Core) probeAbsentPeers() {
+	if c.now-c.primary.probed < c.rules.Profile.TTL {
 		return
 	}
-	c.primary.looked = c.now
+	c.primary.probed = c.now
 	for _, p := range c.peers {
 		if i, found := c.find(p.Node); p.Node != c.rules.Node && (!found || c.primary.progress[i].stream == 0) {
-			c.emit(lookAt{p.Node})
+			c.emit(probe{p.Node})
 		}
 	}
 }
 
-// lookAt asks a node of the shard how far it is.
-func (n *Node) lookAt(e lookAt) {
+// probe asks a node of the shard for its role and position, and posts the reply. A failure posts nothing.
+func (n *Node) probe(e probe) {
 	ctx, stop := context.WithTimeout(n.ctx, n.opts.Rules.Profile.Seal)
 	defer stop()
 	conn, err := n.dial(n.peer(e.peer))
@@ -135,14 +134,14 @@ func (n *Node) lookAt(e lookAt) {
 	}
 	defer conn.Close()
 	reply, err := rpc.NewStatusClient(conn).Node(ctx, &rpc.NodeRequest{Fence: n.fence(0)})
-	if err == nil && n.check(reply.GetFence()) == nil && reply.GetNode() == e.peer {
-		n.post(lookedAt{e.peer, Role(reply.GetRole()), reply.GetFence().GetTerm(), wal.LSN(reply.GetFlush())})
+	if err == nil && n.checkFence(reply.GetFence()) == nil && reply.GetNode() == e.peer {
+		n.post(probed{e.peer, Role(reply.GetRole()), reply.GetFence().GetTerm(), wal.LSN(reply.GetFlush())})
 	}
 }
 
-// heardTerm is told that a standby has promised a higher term than that of its stream.
-func (c *Core) heardTerm(peer string, term uint32) {
-	c.told = max(c.told, term)
+// onHigherTerm records that a peer has promised a term above that of its stream. A primary steps down.
+func (c *Core) onHigherTerm(peer string, term uint32) {
+	c.minNextTerm = max(c.minNextTerm, term)
 	if c.role == Primary {
 		c.stepDown(fmt.Sprintf("%s has promised term %d", peer, term))
 	}

@@ -7,9 +7,9 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// TestPatienceWithRelay: a standby that starts gives its relay time, however long the machine has
+// TestBypassWaitsForUpstream: a standby that starts gives its relay time, however long the machine has
 // been up.
-func TestPatienceWithRelay(t *testing.T) {
+func TestBypassWaitsForUpstream(t *testing.T) {
 	const up = 100 * time.Hour
 	c := NewCore(Rules{Node: "c", Class: Async, Upstream: "b", Profile: FastProfile}, Boot{}, up)
 	c.Step(up, topology{[]Peer{{Node: "a", Class: SemiSync}, {Node: "b", Class: SemiSync}, {Node: "c", Class: Async, Upstream: "b"}}})
@@ -26,9 +26,9 @@ func TestPatienceWithRelay(t *testing.T) {
 // has more on disk, and does not have it copy what is here.
 func TestRelayBehind(t *testing.T) {
 	c := NewCore(Rules{Node: "b", Class: SemiSync, Profile: FastProfile}, Boot{Promise: Promise{Term: 1}}, 0)
-	c.standby.ok, c.log.written = true, lsn(3)
+	c.standby.streaming, c.log.written = true, lsn(3)
 	hello := helloReceived{
-		peer: "c", stream: 7, term: 1, cascade: true, history: []wal.TermStart{{Term: 1, LSN: 0}}, flush: lsn(2), end: lsn(3), same: true, kept: true,
+		peer: "c", stream: 7, term: 1, cascade: true, history: []wal.TermStart{{Term: 1, LSN: 0}}, flush: lsn(2), end: lsn(3), same: true, retained: true,
 	}
 	var got []verdict
 	for _, e := range c.Step(0, hello) {

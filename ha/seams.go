@@ -11,34 +11,32 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// Authority is the document in the control store that says who is primary.
-// consensus.Lease[ha.Lease] is one. All calls may run at once.
+// Authority is the lease in the control store, which determines the primary. consensus.Lease[ha.Lease]
+// implements it. Its methods may be called concurrently.
 type Authority interface {
-	// Load returns the lease and its revision; revision 0: there is none.
+	// Load returns the lease and its revision, which is 0 if there is no lease.
 	Load(ctx context.Context) (Lease, int64, error)
-	// Swap replaces the lease if it is still at revision prev. With swapped
-	// false and no error nothing was written; with an error nobody knows.
+	// Swap replaces the lease if it is still at revision prev. If swapped is false without an error, nothing
+	// was written. After an error the outcome is unknown.
 	Swap(ctx context.Context, lease Lease, prev int64) (rev int64, swapped bool, err error)
-	// Watch calls fn with the lease, now and whenever it changed, until ctx
-	// ends.
+	// Watch calls fn with the current lease and with every change, until ctx ends.
 	Watch(ctx context.Context, fn func(lease Lease, rev int64)) error
 }
 
-// Applier is the shard's database on this node. ha tells it how far the log is
-// committed and what part the node plays; all its calls come from ha alone.
+// Applier is the shard's database on this node. Package ha, its only caller, reports to it how far the log is
+// committed and which role the node has.
 type Applier interface {
-	// Advance says that all records below commit are committed and may be
-	// applied. It returns at once; the applier rings the Bell as it gets on.
+	// Advance reports that all records below commit are committed and may be applied. It returns at once; the
+	// applier rings the Bell as it progresses.
 	Advance(commit wal.LSN, term uint32)
 	// Applied returns the LSN below which all records are applied.
 	Applied() wal.LSN
-	// Rewind takes back that records at or above an LSN are committed: the log is
-	// about to be cut there. When it returns none of them is applied, nor is what
-	// takes their place before Advance says so. An error, such as one that says
-	// that some are applied and stay so, leads to a base copy.
+	// Rewind revokes the commit of the records at or above an LSN, where the log is about to be truncated.
+	// When it returns, none of them is applied, and their replacements are applied only after Advance. Any
+	// error, such as one for applied records that cannot be undone, leads to a base backup.
 	Rewind(ctx context.Context, to wal.LSN) error
-	// KeepLost puts the log's records from an LSN on aside, durably: clients may
-	// have been told of them, and they are about to be cut.
+	// KeepLost durably saves the log's records from an LSN on. They may have been acknowledged to clients,
+	// and are about to be truncated.
 	KeepLost(ctx context.Context, from wal.LSN) error
 
 	Leader
@@ -48,81 +46,83 @@ type Applier interface {
 
 // Leader is what a shard does when its node's role changes.
 type Leader interface {
-	// SetRole tells of a new role. When it returns, no record of an earlier
-	// term is appended any more, and none at all unless role is Primary.
+	// SetRole reports a new role. After it returns, no record of an earlier term is appended, and none at all
+	// unless role is Primary.
 	SetRole(role Role, term uint32)
-	// Lead prepares to begin a term: it returns the timestamp above which the
-	// new primary's clock starts, which is above ceiling. lossy: answered
-	// writes may be missing; snapshots below the timestamp are to be refused.
+	// Lead prepares a new term. It returns the timestamp above which the new primary's clock starts, which is
+	// above ceiling. With lossy, acknowledged writes may be missing, and snapshots below that timestamp must
+	// be refused.
 	Lead(term uint32, lossy bool, ceiling uint64) (floor uint64)
-	// Serve opens the shard to clients: the term has begun for good, and
-	// everything before it is applied.
+	// Serve opens the shard to clients. The term's first record is committed, and all earlier records are
+	// applied.
 	Serve(term uint32)
 	// Beat appends a heartbeat record, through the path that commits take, and
 	// returns its end. It is called about once a second on a primary.
 	Beat(ctx context.Context) (wal.LSN, error)
-	// Drain keeps new transactions out and returns when none can commit any more and all that
-	// did are answered; it ends those that are open after patience. Resume lets them in again.
-	Drain(ctx context.Context, patience time.Duration) error
+	// Drain blocks new transactions, and returns when none can commit any more and all commits are
+	// acknowledged. It ends the transactions that are still open after grace. Resume admits transactions
+	// again.
+	Drain(ctx context.Context, grace time.Duration) error
 	Resume()
 }
 
-// Copier moves the whole state of a shard, part by part: a standby that has an older state
-// gets the parts that differ.
+// Copier transfers a shard's whole state in parts. A standby with an older state receives only the parts that
+// differ.
 type Copier interface {
-	// Export calls begin with the LSN of a snapshot, an end of an applied record, and then
-	// gives all of it to a taker that has the parts that has returns, the last without End.
+	// Export takes a snapshot, calls begin with its LSN, which is the end of an applied record, and passes
+	// the snapshot to the Taker. Each call of has returns the next part that the receiver already has; the
+	// last has no End.
 	Export(ctx context.Context, begin func(at wal.LSN) error, has func() (Part, error), to Taker) error
-	// Import replaces the state by what take gives to the taker, as of an LSN; has names the
-	// parts that are here, and may run beside it. The old state stands until take has returned
-	// nil, also through a crash, and after any error but ErrHalfway.
+	// Import replaces the state by what take passes to the Taker, as of LSN at. has lists the local parts,
+	// and may run concurrently with the Taker. The old state remains until take has returned nil, also across
+	// a crash, and after any error but ErrHalfway.
 	Import(ctx context.Context, at wal.LSN, take func(has func(give func(Part) error) error, to Taker) error) error
-	// SizeUpTo estimates the bytes on disk up to a part's end, of all if that is empty.
+	// SizeUpTo estimates the bytes on disk up to a part's end, or of the whole state if end is empty.
 	SizeUpTo(end []byte) uint64
 }
 
-// ErrHalfway says that a base copy was being put in place when that failed. Whether the copy or the
-// old state stands shows at the next start; until then the node does nothing more.
+// ErrHalfway means that the installation of a base backup failed partway. The next start finds either the
+// backup or the old state; until then the node must do nothing.
 var ErrHalfway = errors.New("ha: a base backup was only partly installed")
 
-// Part is a stretch of a shard's state: its pairs from where the part before it ends, or from
-// the first, to before End. An empty End means to the last.
+// Part is a key range of a shard's state, from the previous part's End, or the first key, up to but excluding
+// End. An empty End means the rest of the keys.
 type Part struct {
 	End   []byte
 	Bytes uint64 // of keys and values
 	Sum   [sha256.Size]byte
 }
 
-// Taker takes a copy. It keeps nothing that it is given.
+// Taker receives a base backup. It must not retain the slices that it is passed.
 type Taker interface {
-	// Part begins the next part. With same, the taker has all its pairs; otherwise they
-	// follow, and replace what it has there.
+	// Part begins the next part. With same, the receiver already has all its pairs. Otherwise they follow,
+	// and replace the receiver's pairs in that range.
 	Part(end []byte, same bool) error
 	Put(key, value []byte) error
 }
 
-// Clock is what primary and standbys tell one another about time.
+// Clock provides the timestamps that a primary and its standbys exchange.
 type Clock interface {
-	// Ceiling returns a timestamp that is above all given so far.
+	// Ceiling returns a timestamp above all that were issued so far.
 	Ceiling() uint64
 	// Closed returns a timestamp at or below which no record at or above lsn
 	// will commit, and the garbage horizon.
 	Closed() (closed uint64, lsn wal.LSN, horizon uint64)
-	// SetClosed hands a standby what its primary's Closed returned; it holds
-	// once everything below lsn is applied.
+	// SetClosed passes a standby the result of its primary's Closed. It takes effect once all records below
+	// lsn are applied.
 	SetClosed(closed uint64, lsn wal.LSN, horizon uint64)
 	// OldestSnapshot returns the oldest timestamp read here, 0 for none.
 	OldestSnapshot() uint64
-	// HoldSnapshot tells a primary of a standby's oldest snapshot; 0 ends it.
+	// HoldSnapshot passes a primary a standby's oldest snapshot, whose versions it must keep. 0 releases it.
 	HoldSnapshot(node string, oldest uint64)
 }
 
 // TermNote is the payload of a TERM_START record.
 type TermNote struct {
 	Node    string    `json:"node"`
-	Planned bool      `json:"planned,omitempty"` // the last primary gave its role away
-	Lossy   bool      `json:"lossy,omitempty"`   // answered writes may be missing
-	Forced  bool      `json:"forced,omitempty"`  // an operator accepted that
+	Planned bool      `json:"planned,omitempty"` // the previous primary released its lease
+	Lossy   bool      `json:"lossy,omitempty"`   // acknowledged writes may be missing
+	Forced  bool      `json:"forced,omitempty"`  // an operator accepted that loss
 	Floor   uint64    `json:"floor"`             // where the term's clock starts
 	At      time.Time `json:"at"`                // by the primary's clock
 }
@@ -141,14 +141,14 @@ func ParseTermNote(payload []byte) (TermNote, error) {
 	return note, nil
 }
 
-// Bell wakes a node when its log was flushed or its applier got on.
+// Bell wakes a node when its log was flushed or its applier has progressed.
 type Bell chan struct{}
 
-// NewBell returns a bell. Its Flushed belongs into wal.Options.OnFlush.
+// NewBell returns a bell. Pass its Flushed method as wal.Options.OnFlush.
 func NewBell() Bell { return make(Bell, 1) }
 
-// Ring never blocks.
+// Ring wakes the node. It never blocks.
 func (b Bell) Ring() { signal(b) }
 
-// Flushed rings.
+// Flushed rings the bell. It has the signature of wal.Options.OnFlush.
 func (b Bell) Flushed(wal.LSN) { b.Ring() }

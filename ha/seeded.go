@@ -2,6 +2,6 @@
 
 package ha
 
-// seeded tells whether a rule is left out on purpose. It is so only in builds that are
-// broken for the tests to find out (tag chaosbug).
+// seeded reports whether the named bug is switched on. That is possible only in builds with the tag chaosbug,
+// which check that the tests find such bugs.
 func seeded(string) bool { return false }

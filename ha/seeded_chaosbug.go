@@ -2,7 +2,7 @@
 
 package ha
 
-// seededBug names the rule that is left out.
+// seededBug names the bug that is switched on.
 var seededBug string
 
 func seeded(bug string) bool { return bug == seededBug }

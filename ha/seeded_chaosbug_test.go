@@ -7,7 +7,7 @@ import "testing"
 // TestFindsSeededBugs holds that TestRandom is worth something: with any one rule left out,
 // it finds that a promise is broken.
 func TestFindsSeededBugs(t *testing.T) {
-	const most = 5000
+	const limit = 5000
 	defer func() { seededBug = "" }()
 	for _, bug := range []string{
 		"no fencing", "promote a stale standby", "lease not checked again", "publish before streaming", "acknowledge before the sync",
@@ -18,8 +18,8 @@ func TestFindsSeededBugs(t *testing.T) {
 				t.Logf("%s: seed %d: %s", bug, seed, found)
 				break
 			}
-			if seed == most {
-				t.Errorf("%s: not found in %d worlds", bug, most)
+			if seed == limit {
+				t.Errorf("%s: not found in %d worlds", bug, limit)
 				break
 			}
 		}

@@ -20,40 +20,40 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// windowBytes bounds what is sent to a standby and not yet in its log.
+// windowBytes limits the bytes that were sent to a standby and are not yet in its log.
 var windowBytes = threshold.Of[wal.LSN]("ha.windowBytes", 16<<20, 16<<10, 256<<10)
 
-// sender is the primary's end of one stream. It reads the log as it is
-// appended, before it is on the primary's own disk, so that both syncs overlap.
+// sender is the primary's end of one stream. It reads records as they are appended, before they are on the
+// primary's disk, so that the two syncs overlap.
 //
-// Threads: hear takes hellos and acks, say answers and beats, pump sends
-// records and announce the commit LSN from the moment the logs were matched. The
-// gRPC handler waits for the last three, Run for all.
+// readLoop receives hellos and acks, and writeLoop sends replies and heartbeats. Once the logs are matched,
+// sendRecords sends the log and announce the commit LSN. The gRPC handler waits for the last three
+// goroutines, and Run for all.
 type sender struct {
 	node *Node
 	*stream
 	wire  grpc.BidiStreamingServer[rpc.StandbyMessage, rpc.PrimaryMessage]
-	write struct { // what the standby has in its log
+	write struct { // the end of the standby's log
 		syncutil.Mutex
 		lsn   wal.LSN
 		moved chan struct{}
 	}
-	taken   atomic.Uint64 // LSN up to which the pump has read the log, noted before it reads the commit LSN
-	crowded atomic.Bool   // since announce has looked last
-	turn    chan struct{} // holds a token during a Send, which may wait for the standby's window
-	pump    sync.WaitGroup
+	readUpTo  atomic.Uint64 // how far sendRecords has read the log; stored before it reads the commit LSN
+	busy      atomic.Bool   // a large batch was sent since announce last checked
+	sendToken chan struct{} // holds a token during a Send, which may wait for the standby's window
+	workers   sync.WaitGroup
 }
 
-// serveStream serves one standby; see the Replication service.
+// serveStream serves one standby's stream until it ends.
 func (n *Node) serveStream(wire grpc.BidiStreamingServer[rpc.StandbyMessage, rpc.PrimaryMessage]) error {
 	first, err := wire.Recv()
 	if err != nil {
 		return err
 	}
-	if err := n.check(first.GetFence()); err != nil {
+	if err := n.checkFence(first.GetFence()); err != nil {
 		return err
 	}
-	if !n.enter() {
+	if !n.trackHandler() {
 		return status.Error(codes.Unavailable, "the node stops")
 	}
 	defer n.threads.Done()
@@ -62,22 +62,22 @@ func (n *Node) serveStream(wire grpc.BidiStreamingServer[rpc.StandbyMessage, rpc
 	}
 	ctx, cancel := context.WithCancel(wire.Context())
 	defer cancel()
-	s := &sender{node: n, stream: n.openStream(first.GetHello().GetNode(), cancel), wire: wire, turn: make(chan struct{}, 1)}
+	s := &sender{node: n, stream: n.openStream(first.GetHello().GetNode(), cancel), wire: wire, sendToken: make(chan struct{}, 1)}
 	s.write.moved = make(chan struct{})
 	defer n.endStream(s.stream)
 	defer n.opts.Applier.HoldSnapshot(s.peer, 0)
-	defer s.pump.Wait()
+	defer s.workers.Wait()
 	defer cancel()
-	signal(n.nudged)
+	signal(n.endBackoff)
 	s.hello(first)
-	s.pump.Go(func() { s.say(ctx) })
-	n.threads.Go(s.hear) // ends when this returns
+	s.workers.Go(func() { s.writeLoop(ctx) })
+	n.threads.Go(s.readLoop) // ends when the handler returns
 	<-ctx.Done()
 	return status.Error(codes.Canceled, "stream ended")
 }
 
-// check refuses what belongs to another cluster or shard.
-func (n *Node) check(f *rpc.Fence) error {
+// checkFence returns an error if a message belongs to another cluster or shard.
+func (n *Node) checkFence(f *rpc.Fence) error {
 	if f.GetCluster() != n.opts.Cluster || f.GetShard() != uint32(n.opts.Shard) {
 		return status.Errorf(codes.FailedPrecondition, "this is shard %d of cluster %s, not shard %d of %s",
 			n.opts.Shard, n.opts.Cluster, f.GetShard(), f.GetCluster())
@@ -85,15 +85,15 @@ func (n *Node) check(f *rpc.Fence) error {
 	return nil
 }
 
-// hear takes what the standby says, until it hangs up or the handler returns.
-func (s *sender) hear() {
+// readLoop receives the standby's messages, until it disconnects or the handler returns.
+func (s *sender) readLoop() {
 	defer s.cancel()
 	for {
 		m, err := s.wire.Recv()
 		if err == io.EOF {
-			s.node.post(left{s.peer, s.id})
+			s.node.post(standbyLeft{s.peer, s.id})
 		}
-		if err != nil || s.node.check(m.GetFence()) != nil {
+		if err != nil || s.node.checkFence(m.GetFence()) != nil {
 			return
 		}
 		if m.GetHello() != nil {
@@ -104,20 +104,20 @@ func (s *sender) hear() {
 	}
 }
 
-// hello asks the log what the core needs to compare the two.
+// hello compares the standby's hash chain with the local log, and posts the hello with the result.
 func (s *sender) hello(m *rpc.StandbyMessage) {
 	h, log := m.GetHello(), s.node.opts.Log
 	flush := wal.LSN(h.GetFlush())
 	chain, known := log.ChainAt(flush)
 	var err error
-	if !known { // no record begins there, or the log cannot be read, which proves nothing
+	if !known { // either no record begins there, or the log is unreadable, which proves nothing
 		_, err = log.BaseAt(flush)
 	}
 	s.node.post(helloReceived{
 		peer: s.peer, stream: s.id, term: m.GetFence().GetTerm(), address: h.GetAddress(),
 		member:  Member{Node: h.GetNode(), Incarnation: h.GetIncarnation(), Class: Mode(h.GetSyncClass())},
 		history: termStarts(h.GetHistory()), flush: flush, end: log.End(),
-		same: known && chain == h.GetChain(), differs: known && chain != h.GetChain() || errors.Is(err, wal.ErrBoundary), kept: flush >= log.Start(), cascade: h.GetCascade(),
+		same: known && chain == h.GetChain(), differs: known && chain != h.GetChain() || errors.Is(err, wal.ErrBoundary), retained: flush >= log.Start(), cascade: h.GetCascade(),
 	})
 }
 
@@ -134,38 +134,38 @@ func (s *sender) ack(m *rpc.StandbyMessage) {
 	s.node.opts.Applier.HoldSnapshot(s.peer, a.GetOldestSnapshot())
 	s.node.post(ackReceived{
 		peer: s.peer, stream: s.id, term: m.GetFence().GetTerm(),
-		write: wal.LSN(a.GetWrite()), flush: wal.LSN(a.GetFlush()), apply: wal.LSN(a.GetApply()), vow: time.Duration(a.GetClock()),
+		write: wal.LSN(a.GetWrite()), flush: wal.LSN(a.GetFlush()), apply: wal.LSN(a.GetApply()), failsafe: time.Duration(a.GetClock()),
 	})
 	if a.GetAskClosed() {
-		s.node.AskClosed() // if this node is a standby itself
-		s.tell(sendHeartbeat{})
+		s.node.AskClosed() // forwards the request if this node is a standby
+		s.enqueue(sendHeartbeat{})
 	}
 }
 
-// say sends answers and heartbeats, and starts the pump.
-func (s *sender) say(ctx context.Context) {
+// writeLoop sends replies and heartbeats, and starts sendRecords and announce once the logs are matched.
+func (s *sender) writeLoop(ctx context.Context) {
 	defer s.cancel()
-	term := uint32(0) // of the stream, once matched
+	term := uint32(0) // the stream's term, once the logs are matched
 	for {
 		t, err := s.next(ctx)
 		if err != nil {
 			return
 		}
 		if t.reply != nil {
-			err = s.put(&rpc.PrimaryMessage{Fence: s.node.fence(t.reply.term), Body: &rpc.PrimaryMessage_HelloReply{HelloReply: &rpc.HelloReply{
+			err = s.send(&rpc.PrimaryMessage{Fence: s.node.fence(t.reply.term), Body: &rpc.PrimaryMessage_HelloReply{HelloReply: &rpc.HelloReply{
 				Verdict: rpc.HelloReply_Verdict(t.reply.verdict), Lsn: uint64(t.reply.lsn),
 			}}})
 		}
 		if t.start != nil && err == nil {
 			term = t.start.term
 			from := *t.start
-			s.pump.Go(func() { s.run(ctx, from) })
-			s.pump.Go(func() { s.announce(ctx) })
+			s.workers.Go(func() { s.sendRecords(ctx, from) })
+			s.workers.Go(func() { s.announce(ctx) })
 		}
 		if t.beat && err == nil && term != 0 {
 			beat := s.node.heartbeat()
-			beat.Clock, beat.Failsafe = int64(t.vow), t.vow > 0
-			err = s.put(&rpc.PrimaryMessage{Fence: s.node.fence(term), Body: &rpc.PrimaryMessage_Heartbeat{Heartbeat: beat}})
+			beat.Clock, beat.Failsafe = int64(t.failsafe), t.failsafe > 0
+			err = s.send(&rpc.PrimaryMessage{Fence: s.node.fence(term), Body: &rpc.PrimaryMessage_Heartbeat{Heartbeat: beat}})
 			s.node.metrics.beatSent()
 		}
 		if err != nil {
@@ -174,15 +174,15 @@ func (s *sender) say(ctx context.Context) {
 	}
 }
 
-// A stream is crowded when crowd records have left at once within the last lull.
+// A stream is busy if it has sent a batch of at least busyRecords records within the last busyInterval.
 const (
-	crowd = 3
-	lull  = 5 * time.Millisecond
+	busyRecords  = 3
+	busyInterval = 5 * time.Millisecond
 )
 
-// announce tells of each commit at once, unless the stream is crowded. Then records tell of those
-// before them, and the last are told of after a lull: a message and its answer for each group cost
-// a fifth of replication. A reader that needs more asks for it (AskClosed).
+// announce sends each new commit LSN at once, unless the stream is busy. Then each batch carries the commit
+// LSN, and the last one follows after busyInterval: a heartbeat and its ack for every group commit cost a
+// fifth of replication's work. A reader that cannot wait calls AskClosed.
 func (s *sender) announce(ctx context.Context) {
 	for {
 		select {
@@ -191,19 +191,18 @@ func (s *sender) announce(ctx context.Context) {
 			return
 		}
 		if !s.hasMore() {
-			s.tell(sendHeartbeat{})
+			s.enqueue(sendHeartbeat{})
 		}
-		for s.crowded.Swap(false) {
-			if retry.Sleep(ctx, lull) != nil {
+		for s.busy.Swap(false) {
+			if retry.Sleep(ctx, busyInterval) != nil {
 				return
 			}
 		}
 	}
 }
 
-// hasMore tells whether the log has records that the pump has yet to send: the commit LSN goes
-// with them.
-func (s *sender) hasMore() bool { return wal.LSN(s.taken.Load()) < s.node.opts.Log.End() }
+// hasMore reports whether the log has unsent records, which will carry the commit LSN.
+func (s *sender) hasMore() bool { return wal.LSN(s.readUpTo.Load()) < s.node.opts.Log.End() }
 
 func (n *Node) heartbeat() *rpc.Heartbeat {
 	closed, at, horizon := n.opts.Applier.Closed()
@@ -215,26 +214,25 @@ func (n *Node) heartbeat() *rpc.Heartbeat {
 	}
 }
 
-func (s *sender) put(m *rpc.PrimaryMessage) error {
+func (s *sender) send(m *rpc.PrimaryMessage) error {
 	select {
-	case s.turn <- struct{}{}:
-		defer func() { <-s.turn }()
+	case s.sendToken <- struct{}{}:
+		defer func() { <-s.sendToken }()
 		return s.wire.Send(m)
 	case <-s.wire.Context().Done():
 		return s.wire.Context().Err()
 	}
 }
 
-// run is the pump: records as they are in the log, in batches, as far as the
-// window allows.
-func (s *sender) run(ctx context.Context, from startSending) {
+// sendRecords sends the log in batches, as fast as the window allows.
+func (s *sender) sendRecords(ctx context.Context, from startSending) {
 	defer s.cancel()
-	if err := s.runFrom(ctx, from); err != nil && ctx.Err() == nil && !errors.Is(err, io.EOF) {
+	if err := s.sendRecordsFrom(ctx, from); err != nil && ctx.Err() == nil && !errors.Is(err, io.EOF) {
 		s.node.log.Warn("stream ends", "standby", s.peer, "err", err)
 	}
 }
 
-func (s *sender) runFrom(ctx context.Context, from startSending) (err error) {
+func (s *sender) sendRecordsFrom(ctx context.Context, from startSending) (err error) {
 	reader, err := s.node.opts.Log.ReadFrom(from.from)
 	if err != nil {
 		return fmt.Errorf("ha: read the log: %w", err)
@@ -243,33 +241,33 @@ func (s *sender) runFrom(ctx context.Context, from startSending) (err error) {
 	s.write.Lock()
 	s.write.lsn = from.from
 	s.write.Unlock()
-	s.taken.Store(uint64(from.from))
+	s.readUpTo.Store(uint64(from.from))
 	for {
 		lsn, records, err := reader.NextBytes(ctx, rpc.MaxBatchBytes)
 		if err != nil {
 			return err
 		}
 		end := lsn + wal.LSN(len(records))
-		if err := s.room(ctx, lsn); err != nil {
+		if err := s.awaitWindow(ctx, lsn); err != nil {
 			return err
 		}
-		s.taken.Store(uint64(end))
-		s.node.postQuietly(sent{s.peer, s.id, end}) // ahead of every ack of it
+		s.readUpTo.Store(uint64(end))
+		s.node.postQuietly(sent{s.peer, s.id, end}) // precedes every ack of these records
 		commit, safe := s.node.gate.commits()
-		err = s.put(&rpc.PrimaryMessage{Fence: s.node.fence(from.term), Body: &rpc.PrimaryMessage_Append{Append: &rpc.Append{
+		err = s.send(&rpc.PrimaryMessage{Fence: s.node.fence(from.term), Body: &rpc.PrimaryMessage_Append{Append: &rpc.Append{
 			Prev: uint64(lsn), Records: records, Commit: uint64(commit), ReplicatedCommit: uint64(safe), SentMs: time.Now().UnixMilli(),
 		}}})
 		if err != nil {
 			return err
 		}
-		if s.node.metrics.replicated(records, time.Now()) >= crowd {
-			s.crowded.Store(true)
+		if s.node.metrics.replicated(records, time.Now()) >= busyRecords {
+			s.busy.Store(true)
 		}
 	}
 }
 
-// room waits until what was sent up to lsn lies within the window.
-func (s *sender) room(ctx context.Context, lsn wal.LSN) error {
+// awaitWindow waits until the standby's log ends less than windowBytes before lsn.
+func (s *sender) awaitWindow(ctx context.Context, lsn wal.LSN) error {
 	for {
 		s.write.Lock()
 		have, moved := s.write.lsn, s.write.moved

@@ -30,26 +30,26 @@ func (s *service) Stream(wire grpc.BidiStreamingServer[rpc.StandbyMessage, rpc.P
 	return s.node.serveStream(wire)
 }
 
-// Seal asks the core for a promise and waits for its answer.
+// Seal passes a candidate's request for a promise to the core, and returns the reply.
 func (s *service) Seal(ctx context.Context, req *rpc.SealRequest) (*rpc.SealReply, error) {
 	n := s.node
-	if err := n.check(req.GetFence()); err != nil {
+	if err := n.checkFence(req.GetFence()); err != nil {
 		return nil, err
 	}
-	answer := make(chan replySeal, 1)
-	token := n.streams.Add(1)
+	answer := make(chan replyPromise, 1)
+	token := n.lastID.Add(1)
 	n.mu.Lock()
-	n.mu.seals[token] = answer
+	n.mu.promises[token] = answer
 	n.mu.Unlock()
-	n.post(sealReceived{req.GetCandidate(), req.GetFence().GetTerm(), token})
+	n.post(promiseRequested{req.GetCandidate(), req.GetFence().GetTerm(), token})
 	select {
 	case a := <-answer:
-		if a.busy {
+		if a.rewriting {
 			return nil, status.Error(codes.Unavailable, "the log is being cut or replaced")
 		}
 		return &rpc.SealReply{
-			Fence: n.fence(a.term), Node: a.recruit.Node, Incarnation: a.recruit.Incarnation, SyncClass: string(a.recruit.Class),
-			Position: &rpc.Position{LastTerm: a.recruit.Position.LastTerm, Flush: uint64(a.recruit.Position.Flush)}, Refused: a.refused,
+			Fence: n.fence(a.term), Node: a.elector.Node, Incarnation: a.elector.Incarnation, SyncClass: string(a.elector.Class),
+			Position: &rpc.Position{LastTerm: a.elector.Position.LastTerm, Flush: uint64(a.elector.Position.Flush)}, Refused: a.refused,
 		}, nil
 	case <-ctx.Done():
 		return nil, status.FromContextError(ctx.Err()).Err()
@@ -58,22 +58,22 @@ func (s *service) Seal(ctx context.Context, req *rpc.SealRequest) (*rpc.SealRepl
 	}
 }
 
-// askSeal asks a peer to promise a term.
-func (n *Node) askSeal(e sendSeal) {
+// requestPromise asks a peer to promise a term, and posts its reply or the failure.
+func (n *Node) requestPromise(e requestPromise) {
 	ctx, stop := context.WithTimeout(n.ctx, n.opts.Rules.Profile.Seal)
 	defer stop()
-	r, term, refused, err := n.sealOf(ctx, e)
+	r, term, refused, err := n.callSeal(ctx, e)
 	switch {
 	case n.ctx.Err() != nil:
 	case err != nil:
 		n.log.Info("peer did not answer the election request", "peer", e.peer, "term", e.term, "err", err)
-		n.post(sealFailed(e))
+		n.post(promiseFailed(e))
 	default:
-		n.post(sealReplied{r, term, refused})
+		n.post(promiseReplied{r, term, refused})
 	}
 }
 
-func (n *Node) sealOf(ctx context.Context, e sendSeal) (r recruit, term uint32, refused bool, err error) {
+func (n *Node) callSeal(ctx context.Context, e requestPromise) (r elector, term uint32, refused bool, err error) {
 	conn, err := n.dial(n.peer(e.peer))
 	if err != nil {
 		return r, 0, false, err
@@ -83,10 +83,10 @@ func (n *Node) sealOf(ctx context.Context, e sendSeal) (r recruit, term uint32, 
 	if err != nil {
 		return r, 0, false, err
 	}
-	if err := n.check(reply.GetFence()); err != nil {
+	if err := n.checkFence(reply.GetFence()); err != nil {
 		return r, 0, false, err
 	}
-	r = recruit{
+	r = elector{
 		Member{reply.GetNode(), reply.GetIncarnation(), Mode(reply.GetSyncClass())},
 		Position{reply.GetPosition().GetLastTerm(), wal.LSN(reply.GetPosition().GetFlush())},
 	}
@@ -99,7 +99,7 @@ func (n *Node) sealOf(ctx context.Context, e sendSeal) (r recruit, term uint32, 
 // Handover passes an operator's switchover on to this primary.
 func (s *service) Handover(ctx context.Context, req *rpc.HandoverRequest) (*rpc.HandoverReply, error) {
 	n := s.node
-	if err := n.check(req.GetFence()); err != nil {
+	if err := n.checkFence(req.GetFence()); err != nil {
 		return nil, err
 	}
 	if err := n.Switchover(ctx, req.GetTarget()); err != nil {
@@ -115,7 +115,7 @@ type health struct {
 }
 
 func (h *health) Node(_ context.Context, req *rpc.NodeRequest) (*rpc.NodeReply, error) {
-	if err := h.node.check(req.GetFence()); err != nil {
+	if err := h.node.checkFence(req.GetFence()); err != nil {
 		return nil, err
 	}
 	return h.node.reply(), nil
@@ -123,7 +123,7 @@ func (h *health) Node(_ context.Context, req *rpc.NodeRequest) (*rpc.NodeReply, 
 
 func (h *health) Watch(req *rpc.NodeRequest, wire grpc.ServerStreamingServer[rpc.NodeReply]) error {
 	n := h.node
-	if err := n.check(req.GetFence()); err != nil {
+	if err := n.checkFence(req.GetFence()); err != nil {
 		return err
 	}
 	changed, done := n.subscribe()

@@ -13,7 +13,7 @@ func TestSkew(t *testing.T) {
 		for round := range 3 {
 			for i := range skewSamples {
 				transit := time.Duration(i*i) * 20 * time.Millisecond
-				got, known := m.note(now, now.Add(ahead+transit))
+				got, known := m.sample(now, now.Add(ahead+transit))
 				if known != (i == skewSamples-1) || known && got != ahead {
 					t.Errorf("ahead %v, round %d, message %d: %v, %v", ahead, round, i, got, known)
 				}

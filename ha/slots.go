@@ -8,39 +8,38 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// Slot is what another node of the shard, connected or not, still needs of a primary's log: a
-// replication slot.
+// Slot is a replication slot: the part of a primary's log that another node of the shard, connected or not,
+// still needs.
 type Slot struct {
 	Node    string
 	Active  bool    // its stream is open
-	Restart wal.LSN // the log is kept for it from here on; of no use when lost
+	Restart wal.LSN // the log is retained from this LSN; meaningless if the slot is lost
 	Status  SlotStatus
-	Safe    int64 // bytes that may yet be written before it is lost
+	Safe    int64 // bytes that can still be written before the slot is lost
 }
 
-// SlotStatus tells whether the log that a standby needs is there.
+// SlotStatus says whether the log that a standby needs is still retained.
 type SlotStatus string
 
-// The states of a slot, PostgreSQL's.
+// The states of a slot, as in PostgreSQL.
 const (
-	SlotReserved   SlotStatus = "reserved"   // no more than what a node keeps for itself
-	SlotExtended   SlotStatus = "extended"   // more than that
-	SlotUnreserved SlotStatus = "unreserved" // more than the bound: about to be given up
-	SlotLost       SlotStatus = "lost"       // given up: the standby needs a base copy
+	SlotReserved   SlotStatus = "reserved"   // within what the node retains for itself
+	SlotExtended   SlotStatus = "extended"   // beyond that
+	SlotUnreserved SlotStatus = "unreserved" // beyond the limit, and about to be given up
+	SlotLost       SlotStatus = "lost"       // given up: the standby needs a base backup
 )
 
-// ownLogBytes is about what a node keeps of its log for its own restart.
+// ownLogBytes is roughly how much log a node retains for its own restart.
 var ownLogBytes = threshold.Of[int64]("ha.ownLogBytes", 64<<20, 256<<10, 4<<20)
 
-// slots lists the slots of a node whose log reaches from start to end, of which most bytes are
-// kept for others. A node that a primary has not heard of in this term may need all that there
-// was when the term began. A standby has slots for those that follow it alone: what else others
-// may need, its primary tells.
-func (c *Core) slots(start, end wal.LSN, most int64) []Slot {
+// slots lists the slots of a node whose log reaches from start to end, and which retains at most limit bytes
+// for others. A node that has not connected in this term may need all the log that existed when the term
+// began. A standby has slots only for the nodes that follow it; its primary reports what the others need.
+func (c *Core) slots(start, end wal.LSN, limit int64) []Slot {
 	var out []Slot
 	add := func(s Slot, from wal.LSN, gone bool) {
-		needed := int64(end - min(from, end)) // it may have got on since end was read
-		s.Safe = most - needed
+		needed := int64(end - min(from, end)) // the standby may have advanced since end was read
+		s.Safe = limit - needed
 		switch {
 		case gone:
 			s.Status = SlotLost
@@ -54,7 +53,7 @@ func (c *Core) slots(start, end wal.LSN, most int64) []Slot {
 		out = append(out, s)
 	}
 	for _, p := range c.primary.progress {
-		if p.stream == 0 && c.behindAnother(p.member.Node) { // back from its detour: another keeps its log
+		if p.stream == 0 && c.followsAnother(p.member.Node) { // its bypass has ended, and its upstream retains its log
 			continue
 		}
 		add(Slot{Node: p.member.Node, Active: p.stream != 0, Restart: p.flush}, p.flush, p.flush < start)
@@ -66,17 +65,17 @@ func (c *Core) slots(start, end wal.LSN, most int64) []Slot {
 	if c.primary.end != 0 {
 		began = c.primary.end
 	}
-	for _, name := range c.unheard() {
-		add(Slot{Node: name, Restart: max(start, back(end, most))}, began, began < back(end, most))
+	for _, name := range c.neverConnected() {
+		add(Slot{Node: name, Restart: max(start, lsnBefore(end, limit))}, began, began < lsnBefore(end, limit))
 	}
 	slices.SortFunc(out, func(a, b Slot) int { return compareNames(a.Node, b.Node) })
 	return out
 }
 
-// unheard names the shard's nodes that this primary has not heard of in its term.
-func (c *Core) unheard() (names []string) {
+// neverConnected returns the shard's nodes that have not connected to this primary in its term.
+func (c *Core) neverConnected() (names []string) {
 	add := func(node string) {
-		if c.behindAnother(node) { // that one keeps its log for it
+		if c.followsAnother(node) { // its upstream retains its log
 			return
 		}
 		if _, found := c.find(node); !found && node != c.rules.Node && !slices.Contains(names, node) {
@@ -92,41 +91,41 @@ func (c *Core) unheard() (names []string) {
 	return names
 }
 
-// back returns the LSN so many bytes before end.
-func back(end wal.LSN, bytes int64) wal.LSN { return end - wal.LSN(min(uint64(bytes), uint64(end))) }
+// lsnBefore returns the LSN that is the given number of bytes before end, or 0.
+func lsnBefore(end wal.LSN, bytes int64) wal.LSN {
+	return end - wal.LSN(min(uint64(bytes), uint64(end)))
+}
 
-// Slots lists what the other nodes of the shard need of this node's log, as far as it is
-// primary.
+// Slots lists the replication slots of the nodes that stream from this node, or should.
 func (n *Node) Slots() []Slot {
-	start, end, most := n.logKept()
+	start, end, limit := n.logBounds()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.mu.core.slots(start, end, most)
+	return n.mu.core.slots(start, end, limit)
 }
 
-// logKept is where the log begins and ends, and how many bytes of it are kept for others.
-func (n *Node) logKept() (start, end wal.LSN, most int64) {
-	most = math.MaxInt64
+// logBounds returns where the log begins and ends, and the most bytes to retain for other nodes.
+func (n *Node) logBounds() (start, end wal.LSN, limit int64) {
+	limit = math.MaxInt64
 	if n.opts.SlotBytes != nil {
-		most = n.opts.SlotBytes()
+		limit = n.opts.SlotBytes()
 	}
-	return n.opts.Log.Start(), n.opts.Log.End(), most
+	return n.opts.Log.Start(), n.opts.Log.End(), limit
 }
 
-// Retain returns below which LSN no other node needs this node's log: a standby that has
-// followed a primary goes on where it was, though it is away now, unless it is too far behind.
-// A standby keeps what its primary keeps, because it may have to take over; after its start it
-// keeps all until it is told.
+// Retain returns the LSN below which no other node needs this node's log. A disconnected standby can resume
+// where it was, unless it is too far behind. A standby retains what its primary retains, because it may have
+// to take over; after a restart it retains everything until the primary has reported that LSN.
 func (n *Node) Retain() wal.LSN {
-	start, end, most := n.logKept()
+	start, end, limit := n.logBounds()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	lowest := end
 	if n.mu.core.role != Primary {
-		lowest = max(min(end, n.mu.follower.retain), back(end, most))
+		lowest = max(min(end, n.mu.follower.retain), lsnBefore(end, limit))
 	}
-	for _, s := range n.mu.core.slots(start, end, most) {
-		if !n.giveUp(s, end, most) {
+	for _, s := range n.mu.core.slots(start, end, limit) {
+		if !n.slotLost(s, end, limit) {
 			lowest = min(lowest, s.Restart)
 		}
 	}
@@ -134,13 +133,13 @@ func (n *Node) Retain() wal.LSN {
 	return lowest
 }
 
-// giveUp reports whether a slot is too far behind, and says so when it has become so. n.mu is
+// slotLost reports whether a slot is too far behind to retain its log, and logs when it becomes so. n.mu is
 // held.
-func (n *Node) giveUp(s Slot, end wal.LSN, most int64) bool {
+func (n *Node) slotLost(s Slot, end wal.LSN, limit int64) bool {
 	lost := s.Status == SlotLost || s.Status == SlotUnreserved
 	if lost && !n.mu.lost[s.Node] {
 		n.log.Warn("a standby lags too far: the write-ahead log is no longer retained for it, and it will need a base backup",
-			"standby", s.Node, "needs", s.Restart, "end", end, "bound", most)
+			"standby", s.Node, "needs", s.Restart, "end", end, "bound", limit)
 	}
 	n.mu.lost[s.Node] = lost
 	return lost

@@ -18,7 +18,7 @@ func TestSlots(t *testing.T) {
 	c.primary.progress = []progress{{member: Member{Node: "b"}, stream: 7, flush: 1090 * mb}}
 	for _, x := range []struct {
 		start, end wal.LSN // MB
-		most       int64
+		limit      int64
 		want       string
 	}{
 		{900, 1100, 200, "b reserved from 1090 safe 190; c extended from 900 safe 100; d extended from 900 safe 100"},
@@ -28,7 +28,7 @@ func TestSlots(t *testing.T) {
 		{0, 1100, 5000, "b reserved from 1090 safe 4990; c extended from 0 safe 4900; d extended from 0 safe 4900"},
 	} {
 		var got []string
-		for _, s := range c.slots(x.start*mb, x.end*mb, x.most*mb) {
+		for _, s := range c.slots(x.start*mb, x.end*mb, x.limit*mb) {
 			text := fmt.Sprint(s.Node, " ", s.Status)
 			if s.Status != SlotLost {
 				text += fmt.Sprintf(" from %d safe %d", s.Restart/mb, s.Safe/mb)
@@ -39,7 +39,7 @@ func TestSlots(t *testing.T) {
 			got = append(got, text)
 		}
 		if got := strings.Join(got, "; "); got != x.want {
-			t.Errorf("log %d…%d MB, bound %d MB:\n%s, want\n%s", x.start, x.end, x.most, got, x.want)
+			t.Errorf("log %d…%d MB, bound %d MB:\n%s, want\n%s", x.start, x.end, x.limit, got, x.want)
 		}
 	}
 	c.role = Standby

@@ -6,26 +6,26 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// standbyState is what a standby knows of the stream it follows.
+// standbyState is a standby's state of the stream that it follows.
 type standbyState struct {
-	leader string // whom it follows; empty: nobody
-	term   uint32 // of the lease that named the leader
-	stream uint64 // open stream to it; 0: none
-	asked  bool   // a hello is on its way
-	ok     bool   // the logs were matched: records may come
-	heard  time.Duration
-	moved  time.Duration // when it last had all that the primary has, or got some of it
-	acked  time.Duration // when it sent the last ack
-	end    wal.LSN       // of the primary's log, as last told
-	commit wal.LSN       // of the primary, as last told
-	safe   wal.LSN
-	retry  time.Duration // not a candidate before that
-	asking time.Duration // when the newest vow was asked for, by the primary's clock
-	bound  time.Duration // no candidate and no promise before that
+	leader        string // the node that it follows; empty: none
+	term          uint32 // of the lease that named the leader
+	stream        uint64 // the open stream's id; 0: none
+	helloPending  bool   // a hello awaits its reply
+	streaming     bool   // the logs are matched, and records may arrive
+	heard         time.Duration
+	progressed    time.Duration // when it last received records, or learned that it has them all
+	acked         time.Duration // when it sent the last ack
+	end           wal.LSN       // end of the primary's log, as last reported
+	commit        wal.LSN       // the primary's commit LSN, as last reported
+	safe          wal.LSN
+	retry         time.Duration // it starts no election before this time
+	failsafe      time.Duration // when the newest failsafe request was sent, by the primary's clock
+	failsafeUntil time.Duration // it neither starts an election nor promises a term before this time
 }
 
-// retarget follows whoever the lease names. A holder that was stopped is tried on where no standby
-// takes over by itself: it may soon be back.
+// retarget follows the lease's holder, or the configured upstream. Without automatic failover it keeps
+// dialling a holder that was shut down, which may restart soon.
 func (c *Core) retarget() {
 	leader := c.lease.Holder
 	replaced := c.lease.Released && (c.rules.Auto || c.lease.Target != "")
@@ -36,16 +36,16 @@ func (c *Core) retarget() {
 	if leader == c.standby.leader && c.lease.Term == c.standby.term {
 		return
 	}
-	c.standby = standbyState{leader: leader, term: c.lease.Term, retry: c.standby.retry, bound: c.standby.bound}
+	c.standby = standbyState{leader: leader, term: c.lease.Term, retry: c.standby.retry, failsafeUntil: c.standby.failsafeUntil}
 	c.emit(follow{leader, c.lease.Term})
 }
 
-// dropStream ends the stream; whoever carries out follow dials again.
+// dropStream closes the stream to the leader. The follower then redials.
 func (c *Core) dropStream() {
 	if c.standby.stream != 0 {
 		c.emit(drop{c.standby.leader, c.standby.stream})
 	}
-	c.standby.stream, c.standby.asked, c.standby.ok = 0, false, false
+	c.standby.stream, c.standby.helloPending, c.standby.streaming = 0, false, false
 }
 
 func (c *Core) onConnected(ev connected) {
@@ -53,24 +53,24 @@ func (c *Core) onConnected(ev connected) {
 		c.emit(drop(ev))
 		return
 	}
-	c.standby.stream, c.standby.asked, c.standby.ok = ev.stream, false, false
-	c.standby.heard, c.standby.moved = c.now, c.now
+	c.standby.stream, c.standby.helloPending, c.standby.streaming = ev.stream, false, false
+	c.standby.heard, c.standby.progressed = c.now, c.now
 	c.hello()
 }
 
-// hello shows the log to the primary once everything in it is on disk.
+// hello describes the log to the leader, once all of it is on disk.
 func (c *Core) hello() {
 	s := &c.standby
-	if s.stream == 0 || s.asked || s.ok || c.busy || c.log.written != c.log.flushed {
+	if s.stream == 0 || s.helloPending || s.streaming || c.rewriting || c.log.written != c.log.flushed {
 		return
 	}
-	s.asked = true
+	s.helloPending = true
 	c.emit(sendHello{c.standby.leader, c.standby.stream, c.promise.Term})
 }
 
 func (c *Core) onDisconnected(ev disconnected) {
 	if ev.stream == c.standby.stream {
-		c.standby.stream, c.standby.asked, c.standby.ok = 0, false, false
+		c.standby.stream, c.standby.helloPending, c.standby.streaming = 0, false, false
 	}
 	for i := range c.primary.progress {
 		if p := &c.primary.progress[i]; p.stream == ev.stream {
@@ -79,9 +79,9 @@ func (c *Core) onDisconnected(ev disconnected) {
 	}
 }
 
-// current reports whether a message belongs to the open stream. A sender with
-// a term below the promise is told so by the ack, and steps down.
-func (c *Core) current(stream uint64, term uint32) bool {
+// acceptMessage reports whether a message belongs to the open stream, and records the contact. A sender whose
+// term is below the promised one gets an ack with that term, and steps down.
+func (c *Core) acceptMessage(stream uint64, term uint32) bool {
 	if stream != c.standby.stream || stream == 0 || c.role == Primary {
 		return false
 	}
@@ -95,10 +95,10 @@ func (c *Core) current(stream uint64, term uint32) bool {
 }
 
 func (c *Core) onHelloReplied(ev helloReplied) {
-	if !c.current(ev.stream, ev.term) || c.standby.ok || c.busy {
+	if !c.acceptMessage(ev.stream, ev.term) || c.standby.streaming || c.rewriting {
 		return
 	}
-	c.standby.asked = false
+	c.standby.helloPending = false
 	if ev.verdict == verdictNotPrimary {
 		c.dropStream()
 		return
@@ -110,23 +110,24 @@ func (c *Core) onHelloReplied(ev helloReplied) {
 			c.dropStream()
 			return
 		}
-		c.standby.ok, c.void, c.fed = true, false, c.now
+		c.standby.streaming, c.needsBackup, c.lastReceived = true, false, c.now
 		c.ack()
 	case verdictTruncate:
-		c.cut(ev.lsn)
+		c.truncateLog(ev.lsn)
 	case verdictBaseCopy:
 		if c.diverged(ev.lsn) {
 			return
 		}
 		c.info("cannot resume the write-ahead log from %v, taking a base backup", c.log.flushed)
 		c.dropRelayed()
-		c.busy, c.void, c.shown = true, true, 0
-		c.emit(baseCopy{c.standby.leader, ev.lsn, c.gaveAway(ev.lsn)})
+		c.rewriting, c.needsBackup, c.bootCommit = true, true, 0
+		c.emit(baseCopy{c.standby.leader, ev.lsn, c.mayBeAcknowledged(ev.lsn)})
 	}
 }
 
-// diverged stops the node if obeying would undo what was committed for good, unless an operator
-// has accepted the loss: then the records are put aside (KeepLost), and it follows.
+// diverged halts the node, and returns true, if truncating to the LSN would remove records that were
+// committed with a standby. If an operator has accepted the loss, it returns false instead: the records are
+// saved (KeepLost), and the node follows.
 func (c *Core) diverged(to wal.LSN) bool {
 	if to >= c.safe {
 		return false
@@ -143,7 +144,7 @@ func (c *Core) diverged(to wal.LSN) bool {
 	return true
 }
 
-func (c *Core) cut(to wal.LSN) {
+func (c *Core) truncateLog(to wal.LSN) {
 	if c.diverged(to) {
 		return
 	}
@@ -151,80 +152,80 @@ func (c *Core) cut(to wal.LSN) {
 		c.warn("undoing records from %v to %v, committed without a standby", to, c.commit)
 	}
 	c.dropRelayed()
-	c.busy = true
-	c.emit(truncate{to, c.gaveAway(to)})
-	c.commit, c.shown = min(c.commit, to), 0
+	c.rewriting = true
+	c.emit(truncate{to, c.mayBeAcknowledged(to)})
+	c.commit, c.bootCommit = min(c.commit, to), 0
 }
 
-// gaveAway reports whether clients may have been told of records at or above an LSN that a
-// later term does not have: an election said so, or they were committed here. The latter comes
-// from a control store that had lost a term.
-func (c *Core) gaveAway(from wal.LSN) bool {
+// mayBeAcknowledged reports whether the records at or above an LSN, which a later term lacks, may have been
+// acknowledged to clients. That is so if an election was lossy, or if they were committed here, which happens
+// after a control store has lost a term.
+func (c *Core) mayBeAcknowledged(from wal.LSN) bool {
 	return from < c.log.flushed && (c.lease.Lossy > termBelow(c.log.terms, from) || from < c.commit)
 }
 
 func (c *Core) onTruncated(ev truncated) {
 	if ev.err != nil {
 		c.warn("cannot truncate the write-ahead log to %v, taking a base backup: %v", ev.lsn, ev.err)
-		c.void = true
+		c.needsBackup = true
 		c.emit(baseCopy{peer: c.standby.leader})
 		return
 	}
-	c.busy = false
+	c.rewriting = false
 	c.log.terms, c.log.written, c.log.flushed = ev.terms, ev.lsn, ev.lsn
 	c.log.applied = min(c.log.applied, ev.lsn)
 	c.hello()
 }
 
 func (c *Core) onBaseCopied(ev baseCopied) {
-	c.busy = false
+	c.rewriting = false
 	if ev.err != nil {
 		c.warn("base backup failed: %v", ev.err)
 		if ev.peer == c.standby.leader {
-			c.dropStream() // to try again later
+			c.dropStream() // the follower retries later
 		}
 		c.hello()
 		return
 	}
-	c.void = false
+	c.needsBackup = false
 	c.log.terms, c.log.written, c.log.flushed, c.log.applied = ev.terms, ev.lsn, ev.lsn, ev.lsn
 	c.commit = ev.lsn
 	c.hello()
 }
 
 func (c *Core) onAppend(ev appendReceived) {
-	if !c.current(ev.stream, ev.term) {
+	if !c.acceptMessage(ev.stream, ev.term) {
 		return
 	}
-	if !c.standby.ok || ev.term != c.promise.Term || ev.prev != c.log.written {
+	if !c.standby.streaming || ev.term != c.promise.Term || ev.prev != c.log.written {
 		c.dropStream()
 		return
 	}
-	c.learn(ev.end, ev.commit, ev.safe)
-	c.emit(writeRecords{ev.prev, ev.records}) // last: who is woken last runs first, and clients wait for this
+	c.notePrimaryPositions(ev.end, ev.commit, ev.safe)
+	c.emit(writeRecords{ev.prev, ev.records}) // last, since the goroutine woken last runs first, and clients wait for this write
 	c.log.written = ev.end
-	c.standby.moved = c.now
+	c.standby.progressed = c.now
 }
 
 func (c *Core) onHeartbeat(ev heartbeatReceived) {
-	if !c.current(ev.stream, ev.term) {
+	if !c.acceptMessage(ev.stream, ev.term) {
 		return
 	}
-	if c.standby.ok {
+	if c.standby.streaming {
 		if ev.end <= c.log.written {
-			c.standby.moved = c.now
+			c.standby.progressed = c.now
 		}
-		if ev.vow > c.standby.asking {
-			c.vow(ev.vow)
+		if ev.failsafe > c.standby.failsafe {
+			c.confirmFailsafe(ev.failsafe)
 		}
-		c.learn(ev.end, ev.commit, ev.safe)
-		c.heartbeat() // what is closed has moved on for those behind this node, too
+		c.notePrimaryPositions(ev.end, ev.commit, ev.safe)
+		c.heartbeat() // passes the closed timestamp on to cascading standbys
 	}
 }
 
-// onLogEnd begins the stream anew if less was written than ordered.
+// onLogEnd restarts the stream if the log has fewer records than writeRecords asked for.
 func (c *Core) onLogEnd(ev logEnd) {
-	if c.role == Primary || c.busy {
+	if c.role == Primary || c.rewriting {
 		return
 	}
 	if ev.lsn < c.log.written {
@@ -234,52 +235,52 @@ func (c *Core) onLogEnd(ev logEnd) {
 	c.hello()
 }
 
-// vow confirms a primary that cannot reach the store: for as long as a lease
-// would live, counted from now, nobody is promoted with this node's help.
-func (c *Core) vow(asked time.Duration) {
-	c.standby.asking = asked
-	c.standby.bound = c.now + c.rules.Profile.TTL + c.rules.Profile.Margin
+// confirmFailsafe confirms a primary that cannot reach the control store: for one lease's duration from now,
+// this node takes part in no election.
+func (c *Core) confirmFailsafe(asked time.Duration) {
+	c.standby.failsafe = asked
+	c.standby.failsafeUntil = c.now + c.rules.Profile.TTL + c.rules.Profile.Margin
 	c.ack()
 }
 
-// bound reports whether a vow holds against a candidate. The holder itself may
-// go on under a new term at any time, and a released lease unbinds.
-func (c *Core) bound(candidate string) bool {
-	return c.now < c.standby.bound && candidate != c.lease.Holder && !c.lease.Released
+// failsafeForbids reports whether a failsafe confirmation forbids this node to support a candidate. It never
+// forbids the holder to begin a new term, and it ends when the lease is released.
+func (c *Core) failsafeForbids(candidate string) bool {
+	return c.now < c.standby.failsafeUntil && candidate != c.lease.Holder && !c.lease.Released
 }
 
-// learn takes over the primary's commit LSN: what lies below it and on this
-// node's disk may be applied and shown.
-func (c *Core) learn(end, commit, safe wal.LSN) {
+// notePrimaryPositions records the primary's positions. Records that are below its commit LSN and on this
+// node's disk may be applied.
+func (c *Core) notePrimaryPositions(end, commit, safe wal.LSN) {
 	s := &c.standby
-	c.fed = c.now
+	c.lastReceived = c.now
 	s.end, s.commit, s.safe = max(s.end, end), max(s.commit, commit), max(s.safe, safe)
 	c.advanceStandby()
 }
 
 func (c *Core) advanceStandby() {
 	lsn := min(c.standby.commit, c.log.flushed)
-	if !c.standby.ok || lsn <= c.commit {
+	if !c.standby.streaming || lsn <= c.commit {
 		return
 	}
 	c.commit = lsn
 	c.safe = max(c.safe, min(c.standby.safe, lsn))
 	c.emit(advance{c.commit, c.safe, c.promise.Term})
-	c.tellCommit()
+	c.announceCommit()
 }
 
-// advanceSafe shows what was committed before this node started, though nobody may be there to
-// tell: an operator must be let in to promote it. What was not committed for good may be taken
-// back later, as if the node had run on.
-func (c *Core) advanceSafe() {
-	if lsn := min(max(c.safe, c.shown), c.log.flushed); lsn > c.commit && !c.busy {
+// advanceToBootCommit applies what was committed before this node started, even without a primary, because an
+// operator must be able to log in to promote it. Records committed without a standby may be undone later, as
+// they could have been without the restart.
+func (c *Core) advanceToBootCommit() {
+	if lsn := min(max(c.safe, c.bootCommit), c.log.flushed); lsn > c.commit && !c.rewriting {
 		c.commit = lsn
 		c.emit(advance{lsn, min(c.safe, lsn), c.promise.Term})
 	}
 }
 
 func (c *Core) onStandbyFlushed() {
-	if !c.standby.ok {
+	if !c.standby.streaming {
 		c.hello()
 		return
 	}
@@ -295,28 +296,29 @@ func (c *Core) ack() {
 	c.standby.acked = c.now
 	c.emit(sendAck{
 		peer: c.standby.leader, stream: c.standby.stream, term: c.promise.Term,
-		write: c.log.written, flush: flush, apply: c.log.applied, vow: c.standby.asking,
+		write: c.log.written, flush: flush, apply: c.log.applied, failsafe: c.standby.failsafe,
 	})
 }
 
 func (c *Core) tickStandby() {
 	c.tickStreams()
 	s := &c.standby
-	if s.ok && c.now-s.acked >= c.rules.Profile.Heartbeat {
+	if s.streaming && c.now-s.acked >= c.rules.Profile.Heartbeat {
 		c.ack()
 	}
-	silent := c.now-s.heard >= c.rules.Profile.TTL || s.ok && c.now-s.moved >= c.rules.Profile.TTL
-	if s.stream != 0 && !c.busy && silent {
+	silent := c.now-s.heard >= c.rules.Profile.TTL || s.streaming && c.now-s.progressed >= c.rules.Profile.TTL
+	if s.stream != 0 && !c.rewriting && silent {
 		c.info("nothing received from %s, reconnecting", s.leader)
 		c.dropStream()
 	}
-	if c.now-c.fed >= c.rules.Profile.TTL {
-		c.dropRelayed() // they would take this node's silence for the primary's
+	if c.now-c.lastReceived >= c.rules.Profile.TTL {
+		c.dropRelayed() // otherwise cascading standbys would not notice that the primary is silent
 	}
-	c.considerDetour()
+	c.considerBypass()
 }
 
-// hears reports whether the primary of the lease still speaks to this node.
-func (c *Core) hears() bool {
-	return c.standby.ok && c.standby.leader == c.lease.Holder && c.now-c.standby.heard < 3*c.rules.Profile.Heartbeat
+// hearsPrimary reports whether this node streams directly from the lease's holder, and has heard from it within
+// three heartbeats.
+func (c *Core) hearsPrimary() bool {
+	return c.standby.streaming && c.standby.leader == c.lease.Holder && c.now-c.standby.heard < 3*c.rules.Profile.Heartbeat
 }

@@ -32,7 +32,7 @@ type Status struct {
 	Apply      wal.LSN
 	Degraded   bool
 	LeaseValid bool
-	Copying    bool // its rows are not the shard's: a copy of the primary is to take their place
+	Copying    bool // its rows are invalid, and a base backup is to replace them
 	Primary    string
 }
 
@@ -58,8 +58,8 @@ type PrimaryStatus struct {
 	State         string // disconnected, connecting, connected, streaming, error
 	PrimaryLSN    wal.LSN
 	LocalLSN      wal.LSN
-	LagBytes      uint64        // as in StandbyStatus, as far as this node was told
-	Lag           time.Duration // of LagBytes; LastHeartbeat says how old that knowledge is
+	LagBytes      uint64        // as in StandbyStatus, by the last commit LSN received
+	Lag           time.Duration // age of the oldest such record; LastHeartbeat shows how current this is
 	FencingToken  uint32
 	ConnectedAt   time.Time
 	LastHeartbeat time.Time
@@ -77,16 +77,16 @@ type Metrics struct {
 	ReconnectCount     uint64 // streams to a primary that were established after an earlier one
 	LastWALWrite       time.Time
 	LastReplication    time.Time
-	Skew               time.Duration // that the time of day is ahead of the primary's, as measured last
+	Skew               time.Duration // how far the wall clock is ahead of the primary's, as last measured
 }
 
 type metrics struct {
 	records, bytes, beatsOut, beatsIn atomic.Uint64
 	lastReplication                   atomic.Int64
-	skew                              atomic.Int64 // ns that this node's time of day is ahead of its primary's
+	skew                              atomic.Int64 // as Metrics.Skew, in nanoseconds
 }
 
-// replicated counts what was sent to a standby or received from a primary.
+// replicated counts records that were sent to a standby or received from a primary, and returns their number.
 func (m *metrics) replicated(records []byte, now time.Time) (count int) {
 	count = wal.CountRecords(records)
 	m.records.Add(uint64(count))
@@ -98,7 +98,7 @@ func (m *metrics) replicated(records []byte, now time.Time) (count int) {
 func (m *metrics) beatSent()     { m.beatsOut.Add(1) }
 func (m *metrics) beatReceived() { m.beatsIn.Add(1) }
 
-// Term returns the fencing token: the highest term that this node obeys.
+// Term returns the fencing token: the highest term that this node has promised.
 func (n *Node) Term() uint32 {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -115,7 +115,7 @@ func (n *Node) Status() Status {
 	s := Status{
 		NodeID: c.rules.Node, Role: c.role, SyncMode: c.lease.ModeOf(c.rules.Class), CurrentLSN: end, Flush: flush, Apply: apply, Commit: commit,
 		IsReadOnly: c.role != Primary, StandbyCount: -1, Uptime: time.Since(n.began), Term: c.promise.Term,
-		LogTerm: c.position().LastTerm, LeaseValid: valid, Copying: c.void, Primary: c.lease.Holder,
+		LogTerm: c.position().LastTerm, LeaseValid: valid, Copying: c.needsBackup, Primary: c.lease.Holder,
 	}
 	s.ListenAddress, s.ReplicationPort = n.opts.Address, port(n.opts.Address)
 	if c.role == Primary {
@@ -151,7 +151,7 @@ func (n *Node) Standbys() []StandbyStatus {
 	committed := c.committed()
 	var rows []StandbyStatus
 	for _, p := range c.primary.progress {
-		if p.stream == 0 && c.behindAnother(p.member.Node) {
+		if p.stream == 0 && c.followsAnother(p.member.Node) {
 			continue
 		}
 		row := StandbyStatus{
@@ -173,7 +173,7 @@ func (n *Node) Standbys() []StandbyStatus {
 		}
 	}
 	for i := range rows {
-		if n.copies(rows[i].NodeID) {
+		if n.sendsBackupTo(rows[i].NodeID) {
 			rows[i].State = "copying"
 		}
 	}
@@ -181,26 +181,26 @@ func (n *Node) Standbys() []StandbyStatus {
 	return rows
 }
 
-// stateOf: connecting until it says what it has, then catching_up while it reads old parts of the log,
-// synced while it is being admitted to the sync set, streaming once it is, or
-// if its class never will be.
+// stateOf returns a standby's state in pg_replication_standbys. It is connecting until its first ack,
+// catching_up while it lags, and synced while it is being admitted to the sync set. It is streaming once it
+// is a member, or if it can never be one.
 func (c *Core) stateOf(p progress, end wal.LSN, now time.Duration) string {
 	switch quiet := now - p.heard; {
 	case p.stream == 0 || quiet >= c.rules.Profile.TTL:
 		return "disconnected"
-	case !p.told:
+	case !p.acked:
 		return "connecting"
 	case quiet >= 3*c.rules.Profile.Heartbeat || lag(end, p.flush) > uint64(joinLag):
 		return "catching_up"
-	case c.role == Primary && c.joins(p) && !c.lease.member(recruit{Member: p.member}):
+	case c.role == Primary && c.mayJoin(p) && !c.lease.member(elector{Member: p.member}):
 		return "synced"
 	}
 	return "streaming"
 }
 
-// applied is what a standby has applied; until its first ack says so, what it has on disk.
+// applied returns the standby's applied LSN, or its flushed LSN before its first ack.
 func (p progress) applied() wal.LSN {
-	if p.told {
+	if p.acked {
 		return p.apply
 	}
 	return p.flush
@@ -229,13 +229,13 @@ func (n *Node) Primary() (row PrimaryStatus, ok bool) {
 	return row, true
 }
 
-// Hears reports whether this node follows the shard's primary itself, and that speaks to it still:
-// it waits for the next sign, for up to three heartbeats.
+// Hears reports whether this node streams directly from the shard's primary, and the primary is still alive.
+// It waits for the primary's next message, for up to three heartbeats.
 func (n *Node) Hears(ctx context.Context) (primary string, hears bool) {
 	began := n.opts.Now()
-	_ = n.until(ctx, func(c *Core) bool {
-		primary, hears = c.lease.Holder, c.hears() && c.standby.heard > began
-		return hears || !c.hears()
+	_ = n.await(ctx, func(c *Core) bool {
+		primary, hears = c.lease.Holder, c.hearsPrimary() && c.standby.heard > began
+		return hears || !c.hearsPrimary()
 	})
 	return primary, hears
 }
@@ -274,7 +274,7 @@ func (n *Node) Mode() Mode {
 	return n.mu.core.lease.Mode
 }
 
-// Self returns how leases name this node.
+// Self returns this node as a lease lists it.
 func (n *Node) Self() Member {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -292,12 +292,12 @@ func (n *Node) reply() *rpc.NodeReply {
 	}
 }
 
-// Answered tells whether an answer to a health check is this node's own, not that of another process
-// of its name.
+// Answered reports whether a reply to a health check came from this process, not from another with the same
+// node name.
 func (n *Node) Answered(r *rpc.NodeReply) bool { return r.GetProcess() == n.process }
 
-// committed returns the LSN below which all is committed, as far as this node was told; a
-// standby may not have received all of it.
+// committed returns the highest commit LSN that this node knows of. A standby may not have received all the
+// records below it.
 func (c *Core) committed() wal.LSN {
 	if c.role == Primary {
 		return c.commit
@@ -305,9 +305,8 @@ func (c *Core) committed() wal.LSN {
 	return max(c.commit, c.standby.commit)
 }
 
-// lagMeter remembers when the log was committed up to which LSN, so that lag in
-// bytes can be told in time: the age of the oldest record not applied, and zero
-// when there is none, however long ago the last record was.
+// lagMeter records when the commit LSN reached each position, to convert a lag in bytes into time. That lag
+// is the age of the oldest unapplied record, and zero if there is none, however old the last record is.
 type lagMeter struct {
 	samples []lagSample
 }
@@ -317,12 +316,12 @@ type lagSample struct {
 	at  time.Duration
 }
 
-// maxLagSamples bounds the meter; when it is full, every other sample goes.
+// maxLagSamples limits the meter's size. A full meter drops every other sample.
 var maxLagSamples = threshold.Of("ha.maxLagSamples", 4096, 4, 32)
 
 func (m *lagMeter) sample(end wal.LSN, now time.Duration) {
 	if k := len(m.samples); k > 0 && m.samples[k-1].end >= end {
-		if m.samples[k-1].end > end { // the log was cut
+		if m.samples[k-1].end > end { // the log was truncated
 			m.samples = slices.DeleteFunc(m.samples, func(s lagSample) bool { return s.end > end })
 		}
 		return
@@ -336,9 +335,8 @@ func (m *lagMeter) sample(end wal.LSN, now time.Duration) {
 	m.samples = append(m.samples, lagSample{end, now})
 }
 
-// behind tells how far a node that has applied the log up to applied is behind what is committed:
-// in bytes, and as the age of the first record that it lacks. What was cut off the log does not
-// count, though the meter may not have heard of it yet.
+// behind returns how far applied is behind committed, in bytes and as the age of the first unapplied record.
+// Truncated records do not count, even if the meter still has samples of them.
 func (m *lagMeter) behind(committed, applied wal.LSN, now time.Duration) (bytes uint64, age time.Duration) {
 	if bytes = lag(committed, applied); bytes == 0 {
 		return 0, 0

@@ -7,9 +7,8 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// mode returns what commits wait for while this node is primary, and the count
-// that belongs to it. It outlives the primary: whoever takes over goes on with
-// what is published, unless an operator told this very node otherwise.
+// mode returns the commit rule that this node uses as primary, and its count. The rule outlives a primary: a
+// successor keeps the lease's rule, unless its own Rules.Decrees is set.
 func (c *Core) mode() (Mode, int) {
 	if c.rules.Decrees || c.lease.Mode == "" {
 		return c.rules.Mode, c.rules.Count
@@ -17,14 +16,13 @@ func (c *Core) mode() (Mode, int) {
 	return c.lease.Mode, c.lease.Count
 }
 
-// eligible reports whether a standby of a class may be published.
+// eligible reports whether a standby of a class may join the sync set.
 func (c *Core) eligible(class Mode) bool {
 	mode, _ := c.mode()
 	return class.votes() || mode == Async
 }
 
-// acks returns how many flushes of standbys a commit waits for when the members
-// of l are published.
+// acks returns how many standbys' flushes a commit waits for, if the sync set is that of l.
 func (c *Core) acks(l Lease) int {
 	mode, count := c.mode()
 	switch mode {
@@ -37,7 +35,7 @@ func (c *Core) acks(l Lease) int {
 			return count - 1
 		}
 		least := 0
-		if c.lease.Mode == Quorum && !c.placed() { // how many copies there are is not known yet
+		if c.lease.Mode == Quorum && !c.inClusterMap() { // the number of copies is not known yet
 			least = c.lease.Acks
 		}
 		copies := 1
@@ -51,14 +49,13 @@ func (c *Core) acks(l Lease) int {
 	return 0
 }
 
-// keepLease renews the lease in time, together with any change of the sync set.
+// renewLease renews the lease when that is due, together with any change of the sync set.
 //
-// Order is what makes the set safe. While a change is made, commits obey the
-// old rule and the new one (advancePrimary), and it goes to the store only once
-// what is committed obeys the new one. So a standby that joins is waited for
-// before anyone can read that it may be promoted, and one that leaves is waited
-// for until nobody can.
-func (c *Core) keepLease() {
+// The order of a change makes it safe. During the change, commits obey both the old and the new rule
+// (advancePrimary), and the new rule is written to the control store only once all committed records satisfy
+// it. So commits wait for a joining standby before any node can read that it may be promoted, and for a
+// leaving one until no node can.
+func (c *Core) renewLease() {
 	if c.op != nil || c.primary.end == 0 || c.now < c.primary.storeRetry {
 		return
 	}
@@ -72,24 +69,24 @@ func (c *Core) keepLease() {
 	next.Members = c.nextMembers()
 	next.Acks = c.acks(next)
 	changed := !next.rule().equal(c.lease.rule()) || !slices.Equal(next.Members, c.lease.Members) || next.Mode != c.lease.Mode
-	if !c.join(next, changed) {
+	if !c.prepareSyncSet(next, changed) {
 		next, changed = c.lease, false
 	}
 	due := c.now-c.primary.renewed >= c.rules.Profile.Renew || c.primary.handover != nil && !c.reachesStore()
-	if !changed && len(c.unsure) == 0 && !due {
+	if !changed && len(c.ambiguous) == 0 && !due {
 		return
 	}
-	next.Renewal = c.renewal()
+	next.Renewal = c.nextRenewal()
 	c.primary.renewed = c.now
 	c.swap(next)
 }
 
-// join counts a changed lease's voters, and reports whether it may go to the
-// store. A newcomer that does not catch up soon is let go again (tickPrimary),
-// since commits wait for it.
-func (c *Core) join(next Lease, changed bool) bool {
+// prepareSyncSet reports whether a changed lease may be written to the control store. If the committed
+// records do not satisfy its rule yet, it makes commits obey that rule meanwhile. Since they then wait for
+// the joining standby, tickPrimary abandons the change unless that standby catches up soon.
+func (c *Core) prepareSyncSet(next Lease, changed bool) bool {
 	p := &c.primary
-	if !changed || c.obeys(next.rule()) || seeded("publish before streaming") {
+	if !changed || c.satisfies(next.rule()) || seeded("publish before streaming") {
 		p.joining = nil
 		return changed
 	}
@@ -103,16 +100,15 @@ func (c *Core) join(next Lease, changed bool) bool {
 	return false
 }
 
-// obeys reports whether everything committed, and what the term inherited,
-// fulfils a rule.
-func (c *Core) obeys(r rule) bool {
+// satisfies reports whether all committed records, and all records of earlier terms, satisfy a rule.
+func (c *Core) satisfies(r rule) bool {
 	return r.equal(c.lease.rule()) || r.commit(c.log.flushed, c.flushOf) >= max(c.commit, c.primary.end)
 }
 
-// nextMembers returns the sync set as it should be.
+// nextMembers returns the sync set that the next renewal should write.
 func (c *Core) nextMembers() []Member {
 	keep := slices.DeleteFunc(slices.Clone(c.lease.Members), func(m Member) bool {
-		return !c.eligible(m.Class) || c.replaced(m) || c.silent(m) && (c.mayDegrade(m) || c.removed(m))
+		return !c.eligible(m.Class) || c.replaced(m) || c.unresponsive(m) && (c.mayDegrade(m) || c.removed(m))
 	})
 	for _, p := range c.primary.progress {
 		known := slices.ContainsFunc(keep, func(m Member) bool { return m.Node == p.member.Node })
@@ -123,54 +119,56 @@ func (c *Core) nextMembers() []Member {
 	return keep
 }
 
-// replaced: the node came back with a new, empty directory.
+// replaced reports whether a member's node has reconnected as another member, as with a new, empty directory.
 func (c *Core) replaced(m Member) bool {
 	i, ok := c.find(m.Node)
 	return ok && c.primary.progress[i].member != m && c.primary.progress[i].stream != 0
 }
 
-// silent: no ack that moved on for longer than the profile bears, or it has left.
-func (c *Core) silent(m Member) bool {
+// unresponsive reports whether a member has announced its shutdown, or has made no progress for
+// Profile.Degrade.
+func (c *Core) unresponsive(m Member) bool {
 	fresh := c.primary.since
 	if i, ok := c.find(m.Node); ok && c.primary.progress[i].left {
 		return true
 	} else if ok {
-		fresh = max(fresh, c.primary.progress[i].fresh)
+		fresh = max(fresh, c.primary.progress[i].progressed)
 	}
 	return c.now-fresh >= c.rules.Profile.Degrade
 }
 
-// removed: an operator has taken the node out of the shard.
-func (c *Core) removed(m Member) bool { return c.placed() && !named(c.peers, m.Node) }
+// removed reports whether an operator has removed a member's node from the shard.
+func (c *Core) removed(m Member) bool { return c.inClusterMap() && !hasPeer(c.peers, m.Node) }
 
-// mayDegrade: quorum never shrinks; sync shrinks only to a set that still has
-// voters who speak; semi-sync and async go on alone.
+// mayDegrade reports whether an unresponsive member may be removed from the sync set. In quorum mode it never
+// may, in sync mode only if a responsive member remains, and in semi-sync and async mode always.
 func (c *Core) mayDegrade(m Member) bool {
 	switch mode, _ := c.mode(); mode {
 	case Quorum:
 		return false
 	case Sync:
 		return slices.ContainsFunc(c.lease.Members, func(other Member) bool {
-			return other != m && !c.silent(other) && !c.replaced(other)
+			return other != m && !c.unresponsive(other) && !c.replaced(other)
 		})
 	}
 	return true
 }
 
-// joins reports whether a standby that follows this node may be published.
-func (c *Core) joins(p progress) bool { return !p.cascade && c.eligible(p.member.Class) }
+// mayJoin reports whether a standby's class and place in a cascade allow it into the sync set.
+func (c *Core) mayJoin(p progress) bool { return !p.cascade && c.eligible(p.member.Class) }
 
-// joinLag is how far behind a standby may be that commits begin to wait for.
+// joinLag is the largest lag, in bytes, at which commits begin to wait for a joining standby.
 var joinLag = threshold.Of[wal.LSN]("ha.joinLag", 1<<20, 4<<10, 64<<10)
 
-// admissible: connected, of a class that may be published, and nearly there.
+// admissible reports whether a standby may join the sync set now: it is connected, eligible and nearly caught
+// up.
 func (c *Core) admissible(p progress) bool {
-	return p.stream != 0 && c.joins(p) && !c.silent(p.member) &&
+	return p.stream != 0 && c.mayJoin(p) && !c.unresponsive(p.member) &&
 		p.flush+joinLag >= max(c.commit, c.primary.end)
 }
 
-// ruleChanged notes a change of the commit rule in the log and, loudly, its
-// weakening.
+// ruleChanged records a change of the commit rule in the log, and warns if commits no longer wait for a
+// standby.
 func (c *Core) ruleChanged(old rule, lease Lease) {
 	now := lease.rule()
 	if now.equal(old) {
@@ -185,41 +183,42 @@ func (c *Core) ruleChanged(old rule, lease Lease) {
 	c.emit(appendSyncSet{lease})
 }
 
-// TookTooLong is why a switchover was undone: the target did not get on, or commits wait for a standby.
+// TookTooLong is the reason why a switchover was undone if its target did not catch up, or commits wait for a
+// standby.
 const TookTooLong = "the switchover took too long and was undone"
 
-// Unpublished is why a switchover is refused, after the name of the standby.
+// Unpublished follows a standby's name in the refusal of a switchover to a node outside the sync set.
 const Unpublished = " is not a published standby"
 
 func (c *Core) onSwitchover(ev switchover) {
-	refuse := func(why string) { c.emit(refused{ev.order, why}) }
+	refuse := func(why string) { c.emit(commandRefused{ev.command, why}) }
 	i, ok := c.find(ev.target)
 	switch {
 	case c.role != Primary || !c.primary.serving:
 		refuse("this node is not the primary")
 	case ev.target == c.rules.Node:
 		refuse(ev.target + " is the primary already")
-	case c.order != nil:
-		refuse(c.order.String() + " is under way")
-	case !ok || c.primary.progress[i].stream == 0 || !c.lease.member(recruit{Member: c.primary.progress[i].member}):
+	case c.command != nil:
+		refuse(c.command.String() + " is under way")
+	case !ok || c.primary.progress[i].stream == 0 || !c.lease.member(elector{Member: c.primary.progress[i].member}):
 		refuse(ev.target + Unpublished)
 	case c.primary.progress[i].flush+switchoverLag < c.log.flushed:
 		refuse(ev.target + " is too far behind")
 	default:
-		c.order = &order{ev.order, ev.target}
+		c.command = &command{ev.command, ev.target}
 		c.primary.handover = &handover{target: ev.target, since: c.now, until: c.now + switchoverLimit}
 	}
 }
 
-// reachesStore reports whether the store has answered since the switchover under way was ordered,
-// and just now. A primary that drains or has released takes no writes, and only the store can end
-// that: so it does neither without.
+// reachesStore reports whether the control store has responded since the switchover was requested, and within
+// the last heartbeat. A primary that drains or has released its lease takes no writes, and only the store can
+// end that state, so it enters neither without a recent response.
 func (c *Core) reachesStore() bool {
-	return c.primary.answered >= max(c.primary.handover.since, c.now-c.rules.Profile.Heartbeat)
+	return c.primary.confirmed >= max(c.primary.handover.since, c.now-c.rules.Profile.Heartbeat)
 }
 
-// keepRole gives up a switchover that is under way.
-func (c *Core) keepRole(why string) {
+// abortSwitchover abandons the switchover in progress, if there is one.
+func (c *Core) abortSwitchover(why string) {
 	h := c.primary.handover
 	if h == nil {
 		return
@@ -228,7 +227,7 @@ func (c *Core) keepRole(why string) {
 	if h.draining {
 		c.emit(resume{c.primary.term})
 	}
-	c.refuseOrder(why)
+	c.refuseCommand(why)
 }
 
 func (c *Core) onDrained(ev drained) {
@@ -244,8 +243,8 @@ func (c *Core) onHandoverAppended(ev handoverAppended) {
 	}
 }
 
-// considerHandover goes on with a switchover: statements may end, then the lease is given away
-// once the target has everything, on disk and applied.
+// considerHandover advances a switchover. It first drains the transactions, and releases the lease once the
+// target has flushed and applied every record.
 func (c *Core) considerHandover() {
 	h := c.primary.handover
 	if c.role != Primary || h == nil || c.op != nil || !c.reachesStore() {
@@ -259,7 +258,7 @@ func (c *Core) considerHandover() {
 		return
 	}
 	i, ok := c.find(h.target)
-	if !ok || !c.lease.member(recruit{Member: c.primary.progress[i].member}) {
+	if !ok || !c.lease.member(elector{Member: c.primary.progress[i].member}) {
 		return
 	}
 	if p := c.primary.progress[i]; p.stream != 0 && p.flush >= c.commit && p.apply >= h.end {
@@ -267,36 +266,36 @@ func (c *Core) considerHandover() {
 	}
 }
 
-// release seals this node and says so in the store, so that the next primary
-// need not wait for the lease to run out.
+// release stops serving and marks the lease as released in the control store, so that the next primary need
+// not wait for it to expire.
 func (c *Core) release(target string) {
 	next := c.lease
 	next.Released, next.Target, next.End = true, target, Position{LastTerm: c.primary.term, Flush: c.commit}
 	c.info("term %d ends here, released", c.primary.term)
-	c.leaveOffice()
+	c.stopSending()
 	c.standby = standbyState{retry: c.now + c.rules.Profile.TTL}
 	c.setRole(Sealed, c.promise.Term)
-	c.owed = &next
+	c.pendingRelease = &next
 	if c.op == nil {
-		c.payRelease()
+		c.writeRelease()
 	}
 }
 
-// payRelease writes the release unless another term has begun meanwhile.
-func (c *Core) payRelease() {
-	next := *c.owed
+// writeRelease writes the pending release to the control store, unless another term has begun meanwhile.
+func (c *Core) writeRelease() {
+	next := *c.pendingRelease
 	switch {
-	case !c.holder() || c.lease.Term != next.Term || c.lease.Released || c.role != Sealed:
-		c.owed = nil
+	case !c.holdsLease() || c.lease.Term != next.Term || c.lease.Released || c.role != Sealed:
+		c.pendingRelease = nil
 	case c.now < c.primary.storeRetry:
 	default:
-		next.Members, next.Acks, next.Renewal = c.lease.Members, c.lease.Acks, c.renewal()
+		next.Members, next.Acks, next.Renewal = c.lease.Members, c.lease.Acks, c.nextRenewal()
 		c.primary.storeRetry = c.now + c.rules.Profile.Heartbeat
 		c.swap(next)
 	}
 }
 
-// lag of LSNs never goes below zero.
+// lag returns the bytes from at to end, or 0 if at is beyond end.
 func lag(end, at wal.LSN) uint64 {
 	if at >= end {
 		return 0

@@ -20,7 +20,7 @@ func shardOf(t *testing.T, mode Mode, classes ...Mode) *world {
 	for _, name := range w.names {
 		w.start(name)
 	}
-	w.settle()
+	w.quiesce()
 	if got := w.published(); len(got) != len(classes)-1 {
 		t.Fatalf("published are %v of %d nodes", got, len(classes))
 	}
@@ -41,7 +41,7 @@ func (w *world) commits(t *testing.T) bool {
 	if _, ok := w.write(p); !ok {
 		t.Fatalf("%s does not serve", p.id)
 	}
-	w.settle()
+	w.quiesce()
 	return index(p.core.commit) == len(p.log)
 }
 
@@ -93,7 +93,7 @@ func TestSyncClasses(t *testing.T) {
 		t.Error("a commit waits for the semi-sync standby, and there is a sync one")
 	}
 	semi.paused, sync.paused = false, true
-	w.settle()
+	w.quiesce()
 	if w.commits(t) {
 		t.Error("a commit does not wait for the sync standby, which is published")
 	}

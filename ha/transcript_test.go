@@ -146,7 +146,7 @@ func (s *script) play(t *testing.T, d *datadriven.TestData) string {
 	default:
 		d.Fatalf(t, "unknown command")
 	}
-	s.settleMuted()
+	s.quiesceMuted()
 	if s.out.Len() == 0 {
 		return "ok\n"
 	}
@@ -179,7 +179,7 @@ func (s *script) runFor(t *testing.T, d *datadriven.TestData, arg string) {
 		for _, name := range s.names {
 			s.step(name, tick{})
 		}
-		s.settleMuted()
+		s.quiesceMuted()
 		if s.out.Len() > 0 {
 			fmt.Fprintf(&all, "%v:\n%s", s.now-began, s.out.String())
 			s.out.Reset()
@@ -188,7 +188,7 @@ func (s *script) runFor(t *testing.T, d *datadriven.TestData, arg string) {
 	s.out.WriteString(all.String())
 }
 
-func (s *script) settleMuted() {
+func (s *script) quiesceMuted() {
 	for {
 		if s.store.down {
 			s.failStore()
@@ -204,7 +204,7 @@ func (s *script) settleMuted() {
 				n.seen = s.store.rev // watches are mute, too
 			}
 		}
-		s.settle()
+		s.quiesce()
 		if len(s.store.ops) == 0 {
 			return
 		}
@@ -229,7 +229,7 @@ func (s *script) state() string {
 		if n.serving {
 			b.WriteString(", serving")
 		}
-		if c.standby.ok {
+		if c.standby.streaming {
 			b.WriteString(", streaming from " + c.standby.leader)
 		}
 		b.WriteString("\n")

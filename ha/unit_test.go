@@ -21,7 +21,7 @@ func primaryWith(t *testing.T) (*world, *Core) {
 	w.fail = func(format string, args ...any) { t.Errorf(format, args...) }
 	w.start("n1")
 	w.start("n2")
-	w.settle()
+	w.quiesce()
 	c := w.nodes["n1"].core
 	if c.role != Primary || c.lease.Acks != 1 {
 		t.Fatalf("n1 is %s, lease %s", c.role, describe(c.lease))
@@ -72,7 +72,7 @@ func TestConnecting(t *testing.T) {
 	w, c := primaryWith(t)
 	p := c.primary.progress[0]
 	c.Step(w.now, helloReceived{
-		peer: "n2", stream: p.stream + 100, term: c.promise.Term, member: p.member, history: c.log.terms, flush: p.flush, end: p.flush, same: true, kept: true,
+		peer: "n2", stream: p.stream + 100, term: c.promise.Term, member: p.member, history: c.log.terms, flush: p.flush, end: p.flush, same: true, retained: true,
 	})
 	p = c.primary.progress[0]
 	if state := c.stateOf(p, p.flush, w.now); state != "connecting" || p.applied() != p.flush {
@@ -98,8 +98,8 @@ func TestCopying(t *testing.T) {
 	}
 	expect := func(when string, void bool) {
 		t.Helper()
-		if c.void != void {
-			t.Errorf("%s: its rows are void: %v, want %v", when, c.void, void)
+		if c.needsBackup != void {
+			t.Errorf("%s: its rows are void: %v, want %v", when, c.needsBackup, void)
 		}
 	}
 	expect("at first", false)
@@ -117,12 +117,12 @@ func TestDiverged(t *testing.T) {
 	for _, verdict := range []verdict{verdictTruncate, verdictBaseCopy} {
 		w, _ := primaryWith(t)
 		w.write(w.nodes["n1"])
-		w.settle()
+		w.quiesce()
 		c := w.nodes["n2"].core
 		for range 3 { // a heartbeat tells n2 how far it is committed for good
 			w.now += DefaultProfile.Heartbeat
 			w.step("n1", tick{})
-			w.settle()
+			w.quiesce()
 		}
 		if index(c.safe) != 2 {
 			t.Fatalf("committed for good: %d, want 2", index(c.safe))
@@ -179,7 +179,7 @@ func TestTermTwice(t *testing.T) {
 		for range 3 {
 			w.write(w.nodes["n2"])
 		}
-		w.settle()
+		w.quiesce()
 		w.crash("n2")
 
 		w.store.lease, w.store.rev, w.lossy = before, w.store.rev+1, true
@@ -192,7 +192,7 @@ func TestTermTwice(t *testing.T) {
 		for range writes {
 			w.write(w.nodes["n1"])
 		}
-		w.settle()
+		w.quiesce()
 		kept := false
 		w.trace = func(node, what string) { kept = kept || node == "n2" && strings.Contains(what, "keeps") }
 		w.start("n2")
@@ -318,7 +318,7 @@ func TestBusyIsAway(t *testing.T) {
 	}
 	w.run(time.Second, 50*time.Millisecond)
 	w.crash("n1")
-	w.nodes["n3"].core.busy = true
+	w.nodes["n3"].core.rewriting = true
 	w.run(3*time.Second, 50*time.Millisecond)
 	w.step("n2", promote{allowLoss: true})
 	w.run(time.Second, 50*time.Millisecond)
@@ -330,12 +330,12 @@ func TestBusyIsAway(t *testing.T) {
 // A heartbeat may be logged behind the hand-over and reach one standby, but not the successor. Nobody
 // was told of it, and it does not undo the switchover.
 func TestSuccessorLacksHeartbeat(t *testing.T) {
-	at := func(node string, flush wal.LSN) recruit {
-		return recruit{Member{Node: node, Class: SemiSync}, Position{LastTerm: 1, Flush: flush}}
+	at := func(node string, flush wal.LSN) elector {
+		return elector{Member{Node: node, Class: SemiSync}, Position{LastTerm: 1, Flush: flush}}
 	}
 	old, other := at("n1", 6), at("n3", 6)
 	for _, c := range []struct {
-		successor recruit
+		successor elector
 		released  bool
 		want      bool
 	}{
@@ -347,7 +347,7 @@ func TestSuccessorLacksHeartbeat(t *testing.T) {
 		if c.released {
 			l.Released, l.Target, l.End = true, "n2", Position{LastTerm: 1, Flush: 5}
 		}
-		if ok, lossy := l.elects(c.successor, []recruit{c.successor, old, other}); ok != c.want || lossy {
+		if ok, lossy := l.elects(c.successor, []elector{c.successor, old, other}); ok != c.want || lossy {
 			t.Errorf("a log up to %v, released %v: elected %v, lossy %v", c.successor.Position.Flush, c.released, ok, lossy)
 		}
 	}

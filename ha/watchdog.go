@@ -22,7 +22,7 @@ func (n *Node) watchdog() {
 	stuck, beat := false, wal.LSN(0)
 	for retry.Sleep(n.ctx, every) == nil {
 		n.mu.Lock()
-		primary := n.mu.core.role == Primary // one that does not serve yet renews its lease, too
+		primary := n.mu.core.role == Primary // it renews its lease even before it serves
 		serving := primary && n.mu.core.primary.serving
 		n.mu.Unlock()
 		beat = n.beat(serving, beat)

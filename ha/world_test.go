@@ -30,20 +30,20 @@ type world struct {
 		ops   []*storeCall
 		down  bool
 	}
-	cut    map[[2]string]bool // direction in which nothing arrives
-	gone   map[string]bool    // taken out of the cluster map
-	mute   bool               // the store acts, its answers get lost
-	lossy  bool               // answered writes may be lost: async, or by order
-	terms  map[uint32]string
-	claims map[uint32]string          // who claimed a term in the store
-	shown  map[uint64][]entry         // by stream: what its standby has said to have on disk
-	vows   map[vow]time.Duration      // when the newest was asked for
-	dies   func(effects []Effect) int // how many of them a node lives to carry out; nil: all
-	acked  map[uint64]bool
-	log    []entry // what was committed, in order
-	lastID uint64
-	trace  func(node, what string)
-	fail   func(format string, args ...any)
+	cut       map[[2]string]bool // direction in which nothing arrives
+	gone      map[string]bool    // taken out of the cluster map
+	mute      bool               // the store acts, its answers get lost
+	lossy     bool               // answered writes may be lost: async, or by order
+	terms     map[uint32]string
+	claims    map[uint32]string          // who claimed a term in the store
+	shown     map[uint64][]entry         // by stream: what its standby has said to have on disk
+	failsafes map[failsafe]time.Duration // when the newest was asked for
+	dies      func(effects []Effect) int // how many of them a node lives to carry out; nil: all
+	acked     map[uint64]bool
+	log       []entry // what was committed, in order
+	lastID    uint64
+	trace     func(node, what string)
+	fail      func(format string, args ...any)
 }
 
 // entry is a record: of a client's write, or the start of a term (id 0).
@@ -53,8 +53,8 @@ type entry struct {
 	start bool
 }
 
-// vow is a standby's word to a primary that it helps nobody else to become one.
-type vow struct {
+// failsafe is a standby's word to a primary that it helps nobody else to become one.
+type failsafe struct {
 	by Member
 	to string
 }
@@ -112,7 +112,7 @@ type testSender struct {
 func newWorld(rules ...Rules) *world {
 	w := &world{
 		nodes: map[string]*testNode{}, cut: map[[2]string]bool{}, gone: map[string]bool{}, terms: map[uint32]string{}, acked: map[uint64]bool{},
-		claims: map[uint32]string{}, shown: map[uint64][]entry{}, vows: map[vow]time.Duration{},
+		claims: map[uint32]string{}, shown: map[uint64][]entry{}, failsafes: map[failsafe]time.Duration{},
 		trace: func(string, string) {},
 	}
 	for i, r := range rules {
@@ -151,7 +151,7 @@ func (w *world) crash(name string) {
 	n := w.nodes[name]
 	if n.up && n.boot%2 == 0 {
 		n.promise.Safe = max(n.promise.Safe, n.core.safe)
-		if !n.core.busy {
+		if !n.core.rewriting {
 			n.noted = n.core.commit
 			w.committed(n, index(n.noted)) // a primary may have noted what it had yet to tell of
 		}
@@ -167,7 +167,7 @@ func (w *world) crash(name string) {
 // sayGoodbye has a standby half-close its stream, as it does before a clean stop.
 func (w *world) sayGoodbye(n *testNode) {
 	if peer, open := n.open[n.core.standby.stream]; open {
-		w.send(n.id, peer, left{n.id, n.core.standby.stream})
+		w.send(n.id, peer, standbyLeft{n.id, n.core.standby.stream})
 	}
 }
 
@@ -240,7 +240,7 @@ func (w *world) carryOut(n *testNode, e Effect) {
 	case persist:
 		w.assert(e.promise.Term >= n.promise.Term, "I2: %s takes back its promise of term %d", n.id, n.promise.Term)
 		n.promise = e.promise
-	case join:
+	case persistFounder:
 		n.founder = e.founder
 	case loadLease:
 		w.store.ops = append(w.store.ops, &storeCall{node: n.id, boot: n.boot})
@@ -270,25 +270,25 @@ func (w *world) carryOut(n *testNode, e Effect) {
 	case startSending:
 		n.senders[e.stream] = &testSender{e.peer, e.term, index(e.from)}
 	case sendHeartbeat:
-		w.send(n.id, e.peer, heartbeatReceived{n.id, e.stream, e.term, lsn(len(n.log)), n.core.commit, n.core.safe, e.vow})
+		w.send(n.id, e.peer, heartbeatReceived{n.id, e.stream, e.term, lsn(len(n.log)), n.core.commit, n.core.safe, e.failsafe})
 	case sendAck:
 		w.assert(e.term == n.promise.Term, "I2, I3: %s acks in term %d, promised on disk %d", n.id, e.term, n.promise.Term)
 		w.assert(index(e.flush) <= n.durable, "%s acks %d, on disk are %d", n.id, index(e.flush), n.durable)
 		w.shown[e.stream] = n.log[:min(index(e.flush), len(n.log))]
-		w.vows[vow{n.member(), e.peer}] = max(e.vow, w.vows[vow{n.member(), e.peer}])
-		w.send(n.id, e.peer, ackReceived{n.id, e.stream, e.term, e.write, e.flush, e.apply, e.vow})
-	case sendSeal:
-		w.send(n.id, e.peer, sealReceived{peer: n.id, term: e.term})
-	case replySeal:
+		w.failsafes[failsafe{n.member(), e.peer}] = max(e.failsafe, w.failsafes[failsafe{n.member(), e.peer}])
+		w.send(n.id, e.peer, ackReceived{n.id, e.stream, e.term, e.write, e.flush, e.apply, e.failsafe})
+	case requestPromise:
+		w.send(n.id, e.peer, promiseRequested{peer: n.id, term: e.term})
+	case replyPromise:
 		w.assert(e.refused || e.term == n.promise.Term, "I2: %s promises term %d, on disk %d", n.id, e.term, n.promise.Term)
-		if e.busy {
-			w.send(n.id, n.asked, sealFailed{n.id, e.term})
+		if e.rewriting {
+			w.send(n.id, n.asked, promiseFailed{n.id, e.term})
 			return
 		}
-		w.send(n.id, n.asked, sealReplied{e.recruit, e.term, e.refused})
-	case lookAt:
+		w.send(n.id, n.asked, promiseReplied{e.elector, e.term, e.refused})
+	case probe:
 		if to := w.nodes[e.peer]; to.live() && !w.cut[[2]string{n.id, to.id}] {
-			w.send(to.id, n.id, lookedAt{to.id, to.core.role, to.promise.Term, lsn(to.durable)})
+			w.send(to.id, n.id, probed{to.id, to.core.role, to.promise.Term, lsn(to.durable)})
 		}
 	default:
 		w.carryOutLocal(n, e)
@@ -328,7 +328,7 @@ func (w *world) carryOutLocal(n *testNode, e Effect) {
 	case halt:
 		n.halted = e.reason
 		n.up = false
-	case refused:
+	case commandRefused:
 		n.lastRefused = e.reason
 	}
 }
@@ -392,12 +392,12 @@ func (w *world) apply(n *testNode) {
 }
 
 // pump sends a stream's next records, at most some.
-func (w *world) pump(n *testNode, stream uint64, most int) bool {
+func (w *world) pump(n *testNode, stream uint64, limit int) bool {
 	s := n.senders[stream]
 	if s == nil || !n.up || s.next >= len(n.log) || n.core.role != Primary && n.core.role != Standby || n.core.streamTerm() != s.term {
 		return false
 	}
-	end := min(len(n.log), s.next+most)
+	end := min(len(n.log), s.next+limit)
 	if w.step(n.id, sent{s.peer, stream, lsn(end)}); !n.up {
 		return true
 	}
@@ -441,14 +441,14 @@ func (w *world) hand(m message) {
 	n := w.nodes[m.to]
 	_, breaks := m.event.(disconnected)
 	if w.cut[[2]string{m.from, m.to}] && !breaks {
-		if s, ok := m.event.(sealReceived); ok {
-			w.send(m.to, m.from, sealFailed{m.to, s.term})
+		if s, ok := m.event.(promiseRequested); ok {
+			w.send(m.to, m.from, promiseFailed{m.to, s.term})
 		}
 		return
 	}
 	if !n.up || n.halted != "" {
-		if s, ok := m.event.(sealReceived); ok && !w.cut[[2]string{m.to, m.from}] {
-			w.send(m.to, m.from, sealFailed{m.to, s.term})
+		if s, ok := m.event.(promiseRequested); ok && !w.cut[[2]string{m.to, m.from}] {
+			w.send(m.to, m.from, promiseFailed{m.to, s.term})
 		}
 		return
 	}
@@ -463,11 +463,11 @@ func (w *world) hand(m message) {
 		}
 		flush := index(e.flush)
 		e.end = lsn(len(n.log))
-		e.kept = flush >= n.first
+		e.retained = flush >= n.first
 		e.same = flush <= len(n.log) && slices.Equal(n.log[:flush], w.nodes[e.peer].logAt(flush))
 		e.differs = !e.same
 		ev = e
-	case sealReceived:
+	case promiseRequested:
 		n.asked = e.peer
 	}
 	w.step(m.to, ev)
@@ -504,21 +504,21 @@ func decodeEntries(b []byte) (entries []entry) {
 // openStreams lists a node's senders in order.
 func (n *testNode) openStreams() []uint64 { return slices.Sorted(maps.Keys(n.senders)) }
 
-// settle delivers and carries out everything that is under way, in order,
+// quiesce delivers and carries out everything that is under way, in order,
 // until nothing is left; time stands still.
-func (w *world) settle() {
+func (w *world) quiesce() {
 	for round := 0; ; round++ {
 		if round > 10000 {
 			w.fail("the network does not come to rest")
 			return
 		}
-		if !w.settleOnce() {
+		if !w.deliverOnce() {
 			return
 		}
 	}
 }
 
-func (w *world) settleOnce() (busy bool) {
+func (w *world) deliverOnce() (busy bool) {
 	for len(w.net) > 0 {
 		w.deliver(0)
 		busy = true
@@ -581,7 +581,7 @@ func (w *world) run(d, step time.Duration) {
 		if w.store.down {
 			w.failStore()
 		}
-		w.settle()
+		w.quiesce()
 	}
 }
 

@@ -82,7 +82,7 @@ func (w *world) checkClaim(n *testNode, next Lease) {
 	}
 	w.checkLoss(n, old, next)
 	best := Position{}
-	for _, r := range n.core.candidate.recruits {
+	for _, r := range n.core.candidate.electors {
 		if old.holds(r) && next.Start.Compare(r.Position) >= 0 {
 			return
 		}
@@ -106,22 +106,22 @@ func (w *world) checkLoss(n *testNode, old, next Lease) {
 	}
 }
 
-// checkVows: a primary serves for as long as the store has granted, or every published standby
-// has vowed to promote nobody (I16).
-func (w *world) checkVows(n *testNode) {
+// checkFailsafe: a primary serves for as long as the store has granted, or every published standby
+// has confirmed that it promotes nobody (I16).
+func (w *world) checkFailsafe(n *testNode) {
 	l, profile := w.store.lease, n.rules.Profile
 	asked := n.core.servesUntil() - profile.TTL + profile.Margin
 	if l.Term != n.core.primary.term || asked <= w.store.sent {
 		return
 	}
 	for _, m := range l.Members {
-		w.assert(w.vows[vow{m, n.id}] >= asked, "I16: %s goes on without the store, and without the word of %s", n.id, m.Node)
+		w.assert(w.failsafes[failsafe{m, n.id}] >= asked, "I16: %s goes on without the store, and without the word of %s", n.id, m.Node)
 	}
-	vowed := false
-	for v, at := range w.vows { // who has just been un-published will do
-		vowed = vowed || v.to == n.id && at >= asked
+	confirmed := false
+	for v, at := range w.failsafes { // who has just been un-published will do
+		confirmed = confirmed || v.to == n.id && at >= asked
 	}
-	w.assert(vowed, "I16: %s goes on without the store, and without anybody's word", n.id)
+	w.assert(confirmed, "I16: %s goes on without the store, and without anybody's word", n.id)
 }
 
 // checkNode: at most one node may serve at any moment (I11, I12).
@@ -134,7 +134,7 @@ func (w *world) checkNode(n *testNode) {
 		both := o != n && o.up && w.now < o.core.servesUntil()
 		w.assert(!both, "I11: %s and %s may both serve", n.id, o.id)
 	}
-	w.checkVows(n)
+	w.checkFailsafe(n)
 	// A client that reads now sees every answered write.
 	w.assert(!n.serving || w.lossy || index(n.core.commit) >= len(w.log), "I11: %s serves %d of %d committed records", n.id, index(n.core.commit), len(w.log))
 }
@@ -143,7 +143,7 @@ func (w *world) checkNode(n *testNode) {
 // on the word of so few that this one alone may be promoted (I7).
 func (w *world) checkMembers() {
 	l := w.store.lease
-	if w.lossy || l.Acks == 0 || l.rule().recruits() != 1 {
+	if w.lossy || l.Acks == 0 || l.rule().promisesNeeded() != 1 {
 		return
 	}
 	for _, m := range l.rule().voters {
@@ -184,15 +184,15 @@ func (w *world) traceEffect(n *testNode, e Effect) {
 		w.trace(n.id, fmt.Sprintf("cuts its log to %d%s", index(e.lsn), keeps(e.lossy)))
 	case baseCopy:
 		w.trace(n.id, "copies "+e.peer+keeps(e.lossy))
-	case replySeal:
+	case replyPromise:
 		word := "promises"
 		if e.refused {
 			word = "refuses; promised"
 		}
-		if e.busy {
+		if e.rewriting {
 			word = "is too busy to promise"
 		}
-		w.trace(n.id, fmt.Sprintf("%s term %d, log at %d/%d", word, e.term, e.recruit.Position.LastTerm, index(e.recruit.Position.Flush)))
+		w.trace(n.id, fmt.Sprintf("%s term %d, log at %d/%d", word, e.term, e.elector.Position.LastTerm, index(e.elector.Position.Flush)))
 	case failedOver:
 		w.trace(n.id, fmt.Sprintf("sees failover %s -> %s, term %d, at %d, planned=%v",
 			e.failover.Old, e.failover.New, e.failover.Term, index(e.failover.LSN), e.failover.Planned))
@@ -200,7 +200,7 @@ func (w *world) traceEffect(n *testNode, e Effect) {
 		w.trace(n.id, `"`+e.message+`"`)
 	case halt:
 		w.trace(n.id, "HALTS: "+e.reason)
-	case refused:
+	case commandRefused:
 		w.trace(n.id, "refuses: "+e.reason)
 	case drain:
 		w.trace(n.id, "drains")
@@ -234,7 +234,7 @@ func (n *testNode) String() string {
 	s := fmt.Sprintf("%s %s promise=%d log=%d durable=%d applied=%d commit=%d safe=%d", n.id, c.role, c.promise.Term,
 		len(n.log), n.durable, n.applied, index(c.commit), index(c.safe))
 	s += fmt.Sprintf(" lease=%d@%d op=%v busy=%v stuck=%v leader=%q stream=%d ok=%v retry=%v", c.lease.Term, c.rev, c.op != nil,
-		c.busy, c.stuck, c.standby.leader, c.standby.stream, c.standby.ok, c.standby.retry)
+		c.rewriting, c.stuck, c.standby.leader, c.standby.stream, c.standby.streaming, c.standby.retry)
 	for _, p := range c.primary.progress {
 		s += fmt.Sprintf(" %s:%d flush=%d", p.member.Node, p.stream, index(p.flush))
 	}
