@@ -15,7 +15,7 @@ var topicItem = regexp.MustCompile(`(?m)^//   - ([a-z]+): \S`)
 // TestTopics requires each file of the large packages to be named TOPIC.go or TOPIC_what.go, after a topic
 // that the package's overview explains.
 func TestTopics(t *testing.T) {
-	for _, pkg := range []string{"router", "shard"} {
+	for _, pkg := range []string{"router", "shard", "storage", "vecindex"} {
 		t.Run(pkg, func(t *testing.T) {
 			topics := explainedTopics(t, pkg)
 			files, err := filepath.Glob(filepath.Join(pkg, "*.go"))

@@ -17,20 +17,29 @@
 //     purges and imports change rows.
 //   - A key has at most one intent.
 //   - Garbage collection keeps the newest version at or below the horizon. A read below it fails.
-//   - Caches and shortcuts never change an answer. Their limits are in package threshold, and checks.go
+//   - Caches and shortcuts never change an answer. Their limits are in package threshold, and store_checks.go
 //     compares some with Pebble itself in tests.
 //
-// # Files
+// # Topics
 //
-//	opening        store.go format.go flush.go users.go
-//	encoding       key.go version.go batch.go stub.go
-//	writing        apply.go writer.go gather.go ingest.go rangedelete.go derived.go
-//	intents        prepared.go pending.go resolvespan.go staged.go decided.go
-//	reading        snapshot.go iterator.go cursor.go near.go overlay.go summary.go
-//	caches         deadspans.go vacant.go listcache.go journal.go
-//	garbage        collect.go gc.go purge.go times.go
-//	copies         copy.go frozen.go digest.go
-//	spill files    scratch.go valuelog.go
+// The name of each file begins with its topic, as in apply.go and apply_writer.go.
+//
+//   - store: opening and closing, Pebble's options, format versions, flushes, and tests that span several
+//     topics.
+//   - fs: file system wrappers and limits that work around Pebble's behaviour on crashes and full disks.
+//   - encoding: the bytes of keys, versions, intents and batches.
+//   - apply: turning log records into Pebble batches, and coalescing small ones.
+//   - intent: prepared transactions, their intents and staged batches, and how they are resolved.
+//   - read: snapshots, scans and point lookups.
+//   - overlay: copy-on-write clones of a table's keys, for branches.
+//   - cache: ranges known to be deleted or empty, and the posting lists of inverted indexes.
+//   - changes: finding what was written in a window of time without reading the rest.
+//   - gc: removing versions below the garbage horizon, and whole ranges that nobody reads.
+//   - outofline: large values that are stored apart from their versions, behind a stub and a summary.
+//   - derived: unversioned data that a node computes for itself.
+//   - backup: incremental base backups, which send only the parts that differ.
+//   - digest: checksums by which replicas, and the two sides of a move, compare their rows.
+//   - spill: temporary stores for the writes of a transaction that exceeds its memory.
 //
 // # Example
 //

@@ -22,16 +22,21 @@
 //   - Returned distances are exact. Only the choice of rows is approximate.
 //   - Whatever a [Room] caches may be evicted at any time, at the cost of speed alone.
 //
-// # Files
+// # Topics
 //
-//	state          index.go change.go backdated.go gather.go lists.go state.go forget.go
-//	codes          coder.go codes.go finecode.go shape.go
-//	ranking lists  centres.go rank.go groups.go sieve.go product.go
-//	searching      search.go scan.go top.go border.go sparse.go
-//	filters        verdict.go memo.go sweep.go among.go keyset.go
-//	maintenance    work.go train.go review.go adopt.go
-//	calibration    effort.go measure.go probe.go
-//	memory         room.go paging.go liststore.go pack.go block.go warm.go payload.go
+// The name of each file begins with its topic, as in search.go and search_scan.go.
+//
+//   - index: the Index, its views, lists, rows and stored state, and tests that span several topics.
+//   - apply: making the next view from a log record, and dropping rows that no snapshot sees.
+//   - code: the rotation, one-bit codes and four-bit fine codes, and their layout in a list.
+//   - rank: ordering the lists for a query, with quantized centres and a second level for large indexes.
+//   - search: scanning lists, re-ranking candidates, and the rules by which a search stops or goes on.
+//   - filter: searches with a condition, their memos of its results, and key sets from other indexes.
+//   - maintenance: training, splitting and merging lists, reassigning rows, and adopting the lists of
+//     another index.
+//   - calibration: measuring the effort that each recall target needs, with rows as queries.
+//   - cache: the memory budget ([Room]) for codes, vectors and payloads, its eviction, and warming.
+//   - liststore: the copy of a large index in list order, from which evicted lists are read.
 //
 // # Example
 //

@@ -4,7 +4,7 @@
 // It is a partitioned index across machines. A row is stored in the cell of its nearest centroid, from
 // balanced k-means. Neighbouring cells are assigned to the same shard, by simulated annealing.
 //
-// Routing is learned, since asking the cells with the nearest centroids needs about half as many again for
+// Routing is calibrated, since asking the cells with the nearest centroids needs about half as many again for
 // the same recall. [Learn] divides a sample among landmarks, which are finer than cells, and records for each
 // in which cells its rows' true neighbours lie: the coverage. A query blends the tables of its nearest
 // landmarks, and asks the fewest shards that leave less than a threshold of its predicted neighbours
@@ -23,13 +23,20 @@
 //
 // # Files
 //
-//	placing, routing  partitioner.go coverage.go filtered.go moving.go products.go
-//	learning          learn.go exact.go distinct.go lean.go
-//	calibration       calibrate.go strata.go outdated.go
-//	second pass       crowds.go farthest.go young.go
-//	cells to shards   assign.go anneal.go reassign.go rebalance.go
-//	replicas          borders.go learnborders.go
-//	stored form       encode.go
+//   - partitioner.go places rows and routes queries. filtered.go routes searches with a filter, and
+//     transition.go those during a move to new cells.
+//   - coverage.go is the model that predicts a query's neighbours, and bias.go its per-cell bias.
+//   - calibrate.go fits the model to a sample, with exact.go for the true neighbours and duplicates.go to
+//     count each vector once.
+//   - thresholds.go measures the recall of each threshold, and strata.go adjusts it for hard queries.
+//     validate.go checks whether that recall still holds.
+//   - dense_clusters.go, sparse_regions.go and uncalibrated.go decide on a second pass: when results are
+//     nearer or farther than predicted, or were written since calibration. inner_product.go has the bounds
+//     for that metric.
+//   - assign.go and anneal.go assign cells to shards. reassign.go does so after retraining, and rebalance.go
+//     after the shards have changed.
+//   - replicas.go routes with boundary replicas, and replicas_calibrate.go chooses the rows that get one.
+//   - encode.go has the stored form.
 //
 // # Example
 //
