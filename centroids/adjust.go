@@ -14,35 +14,35 @@ const adjustRounds = 12
 // neighbour. All others stay, so only rows near those that changed belong elsewhere now. Rows,
 // radius and spread are those of the sample. It returns the set itself if every cell fits.
 func (s *Set) Adjust(sample [][]float32, least, most int) (*Set, error) {
-	crowded, empty, members := false, false, s.members(sample)
+	oversized, undersized, members := false, false, s.members(sample)
 	for _, c := range s.Cells {
 		n := len(members[c.ID])
-		crowded, empty = crowded || n > most, empty || n < least
+		oversized, undersized = oversized || n > most, undersized || n < least
 	}
 	// What changes goes well beyond the limits, or another sample would find some beyond them again.
 	next := s
 	var err error
-	if crowded {
-		if next, err = next.halve(sample, 2*least, most*2/3); err != nil {
+	if oversized {
+		if next, err = next.splitLarge(sample, 2*least, most*2/3); err != nil {
 			return nil, err
 		}
 	}
-	if empty {
-		if next, err = next.unite(sample, 2*least, most); err != nil {
+	if undersized {
+		if next, err = next.mergeSmall(sample, 2*least, most); err != nil {
 			return nil, err
 		}
 	}
 	if next == s {
 		return s, nil
 	}
-	return s.follow(next, sample)
+	return s.nextGeneration(next, sample)
 }
 
 // Again returns the next generation with the same cells. Rows, radius and spread are those of the sample.
-func (s *Set) Again(sample [][]float32) (*Set, error) { return s.follow(s, sample) }
+func (s *Set) Again(sample [][]float32) (*Set, error) { return s.nextGeneration(s, sample) }
 
-// follow makes the cells of next the generation after s.
-func (s *Set) follow(next *Set, sample [][]float32) (*Set, error) {
+// nextGeneration makes the cells of next the generation after s.
+func (s *Set) nextGeneration(next *Set, sample [][]float32) (*Set, error) {
 	out := &Set{Dims: s.Dims, Metric: s.Metric, Generation: s.Generation + 1, NextID: next.NextID, Cells: slices.Clone(next.Cells)}
 	for i := range out.Cells {
 		out.Cells[i].Rows, out.Cells[i].Radius = 0, 0
@@ -65,9 +65,9 @@ func (s *Set) members(sample [][]float32) map[uint32][][]float32 {
 	return members
 }
 
-// halve splits cells until none has more than most members, but for those whose members are all
+// splitLarge splits cells until none has more than most members, but for those whose members are all
 // alike, or so nearly that fewer than least would part from the others.
-func (s *Set) halve(sample [][]float32, least, most int) (*Set, error) {
+func (s *Set) splitLarge(sample [][]float32, least, most int) (*Set, error) {
 	whole := map[uint32]bool{}
 	for range adjustRounds {
 		members, before := s.members(sample), s
@@ -118,9 +118,9 @@ func (s *Set) splitEvenly(cell uint32, members [][]float32, least int) (*Set, er
 	return s, nil
 }
 
-// unite merges cells that have fewer than least members with the nearest cell that has room,
+// mergeSmall merges cells that have fewer than least members with the nearest cell that has room,
 // small ones first.
-func (s *Set) unite(sample [][]float32, least, most int) (*Set, error) {
+func (s *Set) mergeSmall(sample [][]float32, least, most int) (*Set, error) {
 	rows := map[uint32]int{}
 	for id, members := range s.members(sample) {
 		rows[id] = len(members)

@@ -308,7 +308,7 @@ func TestMerge(t *testing.T) {
 	}
 }
 
-// TestAdjust: rows of another kind split the cells that they crowd, cells that were left empty
+// TestAdjust: rows of another kind split the cells that they overfill, cells that were left empty
 // are merged, and all others stay.
 func TestAdjust(t *testing.T) {
 	for _, m := range metrics {

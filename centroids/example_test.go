@@ -7,7 +7,7 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
-// Two crowds of points become two cells; a third crowd appears, and the cell it
+// Two dense clusters of points become two cells; a third dense cluster appears, and the cell it
 // fell into is split.
 func ExampleManager() {
 	manager, err := centroids.NewManager(2, centroids.Options{K: 2, Metric: distance.L2, Seed: 1})

@@ -10,6 +10,13 @@
 // length 1) for cosine and inner product. So the triangle inequality holds for
 // every metric: no row of a cell is nearer to a query than its centroid's
 // distance less the cell's radius.
+//
+// # Files
+//
+// set.go finds the nearest cells, with the help of quantized.go in large sets. train.go trains a balanced
+// set, and subdivide.go plain centroids, both by the steps in kmeans.go. split.go splits and merges single
+// cells, and adjust.go all that a sample shows to be too large or small. manager.go keeps the current set and
+// measures its drift. encode.go has the stored form.
 package centroids
 
 import (
@@ -170,7 +177,7 @@ func (s *Set) ranked(v []float32, n int, exact bool) ([]Neighbour, error) {
 		close = limit + q.slack
 	}
 	for i, square := range squares {
-		if square <= close || q.unsure {
+		if square <= close || q.overflows {
 			near = append(near, Neighbour{s.Cells[i].ID, q.exact(i)})
 		} else if square <= limit {
 			near = append(near, Neighbour{s.Cells[i].ID, math.Sqrt(max(0, square))})
@@ -202,12 +209,12 @@ func (m *scratch) sort(near []Neighbour) {
 
 // query is a vector on its way to the nearest centroids.
 type query struct {
-	set    *Set
-	v      []float32
-	norm   float64 // squared length of v
-	scale  float64 // 1, or what brings v to length 1
-	slack  float64 // above the error of any difference of two squares
-	unsure bool    // float32 sums would overflow: everything is exact
+	set       *Set
+	v         []float32
+	norm      float64 // squared length of v
+	scale     float64 // 1, or what brings v to length 1
+	slack     float64 // above the error of any difference of two squares
+	overflows bool    // float32 sums would overflow: everything is exact
 
 	scratch *scratch
 }
@@ -241,7 +248,7 @@ func (s *Set) query(v []float32) query {
 		q.norm = q.norm * q.scale * q.scale
 	}
 	q.slack = float64(s.Dims+8) * 0x1p-21 * length * q.scale * s.longest
-	q.unsure = length > 1e18 || s.longest > 1e18
+	q.overflows = length > 1e18 || s.longest > 1e18
 	return q
 }
 

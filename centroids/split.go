@@ -35,7 +35,7 @@ func (s *Set) Split(cell uint32, members [][]float32) (next *Set, children [2]ui
 	if pts.n == 0 {
 		return nil, children, fmt.Errorf("%w: no members to split cell %d by", ErrInvalid, cell)
 	}
-	first, second, ok := halves(pts, rng)
+	first, second, ok := bisect(pts, rng)
 	if !ok {
 		return nil, children, fmt.Errorf("%w: the members of cell %d do not differ", ErrInvalid, cell)
 	}

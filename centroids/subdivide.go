@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	coarse     = 1024 // centroids that are trained on all points at once; more are parts of theirs
-	partRounds = 4    // of parting what is too large
+	coarse          = 1024 // centroids that are trained on all points at once; more are parts of theirs
+	subdivideRounds = 4    // of parting what is too large
 )
 
 // Centroids returns about K centroids for the vectors, as [Train] without the rest of a set: more
@@ -21,13 +21,13 @@ func Centroids(vectors [][]float32, o Options) ([][]float32, error) {
 	}
 	cs := lloyd(seed(pts, min(o.K, coarse), rng), pts, o.Iterations)
 	share := float64(pts.n) / float64(o.K)
-	for range partRounds {
-		parted := cs.part(pts, share, o.MaxRatio, rng)
-		if parted.k <= cs.k {
+	for range subdivideRounds {
+		divided := cs.subdivide(pts, share, o.MaxRatio, rng)
+		if divided.k <= cs.k {
 			break
 		}
-		parted.assign(pts)
-		cs = parted
+		divided.assign(pts)
+		cs = divided
 	}
 	var out [][]float32
 	for c, size := range cs.sizes {
@@ -38,9 +38,9 @@ func Centroids(vectors [][]float32, o Options) ([][]float32, error) {
 	return out, nil
 }
 
-// part returns the centers with several in the place of each that has more than maxRatio shares of
+// subdivide returns the centers with several in the place of each that has more than maxRatio shares of
 // the points: one for each share.
-func (cs *centers) part(pts *points, share, maxRatio float64, rng *rand.Rand) *centers {
+func (cs *centers) subdivide(pts *points, share, maxRatio float64, rng *rand.Rand) *centers {
 	out := newCenters(pts, cs.k)
 	for c, size := range cs.sizes {
 		if float64(size) <= maxRatio*share {

@@ -8,7 +8,7 @@ import (
 )
 
 // TestCentroids: there are about as many centroids as asked for, few of them and many, and none has
-// more rows than it may have, though half of the rows crowd in one place.
+// more rows than it may have, though half of the rows are in one place.
 func TestCentroids(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 1))
 	rows := make([][]float32, 40_000)

@@ -234,7 +234,7 @@ func (cs *centers) relocate(pts *points, maxRatio float64, rng *rand.Rand) bool 
 		if float64(cs.sizes[large]) <= maxRatio*mean {
 			break
 		}
-		first, second, ok := halves(pts.members(cs.cell, large), rng)
+		first, second, ok := bisect(pts.members(cs.cell, large), rng)
 		if !ok {
 			continue
 		}
@@ -247,8 +247,8 @@ func (cs *centers) relocate(pts *points, maxRatio float64, rng *rand.Rand) bool 
 	return moved
 }
 
-// halves parts points in two by 2-means; it fails if all are equal.
-func halves(pts *points, rng *rand.Rand) (first, second []float32, ok bool) {
+// bisect parts points in two by 2-means; it fails if all are equal.
+func bisect(pts *points, rng *rand.Rand) (first, second []float32, ok bool) {
 	two := lloyd(seed(pts, 2, rng), pts, 6)
 	if two.k < 2 || two.sizes[0] == 0 || two.sizes[1] == 0 {
 		return nil, nil, false

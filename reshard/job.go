@@ -15,6 +15,12 @@
 // reads by a record, and one compare-and-set in the control store makes the target the
 // owner: the commit point. A seal that lasts longer than its deadline is undone and
 // tried again later. After the flip a move only goes forward.
+//
+// # Files
+//
+// job.go has the stored job, and goal.go what it is to achieve. plan.go plans moves by weight, balance.go by
+// measured size or load, and split.go divides large ones. machine.go is the state machine of a move, and
+// manager.go runs it for each move of a job.
 package reshard
 
 import (

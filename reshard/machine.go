@@ -73,7 +73,7 @@ func (m *Move) Step(e Event) []Effect {
 		return m.resume()
 	}
 	if e.Kind == Cancel {
-		if m.forward() || m.State == Aborting {
+		if m.mayHaveCutOver() || m.State == Aborting {
 			return nil
 		}
 		return m.abort(canceled)
@@ -93,9 +93,11 @@ func (m *Move) Step(e Event) []Effect {
 	return nil
 }
 
-// forward tells that the commit point may have been passed: only forward from here. In
+// mayHaveCutOver tells that the commit point may have been passed: only forward from here. In
 // state drained the flip may have been sent, so the control store has to be asked.
-func (m *Move) forward() bool { return m.State == Drained || m.State == Flipped || m.State == Cleaning }
+func (m *Move) mayHaveCutOver() bool {
+	return m.State == Drained || m.State == Flipped || m.State == Cleaning
+}
 
 // resume gives the effect that the state stands for.
 func (m *Move) resume() []Effect {
@@ -131,14 +133,14 @@ func (m *Move) abort(why string) []Effect {
 	return m.to(Aborting, Effect{Kind: Discard})
 }
 
-// again repeats an effect after a pause, or gives up. A move that is being aborted keeps
+// retry repeats an effect after a pause, or gives up. A move that is being aborted keeps
 // the reason for that.
-func (m *Move) again(kind Kind, why string) []Effect {
+func (m *Move) retry(kind Kind, why string) []Effect {
 	m.Retries++
 	if m.State != Aborting {
 		m.Error = why
 	}
-	if m.Retries > maxRetries && !m.forward() && m.State != Aborting {
+	if m.Retries > maxRetries && !m.mayHaveCutOver() && m.State != Aborting {
 		return m.abort(why)
 	}
 	return []Effect{{Kind: Retry, Again: kind}}
@@ -149,7 +151,7 @@ func (m *Move) stepCopying(e Event) []Effect {
 	case Copied:
 		return m.to(Verifying, Effect{Kind: Compare})
 	case Failed:
-		return m.again(Copy, e.Text)
+		return m.retry(Copy, e.Text)
 	}
 	return nil
 }
@@ -164,7 +166,7 @@ func (m *Move) stepVerifying(e Event) []Effect {
 	case Differ:
 		return m.abort("the copy differs from the source: " + e.Text)
 	case Failed:
-		return m.again(Compare, e.Text)
+		return m.retry(Compare, e.Text)
 	}
 	return nil
 }
@@ -190,7 +192,7 @@ func (m *Move) stepSealed(e Event) []Effect {
 		return m.to(Verifying, Effect{Kind: Retry, Again: Compare})
 	case Failed, Lost:
 		if m.State == Drained { // the flip's answer was lost: ask again
-			return m.again(Flip, e.Text)
+			return m.retry(Flip, e.Text)
 		}
 		m.Error = e.Text
 		m.Retries++
@@ -212,9 +214,9 @@ func (m *Move) stepFlipped(e Event) []Effect {
 		return m.to(Done)
 	case Failed:
 		if m.State == Flipped {
-			return m.again(Await, e.Text)
+			return m.retry(Await, e.Text)
 		}
-		return m.again(Clean, e.Text)
+		return m.retry(Clean, e.Text)
 	}
 	return nil
 }
@@ -224,7 +226,7 @@ func (m *Move) stepAborting(e Event) []Effect {
 	case Cleaned:
 		return m.to(Aborted)
 	case Failed:
-		return m.again(Discard, e.Text)
+		return m.retry(Discard, e.Text)
 	}
 	return nil
 }

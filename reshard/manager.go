@@ -197,7 +197,7 @@ func (g *Manager) drive(ctx context.Context, job *Job, m *Move) error {
 				continue
 			}
 			tries := m.Retries
-			if m.forward() { // statements may wait for it
+			if m.mayHaveCutOver() { // statements may wait for it
 				tries = 1
 			}
 			if err := g.wait(ctx, tries); err != nil {

@@ -181,10 +181,10 @@ func extremes(load, share map[cluster.ShardID]float64, held map[cluster.ShardID]
 
 // takeCell picks, of the units whose move brings both shards closer to their shares, the one with the
 // greatest gain; without gains, the heaviest. A shard without a share gives everything away.
-func takeCell(held []cluster.CellOwner, excess, room float64, empty bool, weight, gain func(uint32) float64) (best uint32, ok bool) {
+func takeCell(held []cluster.CellOwner, excess, deficit float64, empty bool, weight, gain func(uint32) float64) (best uint32, ok bool) {
 	most := 0.0
 	for _, c := range held {
-		if !empty && weight(c.Cell) >= excess+room {
+		if !empty && weight(c.Cell) >= excess+deficit {
 			continue
 		}
 		if gain == nil {

@@ -55,8 +55,8 @@ func Resolve(gid string, commit hlc.Timestamp, b *Batch) Effect {
 // Pass changes no rows: a record that only moves the position and, with ts, visible.
 func Pass(ts hlc.Timestamp) Effect { return Effect{time: ts} }
 
-// brings reports whether the effect has so many bytes of rows in its own batch.
-func (e Effect) brings(bytes int) bool {
+// hasBytes reports whether the effect has so many bytes of rows in its own batch.
+func (e Effect) hasBytes(bytes int) bool {
 	return e.kind != effectResolve && e.batch != nil && e.batch.Size() >= bytes
 }
 
@@ -84,13 +84,13 @@ func (s *Store) Apply(pos Position, effects ...Effect) error {
 	if pos.Term < s.apply.applied.Term {
 		return fmt.Errorf("%w: term %d after %d", ErrEffect, pos.Term, s.apply.applied.Term)
 	}
-	if err := s.enter(); err != nil {
+	if err := s.acquire(); err != nil {
 		return err
 	}
-	defer s.leave()
-	b := s.db.NewBatchWithSize(roomFor(effects)+s.staged.roomToCommit(effects), keepBatch)
+	defer s.release()
+	b := s.db.NewBatchWithSize(batchBytesFor(effects)+s.staged.commitBytes(effects), keepBatch)
 	defer b.Close()
-	w := writer{Batch: b, store: s, bulk: len(effects) == 1 && effects[0].brings(s.outOfLine.bulkBytes)}
+	w := writer{Batch: b, store: s, bulk: len(effects) == 1 && effects[0].hasBytes(s.outOfLine.bulkBytes)}
 	visible := s.Visible()
 	for _, eff := range effects {
 		if len(effects) > 1 && eff.kind != effectCommit { // others read the store, which has nothing of b
@@ -147,8 +147,8 @@ var bulkBatchBytes = threshold.Of("storage.bulkBatchBytes", 128<<10, 1<<10, 16<<
 
 // commitAt writes the batch of records with the position behind them.
 func (s *Store) commitAt(b *pebble.Batch, position [appliedBytes]byte) error {
-	if s.gathered.takes(b.Len()) {
-		return s.gather(b, position)
+	if s.coalescer.shouldBuffer(b.Len()) {
+		return s.coalesce(b, position)
 	}
 	if err := b.Set(keyApplied, position[:], nil); err != nil {
 		return err
@@ -159,20 +159,20 @@ func (s *Store) commitAt(b *pebble.Batch, position [appliedBytes]byte) error {
 // keepBatch has the memory of a batch used again up to the size of a piece of a copy.
 var keepBatch = pebble.WithMaxRetainedSizeBytes(4 << 20)
 
-// roomFor is about what effects take in a batch of Pebble's, but for the intents that they resolve.
-func roomFor(effects []Effect) int {
+// batchBytesFor is about what effects take in a batch of Pebble's, but for the intents that they resolve.
+func batchBytesFor(effects []Effect) int {
 	const beside = 2 + suffixBytes + 3 // of a version: around its key, its flags, longer lengths
-	room := 64
+	size := 64
 	for _, eff := range effects {
 		if eff.batch == nil {
 			continue
 		}
-		room += eff.batch.Size() + beside*eff.batch.Count()
+		size += eff.batch.Size() + beside*eff.batch.Count()
 		if eff.kind == effectPrepare && !eff.batch.Staged() { // an intent names its transaction, which keeps its key
-			room += eff.batch.Count()*(9+len(eff.gid)) + min(eff.batch.Size(), 32*eff.batch.Count())
+			size += eff.batch.Count()*(9+len(eff.gid)) + min(eff.batch.Size(), 32*eff.batch.Count())
 		}
 	}
-	return room
+	return size
 }
 
 func (s *Store) write(b *writer, eff Effect) error {
@@ -245,22 +245,22 @@ func (s *Store) writePrepare(b *writer, eff Effect) (err error) {
 	if eff.batch == nil || eff.time == 0 || eff.gid == "" {
 		return fmt.Errorf("%w: a prepare without gid, timestamp or batch", ErrEffect)
 	}
-	row, there := prefixOf(spacePrepared, []byte(eff.gid)), s.intents(eff.batch.Count())
-	defer func() { err = errors.Join(err, there.close()) }()
-	if there.pending.named(eff.gid) != nil || s.staged.named[eff.gid] != nil {
+	row, finder := prefixOf(spacePrepared, []byte(eff.gid)), s.newIntentFinder(eff.batch.Count())
+	defer func() { err = errors.Join(err, finder.close()) }()
+	if finder.pending.named(eff.gid) != nil || s.staged.named[eff.gid] != nil {
 		return fmt.Errorf("%w: %s", ErrPrepared, eff.gid)
 	}
 	if eff.batch.Staged() {
 		return b.writeStaged(eff)
 	}
-	b.prepared = newPendingTx(eff.gid, eff.batch, !b.bulk && worthCopying(eff.batch) && len(there.pending) < pendingMax)
+	b.prepared = newPendingTx(eff.gid, eff.batch, !b.bulk && worthCopying(eff.batch) && len(finder.pending) < pendingMax)
 	b.intents = eff.batch
 	var keep Batch
 	keep.Grow(0, int64(min(eff.batch.Size(), 32*eff.batch.Count())))
 	for op := range eff.batch.Ops() {
 		switch op.Kind {
 		case OpPut, OpDelete, OpPutMoved, OpDeleteMoved:
-			if err := writeIntent(b, there, eff, op); err != nil {
+			if err := writeIntent(b, finder, eff, op); err != nil {
 				return err
 			}
 			keep.bytes(keep.op(opIntent), op.Key)
@@ -289,8 +289,8 @@ var preparedBytesMin = threshold.Of("storage.preparedBytesMin", 32<<10, 256, 8<<
 
 // writeIntent adds an intent. A large record's values go out of line now, so that they are written
 // once. Others do when they commit, so that readers find them by their commit time.
-func writeIntent(b *writer, there *intents, eff Effect, op Op) (err error) {
-	stored, found, err := there.find(op.Key)
+func writeIntent(b *writer, finder *intentFinder, eff Effect, op Op) (err error) {
+	stored, found, err := finder.find(op.Key)
 	if found {
 		err = b.replaceIntent(eff, op.Key, stored)
 	}
@@ -298,15 +298,15 @@ func writeIntent(b *writer, there *intents, eff Effect, op Op) (err error) {
 		return err
 	}
 	var s stub
-	if b.bulk || eff.brings(preparedBytesMin) {
+	if b.bulk || eff.hasBytes(preparedBytesMin) {
 		if s, op.Value, err = b.separate(heldValue{preparedRef(eff.time), op.WriteTime, op.Key, op.Value}); err != nil {
 			return err
 		}
 	}
-	var room [128]byte
-	head := appendIntentHead(s.append(room[:0]), op.Tombstone, op.WriteTime, eff.time, eff.gid)
-	set := b.SetDeferred(len(there.key), len(head)+len(op.Value))
-	copy(set.Key, there.key)
+	var buf [128]byte
+	head := appendIntentHead(s.append(buf[:0]), op.Tombstone, op.WriteTime, eff.time, eff.gid)
+	set := b.SetDeferred(len(finder.key), len(head)+len(op.Value))
+	copy(set.Key, finder.key)
 	copy(set.Value[copy(set.Value, head):], op.Value)
 	b.prepared.add(op.Key, set.Value)
 	return set.Finish()
@@ -355,8 +355,8 @@ func (s *Store) resolveAll(b *writer, eff Effect, prepared []byte) (err error) {
 			return err
 		}
 	}
-	there := s.intents(kept.Count())
-	defer func() { err = errors.Join(err, there.close()) }()
+	finder := s.newIntentFinder(kept.Count())
+	defer func() { err = errors.Join(err, finder.close()) }()
 	at := 0
 	for op := range kept.Ops() {
 		if eff.time != 0 {
@@ -366,7 +366,7 @@ func (s *Store) resolveAll(b *writer, eff Effect, prepared []byte) (err error) {
 			if len(spans) > 0 && at == spans[0].to {
 				spans = spans[1:]
 			}
-			err = resolveIntent(b, there, eff, op.Key, len(spans) > 0 && at >= spans[0].from)
+			err = resolveIntent(b, finder, eff, op.Key, len(spans) > 0 && at >= spans[0].from)
 			at++
 		} else if eff.time != 0 {
 			err = writeOp(b, eff.time, op)
@@ -379,16 +379,16 @@ func (s *Store) resolveAll(b *writer, eff Effect, prepared []byte) (err error) {
 }
 
 // resolveIntent resolves the intent at key. spanned says that a range tombstone removes it.
-func resolveIntent(b *writer, there *intents, eff Effect, key []byte, spanned bool) error {
-	value, found, err := there.find(key)
+func resolveIntent(b *writer, finder *intentFinder, eff Effect, key []byte, spanned bool) error {
+	value, found, err := finder.find(key)
 	if err != nil || !found { // cleaned up with its range
 		return err
 	}
 	if eff.time == 0 && isForeign(eff.gid, key, value) {
-		return b.Set(there.key, value, nil) // again, because a span may cover it
+		return b.Set(finder.key, value, nil) // again, because a span may cover it
 	}
 	if !spanned {
-		if err := b.Delete(there.key, nil); err != nil {
+		if err := b.Delete(finder.key, nil); err != nil {
 			return err
 		}
 	}
@@ -398,7 +398,7 @@ func resolveIntent(b *writer, there *intents, eff Effect, key []byte, spanned bo
 // commitIntent adds the version that a stored intent becomes, unless eff aborts it.
 func commitIntent(b *writer, eff Effect, key, value []byte) error {
 	s, value := cutStub(value)
-	in, gid, err := decodeNameless(key, value)
+	in, gid, err := decodeIntentRawGID(key, value)
 	if err != nil {
 		return err
 	}
@@ -419,7 +419,7 @@ func commitIntent(b *writer, eff Effect, key, value []byte) error {
 // every read would search all of them. So while they grow, more than two are flushed.
 type ramp struct {
 	written  int             // bytes since the start
-	looked   int             // written when the memtables were last counted
+	checked  int             // written when the memtables were last counted
 	flushing <-chan struct{} // closed when the last flush is through, nil before the first
 }
 
@@ -435,10 +435,10 @@ func (r *ramp) wrote(db *pebble.DB, bytes int) error {
 		return nil
 	}
 	r.written += bytes
-	if r.written-r.looked < rampStepBytes {
+	if r.written-r.checked < rampStepBytes {
 		return nil
 	}
-	r.looked = r.written
+	r.checked = r.written
 	if !r.idle() || db.Metrics().MemTable.Count <= rampMemTables {
 		return nil
 	}

@@ -56,7 +56,7 @@ func TestGatheredRecordsAreFound(t *testing.T) {
 		for i := 1; i <= int(last); i++ {
 			applySerial(t, s, i)
 		}
-		if !s.gathered.some.Load() {
+		if !s.coalescer.nonEmpty.Load() {
 			t.Fatal("no record waits")
 		}
 		if ok, err := finds(s); !ok || err != nil {

@@ -34,7 +34,7 @@ func TestReopenWithNewerVersions(t *testing.T) {
 	for i := 0; i < rows; i += perRecord {
 		write(s, i)
 	}
-	settle(t, s)
+	flushAndCompact(t, s)
 	closeTest(t, s)
 
 	worst := func(t *testing.T, change func(s *Store, look func())) {

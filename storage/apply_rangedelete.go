@@ -16,12 +16,12 @@ var tombstonesPerFlush = threshold.Of("storage.tombstonesPerFlush", 1024, 1, 16)
 
 // tombstoneBudget counts the range deletions since the last flush.
 type tombstoneBudget struct {
-	flush *flushed
+	flush *flushProgress
 	used  int
 }
 
 // take reports whether another range tombstone is cheap.
-func (b *tombstoneBudget) take(last *flushed) bool {
+func (b *tombstoneBudget) take(last *flushProgress) bool {
 	if b.flush != last {
 		*b = tombstoneBudget{flush: last}
 	}
@@ -45,7 +45,7 @@ type rangeDeleter struct {
 
 func (d *rangeDeleter) delete(lo, hi []byte) (err error) {
 	if d.it == nil {
-		if d.store.apply.tombstones.take(d.store.flushes.through.Load()) {
+		if d.store.apply.tombstones.take(d.store.flushes.progress.Load()) {
 			return d.b.DeleteRange(lo, hi, nil)
 		}
 		if err := d.open(); err != nil {

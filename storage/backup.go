@@ -137,10 +137,10 @@ func exportPart(it *pebble.Iterator, has Part, to Taker) error {
 // SizeUpTo estimates the bytes on disk of the parts up to one that ends before end, of all if
 // that is empty.
 func (s *Store) SizeUpTo(end []byte) (uint64, error) {
-	if err := s.enter(); err != nil {
+	if err := s.acquire(); err != nil {
 		return 0, err
 	}
-	defer s.leave()
+	defer s.release()
 	if len(end) == 0 {
 		end = endOf(spaceDerived, nil)
 	}
@@ -156,14 +156,14 @@ func Import(opts Options, from *Store, take func(has func(give func(Part) error)
 		if err := from.Checkpoint(opts.Dir); err != nil {
 			return err
 		}
-		opts.survive = true // parts tells
+		opts.tolerateCorruption = true // parts tells
 	}
 	s, err := Open(opts)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
-	t := &taker{store: s, batch: s.db.NewBatch()}
+	t := &importer{store: s, batch: s.db.NewBatch()}
 	defer func() { err = errors.Join(err, t.batch.Close()) }()
 	if err := take(s.parts, t); err != nil {
 		return err
@@ -203,14 +203,14 @@ func (s *Store) parts(give func(Part) error) (err error) {
 // importBytes is how much of a copy is written at once.
 var importBytes = threshold.Of("storage.importBytes", 1<<20, 256, 16<<10)
 
-// taker writes a copy into a store.
-type taker struct {
+// importer writes a copy into a store.
+type importer struct {
 	store *Store
 	batch *pebble.Batch
 	from  []byte // where the next part begins; nil: at the first pair
 }
 
-func (t *taker) Part(end []byte, same bool) error {
+func (t *importer) Part(end []byte, same bool) error {
 	from := t.from
 	t.from = slices.Clone(end)
 	if same {
@@ -224,7 +224,7 @@ func (t *taker) Part(end []byte, same bool) error {
 
 // clear removes what the store has from one key to before another: from its first pair to its
 // last and no more, so that a copy into an empty store leaves no tombstone over all of it.
-func (t *taker) clear(from, end []byte) (err error) {
+func (t *importer) clear(from, end []byte) (err error) {
 	it, err := t.store.newIter(&pebble.IterOptions{LowerBound: from, UpperBound: end})
 	if err != nil {
 		return err
@@ -245,7 +245,7 @@ func (t *taker) clear(from, end []byte) (err error) {
 	return t.batch.Delete(it.Key(), nil)
 }
 
-func (t *taker) Put(key, value []byte) error {
+func (t *importer) Put(key, value []byte) error {
 	if len(key) < 2 {
 		return fmt.Errorf("%w: a copied key of %d bytes", ErrCorrupt, len(key))
 	}
@@ -255,7 +255,7 @@ func (t *taker) Put(key, value []byte) error {
 	return t.commit()
 }
 
-func (t *taker) commit() error {
+func (t *importer) commit() error {
 	if err := t.store.commit(t.batch); err != nil {
 		return err
 	}

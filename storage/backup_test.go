@@ -133,7 +133,7 @@ func TestCopyIntoDamage(t *testing.T) {
 			b.Put(fmt.Appendf(nil, "row %05d", i), noise(100))
 		}
 	})))
-	settle(t, s)
+	flushAndCompact(t, s)
 	names, err := fs.List("db")
 	if err != nil {
 		t.Fatal(err)

@@ -46,8 +46,8 @@ func (i *Iterator) beginRange(lo, hi []byte, cached bool) {
 	i.nextSegment()
 }
 
-// hop moves to the segment after the one that has ended, and reports whether there is one.
-func (i *Iterator) hop() bool {
+// advanceSegment moves to the segment after the one that has ended, and reports whether there is one.
+func (i *Iterator) advanceSegment() bool {
 	d := &i.dead
 	if !d.on {
 		return false
@@ -67,8 +67,8 @@ func (i *Iterator) hop() bool {
 	return true
 }
 
-// passedDead notes that the current key is deleted.
-func (i *Iterator) passedDead() {
+// noteDeadKey notes that the current key is deleted.
+func (i *Iterator) noteDeadKey() {
 	d := &i.dead
 	if d.total++; !d.on {
 		return
@@ -99,12 +99,12 @@ func (i *Iterator) endRun(beforeSpan bool) {
 		hi = d.to
 	}
 	if max(len(lo), len(hi)) <= deadKeyMax {
-		i.err = cmp.Or(i.err, i.snap.store.learnDead(cmp.Or(i.ctx, context.Background()), lo, hi))
+		i.err = cmp.Or(i.err, i.snap.store.cacheDeadRange(cmp.Or(i.ctx, context.Background()), lo, hi))
 	}
 }
 
-// learnDead adds the deleted keys between two physical prefixes to the spans, which keep the bounds.
-func (s *Store) learnDead(ctx context.Context, lo, hi []byte) (err error) {
+// cacheDeadRange adds the deleted keys between two physical prefixes to the spans, which keep the bounds.
+func (s *Store) cacheDeadRange(ctx context.Context, lo, hi []byte) (err error) {
 	check := new(deadCheck)
 	for _, gap := range s.dead.register(lo, hi, check) {
 		var found *deadSpan
@@ -150,7 +150,7 @@ func (s *Store) verifyDead(ctx context.Context, lo, hi []byte) (found *deadSpan,
 		}
 		found.since = max(found.since, ts)
 		if keys++; keys%deadRunMin == deadRunMin/2 && len(prefix) <= deadKeyMax {
-			found.samples = thin(append(found.samples, deadSample{bytes.Clone(prefix), deadRunMin}))
+			found.samples = thinSamples(append(found.samples, deadSample{bytes.Clone(prefix), deadRunMin}))
 		}
 		if keys%heedEvery == 0 && ctx.Err() != nil {
 			return nil, context.Cause(ctx)

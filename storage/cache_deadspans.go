@@ -113,8 +113,8 @@ func (d *deadSpans) noteWrites(effects []Effect) {
 	if d.count.Load() == 0 {
 		return
 	}
-	var room [128]byte
-	prefix := room[:0]
+	var buf [128]byte
+	prefix := buf[:0]
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, eff := range effects {
@@ -166,9 +166,9 @@ func samplesIn(all []deadSample, lo, hi []byte) (in []deadSample) {
 // successor returns the least prefix above another.
 func successor(prefix []byte) []byte { return append(slices.Clip(prefix), 0) }
 
-// thin merges the lightest neighbours until at most deadSamplesMax samples are left. They then
+// thinSamples merges the lightest neighbours until at most deadSamplesMax samples are left. They then
 // approximate quantiles of the deleted keys.
-func thin(samples []deadSample) []deadSample {
+func thinSamples(samples []deadSample) []deadSample {
 	for len(samples) > deadSamplesMax {
 		best := 0
 		for i := range len(samples) - 1 {
@@ -238,7 +238,7 @@ func (d *deadSpans) confirm(gap [2][]byte, check *deadCheck, found *deadSpan, no
 }
 
 // mergeLocked merges neighbours in the chain of abutting spans around index i. A merged span serves
-// only snapshots that the younger part serves, so two merge once that part is as old as they are
+// only snapshots that the newer part serves, so two merge once that part is as old as they are
 // apart. A chain then has logarithmically many spans, and an old snapshot can still skip most of it.
 func (d *deadSpans) mergeLocked(i int, now hlc.Timestamp) {
 	abuts := func(i int) bool { return i+1 < len(d.mu.list) && bytes.Equal(d.mu.list[i].hi, d.mu.list[i+1].lo) }
@@ -247,12 +247,12 @@ func (d *deadSpans) mergeLocked(i int, now hlc.Timestamp) {
 	}
 	for abuts(i) {
 		a, b := d.mu.list[i], d.mu.list[i+1]
-		younger, older := max(a.since, b.since), min(a.since, b.since)
-		if a.check != nil || b.check != nil || younger-older > max(now, younger)-younger {
+		newer, older := max(a.since, b.since), min(a.since, b.since)
+		if a.check != nil || b.check != nil || newer-older > max(now, newer)-newer {
 			i++
 			continue
 		}
-		a.hi, a.since, a.samples = b.hi, younger, thin(append(a.samples, b.samples...))
+		a.hi, a.since, a.samples = b.hi, newer, thinSamples(append(a.samples, b.samples...))
 		a.used.Store(max(a.used.Load(), b.used.Load()))
 		d.replaceLocked(i+1, i+2)
 	}

@@ -10,20 +10,20 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// vacancies are ranges of keys in which the store is known to have nothing. New rows mostly have keys
+// gapCache are ranges of keys in which the store is known to have nothing. New rows mostly have keys
 // that ascend: who asks whether the next one is taken is answered without a look into Pebble.
-type vacancies struct {
+type gapCache struct {
 	syncutil.Mutex
-	known   [4]vacancy
+	known   [4]keyGap
 	misses  int // keys that were looked for in vain
 	writers int // at work
 	writes  int // that have ended
 }
 
-// vacancy has the prefixes above after and below before.
-type vacancy struct{ after, before []byte }
+// keyGap has the prefixes above after and below before.
+type keyGap struct{ after, before []byte }
 
-func (v *vacancy) has(prefix []byte) bool {
+func (v *keyGap) has(prefix []byte) bool {
 	return bytes.Compare(prefix, v.before) < 0 && bytes.Compare(prefix, v.after) > 0
 }
 
@@ -31,7 +31,7 @@ func (v *vacancy) has(prefix []byte) bool {
 // helps with that, and with keys that come by chance it is of no use.
 var surveyEvery = threshold.Of("storage.surveyEvery", 256, 2, 16)
 
-func (v *vacancies) has(prefix []byte) bool {
+func (v *gapCache) has(prefix []byte) bool {
 	v.Lock()
 	defer v.Unlock()
 	for i := range v.known {
@@ -42,19 +42,19 @@ func (v *vacancies) has(prefix []byte) bool {
 	return false
 }
 
-// begin says that a batch is about to be written. What is left of a vacancy in which it writes is what
+// beginWrite says that a batch is about to be written. What is left of a vacancy in which it writes is what
 // lies behind.
-func (v *vacancies) begin(b *pebble.Batch) {
+func (v *gapCache) beginWrite(b *pebble.Batch) {
 	v.Lock()
 	defer v.Unlock()
 	v.writers++
 	for i := range v.known {
-		v.known[i].take(b)
+		v.known[i].shrink(b)
 	}
 }
 
-// end says that whoever looks will find it.
-func (v *vacancies) end() {
+// endWrite says that whoever looks will find it.
+func (v *gapCache) endWrite() {
 	v.Lock()
 	defer v.Unlock()
 	v.writers, v.writes = v.writers-1, v.writes+1
@@ -63,7 +63,7 @@ func (v *vacancies) end() {
 // takenMost is how many keys a batch may have that a vacancy outlasts: readers wait while they are compared.
 var takenMost = threshold.Of[uint32]("storage.takenMost", 2048, 2, 32)
 
-func (v *vacancy) take(b *pebble.Batch) {
+func (v *keyGap) shrink(b *pebble.Batch) {
 	if b.Count() > takenMost {
 		v.before = nil
 	}
@@ -77,9 +77,9 @@ func (v *vacancy) take(b *pebble.Batch) {
 	}
 }
 
-// missed notes that there is no version at a prefix, and now and then finds the vacancy behind it.
-func (s *Store) missed(prefix []byte) (err error) {
-	v := &s.vacant
+// noteMiss notes that there is no version at a prefix, and now and then finds the vacancy behind it.
+func (s *Store) noteMiss(prefix []byte) (err error) {
+	v := &s.gaps
 	v.Lock()
 	v.misses++
 	misses, writes := v.misses, v.writes
@@ -91,7 +91,7 @@ func (s *Store) missed(prefix []byte) (err error) {
 	if err != nil {
 		return err
 	}
-	found := vacancy{after: bytes.Clone(prefix), before: endOf(spaceData, nil)}
+	found := keyGap{after: bytes.Clone(prefix), before: endOf(spaceData, nil)}
 	if it.SeekGE(prefix) {
 		found.before = bytes.Clone(it.Key()[:split(it.Key())])
 	}

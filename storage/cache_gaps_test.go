@@ -64,7 +64,7 @@ func TestAscendingKeysAreVacant(t *testing.T) {
 		}
 		mustApply(t, s, wal.LSN(i+1), Commit(1, batchOf(func(b *Batch) { b.Put(serialKey(i), nil) })))
 	}
-	if s.vacant.misses != surveyEvery {
-		t.Errorf("%d keys were looked for, want %d", s.vacant.misses, surveyEvery)
+	if s.gaps.misses != surveyEvery {
+		t.Errorf("%d keys were looked for, want %d", s.gaps.misses, surveyEvery)
 	}
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // commitTimes has tables and their blocks say between which times their versions were committed,
-// so that who looks for young ones passes over the others unread. A version that was removed counts
+// so that who looks for recent ones passes over the others unread. A version that was removed counts
 // as one that is there: both are met, or neither.
 type commitTimes struct{}
 

@@ -205,7 +205,7 @@ func (r *Revisions) At(key []byte, ts hlc.Timestamp) (before, after []byte, foun
 		if err := r.it.Error(); err != nil {
 			return nil, nil, false, err
 		}
-		v, ok, err := r.store.inherited(&near{it: r.it}, key)
+		v, ok, err := r.store.inherited(&seeker{it: r.it}, key)
 		if ok {
 			before = v.Value
 		}

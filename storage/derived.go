@@ -28,10 +28,10 @@ func (e Effect) WithDerived(b *Batch) Effect {
 func (s *Store) WriteDerived(changes *Batch) error {
 	s.apply.Lock()
 	defer s.apply.Unlock()
-	if err := s.enter(); err != nil {
+	if err := s.acquire(); err != nil {
 		return err
 	}
-	defer s.leave()
+	defer s.release()
 	b := s.db.NewBatch()
 	defer b.Close()
 	if err := s.addDerived(b, encodeApplied(s.apply.applied, s.Visible()), Effect{derived: changes}); err != nil {
@@ -108,10 +108,10 @@ func (s *Store) EachDerived(lo, hi []byte, f func(key, value []byte) error) (err
 
 // DerivedSize estimates the bytes on disk of the derived pairs from lo up to hi.
 func (s *Store) DerivedSize(lo, hi []byte) (uint64, error) {
-	if err := s.enter(); err != nil {
+	if err := s.acquire(); err != nil {
 		return 0, err
 	}
-	defer s.leave()
+	defer s.release()
 	return s.db.EstimateDiskUsage(prefixOf(spaceDerived, lo), endOf(spaceDerived, hi))
 }
 

@@ -106,7 +106,7 @@ func (s *Store) Changes(ranges [][2][]byte, since, at hlc.Timestamp) (d Digest, 
 	defer func() { err = errors.Join(err, it.Close()) }()
 	var buf []byte
 	for _, r := range ranges {
-		it.reach(r[0], r[1])
+		it.setRange(r[0], r[1])
 		for it.Next() {
 			if it.Version().Time <= at {
 				buf = d.version(it.Version(), buf)
@@ -184,8 +184,8 @@ func (s *Store) Versions(e Export) *Versions {
 	return v
 }
 
-// reach goes on with the keys from lo to before hi of the same state of the store.
-func (v *Versions) reach(lo, hi []byte) {
+// setRange goes on with the keys from lo to before hi of the same state of the store.
+func (v *Versions) setRange(lo, hi []byte) {
 	if v.err != nil {
 		return
 	}

@@ -22,7 +22,7 @@ type Frozen struct {
 func (s *Store) Freeze() (*Frozen, error) {
 	s.apply.Lock()
 	defer s.apply.Unlock()
-	if err := s.visit(); err != nil {
+	if err := s.acquireCurrent(); err != nil {
 		return nil, err
 	}
 	return &Frozen{store: s, sn: s.db.NewSnapshot(), at: s.apply.applied}, nil
@@ -30,7 +30,7 @@ func (s *Store) Freeze() (*Frozen, error) {
 
 // Close lets the state go. Nobody may be reading it.
 func (f *Frozen) Close() error {
-	defer f.store.leave()
+	defer f.store.release()
 	return f.sn.Close()
 }
 

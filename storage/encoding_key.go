@@ -94,8 +94,8 @@ func compare(a, b []byte) int {
 	return bytes.Compare(a[na:], b[nb:])
 }
 
-// bare returns a physical key's prefix without the byte that ends it.
-func bare(k []byte) []byte {
+// unterminatedPrefix returns a physical key's prefix without the byte that ends it.
+func unterminatedPrefix(k []byte) []byte {
 	n := split(k)
 	if n == 0 {
 		return nil
@@ -112,10 +112,10 @@ var comparer = &pebble.Comparer{
 	Split:                split,
 	ComparePointSuffixes: bytes.Compare,
 	CompareRangeSuffixes: bytes.Compare,
-	AbbreviatedKey:       func(k []byte) uint64 { return pebble.DefaultComparer.AbbreviatedKey(bare(k)) },
+	AbbreviatedKey:       func(k []byte) uint64 { return pebble.DefaultComparer.AbbreviatedKey(unterminatedPrefix(k)) },
 	FormatKey:            pebble.DefaultComparer.FormatKey,
 	Separator: func(dst, a, b []byte) []byte {
-		ka, kb := bare(a), bare(b)
+		ka, kb := unterminatedPrefix(a), unterminatedPrefix(b)
 		if len(ka) == 0 || len(kb) == 0 || bytes.Equal(ka, kb) {
 			return append(dst, a...)
 		}
@@ -130,7 +130,7 @@ var comparer = &pebble.Comparer{
 		if len(a) == 0 {
 			return append(dst, 0)
 		}
-		ka := bare(a)
+		ka := unterminatedPrefix(a)
 		n := len(dst)
 		dst = pebble.DefaultComparer.Successor(dst, ka)
 		if bytes.Equal(dst[n:], ka) {

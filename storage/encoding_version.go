@@ -101,13 +101,13 @@ func appendIntentHead(dst []byte, tombstone bool, written, prepared hlc.Timestam
 
 // decodeIntent reads a stored intent; key and value alias the arguments.
 func decodeIntent(key, b []byte) (Intent, error) {
-	in, gid, err := decodeNameless(key, b)
+	in, gid, err := decodeIntentRawGID(key, b)
 	in.GID = string(gid)
 	return in, err
 }
 
-// decodeNameless is decodeIntent with the gid apart, which it need not copy.
-func decodeNameless(key, b []byte) (in Intent, gid []byte, err error) {
+// decodeIntentRawGID is decodeIntent with the gid apart, which it need not copy.
+func decodeIntentRawGID(key, b []byte) (in Intent, gid []byte, err error) {
 	tombstone, written, rest, err := decodeHead(b)
 	if err != nil {
 		return Intent{}, nil, err

@@ -36,11 +36,11 @@ func (s *Store) GC(ctx context.Context, lo, hi []byte, horizon hlc.Timestamp, li
 	defer func() { err = errors.Join(err, b.Close(), s.closeIter(it)) }()
 	sweep := sweep{b: b, live: live, overlays: s.overlays.Load()}
 	for ok := it.First(); ok; ok = it.Next() {
-		doomed, err := sweep.next(it, horizon)
+		garbage, err := sweep.next(it, horizon)
 		if err != nil {
 			return removed, err
 		}
-		for _, key := range doomed {
+		for _, key := range garbage {
 			if err := b.Delete(key, nil); err != nil {
 				return removed, err
 			}
@@ -90,10 +90,10 @@ func (s *Store) raiseHorizon(ts hlc.Timestamp) error {
 	if ts <= s.Horizon() {
 		return nil
 	}
-	if err := s.visit(); err != nil {
+	if err := s.acquireCurrent(); err != nil {
 		return err
 	}
-	defer s.leave()
+	defer s.release()
 	if err := s.db.Set(keyHorizon, binary.LittleEndian.AppendUint64(nil, uint64(ts)), pebble.NoSync); err != nil {
 		return err
 	}
@@ -105,47 +105,47 @@ func (s *Store) raiseHorizon(ts hlc.Timestamp) error {
 // that everyone sees goes last, in the same batch as or after all that it hides, so
 // that at no moment an older version comes to light.
 type sweep struct {
-	b      *pebble.Batch // gets the deletions of out-of-line values; the caller adds those of their stubs
-	prefix []byte
-	kept   bool   // the newest version at or below the horizon was passed
-	grave  []byte // its physical key, if it is a tombstone
-	met    bool   // the newest version was passed
-	live   func(key []byte, bytes int)
+	b         *pebble.Batch // gets the deletions of out-of-line values; the caller adds those of their stubs
+	prefix    []byte
+	kept      bool   // the newest version at or below the horizon was passed
+	tombstone []byte // its physical key, if it is a tombstone
+	sawNewest bool   // the newest version was passed
+	live      func(key []byte, bytes int)
 
 	overlays *overlays
 	newer    hlc.Timestamp // of the version passed last
 }
 
 // next returns the physical keys to remove now that it stands where it does.
-func (w *sweep) next(it *cursor, horizon hlc.Timestamp) (doomed [][]byte, err error) {
+func (w *sweep) next(it *cursor, horizon hlc.Timestamp) (garbage [][]byte, err error) {
 	k := it.Key()
 	n := split(k)
 	if string(k[:n]) != string(w.prefix) {
-		if grave := w.finish(); grave != nil {
-			doomed = append(doomed, grave)
+		if tombstone := w.finish(); tombstone != nil {
+			garbage = append(garbage, tombstone)
 		}
-		w.prefix, w.kept, w.met = append(w.prefix[:0], k[:n]...), false, false
+		w.prefix, w.kept, w.sawNewest = append(w.prefix[:0], k[:n]...), false, false
 	}
 	ts, isVersion := suffixTime(k[n:])
 	if !isVersion {
-		return doomed, nil
+		return garbage, nil
 	}
 	until := w.newer
 	if w.newer = ts; w.kept {
 		if w.overlays.retains(userKey(w.prefix), ts, until) {
-			w.grave = nil // it must go on hiding this version
-			return doomed, nil
+			w.tombstone = nil // it must go on hiding this version
+			return garbage, nil
 		}
 		s, _, err := it.stub()
 		if err != nil {
 			return nil, err
 		}
-		return append(doomed, k), deleteValue(w.b, userKey(w.prefix), s)
+		return append(garbage, k), deleteValue(w.b, userKey(w.prefix), s)
 	}
-	newest := !w.met
-	w.met, w.kept = true, ts <= horizon
+	newest := !w.sawNewest
+	w.sawNewest, w.kept = true, ts <= horizon
 	if !w.kept && (!newest || w.live == nil) {
-		return doomed, nil
+		return garbage, nil
 	}
 	s, value, err := it.stub()
 	if err != nil {
@@ -156,18 +156,18 @@ func (w *sweep) next(it *cursor, horizon hlc.Timestamp) (doomed [][]byte, err er
 		return nil, err
 	}
 	if _, hidesBase := w.overlays.of(userKey(w.prefix)); w.kept && v.Tombstone && !hidesBase {
-		w.grave = append([]byte{}, k...)
+		w.tombstone = append([]byte{}, k...)
 	}
 	if newest && !v.Tombstone && w.live != nil {
 		key := userKey(w.prefix)
 		w.live(key, len(key)+max(len(v.Value), int(s.length)))
 	}
-	return doomed, nil
+	return garbage, nil
 }
 
 // finish returns the tombstone left over from the key at hand.
 func (w *sweep) finish() []byte {
-	grave := w.grave
-	w.grave = nil
-	return grave
+	tombstone := w.tombstone
+	w.tombstone = nil
+	return tombstone
 }

@@ -223,16 +223,16 @@ func (c *collection) sweepKey(it *cursor, prefix []byte, b *pebble.Batch) error 
 	w := sweep{b: b, overlays: c.store.overlays.Load()}
 	ok := it.Valid() && samePrefix(it.Key(), prefix) || it.SeekGE(prefix) // the last sweep may have ended here
 	for ; ok && bytes.Equal(it.Key()[:split(it.Key())], prefix); ok = it.Next() {
-		doomed, err := w.next(it, c.horizon)
+		garbage, err := w.next(it, c.horizon)
 		if err == nil {
-			err = c.remove(b, doomed...)
+			err = c.remove(b, garbage...)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	if grave := w.finish(); grave != nil && it.Error() == nil {
-		c.tombstones = append(c.tombstones, grave)
+	if tombstone := w.finish(); tombstone != nil && it.Error() == nil {
+		c.tombstones = append(c.tombstones, tombstone)
 	}
 	return it.Error()
 }

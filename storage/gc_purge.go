@@ -40,10 +40,10 @@ func (s *Store) Purge(lo, hi []byte) (found bool, err error) {
 // Reclaim frees the disk space of a range that was purged and flushed. Pebble deletes the files that the
 // range deletion covers whole, but an idle store would never compact those that hold other keys too.
 func (s *Store) Reclaim(ctx context.Context, lo, hi []byte) error {
-	if err := s.visit(); err != nil {
+	if err := s.acquireCurrent(); err != nil {
 		return err
 	}
-	defer s.leave()
+	defer s.release()
 	for _, space := range []byte{spaceData, spaceValues} {
 		from, to := prefixOf(space, lo), endOf(space, hi)
 		bytes, err := s.db.EstimateDiskUsage(from, to)

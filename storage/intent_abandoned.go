@@ -15,7 +15,7 @@ func (e Effect) Replacing(abandoned func(gid string) bool) Effect {
 // replaceIntent lets eff overwrite the intent that is stored at key, or returns ErrIntent.
 func (w *writer) replaceIntent(eff Effect, key, stored []byte) error {
 	s, value := cutStub(stored)
-	_, gid, err := decodeNameless(key, value)
+	_, gid, err := decodeIntentRawGID(key, value)
 	if err != nil {
 		return err
 	}
@@ -34,6 +34,6 @@ func (w *writer) replaceIntent(eff Effect, key, stored []byte) error {
 // an intent if its own was replaced, or removed with its range.
 func isForeign(gid string, key, stored []byte) bool {
 	_, value := cutStub(stored)
-	_, owner, err := decodeNameless(key, value)
+	_, owner, err := decodeIntentRawGID(key, value)
 	return err == nil && string(owner) != gid
 }

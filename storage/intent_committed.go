@@ -71,13 +71,13 @@ func (s *Store) newestMarked(key []byte) (v Version, ok bool, err error) {
 	return in.At(commit), ok && marked, err
 }
 
-// markedAt is newestMarked in the state of a Lookup, for a version that is not younger than ts.
+// markedAt is newestMarked in the state of a Lookup, for a version that is not newer than ts.
 func (l *Lookup) markedAt(key []byte, ts hlc.Timestamp) (v Version, ok bool, err error) {
-	if l.decided == nil || !l.near.it.mayHaveIntent(key) {
+	if l.decided == nil || !l.seeker.it.mayHaveIntent(key) {
 		return Version{}, false, nil
 	}
-	l.near.from = l.near.from[:0] // the iterator moves
-	in, ok, err := l.near.it.intentAt(key)
+	l.seeker.from = l.seeker.from[:0] // the iterator moves
+	in, ok, err := l.seeker.it.intentAt(key)
 	commit, marked := l.decided[in.GID]
 	return in.At(commit), ok && marked && commit <= ts, err
 }

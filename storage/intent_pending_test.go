@@ -37,7 +37,7 @@ func TestHotRowCost(t *testing.T) {
 		}
 		defer r.Close()
 		value, _, _, err := r.Get([]byte("hot"))
-		if steps := r.near.it.Stats().ForwardStepCount[pebble.InternalIterCall]; err != nil || string(value) != want || steps > stepsMax {
+		if steps := r.seeker.it.Stats().ForwardStepCount[pebble.InternalIterCall]; err != nil || string(value) != want || steps > stepsMax {
 			t.Errorf("%s: a get found %q in %d steps: %v", state, value, steps, err)
 		}
 		it := sn.Scan([]byte("hot"), []byte("hou"), false)

@@ -32,11 +32,11 @@ func (op Op) writesKey() bool {
 
 // stagedBatch describes a staged batch that is prepared.
 type stagedBatch struct {
-	gid      string
-	time     hlc.Timestamp
-	spans    []keySpan   // one for each table or index
-	room     int         // that its versions take in a batch of Pebble's
-	resolved atomic.Bool // new cursors have its versions, if it has committed
+	gid        string
+	time       hlc.Timestamp
+	spans      []keySpan   // one for each table or index
+	batchBytes int         // that its versions take in a batch of Pebble's
+	resolved   atomic.Bool // new cursors have its versions, if it has committed
 }
 
 // keySpan is a range of keys, both ends included.
@@ -60,7 +60,7 @@ func describeStaged(gid string, ts hlc.Timestamp, b *Batch) (*stagedBatch, error
 	for i, s := range spans { // must not pin the batch
 		spans[i] = keySpan{bytes.Clone(s.first), bytes.Clone(s.last)}
 	}
-	return &stagedBatch{gid: gid, time: ts, spans: spans, room: roomFor([]Effect{Commit(ts, b)})}, nil
+	return &stagedBatch{gid: gid, time: ts, spans: spans, batchBytes: batchBytesFor([]Effect{Commit(ts, b)})}, nil
 }
 
 // writeStaged adds the row of a prepared transaction that holds its whole batch.
@@ -76,11 +76,11 @@ func (w *writer) writeStaged(eff Effect) (err error) {
 	return set.Finish()
 }
 
-// meetStaged asks the snapshot's resolver about the staged batches that may write from lo to before hi.
+// resolveStaged asks the snapshot's resolver about the staged batches that may write from lo to before hi.
 // If the snapshot sees one, the cursor is too old for its versions and is opened again with o.
-func (sn *Snapshot) meetStaged(it *cursor, o *pebble.IterOptions, lo, hi []byte) (reopened bool, err error) {
+func (sn *Snapshot) resolveStaged(it *cursor, o *pebble.IterOptions, lo, hi []byte) (reopened bool, err error) {
 	for _, run := range it.staged {
-		saw, err := sn.meetRun(run.between(lo, hi))
+		saw, err := sn.resolveRun(run.between(lo, hi))
 		if err != nil {
 			return false, err
 		}
@@ -98,9 +98,9 @@ func (sn *Snapshot) meetStaged(it *cursor, o *pebble.IterOptions, lo, hi []byte)
 	return true, sn.store.closeIter(fresh)
 }
 
-// meetRun reports whether the snapshot sees some of these spans of one run, whose versions are then
+// resolveRun reports whether the snapshot sees some of these spans of one run, whose versions are then
 // stored. It asks only once about a transaction that it does not see: later batches share that outcome.
-func (sn *Snapshot) meetRun(spans []stagedSpan) (saw bool, err error) {
+func (sn *Snapshot) resolveRun(spans []stagedSpan) (saw bool, err error) {
 	for _, span := range spans {
 		b := span.batch
 		commit, err := sn.resolve(Intent{Key: span.first, GID: b.gid, Time: b.time, Staged: true})
@@ -112,7 +112,7 @@ func (sn *Snapshot) meetRun(spans []stagedSpan) (saw bool, err error) {
 			return saw, nil
 		case b.resolved.Load():
 			saw = true
-		case sn.store.users.closing.Load(): // the Resolve went to the store that has replaced this one
+		case sn.store.refs.closing.Load(): // the Resolve went to the store that has replaced this one
 			return false, ErrClosed
 		default:
 			return false, &IntentError{GID: b.gid, Time: b.time}
@@ -121,18 +121,18 @@ func (sn *Snapshot) meetRun(spans []stagedSpan) (saw bool, err error) {
 	return saw, nil
 }
 
-// meetStagedKey is meetStaged for a point read.
-func (sn *Snapshot) meetStagedKey(it *cursor, key []byte) (reopened bool, err error) {
+// resolveStagedKey is resolveStaged for a point read.
+func (sn *Snapshot) resolveStagedKey(it *cursor, key []byte) (reopened bool, err error) {
 	if it.staged == nil {
 		return false, nil
 	}
-	return sn.meetStaged(it, pointRead, key, successor(key))
+	return sn.resolveStaged(it, pointRead, key, successor(key))
 }
 
-// meetStaged is Snapshot.meetStaged for the range that an iterator is about to read.
-func (i *Iterator) meetStaged(lo, hi []byte) {
+// resolveStaged is Snapshot.resolveStaged for the range that an iterator is about to read.
+func (i *Iterator) resolveStaged(lo, hi []byte) {
 	if i.err == nil && i.it.staged != nil {
-		_, i.err = i.snap.meetStaged(i.it, &pebble.IterOptions{LowerBound: prefixOf(spaceData, lo), UpperBound: endOf(spaceData, hi)}, lo, hi)
+		_, i.err = i.snap.resolveStaged(i.it, &pebble.IterOptions{LowerBound: prefixOf(spaceData, lo), UpperBound: endOf(spaceData, hi)}, lo, hi)
 	}
 }
 

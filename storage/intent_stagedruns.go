@@ -94,11 +94,11 @@ func (s *stagedBatches) remove(gid string) {
 	b.resolved.Store(true)
 }
 
-// roomToCommit is what the versions of the staged batch that effects commit, if any, take in a batch of Pebble's.
-func (s *stagedBatches) roomToCommit(effects []Effect) int {
+// commitBytes is what the versions of the staged batch that effects commit, if any, take in a batch of Pebble's.
+func (s *stagedBatches) commitBytes(effects []Effect) int {
 	if len(effects) == 1 && effects[0].kind == effectResolve && effects[0].time != 0 {
 		if b := s.named[effects[0].gid]; b != nil {
-			return b.room
+			return b.batchBytes
 		}
 	}
 	return 0

@@ -97,11 +97,11 @@ func (l *Lookup) Committed(key []byte, ts hlc.Timestamp) (v Version, ok bool, er
 	if v, ok, err = l.direct(key, ts); ok || err != nil {
 		return v, ok, err
 	}
-	l.near.apart, l.near.from = apartMax, l.near.from[:0]
+	l.seeker.seeks, l.seeker.from = apartMax, l.seeker.from[:0]
 	if v, ok, err = l.At(key, ts); !ok || v.Tombstone || v.Time != ts {
 		return Version{}, false, err
 	}
-	l.store.outOfLine.noteCommit(l.near.it.last, ts)
+	l.store.outOfLine.noteCommit(l.seeker.it.last, ts)
 	return v, true, nil
 }
 
@@ -110,7 +110,7 @@ func (l *Lookup) direct(key []byte, ts hlc.Timestamp) (v Version, ok bool, err e
 	if !l.store.HasOutOfLine() {
 		return Version{}, false, nil
 	}
-	it, err := l.near.it.openValues()
+	it, err := l.seeker.it.openValues()
 	if err != nil {
 		return Version{}, false, err
 	}

@@ -1,10 +1,10 @@
 package storage
 
 // Summaries lets the reader return summaries of a layout in place of whole values.
-func (r *Reader) Summaries(layout Layout) { r.near.it.layout = layout }
+func (r *Reader) Summaries(layout Layout) { r.seeker.it.layout = layout }
 
 // Summaries is [Reader.Summaries] for At.
-func (l *Lookup) Summaries(layout Layout) { l.near.it.layout = layout }
+func (l *Lookup) Summaries(layout Layout) { l.seeker.it.layout = layout }
 
 // Summaries lets the iterator return summaries of a layout in place of whole values. It must be
 // called before Next.

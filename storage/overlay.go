@@ -84,12 +84,12 @@ func (o Overlay) baseKey(key []byte) []byte { return slices.Concat(o.Base[:], ke
 
 // inherited returns the version that a key has from the base of its overlay, if any. It repositions
 // the iterator, which the value aliases.
-func (s *Store) inherited(n *near, key []byte) (v Version, ok bool, err error) {
+func (s *Store) inherited(n *seeker, key []byte) (v Version, ok bool, err error) {
 	o, ok := s.OverlayOf(key)
 	if !ok {
 		return Version{}, false, nil
 	}
-	n.from, n.apart = n.from[:0], apartMax
+	n.from, n.seeks = n.from[:0], apartMax
 	seek := prefixOf(spaceData, key)
 	copy(seek[1:], o.Base[:])
 	if !n.it.SeekPrefixGE(appendTime(seek, o.At)) {
@@ -119,7 +119,7 @@ func (s *Store) newestOverlaid(key []byte) (v Version, ok bool, err error) {
 func (sn *Snapshot) ScanOwn(lo, hi []byte) *Iterator {
 	i := &Iterator{snap: sn, tombstones: true}
 	i.it, i.err = sn.iterator(&pebble.IterOptions{LowerBound: prefixOf(spaceData, lo), UpperBound: endOf(spaceData, hi)})
-	i.meetStaged(lo, hi)
+	i.resolveStaged(lo, hi)
 	return i
 }
 
@@ -127,13 +127,13 @@ func (sn *Snapshot) ScanOwn(lo, hi []byte) *Iterator {
 // That may lie below the horizon.
 func (s *Store) scanRetained(it *cursor, at hlc.Timestamp, lo, hi []byte, reverse bool) *Iterator {
 	i := &Iterator{snap: &Snapshot{store: s, at: at, resolve: func(Intent) (hlc.Timestamp, error) { return 0, nil }}, reverse: reverse}
-	if i.err = s.enter(); i.err != nil {
+	if i.err = s.acquire(); i.err != nil {
 		return i
 	}
 	bounds := &pebble.IterOptions{LowerBound: prefixOf(spaceData, lo), UpperBound: endOf(spaceData, hi)}
 	clone, err := it.Clone(pebble.CloneOptions{IterOptions: bounds})
 	if i.err = err; err != nil {
-		s.leave()
+		s.release()
 		return i
 	}
 	i.it = &cursor{Iterator: clone, layout: it.layout}

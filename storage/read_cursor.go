@@ -38,7 +38,7 @@ func (c *cursor) ValueAndErr() ([]byte, error) {
 	if _, isVersion := suffixTime(c.Key()[split(c.Key()):]); isVersion || err != nil {
 		return whole, err
 	}
-	in, _, err := decodeNameless(nil, summarized)
+	in, _, err := decodeIntentRawGID(nil, summarized)
 	head, value := summarized[:len(summarized)-len(in.Value)], whole[len(whole)-int(s.length):]
 	c.values.intent = append(append(c.values.intent[:0], head...), value...)
 	return c.values.intent, err

@@ -45,7 +45,7 @@ func (sn *Snapshot) Scan(lo, hi []byte, reverse bool) *Iterator {
 	if i.it, i.err = sn.iterator(&pebble.IterOptions{LowerBound: from, UpperBound: to}); i.err != nil {
 		return i
 	}
-	i.meetStaged(lo, hi)
+	i.resolveStaged(lo, hi)
 	i.openBase(lo, hi)
 	if i.beginRange(from, to, i.base == nil); !bytes.Equal(i.dead.from, from) || !bytes.Equal(i.dead.to, to) {
 		i.it.SetBounds(i.dead.from, i.dead.to)
@@ -56,7 +56,7 @@ func (sn *Snapshot) Scan(lo, hi []byte, reverse bool) *Iterator {
 // Reach goes on with other keys, those from lo to before hi, of the same state of the store. It
 // costs much less than another iterator.
 func (i *Iterator) Reach(lo, hi []byte) {
-	if i.meetStaged(lo, hi); i.err != nil {
+	if i.resolveStaged(lo, hi); i.err != nil {
 		return
 	}
 	i.openBase(lo, hi)
@@ -81,7 +81,7 @@ func (i *Iterator) nextOwn() bool {
 		if i.err == nil {
 			i.err = i.it.Error()
 		}
-		if i.err != nil || !i.hop() {
+		if i.err != nil || !i.advanceSegment() {
 			break
 		}
 	}
@@ -92,12 +92,12 @@ func (i *Iterator) nextInSegment() bool {
 	for i.move(); i.valid && i.err == nil; {
 		var ok, deleted bool
 		if i.reverse {
-			ok, deleted = i.settleBackward()
+			ok, deleted = i.readKeyBackward()
 		} else {
-			ok, deleted = i.settleForward()
+			ok, deleted = i.readKeyForward()
 		}
 		if deleted {
-			i.passedDead()
+			i.noteDeadKey()
 		} else if i.dead.keys > 0 || i.dead.leading {
 			i.endRun(false)
 		}
@@ -139,14 +139,14 @@ func (i *Iterator) move() {
 	case !i.begun:
 		i.valid = i.it.First()
 	case !i.reverse:
-		i.leave()
+		i.skipKey()
 	}
 	i.begun = true
 }
 
-// leave moves a forward iterator behind the key at hand, unless it is there already. Most
+// skipKey moves a forward iterator behind the key at hand, unless it is there already. Most
 // keys have one version: one step, and only then a search for what comes behind the others.
-func (i *Iterator) leave() {
+func (i *Iterator) skipKey() {
 	if !i.valid || !samePrefix(i.it.Key(), i.prefix) {
 		return
 	}
@@ -157,36 +157,36 @@ func (i *Iterator) leave() {
 	}
 }
 
-// settleForward looks at the key under the iterator; ok says that it has a row, and deleted
+// readKeyForward looks at the key under the iterator; ok says that it has a row, and deleted
 // that the snapshot sees its tombstone.
-func (i *Iterator) settleForward() (ok, deleted bool) {
+func (i *Iterator) readKeyForward() (ok, deleted bool) {
 	k := i.it.Key()
 	n := split(k)
 	i.prefix = append(i.prefix[:0], k[:n]...)
-	value, ts, ok, err := i.snap.newest(i.it, k[n:])
+	value, ts, ok, err := i.snap.readPlain(i.it, k[n:])
 	if ok {
 		r := &i.row // written in place: a copy costs as much as all the rest
 		r.Key, r.Value, r.Time, r.WriteTime, r.Tombstone = userKey(i.prefix), value, ts, ts, false
 		return true, false
 	}
 	if i.err = err; err == nil {
-		i.row, ok, i.err = i.snap.settle(i.it, i.prefix)
+		i.row, ok, i.err = i.snap.seekVisible(i.it, i.prefix)
 		i.valid = i.it.Valid()
 	}
 	if i.err != nil {
 		return false, false
 	}
 	if !ok || i.row.Tombstone && !i.tombstones {
-		i.leave()
+		i.skipKey()
 		return false, ok
 	}
 	return true, false
 }
 
-// settleBackward looks at the key under the iterator from its oldest version on, and
+// readKeyBackward looks at the key under the iterator from its oldest version on, and
 // leaves the iterator before the key. The last candidate is the newest that the
 // snapshot sees; intents come last.
-func (i *Iterator) settleBackward() (ok, deleted bool) {
+func (i *Iterator) readKeyBackward() (ok, deleted bool) {
 	k := i.it.Key()
 	i.prefix = append(i.prefix[:0], k[:split(k)]...)
 	for steps := 0; i.valid && samePrefix(i.it.Key(), i.prefix); steps++ {
@@ -194,9 +194,9 @@ func (i *Iterator) settleBackward() (ok, deleted bool) {
 		var seen bool
 		many := steps == 2*nextsBeforeSeek // a much updated row is read from its newest version instead
 		if !many {
-			v, seen, i.err = i.look()
+			v, seen, i.err = i.readEntry()
 		} else if i.it.SeekGE(i.prefix) {
-			v, seen, i.err = i.snap.settle(i.it, i.prefix)
+			v, seen, i.err = i.snap.seekVisible(i.it, i.prefix)
 		}
 		if i.err = cmp.Or(i.err, i.it.Error()); i.err != nil {
 			return false, false
@@ -216,15 +216,15 @@ func (i *Iterator) settleBackward() (ok, deleted bool) {
 	return ok && !deleted, deleted
 }
 
-// look returns the version or intent under the iterator if the snapshot sees it.
-func (i *Iterator) look() (v Version, seen bool, err error) {
+// readEntry returns the version or intent under the iterator if the snapshot sees it.
+func (i *Iterator) readEntry() (v Version, seen bool, err error) {
 	k := i.it.Key()
 	ts, isVersion := suffixTime(k[len(i.prefix):])
 	if !isVersion {
-		return i.snap.meet(i.it, i.prefix)
+		return i.snap.readIntent(i.it, i.prefix)
 	}
 	if ts > i.snap.at {
-		i.snap.met(ts)
+		i.snap.noteNewer(ts)
 		return Version{}, false, nil
 	}
 	value, err := i.it.ValueAndErr()

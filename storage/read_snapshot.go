@@ -38,7 +38,7 @@ type Snapshot struct {
 // Snapshot returns a view of the store as of ts, which the caller must have made sure
 // no later commit can be at or below. It must be closed: until then it counts in
 // OldestSnapshot and as a user of the store; ErrClosed comes with the first read. Without a resolver, an intent prepared at or below ts ends a read with
-// an *IntentError, and younger ones are passed over.
+// an *IntentError, and newer ones are passed over.
 func (s *Store) Snapshot(ts hlc.Timestamp, resolve Resolver) *Snapshot {
 	if resolve == nil {
 		resolve = func(in Intent) (hlc.Timestamp, error) {
@@ -49,7 +49,7 @@ func (s *Store) Snapshot(ts hlc.Timestamp, resolve Resolver) *Snapshot {
 		}
 	}
 	sn := &Snapshot{store: s, at: ts, resolve: resolve}
-	if sn.err = s.enter(); sn.err != nil {
+	if sn.err = s.acquire(); sn.err != nil {
 		sn.closed.Store(true)
 		return sn
 	}
@@ -82,7 +82,7 @@ func (sn *Snapshot) Close() {
 	if sn.closed.Swap(true) {
 		return
 	}
-	defer sn.store.leave()
+	defer sn.store.release()
 	o := &sn.store.open
 	o.Lock()
 	defer o.Unlock()
@@ -133,17 +133,17 @@ func (sn *Snapshot) Get(key []byte) (v Version, ok bool, err error) {
 		return Version{}, false, err
 	}
 	defer func() { err = errors.Join(err, sn.store.closeIter(it)) }()
-	if _, err := sn.meetStagedKey(it, key); err != nil {
+	if _, err := sn.resolveStagedKey(it, key); err != nil {
 		return Version{}, false, err
 	}
 	seek := it.appendFirst(prefixOf(spaceData, key))
 	if it.SeekPrefixGE(seek) {
-		v, ok, err = sn.settle(it, seek[:len(seek)-suffixBytes])
+		v, ok, err = sn.seekVisible(it, seek[:len(seek)-suffixBytes])
 	} else {
 		err = it.Error()
 	}
 	if err == nil && !ok {
-		v, ok, err = sn.store.inherited(&near{it: it}, key)
+		v, ok, err = sn.store.inherited(&seeker{it: it}, key)
 	}
 	if err != nil || !ok || v.Tombstone {
 		return Version{}, false, err
@@ -152,9 +152,9 @@ func (sn *Snapshot) Get(key []byte) (v Version, ok bool, err error) {
 	return v, true, nil
 }
 
-// newest gives the value of the version under the iterator, whose suffix this is, if the
+// readPlain gives the value of the version under the iterator, whose suffix this is, if the
 // snapshot sees it and it is a row that was never moved. Nearly all are: settle is for others.
-func (sn *Snapshot) newest(it *cursor, suffix []byte) (value []byte, ts hlc.Timestamp, ok bool, err error) {
+func (sn *Snapshot) readPlain(it *cursor, suffix []byte) (value []byte, ts hlc.Timestamp, ok bool, err error) {
 	ts, isVersion := suffixTime(suffix)
 	if !isVersion || ts > sn.at {
 		return nil, 0, false, nil
@@ -169,17 +169,17 @@ func (sn *Snapshot) newest(it *cursor, suffix []byte) (value []byte, ts hlc.Time
 // nextsBeforeSeek is how many newer versions are stepped over before seeking.
 var nextsBeforeSeek = threshold.Of("storage.nextsBeforeSeek", 4, 1, 2)
 
-// settle finds the snapshot's version of the key whose prefix the iterator has reached.
+// seekVisible finds the snapshot's version of the key whose prefix the iterator has reached.
 // It leaves the iterator at that version or intent, or behind the key. The version
 // aliases the iterator; tombstones are returned.
-func (sn *Snapshot) settle(it *cursor, prefix []byte) (v Version, ok bool, err error) {
+func (sn *Snapshot) seekVisible(it *cursor, prefix []byte) (v Version, ok bool, err error) {
 	steps := 0
 	for valid := true; valid && samePrefix(it.Key(), prefix); steps++ {
 		k := it.Key()
 		ts, isVersion := suffixTime(k[len(prefix):])
 		switch {
 		case !isVersion:
-			if v, ok, err = sn.meet(it, k[:len(prefix)]); ok || err != nil {
+			if v, ok, err = sn.readIntent(it, k[:len(prefix)]); ok || err != nil {
 				return v, ok, err
 			}
 		case ts <= sn.at:
@@ -190,7 +190,7 @@ func (sn *Snapshot) settle(it *cursor, prefix []byte) (v Version, ok bool, err e
 			v, err = decodeVersion(userKey(k[:len(prefix)]), ts, value)
 			return v, true, err
 		default:
-			sn.met(ts)
+			sn.noteNewer(ts)
 		}
 		switch {
 		case steps == nextsBeforeSeek:
@@ -208,9 +208,9 @@ func samePrefix(k, prefix []byte) bool {
 	return len(k) == len(prefix)+suffixBytes && string(k[:len(prefix)]) == string(prefix)
 }
 
-// meet asks the resolver about the intent under the iterator; ok says that the snapshot
+// readIntent asks the resolver about the intent under the iterator; ok says that the snapshot
 // sees it.
-func (sn *Snapshot) meet(it *cursor, prefix []byte) (v Version, ok bool, err error) {
+func (sn *Snapshot) readIntent(it *cursor, prefix []byte) (v Version, ok bool, err error) {
 	value, err := it.ValueAndErr()
 	if err != nil {
 		return Version{}, false, err
@@ -224,7 +224,7 @@ func (sn *Snapshot) meet(it *cursor, prefix []byte) (v Version, ok bool, err err
 		return Version{}, false, err
 	}
 	if c > sn.at {
-		sn.met(c)
+		sn.noteNewer(c)
 		return Version{}, false, nil
 	}
 	return in.At(c), true, nil
@@ -246,12 +246,12 @@ func (sn *Snapshot) Hides(gid string, key []byte) (bool, error) {
 // passed over a commit above the snapshot's timestamp, as reads of the store do themselves.
 func (sn *Snapshot) Met(ts hlc.Timestamp) {
 	if ts > sn.at {
-		sn.met(ts)
+		sn.noteNewer(ts)
 	}
 }
 
-// met notes a commit timestamp above the snapshot's.
-func (sn *Snapshot) met(ts hlc.Timestamp) {
+// noteNewer notes a commit timestamp above the snapshot's.
+func (sn *Snapshot) noteNewer(ts hlc.Timestamp) {
 	for {
 		old := sn.newer.Load()
 		if old >= uint64(ts) || sn.newer.CompareAndSwap(old, uint64(ts)) {
@@ -276,7 +276,7 @@ func (s *Store) newest(key []byte, withValue bool) (v Version, ok bool, err erro
 		return s.newestOverlaid(key)
 	}
 	prefix := prefixOf(spaceData, key)
-	if s.vacant.has(prefix) && !s.users.closing.Load() {
+	if s.gaps.has(prefix) && !s.refs.closing.Load() {
 		return Version{}, false, nil
 	}
 	if v, ok, err := s.newestMarked(key); ok || err != nil {
@@ -291,7 +291,7 @@ func (s *Store) newest(key []byte, withValue bool) (v Version, ok bool, err erro
 		return err
 	})
 	if !ok && err == nil {
-		err = s.missed(prefix)
+		err = s.noteMiss(prefix)
 	}
 	return v, ok && err == nil, err
 }

@@ -54,10 +54,10 @@ func OpenScratch(fs vfs.FS, dir string, logger *slog.Logger) (*Scratch, error) {
 // Write adds changes. Their bytes are copied. Each stretch that ascends by key, and descends by number
 // within a key, becomes one sorted table, so changes should come in that order.
 func (s *Scratch) Write(drafts iter.Seq[Draft]) (err error) {
-	if err := s.store.enter(); err != nil {
+	if err := s.store.acquire(); err != nil {
 		return err
 	}
-	defer s.store.leave()
+	defer s.store.release()
 	var table *sstable.Writer
 	defer func() {
 		if table != nil { // after an error
@@ -186,7 +186,7 @@ func (d *Drafts) Next() bool {
 		}
 	}
 	for d.valid && d.err == nil {
-		if d.settle() {
+		if d.readKey() {
 			return true
 		}
 	}
@@ -196,9 +196,9 @@ func (d *Drafts) Next() bool {
 	return false
 }
 
-// settle reads the key under the iterator, and leaves it: forward the newest change comes
+// readKey reads the key under the iterator, and leaves it: forward the newest change comes
 // first, backward it comes last.
-func (d *Drafts) settle() (found bool) {
+func (d *Drafts) readKey() (found bool) {
 	k := d.it.Key()
 	d.prefix = append(d.prefix[:0], k[:split(k)]...)
 	for d.valid && samePrefix(d.it.Key(), d.prefix) {

@@ -24,16 +24,16 @@ import (
 // Store is a shard's state machine on one node. Its methods may be called by many
 // goroutines at once; records are applied in log order by one.
 type Store struct {
-	db       *pebble.DB
-	fs       vfs.FS
-	dir      string
-	users    users
-	logger   *slog.Logger
-	flushes  *flushes
-	vacant   vacancies
-	gathered gathered
-	lists    listCache
-	dead     deadSpans
+	db        *pebble.DB
+	fs        vfs.FS
+	dir       string
+	refs      refCount
+	logger    *slog.Logger
+	flushes   *flushTracker
+	gaps      gapCache
+	coalescer coalescer
+	lists     listCache
+	dead      deadSpans
 
 	outOfLine outOfLine
 
@@ -84,10 +84,10 @@ type Options struct {
 	// one must have the same outcome.
 	Transaction func(gid string) string
 
-	survive       bool // damage on disk is an error of who reads it; else it ends the process
-	noCompactions bool // for tests
-	separateBytes int  // for tests: separateBytes if 0
-	memTableBytes int  // memTableBytes if 0
+	tolerateCorruption bool // damage on disk is an error of who reads it; else it ends the process
+	noCompactions      bool // for tests
+	separateBytes      int  // for tests: separateBytes if 0
+	memTableBytes      int  // memTableBytes if 0
 }
 
 const (
@@ -142,7 +142,7 @@ func Open(opts Options) (*Store, error) {
 	}
 	cache := pebble.NewCache(opts.CacheBytes + int64(cachedMemTables*opts.memTableBytes))
 	defer cache.Unref()
-	flushes := newFlushes(opts)
+	flushes := newFlushTracker(opts)
 	if err := checkFormat(opts.Dir, pebbleOptions(opts, cache, flushes)); err != nil {
 		return nil, fmt.Errorf("open store %s: %w", opts.Dir, err)
 	}
@@ -153,7 +153,7 @@ func Open(opts Options) (*Store, error) {
 	s := &Store{db: db, fs: opts.FS, dir: opts.Dir, logger: opts.Logger, flushes: flushes}
 	s.lists.budget = int(opts.CacheBytes / listCacheShare)
 	s.staged.transaction = opts.Transaction
-	s.users.count.Store(1)
+	s.refs.count.Store(1)
 	s.open.snapshots = make(map[hlc.Timestamp]int)
 	if err := s.load(); err != nil {
 		return nil, fmt.Errorf("open store %s: %w", opts.Dir, errors.Join(err, db.Close()))
@@ -165,7 +165,7 @@ func Open(opts Options) (*Store, error) {
 // read and queues many after a start (see ramp); the format is set because Pebble's
 // default is its oldest. Large values lie in files of their own: whoever looks for a key
 // reads the block where it would be, and must not read a neighbour of many megabytes.
-func pebbleOptions(opts Options, cache *pebble.Cache, flushes *flushes) *pebble.Options {
+func pebbleOptions(opts Options, cache *pebble.Cache, flushes *flushTracker) *pebble.Options {
 	backoff := &compactionBackoff{FS: opts.FS}
 	o := &pebble.Options{
 		FS: markerFS{backoff}, Cache: cache, Comparer: comparer,
@@ -184,7 +184,7 @@ func pebbleOptions(opts Options, cache *pebble.Cache, flushes *flushes) *pebble.
 	o.CompactionConcurrencyRange = func() (lower, upper int) { return 1, compactions }
 	o.EventListener = &pebble.EventListener{}
 	backoff.listen(o.EventListener)
-	if opts.survive {
+	if opts.tolerateCorruption {
 		o.EventListener.DataCorruption = func(pebble.DataCorruptionInfo) {}
 	}
 	o.EventListener.FlushBegin, o.EventListener.FlushEnd, o.EventListener.BackgroundError = flushes.began, flushes.ended, flushes.background
@@ -195,7 +195,7 @@ func pebbleOptions(opts Options, cache *pebble.Cache, flushes *flushes) *pebble.
 			RewriteMinimumAge: separateAge, TargetGarbageRatio: separateGarbage,
 		}
 	}
-	o.Experimental.SpanPolicyFunc = dataApart
+	o.Experimental.SpanPolicyFunc = splitAtSpaces
 	o.Experimental.NumDeletionsThreshold, o.Experimental.DeletionSizeRatioThreshold = math.MaxInt, denseDeletions
 	for i := range o.Levels {
 		o.Levels[i].BlockSize = blockBytes
@@ -204,10 +204,10 @@ func pebbleOptions(opts Options, cache *pebble.Cache, flushes *flushes) *pebble.
 	return o
 }
 
-// dataApart ends a table where versions begin or end. Every flush has the applied position, which sorts
+// splitAtSpaces ends a table where versions begin or end. Every flush has the applied position, which sorts
 // first: a table with it and the newest rows would lie over all older ones, for reads to look into
 // and for compactions to write again.
-func dataApart(first []byte) (_ pebble.SpanPolicy, end []byte, _ error) {
+func splitAtSpaces(first []byte) (_ pebble.SpanPolicy, end []byte, _ error) {
 	if len(first) == 0 || first[0] < spaceData {
 		end = prefixOf(spaceData, nil)
 	} else if first[0] == spaceData {
@@ -286,10 +286,10 @@ func decodeApplied(b []byte) (Position, hlc.Timestamp, error) {
 
 // read returns a copy of the value at a physical key.
 func (s *Store) read(key []byte) (value []byte, found bool, err error) {
-	if err := s.visit(); err != nil {
+	if err := s.acquireCurrent(); err != nil {
 		return nil, false, err
 	}
-	defer s.leave()
+	defer s.release()
 	v, closer, err := s.db.Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return nil, false, nil
@@ -353,10 +353,10 @@ type Stats struct {
 
 // Size estimates the bytes on disk of the keys from lo up to hi.
 func (s *Store) Size(lo, hi []byte) (bytes uint64, err error) {
-	if err := s.enter(); err != nil {
+	if err := s.acquire(); err != nil {
 		return 0, err
 	}
-	defer s.leave()
+	defer s.release()
 	if bytes, err = s.db.EstimateDiskUsage(prefixOf(spaceData, lo), endOf(spaceData, hi)); err != nil || !s.HasOutOfLine() {
 		return bytes, err
 	}
@@ -367,10 +367,10 @@ func (s *Store) Size(lo, hi []byte) (bytes uint64, err error) {
 // Stats returns the store's sizes and counts, zeros for a closed one; it is not meant for
 // every statement.
 func (s *Store) Stats() Stats {
-	if s.enter() != nil {
+	if s.acquire() != nil {
 		return Stats{}
 	}
-	defer s.leave()
+	defer s.release()
 	m := s.db.Metrics()
 	oldest, _ := s.OldestSnapshot()
 	s.open.Lock()

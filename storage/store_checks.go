@@ -45,7 +45,7 @@ func (s *Store) checkIntents(b *Batch) {
 			continue
 		}
 		_, value := cutStub(stored)
-		if _, gid, err := decodeNameless(op.Key, value); err != nil || list.named(string(gid)) == nil {
+		if _, gid, err := decodeIntentRawGID(op.Key, value); err != nil || list.named(string(gid)) == nil {
 			panic(fmt.Sprintf("storage: key %x keeps an intent of %q, which is not prepared (%v)", op.Key, gid, err))
 		}
 	}

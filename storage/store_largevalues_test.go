@@ -43,8 +43,8 @@ func (c *readCounter) during(f func()) int64 {
 	return c.bytes.Load() - before
 }
 
-// settle flushes and compacts everything into the lowest level.
-func settle(t testing.TB, s *Store) {
+// flushAndCompact flushes and compacts everything into the lowest level.
+func flushAndCompact(t testing.TB, s *Store) {
 	t.Helper()
 	err := s.Flush()
 	if err == nil {
@@ -63,7 +63,7 @@ func noise(n int) []byte {
 }
 
 // TestLargeNeighbour holds that a row of 20 MB costs those who look for keys beside it
-// nothing, in memory, freshly flushed and settled: neither for keys that are there nor for
+// nothing, in memory, freshly flushed and compacted: neither for keys that are there nor for
 // those that are not.
 func TestLargeNeighbour(t *testing.T) {
 	const rows, bound = 50, 4 << 20
@@ -99,8 +99,8 @@ func TestLargeNeighbour(t *testing.T) {
 		t.Fatal(err)
 	}
 	look("flushed")
-	settle(t, s)
-	look("settled")
+	flushAndCompact(t, s)
+	look("compacted")
 	if v, ok, err := s.Newest(key(10*rows/2 + 5)); !ok || err != nil || !bytes.Equal(v.Value, large) {
 		t.Errorf("the large row: %v %v, %d bytes", ok, err, len(v.Value))
 	}
@@ -128,7 +128,7 @@ func TestAbsentKeys(t *testing.T) {
 			b.Put(fmt.Appendf(nil, "row %08d", 2*i), []byte("a value"))
 		}
 	})))
-	settle(t, s)
+	flushAndCompact(t, s)
 	sn := s.Snapshot(1, nil)
 	defer sn.Close()
 	absent := map[string]func(key []byte) (bool, error){

@@ -46,17 +46,17 @@ type change struct {
 	owned   []*list         // versions of lists that are the change's own
 	bytes   int64           // what codes take more than before, but for those
 	rows    int             // that the owned lists had before
-	buried  []*row          // whose cached vectors go when the change is published
+	deleted []*row          // whose cached vectors go when the change is published
 	leaving map[string]*row // by primary key, the rows that a record with moves deletes
 	entries Entries         // nil until a backdated version needs the store
 }
 
 // Apply takes the changes of one record, all or, for the views there are, none.
 func (x *Index) Apply(ops []Op) error {
-	defer x.room.room.fit(0)
+	defer x.cache.budget.evictFor(0)
 	anew, err := x.apply(ops)
 	if anew {
-		x.room.room.forgetAll(x)
+		x.cache.budget.forgetAll(x)
 	}
 	return err
 }
@@ -64,7 +64,7 @@ func (x *Index) Apply(ops []Op) error {
 func (x *Index) apply(ops []Op) (anew bool, err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.gather(ops) {
+	if x.coalesce(ops) {
 		return false, nil
 	}
 	c := x.change()
@@ -103,7 +103,7 @@ func (c *change) noteLeaving(ops []Op) {
 
 // change begins a change; x.mu is held.
 func (x *Index) change() *change {
-	x.catchUp()
+	x.publishCoalescedLocked()
 	return x.draft()
 }
 
@@ -118,7 +118,7 @@ func (x *Index) draft() *change {
 // publish ends a change.
 func (c *change) publish() {
 	for number := range c.left {
-		c.own(number).drop(func(r *row) bool { return r.moved }, c.v.c.size/64)
+		c.mutableList(number).drop(func(r *row) bool { return r.moved }, c.v.c.size/64)
 	}
 	for _, l := range c.owned {
 		c.bytes += l.bytes()
@@ -131,10 +131,10 @@ func (c *change) publish() {
 	if c.centres {
 		c.v.regroup(c.v.c)
 	}
-	if len(c.buried) > 0 { // few snapshots will still see them, and their successors need the room
-		c.x.room.strip(c.buried)
+	if len(c.deleted) > 0 { // few snapshots will still see them, and their successors need the room
+		c.x.cache.dropVectors(c.deleted)
 	}
-	c.x.room.code(c.bytes)
+	c.x.cache.countCodes(c.bytes)
 	c.x.view.Store(c.v)
 }
 
@@ -165,7 +165,7 @@ func (c *change) apply(op Op) error {
 func (c *change) erase(op Op, old *row) {
 	if old != nil {
 		c.v.floor = max(c.v.floor, old.created) // older ones are still here
-		c.bury(old, 0)
+		c.markDeleted(old, 0)
 		delete(c.x.mu.rows, old.key)
 	}
 	if c.v.disk != nil {
@@ -181,11 +181,11 @@ func (c *change) put(op Op, old *row) error {
 		return ErrCorrupt
 	}
 	r := member{op.Time, number, k.square}.fill(newRow(op.Key))
-	l := c.own(number)
+	l := c.mutableList(number)
 	if old != nil {
 		if at := old.deleted.Load(); at != Never && (op.Time < at || op.Time == old.created) { // it is hidden too
 			r.deleted.Store(at)
-			c.x.mu.graves = append(c.x.mu.graves, r)
+			c.x.mu.deletedRows = append(c.x.mu.deletedRows, r)
 			l.dead++
 		}
 	}
@@ -194,22 +194,22 @@ func (c *change) put(op Op, old *row) error {
 		c.count(op)
 	case op.Time == old.created: // the same version, in another list
 		r.first = old.first
-		c.x.room.hand(old, r)
+		c.x.cache.transferVector(old, r)
 		c.move(old)
 	default:
 		r.first = old.first
 		c.count(op)
-		c.bury(old, op.Time)
+		c.markDeleted(old, op.Time)
 	}
 	if op.Moved && len(r.key) > unitBytes && (old == nil || op.Time > old.created) {
 		if former := c.leaving[r.key[unitBytes:]]; former != nil && former.list == r.list && former.square == r.square {
-			c.x.room.pass(former, r)
+			c.x.cache.transferAll(former, r)
 		}
 	}
 	if r.deleted.Load() == Never {
-		if c.arrive(l, r, k); l.evicted {
+		if c.storeMember(l, r, k); l.evicted {
 			delete(c.x.mu.rows, r.key)
-			c.x.room.free(r)
+			c.x.cache.free(r)
 			l.unread++
 			l.measure(r)
 			return nil
@@ -229,8 +229,8 @@ func (c *change) count(op Op) {
 	}
 }
 
-// bury ends a row at a time.
-func (c *change) bury(r *row, at uint64) {
+// markDeleted ends a row at a time.
+func (c *change) markDeleted(r *row, at uint64) {
 	if r.deleted.Load() != Never {
 		if at < r.deleted.Load() {
 			r.deleted.Store(at)
@@ -238,10 +238,10 @@ func (c *change) bury(r *row, at uint64) {
 		return
 	}
 	r.deleted.Store(at)
-	c.x.mu.graves, c.buried = append(c.x.mu.graves, r), append(c.buried, r)
+	c.x.mu.deletedRows, c.deleted = append(c.x.mu.deletedRows, r), append(c.deleted, r)
 	if !r.moved {
-		c.own(r.list).dead++
-		c.depart(r)
+		c.mutableList(r.list).dead++
+		c.removeMember(r)
 	}
 }
 
@@ -252,9 +252,9 @@ func (c *change) move(r *row) {
 	}
 	r.moved = true
 	if r.deleted.Load() != Never {
-		c.own(r.list).dead--
+		c.mutableList(r.list).dead--
 	} else {
-		c.depart(r)
+		c.removeMember(r)
 	}
 	if c.left == nil {
 		c.left = map[uint32]bool{}
@@ -278,15 +278,15 @@ func (l *list) drop(gone func(*row) bool, words int) {
 	if l.tags = nil; len(stay) == 0 {
 		return
 	}
-	room := withSpare(len(stay))
-	l.rows, l.ids, l.tags = make([]*row, 0, room), make([]uint32, 0, room), make([]uint32, 0, room)
+	capacity := withSpare(len(stay))
+	l.rows, l.ids, l.tags = make([]*row, 0, capacity), make([]uint32, 0, capacity), make([]uint32, 0, capacity)
 	for _, i := range stay {
 		l.hold(old.rows[i], old.ids[i])
 	}
 	if l.number < FirstList || !old.coded() {
 		return
 	}
-	l.makeCodes(words, room)
+	l.makeCodes(words, capacity)
 	for to, from := range stay {
 		copyLane(l.codes, to, old.codes, int(from), words)
 		copyLane(l.factors, to, old.factors, int(from), int(distance.Factors))
@@ -300,12 +300,12 @@ func (l *list) drop(gone func(*row) bool, words int) {
 	}
 }
 
-// own gives the change's own version of a list. A list without a centre, which an entry may
+// mutableList gives the change's own version of a list. A list without a centre, which an entry may
 // name that was written while the list was given up, has one in nowhere and is always read.
-func (c *change) own(number uint32) *list {
+func (c *change) mutableList(number uint32) *list {
 	at, ok := c.v.position(number)
 	if !ok {
-		c.ownCentres()
+		c.cloneCentres()
 		c.v.state.Next = max(c.v.state.Next, number+1)
 		l := newList(number)
 		if c.v.disk != nil {
@@ -324,8 +324,8 @@ func (c *change) own(number uint32) *list {
 	return c.v.lists.at(at)
 }
 
-// ownCentres makes the centres the change's own.
-func (c *change) ownCentres() {
+// cloneCentres makes the centres the change's own.
+func (c *change) cloneCentres() {
 	if !c.centres {
 		c.centres = true
 		c.v.centres, c.v.lists.numbers = c.v.centres.clone(), slices.Clone(c.v.lists.numbers)
@@ -364,12 +364,12 @@ func (c *change) meta(op Op) error {
 		if !known {
 			return nil
 		}
-		c.ownCentres()
+		c.cloneCentres()
 		if c.v.lists.at(at).len() == 0 {
 			c.remove(at)
 			return nil
 		}
-		c.own(number).open = false
+		c.mutableList(number).open = false
 		c.v.norms[i] = float32(math.NaN())
 		return nil
 	}
@@ -377,9 +377,9 @@ func (c *change) meta(op Op) error {
 	if !ok {
 		return ErrCorrupt
 	}
-	l := c.own(number)
+	l := c.mutableList(number)
 	l.open = open
-	c.ownCentres()
+	c.cloneCentres()
 	c.v.centres.set(i, centre)
 	return nil
 }
@@ -389,7 +389,7 @@ func (c *change) remove(at int) {
 	if c.v.lists.at(at).evicted {
 		c.v.evicted--
 	}
-	c.ownCentres()
+	c.cloneCentres()
 	c.v.lists.remove(at, c.x.mu.batch)
 	c.v.centres.remove(at-int(FirstList), c.v.c.size)
 }
@@ -462,14 +462,14 @@ func (x *Index) Keep(ops []Op, vectors [][]float32) {
 		x.mu.Lock()
 		defer x.mu.Unlock() // the caller survives a panic
 		for i, op := range ops {
-			if len(vectors[i]) == x.c.Dims && !x.gathered.keep(op, vectors[i], x.room.heap) {
+			if len(vectors[i]) == x.c.Dims && !x.coalescer.keep(op, vectors[i], x.cache.heap) {
 				rows[i] = x.mu.rows[string(op.Key)]
 			}
 		}
 	}()
 	for i, r := range rows {
 		if r != nil && r.created == ops[i].Time {
-			x.room.keep(r, vectors[i])
+			x.cache.cacheVector(r, vectors[i])
 		}
 	}
 }

@@ -75,14 +75,14 @@ func (c *change) delete(op Op, old *row) {
 	latest, first := op.Time, op.Time
 	if old != nil {
 		before := old.deleted.Load()
-		if c.bury(old, op.Time); before == Never || before == op.Time {
+		if c.markDeleted(old, op.Time); before == Never || before == op.Time {
 			return
 		}
 		latest, first = max(before, op.Time), old.first
 	}
 	r := tombstone(op.Key, latest)
 	r.first = first
-	c.x.mu.rows[r.key], c.x.mu.graves = r, append(c.x.mu.graves, r)
+	c.x.mu.rows[r.key], c.x.mu.deletedRows = r, append(c.x.mu.deletedRows, r)
 }
 
 // tombstone stands for a deleted row that is in no list.

@@ -6,12 +6,12 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// gathered are commits that are applied, and that no view has yet. A view of its own for a single row
+// coalescer are commits that are applied, and that no view has yet. A view of its own for a single row
 // costs more than the row. So while nobody asks for one, small commits wait for one another; whoever
 // does ask, and every other change, makes them a view first.
-type gathered struct {
-	some   atomic.Bool
-	looked atomic.Bool // somebody has asked since the last commit
+type coalescer struct {
+	nonEmpty atomic.Bool
+	accessed atomic.Bool // somebody has asked since the last commit
 
 	// Guarded by Index.mu.
 	unread  int // commits in a row
@@ -27,32 +27,32 @@ var (
 
 // View is the index as it is now.
 func (x *Index) View() *View {
-	g := &x.gathered
-	if !g.looked.Load() {
-		g.looked.Store(true)
+	g := &x.coalescer
+	if !g.accessed.Load() {
+		g.accessed.Store(true)
 	}
-	if g.some.Load() {
-		x.publishGathered()
+	if g.nonEmpty.Load() {
+		x.publishCoalesced()
 	}
 	return x.published()
 }
 
-// publishGathered publishes the waiting commits, and then evicts what no longer fits in the cache.
-func (x *Index) publishGathered() {
-	defer x.room.room.fit(0)
+// publishCoalesced publishes the waiting commits, and then evicts what no longer fits in the cache.
+func (x *Index) publishCoalesced() {
+	defer x.cache.budget.evictFor(0)
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.catchUp()
+	x.publishCoalescedLocked()
 }
 
 // published is the last view that was made: it has all centres, and may lack the newest rows.
 func (x *Index) published() *View { return x.view.Load() }
 
-// gather tells whether the ops of a record wait. Those do that are younger than all which Forget may
+// coalesce tells whether the ops of a record wait. Those do that are newer than all which Forget may
 // look at, come in order, cannot fail, and write to no ListStore; x.mu is held.
-func (x *Index) gather(ops []Op) bool {
-	g, newest := &x.gathered, max(x.published().newest, x.published().floor)
-	if g.unread++; g.looked.Swap(false) {
+func (x *Index) coalesce(ops []Op) bool {
+	g, newest := &x.coalescer, max(x.published().newest, x.published().floor)
+	if g.unread++; g.accessed.Swap(false) {
 		g.unread = 0
 	}
 	if x.published().disk != nil || g.unread < gatherFrom || len(g.ops)+len(ops) > gatherOps {
@@ -75,17 +75,17 @@ func (x *Index) gather(ops []Op) bool {
 		op.Key, op.Value = g.own(op.Key), g.own(op.Value)
 		g.ops, g.vectors = append(g.ops, op), append(g.vectors, nil)
 	}
-	g.some.Store(true)
+	g.nonEmpty.Store(true)
 	return true
 }
 
-func (g *gathered) own(b []byte) []byte {
+func (g *coalescer) own(b []byte) []byte {
 	g.bytes = append(g.bytes, b...)
 	return g.bytes[len(g.bytes)-len(b):]
 }
 
 // keep notes the vector of an entry, if that is the last one that waits; Index.mu is held.
-func (g *gathered) keep(op Op, vector []float32, heap vectorHeap) bool {
+func (g *coalescer) keep(op Op, vector []float32, heap vectorHeap) bool {
 	last := len(g.ops) - 1
 	if last < 0 || g.ops[last].Time != op.Time || string(g.ops[last].Key) != string(op.Key) {
 		return false
@@ -94,10 +94,10 @@ func (g *gathered) keep(op Op, vector []float32, heap vectorHeap) bool {
 	return true
 }
 
-// catchUp makes a view of what waits; x.mu is held.
-func (x *Index) catchUp() {
-	g := &x.gathered
-	if !g.some.Load() {
+// publishCoalescedLocked makes a view of what waits; x.mu is held.
+func (x *Index) publishCoalescedLocked() {
+	g := &x.coalescer
+	if !g.nonEmpty.Load() {
 		return
 	}
 	c := x.draft()
@@ -107,11 +107,11 @@ func (x *Index) catchUp() {
 			continue
 		}
 		if r := x.mu.rows[string(op.Key)]; r != nil && r.created == op.Time {
-			x.room.attach(r, g.vectors[i])
+			x.cache.attach(r, g.vectors[i])
 		}
 	}
 	c.publish()
 	clear(g.vectors)
 	g.ops, g.vectors, g.bytes = g.ops[:0], g.vectors[:0], g.bytes[:0]
-	g.some.Store(false)
+	g.nonEmpty.Store(false)
 }

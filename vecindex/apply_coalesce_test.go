@@ -24,7 +24,7 @@ func TestCommitsShareViews(t *testing.T) {
 	for row := range rows {
 		write(row)
 	}
-	if views := x.mu.batch; views > uint64(rows/10) || !x.gathered.some.Load() {
+	if views := x.mu.batch; views > uint64(rows/10) || !x.coalescer.nonEmpty.Load() {
 		t.Errorf("%d views for %d rows", views, rows)
 	}
 	x.Hold("g", [][]byte{rowKey(rows)}) // no change overtakes them
@@ -32,12 +32,12 @@ func TestCommitsShareViews(t *testing.T) {
 		t.Fatalf("%d rows up to %d, want %d", v.Rows(), v.Newest(), rows)
 	}
 	for i, r := range x.View().lists.at(int(Plain)).rows {
-		if v, _ := r.kept(2); rowOf(r.key) != i || !slices.Equal(v, []float32{float32(i), 1}) {
+		if v, _ := r.cachedVector(2); rowOf(r.key) != i || !slices.Equal(v, []float32{float32(i), 1}) {
 			t.Fatalf("row %d is %d: %v", i, rowOf(r.key), v)
 		}
 	}
 	for row := rows; row < 2*rows; row++ {
-		if write(row); x.gathered.some.Load() || x.View().Rows() != row+1 {
+		if write(row); x.coalescer.nonEmpty.Load() || x.View().Rows() != row+1 {
 			t.Fatalf("row %d waits while views are asked for", row)
 		}
 	}
@@ -45,7 +45,7 @@ func TestCommitsShareViews(t *testing.T) {
 
 func TestDamagedEntryDoesNotWait(t *testing.T) {
 	x := New(Shape{Metric: distance.L2, Dims: 2}, NewRoom(0), nil)
-	x.gathered.unread = gatherFrom
+	x.coalescer.unread = gatherFrom
 	if err := x.Apply([]Op{{Key: rowKey(1), Value: []byte{9, 9}, Time: 1}}); err != ErrCorrupt {
 		t.Error(err)
 	}
@@ -66,7 +66,7 @@ func TestViewFollowsEviction(t *testing.T) {
 	for row := range gatherOps {
 		apply(Op{Key: rowKey(row), Value: entry, Time: uint64(row + 2)})
 	}
-	if room.Used() == 0 || !m.x.gathered.some.Load() {
+	if room.Used() == 0 || !m.x.coalescer.nonEmpty.Load() {
 		t.Fatal("the test needs cached codes and waiting commits")
 	}
 	if codes, _ := m.taken(); codes != 0 || room.Used() != 0 {

@@ -12,31 +12,31 @@ var forgetRows = threshold.Of("vecindex.forgetRows", 10_000, 8, 256)
 
 // Forget drops rows that no snapshot at or above the horizon sees, from a few lists at a time.
 func (x *Index) Forget(horizon uint64) {
-	defer x.room.room.fit(0) // a list that is made anew may take more
+	defer x.cache.budget.evictFor(0) // a list that is made anew may take more
 	x.mu.Lock()
-	graves := x.mu.graves
-	x.mu.graves = nil
+	deletedRows := x.mu.deletedRows
+	x.mu.deletedRows = nil
 	x.mu.Unlock()
-	horizon = x.affordableHorizon(horizon, graves)
-	gone := slices.DeleteFunc(slices.Clone(graves), func(r *row) bool { return r.deleted.Load() > horizon })
-	graves = slices.DeleteFunc(graves, func(r *row) bool { return r.deleted.Load() <= horizon })
+	horizon = x.affordableHorizon(horizon, deletedRows)
+	gone := slices.DeleteFunc(slices.Clone(deletedRows), func(r *row) bool { return r.deleted.Load() > horizon })
+	deletedRows = slices.DeleteFunc(deletedRows, func(r *row) bool { return r.deleted.Load() <= horizon })
 	x.mu.Lock()
-	x.mu.graves = append(x.mu.graves, graves...)
+	x.mu.deletedRows = append(x.mu.deletedRows, deletedRows...)
 	x.mu.Unlock()
 	if len(gone) > 0 {
 		x.Since(horizon) // first, so that a backdated version asks the store for these deletions
 	}
 	numbers := map[uint32]bool{}
 	for some := range slices.Chunk(gone, forgetRows) {
-		x.unlist(some, numbers)
+		x.forgetMoved(some, numbers)
 	}
 	for len(numbers) > 0 {
-		x.sweep(numbers, horizon)
+		x.dropDeleted(numbers, horizon)
 	}
 }
 
-// unlist forgets the keys of deleted rows that lie in no list any more, and notes the lists of the others.
-func (x *Index) unlist(rows []*row, numbers map[uint32]bool) {
+// forgetMoved forgets the keys of deleted rows that lie in no list any more, and notes the lists of the others.
+func (x *Index) forgetMoved(rows []*row, numbers map[uint32]bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for _, r := range rows {
@@ -48,8 +48,8 @@ func (x *Index) unlist(rows []*row, numbers map[uint32]bool) {
 	}
 }
 
-// sweep makes some of these lists without their deleted rows.
-func (x *Index) sweep(numbers map[uint32]bool, horizon uint64) {
+// dropDeleted makes some of these lists without their deleted rows.
+func (x *Index) dropDeleted(numbers map[uint32]bool, horizon uint64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	c := x.change()
@@ -62,7 +62,7 @@ func (x *Index) sweep(numbers map[uint32]bool, horizon uint64) {
 		if c.v.list(number) == nil { // its rows have moved since
 			continue
 		}
-		l := c.own(number)
+		l := c.mutableList(number)
 		rows += len(l.rows)
 		l.drop(func(r *row) bool {
 			if r.deleted.Load() > horizon {
@@ -72,12 +72,12 @@ func (x *Index) sweep(numbers map[uint32]bool, horizon uint64) {
 				delete(x.mu.rows, r.key)
 			}
 			l.dead--
-			x.room.free(r)
+			x.cache.free(r)
 			return true
 		}, c.v.c.size/64)
 	}
 	for at := c.v.lists.len() - 1; at >= int(FirstList) && len(numbers) == 0; at-- {
-		if l := c.v.lists.at(at); l.len() == 0 && !c.v.known(l) {
+		if l := c.v.lists.at(at); l.len() == 0 && !c.v.hasCentre(l) {
 			c.remove(at)
 		}
 	}

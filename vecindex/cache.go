@@ -47,7 +47,7 @@ func (m *Room) Used() int64 {
 func (m *Room) Reserve(bytes int64) (release func()) {
 	bytes = max(0, min(bytes, m.limit-m.slack()-(m.Used()-m.vectors.Load()-m.fine.Load())))
 	m.reserved.Add(bytes)
-	m.fit(0)
+	m.evictFor(0)
 	return func() { m.reserved.Add(-bytes) }
 }
 
@@ -55,9 +55,9 @@ func (m *Room) Reserve(bytes int64) (release func()) {
 // all lists.
 func (m *Room) slack() int64 { return m.limit / 16 }
 
-// fit drops what is needed least until there are so many bytes and some more. An index whose
+// evictFor drops what is needed least until there are so many bytes and some more. An index whose
 // lock is held must not call it.
-func (m *Room) fit(bytes int64) {
+func (m *Room) evictFor(bytes int64) {
 	if m.Used()+bytes <= m.limit {
 		return
 	}
@@ -74,13 +74,13 @@ func (m *Room) fit(bytes int64) {
 		if over <= 0 || m.vectors.Load() == 0 {
 			break
 		}
-		if over -= h.x.room.strip(h.rows); age-h.seen > fineAgeMax {
-			over -= h.x.room.dropFine(h.rows...)
+		if over -= h.x.cache.dropVectors(h.rows); age-h.seen > fineAgeMax {
+			over -= h.x.cache.dropFine(h.rows...)
 		}
 	}
 	for _, h := range lists {
 		if over > 0 {
-			over -= h.x.room.dropFine(h.rows...)
+			over -= h.x.cache.dropFine(h.rows...)
 		}
 	}
 	drop := map[*Index][]uint32{}
@@ -94,7 +94,7 @@ func (m *Room) fit(bytes int64) {
 		}
 	}
 	for x, numbers := range drop {
-		x.uncode(numbers)
+		x.evictLists(numbers)
 	}
 }
 
@@ -102,31 +102,31 @@ func (m *Room) fit(bytes int64) {
 // to the vectors of others.
 var fineAgeMax = threshold.Of[uint32]("vecindex.fineAgeMax", 64, 1, 8)
 
-// held is a list that may have something in a room.
-type held struct {
+// evictable is a list that may have something in a room.
+type evictable struct {
 	*list
 	x    *Index
 	seen uint32
 }
 
 // lists gives all lists, those first that were searched longest ago; mu is held.
-func (m *Room) lists() []held {
-	var out []held
+func (m *Room) lists() []evictable {
+	var out []evictable
 	for _, x := range m.mu.indexes {
 		for _, l := range x.published().lists.from(0) {
 			if len(l.rows) > 0 {
-				out = append(out, held{l, x, l.seen.Load()})
+				out = append(out, evictable{l, x, l.seen.Load()})
 			}
 		}
 	}
-	slices.SortStableFunc(out, func(a, b held) int { return cmp.Compare(a.seen, b.seen) })
+	slices.SortStableFunc(out, func(a, b evictable) int { return cmp.Compare(a.seen, b.seen) })
 	return out
 }
 
-// part is what one index has of a room. Searches may go on when the index is closed; they
+// cacheShare is what one index has of a room. Searches may go on when the index is closed; they
 // keep nothing any more.
-type part struct {
-	room      *Room
+type cacheShare struct {
+	budget    *Room
 	heap      vectorHeap
 	fineBytes int64 // that one fine code takes
 	mu        struct {
@@ -140,17 +140,17 @@ type part struct {
 // and the others do not cost a copy and its collection each.
 const refusedPerAdmitted = 7
 
-// keep remembers a row's vector, of which it takes a copy, if there is room. If there is none
+// cacheVector remembers a row's vector, of which it takes a copy, if there is room. If there is none
 // it makes some for the next, once enough have been refused.
-func (p *part) keep(r *row, v []float32) {
+func (p *cacheShare) cacheVector(r *row, v []float32) {
 	if r.transient {
 		return
 	}
 	size := p.heap.bytes
-	if p.room.Used()+size > p.room.limit {
-		if p.room.vectors.Load() > p.room.slack() && p.room.refused.Add(size) > refusedPerAdmitted*p.room.slack() { // codes make no room for vectors
-			p.room.refused.Store(0)
-			p.room.fit(size)
+	if p.budget.Used()+size > p.budget.limit {
+		if p.budget.vectors.Load() > p.budget.slack() && p.budget.refused.Add(size) > refusedPerAdmitted*p.budget.slack() { // codes make no room for vectors
+			p.budget.refused.Store(0)
+			p.budget.evictFor(size)
 		}
 		return
 	}
@@ -158,11 +158,11 @@ func (p *part) keep(r *row, v []float32) {
 }
 
 // attach makes a vector a row's own, if there is room as it is.
-func (p *part) attach(r *row, v []float32) {
+func (p *cacheShare) attach(r *row, v []float32) {
 	size := p.heap.bytes
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.mu.closed || r.gone || r.vector.Load() != nil || p.room.Used()+size > p.room.limit {
+	if p.mu.closed || r.gone || r.vector.Load() != nil || p.budget.Used()+size > p.budget.limit {
 		return
 	}
 	r.vector.Store(&v[0])
@@ -170,23 +170,23 @@ func (p *part) attach(r *row, v []float32) {
 }
 
 // vectors counts bytes of vectors; mu is held.
-func (p *part) vectors(bytes int64) {
+func (p *cacheShare) vectors(bytes int64) {
 	p.mu.vectors += bytes
-	p.room.vectors.Add(bytes)
+	p.budget.vectors.Add(bytes)
 }
 
-// code counts bytes of codes.
-func (p *part) code(bytes int64) {
+// countCodes counts bytes of codes.
+func (p *cacheShare) countCodes(bytes int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.mu.closed {
 		p.mu.codes += bytes
-		p.room.codes.Add(bytes)
+		p.budget.codes.Add(bytes)
 	}
 }
 
-// over tells whether the index is closed.
-func (p *part) over() bool {
+// isClosed tells whether the index is closed.
+func (p *cacheShare) isClosed() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.mu.closed
@@ -195,8 +195,8 @@ func (p *part) over() bool {
 // exceedsCache reports whether over an eighth of the vectors are neither cached nor have room, so
 // that reading them is most of a search's cost.
 func (v *View) exceedsCache() bool {
-	p := v.x.room
-	all, free := int64(v.rows)*p.heap.bytes, p.room.limit-p.room.Used()
+	p := v.x.cache
+	all, free := int64(v.rows)*p.heap.bytes, p.budget.limit-p.budget.Used()
 	if all <= free {
 		return false
 	}
@@ -205,22 +205,22 @@ func (v *View) exceedsCache() bool {
 	return p.mu.vectors+free < all/8*7
 }
 
-// kept gives a row's vector if it is in memory.
-func (r *row) kept(dims int) ([]float32, bool) {
+// cachedVector gives a row's vector if it is in memory.
+func (r *row) cachedVector(dims int) ([]float32, bool) {
 	if p := r.vector.Load(); p != nil {
 		return unsafe.Slice(p, dims), true
 	}
 	return nil, false
 }
 
-// strip drops the vectors of rows, and tells how many bytes that gave.
-func (p *part) strip(rows []*row) (bytes int64) {
+// dropVectors drops the vectors of rows, and tells how many bytes that gave.
+func (p *cacheShare) dropVectors(rows []*row) (bytes int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.stripLocked(rows)
+	return p.dropVectorsLocked(rows)
 }
 
-func (p *part) stripLocked(rows []*row) (bytes int64) {
+func (p *cacheShare) dropVectorsLocked(rows []*row) (bytes int64) {
 	if p.mu.closed {
 		return 0
 	}
@@ -233,8 +233,8 @@ func (p *part) stripLocked(rows []*row) (bytes int64) {
 	return bytes
 }
 
-// hand gives a row's vector to the one that takes its place.
-func (p *part) hand(from, to *row) {
+// transferVector gives a row's vector to the one that takes its place.
+func (p *cacheShare) transferVector(from, to *row) {
 	defer p.dropFine(from) // it is relative to the old list's centre
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -245,8 +245,8 @@ func (p *part) hand(from, to *row) {
 	}
 }
 
-// pass moves all that is cached of a row to its successor in the same list.
-func (p *part) pass(from, to *row) {
+// transferAll moves all that is cached of a row to its successor in the same list.
+func (p *cacheShare) transferAll(from, to *row) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !from.gone {
@@ -257,11 +257,11 @@ func (p *part) pass(from, to *row) {
 }
 
 // free gives back the room of rows that are forgotten or evicted.
-func (p *part) free(rows ...*row) {
+func (p *cacheShare) free(rows ...*row) {
 	defer p.dropFine(rows...)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.stripLocked(rows)
+	p.dropVectorsLocked(rows)
 	for _, r := range rows {
 		r.gone = true
 	}
@@ -270,7 +270,7 @@ func (p *part) free(rows ...*row) {
 // Close gives back the room that the index takes, when nobody will open a search of it any
 // more. Those under way go on.
 func (x *Index) Close() {
-	m, p := x.room.room, x.room
+	m, p := x.cache.budget, x.cache
 	m.mu.Lock()
 	m.mu.indexes = slices.DeleteFunc(m.mu.indexes, func(o *Index) bool { return o == x })
 	m.mu.Unlock()

@@ -25,7 +25,7 @@ func TestCachedVectorsShareNoPageWithGarbage(t *testing.T) {
 }
 
 func TestReserveEvictsVectorsOnly(t *testing.T) {
-	room := built(t, distance.L2, normal(TrainRows, 16)).room.room
+	room := built(t, distance.L2, normal(TrainRows, 16)).cache.budget
 	room.limit = 2 * room.Used()
 	codes, vectors := room.codes.Load(), room.vectors.Load()
 	release := room.Reserve(room.limit)

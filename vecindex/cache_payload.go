@@ -41,15 +41,15 @@ func prefetchPayloads(hits []Hit) {
 // KeepPayload caches the result of encode for a hit, unless that is nil. A payload evicts nothing:
 // encode is not called if the cache has no room for another vector.
 func (v *View) KeepPayload(h Hit, encode func() []byte) {
-	p, r := v.x.room, h.row
-	if r == nil || r.vector.Load() == nil || p.room.Used()+p.heap.bytes > p.room.limit {
+	p, r := v.x.cache, h.row
+	if r == nil || r.vector.Load() == nil || p.budget.Used()+p.heap.bytes > p.budget.limit {
 		return
 	}
 	payload := encode()
 	size := payloadBytes(&payload)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if payload == nil || p.mu.closed || r.gone || r.vector.Load() == nil || p.room.Used()+size > p.room.limit {
+	if payload == nil || p.mu.closed || r.gone || r.vector.Load() == nil || p.budget.Used()+size > p.budget.limit {
 		return
 	}
 	if r.payload.CompareAndSwap(nil, &payload) {

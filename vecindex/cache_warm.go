@@ -39,7 +39,7 @@ var (
 // lists in the order of their keys, since neighbours in the store share a block.
 func (w *Warming) Step(x *Index, load LoadRow) (more bool, err error) {
 	if w.running == 0 {
-		w.running, w.next = x.caughtUp(), Plain
+		w.running, w.next = x.latestChange(), Plain
 	}
 	v := x.published()
 	if !w.sorted {
@@ -50,7 +50,7 @@ func (w *Warming) Step(x *Index, load LoadRow) (more bool, err error) {
 	if err := w.read(v, load); err != nil || len(w.queue) > 0 {
 		return err == nil, err
 	}
-	if w.queue, w.sorted = nil, false; w.next != Void && v.x.room.room.spare() > 0 {
+	if w.queue, w.sorted = nil, false; w.next != Void && v.x.cache.budget.spare() > 0 {
 		return true, nil
 	}
 	w.done, w.running = w.running, 0
@@ -63,7 +63,7 @@ func (m *Room) spare() int64 { return m.limit - 2*m.slack() - m.Used() }
 // enqueue adds the cold rows of the next lists to the queue. It sorts that when it has all, or as many as
 // the cache has room for.
 func (w *Warming) enqueue(v *View) (err error) {
-	p, fine, read := v.x.room, w.Fine || v.exceedsCache(), 0
+	p, fine, read := v.x.cache, w.Fine || v.exceedsCache(), 0
 	each := p.heap.bytes
 	if fine {
 		each = p.fineBytes
@@ -71,7 +71,7 @@ func (w *Warming) enqueue(v *View) (err error) {
 	at, _ := v.position(w.next)
 	for w.next = Void; at < v.lists.len(); at++ {
 		l := v.lists.at(at)
-		if len(w.queue) >= warmQueueMax || int64(len(w.queue))*each >= p.room.spare() {
+		if len(w.queue) >= warmQueueMax || int64(len(w.queue))*each >= p.budget.spare() {
 			w.next = l.number
 			break
 		}
@@ -110,7 +110,7 @@ func (w *Warming) read(v *View, load LoadRow) error {
 	rows, fine := w.queue[:min(warmRows, len(w.queue))], w.Fine || v.exceedsCache()
 	w.queue = w.queue[len(rows):]
 	for _, r := range rows {
-		if v.x.room.room.spare() <= 0 {
+		if v.x.cache.budget.spare() <= 0 {
 			w.queue = nil
 			break
 		}
@@ -124,17 +124,17 @@ func (w *Warming) read(v *View, load LoadRow) error {
 		case fine:
 			v.keepFine(r, vector)
 		default:
-			v.x.room.keep(r, vector)
+			v.x.cache.cacheVector(r, vector)
 			v.KeepPayload(Hit{row: r}, payload)
 		}
 	}
 	return nil
 }
 
-// caughtUp applies the gathered commits, and returns the number of the latest change.
-func (x *Index) caughtUp() uint64 {
+// latestChange applies the gathered commits, and returns the number of the latest change.
+func (x *Index) latestChange() uint64 {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.catchUp()
+	x.publishCoalescedLocked()
 	return x.mu.batch
 }

@@ -65,7 +65,7 @@ func TestWarming(t *testing.T) {
 	cold, _ := search()
 	n.restart()
 	warm(new(Warming))
-	m := n.x.room.room
+	m := n.x.cache.budget
 	if read, _ := search(); m.fine.Load() == 0 || m.Used() > n.cache || 2*read > cold {
 		t.Errorf("with fine codes, searches read %d rows instead of %d, and %d bytes are cached", read, cold, m.Used())
 	}
@@ -90,7 +90,7 @@ func TestCacheFollowsRows(t *testing.T) {
 	}
 	var w Warming
 	warm(&w)
-	cached, changed := n.x.room.room.vectors.Load(), n.x.View().changed
+	cached, changed := n.x.cache.budget.vectors.Load(), n.x.View().changed
 	var ops []Op
 	for i := range rows {
 		moved := rowKey(i)
@@ -102,8 +102,8 @@ func TestCacheFollowsRows(t *testing.T) {
 	if read := warm(&w); read < rows || read > rows+rows/10 { // a few rows were not in their nearest list
 		t.Errorf("warming read %d rows, want the %d that were replaced", read, rows)
 	}
-	if v := n.x.View(); v.changed != changed+rows || n.x.room.room.vectors.Load() != cached {
-		t.Errorf("%d rows count as written, and %d bytes are cached; want %d and %d", v.changed-changed, n.x.room.room.vectors.Load(), rows, cached)
+	if v := n.x.View(); v.changed != changed+rows || n.x.cache.budget.vectors.Load() != cached {
+		t.Errorf("%d rows count as written, and %d bytes are cached; want %d and %d", v.changed-changed, n.x.cache.budget.vectors.Load(), rows, cached)
 	}
 }
 
@@ -114,7 +114,7 @@ func TestMeasuringSharesReads(t *testing.T) {
 	n.cache = 1 << 19
 	n.restart()
 	read := 0
-	_, _, err := n.x.View().measure(func(key string, _ uint64) ([]float32, bool, error) {
+	_, _, err := n.x.View().calibrate(func(key string, _ uint64) ([]float32, bool, error) {
 		read++
 		v, err := loader(set.Rows)(key)
 		return v, true, err

@@ -9,16 +9,16 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// measure finds out how far searches have to go, by searches for rows of the index.
-func (v *View) measure(load Load) (Work, bool, error) {
-	count := v.affordable()
-	how := probing{every: v.Rows() / count, turns: max(1, count/thinProbes), mixed: v.c.Metric == distance.InnerProduct}
+// calibrate finds out how far searches have to go, by searches for rows of the index.
+func (v *View) calibrate(load Load) (Work, bool, error) {
+	count := v.probeBudget()
+	how := probing{every: v.Rows() / count, turns: max(1, count/sampledProbes), mixed: v.c.Metric == distance.InnerProduct}
 	if how.mixed && how.turns%int(queryKinds) == 0 { // each kind is to have thin searches
 		how.turns--
 	}
 	var found findings
 	err := found.add(v, how, load)
-	if more, ok := v.further(how, count, found.lists); ok && err == nil {
+	if more, ok := v.extraProbes(how, count, found.lists); ok && err == nil {
 		err = found.add(v, more, load)
 	}
 	if err != nil {
@@ -40,34 +40,34 @@ func (v *View) measure(load Load) (Work, bool, error) {
 	return Work{What: "measure", Ops: []Op{{Key: StateKey(), Value: state.Append(nil)}}}, true, nil
 }
 
-// further returns the searches that make up the number where few can go through all lists, since efforts
+// extraProbes returns the searches that make up the number where few can go through all lists, since efforts
 // from few have a wide margin. They look at twice the lists that any of those has needed.
-func (v *View) further(first probing, count, needed int) (_ probing, ok bool) {
+func (v *View) extraProbes(first probing, count, needed int) (_ probing, ok bool) {
 	lists := max(2*needed, furtherLists)
-	more := min(probes-count, v.affordableOf(lists*v.Rows()/v.Lists()))
+	more := min(probes-count, v.probeBudgetFor(lists*v.Rows()/v.Lists()))
 	return probing{every: v.Rows() / max(more, 1), mixed: first.mixed, lists: lists}, more > 0 && lists < v.Lists()
 }
 
-// youngProbes is by how many searches for new rows efforts are tried, about.
-const youngProbes = 100
+// validationProbes is by how many searches for new rows efforts are tried, about.
+const validationProbes = 100
 
-// mark is a moment since efforts were measured: how many versions were written by then, and when the last.
-type mark struct {
+// writeMark is a moment since efforts were measured: how many versions were written by then, and when the last.
+type writeMark struct {
 	changed int
 	newest  uint64
 }
 
-// suffice tells whether searches for the rows that were written since a mark find what is aimed at. That
+// effortsSuffice tells whether searches for the rows that were written since a mark find what is aimed at. That
 // takes an eighth of the time of measuring, of whose searches hardly more would be for such rows.
-func (v *View) suffice(since mark, load Load) (bool, error) {
-	if v.affordable() < 3*youngProbes {
+func (v *View) effortsSuffice(since writeMark, load Load) (bool, error) {
+	if v.probeBudget() < 3*validationProbes {
 		return false, nil
 	}
-	young := probing{every: (v.changed - since.changed) / youngProbes, from: max(v.state.measured, since.newest) + 1}
+	recent := probing{every: (v.changed - since.changed) / validationProbes, from: max(v.state.measured, since.newest) + 1}
 	var found findings
-	err := found.add(v, young, load)
+	err := found.add(v, recent, load)
 	reached, usual := found.reached[likeRows], slices.Index(limits, neighbours)
-	if err != nil || len(reached[usual]) < youngProbes/2 {
+	if err != nil || len(reached[usual]) < validationProbes/2 {
 		return false, err
 	}
 	for _, target := range []float64{UsualTarget, 0.99} {
@@ -172,7 +172,7 @@ func efforts(reached [][]float64) []float32 {
 		mean += share / n
 		squares += share * (2*found[s.search] + share) / n
 		found[s.search] += share
-		recall := mean - certain*math.Sqrt(max(0, squares-mean*mean)/n)
+		recall := mean - confidenceErrors*math.Sqrt(max(0, squares-mean*mean)/n)
 		for at < len(Targets) && recall >= Targets[at]+(1-Targets[at])*0.15 { // a little more, for what the codes lose
 			out[at] = float32(s.far * 1.0001)
 			at++

@@ -65,7 +65,7 @@ func TestFormerEfforts(t *testing.T) {
 			t.Errorf("the effort for %d rows is %v, want %v", k, got, usual)
 		}
 	}
-	if g.settle(func(string) {}); !g.x.View().State().byLimit() {
+	if g.runMaintenance(func(string) {}); !g.x.View().State().byLimit() {
 		t.Error("nothing is measured")
 	}
 }

@@ -10,16 +10,16 @@ import (
 // probe is a search for the neighbours of a row. It believes the codes.
 type probe struct {
 	*search
-	kind  queryKind
-	home  uint32  // the row's list, which it has looked at first: most neighbours are there
-	thins []*thin // for more neighbours than it looks for itself
+	kind    queryKind
+	home    uint32           // the row's list, which it has looked at first: most neighbours are there
+	sampled []*sampledSearch // for more neighbours than it looks for itself
 
 	horizon float64 // it passes over lists of a greater rank
 }
 
-// thin is a search among one row in so many: its nearest lie where so many times as many of all rows
+// sampledSearch is a search among one row in so many: its nearest lie where so many times as many of all rows
 // do, and are found with far fewer comparisons. It goes by the bounds that its probe has computed.
-type thin struct {
+type sampledSearch struct {
 	*search
 	every int
 	next  int // place of its first row in the next list
@@ -27,18 +27,18 @@ type thin struct {
 
 // Thin searches.
 const (
-	thinNeighbours = 20
-	thinProbes     = 100 // that have one of each kind, about
+	sampledNeighbours = 20
+	sampledProbes     = 100 // that have one of each kind, about
 )
 
-// thinnings are their kinds: among one row in how many they look.
-var thinnings = []int{5, 50}
+// samplingSteps are their kinds: among one row in how many they look.
+var samplingSteps = []int{5, 50}
 
-// affordable is by how many searches through all lists the index is measured.
-func (v *View) affordable() int { return max(20, v.affordableOf(v.Rows())) }
+// probeBudget is by how many searches through all lists the index is measured.
+func (v *View) probeBudget() int { return max(20, v.probeBudgetFor(v.Rows())) }
 
-// affordableOf is by how many searches of so many rows each it can be.
-func (v *View) affordableOf(rows int) int {
+// probeBudgetFor is by how many searches of so many rows each it can be.
+func (v *View) probeBudgetFor(rows int) int {
 	codes := probeCodes
 	if v.c.Order == Taxicab { // most rows are compared, which takes so much longer
 		codes /= 50
@@ -85,12 +85,12 @@ func (v *View) probes(how probing, load Load) (out []probe, err error) {
 				x = p.kind.query(x, vectors[len(out)/2])
 			}
 			p.search = v.begin(Query{Vector: x, K: neighbours, At: Never - 1}, memory)
-			p.others, p.since, p.Hits = true, load, make([]Hit, 0, fewHits)
-			for kind, every := range thinnings {
+			p.excludeSelf, p.loadVersion, p.Hits = true, load, make([]Hit, 0, fewHits)
+			for kind, every := range samplingSteps {
 				if turns > 0 && (len(out)+kind)%turns == 0 {
 					s := *p.search
-					s.K, s.Hits = thinNeighbours, make([]Hit, 0, fewHits)
-					p.thins = append(p.thins, &thin{search: &s, every: every, next: len(out) / turns % every})
+					s.K, s.Hits = sampledNeighbours, make([]Hit, 0, fewHits)
+					p.sampled = append(p.sampled, &sampledSearch{search: &s, every: every, next: len(out) / turns % every})
 				}
 			}
 			if err := p.start(l, i); err != nil {
@@ -147,7 +147,7 @@ func (p probe) look(l *list, i int) error {
 
 // follow takes the thin searches through the list that the probe has just been through.
 func (p probe) follow(l *list) error {
-	for _, t := range p.thins {
+	for _, t := range p.sampled {
 		near := p.near[:0]
 		for ; t.next < len(l.rows); t.next += t.every {
 			bound := float32(math.Inf(-1))
@@ -171,10 +171,10 @@ func (p probe) follow(l *list) error {
 // the last of them: nothing where the probe cannot tell. needed is how many lists it takes to find its own hits.
 func (p probe) reached() (out [][]float64, needed int) {
 	out = make([][]float64, len(limits))
-	lists := standings{search: p.search, order: p.rank(), turns: make([]int32, p.v.lists.len())}
-	p.settle()
-	for _, t := range p.thins {
-		t.settle()
+	lists := listOrder{search: p.search, order: p.rank(), ranks: make([]int32, p.v.lists.len())}
+	p.sortHits()
+	for _, t := range p.sampled {
+		t.sortHits()
 	}
 	for i, k := range limits {
 		if hits := p.nearestOf(k); len(hits) > 0 {
@@ -192,8 +192,8 @@ func (p probe) nearestOf(k int) []Hit {
 	if k <= p.K {
 		return withTies(p.Hits, k)
 	}
-	every := thinnings[slices.IndexFunc(thinnings, func(every int) bool { return k <= every*thinNeighbours })]
-	for _, t := range p.thins {
+	every := samplingSteps[slices.IndexFunc(samplingSteps, func(every int) bool { return k <= every*sampledNeighbours })]
+	for _, t := range p.sampled {
 		if t.every == every {
 			return withTies(t.Hits, k/every)
 		}
@@ -209,17 +209,17 @@ func withTies(hits []Hit, k int) []Hit {
 	return hits[:min(k, len(hits))]
 }
 
-// standings are the lists as a search comes to them. No more are ranked than it takes.
-type standings struct {
+// listOrder are the lists as a search comes to them. No more are ranked than it takes.
+type listOrder struct {
 	*search
 	order *ranking
 	lists []ranked // in order
-	turns []int32  // by the places of lists: which of those it is, from 1 on
+	ranks []int32  // by the places of lists: which of those it is, from 1 on
 }
 
 // of gives how far away the lists of hits are, as seen from the last hit. With borders, those that a
 // search comes to by a border ask for no effort.
-func (s *standings) of(hits []Hit, borders bool) []float64 {
+func (s *listOrder) of(hits []Hit, borders bool) []float64 {
 	s.worst = hits[len(hits)-1].Distance
 	reach := s.reach()
 	if !(reach > 0) {
@@ -230,20 +230,20 @@ func (s *standings) of(hits []Hit, borders bool) []float64 {
 		if h.far == 0 { // from the plain list
 			continue
 		}
-		turn := s.turnOf(int(h.far))
-		if at := s.lists[turn]; !borders || !s.borderNear(at, s.lists[0]) {
-			out[i] = s.distant(turn, at) / reach
+		turn := s.rankAt(int(h.far))
+		if at := s.lists[turn]; !borders || !s.nearBoundary(at, s.lists[0]) {
+			out[i] = s.listDistance(turn, at) / reach
 		}
 	}
 	return out
 }
 
-// turnOf tells how many lists come before the one at a place.
-func (s *standings) turnOf(place int) int {
-	for s.turns[place] == 0 {
+// rankAt tells how many lists come before the one at a place.
+func (s *listOrder) rankAt(place int) int {
+	for s.ranks[place] == 0 {
 		next, _ := s.order.next(s.search)
 		s.lists = append(s.lists, next)
-		s.turns[next.at] = int32(len(s.lists))
+		s.ranks[next.at] = int32(len(s.lists))
 	}
-	return int(s.turns[place]) - 1
+	return int(s.ranks[place]) - 1
 }

@@ -51,9 +51,9 @@ func TestMeasureKeepsOwnVectors(t *testing.T) {
 	x := built(t, distance.L2, rows)
 	v := x.View()
 	for _, l := range v.lists.from(0) {
-		x.room.strip(l.rows)
+		x.cache.dropVectors(l.rows)
 	}
-	_, _, err := v.measure(func(key string, since uint64) ([]float32, bool, error) {
+	_, _, err := v.calibrate(func(key string, since uint64) ([]float32, bool, error) {
 		if i := rowOf(key); i%2 == 1 {
 			return rows[i], true, nil
 		} else if since == 0 {
@@ -66,7 +66,7 @@ func TestMeasureKeepsOwnVectors(t *testing.T) {
 	}
 	for _, l := range v.lists.from(0) {
 		for _, r := range l.rows {
-			if kept, ok := r.kept(v.c.Dims); ok && !slices.Equal(kept, rows[rowOf(r.key)]) {
+			if kept, ok := r.cachedVector(v.c.Dims); ok && !slices.Equal(kept, rows[rowOf(r.key)]) {
 				t.Fatalf("row %d has the vector of another version", rowOf(r.key))
 			}
 		}
@@ -117,14 +117,14 @@ func TestMeasuredAtRest(t *testing.T) {
 		for j := i; j < i+20; j++ {
 			write(t, x, []Op{{Key: rowKey(j), Time: 2, Value: x.View().Entry(rows[j])}}, nil)
 		}
-		settle(t, x, load)
+		runMaintenance(t, x, load)
 	}
 	for _, want := range []uint64{n, n + more} {
 		if got := x.View().State().Rows; got != want {
 			t.Errorf("measured with %d rows, want %d", got, want)
 		}
 		for range restLooks {
-			settle(t, x, load)
+			runMaintenance(t, x, load)
 		}
 	}
 }
@@ -143,11 +143,11 @@ func TestTriedWhileRowsCome(t *testing.T) {
 		load := func(key string, _ uint64) ([]float32, bool, error) { return rows[rowOf(key)], true, nil }
 		for i := n; i < len(rows); i++ {
 			if write(t, x, []Op{{Key: rowKey(i), Time: uint64(i), Value: x.Entry(rows[i])}}, nil); i%200 == 0 {
-				settle(t, x, load)
+				runMaintenance(t, x, load)
 			}
 		}
-		if measured := x.View().State().Rows > n; measured != (kind == "harder") || !measured && x.tried.changed == 0 {
-			t.Errorf("%s rows: measured %v, tried %+v", kind, measured, x.tried)
+		if measured := x.View().State().Rows > n; measured != (kind == "harder") || !measured && x.validated.changed == 0 {
+			t.Errorf("%s rows: measured %v, tried %+v", kind, measured, x.validated)
 		}
 	}
 }
@@ -165,7 +165,7 @@ func TestFurtherProbes(t *testing.T) {
 		return f
 	}
 	how := probing{every: len(rows) / first}
-	more, ok := v.further(how, first, run(how).lists)
+	more, ok := v.extraProbes(how, first, run(how).lists)
 	if !ok || more.lists > v.Lists()/2 {
 		t.Fatalf("further probes: %t, through %d of %d lists", ok, more.lists, v.Lists())
 	}
@@ -176,7 +176,7 @@ func TestFurtherProbes(t *testing.T) {
 	if got := recallAt(all, efforts(some)[target]); len(some) < probes-first || got < 0.99 {
 		t.Errorf("%d probes give an effort with recall %v", len(some), got)
 	}
-	if _, ok := v.further(how, first, v.Lists()/2); ok {
+	if _, ok := v.extraProbes(how, first, v.Lists()/2); ok {
 		t.Error("probes stop early where neighbours lie in half of the lists")
 	}
 }

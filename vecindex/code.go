@@ -26,8 +26,8 @@ type coder struct {
 
 // buffer is what placing a row needs for a moment.
 type buffer struct {
-	floats []float32
-	sieve  sieve
+	floats    []float32
+	prefilter prefilter
 }
 
 func (c *coder) buffer() *buffer {
@@ -172,13 +172,13 @@ func (c *coder) readEntry(value []byte) (list uint32, k code, ok bool) {
 }
 
 // readEntryTo is readEntry with room for the bits.
-func (c *coder) readEntryTo(room []uint64, value []byte) (list uint32, k code, ok bool) {
+func (c *coder) readEntryTo(buf []uint64, value []byte) (list uint32, k code, ok bool) {
 	if list, value, ok = c.splitEntry(value); !ok || list < FirstList {
 		return list, code{}, ok
 	}
 	k.square = math.Float32frombits(binary.LittleEndian.Uint32(value))
 	k.scale = math.Float32frombits(binary.LittleEndian.Uint32(value[4:]))
-	k.bits = grow(room, c.size/64)
+	k.bits = grow(buf, c.size/64)
 	for i := range k.bits {
 		k.bits[i] = binary.LittleEndian.Uint64(value[8+8*i:])
 	}

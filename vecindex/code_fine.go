@@ -129,12 +129,12 @@ func (x *Index) KeepFineCodes(ops []Op, vectors [][]float32) {
 
 // keepFine caches a row's fine code. It evicts vectors for it, but no codes of either kind.
 func (v *View) keepFine(r *row, vector []float32) {
-	p, m := v.x.room, v.x.room.room
+	p, m := v.x.cache, v.x.cache.budget
 	if r.transient || r.fine.Load() != nil || r.list < FirstList || m.Used()-m.vectors.Load()+p.fineBytes > m.limit-2*m.slack() {
 		return
 	}
 	at, ok := v.position(r.list)
-	if !ok || !v.known(v.lists.at(at)) {
+	if !ok || !v.hasCentre(v.lists.at(at)) {
 		return
 	}
 	b := v.c.buffer()
@@ -144,7 +144,7 @@ func (v *View) keepFine(r *row, vector []float32) {
 	}
 	code := v.c.encodeFine(b.floats, v.centre(at))
 	v.x.touch(v.lists.at(at))
-	m.fit(p.fineBytes)
+	m.evictFor(p.fineBytes)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if code != nil && !p.mu.closed && !r.gone && r.fine.CompareAndSwap(nil, &code[0]) {
@@ -153,13 +153,13 @@ func (v *View) keepFine(r *row, vector []float32) {
 }
 
 // countFine accounts for bytes of fine codes; mu is held.
-func (p *part) countFine(bytes int64) {
+func (p *cacheShare) countFine(bytes int64) {
 	p.mu.fine += bytes
-	p.room.fine.Add(bytes)
+	p.budget.fine.Add(bytes)
 }
 
 // dropFine evicts the fine codes of rows, and returns their bytes.
-func (p *part) dropFine(rows ...*row) (bytes int64) {
+func (p *cacheShare) dropFine(rows ...*row) (bytes int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.mu.fine == 0 {

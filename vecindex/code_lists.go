@@ -64,20 +64,20 @@ func (v *View) codedIn(l *list, b *listBuffer) (full *list, read bool, err error
 		mine.codes, mine.factors = now.codes, now.factors
 		return &mine, false, nil
 	}
-	full, whole, err := x.read(l)
+	full, whole, err := x.readCodes(l)
 	if err != nil {
 		return nil, true, err
 	}
 	if whole {
-		x.adopt(full)
-		x.room.room.fit(0)
+		x.installCodes(full)
+		x.cache.budget.evictFor(0)
 	}
 	return full, true, nil
 }
 
 // touch notes that a list is searched.
 func (x *Index) touch(l *list) {
-	if age := x.room.room.age.Load(); l.seen.Load() != age {
+	if age := x.cache.budget.age.Load(); l.seen.Load() != age {
 		l.seen.Store(age)
 	}
 }
@@ -85,9 +85,9 @@ func (x *Index) touch(l *list) {
 // same tells whether two versions of a list have the same rows.
 func (l *list) same(o *list) bool { return len(l.rows) == len(o.rows) && &l.rows[0] == &o.rows[0] }
 
-// read makes a list with the codes that the store has; whole tells that no living row lacks
+// readCodes makes a list with the codes that the store has; whole tells that no living row lacks
 // its own.
-func (x *Index) read(l *list) (full *list, whole bool, err error) {
+func (x *Index) readCodes(l *list) (full *list, whole bool, err error) {
 	entries, err := x.entries()
 	if err != nil {
 		return nil, false, err
@@ -124,22 +124,22 @@ func (x *Index) read(l *list) (full *list, whole bool, err error) {
 	return &mine, whole, nil
 }
 
-// adopt keeps codes that were read, unless the list has changed.
-func (x *Index) adopt(full *list) {
+// installCodes keeps codes that were read, unless the list has changed.
+func (x *Index) installCodes(full *list) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.catchUp()
+	x.publishCoalescedLocked()
 	if now := x.published().list(full.number); now == nil || now.coded() || !now.same(full) {
 		return
 	}
 	c := x.change()
-	l := c.own(full.number)
+	l := c.mutableList(full.number)
 	l.codes, l.factors = full.codes, full.factors
 	c.publish()
 }
 
-// uncode drops the codes of lists, and the rows of those in a ListStore. Views that are there keep them.
-func (x *Index) uncode(numbers []uint32) {
+// evictLists drops the codes of lists, and the rows of those in a ListStore. Views that are there keep them.
+func (x *Index) evictLists(numbers []uint32) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	c := x.change()
@@ -147,9 +147,9 @@ func (x *Index) uncode(numbers []uint32) {
 		switch l := c.v.list(number); {
 		case l == nil || l.evicted:
 		case l.changes != nil:
-			c.evict(c.own(number))
+			c.evict(c.mutableList(number))
 		default:
-			l := c.own(number)
+			l := c.mutableList(number)
 			l.codes, l.factors = nil, nil
 		}
 	}
@@ -183,9 +183,9 @@ func grow[T any](s []T, n int) []T {
 }
 
 // makeCodes gives a list new memory for the codes of its rows, with room for so many.
-func (l *list) makeCodes(words, room int) {
-	n, room := inGroups(len(l.rows)), inGroups(room)
-	l.codes, l.factors = make([]uint64, n*words, room*words), make([]float32, n*int(distance.Factors), room*int(distance.Factors))
+func (l *list) makeCodes(words, capacity int) {
+	n, capacity := inGroups(len(l.rows)), inGroups(capacity)
+	l.codes, l.factors = make([]uint64, n*words, capacity*words), make([]float32, n*int(distance.Factors), capacity*int(distance.Factors))
 }
 
 // inGroups is how many places the groups of codes have that so many rows take.

@@ -75,8 +75,8 @@ func TestCodesOnDemand(t *testing.T) {
 		for _, l := range x.View().lists.from(0) {
 			numbers = append(numbers, l.number)
 		}
-		x.uncode(numbers)
-		if used := x.room.room.codes.Load(); used != 0 {
+		x.evictLists(numbers)
+		if used := x.cache.budget.codes.Load(); used != 0 {
 			t.Fatalf("%d bytes of codes are left", used)
 		}
 		got := search(q)

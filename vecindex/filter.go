@@ -6,8 +6,8 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
-// remembered tells what is known of the condition for a row, and counts it.
-func (s *search) remembered(id uint32) (known, holds bool) {
+// memoized tells what is known of the condition for a row, and counts it.
+func (s *search) memoized(id uint32) (known, holds bool) {
 	known, holds = s.Memo.get(id)
 	if s.Memo != nil && s.keys == nil && s.Memo.narrowed.Load() { // it stands for a KeySet, and counts as one
 		if known && !holds {
@@ -24,10 +24,10 @@ func (s *search) remembered(id uint32) (known, holds bool) {
 	return known, holds
 }
 
-// judge reports whether a row that is near enough passes the condition. id is its number in the memo.
-func (s *search) judge(h Hit, id uint32) (ok bool, err error) {
+// evaluate reports whether a row that is near enough passes the condition. id is its number in the memo.
+func (s *search) evaluate(h Hit, id uint32) (ok bool, err error) {
 	if known, holds := s.Memo.get(id); known && !holds && s.Refusals > 0 { // only its distance was wanted
-		s.rejects.add(placed{distance: h.Distance}, s.Refusals)
+		s.rejects.add(topEntry{distance: h.Distance}, s.Refusals)
 		return false, nil
 	}
 	if s.asked++; s.Most > 0 && s.asked > s.Most {
@@ -46,7 +46,7 @@ func (s *search) judge(h Hit, id uint32) (ok bool, err error) {
 		return true, nil
 	}
 	if s.refused++; s.Refusals > 0 {
-		s.rejects.add(placed{distance: h.Distance}, s.Refusals)
+		s.rejects.add(topEntry{distance: h.Distance}, s.Refusals)
 	}
 	return false, s.narrow()
 }

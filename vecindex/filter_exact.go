@@ -24,7 +24,7 @@ func (v *View) SearchAmong(q Query, keys []string) (found Found, unknown []strin
 	if err := s.compare(&list{rows: rows, ids: make([]uint32, len(rows))}, candidates); err != nil {
 		return Found{}, nil, err
 	}
-	s.settle()
+	s.sortHits()
 	if s.noteDeletedHits(); s.wantsVoid() {
 		err = s.void(s.undefined)
 	}

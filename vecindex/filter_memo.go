@@ -50,7 +50,7 @@ func (m *Memo) bytes() int64 { return int64(memoBytes + len(m.name) + 8*len(m.wo
 // Memo gives what is remembered of a condition, nil when there is no room for it. Its name must
 // tell all that it depends on, besides the row.
 func (v *View) Memo(name string) *Memo {
-	return v.x.room.room.memo(memoKey{v.x, v.era, name}, int(v.next))
+	return v.x.cache.budget.memo(memoKey{v.x, v.era, name}, int(v.next))
 }
 
 // matchCount is a lower bound on the rows that another index has found for a condition.
@@ -69,7 +69,7 @@ func (v *View) NoteMatches(m *Memo, least int) {
 // HasMatches reports whether a condition had at least so many matches, and too few rows have changed since
 // to make that far wrong. It makes no memo.
 func (v *View) HasMatches(name string, least int) bool {
-	all := &v.x.room.room.memos
+	all := &v.x.cache.budget.memos
 	all.Lock()
 	defer all.Unlock()
 	e := all.of[memoKey{v.x, v.era, name}]
@@ -93,7 +93,7 @@ func (v *View) needsNumbers() bool {
 func (c *change) number() {
 	c.v.next = 0
 	for _, l := range c.v.lists.from(0) {
-		mine := c.own(l.number)
+		mine := c.mutableList(l.number)
 		mine.ids = make([]uint32, len(l.ids))
 		for i := range mine.ids {
 			mine.ids[i] = c.v.next
@@ -117,7 +117,7 @@ func (m *Room) memo(key memoKey, rows int) *Memo {
 		m.forget(e)
 	}
 	next := &Memo{memoKey: key, words: make([]atomic.Uint64, rows/32+rows/128+16)}
-	if next.bytes() > m.limit/memoShare || key.x.room.over() {
+	if next.bytes() > m.limit/memoShare || key.x.cache.isClosed() {
 		return nil
 	}
 	if old != nil {
@@ -129,7 +129,7 @@ func (m *Room) memo(key memoKey, rows int) *Memo {
 	for m.conditions.Load()+next.bytes() > m.limit/memoShare {
 		m.forget(m.memos.order.Back())
 	}
-	m.fit(next.bytes())
+	m.evictFor(next.bytes())
 	if m.memos.of == nil {
 		m.memos.of = map[memoKey]*linked.Element{}
 	}

@@ -21,26 +21,26 @@ const Never = math.MaxUint64
 // Index is one vector index of one shard in memory. Searches take a view of it and are not
 // in the way of writers, of whom there is one at a time.
 type Index struct {
-	c        *coder
-	entries  func() (Entries, error)
-	room     *part
-	view     atomic.Pointer[View]
-	gathered gathered
+	c         *coder
+	entries   func() (Entries, error)
+	cache     *cacheShare
+	view      atomic.Pointer[View]
+	coalescer coalescer
 
-	placing   bool           // the rows of the plain list have got lists; Work's own
-	alike     map[uint32]int // how many rows a list had that could not be told apart; Work's own
-	reviewing struct {       // the progress of Work's review; Work's own
+	placing      bool           // the rows of the plain list have got lists; Work's own
+	unsplittable map[uint32]int // how many rows a list had that could not be told apart; Work's own
+	reviewing    struct {       // the progress of Work's review; Work's own
 		upto uint32 // lists below are looked at
 		next uint32 // number of the next list whose rows are
 	}
-	rest  struct{ changed, looks int } // how often Work has found so many versions written; Work's own
-	tried mark                         // when efforts last sufficed; Work's own
+	quiet     struct{ changed, looks int } // how often Work has found so many versions written; Work's own
+	validated writeMark                    // when efforts last sufficed; Work's own
 
 	mu struct {
 		sync.Mutex
-		rows   map[string]*row // the newest version of each
-		graves []*row          // deleted, not yet forgotten
-		batch  uint64          // numbers the changes
+		rows        map[string]*row // the newest version of each
+		deletedRows []*row          // deleted, not yet forgotten
+		batch       uint64          // numbers the changes
 
 		calibrating bool // this node has begun to measure efforts, which are not applied yet
 	}
@@ -146,8 +146,8 @@ type list struct {
 // New makes an empty index; what it keeps of codes and vectors counts in room until Close. Codes
 // that have no room are read by entries; without it they all stay.
 func New(s Shape, room *Room, entries func() (Entries, error)) *Index {
-	x := &Index{c: newCoder(s), entries: entries, room: &part{room: room, heap: newVectorHeap(s.Dims)}, alike: map[uint32]int{}}
-	x.room.fineBytes = int64(cap(slices.Grow([]byte(nil), x.c.fineBytes())))
+	x := &Index{c: newCoder(s), entries: entries, cache: &cacheShare{budget: room, heap: newVectorHeap(s.Dims)}, unsplittable: map[uint32]int{}}
+	x.cache.fineBytes = int64(cap(slices.Grow([]byte(nil), x.c.fineBytes())))
 	x.mu.rows = map[string]*row{}
 	plain := newList(Plain)
 	plain.open = true
@@ -288,14 +288,14 @@ const outlying = 4
 func (v *View) nearest(rotated []float32) (at int, square float32) {
 	b := v.c.buffer()
 	defer v.c.buffers.Put(b)
-	defer b.sieve.release()
-	near, length := b.sieve.bound(&v.centres, rotated), distance.Dot(rotated, rotated)
+	defer b.prefilter.release()
+	near, length := b.prefilter.bound(&v.centres, rotated), distance.Dot(rotated, rotated)
 	at, square = -1, math.MaxFloat32
 	try := func(limit float32) {
-		for _, i := range b.sieve.within(0, v.Lists(), limit) {
-			if own := int(i) + int(FirstList); b.sieve.squares[i] < square {
+		for _, i := range b.prefilter.within(0, v.Lists(), limit) {
+			if own := int(i) + int(FirstList); b.prefilter.squares[i] < square {
 				s := v.squared(int(i), rotated, length, distance.Dot(rotated, v.centre(own)))
-				if b.sieve.squares[i] = s; s < square && v.lists.at(own).open {
+				if b.prefilter.squares[i] = s; s < square && v.lists.at(own).open {
 					at, square = own, s
 				}
 			}

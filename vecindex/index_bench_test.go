@@ -92,7 +92,7 @@ func built(tb testing.TB, m distance.Metric, rows [][]float32, logs ...func([]Op
 		ops = append(ops, Op{Key: rowKey(i), Value: x.View().Entry(v), Time: 1})
 	}
 	write(tb, x, ops, logs)
-	settle(tb, x, func(key string, _ uint64) ([]float32, bool, error) {
+	runMaintenance(tb, x, func(key string, _ uint64) ([]float32, bool, error) {
 		v, err := loader(rows)(key)
 		return v, true, err
 	}, logs...)
@@ -109,8 +109,8 @@ func write(tb testing.TB, x *Index, ops []Op, logs []func([]Op)) {
 	}
 }
 
-// settle does all the work there is.
-func settle(tb testing.TB, x *Index, load Load, logs ...func([]Op)) {
+// runMaintenance does all the work there is.
+func runMaintenance(tb testing.TB, x *Index, load Load, logs ...func([]Op)) {
 	tb.Helper()
 	did := map[string]int{}
 	for {

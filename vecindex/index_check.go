@@ -44,7 +44,7 @@ func (v *View) Holds(entry []byte, vector []float32) bool {
 		return number == Plain
 	}
 	at, known := v.position(number)
-	if !known || !v.known(v.lists.at(at)) {
+	if !known || !v.hasCentre(v.lists.at(at)) {
 		return true // its list was given up: nobody can tell
 	}
 	return k.near(v.c.encode(rotated, v.centre(at)))

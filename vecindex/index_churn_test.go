@@ -67,7 +67,7 @@ func churn(tb testing.TB, s vectordata.Set) (before, after, anew outcome) {
 		ops = append(ops, Op{Key: rowKey(2 * i), Time: 2, Value: x.View().Entry(rows[2*i])})
 	}
 	write(tb, x, ops, nil)
-	settle(tb, x, func(key string, _ uint64) ([]float32, bool, error) { return rows[rowOf(key)], true, nil })
+	runMaintenance(tb, x, func(key string, _ uint64) ([]float32, bool, error) { return rows[rowOf(key)], true, nil })
 	x.Forget(2)
 	e := newExam(rows, queries)
 	after = e.aim(tb, x, UsualTarget)
@@ -181,7 +181,7 @@ func TestWorkEnds(t *testing.T) {
 	c.v.changed = len(rows)
 	c.publish()
 	x.mu.Unlock()
-	settle(t, x, func(key string, _ uint64) ([]float32, bool, error) { return rows[rowOf(key)], true, nil })
+	runMaintenance(t, x, func(key string, _ uint64) ([]float32, bool, error) { return rows[rowOf(key)], true, nil })
 }
 
 // waves are rows in 40 clusters, each at an offset from zero.
@@ -227,7 +227,7 @@ func TestShift(t *testing.T) {
 				early = found(i)
 			}
 		}
-		settle(t, x, load)
+		runMaintenance(t, x, load)
 		late := found(len(rows))
 		t.Logf("%v: found %.4f, at rest %.4f", metric, early, late)
 		if early < 0.95 || late < 0.999 {

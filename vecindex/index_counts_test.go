@@ -37,7 +37,7 @@ func BenchmarkCounts(b *testing.B) {
 		write(b, x, ops, nil)
 	}
 	b.Logf("all rows after %v", cpu()-began)
-	settle(b, x, func(key string, _ uint64) ([]float32, bool, error) { return vector(rowOf(key)), true, nil })
+	runMaintenance(b, x, func(key string, _ uint64) ([]float32, bool, error) { return vector(rowOf(key)), true, nil })
 	b.Logf("%d lists, calibrated after %v", x.View().Lists(), cpu()-began)
 	countSearches(b, x.View(), vector)
 }

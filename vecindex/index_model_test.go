@@ -260,7 +260,7 @@ func (m *model) taken() (codes, vectors int64) {
 	for _, l := range m.x.View().lists.from(0) {
 		codes += l.bytes()
 		for _, r := range l.rows {
-			if v, ok := r.kept(m.x.c.Dims); ok {
+			if v, ok := r.cachedVector(m.x.c.Dims); ok {
 				vectors += int64(4 * len(v))
 			}
 		}

@@ -64,11 +64,11 @@ func (s *State) set(op Op) error {
 	}
 	const head, tail, measuring = 1 + 4 + 8, 4, 4 + 8
 	end := len(op.Value) - tail
-	told := end == head+4*len(Targets)+measuring || end == head+4*len(limits)*len(Targets)+measuring
-	if told {
+	hasRecall := end == head+4*len(Targets)+measuring || end == head+4*len(limits)*len(Targets)+measuring
+	if hasRecall {
 		end -= measuring
 	}
-	if !told && end != head && end != head+4*len(Targets) {
+	if !hasRecall && end != head && end != head+4*len(Targets) {
 		return ErrCorrupt
 	}
 	next := State{
@@ -76,7 +76,7 @@ func (s *State) set(op Op) error {
 		Rows: binary.LittleEndian.Uint64(op.Value[5:]), since: s.since, measured: s.measured,
 		Reviewed: binary.LittleEndian.Uint32(op.Value[end:]),
 	}
-	if told {
+	if hasRecall {
 		next.Recall = math.Float32frombits(binary.LittleEndian.Uint32(op.Value[end+tail:]))
 		next.MeasuredAt = cmp.Or(binary.LittleEndian.Uint64(op.Value[end+tail+4:]), op.Time)
 	}

@@ -10,7 +10,7 @@ import (
 
 // Entries are stored in the order of their rows' keys, so a list is scattered over all of them. A large
 // index therefore keeps a second copy of its live entries in a ListStore, ordered by list, with a
-// directory of the lists' sizes. Memory is then only a cache of lists (paging.go), and the index opens
+// directory of the lists' sizes. Memory is then only a cache of lists (liststore_paging.go), and the index opens
 // by reading its centres and the directory. docs/format/vectors.md has the bytes.
 
 // ListStore is an ordered key-value space that belongs to one index on one node.
@@ -68,7 +68,7 @@ func listPrefix(dst []byte, tag byte, number uint32) []byte {
 // WorthStoring reports whether the index is large enough for a ListStore. A smaller one is read in
 // milliseconds, and is cheaper to write without.
 func (x *Index) WorthStoring() bool {
-	return int64(x.published().rows)*rowBytes > min(x.room.room.limit/8, storedBytesMin)
+	return int64(x.published().rows)*rowBytes > min(x.cache.budget.limit/8, storedBytesMin)
 }
 
 // storedBytesMin is the memory of an index's rows from which it is always worth storing.
@@ -81,7 +81,7 @@ var storeRows = threshold.Of("vecindex.storeRows", 4096, 32, 256)
 // it has them all. The index keeps the copied ones up to date. The owner calls it between two records,
 // stores the buffered changes, and calls Stored.
 func (x *Index) StoreLists(store ListStore) (done bool, err error) {
-	defer x.room.room.fit(0)
+	defer x.cache.budget.evictFor(0)
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	c := x.change()
@@ -99,11 +99,11 @@ func (x *Index) StoreLists(store ListStore) (done bool, err error) {
 			return false, nil
 		}
 		if !l.coded() {
-			if l, _, err = x.read(l); err != nil {
+			if l, _, err = x.readCodes(l); err != nil {
 				return false, err
 			}
 		}
-		mine := c.own(l.number)
+		mine := c.mutableList(l.number)
 		mine.changes, mine.written, mine.delta = new(event), x.mu.batch, l.size()
 		for i, r := range l.rows {
 			if r.deleted.Load() == Never {
@@ -124,13 +124,13 @@ func (x *Index) OpenLists(store ListStore) error {
 	c := x.change()
 	d := &disk{ListStore: store, unstored: map[string]member{}}
 	c.v.disk = d
-	c.own(Void).changes, c.own(Plain).changes = new(event), new(event)
+	c.mutableList(Void).changes, c.mutableList(Plain).changes = new(event), new(event)
 	le := binary.LittleEndian
 	err := store.Scan([]byte{tagDirectory}, func(key, value []byte) error {
 		if len(key) != 4 || len(value) != directoryBytes || le.Uint64(value) > math.MaxInt32 {
 			return ErrCorrupt
 		}
-		l := c.own(binary.BigEndian.Uint32(key))
+		l := c.mutableList(binary.BigEndian.Uint32(key))
 		l.evicted, l.unread = true, int(le.Uint64(value))
 		l.squares, l.widest = math.Float64frombits(le.Uint64(value[8:])), math.Float64frombits(le.Uint64(value[16:]))
 		l.delta, l.packed, l.blocked = int(le.Uint32(value[24:])), value[28] != 0, value[28] > 1
@@ -207,8 +207,8 @@ func (d *disk) saveChanged(changed int) {
 	}
 }
 
-// arrive writes a live row that has entered a list, which is the change's own.
-func (c *change) arrive(l *list, r *row, k code) {
+// storeMember writes a live row that has entered a list, which is the change's own.
+func (c *change) storeMember(l *list, r *row, k code) {
 	if l.changes != nil {
 		c.v.disk.setMember(r, k)
 		c.v.disk.unstored[r.key] = member{r.created, r.list, r.square}
@@ -216,9 +216,9 @@ func (c *change) arrive(l *list, r *row, k code) {
 	}
 }
 
-// depart removes a live row from the stored copy of its list.
-func (c *change) depart(r *row) {
-	if l, d := c.own(r.list), c.v.disk; l.changes != nil {
+// removeMember removes a live row from the stored copy of its list.
+func (c *change) removeMember(r *row) {
+	if l, d := c.mutableList(r.list), c.v.disk; l.changes != nil {
 		d.key = append(listPrefix(d.key[:0], tagMember, r.list), r.key...)
 		if l.packed {
 			d.Set(d.key, nil)
@@ -261,7 +261,7 @@ func (c *change) newest(op Op) (*row, error) {
 	}
 	r := m.fill(newRow(op.Key))
 	if op.Erase || op.Time >= r.created {
-		l := c.own(r.list)
+		l := c.mutableList(r.list)
 		l.unread--
 		l.rows, l.ids = append(l.rows, r), append(l.ids, c.v.next)
 		c.v.next++

@@ -237,7 +237,7 @@ func (v *View) readPairs(l *list, b *listBuffer) (delta []storedRow, err error) 
 		return nil
 	})
 	switch {
-	case v.x.room.over(): // see eachStored
+	case v.x.cache.isClosed(): // see eachStored
 		return nil, ErrMany
 	case err == nil && l.block == nil:
 		return nil, errNoBlock

@@ -23,7 +23,7 @@ func TestBlocksBuildFewRows(t *testing.T) {
 			v, memory := n.x.View(), new(scratch)
 			s := v.begin(Query{Vector: q, K: 10, At: n.now, Effort: v.Effort(0.95, 10), Load: loader(data.Rows)}, memory)
 			n.check(s.lists())
-			s.settle()
+			s.sortHits()
 			for _, b := range memory.buffers.all {
 				built += len(b.arena)
 			}
@@ -71,7 +71,7 @@ func TestBlocksAreStable(t *testing.T) {
 	n := newNode(t, Shape{Metric: distance.L2, Dims: 2}, 0)
 	n.blocks = true
 	n.convert()
-	n.commit(n.x.View().opening([][]float32{make([]float32, 64)})...)
+	n.commit(n.x.View().openListOps([][]float32{make([]float32, 64)})...)
 	put := func(row int) { n.commit(Op{Key: rowKey(row), Value: n.x.Entry(rows[row])}) }
 	put(0)
 	put(1)

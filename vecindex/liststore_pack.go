@@ -67,7 +67,7 @@ func (v *View) eachStored(number uint32, f func(storedRow) error) error {
 		}
 		return ErrCorrupt
 	})
-	if v.x.room.over() { // its store is no longer maintained, and may be gone
+	if v.x.cache.isClosed() { // its store is no longer maintained, and may be gone
 		return ErrMany
 	}
 	return err
@@ -150,7 +150,7 @@ func (x *Index) nextPacking(load Load, blocks bool, presorted PresortedCodes) (*
 // dueForPacking yields the lists that are to be packed, ascending.
 func (v *View) dueForPacking(blocks bool) iter.Seq[*list] {
 	return func(yield func(*list) bool) {
-		if v.disk == nil || int64(v.rows)*int64(rowBytes+v.c.size/8+v.c.packedFineBytes()) <= v.x.room.room.limit/2 {
+		if v.disk == nil || int64(v.rows)*int64(rowBytes+v.c.size/8+v.c.packedFineBytes()) <= v.x.cache.budget.limit/2 {
 			return
 		}
 		longest := splitRatio * listRowsFor(v.rows)
@@ -223,7 +223,7 @@ func (p *Packing) Store() error {
 	c := x.change()
 	c.clearLists(numbers)
 	for _, number := range numbers {
-		l, key := c.own(number), packKey
+		l, key := c.mutableList(number), packKey
 		if p.blocks {
 			key = blockKey
 		}

@@ -74,7 +74,7 @@ func TestStoredListsAreStable(t *testing.T) {
 	rows := [][]float32{{1, 0}, {0, 2}, {3, 4}, nil}
 	n := newNode(t, Shape{Metric: distance.L2, Dims: 2}, 0)
 	n.convert()
-	n.commit(n.x.View().opening([][]float32{make([]float32, 64)})...)
+	n.commit(n.x.View().openListOps([][]float32{make([]float32, 64)})...)
 	put := func(row int) { n.commit(Op{Key: rowKey(row), Value: n.x.Entry(rows[row])}) }
 	put(0)
 	put(1)

@@ -66,7 +66,7 @@ func (v *View) residentBy(l *list, b *listBuffer, buffered func(*list, *listBuff
 	}
 	if admit && x.install(l, full) {
 		x.renumber()
-		x.room.room.fit(0)
+		x.cache.budget.evictFor(0)
 		return full, true, nil
 	}
 	for _, r := range full.rows[:len(full.rows)-len(l.rows)] {
@@ -81,7 +81,7 @@ const refusedPerPacked = 127
 // admits reports whether a list that is about to be read is to stay in the cache. As with vectors, a
 // full cache admits only a few: a list that is read often still gets in.
 func (v *View) admits(l *list) bool {
-	m, each, refused := v.x.room.room, rowBytes+v.c.size/8+16, uint32(refusedPerAdmitted)
+	m, each, refused := v.x.cache.budget, rowBytes+v.c.size/8+16, uint32(refusedPerAdmitted)
 	if l.packed {
 		each, refused = each+v.c.packedFineBytes(), refusedPerPacked
 	}
@@ -249,7 +249,7 @@ func (x *Index) install(evicted, full *list) bool {
 		x.mu.rows[r.key], full.ids[i] = r, c.v.next
 		c.v.next++
 	}
-	l := c.own(evicted.number)
+	l := c.mutableList(evicted.number)
 	*l = *full
 	l.batch, l.readFrom = x.mu.batch, evicted.batch
 	c.v.evicted--
@@ -260,7 +260,7 @@ func (x *Index) install(evicted, full *list) bool {
 // renumber reclaims the numbers of evicted rows, as Apply does those of deleted ones.
 func (x *Index) renumber() {
 	if x.numberIfDue() {
-		x.room.room.forgetAll(x)
+		x.cache.budget.forgetAll(x)
 	}
 }
 
@@ -289,7 +289,7 @@ func (c *change) evict(l *list) {
 		live = append(live, r)
 		delete(known, r.key)
 	}
-	c.x.room.free(live...)
+	c.x.cache.free(live...)
 	l.evicted, l.unread = true, len(live)
 	c.v.evicted++
 	if d := c.v.disk; len(known) < d.peak/4 { // a map never shrinks
@@ -316,13 +316,13 @@ var deletedBytesMin = threshold.Of[int64]("vecindex.deletedBytesMin", 16<<20, 4<
 
 // affordableHorizon raises a horizon until the deleted rows above it take about a quarter of the cache.
 // Searches at older snapshots then compare all rows. Without this, a pin would let them fill the memory.
-func (x *Index) affordableHorizon(horizon uint64, graves []*row) uint64 {
-	most := int(max(x.room.room.limit/4, deletedBytesMin) / rowBytes)
-	if x.published().disk == nil || len(graves) <= most {
+func (x *Index) affordableHorizon(horizon uint64, deletedRows []*row) uint64 {
+	most := int(max(x.cache.budget.limit/4, deletedBytesMin) / rowBytes)
+	if x.published().disk == nil || len(deletedRows) <= most {
 		return horizon
 	}
-	times := make([]uint64, len(graves))
-	for i, r := range graves {
+	times := make([]uint64, len(deletedRows))
+	for i, r := range deletedRows {
 		times[i] = r.deleted.Load()
 	}
 	slices.Sort(times)

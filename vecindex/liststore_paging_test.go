@@ -266,7 +266,7 @@ func (h *history) evict() {
 			numbers = append(numbers, l.number)
 		}
 	}
-	h.x.uncode(numbers)
+	h.x.evictLists(numbers)
 }
 
 // step does something that may also happen while a list is read.
@@ -329,7 +329,7 @@ func (h *history) audit() {
 	}
 	h.auditFineCodes()
 	codes, vectors := (&model{x: h.x}).taken()
-	if room := h.x.room.room; live != h.x.View().Rows() || codes != room.codes.Load() || vectors != room.vectors.Load() {
+	if room := h.x.cache.budget; live != h.x.View().Rows() || codes != room.codes.Load() || vectors != room.vectors.Load() {
 		h.Fatalf("%d rows count as %d, %d bytes of lists as %d, %d bytes of vectors as %d",
 			live, h.x.View().Rows(), codes, room.codes.Load(), vectors, room.vectors.Load())
 	}
@@ -433,8 +433,8 @@ func TestStoredListsAreReadOnDemand(t *testing.T) {
 	n.cache = 1 << 18
 	n.restart()
 	for _, q := range set.Queries {
-		if search(q); n.x.room.room.Used() > n.cache || int64(len(n.x.mu.rows))*rowBytes > n.cache {
-			t.Fatalf("%d rows and %d bytes are kept in a cache of %d", len(n.x.mu.rows), n.x.room.room.Used(), n.cache)
+		if search(q); n.x.cache.budget.Used() > n.cache || int64(len(n.x.mu.rows))*rowBytes > n.cache {
+			t.Fatalf("%d rows and %d bytes are kept in a cache of %d", len(n.x.mu.rows), n.x.cache.budget.Used(), n.cache)
 		}
 	}
 }
@@ -479,7 +479,7 @@ func TestDeletedRowsAreBounded(t *testing.T) {
 		n.x.Forget(0)
 	}
 	n.commit(Op{Key: rowKey(rows), Value: entry, Time: 1})
-	if v := n.x.View(); len(n.x.mu.graves) > most || v.floor <= 2 || v.floor > n.now || v.Rows() != rows {
-		t.Errorf("%d deleted rows are kept beside %d live ones, for snapshots from %d of %d", len(n.x.mu.graves), v.Rows(), v.floor, n.now)
+	if v := n.x.View(); len(n.x.mu.deletedRows) > most || v.floor <= 2 || v.floor > n.now || v.Rows() != rows {
+		t.Errorf("%d deleted rows are kept beside %d live ones, for snapshots from %d of %d", len(n.x.mu.deletedRows), v.Rows(), v.floor, n.now)
 	}
 }

@@ -20,7 +20,7 @@ func (v *View) UncodedRows() (rows int) {
 			rows += l.size()
 		}
 	}
-	p := v.x.room
+	p := v.x.cache
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return max(0, rows-int(p.mu.fine/p.fineBytes))
@@ -30,7 +30,7 @@ func (v *View) UncodedRows() (rows int) {
 func (v *View) FineCode(entry []byte, vector []float32) (list uint32, code []byte) {
 	list, _, ok := v.c.splitEntry(entry)
 	at, exists := v.position(list)
-	if !ok || !exists || list < FirstList || !v.known(v.lists.at(at)) || len(vector) != v.c.Dims {
+	if !ok || !exists || list < FirstList || !v.hasCentre(v.lists.at(at)) || len(vector) != v.c.Dims {
 		return list, nil
 	}
 	b := v.c.buffer()

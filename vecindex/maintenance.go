@@ -20,10 +20,10 @@ type Load func(key string, since uint64) (v []float32, ok bool, err error)
 
 // Sizes of steps.
 const (
-	moveShare  = 64  // and of a long list one in so many, since each step makes it anew
-	probes     = 600 // searches that efforts are measured by
-	neighbours = 10  // of each
-	certain    = 1.0 // standard errors of their recall that are allowed for
+	moveShare        = 64  // and of a long list one in so many, since each step makes it anew
+	probes           = 600 // searches that efforts are measured by
+	neighbours       = 10  // of each
+	confidenceErrors = 1.0 // standard errors of their recall that are allowed for
 )
 
 var (
@@ -49,7 +49,7 @@ func (x *Index) Work(load Load) (w Work, ok bool, err error) {
 	if !open && v.lists.at(int(Plain)).size() < TrainRows {
 		return Work{}, false, nil
 	}
-	if l := v.lists.at(int(Plain)); l.size() >= listRows && !v.stuck(l) { // with lists there, these rows are outside of all
+	if l := v.lists.at(int(Plain)); l.size() >= listRows && !v.isUnsplittable(l) { // with lists there, these rows are outside of all
 		if w, ok, err = v.trainPlain(load); ok || err != nil {
 			x.placing = ok
 			return w, ok, err
@@ -58,56 +58,56 @@ func (x *Index) Work(load Load) (w Work, ok bool, err error) {
 	if !open {
 		return Work{}, false, nil
 	}
-	if ops := v.emptied(); len(ops) > 0 {
+	if ops := v.dropEmptyOps(); len(ops) > 0 {
 		return Work{What: "merge", Ops: ops}, true, nil
 	}
 	if w, ok, err = v.split(load); ok || err != nil {
 		return w, ok, err
 	}
-	if l := v.short(); l != nil {
-		return Work{What: "merge", Ops: []Op{v.closing(l)}}, true, nil
+	if l := v.mergeCandidate(); l != nil {
+		return Work{What: "merge", Ops: []Op{v.closeListOp(l)}}, true, nil
 	}
 	if w, ok, err = x.review(v, load); ok || err != nil {
 		return w, ok, err
 	}
-	if ok, err = x.outdated(v, load); !ok || err != nil {
+	if ok, err = x.needsCalibration(v, load); !ok || err != nil {
 		return Work{}, false, err
 	}
-	x.unchanged()
-	return v.measure(load)
+	x.beginCalibration()
+	return v.calibrate(load)
 }
 
-// outdated tells whether efforts are to be measured again: when rows are twice or half as many, when half of
+// needsCalibration tells whether efforts are to be measured again: when rows are twice or half as many, when half of
 // them were written, or a sixteenth and writing has ended. Rows of another kind need not be many to
 // have their neighbours in more lists than others do; while they come, measuring would hold them up, so with
 // each quarter it is only tried whether the efforts suffice for them. Efforts that a former version has
 // measured, for one limit, are outdated too.
-func (x *Index) outdated(v *View, load Load) (bool, error) {
-	if x.rest.looks++; x.rest.changed != v.changed {
-		x.rest.changed, x.rest.looks = v.changed, 0
+func (x *Index) needsCalibration(v *View, load Load) (bool, error) {
+	if x.quiet.looks++; x.quiet.changed != v.changed {
+		x.quiet.changed, x.quiet.looks = v.changed, 0
 	}
 	rows, were := v.Rows(), int(v.state.Rows)
 	switch {
-	case !v.state.byLimit(), v.countsLists(), rows > 2*were, rows < were/2, v.changed > (rows-1)/2, v.changed > rows/16 && x.rest.looks >= restLooks:
+	case !v.state.byLimit(), v.countsLists(), rows > 2*were, rows < were/2, v.changed > (rows-1)/2, v.changed > rows/16 && x.quiet.looks >= restLooks:
 		return true, nil
-	case v.changed-x.tried.changed <= rows/4:
+	case v.changed-x.validated.changed <= rows/4:
 		return false, nil
 	}
-	enough, err := v.suffice(x.tried, load)
-	x.tried = mark{v.changed, v.newest}
+	enough, err := v.effortsSuffice(x.validated, load)
+	x.validated = writeMark{v.changed, v.newest}
 	return !enough, err
 }
 
 // restLooks is how often Work finds nothing written before writing counts as ended.
 const restLooks = 3
 
-// unchanged begins to count anew what is written, whatever the measuring finds: equal efforts
+// beginCalibration begins to count anew what is written, whatever the measuring finds: equal efforts
 // are no reason to measure again.
-func (x *Index) unchanged() {
+func (x *Index) beginCalibration() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	c := x.change()
-	c.v.changed, x.tried, x.mu.calibrating = 0, mark{}, true
+	c.v.changed, x.validated, x.mu.calibrating = 0, writeMark{}, true
 	c.publish()
 }
 
@@ -118,14 +118,14 @@ func (v *View) Rows() int { return v.rows }
 // query.
 func (v *View) Unlisted() int { return v.lists.at(int(Plain)).size() }
 
-func (v *View) known(l *list) bool {
+func (v *View) hasCentre(l *list) bool {
 	at, _ := v.position(l.number)
 	n := v.norms[at-int(FirstList)]
 	return n == n
 }
 
-// short finds an open list that is not worth its centre, while there are others.
-func (v *View) short() *list {
+// mergeCandidate finds an open list that is not worth its centre, while there are others.
+func (v *View) mergeCandidate() *list {
 	var least *list
 	open := 0
 	for _, l := range v.lists.from(int(FirstList)) {
@@ -167,7 +167,7 @@ func (v *View) vector(r *row, load Load) ([]float32, bool, error) {
 	if r.deleted.Load() != Never {
 		return nil, false, nil
 	}
-	if x, ok := r.kept(v.c.Dims); ok {
+	if x, ok := r.cachedVector(v.c.Dims); ok {
 		return x, true, nil
 	}
 	x, ok, err := load(r.key, r.created)
@@ -175,7 +175,7 @@ func (v *View) vector(r *row, load Load) ([]float32, bool, error) {
 		return nil, false, fmt.Errorf("%w: a row of %d dimensions", ErrCorrupt, len(x))
 	}
 	if ok {
-		v.x.room.keep(r, x)
+		v.x.cache.cacheVector(r, x)
 	}
 	return x, ok, err
 }
@@ -188,23 +188,23 @@ func (v *View) trainPlain(load Load) (Work, bool, error) {
 		return Work{}, false, err
 	}
 	ops, err := v.NewLists(sample, l.size())
-	if err != nil || !v.apart(l, len(ops) > 1) {
+	if err != nil || !v.noteSplittable(l, len(ops) > 1) {
 		return Work{}, false, err
 	}
 	return Work{What: "train", Ops: ops}, true, nil
 }
 
-// stuck tells whether a list had no better centres when it was looked at last, and has not changed
+// isUnsplittable tells whether a list had no better centres when it was looked at last, and has not changed
 // much since.
-func (v *View) stuck(l *list) bool {
-	was, ok := v.x.alike[l.number]
+func (v *View) isUnsplittable(l *list) bool {
+	was, ok := v.x.unsplittable[l.number]
 	return ok && 8*max(l.size()-was, was-l.size()) < max(was, 8*listRows)
 }
 
-// apart notes whether there are centres that tell the rows of a list apart.
-func (v *View) apart(l *list, ok bool) bool {
-	if delete(v.x.alike, l.number); !ok {
-		v.x.alike[l.number] = l.size()
+// noteSplittable notes whether there are centres that tell the rows of a list apart.
+func (v *View) noteSplittable(l *list, ok bool) bool {
+	if delete(v.x.unsplittable, l.number); !ok {
+		v.x.unsplittable[l.number] = l.size()
 	}
 	return ok
 }
@@ -215,15 +215,15 @@ func (v *View) NewLists(sample [][]float32, rows int) ([]Op, error) {
 	if err != nil {
 		return nil, err
 	}
-	return v.opening(centres), nil
+	return v.openListOps(centres), nil
 }
 
 func (v *View) centresFor(sample [][]float32, rows int) ([][]float32, error) {
 	return v.c.train(sample, max(1, min(rows/listRowsFor(max(rows, v.Rows())), len(sample)/sampledMin)))
 }
 
-// opening makes a list of each centre.
-func (v *View) opening(centres [][]float32) (ops []Op) {
+// openListOps makes a list of each centre.
+func (v *View) openListOps(centres [][]float32) (ops []Op) {
 	state := v.state
 	state.Next = max(state.Next, FirstList)
 	for _, c := range centres {
@@ -236,16 +236,16 @@ func (v *View) opening(centres [][]float32) (ops []Op) {
 	return append(ops, Op{Key: StateKey(), Value: state.Append(nil)})
 }
 
-// closing has a list take no more rows; those that it has will move.
-func (v *View) closing(l *list) Op {
+// closeListOp has a list take no more rows; those that it has will move.
+func (v *View) closeListOp(l *list) Op {
 	at, _ := v.position(l.number)
 	return Op{Key: ListKey(l.number), Value: appendCentre(nil, v.centre(at), false)}
 }
 
-// emptied removes the centres of closed lists that have no rows left.
-func (v *View) emptied() (ops []Op) {
+// dropEmptyOps removes the centres of closed lists that have no rows left.
+func (v *View) dropEmptyOps() (ops []Op) {
 	for _, l := range v.lists.from(int(FirstList)) {
-		if !l.open && l.len() == 0 && v.known(l) {
+		if !l.open && l.len() == 0 && v.hasCentre(l) {
 			ops = append(ops, Op{Key: ListKey(l.number), Delete: true})
 		}
 	}
@@ -259,7 +259,7 @@ func (v *View) split(load Load) (Work, bool, error) {
 	var closed []Op
 	rows, splitRows := 0, splitRatio*listRowsFor(v.Rows())
 	for _, l := range v.lists.from(int(FirstList)) {
-		if !l.open || l.size() <= splitRows || v.stuck(l) {
+		if !l.open || l.size() <= splitRows || v.isUnsplittable(l) {
 			continue
 		}
 		sample, err := v.vectors(l, min(l.size(), trainLists*sampled), load)
@@ -270,10 +270,10 @@ func (v *View) split(load Load) (Work, bool, error) {
 		if err != nil {
 			return Work{}, false, err
 		}
-		if !v.apart(l, len(own) > 1) {
+		if !v.noteSplittable(l, len(own) > 1) {
 			continue
 		}
-		centres, closed = append(centres, own...), append(closed, v.closing(l))
+		centres, closed = append(centres, own...), append(closed, v.closeListOp(l))
 		if rows += l.size(); rows >= splitMost*splitRows {
 			break
 		}
@@ -281,7 +281,7 @@ func (v *View) split(load Load) (Work, bool, error) {
 	if len(closed) == 0 {
 		return Work{}, false, nil
 	}
-	return Work{What: "split", Ops: append(v.opening(centres), closed...)}, true, nil
+	return Work{What: "split", Ops: append(v.openListOps(centres), closed...)}, true, nil
 }
 
 // move brings rows to where they are nearest: those of lists that take none any more and, if it is their
@@ -293,7 +293,7 @@ func (v *View) move(plain bool, load Load) (Work, bool, error) {
 			continue
 		}
 		var err error
-		if w.Ops, err = v.leaving(w.Ops, l, load); err != nil {
+		if w.Ops, err = v.appendMoves(w.Ops, l, load); err != nil {
 			return Work{}, false, err
 		}
 		if len(w.Ops) >= moveRows {
@@ -303,8 +303,8 @@ func (v *View) move(plain bool, load Load) (Work, bool, error) {
 	return w, len(w.Ops) > 0, nil
 }
 
-// leaving appends the new entries of a list's rows, or of a part of them.
-func (v *View) leaving(ops []Op, l *list, load Load) ([]Op, error) {
+// appendMoves appends the new entries of a list's rows, or of a part of them.
+func (v *View) appendMoves(ops []Op, l *list, load Load) ([]Op, error) {
 	l, _, err := v.resident(l)
 	if err != nil {
 		return nil, err

@@ -42,12 +42,12 @@ func (a *Adoption) Step(load Load) (w Work, ok bool, err error) {
 	if a.lists = nil; len(centres) == 0 {
 		return a.x.review(v, load)
 	}
-	a.before, a.next = &View{c: v.c, lists: openness(&v.lists), centres: v.centres}, max(v.state.Next, FirstList)+uint32(len(centres))
-	return Work{What: "adopt", Ops: v.opening(centres)}, true, nil
+	a.before, a.next = &View{c: v.c, lists: withoutRows(&v.lists), centres: v.centres}, max(v.state.Next, FirstList)+uint32(len(centres))
+	return Work{What: "adopt", Ops: v.openListOps(centres)}, true, nil
 }
 
-// openness copies lists without their rows, which the copy must not keep in memory after an eviction.
-func openness(from *lists) (to lists) {
+// withoutRows copies lists without their rows, which the copy must not keep in memory after an eviction.
+func withoutRows(from *lists) (to lists) {
 	for i, l := range from.from(0) {
 		to.insert(i, &list{number: l.number, open: l.open}, 0)
 	}

@@ -39,7 +39,7 @@ func TestAdoptedEntries(t *testing.T) {
 		if taken < len(moving)/3 || taken > len(moving)*9/10 {
 			t.Errorf("%v: %d of %d entries are taken over", metric, taken, len(moving))
 		}
-		write(t, target, target.View().opening(rotatedAll(target, moving[:1])), nil)
+		write(t, target, target.View().openListOps(rotatedAll(target, moving[:1])), nil)
 		for i, row := range moving {
 			if a.Entry(source.place(row), row) != nil {
 				t.Fatalf("%v: row %d is not compared with a list that was opened later", metric, i)

@@ -43,10 +43,10 @@ func (x *Index) review(v *View, load Load) (Work, bool, error) {
 		if len(w.Ops) >= moveRows || r.compared >= reviewRows || r.codes >= reviewCodes {
 			return w, true, nil
 		}
-		if !l.open || !v.known(l) {
+		if !l.open || !v.hasCentre(l) {
 			continue
 		}
-		ops, err := r.strays(l)
+		ops, err := r.reassignRows(l)
 		if err != nil {
 			return Work{}, false, err
 		}
@@ -72,31 +72,31 @@ type reviewer struct {
 	near                  []ranked    // new lists that may have taken rows of the one at hand
 	places                []int32
 	coded                 distance.CodeQuery
-	unsorted, suspicions  []suspicion
+	unsorted, candidates  []moveCandidate
 }
 
-// suspicion is a row's place in its list, then the position of a new list that may be nearer.
-type suspicion uint64
+// moveCandidate is a row's place in its list, then the position of a new list that may be nearer.
+type moveCandidate uint64
 
-func (s suspicion) row() int  { return int(s >> 32) }
-func (s suspicion) list() int { return int(uint32(s)) }
+func (s moveCandidate) row() int  { return int(s >> 32) }
+func (s moveCandidate) list() int { return int(uint32(s)) }
 
-// strays gives new entries to those rows of a list that lie nearer to a new one.
-func (r *reviewer) strays(l *list) (ops []Op, err error) {
+// reassignRows gives new entries to those rows of a list that lie nearer to a new one.
+func (r *reviewer) reassignRows(l *list) (ops []Op, err error) {
 	if r.neighbours(l); len(r.near) == 0 {
 		return nil, nil
 	}
 	if l, _, err = r.v.coded(l); err != nil {
 		return nil, err
 	}
-	r.suspect(l)
-	for _, s := range r.suspicions {
+	r.findCandidates(l)
+	for _, s := range r.candidates {
 		distance.Prefetch(l.rows[s.row()], 1)
 	}
-	for _, s := range r.suspicions {
+	for _, s := range r.candidates {
 		distance.Prefetch(l.rows[s.row()].vector.Load(), 4*r.v.c.Dims)
 	}
-	for rest := r.suspicions; len(rest) > 0; {
+	for rest := r.candidates; len(rest) > 0; {
 		n, row := 1, l.rows[rest[0].row()]
 		for n < len(rest) && rest[n].row() == rest[0].row() {
 			n++
@@ -137,8 +137,8 @@ func (r *reviewer) neighbours(l *list) {
 	}
 }
 
-// suspect finds which rows of a list may by their codes be nearer to a new one, in order.
-func (r *reviewer) suspect(l *list) {
+// findCandidates finds which rows of a list may by their codes be nearer to a new one, in order.
+func (r *reviewer) findCandidates(l *list) {
 	own, _ := r.v.position(l.number)
 	r.bounds = grow(r.bounds[:0], inGroups(len(l.rows)))[:len(l.rows)]
 	r.codes += len(r.near) * len(l.rows)
@@ -147,11 +147,11 @@ func (r *reviewer) suspect(l *list) {
 		r.coded.Set(r.v.centre(c.at), r.v.centre(own))
 		r.coded.Bounds(r.bounds, l.codes, l.factors, distance.CodeTerms{ // how much farther than the own centre, squared
 			Base: c.square * (1 - 1e-4), Product: 2,
-			Error: 2 * believed * float32(math.Sqrt(float64(c.square))),
+			Error: 2 * sigmasMin * float32(math.Sqrt(float64(c.square))),
 		})
 		r.places = distance.Within(r.places, r.bounds, 0)
 		for _, i := range r.places {
-			r.unsorted = append(r.unsorted, suspicion(i)<<32|suspicion(c.at))
+			r.unsorted = append(r.unsorted, moveCandidate(i)<<32|moveCandidate(c.at))
 		}
 	}
 	r.sort(len(l.rows))
@@ -166,22 +166,22 @@ func (r *reviewer) sort(rows int) {
 	for i := range rows {
 		ends[i+1] += ends[i]
 	}
-	r.places, r.suspicions = ends, append(r.suspicions[:0], r.unsorted...)
+	r.places, r.candidates = ends, append(r.candidates[:0], r.unsorted...)
 	for _, s := range r.unsorted {
-		r.suspicions[ends[s.row()]] = s
+		r.candidates[ends[s.row()]] = s
 		ends[s.row()]++
 	}
 }
 
 // nearer tells whether a row's vector lies nearer to one of some new lists than a squared distance. Their
 // few centres are turned back, rather than so many rows rotated.
-func (r *reviewer) nearer(vector []float32, lists []suspicion, square float32) bool {
+func (r *reviewer) nearer(vector []float32, lists []moveCandidate, square float32) bool {
 	if r.v.c.Metric == distance.Cosine {
 		if vector = append(r.rotated[:0], vector...); !distance.Normalize(vector) {
 			return false
 		}
 	}
-	return slices.ContainsFunc(lists, func(s suspicion) bool {
+	return slices.ContainsFunc(lists, func(s moveCandidate) bool {
 		centre := &r.centres[s.list()-r.first]
 		if *centre == nil {
 			*centre = r.v.c.unrotate(r.v.centre(s.list()))

@@ -86,8 +86,8 @@ func TestForgetInSteps(t *testing.T) {
 			t.Errorf("%d rows of lists are laid anew in one change", n)
 		}
 	}
-	if want := rows - len(ops); left != want || x.View().Rows() != want || len(x.mu.rows) != want || len(x.mu.graves) > 0 {
-		t.Errorf("%d rows in lists, %d living, %d known and %d deleted, want %d", left, x.View().Rows(), len(x.mu.rows), len(x.mu.graves), want)
+	if want := rows - len(ops); left != want || x.View().Rows() != want || len(x.mu.rows) != want || len(x.mu.deletedRows) > 0 {
+		t.Errorf("%d rows in lists, %d living, %d known and %d deleted, want %d", left, x.View().Rows(), len(x.mu.rows), len(x.mu.deletedRows), want)
 	}
 }
 

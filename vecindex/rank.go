@@ -41,15 +41,15 @@ func (s *search) rank() *ranking {
 	s.dots, s.states, r.heap = grow(s.dots[:0], v.Lists()), grow(s.states[:0], v.Lists()), r.heap[:0]
 	if (len(v.exact) >= roughFrom || v.level != nil) && s.codes && v.c.Metric != distance.InnerProduct {
 		clear(s.states)
-		r.admit(s, s.sieve.bound(&v.centres, s.rotated))
+		r.admit(s, s.prefilter.bound(&v.centres, s.rotated))
 		return r
 	}
-	s.sieve.reset(&v.centres, s.rotated)
+	s.prefilter.reset(&v.centres, s.rotated)
 	r.heap, r.limit = grow(r.heap, v.Lists()), math.MaxFloat32
 	distance.Dots(s.dots, s.rotated, v.exact, v.c.size)
 	for i, dot := range s.dots {
 		r.heap[i] = s.ranked(i, dot)
-		s.sieve.squares[i], s.states[i] = r.heap[i].square, listState{refined: true, queued: true}
+		s.prefilter.squares[i], s.states[i] = r.heap[i].square, listState{refined: true, queued: true}
 	}
 	for i := len(r.heap)/2 - 1; i >= 0; i-- {
 		r.sink(i)
@@ -60,11 +60,11 @@ func (s *search) rank() *ranking {
 // admit raises the limit, and adds the lists that may be within it to the heap.
 func (r *ranking) admit(s *search, limit float32) {
 	r.limit = limit
-	for _, i := range s.sieve.within(0, s.v.Lists(), limit) {
+	for _, i := range s.prefilter.within(0, s.v.Lists(), limit) {
 		if s.states[i].queued {
 			continue
 		}
-		bound := s.sieve.squares[i]
+		bound := s.prefilter.squares[i]
 		if s.states[i].queued = true; bound != bound {
 			r.push(s.refined(int(i)))
 		} else {
@@ -79,7 +79,7 @@ func (s *search) refined(i int) ranked {
 		s.dots[i], s.states[i].refined = distance.Dot(s.rotated, s.v.centre(i+int(FirstList))), true
 	}
 	at := s.ranked(i, s.dots[i])
-	s.sieve.squares[i] = at.square
+	s.prefilter.squares[i] = at.square
 	return at
 }
 

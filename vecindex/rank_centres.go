@@ -22,11 +22,11 @@ type centres struct {
 func (c *centres) at(i, size int) []float32 { return c.exact[i*size : (i+1)*size] }
 
 func (c *centres) clone() centres {
-	return centres{spare(c.exact), spare(c.norms), spare(c.rough), spare(c.scales), spare(c.groupOf), c.level}
+	return centres{cloneWithSpare(c.exact), cloneWithSpare(c.norms), cloneWithSpare(c.rough), cloneWithSpare(c.scales), cloneWithSpare(c.groupOf), c.level}
 }
 
-// spare gives a copy to which some more can be added.
-func spare[T any](s []T) []T { return append(make([]T, 0, withSpare(len(s))), s...) }
+// cloneWithSpare gives a copy to which some more can be added.
+func cloneWithSpare[T any](s []T) []T { return append(make([]T, 0, withSpare(len(s))), s...) }
 
 // withSpare is for how many elements room is made when there are n: what is laid anew mostly grows next.
 func withSpare(n int) int { return n + n/8 }

@@ -11,7 +11,7 @@ import (
 
 // A large index has a second level: its centres are clustered into groups, and each is coded relative to
 // the centre of its group, as a row is relative to that of its list. A search or an insert scans these
-// codes, and reads only the few centres that may be near (sieve.go). Each node derives the level from
+// codes, and reads only the few centres that may be near (rank_prefilter.go). Each node derives the level from
 // the centres, so it is not stored, and nodes need not agree on it.
 
 // An index has a second level from so many dimensions, and so many elements in all centres.

@@ -17,7 +17,7 @@ import (
 func withCentres(t testing.TB, vectors [][]float32, groupedFrom int) *Index {
 	x := New(Shape{Metric: distance.L2, Dims: len(vectors[0])}, NewRoom(1<<30), nil)
 	x.c.groupedFrom = groupedFrom
-	write(t, x, x.View().opening(rotatedAll(x, vectors)), nil)
+	write(t, x, x.View().openListOps(rotatedAll(x, vectors)), nil)
 	return x
 }
 
@@ -48,13 +48,13 @@ func TestGroupsKeepOrder(t *testing.T) {
 		x := withCentres(t, draw(rapid.IntRange(1, 100).Draw(r, "lists")), 1)
 		for range 4 {
 			v := x.View()
-			ops := v.opening(rotatedAll(x, draw(rapid.IntRange(1, 60).Draw(r, "opened"))))
+			ops := v.openListOps(rotatedAll(x, draw(rapid.IntRange(1, 60).Draw(r, "opened"))))
 			share := rapid.IntRange(2, 9).Draw(r, "share")
 			for i, l := range v.lists.from(int(FirstList)) {
 				if i%share == 0 {
 					ops = append(ops, Op{Key: ListKey(l.number), Delete: true})
 				} else if i%share == 2 {
-					ops = append(ops, v.closing(l))
+					ops = append(ops, v.closeListOp(l))
 				}
 			}
 			write(t, x, ops, nil)
@@ -78,7 +78,7 @@ func checkOrder(t *rapid.T, v *View, q []float32) {
 			nearest = min(nearest, want[i])
 		}
 	}
-	differs := func(got, want float64) bool { return math.Abs(got-want) > blurred*want }
+	differs := func(got, want float64) bool { return math.Abs(got-want) > roundingShareMax*want }
 	if _, got := v.nearest(s.rotated); differs(float64(got), nearest) {
 		t.Fatalf("the nearest open list is at %v, want %v", got, nearest)
 	}
@@ -104,7 +104,7 @@ func TestGroupsReadFew(t *testing.T) {
 		order := s.rank()
 		for i := range read {
 			order.next(s)
-			read[i] += s.sieve.read
+			read[i] += s.prefilter.read
 		}
 	}
 	if t.Logf("of %d centres, %d and %d are read", lists, read[0]/queries, read[19]/queries); read[0] > queries*lists/15 || read[19] > queries*lists/3 {
@@ -117,7 +117,7 @@ func TestGroupsAreShared(t *testing.T) {
 	vectors := embeddings(vectordata.NewEmbeddings(64, 1), 0, 401)
 	x := withCentres(t, vectors[1:], 1)
 	before := x.View().level
-	write(t, x, x.View().opening(rotatedAll(x, vectors[:1])), nil)
+	write(t, x, x.View().openListOps(rotatedAll(x, vectors[:1])), nil)
 	coded := 0
 	for i, g := range x.View().level.groups {
 		if g.coded != before.groups[i].coded {
@@ -145,7 +145,7 @@ func BenchmarkCentres(b *testing.B) {
 						b.Fatal(err)
 					}
 				}
-				write(b, x, x.View().opening(centres), nil)
+				write(b, x, x.View().openListOps(centres), nil)
 				benchmarkCentres(b, x.View(), embeddings(data, -1000, 500))
 			})
 		}
@@ -163,7 +163,7 @@ func benchmarkCentres(b *testing.B, v *View, queries [][]float32) {
 					order.next(s)
 				}
 				s.lacksContrast()
-				if err := s.borders(); err != nil {
+				if err := s.searchBoundaries(); err != nil {
 					b.Fatal(err)
 				}
 			},

@@ -28,7 +28,7 @@ func (s *search) spreadOf(i int) float32 {
 	return s.length * float32(math.Sqrt(square))
 }
 
-// productDistance is search.distant by inner product, for the i-th list and its gap. The cube makes
+// productDistance is search.listDistance by inner product, for the i-th list and its gap. The cube makes
 // it grow about as the number of lists does, like the distances of the other metrics.
 func productDistance(i int, gap float64) float64 {
 	if !(gap > 0) {
@@ -41,10 +41,10 @@ func productDistance(i int, gap float64) float64 {
 // gap is by how many spreads a row must beat its centre to beat the last hit.
 func (s *search) gap(at ranked) float64 { return (-s.worst - float64(at.dot)) / float64(at.spread) }
 
-// nearestLeft is a lower bound on search.distant for the i-th list and all after it.
-func (s *search) nearestLeft(i int, at ranked) float64 {
+// minListDistance is a lower bound on search.listDistance for the i-th list and all after it.
+func (s *search) minListDistance(i int, at ranked) float64 {
 	if s.v.c.Metric != distance.InnerProduct {
-		return s.distant(i, at)
+		return s.listDistance(i, at)
 	}
 	if !(at.rank > s.worst) {
 		return 0
@@ -55,7 +55,7 @@ func (s *search) nearestLeft(i int, at ranked) float64 {
 // unpromising reports whether a search by inner product passes over the i-th list. Later lists may
 // still be worth a visit, because they are wider.
 func (s *search) unpromising(i int, at ranked) bool {
-	return s.v.c.Metric == distance.InnerProduct && at.rank > -math.MaxFloat32 && s.enoughAt(s.distant(i, at))
+	return s.v.c.Metric == distance.InnerProduct && at.rank > -math.MaxFloat32 && s.enoughAt(s.listDistance(i, at))
 }
 
 // countsLists reports whether the efforts are those that an earlier release stored for an

@@ -33,7 +33,7 @@ func TestProductEffortsOfEarlierRelease(t *testing.T) {
 	if got := g.x.View().Effort(UsualTarget, 10); got < productUnit {
 		t.Errorf("the effort is %v", got)
 	}
-	if g.settle(func(string) {}); g.x.View().countsLists() {
+	if g.runMaintenance(func(string) {}); g.x.View().countsLists() {
 		t.Error("the index was not calibrated again")
 	}
 }

@@ -9,14 +9,14 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// certainly is how many standard deviations of a code's error a bound allows for where a search must
+// sigmasCertain is how many standard deviations of a code's error a bound allows for where a search must
 // be able to rely on it. The rotation makes that error normal whatever the data, so such a bound fails
 // less than once in 10¹¹ times.
-const certainly = 7
+const sigmasCertain = 7
 
-// sieve finds the centres that may be within a distance of a vector, by their rough copies. With a
+// prefilter finds the centres that may be within a distance of a vector, by their rough copies. With a
 // second level it reads only those whose codes admit the distance.
-type sieve struct {
+type prefilter struct {
 	centres *centres
 	vector  []float32
 	// squares has a lower bound of each centre's squared distance, which a caller may replace with the
@@ -37,16 +37,16 @@ type sieve struct {
 var infinite = float32(math.Inf(1))
 
 // reset prepares the sieve for a vector whose squared distances the caller writes to squares.
-func (s *sieve) reset(c *centres, vector []float32) {
+func (s *prefilter) reset(c *centres, vector []float32) {
 	s.centres, s.vector, s.covered, s.read, s.mean = c, vector, infinite, 0, 0
 	s.squares = grow(s.squares[:0], len(c.norms))
 }
 
 // release drops the references that would keep a version of the centres alive.
-func (s *sieve) release() { s.centres, s.vector = nil, nil }
+func (s *prefilter) release() { s.centres, s.vector = nil, nil }
 
 // bound prepares the sieve for a vector, and returns the bound of a centre that is near.
-func (s *sieve) bound(c *centres, vector []float32) (near float32) {
+func (s *prefilter) bound(c *centres, vector []float32) (near float32) {
 	if s.reset(c, vector); c.level == nil {
 		return s.readRange(0, len(c.norms))
 	}
@@ -62,7 +62,7 @@ func (s *sieve) bound(c *centres, vector []float32) (near float32) {
 
 // scanGroups bounds the members of all groups by their codes. It returns the most promising member of
 // some groups, the nearest among them.
-func (s *sieve) scanGroups(l *level) []int32 {
+func (s *prefilter) scanGroups(l *level) []int32 {
 	s.coarse, s.passed = grow(s.coarse[:0], len(l.order)+distance.CodeGroup)[:0], s.passed[:0] // the kernel writes whole groups of codes
 	nearest := math.Inf(1)
 	for _, g := range l.groups {
@@ -72,7 +72,7 @@ func (s *sieve) scanGroups(l *level) []int32 {
 		square, bounds := distance.L2Squared.Distance(s.vector, g.centre), s.coarse[len(s.coarse):][:len(g.members)]
 		s.coded.Set(s.vector, g.centre)
 		s.coded.Bounds(bounds, g.coded.codes, g.coded.factors, distance.CodeTerms{
-			Square: 1 - 1e-4, Base: float32(square * (1 - 1e-4)), Product: 2, Error: float32(2 * certainly * math.Sqrt(square)),
+			Square: 1 - 1e-4, Base: float32(square * (1 - 1e-4)), Product: 2, Error: float32(2 * sigmasCertain * math.Sqrt(square)),
 		})
 		s.coarse = s.coarse[:len(s.coarse)+len(bounds)]
 		s.mean += (square*float64(len(bounds)) + g.coded.squares) / float64(len(l.order))
@@ -95,7 +95,7 @@ func leastAt(numbers []float32) (at int) {
 }
 
 // readRange bounds the centres from first to before end by their rough copies, and returns the least bound.
-func (s *sieve) readRange(first, end int) float32 {
+func (s *prefilter) readRange(first, end int) float32 {
 	c := s.centres
 	s.read += end - first
 	return distance.SquaresAtLeast(s.squares[first:end], s.vector, c.rough[first*len(s.vector):], c.scales[first:], c.norms[first:])
@@ -105,7 +105,7 @@ func (s *sieve) readRange(first, end int) float32 {
 var gatherBytes = threshold.Of("vecindex.gatherBytes", 32<<10, 256, 4<<10)
 
 // readSome is readRange for any centres.
-func (s *sieve) readSome(which []int32) (least float32) {
+func (s *prefilter) readSome(which []int32) (least float32) {
 	const together = 4 // the kernel takes so many at once
 	c, g, size := s.centres, &s.gathered, len(s.vector)
 	least, s.read = math.MaxFloat32, s.read+len(which)
@@ -130,7 +130,7 @@ func (s *sieve) readSome(which []int32) (least float32) {
 }
 
 // cover reads the centres whose codes admit a squared distance.
-func (s *sieve) cover(limit float32) {
+func (s *prefilter) cover(limit float32) {
 	s.covered, s.passed = limit, distance.Within(s.passed, s.coarse, min(limit, math.MaxFloat32))
 	for i, at := range s.passed {
 		s.passed[i], s.coarse[at] = s.centres.level.order[at], infinite
@@ -140,7 +140,7 @@ func (s *sieve) cover(limit float32) {
 
 // within returns the centres from first to before end that may be within a squared distance, and the
 // lists without one. They ascend, and are valid until the next call.
-func (s *sieve) within(first, end int, limit float32) []int32 {
+func (s *prefilter) within(first, end int, limit float32) []int32 {
 	switch {
 	case !(limit > s.covered):
 	case 16*(end-first) <= len(s.squares): // cheaper than those of all ranges that a high limit admits
@@ -157,7 +157,7 @@ func (s *sieve) within(first, end int, limit float32) []int32 {
 
 // ascending yields the centres before end that may be within a limit, which the caller lowers as it
 // finds near ones. It takes them in ranges of growing length, so that most meet a low limit.
-func (s *sieve) ascending(end int, limit *float32) iter.Seq[int] {
+func (s *prefilter) ascending(end int, limit *float32) iter.Seq[int] {
 	return func(yield func(int) bool) {
 		for first, last := 0, 16; first < end; first, last = last, 2*last {
 			for _, i := range s.within(first, min(last, end), *limit) {
@@ -170,7 +170,7 @@ func (s *sieve) ascending(end int, limit *float32) iter.Seq[int] {
 }
 
 // meanSquare estimates the mean squared distance of the centres.
-func (s *sieve) meanSquare() float64 {
+func (s *prefilter) meanSquare() float64 {
 	if s.covered < infinite {
 		return s.mean
 	}

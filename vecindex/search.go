@@ -58,9 +58,9 @@ type Hit struct {
 	Vector   []float32 // if the index has it in memory, where nobody changes it
 	Created  uint64    // the timestamp of the row's version
 
-	far   float64 // how far the list was that had it, as enough counts
-	young bool    // it came after efforts were measured
-	row   *row
+	far          float64 // how far the list was that had it, as enough counts
+	uncalibrated bool    // it came after efforts were measured
+	row          *row
 }
 
 // Found is what a search gives: the K nearest rows, in the order of their distances and
@@ -107,14 +107,14 @@ const thorough = math.MaxFloat64
 // believed is how many standard deviations of a code's error are allowed for, doubted the
 // same for a search that is to find all but one in thousands.
 const (
-	believed = 2.0
-	doubted  = 5.0
+	sigmasMin = 2.0
+	sigmasMax = 5.0
 )
 
-// trust is how many are allowed for at a recall: a code is to mislead no more often than a search may
+// sigmasFor is how many are allowed for at a recall: a code is to mislead no more often than a search may
 // miss. It loses a neighbour only if that is one of the last: of word vectors, one time in seven.
-func trust(recall float64) float32 {
-	return float32(min(max(believed, math.Sqrt2*math.Erfinv(2*recall-1)), doubted))
+func sigmasFor(recall float64) float32 {
+	return float32(min(max(sigmasMin, math.Sqrt2*math.Erfinv(2*recall-1)), sigmasMax))
 }
 
 // search is a search under way.
@@ -132,21 +132,21 @@ type search struct {
 	widest  float32 // the greatest spread of a list; by inner product only
 	dense   float64 // greatest reach of a search that is not in an empty region
 	sigmas  float32 // of a code's error that are allowed for
-	nearest top     // of the K nearest hits; Hits has them and those that were near enough once
-	rejects top     // for Found.Refused
-	room    int     // how many hits there may be before some go
+	nearest topK    // of the K nearest hits; Hits has them and those that were near enough once
+	rejects topK    // for Found.Refused
+	trimAt  int     // how many hits there may be before some go
 	rotated []float32
 	keys    *KeySet // from Narrow
 	*scratch
-	length    float32 // of the query, where the metric is the inner product
-	square    float32 // of the query's length
-	coded     distance.CodeQuery
-	codes     bool // they say something about the query
-	others    bool // rows with the query's own vector do not count
-	postpones bool // candidates go to the backlog
-	skips     bool // Skip has passed over a row
-	omits     bool // it has passed over an unpromising list
-	since     Load // in the place of Query.Load, for a search that has no snapshot of the store
+	length      float32 // of the query, where the metric is the inner product
+	square      float32 // of the query's length
+	coded       distance.CodeQuery
+	codes       bool // they say something about the query
+	excludeSelf bool // rows with the query's own vector do not count
+	postpones   bool // candidates go to the backlog
+	skips       bool // Skip has passed over a row
+	omits       bool // it has passed over an unpromising list
+	loadVersion Load // in the place of Query.Load, for a search that has no snapshot of the store
 
 	undefined []*row // whose distance is not a number, found while such were wanted
 }
@@ -162,8 +162,8 @@ type scratch struct {
 	buffers listBuffers // of the backlog's lists, and of the one at hand
 	levels  []float32   // of one fine code
 
-	sieve  sieve
-	states []listState // by centre, like dots
+	prefilter prefilter
+	states    []listState // by centre, like dots
 }
 
 var scratches = sync.Pool{New: func() any { return new(scratch) }}
@@ -172,7 +172,7 @@ var scratches = sync.Pool{New: func() any { return new(scratch) }}
 func (v *View) Search(q Query) (Found, error) {
 	memory := scratches.Get().(*scratch)
 	defer scratches.Put(memory)
-	defer memory.sieve.release()
+	defer memory.prefilter.release()
 	s := v.begin(q, memory)
 	s.Hits = make([]Hit, 0, fewHits/2)
 	if err := s.plain(v.lists.at(int(Plain))); err != nil {
@@ -185,7 +185,7 @@ func (v *View) Search(q Query) (Found, error) {
 	} else {
 		s.All = true
 	}
-	s.settle()
+	s.sortHits()
 	s.noteDeletedHits()
 	s.hasRadius, s.radius, s.Refused = true, s.worst, s.refusedDistances()
 	prefetchPayloads(s.Hits)
@@ -213,9 +213,9 @@ func (v *View) begin(q Query, memory *scratch) *search {
 	case q.Effort == Exact: // more than any error can be
 		s.sigmas = float32(math.Sqrt(float64(v.c.size))) + 1
 	case q.Effort == thorough || !math.IsInf(s.worst, 1): // there may be fewer than K: all are wanted
-		s.sigmas = doubted
+		s.sigmas = sigmasMax
 	default:
-		s.sigmas = trust(q.Recall)
+		s.sigmas = sigmasFor(q.Recall)
 	}
 	if q.Bound > 0 {
 		s.assumeHits(v.c.measured(q.Bound))
@@ -257,11 +257,11 @@ func (s *search) lists() error {
 		if l.len() == 0 {
 			continue
 		}
-		if s.far = s.nearestLeft(i-s.idle, next); s.postpones && (s.mayEnd(next) || len(s.backlog.rows) >= backlogMax || s.buffers.rows >= bufferedMax) {
+		if s.far = s.minListDistance(i-s.idle, next); s.postpones && (s.mayEnd(next) || len(s.backlog.rows) >= backlogMax || s.buffers.rows >= bufferedMax) {
 			if err := s.drain(); err != nil {
 				return err
 			}
-			s.far = s.nearestLeft(i-s.idle, next)
+			s.far = s.minListDistance(i-s.idle, next)
 		}
 		if len(s.backlog.lists) == 0 && s.enough() {
 			return s.finish(next, order)
@@ -275,7 +275,7 @@ func (s *search) lists() error {
 			continue
 		}
 		before, waiting := s.tally, len(s.backlog.lists)
-		if err := s.enter(l, next); err != nil {
+		if err := s.checkAndVisit(l, next); err != nil {
 			return err
 		}
 		if len(s.backlog.lists) == waiting {
@@ -291,7 +291,7 @@ func (s *search) exhausted() error {
 		return err
 	}
 	s.postpones = false
-	return s.borders()
+	return s.searchBoundaries()
 }
 
 // account records what a list has yielded.
@@ -311,11 +311,11 @@ func (s *search) finish(next ranked, order *ranking) error {
 			return err
 		}
 	}
-	return s.borders()
+	return s.searchBoundaries()
 }
 
-// enter visits one list more, if the search is to go on.
-func (s *search) enter(l *list, at ranked) error {
+// checkAndVisit visits one list more, if the search is to go on.
+func (s *search) checkAndVisit(l *list, at ranked) error {
 	if err := s.check(); err != nil {
 		return err
 	}
@@ -334,8 +334,8 @@ func (s *search) check() error {
 // checkRows is how many rows are looked at one by one before Check is asked again.
 var checkRows = threshold.Of("vecindex.checkRows", 256, 2, 32)
 
-// turn is for one row more.
-func (s *search) turn() error {
+// countRow is for one row more.
+func (s *search) countRow() error {
 	if s.turns++; s.turns%checkRows != 0 {
 		return nil
 	}
@@ -364,26 +364,26 @@ func (s *search) visit(l *list, at ranked) error {
 	return s.scan(full, at)
 }
 
-// unsettled is how many times as far a search goes among rows that came after efforts were
+// uncalibratedFactor is how many times as far a search goes among rows that came after efforts were
 // measured. Where they lie there may be no lists yet but those of far-away rows, or lists that
 // have just been split: neighbours are in more of them than they will be.
-const unsettled = 2
+const uncalibratedFactor = 2
 
 // enough tells whether the list at hand is too far away to have any of the K nearest rows.
 func (s *search) enough() bool { return s.enoughAt(s.far) }
 
 func (s *search) enoughAt(far float64) bool {
-	effort := s.Effort * s.reach() * s.farther()
+	effort := s.Effort * s.reach() * s.filterFactor()
 	if len(s.nearest.heap) < s.K || !(far > effort) {
 		return false
 	}
-	return 2*s.nearest.young <= s.K || far > unsettled*effort
+	return 2*s.nearest.uncalibrated <= s.K || far > uncalibratedFactor*effort
 }
 
-// distant says how far away the i-th list is: by its centre, and by the root of how many are
+// listDistance says how far away the i-th list is: by its centre, and by the root of how many are
 // nearer. Of the rules that were tried this one needs the fewest lists for a recall on data
 // of all kinds.
-func (s *search) distant(i int, at ranked) float64 {
+func (s *search) listDistance(i int, at ranked) float64 {
 	if s.v.c.Metric == distance.InnerProduct {
 		return productDistance(i, s.gap(at))
 	}
@@ -403,9 +403,9 @@ func (s *search) reachOf(worst float64) float64 {
 	return worst
 }
 
-// farther is how much more effort a condition asks for: the K nearest of one row in a hundred
+// filterFactor is how much more effort a condition asks for: the K nearest of one row in a hundred
 // lie as far apart as the K × 100 nearest of all.
-func (s *search) farther() float64 {
+func (s *search) filterFactor() float64 {
 	each := float64(s.passed+s.refused+1) / float64(s.passed+1) * float64(s.inside+s.outside+1) / float64(s.inside+1)
 	return 1 + (math.Sqrt(each)-1)/4
 }
@@ -430,10 +430,10 @@ func (s *search) plain(l *list) error {
 		return err
 	}
 	for i := range l.rows {
-		if err := s.turn(); err != nil {
+		if err := s.countRow(); err != nil {
 			return err
 		}
-		known, holds := s.remembered(l.ids[i])
+		known, holds := s.memoized(l.ids[i])
 		if known && !holds && s.Refusals == 0 {
 			continue
 		}
@@ -472,7 +472,7 @@ func (s *search) consider(l *list, i int, accepted bool) error {
 		s.outside++
 		return nil
 	}
-	v, ok := r.kept(s.v.c.Dims)
+	v, ok := r.cachedVector(s.v.c.Dims)
 	// The key is one more place in memory to wait for. While no row is passed over, only those
 	// that are near enough are asked about.
 	ask := s.skips || !ok
@@ -492,7 +492,7 @@ func (s *search) consider(l *list, i int, accepted bool) error {
 		}
 	}
 	s.Compared++
-	if s.others && slices.Equal(s.Vector, v) {
+	if s.excludeSelf && slices.Equal(s.Vector, v) {
 		return nil
 	}
 	d := s.v.c.measure(s.Vector, v)
@@ -505,10 +505,10 @@ func (s *search) consider(l *list, i int, accepted bool) error {
 		}
 		return nil
 	}
-	kept, _ := r.kept(s.v.c.Dims)
+	kept, _ := r.cachedVector(s.v.c.Dims)
 	h := Hit{r.key, d, kept, r.created, s.far, s.v.state.measured != 0 && r.created > s.v.state.measured, r}
 	if !accepted && s.Accept != nil {
-		if ok, err := s.judge(h, l.ids[i]); !ok || err != nil {
+		if ok, err := s.evaluate(h, l.ids[i]); !ok || err != nil {
 			return err
 		}
 	}
@@ -519,8 +519,8 @@ func (s *search) consider(l *list, i int, accepted bool) error {
 // load reads the vector of a row, and keeps it if there is room; ok is false if the store has
 // another version by now, or still.
 func (s *search) load(r *row) (v []float32, ok bool, err error) {
-	if s.since != nil {
-		return s.v.vector(r, s.since)
+	if s.loadVersion != nil {
+		return s.v.vector(r, s.loadVersion)
 	}
 	if s.loaded++; s.Loads > 0 && s.loaded > s.Loads {
 		return nil, false, ErrMany
@@ -536,7 +536,7 @@ func (s *search) load(r *row) (v []float32, ok bool, err error) {
 	if len(v) != s.v.c.Dims {
 		return nil, false, ErrCorrupt
 	}
-	s.v.x.room.keep(r, v)
+	s.v.x.cache.cacheVector(r, v)
 	return v, true, nil
 }
 
@@ -564,7 +564,7 @@ func (s *search) void(rows []*row) error {
 		return ErrMany
 	}
 	for _, r := range rows {
-		if err := s.turn(); err != nil {
+		if err := s.countRow(); err != nil {
 			return err
 		}
 		if !s.sees(r) || s.skip(r) {

@@ -12,10 +12,10 @@ import (
 // the search therefore first sifts the lists that it is sure to need, and then compares their
 // candidates in the order of their bounds.
 type backlog struct {
-	lists []postponed
-	rows  []candidate
-	order []bounded // positions in rows
-	hope  top       // the K least of the bounds and of the hits' distances
+	lists    []postponed
+	rows     []candidate
+	order    []bounded // positions in rows
+	bestCase topK      // the K least of the bounds and of the hits' distances
 }
 
 // postponed is a list in a backlog.
@@ -34,10 +34,10 @@ var backlogMax = threshold.Of("vecindex.backlogMax", 1<<14, 16, 256)
 func (s *search) postpone(l *list, at ranked) {
 	b, before := &s.backlog, s.tally
 	if len(b.lists) == 0 {
-		b.hope.heap = append(b.hope.heap[:0], s.nearest.heap...)
+		b.bestCase.heap = append(b.bestCase.heap[:0], s.nearest.heap...)
 	}
-	for _, c := range s.sift(l, at) {
-		b.hope.add(placed{distance: c.bound()}, s.K)
+	for _, c := range s.filterByCodes(l, at) {
+		b.bestCase.add(topEntry{distance: c.bound()}, s.K)
 		b.order = append(b.order, c.withRow(len(b.rows)))
 		b.rows = append(b.rows, candidate{int32(len(b.lists)), int32(c.row())})
 	}
@@ -47,11 +47,11 @@ func (s *search) postpone(l *list, at ranked) {
 // mayEnd reports whether the search would end before the list at hand if every postponed candidate
 // were as near as its bound.
 func (s *search) mayEnd(at ranked) bool {
-	hope := s.backlog.hope.heap
+	best := s.backlog.bestCase.heap
 	if s.v.c.Metric == distance.InnerProduct {
-		return len(hope) == s.K && at.rank > hope[0].distance
+		return len(best) == s.K && at.rank > best[0].distance
 	}
-	return len(hope) == s.K && s.far > s.Effort*s.reachOf(hope[0].distance)
+	return len(best) == s.K && s.far > s.Effort*s.reachOf(best[0].distance)
 }
 
 // drain compares the postponed candidates, as long as they may be near enough.
@@ -60,7 +60,7 @@ func (s *search) drain() error {
 	defer b.reset()
 	for rest, n := b.order, 6*min(s.K, backlogMax); len(rest) > 0; n *= 4 {
 		if n < len(rest) && n <= 8*foremostMax {
-			foremost(rest, n)
+			partialSort(rest, n)
 		} else {
 			n = len(rest)
 			slices.Sort(rest)
@@ -72,7 +72,7 @@ func (s *search) drain() error {
 			if c.bound() > s.worst {
 				break
 			}
-			if err := s.turn(); err != nil {
+			if err := s.countRow(); err != nil {
 				return err
 			}
 			row, before := b.rows[c.row()], s.tally

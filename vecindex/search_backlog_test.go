@@ -57,7 +57,7 @@ func TestRoughRanking(t *testing.T) {
 	dims, lists := 256, roughFrom/256
 	vectors := normal(lists+5, dims)
 	x := New(Shape{Metric: distance.L2, Dims: dims}, NewRoom(1<<30), nil)
-	write(t, x, x.View().opening(vectors[:lists]), nil)
+	write(t, x, x.View().openListOps(vectors[:lists]), nil)
 	for _, q := range vectors[lists:] {
 		s := x.View().begin(Query{Vector: q, K: 1}, new(scratch))
 		order, last := s.rank(), 0.0

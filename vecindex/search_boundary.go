@@ -20,26 +20,26 @@ import (
 // their border. Among lists that are reviewed, hardly any row is beyond the border with any other.
 
 const (
-	// crowded is the part of the squared distance from a centre below which hits are in a crowd.
-	crowded = 0.4
-	// across is which part of the way to the last hit a search looks over a border, for each standard
+	// denseRatio is the part of the squared distance from a centre below which hits are in a crowd.
+	denseRatio = 0.4
+	// boundaryShare is which part of the way to the last hit a search looks over a border, for each standard
 	// deviation that it allows for: a neighbour seldom lies straight across.
-	across = 1 / doubted
+	boundaryShare = 1 / sigmasMax
 )
 
-// borders goes through the lists that are too far away by the effort, and may have near rows all
+// searchBoundaries goes through the lists that are too far away by the effort, and may have near rows all
 // the same.
-func (s *search) borders() error {
+func (s *search) searchBoundaries() error {
 	reviewed, _ := s.v.position(max(s.v.state.Reviewed, FirstList))
-	known := nowhere // the nearest open list of those that are reviewed
-	for i := range s.sieve.ascending(reviewed-int(FirstList), &known.square) {
-		if s.outdoes(i, known) {
+	known := noRival // the nearest open list of those that are reviewed
+	for i := range s.prefilter.ascending(reviewed-int(FirstList), &known.square) {
+		if s.isNearerOpen(i, known) {
 			known = s.refined(i)
 		}
 	}
-	older := nowhere // and of those before the one at hand
+	older := noRival // and of those before the one at hand
 	limit := s.limit(older)
-	for i := range s.sieve.ascending(s.v.Lists(), &limit) {
+	for i := range s.prefilter.ascending(s.v.Lists(), &limit) {
 		at := s.refined(i)
 		if at.square > limit {
 			continue
@@ -48,43 +48,45 @@ func (s *search) borders() error {
 		if at.at < reviewed && l.open {
 			rival = known
 		}
-		if !s.states[i].taken && l.len() > 0 && (s.mayHaveQuery(l, at, older) || !s.outOfReach(l, at) && s.borderNear(at, rival)) {
-			if err := s.enter(l, at); err != nil {
+		if !s.states[i].taken && l.len() > 0 && (s.mayHaveQuery(l, at, older) || !s.outOfReach(l, at) && s.nearBoundary(at, rival)) {
+			if err := s.checkAndVisit(l, at); err != nil {
 				return err
 			}
 		}
-		if s.outdoes(i, older) {
+		if s.isNearerOpen(i, older) {
 			older, limit = at, s.limit(at)
 		}
 	}
 	return nil
 }
 
-// nowhere is the rival of a list that has none.
-var nowhere = ranked{at: int(FirstList), square: math.MaxFloat32}
+// noRival is the rival of a list that has none.
+var noRival = ranked{at: int(FirstList), square: math.MaxFloat32}
 
-// outdoes tells whether the i-th list with a centre is open, and nearer than another.
-func (s *search) outdoes(i int, other ranked) bool {
-	return s.sieve.squares[i] < other.square && s.v.lists.at(i+int(FirstList)).open && s.refined(i).square < other.square
+// isNearerOpen tells whether the i-th list with a centre is open, and nearer than another.
+func (s *search) isNearerOpen(i int, other ranked) bool {
+	return s.prefilter.squares[i] < other.square && s.v.lists.at(i+int(FirstList)).open && s.refined(i).square < other.square
 }
 
 // limit is a squared distance beyond which no list is of use that has this rival, or a nearer one.
 func (s *search) limit(rival ranked) float32 {
 	away := math.Sqrt(float64(rival.square)) + 2*s.margin(rival)
-	return float32(min(away*away*(1+3*blurred), math.MaxFloat32))
+	return float32(min(away*away*(1+3*roundingShareMax), math.MaxFloat32))
 }
 
-// blurred is the greatest part of a squared distance from a centre that rounding may be.
-const blurred = 1e-5 / cancelled
+// roundingShareMax is the greatest part of a squared distance from a centre that rounding may be.
+const roundingShareMax = 1e-5 / cancelled
 
-// blur bounds the error of that distance, also where it is computed from the vectors.
-func (s *search) blur(at ranked) float32 { return min(s.rounding(at), blurred*at.square) }
+// roundingBound bounds the error of that distance, also where it is computed from the vectors.
+func (s *search) roundingBound(at ranked) float32 {
+	return min(s.rounding(at), roundingShareMax*at.square)
+}
 
 // mayHaveQuery tells whether the query may be the vector of a row of a list: it is on this side of
 // the border, and a row is just as far from the centre. This rests on no review and no estimate.
 func (s *search) mayHaveQuery(l *list, at, rival ranked) bool {
-	low, high := at.square-s.blur(at), at.square+s.blur(at)
-	return !(low-s.blur(rival) > rival.square) && float64(low) <= l.widest && (l.evicted || l.hasSquare(low, high))
+	low, high := at.square-s.roundingBound(at), at.square+s.roundingBound(at)
+	return !(low-s.roundingBound(rival) > rival.square) && float64(low) <= l.widest && (l.evicted || l.hasSquare(low, high))
 }
 
 // hasSquare tells whether a row's squared distance from the centre is within a range.
@@ -105,9 +107,9 @@ func (l *list) hasSquare(low, high float32) bool {
 	return false
 }
 
-// borderNear tells whether the query is on a list's side of the border with another, or near that.
+// nearBoundary tells whether the query is on a list's side of the border with another, or near that.
 // The inner product knows no borders: the best rows need not be the nearest.
-func (s *search) borderNear(at, other ranked) bool {
+func (s *search) nearBoundary(at, other ranked) bool {
 	if s.v.c.Metric == distance.InnerProduct {
 		return false
 	}
@@ -118,8 +120,8 @@ func (s *search) borderNear(at, other ranked) bool {
 // margin is how far over the borders of a list a search looks: not at all unless it is in a crowd.
 func (s *search) margin(at ranked) float64 {
 	reach := s.euclidean()
-	if s.v.c.Metric == distance.InnerProduct || !(reach > 0 && reach < crowded*float64(at.square)) {
+	if s.v.c.Metric == distance.InnerProduct || !(reach > 0 && reach < denseRatio*float64(at.square)) {
 		return 0
 	}
-	return across * float64(s.sigmas) * math.Sqrt(reach)
+	return boundaryShare * float64(s.sigmas) * math.Sqrt(reach)
 }

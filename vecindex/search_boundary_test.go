@@ -33,8 +33,8 @@ func (g *growing) add(v *View, rows [][]float32) {
 	write(g, g.x, ops, nil)
 }
 
-// settle does all the work there is, and calls look before each step and in the end.
-func (g *growing) settle(look func(after string)) {
+// runMaintenance does all the work there is, and calls look before each step and in the end.
+func (g *growing) runMaintenance(look func(after string)) {
 	for w, ok := (Work{What: "insert"}), true; ok; write(g, g.x, w.Ops, nil) {
 		look(w.What)
 		var err error
@@ -45,8 +45,8 @@ func (g *growing) settle(look func(after string)) {
 	}
 }
 
-// crowd are n rows around a spot, so many times as far apart as those of a cloud.
-func crowd(n int, seed uint64, spot []float32, width float32) [][]float32 {
+// denseCluster are n rows around a spot, so many times as far apart as those of a cloud.
+func denseCluster(n int, seed uint64, spot []float32, width float32) [][]float32 {
 	out := cloud(n, seed, 0)
 	for _, v := range out {
 		for j := range v {
@@ -76,19 +76,19 @@ func onBorder(v *View, from, to []float32) []float32 {
 	return from
 }
 
-// TestCrowds: many rows at one spot are found there, though a border runs through them, and while
+// TestDenseClusters: many rows at one spot are found there, though a border runs through them, and while
 // lists are made for them.
-func TestCrowds(t *testing.T) {
+func TestDenseClusters(t *testing.T) {
 	const n, more, queries = 4000, 500, 40
 	for _, metric := range []distance.Metric{distance.L2, distance.Cosine} {
 		g := newGrowing(t, metric, cloud(n, 1, 0))
 		for i, width := range []float32{0.003, 0.1, 0.02, 0.3, 0.05, 0.2} {
-			rows := crowd(more+queries, uint64(i+2), onBorder(g.x.View(), g.rows[2*i], g.rows[2*i+1]), width)
+			rows := denseCluster(more+queries, uint64(i+2), onBorder(g.x.View(), g.rows[2*i], g.rows[2*i+1]), width)
 			g.add(g.x.View(), rows[:more])
 			e := examBy(metric, 10, g.rows, rows[more:])
-			g.settle(func(after string) {
+			g.runMaintenance(func(after string) {
 				if got := e.aim(t, g.x, UsualTarget); got.recall < UsualTarget {
-					t.Errorf("%v, a crowd of width %v after %s: %v", metric, width, after, got)
+					t.Errorf("%v, a dense cluster of width %v after %s: %v", metric, width, after, got)
 				}
 			})
 		}
@@ -116,11 +116,11 @@ func TestOwnVector(t *testing.T) {
 			}
 		}
 		for i, width := range []float32{0.02, 1, 0.3} {
-			before, rows := g.x.View(), crowd(1000, uint64(i+2), g.rows[i], width)
+			before, rows := g.x.View(), denseCluster(1000, uint64(i+2), g.rows[i], width)
 			g.add(before, rows[:900])
-			g.settle(look)
+			g.runMaintenance(look)
 			g.add(before, rows[900:])
-			g.settle(look)
+			g.runMaintenance(look)
 		}
 		if grouped := g.x.View().level != nil; grouped != (metric == distance.Cosine) {
 			t.Errorf("%v: second level: %t", metric, grouped)

@@ -25,7 +25,7 @@ func (s *search) noteHits(l *list) { s.dense = max(s.dense, sparse*l.squares/flo
 // gaps shrink with its last hit.
 func (s *search) inEmptyRegion() bool {
 	return s.Effort > 0 && s.codes && s.v.c.Metric != distance.InnerProduct &&
-		(s.euclidean() > s.dense*s.farther() || s.lacksContrast())
+		(s.euclidean() > s.dense*s.filterFactor() || s.lacksContrast())
 }
 
 // flat bounds the product of two ratios of the last hit's squared distance: to the mean within its
@@ -36,7 +36,7 @@ const flat = 1.65
 // topic stays below the ratio sparse, but it is hardly nearer than an average centre.
 func (s *search) lacksContrast() bool {
 	fewer := math.Pow(min(1, float64(s.K)/neighbours), 0.2) // the last of fewer hits is nearer
-	return s.euclidean()*s.euclidean() > fewer*flat*(s.dense/sparse)*s.sieve.meanSquare()
+	return s.euclidean()*s.euclidean() > fewer*flat*(s.dense/sparse)*s.prefilter.meanSquare()
 }
 
 // euclidean estimates the squared Euclidean distance of the last hit, as lists measure it.
@@ -53,7 +53,7 @@ func (s *search) remaining(next ranked, order *ranking) error {
 	for ok := true; ok; next, ok = order.next(s) {
 		if l := s.v.lists.at(next.at); l.len() > 0 && s.mayHoldNearer(l, next) {
 			s.states[next.at-int(FirstList)].taken = true
-			if err := s.enter(l, next); err != nil {
+			if err := s.checkAndVisit(l, next); err != nil {
 				return err
 			}
 		}

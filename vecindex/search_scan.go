@@ -12,9 +12,9 @@ import (
 // scan compares those rows of a list that may be near enough, the nearest first: the others are then
 // farther than enough of them. So of many it is worth while to put only some in order at first.
 func (s *search) scan(l *list, at ranked) error {
-	near := s.sift(l, at)
+	near := s.filterByCodes(l, at)
 	if first := s.K + aheadRows; s.K <= foremostMax && len(near) > 2*first {
-		foremost(near, first)
+		partialSort(near, first)
 		if err := s.compare(l, near[:first]); err != nil {
 			return err
 		}
@@ -27,8 +27,8 @@ func (s *search) scan(l *list, at ranked) error {
 // foremostMax is up to which K foremost is quicker than to sort.
 var foremostMax = threshold.Of("vecindex.foremostMax", 50, 1, 8)
 
-// foremost brings the n least to the front, in order.
-func foremost(near []bounded, n int) {
+// partialSort brings the n least to the front, in order.
+func partialSort(near []bounded, n int) {
 	slices.Sort(near[:n])
 	for i := n; i < len(near); i++ {
 		b := near[i]
@@ -63,7 +63,7 @@ func (s *search) compare(l *list, near []bounded) error {
 				distance.Prefetch(v, bytes)
 			}
 		}
-		if err := s.turn(); err != nil {
+		if err := s.countRow(); err != nil {
 			return err
 		}
 		if err := s.consider(l, b.row(), b.accepted()); err != nil {
@@ -79,10 +79,10 @@ const (
 	aheadBytes = 1024
 )
 
-// sift finds the rows of a list that may by their codes be near enough, and may count.
-func (s *search) sift(l *list, at ranked) []bounded {
-	if room := inGroups(len(l.rows)); cap(s.bounds) < room {
-		s.bounds = make([]float32, 2*room)
+// filterByCodes finds the rows of a list that may by their codes be near enough, and may count.
+func (s *search) filterByCodes(l *list, at ranked) []bounded {
+	if capacity := inGroups(len(l.rows)); cap(s.bounds) < capacity {
+		s.bounds = make([]float32, 2*capacity)
 	}
 	s.bounds = s.bounds[:len(l.rows)]
 	var places []int32
@@ -96,7 +96,7 @@ func (s *search) sift(l *list, at ranked) []bounded {
 	for _, i := range places {
 		known, holds := false, false
 		if s.Memo != nil {
-			known, holds = s.remembered(l.ids[i])
+			known, holds = s.memoized(l.ids[i])
 		}
 		if !known || holds || s.wantsRefused(bounds[i]) {
 			out = append(out, boundedRow(bounds[i], int(i), holds))

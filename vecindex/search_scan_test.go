@@ -30,7 +30,7 @@ func TestBounded(t *testing.T) {
 			}
 		}
 		n := rapid.IntRange(1, len(near)).Draw(t, "n")
-		foremost(near, n)
+		partialSort(near, n)
 		if slices.Sort(near[n:]); !slices.Equal(near, sorted) {
 			t.Fatalf("got %v, want %v", near, sorted)
 		}

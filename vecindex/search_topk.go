@@ -7,24 +7,24 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// top has the distances of the K nearest hits, the farthest first: a heap.
-type top struct {
-	heap  []placed
-	young int // how many of them came after efforts were measured
+// topK has the distances of the K nearest hits, the farthest first: a heap.
+type topK struct {
+	heap         []topEntry
+	uncalibrated int // how many of them came after efforts were measured
 }
 
-type placed struct {
-	distance float64
-	young    bool
+type topEntry struct {
+	distance     float64
+	uncalibrated bool
 }
 
 // add takes a distance in, and the farthest out when there are more than k.
-func (t *top) add(p placed, k int) {
+func (t *topK) add(p topEntry, k int) {
 	if len(t.heap) == k && !(p.distance < t.heap[0].distance) {
 		return
 	}
-	if p.young {
-		t.young++
+	if p.uncalibrated {
+		t.uncalibrated++
 	}
 	if len(t.heap) < k {
 		t.heap = append(t.heap, p)
@@ -33,8 +33,8 @@ func (t *top) add(p placed, k int) {
 		}
 		return
 	}
-	if t.heap[0].young {
-		t.young--
+	if t.heap[0].uncalibrated {
+		t.uncalibrated--
 	}
 	t.heap[0] = p
 	for i := 0; ; {
@@ -57,13 +57,13 @@ var fewHits = threshold.Of("vecindex.fewHits", 64, 2, 16)
 // order would move all for each.
 func (s *search) hit(h Hit) {
 	s.hits++
-	s.nearest.add(placed{h.Distance, h.young}, s.K)
+	s.nearest.add(topEntry{h.Distance, h.uncalibrated}, s.K)
 	if len(s.nearest.heap) == s.K {
 		s.worst = s.nearest.heap[0].distance
 	}
-	if s.Hits = append(s.Hits, h); len(s.Hits) >= s.room {
-		s.cut()
-		s.room = max(2*len(s.Hits), fewHits)
+	if s.Hits = append(s.Hits, h); len(s.Hits) >= s.trimAt {
+		s.trimHits()
+		s.trimAt = max(2*len(s.Hits), fewHits)
 	}
 }
 
@@ -72,18 +72,18 @@ func (s *search) hit(h Hit) {
 func (s *search) assumeHits(distance float64) {
 	s.worst = min(s.worst, distance)
 	for range s.K {
-		s.nearest.add(placed{s.worst, s.v.changed > s.v.rows/16}, s.K)
+		s.nearest.add(topEntry{s.worst, s.v.changed > s.v.rows/16}, s.K)
 	}
 }
 
-// cut drops the hits that are beyond the K-th.
-func (s *search) cut() {
+// trimHits drops the hits that are beyond the K-th.
+func (s *search) trimHits() {
 	s.Hits = slices.DeleteFunc(s.Hits, func(h Hit) bool { return h.Distance > s.worst })
 }
 
-// settle cuts the hits and puts them in order.
-func (s *search) settle() {
-	s.cut()
+// sortHits cuts the hits and puts them in order.
+func (s *search) sortHits() {
+	s.trimHits()
 	slices.SortFunc(s.Hits, func(a, b Hit) int {
 		return cmp.Or(cmp.Compare(a.Distance, b.Distance), cmp.Compare(a.Key, b.Key))
 	})

@@ -22,7 +22,7 @@ func TestHits(t *testing.T) {
 				d = float64(rapid.IntRange(0, values).Draw(t, "d"))
 			}
 			if all = append(all, d); d <= s.worst {
-				s.hit(Hit{Key: string(rowKey(i * 31 % 3001)), Distance: d, young: d == 0})
+				s.hit(Hit{Key: string(rowKey(i * 31 % 3001)), Distance: d, uncalibrated: d == 0})
 			}
 			slices.Sort(all)
 			want, near := math.Inf(1), len(all)
@@ -38,10 +38,10 @@ func TestHits(t *testing.T) {
 			}
 		}
 		zeros, _ := slices.BinarySearch(all, math.SmallestNonzeroFloat64)
-		if got, want := s.nearest.young, min(zeros, k); got != want {
-			t.Fatalf("%d young rows, want %d", got, want)
+		if got, want := s.nearest.uncalibrated, min(zeros, k); got != want {
+			t.Fatalf("%d uncalibrated rows, want %d", got, want)
 		}
-		s.settle()
+		s.sortHits()
 		for i, h := range s.Hits {
 			if h.Distance != all[i] || i > 0 && h.Distance == s.Hits[i-1].Distance && h.Key < s.Hits[i-1].Key {
 				t.Fatalf("hit %d of %d is %v", i, len(s.Hits), h)
@@ -62,7 +62,7 @@ func TestManyHits(t *testing.T) {
 		for i := rows; i > 0; i-- {
 			s.hit(Hit{Key: string(rowKey(i)), Distance: float64(i / (rows/k/10*10 + 1))})
 		}
-		if s.settle(); len(s.Hits) < k {
+		if s.sortHits(); len(s.Hits) < k {
 			t.Errorf("%d hits for %d", len(s.Hits), k)
 		}
 	}

@@ -18,9 +18,9 @@ var ablations = map[string]func(*Partitioner, *search){
 	"upper-bound": func(p *Partitioner, _ *search) {
 		p.coverage.ceilings = slices.Repeat([]ceiling{{1e6}}, len(calibratedKs))
 	},
-	"ages":     func(_ *Partitioner, s *search) { s.young = 0 },
+	"ages":     func(_ *Partitioner, s *search) { s.uncalibrated = 0 },
 	"outlying": func(p *Partitioner, _ *search) { p.coverage.nearness.outlying = 0 },
-	"strata":   func(p *Partitioner, _ *search) { p.trying = true },
+	"strata":   func(p *Partitioner, _ *search) { p.validating = true },
 }
 
 // BenchmarkAblation counts recall and shards asked at a target of 0.95, for 12,000 rows on 8 shards,
@@ -33,9 +33,9 @@ func BenchmarkAblation(b *testing.B) {
 		for _, m := range []distance.Metric{distance.L2, distance.InnerProduct} {
 			b.Run(fmt.Sprintf("%s/%v", set.Name, m), func(b *testing.B) {
 				p, _ := placedBy(b, m, rows, 8)
-				with := func(young, queries [][]float32) search {
-					s := newSearch(b, p, m, slices.Concat(rows, young), queries, 10)
-					s.young = len(young)
+				with := func(uncalibrated, queries [][]float32) search {
+					s := newSearch(b, p, m, slices.Concat(rows, uncalibrated), queries, 10)
+					s.uncalibrated = len(uncalibrated)
 					return s
 				}
 				usual, other := with(nil, same), blends(same)
@@ -48,11 +48,11 @@ func BenchmarkAblation(b *testing.B) {
 				var burst, near [][]float32
 				_, spots := betweenShards(p, rows, 10)
 				for _, spot := range spots {
-					burst, near = append(burst, crowd(p, spot, 0.5, added/10)...), append(near, crowd(p, spot, 0.5, queries/10)...)
+					burst, near = append(burst, denseCluster(p, spot, 0.5, added/10)...), append(near, denseCluster(p, spot, 0.5, queries/10)...)
 				}
 				s := with(burst, near)
 				ablate(b, "bursts", p, s, "lower-bound", "ages")
-				s.young = 0 // as after a validation in which other rows prevailed
+				s.uncalibrated = 0 // as after a validation in which other rows prevailed
 				ablate(b, "validated-bursts", p, s, "lower-bound")
 
 				mixed := slices.Concat(rows, other[:added])
@@ -67,12 +67,12 @@ func BenchmarkAblation(b *testing.B) {
 // ones, and those that calibration does not foresee.
 func BenchmarkAblationWithLoop(b *testing.B) {
 	const n, queries = 6000, 300
-	run := func(name string, m distance.Metric, rows, young, queries [][]float32) {
+	run := func(name string, m distance.Metric, rows, uncalibrated, queries [][]float32) {
 		b.Run(name, func(b *testing.B) {
 			p, _ := placedBy(b, m, rows, 6)
-			s := newSearch(b, p, m, slices.Concat(rows, young), queries, 10)
+			s := newSearch(b, p, m, slices.Concat(rows, uncalibrated), queries, 10)
 			mechanisms := []string{"lower-bound", "upper-bound", "strata"}
-			if s.young = len(young); s.young > 0 {
+			if s.uncalibrated = len(uncalibrated); s.uncalibrated > 0 {
 				mechanisms = append(mechanisms, "ages", "outlying")
 			}
 			ablate(b, m.String(), p, s, mechanisms...)
@@ -129,10 +129,10 @@ func withoutBias(b *testing.B, p *Partitioner, rows [][]float32) *Partitioner {
 	if err != nil {
 		b.Fatal(err)
 	}
-	for i := range c.tried.trials {
-		c.tried.trials[i].leans = nil
+	for i := range c.heldOut.trials {
+		c.heldOut.trials[i].biases = nil
 	}
-	c.leaning, c.shape = leaning{}, c.tune(c.tried.trials)
+	c.bias, c.shape = cellBias{}, c.tune(c.heldOut.trials)
 	owners := map[uint32]cluster.ShardID{}
 	for _, o := range p.owners.Cells {
 		owners[o.Cell] = o.Shard

@@ -8,14 +8,14 @@ import (
 )
 
 const (
-	// faint is the share of its neighbours for which a query asks a shard as often as not, at high
+	// halfAskedShare is the share of its neighbours for which a query asks a shard as often as not, at high
 	// recalls.
-	faint = 0.005
-	// unheard is the share in a cell that does not count.
-	unheard = 2e-4
+	halfAskedShare = 0.005
+	// negligibleShare is the share in a cell that does not count.
+	negligibleShare = 2e-4
 
-	dealtFor     = 8    // queries for each cell
-	dealtForMost = 8000 // for all
+	annealQueriesPerCell = 8    // queries for each cell
+	annealQueriesMax     = 8000 // for all
 
 	annealSteps = 4000      // for each cell
 	annealMost  = 4_000_000 // for all
@@ -24,17 +24,17 @@ const (
 
 // forecasts tell of some queries where their neighbours are, the greatest share first.
 func (c *Coverage) forecasts(set *centroids.Set) (out [][]cellMass, err error) {
-	for _, q := range c.tried.others[:min(len(c.tried.others), dealtFor*len(set.Cells), dealtForMost)] {
+	for _, q := range c.heldOut.others[:min(len(c.heldOut.others), annealQueriesPerCell*len(set.Cells), annealQueriesMax)] {
 		near, err := set.Ranked(q, len(set.Cells))
 		if err != nil {
 			return nil, err
 		}
-		seen, err := c.see(q, near)
+		seen, err := c.observe(q, near)
 		if err != nil {
 			return nil, err
 		}
 		all := c.predict(c.shape, seen)
-		out = append(out, slices.Clone(slices.DeleteFunc(all, func(m cellMass) bool { return m.mass < unheard })))
+		out = append(out, slices.Clone(slices.DeleteFunc(all, func(m cellMass) bool { return m.mass < negligibleShare })))
 	}
 	return out, nil
 }
@@ -58,7 +58,7 @@ type tie struct {
 func newDemand(g *grouping, forecasts [][]cellMass) *demand {
 	d := &demand{grouping: g, ties: make([][]tie, len(g.cells))}
 	for range g.shards {
-		d.held = append(d.held, slices.Repeat([]float32{faint}, len(forecasts)))
+		d.held = append(d.held, slices.Repeat([]float32{halfAskedShare}, len(forecasts)))
 	}
 	for q, forecast := range forecasts {
 		for _, m := range forecast {
@@ -73,7 +73,7 @@ func newDemand(g *grouping, forecasts [][]cellMass) *demand {
 func (d *demand) asked() (sum float64) {
 	for _, held := range d.held {
 		for _, x := range held {
-			sum += float64(1 - faint/x)
+			sum += float64(1 - halfAskedShare/x)
 		}
 	}
 	return sum
@@ -86,7 +86,7 @@ func (d *demand) gain(cell, to int) float64 {
 		x, y := here[t.query], there[t.query]
 		sum += t.mass * (1/(x*(x-t.mass)) - 1/(y*(y+t.mass)))
 	}
-	return float64(faint * sum)
+	return float64(halfAskedShare * sum)
 }
 
 func (d *demand) move(cell, to int) {
@@ -112,14 +112,14 @@ func (g *grouping) anneal(forecasts [][]cellMass, first float64, rng *rand.Rand)
 		forecast := forecasts[d.ties[i][rng.IntN(len(d.ties[i]))].query] // to the shard of a cell that it has ties with
 		to := g.group[forecast[rng.IntN(1+rng.IntN(len(forecast)))].cell]
 		if to != g.group[i] {
-			d.try(i, to, heat*float64(steps-step)/float64(steps)*-rng.ExpFloat64(), rng)
+			d.proposeMove(i, to, heat*float64(steps-step)/float64(steps)*-rng.ExpFloat64(), rng)
 		}
 	}
 }
 
-// try gives cell i to a shard, in the place of any other where there is no room, if that gains more
+// proposeMove gives cell i to a shard, in the place of any other where there is no room, if that gains more
 // than least.
-func (d *demand) try(i, to int, least float64, rng *rand.Rand) {
+func (d *demand) proposeMove(i, to int, least float64, rng *rand.Rand) {
 	if d.fits(to, d.rows[i]) {
 		if d.gain(i, to) > least {
 			d.move(i, to)

@@ -63,14 +63,14 @@ func grouped(set *centroids.Set, coverage *Coverage, shards []Shard) (*grouping,
 	g.seedCenters()
 	for range groupRounds {
 		before := slices.Clone(g.group)
-		g.deal()
+		g.assignCells()
 		g.moveCenters()
 		if slices.Equal(before, g.group) {
 			break
 		}
 	}
 	g.improve()
-	if coverage == nil || coverage.tried == nil {
+	if coverage == nil || coverage.heldOut == nil {
 		return g, nil
 	}
 	forecasts, err := coverage.forecasts(set)
@@ -153,9 +153,9 @@ func (g *grouping) fits(shard int, rows float64) bool {
 	return g.load[shard]+rows <= slackRatio*g.target[shard]
 }
 
-// deal gives each cell to the nearest center with room, those first that lose
+// assignCells gives each cell to the nearest center with room, those first that lose
 // most if they are too late; where nobody has room, to the emptiest.
-func (g *grouping) deal() {
+func (g *grouping) assignCells() {
 	clear(g.load)
 	order := make([]int, len(g.cells))
 	regret := make([]float64, len(g.cells))

@@ -8,22 +8,22 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
-// leaning corrects the distance rule. That takes every cell for a ball of one size, but the rows of
+// cellBias corrects the distance rule. That takes every cell for a ball of one size, but the rows of
 // a cell reach farther in some directions, and some cells have everybody's neighbours. So each
 // cell has a linear function of the query, which is added to the logarithm of its share.
-type leaning struct {
+type cellBias struct {
 	centre  []float32 // of the learners
 	radius  float64   // their usual distance from there
-	weights []float32 // by cell a row of leanWidth; empty: nothing was learned
+	weights []float32 // by cell a row of biasWidth; empty: nothing was learned
 }
 
-// leanWidth is how many features a vector has: its elements, its distance from the centre, 1, and
+// biasWidth is how many features a vector has: its elements, its distance from the centre, 1, and
 // zeros up to whole registers.
-func leanWidth(dims int) int { return (dims + 2 + 7) &^ 7 }
+func biasWidth(dims int) int { return (dims + 2 + 7) &^ 7 }
 
 // features are those of a query: its direction from the centre, and how far it is.
-func (l *leaning) features(q []float32, metric distance.Metric) []float32 {
-	f := make([]float32, leanWidth(len(q)))
+func (l *cellBias) features(q []float32, metric distance.Metric) []float32 {
+	f := make([]float32, biasWidth(len(q)))
 	copy(f, pointOf(q, metric))
 	for i, x := range l.centre {
 		f[i] -= x
@@ -47,7 +47,7 @@ func pointOf(v []float32, metric distance.Metric) []float32 {
 }
 
 // of gives the correction of each cell for a query, nil if there is none.
-func (l *leaning) of(q []float32, metric distance.Metric) []float32 {
+func (l *cellBias) of(q []float32, metric distance.Metric) []float32 {
 	if len(l.weights) == 0 {
 		return nil
 	}
@@ -58,51 +58,51 @@ func (l *leaning) of(q []float32, metric distance.Metric) []float32 {
 }
 
 const (
-	leanRounds = 3   // over all learners
-	leanStep   = 6.0 // the first one
-	leanReach  = 4.0 // of the rule that is corrected
+	biasRounds = 3   // over all learners
+	biasStep   = 6.0 // the first one
+	biasReach  = 4.0 // of the rule that is corrected
 )
 
-// lean fits the corrections to where the neighbours of the learners lie: a softmax
+// fitBias fits the corrections to where the neighbours of the learners lie: a softmax
 // regression on top of the distance rule, by stochastic gradient descent with ever shorter steps.
-func (l *learner) lean() (leaning, error) {
+func (l *calibrator) fitBias() (cellBias, error) {
 	neighbours := l.neighbours
-	rows, cells, width := l.base[l.held:][:len(neighbours)], len(l.set.Cells), leanWidth(l.set.Dims)
-	out := centred(rows, l.set.Metric)
+	rows, cells, width := l.base[l.held:][:len(neighbours)], len(l.set.Cells), biasWidth(l.set.Dims)
+	out := unfittedBias(rows, l.set.Metric)
 	if !(out.radius > 0 && out.radius < 1e18 && distance.Norm(out.centre) < 1e18) {
-		return leaning{}, nil
+		return cellBias{}, nil
 	}
 	out.weights = make([]float32, cells*width)
 	rules := make([]float32, len(rows)*cells)
 	for i, row := range rows {
 		near, err := l.set.Ranked(row, cells)
 		if err != nil {
-			return leaning{}, err
+			return cellBias{}, err
 		}
-		for j, w := range weights(near, leanReach) {
+		for j, w := range weights(near, biasReach) {
 			rules[i*cells+indexOf(l.set, near[j].Cell)] = float32(w)
 		}
 	}
-	leans, wrong, steps := make([]float32, cells), make([]float64, cells), leanRounds*len(rows)
+	biases, residual, steps := make([]float32, cells), make([]float64, cells), biasRounds*len(rows)
 	for step := range steps {
 		i := step % len(rows)
 		f, total := out.features(rows[i], l.set.Metric), 0.0
-		distance.Dots(leans, f, out.weights, width)
-		for c, x := range leans {
-			wrong[c] = float64(rules[i*cells+c]) * math.Exp(bounded(x))
-			total += wrong[c]
+		distance.Dots(biases, f, out.weights, width)
+		for c, x := range biases {
+			residual[c] = float64(rules[i*cells+c]) * math.Exp(clampBias(x))
+			total += residual[c]
 		}
-		for c := range wrong {
-			wrong[c] /= total
+		for c := range residual {
+			residual[c] /= total
 		}
 		for _, row := range neighbours[i] {
-			wrong[l.cell[row]] -= 1 / float64(len(neighbours[i]))
+			residual[l.cell[row]] -= 1 / float64(len(neighbours[i]))
 		}
-		for c, x := range wrong {
+		for c, x := range residual {
 			if math.Abs(x) < 0.1/float64(cells) {
 				continue
 			}
-			by, w := float32(x*leanStep*float64(steps-step)/float64(steps)), out.weights[c*width:][:len(f)]
+			by, w := float32(x*biasStep*float64(steps-step)/float64(steps)), out.weights[c*width:][:len(f)]
 			for d, y := range f {
 				w[d] -= by * y
 			}
@@ -111,12 +111,12 @@ func (l *learner) lean() (leaning, error) {
 	return out, nil
 }
 
-// bounded keeps a correction from making any cell impossible.
-func bounded(x float32) float64 { return float64(min(max(x, -20), 20)) }
+// clampBias keeps a correction from making any cell impossible.
+func clampBias(x float32) float64 { return float64(min(max(x, -20), 20)) }
 
-// centred is a leaning without weights.
-func centred(rows [][]float32, metric distance.Metric) leaning {
-	sums, l := make([]float64, len(rows[0])), leaning{}
+// unfittedBias is a leaning without weights.
+func unfittedBias(rows [][]float32, metric distance.Metric) cellBias {
+	sums, l := make([]float64, len(rows[0])), cellBias{}
 	for _, row := range rows {
 		for d, x := range pointOf(row, metric) {
 			sums[d] += float64(x)

@@ -12,12 +12,12 @@ import (
 
 // Limits of what Learn looks at; it takes a random part of a larger sample.
 const (
-	minBase     = 20_000    // rows among which neighbours are sought, if there are so many
-	maxBase     = 40_000    // of them, where they are short
-	baseFloats  = 4_000_000 // numbers in all rows beyond minBase
-	minLearners = 8_000     // rows whose neighbours fill the tables, or two fifths; up to a fifth only calibrates
-	minSample   = 100
-	learnedK    = 10 // neighbours that count as mass
+	minBase         = 20_000    // rows among which neighbours are sought, if there are so many
+	maxBase         = 40_000    // of them, where they are short
+	baseFloats      = 4_000_000 // numbers in all rows beyond minBase
+	minTrainingRows = 8_000     // rows whose neighbours fill the tables, or two fifths; up to a fifth only calibrates
+	minSample       = 100
+	coverageK       = 10 // neighbours that count as mass
 )
 
 // calibratedKs are the k for which held-out queries are counted.
@@ -41,25 +41,25 @@ var calibratedKs = []int{1, 2, 3, 4, 5, 7, 10, 20, 50, 100}
 // A threshold counts with the lower end of its confidence interval (three
 // standard errors), so a target is met, not met half of the time.
 func Learn(set *centroids.Set, sample [][]float32, seed uint64) (*Coverage, error) {
-	l, err := newLearner(set, sample, seed)
+	l, err := newCalibrator(set, sample, seed)
 	if err != nil {
 		return nil, err
 	}
-	return l.learn(seed)
+	return l.calibrate(seed)
 }
 
-func (l *learner) learn(seed uint64) (c *Coverage, err error) {
+func (l *calibrator) calibrate(seed uint64) (c *Coverage, err error) {
 	c = &Coverage{Generation: l.set.Generation, SampleRows: uint64(len(l.base))}
 	for _, cell := range l.set.Cells {
 		c.cells = append(c.cells, cell.ID)
 		c.TableRows += cell.Rows
 	}
-	learners := min(max(minLearners, len(l.base)*2/5), len(l.base)-l.held)
-	if c.landmarks, err = l.trainLandmarks(l.held, l.held+min(learners, minLearners), seed); err != nil {
+	training := min(max(minTrainingRows, len(l.base)*2/5), len(l.base)-l.held)
+	if c.landmarks, err = l.trainLandmarks(l.held, l.held+min(training, minTrainingRows), seed); err != nil {
 		return nil, err
 	}
-	l.neighbours = l.rows.nearest(l.held, l.held+learners, learnedK)
-	for _, row := range l.base[l.held:][:learners] {
+	l.neighbours = l.rows.nearest(l.held, l.held+training, coverageK)
+	for _, row := range l.base[l.held:][:training] {
 		mark, err := c.landmarks.Nearest(row)
 		if err != nil {
 			return nil, err
@@ -67,26 +67,26 @@ func (l *learner) learn(seed uint64) (c *Coverage, err error) {
 		l.marks = append(l.marks, mark.Cell-1)
 	}
 	c.mass = l.tables(len(c.landmarks.Cells), func(row int32) (uint32, bool) { return l.cell[row], true })
-	if c.leaning, err = l.lean(); err != nil {
+	if c.bias, err = l.fitBias(); err != nil {
 		return nil, err
 	}
 	trials, err := l.trials(&c.model)
 	if err != nil {
 		return nil, err
 	}
-	if c.shape = c.tune(trials); c.shape.lean == 0 || len(c.leaning.weights) == 0 {
-		c.shape.lean, c.leaning = 0, leaning{}
+	if c.shape = c.tune(trials); c.shape.biasWeight == 0 || len(c.bias.weights) == 0 {
+		c.shape.biasWeight, c.bias = 0, cellBias{}
 	}
 	c.nearness = l.nearness(&c.model, trials)
 	c.nearness.outlying = l.usualOutlying(trials)
 	c.ceilings = l.ceilings(&c.model, trials)
-	c.tried = &tried{trials, len(l.base), l.base[l.held:][:learners]}
+	c.heldOut = &heldOutSet{trials, len(l.base), l.base[l.held:][:training]}
 	c.strata = stratify(trials, varianceOf(l.set))
 	if l.repetitive { // no threshold then reaches any recall, and searches ask all cells
-		c.tried.trials = nil
+		c.heldOut.trials = nil
 	}
 	c.curves = c.measure(func(t trial) finding {
-		predicted := c.predict(c.shape, t.sight)
+		predicted := c.predict(c.shape, t.queryView)
 		ranks := t.ranks(predicted)
 		return func(threshold float64) (func(int) bool, int) {
 			n := take(predicted, threshold)
@@ -96,9 +96,9 @@ func (l *learner) learn(seed uint64) (c *Coverage, err error) {
 	return c, nil
 }
 
-// learner is the sample: rows in random order and the cell of each. The first are held out, the
+// calibrator is the sample: rows in random order and the cell of each. The first are held out, the
 // learners follow.
-type learner struct {
+type calibrator struct {
 	set    *centroids.Set
 	base   [][]float32
 	cell   []uint32 // by row, the index of its cell
@@ -112,9 +112,9 @@ type learner struct {
 	marks      []uint32  // by learner, the index of its landmark
 }
 
-func newLearner(set *centroids.Set, sample [][]float32, seed uint64) (*learner, error) {
+func newCalibrator(set *centroids.Set, sample [][]float32, seed uint64) (*calibrator, error) {
 	rng := rand.New(rand.NewPCG(seed, 2))
-	l := &learner{set: set}
+	l := &calibrator{set: set}
 	most := min(max(minBase, baseFloats/set.Dims), maxBase)
 	if len(sample) > 2*most { // no more are looked at
 		sample = slices.Clone(sample)
@@ -156,14 +156,14 @@ func newLearner(set *centroids.Set, sample [][]float32, seed uint64) (*learner, 
 // trainLandmarks divides the learners base[from:to] into several landmarks for
 // each cell, of some 8 learners each. Held-out rows stay out: they would draw
 // landmarks nearer than a query finds them.
-func (l *learner) trainLandmarks(from, to int, seed uint64) (*centroids.Set, error) {
+func (l *calibrator) trainLandmarks(from, to int, seed uint64) (*centroids.Set, error) {
 	n := to - from
 	k := max(min(8*len(l.set.Cells), n/8), min(len(l.set.Cells), n/4), 1)
 	return centroids.Train(l.base[from:to], centroids.Options{K: k, Metric: l.set.Metric, Seed: seed, Iterations: 6, MaxRatio: 4})
 }
 
 // tables gives for each landmark the shares of its learners' neighbours, by the cells that these are in.
-func (l *learner) tables(landmarks int, cellOf func(row int32) (uint32, bool)) [][]cellMass {
+func (l *calibrator) tables(landmarks int, cellOf func(row int32) (uint32, bool)) [][]cellMass {
 	counts, totals := make([]map[uint32]int, landmarks), make([]int, landmarks)
 	for i, mark := range l.marks {
 		if counts[mark] == nil {
@@ -189,7 +189,7 @@ func (l *learner) tables(landmarks int, cellOf func(row int32) (uint32, bool)) [
 // trial is a held-out query: what prediction needs, and where its nearest rows
 // truly lie.
 type trial struct {
-	sight
+	queryView
 	rows  []int32  // of the sample, nearest first
 	truth []uint32 // indexes of their cells
 
@@ -197,7 +197,7 @@ type trial struct {
 }
 
 // trials makes queries of the held-out rows.
-func (l *learner) trials(m *model) ([]trial, error) {
+func (l *calibrator) trials(m *model) ([]trial, error) {
 	trials := make([]trial, l.held)
 	deepest := calibratedKs[len(calibratedKs)-1]
 	for i, near := range l.rows.nearest(0, l.held, deepest) {
@@ -206,7 +206,7 @@ func (l *learner) trials(m *model) ([]trial, error) {
 			return nil, err
 		}
 		t := &trials[i]
-		if t.sight, err = m.see(l.base[i], cells); err != nil {
+		if t.queryView, err = m.observe(l.base[i], cells); err != nil {
 			return nil, err
 		}
 		t.rows = near
@@ -233,7 +233,7 @@ func (m *model) tune(trials []trial) (best shape) {
 	trials = trials[:min(len(trials), 3000)]
 	fit, fewest := m.fit(trials), math.Inf(1)
 	for _, surer := range []float64{1, 1.25, 1.5, 1.8} {
-		s := shape{fit.sharpness, fit.distance, fit.reach * surer, fit.lean * surer}
+		s := shape{fit.sharpness, fit.distance, fit.reach * surer, fit.biasWeight * surer}
 		if cost := m.cost(s, trials); cost < fewest {
 			best, fewest = s, cost
 		}
@@ -245,8 +245,8 @@ func (m *model) tune(trials []trial) (best shape) {
 func (m *model) cost(s shape, trials []trial) (sum float64) {
 	cells, recall := make([]float64, len(thresholds)), make([]float64, len(thresholds))
 	for _, t := range trials {
-		t.truth = t.truth[:min(learnedK, len(t.truth))]
-		predicted := m.predict(s, t.sight)
+		t.truth = t.truth[:min(coverageK, len(t.truth))]
+		predicted := m.predict(s, t.queryView)
 		ranks := t.ranks(predicted)
 		for i, threshold := range thresholds {
 			n := take(predicted, threshold)
@@ -275,14 +275,14 @@ func (m *model) cost(s shape, trials []trial) (sum float64) {
 // are: one part of it after the other, three times.
 func (m *model) fit(trials []trial) shape {
 	trials = trials[:min(len(trials), 600)]
-	best := shape{sharpness: 3, distance: 0.5, reach: 6, lean: 1}
-	least := m.surprise(best, trials)
+	best := shape{sharpness: 3, distance: 0.5, reach: 6, biasWeight: 1}
+	least := m.logLoss(best, trials)
 	vary := func(part *float64, most float64, steps ...float64) {
 		for _, step := range steps { // in one direction while that helps
 			for range 8 {
 				was := *part
 				*part = min(max(was+step, 0), most)
-				now := m.surprise(best, trials)
+				now := m.logLoss(best, trials)
 				if !(now < least) {
 					*part = was
 					break
@@ -294,21 +294,21 @@ func (m *model) fit(trials []trial) shape {
 	for range 3 {
 		vary(&best.distance, 1, 0.1, -0.1)
 		vary(&best.reach, 30, 1, -1)
-		vary(&best.lean, 2, 0.25, -0.25)
+		vary(&best.biasWeight, 2, 0.25, -0.25)
 		vary(&best.sharpness, 12, 1, -1)
 	}
 	return best
 }
 
-// surprise sums the logarithms of the shares that are predicted for the cells of the trials'
+// logLoss sums the logarithms of the shares that are predicted for the cells of the trials'
 // neighbours. Unlike cost it does not go by a few rows at the edge, so that small steps tell.
-func (m *model) surprise(s shape, trials []trial) (sum float64) {
+func (m *model) logLoss(s shape, trials []trial) (sum float64) {
 	byCell := make([]float32, len(m.cells))
 	for _, t := range trials {
-		for _, x := range m.shares(s, t.sight) {
+		for _, x := range m.shares(s, t.queryView) {
 			byCell[x.cell] = x.mass
 		}
-		for _, cell := range t.truth[:min(learnedK, len(t.truth))] {
+		for _, cell := range t.truth[:min(coverageK, len(t.truth))] {
 			sum -= math.Log(float64(byCell[cell]) + 1e-9)
 		}
 	}

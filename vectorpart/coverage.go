@@ -34,9 +34,9 @@ type Coverage struct {
 	ceilings []ceiling // by calibratedKs; nil: not calibrated
 	strata   strata
 
-	settled homes   // where they lay when it was settled
-	there   []curve // for that
-	tried   *tried  // until it is settled
+	layout       cellLayout  // where they lay when it was settled
+	layoutCurves []curve     // for that
+	heldOut      *heldOutSet // until it is settled
 }
 
 // model predicts where the neighbours of a query lie.
@@ -44,7 +44,7 @@ type model struct {
 	cells     []uint32 // ids of the set's cells, ascending
 	landmarks *centroids.Set
 	mass      [][]cellMass // by landmark, ascending by cell; sums to 1 or is empty
-	leaning   leaning
+	bias      cellBias
 	shape     shape
 }
 
@@ -56,10 +56,10 @@ type cellMass struct {
 
 // shape is how a model weighs what it knows; held-out queries choose it.
 type shape struct {
-	sharpness float64 // how fast a landmark's weight falls with distance
-	distance  float64 // weight of the distance rule beside the tables, 0 to 1
-	reach     float64 // how fast the distance rule falls
-	lean      float64 // weight of its corrections
+	sharpness  float64 // how fast a landmark's weight falls with distance
+	distance   float64 // weight of the distance rule beside the tables, 0 to 1
+	reach      float64 // how fast the distance rule falls
+	biasWeight float64 // weight of its corrections
 }
 
 // curve is what held-out queries found of their k nearest rows: recall[i] when
@@ -93,21 +93,21 @@ func (c *Coverage) fits(set *centroids.Set) error {
 	return nil
 }
 
-// sight is what a model sees of a query.
-type sight struct {
+// queryView is what a model sees of a query.
+type queryView struct {
 	marks, near []centroids.Neighbour // the landmarks that are blended, and all cells, by distance
-	leans       []float32             // by cell; nil: none
+	biases      []float32             // by cell; nil: none
 }
 
-// see looks at a query; near are all cells by distance.
-func (m *model) see(q []float32, near []centroids.Neighbour) (sight, error) {
+// observe looks at a query; near are all cells by distance.
+func (m *model) observe(q []float32, near []centroids.Neighbour) (queryView, error) {
 	marks, err := m.landmarks.Ranked(q, blended)
-	return sight{marks, near, m.leaning.of(q, m.landmarks.Metric)}, err
+	return queryView{marks, near, m.bias.of(q, m.landmarks.Metric)}, err
 }
 
 // predict returns all cells with their share of the neighbours, the greatest
 // first.
-func (m *model) predict(s shape, q sight) []cellMass {
+func (m *model) predict(s shape, q queryView) []cellMass {
 	shares := m.shares(s, q)
 	keys := make([]uint64, len(shares)) // a stable sort as one of integers: masses are not negative
 	for i, c := range shares {
@@ -129,7 +129,7 @@ func (m *model) predict(s shape, q sight) []cellMass {
 //
 // and x is the squared distance above that of the nearest, in units of that of
 // the farthest blended.
-func (m *model) shares(s shape, q sight) []cellMass {
+func (m *model) shares(s shape, q queryView) []cellMass {
 	tables := m.blend(s, q.marks)
 	shares := logWeights(q.near, s.reach) // first those of the rule
 	total, rules := 0.0, 0.0
@@ -139,8 +139,8 @@ func (m *model) shares(s shape, q sight) []cellMass {
 		if cell < 0 || cell >= len(m.cells) || m.cells[cell] != n.Cell {
 			cell, _ = slices.BinarySearch(m.cells, n.Cell)
 		}
-		if out[i].cell = uint32(cell); q.leans != nil {
-			shares[i] += s.lean * bounded(q.leans[cell])
+		if out[i].cell = uint32(cell); q.biases != nil {
+			shares[i] += s.biasWeight * clampBias(q.biases[cell])
 		}
 		shares[i] = math.Exp(shares[i])
 		rules += shares[i]

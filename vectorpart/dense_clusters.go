@@ -11,18 +11,18 @@ import (
 // nearness is how near to a query the rows of the sample have come. Rows that are nearer are a crowd
 // that it did not have, and nothing that was learned says in which cells or copies they are.
 type nearness struct {
-	least [2]float64 // distance of the learnedK-th neighbour in each of the query's units; 0: any may be
+	least [2]float64 // distance of the coverageK-th neighbour in each of the query's units; 0: any may be
 	slope float64    // the distance of the k-th goes with k to this power
 
 	outlying float64 // beyond it few rows were like a query, see [outlying]; 0: not known
 }
 
-// crowdedShare is the share of the held-out queries that is below each of the least distances.
-const crowdedShare = 0.003
+// denseShare is the share of the held-out queries that is below each of the least distances.
+const denseShare = 0.003
 
 // units are what distances around a query grow with: its own from the nearest landmark, which shows a
 // crowd where there were no rows, and that with the size of the landmarks, which shows one amid them.
-func (m *model) units(q sight) [2]float64 {
+func (m *model) units(q queryView) [2]float64 {
 	radius := 0.0
 	for _, mark := range q.marks {
 		radius += m.landmarks.Cells[mark.Cell-1].Radius / float64(len(q.marks))
@@ -31,7 +31,7 @@ func (m *model) units(q sight) [2]float64 {
 }
 
 // nearness measures with the trials.
-func (l *learner) nearness(m *model, trials []trial) nearness {
+func (l *calibrator) nearness(m *model, trials []trial) nearness {
 	metric := l.set.Metric
 	if metric == distance.InnerProduct {
 		return l.products(trials)
@@ -42,20 +42,20 @@ func (l *learner) nearness(m *model, trials []trial) nearness {
 	var near [2][]float64
 	var slopes []float64
 	for i, t := range trials {
-		first := apart(metric, metric.Distance(l.base[i], l.base[t.rows[0]]))
-		last := apart(metric, metric.Distance(l.base[i], l.base[t.rows[learnedK-1]]))
-		units := m.units(t.sight)
+		first := euclidean(metric, metric.Distance(l.base[i], l.base[t.rows[0]]))
+		last := euclidean(metric, metric.Distance(l.base[i], l.base[t.rows[coverageK-1]]))
+		units := m.units(t.queryView)
 		if x := last / units[0]; !(x > 0 && x < math.MaxFloat32) {
 			continue // equal rows, which are in one cell
 		}
 		for j, unit := range units {
 			near[j] = append(near[j], last/unit)
 		}
-		if slope := math.Log(last/first) / math.Log(learnedK); slope >= 0 {
+		if slope := math.Log(last/first) / math.Log(coverageK); slope >= 0 {
 			slopes = append(slopes, min(slope, 1))
 		}
 	}
-	return nearness{least: [2]float64{quantile(near[0], crowdedShare), quantile(near[1], crowdedShare)}, slope: quantile(slopes, 0.5)}
+	return nearness{least: [2]float64{quantile(near[0], denseShare), quantile(near[1], denseShare)}, slope: quantile(slopes, 0.5)}
 }
 
 // quantile sorts numbers, and gives the one that a share of them is below; 0 of none.
@@ -67,11 +67,11 @@ func quantile(numbers []float64, share float64) float64 {
 	return numbers[int(share*float64(len(numbers)))]
 }
 
-// crowded is Route.Crowded in a table of so many rows.
-func (c *Coverage) crowded(q []float32, seen sight, k int, rows float64) float64 {
-	n, share := c.nearness, min(c.scaled(k, rows)/learnedK, 1)
+// denseBound is Route.Crowded in a table of so many rows.
+func (c *Coverage) denseBound(q []float32, seen queryView, k int, rows float64) float64 {
+	n, share := c.nearness, min(c.scaled(k, rows)/coverageK, 1)
 	if c.landmarks.Metric == distance.InnerProduct {
-		return n.crowdedProduct(q, seen, share)
+		return n.denseProductBound(q, seen, share)
 	}
 	units := c.units(seen)
 	d := max(n.least[0]*units[0], n.least[1]*units[1]) * math.Pow(share, n.slope)
@@ -81,8 +81,8 @@ func (c *Coverage) crowded(q []float32, seen sight, k int, rows float64) float64
 	return d
 }
 
-// apart turns a distance by a metric into one like those of centroids.
-func apart(metric distance.Metric, d float64) float64 {
+// euclidean turns a distance by a metric into one like those of centroids.
+func euclidean(metric distance.Metric, d float64) float64 {
 	if metric == distance.Cosine { // of directions, whose squared distance is twice as much
 		return math.Sqrt(max(0, 2*d))
 	}
@@ -125,11 +125,11 @@ func (p *Partitioner) Beyond(r Route, q []float32, f Found) (Route, error) {
 	for _, cell := range r.Rest {
 		o, _ := p.Owner(cell)
 		isNew := slices.Contains(next.Shards, o.Shard) && !slices.Contains(r.Shards, o.Shard)
-		if added[b.coverage.settled.of[indexOf(p.set, cell)]] = isNew; isNew || reaches[cell] {
+		if added[b.coverage.layout.of[indexOf(p.set, cell)]] = isNew; isNew || reaches[cell] {
 			whole.Cells = append(whole.Cells, cell)
 		}
 	}
-	whole.Copies = slices.DeleteFunc(slices.Clone(r.Copies), func(cell uint32) bool { return added[b.crossings[cell-b.First].from] })
+	whole.Copies = slices.DeleteFunc(slices.Clone(r.Copies), func(cell uint32) bool { return added[b.replicaCells[cell-b.First].from] })
 	return p.finish(whole), nil
 }
 
@@ -139,7 +139,7 @@ func (p *Partitioner) Beyond(r Route, q []float32, f Found) (Route, error) {
 // deviations, as of no more than 100 dimensions, since rows seldom fill more. By inner product it
 // is all cells.
 func (p *Partitioner) reaches(q []float32, d, share float64) (map[uint32]bool, error) {
-	reach := apart(p.set.Metric, d) * share
+	reach := euclidean(p.set.Metric, d) * share
 	if p.set.Metric == distance.InnerProduct {
 		reach = math.Inf(1)
 	}
@@ -150,14 +150,14 @@ func (p *Partitioner) reaches(q []float32, d, share float64) (map[uint32]bool, e
 			return nil, err
 		}
 		for _, n := range near {
-			in[n.Cell] = in[n.Cell] || border(at.set, near[0], n) <= reach
+			in[n.Cell] = in[n.Cell] || boundaryDistance(at.set, near[0], n) <= reach
 		}
 	}
 	return in, nil
 }
 
-// border is how far a query has to go until another centroid is as near as its own.
-func border(set *centroids.Set, own, other centroids.Neighbour) float64 {
+// boundaryDistance is how far a query has to go until another centroid is as near as its own.
+func boundaryDistance(set *centroids.Set, own, other centroids.Neighbour) float64 {
 	if other.Distance <= own.Distance {
 		return 0
 	}

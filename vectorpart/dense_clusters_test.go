@@ -35,8 +35,8 @@ func betweenShards(p *Partitioner, rows [][]float32, n int) (found, halfway [][]
 	return found, halfway
 }
 
-// crowd draws vectors around a spot, width times as far from it as rows are from their centroids.
-func crowd(p *Partitioner, spot []float32, width float64, n int) [][]float32 {
+// denseCluster draws vectors around a spot, width times as far from it as rows are from their centroids.
+func denseCluster(p *Partitioner, spot []float32, width float64, n int) [][]float32 {
 	rng, out := rand.New(rand.NewPCG(uint64(n), 1)), make([][]float32, n)
 	for i := range out {
 		out[i] = slices.Clone(spot)
@@ -47,12 +47,12 @@ func crowd(p *Partitioner, spot []float32, width float64, n int) [][]float32 {
 	return out
 }
 
-// amid is the recall at 0.95 of searches in a crowd that has come to a table: without copies, with
+// amid is the recall at 0.95 of searches in a dense cluster that has come to a table: without copies, with
 // those of the rows from before, and with its own, too.
 func amid(tb testing.TB, p, copied *Partitioner, before search, rows, queries [][]float32) (recall [3]float64) {
 	all := slices.Concat(before.base, rows)
 	s := newSearch(tb, p, distance.L2, all, queries, 10)
-	s.young = len(rows)
+	s.uncalibrated = len(rows)
 	recall[0] = s.route(tb, p, 0.95).recall
 	s.copies = maps.Clone(before.copies)
 	recall[1] = s.route(tb, copied, 0.95).recall
@@ -65,9 +65,9 @@ func amid(tb testing.TB, p, copied *Partitioner, before search, rows, queries []
 	return recall
 }
 
-// TestCrowds: rows that come to one spot between two shards are found there, and few other searches
+// TestDenseClusters: rows that come to one spot between two shards are found there, and few other searches
 // pay for that. A table with many rows of another kind is outdated.
-func TestCrowds(t *testing.T) {
+func TestDenseClusters(t *testing.T) {
 	if raceDetector {
 		t.Skip("measured without the race detector; TestBorders learns under it")
 	}
@@ -81,7 +81,7 @@ func TestCrowds(t *testing.T) {
 	}
 	_, spots := betweenShards(p, s.base, 8)
 	for _, spot := range spots {
-		if recall := amid(t, p, copied, s, crowd(p, spot, 0.25, 200), crowd(p, spot, 0.25, 30)); slices.Min(recall[:]) < 0.94 {
+		if recall := amid(t, p, copied, s, denseCluster(p, spot, 0.25, 200), denseCluster(p, spot, 0.25, 30)); slices.Min(recall[:]) < 0.94 {
 			t.Errorf("recall %.3f", recall)
 		}
 	}
@@ -101,8 +101,8 @@ func TestCrowds(t *testing.T) {
 	}
 }
 
-// TestCrowdsOfDirections: by cosine a crowd is found as well, however long its vectors are.
-func TestCrowdsOfDirections(t *testing.T) {
+// TestDenseClustersOfDirections: by cosine a dense cluster is found as well, however long its vectors are.
+func TestDenseClustersOfDirections(t *testing.T) {
 	rows := clustered(1000, 16, 30, 2)
 	set, err := centroids.Train(rows, centroids.Options{K: 16, Metric: distance.Cosine, Seed: 1, HoldOut: true})
 	if err != nil {
@@ -117,7 +117,7 @@ func TestCrowdsOfDirections(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, spots := betweenShards(p, rows, 1)
-	all := crowd(p, spots[0], 0.25, 230)
+	all := denseCluster(p, spots[0], 0.25, 230)
 	for _, v := range all {
 		for i := range v {
 			v[i] *= 100
@@ -129,9 +129,9 @@ func TestCrowdsOfDirections(t *testing.T) {
 	}
 }
 
-// BenchmarkCrowds counts what searches find among 700 rows that have come to one spot between two of
+// BenchmarkDenseClusters counts what searches find among 700 rows that have come to one spot between two of
 // four shards, at the worst of 20 spots and on average. Nothing is learned anew.
-func BenchmarkCrowds(b *testing.B) {
+func BenchmarkDenseClusters(b *testing.B) {
 	for _, set := range vectordata.Sets(b, 12_000, 1) {
 		b.Run(set.Name, func(b *testing.B) {
 			p, _ := placed(b, set.Rows, 4)
@@ -144,7 +144,7 @@ func BenchmarkCrowds(b *testing.B) {
 						var found [3][]float64
 						for b.Loop() {
 							for _, spot := range spots {
-								for j, r := range amid(b, p, copied, s, crowd(p, spot, width, 700), crowd(p, spot, width, 50)) {
+								for j, r := range amid(b, p, copied, s, denseCluster(p, spot, width, 700), denseCluster(p, spot, width, 50)) {
 									found[j] = append(found[j], r)
 								}
 							}

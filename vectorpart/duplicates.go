@@ -74,7 +74,7 @@ func originals(set *centroids.Set, sample [][]float32) []int {
 	}
 	same := func(a, b []float32) bool {
 		if set.Metric == distance.Cosine {
-			return slices.Equal(a, b) || apart(set.Metric, set.Metric.Distance(a, b)) <= within
+			return slices.Equal(a, b) || euclidean(set.Metric, set.Metric.Distance(a, b)) <= within
 		}
 		limit := within
 		if set.Metric == distance.InnerProduct { // the spread is that of directions

@@ -14,19 +14,19 @@ import (
 const (
 	magic   = "HCOV"
 	version = 7
-	// unboundedVersion has no ceilings.
-	unboundedVersion = 6
-	// agelessVersion does not say which queries are outlying, and has no strata.
-	agelessVersion = 5
-	// trustingVersion does not say how far from the landmarks a query may be.
-	trustingVersion = 4
-	// crowdlessVersion does not say how near neighbours come.
-	crowdlessVersion = 3
-	// uprightVersion has no corrections of the distance rule.
-	uprightVersion = 2
-	// unsettledVersion has no thresholds for the shards that cells were dealt to, nor their number.
-	unsettledVersion = 1
-	headerSize       = 76
+	// noCeilingsVersion has no ceilings.
+	noCeilingsVersion = 6
+	// noStrataVersion does not say which queries are outlying, and has no strata.
+	noStrataVersion = 5
+	// noLandmarkBoundVersion does not say how far from the landmarks a query may be.
+	noLandmarkBoundVersion = 4
+	// noNearnessVersion does not say how near neighbours come.
+	noNearnessVersion = 3
+	// noBiasVersion has no corrections of the distance rule.
+	noBiasVersion = 2
+	// noLayoutVersion has no thresholds for the shards that cells were dealt to, nor their number.
+	noLayoutVersion = 1
+	headerSize      = 76
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -53,13 +53,13 @@ func Encode(set *centroids.Set, c *Coverage) []byte {
 	}
 	out = le.AppendUint32(out, uint32(len(head.curves)))
 	out = le.AppendUint32(out, uint32(steps))
-	out = le.AppendUint32(out, uint32(len(head.settled.of)))
+	out = le.AppendUint32(out, uint32(len(head.layout.of)))
 	out = append(append(out, cells...), marks...)
 	out = appendTables(out, head.mass)
-	for _, shard := range head.settled.of {
+	for _, shard := range head.layout.of {
 		out = le.AppendUint32(out, uint32(shard))
 	}
-	for _, curve := range slices.Concat(head.curves, head.there) {
+	for _, curve := range slices.Concat(head.curves, head.layoutCurves) {
 		out = le.AppendUint32(out, uint32(curve.k))
 		for _, r := range curve.recall {
 			out = le.AppendUint64(out, math.Float64bits(r))
@@ -71,10 +71,10 @@ func Encode(set *centroids.Set, c *Coverage) []byte {
 		}
 		out = appendCeilings(c.appendStrata(out), c.ceilings)
 	}
-	if len(head.leaning.weights) > 0 {
-		out = le.AppendUint64(out, math.Float64bits(head.shape.lean))
-		out = le.AppendUint64(out, math.Float64bits(head.leaning.radius))
-		for _, x := range slices.Concat(head.leaning.centre, head.leaning.weights) {
+	if len(head.bias.weights) > 0 {
+		out = le.AppendUint64(out, math.Float64bits(head.shape.biasWeight))
+		out = le.AppendUint64(out, math.Float64bits(head.bias.radius))
+		for _, x := range slices.Concat(head.bias.centre, head.bias.weights) {
 			out = le.AppendUint32(out, math.Float32bits(x))
 		}
 	}
@@ -87,7 +87,7 @@ func (c *Coverage) appendStrata(out []byte) []byte {
 	for _, x := range c.strata {
 		out = le.AppendUint64(out, math.Float64bits(x))
 	}
-	for _, curve := range slices.Concat(c.curves, c.there) {
+	for _, curve := range slices.Concat(c.curves, c.layoutCurves) {
 		for _, x := range curve.shifts {
 			out = le.AppendUint32(out, math.Float32bits(x))
 		}
@@ -117,8 +117,8 @@ func appendTables(out []byte, tables [][]cellMass) []byte {
 	return out
 }
 
-// opened checks what a blob begins and ends with, and reads what is between.
-func opened(raw []byte, magic string) (*reader, error) {
+// openBlob checks what a blob begins and ends with, and reads what is between.
+func openBlob(raw []byte, magic string) (*reader, error) {
 	if len(raw) < headerSize+4 || string(raw[:4]) != magic {
 		return nil, fmt.Errorf("%w: too short, or it does not begin with %s", ErrInvalid, magic)
 	}
@@ -132,19 +132,19 @@ func opened(raw []byte, magic string) (*reader, error) {
 // Decode reads what Encode wrote, and refuses with ErrInvalid what is cut off,
 // too long, changed in any bit or of a later version. It keeps no part of raw.
 func Decode(raw []byte) (*centroids.Set, *Coverage, error) {
-	r, err := opened(raw, magic)
+	r, err := openBlob(raw, magic)
 	if err != nil {
 		return nil, nil, err
 	}
 	v := r.uint32()
-	if v < unsettledVersion || v > version {
+	if v < noLayoutVersion || v > version {
 		return nil, nil, fmt.Errorf("%w: format version %d, this program reads %d", ErrInvalid, v, version)
 	}
 	cells, marks := r.uint64(), r.uint64()
 	c := &Coverage{SampleRows: r.uint64(), TableRows: r.uint64()}
 	c.shape = shape{r.share(math.MaxFloat32), r.share(1), r.share(math.MaxFloat32), 0}
 	curves, steps, settled := r.uint32(), r.uint32(), 0
-	if v != unsettledVersion {
+	if v != noLayoutVersion {
 		settled = int(r.uint32())
 	}
 	set, err := centroids.Decode(r.bytes(cells))
@@ -171,19 +171,19 @@ func Decode(raw []byte) (*centroids.Set, *Coverage, error) {
 		return nil, nil, fmt.Errorf("%w: %d of %d cells have a shard", ErrInvalid, settled, len(c.cells))
 	}
 	c.mass = r.tables(len(c.landmarks.Cells), len(c.cells))
-	c.settled = r.homes(settled)
+	c.layout = r.layout(settled)
 	c.curves = r.curves(int(curves))
 	if settled > 0 {
-		c.there = r.curves(int(curves))
+		c.layoutCurves = r.curves(int(curves))
 	}
-	if c.nearness = r.nearness(v); v > agelessVersion {
-		c.strata = r.strata(c.curves, c.there)
+	if c.nearness = r.nearness(v); v > noStrataVersion {
+		c.strata = r.strata(c.curves, c.layoutCurves)
 	}
-	if v > unboundedVersion {
+	if v > noCeilingsVersion {
 		c.ceilings = r.ceilings()
 	}
-	if v > uprightVersion && len(r.raw) > 0 {
-		c.shape.lean, c.leaning = r.share(math.MaxFloat32), r.leaning(set)
+	if v > noBiasVersion && len(r.raw) > 0 {
+		c.shape.biasWeight, c.bias = r.share(math.MaxFloat32), r.cellBias(set)
 	}
 	if r.bad || len(r.raw) != 0 || c.landmarks.NextID != uint32(len(c.mass)+1) {
 		return nil, nil, fmt.Errorf("%w: coverage is damaged", ErrInvalid)
@@ -196,13 +196,13 @@ func Decode(raw []byte) (*centroids.Set, *Coverage, error) {
 
 // nearness reads as much of it as a version has.
 func (r *reader) nearness(v uint32) (n nearness) {
-	if v > crowdlessVersion {
+	if v > noNearnessVersion {
 		n.least, n.slope = [2]float64{r.share(math.MaxFloat32), r.share(math.MaxFloat32)}, r.share(1)
 	}
-	if v > trustingVersion {
+	if v > noLandmarkBoundVersion {
 		r.share(math.MaxFloat32) // unused
 	}
-	if v > agelessVersion {
+	if v > noStrataVersion {
 		n.outlying = r.share(math.MaxFloat32)
 	}
 	return n
@@ -269,18 +269,18 @@ func (r *reader) tables(landmarks, cells int) [][]cellMass {
 	return mass
 }
 
-func (r *reader) leaning(set *centroids.Set) leaning {
-	radius, n := r.share(math.MaxFloat32), set.Dims+len(set.Cells)*leanWidth(set.Dims)
+func (r *reader) cellBias(set *centroids.Set) cellBias {
+	radius, n := r.share(math.MaxFloat32), set.Dims+len(set.Cells)*biasWidth(set.Dims)
 	if len(r.raw) != 4*n || radius == 0 {
 		r.bad = true
-		return leaning{}
+		return cellBias{}
 	}
 	all := make([]float32, n)
 	for i := range all {
 		all[i] = math.Float32frombits(r.uint32())
 		r.bad = r.bad || !(math.Abs(float64(all[i])) <= 1e30)
 	}
-	return leaning{centre: all[:set.Dims], radius: radius, weights: all[set.Dims:]}
+	return cellBias{centre: all[:set.Dims], radius: radius, weights: all[set.Dims:]}
 }
 
 func (r *reader) curves(n int) (curves []curve) {
@@ -294,8 +294,8 @@ func (r *reader) curves(n int) (curves []curve) {
 	return curves
 }
 
-// homes reads the shard of each cell.
-func (r *reader) homes(cells int) (h homes) {
+// layout reads the shard of each cell.
+func (r *reader) layout(cells int) (h cellLayout) {
 	for range cells {
 		shard := int(r.uint32())
 		if shard > h.shards {
@@ -355,14 +355,14 @@ const (
 func (b *Borders) Encode() []byte {
 	le, coverage := binary.LittleEndian, Encode(b.set, b.coverage)
 	out := []byte(bordersMagic)
-	for _, n := range []int{bordersVersion, int(b.First), len(b.crossings), b.hub} {
+	for _, n := range []int{bordersVersion, int(b.First), len(b.replicaCells), b.hub} {
 		out = le.AppendUint32(out, uint32(n))
 	}
 	out = append(le.AppendUint64(out, uint64(len(coverage))), coverage...)
 	for _, x := range slices.Concat([]float64{b.Share, b.usual}, b.floors) {
 		out = le.AppendUint64(out, math.Float64bits(x))
 	}
-	for _, c := range b.crossings {
+	for _, c := range b.replicaCells {
 		out = le.AppendUint32(le.AppendUint32(out, uint32(c.from)), uint32(c.to))
 	}
 	out = appendTables(out, b.copied)
@@ -371,7 +371,7 @@ func (b *Borders) Encode() []byte {
 
 // DecodeBorders reads what [Borders.Encode] wrote, and refuses as [Decode] does.
 func DecodeBorders(raw []byte) (*Borders, error) {
-	r, err := opened(raw, bordersMagic)
+	r, err := openBlob(raw, bordersMagic)
 	if err != nil {
 		return nil, err
 	}
@@ -383,18 +383,18 @@ func DecodeBorders(raw []byte) (*Borders, error) {
 	if b.set, b.coverage, err = Decode(r.bytes(r.uint64())); err != nil {
 		return nil, err
 	}
-	if b.coverage == nil || b.coverage.settled.shards == 0 || cells > uint32(len(b.set.Cells)) || hub > hubMost {
+	if b.coverage == nil || b.coverage.layout.shards == 0 || cells > uint32(len(b.set.Cells)) || hub > hubMost {
 		return nil, fmt.Errorf("%w: boundary replicas do not match their cells", ErrInvalid)
 	}
 	b.hub, b.Share, b.usual = int(hub), r.share(1), r.share(1)
-	shards := b.coverage.settled.shards
+	shards := b.coverage.layout.shards
 	for range shards {
 		b.floors = append(b.floors, r.share(math.MaxFloat64))
 	}
 	for i := range int(cells) {
-		c := crossing{int(r.uint32()), int(r.uint32())}
-		r.bad = r.bad || c.from == c.to || max(c.from, c.to) >= shards || i > 0 && b.crossings[i-1].compare(c) >= 0
-		b.crossings = append(b.crossings, c)
+		c := replicaCell{int(r.uint32()), int(r.uint32())}
+		r.bad = r.bad || c.from == c.to || max(c.from, c.to) >= shards || i > 0 && b.replicaCells[i-1].compare(c) >= 0
+		b.replicaCells = append(b.replicaCells, c)
 	}
 	if b.copied = r.tables(len(b.coverage.mass), int(cells)); r.bad || len(r.raw) != 0 {
 		return nil, fmt.Errorf("%w: borders are damaged", ErrInvalid)

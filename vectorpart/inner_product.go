@@ -13,21 +13,21 @@ import (
 const unusualShare = 0.01
 
 // products is nearness by inner product. Its distances are products negated: least are the greatest
-// products with the learnedK-th neighbour, in each of the query's units.
-func (l *learner) products(trials []trial) nearness {
+// products with the coverageK-th neighbour, in each of the query's units.
+func (l *calibrator) products(trials []trial) nearness {
 	var along [2][]float64
 	var slopes []float64
 	for i, t := range trials {
 		q := l.base[i]
-		first, last := product(q, l.base[t.rows[0]]), product(q, l.base[t.rows[learnedK-1]])
-		units := productUnits(q, t.sight)
+		first, last := product(q, l.base[t.rows[0]]), product(q, l.base[t.rows[coverageK-1]])
+		units := productUnits(q, t.queryView)
 		if x := last / units[1]; !(last > 0 && x > 0 && x < math.MaxFloat32) {
 			continue
 		}
 		for j, unit := range units {
 			along[j] = append(along[j], last/unit)
 		}
-		if slope := math.Log(first/last) / math.Log(learnedK); slope >= 0 {
+		if slope := math.Log(first/last) / math.Log(coverageK); slope >= 0 {
 			slopes = append(slopes, min(slope, 1))
 		}
 	}
@@ -39,13 +39,13 @@ func product(a, b []float32) float64 { return -distance.InnerProduct.Distance(a,
 
 // productUnits are what the products of a query grow with: its length, and its length along the nearest
 // landmark.
-func productUnits(q []float32, seen sight) [2]float64 {
+func productUnits(q []float32, seen queryView) [2]float64 {
 	length := math.Sqrt(product(q, q))
 	return [2]float64{length, length * (1 - square(seen.marks[0].Distance)/2)}
 }
 
-// crowdedProduct is Route.Crowded by inner product, for neighbours that are a share of learnedK.
-func (n nearness) crowdedProduct(q []float32, seen sight, share float64) float64 {
+// denseProductBound is Route.Crowded by inner product, for neighbours that are a share of coverageK.
+func (n nearness) denseProductBound(q []float32, seen queryView, share float64) float64 {
 	units := productUnits(q, seen)
 	return -min(n.least[0]*units[0], n.least[1]*units[1]) * math.Pow(share, -n.slope)
 }

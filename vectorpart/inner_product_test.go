@@ -8,7 +8,7 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
-// TestProducts: by inner product rows of another kind and crowds of long ones are found before anything
+// TestProducts: by inner product rows of another kind and dense clusters of long ones are found before anything
 // is learned anew, with copies and without, and few usual searches pay for that.
 func TestProducts(t *testing.T) {
 	if raceDetector {
@@ -49,7 +49,7 @@ func TestProducts(t *testing.T) {
 		other = append(other, v)
 	}
 	_, spots := betweenShards(p, rows, 1) // of length 1
-	long := crowd(p, spots[0], 1.5, 400)
+	long := denseCluster(p, spots[0], 1.5, 400)
 	for _, v := range long {
 		for i := range v {
 			v[i] *= 10

@@ -26,17 +26,17 @@ type DimsError = centroids.DimsError
 // them, and what was learned of its neighbourhoods. It is immutable and may be
 // used by any number of goroutines.
 type Partitioner struct {
-	set      *centroids.Set // nil while untrained
-	coverage *Coverage      // nil while not learned
-	owners   cluster.CellSet
-	homes    homes        // of the set's cells
-	retired  []uint32     // cells with owner that the set no longer has
-	former   *Partitioner // from which rows are still on their way; nil: none
-	borders  *Borders     // nil: no copies count
-	rows     float64      // with a vector; 0: not known
-	variance float64      // of the set's centroids
-	fewest   int          // rows that a filtered search finds within its distance if all pass; 0: it has no filter
-	trying   bool         // all queries get the common threshold
+	set        *centroids.Set // nil while untrained
+	coverage   *Coverage      // nil while not learned
+	owners     cluster.CellSet
+	layout     cellLayout   // of the set's cells
+	retired    []uint32     // cells with owner that the set no longer has
+	former     *Partitioner // from which rows are still on their way; nil: none
+	borders    *Borders     // nil: no copies count
+	rows       float64      // with a vector; 0: not known
+	variance   float64      // of the set's centroids
+	fewest     int          // rows that a filtered search finds within its distance if all pass; 0: it has no filter
+	validating bool         // all queries get the common threshold
 
 	curves []curve // of the coverage, for the shards that there are
 }
@@ -88,7 +88,7 @@ func New(set *centroids.Set, coverage *Coverage, owners cluster.CellSet) (*Parti
 			return nil, fmt.Errorf("%w: cell %d has no owner", ErrInvalid, c.ID)
 		}
 	}
-	p.homes = homesOf(set.Cells, func(cell uint32) cluster.ShardID {
+	p.layout = layoutOf(set.Cells, func(cell uint32) cluster.ShardID {
 		o, _ := owners.Owner(cell)
 		return o.Shard
 	})
@@ -101,7 +101,7 @@ func New(set *centroids.Set, coverage *Coverage, owners cluster.CellSet) (*Parti
 		if err := coverage.fits(set); err != nil {
 			return nil, err
 		}
-		p.curves, p.variance = coverage.curvesOn(p.homes), varianceOf(set)
+		p.curves, p.variance = coverage.curvesOn(p.layout), varianceOf(set)
 	}
 	return p, nil
 }
@@ -148,7 +148,7 @@ func (p *Partitioner) Route(q []float32, k int, recall float64) (Route, error) {
 		return r, err
 	}
 	was, err := p.former.route(q, k, recall)
-	return r.and(was), err
+	return r.union(was), err
 }
 
 func (p *Partitioner) route(q []float32, k int, recall float64) (Route, error) {
@@ -175,13 +175,13 @@ func (p *Partitioner) route(q []float32, k int, recall float64) (Route, error) {
 		ask = int(math.Ceil(distanceShare(recall) * float64(len(order))))
 		reason = fmt.Sprintf("%d nearest cells: not calibrated yet", ask)
 	default:
-		seen, err := p.coverage.see(q, near)
+		seen, err := p.coverage.observe(q, near)
 		if err != nil {
 			return Route{}, err
 		}
 		predicted := p.coverage.predict(p.coverage.shape, seen)
-		if threshold, ok := p.coverage.threshold(p.curves, k, p.rows, p.homes.aim(recall), p.stratum(p.coverage, seen)); ok {
-			ask, r = p.gather(predicted, threshold), p.first(p.coverage, q, seen, k, recall)
+		if threshold, ok := p.coverage.threshold(p.curves, k, p.rows, p.layout.aim(recall), p.stratum(p.coverage, seen)); ok {
+			ask, r = p.gather(predicted, threshold), p.firstPass(p.coverage, q, seen, k, recall)
 			some = fmt.Sprintf("enough for the recall target, threshold %.2g", threshold)
 		} else {
 			reason = fmt.Sprintf("all cells: recall %g for %d rows is outside the calibrated range", recall, k)
@@ -205,7 +205,7 @@ func (p *Partitioner) route(q []float32, k int, recall float64) (Route, error) {
 
 // gather brings the cells worth asking to the front, and counts them.
 func (p *Partitioner) gather(predicted []cellMass, threshold float64) int {
-	c := p.homes.choose(predicted, threshold)
+	c := p.layout.choose(predicted, threshold)
 	n, rest := 0, make([]cellMass, 0, len(predicted))
 	for i, m := range predicted {
 		if !c.has(m.cell, i) {
@@ -226,7 +226,7 @@ func (p *Partitioner) gather(predicted []cellMass, threshold float64) int {
 //
 // Deprecated: radii are only samples, so a cell may hold a nearer row all the same. Searches use Route.
 func (p *Partitioner) MayHold(q []float32, distance float64) (func(cell uint32) bool, error) {
-	reach := apart(p.set.Metric, distance)
+	reach := euclidean(p.set.Metric, distance)
 	out := map[uint32]bool{} // cells that have none
 	for at := p; at != nil; at = at.former {
 		near, err := at.set.Ranked(q, len(at.set.Cells))

@@ -263,7 +263,7 @@ func TestDecodeFormer(t *testing.T) {
 		plain.curves[i].shifts = nil
 	}
 	upright := plain
-	upright.shape.lean, upright.leaning, upright.nearness = 0, leaning{}, nearness{}
+	upright.shape.biasWeight, upright.bias, upright.nearness = 0, cellBias{}, nearness{}
 	raw := Encode(f.set, &upright)
 	body := slices.Concat(raw[:4], []byte{1, 0, 0, 0}, raw[8:72], raw[76:len(raw)-4-48])
 	former := binary.LittleEndian.AppendUint32(body, crc32.Checksum(body, castagnoli))
@@ -274,9 +274,9 @@ func TestDecodeFormer(t *testing.T) {
 	if !bytes.Equal(Encode(set, c), raw) {
 		t.Error("what was read is not what was written")
 	}
-	leaning := plain
-	leaning.nearness = nearness{}
-	with, at := Encode(f.set, &leaning), len(raw)-4-48
+	biased := plain
+	biased.nearness = nearness{}
+	with, at := Encode(f.set, &biased), len(raw)-4-48
 	set, c, err = Decode(sealed(slices.Concat(with[:4], []byte{3, 0, 0, 0}, with[8:at], with[at+48:len(with)-4])))
 	if err != nil || !bytes.Equal(Encode(set, c), with) {
 		t.Errorf("version 3 is not read as it was written: %v", err)

@@ -23,7 +23,7 @@ func Reassign(set *centroids.Set, coverage *Coverage, shards []Shard, former *Pa
 	if err != nil {
 		return nil, err
 	}
-	if former.set == nil || former.set.Dims != set.Dims || coverage == nil || coverage.tried == nil {
+	if former.set == nil || former.set.Dims != set.Dims || coverage == nil || coverage.heldOut == nil {
 		return fresh.owners(), nil
 	}
 	forecasts, err := coverage.forecasts(set)

@@ -85,8 +85,8 @@ func (g *grouping) adopt() {
 	for _, i := range orphans {
 		best, bestCost, emptiest := -1, math.Inf(1), 0
 		for s := range g.shards {
-			room := g.load[s]+g.rows[i] <= g.target[s]
-			if c := g.distanceTo(i, s); room && c < bestCost {
+			fits := g.load[s]+g.rows[i] <= g.target[s]
+			if c := g.distanceTo(i, s); fits && c < bestCost {
 				best, bestCost = s, c
 			}
 			if (g.load[s]+g.rows[i])/g.target[s] < (g.load[emptiest]+g.rows[i])/g.target[emptiest] {
@@ -117,7 +117,7 @@ func (g *grouping) relieve(own []int) bool {
 	gap := func(p pair) float64 { return g.excess(p.giver) - g.excess(p.taker) }
 	slices.SortStableFunc(pairs, func(a, b pair) int { return cmp.Compare(gap(b), gap(a)) })
 	for _, p := range pairs {
-		if i, ok := g.gift(p.giver, p.taker, own); ok {
+		if i, ok := g.pickCell(p.giver, p.taker, own); ok {
 			g.take(i, p.taker)
 			return true
 		}
@@ -125,9 +125,9 @@ func (g *grouping) relieve(own []int) bool {
 	return false
 }
 
-// gift finds the giver's cell nearest to the taker that brings both nearer to
+// pickCell finds the giver's cell nearest to the taker that brings both nearer to
 // their shares and neither past the slack.
-func (g *grouping) gift(giver, taker int, own []int) (best int, ok bool) {
+func (g *grouping) pickCell(giver, taker int, own []int) (best int, ok bool) {
 	over, under := g.excess(giver), -g.excess(taker)
 	slack := (slackRatio - 1) * min(g.target[giver], g.target[taker])
 	nearest := math.Inf(-1)

@@ -54,15 +54,15 @@ func ownersOf(set *centroids.Set, shards int) cluster.CellSet {
 
 // search is a table of rows in cells, and queries with their true neighbours.
 type search struct {
-	queries [][]float32
-	truth   [][]uint32         // by query: the cells of its k nearest rows
-	nearest [][]int32          // by query: these rows
-	around  [][]int32          // by query: five times as many
-	copies  map[int32]uint32   // the border cells of the rows that have a copy
-	rows    map[uint32]float64 // by cell, as a share of the table
-	base    [][]float32
-	cell    []uint32 // by row
-	young   int      // how many of the last rows are young
+	queries      [][]float32
+	truth        [][]uint32         // by query: the cells of its k nearest rows
+	nearest      [][]int32          // by query: these rows
+	around       [][]int32          // by query: five times as many
+	copies       map[int32]uint32   // the border cells of the rows that have a copy
+	rows         map[uint32]float64 // by cell, as a share of the table
+	base         [][]float32
+	cell         []uint32 // by row
+	uncalibrated int      // how many of the last rows are uncalibrated
 }
 
 func newSearch(t testing.TB, p *Partitioner, m distance.Metric, base, queries [][]float32, k int) search {
@@ -132,9 +132,9 @@ func (s search) route(t testing.TB, p *Partitioner, target float64) (m measured)
 // answer is what a route finds: the k nearest rows of each of its shards, merged.
 func (s search) answer(p *Partitioner, q []float32, k int, r Route) (f Found, ok bool) {
 	type hit struct {
-		distance     float64
-		shard        cluster.ShardID
-		young, dated bool
+		distance            float64
+		shard               cluster.ShardID
+		uncalibrated, dated bool
 	}
 	shards := map[uint32]cluster.ShardID{}
 	for _, cell := range r.Cells {
@@ -154,33 +154,33 @@ func (s search) answer(p *Partitioner, q []float32, k int, r Route) (f Found, ok
 			shard = shards[s.copies[int32(row)]]
 		}
 		if shard != cluster.None {
-			hits = append(hits, hit{p.set.Metric.Distance(q, s.base[row]), shard, own && row >= len(s.base)-s.young, own})
+			hits = append(hits, hit{p.set.Metric.Distance(q, s.base[row]), shard, own && row >= len(s.base)-s.uncalibrated, own})
 		}
 	}
 	if len(hits) < k {
 		return f, false
 	}
 	slices.SortFunc(hits, func(a, b hit) int { return cmp.Compare(a.distance, b.distance) })
-	given, young, dated := map[cluster.ShardID]int{}, 0.0, 0.0
+	given, uncalibrated, dated := map[cluster.ShardID]int{}, 0.0, 0.0
 	for i, h := range hits {
 		given[h.shard]++
-		f.Met = f.Met || h.young && given[h.shard] <= k
+		f.Met = f.Met || h.uncalibrated && given[h.shard] <= k
 		if i < k && h.dated {
 			dated++
 		}
-		if i < k && h.young {
-			young++
+		if i < k && h.uncalibrated {
+			uncalibrated++
 		}
 	}
-	f.Last, f.Young = hits[k-1].distance, young/max(dated, 1)
+	f.Last, f.Young = hits[k-1].distance, uncalibrated/max(dated, 1)
 	return f, true
 }
 
-// again is all that the i-th search asks, if it has to go on because it has met a crowd or young rows.
+// again is all that the i-th search asks, if it has to go on because it has met a dense cluster or uncalibrated rows.
 func (s search) again(t testing.TB, p *Partitioner, i int, r Route) (Route, bool) {
 	t.Helper()
 	q, k := s.queries[i], len(s.nearest[i])
-	if s.young == 0 && (r.Crowded == 0 || p.set.Metric.Distance(q, s.base[s.nearest[i][k-1]]) >= r.Crowded) && s.findsWithin(p, i, r) {
+	if s.uncalibrated == 0 && (r.Crowded == 0 || p.set.Metric.Distance(q, s.base[s.nearest[i][k-1]]) >= r.Crowded) && s.findsWithin(p, i, r) {
 		return r, false // not even its true neighbours are so near, and it finds enough that are not far
 	}
 	found, ok := s.answer(p, q, k, r)

@@ -16,19 +16,19 @@ type Borders struct {
 	First uint32  // number of the first border cell; the others follow
 	Share float64 // of the rows that may have a copy
 
-	set       *centroids.Set
-	coverage  *Coverage    // settled; what it has for these shards was measured with the copies
-	hub       int          // how much it counts that a row is near its centroid, see worth
-	floors    []float64    // by shard: a copy there is worth more than that
-	crossings []crossing   // the border cells, ascending
-	copied    [][]cellMass // by landmark: the share of its rows' neighbours in each border cell
-	usual     float64      // share of all neighbours that has a copy
+	set          *centroids.Set
+	coverage     *Coverage     // settled; what it has for these shards was measured with the copies
+	hub          int           // how much it counts that a row is near its centroid, see worth
+	floors       []float64     // by shard: a copy there is worth more than that
+	replicaCells []replicaCell // the border cells, ascending
+	copied       [][]cellMass  // by landmark: the share of its rows' neighbours in each border cell
+	usual        float64       // share of all neighbours that has a copy
 }
 
-// crossing is a border cell: the shard that has the rows, and that with their copies.
-type crossing struct{ from, to int }
+// replicaCell is a border cell: the shard that has the rows, and that with their copies.
+type replicaCell struct{ from, to int }
 
-func (c crossing) compare(other crossing) int {
+func (c replicaCell) compare(other replicaCell) int {
 	if c.from != other.from {
 		return c.from - other.from
 	}
@@ -36,10 +36,12 @@ func (c crossing) compare(other crossing) int {
 }
 
 // Len is the number of border cells.
-func (b *Borders) Len() int { return len(b.crossings) }
+func (b *Borders) Len() int { return len(b.replicaCells) }
 
 // Has tells whether a cell is one of them.
-func (b *Borders) Has(cell uint32) bool { return b != nil && cell-b.First < uint32(len(b.crossings)) }
+func (b *Borders) Has(cell uint32) bool {
+	return b != nil && cell-b.First < uint32(len(b.replicaCells))
+}
 
 // Owners gives the shard that each border cell belongs on, in their order; false if the other cells
 // are no longer together as they were.
@@ -47,7 +49,7 @@ func (b *Borders) Owners(owners cluster.CellSet) ([]cluster.ShardID, bool) {
 	shards := make([]cluster.ShardID, len(b.floors))
 	for i, c := range b.set.Cells {
 		o, ok := owners.Owner(c.ID)
-		home := b.coverage.settled.of[i]
+		home := b.coverage.layout.of[i]
 		if shards[home] == cluster.None && !slices.Contains(shards, o.Shard) {
 			shards[home] = o.Shard
 		}
@@ -55,8 +57,8 @@ func (b *Borders) Owners(owners cluster.CellSet) ([]cluster.ShardID, bool) {
 			return nil, false
 		}
 	}
-	out := make([]cluster.ShardID, len(b.crossings))
-	for i, c := range b.crossings {
+	out := make([]cluster.ShardID, len(b.replicaCells))
+	for i, c := range b.replicaCells {
 		out[i] = shards[c.to]
 	}
 	return out, true
@@ -76,16 +78,16 @@ func (b *Borders) InPlace(owners cluster.CellSet) bool {
 // Of gives the border cell for the copy of a row that lies in a cell, false if it gets none. Every
 // node and architecture finds the same: who changes a row knows by this where its copy may be.
 func (b *Borders) Of(cell uint32, v []float32) (uint32, bool) {
-	w, err := b.weigh(v)
+	w, err := b.scoreRow(v)
 	if err != nil || w.cell != cell {
 		return 0, false
 	}
-	i, ok := b.crossingOf(w)
+	i, ok := b.replicaCellOf(w)
 	return b.First + uint32(i), ok
 }
 
-// weighed is a row with the two other shards that have most of its neighbours.
-type weighed struct {
+// scoredRow is a row with the two other shards that have most of its neighbours.
+type scoredRow struct {
 	cell    uint32
 	home    int
 	to      [2]int
@@ -93,22 +95,22 @@ type weighed struct {
 	central float64 // the usual distance from a centroid over its own, up to 2
 }
 
-// weighedMarks is how many landmarks tell where a row's neighbours are.
-const weighedMarks = 16
+// scoringLandmarks is how many landmarks tell where a row's neighbours are.
+const scoringLandmarks = 16
 
-// weigh does without exponentials and rounds each product, lest it be fused with a sum: machines
+// scoreRow does without exponentials and rounds each product, lest it be fused with a sum: machines
 // differ in both.
-func (b *Borders) weigh(v []float32) (weighed, error) {
+func (b *Borders) scoreRow(v []float32) (scoredRow, error) {
 	own, err := b.set.Nearest(v)
 	if err != nil {
-		return weighed{}, err
+		return scoredRow{}, err
 	}
-	marks, err := b.coverage.landmarks.Closest(v, weighedMarks)
+	marks, err := b.coverage.landmarks.Closest(v, scoringLandmarks)
 	if err != nil {
-		return weighed{}, err
+		return scoredRow{}, err
 	}
-	h := b.coverage.settled
-	w := weighed{cell: own.Cell, home: h.of[indexOf(b.set, own.Cell)], central: 2}
+	h := b.coverage.layout
+	w := scoredRow{cell: own.Cell, home: h.of[indexOf(b.set, own.Cell)], central: 2}
 	if own.Distance > b.set.Spread/2 {
 		w.central = b.set.Spread / own.Distance
 	}
@@ -136,7 +138,7 @@ func (b *Borders) weigh(v []float32) (weighed, error) {
 // worth is what the i-th copy of a row is good for: its neighbours on that shard, times central to
 // the power of 2^hub. In many dimensions rows near a centroid are the neighbours of far more
 // queries than others are.
-func (b *Borders) worth(w weighed, i int) float64 {
+func (b *Borders) worth(w scoredRow, i int) float64 {
 	factor := 1.0
 	if b.hub > 0 {
 		factor = w.central
@@ -147,10 +149,10 @@ func (b *Borders) worth(w weighed, i int) float64 {
 	return w.mass[i] * factor
 }
 
-// crossingOf finds the border cell of a row, by its index.
-func (b *Borders) crossingOf(w weighed) (int, bool) {
+// replicaCellOf finds the border cell of a row, by its index.
+func (b *Borders) replicaCellOf(w scoredRow) (int, bool) {
 	for i, to := range w.to {
-		at, ok := slices.BinarySearchFunc(b.crossings, crossing{w.home, to}, crossing.compare)
+		at, ok := slices.BinarySearchFunc(b.replicaCells, replicaCell{w.home, to}, replicaCell.compare)
 		if ok && b.worth(w, i) > b.floors[to] {
 			return at, true
 		}
@@ -164,19 +166,19 @@ type step struct {
 	uncovered float64 // with it and those before
 }
 
-// unlearned is the weight, beside the landmarks' tables, of the guess that copies are where
+// priorWeight is the weight, beside the landmarks' tables, of the guess that copies are where
 // the neighbours are.
-const unlearned = 0.03
+const priorWeight = 0.03
 
 // steps orders the shards for a query: that of its own cell, and then always the one that adds
 // most, by its rows and by its copies, to what those before have.
-func (b *Borders) steps(q sight, predicted []cellMass) []step {
-	h := b.coverage.settled
+func (b *Borders) steps(q queryView, predicted []cellMass) []step {
+	h := b.coverage.layout
 	mass, seen := make([]float64, h.shards), make([]float64, h.shards)
 	for _, m := range predicted {
 		mass[h.of[m.cell]] += float64(m.mass)
 	}
-	copies, total := make([]float64, len(b.crossings)), 0.0
+	copies, total := make([]float64, len(b.replicaCells)), 0.0
 	for i, w := range weights(q.marks, min(b.coverage.shape.sharpness, 3)) {
 		mark := q.marks[i].Cell - 1
 		total += w
@@ -188,15 +190,15 @@ func (b *Borders) steps(q sight, predicted []cellMass) []step {
 		}
 	}
 	gain := slices.Clone(mass)
-	for i, c := range b.crossings {
-		copies[i] = mass[c.from] * (copies[i]/total + unlearned*b.usual*mass[c.to]) / (seen[c.from]/total + unlearned)
+	for i, c := range b.replicaCells {
+		copies[i] = mass[c.from] * (copies[i]/total + priorWeight*b.usual*mass[c.to]) / (seen[c.from]/total + priorWeight)
 		gain[c.to] += copies[i]
 	}
 	out, asked, uncovered := make([]step, 0, h.shards), make([]bool, h.shards), 1.0
 	for next := h.of[indexOf(b.set, q.near[0].Cell)]; next >= 0; {
 		uncovered -= gain[next]
 		out, asked[next] = append(out, step{next, uncovered}), true
-		for i, c := range b.crossings {
+		for i, c := range b.replicaCells {
 			if c.from == next {
 				gain[c.to] -= copies[i]
 			} else if c.to == next {
@@ -216,8 +218,8 @@ func (b *Borders) steps(q sight, predicted []cellMass) []step {
 // choose takes steps until no more than threshold is uncovered, and of the cells of these shards
 // all but a tail.
 func (b *Borders) choose(steps []step, predicted []cellMass, threshold float64) choice {
-	h := b.coverage.settled
-	c := choice{homes: h.of, asked: make([]bool, h.shards), cells: len(predicted)}
+	h := b.coverage.layout
+	c := choice{shardOf: h.of, asked: make([]bool, h.shards), cells: len(predicted)}
 	for _, s := range steps {
 		if c.asked[s.shard] = true; s.uncovered <= threshold {
 			break
@@ -234,7 +236,7 @@ func (b *Borders) choose(steps []step, predicted []cellMass, threshold float64) 
 }
 
 // asks tells whether a border cell is asked: its shard is, and that of its rows is not.
-func (c *choice) asks(x crossing) bool { return c.asked[x.to] && !c.asked[x.from] }
+func (c *choice) asks(x replicaCell) bool { return c.asked[x.to] && !c.asked[x.from] }
 
 // With returns the placement with copies; they count if the cells lie where borders has them.
 // Owners are those of all cells.
@@ -258,16 +260,16 @@ func (p *Partitioner) RouteByCopies(q []float32, k int, recall float64) (Route, 
 	if err != nil {
 		return Route{}, err
 	}
-	seen, err := b.coverage.see(q, near)
+	seen, err := b.coverage.observe(q, near)
 	if err != nil {
 		return Route{}, err
 	}
-	threshold, ok := b.coverage.threshold(b.coverage.there, k, p.rows, p.homes.aim(recall), p.stratum(b.coverage, seen))
+	threshold, ok := b.coverage.threshold(b.coverage.layoutCurves, k, p.rows, p.layout.aim(recall), p.stratum(b.coverage, seen))
 	if !ok {
 		return p.Route(q, k, recall)
 	}
 	predicted := b.coverage.predict(b.coverage.shape, seen)
-	c, r := b.choose(b.steps(seen, predicted), predicted, threshold), p.first(b.coverage, q, seen, k, recall)
+	c, r := b.choose(b.steps(seen, predicted), predicted, threshold), p.firstPass(b.coverage, q, seen, k, recall)
 	for i, m := range predicted {
 		if id := p.set.Cells[m.cell].ID; c.has(m.cell, i) || id == near[0].Cell {
 			r.Cells = append(r.Cells, id)
@@ -275,7 +277,7 @@ func (p *Partitioner) RouteByCopies(q []float32, k int, recall float64) (Route, 
 			r.Rest = append(r.Rest, id)
 		}
 	}
-	for i, x := range b.crossings {
+	for i, x := range b.replicaCells {
 		if c.asks(x) {
 			r.Copies = append(r.Copies, b.First+uint32(i))
 		}

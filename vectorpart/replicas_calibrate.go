@@ -33,22 +33,22 @@ func LearnBorders(set *centroids.Set, owners cluster.CellSet, sample [][]float32
 	if !(share > 0 && share <= 1) {
 		return nil, fmt.Errorf("%w: copies of %v of the rows", ErrInvalid, share)
 	}
-	l, err := newLearner(set, sample, uint64(first))
+	l, err := newCalibrator(set, sample, uint64(first))
 	if err != nil {
 		return nil, err
 	}
-	c, err := l.learn(uint64(first))
+	c, err := l.calibrate(uint64(first))
 	if err != nil {
 		return nil, err
 	}
-	c.settled = homesOf(set.Cells, func(cell uint32) cluster.ShardID {
+	c.layout = layoutOf(set.Cells, func(cell uint32) cluster.ShardID {
 		o, _ := owners.Owner(cell)
 		return o.Shard
 	})
 	b := &Borders{First: first, Share: share, set: set, coverage: c}
-	rows := make([]weighed, len(l.base)+len(l.unused))
+	rows := make([]scoredRow, len(l.base)+len(l.unused))
 	for i, v := range slices.Concat(l.base, l.unused) {
-		if rows[i], err = b.weigh(v); err != nil {
+		if rows[i], err = b.scoreRow(v); err != nil {
 			return nil, err
 		}
 	}
@@ -58,7 +58,7 @@ func LearnBorders(set *centroids.Set, owners cluster.CellSet, sample [][]float32
 		try := *b
 		try.hub = hub
 		try.allot(rows, planned)
-		if n := try.brought(l, rows); n > most {
+		if n := try.localNeighbours(l, rows); n > most {
 			*b, most = try, n
 		}
 	}
@@ -66,81 +66,81 @@ func LearnBorders(set *centroids.Set, owners cluster.CellSet, sample [][]float32
 		b.allot(rows, planned*planned/got)
 	}
 	b.fill(l, rows)
-	c.there = c.measure(func(t trial) finding { return b.finding(t, rows) })
-	for i, curve := range c.there {
+	c.layoutCurves = c.measure(func(t trial) finding { return b.finding(t, rows) })
+	for i, curve := range c.layoutCurves {
 		for j := range curve.recall {
-			if c.settled.shards > settledMost { // no threshold is higher than without copies
+			if c.layout.shards > layoutShardsMax { // no threshold is higher than without copies
 				curve.recall[j] = min(curve.recall[j], c.curves[i].recall[j])
 			}
 		}
 	}
-	c.tried = nil
+	c.heldOut = nil
 	return b, nil
 }
 
 // allot sets the border cells and the floors: those cells that most rows want, then the rows for them.
-func (b *Borders) allot(rows []weighed, share float64) {
-	wanted := b.take(rows, share, func(crossing) bool { return true })
-	all := slices.SortedFunc(maps.Keys(wanted), func(x, y crossing) int { return cmp.Or(wanted[y]-wanted[x], x.compare(y)) })
-	b.crossings = slices.SortedFunc(slices.Values(all[:min(len(all), len(b.set.Cells))]), crossing.compare)
-	b.take(rows, share, func(x crossing) bool {
-		_, ok := slices.BinarySearchFunc(b.crossings, x, crossing.compare)
+func (b *Borders) allot(rows []scoredRow, share float64) {
+	wanted := b.take(rows, share, func(replicaCell) bool { return true })
+	all := slices.SortedFunc(maps.Keys(wanted), func(x, y replicaCell) int { return cmp.Or(wanted[y]-wanted[x], x.compare(y)) })
+	b.replicaCells = slices.SortedFunc(slices.Values(all[:min(len(all), len(b.set.Cells))]), replicaCell.compare)
+	b.take(rows, share, func(x replicaCell) bool {
+		_, ok := slices.BinarySearchFunc(b.replicaCells, x, replicaCell.compare)
 		return ok
 	})
 }
 
 // take gives rows their copies, the worthiest first, and counts them. The floor of a shard is the
 // first that it refuses. Copies may make a shard 5 % fuller than they make the mean.
-func (b *Borders) take(rows []weighed, share float64, may func(crossing) bool) map[crossing]int {
+func (b *Borders) take(rows []scoredRow, share float64, may func(replicaCell) bool) map[replicaCell]int {
 	type wish struct {
 		row   int
 		worth float64
-		crossing
+		replicaCell
 	}
 	var wishes []wish
-	shards := b.coverage.settled.shards
-	room, left := make([]float64, shards), share*float64(len(rows))
+	shards := b.coverage.layout.shards
+	free, left := make([]float64, shards), share*float64(len(rows))
 	for r, w := range rows {
-		room[w.home] += (1+share)*slackRatio - 1
+		free[w.home] += (1+share)*slackRatio - 1
 		for i, to := range w.to {
-			if x := (crossing{w.home, to}); w.mass[i] > 0 && may(x) {
+			if x := (replicaCell{w.home, to}); w.mass[i] > 0 && may(x) {
 				wishes = append(wishes, wish{r, b.worth(w, i), x})
 			}
 		}
 	}
 	slices.SortStableFunc(wishes, func(x, y wish) int { return cmp.Compare(y.worth, x.worth) })
 	b.floors = make([]float64, shards)
-	has, counts := make([]bool, len(rows)), map[crossing]int{}
+	has, counts := make([]bool, len(rows)), map[replicaCell]int{}
 	for _, w := range wishes {
 		switch {
 		case has[w.row]:
-		case left < 1 || room[w.to] < 1:
+		case left < 1 || free[w.to] < 1:
 			b.floors[w.to] = max(b.floors[w.to], w.worth)
 		default:
 			has[w.row] = true
 			left--
-			room[w.to]--
-			counts[w.crossing]++
+			free[w.to]--
+			counts[w.replicaCell]++
 		}
 	}
 	return counts
 }
 
 // shareOf is the share of some rows that gets a copy.
-func (b *Borders) shareOf(rows []weighed) (share float64) {
+func (b *Borders) shareOf(rows []scoredRow) (share float64) {
 	for _, w := range rows {
-		if _, ok := b.crossingOf(w); ok {
+		if _, ok := b.replicaCellOf(w); ok {
 			share += 1 / float64(len(rows))
 		}
 	}
 	return share
 }
 
-// brought counts the neighbours of learners that have a copy on the learner's shard.
-func (b *Borders) brought(l *learner, rows []weighed) (n int) {
+// localNeighbours counts the neighbours of learners that have a copy on the learner's shard.
+func (b *Borders) localNeighbours(l *calibrator, rows []scoredRow) (n int) {
 	for i, near := range l.neighbours {
 		for _, row := range near {
-			if at, ok := b.crossingOf(rows[row]); ok && b.crossings[at].to == rows[l.held+i].home {
+			if at, ok := b.replicaCellOf(rows[row]); ok && b.replicaCells[at].to == rows[l.held+i].home {
 				n++
 			}
 		}
@@ -149,10 +149,10 @@ func (b *Borders) brought(l *learner, rows []weighed) (n int) {
 }
 
 // fill learns in which border cells the neighbours of each landmark's rows are.
-func (b *Borders) fill(l *learner, rows []weighed) {
+func (b *Borders) fill(l *calibrator, rows []scoredRow) {
 	copies, all := 0, 0
 	b.copied = l.tables(len(b.coverage.mass), func(row int32) (uint32, bool) {
-		at, ok := b.crossingOf(rows[row])
+		at, ok := b.replicaCellOf(rows[row])
 		if all++; ok {
 			copies++
 		}
@@ -162,13 +162,13 @@ func (b *Borders) fill(l *learner, rows []weighed) {
 }
 
 // finding is what a held-out query finds with copies.
-func (b *Borders) finding(t trial, rows []weighed) finding {
-	predicted := b.coverage.predict(b.coverage.shape, t.sight)
-	steps, ranks := b.steps(t.sight, predicted), t.ranks(predicted)
-	copies := make([]crossing, len(t.rows)) // from a shard to itself, which is never asked: no copy
+func (b *Borders) finding(t trial, rows []scoredRow) finding {
+	predicted := b.coverage.predict(b.coverage.shape, t.queryView)
+	steps, ranks := b.steps(t.queryView, predicted), t.ranks(predicted)
+	copies := make([]replicaCell, len(t.rows)) // from a shard to itself, which is never asked: no copy
 	for i, row := range t.rows {
-		if at, ok := b.crossingOf(rows[row]); ok {
-			copies[i] = b.crossings[at]
+		if at, ok := b.replicaCellOf(rows[row]); ok {
+			copies[i] = b.replicaCells[at]
 		}
 	}
 	return func(threshold float64) (func(int) bool, int) {

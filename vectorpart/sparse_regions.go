@@ -31,8 +31,8 @@ const (
 // linear function of the query's predictors.
 type ceiling [predictors]float64
 
-// uncalibrated serves coverage that was stored without ceilings: 1.4 times the query's second unit.
-var uncalibrated = ceiling{math.Log(1.4), 1}
+// defaultCeiling serves coverage that was stored without ceilings: 1.4 times the query's second unit.
+var defaultCeiling = ceiling{math.Log(1.4), 1}
 
 func (c *ceiling) at(x [predictors]float64) (y float64) {
 	for i, w := range c {
@@ -43,7 +43,7 @@ func (c *ceiling) at(x [predictors]float64) (y float64) {
 
 // predictorsOf describes how sparse the sample is around a query: a constant, and the logarithms
 // of the query's distances from some landmarks and of their radii.
-func (m *model) predictorsOf(q sight) [predictors]float64 {
+func (m *model) predictorsOf(q queryView) [predictors]float64 {
 	unit, last := m.units(q)[1], len(q.marks)-1
 	radius := func(i int) float64 { return m.landmarks.Cells[q.marks[min(i, last)].Cell-1].Radius }
 	x := [predictors]float64{1, unit, q.marks[0].Distance, q.marks[min(3, last)].Distance, q.marks[last].Distance, radius(0), radius(1)}
@@ -58,12 +58,12 @@ func scaledDistance(metric distance.Metric, q []float32, d float64) float64 {
 	if metric == distance.InnerProduct {
 		return d / math.Sqrt(product(q, q))
 	}
-	return math.Log(apart(metric, d))
+	return math.Log(euclidean(metric, d))
 }
 
 // ceilings fits one ceiling for each of calibratedKs. It returns nil if the trials do not determine
 // them, as when most rows are equal.
-func (l *learner) ceilings(m *model, trials []trial) (out []ceiling) {
+func (l *calibrator) ceilings(m *model, trials []trial) (out []ceiling) {
 	margin := 1.0
 	if l.set.Metric == distance.InnerProduct {
 		margin = productMargin
@@ -74,7 +74,7 @@ func (l *learner) ceilings(m *model, trials []trial) (out []ceiling) {
 		for i, t := range trials {
 			row := l.base[t.rows[min(k, len(t.rows))-1]]
 			if y := scaledDistance(l.set.Metric, l.base[i], l.set.Metric.Distance(l.base[i], row)); math.Abs(y) < math.MaxFloat32 {
-				xs, ys = append(xs, m.predictorsOf(t.sight)), append(ys, y)
+				xs, ys = append(xs, m.predictorsOf(t.queryView)), append(ys, y)
 			}
 		}
 		c, ok := fitCeiling(xs, ys, margin)
@@ -116,9 +116,9 @@ func fitCeiling(xs [][predictors]float64, ys []float64, margin float64) (c ceili
 	return c, !slices.ContainsFunc(c[:], func(w float64) bool { return !(math.Abs(w) <= math.MaxFloat32) })
 }
 
-// sparse is Route.sparse in a table of so many rows.
-func (c *Coverage) sparse(q []float32, seen sight, k int, rows float64) float64 {
-	metric, bound := c.landmarks.Metric, &uncalibrated
+// sparseBound is Route.sparse in a table of so many rows.
+func (c *Coverage) sparseBound(q []float32, seen queryView, k int, rows float64) float64 {
+	metric, bound := c.landmarks.Metric, &defaultCeiling
 	at := slices.IndexFunc(calibratedKs, func(x int) bool { return float64(x) >= c.scaled(k, rows) })
 	switch {
 	case at >= 0 && len(c.ceilings) > 0:

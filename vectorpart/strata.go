@@ -11,7 +11,7 @@ import (
 
 // hardness is how little centroids and landmarks say of a query, from 0 to about 1: how outlying it is,
 // times its distance from the nearest landmark over that from the last one blended.
-func hardness(q sight, variance float64) float64 {
+func hardness(q queryView, variance float64) float64 {
 	last := q.marks[len(q.marks)-1].Distance
 	if x := outlying(q.near, variance) * q.marks[0].Distance / last; x < math.MaxFloat32 {
 		return x
@@ -30,8 +30,8 @@ func (s strata) of(hardness float64) int {
 // noStratum has the common threshold.
 const noStratum = -1
 
-func (p *Partitioner) stratum(c *Coverage, q sight) int {
-	if p.trying {
+func (p *Partitioner) stratum(c *Coverage, q queryView) int {
+	if p.validating {
 		return noStratum
 	}
 	return c.strata.of(hardness(q, p.variance))
@@ -52,7 +52,7 @@ func stratify(trials []trial, variance float64) (s strata) {
 	}
 	all, sums := make([]float64, n), make([]float64, n+1)
 	for i, t := range trials {
-		all[i] = hardness(t.sight, variance)
+		all[i] = hardness(t.queryView, variance)
 	}
 	sorted := slices.Sorted(slices.Values(all))
 	for i, x := range sorted {
@@ -127,7 +127,7 @@ func shifts(all outcome, each []outcome) []float32 {
 	out := make([]float32, len(each)*len(thresholds))
 	for i, missed := range thresholds {
 		if common, ok := all.reach(1-missed, margin); ok {
-			for s, step := range even(all, each, 1-missed, common) {
+			for s, step := range balanceStrata(all, each, 1-missed, common) {
 				out[s*len(thresholds)+i] = float32(step - common)
 			}
 		}
@@ -135,10 +135,10 @@ func shifts(all outcome, each []outcome) []float32 {
 	return out
 }
 
-// even gives the step of each stratum for a target that all together pass at the common one: the strata
+// balanceStrata gives the step of each stratum for a target that all together pass at the common one: the strata
 // are as sure to pass it as the price allows. Their mean stays, and half a standard error is added, since
 // steps that are fitted to some queries flatter these.
-func even(all outcome, each []outcome, target, common float64) []float64 {
+func balanceStrata(all outcome, each []outcome, target, common float64) []float64 {
 	steps, mean := make([]float64, len(each)), all.recall.at(common)+all.error.at(common)/2
 	last := float64(len(thresholds) - 1)
 	// price sets the steps; sure is from 0, for doubt and slack, to 1, for the margin.
@@ -164,16 +164,16 @@ func even(all outcome, each []outcome, target, common float64) []float64 {
 		return cost/all.cost.at(common) - 1
 	}
 	sure := 1.0
-	if !breaks(each, target, common) && price(0) <= unevenPrice {
+	if !hasOutlierStratum(each, target, common) && price(0) <= unevenPrice {
 		sure -= bisect(1, func(less float64) bool { return price(1-less) <= evenPrice })
 	}
 	price(sure)
 	return steps
 }
 
-// breaks tells whether at some step a stratum misses the target beyond doubt, and far more than the one
+// hasOutlierStratum tells whether at some step a stratum misses the target beyond doubt, and far more than the one
 // before it.
-func breaks(each []outcome, target, step float64) bool {
+func hasOutlierStratum(each []outcome, target, step float64) bool {
 	for s, o := range each[1:] {
 		recall := o.recall.at(step)
 		if o.queries > 0 && recall+doubt*o.error.at(step) < target && 1-recall > unevenJump*(1-each[s].recall.at(step)) {

@@ -9,15 +9,15 @@ import (
 	"github.com/heliosdb/helios/cluster"
 )
 
-// homes says which shard each cell is on; shards are numbered from 0, in the order of their
+// cellLayout says which shard each cell is on; shards are numbered from 0, in the order of their
 // first cells.
-type homes struct {
+type cellLayout struct {
 	of     []int // by index of the cell
 	shards int
 }
 
-func homesOf(cells []centroids.Cell, owner func(cell uint32) cluster.ShardID) homes {
-	var h homes
+func layoutOf(cells []centroids.Cell, owner func(cell uint32) cluster.ShardID) cellLayout {
+	var h cellLayout
 	numbers := map[cluster.ShardID]int{}
 	for _, c := range cells {
 		id := owner(c.ID)
@@ -32,12 +32,12 @@ func homesOf(cells []centroids.Cell, owner func(cell uint32) cluster.ShardID) ho
 
 // choice is what a search asks: of some shards those cells that are among the first of a forecast.
 type choice struct {
-	homes []int  // by cell
-	asked []bool // by shard
-	cells int
+	shardOf []int  // by cell
+	asked   []bool // by shard
+	cells   int
 }
 
-func (c *choice) has(cell uint32, rank int) bool { return rank < c.cells && c.asked[c.homes[cell]] }
+func (c *choice) has(cell uint32, rank int) bool { return rank < c.cells && c.asked[c.shardOf[cell]] }
 
 func (c *choice) shards() (n int) {
 	for _, asked := range c.asked {
@@ -54,7 +54,7 @@ const tail = 0.02
 
 // choose takes the fewest shards that leave no more than threshold of the mass uncovered, and of
 // their cells all but a tail; predicted are all cells, the greatest mass first.
-func (h homes) choose(predicted []cellMass, threshold float64) choice {
+func (h cellLayout) choose(predicted []cellMass, threshold float64) choice {
 	mass, order := make([]float64, h.shards), make([]int, h.shards)
 	for _, m := range predicted {
 		mass[h.of[m.cell]] += float64(m.mass)
@@ -63,7 +63,7 @@ func (h homes) choose(predicted []cellMass, threshold float64) choice {
 		order[i] = i
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(mass[b], mass[a]) })
-	c, uncovered := choice{homes: h.of, asked: make([]bool, h.shards)}, 1.0
+	c, uncovered := choice{shardOf: h.of, asked: make([]bool, h.shards)}, 1.0
 	for _, s := range order {
 		if uncovered <= threshold {
 			break
@@ -86,24 +86,24 @@ func (h homes) choose(predicted []cellMass, threshold float64) choice {
 // count again. What Learn kept for this is let go.
 func (c *Coverage) Settle(set *centroids.Set, owners map[uint32]cluster.ShardID) *Coverage {
 	next := *c
-	next.tried = nil
-	if c.tried == nil {
+	next.heldOut = nil
+	if c.heldOut == nil {
 		return &next
 	}
-	h := homesOf(set.Cells, func(cell uint32) cluster.ShardID { return owners[cell] })
-	if h.shards > settledMost {
+	h := layoutOf(set.Cells, func(cell uint32) cluster.ShardID { return owners[cell] })
+	if h.shards > layoutShardsMax {
 		return &next
 	}
-	next.settled = h
-	next.there = c.measure(func(t trial) finding {
-		predicted := c.predict(c.shape, t.sight)
+	next.layout = h
+	next.layoutCurves = c.measure(func(t trial) finding {
+		predicted := c.predict(c.shape, t.queryView)
 		ranks := t.ranks(predicted)
 		return func(threshold float64) (func(int) bool, int) {
 			chosen := h.choose(predicted, threshold)
 			return func(i int) bool { return chosen.has(t.truth[i], ranks[i]-1) }, chosen.shards()
 		}
 	})
-	for i, curve := range next.there { // what holds anywhere holds here
+	for i, curve := range next.layoutCurves { // what holds anywhere holds here
 		for j := range curve.recall {
 			curve.recall[j] = max(curve.recall[j], c.curves[i].recall[j])
 		}
@@ -111,37 +111,37 @@ func (c *Coverage) Settle(set *centroids.Set, owners map[uint32]cluster.ShardID)
 	return &next
 }
 
-// settledMost is on how many shards what held-out queries find can be relied on: of word vectors on
+// layoutShardsMax is on how many shards what held-out queries find can be relied on: of word vectors on
 // 64 shards others found 0.947 where these had found more than 0.95.
-const settledMost = 16
+const layoutShardsMax = 16
 
 // aim is the recall that held-out queries must have reached for others to reach one. Beyond
-// settledMost even the thresholds that hold anywhere gave 0.899 for 0.9.
-func (h homes) aim(recall float64) float64 {
-	if h.shards > settledMost {
+// layoutShardsMax even the thresholds that hold anywhere gave 0.899 for 0.9.
+func (h cellLayout) aim(recall float64) float64 {
+	if h.shards > layoutShardsMax {
 		return 1 - 0.85*(1-recall)
 	}
 	return recall
 }
 
 // curvesOn gives the curves for cells on some shards.
-func (c *Coverage) curvesOn(h homes) []curve {
-	if len(c.there) > 0 && slices.Equal(c.settled.of, h.of) {
-		return c.there
+func (c *Coverage) curvesOn(h cellLayout) []curve {
+	if len(c.layoutCurves) > 0 && slices.Equal(c.layout.of, h.of) {
+		return c.layoutCurves
 	}
 	return c.curves
 }
 
-// tried are held-out queries, and the number of rows among which they were tried.
-type tried struct {
+// heldOutSet are held-out queries, and the number of rows among which they were tried.
+type heldOutSet struct {
 	trials []trial
 	rows   int
 	others [][]float32 // queries that cells are dealt for: those that measure must have no say in it
 }
 
-// surest is the most queries that the margin for chance is worked out for: those of a client are
+// marginQueriesMax is the most queries that the margin for chance is worked out for: those of a client are
 // only some, too.
-const surest = 3000
+const marginQueriesMax = 3000
 
 // finding tells of a held-out query whether it finds its i-th nearest row at a threshold, and how many
 // shards it asks; or cells, if these lie anywhere.
@@ -173,7 +173,7 @@ func (t tally) outcome() outcome {
 	for i := range thresholds {
 		t.recall[i] /= n
 		t.cost[i] /= n
-		t.squares[i] = math.Sqrt(max(0, t.squares[i]/n-square(t.recall[i])) / min(n, surest))
+		t.squares[i] = math.Sqrt(max(0, t.squares[i]/n-square(t.recall[i])) / min(n, marginQueriesMax))
 	}
 	return outcome{t.queries, t.recall, t.squares, t.cost}
 }
@@ -183,7 +183,7 @@ func (t tally) outcome() outcome {
 func (c *Coverage) measure(try func(trial) finding) (curves []curve) {
 	var tallies [][]tally // by k: of all queries, and of each stratum
 	for _, k := range calibratedKs {
-		if 10*k <= c.tried.rows {
+		if 10*k <= c.heldOut.rows {
 			each := make([]tally, len(c.strata)+2)
 			for i := range each {
 				each[i] = newTally()
@@ -191,7 +191,7 @@ func (c *Coverage) measure(try func(trial) finding) (curves []curve) {
 			curves, tallies = append(curves, curve{k: k}), append(tallies, each)
 		}
 	}
-	for _, x := range c.tried.trials {
+	for _, x := range c.heldOut.trials {
 		with := try(x)
 		for i, threshold := range thresholds {
 			finds, cost := with(threshold)

@@ -14,8 +14,8 @@ func (p *Partitioner) After(former *Partitioner) *Partitioner {
 // HasFormer reports whether the placement comes from After.
 func (p *Partitioner) HasFormer() bool { return p.former != nil }
 
-// and asks what either route asks.
-func (r Route) and(was Route) Route {
+// union asks what either route asks.
+func (r Route) union(was Route) Route {
 	r.Cells = slices.Concat(r.Cells, without(was.Cells, r.Cells))
 	r.Rest = slices.Concat(without(r.Rest, r.Cells), without(was.Rest, slices.Concat(r.Cells, r.Rest)))
 	r.Shards = slices.Concat(r.Shards, was.Shards)

@@ -24,9 +24,9 @@ type Found struct {
 }
 
 const (
-	// fewYoung is the share of young rows up to which a search is content: a table that is written
+	// uncalibratedShareMax is the share of young rows up to which a search is content: a table that is written
 	// to always has some.
-	fewYoung = 0.15
+	uncalibratedShareMax = 0.15
 	// caution is the power of ten by which a search that finds only young rows lessens what it may miss.
 	caution = 3
 	// outlyingShare is the share of the held-out queries that count as outlying.
@@ -46,10 +46,10 @@ func (r Route) aim(metric distance.Metric, f Found) (recall float64, why string)
 		return 1, "results are closer than calibration predicts"
 	case f.Met && r.outlying:
 		return 1, "rows were written since calibration, and few older rows resemble the query"
-	case f.Young > fewYoung:
+	case f.Young > uncalibratedShareMax:
 		return 1 - (1-r.recall)*math.Pow(10, -caution*f.Young), "the results were written since calibration"
 	case f.Met && metric == distance.InnerProduct: // long rows are the neighbours of queries far from their cells
-		return 1 - (1-r.recall)*math.Pow(10, -caution*fewYoung), "some results were written since calibration"
+		return 1 - (1-r.recall)*math.Pow(10, -caution*uncalibratedShareMax), "some results were written since calibration"
 	}
 	return 0, ""
 }
@@ -84,7 +84,7 @@ func varianceOf(set *centroids.Set) (variance float64) {
 }
 
 // usualOutlying is nearness.outlying of the trials.
-func (l *learner) usualOutlying(trials []trial) float64 {
+func (l *calibrator) usualOutlying(trials []trial) float64 {
 	variance, all := varianceOf(l.set), make([]float64, len(trials))
 	for i, t := range trials {
 		all[i] = outlying(t.near, variance)
@@ -92,12 +92,12 @@ func (l *learner) usualOutlying(trials []trial) float64 {
 	return quantile(all, 1-outlyingShare)
 }
 
-// first is a route for the first step of a search, without its cells.
-func (p *Partitioner) first(c *Coverage, q []float32, seen sight, k int, recall float64) Route {
+// firstPass is a route for the first step of a search, without its cells.
+func (p *Partitioner) firstPass(c *Coverage, q []float32, seen queryView, k int, recall float64) Route {
 	bound := c.nearness.outlying
 	return Route{
-		Crowded: c.crowded(q, seen, cmp.Or(p.fewest, k), p.rows),
-		sparse:  c.sparse(q, seen, k, p.rows),
+		Crowded: c.denseBound(q, seen, cmp.Or(p.fewest, k), p.rows),
+		sparse:  c.sparseBound(q, seen, k, p.rows),
 		k:       k, recall: recall, outlying: bound > 0 && outlying(seen.near, p.variance) > bound,
 	}
 }
@@ -113,29 +113,29 @@ const (
 // at in their first step, with copies and without, by one standard error. Young are a random part of
 // them; the sample is of all rows, as for [Learn]. Unlike [Partitioner.Outdated] it gives no benefit
 // of the doubt, and the old rows do not make up for them.
-func (p *Partitioner) Holds(sample, young [][]float32) (bool, error) {
-	if p.coverage == nil || len(sample) < minSample || len(young) < YoungLeast {
+func (p *Partitioner) Holds(sample, uncalibrated [][]float32) (bool, error) {
+	if p.coverage == nil || len(sample) < minSample || len(uncalibrated) < YoungLeast {
 		return false, nil
 	}
-	l, err := newLearner(p.set, sample, p.set.Generation)
+	l, err := newCalibrator(p.set, sample, p.set.Generation)
 	if err != nil {
 		return false, err
 	}
 	var queries [][]float32
-	for i, n := 0, min(len(young), YoungMost); i < n; i++ {
-		queries = append(queries, young[i*len(young)/n])
+	for i, n := 0, min(len(uncalibrated), YoungMost); i < n; i++ {
+		queries = append(queries, uncalibrated[i*len(uncalibrated)/n])
 	}
 	all := newExact(p.set.Metric, slices.Concat(l.base, queries))
 	truth := make([][]int32, len(queries))
 	all.eachKeys(len(l.base), len(all.rows), func(i int, keys []float64) {
 		q := all.rows[i]
-		near := smallest(keys[:len(l.base)], learnedK+1)
+		near := smallest(keys[:len(l.base)], coverageK+1)
 		if own := slices.IndexFunc(near, func(row int32) bool { return slices.Equal(l.base[row], q) }); own >= 0 {
 			near = slices.Delete(near, own, own+1)
 		}
-		truth[i-len(l.base)] = near[:learnedK]
+		truth[i-len(l.base)] = near[:coverageK]
 	})
-	return p.passes(l, queries, truth, func(s score) bool {
+	return p.validate(l, queries, truth, func(s score) bool {
 		return s.mean-s.standardError >= checkedRecall-slack
 	})
 }

@@ -47,21 +47,21 @@ func newAging(tb testing.TB, m distance.Metric, rows [][]float32, shards int) (a
 	return a
 }
 
-// with gives searches among its rows and young ones, which have no copies yet.
-func (a aging) with(tb testing.TB, young, queries [][]float32) search {
-	s := newSearch(tb, a.ways[0], a.ways[0].set.Metric, slices.Concat(a.before.base, young), queries, 10)
-	s.copies, s.young = a.before.copies, len(young)
+// with gives searches among its rows and uncalibrated ones, which have no copies yet.
+func (a aging) with(tb testing.TB, uncalibrated, queries [][]float32) search {
+	s := newSearch(tb, a.ways[0], a.ways[0].set.Metric, slices.Concat(a.before.base, uncalibrated), queries, 10)
+	s.copies, s.uncalibrated = a.before.copies, len(uncalibrated)
 	return s
 }
 
-// TestYoung: rows that are half like the old ones are found before anything is learned anew, since
-// they count as young. Rows of the old kind cost little, and only these pass a trial.
-func TestYoung(t *testing.T) {
+// TestUncalibratedRows: rows that are half like the old ones are found before anything is learned anew, since
+// they count as uncalibrated. Rows of the old kind cost little, and only these pass a trial.
+func TestUncalibratedRows(t *testing.T) {
 	if raceDetector {
 		t.Skip("measured without the race detector")
 	}
-	const n, young = 3000, 600
-	all := clustered(n+young+300, 32, 30, 2)
+	const n, uncalibrated = 3000, 600
+	all := clustered(n+uncalibrated+300, 32, 30, 2)
 	for _, v := range all {
 		for i := range v {
 			v[i] /= 1 + float32(i)/8
@@ -70,22 +70,22 @@ func TestYoung(t *testing.T) {
 	same, other := all[n:], blends(all[n:])
 	for _, m := range sampledMetrics(t) {
 		a, price := newAging(t, m, all[:n], 6), 1.25
-		if m == distance.InnerProduct { // a single young row counts
+		if m == distance.InnerProduct { // a single uncalibrated row counts
 			price = 1.35
 		}
 		for copies, p := range a.ways {
 			for _, x := range []struct {
-				name           string
-				young, queries [][]float32
-				drift          bool
+				name                  string
+				uncalibrated, queries [][]float32
+				drift                 bool
 			}{
-				{"like the new", other[:young], other[young:], true},
-				{"like the old", other[:young], same[young:], false},
-				{"more of the same", same[:young/4], same[young:], false},
+				{"like the new", other[:uncalibrated], other[uncalibrated:], true},
+				{"like the old", other[:uncalibrated], same[uncalibrated:], false},
+				{"more of the same", same[:uncalibrated/4], same[uncalibrated:], false},
 			} {
-				s := a.with(t, x.young, x.queries)
+				s := a.with(t, x.uncalibrated, x.queries)
 				got := s.route(t, p, 0.95)
-				s.young = 0
+				s.uncalibrated = 0
 				ageless := s.route(t, p, 0.95)
 				text := fmt.Sprintf("%v, copies %d, %s: %.3f on %.2f shards, without ages %.3f on %.2f", m, copies, x.name, got.recall, got.shards, ageless.recall, ageless.shards)
 				if t.Log(text); got.recall < 0.94 || x.drift && got.recall < ageless.recall+0.01 || !x.drift && got.shards > price*ageless.shards {
@@ -101,9 +101,9 @@ func TestYoung(t *testing.T) {
 	}
 }
 
-// BenchmarkYoung counts what searches at 0.95 find in a table of 12,000 rows on 8 shards that has got
-// others, and the shards that they ask: if no row counts as young, and if the new ones do.
-func BenchmarkYoung(b *testing.B) {
+// BenchmarkUncalibratedRows counts what searches at 0.95 find in a table of 12,000 rows on 8 shards that has got
+// others, and the shards that they ask: if no row counts as uncalibrated, and if the new ones do.
+func BenchmarkUncalibratedRows(b *testing.B) {
 	const n, most, queries = 12_000, 6000, 300
 	for _, set := range vectordata.Sets(b, n+most+2*queries, 1) {
 		rand.New(rand.NewPCG(1, 1)).Shuffle(len(set.Rows), func(i, j int) { set.Rows[i], set.Rows[j] = set.Rows[j], set.Rows[i] })
@@ -112,23 +112,23 @@ func BenchmarkYoung(b *testing.B) {
 				a, others := newAging(b, m, set.Rows[:n], 8), set.Rows[n+queries:]
 				for i, kind := range [][][]float32{others, turned(others, 0.3), turned(others, 0.5), blends(others)} {
 					name := [...]string{"same", "third", "half", "blend"}[i]
-					for _, young := range []int{120, 600, 1200, most} {
-						a.report(b, fmt.Sprintf("%s/young=%d/like=new", name, young), kind[:young], kind[most:])
+					for _, uncalibrated := range []int{120, 600, 1200, most} {
+						a.report(b, fmt.Sprintf("%s/uncalibrated=%d/like=new", name, uncalibrated), kind[:uncalibrated], kind[most:])
 					}
-					a.report(b, fmt.Sprintf("%s/young=%d/like=old", name, most), kind[:most], set.Rows[n:n+queries])
+					a.report(b, fmt.Sprintf("%s/uncalibrated=%d/like=old", name, most), kind[:most], set.Rows[n:n+queries])
 				}
 			})
 		}
 	}
 }
 
-func (a aging) report(b *testing.B, name string, young, queries [][]float32) {
+func (a aging) report(b *testing.B, name string, uncalibrated, queries [][]float32) {
 	for i, p := range a.ways {
 		b.Run(fmt.Sprintf("%s/copies=%d", name, i), func(b *testing.B) {
 			for b.Loop() {
-				s := a.with(b, young, queries)
+				s := a.with(b, uncalibrated, queries)
 				after := s.route(b, p, 0.95)
-				s.young = 0
+				s.uncalibrated = 0
 				before := s.route(b, p, 0.95)
 				b.ReportMetric(before.recall, "ageless-recall")
 				b.ReportMetric(before.shards, "ageless-shards")
@@ -140,8 +140,8 @@ func (a aging) report(b *testing.B, name string, young, queries [][]float32) {
 	}
 }
 
-// By inner product a single young row in any shard's answer is a reason to aim higher.
-func TestYoungRowMet(t *testing.T) {
+// By inner product a single uncalibrated row in any shard's answer is a reason to aim higher.
+func TestUncalibratedRowMet(t *testing.T) {
 	r := Route{k: 10, recall: 0.95, sparse: 2}
 	for _, m := range allMetrics {
 		if aim, _ := r.aim(m, Found{Last: 1, Met: true}); aim > r.recall != (m == distance.InnerProduct) {

@@ -18,12 +18,12 @@ func (p *Partitioner) Outdated(sample [][]float32) (bool, error) {
 	if p.coverage == nil || len(sample) < minSample {
 		return false, nil
 	}
-	l, err := newLearner(p.set, sample, p.set.Generation)
+	l, err := newCalibrator(p.set, sample, p.set.Generation)
 	if err != nil {
 		return false, err
 	}
-	truth := l.rows.nearest(0, min(l.held, checkedQueries), learnedK)
-	ok, err := p.passes(l, l.base, truth, func(s score) bool {
+	truth := l.rows.nearest(0, min(l.held, checkedQueries), coverageK)
+	ok, err := p.validate(l, l.base, truth, func(s score) bool {
 		return s.mean+2*s.standardError >= checkedRecall
 	})
 	return !ok && err == nil, err
@@ -32,21 +32,21 @@ func (p *Partitioner) Outdated(sample [][]float32) (bool, error) {
 // score is the recall of some searches.
 type score struct{ mean, standardError float64 }
 
-// passes tells whether searches are good, with copies and without. Truth are the nearest rows of the
+// validate tells whether searches are good, with copies and without. Truth are the nearest rows of the
 // first queries in a sample. They go by the common threshold: rows of a new kind look hard, and would
 // pass by asking many cells for good.
-func (p *Partitioner) passes(l *learner, queries [][]float32, truth [][]int32, good func(score) bool) (bool, error) {
+func (p *Partitioner) validate(l *calibrator, queries [][]float32, truth [][]int32, good func(score) bool) (bool, error) {
 	p = p.Holding(float64(len(l.base)))
-	p.trying = true
-	s, err := p.try(l, queries, truth, p.Route)
+	p.validating = true
+	s, err := p.measureRecall(l, queries, truth, p.Route)
 	if err == nil && good(s) && p.borders != nil {
-		s, err = p.try(l, queries, truth, p.RouteByCopies)
+		s, err = p.measureRecall(l, queries, truth, p.RouteByCopies)
 	}
 	return err == nil && good(s), err
 }
 
-// try scores one way to route them.
-func (p *Partitioner) try(l *learner, queries [][]float32, truth [][]int32, route func([]float32, int, float64) (Route, error)) (score, error) {
+// measureRecall scores one way to route them.
+func (p *Partitioner) measureRecall(l *calibrator, queries [][]float32, truth [][]int32, route func([]float32, int, float64) (Route, error)) (score, error) {
 	n, s, squares := float64(len(truth)), score{}, 0.0
 	for i, rows := range truth {
 		r, err := route(queries[i], len(rows), checkedRecall)

@@ -20,7 +20,7 @@ func (l *Log) AppendLazy(term uint32, typ Type, flags uint8, txid uint64, fill F
 	if end, err = l.add(term, typ, flags, txid, fill); err != nil {
 		return 0, err
 	}
-	l.mu.company.gathered--
+	l.mu.delay.queued--
 	z := &l.mu.lazy
 	if z.timer == nil {
 		z.timer = time.AfterFunc(lazyWait, l.flushLazy)

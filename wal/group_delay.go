@@ -2,7 +2,7 @@ package wal
 
 import "time"
 
-// company decides how long the writer waits for a group to fill. A group costs a sync here, a
+// groupDelay decides how long the writer waits for a group to fill. A group costs a sync here, a
 // message to each standby, a sync there and an answer, however few records it has; and on a quick
 // disk it is gone before the next of eight busy clients commits.
 //
@@ -16,70 +16,70 @@ import "time"
 // On a busy machine the processor time that a group takes is missed by those who are on their way
 // to the next one, and to wait costs nothing as long as they work. There the writer is patient, and
 // wants one record more after each group that filled. Waits in vain use up its credit for that.
-type company struct {
-	gathered int           // records that no group has taken yet
+type groupDelay struct {
+	queued   int           // records that no group has taken yet
 	blocked  int           // transactions that have begun to wait for a lock since the last group
 	expected int           // in the next group
 	syncTime time.Duration // of a group, smoothed
-	solo     bool          // a lone client is writing its own group
+	inline   bool          // a lone client is writing its own group
 
-	wanted int // in the next group on a busy machine; 0 on others
-	debt   int // groups to go before more are wanted, if above debtFree
+	wanted  int // in the next group on a busy machine; 0 on others
+	penalty int // groups to go before more are wanted, if above penaltyAllowed
 }
 
 const (
-	companyMax = 8 // beyond, a record's share of the cost is small
-	waitMax    = time.Millisecond
+	groupRecordsMax = 8 // beyond, a record's share of the cost is small
+	waitMax         = time.Millisecond
 
 	// On a busy machine, groups from crowd records on are waited for up to busyWait. When that was
-	// in vain it costs vainDebt groups.
-	crowd    = 3
-	busyWait = 4 * time.Millisecond
-	vainDebt = 128
-	debtFree = 2 * vainDebt
+	// in vain it costs timeoutPenalty groups.
+	busyGroupMin   = 3
+	busyWait       = 4 * time.Millisecond
+	timeoutPenalty = 128
+	penaltyAllowed = 2 * timeoutPenalty
 )
 
 // present counts the clients that the group need not wait for.
-func (c *company) present() int { return c.gathered + c.blocked }
+func (c *groupDelay) present() int { return c.queued + c.blocked }
 
-// lacking is the number of records that the group waits for.
-func (c *company) lacking() int { return max(0, max(c.expected, c.wanted)-c.present()) }
+// missing is the number of records that the group waits for.
+func (c *groupDelay) missing() int { return max(0, max(c.expected, c.wanted)-c.present()) }
 
-// patience is how long the writer waits for them.
-func (c *company) patience() time.Duration {
+// timeout is how long the writer waits for them.
+func (c *groupDelay) timeout() time.Duration {
 	if c.present() < c.wanted {
 		return busyWait
 	}
-	return min(time.Duration(c.lacking())*c.syncTime, waitMax)
+	return min(time.Duration(c.missing())*c.syncTime, waitMax)
 }
 
 // take begins a group with all that has gathered.
-func (c *company) take() {
-	if c.debt = max(c.debt-1, 0); c.present() < c.wanted {
-		c.wanted, c.debt = c.present(), c.debt+vainDebt
-	} else if c.debt <= debtFree {
-		c.wanted = min(c.present()+1, companyMax)
+func (c *groupDelay) take() {
+	if c.penalty = max(c.penalty-1, 0); c.present() < c.wanted {
+		c.wanted, c.penalty = c.present(), c.penalty+timeoutPenalty
+	} else if c.penalty <= penaltyAllowed {
+		c.wanted = min(c.present()+1, groupRecordsMax)
 	}
-	if c.gathered < crowd {
+	if c.queued < busyGroupMin {
 		c.wanted = 0
 	}
-	c.expected, c.gathered, c.blocked = min(c.gathered, companyMax), 0, 0
+	c.expected, c.queued, c.blocked = min(c.queued, groupRecordsMax), 0, 0
 }
 
 // synced notes how long the group took, and expects those that came meanwhile, too.
-func (c *company) synced(took time.Duration, busy bool) {
+func (c *groupDelay) synced(took time.Duration, busy bool) {
 	if !busy {
 		c.wanted = 0
 	}
 	c.syncTime += (took - c.syncTime) / 8
-	c.expected = min(c.expected+c.gathered, companyMax)
+	c.expected = min(c.expected+c.queued, groupRecordsMax)
 }
 
-// gather lets the writer wait for the records that it expects.
-func (l *Log) gather() {
+// awaitGroup lets the writer wait for the records that it expects.
+func (l *Log) awaitGroup() {
 	l.mu.Lock()
-	patience := l.mu.company.patience()
-	if l.mu.company.gathered == 0 || patience == 0 {
+	timeout := l.mu.delay.timeout()
+	if l.mu.delay.queued == 0 || timeout == 0 {
 		l.mu.Unlock()
 		return
 	}
@@ -88,7 +88,7 @@ func (l *Log) gather() {
 	default:
 	}
 	l.mu.Unlock()
-	timer := time.NewTimer(patience)
+	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	select {
 	case <-l.work:
@@ -102,8 +102,8 @@ func (l *Log) gather() {
 func (l *Log) NoteLockWait() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	c := &l.mu.company
-	if c.blocked++; c.gathered > 0 && c.lacking() == 0 {
-		l.summon()
+	c := &l.mu.delay
+	if c.blocked++; c.queued > 0 && c.missing() == 0 {
+		l.wakeWriter()
 	}
 }

@@ -102,10 +102,10 @@ func TestWaitsInVainAreRare(t *testing.T) {
 		"now and then a few": func(group int) int { return 1 + group%2*3 },
 		"ever fewer":         func(group int) int { return 8 - group%8 },
 	} {
-		var c company
+		var c groupDelay
 		vain := 0
 		for group := range groups {
-			if c.gathered = come(group); c.patience() == busyWait {
+			if c.queued = come(group); c.timeout() == busyWait {
 				vain++
 			}
 			c.take()
@@ -118,7 +118,7 @@ func TestWaitsInVainAreRare(t *testing.T) {
 }
 
 // A client that waits for the lock of one in the group cannot join it. The group goes without that client,
-// and the writer stays patient with later ones.
+// and the writer still waits for later ones.
 func TestLockWaiterIsNotAwaited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := slowLog(t, true, nil)
@@ -127,7 +127,7 @@ func TestLockWaiterIsNotAwaited(t *testing.T) {
 			t.Fatal(err)
 		}
 		l.mu.Lock()
-		l.mu.company.wanted = 4
+		l.mu.delay.wanted = 4
 		l.mu.Unlock()
 		var end LSN
 		for range 3 {
@@ -143,7 +143,7 @@ func TestLockWaiterIsNotAwaited(t *testing.T) {
 		}
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if c := l.mu.company; c.debt > 0 || c.wanted < 4 {
+		if c := l.mu.delay; c.penalty > 0 || c.wanted < 4 {
 			t.Errorf("the wait counts as vain: %+v", c)
 		}
 	})
@@ -191,15 +191,15 @@ func TestLoneClientWrites(t *testing.T) {
 }
 
 func TestWhoLeftIsAwaitedOnce(t *testing.T) {
-	c := company{gathered: 20}
+	c := groupDelay{queued: 20}
 	c.take()
 	c.synced(8*syncTakes, false)
-	if c.gathered = 1; c.patience() != 7*syncTakes {
-		t.Errorf("after a large group the first record waits for %v", c.patience())
+	if c.queued = 1; c.timeout() != 7*syncTakes {
+		t.Errorf("after a large group the first record waits for %v", c.timeout())
 	}
 	c.take()
 	c.synced(syncTakes, false)
-	if c.gathered = 1; c.patience() != 0 {
-		t.Errorf("after nobody came the next waits for %v", c.patience())
+	if c.queued = 1; c.timeout() != 0 {
+		t.Errorf("after nobody came the next waits for %v", c.timeout())
 	}
 }

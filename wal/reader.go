@@ -150,7 +150,7 @@ func (r *Reader) readOnce(max int) (LSN, []byte, <-chan struct{}, error) {
 	if pos >= l.mu.tail.start(l.mu.end.lsn) {
 		defer l.mu.Unlock()
 		c := l.mu.tail.find(pos)
-		raw, err := whole(c.buf[pos-c.from.lsn:], max)
+		raw, err := wholeRecords(c.buf[pos-c.from.lsn:], max)
 		if err != nil {
 			return 0, nil, nil, damage(pos, err)
 		}
@@ -198,9 +198,9 @@ func (r *Reader) check() error {
 	return nil
 }
 
-// whole returns the whole records at the beginning of b that fit into max bytes, and
+// wholeRecords returns the whole records at the beginning of b that fit into max bytes, and
 // always the first.
-func whole(b []byte, max int) ([]byte, error) {
+func wholeRecords(b []byte, max int) ([]byte, error) {
 	n, err := recordLength(b)
 	if err != nil {
 		return nil, err

@@ -27,8 +27,8 @@ func Open(opts Options) (*Log, error) {
 	}
 	l.mu.end = l.disk.written
 	l.flushed.Store(uint64(l.mu.end.lsn))
-	l.threads.Go(l.write)
-	l.threads.Go(l.fill)
+	l.threads.Go(l.runWriter)
+	l.threads.Go(l.runFiller)
 	signal(l.refill)
 	return l, nil
 }
@@ -53,7 +53,7 @@ func (l *Log) load() error {
 	if s.pending == pendingReset {
 		return l.finishReset()
 	}
-	if err := l.tidy(); err != nil {
+	if err := l.checkFiles(); err != nil {
 		return err
 	}
 	if s.pending == pendingCut {
@@ -105,10 +105,10 @@ func (l *Log) listSegments() ([]LSN, error) {
 	return starts, nil
 }
 
-// tidy removes the files that are not part of the log and checks that those which
+// checkFiles removes the files that are not part of the log and checks that those which
 // are, are there.
-func (l *Log) tidy() error {
-	if err := l.gatherSpares(); err != nil {
+func (l *Log) checkFiles() error {
+	if err := l.loadSpares(); err != nil {
 		return err
 	}
 	starts, err := l.listSegments()
@@ -131,8 +131,8 @@ func (l *Log) tidy() error {
 	return nil
 }
 
-// gatherSpares keeps one spare of the usual size and removes the others.
-func (l *Log) gatherSpares() error {
+// loadSpares keeps one spare of the usual size and removes the others.
+func (l *Log) loadSpares() error {
 	fs := l.opts.FS
 	names, err := fs.List(l.opts.Dir)
 	if err != nil {
@@ -171,7 +171,7 @@ func (l *Log) recoverLast() error {
 	if err := l.openSegment(newest); err != nil {
 		return err
 	}
-	if err := l.disk.segment.prove(durable); err != nil { // the mark that said so may be cleared next
+	if err := l.disk.segment.syncMark(durable); err != nil { // the mark that said so may be cleared next
 		return err
 	}
 	if err := l.rewrite(durable, end.lsn); err != nil {
@@ -265,7 +265,7 @@ func (l *Log) rewrite(from, end LSN) error {
 	if err := s.file.SyncData(); err != nil {
 		return err
 	}
-	if err := s.seal(end); err != nil {
+	if err := s.markBoth(end); err != nil {
 		return err
 	}
 	return s.file.SyncData()

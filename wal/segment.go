@@ -43,12 +43,12 @@ func parseSegmentName(name string) (LSN, bool) {
 
 // segment is the file that the log is being written to.
 type segment struct {
-	file  vfs.File
-	start LSN
-	bytes int64 // size of the file
-	marks int   // marks written, the next goes to page A if even
-	room  [markBytes]byte
-	salt  uint32
+	file    vfs.File
+	start   LSN
+	bytes   int64 // size of the file
+	marks   int   // marks written, the next goes to page A if even
+	markBuf [markBytes]byte
+	salt    uint32
 
 	unsynced int // bytes of the current group written since the last sync
 
@@ -70,21 +70,21 @@ func (s *segment) write(lsn LSN, b []byte) error {
 func (s *segment) mark(durable LSN) error {
 	page := int64(1 + s.marks%2)
 	s.marks++
-	putMark(s.room[:], s.start, durable)
-	_, err := s.file.WriteAt(s.room[:], page*pageBytes)
+	putMark(s.markBuf[:], s.start, durable)
+	_, err := s.file.WriteAt(s.markBuf[:], page*pageBytes)
 	return err
 }
 
-// prove makes such a mark durable.
-func (s *segment) prove(durable LSN) error {
+// syncMark makes such a mark durable.
+func (s *segment) syncMark(durable LSN) error {
 	if err := s.mark(durable); err != nil {
 		return err
 	}
 	return s.file.SyncData()
 }
 
-// seal sets both marks.
-func (s *segment) seal(durable LSN) error {
+// markBoth sets both marks.
+func (s *segment) markBoth(durable LSN) error {
 	if err := s.mark(durable); err != nil {
 		return err
 	}

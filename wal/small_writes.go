@@ -47,21 +47,21 @@ type steady struct {
 // pageOf is where the page begins that holds an offset.
 func pageOf(offset int64) int64 { return offset &^ (pageBytes - 1) }
 
-// behind is the end of the first page that has nothing of records which end at an offset.
-func behind(end int64) int64 { return pageOf(end+pageBytes-1) + pageBytes }
+// markPageEnd is the end of the first page that has nothing of records which end at an offset.
+func markPageEnd(end int64) int64 { return pageOf(end+pageBytes-1) + pageBytes }
 
-// writeSteadily writes and syncs a group if the log is steady with it, and else readies the segment
+// tryWriteSteady writes and syncs a group if the log is steady with it, and else readies the segment
 // for the other way.
-func (l *Log) writeSteadily(parts [][]byte) (done bool, syncs int, err error) {
+func (l *Log) tryWriteSteady(parts [][]byte) (done bool, syncs int, err error) {
 	s, from, size := l.disk.segment, l.disk.written.lsn, 0
 	for _, part := range parts {
 		size += len(part)
 	}
-	if size > smallBytes || behind(s.offset(from)+int64(size)) > s.bytes || confirmEarly() {
+	if size > smallBytes || markPageEnd(s.offset(from)+int64(size)) > s.bytes || confirmEarly() {
 		if s.small = max(0, s.small-l.opts.steadyAfter); s.steady == nil {
 			return false, 0, nil
 		}
-		return false, 1, errors.Join(s.prove(from), s.unsteady())
+		return false, 1, errors.Join(s.syncMark(from), s.endSteady())
 	}
 	if s.small = min(s.small+1, steadyCredit*l.opts.steadyAfter); s.small <= l.opts.steadyAfter {
 		return false, 0, nil
@@ -79,9 +79,9 @@ func (l *Log) writeSteadily(parts [][]byte) (done bool, syncs int, err error) {
 
 // beginSteady reads the page in which the records end.
 func (s *segment) beginSteady(end LSN, fs vfs.FS, path string) error {
-	room := make([]byte, (steadyPages+1)*pageBytes)
-	skip := -uintptr(unsafe.Pointer(&room[0])) % pageBytes
-	t := &steady{pages: room[skip:][:steadyPages*pageBytes], from: pageOf(s.offset(end))}
+	buf := make([]byte, (steadyPages+1)*pageBytes)
+	skip := -uintptr(unsafe.Pointer(&buf[0])) % pageBytes
+	t := &steady{pages: buf[skip:][:steadyPages*pageBytes], from: pageOf(s.offset(end))}
 	if _, err := s.file.ReadAt(t.pages[:s.offset(end)-t.from], t.from); err != nil {
 		return err
 	}
@@ -92,8 +92,8 @@ func (s *segment) beginSteady(end LSN, fs vfs.FS, path string) error {
 	return nil
 }
 
-// unsteady ends what beginSteady began, if it did.
-func (s *segment) unsteady() error {
+// endSteady ends what beginSteady began, if it did.
+func (s *segment) endSteady() error {
 	t := s.steady
 	if s.steady = nil; t == nil || t.direct == nil {
 		return nil
@@ -111,7 +111,7 @@ func (s *segment) writeSmall(lsn LSN, parts [][]byte) error {
 	for _, part := range parts {
 		end += int64(copy(t.pages[end-t.from:], part))
 	}
-	pages := t.pages[:behind(end)-t.from]
+	pages := t.pages[:markPageEnd(end)-t.from]
 	s.marks++
 	putMark(pages[len(pages)-(1+s.marks%2)*markBytes:], salted(s.start, s.salt), lsn)
 	if t.direct != nil {

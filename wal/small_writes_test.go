@@ -85,7 +85,7 @@ func TestProofOutlivesSteadiness(t *testing.T) {
 	}
 	l.disk.Lock()
 	defer l.disk.Unlock()
-	if done, _, err := l.writeSteadily([][]byte{make([]byte, smallBytes+1)}); done || err != nil {
+	if done, _, err := l.tryWriteSteady([][]byte{make([]byte, smallBytes+1)}); done || err != nil {
 		t.Fatalf("a large group: %v, %v", done, err)
 	}
 	crashed := edit(t, fs, func(b []byte) []byte { clear(b[dataOffset+l.End()-1:]); return b })

@@ -26,8 +26,8 @@ type tail struct {
 	bytes  int // sum of capacities
 }
 
-// room returns a chunk with room for n bytes at the end of the tail, which is at p.
-func (t *tail) room(n int, p point) *chunk {
+// chunkFor returns a chunk with room for n bytes at the end of the tail, which is at p.
+func (t *tail) chunkFor(n int, p point) *chunk {
 	if len(t.chunks) > 0 {
 		if c := t.chunks[len(t.chunks)-1]; cap(c.buf)-len(c.buf) >= n {
 			return c

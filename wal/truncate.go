@@ -122,7 +122,7 @@ func (l *Log) walkSegment(start, lsn LSN) (p point, err error) {
 func (l *Log) TruncateTo(lsn LSN) error {
 	failed, err := l.truncate(lsn)
 	if failed {
-		l.tell(err)
+		l.reportFailure(err)
 	}
 	return err
 }
@@ -158,7 +158,7 @@ func (l *Log) truncate(lsn LSN) (failed bool, err error) {
 func (l *Log) Reset(base Base) error {
 	failed, err := l.reset(base)
 	if failed {
-		l.tell(err)
+		l.reportFailure(err)
 	}
 	return err
 }

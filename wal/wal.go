@@ -6,6 +6,14 @@
 // it as one group; WaitFlushed waits for that. A lone client does so itself (AppendAlone).
 // A Reader follows the log and sees records before they are synced, so that a standby's sync overlaps
 // with the local one. Payloads are opaque bytes. The bytes on disk are drawn in docs/format/wal.md.
+//
+// # Files
+//
+// wal.go appends, and append_lazy.go does so without causing a sync. writer.go writes groups and prepares
+// segments, group_delay.go decides how long a group waits for more records, and small_writes.go makes a small
+// group durable with one write. reader.go follows the log, through the in-memory tail.go where it can.
+// record.go, segment.go and state.go have the formats. recover.go opens a log after a crash, truncate.go
+// cuts, resets and releases it, and errors.go lists the errors.
 package wal
 
 import (
@@ -57,13 +65,13 @@ type Log struct {
 		tail     tail
 		terms    []TermStart
 		segments []LSN         // starts, oldest first
-		flight   *group        // being written and synced
+		syncing  *group        // being written and synced
 		pending  *group        // being gathered
 		appended chan struct{} // closed at the next append; nil if no reader waits
 		readers  map[*Reader]struct{}
 		cuts     int // how often the log was cut or reset
 		stats    Stats
-		company  company
+		delay    groupDelay
 		lazy     lazy
 		err      error // why nothing works any more
 	}
@@ -167,7 +175,7 @@ func (l *Log) Append(term uint32, typ Type, flags uint8, txid uint64, fill Fill)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if end, err = l.add(term, typ, flags, txid, fill); err == nil {
-		l.summon()
+		l.wakeWriter()
 	}
 	return end, err
 }
@@ -177,31 +185,31 @@ func (l *Log) Append(term uint32, typ Type, flags uint8, txid uint64, fill Fill)
 // be woken by it, costs more than that. Then flushed is true, and OnFlush is not told: the caller has
 // to look at Flushed, which may be beyond its record.
 func (l *Log) AppendAlone(term uint32, typ Type, flags uint8, txid uint64, fill Fill) (end LSN, flushed bool, err error) {
-	end, alone, err := l.addAlone(term, typ, flags, txid, fill)
+	end, alone, err := l.addInline(term, typ, flags, txid, fill)
 	if !alone {
 		return end, false, err
 	}
 	flushed = l.flush() == nil // of a failure all are told
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.mu.company.solo = false; l.mu.end.lsn > l.Flushed() {
+	if l.mu.delay.inline = false; l.mu.end.lsn > l.Flushed() {
 		signal(l.work)
 	}
 	return end, flushed, nil
 }
 
-// addAlone appends a record, and tells whether the caller has the writer's turn.
-func (l *Log) addAlone(term uint32, typ Type, flags uint8, txid uint64, fill Fill) (end LSN, alone bool, err error) {
+// addInline appends a record, and tells whether the caller has the writer's turn.
+func (l *Log) addInline(term uint32, typ Type, flags uint8, txid uint64, fill Fill) (end LSN, alone bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	idle := l.mu.end.lsn == l.Flushed() && !l.mu.company.solo
+	idle := l.mu.end.lsn == l.Flushed() && !l.mu.delay.inline
 	if end, err = l.add(term, typ, flags, txid, fill); err != nil {
 		return 0, false, err
 	}
-	if alone = idle && l.mu.company.lacking() == 0; alone {
-		l.mu.company.solo = true
+	if alone = idle && l.mu.delay.missing() == 0; alone {
+		l.mu.delay.inline = true
 	} else {
-		l.summon()
+		l.wakeWriter()
 	}
 	return end, alone, nil
 }
@@ -225,20 +233,20 @@ func (l *Log) add(term uint32, typ Type, flags uint8, txid uint64, fill Fill) (e
 	if len(r.Payload) > MaxRecordBytes-HeaderBytes {
 		return 0, fmt.Errorf("%w: %d bytes of payload", ErrTooLarge, len(r.Payload))
 	}
-	c := l.mu.tail.room(int(r.length()), l.mu.end)
+	c := l.mu.tail.chunkFor(int(r.length()), l.mu.end)
 	c.buf = r.append(c.buf)
 	l.extend(r)
-	l.mu.company.gathered++
+	l.mu.delay.queued++
 	return r.End(), nil
 }
 
-// summon wakes the writer for a record that was added, if it has something to do about it.
-func (l *Log) summon() {
-	switch c := &l.mu.company; {
-	case c.solo: // who has its turn wakes it
-	case c.lacking() == 0:
+// wakeWriter wakes the writer for a record that was added, if it has something to do about it.
+func (l *Log) wakeWriter() {
+	switch c := &l.mu.delay; {
+	case c.inline: // who has its turn wakes it
+	case c.missing() == 0:
 		l.announce()
-	case c.gathered == 1: // it begins to wait
+	case c.queued == 1: // it begins to wait
 		signal(l.work)
 	}
 }
@@ -267,7 +275,7 @@ func (l *Log) AppendRaw(lsn LSN, recs []byte) error {
 		parsed, rest = append(parsed, r), rest[r.length():]
 	}
 	for _, r := range parsed {
-		c := l.mu.tail.room(int(r.length()), l.mu.end)
+		c := l.mu.tail.chunkFor(int(r.length()), l.mu.end)
 		c.buf = append(c.buf, recs[:r.length()]...)
 		recs = recs[r.length():]
 		l.extend(r)
@@ -340,14 +348,14 @@ func (l *Log) groupOf(lsn LSN) (<-chan struct{}, error) {
 	case lsn > l.mu.end.lsn:
 		return nil, fmt.Errorf("%w: %v, the end is %v", ErrBeyondEnd, lsn, l.mu.end.lsn)
 	case lsn <= l.Flushed():
-		return throughAlready, nil
-	case l.mu.flight != nil && lsn <= l.mu.flight.end:
-		return l.mu.flight.awaited(), nil
+		return closedChannel, nil
+	case l.mu.syncing != nil && lsn <= l.mu.syncing.end:
+		return l.mu.syncing.awaited(), nil
 	}
 	return l.mu.pending.awaited(), nil
 }
 
-var throughAlready = func() chan struct{} {
+var closedChannel = func() chan struct{} {
 	c := make(chan struct{})
 	close(c)
 	return c
@@ -436,7 +444,7 @@ func (l *Log) closeSegment() error {
 	}
 	s := l.disk.segment
 	l.disk.segment = nil
-	return errors.Join(s.unsteady(), s.file.Close())
+	return errors.Join(s.endSteady(), s.file.Close())
 }
 
 // finish flushes the last group and seals the segment, so that a later start can
@@ -445,7 +453,7 @@ func (l *Log) finish() error {
 	if err := l.flushLocked(); err != nil {
 		return err
 	}
-	if err := l.disk.segment.seal(l.Flushed()); err != nil {
+	if err := l.disk.segment.markBoth(l.Flushed()); err != nil {
 		return err
 	}
 	return l.disk.segment.file.SyncData()
@@ -461,13 +469,13 @@ func (l *Log) fail(err error) error {
 	l.wakeAll()
 	l.mu.Unlock()
 	if first {
-		l.tell(err)
+		l.reportFailure(err)
 	}
 	return err
 }
 
-// tell lets the log's owner know that it has failed. No lock of mu may be held.
-func (l *Log) tell(err error) {
+// reportFailure lets the log's owner know that it has failed. No lock of mu may be held.
+func (l *Log) reportFailure(err error) {
 	l.opts.Logger.Error("log failed", "dir", l.opts.Dir, "err", err)
 	if l.opts.Fatal != nil {
 		l.opts.Fatal(err)
@@ -476,9 +484,9 @@ func (l *Log) tell(err error) {
 
 // wakeAll lets everyone who waits look again.
 func (l *Log) wakeAll() {
-	if l.mu.flight != nil {
-		l.mu.flight.wake()
-		l.mu.flight = nil
+	if l.mu.syncing != nil {
+		l.mu.syncing.wake()
+		l.mu.syncing = nil
 	}
 	l.mu.pending.wake()
 	l.mu.pending = new(group)

@@ -13,15 +13,15 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// write is the writer: it makes one group after another durable until Close.
-func (l *Log) write() {
+// runWriter is the writer: it makes one group after another durable until Close.
+func (l *Log) runWriter() {
 	for {
 		select {
 		case <-l.work:
 		case <-l.quit:
 			return
 		}
-		l.gather()
+		l.awaitGroup()
 		if l.flush() != nil {
 			return
 		}
@@ -59,16 +59,16 @@ func (l *Log) flushLocked() error {
 		return l.mu.err
 	}
 	if end.lsn == l.disk.written.lsn {
-		l.mu.company.gathered = 0 // what it counts was cut away
+		l.mu.delay.queued = 0 // what it counts was cut away
 		l.mu.Unlock()
 		return nil
 	}
 	parts := l.mu.tail.between(l.disk.written.lsn, end.lsn)
 	g := l.mu.pending
 	g.end = end.lsn
-	l.mu.flight, l.mu.pending = g, new(group)
-	l.mu.company.take()
-	crowded := l.mu.company.wanted > 0
+	l.mu.syncing, l.mu.pending = g, new(group)
+	l.mu.delay.take()
+	mayGrow := l.mu.delay.wanted > 0
 	l.wakeReaders()
 	l.mu.Unlock()
 
@@ -78,23 +78,23 @@ func (l *Log) flushLocked() error {
 	}
 	l.flushed.Store(uint64(end.lsn))
 	l.diskOps.Add(1)
-	busy := crowded && l.opts.Busy != nil && l.opts.Busy()
+	busy := mayGrow && l.opts.Busy != nil && l.opts.Busy()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.mu.flight == g { // else the filler failed meanwhile and has woken everyone
-		l.mu.flight = nil
+	if l.mu.syncing == g { // else the filler failed meanwhile and has woken everyone
+		l.mu.syncing = nil
 		g.wake()
 	}
 	l.mu.tail.drop(end.lsn, l.opts.TailBytes)
 	l.mu.stats.Groups++
 	l.mu.stats.Syncs += uint64(syncs)
 	l.mu.stats.LastFlush = time.Since(began)
-	l.mu.company.synced(l.mu.stats.LastFlush, busy)
+	l.mu.delay.synced(l.mu.stats.LastFlush, busy)
 	return nil
 }
 
 func (l *Log) writeGroup(parts [][]byte) (syncs int, err error) {
-	done, syncs, err := l.writeSteadily(parts)
+	done, syncs, err := l.tryWriteSteady(parts)
 	if done || err != nil {
 		return syncs, err
 	}
@@ -233,7 +233,7 @@ func (l *Log) startSegment(p point, length int) error {
 		return err
 	}
 	s := &segment{file: f, start: p.lsn, bytes: size, salt: newSalt()}
-	if err := l.christen(s, p, name, path); err != nil {
+	if err := l.initSegment(s, p, name, path); err != nil {
 		return errors.Join(err, f.Close())
 	}
 	l.disk.segment = s
@@ -243,12 +243,12 @@ func (l *Log) startSegment(p point, length int) error {
 	return nil
 }
 
-// christen turns a spare file into the segment that begins at p.
-func (l *Log) christen(s *segment, p point, spare, path string) error {
+// initSegment turns a spare file into the segment that begins at p.
+func (l *Log) initSegment(s *segment, p point, spare, path string) error {
 	if _, err := s.file.WriteAt(encodeSegmentHeader(p, s.salt), 0); err != nil {
 		return err
 	}
-	if err := s.seal(p.lsn); err != nil {
+	if err := s.markBoth(p.lsn); err != nil {
 		return err
 	}
 	if err := s.file.Sync(); err != nil {
@@ -268,9 +268,9 @@ const (
 
 var errQuit = errors.New("the log is closing")
 
-// fill is the filler: after each new segment it readies the file for the next, so
+// runFiller is the filler: after each new segment it readies the file for the next, so
 // that commits do not wait for 64 MiB of zeros.
-func (l *Log) fill() {
+func (l *Log) runFiller() {
 	for {
 		select {
 		case <-l.refill:

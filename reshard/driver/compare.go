@@ -56,7 +56,7 @@ func (v *mover) verify(ctx context.Context, job *reshard.Job, m *reshard.Move, u
 		return reshard.Event{}, err
 	}
 	for last := shard.SealDeadlineMax; ; {
-		if err := v.awaitSettled(ctx, job, m, units); err != nil {
+		if err := v.awaitNoOldPrepared(ctx, job, m, units); err != nil {
 			return reshard.Event{}, fmt.Errorf("wait for prepared transactions on shard %d: %w", m.From, err)
 		}
 		began := time.Now()
@@ -77,9 +77,9 @@ func (v *mover) verify(ctx context.Context, job *reshard.Job, m *reshard.Move, u
 	}
 }
 
-// awaitSettled waits until the units have no long-lived prepared transaction. The seal would block
+// awaitNoOldPrepared waits until the units have no long-lived prepared transaction. The seal would block
 // writers while it waited for one, and the target does not retain versions that old.
-func (v *mover) awaitSettled(ctx context.Context, job *reshard.Job, m *reshard.Move, units string) error {
+func (v *mover) awaitNoOldPrepared(ctx context.Context, job *reshard.Job, m *reshard.Move, units string) error {
 	for {
 		seen, err := v.timestamp(ctx, m.From, "SELECT helios.visible()")
 		if err != nil {
@@ -143,7 +143,7 @@ func (v *mover) compare(ctx context.Context, job *reshard.Job, m *reshard.Move, 
 	if differ != "" {
 		return reshard.Event{Kind: reshard.Differ, Text: differ}, nil
 	}
-	return event(same), keepsCopies(ctx, v.o.Store, m)
+	return event(same), checkStandbys(ctx, v.o.Store, m)
 }
 
 // compareRows compares all rows of the units that are not compared yet. It sizes each call to take

@@ -14,18 +14,18 @@ import (
 	"github.com/heliosdb/helios/reshard"
 )
 
-// obeyEvery is how often a running copy looks for an operator's orders and stores its progress.
-const obeyEvery = 500 * time.Millisecond
+// controlInterval is how often a running copy looks for an operator's orders and stores its progress.
+const controlInterval = 500 * time.Millisecond
 
 var (
 	errAborting = errors.New("the job is being aborted")
 	errPaused   = errors.New("the job is paused")
 )
 
-// obey applies an operator's orders to the copy of a move. It sends the rate limit to the target, and
+// applyControls applies an operator's orders to the copy of a move. It sends the rate limit to the target, and
 // fails if the job is aborted or paused. A pause stops the copy, so that the source retains no log
 // and no snapshot for it. Orders that cannot be read are applied by a later call.
-func (v *mover) obey(ctx context.Context, job *reshard.Job, m *reshard.Move) error {
+func (v *mover) applyControls(ctx context.Context, job *reshard.Job, m *reshard.Move) error {
 	head, _, err := jobDoc(v.o.Store, job.ID).Load(ctx)
 	switch {
 	case err != nil:

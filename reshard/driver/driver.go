@@ -6,6 +6,15 @@
 // Package reshard decides each step. This package carries the steps out, with SQL calls on shards
 // and compare-and-set writes to the control store. Jobs live in the control store, so any router
 // can resume a job when the router that drove it fails.
+//
+// # Files
+//
+// driver.go holds the lease and runs jobs. jobs.go submits and controls them, request.go validates them, and
+// jobstore.go stores them. plan.go surveys the cluster, with the sizes and loads of usage.go; rehash.go first
+// waits for tables that are in one slot. join.go adds a shard, and leave.go removes one. mover.go carries out
+// the effects of a move: compare.go verifies the copy, standbys.go checks that the target has enough
+// standbys, control.go applies pauses and rate limits, and ownership.go makes the cutover. balancer.go starts
+// jobs automatically.
 package driver
 
 import (

@@ -78,7 +78,7 @@ func (d *Driver) awaitNodes(ctx context.Context, m *cluster.Map, ids []cluster.S
 // Abort asks the driver of the unfinished job to abort it, and does not wait for that. It fails with
 // SQLSTATE 55000 if there is no such job, as do SetPaused and SetLimit.
 func (d *Driver) Abort(ctx context.Context) error {
-	return d.steer(ctx, func(j *jobHead) { j.Abort = true })
+	return d.updateControls(ctx, func(j *jobHead) { j.Abort = true })
 }
 
 // SetPaused pauses or resumes the unfinished job, and does not wait for its driver.
@@ -86,7 +86,7 @@ func (d *Driver) SetPaused(ctx context.Context, paused bool) error {
 	if err := d.requireElastic(ctx); err != nil {
 		return err
 	}
-	return d.steer(ctx, func(j *jobHead) { j.Paused = paused })
+	return d.updateControls(ctx, func(j *jobHead) { j.Paused = paused })
 }
 
 // SetLimit changes the rate limit of the unfinished job, including the copy that is running.
@@ -94,11 +94,11 @@ func (d *Driver) SetLimit(ctx context.Context, limit reshard.Rate) error {
 	if err := d.requireElastic(ctx); err != nil {
 		return err
 	}
-	return d.steer(ctx, func(j *jobHead) { j.Limit = limit })
+	return d.updateControls(ctx, func(j *jobHead) { j.Limit = limit })
 }
 
-// steer changes what operators control in the head of the unfinished job.
-func (d *Driver) steer(ctx context.Context, change func(*jobHead)) error {
+// updateControls changes what operators control in the head of the unfinished job.
+func (d *Driver) updateControls(ctx context.Context, change func(*jobHead)) error {
 	jobs, err := jobHeads(ctx, d.o.Store)
 	if err != nil {
 		return err

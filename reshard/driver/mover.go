@@ -69,7 +69,7 @@ func (v *mover) do(ctx context.Context, job *reshard.Job, m *reshard.Move, e res
 	defer cancel()
 	units := shard.FormatUnits(unitsOf(m))
 	if e.Kind == reshard.Copy {
-		if err := keepsCopies(ctx, v.o.Store, m); err != nil {
+		if err := checkStandbys(ctx, v.o.Store, m); err != nil {
 			return reshard.Event{}, err
 		}
 	}
@@ -135,7 +135,7 @@ func copyKey(job *reshard.Job, m *reshard.Move) string { return fmt.Sprintf("%d.
 // the source's log.
 func (v *mover) copy(ctx context.Context, job *reshard.Job, m *reshard.Move, units string) error {
 	v.verified = comparison{}
-	if err := v.obey(ctx, job, m); err != nil {
+	if err := v.applyControls(ctx, job, m); err != nil {
 		return err
 	}
 	began := time.Now()
@@ -153,9 +153,9 @@ func (v *mover) copy(ctx context.Context, job *reshard.Job, m *reshard.Move, uni
 			m.CopyMS = max(1, time.Since(began).Milliseconds())
 			return nil
 		}
-		if time.Since(checked) > obeyEvery {
+		if time.Since(checked) > controlInterval {
 			checked = time.Now()
-			if err := errors.Join(v.obey(ctx, job, m), v.saveProgress(ctx, job, m)); err != nil {
+			if err := errors.Join(v.applyControls(ctx, job, m), v.saveProgress(ctx, job, m)); err != nil {
 				return err
 			}
 		}

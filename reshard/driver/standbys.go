@@ -9,9 +9,9 @@ import (
 	"github.com/heliosdb/helios/reshard"
 )
 
-// keepsCopies fails while the target of a move has fewer standbys in its sync set than the source. The
+// checkStandbys fails while the target of a move has fewer standbys in its sync set than the source. The
 // cutover would leave the rows with fewer copies than they have. The job retries, and shows the error.
-func keepsCopies(ctx context.Context, store consensus.Store, m *reshard.Move) error {
+func checkStandbys(ctx context.Context, store consensus.Store, m *reshard.Move) error {
 	from, _, err := consensus.Lease[ha.Lease](store, m.From).Load(ctx)
 	if err != nil || len(from.Members) == 0 {
 		return err

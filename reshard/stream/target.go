@@ -6,6 +6,12 @@
 // The source serves row versions and a tail of its log over gRPC. The target opens the tail,
 // fetches the existing versions over parallel streams, and then applies the tail until it is told
 // to stop. Package driver controls the target through SQL functions.
+//
+// # Files
+//
+// source.go is the gRPC service. target.go has the SQL functions, and copier.go runs one copy: history.go
+// orders each key's versions, progress.go tracks what is durable, and range_reader.go fetches the lists of
+// vector indexes. catalog.go copies the catalog to a shard that joins.
 package stream
 
 import (
