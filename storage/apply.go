@@ -13,8 +13,8 @@ import (
 	"github.com/heliosdb/helios/internal/throttle"
 )
 
-// Effect is what one log record does to the store: one of Commit, Prepare, Resolve and
-// Pass.
+// Effect is the change that one log record makes to the store. Commit, Prepare, Resolve and Pass construct
+// one.
 type Effect struct {
 	kind  effectKind
 	gid   string
@@ -35,46 +35,44 @@ const (
 	effectResolve
 )
 
-// Commit writes a batch's rows at a commit timestamp, and its meta rows.
+// Commit returns an effect that writes a batch's rows as versions at commit timestamp ts, and its meta rows.
 func Commit(ts hlc.Timestamp, b *Batch) Effect { return Effect{kind: effectCommit, time: ts, batch: b} }
 
-// Prepare writes a batch's rows as intents of gid, prepared at ts, and remembers its
-// keys, locks and meta rows until gid is resolved. A staged batch is kept whole instead.
+// Prepare returns an effect that writes a batch's rows as intents of gid, prepared at ts. The store keeps the
+// batch's keys, locks and meta rows until gid is resolved. A staged batch is stored whole instead.
 func Prepare(gid string, ts hlc.Timestamp, b *Batch) Effect {
 	return Effect{kind: effectPrepare, gid: gid, time: ts, batch: b}
 }
 
-// Resolve turns the intents of gid into versions at the commit timestamp, and writes
-// the meta rows it was prepared with; with timestamp 0 both vanish. Meta rows in b,
-// which may be nil, are written either way. A gid that is not prepared was resolved
-// before: nothing happens to it.
+// Resolve returns an effect that turns the intents of gid into versions at the commit timestamp, and writes
+// the meta rows that gid was prepared with. A timestamp of 0 aborts, and discards both. Meta rows in b, which
+// may be nil, are written either way. A gid that is not prepared counts as already resolved.
 func Resolve(gid string, commit hlc.Timestamp, b *Batch) Effect {
 	return Effect{kind: effectResolve, gid: gid, time: commit, batch: b}
 }
 
-// Pass changes no rows: a record that only moves the position and, with ts, visible.
+// Pass returns an effect that changes no rows. It advances the applied position, and raises Visible to ts.
 func Pass(ts hlc.Timestamp) Effect { return Effect{time: ts} }
 
-// hasBytes reports whether the effect has so many bytes of rows in its own batch.
+// hasBytes reports whether the effect is a commit or prepare whose batch has at least the given size.
 func (e Effect) hasBytes(bytes int) bool {
 	return e.kind != effectResolve && e.batch != nil && e.batch.Size() >= bytes
 }
 
-// Errors of Apply. They mean that the log holds what its writer must not have written:
-// the record is not applied and neither must be any after it.
+// Errors of Apply. They mean that the log contains an invalid record. It is not applied, and the caller must
+// not apply any later one.
 var (
 	ErrPrepared = errors.New("storage: the transaction is prepared already")
 	ErrIntent   = errors.New("storage: the key has another transaction's intent")
 	ErrEffect   = errors.New("storage: the record cannot be applied")
 )
 
-// Apply makes one record's effect visible, atomically with its position. A record at
-// or below Applied is there already and does nothing. Records come in log order; a
-// record that raises visible to ts must have been written when no later record could
-// get a commit or prepare timestamp at or below ts.
+// Apply makes one record's effect visible, atomically with its position. It ignores a record at or below
+// Applied. Records must come in log order. One that raises Visible to ts must have been written when no later
+// record could get a commit or prepare timestamp at or below ts.
 //
-// Several effects are those of records in a row, of which the first is not applied and the last
-// ends at pos. They become visible at once, and all must be commits.
+// Several effects stand for consecutive records, of which none is applied yet and the last ends at pos. They
+// must all be commits, and become visible together.
 func (s *Store) Apply(pos Position, effects ...Effect) error {
 	s.apply.Lock()
 	defer s.apply.Unlock()
@@ -93,7 +91,7 @@ func (s *Store) Apply(pos Position, effects ...Effect) error {
 	w := writer{Batch: b, store: s, bulk: len(effects) == 1 && effects[0].hasBytes(s.outOfLine.bulkBytes)}
 	visible := s.Visible()
 	for _, eff := range effects {
-		if len(effects) > 1 && eff.kind != effectCommit { // others read the store, which has nothing of b
+		if len(effects) > 1 && eff.kind != effectCommit { // other kinds read the store, which does not have b yet
 			return fmt.Errorf("%w: only commits go together", ErrEffect)
 		}
 		if err := s.write(&w, eff); err != nil {
@@ -142,10 +140,10 @@ func (s *Store) Apply(pos Position, effects ...Effect) error {
 	return s.apply.ramp.wrote(s.db, size)
 }
 
-// bulkBatchBytes is the size from which writing a batch is bulk work.
+// bulkBatchBytes is the batch size from which a write is reported to package throttle as bulk work.
 var bulkBatchBytes = threshold.Of("storage.bulkBatchBytes", 128<<10, 1<<10, 16<<10)
 
-// commitAt writes the batch of records with the position behind them.
+// commitAt commits the batch of some records together with their end position, or adds it to the coalescer.
 func (s *Store) commitAt(b *pebble.Batch, position [appliedBytes]byte) error {
 	if s.coalescer.shouldBuffer(b.Len()) {
 		return s.coalesce(b, position)
@@ -156,19 +154,19 @@ func (s *Store) commitAt(b *pebble.Batch, position [appliedBytes]byte) error {
 	return s.commit(b)
 }
 
-// keepBatch has the memory of a batch used again up to the size of a piece of a copy.
+// keepBatch lets Pebble reuse the memory of batches up to the size of one piece of a copy.
 var keepBatch = pebble.WithMaxRetainedSizeBytes(4 << 20)
 
-// batchBytesFor is about what effects take in a batch of Pebble's, but for the intents that they resolve.
+// batchBytesFor estimates the size of the Pebble batch for effects, without the intents that they resolve.
 func batchBytesFor(effects []Effect) int {
-	const beside = 2 + suffixBytes + 3 // of a version: around its key, its flags, longer lengths
+	const beside = 2 + suffixBytes + 3 // overhead of a version: key framing, flags and longer lengths
 	size := 64
 	for _, eff := range effects {
 		if eff.batch == nil {
 			continue
 		}
 		size += eff.batch.Size() + beside*eff.batch.Count()
-		if eff.kind == effectPrepare && !eff.batch.Staged() { // an intent names its transaction, which keeps its key
+		if eff.kind == effectPrepare && !eff.batch.Staged() { // an intent has its gid, and the transaction's row lists its key
 			size += eff.batch.Count()*(9+len(eff.gid)) + min(eff.batch.Size(), 32*eff.batch.Count())
 		}
 	}
@@ -210,7 +208,7 @@ func (s *Store) writeCommit(b *writer, ts hlc.Timestamp, batch *Batch) (err erro
 	return nil
 }
 
-// writeOp adds what op does at commit timestamp ts.
+// writeOp adds the writes of one op at commit timestamp ts to b.
 func writeOp(b *writer, ts hlc.Timestamp, op Op) error {
 	switch op.Kind {
 	case OpPut, OpDelete, OpPutMoved, OpDeleteMoved:
@@ -284,7 +282,7 @@ func (s *Store) writePrepare(b *writer, eff Effect) (err error) {
 	return set.Finish()
 }
 
-// preparedBytesMin is the size from which a prepare counts as large.
+// preparedBytesMin is the size from which a prepare stores its large values out of line at once.
 var preparedBytesMin = threshold.Of("storage.preparedBytesMin", 32<<10, 256, 8<<10)
 
 // writeIntent adds an intent. A large record's values go out of line now, so that they are written
@@ -312,7 +310,7 @@ func writeIntent(b *writer, finder *intentFinder, eff Effect, op Op) (err error)
 	return set.Finish()
 }
 
-// writeResolve adds what a decision makes of a prepared transaction.
+// writeResolve adds the writes that commit or abort a prepared transaction, and the meta rows of eff.
 func (s *Store) writeResolve(b *writer, eff Effect) error {
 	if eff.batch != nil {
 		for op := range eff.batch.Ops() {
@@ -336,7 +334,7 @@ func (s *Store) writeResolve(b *writer, eff Effect) error {
 	return s.writeCommit(b, eff.time, eff.batch)
 }
 
-// resolveAll resolves what the row of a prepared transaction lists.
+// resolveAll commits or aborts everything that the stored row of a prepared transaction lists.
 func (s *Store) resolveAll(b *writer, eff Effect, prepared []byte) (err error) {
 	_, kept, err := decodePrepared(prepared)
 	if err != nil {
@@ -381,7 +379,7 @@ func (s *Store) resolveAll(b *writer, eff Effect, prepared []byte) (err error) {
 // resolveIntent resolves the intent at key. spanned says that a range tombstone removes it.
 func resolveIntent(b *writer, finder *intentFinder, eff Effect, key []byte, spanned bool) error {
 	value, found, err := finder.find(key)
-	if err != nil || !found { // cleaned up with its range
+	if err != nil || !found { // a range deletion has removed it
 		return err
 	}
 	if eff.time == 0 && isForeign(eff.gid, key, value) {
@@ -414,13 +412,13 @@ func commitIntent(b *writer, eff Effect, key, value []byte) error {
 	return setVersion(b.Batch, s, key, eff.time, in.Tombstone, in.written, in.Value)
 }
 
-// ramp watches the first writes after a start. Pebble begins with a tiny memtable,
-// doubles it at each rotation and flushes none before a full one's worth is queued:
-// every read would search all of them. So while they grow, more than two are flushed.
+// ramp flushes memtables early during the first writes after Open. Pebble begins with a tiny memtable,
+// doubles it at each rotation, and flushes nothing until a full one's worth is queued, so every read would
+// search all of them. While they grow, ramp starts a flush whenever there are more than two.
 type ramp struct {
 	written  int             // bytes since the start
-	checked  int             // written when the memtables were last counted
-	flushing <-chan struct{} // closed when the last flush is through, nil before the first
+	checked  int             // the value of written when the memtables were last counted
+	flushing <-chan struct{} // closed when the last flush has finished; nil before the first
 }
 
 const rampMemTables = 2
@@ -447,8 +445,7 @@ func (r *ramp) wrote(db *pebble.DB, bytes int) error {
 	return err
 }
 
-// idle reports whether no flush is under way: another one now would only cut off one
-// more small memtable behind it.
+// idle reports whether no flush is running. Starting a second one would only queue another small memtable.
 func (r *ramp) idle() bool {
 	if r.flushing == nil {
 		return true

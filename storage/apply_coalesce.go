@@ -9,29 +9,29 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// coalescer are records that are applied, and that Pebble has not got yet. One by one each would cost
-// a commit, a position and searches of a memtable that has left the processor's caches meanwhile. So
-// while nobody reads, small ones wait for one another; whoever looks into Pebble or writes to it hands
-// them over first. They are no less durable than a memtable: the log has them.
+// coalescer buffers applied records that Pebble has not received yet. Committed one by one, each would cost a
+// commit, a write of the position, and searches of a memtable that has left the processor's caches. So while
+// nobody reads, small records are merged into one batch. Any other access to Pebble commits that batch first.
+// The records are as durable as in a memtable, because the log has them.
 type coalescer struct {
-	nonEmpty atomic.Bool // there is a batch
-	accessed atomic.Bool // somebody has, since the last record
-	unread   int         // records in a row; the applier's
+	nonEmpty atomic.Bool // mu.batch is not nil
+	accessed atomic.Bool // Pebble has been accessed since the last record
+	unread   int         // consecutive records without an access; only the applier uses it
 
 	mu struct { // taken after Store.apply
 		syncutil.Mutex
 		batch    *pebble.Batch // without the position
 		position [appliedBytes]byte
-		err      error // of the batch, which then stays
+		err      error // of writing the batch, which is then kept
 	}
 }
 
 var (
-	gatherFrom  = threshold.Of("storage.gatherFrom", 8, 1, 4)               // unread records
-	gatherBytes = threshold.Of("storage.gatherBytes", 32<<10, 1<<10, 8<<10) // in a batch; a record has a quarter at most
+	gatherFrom  = threshold.Of("storage.gatherFrom", 8, 1, 4)               // consecutive records without an access, from which they are buffered
+	gatherBytes = threshold.Of("storage.gatherBytes", 32<<10, 1<<10, 8<<10) // size of the merged batch; a buffered record has at most a quarter
 )
 
-// shouldBuffer tells whether the next record, of so many bytes, is to wait.
+// shouldBuffer counts the next record, which has the given size, and reports whether to buffer it.
 func (g *coalescer) shouldBuffer(bytes int) bool {
 	if g.unread++; g.accessed.Swap(false) {
 		g.unread = 0
@@ -39,7 +39,8 @@ func (g *coalescer) shouldBuffer(bytes int) bool {
 	return g.unread >= gatherFrom && bytes <= gatherBytes/4
 }
 
-// coalesce is commit for the batch of a record, which ends at a position.
+// coalesce adds the batch of a record that ends at position to the coalescer, and commits that when it is
+// full.
 func (s *Store) coalesce(b *pebble.Batch, position [appliedBytes]byte) error {
 	if err := s.flushes.admit(b.Len()); err != nil {
 		return err
@@ -62,7 +63,8 @@ func (s *Store) coalesce(b *pebble.Batch, position [appliedBytes]byte) error {
 	return g.commitLocked()
 }
 
-// commitCoalesced gives Pebble all that is applied, for who is inside of the store and about to use it.
+// commitCoalesced commits the buffered records to Pebble, for a caller that holds a reference and is about to
+// access it.
 func (s *Store) commitCoalesced() error {
 	g := &s.coalescer
 	if !g.accessed.Load() {
@@ -71,7 +73,7 @@ func (s *Store) commitCoalesced() error {
 	return g.commit()
 }
 
-// commit hands over what there is.
+// commit writes the buffered records, if any, to Pebble.
 func (g *coalescer) commit() error {
 	if !g.nonEmpty.Load() {
 		return nil
@@ -81,7 +83,7 @@ func (g *coalescer) commit() error {
 	return g.commitLocked()
 }
 
-// commitLocked is end with mu held.
+// commitLocked is commit with mu held.
 func (g *coalescer) commitLocked() error {
 	b := g.mu.batch
 	if b == nil || g.mu.err != nil {

@@ -20,7 +20,7 @@ type tombstoneBudget struct {
 	used  int
 }
 
-// take reports whether another range tombstone is cheap.
+// take counts one more range tombstone, and reports whether it is within the budget since the last flush.
 func (b *tombstoneBudget) take(last *flushProgress) bool {
 	if b.flush != last {
 		*b = tombstoneBudget{flush: last}

@@ -71,7 +71,7 @@ func (w *writer) setValue(v heldValue) error {
 	return op.Finish()
 }
 
-// endBulk adds the held values to the batch, where later ones go too.
+// endBulk adds the held out-of-line values to the batch, and makes later ones go there directly.
 func (w *writer) endBulk() error {
 	for _, v := range w.held {
 		if err := w.setValue(v); err != nil {
@@ -95,7 +95,8 @@ func (w *writer) deleteRange(ranges *rangeDeleter, lo, hi []byte) error {
 	return ranges.delete(prefixOf(spaceValues, lo), endOf(spaceValues, hi))
 }
 
-// finish writes the held values, and has the batch with the first stub raise the format version.
+// finish writes the held out-of-line values, as an ingested table if it can. It also raises the format
+// version in the first batch that has a stub.
 func (w *writer) finish() error {
 	if o := &w.store.outOfLine; !o.formatted && o.used.Load() {
 		if err := raiseFormat(w.Batch); err != nil {

@@ -14,30 +14,31 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// A copy of a store goes part by part. Who takes it says what it has, as sums of parts that it
-// has cut; who gives it compares them with the same stretches of its own and sends only those
-// that differ. So a store that was here before makes a new copy cheap.
+// A base backup is incremental. The receiver divides what it already has into parts and sends their
+// checksums. The sender compares them with the same key ranges of its own store, and sends only the parts
+// that differ. A node with an outdated store therefore catches up cheaply.
 
-// Part is a stretch of a store's pairs: from where the part before it ends, or from the first,
-// to before End. An empty End means to the last.
+// Part describes a key range of a base backup by its size and checksum. The range begins where the previous
+// part ends, or at the first key, and ends before End. An empty End means no end.
 type Part struct {
 	End   []byte
 	Bytes uint64 // of keys and values
 	Sum   [sha256.Size]byte
 }
 
-// partBytes is where a part ends: small, so that few unchanged pairs go with a changed one.
+// partBytes is the size at which a part ends. It is small, so that a changed pair causes few unchanged ones
+// to be sent.
 var partBytes = threshold.Of[uint64]("storage.partBytes", 128<<10, 256, 8<<10)
 
-// Taker takes a copy. It keeps nothing that it is given.
+// Taker receives a base backup. It must not retain its arguments.
 type Taker interface {
-	// Part begins the next part. With same, the taker has all its pairs; otherwise they
-	// follow, and replace what it has there.
+	// Part begins the next part, which ends before end. If same is set, the receiver already has its pairs.
+	// Otherwise calls of Put follow, and replace what the receiver has in that range.
 	Part(end []byte, same bool) error
 	Put(key, value []byte) error
 }
 
-// partSum adds up a part.
+// partSum accumulates the size and checksum of a part.
 type partSum struct {
 	bytes uint64
 	sum   hash.Hash
@@ -68,9 +69,10 @@ func (p *partSum) part(end []byte) Part {
 	return part
 }
 
-// Export calls begin with the position of one consistent state of the store and then gives
-// to all pairs in it, in key order, as they are kept. has returns the parts that the taker has,
-// one after the other; the last has no End. Without has the taker has nothing.
+// Export sends a base backup of one consistent state of the store. It calls begin with that state's position,
+// and then passes the physical pairs to the Taker in key order, except for parts that the receiver already
+// has. has returns the receiver's parts in order; the last has no End. A nil has means that the receiver is
+// empty.
 func (s *Store) Export(begin func(Position) error, has func() (Part, error), to Taker) (err error) {
 	state, err := s.Freeze()
 	if err != nil {
@@ -106,7 +108,7 @@ func (s *Store) Export(begin func(Position) error, has func() (Part, error), to 
 	}
 }
 
-// exportPart gives what lies within an iterator's bounds, if it is not what the taker has.
+// exportPart sends the pairs within the iterator's bounds, unless their size and checksum match has.
 func exportPart(it *pebble.Iterator, has Part, to Taker) error {
 	sum := newPartSum()
 	for ok := it.First(); ok && sum.bytes <= has.Bytes; ok = it.Next() {
@@ -134,8 +136,7 @@ func exportPart(it *pebble.Iterator, has Part, to Taker) error {
 	return it.Error()
 }
 
-// SizeUpTo estimates the bytes on disk of the parts up to one that ends before end, of all if
-// that is empty.
+// SizeUpTo estimates the bytes on disk below the physical key end, or of the whole store if end is empty.
 func (s *Store) SizeUpTo(end []byte) (uint64, error) {
 	if err := s.acquire(); err != nil {
 		return 0, err
@@ -147,16 +148,16 @@ func (s *Store) SizeUpTo(end []byte) (uint64, error) {
 	return s.db.EstimateDiskUsage(prefixOf(0, nil), end)
 }
 
-// Import makes a store in opts.Dir, which must not exist, of what Export gives elsewhere, and
-// makes it durable. It begins as a checkpoint of from, unless that is nil. take gets the parts
-// that are there by has, which may run beside what goes to the Taker; its error, such as a
-// copy that broke off, is returned, and what was made is no store.
+// Import builds a durable store in opts.Dir, which must not exist, from the output of Export on another node.
+// It starts from a checkpoint of from, unless that is nil. take runs the transfer: it lists the existing
+// parts by calling has, and may write to the Taker concurrently. If take fails, Import returns its error and
+// the directory is not a valid store.
 func Import(opts Options, from *Store, take func(has func(give func(Part) error) error, to Taker) error) (err error) {
 	if from != nil {
 		if err := from.Checkpoint(opts.Dir); err != nil {
 			return err
 		}
-		opts.tolerateCorruption = true // parts tells
+		opts.tolerateCorruption = true // parts reports the damage
 	}
 	s, err := Open(opts)
 	if err != nil {
@@ -174,7 +175,7 @@ func Import(opts Options, from *Store, take func(has func(give func(Part) error)
 	return s.Flush()
 }
 
-// parts gives all parts of the store. What cannot be read is an ErrCorrupt.
+// parts divides the store into parts and calls give with each. It returns ErrCorrupt for unreadable data.
 func (s *Store) parts(give func(Part) error) (err error) {
 	it, err := s.newIter(nil)
 	if err != nil {
@@ -200,10 +201,10 @@ func (s *Store) parts(give func(Part) error) (err error) {
 	return give(sum.part(nil))
 }
 
-// importBytes is how much of a copy is written at once.
+// importBytes is the size of the batches in which Import writes.
 var importBytes = threshold.Of("storage.importBytes", 1<<20, 256, 16<<10)
 
-// importer writes a copy into a store.
+// importer is the Taker that writes a base backup into a store.
 type importer struct {
 	store *Store
 	batch *pebble.Batch
@@ -222,8 +223,8 @@ func (t *importer) Part(end []byte, same bool) error {
 	return t.clear(from, end)
 }
 
-// clear removes what the store has from one key to before another: from its first pair to its
-// last and no more, so that a copy into an empty store leaves no tombstone over all of it.
+// clear deletes the physical keys in [from, end). The deletion spans only the first to the last existing key,
+// so that an import into an empty store leaves no range tombstone over everything.
 func (t *importer) clear(from, end []byte) (err error) {
 	it, err := t.store.newIter(&pebble.IterOptions{LowerBound: from, UpperBound: end})
 	if err != nil {

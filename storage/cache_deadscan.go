@@ -9,8 +9,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// deadScan is an Iterator's use of the store's deadSpans. The iterator reads its range in segments
-// between the spans, by Pebble's bounds, so live rows cost nothing extra.
+// deadScan is the state with which an Iterator skips the store's deadSpans. The iterator reads its range in
+// segments between the spans, by setting Pebble's bounds, so live rows cost nothing extra.
 type deadScan struct {
 	on       bool
 	epoch    uint64 // of the spans before the iterator was opened
@@ -38,7 +38,8 @@ func (i *Iterator) nextSegment() {
 	}
 }
 
-// beginRange limits the iterator to the first segment of a range.
+// beginRange starts a scan of a physical range and chooses its first segment. cached enables the use of
+// deadSpans.
 func (i *Iterator) beginRange(lo, hi []byte, cached bool) {
 	d := &i.dead
 	d.lo, d.hi, d.on = lo, hi, cached
@@ -67,7 +68,7 @@ func (i *Iterator) advanceSegment() bool {
 	return true
 }
 
-// noteDeadKey notes that the current key is deleted.
+// noteDeadKey adds the current key, which is deleted, to the current run of deleted keys.
 func (i *Iterator) noteDeadKey() {
 	d := &i.dead
 	if d.total++; !d.on {
@@ -79,8 +80,8 @@ func (i *Iterator) noteDeadKey() {
 	d.last = append(d.last[:0], i.prefix...)
 }
 
-// endRun ends the current run of deleted keys, and adds it to the spans if it is long, or all that
-// lies between a span and another one or the start of the range.
+// endRun ends the current run of deleted keys. It caches the run as a span if it is long, or if it fills the
+// whole gap between a span and either another span or the start of the range.
 func (i *Iterator) endRun(beforeSpan bool) {
 	d := &i.dead
 	keys, leading := d.keys, d.leading
@@ -103,7 +104,8 @@ func (i *Iterator) endRun(beforeSpan bool) {
 	}
 }
 
-// cacheDeadRange adds the deleted keys between two physical prefixes to the spans, which keep the bounds.
+// cacheDeadRange verifies that the keys between two physical prefixes are deleted, and caches them as spans.
+// The spans retain lo and hi.
 func (s *Store) cacheDeadRange(ctx context.Context, lo, hi []byte) (err error) {
 	check := new(deadCheck)
 	for _, gap := range s.dead.register(lo, hi, check) {

@@ -11,12 +11,12 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// deadSpans caches key ranges that hold only deleted keys, so that scans seek past them. Garbage
-// collection cannot do that job: it runs a minute behind, and not at all under a pin.
+// deadSpans caches key ranges that hold only deleted keys, so that scans seek past them. Garbage collection
+// cannot do that job: it runs a minute behind, and not at all while a snapshot is pinned.
 //
-// A scan that has walked over many tombstones registers their range as unverified and then reads it
-// again. The applier cuts each written key out of its span after Pebble has the write and before any
-// snapshot can need it. A write is therefore either seen by the second read or cut out.
+// A scan that has walked over many tombstones registers their range as unverified and then reads it again.
+// The applier cuts each written key out of its span after Pebble has the write and before any snapshot can
+// need it. A write is therefore either seen by the second read or cut out.
 type deadSpans struct {
 	count atomic.Int64  // len(mu.list), so that a store without spans takes no lock
 	epoch atomic.Uint64 // counts range deletions, which remove keys that open iterators still see
@@ -50,7 +50,7 @@ type deadSample struct {
 type deadCheck struct{ cuts int }
 
 var (
-	deadRunMin     = threshold.Of("storage.deadRunMin", 32, 2, 8) // deleted keys in a row that are worth a seek
+	deadRunMin     = threshold.Of("storage.deadRunMin", 32, 2, 8) // consecutive deleted keys that are worth a seek
 	deadSpansMax   = threshold.Of("storage.deadSpansMax", 16<<10, 2, 64)
 	deadSamplesMax = threshold.Of("storage.deadSamplesMax", 16, 2, 8)
 	deadKeyMax     = threshold.Of("storage.deadKeyMax", 512, 16, 64) // bytes of a bound or sample
@@ -166,7 +166,7 @@ func samplesIn(all []deadSample, lo, hi []byte) (in []deadSample) {
 // successor returns the least prefix above another.
 func successor(prefix []byte) []byte { return append(slices.Clip(prefix), 0) }
 
-// thinSamples merges the lightest neighbours until at most deadSamplesMax samples are left. They then
+// thinSamples merges the adjacent samples of least weight until at most deadSamplesMax are left. They then
 // approximate quantiles of the deleted keys.
 func thinSamples(samples []deadSample) []deadSample {
 	for len(samples) > deadSamplesMax {
@@ -211,7 +211,8 @@ func (d *deadSpans) evictLocked() {
 	slices.SortFunc(d.mu.list, func(a, b *deadSpan) int { return bytes.Compare(a.lo, b.lo) })
 }
 
-// confirm makes what is left of a registered gap usable, as described by found. With nil it drops it.
+// confirm marks what is left of a registered gap as verified, with the timestamp and samples of found. If
+// found is nil, it drops the gap.
 func (d *deadSpans) confirm(gap [2][]byte, check *deadCheck, found *deadSpan, now hlc.Timestamp) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -10,25 +10,25 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// gapCache are ranges of keys in which the store is known to have nothing. New rows mostly have keys
-// that ascend: who asks whether the next one is taken is answered without a look into Pebble.
+// gapCache remembers a few key ranges that are known to be empty. New rows mostly have ascending keys, so the
+// check whether the next key exists needs no read of Pebble.
 type gapCache struct {
 	syncutil.Mutex
 	known   [4]keyGap
-	misses  int // keys that were looked for in vain
-	writers int // at work
-	writes  int // that have ended
+	misses  int // lookups that found nothing
+	writers int // writes in progress
+	writes  int // writes completed
 }
 
-// keyGap has the prefixes above after and below before.
+// keyGap is an empty range of physical prefixes. Both bounds are exclusive.
 type keyGap struct{ after, before []byte }
 
 func (v *keyGap) has(prefix []byte) bool {
 	return bytes.Compare(prefix, v.before) < 0 && bytes.Compare(prefix, v.after) > 0
 }
 
-// surveyEvery so many keys that are not there, the store looks how much is free behind one. No filter
-// helps with that, and with keys that come by chance it is of no use.
+// surveyEvery is the number of missed lookups after which the store measures the gap that follows one. No
+// bloom filter speeds that read up, and it is useless for random keys.
 var surveyEvery = threshold.Of("storage.surveyEvery", 256, 2, 16)
 
 func (v *gapCache) has(prefix []byte) bool {
@@ -42,8 +42,8 @@ func (v *gapCache) has(prefix []byte) bool {
 	return false
 }
 
-// beginWrite says that a batch is about to be written. What is left of a vacancy in which it writes is what
-// lies behind.
+// beginWrite records that a batch is about to be written. A gap into which it writes shrinks to the part
+// after its keys.
 func (v *gapCache) beginWrite(b *pebble.Batch) {
 	v.Lock()
 	defer v.Unlock()
@@ -53,14 +53,15 @@ func (v *gapCache) beginWrite(b *pebble.Batch) {
 	}
 }
 
-// endWrite says that whoever looks will find it.
+// endWrite records that a write has finished, so that new iterators see it.
 func (v *gapCache) endWrite() {
 	v.Lock()
 	defer v.Unlock()
 	v.writers, v.writes = v.writers-1, v.writes+1
 }
 
-// takenMost is how many keys a batch may have that a vacancy outlasts: readers wait while they are compared.
+// takenMost is the most keys of a batch that are compared with a gap, while readers wait. A larger batch
+// discards the gaps.
 var takenMost = threshold.Of[uint32]("storage.takenMost", 2048, 2, 32)
 
 func (v *keyGap) shrink(b *pebble.Batch) {
@@ -77,7 +78,7 @@ func (v *keyGap) shrink(b *pebble.Batch) {
 	}
 }
 
-// noteMiss notes that there is no version at a prefix, and now and then finds the vacancy behind it.
+// noteMiss counts a lookup that found no version at prefix, and periodically caches the gap that follows it.
 func (s *Store) noteMiss(prefix []byte) (err error) {
 	v := &s.gaps
 	v.Lock()

@@ -15,9 +15,9 @@ import (
 
 // listCache keeps the rows of often scanned prefixes in memory: the posting lists of inverted indexes.
 //
-// A list is read at a snapshot that met no intent and no newer version, so it also holds for every
-// later snapshot, except for the keys written since. Apply notes those, and the next reader reads
-// just them again. Whoever cannot be served scans the store.
+// A list is read at a snapshot that met no intent and no newer version, so it also holds for every later
+// snapshot, except for the keys written since. Apply notes those, and the next reader reads just them again.
+// A reader that the cache cannot serve scans the store.
 type listCache struct {
 	budget int // bytes
 	// credit counts the rows that scans have read, by a hash of the prefix. A load may read a few
@@ -58,7 +58,8 @@ var (
 
 func (c *listCache) slot(prefix []byte) int { return int(crc32.ChecksumIEEE(prefix)) % len(c.credit) }
 
-// Scanned reports that a scan has read some rows under a prefix for which List returned nil.
+// Scanned records that a scan has read some rows under a prefix for which List returned nil. Enough such
+// scans make List load the prefix.
 func (sn *Snapshot) Scanned(prefix []byte, rows int) {
 	if c := &sn.store.lists; rows >= listCreditMin {
 		c.credit[c.slot(prefix)].earned.Add(int64(rows))
@@ -110,7 +111,8 @@ func listEnd(prefix []byte) []byte {
 	return end
 }
 
-// loadList returns nil if the rows exceed a limit or are not the newest.
+// loadList reads the rows under a prefix. It returns nil if that fails, they exceed a limit, or a newer
+// version exists.
 func loadList(sn *Snapshot, prefix []byte, rowsMax, bytesMax int) *List {
 	rows, it := newList(0, 0), sn.Scan(prefix, listEnd(prefix), false)
 	fits := func() bool { return rows.Len() <= rowsMax && rows.bytes() <= bytesMax && sn.Newer() == 0 }
@@ -124,7 +126,8 @@ func loadList(sn *Snapshot, prefix []byte, rowsMax, bytesMax int) *List {
 	return rows
 }
 
-// patchList returns a list with some keys read again, or nil if they are not the newest.
+// patchList returns a copy of old in which the written keys are read again, or nil if that fails or a newer
+// version exists.
 func patchList(sn *Snapshot, old *List, prefixBytes int, written []string) *List {
 	slices.Sort(written)
 	written = slices.Compact(written)
@@ -192,7 +195,8 @@ func (c *listCache) claim(prefix []byte, at hlc.Timestamp) (e *cachedList, old *
 	return e, e.rows, slices.Clone(e.written)
 }
 
-// release stores the rows, if not nil, that reflect the first few written keys.
+// release ends a claim. It caches rows, if not nil, which include the changes of the first reflected keys of
+// e.written.
 func (c *listCache) release(e *cachedList, rows *List, at hlc.Timestamp, reflected int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -20,8 +20,8 @@ type Changes struct {
 
 var noChanges = Changes{above: hlc.Max}
 
-// wrote notes a version. Commit times do not grow in log order: a resolved transaction and rows
-// copied from another shard come with older ones.
+// wrote records that a version was committed at ts. Commit times do not ascend in log order: resolved
+// transactions and rows copied from another shard have older ones.
 func (c *Changes) wrote(ts hlc.Timestamp) { c.above = min(c.above, max(ts, 1)-1) }
 
 // note records an op that is applied at commit time ts.

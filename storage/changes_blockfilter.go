@@ -7,26 +7,27 @@ import (
 	"github.com/heliosdb/helios/hlc"
 )
 
-// commitTimes has tables and their blocks say between which times their versions were committed,
-// so that who looks for recent ones passes over the others unread. A version that was removed counts
-// as one that is there: both are met, or neither.
+// commitTimes is a Pebble block property: the range of commit times in each table and block. A search for
+// recent versions skips the others without reading them. The deletion of a version counts like the version
+// itself, so that a filtered iterator sees both or neither.
 type commitTimes struct{}
 
-// commitTimesName stands in every table.
+// commitTimesName names the property in every table, so it is part of the format.
 const commitTimesName = "helios.times.1"
 
 func newCommitTimes() pebble.BlockPropertyCollector {
 	return sstable.NewBlockIntervalCollector(commitTimesName, commitTimes{}, nil)
 }
 
-// committedAbove leaves out blocks without a version above ts. There is room for a filter of
-// Pebble's own.
+// committedAbove returns a filter that skips blocks without a version above ts. The slice has spare capacity
+// for a filter that Pebble appends.
 func committedAbove(ts hlc.Timestamp) []pebble.BlockPropertyFilter {
 	f := sstable.NewBlockIntervalFilter(commitTimesName, uint64(ts)+1, uint64(hlc.Max)+1, nil)
 	return append(make([]pebble.BlockPropertyFilter, 0, 2), f)
 }
 
-// MapPointKey implements sstable.IntervalMapper. What is no version counts nowhere.
+// MapPointKey implements sstable.IntervalMapper. It maps a version to its commit time, and other keys to the
+// empty interval.
 func (commitTimes) MapPointKey(key pebble.InternalKey, _ []byte) (sstable.BlockInterval, error) {
 	k := key.UserKey
 	n := split(k)
@@ -40,7 +41,7 @@ func (commitTimes) MapPointKey(key pebble.InternalKey, _ []byte) (sstable.BlockI
 	return sstable.BlockInterval{Lower: uint64(ts), Upper: uint64(ts) + 1}, nil
 }
 
-// MapRangeKeys implements sstable.IntervalMapper: there are none.
+// MapRangeKeys implements sstable.IntervalMapper. The store has no range keys.
 func (commitTimes) MapRangeKeys(sstable.Span) (sstable.BlockInterval, error) {
 	return sstable.BlockInterval{}, nil
 }

@@ -105,8 +105,8 @@ func (s *Store) Written(tags string, after, until hlc.Timestamp) (*Written, erro
 	return w, nil
 }
 
-// checkHorizon must follow the opening of an iterator: a collection raises the horizon before it
-// removes anything.
+// checkHorizon returns ErrTooOld if at is below the garbage horizon. Call it after opening an iterator: a
+// collection raises the horizon before it removes anything.
 func (s *Store) checkHorizon(at hlc.Timestamp) error {
 	if h := s.Horizon(); at < h {
 		return fmt.Errorf("%w: %v is below the horizon %v", ErrTooOld, at, h)

@@ -24,7 +24,8 @@ func (e Effect) WithDerived(b *Batch) Effect {
 	return e
 }
 
-// WriteDerived changes derived data between two records. Like them, it is durable after the next flush.
+// WriteDerived changes derived data outside of any log record. Like a record's effect, the change is durable
+// after the next flush.
 func (s *Store) WriteDerived(changes *Batch) error {
 	s.apply.Lock()
 	defer s.apply.Unlock()
@@ -40,7 +41,8 @@ func (s *Store) WriteDerived(changes *Batch) error {
 	return s.commit(b)
 }
 
-// addDerived adds the derived changes of effects that lead to a position. The apply lock must be held.
+// addDerived adds to b the derived changes of effects, and the position that the derived data then belong to.
+// The apply lock must be held.
 func (s *Store) addDerived(b *pebble.Batch, position [appliedBytes]byte, effects ...Effect) (err error) {
 	var key []byte
 	for _, eff := range effects {

@@ -13,21 +13,21 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// Digest is what two holders of a range compare: equal digests mean equal rows. Sums of
-// neighbouring ranges add up to that of the whole.
+// Digest is a checksum of the rows in a key range, by which two nodes compare their copies: equal digests
+// mean equal rows. The digests of adjacent ranges add up to that of their union.
 type Digest struct {
 	Hi, Lo uint64 // sum of the rows' hashes, modulo 2^128
 	Rows   uint64
 	Bytes  uint64 // keys and values
-	// Intents counts undecided versions prepared at or below the timestamp: unless it is
-	// 0 the digest is of a state that may still change.
+	// Intents counts the undecided versions prepared at or below the timestamp. Unless it is 0, the digested
+	// state may still change.
 	Intents uint64
 }
 
-// String shows the sum in hex and the number of rows.
+// String formats the sum in hex, followed by the number of rows.
 func (d Digest) String() string { return fmt.Sprintf("%016x%016x/%d", d.Hi, d.Lo, d.Rows) }
 
-// ParseDigest reads what String shows: sum and number of rows.
+// ParseDigest parses the output of String. Only the sum and the number of rows are set.
 func ParseDigest(text string) (d Digest, err error) {
 	if _, err = fmt.Sscanf(text, "%16x%16x/%d", &d.Hi, &d.Lo, &d.Rows); err != nil {
 		err = fmt.Errorf("%w: digest %q", ErrCorrupt, text)
@@ -50,9 +50,9 @@ func (d *Digest) add(hi, lo uint64) {
 	d.Hi, _ = bits.Add64(d.Hi, hi, carry)
 }
 
-// Digest returns the digest of the rows from lo to before hi that a snapshot at ts sees:
-// the sum of a hash of each row's key, commit time and value, whatever their order and
-// whatever else either holder keeps.
+// Digest returns the digest of the rows from lo to before hi that a snapshot at ts sees. It sums a hash of
+// each row's key, commit time and value, so it does not depend on their order or on other versions that a
+// node keeps.
 func (s *Store) Digest(lo, hi []byte, ts hlc.Timestamp) (Digest, error) {
 	return s.DigestPaced(lo, hi, ts, func(int) error { return nil })
 }
@@ -98,9 +98,9 @@ func (s *Store) DigestPaced(lo, hi []byte, ts hlc.Timestamp, pace func(bytes int
 	return d, pace(unpaced)
 }
 
-// Changes returns the digest of all versions, tombstones too, that were committed above since and
-// at or below at in some ranges. Holders that agreed at since agree at at if their changes do. It
-// reads little beside the changes themselves, as long as they are few.
+// Changes returns the digest of all versions in some ranges, including tombstones, that were committed in
+// (since, at]. Two nodes that agreed at since also agree at at if these digests match. While the changes are
+// few, it reads little else.
 func (s *Store) Changes(ranges [][2][]byte, since, at hlc.Timestamp) (d Digest, err error) {
 	it := s.Versions(Export{Above: since})
 	defer func() { err = errors.Join(err, it.Close()) }()
@@ -116,7 +116,7 @@ func (s *Store) Changes(ranges [][2][]byte, since, at hlc.Timestamp) (d Digest, 
 	return d, nil
 }
 
-// version adds a version. buf is room for its encoding, and is given back.
+// version adds v to the digest. It encodes v into buf, which it returns for reuse.
 func (d *Digest) version(v Version, buf []byte) []byte {
 	buf = appendHashed(buf[:0], v)
 	sum := sha256.Sum256(buf)
@@ -131,7 +131,7 @@ const (
 	tombstoneDomain = "helios tombstone digest 1\x00"
 )
 
-// appendHashed encodes a version so that no two have one encoding.
+// appendHashed appends the bytes that are hashed for a version. Different versions have different encodings.
 func appendHashed(dst []byte, v Version) []byte {
 	domain := digestDomain
 	if v.Tombstone {
@@ -144,22 +144,21 @@ func appendHashed(dst []byte, v Version) []byte {
 	return append(dst, v.Value...)
 }
 
-// Versions walks over versions, tombstones included, by key and within a key from the
-// newest to the oldest: for copies. It sees one state of the store. It is used by one
-// goroutine.
+// Versions iterates over the versions of one state of the store, including tombstones, for copying them. It
+// goes by key, and within a key from newest to oldest. It is for one goroutine.
 type Versions struct {
 	store  *Store
 	it     *cursor
 	above  hlc.Timestamp
 	base   bool
 	prefix []byte
-	based  bool // the base version of the key at hand was given
+	based  bool // the current key's base version has been returned
 	begun  bool
 	row    Version
 	err    error
 }
 
-// Export says which versions a copy takes.
+// Export selects the versions that Store.Versions returns.
 type Export struct {
 	Lo, Hi []byte        // keys from Lo to before Hi; an empty Hi means no end
 	Above  hlc.Timestamp // versions with a greater commit time
@@ -168,9 +167,8 @@ type Export struct {
 	Base bool
 }
 
-// Versions returns an iterator over what e asks for. Intents are not among it. A copy
-// that broke off goes on with Lo set to the last key it has, whose versions it gets
-// again. The iterator must be closed.
+// Versions returns an iterator over the versions that e selects, without intents. An interrupted copy resumes
+// with Lo set to its last key, whose versions it then receives again. The iterator must be closed.
 func (s *Store) Versions(e Export) *Versions {
 	v := &Versions{store: s, above: e.Above, base: e.Base}
 	o := &pebble.IterOptions{LowerBound: prefixOf(spaceData, e.Lo), UpperBound: endOf(spaceData, e.Hi)}
@@ -184,7 +182,7 @@ func (s *Store) Versions(e Export) *Versions {
 	return v
 }
 
-// setRange goes on with the keys from lo to before hi of the same state of the store.
+// setRange restarts the iterator on the keys from lo to before hi, in the same state of the store.
 func (v *Versions) setRange(lo, hi []byte) {
 	if v.err != nil {
 		return
@@ -237,14 +235,13 @@ func (v *Versions) take(ts hlc.Timestamp) bool {
 	return err == nil
 }
 
-// Version returns the version at hand. Its bytes are valid until the next call of Next
-// or Close.
+// Version returns the current version. Its bytes are valid until the next call of Next or Close.
 func (v *Versions) Version() Version { return v.row }
 
-// Err returns what ended the walk early.
+// Err returns the error that ended the iteration, if any.
 func (v *Versions) Err() error { return v.err }
 
-// Close ends the iterator and returns Err or what failed on the way.
+// Close releases the iterator. It returns Err, or else the error of closing.
 func (v *Versions) Close() error {
 	if v.it == nil {
 		return v.err

@@ -9,16 +9,16 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// Frozen is the state of a store right after one record, kept to be compared with that of
-// another node at the same record. Its methods may be called by many goroutines at once.
+// Frozen is a snapshot of the whole store right after one record, for comparison with another node's at the
+// same record. It is safe for concurrent use.
 type Frozen struct {
 	store *Store
 	sn    *pebble.Snapshot
 	at    Position
 }
 
-// Freeze keeps the state that the store has now. It must be closed: until then it counts as a
-// user of the store, and old versions stay on disk.
+// Freeze captures the current state of the store. The result must be closed: until then it keeps the store
+// open, and old versions on disk.
 func (s *Store) Freeze() (*Frozen, error) {
 	s.apply.Lock()
 	defer s.apply.Unlock()
@@ -28,17 +28,16 @@ func (s *Store) Freeze() (*Frozen, error) {
 	return &Frozen{store: s, sn: s.db.NewSnapshot(), at: s.apply.applied}, nil
 }
 
-// Close lets the state go. Nobody may be reading it.
+// Close releases the snapshot. No read may be in progress.
 func (f *Frozen) Close() error {
 	defer f.store.release()
 	return f.sn.Close()
 }
 
-// At is the position of the state.
+// At returns the log position at which the state was captured.
 func (f *Frozen) At() Position { return f.at }
 
-// Intents calls take with the undecided versions of the keys that are wanted, by gid. They are
-// the callee's.
+// Intents calls take with each intent whose key is wanted, in the order of gids. take may retain it.
 func (f *Frozen) Intents(wanted func(key []byte) bool, take func(Intent)) (err error) {
 	it, err := f.sn.NewIter(&pebble.IterOptions{LowerBound: prefixOf(spacePrepared, nil), UpperBound: endOf(spacePrepared, nil)})
 	if err != nil {
@@ -84,17 +83,17 @@ func (f *Frozen) newIter(o *pebble.IterOptions) (*cursor, error) {
 	return &cursor{Iterator: it}, err
 }
 
-// Rows sums up the keys from lo to before hi, and stops ahead of one when it has limit bytes;
-// next is that one, nil at the end. A key counts with its newest version, unless that is a
-// tombstone, and with its intent: what is behind them each node removes in its own time. An
-// empty hi means no end.
+// Rows returns the digest of the keys from lo to before hi; an empty hi means no end. Once it has read limit
+// bytes it stops before a key, and returns that as next, which is nil at the end. A key contributes its
+// intent, and its newest version unless that is a tombstone. Older versions do not count, because each node
+// collects them at its own time.
 func (f *Frozen) Rows(lo, hi []byte, limit uint64) (d Digest, next []byte, err error) {
 	it, err := f.newIter(&pebble.IterOptions{LowerBound: prefixOf(spaceData, lo), UpperBound: endOf(spaceData, hi)})
 	if err != nil {
 		return d, nil, err
 	}
 	defer func() { err = errors.Join(err, it.Close()) }()
-	intent := false // what was met last, so that a version of the same key may follow
+	intent := false // the last entry was an intent, so a version of the same key may follow
 	for ok := it.First(); ok; {
 		key := it.Key()
 		n := split(key)
@@ -124,7 +123,7 @@ func (f *Frozen) Rows(lo, hi []byte, limit uint64) (d Digest, next []byte, err e
 	return d, nil, it.Error()
 }
 
-// Rest sums up what has no versions: meta rows and prepared transactions.
+// Rest returns the digest of the unversioned data: meta rows and prepared transactions.
 func (f *Frozen) Rest() (d Digest, err error) {
 	it, err := f.sn.NewIter(&pebble.IterOptions{LowerBound: prefixOf(spaceMeta, nil), UpperBound: prefixOf(spaceData, nil)})
 	if err != nil {
@@ -143,7 +142,7 @@ func (f *Frozen) Rest() (d Digest, err error) {
 
 const pairDomain = "helios pair digest 1\x00"
 
-// pair adds a pair as it is kept.
+// pair adds a physical key and its value to the digest.
 func (d *Digest) pair(key, value []byte) {
 	h := sha256.New()
 	h.Write(binary.LittleEndian.AppendUint64([]byte(pairDomain), uint64(len(key))))

@@ -13,7 +13,7 @@ import (
 // the record's payload. The zero Batch is empty and ready for use. Keys and values are
 // copied into it.
 type Batch struct {
-	buf   []byte // as encoded, with the count still to be set
+	buf   []byte // the encoding; Encode fills in the count
 	count uint32
 }
 
@@ -43,17 +43,17 @@ const (
 // Op is one change. Key and Value alias the batch.
 type Op struct {
 	Kind      OpKind
-	Key       []byte        // lo of OpDeleteRange
-	Value     []byte        // hi of OpDeleteRange
+	Key       []byte        // for OpDeleteRange, the lower bound
+	Value     []byte        // for OpDeleteRange, the exclusive upper bound
 	Time      hlc.Timestamp // commit time of OpVersion
 	WriteTime hlc.Timestamp // of OpPutMoved, OpDeleteMoved, OpVersion
-	Tombstone bool          // OpDelete, OpDeleteMoved, some OpVersion
+	Tombstone bool          // set for OpDelete, OpDeleteMoved and an OpVersion that deletes
 	Strength  uint8         // of OpLock
 }
 
-// Grow makes room for so many more ops with keys and values of so many bytes.
+// Grow reserves capacity for ops more ops, whose keys and values have the given total size.
 func (b *Batch) Grow(ops int, bytes int64) {
-	const beside = 6 // of an op: its kind and two lengths
+	const beside = 6 // overhead of an op: its kind and two lengths
 	b.buf = slices.Grow(b.buf, batchHeadBytes+beside*ops+int(bytes))
 }
 
@@ -63,8 +63,8 @@ func (b *Batch) Put(key, value []byte) { b.bytes(b.op(OpPut), key, value) }
 // Delete removes a row: its next version is a tombstone.
 func (b *Batch) Delete(key []byte) { b.bytes(b.op(OpDelete), key) }
 
-// PutMoved writes a row that only changes its place and was written at written: writers
-// compare themselves with that time, so a move conflicts with nobody.
+// PutMoved writes a row that only changes its location, and whose content was written at written. Conflict
+// checks compare with that time, so a move causes no write conflict.
 func (b *Batch) PutMoved(key, value []byte, written hlc.Timestamp) {
 	if written == 0 {
 		b.Put(key, value)
@@ -73,7 +73,7 @@ func (b *Batch) PutMoved(key, value []byte, written hlc.Timestamp) {
 	b.bytes(binary.LittleEndian.AppendUint64(b.op(OpPutMoved), uint64(written)), key, value)
 }
 
-// DeleteMoved removes a row from the place it leaves.
+// DeleteMoved deletes a moved row from its old location. written is as for PutMoved.
 func (b *Batch) DeleteMoved(key []byte, written hlc.Timestamp) {
 	if written == 0 {
 		b.Delete(key)
@@ -82,12 +82,11 @@ func (b *Batch) DeleteMoved(key []byte, written hlc.Timestamp) {
 	b.bytes(binary.LittleEndian.AppendUint64(b.op(OpDeleteMoved), uint64(written)), key)
 }
 
-// DeleteRange removes all versions and intents of the keys from lo to before hi, at
-// once and at every timestamp: a clean-up of what this shard no longer owns. An empty
-// hi means no end.
+// DeleteRange removes all versions and intents of the keys from lo to before hi, at every timestamp. It
+// cleans up data that this shard no longer owns. An empty hi means no end.
 func (b *Batch) DeleteRange(lo, hi []byte) { b.bytes(b.op(OpDeleteRange), lo, hi) }
 
-// PutVersion writes a version as another shard holds it, commit time included.
+// PutVersion writes a version with its own commit time, such as one that is copied from another shard.
 func (b *Batch) PutVersion(v Version) {
 	var written hlc.Timestamp
 	if v.WriteTime != v.Time {
@@ -99,7 +98,7 @@ func (b *Batch) PutVersion(v Version) {
 	b.bytes(buf, v.Key, v.Value)
 }
 
-// PutMeta writes a meta row: unversioned, seen by Meta from the record's application on.
+// PutMeta writes a meta row. Meta rows have no versions: Store.Meta returns it once the record is applied.
 func (b *Batch) PutMeta(key, value []byte) { b.bytes(b.op(OpPutMeta), key, value) }
 
 // DeleteMeta removes a meta row.
@@ -137,7 +136,7 @@ func (b *Batch) op(kind OpKind) []byte {
 	return append(b.buf, byte(kind))
 }
 
-// bytes ends an op with its keys and values.
+// bytes finishes an op by appending length-prefixed fields to buf, which becomes the batch's buffer.
 func (b *Batch) bytes(buf []byte, fields ...[]byte) {
 	for _, f := range fields {
 		buf = binary.AppendUvarint(buf, uint64(len(f)))
@@ -146,11 +145,12 @@ func (b *Batch) bytes(buf []byte, fields ...[]byte) {
 	b.buf = buf
 }
 
-// DecodeBatch reads an encoding, which the batch then aliases. It checks every op, so
-// nothing that is done with the batch later can fail for its form.
+// DecodeBatch decodes a batch, which then aliases data. It validates every op, so later uses cannot meet a
+// malformed one.
 func DecodeBatch(data []byte) (*Batch, error) { return decodeBatch(data, false) }
 
-// decodeBatch is DecodeBatch, also for what a prepared transaction keeps.
+// decodeBatch implements DecodeBatch. With kept, it also accepts the opIntent ops in the stored row of a
+// prepared transaction.
 func decodeBatch(data []byte, kept bool) (*Batch, error) {
 	if len(data) < batchHeadBytes {
 		return nil, corrupt("a batch cut short")
@@ -216,7 +216,7 @@ func decodeOp(b []byte) (op Op, rest []byte, err error) {
 	return op, rest, err
 }
 
-// decodeFixed reads the fields of fixed size that stand before the key.
+// decodeFixed decodes the fixed-size fields that precede an op's key.
 func (op *Op) decodeFixed(b []byte) (rest []byte, err error) {
 	switch op.Kind {
 	case OpPut, OpDelete, OpDeleteRange, OpPutMeta, OpDeleteMeta, opIntent:

@@ -22,7 +22,8 @@ const (
 
 const suffixBytes = 9
 
-// appendPrefix adds the prefix of key in a space: it sorts before all its versions.
+// appendPrefix appends the physical prefix of a key in a space. The prefix sorts before all versions of the
+// key.
 func appendPrefix(dst []byte, space byte, key []byte) []byte {
 	dst = append(dst, space)
 	dst = append(dst, key...)
@@ -33,7 +34,8 @@ func prefixOf(space byte, key []byte) []byte {
 	return appendPrefix(make([]byte, 0, len(key)+2+suffixBytes), space, key)
 }
 
-// endOf returns the bound behind everything below hi in a space; no hi means all.
+// endOf returns the exclusive upper bound for the keys below hi in a space. An empty hi means the whole
+// space.
 func endOf(space byte, hi []byte) []byte {
 	if len(hi) == 0 {
 		return prefixOf(space+1, nil)
@@ -41,12 +43,12 @@ func endOf(space byte, hi []byte) []byte {
 	return prefixOf(space, hi)
 }
 
-// appendTime makes a prefix the physical key of a version.
+// appendTime extends a prefix to the physical key of its version at ts.
 func appendTime(prefix []byte, ts hlc.Timestamp) []byte {
 	return append(binary.BigEndian.AppendUint64(prefix, ^uint64(ts)), suffixBytes)
 }
 
-// appendIntent makes a prefix the physical key of an intent.
+// appendIntent extends a prefix to the physical key of its intent.
 func appendIntent(prefix []byte) []byte {
 	return append(binary.BigEndian.AppendUint64(prefix, 0), suffixBytes)
 }
@@ -78,8 +80,9 @@ func split(k []byte) int {
 	return max(len(k)-int(k[len(k)-1]), 0)
 }
 
-// compare is what reads and writes do most. Keys are short and mostly differ in their first words,
-// which are told apart in less time than a call of bytes.Compare takes.
+// compare orders physical keys by prefix and then by suffix. It is the hottest function of reads and writes.
+// Keys are short and mostly differ in their first words, which it compares faster than a call of
+// bytes.Compare would.
 func compare(a, b []byte) int {
 	na, nb := split(a), split(b)
 	same := 0

@@ -8,7 +8,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 )
 
-// Version is a row's content from its commit time on until the next version's.
+// Version is the content of a row from its commit time until that of the next version.
 type Version struct {
 	Key       []byte
 	Value     []byte
@@ -17,8 +17,7 @@ type Version struct {
 	Tombstone bool
 }
 
-// Intent is a prepared, undecided version. It stands ahead of all versions of its key,
-// so that no scan passes without meeting it.
+// Intent is a prepared, undecided version. It sorts before all versions of its key, so every scan meets it.
 type Intent struct {
 	Key       []byte
 	Value     []byte
@@ -61,7 +60,7 @@ func flagsOf(tombstone bool, written hlc.Timestamp) (flags byte) {
 	return flags
 }
 
-// appendVersionHead encodes what stands before a version's value.
+// appendVersionHead appends the flags, and the write time of a moved row, that precede a version's value.
 func appendVersionHead(dst []byte, tombstone bool, written hlc.Timestamp) []byte {
 	dst = append(dst, flagsOf(tombstone, written))
 	if written != 0 {
@@ -106,7 +105,7 @@ func decodeIntent(key, b []byte) (Intent, error) {
 	return in, err
 }
 
-// decodeIntentRawGID is decodeIntent with the gid apart, which it need not copy.
+// decodeIntentRawGID is decodeIntent, but returns the gid separately, as bytes that alias b.
 func decodeIntentRawGID(key, b []byte) (in Intent, gid []byte, err error) {
 	tombstone, written, rest, err := decodeHead(b)
 	if err != nil {

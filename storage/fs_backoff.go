@@ -16,7 +16,7 @@ type compactionBackoff struct {
 	failures atomic.Int64 // of consecutive compactions
 }
 
-// compactionRetry is the time between two attempts, from the third on.
+// compactionRetry is the delay between attempts of a failing compaction, from the third on.
 const compactionRetry = time.Second
 
 // listen has Pebble report the end of each compaction, and of each rewrite of a file of values.
@@ -32,7 +32,8 @@ func (b *compactionBackoff) listen(to *pebble.EventListener) {
 	to.BlobFileRewriteEnd = func(info pebble.BlobFileRewriteInfo) { ended(info.Err) }
 }
 
-// Create is where a compaction waits, because Pebble holds its lock while it reports an error.
+// Create creates a file, after a delay if it is for a compaction and those keep failing. The delay cannot be
+// in the event listener, because Pebble holds its lock while it reports an error.
 func (b *compactionBackoff) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	if (category == "pebble-compaction" || category == "pebble-blob-file-rewrite") && b.failures.Load() > 1 {
 		b.failures.Store(1) // its further files do not wait

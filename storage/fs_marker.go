@@ -6,10 +6,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// markerFS syncs the directory before one of Pebble's markers is made in it. A marker names
-// the current MANIFEST; Pebble syncs the directory once for both names, and a crash before
-// it may keep the marker's name alone: POSIX promises no order. The store could then never
-// be opened again.
+// markerFS is a file system that syncs the directory before Pebble creates a marker file, which names the
+// current MANIFEST. Pebble syncs the directory once for both files, and POSIX promises no order, so a crash
+// could keep only the marker. The store could then never be opened again.
 type markerFS struct{ vfs.FS }
 
 func (f markerFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {

@@ -12,18 +12,16 @@ import (
 	"github.com/heliosdb/helios/internal/throttle"
 )
 
-// gcBatchBytes is how much a clean-up deletes at once.
+// gcBatchBytes is the batch size at which garbage collection commits its deletions.
 var gcBatchBytes = threshold.Of("storage.gcBatchBytes", 256<<10, 64, 4<<10)
 
-// GC removes, of the keys from lo to before hi, the versions that no snapshot at or
-// above horizon sees: all but the newest at or below it and those above, and that one
-// too if it is a tombstone. From its first moment on, reads below horizon are refused
-// with ErrTooOld, on the whole store. It returns how many versions it removed. It needs
-// no log record: what it removes cannot be read any more on any node with that horizon.
+// GC removes the versions of the keys from lo to before hi that no snapshot at or above horizon sees, and
+// returns their number. It keeps those above the horizon, and the newest at or below it unless that is a
+// tombstone. As soon as it starts, reads below horizon fail with ErrTooOld in the whole store. It needs no
+// log record, because no node with that horizon can read what it removes.
 //
-// As it meets every key, it can tell which there are: live, when set, is called in order with
-// each key whose newest committed version is no tombstone, and with the bytes of the two. The
-// key is good until live returns.
+// If live is not nil, GC calls it in order with each key whose newest committed version is not a tombstone,
+// and the size of that key and its value. The key is valid until live returns.
 func (s *Store) GC(ctx context.Context, lo, hi []byte, horizon hlc.Timestamp, live func(key []byte, bytes int)) (removed int, err error) {
 	if err := s.raiseHorizon(horizon); err != nil {
 		return 0, err
@@ -82,8 +80,8 @@ func (s *Store) commitGC(ctx context.Context, b *pebble.Batch) error {
 	return s.apply.ramp.wrote(s.db, size)
 }
 
-// raiseHorizon stores the horizon ahead of the first delete: Pebble keeps that order
-// over a crash. The lock keeps a lower value from landing on a higher one.
+// raiseHorizon raises the garbage horizon to ts, and stores it before any version is deleted. Pebble
+// preserves that order across a crash. The lock keeps a lower value from overwriting a higher one.
 func (s *Store) raiseHorizon(ts hlc.Timestamp) error {
 	s.apply.Lock()
 	defer s.apply.Unlock()
@@ -101,9 +99,9 @@ func (s *Store) raiseHorizon(ts hlc.Timestamp) error {
 	return nil
 }
 
-// sweep walks over physical keys in order and finds the versions to remove. A tombstone
-// that everyone sees goes last, in the same batch as or after all that it hides, so
-// that at no moment an older version comes to light.
+// sweep finds the versions to remove while its caller iterates over physical keys in order. A tombstone that
+// all snapshots see is removed last, in the same batch as the versions that it hides or a later one, so that
+// an older version never reappears.
 type sweep struct {
 	b         *pebble.Batch // gets the deletions of out-of-line values; the caller adds those of their stubs
 	prefix    []byte
@@ -116,7 +114,7 @@ type sweep struct {
 	newer    hlc.Timestamp // of the version passed last
 }
 
-// next returns the physical keys to remove now that it stands where it does.
+// next examines the iterator's current entry, and returns the physical keys that can now be removed.
 func (w *sweep) next(it *cursor, horizon hlc.Timestamp) (garbage [][]byte, err error) {
 	k := it.Key()
 	n := split(k)
@@ -165,7 +163,7 @@ func (w *sweep) next(it *cursor, horizon hlc.Timestamp) (garbage [][]byte, err e
 	return garbage, nil
 }
 
-// finish returns the tombstone left over from the key at hand.
+// finish ends the current key, and returns the physical key of its removable tombstone, or nil.
 func (w *sweep) finish() []byte {
 	tombstone := w.tombstone
 	w.tombstone = nil

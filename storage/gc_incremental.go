@@ -14,17 +14,17 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// A collection works in steps, each with iterators of its own, so that it pins no files for long.
-// After a step it pauses as long as the step took, up to collectPauseMax.
+// collectStepKeys is the number of keys in one step of a collection. Each step opens its own iterators, so
+// that no file stays pinned for long, and is followed by a pause as long as it took, up to collectPauseMax.
 var collectStepKeys = threshold.Of("storage.collectStepKeys", 16<<10, 16, 256)
 
 const collectPauseMax = 20 * time.Millisecond
 
-// Collect is GC of the whole store at a cost that follows the writes. A key has new garbage only when
-// the horizon passes one of its versions, so Collect visits the keys with a version that no earlier
-// call has seen at or below its horizon, and reads only blocks that hold such versions. The first
-// call after Open that has a horizon reads everything. Backdated versions cost only their range of keys.
-// Calls must not overlap.
+// Collect runs garbage collection on the whole store, at a cost proportional to recent writes, and returns
+// the number of versions removed. A key gains garbage only when the horizon passes one of its versions. So
+// Collect visits only keys with a version that no earlier call has seen at or below its horizon, and reads
+// only the blocks with such versions. The first call with a horizon after Open reads everything. Backdated
+// versions cost only a pass over their key range. Calls must not overlap.
 func (s *Store) Collect(ctx context.Context, horizon hlc.Timestamp) (removed int, err error) {
 	if err := s.raiseHorizon(horizon); err != nil {
 		return 0, err
@@ -77,7 +77,7 @@ func (b *backdated) note(key []byte, ts hlc.Timestamp) {
 	b.exist = true
 }
 
-// mayPrecede reports whether one of the versions may be an older one of the same key as a physical key.
+// mayPrecede reports whether a backdated version may be an older version of the row at physical key k.
 func (b *backdated) mayPrecede(k []byte) bool {
 	n := split(k)
 	ts, _ := suffixTime(k[n:])
@@ -88,7 +88,7 @@ func (b *backdated) mayPrecede(k []byte) bool {
 // collection is one pass of Collect over a range of keys.
 type collection struct {
 	store          *Store
-	above, horizon hlc.Timestamp // keys with a version above the one and at or below the other are swept
+	above, horizon hlc.Timestamp // the pass sweeps keys with a version in (above, horizon]
 	from, end      []byte        // physical keys; the next step begins at from, which is nil after the last
 	left           Changes       // versions above the horizon, for a later call
 	tombstones     [][]byte      // physical keys that the step removes after what they hide
@@ -113,7 +113,7 @@ func (c *collection) run(ctx context.Context) error {
 	return nil
 }
 
-// unfinished returns what the pass leaves to a later call.
+// unfinished returns the changes that the pass has not collected, for a later call of Collect.
 func (c *collection) unfinished() Changes {
 	if c.done {
 		return c.left
@@ -175,7 +175,8 @@ func (c *collection) step(ctx context.Context) (err error) {
 	return nil
 }
 
-// tombstonesPerLock bounds how long the removal of tombstones stops the applier.
+// tombstonesPerLock is the number of tombstones removed under one hold of the apply lock, which stops the
+// applier.
 var tombstonesPerLock = threshold.Of("storage.tombstonesPerLock", 128, 1, 8)
 
 // removeTombstones deletes tombstones, in ascending order, whose older versions are gone. It excludes the
@@ -210,7 +211,7 @@ func (c *collection) withoutHiding(tombstones [][]byte) ([][]byte, error) {
 		return nil, err
 	}
 	tombstones = slices.DeleteFunc(tombstones, func(k []byte) bool {
-		gone := !it.SeekPrefixGE(k) || !bytes.Equal(it.Key(), k) // with its unit, which may be coming back
+		gone := !it.SeekPrefixGE(k) || !bytes.Equal(it.Key(), k) // deleted with its unit, which may be moving back
 		spared := gone || it.Next()
 		err = cmp.Or(err, it.Error())
 		return spared

@@ -20,7 +20,8 @@ func (s *Store) MarkCommitted(gid string, commit hlc.Timestamp) {
 // HasMarked reports whether Newest may return a version above Visible. Ask it before Visible.
 func (s *Store) HasMarked() bool { return s.decided.Load() != nil }
 
-// LastMarked returns the greatest commit timestamp of MarkCommitted that still counts, or 0.
+// LastMarked returns the greatest commit timestamp among transactions that are marked by MarkCommitted and
+// not resolved yet, or 0.
 func (s *Store) LastMarked() (last hlc.Timestamp) {
 	for _, commit := range s.marked() {
 		last = max(last, commit)
@@ -35,7 +36,7 @@ func (s *Store) marked() decided {
 	return nil
 }
 
-// unmark forgets a transaction whose versions are visible.
+// unmark removes the mark of MarkCommitted from a transaction whose versions are now visible.
 func (s *Store) unmark(gid string) {
 	if _, ok := s.marked()[gid]; ok {
 		s.changeDecided(func(d decided) { delete(d, gid) })
@@ -59,8 +60,8 @@ func (s *Store) changeDecided(change func(decided)) {
 	}
 }
 
-// newestMarked returns the version that a marked transaction's intent at key stands for. If there is
-// none, any that was resolved meanwhile is among the versions by now.
+// newestMarked returns the intent at key as a version, if its transaction is marked as committed. If ok is
+// false, any intent that was resolved meanwhile is already among the stored versions.
 func (s *Store) newestMarked(key []byte) (v Version, ok bool, err error) {
 	d := s.marked()
 	if d == nil || !s.pending.Load().mayHave(key) {
@@ -71,7 +72,7 @@ func (s *Store) newestMarked(key []byte) (v Version, ok bool, err error) {
 	return in.At(commit), ok && marked, err
 }
 
-// markedAt is newestMarked in the state of a Lookup, for a version that is not newer than ts.
+// markedAt is newestMarked for the Lookup's state of the store. It ignores a commit above ts.
 func (l *Lookup) markedAt(key []byte, ts hlc.Timestamp) (v Version, ok bool, err error) {
 	if l.decided == nil || !l.seeker.it.mayHaveIntent(key) {
 		return Version{}, false, nil

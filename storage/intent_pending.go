@@ -28,7 +28,8 @@ type pendingTx struct {
 }
 
 var (
-	// pendingMax is the length of a list above which asking Pebble is cheaper.
+	// pendingMax is the length of the pending list above which reading Pebble is cheaper than searching the
+	// list.
 	pendingMax = threshold.Of("storage.pendingMax", 64, 1, 8)
 	// A transaction is copied if it is below pendingCopyBytes, or has few keys and is below pendingWideBytes,
 	// as a batch of rows with vectors does.
@@ -71,7 +72,7 @@ func newPendingTx(gid string, b *Batch, copied bool) *pendingTx {
 	return tx
 }
 
-// find returns the stored intent at key, or nil. If known is false, only Pebble can tell.
+// find returns the stored intent at key, or nil. If known is false, the caller must read Pebble.
 func (p pending) find(key []byte) (stored []byte, known bool) {
 	if len(p) > pendingMax {
 		return nil, false
@@ -144,7 +145,8 @@ func (s *Store) loadPending() error {
 // the cursor took its list commits above every snapshot that existed then.
 func (c *cursor) mayHaveIntent(key []byte) bool { return c.pending == nil || c.pending.mayHave(key) }
 
-// appendFirst makes a prefix the first physical key that a snapshot must read of it.
+// appendFirst extends a prefix to the first physical key that a snapshot must read: that of the intent if
+// there may be one, otherwise that of the newest possible version.
 func (c *cursor) appendFirst(prefix []byte) []byte {
 	if c.mayHaveIntent(userKey(prefix)) {
 		return appendIntent(prefix)
@@ -152,8 +154,8 @@ func (c *cursor) appendFirst(prefix []byte) []byte {
 	return appendTime(prefix, hlc.Max)
 }
 
-// mayBeHot reports whether the intent at a prefix belongs to a small transaction. A seek then leaves it
-// faster than a step over its predecessors.
+// mayBeHot reports whether the intent at a prefix belongs to a small transaction. The row may then have had
+// many intents, and a seek past them is faster than a step.
 func (c *cursor) mayBeHot(prefix []byte) bool {
 	if c.pending == nil {
 		return false

@@ -14,7 +14,7 @@ type Prepared struct {
 	GID   string
 	Time  hlc.Timestamp // prepare time
 	Keys  [][]byte      // of its intents, or of its staged writes
-	Locks []Lock        // that it holds besides
+	Locks []Lock        // row locks that it holds without a write
 }
 
 // Lock is a row lock without a write.
@@ -79,18 +79,18 @@ func decodePrepared(b []byte) (hlc.Timestamp, *Batch, error) {
 	return ts, kept, err
 }
 
-// Meta returns a meta row; the value is the caller's.
+// Meta returns the value of a meta row, which the caller may retain.
 func (s *Store) Meta(key []byte) (value []byte, ok bool, err error) {
 	return s.read(prefixOf(spaceMeta, key))
 }
 
-// MetaRange calls f with the meta rows from lo to before hi, in key order; an empty hi
-// means no end. Key and value are the callee's. f's error ends the walk and is returned.
+// MetaRange calls f with the meta rows from lo to before hi, in key order; an empty hi means no end. f may
+// retain key and value. An error from f ends the iteration and is returned.
 func (s *Store) MetaRange(lo, hi []byte, f func(key, value []byte) error) error {
 	return s.each(spaceMeta, lo, hi, f)
 }
 
-// each walks over an unversioned space, handing out copies.
+// each calls f with copies of the pairs from lo to before hi in an unversioned space.
 func (s *Store) each(space byte, lo, hi []byte, f func(key, value []byte) error) (err error) {
 	it, err := s.newIter(&pebble.IterOptions{LowerBound: prefixOf(space, lo), UpperBound: endOf(space, hi)})
 	if err != nil {

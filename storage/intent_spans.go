@@ -9,9 +9,9 @@ import (
 )
 
 var (
-	// spanBytesMin is about the least size of intents that are worth a range tombstone.
+	// spanBytesMin is roughly the least total size of intents that is worth a range tombstone.
 	spanBytesMin = threshold.Of("storage.spanBytesMin", 1<<20, 64, 4<<10)
-	// spanBreaksMax ends the search for spans among intents that lie between other keys.
+	// spanBreaksMax is the number of interruptions by other keys after which the search for spans gives up.
 	spanBreaksMax = threshold.Of("storage.spanBreaksMax", 16, 2, 8)
 )
 
@@ -20,7 +20,7 @@ var (
 // unread; under point tombstones both would read every row twice.
 type intentSpan struct {
 	lo, hi   []byte // physical prefixes
-	from, to int    // the positions of the first intent and behind the last, among the transaction's
+	from, to int    // index of the first intent and one past the last, among the transaction's
 	bytes    int
 }
 
@@ -66,7 +66,7 @@ func (s *Store) findSpans(kept *Batch) (spans []intentSpan, err error) {
 	return f.spans, nil
 }
 
-// spanFinder follows the intents of a transaction in key order.
+// spanFinder groups the intents of a transaction, which it receives in key order, into intentSpans.
 type spanFinder struct {
 	it     *cursor // while a span is open, on the physical key behind it
 	spans  []intentSpan

@@ -35,7 +35,7 @@ type stagedBatch struct {
 	gid        string
 	time       hlc.Timestamp
 	spans      []keySpan   // one for each table or index
-	batchBytes int         // that its versions take in a batch of Pebble's
+	batchBytes int         // size of its versions in a Pebble batch
 	resolved   atomic.Bool // new cursors have its versions, if it has committed
 }
 
@@ -76,8 +76,8 @@ func (w *writer) writeStaged(eff Effect) (err error) {
 	return set.Finish()
 }
 
-// resolveStaged asks the snapshot's resolver about the staged batches that may write from lo to before hi.
-// If the snapshot sees one, the cursor is too old for its versions and is opened again with o.
+// resolveStaged asks the snapshot's resolver about the staged batches that may write keys from lo to before
+// hi. If the snapshot sees one, the cursor predates its versions, and is reopened with o.
 func (sn *Snapshot) resolveStaged(it *cursor, o *pebble.IterOptions, lo, hi []byte) (reopened bool, err error) {
 	for _, run := range it.staged {
 		saw, err := sn.resolveRun(run.between(lo, hi))
@@ -98,8 +98,9 @@ func (sn *Snapshot) resolveStaged(it *cursor, o *pebble.IterOptions, lo, hi []by
 	return true, sn.store.closeIter(fresh)
 }
 
-// resolveRun reports whether the snapshot sees some of these spans of one run, whose versions are then
-// stored. It asks only once about a transaction that it does not see: later batches share that outcome.
+// resolveRun asks the resolver about some spans of one run, and reports whether the snapshot sees any, whose
+// versions are then in the store. It stops at the first that is not visible, because later batches share that
+// outcome.
 func (sn *Snapshot) resolveRun(spans []stagedSpan) (saw bool, err error) {
 	for _, span := range spans {
 		b := span.batch

@@ -94,7 +94,8 @@ func (s *stagedBatches) remove(gid string) {
 	b.resolved.Store(true)
 }
 
-// commitBytes is what the versions of the staged batch that effects commit, if any, take in a batch of Pebble's.
+// commitBytes returns the size in a Pebble batch of the staged batch that effects commit, or 0 if they commit
+// none.
 func (s *stagedBatches) commitBytes(effects []Effect) int {
 	if len(effects) == 1 && effects[0].kind == effectResolve && effects[0].time != 0 {
 		if b := s.named[effects[0].gid]; b != nil {

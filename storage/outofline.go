@@ -13,7 +13,7 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// outOfLine is what a store knows of its out-of-line values.
+// outOfLine is a store's in-memory state about its out-of-line values.
 type outOfLine struct {
 	used      atomic.Bool // the store has such values, or has had some since Open
 	bulkBytes int         // bulkBytesMin, but for tests
@@ -105,7 +105,8 @@ func (l *Lookup) Committed(key []byte, ts hlc.Timestamp) (v Version, ok bool, er
 	return v, true, nil
 }
 
-// direct looks for a version among the first out-of-line values of its key, without reading a stub.
+// direct looks for the version committed at ts among the first few out-of-line values of key, without reading
+// a stub.
 func (l *Lookup) direct(key []byte, ts hlc.Timestamp) (v Version, ok bool, err error) {
 	if !l.store.HasOutOfLine() {
 		return Version{}, false, nil

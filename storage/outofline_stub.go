@@ -10,8 +10,8 @@ import (
 // among the versions, with a summary that serves readers who do not need the large part. Each node
 // decides this for itself: the log, digests and all other readers have whole values.
 
-// Layout identifies the way in which summaries were made. A reader gets only those of the layout
-// that it names, and whole values otherwise. The zero Layout matches no summary.
+// Layout identifies the format of summaries. A reader gets only summaries of the layout that it names, and
+// whole values otherwise. The zero Layout matches no summary.
 type Layout uint64
 
 // AnyLayout matches every summary, for a reader that does not decode them.
@@ -64,8 +64,8 @@ func cutStub(stored []byte) (stub, []byte) {
 	return stub{valueRef(le.Uint64(stored[1:])), Layout(le.Uint64(stored[9:])), le.Uint32(stored[17:])}, stored[stubBytes:]
 }
 
-// valueRef tells the out-of-line values of one key apart, by the time of the commit or prepare that
-// wrote them. The two kinds differ in the top bit, because commit times also come from other shards.
+// valueRef distinguishes the out-of-line values of one key, by the time of the commit or prepare that wrote
+// them. The two kinds differ in the top bit, because commit times also come from other shards.
 type valueRef uint64
 
 func committedRef(ts hlc.Timestamp) valueRef { return ^valueRef(ts) }

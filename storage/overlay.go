@@ -13,7 +13,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 )
 
-// OverlayPrefix is the beginning that all keys of one table or index share.
+// OverlayPrefix is the prefix that all keys of one table or index share.
 type OverlayPrefix [5]byte
 
 // Overlay makes the keys under a prefix a copy-on-write clone of those under Base, as they were at
@@ -23,8 +23,8 @@ type Overlay struct {
 	At   hlc.Timestamp // every commit at or below it must be resolved
 }
 
-// overlays is immutable. A nil pointer stands for none, so that a store without branches pays one
-// atomic load for each read.
+// overlays is the immutable set of a store's overlays. A nil pointer stands for none, so that a store without
+// branches pays one atomic load for each read.
 type overlays struct {
 	byPrefix map[OverlayPrefix]Overlay
 	retained map[OverlayPrefix][]hlc.Timestamp // garbage collection keeps the versions visible at these
@@ -123,8 +123,8 @@ func (sn *Snapshot) ScanOwn(lo, hi []byte) *Iterator {
 	return i
 }
 
-// scanRetained opens an iterator over the same state of the store as it, at an overlay's timestamp.
-// That may lie below the horizon.
+// scanRetained opens an iterator at an overlay's timestamp, which may be below the horizon, over the same
+// state of the store as it.
 func (s *Store) scanRetained(it *cursor, at hlc.Timestamp, lo, hi []byte, reverse bool) *Iterator {
 	i := &Iterator{snap: &Snapshot{store: s, at: at, resolve: func(Intent) (hlc.Timestamp, error) { return 0, nil }}, reverse: reverse}
 	if i.err = s.acquire(); i.err != nil {
@@ -149,7 +149,8 @@ type baseScan struct {
 	ownFresh, baseFresh bool // that side has advanced, and its row was not returned yet
 }
 
-// openBase prepares a scan from lo to before hi. The range of an overlay must not reach other keys.
+// openBase opens the scan of an overlay's base for the keys from lo to before hi, if lo belongs to an
+// overlay. The range must then stay within that overlay.
 func (i *Iterator) openBase(lo, hi []byte) {
 	i.closeBase()
 	o, ok := i.snap.store.OverlayOf(lo)

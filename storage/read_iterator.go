@@ -11,29 +11,28 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// Iterator walks over the rows of a snapshot, each key's visible version, in key order
-// or against it. It sees one state of the store from its making to its close, unless Reach
-// meets a staged batch. It is used by one goroutine.
+// Iterator iterates over the rows that a snapshot sees, forward or in reverse. It reads one state of the
+// store until it is closed, unless Reach meets a staged batch. It is for one goroutine.
 type Iterator struct {
 	snap    *Snapshot
 	it      *cursor
 	reverse bool
 	begun   bool
-	valid   bool // the Pebble iterator stands on something
+	valid   bool // the Pebble iterator is positioned at an entry
 	row     Version
 	err     error
 
-	ctx    context.Context // ends the walk; nil: nothing does
-	passed int             // rows that are gone, since the walk began
+	ctx    context.Context // cancels the scan; may be nil
+	passed int             // rows skipped since the scan began
 
-	prefix []byte // of the key at hand
+	prefix []byte // of the current key
 	value  []byte // backing of row.Value when reversed
 
 	base       *baseScan // nil unless the keys belong to an overlay
 	tombstones bool      // nextOwn returns them too
 
 	dead   deadScan
-	ranges int // that it has begun
+	ranges int // number of ranges begun
 }
 
 // Scan returns an iterator over the keys from lo to before hi; an empty hi means no
@@ -53,8 +52,8 @@ func (sn *Snapshot) Scan(lo, hi []byte, reverse bool) *Iterator {
 	return i
 }
 
-// Reach goes on with other keys, those from lo to before hi, of the same state of the store. It
-// costs much less than another iterator.
+// Reach restarts the iterator on the keys from lo to before hi, in the same state of the store. It costs much
+// less than a new iterator.
 func (i *Iterator) Reach(lo, hi []byte) {
 	if i.resolveStaged(lo, hi); i.err != nil {
 		return
@@ -111,12 +110,11 @@ func (i *Iterator) nextInSegment() bool {
 	return false
 }
 
-// Heed ends the walk with the cause of ctx once that is done, even amid rows that are gone, which
-// Next passes over.
+// Heed makes the scan end with the cause of ctx once that is done, even while Next is skipping deleted rows.
 func (i *Iterator) Heed(ctx context.Context) { i.ctx = ctx }
 
-// Interrupted is to be asked for each row that is passed over; now and then it looks whether the
-// walk is to end.
+// Interrupted counts a skipped row, and reports whether the scan has failed or was canceled. Call it for each
+// skipped row; it checks the context of Heed only periodically.
 func (i *Iterator) Interrupted() bool {
 	i.passed++
 	if i.passed%heedEvery == 0 && i.err == nil && i.ctx != nil && i.ctx.Err() != nil {
@@ -125,10 +123,10 @@ func (i *Iterator) Interrupted() bool {
 	return i.err != nil
 }
 
-// heedEvery is how many rows are passed over at a time.
+// heedEvery is the number of skipped rows between two checks of the context.
 var heedEvery = threshold.Of("storage.heedEvery", 4096, 2, 64)
 
-// move leaves the row at hand.
+// move positions the Pebble iterator at the first key of the segment, or advances it past the current row.
 func (i *Iterator) move() {
 	switch {
 	case !i.begun && i.reverse:
@@ -144,8 +142,8 @@ func (i *Iterator) move() {
 	i.begun = true
 }
 
-// skipKey moves a forward iterator behind the key at hand, unless it is there already. Most
-// keys have one version: one step, and only then a search for what comes behind the others.
+// skipKey advances a forward iterator past the current key, unless it is there already. Most keys have one
+// version, so it tries one step before it seeks.
 func (i *Iterator) skipKey() {
 	if !i.valid || !samePrefix(i.it.Key(), i.prefix) {
 		return
@@ -157,8 +155,8 @@ func (i *Iterator) skipKey() {
 	}
 }
 
-// readKeyForward looks at the key under the iterator; ok says that it has a row, and deleted
-// that the snapshot sees its tombstone.
+// readKeyForward reads the snapshot's version of the current key into i.row. ok reports that there is a row
+// to return, and deleted that the snapshot sees a tombstone.
 func (i *Iterator) readKeyForward() (ok, deleted bool) {
 	k := i.it.Key()
 	n := split(k)
@@ -183,9 +181,8 @@ func (i *Iterator) readKeyForward() (ok, deleted bool) {
 	return true, false
 }
 
-// readKeyBackward looks at the key under the iterator from its oldest version on, and
-// leaves the iterator before the key. The last candidate is the newest that the
-// snapshot sees; intents come last.
+// readKeyBackward is readKeyForward for a reverse scan. It reads from the key's oldest version on, and leaves
+// the iterator before the key. The last visible entry wins; an intent comes last.
 func (i *Iterator) readKeyBackward() (ok, deleted bool) {
 	k := i.it.Key()
 	i.prefix = append(i.prefix[:0], k[:split(k)]...)
@@ -216,7 +213,7 @@ func (i *Iterator) readKeyBackward() (ok, deleted bool) {
 	return ok && !deleted, deleted
 }
 
-// readEntry returns the version or intent under the iterator if the snapshot sees it.
+// readEntry returns the version or intent at the iterator's position, if the snapshot sees it.
 func (i *Iterator) readEntry() (v Version, seen bool, err error) {
 	k := i.it.Key()
 	ts, isVersion := suffixTime(k[len(i.prefix):])
@@ -235,19 +232,19 @@ func (i *Iterator) readEntry() (v Version, seen bool, err error) {
 	return v, true, err
 }
 
-// Values are the values of rows, one behind the other.
+// Values holds the values of several rows, concatenated in one buffer.
 type Values struct {
 	Bytes []byte
-	Ends  []int // of each in Bytes
+	Ends  []int // the end offset of each in Bytes
 }
 
-// valuesMax is how many bytes values gathered together take, but for the last of them.
+// valuesMax is the size at which Values is full. The last value may exceed it.
 var valuesMax = threshold.Of("storage.valuesMax", 4<<20, 64, 16<<10)
 
-// Full tells that Gather adds nothing more.
+// Full reports whether v has reached its size limit, so that Gather adds no more.
 func (v *Values) Full() bool { return len(v.Bytes) >= valuesMax }
 
-// Reset makes v empty; its memory is used again.
+// Reset empties v and keeps its memory.
 func (v *Values) Reset() { v.Bytes, v.Ends = v.Bytes[:0], v.Ends[:0] }
 
 // Append adds a copy of a value.
@@ -256,7 +253,7 @@ func (v *Values) Append(value []byte) {
 	v.Ends = append(v.Ends, len(v.Bytes))
 }
 
-// At gives a value by its number. It is valid until the next change.
+// At returns the i-th value, which is valid until v changes.
 func (v *Values) At(i int) []byte {
 	from := 0
 	if i > 0 {
@@ -265,14 +262,14 @@ func (v *Values) At(i int) []byte {
 	return v.Bytes[from:v.Ends[i]]
 }
 
-// Gather walks over the next n rows and appends their values to v, or of those alone whose
-// keys are wanted, if that is not nil; it stops when v is full. It reports whether there may be
-// more rows. Only Next makes a row the one at hand again.
+// Gather advances over up to n rows and appends their values to v, stopping early when v is full. If wanted
+// is not nil, it appends only the rows whose keys that accepts. It reports whether more rows may follow. The
+// iterator has no current row until the next call of Next.
 func (i *Iterator) Gather(v *Values, n int, wanted func(key []byte) bool) bool {
 	return i.gather(v, n, wanted, false)
 }
 
-// GatherKeys is Gather for the keys of all rows.
+// GatherKeys is like Gather, but appends the key of every row.
 func (i *Iterator) GatherKeys(v *Values, n int) bool { return i.gather(v, n, nil, true) }
 
 func (i *Iterator) gather(v *Values, n int, wanted func(key []byte) bool, keys bool) bool {
@@ -292,9 +289,10 @@ func (i *Iterator) gather(v *Values, n int, wanted func(key []byte) bool, keys b
 	return true
 }
 
-// gatherPlain is gather, forward, for the rows up to the first that newest would not answer, and
-// tells how many they were. It does nothing unless the iterator stands on the row given last. Scans
-// spend most of their time here: it calls little, and notes a row's prefix only when it stays there.
+// gatherPlain is the fast path of gather in a forward scan. It stops at the first row that readPlain would
+// not return, and returns the number of rows consumed. It does nothing unless the iterator is still at the
+// row returned last. Scans spend most of their time here, so it makes few calls and copies only the last
+// row's prefix.
 func (i *Iterator) gatherPlain(v *Values, n int, wanted func(key []byte) bool, keys bool) (rows int) {
 	if i.reverse || i.base != nil || !i.valid || i.err != nil || !samePrefix(i.it.Key(), i.prefix) {
 		return 0
@@ -324,20 +322,18 @@ func (i *Iterator) gatherPlain(v *Values, n int, wanted func(key []byte) bool, k
 	return rows
 }
 
-// Version returns the row at hand. Its bytes are valid until the next call of Next or
-// Close.
+// Version returns the current row. Its bytes are valid until the next call of Next or Close.
 func (i *Iterator) Version() Version { return i.row }
 
-// Row returns the row at hand without its times: its key, its value and when that was written.
+// Row returns the key, value and write time of the current row.
 func (i *Iterator) Row() (key, value []byte, written hlc.Timestamp) {
 	return i.row.Key, i.row.Value, i.row.WriteTime
 }
 
-// Err returns what ended the walk early: ErrTooOld, the resolver's error, or a failed
-// read.
+// Err returns the error that ended the scan, if any: ErrTooOld, the resolver's error, or a failed read.
 func (i *Iterator) Err() error { return i.err }
 
-// Close ends the iterator and returns Err or what failed on the way.
+// Close releases the iterator. It returns Err, or else the error of closing.
 func (i *Iterator) Close() error {
 	if i.it == nil {
 		return i.err

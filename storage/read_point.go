@@ -8,13 +8,13 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// seeker looks for one key after the other. As long as they lie near to each other and
-// ascend, a few steps lead from one to the next, or show that there is nothing between;
-// others are searched for each by itself, with the help of filters.
+// seeker positions an iterator at a sequence of keys. While they ascend and are close together, a few steps
+// reach the next key or show that it is absent. Otherwise it seeks each key separately, with the bloom
+// filters.
 type seeker struct {
 	it    *cursor
-	from  []byte // what was looked for last, empty if the iterator knows nothing of what follows
-	seeks int    // keys in a row to which no steps led
+	from  []byte // the last key sought; empty if the position says nothing about later keys
+	seeks int    // consecutive keys that steps did not reach
 }
 
 var (
@@ -22,8 +22,8 @@ var (
 	apartMax  = threshold.Of("storage.apartMax", 4, 1, 2)
 )
 
-// find puts the iterator on the first physical key at or behind to; false if there is none.
-// Behind a prefix that is not to's own it may stand nowhere.
+// find positions the iterator at the first physical key at or after to, and reports whether there is one. It
+// may also return false if the next key has another prefix than to.
 func (n *seeker) find(to []byte) bool {
 	if n.stepTo(to) {
 		n.seeks = 0
@@ -38,7 +38,7 @@ func (n *seeker) find(to []byte) bool {
 	return n.it.SeekGE(to)
 }
 
-// stepTo tries to get from the key looked for last to another one by steps.
+// stepTo tries to reach to by a few steps from the last key sought, and reports whether it did.
 func (n *seeker) stepTo(to []byte) bool {
 	if len(n.from) == 0 {
 		return false
@@ -50,24 +50,24 @@ func (n *seeker) stepTo(to []byte) bool {
 		}
 		valid = n.it.Next()
 	}
-	if steps == 0 && bytes.Compare(n.from[:split(n.from)], to[:split(to)]) >= 0 { // it may be beyond
+	if steps == 0 && bytes.Compare(n.from[:split(n.from)], to[:split(to)]) >= 0 { // the iterator may already be past it
 		return false
 	}
 	n.from = append(n.from[:0], to...)
 	return valid || n.it.Error() == nil
 }
 
-// Reader gets many keys of a snapshot with one iterator: it sees the state of the store at
-// its making, or a later one once it has met a staged batch. Keys that ascend in small steps cost least. It is used by one goroutine and
-// must be closed.
+// Reader looks up many keys of a snapshot with one iterator. It sees the state of the store at its creation,
+// or a later one once it has met a staged batch. Keys that ascend in small steps cost least. It is for one
+// goroutine, and must be closed.
 type Reader struct {
 	snap   *Snapshot
 	seeker seeker
 	seek   []byte
-	run    bool // steps led to the key before, and the iterator stands on a version of it
+	run    bool // steps reached the previous key, and the iterator is at one of its versions
 }
 
-// Reader opens a reader.
+// Reader returns a Reader for the snapshot.
 func (sn *Snapshot) Reader() (*Reader, error) {
 	it, err := sn.iterator(pointRead)
 	if err != nil {
@@ -80,7 +80,8 @@ func (sn *Snapshot) Reader() (*Reader, error) {
 // from the first one on.
 func (r *Reader) ExpectScattered() { r.seeker.seeks = apartMax }
 
-// Get gives the value of what Snapshot.Get finds, valid until the next call, and its write time.
+// Get returns the value and write time of the version that Snapshot.Get would return. The value is valid
+// until the next call.
 func (r *Reader) Get(key []byte) (value []byte, written hlc.Timestamp, ok bool, err error) {
 	if reopened, err := r.snap.resolveStagedKey(r.seeker.it, key); err != nil {
 		return nil, 0, false, err
@@ -91,7 +92,7 @@ func (r *Reader) Get(key []byte) (value []byte, written hlc.Timestamp, ok bool, 
 	it, prefix := r.seeker.it, r.seek[:len(r.seek)-suffixBytes]
 	run := r.run && !bytes.Equal(r.seek, r.seeker.from) // a step within the same key leads to an older version
 	r.run = false
-	if run && it.Next() && samePrefix(it.Key(), prefix) { // as rows do that were written in an index's order
+	if run && it.Next() && samePrefix(it.Key(), prefix) { // usual for rows that were written in an index's order
 		r.seek, r.seeker.from = r.seeker.from, r.seek
 	} else if !r.seeker.find(r.seek) {
 		return r.inherited(key)
@@ -112,7 +113,7 @@ func (r *Reader) Get(key []byte) (value []byte, written hlc.Timestamp, ok bool, 
 	return v.Value, v.WriteTime, true, nil
 }
 
-// inherited completes Get for a key without a visible version of its own.
+// inherited completes Get for a key without a visible version of its own, by reading the base of its overlay.
 func (r *Reader) inherited(key []byte) (value []byte, written hlc.Timestamp, ok bool, err error) {
 	if err := r.seeker.it.Error(); err != nil {
 		return nil, 0, false, err
@@ -121,12 +122,12 @@ func (r *Reader) inherited(key []byte) (value []byte, written hlc.Timestamp, ok 
 	return v.Value, v.WriteTime, ok, err
 }
 
-// Close ends the reader.
+// Close releases the reader's iterator.
 func (r *Reader) Close() error { return r.snap.store.closeIter(r.seeker.it) }
 
-// Lookup finds versions of many keys with one iterator, whatever a snapshot would see of them:
-// it sees the state of the store at its making, and no intents but those of MarkCommitted. Keys that come in ascending
-// order cost least. It is used by one goroutine and must be closed.
+// Lookup finds versions of many keys at any timestamp, with one iterator. It sees the state of the store at
+// its creation, and no intents except those of MarkCommitted. Keys in ascending order cost least. It is for
+// one goroutine, and must be closed.
 type Lookup struct {
 	store   *Store
 	seeker  seeker
@@ -134,7 +135,7 @@ type Lookup struct {
 	decided decided // from before the iterator was opened
 }
 
-// Lookup opens such a look.
+// Lookup returns a Lookup over the current state of the store.
 func (s *Store) Lookup() (*Lookup, error) {
 	marked := s.marked()
 	it, err := s.newIter(pointRead)
@@ -144,8 +145,8 @@ func (s *Store) Lookup() (*Lookup, error) {
 	return &Lookup{store: s, seeker: seeker{it: it}, decided: marked}, nil
 }
 
-// At gives a key's newest version that is not newer than ts, tombstone or not; with hlc.Max
-// that is what Newest says. Its value is valid until the next call.
+// At returns a key's newest version at or below ts, which may be a tombstone. With hlc.Max it equals
+// Store.Newest. The value is valid until the next call.
 func (l *Lookup) At(key []byte, ts hlc.Timestamp) (v Version, ok bool, err error) {
 	if v, ok, err := l.markedAt(key, ts); ok || err != nil {
 		return v, ok, err
@@ -167,29 +168,30 @@ func (l *Lookup) At(key []byte, ts hlc.Timestamp) (v Version, ok bool, err error
 	return v, err == nil, err
 }
 
-// Close ends the look.
+// Close releases the Lookup's iterator.
 func (l *Lookup) Close() error { return l.store.closeIter(l.seeker.it) }
 
-// intentFinder finds the intents at the keys of one transaction, for the applier. Unless the pending list knows
-// them, many are found by one iterator, as they come in order. A few are got one by one: an iterator would
-// step over all intents that a much changed row has had since the last flush, where a get ends at the newest.
+// intentFinder looks up the intents at the keys of one transaction, for the applier. It asks the pending list
+// first. Otherwise it uses one iterator for many keys, which come in order, and point reads for a few: an
+// iterator would step over every intent that a hot row has had since the last flush, while a point read stops
+// at the newest.
 type intentFinder struct {
 	store   *Store
 	pending pending
 	many    bool
-	seeker  seeker // without an iterator before the first use
-	key     []byte // physical, of the intent looked for last
+	seeker  seeker // has no iterator before the first use
+	key     []byte // the physical key of the last intent sought
 }
 
-// fewIntents is up to how many keys are got one by one.
+// fewIntents is the most keys whose intents are found by point reads instead of an iterator.
 var fewIntents = threshold.Of("storage.fewIntents", 32, 1, 8)
 
-// newIntentFinder begins a search for n intents, which must be closed.
+// newIntentFinder returns a finder for the intents of n keys. It must be closed.
 func (s *Store) newIntentFinder(n int) *intentFinder {
 	return &intentFinder{store: s, pending: *s.pending.Load(), many: n > fewIntents}
 }
 
-// find gives the stored intent at key with its stub, valid until the next call.
+// find returns the stored intent at key, including its stub. It is valid until the next call.
 func (in *intentFinder) find(key []byte) (value []byte, found bool, err error) {
 	in.key = appendIntent(appendPrefix(slices.Grow(in.key[:0], len(key)+2+suffixBytes), spaceData, key))
 	if value, known := in.pending.find(key); known {

@@ -14,18 +14,18 @@ import (
 // ErrTooOld says that a read's timestamp is below the garbage horizon (T21).
 var ErrTooOld = errors.New("storage: the snapshot is too old")
 
-// Resolver decides what a read does with an intent it meets: commit is the timestamp
-// at which the intent's transaction committed, or 0 to pass over it, because it was
-// aborted or will commit above the snapshot. It may ask another shard and take its time;
-// an error ends the read. It must not keep the intent's bytes. If a Staged intent has committed at
-// or below the snapshot, it must wait until the Resolve is applied: the read ends with an *IntentError otherwise.
+// Resolver tells a read the outcome of an intent that it meets. It returns the commit timestamp of the
+// intent's transaction, or 0 to skip the intent because it has aborted or will commit above the snapshot. It
+// may block, for example to ask another shard; an error ends the read. It must not retain the intent's bytes.
+// If a Staged intent has committed at or below the snapshot, it must wait until the Resolve is applied, or
+// the read ends with an *IntentError.
 type Resolver func(in Intent) (commit hlc.Timestamp, err error)
 
-// Snapshot reads the store as of a timestamp. It may be used by many goroutines at once.
+// Snapshot reads the store as of a timestamp. It is safe for concurrent use.
 //
-// It pins nothing: what is at or below its timestamp changes no more, except that
-// intents resolve, which its Resolver foresees, and that clean-up passes the timestamp,
-// which every read checks. An Iterator, once made, sees one state to its end.
+// It pins no state of Pebble. Data at or below its timestamp changes in only two ways: intents are resolved,
+// which its Resolver anticipates, and garbage collection passes the timestamp, which every read checks. An
+// Iterator sees one state until it is closed.
 type Snapshot struct {
 	store   *Store
 	at      hlc.Timestamp
@@ -35,10 +35,10 @@ type Snapshot struct {
 	err     error // the store was closed
 }
 
-// Snapshot returns a view of the store as of ts, which the caller must have made sure
-// no later commit can be at or below. It must be closed: until then it counts in
-// OldestSnapshot and as a user of the store; ErrClosed comes with the first read. Without a resolver, an intent prepared at or below ts ends a read with
-// an *IntentError, and newer ones are passed over.
+// Snapshot returns a view of the store as of ts. The caller must ensure that no later commit can be at or
+// below ts. The snapshot must be closed: until then it counts in OldestSnapshot and keeps the store open. If
+// the store is closed, the first read returns ErrClosed. With a nil resolver, an intent prepared at or below
+// ts ends a read with an *IntentError, and later intents are skipped.
 func (s *Store) Snapshot(ts hlc.Timestamp, resolve Resolver) *Snapshot {
 	if resolve == nil {
 		resolve = func(in Intent) (hlc.Timestamp, error) {
@@ -72,12 +72,12 @@ func (e *IntentError) Error() string {
 // Time returns the snapshot's timestamp.
 func (sn *Snapshot) Time() hlc.Timestamp { return sn.at }
 
-// Newer returns the greatest commit timestamp above the snapshot's that its reads have
-// met so far, 0 for none: a statement that must see all that was committed before it
-// began has to restart above it if it was there when it began (T6).
+// Newer returns the greatest commit timestamp above the snapshot's that its reads have met, or 0. A statement
+// that must see every commit from before its start has to restart above that timestamp, if the commit may
+// have preceded it (T6).
 func (sn *Snapshot) Newer() hlc.Timestamp { return hlc.Timestamp(sn.newer.Load()) }
 
-// Close ends the snapshot; its iterators are closed on their own.
+// Close releases the snapshot. Its iterators must be closed separately.
 func (sn *Snapshot) Close() {
 	if sn.closed.Swap(true) {
 		return
@@ -104,8 +104,8 @@ func (s *Store) OldestSnapshot() (ts hlc.Timestamp, ok bool) {
 	return ts, ok
 }
 
-// iterator opens a Pebble iterator and then looks at the horizon: whatever clean-up it
-// may have seen had raised the horizon before.
+// iterator opens a Pebble iterator, and fails with ErrTooOld if the snapshot is below the horizon. It checks
+// after opening, because any collection whose deletions the iterator sees had raised the horizon first.
 func (sn *Snapshot) iterator(o *pebble.IterOptions) (*cursor, error) {
 	if sn.err != nil {
 		return nil, sn.err
@@ -120,13 +120,12 @@ func (sn *Snapshot) iterator(o *pebble.IterOptions) (*cursor, error) {
 	return it, nil
 }
 
-// pointRead looks for one key: filters answer for most of those that are not there, on the
-// lowest level, too, where a scan would not ask them.
+// pointRead has the iterator options for looking up single keys. It enables the bloom filters of the lowest
+// level too, which scans do not use, so that most absent keys cost no read.
 var pointRead = &pebble.IterOptions{UseL6Filters: true}
 
-// Get returns the newest version of key at or below the snapshot's timestamp; ok is
-// false if there is none or it is a tombstone. The value is the caller's; the version's
-// key is the argument.
+// Get returns the newest version of key at or below the snapshot's timestamp; ok is false if there is none or
+// it is a tombstone. The caller may retain the value. The version's Key is the argument.
 func (sn *Snapshot) Get(key []byte) (v Version, ok bool, err error) {
 	it, err := sn.iterator(pointRead)
 	if err != nil {
@@ -152,8 +151,9 @@ func (sn *Snapshot) Get(key []byte) (v Version, ok bool, err error) {
 	return v, true, nil
 }
 
-// readPlain gives the value of the version under the iterator, whose suffix this is, if the
-// snapshot sees it and it is a row that was never moved. Nearly all are: settle is for others.
+// readPlain is the fast path for the entry at the iterator's position, whose key has the given suffix. It
+// returns the value if that is a version which the snapshot sees, and neither a tombstone nor a moved row.
+// seekVisible handles the rare others.
 func (sn *Snapshot) readPlain(it *cursor, suffix []byte) (value []byte, ts hlc.Timestamp, ok bool, err error) {
 	ts, isVersion := suffixTime(suffix)
 	if !isVersion || ts > sn.at {
@@ -169,9 +169,9 @@ func (sn *Snapshot) readPlain(it *cursor, suffix []byte) (value []byte, ts hlc.T
 // nextsBeforeSeek is how many newer versions are stepped over before seeking.
 var nextsBeforeSeek = threshold.Of("storage.nextsBeforeSeek", 4, 1, 2)
 
-// seekVisible finds the snapshot's version of the key whose prefix the iterator has reached.
-// It leaves the iterator at that version or intent, or behind the key. The version
-// aliases the iterator; tombstones are returned.
+// seekVisible returns the version that the snapshot sees of the key at which the iterator is positioned,
+// which may be a tombstone. It leaves the iterator at that version or intent, or past the key. The result
+// aliases the iterator.
 func (sn *Snapshot) seekVisible(it *cursor, prefix []byte) (v Version, ok bool, err error) {
 	steps := 0
 	for valid := true; valid && samePrefix(it.Key(), prefix); steps++ {
@@ -208,8 +208,8 @@ func samePrefix(k, prefix []byte) bool {
 	return len(k) == len(prefix)+suffixBytes && string(k[:len(prefix)]) == string(prefix)
 }
 
-// readIntent asks the resolver about the intent under the iterator; ok says that the snapshot
-// sees it.
+// readIntent asks the resolver about the intent at the iterator's position, and returns it as a version if
+// the snapshot sees it.
 func (sn *Snapshot) readIntent(it *cursor, prefix []byte) (v Version, ok bool, err error) {
 	value, err := it.ValueAndErr()
 	if err != nil {
@@ -242,15 +242,15 @@ func (sn *Snapshot) Hides(gid string, key []byte) (bool, error) {
 	return err == nil && (c == 0 || c > sn.at), err
 }
 
-// Met is for readers of something that is kept beside the store: it notes that they have
-// passed over a commit above the snapshot's timestamp, as reads of the store do themselves.
+// Met records a commit timestamp for Newer, if it is above the snapshot's. It is for readers of data outside
+// the store that have skipped such a commit; reads of the store record theirs.
 func (sn *Snapshot) Met(ts hlc.Timestamp) {
 	if ts > sn.at {
 		sn.noteNewer(ts)
 	}
 }
 
-// noteNewer notes a commit timestamp above the snapshot's.
+// noteNewer records a commit timestamp above the snapshot's, for Newer.
 func (sn *Snapshot) noteNewer(ts hlc.Timestamp) {
 	for {
 		old := sn.newer.Load()
@@ -260,8 +260,8 @@ func (sn *Snapshot) noteNewer(ts hlc.Timestamp) {
 	}
 }
 
-// Newest returns the newest version of key, tombstone or not, whatever its time: what a
-// writer compares its snapshot with, by WriteTime (T12). The value is the caller's.
+// Newest returns the newest version of key at any timestamp, which may be a tombstone. A writer detects
+// conflicts by comparing its WriteTime with the writer's snapshot (T12). The caller may retain the value.
 func (s *Store) Newest(key []byte) (v Version, ok bool, err error) { return s.newest(key, true) }
 
 // NewestTimes is Newest for a caller that needs no value. It reads none that is stored out of line.
@@ -296,7 +296,7 @@ func (s *Store) newest(key []byte, withValue bool) (v Version, ok bool, err erro
 	return v, ok && err == nil, err
 }
 
-// IntentAt returns the intent at key. Its value is the caller's.
+// IntentAt returns the intent at key. The caller may retain its value.
 func (s *Store) IntentAt(key []byte) (in Intent, ok bool, err error) {
 	value, found, err := s.read(appendIntent(prefixOf(spaceData, key)))
 	if err != nil || !found {
@@ -314,8 +314,8 @@ func (s *Store) IntentAt(key []byte) (in Intent, ok bool, err error) {
 	return in, err == nil, err
 }
 
-// seek calls f with the first version of key at or behind a physical key, if any. Unless whole is set, its
-// value may be a summary.
+// seek calls f with the first version of key at or after the physical key to, if any. Unless whole is set,
+// its value may be a summary.
 func (s *Store) seek(to, key []byte, whole bool, f func(ts hlc.Timestamp, value []byte) error) (err error) {
 	it, err := s.newIter(pointRead)
 	if err != nil {

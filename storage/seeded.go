@@ -2,6 +2,6 @@
 
 package storage
 
-// seeded tells whether a rule is left out on purpose. It is so only in builds that are
-// broken for the tests to find out (tag chaosbug).
+// seeded reports whether a rule is broken on purpose, so that tests can show that they detect it. That
+// happens only in builds with the tag chaosbug.
 func seeded(string) bool { return false }

@@ -4,5 +4,5 @@ package storage
 
 import "os"
 
-// seeded tells whether HELIOS_BUG names this rule.
+// seeded reports whether HELIOS_BUG names this rule.
 func seeded(rule string) bool { return os.Getenv("HELIOS_BUG") == rule }

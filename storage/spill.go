@@ -13,18 +13,18 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// Draft is a change that an open transaction has made of a key. Number counts the changes of
-// the transaction, from 0 on.
+// Draft is one uncommitted change of a key by an open transaction. Number is its position among the
+// transaction's changes, from 0.
 type Draft struct {
 	Key, Value []byte
 	Number     int
 	Deleted    bool
-	Written    hlc.Timestamp // of a row that only changes its place, 0 otherwise
+	Written    hlc.Timestamp // write time of a moved row, 0 otherwise
 }
 
-// Scratch keeps the changes of one open transaction that have no room in memory, in files that
-// are gone with it. It is a store in which numbers take the place of commit timestamps. One
-// goroutine writes; many may read.
+// Scratch is a temporary store for the changes of one open transaction that do not fit in memory. Its files
+// are removed when it is closed. Change numbers take the place of commit timestamps. One goroutine writes;
+// many may read.
 type Scratch struct {
 	store  *Store // its values are references into values
 	values *valueLog
@@ -51,8 +51,8 @@ func OpenScratch(fs vfs.FS, dir string, logger *slog.Logger) (*Scratch, error) {
 	return &Scratch{store: s, values: &valueLog{file: file}}, nil
 }
 
-// Write adds changes. Their bytes are copied. Each stretch that ascends by key, and descends by number
-// within a key, becomes one sorted table, so changes should come in that order.
+// Write adds changes, and copies their bytes. Each run that ascends by key, and descends by number within a
+// key, becomes one sorted table, so changes should come in that order.
 func (s *Scratch) Write(drafts iter.Seq[Draft]) (err error) {
 	if err := s.store.acquire(); err != nil {
 		return err
@@ -101,11 +101,11 @@ func (s *Scratch) ingest(table *sstable.Writer) error {
 	return s.store.ingestTable()
 }
 
-// numbered is a change's number in the place of a timestamp, which is never 0.
+// numbered maps a change's number to the timestamp under which it is stored, which is never 0.
 func numbered(n int) hlc.Timestamp { return hlc.Timestamp(n + 1) }
 
-// Find gives the last change of a key among those that sees tells of. The key is the
-// argument, the value the caller's.
+// Find returns the last change of a key among those whose numbers sees accepts. Its Key is the argument, and
+// the caller may retain its Value.
 func (s *Scratch) Find(key []byte, sees func(number int) bool) (d Draft, ok bool, err error) {
 	it, err := s.store.newIter(pointRead)
 	if err != nil {
@@ -122,7 +122,8 @@ func (s *Scratch) Find(key []byte, sees func(number int) bool) (d Draft, ok bool
 	return Draft{}, false, it.Error()
 }
 
-// draftAt reads the change under an iterator if sees tells of it; its value is in buf if it fits.
+// draftAt decodes the change at the iterator's position, if sees accepts its number. The value is in buf if
+// it fits.
 func (s *Scratch) draftAt(it *cursor, prefix int, sees func(int) bool, buf []byte) (Draft, bool, error) {
 	ts, _ := suffixTime(it.Key()[prefix:])
 	n := int(ts) - 1
@@ -140,7 +141,7 @@ func (s *Scratch) draftAt(it *cursor, prefix int, sees func(int) bool, buf []byt
 	return d, err == nil, err
 }
 
-// Close removes the files, when the last reader has left.
+// Close closes the scratch and removes its files, once the last reader has finished.
 func (s *Scratch) Close() {
 	fs, dir, logger := s.store.fs, s.store.dir, s.store.logger
 	s.store.Retire(func(error) {
@@ -150,7 +151,7 @@ func (s *Scratch) Close() {
 	})
 }
 
-// Drafts walks over the last change of each key. It is used by one goroutine.
+// Drafts iterates over the last visible change of each key of a Scratch. It is for one goroutine.
 type Drafts struct {
 	scratch *Scratch
 	it      *cursor
@@ -164,8 +165,8 @@ type Drafts struct {
 	prefix, value []byte // backing of draft
 }
 
-// Scan walks over the keys from lo to before hi; an empty hi means no end. Of each it gives
-// the last change that sees tells of. It must be closed.
+// Scan returns an iterator over the keys from lo to before hi; an empty hi means no end. For each key it
+// yields the last change whose number sees accepts. It must be closed.
 func (s *Scratch) Scan(lo, hi []byte, reverse bool, sees func(number int) bool) *Drafts {
 	d := &Drafts{scratch: s, reverse: reverse, sees: sees}
 	d.it, d.err = s.store.newIter(&pebble.IterOptions{LowerBound: prefixOf(spaceData, lo), UpperBound: endOf(spaceData, hi)})
@@ -196,8 +197,8 @@ func (d *Drafts) Next() bool {
 	return false
 }
 
-// readKey reads the key under the iterator, and leaves it: forward the newest change comes
-// first, backward it comes last.
+// readKey reads the last visible change of the current key into d.draft, and moves past the key. The newest
+// change comes first in a forward scan, and last in a reverse one.
 func (d *Drafts) readKey() (found bool) {
 	k := d.it.Key()
 	d.prefix = append(d.prefix[:0], k[:split(k)]...)
@@ -223,13 +224,13 @@ func (d *Drafts) readKey() (found bool) {
 	return found
 }
 
-// Draft is the change at hand. Its bytes are valid until the next call of Next or Close.
+// Draft returns the current change. Its bytes are valid until the next call of Next or Close.
 func (d *Drafts) Draft() Draft { return d.draft }
 
-// Err returns what ended the walk early.
+// Err returns the error that ended the iteration, if any.
 func (d *Drafts) Err() error { return d.err }
 
-// Close ends the walk.
+// Close releases the iterator, and returns Err joined with any error of closing.
 func (d *Drafts) Close() error {
 	if d.it == nil {
 		return d.err

@@ -20,7 +20,7 @@ func (u scratchFS) isMetadata(name string) bool {
 	return strings.HasPrefix(base, "MANIFEST-") || strings.HasPrefix(base, "marker.") || strings.HasSuffix(base, ".dbtmp") || strings.HasSuffix(base, ".log")
 }
 
-// Create gives metadata a file in memory that no directory lists.
+// Create creates a file that is never synced. A metadata file is kept in memory, and no directory lists it.
 func (u scratchFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	if u.isMetadata(name) {
 		return vfs.NewMem().Create("metadata", category)
@@ -46,7 +46,7 @@ func (scratchFS) OpenDir(string) (vfs.File, error) { return vfs.NewMem().OpenDir
 // in-memory file system can deadlock with a simulated crash.
 func (u scratchFS) Link(old, name string) error { return u.FS.Rename(old, name) }
 
-// Remove accepts metadata, and a name that Link has moved.
+// Remove removes a file and ignores a missing one, such as metadata or a name that Link has moved.
 func (u scratchFS) Remove(name string) error {
 	if err := u.FS.Remove(name); !errors.Is(err, fs.ErrNotExist) {
 		return err

@@ -21,8 +21,8 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// Store is a shard's state machine on one node. Its methods may be called by many
-// goroutines at once; records are applied in log order by one.
+// Store is a shard's state machine on one node. It is safe for concurrent use, but one goroutine applies the
+// records, in log order.
 type Store struct {
 	db        *pebble.DB
 	fs        vfs.FS
@@ -37,7 +37,7 @@ type Store struct {
 
 	outOfLine outOfLine
 
-	ranges   atomic.Int64 // of closed iterators
+	ranges   atomic.Int64 // ranges scanned by closed iterators
 	written  atomic.Int64 // keys, by Apply
 	visible  atomic.Uint64
 	horizon  atomic.Uint64
@@ -71,20 +71,20 @@ type Position struct {
 	LSN  wal.LSN
 }
 
-// Options say where a store is.
+// Options configure a store.
 type Options struct {
 	FS         vfs.FS // vfs.Default if nil
 	Dir        string
 	CacheBytes int64        // block cache, 64 MiB if 0
 	Logger     *slog.Logger // discards if nil
-	// Failed, if not nil, is told once that what is in memory could not be written to disk, as
-	// when that is full: the store would soon take no more, and whoever writes would wait.
+	// Failed, if not nil, is called once when a flush fails, for example on a full disk. The store accepts no
+	// more writes after that.
 	Failed func(error)
 	// Transaction, if not nil, names the transaction that a prepared batch is a part of. All parts of
 	// one must have the same outcome.
 	Transaction func(gid string) string
 
-	tolerateCorruption bool // damage on disk is an error of who reads it; else it ends the process
+	tolerateCorruption bool // corruption is returned to the reader instead of ending the process
 	noCompactions      bool // for tests
 	separateBytes      int  // for tests: separateBytes if 0
 	memTableBytes      int  // memTableBytes if 0
@@ -94,19 +94,19 @@ const (
 	formatVersion     = 2
 	formatOutOfLine   = 3 // from the first stub on
 	defaultCacheBytes = 64 << 20
-	memTablesMax      = 4 // in memory, about
+	memTablesMax      = 4 // approximate limit of memtables in memory
 	cachedMemTables   = 2 // Pebble takes memtables out of its cache: the active one and one being flushed
-	flushesMerged     = 4 // lie on top of each other before they are merged with what is below
+	flushesMerged     = 4 // overlapping flushes that trigger a compaction into the level below
 	bloomBitsPerKey   = 10
-	separateDepth     = 10 // of them a table refers to before they are written anew
+	separateDepth     = 10 // overlapping value files that a table may refer to before they are rewritten
 	separateAge       = time.Minute
-	separateGarbage   = 0.2 // of a file of values, before it is written anew
+	separateGarbage   = 0.2 // share of garbage at which a value file is rewritten
 )
 
 var (
 	memTableBytes = threshold.Of("storage.memTableBytes", 16<<20, 512<<10, 4<<20)
 	blockBytes    = threshold.Of("storage.blockBytes", 32<<10, 1<<10, 8<<10)
-	separateBytes = blockBytes // a value as long as this lies in a file of values
+	separateBytes = blockBytes // values of this length are stored in Pebble's value files
 )
 
 // denseDeletions is the share of a block's bytes from which its deleted keys make Pebble compact the table
@@ -161,10 +161,10 @@ func Open(opts Options) (*Store, error) {
 	return s, nil
 }
 
-// pebbleOptions: small memtables, because Pebble searches all that are queued at every
-// read and queues many after a start (see ramp); the format is set because Pebble's
-// default is its oldest. Large values lie in files of their own: whoever looks for a key
-// reads the block where it would be, and must not read a neighbour of many megabytes.
+// pebbleOptions returns the options with which a store opens Pebble. Memtables are small, because every read
+// searches all queued ones, and Pebble queues many after a start (see ramp). The format is explicit, because
+// Pebble's default is its oldest. Large values go to separate files, because a lookup reads the block where
+// its key would be, and must not pay for a neighbour of many megabytes.
 func pebbleOptions(opts Options, cache *pebble.Cache, flushes *flushTracker) *pebble.Options {
 	backoff := &compactionBackoff{FS: opts.FS}
 	o := &pebble.Options{
@@ -174,7 +174,7 @@ func pebbleOptions(opts Options, cache *pebble.Cache, flushes *flushTracker) *pe
 		DisableAutomaticCompactions: opts.noCompactions,
 		MaxOpenFiles:                openFiles(opts.CacheBytes, descriptorLimit()),
 		MemTableSize:                uint64(opts.memTableBytes),
-		MemTableStopWritesThreshold: 1 << 20,           // none: see commit
+		MemTableStopWritesThreshold: 1 << 20,           // in effect no limit: see Store.commit
 		L0CompactionThreshold:       2 * flushesMerged, // as Pebble counts
 		L0StopWritesThreshold:       5 * flushesMerged,
 		Logger:                      pebbleLogger{opts.Logger},
@@ -204,9 +204,9 @@ func pebbleOptions(opts Options, cache *pebble.Cache, flushes *flushTracker) *pe
 	return o
 }
 
-// splitAtSpaces ends a table where versions begin or end. Every flush has the applied position, which sorts
-// first: a table with it and the newest rows would lie over all older ones, for reads to look into
-// and for compactions to write again.
+// splitAtSpaces is the span policy that makes Pebble end a table at the bounds of the data and value spaces.
+// Every flush contains the applied position, which sorts first. A table with both it and the newest rows
+// would overlap all older tables, so reads would search it and compactions rewrite them.
 func splitAtSpaces(first []byte) (_ pebble.SpanPolicy, end []byte, _ error) {
 	if len(first) == 0 || first[0] < spaceData {
 		end = prefixOf(spaceData, nil)
@@ -229,7 +229,8 @@ func (l pebbleLogger) Fatalf(format string, args ...any) {
 	panic("storage: " + fmt.Sprintf(format, args...))
 }
 
-// load reads what the store knows about itself.
+// load initializes an opened store from its format, applied position, horizon, prepared transactions and
+// derived data.
 func (s *Store) load() error {
 	if err := errors.Join(s.removeIngestFile(), s.outOfLine.load(s.db)); err != nil {
 		return err
@@ -339,7 +340,7 @@ type Stats struct {
 	DiskBytes        uint64
 	MemTables        int64 // active and queued
 	MemTableBytes    uint64
-	ReadAmp          int // tables that a point read may have to look into
+	ReadAmp          int // tables that a point read may have to search
 	CompactionsDebt  uint64
 	CacheHits        int64
 	CacheMisses      int64

@@ -10,8 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// Flush makes everything applied durable. It fails when anything applied could not be written, now
-// or before.
+// Flush makes all applied records durable. It fails if this or any earlier flush has failed.
 func (s *Store) Flush() error {
 	if err := s.acquire(); err != nil {
 		return err
@@ -20,10 +19,10 @@ func (s *Store) Flush() error {
 	return s.flush()
 }
 
-// flush is Flush for who is inside of the store.
+// flush is Flush for a caller that holds a reference to the store.
 func (s *Store) flush() error {
 	select {
-	case <-s.flushes.failed: // Pebble may have no room for another memtable
+	case <-s.flushes.failed: // Pebble may be unable to queue another memtable
 		return s.flushes.err
 	default:
 	}
@@ -42,9 +41,9 @@ func (s *Store) flush() error {
 	}
 }
 
-// Checkpoint makes dir, which must not exist, a complete store of everything applied,
-// sharing files with this one where the file system can. It flushes first: a checkpoint
-// alone would miss what is still in memory.
+// Checkpoint creates dir, which must not exist, as a complete store with all applied records. It shares files
+// with this store where the file system can. It flushes first, because Pebble's checkpoint would miss the
+// memtables.
 func (s *Store) Checkpoint(dir string) error {
 	if err := s.acquire(); err != nil {
 		return err
@@ -56,8 +55,8 @@ func (s *Store) Checkpoint(dir string) error {
 	return s.db.Checkpoint(dir)
 }
 
-// commit writes a batch into memory, and waits first while much there is not on disk yet. Pebble
-// would wait for the same, but for ever once a flush has failed.
+// commit writes a batch to the memtable, after any coalesced records. It first waits while too much data is
+// unflushed. Pebble's own write stall would do the same, but would never end after a failed flush.
 func (s *Store) commit(b *pebble.Batch) error {
 	if err := s.flushes.admit(b.Len()); err != nil {
 		return err
@@ -70,9 +69,9 @@ func (s *Store) commit(b *pebble.Batch) error {
 	return b.Commit(pebble.NoSync)
 }
 
-// flushTracker is what a store knows of its flushes: how far they are, and the first one that failed.
-// Pebble tries that one again at once, and for ever, and whoever waits for a flush learns nothing
-// from it. Other work that fails, such as a compaction, it can do later.
+// flushTracker tracks the progress of Pebble's flushes and the first one that failed. Pebble retries a failed
+// flush forever, and reports nothing to those who wait for it. Other failed work, such as a compaction, can
+// be done later and is only logged.
 type flushTracker struct {
 	onFailure func(error) // may be nil
 	logger    *slog.Logger
@@ -83,11 +82,11 @@ type flushTracker struct {
 
 	limit    int64        // bytes that may wait for a flush
 	written  atomic.Int64 // bytes since the start
-	begun    atomic.Int64 // written when the flush at hand began
+	begun    atomic.Int64 // the value of written when the current flush began
 	progress atomic.Pointer[flushProgress]
 }
 
-// flushProgress is how far flushes are.
+// flushProgress is the state after a flush has ended.
 type flushProgress struct {
 	bytes int64         // written before the last one began: nearly all of them are on disk
 	next  chan struct{} // closed when the next one has ended
@@ -99,7 +98,8 @@ func newFlushTracker(opts Options) *flushTracker {
 	return f
 }
 
-// admit counts bytes in when there is room in memory, or returns with the flush that failed.
+// admit waits until the unflushed bytes are below the limit, and then counts a write of the given size. It
+// returns the error of a failed flush.
 func (f *flushTracker) admit(bytes int) error {
 	for {
 		progress := f.progress.Load()
@@ -119,17 +119,17 @@ func (f *flushTracker) admit(bytes int) error {
 	}
 }
 
-// began is Pebble's FlushBegin.
+// began handles Pebble's FlushBegin event: it notes how many bytes the flush covers.
 func (f *flushTracker) began(pebble.FlushInfo) { f.begun.Store(f.written.Load()) }
 
-// ended is Pebble's FlushEnd.
+// ended handles Pebble's FlushEnd event: it publishes the progress and wakes waiting writers.
 func (f *flushTracker) ended(i pebble.FlushInfo) {
 	f.last.Store(&i)
 	close(f.progress.Swap(&flushProgress{bytes: f.begun.Load(), next: make(chan struct{})}).next)
 }
 
-// background is Pebble's BackgroundError: it comes right behind ended, with the same error, if it is
-// a flush's.
+// background handles Pebble's BackgroundError event. The error of a flush comes right after ended has seen
+// the same one, and fails the store. Other errors are logged.
 func (f *flushTracker) background(err error) {
 	if i := f.last.Load(); i == nil || i.Err == nil || !errors.Is(err, i.Err) {
 		f.logger.Warn("store", "err", err)

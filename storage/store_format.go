@@ -33,7 +33,8 @@ func checkFormat(dir string, options *pebble.Options) error {
 	return errors.Join(checkVersion(db), db.Close())
 }
 
-// checkVersion reads Helios' own version. A store lacks it until its first flush.
+// checkVersion returns ErrFormat unless this build reads the store's own format version. A store has none
+// until its first flush.
 func checkVersion(db *pebble.DB) error {
 	format, closer, err := db.Get(keyFormat)
 	if errors.Is(err, pebble.ErrNotFound) {

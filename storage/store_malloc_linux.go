@@ -14,8 +14,8 @@ static void map_large(int from, int keep) {}
 */
 import "C"
 
-// Pebble takes memtables from C's allocator, and begins a new one behind each large record, however
-// empty the last one is. Once glibc has got such a block back it serves the next ones from its heap,
-// which it has to clear, page by page. Mapped by themselves they cost only as far as they are filled.
-// With the bound fixed, glibc no longer adapts how much free heap it keeps: that is set, too.
+// init makes glibc allocate memtables with mmap. Pebble takes them from C's allocator, and begins a new one
+// after each large record, however empty the last one is. Once such a block is freed, glibc serves the next
+// ones from its heap, which it must clear page by page. A mapped block costs only the pages that are used.
+// Fixing the mmap threshold also stops glibc from adapting its trim threshold, so that is set too.
 func init() { C.map_large(C.int(memTableBytes/4), C.int(2*memTableBytes)) }

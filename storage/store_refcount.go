@@ -9,18 +9,18 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// ErrClosed says that a store is closed: another one has taken its place, or the node stops.
+// ErrClosed reports that a store is closed, because another has replaced it or the node is stopping.
 var ErrClosed = errors.New("storage: the store is closed")
 
-// refCount counts the owner of a store and whoever reads or writes it: the database under it is
-// closed by the last one, so that nobody meets a closed one.
+// refCount counts the references to a store: its owner's, and one for each open snapshot, iterator or call.
+// Releasing the last one closes Pebble, so nobody uses a closed database.
 type refCount struct {
 	count   atomic.Int64 // 0: closed
-	closing atomic.Bool  // the owner has left
-	onClose func(error)  // told how closing went when the owner was not the last; may be nil
+	closing atomic.Bool  // the owner has released its reference
+	onClose func(error)  // gets the result of closing after Retire; may be nil
 }
 
-// acquire counts a user in.
+// acquire takes a reference to the store, or returns ErrClosed.
 func (s *Store) acquire() error {
 	for {
 		n := s.refs.count.Load()
@@ -33,7 +33,8 @@ func (s *Store) acquire() error {
 	}
 }
 
-// acquireCurrent is enter for who is about to look into Pebble.
+// acquireCurrent is acquire for a caller that is about to access Pebble. It also commits the coalesced
+// records.
 func (s *Store) acquireCurrent() error {
 	if err := s.acquire(); err != nil {
 		return err
@@ -45,7 +46,7 @@ func (s *Store) acquireCurrent() error {
 	return err
 }
 
-// release counts a user out.
+// release drops a reference, and closes Pebble if that was the last.
 func (s *Store) release() {
 	if s.refs.count.Add(-1) > 0 {
 		return
@@ -59,9 +60,9 @@ func (s *Store) release() {
 	}
 }
 
-// newIter opens an iterator that counts as a user; closeIter ends it.
+// newIter opens a cursor, which holds a reference to the store until closeIter.
 func (s *Store) newIter(o *pebble.IterOptions) (*cursor, error) {
-	pending, staged := s.pending.Load(), s.staged.now() // before visit hands Pebble the versions of all that has left the lists
+	pending, staged := s.pending.Load(), s.staged.now() // first: acquireCurrent then commits the versions of all that has left the lists
 	if err := s.acquireCurrent(); err != nil {
 		return nil, err
 	}
@@ -85,8 +86,8 @@ func (s *Store) closeIter(it *cursor) error {
 	return err
 }
 
-// Close flushes nothing: what is not on disk is replayed from the log. Whoever still uses
-// the store is an error; the last of them closes it.
+// Close closes the store without flushing; the shard replays the rest from its log. It returns an error if
+// snapshots, iterators or calls are still open, and the last of them then closes Pebble.
 func (s *Store) Close() error {
 	if s.refs.closing.Swap(true) {
 		return ErrClosed
@@ -97,8 +98,8 @@ func (s *Store) Close() error {
 	return s.db.Close()
 }
 
-// Retire is Close for a store that another one has replaced: it closes when the last user
-// has left, and then calls last, if not nil, from whatever goroutine that is.
+// Retire is Close for a store that another has replaced and that may still be in use. Pebble closes when the
+// last reference is released, and that goroutine then calls last, if it is not nil.
 func (s *Store) Retire(last func(error)) {
 	s.refs.onClose = last
 	if !s.refs.closing.Swap(true) {
