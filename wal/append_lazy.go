@@ -2,12 +2,12 @@ package wal
 
 import "time"
 
-// lazyWait is how long a record of AppendLazy waits for a group that others cause.
+// lazyWait is how long a record of AppendLazy waits for another record to cause a sync.
 const lazyWait = 10 * time.Millisecond
 
-// lazy bounds the wait of such records. The log's mu guards it.
+// lazy is the timer that flushes the records of AppendLazy. Log.mu guards it.
 type lazy struct {
-	end   LSN // of the last one
+	end   LSN // of the last such record
 	timer *time.Timer
 	armed bool
 }

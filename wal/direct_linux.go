@@ -5,8 +5,8 @@ import (
 	"syscall"
 )
 
-// openDirect opens a file for writes that pass the page cache and are durable when they return; nil if
-// the file system has none.
+// openDirect opens a file for writes that bypass the page cache and are durable when they return. It returns
+// nil if that fails, as on a file system without direct I/O.
 func openDirect(path string) *os.File {
 	f, err := os.OpenFile(path, os.O_WRONLY|syscall.O_DIRECT|syscall.O_DSYNC, 0)
 	if err != nil {

@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// Errors of a log. A write or sync that failed is returned by every later call, as an
-// ErrFailed, for a failed sync leaves nobody knowing what the disk holds.
+// Errors of a log. After a failed write or sync every call returns ErrFailed, because the contents of the
+// disk are then unknown.
 var (
 	ErrFailed    = errors.New("wal: the log failed")
 	ErrDamaged   = errors.New("wal: a durable part of the log is damaged")
@@ -19,8 +19,8 @@ var (
 	ErrRefused   = errors.New("wal: the record does not continue the log")
 )
 
-// DamageError says where the log is damaged. It is an ErrDamaged: the node must not
-// use this log and is filled anew from a peer.
+// DamageError reports where the log is damaged, and wraps ErrDamaged. The node must not use this log, and is
+// restored from a peer.
 type DamageError struct {
 	LSN    LSN
 	Reason string
@@ -31,7 +31,7 @@ func (e *DamageError) Error() string { return fmt.Sprintf("%v at %v: %s", ErrDam
 // Unwrap returns ErrDamaged.
 func (e *DamageError) Unwrap() error { return ErrDamaged }
 
-// damage makes a DamageError of bytes that are no record; other errors stay themselves.
+// damage converts an error about invalid record bytes to a DamageError. It returns other errors unchanged.
 func damage(at LSN, err error) error {
 	if notARecord(err) {
 		return &DamageError{LSN: at, Reason: err.Error()}

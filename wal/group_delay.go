@@ -2,50 +2,51 @@ package wal
 
 import "time"
 
-// groupDelay decides how long the writer waits for a group to fill. A group costs a sync here, a
-// message to each standby, a sync there and an answer, however few records it has; and on a quick
-// disk it is gone before the next of eight busy clients commits.
+// groupDelay decides the group commit delay: how long the writer waits for more records before it syncs.
+// However few records a group has, it costs a local sync, a message to each standby, a sync there and a
+// reply. On a fast disk all that is over before the next of eight busy clients commits.
 //
-// So the writer expects as many records as the last group had, together with those that just
-// missed it, and waits for each that lacks as long as a sync takes: what it saves if it comes. Who
-// did not come in time is not expected again. A lone client does not wait, nor do clients that queue
-// for one lock, but once after another record, such as a heartbeat, has come close to theirs. Linux's
-// jbd2 batches commits by the duration of a commit, too; PostgreSQL has commit_delay and
-// commit_siblings, to be set by hand.
+// So the writer expects as many records as the last group had, plus those that just missed it. It waits one
+// sync time for each missing record, which is what that record saves by joining. A client that does not
+// arrive in time is not expected again. A single client does not wait, nor do clients that queue for one
+// lock, except once after another record, such as a heartbeat, has arrived close to theirs. Linux's jbd2 also
+// batches commits by the duration of a commit; PostgreSQL has commit_delay and commit_siblings, which are set
+// by hand.
 //
-// On a busy machine the processor time that a group takes is missed by those who are on their way
-// to the next one, and to wait costs nothing as long as they work. There the writer is patient, and
-// wants one record more after each group that filled. Waits in vain use up its credit for that.
+// On a busy machine a group takes processor time from the clients that are preparing the next one, and
+// waiting costs nothing while they work. There the writer waits longer, and aims for one more record after
+// each group that filled. Each timeout adds to a penalty, which suspends that growth.
 type groupDelay struct {
 	queued   int           // records that no group has taken yet
 	blocked  int           // transactions that have begun to wait for a lock since the last group
-	expected int           // in the next group
-	syncTime time.Duration // of a group, smoothed
-	inline   bool          // a lone client is writing its own group
+	expected int           // records expected in the next group
+	syncTime time.Duration // smoothed duration of writing and syncing a group
+	inline   bool          // a client is writing its own group in an inline commit
 
-	wanted  int // in the next group on a busy machine; 0 on others
-	penalty int // groups to go before more are wanted, if above penaltyAllowed
+	wanted  int // target size of the next group on a busy machine; 0 on others
+	penalty int // falls by one with each group; wanted does not grow while it is above penaltyAllowed
 }
 
 const (
-	groupRecordsMax = 8 // beyond, a record's share of the cost is small
+	groupRecordsMax = 8 // most records waited for; beyond, a record's share of the cost is small
 	waitMax         = time.Millisecond
 
-	// On a busy machine, groups from crowd records on are waited for up to busyWait. When that was
-	// in vain it costs timeoutPenalty groups.
+	// On a busy machine, the writer waits up to busyWait once groups have busyGroupMin records. A wait that
+	// times out adds timeoutPenalty to the penalty.
 	busyGroupMin   = 3
 	busyWait       = 4 * time.Millisecond
 	timeoutPenalty = 128
 	penaltyAllowed = 2 * timeoutPenalty
 )
 
-// present counts the clients that the group need not wait for.
+// present counts the clients that the group need not wait for: those with a queued record, and those blocked
+// on a lock.
 func (c *groupDelay) present() int { return c.queued + c.blocked }
 
-// missing is the number of records that the group waits for.
+// missing returns the number of records that the group still waits for.
 func (c *groupDelay) missing() int { return max(0, max(c.expected, c.wanted)-c.present()) }
 
-// timeout is how long the writer waits for them.
+// timeout returns how long the writer waits for the missing records.
 func (c *groupDelay) timeout() time.Duration {
 	if c.present() < c.wanted {
 		return busyWait
@@ -53,7 +54,7 @@ func (c *groupDelay) timeout() time.Duration {
 	return min(time.Duration(c.missing())*c.syncTime, waitMax)
 }
 
-// take begins a group with all that has gathered.
+// take starts a group with all queued records, and sets the expected size of the next group from it.
 func (c *groupDelay) take() {
 	if c.penalty = max(c.penalty-1, 0); c.present() < c.wanted {
 		c.wanted, c.penalty = c.present(), c.penalty+timeoutPenalty
@@ -66,7 +67,7 @@ func (c *groupDelay) take() {
 	c.expected, c.queued, c.blocked = min(c.queued, groupRecordsMax), 0, 0
 }
 
-// synced notes how long the group took, and expects those that came meanwhile, too.
+// synced records how long a group took, and adds the records that arrived meanwhile to those expected.
 func (c *groupDelay) synced(took time.Duration, busy bool) {
 	if !busy {
 		c.wanted = 0
@@ -75,7 +76,8 @@ func (c *groupDelay) synced(took time.Duration, busy bool) {
 	c.expected = min(c.expected+c.queued, groupRecordsMax)
 }
 
-// awaitGroup lets the writer wait for the records that it expects.
+// awaitGroup blocks the writer until the expected records have arrived, the delay has passed or the log
+// closes.
 func (l *Log) awaitGroup() {
 	l.mu.Lock()
 	timeout := l.mu.delay.timeout()
@@ -84,7 +86,7 @@ func (l *Log) awaitGroup() {
 		return
 	}
 	select {
-	case <-l.work: // of a record that is counted already
+	case <-l.work: // a stale signal, for a record that is already counted
 	default:
 	}
 	l.mu.Unlock()

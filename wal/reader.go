@@ -8,23 +8,23 @@ import (
 	"github.com/heliosdb/helios/internal/syncutil"
 )
 
-// Reader follows the log from an LSN on, in memory where it can and in segment files
-// where it must. It is used by one goroutine, except that Close may come from another.
+// Reader reads the log from an LSN on, from memory where it can and from segment files otherwise. It is for
+// one goroutine, but another may call Close.
 type Reader struct {
 	log   *Log
 	pos   LSN   // of the next record; guarded by log.mu
 	err   error // why the reader is finished; guarded by log.mu
-	waits bool  // it was given appended since it last found a record; guarded by log.mu
+	waits bool  // it has got Log.mu.appended since it last found a record; guarded by log.mu
 	use   struct {
 		syncutil.Mutex          // held while reading, not while waiting; before log.mu
 		file           *scanner // open segment, if the last record came from one
-		cuts           int      // of the log when the file was opened
+		cuts           int      // Log.mu.cuts when the file was opened
 	}
 }
 
-// ReadFrom returns a reader whose first record is the one at from. ErrReleased and
-// ErrBeyondEnd say that there is none; that from is no record's LSN shows at the first
-// read, as ErrDamaged. The reader must be closed.
+// ReadFrom returns a reader whose first record is the one at from. It fails with ErrReleased or ErrBeyondEnd
+// if from is outside the log. If from is not a record boundary, the first read returns ErrDamaged. The reader
+// must be closed.
 func (l *Log) ReadFrom(from LSN) (*Reader, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -41,9 +41,8 @@ func (l *Log) ReadFrom(from LSN) (*Reader, error) {
 	return r, nil
 }
 
-// Next returns the next record, waiting until there is one: appended, not necessarily
-// flushed. The error is ErrReleased, ErrTruncated, ErrDamaged, ErrClosed, the log's
-// failure or the context's.
+// Next returns the next record, and waits until one is appended. The record may not be flushed yet. The error
+// is ErrReleased, ErrTruncated, ErrDamaged, ErrClosed, the log's failure or the context's.
 func (r *Reader) Next(ctx context.Context) (Record, error) {
 	lsn, raw, err := r.NextBytes(ctx, 0)
 	if err != nil {
@@ -62,9 +61,8 @@ func (r *Reader) TryNext() (rec Record, ok bool, err error) {
 	return rec, err == nil, err
 }
 
-// NextBytes returns as many whole records as fit into max bytes, at least one, as they
-// are in the log, and the LSN of the first; it waits until there is one. The bytes are
-// never changed and must not be written to; they may be kept.
+// NextBytes returns the encoding of as many whole records as fit into max bytes, at least one, and the LSN of
+// the first. It waits until there is one. The caller may retain the bytes, but must not modify them.
 func (r *Reader) NextBytes(ctx context.Context, max int) (LSN, []byte, error) {
 	for {
 		lsn, raw, appended, err := r.read(max)
@@ -125,7 +123,7 @@ func (r *Reader) read(max int) (lsn LSN, raw []byte, appended <-chan struct{}, e
 	return lsn, raw, appended, err
 }
 
-// errCutAway says that the log was cut while a segment was read: what came may be beyond its end.
+// errCutAway reports that the log was truncated during a read of a segment, so the read must be repeated.
 var errCutAway = errors.New("the log was cut meanwhile")
 
 func (r *Reader) readOnce(max int) (LSN, []byte, <-chan struct{}, error) {
@@ -185,7 +183,7 @@ func (r *Reader) readOnce(max int) (LSN, []byte, <-chan struct{}, error) {
 	return pos, raw, nil, nil
 }
 
-// check returns why the reader cannot go on.
+// check returns the error that keeps the reader from continuing, or nil. Log.mu must be held.
 func (r *Reader) check() error {
 	switch {
 	case r.err != nil:
@@ -221,8 +219,8 @@ func wholeRecords(b []byte, max int) ([]byte, error) {
 	return b[:n:n], nil
 }
 
-// readSegment returns whole records at pos from the segment that begins at start, up
-// to limit, where memory takes over.
+// readSegment returns whole records from pos on, at least one and otherwise up to max bytes, from the segment
+// that begins at start. It stops at limit, where the in-memory tail begins.
 func (r *Reader) readSegment(start, pos, limit LSN, max int) ([]byte, error) {
 	if err := r.seek(start, pos); err != nil {
 		return nil, err
@@ -250,7 +248,7 @@ func (r *Reader) readSegment(start, pos, limit LSN, max int) ([]byte, error) {
 	return batch, nil
 }
 
-// seek makes the open file a scanner of the segment that begins at start, at pos.
+// seek opens the segment that begins at start, unless it is open, and positions the reader's scanner at pos.
 func (r *Reader) seek(start, pos LSN) error {
 	if r.use.file == nil || r.use.file.start != start {
 		if err := r.closeFile(); err != nil {

@@ -13,14 +13,14 @@ const HeaderBytes = 42
 // MaxRecordBytes is the size of the largest record, header included.
 const MaxRecordBytes = 1 << 30
 
-// LSN is the byte offset of a record's first byte in a shard's endless log. It shows
-// as PostgreSQL shows one: two halves in hex.
+// LSN is a log sequence number: a byte offset in a shard's log, which never wraps. It is formatted as in
+// PostgreSQL, as two halves in hex.
 type LSN uint64
 
 // String shows the LSN's upper and lower half in hex.
 func (l LSN) String() string { return fmt.Sprintf("%X/%08X", uint32(l>>32), uint32(l)) }
 
-// Type says what a record does. The log itself looks at TypeTermStart alone.
+// Type is the kind of a record. The log itself interprets only TypeTermStart.
 type Type uint8
 
 // The record types.
@@ -28,18 +28,18 @@ const (
 	TypeTxn        Type = iota + 1 // a committed transaction
 	TypeTxnPart                    // a piece of a transaction too large for one record
 	TypePrepare                    // a participant's prepared transaction
-	TypeDecision                   // an owner's rows and its commit or abort of a gid
+	TypeDecision                   // a coordinator shard's rows, and its commit or abort of a gid
 	TypeResolve                    // a participant's COMMIT PREPARED or ROLLBACK PREPARED
 	TypeTermStart                  // the first record of a primary's term
 	TypeHeartbeat                  // ceiling, closed timestamp, garbage horizon
 	TypeSeqMark                    // a sequence's mark
 	TypeSyncSet                    // which standbys the commit rule counts
-	TypeOwn                        // a slot, range or cell changes hands
-	TypeSeal                       // no more writes to what is moving
-	TypeReadsOff                   // no more fresh reads of what is moving
+	TypeOwn                        // a slot, range or cell changes its owner
+	TypeSeal                       // blocks writes to units that are moving
+	TypeReadsOff                   // ends fresh reads of units that are moving
 	TypeDrop                       // clean-up of a moved or dropped range
 	TypeIngest                     // sorted tables taken over whole
-	TypeCheckpoint                 // the nodes keep their state here to be compared
+	TypeCheckpoint                 // the nodes capture their state here for comparison
 	TypeHandover                   // the last record before a switchover
 	TypeOutcome                    // what a session's numbered statement did
 )
@@ -59,12 +59,11 @@ func (t Type) String() string {
 
 func (t Type) valid() bool { return t > 0 && int(t) < len(typeNames) }
 
-// FlagLossy marks a TERM_START: answered writes of the terms before may be missing, and no
-// snapshot below the record's time is what it was.
+// FlagLossy marks a TERM_START after which acknowledged writes of earlier terms may be missing. Snapshots
+// below the record's time are then invalid.
 const FlagLossy uint8 = 1
 
-// Record is one entry of the log. Its payload is never changed by anyone: it may be
-// kept, and it must not be written to.
+// Record is one entry of the log. Its payload is immutable: callers may retain it, but must not modify it.
 type Record struct {
 	LSN     LSN // of the record's first byte
 	Prev    uint32
@@ -84,7 +83,7 @@ func (r Record) length() uint32 { return uint32(HeaderBytes + len(r.Payload)) }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Reasons why bytes are no record; errShort means that more bytes might make one.
+// Reasons why bytes are not a valid record. errShort means that more bytes might complete one.
 var (
 	errShort  = errors.New("the record is truncated")
 	errLength = errors.New("the length is impossible")
@@ -160,8 +159,7 @@ func (r *Record) append(dst []byte) []byte {
 	return dst
 }
 
-// point is a place between two records and what must be known there to go on: it
-// checks that a record is the next one, and steps over it.
+// point is a boundary between two records, with the state that is needed to verify the next record.
 type point struct {
 	lsn   LSN
 	prev  uint32 // length of the record before
@@ -171,7 +169,7 @@ type point struct {
 
 var errOrder = errors.New("the record does not follow the one before it")
 
-// step moves the point over r, or says why r cannot come next.
+// step advances the point over r, or returns why r cannot be the next record.
 func (p *point) step(r Record) error {
 	switch {
 	case r.LSN != p.lsn:
@@ -191,7 +189,7 @@ func (p *point) step(r Record) error {
 
 const chainStart = 14695981039346656037 // FNV-1a's offset basis
 
-// chain is FNV-1a over the four bytes of a record's CRC.
+// chain extends the chain hash h by the four bytes of a record's CRC, with FNV-1a.
 func chain(h uint64, crc uint32) uint64 {
 	for range 4 {
 		h = (h ^ uint64(byte(crc))) * 1099511628211

@@ -11,9 +11,8 @@ import (
 
 func isNotExist(err error) bool { return errors.Is(err, os.ErrNotExist) }
 
-// Open opens the log in a directory, or makes an empty one there. It cuts a torn tail
-// and returns ErrDamaged, as a *DamageError, when a durable record is damaged or lost.
-// A log must be open only once.
+// Open opens the log in a directory, or creates an empty one. It truncates a torn tail, and returns a
+// *DamageError if a durable record is damaged or lost. A log must not be opened twice at a time.
 func Open(opts Options) (*Log, error) {
 	opts, err := opts.withDefaults()
 	if err != nil {
@@ -33,7 +32,7 @@ func Open(opts Options) (*Log, error) {
 	return l, nil
 }
 
-// load brings the files into order and the log's end into memory.
+// load recovers the log's files, completing an interrupted cut or reset, and finds the end of the log.
 func (l *Log) load() error {
 	fs, dir := l.opts.FS, l.opts.Dir
 	if err := fs.MkdirAll(dir, 0o755); err != nil {
@@ -62,7 +61,8 @@ func (l *Log) load() error {
 	return l.recoverLast()
 }
 
-// create makes an empty log. What an earlier attempt left behind holds no records.
+// create initializes an empty log in a directory without a state file. It returns a *DamageError if it finds
+// more than the empty segment of an earlier attempt.
 func (l *Log) create() error {
 	starts, err := l.listSegments()
 	if err != nil {
@@ -105,8 +105,8 @@ func (l *Log) listSegments() ([]LSN, error) {
 	return starts, nil
 }
 
-// checkFiles removes the files that are not part of the log and checks that those which
-// are, are there.
+// checkFiles removes the files that are not part of the log, lists its segments, and checks that the first
+// and last exist.
 func (l *Log) checkFiles() error {
 	if err := l.loadSpares(); err != nil {
 		return err
@@ -171,7 +171,7 @@ func (l *Log) recoverLast() error {
 	if err := l.openSegment(newest); err != nil {
 		return err
 	}
-	if err := l.disk.segment.syncMark(durable); err != nil { // the mark that said so may be cleared next
+	if err := l.disk.segment.syncMark(durable); err != nil { // rewrite may clear the mark that proved it
 		return err
 	}
 	if err := l.rewrite(durable, end.lsn); err != nil {
@@ -182,7 +182,9 @@ func (l *Log) recoverLast() error {
 	return nil
 }
 
-// scanLast reads the last segment up to its first invalid record, gathering terms.
+// scanLast reads the last segment up to its first invalid record, and collects its terms. It returns the end
+// of the valid records, and the LSN that the marks prove durable. If that is beyond the end, the log is
+// damaged.
 func (l *Log) scanLast(start LSN) (end point, durable LSN, err error) {
 	sc, err := openScanner(l.opts.FS, l.segmentPath(start), start)
 	if err != nil {
@@ -217,7 +219,7 @@ func (l *Log) scanLast(start LSN) (end point, durable LSN, err error) {
 	return p, durable, nil
 }
 
-// notARecord tells bytes that are no record from a read that failed.
+// notARecord reports whether err means invalid record bytes, as opposed to a failed read.
 func notARecord(err error) bool {
 	for _, reason := range []error{errShort, errLength, errCRC, errLSN, errType, errOrder} {
 		if errors.Is(err, reason) {
@@ -244,8 +246,8 @@ func (l *Log) openSegment(start LSN) error {
 	return err
 }
 
-// rewrite writes the records from..end once more, clears what follows, and seals the
-// segment: see "Torn tail versus damage" in docs/format/wal.md.
+// rewrite writes the records in [from, end) again, zeroes what follows, and durably sets both marks to end.
+// See "Torn tail versus damage" in docs/format/wal.md.
 func (l *Log) rewrite(from, end LSN) error {
 	s := l.disk.segment
 	buf := make([]byte, fillBytes)

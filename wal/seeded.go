@@ -2,6 +2,6 @@
 
 package wal
 
-// confirmEarly lets the writer confirm a group that is written but not synced. It may be
-// true only in a build that is broken on purpose, which the simulation must find out.
+// confirmEarly reports whether the writer confirms groups without syncing them. That is a seeded bug, which
+// the simulation must detect, and is possible only with the build tag chaosbug.
 func confirmEarly() bool { return false }

@@ -52,8 +52,8 @@ type segment struct {
 
 	unsynced int // bytes of the current group written since the last sync
 
-	small  int     // groups that were, less steadyAfter for each other one
-	steady *steady // nil while the log is not
+	small  int     // credit for steady mode: a small group adds one, and another subtracts steadyAfter
+	steady *steady // nil unless the log is in steady mode
 }
 
 // fits reports whether n bytes at lsn lie within the segment.
@@ -66,7 +66,8 @@ func (s *segment) write(lsn LSN, b []byte) error {
 	return err
 }
 
-// mark writes that everything below durable is known to be on disk.
+// mark writes a durability mark, which states that everything below durable is on disk. It alternates between
+// the two mark pages, and does not sync.
 func (s *segment) mark(durable LSN) error {
 	page := int64(1 + s.marks%2)
 	s.marks++
@@ -75,7 +76,7 @@ func (s *segment) mark(durable LSN) error {
 	return err
 }
 
-// syncMark makes such a mark durable.
+// syncMark writes a durability mark and syncs it.
 func (s *segment) syncMark(durable LSN) error {
 	if err := s.mark(durable); err != nil {
 		return err
@@ -83,7 +84,7 @@ func (s *segment) syncMark(durable LSN) error {
 	return s.file.SyncData()
 }
 
-// markBoth sets both marks.
+// markBoth writes durable to both durability marks, without a sync.
 func (s *segment) markBoth(durable LSN) error {
 	if err := s.mark(durable); err != nil {
 		return err
@@ -139,7 +140,7 @@ type scanner struct {
 	start   LSN
 	salt    uint32
 	limit   LSN    // nothing at or above it is read: it may not be written yet
-	buf     []byte // bytes at at.lsn that are read already
+	buf     []byte // bytes from at.lsn on that are already read
 }
 
 // openScanner opens the segment that starts at start. Its bytes are kept in buffers
@@ -171,8 +172,8 @@ func openScanner(fs vfs.FS, path string, start LSN) (*scanner, error) {
 
 func (s *scanner) close() error { return s.file.Close() }
 
-// next returns the record at the scanner's point and its bytes, or why there is none.
-// It checks the record itself, not its place among its neighbours.
+// next returns the record at the scanner's position and its encoding, without advancing. It validates the
+// record itself, but not that it follows its predecessor.
 func (s *scanner) next() (Record, []byte, error) {
 	if err := s.fill(HeaderBytes); err != nil {
 		return Record{}, nil, err
@@ -216,12 +217,11 @@ func (s *scanner) fill(n int) error {
 	return nil
 }
 
-// zeroBytes are written at once. Linux caches a file in pieces as large as the writes that made it, and
-// a later write and its sync go through all blocks of their piece.
+// zeroBytes is the size of the writes that zero a file. Linux caches a file in pieces as large as the writes
+// that made it, and a later write and its sync go through all blocks of their piece.
 const zeroBytes = 32 << 10
 
-// zeroFill writes zeros over f from offset from to offset to in pieces, calling
-// stop before each to learn whether to give up.
+// zeroFill writes zeros over f in [from, to). It calls stop before each piece, and returns its error.
 func zeroFill(f vfs.File, from, to int64, stop func() error) error {
 	zeros := make([]byte, min(zeroBytes, max(to-from, 0)))
 	for from < to {
@@ -237,7 +237,7 @@ func zeroFill(f vfs.File, from, to int64, stop func() error) error {
 	return nil
 }
 
-// clearFrom writes zeros wherever f holds something else between from and to.
+// clearFrom zeroes f in [from, to), writing only the pieces that are not zero already.
 func clearFrom(f vfs.File, from, to int64) error {
 	buf, zeros := make([]byte, fillBytes), make([]byte, fillBytes)
 	for from < to {

@@ -14,44 +14,46 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// What a small group costs is not its bytes but its writes: one for the mark at the head of the segment,
-// one for the records, both into the page cache, and the sync that takes them out again. So when groups
-// have been small for a while the log is steady: a group is one write of whole pages, past the page cache
-// where the system allows it, with its mark at the end of the last one.
+// The cost of a small group is in its writes, not its bytes: one for the mark at the head of the segment, one
+// for the records, both into the page cache, and the sync that writes them out. So after a run of small
+// groups the log enters steady mode. A group is then one write of whole pages, which bypasses the page cache
+// where the system allows it, with its mark at the end of the last page.
 //
 //	| earlier records | the group | zeros        | zeros                 | mark | mark |
 //	^ a page                                     ^ the page behind
 //
-// The next small group cannot reach that mark, so a crash leaves it or a newer one. Before any other
-// group runs over it, the head of the segment gets a mark that is as good.
+// The next small group cannot reach that mark, so a crash leaves it or a newer one. Before a larger group
+// overwrites it, the head of the segment gets an equivalent mark.
 
 const (
-	// smallBytes is the most that a small group has: a page but for its two marks.
+	// smallBytes is the size of the largest small group: a page without its two marks.
 	smallBytes   = pageBytes - 2*markBytes
 	steadyCredit = 16
-	// steadyPages are those of a small group, and the one behind.
+	// steadyPages is the size of a steady write in pages: two that a small group may touch, and one for its
+	// mark.
 	steadyPages = 3
 )
 
-// steadyAfter small groups make the log steady, and a large one takes as many back: to end that takes a
-// sync. They count up to steadyCredit times as many, so that a few large ones amid many change little.
+// steadyAfter is the number of small groups after which the log enters steady mode. A large group subtracts
+// as many, because leaving that mode costs a sync. The count saturates at steadyCredit times this number, so
+// that a few large groups among many small ones change little.
 var steadyAfter = threshold.Of("wal.steadyAfter", 32, 2, 8)
 
-// steady is the end of a segment while its groups are small.
+// steady is the state of steady mode: a copy of the segment's last pages, and the file for direct writes.
 type steady struct {
 	pages  []byte   // as they are on disk, aligned as a direct write needs it
 	from   int64    // where they begin in the file
 	direct *os.File // whose writes are durable when they return; nil if there is none
 }
 
-// pageOf is where the page begins that holds an offset.
+// pageOf returns the start of the page that contains offset.
 func pageOf(offset int64) int64 { return offset &^ (pageBytes - 1) }
 
-// markPageEnd is the end of the first page that has nothing of records which end at an offset.
+// markPageEnd returns the end of the first page that is free of records, if those end at offset end.
 func markPageEnd(end int64) int64 { return pageOf(end+pageBytes-1) + pageBytes }
 
-// tryWriteSteady writes and syncs a group if the log is steady with it, and else readies the segment
-// for the other way.
+// tryWriteSteady writes and syncs a group in steady mode, if the group and its predecessors are small enough,
+// and reports whether it did. A group that does not qualify ends steady mode, and the caller writes it.
 func (l *Log) tryWriteSteady(parts [][]byte) (done bool, syncs int, err error) {
 	s, from, size := l.disk.segment, l.disk.written.lsn, 0
 	for _, part := range parts {
@@ -77,7 +79,8 @@ func (l *Log) tryWriteSteady(parts [][]byte) (done bool, syncs int, err error) {
 	return true, 1, s.writeSmall(from, parts)
 }
 
-// beginSteady reads the page in which the records end.
+// beginSteady enters steady mode: it reads the page in which the records end, and opens the file for direct
+// writes.
 func (s *segment) beginSteady(end LSN, fs vfs.FS, path string) error {
 	buf := make([]byte, (steadyPages+1)*pageBytes)
 	skip := -uintptr(unsafe.Pointer(&buf[0])) % pageBytes
@@ -92,7 +95,7 @@ func (s *segment) beginSteady(end LSN, fs vfs.FS, path string) error {
 	return nil
 }
 
-// endSteady ends what beginSteady began, if it did.
+// endSteady leaves steady mode, if the segment is in it.
 func (s *segment) endSteady() error {
 	t := s.steady
 	if s.steady = nil; t == nil || t.direct == nil {
@@ -101,7 +104,7 @@ func (s *segment) endSteady() error {
 	return t.direct.Close()
 }
 
-// writeSmall makes a small group durable, with the mark that all before it is.
+// writeSmall durably writes a small group at lsn, together with a mark that everything below lsn is durable.
 func (s *segment) writeSmall(lsn LSN, parts [][]byte) error {
 	t, end := s.steady, s.offset(lsn)
 	if pageOf(end) > t.from {
@@ -127,17 +130,19 @@ func (s *segment) writeSmall(lsn LSN, parts [][]byte) error {
 	return s.file.SyncData()
 }
 
-// newSalt draws what tells the marks among a segment's records from a payload that imitates one.
+// newSalt returns a random salt, which distinguishes the marks among a segment's records from a payload that
+// imitates one.
 func newSalt() uint32 {
 	var b [4]byte
 	rand.Read(b[:]) //nolint:errcheck // it never fails
 	return binary.LittleEndian.Uint32(b[:])
 }
 
-// salted is what such a mark has in the place of the segment's start.
+// salted returns the value that a mark of steady mode has in place of the segment's start.
 func salted(start LSN, salt uint32) LSN { return start ^ LSN(salt)<<32 }
 
-// markedBehind is the greatest LSN that a mark behind the scanner's point says to be durable, or 0.
+// markedBehind returns the greatest durable LSN in the marks of steady mode after the scanner's position, or
+// 0.
 func (s *scanner) markedBehind() (durable LSN, err error) {
 	buf := make([]byte, 16*pageBytes)
 	for from := pageOf(dataOffset + int64(s.at.lsn-s.start)); ; from += int64(len(buf)) {

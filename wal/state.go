@@ -33,7 +33,8 @@ type TermStart struct {
 	LSN  LSN
 }
 
-// state is the small file beside the segments: see docs/format/wal.md.
+// state is the content of the state file: the range of segments, the terms, and any pending cut or reset. See
+// docs/format/wal.md.
 type state struct {
 	start   LSN
 	newest  LSN

@@ -19,14 +19,15 @@ type chunk struct {
 
 func (c *chunk) end() LSN { return c.from.lsn + LSN(len(c.buf)) }
 
-// tail is the end of the log in memory: what is not yet written, and before it as much
-// as readers are likely to want.
+// tail is the in-memory end of the log: all unwritten records, and as many written ones as readers are likely
+// to want.
 type tail struct {
 	chunks []*chunk
 	bytes  int // sum of capacities
 }
 
-// chunkFor returns a chunk with room for n bytes at the end of the tail, which is at p.
+// chunkFor returns the last chunk if it has space for n more bytes. Otherwise it appends a new one, which
+// begins at p.
 func (t *tail) chunkFor(n int, p point) *chunk {
 	if len(t.chunks) > 0 {
 		if c := t.chunks[len(t.chunks)-1]; cap(c.buf)-len(c.buf) >= n {
@@ -47,7 +48,7 @@ func (t *tail) start(end LSN) LSN {
 	return t.chunks[0].from.lsn
 }
 
-// find returns the chunk that holds lsn, which must lie in the tail.
+// find returns the chunk that holds lsn, which must be in the tail.
 func (t *tail) find(lsn LSN) *chunk {
 	i := sort.Search(len(t.chunks), func(i int) bool { return t.chunks[i].end() > lsn })
 	return t.chunks[i]
@@ -65,7 +66,7 @@ func (t *tail) between(from, to LSN) [][]byte {
 	return parts
 }
 
-// drop forgets the oldest chunks that are written until at most limit bytes are kept.
+// drop discards the oldest chunks that end at or below written, until at most limit bytes are kept.
 func (t *tail) drop(written LSN, limit int) {
 	for len(t.chunks) > 0 && t.bytes > limit && t.chunks[0].end() <= written {
 		t.bytes -= cap(t.chunks[0].buf)

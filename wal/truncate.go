@@ -6,8 +6,7 @@ import (
 	"slices"
 )
 
-// Base is a place in a log and what a log that begins there must know of the part
-// before: it comes with a base copy.
+// Base is a position in a log, with the state that a log needs to begin there. It accompanies a base backup.
 type Base struct {
 	LSN   LSN
 	Prev  uint32      // length of the record before
@@ -15,8 +14,8 @@ type Base struct {
 	Terms []TermStart // of the log below LSN, oldest first
 }
 
-// BaseAt returns what a base copy taken at lsn needs. ErrBoundary means that no record
-// begins or ends there.
+// BaseAt returns the Base for a base backup taken at lsn. ErrBoundary means that no record begins or ends
+// there.
 func (l *Log) BaseAt(lsn LSN) (Base, error) {
 	p, err := l.locate(lsn)
 	if err != nil {
@@ -25,15 +24,15 @@ func (l *Log) BaseAt(lsn LSN) (Base, error) {
 	return Base{LSN: lsn, Prev: p.prev, Chain: p.chain, Terms: termsBelow(l.Terms(), lsn)}, nil
 }
 
-// ChainAt returns the chain hash at lsn: two logs with equal hashes there hold the same
-// records below. It is cheap at the end of the log and reads a segment farther back;
-// ok is false where no record begins or ends, or the log is not kept or not readable.
+// ChainAt returns the chain hash at lsn. Two logs with equal hashes there have the same records below it. It
+// is cheap near the end of the log, and reads a segment otherwise. ok is false if lsn is not a record
+// boundary, or that part of the log is released or unreadable.
 func (l *Log) ChainAt(lsn LSN) (hash uint64, ok bool) {
 	p, err := l.locate(lsn)
 	return p.chain, err == nil
 }
 
-// locate returns the point at lsn; its term is not known everywhere.
+// locate returns the point at lsn. Its term may be unset.
 func (l *Log) locate(lsn LSN) (point, error) {
 	l.mu.Lock()
 	from, bytes, err := l.nearest(lsn)
@@ -51,8 +50,8 @@ func (l *Log) locate(lsn LSN) (point, error) {
 	return walk(*from, bytes, lsn)
 }
 
-// nearest returns a point in memory at or below lsn and the bytes behind it, or nil if
-// a segment must be read.
+// nearest returns an in-memory point at or below lsn and the bytes that follow it, or nil if a segment must
+// be read.
 func (l *Log) nearest(lsn LSN) (from *point, bytes []byte, err error) {
 	end := l.mu.end
 	switch {
@@ -80,7 +79,7 @@ func (l *Log) segmentOf(lsn LSN) LSN {
 	return l.mu.segments[i]
 }
 
-// walk steps from p over the records in b until lsn.
+// walk advances from p over the records in b, and returns the point at lsn.
 func walk(p point, b []byte, lsn LSN) (point, error) {
 	for p.lsn < lsn {
 		r, err := DecodeRecord(b, p.lsn)
@@ -117,8 +116,8 @@ func (l *Log) walkSegment(start, lsn LSN) (p point, err error) {
 	return sc.at, nil
 }
 
-// TruncateTo cuts the log so that it ends at lsn, durably: a standby does so to what
-// the new term's primary does not have. Readers above lsn get ErrTruncated.
+// TruncateTo durably removes the records from lsn on. A standby uses it to drop records that the new term's
+// primary does not have. Readers above lsn get ErrTruncated.
 func (l *Log) TruncateTo(lsn LSN) error {
 	failed, err := l.truncate(lsn)
 	if failed {
@@ -153,8 +152,8 @@ func (l *Log) truncate(lsn LSN) (failed bool, err error) {
 	return l.rebuild(s, l.finishCut)
 }
 
-// Reset throws the log away and begins an empty one at base, durably: what follows a
-// base copy. Readers get ErrTruncated.
+// Reset durably discards the log and begins an empty one at base, after a base backup. Readers get
+// ErrTruncated.
 func (l *Log) Reset(base Base) error {
 	failed, err := l.reset(base)
 	if failed {
@@ -183,8 +182,9 @@ func (l *Log) reset(base Base) (failed bool, err error) {
 	}, l.finishReset)
 }
 
-// rebuild stores what is about to be done, lets finish do it, and takes over the new
-// end. Both locks are held; if the disk fails, the caller tells once they are not.
+// rebuild stores s, which describes a pending cut or reset, calls finish to carry it out, and adopts the new
+// end of the log. Both locks must be held. If failed is set, the caller calls reportFailure after it has
+// released them.
 func (l *Log) rebuild(s state, finish func() error) (failed bool, err error) {
 	defer l.wakeAll()
 	if err := l.rebuildFiles(s, finish); err != nil {
@@ -213,7 +213,7 @@ func (l *Log) rebuildFiles(s state, finish func() error) error {
 	return finish()
 }
 
-// finishCut does what the state's pending cut says; doing it twice is harmless.
+// finishCut carries out the truncation that the state file has pending. It is idempotent.
 func (l *Log) finishCut() error {
 	s := l.disk.state
 	for _, start := range l.mu.segments {
@@ -235,7 +235,7 @@ func (l *Log) finishCut() error {
 	return l.saveState(s)
 }
 
-// finishReset does what the state's pending reset says; doing it twice is harmless.
+// finishReset carries out the reset that the state file has pending. It is idempotent.
 func (l *Log) finishReset() error {
 	s := l.disk.state
 	starts, err := l.listSegments()
@@ -265,8 +265,8 @@ func (l *Log) finishAt(s state) {
 	l.disk.written = point{lsn: s.base.LSN, prev: s.base.Prev, chain: s.base.Chain, term: lastTerm(s.terms)}
 }
 
-// Release gives up the segments that lie wholly below lsn: nobody will read them any
-// more. The last segment is always kept.
+// Release recycles or removes the segments that are entirely below the given LSN, which nobody may read any
+// more. It always keeps the last segment.
 func (l *Log) Release(below LSN) error {
 	l.disk.Lock()
 	defer l.disk.Unlock()

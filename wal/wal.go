@@ -1,11 +1,11 @@
 // Package wal is the log of one shard on one node: append a record, get an LSN, sync
 // in groups, read from any LSN.
 //
-// Append gives a record its place and returns; one writer goroutine takes whatever
-// has queued meanwhile, and what it expects to come at once (see company), writes it and syncs
-// it as one group; WaitFlushed waits for that. A lone client does so itself (AppendAlone).
-// A Reader follows the log and sees records before they are synced, so that a standby's sync overlaps
-// with the local one. Payloads are opaque bytes. The bytes on disk are drawn in docs/format/wal.md.
+// Append assigns a record its LSN and returns. One writer goroutine takes the records that have queued, after
+// a short delay for others that it expects (see groupDelay), and writes and syncs them as one group.
+// WaitFlushed waits for that. A single client commits inline instead (AppendAlone). A Reader follows the log
+// and sees records before they are synced, so that a standby's sync overlaps with the local one. Payloads are
+// opaque bytes. docs/format/wal.md has the bytes on disk.
 //
 // # Files
 //
@@ -32,13 +32,13 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// Log is a shard's log. Its methods may be called by many goroutines at once.
+// Log is a shard's write-ahead log. It is safe for concurrent use.
 //
-// Threads: the writer makes appended records durable, the filler keeps one zero-filled
-// file ready for the next segment. Open starts both, Close waits for both.
+// It has two goroutines, which Open starts and Close waits for. The writer makes appended records durable.
+// The filler keeps one zero-filled file ready for the next segment.
 //
-// Locks: disk before mu. Whoever holds disk alone touches the files; mu is the log
-// latch and is held for memory only, except while the log is cut or reset.
+// Lock disk before mu. Only the holder of disk touches the files. mu is the log latch, and is not held during
+// I/O, except while the log is truncated or reset.
 type Log struct {
 	opts    Options
 	flushed atomic.Uint64
@@ -66,24 +66,24 @@ type Log struct {
 		terms    []TermStart
 		segments []LSN         // starts, oldest first
 		syncing  *group        // being written and synced
-		pending  *group        // being gathered
+		pending  *group        // collects new records
 		appended chan struct{} // closed at the next append; nil if no reader waits
 		readers  map[*Reader]struct{}
 		cuts     int // how often the log was cut or reset
 		stats    Stats
 		delay    groupDelay
 		lazy     lazy
-		err      error // why nothing works any more
+		err      error // set once the log has failed or is closed
 	}
 }
 
-// group is what one sync makes durable.
+// group is a set of consecutive records that one sync makes durable.
 type group struct {
 	end  LSN           // valid once the writer has taken the group
 	done chan struct{} // closed when the group is durable or lost; nil if nobody waits
 }
 
-// awaited gives done, and wake closes it; the latch is held.
+// awaited returns the channel that wake closes, and creates it on first use. Log.mu must be held.
 func (g *group) awaited() <-chan struct{} {
 	if g.done == nil {
 		g.done = make(chan struct{})
@@ -97,7 +97,7 @@ func (g *group) wake() {
 	}
 }
 
-// Options say where a log is and whom it tells.
+// Options configure a log.
 type Options struct {
 	FS  vfs.FS // vfs.Default if nil
 	Dir string
@@ -109,13 +109,13 @@ type Options struct {
 	// 8 MiB if 0. What is not yet flushed is always in memory.
 	TailBytes int
 
-	// OnFlush, if set, is told of every flush LSN, in order, by the writer; it must
-	// not block and must not call Close, TruncateTo or Reset.
+	// OnFlush, if set, is called by the writer with each new flush LSN, in order. It must not block, nor call
+	// Close, TruncateTo or Reset.
 	OnFlush func(LSN)
-	// Busy, if set, tells whether the machine is short of processor time: groups are made
-	// larger then. Its calls come one at a time.
+	// Busy, if set, reports whether the machine is short of processor time, in which case the writer waits
+	// for larger groups. Calls do not overlap.
 	Busy func() bool
-	// Fatal, if set, is told once why the log can no longer be written.
+	// Fatal, if set, is called once with the error after which the log can no longer be written.
 	Fatal  func(error)
 	Logger *slog.Logger // discards if nil
 
@@ -163,9 +163,9 @@ type Stats struct {
 	DiskOps uint64
 }
 
-// Fill gives a record its commit timestamp and payload once its LSN is known. It runs
-// under the log latch, so timestamps that it draws grow with the LSN; it must be quick
-// and must not call the log. An error leaves the log as it was. The payload is copied.
+// Fill returns a record's commit timestamp and payload once its LSN is known. It runs under the log latch, so
+// timestamps that it draws grow with the LSN. It must be quick, and must not call the log. An error leaves
+// the log unchanged. The payload is copied.
 type Fill func(lsn LSN) (time uint64, payload []byte, err error)
 
 // Append adds a record and returns its end LSN without waiting for the disk. The
@@ -180,16 +180,16 @@ func (l *Log) Append(term uint32, typ Type, flags uint8, txid uint64, fill Fill)
 	return end, err
 }
 
-// AppendAlone is Append for a caller that has nothing to do but wait for its record. If no other
-// one is on its way or expected, it writes and syncs the record itself: to wake the writer, and to
-// be woken by it, costs more than that. Then flushed is true, and OnFlush is not told: the caller has
-// to look at Flushed, which may be beyond its record.
+// AppendAlone is Append with an inline commit, for a caller that would only wait for its record. If no other
+// record is unflushed or expected, the caller writes and syncs it, which is cheaper than waking the writer
+// and being woken by it. flushed is then true and OnFlush is not called: the caller must read Flushed, which
+// may be beyond its record.
 func (l *Log) AppendAlone(term uint32, typ Type, flags uint8, txid uint64, fill Fill) (end LSN, flushed bool, err error) {
 	end, alone, err := l.addInline(term, typ, flags, txid, fill)
 	if !alone {
 		return end, false, err
 	}
-	flushed = l.flush() == nil // of a failure all are told
+	flushed = l.flush() == nil // fail reports an error to everyone
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.mu.delay.inline = false; l.mu.end.lsn > l.Flushed() {
@@ -198,7 +198,7 @@ func (l *Log) AppendAlone(term uint32, typ Type, flags uint8, txid uint64, fill 
 	return end, flushed, nil
 }
 
-// addInline appends a record, and tells whether the caller has the writer's turn.
+// addInline appends a record, and reports whether the caller must flush it instead of the writer.
 func (l *Log) addInline(term uint32, typ Type, flags uint8, txid uint64, fill Fill) (end LSN, alone bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -214,7 +214,7 @@ func (l *Log) addInline(term uint32, typ Type, flags uint8, txid uint64, fill Fi
 	return end, alone, nil
 }
 
-// add gives a record its place; mu is held.
+// add assigns a record its LSN and appends it to the in-memory tail. mu must be held.
 func (l *Log) add(term uint32, typ Type, flags uint8, txid uint64, fill Fill) (end LSN, err error) {
 	if l.mu.err != nil {
 		return 0, l.mu.err
@@ -240,20 +240,21 @@ func (l *Log) add(term uint32, typ Type, flags uint8, txid uint64, fill Fill) (e
 	return r.End(), nil
 }
 
-// wakeWriter wakes the writer for a record that was added, if it has something to do about it.
+// wakeWriter wakes the writer if the next group is complete, or has just got its first record. mu must be
+// held.
 func (l *Log) wakeWriter() {
 	switch c := &l.mu.delay; {
-	case c.inline: // who has its turn wakes it
+	case c.inline: // the inline committer wakes it afterwards
 	case c.missing() == 0:
 		l.announce()
-	case c.queued == 1: // it begins to wait
+	case c.queued == 1: // it starts the group commit delay
 		signal(l.work)
 	}
 }
 
-// AppendRaw adds records exactly as a primary's log holds them, without waiting for
-// the disk; lsn is where they begin. All or none are added: ErrRefused says that they
-// are damaged or do not continue the log. The bytes are copied.
+// AppendRaw appends encoded records from a primary's log, which begin at lsn, without waiting for the disk.
+// It appends all or none: ErrRefused means that they are damaged or do not continue the log. The bytes are
+// copied.
 func (l *Log) AppendRaw(lsn LSN, recs []byte) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -312,7 +313,7 @@ func (l *Log) wakeReaders() {
 	}
 }
 
-// signal leaves one token in c.
+// signal sends on c without blocking.
 func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -320,7 +321,7 @@ func signal(c chan struct{}) {
 	}
 }
 
-// WaitFlushed returns when everything below lsn, an end LSN, is on this node's disk.
+// WaitFlushed blocks until everything below lsn, the end of a record, is on this node's disk.
 func (l *Log) WaitFlushed(ctx context.Context, lsn LSN) error {
 	for l.Flushed() < lsn {
 		done, err := l.groupOf(lsn)
@@ -336,9 +337,8 @@ func (l *Log) WaitFlushed(ctx context.Context, lsn LSN) error {
 	return nil
 }
 
-// groupOf returns the channel that closes when the group that ends at or above lsn is
-// through; it is closed already if that was so before the latch was taken: the group that
-// gathers now may never be written.
+// groupOf returns a channel that closes when the group that covers lsn is durable or lost. If lsn is already
+// flushed it returns a closed channel, because the pending group may never be written.
 func (l *Log) groupOf(lsn LSN) (<-chan struct{}, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -447,8 +447,8 @@ func (l *Log) closeSegment() error {
 	return errors.Join(s.endSteady(), s.file.Close())
 }
 
-// finish flushes the last group and seals the segment, so that a later start can
-// prove every record durable.
+// finish flushes the last group and sets both durability marks, so that the next Open can prove every record
+// durable.
 func (l *Log) finish() error {
 	if err := l.flushLocked(); err != nil {
 		return err
@@ -459,7 +459,8 @@ func (l *Log) finish() error {
 	return l.disk.segment.file.SyncData()
 }
 
-// fail makes err the answer of every later call. It returns err.
+// fail marks the log as failed, so that every later call returns ErrFailed, and wakes all waiters. It returns
+// err.
 func (l *Log) fail(err error) error {
 	l.mu.Lock()
 	first := l.mu.err == nil
@@ -474,7 +475,7 @@ func (l *Log) fail(err error) error {
 	return err
 }
 
-// reportFailure lets the log's owner know that it has failed. No lock of mu may be held.
+// reportFailure logs a failure and calls Options.Fatal. mu must not be held.
 func (l *Log) reportFailure(err error) {
 	l.opts.Logger.Error("log failed", "dir", l.opts.Dir, "err", err)
 	if l.opts.Fatal != nil {
@@ -482,7 +483,7 @@ func (l *Log) reportFailure(err error) {
 	}
 }
 
-// wakeAll lets everyone who waits look again.
+// wakeAll wakes all goroutines that wait for a group or a record, so that they check the log's state again.
 func (l *Log) wakeAll() {
 	if l.mu.syncing != nil {
 		l.mu.syncing.wake()

@@ -13,7 +13,7 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// runWriter is the writer: it makes one group after another durable until Close.
+// runWriter is the writer goroutine. It makes one group after another durable, until the log closes or fails.
 func (l *Log) runWriter() {
 	for {
 		select {
@@ -39,13 +39,13 @@ func (l *Log) flush() error {
 
 // flushLocked writes and syncs everything appended so far as one group.
 //
-//	take the group        from here on appends gather in the next one
+//	take the group        from here on appends go to the next one
 //	write a mark          durable_before = what is synced now
 //	write the records     rolling over to new segments, each synced when left
 //	sync
 //	raise flushed, wake those who wait for the group
 //
-// Small groups that follow others do the three in one write: see steady.
+// In steady mode one write replaces the three middle steps: see small_writes.go.
 //
 // The mark rides with the group, so it never claims more than an earlier sync proved;
 // a mark of its own would need a second sync. A failed write or sync is final: after
@@ -59,7 +59,7 @@ func (l *Log) flushLocked() error {
 		return l.mu.err
 	}
 	if end.lsn == l.disk.written.lsn {
-		l.mu.delay.queued = 0 // what it counts was cut away
+		l.mu.delay.queued = 0 // the counted records were truncated
 		l.mu.Unlock()
 		return nil
 	}
@@ -161,8 +161,8 @@ func (l *Log) writeInSteps(b []byte) (syncs int, err error) {
 	return syncs, nil
 }
 
-// fitting returns how many bytes of whole records at the beginning of part fit into
-// the segment, and the point behind them.
+// fitting returns how many bytes of whole records at the beginning of part fit into the segment, and the
+// point after them.
 func (l *Log) fitting(part []byte) (int, point) {
 	p, n := l.disk.written, 0
 	for n < len(part) {
@@ -179,9 +179,8 @@ func (l *Log) fitting(part []byte) (int, point) {
 	return n, p
 }
 
-// rollOver makes the segment durable and goes on in a new one that has room for a
-// record of the given length. An empty segment, too small for its first record, is
-// replaced by a larger one of the same name.
+// rollOver syncs the current segment and starts a new one, with space for a record of the given length. An
+// empty segment that is too small for its first record is replaced by a larger one of the same name.
 func (l *Log) rollOver(length int) error {
 	empty := l.disk.written.lsn == l.disk.segment.start
 	if err := l.disk.segment.file.SyncData(); err != nil {
@@ -212,7 +211,8 @@ func (l *Log) saveState(s state) error {
 	return nil
 }
 
-// startSegment makes the segment that begins at p, durable and named.
+// startSegment durably creates the segment that begins at p, with space for a record of the given length, and
+// makes it current.
 func (l *Log) startSegment(p point, length int) error {
 	fs := l.opts.FS
 	size := l.opts.SegmentBytes
@@ -243,7 +243,8 @@ func (l *Log) startSegment(p point, length int) error {
 	return nil
 }
 
-// initSegment turns a spare file into the segment that begins at p.
+// initSegment turns a spare file into the segment that begins at p: it writes the header and marks, syncs,
+// and renames the file.
 func (l *Log) initSegment(s *segment, p point, spare, path string) error {
 	if _, err := s.file.WriteAt(encodeSegmentHeader(p, s.salt), 0); err != nil {
 		return err
@@ -268,8 +269,8 @@ const (
 
 var errQuit = errors.New("the log is closing")
 
-// runFiller is the filler: after each new segment it readies the file for the next, so
-// that commits do not wait for 64 MiB of zeros.
+// runFiller is the filler goroutine. After each new segment it prepares the file for the next, so that
+// commits do not wait for 64 MiB of zeros.
 func (l *Log) runFiller() {
 	for {
 		select {
@@ -307,7 +308,7 @@ func (l *Log) keepSpare() error {
 	return nil
 }
 
-// takeSpare returns a file of SegmentBytes, waiting for the filler or making one.
+// takeSpare returns the name of a spare file of SegmentBytes. It waits for the filler, or creates one.
 func (l *Log) takeSpare() (string, error) {
 	l.spare.Lock()
 	defer l.spare.Unlock()
