@@ -8,7 +8,7 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
-// Op is one change of the store under the index's prefix: a version written at a time.
+// Op is one change of the index's keys in the store: a version that is written, deleted or erased.
 type Op struct {
 	Key    []byte // without the prefix
 	Value  []byte
@@ -22,11 +22,11 @@ type Op struct {
 	Loaded bool
 }
 
-// Meta begins the keys that are no entries: no unit has this number. The number of a list
-// follows, or 0 for the index's state.
+// Meta is the prefix of the keys that are not row entries; no unit has this number. A list's number follows
+// it, or 0 for the index's state.
 const Meta uint32 = math.MaxUint32
 
-// ListKey is the key of a list's centre, StateKey that of the index's state.
+// ListKey returns the key of a list's centre.
 func ListKey(number uint32) []byte {
 	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(nil, Meta), number)
 }
@@ -34,24 +34,24 @@ func ListKey(number uint32) []byte {
 // StateKey is the key of the index's state.
 func StateKey() []byte { return ListKey(0) }
 
-// IsMeta tells whether a key is no entry.
+// IsMeta reports whether a key is that of a centre or the state, and not of a row's entry.
 func IsMeta(key []byte) bool { return len(key) >= 4 && binary.BigEndian.Uint32(key) == Meta }
 
-// change is the next view in the making.
+// change builds the next view, by copying what it modifies.
 type change struct {
 	x       *Index
 	v       *View
-	centres bool            // v.centres and the numbers of the lists are the change's own
+	centres bool            // v.centres and the list numbers have been copied
 	left    map[uint32]bool // lists that rows have moved out of
-	owned   []*list         // versions of lists that are the change's own
-	bytes   int64           // what codes take more than before, but for those
-	rows    int             // that the owned lists had before
-	deleted []*row          // whose cached vectors go when the change is published
+	owned   []*list         // lists that this change has copied
+	bytes   int64           // growth of the lists' memory; publish adds that of the owned lists
+	rows    int             // live rows that the owned lists had before
+	deleted []*row          // rows whose cached vectors are dropped on publishing
 	leaving map[string]*row // by primary key, the rows that a record with moves deletes
 	entries Entries         // nil until a backdated version needs the store
 }
 
-// Apply takes the changes of one record, all or, for the views there are, none.
+// Apply applies the ops of one log record. A view has either all of them or none.
 func (x *Index) Apply(ops []Op) error {
 	defer x.cache.budget.evictFor(0)
 	anew, err := x.apply(ops)
@@ -101,13 +101,13 @@ func (c *change) noteLeaving(ops []Op) {
 	}
 }
 
-// change begins a change; x.mu is held.
+// change begins a change, after publishing any coalesced commits. x.mu must be held.
 func (x *Index) change() *change {
 	x.publishCoalescedLocked()
 	return x.draft()
 }
 
-// draft begins one that comes ahead of what is gathered.
+// draft begins a change on the published view, without the coalesced commits. x.mu must be held.
 func (x *Index) draft() *change {
 	x.mu.batch++
 	v := *x.published()
@@ -115,7 +115,7 @@ func (x *Index) draft() *change {
 	return &change{x: x, v: &v}
 }
 
-// publish ends a change.
+// publish completes a change, and makes its view the current one.
 func (c *change) publish() {
 	for number := range c.left {
 		c.mutableList(number).drop(func(r *row) bool { return r.moved }, c.v.c.size/64)
@@ -131,7 +131,7 @@ func (c *change) publish() {
 	if c.centres {
 		c.v.regroup(c.v.c)
 	}
-	if len(c.deleted) > 0 { // few snapshots will still see them, and their successors need the room
+	if len(c.deleted) > 0 { // few snapshots still see them, and their successors need the cache space
 		c.x.cache.dropVectors(c.deleted)
 	}
 	c.x.cache.countCodes(c.bytes)
@@ -161,7 +161,7 @@ func (c *change) apply(op Op) error {
 	return nil
 }
 
-// erase removes a row, which may be nil, at all times. The same version may come back, with its unit.
+// erase removes all versions of a row; old may be nil. The same version may return if its unit moves back.
 func (c *change) erase(op Op, old *row) {
 	if old != nil {
 		c.v.floor = max(c.v.floor, old.created) // older ones are still here
@@ -173,7 +173,7 @@ func (c *change) erase(op Op, old *row) {
 	}
 }
 
-// put adds the version that an op writes, in the place of old, which may be nil.
+// put adds the version that an op writes, and supersedes old, which may be nil.
 func (c *change) put(op Op, old *row) error {
 	var bits [16]uint64
 	number, k, ok := c.v.c.readEntryTo(bits[:0], op.Value)
@@ -221,15 +221,16 @@ func (c *change) put(op Op, old *row) error {
 	return nil
 }
 
-// count notes a version that efforts were not measured with: one that is read from the store may
-// have been.
+// count counts an op as written since calibration, unless it is a move or, as when the index is loaded,
+// precedes the calibration.
 func (c *change) count(op Op) {
 	if op.Time > c.v.state.measured && !op.Moved {
 		c.v.changed++
 	}
 }
 
-// markDeleted ends a row at a time.
+// markDeleted marks a row as deleted at a time, or lowers the time of its deletion. Older snapshots still see
+// it.
 func (c *change) markDeleted(r *row, at uint64) {
 	if r.deleted.Load() != Never {
 		if at < r.deleted.Load() {
@@ -245,7 +246,8 @@ func (c *change) markDeleted(r *row, at uint64) {
 	}
 }
 
-// move takes a row out of its list. Views that are there keep the list as it was.
+// move marks a row for removal from its list when the change is published. Existing views keep the list as it
+// was.
 func (c *change) move(r *row) {
 	if r.moved {
 		return
@@ -262,14 +264,14 @@ func (c *change) move(r *row) {
 	c.left[r.list] = true
 }
 
-// drop makes the list anew without some of its rows.
+// drop rebuilds the list in new memory, without the rows for which gone is true.
 func (l *list) drop(gone func(*row) bool, words int) {
 	if l.evicted {
 		l.dropEvicted(gone)
 		return
 	}
 	old, stay := *l, make([]int32, 0, len(l.rows))
-	for i, r := range old.rows { // by itself, so that many rows are fetched at once
+	for i, r := range old.rows { // a separate loop, so that the rows' cache misses overlap
 		if !gone(r) {
 			stay = append(stay, int32(i))
 		}
@@ -300,8 +302,9 @@ func (l *list) drop(gone func(*row) bool, words int) {
 	}
 }
 
-// mutableList gives the change's own version of a list. A list without a centre, which an entry may
-// name that was written while the list was given up, has one in nowhere and is always read.
+// mutableList returns the change's private copy of a list, and makes it on first use. An entry that was
+// written while its list was being removed may name an unknown list. That is then created without a centre,
+// and every search scans it.
 func (c *change) mutableList(number uint32) *list {
 	at, ok := c.v.position(number)
 	if !ok {
@@ -324,7 +327,7 @@ func (c *change) mutableList(number uint32) *list {
 	return c.v.lists.at(at)
 }
 
-// cloneCentres makes the centres the change's own.
+// cloneCentres copies the centres and list numbers, once for each change, so that it may modify them.
 func (c *change) cloneCentres() {
 	if !c.centres {
 		c.centres = true
@@ -332,10 +335,10 @@ func (c *change) cloneCentres() {
 	}
 }
 
-// expectedMax bounds for how many rows room is made before they come.
+// expectedMax bounds the number of rows for which the row map is preallocated.
 const expectedMax = 1 << 24
 
-// meta takes a list's centre or the index's state.
+// meta applies an op on a list's centre or on the index's state.
 func (c *change) meta(op Op) error {
 	if len(op.Key) != 8 {
 		return ErrCorrupt
@@ -344,7 +347,7 @@ func (c *change) meta(op Op) error {
 	if number < FirstList {
 		before := c.v.state.Efforts
 		err := c.v.state.set(op)
-		if len(c.x.mu.rows) == 0 && c.v.disk == nil { // the index is being read: they are about to come
+		if len(c.x.mu.rows) == 0 && c.v.disk == nil { // the index is being loaded, and its rows follow
 			c.x.mu.rows = make(map[string]*row, min(c.v.state.Rows, expectedMax))
 		}
 		if !slices.Equal(before, c.v.state.Efforts) {
@@ -384,7 +387,7 @@ func (c *change) meta(op Op) error {
 	return nil
 }
 
-// remove takes a list out that has no rows.
+// remove removes the empty list at a position, with its centre.
 func (c *change) remove(at int) {
 	if c.v.lists.at(at).evicted {
 		c.v.evicted--
@@ -394,7 +397,7 @@ func (c *change) remove(at int) {
 	c.v.centres.remove(at-int(FirstList), c.v.c.size)
 }
 
-// appendCentre writes a list's centre, readCentre reads it.
+// appendCentre appends the stored value of a list: whether it is open, and its centre. readCentre decodes it.
 func appendCentre(dst []byte, centre []float32, open bool) []byte {
 	state := byte('d')
 	if open {
@@ -421,14 +424,14 @@ func readCentre(value []byte, size int) (centre []float32, open, ok bool) {
 	return centre, value[0] == 'o', true
 }
 
-// undecided are the keys of entries that a prepared transaction has written.
+// undecided lists the keys of the entries that a prepared transaction has written.
 type undecided struct {
 	gid  string
 	keys []string
 }
 
-// Hold notes that a prepared transaction has undecided versions of entries: until they are
-// let go, the store is asked about them.
+// Hold records that a prepared transaction has undecided versions of some entries. Until Release, views list
+// them, so that callers read those rows from the store.
 func (x *Index) Hold(gid string, keys [][]byte) {
 	u := undecided{gid: gid}
 	for _, k := range keys {
@@ -446,7 +449,8 @@ func (x *Index) Hold(gid string, keys [][]byte) {
 	c.publish()
 }
 
-// Release lets go of them, after what became of them was applied.
+// Release forgets the keys that Hold has recorded for gid. Call it after the transaction's outcome is
+// applied.
 func (x *Index) Release(gid string) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -455,7 +459,7 @@ func (x *Index) Release(gid string) {
 	c.publish()
 }
 
-// Keep remembers the vectors of entries that were just written, as long as there is room.
+// Keep caches the vectors of entries that were just applied, as far as the cache has free space.
 func (x *Index) Keep(ops []Op, vectors [][]float32) {
 	rows := make([]*row, len(ops))
 	func() {

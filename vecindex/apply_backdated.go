@@ -9,7 +9,7 @@ type versionReader interface {
 	Entry(key []byte, at uint64) (op Op, ok bool, err error)
 }
 
-// versions returns the reader of the store as it is before the change, or nil if there is none.
+// versions returns a reader of the stored entries as they are before the change, or nil if there is none.
 func (c *change) versions() (versionReader, error) {
 	if c.v.disk != nil {
 		return c.v.disk, nil
@@ -69,8 +69,8 @@ func (c *change) skipSuperseded(op Op, newest *row) error {
 	return nil
 }
 
-// delete ends a row, which may be nil or deleted already. The index keeps the key's latest deletion in
-// any case, because a version before it may still arrive.
+// delete applies the deletion of a row; old may be nil or already deleted. The index remembers the key's
+// latest deletion in any case, because an older version may still arrive.
 func (c *change) delete(op Op, old *row) {
 	latest, first := op.Time, op.Time
 	if old != nil {
@@ -85,7 +85,7 @@ func (c *change) delete(op Op, old *row) {
 	c.x.mu.rows[r.key], c.x.mu.deletedRows = r, append(c.x.mu.deletedRows, r)
 }
 
-// tombstone stands for a deleted row that is in no list.
+// tombstone returns a placeholder for a key that was deleted at a time, and is in no list.
 func tombstone(key []byte, at uint64) *row {
 	r := &row{key: string(key), created: at, first: at, moved: true}
 	r.deleted.Store(at)

@@ -6,26 +6,26 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// coalescer are commits that are applied, and that no view has yet. A view of its own for a single row
-// costs more than the row. So while nobody asks for one, small commits wait for one another; whoever
-// does ask, and every other change, makes them a view first.
+// coalescer buffers commits that are applied but in no view yet. Publishing a view costs more than applying a
+// single row, so while nobody asks for a view, small commits are merged. Index.View and every other change
+// publish them first.
 type coalescer struct {
 	nonEmpty atomic.Bool
-	accessed atomic.Bool // somebody has asked since the last commit
+	accessed atomic.Bool // View has been called since the last commit
 
 	// Guarded by Index.mu.
-	unread  int // commits in a row
+	unread  int // consecutive commits without a call of View
 	ops     []Op
-	vectors [][]float32 // of ops, that are to be kept; nil for none
+	vectors [][]float32 // to cache, by op; nil for none
 	bytes   []byte      // their keys and values
 }
 
 var (
-	gatherFrom = threshold.Of("vecindex.gatherFrom", 8, 1, 4)  // unread commits
-	gatherOps  = threshold.Of("vecindex.gatherOps", 64, 2, 16) // that wait
+	gatherFrom = threshold.Of("vecindex.gatherFrom", 8, 1, 4)  // consecutive commits without a reader, from which they are buffered
+	gatherOps  = threshold.Of("vecindex.gatherOps", 64, 2, 16) // most ops buffered
 )
 
-// View is the index as it is now.
+// View returns an immutable view with all applied records.
 func (x *Index) View() *View {
 	g := &x.coalescer
 	if !g.accessed.Load() {
@@ -45,11 +45,12 @@ func (x *Index) publishCoalesced() {
 	x.publishCoalescedLocked()
 }
 
-// published is the last view that was made: it has all centres, and may lack the newest rows.
+// published returns the last published view. It has all centres, but may lack coalesced commits.
 func (x *Index) published() *View { return x.view.Load() }
 
-// coalesce tells whether the ops of a record wait. Those do that are newer than all which Forget may
-// look at, come in order, cannot fail, and write to no ListStore; x.mu is held.
+// coalesce buffers the ops of a record instead of applying them, and reports whether it did. They must be
+// newer than anything that Forget may examine, come in commit order, be unable to fail, and write to no
+// ListStore. x.mu must be held.
 func (x *Index) coalesce(ops []Op) bool {
 	g, newest := &x.coalescer, max(x.published().newest, x.published().floor)
 	if g.unread++; g.accessed.Swap(false) {
@@ -84,7 +85,8 @@ func (g *coalescer) own(b []byte) []byte {
 	return g.bytes[len(g.bytes)-len(b):]
 }
 
-// keep notes the vector of an entry, if that is the last one that waits; Index.mu is held.
+// keep saves a copy of an entry's vector for caching, if op is the last buffered one, and reports whether it
+// is. Index.mu must be held.
 func (g *coalescer) keep(op Op, vector []float32, heap vectorHeap) bool {
 	last := len(g.ops) - 1
 	if last < 0 || g.ops[last].Time != op.Time || string(g.ops[last].Key) != string(op.Key) {
@@ -94,7 +96,7 @@ func (g *coalescer) keep(op Op, vector []float32, heap vectorHeap) bool {
 	return true
 }
 
-// publishCoalescedLocked makes a view of what waits; x.mu is held.
+// publishCoalescedLocked applies the buffered commits and publishes them as one view. x.mu must be held.
 func (x *Index) publishCoalescedLocked() {
 	g := &x.coalescer
 	if !g.nonEmpty.Load() {
@@ -102,7 +104,7 @@ func (x *Index) publishCoalescedLocked() {
 	}
 	c := x.draft()
 	for i, op := range g.ops {
-		c.apply(op) //nolint:errcheck // gather has looked
+		c.apply(op) //nolint:errcheck // coalesce has validated it
 		if g.vectors[i] == nil {
 			continue
 		}

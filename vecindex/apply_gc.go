@@ -6,11 +6,11 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// forgetRows is how many rows, about, lie in the lists that one change makes anew: as long as that
-// takes, commits wait.
+// forgetRows is roughly how many rows Forget rebuilds under one hold of the lock, during which commits wait.
 var forgetRows = threshold.Of("vecindex.forgetRows", 10_000, 8, 256)
 
-// Forget drops rows that no snapshot at or above the horizon sees, from a few lists at a time.
+// Forget drops the deleted rows that no snapshot at or above the horizon sees. It rebuilds a few lists at a
+// time.
 func (x *Index) Forget(horizon uint64) {
 	defer x.cache.budget.evictFor(0) // a list that is made anew may take more
 	x.mu.Lock()
@@ -35,7 +35,8 @@ func (x *Index) Forget(horizon uint64) {
 	}
 }
 
-// forgetMoved forgets the keys of deleted rows that lie in no list any more, and notes the lists of the others.
+// forgetMoved removes from the row map those deleted rows that are in no list, and adds the lists of the
+// others to numbers.
 func (x *Index) forgetMoved(rows []*row, numbers map[uint32]bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -48,7 +49,8 @@ func (x *Index) forgetMoved(rows []*row, numbers map[uint32]bool) {
 	}
 }
 
-// dropDeleted makes some of these lists without their deleted rows.
+// dropDeleted rebuilds some of the lists in numbers without their rows deleted at or below horizon, and
+// removes them from numbers. The last call also removes empty lists without a centre.
 func (x *Index) dropDeleted(numbers map[uint32]bool, horizon uint64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

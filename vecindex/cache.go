@@ -10,11 +10,11 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// Room bounds the memory that indexes together keep codes and vectors in, and what they remember
-// of conditions. What has no room is read from the store each time. What lists searched longest
-// ago have goes first, and vectors before codes, which take less and spare more.
+// Room is the cache budget that indexes share for codes, vectors and memos. What does not fit is read from
+// the store each time. It evicts from the least recently searched lists first, and vectors before codes,
+// which are smaller and save more.
 //
-// Its lock comes before those of its indexes.
+// Its lock is taken before those of its indexes.
 type Room struct {
 	limit      int64
 	codes      atomic.Int64
@@ -22,8 +22,8 @@ type Room struct {
 	fine       atomic.Int64
 	conditions atomic.Int64
 	reserved   atomic.Int64
-	refused    atomic.Int64  // bytes of vectors that found no room since some was made for them
-	age        atomic.Uint32 // how often room had to be made
+	refused    atomic.Int64  // bytes of vectors that did not fit since the last eviction for them
+	age        atomic.Uint32 // counts evictions
 	memos      memos
 
 	mu struct {
@@ -32,13 +32,13 @@ type Room struct {
 	}
 }
 
-// NewRoom makes room for so many bytes.
+// NewRoom returns a cache with a budget of the given bytes.
 func NewRoom(bytes int64) *Room { return &Room{limit: bytes} }
 
 // Limit returns the budget in bytes.
 func (m *Room) Limit() int64 { return m.limit }
 
-// Used is how many bytes are taken.
+// Used returns the bytes in use, including reservations.
 func (m *Room) Used() int64 {
 	return m.codes.Load() + m.vectors.Load() + m.fine.Load() + m.conditions.Load() + m.reserved.Load()
 }
@@ -51,12 +51,11 @@ func (m *Room) Reserve(bytes int64) (release func()) {
 	return func() { m.reserved.Add(-bytes) }
 }
 
-// slack is the part of a room that is free when room has been made: to make it costs a look at
-// all lists.
+// slack returns how many extra bytes an eviction frees, since each one has to examine all lists.
 func (m *Room) slack() int64 { return m.limit / 16 }
 
-// evictFor drops what is needed least until there are so many bytes and some more. An index whose
-// lock is held must not call it.
+// evictFor evicts the least needed data if the given bytes do not fit, until they and the slack do. The
+// caller must not hold an index's lock.
 func (m *Room) evictFor(bytes int64) {
 	if m.Used()+bytes <= m.limit {
 		return
@@ -64,7 +63,7 @@ func (m *Room) evictFor(bytes int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	over := m.Used() + bytes - m.limit
-	if over <= 0 { // somebody else has made room
+	if over <= 0 { // another goroutine has evicted enough
 		return
 	}
 	over += m.slack()
@@ -102,14 +101,15 @@ func (m *Room) evictFor(bytes int64) {
 // to the vectors of others.
 var fineAgeMax = threshold.Of[uint32]("vecindex.fineAgeMax", 64, 1, 8)
 
-// evictable is a list that may have something in a room.
+// evictable is a list that may have data in the cache, with its index and the time of its last use.
 type evictable struct {
 	*list
 	x    *Index
 	seen uint32
 }
 
-// lists gives all lists, those first that were searched longest ago; mu is held.
+// lists returns the lists of all indexes that have rows in memory, least recently searched first. mu must be
+// held.
 func (m *Room) lists() []evictable {
 	var out []evictable
 	for _, x := range m.mu.indexes {
@@ -123,12 +123,12 @@ func (m *Room) lists() []evictable {
 	return out
 }
 
-// cacheShare is what one index has of a room. Searches may go on when the index is closed; they
-// keep nothing any more.
+// cacheShare accounts for what one index keeps in a Room. Searches may continue after the index is closed,
+// but then cache nothing.
 type cacheShare struct {
 	budget    *Room
 	heap      vectorHeap
-	fineBytes int64 // that one fine code takes
+	fineBytes int64 // allocated size of one fine code
 	mu        struct {
 		sync.Mutex
 		codes, vectors, fine int64
@@ -136,19 +136,19 @@ type cacheShare struct {
 	}
 }
 
-// refusedPerAdmitted slows the turnover of a full cache. Vectors that are read often still get in,
-// and the others do not cost a copy and its collection each.
+// refusedPerAdmitted is the ratio of rejected to admitted vectors in a full cache, which slows its turnover.
+// Vectors that are read often still get in, and the others do not each cost a copy and its collection.
 const refusedPerAdmitted = 7
 
-// cacheVector remembers a row's vector, of which it takes a copy, if there is room. If there is none
-// it makes some for the next, once enough have been refused.
+// cacheVector caches a copy of a row's vector if there is free space. Otherwise it counts a rejection, and
+// after enough of them evicts to make space for later vectors.
 func (p *cacheShare) cacheVector(r *row, v []float32) {
 	if r.transient {
 		return
 	}
 	size := p.heap.bytes
 	if p.budget.Used()+size > p.budget.limit {
-		if p.budget.vectors.Load() > p.budget.slack() && p.budget.refused.Add(size) > refusedPerAdmitted*p.budget.slack() { // codes make no room for vectors
+		if p.budget.vectors.Load() > p.budget.slack() && p.budget.refused.Add(size) > refusedPerAdmitted*p.budget.slack() { // codes are not evicted for vectors
 			p.budget.refused.Store(0)
 			p.budget.evictFor(size)
 		}
@@ -157,7 +157,7 @@ func (p *cacheShare) cacheVector(r *row, v []float32) {
 	p.attach(r, p.heap.clone(v))
 }
 
-// attach makes a vector a row's own, if there is room as it is.
+// attach caches v itself as a row's vector, if that needs no eviction.
 func (p *cacheShare) attach(r *row, v []float32) {
 	size := p.heap.bytes
 	p.mu.Lock()
@@ -169,13 +169,13 @@ func (p *cacheShare) attach(r *row, v []float32) {
 	p.vectors(size)
 }
 
-// vectors counts bytes of vectors; mu is held.
+// vectors accounts for bytes of vectors and payloads. mu must be held.
 func (p *cacheShare) vectors(bytes int64) {
 	p.mu.vectors += bytes
 	p.budget.vectors.Add(bytes)
 }
 
-// countCodes counts bytes of codes.
+// countCodes accounts for bytes of codes, unless the index is closed.
 func (p *cacheShare) countCodes(bytes int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -185,15 +185,15 @@ func (p *cacheShare) countCodes(bytes int64) {
 	}
 }
 
-// isClosed tells whether the index is closed.
+// isClosed reports whether the index is closed.
 func (p *cacheShare) isClosed() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.mu.closed
 }
 
-// exceedsCache reports whether over an eighth of the vectors are neither cached nor have room, so
-// that reading them is most of a search's cost.
+// exceedsCache reports whether over an eighth of the vectors neither are cached nor would fit, so that
+// reading them is most of a search's cost.
 func (v *View) exceedsCache() bool {
 	p := v.x.cache
 	all, free := int64(v.rows)*p.heap.bytes, p.budget.limit-p.budget.Used()
@@ -205,7 +205,7 @@ func (v *View) exceedsCache() bool {
 	return p.mu.vectors+free < all/8*7
 }
 
-// cachedVector gives a row's vector if it is in memory.
+// cachedVector returns a row's vector if it is in memory.
 func (r *row) cachedVector(dims int) ([]float32, bool) {
 	if p := r.vector.Load(); p != nil {
 		return unsafe.Slice(p, dims), true
@@ -213,7 +213,7 @@ func (r *row) cachedVector(dims int) ([]float32, bool) {
 	return nil, false
 }
 
-// dropVectors drops the vectors of rows, and tells how many bytes that gave.
+// dropVectors evicts the vectors and payloads of rows, and returns the bytes freed.
 func (p *cacheShare) dropVectors(rows []*row) (bytes int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -233,7 +233,7 @@ func (p *cacheShare) dropVectorsLocked(rows []*row) (bytes int64) {
 	return bytes
 }
 
-// transferVector gives a row's vector to the one that takes its place.
+// transferVector passes a row's cached vector and payload to the row that replaces it in another list.
 func (p *cacheShare) transferVector(from, to *row) {
 	defer p.dropFine(from) // it is relative to the old list's centre
 	p.mu.Lock()
@@ -256,7 +256,7 @@ func (p *cacheShare) transferAll(from, to *row) {
 	}
 }
 
-// free gives back the room of rows that are forgotten or evicted.
+// free releases all that is cached for rows that are forgotten or evicted.
 func (p *cacheShare) free(rows ...*row) {
 	defer p.dropFine(rows...)
 	p.mu.Lock()
@@ -267,14 +267,14 @@ func (p *cacheShare) free(rows ...*row) {
 	}
 }
 
-// Close gives back the room that the index takes, when nobody will open a search of it any
-// more. Those under way go on.
+// Close returns the index's memory to the cache budget. No search may start afterwards, but running ones
+// continue.
 func (x *Index) Close() {
 	m, p := x.cache.budget, x.cache
 	m.mu.Lock()
 	m.mu.indexes = slices.DeleteFunc(m.mu.indexes, func(o *Index) bool { return o == x })
 	m.mu.Unlock()
-	defer m.forgetAll(x) // when it can get no more
+	defer m.forgetAll(x) // last, when it can get no new memos
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.mu.closed {

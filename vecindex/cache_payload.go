@@ -38,8 +38,8 @@ func prefetchPayloads(hits []Hit) {
 	}
 }
 
-// KeepPayload caches the result of encode for a hit, unless that is nil. A payload evicts nothing:
-// encode is not called if the cache has no room for another vector.
+// KeepPayload caches the result of encode for a hit, unless that is nil. A payload evicts nothing: encode is
+// not called if the cache has no space for another vector.
 func (v *View) KeepPayload(h Hit, encode func() []byte) {
 	p, r := v.x.cache, h.row
 	if r == nil || r.vector.Load() == nil || p.budget.Used()+p.heap.bytes > p.budget.limit {

@@ -57,11 +57,11 @@ func (w *Warming) Step(x *Index, load LoadRow) (more bool, err error) {
 	return false, nil
 }
 
-// spare is how many bytes warming may still take.
+// spare returns how many bytes warming may still take.
 func (m *Room) spare() int64 { return m.limit - 2*m.slack() - m.Used() }
 
-// enqueue adds the cold rows of the next lists to the queue. It sorts that when it has all, or as many as
-// the cache has room for.
+// enqueue adds the uncached rows of the next lists to the queue. It sorts the queue once that has all of
+// them, or as many as fit in the cache.
 func (w *Warming) enqueue(v *View) (err error) {
 	p, fine, read := v.x.cache, w.Fine || v.exceedsCache(), 0
 	each := p.heap.bytes
@@ -131,7 +131,7 @@ func (w *Warming) read(v *View, load LoadRow) error {
 	return nil
 }
 
-// latestChange applies the gathered commits, and returns the number of the latest change.
+// latestChange publishes the coalesced commits, and returns the number of the latest change.
 func (x *Index) latestChange() uint64 {
 	x.mu.Lock()
 	defer x.mu.Unlock()

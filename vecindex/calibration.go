@@ -9,11 +9,12 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// calibrate finds out how far searches have to go, by searches for rows of the index.
+// calibrate measures the effort that each recall target needs, by searching for rows of the index. It returns
+// the step that stores the result.
 func (v *View) calibrate(load Load) (Work, bool, error) {
 	count := v.probeBudget()
 	how := probing{every: v.Rows() / count, turns: max(1, count/sampledProbes), mixed: v.c.Metric == distance.InnerProduct}
-	if how.mixed && how.turns%int(queryKinds) == 0 { // each kind is to have thin searches
+	if how.mixed && how.turns%int(queryKinds) == 0 { // so that each kind gets sampled searches
 		how.turns--
 	}
 	var found findings
@@ -40,25 +41,27 @@ func (v *View) calibrate(load Load) (Work, bool, error) {
 	return Work{What: "measure", Ops: []Op{{Key: StateKey(), Value: state.Append(nil)}}}, true, nil
 }
 
-// extraProbes returns the searches that make up the number where few can go through all lists, since efforts
-// from few have a wide margin. They look at twice the lists that any of those has needed.
+// extraProbes plans additional probes for an index that can afford only a few full ones, whose efforts would
+// have a wide margin. Each visits twice as many lists as any full probe has needed. ok is false if there are
+// none to run.
 func (v *View) extraProbes(first probing, count, needed int) (_ probing, ok bool) {
 	lists := max(2*needed, furtherLists)
 	more := min(probes-count, v.probeBudgetFor(lists*v.Rows()/v.Lists()))
 	return probing{every: v.Rows() / max(more, 1), mixed: first.mixed, lists: lists}, more > 0 && lists < v.Lists()
 }
 
-// validationProbes is by how many searches for new rows efforts are tried, about.
+// validationProbes is roughly the number of searches for new rows by which the efforts are validated.
 const validationProbes = 100
 
-// writeMark is a moment since efforts were measured: how many versions were written by then, and when the last.
+// writeMark is a point in time since calibration: the number of versions written by then, and the commit time
+// of the last.
 type writeMark struct {
 	changed int
 	newest  uint64
 }
 
-// effortsSuffice tells whether searches for the rows that were written since a mark find what is aimed at. That
-// takes an eighth of the time of measuring, of whose searches hardly more would be for such rows.
+// effortsSuffice reports whether searches for the rows written since a mark reach their recall targets. That
+// takes an eighth of the time of a calibration, which would have hardly more searches for such rows.
 func (v *View) effortsSuffice(since writeMark, load Load) (bool, error) {
 	if v.probeBudget() < 3*validationProbes {
 		return false, nil
@@ -85,8 +88,8 @@ type findings struct {
 	lists   int                       // the most that a search has needed for ten neighbours
 }
 
-// add runs searches. They all look at one list and then at the next: codes that are not in memory are
-// read twice, however many searches there are, and none but one list's have to be there.
+// add runs the probes that how selects, and records their results. They visit each list together, so evicted
+// codes are read only twice however many probes there are, and only one list's codes need to be in memory.
 func (f *findings) add(v *View, how probing, load Load) error {
 	shared := sharedLoads{load: load, vectors: map[string][]float32{}}
 	probes, err := v.probes(how, shared.get)
@@ -150,8 +153,9 @@ func (s sharedLoads) get(key string, since uint64) ([]float32, bool, error) {
 	return v, ok, err
 }
 
-// efforts gives the effort for each target, of how far away the neighbours of each search were. A
-// recall counts with the lower end of its confidence interval: other searches are to find as much.
+// efforts returns the effort for each of Targets, given the effort at which each search would have found each
+// of its neighbours. It uses the lower end of the recall's confidence interval, so that other searches reach
+// the target too.
 func efforts(reached [][]float64) []float32 {
 	type neighbour struct {
 		far    float64
@@ -181,7 +185,7 @@ func efforts(reached [][]float64) []float32 {
 	return out
 }
 
-// recallAt is the mean share of their neighbours that searches find with an effort.
+// recallAt returns the mean recall of the searches in reached at an effort.
 func recallAt(reached [][]float64, effort float32) (recall float32) {
 	sum := 0.0
 	for _, far := range reached {

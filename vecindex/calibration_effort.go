@@ -7,13 +7,15 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
-// Effort is how far a search for k rows has to go for a recall.
+// Effort returns the Query.Effort with which a search for k rows reaches a recall. The effort bounds how far
+// a list may be, relative to the k-th hit, to be visited.
 func (v *View) Effort(recall float64, k int) float64 {
 	if recall >= 1 {
 		return Exact
 	}
 	usual := v.state.effortsFor(slices.Index(limits, neighbours))
-	// Not measured yet, or without a neighbour to measure by: enough for data that are hard.
+	// Not calibrated yet, or there was no neighbour to calibrate by: use an effort that suffices for hard
+	// data.
 	if len(usual) == 0 || usual[len(Targets)-1] == 0 || v.countsLists() {
 		if v.c.Metric == distance.InnerProduct {
 			return productUnit * 4 / math.Sqrt(1-recall)
@@ -24,14 +26,14 @@ func (v *View) Effort(recall float64, k int) float64 {
 		return thorough
 	}
 	effort := v.state.effort(recall, k)
-	if k < neighbours || effort == 0 { // few neighbours measure less well, and count on borders
+	if k < neighbours || effort == 0 { // calibration is less precise for few neighbours, and relies on searchBoundaries
 		return max(effort, effortAt(usual, recall))
 	}
 	return effort
 }
 
-// effort is what was measured for k rows, or lies between that of two limits. Beyond the last it
-// rises with the root of k, as it does by the inner product.
+// effort returns the calibrated effort for k rows, interpolated between two limits. Beyond the last limit it
+// grows with the square root of k, as it does for the inner product.
 func (s State) effort(recall float64, k int) float64 {
 	at, measured := slices.BinarySearch(limits, k)
 	if at == len(limits) {
@@ -45,7 +47,7 @@ func (s State) effort(recall float64, k int) float64 {
 	return low + (high-low)*math.Log(float64(k)/below)/math.Log(float64(limits[at])/below)
 }
 
-// effortAt is the effort for a recall, of those for the targets.
+// effortAt interpolates the effort for a recall between the efforts for Targets.
 func effortAt(efforts []float32, recall float64) float64 {
 	at, measured := slices.BinarySearch(Targets, recall)
 	if at == 0 || measured {
@@ -55,7 +57,7 @@ func effortAt(efforts []float32, recall float64) float64 {
 	return float64(efforts[at-1]) + share*float64(efforts[at]-efforts[at-1])
 }
 
-// effortsFor gives the efforts for the i-th of the limits, by targets.
+// effortsFor returns the efforts for limits[i], one for each of Targets.
 func (s State) effortsFor(i int) []float32 {
 	if !s.byLimit() {
 		return s.Efforts
@@ -63,5 +65,5 @@ func (s State) effortsFor(i int) []float32 {
 	return s.Efforts[i*len(Targets):][:len(Targets)]
 }
 
-// byLimit tells whether each of the limits has efforts of its own.
+// byLimit reports whether the state has separate efforts for each of limits.
 func (s State) byLimit() bool { return len(s.Efforts) > len(Targets) }

@@ -7,37 +7,37 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
-// probe is a search for the neighbours of a row. It believes the codes.
+// probe is a calibration search for the neighbours of a row. It trusts the bounds of the codes.
 type probe struct {
 	*search
 	kind    queryKind
-	home    uint32           // the row's list, which it has looked at first: most neighbours are there
-	sampled []*sampledSearch // for more neighbours than it looks for itself
+	home    uint32           // the row's list, which it visits first because most neighbours are there
+	sampled []*sampledSearch // estimate the effort for more neighbours than the probe finds
 
 	horizon float64 // it passes over lists of a greater rank
 }
 
-// sampledSearch is a search among one row in so many: its nearest lie where so many times as many of all rows
-// do, and are found with far fewer comparisons. It goes by the bounds that its probe has computed.
+// sampledSearch is a search among every n-th row. Its k nearest are about as far away as the k×n nearest of
+// all rows, and take far fewer comparisons to find. It reuses the bounds that its probe has computed.
 type sampledSearch struct {
 	*search
 	every int
-	next  int // place of its first row in the next list
+	next  int // position of its first row in the next list
 }
 
-// Thin searches.
+// Sizes of sampled searches.
 const (
 	sampledNeighbours = 20
-	sampledProbes     = 100 // that have one of each kind, about
+	sampledProbes     = 100 // approximate number of probes that have one for each step
 )
 
-// samplingSteps are their kinds: among one row in how many they look.
+// samplingSteps has the n of each kind of sampledSearch.
 var samplingSteps = []int{5, 50}
 
-// probeBudget is by how many searches through all lists the index is measured.
+// probeBudget returns the number of probes through all lists that a calibration runs.
 func (v *View) probeBudget() int { return max(20, v.probeBudgetFor(v.Rows())) }
 
-// probeBudgetFor is by how many searches of so many rows each it can be.
+// probeBudgetFor returns how many probes a calibration can afford if each scans the given number of rows.
 func (v *View) probeBudgetFor(rows int) int {
 	codes := probeCodes
 	if v.c.Order == Taxicab { // most rows are compared, which takes so much longer
@@ -46,18 +46,19 @@ func (v *View) probeBudgetFor(rows int) int {
 	return min(probes, codes/max(rows, 1))
 }
 
-// probing says for which rows there are searches.
+// probing selects the rows that become probes, and how those search.
 type probing struct {
-	every int    // one in so many
+	every int    // every n-th row
 	from  uint64 // if it was written then or later
-	turns int    // one search in so many has a thin one of each kind; 0: none
+	turns int    // one probe in this many has a sampled search of each kind; 0: none
 	mixed bool   // queries are of all kinds in turn, not only like the rows
-	lists int    // each looks at so many lists, the nearest; 0: all
+	lists int    // each visits only this many nearest lists; 0: all
 }
 
-// probes begins searches for rows from all over the index.
+// probes starts a probe for rows spread over the index, as how selects. Each has visited its own list and the
+// plain one.
 func (v *View) probes(how probing, load Load) (out []probe, err error) {
-	n, turns, memory := 0, how.turns, new(scratch) // they take turns
+	n, turns, memory := 0, how.turns, new(scratch) // the probes run one at a time and share it
 	every := max(1, how.every)
 	var vectors [][]float32
 	for i, l := range v.lists.from(int(FirstList)) {
@@ -115,7 +116,7 @@ func (p probe) rankOf(n int) (rank float64) {
 	return rank
 }
 
-// start goes through the row's own list, the i-th with a centre, and the plain one.
+// start visits the probe's own list, which is the i-th with a centre, and the plain list.
 func (p probe) start(l *list, i int) error {
 	if err := p.look(l, i); err != nil {
 		return err
@@ -131,8 +132,8 @@ func (p probe) start(l *list, i int) error {
 	return p.follow(plain)
 }
 
-// look goes through the i-th list with a centre. Until it is known how far away the list is,
-// its hits have its place.
+// look visits the i-th list with a centre, unless it is beyond the horizon. Its hits carry the list's
+// position in Hit.far, since the list's distance is not known yet.
 func (p probe) look(l *list, i int) error {
 	p.far, p.bounds = float64(i+int(FirstList)), p.bounds[:0]
 	at := p.ranked(i, distance.Dot(p.rotated, p.v.centre(i+int(FirstList))))
@@ -145,7 +146,7 @@ func (p probe) look(l *list, i int) error {
 	return p.follow(l)
 }
 
-// follow takes the thin searches through the list that the probe has just been through.
+// follow runs the probe's sampled searches over the list that it has just visited.
 func (p probe) follow(l *list) error {
 	for _, t := range p.sampled {
 		near := p.near[:0]
@@ -167,8 +168,9 @@ func (p probe) follow(l *list) error {
 	return nil
 }
 
-// reached tells for each of the limits how far away the lists of so many neighbours were, as seen from
-// the last of them: nothing where the probe cannot tell. needed is how many lists it takes to find its own hits.
+// reached returns, for each of limits, the effort at which a search would have found each of that many
+// neighbours, or nothing if the probe cannot tell. needed is the number of lists that it takes to find the
+// probe's own hits.
 func (p probe) reached() (out [][]float64, needed int) {
 	out = make([][]float64, len(limits))
 	lists := listOrder{search: p.search, order: p.rank(), ranks: make([]int32, p.v.lists.len())}
@@ -187,7 +189,8 @@ func (p probe) reached() (out [][]float64, needed int) {
 	return out, needed
 }
 
-// nearestOf gives the hits that stand for the k nearest rows, if the probe has the search for that.
+// nearestOf returns the hits that represent the k nearest rows: the probe's own, or those of a sampled
+// search. It returns nil if the probe has no suitable one.
 func (p probe) nearestOf(k int) []Hit {
 	if k <= p.K {
 		return withTies(p.Hits, k)
@@ -201,7 +204,7 @@ func (p probe) nearestOf(k int) []Hit {
 	return nil
 }
 
-// withTies gives the first k of hits that are in order, and those as far away as the last of them.
+// withTies returns the first k of the sorted hits, and any that tie with the last of those.
 func withTies(hits []Hit, k int) []Hit {
 	for k < len(hits) && hits[k].Distance == hits[k-1].Distance {
 		k++
@@ -209,16 +212,16 @@ func withTies(hits []Hit, k int) []Hit {
 	return hits[:min(k, len(hits))]
 }
 
-// listOrder are the lists as a search comes to them. No more are ranked than it takes.
+// listOrder is the order in which a search would visit the lists. It ranks them on demand.
 type listOrder struct {
 	*search
 	order *ranking
 	lists []ranked // in order
-	ranks []int32  // by the places of lists: which of those it is, from 1 on
+	ranks []int32  // by position in the view: 1 + the index in lists, or 0
 }
 
-// of gives how far away the lists of hits are, as seen from the last hit. With borders, those that a
-// search comes to by a border ask for no effort.
+// of returns for each hit the effort at which a search visits its list: the list's distance relative to that
+// of the last hit. With borders, a list that searchBoundaries would visit needs no effort.
 func (s *listOrder) of(hits []Hit, borders bool) []float64 {
 	s.worst = hits[len(hits)-1].Distance
 	reach := s.reach()
@@ -238,7 +241,7 @@ func (s *listOrder) of(hits []Hit, borders bool) []float64 {
 	return out
 }
 
-// rankAt tells how many lists come before the one at a place.
+// rankAt returns how many lists a search visits before the one at a position.
 func (s *listOrder) rankAt(place int) int {
 	for s.ranks[place] == 0 {
 		next, _ := s.order.next(s.search)

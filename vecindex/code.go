@@ -10,13 +10,13 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
-// coder brings vectors into the space of the codes: directions instead of vectors where
-// only they count, zeros up to a multiple of 64 dimensions, then a rotation, the same on
-// every node, after which no dimension tells more than another.
+// coder transforms vectors into the space of the codes. It normalizes them for cosine distance, pads them
+// with zeros to a multiple of 64 dimensions, and applies a rotation that spreads their information evenly
+// over the dimensions. The rotation is the same on every node.
 type coder struct {
 	Shape
 	size  int // dimensions in that space
-	block int // the greatest power of two in it: what the transform takes at once
+	block int // the greatest power of two up to size: the width of one Hadamard transform
 	signs []float32
 
 	groupedFrom int // see the function; tests lower it
@@ -24,7 +24,7 @@ type coder struct {
 	buffers sync.Pool
 }
 
-// buffer is what placing a row needs for a moment.
+// buffer is pooled scratch memory for assigning a row to a list.
 type buffer struct {
 	floats    []float32
 	prefilter prefilter
@@ -37,7 +37,7 @@ func (c *coder) buffer() *buffer {
 	return new(buffer)
 }
 
-// rounds of sign flips and Hadamard transforms, which together come near a random rotation.
+// rounds is the number of sign flips and Hadamard transforms, which together approximate a random rotation.
 const rounds = 3
 
 func newCoder(s Shape) *coder {
@@ -55,8 +55,8 @@ func newCoder(s Shape) *coder {
 	return c
 }
 
-// rotate writes v as it lies in the space of the codes to dst; false for a vector that has
-// no place there: one that is all zeros where directions count, or too long to square.
+// rotate writes v, transformed into the space of the codes, to dst. It returns false for a vector that cannot
+// be coded: all zeros under cosine distance, or too long to square.
 func (c *coder) rotate(dst, v []float32) bool {
 	clear(dst[copy(dst, v):])
 	if c.Metric == distance.Cosine && !distance.Normalize(dst) {
@@ -76,7 +76,8 @@ func (c *coder) rotate(dst, v []float32) bool {
 	return true
 }
 
-// unrotate gives a rotated vector as it lies among the rows' own, where directions count their directions.
+// unrotate returns the inverse of rotate. Under cosine distance the result is comparable with normalized
+// rows.
 func (c *coder) unrotate(v []float32) []float32 {
 	v = slices.Clone(v)
 	scale := float32(1 / math.Sqrt(float64(c.block)))
@@ -90,14 +91,14 @@ func (c *coder) unrotate(v []float32) []float32 {
 	return v[:c.Dims]
 }
 
-// code is a vector as a list keeps it: the signs of what leads from the centre to it, its
-// squared length, and the scale by which sums over the signs become inner products.
+// code is the RaBitQ code of a vector's residual from its list's centre: the sign bits, the squared length,
+// and the scale that turns sums over the signs into inner products.
 type code struct {
 	square, scale float32
 	bits          []uint64
 }
 
-// encode codes a rotated vector as seen from a centre.
+// encode returns the code of a rotated vector relative to a centre.
 func (c *coder) encode(v, centre []float32) code {
 	out := code{bits: make([]uint64, c.size/64)}
 	square, sum := 0.0, 0.0
@@ -123,7 +124,7 @@ func (c *coder) encode(v, centre []float32) code {
 	return out
 }
 
-// ones counts the signs that are up.
+// ones returns the number of set sign bits.
 func (k code) ones() int {
 	n := 0
 	for _, w := range k.bits {
@@ -132,8 +133,7 @@ func (k code) ones() int {
 	return n
 }
 
-// error is how far an inner product with a vector of length 1 may be off, at one standard
-// deviation.
+// error returns the standard deviation of the code's estimate of an inner product with a unit vector.
 func (k code) error(size int) float32 {
 	n := float64(size)
 	scale := float64(k.scale)
@@ -142,16 +142,16 @@ func (k code) error(size int) float32 {
 
 // Lists that every index has. Their entries have no code.
 const (
-	// Void has the rows without a distance to anything: NULL, and zeros where only
-	// directions count.
+	// Void has the rows without a distance: NULL, and zero vectors under cosine distance.
 	Void uint32 = 0
-	// Plain has the rows that are compared as they are, before there are other lists.
+	// Plain has the rows that every search compares exactly: all before training, and later those far from
+	// every centre.
 	Plain uint32 = 1
 	// FirstList is the least number of a list with a centre.
 	FirstList uint32 = 2
 )
 
-// appendEntry writes an entry's value; docs/format/vectors.md draws it.
+// appendEntry appends an entry's value, in the format of docs/format/vectors.md.
 func appendEntry(dst []byte, list uint32, k code) []byte {
 	dst = slices.Grow(dst, binary.MaxVarintLen32+8+8*len(k.bits))
 	dst = binary.AppendUvarint(dst, uint64(list))
@@ -171,7 +171,7 @@ func (c *coder) readEntry(value []byte) (list uint32, k code, ok bool) {
 	return c.readEntryTo(nil, value)
 }
 
-// readEntryTo is readEntry with room for the bits.
+// readEntryTo is readEntry with a buffer for the code's bits.
 func (c *coder) readEntryTo(buf []uint64, value []byte) (list uint32, k code, ok bool) {
 	if list, value, ok = c.splitEntry(value); !ok || list < FirstList {
 		return list, code{}, ok
@@ -185,7 +185,8 @@ func (c *coder) readEntryTo(buf []uint64, value []byte) (list uint32, k code, ok
 	return list, k, true
 }
 
-// splitEntry gives the list of an entry and its code; ok tells that this is as long as it should be.
+// splitEntry returns the list number of an entry and its encoded code. ok reports whether that has the right
+// length.
 func (c *coder) splitEntry(value []byte) (list uint32, coded []byte, ok bool) {
 	n, size := binary.Uvarint(value)
 	if size <= 0 || n > math.MaxUint32 {

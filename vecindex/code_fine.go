@@ -24,8 +24,8 @@ const (
 
 func (c *coder) fineBytes() int { return fineHeader + c.size/2 }
 
-// encodeFine codes a rotated vector as seen from a centre, and overwrites it. It returns nil if the
-// two are too close for float32.
+// encodeFine returns the fine code of a rotated vector relative to a centre, and overwrites v. It returns nil
+// if the two are too close for float32.
 func (c *coder) encodeFine(v, centre []float32) []byte {
 	for i, x := range centre {
 		v[i] -= x

@@ -7,36 +7,35 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
-// The codes of a list are a block of memory that comes and goes: when the room is short they
-// are dropped, and the next search of the list reads them again, from the entries of its rows.
+// The codes of a list are cached as one block of memory. They are evicted when the cache is full, and the
+// next search of the list reads them again from its rows' entries.
 //
-// Meanwhile entries change in the store and in memory, at moments that differ. That does no
-// harm, because all a code does is to spare a comparison, and because a row, its time and its
-// list together name one code for ever. A row has the code that its entry got at the row's time
-// for this list. If the store does not have that, not yet or no more, the row has no code and
-// is compared with the query itself. Codes that were read are kept if the list has the same
-// rows as when the reading began and no living one lacks its code.
+// Meanwhile entries change in the store and in memory, at different moments. That is harmless, because a code
+// only saves a comparison, and because a key, a commit time and a list always identify the same code. If the
+// store does not have that entry, not yet or no longer, the row gets no code and is compared exactly. Codes
+// that were read are cached only if the list still has the same rows, and no live row lacks its code.
 
 // Entries reads entries from the store. An owner that applies backdated versions also gives it the Entry
 // method of a [ListStore], for which [Index.Apply] opens it.
 type Entries interface {
-	// At gives the value that an entry got at a time, until the next call; ok is false if the
-	// store has none of that time.
+	// At returns the value of the entry that was committed at exactly time, valid until the next call. ok is
+	// false if the store has none.
 	At(key string, time uint64) (value []byte, ok bool, err error)
 	Close() error
 }
 
-// noCode bounds no distance: its error is infinite.
+// noCode is the placeholder for a missing code. Its error is infinite, so it never rules a row out.
 var noCode = code{scale: float32(math.Inf(1))}
 
-// coded tells whether a list's codes are in memory.
+// coded reports whether a list's codes are in memory.
 func (l *list) coded() bool {
 	return !l.evicted && (l.number < FirstList || len(l.rows) == 0 || l.codes != nil)
 }
 
 func (l *list) codeBytes() int64 { return int64(8*cap(l.codes) + 4*cap(l.factors) + cap(l.fine)) }
 
-// bytes is what evicting the list would free: its codes, and its rows if it is in a ListStore.
+// bytes returns the memory that evicting the list would free: its codes, and its rows if it is in a
+// ListStore.
 func (l *list) bytes() int64 {
 	if l.changes == nil || l.evicted {
 		return l.codeBytes()
@@ -44,7 +43,7 @@ func (l *list) bytes() int64 {
 	return l.codeBytes() + int64(rowBytes*len(l.rows))
 }
 
-// coded gives a list with its codes, and tells whether they had to be read.
+// coded returns a list with its codes, and reports whether they had to be read from the store.
 func (v *View) coded(l *list) (full *list, read bool, err error) {
 	return v.codedIn(l, bufferFor(l))
 }
@@ -60,7 +59,7 @@ func (v *View) codedIn(l *list, b *listBuffer) (full *list, read bool, err error
 		return v.residentIn(l, b)
 	}
 	if now := x.published().list(l.number); now != nil && now.coded() && now.same(l) { // somebody else has read them
-		mine := *l // whose rows may have other numbers
+		mine := *l // a copy, since l's rows may have other ids
 		mine.codes, mine.factors = now.codes, now.factors
 		return &mine, false, nil
 	}
@@ -75,18 +74,18 @@ func (v *View) codedIn(l *list, b *listBuffer) (full *list, read bool, err error
 	return full, true, nil
 }
 
-// touch notes that a list is searched.
+// touch marks a list as recently used, for eviction.
 func (x *Index) touch(l *list) {
 	if age := x.cache.budget.age.Load(); l.seen.Load() != age {
 		l.seen.Store(age)
 	}
 }
 
-// same tells whether two versions of a list have the same rows.
+// same reports whether two versions of a list share the same rows.
 func (l *list) same(o *list) bool { return len(l.rows) == len(o.rows) && &l.rows[0] == &o.rows[0] }
 
-// readCodes makes a list with the codes that the store has; whole tells that no living row lacks
-// its own.
+// readCodes returns a copy of l with codes read from its rows' stored entries. whole reports that every live
+// row has one.
 func (x *Index) readCodes(l *list) (full *list, whole bool, err error) {
 	entries, err := x.entries()
 	if err != nil {
@@ -124,7 +123,7 @@ func (x *Index) readCodes(l *list) (full *list, whole bool, err error) {
 	return &mine, whole, nil
 }
 
-// installCodes keeps codes that were read, unless the list has changed.
+// installCodes caches the codes that readCodes has read, unless the list has changed.
 func (x *Index) installCodes(full *list) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -138,7 +137,8 @@ func (x *Index) installCodes(full *list) {
 	c.publish()
 }
 
-// evictLists drops the codes of lists, and the rows of those in a ListStore. Views that are there keep them.
+// evictLists evicts the codes of some lists, and also the rows of those in a ListStore. Existing views keep
+// them.
 func (x *Index) evictLists(numbers []uint32) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -156,7 +156,8 @@ func (x *Index) evictLists(numbers []uint32) {
 	c.publish()
 }
 
-// encode puts the code of the row at a place, behind those that are there.
+// encode stores the code of the row at position at in the list's interleaved layout. Positions must be filled
+// in order.
 func (l *list) encode(at int, k code) {
 	words := len(k.bits)
 	group, lane := at/distance.CodeGroup, at%distance.CodeGroup
@@ -176,22 +177,23 @@ func (l *list) encode(at int, k code) {
 	set(distance.FactorError, k.error(64*words))
 }
 
-// grow adds n elements: zeros, where the memory is new.
+// grow extends s by n elements. They are zero only if the memory is new.
 func grow[T any](s []T, n int) []T {
 	s = slices.Grow(s, n)
 	return s[:len(s)+n]
 }
 
-// makeCodes gives a list new memory for the codes of its rows, with room for so many.
+// makeCodes allocates zeroed codes and factors for the list's rows, with space for capacity rows.
 func (l *list) makeCodes(words, capacity int) {
 	n, capacity := inGroups(len(l.rows)), inGroups(capacity)
 	l.codes, l.factors = make([]uint64, n*words, capacity*words), make([]float32, n*int(distance.Factors), capacity*int(distance.Factors))
 }
 
-// inGroups is how many places the groups of codes have that so many rows take.
+// inGroups rounds a number of rows up to whole groups of codes.
 func inGroups(rows int) int { return (rows + distance.CodeGroup - 1) &^ (distance.CodeGroup - 1) }
 
-// copyLane copies what a row has in groups of codes or factors, n for each row, to the place of another.
+// copyLane copies the n interleaved elements of one row, of codes or factors, from position from in src to
+// position to in dst.
 func copyLane[T any](dst []T, to int, src []T, from, n int) {
 	const group = distance.CodeGroup
 	dst, src = dst[to/group*group*n+to%group:], src[from/group*group*n+from%group:]
@@ -200,7 +202,7 @@ func copyLane[T any](dst []T, to int, src []T, from, n int) {
 	}
 }
 
-// codeOf is code for any list that has its codes.
+// codeOf is like code, but returns the zero code for the lists Void and Plain.
 func (l *list) codeOf(at, words int) code {
 	if l.number < FirstList {
 		return code{}
@@ -208,7 +210,7 @@ func (l *list) codeOf(at, words int) code {
 	return l.code(at, words)
 }
 
-// code reads back what encode was given.
+// code returns the code of the row at a position. It is the inverse of encode.
 func (l *list) code(at, words int) code {
 	group, lane := at/distance.CodeGroup, at%distance.CodeGroup
 	codes := l.codes[group*distance.CodeGroup*words+lane:]

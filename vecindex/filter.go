@@ -6,7 +6,7 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
-// memoized tells what is known of the condition for a row, and counts it.
+// memoized returns the memo's result for a row, and counts it in the search's tally.
 func (s *search) memoized(id uint32) (known, holds bool) {
 	known, holds = s.Memo.get(id)
 	if s.Memo != nil && s.keys == nil && s.Memo.narrowed.Load() { // it stands for a KeySet, and counts as one
@@ -24,7 +24,7 @@ func (s *search) memoized(id uint32) (known, holds bool) {
 	return known, holds
 }
 
-// evaluate reports whether a row that is near enough passes the condition. id is its number in the memo.
+// evaluate reports whether a hit passes the filter, and records the result in the memo under the row's id.
 func (s *search) evaluate(h Hit, id uint32) (ok bool, err error) {
 	if known, holds := s.Memo.get(id); known && !holds && s.Refusals > 0 { // only its distance was wanted
 		s.rejects.add(topEntry{distance: h.Distance}, s.Refusals)

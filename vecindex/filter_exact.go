@@ -2,8 +2,8 @@ package vecindex
 
 import "math"
 
-// SearchAmong is an exact Search of the rows with some distinct keys, as another index has found
-// them. unknown are the keys for which it has no vector at the snapshot; the caller reads those rows.
+// SearchAmong is an exact Search among the rows with the given distinct keys, which another index has found.
+// unknown has the keys for which this index has no vector at the snapshot; the caller reads those rows.
 func (v *View) SearchAmong(q Query, keys []string) (found Found, unknown []string, err error) {
 	rows := make([]*row, len(keys))
 	v.x.mu.Lock()
@@ -19,7 +19,7 @@ func (v *View) SearchAmong(q Query, keys []string) (found Found, unknown []strin
 			candidates = append(candidates, boundedRow(float32(math.Inf(-1)), i, false))
 		}
 	}
-	q.Memo = nil // it goes by the rows' numbers in their lists
+	q.Memo = nil // it is keyed by row ids, which this temporary list lacks
 	s := v.begin(q, nil)
 	if err := s.compare(&list{rows: rows, ids: make([]uint32, len(rows))}, candidates); err != nil {
 		return Found{}, nil, err

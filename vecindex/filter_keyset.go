@@ -58,7 +58,7 @@ func (k *KeySet) members(dst []int32, l *list) []int32 {
 }
 
 // nearMembers is nearRows for a list with tags. It scans only the groups of codes that have a row in the
-// search's set, and takes their other rows as a sample of those that it skips.
+// search's KeySet, and treats their other rows as a sample of those that it skips.
 func (s *search) nearMembers(l *list, at ranked) []int32 {
 	const group, factors = distance.CodeGroup, int(distance.Factors)
 	n, words, members := len(l.rows), s.v.c.size/64, s.keys.members(s.places[:0], l)
@@ -90,7 +90,8 @@ func (s *search) nearMembers(l *list, at ranked) []int32 {
 	return inside
 }
 
-// narrow asks the caller for the set of a search that has just refused a row.
+// narrow calls Query.Narrow for a KeySet after the filter has rejected a row, unless the search already has
+// one.
 func (s *search) narrow() (err error) {
 	if s.Narrow == nil || s.keys != nil {
 		return nil
@@ -101,8 +102,8 @@ func (s *search) narrow() (err error) {
 	return err
 }
 
-// ComparedMost is up to how many rows that another index has found are better compared one by one than
-// searched for in the lists, for the k nearest.
+// ComparedMost returns the most rows, found by another index, that are cheaper to compare one by one than to
+// search for in the lists, in a search for the k nearest.
 func (v *View) ComparedMost(k int) int {
 	balanced := int(2 * math.Sqrt(float64(k)*float64(v.rows)))
 	if !v.exceedsCache() {
@@ -114,7 +115,7 @@ func (v *View) ComparedMost(k int) int {
 }
 
 const (
-	// readsPerHit is about how many rows cost as much to read as a search with a KeySet does for each hit.
+	// readsPerHit is the cost of a search with a KeySet for each hit, in reads of a row.
 	readsPerHit = 16
 	// storedPerRead is how many rows of a stored list a search scans in the time that it reads one row.
 	storedPerRead = 150

@@ -8,8 +8,8 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// Memo remembers for which rows a condition holds. A version of a row never changes, so what
-// was found out once is true as long as the version is there.
+// Memo caches for which rows a filter condition holds. A version of a row never changes, so a result stays
+// valid as long as the version exists.
 type Memo struct {
 	memoKey
 	// Two bits for each row: whether it is known, and whether it holds.
@@ -27,28 +27,28 @@ type Memo struct {
 
 type memoKey struct {
 	x    *Index
-	era  uint32 // of the view: rows are numbered anew at times
+	era  uint32 // View.era, since rows are sometimes renumbered
 	name string // the text of the condition
 }
 
-// memos are those of all indexes of a room. They may take a part of it; those that were asked
-// for longest ago make way for others. Their lock comes before that of the room.
+// memos holds the memos of all indexes that share a Room, within a part of its budget, and evicts the least
+// recently used. Its lock is taken before the Room's.
 type memos struct {
 	sync.Mutex
 	of    map[memoKey]*linked.Element
 	order linked.List // of *Memo, the one asked for last in front
 }
 
-// memoShare is the part of a room that memos may take.
+// memoShare is the divisor of a Room's budget that limits its memos.
 const memoShare = 8
 
-// memoBytes is what a memo takes beside its words and its name, about.
+// memoBytes approximates the size of a memo without its words and name.
 const memoBytes = 200
 
 func (m *Memo) bytes() int64 { return int64(memoBytes + len(m.name) + 8*len(m.words)) }
 
-// Memo gives what is remembered of a condition, nil when there is no room for it. Its name must
-// tell all that it depends on, besides the row.
+// Memo returns the memo of a condition, which it creates if necessary, or nil if that does not fit in the
+// cache. name must identify everything that the condition depends on, other than the row.
 func (v *View) Memo(name string) *Memo {
 	return v.x.cache.budget.memo(memoKey{v.x, v.era, name}, int(v.next))
 }
@@ -80,16 +80,16 @@ func (v *View) HasMatches(name string, least int) bool {
 	return n != nil && n.least >= least && n.changed <= v.changed && v.changed-n.changed+max(n.rows-v.rows, 0) <= least/2
 }
 
-// numbersMin is how many numbers rows may have used up before they get new ones.
+// numbersMin is the number of row ids that must be used before rows are renumbered.
 var numbersMin = threshold.Of("vecindex.numbersMin", 1<<16, 16, 512)
 
-// needsNumbers reports whether most of the rows that had a number are gone: a memo has room for every
-// number. Index.mu must be held.
+// needsNumbers reports whether most row ids belong to rows that are gone, which wastes space in every memo.
+// Index.mu must be held.
 func (v *View) needsNumbers() bool {
 	return int(v.next) >= max(numbersMin, 8*len(v.x.mu.rows), 2*int(v.numbered))
 }
 
-// number numbers the rows anew. Views that are there keep theirs, and their memos.
+// number assigns consecutive new ids to all rows. Existing views keep their ids and memos.
 func (c *change) number() {
 	c.v.next = 0
 	for _, l := range c.v.lists.from(0) {
@@ -104,7 +104,8 @@ func (c *change) number() {
 	c.v.era++
 }
 
-// memo finds or makes a memo for so many rows.
+// memo finds, grows or creates a memo with space for the given number of rows. It returns nil if that does
+// not fit.
 func (m *Room) memo(key memoKey, rows int) *Memo {
 	m.memos.Lock()
 	defer m.memos.Unlock()
@@ -145,7 +146,7 @@ func (m *Room) forget(e *linked.Element) {
 	m.conditions.Add(-memo.bytes())
 }
 
-// forgetAll drops the memos of an index that is closed.
+// forgetAll drops all memos of an index, after it was closed or its rows were renumbered.
 func (m *Room) forgetAll(x *Index) {
 	m.memos.Lock()
 	defer m.memos.Unlock()

@@ -12,12 +12,13 @@ const (
 	sweepParts = 8
 )
 
-// Sweeper evaluates a condition for up to so many rows in key order, from a key on and at the snapshot of
-// a search. It returns the key to go on from, "" at the end, and what it has found out by key.
+// Sweeper evaluates a condition for up to rows rows in key order, starting at from, at the snapshot of a
+// search. It returns the key to resume from, or "" at the end, and a function that looks up its results.
 type Sweeper func(from string, rows int) (next string, verdict func(key string) (known, holds bool), err error)
 
-// Sweep notes that a search at a snapshot has read rows that its condition refused, and sweeps if that
-// is due. The memo, which may be nil, must be of this view.
+// Sweep records that a search at a snapshot has read wasted rows that its condition rejected. Once enough
+// reads are wasted, it calls sweep and stores the results in the memo. m may be nil, and must otherwise be of
+// this view.
 func (v *View) Sweep(m *Memo, at uint64, wasted int, sweep Sweeper) error {
 	if m == nil || wasted == 0 || 2*v.evicted > v.lists.len() { // a memo knows only rows in memory
 		return nil

@@ -18,8 +18,8 @@ var ErrCorrupt = errors.New("vecindex: a damaged entry")
 // Never is the time of a deletion that has not happened.
 const Never = math.MaxUint64
 
-// Index is one vector index of one shard in memory. Searches take a view of it and are not
-// in the way of writers, of whom there is one at a time.
+// Index is the in-memory state of one vector index on one shard. Searches use immutable views, so they do not
+// block writers, which run one at a time.
 type Index struct {
 	c         *coder
 	entries   func() (Entries, error)
@@ -27,14 +27,14 @@ type Index struct {
 	view      atomic.Pointer[View]
 	coalescer coalescer
 
-	placing      bool           // the rows of the plain list have got lists; Work's own
-	unsplittable map[uint32]int // how many rows a list had that could not be told apart; Work's own
-	reviewing    struct {       // the progress of Work's review; Work's own
-		upto uint32 // lists below are looked at
-		next uint32 // number of the next list whose rows are
+	placing      bool           // lists were trained for the plain list's rows, which must now move; only Work uses it
+	unsplittable map[uint32]int // by list, its size when training could not split it; only Work uses it
+	reviewing    struct {       // the progress of a review; only Work uses it
+		upto uint32 // the review covers the new lists below this number
+		next uint32 // the next list whose rows it checks
 	}
-	quiet     struct{ changed, looks int } // how often Work has found so many versions written; Work's own
-	validated writeMark                    // when efforts last sufficed; Work's own
+	quiet     struct{ changed, looks int } // View.changed, and how many calls of Work have found it unchanged
+	validated writeMark                    // when the efforts were last validated; only Work uses it
 
 	mu struct {
 		sync.Mutex
@@ -42,7 +42,7 @@ type Index struct {
 		deletedRows []*row          // deleted, not yet forgotten
 		batch       uint64          // numbers the changes
 
-		calibrating bool // this node has begun to measure efforts, which are not applied yet
+		calibrating bool // this node has begun a calibration, whose result is not applied yet
 	}
 }
 
@@ -54,16 +54,16 @@ type row struct {
 	vector  atomic.Pointer[float32] // its first element; nil: not in memory
 	payload atomic.Pointer[[]byte]  // nil: not in memory
 	fine    atomic.Pointer[byte]    // the first byte of its fine code; nil: none
-	first   uint64                  // when the oldest version of the key was created that was here
+	first   uint64                  // commit time of the key's oldest version that this index has seen
 	list    uint32
-	square  float32 // distance to the list's centre
-	moved   bool    // another row has taken its place: the writer's
-	gone    bool    // its vector counts elsewhere or nowhere: guarded by part.mu
+	square  float32 // squared distance from the list's centre
+	moved   bool    // it is in no list, or is leaving its list; only the writer uses it
+	gone    bool    // its cache entries were freed or transferred; guarded by cacheShare.mu
 
 	transient bool // it was read for one search, so nothing is cached for it
 }
 
-// detached returns a row that outlives the buffer which a transient one may lie in.
+// detached returns r, or a copy if r is transient and may be in a buffer that will be reused.
 func (r *row) detached() *row {
 	if !r.transient {
 		return r
@@ -73,8 +73,8 @@ func (r *row) detached() *row {
 	return own
 }
 
-// newRow makes a row with a copy of its key. A short one lies right behind it: the collector then has
-// half as many places to go to.
+// newRow returns a row with a copy of key. A short key shares the row's allocation, which halves the objects
+// that the garbage collector visits.
 func newRow(key []byte) *row {
 	if len(key) > shortKey || len(key) == 0 {
 		return &row{key: string(key)}
@@ -87,36 +87,36 @@ func newRow(key []byte) *row {
 	return &both.row
 }
 
-// shortKey has room for a unit and a bigint.
+// shortKey is the longest key that shares its row's allocation. It fits a unit and a bigint.
 const shortKey = 16
 
 func (r *row) visible(at uint64) bool { return r.created <= at && at < r.deleted.Load() }
 
-// View is an index at one moment. It is immutable but for what is cached in it.
+// View is a snapshot of an index. It is immutable, except for what is cached in its rows.
 type View struct {
 	c     *coder
 	x     *Index
 	lists lists
-	rows  int // the sum of their sizes
+	rows  int // live rows in all lists
 
 	disk    *disk // nil: all rows are in memory
-	evicted int   // lists whose live rows are not
+	evicted int   // number of lists whose live rows are not in memory
 
 	centres       // of the lists from FirstList on
-	state   State // Next is above all lists there are or were
+	state   State // its Next is above every list number ever used
 
-	undecided []undecided // versions that only the store can tell about
-	floor     uint64      // snapshots below may have had rows that are not here
+	undecided []undecided // prepared versions, which callers must read from the store
+	floor     uint64      // older snapshots may see rows that the index lacks
 	newest    uint64      // commit time of the last change
-	changed   int         // versions written since efforts were measured
+	changed   int         // versions written since calibration
 
-	next     uint32 // numbers the rows of the lists
-	numbered uint32 // how many there were when they were numbered anew
-	era      uint32 // and how often that was
+	next     uint32 // the next row id
+	numbered uint32 // the value of next after the last renumbering
+	era      uint32 // counts renumberings
 }
 
-// list is a posting list. What lies behind its length may be written by the next version of
-// it, which shares the memory.
+// list is one version of a posting list. The next version shares its arrays, and may append beyond their
+// length.
 type list struct {
 	number  uint32
 	open    bool // takes new entries
@@ -128,12 +128,12 @@ type list struct {
 	factors []float32      // the same
 	fine    []byte         // the packed fine codes of its first rows; zeros for a row without
 	dead    int            // rows that were deleted or moved
-	squares float64        // sum of the rows' squared distances to the centre, these among them
+	squares float64        // sum of the rows' squared distances from the centre, including dead rows
 	widest  float64        // the greatest of them
 	batch   uint64         // the change that made this version
-	seen    *atomic.Uint32 // age of the room when it was last searched, of all versions
+	seen    *atomic.Uint32 // Room.age when it was last searched; shared by all versions
 
-	changes  *event // those after this version; nil if the list is in no ListStore
+	changes  *event // chain of the changes after this version; nil if the list is in no ListStore
 	written  uint64 // the last change that wrote to it there
 	packed   bool   // it has a pack there
 	blocked  bool   // which is a block
@@ -143,8 +143,8 @@ type list struct {
 	readFrom uint64 // the batch of the evicted version, in one that differs from it only by being resident
 }
 
-// New makes an empty index; what it keeps of codes and vectors counts in room until Close. Codes
-// that have no room are read by entries; without it they all stay.
+// New returns an empty index, whose codes and vectors count against room until Close. entries opens a reader
+// for evicted codes; if it is nil, they are not evicted.
 func New(s Shape, room *Room, entries func() (Entries, error)) *Index {
 	x := &Index{c: newCoder(s), entries: entries, cache: &cacheShare{budget: room, heap: newVectorHeap(s.Dims)}, unsplittable: map[uint32]int{}}
 	x.cache.fineBytes = int64(cap(slices.Grow([]byte(nil), x.c.fineBytes())))
@@ -163,7 +163,7 @@ func New(s Shape, room *Room, entries func() (Entries, error)) *Index {
 
 func newList(number uint32) *list { return &list{number: number, seen: new(atomic.Uint32)} }
 
-// Since says that older snapshots may see rows that the index was never told of.
+// Since records that the index may lack rows which snapshots below at see, so that it does not serve them.
 func (x *Index) Since(at uint64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -172,26 +172,26 @@ func (x *Index) Since(at uint64) {
 	c.publish()
 }
 
-// Entry is [View.Entry] of the lists that there are now. Unlike View it never waits.
+// Entry is [View.Entry] for the current lists. Unlike View it never waits.
 func (x *Index) Entry(vector []float32) []byte { return x.published().Entry(vector) }
 
 // Ready reports whether the index has been filled. Unlike View it does not end the batching of commits.
 func (x *Index) Ready() bool { return x.published().state.Ready }
 
-// Shape is what the index was made for.
+// Shape returns the metric, order and dimensions of the index.
 func (x *Index) Shape() Shape { return x.c.Shape }
 
 // Newest is the commit time of the last change.
 func (v *View) Newest() uint64 { return v.newest }
 
-// Serves tells whether a search at a snapshot sees all rows: the index was filled by then,
-// and what was deleted since is still here.
+// Serves reports whether the view has all rows of a snapshot: the backfill was complete by then, and no row
+// deleted since has been forgotten.
 func (v *View) Serves(at uint64) bool { return v.state.Ready && at >= v.floor && at >= v.state.since }
 
-// Lists is how many lists have a centre.
+// Lists returns the number of lists other than Void and Plain.
 func (v *View) Lists() int { return len(v.norms) }
 
-// Bytes is what codes and centres take in memory now.
+// Bytes returns the memory that the view's codes and centres take.
 func (v *View) Bytes() int64 {
 	n := int64(4*len(v.exact)+len(v.rough)) + v.level.bytes()
 	for _, l := range v.lists.from(0) {
@@ -200,7 +200,8 @@ func (v *View) Bytes() int64 {
 	return n
 }
 
-// Undecided are the keys whose rows only the store can tell about.
+// Undecided yields the keys that prepared transactions have written. The caller must read those rows from the
+// store.
 func (v *View) Undecided() iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for _, u := range v.undecided {
@@ -224,11 +225,11 @@ func (v *View) Prepared() iter.Seq2[string, []string] {
 	}
 }
 
-// Entry gives the value of a new row's entry, for the list that is nearest now or, if the row
-// is outside of all, for the plain one. A nil vector is NULL.
+// Entry returns the value of a new row's entry. It names the nearest open list, or Plain if the vector is an
+// outlier to all lists. A nil vector is NULL.
 func (v *View) Entry(vector []float32) []byte { return v.entry(vector, v.outside) }
 
-// place is Entry for a row whose turn it is to lie in a list.
+// place is like Entry, but assigns an outlier to its nearest list too.
 func (v *View) place(vector []float32) []byte {
 	return v.entry(vector, func(int, float32) bool { return false })
 }
@@ -261,12 +262,12 @@ func (v *View) entryIn(at int, rotated []float32) []byte {
 
 func (v *View) centre(at int) []float32 { return v.at(at-int(FirstList), v.c.size) }
 
-// outside tells whether a vector at a squared distance from the nearest centre belongs to no
-// list: it would be found there by nobody who looks for it. Such rows wait in the plain list
-// until they are enough for lists of their own.
+// outside reports whether a vector is an outlier, given the position and squared distance of its nearest
+// centre. A search for it would not find it in that list. Such rows stay in the plain list until there are
+// enough for new lists.
 func (v *View) outside(at int, square float32) bool {
 	l := v.lists.at(at)
-	if l.size() < mergeRows { // it may be new, and made for this one
+	if l.size() < mergeRows { // the list may be new, and made for this row
 		return false
 	}
 	if float64(square) <= outlying*l.squares/float64(l.len()) {
@@ -279,12 +280,12 @@ func (v *View) outside(at int, square float32) bool {
 	return float64(square) > outlying*all/float64(rows)
 }
 
-// outlying is how many times as far as the others, squared, a row lies from its centre that
-// is outside of all lists.
+// outlying is the ratio of a row's squared distance from its centre to the mean, above which the row is an
+// outlier.
 const outlying = 4
 
-// nearest gives the position of the open list with the nearest centre, -1 for none, and its
-// squared distance. Few centres are looked at: the sieve tells which cannot be nearer.
+// nearest returns the position of the open list with the nearest centre, or -1, and its squared distance. The
+// prefilter rules out most centres without reading them.
 func (v *View) nearest(rotated []float32) (at int, square float32) {
 	b := v.c.buffer()
 	defer v.c.buffers.Put(b)
@@ -301,17 +302,18 @@ func (v *View) nearest(rotated []float32) (at int, square float32) {
 			}
 		}
 	}
-	try(near) // which is likely to find the one
+	try(near) // this usually finds the nearest
 	try(square)
 	return at, square
 }
 
-// cancelled is the part of two squared lengths below which their difference is not exact enough.
+// cancelled is the share of the sum of two squared lengths below which cancellation makes a squared distance
+// too imprecise.
 const cancelled = 1e-3
 
-// squared is the squared distance of a vector from the i-th centre, by the vector's squared length
-// and their inner product. That is the difference of numbers that may be far greater, as for places
-// in one town: then it is computed from the vectors.
+// squared returns the squared distance of x from the i-th centre, given x's squared length and their inner
+// product. If cancellation makes that formula imprecise, as for coordinates within one town, it uses the
+// vectors instead.
 func (v *View) squared(i int, x []float32, length, dot float32) float32 {
 	sum := length + v.norms[i]
 	if square := sum - 2*dot; !(square < cancelled*sum) {
@@ -320,12 +322,12 @@ func (v *View) squared(i int, x []float32, length, dot float32) float32 {
 	return float32(distance.L2Squared.Distance(x, v.centre(i+int(FirstList))))
 }
 
-// position finds a list by its number.
+// position returns the index in v.lists of the list with a number, and whether it exists.
 func (v *View) position(number uint32) (int, bool) {
 	return slices.BinarySearch(v.lists.numbers, number)
 }
 
-// list gives a list by its number, nil if it is gone.
+// list returns the list with a number, or nil if there is none.
 func (v *View) list(number uint32) *list {
 	if at, ok := v.position(number); ok {
 		return v.lists.at(at)
@@ -333,13 +335,13 @@ func (v *View) list(number uint32) *list {
 	return nil
 }
 
-// size is how many rows a list has that were not deleted or moved.
+// size returns the number of live rows in a list.
 func (l *list) size() int { return l.len() - l.dead }
 
-// len also counts the deleted ones.
+// len returns the number of rows in a list, including deleted and evicted ones.
 func (l *list) len() int { return len(l.rows) + l.unread }
 
-// hold appends a row without its code; the list is this change's own.
+// hold appends a row without its code. The list must be a private copy.
 func (l *list) hold(r *row, id uint32) {
 	if len(l.tags) == len(l.rows) && !l.evicted {
 		l.tags = append(l.tags, tagOf(r.key))
@@ -348,13 +350,13 @@ func (l *list) hold(r *row, id uint32) {
 	l.measure(r)
 }
 
-// measure counts a row's distance from the centre.
+// measure adds a row's distance from the centre to the list's statistics.
 func (l *list) measure(r *row) {
 	l.squares += float64(r.square)
 	l.widest = max(l.widest, float64(r.square))
 }
 
-// add appends a row with its code, which is of no use without those of the others.
+// add appends a row, and also its code if the list's codes are in memory.
 func (l *list) add(r *row, id uint32, k code) {
 	at, coded := len(l.rows), l.coded()
 	l.hold(r, id)

@@ -7,9 +7,9 @@ import (
 	"math/bits"
 )
 
-// Each gives f what a read of the store at a time would find: the rows of the index, in no
-// order. It tells whether it could: of a row that has changed its list since and whose code is
-// not in memory, nobody knows what the entry was.
+// Each calls f with the entry of each row that is visible at a time, in no order, as a read of the store
+// would find it. all is false if some code is unknown, because its row has changed lists since and the code
+// is not in memory.
 func (v *View) Each(at uint64, f func(Op)) (all bool, err error) {
 	all = true
 	for _, l := range v.lists.from(0) {
@@ -29,8 +29,8 @@ func (v *View) Each(at uint64, f func(Op)) (all bool, err error) {
 	return all, nil
 }
 
-// Holds tells whether an entry is that of a row with this vector, nil for NULL, in whichever
-// list it lies.
+// Holds reports whether entry is a valid entry for a row with this vector, in whichever list it names. A nil
+// vector is NULL.
 func (v *View) Holds(entry []byte, vector []float32) bool {
 	number, k, ok := v.c.readEntry(entry)
 	if !ok {
@@ -45,13 +45,13 @@ func (v *View) Holds(entry []byte, vector []float32) bool {
 	}
 	at, known := v.position(number)
 	if !known || !v.hasCentre(v.lists.at(at)) {
-		return true // its list was given up: nobody can tell
+		return true // its list was removed, so the code cannot be checked
 	}
 	return k.near(v.c.encode(rotated, v.centre(at)))
 }
 
-// near tells whether two codes are of one vector: processors round in their own ways, which
-// shows in dimensions where the vector hardly differs from the centre.
+// near reports whether two codes may be of the same vector. Processors round differently, which flips bits in
+// dimensions where the vector hardly differs from the centre.
 func (k code) near(o code) bool {
 	differ := 0
 	for i, w := range k.bits {

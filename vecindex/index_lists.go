@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// lists are those of a view: Void, Plain, then those with a centre, ascending by number. They lie in
-// pages that views share, so that a change of one row copies one page and not all.
+// lists holds the lists of a view: Void, Plain, and then those with a centre, ascending by number. Views
+// share its pages, so a change of one row copies only one page.
 type lists struct {
 	numbers []uint32 // shared like the centres
 	pages   []*page
@@ -23,7 +23,7 @@ func (s *lists) len() int { return len(s.numbers) }
 
 func (s *lists) at(i int) *list { return s.pages[i/pageLists].lists[i%pageLists] }
 
-// from yields the lists from a position on, counted from there.
+// from yields the lists from position first on, with indexes relative to first.
 func (s *lists) from(first int) iter.Seq2[int, *list] {
 	return func(yield func(int, *list) bool) {
 		for i := first; i < s.len(); i++ {
@@ -34,7 +34,8 @@ func (s *lists) from(first int) iter.Seq2[int, *list] {
 	}
 }
 
-// set puts a list at a position, for a change whose own the slice of pages is.
+// set replaces the list at a position, and copies its page unless the change batch already has. The slice of
+// pages must be private to that change.
 func (s *lists) set(i int, l *list, batch uint64) {
 	p := &s.pages[i/pageLists]
 	if (*p).batch != batch {
@@ -43,7 +44,7 @@ func (s *lists) set(i int, l *list, batch uint64) {
 	(*p).lists[i%pageLists] = l
 }
 
-// insert adds a list at a position, for a change whose own the numbers are, too.
+// insert adds a list at a position. The slices of pages and numbers must be private to the change.
 func (s *lists) insert(at int, l *list, batch uint64) {
 	if s.len() == len(s.pages)*pageLists {
 		s.pages = append(s.pages, &page{batch: batch})
@@ -55,7 +56,7 @@ func (s *lists) insert(at int, l *list, batch uint64) {
 	s.numbers = slices.Insert(s.numbers, at, l.number)
 }
 
-// remove takes one out.
+// remove deletes the list at a position, under the same conditions as insert.
 func (s *lists) remove(at int, batch uint64) {
 	s.numbers = slices.Delete(s.numbers, at, at+1)
 	for i := at; i < s.len(); i++ {
@@ -64,7 +65,7 @@ func (s *lists) remove(at int, batch uint64) {
 	s.set(s.len(), nil, batch)
 }
 
-// anyOpen tells whether a list with a centre takes new entries.
+// anyOpen reports whether any list with a centre accepts new entries.
 func (s *lists) anyOpen() bool {
 	for _, l := range s.from(int(FirstList)) {
 		if l.open {

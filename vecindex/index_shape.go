@@ -6,15 +6,15 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
-// Shape is what the vectors of an index have in common.
+// Shape has the parameters of an index: its metric, result order and dimensions.
 type Shape struct {
 	Metric distance.Metric // of lists and codes: L2, InnerProduct or Cosine
 	Order  Order
 	Dims   int
 }
 
-// Order is the distance by which rows are found. Lists and codes serve any that is never less than
-// their metric: a row that is too far away by them is so by the other.
+// Order is the distance by which results are ordered. Lists and codes can serve any distance that is never
+// less than their metric, since a row that the metric rules out is also too far by that distance.
 type Order uint8
 
 // Orders. Bits are vectors of zeros and ones.
@@ -25,7 +25,7 @@ const (
 	Jaccard              // over Cosine
 )
 
-// ShapeFor gives the shape of an index for one of pgvector's distance operators.
+// ShapeFor returns the shape of an index for one of pgvector's distance operators.
 func ShapeFor(op string, dims int) (Shape, error) {
 	switch op {
 	case "<+>":
@@ -39,10 +39,11 @@ func ShapeFor(op string, dims int) (Shape, error) {
 	return Shape{metric, Own, dims}, err
 }
 
-// Bits tells whether the vectors stand for bits.
+// Bits reports whether the vectors represent bit strings.
 func (s Shape) Bits() bool { return s.Order == Hamming || s.Order == Jaccard }
 
-// measure is the distance by which hits are ordered: what codes bound, and rising with the true one.
+// measure returns the distance by which hits are ordered. Codes bound it, and it is monotonic in the true
+// distance.
 func (s Shape) measure(q, v []float32) float64 {
 	switch {
 	case s.Order == Taxicab:
@@ -56,8 +57,8 @@ func (s Shape) measure(q, v []float32) float64 {
 	return s.Metric.Distance(q, v)
 }
 
-// measured is what measure gives for vectors at a true distance. For Jaccard's that is Dice's, the
-// share of all ones that have no partner: it equals the cosine distance where both have as many.
+// measured converts a true distance to the scale of measure. For Jaccard that is the Dice distance, the share
+// of all ones without a partner, which equals the cosine distance if both vectors have equally many.
 func (s Shape) measured(d float64) float64 {
 	switch {
 	case math.IsInf(d, 1) || s.Order == Hamming:

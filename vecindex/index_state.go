@@ -6,39 +6,40 @@ import (
 	"math"
 )
 
-// State is what is known of an index as a whole.
+// State is the stored metadata of an index: its readiness, list numbering and calibration.
 type State struct {
-	// Ready tells that every row has an entry.
+	// Ready reports that the backfill is complete, so that every row has an entry.
 	Ready bool
-	// Next is the number of the next new list. None is used twice: an entry may come late.
+	// Next is the number of the next new list. Numbers are not reused, because an entry may arrive late.
 	Next uint32
-	// Rows is how many there were when the efforts were measured, 0 before.
+	// Rows is the number of rows at the last calibration, or 0 before the first.
 	Rows uint64
-	// Efforts is how far to go through the lists for a recall: by limits, and for each by [Targets].
-	// A former version has left those for ten rows alone.
+	// Efforts has the calibrated efforts: for each of limits, one for each of [Targets]. An earlier release
+	// stored only those for ten rows.
 	Efforts []float32
-	// Reviewed is the number below which all lists are known to every row: hardly any lies
-	// nearer to one of them than to its own.
+	// Reviewed is the list number below which the review is complete: hardly any row is nearer to such a list
+	// than to its own.
 	Reviewed uint32
-	// Recall is what the measuring searches found with the effort for [UsualTarget], 0 if unknown.
+	// Recall is the recall that calibration measured with the effort for [UsualTarget], or 0 if unknown.
 	Recall float32
-	// MeasuredAt is when they did; in a state that is written, 0 stands for the time of writing.
+	// MeasuredAt is the time of that calibration. In a state that is being written, 0 stands for the commit
+	// time.
 	MeasuredAt uint64
 
 	since    uint64
-	measured uint64 // efforts were, for the rows there were at that time
+	measured uint64 // the efforts were calibrated with the rows up to this time
 }
 
 // Targets are the recalls that efforts are measured for, ascending.
 var Targets = []float64{0.5, 0.7, 0.8, 0.85, 0.9, 0.93, 0.95, 0.97, 0.98, 0.99, 0.995, 0.999}
 
-// limits are the numbers of rows that they are measured for, ascending.
+// limits are the numbers of result rows that efforts are calibrated for, ascending.
 var limits = []int{1, 3, neighbours, 30, 50, 100, 200, 300, 500, 700, 1000}
 
 // UsualTarget is the recall that searches have unless they ask for another.
 const UsualTarget = 0.95
 
-// Append writes the state's value.
+// Append appends the stored form of the state to dst.
 func (s State) Append(dst []byte) []byte {
 	ready := byte(0)
 	if s.Ready {
@@ -90,5 +91,5 @@ func (s *State) set(op Op) error {
 	return nil
 }
 
-// State is what is known of the index as a whole.
+// State returns the metadata of the index.
 func (v *View) State() State { return v.state }

@@ -39,7 +39,7 @@ const (
 
 const directoryBytes = 8 + 8 + 8 + 4 + 1
 
-var changedStep = threshold.Of("vecindex.changedStep", 64, 1, 8) // View.changed is stored when it has moved by so many
+var changedStep = threshold.Of("vecindex.changedStep", 64, 1, 8) // View.changed is stored whenever it crosses a multiple of this
 
 // disk is an index's connection to its ListStore.
 type disk struct {
@@ -54,7 +54,7 @@ type disk struct {
 	key, value []byte            // buffers
 }
 
-// member is where a live entry is.
+// member describes a live entry: its commit time, its list, and its squared distance from the centre.
 type member struct {
 	created uint64
 	list    uint32
@@ -173,7 +173,8 @@ func (d *disk) setMember(r *row, k code) {
 	d.Set(d.key, d.value)
 }
 
-// saveList writes the directory record of a change's own list. An empty one leaves no pair.
+// saveList writes the directory record of a modified list. For an empty list it deletes the record and any
+// pack.
 func (d *disk) saveList(l *list) {
 	d.key = listPrefix(d.key[:0], tagDirectory, l.number)
 	if l.size() <= 0 {
@@ -207,7 +208,8 @@ func (d *disk) saveChanged(changed int) {
 	}
 }
 
-// storeMember writes a live row that has entered a list, which is the change's own.
+// storeMember adds a live row to the stored copy of its list, if it has one. l must be the change's private
+// copy.
 func (c *change) storeMember(l *list, r *row, k code) {
 	if l.changes != nil {
 		c.v.disk.setMember(r, k)
@@ -230,8 +232,8 @@ func (c *change) removeMember(r *row) {
 	}
 }
 
-// newest returns the newest version of the row that an op changes, or nil if there is none. If that is
-// in an evicted list and the op replaces it, it enters the list's rows in memory.
+// newest returns the newest version of the row that an op changes, or nil if there is none. If that row is in
+// an evicted list and the op replaces it, it is first brought into memory.
 func (c *change) newest(op Op) (*row, error) {
 	d := c.v.disk
 	if r := c.x.mu.rows[string(op.Key)]; r != nil {
@@ -270,7 +272,7 @@ func (c *change) newest(op Op) (*row, error) {
 	return r, nil
 }
 
-// fill makes r the live row of a member.
+// fill initializes r as the live row that m describes, and returns it.
 func (m member) fill(r *row) *row {
 	r.created, r.first, r.list, r.square = m.created, m.created, m.list, m.square
 	if r.deleted.Load() != Never { // a buffer's row has it already, and a store would wait for all earlier ones

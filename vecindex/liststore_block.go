@@ -25,7 +25,7 @@ const blockHeader = 4 + stampBytes
 
 const stampBytes = 8
 
-// block is the rows of a block that has been read.
+// block holds the times and keys of the rows in a decoded block.
 type block struct {
 	rows      int
 	stamp     [stampBytes]byte
@@ -37,7 +37,8 @@ type block struct {
 	buffer *listBuffer // takes the rows that are built
 }
 
-// encodeBlock returns the pairs of a list's rows, which ascend. fine is nil if the index has no fine codes.
+// encodeBlock encodes a list's rows, which ascend by key, as a block and its fine codes. fine is nil if packs
+// of this index have none.
 func (c *coder) encodeBlock(number uint32, rows []storedRow) (value, fine []byte, err error) {
 	le, coded := binary.LittleEndian, list{number: number}
 	var times, ends, keys []byte
@@ -65,7 +66,7 @@ func (c *coder) encodeBlock(number uint32, rows []storedRow) (value, fine []byte
 	return append(value, versions...), fine, err
 }
 
-// decodeBlock gives a list the codes of a block, and returns its rows, which lie in value.
+// decodeBlock copies the codes of a block into l, and returns the block's rows, which alias value.
 func (c *coder) decodeBlock(l *list, value []byte) (b block, err error) {
 	if len(value) < blockHeader {
 		return b, ErrCorrupt
@@ -118,7 +119,8 @@ func (b *block) find(key []byte) (int, bool) {
 	return sort.Find(b.rows, func(i int) int { return bytes.Compare(key, b.key(i)) })
 }
 
-// readFine returns the fine codes of a block in a buffer, or none if the list has been packed again since.
+// readFine reads the fine codes of a block into buffer. It returns none if the list has been packed again
+// since.
 func (v *View) readFine(number uint32, b *block, buffer []byte) (fine []byte, err error) {
 	fine = buffer[:0]
 	err = v.disk.Scan(listPrefix(nil, tagFine, number), func(_, value []byte) error {
@@ -132,7 +134,7 @@ func (v *View) readFine(number uint32, b *block, buffer []byte) (fine []byte, er
 	return fine, err
 }
 
-// unblock is unpack for a block.
+// unblock calls f with the rows of a block, except those with the given sorted keys.
 func (v *View) unblock(number uint32, value []byte, except [][]byte, f func(storedRow) error) error {
 	coded := list{number: number}
 	b, err := v.c.decodeBlock(&coded, value)
@@ -149,7 +151,8 @@ func (v *View) unblock(number uint32, value []byte, except [][]byte, f func(stor
 	return err
 }
 
-// scannable is codedIn for a search, which may get a list whose rows only row and key return.
+// scannable is codedIn for a search. The result may be backed by a block, so its rows must be accessed by
+// list.row and list.key.
 func (v *View) scannable(l *list, b *listBuffer) (full *list, read bool, err error) {
 	if l.evicted && l.blocked && l.unread > 0 {
 		return v.residentBy(l, b, v.readBlock)
@@ -206,7 +209,7 @@ func (v *View) readBlock(l *list, b *listBuffer) (*list, error) {
 	return &full, nil
 }
 
-// readPairs gives an empty private list its stored block, and returns the delta.
+// readPairs reads the stored block of a list into the empty private copy l, and returns the list's delta.
 func (v *View) readPairs(l *list, b *listBuffer) (delta []storedRow, err error) {
 	if l.written > v.disk.stored.Load() {
 		v.disk.Wait()
@@ -245,14 +248,14 @@ func (v *View) readPairs(l *list, b *listBuffer) (delta []storedRow, err error) 
 	return delta, err
 }
 
-// transient returns a row that lasts as long as the buffer's list.
+// transient builds a row in the buffer, which is valid until the buffer is reused.
 func (b *listBuffer) transient(m member, key []byte) *row {
 	r := m.fill(b.newRow(key))
 	r.transient = true
 	return r
 }
 
-// row returns the i-th row of a list.
+// row returns the i-th row of a list, and builds it from the list's block on first use.
 func (l *list) row(i int) *row {
 	if l.rows[i] == nil {
 		const group = distance.CodeGroup

@@ -21,8 +21,8 @@ import (
 var packKey = binary.BigEndian.AppendUint32(nil, Meta)
 
 const (
-	// packedFineMax is up to how many dimensions a pack has fine codes. Beyond, they cost more to read
-	// than the rows that they spare.
+	// packedFineMax is the most dimensions for which a pack has fine codes. Beyond, they cost more to read
+	// than the rows that they save.
 	packedFineMax = 256
 	// packShare is the ratio of a list's rows to the changes in its delta below which it is packed again.
 	packShare = 8
@@ -116,15 +116,15 @@ type Packing struct {
 	fine   map[rowVersion][]byte
 }
 
-// rowVersion names a row's version in a list, which has the same codes for ever.
+// rowVersion identifies a version of a row in a list, whose codes never change.
 type rowVersion struct {
 	key     string
 	created uint64
 	list    uint32
 }
 
-// NextPacking prepares the next step of packing, or returns nil if none is due. It may read many
-// vectors, and holds up nobody. The owner calls it on every node once StoreLists is done.
+// NextPacking prepares the next step of packing, or returns nil if none is due. It may read many vectors, but
+// blocks no other work. The owner calls it on every node once StoreLists is done.
 func (x *Index) NextPacking(load Load) (*Packing, error) { return x.nextPacking(load, false, nil) }
 
 // NextBlockPacking is NextPacking for a store that may have blocks. It converts packs of the earlier form.
@@ -234,7 +234,7 @@ func (p *Packing) Store() error {
 			v.disk.Delete(listPrefix(nil, tagFine, number))
 		}
 		if l.packed, l.blocked, l.delta, l.written = true, p.blocks, 0, x.mu.batch; !l.evicted && v.c.packedFineBytes() > 0 {
-			c.evict(l) // it comes back with its fine codes
+			c.evict(l) // the next read loads it with its fine codes
 		}
 	}
 	c.publish()

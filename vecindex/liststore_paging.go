@@ -23,7 +23,7 @@ type event struct {
 	next atomic.Pointer[event] // set after the other fields
 }
 
-// record appends an event to the chain of a change's own list.
+// record appends an event to the list's chain of changes. The list must be a change's private copy.
 func (l *list) record(key string, left member, batch uint64) {
 	e := l.changes
 	l.changes, l.written, l.delta = new(event), batch, l.delta+1
@@ -34,7 +34,7 @@ func (l *list) record(key string, left member, batch uint64) {
 // rowBytes is about what a row of a resident list takes beside its code.
 const rowBytes = 150
 
-// noID stands for a row that no memo has room for.
+// noID is the id of a row that no memo covers.
 const noID = math.MaxUint32
 
 // resident returns a list with all its rows, and reports whether it had to be read.
@@ -47,7 +47,7 @@ func (v *View) residentIn(l *list, b *listBuffer) (full *list, read bool, err er
 	return v.residentBy(l, b, v.readList)
 }
 
-// residentBy is residentIn with the way to read a list into the buffer.
+// residentBy is residentIn with the function that reads a list into the buffer.
 func (v *View) residentBy(l *list, b *listBuffer, buffered func(*list, *listBuffer) (*list, error)) (full *list, read bool, err error) {
 	if !l.evicted {
 		return l, false, nil
@@ -92,8 +92,8 @@ func (v *View) admits(l *list) bool {
 	return bytes <= m.limit/4 && v.disk.refused.Add(1)%(refused+1) == 0
 }
 
-// readList returns a private copy of an evicted list with the rows that it has in this view, the
-// deleted ones last. With a buffer, it is valid until that is used again.
+// readList returns a private copy of an evicted list with the rows that it has in this view, the deleted ones
+// last. If b is not nil, the copy is valid until b is reused.
 func (v *View) readList(l *list, b *listBuffer) (*list, error) {
 	full, words := *l, v.c.size/64
 	full.evicted, full.unread, full.squares, full.widest = false, 0, 0, 0
@@ -155,7 +155,7 @@ func bufferFor(l *list) *listBuffer {
 	return new(listBuffer)
 }
 
-// lend gives a private list empty slices with room for so many rows.
+// lend gives a private list empty slices from the buffer, with capacity for the given number of rows.
 func (b *listBuffer) lend(l *list, rows int, c *coder) {
 	from := new(list)
 	if b != nil {
@@ -185,7 +185,7 @@ func (b *listBuffer) newRow(key []byte) *row {
 	return r
 }
 
-// listBuffers are those of a search.
+// listBuffers is the pool of buffers of one search.
 type listBuffers struct {
 	all        []*listBuffer
 	used, rows int
@@ -206,11 +206,11 @@ func (b *listBuffers) take(l *list) *listBuffer {
 	return b.all[b.used-1]
 }
 
-// recycle ends the use of all lists in the buffers.
+// recycle makes all buffers available again, which invalidates the lists in them.
 func (b *listBuffers) recycle() { b.used, b.rows = 0, 0 }
 
-// undo takes back, in a private list that was just read, the changes since its version. A row's first
-// event says what it was then. One that has left gets no code, so a search compares it exactly.
+// undo reverts, in a private list that was just read, the changes made since its version. A row's first event
+// has its earlier state. A row that has left is restored without a code, so a search compares it exactly.
 func (l *list) undo(none code) {
 	changed, left := l.changesSince()
 	if changed == nil {

@@ -7,38 +7,40 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// Work is one small step that makes an index better or smaller. Writing its ops changes no
-// answer, nor does leaving them unwritten: whoever goes on begins with Index.Work again.
+// Work is one small step of index maintenance, whose ops the owner logs. Neither applying nor dropping them
+// changes any row, and a successor resumes by calling Index.Work.
 type Work struct {
 	What string // train, split, merge, move, measure
-	// Ops with a time replace the version of that time, the others are new.
+	// Ops are the changes to log. One with a Time replaces the version of that time; the others are new
+	// versions.
 	Ops []Op
 }
 
-// Load reads the vector that a row has had since a time; ok is false when it has changed.
+// Load reads the vector of the row version committed at since. ok is false if the row has changed since.
 type Load func(key string, since uint64) (v []float32, ok bool, err error)
 
-// Sizes of steps.
+// Sizes of maintenance steps.
 const (
-	moveShare        = 64  // and of a long list one in so many, since each step makes it anew
-	probes           = 600 // searches that efforts are measured by
-	neighbours       = 10  // of each
-	confidenceErrors = 1.0 // standard errors of their recall that are allowed for
+	moveShare        = 64  // a step moves one in this many rows of a long list, since each step rebuilds it
+	probes           = 600 // searches in a calibration
+	neighbours       = 10  // rows that each of them finds
+	confidenceErrors = 1.0 // margin of their recall, in standard errors
 )
 
 var (
-	probeCodes   = threshold.Of("vecindex.probeCodes", 1_000_000_000, 300_000, 600_000) // codes that the probes may look at together
-	furtherLists = threshold.Of("vecindex.furtherLists", 64, 2, 8)                      // that a further probe looks at, at least
+	probeCodes   = threshold.Of("vecindex.probeCodes", 1_000_000_000, 300_000, 600_000) // codes that all probes together may scan
+	furtherLists = threshold.Of("vecindex.furtherLists", 64, 2, 8)                      // least number of lists that an extra probe visits
 )
 
 var moveMost = threshold.Of("vecindex.moveMost", 1<<18, 128, 512)
 
 var (
-	moveRows  = threshold.Of("vecindex.moveRows", 1000, 16, 128) // rows that change their lists in one step, at least
-	splitMost = threshold.Of("vecindex.splitMost", 8, 1, 4)      // lists that are split in one step, or fewer that are as long
+	moveRows  = threshold.Of("vecindex.moveRows", 1000, 16, 128) // rows that a full step moves, at least
+	splitMost = threshold.Of("vecindex.splitMost", 8, 1, 4)      // lists that one step splits, or fewer with as many rows
 )
 
-// Work gives the next step worth doing, or ok = false.
+// Work returns the next maintenance step, or ok = false if none is due. In order of priority it moves rows,
+// trains, splits and merges lists, reviews rows, and calibrates.
 func (x *Index) Work(load Load) (w Work, ok bool, err error) {
 	v := x.View()
 	open := v.lists.anyOpen()
@@ -49,7 +51,7 @@ func (x *Index) Work(load Load) (w Work, ok bool, err error) {
 	if !open && v.lists.at(int(Plain)).size() < TrainRows {
 		return Work{}, false, nil
 	}
-	if l := v.lists.at(int(Plain)); l.size() >= listRows && !v.isUnsplittable(l) { // with lists there, these rows are outside of all
+	if l := v.lists.at(int(Plain)); l.size() >= listRows && !v.isUnsplittable(l) { // if there are lists, these rows are outliers
 		if w, ok, err = v.trainPlain(load); ok || err != nil {
 			x.placing = ok
 			return w, ok, err
@@ -77,11 +79,11 @@ func (x *Index) Work(load Load) (w Work, ok bool, err error) {
 	return v.calibrate(load)
 }
 
-// needsCalibration tells whether efforts are to be measured again: when rows are twice or half as many, when half of
-// them were written, or a sixteenth and writing has ended. Rows of another kind need not be many to
-// have their neighbours in more lists than others do; while they come, measuring would hold them up, so with
-// each quarter it is only tried whether the efforts suffice for them. Efforts that a former version has
-// measured, for one limit, are outdated too.
+// needsCalibration reports whether the efforts must be measured again: the rows have doubled or halved, half
+// of them were written, or a sixteenth were and writing has stopped. Even a few rows of a new kind may have
+// their neighbours in more lists. A calibration would slow their writers, so after each quarter it only
+// validates the efforts for them. Efforts that an earlier release measured for a single limit are outdated
+// too.
 func (x *Index) needsCalibration(v *View, load Load) (bool, error) {
 	if x.quiet.looks++; x.quiet.changed != v.changed {
 		x.quiet.changed, x.quiet.looks = v.changed, 0
@@ -98,11 +100,11 @@ func (x *Index) needsCalibration(v *View, load Load) (bool, error) {
 	return !enough, err
 }
 
-// restLooks is how often Work finds nothing written before writing counts as ended.
+// restLooks is the number of calls of Work without a write after which writing counts as stopped.
 const restLooks = 3
 
-// beginCalibration begins to count anew what is written, whatever the measuring finds: equal efforts
-// are no reason to measure again.
+// beginCalibration resets the count of versions written since calibration. It does so whatever the result, so
+// that unchanged efforts cause no second calibration.
 func (x *Index) beginCalibration() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -111,11 +113,11 @@ func (x *Index) beginCalibration() {
 	c.publish()
 }
 
-// Rows is how many rows the index has.
+// Rows returns the number of live rows in the index.
 func (v *View) Rows() int { return v.rows }
 
-// Unlisted is how many of them lie in no list yet, or far outside of all: each is compared with every
-// query.
+// Unlisted returns the number of live rows in the plain list, which every search compares exactly: those that
+// have no list yet, and outliers.
 func (v *View) Unlisted() int { return v.lists.at(int(Plain)).size() }
 
 func (v *View) hasCentre(l *list) bool {
@@ -124,7 +126,8 @@ func (v *View) hasCentre(l *list) bool {
 	return n == n
 }
 
-// mergeCandidate finds an open list that is not worth its centre, while there are others.
+// mergeCandidate returns the smallest open list if it is too short to be worth its centre and the index has
+// too many lists. Otherwise it returns nil.
 func (v *View) mergeCandidate() *list {
 	var least *list
 	open := 0
@@ -142,8 +145,8 @@ func (v *View) mergeCandidate() *list {
 	return least
 }
 
-// vectors reads the vectors of some of a list's rows: at least so many, and no more than training
-// for all lists that it makes at once looks at.
+// vectors returns an evenly spaced sample of a list's vectors, for training. It examines at least least rows,
+// but no more than trainLists*sampled.
 func (v *View) vectors(l *list, least int, load Load) ([][]float32, error) {
 	l, _, err := v.resident(l)
 	if err != nil {
@@ -180,7 +183,7 @@ func (v *View) vector(r *row, load Load) ([]float32, bool, error) {
 	return x, ok, err
 }
 
-// trainPlain makes the first lists.
+// trainPlain returns the step that trains new lists for the rows of the plain list.
 func (v *View) trainPlain(load Load) (Work, bool, error) {
 	l := v.lists.at(int(Plain))
 	sample, err := v.vectors(l, sampleRows(l.size()), load)
@@ -194,14 +197,14 @@ func (v *View) trainPlain(load Load) (Work, bool, error) {
 	return Work{What: "train", Ops: ops}, true, nil
 }
 
-// isUnsplittable tells whether a list had no better centres when it was looked at last, and has not changed
-// much since.
+// isUnsplittable reports whether the last training failed to split a list, and its size has changed little
+// since.
 func (v *View) isUnsplittable(l *list) bool {
 	was, ok := v.x.unsplittable[l.number]
 	return ok && 8*max(l.size()-was, was-l.size()) < max(was, 8*listRows)
 }
 
-// noteSplittable notes whether there are centres that tell the rows of a list apart.
+// noteSplittable records whether training has found centres that separate the rows of a list, and returns ok.
 func (v *View) noteSplittable(l *list, ok bool) bool {
 	if delete(v.x.unsplittable, l.number); !ok {
 		v.x.unsplittable[l.number] = l.size()
@@ -209,7 +212,8 @@ func (v *View) noteSplittable(l *list, ok bool) bool {
 	return ok
 }
 
-// NewLists trains lists for so many rows on a sample of their vectors.
+// NewLists trains centres for the given number of rows on a sample of their vectors, and returns the ops that
+// open their lists.
 func (v *View) NewLists(sample [][]float32, rows int) ([]Op, error) {
 	centres, err := v.centresFor(sample, rows)
 	if err != nil {
@@ -222,7 +226,7 @@ func (v *View) centresFor(sample [][]float32, rows int) ([][]float32, error) {
 	return v.c.train(sample, max(1, min(rows/listRowsFor(max(rows, v.Rows())), len(sample)/sampledMin)))
 }
 
-// openListOps makes a list of each centre.
+// openListOps returns the ops that open a list for each centre and update the index's state.
 func (v *View) openListOps(centres [][]float32) (ops []Op) {
 	state := v.state
 	state.Next = max(state.Next, FirstList)
@@ -230,19 +234,19 @@ func (v *View) openListOps(centres [][]float32) (ops []Op) {
 		ops = append(ops, Op{Key: ListKey(state.Next), Value: appendCentre(nil, c, true)})
 		state.Next++
 	}
-	if !v.lists.anyOpen() { // every row is still to be placed, by all of them
+	if !v.lists.anyOpen() { // no row is placed yet, so none needs a review
 		state.Reviewed = state.Next
 	}
 	return append(ops, Op{Key: StateKey(), Value: state.Append(nil)})
 }
 
-// closeListOp has a list take no more rows; those that it has will move.
+// closeListOp returns the op that closes a list to new rows. Later steps move its rows away.
 func (v *View) closeListOp(l *list) Op {
 	at, _ := v.position(l.number)
 	return Op{Key: ListKey(l.number), Value: appendCentre(nil, v.centre(at), false)}
 }
 
-// dropEmptyOps removes the centres of closed lists that have no rows left.
+// dropEmptyOps returns the ops that delete the centres of closed lists without rows.
 func (v *View) dropEmptyOps() (ops []Op) {
 	for _, l := range v.lists.from(int(FirstList)) {
 		if !l.open && l.len() == 0 && v.hasCentre(l) {
@@ -252,8 +256,8 @@ func (v *View) dropEmptyOps() (ops []Op) {
 	return ops
 }
 
-// split puts new lists in the place of long ones. Several go together: each step that changes centres
-// copies them all.
+// split returns the step that replaces long lists by new ones. It splits several at once, because each step
+// that changes centres copies them all.
 func (v *View) split(load Load) (Work, bool, error) {
 	var centres [][]float32
 	var closed []Op
@@ -284,8 +288,8 @@ func (v *View) split(load Load) (Work, bool, error) {
 	return Work{What: "split", Ops: append(v.openListOps(centres), closed...)}, true, nil
 }
 
-// move brings rows to where they are nearest: those of lists that take none any more and, if it is their
-// turn, of the plain one.
+// move returns the step that moves rows to their nearest open lists: those of closed lists and, if plain is
+// set, of the plain list.
 func (v *View) move(plain bool, load Load) (Work, bool, error) {
 	w := Work{What: "move"}
 	for _, l := range v.lists.from(int(Plain)) {
@@ -303,7 +307,7 @@ func (v *View) move(plain bool, load Load) (Work, bool, error) {
 	return w, len(w.Ops) > 0, nil
 }
 
-// appendMoves appends the new entries of a list's rows, or of a part of them.
+// appendMoves appends new entries that move the rows of l, up to a step's limit, to their nearest open lists.
 func (v *View) appendMoves(ops []Op, l *list, load Load) ([]Op, error) {
 	l, _, err := v.resident(l)
 	if err != nil {

@@ -7,15 +7,14 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
-// Adoption takes over lists from another index of the same shape, with the entries of the rows in them.
-// The rows then need neither training nor coding when they arrive. The owner must not run Work until
-// they have.
+// Adoption copies lists from another index of the same shape, so that rows which move here can keep their
+// entries and need neither training nor coding. The owner must not run Work until those rows have arrived.
 type Adoption struct {
 	x     *Index
-	lists []Op // the source's that are still to be opened
+	lists []Op // the source's lists that are still to be opened
 
-	before  *View             // the index without them
-	numbers map[uint32]uint32 // of the opened lists, by the source's numbers
+	before  *View             // the index before they were opened
+	numbers map[uint32]uint32 // from the source's list numbers to those here
 	next    uint32            // the number after theirs
 }
 
@@ -24,8 +23,8 @@ func (x *Index) Adopt(lists []Op) *Adoption {
 	return &Adoption{x: x, lists: lists, numbers: map[uint32]uint32{}}
 }
 
-// Step returns the next step that prepares the index, or ok = false when none is left. The first opens a
-// list with each centre that is new here; the others review the present rows.
+// Step returns the next step that prepares the index, or ok = false when none is left. The first step opens a
+// list for each centre that is new here. The others reassign the existing rows that are nearer to those.
 func (a *Adoption) Step(load Load) (w Work, ok bool, err error) {
 	v := a.x.View()
 	var centres [][]float32
@@ -46,7 +45,8 @@ func (a *Adoption) Step(load Load) (w Work, ok bool, err error) {
 	return Work{What: "adopt", Ops: v.openListOps(centres)}, true, nil
 }
 
-// withoutRows copies lists without their rows, which the copy must not keep in memory after an eviction.
+// withoutRows copies only the numbers and open flags of lists, so that the copy keeps no evicted rows in
+// memory.
 func withoutRows(from *lists) (to lists) {
 	for i, l := range from.from(0) {
 		to.insert(i, &list{number: l.number, open: l.open}, 0)

@@ -8,19 +8,18 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// Sizes of a step.
+// Limits of one step of a review.
 var (
 	reviewRows  = threshold.Of("vecindex.reviewRows", 20_000, 128, 2<<10)          // vectors that are looked at
 	reviewCodes = threshold.Of("vecindex.reviewCodes", 100_000_000, 4<<10, 64<<10) // codes that are compared with a new centre
 )
 
-// review moves rows that lie nearer to a list which was made after they were placed. A split
-// moves the rows of its own list alone, yet the new centres may be the nearest ones of rows
-// that lie beyond its border; a search for their neighbours would not come to them (LIRE,
-// arXiv 2410.14452).
+// review returns the next step that reassigns rows to a nearer list which was made after they were placed. A
+// split moves only the rows of its own list, but the new centres may also be the nearest for rows of adjacent
+// lists, and a search for their neighbours would miss them (LIRE, arXiv 2410.14452).
 //
-// A row's code bounds its distance to a new centre, so few vectors are looked at. Of the rows that
-// are hardly nearer to a new centre than to their own one in forty or so may be passed over.
+// A row's code bounds its distance from a new centre, so few vectors are read. About one in forty of the rows
+// that are barely nearer to a new centre may be missed.
 func (x *Index) review(v *View, load Load) (Work, bool, error) {
 	at := &x.reviewing
 	if at.upto <= v.state.Reviewed { // the review of another node has come further meanwhile
@@ -63,25 +62,26 @@ func (x *Index) review(v *View, load Load) (Work, bool, error) {
 type reviewer struct {
 	v           *View
 	load        Load
-	first, last int // positions of the new lists, and behind them
+	first, last int // positions of the new lists: [first, last)
 	codes       int // that were compared with a new centre
-	compared    int // rows whose vectors were
+	compared    int // rows whose vectors were compared
 
 	dots, bounds, rotated []float32
-	centres               [][]float32 // of the new lists, as the rows' vectors are; nil before it is needed
-	near                  []ranked    // new lists that may have taken rows of the one at hand
+	centres               [][]float32 // of the new lists, unrotated; each is nil until needed
+	near                  []ranked    // new lists that may be nearer for rows of the current list
 	places                []int32
 	coded                 distance.CodeQuery
 	unsorted, candidates  []moveCandidate
 }
 
-// moveCandidate is a row's place in its list, then the position of a new list that may be nearer.
+// moveCandidate packs a row's position in its list, in the high half, with the position of a new list that
+// may be nearer.
 type moveCandidate uint64
 
 func (s moveCandidate) row() int  { return int(s >> 32) }
 func (s moveCandidate) list() int { return int(uint32(s)) }
 
-// reassignRows gives new entries to those rows of a list that lie nearer to a new one.
+// reassignRows returns new entries for the rows of l that are nearer to a new list.
 func (r *reviewer) reassignRows(l *list) (ops []Op, err error) {
 	if r.neighbours(l); len(r.near) == 0 {
 		return nil, nil
@@ -117,8 +117,8 @@ func (r *reviewer) reassignRows(l *list) (ops []Op, err error) {
 	return ops, nil
 }
 
-// neighbours finds the new lists near enough: a row at a distance d from its centre is not nearer
-// to one that lies more than 2d away from that.
+// neighbours sets r.near to the new lists that may be nearer for a row of l. A row at distance d from its
+// centre cannot be nearer to a centre more than 2d away from that one.
 func (r *reviewer) neighbours(l *list) {
 	v, size := r.v, r.v.c.size
 	own, _ := v.position(l.number)
@@ -137,7 +137,8 @@ func (r *reviewer) neighbours(l *list) {
 	}
 }
 
-// findCandidates finds which rows of a list may by their codes be nearer to a new one, in order.
+// findCandidates sets r.candidates to the rows of l whose codes admit that a list in r.near is nearer, sorted
+// by row.
 func (r *reviewer) findCandidates(l *list) {
 	own, _ := r.v.position(l.number)
 	r.bounds = grow(r.bounds[:0], inGroups(len(l.rows)))[:len(l.rows)]
@@ -157,7 +158,7 @@ func (r *reviewer) findCandidates(l *list) {
 	r.sort(len(l.rows))
 }
 
-// sort puts the suspicions of so many rows in their order, by counting.
+// sort orders r.unsorted by row into r.candidates, with a counting sort.
 func (r *reviewer) sort(rows int) {
 	ends := append(r.places[:0], make([]int32, rows+1)...)
 	for _, s := range r.unsorted {
@@ -173,8 +174,8 @@ func (r *reviewer) sort(rows int) {
 	}
 }
 
-// nearer tells whether a row's vector lies nearer to one of some new lists than a squared distance. Their
-// few centres are turned back, rather than so many rows rotated.
+// nearer reports whether a vector's squared distance from the centre of any of the lists is below square. It
+// unrotates the few centres instead of rotating the many rows.
 func (r *reviewer) nearer(vector []float32, lists []moveCandidate, square float32) bool {
 	if r.v.c.Metric == distance.Cosine {
 		if vector = append(r.rotated[:0], vector...); !distance.Normalize(vector) {

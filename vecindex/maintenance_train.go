@@ -12,21 +12,20 @@ import (
 const (
 	listRows   = 200          // what training and splits aim at, up to a million rows
 	splitRatio = 3            // a list that is so many times as long is split
-	mergeRows  = listRows / 8 // a shorter one is given up
-	trainLists = 1024         // for which training looks at so many vectors each as it likes to:
+	mergeRows  = listRows / 8 // a shorter list is merged into others
+	trainLists = 1024         // up to this many lists, training uses sampled vectors for each
 	sampled    = 48
-	sampledMin = 10 // for more lists it looks at fewer, at least at these
+	sampledMin = 10 // with more lists it uses fewer, but at least this many
 )
 
 // listRowsFor is the size of list that an index of so many rows aims at. It grows with their root from a
 // million on, so that the centres, which stay in memory, and the training sample do too.
 func listRowsFor(rows int) int { return max(listRows, int(math.Sqrt(float64(rows))/5)) }
 
-// TrainRows is how many rows an index has before it has lists: fewer are all compared as
-// they are.
+// TrainRows is the number of rows from which an index trains lists. Fewer are all compared exactly.
 const TrainRows = 5 * listRows
 
-// train gives centres for about so many lists, rotated, from a sample of the rows' vectors.
+// train returns rotated centres for about the given number of lists, by k-means on a sample of vectors.
 func (c *coder) train(sample [][]float32, lists int) ([][]float32, error) {
 	var rotated [][]float32
 	for _, v := range sample {
@@ -43,7 +42,7 @@ func (c *coder) train(sample [][]float32, lists int) ([][]float32, error) {
 	})
 }
 
-// sampleRows is how many of n rows training for them looks at.
+// sampleRows returns the size of the training sample for n rows, which may exceed n.
 func sampleRows(n int) int {
 	return max(TrainRows, min(n/listRows, trainLists)*sampled, n/listRowsFor(n)*sampledMin)
 }
@@ -51,7 +50,8 @@ func sampleRows(n int) int {
 // SampleSize returns about how many of n rows Sample chooses.
 func SampleSize(n int) int { return min(n, sampleRows(n)) }
 
-// Sample chooses which of n rows training for them looks at.
+// Sample returns a function that decides at random, for each of n rows in turn, whether it is in the training
+// sample.
 func Sample(n int, seed uint64) func() bool {
 	want := float64(sampleRows(n))
 	random := rand.New(rand.NewPCG(seed, 1))

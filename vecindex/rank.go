@@ -7,7 +7,7 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// ranked is a list and how promising it is.
+// ranked is a list with its rank for a query.
 type ranked struct {
 	at     int     // in the view's lists
 	rank   float64 // less is better; -infinity for lists without a centre
@@ -17,22 +17,22 @@ type ranked struct {
 	bound  bool    // rank is only a lower bound, and nothing else but at is set
 }
 
-// ranking gives the lists in order, and sorts no more of them than are asked for. Of thousands a search
-// needs a few dozen, so the heap has only those that may be within a limit, which grows.
+// ranking yields the lists in the order of their ranks, and sorts no more than are asked for. A search needs
+// a few dozen of thousands, so the heap has only those that may be within a limit, which grows.
 type ranking struct {
 	heap  []ranked
 	limit float32 // of the squared distance; MaxFloat32 once the heap has had all lists
 }
 
-// listState is how far a search has come with a list that has a centre.
+// listState is a search's progress with one list that has a centre.
 type listState struct {
-	refined bool // scratch.dots has the product with its centre, and the sieve the exact distance
-	queued  bool // the ranking's heap has had it
-	taken   bool // the search has come to it
+	refined bool // scratch.dots has the product with its centre, and the prefilter the exact distance
+	queued  bool // it has entered the ranking's heap
+	taken   bool // the search has visited it or ruled it out
 }
 
-// roughFrom is the number of elements in all centres from which they outgrow the processor's caches,
-// so that a search ranks them by a sieve and reads only the nearest exactly.
+// roughFrom is the number of elements in all centres from which they outgrow the processor's caches. A search
+// then ranks them with the prefilter, and reads only the nearest exactly.
 var roughFrom = threshold.Of("vecindex.roughFrom", 1<<16, 16, 1<<10)
 
 // rank orders the lists with centres for the query.
@@ -73,7 +73,7 @@ func (r *ranking) admit(s *search, limit float32) {
 	}
 }
 
-// refined returns the exact rank of the i-th list with a centre. The search's sieve has yielded it.
+// refined returns the exact rank of the i-th list with a centre, which the prefilter must have yielded.
 func (s *search) refined(i int) ranked {
 	if !s.states[i].refined {
 		s.dots[i], s.states[i].refined = distance.Dot(s.rotated, s.v.centre(i+int(FirstList))), true
@@ -83,8 +83,7 @@ func (s *search) refined(i int) ranked {
 	return at
 }
 
-// ranked tells how promising the i-th list with a centre is, by the centre's inner product with
-// the query.
+// ranked computes the rank of the i-th list with a centre, from the centre's inner product with the query.
 func (s *search) ranked(i int, dot float32) ranked {
 	v := s.v
 	square := max(0, v.squared(i, s.rotated, s.square, dot))
@@ -104,12 +103,12 @@ func (s *search) ranked(i int, dot float32) ranked {
 // limitGrowth is the factor by which a ranking's limit grows, at first.
 const limitGrowth = 1.1
 
-// next takes the most promising list that is left for a search.
+// next removes and returns the most promising remaining list.
 func (r *ranking) next(s *search) (ranked, bool) {
 	for growth := limitGrowth; ; {
 		switch {
 		case r.limit < math.MaxFloat32 && (len(r.heap) == 0 || r.heap[0].rank > float64(r.limit)):
-			least := 1e-3*float64(s.square) + 1e-30 // below that, bounds tell little
+			least := 1e-3*float64(s.square) + 1e-30 // bounds are too imprecise below this
 			r.admit(s, float32(min(max(float64(r.limit), least)*growth, math.MaxFloat32)))
 			growth *= growth
 		case len(r.heap) == 0:
@@ -154,13 +153,13 @@ func (r *ranking) sink(i int) {
 	}
 }
 
-// beyond tells whether an exact search can do without a list.
+// beyond reports whether the search is exact and can skip a list, because that is out of reach.
 func (s *search) beyond(l *list, at ranked) bool {
 	return s.Effort == Exact && s.v.c.Metric != distance.InnerProduct && at.rank > -math.MaxFloat32 && s.outOfReach(l, at)
 }
 
-// outOfReach tells whether no row of a list can be near enough: its centre is farther away than the
-// farthest row from there and the greatest distance that counts together.
+// outOfReach reports whether the triangle inequality rules out all rows of a list: its centre is farther from
+// the query than the list's radius plus the distance of the last hit.
 func (s *search) outOfReach(l *list, at ranked) bool {
 	away := math.Sqrt(max(0, float64(at.square-s.rounding(at))))
 	return away > (math.Sqrt(l.widest)+math.Sqrt(max(0, s.reach())))*(1+1e-5)

@@ -7,11 +7,11 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
-// centres are rotated vectors of one size, behind each other.
+// centres holds the rotated centres of the lists in contiguous arrays, both exact and quantized.
 type centres struct {
 	exact  []float32
 	norms  []float32 // their squared lengths; NaN for a list that has none
-	rough  []int8    // see distance.Roughen
+	rough  []int8    // quantized by distance.Roughen
 	scales []float32
 
 	groupOf []int32 // the group of each in level
@@ -25,13 +25,14 @@ func (c *centres) clone() centres {
 	return centres{cloneWithSpare(c.exact), cloneWithSpare(c.norms), cloneWithSpare(c.rough), cloneWithSpare(c.scales), cloneWithSpare(c.groupOf), c.level}
 }
 
-// cloneWithSpare gives a copy to which some more can be added.
+// cloneWithSpare returns a copy of s with spare capacity.
 func cloneWithSpare[T any](s []T) []T { return append(make([]T, 0, withSpare(len(s))), s...) }
 
-// withSpare is for how many elements room is made when there are n: what is laid anew mostly grows next.
+// withSpare returns the capacity to allocate for n elements, since a slice that is rebuilt usually grows
+// next.
 func withSpare(n int) int { return n + n/8 }
 
-// insert makes room for the i-th, which lies nowhere.
+// insert adds a slot at index i for a list whose centre is not known yet.
 func (c *centres) insert(i, size int) {
 	c.exact, c.norms = slices.Insert(c.exact, i*size, make([]float32, size)...), slices.Insert(c.norms, i, float32(math.NaN()))
 	c.rough, c.scales = slices.Insert(c.rough, i*size, make([]int8, size)...), slices.Insert(c.scales, i, 0)

@@ -14,7 +14,8 @@ import (
 // codes, and reads only the few centres that may be near (rank_prefilter.go). Each node derives the level from
 // the centres, so it is not stored, and nodes need not agree on it.
 
-// An index has a second level from so many dimensions, and so many elements in all centres.
+// An index has a second level if its vectors have groupedDimsMin dimensions, and all centres together
+// groupedElementsMin elements.
 var (
 	groupedDimsMin     = threshold.Of("vecindex.groupedDimsMin", 384, 64, 128)
 	groupedElementsMin = threshold.Of("vecindex.groupedElementsMin", 1<<19, 256, 1<<10)
@@ -134,7 +135,7 @@ func (g *group) encode(c *centres, k *coder) {
 	}
 }
 
-// bytes is the size of the level in memory. It may be nil.
+// bytes returns the level's size in memory. l may be nil.
 func (l *level) bytes() (n int64) {
 	if l == nil {
 		return 0

@@ -28,8 +28,8 @@ func (s *search) spreadOf(i int) float32 {
 	return s.length * float32(math.Sqrt(square))
 }
 
-// productDistance is search.listDistance by inner product, for the i-th list and its gap. The cube makes
-// it grow about as the number of lists does, like the distances of the other metrics.
+// productDistance is search.listDistance for the inner product, given a list's turn i and its gap. The cube
+// makes it grow about as the number of lists does, like the distances of the other metrics.
 func productDistance(i int, gap float64) float64 {
 	if !(gap > 0) {
 		return leastProductEffort
@@ -38,10 +38,10 @@ func productDistance(i int, gap float64) float64 {
 	return min(max(productUnit*gap*gap*gap*root*math.Sqrt(root), leastProductEffort), 1e30)
 }
 
-// gap is by how many spreads a row must beat its centre to beat the last hit.
+// gap returns by how many spreads a row's inner product must exceed its centre's to beat the last hit.
 func (s *search) gap(at ranked) float64 { return (-s.worst - float64(at.dot)) / float64(at.spread) }
 
-// minListDistance is a lower bound on search.listDistance for the i-th list and all after it.
+// minListDistance returns a lower bound on search.listDistance for the i-th list and all after it.
 func (s *search) minListDistance(i int, at ranked) float64 {
 	if s.v.c.Metric != distance.InnerProduct {
 		return s.listDistance(i, at)

@@ -9,12 +9,12 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// sigmasCertain is how many standard deviations of a code's error a bound allows for where a search must
-// be able to rely on it. The rotation makes that error normal whatever the data, so such a bound fails
-// less than once in 10¹¹ times.
+// sigmasCertain is the margin, in standard deviations of a code's error, of a bound that a search must be
+// able to rely on. The rotation makes that error normal whatever the data, so such a bound fails less than
+// once in 10¹¹ times.
 const sigmasCertain = 7
 
-// prefilter finds the centres that may be within a distance of a vector, by their rough copies. With a
+// prefilter finds the centres that may be within a distance of a vector, by their quantized copies. With a
 // second level it reads only those whose codes admit the distance.
 type prefilter struct {
 	centres *centres
@@ -23,7 +23,7 @@ type prefilter struct {
 	// exact one. It is NaN for a list without a centre, and infinite for a centre that is not read yet.
 	squares []float32
 	covered float32 // all centres within this squared distance are read
-	read    int     // how many that took
+	read    int     // number of centres read
 
 	coarse []float32 // in the level's order: the bounds by the codes; infinite once a centre is read
 	mean   float64   // of the squared distances by the level
@@ -31,12 +31,12 @@ type prefilter struct {
 	places, passed []int32
 	bounds         []float32
 	coded          distance.CodeQuery
-	gathered       centres // copies of some rough centres, in a row for the kernel
+	gathered       centres // contiguous copies of some quantized centres, for the kernel
 }
 
 var infinite = float32(math.Inf(1))
 
-// reset prepares the sieve for a vector whose squared distances the caller writes to squares.
+// reset prepares the prefilter for a vector whose squared distances the caller writes to squares.
 func (s *prefilter) reset(c *centres, vector []float32) {
 	s.centres, s.vector, s.covered, s.read, s.mean = c, vector, infinite, 0, 0
 	s.squares = grow(s.squares[:0], len(c.norms))
@@ -45,7 +45,7 @@ func (s *prefilter) reset(c *centres, vector []float32) {
 // release drops the references that would keep a version of the centres alive.
 func (s *prefilter) release() { s.centres, s.vector = nil, nil }
 
-// bound prepares the sieve for a vector, and returns the bound of a centre that is near.
+// bound prepares the prefilter for a vector, and returns the lower bound of a near centre, as a first limit.
 func (s *prefilter) bound(c *centres, vector []float32) (near float32) {
 	if s.reset(c, vector); c.level == nil {
 		return s.readRange(0, len(c.norms))
@@ -94,7 +94,8 @@ func leastAt(numbers []float32) (at int) {
 	return at
 }
 
-// readRange bounds the centres from first to before end by their rough copies, and returns the least bound.
+// readRange bounds the distances of the centres in [first, end) by their quantized copies, and returns the
+// least bound.
 func (s *prefilter) readRange(first, end int) float32 {
 	c := s.centres
 	s.read += end - first
@@ -104,7 +105,7 @@ func (s *prefilter) readRange(first, end int) float32 {
 // gatherBytes is how many bytes of rough centres readSome copies at a time.
 var gatherBytes = threshold.Of("vecindex.gatherBytes", 32<<10, 256, 4<<10)
 
-// readSome is readRange for any centres.
+// readSome is readRange for the centres with the given indexes.
 func (s *prefilter) readSome(which []int32) (least float32) {
 	const together = 4 // the kernel takes so many at once
 	c, g, size := s.centres, &s.gathered, len(s.vector)

@@ -14,61 +14,62 @@ import (
 type Query struct {
 	Vector []float32
 	K      int
-	Within float64 // rows that are farther do not count; 0 or infinite: all do
+	Within float64 // excludes farther rows; 0 or infinity excludes none
 	At     uint64  // the snapshot's timestamp
 	// Bound, when positive, is a distance within which the caller has K rows from elsewhere. The search
 	// proceeds as if it had found those itself, and returns only rows that are no farther.
 	Bound float64
-	// VoidAlways asks for the rows without a distance however many others there are; VoidWithin says
-	// that they count whatever Within is.
+	// VoidAlways asks for the rows without a distance even if there are K others. VoidWithin includes them
+	// regardless of Within.
 	VoidAlways, VoidWithin bool
-	// Effort is how far to go through the lists, of [View.Effort], or Exact.
+	// Effort determines how many lists are visited. It is a result of [View.Effort], or Exact.
 	Effort float64
-	// Recall is what the effort is for: the higher, the less codes are believed.
+	// Recall is the target that Effort is for. A higher one widens the error margin of the codes.
 	Recall float64
-	// Skip, when set, passes over rows that the caller knows better.
+	// Skip, when set, excludes rows of which the caller has another version.
 	Skip func(key string) bool
-	// Accept, when set, tells whether a row counts. Its vector is given as in a Hit.
+	// Accept, when set, is the filter: it reports whether a row qualifies. vector is as in Hit, and may be
+	// nil.
 	Accept func(key string, vector []float32) (bool, error)
 	// AcceptHit, when set, replaces Accept for rows with a distance, and can use their payloads.
 	AcceptHit func(Hit) (bool, error)
-	// Memo, when set, remembers what Accept says.
+	// Memo, when set, caches the results of Accept.
 	Memo *Memo
 	// Narrow, when set, is called after each row that Accept refuses, until it returns a set of all keys
 	// that Accept may pass at the snapshot. Found.Refused then lacks the others.
 	Narrow func() (*KeySet, error)
 	// Refusals, when not 0, asks for Found.Refused.
 	Refusals int
-	// Most, when not 0, bounds how many rows Accept is asked about: ErrMany beyond.
+	// Most, when not 0, limits the calls of Accept. Beyond it the search fails with ErrMany.
 	Most int
-	// Loads, when not 0, bounds how many rows Load is asked for: ErrMany beyond.
+	// Loads, when not 0, limits the calls of Load. Beyond it the search fails with ErrMany.
 	Loads int
-	// Load reads a row's vector as of At. It may use it again after the call.
+	// Load reads a row's vector as of At. It may reuse the result's memory in its next call.
 	Load func(key string) ([]float32, error)
 	// LoadHit, when set, replaces Load. Its argument has the key and the timestamp of the version.
 	LoadHit func(Hit) ([]float32, error)
-	// Check, when set, is asked for each list and now and then within one; its error ends the search.
+	// Check, when set, is called for each list and periodically within one. Its error ends the search.
 	Check func() error
 }
 
 // Hit is a row that was found.
 type Hit struct {
 	Key      string
-	Distance float64   // in the order of the true one; for L2 it is squared
-	Vector   []float32 // if the index has it in memory, where nobody changes it
+	Distance float64   // monotonic in the true distance; squared for L2
+	Vector   []float32 // nil unless it is cached; read only
 	Created  uint64    // the timestamp of the row's version
 
-	far          float64 // how far the list was that had it, as enough counts
-	uncalibrated bool    // it came after efforts were measured
+	far          float64 // the listDistance of its list
+	uncalibrated bool    // it was written after calibration
 	row          *row
 }
 
-// Found is what a search gives: the K nearest rows, in the order of their distances and
-// then of their keys, and those as far away as the last of them.
+// Found is the result of a search: the K nearest rows, ordered by distance and then key, and any that tie
+// with the last.
 type Found struct {
 	Hits []Hit
-	// Void are rows without a distance, which come after all others; they are looked for
-	// when there are fewer than K others, or when the query says so.
+	// Void has the keys of rows without a distance, which sort after all others. It is filled if there are
+	// fewer than K hits, or if the query asks for it.
 	Void []string
 	// Newer is the time of a change in the view, after the snapshot, that may alter the result: a row that
 	// has come near enough, or a hit that has gone. It is 0 if a search of the newest rows would find the same.
@@ -88,36 +89,37 @@ func (v *View) Excludes(f Found, query, vector []float32) bool {
 	return f.hasRadius && len(vector) == v.c.Dims && v.c.measure(query, vector) > f.radius
 }
 
-// Stats tell what a search did.
+// Stats counts the work of a search.
 type Stats struct {
 	Lists, Codes, Compared int
 	Read                   int  // lists whose rows or codes were not in memory
 	All                    bool // it went through all lists
 }
 
-// ErrMany says that a search asks for more rows than it may: to look at all in order is quicker.
+// ErrMany reports that a search has exceeded its limit of rows, so that a sequential scan is faster.
 var ErrMany = errors.New("vecindex: too many rows have to be looked at")
 
-// Exact is the effort that finds what comparing all rows would. Through all lists goes also
-// thorough, which hardly believes the codes.
+// Exact is the effort that finds what comparing all rows would. The effort thorough also visits all lists,
+// but still rules rows out by their codes, with a wide margin.
 var Exact = math.Inf(1)
 
 const thorough = math.MaxFloat64
 
-// believed is how many standard deviations of a code's error are allowed for, doubted the
-// same for a search that is to find all but one in thousands.
+// sigmasMin is the least margin of a code's bound, in standard deviations of its error. sigmasMax is the
+// margin of a search that may miss only one row in thousands.
 const (
 	sigmasMin = 2.0
 	sigmasMax = 5.0
 )
 
-// sigmasFor is how many are allowed for at a recall: a code is to mislead no more often than a search may
-// miss. It loses a neighbour only if that is one of the last: of word vectors, one time in seven.
+// sigmasFor returns the margin for a recall, in standard deviations, so that a code misleads no more often
+// than the search may miss. A wrong bound loses a neighbour only if that is one of the last: for word
+// vectors, one time in seven.
 func sigmasFor(recall float64) float32 {
 	return float32(min(max(sigmasMin, math.Sqrt2*math.Erfinv(2*recall-1)), sigmasMax))
 }
 
-// search is a search under way.
+// search is the state of a running search.
 type search struct {
 	v *View
 	Query
@@ -126,27 +128,27 @@ type search struct {
 	asked   int     // rows that Accept was asked about
 	loaded  int     // rows that Load was asked for
 	turns   int     // rows that were looked at one by one
-	idle    int     // lists of rows that are near and do not count: as if they were not there
+	idle    int     // lists that do not count towards the effort, since their rows are filtered out or deleted
 	worst   float64 // distance of the K-th hit, infinity before there is one
-	far     float64 // of the list at hand
+	far     float64 // the listDistance of the current list
 	widest  float32 // the greatest spread of a list; by inner product only
 	dense   float64 // greatest reach of a search that is not in an empty region
-	sigmas  float32 // of a code's error that are allowed for
-	nearest topK    // of the K nearest hits; Hits has them and those that were near enough once
+	sigmas  float32 // margin of the codes' bounds, in standard deviations
+	nearest topK    // distances of the K nearest hits; Hits also has superseded ones
 	rejects topK    // for Found.Refused
-	trimAt  int     // how many hits there may be before some go
+	trimAt  int     // the length of Hits at which it is trimmed
 	rotated []float32
 	keys    *KeySet // from Narrow
 	*scratch
 	length      float32 // of the query, where the metric is the inner product
-	square      float32 // of the query's length
+	square      float32 // the query's squared length
 	coded       distance.CodeQuery
-	codes       bool // they say something about the query
-	excludeSelf bool // rows with the query's own vector do not count
+	codes       bool // the query could be rotated, so codes bound its distances
+	excludeSelf bool // skip rows whose vector equals the query
 	postpones   bool // candidates go to the backlog
 	skips       bool // Skip has passed over a row
 	omits       bool // it has passed over an unpromising list
-	loadVersion Load // in the place of Query.Load, for a search that has no snapshot of the store
+	loadVersion Load // replaces Query.Load in a search without a snapshot of the store
 
 	undefined []*row // whose distance is not a number, found while such were wanted
 }
@@ -159,7 +161,7 @@ type scratch struct {
 	dots    []float32
 	order   ranking
 	backlog backlog
-	buffers listBuffers // of the backlog's lists, and of the one at hand
+	buffers listBuffers // of the backlog's lists and the current one
 	levels  []float32   // of one fine code
 
 	prefilter prefilter
@@ -168,7 +170,7 @@ type scratch struct {
 
 var scratches = sync.Pool{New: func() any { return new(scratch) }}
 
-// Search finds the rows nearest to a vector, whose length is that of the index.
+// Search returns the rows nearest to q.Vector, which must have the index's dimensions.
 func (v *View) Search(q Query) (Found, error) {
 	memory := scratches.Get().(*scratch)
 	defer scratches.Put(memory)
@@ -205,7 +207,7 @@ func (v *View) Search(q Query) (Found, error) {
 	return s.Found, nil
 }
 
-// begin makes a search that has looked at nothing yet.
+// begin initializes a search, which has visited no list yet.
 func (v *View) begin(q Query, memory *scratch) *search {
 	s := &search{v: v, Query: q, scratch: memory, rotated: make([]float32, v.c.size)}
 	s.worst = s.bound()
@@ -231,16 +233,16 @@ func (v *View) begin(q Query, memory *scratch) *search {
 	return s
 }
 
-// bound is the distance, as hits are ordered by it, beyond which no row counts.
+// bound returns Query.Within on the scale of Hit.Distance, or infinity if there is no limit.
 func (s *search) bound() float64 {
 	if s.Within == 0 {
 		return math.Inf(1)
 	}
 	d := s.v.c.measured(s.Within)
-	return d + 1e-9*math.Abs(d) // the caller looks at the last digits
+	return d + 1e-9*math.Abs(d) // the caller makes the exact comparison
 }
 
-// lists goes through the lists with a centre, the most promising first.
+// lists visits the lists with a centre, the most promising first, until the effort is spent.
 func (s *search) lists() error {
 	order := s.rank()
 	s.postpones = s.Effort < thorough && s.v.exceedsCache()
@@ -251,7 +253,7 @@ func (s *search) lists() error {
 			return s.exhausted()
 		}
 		l := s.v.lists.at(next.at)
-		if s.v.c.Metric == distance.InnerProduct && l.dead > l.len()/2 { // mostly deleted: it takes no turn from the others
+		if s.v.c.Metric == distance.InnerProduct && l.dead > l.len()/2 { // mostly deleted, so it does not count towards the effort
 			s.idle++
 		}
 		if l.len() == 0 {
@@ -294,7 +296,8 @@ func (s *search) exhausted() error {
 	return s.searchBoundaries()
 }
 
-// account records what a list has yielded.
+// account updates the stopping rules with a list's tally: whether it had hits, or only rows that the filter
+// rejects.
 func (s *search) account(l *list, t tally) {
 	if t.hits > 0 || s.Bound > 0 && s.dense == 0 { // assumed hits count as those of the nearest list
 		s.noteHits(l)
@@ -314,7 +317,7 @@ func (s *search) finish(next ranked, order *ranking) error {
 	return s.searchBoundaries()
 }
 
-// checkAndVisit visits one list more, if the search is to go on.
+// checkAndVisit calls Query.Check, and then counts and visits a list.
 func (s *search) checkAndVisit(l *list, at ranked) error {
 	if err := s.check(); err != nil {
 		return err
@@ -323,7 +326,7 @@ func (s *search) checkAndVisit(l *list, at ranked) error {
 	return s.visit(l, at)
 }
 
-// check asks whether the search is to go on.
+// check calls Query.Check, if it is set.
 func (s *search) check() error {
 	if s.Check == nil {
 		return nil
@@ -331,10 +334,10 @@ func (s *search) check() error {
 	return s.Check()
 }
 
-// checkRows is how many rows are looked at one by one before Check is asked again.
+// checkRows is the number of rows examined between two calls of Query.Check.
 var checkRows = threshold.Of("vecindex.checkRows", 256, 2, 32)
 
-// countRow is for one row more.
+// countRow counts an examined row, and periodically calls Query.Check.
 func (s *search) countRow() error {
 	if s.turns++; s.turns%checkRows != 0 {
 		return nil
@@ -342,7 +345,8 @@ func (s *search) countRow() error {
 	return s.check()
 }
 
-// visit looks at the rows of a list with a centre.
+// visit searches a list with a centre, reading it if it is evicted. Its candidates are compared at once or
+// added to the backlog.
 func (s *search) visit(l *list, at ranked) error {
 	if !s.codes || !(at.rank > -math.MaxFloat32) {
 		return s.plain(l)
@@ -364,12 +368,12 @@ func (s *search) visit(l *list, at ranked) error {
 	return s.scan(full, at)
 }
 
-// uncalibratedFactor is how many times as far a search goes among rows that came after efforts were
-// measured. Where they lie there may be no lists yet but those of far-away rows, or lists that
-// have just been split: neighbours are in more of them than they will be.
+// uncalibratedFactor multiplies the effort if most hits were written after calibration. Their region may have
+// only the lists of distant rows, or lists that were just split, so their neighbours are spread over more
+// lists than they will be.
 const uncalibratedFactor = 2
 
-// enough tells whether the list at hand is too far away to have any of the K nearest rows.
+// enough reports whether the search may stop, because the current list is too far away for the effort.
 func (s *search) enough() bool { return s.enoughAt(s.far) }
 
 func (s *search) enoughAt(far float64) bool {
@@ -380,9 +384,9 @@ func (s *search) enoughAt(far float64) bool {
 	return 2*s.nearest.uncalibrated <= s.K || far > uncalibratedFactor*effort
 }
 
-// listDistance says how far away the i-th list is: by its centre, and by the root of how many are
-// nearer. Of the rules that were tried this one needs the fewest lists for a recall on data
-// of all kinds.
+// listDistance returns the distance that is compared with the effort for the i-th list in rank order: its
+// centre's squared distance times the square root of i+1. Of the rules that were tried, this one needs the
+// fewest lists for a recall on all kinds of data. The inner product uses productDistance.
 func (s *search) listDistance(i int, at ranked) float64 {
 	if s.v.c.Metric == distance.InnerProduct {
 		return productDistance(i, s.gap(at))
@@ -390,7 +394,8 @@ func (s *search) listDistance(i int, at ranked) float64 {
 	return math.Sqrt(float64(i+1)) * float64(at.square)
 }
 
-// reach is the squared distance of the K-th hit, by which distant lists are measured.
+// reach returns the squared distance of the K-th hit, which is the unit of listDistance. It is 1 for the
+// inner product.
 func (s *search) reach() float64 { return s.reachOf(s.worst) }
 
 func (s *search) reachOf(worst float64) float64 {
@@ -403,8 +408,8 @@ func (s *search) reachOf(worst float64) float64 {
 	return worst
 }
 
-// filterFactor is how much more effort a condition asks for: the K nearest of one row in a hundred
-// lie as far apart as the K × 100 nearest of all.
+// filterFactor returns the factor by which a filter raises the effort: the K nearest of one row in a hundred
+// are as far apart as the K × 100 nearest of all.
 func (s *search) filterFactor() float64 {
 	each := float64(s.passed+s.refused+1) / float64(s.passed+1) * float64(s.inside+s.outside+1) / float64(s.inside+1)
 	return 1 + (math.Sqrt(each)-1)/4
@@ -422,7 +427,7 @@ func (s *search) resident(l *list) (*list, error) {
 	return l, err
 }
 
-// plain compares the rows of a list one by one.
+// plain compares all rows of a list exactly, without codes.
 func (s *search) plain(l *list) error {
 	s.v.x.touch(l)
 	l, err := s.resident(l)
@@ -444,13 +449,14 @@ func (s *search) plain(l *list) error {
 	return nil
 }
 
-// rounding bounds the error of a squared distance from a centre: it is the difference of numbers
-// that may be far greater.
+// rounding bounds the rounding error of the query's squared distance from a centre, which is a difference of
+// numbers that may be far greater.
 func (s *search) rounding(at ranked) float32 {
 	return 1e-5 * (s.square + s.v.norms[at.at-int(FirstList)])
 }
 
-// terms says how a row's distance follows from its code. Rounding has its own small part.
+// terms returns the coefficients that turn a code of the list into a lower bound of its row's distance. They
+// include a margin for rounding.
 func (s *search) terms(at ranked) distance.CodeTerms {
 	rounding := s.rounding(at)
 	away := float32(math.Sqrt(float64(at.square + rounding)))
@@ -464,17 +470,17 @@ func (s *search) terms(at ranked) distance.CodeTerms {
 	return distance.CodeTerms{Square: 1, Base: at.square - rounding, Product: 2, Error: 2 * s.sigmas * away}
 }
 
-// consider compares the i-th row of a list with the query and keeps it if it is near enough and
-// counts, which may be known already.
+// consider computes the exact distance of the i-th row of a list, and adds it to the hits if it is visible,
+// near enough and passes the filter. accepted says that it is known to pass.
 func (s *search) consider(l *list, i int, accepted bool) error {
 	r := l.row(i)
-	if s.keys != nil && !accepted && !s.keys.has(r.key) { // it was sifted before there was a set
+	if s.keys != nil && !accepted && !s.keys.has(r.key) { // it became a candidate before there was a set
 		s.outside++
 		return nil
 	}
 	v, ok := r.cachedVector(s.v.c.Dims)
-	// The key is one more place in memory to wait for. While no row is passed over, only those
-	// that are near enough are asked about.
+	// Reading the key is one more cache miss. So until Skip has excluded a row, it is asked only about rows
+	// that are near enough or must be loaded.
 	ask := s.skips || !ok
 	if !s.sees(r) {
 		return nil
@@ -516,8 +522,8 @@ func (s *search) consider(l *list, i int, accepted bool) error {
 	return nil
 }
 
-// load reads the vector of a row, and keeps it if there is room; ok is false if the store has
-// another version by now, or still.
+// load reads the vector of a row, and caches it if there is space. ok is false if the store has another
+// version of the row.
 func (s *search) load(r *row) (v []float32, ok bool, err error) {
 	if s.loadVersion != nil {
 		return s.v.vector(r, s.loadVersion)
@@ -540,7 +546,7 @@ func (s *search) load(r *row) (v []float32, ok bool, err error) {
 	return v, true, nil
 }
 
-// skip tells whether the caller passes over a row.
+// skip reports whether Query.Skip excludes a row.
 func (s *search) skip(r *row) bool {
 	if s.Skip == nil || !s.Skip(r.key) {
 		return false
@@ -549,16 +555,16 @@ func (s *search) skip(r *row) bool {
 	return true
 }
 
-// wantsVoid tells whether rows without a distance are of use beside the hits that there are.
+// wantsVoid reports whether the result needs the rows without a distance, given the hits so far.
 func (s *search) wantsVoid() bool {
-	if s.v.c.Order == Jaccard && s.worst >= 1 { // that is how far bits without a one are from all
+	if s.v.c.Order == Jaccard && s.worst >= 1 { // a bit vector without ones is at this distance from all others
 		return true
 	}
 	counts := s.VoidWithin || math.IsInf(s.bound(), 1)
 	return counts && (s.VoidAlways || len(s.nearest.heap) < s.K)
 }
 
-// void takes rows that have no distance.
+// void adds to Found.Void those of the rows, which have no distance, that are visible and pass the filter.
 func (s *search) void(rows []*row) error {
 	if s.Most > 0 && len(rows) > s.Most {
 		return ErrMany

@@ -7,9 +7,9 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// backlog holds the candidates of lists that a search has sifted but not compared yet. Comparing
-// list by list reads many rows that a later list supersedes. Where vectors must come from the store,
-// the search therefore first sifts the lists that it is sure to need, and then compares their
+// backlog holds the candidates of lists whose codes a search has scanned, but whose vectors it has not
+// compared yet. Comparing list by list reads many rows that a later list supersedes. When vectors must come
+// from the store, the search therefore first scans the lists that it is sure to need, and then compares their
 // candidates in the order of their bounds.
 type backlog struct {
 	lists    []postponed
@@ -27,10 +27,10 @@ type postponed struct {
 
 type candidate struct{ list, row int32 }
 
-// backlogMax bounds the candidates of a backlog, give or take a list.
+// backlogMax is the number of candidates at which a backlog is drained. The last list may exceed it.
 var backlogMax = threshold.Of("vecindex.backlogMax", 1<<14, 16, 256)
 
-// postpone adds the candidates of a list to the backlog.
+// postpone scans the codes of a list, and adds its candidates to the backlog.
 func (s *search) postpone(l *list, at ranked) {
 	b, before := &s.backlog, s.tally
 	if len(b.lists) == 0 {
@@ -44,8 +44,8 @@ func (s *search) postpone(l *list, at ranked) {
 	b.lists = append(b.lists, postponed{l, at, s.tally.minus(before)})
 }
 
-// mayEnd reports whether the search would end before the list at hand if every postponed candidate
-// were as near as its bound.
+// mayEnd reports whether the search would stop before a list if every postponed candidate were as near as its
+// bound.
 func (s *search) mayEnd(at ranked) bool {
 	best := s.backlog.bestCase.heap
 	if s.v.c.Metric == distance.InnerProduct {
@@ -54,7 +54,8 @@ func (s *search) mayEnd(at ranked) bool {
 	return len(best) == s.K && s.far > s.Effort*s.reachOf(best[0].distance)
 }
 
-// drain compares the postponed candidates, as long as they may be near enough.
+// drain compares the backlog's candidates in the order of their bounds, until the rest cannot be hits, and
+// empties it.
 func (s *search) drain() error {
 	b := &s.backlog
 	defer b.reset()
@@ -102,10 +103,10 @@ func (b *backlog) reset() {
 	b.lists, b.rows, b.order = b.lists[:0], b.rows[:0], b.order[:0]
 }
 
-// tally counts what became of the rows that a search has looked at.
+// tally counts the outcomes of the rows that a search has examined.
 type tally struct {
-	passed  int // rows that count
-	refused int // and those near enough that do not
+	passed  int // rows that pass the filter
+	refused int // rows that are near enough but fail it
 	hits    int // rows that were among the nearest when they were found
 
 	inside, outside int // rows that may be near enough, by whether the search's KeySet has them

@@ -6,38 +6,38 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
-// An effort knows the usual row, which lies in its nearest list and about as far from its neighbours
-// as from that list's centre. Two kinds of rows are not so:
+// The calibrated effort holds for typical rows, which are in their nearest list and about as far from their
+// neighbours as from that list's centre. Two kinds of rows differ:
+//   - Rows of a dense cluster are so near one another that every other centre seems far away, though the
+//     boundary between two lists may run through the cluster.
+//   - Rows that were placed before a nearer list was made stay in their list until they are reassigned, or
+//     for good if a review has missed them or their transaction ended after it.
 //
-//   - Those of a crowd are so near one another that every other centre seems far away, though the
-//     border between two lists may run right through them.
-//   - Those that were placed before a nearer list was made: until they are moved, or for good if a
-//     review has passed over them or their transaction ended after it.
-//
-// What holds of every row is this: its list was the nearest open one when it was placed. Centres do
-// not move, numbers only grow and no list is opened again, so no open list with a lower number is
-// nearer to it than its own. The nearest of those is a list's rival, and the list has no row beyond
-// their border. Among lists that are reviewed, hardly any row is beyond the border with any other.
+// One invariant holds for every row: its list was the nearest open one when it was placed. Centres do not
+// move, list numbers only grow and no list is reopened, so no open list with a lower number is nearer to the
+// row than its own. The one of those that is nearest to the query is a list's rival, and the list has no row
+// beyond their boundary. Among reviewed lists, hardly any row is beyond the boundary with any other.
 
 const (
-	// denseRatio is the part of the squared distance from a centre below which hits are in a crowd.
+	// denseRatio is the ratio of the last hit's squared distance to that of a centre, below which the hits
+	// are in a dense cluster.
 	denseRatio = 0.4
-	// boundaryShare is which part of the way to the last hit a search looks over a border, for each standard
-	// deviation that it allows for: a neighbour seldom lies straight across.
+	// boundaryShare is how far a search looks across a boundary, as a share of the last hit's distance for
+	// each standard deviation that it allows for. A neighbour is seldom straight across.
 	boundaryShare = 1 / sigmasMax
 )
 
-// searchBoundaries goes through the lists that are too far away by the effort, and may have near rows all
-// the same.
+// searchBoundaries visits the lists that the effort has excluded, but that may have near rows because the
+// query is on their side of a boundary, or close to it.
 func (s *search) searchBoundaries() error {
 	reviewed, _ := s.v.position(max(s.v.state.Reviewed, FirstList))
-	known := noRival // the nearest open list of those that are reviewed
+	known := noRival // the nearest open list among the reviewed ones
 	for i := range s.prefilter.ascending(reviewed-int(FirstList), &known.square) {
 		if s.isNearerOpen(i, known) {
 			known = s.refined(i)
 		}
 	}
-	older := noRival // and of those before the one at hand
+	older := noRival // the nearest open list among those before the current one
 	limit := s.limit(older)
 	for i := range s.prefilter.ascending(s.v.Lists(), &limit) {
 		at := s.refined(i)
@@ -60,41 +60,44 @@ func (s *search) searchBoundaries() error {
 	return nil
 }
 
-// noRival is the rival of a list that has none.
+// noRival stands for the rival of a list that has none. It is farther than any list.
 var noRival = ranked{at: int(FirstList), square: math.MaxFloat32}
 
-// isNearerOpen tells whether the i-th list with a centre is open, and nearer than another.
+// isNearerOpen reports whether the i-th list with a centre is open, and nearer to the query than other.
 func (s *search) isNearerOpen(i int, other ranked) bool {
 	return s.prefilter.squares[i] < other.square && s.v.lists.at(i+int(FirstList)).open && s.refined(i).square < other.square
 }
 
-// limit is a squared distance beyond which no list is of use that has this rival, or a nearer one.
+// limit returns the squared distance beyond which searchBoundaries can skip any list with this rival or a
+// nearer one.
 func (s *search) limit(rival ranked) float32 {
 	away := math.Sqrt(float64(rival.square)) + 2*s.margin(rival)
 	return float32(min(away*away*(1+3*roundingShareMax), math.MaxFloat32))
 }
 
-// roundingShareMax is the greatest part of a squared distance from a centre that rounding may be.
+// roundingShareMax is the greatest rounding error of a squared distance from a centre, as a share of it.
 const roundingShareMax = 1e-5 / cancelled
 
-// roundingBound bounds the error of that distance, also where it is computed from the vectors.
+// roundingBound bounds the rounding error of a centre's squared distance, even if that was computed directly
+// from the vectors.
 func (s *search) roundingBound(at ranked) float32 {
 	return min(s.rounding(at), roundingShareMax*at.square)
 }
 
-// mayHaveQuery tells whether the query may be the vector of a row of a list: it is on this side of
-// the border, and a row is just as far from the centre. This rests on no review and no estimate.
+// mayHaveQuery reports whether the query may equal the vector of a row in l: it is on the list's side of the
+// boundary with rival, and some row is equally far from the centre. The test relies on no review and no
+// estimate.
 func (s *search) mayHaveQuery(l *list, at, rival ranked) bool {
 	low, high := at.square-s.roundingBound(at), at.square+s.roundingBound(at)
 	return !(low-s.roundingBound(rival) > rival.square) && float64(low) <= l.widest && (l.evicted || l.hasSquare(low, high))
 }
 
-// hasSquare tells whether a row's squared distance from the centre is within a range.
+// hasSquare reports whether any row's squared distance from the centre is in [low, high].
 func (l *list) hasSquare(low, high float32) bool {
 	const group = distance.CodeGroup
 	for i, r := range l.rows {
 		square := float32(0)
-		if l.codes != nil { // there they lie together
+		if l.codes != nil { // the factors are contiguous in memory
 			square = l.factors[(i/group*int(distance.Factors)+int(distance.FactorSquare))*group+i%group]
 		}
 		if square == 0 { // the row may lack its code
@@ -107,8 +110,8 @@ func (l *list) hasSquare(low, high float32) bool {
 	return false
 }
 
-// nearBoundary tells whether the query is on a list's side of the border with another, or near that.
-// The inner product knows no borders: the best rows need not be the nearest.
+// nearBoundary reports whether the query is on a list's side of its boundary with another list, or within the
+// margin of it. It is false for the inner product, whose best rows need not be the nearest.
 func (s *search) nearBoundary(at, other ranked) bool {
 	if s.v.c.Metric == distance.InnerProduct {
 		return false
@@ -117,7 +120,8 @@ func (s *search) nearBoundary(at, other ranked) bool {
 	return gap <= 0 || margin > 0 && gap <= 2*margin*distance.L2.Distance(s.v.centre(at.at), s.v.centre(other.at))
 }
 
-// margin is how far over the borders of a list a search looks: not at all unless it is in a crowd.
+// margin returns how far a search looks across the boundaries of a list. It is 0 unless the hits are in a
+// dense cluster.
 func (s *search) margin(at ranked) float64 {
 	reach := s.euclidean()
 	if s.v.c.Metric == distance.InnerProduct || !(reach > 0 && reach < denseRatio*float64(at.square)) {

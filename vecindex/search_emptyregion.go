@@ -17,12 +17,13 @@ import (
 // a ratio of at most about 2.
 const sparse = 2.5
 
-// noteHits records that a list has yielded hits.
+// noteHits records that a list has yielded hits, whose spread then sets the distance from which a region
+// counts as empty.
 func (s *search) noteHits(l *list) { s.dense = max(s.dense, sparse*l.squares/float64(l.len())) }
 
-// inEmptyRegion reports whether the hits are too far for the effort to hold. A condition thins out
-// the rows everywhere, which farther allows for. An inner-product search needs no such rule: its
-// gaps shrink with its last hit.
+// inEmptyRegion reports whether the hits are too far for the calibrated effort to hold. A filter thins out
+// the rows everywhere, which filterFactor allows for. An inner-product search needs no such rule: its gaps
+// shrink with its last hit.
 func (s *search) inEmptyRegion() bool {
 	return s.Effort > 0 && s.codes && s.v.c.Metric != distance.InnerProduct &&
 		(s.euclidean() > s.dense*s.filterFactor() || s.lacksContrast())
@@ -32,8 +33,9 @@ func (s *search) inEmptyRegion() bool {
 // list, and to the mean of all centres. Ordinary queries of embeddings mostly stay below 1.5.
 const flat = 1.65
 
-// lacksContrast covers lists that mix several small topics. They are so wide that a hit of the wrong
-// topic stays below the ratio sparse, but it is hardly nearer than an average centre.
+// lacksContrast reports whether the last hit is hardly nearer than an average centre. That detects an empty
+// region among lists that mix several small topics, which are so wide that a hit of the wrong topic stays
+// below the ratio sparse.
 func (s *search) lacksContrast() bool {
 	fewer := math.Pow(min(1, float64(s.K)/neighbours), 0.2) // the last of fewer hits is nearer
 	return s.euclidean()*s.euclidean() > fewer*flat*(s.dense/sparse)*s.prefilter.meanSquare()
@@ -47,8 +49,7 @@ func (s *search) euclidean() float64 {
 	return s.reach()
 }
 
-// remaining goes through the list at hand and those after it, but skips each that is unlikely to
-// hold a nearer row.
+// remaining visits next and all lists after it, except those that are unlikely to hold a nearer row.
 func (s *search) remaining(next ranked, order *ranking) error {
 	for ok := true; ok; next, ok = order.next(s) {
 		if l := s.v.lists.at(next.at); l.len() > 0 && s.mayHoldNearer(l, next) {

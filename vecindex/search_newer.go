@@ -3,7 +3,8 @@ package vecindex
 // A statement whose snapshot may be stale must run again if it has passed over a newer version. Under
 // steady writes an index nearly always has one, so a search reports only those that bear on its result.
 
-// sees reports whether the snapshot has a row that may be near enough, and notes one that is too new for it.
+// sees reports whether a candidate row is visible in the snapshot. It records one that is too new in
+// Found.Newer.
 func (s *search) sees(r *row) bool {
 	s.noteNewer(r.created)
 	return r.visible(s.At)
@@ -16,7 +17,7 @@ func (s *search) noteNewer(at uint64) {
 	}
 }
 
-// noteDeletedHits notes the hits that are gone after the snapshot.
+// noteDeletedHits records in Found.Newer the deletions of hits after the snapshot.
 func (s *search) noteDeletedHits() {
 	for _, h := range s.Hits {
 		s.noteNewer(h.row.deleted.Load())

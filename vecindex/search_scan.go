@@ -9,8 +9,8 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// scan compares those rows of a list that may be near enough, the nearest first: the others are then
-// farther than enough of them. So of many it is worth while to put only some in order at first.
+// scan searches one list: it filters the rows by their codes, and compares the candidates in the order of
+// their bounds. The first hits rule out most others, so of many candidates it sorts only the best at first.
 func (s *search) scan(l *list, at ranked) error {
 	near := s.filterByCodes(l, at)
 	if first := s.K + aheadRows; s.K <= foremostMax && len(near) > 2*first {
@@ -24,10 +24,10 @@ func (s *search) scan(l *list, at ranked) error {
 	return s.compare(l, near)
 }
 
-// foremostMax is up to which K foremost is quicker than to sort.
+// foremostMax is the greatest K for which partialSort is faster than a full sort.
 var foremostMax = threshold.Of("vecindex.foremostMax", 50, 1, 8)
 
-// partialSort brings the n least to the front, in order.
+// partialSort moves the n least candidates to the front, in order.
 func partialSort(near []bounded, n int) {
 	slices.Sort(near[:n])
 	for i := n; i < len(near); i++ {
@@ -44,10 +44,10 @@ func partialSort(near []bounded, n int) {
 	}
 }
 
-// compare considers rows, which are in order, as long as they may be near enough.
+// compare computes the exact distances of sorted candidates, until their bounds exceed the last hit's.
 //
-// Most of its time would be spent waiting for memory: a list leads to a row and that to its vector,
-// each somewhere else. So all rows are asked for at once, and vectors some rows before their turn.
+// Most of its time would be spent on cache misses, since a list, a row and its vector are separate
+// allocations. So it prefetches all rows at once, and each vector a few rows ahead.
 func (s *search) compare(l *list, near []bounded) error {
 	for _, b := range near {
 		distance.Prefetch(l.rows[b.row()], int(unsafe.Sizeof(row{})))
@@ -73,13 +73,15 @@ func (s *search) compare(l *list, near []bounded) error {
 	return nil
 }
 
-// So many vectors are on their way from memory, and so much of each: the processor finds the rest.
+// A search prefetches aheadRows vectors ahead, and aheadBytes of each. The processor's prefetcher gets the
+// rest.
 const (
 	aheadRows  = 6
 	aheadBytes = 1024
 )
 
-// filterByCodes finds the rows of a list that may by their codes be near enough, and may count.
+// filterByCodes returns the rows of a list whose codes admit the distance of the last hit. It omits those
+// known to fail the filter, unless Found.Refused may need them.
 func (s *search) filterByCodes(l *list, at ranked) []bounded {
 	if capacity := inGroups(len(l.rows)); cap(s.bounds) < capacity {
 		s.bounds = make([]float32, 2*capacity)
@@ -126,7 +128,7 @@ func (s *search) nearRows(l *list, at ranked) []int32 {
 
 // codeQuery sets s.coded for the codes of a list, and returns their terms.
 func (s *search) codeQuery(at ranked) distance.CodeTerms {
-	if s.v.c.Metric != distance.InnerProduct { // which is seen from zero by every list
+	if s.v.c.Metric != distance.InnerProduct { // for that metric, begin has set it once for all lists
 		s.coded.Set(s.rotated, s.v.centre(at.at))
 	}
 	return s.terms(at)
@@ -135,8 +137,8 @@ func (s *search) codeQuery(at ranked) distance.CodeTerms {
 // codeLimit is the greatest bound of a row that may be near enough.
 func (s *search) codeLimit() float32 { return math.Nextafter32(float32(s.worst), infinite) }
 
-// bounded is a row of a list that may be near enough, as a number that sorts by how near: 32 bits of
-// its bound, 31 of its place, and one that it is known to count.
+// bounded is a candidate row, packed to sort by the lower bound of its distance: 32 bits of bound, 31 of
+// position in its list, and one that says that it is known to pass the filter.
 type bounded uint64
 
 func boundedRow(bound float32, row int, accepted bool) bounded {

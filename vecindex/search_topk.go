@@ -7,10 +7,10 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// topK has the distances of the K nearest hits, the farthest first: a heap.
+// topK is a max-heap of the distances of the K nearest hits.
 type topK struct {
 	heap         []topEntry
-	uncalibrated int // how many of them came after efforts were measured
+	uncalibrated int // how many of them were written after calibration
 }
 
 type topEntry struct {
@@ -18,7 +18,7 @@ type topEntry struct {
 	uncalibrated bool
 }
 
-// add takes a distance in, and the farthest out when there are more than k.
+// add inserts a distance, and drops the greatest if there are more than k.
 func (t *topK) add(p topEntry, k int) {
 	if len(t.heap) == k && !(p.distance < t.heap[0].distance) {
 		return
@@ -50,11 +50,11 @@ func (t *topK) add(p topEntry, k int) {
 	}
 }
 
-// fewHits are not worth cutting.
+// fewHits is the number of hits below which they are not trimmed.
 var fewHits = threshold.Of("vecindex.fewHits", 64, 2, 16)
 
-// hit adds a row. Those that are beyond the K-th go when the hits have doubled: to keep them in
-// order would move all for each.
+// hit adds a row to the hits. Those beyond the K-th are dropped whenever the hits have doubled, which is
+// cheaper than keeping them sorted.
 func (s *search) hit(h Hit) {
 	s.hits++
 	s.nearest.add(topEntry{h.Distance, h.uncalibrated}, s.K)
@@ -67,8 +67,8 @@ func (s *search) hit(h Hit) {
 	}
 }
 
-// assumeHits fills the heap with K distances that have no hit. They count as written since calibration
-// if many rows are, because the rows that they displace would have told so.
+// assumeHits fills the heap with K placeholders at a distance, for Query.Bound. They count as uncalibrated if
+// many rows of the index are, because the rows that they displace would have shown that.
 func (s *search) assumeHits(distance float64) {
 	s.worst = min(s.worst, distance)
 	for range s.K {
@@ -81,7 +81,7 @@ func (s *search) trimHits() {
 	s.Hits = slices.DeleteFunc(s.Hits, func(h Hit) bool { return h.Distance > s.worst })
 }
 
-// sortHits cuts the hits and puts them in order.
+// sortHits trims the hits, and sorts them by distance and key.
 func (s *search) sortHits() {
 	s.trimHits()
 	slices.SortFunc(s.Hits, func(a, b Hit) int {
