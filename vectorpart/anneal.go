@@ -8,21 +8,22 @@ import (
 )
 
 const (
-	// halfAskedShare is the share of its neighbours for which a query asks a shard as often as not, at high
-	// recalls.
+	// halfAskedShare is the share of a query's neighbours for which, at high recall targets, it asks a shard
+	// half of the time.
 	halfAskedShare = 0.005
-	// negligibleShare is the share in a cell that does not count.
+	// negligibleShare is the share of a query's neighbours below which a cell is ignored.
 	negligibleShare = 2e-4
 
-	annealQueriesPerCell = 8    // queries for each cell
-	annealQueriesMax     = 8000 // for all
+	annealQueriesPerCell = 8    // queries that annealing uses for each cell
+	annealQueriesMax     = 8000 // and in all
 
-	annealSteps = 4000      // for each cell
-	annealMost  = 4_000_000 // for all
-	annealHeat  = 0.3       // what the first may lose, of the shards that are asked for the sake of a cell
+	annealSteps = 4000      // annealing steps for each cell
+	annealMost  = 4_000_000 // and in all
+	annealHeat  = 0.3       // initial temperature, as a share of the shards asked for each cell
 )
 
-// forecasts tell of some queries where their neighbours are, the greatest share first.
+// forecasts returns, for some training queries, the predicted share of their neighbours in each cell,
+// greatest first.
 func (c *Coverage) forecasts(set *centroids.Set) (out [][]cellMass, err error) {
 	for _, q := range c.heldOut.others[:min(len(c.heldOut.others), annealQueriesPerCell*len(set.Cells), annealQueriesMax)] {
 		near, err := set.Ranked(q, len(set.Cells))
@@ -39,13 +40,13 @@ func (c *Coverage) forecasts(set *centroids.Set) (out [][]cellMass, err error) {
 	return out, nil
 }
 
-// demand is how many shards some queries ask. One with a share x of a query's neighbours counts as
-// x / (x + faint): a search for a high recall pays as much for a shard with a few of them as for
-// that with most. To bring pairs of neighbours together, which is blind to that, asked a sixth
-// more of word vectors.
+// demand is the objective of annealing: an estimate of how many shards some queries ask. A shard with a share
+// x of a query's neighbours counts as x / (x + halfAskedShare), because a search for a high recall pays as
+// much for a shard with a few of them as for one with most. Keeping pairs of neighbours together ignores
+// that, and asked a sixth more shards on word vectors.
 type demand struct {
 	*grouping
-	held [][]float32 // x + faint, by shard and query
+	held [][]float32 // x + halfAskedShare, by shard and query
 	ties [][]tie     // by cell
 }
 
@@ -69,7 +70,7 @@ func newDemand(g *grouping, forecasts [][]cellMass) *demand {
 	return d
 }
 
-// asked sums the shards of all queries.
+// asked returns the estimated number of shards asked, summed over all queries.
 func (d *demand) asked() (sum float64) {
 	for _, held := range d.held {
 		for _, x := range held {
@@ -79,7 +80,7 @@ func (d *demand) asked() (sum float64) {
 	return sum
 }
 
-// gain is how many fewer they are when a cell goes to another shard.
+// gain returns by how much asked would fall if a cell moved to another shard.
 func (d *demand) gain(cell, to int) float64 {
 	here, there, sum := d.held[d.group[cell]], d.held[to], float32(0)
 	for _, t := range d.ties[cell] {
@@ -98,9 +99,9 @@ func (d *demand) move(cell, to int) {
 	d.put(cell, to)
 }
 
-// anneal moves and swaps cells, within the caps, so that queries ask fewer shards. It takes steps back,
-// ever fewer of them: cells that belong together get to another shard only one by one, and the first
-// loses.
+// anneal moves and swaps cells, within the shards' capacities, so that queries ask fewer shards. It is
+// simulated annealing from the temperature first: it accepts ever fewer worsening moves. Those are needed
+// because cells that belong together move one by one, and the first move is a loss.
 func (g *grouping) anneal(forecasts [][]cellMass, first float64, rng *rand.Rand) {
 	d := newDemand(g, forecasts)
 	heat, steps := first*d.asked()/float64(len(g.cells)), min(annealSteps*len(g.cells), annealMost)
@@ -109,7 +110,7 @@ func (g *grouping) anneal(forecasts [][]cellMass, first float64, rng *rand.Rand)
 		if len(d.ties[i]) == 0 {
 			continue
 		}
-		forecast := forecasts[d.ties[i][rng.IntN(len(d.ties[i]))].query] // to the shard of a cell that it has ties with
+		forecast := forecasts[d.ties[i][rng.IntN(len(d.ties[i]))].query] // the target is the shard of a cell that shares a query with i
 		to := g.group[forecast[rng.IntN(1+rng.IntN(len(forecast)))].cell]
 		if to != g.group[i] {
 			d.proposeMove(i, to, heat*float64(steps-step)/float64(steps)*-rng.ExpFloat64(), rng)
@@ -117,8 +118,8 @@ func (g *grouping) anneal(forecasts [][]cellMass, first float64, rng *rand.Rand)
 	}
 }
 
-// proposeMove gives cell i to a shard, in the place of any other where there is no room, if that gains more
-// than least.
+// proposeMove moves cell i to a shard if that gains more than least. If the shard is full, it tries a swap
+// with a random cell there.
 func (d *demand) proposeMove(i, to int, least float64, rng *rand.Rand) {
 	if d.fits(to, d.rows[i]) {
 		if d.gain(i, to) > least {

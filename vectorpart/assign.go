@@ -12,32 +12,30 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
-// slackRatio is how many rows a shard may hold over its share by weight.
+// slackRatio is the capacity of a shard, as a multiple of its share of the rows by weight.
 const slackRatio = 1.05
 
 // groupRounds bounds the rounds of grouping and of improving a grouping.
 const groupRounds = 12
 
-// Shard is what Assign and Rebalance know of a shard. Weight 100 is the usual
-// one; a shard of weight 0 keeps no cell, so it is drained.
+// Shard describes a shard to Assign and Rebalance. The usual weight is 100. A shard of weight 0 gets no
+// cells, so it is drained.
 type Shard struct {
 	ID     cluster.ShardID
 	Weight int
 }
 
-// Assign deals the cells of a set to shards so that cells near one another
-// share a shard and no shard has more than 5 % over its share of the rows,
-// unless single cells are too large for that. With coverage that is not settled
-// yet, which may be nil, cells share a shard that the same queries ask. The result has
-// every cell.
+// Assign returns a shard for every cell of a set. Neighbouring cells share a shard, and no shard has more
+// than 5 % over its share of the rows, unless single cells are too large for that. coverage may be nil. If it
+// comes from Learn and not yet from Settle, Assign also groups the cells that the same queries ask.
 //
 // Outline:
 //
-//	centers = k-means++ over centroids, farthest first
-//	repeat: cells in order of what they lose by their second choice, each to
-//	    the nearest center with room; centers move to the mean by rows
-//	then single moves and swaps while they bring cells nearer within the cap,
-//	and others after which queries ask fewer shards, at first with steps back
+//	choose a center for each shard among the centroids, farthest first
+//	repeat: assign each cell to the nearest center with free capacity, those with
+//	        the worst second choice first; move the centers to their cells' mean
+//	move and swap cells while that brings them nearer, within the capacities
+//	with coverage, anneal so that queries ask fewer shards
 func Assign(set *centroids.Set, coverage *Coverage, shards []Shard) (map[uint32]cluster.ShardID, error) {
 	g, err := grouped(set, coverage, shards)
 	if err != nil {
@@ -54,7 +52,7 @@ func (g *grouping) owners() map[uint32]cluster.ShardID {
 	return owners
 }
 
-// grouped is Assign, by index of cell and shard.
+// grouped implements Assign, and returns the assignment by indexes of cells and shards.
 func grouped(set *centroids.Set, coverage *Coverage, shards []Shard) (*grouping, error) {
 	g, err := newGrouping(set, shards)
 	if err != nil {
@@ -80,12 +78,12 @@ func grouped(set *centroids.Set, coverage *Coverage, shards []Shard) (*grouping,
 	return g, err
 }
 
-// grouping is the cells while they are dealt to shards.
+// grouping is an assignment of cells to shards while it is being optimized.
 type grouping struct {
 	cells   []centroids.Cell
 	rows    []float64 // by cell, 1 at least: an empty cell costs something too
 	shards  []Shard   // of weight above 0, ascending by ID
-	target  []float64 // rows by shard at its exact share
+	target  []float64 // by shard, its exact share of the rows
 	load    []float64 // rows by shard
 	group   []int     // by cell, index of its shard, -1 for none
 	centers [][]float32
@@ -121,8 +119,8 @@ func newGrouping(set *centroids.Set, shards []Shard) (*grouping, error) {
 	return g, nil
 }
 
-// seedCenters takes the centroid with the most rows, then each time the one
-// farthest from those taken.
+// seedCenters chooses the shards' initial centers: the centroid with the most rows, and then each time the
+// one with the greatest cost to those chosen.
 func (g *grouping) seedCenters() {
 	far := make([]float64, len(g.cells))
 	next := 0
@@ -143,18 +141,18 @@ func (g *grouping) seedCenters() {
 	}
 }
 
-// cost is what it costs to have cell i with the center of a shard.
+// cost returns the squared distance of cell i from a shard's center, weighted by the cell's rows.
 func (g *grouping) cost(i, shard int) float64 {
 	return g.rows[i] * distance.L2Squared.Distance(g.cells[i].Centroid, g.centers[shard])
 }
 
-// fits reports whether rows more keep a shard within its cap.
+// fits reports whether a shard can take so many more rows within its capacity.
 func (g *grouping) fits(shard int, rows float64) bool {
 	return g.load[shard]+rows <= slackRatio*g.target[shard]
 }
 
-// assignCells gives each cell to the nearest center with room, those first that lose
-// most if they are too late; where nobody has room, to the emptiest.
+// assignCells assigns each cell to the nearest center with free capacity, or else to the emptiest shard.
+// Cells that would lose most by their second choice go first.
 func (g *grouping) assignCells() {
 	clear(g.load)
 	order := make([]int, len(g.cells))
@@ -189,7 +187,7 @@ func (g *grouping) assignCells() {
 	}
 }
 
-// moveCenters moves each center to the mean of its cells by rows.
+// moveCenters moves each shard's center to the mean of its cells' centroids, weighted by rows.
 func (g *grouping) moveCenters() {
 	for s, center := range g.centers {
 		if g.load[s] == 0 {
@@ -210,8 +208,8 @@ func (g *grouping) moveCenters() {
 	}
 }
 
-// improve moves single cells, and swaps pairs, while that brings cells nearer
-// to their centers and stays within the caps, or relieves a shard above its own.
+// improve moves single cells and swaps pairs, as long as that brings cells nearer to their centers within the
+// capacities, or relieves an overfull shard.
 func (g *grouping) improve() {
 	for range groupRounds {
 		changed := false
@@ -257,13 +255,13 @@ func (g *grouping) trySwap(i, j int) bool {
 	return true
 }
 
-// maySwap reports whether two cells that change places keep their shards within the caps.
+// maySwap reports whether swapping two cells keeps the shard that gains rows within its capacity.
 func (g *grouping) maySwap(i, j int) bool {
 	more := g.rows[i] - g.rows[j] // what the shard of j gains
 	return !(more > 0 && !g.fits(g.group[j], more) || more < 0 && !g.fits(g.group[i], -more))
 }
 
-// put gives cell i to another shard.
+// put moves cell i to another shard, and updates the loads.
 func (g *grouping) put(i, to int) {
 	g.load[g.group[i]] -= g.rows[i]
 	g.load[to] += g.rows[i]

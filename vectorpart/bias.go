@@ -8,20 +8,21 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
-// cellBias corrects the distance rule. That takes every cell for a ball of one size, but the rows of
-// a cell reach farther in some directions, and some cells have everybody's neighbours. So each
+// cellBias corrects the distance rule for each cell. That rule treats all cells as balls of one size, but the
+// rows of a cell reach farther in some directions, and some cells have neighbours of most queries. So each
 // cell has a linear function of the query, which is added to the logarithm of its share.
 type cellBias struct {
-	centre  []float32 // of the learners
-	radius  float64   // their usual distance from there
-	weights []float32 // by cell a row of biasWidth; empty: nothing was learned
+	centre  []float32 // mean of the training rows
+	radius  float64   // their mean distance from centre
+	weights []float32 // biasWidth for each cell; empty if there is no bias
 }
 
-// biasWidth is how many features a vector has: its elements, its distance from the centre, 1, and
-// zeros up to whole registers.
+// biasWidth returns the number of features of a vector: its elements, its distance from the centre and a
+// constant, padded to whole registers.
 func biasWidth(dims int) int { return (dims + 2 + 7) &^ 7 }
 
-// features are those of a query: its direction from the centre, and how far it is.
+// features returns the inputs of the bias for a query: its direction and distance from the centre, and a
+// constant.
 func (l *cellBias) features(q []float32, metric distance.Metric) []float32 {
 	f := make([]float32, biasWidth(len(q)))
 	copy(f, pointOf(q, metric))
@@ -37,7 +38,8 @@ func (l *cellBias) features(q []float32, metric distance.Metric) []float32 {
 	return f
 }
 
-// pointOf is a vector as centroids see it.
+// pointOf returns a vector as it is compared with centroids: normalized for cosine and inner product,
+// otherwise unchanged.
 func pointOf(v []float32, metric distance.Metric) []float32 {
 	if metric == distance.Cosine || metric == distance.InnerProduct {
 		v = slices.Clone(v)
@@ -46,7 +48,7 @@ func pointOf(v []float32, metric distance.Metric) []float32 {
 	return v
 }
 
-// of gives the correction of each cell for a query, nil if there is none.
+// of returns the bias of each cell for a query, or nil if none was fitted.
 func (l *cellBias) of(q []float32, metric distance.Metric) []float32 {
 	if len(l.weights) == 0 {
 		return nil
@@ -58,13 +60,13 @@ func (l *cellBias) of(q []float32, metric distance.Metric) []float32 {
 }
 
 const (
-	biasRounds = 3   // over all learners
-	biasStep   = 6.0 // the first one
-	biasReach  = 4.0 // of the rule that is corrected
+	biasRounds = 3   // passes over the training rows
+	biasStep   = 6.0 // initial learning rate
+	biasReach  = 4.0 // shape.reach of the distance rule during the fit
 )
 
-// fitBias fits the corrections to where the neighbours of the learners lie: a softmax
-// regression on top of the distance rule, by stochastic gradient descent with ever shorter steps.
+// fitBias fits the per-cell bias to the cells of the training rows' neighbours. It is a softmax regression on
+// top of the distance rule, by stochastic gradient descent with a falling learning rate.
 func (l *calibrator) fitBias() (cellBias, error) {
 	neighbours := l.neighbours
 	rows, cells, width := l.base[l.held:][:len(neighbours)], len(l.set.Cells), biasWidth(l.set.Dims)
@@ -111,10 +113,10 @@ func (l *calibrator) fitBias() (cellBias, error) {
 	return out, nil
 }
 
-// clampBias keeps a correction from making any cell impossible.
+// clampBias limits a bias, so that no cell's share becomes 0.
 func clampBias(x float32) float64 { return float64(min(max(x, -20), 20)) }
 
-// unfittedBias is a leaning without weights.
+// unfittedBias returns a cellBias with the centre and radius of the rows, and no weights.
 func unfittedBias(rows [][]float32, metric distance.Metric) cellBias {
 	sums, l := make([]float64, len(rows[0])), cellBias{}
 	for _, row := range rows {
@@ -131,7 +133,7 @@ func unfittedBias(rows [][]float32, metric distance.Metric) cellBias {
 	return l
 }
 
-// indexOf finds a cell of a set.
+// indexOf returns the index of a cell in set.Cells.
 func indexOf(set *centroids.Set, cell uint32) int {
 	i, _ := slices.BinarySearchFunc(set.Cells, cell, func(c centroids.Cell, id uint32) int { return int(int64(c.ID) - int64(id)) })
 	return i

@@ -10,36 +10,36 @@ import (
 	"github.com/heliosdb/helios/centroids"
 )
 
-// Limits of what Learn looks at; it takes a random part of a larger sample.
+// Limits of the sample that Learn uses. It takes a random part of a larger one.
 const (
 	minBase         = 20_000    // rows among which neighbours are sought, if there are so many
-	maxBase         = 40_000    // of them, where they are short
-	baseFloats      = 4_000_000 // numbers in all rows beyond minBase
-	minTrainingRows = 8_000     // rows whose neighbours fill the tables, or two fifths; up to a fifth only calibrates
+	maxBase         = 40_000    // the same for short vectors
+	baseFloats      = 4_000_000 // most elements in all rows, if there are more rows than minBase
+	minTrainingRows = 8_000     // rows whose neighbours fill the tables, or two fifths if more; up to a fifth is held out
 	minSample       = 100
-	coverageK       = 10 // neighbours that count as mass
+	coverageK       = 10 // neighbours of a row that count in the tables
 )
 
-// calibratedKs are the k for which held-out queries are counted.
+// calibratedKs are the values of k for which recall is measured.
 var calibratedKs = []int{1, 2, 3, 4, 5, 7, 10, 20, 50, 100}
 
-// Learn finds where the neighbours of the table's rows lie. The sample is a
-// random part of the rows, at least 100; it keeps none of it once it is settled ([Coverage.Settle]). Queries are taken
-// to be like rows; where they are not, ask for a higher recall. The set is to be trained with
-// [centroids.Options.HoldOut], or recall is taken for higher than it is.
+// Learn calibrates routing for a set of cells, from a random sample of at least 100 of the table's rows. The
+// result retains part of the sample until [Coverage.Settle]. Queries are assumed to resemble rows; where they
+// do not, ask for a higher recall. The set must be trained with [centroids.Options.HoldOut], or recall is
+// overestimated.
 //
 // Outline:
 //
-//	landmarks = finer centroids of the sample
-//	the exact nearest rows of each learner, within the sample
-//	table of a landmark = shares of its learners' 10 nearest rows, by cell
-//	each cell leans toward the learners whose neighbours it has
-//	held-out rows choose the shape of the model (fewest cells for a recall),
-//	    and measure the recall of each threshold, and how near and how far neighbours come
-//	those that look harder get lower thresholds than the others
+//	cluster the training rows into landmarks, which are finer than cells
+//	find the exact nearest rows of each training row, within the sample
+//	table of a landmark = shares of its rows' 10 nearest rows, by cell
+//	fit each cell's bias to the training rows whose neighbours it has
+//	tune the model's shape on held-out rows (fewest cells for a recall)
+//	measure on them the recall of each threshold, and how near and far neighbours are
+//	give harder queries lower thresholds than the others
 //
-// A threshold counts with the lower end of its confidence interval (three
-// standard errors), so a target is met, not met half of the time.
+// A threshold's recall is the lower end of its confidence interval (three standard errors), so that a target
+// is met reliably rather than half of the time.
 func Learn(set *centroids.Set, sample [][]float32, seed uint64) (*Coverage, error) {
 	l, err := newCalibrator(set, sample, seed)
 	if err != nil {
@@ -96,8 +96,8 @@ func (l *calibrator) calibrate(seed uint64) (c *Coverage, err error) {
 	return c, nil
 }
 
-// calibrator is the sample: rows in random order and the cell of each. The first are held out, the
-// learners follow.
+// calibrator holds the sample of a calibration, in random order, with each row's cell. The held-out rows come
+// first, and the training rows follow.
 type calibrator struct {
 	set    *centroids.Set
 	base   [][]float32
@@ -108,15 +108,15 @@ type calibrator struct {
 	repetitive bool // too few distinct vectors to measure recall by; base has duplicates
 
 	held       int
-	neighbours [][]int32 // by learner
-	marks      []uint32  // by learner, the index of its landmark
+	neighbours [][]int32 // by training row
+	marks      []uint32  // by training row, the index of its landmark
 }
 
 func newCalibrator(set *centroids.Set, sample [][]float32, seed uint64) (*calibrator, error) {
 	rng := rand.New(rand.NewPCG(seed, 2))
 	l := &calibrator{set: set}
 	most := min(max(minBase, baseFloats/set.Dims), maxBase)
-	if len(sample) > 2*most { // no more are looked at
+	if len(sample) > 2*most { // no more are used
 		sample = slices.Clone(sample)
 		rng.Shuffle(len(sample), func(i, j int) { sample[i], sample[j] = sample[j], sample[i] })
 		sample = sample[:2*most]
@@ -153,16 +153,17 @@ func newCalibrator(set *centroids.Set, sample [][]float32, seed uint64) (*calibr
 	return l, nil
 }
 
-// trainLandmarks divides the learners base[from:to] into several landmarks for
-// each cell, of some 8 learners each. Held-out rows stay out: they would draw
-// landmarks nearer than a query finds them.
+// trainLandmarks clusters the training rows base[from:to] into several landmarks for each cell, of about 8
+// rows each. Held-out rows are excluded, because they would pull landmarks nearer than a real query finds
+// them.
 func (l *calibrator) trainLandmarks(from, to int, seed uint64) (*centroids.Set, error) {
 	n := to - from
 	k := max(min(8*len(l.set.Cells), n/8), min(len(l.set.Cells), n/4), 1)
 	return centroids.Train(l.base[from:to], centroids.Options{K: k, Metric: l.set.Metric, Seed: seed, Iterations: 6, MaxRatio: 4})
 }
 
-// tables gives for each landmark the shares of its learners' neighbours, by the cells that these are in.
+// tables returns for each landmark the shares of its training rows' neighbours, by the cell that cellOf
+// returns for them.
 func (l *calibrator) tables(landmarks int, cellOf func(row int32) (uint32, bool)) [][]cellMass {
 	counts, totals := make([]map[uint32]int, landmarks), make([]int, landmarks)
 	for i, mark := range l.marks {
@@ -186,8 +187,7 @@ func (l *calibrator) tables(landmarks int, cellOf func(row int32) (uint32, bool)
 	return mass
 }
 
-// trial is a held-out query: what prediction needs, and where its nearest rows
-// truly lie.
+// trial is a held-out query, with its features and its true nearest rows.
 type trial struct {
 	queryView
 	rows  []int32  // of the sample, nearest first
@@ -196,7 +196,7 @@ type trial struct {
 	stratum int
 }
 
-// trials makes queries of the held-out rows.
+// trials turns the held-out rows into queries, and finds their true neighbours.
 func (l *calibrator) trials(m *model) ([]trial, error) {
 	trials := make([]trial, l.held)
 	deepest := calibratedKs[len(calibratedKs)-1]
@@ -217,8 +217,7 @@ func (l *calibrator) trials(m *model) ([]trial, error) {
 	return trials, nil
 }
 
-// ranks returns, for each true row, how many cells must be taken until its own
-// is among them.
+// ranks returns, for each true neighbour, how many cells of the prediction must be asked to include its cell.
 func (t trial) ranks(predicted []cellMass) []int {
 	ranks := make([]int, len(t.truth))
 	for i, cell := range t.truth {
@@ -227,8 +226,8 @@ func (t trial) ranks(predicted []cellMass) []int {
 	return ranks
 }
 
-// tune returns the shape that finds the trials' neighbours in the fewest cells: the least surprised,
-// or one that is surer of itself. That spends less on queries whose neighbours are everywhere.
+// tune returns the shape that finds the trials' neighbours in the fewest cells: the one with the least log
+// loss, or a sharpened version of it, which spends less on queries whose neighbours are everywhere.
 func (m *model) tune(trials []trial) (best shape) {
 	trials = trials[:min(len(trials), 3000)]
 	fit, fewest := m.fit(trials), math.Inf(1)
@@ -241,7 +240,8 @@ func (m *model) tune(trials []trial) (best shape) {
 	return best
 }
 
-// cost sums the logarithms of the cells with which the trials reach some recalls.
+// cost scores a shape by the sum, over some recall targets, of the logarithm of the mean number of cells that
+// the trials ask.
 func (m *model) cost(s shape, trials []trial) (sum float64) {
 	cells, recall := make([]float64, len(thresholds)), make([]float64, len(thresholds))
 	for _, t := range trials {
@@ -271,8 +271,7 @@ func (m *model) cost(s shape, trials []trial) (sum float64) {
 	return sum
 }
 
-// fit returns the shape that is least surprised by where the trials' neighbours
-// are: one part of it after the other, three times.
+// fit returns the shape with the least log loss on the trials, by three rounds of coordinate descent.
 func (m *model) fit(trials []trial) shape {
 	trials = trials[:min(len(trials), 600)]
 	best := shape{sharpness: 3, distance: 0.5, reach: 6, biasWeight: 1}
@@ -300,8 +299,8 @@ func (m *model) fit(trials []trial) shape {
 	return best
 }
 
-// logLoss sums the logarithms of the shares that are predicted for the cells of the trials'
-// neighbours. Unlike cost it does not go by a few rows at the edge, so that small steps tell.
+// logLoss returns the negative log-likelihood of the cells of the trials' neighbours under a shape. Unlike
+// cost it does not depend on a few marginal rows, so small steps make a measurable difference.
 func (m *model) logLoss(s shape, trials []trial) (sum float64) {
 	byCell := make([]float32, len(m.cells))
 	for _, t := range trials {

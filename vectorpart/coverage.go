@@ -14,32 +14,31 @@ const (
 	// blended is the number of landmarks whose tables a query blends, and the
 	// rank of the cell whose distance is the unit of the distance rule.
 	blended = 24
-	// unseen is the share of the mass that goes by distance alone, so that
-	// cells which no learned row led to keep an order, and none is impossible.
+	// unseen is the share of the neighbours that is predicted by distance alone, so that cells which are in
+	// no landmark's table still have an order and a share above 0.
 	unseen = 0.02
 )
 
-// Coverage is where neighbours were found: the sample is divided among
-// landmarks, finer than cells, and for each landmark the table says what share
-// of its rows' true neighbours lies in which cell. It belongs to one generation
-// of a set and is immutable.
+// Coverage is the calibrated model of where a query's neighbours are. The sample is divided among landmarks,
+// which are finer than cells, and each landmark has a table of the share of its rows' true neighbours in each
+// cell. Coverage is immutable, and valid for one generation of a set.
 type Coverage struct {
-	Generation uint64 // of the set it was learned for
+	Generation uint64 // of the set that it was calibrated for
 	SampleRows uint64 // rows among which neighbours were sought
 	TableRows  uint64 // rows of the set's cells at that time
 
 	model
-	curves   []curve // ascending by k, wherever the cells lie
+	curves   []curve // ascending by k; valid for any layout
 	nearness nearness
 	ceilings []ceiling // by calibratedKs; nil: not calibrated
 	strata   strata
 
-	layout       cellLayout  // where they lay when it was settled
-	layoutCurves []curve     // for that
-	heldOut      *heldOutSet // until it is settled
+	layout       cellLayout  // for which Settle has calibrated it
+	layoutCurves []curve     // curves for that layout
+	heldOut      *heldOutSet // nil after Settle
 }
 
-// model predicts where the neighbours of a query lie.
+// model predicts in which cells the neighbours of a query are.
 type model struct {
 	cells     []uint32 // ids of the set's cells, ascending
 	landmarks *centroids.Set
@@ -54,16 +53,16 @@ type cellMass struct {
 	mass float32
 }
 
-// shape is how a model weighs what it knows; held-out queries choose it.
+// shape has the hyperparameters of a model, which are tuned on held-out queries.
 type shape struct {
 	sharpness  float64 // how fast a landmark's weight falls with distance
 	distance   float64 // weight of the distance rule beside the tables, 0 to 1
 	reach      float64 // how fast the distance rule falls
-	biasWeight float64 // weight of its corrections
+	biasWeight float64 // weight of the per-cell bias
 }
 
-// curve is what held-out queries found of their k nearest rows: recall[i] when
-// cells were taken until thresholds[i] of the predicted mass was uncovered.
+// curve maps thresholds to recall for the k nearest rows. recall[i] is what held-out queries reached when
+// they asked cells until at most thresholds[i] of the predicted neighbours was uncovered.
 type curve struct {
 	k      int
 	recall []float64
@@ -72,10 +71,10 @@ type curve struct {
 	shifts []float32
 }
 
-// thresholdStep leads from one threshold to the next.
+// thresholdStep is the ratio between consecutive thresholds.
 const thresholdStep = 0.9
 
-// thresholds are the uncovered masses that calibration tries, descending.
+// thresholds are the uncovered shares of the neighbours at which calibration measures recall, descending.
 var thresholds = func() (t []float64) {
 	for x := 0.7; x > 2e-4; x *= thresholdStep {
 		t = append(t, x)
@@ -93,20 +92,19 @@ func (c *Coverage) fits(set *centroids.Set) error {
 	return nil
 }
 
-// queryView is what a model sees of a query.
+// queryView has the features of a query from which a model predicts.
 type queryView struct {
 	marks, near []centroids.Neighbour // the landmarks that are blended, and all cells, by distance
 	biases      []float32             // by cell; nil: none
 }
 
-// observe looks at a query; near are all cells by distance.
+// observe computes the features of a query. near has all cells, by distance.
 func (m *model) observe(q []float32, near []centroids.Neighbour) (queryView, error) {
 	marks, err := m.landmarks.Ranked(q, blended)
 	return queryView{marks, near, m.bias.of(q, m.landmarks.Metric)}, err
 }
 
-// predict returns all cells with their share of the neighbours, the greatest
-// first.
+// predict returns all cells with their predicted share of the query's neighbours, greatest first.
 func (m *model) predict(s shape, q queryView) []cellMass {
 	shares := m.shares(s, q)
 	keys := make([]uint64, len(shares)) // a stable sort as one of integers: masses are not negative
@@ -121,17 +119,18 @@ func (m *model) predict(s shape, q queryView) []cellMass {
 	return out
 }
 
-// shares is predict in the order of distance. The shares sum to 1 and are
+// shares is like predict, but returns the cells in the order of distance. The shares sum to 1, and are
+// proportional to
 //
 //	tables^(1-d) × rule^d, d the weight of the distance rule, where
 //	tables = landmarks' tables, each weighted by exp(-sharpness x)
-//	rule   = exp(-reach x + lean × the correction of the cell)
+//	rule   = exp(-reach x + biasWeight × the bias of the cell)
 //
 // and x is the squared distance above that of the nearest, in units of that of
 // the farthest blended.
 func (m *model) shares(s shape, q queryView) []cellMass {
 	tables := m.blend(s, q.marks)
-	shares := logWeights(q.near, s.reach) // first those of the rule
+	shares := logWeights(q.near, s.reach) // first the weights of the distance rule
 	total, rules := 0.0, 0.0
 	out := make([]cellMass, len(q.near))
 	for i, n := range q.near {
@@ -159,8 +158,8 @@ func (m *model) shares(s shape, q queryView) []cellMass {
 	return out
 }
 
-// blend sums the landmarks' tables; the result is by cell and sums to 1, or is
-// all 0 if no table has anything.
+// blend returns the weighted mean of the landmarks' tables, by cell. It sums to 1, or is all 0 if the tables
+// are empty.
 func (m *model) blend(s shape, marks []centroids.Neighbour) []float64 {
 	tables, total := make([]float64, len(m.cells)), 0.0
 	for i, w := range weights(marks, s.sharpness) {
@@ -180,8 +179,8 @@ func (m *model) blend(s shape, marks []centroids.Neighbour) []float64 {
 	return tables
 }
 
-// weights returns exp(-fall x) of each, x from 0 at the nearest to 1 at the
-// last blended and beyond, by squared distance. No weight is 0.
+// weights returns exp(-fall x) for each neighbour. x is linear in the squared distance, from 0 at the nearest
+// to 1 at the last one blended. No weight is 0.
 func weights(near []centroids.Neighbour, fall float64) []float64 {
 	out := logWeights(near, fall)
 	for i, x := range out {
@@ -206,7 +205,8 @@ func logWeights(near []centroids.Neighbour, fall float64) []float64 {
 
 func square(x float64) float64 { return x * x }
 
-// take counts the cells until no more than threshold of the mass is uncovered.
+// take returns how many of the first cells it takes to leave at most threshold of the predicted neighbours
+// uncovered.
 func take(predicted []cellMass, threshold float64) int {
 	uncovered := 1.0
 	for i, m := range predicted {
@@ -218,8 +218,8 @@ func take(predicted []cellMass, threshold float64) int {
 	return len(predicted)
 }
 
-// scaled is how many rows of the sample lie where the k nearest of a table of so many rows do; 0 rows
-// are as many as there were.
+// scaled converts k in a table of the given rows to the number of sample rows within the same distance. If
+// rows is 0, the table has its size at calibration.
 func (c *Coverage) scaled(k int, rows float64) float64 {
 	if rows = cmp.Or(rows, float64(c.TableRows)); rows > float64(c.SampleRows) {
 		return float64(k) * (float64(c.SampleRows) / rows)
@@ -227,9 +227,9 @@ func (c *Coverage) scaled(k int, rows float64) float64 {
 	return float64(k)
 }
 
-// threshold returns the greatest uncovered mass with which held-out queries reach a recall of the k
-// nearest in a table of so many rows, shifted for queries of a stratum; false if none does. Between
-// the thresholds and the k that were tried recall is taken to go straight.
+// threshold returns the greatest uncovered share with which held-out queries reach a recall for the k nearest
+// in a table of the given rows, adjusted for a stratum. It returns false if there is none. It interpolates
+// between the calibrated thresholds and values of k.
 func (c *Coverage) threshold(curves []curve, k int, rows, recall float64, stratum int) (float64, bool) {
 	scaled := c.scaled(k, rows)
 	at := slices.IndexFunc(curves, func(x curve) bool { return float64(x.k) >= scaled })
@@ -256,5 +256,5 @@ func (c *Coverage) threshold(curves []curve, k int, rows, recall float64, stratu
 	return 0, false
 }
 
-// between goes some of the way from one number to another.
+// between interpolates linearly: way is 0 at from and 1 at to.
 func between(from, to, way float64) float64 { return from + way*(to-from) }

@@ -8,20 +8,21 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
-// nearness is how near to a query the rows of the sample have come. Rows that are nearer are a crowd
-// that it did not have, and nothing that was learned says in which cells or copies they are.
+// nearness describes how near the neighbours of held-out queries were. Results that are nearer belong to a
+// dense cluster which the sample lacked, so calibration does not know their cells or replicas.
 type nearness struct {
-	least [2]float64 // distance of the coverageK-th neighbour in each of the query's units; 0: any may be
-	slope float64    // the distance of the k-th goes with k to this power
+	least [2]float64 // lower bound on the distance of the coverageK-th neighbour, in each of the query's units; 0: none
+	slope float64    // the distance of the k-th neighbour grows with k to this power
 
-	outlying float64 // beyond it few rows were like a query, see [outlying]; 0: not known
+	outlying float64 // a query whose [outlying] is greater resembles few rows; 0: unknown
 }
 
-// denseShare is the share of the held-out queries that is below each of the least distances.
+// denseShare is the share of the held-out queries that are below each bound in nearness.least.
 const denseShare = 0.003
 
-// units are what distances around a query grow with: its own from the nearest landmark, which shows a
-// crowd where there were no rows, and that with the size of the landmarks, which shows one amid them.
+// units returns two scales for the distances around a query. The first is its distance from the nearest
+// landmark, which reveals a dense cluster where there were no rows. The second adds the landmarks' radius,
+// which reveals one among the old rows.
 func (m *model) units(q queryView) [2]float64 {
 	radius := 0.0
 	for _, mark := range q.marks {
@@ -30,7 +31,7 @@ func (m *model) units(q queryView) [2]float64 {
 	return [2]float64{q.marks[0].Distance, math.Hypot(q.marks[0].Distance, radius/2)}
 }
 
-// nearness measures with the trials.
+// nearness measures how near the neighbours of the held-out queries are.
 func (l *calibrator) nearness(m *model, trials []trial) nearness {
 	metric := l.set.Metric
 	if metric == distance.InnerProduct {
@@ -58,7 +59,8 @@ func (l *calibrator) nearness(m *model, trials []trial) nearness {
 	return nearness{least: [2]float64{quantile(near[0], denseShare), quantile(near[1], denseShare)}, slope: quantile(slopes, 0.5)}
 }
 
-// quantile sorts numbers, and gives the one that a share of them is below; 0 of none.
+// quantile sorts numbers in place, and returns the one that the given share of them is below, or 0 if there
+// are none.
 func quantile(numbers []float64, share float64) float64 {
 	if len(numbers) == 0 {
 		return 0
@@ -67,7 +69,8 @@ func quantile(numbers []float64, share float64) float64 {
 	return numbers[int(share*float64(len(numbers)))]
 }
 
-// denseBound is Route.Crowded in a table of so many rows.
+// denseBound computes Route.Crowded, the distance below which results indicate a dense cluster, for a table
+// of the given rows.
 func (c *Coverage) denseBound(q []float32, seen queryView, k int, rows float64) float64 {
 	n, share := c.nearness, min(c.scaled(k, rows)/coverageK, 1)
 	if c.landmarks.Metric == distance.InnerProduct {
@@ -81,7 +84,7 @@ func (c *Coverage) denseBound(q []float32, seen queryView, k int, rows float64) 
 	return d
 }
 
-// euclidean turns a distance by a metric into one like those of centroids.
+// euclidean converts a distance by a metric to the Euclidean scale on which centroids are compared.
 func euclidean(metric distance.Metric, d float64) float64 {
 	if metric == distance.Cosine { // of directions, whose squared distance is twice as much
 		return math.Sqrt(max(0, 2*d))
@@ -89,11 +92,13 @@ func euclidean(metric distance.Metric, d float64) float64 {
 	return d
 }
 
-// Beyond is what to ask behind a route that has found all its rows, if they are farther or nearer than
-// calibration predicts, young, or behind too many that a filter has rejected:
-// those of the other cells that it now aims at and that such near rows reach, if any. Behind a route with
-// Copies it is all to ask in its place: the shards that are new with all their cells, in place of their
-// copies.
+// Beyond returns the route for a search's second pass, after the first pass r has found all its rows. It is
+// empty unless those are farther or nearer than calibration predicts, are uncalibrated, or come after too
+// many rows that a filter has rejected. It then has those remaining cells that a higher recall target selects
+// and that may hold nearer rows.
+//
+// If r has Copies, a result that is not empty replaces r instead of extending it: each new shard is asked
+// with all its cells, instead of their replicas.
 func (p *Partitioner) Beyond(r Route, q []float32, f Found) (Route, error) {
 	aim, why := r.aim(p.set.Metric, f)
 	if aim == 0 {
@@ -133,11 +138,11 @@ func (p *Partitioner) Beyond(r Route, q []float32, f Found) (Route, error) {
 	return p.finish(whole), nil
 }
 
-// reaches reports which cells may hold rows within distance d of q, by the metric of the set: those
-// whose border with the cell of q is within a share of d. A share of 1 is exact. For a crowd less
-// will do, because little of a step in many dimensions goes in any one direction: three standard
-// deviations, as of no more than 100 dimensions, since rows seldom fill more. By inner product it
-// is all cells.
+// reaches reports which cells may hold rows within distance d of q, by the metric of the set: those whose
+// boundary with q's cell is within share × d. A share of 1 is exact. Less suffices for a dense cluster,
+// because in many dimensions little of an offset points in any one direction. Beyond allows three standard
+// deviations, for at most 100 dimensions, since rows seldom fill more. For the inner product, all cells
+// qualify.
 func (p *Partitioner) reaches(q []float32, d, share float64) (map[uint32]bool, error) {
 	reach := euclidean(p.set.Metric, d) * share
 	if p.set.Metric == distance.InnerProduct {
@@ -156,7 +161,7 @@ func (p *Partitioner) reaches(q []float32, d, share float64) (map[uint32]bool, e
 	return in, nil
 }
 
-// boundaryDistance is how far a query has to go until another centroid is as near as its own.
+// boundaryDistance returns the distance from a query to the boundary between its own cell and another.
 func boundaryDistance(set *centroids.Set, own, other centroids.Neighbour) float64 {
 	if other.Distance <= own.Distance {
 		return 0

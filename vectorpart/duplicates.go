@@ -10,9 +10,9 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
-// A row that is stored many times is its own nearest neighbour, and in its own cell. Queries have no
-// such luck, so calibration counts each vector once. The table's statistics then scale k as usual:
-// with 20 copies of everything, the 20 nearest rows are the one nearest vector.
+// A row that is stored many times is its own nearest neighbour, and in its own cell. That does not hold for
+// queries, so calibration counts each vector once. The table's statistics then scale k as usual: with 20
+// copies of everything, the 20 nearest rows are the one nearest vector.
 
 const (
 	// duplicateShare is the share of the cells' spread within which two rows count as the same,
@@ -66,7 +66,8 @@ func Train(sample [][]float32, o centroids.Options) (*centroids.Set, error) {
 	return centroids.Train(sample, o)
 }
 
-// originals returns for each row the one that stands for its group of equal or nearly equal rows.
+// originals returns for each row the index of the row that represents its group of equal or nearly equal
+// rows.
 func originals(set *centroids.Set, sample [][]float32) []int {
 	within := 0.0
 	if set.Dims >= duplicateDims {
@@ -109,7 +110,7 @@ func (s *sketch) near(other *sketch, within float64) bool {
 	return float64(sum) <= 3*sketchDims*within*within
 }
 
-// sketches projects the rows as the centroids see them, and sorts them by the first projection.
+// sketches projects the rows, normalized as for centroids, and sorts the results by the first projection.
 func sketches(set *centroids.Set, sample [][]float32) (out []sketch) {
 	rng := rand.New(rand.NewPCG(set.Generation, 4))
 	directions := make([]float32, sketchDims*set.Dims)

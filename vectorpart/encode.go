@@ -10,29 +10,29 @@ import (
 	"github.com/heliosdb/helios/centroids"
 )
 
-// The binary form is drawn in docs/format/coverage.md.
+// docs/format/coverage.md has the binary form.
 const (
 	magic   = "HCOV"
 	version = 7
 	// noCeilingsVersion has no ceilings.
 	noCeilingsVersion = 6
-	// noStrataVersion does not say which queries are outlying, and has no strata.
+	// noStrataVersion has no bound for outlying queries, and no strata.
 	noStrataVersion = 5
-	// noLandmarkBoundVersion does not say how far from the landmarks a query may be.
+	// noLandmarkBoundVersion has no bound on a query's distance from the landmarks.
 	noLandmarkBoundVersion = 4
-	// noNearnessVersion does not say how near neighbours come.
+	// noNearnessVersion has no nearness.
 	noNearnessVersion = 3
-	// noBiasVersion has no corrections of the distance rule.
+	// noBiasVersion has no per-cell bias.
 	noBiasVersion = 2
-	// noLayoutVersion has no thresholds for the shards that cells were dealt to, nor their number.
+	// noLayoutVersion has no layout of cells on shards, and no curves for one.
 	noLayoutVersion = 1
 	headerSize      = 76
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Encode returns a set and what was learned of it, nil for nothing, as one blob
-// for the catalog; equal values give equal bytes.
+// Encode returns a set and its coverage, which may be nil, as one blob for the catalog. Equal values have
+// equal bytes.
 func Encode(set *centroids.Set, c *Coverage) []byte {
 	le := binary.LittleEndian
 	cells := set.Encode()
@@ -117,7 +117,7 @@ func appendTables(out []byte, tables [][]cellMass) []byte {
 	return out
 }
 
-// openBlob checks what a blob begins and ends with, and reads what is between.
+// openBlob checks a blob's magic number and checksum, and returns a reader of the bytes between them.
 func openBlob(raw []byte, magic string) (*reader, error) {
 	if len(raw) < headerSize+4 || string(raw[:4]) != magic {
 		return nil, fmt.Errorf("%w: too short, or it does not begin with %s", ErrInvalid, magic)
@@ -129,8 +129,8 @@ func openBlob(raw []byte, magic string) (*reader, error) {
 	return &reader{raw: body[4:]}, nil
 }
 
-// Decode reads what Encode wrote, and refuses with ErrInvalid what is cut off,
-// too long, changed in any bit or of a later version. It keeps no part of raw.
+// Decode decodes the result of Encode. It returns ErrInvalid for input that is truncated, too long, corrupt
+// or of a later version. It does not retain raw.
 func Decode(raw []byte) (*centroids.Set, *Coverage, error) {
 	r, err := openBlob(raw, magic)
 	if err != nil {
@@ -194,7 +194,7 @@ func Decode(raw []byte) (*centroids.Set, *Coverage, error) {
 	return set, c, nil
 }
 
-// nearness reads as much of it as a version has.
+// nearness decodes the fields of a nearness that format version v has.
 func (r *reader) nearness(v uint32) (n nearness) {
 	if v > noNearnessVersion {
 		n.least, n.slope = [2]float64{r.share(math.MaxFloat32), r.share(math.MaxFloat32)}, r.share(1)
@@ -208,7 +208,7 @@ func (r *reader) nearness(v uint32) (n nearness) {
 	return n
 }
 
-// strata reads them, and the shifts of the curves.
+// strata decodes the bounds of the strata, and fills in the shifts of the curves.
 func (r *reader) strata(anywhere, there []curve) (s strata) {
 	n := r.uint32()
 	if n == 0 || n > uint32(len(stratumEnds)) {
@@ -248,7 +248,7 @@ func (r *reader) ceilings() []ceiling {
 	return list
 }
 
-// tables reads masses.
+// tables decodes the landmarks' tables of neighbour shares by cell.
 func (r *reader) tables(landmarks, cells int) [][]cellMass {
 	mass := make([][]cellMass, landmarks)
 	for i := range mass {
@@ -294,7 +294,7 @@ func (r *reader) curves(n int) (curves []curve) {
 	return curves
 }
 
-// layout reads the shard of each cell.
+// layout decodes the shard of each cell.
 func (r *reader) layout(cells int) (h cellLayout) {
 	for range cells {
 		shard := int(r.uint32())
@@ -306,8 +306,7 @@ func (r *reader) layout(cells int) (h cellLayout) {
 	return h
 }
 
-// reader takes values off the front of raw; past the end it gives zeros and is
-// bad.
+// reader decodes values from the front of raw. Past the end it returns zeros and sets bad.
 type reader struct {
 	raw []byte
 	bad bool
@@ -337,7 +336,7 @@ func (r *reader) uint64() uint64 {
 	return 0
 }
 
-// share reads a number from 0 to limit.
+// share decodes a float64, and sets bad unless it is in [0, limit].
 func (r *reader) share(limit float64) float64 {
 	x := math.Float64frombits(r.uint64())
 	if !(x >= 0 && x <= limit) {
@@ -351,7 +350,7 @@ const (
 	bordersVersion = 1
 )
 
-// Encode returns the borders as one blob for the catalog.
+// Encode returns b as one blob for the catalog.
 func (b *Borders) Encode() []byte {
 	le, coverage := binary.LittleEndian, Encode(b.set, b.coverage)
 	out := []byte(bordersMagic)
@@ -369,7 +368,7 @@ func (b *Borders) Encode() []byte {
 	return le.AppendUint32(out, crc32.Checksum(out, castagnoli))
 }
 
-// DecodeBorders reads what [Borders.Encode] wrote, and refuses as [Decode] does.
+// DecodeBorders decodes the result of [Borders.Encode], and rejects bad input as [Decode] does.
 func DecodeBorders(raw []byte) (*Borders, error) {
 	r, err := openBlob(raw, bordersMagic)
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/heliosdb/helios/internal/throttle"
 )
 
-// exact searches all rows of a sample.
+// exact finds true nearest neighbours within a sample, by brute force.
 type exact struct {
 	metric distance.Metric
 	rows   [][]float32
@@ -18,7 +18,7 @@ type exact struct {
 	halves []float64 // half the squared length of each row
 }
 
-// newExact copies the rows, scaled to length 1 for cosine.
+// newExact returns a brute-force searcher over a copy of the rows, which it normalizes for cosine distance.
 func newExact(metric distance.Metric, rows [][]float32) *exact {
 	e := &exact{metric: metric, rows: rows, stride: (len(rows[0]) + 7) &^ 7, halves: make([]float64, len(rows))}
 	e.packed = make([]float32, len(rows)*e.stride)
@@ -53,8 +53,8 @@ func (e *exact) nearest(from, to, k int) [][]int32 {
 // blockQueries is how many queries share one pass over the sample, which is bound by memory.
 const blockQueries = 64
 
-// eachKeys calls f for each of the rows from..to, with numbers that order all rows as their
-// distances from it do. f may change them.
+// eachKeys calls f for each row in [from, to), with sort keys that order all rows by their distance from it.
+// f may modify the keys.
 func (e *exact) eachKeys(from, to int, f func(i int, keys []float64)) {
 	n := len(e.rows)
 	keys, dots := make([]float64, n), make([]float32, blockQueries*n)
@@ -70,7 +70,7 @@ func (e *exact) eachKeys(from, to int, f func(i int, keys []float64)) {
 	}
 }
 
-// keys computes the keys of row i from its inner products with all rows.
+// keys computes the sort keys for row i from its inner products with all rows.
 func (e *exact) keys(i int, keys []float64, dots []float32) {
 	if e.metric == distance.L1 {
 		for j := range keys {

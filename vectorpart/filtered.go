@@ -20,8 +20,8 @@ import (
 // refusalsMax is the most rejected rows that the rule by rank allows for. Shards report their distances.
 const refusalsMax = 256
 
-// RouteFiltered is Route for the k nearest of the rows that pass a filter, which is estimated to
-// keep a share of the table. The estimate affects only the cost: the caller must pass what it has found to
+// RouteFiltered is Route for the k nearest rows that pass a filter, which is estimated to keep the given
+// share of the table. The estimate affects only the cost: the caller must pass its results to
 // [Partitioner.Beyond], with the rejected rows that Route.Refusals asks for.
 func (p *Partitioner) RouteFiltered(q []float32, k int, share, recall float64) (Route, error) {
 	if recall >= 1 || p.set == nil {

@@ -6,14 +6,14 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
-// An inner product has no geometry to go by: a long row is the neighbour of queries in many directions.
-// So a search whose results are unlike those of the held-out ones asks all cells.
+// The inner product has no geometry that bounds a search: a long row is the neighbour of queries in many
+// directions. So a search whose results are unlike those of the held-out queries asks all cells.
 
 // unusualShare is the share of the held-out queries that is beyond each of the bounds.
 const unusualShare = 0.01
 
-// products is nearness by inner product. Its distances are products negated: least are the greatest
-// products with the coverageK-th neighbour, in each of the query's units.
+// products measures nearness for the inner product. Distances are negated products, so nearness.least has
+// upper bounds on the product with the coverageK-th neighbour, in each of the query's units.
 func (l *calibrator) products(trials []trial) nearness {
 	var along [2][]float64
 	var slopes []float64
@@ -37,14 +37,15 @@ func (l *calibrator) products(trials []trial) nearness {
 
 func product(a, b []float32) float64 { return -distance.InnerProduct.Distance(a, b) }
 
-// productUnits are what the products of a query grow with: its length, and its length along the nearest
-// landmark.
+// productUnits returns two scales for the inner products of a query: its length, and its length along the
+// nearest landmark.
 func productUnits(q []float32, seen queryView) [2]float64 {
 	length := math.Sqrt(product(q, q))
 	return [2]float64{length, length * (1 - square(seen.marks[0].Distance)/2)}
 }
 
-// denseProductBound is Route.Crowded by inner product, for neighbours that are a share of coverageK.
+// denseProductBound computes Route.Crowded for the inner product. share is the scaled k as a fraction of
+// coverageK.
 func (n nearness) denseProductBound(q []float32, seen queryView, share float64) float64 {
 	units := productUnits(q, seen)
 	return -min(n.least[0]*units[0], n.least[1]*units[1]) * math.Pow(share, -n.slope)

@@ -22,56 +22,55 @@ var (
 // DimsError reports a vector of the wrong length.
 type DimsError = centroids.DimsError
 
-// Partitioner is the placement of one vector-placed table: its cells, who owns
-// them, and what was learned of its neighbourhoods. It is immutable and may be
-// used by any number of goroutines.
+// Partitioner is the placement of one vector-placed table: its cells, their owners, and the calibration by
+// which queries are routed. It is immutable and safe for concurrent use.
 type Partitioner struct {
 	set        *centroids.Set // nil while untrained
-	coverage   *Coverage      // nil while not learned
+	coverage   *Coverage      // nil until calibrated
 	owners     cluster.CellSet
 	layout     cellLayout   // of the set's cells
-	retired    []uint32     // cells with owner that the set no longer has
-	former     *Partitioner // from which rows are still on their way; nil: none
-	borders    *Borders     // nil: no copies count
-	rows       float64      // with a vector; 0: not known
+	retired    []uint32     // owned cells that the set no longer has
+	former     *Partitioner // the placement from which rows are still moving, or nil
+	borders    *Borders     // nil if routes use no boundary replicas
+	rows       float64      // rows with a vector; 0 if unknown
 	variance   float64      // of the set's centroids
-	fewest     int          // rows that a filtered search finds within its distance if all pass; 0: it has no filter
+	fewest     int          // the k of a filtered search, whose route is for more rows; 0 without a filter
 	validating bool         // all queries get the common threshold
 
-	curves []curve // of the coverage, for the shards that there are
+	curves []curve // the coverage's curves for the current layout
 }
 
-// Route is what to ask for the neighbours of a query.
+// Route lists the cells and shards that a nearest-neighbour search asks.
 type Route struct {
 	Cells  []uint32          // to ask, most promising first
-	Rest   []uint32          // all others, most promising first, for searches that come back short
-	Copies []uint32          // border cells to ask as well, on the same shards
+	Rest   []uint32          // all others, most promising first, for searches that find too few rows
+	Copies []uint32          // replica cells to ask as well, on the same shards
 	Shards []cluster.ShardID // owners of Cells, ascending
-	Reason string            // why so many, for EXPLAIN
+	Reason string            // why these cells, for EXPLAIN
 
 	// WithFormer reports that Cells and Rest include the generation from which rows are moving, so
 	// that no other cell has a vector to search.
 	WithFormer bool
 
-	// Crowded is a distance by the metric of the set. A search that finds all its rows nearer has met
-	// others than were learned from, and has to ask the cells that they reach ([Partitioner.Beyond]).
+	// Crowded is a distance by the metric of the set. A search whose results are all nearer has met a dense
+	// cluster that calibration did not see, and needs a second pass ([Partitioner.Beyond]).
 	Crowded float64
 
 	// Refusals is how many of the nearest rows that its filter rejects a search must look for, to fill
-	// Found.Refused. With so many before its last row, the route is not enough.
+	// Found.Refused. If that many precede its last result, the route does not suffice.
 	Refusals int
 
 	filtered bool    // it comes from RouteFiltered
 	sparse   float64 // a search whose last row is farther has lost the neighbours that calibration saw
-	k        int     // rows that it is for; 0 unless it goes by what was learned
-	recall   float64 // that it aims at
-	outlying bool    // few of the rows that were learned from are like the query
+	k        int     // rows that it is for; 0 unless it relies on calibration
+	recall   float64 // its recall target
+	outlying bool    // few rows of the calibration's sample resemble the query
 }
 
-// New joins centroids, coverage and owners. A nil set means that nothing was
-// trained yet, a nil coverage that nothing was learned. Every cell of the set
-// must have an owner; an owned cell that the set no longer has still holds rows
-// on their way to others, and is asked by every query.
+// New returns the partitioner for a set of cells, its coverage and the cells' owners. A nil set means that
+// the table is not trained yet, and a nil coverage that it is not calibrated. Every cell of the set must have
+// an owner. An owned cell that the set no longer has still holds rows that are moving to others, so every
+// query asks it.
 func New(set *centroids.Set, coverage *Coverage, owners cluster.CellSet) (*Partitioner, error) {
 	p := &Partitioner{set: set, coverage: coverage, owners: owners}
 	if len(owners.Cells) == 0 {
@@ -106,8 +105,8 @@ func New(set *centroids.Set, coverage *Coverage, owners cluster.CellSet) (*Parti
 	return p, nil
 }
 
-// Holding returns the placement for a table with so many vectors. The more there are, the nearer lie
-// the neighbours of a query; without this it is taken to have those that its cells were trained on.
+// Holding returns a copy of p for a table with the given number of vectors. The more there are, the nearer a
+// query's neighbours are. Without this call, the table is assumed to have its size at calibration.
 func (p *Partitioner) Holding(rows float64) *Partitioner {
 	next := *p
 	if next.rows = rows; p.former != nil {
@@ -129,8 +128,8 @@ func (p *Partitioner) Place(v []float32) (uint32, error) {
 	return near.Cell, err
 }
 
-// PlaceHash returns the cell of a row while nothing is trained: the hash of its
-// primary key decides, its top bits as for slots.
+// PlaceHash returns the cell of a row in an untrained table, by the top bits of its primary key's hash, as
+// for slots.
 func (p *Partitioner) PlaceHash(hash uint64) uint32 {
 	i, _ := bits.Mul64(hash, uint64(len(p.owners.Cells)))
 	return p.owners.Cells[i].Cell
@@ -139,9 +138,9 @@ func (p *Partitioner) PlaceHash(hash uint64) uint32 {
 // Owner returns the owner of a cell.
 func (p *Partitioner) Owner(cell uint32) (cluster.Owner, bool) { return p.owners.Owner(cell) }
 
-// Route chooses the cells to ask for the k nearest rows of q so that on average
-// the share recall of them is found. A recall of 1 or more asks all cells, so
-// the answer is exact. The errors are a *DimsError and centroids.ErrNotFinite.
+// Route chooses the cells to ask for the k nearest rows of q, so that searches reach the recall on average. A
+// recall of 1 or more asks all cells, so the answer is exact. The errors are a *DimsError and
+// centroids.ErrNotFinite.
 func (p *Partitioner) Route(q []float32, k int, recall float64) (Route, error) {
 	r, err := p.route(q, k, recall)
 	if err != nil || p.former == nil {
@@ -168,7 +167,7 @@ func (p *Partitioner) route(q []float32, k int, recall float64) (Route, error) {
 		order[i] = n.Cell
 	}
 	ask, reason, r := len(order), "all cells: exact", Route{}
-	some := "" // why not all
+	some := "" // the reason, if not all cells are asked
 	switch {
 	case recall >= 1 || recall != recall:
 	case p.coverage == nil:
@@ -203,7 +202,7 @@ func (p *Partitioner) route(q []float32, k int, recall float64) (Route, error) {
 	return p.finish(r), nil
 }
 
-// gather brings the cells worth asking to the front, and counts them.
+// gather moves the cells to ask at a threshold to the front of predicted, and returns their number.
 func (p *Partitioner) gather(predicted []cellMass, threshold float64) int {
 	c := p.layout.choose(predicted, threshold)
 	n, rest := 0, make([]cellMass, 0, len(predicted))
@@ -219,15 +218,14 @@ func (p *Partitioner) gather(predicted []cellMass, threshold float64) int {
 	return n
 }
 
-// MayHold tells which cells may have a row whose distance from q, by the metric of the set, is at
-// most distance: those with a centroid no farther than that and their radius together. Radii are
-// those of the rows that were looked at in training; a cell that was looked at little counts with
-// a usual one.
+// MayHold returns a test of whether a cell may have a row within distance of q, by the metric of the set: its
+// centroid must be within that distance plus its radius. Radii come from the training sample, and a cell
+// counts with at least the set's spread.
 //
 // Deprecated: radii are only samples, so a cell may hold a nearer row all the same. Searches use Route.
 func (p *Partitioner) MayHold(q []float32, distance float64) (func(cell uint32) bool, error) {
 	reach := euclidean(p.set.Metric, distance)
-	out := map[uint32]bool{} // cells that have none
+	out := map[uint32]bool{} // true for cells that are out of reach
 	for at := p; at != nil; at = at.former {
 		near, err := at.set.Ranked(q, len(at.set.Cells))
 		if err != nil {
@@ -243,7 +241,7 @@ func (p *Partitioner) MayHold(q []float32, distance float64) (func(cell uint32) 
 	return func(cell uint32) bool { return !out[cell] }, nil
 }
 
-// finish adds the shards.
+// finish fills in the route's Shards from its Cells.
 func (p *Partitioner) finish(r Route) Route {
 	for _, cell := range r.Cells {
 		if o, ok := p.owners.Owner(cell); ok {
@@ -255,9 +253,9 @@ func (p *Partitioner) finish(r Route) Route {
 	return r
 }
 
-// distanceShare is the share of the cells, nearest centroids first, that reaches
-// a recall when nothing was learned: measured on vectors without clusters, the
-// hardest, so easier data is asked too much rather than found too little.
+// distanceShare returns the share of the cells, nearest centroids first, that reaches a recall without
+// calibration. It was measured on vectors without clusters, the hardest case, so easier data costs too much
+// rather than losing recall.
 func distanceShare(recall float64) float64 {
 	points := []struct{ recall, share float64 }{
 		{0, 0.02}, {0.5, 0.1}, {0.8, 0.31}, {0.9, 0.48}, {0.95, 0.63}, {0.99, 0.84}, {1, 1},

@@ -9,15 +9,17 @@ import (
 )
 
 const (
-	// stayingPrice is how many more shards searches may ask so that rows keep their shards.
+	// stayingPrice is the share of additional shards that searches may ask so that rows can stay on their
+	// shards.
 	stayingPrice = 0.02
-	// stayingHeat is the share of annealHeat that mends borders, but carries few cells far.
+	// stayingHeat is the share of annealHeat for Reassign, which mends boundaries but moves few cells far.
 	stayingHeat = 0.25
 )
 
-// Reassign is Assign for cells that replace those of a trained placement. It starts from the shard on
-// which that has each new centroid, so that most rows change only their cell, and indexes keep their
-// lists. If searches would then ask more shards than with Assign, it returns what Assign does.
+// Reassign is Assign for cells that replace those of a trained placement. It starts from the shard on which
+// former places each new centroid, so that most rows change only their cell, and indexes keep their lists. If
+// searches would then ask noticeably more shards, or a shard would be too full, it returns the result of
+// Assign.
 func Reassign(set *centroids.Set, coverage *Coverage, shards []Shard, former *Partitioner) (map[uint32]cluster.ShardID, error) {
 	fresh, err := grouped(set, coverage, shards)
 	if err != nil {
@@ -44,8 +46,8 @@ func Reassign(set *centroids.Set, coverage *Coverage, shards []Shard, former *Pa
 	return g.owners(), nil
 }
 
-// inherit gives each cell to the shard on which a former placement has its centroid. A cell for which
-// that has no room goes to the emptiest.
+// inherit assigns each cell to the shard on which a former placement has its centroid. If that shard is full
+// or gone, the cell goes to the emptiest.
 func (g *grouping) inherit(former *Partitioner) error {
 	var left []int
 	for i, c := range g.cells {

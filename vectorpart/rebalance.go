@@ -10,20 +10,17 @@ import (
 	"github.com/heliosdb/helios/cluster"
 )
 
-// Move takes one cell from its owner to another; From is None when nobody
-// owned it.
+// Move transfers one cell to another shard. From is None if the cell had no owner.
 type Move struct {
 	Cell     uint32
 	From, To cluster.ShardID
 	Rows     uint64
 }
 
-// Rebalance returns the moves that make owned cells fit these shards, ascending
-// by cell. Cells of shards that are gone or drained find new owners; beside them
-// only a shard above its share gives, and only to one below its own, and only
-// until both are within 5 % of it. So no row moves that need not, but for what
-// one cell of each giver is too large. Among cells that serve as well, the one
-// nearest to the taker's own goes.
+// Rebalance returns the moves that spread the cells over the given shards by weight, ascending by cell. Cells
+// of shards that are gone or drained get new owners. Other cells move only from a shard above its share to
+// one below, and only until both are within 5 % of their shares. So no row moves needlessly, except for the
+// excess of one cell for each source. Among suitable cells, the one nearest to the target's own cells moves.
 func Rebalance(set *centroids.Set, current map[uint32]cluster.ShardID, shards []Shard) ([]Move, error) {
 	g, err := newGrouping(set, shards)
 	if err != nil {
@@ -72,8 +69,8 @@ func Rebalance(set *centroids.Set, current map[uint32]cluster.ShardID, shards []
 	return moves, nil
 }
 
-// adopt gives cells without an owner away, large ones first, each to the
-// nearest shard with room, else to the emptiest.
+// adopt assigns the cells without an owner, largest first, each to the nearest shard that stays within its
+// share, or else to the emptiest.
 func (g *grouping) adopt() {
 	var orphans []int
 	for i, s := range g.group {
@@ -100,9 +97,8 @@ func (g *grouping) adopt() {
 	}
 }
 
-// relieve makes one move from a shard above its share to one below its own, the
-// pair that is farthest apart first, and reports whether any move helps. Cells
-// that a shard owns by right, by index of that shard, stay there.
+// relieve moves one cell from a shard above its share to one below, trying the most unequal pair first, and
+// reports whether any move helped. Cell i does not leave shard own[i].
 func (g *grouping) relieve(own []int) bool {
 	type pair struct{ giver, taker int }
 	var pairs []pair
@@ -125,8 +121,8 @@ func (g *grouping) relieve(own []int) bool {
 	return false
 }
 
-// pickCell finds the giver's cell nearest to the taker that brings both nearer to
-// their shares and neither past the slack.
+// pickCell returns the giver's cell that is nearest to the taker, among those whose move brings the two
+// closer to their shares without overshooting by more than the slack.
 func (g *grouping) pickCell(giver, taker int, own []int) (best int, ok bool) {
 	over, under := g.excess(giver), -g.excess(taker)
 	slack := (slackRatio - 1) * min(g.target[giver], g.target[taker])
@@ -145,11 +141,10 @@ func (g *grouping) pickCell(giver, taker int, own []int) (best int, ok bool) {
 	return best, ok
 }
 
-// excess is how many rows a shard holds above its share.
+// excess returns how many rows a shard holds above its share.
 func (g *grouping) excess(s int) float64 { return g.load[s] - g.target[s] }
 
-// distanceTo is a cell's squared distance to the center of a shard, 0 for one
-// without cells.
+// distanceTo returns a cell's squared distance from the center of a shard, or 0 if that has no cells.
 func (g *grouping) distanceTo(i, s int) float64 {
 	if g.load[s] == 0 {
 		return 0
@@ -157,7 +152,7 @@ func (g *grouping) distanceTo(i, s int) float64 {
 	return g.cost(i, s) / g.rows[i]
 }
 
-// take gives cell i to a shard and moves the centers along.
+// take assigns cell i to a shard, and recomputes the centers.
 func (g *grouping) take(i, to int) {
 	if was := g.group[i]; was >= 0 {
 		g.load[was] -= g.rows[i]

@@ -8,24 +8,25 @@ import (
 	"github.com/heliosdb/helios/cluster"
 )
 
-// Borders says which rows of a table have a copy on a second shard, and what searches gain by that.
-// The copies of one shard's rows on another one are a cell of their own, a border cell. A search
-// asks it in place of the shard that has the rows, never together with it: so it finds no row twice.
-// Borders belongs to one generation of a set on certain shards, and is immutable.
+// Borders decides which rows of a table have a boundary replica on a second shard, and routes searches with
+// them. The replicas of one shard's rows on another shard form a replica cell. A search asks that cell
+// instead of the rows' own shard, never together with it, so it finds no row twice. Borders is immutable, and
+// valid for one generation of cells and one assignment of them to shards.
 type Borders struct {
-	First uint32  // number of the first border cell; the others follow
-	Share float64 // of the rows that may have a copy
+	First uint32  // number of the first replica cell; the others follow
+	Share float64 // of the rows that may have a replica
 
 	set          *centroids.Set
-	coverage     *Coverage     // settled; what it has for these shards was measured with the copies
-	hub          int           // how much it counts that a row is near its centroid, see worth
-	floors       []float64     // by shard: a copy there is worth more than that
-	replicaCells []replicaCell // the border cells, ascending
-	copied       [][]cellMass  // by landmark: the share of its rows' neighbours in each border cell
-	usual        float64       // share of all neighbours that has a copy
+	coverage     *Coverage     // its layoutCurves were measured with the replicas
+	hub          int           // weight of a row's nearness to its centroid: see worth
+	floors       []float64     // by shard: a replica there must be worth more than this
+	replicaCells []replicaCell // ascending
+	copied       [][]cellMass  // by landmark: the share of its rows' neighbours in each replica cell
+	usual        float64       // share of all neighbours that have a replica
 }
 
-// replicaCell is a border cell: the shard that has the rows, and that with their copies.
+// replicaCell identifies a cell of boundary replicas, by the shard that has the rows and the shard that has
+// their replicas.
 type replicaCell struct{ from, to int }
 
 func (c replicaCell) compare(other replicaCell) int {
@@ -35,16 +36,16 @@ func (c replicaCell) compare(other replicaCell) int {
 	return c.to - other.to
 }
 
-// Len is the number of border cells.
+// Len returns the number of replica cells.
 func (b *Borders) Len() int { return len(b.replicaCells) }
 
-// Has tells whether a cell is one of them.
+// Has reports whether a cell is a replica cell. b may be nil.
 func (b *Borders) Has(cell uint32) bool {
 	return b != nil && cell-b.First < uint32(len(b.replicaCells))
 }
 
-// Owners gives the shard that each border cell belongs on, in their order; false if the other cells
-// are no longer together as they were.
+// Owners returns the shard that each replica cell belongs on, in order. It returns false if the ordinary
+// cells are no longer grouped on shards as they were at calibration.
 func (b *Borders) Owners(owners cluster.CellSet) ([]cluster.ShardID, bool) {
 	shards := make([]cluster.ShardID, len(b.floors))
 	for i, c := range b.set.Cells {
@@ -64,7 +65,8 @@ func (b *Borders) Owners(owners cluster.CellSet) ([]cluster.ShardID, bool) {
 	return out, true
 }
 
-// InPlace tells whether all cells are where it was learned for.
+// InPlace reports whether the ordinary cells are grouped as at calibration, and each replica cell is on the
+// shard that it belongs on.
 func (b *Borders) InPlace(owners cluster.CellSet) bool {
 	shards, ok := b.Owners(owners)
 	for i, shard := range shards {
@@ -75,8 +77,8 @@ func (b *Borders) InPlace(owners cluster.CellSet) bool {
 	return ok
 }
 
-// Of gives the border cell for the copy of a row that lies in a cell, false if it gets none. Every
-// node and architecture finds the same: who changes a row knows by this where its copy may be.
+// Of returns the replica cell for a row of the given cell, or false if the row gets no replica. The result is
+// the same on every node and architecture, so a writer can find the replica of a row that it changes.
 func (b *Borders) Of(cell uint32, v []float32) (uint32, bool) {
 	w, err := b.scoreRow(v)
 	if err != nil || w.cell != cell {
@@ -86,20 +88,21 @@ func (b *Borders) Of(cell uint32, v []float32) (uint32, bool) {
 	return b.First + uint32(i), ok
 }
 
-// scoredRow is a row with the two other shards that have most of its neighbours.
+// scoredRow describes a row by the two shards, other than its own, that have most of its predicted
+// neighbours.
 type scoredRow struct {
 	cell    uint32
 	home    int
 	to      [2]int
 	mass    [2]float64
-	central float64 // the usual distance from a centroid over its own, up to 2
+	central float64 // the mean distance from a centroid divided by its own, at most 2
 }
 
-// scoringLandmarks is how many landmarks tell where a row's neighbours are.
+// scoringLandmarks is the number of landmarks that predict a row's neighbours in scoreRow.
 const scoringLandmarks = 16
 
-// scoreRow does without exponentials and rounds each product, lest it be fused with a sum: machines
-// differ in both.
+// scoreRow predicts on which other shards a row's neighbours are. The result must not depend on the machine,
+// so it uses no exponentials, and rounds each product to prevent a fused multiply-add.
 func (b *Borders) scoreRow(v []float32) (scoredRow, error) {
 	own, err := b.set.Nearest(v)
 	if err != nil {
@@ -135,9 +138,9 @@ func (b *Borders) scoreRow(v []float32) (scoredRow, error) {
 	return w, nil
 }
 
-// worth is what the i-th copy of a row is good for: its neighbours on that shard, times central to
-// the power of 2^hub. In many dimensions rows near a centroid are the neighbours of far more
-// queries than others are.
+// worth returns the value of a replica on the row's i-th other shard: its share of neighbours there, times
+// central to the power of 2^hub. In many dimensions, rows near a centroid are the neighbours of far more
+// queries than other rows are.
 func (b *Borders) worth(w scoredRow, i int) float64 {
 	factor := 1.0
 	if b.hub > 0 {
@@ -149,7 +152,7 @@ func (b *Borders) worth(w scoredRow, i int) float64 {
 	return w.mass[i] * factor
 }
 
-// replicaCellOf finds the border cell of a row, by its index.
+// replicaCellOf returns the index of a row's replica cell, or false if it gets no replica.
 func (b *Borders) replicaCellOf(w scoredRow) (int, bool) {
 	for i, to := range w.to {
 		at, ok := slices.BinarySearchFunc(b.replicaCells, replicaCell{w.home, to}, replicaCell.compare)
@@ -163,15 +166,15 @@ func (b *Borders) replicaCellOf(w scoredRow) (int, bool) {
 // step is a shard in the order in which a query asks them.
 type step struct {
 	shard     int
-	uncovered float64 // with it and those before
+	uncovered float64 // share of the neighbours that this shard and those before it miss
 }
 
-// priorWeight is the weight, beside the landmarks' tables, of the guess that copies are where
-// the neighbours are.
+// priorWeight is the weight, relative to the landmarks' tables, of the prior that replicas are where the
+// neighbours are.
 const priorWeight = 0.03
 
-// steps orders the shards for a query: that of its own cell, and then always the one that adds
-// most, by its rows and by its copies, to what those before have.
+// steps orders the shards for a query. The shard of its own cell comes first, and then each time the one
+// whose rows and replicas add most neighbours.
 func (b *Borders) steps(q queryView, predicted []cellMass) []step {
 	h := b.coverage.layout
 	mass, seen := make([]float64, h.shards), make([]float64, h.shards)
@@ -215,8 +218,8 @@ func (b *Borders) steps(q queryView, predicted []cellMass) []step {
 	return out
 }
 
-// choose takes steps until no more than threshold is uncovered, and of the cells of these shards
-// all but a tail.
+// choose selects shards in the order of steps until at most threshold of the neighbours is uncovered, and all
+// their cells but a negligible tail.
 func (b *Borders) choose(steps []step, predicted []cellMass, threshold float64) choice {
 	h := b.coverage.layout
 	c := choice{shardOf: h.of, asked: make([]bool, h.shards), cells: len(predicted)}
@@ -235,11 +238,12 @@ func (b *Borders) choose(steps []step, predicted []cellMass, threshold float64) 
 	return c
 }
 
-// asks tells whether a border cell is asked: its shard is, and that of its rows is not.
+// asks reports whether the search asks a replica cell, which it does if it asks the replicas' shard and not
+// that of the rows.
 func (c *choice) asks(x replicaCell) bool { return c.asked[x.to] && !c.asked[x.from] }
 
-// With returns the placement with copies; they count if the cells lie where borders has them.
-// Owners are those of all cells.
+// With returns a partitioner that can route with the boundary replicas. It returns p itself if they do not
+// fit its cells or their owners, or if rows are moving between cells. owners must include the replica cells.
 func (p *Partitioner) With(borders *Borders, owners cluster.CellSet) *Partitioner {
 	if borders == nil || p.former != nil || len(p.retired) > 0 || borders.coverage.fits(p.set) != nil || !borders.InPlace(owners) {
 		return p
@@ -249,8 +253,8 @@ func (p *Partitioner) With(borders *Borders, owners cluster.CellSet) *Partitione
 	return &next
 }
 
-// RouteByCopies is Route that counts on copies, if there are any. Rest of a route that has Copies has
-// the rows of these once more.
+// RouteByCopies is like Route, but uses boundary replicas, if there are any, to ask fewer shards. If the
+// route has Copies, the cells in its Rest contain the same rows again.
 func (p *Partitioner) RouteByCopies(q []float32, k int, recall float64) (Route, error) {
 	b := p.borders
 	if b == nil || !(recall < 1) {

@@ -11,24 +11,25 @@ import (
 )
 
 const (
-	// spare is the part of the share of copies that is not planned for: a sample is not the table.
+	// spare is the part of the allowed share of replicas that is left unplanned, because the table may differ
+	// from the sample.
 	spare = 0.03
 	// hubMost is the greatest Borders.hub.
 	hubMost = 5
 )
 
-// LearnBorders chooses the rows that get a copy, up to share of all, for the cells of a set where
-// they lie. The sample is as for [Learn]; border cells are numbered from first on. There are no more
-// of them than other cells, and none where no copy is of use.
+// LearnBorders decides which rows get a boundary replica, at most the given share of all, for the cells of a
+// set on their current shards. The sample is as for [Learn]. Replica cells are numbered from first on. There
+// are no more of them than ordinary cells, and none where no replica is useful.
 //
 // Outline:
 //
-//	learn where neighbours lie; weigh each row of the sample
-//	for each weight of being central: the copies that are worth most, until the
-//	    share is used up or their shard is full; keep the choice with most of
-//	    the learners' neighbours on the learners' own shards
-//	table of a landmark = shares of its learners' neighbours, by border cell
-//	held-out rows measure the recall of each threshold
+//	calibrate as Learn does, and score each row of the sample
+//	for each weight of centrality: grant the most valuable replicas, until the
+//	     share is used up or their shard is full; keep the weight that puts
+//	     most neighbours of training rows on those rows' own shards
+//	table of a landmark = shares of its rows' neighbours, by replica cell
+//	measure the recall of each threshold on held-out rows
 func LearnBorders(set *centroids.Set, owners cluster.CellSet, sample [][]float32, share float64, first uint32) (*Borders, error) {
 	if !(share > 0 && share <= 1) {
 		return nil, fmt.Errorf("%w: copies of %v of the rows", ErrInvalid, share)
@@ -62,14 +63,14 @@ func LearnBorders(set *centroids.Set, owners cluster.CellSet, sample [][]float32
 			*b, most = try, n
 		}
 	}
-	if got := b.shareOf(unused); len(unused) >= len(rows)/4 && got > share*(1-spare/3) { // learners are not like other rows
+	if got := b.shareOf(unused); len(unused) >= len(rows)/4 && got > share*(1-spare/3) { // the unused rows get more replicas than planned
 		b.allot(rows, planned*planned/got)
 	}
 	b.fill(l, rows)
 	c.layoutCurves = c.measure(func(t trial) finding { return b.finding(t, rows) })
 	for i, curve := range c.layoutCurves {
 		for j := range curve.recall {
-			if c.layout.shards > layoutShardsMax { // no threshold is higher than without copies
+			if c.layout.shards > layoutShardsMax { // no threshold may be higher than without replicas
 				curve.recall[j] = min(curve.recall[j], c.curves[i].recall[j])
 			}
 		}
@@ -78,7 +79,8 @@ func LearnBorders(set *centroids.Set, owners cluster.CellSet, sample [][]float32
 	return b, nil
 }
 
-// allot sets the border cells and the floors: those cells that most rows want, then the rows for them.
+// allot chooses the replica cells that most rows would use, and then sets the floors that admit the given
+// share of rows to them.
 func (b *Borders) allot(rows []scoredRow, share float64) {
 	wanted := b.take(rows, share, func(replicaCell) bool { return true })
 	all := slices.SortedFunc(maps.Keys(wanted), func(x, y replicaCell) int { return cmp.Or(wanted[y]-wanted[x], x.compare(y)) })
@@ -89,8 +91,9 @@ func (b *Borders) allot(rows []scoredRow, share float64) {
 	})
 }
 
-// take gives rows their copies, the worthiest first, and counts them. The floor of a shard is the
-// first that it refuses. Copies may make a shard 5 % fuller than they make the mean.
+// take grants replicas in the cells that may permits, most valuable first, and returns their number by cell.
+// It sets each shard's floor to the worth of the first that it rejects. Replicas may make a shard 5 % fuller
+// than they make the average one.
 func (b *Borders) take(rows []scoredRow, share float64, may func(replicaCell) bool) map[replicaCell]int {
 	type wish struct {
 		row   int
@@ -126,7 +129,7 @@ func (b *Borders) take(rows []scoredRow, share float64, may func(replicaCell) bo
 	return counts
 }
 
-// shareOf is the share of some rows that gets a copy.
+// shareOf returns the share of the rows that get a replica.
 func (b *Borders) shareOf(rows []scoredRow) (share float64) {
 	for _, w := range rows {
 		if _, ok := b.replicaCellOf(w); ok {
@@ -136,7 +139,7 @@ func (b *Borders) shareOf(rows []scoredRow) (share float64) {
 	return share
 }
 
-// localNeighbours counts the neighbours of learners that have a copy on the learner's shard.
+// localNeighbours counts the neighbours of training rows that have a replica on the training row's own shard.
 func (b *Borders) localNeighbours(l *calibrator, rows []scoredRow) (n int) {
 	for i, near := range l.neighbours {
 		for _, row := range near {
@@ -148,7 +151,7 @@ func (b *Borders) localNeighbours(l *calibrator, rows []scoredRow) (n int) {
 	return n
 }
 
-// fill learns in which border cells the neighbours of each landmark's rows are.
+// fill computes, for each landmark, the share of its rows' neighbours in each replica cell.
 func (b *Borders) fill(l *calibrator, rows []scoredRow) {
 	copies, all := 0, 0
 	b.copied = l.tables(len(b.coverage.mass), func(row int32) (uint32, bool) {
@@ -161,11 +164,11 @@ func (b *Borders) fill(l *calibrator, rows []scoredRow) {
 	b.usual = float64(copies) / float64(all)
 }
 
-// finding is what a held-out query finds with copies.
+// finding returns the evaluation of a held-out query that is routed with replicas.
 func (b *Borders) finding(t trial, rows []scoredRow) finding {
 	predicted := b.coverage.predict(b.coverage.shape, t.queryView)
 	steps, ranks := b.steps(t.queryView, predicted), t.ranks(predicted)
-	copies := make([]replicaCell, len(t.rows)) // from a shard to itself, which is never asked: no copy
+	copies := make([]replicaCell, len(t.rows)) // the zero value is never asked, and stands for no replica
 	for i, row := range t.rows {
 		if at, ok := b.replicaCellOf(rows[row]); ok {
 			copies[i] = b.replicaCells[at]

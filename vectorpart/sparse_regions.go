@@ -31,7 +31,7 @@ const (
 // linear function of the query's predictors.
 type ceiling [predictors]float64
 
-// defaultCeiling serves coverage that was stored without ceilings: 1.4 times the query's second unit.
+// defaultCeiling is used for coverage that was stored without ceilings: 1.4 times the query's second unit.
 var defaultCeiling = ceiling{math.Log(1.4), 1}
 
 func (c *ceiling) at(x [predictors]float64) (y float64) {
@@ -116,7 +116,8 @@ func fitCeiling(xs [][predictors]float64, ys []float64, margin float64) (c ceili
 	return c, !slices.ContainsFunc(c[:], func(w float64) bool { return !(math.Abs(w) <= math.MaxFloat32) })
 }
 
-// sparseBound is Route.sparse in a table of so many rows.
+// sparseBound computes Route.sparse, the distance above which results indicate an empty region, for a table
+// of the given rows.
 func (c *Coverage) sparseBound(q []float32, seen queryView, k int, rows float64) float64 {
 	metric, bound := c.landmarks.Metric, &defaultCeiling
 	at := slices.IndexFunc(calibratedKs, func(x int) bool { return float64(x) >= c.scaled(k, rows) })

@@ -5,12 +5,12 @@ import (
 	"slices"
 )
 
-// One threshold for all queries holds a target on the mean: the easy ones make up for the hard, and a
-// kind of rows whose queries are all hard stays far below it. So queries are divided into strata by how
-// hard they look, and each stratum has a threshold of its own, some steps from the common one.
+// One threshold for all queries meets a recall target only on average. Easy queries make up for hard ones,
+// and a kind of rows whose queries are all hard stays far below the target. So queries are divided into
+// strata by their predicted hardness, and each stratum has its own threshold, some steps from the common one.
 
-// hardness is how little centroids and landmarks say of a query, from 0 to about 1: how outlying it is,
-// times its distance from the nearest landmark over that from the last one blended.
+// hardness estimates how poorly centroids and landmarks locate a query, from 0 to about 1. It is outlying,
+// times the ratio of the query's distances from the nearest and the last blended landmark.
 func hardness(q queryView, variance float64) float64 {
 	last := q.marks[len(q.marks)-1].Distance
 	if x := outlying(q.near, variance) * q.marks[0].Distance / last; x < math.MaxFloat32 {
@@ -19,7 +19,8 @@ func hardness(q queryView, variance float64) float64 {
 	return 0
 }
 
-// strata are the greatest hardness of each stratum but the last, ascending; none: all queries are one.
+// strata has the greatest hardness of each stratum but the last, ascending. If it is empty, all queries are
+// in one stratum.
 type strata []float64
 
 func (s strata) of(hardness float64) int {
@@ -27,7 +28,7 @@ func (s strata) of(hardness float64) int {
 	return i
 }
 
-// noStratum has the common threshold.
+// noStratum selects the common threshold.
 const noStratum = -1
 
 func (p *Partitioner) stratum(c *Coverage, q queryView) int {
@@ -37,14 +38,15 @@ func (p *Partitioner) stratum(c *Coverage, q queryView) int {
 	return c.strata.of(hardness(q, p.variance))
 }
 
-// stratumEnds are the shares of the queries at which strata end at first. The hard ones differ most.
+// stratumEnds are the quantiles of hardness at which the strata initially end. They are closer among hard
+// queries, which differ most.
 var stratumEnds = []float64{0.3, 0.55, 0.75, 0.87, 0.94}
 
 // stratumLeast is how many held-out queries a stratum has at least.
 const stratumLeast = 30
 
-// stratify divides the trials. Three rounds of k-means draw the ends into the gaps between kinds: a few
-// hard queries among many easy ones would be made up for again.
+// stratify divides the trials into strata by hardness, and sets each one's stratum. Three rounds of k-means
+// move the bounds into the gaps between kinds of queries, so that many easy ones do not mask a few hard ones.
 func stratify(trials []trial, variance float64) (s strata) {
 	n := len(trials)
 	if n < 10*stratumLeast {
@@ -80,13 +82,13 @@ func stratify(trials []trial, variance float64) (s strata) {
 	return s
 }
 
-// outcome is what some held-out queries found of their k nearest rows.
+// outcome summarizes how some held-out queries did for their k nearest rows, by threshold.
 type outcome struct {
 	queries             float64
 	recall, error, cost series // the mean, its standard error, and the shards or cells asked
 }
 
-// series has a number for each threshold. Between these steps it goes straight.
+// series has a number for each threshold, and is interpolated linearly between these steps.
 type series []float64
 
 func (s series) at(step float64) float64 {
@@ -94,7 +96,8 @@ func (s series) at(step float64) float64 {
 	return between(s[i], s[i+1], step-float64(i))
 }
 
-// reach gives the first step at which recall, less some standard errors, is as wanted; else the last.
+// reach returns the first, possibly fractional, step at which the recall minus errors standard errors reaches
+// the given one. If none does, it returns the last step and false.
 func (o outcome) reach(recall, errors float64) (step float64, ok bool) {
 	last := 0.0
 	for i := range o.recall {
@@ -111,18 +114,20 @@ func (o outcome) reach(recall, errors float64) (step float64, ok bool) {
 }
 
 const (
-	// margin is the standard errors by which held-out queries must pass a target.
+	// margin is the number of standard errors by which held-out queries must exceed a target.
 	margin = 3
-	// doubt is those by which a stratum must miss it, and slack, to be helped at any price.
+	// doubt is the number of standard errors by which a stratum must miss the target, beyond slack, to get a
+	// lower threshold at any cost.
 	doubt = 2
-	// evenPrice is how many more shards may be asked for the other strata to pass it.
+	// evenPrice is the share of additional shards that may be asked for the other strata to pass the target.
 	evenPrice = 0.03
-	// A table has kinds that differ much if that help costs more than unevenPrice, or if a stratum misses
-	// unevenJump times as much as the one before. There all strata pass the target, whatever it costs.
+	// A table has very different kinds of rows if helping the doubtful strata costs more than unevenPrice, or
+	// if a stratum misses unevenJump times as much as the one before. All strata must then pass the target,
+	// at any cost.
 	unevenPrice, unevenJump = 0.1, 5
 )
 
-// shifts gives curve.shifts for what all queries found, and those of each stratum.
+// shifts computes curve.shifts from the outcome of all queries and those of the strata.
 func shifts(all outcome, each []outcome) []float32 {
 	out := make([]float32, len(each)*len(thresholds))
 	for i, missed := range thresholds {
@@ -135,13 +140,14 @@ func shifts(all outcome, each []outcome) []float32 {
 	return out
 }
 
-// balanceStrata gives the step of each stratum for a target that all together pass at the common one: the strata
-// are as sure to pass it as the price allows. Their mean stays, and half a standard error is added, since
-// steps that are fitted to some queries flatter these.
+// balanceStrata returns each stratum's threshold step for a target that all queries together pass at the step
+// common. Each stratum passes with as much confidence as the allowed cost buys. The mean recall is kept, plus
+// half a standard error, because steps that are fitted to some queries overrate those.
 func balanceStrata(all outcome, each []outcome, target, common float64) []float64 {
 	steps, mean := make([]float64, len(each)), all.recall.at(common)+all.error.at(common)/2
 	last := float64(len(thresholds) - 1)
-	// price sets the steps; sure is from 0, for doubt and slack, to 1, for the margin.
+	// price sets the steps and returns their extra cost. sure runs from 0, which allows doubt and slack, to
+	// 1, which requires the margin.
 	price := func(sure float64) (cost float64) {
 		for s, o := range each {
 			if o.queries > 0 {
@@ -171,8 +177,8 @@ func balanceStrata(all outcome, each []outcome, target, common float64) []float6
 	return steps
 }
 
-// hasOutlierStratum tells whether at some step a stratum misses the target beyond doubt, and far more than the one
-// before it.
+// hasOutlierStratum reports whether, at a step, some stratum misses the target significantly, and by far more
+// than the stratum before it.
 func hasOutlierStratum(each []outcome, target, step float64) bool {
 	for s, o := range each[1:] {
 		recall := o.recall.at(step)
@@ -183,7 +189,8 @@ func hasOutlierStratum(each []outcome, target, step float64) bool {
 	return false
 }
 
-// bisect gives about the least number from 0 on that is enough, or most.
+// bisect approximates the least number in [0, most] for which enough is true, and returns most if there is
+// none.
 func bisect(most float64, enough func(float64) bool) float64 {
 	if enough(0) {
 		return 0
@@ -199,7 +206,7 @@ func bisect(most float64, enough func(float64) bool) float64 {
 	return most
 }
 
-// shift is by how many steps the threshold of a stratum is below the common one for a recall.
+// shift returns by how many steps the threshold of a stratum is below the common one, for a recall target.
 func (c curve) shift(stratum int, recall float64) float64 {
 	if len(c.shifts) == 0 || stratum == noStratum {
 		return 0

@@ -9,8 +9,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 )
 
-// cellLayout says which shard each cell is on; shards are numbered from 0, in the order of their
-// first cells.
+// cellLayout maps each cell to its shard. Shards are numbered from 0, in the order of their first cells.
 type cellLayout struct {
 	of     []int // by index of the cell
 	shards int
@@ -30,7 +29,8 @@ func layoutOf(cells []centroids.Cell, owner func(cell uint32) cluster.ShardID) c
 	return h
 }
 
-// choice is what a search asks: of some shards those cells that are among the first of a forecast.
+// choice is the set of cells that a search asks: those on the asked shards that are among the first cells of
+// a prediction.
 type choice struct {
 	shardOf []int  // by cell
 	asked   []bool // by shard
@@ -48,12 +48,12 @@ func (c *choice) shards() (n int) {
 	return n
 }
 
-// tail is the share of a threshold that a search leaves out on shards that it asks. Another
-// shard costs far more than some other cells of one.
+// tail is the share of the threshold that a search may leave uncovered on shards that it asks. It is small,
+// because more cells on a shard cost far less than another shard.
 const tail = 0.02
 
-// choose takes the fewest shards that leave no more than threshold of the mass uncovered, and of
-// their cells all but a tail; predicted are all cells, the greatest mass first.
+// choose selects the fewest shards that leave at most threshold of the predicted neighbours uncovered, and
+// all their cells but a negligible tail. predicted has all cells, greatest share first.
 func (h cellLayout) choose(predicted []cellMass, threshold float64) choice {
 	mass, order := make([]float64, h.shards), make([]int, h.shards)
 	for _, m := range predicted {
@@ -80,10 +80,10 @@ func (h cellLayout) choose(predicted []cellMass, threshold float64) choice {
 	return c
 }
 
-// Settle gives the coverage with what its held-out queries find when the cells lie on these
-// shards. Thresholds that [Learn] measures hold for all, and most are lower than they need be: the
-// last shard that a query asks has more than it lacks. As soon as a cell has another shard they
-// count again. What Learn kept for this is let go.
+// Settle returns a copy of the coverage that is also calibrated for one assignment of cells to shards. The
+// thresholds of [Learn] hold for any assignment, and are mostly stricter than needed, because the last shard
+// asked covers more than was missing. They apply again as soon as a cell changes its shard. The copy drops
+// the held-out queries that Learn has kept.
 func (c *Coverage) Settle(set *centroids.Set, owners map[uint32]cluster.ShardID) *Coverage {
 	next := *c
 	next.heldOut = nil
@@ -103,7 +103,7 @@ func (c *Coverage) Settle(set *centroids.Set, owners map[uint32]cluster.ShardID)
 			return func(i int) bool { return chosen.has(t.truth[i], ranks[i]-1) }, chosen.shards()
 		}
 	})
-	for i, curve := range next.layoutCurves { // what holds anywhere holds here
+	for i, curve := range next.layoutCurves { // the recall for any layout is a lower bound
 		for j := range curve.recall {
 			curve.recall[j] = max(curve.recall[j], c.curves[i].recall[j])
 		}
@@ -111,12 +111,13 @@ func (c *Coverage) Settle(set *centroids.Set, owners map[uint32]cluster.ShardID)
 	return &next
 }
 
-// layoutShardsMax is on how many shards what held-out queries find can be relied on: of word vectors on
-// 64 shards others found 0.947 where these had found more than 0.95.
+// layoutShardsMax is the most shards for which calibration on a specific layout is reliable. With word
+// vectors on 64 shards, other queries reached 0.947 where the held-out ones had exceeded 0.95.
 const layoutShardsMax = 16
 
-// aim is the recall that held-out queries must have reached for others to reach one. Beyond
-// layoutShardsMax even the thresholds that hold anywhere gave 0.899 for 0.9.
+// aim returns the recall that held-out queries must reach for other queries to reach the given one. It is
+// higher above layoutShardsMax shards, where even the thresholds for any layout gave 0.899 for a target of
+// 0.9.
 func (h cellLayout) aim(recall float64) float64 {
 	if h.shards > layoutShardsMax {
 		return 1 - 0.85*(1-recall)
@@ -124,7 +125,8 @@ func (h cellLayout) aim(recall float64) float64 {
 	return recall
 }
 
-// curvesOn gives the curves for cells on some shards.
+// curvesOn returns the curves that were calibrated for layout h, if there are any, and otherwise those for
+// any layout.
 func (c *Coverage) curvesOn(h cellLayout) []curve {
 	if len(c.layoutCurves) > 0 && slices.Equal(c.layout.of, h.of) {
 		return c.layoutCurves
@@ -132,22 +134,22 @@ func (c *Coverage) curvesOn(h cellLayout) []curve {
 	return c.curves
 }
 
-// heldOutSet are held-out queries, and the number of rows among which they were tried.
+// heldOutSet holds the held-out queries of a calibration, and the number of rows among which they were run.
 type heldOutSet struct {
 	trials []trial
 	rows   int
-	others [][]float32 // queries that cells are dealt for: those that measure must have no say in it
+	others [][]float32 // queries for assigning cells to shards, which the held-out ones must not influence
 }
 
-// marginQueriesMax is the most queries that the margin for chance is worked out for: those of a client are
-// only some, too.
+// marginQueriesMax caps the number of queries in the standard error of a recall, because a client's queries
+// are a finite sample too.
 const marginQueriesMax = 3000
 
-// finding tells of a held-out query whether it finds its i-th nearest row at a threshold, and how many
-// shards it asks; or cells, if these lie anywhere.
+// finding evaluates a held-out query at a threshold. finds reports whether its i-th nearest row is found.
+// cost is the number of shards asked, or of cells if the layout is unknown.
 type finding func(threshold float64) (finds func(i int) bool, cost int)
 
-// tally sums up held-out queries, by threshold.
+// tally accumulates the recall and cost of held-out queries, by threshold.
 type tally struct {
 	queries               float64
 	recall, squares, cost series
@@ -167,7 +169,7 @@ func (t *tally) add(step int, recall float64, cost int) {
 	t.cost[step] += float64(cost)
 }
 
-// outcome uses the tally up.
+// outcome converts the sums to means and standard errors, in place.
 func (t tally) outcome() outcome {
 	n := max(t.queries, 1)
 	for i := range thresholds {
@@ -178,8 +180,8 @@ func (t tally) outcome() outcome {
 	return outcome{t.queries, t.recall, t.squares, t.cost}
 }
 
-// measure finds the recall of each threshold, for each k that the sample has ten times the rows
-// of.
+// measure returns the recall curve of the held-out queries, as evaluated by try, for each calibrated k up to
+// a tenth of the sample's rows.
 func (c *Coverage) measure(try func(trial) finding) (curves []curve) {
 	var tallies [][]tally // by k: of all queries, and of each stratum
 	for _, k := range calibratedKs {
@@ -215,7 +217,7 @@ func (c *Coverage) measure(try func(trial) finding) (curves []curve) {
 	return curves
 }
 
-// fill takes what all queries found, and then those of each stratum.
+// fill computes the curve from the tally of all queries, which is followed by those of the strata.
 func (c *curve) fill(tallies []tally) {
 	var each []outcome
 	for _, t := range tallies {

@@ -2,9 +2,8 @@ package vectorpart
 
 import "slices"
 
-// After returns the placement for the time in which rows are on their way here from a former
-// one. Each row lies where one of the two places it, so a query asks the cells that either
-// chooses: it finds as much as before.
+// After returns the partitioner for the time in which rows move here from a former placement. Each row is
+// where one of the two places it, so a query asks the cells that either chooses, and keeps its recall.
 func (p *Partitioner) After(former *Partitioner) *Partitioner {
 	next := *p
 	next.former = former
@@ -14,7 +13,7 @@ func (p *Partitioner) After(former *Partitioner) *Partitioner {
 // HasFormer reports whether the placement comes from After.
 func (p *Partitioner) HasFormer() bool { return p.former != nil }
 
-// union asks what either route asks.
+// union returns a route that asks what r and the former placement's route ask.
 func (r Route) union(was Route) Route {
 	r.Cells = slices.Concat(r.Cells, without(was.Cells, r.Cells))
 	r.Rest = slices.Concat(without(r.Rest, r.Cells), without(was.Rest, slices.Concat(r.Cells, r.Rest)))

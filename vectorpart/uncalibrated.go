@@ -9,31 +9,34 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
-// Rows are young when they were written after the last sample that what was learned is known to hold
-// for. They may be of any kind. So a search that meets them goes on: the more of them it has found,
-// the higher it aims, and with a query that few of the old rows were like it trusts nothing.
+// Rows are uncalibrated if they were written after the last sample for which the calibration is known to
+// hold. They may be of any kind, so a search that meets them makes a second pass. The more of them it has
+// found, the higher that pass's recall target. If few older rows resemble the query, it does not rely on the
+// calibration at all.
 
-// Found is what the first step of a search has found.
+// Found describes the results of a search's first pass.
 type Found struct {
 	Last  float64 // distance of the last row wanted, by the metric of the set
-	Young float64 // share of young rows among those wanted
-	Met   bool    // some shard has answered with a young row, wanted or not
+	Young float64 // share of uncalibrated rows among those wanted
+	Met   bool    // some shard has returned an uncalibrated row, wanted or not
 	// Refused counts the rows of the cells asked that a filter has rejected and that are no farther than
 	// Last. If that is not known, it must be at least Route.Refusals.
 	Refused int
 }
 
 const (
-	// uncalibratedShareMax is the share of young rows up to which a search is content: a table that is written
-	// to always has some.
+	// uncalibratedShareMax is the share of uncalibrated results up to which a search needs no second pass. A
+	// table that is being written always has some.
 	uncalibratedShareMax = 0.15
-	// caution is the power of ten by which a search that finds only young rows lessens what it may miss.
+	// caution is the power of ten by which a search that finds only uncalibrated rows divides the share that
+	// it may miss.
 	caution = 3
 	// outlyingShare is the share of the held-out queries that count as outlying.
 	outlyingShare = 0.1
 )
 
-// aim is the recall that a search is to be routed for after what it has found, and why; 0 if it stays.
+// aim returns the recall target of a second pass after the results f, and the reason for it. It returns 0 if
+// no second pass is needed.
 func (r Route) aim(metric distance.Metric, f Found) (recall float64, why string) {
 	switch {
 	case r.needsGeometry(f):
@@ -54,8 +57,8 @@ func (r Route) aim(metric distance.Metric, f Found) (recall float64, why string)
 	return 0, ""
 }
 
-// outlying is how little the cells say of a query: its distance from the nearest centroid over that
-// from their mean. Near are all cells by distance, variance is that of the centroids.
+// outlying measures how poorly the cells locate a query: the ratio of its distances from the nearest centroid
+// and from the centroids' mean. near has all cells by distance, and variance is that of the centroids.
 func outlying(near []centroids.Neighbour, variance float64) float64 {
 	squares := -variance
 	for _, n := range near {
@@ -83,7 +86,7 @@ func varianceOf(set *centroids.Set) (variance float64) {
 	return variance
 }
 
-// usualOutlying is nearness.outlying of the trials.
+// usualOutlying returns the value of outlying that outlyingShare of the trials exceed, for nearness.outlying.
 func (l *calibrator) usualOutlying(trials []trial) float64 {
 	variance, all := varianceOf(l.set), make([]float64, len(trials))
 	for i, t := range trials {
@@ -92,7 +95,7 @@ func (l *calibrator) usualOutlying(trials []trial) float64 {
 	return quantile(all, 1-outlyingShare)
 }
 
-// firstPass is a route for the first step of a search, without its cells.
+// firstPass returns a route without cells, with the bounds by which Beyond later judges its results.
 func (p *Partitioner) firstPass(c *Coverage, q []float32, seen queryView, k int, recall float64) Route {
 	bound := c.nearness.outlying
 	return Route{
@@ -103,16 +106,17 @@ func (p *Partitioner) firstPass(c *Coverage, q []float32, seen queryView, k int,
 }
 
 const (
-	// YoungLeast is how many young rows it takes to tell anything of them, YoungMost how many are enough.
+	// YoungLeast is the least number of uncalibrated rows that Holds can validate, and YoungMost the most
+	// that it uses.
 	YoungLeast, YoungMost = minSample, checkedQueries
-	// slack is how much less than they aim at searches for young rows may find.
+	// slack is how far below the target the recall for uncalibrated rows may be.
 	slack = 0.01
 )
 
-// Holds tells whether what was learned holds for young rows, too: searches for them find what they aim
-// at in their first step, with copies and without, by one standard error. Young are a random part of
-// them; the sample is of all rows, as for [Learn]. Unlike [Partitioner.Outdated] it gives no benefit
-// of the doubt, and the old rows do not make up for them.
+// Holds reports whether the calibration also holds for rows written since. The first pass of searches for
+// them must reach the recall target, less slack, by one standard error, with and without boundary replicas.
+// uncalibrated is a random part of those rows; sample is of all rows, as for [Learn]. Unlike
+// [Partitioner.Outdated] it requires proof, and old rows cannot make up for the new ones.
 func (p *Partitioner) Holds(sample, uncalibrated [][]float32) (bool, error) {
 	if p.coverage == nil || len(sample) < minSample || len(uncalibrated) < YoungLeast {
 		return false, nil

@@ -6,14 +6,15 @@ import (
 )
 
 const (
-	// checkedRecall is the target for which Outdated tries searches, checkedQueries how many.
+	// checkedRecall is the recall target at which validation routes its searches, and checkedQueries their
+	// greatest number.
 	checkedRecall  = 0.95
 	checkedQueries = 2000
 )
 
-// Outdated tells whether the table has drifted from what was learned of it: searches for rows of a
-// sample, as for [Learn], find less than they aim at in their first step, with copies or without, by
-// more than two standard errors.
+// Outdated reports whether the table has drifted from its calibration. It routes searches for rows of a
+// sample, which is as for [Learn], and is true if their first pass misses the recall target by more than two
+// standard errors, with or without boundary replicas.
 func (p *Partitioner) Outdated(sample [][]float32) (bool, error) {
 	if p.coverage == nil || len(sample) < minSample {
 		return false, nil
@@ -29,12 +30,12 @@ func (p *Partitioner) Outdated(sample [][]float32) (bool, error) {
 	return !ok && err == nil, err
 }
 
-// score is the recall of some searches.
+// score is the mean recall of some searches, with its standard error.
 type score struct{ mean, standardError float64 }
 
-// validate tells whether searches are good, with copies and without. Truth are the nearest rows of the
-// first queries in a sample. They go by the common threshold: rows of a new kind look hard, and would
-// pass by asking many cells for good.
+// validate reports whether good accepts the recall of some queries, both with and without boundary replicas.
+// truth has the nearest sample rows of the first queries. The queries use the common threshold, not that of
+// their stratum: rows of a new kind look hard, and would pass by always asking many cells.
 func (p *Partitioner) validate(l *calibrator, queries [][]float32, truth [][]int32, good func(score) bool) (bool, error) {
 	p = p.Holding(float64(len(l.base)))
 	p.validating = true
@@ -45,7 +46,7 @@ func (p *Partitioner) validate(l *calibrator, queries [][]float32, truth [][]int
 	return err == nil && good(s), err
 }
 
-// measureRecall scores one way to route them.
+// measureRecall returns the recall of the queries when route chooses their cells.
 func (p *Partitioner) measureRecall(l *calibrator, queries [][]float32, truth [][]int32, route func([]float32, int, float64) (Route, error)) (score, error) {
 	n, s, squares := float64(len(truth)), score{}, 0.0
 	for i, rows := range truth {
@@ -65,7 +66,7 @@ func (p *Partitioner) measureRecall(l *calibrator, queries [][]float32, truth []
 	return s, nil
 }
 
-// finds tells whether a route leads to a row of a cell, or to its copy.
+// finds reports whether a route asks a row's cell or that of its boundary replica.
 func (p *Partitioner) finds(r Route, cell uint32, row []float32) bool {
 	if own := slices.Contains(r.Cells, cell); own || len(r.Copies) == 0 {
 		return own
