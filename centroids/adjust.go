@@ -6,20 +6,20 @@ import (
 	"slices"
 )
 
-// adjustRounds bounds how often cells are halved: by then each is as small as it can be.
+// adjustRounds bounds the rounds of splitting in Adjust. By then each cell is as small as it can be.
 const adjustRounds = 12
 
-// Adjust returns the next generation, in which the cells that hold more than most rows of a
-// sample are split, again and again, and those with fewer than least are merged with a
-// neighbour. All others stay, so only rows near those that changed belong elsewhere now. Rows,
-// radius and spread are those of the sample. It returns the set itself if every cell fits.
+// Adjust returns the next generation of the set, resized to a sample. Cells with more than most of its rows
+// are split repeatedly, and those with fewer than least are merged with a neighbour. Other cells stay, so
+// only rows near the changed ones belong elsewhere now. Rows, radius and spread are measured on the sample.
+// If every cell fits, it returns s itself.
 func (s *Set) Adjust(sample [][]float32, least, most int) (*Set, error) {
 	oversized, undersized, members := false, false, s.members(sample)
 	for _, c := range s.Cells {
 		n := len(members[c.ID])
 		oversized, undersized = oversized || n > most, undersized || n < least
 	}
-	// What changes goes well beyond the limits, or another sample would find some beyond them again.
+	// Aim well inside the limits, or another sample would find some cells outside them again.
 	next := s
 	var err error
 	if oversized {
@@ -38,10 +38,11 @@ func (s *Set) Adjust(sample [][]float32, least, most int) (*Set, error) {
 	return s.nextGeneration(next, sample)
 }
 
-// Again returns the next generation with the same cells. Rows, radius and spread are those of the sample.
+// Again returns the next generation with the same centroids. Rows, radius and spread are measured on the
+// sample.
 func (s *Set) Again(sample [][]float32) (*Set, error) { return s.nextGeneration(s, sample) }
 
-// nextGeneration makes the cells of next the generation after s.
+// nextGeneration returns the generation after s with the cells of next, measured on the sample.
 func (s *Set) nextGeneration(next *Set, sample [][]float32) (*Set, error) {
 	out := &Set{Dims: s.Dims, Metric: s.Metric, Generation: s.Generation + 1, NextID: next.NextID, Cells: slices.Clone(next.Cells)}
 	for i := range out.Cells {
@@ -54,7 +55,7 @@ func (s *Set) nextGeneration(next *Set, sample [][]float32) (*Set, error) {
 	return out, nil
 }
 
-// members deals a sample to the cells, by their ids.
+// members groups the vectors of a sample by the ID of their cell.
 func (s *Set) members(sample [][]float32) map[uint32][][]float32 {
 	members := make(map[uint32][][]float32, len(s.Cells))
 	for i, n := range s.place(sample) {
@@ -65,8 +66,8 @@ func (s *Set) members(sample [][]float32) map[uint32][][]float32 {
 	return members
 }
 
-// splitLarge splits cells until none has more than most members, but for those whose members are all
-// alike, or so nearly that fewer than least would part from the others.
+// splitLarge splits cells until none has more than most rows of the sample. It spares a cell whose rows are
+// so alike that one part would have fewer than least.
 func (s *Set) splitLarge(sample [][]float32, least, most int) (*Set, error) {
 	whole := map[uint32]bool{}
 	for range adjustRounds {
@@ -89,9 +90,9 @@ func (s *Set) splitLarge(sample [][]float32, least, most int) (*Set, error) {
 	return s, nil
 }
 
-// splitEvenly splits a cell in parts of no fewer than least members, if there are such; else it
-// returns the set itself. A few rows far from all others get no cell of their own: it would be
-// merged with the next one, and be there again at the next look.
+// splitEvenly splits a cell into two with at least least members each, or returns s itself if it cannot. A
+// few outliers get no cell of their own, since that would be merged, and split off again by the next
+// adjustment.
 func (s *Set) splitEvenly(cell uint32, members [][]float32, least int) (*Set, error) {
 	for range 4 {
 		next, parts, err := s.Split(cell, members)
@@ -118,8 +119,8 @@ func (s *Set) splitEvenly(cell uint32, members [][]float32, least int) (*Set, er
 	return s, nil
 }
 
-// mergeSmall merges cells that have fewer than least members with the nearest cell that has room,
-// small ones first.
+// mergeSmall merges each cell with fewer than least rows of the sample, smallest first, into the nearest cell
+// with which it has at most most/2.
 func (s *Set) mergeSmall(sample [][]float32, least, most int) (*Set, error) {
 	rows := map[uint32]int{}
 	for id, members := range s.members(sample) {

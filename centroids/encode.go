@@ -9,7 +9,7 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
-// The binary form is drawn in docs/format/centroids.md.
+// docs/format/centroids.md has the binary form.
 const (
 	magic      = "HCEL"
 	version    = 1
@@ -20,7 +20,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Encode returns the set in its binary form; equal sets give equal bytes.
+// Encode returns the set in its binary form. Equal sets have equal bytes.
 func (s *Set) Encode() []byte {
 	le := binary.LittleEndian
 	out := make([]byte, 0, headerSize+len(s.Cells)*(cellSize+4*s.Dims)+crcSize)
@@ -44,8 +44,8 @@ func (s *Set) Encode() []byte {
 	return le.AppendUint32(out, crc32.Checksum(out, castagnoli))
 }
 
-// Decode reads what Encode wrote, and refuses with ErrInvalid what is cut off,
-// too long, changed in any bit or of a later version. It keeps no part of raw.
+// Decode decodes the result of Encode. It returns ErrInvalid for input that is truncated, too long, corrupt
+// or of a later version. It does not retain raw.
 func Decode(raw []byte) (*Set, error) {
 	le := binary.LittleEndian
 	if len(raw) < headerSize+crcSize || string(raw[:4]) != magic {

@@ -8,7 +8,7 @@ import (
 	"github.com/heliosdb/helios/internal/throttle"
 )
 
-// points are rows laid behind each other, padded to whole registers.
+// points holds training vectors in one array, each padded to whole registers.
 type points struct {
 	n, dims, stride int
 	data            []float32
@@ -19,8 +19,8 @@ func newPoints(dims, capacity int) *points {
 	return &points{dims: dims, stride: strideOf(dims), data: make([]float32, 0, capacity*strideOf(dims))}
 }
 
-// add copies a row, scaled to length 1 if asked, unless it has no direction or
-// is not finite.
+// add appends a copy of v, normalized if unit is set. It skips a vector that is not finite or cannot be
+// normalized.
 func (p *points) add(v []float32, unit bool) {
 	if !distance.Finite(v) {
 		return
@@ -39,14 +39,14 @@ func (p *points) add(v []float32, unit bool) {
 
 func (p *points) row(i int) []float32 { return p.data[i*p.stride : (i+1)*p.stride] }
 
-// head is the first n points, over the same memory.
+// head returns the first n points, sharing their memory.
 func (p *points) head(n int) *points {
 	part := *p
 	part.n, part.data = n, p.data[:n*p.stride]
 	return &part
 }
 
-// members copies the points of one cell.
+// members returns a copy of the points that cell assigns to center c.
 func (p *points) members(cell []int32, c int) *points {
 	part := &points{dims: p.dims, stride: p.stride, spherical: p.spherical}
 	for i, of := range cell {
@@ -58,7 +58,7 @@ func (p *points) members(cell []int32, c int) *points {
 	return part
 }
 
-// centers are centroids in training and the cell of each point.
+// centers is the state of k-means: the centroids, and the cell of each point.
 type centers struct {
 	k, stride int
 	data      []float32
@@ -86,7 +86,7 @@ func (cs *centers) clone() *centers {
 	return &c
 }
 
-// ratio is the largest cell over the mean.
+// ratio returns the size of the largest cell divided by the mean size.
 func (cs *centers) ratio() float64 {
 	return float64(slices.Max(cs.sizes)) * float64(cs.k) / float64(max(len(cs.cell), 1))
 }
@@ -97,9 +97,8 @@ func (cs *centers) measureNorms() {
 	}
 }
 
-// assign finds the nearest center of each point and reports whether any
-// changed. With |p-c|² = |p|² - 2(pc - |c|²/2) the nearest is the greatest
-// pc - |c|²/2, so one pass of inner products does.
+// assign assigns each point to its nearest center, and reports whether any assignment changed. Since |p-c|² =
+// |p|² - 2(pc - |c|²/2), the nearest has the greatest pc - |c|²/2, so one pass of inner products suffices.
 func (cs *centers) assign(pts *points) bool {
 	before := cs.cell
 	cs.cell = make([]int32, pts.n)
@@ -129,8 +128,8 @@ func (cs *centers) assign(pts *points) bool {
 	return !slices.Equal(before, cs.cell)
 }
 
-// update moves each center with points to their mean. It sums in float64 in the
-// order of the points, so the number of processors does not show.
+// update moves each center that has points to their mean. It sums in float64 and in the order of the points,
+// so the result does not depend on the number of processors.
 func (cs *centers) update(pts *points) {
 	sums := make([]float64, cs.k*cs.stride)
 	for i, c := range cs.cell {
@@ -155,7 +154,7 @@ func (cs *centers) update(pts *points) {
 	cs.measureNorms()
 }
 
-// parallel runs work over parts of 0..n-1, on the processors that it may use, and waits.
+// parallel divides [0, n) among the processors that it may use, runs work on each part, and waits for all.
 func parallel(n int, work func(from, to int)) {
 	workers := throttle.Workers(n/256 + 1)
 	optional.Parallel(workers, func(w int) { work(n*w/workers, n*(w+1)/workers) })

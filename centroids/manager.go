@@ -9,9 +9,8 @@ import (
 // ErrUntrained is returned by a manager that has no set yet.
 var ErrUntrained = errors.New("centroids are not trained")
 
-// Manager keeps the current set of a table, replaces it by training, splits and
-// merges, and watches how well it still fits what is inserted. It is safe for
-// use by many goroutines.
+// Manager keeps the current set of a table, replaces it by training, splits and merges, and measures how well
+// it fits inserted vectors. It is safe for concurrent use.
 type Manager struct {
 	dims int
 	opts Options
@@ -24,16 +23,16 @@ type Manager struct {
 	}
 }
 
-// Drift tells how far inserted vectors have moved away from the trained ones,
-// since the set last changed.
+// Drift measures how much the vectors inserted since the set last changed differ from those that it was
+// trained on.
 type Drift struct {
 	Inserts   int     // vectors observed
-	Ambiguous int     // of them, how many have two centroids within 5 % of one another
-	Growth    float64 // mean distance to the nearest centroid over the trained mean; 1 is none, 0 unknown
+	Ambiguous int     // those whose two nearest centroids are within 5 % of the same distance
+	Growth    float64 // mean distance to the nearest centroid, divided by Set.Spread; 1 is no drift, 0 unknown
 }
 
-// NewManager returns a manager without a set. The options' K and Metric are
-// required; FirstID and Generation are its own to count.
+// NewManager returns a manager without a set. The options' K and Metric are required. The manager sets
+// FirstID and Generation itself.
 func NewManager(dims int, o Options) (*Manager, error) {
 	if _, err := o.withDefaults(); err != nil {
 		return nil, err
@@ -51,8 +50,8 @@ func (m *Manager) Set() *Set {
 	return m.mu.set
 }
 
-// Train replaces the set by a new one of the next generation with new ids.
-// Vectors are read while it runs.
+// Train trains the next generation, with new cell IDs, and makes it the current set. The vectors must not
+// change during the call.
 func (m *Manager) Train(vectors [][]float32) (*Set, error) {
 	if len(vectors) > 0 && len(vectors[0]) != m.dims {
 		return nil, &DimsError{m.dims, len(vectors[0])}
@@ -94,7 +93,7 @@ func (m *Manager) Merge(a, b uint32) (next *Set, child uint32, err error) {
 	return next, child, m.change(before, next)
 }
 
-// Restore takes over a set that was stored, such as by another node.
+// Restore makes a stored set, such as one from another node, the current one.
 func (m *Manager) Restore(set *Set) error {
 	if set.Dims != m.dims || set.Metric != m.opts.Metric {
 		return fmt.Errorf("%w: a set of %d dimensions and %v in a manager of %d and %v",
@@ -103,7 +102,8 @@ func (m *Manager) Restore(set *Set) error {
 	return m.change(m.Set(), set)
 }
 
-// change replaces the set, unless another change came first.
+// change replaces the set before by next, and resets the drift. It fails if before is no longer the current
+// set.
 func (m *Manager) change(before, next *Set) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -114,8 +114,7 @@ func (m *Manager) change(before, next *Set) error {
 	return nil
 }
 
-// Place returns the cell of a vector that is inserted and counts it in the
-// drift.
+// Place returns the cell of an inserted vector, and adds the vector to the drift statistics.
 func (m *Manager) Place(v []float32) (uint32, error) {
 	set := m.Set()
 	if set == nil {
@@ -137,8 +136,8 @@ func (m *Manager) Place(v []float32) (uint32, error) {
 	return near[0].Cell, nil
 }
 
-// Drift returns what was observed since the set last changed. Half of the
-// inserts ambiguous, or a growth above 1.2, suggest splits.
+// Drift returns the statistics since the set last changed. Splits are advisable if half of the inserts are
+// ambiguous, or the growth is above 1.2.
 func (m *Manager) Drift() Drift {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

@@ -33,8 +33,8 @@ func (z *quantized) fill(s *Set) {
 	}
 }
 
-// nearSquares is like squares, but may return only a lower bound for a centroid that is farther than
-// the n-th nearest by more than q.slack. It also returns the n-th least of them.
+// nearSquares is like squares, but may return only a lower bound for a centroid that is farther than the n-th
+// nearest by more than q.slack. It also returns the n-th least squared distance.
 func (q query) nearSquares(n int) (_ []float64, nth float64) {
 	s, z := q.set, q.set.bytes
 	if z == nil || 4*n > len(s.Cells) || !moderate(q.scale) || !moderate(math.Sqrt(q.norm)) || !moderate(s.longest) {

@@ -1,9 +1,8 @@
-// Package centroids trains, splits, merges and watches a versioned set of
-// cells by balanced k-means.
+// Package centroids trains a versioned set of cells by balanced k-means, splits and merges them, and measures
+// their drift.
 //
-// A cell holds the rows whose nearest centroid is its own. Every node must find
-// the same cell for the same row, so [Set.Nearest] settles close calls in
-// arithmetic that rounds alike on every architecture.
+// A cell holds the rows whose nearest centroid is its own. Every node must find the same cell for the same
+// row, so [Set.Nearest] decides near ties in arithmetic that rounds alike on every architecture.
 //
 // Distances to centroids are Euclidean in the placement space of the set's
 // metric: the vectors themselves for L2 and L1, their directions (scaled to
@@ -37,8 +36,7 @@ const (
 	MaxCells = 1 << 20
 )
 
-// NoCell is no cell's id; ids start at 1 and are not reused when a cell is
-// split, merged or trained anew.
+// NoCell is the ID of no cell. IDs start at 1, and are not reused when cells are split, merged or retrained.
 const NoCell uint32 = 0
 
 // ErrInvalid is wrapped when a set or its options contradict themselves.
@@ -50,13 +48,12 @@ var ErrNotFinite = errors.New("vector is not finite")
 // DimsError reports a vector of the wrong length.
 type DimsError struct{ Want, Got int }
 
-// Error words it as pgvector does.
+// Error returns the same message as pgvector.
 func (e *DimsError) Error() string {
 	return fmt.Sprintf("expected %d dimensions, not %d", e.Want, e.Got)
 }
 
-// Set is one generation of cells. It is immutable: treat it and what hangs on
-// it as read-only; any number of goroutines may use it.
+// Set is one generation of cells. It is immutable, including its slices, and safe for concurrent use.
 type Set struct {
 	Dims       int
 	Metric     distance.Metric
@@ -66,13 +63,13 @@ type Set struct {
 	Cells      []Cell  // ascending by ID
 
 	stride  int        // floats from one centroid to the next in packed
-	packed  []float32  // all centroids behind each other
+	packed  []float32  // all centroids, contiguous
 	norms   []float64  // squared length of each
 	longest float64    // length of the longest
 	bytes   *quantized // nil if packed is small enough to be read whole
 }
 
-// Cell is the rows nearest one centroid.
+// Cell describes the region that is nearest to one centroid, and its rows.
 type Cell struct {
 	ID       uint32
 	Centroid []float32 // of length Dims; of length 1 for cosine and inner product
@@ -86,7 +83,7 @@ type Neighbour struct {
 	Distance float64
 }
 
-// New checks a set and makes it ready; it takes over cells.
+// New validates the cells and returns a set of them. It takes ownership of the slice.
 func New(dims int, metric distance.Metric, generation uint64, cells []Cell) (*Set, error) {
 	s := &Set{Dims: dims, Metric: metric, Generation: generation, NextID: 1, Cells: cells}
 	slices.SortFunc(cells, func(a, b Cell) int { return cmp.Compare(a.ID, b.ID) })
@@ -133,10 +130,10 @@ func (s *Set) prepare() error {
 	return nil
 }
 
-// strideOf pads a row to whole registers of 8 floats.
+// strideOf rounds dims up to whole registers of 8 floats.
 func strideOf(dims int) int { return (dims + 7) &^ 7 }
 
-// spherical reports whether only directions count.
+// spherical reports whether a metric places vectors by their directions alone.
 func spherical(m distance.Metric) bool { return m == distance.Cosine || m == distance.InnerProduct }
 
 // Nearest returns the cell of v and the distance of its centroid, the lower id
@@ -150,13 +147,12 @@ func (s *Set) Nearest(v []float32) (Neighbour, error) {
 	return near[0], nil
 }
 
-// Ranked returns the n cells nearest to v, nearest first; the slice is the
-// caller's. Its first is what Nearest returns, the order of the others may
-// differ between architectures where they are equally far but for rounding.
+// Ranked returns the n cells nearest to v, nearest first, in a new slice. The first is what Nearest returns.
+// The order of the others may differ between architectures where their distances differ only by rounding.
 func (s *Set) Ranked(v []float32, n int) ([]Neighbour, error) { return s.ranked(v, n, false) }
 
-// Closest is Ranked with the same cells and distances on every node and
-// architecture, for the price of an exact distance of each.
+// Closest is like Ranked, but returns the same cells and distances on every node and architecture. It
+// computes each returned distance exactly, which is slower.
 func (s *Set) Closest(v []float32, n int) ([]Neighbour, error) { return s.ranked(v, n, true) }
 
 func (s *Set) ranked(v []float32, n int, exact bool) ([]Neighbour, error) {
@@ -187,8 +183,8 @@ func (s *Set) ranked(v []float32, n int, exact bool) ([]Neighbour, error) {
 	return near[:n], nil
 }
 
-// sort orders neighbours by distance and cell. It sorts them as integers by their rounded distances first,
-// which is mostly all that it takes.
+// sort orders neighbours by distance and then cell. It first sorts their rounded distances as integers, which
+// usually suffices.
 func (m *scratch) sort(near []Neighbour) {
 	m.keys, m.near = m.keys[:0], append(m.near[:0], near...)
 	for i, n := range near {
@@ -207,14 +203,14 @@ func (m *scratch) sort(near []Neighbour) {
 	}
 }
 
-// query is a vector on its way to the nearest centroids.
+// query is a vector whose nearest centroids are being found.
 type query struct {
 	set       *Set
 	v         []float32
 	norm      float64 // squared length of v
-	scale     float64 // 1, or what brings v to length 1
-	slack     float64 // above the error of any difference of two squares
-	overflows bool    // float32 sums would overflow: everything is exact
+	scale     float64 // 1, or the factor that normalizes v
+	slack     float64 // bounds the rounding error of a difference of two squared distances
+	overflows bool    // float32 sums would overflow, so all distances are computed exactly
 
 	scratch *scratch
 }
@@ -229,7 +225,7 @@ type scratch struct {
 
 var scratches = sync.Pool{New: func() any { return new(scratch) }}
 
-// buffers returns two numbers for each cell, and a vector of zeros.
+// buffers returns scratch slices: two with an element for each cell, and a zeroed vector of length stride.
 func (q query) buffers(stride int) (floats []float32, squares []float64, zeros []float32) {
 	m, cells := q.scratch, len(q.set.Cells)
 	m.floats, m.squares = slices.Grow(m.floats[:0], cells+stride)[:cells+stride], slices.Grow(m.squares[:0], cells)[:cells]
@@ -252,7 +248,7 @@ func (s *Set) query(v []float32) query {
 	return q
 }
 
-// squares returns the squared distance of each centroid, up to q.slack.
+// squares returns the squared distance of each centroid, accurate to within q.slack.
 func (q query) squares() []float64 {
 	s := q.set
 	dots, squares, padded := q.buffers(s.stride)
@@ -264,7 +260,7 @@ func (q query) squares() []float64 {
 	return squares
 }
 
-// exact returns the distance of one centroid as every machine computes it.
+// exact returns the distance of the i-th centroid, with the same result on every machine.
 func (q query) exact(i int) float64 {
 	centroid := q.set.Cells[i].Centroid
 	if spherical(q.set.Metric) {
@@ -279,8 +275,8 @@ func (q query) exact(i int) float64 {
 	return math.Sqrt(sum)
 }
 
-// exactDot is the inner product in float64, in the order of the elements and
-// without fused adds. The product of two float32 is exact.
+// exactDot returns the inner product in float64, summed in order and without fused multiply-adds, so that it
+// is the same on every machine. The product of two float32 is exact.
 func exactDot(a, b []float32) float64 {
 	sum := 0.0
 	for i, x := range a {

@@ -9,10 +9,9 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
-// Split returns the next generation, in which two new cells take the place of
-// one. Members are vectors of its rows, all or a sample; they must hold two
-// that differ. Rows near the border of the old cell may now be nearest to a
-// neighbour's centroid, and rows of neighbours to one of the new ones.
+// Split returns the next generation, in which two new cells replace one. members has all or a sample of its
+// vectors, of which at least two must differ. Rows near the old cell's boundary may now be nearest to a
+// neighbouring centroid, and rows of neighbouring cells to a new one.
 func (s *Set) Split(cell uint32, members [][]float32) (next *Set, children [2]uint32, err error) {
 	i, ok := s.index(cell)
 	if !ok {
@@ -23,7 +22,7 @@ func (s *Set) Split(cell uint32, members [][]float32) (next *Set, children [2]ui
 	}
 	pts := newPoints(s.Dims, len(members))
 	pts.spherical = spherical(s.Metric)
-	// The cell's own id is the seed: equal members part alike anywhere.
+	// Seeding by the cell's ID makes the split the same on every node.
 	rng := rand.New(rand.NewPCG(uint64(cell), s.Generation))
 	for _, i := range rng.Perm(len(members)) {
 		v := members[i]
@@ -53,8 +52,8 @@ func (s *Set) Split(cell uint32, members [][]float32) (next *Set, children [2]ui
 	return next, [2]uint32{s.NextID, s.NextID + 1}, nil
 }
 
-// Merge returns the next generation, in which one new cell takes the place of
-// two: its centroid is their mean by rows, its radius a bound.
+// Merge returns the next generation, in which one new cell replaces two. Its centroid is their mean, weighted
+// by rows, and its radius covers both.
 func (s *Set) Merge(a, b uint32) (next *Set, child uint32, err error) {
 	i, ok := s.index(a)
 	j, also := s.index(b)
@@ -84,8 +83,8 @@ func (s *Set) Merge(a, b uint32) (next *Set, child uint32, err error) {
 	return next, merged.ID, nil
 }
 
-// replace returns the next generation without the cells at some indexes and
-// with new ones, whose ids are the next.
+// replace returns the next generation, without the cells at the indexes gone and with the new cells, which
+// must have the next IDs.
 func (s *Set) replace(gone []int, cells []Cell) (*Set, error) {
 	next := &Set{
 		Dims: s.Dims, Metric: s.Metric, Generation: s.Generation + 1, Spread: s.Spread,

@@ -7,13 +7,13 @@ import (
 )
 
 const (
-	coarse          = 1024 // centroids that are trained on all points at once; more are parts of theirs
-	subdivideRounds = 4    // of parting what is too large
+	coarse          = 1024 // most centroids trained on all points at once; more come from subdividing
+	subdivideRounds = 4    // rounds of subdividing cells that are too large
 )
 
-// Centroids returns about K centroids for the vectors, as [Train] without the rest of a set: more
-// where rows lie dense, since a cell with more than MaxRatio times its share of the sample is parted
-// and none is given up for that, and fewer when there are fewer distinct vectors.
+// Centroids returns about K centroids for the vectors, like [Train] but without a Set. It returns more where
+// rows are dense, because it subdivides each cell with more than MaxRatio times its share of the sample and
+// removes none in return. It returns fewer if there are fewer distinct vectors.
 func Centroids(vectors [][]float32, o Options) ([][]float32, error) {
 	pts, o, rng, err := prepare(vectors, o)
 	if err != nil {
@@ -38,8 +38,8 @@ func Centroids(vectors [][]float32, o Options) ([][]float32, error) {
 	return out, nil
 }
 
-// subdivide returns the centers with several in the place of each that has more than maxRatio shares of
-// the points: one for each share.
+// subdivide returns new centers, in which each that has more than maxRatio times share points is replaced by
+// several, one for each share.
 func (cs *centers) subdivide(pts *points, share, maxRatio float64, rng *rand.Rand) *centers {
 	out := newCenters(pts, cs.k)
 	for c, size := range cs.sizes {

@@ -10,22 +10,22 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
-// Options says how to train. The zero value of a field is its default.
+// Options configure training. A zero field takes its default.
 type Options struct {
 	K          int             // number of cells; required
 	Metric     distance.Metric // required
-	Iterations int             // of Lloyd's algorithm; 12
+	Iterations int             // of Lloyd's algorithm; default 12
 	Seed       uint64
-	MaxRatio   float64 // rows of the largest cell over the mean; 2
-	Sample     int     // rows trained on; 256 for each cell, at least 10,000
-	FirstID    uint32  // id of the first cell; 1
-	Generation uint64  // of the set; 1
+	MaxRatio   float64 // limit on the largest cell's rows divided by the mean; default 2
+	Sample     int     // rows trained on; default 256 for each cell, at least 10,000
+	FirstID    uint32  // ID of the first cell; default 1
+	Generation uint64  // of the set; default 1
 	HoldOut    bool    // rows that are [HeldOut] are counted, but not trained on
 }
 
-// HeldOut tells whether a vector is one of the sixth of all that [Options.HoldOut] keeps out of
-// training. A row draws its centroid nearer, and with it its neighbours into its cell: only
-// those that had no such say tell what a query will find, now or in a later sample.
+// HeldOut reports whether a vector is in the sixth of all vectors, chosen by hash, that [Options.HoldOut]
+// excludes from training. A training row pulls its centroid nearer, and with it its neighbours into its cell.
+// So only excluded rows predict what a query will find, in this sample or a later one.
 func HeldOut(v []float32) bool {
 	h := uint64(0)
 	for _, x := range v {
@@ -34,11 +34,11 @@ func HeldOut(v []float32) bool {
 	return (h>>32)%6 == 0
 }
 
-// holdOutFrom is how many rows must be left for each cell, and for ten at least, when some are
-// held out.
+// holdOutFrom is the least number of rows for each cell, counting at least ten cells, that must remain for
+// rows to be held out.
 const holdOutFrom = 16
 
-// balanceRounds bounds the repair of cells that are too large.
+// balanceRounds bounds the rounds in which balance repairs cells that are too large.
 const balanceRounds = 40
 
 // Train returns K cells for the vectors, balanced so that no cell has more than
@@ -49,10 +49,10 @@ const balanceRounds = 40
 //
 // Outline:
 //
-//	sample the rows; k-means++ (Arthur, Vassilvitskii 2007) on a part of them
+//	sample the rows; seed by k-means++ (Arthur, Vassilvitskii 2007) on some of them
 //	Lloyd: assign each row to its nearest centroid, move centroids to the mean
-//	while a cell is too large: part it by 2-means, its second half takes the
-//	    centroid of the smallest cell, one more step of Lloyd; keep the best
+//	while a cell is too large: bisect it by 2-means, reuse the smallest cell's
+//	      centroid for the second half, and run one more step of Lloyd; keep the best
 //	count rows and radius over all vectors
 //
 // Balance comes from where the centroids are, never from a penalty in the
@@ -75,7 +75,7 @@ func Train(vectors [][]float32, o Options) (*Set, error) {
 	return set, nil
 }
 
-// prepare checks what is to be trained on, and draws the sample.
+// prepare validates the vectors and options, fills in defaults, and draws the training sample.
 func prepare(vectors [][]float32, o Options) (*points, Options, *rand.Rand, error) {
 	o, err := o.withDefaults()
 	if err != nil {
@@ -124,7 +124,7 @@ func (o Options) withDefaults() (Options, error) {
 	return o, nil
 }
 
-// samplePoints copies a random part of the rows that can be trained on.
+// samplePoints returns a random sample of the vectors that can be trained on.
 func samplePoints(vectors [][]float32, o Options, rng *rand.Rand) *points {
 	order := make([]int, len(vectors))
 	for i := range order {
@@ -187,8 +187,8 @@ func seed(pts *points, k int, rng *rand.Rand) *centers {
 	return cs
 }
 
-// lloyd moves each centroid to the mean of its rows, iterations times, or until
-// no row changes its cell.
+// lloyd runs Lloyd's algorithm: it moves each centroid to the mean of its points, up to iterations times or
+// until no point changes its cell.
 func lloyd(cs *centers, pts *points, iterations int) *centers {
 	for range iterations {
 		changed := cs.assign(pts)
@@ -201,8 +201,7 @@ func lloyd(cs *centers, pts *points, iterations int) *centers {
 	return cs
 }
 
-// balance repairs cells that are too large, and returns the best balanced
-// centroids it met.
+// balance repairs cells that are too large, and returns the best balanced centers of any round.
 func balance(cs *centers, pts *points, o Options, rng *rand.Rand) *centers {
 	best := cs.clone()
 	for range balanceRounds {
@@ -219,8 +218,8 @@ func balance(cs *centers, pts *points, o Options, rng *rand.Rand) *centers {
 	return best
 }
 
-// relocate gives centroids of the smallest cells to halves of those that are
-// too large, and reports whether it could.
+// relocate bisects each cell that is too large, and reuses the centroid of one of the smallest cells for the
+// second half. It reports whether it changed any.
 func (cs *centers) relocate(pts *points, maxRatio float64, rng *rand.Rand) bool {
 	order := make([]int, cs.k)
 	for c := range order {
@@ -247,7 +246,7 @@ func (cs *centers) relocate(pts *points, maxRatio float64, rng *rand.Rand) bool 
 	return moved
 }
 
-// bisect parts points in two by 2-means; it fails if all are equal.
+// bisect splits points in two by 2-means, and returns the two centroids. ok is false if all points are equal.
 func bisect(pts *points, rng *rand.Rand) (first, second []float32, ok bool) {
 	two := lloyd(seed(pts, 2, rng), pts, 6)
 	if two.k < 2 || two.sizes[0] == 0 || two.sizes[1] == 0 {
@@ -256,7 +255,7 @@ func bisect(pts *points, rng *rand.Rand) (first, second []float32, ok bool) {
 	return two.row(0), two.row(1), true
 }
 
-// place finds the cell of each vector, NoCell for one that is not finite.
+// place returns the nearest cell of each vector, or NoCell for one that is not finite.
 func (s *Set) place(vectors [][]float32) []Neighbour {
 	near := make([]Neighbour, len(vectors))
 	parallel(len(vectors), func(from, to int) {
@@ -271,7 +270,7 @@ func (s *Set) place(vectors [][]float32) []Neighbour {
 	return near
 }
 
-// measure counts rows, radius and spread over all vectors of the set.
+// measure adds the vectors to their cells' row counts and radii, and sets the spread from them.
 func (s *Set) measure(vectors [][]float32) {
 	rows, total := 0, 0.0
 	for _, n := range s.place(vectors) {
