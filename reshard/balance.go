@@ -24,7 +24,7 @@ const (
 type bin struct {
 	id          cluster.ShardID
 	cost, share float64
-	units       []Unit // that may still move, most costly first
+	units       []Unit // those that may still move, most costly first
 }
 
 func (b *bin) level(added float64) float64 { return (b.cost + added) / b.share }
@@ -38,16 +38,16 @@ type balancer struct {
 	routes map[[2]cluster.ShardID][]Unit
 }
 
-// balance plans moves that make the cost of each shard proportional to its weight. Shards of weight 0
-// neither give nor receive. It plans nothing unless the peak is above balanceTrigger and falls by
-// balanceGain. A unit moves at most once.
+// balance plans moves that make the cost of each shard proportional to its weight. Shards of weight 0 take no
+// part. It plans nothing unless the peak is above balanceTrigger and falls by balanceGain. A unit moves at
+// most once.
 func balance(m *cluster.Map, cost Weights, zones Zones) []Move {
 	b := newBalancer(m, cost, zones)
 	before := b.peak()
 	if before <= balanceTrigger {
 		return nil
 	}
-	// First move what fits into the room below a share. Then accept a unit that overshoots, if the
+	// First move the units that keep the target within its share. Then accept a unit that overshoots, if the
 	// higher of the two levels falls by at least half of what the source loses.
 	b.pass(func(from, to *bin, c float64) bool {
 		return from.level(-c) >= 1-balanceTolerance && to.level(c) <= 1+balanceTolerance
@@ -68,7 +68,7 @@ func newBalancer(m *cluster.Map, cost Weights, zones Zones) *balancer {
 			continue
 		}
 		x := &bin{id: s.ID, cost: float64(cost.Sum(owned[s.ID])), share: float64(s.Weight)}
-		// A border cell holds copies for the searches of its own shard, so it stays.
+		// A replica cell serves the searches of its own shard, so it stays.
 		x.units = slices.DeleteFunc(owned[s.ID], func(u Unit) bool { return cost[u] <= 0 || cluster.IsBorder(u.N) })
 		slices.SortStableFunc(x.units, func(u, v Unit) int { return cmp.Compare(cost[v], cost[u]) })
 		b.bins, total, weights = append(b.bins, x), total+x.cost, weights+x.share
@@ -86,7 +86,8 @@ func (b *balancer) peak() (peak float64) {
 	return peak
 }
 
-// pass offers each unit of each shard above its share to the shard that would be lowest with it.
+// pass offers each unit of each shard above its share to the shard whose level would be lowest with it, and
+// plans the move if accept agrees.
 func (b *balancer) pass(accept func(from, to *bin, cost float64) bool) {
 	slices.SortStableFunc(b.bins, func(x, y *bin) int { return cmp.Compare(y.level(0), x.level(0)) })
 	for _, from := range b.bins {
@@ -106,7 +107,8 @@ func (b *balancer) pass(accept func(from, to *bin, cost float64) bool) {
 	}
 }
 
-// target returns nil if no other shard may store the unit.
+// target returns the shard whose level would be lowest with a unit of cost c, or nil if no other shard may
+// store the unit.
 func (b *balancer) target(from *bin, u Unit, c float64) (best *bin) {
 	for _, x := range b.bins {
 		if x != from && (best == nil || x.level(c) < best.level(c)) && b.zones.Allow(b.m, u, x.id) {

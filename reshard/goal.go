@@ -9,8 +9,8 @@ import (
 	"github.com/heliosdb/helios/hashring"
 )
 
-// Goal is what a job does apart from adding shards. At most one of Remove, Weights, By and Units is
-// set. The zero Goal gives every shard its quota of units by weight.
+// Goal is what a job does apart from adding shards. At most one of Remove, Weights, By and Units is set. The
+// zero Goal distributes the units among the shards by weight.
 type Goal struct {
 	Remove  []cluster.ShardID       `json:"remove,omitempty"`  // shards to empty and remove
 	Weights map[cluster.ShardID]int `json:"weights,omitempty"` // stored in the map when the moves are done
@@ -31,7 +31,7 @@ const (
 	ByLoad  Measure = "load"  // recent accesses
 )
 
-// Rate limits the copies of a job, in MB (10^6 bytes) per second. Zero stands for DefaultRate.
+// Rate limits the copying of a job, in MB (10^6 bytes) per second. Zero stands for DefaultRate.
 type Rate int
 
 // Special rates.
@@ -103,9 +103,9 @@ func (g Goal) Empties(id cluster.ShardID) bool {
 	return changed && weight == 0 || slices.Contains(g.Remove, id) || g.Isolate && id == g.To
 }
 
-// Survey holds what a plan needs beside the map.
+// Survey holds the measurements that planning needs besides the map.
 type Survey struct {
-	Rows  Weights // of the units that tables have for themselves
+	Rows  Weights // of the units in tables' own spaces
 	Cost  Weights // by Goal.By, of all units
 	Zones Zones
 	// Neighbours has the nearest other cells of each cell of a vector-placed table, nearest first.
@@ -178,7 +178,7 @@ func Owned(m *cluster.Map) map[cluster.ShardID][]Unit {
 	return owned
 }
 
-// Sum returns the total of some units.
+// Sum returns the total weight of some units.
 func (w Weights) Sum(units []Unit) (sum int64) {
 	for _, u := range units {
 		sum += w[u]

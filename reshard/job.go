@@ -8,13 +8,12 @@
 //	planned → copying → verifying → sealed → drained → flipped → cleaning → done
 //	   └─────────┴──────────┴──────────┴─────────┴──→ aborting → aborted
 //
-// The target copies all versions of the moving units above the garbage horizon and
-// follows the source's log. When both digests agree the source seals the units: new
-// writes to them wait, reads go on. When the target has applied everything up to the
-// seal, and the digests of what has changed since agree, too, the source stops fresh
-// reads by a record, and one compare-and-set in the control store makes the target the
-// owner: the commit point. A seal that lasts longer than its deadline is undone and
-// tried again later. After the flip a move only goes forward.
+// The target copies all versions of the moving units above the garbage horizon, and follows the source's log.
+// When both digests agree, the source seals the units: new writes to them wait, and reads continue. When the
+// target has applied everything up to the seal, and the digests of the changes since also agree, the source
+// logs that it serves no more fresh reads. Then comes the cutover (state flipped): one compare-and-set in the
+// control store makes the target the owner. That is the commit point, after which a move cannot be aborted. A
+// seal that outlasts its deadline is lifted, and tried again later.
 //
 // # Files
 //
@@ -31,13 +30,14 @@ import (
 	"github.com/heliosdb/helios/hlc"
 )
 
-// Unit is a slot (Space 0) or a unit of a table's own space.
+// Unit is the smallest part of the data that moves: a slot (Space 0), or a range or cell in a table's own
+// space.
 type Unit struct {
 	Space uint32 `json:"space,omitempty"`
 	N     uint32 `json:"n"`
 }
 
-// State of a move.
+// State is the stage that a move or job has reached.
 type State string
 
 // States of a move, and of a job: a job is copying until all its moves have ended.
@@ -54,17 +54,17 @@ const (
 	Aborted   State = "aborted"
 )
 
-// Ended tells whether nothing follows a state.
+// Ended reports whether the state is final.
 func (s State) Ended() bool { return s == Done || s == Aborted }
 
-// Job is a reshard. The driver has it saved before it acts on a new state, so that another
-// driver can go on from there.
+// Job is one resharding operation with its moves. The driver saves it before acting on a new state, so that
+// another driver can resume it.
 type Job struct {
 	ID       uint64            `json:"id"`
 	Target   int               `json:"target"` // shards afterwards
 	Streams  int               `json:"streams"`
 	State    State             `json:"state"`
-	Abort    bool              `json:"abort,omitempty"` // asked for
+	Abort    bool              `json:"abort,omitempty"` // an operator has asked for an abort
 	Error    string            `json:"error,omitempty"`
 	Started  time.Time         `json:"started"`
 	Finished time.Time         `json:"finished,omitzero"`
@@ -76,7 +76,7 @@ type Job struct {
 	Limit  Rate `json:"limit,omitempty"`
 }
 
-// Move is a batch of units that goes from one shard to another as a whole.
+// Move is a batch of units that is transferred from one shard to another, with one cutover.
 type Move struct {
 	ID      int             `json:"id"`
 	From    cluster.ShardID `json:"from"`
@@ -84,22 +84,23 @@ type Move struct {
 	Units   []Unit          `json:"units"`
 	Epochs  []uint32        `json:"epochs,omitempty"` // of Units, before they were sealed
 	State   State           `json:"state"`
-	Floor   hlc.Timestamp   `json:"floor,omitempty"` // of the reads-off record
+	Floor   hlc.Timestamp   `json:"floor,omitempty"` // timestamp of the reads-off record
 	Rows    int64           `json:"rows"`
 	Bytes   int64           `json:"bytes"`
 	CopyMS  int64           `json:"copy_ms,omitempty"`  // until the target had logged all versions; 0 before
-	PauseMS int64           `json:"pause_ms"`           // from seal to flip; 0 before the flip
-	Sealed  time.Time       `json:"sealed_at,omitzero"` // the last try, before the source sealed
+	PauseMS int64           `json:"pause_ms"`           // from the seal to the cutover; 0 before that
+	Sealed  time.Time       `json:"sealed_at,omitzero"` // when the source was last asked to seal
 	Retries int             `json:"retries"`
 	Error   string          `json:"error,omitempty"`
 }
 
-// begun tells whether any move has.
+// begun reports whether any move is in a state other than Planned or Aborted.
 func (j *Job) begun() bool {
 	return slices.ContainsFunc(j.Moves, func(m Move) bool { return m.State != Planned && m.State != Aborted })
 }
 
-// Progress sums the moves up. Aborted moves are not done.
+// Progress returns the number of completed moves and of all moves, and the rows and bytes copied. Aborted
+// moves do not count as completed.
 func (j *Job) Progress() (done, total int, rows, bytes int64) {
 	for _, m := range j.Moves {
 		if m.State == Done {

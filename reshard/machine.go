@@ -4,24 +4,24 @@ import (
 	"github.com/heliosdb/helios/hlc"
 )
 
-// Kind of an event or effect.
+// Kind identifies an event or an effect of a move's state machine.
 type Kind string
 
-// Events: what a shard or the control store answered.
+// Events, which mostly report the answer of a shard or the control store.
 const (
-	Start     Kind = "start"     // a driver takes the move up, also after another driver's death
+	Start     Kind = "start"     // a driver begins or resumes the move
 	Copied    Kind = "copied"    // the target holds the snapshot and follows the log closely
 	Equal     Kind = "equal"     // both digests agree
-	Differ    Kind = "differ"    // they do not
-	IsSealed  Kind = "sealed"    // the source takes no writes of the units
-	IsDrained Kind = "drained"   // nothing undecided is left there, the target has all, digests agree
+	Differ    Kind = "differ"    // the digests differ
+	IsSealed  Kind = "sealed"    // the source blocks writes to the units
+	IsDrained Kind = "drained"   // the units have no undecided transaction, the target has caught up, and the digests agree
 	ReadsOff  Kind = "reads off" // the source serves no fresh reads; Time is the record's
-	Lost      Kind = "lost"      // the source or its seal is gone: it undid the seal, or failed over and back
+	Lost      Kind = "lost"      // the seal is gone: the source has undone it, or failed over and back
 	FlipDone  Kind = "flip done" // the control store made the target the owner
-	FlipLost  Kind = "flip lost" // the source was faster with its undoing
+	FlipLost  Kind = "flip lost" // the source undid the move before the cutover
 	Serving   Kind = "serving"   // the target serves the units
 	Cleaned   Kind = "cleaned"   // the source (or, aborting, the target) dropped its rows
-	Failed    Kind = "failed"    // the call failed and may be tried again; Text says why
+	Failed    Kind = "failed"    // the call failed and may be retried; Text has the cause
 	Cancel    Kind = "cancel"    // an operator asked for an abort
 )
 
@@ -32,9 +32,9 @@ const (
 	Compare  Kind = "compare"   // compare digests at one timestamp
 	Seal     Kind = "seal"      // have the source seal, with a deadline
 	Drain    Kind = "drain"     // wait for the drain, compare digests at the seal
-	StopRead Kind = "stop read" // have the source log reads-off
-	Unseal   Kind = "unseal"    // compare-and-set the source as owner with the next epoch: it ends seal and reads-off
-	Flip     Kind = "flip"      // compare-and-set the owner, with Time as floor
+	StopRead Kind = "stop read" // have the source log that it serves no more fresh reads
+	Unseal   Kind = "unseal"    // confirm the source as owner under the next epoch, which ends the seal and reads-off
+	Flip     Kind = "flip"      // the cutover: compare-and-set the owner, with Time as floor
 	Await    Kind = "await"     // wait until the target serves
 	Clean    Kind = "clean"     // drop the rows at the source
 	Discard  Kind = "discard"   // unseal, then drop the copied rows at the target
@@ -47,24 +47,24 @@ type Event struct {
 	Kind   Kind
 	Time   hlc.Timestamp
 	Text   string
-	Epochs []uint32 // of the units, with Equal
+	Epochs []uint32 // with Equal, those of the units
 }
 
 // Effect is an output of Step.
 type Effect struct {
 	Kind  Kind
 	Time  hlc.Timestamp
-	Again Kind // of Retry
+	Again Kind // with Retry, the effect to repeat
 }
 
-// maxRetries bounds the tries before a move is given up. After the flip there is no
-// giving up.
+// maxRetries bounds the retries before a move is aborted. After the cutover it retries forever.
 const maxRetries = 60
 
-// canceled is the error of what an operator has ended.
+// canceled is the error text of a job or move that an operator has aborted.
 const canceled = "canceled by an operator"
 
-// Step advances a move. The first effect of a new state is always Save.
+// Step advances the move's state machine by an event, and returns the effects to carry out. If the state
+// changes, the first is Save.
 func (m *Move) Step(e Event) []Effect {
 	if m.State.Ended() {
 		return nil
@@ -93,18 +93,18 @@ func (m *Move) Step(e Event) []Effect {
 	return nil
 }
 
-// mayHaveCutOver tells that the commit point may have been passed: only forward from here. In
-// state drained the flip may have been sent, so the control store has to be asked.
+// mayHaveCutOver reports whether the commit point may have passed, so that the move can no longer be aborted.
+// In state Drained the cutover may have been sent, so the control store has to be asked.
 func (m *Move) mayHaveCutOver() bool {
 	return m.State == Drained || m.State == Flipped || m.State == Cleaning
 }
 
-// resume gives the effect that the state stands for.
+// resume returns the effects with which a driver begins or resumes the move in its stored state.
 func (m *Move) resume() []Effect {
 	switch m.State {
 	case Planned, Copying, Verifying, Sealed:
-		// A new driver starts the copy over from the target's cursors; a seal it does not
-		// know the age of is given back first.
+		// A new driver restarts the copy from the target's cursors. It first lifts any seal, whose age it
+		// does not know.
 		sealed := m.State == Sealed
 		m.State = Copying
 		if sealed {
@@ -133,8 +133,8 @@ func (m *Move) abort(why string) []Effect {
 	return m.to(Aborting, Effect{Kind: Discard})
 }
 
-// retry repeats an effect after a pause, or gives up. A move that is being aborted keeps
-// the reason for that.
+// retry returns the effect that repeats another after a pause, or aborts the move after maxRetries. A move
+// that is being aborted keeps its original error.
 func (m *Move) retry(kind Kind, why string) []Effect {
 	m.Retries++
 	if m.State != Aborting {
@@ -159,8 +159,8 @@ func (m *Move) stepCopying(e Event) []Effect {
 func (m *Move) stepVerifying(e Event) []Effect {
 	switch e.Kind {
 	case Equal:
-		// They are stored ahead of the seal: whoever takes the move up gives the units back
-		// by them.
+		// The epochs are stored before the seal, because a driver that resumes the move needs them to lift
+		// it.
 		m.Error, m.Epochs = "", e.Epochs
 		return m.to(Sealed, Effect{Kind: Seal})
 	case Differ:
@@ -171,8 +171,9 @@ func (m *Move) stepVerifying(e Event) []Effect {
 	return nil
 }
 
-// stepSealed: seal → drain → reads off → flip. Anything that goes wrong gives the units
-// back and tries again from the comparison; the copy keeps following meanwhile.
+// stepSealed handles the events from the seal to the cutover: seal, drain, reads off, cutover. A failure
+// lifts the seal and retries from the comparison, while the copy keeps following the source. Digests that
+// differ abort the move.
 func (m *Move) stepSealed(e Event) []Effect {
 	switch e.Kind {
 	case IsSealed:
@@ -191,7 +192,7 @@ func (m *Move) stepSealed(e Event) []Effect {
 		m.Retries++
 		return m.to(Verifying, Effect{Kind: Retry, Again: Compare})
 	case Failed, Lost:
-		if m.State == Drained { // the flip's answer was lost: ask again
+		if m.State == Drained { // the cutover's answer was lost, so ask again
 			return m.retry(Flip, e.Text)
 		}
 		m.Error = e.Text

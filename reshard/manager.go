@@ -7,16 +7,16 @@ import (
 	"time"
 )
 
-// Calls is what a Manager needs of the cluster: shards, by SQL, and the control store.
-// Every call may be repeated.
+// Calls is the interface through which a Manager acts on shards and the control store. Every call must be
+// idempotent.
 type Calls interface {
-	// Prepare makes the shards of the job ready to take rows: new ones get the catalog and
-	// all reference tables and join the cluster map. It fills in the moves if there are none.
+	// Prepare makes the job's shards ready to take rows: new ones get the catalog and all reference tables,
+	// and join the cluster map. It plans the moves if the job has none.
 	Prepare(ctx context.Context, job *Job) error
-	// Do carries out one effect of a move and gives its outcome as an event. Save, Retry
-	// and Unseal have none.
+	// Do carries out one effect of a move, and returns its outcome as an event. Save, Retry and Unseal have
+	// no outcome.
 	Do(ctx context.Context, job *Job, m *Move, e Effect) Event
-	// Save stores the job; abort tells that an operator has asked to end it.
+	// Save stores the job. abort reports that an operator has asked to abort it.
 	Save(ctx context.Context, job *Job) (abort bool, err error)
 }
 
@@ -27,21 +27,21 @@ type Finisher interface {
 	Finish(ctx context.Context, job *Job) error
 }
 
-// Manager drives reshard jobs. One Manager at a time drives a
-// job; another one may take it up where the last left it.
+// Manager drives reshard jobs. One Manager at a time drives a job, and another may resume it from its stored
+// state.
 type Manager struct {
 	calls Calls
 	log   *slog.Logger
 	pause time.Duration
 }
 
-// NewManager makes a Manager.
+// NewManager returns a Manager that acts through calls.
 func NewManager(calls Calls, log *slog.Logger) *Manager {
 	return &Manager{calls: calls, log: log, pause: 100 * time.Millisecond}
 }
 
-// Run drives a job to its end, move by move. It returns early with an error when ctx ends
-// or the job cannot be stored; the job then goes on under another Manager.
+// Run drives a job to its end, move by move. It returns early with an error when ctx ends or the job cannot
+// be stored. Another Manager can then resume the job.
 func (g *Manager) Run(ctx context.Context, job *Job) error {
 	if job.State.Ended() {
 		return nil
@@ -103,7 +103,8 @@ func (g *Manager) finish(ctx context.Context, job *Job) error {
 	return g.end(ctx, job, Done)
 }
 
-// prepare makes the shards ready, or ends the job: it was asked to, or they cannot be.
+// prepare calls Prepare until it succeeds. If no move has begun, it aborts the job instead when an operator
+// asks, the job is refused, or the retries are used up.
 func (g *Manager) prepare(ctx context.Context, job *Job) error {
 	for tries := 0; ; tries++ {
 		if job.Abort && !job.begun() {
@@ -132,14 +133,14 @@ func (g *Manager) prepare(ctx context.Context, job *Job) error {
 	}
 }
 
-// save stores the job and notes whether an operator has asked to end it.
+// save stores the job, and sets job.Abort if an operator has asked for that.
 func (g *Manager) save(ctx context.Context, job *Job) error {
 	abort, err := g.calls.Save(ctx, job)
 	job.Abort = job.Abort || abort
 	return err
 }
 
-// ErrRefused is wrapped by what makes a job impossible, so that trying again is no use.
+// ErrRefused is wrapped by errors that make a job impossible, so that it is not retried.
 var ErrRefused = errors.New("the reshard cannot be done")
 
 // ErrBusy is wrapped by a failure that lasts until clients release something. The job does not give up.
@@ -160,11 +161,11 @@ func (g *Manager) end(ctx context.Context, job *Job, s State) error {
 	return err
 }
 
-// pausesMax is how many pauses there are at most between two tries: all tries together take longer
-// than a shard is without a primary.
+// pausesMax caps the wait between two attempts, in multiples of Manager.pause. All retries together outlast a
+// shard's failover.
 const pausesMax = 20
 
-// wait pauses ahead of another try, the longer the more there were.
+// wait sleeps before the next attempt, for a time that grows with the number of tries.
 func (g *Manager) wait(ctx context.Context, tries int) error {
 	select {
 	case <-time.After(g.pause * time.Duration(min(max(tries, 1), pausesMax))):
@@ -174,7 +175,7 @@ func (g *Manager) wait(ctx context.Context, tries int) error {
 	}
 }
 
-// drive takes one move to its end.
+// drive runs the state machine of one move, and carries out its effects, until the move is done or aborted.
 func (g *Manager) drive(ctx context.Context, job *Job, m *Move) error {
 	queue := m.Step(Event{Kind: Start})
 	for len(queue) > 0 && !m.State.Ended() || len(queue) > 0 && queue[0].Kind == Save {
@@ -189,7 +190,7 @@ func (g *Manager) drive(ctx context.Context, job *Job, m *Move) error {
 			}
 			if job.Abort {
 				if effects := m.Step(Event{Kind: Cancel}); len(effects) > 0 {
-					queue = effects // what was about to be done is overtaken
+					queue = effects // the abort supersedes the queued effects
 					continue
 				}
 			}
@@ -197,7 +198,7 @@ func (g *Manager) drive(ctx context.Context, job *Job, m *Move) error {
 				continue
 			}
 			tries := m.Retries
-			if m.mayHaveCutOver() { // statements may wait for it
+			if m.mayHaveCutOver() { // statements may be waiting, so retry soon
 				tries = 1
 			}
 			if err := g.wait(ctx, tries); err != nil {

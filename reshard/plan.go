@@ -11,22 +11,21 @@ import (
 	"github.com/heliosdb/helios/hashring"
 )
 
-// UnitsPerMove bounds how many units one move takes along: small moves pause few rows
-// for a short time, large ones need fewer cutovers. Cut bounds their bytes.
+// UnitsPerMove bounds the units in one move. Small moves block writes to few rows for a short time, and large
+// ones need fewer cutovers. Cut bounds their bytes.
 const UnitsPerMove = 64
 
 // Weights are the rows (or any measure of load) of a table's units; a missing unit
 // counts as one.
 type Weights map[Unit]int64
 
-// Zones are the zones that units of geo-placed tables belong to. A unit without one, or
-// whose zone has no shard, may lie anywhere.
+// Zones maps the units of geo-placed tables to their zones. A unit without a zone, or whose zone has no
+// shard, may be stored anywhere.
 type Zones map[Unit]string
 
-// Plan gives the moves that spread the cluster's units over shards. Slots follow the
-// exact-quota planner with the fewest moves; the units of each table follow their
-// weights, those of a zone among its shards: a unit moves only from a shard above its
-// share to one below.
+// Plan returns the moves that spread the cluster's units over shards. Slots get exact quotas with the fewest
+// moves. The units of each table are balanced by their weights, and those of a zone among that zone's shards.
+// A unit moves only from a shard above its share to one below.
 func Plan(m *cluster.Map, shards []hashring.Shard, weights Weights, zones Zones) ([]Move, error) {
 	return plan(m, shards, Survey{Rows: weights, Zones: zones})
 }
@@ -77,13 +76,13 @@ func batches(moves map[[2]cluster.ShardID][]Unit) []Move {
 	return all
 }
 
-// part is what of a table spreads over some shards.
+// part is some cells of a table, with the shards over which they are spread.
 type part struct {
 	cells  []cluster.CellOwner
 	shards []hashring.Shard
 }
 
-// byZone divides a table by where its units may lie.
+// byZone groups a table's units by zone, each group with the shards that may store it.
 func byZone(m *cluster.Map, table uint32, shards []hashring.Shard, zones Zones) []part {
 	parts := map[string]part{"": {shards: shards}}
 	for _, s := range shards {
@@ -113,9 +112,9 @@ func byZone(m *cluster.Map, table uint32, shards []hashring.Shard, zones Zones) 
 	return out
 }
 
-// planCells evens out units of one table: heaviest units first, from the shard most above its
-// share to the one most below, while that brings the pair closer together. Of cells that have
-// neighbours it takes the one that parts the fewest, so that searches still ask few shards.
+// planCells adds the moves that balance the units of one table. It moves the heaviest unit from the shard
+// most above its share to the one most below, as long as that brings the pair closer together. Among cells
+// with neighbours it prefers the one that separates the fewest, so that searches still ask few shards.
 func planCells(table uint32, cells []cluster.CellOwner, shards []hashring.Shard, survey Survey, moves map[[2]cluster.ShardID][]Unit) {
 	weight := func(cell uint32) float64 { return float64(max(1, survey.Rows[Unit{Space: table, N: cell}])) }
 	share, load := map[cluster.ShardID]float64{}, map[cluster.ShardID]float64{}
@@ -126,7 +125,7 @@ func planCells(table uint32, cells []cluster.CellOwner, shards []hashring.Shard,
 	held := map[cluster.ShardID][]cluster.CellOwner{}
 	for _, c := range cells {
 		if cluster.IsBorder(c.Cell) && slices.ContainsFunc(shards, func(s hashring.Shard) bool { return s.ID == c.Shard && s.Weight > 0 }) {
-			continue // copies are made anew for the shards to come
+			continue // boundary replicas are rebuilt for the new shards
 		}
 		total += weight(c.Cell)
 		load[c.Shard] += weight(c.Cell)
@@ -156,8 +155,8 @@ func planCells(table uint32, cells []cluster.CellOwner, shards []hashring.Shard,
 	}
 }
 
-// extremes finds the shard most above its share, one that must be emptied first, and the
-// one most below.
+// extremes returns the shard most above its share, or first one that must be emptied, and the shard most
+// below its share.
 func extremes(load, share map[cluster.ShardID]float64, held map[cluster.ShardID][]cluster.CellOwner, shards []hashring.Shard) (from, to cluster.ShardID) {
 	over := func(id cluster.ShardID) float64 { return load[id] - share[id] }
 	to = shards[0].ID
@@ -180,7 +179,8 @@ func extremes(load, share map[cluster.ShardID]float64, held map[cluster.ShardID]
 }
 
 // takeCell picks, of the units whose move brings both shards closer to their shares, the one with the
-// greatest gain; without gains, the heaviest. A shard without a share gives everything away.
+// greatest gain, or the heaviest if gain is nil. If empty is set, the source must be emptied and any unit
+// qualifies.
 func takeCell(held []cluster.CellOwner, excess, deficit float64, empty bool, weight, gain func(uint32) float64) (best uint32, ok bool) {
 	most := 0.0
 	for _, c := range held {
@@ -197,7 +197,7 @@ func takeCell(held []cluster.CellOwner, excess, deficit float64, empty bool, wei
 	return best, ok
 }
 
-// ties is the graph of a table's neighbouring cells while they move.
+// ties is the weighted graph of a table's neighbouring cells, with their owners as planned so far.
 type ties struct {
 	of    map[uint32][]tie // in both directions
 	owner map[uint32]cluster.ShardID
@@ -208,7 +208,7 @@ type tie struct {
 	strength float64
 }
 
-// newTies returns nil for a table without neighbours.
+// newTies builds the graph of a table's cells. It returns nil if they have no neighbours.
 func newTies(table uint32, cells []cluster.CellOwner, neighbours map[Unit][]uint32) *ties {
 	t := &ties{map[uint32][]tie{}, map[uint32]cluster.ShardID{}}
 	for _, c := range cells {
@@ -224,7 +224,8 @@ func newTies(table uint32, cells []cluster.CellOwner, neighbours map[Unit][]uint
 	return t
 }
 
-// gain returns the function that weighs the ties that a cell's move to a shard joins against those that it parts.
+// gain returns a function that scores a cell's move to a shard: the strength of its ties to that shard, minus
+// that of its ties to its current one. It returns nil if t is nil.
 func (t *ties) gain(to cluster.ShardID) func(uint32) float64 {
 	if t == nil {
 		return nil

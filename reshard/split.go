@@ -1,11 +1,11 @@
 package reshard
 
-// MoveBytes bounds what one move takes along: the source keeps only so much of its log, some GB, and
-// the target reads none of it before the copy is complete.
+// MoveBytes bounds the size of one move. The source retains only a few GB of its log, and the target reads
+// none of that before the copy is complete.
 const MoveBytes = 2 << 30
 
-// Cut divides moves of more than MoveBytes; a unit that is larger by itself moves alone. Bytes are of
-// each unit, a missing one counts as empty.
+// Cut splits moves of more than MoveBytes, and renumbers all moves. A unit that is larger by itself moves
+// alone. bytes has the size of each unit; a missing one counts as empty.
 func Cut(moves []Move, bytes Weights) []Move {
 	var all []Move
 	for _, m := range moves {
@@ -22,7 +22,7 @@ func Cut(moves []Move, bytes Weights) []Move {
 	return all
 }
 
-// part is a move of some units of another, which has not begun.
+// part returns a move with the given ID for m.Units[from:to]. m must not have begun.
 func (m Move) part(id, from, to int) Move {
 	m.ID, m.Units = id, m.Units[from:to:to]
 	return m

@@ -14,7 +14,7 @@ import (
 	"github.com/heliosdb/helios/reshard"
 )
 
-// controlInterval is how often a running copy looks for an operator's orders and stores its progress.
+// controlInterval is how often a running copy reads the operator's controls and stores its progress.
 const controlInterval = 500 * time.Millisecond
 
 var (
@@ -22,9 +22,9 @@ var (
 	errPaused   = errors.New("the job is paused")
 )
 
-// applyControls applies an operator's orders to the copy of a move. It sends the rate limit to the target, and
-// fails if the job is aborted or paused. A pause stops the copy, so that the source retains no log
-// and no snapshot for it. Orders that cannot be read are applied by a later call.
+// applyControls applies the job's rate limit, pause and abort to the copy of a move. It sends the limit to
+// the target, and fails if the job is aborted or paused. A pause stops the copy, so that the source retains
+// no log and no snapshot for it. If the controls cannot be read, a later call applies them.
 func (v *mover) applyControls(ctx context.Context, job *reshard.Job, m *reshard.Move) error {
 	head, _, err := jobDoc(v.o.Store, job.ID).Load(ctx)
 	switch {
@@ -54,8 +54,8 @@ func (v *mover) applyControls(ctx context.Context, job *reshard.Job, m *reshard.
 	return err
 }
 
-// A job's limit is of copied bytes. Comparing a byte costs less than copying it, and logging a byte of
-// deleted index entries more.
+// A job's rate limit counts copied bytes, and these factors scale it for other work. Comparing a byte costs
+// less than copying it, and logging a byte of deleted index entries costs more.
 const (
 	compareFactor = 2
 	dropDivisor   = 8

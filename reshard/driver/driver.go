@@ -65,7 +65,7 @@ type Options struct {
 	Catalog func() *catalog.Catalog
 	// Renew brings the cached catalog up to date.
 	Renew func(context.Context) error
-	// SpreadKeys builds the global unique indexes that a cluster of one shard does without.
+	// SpreadKeys builds the global unique indexes, which a cluster of one shard does not need.
 	SpreadKeys func(context.Context) error
 	// Rehash advances the spreading of tables that are in one slot, as the job's controls permit. It
 	// returns the name of the table that is next or in progress, or "" if none is left. It may be nil.

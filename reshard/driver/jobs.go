@@ -97,7 +97,8 @@ func (d *Driver) SetLimit(ctx context.Context, limit reshard.Rate) error {
 	return d.updateControls(ctx, func(j *jobHead) { j.Limit = limit })
 }
 
-// updateControls changes what operators control in the head of the unfinished job.
+// updateControls applies change to the stored head of the unfinished job. It fails with SQLSTATE 55000 if
+// there is none.
 func (d *Driver) updateControls(ctx context.Context, change func(*jobHead)) error {
 	jobs, err := jobHeads(ctx, d.o.Store)
 	if err != nil {

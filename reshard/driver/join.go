@@ -199,9 +199,10 @@ func (j *joiner) admit(ctx context.Context, yielded uint64) error {
 	return j.setState(ctx, j.to, cluster.Active, yielded)
 }
 
-// fence makes the map block what the locks on conn block, because they end with a failover or a broken
-// connection, and the write that activates the shard may arrive after that. It returns the version of that
-// map, once the lowest shard has adopted it while the locks were held. Prepare lifts the fence of a failed attempt.
+// fence marks the joining shard as yielding in the map, which blocks the same writes as the locks on conn.
+// The locks alone do not suffice: they end with a failover or a broken connection, and the write that
+// activates the shard may arrive after that. It returns the version of that map, once the lowest shard has
+// adopted it while the locks were held. Prepare lifts the fence of a failed attempt.
 func (j *joiner) fence(ctx context.Context, conn *remote.Conn, yielded uint64) (uint64, error) {
 	if ok, err := j.elastic(ctx); err != nil || !ok { // older processes cannot read the mark
 		return yielded, err
@@ -225,8 +226,9 @@ func (j *joiner) fence(ctx context.Context, conn *remote.Conn, yielded uint64) (
 	}
 }
 
-// setState adds a shard to those that serve or takes it out, and waits until all shards have adopted
-// that map. Unless yielded is 0, the map must still be of that version, in which a shard is marked as yielding.
+// setState sets a shard's state in the map, clears all yielding marks, and waits until every shard has
+// adopted that map. Unless yielded is 0, the map must still have that version, in which a shard was marked as
+// yielding.
 func (v *mover) setState(ctx context.Context, id cluster.ShardID, state cluster.ShardState, yielded uint64) error {
 	m, err := consensus.ClusterMap(v.o.Store).Edit(ctx, func(now *cluster.Map) (*cluster.Map, error) {
 		if s, ok := now.Shard(id); !ok || s.State == state {

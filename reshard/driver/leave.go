@@ -15,7 +15,8 @@ import (
 	"github.com/heliosdb/helios/reshard"
 )
 
-// Finish implements reshard.Finisher.
+// Finish implements reshard.Finisher. It plans moves for units that are left on emptied shards, or else
+// stores the new weights and removes the drained shards.
 func (v *mover) Finish(ctx context.Context, job *reshard.Job) error {
 	if job.Goal.IsZero() {
 		return nil
@@ -161,16 +162,18 @@ func (v *mover) stopServing(ctx context.Context, lowest, id cluster.ShardID, yie
 	return v.setState(ctx, id, cluster.Dead, yielded)
 }
 
-// The lowest shard yields for at most yieldTimeout at a time, during which new advisory locks and
-// PREPARE TRANSACTION wait. If clients still hold something then, they get yieldRest without waiting.
+// The lowest shard yields for at most yieldTimeout at a time, during which new advisory locks and PREPARE
+// TRANSACTION wait. If clients still hold one then, it serves them normally for yieldRest before the next
+// attempt.
 const (
 	yieldTimeout = time.Second
 	yieldRest    = 2 * time.Second
 )
 
-// withDutiesYielded makes the lowest shard yield, waits until it holds no advisory lock and no
-// client's prepared transaction, and calls change with the version of that map. It fails with
-// reshard.ErrBusy if clients keep holding one.
+// withDutiesYielded runs a change that gives the cluster another lowest shard. It marks the current one as
+// yielding, so that it accepts no new advisory locks or prepared transactions from clients, waits until it
+// holds none, and calls change with the version of that map. It fails with reshard.ErrBusy if clients keep
+// holding one.
 func (v *mover) withDutiesYielded(ctx context.Context, lowest cluster.ShardID, change func(yielded uint64) error) error {
 	m, err := v.editShardsAt(ctx, 0, func(s *cluster.Shard) { s.Yielding = s.ID == lowest })
 	if err == nil {
@@ -188,7 +191,8 @@ func (v *mover) withDutiesYielded(ctx context.Context, lowest cluster.ShardID, c
 	return errors.Join(err, retry.Sleep(ctx, yieldRest))
 }
 
-// duties is a shard's answer to helios.duties().
+// duties is a shard's answer to helios.duties(): how many advisory locks and prepared transactions of clients
+// it holds.
 type duties struct {
 	adopted         uint64 // the version of its map
 	locks, prepared int

@@ -20,7 +20,7 @@ import (
 type mover struct {
 	*Driver
 	stored      storedJob     // the job as last stored
-	verified    comparison    // of the current move
+	verified    comparison    // how far the current move's copy is verified
 	compareTime time.Duration // how long its last comparison took
 	blocking    bool          // clients wait for the current copy, so it is neither paused nor limited
 }

@@ -78,7 +78,7 @@ func (d *Driver) checkRemovable(ctx context.Context, m *cluster.Map, ids []clust
 	return nil
 }
 
-// withNewShards returns m with those of the shards that it lacks, for planning. They need not be
+// withNewShards returns m with those of the shards ids added that it lacks, for planning. They need not be
 // running yet.
 func (d *Driver) withNewShards(ctx context.Context, m *cluster.Map, ids []cluster.ShardID) (*cluster.Map, error) {
 	nodes, err := d.o.Registered(ctx)

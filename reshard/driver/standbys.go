@@ -9,8 +9,8 @@ import (
 	"github.com/heliosdb/helios/reshard"
 )
 
-// checkStandbys fails while the target of a move has fewer standbys in its sync set than the source. The
-// cutover would leave the rows with fewer copies than they have. The job retries, and shows the error.
+// checkStandbys fails while the target of a move has fewer standbys in its sync set than the source, because
+// the cutover would leave the rows with fewer copies. The job retries, and shows the error.
 func checkStandbys(ctx context.Context, store consensus.Store, m *reshard.Move) error {
 	from, _, err := consensus.Lease[ha.Lease](store, m.From).Load(ctx)
 	if err != nil || len(from.Members) == 0 {

@@ -220,8 +220,8 @@ func (x *batch) cut(size int) (head batch) {
 // batchBytes is the size up to which batches are merged into one log record.
 var batchBytes = threshold.Of("stream.batchBytes", 1<<20, 1<<10, 32<<10)
 
-// fetchBytes is that size for fetched rows without a rate limit. The store writes the vectors of a
-// record of more than 1 MiB as a sorted table, which spares them the memtable and its compactions.
+// fetchBytes replaces batchBytes for fetched rows without a rate limit. The store writes the vectors of a
+// record of more than 1 MiB as a sorted table, which bypasses the memtable and its compactions.
 var fetchBytes = threshold.Of("stream.fetchBytes", 3<<20, 2<<10, 64<<10)
 
 // decodeChunk decodes the versions of a chunk. They point into the chunk.

@@ -20,8 +20,8 @@ type historyBuffer struct {
 	deferred []storage.Version // of the parts that were passed on
 }
 
-// resume returns the key with which the next stream begins. That sends the held versions again. The deferred
-// ones stay, since the source may have collected the key meanwhile.
+// resume returns the key at which the next stream begins, and drops the held versions, which that stream
+// sends again. The deferred ones stay, since the source may have collected the key meanwhile.
 func (h *historyBuffer) resume() []byte {
 	h.dropHeld()
 	return h.key
@@ -46,7 +46,8 @@ func (h *historyBuffer) reorder(chunk batch, last bool) batch {
 	return out
 }
 
-// endPart passes on the held versions that may precede older ones.
+// endPart appends to out the held versions that may be logged before older ones, and defers the tombstones
+// and a copy of the newest version.
 func (h *historyBuffer) endPart(out *batch) {
 	for _, v := range h.held.versions {
 		if !v.Tombstone {
@@ -60,7 +61,7 @@ func (h *historyBuffer) endPart(out *batch) {
 	h.dropHeld()
 }
 
-// endKey passes on all that is left of the key.
+// endKey appends the key's held and deferred versions to out, oldest first.
 func (h *historyBuffer) endKey(out *batch) {
 	rest := append(h.held.versions, h.deferred...)
 	slices.SortFunc(rest, func(a, b storage.Version) int { return cmp.Compare(a.Time, b.Time) })

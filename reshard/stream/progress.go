@@ -45,8 +45,8 @@ func (p *progress) require(target wal.LSN) {
 	p.required = target
 }
 
-// reached returns the source LSN up to which the copy is within the target's log below durable.
-// It returns 0 while required state is not durable.
+// reached returns the source LSN up to which the copy is durable, given that the target's log is durable up
+// to durable. It returns 0 while required state is not.
 func (p *progress) reached(durable wal.LSN) uint64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
