@@ -186,7 +186,7 @@ var layers = map[string]layer{
 		"internal/changes/feed", "internal/changes/history", "internal/cluster/protocol", "internal/shard/tablecodec", "hlc", "pgwire", "session", "sql", "sql/catalog", "sql/exec", "sql/plan", "types",
 	}},
 	"reshard/driver": {8, []string{
-		"internal/cluster/shardproto",
+		"internal/cluster/redundancy", "internal/cluster/shardproto",
 		"internal/retry",
 		"internal/cluster/copystatus", "internal/cluster/feature", "internal/cluster/protocol", "cluster", "consensus", "ha", "hlc", "placement", "remote", "reshard", "shard", "sql", "sql/catalog", "types",
 	}},
