@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -11,7 +12,8 @@ import (
 )
 
 // Purge removes all versions of the keys from lo to before hi with one range deletion, and reports
-// whether there were any. Like GC it needs no log record, so the caller must know that no snapshot at
+// whether there were any, or many tombstones of collected ones, which an idle store would never compact.
+// Like GC it needs no log record, so the caller must know that no snapshot at
 // or above the horizon, and no overlay, reads these keys.
 func (s *Store) Purge(lo, hi []byte) (found bool, err error) {
 	s.apply.Lock()
@@ -22,8 +24,8 @@ func (s *Store) Purge(lo, hi []byte) (found bool, err error) {
 	}
 	b := s.db.NewBatch()
 	defer func() { err = errors.Join(err, b.Close(), s.closeIter(it)) }()
-	if !it.First() {
-		return false, it.Error()
+	if size, err := s.Size(lo, hi); err != nil || size < reclaimBytesMin && !it.First() {
+		return false, cmp.Or(err, it.Error())
 	}
 	if err := b.DeleteRange(prefixOf(spaceData, lo), endOf(spaceData, hi), nil); err != nil {
 		return false, err

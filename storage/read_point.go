@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/cockroachdb/pebble/v2"
+
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/threshold"
 )
@@ -15,6 +17,9 @@ type seeker struct {
 	it    *cursor
 	from  []byte // the last key sought; empty if the position says nothing about later keys
 	seeks int    // consecutive keys that steps did not reach
+
+	limit  []byte // behind all versions of the key that is being looked for
+	paused bool   // the iterator has stopped at the limit, and can go on from there
 }
 
 var (
@@ -29,13 +34,29 @@ func (n *seeker) find(to []byte) bool {
 		n.seeks = 0
 		return n.it.Valid()
 	}
-	if n.seeks == apartMax {
+	if n.paused = false; n.seeks == apartMax {
 		n.from = n.from[:0]
 		return n.it.SeekPrefixGE(to)
 	}
 	n.seeks++
 	n.from = append(n.from[:0], to...)
-	return n.it.SeekGE(to)
+	return n.moved(n.it.SeekGEWithLimit(to, n.limitOf(to)))
+}
+
+// limitOf returns the least key above all versions of to. An iterator without such a limit would skip every
+// deleted key up to the next live one, even those of other tables.
+func (n *seeker) limitOf(to []byte) []byte {
+	n.limit = append(append(n.limit[:0], to[:split(to)]...), 0)
+	return n.limit
+}
+
+// next steps to the following physical key, unless that is beyond the versions of to.
+func (n *seeker) next(to []byte) bool { return n.moved(n.it.NextWithLimit(n.limitOf(to))) }
+
+// moved records the outcome of a move with a limit, and reports whether the iterator is on a key.
+func (n *seeker) moved(state pebble.IterValidityState) bool {
+	n.paused = state == pebble.IterAtLimit
+	return state == pebble.IterValid
 }
 
 // stepTo tries to reach to by a few steps from the last key sought, and reports whether it did.
@@ -44,14 +65,19 @@ func (n *seeker) stepTo(to []byte) bool {
 		return false
 	}
 	steps, valid := 0, n.it.Valid()
+	if !valid || compare(n.it.Key(), to) >= 0 {
+		if bytes.Compare(n.from[:split(n.from)], to[:split(to)]) >= 0 { // the iterator may have passed it
+			return false
+		}
+		if n.paused {
+			valid = n.next(to)
+		}
+	}
 	for ; valid && compare(n.it.Key(), to) < 0; steps++ {
 		if steps == nearSteps {
 			return false
 		}
-		valid = n.it.Next()
-	}
-	if steps == 0 && bytes.Compare(n.from[:split(n.from)], to[:split(to)]) >= 0 { // the iterator may already be past it
-		return false
+		valid = n.next(to)
 	}
 	n.from = append(n.from[:0], to...)
 	return valid || n.it.Error() == nil
@@ -92,7 +118,7 @@ func (r *Reader) Get(key []byte) (value []byte, written hlc.Timestamp, ok bool, 
 	it, prefix := r.seeker.it, r.seek[:len(r.seek)-suffixBytes]
 	run := r.run && !bytes.Equal(r.seek, r.seeker.from) // a step within the same key leads to an older version
 	r.run = false
-	if run && it.Next() && samePrefix(it.Key(), prefix) { // usual for rows that were written in an index's order
+	if run && r.seeker.next(r.seek) && samePrefix(it.Key(), prefix) { // usual for rows that were written in an index's order
 		r.seek, r.seeker.from = r.seeker.from, r.seek
 	} else if !r.seeker.find(r.seek) {
 		return r.inherited(key)
