@@ -238,7 +238,7 @@ func setVersion(b *pebble.Batch, s stub, key []byte, ts hlc.Timestamp, tombstone
 	return op.Finish()
 }
 
-// writePrepare adds the intents and the prepared transaction's own row.
+// writePrepare adds the intents of a prepare, and the row that describes the prepared transaction.
 func (s *Store) writePrepare(b *writer, eff Effect) (err error) {
 	if eff.batch == nil || eff.time == 0 || eff.gid == "" {
 		return fmt.Errorf("%w: a prepare without gid, timestamp or batch", ErrEffect)
@@ -285,8 +285,8 @@ func (s *Store) writePrepare(b *writer, eff Effect) (err error) {
 // preparedBytesMin is the size from which a prepare stores its large values out of line at once.
 var preparedBytesMin = threshold.Of("storage.preparedBytesMin", 32<<10, 256, 8<<10)
 
-// writeIntent adds an intent. A large record's values go out of line now, so that they are written
-// once. Others do when they commit, so that readers find them by their commit time.
+// writeIntent adds an intent. A large record's values go out of line now, so that they are written only once.
+// Other values do when they commit, so that readers find them by their commit time.
 func writeIntent(b *writer, finder *intentFinder, eff Effect, op Op) (err error) {
 	stored, found, err := finder.find(op.Key)
 	if found {
@@ -376,7 +376,8 @@ func (s *Store) resolveAll(b *writer, eff Effect, prepared []byte) (err error) {
 	return nil
 }
 
-// resolveIntent resolves the intent at key. spanned says that a range tombstone removes it.
+// resolveIntent removes the intent at key, and adds its version if eff commits. If spanned is set, a range
+// tombstone does the removal.
 func resolveIntent(b *writer, finder *intentFinder, eff Effect, key []byte, spanned bool) error {
 	value, found, err := finder.find(key)
 	if err != nil || !found { // a range deletion has removed it

@@ -11,7 +11,8 @@ import (
 // pointDeleteKeys is the most keys in a range that are deleted one by one.
 var pointDeleteKeys = threshold.Of("storage.pointDeleteKeys", 8, 1, 4)
 
-// tombstonesPerFlush is how many ranges between two flushes are deleted without being read.
+// tombstonesPerFlush is the number of range deletions between two flushes that get a range tombstone
+// unconditionally.
 var tombstonesPerFlush = threshold.Of("storage.tombstonesPerFlush", 1024, 1, 16)
 
 // tombstoneBudget counts the range deletions since the last flush.

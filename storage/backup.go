@@ -61,7 +61,7 @@ func (p *partSum) add(it *pebble.Iterator) error {
 	return nil
 }
 
-// part returns the part that ends before end, and begins the next.
+// part returns the accumulated part, which ends before end, and resets the sum for the next.
 func (p *partSum) part(end []byte) Part {
 	part := Part{End: slices.Clone(end), Bytes: p.bytes, Sum: [sha256.Size]byte(p.sum.Sum(nil))}
 	p.bytes = 0

@@ -25,7 +25,7 @@ type deadScan struct {
 	total       int  // deleted keys of all runs
 }
 
-// nextSegment chooses the next segment of the range that is left.
+// nextSegment chooses the next segment of the remaining range that no cached span covers.
 func (i *Iterator) nextSegment() {
 	d, spans := &i.dead, &i.snap.store.dead
 	d.from, d.to = d.lo, d.hi
@@ -118,8 +118,9 @@ func (s *Store) cacheDeadRange(ctx context.Context, lo, hi []byte) (err error) {
 	return err
 }
 
-// verifyDead reads a registered range in the newest state of the store, and cuts out the keys that are
-// not deleted. It describes the rest, or returns nil if there are too many cuts.
+// verifyDead reads a registered range in the newest state of the store, and cuts the keys that are not
+// deleted out of its spans. It returns the timestamp and samples for the rest, or nil if there are too many
+// cuts.
 func (s *Store) verifyDead(ctx context.Context, lo, hi []byte) (found *deadSpan, err error) {
 	it, err := s.newIter(&pebble.IterOptions{LowerBound: lo, UpperBound: hi})
 	if err != nil {

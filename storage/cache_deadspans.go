@@ -29,8 +29,8 @@ type deadSpans struct {
 	}
 }
 
-// deadSpan says that no key from lo to before hi has an intent, or a row at or above since. The bounds
-// are physical prefixes, and immutable.
+// deadSpan is a range from lo to before hi in which no key has an intent, or a row that is visible at or
+// above since. The bounds are physical prefixes, and immutable.
 type deadSpan struct {
 	lo, hi  []byte
 	since   hlc.Timestamp
@@ -46,7 +46,7 @@ type deadSample struct {
 	weight int
 }
 
-// deadCheck identifies one verification.
+// deadCheck identifies one verification of a range, and counts the writes that have cut it.
 type deadCheck struct{ cuts int }
 
 var (
@@ -131,7 +131,7 @@ func (d *deadSpans) noteWrites(effects []Effect) {
 	}
 }
 
-// cutLocked takes one key out of the span that has it.
+// cutLocked removes one key from the span that contains it, which may split that span.
 func (d *deadSpans) cutLocked(prefix []byte) {
 	i := d.searchLocked(prefix)
 	if i == len(d.mu.list) || bytes.Compare(d.mu.list[i].lo, prefix) > 0 {
@@ -182,7 +182,7 @@ func thinSamples(samples []deadSample) []deadSample {
 	return samples
 }
 
-// register covers the parts of a range that no span has with unverified spans, and returns their bounds.
+// register adds unverified spans for the parts of a range that no span covers, and returns their bounds.
 func (d *deadSpans) register(lo, hi []byte, check *deadCheck) (gaps [][2][]byte) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

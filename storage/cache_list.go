@@ -21,19 +21,19 @@ func newList(rows, bytes int) *List {
 	return &List{listIDs.Add(1), make([]uint64, 0, rows), make([]uint32, 1, 2*rows+1), make([]byte, 0, bytes)}
 }
 
-// ID differs between any two lists, so it can key what is derived from one.
+// ID returns a number that is unique to the list, so that it can key data derived from it.
 func (l *List) ID() uint64 { return l.id }
 
 // Len returns the number of rows.
 func (l *List) Len() int { return len(l.heads) }
 
-// Row returns row i; read only.
+// Row returns the key and value of row i, which must not be modified.
 func (l *List) Row(i int) (key, value []byte) {
 	e := l.ends[2*i : 2*i+3]
 	return l.data[e[0]:e[1]:e[1]], l.data[e[1]:e[2]:e[2]]
 }
 
-// Search returns the first row, at or after from, whose key is not less than target, or Len.
+// Search returns the index of the first row, at or after from, whose key is not less than target, or Len.
 func (l *List) Search(from int, target []byte) int {
 	head := headOf(target)
 	below := func(i int) bool {
@@ -69,7 +69,7 @@ func (l *List) SkipDisjoint(i int, other *List, j int) (int, int) {
 	return i, j
 }
 
-// skipBelow returns the first position from i whose head is not less. Within a block it counts
+// skipBelow returns the first position from i whose head is not less than head. Within a block it counts
 // instead of searching, because those branches cannot be predicted.
 func skipBelow(heads []uint64, i int, head uint64) int {
 	below := func(x uint64) uint64 { _, borrow := bits.Sub64(x, head, 0); return borrow }

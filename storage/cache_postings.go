@@ -32,7 +32,7 @@ type listCache struct {
 	}
 }
 
-// cachedList is guarded by the cache's mutex.
+// cachedList is one entry of a listCache, whose mutex guards it.
 type cachedList struct {
 	prefix  string
 	rows    *List         // nil during the first load
@@ -151,7 +151,7 @@ func patchList(sn *Snapshot, old *List, prefixBytes int, written []string) *List
 	return rows
 }
 
-// find returns the position of the entry whose prefix a key has, or else of the next entry.
+// find returns the index of the entry whose prefix begins key, or else of the next entry.
 func (c *listCache) find(key []byte) (int, bool) {
 	return slices.BinarySearchFunc(c.mu.entries, key, func(e *cachedList, key []byte) int {
 		switch key = key[:min(len(key), len(e.prefix))]; {
@@ -164,7 +164,8 @@ func (c *listCache) find(key []byte) (int, bool) {
 	})
 }
 
-// current returns the rows of a prefix if they hold at a timestamp, and whether it has an entry.
+// current returns the cached rows of a prefix if they are valid at a timestamp, and reports whether it has an
+// entry.
 func (c *listCache) current(prefix []byte, at hlc.Timestamp) (_ *List, known bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -179,7 +180,8 @@ func (c *listCache) current(prefix []byte, at hlc.Timestamp) (_ *List, known boo
 	return e.rows, true
 }
 
-// claim makes the caller the only loader of a prefix until release, or returns nil.
+// claim makes the caller the only loader of a prefix until release, and returns its old rows and the keys
+// written since. e is nil if another is loading, or the snapshot is too old for the entry.
 func (c *listCache) claim(prefix []byte, at hlc.Timestamp) (e *cachedList, old *List, written []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -222,7 +224,8 @@ func (c *listCache) evict(e *cachedList) {
 	c.mu.entries, c.mu.bytes, e.place = slices.Delete(c.mu.entries, i, i+1), c.mu.bytes-e.bytes, nil
 }
 
-// note records the keys of a batch before it is written. The store's apply lock must be held.
+// note records in the cached lists which of their keys a batch is about to write. The store's apply lock must
+// be held.
 func (c *listCache) note(b *pebble.Batch) {
 	const stringBytes = 32
 	c.mu.Lock()

@@ -35,7 +35,7 @@ const journalEntryBytes = 32
 
 var journalBytes = threshold.Of("storage.journalBytes", 16<<20, 1<<10, 64<<10)
 
-// note lists an op that is applied at commit time ts.
+// note adds the key of an op that is applied at commit time ts to the journal, if it has one of the tags.
 func (j *journal) note(op Op, ts hlc.Timestamp) {
 	switch op.Kind {
 	case OpVersion:
@@ -175,7 +175,8 @@ type Revisions struct {
 	moved       bool
 }
 
-// Revisions returns a reader of the versions above after; ErrTooOld if their predecessors may be gone.
+// Revisions returns a reader of the versions above after. It fails with ErrTooOld if their predecessors may
+// have been collected.
 func (s *Store) Revisions(after hlc.Timestamp) (*Revisions, error) {
 	it, err := s.newIter(pointRead)
 	if err != nil {
@@ -215,7 +216,7 @@ func (r *Revisions) At(key []byte, ts hlc.Timestamp) (before, after []byte, foun
 	return before, after, true, err
 }
 
-// Moved reports whether the version that At found last keeps an earlier write time.
+// Moved reports whether the version that At found last is that of a moved row, with an earlier write time.
 func (r *Revisions) Moved() bool { return r.moved }
 
 // current returns the value under the iterator, or nil for a tombstone.

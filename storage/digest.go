@@ -60,8 +60,8 @@ func (s *Store) Digest(lo, hi []byte, ts hlc.Timestamp) (Digest, error) {
 // paceBytes is how much DigestPaced reads between two calls of pace.
 var paceBytes = threshold.Of("storage.paceBytes", 64<<10, 256, 4<<10)
 
-// Most of the work for a narrow row is that of finding it. So bytes beyond narrowRowBytes, such as
-// those of a vector, are paced at one in wideBytesPer.
+// Most of the work for a narrow row is finding it. So bytes beyond narrowRowBytes, such as those of a vector,
+// count only as one in wideBytesPer for pacing.
 const narrowRowBytes, wideBytesPer = 256, 8
 
 // DigestPaced is Digest for background work. It reports the bytes that it has read to pace, those of wide

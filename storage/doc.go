@@ -3,7 +3,7 @@
 //
 // A key has a version for each commit, newest first. Ahead of them it may have one intent: the write of a
 // prepared transaction, whose outcome a reader must ask for. A large transaction is instead stored in
-// staged parts, whose key ranges count as intents. Large values lie out of line, behind a stub with the
+// staged parts, whose key ranges count as intents. Large values are out of line, behind a stub with the
 // row's other columns. Derived data are unversioned pairs that a node computes for itself.
 // docs/format/storage.md has the bytes, and docs/internals/storage.md the reasons.
 //

@@ -23,7 +23,7 @@ const (
 	batchHeadBytes = 5
 )
 
-// OpKind says what an Op does.
+// OpKind is the kind of change that an Op makes.
 type OpKind uint8
 
 // The kinds of ops: see docs/format/storage.md.
@@ -104,8 +104,7 @@ func (b *Batch) PutMeta(key, value []byte) { b.bytes(b.op(OpPutMeta), key, value
 // DeleteMeta removes a meta row.
 func (b *Batch) DeleteMeta(key []byte) { b.bytes(b.op(OpDeleteMeta), key) }
 
-// Lock notes a row lock that a prepared transaction holds without writing the row. A
-// commit ignores it.
+// Lock records a row lock that a prepared transaction holds without writing the row. A commit ignores it.
 func (b *Batch) Lock(key []byte, strength uint8) { b.bytes(append(b.op(OpLock), strength), key) }
 
 // Count returns the number of ops.
@@ -258,7 +257,7 @@ func (op *Op) decodeVersion(b []byte) (rest []byte, err error) {
 	return b[9:], nil
 }
 
-// takeTime reads a timestamp other than 0.
+// takeTime decodes a nonzero timestamp from the front of b, and returns the rest.
 func takeTime(b []byte) (hlc.Timestamp, []byte, error) {
 	if len(b) < 8 {
 		return 0, nil, corrupt("timestamp")

@@ -45,7 +45,7 @@ const (
 	flagMoved
 )
 
-// ErrCorrupt says that stored or received bytes do not follow docs/format/storage.md.
+// ErrCorrupt reports that stored or received bytes do not follow docs/format/storage.md.
 var ErrCorrupt = errors.New("storage: malformed bytes")
 
 func corrupt(what string) error { return fmt.Errorf("%w: %s", ErrCorrupt, what) }
@@ -119,7 +119,7 @@ func decodeIntentRawGID(key, b []byte) (in Intent, gid []byte, err error) {
 	return in, gid, err
 }
 
-// takeBytes reads a uvarint length and as many bytes.
+// takeBytes decodes a field with a uvarint length from the front of b, and returns the rest.
 func takeBytes(b []byte) (taken, rest []byte, err error) {
 	n, size := binary.Uvarint(b)
 	if size <= 0 || n > uint64(len(b)-size) {

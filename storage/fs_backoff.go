@@ -19,7 +19,8 @@ type compactionBackoff struct {
 // compactionRetry is the delay between attempts of a failing compaction, from the third on.
 const compactionRetry = time.Second
 
-// listen has Pebble report the end of each compaction, and of each rewrite of a file of values.
+// listen sets the event handlers that count consecutive failures of compactions and of rewrites of value
+// files.
 func (b *compactionBackoff) listen(to *pebble.EventListener) {
 	ended := func(err error) {
 		if err == nil {

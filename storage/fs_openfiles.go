@@ -4,7 +4,8 @@ import "syscall"
 
 const (
 	openFilesMin = 1000 // Pebble's default
-	// An open table takes a few kilobytes of heap, so a store keeps one for so many bytes of its cache.
+	// cacheBytesPerFile is the size of block cache for which a store keeps one table open. An open table
+	// takes a few kilobytes of heap.
 	cacheBytesPerFile = 8 << 10
 )
 

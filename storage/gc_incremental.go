@@ -63,7 +63,7 @@ type backdated struct {
 	first, last []byte        // keys
 }
 
-// note records a version. It keeps none of the key's bytes.
+// note widens the bounds to include a version. It does not retain key.
 func (b *backdated) note(key []byte, ts hlc.Timestamp) {
 	if above := max(ts, 1) - 1; !b.exist || above < b.above {
 		b.above = above
@@ -179,8 +179,9 @@ func (c *collection) step(ctx context.Context) (err error) {
 // applier.
 var tombstonesPerLock = threshold.Of("storage.tombstonesPerLock", 128, 1, 8)
 
-// removeTombstones deletes tombstones, in ascending order, whose older versions are gone. It excludes the
-// applier, and spares those that hide a backdated version by now. The next Collect visits these keys again.
+// removeTombstones deletes some tombstones, given in ascending order, whose older versions are gone. It locks
+// out the applier, and keeps those that now hide a backdated version. The next Collect visits these keys
+// again.
 func (c *collection) removeTombstones(tombstones [][]byte) (err error) {
 	s := c.store
 	s.apply.Lock()

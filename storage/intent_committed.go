@@ -17,7 +17,8 @@ func (s *Store) MarkCommitted(gid string, commit hlc.Timestamp) {
 	s.changeDecided(func(d decided) { d[gid] = commit })
 }
 
-// HasMarked reports whether Newest may return a version above Visible. Ask it before Visible.
+// HasMarked reports whether any transaction is marked by MarkCommitted, so that Newest may return a version
+// above Visible. Call it before Visible.
 func (s *Store) HasMarked() bool { return s.decided.Load() != nil }
 
 // LastMarked returns the greatest commit timestamp among transactions that are marked by MarkCommitted and

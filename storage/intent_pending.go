@@ -16,7 +16,7 @@ import (
 // also prepares and resolves small transactions from the list, without a read.
 type pending []*pendingTx
 
-// pendingTx is a prepared transaction, or a part of one.
+// pendingTx is the pending list's entry for a prepared transaction, or for one part of a large one.
 type pendingTx struct {
 	gid         string
 	first, last string // bound its keys, unless unbounded
@@ -38,12 +38,12 @@ var (
 	pendingWideKeys  = threshold.Of("storage.pendingWideKeys", 1024, 2, 32)
 )
 
-// worthCopying reports whether the list copies the intents of a batch.
+// worthCopying reports whether a batch is small enough for the pending list to keep copies of its intents.
 func worthCopying(b *Batch) bool {
 	return b.Size() < pendingCopyBytes || b.Size() < pendingWideBytes && b.Count() <= pendingWideKeys
 }
 
-// add notes an intent with its stored value.
+// add keeps a copy of an intent's stored value, if the transaction keeps copies.
 func (tx *pendingTx) add(key, stored []byte) {
 	if tx.intents != nil {
 		tx.intents[string(key)] = slices.Clone(stored)
@@ -113,7 +113,7 @@ func (p pending) without(gid string) *pending {
 	return &next
 }
 
-// uncopied returns the list without its copies, which a range deletion would make wrong.
+// uncopied returns the list without its copies of intents, which a range deletion would make stale.
 func (p pending) uncopied() *pending {
 	next := make(pending, len(p))
 	for i, tx := range p {
@@ -122,7 +122,7 @@ func (p pending) uncopied() *pending {
 	return &next
 }
 
-// loadPending lists what was prepared before the store was opened.
+// loadPending rebuilds the pending list and the staged batches from the stored prepared transactions.
 func (s *Store) loadPending() error {
 	var list pending
 	err := s.each(spacePrepared, nil, nil, func(gid, value []byte) error {

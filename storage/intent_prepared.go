@@ -23,8 +23,8 @@ type Lock struct {
 	Strength uint8
 }
 
-// Prepared calls f with all prepared transactions by gid, one at a time: together they may be
-// larger than memory. f's error ends the walk and is returned.
+// Prepared calls f with each prepared transaction, in the order of gids. It reads one at a time, since
+// together they may be larger than memory. An error from f ends the iteration and is returned.
 func (s *Store) Prepared(f func(Prepared) error) error {
 	return s.each(spacePrepared, nil, nil, func(gid, value []byte) error {
 		p, err := readPrepared(string(gid), value)

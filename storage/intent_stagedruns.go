@@ -30,7 +30,7 @@ type stagedSpan struct {
 	batch *stagedBatch
 }
 
-// between returns the spans that meet the range from lo to before hi. An empty hi means no end.
+// between returns the spans that overlap the range from lo to before hi. An empty hi means no end.
 func (r stagedRun) between(lo, hi []byte) []stagedSpan {
 	spans := r.spans[sort.Search(len(r.spans), func(i int) bool { return bytes.Compare(r.spans[i].last, lo) >= 0 }):]
 	if len(hi) == 0 {

@@ -50,7 +50,7 @@ func (o *outOfLine) load(db *pebble.DB) error {
 	return errors.Join(it.Error(), it.Close())
 }
 
-// include widens the bounds to a key.
+// include records that key has an out-of-line value, by widening the bounds.
 func (o *outOfLine) include(key []byte) {
 	if !o.used.Swap(true) || bytes.Compare(key, o.first) < 0 {
 		o.first = append(o.first[:0], key...)

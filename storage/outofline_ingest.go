@@ -20,16 +20,17 @@ const ingestFile = "ingest.tmp"
 var (
 	// bulkBytesMin is the size from which a record's out-of-line values are worth a table and its syncs.
 	bulkBytesMin = threshold.Of("storage.bulkBytesMin", 1<<20, 2<<10, 64<<10)
-	// ingestBlockBytes is a compromise between searches, which read single values, and scans.
+	// ingestBlockBytes is the block size of ingested tables: a compromise between searches, which read single
+	// values, and scans.
 	ingestBlockBytes = threshold.Of("storage.ingestBlockBytes", 16<<10, 512, 4<<10)
 )
 
-// ingest writes out-of-line values as a sorted table and links it into Pebble, so that they pass
-// through no memtable, flush or compaction. It does so only if they ascend, and no other value lies
-// among them: overlapping tables would be compacted more often than flushed ones.
+// ingest writes out-of-line values as a sorted table and links it into Pebble, so that they bypass memtables,
+// flushes and compactions. It reports whether it did. They must be large enough, ascend, and have no stored
+// value among their keys, because overlapping tables would be compacted more often than flushed ones.
 //
-// The table is durable before the batch with the stubs. After a crash between the two, replaying
-// the record writes the same keys again.
+// The table is durable before the batch with the stubs. After a crash between the two, replaying the record
+// writes the same keys again.
 func (s *Store) ingest(values []heldValue) (done bool, err error) {
 	size := 0
 	for i, v := range values {
@@ -69,8 +70,8 @@ func (s *Store) syncFormat() error {
 	return err
 }
 
-// hasValues reports whether a key from first to last has an out-of-line value. Like every read it
-// hands gathered records to Pebble, so that none of their range deletions follows an ingestion.
+// hasValues reports whether a key from first to last has an out-of-line value. Like every read it commits the
+// coalesced records, so that none of their range deletions follows an ingestion.
 func (s *Store) hasValues(first, last []byte) (bool, error) {
 	it, err := s.newIter(&pebble.IterOptions{LowerBound: prefixOf(spaceValues, first), UpperBound: append(prefixOf(spaceValues, last), 0)})
 	if err != nil {

@@ -33,7 +33,8 @@ func (e Effect) Summarized(s Summarizer) Effect {
 	return e
 }
 
-// stub precedes a stored version or intent whose value is a summary. The zero stub stands for none.
+// stub is the reference to an out-of-line value. It precedes a stored version or intent that has only a
+// summary. The zero stub stands for none.
 type stub struct {
 	ref    valueRef
 	layout Layout

@@ -11,7 +11,7 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// ErrTooOld says that a read's timestamp is below the garbage horizon (T21).
+// ErrTooOld reports that a read's timestamp is below the garbage horizon (T21).
 var ErrTooOld = errors.New("storage: the snapshot is too old")
 
 // Resolver tells a read the outcome of an intent that it meets. It returns the commit timestamp of the
@@ -59,7 +59,7 @@ func (s *Store) Snapshot(ts hlc.Timestamp, resolve Resolver) *Snapshot {
 	return sn
 }
 
-// IntentError says that a read without a Resolver met an undecided version.
+// IntentError reports that a read met an undecided version that it could not resolve.
 type IntentError struct {
 	GID  string
 	Time hlc.Timestamp

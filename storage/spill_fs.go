@@ -39,7 +39,7 @@ func (u scratchFS) Rename(old, name string) error {
 	return u.FS.Rename(old, name)
 }
 
-// OpenDir takes no descriptor, since Pebble opens a directory only to sync it.
+// OpenDir returns a dummy directory, which takes no descriptor. Pebble opens a directory only to sync it.
 func (scratchFS) OpenDir(string) (vfs.File, error) { return vfs.NewMem().OpenDir("/") }
 
 // Link moves a table that Pebble ingests, since nobody needs its old name. The Link of Pebble's

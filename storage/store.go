@@ -114,7 +114,7 @@ var (
 // defaults they would have every flush rewrite the levels below it.
 const denseDeletions = 0.9
 
-// ErrFormat says that a directory was written by another version of Helios.
+// ErrFormat reports that a directory has a format that this version of Helios does not read.
 var ErrFormat = errors.New("storage: unknown format version")
 
 var (
@@ -123,7 +123,7 @@ var (
 	keyHorizon = prefixOf(spaceNode, []byte("horizon"))
 )
 
-// Open opens the store in a directory, or makes an empty one there.
+// Open opens the store in a directory, or creates an empty one.
 func Open(opts Options) (*Store, error) {
 	if opts.FS == nil {
 		opts.FS = vfs.Default
@@ -218,8 +218,8 @@ func splitAtSpaces(first []byte) (_ pebble.SpanPolicy, end []byte, _ error) {
 	return pebble.SpanPolicy{}, end, nil
 }
 
-// pebbleLogger passes Pebble's messages on. Pebble demands that Fatalf does not return:
-// it is called when the disk has failed and memory no longer agrees with it.
+// pebbleLogger forwards Pebble's messages to slog. Fatalf panics, because Pebble requires that it does not
+// return: it is called when the disk has failed and memory no longer agrees with it.
 type pebbleLogger struct{ *slog.Logger }
 
 func (l pebbleLogger) Infof(format string, args ...any)  { l.Debug(fmt.Sprintf(format, args...)) }
@@ -349,7 +349,7 @@ type Stats struct {
 	CompactionsCount int64
 	DeadKeysRead     int64 // deleted keys that scans have walked over
 	RangesScanned    int64 // each begins with a seek
-	KeysWritten      int64 // or deleted in Pebble by the records applied
+	KeysWritten      int64 // keys that applied records have written or deleted in Pebble
 }
 
 // Size estimates the bytes on disk of the keys from lo up to hi.
@@ -365,8 +365,8 @@ func (s *Store) Size(lo, hi []byte) (bytes uint64, err error) {
 	return bytes + values, err
 }
 
-// Stats returns the store's sizes and counts, zeros for a closed one; it is not meant for
-// every statement.
+// Stats returns the store's sizes and counts, or zeros if it is closed. It is too costly to call for every
+// statement.
 func (s *Store) Stats() Stats {
 	if s.acquire() != nil {
 		return Stats{}

@@ -31,7 +31,7 @@ func ListKey(number uint32) []byte {
 	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(nil, Meta), number)
 }
 
-// StateKey is the key of the index's state.
+// StateKey returns the key of the index's state.
 func StateKey() []byte { return ListKey(0) }
 
 // IsMeta reports whether a key is that of a centre or the state, and not of a row's entry.

@@ -4,7 +4,8 @@ package vecindex
 // row. An index remembers the deletions above its floor and asks the store for the others, so that such
 // a version never revives a deleted row.
 
-// versionReader is the Entry method of a ListStore. An index without one uses its Entries, if they have it.
+// versionReader looks up the stored versions of entries, like ListStore.Entry. An index without a ListStore
+// uses its Entries, if they implement it.
 type versionReader interface {
 	Entry(key []byte, at uint64) (op Op, ok bool, err error)
 }
@@ -48,8 +49,9 @@ func (c *change) forgottenDeletion(op Op) (*row, error) {
 	return tombstone(op.Key, e.Time), nil
 }
 
-// skipSuperseded handles a version that is older than its row's newest. One that the store has already only
-// changes its list, which the index may ignore. Any other is history that the index lacks, so the floor rises.
+// skipSuperseded handles an op whose version is older than its row's newest, without applying it. If the
+// store already has that version, the op only changes its list, which the index may ignore. Otherwise it is
+// history that the index lacks, so the view's floor rises.
 func (c *change) skipSuperseded(op Op, newest *row) error {
 	known := op.Time >= newest.first || c.v.disk != nil // rows from a ListStore do not know their first version
 	if known && newest.created > c.v.floor {

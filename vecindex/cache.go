@@ -43,7 +43,8 @@ func (m *Room) Used() int64 {
 	return m.codes.Load() + m.vectors.Load() + m.fine.Load() + m.conditions.Load() + m.reserved.Load()
 }
 
-// Reserve lends up to so many bytes to other work until release. It evicts no stored codes.
+// Reserve takes up to the given bytes out of the budget for other work, until release is called. It evicts
+// vectors and fine codes for that, but no stored codes.
 func (m *Room) Reserve(bytes int64) (release func()) {
 	bytes = max(0, min(bytes, m.limit-m.slack()-(m.Used()-m.vectors.Load()-m.fine.Load())))
 	m.reserved.Add(bytes)

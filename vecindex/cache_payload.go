@@ -6,9 +6,9 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
-// A payload is what the caller wants to know of a row besides its key and vector. A version of a
-// row never changes, so a payload needs no invalidation. It is cached only beside the row's vector,
-// and is evicted with it.
+// A payload is data that the caller wants of a row besides its key and vector. A version of a row never
+// changes, so a payload needs no invalidation. It is cached only together with the row's vector, and is
+// evicted with it.
 
 // payloadOverhead approximates the slice header and the allocator's rounding.
 const payloadOverhead = 48

@@ -100,12 +100,13 @@ func (w *Warming) enqueue(v *View) (err error) {
 	return nil
 }
 
-// cold reports whether a row is live, and has neither its vector in the cache nor, if that suffices, its fine code.
+// cold reports whether a row is live and uncached: it has no vector in the cache nor, if fine is set, a fine
+// code.
 func cold(r *row, fine bool) bool {
 	return r.deleted.Load() == Never && r.vector.Load() == nil && !(fine && r.fine.Load() != nil)
 }
 
-// read caches the next rows of the queue. It empties that if the cache is full.
+// read loads and caches the next rows of the queue. It empties the queue if the cache is full.
 func (w *Warming) read(v *View, load LoadRow) error {
 	rows, fine := w.queue[:min(warmRows, len(w.queue))], w.Fine || v.exceedsCache()
 	w.queue = w.queue[len(rows):]

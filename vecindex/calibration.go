@@ -84,7 +84,7 @@ func (v *View) effortsSuffice(since writeMark, load Load) (bool, error) {
 
 // findings are the results of probes.
 type findings struct {
-	reached [queryKinds][][][]float64 // by kind, limit and search: how far away the lists of neighbours were
+	reached [queryKinds][][][]float64 // by kind, limit and probe: the effort that each neighbour needed
 	lists   int                       // the most that a search has needed for ten neighbours
 }
 

@@ -15,8 +15,8 @@ import (
 // store does not have that entry, not yet or no longer, the row gets no code and is compared exactly. Codes
 // that were read are cached only if the list still has the same rows, and no live row lacks its code.
 
-// Entries reads entries from the store. An owner that applies backdated versions also gives it the Entry
-// method of a [ListStore], for which [Index.Apply] opens it.
+// Entries reads entries from the store. If the owner applies backdated versions, it must also implement the
+// Entry method of a [ListStore], for which [Index.Apply] opens it.
 type Entries interface {
 	// At returns the value of the entry that was committed at exactly time, valid until the next call. ok is
 	// false if the store has none.

@@ -22,7 +22,8 @@ type KeySet struct {
 
 var keySeed = maphash.MakeSeed()
 
-// tagOf is the hash that a list keeps of a row's key, so that a scan can test its rows without a look at them.
+// tagOf returns the hash that a list keeps of a row's key, so that a scan can test its rows against a KeySet
+// without reading them.
 func tagOf(key string) uint32 { return uint32(maphash.String(keySeed, key)) }
 
 // Add adds the key of a row.

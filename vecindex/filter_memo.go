@@ -59,15 +59,15 @@ type matchCount struct {
 	rows, changed int // of the view at that time
 }
 
-// NoteMatches records that another index finds at least so many rows for a memo's condition. m may be nil.
+// NoteMatches records that another index finds at least least rows for a memo's condition. m may be nil.
 func (v *View) NoteMatches(m *Memo, least int) {
 	if m != nil {
 		m.matches.Store(&matchCount{least, v.rows, v.changed})
 	}
 }
 
-// HasMatches reports whether a condition had at least so many matches, and too few rows have changed since
-// to make that far wrong. It makes no memo.
+// HasMatches reports whether NoteMatches has recorded at least least matches for a condition, and too few
+// rows have changed since to make that far wrong. It creates no memo.
 func (v *View) HasMatches(name string, least int) bool {
 	all := &v.x.cache.budget.memos
 	all.Lock()
@@ -139,7 +139,7 @@ func (m *Room) memo(key memoKey, rows int) *Memo {
 	return next
 }
 
-// forget drops a memo; memos is locked.
+// forget drops a memo. The lock of m.memos must be held.
 func (m *Room) forget(e *linked.Element) {
 	memo := m.memos.order.Remove(e).(*Memo)
 	delete(m.memos.of, memo.memoKey)

@@ -8,7 +8,7 @@ package vecindex
 const (
 	// sweptPerRead is how many rows a scan gets through in the time of one scattered read.
 	sweptPerRead = 50
-	// sweepParts is in how many steps a table is swept, at most. Each one looks at all rows in memory.
+	// sweepParts is the most steps in which a table is swept. Each one examines all rows in memory.
 	sweepParts = 8
 )
 
@@ -40,9 +40,10 @@ func (v *View) Sweep(m *Memo, at uint64, wasted int, sweep Sweeper) error {
 // one entry of an index for it.
 const sweptPerEntry = 8
 
-// SweepBy notes that a search at a snapshot has read so many entries for its KeySet. Once the searches with
-// one condition have spent as much on their sets as a pass over the rows in memory costs, the rows outside
-// the set enter the memo as refused, and later searches need no set. skip is Query.Skip.
+// SweepBy records that a search at a snapshot has read the given number of index entries to build its KeySet.
+// Once the searches with one condition have spent as much on their sets as a pass over the rows in memory
+// costs, it marks the rows outside the set as rejected in the memo, and later searches need no set. skip is
+// Query.Skip.
 func (v *View) SweepBy(m *Memo, at uint64, keys *KeySet, entries int, skip func(key string) bool) {
 	if m == nil || 2*v.evicted > v.lists.len() || m.setCredit.Add(int64(entries)*sweptPerEntry) < int64(v.rows) || !m.sweep.TryLock() {
 		return
@@ -54,7 +55,7 @@ func (v *View) SweepBy(m *Memo, at uint64, keys *KeySet, entries int, skip func(
 	v.remember(m, at, func(key string) (known, holds bool) { return !keys.has(key) && !skip(key), false })
 }
 
-// remember records the verdicts on the rows in memory that a snapshot has.
+// remember stores in the memo what verdict returns for each row in memory that is visible at a snapshot.
 func (v *View) remember(m *Memo, at uint64, verdict func(key string) (known, holds bool)) {
 	for _, l := range v.lists.from(0) {
 		for i, r := range l.rows {

@@ -12,10 +12,10 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
-// ErrCorrupt says that an entry or a centre in the store cannot be read.
+// ErrCorrupt reports that a stored entry or centre cannot be decoded.
 var ErrCorrupt = errors.New("vecindex: a damaged entry")
 
-// Never is the time of a deletion that has not happened.
+// Never is the deletion time of a row that is not deleted.
 const Never = math.MaxUint64
 
 // Index is the in-memory state of one vector index on one shard. Searches use immutable views, so they do not
@@ -175,13 +175,14 @@ func (x *Index) Since(at uint64) {
 // Entry is [View.Entry] for the current lists. Unlike View it never waits.
 func (x *Index) Entry(vector []float32) []byte { return x.published().Entry(vector) }
 
-// Ready reports whether the index has been filled. Unlike View it does not end the batching of commits.
+// Ready reports whether the index's backfill is complete. Unlike View it does not end the coalescing of
+// commits.
 func (x *Index) Ready() bool { return x.published().state.Ready }
 
 // Shape returns the metric, order and dimensions of the index.
 func (x *Index) Shape() Shape { return x.c.Shape }
 
-// Newest is the commit time of the last change.
+// Newest returns the commit time of the last change.
 func (v *View) Newest() uint64 { return v.newest }
 
 // Serves reports whether the view has all rows of a snapshot: the backfill was complete by then, and no row
@@ -214,7 +215,8 @@ func (v *View) Undecided() iter.Seq[string] {
 	}
 }
 
-// Prepared returns the undecided keys by transaction. Each has at least one; read only.
+// Prepared yields each prepared transaction with its undecided keys, of which it has at least one. They must
+// not be modified.
 func (v *View) Prepared() iter.Seq2[string, []string] {
 	return func(yield func(string, []string) bool) {
 		for _, u := range v.undecided {
@@ -255,7 +257,7 @@ func (v *View) entry(vector []float32, outside func(list int, square float32) bo
 	return v.entryIn(at, rotated)
 }
 
-// entryIn is the entry of a rotated vector in the list at a position.
+// entryIn returns the entry of a rotated vector in the list at a position.
 func (v *View) entryIn(at int, rotated []float32) []byte {
 	return appendEntry(nil, v.lists.at(at).number, v.c.encode(rotated, v.centre(at)))
 }

@@ -17,12 +17,12 @@ type Shape struct {
 // less than their metric, since a row that the metric rules out is also too far by that distance.
 type Order uint8
 
-// Orders. Bits are vectors of zeros and ones.
+// The orders. Hamming and Jaccard treat bit strings as vectors of zeros and ones.
 const (
 	Own     Order = iota // the metric itself
-	Taxicab              // over L2, which is so much less that codes rule out few rows of a list
-	Hamming              // over L2, of which it is the square
-	Jaccard              // over Cosine
+	Taxicab              // L1, with L2 lists; L2 is so much less that codes rule out few rows of a list
+	Hamming              // with L2 lists; it is the square of L2
+	Jaccard              // with Cosine lists
 )
 
 // ShapeFor returns the shape of an index for one of pgvector's distance operators.

@@ -30,13 +30,13 @@ type State struct {
 	measured uint64 // the efforts were calibrated with the rows up to this time
 }
 
-// Targets are the recalls that efforts are measured for, ascending.
+// Targets are the recall targets that efforts are calibrated for, ascending.
 var Targets = []float64{0.5, 0.7, 0.8, 0.85, 0.9, 0.93, 0.95, 0.97, 0.98, 0.99, 0.995, 0.999}
 
 // limits are the numbers of result rows that efforts are calibrated for, ascending.
 var limits = []int{1, 3, neighbours, 30, 50, 100, 200, 300, 500, 700, 1000}
 
-// UsualTarget is the recall that searches have unless they ask for another.
+// UsualTarget is the default recall target.
 const UsualTarget = 0.95
 
 // Append appends the stored form of the state to dst.

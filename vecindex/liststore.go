@@ -200,7 +200,7 @@ func (d *disk) saveList(l *list) {
 	d.Set(d.key, d.value)
 }
 
-// saveChanged writes View.changed now and then, so that a restart does not put off calibration.
+// saveChanged stores View.changed periodically, so that a restart does not postpone calibration.
 func (d *disk) saveChanged(changed int) {
 	if changed/changedStep != d.changed/changedStep {
 		d.changed = changed

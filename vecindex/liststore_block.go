@@ -17,10 +17,11 @@ import (
 // builds a row only for a candidate that it compares. The fine codes are a second pair, which it reads only
 // if the list has such a candidate. The store's own cache keeps both as bytes.
 
-// blockKey follows the list in the key of its block.
+// blockKey is the key of a list's block, after the list's prefix.
 var blockKey = append(slices.Clone(packKey), 2)
 
-// blockHeader has the number of rows, and a stamp that the pair of fine codes repeats.
+// blockHeader is the size of a block's header: the number of rows, and a stamp that the pair of fine codes
+// repeats.
 const blockHeader = 4 + stampBytes
 
 const stampBytes = 8

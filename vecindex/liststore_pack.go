@@ -17,7 +17,8 @@ import (
 // The code of a short vector has so few bits that a search must read over a hundred rows. Packs of such
 // vectors also have fine codes, which spare most of these reads.
 
-// packKey follows the list in the key of its pack. No row's key begins with it or sorts behind it.
+// packKey is the key of a list's pack, after the list's prefix. No row's key begins with it or sorts after
+// it.
 var packKey = binary.BigEndian.AppendUint32(nil, Meta)
 
 const (
@@ -28,7 +29,7 @@ const (
 	packShare = 8
 )
 
-// packedFineBytes is the size of a fine code in a pack, 0 if it has none.
+// packedFineBytes returns the size of a fine code in a pack, or 0 if packs have none.
 func (c *coder) packedFineBytes() int {
 	if c.size > packedFineMax {
 		return 0
@@ -73,7 +74,7 @@ func (v *View) eachStored(number uint32, f func(storedRow) error) error {
 	return err
 }
 
-// unpack calls f with the rows of a pack, except those with some keys. Both ascend.
+// unpack calls f with the rows of a pack, except those whose keys are in except. Both are sorted by key.
 func unpack(pack []byte, valueBytes int, except [][]byte, fineBytes int, f func(storedRow) error) error {
 	for len(pack) > 0 {
 		head, n := binary.Uvarint(pack)

@@ -257,7 +257,7 @@ func (x *Index) install(evicted, full *list) bool {
 	return true
 }
 
-// renumber reclaims the numbers of evicted rows, as Apply does those of deleted ones.
+// renumber renumbers the rows if evictions have left most ids unused, as Apply does after deletions.
 func (x *Index) renumber() {
 	if x.numberIfDue() {
 		x.cache.budget.forgetAll(x)
@@ -275,7 +275,8 @@ func (x *Index) numberIfDue() (due bool) {
 	return due
 }
 
-// evict drops the live rows of the change's own list from memory. Older views keep them.
+// evict drops the live rows of a list from memory. l must be the change's private copy, and older views keep
+// the rows.
 func (c *change) evict(l *list) {
 	rows, ids, known := l.rows, l.ids, c.x.mu.rows
 	c.v.disk.peak = max(c.v.disk.peak, len(known))
@@ -314,8 +315,9 @@ func (l *list) dropEvicted(gone func(*row) bool) {
 // deletedBytesMin is the memory that deleted rows may take however small the cache is.
 var deletedBytesMin = threshold.Of[int64]("vecindex.deletedBytesMin", 16<<20, 4<<10, 64<<10)
 
-// affordableHorizon raises a horizon until the deleted rows above it take about a quarter of the cache.
-// Searches at older snapshots then compare all rows. Without this, a pin would let them fill the memory.
+// affordableHorizon returns a horizon, at or above the given one, above which deleted rows take at most about
+// a quarter of the cache. Searches at older snapshots then compare all rows. Without this, a pinned snapshot
+// would let deleted rows fill the memory.
 func (x *Index) affordableHorizon(horizon uint64, deletedRows []*row) uint64 {
 	most := int(max(x.cache.budget.limit/4, deletedBytesMin) / rowBytes)
 	if x.published().disk == nil || len(deletedRows) <= most {

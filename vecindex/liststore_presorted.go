@@ -1,6 +1,6 @@
 package vecindex
 
-// The rows of a list lie scattered over their table, so packing list by list reads a block of the store for
+// The rows of a list are scattered over their table, so packing list by list reads a block of the store for
 // each row. When many rows lack fine codes, the owner instead computes all codes in one scan of the table,
 // sorts them by list, and passes them to the packing.
 

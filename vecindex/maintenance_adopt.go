@@ -54,10 +54,10 @@ func withoutRows(from *lists) (to lists) {
 	return to
 }
 
-// Entry renumbers the source's entry of a row for this index. It returns nil if the row must be placed
-// again: its list was not opened here, or another may be nearer. Adopted lists keep their order, so the
-// source has compared the row with those, and only the lists from before remain to be checked. It is
-// safe for concurrent use once the steps are applied.
+// Entry converts a row's entry in the source index to its entry in this one. It returns nil if the row must
+// be placed again, because its list was not adopted or another may be nearer. Adopted lists keep their order,
+// so the source has already compared the row with those, and only the earlier lists of this index are
+// checked. It is safe for concurrent use once the steps are applied.
 func (a *Adoption) Entry(source []byte, vector []float32) []byte {
 	v := a.x.published()
 	theirs, coded, ok := v.c.splitEntry(source)

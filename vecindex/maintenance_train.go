@@ -11,15 +11,15 @@ import (
 // Sizes of lists.
 const (
 	listRows   = 200          // what training and splits aim at, up to a million rows
-	splitRatio = 3            // a list that is so many times as long is split
+	splitRatio = 3            // a list this many times the target size is split
 	mergeRows  = listRows / 8 // a shorter list is merged into others
 	trainLists = 1024         // up to this many lists, training uses sampled vectors for each
 	sampled    = 48
 	sampledMin = 10 // with more lists it uses fewer, but at least this many
 )
 
-// listRowsFor is the size of list that an index of so many rows aims at. It grows with their root from a
-// million on, so that the centres, which stay in memory, and the training sample do too.
+// listRowsFor returns the target size of a list in an index of the given rows. From a million rows on it
+// grows with their square root, so that the centres, which stay in memory, and the training sample do too.
 func listRowsFor(rows int) int { return max(listRows, int(math.Sqrt(float64(rows))/5)) }
 
 // TrainRows is the number of rows from which an index trains lists. Fewer are all compared exactly.

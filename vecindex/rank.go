@@ -35,7 +35,7 @@ type listState struct {
 // then ranks them with the prefilter, and reads only the nearest exactly.
 var roughFrom = threshold.Of("vecindex.roughFrom", 1<<16, 16, 1<<10)
 
-// rank orders the lists with centres for the query.
+// rank returns the ranking of the lists with centres for the query.
 func (s *search) rank() *ranking {
 	v, r := s.v, &s.order
 	s.dots, s.states, r.heap = grow(s.dots[:0], v.Lists()), grow(s.states[:0], v.Lists()), r.heap[:0]

@@ -21,9 +21,9 @@ var (
 	groupedElementsMin = threshold.Of("vecindex.groupedElementsMin", 1<<19, 256, 1<<10)
 )
 
-// groupedFrom returns the number of elements in all centres from which an index of a size has a second
-// level. Scanning all rough centres is faster while they stay in the processor's cache, and always for
-// short vectors, whose codes have too few bits to rule out enough of them.
+// groupedFrom returns the number of elements in all centres from which an index with vectors of the given
+// size has a second level. Scanning all quantized centres is faster while they stay in the processor's cache,
+// and always for short vectors, whose codes have too few bits to rule out enough of them.
 func groupedFrom(size int) int {
 	if size < groupedDimsMin {
 		return math.MaxInt

@@ -20,8 +20,8 @@ const (
 	leastProductEffort = 1e6
 )
 
-// spreadOf is the root mean square distance of a list's rows from the i-th centre, times the length
-// of the query. It allows for rounding, so it is positive also for a list of equal rows.
+// spreadOf returns the root mean square distance of the i-th list's rows from its centre, times the length of
+// the query. It allows for rounding, so it is positive even for a list of equal rows.
 func (s *search) spreadOf(i int) float32 {
 	l := s.v.lists.at(i + int(FirstList))
 	square := l.squares/float64(max(l.len(), 1)) + 1e-6*float64(s.v.norms[i])

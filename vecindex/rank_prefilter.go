@@ -102,12 +102,12 @@ func (s *prefilter) readRange(first, end int) float32 {
 	return distance.SquaresAtLeast(s.squares[first:end], s.vector, c.rough[first*len(s.vector):], c.scales[first:], c.norms[first:])
 }
 
-// gatherBytes is how many bytes of rough centres readSome copies at a time.
+// gatherBytes is how many bytes of quantized centres readSome copies at a time.
 var gatherBytes = threshold.Of("vecindex.gatherBytes", 32<<10, 256, 4<<10)
 
 // readSome is readRange for the centres with the given indexes.
 func (s *prefilter) readSome(which []int32) (least float32) {
-	const together = 4 // the kernel takes so many at once
+	const together = 4 // centres that the kernel takes at once
 	c, g, size := s.centres, &s.gathered, len(s.vector)
 	least, s.read = math.MaxFloat32, s.read+len(which)
 	for part := range slices.Chunk(which, together*max(4, gatherBytes/size/together)) {
@@ -130,7 +130,7 @@ func (s *prefilter) readSome(which []int32) (least float32) {
 	return least
 }
 
-// cover reads the centres whose codes admit a squared distance.
+// cover reads all centres whose codes admit a squared distance within limit.
 func (s *prefilter) cover(limit float32) {
 	s.covered, s.passed = limit, distance.Within(s.passed, s.coarse, min(limit, math.MaxFloat32))
 	for i, at := range s.passed {

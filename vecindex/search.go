@@ -10,7 +10,7 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// Query asks for the rows nearest to a vector.
+// Query describes a search for the K rows nearest to a vector.
 type Query struct {
 	Vector []float32
 	K      int
@@ -38,7 +38,7 @@ type Query struct {
 	// Narrow, when set, is called after each row that Accept refuses, until it returns a set of all keys
 	// that Accept may pass at the snapshot. Found.Refused then lacks the others.
 	Narrow func() (*KeySet, error)
-	// Refusals, when not 0, asks for Found.Refused.
+	// Refusals, when not 0, is the number of distances wanted in Found.Refused.
 	Refusals int
 	// Most, when not 0, limits the calls of Accept. Beyond it the search fails with ErrMany.
 	Most int
@@ -155,7 +155,7 @@ type search struct {
 
 // scratch is memory that a search needs for one list, or for one pass over the lists.
 type scratch struct {
-	bounds  []float32 // of the rows of the list that was sifted last
+	bounds  []float32 // of the rows of the list whose codes were scanned last
 	places  []int32
 	near    []bounded
 	dots    []float32
@@ -286,7 +286,8 @@ func (s *search) lists() error {
 	}
 }
 
-// exhausted ends a search that has considered every list.
+// exhausted completes a search that has reached the end of its ranking. If it has skipped lists, it also
+// searches their boundaries.
 func (s *search) exhausted() error {
 	if err := s.drain(); err != nil || !s.omits {
 		s.All = true
@@ -307,7 +308,8 @@ func (s *search) account(l *list, t tally) {
 	}
 }
 
-// finish visits those lists from next on that may have near rows although the effort is spent.
+// finish completes a search whose effort is spent. It visits the lists from next on that may still have near
+// rows, in an empty region or across a boundary.
 func (s *search) finish(next ranked, order *ranking) error {
 	if s.postpones = false; s.inEmptyRegion() {
 		if err := s.remaining(next, order); err != nil {

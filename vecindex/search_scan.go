@@ -134,7 +134,7 @@ func (s *search) codeQuery(at ranked) distance.CodeTerms {
 	return s.terms(at)
 }
 
-// codeLimit is the greatest bound of a row that may be near enough.
+// codeLimit returns the greatest code bound with which a row is still a candidate.
 func (s *search) codeLimit() float32 { return math.Nextafter32(float32(s.worst), infinite) }
 
 // bounded is a candidate row, packed to sort by the lower bound of its distance: 32 bits of bound, 31 of

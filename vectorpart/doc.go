@@ -6,7 +6,7 @@
 //
 // Routing is calibrated, since asking the cells with the nearest centroids needs about half as many again for
 // the same recall. [Learn] divides a sample among landmarks, which are finer than cells, and records for each
-// in which cells its rows' true neighbours lie: the coverage. A query blends the tables of its nearest
+// in which cells its rows' true neighbours are: the coverage. A query blends the tables of its nearest
 // landmarks, and asks the fewest shards that leave less than a threshold of its predicted neighbours
 // uncovered. Held-out vectors calibrate the threshold for each recall target.
 //

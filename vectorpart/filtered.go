@@ -7,7 +7,7 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
-// Coverage says where a query's nearest rows lie, and nothing about which of them pass a filter: the few
+// Coverage says where a query's nearest rows are, and nothing about which of them pass a filter: the few
 // that a route misses may be the only ones that do, as when the filter names another tenant than the
 // query's. A filtered search therefore stops by one of two rules, neither of which assumes anything of the
 // filter.
@@ -15,7 +15,7 @@ import (
 //   - By rank. If the filter has rejected only r rows that are nearer than the k-th result, the results are
 //     among the k+r nearest of all rows. A route for k+r rows that may miss as many rows as the search for
 //     k may is then enough, even if every row that it misses would have passed.
-//   - By geometry, otherwise: the search asks every cell whose border is nearer than the k-th result.
+//   - By geometry, otherwise: the search asks every cell whose boundary is nearer than the k-th result.
 
 // refusalsMax is the most rejected rows that the rule by rank allows for. Shards report their distances.
 const refusalsMax = 256

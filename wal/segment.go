@@ -56,7 +56,7 @@ type segment struct {
 	steady *steady // nil unless the log is in steady mode
 }
 
-// fits reports whether n bytes at lsn lie within the segment.
+// fits reports whether n bytes at lsn are within the segment.
 func (s *segment) fits(lsn LSN, n int) bool { return s.offset(lsn)+int64(n) <= s.bytes }
 
 func (s *segment) offset(lsn LSN) int64 { return dataOffset + int64(lsn-s.start) }

@@ -54,7 +54,7 @@ func (t *tail) find(lsn LSN) *chunk {
 	return t.chunks[i]
 }
 
-// between returns the bytes from..to, which must lie in the tail, without copying.
+// between returns the bytes from..to, which must be in the tail, without copying.
 func (t *tail) between(from, to LSN) [][]byte {
 	var parts [][]byte
 	for from < to {
