@@ -242,6 +242,7 @@ var layers = map[string]layer{
 	"bench/ratio":             {10, []string{"bench/page", "distance", "internal/test/shop", "internal/test/vectordata"}},
 	"internal/test/alone":     {10, below},
 	"internal/test/simtest":   {10, below},
+	"internal/test/simworld":  {1, []string{"internal/retry"}},
 	"internal/test/clients":   {10, below},
 	"internal/test/browser":   {10, below},
 	"internal/test/e2e":       {10, below},

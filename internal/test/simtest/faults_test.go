@@ -43,10 +43,10 @@ var faults = []fault{
 	{"fail a write to the primary's disk", func(_ *sim, g *group, rng *rand.Rand) func() { return g.primary().failDisk(rng) }},
 	{"fail a write to a standby's disk", func(_ *sim, g *group, rng *rand.Rand) func() { return g.standby(rng).failDisk(rng) }},
 	{"cut off the primary", func(s *sim, g *group, rng *rand.Rand) func() {
-		return s.isolate(g.primary().name, rng, s.net.partition)
+		return s.isolate(g.primary().name, rng, s.net.Partition)
 	}},
 	{"do not hear the primary", func(s *sim, g *group, rng *rand.Rand) func() {
-		return s.isolate(g.primary().name, rng, s.net.silence)
+		return s.isolate(g.primary().name, rng, s.net.Silence)
 	}},
 	{"cut the primary off the control store", func(s *sim, g *group, rng *rand.Rand) func() {
 		return s.store.cut(g.primary().name, rng)
@@ -107,8 +107,8 @@ func switchOver(s *sim, g *group, rng *rand.Rand) (end func()) {
 
 // separate cuts the network between two processes.
 func (s *sim) separate(a, b string) (end func()) {
-	s.net.partition(a, b, true)
-	return func() { s.net.partition(a, b, false) }
+	s.net.Partition(a, b, true)
+	return func() { s.net.Partition(a, b, false) }
 }
 
 // isolate cuts a process off from the control store, the routers and the nodes, not from clients.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/internal/test/simworld"
 	"github.com/heliosdb/helios/node"
 )
 
@@ -39,8 +40,8 @@ type machine struct {
 
 // life is what a machine is from power on to power off.
 type life struct {
-	host     *host
-	disk     *disk
+	host     *simworld.Host
+	disk     *simworld.Disk
 	store    consensus.Store
 	inParts  int64 // from how many bytes on a transaction is logged in parts, 0: it never is here
 	over     context.Context
@@ -78,10 +79,9 @@ func (m *machine) powerOn() {
 	if m.mu.life != nil {
 		return
 	}
-	l := &life{host: m.sim.net.host(m.name), store: m.sim.store.connect(m.name)}
-	l.disk = newDisk(m.mu.files, func() { m.cut(l) })
-	l.disk.full, l.shutdown = &m.full, make(chan chan struct{})
-	l.disk.yield.Store(int64(m.mu.rng.IntN(4)) * 20)
+	l := &life{host: m.sim.net.Host(m.name), store: m.sim.store.connect(m.name)}
+	l.disk = simworld.NewDisk(m.mu.files, simworld.DiskOptions{Yields: m.mu.rng.IntN(4) * 20, Full: m.full.Load, PowerOff: func() { m.cut(l) }})
+	l.shutdown = make(chan chan struct{})
 	l.over, l.end = context.WithCancel(context.Background())
 	l.inParts = pick(m.mu.rng, []int64{0, 200})
 	if m.sim.shape.sharded() { // its loads make a file of each part
@@ -117,8 +117,8 @@ func (m *machine) cut(l *life) {
 	m.sim.trace("%s: power off, %d %% of what is not synced stays", m.name, share)
 	m.sim.store.disconnect(m.name) // first, or the node might still give its lease away
 	l.end()
-	l.host.off(time.Duration(m.mu.rng.Int64N(int64(300 * time.Millisecond))))
-	m.mu.files = l.disk.mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: share, RNG: m.mu.rng})
+	l.host.Off(time.Duration(m.mu.rng.Int64N(int64(300 * time.Millisecond))))
+	m.mu.files = l.disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: share, RNG: m.mu.rng})
 }
 
 // newDisk replaces the disk of a machine that is off.
@@ -136,18 +136,19 @@ func (m *machine) powerOffWithin(changes int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.mu.life != nil {
-		m.mu.life.disk.left.Store(changes)
+		m.mu.life.disk.PowerOffWithin(changes)
 	}
 }
+
+// spillFiles is in the paths of sorts and of large transactions. A node must survive their failure.
+const spillFiles = "/open/"
 
 // failWithin makes one of the next changes to files whose path contains a text fail, in the present life.
 func (m *machine) failWithin(changes int64, inPath string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.mu.life != nil {
-		f := &ioFailure{inPath: inPath}
-		f.left.Store(changes)
-		m.mu.life.disk.failure.Store(f)
+		m.mu.life.disk.FailWithin(changes, inPath)
 	}
 }
 
@@ -181,7 +182,7 @@ func (m *machine) live(l *life) {
 		Store: l.store, First: m.first, Mode: m.sim.shape.mode, Upstream: m.upstream,
 		World: node.World{
 			Quiet: true,
-			FS:    l.disk, Listen: l.host.listen, Dial: l.host.dial, Logger: m.sim.log,
+			FS:    l.disk, Listen: l.host.Listen, Dial: l.host.Dial, Logger: m.sim.log,
 			Now:          func() time.Duration { return time.Since(started) + m.skew },
 			Wall:         func() int64 { return time.Now().UnixMilli() + m.wall.Load() },
 			SegmentBytes: 32 << 10, CacheBytes: 1 << 20, TxSpillBytes: l.inParts, TxBytes: m.sim.txBytes.Load(), VectorBytes: vectorBytes,
@@ -218,9 +219,10 @@ func (m *machine) awaitUpstream(l *life) {
 
 // exited fails the run for a node that ends while it has power, unless its disk has failed or its shard was removed.
 func (m *machine) exited(l *life, how string, err error) {
+	inPath, failed := l.disk.Failed()
 	switch {
 	case l.over.Err() != nil:
-	case l.disk.failed.Load():
+	case failed && inPath != spillFiles:
 		m.sim.trace("%s %s: %v", m.name, how, err)
 		m.cut(l)
 	case m.group.drained.Load() && strings.Contains(err.Error(), "removed"):

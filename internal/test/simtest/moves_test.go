@@ -87,7 +87,7 @@ func (s *sim) strikeMove(rng *rand.Rand) {
 	var operator sync.WaitGroup
 	defer operator.Wait()
 	operator.Go(func() { s.operate(s.routers[0].addr, call) })
-	if s.activity.stir(); !s.net.await(step, 10*time.Second) {
+	if s.activity.stir(); !s.net.Await(step, 10*time.Second) {
 		return
 	}
 	f := pick(rng, faults)

@@ -39,7 +39,7 @@ func (w *workload) monitorOnce(ctx context.Context, conn *pgconn.PgConn, rng *ra
 func (s *sim) operate(addr, sql string, params ...[]byte) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
-	w := &workload{sim: s, host: s.net.host("operator")}
+	w := &workload{sim: s, host: s.net.Host("operator")}
 	err := w.do(ctx, addr, func(conn *pgconn.PgConn) error { return conn.ExecParams(ctx, sql, params, nil, nil, nil).Read().Err })
 	s.trace("%s with %q at %s: %v", sql, params, addr, err)
 }

@@ -77,7 +77,7 @@ func between(rng *rand.Rand, least, most time.Duration) time.Duration {
 func (s *sim) strike(rng *rand.Rand, total bool) (victims []victim) {
 	hit := func(name string, crash func() func()) {
 		if !total && rng.IntN(8) == 0 {
-			victims = append(victims, victim{name, s.isolate(name, rng, s.net.partition)})
+			victims = append(victims, victim{name, s.isolate(name, rng, s.net.Partition)})
 		} else {
 			victims = append(victims, victim{name, crash()})
 		}

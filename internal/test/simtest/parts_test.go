@@ -23,7 +23,7 @@ func (s *sim) failsBetweenParts() bool { return s.shape.sharded() && s.seed%16 =
 // strikeParts cuts the power of all primaries just when one streams an early part of a large commit.
 func (s *sim) strikeParts(rng *rand.Rand) {
 	part := 1 + rng.IntN(2)
-	if s.activity.stir(); !s.net.await(record.PartGID("", part), 3*time.Second) {
+	if s.activity.stir(); !s.net.Await(record.PartGID("", part), 3*time.Second) {
 		return
 	}
 	s.trace("a primary sends part %d", part)
@@ -62,7 +62,7 @@ func TestFailoverBetweenParts(t *testing.T) {
 			m := c.groups[0].primary()
 			var fault sync.WaitGroup
 			fault.Go(func() {
-				if !c.net.await(record.PartGID("", 1+part), time.Minute) {
+				if !c.net.Await(record.PartGID("", 1+part), time.Minute) {
 					c.t.Error("the update was not logged in parts")
 				}
 				m.powerOff()

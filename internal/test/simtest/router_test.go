@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/heliosdb/helios/internal/test/simworld"
 	"github.com/heliosdb/helios/node"
 )
 
@@ -16,7 +17,7 @@ type router struct {
 	lives      sync.WaitGroup
 	mu         struct {
 		sync.Mutex
-		host *host
+		host *simworld.Host
 		end  context.CancelFunc // nil: it does not run
 	}
 }
@@ -32,10 +33,10 @@ func (r *router) start() {
 	if r.mu.end != nil {
 		return
 	}
-	s, h := r.sim, r.sim.net.host(r.name)
+	s, h := r.sim, r.sim.net.Host(r.name)
 	config := node.FrontConfig{
 		Parts: s.parts, ID: r.name, Listen: r.addr, Store: s.store.connect(r.name), First: s.founding(), Proxy: r.proxy,
-		World: node.World{Quiet: !s.tends() && !s.shape.upkeep, Listen: h.listen, Dial: h.dial, Logger: s.log},
+		World: node.World{Quiet: !s.tends() && !s.shape.upkeep, Listen: h.Listen, Dial: h.Dial, Logger: s.log},
 	}
 	ctx, end := context.WithCancel(context.Background())
 	r.mu.host, r.mu.end = h, end
@@ -70,7 +71,7 @@ func (r *router) kill() {
 	}
 	r.sim.trace("%s: killed", r.name)
 	r.mu.end()
-	r.mu.host.off(0)
+	r.mu.host.Off(0)
 	r.sim.store.disconnect(r.name)
 	r.mu.end = nil
 }

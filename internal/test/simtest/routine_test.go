@@ -73,7 +73,7 @@ func TestSilentRouter(t *testing.T) {
 		frozen.run("SELECT pg_advisory_lock(1)", "BEGIN", "UPDATE t SET n = 1 WHERE id = 1")
 		idle.run("BEGIN", "UPDATE t SET n = 1 WHERE id = 2")
 		began := time.Now()
-		end := c.isolate(c.routers[1].name, c.rng, c.net.partition)
+		end := c.isolate(c.routers[1].name, c.rng, c.net.Partition)
 		c.run("UPDATE t SET n = n + 2 WHERE id = 1", "SELECT pg_advisory_lock(1)")
 		if took := time.Since(began); took < 50*time.Second || took > 75*time.Second {
 			c.t.Errorf("the locks were released after %v, want about a minute", took)

@@ -17,6 +17,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/ha"
 	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/internal/test/simworld"
 	"github.com/heliosdb/helios/node"
 )
 
@@ -37,7 +38,7 @@ type sim struct {
 	seed     uint64
 	rng      *rand.Rand // of the schedule; used by run alone
 	began    time.Time
-	net      *network
+	net      *simworld.Network
 	store    *controlStore
 	parts    node.Parts
 	shape    shape
@@ -54,7 +55,7 @@ func newSim(t *testing.T, seed uint64, verifier string) *sim {
 }
 
 func newShapedSim(t *testing.T, seed uint64, verifier string, shape shape) *sim {
-	s := &sim{t: t, seed: seed, rng: stream(seed, 0), began: time.Now(), net: newNetwork(stream(seed, 1)), store: newControlStore(), shape: shape}
+	s := &sim{t: t, seed: seed, rng: stream(seed, 0), began: time.Now(), net: simworld.NewNetwork(simworld.Erratic(stream(seed, 1))), store: newControlStore(), shape: shape}
 	s.log = slog.New(slog.NewTextHandler(logWriter{s}, &slog.HandlerOptions{Level: slog.LevelInfo, ReplaceAttr: s.relative}))
 	s.parts = node.Parts{
 		Cluster: "sim", Database: database, Verifier: verifier, Secret: secret, Slots: slots, Profile: ha.FastProfile,

@@ -33,7 +33,7 @@ func TestStaleCatalogInOutage(t *testing.T) {
 			c.t.Fatal(err)
 		}
 		config.Password = password
-		config.DialFunc = func(ctx context.Context, _, addr string) (net.Conn, error) { return c.w.host.dial(ctx, addr) }
+		config.DialFunc = func(ctx context.Context, _, addr string) (net.Conn, error) { return c.w.host.Dial(ctx, addr) }
 		if _, err := pgconn.ConnectConfig(c.t.Context(), config); codeOf(err) != "57P03" {
 			c.t.Errorf("a connection to an unknown database: %v", err)
 		}
@@ -48,7 +48,7 @@ func TestStaleCatalogInPartition(t *testing.T) {
 	play(t, 2, ha.SemiSync, func(c *scenario) {
 		partition := func(cut bool) {
 			for _, m := range c.machines() {
-				c.net.partition(c.routers[0].name, m.name, cut)
+				c.net.Partition(c.routers[0].name, m.name, cut)
 			}
 		}
 		other := &scenario{sim: c.sim, w: c.w, conn: c.session(1)}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/heliosdb/helios/ha"
 	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/internal/test/simworld"
 )
 
 // outcome is what a client knows of a write.
@@ -45,7 +46,7 @@ type row struct {
 // workload writes rows and remembers what was said of each.
 type workload struct {
 	sim      *sim
-	host     *host
+	host     *simworld.Host
 	tables   []string // that hold the rows of writes
 	loader   loader
 	tended   tender
@@ -65,7 +66,7 @@ type workload struct {
 }
 
 func newWorkload(s *sim) *workload {
-	w := &workload{sim: s, host: s.net.host("client"), tables: []string{"keyed", "loose"}}
+	w := &workload{sim: s, host: s.net.Host("client"), tables: []string{"keyed", "loose"}}
 	w.loader, w.tended.loader = loader{w: w, prefix: "vectors"}, loader{w: w, prefix: "tended"}
 	w.branch.w, w.definer.w, w.notifier.w, w.mu.turns = w, w, w, map[string]bool{}
 	if s.shape.sharded() {
@@ -91,7 +92,7 @@ func (w *workload) connectTo(ctx context.Context, addr, database string) (*pgcon
 		return nil, err
 	}
 	c.Password, c.ConnectTimeout, c.Fallbacks = password, 3*time.Second, nil
-	c.DialFunc = func(ctx context.Context, _, addr string) (net.Conn, error) { return w.host.dial(ctx, addr) }
+	c.DialFunc = func(ctx context.Context, _, addr string) (net.Conn, error) { return w.host.Dial(ctx, addr) }
 	c.OnNotification = w.notifier.hear
 	c.OnPgError = func(_ *pgconn.PgConn, e *pgconn.PgError) bool {
 		if strings.HasPrefix(e.Code, "XX") {

@@ -1,4 +1,4 @@
-package simtest
+package simworld
 
 import (
 	"context"
@@ -12,23 +12,23 @@ import (
 
 // TestWriteFailsNoEarlierThanRead checks the property of TCP that conn.Write documents.
 func TestWriteFailsNoEarlierThanRead(t *testing.T) {
-	for name, lose := range map[string]func(*host, net.Conn){
-		"the peer loses power": func(h *host, _ net.Conn) { h.off(time.Second) },
-		"the peer closes behind a partition": func(h *host, c net.Conn) {
-			h.net.partition("client", h.name, true)
-			time.AfterFunc(time.Second, func() { h.net.partition("client", h.name, false) })
+	for name, lose := range map[string]func(*Host, net.Conn){
+		"the peer loses power": func(h *Host, _ net.Conn) { h.Off(time.Second) },
+		"the peer closes behind a partition": func(h *Host, c net.Conn) {
+			h.net.Partition("client", h.name, true)
+			time.AfterFunc(time.Second, func() { h.net.Partition("client", h.name, false) })
 			_ = c.Close() // it never fails
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				n := newNetwork(stream(1, 1))
-				server := n.host("server")
-				l, err := server.listen("127.0.0.1:1")
+				n := NewNetwork(Steady)
+				server := n.Host("server")
+				l, err := server.Listen("127.0.0.1:1")
 				if err != nil {
 					t.Fatal(err)
 				}
-				client, err := n.host("client").dial(t.Context(), "127.0.0.1:1")
+				client, err := n.Host("client").Dial(t.Context(), "127.0.0.1:1")
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -54,12 +54,12 @@ func TestWriteFailsNoEarlierThanRead(t *testing.T) {
 // TestDialTimesOutAtFullBacklog holds that nodes which dial each other before they accept do not wait for ever.
 func TestDialTimesOutAtFullBacklog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := newNetwork(stream(1, 1))
-		_, err := n.host("server").listen("127.0.0.1:1")
+		n := NewNetwork(Steady)
+		_, err := n.Host("server").Listen("127.0.0.1:1")
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		for client := n.host("client"); err == nil; {
-			_, err = client.dial(ctx, "127.0.0.1:1")
+		for client := n.Host("client"); err == nil; {
+			_, err = client.Dial(ctx, "127.0.0.1:1")
 		}
 		if !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("got %v, want a timeout", err)

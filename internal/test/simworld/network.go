@@ -1,4 +1,7 @@
-package simtest
+// Package simworld provides a network and disks in memory, for a node.World inside a
+// testing/synctest bubble. A goroutine that waits on a real socket keeps a bubble's clock from
+// advancing; one that waits on these does not.
+package simworld
 
 import (
 	"bytes"
@@ -16,15 +19,15 @@ import (
 	"github.com/heliosdb/helios/internal/retry"
 )
 
-// network connects processes by streams that take time. What was written before a
+// Network connects processes by streams that take time. What was written before a
 // machine lost its power still arrives; bytes sent into a partition wait for its end, as
 // TCP would send them again.
-type network struct {
+type Network struct {
+	delay   func() time.Duration
 	awaited atomic.Pointer[awaitedText] // nil: no fault waits for a message
 
 	mu struct {
 		sync.Mutex
-		rng       *rand.Rand
 		listeners map[string]*listener
 		cut       map[[2]string]bool // machines that do not hear each other
 		changed   chan struct{}      // closed and replaced at every change of cut
@@ -32,9 +35,26 @@ type network struct {
 	}
 }
 
-func newNetwork(rng *rand.Rand) *network {
-	n := &network{}
-	n.mu.rng = rng
+// Steady is a delay that is the same for every message.
+func Steady() time.Duration { return 250 * time.Microsecond }
+
+// Erratic returns a delay that is mostly short, and at times long. It owns rng from then on.
+func Erratic(rng *rand.Rand) func() time.Duration {
+	var mu sync.Mutex
+	return func() time.Duration {
+		mu.Lock()
+		defer mu.Unlock()
+		d := 20*time.Microsecond + time.Duration(rng.Int64N(int64(300*time.Microsecond)))
+		if rng.IntN(50) == 0 {
+			d += time.Duration(rng.Int64N(int64(20 * time.Millisecond)))
+		}
+		return d
+	}
+}
+
+// NewNetwork returns a network that asks delay how long each message takes.
+func NewNetwork(delay func() time.Duration) *Network {
+	n := &Network{delay: delay}
 	n.mu.listeners = map[string]*listener{}
 	n.mu.cut = map[[2]string]bool{}
 	n.mu.changed = make(chan struct{})
@@ -42,26 +62,26 @@ func newNetwork(rng *rand.Rand) *network {
 	return n
 }
 
-// partition cuts or heals the way between two machines, in both directions.
-func (n *network) partition(a, b string, cut bool) {
-	n.silence(a, b, cut)
-	n.silence(b, a, cut)
+// Partition cuts or heals the way between two machines, in both directions.
+func (n *Network) Partition(a, b string, cut bool) {
+	n.Silence(a, b, cut)
+	n.Silence(b, a, cut)
 }
 
-// silence cuts or heals the way from one machine to another.
-func (n *network) silence(from, to string, cut bool) {
+// Silence cuts or heals the way from one machine to another.
+func (n *Network) Silence(from, to string, cut bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.mu.cut[[2]string{from, to}] = cut
 	n.announce()
 }
 
-func (n *network) announce() {
+func (n *Network) announce() {
 	close(n.mu.changed)
 	n.mu.changed = make(chan struct{})
 }
 
-func (n *network) isCut(a, b string) (cut bool, changed <-chan struct{}) {
+func (n *Network) isCut(a, b string) (cut bool, changed <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.mu.cut[[2]string{a, b}], n.mu.changed
@@ -73,8 +93,8 @@ type awaitedText struct {
 	sent chan struct{} // unbuffered
 }
 
-// await reports whether a process sends a text within a time. One caller may wait at a time.
-func (n *network) await(text string, limit time.Duration) bool {
+// Await reports whether a process sends a text within a time. One caller may wait at a time.
+func (n *Network) Await(text string, limit time.Duration) bool {
 	a := &awaitedText{text: []byte(text), sent: make(chan struct{})}
 	n.awaited.Store(a)
 	defer n.awaited.Store(nil)
@@ -86,20 +106,9 @@ func (n *network) await(text string, limit time.Duration) bool {
 	}
 }
 
-// delay is how long the next message takes: mostly little, at times much.
-func (n *network) delay() time.Duration {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	d := 20*time.Microsecond + time.Duration(n.mu.rng.Int64N(int64(300*time.Microsecond)))
-	if n.mu.rng.IntN(50) == 0 {
-		d += time.Duration(n.mu.rng.Int64N(int64(20 * time.Millisecond)))
-	}
-	return d
-}
-
-// host is one life of a machine on the network: from power on to power off.
-type host struct {
-	net  *network
+// Host is one life of a machine on the network: from power on to power off.
+type Host struct {
+	net  *Network
 	name string
 	mu   struct {
 		sync.Mutex
@@ -109,15 +118,16 @@ type host struct {
 	}
 }
 
-func (n *network) host(name string) *host {
-	h := &host{net: n, name: name}
+// Host connects a new life of the named machine.
+func (n *Network) Host(name string) *Host {
+	h := &Host{net: n, name: name}
 	h.mu.conns = map[*conn]struct{}{}
 	return h
 }
 
-// off takes a machine from the network at once: nothing it writes from now on arrives.
+// Off takes a machine from the network at once: nothing it writes from now on arrives.
 // Its peers learn of it after a while: their connections break.
-func (h *host) off(after time.Duration) {
+func (h *Host) Off(after time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.mu.dead {
@@ -133,7 +143,7 @@ func (h *host) off(after time.Duration) {
 	}
 }
 
-func (h *host) add(c *conn) bool {
+func (h *Host) add(c *conn) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.mu.dead {
@@ -143,7 +153,7 @@ func (h *host) add(c *conn) bool {
 	return true
 }
 
-func (h *host) remove(c *conn) {
+func (h *Host) remove(c *conn) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	delete(h.mu.conns, c)
@@ -154,8 +164,8 @@ var (
 	errRefused = fmt.Errorf("simulated: %w", syscall.ECONNREFUSED)
 )
 
-// listen is World.Listen.
-func (h *host) listen(addr string) (net.Listener, error) {
+// Listen is World.Listen. Port 0 selects a port that nobody has had.
+func (h *Host) Listen(addr string) (net.Listener, error) {
 	tcp, err := net.ResolveTCPAddr("tcp", addr)
 	if err != nil {
 		return nil, err
@@ -169,12 +179,16 @@ func (h *host) listen(addr string) (net.Listener, error) {
 	h.mu.listeners = append(h.mu.listeners, l)
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
-	h.net.mu.listeners[addr] = l
+	if tcp.Port == 0 {
+		h.net.mu.port++
+		tcp.Port = h.net.mu.port
+	}
+	h.net.mu.listeners[tcp.String()] = l
 	return l, nil
 }
 
-// dial is World.Dial.
-func (h *host) dial(ctx context.Context, addr string) (net.Conn, error) {
+// Dial is World.Dial.
+func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	if err := retry.Sleep(ctx, h.net.delay()); err != nil {
 		return nil, err
 	}
@@ -198,7 +212,7 @@ func (h *host) dial(ctx context.Context, addr string) (net.Conn, error) {
 }
 
 // connect waits while the listener's backlog is full.
-func (h *host) connect(ctx context.Context, l *listener) (net.Conn, error) {
+func (h *Host) connect(ctx context.Context, l *listener) (net.Conn, error) {
 	h.net.mu.Lock()
 	h.net.mu.port++
 	local := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: h.net.mu.port}
@@ -225,7 +239,7 @@ func (h *host) connect(ctx context.Context, l *listener) (net.Conn, error) {
 }
 
 type listener struct {
-	host   *host
+	host   *Host
 	addr   *net.TCPAddr
 	queue  chan *conn
 	once   sync.Once
@@ -261,7 +275,7 @@ func (l *listener) Addr() net.Addr { return l.addr }
 
 // conn is one end of a connection.
 type conn struct {
-	host          *host
+	host          *Host
 	in, out       *flow
 	local, remote *net.TCPAddr
 }
@@ -278,10 +292,16 @@ func (c *conn) Write(b []byte) (int, error) {
 		return 0, errReset
 	}
 	if a := c.host.net.awaited.Load(); a != nil && bytes.Contains(b, a.text) {
-		offer(a.sent)
+		select {
+		case a.sent <- struct{}{}:
+		default:
+		}
 	}
 	return len(b), nil
 }
+
+// Ended reports whether a connection of a Network has been closed, and the news has reached this end.
+func Ended(c net.Conn) bool { return c.(*conn).in.endArrived() }
 
 func (c *conn) Close() error {
 	c.in.abandon()

@@ -1,4 +1,4 @@
-package simtest
+package simworld
 
 import (
 	"io"
@@ -11,7 +11,7 @@ import (
 // flow carries bytes in one direction: in order, each piece after a delay, none while
 // the way is cut.
 type flow struct {
-	net      *network
+	net      *Network
 	from, to string
 	mu       struct {
 		sync.Mutex
@@ -31,7 +31,7 @@ type piece struct {
 	err   error
 }
 
-func newFlow(n *network, from, to string) *flow {
+func newFlow(n *Network, from, to string) *flow {
 	f := &flow{net: n, from: from, to: to}
 	f.mu.changed = make(chan struct{})
 	return f
