@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+
+	installed "github.com/heliosdb/helios/internal/test/postgres"
 )
 
 // pgbench makes pgbench's tables and runs its three scripts in all three protocols; the
@@ -17,7 +19,7 @@ import (
 func pgbench(t *testing.T, servers []*server) {
 	program, err := exec.LookPath("pgbench")
 	if err != nil {
-		if program, err = exec.LookPath("/usr/lib/postgresql/15/bin/pgbench"); err != nil {
+		if program, err = exec.LookPath(installed.Bin + "/pgbench"); err != nil {
 			missing(t, "postgresql-contrib")
 		}
 	}

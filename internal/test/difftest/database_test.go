@@ -15,6 +15,8 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	installed "github.com/heliosdb/helios/internal/test/postgres"
 )
 
 // database is a database of Helios or PostgreSQL, reached with PostgreSQL's client programs.
@@ -45,12 +47,13 @@ func postgres(t *testing.T) *database {
 	return d
 }
 
-// clientProgram finds a program of PostgreSQL 15. The test is skipped without it, unless
-// HELIOS_CLIENTS=all demands every client.
+// clientProgram finds a program of PostgreSQL 15. The test is skipped if it has another version, and
+// also if it is missing, unless HELIOS_CLIENTS=all demands every client.
 func clientProgram(t *testing.T, name string) string {
 	t.Helper()
-	for _, path := range []string{filepath.Join("/usr/lib/postgresql/15/bin", name), name} {
+	for _, path := range []string{filepath.Join(installed.Bin, name), name} {
 		if found, err := exec.LookPath(path); err == nil {
+			installed.Need15(t, found)
 			return found
 		}
 	}

@@ -1,4 +1,4 @@
-// Package postgres runs a stock PostgreSQL 15 for tests and benchmarks of logical replication.
+// Package postgres runs a stock PostgreSQL for tests and benchmarks of logical replication.
 package postgres
 
 import (
@@ -10,19 +10,52 @@ import (
 	"os/user"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 )
 
-// Bin holds PostgreSQL's programs. HELIOS_POSTGRES_BIN selects others, such as a copy with pgvector.
-var Bin = cmp.Or(os.Getenv("HELIOS_POSTGRES_BIN"), "/usr/lib/postgresql/15/bin")
+// reference is the major version whose behaviour Helios follows.
+const reference = 15
+
+// Bin holds PostgreSQL's programs: those of version 15 if its server is installed, and else those of
+// the newest server. HELIOS_POSTGRES_BIN selects others, such as a copy with pgvector.
+var Bin = cmp.Or(os.Getenv("HELIOS_POSTGRES_BIN"), installed("/usr/lib/postgresql"))
+
+// installed chooses among the versions under root, which has Debian's layout. Without any server it
+// returns the place of version 15, where its client programs may be.
+func installed(root string) string {
+	servers, _ := filepath.Glob(filepath.Join(root, "*", "bin", "initdb")) // the pattern is valid
+	newest := 0
+	for _, server := range servers {
+		version, _ := strconv.Atoi(filepath.Base(filepath.Dir(filepath.Dir(server)))) // 0 for other names
+		if version == reference {
+			return filepath.Dir(server)
+		}
+		newest = max(newest, version)
+	}
+	return filepath.Join(root, strconv.Itoa(max(newest, reference)), "bin")
+}
+
+// Need15 skips a test that compares Helios with the exact behaviour of a program, given by its path,
+// unless that belongs to PostgreSQL 15.
+func Need15(t testing.TB, program string) {
+	t.Helper()
+	out, err := exec.Command(program, "--version").Output()
+	if err != nil {
+		t.Skipf("needs PostgreSQL %d: %v", reference, err)
+	}
+	if !strings.Contains(string(out), fmt.Sprintf("(PostgreSQL) %d.", reference)) {
+		t.Skipf("needs PostgreSQL %d, not %s", reference, strings.TrimSpace(string(out)))
+	}
+}
 
 // Start starts a server on a free loopback port until the test ends, and returns a superuser's URL.
 // Settings are name=value. It skips the test if PostgreSQL is not installed.
 func Start(t testing.TB, settings ...string) (url string) {
 	t.Helper()
 	if _, err := os.Stat(Bin + "/initdb"); err != nil {
-		t.Skip("PostgreSQL 15 is not installed")
+		t.Skip("no PostgreSQL server is installed")
 	}
 	must := func(err error) {
 		if err != nil {
