@@ -234,6 +234,7 @@ func TestTablesLeaveUnderLoad(t *testing.T) {
 	app.failover.Store(true)
 	p.published("s1a", "s1b")
 	p.kill("s1a")
+	p.expireLease("s1b")
 	eventually(t, "the failover", func() error { _, err := conn.Exec(t.Context(), "UPDATE kinds SET name = name"); return err })
 	app.failover.Store(false)
 	for _, table := range []string{"documents", "comments", "embeddings"} {

@@ -62,6 +62,7 @@ func TestCopiesOverMoveAndFailover(t *testing.T) {
 
 	p.published("s1a", "s1b")
 	p.kill("s1a")
+	p.expireLease("s1b")
 	eventually(t, "rows after the failover", func() error {
 		_, err := b.conn.Exec(t.Context(), "SELECT count(*) FROM v")
 		return err

@@ -19,11 +19,9 @@ import (
 	"github.com/heliosdb/helios/storage"
 )
 
-// moving starts two shards, each of one node, and names a move of all slots of the first. Nobody
-// could take over, so that their leases may be long: large rows keep a busy machine from renewing them.
+// moving starts two shards, each of one node, and names a move of all slots of the first.
 func (p *pair) moving(setup ...string) (a, b *member, v reshard.Calls, m *reshard.Move) {
 	p.t.Helper()
-	p.options.profile.TTL = time.Hour
 	a, b = p.start("s1a", first), p.start("s2a", first, func(o *memberOptions) { o.shard = 2 })
 	conn := p.route()
 	for _, text := range setup {
@@ -151,7 +149,7 @@ func (c distantConn) Write(b []byte) (int, error) {
 // farAway has routers dial all shards from afar.
 func (p *pair) farAway(trip time.Duration) {
 	p.dial = func(ctx context.Context, addr string) (net.Conn, error) {
-		c, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+		c, err := dial(ctx, addr)
 		return distantConn{c, trip}, err
 	}
 }
@@ -159,36 +157,40 @@ func (p *pair) farAway(trip time.Duration) {
 // TestMoveFromAfar holds that a move comes to its flip though each call on a shard takes its time,
 // and takes many sequences along.
 func TestMoveFromAfar(t *testing.T) {
-	p := newPair(t)
-	p.farAway(70 * time.Millisecond)
-	setup := []string{"CREATE TABLE t (id int PRIMARY KEY)", "INSERT INTO t SELECT generate_series(1, 100)"}
-	for range 8 {
-		setup = append(setup, "CREATE SEQUENCE s"+strconv.Itoa(len(setup)), "SELECT nextval('s"+strconv.Itoa(len(setup))+"')")
-	}
-	_, b, v, m := p.moving(setup...)
-	step(t, v, m, reshard.Copy, reshard.Copied)
-	step(t, v, m, reshard.Compare, reshard.Equal)
-	step(t, v, m, reshard.Seal, reshard.IsSealed)
-	step(t, v, m, reshard.Drain, reshard.IsDrained)
-	step(t, v, m, reshard.StopRead, reshard.ReadsOff)
-	step(t, v, m, reshard.Flip, reshard.FlipDone)
-	marks := b.shard.SequenceMarks(unitsOfMove(m), p.front.current.Load().SlotCount())
-	if n := strings.Count(marks, "="); n == 0 {
-		t.Errorf("the target has the sequences %s", marks)
-	}
+	inFakeTime(t, func(t *testing.T) {
+		p := newPair(t)
+		p.farAway(70 * time.Millisecond)
+		setup := []string{"CREATE TABLE t (id int PRIMARY KEY)", "INSERT INTO t SELECT generate_series(1, 100)"}
+		for range 8 {
+			setup = append(setup, "CREATE SEQUENCE s"+strconv.Itoa(len(setup)), "SELECT nextval('s"+strconv.Itoa(len(setup))+"')")
+		}
+		_, b, v, m := p.moving(setup...)
+		step(t, v, m, reshard.Copy, reshard.Copied)
+		step(t, v, m, reshard.Compare, reshard.Equal)
+		step(t, v, m, reshard.Seal, reshard.IsSealed)
+		step(t, v, m, reshard.Drain, reshard.IsDrained)
+		step(t, v, m, reshard.StopRead, reshard.ReadsOff)
+		step(t, v, m, reshard.Flip, reshard.FlipDone)
+		marks := b.shard.SequenceMarks(unitsOfMove(m), p.front.current.Load().SlotCount())
+		if n := strings.Count(marks, "="); n == 0 {
+			t.Errorf("the target has the sequences %s", marks)
+		}
+	})
 }
 
 // TestCompareFromAfar holds that a comparison ends though each call on a shard takes its time.
 func TestCompareFromAfar(t *testing.T) {
-	p := newPair(t)
-	p.farAway(25 * time.Millisecond)
-	_, _, v, m := p.moving("CREATE TABLE t (id int PRIMARY KEY)", "INSERT INTO t SELECT generate_series(1, 100)")
-	step(t, v, m, reshard.Copy, reshard.Copied)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-	defer cancel()
-	if e := v.Do(ctx, &reshard.Job{ID: 1, Streams: 2}, m, reshard.Effect{Kind: reshard.Compare}); e.Kind != reshard.Equal {
-		t.Errorf("%s %s", e.Kind, e.Text)
-	}
+	inFakeTime(t, func(t *testing.T) {
+		p := newPair(t)
+		p.farAway(25 * time.Millisecond)
+		_, _, v, m := p.moving("CREATE TABLE t (id int PRIMARY KEY)", "INSERT INTO t SELECT generate_series(1, 100)")
+		step(t, v, m, reshard.Copy, reshard.Copied)
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		defer cancel()
+		if e := v.Do(ctx, &reshard.Job{ID: 1, Streams: 2}, m, reshard.Effect{Kind: reshard.Compare}); e.Kind != reshard.Equal {
+			t.Errorf("%s %s", e.Kind, e.Text)
+		}
+	})
 }
 
 // TestCompareWaitsForPrepared holds that nothing is compared, and no writer held up by a seal, while

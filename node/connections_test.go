@@ -9,7 +9,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/ha"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -20,11 +19,10 @@ func TestEverySessionWorks(t *testing.T) {
 	t.Parallel()
 	small := cluster.Limits{MaxConnections: 100, PoolSize: 1}
 	few := func(o *memberOptions) { o.door.connections = 2 }
-	steady := func(o *memberOptions) { o.profile = ha.DefaultProfile; o.profile.TTL = time.Hour } // no node fails
 	t.Run("router", func(t *testing.T) {
 		p := newPair(t)
-		p.start("a", first, steady, few)
-		p.start("b", first, steady, few, func(o *memberOptions) { o.shard = 2 })
+		p.start("a", first, few)
+		p.start("b", first, few, func(o *memberOptions) { o.shard = 2 })
 		var err error
 		p.front, err = startFront(t.Context(), frontOptions{
 			world: p.options.world, id: "router", listen: "127.0.0.1:0", store: p.store.Client("router"),
@@ -37,14 +35,14 @@ func TestEverySessionWorks(t *testing.T) {
 	})
 	t.Run("proxy", func(t *testing.T) {
 		p := newPair(t)
-		p.start("a", first, alone, steady, few)
+		p.start("a", first, alone, few)
 		p.proxied(time.Minute, func(o *frontOptions) { o.limits = small })
 		crowdAndWork(p, p.front.addr, 8)
 	})
 	t.Run("standby", func(t *testing.T) {
 		p := newPair(t)
-		p.start("a", first, alone, steady, few)
-		b := p.start("b", alone, steady)
+		p.start("a", first, alone, few)
+		b := p.start("b", alone)
 		p.published("a", "b")
 		crowdAndWork(p, b.sqlAddr, 33) // its pool has 64
 	})

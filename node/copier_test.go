@@ -9,7 +9,6 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/heliosdb/helios/ha"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/copystatus"
 	"github.com/heliosdb/helios/placement"
@@ -66,7 +65,6 @@ func (d *countingDonor) Copy(req *rpc.CopyRequest, wire grpc.ServerStreamingServ
 // it what the source had noted. What is written meanwhile stays in the source's log.
 func TestCopyOfPrepared(t *testing.T) {
 	p := newPair(t)
-	p.options.profile = ha.DefaultProfile // a busy machine must not cost the primary its lease
 	a := p.start("s1a", first)
 	conn := p.route()
 	a.shard.Floor(a.shard.Visible() + hlc.At(60_000, 0)) // as after failovers: ahead of the target's clock

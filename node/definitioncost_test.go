@@ -54,7 +54,7 @@ func startGrowing(tb testing.TB) *growingCluster {
 	tb.Cleanup(func() { store.Close() })
 	verifier, err := newVerifier("password")
 	must(err)
-	parts := Parts{Cluster: "test", Database: "heliosdb", Verifier: verifier, Secret: auth.NewPassword(), Slots: cluster.DefaultSlots, Profile: ha.DefaultProfile}
+	parts := Parts{Cluster: "test", Database: "heliosdb", Verifier: verifier, Secret: auth.NewPassword(), Slots: cluster.DefaultSlots, Profile: steady}
 	world := World{CacheBytes: 16 << 20, SegmentBytes: 8 << 20, Quiet: true}
 	var shards []cluster.Shard
 	for id := cluster.ShardID(1); id <= 2; id++ {

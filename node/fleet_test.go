@@ -244,40 +244,43 @@ func trioMap(t *testing.T) *cluster.Map {
 // TestProxyHealth: a standby behind a standby is up, though reads do not go there; without any node
 // that answers a proxy is not ready. Proves S91.
 func TestProxyHealth(t *testing.T) {
-	p := newPair(t)
-	p.options.auto = false
-	p.start("s1a", first, alone)
-	p.start("s1b", alone)
-	p.start("s1c", alone, func(o *memberOptions) { o.upstream, o.class = "s1b", ha.Async })
-	p.proxied(time.Second)
-	says := func(path string, wants ...string) {
-		t.Helper()
-		eventually(t, path, func() error {
-			answer, err := http.Get("http://" + p.front.web.addr + path)
-			if err != nil {
-				return err
-			}
-			defer answer.Body.Close()
-			body, err := io.ReadAll(answer.Body)
-			for _, want := range append(wants, "") {
-				if text := answer.Status + " " + string(body); err != nil || !strings.Contains(text, want) {
-					return fmt.Errorf("want %q, %v: %s", want, err, text)
+	inFakeTime(t, func(t *testing.T) {
+		p := newPair(t)
+		p.options.auto = false
+		p.start("s1a", first, alone)
+		p.start("s1b", alone)
+		p.start("s1c", alone, func(o *memberOptions) { o.upstream, o.class = "s1b", ha.Async })
+		p.proxied(time.Second)
+		client := http.Client{Transport: &http.Transport{DialContext: dialNetwork, DisableKeepAlives: true}}
+		says := func(path string, wants ...string) {
+			t.Helper()
+			eventually(t, path, func() error {
+				answer, err := client.Get("http://" + p.front.web.addr + path)
+				if err != nil {
+					return err
 				}
-			}
-			return nil
-		})
-	}
-	says("/health", `"status": "healthy"`)
-	says("/metrics", `helios_node_up{node="s1c"} 1`)
-	says("/ready", "200 OK")
-	if p.front.fleet.up("s1c") {
-		t.Error("reads go to a standby that does not know how far the primary is")
-	}
-	p.kill("s1a")
-	says("/health", `"status": "no_primary"`)
-	says("/ready", "200 OK")
-	says("/ready?role=primary", "503", "s1a")
-	p.kill("s1b")
-	p.kill("s1c")
-	says("/ready", "503", "no node of shard 1")
+				defer answer.Body.Close()
+				body, err := io.ReadAll(answer.Body)
+				for _, want := range append(wants, "") {
+					if text := answer.Status + " " + string(body); err != nil || !strings.Contains(text, want) {
+						return fmt.Errorf("want %q, %v: %s", want, err, text)
+					}
+				}
+				return nil
+			})
+		}
+		says("/health", `"status": "healthy"`)
+		says("/metrics", `helios_node_up{node="s1c"} 1`)
+		says("/ready", "200 OK")
+		if p.front.fleet.up("s1c") {
+			t.Error("reads go to a standby that does not know how far the primary is")
+		}
+		p.kill("s1a")
+		says("/health", `"status": "no_primary"`)
+		says("/ready", "200 OK")
+		says("/ready?role=primary", "503", "s1a")
+		p.kill("s1b")
+		p.kill("s1c")
+		says("/ready", "503", "no node of shard 1")
+	})
 }

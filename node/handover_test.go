@@ -20,32 +20,33 @@ import (
 // TestOrderWithoutPrimary: where nobody takes over by itself, a switchover without a primary is
 // refused, not kept for the primary that an operator makes next; and so is a comparison.
 func TestOrderWithoutPrimary(t *testing.T) {
-	t.Parallel()
-	p := newPair(t)
-	p.options.auto = false
-	a := p.start("s1a", first)
-	b := p.start("s1b")
-	front := p.route()
-	mustExec(t, front, "CREATE TABLE t (id int PRIMARY KEY)")
-	p.published("s1a", "s1b")
-	standby := p.connect(b.sqlAddr)
-	p.kill(a.o.id)
-	for _, order := range []string{"CALL helios.switchover('s1a')", "CALL helios.switchover()"} {
-		if _, err := standby.Exec(t.Context(), order); codeOf(err) != "55000" {
-			t.Errorf("on the standby, %s: got %v, want 55000", order, err)
+	inFakeTime(t, func(t *testing.T) {
+		p := newPair(t)
+		p.options.auto = false
+		a := p.start("s1a", first)
+		b := p.start("s1b")
+		front := p.route()
+		mustExec(t, front, "CREATE TABLE t (id int PRIMARY KEY)")
+		p.published("s1a", "s1b")
+		standby := p.connect(b.sqlAddr)
+		p.kill(a.o.id)
+		for _, order := range []string{"CALL helios.switchover('s1a')", "CALL helios.switchover()"} {
+			if _, err := standby.Exec(t.Context(), order); codeOf(err) != "55000" {
+				t.Errorf("on the standby, %s: got %v, want 55000", order, err)
+			}
+			if _, err := front.Exec(t.Context(), order); codeOf(err) != "55000" {
+				t.Errorf("through the router, %s: got %v, want 55000", order, err)
+			}
 		}
-		if _, err := front.Exec(t.Context(), order); codeOf(err) != "55000" {
-			t.Errorf("through the router, %s: got %v, want 55000", order, err)
+		if _, err := front.Exec(t.Context(), "SELECT * FROM helios.verify()"); codeOf(err) != "55000" {
+			t.Errorf("a comparison: got %v, want 55000", err)
 		}
-	}
-	if _, err := front.Exec(t.Context(), "SELECT * FROM helios.verify()"); codeOf(err) != "55000" {
-		t.Errorf("a comparison: got %v, want 55000", err)
-	}
-	mustExec(t, front, "CALL helios.failover('s1b')")
-	mustExec(t, front, "INSERT INTO t VALUES (1)")
-	if _, leading := b.shard.Leading(); !leading {
-		t.Error("the standby is not primary")
-	}
+		mustExec(t, front, "CALL helios.failover('s1b')")
+		mustExec(t, front, "INSERT INTO t VALUES (1)")
+		if _, leading := b.shard.Leading(); !leading {
+			t.Error("the standby is not primary")
+		}
+	})
 }
 
 // TestHeirWithLoss: whoever is chosen to take over with a loss is the one that the election takes: it
@@ -85,57 +86,60 @@ func (c mute) Read(b []byte) (int, error) {
 // TestFailoverFromFrozenPrimary: the primary's machine stands still, and its connections seem open.
 // An order to take over waits for its lease, as if it were dead.
 func TestFailoverFromFrozenPrimary(t *testing.T) {
-	t.Parallel()
-	p := newPair(t)
-	p.options.auto = false
-	p.start("s1a", first, alone)
-	var frozen atomic.Bool
-	b := p.start("s1b", alone, func(o *memberOptions) {
-		o.world.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
-			conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
-			return mute{conn, &frozen}, err
+	inFakeTime(t, func(t *testing.T) {
+		p := newPair(t)
+		p.options.auto = false
+		p.start("s1a", first, alone)
+		var frozen atomic.Bool
+		b := p.start("s1b", alone, func(o *memberOptions) {
+			o.world.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+				conn, err := dial(ctx, addr)
+				return mute{conn, &frozen}, err
+			}
+		})
+		standby := p.connect(b.sqlAddr)
+		mustExec(t, p.connect(p.nodes["s1a"].sqlAddr), "CREATE TABLE t (id int PRIMARY KEY)")
+		p.published("s1a", "s1b")
+		p.store.Cut("s1a", consensus.CutOff)
+		frozen.Store(true)
+		for refusals := 0; ; refusals++ { // messages from before the freeze may still be queued
+			_, err := standby.Exec(t.Context(), "CALL helios.failover()")
+			if err == nil {
+				break
+			}
+			if refusals == 5 || !strings.Contains(err.Error(), "has a working primary") {
+				t.Fatal(err)
+			}
 		}
+		if _, leading := b.shard.Leading(); !leading {
+			t.Error("the order is answered before the node serves")
+		}
+		mustExec(t, standby, "INSERT INTO t VALUES (1)")
 	})
-	standby := p.connect(b.sqlAddr)
-	mustExec(t, p.connect(p.nodes["s1a"].sqlAddr), "CREATE TABLE t (id int PRIMARY KEY)")
-	p.published("s1a", "s1b")
-	p.store.Cut("s1a", consensus.CutOff)
-	frozen.Store(true)
-	for refusals := 0; ; refusals++ { // messages from before the freeze may still be queued
-		_, err := standby.Exec(t.Context(), "CALL helios.failover()")
-		if err == nil {
-			break
-		}
-		if refusals == 5 || !strings.Contains(err.Error(), "has a working primary") {
-			t.Fatal(err)
-		}
-	}
-	if _, leading := b.shard.Leading(); !leading {
-		t.Error("the order is answered before the node serves")
-	}
-	mustExec(t, standby, "INSERT INTO t VALUES (1)")
 }
 
 // TestSwitchoverWithoutStore: while the control store is away the role can be handed to nobody. The
 // order is refused, and the primary goes on writing.
 func TestSwitchoverWithoutStore(t *testing.T) {
-	p := newPair(t)
-	a := p.start("s1a", first, alone)
-	p.start("s1b", alone)
-	conn := p.connect(a.sqlAddr)
-	mustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY)")
-	p.published("s1a", "s1b")
-	for _, node := range []string{"s1a", "s1b"} {
-		p.store.Cut(node, consensus.CutOff)
-	}
-	if _, err := conn.Exec(t.Context(), "CALL helios.switchover('s1b')"); codeOf(err) != "55000" {
-		t.Errorf("got %v, want 55000", err)
-	}
-	mustExec(t, conn, "INSERT INTO t VALUES (1)")
-	for _, node := range []string{"s1a", "s1b"} {
-		p.store.Cut(node, consensus.Connected)
-	}
-	p.switchTo("s1b", conn)
+	inFakeTime(t, func(t *testing.T) {
+		p := newPair(t)
+		a := p.start("s1a", first, alone)
+		p.start("s1b", alone)
+		conn := p.connect(a.sqlAddr)
+		mustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY)")
+		p.published("s1a", "s1b")
+		for _, node := range []string{"s1a", "s1b"} {
+			p.store.Cut(node, consensus.CutOff)
+		}
+		if _, err := conn.Exec(t.Context(), "CALL helios.switchover('s1b')"); codeOf(err) != "55000" {
+			t.Errorf("got %v, want 55000", err)
+		}
+		mustExec(t, conn, "INSERT INTO t VALUES (1)")
+		for _, node := range []string{"s1a", "s1b"} {
+			p.store.Cut(node, consensus.Connected)
+		}
+		p.switchTo("s1b", conn)
+	})
 }
 
 // TestSwitchoverBesideOpenTransaction: a switchover waits a moment for transactions that are open,
@@ -143,61 +147,65 @@ func TestSwitchoverWithoutStore(t *testing.T) {
 // what is prepared stays so, and no statement that commits by itself fails, not even those that
 // waited for what was ended.
 func TestSwitchoverBesideOpenTransaction(t *testing.T) {
+	t.Parallel()
 	for _, mode := range []ha.Mode{ha.SemiSync, ha.Async} {
 		t.Run(string(mode), func(t *testing.T) {
-			p := newPair(t)
-			p.options.mode, p.options.decrees, p.options.drain = mode, true, 300*time.Millisecond
-			a := p.start("s1a", first)
-			p.start("s1b")
-			front := p.route()
-			mustExec(t, front, "CREATE TABLE t (id int PRIMARY KEY, v int)")
-			mustExec(t, front, "INSERT INTO t VALUES (1, 0), (2, 0), (3, 0)")
-			p.published("s1a", "s1b")
-			idle, routed, reader := p.connect(a.sqlAddr), p.connect(p.front.addr), p.connect(a.sqlAddr)
-			going := p.connect(p.front.addr)
-			mustExec(t, going, "BEGIN; INSERT INTO t VALUES (0, -1000000)")
-			mustExec(t, idle, "BEGIN; UPDATE t SET v = -1000000 WHERE id = 1")
-			mustExec(t, routed, "BEGIN; UPDATE t SET v = -1000000 WHERE id = 2")
-			mustExec(t, reader, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT * FROM t")
-			mustExec(t, front, "BEGIN; UPDATE t SET v = -1 WHERE id = 3; PREPARE TRANSACTION 'kept'")
-			writers := p.writers(a.sqlAddr, p.front.addr)
+			inFakeTime(t, func(t *testing.T) {
+				p := newPair(t)
+				p.options.mode, p.options.decrees, p.options.drain = mode, true, 300*time.Millisecond
+				a := p.start("s1a", first)
+				p.start("s1b")
+				front := p.route()
+				mustExec(t, front, "CREATE TABLE t (id int PRIMARY KEY, v int)")
+				mustExec(t, front, "INSERT INTO t VALUES (1, 0), (2, 0), (3, 0)")
+				p.published("s1a", "s1b")
+				idle, routed, reader := p.connect(a.sqlAddr), p.connect(p.front.addr), p.connect(a.sqlAddr)
+				going := p.connect(p.front.addr)
+				mustExec(t, going, "BEGIN; INSERT INTO t VALUES (0, -1000000)")
+				mustExec(t, idle, "BEGIN; UPDATE t SET v = -1000000 WHERE id = 1")
+				mustExec(t, routed, "BEGIN; UPDATE t SET v = -1000000 WHERE id = 2")
+				mustExec(t, reader, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT * FROM t")
+				mustExec(t, front, "BEGIN; UPDATE t SET v = -1 WHERE id = 3; PREPARE TRANSACTION 'kept'")
+				writers := p.writers(a.sqlAddr, p.front.addr)
 
-			began := time.Now()
-			mustExec(t, front, "CALL helios.switchover('s1b')")
-			if took := time.Since(began); took > 5*time.Second {
-				t.Errorf("the switchover took %v", took)
-			}
-			if n := count(t, reader, "SELECT count(*) FROM t"); n != 3 {
-				t.Errorf("the reading transaction sees %d rows, not 3", n)
-			}
-			mustExec(t, reader, "COMMIT")
-			if _, err := idle.Exec(t.Context(), "UPDATE t SET v = -1 WHERE id = 1"); codeOf(err) != "40001" {
-				t.Errorf("the next statement of an open transaction: %v, want 40001", err)
-			}
-			if _, err := routed.Exec(t.Context(), "COMMIT"); codeOf(err) != "40001" {
-				t.Errorf("the commit of an open transaction through the router: %v, want 40001", err)
-			}
-			if _, err := going.Exec(t.Context(), "INSERT INTO t VALUES (-1, -1000000)"); codeOf(err) != "40001" {
-				t.Errorf("the next statement of an open transaction through the router: %v, want 40001", err)
-			}
-			for _, conn := range []*pgx.Conn{idle, routed, going} {
-				mustExec(t, conn, "ROLLBACK")
-				mustExec(t, conn, "BEGIN; INSERT INTO t SELECT min(id) - 1, 0 FROM t; COMMIT")
-			}
-			mustExec(t, front, "COMMIT PREPARED 'kept'")
-			wrote := writers()
-			if n := count(t, front, "SELECT count(*) FROM t WHERE id > 3"); n != wrote {
-				t.Errorf("%d rows of %d that were confirmed", n, wrote)
-			}
-			if n := count(t, front, "SELECT count(*) FROM t WHERE v < 0"); n != 1 {
-				t.Errorf("%d rows have what open transactions wrote, want that of the prepared one", n)
-			}
+				began := time.Now()
+				mustExec(t, front, "CALL helios.switchover('s1b')")
+				if took := time.Since(began); took > 5*time.Second {
+					t.Errorf("the switchover took %v", took)
+				}
+				if n := count(t, reader, "SELECT count(*) FROM t"); n != 3 {
+					t.Errorf("the reading transaction sees %d rows, not 3", n)
+				}
+				mustExec(t, reader, "COMMIT")
+				if _, err := idle.Exec(t.Context(), "UPDATE t SET v = -1 WHERE id = 1"); codeOf(err) != "40001" {
+					t.Errorf("the next statement of an open transaction: %v, want 40001", err)
+				}
+				if _, err := routed.Exec(t.Context(), "COMMIT"); codeOf(err) != "40001" {
+					t.Errorf("the commit of an open transaction through the router: %v, want 40001", err)
+				}
+				if _, err := going.Exec(t.Context(), "INSERT INTO t VALUES (-1, -1000000)"); codeOf(err) != "40001" {
+					t.Errorf("the next statement of an open transaction through the router: %v, want 40001", err)
+				}
+				for _, conn := range []*pgx.Conn{idle, routed, going} {
+					mustExec(t, conn, "ROLLBACK")
+					mustExec(t, conn, "BEGIN; INSERT INTO t SELECT min(id) - 1, 0 FROM t; COMMIT")
+				}
+				mustExec(t, front, "COMMIT PREPARED 'kept'")
+				wrote := writers()
+				if n := count(t, front, "SELECT count(*) FROM t WHERE id > 3"); n != wrote {
+					t.Errorf("%d rows of %d that were confirmed", n, wrote)
+				}
+				if n := count(t, front, "SELECT count(*) FROM t WHERE v < 0"); n != 1 {
+					t.Errorf("%d rows have what open transactions wrote, want that of the prepared one", n)
+				}
+			})
 		})
 	}
 }
 
 // TestSwitchoverBesideCursor: a cursor of a transaction that has only read gives all its rows.
 func TestSwitchoverBesideCursor(t *testing.T) {
+	t.Parallel() // on real sockets, which make the primary wait for a slow reader
 	p := newPair(t)
 	p.start("s1a", first, alone)
 	p.start("s1b", alone)
@@ -263,73 +271,77 @@ func (p *pair) writers(addrs ...string) (stop func() int) {
 // TestSwitchoverBesideLongStatement: a statement that commits by itself and runs for longer than a
 // switchover waits runs again at the new primary.
 func TestSwitchoverBesideLongStatement(t *testing.T) {
-	p := newPair(t)
-	a := p.start("s1a", first)
-	p.start("s1b")
-	front := p.route()
-	mustExec(t, front, "CREATE TABLE t (id int PRIMARY KEY, v int)")
-	mustExec(t, front, "INSERT INTO t VALUES (1, 0), (2, 0)")
-	p.published("s1a", "s1b")
-	var clients sync.WaitGroup
-	for i, addr := range []string{a.sqlAddr, p.front.addr} {
-		conn := p.connect(addr)
-		clients.Go(func() {
-			if _, err := conn.Exec(t.Context(), "UPDATE t SET v = v + 1 WHERE id = $1 AND pg_sleep(2)::text = ''", i+1); err != nil {
-				t.Errorf("at %s: %v", addr, err)
-			}
-		})
-	}
-	eventually(t, "the statements run", func() error {
-		if n := count(t, p.connect(a.sqlAddr), "SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND query LIKE 'UPDATE t%'"); n == 0 {
-			return errBehind
+	inFakeTime(t, func(t *testing.T) {
+		p := newPair(t)
+		a := p.start("s1a", first)
+		p.start("s1b")
+		front := p.route()
+		mustExec(t, front, "CREATE TABLE t (id int PRIMARY KEY, v int)")
+		mustExec(t, front, "INSERT INTO t VALUES (1, 0), (2, 0)")
+		p.published("s1a", "s1b")
+		var clients sync.WaitGroup
+		for i, addr := range []string{a.sqlAddr, p.front.addr} {
+			conn := p.connect(addr)
+			clients.Go(func() {
+				if _, err := conn.Exec(t.Context(), "UPDATE t SET v = v + 1 WHERE id = $1 AND pg_sleep(2)::text = ''", i+1); err != nil {
+					t.Errorf("at %s: %v", addr, err)
+				}
+			})
 		}
-		return nil
+		eventually(t, "the statements run", func() error {
+			if n := count(t, p.connect(a.sqlAddr), "SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND query LIKE 'UPDATE t%'"); n == 0 {
+				return errBehind
+			}
+			return nil
+		})
+		mustExec(t, front, "CALL helios.switchover('s1b')")
+		clients.Wait()
+		if n := count(t, front, "SELECT sum(v) FROM t"); n != 2 {
+			t.Errorf("the statements were carried out %d times, not twice", n)
+		}
 	})
-	mustExec(t, front, "CALL helios.switchover('s1b')")
-	clients.Wait()
-	if n := count(t, front, "SELECT sum(v) FROM t"); n != 2 {
-		t.Errorf("the statements were carried out %d times, not twice", n)
-	}
 }
 
 // TestSwitchoverTargets: a switchover is refused, with the reason and what to do, where the target
 // could not be primary. The primary goes on.
 func TestSwitchoverTargets(t *testing.T) {
-	p := newPair(t)
-	p.start("s1a", first)
-	b := p.start("s1b")
-	p.start("s1c", func(o *memberOptions) { o.class = ha.Async })
-	p.start("s1d", func(o *memberOptions) { o.class, o.upstream = ha.Async, "s1b" })
-	if _, err := consensus.Nodes(p.store.Client("o1")).At("o1").Update(t.Context(), func(n *consensus.Node) error {
-		*n = consensus.Node{ID: "o1", State: consensus.Joined, Native: "127.0.0.1:1"}
-		return nil
-	}); err != nil {
-		t.Fatal(err)
-	}
-	front := p.route()
-	mustExec(t, front, "CREATE TABLE t (id int PRIMARY KEY)")
-	p.published("s1a", "s1b")
-	direct := p.connect(p.nodes["s1a"].sqlAddr)
-	b.wire.Close()
-	for order, want := range map[string]string{
-		"switchover('s1b')": "55000 s1b does not accept connections at " + b.sqlAddr,
-		"switchover()":      "55000 no standby is ready",
-		"switchover('s1c')": "55000 s1c is an asynchronous standby",
-		"switchover('s1d')": "55000 s1d follows s1b",
-		"switchover('o1')":  "42809 o1 is an observer",
-		"failover('o1')":    "42809 o1 is an observer",
-		"remove_node('o1')": "42809 o1 is an observer",
-		"switchover('x')":   "42704 node \"x\" does not exist",
-	} {
-		for by, conn := range map[string]*pgx.Conn{"the router": front, "the primary": direct} {
-			_, err := conn.Exec(t.Context(), "CALL helios."+order)
-			var got *pgconn.PgError
-			if !errors.As(err, &got) || !strings.HasPrefix(got.Code+" "+got.Message, want) || got.Hint == "" {
-				t.Errorf("%s at %s: %v, want %s, with a hint", order, by, err, want)
+	inFakeTime(t, func(t *testing.T) {
+		p := newPair(t)
+		p.start("s1a", first)
+		b := p.start("s1b")
+		p.start("s1c", func(o *memberOptions) { o.class = ha.Async })
+		p.start("s1d", func(o *memberOptions) { o.class, o.upstream = ha.Async, "s1b" })
+		if _, err := consensus.Nodes(p.store.Client("o1")).At("o1").Update(t.Context(), func(n *consensus.Node) error {
+			*n = consensus.Node{ID: "o1", State: consensus.Joined, Native: "127.0.0.1:1"}
+			return nil
+		}); err != nil {
+			t.Fatal(err)
+		}
+		front := p.route()
+		mustExec(t, front, "CREATE TABLE t (id int PRIMARY KEY)")
+		p.published("s1a", "s1b")
+		direct := p.connect(p.nodes["s1a"].sqlAddr)
+		b.wire.Close()
+		for order, want := range map[string]string{
+			"switchover('s1b')": "55000 s1b does not accept connections at " + b.sqlAddr,
+			"switchover()":      "55000 no standby is ready",
+			"switchover('s1c')": "55000 s1c is an asynchronous standby",
+			"switchover('s1d')": "55000 s1d follows s1b",
+			"switchover('o1')":  "42809 o1 is an observer",
+			"failover('o1')":    "42809 o1 is an observer",
+			"remove_node('o1')": "42809 o1 is an observer",
+			"switchover('x')":   "42704 node \"x\" does not exist",
+		} {
+			for by, conn := range map[string]*pgx.Conn{"the router": front, "the primary": direct} {
+				_, err := conn.Exec(t.Context(), "CALL helios."+order)
+				var got *pgconn.PgError
+				if !errors.As(err, &got) || !strings.HasPrefix(got.Code+" "+got.Message, want) || got.Hint == "" {
+					t.Errorf("%s at %s: %v, want %s, with a hint", order, by, err, want)
+				}
 			}
 		}
-	}
-	mustExec(t, front, "INSERT INTO t VALUES (1)")
+		mustExec(t, front, "INSERT INTO t VALUES (1)")
+	})
 }
 
 // TestCallWithUntypedLiterals requires that quoted literals and NULL fit parameters of any type.

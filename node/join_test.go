@@ -15,7 +15,6 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/ha"
 	"github.com/heliosdb/helios/internal/cluster/copystatus"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/reshard"
@@ -198,7 +197,6 @@ func (t busyTail) Send(r *rpc.TailRecord) error {
 // in the end.
 func TestJoinHoldsNobodyUp(t *testing.T) {
 	p := newPair(t)
-	p.options.profile = ha.DefaultProfile // a busy machine must not cost the primary its lease
 	a := p.start("s1a", first)
 	conn := p.route()
 	mustExec(t, conn, "CREATE TABLE ref (id int PRIMARY KEY, name text) WITH (helios.strategy = 'reference')")

@@ -12,7 +12,6 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/ha"
 )
 
 // codeOf is the SQLSTATE of what a statement ends with, "" for none.
@@ -68,7 +67,6 @@ func TestKeysAtBothAddresses(t *testing.T) {
 func TestKeysOverGrowth(t *testing.T) {
 	const clients, rows = 8, 1000
 	p := newPair(t)
-	p.options.profile = ha.DefaultProfile // a busy machine must not cost the primary its lease
 	a := p.start("s1a", first)
 	conn := p.route()
 	mustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY, u text UNIQUE, d int UNIQUE DEFERRABLE INITIALLY DEFERRED)")

@@ -54,6 +54,7 @@ func TestPostgresSubscribes(t *testing.T) {
 	mustExec(t, conn, "UPDATE part SET n = -n WHERE id < 3; INSERT INTO part VALUES (4, 4, 's'); UPDATE keyless SET b = NULL")
 
 	p.kill("s1a")
+	p.expireLease("s1b")
 	p.startShard(3)
 	awaitText(t, conn, "SELECT primary_node FROM helios.shards WHERE shard = 1", "s1b")
 	mustExec(t, conn, "CALL helios.reshard(3)")
@@ -165,6 +166,7 @@ const (
 func TestSlotBehindProxy(t *testing.T) {
 	t.Parallel()
 	pg, p := startPostgres(t), newPair(t)
+	p.options.profile.Degrade = time.Second // a commit must go on without the killed standby
 	p.start("s1a", first, alone)
 	p.start("s1b", alone)
 	p.published("s1a", "s1b")
@@ -181,7 +183,9 @@ func TestSlotBehindProxy(t *testing.T) {
 	awaitText(t, pg, kindsShown, applied)
 
 	p.kill("s1a")
-	if err := p.start("s1b", alone).failover(t.Context(), "s1b", true); err != nil {
+	b := p.start("s1b", alone)
+	p.expireLease("s1b")
+	if err := b.failover(t.Context(), "s1b", true); err != nil {
 		t.Fatal(err)
 	}
 	conn = p.connect(p.front.addr)

@@ -2,14 +2,11 @@ package node
 
 import (
 	"testing"
-
-	"github.com/heliosdb/helios/ha"
 )
 
 // TestLongRow holds that a router passes on a row that is longer than a message of a client may be.
 func TestLongRow(t *testing.T) {
 	p := newPair(t)
-	p.options.profile = ha.DefaultProfile // on a busy machine the long commit would outlast a short lease
 	p.options.world.SegmentBytes = 64 << 20
 	p.start("a", first)
 	c := p.route()

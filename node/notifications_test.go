@@ -153,7 +153,7 @@ func TestNotifications(t *testing.T) {
 func TestNotificationsAsPostgres(t *testing.T) {
 	t.Parallel()
 	sender := startPostgres(t, "max_prepared_transactions=2")
-	listener, err := pgx.Connect(t.Context(), sender.Config().ConnString())
+	listener, err := connectURL(t.Context(), sender.Config().ConnString())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -242,25 +242,26 @@ func notifyDuring(t *testing.T, listener, sender *pgx.Conn, change func()) {
 }
 
 func TestNotificationsThroughFailover(t *testing.T) {
-	t.Parallel()
-	p, standby := writingPair(t)
-	wantCode(t, standby, "LISTEN c", "25006")
-	listener, direct := p.connect(p.front.addr), p.connect(p.nodes["s1a"].sqlAddr)
-	mustExec(t, listener, "LISTEN d")
-	mustExec(t, direct, "LISTEN d")
-	mustExec(t, standby, "NOTIFY d, 'forwarded'")
-	wantPayloads(t, listener, "forwarded")
-	wantPayloads(t, direct, "forwarded")
-	notifyDuring(t, listener, p.connect(p.front.addr), func() {
-		p.switchTo("s1b", standby)
-		if _, err := direct.WaitForNotification(t.Context()); err == nil {
-			t.Error("a listener of the old primary is still connected")
-		}
-		p.published("s1b", "s1a")
-		p.kill("s1b")
-		eventually(t, "a write", func() error {
-			_, err := listener.Exec(t.Context(), "UPDATE t SET v = 'b'")
-			return err
+	inFakeTime(t, func(t *testing.T) {
+		p, standby := writingPair(t)
+		wantCode(t, standby, "LISTEN c", "25006")
+		listener, direct := p.connect(p.front.addr), p.connect(p.nodes["s1a"].sqlAddr)
+		mustExec(t, listener, "LISTEN d")
+		mustExec(t, direct, "LISTEN d")
+		mustExec(t, standby, "NOTIFY d, 'forwarded'")
+		wantPayloads(t, listener, "forwarded")
+		wantPayloads(t, direct, "forwarded")
+		notifyDuring(t, listener, p.connect(p.front.addr), func() {
+			p.switchTo("s1b", standby)
+			if _, err := direct.WaitForNotification(t.Context()); err == nil {
+				t.Error("a listener of the old primary is still connected")
+			}
+			p.published("s1b", "s1a")
+			p.kill("s1b")
+			eventually(t, "a write", func() error {
+				_, err := listener.Exec(t.Context(), "UPDATE t SET v = 'b'")
+				return err
+			})
 		})
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -21,25 +22,26 @@ import (
 
 const testPassword = "a password for tests"
 
-// pair is a shard of nodes in this process, with a router in front, over loopback and a
-// control store in memory.
+// pair is a shard of nodes in this process, with a router in front and a control store in memory.
+// In real time it uses loopback, and no lease expires by itself; see inFakeTime and expireLease.
 type pair struct {
 	t       *testing.T
 	store   *consensus.Fake
 	options memberOptions // of all nodes
 	dirs    map[string]string
 	nodes   map[string]*member
+	ahead   map[string]*atomic.Int64 // how far expireLease has put each node's lease clock forward
 	front   *front
 	dial    func(ctx context.Context, addr string) (net.Conn, error) // the router's; nil: the usual
 	steps   *steps                                                   // where a router that drives a job ends; nil: nowhere
 	cells   time.Duration                                            // how often the router looks at cells; 0: as usual
 }
 
-// brisk fails over soon. On a busy machine a primary, above all under the race detector, would lose a
-// lease of ha.FastProfile without a fault.
-var brisk = func() ha.Profile {
+// steady is the profile in real time. However busy the machine is, no primary loses its lease and no
+// standby leaves the sync set.
+var steady = func() ha.Profile {
 	p := ha.FastProfile
-	p.TTL, p.Renew, p.Margin, p.Degrade = max(2, slower)*p.TTL, slower*p.Renew, slower*p.Margin, slower*p.Degrade
+	p.TTL, p.Degrade, p.Seal = time.Hour, time.Hour, 10*time.Second
 	return p
 }()
 
@@ -49,12 +51,17 @@ func newPair(t *testing.T) *pair {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &pair{t: t, store: consensus.NewFake(), dirs: map[string]string{}, nodes: map[string]*member{}}
+	p := &pair{t: t, store: consensus.NewFake(), dirs: map[string]string{}, nodes: map[string]*member{}, ahead: map[string]*atomic.Int64{}}
 	p.options = memberOptions{
 		world:   World{CacheBytes: 1 << 20, SegmentBytes: 1 << 20, Logger: slog.New(slog.NewTextHandler(testLog{t}, &slog.HandlerOptions{Level: slog.LevelWarn}))},
 		cluster: "test", shard: 1, sql: "127.0.0.1:0", native: "127.0.0.1:0", auto: true,
-		mode: ha.SemiSync, class: ha.SemiSync, profile: brisk,
+		mode: ha.SemiSync, class: ha.SemiSync, profile: steady,
 		database: "heliosdb", verifier: v.String(), secret: auth.NewPassword(), slots: 16,
+	}
+	if simulated != nil {
+		w := &p.options.world
+		w.Listen, w.Dial, w.FS = simulated.Listen, dial, simulated.disk
+		p.options.profile = ha.FastProfile
 	}
 	t.TempDir() // the first one says when all are removed: after the nodes have stopped
 	t.Cleanup(func() {
@@ -85,10 +92,12 @@ func (p *pair) start(id string, change ...func(*memberOptions)) *member {
 	p.store.Cut(id, consensus.Connected)
 	o := p.options
 	o.id, o.data, o.store = id, p.dirs[id], p.store.Client(id)
+	booted, ahead := time.Now().Add(-time.Hour), new(atomic.Int64)
+	p.ahead[id], o.world.Now = ahead, func() time.Duration { return time.Since(booted) + time.Duration(ahead.Load()) }
 	for _, f := range change {
 		f(&o)
 	}
-	ctx, cancel := context.WithTimeout(p.t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(p.t.Context(), waitLimit())
 	defer cancel()
 	m, err := startMember(ctx, o)
 	if err != nil {
@@ -109,6 +118,26 @@ func (p *pair) kill(id string) {
 	reservePort(p.t, m.sqlAddr)
 	reservePort(p.t, m.nativeAddr)
 	delete(p.nodes, id)
+}
+
+// expireLease puts a standby's lease clock forward until the lease of its killed primary has run out.
+// It is for tests that must run in real time, such as those with PostgreSQL.
+func (p *pair) expireLease(standby string) {
+	p.t.Helper()
+	m := p.nodes[standby]
+	// The lease counts from the last news of the primary, so all of that must have arrived.
+	eventually(p.t, "the last renewal on "+standby, func() error {
+		stored, _, err := consensus.Lease[ha.Lease](p.store.Client("test"), m.o.shard).Load(p.t.Context())
+		if err != nil {
+			return err
+		}
+		seen := m.ha.Lease()
+		if stream, _ := m.ha.Primary(); stream.State == "streaming" || seen.Term != stored.Term || seen.Renewal != stored.Renewal {
+			return fmt.Errorf("it is %s, and has seen %+v of %+v", stream.State, seen, stored)
+		}
+		return nil
+	})
+	p.ahead[standby].Add(int64(m.o.profile.TTL + time.Minute))
 }
 
 // founding is the map of the nodes that run.
@@ -157,7 +186,7 @@ func (p *pair) route() *pgx.Conn {
 func (p *pair) connect(addr string) (conn *pgx.Conn) {
 	p.t.Helper()
 	eventually(p.t, "a session at "+addr, func() (err error) {
-		conn, err = pgx.Connect(p.t.Context(), fmt.Sprintf("postgres://helios:%s@%s/heliosdb", "a%20password%20for%20tests", addr))
+		conn, err = connectURL(p.t.Context(), fmt.Sprintf("postgres://helios:%s@%s/heliosdb", "a%20password%20for%20tests", addr))
 		return err
 	})
 	p.t.Cleanup(func() { conn.Close(context.Background()) }) //nolint:errcheck // its node may be gone
@@ -183,10 +212,19 @@ func mustExec(t *testing.T, conn *pgx.Conn, text string) {
 	}
 }
 
+// waitLimit is how long a test waits for what must happen. In real time it only tells a hang from a
+// busy machine.
+func waitLimit() time.Duration {
+	if simulated != nil {
+		return 30 * time.Second
+	}
+	return 2 * time.Minute
+}
+
 // eventually waits until check is content.
 func eventually(t *testing.T, what string, check func() error) {
 	t.Helper()
-	eventuallyWithin(t, 30*time.Second, what, check)
+	eventuallyWithin(t, waitLimit(), what, check)
 }
 
 func eventuallyWithin(t *testing.T, timeout time.Duration, what string, check func() error) {
@@ -205,63 +243,64 @@ func eventuallyWithin(t *testing.T, timeout time.Duration, what string, check fu
 // TestReplacedStandby: a standby that joined after the cluster was founded takes over like
 // any other, and clients of the router reach it.
 func TestReplacedStandby(t *testing.T) {
-	t.Parallel()
-	p := newPair(t)
-	p.start("s1a", first)
-	p.start("s1b")
-	conn := p.route()
-	mustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY)")
-	p.published("s1a", "s1b")
-	p.kill("s1b")
-	p.start("s1c")
-	p.published("s1a", "s1c")
-	mustExec(t, conn, "INSERT INTO t VALUES (1)")
-	p.kill("s1a")
-	eventually(t, "a write after the failover", func() error {
-		_, err := conn.Exec(t.Context(), "INSERT INTO t VALUES (2)")
-		return err
+	inFakeTime(t, func(t *testing.T) {
+		p := newPair(t)
+		p.start("s1a", first)
+		p.start("s1b")
+		conn := p.route()
+		mustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY)")
+		p.published("s1a", "s1b")
+		p.kill("s1b")
+		p.start("s1c")
+		p.published("s1a", "s1c")
+		mustExec(t, conn, "INSERT INTO t VALUES (1)")
+		p.kill("s1a")
+		eventually(t, "a write after the failover", func() error {
+			_, err := conn.Exec(t.Context(), "INSERT INTO t VALUES (2)")
+			return err
+		})
+		var n int
+		if err := conn.QueryRow(t.Context(), "SELECT count(*) FROM t").Scan(&n); n != 2 || err != nil {
+			t.Errorf("got %d rows, %v, want 2", n, err)
+		}
+		s, _ := p.front.current.Load().Shard(1)
+		if s.Primary != "s1c" {
+			t.Errorf("the map has primary %q, want s1c", s.Primary)
+		}
 	})
-	var n int
-	if err := conn.QueryRow(t.Context(), "SELECT count(*) FROM t").Scan(&n); n != 2 || err != nil {
-		t.Errorf("got %d rows, %v, want 2", n, err)
-	}
-	s, _ := p.front.current.Load().Shard(1)
-	if s.Primary != "s1c" {
-		t.Errorf("the map has primary %q, want s1c", s.Primary)
-	}
 }
 
 // TestOtherPorts: nodes that come back on other ports are found there, by each other and
 // by the router.
 func TestOtherPorts(t *testing.T) {
-	p := newPair(t)
-	p.start("s1a", first)
-	p.start("s1b")
-	conn := p.route()
-	mustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY)")
-	p.published("s1a", "s1b")
-	for i, id := range []string{"s1b", "s1a"} {
-		p.kill(id)
-		p.start(id, first) // on free ports
-		eventually(t, "a write after the restart of "+id, func() error {
-			_, err := conn.Exec(t.Context(), fmt.Sprintf("INSERT INTO t VALUES (%d) ON CONFLICT DO NOTHING", i))
-			return err
-		})
-	}
-	s, _ := p.front.current.Load().Shard(1)
-	standby := "s1b"
-	if s.Primary == standby {
-		standby = "s1a"
-	}
-	p.published(s.Primary, standby)
+	inFakeTime(t, func(t *testing.T) {
+		p := newPair(t)
+		p.start("s1a", first)
+		p.start("s1b")
+		conn := p.route()
+		mustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY)")
+		p.published("s1a", "s1b")
+		for i, id := range []string{"s1b", "s1a"} {
+			p.kill(id)
+			p.start(id, first) // on free ports
+			eventually(t, "a write after the restart of "+id, func() error {
+				_, err := conn.Exec(t.Context(), fmt.Sprintf("INSERT INTO t VALUES (%d) ON CONFLICT DO NOTHING", i))
+				return err
+			})
+		}
+		s, _ := p.front.current.Load().Shard(1)
+		standby := "s1b"
+		if s.Primary == standby {
+			standby = "s1a"
+		}
+		p.published(s.Primary, standby)
+	})
 }
 
 // TestPlannedStop: a primary that is stopped hands its lease over, so that its standby need
 // not wait until it has run out; and comes back at once when it has no standby.
 func TestPlannedStop(t *testing.T) {
 	p := newPair(t)
-	p.options.profile = ha.DefaultProfile
-	p.options.profile.TTL = time.Hour
 	p.start("s1a", first)
 	p.start("s1b")
 	conn := p.route()
@@ -469,24 +508,26 @@ func TestFailoverHistory(t *testing.T) {
 // TestStrayDirectory: a standby whose directory belongs to another cluster of the same name
 // stops, and has its rows when it is back where it belongs.
 func TestStrayDirectory(t *testing.T) {
-	here, there := newPair(t), newPair(t)
-	for _, p := range []*pair{here, there} {
-		p.start("s1a", first)
-		p.start("s1b")
-		mustExec(t, p.route(), "CREATE TABLE t (id int PRIMARY KEY)")
-		p.published("s1a", "s1b")
-		p.kill("s1b")
-	}
-	here.dirs["s1b"] = there.dirs["s1b"]
-	select {
-	case err := <-here.start("s1b").failed:
-		if !strings.Contains(err.Error(), "belongs to another cluster") {
-			t.Errorf("it stopped with %v", err)
+	inFakeTime(t, func(t *testing.T) {
+		here, there := newPair(t), newPair(t)
+		for _, p := range []*pair{here, there} {
+			p.start("s1a", first)
+			p.start("s1b")
+			mustExec(t, p.route(), "CREATE TABLE t (id int PRIMARY KEY)")
+			p.published("s1a", "s1b")
+			p.kill("s1b")
 		}
-	case <-time.After(time.Minute):
-		t.Error("it follows the other cluster's primary")
-	}
-	here.kill("s1b")
-	there.start("s1b")
-	there.published("s1a", "s1b")
+		here.dirs["s1b"] = there.dirs["s1b"]
+		select {
+		case err := <-here.start("s1b").failed:
+			if !strings.Contains(err.Error(), "belongs to another cluster") {
+				t.Errorf("it stopped with %v", err)
+			}
+		case <-time.After(time.Minute):
+			t.Error("it follows the other cluster's primary")
+		}
+		here.kill("s1b")
+		there.start("s1b")
+		there.published("s1a", "s1b")
+	})
 }

@@ -75,43 +75,45 @@ func (e *reachable) lists(want string) {
 // TestPreparedEverywhere: what a client has prepared in one way it lists and ends in any other, by
 // the name that it gave, also when the roles of the nodes have changed or the nodes are new.
 func TestPreparedEverywhere(t *testing.T) {
-	e := newReachable(t)
-	ways := []string{"s1a", "s1b", "router", "proxy"}
-	prepare := func() {
-		t.Helper()
-		for i, way := range ways {
-			e.run(way, fmt.Sprintf("BEGIN; INSERT INTO t VALUES (%d, 'new'); PREPARE TRANSACTION 'by %s'", 10+i, way))
+	inFakeTime(t, func(t *testing.T) {
+		e := newReachable(t)
+		ways := []string{"s1a", "s1b", "router", "proxy"}
+		prepare := func() {
+			t.Helper()
+			for i, way := range ways {
+				e.run(way, fmt.Sprintf("BEGIN; INSERT INTO t VALUES (%d, 'new'); PREPARE TRANSACTION 'by %s'", 10+i, way))
+			}
+			e.lists("by proxy helios heliosdb, by router helios heliosdb, by s1a helios heliosdb, by s1b helios heliosdb")
+			for i, way := range ways {
+				e.refused(way, "BEGIN; PREPARE TRANSACTION 'by "+ways[(i+1)%4]+"'", "42710")
+			}
 		}
-		e.lists("by proxy helios heliosdb, by router helios heliosdb, by s1a helios heliosdb, by s1b helios heliosdb")
-		for i, way := range ways {
-			e.refused(way, "BEGIN; PREPARE TRANSACTION 'by "+ways[(i+1)%4]+"'", "42710")
+		// end has each way end what another one has prepared, by as many steps around.
+		end := func(steps int) {
+			t.Helper()
+			for i, way := range ways {
+				verb := []string{"COMMIT", "ROLLBACK"}[i%2]
+				e.run(way, verb+" PREPARED 'by "+ways[(i+steps)%4]+"'")
+				e.refused(way, verb+" PREPARED 'by "+ways[(i+steps)%4]+"'", "42704")
+			}
+			e.lists("")
+			if n := count(t, e.connect(e.front.addr), "WITH d AS (DELETE FROM t WHERE v = 'new' RETURNING 1) SELECT count(*) FROM d"); n != 2 {
+				t.Errorf("%d rows are there, want those of the two that were committed", n)
+			}
 		}
-	}
-	// end has each way end what another one has prepared, by as many steps around.
-	end := func(steps int) {
-		t.Helper()
-		for i, way := range ways {
-			verb := []string{"COMMIT", "ROLLBACK"}[i%2]
-			e.run(way, verb+" PREPARED 'by "+ways[(i+steps)%4]+"'")
-			e.refused(way, verb+" PREPARED 'by "+ways[(i+steps)%4]+"'", "42704")
-		}
-		e.lists("")
-		if n := count(t, e.connect(e.front.addr), "WITH d AS (DELETE FROM t WHERE v = 'new' RETURNING 1) SELECT count(*) FROM d"); n != 2 {
-			t.Errorf("%d rows are there, want those of the two that were committed", n)
-		}
-	}
-	prepare()
-	end(1)
-	prepare()
-	e.switchTo("s1b", e.connect(e.front.addr))
-	end(2)
-	e.published("s1b", "s1a")
-	prepare()
-	e.kill("s1b")
-	e.start("s1b")
-	e.ways["s1b"] = e.nodes["s1b"].sqlAddr
-	eventually(t, "a primary", func() error { return e.try("proxy", "DELETE FROM t WHERE id = 0") })
-	end(3)
+		prepare()
+		end(1)
+		prepare()
+		e.switchTo("s1b", e.connect(e.front.addr))
+		end(2)
+		e.published("s1b", "s1a")
+		prepare()
+		e.kill("s1b")
+		e.start("s1b")
+		e.ways["s1b"] = e.nodes["s1b"].sqlAddr
+		eventually(t, "a primary", func() error { return e.try("proxy", "DELETE FROM t WHERE id = 0") })
+		end(3)
+	})
 }
 
 // TestPreparedBelongs: only its owner and superusers end what is prepared, and only in its database.
@@ -125,7 +127,7 @@ func TestPreparedBelongs(t *testing.T) {
 		})
 	}
 	for way, addr := range e.ways {
-		there, err := pgx.Connect(t.Context(), "postgres://helios:a%20password%20for%20tests@"+addr+"/other")
+		there, err := connectURL(t.Context(), "postgres://helios:a%20password%20for%20tests@"+addr+"/other")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -185,16 +187,17 @@ func TestPreparedOverShards(t *testing.T) {
 // TestFinishPreparedWithoutLease requires that COMMIT PREPARED on a primary whose lease has expired
 // waits for the shard's next primary, which may be the same node.
 func TestFinishPreparedWithoutLease(t *testing.T) {
-	t.Parallel()
-	p := newPair(t)
-	a := p.start("s1a", first, alone)
-	conn := p.connect(a.sqlAddr)
-	mustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY)")
-	mustExec(t, conn, "BEGIN; INSERT INTO t VALUES (1); PREPARE TRANSACTION 'x'")
-	p.store.Cut("s1a", consensus.CutOff)
-	for a.ha.LeaseValid() {
-		time.Sleep(100 * time.Microsecond) // short, so that the node has seldom stepped down yet
-	}
-	defer time.AfterFunc(100*time.Millisecond, func() { p.store.Cut("s1a", consensus.Connected) }).Stop()
-	mustExec(t, conn, "COMMIT PREPARED 'x'")
+	inFakeTime(t, func(t *testing.T) {
+		p := newPair(t)
+		a := p.start("s1a", first, alone)
+		conn := p.connect(a.sqlAddr)
+		mustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY)")
+		mustExec(t, conn, "BEGIN; INSERT INTO t VALUES (1); PREPARE TRANSACTION 'x'")
+		p.store.Cut("s1a", consensus.CutOff)
+		for a.ha.LeaseValid() {
+			time.Sleep(100 * time.Microsecond) // short, so that the node has seldom stepped down yet
+		}
+		defer time.AfterFunc(100*time.Millisecond, func() { p.store.Cut("s1a", consensus.Connected) }).Stop()
+		mustExec(t, conn, "COMMIT PREPARED 'x'")
+	})
 }

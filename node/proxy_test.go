@@ -53,29 +53,31 @@ func TestMayRead(t *testing.T) {
 // TestAskState: a standby without a primary lacks nothing, but tells for how long it has heard
 // nothing.
 func TestAskState(t *testing.T) {
-	p := newPair(t)
-	p.options.auto = false
-	p.start("s1a", first, alone)
-	p.start("s1b", alone)
-	p.published("s1a", "s1b")
-	conn := p.connect(p.nodes["s1b"].sqlAddr)
-	asks := func(want string) {
-		t.Helper()
-		eventually(t, want, func() error {
-			var state string
-			var lag, silent *int64
-			if err := conn.QueryRow(t.Context(), askState+"'s1b'").Scan(&state, &lag, &silent); err != nil {
-				return err
-			}
-			if got := fmt.Sprint(lag != nil && *lag == 0, silent != nil && *silent >= 2); got != want {
-				return fmt.Errorf("%s, lag %v, silent %v", state, lag, silent)
-			}
-			return nil
-		})
-	}
-	asks("true false")
-	p.kill("s1a")
-	asks("false true") // without a stream it does not know its lag
+	inFakeTime(t, func(t *testing.T) {
+		p := newPair(t)
+		p.options.auto = false
+		p.start("s1a", first, alone)
+		p.start("s1b", alone)
+		p.published("s1a", "s1b")
+		conn := p.connect(p.nodes["s1b"].sqlAddr)
+		asks := func(want string) {
+			t.Helper()
+			eventually(t, want, func() error {
+				var state string
+				var lag, silent *int64
+				if err := conn.QueryRow(t.Context(), askState+"'s1b'").Scan(&state, &lag, &silent); err != nil {
+					return err
+				}
+				if got := fmt.Sprint(lag != nil && *lag == 0, silent != nil && *silent >= 2); got != want {
+					return fmt.Errorf("%s, lag %v, silent %v", state, lag, silent)
+				}
+				return nil
+			})
+		}
+		asks("true false")
+		p.kill("s1a")
+		asks("false true") // without a stream it does not know its lag
+	})
 }
 
 // TestSessionToken: what a session has committed, another one sees that is given its token, on
@@ -175,205 +177,211 @@ func count(t *testing.T, conn *pgx.Conn, text string) int {
 // another by certificates: reads are spread, see what their session wrote, and go on without
 // the primary; writes wait for one. Proves S45, S81, S89, S90.
 func TestProxy(t *testing.T) {
-	p := newPair(t)
-	var err error
-	if p.options.world.Trust, err = auth.NewTrust(p.options.secret, auth.NodeRole, "test", time.Now()); err != nil {
-		t.Fatal(err)
-	}
-	p.options.auto = false
-	p.options.observers = []string{"o1:7000", "o2:7000"}
-	p.start("s1a", first, alone)
-	p.start("s1b", alone)
-	p.start("s1c", alone, func(o *memberOptions) { o.class = ha.Async })
-	const wait = 3 * time.Second
-	conn, log := p.proxied(wait)
-	mustExec(t, conn, "CREATE TABLE t (id serial PRIMARY KEY, v int)")
-	eventually(t, "all nodes are up", func() error {
-		for id := range p.nodes {
-			if !p.front.fleet.up(id) {
-				return errors.New(id + " is down")
+	inFakeTime(t, func(t *testing.T) {
+		p := newPair(t)
+		var err error
+		if p.options.world.Trust, err = auth.NewTrust(p.options.secret, auth.NodeRole, "test", time.Now()); err != nil {
+			t.Fatal(err)
+		}
+		p.options.auto = false
+		p.options.observers = []string{"o1:7000", "o2:7000"}
+		p.start("s1a", first, alone)
+		p.start("s1b", alone)
+		p.start("s1c", alone, func(o *memberOptions) { o.class = ha.Async })
+		const wait = 3 * time.Second
+		conn, log := p.proxied(wait)
+		mustExec(t, conn, "CREATE TABLE t (id serial PRIMARY KEY, v int)")
+		eventually(t, "all nodes are up", func() error {
+			for id := range p.nodes {
+				if !p.front.fleet.up(id) {
+					return errors.New(id + " is down")
+				}
+			}
+			return nil
+		})
+		nodes := []string{"127.0.0.1:1", p.nodes["s1b"].sqlAddr} // nobody is at the first
+		if got, err := askObservers(t.Context(), p.options.world, p.options.secret, nodes); err != nil || !slices.Equal(got, p.options.observers) {
+			t.Errorf("a standby says that the observers are %v, %v", got, err)
+		}
+		for i := range 30 {
+			mustExec(t, conn, fmt.Sprintf("INSERT INTO t (v) VALUES (%d)", i))
+			if n := count(t, conn, "SELECT count(*) FROM t"); n != i+1 {
+				t.Fatalf("after %d writes the session sees %d rows", i+1, n)
 			}
 		}
-		return nil
-	})
-	nodes := []string{"127.0.0.1:1", p.nodes["s1b"].sqlAddr} // nobody is at the first
-	if got, err := askObservers(t.Context(), p.options.world, p.options.secret, nodes); err != nil || !slices.Equal(got, p.options.observers) {
-		t.Errorf("a standby says that the observers are %v, %v", got, err)
-	}
-	for i := range 30 {
-		mustExec(t, conn, fmt.Sprintf("INSERT INTO t (v) VALUES (%d)", i))
-		if n := count(t, conn, "SELECT count(*) FROM t"); n != i+1 {
-			t.Fatalf("after %d writes the session sees %d rows", i+1, n)
+		if n := count(t, conn, "SELECT count(*) FROM t a, t b WHERE a.v = b.id - 1 AND (SELECT max(v) FROM t) = 29"); n == 0 {
+			t.Error("a join over one snapshot finds nothing")
 		}
-	}
-	if n := count(t, conn, "SELECT count(*) FROM t a, t b WHERE a.v = b.id - 1 AND (SELECT max(v) FROM t) = 29"); n == 0 {
-		t.Error("a join over one snapshot finds nothing")
-	}
-	if got := log.backends("read"); len(got) != 3 {
-		t.Errorf("reads went to %v, want all three nodes", got)
-	}
-	if got := log.backends("write"); len(got) != 1 || got["s1a"] == 0 {
-		t.Errorf("writes went to %v, want the primary alone", got)
-	}
-	mustExec(t, conn, "SET helios.read_from = 'primary'")
-	before := log.backends("read")["s1a"]
-	for range 4 {
-		count(t, conn, "SELECT count(*) FROM t")
-	}
-	if got := log.backends("read")["s1a"]; got != before+4 {
-		t.Errorf("with helios.read_from = primary %d of 4 reads went there", got-before)
-	}
-	mustExec(t, conn, "SET helios.read_from = 'any'")
+		if got := log.backends("read"); len(got) != 3 {
+			t.Errorf("reads went to %v, want all three nodes", got)
+		}
+		if got := log.backends("write"); len(got) != 1 || got["s1a"] == 0 {
+			t.Errorf("writes went to %v, want the primary alone", got)
+		}
+		mustExec(t, conn, "SET helios.read_from = 'primary'")
+		before := log.backends("read")["s1a"]
+		for range 4 {
+			count(t, conn, "SELECT count(*) FROM t")
+		}
+		if got := log.backends("read")["s1a"]; got != before+4 {
+			t.Errorf("with helios.read_from = primary %d of 4 reads went there", got-before)
+		}
+		mustExec(t, conn, "SET helios.read_from = 'any'")
 
-	standby := p.connect(p.nodes["s1b"].sqlAddr)
-	mustExec(t, standby, "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")
-	was := count(t, standby, "SELECT count(*) FROM t")
-	mustExec(t, p.connect(p.nodes["s1b"].sqlAddr), "INSERT INTO t (v) VALUES (0)")
-	eventually(t, "the row arrives at the standby", func() error {
-		if n := count(t, p.connect(p.nodes["s1b"].sqlAddr), "SELECT count(*) FROM t"); n != 31 {
-			return fmt.Errorf("%d rows", n)
+		standby := p.connect(p.nodes["s1b"].sqlAddr)
+		mustExec(t, standby, "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")
+		was := count(t, standby, "SELECT count(*) FROM t")
+		mustExec(t, p.connect(p.nodes["s1b"].sqlAddr), "INSERT INTO t (v) VALUES (0)")
+		eventually(t, "the row arrives at the standby", func() error {
+			if n := count(t, p.connect(p.nodes["s1b"].sqlAddr), "SELECT count(*) FROM t"); n != 31 {
+				return fmt.Errorf("%d rows", n)
+			}
+			return nil
+		})
+		if n := count(t, standby, "SELECT count(*) FROM t"); n != was {
+			t.Errorf("REPEATABLE READ on a standby sees %d rows, then %d", was, n)
 		}
-		return nil
-	})
-	if n := count(t, standby, "SELECT count(*) FROM t"); n != was {
-		t.Errorf("REPEATABLE READ on a standby sees %d rows, then %d", was, n)
-	}
-	mustExec(t, standby, "COMMIT")
-	mustExec(t, conn, "DELETE FROM t WHERE id = (SELECT max(id) FROM t)")
+		mustExec(t, standby, "COMMIT")
+		mustExec(t, conn, "DELETE FROM t WHERE id = (SELECT max(id) FROM t)")
 
-	p.nodes["s1a"].stop()
-	delete(p.nodes, "s1a")
-	for range 10 {
-		if n := count(t, conn, "SELECT count(*) FROM t"); n != 30 {
-			t.Errorf("without the primary %d rows are there", n)
+		p.nodes["s1a"].stop()
+		delete(p.nodes, "s1a")
+		for range 10 {
+			if n := count(t, conn, "SELECT count(*) FROM t"); n != 30 {
+				t.Errorf("without the primary %d rows are there", n)
+			}
 		}
-	}
-	began := time.Now()
-	_, err = conn.Exec(t.Context(), "INSERT INTO t (v) VALUES (99)")
-	var pg *pgconn.PgError
-	if !errors.As(err, &pg) || pg.Code != "57P03" {
-		t.Errorf("a write without a primary: %v, want 57P03", err)
-	}
-	if took := time.Since(began); took < wait-500*time.Millisecond || took > 2*wait {
-		t.Errorf("the write waited for %v, want about %v", took, wait)
-	}
-	written := make(chan error, 1)
-	other := p.connect(p.front.addr)
-	go func() {
-		_, err := other.Exec(t.Context(), "INSERT INTO t (v) VALUES (100)")
-		written <- err
-	}()
-	p.start("s1a", first, alone)
-	if err := <-written; err != nil {
-		t.Errorf("the primary came back, and the write that waited failed: %v", err)
-	}
-	if n := count(t, other, "SELECT count(*) FROM t WHERE v = 100"); n != 1 {
-		t.Errorf("the write that waited is there %d times", n)
-	}
+		began := time.Now()
+		_, err = conn.Exec(t.Context(), "INSERT INTO t (v) VALUES (99)")
+		var pg *pgconn.PgError
+		if !errors.As(err, &pg) || pg.Code != "57P03" {
+			t.Errorf("a write without a primary: %v, want 57P03", err)
+		}
+		if took := time.Since(began); took < wait-500*time.Millisecond || took > 2*wait {
+			t.Errorf("the write waited for %v, want about %v", took, wait)
+		}
+		written := make(chan error, 1)
+		other := p.connect(p.front.addr)
+		go func() {
+			_, err := other.Exec(t.Context(), "INSERT INTO t (v) VALUES (100)")
+			written <- err
+		}()
+		p.start("s1a", first, alone)
+		if err := <-written; err != nil {
+			t.Errorf("the primary came back, and the write that waited failed: %v", err)
+		}
+		if n := count(t, other, "SELECT count(*) FROM t WHERE v = 100"); n != 1 {
+			t.Errorf("the write that waited is there %d times", n)
+		}
+	})
 }
 
 // TestReadFrom: helios.read_from is a setting as others are: of a connection, a role, a
 // transaction.
 func TestReadFrom(t *testing.T) {
-	p := newPair(t)
-	p.start("s1a", first, alone)
-	p.start("s1b", alone)
-	p.published("s1a", "s1b")
-	conn, log := p.proxied(time.Minute)
-	mustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY)")
-	reads := func(conn *pgx.Conn, want string, nodes int) {
-		t.Helper()
-		var got string
-		if err := conn.QueryRow(t.Context(), "SHOW helios.read_from").Scan(&got); err != nil || got != want {
-			t.Errorf("SHOW helios.read_from gives %q, %v, want %q", got, err, want)
-		}
-		before := log.backends("read")
-		for range 4 {
-			count(t, conn, "SELECT count(*) FROM t")
-		}
-		after, used := log.backends("read"), 0
-		for id, n := range after {
-			if n > before[id] {
-				used++
+	inFakeTime(t, func(t *testing.T) {
+		p := newPair(t)
+		p.start("s1a", first, alone)
+		p.start("s1b", alone)
+		p.published("s1a", "s1b")
+		conn, log := p.proxied(time.Minute)
+		mustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY)")
+		reads := func(conn *pgx.Conn, want string, nodes int) {
+			t.Helper()
+			var got string
+			if err := conn.QueryRow(t.Context(), "SHOW helios.read_from").Scan(&got); err != nil || got != want {
+				t.Errorf("SHOW helios.read_from gives %q, %v, want %q", got, err, want)
+			}
+			before := log.backends("read")
+			for range 4 {
+				count(t, conn, "SELECT count(*) FROM t")
+			}
+			after, used := log.backends("read"), 0
+			for id, n := range after {
+				if n > before[id] {
+					used++
+				}
+			}
+			if used != nodes || nodes == 1 && after["s1a"] != before["s1a"]+4 {
+				t.Errorf("with %q reads went to %v, before %v", want, after, before)
 			}
 		}
-		if used != nodes || nodes == 1 && after["s1a"] != before["s1a"]+4 {
-			t.Errorf("with %q reads went to %v, before %v", want, after, before)
+		reads(conn, "any", 2)
+		mustExec(t, conn, "BEGIN READ ONLY; SET LOCAL helios.read_from = 'primary'")
+		reads(conn, "primary", 1)
+		mustExec(t, conn, "COMMIT")
+		reads(conn, "any", 2)
+		mustExec(t, conn, "SET helios.read_from = 'primary'; RESET helios.read_from")
+		reads(conn, "any", 2)
+		options := conn.Config()
+		options.RuntimeParams["options"] = "-c helios.read_from=primary"
+		other, err := pgx.ConnectConfig(t.Context(), options)
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	reads(conn, "any", 2)
-	mustExec(t, conn, "BEGIN READ ONLY; SET LOCAL helios.read_from = 'primary'")
-	reads(conn, "primary", 1)
-	mustExec(t, conn, "COMMIT")
-	reads(conn, "any", 2)
-	mustExec(t, conn, "SET helios.read_from = 'primary'; RESET helios.read_from")
-	reads(conn, "any", 2)
-	options := conn.Config()
-	options.RuntimeParams["options"] = "-c helios.read_from=primary"
-	other, err := pgx.ConnectConfig(t.Context(), options)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer other.Close(context.Background()) //nolint:errcheck // the test is over
-	reads(other, "primary", 1)
-	mustExec(t, conn, "ALTER ROLE helios SET helios.read_from = 'primary'")
-	reads(p.connect(p.front.addr), "primary", 1)
-	if _, err := conn.Exec(t.Context(), "SET helios.read_from = 'nobody'"); codeOf(err) != "22023" {
-		t.Errorf("another value: %v, want 22023", err)
-	}
+		defer other.Close(context.Background()) //nolint:errcheck // the test is over
+		reads(other, "primary", 1)
+		mustExec(t, conn, "ALTER ROLE helios SET helios.read_from = 'primary'")
+		reads(p.connect(p.front.addr), "primary", 1)
+		if _, err := conn.Exec(t.Context(), "SET helios.read_from = 'nobody'"); codeOf(err) != "22023" {
+			t.Errorf("another value: %v, want 22023", err)
+		}
+	})
 }
 
 // TestHandover gives the operators' orders through a proxy: the role goes to a standby and
 // back without a lost write, and to a standby whose primary is gone. Proves S87.
 func TestHandover(t *testing.T) {
-	p := newPair(t)
-	p.options.auto = false
-	p.start("s1a", first, alone)
-	p.start("s1b", alone)
-	conn, _ := p.proxied(20 * time.Second)
-	mustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY)")
-	p.published("s1a", "s1b")
-	done := make(chan error, 1)
-	stop := make(chan struct{})
-	writer := p.connect(p.front.addr)
-	written := 0
-	go func() {
-		for {
-			select {
-			case <-stop:
-				done <- nil
-				return
-			default:
+	inFakeTime(t, func(t *testing.T) {
+		p := newPair(t)
+		p.options.auto = false
+		p.start("s1a", first, alone)
+		p.start("s1b", alone)
+		conn, _ := p.proxied(20 * time.Second)
+		mustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY)")
+		p.published("s1a", "s1b")
+		done := make(chan error, 1)
+		stop := make(chan struct{})
+		writer := p.connect(p.front.addr)
+		written := 0
+		go func() {
+			for {
+				select {
+				case <-stop:
+					done <- nil
+					return
+				default:
+				}
+				if _, err := writer.Exec(context.Background(), fmt.Sprintf("INSERT INTO t VALUES (%d)", written)); err != nil {
+					done <- fmt.Errorf("write %d: %w", written, err)
+					return
+				}
+				written++
 			}
-			if _, err := writer.Exec(context.Background(), fmt.Sprintf("INSERT INTO t VALUES (%d)", written)); err != nil {
-				done <- fmt.Errorf("write %d: %w", written, err)
-				return
-			}
-			written++
+		}()
+		mustExec(t, conn, "CALL helios.switchover('s1b')")
+		eventually(t, "the map names s1b", func() error { return p.led("s1b") })
+		p.published("s1b", "s1a")
+		mustExec(t, p.connect(p.nodes["s1a"].sqlAddr), "CALL helios.switchover()")
+		eventually(t, "the map names s1a", func() error { return p.led("s1a") })
+		close(stop)
+		if err := <-done; err != nil {
+			t.Errorf("a switchover failed a statement: %v", err)
 		}
-	}()
-	mustExec(t, conn, "CALL helios.switchover('s1b')")
-	eventually(t, "the map names s1b", func() error { return p.led("s1b") })
-	p.published("s1b", "s1a")
-	mustExec(t, p.connect(p.nodes["s1a"].sqlAddr), "CALL helios.switchover()")
-	eventually(t, "the map names s1a", func() error { return p.led("s1a") })
-	close(stop)
-	if err := <-done; err != nil {
-		t.Errorf("a switchover failed a statement: %v", err)
-	}
-	if n := count(t, conn, "SELECT count(*) FROM t"); n != written {
-		t.Errorf("%d writes succeeded, %d rows are there", written, n)
-	}
+		if n := count(t, conn, "SELECT count(*) FROM t"); n != written {
+			t.Errorf("%d writes succeeded, %d rows are there", written, n)
+		}
 
-	_, err := conn.Exec(t.Context(), "CALL helios.failover('s1b')")
-	if types.CodeOf(asTypes(err)) != "55000" {
-		t.Errorf("failover with a primary that serves: %v, want 55000", err)
-	}
-	p.published("s1a", "s1b")
-	p.kill("s1a")
-	mustExec(t, conn, "CALL helios.failover()")
-	eventually(t, "the map names s1b", func() error { return p.led("s1b") })
-	mustExec(t, conn, "INSERT INTO t VALUES (-1)")
+		_, err := conn.Exec(t.Context(), "CALL helios.failover('s1b')")
+		if types.CodeOf(asTypes(err)) != "55000" {
+			t.Errorf("failover with a primary that serves: %v, want 55000", err)
+		}
+		p.published("s1a", "s1b")
+		p.kill("s1a")
+		mustExec(t, conn, "CALL helios.failover()")
+		eventually(t, "the map names s1b", func() error { return p.led("s1b") })
+		mustExec(t, conn, "INSERT INTO t VALUES (-1)")
+	})
 }
 
 func (p *pair) led(by string) error {
@@ -467,7 +475,7 @@ func TestThroughStandby(t *testing.T) {
 	mustExec(t, standby, "CREATE ROLE reader LOGIN PASSWORD 'r'; GRANT SELECT ON t TO reader") // one commit, so both arrive together
 	var reader *pgx.Conn
 	eventually(t, "the role arrives", func() (err error) {
-		reader, err = pgx.Connect(ctx, fmt.Sprintf("postgres://reader:r@%s/heliosdb", p.nodes["s1b"].sqlAddr))
+		reader, err = connectURL(ctx, fmt.Sprintf("postgres://reader:r@%s/heliosdb", p.nodes["s1b"].sqlAddr))
 		return err
 	})
 	defer reader.Close(context.Background())

@@ -2,5 +2,5 @@
 
 package node
 
-// slower is how much longer a lease lasts where the race detector slows all.
+// slower is how much longer a region may be silent, and a test waits for it, where the race detector slows all.
 const slower = 4

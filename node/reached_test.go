@@ -29,8 +29,7 @@ func (c heldConn) Read(b []byte) (int, error) {
 // target has them, though commits wait for none: were it to take over, they would be nowhere.
 func TestMoveWaitsForStandby(t *testing.T) {
 	p := newPair(t)
-	p.options.mode, p.options.profile = ha.Async, ha.DefaultProfile
-	p.options.profile.Degrade = time.Hour // it is behind, not gone
+	p.options.mode = ha.Async
 	a, b, v, m := p.moving("CREATE TABLE t (id int PRIMARY KEY)", "INSERT INTO t SELECT generate_series(1, 1000)",
 		"CREATE SEQUENCE q", "CREATE SEQUENCE r", "CREATE SEQUENCE s", "CREATE SEQUENCE u")
 	var gate sync.RWMutex

@@ -111,7 +111,7 @@ func TestHotTenant(t *testing.T) {
 	runJob(t, conn, "set_weight(3, 100)")
 	wantShards(t, conn, "1 active 8, 2 active 4, 3 active 4")
 	runJob(t, conn, "move_slot(0, 2)")
-	wantText(t, conn, "SELECT shard FROM helios.slots WHERE slot = 0", "2")
+	awaitText(t, conn, "SELECT shard FROM helios.slots WHERE slot = 0", "2")
 	wantText(t, conn, "SELECT count(*) FROM orders", "2100")
 }
 

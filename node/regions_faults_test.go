@@ -39,13 +39,14 @@ func TestRegionsAmidFaults(t *testing.T) {
 	var load regionLoad
 	stop := load.start(g)
 
-	replicated := func(o *memberOptions) { o.shard, o.profile, o.world.region = 2, brisk, nil }
+	replicated := func(o *memberOptions) { o.shard, o.world.region = 2, nil }
 	b.start("s2a", first, replicated)
 	b.start("s2b", replicated)
 	runJob(t, b.conn, "reshard(2)")
 	mustExec(t, b.conn, "CALL helios.train('near', 4)")
 	b.published("s2a", "s2b")
 	b.kill("s2a")
+	b.expireLease("s2b")
 	awaitText(t, b.conn, "SELECT primary_node FROM helios.shards WHERE shard = 2", "s2b")
 	stopFirstRouter()
 	g.isolate(a)

@@ -108,9 +108,9 @@ func (r *testRegion) open() {
 // listen gives a region's endpoint, which no resolver sees, a free loopback port.
 func (g *testRegions) listen(addr string) (net.Listener, error) {
 	if !strings.Contains(addr, ".invalid:") {
-		return net.Listen("tcp", addr)
+		return listenAt(addr)
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := listenAt("127.0.0.1:0")
 	if err != nil {
 		return nil, err
 	}
@@ -122,18 +122,25 @@ func (g *testRegions) listen(addr string) (net.Listener, error) {
 
 func (g *testRegions) dial(ctx context.Context, from, to string) (net.Conn, error) {
 	if !strings.Contains(to, ".invalid:") {
-		return new(net.Dialer).DialContext(ctx, "tcp", to)
+		return dial(ctx, to)
+	}
+	g.mu.Lock()
+	addr, cut := g.ports[to], g.cut[from] || g.cut[to]
+	g.mu.Unlock()
+	if cut || addr == "" {
+		return nil, errors.New("the link is cut")
+	}
+	conn, err := dial(ctx, addr) // without the mutex, whose waiters would stop a fake clock
+	if err != nil {
+		return nil, err
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.cut[from] || g.cut[to] || g.ports[to] == "" {
-		return nil, errors.New("the link is cut")
+	if g.cut[from] || g.cut[to] {
+		return nil, errors.Join(errors.New("the link is cut"), conn.Close())
 	}
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", g.ports[to])
-	if err == nil {
-		g.links = append(g.links, regionLink{from, to, conn})
-	}
-	return conn, err
+	g.links = append(g.links, regionLink{from, to, conn})
+	return conn, nil
 }
 
 // isolate cuts some regions off, and reconnects all others.
@@ -370,42 +377,43 @@ func TestS19S21RegionMembers(t *testing.T) {
 // TestRegionsUnderLoad has concurrent writers in three regions while one reshards and the trunk is
 // lost. The survivors choose a new trunk by themselves, and counters stay exact.
 func TestRegionsUnderLoad(t *testing.T) {
-	t.Parallel()
-	g := newRegions(t, false)
-	impatient := func(c *regionConfig) { c.Silence = slower * 2 * time.Second }
-	a, b, c := g.start("a", 0, 0, impatient), g.start("b", 2, 10*time.Second, impatient), g.start("c", 0, 0, impatient)
-	mustExec(t, a.conn, `CREATE TABLE counters (id int PRIMARY KEY, n bigint) WITH (helios.counters = 'n'); CREATE TABLE churn (id int PRIMARY KEY, u int UNIQUE);
+	inFakeTime(t, func(t *testing.T) {
+		g := newRegions(t, false)
+		impatient := func(c *regionConfig) { c.Silence = 2 * time.Second }
+		a, b, c := g.start("a", 0, 0, impatient), g.start("b", 2, 10*time.Second, impatient), g.start("c", 0, 0, impatient)
+		mustExec(t, a.conn, `CREATE TABLE counters (id int PRIMARY KEY, n bigint) WITH (helios.counters = 'n'); CREATE TABLE churn (id int PRIMARY KEY, u int UNIQUE);
 		INSERT INTO counters SELECT g, 0 FROM generate_series(0, 4) g`)
-	g.settle()
-	var added atomic.Int64
-	var writers sync.WaitGroup
-	writing, stop := context.WithCancel(t.Context())
-	defer writers.Wait()
-	defer stop()
-	for _, r := range g.all {
-		conn := r.connect(r.addr)
-		writers.Go(func() {
-			for i := 0; retry.Sleep(writing, 5*time.Millisecond) == nil; i++ {
-				if tag, err := conn.Exec(t.Context(), "UPDATE counters SET n = n + 1 WHERE id = $1", i%5); err == nil && tag.RowsAffected() == 1 {
-					added.Add(1)
-				} else if codeOf(err) != "40P01" {
-					t.Errorf("%s: %v, %v", r.name, tag, err)
+		g.settle()
+		var added atomic.Int64
+		var writers sync.WaitGroup
+		writing, stop := context.WithCancel(t.Context())
+		defer writers.Wait()
+		defer stop()
+		for _, r := range g.all {
+			conn := r.connect(r.addr)
+			writers.Go(func() {
+				for i := 0; retry.Sleep(writing, 5*time.Millisecond) == nil; i++ {
+					if tag, err := conn.Exec(t.Context(), "UPDATE counters SET n = n + 1 WHERE id = $1", i%5); err == nil && tag.RowsAffected() == 1 {
+						added.Add(1)
+					} else if codeOf(err) != "40P01" {
+						t.Errorf("%s: %v, %v", r.name, tag, err)
+					}
+					_, _ = conn.Exec(t.Context(), []string{"INSERT INTO churn VALUES ($1, random() * 20)", "DELETE FROM churn WHERE id = $1"}[i%2], i%17) // keys collide
 				}
-				_, _ = conn.Exec(t.Context(), []string{"INSERT INTO churn VALUES ($1, random() * 20)", "DELETE FROM churn WHERE id = $1"}[i%2], i%17) // keys collide
-			}
-		})
-	}
-	b.startShard(3, func(o *memberOptions) { o.world.region = nil })
-	runJob(t, b.conn, "reshard(3)")
-	g.isolate(a)
-	mustExec(t, b.conn, "INSERT INTO counters VALUES (100, 0)")
-	awaitText(t, c.conn, "SELECT n FROM counters WHERE id = 100", "0")
-	g.settle()
-	stop()
-	writers.Wait()
-	g.settle()
-	g.wantEqual("counters", "churn")
-	g.want("SELECT sum(n) FROM counters", fmt.Sprint(added.Load()))
+			})
+		}
+		b.startShard(3, func(o *memberOptions) { o.world.region = nil })
+		runJob(t, b.conn, "reshard(3)")
+		g.isolate(a)
+		mustExec(t, b.conn, "INSERT INTO counters VALUES (100, 0)")
+		awaitText(t, c.conn, "SELECT n FROM counters WHERE id = 100", "0")
+		g.settle()
+		stop()
+		writers.Wait()
+		g.settle()
+		g.wantEqual("counters", "churn")
+		g.want("SELECT sum(n) FROM counters", fmt.Sprint(added.Load()))
+	})
 }
 
 // TestRegionLosesHistory takes the change stream away from a region with a write that it has not sent.

@@ -53,7 +53,6 @@ func TestStartWithoutStore(t *testing.T) {
 	dir, at := t.TempDir(), freeBlock(t, 4)
 	primary := ServerOptions{Mode: "primary", NodeID: "a", DataDir: filepath.Join(dir, "a"), Native: fmt.Sprint("127.0.0.1:", at)}
 	standby := ServerOptions{Mode: "standby", NodeID: "b", DataDir: filepath.Join(dir, "b"), Native: fmt.Sprint("127.0.0.1:", at+3), Primary: primary.Native}
-	primary.Profile, standby.Profile = "fast", "fast"
 	standby.SecretFile = filepath.Join(primary.DataDir, "cluster-secret")
 	start := func(o ServerOptions) (*served, func()) {
 		t.Helper()
@@ -93,42 +92,44 @@ func TestStartWithoutStore(t *testing.T) {
 // it is now, as soon as the store answers, also if it is still reached at its former address. A new node
 // needs the store.
 func TestJoinsLater(t *testing.T) {
-	p := newPair(t)
-	p.start("s1a", first, alone)
-	p.start("s1b", alone)
-	p.published("s1a", "s1b")
-	former := p.nodes["s1b"].nativeAddr
-	p.kill("s1b")
-	o := p.options
-	o.id, o.data, o.store, o.alone = "s1b", p.dirs["s1b"], p.store.Client("s1b"), true // still cut off
-	var present atomic.Value
-	present.Store(former)
-	o.world.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
-		if addr == former {
-			addr = present.Load().(string)
+	inFakeTime(t, func(t *testing.T) {
+		p := newPair(t)
+		p.start("s1a", first, alone)
+		p.start("s1b", alone)
+		p.published("s1a", "s1b")
+		former := p.nodes["s1b"].nativeAddr
+		p.kill("s1b")
+		o := p.options
+		o.id, o.data, o.store, o.alone = "s1b", p.dirs["s1b"], p.store.Client("s1b"), true // still cut off
+		var present atomic.Value
+		present.Store(former)
+		o.world.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+			if addr == former {
+				addr = present.Load().(string)
+			}
+			return dial(ctx, addr)
 		}
-		return new(net.Dialer).DialContext(ctx, "tcp", addr)
-	}
-	b, err := startMember(t.Context(), o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	p.nodes["s1b"] = b
-	present.Store(b.nativeAddr)
-	p.store.Cut("s1b", consensus.Connected)
-	p.published("s1a", "s1b")
-	eventually(t, "its new address in the map", func() error {
-		if n, ok := nodeOf(p.nodes["s1a"].current.Load(), "s1b"); !ok || n.SQL != b.sqlAddr {
-			return fmt.Errorf("it has %+v, want %s", n, b.sqlAddr)
+		b, err := startMember(t.Context(), o)
+		if err != nil {
+			t.Fatal(err)
 		}
-		return nil
+		p.nodes["s1b"] = b
+		present.Store(b.nativeAddr)
+		p.store.Cut("s1b", consensus.Connected)
+		p.published("s1a", "s1b")
+		eventually(t, "its new address in the map", func() error {
+			if n, ok := nodeOf(p.nodes["s1a"].current.Load(), "s1b"); !ok || n.SQL != b.sqlAddr {
+				return fmt.Errorf("it has %+v, want %s", n, b.sqlAddr)
+			}
+			return nil
+		})
+		p.store.Cut("new", consensus.CutOff)
+		o.id, o.data, o.store = "new", t.TempDir(), p.store.Client("new")
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if m, err := startMember(ctx, o); err == nil {
+			m.stop()
+			t.Error("a new node starts without the control store")
+		}
 	})
-	p.store.Cut("new", consensus.CutOff)
-	o.id, o.data, o.store = "new", t.TempDir(), p.store.Client("new")
-	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-	defer cancel()
-	if m, err := startMember(ctx, o); err == nil {
-		m.stop()
-		t.Error("a new node starts without the control store")
-	}
 }

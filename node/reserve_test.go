@@ -15,7 +15,7 @@ import (
 func reservePort(t *testing.T, addr string) {
 	t.Helper()
 	at, err := netip.ParseAddrPort(addr)
-	if err != nil || !at.Addr().Is4() || runtime.GOOS != "linux" {
+	if err != nil || !at.Addr().Is4() || runtime.GOOS != "linux" || simulated != nil {
 		return
 	}
 	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -54,68 +55,70 @@ func (p *pair) switchTo(id string, by *pgx.Conn) {
 // has started without it waits for it; another write that comes meanwhile waits no longer than its
 // session wants.
 func TestForwardWhileStoreIsGone(t *testing.T) {
-	t.Parallel()
-	p := newPair(t)
-	p.start("s1a", first, alone)
-	b := p.start("s1b", alone)
-	mustExec(t, p.connect(p.nodes["s1a"].sqlAddr), "CREATE TABLE t (id int PRIMARY KEY)")
-	p.published("s1a", "s1b")
-	eventually(t, "the table on the standby", func() error {
-		_, err := p.connect(b.sqlAddr).Exec(t.Context(), "SELECT FROM t")
-		return err
-	})
-	p.store.Cut("s1b", consensus.CutOff)
-	mustExec(t, p.connect(b.sqlAddr), "INSERT INTO t VALUES (0)")
+	inFakeTime(t, func(t *testing.T) {
+		p := newPair(t)
+		p.start("s1a", first, alone)
+		b := p.start("s1b", alone)
+		mustExec(t, p.connect(p.nodes["s1a"].sqlAddr), "CREATE TABLE t (id int PRIMARY KEY)")
+		p.published("s1a", "s1b")
+		eventually(t, "the table on the standby", func() error {
+			_, err := p.connect(b.sqlAddr).Exec(t.Context(), "SELECT FROM t")
+			return err
+		})
+		p.store.Cut("s1b", consensus.CutOff)
+		mustExec(t, p.connect(b.sqlAddr), "INSERT INTO t VALUES (0)")
 
-	p.kill("s1b")
-	b = p.start("s1b", alone, func(*memberOptions) { p.store.Cut("s1b", consensus.CutOff) })
-	patient, hasty := p.connect(b.sqlAddr), p.connect(b.sqlAddr)
-	mustExec(t, hasty, "SET statement_timeout = 200")
-	written := make(chan error, 1)
-	go func() {
-		_, err := patient.Exec(t.Context(), "INSERT INTO t VALUES (1)")
-		written <- err
-	}()
-	time.Sleep(100 * time.Millisecond) // it is the first
-	if _, err := hasty.Exec(t.Context(), "INSERT INTO t VALUES (2)"); codeOf(err) != "57014" {
-		t.Errorf("a write that waits for the store: %v, want 57014", err)
-	}
-	if len(written) > 0 {
-		t.Error("it waited for the other one")
-	}
-	p.store.Cut("s1b", consensus.Connected)
-	if err := <-written; err != nil {
-		t.Error(err)
-	}
+		p.kill("s1b")
+		b = p.start("s1b", alone, func(*memberOptions) { p.store.Cut("s1b", consensus.CutOff) })
+		patient, hasty := p.connect(b.sqlAddr), p.connect(b.sqlAddr)
+		mustExec(t, hasty, "SET statement_timeout = 200")
+		written := make(chan error, 1)
+		go func() {
+			_, err := patient.Exec(t.Context(), "INSERT INTO t VALUES (1)")
+			written <- err
+		}()
+		time.Sleep(100 * time.Millisecond) // it is the first
+		if _, err := hasty.Exec(t.Context(), "INSERT INTO t VALUES (2)"); codeOf(err) != "57014" {
+			t.Errorf("a write that waits for the store: %v, want 57014", err)
+		}
+		if len(written) > 0 {
+			t.Error("it waited for the other one")
+		}
+		p.store.Cut("s1b", consensus.Connected)
+		if err := <-written; err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 // TestFirstForwardWithoutPrimary: the first writes through a standby that find no primary say so.
 func TestFirstForwardWithoutPrimary(t *testing.T) {
-	t.Parallel()
-	p := newPair(t)
-	p.options.auto = false
-	p.options.hold = 6 * time.Second
-	p.start("s1a", first, alone)
-	b := p.start("s1b", alone)
-	mustExec(t, p.connect(p.nodes["s1a"].sqlAddr), "CREATE TABLE t (id int PRIMARY KEY)")
-	p.published("s1a", "s1b")
-	eventually(t, "the table on the standby", func() error {
-		_, err := p.connect(b.sqlAddr).Exec(t.Context(), "SELECT FROM t")
-		return err
-	})
-	p.kill("s1a")
-	var all sync.WaitGroup
-	for i := range 3 {
-		conn := p.connect(b.sqlAddr)
-		all.Go(func() {
-			began := time.Now()
-			_, err := conn.Exec(t.Context(), fmt.Sprintf("INSERT INTO t VALUES (%d)", i))
-			if took := time.Since(began); codeOf(err) != "57P03" || took > 2*p.options.hold {
-				t.Errorf("after %v: %v, want 57P03", took, err)
-			}
+	inFakeTime(t, func(t *testing.T) {
+		p := newPair(t)
+		p.options.auto = false
+		p.options.hold = 6 * time.Second
+		p.start("s1a", first, alone)
+		b := p.start("s1b", alone)
+		mustExec(t, p.connect(p.nodes["s1a"].sqlAddr), "CREATE TABLE t (id int PRIMARY KEY)")
+		p.published("s1a", "s1b")
+		eventually(t, "the table on the standby", func() error {
+			_, err := p.connect(b.sqlAddr).Exec(t.Context(), "SELECT FROM t")
+			return err
 		})
-	}
-	all.Wait()
+		p.kill("s1a")
+		var all sync.WaitGroup
+		for i := range 3 {
+			conn := p.connect(b.sqlAddr)
+			all.Go(func() {
+				began := time.Now()
+				_, err := conn.Exec(t.Context(), fmt.Sprintf("INSERT INTO t VALUES (%d)", i))
+				if took := time.Since(began); codeOf(err) != "57P03" || took > 2*p.options.hold {
+					t.Errorf("after %v: %v, want 57P03", took, err)
+				}
+			})
+		}
+		all.Wait()
+	})
 }
 
 // TestSnapshotOnStandby: a reading transaction stays where its snapshot is and its savepoints are,
@@ -170,70 +173,74 @@ func TestHere(t *testing.T) {
 // TestPreparedAcrossSwitchover: a statement prepared on a standby, and run at the primary from
 // there, runs here when this node is primary.
 func TestPreparedAcrossSwitchover(t *testing.T) {
-	p, conn := writingPair(t)
-	const change = "WITH x AS (UPDATE t SET v = 'c' WHERE id = 1 RETURNING id) SELECT * FROM x"
-	mustExec(t, conn, "PREPARE c AS "+change)
-	run := func(when string) {
-		t.Helper()
-		for _, text := range []string{"EXECUTE c", change} {
-			if n := count(t, conn, text); n != 1 {
-				t.Errorf("%s, %s: got %d, want 1", when, text, n)
+	inFakeTime(t, func(t *testing.T) {
+		p, conn := writingPair(t)
+		const change = "WITH x AS (UPDATE t SET v = 'c' WHERE id = 1 RETURNING id) SELECT * FROM x"
+		mustExec(t, conn, "PREPARE c AS "+change)
+		run := func(when string) {
+			t.Helper()
+			for _, text := range []string{"EXECUTE c", change} {
+				if n := count(t, conn, text); n != 1 {
+					t.Errorf("%s, %s: got %d, want 1", when, text, n)
+				}
 			}
 		}
-	}
-	run("on the standby")
-	p.switchTo("s1b", p.connect(p.front.addr))
-	run("on the new primary")
-	p.published("s1b", "s1a")
-	p.switchTo("s1a", p.connect(p.front.addr))
-	run("on the standby again")
+		run("on the standby")
+		p.switchTo("s1b", p.connect(p.front.addr))
+		run("on the new primary")
+		p.published("s1b", "s1a")
+		p.switchTo("s1a", p.connect(p.front.addr))
+		run("on the standby again")
+	})
 }
 
 // TestSwitchoverBesideClients: the role goes away and comes back while clients of the primary work
 // there, each statement by itself. They wait a moment; none fails.
 func TestSwitchoverBesideClients(t *testing.T) {
-	p := newPair(t)
-	a := p.start("s1a", first, alone)
-	p.start("s1b", alone)
-	order := p.connect(a.sqlAddr)
-	mustExec(t, order, "CREATE TABLE t (id serial PRIMARY KEY, v int)")
-	mustExec(t, order, "CREATE TABLE u (id int PRIMARY KEY, v int)")
-	mustExec(t, order, "INSERT INTO u VALUES (1, 0)")
-	p.published("s1a", "s1b")
-	ctx, stop := context.WithCancel(t.Context())
-	var clients sync.WaitGroup
-	for _, text := range []string{
-		"INSERT INTO t (v) VALUES ($1)", "UPDATE u SET v = $1 WHERE id = 1", "SELECT v + $1::int FROM u WHERE id = 1",
-		"SELECT count(*) + $1::int FROM t", "SELECT nextval('t_id_seq') + $1::int", "DELETE FROM t WHERE v = $1",
-	} {
-		conn := p.connect(a.sqlAddr)
+	inFakeTime(t, func(t *testing.T) {
+		p := newPair(t)
+		a := p.start("s1a", first, alone)
+		p.start("s1b", alone)
+		order := p.connect(a.sqlAddr)
+		mustExec(t, order, "CREATE TABLE t (id serial PRIMARY KEY, v int)")
+		mustExec(t, order, "CREATE TABLE u (id int PRIMARY KEY, v int)")
+		mustExec(t, order, "INSERT INTO u VALUES (1, 0)")
+		p.published("s1a", "s1b")
+		ctx, stop := context.WithCancel(t.Context())
+		var clients sync.WaitGroup
+		for _, text := range []string{
+			"INSERT INTO t (v) VALUES ($1)", "UPDATE u SET v = $1 WHERE id = 1", "SELECT v + $1::int FROM u WHERE id = 1",
+			"SELECT count(*) + $1::int FROM t", "SELECT nextval('t_id_seq') + $1::int", "DELETE FROM t WHERE v = $1",
+		} {
+			conn := p.connect(a.sqlAddr)
+			clients.Go(func() {
+				for i := 0; ctx.Err() == nil; i++ {
+					if _, err := conn.Exec(context.Background(), text, i); err != nil {
+						t.Errorf("%s, after %d that went well: %v", text, i, err)
+						return
+					}
+				}
+			})
+		}
 		clients.Go(func() {
 			for i := 0; ctx.Err() == nil; i++ {
-				if _, err := conn.Exec(context.Background(), text, i); err != nil {
-					t.Errorf("%s, after %d that went well: %v", text, i, err)
+				conn, err := connectURL(context.Background(), "postgres://helios:a%20password%20for%20tests@"+a.sqlAddr+"/heliosdb")
+				if err == nil {
+					_, err = conn.Exec(context.Background(), "INSERT INTO t (v) VALUES (-1)")
+					conn.Close(context.Background())
+				}
+				if err != nil {
+					t.Errorf("a client that comes for one write, after %d that went well: %v", i, err)
 					return
 				}
 			}
 		})
-	}
-	clients.Go(func() {
-		for i := 0; ctx.Err() == nil; i++ {
-			conn, err := pgx.Connect(context.Background(), "postgres://helios:a%20password%20for%20tests@"+a.sqlAddr+"/heliosdb")
-			if err == nil {
-				_, err = conn.Exec(context.Background(), "INSERT INTO t (v) VALUES (-1)")
-				conn.Close(context.Background())
-			}
-			if err != nil {
-				t.Errorf("a client that comes for one write, after %d that went well: %v", i, err)
-				return
-			}
-		}
+		p.switchTo("s1b", order)
+		p.published("s1b", "s1a")
+		p.switchTo("s1a", order)
+		stop()
+		clients.Wait()
 	})
-	p.switchTo("s1b", order)
-	p.published("s1b", "s1a")
-	p.switchTo("s1a", order)
-	stop()
-	clients.Wait()
 }
 
 // TestAdvisoryLocksOnStandby: sessions on a standby have their advisory locks at the primary.
@@ -295,64 +302,95 @@ func TestLocksOnStandby(t *testing.T) {
 // TestLostAdvisoryLocks: a session is told, once, that its locks went with the primary,
 // whichever statement it runs next.
 func TestLostAdvisoryLocks(t *testing.T) {
-	p, _ := writingPair(t)
-	order := p.connect(p.front.addr)
-	nodes := []string{"s1a", "s1b"}
-	for i, next := range []string{
-		"INSERT INTO t VALUES (7)", "SELECT pg_advisory_unlock(44)", "SELECT pg_advisory_lock(45)", "SELECT pg_advisory_unlock_all()",
-	} {
-		from, to := nodes[i%2], nodes[(i+1)%2]
-		conn := p.connect(p.nodes[from].sqlAddr)
-		mustExec(t, conn, "SELECT pg_advisory_lock(44)")
-		p.published(from, to)
-		p.switchTo(to, order)
-		mustExec(t, order, "SELECT pg_advisory_lock(44)")
-		if _, err := conn.Exec(t.Context(), next); codeOf(err) != "40001" {
-			t.Errorf("%s: got %v, want 40001", next, err)
+	inFakeTime(t, func(t *testing.T) {
+		p, _ := writingPair(t)
+		order := p.connect(p.front.addr)
+		nodes := []string{"s1a", "s1b"}
+		for i, next := range []string{
+			"INSERT INTO t VALUES (7)", "SELECT pg_advisory_unlock(44)", "SELECT pg_advisory_lock(45)", "SELECT pg_advisory_unlock_all()",
+		} {
+			from, to := nodes[i%2], nodes[(i+1)%2]
+			conn := p.connect(p.nodes[from].sqlAddr)
+			mustExec(t, conn, "SELECT pg_advisory_lock(44)")
+			p.published(from, to)
+			p.switchTo(to, order)
+			mustExec(t, order, "SELECT pg_advisory_lock(44)")
+			if _, err := conn.Exec(t.Context(), next); codeOf(err) != "40001" {
+				t.Errorf("%s: got %v, want 40001", next, err)
+			}
+			if _, err := conn.Exec(t.Context(), "SELECT pg_advisory_lock(45)"); err != nil {
+				t.Errorf("after %s: %v", next, err)
+			}
+			mustExec(t, order, "SELECT pg_advisory_unlock(44)")
+			if err := conn.Close(t.Context()); err != nil {
+				t.Fatal(err)
+			}
 		}
-		if _, err := conn.Exec(t.Context(), "SELECT pg_advisory_lock(45)"); err != nil {
-			t.Errorf("after %s: %v", next, err)
-		}
-		mustExec(t, order, "SELECT pg_advisory_unlock(44)")
-		if err := conn.Close(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-	}
+	})
 }
 
 // TestTableMadeThroughStandby: who makes a table through a standby finds it there at once, however
 // late the log arrives.
 func TestTableMadeThroughStandby(t *testing.T) {
-	p := newPair(t)
-	a := p.start("s1a", first, alone)
-	p.start("s1b", alone, func(o *memberOptions) {
-		o.world.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
-			conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
-			if err == nil && addr == a.nativeAddr {
-				conn = lateConn{conn}
+	inFakeTime(t, func(t *testing.T) {
+		p := newPair(t)
+		a := p.start("s1a", first, alone)
+		p.start("s1b", alone, func(o *memberOptions) {
+			o.world.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+				conn, err := dial(ctx, addr)
+				if err == nil && addr == a.nativeAddr {
+					conn = newLateConn(conn)
+				}
+				return conn, err
 			}
-			return conn, err
+		})
+		p.published("s1a", "s1b")
+		eventually(t, "the standby has a catalog", func() error {
+			if p.nodes["s1b"].catalog() == nil {
+				return errors.New("none yet")
+			}
+			return nil
+		})
+		conn := p.connect(p.nodes["s1b"].sqlAddr)
+		for i := range 3 {
+			mustExec(t, conn, fmt.Sprintf("CREATE TABLE t%d (id int PRIMARY KEY)", i))
+			mustExec(t, conn, fmt.Sprintf("INSERT INTO t%d VALUES (1)", i))
 		}
 	})
-	p.published("s1a", "s1b")
-	eventually(t, "the standby has a catalog", func() error {
-		if p.nodes["s1b"].catalog() == nil {
-			return errors.New("none yet")
-		}
-		return nil
-	})
-	conn := p.connect(p.nodes["s1b"].sqlAddr)
-	for i := range 3 {
-		mustExec(t, conn, fmt.Sprintf("CREATE TABLE t%d (id int PRIMARY KEY)", i))
-		mustExec(t, conn, fmt.Sprintf("INSERT INTO t%d VALUES (1)", i))
-	}
 }
 
 // lateConn gives everything a tenth of a second late.
-type lateConn struct{ net.Conn }
-
-func (c lateConn) Read(b []byte) (int, error) {
-	n, err := c.Conn.Read(b)
-	time.Sleep(100 * time.Millisecond)
-	return n, err
+type lateConn struct {
+	net.Conn
+	late net.Conn
 }
+
+func newLateConn(c net.Conn) lateConn {
+	type piece struct {
+		due   time.Time
+		bytes []byte
+	}
+	pieces := make(chan piece, 1<<12)
+	go func() {
+		defer close(pieces)
+		for b := make([]byte, 1<<16); ; {
+			n, err := c.Read(b)
+			if err != nil {
+				return
+			}
+			pieces <- piece{time.Now().Add(100 * time.Millisecond), bytes.Clone(b[:n])}
+		}
+	}()
+	late, feed := net.Pipe()
+	go func() {
+		defer feed.Close()
+		for p := range pieces {
+			time.Sleep(time.Until(p.due))
+			_, _ = feed.Write(p.bytes) // it fails once the reader has closed
+		}
+	}()
+	return lateConn{c, late}
+}
+
+func (c lateConn) Read(b []byte) (int, error) { return c.late.Read(b) }
+func (c lateConn) Close() error               { return errors.Join(c.late.Close(), c.Conn.Close()) }

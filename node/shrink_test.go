@@ -22,7 +22,6 @@ import (
 // startShard starts the only node of a shard.
 func (p *pair) startShard(id cluster.ShardID, change ...func(*memberOptions)) *member {
 	p.t.Helper()
-	p.options.profile.TTL = time.Hour // nobody could take over
 	return p.start(nodeID(id, "a"), append(change, first, func(o *memberOptions) { o.shard = id })...)
 }
 

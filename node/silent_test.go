@@ -26,7 +26,7 @@ type silentConn struct {
 }
 
 func (s *silence) dial(ctx context.Context, addr string) (net.Conn, error) {
-	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", addr)
+	conn, err := dial(ctx, addr)
 	if err != nil {
 		return nil, err
 	}
@@ -57,42 +57,43 @@ func (c *silentConn) Close() error {
 // TestSilentPrimary: a write that went to a primary whose machine then vanished does not wait
 // for it for ever, but hears from the next one what became of it.
 func TestSilentPrimary(t *testing.T) {
-	t.Parallel()
-	p := newPair(t)
-	p.start("s1a", first)
-	p.start("s1b")
-	s := &silence{since: make(chan struct{})}
-	p.dial = s.dial
-	conn := p.route()
-	mustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY)")
-	eventually(t, "a published standby", func() error {
-		if len(p.nodes["s1a"].ha.Lease().Members) == 0 {
-			return errBehind
+	inFakeTime(t, func(t *testing.T) {
+		p := newPair(t)
+		p.start("s1a", first)
+		p.start("s1b")
+		s := &silence{since: make(chan struct{})}
+		p.dial = s.dial
+		conn := p.route()
+		mustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY)")
+		eventually(t, "a published standby", func() error {
+			if len(p.nodes["s1a"].ha.Lease().Members) == 0 {
+				return errBehind
+			}
+			return nil
+		})
+		mustExec(t, conn, "INSERT INTO t VALUES (1)")
+		close(s.since)
+		written := make(chan error, 1)
+		go func() {
+			_, err := conn.Exec(context.Background(), "INSERT INTO t VALUES (2)")
+			written <- err
+		}()
+		time.Sleep(100 * time.Millisecond) // on its way
+		p.kill("s1a")
+		select {
+		case err := <-written:
+			if err != nil {
+				t.Error(err)
+			}
+		case <-time.After(30 * time.Second):
+			t.Error("the write still waits for the old primary")
+			p.front.wires.cut(p.front.current.Load().Shards[0].Nodes[0].SQL)
+			<-written
 		}
-		return nil
+		if n := count(t, conn, "SELECT count(*) FROM t"); n != 2 {
+			t.Errorf("%d rows, want 2", n)
+		}
 	})
-	mustExec(t, conn, "INSERT INTO t VALUES (1)")
-	close(s.since)
-	written := make(chan error, 1)
-	go func() {
-		_, err := conn.Exec(context.Background(), "INSERT INTO t VALUES (2)")
-		written <- err
-	}()
-	time.Sleep(100 * time.Millisecond) // on its way
-	p.kill("s1a")
-	select {
-	case err := <-written:
-		if err != nil {
-			t.Error(err)
-		}
-	case <-time.After(30 * time.Second):
-		t.Error("the write still waits for the old primary")
-		p.front.wires.cut(p.front.current.Load().Shards[0].Nodes[0].SQL)
-		<-written
-	}
-	if n := count(t, conn, "SELECT count(*) FROM t"); n != 2 {
-		t.Errorf("%d rows, want 2", n)
-	}
 }
 
 // pause has connections carry nothing while a process stands still that has others in its port's
@@ -100,7 +101,7 @@ func TestSilentPrimary(t *testing.T) {
 type pause struct{ on atomic.Bool }
 
 func (z *pause) dial(ctx context.Context, addr string) (net.Conn, error) {
-	far, err := (&net.Dialer{}).DialContext(ctx, "tcp", addr)
+	far, err := dial(ctx, addr)
 	if err != nil {
 		return nil, err
 	}
@@ -129,38 +130,39 @@ func (z *pause) dial(ctx context.Context, addr string) (net.Conn, error) {
 // TestHungPrimary: a write that a primary has got, which then hangs while nobody takes over, ends
 // through a router and through a standby, too, as soon as it has waited for a primary that is gone.
 func TestHungPrimary(t *testing.T) {
-	t.Parallel()
-	p := newPair(t)
-	p.options.auto = false
-	p.options.hold = 2 * time.Second
-	a := p.start("s1a", first, alone)
-	direct := p.connect(a.sqlAddr)
-	mustExec(t, direct, "CREATE TABLE t (id int PRIMARY KEY, n int)")
-	mustExec(t, direct, "INSERT INTO t VALUES (1, 0)")
-	z := &pause{}
-	p.options.world.Dial = z.dial
-	b := p.start("s1b", alone)
-	p.published("s1a", "s1b")
-	router, _ := p.proxied(p.options.hold, func(o *frontOptions) { o.proxy = false })
-	mustExec(t, direct, "BEGIN")
-	mustExec(t, direct, "SELECT FROM t FOR UPDATE")
-	var all sync.WaitGroup
-	for name, conn := range map[string]*pgx.Conn{"router": router, "standby": p.connect(b.sqlAddr)} {
-		all.Go(func() {
-			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-			defer cancel()
-			if _, err := conn.Exec(ctx, "UPDATE t SET n = n + 1"); codeOf(err) != "40003" {
-				t.Errorf("%s: %v, want 40003", name, err)
-			}
-		})
-	}
-	eventually(t, "two writes that wait", func() error {
-		if n := count(t, direct, "SELECT count(*) FROM pg_locks WHERE NOT granted"); n != 2 {
-			return fmt.Errorf("%d wait", n)
+	inFakeTime(t, func(t *testing.T) {
+		p := newPair(t)
+		p.options.auto = false
+		p.options.hold = 2 * time.Second
+		a := p.start("s1a", first, alone)
+		direct := p.connect(a.sqlAddr)
+		mustExec(t, direct, "CREATE TABLE t (id int PRIMARY KEY, n int)")
+		mustExec(t, direct, "INSERT INTO t VALUES (1, 0)")
+		z := &pause{}
+		p.options.world.Dial = z.dial
+		b := p.start("s1b", alone)
+		p.published("s1a", "s1b")
+		router, _ := p.proxied(p.options.hold, func(o *frontOptions) { o.proxy = false })
+		mustExec(t, direct, "BEGIN")
+		mustExec(t, direct, "SELECT FROM t FOR UPDATE")
+		var all sync.WaitGroup
+		for name, conn := range map[string]*pgx.Conn{"router": router, "standby": p.connect(b.sqlAddr)} {
+			all.Go(func() {
+				ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+				defer cancel()
+				if _, err := conn.Exec(ctx, "UPDATE t SET n = n + 1"); codeOf(err) != "40003" {
+					t.Errorf("%s: %v, want 40003", name, err)
+				}
+			})
 		}
-		return nil
+		eventually(t, "two writes that wait", func() error {
+			if n := count(t, direct, "SELECT count(*) FROM pg_locks WHERE NOT granted"); n != 2 {
+				return fmt.Errorf("%d wait", n)
+			}
+			return nil
+		})
+		z.on.Store(true)
+		all.Wait()
+		z.on.Store(false)
 	})
-	z.on.Store(true)
-	all.Wait()
-	z.on.Store(false)
 }

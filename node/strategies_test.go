@@ -19,7 +19,7 @@ func TestRowsFollowTheMap(t *testing.T) {
 	conn := p.sharded(3)
 	check := p.createStrategies(conn)
 	runJob(t, conn, "set_weight(3, 200)")
-	wantText(t, conn, "SELECT string_agg(slots::text, ' ' ORDER BY shard) FROM helios.shards", "4 4 8")
+	awaitText(t, conn, "SELECT string_agg(slots::text, ' ' ORDER BY shard) FROM helios.shards", "4 4 8") // the map reaches the router by a watch
 	stop := p.keepBusy("UPDATE hashed SET u = -u WHERE id = 7", "SELECT count(*) FROM ranged")
 	for id := range cluster.ShardID(3) {
 		p.startShard(id + 4)

@@ -46,6 +46,7 @@ func TestSubscriptionSurvivesFaults(t *testing.T) {
 		})
 	}
 	p.kill("s1a")
+	p.expireLease("s1b")
 	awaitText(t, conn, "SELECT primary_node FROM helios.shards WHERE shard = 1", "s1b")
 	catchUp()
 	p.front.stop()
@@ -115,6 +116,7 @@ func TestSubscriptionStatements(t *testing.T) {
 // TestSubscriptionDefinitions compares SQLSTATEs and pg_subscription with PostgreSQL's.
 func TestSubscriptionDefinitions(t *testing.T) {
 	t.Parallel()
+	postgres.Need15(t, postgres.Bin+"/postgres")
 	pg, p := startPostgres(t), newPair(t)
 	p.sharded(2)
 	conn := p.connect(p.front.addr)
