@@ -228,7 +228,6 @@ func churn(ctx context.Context, conn *pgx.Conn) error {
 // TestBackupUnderFaults archives through kills, a reshard, training and a placement change. Each
 // restored point must equal the dump that was taken at it (S95).
 func TestBackupUnderFaults(t *testing.T) {
-	t.Parallel()
 	c, repository := start(t, "HELIOS_SHARDS=2", "HELIOS_PROFILE=fast"), t.TempDir()
 	conn := connect(t, c.url)
 	b := newBank(t, conn, 60)

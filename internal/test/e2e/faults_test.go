@@ -375,10 +375,12 @@ func TestFaults(t *testing.T) {
 					if c == nil {
 						c = startTrio(t, mode)
 					}
-					if f.cuts && !c.net.real {
-						continue
-					}
-					t.Run(f.name+" by "+way, func(t *testing.T) { c.suffer(t, f, way) })
+					t.Run(f.name+" by "+way, func(t *testing.T) {
+						if f.cuts && !c.net.real {
+							t.Skip("a partition needs network namespaces: run as root, with iproute2")
+						}
+						c.suffer(t, f, way)
+					})
 				}
 			}
 		})

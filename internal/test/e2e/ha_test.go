@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -205,17 +206,21 @@ func TestSyncStandbyPaused(t *testing.T) {
 	h := startPairs(t)
 	began := time.Now()
 	h.exec(15432, "CREATE TABLE t (id int PRIMARY KEY)")
-	signal := func(node, name string) {
+	signal := func(node string, sig syscall.Signal) {
 		t.Helper()
-		pid, err := os.ReadFile(filepath.Join(h.dir(), node+".pid"))
+		text, err := os.ReadFile(filepath.Join(h.dir(), node+".pid"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if out, err := exec.Command("kill", "-"+name, strings.TrimSpace(string(pid))).CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
+		pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
+		if err == nil {
+			err = syscall.Kill(pid, sig)
+		}
+		if err != nil {
+			t.Fatalf("%s: %v", node, err)
 		}
 	}
-	signal("standby-async", "STOP")
+	signal("standby-async", syscall.SIGSTOP)
 	if _, err := h.one(15432, "INSERT INTO t VALUES (1) RETURNING 'done'"); err != nil {
 		t.Errorf("with the async standby paused: %v", err)
 	}
@@ -224,8 +229,8 @@ func TestSyncStandbyPaused(t *testing.T) {
 		ms, _ := strconv.Atoi(lag)
 		return ms > 1000 && ms <= int(time.Since(began).Milliseconds()), lag + errorText(err)
 	})
-	signal("standby-async", "CONT")
-	signal("standby-sync", "STOP")
+	signal("standby-async", syscall.SIGCONT)
+	signal("standby-sync", syscall.SIGSTOP)
 	done := make(chan error, 1)
 	go func() {
 		_, err := h.one(15432, "INSERT INTO t VALUES (2) RETURNING 'done'")
@@ -249,14 +254,14 @@ func TestSyncStandbyPaused(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Errorf("with the semi-sync standby in place of the sync one: %v", err)
 	}
-	signal("standby-sync", "CONT")
-	signal("observer", "STOP")
-	goesOn := time.AfterFunc(30*time.Second, func() { signal("observer", "CONT") })
+	signal("standby-sync", syscall.SIGCONT)
+	signal("observer", syscall.SIGSTOP)
+	goesOn := time.AfterFunc(30*time.Second, func() { signal("observer", syscall.SIGCONT) })
 	if out, err := h.try("deploy/monitor_cluster.sh", "--once"); err == nil || strings.Count(out, " DOWN") != 1 {
 		t.Errorf("the monitor with a paused observer: %v\n%s", err, out)
 	}
 	if goesOn.Stop() {
-		signal("observer", "CONT")
+		signal("observer", syscall.SIGCONT)
 	}
 }
 

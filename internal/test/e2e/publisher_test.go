@@ -14,7 +14,6 @@ import (
 // router and its own worker are killed, a table is trained and the cluster grows.
 func TestPublisherUnderFaults(t *testing.T) {
 	inThird(t, 0)
-	t.Parallel()
 	before, after := 2, 3
 	if sample.Long() {
 		before, after = 3, 5
