@@ -1,20 +1,25 @@
-# Helios. "make demo" and "make test" are all that a newcomer needs.
+# Helios. "make demo" and "make quick" are all that a newcomer needs.
 
 GO      ?= go
 TOOL    := $(GO) tool -modfile=tools/go.mod
 VERSION := $(shell deploy/package/version)
 LDFLAGS := -X main.version=$(VERSION)
-# Where Helios spends its time, for the compiler; PGO=off builds from what tests have compiled.
+# Where Helios spends its time, for the compiler. A build with it shares nothing in Go's cache with one
+# without, so the demo and the tests do without.
 PGO     ?= cmd/helios/cpu.pgo
 BUILD   := $(if $(filter off,$(PGO)),,-pgo $(PGO))
 
-.PHONY: demo build static dist test-install test-compose test-chart test-helm test-alerts test-console test test-long test-pauses units packages plain-node processes race plain figures seeds bugs quick lint format bench ratio performance profile e2e e2e-race clients acceptance thresholds coverage
+.PHONY: demo build build-plain static dist test-install test-compose test-tutorial test-regions test-containers test-chart test-helm test-alerts test-console test test-long test-pauses rest summary units packages plain plain-node quick-packages quick-cluster slow-packages simulation processes background race compile-race compile-bugs figures seeds bugs quick lint format bench ratio performance profile e2e e2e-race clients acceptance thresholds coverage
 MAKEFLAGS += --keep-going
 
-demo: build
+demo: build-plain
 	./bin/helios demo $(DEMO)
 
 build: bin/helios
+
+# bin/helios without the profile.
+build-plain:
+	+@$(SUBMAKE) PGO=off bin/helios
 
 bin/helios: FORCE
 	@command -v gcc >/dev/null 2>&1 || { echo "helios: a C compiler is needed for the SQL parser: apt-get install gcc"; exit 1; }
@@ -39,68 +44,111 @@ export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
 export HELIOS_SAMPLE ?= $(shell git rev-list --count HEAD 2>/dev/null || echo 0)
 # The sample also seeds the property tests, so that a failure repeats. 0 picks a random seed.
 export RAPID_SEED ?= $(if $(HELIOS_LONG),0,1$(HELIOS_SAMPLE)000000)
-# Debian's psql is a Perl wrapper, whose start costs more than most statements of the tests.
-export PATH := $(addsuffix :,$(wildcard /usr/lib/postgresql/15/bin))$(PATH)
+# Debian's psql is a Perl wrapper, whose start costs more than most statements of the tests. They use
+# version 15 if it is installed, and else the newest.
+PSQL := $(or $(wildcard /usr/lib/postgresql/15/bin/psql),$(lastword $(sort $(wildcard /usr/lib/postgresql/*/bin/psql))))
+export PATH := $(PSQL:%/psql=%:)$(PATH)
 TIMEOUT := $(if $(HELIOS_LONG),24h,20m)
 
-# Everything that CI runs: each test, and a sample of each long matrix. What fails is shown again
-# at the end, and does not keep the rest from running.
-test: units processes
+# Runs targets, and ends with their skipped, slowest and failed tests. A caller that has set
+# HELIOS_RESULTS collects the results in that directory, and runs "summary" itself.
+SUBMAKE  = $(MAKE) --no-print-directory
+reported = $(if $(HELIOS_RESULTS),$(SUBMAKE) $(1); status=$$?,\
+  export HELIOS_RESULTS=$$(mktemp -d); $(SUBMAKE) $(1); status=$$?; $(SUBMAKE) summary; rm -r "$$HELIOS_RESULTS")
 
-# The tests of package node mostly wait for leases, so all others run beside them, at a lower priority:
-# a process that is starved of processor time loses its leases. The race detector's tests precede the
-# plain ones, because the longest of them would leave a processor idle at the end.
-units:
-	@$(MAKE) --no-print-directory --jobs 2 plain-node packages thresholds
+summary:
+	@$(GO) run ./internal/test/summary $(wildcard $(HELIOS_RESULTS)/*)
 
-packages:
-	@MAKEFLAGS= nice -n 3 $(MAKE) --no-print-directory GO='$(GO)' lint race plain
+# The first tests to run: they need only what the README lists, and compile nothing but this module.
+quick:
+	+@$(call reported,quick-packages quick-cluster); printf '%s\n' '' \
+	  'Left out: the linters, the end-to-end tests, the race detector, seeded bugs, client drivers,' \
+	  'and the slow packages, apart from the cluster of $(QUICK_CLUSTER):' \
+	  "$$(echo $(SLOW) | fold -s -w 96 | sed 's/^/  /')" '"make test" runs them all.'; exit $$status
 
-# The end-to-end tests mostly wait, so the last two targets run beside them.
-processes:
-	@$(MAKE) --no-print-directory --jobs 2 --output-sync e2e bugs clients
+# Each test, and a sample of each long matrix. What fails does not keep the rest from running.
+test:
+	+@$(call reported,quick-packages quick-cluster rest race bugs clients); exit $$status
 
 # The same with whole matrices, and every test under the race detector. It takes hours.
 test-long:
 	HELIOS_LONG=1 $(MAKE) test
 
-# gotestsum says at the end of each run what failed. Many tests wait for leases and disks, so
-# more packages run at once than there are processors. "lint" runs vet, and a larger heap
-# spares the linker and the tests most of their garbage collection.
-SUM   := $(TOOL) gotestsum --format
-UNITS := GOGC=300 $(SUM) pkgname -- -vet off -count 1 -timeout $(TIMEOUT) -p 4 -parallel 3
+# The linters, and the tests of the plain build that "quick" leaves out.
+rest: slow-packages thresholds processes
+
+units: plain thresholds lint race
+
+packages: lint race plain
+
+plain: quick-packages quick-cluster slow-packages simulation
+
+# The end-to-end tests mostly wait, so the linters, the simulation and the builds that AHEAD names run
+# beside them. Nothing else does: only these can have the lowest priority, since no real clock binds them.
+processes: build-plain
+	+@$(SUBMAKE) --jobs 2 e2e background
+
+background:
+	@MAKEFLAGS= nice -n 19 $(SUBMAKE) GO='$(GO)' lint simulation $(AHEAD)
+
+# Many tests wait for disks and timers, so more packages run at once than there are processors.
+# "lint" runs vet, and a larger heap spares the linker and the tests most of their garbage collection.
+SUM   = $(TOOL) gotestsum $(if $(HELIOS_RESULTS),--jsonfile "$$(mktemp "$$HELIOS_RESULTS/XXXXXX")" --hide-summary skipped) --format
+UNITS = GOGC=300 $(SUM) pkgname -- -vet off -count 1 -timeout $(TIMEOUT) -p 4 -parallel 3
+
+# The packages that "quick" leaves out, the slowest first. They take long to compile or to run, need a
+# PostgreSQL server, or build another module. A new package is part of "quick".
+SLOW := ./node ./internal/test/difftest ./internal/test/simtest ./router ./shard ./vecindex ./vectorpart \
+        ./logical ./backup ./cmd/helios ./consensus ./bench/... \
+        ./internal/sql/binder ./internal/sql/optimizer ./sql/builtin ./region ./internal/importer ./reshard/stream ./reshard/driver \
+        ./internal/changes/migrate ./internal/changes/pgclient ./internal/changes/tablediff
+# The test of package node that "quick" does run: a commit, a search and a failover on three shards.
+QUICK_CLUSTER := TestThreeShards
+
+quick-packages:
+	@$(UNITS) $$($(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | grep -vxF "$$($(GO) list $(SLOW))")
+
+quick-cluster:
+	@$(UNITS) -run '^($(QUICK_CLUSTER))$$' ./node
+
+slow-packages:
+	$(UNITS) -skip '^($(QUICK_CLUSTER)$(if $(HELIOS_LONG),,|$(DRAWN)))$$' $(filter-out %/simtest,$(SLOW))
+
+simulation:
+	$(UNITS) ./internal/test/simtest
+
+plain-node:
+	$(UNITS) $(if $(HELIOS_LONG),,-skip '^($(DRAWN))$$') ./node
+
+# The corpus and the histories run with small thresholds, drawn from the sample (internal/threshold), as the
+# simulation does by itself. Only a long run repeats them with those of the release.
+DRAWN := TestCorpus|TestHistories
+thresholds:
+	HELIOS_THRESHOLDS=$(HELIOS_SAMPLE) $(UNITS) -run '^($(DRAWN))$$' ./internal/test/difftest ./node
 
 # The race detector watches packages that start goroutines, and with them all that they call.
 # The corpus of SQL asks for answers, which it only delays. The test of large arguments starts a
 # watchdog, but its bounds on time and memory are those of a build without the detector.
 STARTS := (^|\s)go \S+\(|\.Go\(
 CONCURRENT = $(shell grep -rlE '$(STARTS)' --include '*.go' --exclude large_test.go --exclude-dir difftest --exclude-dir clients --exclude-dir e2e --exclude-dir install --exclude-dir helm . | xargs dirname | sort -u)
-# It makes these packages too slow for a default run. There, all of their tests run without it. With
-# it, every eighth test of every third package runs, so that 24 consecutive samples cover them all.
-SLOW       := ./node ./router ./shard ./vecindex ./vectorpart ./internal/test/simtest \
-              ./bench ./centroids ./cmd/helios ./consensus ./ha ./reshard/driver ./sql ./storage ./wal ./backup ./logical
-every       = awk '(NR + $(HELIOS_SAMPLE)) % $(if $(HELIOS_LONG),1,$(1)) == 0'
-RACED_SLOW  = $(shell printf '%s\n' $(SLOW) | $(call every,3))
-RACED       = $(shell grep -ho -e '^func Test\w*' -e '^func Example\w*' $(RACED_SLOW:%=%/*_test.go) | cut -c 6- | LC_ALL=C sort -u | $(call every,8) | paste -sd '|')
+# It makes these packages too slow for a default run, so only every eighth of their tests runs with it.
+# CI has the detector in every third sample. Since 3 and 8 are coprime, 24 consecutive samples cover all.
+SAMPLED := ./node ./router ./shard ./vecindex ./vectorpart ./internal/test/simtest \
+           ./bench ./centroids ./cmd/helios ./consensus ./ha ./reshard/driver ./sql ./storage ./wal ./backup ./logical
+RACED    = $(shell grep -ho -e '^func Test\w*' -e '^func Example\w*' $(SAMPLED:%=%/*_test.go) | cut -c 6- | LC_ALL=C sort -u | \
+             awk '(NR + $(HELIOS_SAMPLE)) % $(if $(HELIOS_LONG),1,8) == 0' | paste -sd '|')
 
 race:
-	$(UNITS) -race $(filter-out $(SLOW),$(CONCURRENT))
-	@echo 'With the race detector: sample $(HELIOS_SAMPLE) of $(RACED_SLOW)'
-	@$(UNITS) -race -run '^($(RACED))$$' $(RACED_SLOW)
+	$(UNITS) -race $(filter-out $(SAMPLED),$(CONCURRENT))
+	@echo 'With the race detector: sample $(HELIOS_SAMPLE) of $(SAMPLED)'
+	@$(UNITS) -race -run '^($(RACED))$$' $(SAMPLED)
 
-# The slowest packages start first.
-plain:
-	$(UNITS) $(NOT_DRAWN) ./internal/test/difftest $(filter-out ./node,$(SLOW)) $$($(GO) list ./... | grep -vxF "$$($(GO) list $(CONCURRENT) ./internal/test/difftest)")
+# These two only compile what "race" and "bugs" need, for AHEAD.
+compile-race:
+	@$(GO) list -export -test -race $(sort $(SAMPLED) $(CONCURRENT)) > /dev/null
 
-plain-node:
-	$(UNITS) $(NOT_DRAWN) ./node
-
-# The corpus and the histories run with small thresholds, drawn from the sample (internal/threshold), as the
-# simulation does by itself. Only a long run repeats them with those of the release.
-DRAWN     := '^Test(Corpus|Histories)$$'
-NOT_DRAWN := $(if $(HELIOS_LONG),,-skip $(DRAWN))
-thresholds:
-	HELIOS_THRESHOLDS=$(HELIOS_SAMPLE) $(UNITS) -run $(DRAWN) ./internal/test/difftest ./node
+compile-bugs:
+	@$(GO) list -export -test -tags chaosbug $(BUGGY) > /dev/null
 
 # The statements of the data path that those generated tests reach. COVERAGE keeps the merged profile.
 # It lists the functions that none of them entered; HELIOS_LONG=1 runs enough seeds for that list to be short.
@@ -122,18 +170,16 @@ seeds:
 	$(UNITS) -run TestSeeds ./internal/test/simtest
 
 # Seeded bugs, each of which a test must find.
+BUGGY := ./internal/test/simtest ./internal/shard/txntable ./ha ./shard ./router ./node
 bugs:
-	$(UNITS) -tags chaosbug -run TestFinds ./internal/test/simtest ./internal/shard/txntable ./ha ./shard ./router ./node
+	$(UNITS) -tags chaosbug -run TestFinds $(BUGGY)
 
 # The transaction and replication paths, with random pauses around their locks.
 test-pauses:
 	$(UNITS) -tags lockpause ./internal/syncutil ./internal/shard/... ./txn ./wal ./storage ./ha ./shard ./router ./reshard/... ./node
 
-quick:
-	$(GO) test ./...
-
-e2e: build
-	HELIOS=$(CURDIR)/bin/helios $(SUM) standard-verbose -- -tags e2e -count 1 -timeout $(TIMEOUT) -parallel 3 ./internal/test/e2e
+e2e: build-plain
+	HELIOS=$(CURDIR)/bin/helios $(SUM) standard-verbose -- -vet off -tags e2e -count 1 -timeout $(TIMEOUT) -parallel 3 ./internal/test/e2e
 
 # The same with the race detector in every process. It takes over an hour; TESTS selects some.
 e2e-race:
@@ -145,9 +191,9 @@ e2e-race:
 acceptance: build
 	HELIOS=$(CURDIR)/bin/helios $(SUM) standard-verbose -- -tags e2e -count 1 -timeout 6h -run 'TestAcceptance/$(JOURNEY)' ./internal/test/e2e -acceptance
 
-clients: build
+clients: build-plain
 	cd internal/test/clients/golang && $(GO) vet ./...
-	HELIOS=$(CURDIR)/bin/helios $(SUM) pkgname -- -tags e2e -count 1 -timeout 10m ./internal/test/clients
+	HELIOS=$(CURDIR)/bin/helios $(SUM) pkgname -- -vet off -tags e2e -count 1 -timeout 10m ./internal/test/clients
 
 # Installs Helios in each documented way and runs it. Not part of "test": .ci/run calls it.
 test-install: dist
@@ -164,6 +210,18 @@ test-console:
 # Starts and reshards the tarball's Compose cluster. It needs a Docker engine.
 test-compose: dist
 	HELIOS_DIST=$(abspath $(DIST)) HELIOS_VERSION=$(VERSION) $(SUM) standard-verbose -- -tags e2e -count 1 -timeout $(TIMEOUT) -run TestCompose ./internal/test/install
+
+# Follow the tutorials on their Compose clusters, and strike faults at containers. They need a Docker engine.
+HA_COMPOSE = $$(docker compose version >/dev/null 2>&1 && echo docker compose || echo docker-compose) -f deploy/docker-compose.ha-cluster.yml
+test-tutorial: static
+	$(HA_COMPOSE) up -d --build && deploy/ha_interactive_tutorial.sh --yes; status=$$?; \
+	[ $$status = 0 ] || $(HA_COMPOSE) logs --tail 30; $(HA_COMPOSE) down -v && exit $$status
+
+test-regions: static
+	deploy/regions_tutorial.sh --yes
+
+test-containers: static build-plain
+	HELIOS_CONTAINERS=1 HELIOS=$(CURDIR)/bin/helios $(SUM) standard-verbose -- -vet off -tags e2e -count 1 -run TestContainers ./internal/test/e2e
 
 # Renders the Helm chart, and decodes it against Kubernetes' API types. .ci/run calls it.
 test-chart:

@@ -251,6 +251,7 @@ var layers = map[string]layer{
 	"internal/test/postgres":  {0, nil},
 	"internal/test/histories": {0, nil},
 	"internal/test/sample":    {0, nil},
+	"internal/test/summary":   {0, nil},
 	"internal/test/primary":   {10, []string{"internal/shard/commit", "hlc", "storage", "wal"}},
 	"internal/test/broken":    {10, nil},
 	"internal/test/nestedsql": {0, nil},
