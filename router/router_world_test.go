@@ -83,6 +83,9 @@ type running struct {
 func newWorld(t testing.TB, shards int) *world {
 	t.Helper()
 	w := &world{t: t, nodes: map[string]*node{}}
+	if fakeTime := time.Now().Year() == 2000; !fakeTime { // the year in which testing/synctest starts
+		w.limits.GatherSilence = 10 * time.Second // a stall of the machine must not leave a shard out of a snapshot
+	}
 	var list []cluster.Shard
 	table := make([]cluster.ShardID, 64)
 	for i := range shards {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
@@ -77,73 +78,79 @@ func snapshotOfAll(t *testing.T) {
 // snapshotWithoutOne: the shard was silent when the snapshot was taken, so that nobody knows
 // whether what it has since is newer.
 func snapshotWithoutOne(t *testing.T) {
-	w, a, b, first, second := apart(t)
-	for n := range 3 {
-		time.Sleep(5 * time.Millisecond)
-		b.must(fmt.Sprintf("UPDATE t SET n = %d WHERE id = %s", n, second))
-		w.node(2).refuse.Store(true)
-		a.must("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT n FROM t WHERE id = " + first)
-		w.node(2).refuse.Store(false)
-		if out := a.run("SELECT n FROM t WHERE id = " + second); !strings.Contains(out, "ERROR 40001") && !strings.HasPrefix(out, fmt.Sprintln(n)) {
-			t.Errorf("write %d was answered, the row has %s", n, out)
+	synctest.Test(t, func(t *testing.T) {
+		w, a, b, first, second := apart(t)
+		for n := range 3 {
+			time.Sleep(5 * time.Millisecond)
+			b.must(fmt.Sprintf("UPDATE t SET n = %d WHERE id = %s", n, second))
+			w.node(2).refuse.Store(true)
+			a.must("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT n FROM t WHERE id = " + first)
+			w.node(2).refuse.Store(false)
+			if out := a.run("SELECT n FROM t WHERE id = " + second); !strings.Contains(out, "ERROR 40001") && !strings.HasPrefix(out, fmt.Sprintln(n)) {
+				t.Errorf("write %d was answered, the row has %s", n, out)
+			}
+			a.must("ROLLBACK")
 		}
-		a.must("ROLLBACK")
-	}
+	})
 }
 
 // snapshotWithoutOwner: the silent shard has decided a transaction, or voted with the greatest
 // timestamp. Its other half, prepared on a shard that has answered, is yet to hear of it.
 func snapshotWithoutOwner(t *testing.T) {
-	for _, staged := range []string{"off", "on"} {
-		w, a, b, first, second := apart(t)
-		w.fault.mu.Lock()
-		w.fault.text, w.fault.every = "COMMIT PREPARED", true
-		w.fault.mu.Unlock()
-		b.must("SET helios.staged_commit = " + staged)
-		b.must("BEGIN; UPDATE t SET n = 1 WHERE id = " + first + "; UPDATE t SET n = 1 WHERE id = " + second)
-		w.node(1).now().shard.Clock().Observe(hlc.At(time.Now().Add(time.Second).UnixMilli(), 0))
-		b.must("COMMIT")
-		w.node(1).refuse.Store(true)
-		a.must("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")
-		w.node(1).refuse.Store(false)
-		if out := a.run("SELECT n FROM t WHERE id = " + second); !strings.Contains(out, "ERROR 40001") && !strings.HasPrefix(out, "1\n") {
-			t.Errorf("staged commit %s: write 1 was answered, the row has %s", staged, out)
+	synctest.Test(t, func(t *testing.T) {
+		for _, staged := range []string{"off", "on"} {
+			w, a, b, first, second := apart(t)
+			w.fault.mu.Lock()
+			w.fault.text, w.fault.every = "COMMIT PREPARED", true
+			w.fault.mu.Unlock()
+			b.must("SET helios.staged_commit = " + staged)
+			b.must("BEGIN; UPDATE t SET n = 1 WHERE id = " + first + "; UPDATE t SET n = 1 WHERE id = " + second)
+			w.node(1).now().shard.Clock().Observe(hlc.At(time.Now().Add(time.Second).UnixMilli(), 0))
+			b.must("COMMIT")
+			w.node(1).refuse.Store(true)
+			a.must("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")
+			w.node(1).refuse.Store(false)
+			if out := a.run("SELECT n FROM t WHERE id = " + second); !strings.Contains(out, "ERROR 40001") && !strings.HasPrefix(out, "1\n") {
+				t.Errorf("staged commit %s: write 1 was answered, the row has %s", staged, out)
+			}
 		}
-	}
+	})
 }
 
 // TestSnapshotInDoubt holds that what is newer than a transaction's snapshot is passed over on a shard
 // that has a part in what a silent one decides, unless it is that part.
 func TestSnapshotInDoubt(t *testing.T) {
-	w, a, b, first, second := apart(t)
-	last := func() string {
-		return strings.TrimSpace(a.must("SELECT max(id) FROM t WHERE helios_slot % 2 = (SELECT helios_slot % 2 FROM t WHERE id = " + second + ")"))
-	}
-	later := last()
-	a.must("DELETE FROM t WHERE id = " + later)
-	third := last()
-	w.fault.mu.Lock()
-	w.fault.text, w.fault.every = "COMMIT PREPARED", true
-	w.fault.mu.Unlock()
-	var out string
-	for range 5 { // a part that the shard has had resolved by itself meanwhile is in the way
-		b.must("BEGIN; UPDATE t SET n = 1 WHERE id = " + first + "; UPDATE t SET n = 1 WHERE id = " + second + "; COMMIT")
-		b.must("UPDATE t SET n = 0 WHERE id = " + third)
-		w.node(1).refuse.Store(true)
-		a.must("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")
-		w.node(1).refuse.Store(false)
-		b.must("UPDATE t SET n = 2 WHERE id = " + third)
-		out = a.run("SELECT n FROM t WHERE id = " + third)
-		if strings.HasPrefix(out, "0\n") { // it has no newer row, and must not leave another out for one
-			b.must("INSERT INTO t VALUES (" + later + ", 0)")
-			if out := a.run("INSERT INTO t VALUES (" + later + ", 1) ON CONFLICT DO NOTHING"); !strings.Contains(out, "40001") {
-				t.Errorf("beside a row that the snapshot lacks: %s", out)
-			}
-			return
+	synctest.Test(t, func(t *testing.T) {
+		w, a, b, first, second := apart(t)
+		last := func() string {
+			return strings.TrimSpace(a.must("SELECT max(id) FROM t WHERE helios_slot % 2 = (SELECT helios_slot % 2 FROM t WHERE id = " + second + ")"))
 		}
-		a.must("ROLLBACK")
-	}
-	t.Errorf("the snapshot has %s", out)
+		later := last()
+		a.must("DELETE FROM t WHERE id = " + later)
+		third := last()
+		w.fault.mu.Lock()
+		w.fault.text, w.fault.every = "COMMIT PREPARED", true
+		w.fault.mu.Unlock()
+		var out string
+		for range 5 { // a part that the shard has had resolved by itself meanwhile is in the way
+			b.must("BEGIN; UPDATE t SET n = 1 WHERE id = " + first + "; UPDATE t SET n = 1 WHERE id = " + second + "; COMMIT")
+			b.must("UPDATE t SET n = 0 WHERE id = " + third)
+			w.node(1).refuse.Store(true)
+			a.must("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")
+			w.node(1).refuse.Store(false)
+			b.must("UPDATE t SET n = 2 WHERE id = " + third)
+			out = a.run("SELECT n FROM t WHERE id = " + third)
+			if strings.HasPrefix(out, "0\n") { // it has no newer row, and must not leave another out for one
+				b.must("INSERT INTO t VALUES (" + later + ", 0)")
+				if out := a.run("INSERT INTO t VALUES (" + later + ", 1) ON CONFLICT DO NOTHING"); !strings.Contains(out, "40001") {
+					t.Errorf("beside a row that the snapshot lacks: %s", out)
+				}
+				return
+			}
+			a.must("ROLLBACK")
+		}
+		t.Errorf("the snapshot has %s", out)
+	})
 }
 
 // snapshotPushes: one shard's clock is ahead of the other's, and with it the snapshot. What is
