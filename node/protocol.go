@@ -184,7 +184,7 @@ func (g *versionGate) storedLists() bool { return g.inForce() >= protocol.Serial
 // storedListsAlone is storedLists for a standalone server.
 func (g *versionGate) storedListsAlone() bool { return g.supported >= protocol.Serializable }
 
-func (g *versionGate) listBlocks() bool { return g.inForce() >= protocol.CollationVersions }
+func (g *versionGate) listBlocks() bool { return g.inForce() >= protocol.ListBlocks }
 
 // listBlocksAlone is listBlocks for a standalone server.
-func (g *versionGate) listBlocksAlone() bool { return g.supported >= protocol.CollationVersions }
+func (g *versionGate) listBlocksAlone() bool { return g.supported >= protocol.ListBlocks }

@@ -143,7 +143,7 @@ func (s *statement) nearTargets(ctx context.Context, env *exec.Env, g *plan.Gath
 // none applies.
 func (s *statement) quotaOf(ctx context.Context, env *exec.Env, g *plan.Gather, shards []target) (*quota, error) {
 	rel, index := g.Rels[0].Rel, g.KNN.Index
-	if rel.Placement.Strategy != catalog.Hash || index == nil || index.MaxSim() || !s.r.o.reached(protocol.CollationVersions) || aimOf(s.t.o.Info, g) >= 1 {
+	if rel.Placement.Strategy != catalog.Hash || index == nil || index.MaxSim() || !s.r.o.reached(protocol.SearchLimits) || aimOf(s.t.o.Info, g) >= 1 {
 		return nil, nil
 	}
 	k, err := rowsWanted(ctx, env, g.KNN)
@@ -253,7 +253,7 @@ func (gr *gatherRows) monitor(ctx context.Context) {
 // planSecondPass sets up x to decide, after the first pass along route, whether and where to search further.
 func (s *statement) planSecondPass(x *search, g *plan.Gather, part *vectorpart.Partitioner, route vectorpart.Route, q []float32) {
 	rel := g.Rels[0].Rel
-	if route.Refusals > 0 && s.r.o.reached(protocol.CollationVersions) {
+	if route.Refusals > 0 && s.r.o.reached(protocol.SearchLimits) {
 		x.refused = &refusedRows{wanted: route.Refusals}
 	}
 	if g.Dated {

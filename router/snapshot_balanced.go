@@ -48,7 +48,7 @@ func (s *statement) mayBalance() bool {
 	t.mayWrite = t.mayWrite || !q.ReadOnly || q.Volatile && q.Nests
 	return (t.o.ReadOnly || t.o.Alone || t.o.Implicit && !t.Repeats() && (!s.env.InRoutine || t.nestsReads)) &&
 		!t.mayWrite && !t.o.Serializable && !s.attempt.pinSnapshot && len(t.links) == 0 && t.draft == nil && t.scope == cluster.None &&
-		s.env.Follows == exec.FollowsNone && s.r.o.OneShard == nil && s.r.o.reached(protocol.CollationVersions) &&
+		s.env.Follows == exec.FollowsNone && s.r.o.OneShard == nil && s.r.o.reached(protocol.BalancedReads) &&
 		(s.env.Relay == nil || !s.env.Relay.Routines) // a routine's statements would choose their own snapshots
 }
 

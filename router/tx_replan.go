@@ -55,7 +55,7 @@ var usesMax = threshold.Of("router.usesMax", 256, 1, 4)
 // dependencies returns the relations and names by which shards can tell that newer DDL does not concern a
 // statement. It returns nil for one that reads the catalog, and for one request that a refusal leaves without effect.
 func (o *Options) dependencies(q *plan.Query) (used []types.OID) {
-	if q.Brief() && !q.Volatile && !q.Nests && !q.Watched || len(q.Relations) > usesMax || !o.reached(protocol.CollationVersions) {
+	if q.Brief() && !q.Volatile && !q.Nests && !q.Watched || len(q.Relations) > usesMax || !o.reached(protocol.UsedRelations) {
 		return nil
 	}
 	used = append(make([]types.OID, 0, len(q.Dependencies)+2*len(q.Relations)), q.Dependencies...)

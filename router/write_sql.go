@@ -21,7 +21,7 @@ func column(name string) string { return "t." + sql.QuoteIdent(name) }
 // quoteStored wraps an expression from the catalog for use in a fragment, so that shards evaluate it with its
 // stored collations.
 func (o *Options) quoteStored(text string) string {
-	if o.reached(protocol.CollationVersions) {
+	if o.reached(protocol.StoredExpressions) {
 		return "helios.stored(" + text + ")"
 	}
 	return "(" + text + ")"

@@ -152,10 +152,10 @@ func (e excluder) addLockTable() error {
 
 // addSpans lets the table of locks take spans once all processes know them, and reports that it did.
 func (e excluder) addSpans(locks *catalog.Relation) bool {
-	if len(locks.Columns) > 1 || e.env.Protocol < protocol.CollationVersions {
+	if len(locks.Columns) > 1 || e.env.Protocol < protocol.RangeIndexes {
 		return false
 	}
-	e.needs(protocol.CollationVersions)
+	e.needs(protocol.RangeIndexes)
 	bigint := types.T(types.Int8OID)
 	locks.Columns = append(locks.Columns, catalog.Column{Num: 2, Name: "low", Type: bigint}, catalog.Column{Num: 3, Name: "high", Type: bigint})
 	return true

@@ -76,7 +76,7 @@ func (a *applier) checkInvertedIndex(s *sql.CreateIndex, table *catalog.Relation
 
 // invertRanges gives an index terms for its ranges once all processes know them, and reports that it did.
 func (b *builder) invertRanges(x *catalog.Index) (bool, error) {
-	if x.Ranges || !inverted.IsMethod(x.Method) || b.env.Protocol < protocol.CollationVersions {
+	if x.Ranges || !inverted.IsMethod(x.Method) || b.env.Protocol < protocol.RangeIndexes {
 		return false, nil
 	}
 	for _, k := range x.Keys {
@@ -85,7 +85,7 @@ func (b *builder) invertRanges(x *catalog.Index) (bool, error) {
 			return false, err
 		}
 		if inverted.KindOf(x.Method, k.OpClass, t.OID, true) == inverted.Range {
-			b.needs(protocol.CollationVersions)
+			b.needs(protocol.RangeIndexes)
 			x.Inverted, x.Ranges = true, true
 		}
 	}

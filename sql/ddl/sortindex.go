@@ -193,7 +193,7 @@ func (s sortIndexer) checkUnique(x *catalog.Index) error {
 		bound, err := plan.BindExpr(e, s.rel, types.Type{}, env)
 		plan.Walk(bound, func(x plan.Expr) bool {
 			if call, ok := x.(*plan.Call); ok && call.Fn.Name == builtin.SortKey {
-				if s.needs(protocol.CollationVersions); s.env.Protocol < protocol.CollationVersions {
+				if s.needs(protocol.StoredExpressions); s.env.Protocol < protocol.StoredExpressions {
 					err = notYet("a unique index whose expressions compare text by language", "Upgrade all processes of the cluster.")
 				}
 			}

@@ -52,10 +52,19 @@ const (
 	// Staged adds the staged commit: its GIDs, and the votes of its members.
 	Staged Version = 13
 	// CollationVersions adds version 2 of the collations whose order was wrong, and their refresh.
-	// It also adds the report of the rows that a search's filter has rejected, the quota of a
-	// search, balanced reads, and blocks of vector lists.
-	// For SQL it adds indexes and locks of ranges, helios.stored, and the relations that a statement uses.
 	CollationVersions Version = 14
+	// SearchLimits adds the quota of a search, and the report of the rows that its filter has rejected.
+	SearchLimits Version = 14
+	// BalancedReads adds reads from standbys at a snapshot that they have confirmed.
+	BalancedReads Version = 14
+	// ListBlocks adds the blocks in which vector lists are stored.
+	ListBlocks Version = 14
+	// RangeIndexes adds indexes of ranges, and locks of their spans.
+	RangeIndexes Version = 14
+	// StoredExpressions adds helios.stored, and unique indexes that compare by language.
+	StoredExpressions Version = 14
+	// UsedRelations adds the list of the relations that a statement uses.
+	UsedRelations Version = 14
 	// Groups adds automatic placement: groups of tables, relayed statements, and changes that yield to DDL.
 	Groups Version = 14
 	// Repair adds the calls of repairs and of a shard's restore, the rebuilding of global indexes by

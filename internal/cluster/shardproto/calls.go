@@ -19,7 +19,7 @@ const (
 	Snapshot     = "SELECT helios.snapshot($1)"
 	HoldSnapshot = "SELECT helios.hold_snapshot($1, $2)"
 	WaitWriters  = "SELECT helios.wait_writers($1)"
-	// AwaitSnapshot needs protocol.CollationVersions.
+	// AwaitSnapshot needs protocol.BalancedReads.
 	AwaitSnapshot = "SELECT helios.await_snapshot($1, $2)"
 	// ReadDefinition needs protocol.Serializable.
 	ReadDefinition = "SELECT helios.read_definition($1)"

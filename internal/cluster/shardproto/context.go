@@ -31,7 +31,7 @@ type Context struct {
 	AnyNode bool
 	Floor   hlc.Timestamp
 	// Balanced makes a standby refuse unless it has applied the ownership version (T31). It needs
-	// protocol.CollationVersions.
+	// protocol.BalancedReads.
 	Balanced bool
 	// Above is a timestamp that the shard's later commits must exceed (T1).
 	Above hlc.Timestamp
@@ -42,7 +42,7 @@ type Context struct {
 	// Replanned permits DDL after Schema, which is then concurrent with the statement (T22).
 	Replanned bool
 	// Uses lists the catalog.Dependencies of the client's statement. It permits DDL after Schema that does not
-	// concern them (T22), and needs protocol.CollationVersions.
+	// concern them (T22), and needs protocol.UsedRelations.
 	Uses []types.OID
 	// Continues marks a later part of a statement that may have written on this shard. The part
 	// reads the rows as they were before the statement.
@@ -74,10 +74,10 @@ type Context struct {
 	Recall  float64 // target of vector index searches; 0 for helios.recall_target
 	Bound   float64 // distance within which the router has enough rows; 0 for none
 	// Refusals asks a filtered search to report so many of the nearest rows that it has rejected, in
-	// RefusedParameter. It needs protocol.CollationVersions.
+	// RefusedParameter. It needs protocol.SearchLimits.
 	Refusals int
 	// Quota lets a search by an index return only so many of its nearest rows. It needs
-	// protocol.CollationVersions.
+	// protocol.SearchLimits.
 	Quota int
 
 	// Relay is the request with which the statement runs as its client's, or "". It needs protocol.Groups.
