@@ -24,6 +24,11 @@ func TestCheckRunsAsOwner(t *testing.T) {
 	if got := textOf(t, conn, result); got != "equal" {
 		t.Errorf("the constraint of an owner who cannot log in: %s, want equal", got)
 	}
+	mustExec(t, conn, `CREATE OR REPLACE FUNCTION key(n int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$
+		BEGIN RAISE 'try again' USING ERRCODE = '40001'; END$$`)
+	if got := textOf(t, conn, "SELECT string_agg(result, ' ') FROM helios.repair() WHERE object_name = 't_key_excl'"); got != "not compared" {
+		t.Errorf("a constraint that raises a passing error: %s, want not compared", got)
+	}
 }
 
 func TestLoginAs(t *testing.T) {
@@ -54,6 +59,18 @@ func TestLoginAs(t *testing.T) {
 				t.Errorf("after %s: %q, %v", text, who, err)
 			}
 		}
+		mustExec(t, admin, "CREATE VIEW v AS SELECT set_config('application_name', 'v', false); GRANT SELECT ON v TO author")
+		config := conn.Config().Copy()
+		config.RuntimeParams["helios.restrict_functions"] = "on"
+		restricted, err := pgx.ConnectConfig(t.Context(), config)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer restricted.Close(t.Context())
+		mustExec(t, restricted, "RESET ALL")
+		wantCode(t, restricted, "SET helios.restrict_functions = off", "42501")
+		wantCode(t, restricted, "SELECT * FROM v", "42501")
+
 		for _, c := range []struct{ user, password, as, code string }{
 			{"plain", "plain-password", "helios", "42501"},
 			{"plain", "plain-password", "author", "42501"},

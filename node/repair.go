@@ -53,9 +53,8 @@ func (h repairHost) connect(ctx context.Context, database types.OID, as string) 
 	}
 	config.LookupFunc = func(_ context.Context, host string) ([]string, error) { return []string{host}, nil }
 	config.DialFunc = func(ctx context.Context, _, _ string) (net.Conn, error) { return h.f.changes.subscriber.Dial(ctx) }
-	if as == "" {
-		config.RuntimeParams["helios.restrict_functions"] = "on"
-	} else {
+	config.RuntimeParams["helios.restrict_functions"] = "on" // a schema's owner could put a view in the place of a table
+	if as != "" {
 		config.RuntimeParams["helios.login_as"] = as
 	}
 	return pgclient.New(config, "helios repair").Connect(ctx)

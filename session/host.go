@@ -141,6 +141,7 @@ func (h *Host) Open(ctx context.Context, conn *pgwire.ConnInfo, client pgwire.Cl
 	if err := h.admit(cat, conn, db, own); err != nil {
 		return nil, err
 	}
+	login, _ := cat.Role(conn.User)
 	if conn, err = loginAs(cat, conn); err != nil {
 		return nil, err
 	}
@@ -176,7 +177,7 @@ func (h *Host) Open(ctx context.Context, conn *pgwire.ConnInfo, client pgwire.Cl
 	s.setValues(start)
 	s.info.mu.activity = Activity{State: "idle", StateChange: time.Now()}
 	s.startSettings(db, role)
-	if err := s.startupSettings(conn.Settings); err != nil {
+	if err := s.startupSettings(conn.Settings, login.Superuser); err != nil {
 		return nil, err
 	}
 	s.told, s.partial = s.reportedValues(), newPartialView(engine, s.info, &s.routines)
@@ -188,10 +189,11 @@ func (h *Host) Open(ctx context.Context, conn *pgwire.ConnInfo, client pgwire.Cl
 }
 
 // startupSettings applies what the client asked for in its startup message; it becomes
-// what RESET goes back to.
-func (s *Session) startupSettings(wanted []pgwire.Parameter) error {
+// what RESET goes back to. A superuser may also set its own parameters for a session that it opens as
+// another role, which then cannot change them.
+func (s *Session) startupSettings(wanted []pgwire.Parameter, bySuperuser bool) error {
 	for _, p := range wanted {
-		if err := s.mayChange(p.Name); err != nil {
+		if err := s.mayChange(p.Name); err != nil && (!bySuperuser || types.CodeOf(err) != "42501") {
 			return err
 		}
 		if err := startWith(s, p); err != nil {

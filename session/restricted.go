@@ -75,10 +75,7 @@ func (r *restrictor) authorize(f *catalog.Function, run func() error) error {
 // the statement unless that already runs as the expression's owner. function is "" if there is none.
 func (r *restrictor) authorizeStored(function string) error {
 	s := r.session
-	if function == "" || !s.values.often().restrictFunctions || r.active() {
-		return nil
-	}
-	if isAuthor := r.author == s.roleOID(s.catalog()); isAuthor || !s.values.on("is_superuser") {
+	if function == "" || !s.values.often().restrictFunctions || r.active() || r.author == s.roleOID(s.catalog()) {
 		return nil
 	}
 	return types.Errorf("42501", "function %s cannot run with the privileges of this session", function).

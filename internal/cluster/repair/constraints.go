@@ -50,7 +50,11 @@ func (r *Repairer) eachDatabase(ctx context.Context, step Step, wanted func(*cat
 // One such object must not keep a repair from ending.
 func lasting(err error) bool {
 	e, ok := errors.AsType[*pgconn.PgError](err)
-	return ok && !slices.Contains([]string{"08", "40", "53", "57", "58", "72"}, e.Code[:2])
+	if !ok {
+		return false
+	}
+	inFunction := strings.Contains(e.Where, "PL/pgSQL function") // which can raise any code
+	return inFunction || !slices.Contains([]string{"08", "40", "53", "57", "58", "72"}, e.Code[:2])
 }
 
 // serverMessage words a lasting error. It leaves out the message of a data error, which may quote a row.
