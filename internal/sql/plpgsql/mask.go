@@ -9,14 +9,16 @@ import (
 
 // maskedCode is the SQLSTATE under which an error of RAISE travels if its own would make a session or a
 // router retry, wait for a failover or give up a connection. The message then starts with the raised one.
-const maskedCode = "ZH005"
+// It is outside class ZH, all of whose codes ask a router to retry.
+const maskedCode = "ZR001"
 
 // actedOn lists the SQLSTATEs and classes from which Helios draws conclusions about its own state.
-var actedOn = []string{"08", "0A", "25", "26", "40", "42703", "42P01", "53", "55", "57", "58", "72", "ZH"}
+var actedOn = []string{"08", "25006", "26000", "40", "42703", "42P01", "55P03", "57", "72000", "ZH", maskedCode}
 
 // mask returns a raised error in the form in which it travels.
 func mask(e *types.Error) *types.Error {
-	if !slices.ContainsFunc(actedOn, func(prefix string) bool { return strings.HasPrefix(e.Code, prefix) }) {
+	staleStatement := e.Code == "0A000" && strings.Contains(e.Message, "cached plan")
+	if !staleStatement && !slices.ContainsFunc(actedOn, func(prefix string) bool { return strings.HasPrefix(e.Code, prefix) }) {
 		return e
 	}
 	masked := *e

@@ -122,13 +122,16 @@ func TestRaisedCodesAreNoOutage(t *testing.T) {
 			`CREATE FUNCTION caught(code text) RETURNS text LANGUAGE plpgsql AS $$DECLARE state text; BEGIN
 				BEGIN INSERT INTO checked VALUES (code); EXCEPTION WHEN OTHERS THEN RAISE; END;
 			EXCEPTION WHEN OTHERS THEN GET STACKED DIAGNOSTICS state = RETURNED_SQLSTATE; RETURN concat_ws(' ', state, SQLSTATE, SQLERRM); END$$`)
+		c.run(`CREATE FUNCTION relayed(code text) RETURNS text LANGUAGE plpgsql AS $$BEGIN
+			RETURN deliver(code); EXCEPTION WHEN OTHERS THEN RETURN SQLSTATE; END$$`)
 		began := time.Now()
-		for _, code := range []string{"08006", "40003", "40001", "57P03", "57P01", "42P01", "ZH001", "ZH002", "ZH003", "ZH004", "ZH005", "22012"} {
+		for _, code := range []string{"08006", "40003", "40001", "57P03", "57P01", "42P01", "ZH001", "ZH002", "ZH003", "ZH004", "ZR001", "22012"} {
 			for _, sql := range []string{"SELECT deliver('?')", "INSERT INTO checked VALUES ('?')", "SELECT fail(id || '?') FROM (SELECT '' AS id FROM outbox) o"} {
 				if err := c.refuse(strings.ReplaceAll(sql, "?", code), code); err != nil && !strings.Contains(err.Error(), "ERROR: away: for now") {
 					c.t.Errorf("%s: %v", sql, err)
 				}
 			}
+			c.expect("SELECT relayed('"+code+"') FROM outbox", code)
 			c.expect("SELECT caught('"+code+"')", code+" "+code+" away: for now")
 		}
 		if took := time.Since(began); took > 10*time.Second {
