@@ -94,8 +94,10 @@ func (k *CellKeeper) Tend(ctx context.Context) error {
 		if gone := k.expiredCells(rel); what == nothing && len(gone) > 0 {
 			what = drop
 		}
-		if err == nil && what != nothing && what != drop {
-			err = k.keepsCopies(ctx)
+		if what != nothing && what != drop && what != finish { // rows that are being moved must arrive
+			if waiting := k.keepsCopies(ctx); waiting != nil {
+				what, errs = nothing, append(errs, waiting)
+			}
 		}
 		if err == nil && what != nothing {
 			err = k.train(ctx, rel.OID, what)
@@ -115,7 +117,8 @@ func (k *CellKeeper) Tend(ctx context.Context) error {
 }
 
 // keepsCopies fails while a shard is degraded, because new cells would move rows there from shards that
-// replicate them. It compares only shards with equally many nodes: one that has fewer is the operator's choice.
+// replicate them. It compares only shards with equally many synchronous nodes: fewer are the operator's
+// choice.
 func (k *CellKeeper) keepsCopies(ctx context.Context) error {
 	m, err := k.r.clusterMap()
 	if err != nil || k.r.o.KeepsCopies == nil {
@@ -124,7 +127,13 @@ func (k *CellKeeper) keepsCopies(ctx context.Context) error {
 	bySize := map[int][]cluster.ShardID{}
 	for _, id := range serving(m) {
 		s, _ := m.Shard(id)
-		bySize[len(s.Nodes)] = append(bySize[len(s.Nodes)], id)
+		size := 0
+		for _, n := range s.Nodes {
+			if n.Class != "async" && n.Upstream == "" {
+				size++
+			}
+		}
+		bySize[size] = append(bySize[size], id)
 	}
 	for _, alike := range bySize {
 		if err := k.r.o.KeepsCopies(ctx, alike, alike); err != nil {
