@@ -247,8 +247,9 @@ func (n *Node) drain(term uint32) {
 	})
 }
 
-// truncateLog undoes what was applied above the LSN, and truncates the log there. It retries while the last
-// appends of a deposed primary are still in progress.
+// truncateLog removes the records from e.lsn on. It first saves them as lost writes if e.lossy, lowers the
+// stored commit LSN, and undoes what was applied. It retries while a deposed primary's last appends are in
+// progress, and posts the outcome.
 func (n *Node) truncateLog(e truncate) {
 	if !n.keepLost(e.lsn, e.lossy) {
 		return

@@ -186,8 +186,8 @@ func (c *catalogs) noteLost(lost session.Lost) {
 	}
 }
 
-// keepsCurrent reports whether the cached catalog, of version current, stays when one of the given version is
-// loaded: that one is equal, or older while the cached one is not lost.
+// keepsCurrent reports whether to keep the cached catalog, of version current, instead of a loaded one. A newer
+// one always replaces it, and an older one only if a failover has rolled back the cached version.
 func (c *catalogs) keepsCurrent(current, version uint64) bool {
 	return version == current || version < current && c.lost.Load() != current
 }

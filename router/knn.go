@@ -235,8 +235,8 @@ func aimOf(info *session.Info, g *plan.Gather) float64 {
 	return info.Recall(g.KNN.Index)
 }
 
-// monitor offers a Gather's searches to the recall monitor for sampling. If the monitor has raised their
-// aims, it sets gr.recall to the highest, which is sent to the shards.
+// monitor offers a Gather's searches to the recall monitor for sampling. Unless routing has set gr.recall, it
+// sets it to the highest recall target that the monitor has raised, which is sent to the shards.
 func (gr *gatherRows) monitor(ctx context.Context) {
 	info, routed := gr.s.t.o.Info, gr.recall != 0
 	if info == nil {

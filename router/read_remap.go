@@ -19,9 +19,9 @@ func (s *statement) remaps() bool {
 	return s.q != nil && s.q.ReadOnly && s.at != 0 && s.mode != shardproto.Fresh
 }
 
-// byNewestMap runs part, which must yield no rows if it fails. If the client already has rows of a statement
-// that remaps, it retries part for up to Limits.Hold after a stale map or a standby's failure. Otherwise
-// errors are left to Tx.run.
+// byNewestMap runs part, which must yield no rows if it fails. A read that has already sent rows cannot
+// restart. So if it may change maps (see remaps), part runs with the newest cluster map, and is retried for up
+// to Limits.Hold after a stale map or a standby's failure. Otherwise Tx.run handles its errors.
 func (s *statement) byNewestMap(ctx context.Context, part func(*statement) error) error {
 	if !s.streaming || !s.remaps() {
 		return part(s)
