@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/heliosdb/helios/wal"
 )
 
 // candidateState is the state of an election that this node has started.
@@ -15,7 +17,8 @@ type candidateState struct {
 	unavailable []string  // nodes that refused, or are unreachable
 	opposed     bool      // at least one node refused
 	until       time.Duration
-	planned     bool // the previous primary released its lease
+	commit      wal.LSN // the highest commit LSN of the lease's term that a node has reported
+	planned     bool    // the previous primary released its lease
 }
 
 type candidateStep int
@@ -235,6 +238,9 @@ func (c *Core) requestPromises() {
 func (c *Core) onPromiseReplied(ev promiseReplied) {
 	newest := ev.elector.Position.LastTerm
 	c.maxBegunTerm, c.minNextTerm = max(c.maxBegunTerm, newest), max(c.minNextTerm, newest+1)
+	if c.role == Candidate && newest == c.lease.Term {
+		c.candidate.commit = max(c.candidate.commit, ev.commit)
+	}
 	if ev.refused {
 		c.minNextTerm = max(c.minNextTerm, ev.term)
 		c.candidate.opposed = true
@@ -281,9 +287,9 @@ func (c *Core) considerElection() {
 	}
 	members = members && (all || !c.holdsLease())
 	over := all || c.now >= c.candidate.until
-	ok, lossy := c.lease.elects(c.me(), c.candidate.electors)
-	if lossy && !c.rules.Auto {
-		ok = false // without automatic failover, only an explicit command may lose writes
+	ok, lossy := c.elected()
+	if lossy && !c.rules.Auto && !c.holdsLease() {
+		ok = false // without automatic failover, only an explicit command may lose writes by a change of primary
 	}
 	allowLoss := c.promotion != nil && c.promotion.allowLoss
 	force, best := !ok && allowLoss && over, c.bestElector()
@@ -294,6 +300,8 @@ func (c *Core) considerElection() {
 	switch {
 	case c.storeOutdated():
 		c.distrustStore()
+	case c.successor() != "" && (members || over):
+		c.yield(c.successor())
 	case ok && (members || over):
 		c.claim(lossy, force)
 	case over && c.candidate.opposed:
@@ -301,6 +309,7 @@ func (c *Core) considerElection() {
 	case force && best != c.rules.Node:
 		c.abandonElection(best + HasMore)
 	case over:
+		c.warnIfOutdated()
 		c.abandonElection(MayLoseWrites)
 	}
 }
@@ -352,7 +361,7 @@ func (c *Core) claim(lossy, forced bool) {
 		next.Members = proven(true)
 		next.Acks = c.acks(next)
 	}
-	c.candidate.step, c.candidate.planned = claiming, old.Released
+	c.candidate.step, c.candidate.planned = claiming, old.handedOver()
 	c.swap(next)
 	c.candidate.claim = *c.op
 }

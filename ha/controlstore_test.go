@@ -63,7 +63,7 @@ func TestStoreOfItsOwn(t *testing.T) {
 	if claim := stand(c, 0, lease); claim != nil {
 		t.Fatalf("it claims term %d and has asked nobody", claim.Term)
 	}
-	c.Step(0, promiseReplied{elector{Member{"s", 2, SemiSync}, Position{1006, 16}}, 1006, true})
+	c.Step(0, promiseReplied{elector{Member{"s", 2, SemiSync}, Position{1006, 16}}, 1006, true, 0})
 	quiet(c, 0) // s answers no more
 
 	c = restarted(lease)

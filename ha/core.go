@@ -335,7 +335,7 @@ func (c *Core) observe(lease Lease, rev int64) {
 	}
 	if !first && old.Holder != "" && lease.Holder != old.Holder {
 		c.emit(failedOver{Failover{
-			Old: old.Holder, New: lease.Holder, Term: lease.Term, LSN: lease.Start.Flush, Planned: old.Released,
+			Old: old.Holder, New: lease.Holder, Term: lease.Term, LSN: lease.Start.Flush, Planned: old.handedOver(),
 		}})
 	}
 	if lease.Term > old.Term && lease.Holder != c.rules.Node {
@@ -345,6 +345,8 @@ func (c *Core) observe(lease Lease, rev int64) {
 	case Primary:
 		if !c.holdsLease() || lease.Term != c.primary.term {
 			c.stepDown(fmt.Sprintf("%s holds term %d", lease.Holder, lease.Term))
+		} else if lease.Lossy > lease.Term {
+			c.stepDown("a standby has committed records that it lacks") // it begins a lossy term next
 		}
 	case Candidate:
 		if c.candidate.step != claiming || !c.holdsLease() || lease.Term != c.candidate.term {

@@ -129,6 +129,7 @@ func TestDiverged(t *testing.T) {
 		}
 		c.Step(w.now, disconnected{"n1", c.standby.stream})
 		c.Step(w.now, connected{"n1", 77})
+		c.lease.Lossy = c.lease.Term + 1 // it has recorded the loss; see TestLossFoundLater
 		effects := c.Step(w.now, helloReplied{peer: "n1", stream: 77, term: c.promise.Term, verdict: verdict, lsn: lsn(1)})
 		halted := false
 		for _, e := range effects {

@@ -23,6 +23,7 @@
 //   - event.go, effect.go: its inputs and outputs.
 //   - lease.go, mode.go: the lease, the commit rules, who may be elected, and the timing profiles.
 //   - candidate.go: elections.
+//   - rollback.go: the detection of a disk that was restored from a snapshot.
 //   - primary.go: a primary's replies to hellos, its standbys' progress, and the commit LSN.
 //   - syncset.go: lease renewals, changes of the sync set, and switchovers.
 //   - standby.go: following a primary, truncation, and the detection of divergence.

@@ -120,6 +120,7 @@ type (
 		elector elector
 		term    uint32 // the sender's promised term
 		refused bool
+		commit  wal.LSN // the sender knows its log to be committed up to here; may be 0 unless that log is the longer one
 	}
 	// promiseFailed reports that the peer could not be asked for a promise.
 	promiseFailed struct {

@@ -19,7 +19,7 @@ type Lease struct {
 	TTL         time.Duration `json:"ttl"`
 	Released    bool          `json:"released,omitempty"` // the holder has stopped serving and given the lease up
 	Target      string        `json:"target,omitempty"`   // the target of a switchover
-	End         Position      `json:"end,omitzero"`       // if released: a log that reaches this position has every acknowledged record
+	End         Position      `json:"end,omitzero"`       // Flush is the commit LSN at the last write. With a LastTerm, the holder acknowledged nothing beyond
 	Mode        Mode          `json:"mode"`
 	Count       int           `json:"count,omitempty"`  // sync: standbys that a commit waits for, 0 means 1; quorum: copies including the primary's, 0 means a majority
 	Acks        int           `json:"acks"`             // standby flushes that a commit waits for
@@ -133,10 +133,10 @@ func (l Lease) member(r elector) bool {
 	})
 }
 
-// holds reports whether r is the lease's holder, and its log reaches the start of its term. The holder's log
-// has every acknowledged record.
+// holds reports whether r is the lease's holder, with a log that is not known to be outdated. Such a log has
+// every acknowledged record.
 func (l Lease) holds(r elector) bool {
-	return l.Holder == r.Node && l.Incarnation == r.Incarnation && r.Position.Compare(l.Start) >= 0
+	return l.Holder == r.Node && l.Incarnation == r.Incarnation && r.Position.Compare(l.Start) >= 0 && !l.lacksCommits(r.Position)
 }
 
 // elects reports whether me may claim the next term, given the nodes that have promised it, including me.
@@ -145,12 +145,10 @@ func (l Lease) elects(me elector, electors []elector) (ok, lossy bool) {
 	if !l.member(me) && !l.holds(me) {
 		return false, false
 	}
-	r, promised, behind := l.rule(), 0, false
-	complete := l.Released && l.End.LastTerm > 0 && me.Position.Compare(l.End) >= 0 // longer logs add only unacknowledged records
+	r, promised, behind, likeHolder := l.rule(), 0, false, false
+	complete := l.handedOver() && me.Position.Compare(l.End) >= 0 // longer logs add only unacknowledged records
 	for _, other := range electors {
-		if l.holds(other) && me.Position.Compare(other.Position) >= 0 {
-			return true, false
-		}
+		likeHolder = likeHolder || l.holds(other) && me.Position.Compare(other.Position) >= 0
 		votes := slices.ContainsFunc(r.voters, func(m Member) bool {
 			return m.Node == other.Node && m.Incarnation == other.Incarnation
 		})
@@ -160,10 +158,12 @@ func (l Lease) elects(me elector, electors []elector) (ok, lossy bool) {
 		}
 	}
 	switch {
-	case seeded("promote a stale standby"):
+	case l.holds(me), seeded("promote a stale standby"):
 		return true, false
 	case behind && !complete:
 		return false, false
+	case likeHolder:
+		return true, false
 	case l.Mode == Async && r.acks == 0:
 		return promised > 0, !complete
 	}

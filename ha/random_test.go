@@ -16,7 +16,7 @@ var (
 
 // TestRandom lets worlds of two to five nodes run into messages lost, doubled
 // and out of order, crashes at any effect, pauses, cut links, a store that fails or forgets
-// to answer, switchovers and wiped disks. The invariants hold after every step;
+// to answer, switchovers, and disks that are wiped or rolled back. The invariants hold after every step;
 // then everything is healed and the shard must be whole again. Proves S14, S93, F20.
 func TestRandom(t *testing.T) {
 	seed := *seedFlag
@@ -44,7 +44,7 @@ func runRandomWorld(t *testing.T, seed uint64, steps int) bool {
 // kept. The last that happened before goes to log, unless that is nil.
 func randomWorld(seed uint64, steps int, log func(...any)) (found string) {
 	rng := rand.New(rand.NewPCG(seed, 1))
-	c := &chaos{world: newWorld(randomRules(rng)...), rng: rng}
+	c := &chaos{world: newWorld(randomRules(rng)...), rng: rng, snapshots: seed%4 == 0}
 	var last []string
 	if log != nil {
 		c.trace = func(node, what string) {
@@ -110,6 +110,8 @@ type chaos struct {
 	*world
 	rng   *rand.Rand
 	wiped bool
+
+	snapshots bool // disks are put back to earlier states
 }
 
 func (c *chaos) describe() string {
@@ -121,6 +123,8 @@ func (c *chaos) any() *testNode { return c.nodes[c.names[c.rng.IntN(len(c.names)
 
 func (c *chaos) act() {
 	switch p := c.rng.IntN(1000); {
+	case p < 6 && c.snapshots:
+		c.snapshotOrRollBack(c.any())
 	case p < 420:
 		c.message()
 	case p < 560:
@@ -348,10 +352,27 @@ func (c *chaos) heal() {
 		c.step(name, hung{})
 	}
 	c.run(30*time.Second, 50*time.Millisecond)
+	diverged := slices.ContainsFunc(c.names, func(name string) bool { return c.nodes[name].halted != "" })
+	if c.rolledBack && diverged {
+		return // commits may wait for the node that has kept the better copy
+	}
 	if c.wiped {
 		return // what was wiped may have been the only copy: then nobody serves
 	}
+	if c.rolledBack {
+		c.promoteBest()
+	}
 	c.checkWhole()
+}
+
+// promoteBest is an operator who gives a shard without a primary to the node with the longest log.
+func (c *chaos) promoteBest() {
+	for _, name := range c.names {
+		if p := c.nodes[c.primary()]; p == nil || !p.serving {
+			c.step(name, promote{allowLoss: true})
+			c.run(5*time.Second, 50*time.Millisecond)
+		}
+	}
 }
 
 func (c *chaos) checkWhole() {

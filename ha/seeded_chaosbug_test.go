@@ -11,6 +11,7 @@ func TestFindsSeededBugs(t *testing.T) {
 	defer func() { seededBug = "" }()
 	for _, bug := range []string{
 		"no fencing", "promote a stale standby", "lease not checked again", "publish before streaming", "acknowledge before the sync",
+		"trust a restored disk", "hide a late loss",
 	} {
 		seededBug = bug
 		for seed := uint64(1); ; seed++ {

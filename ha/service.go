@@ -62,38 +62,45 @@ func (s *service) Seal(ctx context.Context, req *rpc.SealRequest) (*rpc.SealRepl
 func (n *Node) requestPromise(e requestPromise) {
 	ctx, stop := context.WithTimeout(n.ctx, n.opts.Rules.Profile.Seal)
 	defer stop()
-	r, term, refused, err := n.callSeal(ctx, e)
+	reply, err := n.callSeal(ctx, e)
 	switch {
 	case n.ctx.Err() != nil:
 	case err != nil:
 		n.log.Info("peer did not answer the election request", "peer", e.peer, "term", e.term, "err", err)
 		n.post(promiseFailed(e))
 	default:
-		n.post(promiseReplied{r, term, refused})
+		n.post(reply)
 	}
 }
 
-func (n *Node) callSeal(ctx context.Context, e requestPromise) (r elector, term uint32, refused bool, err error) {
+func (n *Node) callSeal(ctx context.Context, e requestPromise) (ev promiseReplied, err error) {
 	conn, err := n.dial(n.peer(e.peer))
 	if err != nil {
-		return r, 0, false, err
+		return ev, err
 	}
 	defer func() { err = errors.Join(err, conn.Close()) }()
 	reply, err := rpc.NewReplicationClient(conn).Seal(ctx, &rpc.SealRequest{Fence: n.fence(e.term), Candidate: n.opts.Rules.Node})
 	if err != nil {
-		return r, 0, false, err
+		return ev, err
 	}
 	if err := n.checkFence(reply.GetFence()); err != nil {
-		return r, 0, false, err
+		return ev, err
 	}
-	r = elector{
+	r := elector{
 		Member{reply.GetNode(), reply.GetIncarnation(), Mode(reply.GetSyncClass())},
 		Position{reply.GetPosition().GetLastTerm(), wal.LSN(reply.GetPosition().GetFlush())},
 	}
 	if r.Node != e.peer {
-		return r, 0, false, fmt.Errorf("ha: %s answers where %s was expected", r.Node, e.peer)
+		return ev, fmt.Errorf("ha: %s answers where %s was expected", r.Node, e.peer)
 	}
-	return r, reply.GetFence().GetTerm(), reply.GetRefused(), nil
+	ev = promiseReplied{elector: r, term: reply.GetFence().GetTerm(), refused: reply.GetRefused()}
+	if r.Position.Flush > n.opts.Log.Flushed() {
+		// The Status service reports the commit LSN in every release. If it fails, the longer log is still evidence.
+		if state, err := rpc.NewStatusClient(conn).Node(ctx, &rpc.NodeRequest{Fence: n.fence(0)}); err == nil {
+			ev.commit = min(wal.LSN(state.GetCommit()), r.Position.Flush)
+		}
+	}
+	return ev, nil
 }
 
 // Handover passes an operator's switchover on to this primary.

@@ -104,6 +104,9 @@ func (c *Core) onHelloReplied(ev helloReplied) {
 		return
 	}
 	c.promiseTerm(ev.term)
+	if c.recordLossFirst(ev) {
+		return
+	}
 	switch ev.verdict {
 	case verdictOK:
 		if ev.lsn != c.log.flushed || c.log.written != c.log.flushed {

@@ -76,7 +76,7 @@ func (c *Core) renewLease() {
 	if !changed && len(c.ambiguous) == 0 && !due {
 		return
 	}
-	next.Renewal = c.nextRenewal()
+	next.Renewal, next.End = c.nextRenewal(), Position{Flush: c.commit}
 	c.primary.renewed = c.now
 	c.swap(next)
 }

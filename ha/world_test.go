@@ -44,6 +44,9 @@ type world struct {
 	lastID    uint64
 	trace     func(node, what string)
 	fail      func(format string, args ...any)
+
+	rolledBack bool // a disk was put back to a snapshot
+	promised   map[promise]promisedLog
 }
 
 // entry is a record: of a client's write, or the start of a term (id 0).
@@ -99,7 +102,8 @@ type testNode struct {
 	inbox       []Event // while paused
 	lastRefused string
 	dialled     time.Duration
-	noStore     bool   // cut off from the store
+	noStore     bool // cut off from the store
+	image       *diskImage
 	asked       string // the candidate whose request is being answered
 }
 
@@ -113,7 +117,7 @@ func newWorld(rules ...Rules) *world {
 	w := &world{
 		nodes: map[string]*testNode{}, cut: map[[2]string]bool{}, gone: map[string]bool{}, terms: map[uint32]string{}, acked: map[uint64]bool{},
 		claims: map[uint32]string{}, shown: map[uint64][]entry{}, failsafes: map[failsafe]time.Duration{},
-		trace: func(string, string) {},
+		trace: func(string, string) {}, promised: map[promise]promisedLog{},
 	}
 	for i, r := range rules {
 		r.Incarnation = uint64(i + 1)
@@ -205,8 +209,11 @@ func (w *world) step(name string, ev Event) {
 		n.inbox = append(n.inbox, ev)
 		return
 	}
-	was := n.core.role
+	was, commit := n.core.role, max(n.core.commit, n.core.safe)
 	effects := n.core.Step(w.now, ev)
+	if reply, ok := ev.(helloReplied); ok && w.rolledBack && (n.core.halted || slices.ContainsFunc(effects, rewritesLog)) {
+		w.checkLossRecorded(n, index(reply.lsn), index(commit))
+	}
 	last := len(effects)
 	if w.dies != nil {
 		last = w.dies(effects)
@@ -285,7 +292,10 @@ func (w *world) carryOut(n *testNode, e Effect) {
 			w.send(n.id, n.asked, promiseFailed{n.id, e.term})
 			return
 		}
-		w.send(n.id, n.asked, promiseReplied{e.elector, e.term, e.refused})
+		if key := (promise{e.elector, e.term}); w.promised[key].acked == nil || index(n.core.commit) < w.promised[key].commit {
+			w.promised[key] = promisedLog{slices.Clone(n.log[:n.durable]), index(n.core.commit), maps.Clone(w.acked)}
+		}
+		w.send(n.id, n.asked, promiseReplied{e.elector, e.term, e.refused, n.core.commit})
 	case probe:
 		if to := w.nodes[e.peer]; to.live() && !w.cut[[2]string{n.id, to.id}] {
 			w.send(to.id, n.id, probed{to.id, to.core.role, to.promise.Term, lsn(to.durable)})
@@ -582,14 +592,5 @@ func (w *world) run(d, step time.Duration) {
 			w.failStore()
 		}
 		w.quiesce()
-	}
-}
-
-// failStore answers every call with an error; none was carried out.
-func (w *world) failStore() {
-	ops := w.store.ops
-	w.store.ops = nil
-	for _, c := range ops {
-		w.answer(c, true)
 	}
 }

@@ -45,7 +45,8 @@ func (w *world) checkServe(n *testNode) {
 // checkCut: no record that a client was told of is given up without a word (I22).
 func (w *world) checkCut(n *testNode, from int, lossy bool) {
 	for _, e := range n.log[min(from, len(n.log)):] {
-		w.assert(lossy || e.id == 0 || !w.acked[e.id], "I22: %s gives up the answered record %d, and keeps nothing of it", n.id, e.id)
+		unaware := w.rolledBack // after a rollback, see checkLossRecorded
+		w.assert(lossy || unaware || e.id == 0 || !w.acked[e.id], "I22: %s gives up the answered record %d, and keeps nothing of it", n.id, e.id)
 	}
 }
 
@@ -77,7 +78,10 @@ func (w *world) checkCounted(n *testNode, ev Event) {
 // all that the last primary has (I9).
 func (w *world) checkClaim(n *testNode, next Lease) {
 	old := n.core.lease
-	if next.Term == old.Term || old.holds(n.core.me()) {
+	if next.Term == old.Term {
+		return
+	}
+	if w.checkOutdatedClaim(n, old, next); old.holds(n.core.me()) {
 		return
 	}
 	w.checkLoss(n, old, next)
@@ -97,7 +101,7 @@ func (w *world) checkClaim(n *testNode, next Lease) {
 // checkLoss: a claim tells when it may lack something that the last primary answered (I22).
 func (w *world) checkLoss(n *testNode, old, next Lease) {
 	p := w.nodes[old.Holder]
-	if p == nil || next.Lossy == next.Term || next.Forced == next.Term {
+	if p == nil || w.rolledBack || next.Lossy == next.Term || next.Forced == next.Term {
 		return
 	}
 	for i, e := range p.log {

@@ -63,3 +63,12 @@ func (w *world) write(n *testNode) (uint64, bool) {
 	w.append(n, entry{term: n.core.primary.term, id: w.lastID})
 	return w.lastID, true
 }
+
+// failStore answers every call with an error; none was carried out.
+func (w *world) failStore() {
+	ops := w.store.ops
+	w.store.ops = nil
+	for _, c := range ops {
+		w.answer(c, true)
+	}
+}
