@@ -28,10 +28,12 @@ type catalogs struct {
 	lost      atomic.Uint64       // a version that a failover has lost, so an older one may replace it
 	outdated  atomic.Bool         // a shard has reported a newer catalog since the last refresh
 
-	loading chan struct{} // a semaphore of one, held during a reload
-	reader  catalogReader
-	placers sync.Map // *catalog.Relation → *placement.Placer
-	inserts sync.Map // *catalog.Relation → *oneRowSQL
+	loading   chan struct{} // a semaphore of one, held during a reload
+	surveying chan struct{} // the same for a survey's load, which must not queue behind a reload that hangs
+	adopting  sync.Mutex    // held while current is compared and replaced
+	reader    catalogReader
+	placers   sync.Map // *catalog.Relation → *placement.Placer
+	inserts   sync.Map // *catalog.Relation → *oneRowSQL
 
 	partitioners sync.Map // partitionerKey → *vectorpart.Partitioner
 }
@@ -43,7 +45,7 @@ type catalogView struct {
 }
 
 func (c *catalogs) init(r *Router) {
-	c.loading = make(chan struct{}, 1)
+	c.loading, c.surveying = make(chan struct{}, 1), make(chan struct{}, 1)
 	c.relations = append(append(c.relations, pgcatalog.Relations()...), r.o.Relations...)
 }
 
@@ -82,9 +84,15 @@ func (r *Router) LastValue(seq types.OID) (int64, bool) {
 }
 
 // Renew reloads the catalog if the lowest shard has a newer one, or a failover has lost the cached one. It
-// reports whether the catalog has changed.
-func (r *Router) Renew(ctx context.Context, _ *session.Info) (bool, error) {
-	return r.refreshCatalog(ctx)
+// reports whether the catalog has changed. If that shard's primary does not respond it fails, but first adopts
+// any newer catalog of the nodes that do.
+func (r *Router) Renew(ctx context.Context, _ *session.Info) (changed bool, err error) {
+	shards, _ := r.source()
+	err = catalogSurvey{shards, &r.catalogs, r.adopt}.backUp(ctx, r.o.Map, func() (err error) {
+		changed, err = r.refreshCatalog(ctx)
+		return err
+	})
+	return changed, err
 }
 
 func (r *Router) refreshCatalog(ctx context.Context) (bool, error) {
@@ -125,24 +133,13 @@ func (r *Router) newestVersion(ctx context.Context) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	var text string
+	var version uint64
 	shards, from := r.source()
-	query, column := shardproto.CatalogVersion, 0
-	if from == remote.Primary { // a node that has yet to apply its log would deny tables that exist
-		query, column = shardproto.PrimaryCatalogVersion, 1
-	}
-	err = shards.Do(ctx, id, from, func(c *remote.Conn) error {
-		rows, err := queryOn(ctx, c, remote.Statement{SQL: query})
-		if err == nil && len(rows) > 0 {
-			text = string(rows[len(rows)-1][column])
-		}
+	err = shards.Do(ctx, id, from, func(c *remote.Conn) (err error) {
+		version, err = catalogVersionOn(ctx, c, from == remote.Primary)
 		return err
 	})
-	if err != nil {
-		return 0, err
-	}
-	ts, err := shardproto.ParseTimestamp(text)
-	return uint64(ts), err
+	return version, err
 }
 
 // reload loads the catalog from the shards, and retries for up to Limits.Hold until its version reaches
@@ -196,6 +193,8 @@ func (c *catalogs) keepsCurrent(current, version uint64) bool {
 // version it takes only newer statistics.
 func (r *Router) adopt(cat *catalog.Catalog) {
 	cat = cat.WithVirtual(r.catalogs.relations)
+	r.catalogs.adopting.Lock()
+	defer r.catalogs.adopting.Unlock()
 	if v := r.catalogs.current.Load(); v != nil && r.catalogs.keepsCurrent(v.cat.Version(), cat.Version()) {
 		if v.cat.Version() == cat.Version() && cat.LastAnalyze() > v.cat.LastAnalyze() {
 			newer := v.cat.WithStatisticsOf(cat)
@@ -257,7 +256,7 @@ func (r *Router) source() (*remote.Shards, remote.ReadFrom) {
 
 func (r *Router) loadFrom(ctx context.Context, id cluster.ShardID) (cat *catalog.Catalog, err error) {
 	outer := ctx
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, loadWait)
 	defer cancel()
 	defer func() {
 		if err != nil && ctx.Err() != nil && outer.Err() == nil {
