@@ -61,6 +61,10 @@ type EngineOptions struct {
 	Protocol func() protocol.Version
 	// Async reports whether a failover may lose commits that the shard has acknowledged; nil: it may not.
 	Async func() bool
+	// CatchUp waits until this standby has all that the shard's primary had committed when it was called, and
+	// returns a timestamp that covers that. It is called before the reads of a session that began on the node
+	// as a primary; nil: those read as on any standby.
+	CatchUp func(ctx context.Context) (hlc.Timestamp, error)
 	// Views returns the rows of the virtual relations that the node provides or overrides; ok is false for
 	// others. Options.Relations defines them.
 	Views     func(ctx context.Context, info *session.Info, rel *catalog.Relation) (rows []types.Row, ok bool, err error)

@@ -46,6 +46,13 @@ func (t *Tx) openSnapshot(ctx context.Context, m statementContext, from *restart
 		if rows {
 			floor = max(floor, t.c.token())
 		}
+		if choosesForRows := at == 0 && (rows || t.repeatable(m) && !t.o.Alone); choosesForRows {
+			current, err := t.catchUpWithPrimary(ctx)
+			if err != nil {
+				return nil, err
+			}
+			floor = max(floor, current)
+		}
 		r, err := t.e.openStandbySnapshot(ctx, at, floor, fixed)
 		if err == nil && rows {
 			if err = t.e.checkNotLost(t.c); err == nil && m.Balanced {
@@ -85,6 +92,18 @@ func (t *Tx) openSnapshot(ctx context.Context, m statementContext, from *restart
 		t.e.fixSnapshot(t, r.at)
 	}
 	return r, nil
+}
+
+// catchUpWithPrimary returns the least snapshot that a standby may give to the transaction's session. That is 0
+// unless the session was told at its start that this node is a primary: its client then expects current rows.
+func (t *Tx) catchUpWithPrimary(ctx context.Context) (hlc.Timestamp, error) {
+	if t.e.o.CatchUp == nil || t.c.info.Login == RouterRole {
+		return 0, nil
+	}
+	if standby, _ := t.c.info.Setting("in_hot_standby"); standby == "on" {
+		return 0, nil
+	}
+	return t.e.o.CatchUp(ctx)
 }
 
 // Query runs a planned statement. If it fails with an error on which the router retries, its writes are
