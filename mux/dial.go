@@ -64,6 +64,7 @@ func (d *Dialer) Dial(ctx context.Context, addr string) (net.Conn, error) {
 		}
 		return d.Connect(ctx, addr)
 	}
+	resetOnClose(conn)
 	p.carrier = newCarrier(conn)
 	s := p.carrier.open()
 	d.carriers.Go(p.carrier.run)

@@ -256,7 +256,7 @@ func (c *Conn) arrive() {
 // failed at its first byte.
 func (c *Conn) lost(ctx context.Context, end writeEnd) *types.Error {
 	c.broken = true
-	c.wire.net.Close()
+	abort(c.wire.net)
 	if late := c.wire.settle(); late.err != nil {
 		end = late
 	}
@@ -365,10 +365,12 @@ func (c *Conn) close(ctx context.Context) {
 		c.wire.end(c.wire.begin('X'))
 		c.wire.net.Write(c.wire.out) //nolint:errcheck // it ends either way
 	}
-	c.wire.net.Close()
-	if c.busy {
-		c.arrive()
+	if !c.busy {
+		c.wire.net.Close()
+		return
 	}
+	abort(c.wire.net)
+	c.arrive()
 }
 
 // closeMax bounds the farewell.

@@ -273,9 +273,9 @@ func (p *Pool) open(ctx context.Context, shared bool) (*Conn, error) {
 		defer cancel()
 		defer context.AfterFunc(p.ctx, cancel)()
 		if !dialled.Swap(true) && shared { // cancel requests do not queue behind what they are to end
-			return p.client.opts.DialShared(ctx, p.key.addr)
+			return resetOnClose(p.client.opts.DialShared(ctx, p.key.addr))
 		}
-		return p.client.opts.Dial(ctx, p.key.addr)
+		return resetOnClose(p.client.opts.Dial(ctx, p.key.addr))
 	}
 	config, err := p.client.configFor(p.key, dial)
 	if err != nil {
