@@ -83,7 +83,10 @@ func newFixture(t *testing.T) *fixture {
 // lose gives shard 2 a lossy term.
 func (f *fixture) lose() {
 	f.m.Shards[1].Term++
-	_, err := consensus.Lease[ha.Lease](f.store, 2).Update(f.t.Context(), func(l *ha.Lease) error { l.Lossy = f.m.Shards[1].Term; return nil })
+	_, err := consensus.Lease[ha.Lease](f.store, 2).Update(f.t.Context(), func(l *ha.Lease) error {
+		l.Term, l.Lossy = f.m.Shards[1].Term, f.m.Shards[1].Term
+		return nil
+	})
 	f.must(err)
 }
 
@@ -160,5 +163,20 @@ func TestMarksSurviveAttempt(t *testing.T) {
 	}))
 	if f.must(f.repairPending(t.Context(), f.m)); len(f.marked) != 1 || f.marked[0].Table != "public.t" {
 		t.Errorf("marked: %+v, want public.t", f.marked)
+	}
+}
+
+// A term that is marked as lossy before it has begun is no loss to repair yet.
+func TestLossOfNextTerm(t *testing.T) {
+	f := newFixture(t)
+	for term, want := range map[uint32]int{1: 0, 2: 1} {
+		_, err := consensus.Lease[ha.Lease](f.store, 2).Update(t.Context(), func(l *ha.Lease) error {
+			l.Term, l.Lossy = term, 2
+			return nil
+		})
+		f.must(err)
+		if status, err := f.Status(t.Context()); err != nil || len(status.Pending) != want {
+			t.Errorf("in term %d: %v are pending, want %d: %v", term, status.Pending, want, err)
+		}
 	}
 }

@@ -128,7 +128,9 @@ func lossesOf(ctx context.Context, store consensus.Store, m *cluster.Map) (losse
 		if err != nil {
 			return nil, err
 		}
-		if s.Serves() && lease.Lossy != 0 {
+		// A standby can mark a term as lossy before it begins. If a repair counted that as done, it would miss
+		// the loss of the promotion that then begins the term.
+		if s.Serves() && lease.Lossy != 0 && lease.Lossy <= lease.Term {
 			losses = append(losses, Loss{s.ID, lease.Founder, lease.Lossy})
 		}
 	}
