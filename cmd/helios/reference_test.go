@@ -197,7 +197,11 @@ func TestReferenceComplete(t *testing.T) {
 			continue
 		}
 		settings = append(settings, s[0])
-		if row := "`" + regexp.QuoteMeta(s[0]) + "`[^|]* \\| `" + regexp.QuoteMeta(s[1]) + "` "; !regexp.MustCompile(row).MatchString(page) {
+		cell := "`" + regexp.QuoteMeta(s[1]) + "`"
+		if s[1] == "" {
+			cell = "none"
+		}
+		if row := "`" + regexp.QuoteMeta(s[0]) + "`[^|]* \\| " + cell + " "; !regexp.MustCompile(row).MatchString(page) {
 			t.Errorf("the default of %s is %s", s[0], s[1])
 		}
 	}
