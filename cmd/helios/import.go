@@ -18,15 +18,14 @@ import (
 func importCommand() *cobra.Command {
 	var c client
 	var o importer.Options
-	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "import FILE...",
 		Short: "Load Parquet, NumPy, fvecs, JSON Lines or CSV files into a table",
 		Long: `Load Parquet, NumPy, fvecs, JSON Lines or CSV files into a table, matching columns by name.
 
-FILE is a file, a folder or an s3:// URL; files may be compressed with gzip, zstd or bzip2. A .npy
-or .fvecs file is paired with a file of the other columns if both are given. To resume an
-interrupted import, run the same command again.`,
+FILE is a file, a folder with its subfolders, or an s3:// URL; files may be compressed with gzip,
+zstd or bzip2. A .npy, .npz or .fvecs file is paired with a file of the other columns if both are
+given. To resume an interrupted import, run the same command again.`,
 		Example: `  helios import passages.parquet --table passages --create --index cosine
   helios import titles.csv vectors.npy --table items --rejects bad.jsonl
   helios import s3://exports/parts/ --table items --dry-run`,
@@ -34,26 +33,26 @@ interrupted import, run the same command again.`,
 	cmd.RunE = func(cmd *cobra.Command, files []string) error {
 		if len(files) == 0 {
 			return errors.New("no file specified: name files, folders or s3:// URLs")
-		} else if c.url == "" && !dryRun {
+		} else if c.url == "" && !o.DryRun {
 			return errNoServer
 		}
 		p := &importPrinter{progressPrinter: newProgressPrinter(cmd, c.json)}
 		defer p.endBar()
-		o.Files, o.Create, o.Notice, o.Progress = files, o.Create || dryRun, p.notice, p.progress
+		o.Files, o.Notice, o.Progress = files, p.notice, p.progress
 		if c.url != "" {
 			o.Connect = func(ctx context.Context) (*pgx.Conn, error) { return c.dial(ctx, nil) }
 		}
 		im, err := importer.Prepare(cmd.Context(), o)
 		if err != nil {
 			return err
-		} else if dryRun {
+		} else if o.DryRun {
 			p.plan(im)
 			return nil
 		}
 		return inFull(p.run(cmd.Context(), im, o))
 	}
 	c.flags(cmd)
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the inferred table or the matched columns, and change nothing")
+	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "show the inferred table or the matched columns, and change nothing")
 	importFlags(cmd.Flags(), &o)
 	return cmd
 }
@@ -61,6 +60,7 @@ interrupted import, run the same command again.`,
 func importFlags(f *pflag.FlagSet, o *importer.Options) {
 	f.StringVar(&o.Table, "table", "", "table to load, as NAME or SCHEMA.NAME")
 	f.BoolVar(&o.Create, "create", false, "create the table from the files' columns if it does not exist")
+	f.StringArrayVar(&o.Types, "type", nil, "type of a created column, as COLUMN=TYPE; may be repeated (default inferred from all its values)")
 	f.StringSliceVar(&o.PrimaryKey, "primary-key", nil, "columns of the created table's primary key")
 	f.StringVar(&o.Index, "index", "", "build a vector index for cosine, l2, ip or l1, and wait until it is ready")
 	f.StringVar(&o.Read.Vector, "vector-column", "", "column to index, and to fill from .npy and .fvecs files (default the table's only vector column, or embedding)")

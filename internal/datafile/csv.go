@@ -131,11 +131,28 @@ type csvDecoder struct {
 	required  int // fields that a row must have
 	null      []string
 	allQuoted bool // the writer may quote every field, so that "" need not be an empty string
+
+	positional bool
+	afterCR    bool // the last row ended in a lone CR
+}
+
+// isFiller reports whether the row just scanned is no record. A blank row is a record if it is the quoted
+// value of the only column, or if it has all fields and skipping it would move the later records up.
+func (d *csvDecoder) isFiller(row csvRow) bool {
+	doubled := d.afterCR && string(d.raw) == "\r\n" // Python on Windows ends lines in CR CR LF
+	d.afterCR = bytes.HasSuffix(d.raw, []byte("\r"))
+	switch {
+	case row.problem != "" || row.filled() > 0 || len(d.column) == 1 && row.fields[0].quoted:
+		return false
+	case !d.positional || len(row.fields) < d.required || doubled:
+		return true
+	}
+	return len(row.fields) == 1 && row.fields[0].text == "" && d.atEnd("\r\n")
 }
 
 func (d *csvDecoder) next() (Record, error) {
 	row, err := d.scan()
-	for err == nil && row.problem == "" && row.filled() == 0 {
+	for err == nil && d.isFiller(row) {
 		row, err = d.scan()
 	}
 	if err != nil {
@@ -177,7 +194,7 @@ func (d *csvDecoder) check(row csvRow) string {
 	if d.columns > 1 && slices.Equal(row.fields, d.header) {
 		return "the row repeats the header"
 	}
-	if row.filled() < d.columns && totalLabel.MatchString(row.fields[0].text) && d.atEnd() {
+	if row.filled() < d.columns && totalLabel.MatchString(row.fields[0].text) && d.atEnd(" \r\n"+d.delimiter) {
 		return "the last row seems to be a spreadsheet's total, which is not data"
 	}
 	return ""
@@ -185,8 +202,8 @@ func (d *csvDecoder) check(row csvRow) string {
 
 var totalLabel = regexp.MustCompile(`^(?i:(?:grand )?totals?|sum):?$`)
 
-// atEnd reports whether only blank rows are left.
-func (d *csvDecoder) atEnd() bool {
+// atEnd reports whether only some blank characters are left.
+func (d *csvDecoder) atEnd(blanks string) bool {
 	rest, err := d.in.Peek(256)
-	return err == io.EOF && len(bytes.Trim(rest, " \r\n"+d.delimiter)) == 0
+	return err == io.EOF && len(bytes.Trim(rest, blanks)) == 0
 }

@@ -39,7 +39,7 @@ func (r *Reader) startCSV(in text, head []byte, o Options) error {
 	if err != nil {
 		return err
 	}
-	d := &csvDecoder{null: o.Null, allQuoted: l.header.allQuoted()}
+	d := &csvDecoder{null: o.Null, positional: o.Positional, allQuoted: l.header.allQuoted()}
 	d.csvScanner = csvScanner{in: in, delimiter: l.delimiter, noQuotes: o.NoQuotes || o.Delimiter == "none"}
 	if l.header.line > 0 {
 		if err := r.skipTitles(&d.csvScanner, l.header.line, o); err != nil {
@@ -50,7 +50,7 @@ func (r *Reader) startCSV(in text, head []byte, o Options) error {
 		}
 		d.padded = len(d.fields) > 1 && !slices.ContainsFunc(d.fields[1:], func(f csvField) bool { return !f.quoted && !strings.HasPrefix(f.text, " ") }) &&
 			!strings.HasPrefix(d.fields[0].text, " ") && bytes.Contains(d.raw, []byte(d.delimiter+" "))
-		d.header = slices.Clone(d.fields)
+		d.header, d.afterCR = slices.Clone(d.fields), bytes.HasSuffix(d.raw, []byte("\r"))
 	}
 	for i, name := range l.names(o) {
 		d.column = append(d.column, -1)

@@ -45,6 +45,9 @@ type Options struct {
 	Names      []string // the columns of CSV; the file has no header unless HeaderLine is set
 	Null       []string // unquoted CSV fields that mean NULL, besides the empty one
 	Vector     string   // the name of the only column of NumPy and fvecs files
+	Exact      bool     // NumPy's elements are not rounded to 32-bit floats
+	Positional bool     // a record's position matters, so blank rows of CSV are records too
+	Keys       []string // keys of JSON that are known to follow the first records
 
 	// Expected lists names that the caller knows. They identify CSV's header, and JSON may use them
 	// as keys that its first records lack.
@@ -54,7 +57,7 @@ type Options struct {
 // Column describes a column of a file.
 type Column struct {
 	Name   string
-	Type   string // the SQL type that the file declares, "vector" for a list of floats, or "" if it declares none
+	Type   string // the SQL type that the file declares, "vector" for a list of 32-bit floats, or "" if it declares none
 	Absent bool   // expected, but in none of the first records
 }
 
@@ -67,8 +70,9 @@ type Record struct {
 
 // Fault says why a record could not be read.
 type Fault struct {
-	Column, Message string // Column may be empty
-	Text            string // the record as the file has it
+	Column, Message string   // Column may be empty
+	Text            string   // the record as the file has it
+	Keys            []string // the record's keys that are not among the columns of a JSON file
 }
 
 // Size estimates the memory that a record takes.
@@ -97,6 +101,8 @@ type Reader struct {
 
 	// Delimiter is that of a CSV file.
 	Delimiter string
+	// Rejects is set for a file of rejected rows.
+	Rejects bool
 
 	decoder  decoder
 	rows     int64 // -1 if the file does not tell
@@ -153,15 +159,20 @@ func (r *Reader) start(o Options) (err error) {
 	return err
 }
 
-// formatByName returns the format that a file's extension stands for, or "".
-func formatByName(name string) Format {
+// extension returns a file's extension in lower case, without that of its compression.
+func extension(name string) string {
 	name = strings.ToLower(name)
 	for _, compressed := range []string{".gz", ".zst", ".zstd", ".bz2"} {
 		name = strings.TrimSuffix(name, compressed)
 	}
+	return path.Ext(name)
+}
+
+// formatByName returns the format that a file's extension stands for, or "".
+func formatByName(name string) Format {
 	return map[string]Format{
-		".parquet": Parquet, ".npy": NumPy, ".fvecs": Fvecs, ".jsonl": JSON, ".ndjson": JSON, ".csv": CSV, ".tsv": CSV,
-	}[path.Ext(name)]
+		".parquet": Parquet, ".npy": NumPy, ".npz": NumPy, ".fvecs": Fvecs, ".jsonl": JSON, ".ndjson": JSON, ".csv": CSV, ".tsv": CSV,
+	}[extension(name)]
 }
 
 // detectFormat goes by a file's signature, the user's choice and the file's name, in that order. It
@@ -172,13 +183,18 @@ func detectFormat(name string, in *bufio.Reader, chosen Format) (Format, error) 
 	switch {
 	case err != nil:
 		return "", err
-	case len(head) == 0:
-		return "", errEmpty
+	case len(head) < 8 && len(bytes.TrimSpace(head)) == 0:
+		if format := cmp.Or(chosen, formatByName(name)); format != "" && !format.Textual() {
+			return "", errors.New("the file is empty, so it is truncated")
+		}
+		return "", ErrEmpty
+	case has("PARE") && formatByName(name) == Parquet:
+		return "", errEncrypted
 	case has("PAR1") && formatByName(name) != CSV, has("PAR1\x15"):
 		return Parquet, nil
-	case has(numPySignature):
+	case has(numPySignature), has(zipSignature) && cmp.Or(chosen, formatByName(name)) == NumPy:
 		return NumPy, nil
-	case has("PK\x03\x04"), has("\xd0\xcf\x11\xe0"):
+	case has(zipSignature), has("\xd0\xcf\x11\xe0"):
 		return "", errors.New("the file is a ZIP archive or a spreadsheet: extract it, or save it as CSV")
 	case has("\xfd7zXZ\x00"):
 		return "", errors.New("xz compression is not supported: use gzip, zstd or bzip2")
@@ -186,7 +202,8 @@ func detectFormat(name string, in *bufio.Reader, chosen Format) (Format, error) 
 	return cmp.Or(chosen, formatByName(name)), nil
 }
 
-var errEmpty = errors.New("the file is empty")
+// ErrEmpty is the error for a text file that holds nothing.
+var ErrEmpty = errors.New("the file is empty")
 
 // peek returns the next n bytes, or fewer at the end of the input.
 func peek(in *bufio.Reader, n int) ([]byte, error) {
@@ -245,6 +262,11 @@ func Key(name string) string {
 		return strings.TrimSpace(name)
 	}
 	return key
+}
+
+// Label is Key with the name's leading underscores. It tells apart "_id" and "id", which a file may both have.
+func Label(name string) string {
+	return name[:len(name)-len(strings.TrimLeft(name, "_"))] + Key(name)
 }
 
 // Identifier spells a column's name in lower case, with underscores between its words.

@@ -1,6 +1,7 @@
 package datafile
 
 import (
+	"archive/zip"
 	"bytes"
 	"encoding/binary"
 	"fmt"
@@ -144,8 +145,13 @@ func TestFormats(t *testing.T) {
 		{"f.npy", numPy("<f4", "False", "(2, 2)", little, []float32{1, .5, -2, 0}), vectors},
 		{"f", gzipped(numPy(">f8", "False", "(2, 2)", binary.BigEndian, []float64{1, .5, -2, 0})), vectors},
 		{"f.npy", numPy("<f2", "False", "(2, 2)", little, []uint16{0x3c00, 0x3800, 0xc000, 0}), vectors},
-		{"f.npy", numPy("<f4", "True", "(1, 1)", little, []float32{1}), "Fortran order"},
-		{"f.npy", numPy("<i4", "False", "(1, 1)", little, []int32{1}), "type is <i4"},
+		{"f.npy", numPy("<f4", "True", "(2, 2)", little, []float32{1, -2, .5, 0}), vectors},
+		{"f.npy", gzipped(numPy("<f4", "True", "(2, 2)", little, []float32{1, -2, .5, 0})), vectors},
+		{"f.npy", numPy("|i1", "False", "(1, 2)", little, []int8{1, -2}), "[1,-2]"},
+		{"f.npy", numPy("<i8", "False", "(1, 1)", little, []int64{1<<60 + 1}), "[1152921504606846977]"},
+		{"f.npy", numPy("<f4", "False", "(1, 2, 1)", little, []float32{1, .5}), "vector[]|\n[[1],[0.5]]"},
+		{"f.npy", numPy("<c8", "False", "(1, 1)", little, []int64{1}), "type is <c8"},
+		{"f.jsonl", `{"_id":"NaN","id":NaN,"v":[-Infinity,-1]}`, `"NaN"|"NaN"|["-Infinity",-1]|`},
 		{"f.npy", numPy("<f4", "False", "(1,)", little, []float32{1}), "shape is (1,)"},
 		{"f.npy", gzipped(numPy("<f4", "False", "(1, 1)", little, []float32{1, 2})), "data follows"},
 		{"f.fvecs", fvecs, vectors},
@@ -189,7 +195,7 @@ var parquetRows = []parquetRow{
 }
 
 func TestParquet(t *testing.T) {
-	const want = `id numeric(20,0)|note text|price numeric(10,2)|at timestamptz|vector vector|wide vector|gaps vector|grid jsonb|counts jsonb|
+	const want = `id numeric(20,0)|note text|price numeric(10,2)|at timestamptz|vector vector|wide double precision[]|gaps vector|grid jsonb|counts jsonb|
 9223372036854775808|"x"|-12.50|"1970-01-02T00:00:00.000001Z"|[0.1,2]|[0.25]|[null,1]|[[1,2],[],[3]]|{"a":1}|
 0|null|0.00|"1969-12-31T23:59:59Z"|[]|[]|[]|[]|{}|`
 	for _, data := range []string{
@@ -255,23 +261,66 @@ func TestCorruptParquetPage(t *testing.T) {
 
 func TestFolder(t *testing.T) {
 	dir := t.TempDir()
-	for _, name := range []string{"b.csv.gz", "a.parquet", "_SUCCESS", ".a.crc", "README.md"} {
+	for _, name := range []string{"p_10.csv.gz", "p_2.parquet", "k=1/a.csv", "_SUCCESS", "_temporary/a.csv", ".a.crc", "README.md", "info.json"} {
+		must(0, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o700))
 		must(0, os.WriteFile(filepath.Join(dir, name), nil, 0o600))
 	}
+	must(0, os.Symlink(dir, filepath.Join(dir, "k=1", "loop")))
 	files, others, err := List(t.Context(), dir)
-	if err != nil || len(files) != 2 || filepath.Base(files[0].Name) != "a.parquet" || len(others) != 1 {
-		t.Errorf("got %v and %v, %v", files, others, err)
+	var names []string
+	for _, f := range files {
+		names = append(names, strings.TrimPrefix(f.Name, dir))
+	}
+	if got := fmt.Sprint(names); err != nil || got != "[/k=1/a.csv /p_2.parquet /p_10.csv.gz]" || len(others) != 2 {
+		t.Errorf("got %v and %v, %v", got, others, err)
+	}
+}
+
+func TestNumPyArchive(t *testing.T) {
+	var b bytes.Buffer
+	w := zip.NewWriter(&b)
+	for i, name := range []string{"a.npy", "b.npy"} {
+		must(must(w.Create(name)).Write([]byte(numPy("<f4", "True", "(2, 2)", binary.LittleEndian, []float32{float32(i), 2, 3, 4}))))
+	}
+	must(0, w.Close())
+	for name, want := range map[string]string{"": `["a" "b"]: pass --vector-column`, "b": "b vector|\n[1,3]|\n[2,4]|"} {
+		if got := dumpData(t, "f.npz", b.String(), Options{Vector: name}); !strings.Contains(got, want) {
+			t.Errorf("%q: %s", name, got)
+		}
+	}
+}
+
+func TestBlankRecords(t *testing.T) {
+	for _, c := range []struct {
+		data       string
+		positional bool
+		want       string
+	}{
+		{"w\na\n\"\"\n\n\" \"\nb\n", false, `w| "a"| ""| " "| "b"|`},
+		{"w\na\n\n \nb\n\n", true, `w| "a"| null| " "| "b"|`},
+		{"w\r\r\na\r\r\nb\r\r\n", true, `w| "a"| "b"|`},
+		{"v,w\na,b\n\n,\nc,d\n", true, `v|w| "a"|"b"| null|null| "c"|"d"|`},
+	} {
+		if got := strings.ReplaceAll(dumpData(t, "f.csv", c.data, Options{Positional: c.positional}), "\n", " "); got != c.want {
+			t.Errorf("%q: %s", c.data, got)
+		}
 	}
 }
 
 func TestS3(t *testing.T) {
 	data := parquetFile(parquetRows)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch {
-		case r.URL.Path == "/bucket/parts/a.parquet":
+		const listing = `<ListBucketResult><Contents><Key>%s</Key><Size>%d</Size><ETag>"%s"</ETag></Contents></ListBucketResult>`
+		switch prefix := r.URL.Query().Get("prefix"); {
+		case strings.HasPrefix(r.URL.Path, "/bucket/") && strings.HasSuffix(r.URL.Path, ".parquet"):
+			w.Header().Set("ETag", `"new"`)
 			http.ServeContent(w, r, "", time.Unix(1, 0), strings.NewReader(data))
-		case r.URL.Query().Get("prefix") == "parts/":
-			fmt.Fprintf(w, "<ListBucketResult><Contents><Key>parts/a.parquet</Key><Size>%d</Size></Contents></ListBucketResult>", len(data))
+		case prefix == "parts/":
+			fmt.Fprintf(w, listing, "parts/a.parquet", len(data), "new")
+		case prefix == "tree/" && r.URL.Query().Get("delimiter") == "":
+			fmt.Fprintf(w, listing, "tree/k=1/a.parquet", len(data), "new")
+		case prefix == "replaced/":
+			fmt.Fprintf(w, listing, "replaced/a.parquet", len(data), "old")
 		default:
 			fmt.Fprint(w, "<ListBucketResult></ListBucketResult>")
 		}
@@ -281,7 +330,10 @@ func TestS3(t *testing.T) {
 		t.Setenv(name, value)
 	}
 	local := dumpData(t, "f", data, Options{})
-	for url, want := range map[string]string{"s3://bucket/parts/": local, "s3://bucket/parts/a.parquet": local, "s3://bucket/parts/b": "no such object"} {
+	for url, want := range map[string]string{
+		"s3://bucket/tree": local, "s3://bucket/replaced": "a.parquet: the object was replaced",
+		"s3://bucket/parts/": local, "s3://bucket/parts/a.parquet": local, "s3://bucket/parts/b": "no such object",
+	} {
 		if got := dump(t, url, Options{}); !strings.Contains(got, want) {
 			t.Errorf("%s: %s", url, got)
 		}

@@ -9,119 +9,19 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path"
-	"path/filepath"
-	"slices"
-	"strings"
-	"time"
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
-
-	"github.com/heliosdb/helios/internal/objstore"
 )
 
-// File is a regular file or an S3 object.
-type File struct {
-	Name     string // as the user would write it
-	Location string // the same from any working directory
-	Size     int64
-	Modified time.Time
+// blameless is an error that does not mean that a file is damaged.
+type blameless struct{ error }
 
-	store objstore.Store // nil for a local file
-	key   string
-}
+func (b blameless) Unwrap() error { return b.error }
 
-// List resolves a path or an s3:// URL. For a folder it returns, by name, the files directly in it
-// that have the extension of a format, and the names of its other entries. Names that begin with a
-// dot or an underscore, such as Spark's _SUCCESS, are in neither list.
-func List(ctx context.Context, location string) (files []File, others []string, err error) {
-	list := listLocal
-	if strings.Contains(location, "://") {
-		list = listBucket
-	}
-	entries, folder, err := list(ctx, location)
-	if err != nil || !folder {
-		return entries, nil, err
-	}
-	for _, f := range entries {
-		switch base := path.Base(f.Name); {
-		case base[0] == '.' || base[0] == '_':
-		case f.Location == "" || formatByName(base) == "":
-			others = append(others, f.Name)
-		default:
-			files = append(files, f)
-		}
-	}
-	if files == nil {
-		return nil, nil, fmt.Errorf("%s has no .parquet, .npy, .fvecs, .jsonl, .ndjson, .csv or .tsv file; subfolders are not searched", location)
-	}
-	return files, others, nil
-}
-
-// listLocal returns the entries of a folder that are not regular files without a Location.
-func listLocal(_ context.Context, name string) (files []File, folder bool, err error) {
-	f, info, err := statLocal(name)
-	switch {
-	case err != nil:
-		return nil, false, err
-	case info.Mode().IsRegular():
-		return []File{f}, false, nil
-	case !info.IsDir():
-		return nil, false, fmt.Errorf("%s is not a regular file: an import reads its input more than once", name)
-	}
-	entries, err := os.ReadDir(name)
-	if err != nil {
-		return nil, false, err
-	}
-	for _, e := range entries {
-		f, _, err := statLocal(filepath.Join(name, e.Name()))
-		if err != nil && formatByName(e.Name()) != "" {
-			return nil, false, err
-		}
-		files = append(files, f)
-	}
-	return files, true, nil
-}
-
-func statLocal(name string) (f File, info os.FileInfo, err error) {
-	f.Name = name
-	if info, err = os.Stat(name); err != nil {
-		return f, nil, fmt.Errorf("%s: %w", name, errors.Unwrap(err))
-	} else if !info.Mode().IsRegular() {
-		return f, info, nil
-	}
-	f.Size, f.Modified = info.Size(), info.ModTime()
-	if f.Location, err = filepath.Abs(name); err == nil {
-		f.Location, err = filepath.EvalSymlinks(f.Location)
-	}
-	return f, info, err
-}
-
-func listBucket(ctx context.Context, url string) (files []File, folder bool, err error) {
-	scheme, rest, _ := strings.Cut(url, "://")
-	bucket, key, _ := strings.Cut(rest, "/")
-	root := scheme + "://" + bucket
-	store, err := objstore.Open(root)
-	if err != nil {
-		return nil, false, err
-	}
-	objects, err := store.List(ctx, strings.Trim(key, "/"))
-	if folder = len(objects) > 0; err == nil && !folder {
-		parent, _ := path.Split(key)
-		objects, err = store.List(ctx, strings.Trim(parent, "/"))
-		objects = slices.DeleteFunc(objects, func(o objstore.Info) bool { return o.Name != key })
-	}
-	if err != nil {
-		return nil, false, fmt.Errorf("%s: %w", url, err)
-	} else if len(objects) == 0 {
-		return nil, false, fmt.Errorf("%s: no such object, and no object directly under that prefix", url)
-	}
-	for _, o := range objects {
-		name := root + "/" + o.Name
-		files = append(files, File{Name: name, Location: name, Size: o.Size, Modified: o.Modified, store: store, key: o.Name})
-	}
-	return files, folder, nil
+func isBlameless(err error) bool {
+	_, ok := errors.AsType[blameless](err)
+	return ok
 }
 
 // object reads parts of an S3 object.
@@ -132,9 +32,9 @@ type object struct {
 
 func (o object) ReadAt(p []byte, offset int64) (n int, err error) {
 	if length := min(int64(len(p)), o.file.Size-offset); length > 0 {
-		data, err := o.file.store.GetRange(o.ctx, o.file.key, offset, length)
+		data, err := o.file.store.GetListed(o.ctx, o.file.object, offset, length)
 		if err != nil {
-			return 0, err
+			return 0, blameless{err}
 		}
 		n = copy(p, data)
 	}
@@ -208,6 +108,9 @@ func (in *input) decompress() error {
 
 // errCompression does not wrap its cause, so that a truncated archive cannot pass for the end of the data.
 func errCompression(cause error) error {
+	if isBlameless(cause) {
+		return cause
+	}
 	return fmt.Errorf("cannot decompress the file, which may be truncated or corrupt: %v", cause)
 }
 

@@ -32,14 +32,15 @@ type jsonDecoder struct {
 
 	columns []Column
 	byName  map[string]int
-	byKey   map[string]int
+	byLabel map[string]int
 	fixed   bool     // no column can be added
+	rejects bool     // a record has RejectedKey
 	ahead   []Record // read to find the columns
 }
 
 func (r *Reader) startJSON(in text, head []byte, o Options) error {
 	first, _, _ := bytes.Cut(head, []byte("\n"))
-	d := &jsonDecoder{in: in, spanning: head[0] == '[' || string(bytes.TrimSpace(first)) == "{", byName: map[string]int{}, byKey: map[string]int{}}
+	d := &jsonDecoder{in: in, spanning: head[0] == '[' || string(bytes.TrimSpace(first)) == "{", byName: map[string]int{}, byLabel: map[string]int{}}
 	for size := 0; len(d.ahead) < keySampleRecords && size < keySampleBytes; size += len(d.raw) {
 		record, err := d.read()
 		if err == io.EOF {
@@ -52,13 +53,16 @@ func (r *Reader) startJSON(in text, head []byte, o Options) error {
 	if len(d.columns) == 0 && len(d.ahead) > 0 && d.ahead[0].Fault != nil {
 		return fmt.Errorf("line %d: %s", d.ahead[0].Line, d.ahead[0].Fault.Message)
 	}
+	for _, name := range o.Keys {
+		d.column(name)
+	}
 	present := len(d.columns)
 	for _, name := range o.Expected {
 		if i, ok := d.column(name); ok && i >= present {
 			d.columns[i].Absent = true
 		}
 	}
-	d.fixed, r.decoder, r.Columns = true, d, d.columns
+	d.fixed, r.decoder, r.Columns, r.Rejects = true, d, d.columns, d.rejects
 	return nil
 }
 
@@ -67,10 +71,10 @@ func (d *jsonDecoder) column(name string) (int, bool) {
 	if i, ok := d.byName[name]; ok {
 		return i, true
 	}
-	i, ok := d.byKey[Key(name)]
+	i, ok := d.byLabel[Label(name)]
 	if !ok && !d.fixed && len(d.columns) < columnsMax {
 		i, ok = len(d.columns), true
-		d.byKey[Key(name)], d.columns = i, append(d.columns, Column{Name: name})
+		d.byLabel[Label(name)], d.columns = i, append(d.columns, Column{Name: name})
 	}
 	if ok && !d.fixed {
 		d.byName[name] = i
@@ -180,24 +184,52 @@ func cutValue(text []byte) (value, rest []byte) {
 	return text[:end+1], text[end+1:]
 }
 
+// quoteNonFinite turns NaN and the infinities, which Python writes bare, into strings.
+func quoteNonFinite(text []byte) (quoted []byte) {
+	var n nesting
+	for len(text) > 0 {
+		length := 1
+		if c := text[0]; !n.quoted && (c == 'N' || c == 'I' || c == '-') {
+			for _, word := range []string{"NaN", "Infinity", "-Infinity"} {
+				if bytes.HasPrefix(text, []byte(word)) {
+					length = len(word)
+				}
+			}
+		}
+		if n.closedBy(text[0]); length > 1 {
+			quoted = fmt.Appendf(quoted, `"%s"`, text[:length])
+		} else {
+			quoted = append(quoted, text[0])
+		}
+		text = text[length:]
+	}
+	return quoted
+}
+
 // parse splits an object by hand, because encoding/json loses the order and the repetition of keys.
 func (d *jsonDecoder) parse(object []byte) ([]Value, *Fault) {
-	if !json.Valid(object) {
-		return nil, &Fault{Message: fmt.Sprint("invalid JSON: ", json.Unmarshal(object, new(json.RawMessage)))}
+	strict := json.Valid(object)
+	if !strict && !json.Valid(quoteNonFinite(object)) {
+		return nil, &Fault{Message: fmt.Sprint("invalid JSON: ", json.Unmarshal(quoteNonFinite(object), new(json.RawMessage)))}
 	} else if object[0] != '{' {
 		return nil, &Fault{Message: "the row is not a JSON object"}
 	}
 	values, seen := make([]Value, len(d.columns)), make([]int, 0, 16)
+	var unknown []string
 	for key, rest := cutValue(object[1:]); len(key) > 0; key, rest = cutValue(rest) {
 		var raw []byte
-		raw, rest = cutValue(rest)
+		if raw, rest = cutValue(rest); !strict && (raw[0] == '[' || raw[0] == '{') {
+			raw = quoteNonFinite(raw)
+		}
 		name, _ := jsonValue(key) // an unpaired surrogate in a key harms no value
 		if name.Text == RejectedKey {
+			d.rejects = true
 			continue
 		}
 		i, ok := d.column(name.Text)
 		if !ok {
-			return nil, &Fault{Column: name.Text, Message: "neither the table nor the first rows have this key: add the column, or pass --ignore with its name"}
+			unknown = append(unknown, name.Text)
+			continue
 		} else if slices.Contains(seen, i) {
 			return nil, &Fault{Column: name.Text, Message: "the object has this key twice"}
 		}
@@ -206,7 +238,9 @@ func (d *jsonDecoder) parse(object []byte) ([]Value, *Fault) {
 			return nil, &Fault{Column: name.Text, Message: "the string has an unpaired Unicode surrogate"}
 		}
 	}
-	if len(seen) == 0 {
+	if unknown != nil {
+		return nil, &Fault{Column: unknown[0], Keys: unknown, Message: "neither the table nor the first rows have this key: add the column, or pass --ignore with its name"}
+	} else if len(seen) == 0 {
 		return nil, &Fault{Message: "the object has no values"}
 	}
 	return values, nil

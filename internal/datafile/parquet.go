@@ -16,8 +16,9 @@ import (
 type parquetDecoder struct {
 	fields []*parquetNode
 	leaves []*cursor
-	groups []parquet.RowGroup // those that have not been started
-	left   int64              // rows of the current group
+	file   *parquetPages
+	group  int   // the next to start
+	left   int64 // rows of the current group
 	row    int64
 }
 
@@ -27,18 +28,11 @@ func (r *Reader) startParquet() error {
 		return err
 	}
 	return guarded(func() error {
-		file, err := parquet.OpenFile(data, data.Size(), parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true))
+		file, err := openParquet(data, r.File.store != nil)
 		if err != nil {
 			return err
 		}
-		d := &parquetDecoder{groups: file.RowGroups()}
-		if r.File.store != nil { // fewer and larger requests, within 64 MiB for all columns
-			size := min(requestBytes, max(64<<10, 64<<20/max(1, len(file.Schema().Columns()))))
-			if file, err = parquet.OpenFile(data, data.Size(), parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true), parquet.ReadBufferSize(size)); err != nil {
-				return err
-			}
-			d.groups = file.RowGroups()
-		}
+		d := &parquetDecoder{file: file}
 		schema := []format.SchemaElement(file.Metadata().Schema[1:])
 		for _, column := range file.Root().Columns() {
 			if _, variant := schema[0].LogicalType.Value.(*format.VariantType); variant {
@@ -48,8 +42,8 @@ func (r *Reader) startParquet() error {
 			d.fields, r.Columns = append(d.fields, field), append(r.Columns, Column{Name: field.name, Type: field.sqlType()})
 		}
 		r.decoder, r.rows = d, 0
-		for _, group := range d.groups {
-			r.rows += group.NumRows()
+		for _, group := range file.groups {
+			r.rows += group.NumRows
 		}
 		return nil
 	})
@@ -62,7 +56,9 @@ func guarded(f func() error) (err error) {
 		if cause := recover(); cause != nil {
 			err = fmt.Errorf("%v", cause)
 		}
-		if err != nil {
+		if cause, ok := errors.AsType[blameless](err); ok {
+			err = cause
+		} else if err != nil {
 			err = fmt.Errorf("cannot read the file as Parquet; it may be truncated or corrupt: %v", err)
 		}
 	}()
@@ -79,13 +75,15 @@ func (d *parquetDecoder) next() (record Record, err error) {
 					return c.err
 				}
 			}
-			if len(d.groups) == 0 {
+			if d.group == len(d.file.groups) {
 				return nil
 			}
-			for i, chunk := range d.groups[0].ColumnChunks() {
-				d.leaves[i].start(chunk)
+			if d.left = d.file.groups[d.group].NumRows; d.left > 0 {
+				for i, c := range d.leaves {
+					c.pages = d.file.pages(d.group, i)
+				}
 			}
-			d.left, d.groups = d.groups[0].NumRows(), d.groups[1:]
+			d.group++
 		}
 		d.left--
 		d.row++
@@ -169,7 +167,7 @@ func (n *parquetNode) sqlType() string {
 		return n.scalar.sqlType
 	case element == nil:
 		return "jsonb"
-	case element.scalar.sqlType == "real" || element.scalar.sqlType == "double precision":
+	case element.scalar.sqlType == "real":
 		return "vector"
 	default:
 		return element.scalar.sqlType + "[]"

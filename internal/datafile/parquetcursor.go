@@ -28,8 +28,6 @@ type cursor struct {
 	length                  int // of the last list
 }
 
-func (c *cursor) start(chunk parquet.ColumnChunk) { c.pages = chunk.Pages() }
-
 // advance reports whether there is another entry, and reads its page.
 func (c *cursor) advance() bool {
 	for c.at == c.entries && c.pages != nil && c.err == nil {

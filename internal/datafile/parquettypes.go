@@ -90,11 +90,11 @@ func physicalScalar(kind parquet.Kind) scalar {
 		return textScalar("integer", Number, decimal)
 	case parquet.Int64:
 		return textScalar("bigint", Number, decimal)
-	case parquet.Int96: // a timestamp of Spark or Impala: nanoseconds of the day, and the Julian day
-		return textScalar("timestamp", Time, func(v parquet.Value) string {
+	case parquet.Int96: // an instant of Spark or Impala: nanoseconds of the day in UTC, and the Julian day
+		return textScalar("timestamptz", Time, func(v parquet.Value) string {
 			const unixEpochDay = 2440588
 			w := v.Int96()
-			return time.Unix((int64(w[2])-unixEpochDay)*secondsPerDay, int64(w[1])<<32|int64(w[0])).UTC().Format(timestampLayout)
+			return time.Unix((int64(w[2])-unixEpochDay)*secondsPerDay, int64(w[1])<<32|int64(w[0])).UTC().Format(timestampLayout + "Z")
 		})
 	case parquet.Float:
 		return scalar{"real", func(v parquet.Value) Value { return floatValue(float64(v.Float()), 32) }}

@@ -44,7 +44,7 @@ func (r *Reader) startText(o Options) error {
 	}
 	start := bytes.TrimSpace(head)
 	if len(start) == 0 {
-		return errEmpty
+		return ErrEmpty
 	}
 	if r.Format == "" {
 		if r.Format = CSV; start[0] == '{' || start[0] == '[' && bytes.HasPrefix(bytes.TrimSpace(start[1:]), []byte("{")) {

@@ -1,26 +1,25 @@
 package datafile
 
 import (
-	"bufio"
 	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 
 	"github.com/heliosdb/helios/types"
 )
 
-const numPySignature = "\x93NUMPY"
-
-// matrix decodes rows of floats that all have the same length: the body of a NumPy or fvecs file.
+// matrix decodes rows of numbers that all have the same length: the body of a NumPy or fvecs file.
 type matrix struct {
-	in       *bufio.Reader
+	in       io.Reader
 	dims     int
+	vectors  int  // in each row of an array with three dimensions; else 0
+	kind     byte // of an element, as NumPy names it: f, i, u or b
+	exact    bool // see Options.Exact
 	width    int  // bytes of an element
 	swapped  bool // elements are big-endian
 	prefixed bool // each row begins with its length, as in fvecs
@@ -34,11 +33,11 @@ func (r *Reader) startMatrix(m *matrix, o Options) error {
 		return fmt.Errorf("the file is corrupt or not in the %s format, or its vectors do not fit: they have %d dimensions, and the limit is %d",
 			r.Format, m.dims, types.MaxVectorDims)
 	}
-	size := m.dims * m.width
+	size := max(1, m.vectors) * m.dims * m.width
 	if m.prefixed {
 		size += 4
 	}
-	m.in, m.buffer = r.input.stream, make([]byte, size)
+	m.in, m.exact, m.buffer = r.input.stream, o.Exact, make([]byte, size)
 	if body := r.File.Size - r.input.position(); !r.input.compressed {
 		if whole := body / int64(size); body%int64(size) != 0 || m.rows >= 0 && whole != m.rows {
 			return fmt.Errorf("the file is truncated or corrupt: its data ends after %d whole vectors of %d dimensions and %d more bytes", whole, m.dims, body%int64(size))
@@ -46,6 +45,9 @@ func (r *Reader) startMatrix(m *matrix, o Options) error {
 		m.rows = body / int64(size)
 	}
 	r.decoder, r.rows, r.Columns = m, m.rows, []Column{{Name: cmp.Or(o.Vector, "embedding"), Type: "vector"}}
+	if m.vectors > 0 {
+		r.Columns[0].Type = "vector[]"
+	}
 	return nil
 }
 
@@ -56,61 +58,7 @@ func (r *Reader) startFvecs(o Options) error {
 	} else if len(head) < 4 {
 		return errors.New("the file is truncated: it has no vector")
 	}
-	return r.startMatrix(&matrix{dims: int(int32(binary.LittleEndian.Uint32(head))), width: 4, prefixed: true, rows: -1}, o)
-}
-
-// The entries of a NumPy header, which is a Python dictionary.
-var (
-	numPyType  = regexp.MustCompile(`['"]descr['"]: *(?:['"]([^'"]*)['"]|\[)`)
-	numPyOrder = regexp.MustCompile(`['"]fortran_order['"]: *(True|False)`)
-	numPyShape = regexp.MustCompile(`['"]shape['"]: *(\([^)]*\))`)
-	numPyFloat = regexp.MustCompile(`^([<>])f([248])$`)
-	numPyTable = regexp.MustCompile(`^\((\d{1,15})L?, *(\d{1,9})L?,? *\)$`)
-)
-
-func (r *Reader) startNumPy(o Options) error {
-	header, err := numPyHeader(r.input.stream)
-	if err != nil {
-		return err
-	}
-	dtype, order, shape := numPyType.FindStringSubmatch(header), numPyOrder.FindStringSubmatch(header), numPyShape.FindStringSubmatch(header)
-	if dtype == nil || order == nil || shape == nil {
-		return errNumPyHeader
-	}
-	float, table := numPyFloat.FindStringSubmatch(dtype[1]), numPyTable.FindStringSubmatch(shape[1])
-	switch {
-	case float == nil:
-		return fmt.Errorf("the array's type is %s: save it as float16, float32 or float64, such as by a.astype('float32')", cmp.Or(dtype[1], "structured"))
-	case table == nil:
-		return fmt.Errorf("the array's shape is %s: it must have two dimensions, with a vector in each row", shape[1])
-	case order[1] == "True":
-		return errors.New("the array is in Fortran order: save numpy.ascontiguousarray(a) instead")
-	}
-	m := &matrix{width: int(float[2][0] - '0'), swapped: float[1] == ">"}
-	m.rows, _ = strconv.ParseInt(table[1], 10, 64) // the pattern bounds both numbers
-	m.dims, _ = strconv.Atoi(table[2])
-	return r.startMatrix(m, o)
-}
-
-var errNumPyHeader = errors.New("the file has no valid NumPy header: it is truncated, corrupt or in another format")
-
-func numPyHeader(in *bufio.Reader) (string, error) {
-	head, err := peek(in, headBytes)
-	if err != nil {
-		return "", err
-	} else if len(head) < 12 || string(head[:6]) != numPySignature || head[6] < 1 || head[6] > 3 {
-		return "", errNumPyHeader
-	}
-	start, length := 10, int(binary.LittleEndian.Uint16(head[8:]))
-	if head[6] > 1 {
-		start, length = 12, int(binary.LittleEndian.Uint32(head[8:]))
-	}
-	if start+length > len(head) {
-		return "", errNumPyHeader
-	}
-	header := string(head[start : start+length])
-	_, err = in.Discard(start + length)
-	return header, err
+	return r.startMatrix(&matrix{dims: int(int32(binary.LittleEndian.Uint32(head))), kind: 'f', width: 4, prefixed: true, rows: -1}, o)
 }
 
 func (m *matrix) next() (Record, error) {
@@ -131,23 +79,76 @@ func (m *matrix) next() (Record, error) {
 		}
 		data = data[4:]
 	}
-	return Record{Line: m.row, Values: []Value{{Kind: Floats, Floats: m.decode(data)}}}, nil
+	return Record{Line: m.row, Values: []Value{m.decode(data)}}, nil
 }
 
-func (m *matrix) decode(data []byte) []float32 {
+// decode returns a row as Floats if that is exact or the caller wants vectors, and otherwise as JSON.
+func (m *matrix) decode(data []byte) Value {
 	for at := 0; m.swapped && at < len(data); at += m.width {
 		slices.Reverse(data[at : at+m.width])
 	}
+	if m.vectors > 0 {
+		text := []byte("[")
+		for vector := range slices.Chunk(data, m.dims*m.width) {
+			text = append(m.appendList(text, vector), ',')
+		}
+		return Value{Kind: Nested, Text: string(text[:len(text)-1]) + "]"}
+	}
 	v := newFloats(m.dims)[:m.dims]
-	for i := range v {
-		switch m.width {
-		case 2:
-			v[i] = types.HalfFloat(binary.LittleEndian.Uint16(data[2*i:]))
-		case 4:
+	if m.kind == 'f' && m.width == 4 {
+		for i := range v {
 			v[i] = math.Float32frombits(binary.LittleEndian.Uint32(data[4*i:]))
-		default:
-			v[i] = float32(math.Float64frombits(binary.LittleEndian.Uint64(data[8*i:])))
+		}
+		return Value{Kind: Floats, Floats: v}
+	}
+	for i := range v {
+		x := m.element(data[m.width*i:])
+		if v[i] = float32(x); m.kind != 'f' && math.Abs(x) > 1<<24 || m.exact && m.width == 8 {
+			return Value{Kind: Nested, Text: string(m.appendList(nil, data))}
 		}
 	}
-	return v
+	return Value{Kind: Floats, Floats: v}
+}
+
+func (m *matrix) appendList(dst, data []byte) []byte {
+	dst = append(dst, '[')
+	for raw := range slices.Chunk(data, m.width) {
+		switch m.kind {
+		case 'f':
+			dst = floatValue(m.element(raw), 8*max(4, m.width)).AppendJSON(dst)
+		case 'i':
+			dst = strconv.AppendInt(dst, m.signed(raw), 10)
+		default:
+			dst = strconv.AppendUint(dst, m.unsigned(raw), 10)
+		}
+		dst = append(dst, ',')
+	}
+	return append(dst[:len(dst)-1], ']')
+}
+
+// element returns the little-endian number at the start of raw.
+func (m *matrix) element(raw []byte) float64 {
+	switch {
+	case m.kind == 'i':
+		return float64(m.signed(raw))
+	case m.kind != 'f':
+		return float64(m.unsigned(raw))
+	case m.width == 2:
+		return float64(halfFloat(raw))
+	case m.width == 4:
+		return float64(math.Float32frombits(binary.LittleEndian.Uint32(raw)))
+	}
+	return math.Float64frombits(binary.LittleEndian.Uint64(raw))
+}
+
+func (m *matrix) unsigned(raw []byte) (n uint64) {
+	for i, b := range raw[:m.width] {
+		n |= uint64(b) << (8 * i)
+	}
+	return n
+}
+
+func (m *matrix) signed(raw []byte) int64 {
+	spare := 64 - 8*m.width
+	return int64(m.unsigned(raw)<<spare) >> spare
 }

@@ -19,8 +19,10 @@ func (c *column) isInteger() bool {
 }
 
 func (c *column) isNumber() bool {
-	return c.isInteger() || c.typ.OID == types.Float4OID || c.typ.OID == types.Float8OID || c.typ.OID == types.NumericOID
+	return c.isInteger() || c.isFloat() || c.typ.OID == types.NumericOID
 }
+
+func (c *column) isFloat() bool { return c.typ.OID == types.Float4OID || c.typ.OID == types.Float8OID }
 
 func (c *column) isDate() bool {
 	return c.typ.OID == types.DateOID || c.typ.OID == types.TimestampOID || c.typ.OID == types.TimestampTZOID
@@ -50,6 +52,11 @@ func (f *field) respell(text string) (string, error) {
 	if isAmbiguity(err) && f.pointUsual && !strings.Contains(text, ",") {
 		return text, nil
 	}
+	if f.pointAssumed && err == nil && strings.Contains(text, ",") {
+		if asPoint, asComma := numberReadings(text); asPoint == "" && asComma != "" {
+			return "", ambiguity(fmt.Sprintf("%q has a decimal comma, but the numbers before it were read with a decimal point: check the loaded rows, and pass --decimal", text))
+		}
+	}
 	return number, err
 }
 
@@ -61,6 +68,8 @@ func (f *field) input(v datafile.Value) (text string, null bool, err error) {
 		return "", true, nil
 	case v.Kind == datafile.Bytes && f.typ.OID == types.ByteaOID:
 		return fmt.Sprintf(`\x%x`, text), false, nil
+	case v.Kind == datafile.Bytes && f.isBits():
+		return unpackBits([]byte(text)), false, nil
 	case v.Kind == datafile.Floats, f.isJSON() && v.Kind != datafile.Field && !(v.Kind == datafile.String && isDocument(text)):
 		text = string(v.AppendJSON(nil))
 	case f.isText():
@@ -68,14 +77,24 @@ func (f *field) input(v datafile.Value) (text string, null bool, err error) {
 		if text = strings.TrimSpace(text); spellsNull(text) {
 			return "", true, nil
 		}
-		text, err = f.respell(text)
+		if text, err = f.respell(text); err == nil && f.inferred && f.isNumber() && isCode(text) {
+			err = fmt.Errorf("%q would not read back as written from type %s: make the column text, or pass --type %q to load it as a number", text, f.typeName, f.name+"="+f.typeName)
+		}
 	case v.Kind == datafile.Number && f.isDate():
 		text, err = f.respell(text)
 	}
 	switch {
 	case err != nil:
 	case types.IsVector(f.typ.OID):
-		text = readVector(text)
+		if text = readVector(text); text == "[]" && f.inferred {
+			return "", true, nil
+		}
+	case f.isBits() && strings.HasPrefix(text, "["):
+		text, err = f.readBits(readVector(text))
+	case f.typ.OID == types.SparsevecOID:
+		text, err = f.readSparse(text)
+	case f.isFloat() && !f.wasFloat:
+		err = f.checkWhole(text)
 	case f.isInteger() && strings.ContainsAny(text, ".eE"):
 		text = wholeNumber(text)
 	case types.IsArray(f.typ.OID) && strings.HasPrefix(text, "[") && json.Valid([]byte(text)):
@@ -130,7 +149,7 @@ func arrayLiteral(array []byte, element types.OID) string {
 		switch {
 		case item[0] == 'n':
 			texts[i] = "NULL"
-		case item[0] == '[' && !documents:
+		case item[0] == '[' && !documents && !types.IsVector(element):
 			texts[i] = arrayLiteral(item, element)
 		default:
 			texts[i] = `"` + arrayEscapes.Replace(text) + `"`
@@ -141,7 +160,7 @@ func arrayLiteral(array []byte, element types.OID) string {
 
 // value parses a value as the server would, so that most bad rows are found without a round trip.
 func (f *field) value(v datafile.Value) (types.Value, error) {
-	if v.Kind == datafile.Floats && f.typ.OID == types.VectorOID {
+	if len(v.Floats) > 0 && f.typ.OID == types.VectorOID {
 		if err := types.CheckVector(f.typ.OID, v.Floats); err != nil {
 			return types.Null, err
 		}
@@ -154,7 +173,11 @@ func (f *field) value(v datafile.Value) (types.Value, error) {
 	if err != nil || null {
 		return types.Null, err
 	}
-	return types.ParseText(f.typ, text, f.settings)
+	value, err := types.ParseText(f.typ, text, f.settings)
+	if err == nil && f.typ.OID == types.VectorOID {
+		err = checkElements(text, value.AsVector())
+	}
+	return value, err
 }
 
 var copyEscapes = strings.NewReplacer(`\`, `\\`, "\t", `\t`, "\n", `\n`, "\r", `\r`)
@@ -186,7 +209,7 @@ func (m *mapping) appendRow(dst []byte, r datafile.Record) (out []byte, column s
 	}
 	for _, i := range m.unexpected {
 		if r.Values[i].Kind != datafile.Null {
-			return dst, m.columns[i].Name, errors.New("the first rows lack this key, so the column gets its default: import such rows from a file of their own")
+			return dst, m.columns[i].Name, errors.New("the first rows lack this key, so its column is filled otherwise: import such rows from a file of their own")
 		}
 	}
 	if out = dst; m.binary {

@@ -1,6 +1,6 @@
 // Package importer loads data files into a table, as an SQL client.
 //
-// Prepare samples the files, matches their columns with the table's by name or infers the table, and
+// Prepare surveys the files, matches their columns with the table's by name or infers the table, and
 // refuses what it cannot read with certainty. Run then cuts each file into batches, which several
 // connections load by COPY. A batch is recorded in a progress table by the transaction that loads it.
 // The record's primary key lets only one attempt commit, so neither a retry after an unknown outcome
@@ -8,6 +8,7 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/changes/pgclient"
 	"github.com/heliosdb/helios/internal/datafile"
+	"github.com/heliosdb/helios/types"
 )
 
 // Options describe an import. The messages of its errors name the flags of "helios import".
@@ -30,6 +32,8 @@ type Options struct {
 	Table   string // [schema.]name, with SQL's case rules
 
 	Create     bool
+	DryRun     bool     // the caller will not call Run; a missing table is inferred
+	Types      []string // COLUMN=TYPE, for a created table
 	PrimaryKey []string // of a created table
 	Index      string   // the metric of a vector index, or ""
 
@@ -47,7 +51,8 @@ type Options struct {
 	Notice   func(string)
 	Progress func(Progress) // never called concurrently
 
-	batchRows int // tests set it; 0 means batchRowsMax
+	chosen    []chosenType // Types, parsed
+	batchRows int          // tests set it; 0 means batchRowsMax
 }
 
 // Progress is the state of a running import.
@@ -97,8 +102,10 @@ func (o *Options) check() error {
 		return fmt.Errorf("--decimal %q: give point or comma", o.Decimal)
 	case !slices.Contains([]string{"", dayFirst, monthFirst, yearFirst}, o.DateOrder):
 		return fmt.Errorf("--date-order %q: give dmy, mdy or ymd", o.DateOrder)
-	case o.PrimaryKey != nil && !o.Create:
+	case o.PrimaryKey != nil && !o.Create && !o.DryRun:
 		return errors.New("--primary-key needs --create")
+	case o.Types != nil && !o.Create && !o.DryRun:
+		return errors.New("--type needs --create")
 	case o.Restart && o.NoResume:
 		return errors.New("--restart has no effect with --no-resume")
 	}
@@ -129,6 +136,9 @@ func Prepare(ctx context.Context, o Options) (*Import, error) {
 	if err != nil {
 		return nil, err
 	}
+	if o.chosen, err = parseTypes(o.Types); err != nil {
+		return nil, err
+	}
 	im := &Import{options: o}
 	if im.sources, err = listSources(ctx, &o); err != nil {
 		return nil, err
@@ -143,19 +153,21 @@ func Prepare(ctx context.Context, o Options) (*Import, error) {
 			return nil, err
 		}
 	}
-	if im.table == nil && !o.Create {
+	if im.table == nil && !o.Create && !o.DryRun {
 		return nil, fmt.Errorf("table %s does not exist: pass --create to infer it from the files", name)
 	}
+	im.options.Create = o.Create || im.table == nil
 	im.options.expect(im.table)
-	for _, s := range im.sources {
-		if err := s.survey(ctx, &im.options, len(im.sources)); err != nil {
-			return nil, err
-		}
+	if err := surveyAll(ctx, im.sources, &im.options); err != nil {
+		return nil, err
 	}
 	if im.table == nil {
 		if im.table, im.CreateTable, err = infer(name, im.sources, &im.options); err != nil {
 			return nil, err
 		}
+	}
+	if err := checkTypes(o.chosen, im.table); err != nil {
+		return nil, err
 	}
 	if err := im.match(); err != nil {
 		return nil, err
@@ -175,8 +187,15 @@ func (o *Options) expect(t *table) {
 	for _, c := range t.columns {
 		o.Read.Expected = append(o.Read.Expected, c.name)
 	}
-	if vectors := t.vectors(); o.Read.Vector == "" && len(vectors) == 1 {
+	vectors := t.vectors()
+	if len(vectors) == 0 {
+		vectors = slices.DeleteFunc(slices.Clone(t.columns), func(c *column) bool { return !c.takesVectors() })
+	}
+	if o.Read.Vector == "" && len(vectors) == 1 {
 		o.Read.Vector = vectors[0].name
+	}
+	if c := t.find(cmp.Or(o.Read.Vector, "embedding")); c != nil {
+		o.Read.Exact = !types.IsVector(c.typ.OID)
 	}
 }
 

@@ -20,6 +20,9 @@ import (
 // server is a standalone server, as an ordinary role sees it.
 var server *pgx.ConnConfig
 
+// superuser is the same server, as its owner sees it.
+var superuser *pgx.ConnConfig
+
 func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
@@ -36,6 +39,7 @@ func TestMain(m *testing.M) {
 		CREATE ROLE writer LOGIN PASSWORD 'x'; REVOKE CREATE ON SCHEMA public FROM PUBLIC; CREATE TABLE inbox (id int); GRANT INSERT ON inbox TO writer`))
 	must(0, admin.Close(ctx))
 	server = must(pgx.ParseConfig(url + "?sslmode=disable"))
+	superuser = server.Copy()
 	server.User, server.Password = "loader", "x"
 	m.Run()
 }
@@ -67,7 +71,10 @@ func run(t *testing.T, o Options, files ...string) string {
 	if o.Connect == nil {
 		o.Connect = func(ctx context.Context) (*pgx.Conn, error) { return pgx.ConnectConfig(ctx, server) }
 	}
-	o.Files, o.Jobs, o.Notice, o.Progress = files, max(1, o.Jobs), func(string) {}, func(Progress) {}
+	if o.Notice == nil {
+		o.Notice = func(string) {}
+	}
+	o.Files, o.Jobs, o.Progress = files, max(1, o.Jobs), func(Progress) {}
 	im, err := Prepare(t.Context(), o)
 	var result Result
 	if err == nil {
@@ -123,7 +130,7 @@ func TestSpellings(t *testing.T) {
 
 func TestSuggestedTypes(t *testing.T) {
 	for text, want := range map[string]string{
-		"(1.50)": "double precision", "1,50-": "double precision", "１２．５": "double precision", "(1)": "text", "+4930123": "text",
+		"(1.50)": "numeric", "1,5-": "double precision", "１２．５": "double precision", "(1)": "text", "+4930123": "text",
 		"31 Jan 2024": "date", "January 31, 2024": "date", "31 Foo 2024": "text", "1.2.3": "text", "123456789012345678901": "numeric",
 	} {
 		var p profile
@@ -166,7 +173,7 @@ func TestPairedVectors(t *testing.T) {
 	words := write(t, "w.txt", "\"\n,\n")
 	expect(t, run(t, o, vectors, words), "Loaded:2")
 	expect(t, run(t, o, vectors, words), "Loaded:0 Rejected:0 Skipped:2")
-	expect(t, query(t, "SELECT *, (SELECT string_agg(state, '') FROM helios.vector_indexes) FROM paired ORDER BY id"), `"|[1]|0|ready / ,|[2]|1|ready`)
+	expect(t, query(t, "SELECT *, (SELECT string_agg(state, '') FROM helios.vector_indexes WHERE table_name = 'paired') FROM paired ORDER BY id"), `"|[1]|0|ready / ,|[2]|1|ready`)
 	withNaN := write(t, "nan.fvecs", "\x01\x00\x00\x00\x00\x00\x80\x3f\x01\x00\x00\x00\x00\x00\xc0\x7f")
 	expect(t, run(t, o, withNaN, write(t, "more.txt", "a\nb\n")), "nan.fvecs, row 2 (")
 }

@@ -21,7 +21,7 @@ func (t *table) indexKey(name, metric string) (string, error) {
 	}
 	switch {
 	case len(vectors) == 0:
-		return "", fmt.Errorf("--index: table %s has no vector column", t.name)
+		return "", fmt.Errorf("--index: table %s has no vector column; for a new table, name one by --vector-column or --type", t.name)
 	case c == nil || !types.IsVector(c.typ.OID):
 		return "", fmt.Errorf("--index: pass --vector-column with one of the vector columns of table %s, such as %s", t.name, vectors[0].name)
 	case c.typ.Mod < 0:
@@ -58,6 +58,34 @@ func (im *Import) existingIndex(ctx context.Context, c *pgclient.Conn) (index, e
 	return found[0], nil
 }
 
+// indexListedWithin bounds the wait for an index to appear beside those of the same name in other databases.
+const indexListedWithin = 5 * time.Second
+
+// startIndex creates the index, or has a branch build the one that it has inherited. If it does either,
+// it returns how many rows helios.vector_indexes had for each name before: the view lists the indexes
+// of all databases, and does not tell them apart.
+func (im *Import) startIndex(ctx context.Context, c *pgclient.Conn) (others map[string]int64, err error) {
+	statement := im.CreateIndex
+	if x, err := im.existingIndex(ctx, c); err == nil {
+		branch, err := pgclient.Value[bool](ctx, c, "SELECT EXISTS (SELECT FROM helios.branches WHERE branch = current_database()::text)")
+		if err != nil || !branch {
+			return nil, err
+		}
+		statement = fmt.Sprint("REINDEX INDEX ", tableName{im.table.name.schema, x.Name}) // which leaves a built index as it is
+	} else if !errors.Is(err, errNoIndex) {
+		return nil, err
+	}
+	names, err := pgclient.Values[string](ctx, c, "SELECT index_name FROM helios.vector_indexes")
+	if err != nil {
+		return nil, err
+	}
+	others = map[string]int64{}
+	for _, name := range names {
+		others[name]++
+	}
+	return others, c.Run(ctx, statement)
+}
+
 // buildIndex returns when the index is ready on every shard. The index of a partitioned table is ready
 // when those of all its partitions are.
 func (im *Import) buildIndex(ctx context.Context, result Result) error {
@@ -66,19 +94,20 @@ func (im *Import) buildIndex(ctx context.Context, result Result) error {
 		return err
 	}
 	defer c.Close()
-	if _, err = im.existingIndex(ctx, c); errors.Is(err, errNoIndex) {
-		err = c.Run(ctx, im.CreateIndex)
-	}
+	others, err := im.startIndex(ctx, c)
 	if err != nil {
 		return err
 	}
-	for {
+	for start := time.Now(); ; {
+		if time.Since(start) > indexListedWithin {
+			others = nil
+		}
 		root, err := im.existingIndex(ctx, c)
 		if err != nil {
 			return err
 		}
 		at := Progress{Result: result, Indexing: true}
-		ready, err := indexReady(ctx, c, root, &at)
+		ready, err := indexReady(ctx, c, root, others, &at)
 		if err != nil || ready {
 			return err
 		}
@@ -91,12 +120,12 @@ func (im *Import) buildIndex(ctx context.Context, result Result) error {
 
 // indexReady also sets the rows of the running backfills in at. A shard lists an index only once it
 // has begun to build it.
-func indexReady(ctx context.Context, c *pgclient.Conn, x index, at *Progress) (ready bool, err error) {
+func indexReady(ctx context.Context, c *pgclient.Conn, x index, others map[string]int64, at *Progress) (ready bool, err error) {
 	if x.Partitioned {
 		parts, err := pgclient.Rows[index](ctx, c, `SELECT c.oid::int8, relname::text, relkind::text = 'I'
 			FROM pg_catalog.pg_inherits JOIN pg_catalog.pg_class c ON c.oid = inhrelid WHERE inhparent = $1::int8::oid`, x.OID)
 		for _, part := range parts {
-			if ready, err := indexReady(ctx, c, part, at); !ready {
+			if ready, err := indexReady(ctx, c, part, others, at); !ready {
 				return false, err
 			}
 		}
@@ -108,6 +137,7 @@ func indexReady(ctx context.Context, c *pgclient.Conn, x index, at *Progress) (r
 	if err != nil || backfills > 0 {
 		return false, err
 	}
-	return pgclient.Value[bool](ctx, c, `SELECT coalesce(bool_and(state = 'ready') AND count(DISTINCT shard) >= (SELECT count(*) FROM helios.shards WHERE slots > 0 OR cells > 0), false)
-		FROM helios.vector_indexes WHERE index_name = $1::text`, x.Name)
+	return pgclient.Value[bool](ctx, c, `SELECT coalesce(bool_and(state = 'ready')
+			AND least(count(DISTINCT shard), count(*) - $2::int8) >= (SELECT count(*) FROM helios.shards WHERE slots > 0 OR cells > 0), false)
+		FROM helios.vector_indexes WHERE index_name = $1::text`, x.Name, others[x.Name])
 }

@@ -3,9 +3,7 @@ package importer
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/heliosdb/helios/internal/datafile"
@@ -13,142 +11,13 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// sighting is a value of a sample.
-type sighting struct {
-	text string
-	line int64
-}
-
-// profile is what a sample shows of a column.
-type profile struct {
-	types       map[string]int      // how many values suggest each SQL type
-	first       map[string]sighting // by type
-	dims        map[int]int         // how many lists of numbers have each length
-	fractions   bool                // such a list has more than integers
-	conventions map[string]bool     // those that some value requires
-	number      sighting            // the first number with two readings
-	date        sighting            // and the first such date
-}
-
-func (p *profile) add(v datafile.Value, line int64) {
-	if p.types == nil {
-		p.types, p.first, p.dims, p.conventions = map[string]int{}, map[string]sighting{}, map[int]int{}, map[string]bool{}
-	}
-	at, suggested := sighting{strings.TrimSpace(v.Text), line}, ""
-	switch v.Kind {
-	case datafile.Floats:
-		p.dims[len(v.Floats)]++
-		p.fractions = true
-	case datafile.Nested:
-		suggested = cmp.Or(p.listType(at.text), "jsonb")
-	case datafile.Number:
-		suggested = numberType(v.Text)
-	case datafile.Bool:
-		suggested = "boolean"
-	case datafile.String: // its format could have made it a number
-		p.numberType(at)
-		suggested = cmp.Or(p.dateType(at), "text")
-	case datafile.Field:
-		suggested = p.fieldType(at)
-	}
-	if suggested == "" {
-		return
-	}
-	if p.types[suggested]++; p.types[suggested] == 1 {
-		p.first[suggested] = at
-	}
-}
-
-func (p *profile) fieldType(at sighting) string {
-	switch lower := strings.ToLower(at.text[:min(len(at.text), 10)]); {
-	case spellsNull(at.text):
-		return ""
-	case lower == "true" || lower == "false":
-		return "boolean"
-	case slices.Contains([]string{"nan", "inf", "-inf", "infinity", "-infinity"}, lower):
-		return "double precision"
-	case at.text[0] == '[' || at.text[0] == '{':
-		return cmp.Or(p.listType(at.text), "text")
-	}
-	return cmp.Or(p.dateType(at), p.numberType(at), "text")
-}
-
-func (p *profile) listType(text string) string {
-	v, err := types.ParseText(types.T(types.VectorOID), readVector(text), nil)
-	if err != nil {
-		return ""
-	}
-	p.dims[len(v.AsVector())]++
-	p.fractions = p.fractions || strings.ContainsAny(text, ".eE")
-	return "vector"
-}
-
-func (p *profile) numberType(at sighting) string {
-	asPoint, asComma := numberReadings(at.text)
-	switch number := cmp.Or(asPoint, asComma); {
-	case number == "" || number[0] == '+' || len(number) > 1 && number[0] == '0' && allDigits(number[1:2]): // telephone numbers and codes
-		return ""
-	case asPoint == "":
-		p.conventions[comma] = true
-	case asComma == "":
-		p.conventions[point] = true
-	case asPoint != asComma:
-		p.number = cmp.Or(p.number, at)
-		return "double precision"
-	}
-	return numberType(cmp.Or(asPoint, asComma))
-}
-
-// numberType returns a type that holds a number exactly, or as exactly as the float that was printed.
-func numberType(text string) string {
-	if _, err := strconv.ParseInt(text, 10, 64); err == nil {
-		return "bigint"
-	}
-	const floatDigits = 17
-	if digits := strings.Trim(strings.Replace(text, ".", "", 1), "-0"); allDigits(strings.TrimPrefix(text, "-")) || allDigits(digits) && len(digits) > floatDigits {
-		return "numeric"
-	}
-	return "double precision"
-}
-
-func (p *profile) dateType(at sighting) string {
-	if parts := numericDate.FindStringSubmatch(at.text); parts != nil && (len(parts[4]) == 4 || parts[2] == "/") {
-		if order := dateOrderOf(parts); order != "" {
-			p.conventions[order] = true
-		} else if _, err := readDate(at.text, ""); err != nil {
-			p.date = cmp.Or(p.date, at)
-		}
-		if parts[5] != "" && !timeOfDay.MatchString(parts[5]) {
-			return ""
-		}
-	} else if !isoDate.MatchString(at.text) && !namedDate.MatchString(at.text) {
-		return ""
-	} else if _, err := types.ParseText(types.T(types.TimestampTZOID), at.text, nil); err != nil {
-		return ""
-	}
-	switch {
-	case zoneSuffix.MatchString(at.text):
-		return "timestamptz"
-	case timeOfDay.MatchString(at.text):
-		return "timestamp"
-	}
-	return "date"
-}
-
-// shows returns the one of two conventions that the values require, or "".
-func (p *profile) shows(one, other string) string {
-	switch {
-	case p.conventions[one] == p.conventions[other]:
-		return ""
-	case p.conventions[one]:
-		return one
-	}
-	return other
-}
-
-// widenings lists types of which each holds the values of those before it.
+// widenings lists types of which each holds the values of those before it. Double precision holds only
+// the shorter values of bigint, which guess.final takes into account.
 var widenings = [][]string{
-	{"integer", "bigint", "double precision", "numeric"}, {"real", "double precision"}, {"date", "timestamp", "timestamptz"}, {"vector", "jsonb"},
+	{"integer", "bigint", "double precision", "numeric"},
+	{"real", "double precision", "numeric"},
+	{"date", "timestamp", "timestamptz"},
+	{"vector", "double precision[]", "jsonb"},
 }
 
 // wider returns a type for the values of two. "" is the type of no values.
@@ -156,8 +25,14 @@ func wider(a, b string) string {
 	if a == "" || b == "" || a == b {
 		return cmp.Or(a, b)
 	}
+	rank := func(chain []string, sqlType string) int {
+		if strings.HasPrefix(sqlType, "numeric(") && strings.HasSuffix(sqlType, ")") {
+			sqlType = "numeric"
+		}
+		return slices.Index(chain, sqlType)
+	}
 	for _, chain := range widenings {
-		if i, j := slices.Index(chain, a), slices.Index(chain, b); i >= 0 && j >= 0 {
+		if i, j := rank(chain, a), rank(chain, b); i >= 0 && j >= 0 {
 			return chain[max(i, j)]
 		}
 	}
@@ -167,83 +42,148 @@ func wider(a, b string) string {
 // guess is a column of a table that is being inferred.
 type guess struct {
 	name, sqlType string
-	dims          map[int]int
-	fractions     bool
+	lists         lists
+	long          bool   // see profile
+	floats        bool   // a file declares lists of 32-bit floats
+	matrix        bool   // a file of vectors fills it
+	whyText       string // a notice, if some values make text of what seems to have another type
 }
 
-func (g *guess) add(s *source, c datafile.Column, notice func(string)) {
+func (g *guess) add(s *source, c datafile.Column, o *Options) {
 	p := s.profiles[c.Name]
-	for dims, n := range p.dims {
-		g.dims[dims] += n
-	}
-	if g.fractions = g.fractions || p.fractions || c.Type == "vector"; c.Type != "" {
+	g.lists.merge(p.lists)
+	g.long = g.long || p.long || c.Type == "bigint"
+	g.floats = g.floats || c.Type == "vector"
+	g.matrix = g.matrix || c.Type == "vector" && (s.format.OnlyVectors() || c.Name == s.vectorColumn)
+	if c.Type != "" {
 		g.sqlType = wider(g.sqlType, c.Type)
 		return
 	}
-	typed := 0
-	for _, suggested := range slices.Sorted(maps.Keys(p.types)) {
-		g.sqlType = wider(g.sqlType, suggested)
-		typed += p.types[suggested]
+	sqlType, typed := p.sqlType(), 0
+	for _, n := range p.types {
+		typed += n
 	}
-	if at := p.first["text"]; p.types["text"] > 0 && 2*p.types["text"] <= typed {
-		notice(fmt.Sprintf("%s: the column's type is text because of %.40q; pass --null if that means NULL", s.where(at.line, c.Name), at.text))
+	because := func(at sighting, remedy string) {
+		sqlType = "text"
+		g.whyText = cmp.Or(g.whyText, fmt.Sprintf("%s: the column's type is text because of %.40q; pass %s", s.where(at.line, c.Name), at.text, remedy))
 	}
+	switch {
+	case p.types["text"] > 0 && 2*p.types["text"] <= typed:
+		because(p.first["text"], "--null if that means NULL, or --type")
+	case sqlType == "text" || o.Decimal == comma:
+	case p.doubtful.line > 0 && !p.commaSure && s.delimiter != ";" && (o.Decimal == "" || p.conventions[comma]):
+		because(p.doubtful, "--decimal or --type if that is one number")
+	case p.conventions[point] && p.conventions[comma] && o.Decimal == "":
+		g.whyText = cmp.Or(g.whyText, fmt.Sprintf("%s: column %q is text, because it has decimal points and decimal commas; pass --decimal or --type", s.file.Name, c.Name))
+		sqlType = "text"
+	}
+	g.sqlType = wider(g.sqlType, sqlType)
 }
 
-// final settles the type. A list of integers is a vector only if its name says so.
-func (g *guess) final() string {
-	if g.sqlType != "vector" {
-		return cmp.Or(g.sqlType, "text")
-	} else if !g.fractions && !strings.Contains(g.name, "emb") && !strings.Contains(g.name, "vec") {
-		return "jsonb"
+func (g *guess) isList() bool { return g.sqlType == "vector" || g.sqlType == "double precision[]" }
+
+// final settles the type, and returns a notice of what the user may not expect, or "". wanted is set
+// if the options ask for vectors in this column.
+func (g *guess) final(wanted bool) (sqlType, notice string) {
+	switch {
+	case g.sqlType == "double precision" && g.long:
+		return "numeric", ""
+	case !g.isList() && (g.sqlType != "" || !wanted && !namesVectors(g.name)):
+		return cmp.Or(g.sqlType, "text"), g.whyText
 	}
-	lists := 0
-	for _, n := range g.dims {
-		lists += n
+	sqlType, exact := "vector", g.exactList()
+	if dims := g.lists.usualDims(0.5); dims > 0 {
+		sqlType = fmt.Sprintf("vector(%d)", dims)
 	}
-	for dims, n := range g.dims {
-		if dims > 0 && 2*n > lists {
-			return fmt.Sprintf("vector(%d)", dims)
-		}
+	why := g.lists.evidence(g.name)
+	if wanted && !g.lists.coarse {
+		why = cmp.Or(why, "the options ask for vectors")
 	}
-	return "vector"
+	switch {
+	case g.matrix:
+		return sqlType, ""
+	case why == "" && (g.lists.fractions || wanted || namesVectors(g.name)):
+		return exact, fmt.Sprintf("column %q keeps its lists as %s; pass --type %s=vector if they are vectors", g.name, exact, g.name)
+	case why == "":
+		return exact, ""
+	}
+	notice = fmt.Sprintf("column %q becomes %s, of 32-bit floats, because %s", g.name, sqlType, why)
+	if g.lists.empty > 0 {
+		notice += ", and its empty lists become NULL"
+	}
+	return sqlType, fmt.Sprintf("%s; pass --type %q to keep the lists as they are", notice, g.name+"="+exact)
+}
+
+// exactList returns the type that keeps the column's lists as they are.
+func (g *guess) exactList() string {
+	switch {
+	case g.lists.loose || g.lists.quoted:
+		return "text"
+	case g.sqlType == "double precision[]":
+		return g.sqlType
+	case g.floats:
+		return "real[]"
+	}
+	return "jsonb"
 }
 
 // columnName returns the name that a created table has for a file's column.
 func columnName(name string) string {
-	return types.TruncateName(cmp.Or(datafile.Identifier(name), strings.TrimSpace(name)))
+	name = types.TruncateName(cmp.Or(datafile.Identifier(name), strings.TrimSpace(name)))
+	if slices.Contains([]string{"tableoid", "ctid", "xmin", "xmax", "cmin", "cmax", "helios_slot"}, name) { // system columns
+		return name + "_"
+	}
+	return name
+}
+
+// guessColumns returns the columns of all sources.
+func guessColumns(sources []*source, o *Options) (guesses []*guess) {
+	byLabel := map[string]*guess{}
+	for _, s := range sources {
+		for _, c := range s.columns {
+			target, ignored := o.target(c.Name, s.columns)
+			if ignored || c.Absent {
+				continue
+			}
+			label := datafile.Label(target)
+			if byLabel[label] == nil {
+				byLabel[label] = &guess{name: columnName(target)}
+				guesses = append(guesses, byLabel[label])
+			}
+			byLabel[label].add(s, c, o)
+		}
+	}
+	return guesses
 }
 
 // infer returns a table for the columns of all sources, and the statement that creates it.
 func infer(name tableName, sources []*source, o *Options) (*table, string, error) {
-	var guesses []*guess
-	byKey := map[string]*guess{}
-	for _, s := range sources {
-		for _, c := range s.columns {
-			target, ignored := o.target(c.Name)
-			if ignored || c.Absent {
-				continue
-			}
-			key := datafile.Key(target)
-			if byKey[key] == nil {
-				byKey[key] = &guess{name: columnName(target), dims: map[int]int{}}
-				guesses = append(guesses, byKey[key])
-			}
-			byKey[key].add(s, c, o.Notice)
-		}
-	}
+	guesses := guessColumns(sources, o)
 	if guesses == nil {
 		return nil, "", fmt.Errorf("%s has no columns to import", sources[0].file.Name)
 	}
-	t := &table{name: name}
-	var lines, key []string
+	t, listed := &table{name: name}, 0
 	for _, g := range guesses {
-		typ, err := types.ParseTypeName(g.final())
-		if err != nil {
-			return nil, "", fmt.Errorf("column %q cannot have type %s: %w", g.name, g.final(), err)
+		if t.columns = append(t.columns, &column{name: g.name}); g.isList() {
+			listed++
 		}
-		t.columns = append(t.columns, &column{name: g.name, typeName: g.final(), typ: typ})
-		lines = append(lines, sql.QuoteIdent(g.name)+" "+g.final())
+	}
+	var lines, key []string
+	for i, g := range guesses {
+		c, notice := t.columns[i], ""
+		c.typeName, notice = g.final(o.Read.Vector != "" && t.find(o.Read.Vector) == c || o.Index != "" && listed == 1 && g.isList())
+		for _, chosen := range o.chosen {
+			if t.find(chosen.column) == c {
+				c.typeName, notice = chosen.spell(g.lists.usualDims(0.5)), ""
+			}
+		}
+		var err error
+		if c.typ, err = types.ParseTypeName(c.typeName); err != nil {
+			return nil, "", fmt.Errorf("column %q cannot have type %s: %w; pass --type with another", g.name, c.typeName, err)
+		} else if notice != "" {
+			o.Notice(notice)
+		}
+		lines = append(lines, sql.QuoteIdent(c.name)+" "+c.typeName)
 	}
 	for _, name := range o.PrimaryKey {
 		c := t.find(name)
@@ -256,4 +196,45 @@ func infer(name tableName, sources []*source, o *Options) (*table, string, error
 		lines = append(lines, "PRIMARY KEY ("+strings.Join(key, ", ")+")")
 	}
 	return t, fmt.Sprintf("CREATE TABLE %s (\n  %s\n)", name, strings.Join(lines, ",\n  ")), nil
+}
+
+// chosenType is a type that the user gives to a column.
+type chosenType struct {
+	column string
+	typ    types.Type
+}
+
+func parseTypes(choices []string) (chosen []chosenType, err error) {
+	for _, choice := range choices {
+		at := strings.LastIndexByte(choice, '=')
+		if at < 1 {
+			return nil, fmt.Errorf("--type %q: give COLUMN=TYPE", choice)
+		}
+		typ, err := types.ParseTypeName(choice[at+1:])
+		if err != nil {
+			return nil, fmt.Errorf("--type %q: %w; for a type that is not built in, create the table yourself", choice, err)
+		}
+		chosen = append(chosen, chosenType{choice[:at], typ})
+	}
+	return chosen, nil
+}
+
+// spell returns the type's name. A vector type without dimensions gets those given, unless they are 0.
+func (c chosenType) spell(dims int) string {
+	if types.IsVector(c.typ.OID) && c.typ.Mod < 0 && dims > 0 {
+		return fmt.Sprintf("%s(%d)", c.typ, dims)
+	}
+	return c.typ.String()
+}
+
+// checkTypes refuses choices that have no effect, because the table lacks the column or already exists.
+func checkTypes(choices []chosenType, t *table) error {
+	for _, chosen := range choices {
+		if c := t.find(chosen.column); c == nil {
+			return fmt.Errorf("--type: table %s has no column %q", t.name, chosen.column)
+		} else if c.typ.OID != chosen.typ.OID || chosen.typ.Mod >= 0 && c.typ.Mod != chosen.typ.Mod {
+			return fmt.Errorf("--type: column %s of table %s already has type %s: alter the column, or drop the table", c.name, t.name, c.typeName)
+		}
+	}
+	return nil
 }

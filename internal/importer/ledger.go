@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strconv"
+	"strings"
 
 	"github.com/jackc/pgx/v5"
 
@@ -30,9 +32,8 @@ func openLedger(ctx context.Context, c *pgclient.Conn, t *table, sources []*sour
 		return nil, err
 	}
 	l := &ledger{name, t.oid}
-	if t.readable { // after TRUNCATE no row can be loaded twice
-		err := c.Run(ctx, fmt.Sprintf(`DELETE FROM %s WHERE target = $1::int8 AND NOT EXISTS (SELECT FROM %s)
-			AND EXISTS (SELECT FROM %[1]s WHERE target = $1::int8 AND loaded > 0)`, name, t.name), t.oid)
+	if t.readable { // no row of an empty table can be loaded twice
+		err := c.Run(ctx, fmt.Sprintf("DELETE FROM %s WHERE target = $1::int8 AND NOT EXISTS (SELECT FROM %s)", name, t.name), t.oid)
 		if err != nil {
 			return nil, err
 		}
@@ -74,7 +75,8 @@ func ensureLedger(ctx context.Context, c *pgclient.Conn, schema string) (name ta
 	return name, c.Run(ctx, fmt.Sprintf("CREATE TABLE %s %s", name, ledgerColumns))
 }
 
-// stamp changes whenever one of the source's files is written.
+// stamp changes whenever one of the source's files is written. In the progress table, a # and the
+// number of the source's first record follow it if rows are numbered.
 func (s *source) stamp() (text string) {
 	for _, f := range s.files() {
 		text += fmt.Sprintf("%d@%d ", f.Size, f.Modified.UnixNano())
@@ -92,7 +94,11 @@ func (l *ledger) read(ctx context.Context, c *pgclient.Conn, s *source) error {
 		WHERE target = $1::int8 AND file = $2::text`, l.name), l.target, s.file.Location)
 	s.done = map[int64]receipt{}
 	for _, e := range entries {
-		s.done[e.First], s.touched = receipt{e.First, e.Count, e.Checksum, e.Last}, s.touched || e.Stamp != s.stamp()
+		stamp, number, _ := strings.Cut(e.Stamp, "#")
+		s.done[e.First], s.touched = receipt{e.First, e.Count, e.Checksum, e.Last}, s.touched || stamp != s.stamp()
+		if n, err := strconv.ParseInt(number, 10, 64); err == nil {
+			s.earlierNumber = n
+		}
 	}
 	return err
 }
@@ -142,8 +148,12 @@ func (s *source) errChanged() error {
 // claim records a batch in the open transaction, and reports false if another has recorded it. It waits
 // for a transaction that has claimed the batch and has not ended.
 func (l *ledger) claim(ctx context.Context, c *pgclient.Conn, b *batch) (bool, error) {
+	stamp := b.source.stamp()
+	if b.source.firstNumber >= 0 {
+		stamp += fmt.Sprint("#", b.source.firstNumber)
+	}
 	tag, err := c.Exec(ctx, fmt.Sprintf("INSERT INTO %s VALUES ($1, $2, $3, $4, $4, $5, $6, $7) ON CONFLICT DO NOTHING", l.name),
-		l.target, b.source.file.Location, b.First, b.Count, b.Checksum, b.Last, b.source.stamp())
+		l.target, b.source.file.Location, b.First, b.Count, b.Checksum, b.Last, stamp)
 	if err != nil || tag.RowsAffected() == 1 {
 		return err == nil, err
 	}

@@ -32,6 +32,9 @@ func (l *load) run(ctx context.Context, sources []*source) (Result, error) {
 			}
 		}
 	}
+	if err := checkNumbers(ctx, sources, l.options); err != nil {
+		return Result{}, err
+	}
 	jobs := l.options.Jobs
 	if l.table.selfReference { // a row may need those before it
 		jobs = 1
@@ -62,6 +65,9 @@ func (l *load) read(ctx context.Context, s *source, firstNumber int64, batches c
 	if records, ok := s.complete(); ok {
 		l.count(Result{Skipped: records}, s.size())
 		return records, nil
+	}
+	if l.options.RowNumber != "" {
+		s.firstNumber = firstNumber
 	}
 	r, err := s.open(ctx, l.options, firstNumber)
 	if err != nil {

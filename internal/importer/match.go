@@ -16,7 +16,8 @@ type mapping struct {
 	source     *source
 	columns    []datafile.Column
 	fields     []field
-	unexpected []int  // values that must be NULL: of keys that the first rows lack, for columns with a default
+	unexpected []int  // values that must be NULL: of keys that the first rows lack, for columns that are filled otherwise
+	skipped    []int  // columns that the table lacks
 	binary     bool   // false if the server must parse one of the types
 	copy       string // the statement
 }
@@ -27,22 +28,36 @@ type field struct {
 	from               int // among the record's values
 	decimal, dateOrder string
 	pointUsual         bool // unless decimal is set, 1.234 has a decimal point
+	pointAssumed       bool // the survey has met such a number
+	inferred           bool // the column's type may be a guess from other files
+	wasFloat           bool // the file declares floats, whose digits nobody has written
 	settings           *types.Settings
 }
 
-// target returns the name under which a file's column is sought in the table.
-func (o *Options) target(name string) (target string, ignored bool) {
-	key := datafile.Key(name)
+// target returns the name under which one of a file's columns is sought in the table.
+func (o *Options) target(name string, columns []datafile.Column) (target string, ignored bool) {
+	means := func(given string) bool { // "_id" stands for "id" only if the file has no "_id"
+		label := datafile.Label(given)
+		return label == datafile.Label(name) || datafile.Key(given) == datafile.Key(name) &&
+			!slices.ContainsFunc(columns, func(c datafile.Column) bool { return !c.Absent && datafile.Label(c.Name) == label })
+	}
 	for from, to := range o.Rename {
-		if datafile.Key(from) == key {
+		if means(from) {
 			return to, false
 		}
 	}
-	return name, slices.ContainsFunc(o.Ignore, func(other string) bool { return datafile.Key(other) == key })
+	return name, slices.ContainsFunc(o.Ignore, means)
 }
 
 // match checks all sources against the table, and describes the first.
 func (im *Import) match() error {
+	noticed := map[string]bool{}
+	notice := func(s *source, text string) { // the parts of a folder would all say the same
+		if !noticed[text] {
+			noticed[text] = true
+			im.options.Notice(s.file.Name + text)
+		}
+	}
 	for i, s := range im.sources {
 		m, err := newMapping(s, s.columns, im.table, &im.options)
 		if err != nil {
@@ -52,46 +67,85 @@ func (im *Import) match() error {
 			if from := s.columns[f.from]; i == 0 && !from.Absent {
 				im.Columns = append(im.Columns, Match{from.Name, f.name, f.typeName})
 			}
-		}
-		var missing []string
-		for _, c := range im.table.columns {
-			if !c.hasDefault && !slices.ContainsFunc(m.fields, func(f field) bool { return f.column == c && !s.columns[f.from].Absent }) {
-				missing = append(missing, c.name)
+			if at := m.profile(f).nanoseconds; at.line > 0 && !f.isText() {
+				notice(s, fmt.Sprintf(": column %q has nanoseconds, which are rounded to microseconds; a column of type text keeps them", s.columns[f.from].Name))
 			}
 		}
-		if missing != nil {
-			im.options.Notice(fmt.Sprintf("%s has no values for %s, which will be NULL", s.file.Name, strings.Join(missing, ", ")))
+		for _, from := range m.skipped {
+			notice(s, fmt.Sprintf(": skipping column %q, which table %s lacks", s.columns[from].Name, im.table.name))
+		}
+		if missing := slices.DeleteFunc(m.unfilled(im.table), func(c *column) bool { return c.hasDefault }); len(missing) > 0 {
+			notice(s, fmt.Sprintf(" has no values for %s, which will be NULL", listColumns(missing)))
 		}
 	}
 	return nil
 }
 
-func newMapping(s *source, columns []datafile.Column, t *table, o *Options) (*mapping, error) {
-	m := &mapping{source: s, columns: columns}
-	filledBy := map[*column]string{}
+// unfilled returns the columns that a file could fill, and does not.
+func (m *mapping) unfilled(t *table) []*column {
+	return slices.DeleteFunc(slices.Clone(t.columns), func(c *column) bool {
+		return c.generated || slices.ContainsFunc(m.fields, func(f field) bool { return f.column == c && !m.columns[f.from].Absent })
+	})
+}
+
+func listColumns(columns []*column) string {
+	names := make([]string, len(columns))
+	for i, c := range columns {
+		names[i] = c.name
+	}
+	return strings.Join(names, ", ")
+}
+
+func (m *mapping) profile(f field) *profile {
+	return cmp.Or(m.source.profiles[m.columns[f.from].Name], &profile{})
+}
+
+// assign finds the table's column for each of the file's, and returns the file's names by those it fills.
+func (m *mapping) assign(t *table, o *Options) (map[*column]string, error) {
+	file, filledBy := m.source.file.Name, map[*column]string{}
 	for _, absent := range []bool{false, true} { // a key that JSON may have later yields to the columns that exist
-		for i, from := range columns {
-			target, ignored := o.target(from.Name)
+		for i, from := range m.columns {
+			target, ignored := o.target(from.Name, m.columns)
 			if ignored || from.Absent != absent {
 				continue
 			}
 			c := t.find(target)
-			other, taken := filledBy[c]
-			switch {
-			case absent && (c == nil || taken):
-				continue
-			case absent && c.hasDefault:
+			switch other, taken := filledBy[c]; {
+			case absent && (c == nil || taken || c.hasDefault):
 				m.unexpected = append(m.unexpected, i)
-				continue
+			case c == nil && (target != from.Name || from.Name == o.RowNumber || from.Name == m.source.vectorColumn):
+				return nil, fmt.Errorf("%s: table %s has no column for %q: check --rename, --row-number and --vector-column", file, t.name, target)
 			case c == nil:
-				return nil, fmt.Errorf("%s: table %s has no column for %q: pass --rename FILE_COLUMN=TABLE_COLUMN or --ignore FILE_COLUMN, or --columns if the file has no header", s.file.Name, t.name, target)
+				m.skipped = append(m.skipped, i)
 			case taken:
-				return nil, fmt.Errorf("%s: both %q and %q would fill column %s: give them different names, such as by --columns with --header-line", s.file.Name, other, from.Name, c.name)
+				return nil, fmt.Errorf("%s: both %q and %q would fill column %s: pass --ignore with one, or give them different names, such as by --columns with --header-line", file, other, from.Name, c.name)
 			case c.generated:
-				return nil, fmt.Errorf("%s: column %s is generated: pass --ignore %q", s.file.Name, c.name, from.Name)
+				return nil, fmt.Errorf("%s: column %s is generated: pass --ignore %q", file, c.name, from.Name)
+			default:
+				filledBy[c] = from.Name
+				m.fields = append(m.fields, field{
+					column: c, from: i, settings: &types.Settings{Location: t.zone},
+					inferred: o.Create && !slices.ContainsFunc(o.chosen, func(chosen chosenType) bool { return t.find(chosen.column) == c }),
+					wasFloat: from.Type == "real" || from.Type == "double precision",
+				})
 			}
-			filledBy[c] = from.Name
-			m.fields = append(m.fields, field{column: c, from: i, settings: &types.Settings{Location: t.zone}})
+		}
+	}
+	return filledBy, nil
+}
+
+func newMapping(s *source, columns []datafile.Column, t *table, o *Options) (*mapping, error) {
+	m := &mapping{source: s, columns: columns}
+	filledBy, err := m.assign(t, o)
+	if err != nil {
+		return nil, err
+	}
+	for _, i := range m.skipped {
+		name := columns[i].Name
+		given := slices.ContainsFunc(s.partitions, func(p partition) bool { return p.given && p.Column == name })
+		if unfilled := m.unfilled(t); len(unfilled) > 0 && !given { // it may be a misspelling
+			return nil, fmt.Errorf("%s: table %s has no column for %q, and the file has none for %s: pass --rename FILE_COLUMN=TABLE_COLUMN or --ignore FILE_COLUMN, or --columns if the file has no header",
+				s.file.Name, t.name, name, listColumns(unfilled))
 		}
 	}
 	for _, c := range t.columns {
@@ -114,22 +168,23 @@ func newMapping(s *source, columns []datafile.Column, t *table, o *Options) (*ma
 }
 
 // settle chooses each field's conventions: by the user's word, else by the column's own values, else by
-// those of the other columns. It refuses a sample that has a value with two readings even then.
+// those of the other columns. It refuses a survey that has a value with two readings even then.
 func (m *mapping) settle(o *Options) error {
 	all := &profile{conventions: map[string]bool{}}
-	profileOf := func(f field) *profile { return cmp.Or(m.source.profiles[m.columns[f.from].Name], &profile{}) }
 	for _, f := range m.fields {
-		for convention := range profileOf(f).conventions {
+		for convention := range m.profile(f).conventions {
 			all.conventions[convention] = all.conventions[convention] || f.isNumber() || f.isDate()
 		}
 	}
 	for i := range m.fields {
 		f := &m.fields[i]
-		p := profileOf(*f)
+		p := m.profile(*f)
 		f.decimal = cmp.Or(o.Decimal, p.shows(point, comma), all.shows(point, comma))
 		f.dateOrder = cmp.Or(o.DateOrder, p.shows(dayFirst, monthFirst), all.shows(dayFirst, monthFirst))
-		// Spreadsheets separate by semicolons where the comma is decimal. Elsewhere 1.234 is taken at face value.
-		f.pointUsual = m.source.delimiter != ";" && !f.isInteger() && !all.conventions[comma]
+		// Spreadsheets separate by semicolons where the comma is decimal. Elsewhere 1.234 is taken at face value,
+		// except among rejected rows, which may have come from such a file.
+		f.pointUsual = m.source.delimiter != ";" && !f.isInteger() && !all.conventions[comma] && !m.source.rejects
+		f.pointAssumed = f.pointUsual && f.decimal == "" && p.number.line > 0
 		at := p.number
 		if f.isDate() {
 			at = p.date

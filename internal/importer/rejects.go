@@ -2,13 +2,16 @@ package importer
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
 	"syscall"
+	"unicode/utf8"
 
+	"github.com/cockroachdb/apd/v3"
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/heliosdb/helios/internal/datafile"
@@ -132,11 +135,41 @@ func (r badRow) appendJSON(dst []byte, m *mapping) []byte {
 	}
 	dst = append(dst, '}')
 	for i, v := range r.record.Values {
-		if v.Kind != datafile.Null || !m.columns[i].Absent {
+		if at := slices.IndexFunc(m.fields, func(f field) bool { return f.from == i }); at >= 0 {
+			v = m.fields[at].portable(v)
+		}
+		if (v.Kind != datafile.Null || !m.columns[i].Absent) && !slices.Contains(m.skipped, i) {
 			dst = fmt.Appendf(dst, ",%s:%s", quoted(m.columns[i].Name), oneLine.Replace(string(v.AppendJSON(nil))))
 		}
 	}
 	return append(dst, "}\n"...)
+}
+
+// portable returns a value that means in JSON what v means in its own file, by that file's conventions.
+func (f *field) portable(v datafile.Value) datafile.Value {
+	text := strings.TrimSpace(v.Text)
+	switch {
+	case v.Kind == datafile.Bytes && f.isBits():
+		return datafile.Value{Kind: datafile.String, Text: unpackBits([]byte(v.Text))}
+	case v.Kind == datafile.Bytes && f.typ.OID != types.ByteaOID && !f.isJSON() && utf8.ValidString(text):
+		v.Kind = datafile.String
+	case v.Kind == datafile.Field && f.isJSON() && spellsNull(text):
+		return datafile.Value{}
+	case v.Kind == datafile.Field && f.isJSON() && json.Valid([]byte(text)):
+		return datafile.Value{Kind: datafile.Nested, Text: text}
+	case v.Kind != datafile.Field && v.Kind != datafile.String:
+		return v
+	}
+	switch respelled, err := f.respell(text); {
+	case err != nil:
+	case f.isDate():
+		v.Text = respelled
+	case f.isNumber() && !isWhole(text) && !isCode(respelled):
+		if d, _, err := apd.NewFromString(respelled); err == nil && d.Form == apd.Finite {
+			return datafile.Value{Kind: datafile.Number, Text: d.String()}
+		}
+	}
+	return v
 }
 
 // oneLine removes the line breaks between the tokens of a nested document.

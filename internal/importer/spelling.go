@@ -46,6 +46,8 @@ func allDigits(text string) bool {
 func numberReadings(text string) (asPoint, asComma string) {
 	if allDigits(strings.TrimPrefix(text, "-")) {
 		return text, text
+	} else if whole, fraction, _ := strings.Cut(strings.TrimPrefix(text, "-"), "."); len(fraction) != 3 && allDigits(whole) && allDigits(fraction) {
+		return text, ""
 	} else if len(text) > 1100 { // beyond the precision of numeric
 		return "", ""
 	}
@@ -132,11 +134,17 @@ var (
 	zoneSuffix = regexp.MustCompile(`\d:\d\d(?::\d\d(?:\.\d+)?)? ?(Z|UTC|GMT|[-+]\d\d?(?::?\d\d)?)$`)
 )
 
+// numPyScalar matches a number as NumPy 2 prints it in a list.
+var numPyScalar = regexp.MustCompile(`np\.(?:float|u?int)\d+\(([^()]*)\)`)
+
 // readVector converts a list in the notation of PostgreSQL's arrays, Python's tuples or NumPy to that
 // of a vector. It returns other text as it is.
 func readVector(text string) string {
 	if len(text) < 2 || !slices.Contains([]string{"[]", "{}", "()"}, text[:1]+text[len(text)-1:]) {
 		return text
+	}
+	if strings.Contains(text, "np.") {
+		text = numPyScalar.ReplaceAllString(text, "$1")
 	}
 	switch list := text[1 : len(text)-1]; {
 	case strings.Contains(list, ";"):

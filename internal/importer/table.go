@@ -97,7 +97,7 @@ func describe(ctx context.Context, c *pgclient.Conn, name tableName) (*table, er
 	return t, err
 }
 
-// find returns the column with a name, or else the only one with its key, or nil.
+// find returns the column with a name, or else the only one with its key or its label, or nil.
 func (t *table) find(name string) *column {
 	var alike []*column
 	key := datafile.Key(name)
@@ -107,6 +107,9 @@ func (t *table) find(name string) *column {
 		} else if datafile.Key(c.name) == key || c.name == columnName(name) {
 			alike = append(alike, c)
 		}
+	}
+	if len(alike) > 1 {
+		alike = slices.DeleteFunc(alike, func(c *column) bool { return datafile.Label(c.name) != datafile.Label(name) })
 	}
 	if len(alike) != 1 {
 		return nil

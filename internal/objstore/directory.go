@@ -119,7 +119,7 @@ func (d directory) List(_ context.Context, folder string) (all []Info, err error
 		case err != nil:
 			return nil, err
 		case !strings.HasPrefix(e.Name(), partialPrefix):
-			all = append(all, Info{name, info.Size(), info.ModTime()})
+			all = append(all, Info{Name: name, Size: info.Size(), Modified: info.ModTime()})
 		case time.Since(info.ModTime()) > partialExpiry:
 			os.Remove(d.path(name)) //nolint:errcheck // the directory may be read-only
 		}

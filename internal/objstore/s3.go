@@ -140,12 +140,23 @@ func (b *bucket) Get(ctx context.Context, name string) ([]byte, error) {
 }
 
 func (b *bucket) GetRange(ctx context.Context, name string, offset, length int64) ([]byte, error) {
+	return b.GetListed(ctx, Info{Name: name}, offset, length)
+}
+
+func (b *bucket) GetListed(ctx context.Context, object Info, offset, length int64) ([]byte, error) {
 	var o minio.GetObjectOptions
+	if object.etag != "" {
+		if err := o.SetMatchETag(object.etag); err != nil {
+			return nil, err
+		}
+	}
 	if err := o.SetRange(offset, offset+length-1); err != nil {
 		return nil, err
 	}
-	data, err := b.get(ctx, name, o)
-	if err == nil && int64(len(data)) < length { // the response is complete, so the object is short
+	data, err := b.get(ctx, object.Name, o)
+	if errors.Is(err, fs.ErrExist) { // the precondition has failed
+		return nil, ErrReplaced
+	} else if err == nil && int64(len(data)) < length { // the response is complete, so the object is short
 		return nil, io.ErrUnexpectedEOF
 	}
 	return data, err
@@ -187,16 +198,24 @@ func (r watchedReader) Read(p []byte) (int, error) {
 	return r.Reader.Read(p)
 }
 
-func (b *bucket) List(ctx context.Context, folder string) (all []Info, err error) {
+func (b *bucket) List(ctx context.Context, folder string) ([]Info, error) {
+	return b.list(ctx, folder, false)
+}
+
+func (b *bucket) Walk(ctx context.Context, folder string) ([]Info, error) {
+	return b.list(ctx, folder, true)
+}
+
+func (b *bucket) list(ctx context.Context, folder string, recursive bool) (all []Info, err error) {
 	prefix := strings.TrimPrefix(b.key(folder)+"/", "/")
 	err = b.retry(ctx, func() error {
 		all = nil
-		for o := range b.client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: prefix}) {
+		for o := range b.client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: prefix, Recursive: recursive}) {
 			if o.Err != nil {
 				return o.Err
 			}
 			if !strings.HasSuffix(o.Key, "/") {
-				all = append(all, Info{path.Join(folder, path.Base(o.Key)), o.Size, o.LastModified})
+				all = append(all, Info{path.Join(folder, strings.TrimPrefix(o.Key, prefix)), o.Size, o.LastModified, strings.Trim(o.ETag, `"`)})
 			}
 		}
 		return ctx.Err() // a cancelled listing ends without an error

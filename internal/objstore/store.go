@@ -26,11 +26,35 @@ type Store interface {
 	Delete(ctx context.Context, name string) error
 }
 
+// Tree reads a bucket that others write to.
+type Tree interface {
+	// Walk returns the objects in a folder and in all folders below it.
+	Walk(ctx context.Context, folder string) ([]Info, error)
+	// List returns the objects directly in a folder.
+	List(ctx context.Context, folder string) ([]Info, error)
+	// GetListed reads a part of an object as it was listed; ErrReplaced if it has been written since.
+	GetListed(ctx context.Context, object Info, offset, length int64) ([]byte, error)
+}
+
+// ErrReplaced reports that an object is no longer the one that was listed.
+var ErrReplaced = errors.New("the object was replaced while it was being read")
+
+// OpenTree returns the tree at s3://bucket/prefix. It neither reads nor writes.
+func OpenTree(url string) (Tree, error) {
+	store, err := Open(url)
+	if tree, ok := store.(Tree); ok || err != nil {
+		return tree, err
+	}
+	return nil, fmt.Errorf("%s is not an s3:// URL", url)
+}
+
 // Info describes a stored object.
 type Info struct {
 	Name     string // with its folder
 	Size     int64
 	Modified time.Time // by the store's clock
+
+	etag string // "" in a directory
 }
 
 // Open returns the store at a directory's path or at s3://bucket/prefix. It neither reads nor writes.
