@@ -67,6 +67,8 @@ func importFlags(f *pflag.FlagSet, o *importer.Options) {
 	f.StringToStringVar(&o.Rename, "rename", nil, "load a file's column into one of another name, as FILE_COLUMN=TABLE_COLUMN")
 	f.StringSliceVar(&o.Ignore, "ignore", nil, "columns of the files to leave out")
 	f.StringVar(&o.RowNumber, "row-number", "", "column to fill with each row's position in the files, from 0")
+	f.StringVar(&o.OnConflict, "on-conflict", "", "for a row whose key the table has: update the file's columns, or skip it (default a bad row)")
+	f.StringSliceVar(&o.ConflictKey, "conflict-key", nil, "columns or name of the unique key for --on-conflict (default the primary key)")
 	f.StringVar(&o.Rejects, "rejects", "", "append bad rows to this file as JSON Lines, and continue")
 	f.IntVar(&o.Jobs, "jobs", 4, "number of connections that load rows")
 	f.BoolVar(&o.Restart, "restart", false, "load all rows of the files, also those that an earlier run has loaded")
@@ -128,6 +130,9 @@ func (p *importPrinter) run(ctx context.Context, im *importer.Import, o importer
 	if r.Skipped > 0 {
 		text += fmt.Sprintf("; skipped %s that an earlier run has handled", humanize.Comma(r.Skipped))
 	}
+	if r.Existing > 0 {
+		text += fmt.Sprintf("; skipped %s whose keys the table has", humanize.Comma(r.Existing))
+	}
 	if r.Rejected > 0 {
 		text += fmt.Sprintf("; rejected %s, which are in %s", humanize.Comma(r.Rejected), o.Rejects)
 	}
@@ -157,7 +162,7 @@ func importStatus(at importer.Progress, elapsed time.Duration) string {
 	if at.Indexing {
 		return fmt.Sprintf("%d%% building the index", percent)
 	}
-	text := fmt.Sprintf("%d%% %s rows, %s/s", percent, humanize.Comma(at.Loaded+at.Skipped), humanize.Comma(int64(float64(at.Loaded)/elapsed.Seconds())))
+	text := fmt.Sprintf("%d%% %s rows, %s/s", percent, humanize.Comma(at.Loaded+at.Skipped+at.Existing), humanize.Comma(int64(float64(at.Loaded)/elapsed.Seconds())))
 	if done := at.Done - at.Resumed; done > 0 {
 		left := time.Duration(float64(elapsed) * float64(at.Total-at.Done) / float64(done))
 		text += fmt.Sprintf(", %v left", left.Round(time.Second))

@@ -43,6 +43,9 @@ type Options struct {
 	Decimal   string // "point", "comma", or "" to detect it
 	DateOrder string // "dmy", "mdy", "ymd", or "" to detect it
 
+	OnConflict  string   // "update" or "skip" for a row whose key the table has, or "" if that is a bad row
+	ConflictKey []string // a unique key's columns, or its name; nil for the primary key
+
 	Rejects  string // the file for bad rows; without it, the first one ends the import
 	Jobs     int
 	Restart  bool // forget what earlier runs have loaded of these files
@@ -67,7 +70,8 @@ type Progress struct {
 type Result struct {
 	Loaded   int64 `json:"loaded"`
 	Rejected int64 `json:"rejected"`
-	Skipped  int64 `json:"skipped"` // earlier runs have loaded or rejected them
+	Skipped  int64 `json:"skipped"`            // earlier runs have loaded or rejected them
+	Existing int64 `json:"existing,omitempty"` // left out, because the table has their keys
 }
 
 // Import is a checked plan to load files.
@@ -106,6 +110,10 @@ func (o *Options) check() error {
 		return errors.New("--primary-key needs --create")
 	case o.Types != nil && !o.Create && !o.DryRun:
 		return errors.New("--type needs --create")
+	case !slices.Contains([]string{"", update, skip}, o.OnConflict):
+		return fmt.Errorf("--on-conflict %q: give update or skip", o.OnConflict)
+	case o.ConflictKey != nil && o.OnConflict == "":
+		return errors.New("--conflict-key needs --on-conflict")
 	case o.Restart && o.NoResume:
 		return errors.New("--restart has no effect with --no-resume")
 	}
@@ -149,7 +157,7 @@ func Prepare(ctx context.Context, o Options) (*Import, error) {
 			return nil, err
 		}
 		defer c.Close()
-		if im.table, err = describe(ctx, c, name); err != nil {
+		if im.table, err = o.describe(ctx, c, name); err != nil {
 			return nil, err
 		}
 	}
@@ -236,7 +244,7 @@ func (im *Import) create(ctx context.Context, c *pgclient.Conn) error {
 	if err := c.Run(ctx, im.CreateTable); err != nil {
 		return err
 	}
-	created, err := describe(ctx, c, im.table.name)
+	created, err := im.options.describe(ctx, c, im.table.name)
 	if err != nil {
 		return err
 	} else if created == nil {

@@ -168,7 +168,7 @@ func infer(name tableName, sources []*source, o *Options) (*table, string, error
 			listed++
 		}
 	}
-	var lines, key []string
+	var lines []string
 	for i, g := range guesses {
 		c, notice := t.columns[i], ""
 		c.typeName, notice = g.final(o.Read.Vector != "" && t.find(o.Read.Vector) == c || o.Index != "" && listed == 1 && g.isList())
@@ -185,15 +185,17 @@ func infer(name tableName, sources []*source, o *Options) (*table, string, error
 		}
 		lines = append(lines, sql.QuoteIdent(c.name)+" "+c.typeName)
 	}
+	primary := uniqueKey{primary: true}
 	for _, name := range o.PrimaryKey {
 		c := t.find(name)
 		if c == nil {
 			return nil, "", fmt.Errorf("--primary-key: the files have no column %q", name)
 		}
-		key = append(key, sql.QuoteIdent(c.name))
+		primary.columns = append(primary.columns, c)
 	}
-	if key != nil {
-		lines = append(lines, "PRIMARY KEY ("+strings.Join(key, ", ")+")")
+	if primary.columns != nil {
+		t.keys = append(t.keys, primary)
+		lines = append(lines, "PRIMARY KEY ("+listColumns(primary.columns)+")")
 	}
 	return t, fmt.Sprintf("CREATE TABLE %s (\n  %s\n)", name, strings.Join(lines, ",\n  ")), nil
 }

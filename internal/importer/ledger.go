@@ -142,7 +142,7 @@ func (r receipt) covers(other receipt) bool {
 }
 
 func (s *source) errChanged() error {
-	return fmt.Errorf("%s has changed, or is read with other options, since rows were imported from it: restore it to resume, or delete those rows and pass --restart", s.file.Name)
+	return fmt.Errorf("%s has changed, or is read with other options, since rows were imported from it: restore it to resume, or pass --restart, with --on-conflict or after deleting those rows", s.file.Name)
 }
 
 // claim records a batch in the open transaction, and reports false if another has recorded it. It waits

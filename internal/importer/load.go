@@ -106,6 +106,7 @@ func (l *load) count(r Result, bytes int64) {
 	l.mu.Loaded += r.Loaded
 	l.mu.Rejected += r.Rejected
 	l.mu.Skipped += r.Skipped
+	l.mu.Existing += r.Existing
 	if l.mu.Done += bytes; r.Skipped > 0 {
 		l.mu.Resumed += bytes
 	}

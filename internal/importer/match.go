@@ -20,6 +20,7 @@ type mapping struct {
 	skipped    []int  // columns that the table lacks
 	binary     bool   // false if the server must parse one of the types
 	copy       string // the statement
+	merge      *merge // nil without --on-conflict
 }
 
 // field is a column of a file that is loaded.
@@ -75,7 +76,7 @@ func (im *Import) match() error {
 			notice(s, fmt.Sprintf(": skipping column %q, which table %s lacks", s.columns[from].Name, im.table.name))
 		}
 		if missing := slices.DeleteFunc(m.unfilled(im.table), func(c *column) bool { return c.hasDefault }); len(missing) > 0 {
-			notice(s, fmt.Sprintf(" has no values for %s, which will be NULL", listColumns(missing)))
+			notice(s, fmt.Sprintf(" has no values for %s, which will be NULL in new rows", listColumns(missing)))
 		}
 	}
 	return nil
@@ -88,13 +89,23 @@ func (m *mapping) unfilled(t *table) []*column {
 	})
 }
 
-func listColumns(columns []*column) string {
-	names := make([]string, len(columns))
-	for i, c := range columns {
-		names[i] = c.name
+func (m *mapping) filled() (columns []*column) {
+	for _, f := range m.fields {
+		columns = append(columns, f.column)
 	}
-	return strings.Join(names, ", ")
+	return columns
 }
+
+// spellColumns puts each column's quoted name into a format, and joins the results.
+func spellColumns(columns []*column, format, separator string) string {
+	parts := make([]string, len(columns))
+	for i, c := range columns {
+		parts[i] = fmt.Sprintf(format, sql.QuoteIdent(c.name))
+	}
+	return strings.Join(parts, separator)
+}
+
+func listColumns(columns []*column) string { return spellColumns(columns, "%s", ", ") }
 
 func (m *mapping) profile(f field) *profile {
 	return cmp.Or(m.source.profiles[m.columns[f.from].Name], &profile{})
@@ -111,7 +122,7 @@ func (m *mapping) assign(t *table, o *Options) (map[*column]string, error) {
 			}
 			c := t.find(target)
 			switch other, taken := filledBy[c]; {
-			case absent && (c == nil || taken || c.hasDefault):
+			case absent && (c == nil || taken || c.hasDefault || o.OnConflict == update):
 				m.unexpected = append(m.unexpected, i)
 			case c == nil && (target != from.Name || from.Name == o.RowNumber || from.Name == m.source.vectorColumn):
 				return nil, fmt.Errorf("%s: table %s has no column for %q: check --rename, --row-number and --vector-column", file, t.name, target)
@@ -149,21 +160,24 @@ func newMapping(s *source, columns []datafile.Column, t *table, o *Options) (*ma
 		}
 	}
 	for _, c := range t.columns {
-		if _, filled := filledBy[c]; !filled && c.notNull && !c.hasDefault {
+		if _, filled := filledBy[c]; !filled && c.notNull && !c.hasDefault && o.OnConflict != update {
 			return nil, fmt.Errorf("%s has no column for %s, which is NOT NULL and has no default: pass --rename FILE_COLUMN=%[2]s or --row-number %[2]s", s.file.Name, c.name)
 		}
 	}
 	if m.fields == nil {
 		return nil, fmt.Errorf("%s has no columns to import", s.file.Name)
 	}
-	names, format := make([]string, len(m.fields)), "text"
-	for i, f := range m.fields {
-		names[i] = sql.QuoteIdent(f.name)
+	into, format := t.name.String(), "text"
+	if o.OnConflict != "" {
+		if m.merge, err = newMerge(m, t, o); err != nil {
+			return nil, err
+		}
+		into = stage
 	}
 	if m.binary = !slices.ContainsFunc(m.fields, func(f field) bool { return !f.builtIn() }); m.binary {
 		format = "binary"
 	}
-	m.copy = fmt.Sprintf("COPY %s (%s) FROM STDIN (FORMAT %s)", t.name, strings.Join(names, ", "), format)
+	m.copy = fmt.Sprintf("COPY %s (%s) FROM STDIN (FORMAT %s)", into, listColumns(m.filled()), format)
 	return m, m.settle(o)
 }
 

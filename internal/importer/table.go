@@ -45,6 +45,7 @@ type table struct {
 	name          tableName
 	oid           int64 // 0 until the table exists
 	columns       []*column
+	keys          []uniqueKey    // read only for --on-conflict
 	zone          *time.Location // the session's
 	selfReference bool           // a foreign key refers to the table itself
 	readable      bool           // the role sees all its rows
@@ -59,7 +60,7 @@ type column struct {
 }
 
 // describe returns nil if the table does not exist.
-func describe(ctx context.Context, c *pgclient.Conn, name tableName) (*table, error) {
+func (o *Options) describe(ctx context.Context, c *pgclient.Conn, name tableName) (*table, error) {
 	type relation struct {
 		OID                     int64
 		Schema, Kind            string
@@ -93,6 +94,9 @@ func describe(ctx context.Context, c *pgclient.Conn, name tableName) (*table, er
 		WHERE attrelid = $1::int8::oid AND attnum > 0 AND NOT attisdropped ORDER BY attnum`, r.OID)
 	for _, a := range attributes {
 		t.columns = append(t.columns, &column{a.Name, a.Type, types.Type{OID: types.OID(a.OID), Mod: int32(a.Mod)}, a.NotNull, a.HasDefault, a.Generated})
+	}
+	if err == nil && o.OnConflict != "" {
+		err = t.describeKeys(ctx, c)
 	}
 	return t, err
 }

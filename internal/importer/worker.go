@@ -75,8 +75,8 @@ func (w *worker) encode(b *batch) (bad []badRow, err error) {
 }
 
 // rowFault reports whether the server has refused a row for its values: by a type, a constraint, a size
-// limit or a trigger.
-func rowFault(err error) bool { return pgclient.HasCode(err, "22", "23", "54000", "P0") }
+// limit or a trigger. A key that two rows update counts too, since the halves of such a batch succeed.
+func rowFault(err error) bool { return pgclient.HasCode(err, "21000", "22", "23", "54000", "P0") }
 
 // persist loads a batch, and tries again after failures that pass, such as a failover.
 func (w *worker) persist(ctx context.Context, b *batch, bad []badRow) (Result, error) {
@@ -126,6 +126,11 @@ func (w *worker) attempt(ctx context.Context, b *batch, bad []badRow, careful, a
 	} else if !claimed {
 		return cmp.Or(w.doubt, Result{Skipped: b.Count}), w.conn.Run(ctx, "ROLLBACK")
 	}
+	if b.merge != nil {
+		if err := w.conn.Run(ctx, b.merge.prepare); err != nil {
+			return result, err
+		}
+	}
 	if bad = slices.Clone(bad); !careful {
 		result.Loaded, err = w.copyRows(ctx, b, 0, len(w.records))
 	} else if err = w.conn.Run(ctx, "SET CONSTRAINTS ALL IMMEDIATE"); err == nil {
@@ -140,7 +145,9 @@ func (w *worker) attempt(ctx context.Context, b *batch, bad []badRow, careful, a
 	if err != nil {
 		return result, err
 	}
-	result.Rejected = int64(len(bad))
+	if result.Rejected = int64(len(bad)); w.options.OnConflict == skip {
+		result.Existing = b.Count - result.Loaded - result.Rejected
+	}
 	w.doubt = result
 	return result, w.conn.Run(ctx, "COMMIT")
 }
@@ -171,6 +178,9 @@ func (w *worker) copyRows(ctx context.Context, b *batch, from, to int) (int64, e
 		data = io.MultiReader(strings.NewReader(binaryHeader), data, strings.NewReader(binaryTrailer))
 	}
 	tag, err := w.conn.PgConn().CopyFrom(ctx, data, b.copy)
+	if err == nil && b.merge != nil {
+		return b.merge.run(ctx, w.conn)
+	}
 	return tag.RowsAffected(), err
 }
 

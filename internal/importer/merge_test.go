@@ -1,0 +1,41 @@
+package importer
+
+import (
+	"path/filepath"
+	"testing"
+)
+
+func TestOnConflict(t *testing.T) {
+	query(t, `CREATE TABLE fresh (id int PRIMARY KEY, code text, body text NOT NULL, v vector(1), CONSTRAINT by_code UNIQUE (code) INCLUDE (body));
+		INSERT INTO fresh VALUES (1, 'a', 'one', '[1]'), (2, 'b', 'two', '[2]')`)
+	for _, c := range []struct {
+		action, key, data, result, rows string
+	}{
+		{update, "", `{"id":1,"v":[5]}` + "\n" + `{"id":9,"v":[9]}`, "Loaded:1 Rejected:1", "1|a|one|[5] / 2|b|two|[2]"},
+		{update, "code", "code,v\nb,[6]\n", "Loaded:1", "1|a|one|[5] / 2|b|two|[6]"},
+		{update, "by_code", "code,v\nb,[7]\n", "Loaded:1", "2|b|two|[7]"},
+		{skip, "", "id,body\n1,x\n3,three\n", "Loaded:1 Rejected:0 Skipped:0 Existing:1", "1|a|one|[5] / 2|b|two|[7] / 3||three|"},
+		{update, "", "id,code,body,v\n3,c,x,\n4,a,taken,\n3,c,last,[3]\n", "Loaded:2 Rejected:1", "2|b|two|[7] / 3|c|last|[3]"},
+		{update, "body", "body,v\none,[0]\n", "no unique key body", "1|a|one|[5]"},
+		{update, "", `{"v":[0]}`, "no column for id", "1|a|one|[5]"},
+		{update, "", "id\n1\n", "nothing to update", "1|a|one|[5]"},
+	} {
+		o := Options{Table: "fresh", OnConflict: c.action, Rejects: filepath.Join(t.TempDir(), "bad.jsonl")}
+		if c.key != "" {
+			o.ConflictKey = []string{c.key}
+		}
+		expect(t, run(t, o, write(t, "f.txt", c.data)), c.result)
+		expect(t, query(t, "SELECT * FROM fresh ORDER BY id"), c.rows)
+	}
+}
+
+func TestRefreshOfRewrittenFile(t *testing.T) {
+	dir, o := t.TempDir(), Options{Table: "refreshed", Create: true, PrimaryKey: []string{"id"}, OnConflict: update, batchRows: 1}
+	writeIn(dir, "f.csv", "id,n\n1,1\n2,2\n")
+	expect(t, run(t, o, dir), "Loaded:2")
+	writeIn(dir, "f.csv", "id,n\n1,10\n2,20\n")
+	expect(t, run(t, o, dir), "--restart")
+	o.Restart = true
+	expect(t, run(t, o, dir), "Loaded:2")
+	expect(t, query(t, "SELECT count(*), sum(n) FROM refreshed"), "2|30")
+}
