@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -122,7 +123,7 @@ func wholeNumber(text string) string {
 
 // checkLoss refuses a time of day or a time zone that PostgreSQL's input function would drop.
 func (f *field) checkLoss(text string) error {
-	if zone := zoneSuffix.FindStringSubmatch(text); zone != nil && f.typ.OID == types.TimestampOID && strings.ContainsAny(zone[1], "123456789") {
+	if zone := zoneSuffix.FindStringSubmatch(text); zone != nil && f.typ.OID == types.TimestampOID && !slices.Contains([]string{"", "Z", "z", "UTC", "GMT"}, strings.Trim(zone[1], "+-0:")) {
 		return fmt.Errorf("%q has a time zone, which type timestamp would drop: use timestamptz", text)
 	}
 	if f.typ.OID == types.DateOID && timeOfDay.MatchString(text) {

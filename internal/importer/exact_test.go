@@ -18,6 +18,8 @@ func TestValueIsExactOrRefused(t *testing.T) {
 		{"float8", "1234567890123456789", "would round"},
 		{"real", "16777217", "would round"},
 		{"real", "0.123456789", "0.12345679"},
+		{"timestamp", "2024-01-02 03:04 EST", "has a time zone"},
+		{"timestamp", "2024-01-02 03:04 PM", "2024-01-02 15:04:00"},
 		{"bigint", "02134", "pass --type"},
 		{"vector", "[123456789,1]", "would round 123456789"},
 		{"bit(16)", "[129,1]", "1000000100000001"},

@@ -88,6 +88,8 @@ func (g *guess) final(wanted bool) (sqlType, notice string) {
 	switch {
 	case g.sqlType == "double precision" && g.long:
 		return "numeric", ""
+	case g.sqlType == "jsonb" && g.lists.quoted: // which would turn the strings into lists
+		return "text", ""
 	case !g.isList() && (g.sqlType != "" || !wanted && !namesVectors(g.name)):
 		return cmp.Or(g.sqlType, "text"), g.whyText
 	}

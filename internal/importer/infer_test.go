@@ -35,6 +35,8 @@ func TestTypeHoldsLateValue(t *testing.T) {
 		{"0.5", `"-1,5"`, "x text"},
 		{"2024-01-02", "2024-01-02 03:04:05", "x timestamp"},
 		{"2024-01-02", "2024-01-02 03:04:05.123456789", "x text"},
+		{"2024-01-02 03:04", "2024-01-02 03:04 Europe/Berlin", "x timestamptz"},
+		{"2024-01-02 03:04 PM", "2024-01-02 03:04 PM EST", "x timestamptz"},
 		{"", `"[0.5,1]"`, "x vector(2)"},
 	} {
 		expect(t, inferred(t, Options{}, "id,x\n"+strings.Repeat("1,"+c.usual+"\n", sampleRows)+"2,"+c.late+"\n"), c.want)
@@ -57,6 +59,7 @@ func TestEvidenceOfVectors(t *testing.T) {
 		{"embedding", "[0.5,0.25] [] null", "becomes vector(2), of 32-bit floats, because its name says so, and its empty lists become NULL"},
 		{"embedding", "null", "embedding vector )"},
 		{"embedding", `"[0.5,1]"`, "embedding vector(2)"},
+		{"x", `"[1]" {}`, "x text"},
 		{"titleVector", "[1,2]", "titlevector vector(2)"},
 		{"x", "[0.10000000149011612,2]", "x vector(2)"},
 		{"x", long + " []", "x vector(32)"},

@@ -131,7 +131,7 @@ var (
 	isoDate    = regexp.MustCompile(`^\d{4}[-/]\d{1,2}[-/]\d{1,2}(?:[ T]|$)`)
 	namedDate  = regexp.MustCompile(`^(?:\d{1,2}[- ][A-Za-z]{3,9}[- ]|[A-Za-z]{3,9} \d{1,2},? )\d{4}(?: \d{1,2}:|$)`)
 	timeOfDay  = regexp.MustCompile(`\d:\d\d`)
-	zoneSuffix = regexp.MustCompile(`\d:\d\d(?::\d\d(?:\.\d+)?)? ?(Z|UTC|GMT|[-+]\d\d?(?::?\d\d)?)$`)
+	zoneSuffix = regexp.MustCompile(`\d:\d\d(?::\d\d(?:\.\d+)?)?(?: ?[AaPp][Mm])? ?([Zz]|[A-Z]{3,5}|[A-Z][a-z]+/[-\w/]+|(?:UTC|GMT)?[-+]\d\d?(?::?\d\d){0,2})$`)
 )
 
 // numPyScalar matches a number as NumPy 2 prints it in a list.
