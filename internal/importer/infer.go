@@ -85,12 +85,15 @@ func (g *guess) isList() bool { return g.sqlType == "vector" || g.sqlType == "do
 // final settles the type, and returns a notice of what the user may not expect, or "". wanted is set
 // if the options ask for vectors in this column.
 func (g *guess) final(wanted bool) (sqlType, notice string) {
-	switch {
+	if g.sqlType == "jsonb" && g.lists.quoted { // which would turn the strings into lists
+		g.sqlType = "text"
+	}
+	switch expected := wanted || namesVectors(g.name); {
 	case g.sqlType == "double precision" && g.long:
 		return "numeric", ""
-	case g.sqlType == "jsonb" && g.lists.quoted: // which would turn the strings into lists
-		return "text", ""
-	case !g.isList() && (g.sqlType != "" || !wanted && !namesVectors(g.name)):
+	case expected && (g.sqlType == "text" || g.sqlType == "jsonb"):
+		return g.sqlType, cmp.Or(g.whyText, fmt.Sprintf("column %q is %s, because not all its values are lists of numbers; pass --type %s=vector to treat the others as bad rows", g.name, g.sqlType, g.name))
+	case !g.isList() && (g.sqlType != "" || !expected):
 		return cmp.Or(g.sqlType, "text"), g.whyText
 	}
 	sqlType, exact := "vector", g.exactList()

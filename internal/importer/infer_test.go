@@ -60,6 +60,7 @@ func TestEvidenceOfVectors(t *testing.T) {
 		{"embedding", "null", "embedding vector )"},
 		{"embedding", `"[0.5,1]"`, "embedding vector(2)"},
 		{"x", `"[1]" {}`, "x text"},
+		{"embedding", `[0.5] ["a"]`, `column "embedding" is jsonb, because not all`},
 		{"titleVector", "[1,2]", "titlevector vector(2)"},
 		{"x", "[0.10000000149011612,2]", "x vector(2)"},
 		{"x", long + " []", "x vector(32)"},
@@ -79,6 +80,7 @@ func TestChosenTypesAndNames(t *testing.T) {
 	const row = `{"_id":"a","id":7,"xmin":1.5,"v":[1,2]}`
 	expect(t, inferred(t, Options{}, row), "( _id text, id bigint, xmin_ double precision, v jsonb )")
 	expect(t, inferred(t, Options{Ignore: []string{"_id"}, Types: []string{"xmin=numeric(4,2)", "V=halfvec"}}, row), "( id bigint, xmin_ numeric(4,2), v halfvec(2) )")
+	expect(t, inferred(t, Options{Ignore: []string{"_id"}}, `{"id":7}`), "( id bigint )")
 	for choice, want := range map[string]string{"id": "give COLUMN=TYPE", "id=int; DROP": `--type "id=int; DROP"`, "other=int": `no column "other"`} {
 		expect(t, inferred(t, Options{Types: []string{choice}}, row), want)
 	}

@@ -37,9 +37,9 @@ type field struct {
 
 // target returns the name under which one of a file's columns is sought in the table.
 func (o *Options) target(name string, columns []datafile.Column) (target string, ignored bool) {
-	means := func(given string) bool { // "_id" stands for "id" only if the file has no "_id"
+	means := func(given string) bool { // "id" stands for "_id" if the file has no "id", but never the reverse
 		label := datafile.Label(given)
-		return label == datafile.Label(name) || datafile.Key(given) == datafile.Key(name) &&
+		return label == datafile.Label(name) || label == datafile.Key(name) &&
 			!slices.ContainsFunc(columns, func(c datafile.Column) bool { return !c.Absent && datafile.Label(c.Name) == label })
 	}
 	for from, to := range o.Rename {
