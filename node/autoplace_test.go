@@ -183,10 +183,10 @@ func TestTablesLeaveUnderLoad(t *testing.T) {
 	t.Parallel()
 	p := newPair(t)
 	p.cells = 50 * time.Millisecond
-	p.start("s1a", first)
-	p.start("s1b")
-	p.startShard(2)
-	p.startShard(3)
+	for id := cluster.ShardID(1); id <= 3; id++ { // no table leaves for a shard with fewer standbys
+		p.startShard(id)
+		p.start(nodeID(id, "b"), func(o *memberOptions) { o.shard = id })
+	}
 	conn := p.route()
 	mustExec(t, conn, "ALTER DATABASE heliosdb SET helios.default_strategy = 'auto'")
 	if sample.Long() {
