@@ -1,3 +1,5 @@
+//go:build !chaosbug
+
 package simtest
 
 import (
