@@ -22,14 +22,14 @@ import (
 // TestRollingUpgrade takes a cluster from the protocol version of the last release to the newest, one
 // process at a time, while clients move money, define tables and change their placement. No
 // acknowledged write may be lost, and new formats may appear only after the last process has been
-// upgraded. Every fourth run starts from the release before, and another from the oldest version that
-// can be upgraded in this way.
+// upgraded. Three runs in five start from an earlier release, or from the oldest version that can be
+// upgraded in this way.
 //
 // The old binary is this one under --max-protocol, or the one of the last release that HELIOS_OLD names.
 func TestRollingUpgrade(t *testing.T) {
-	old, newest := protocol.Staged, protocol.Newest
+	old, newest := protocol.Repair, protocol.Newest
 	if os.Getenv("HELIOS_OLD") == "" {
-		old = []protocol.Version{protocol.Announced, old, protocol.OutOfLine, old}[sample.Number(t)%4]
+		old = []protocol.Version{protocol.Announced, old, protocol.OutOfLine, old, protocol.Staged}[sample.Number(t)%5]
 	}
 	u := &upgrade{cluster: &cluster{t: t, dir: t.TempDir(), port: freePorts(t, 60)}, online: old >= protocol.Elastic}
 	guard(t, u.dir)

@@ -15,7 +15,7 @@ func (s *sim) upgrades() bool { return s.shape.sharded() && s.seed%16 == 14 }
 
 // firstProtocol is that older version.
 func (s *sim) firstProtocol() protocol.Version {
-	return pick(stream(s.seed, 81), []protocol.Version{protocol.OutOfLine, protocol.Identity, protocol.Serializable, protocol.Staged})
+	return pick(stream(s.seed, 81), []protocol.Version{protocol.OutOfLine, protocol.Identity, protocol.Serializable, protocol.Staged, protocol.Repair})
 }
 
 // holdProtocol announces a router of an earlier release, so that all processes keep to the formats and
