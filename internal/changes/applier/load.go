@@ -34,6 +34,13 @@ func (l *Load) ReadSchema(ctx context.Context, source pgclient.Server, snapshot 
 		return err
 	}
 	l.Schema, err = l.Rules.Dump(ctx, source, snapshot, slices.DeleteFunc(all, absent), l.To.Helios)
+	if err != nil { // pg_dump reports only text, so ask the source whether the snapshot's loss is the cause
+		conn, lost := source.ConnectAt(ctx, snapshot)
+		if lost != nil {
+			return lost
+		}
+		conn.Close()
+	}
 	return err
 }
 

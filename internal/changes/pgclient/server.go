@@ -107,13 +107,21 @@ func (s Server) ConnectReplica(ctx context.Context) (*Conn, error) {
 const RunAsOwners = `SELECT pg_catalog.set_config(name, 'on', false) FROM pg_catalog.pg_settings
 	WHERE name IN ('helios.run_as_owner', 'helios.restrict_functions')`
 
-// ConnectAt opens a session in a read-only transaction at an exported snapshot.
+// ErrSnapshotLost says that the session which exported a snapshot has ended, and the snapshot with it.
+var ErrSnapshotLost = errors.New("the connection that held the snapshot has ended")
+
+// ConnectAt opens a session in a read-only transaction at an exported snapshot, or fails with ErrSnapshotLost.
 func (s Server) ConnectAt(ctx context.Context, snapshot string) (*Conn, error) {
 	c, err := s.Connect(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return c.unless(c.Run(ctx, BeginSnapshot+"; SET TRANSACTION SNAPSHOT "+sql.QuoteLiteral(snapshot)))
+	err = c.Run(ctx, BeginSnapshot+"; SET TRANSACTION SNAPSHOT "+sql.QuoteLiteral(snapshot))
+	// PostgreSQL reports 55000 while the exporter is ending, and then 22023, or from version 17 on 42704.
+	if HasCode(err, "22023", "42704", "55000") {
+		err = fmt.Errorf("%w: %v", ErrSnapshotLost, err) // without the SQLSTATE, which would also mean a lost slot
+	}
+	return c.unless(err)
 }
 
 // BeginSnapshot starts a transaction that reads one snapshot.
@@ -208,7 +216,7 @@ func Transient(err error) bool {
 		return HasCode(err, "08", "40", "53", "57", "72000", "55006", "55P03", "25006")
 	}
 	_, network := errors.AsType[net.Error](err)
-	return network || pgconn.SafeToRetry(err) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+	return network || errors.Is(err, ErrSnapshotLost) || pgconn.SafeToRetry(err) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
 // Poll calls done every 50 ms until it reports true or fails.

@@ -2,6 +2,7 @@ package pgclient_test
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"testing"
 
@@ -63,4 +64,28 @@ func TestDropSlotCausesNoErrors(t *testing.T) {
 		t.Errorf("%d slots are left, %v", n, err)
 	}
 	must(conn.DropSlot(ctx, "s"))
+}
+
+// TestLostSnapshotIsTransient ends a snapshot's connection before a copy has imported the snapshot.
+func TestLostSnapshotIsTransient(t *testing.T) {
+	config, err := pgx.ParseConfig(postgres.Start(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := pgclient.New(config, "test")
+	snapshot, err := server.Snapshot(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	snapshot.Close()
+	err = pgclient.Poll(t.Context(), func() (bool, error) { // the server ends the session a moment later
+		conn, err := server.ConnectAt(t.Context(), snapshot.Name)
+		if err == nil {
+			conn.Close()
+		}
+		return false, err
+	})
+	if !errors.Is(err, pgclient.ErrSnapshotLost) || !pgclient.Transient(err) {
+		t.Errorf("got %v, want a transient ErrSnapshotLost", err)
+	}
 }
