@@ -45,6 +45,7 @@ var layers = map[string]layer{
 	"internal/keyfile":            {0, nil},
 	"internal/keysort":            {0, nil},
 	"internal/retry":              {0, nil},
+	"internal/boottime":           {0, nil},
 	"internal/throttle":           {0, nil},
 	"internal/cluster/copystatus": {0, nil},
 
@@ -68,7 +69,7 @@ var layers = map[string]layer{
 	"pgwire":      {1, []string{"internal/retry", "mux", "types"}},
 	"remote":      {1, []string{"internal/monitor/stmttrace", "internal/retry", "cluster", "internal/cluster/pgenv", "mux", "types"}},
 	"consensus":   {1, []string{"internal/retry", "internal/cluster/protocol", "cluster"}},
-	"ha":          {1, []string{"internal/retry", "cluster", "rpc", "wal"}},
+	"ha":          {1, []string{"internal/boottime", "internal/retry", "cluster", "rpc", "wal"}},
 
 	"internal/sql/pghash": {0, []string{"types"}},
 
@@ -136,7 +137,7 @@ var layers = map[string]layer{
 	"internal/shard/purge":    {6, []string{"internal/shard/tablecodec", "hlc", "storage"}},
 	"internal/shard/vecstore": {6, []string{"internal/shard/extsort", "internal/shard/tablecodec", "internal/sql/maxsim", "internal/throttle", "distance", "hlc", "sql/catalog", "storage", "txn", "types", "vecindex"}},
 
-	"internal/cluster/liveness":   {2, []string{"internal/retry", "cluster"}},
+	"internal/cluster/liveness":   {2, []string{"internal/retry", "cluster", "types"}},
 	"internal/cluster/wallclock":  {2, []string{"internal/retry"}},
 	"internal/shard/conform":      {6, []string{"internal/cluster/shardproto", "internal/shard/tablecodec", "sql", "sql/builtin", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "types"}},
 	"internal/cluster/redundancy": {6.5, []string{"cluster", "consensus", "ha", "types"}},
@@ -161,7 +162,7 @@ var layers = map[string]layer{
 	}},
 	"shard": {7, []string{
 		"internal/shard/conform", "internal/sql/maxsim", "internal/sql/notify",
-		"internal/cluster/shardproto",
+		"internal/cluster/shardproto", "internal/cluster/liveness", "internal/boottime",
 		"internal/shard/catalogcache", "internal/shard/commit", "internal/shard/purge", "internal/shard/sequence", "internal/shard/txntable",
 		"internal/shard/postings", "internal/shard/extsort", "internal/shard/serial", "internal/sql/ddllock", "internal/sql/tablelock",
 		"internal/changes/history", "internal/cluster/protocol",

@@ -39,7 +39,6 @@
 //   - gate.go: where commits wait for replication.
 //   - identity.go: the file with a node's incarnation and promises.
 //   - watchdog.go: heartbeat records, and the detection of a hung disk.
-//   - boottime_linux.go, boottime_other.go: the clock of leases.
 //   - status.go, skew.go: the rows of the replication views, lag, and clock skew.
 //   - components.go: small views of a Node for Go programs, and a simple applier.
 //

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/boottime"
 	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/wal"
 )
@@ -119,7 +120,7 @@ func NewNode(o Options) (*Node, error) {
 		o.FS = vfs.Default
 	}
 	if o.Now == nil {
-		o.Now = bootTime
+		o.Now = boottime.Now
 	}
 	if o.Logger == nil {
 		o.Logger = slog.Default()

@@ -250,9 +250,12 @@ func (f *front) reach() (reads *remote.Shards, err error) {
 		sendHeartbeats(f.ctx, &f.beats, f.peers, name, func() []cluster.ShardID { return servingShards(f.current.Load()) })
 	})
 	bounds := remote.Options{Settings: map[string]string{liveness.Setting: name}, ConnsMax: f.o.limits.PoolSize, Dial: f.wires.connect, DialShared: f.wires.share}
-	if f.data, err = newForwarder(f.o.world, f.o.secret, &f.current, bounds, f.o.hold); err != nil {
+	leased := bounds
+	leased.Settings = map[string]string{liveness.Setting: name, liveness.LeaseSetting: "on"}
+	if f.data, err = newForwarder(f.o.world, f.o.secret, &f.current, leased, f.o.hold); err != nil {
 		return nil, err
 	}
+	f.threads.Go(func() { renewLeases(f.ctx, f.data, f.peers) })
 	if f.o.proxy {
 		if f.fleet, err = newFleet(f, bounds); err != nil {
 			return nil, err

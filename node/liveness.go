@@ -12,6 +12,7 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/liveness"
 	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/pgwire"
+	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/shard"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/types"
@@ -60,6 +61,24 @@ func sendHeartbeats(ctx context.Context, h *liveness.Heartbeats, to *forwarder, 
 		_, refused := errors.AsType[*pgconn.PgError](err)
 		return err == nil || refused || types.CodeOf(err) == "42883" // a node of an earlier release lacks the function
 	})
+}
+
+// renewLeases renews the commit leases of the sessions of one forwarder until ctx ends. It uses the connections
+// of another, via, on which no statement of a client can hold it up.
+func renewLeases(ctx context.Context, of, via *forwarder) {
+	liveness.Renewer{
+		Sessions: func() map[string][]string { return of.client.Reported(liveness.LeaseParameter) },
+		Connect: func(ctx context.Context, addr string) (run func(string) error, release func(), err error) {
+			conn, err := via.client.Pool(addr, firstDatabase).GetMore(ctx)
+			if err != nil {
+				return nil, nil, err
+			}
+			return func(sql string) error {
+				_, err := conn.Run(ctx, remote.Statement{SQL: sql, Once: true})
+				return err
+			}, conn.Release, nil
+		},
+	}.Run(ctx)
 }
 
 // servingShards lists the shards to which a router may have connections.

@@ -191,7 +191,7 @@ func (m *member) build() error {
 	m.forward, m.fitness = peers, &fitness{m: m}
 	m.fitness.clock = wallclock.New(o.world.wall, m.fitness.peerClocks)
 	m.wires.dialer.Connect = o.world.Dial
-	forwarded := remote.Options{Settings: map[string]string{shard.ForwardedSetting: "on", liveness.Setting: o.id}, Dial: m.wires.connect}
+	forwarded := remote.Options{Settings: map[string]string{shard.ForwardedSetting: "on", liveness.Setting: o.id, liveness.LeaseSetting: "on"}, Dial: m.wires.connect}
 	if m.users, err = newForwarder(o.world, o.secret, &m.current, forwarded, o.hold); err != nil {
 		return err
 	}
@@ -219,7 +219,7 @@ func (m *member) build() error {
 	m.copies = stream.NewTarget(m.ctx, stream.TargetOptions{Cluster: o.cluster, Shard: m.shard, Logger: m.log, Dial: m.dialPrimary, Durable: m.durable})
 	m.engine = shard.NewEngine(m.shard, shard.EngineOptions{
 		Views: m.changes.views(m.viewRows), Functions: append(m.functions(), m.changes.functions()...), Password: newVerifier, Call: callOf(m.changes.withProcedures(World{}, m.procedures())), Signature: admin.Signature,
-		BulkIndexes: o.world.versions.bulkIndexes, Protocol: o.world.versions.inForce, Async: m.async,
+		BulkIndexes: o.world.versions.bulkIndexes, Protocol: o.world.versions.inForce, Async: m.async, Now: o.world.Now,
 		Shards: m.current.shards, CatchUp: readBarrier{o.shard, m.shard, m.users, o.hold}.await,
 	})
 	m.changes.open(memberHistory(m.engine, o.store), m.shard.Catalog, o.cluster, false, o.world.versions.inForce, m.log)
@@ -305,6 +305,7 @@ func (m *member) run(sqlListener, nativeListener net.Listener) {
 	m.threads.Go(func() { m.fitness.clock.Run(m.ctx) })
 	m.threads.Go(func() { m.fitness.run(m.ctx) })
 	m.threads.Go(func() { m.routers.run(m.ctx, m.shard, m.log) })
+	m.threads.Go(func() { renewLeases(m.ctx, m.users, m.forward) })
 	m.threads.Go(func() {
 		sendHeartbeats(m.ctx, new(liveness.Heartbeats), m.forward, m.o.id, func() []cluster.ShardID {
 			if m.forwarding.Load() == nil { // it has forwarded nothing

@@ -86,6 +86,7 @@ type Client struct {
 	config *pgconn.Config // the template of every connection's
 
 	waiting waiting
+	logins  logins
 
 	mu struct {
 		sync.Mutex

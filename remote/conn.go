@@ -93,6 +93,7 @@ func (c *Conn) login(pg *pgconn.PgConn, from io.Reader) error {
 		raw.Conn.Close()
 		return errSpoke
 	}
+	c.pool.client.logins.add(c, raw.ParameterStatuses)
 	return nil
 }
 
@@ -256,6 +257,7 @@ func (c *Conn) arrive() {
 // failed at its first byte.
 func (c *Conn) lost(ctx context.Context, end writeEnd) *types.Error {
 	c.broken = true
+	c.pool.client.logins.remove(c)
 	abort(c.wire.net)
 	if late := c.wire.settle(); late.err != nil {
 		end = late

@@ -386,6 +386,7 @@ func (p *Pool) discard(conn *Conn) {
 	p.mu.open--
 	p.mu.Unlock()
 	p.overflow.remove(&conn.claim)
+	p.client.logins.remove(conn)
 	p.closing.Go(func() { conn.close(p.ctx) })
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/heliosdb/helios/internal/cluster/liveness"
 	"github.com/heliosdb/helios/internal/cluster/relay"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/retry"
@@ -101,7 +102,7 @@ func unknownOutcome(cause error) *types.Error {
 		why = "it was logged, and the wait for the standby was interrupted"
 	}
 	e := types.Errorf("40003", "the outcome of the statement is unknown: %s", why).
-		WithHint("It may have taken effect. Check before you run it again.")
+		WithHint("It may have taken effect, or may within %v. Repeat it only in an idempotent form, or after a later check.", liveness.LeaseTerm)
 	e.Cause = cause
 	return e
 }

@@ -88,8 +88,9 @@ func (t *Tx) log(ctx context.Context, typ wal.Type, build func(ts hlc.Timestamp)
 	if typ == wal.TypeTxn && t.changes == 1 {
 		h.Flags = txntable.CountFlags(t.changed.Count())
 	}
+	t.c.lease.Await(ctx)
 	return t.e.txns.LogCommit(ctx, h, func(ts hlc.Timestamp) ([]byte, error) {
-		if err := t.mayCommit(); err != nil {
+		if err := t.mayDecide(); err != nil {
 			return nil, err
 		}
 		return build(ts)
@@ -111,6 +112,15 @@ func (t *Tx) mayCommit() error {
 	}
 	t.sent = true
 	return nil
+}
+
+// mayDecide is mayCommit for a record that can be the commit point. That also needs the session's commit lease,
+// so that a write which its router has given up cannot take effect late.
+func (t *Tx) mayDecide() error {
+	if err := t.c.lease.Check(); err != nil {
+		return err
+	}
+	return t.mayCommit()
 }
 
 // staleMapError converts a commit error that a new cluster map caused into a stale-map error (ZH001) for a

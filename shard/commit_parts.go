@@ -231,8 +231,9 @@ func (t *Tx) logDecision(o *shardproto.CommitRequest) (hlc.Timestamp, error) {
 	if err != nil {
 		return 0, err
 	}
+	t.c.lease.Await(t.e.ctx)
 	return t.e.txns.LogCommit(t.e.ctx, commit.Header{Type: wal.TypeDecision, TxID: t.c.session}, func(ts hlc.Timestamp) ([]byte, error) {
-		if err := t.mayCommit(); err != nil {
+		if err := t.mayDecide(); err != nil {
 			return nil, err
 		}
 		return t.e.txns.CommitLocked(ts, o.GID, o.Participants, catalog)

@@ -126,6 +126,7 @@ func (t *Tx) logPrepare(ctx context.Context, gid string) (hlc.Timestamp, error) 
 		t.logGuard(b)
 		p.Batch = b.Encode()
 	}
+	t.c.lease.Await(ctx)
 	return t.e.txns.Prepare(ctx, p, func(named bool) error {
 		if t.partSize == 0 { // else logParts has claimed the GID
 			if err := t.e.txns.UnusedLocked(gid); err != nil {
@@ -138,7 +139,7 @@ func (t *Tx) logPrepare(ctx context.Context, gid string) (hlc.Timestamp, error) 
 			}
 			return err
 		}
-		return t.mayCommit()
+		return t.mayDecide()
 	})
 }
 

@@ -24,6 +24,7 @@
 //   - Nothing appears at or below a timestamp that has been read (T3).
 //   - A record is appended only in the term in which its locks were taken (T15), and only for units that
 //     the shard owns at that place in the log (T19).
+//   - A router's session logs a commit point only under its commit lease (internal/cluster/liveness).
 //   - An answer that another process takes as proof of absence comes from a serving primary (T30).
 //   - Background work may fail or panic without stopping the shard; the applier may not.
 //

@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/boottime"
 	"github.com/heliosdb/helios/internal/changes/history"
+	"github.com/heliosdb/helios/internal/cluster/liveness"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/catalogcache"
@@ -38,6 +40,7 @@ type Engine struct {
 	rowIDs    atomic.Int64
 	polled    atomic.Pointer[time.Time] // when a router last asked for notifications
 	lockers   atomic.Int64              // requests of routers for advisory locks that are in progress
+	leases    *liveness.Leases
 
 	held struct {
 		syncutil.Mutex
@@ -61,6 +64,8 @@ type EngineOptions struct {
 	Protocol func() protocol.Version
 	// Async reports whether a failover may lose commits that the shard has acknowledged; nil: it may not.
 	Async func() bool
+	// Now is the clock of the sessions' commit leases; nil: CLOCK_BOOTTIME.
+	Now func() time.Duration
 	// CatchUp waits until this standby has all that the shard's primary had committed when it was called, and
 	// returns a timestamp that covers that. It is called before the reads of a session that began on the node
 	// as a primary; nil: those read as on any standby.
@@ -88,7 +93,10 @@ func (o *EngineOptions) protocol() protocol.Version {
 
 // NewEngine returns an Engine that serves sessions from s.
 func NewEngine(s *Shard, o EngineOptions) *Engine {
-	e := &Engine{Shard: s, o: o}
+	if o.Now == nil {
+		o.Now = boottime.Now
+	}
+	e := &Engine{Shard: s, o: o, leases: liveness.NewLeases(o.Now)}
 	e.held.conns = map[*session.Info]*conn{}
 	e.held.views = map[*catalog.Catalog]*pgcatalog.View{}
 	e.functions = append(e.ownFunctions(), o.Functions...)
@@ -101,10 +109,12 @@ type conn struct {
 	info     *session.Info
 	session  uint64 // identifies the session in log records
 	scratch  scratch
-	reported hlc.Timestamp  // the last timestamp reported to the router
-	staging  string         // the last value of shardproto.StagingParameter
-	window   history.Cursor // the history cursor that a router is reading, or nil
-	lost     session.Lost   // the shard's lost spans when the session began
+	reported hlc.Timestamp   // the last timestamp reported to the router
+	staging  string          // the last value of shardproto.StagingParameter
+	window   history.Cursor  // the history cursor that a router is reading, or nil
+	lost     session.Lost    // the shard's lost spans when the session began
+	lease    *liveness.Lease // nil unless the session's router renews one
+	ticket   liveness.Ticket // of the renewals that arrive on this session
 
 	mu struct {
 		syncutil.Mutex
@@ -153,19 +163,26 @@ func (c *conn) takeCommit() *shardproto.CommitRequest {
 }
 
 // Report returns the parameters that a router receives when it connects: the session's ID in the log, a
-// timestamp below all that the session will commit, the lost spans, and whether commits may be staged.
+// timestamp below all that the session will commit, the lost spans, and whether commits may be staged. It also
+// grants the first commit lease, if the router will renew it.
 func (e *Engine) Report(info *session.Info) [][2]string {
 	if info.Login != RouterRole {
 		return nil
 	}
 	c := e.conn(info)
 	c.staging = stagingValue(e.o.mayStage())
-	return [][2]string{
-		{shardproto.SessionParameter, strconv.FormatUint(c.session, 10)},
+	number := strconv.FormatUint(c.session, 10)
+	parameters := [][2]string{
+		{shardproto.SessionParameter, number},
 		{shardproto.TimestampParameter, strconv.FormatUint(uint64(e.Visible()), 10)},
 		{shardproto.LostParameter, c.lost.String()},
 		{shardproto.StagingParameter, c.staging},
 	}
+	if renews, _ := info.Setting(liveness.LeaseSetting); renews == "on" {
+		c.lease = e.leases.Grant(c.session)
+		parameters = append(parameters, [2]string{liveness.LeaseParameter, number})
+	}
+	return parameters
 }
 
 // noteCommit records the timestamp of a session's commit as its token, and reports it to the router.
@@ -306,6 +323,7 @@ func (e *Engine) Forget(_ context.Context, info *session.Info, what session.Forg
 	}
 	e.forgetAdvisory(c)
 	c.closeWindow()
+	e.leases.Forget(c.session)
 	e.held.Lock()
 	defer e.held.Unlock()
 	delete(e.held.conns, info)
@@ -328,7 +346,9 @@ func (e *Engine) Signature(name sql.Name) []session.Arg {
 }
 
 // routerSettings are the settings that only routers and superusers may make.
-var routerSettings = []string{shardproto.ContextSetting, shardproto.CommitSetting, session.AskedSetting, session.BulkIndexSetting, session.ProtocolSetting}
+var routerSettings = []string{
+	shardproto.ContextSetting, shardproto.CommitSetting, session.AskedSetting, session.BulkIndexSetting, session.ProtocolSetting, liveness.RenewSetting,
+}
 
 // Setting handles SET for the settings that routers send and for the session's token. It returns false for
 // other names.
@@ -346,6 +366,8 @@ func (e *Engine) Setting(ctx context.Context, info *session.Info, name, value st
 	switch name {
 	case shardproto.ContextSetting:
 		return true, e.setContext(ctx, c, value)
+	case liveness.RenewSetting:
+		return true, e.leases.Renew(&c.ticket, value)
 	case session.AskedSetting:
 		c.mu.Lock()
 		defer c.mu.Unlock()

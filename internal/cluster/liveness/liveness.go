@@ -4,6 +4,8 @@
 // locks for ever. Each router therefore sends every primary a heartbeat, and a primary ends the sessions
 // of a router whose heartbeats have stopped. The same heartbeats tell the router which shards to avoid
 // when any shard could answer.
+//
+// Commit leases (commitlease.go) bound how late a request that a router has given up can still commit.
 package liveness
 
 import (

@@ -1,4 +1,4 @@
-package ha
+package boottime
 
 import (
 	"sync/atomic"
@@ -8,11 +8,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// bootTime returns CLOCK_BOOTTIME, which keeps running while the machine is suspended. Go's monotonic clock
+// Now returns CLOCK_BOOTTIME, which keeps running while the machine is suspended. Go's monotonic clock
 // does not, and a lease must not outlive a suspend. Every statement reads this clock, so the kernel is asked
 // only once per bootTimeMaxAge, and whenever the wall clock has jumped, as it does over a suspend. In
 // between, the result may be ahead by bootTimeMaxAge, but is never behind.
-func bootTime() time.Duration {
+func Now() time.Duration {
 	now := time.Now()
 	if r := lastBootReading.Load(); r != nil {
 		if boot, ok := r.extrapolate(now, now.Round(0)); ok {
@@ -46,7 +46,7 @@ var lastBootReading atomic.Pointer[bootReading]
 func readBootTime() time.Duration {
 	var ts unix.Timespec
 	if _, _, errno := unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_BOOTTIME, uintptr(unsafe.Pointer(&ts)), 0); errno != 0 {
-		panic("ha: CLOCK_BOOTTIME: " + errno.Error()) // Linux has had it since 2.6.39
+		panic("CLOCK_BOOTTIME: " + errno.Error()) // Linux has had it since 2.6.39
 	}
 	return time.Duration(ts.Nano())
 }

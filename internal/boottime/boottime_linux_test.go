@@ -1,4 +1,4 @@
-package ha
+package boottime
 
 import (
 	"testing"
@@ -7,7 +7,7 @@ import (
 
 func TestBootTimeIsNeverBehind(t *testing.T) {
 	for range 10_000 {
-		before, got, after := readBootTime(), bootTime(), readBootTime()
+		before, got, after := readBootTime(), Now(), readBootTime()
 		if got < before-bootTimeMaxAge/10 || got > after+bootTimeMaxAge+bootTimeMaxAge/10 {
 			t.Fatalf("%v between %v and %v", got, before, after)
 		}
