@@ -119,7 +119,7 @@ func (im *Import) buildIndex(ctx context.Context, result Result) error {
 }
 
 // indexReady also sets the rows of the running backfills in at. A shard lists an index only once it
-// has begun to build it.
+// has begun to build it, and a standalone server lists no shard with slots.
 func indexReady(ctx context.Context, c *pgclient.Conn, x index, others map[string]int64, at *Progress) (ready bool, err error) {
 	if x.Partitioned {
 		parts, err := pgclient.Rows[index](ctx, c, `SELECT c.oid::int8, relname::text, relkind::text = 'I'
@@ -138,6 +138,6 @@ func indexReady(ctx context.Context, c *pgclient.Conn, x index, others map[strin
 		return false, err
 	}
 	return pgclient.Value[bool](ctx, c, `SELECT coalesce(bool_and(state = 'ready')
-			AND least(count(DISTINCT shard), count(*) - $2::int8) >= (SELECT count(*) FROM helios.shards WHERE slots > 0 OR cells > 0), false)
+			AND least(count(DISTINCT shard), count(*) - $2::int8) >= (SELECT greatest(1, count(*)) FROM helios.shards WHERE slots > 0 OR cells > 0), false)
 		FROM helios.vector_indexes WHERE index_name = $1::text`, x.Name, others[x.Name])
 }
