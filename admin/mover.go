@@ -116,7 +116,8 @@ func hasShardKey(rel *catalog.Relation) bool {
 		len(p.KeyColumns) > 0 && !rel.Columns[p.KeyColumns[0]-1].Hidden
 }
 
-// rateOf converts the argument max_mb_per_second: NULL is the default, and 0 no limit.
+// rateOf converts the argument max_mb_per_second: NULL names no limit, so that the rate adapts, and 0 is
+// unlimited.
 func rateOf(v types.Value) reshard.Rate {
 	switch {
 	case v.IsNull():

@@ -29,7 +29,7 @@ func (p *Procedures) moverFunctions() []Function {
 		function("helios.hot_keys", nil, "table_name text, key text, unit bigint, shard integer, accesses_per_minute bigint", (*Mover).hotRows),
 		function("helios.heavy_keys", columns("table_name regclass"), "table_name text, key text, unit bigint, shard integer, rows bigint", (*Mover).heavyRows),
 		function("helios.rehash_plan", nil, "database text, table_name text", (*Mover).rehashRows),
-		function("helios.balancer", nil, "measure text, interval_seconds integer, max_mb_per_second integer", (*Mover).balancerRows),
+		function("helios.balancer", nil, "measure text, interval_seconds integer, max_mb_per_second integer, adaptive boolean", (*Mover).balancerRows),
 	}
 	for _, o := range operations {
 		list = append(list, function(o.name+"_plan", o.planArgs(), "move integer, from_shard integer, to_shard integer, slots integer, cells integer, bytes bigint", o.planRows))
@@ -143,7 +143,7 @@ func (v *Mover) keyRows(keys []reshard.KeyUsage) (rows []types.Row) {
 func (v *Mover) balancerRows(ctx context.Context, _ []types.Value) ([]types.Row, error) {
 	b, err := v.Jobs.Balancer(ctx)
 	if b.By == "" {
-		return []types.Row{{types.Text("off"), types.Null, types.Null}}, err
+		return []types.Row{{types.Text("off"), types.Null, types.Null, types.Null}}, err
 	}
-	return []types.Row{{types.Text(string(b.By)), types.Int(int64(b.IntervalSeconds)), types.Int(int64(b.Limit.MBPerSecond()))}}, err
+	return []types.Row{{types.Text(string(b.By)), types.Int(int64(b.IntervalSeconds)), types.Int(int64(max(0, b.Limit))), types.Bool(b.Limit == 0)}}, err
 }

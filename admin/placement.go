@@ -3,7 +3,9 @@ package admin
 import (
 	"context"
 	"maps"
+	"math"
 	"slices"
+	"time"
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/reshard"
@@ -206,11 +208,20 @@ func jobRows(jobs []reshard.Job) []types.Row {
 				failure = m.Error
 			}
 		}
+		limit, secondsLeft := int64(j.Limit.MBPerSecond()), types.Null
+		if j.Adaptive() {
+			limit = 0
+		}
+		rate, left, known := j.Estimate(time.Now())
+		if known {
+			secondsLeft = types.Int(int64(math.Ceil(left.Seconds())))
+		}
 		rows = append(rows, types.Row{
 			lsn(j.ID), types.Text(string(j.State)), types.Int(int64(j.Target)), types.Int(int64(j.Streams)),
 			types.Int(int64(done)), types.Int(int64(total)), types.Int(copied), types.Int(bytes), moment(j.Started), moment(j.Finished),
 			pause, types.Int(int64(retries)), text(failure),
-			types.Text(j.Goal.Operation()), types.Bool(j.Paused && !j.State.Ended()), types.Int(int64(j.Limit.MBPerSecond())),
+			types.Text(j.Goal.Operation()), types.Bool(j.Paused && !j.State.Ended()), types.Int(limit),
+			types.Bool(j.Adaptive()), types.Float(math.Round(rate/1e4) / 100), secondsLeft,
 		})
 	}
 	return rows

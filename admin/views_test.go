@@ -300,7 +300,7 @@ func TestNodeViews(t *testing.T) {
 			{p, cells, "17001 0 1 1 - 3 owned - - - - - -\n17001 1 1 2 - 3 sealed 2 - - - - -"},
 			{alone, shards, ""},
 
-			{p, reshardJobs, "4 copying 3 2 1 2 15 150 12:00:00 - 12 2 no answer reshard f 8"},
+			{p, reshardJobs, "4 copying 3 2 1 2 15 150 12:00:00 - 12 2 no answer reshard f 8 f 0 -"},
 			{p, reshardMoves, "4 1 1 3 2 done 10 100 12 0 - 30\n4 2 2 3 2 copying 5 50 0 2 no answer 0"},
 			{s, reshardJobs, ""},
 		} {
@@ -486,7 +486,7 @@ func TestClusterViews(t *testing.T) {
 		v := newCluster()
 		for _, c := range []struct{ view, want string }{
 			{shards, "1 active 100 eu p1 7 3 2 2\n2 active 50 - - 0 1 0 1"},
-			{reshardJobs, "4 copying 3 2 1 2 15 150 12:00:00 - 12 2 no answer reshard f 8"},
+			{reshardJobs, "4 copying 3 2 1 2 15 150 12:00:00 - 12 2 no answer reshard f 8 f 0 -"},
 			{cells, "17001 0 1 1 - 3 owned - 70 9100 0.5 4 -\n17001 1 1 2 - 3 sealed 2 - - - 0 -"},
 			{replicationStatus, "p1 primary semi-sync h:1 15433 1000 f 1 90\n" +
 				"s1 standby semi-sync h:5 15443 1000 t - 90\n" +

@@ -31,7 +31,8 @@ const (
 	ByLoad  Measure = "load"  // recent accesses
 )
 
-// Rate limits the copying of a job, in MB (10^6 bytes) per second. Zero stands for DefaultRate.
+// Rate limits the copying of a job, in MB (10^6 bytes) per second. Zero names no limit: a Parallel job
+// adapts its rate, and another runs at DefaultRate.
 type Rate int
 
 // Special rates.

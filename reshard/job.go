@@ -19,7 +19,8 @@
 //
 // job.go has the stored job, and goal.go what it is to achieve. plan.go plans moves by weight, balance.go by
 // measured size or load, and split.go divides large ones. machine.go is the state machine of a move, and
-// manager.go runs it for each move of a job.
+// manager.go runs it for each move of a job. schedule.go chooses the moves that run side by side, and
+// estimate.go derives the time left.
 package reshard
 
 import (
@@ -74,7 +75,14 @@ type Job struct {
 	Goal   Goal `json:"goal,omitzero"`
 	Paused bool `json:"paused,omitempty"` // set by operators, like Abort and Limit
 	Limit  Rate `json:"limit,omitempty"`
+
+	// Parallel lets moves run side by side. It needs protocol version 15, because an earlier driver would
+	// resume only one of them.
+	Parallel bool `json:"parallel,omitempty"`
 }
+
+// Adaptive reports whether the job's rate follows the clients of each shard, since no limit was named.
+func (j *Job) Adaptive() bool { return j.Parallel && j.Limit == 0 }
 
 // Move is a batch of units that is transferred from one shard to another, with one cutover.
 type Move struct {
@@ -87,6 +95,7 @@ type Move struct {
 	Floor   hlc.Timestamp   `json:"floor,omitempty"` // timestamp of the reads-off record
 	Rows    int64           `json:"rows"`
 	Bytes   int64           `json:"bytes"`
+	Size    int64           `json:"size,omitempty"`     // of the units on disk when planned, in a Parallel job
 	CopyMS  int64           `json:"copy_ms,omitempty"`  // until the target had logged all versions; 0 before
 	PauseMS int64           `json:"pause_ms"`           // from the seal to the cutover; 0 before that
 	Sealed  time.Time       `json:"sealed_at,omitzero"` // when the source was last asked to seal

@@ -40,8 +40,9 @@ func NewManager(calls Calls, log *slog.Logger) *Manager {
 	return &Manager{calls: calls, log: log, pause: 100 * time.Millisecond}
 }
 
-// Run drives a job to its end, move by move. It returns early with an error when ctx ends or the job cannot
-// be stored. Another Manager can then resume the job.
+// Run drives a job to its end. A move that fails ends the job as aborted, once the moves between other shards
+// have been made. Run returns early with an error when ctx ends or the job cannot be stored. Another Manager can
+// then resume the job.
 func (g *Manager) Run(ctx context.Context, job *Job) error {
 	if job.State.Ended() {
 		return nil
@@ -50,25 +51,16 @@ func (g *Manager) Run(ctx context.Context, job *Job) error {
 		return err
 	}
 	job.State, job.Error = Copying, ""
-	for i := 0; ; i++ {
-		if i == len(job.Moves) {
-			if err := g.finish(ctx, job); err != nil || job.State.Ended() {
-				return err
-			}
-		}
-		m := &job.Moves[i]
-		if m.State == Planned && job.Abort {
-			job.Error = canceled
-			g.cancelRest(job, i)
-			return g.end(ctx, job, Aborted)
-		}
-		if err := g.drive(ctx, job, m); err != nil {
+	for {
+		if err := g.driveAll(ctx, job); err != nil {
 			return err
 		}
-		if m.State == Aborted {
-			job.Error = m.Error
-			g.cancelRest(job, i+1)
+		if job.Error = job.failure(); job.Error != "" {
+			g.cancelRest(job)
 			return g.end(ctx, job, Aborted)
+		}
+		if err := g.finish(ctx, job); err != nil || job.State.Ended() {
+			return err
 		}
 	}
 }
@@ -109,7 +101,7 @@ func (g *Manager) prepare(ctx context.Context, job *Job) error {
 	for tries := 0; ; tries++ {
 		if job.Abort && !job.begun() {
 			job.Error = canceled
-			g.cancelRest(job, 0)
+			g.cancelRest(job)
 			return g.end(ctx, job, Aborted)
 		}
 		err := g.calls.Prepare(ctx, job)
@@ -120,7 +112,7 @@ func (g *Manager) prepare(ctx context.Context, job *Job) error {
 			return ctx.Err()
 		}
 		if job.Error = err.Error(); !job.begun() && (tries >= maxRetries && !errors.Is(err, ErrBusy) || errors.Is(err, ErrRefused)) {
-			g.cancelRest(job, 0)
+			g.cancelRest(job)
 			return g.end(ctx, job, Aborted)
 		}
 		g.log.Info("reshard is waiting", "job", job.ID, "err", err)
@@ -146,8 +138,8 @@ var ErrRefused = errors.New("the reshard cannot be done")
 // ErrBusy is wrapped by a failure that lasts until clients release something. The job does not give up.
 var ErrBusy = errors.New("waiting for clients")
 
-func (g *Manager) cancelRest(job *Job, from int) {
-	for i := from; i < len(job.Moves); i++ {
+func (g *Manager) cancelRest(job *Job) {
+	for i := range job.Moves {
 		if job.Moves[i].State == Planned {
 			job.Moves[i].State = Aborted
 		}

@@ -43,7 +43,7 @@ func plan(m *cluster.Map, shards []hashring.Shard, survey Survey) ([]Move, error
 		return nil, fmt.Errorf("slots: %w", err)
 	}
 	moves := map[[2]cluster.ShardID][]Unit{}
-	for _, s := range slots {
+	for _, s := range paired(slots) {
 		pair := [2]cluster.ShardID{s.From, s.To}
 		moves[pair] = append(moves[pair], Unit{N: uint32(s.Slot)})
 	}
@@ -58,6 +58,25 @@ func plan(m *cluster.Map, shards []hashring.Shard, survey Survey) ([]Move, error
 		}
 	}
 	return batches(moves), nil
+}
+
+// paired exchanges the targets among slots that move, so that each source has few targets. Every shard gives and
+// takes as many as before. Doubling n shards then takes n routes, which all run at once, and not n² small moves
+// with a cutover each.
+func paired(slots []hashring.Move) []hashring.Move {
+	if !slices.ContainsFunc(slots, func(s hashring.Move) bool { return s.From != slots[0].From }) {
+		return slots
+	}
+	var targets []cluster.ShardID
+	for _, s := range slots {
+		targets = append(targets, s.To)
+	}
+	slices.Sort(targets)
+	slices.SortStableFunc(slots, func(a, b hashring.Move) int { return cmp.Compare(a.From, b.From) })
+	for i := range slots {
+		slots[i].To = targets[i]
+	}
+	return slots
 }
 
 // batches turns the units of each pair of source and target into moves of at most UnitsPerMove.

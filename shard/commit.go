@@ -3,6 +3,7 @@ package shard
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
@@ -88,6 +89,7 @@ func (t *Tx) log(ctx context.Context, typ wal.Type, build func(ts hlc.Timestamp)
 	if typ == wal.TypeTxn && t.changes == 1 {
 		h.Flags = txntable.CountFlags(t.changed.Count())
 	}
+	defer t.e.latency.add(&t.last, 0, time.Now())
 	t.c.lease.Await(ctx)
 	return t.e.txns.LogCommit(ctx, h, func(ts hlc.Timestamp) ([]byte, error) {
 		if err := t.mayDecide(); err != nil {

@@ -54,7 +54,8 @@
 //   - changes: the change stream and its pins, branch diffs, and LISTEN/NOTIFY.
 //   - repair: checks of indexes against rows and of standbys against their primary, the repair of a catalog
 //     that has lost definitions, and the restore of rows from a backup.
-//   - stats: ANALYZE, row and scan counts, relation sizes, and the sampled load that guides rebalancing.
+//   - stats: ANALYZE, row and scan counts, relation sizes, the sampled load that guides rebalancing, and
+//     the clients' latency that paces moves.
 //
 // # Example
 //

@@ -41,6 +41,7 @@ type Engine struct {
 	polled    atomic.Pointer[time.Time] // when a router last asked for notifications
 	lockers   atomic.Int64              // requests of routers for advisory locks that are in progress
 	leases    *liveness.Leases
+	latency   clientLatency
 
 	held struct {
 		syncutil.Mutex

@@ -13,7 +13,6 @@ import (
 
 	"github.com/heliosdb/helios/internal/changes/pgclient"
 	"github.com/heliosdb/helios/internal/retry"
-	"github.com/heliosdb/helios/reshard"
 )
 
 // The commands of this file serve deployment tools, which declare a number of shards and may run a
@@ -147,10 +146,7 @@ The exit code is 3 if the job is aborted.`,
 		if g.standbys < 0 {
 			return errors.New("--standbys must not be negative")
 		}
-		arguments := strconv.Itoa(g.shards)
-		if cmd.Flags().Changed(limitFlag) {
-			arguments += fmt.Sprintf(", max_mb_per_second => %d", limit)
-		}
+		arguments := strconv.Itoa(g.shards) + limitArgument(cmd, limit)
 		p, last := newProgressPrinter(cmd, c.json), ""
 		say := func(line string) {
 			if line != last {
@@ -172,7 +168,7 @@ The exit code is 3 if the job is aborted.`,
 	c.flags(cmd)
 	cmd.Flags().Var((*positive)(&g.shards), "shards", "least number of shards afterwards (required)")
 	cmd.Flags().IntVar(&g.standbys, "standbys", 1, "standbys that each new shard must have before the job starts")
-	cmd.Flags().IntVar(&limit, limitFlag, int(reshard.DefaultRate), "rate limit of the copies; 0 is none")
+	cmd.Flags().IntVar(&limit, limitFlag, 0, limitUsage)
 	_ = cmd.MarkFlagRequired("shards")
 	return cmd
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/spf13/cobra"
 
-	"github.com/heliosdb/helios/reshard"
 	"github.com/heliosdb/helios/sql"
 )
 
@@ -20,21 +19,29 @@ type jobFlags struct {
 	wait           bool
 }
 
-const limitFlag = "max-mb-per-second"
+const (
+	limitFlag  = "max-mb-per-second"
+	limitUsage = "rate limit of all copies together, or 0 for none; without this flag, each shard's rate follows its clients"
+)
+
+// limitArgument returns the argument that passes limitFlag to a procedure, with its comma, or "" if it is not set.
+func limitArgument(cmd *cobra.Command, limit int) string {
+	if !cmd.Flags().Changed(limitFlag) {
+		return ""
+	}
+	return fmt.Sprintf(", max_mb_per_second => %d", limit)
+}
 
 func (j *jobFlags) flags(cmd *cobra.Command) {
 	j.client.flags(cmd)
 	cmd.Flags().IntVar(&j.streams, "parallel-streams", 4, "copy streams for each pair of shards")
-	cmd.Flags().IntVar(&j.limit, limitFlag, int(reshard.DefaultRate), "rate limit of the copies; 0 is none")
+	cmd.Flags().IntVar(&j.limit, limitFlag, 0, limitUsage)
 	cmd.Flags().BoolVar(&j.wait, "wait", false, "show progress and return when the job has ended")
 }
 
 // start calls a procedure that starts a job, and shows the job.
 func (j *jobFlags) start(cmd *cobra.Command, procedure, args string) error {
-	options := fmt.Sprintf(", parallel_streams => %d", j.streams)
-	if cmd.Flags().Changed(limitFlag) {
-		options += fmt.Sprintf(", max_mb_per_second => %d", j.limit)
-	}
+	options := fmt.Sprintf(", parallel_streams => %d", j.streams) + limitArgument(cmd, j.limit)
 	return j.session(cmd, func(ctx context.Context, conn *pgx.Conn) error {
 		if err := callProcedure(ctx, conn, procedure, args+options); err != nil {
 			return err
@@ -165,7 +172,7 @@ func balancerCommand() *cobra.Command {
 			}
 			return c.session(cmd, func(ctx context.Context, conn *pgx.Conn) error {
 				if len(args) == 1 {
-					if err := callProcedure(ctx, conn, "set_balancer", fmt.Sprintf("%s, %d, %d", literals(cmd, args), interval, limit)); err != nil {
+					if err := callProcedure(ctx, conn, "set_balancer", fmt.Sprintf("%s, %d", literals(cmd, args), interval)+limitArgument(cmd, limit)); err != nil {
 						return err
 					}
 				}
@@ -175,6 +182,6 @@ func balancerCommand() *cobra.Command {
 	}
 	c.flags(cmd)
 	cmd.Flags().IntVar(&interval, "interval-seconds", 300, "time between two checks, and after a job")
-	cmd.Flags().IntVar(&limit, limitFlag, int(reshard.DefaultRate), "rate limit of the balancer's jobs; 0 is none")
+	cmd.Flags().IntVar(&limit, limitFlag, 0, limitUsage)
 	return cmd
 }

@@ -138,9 +138,12 @@ func (c *client) follow(ctx context.Context, conn *pgx.Conn, out io.Writer) (sta
 	for {
 		var movesDone, movesAll, rows, bytes int64
 		var paused bool
-		err = conn.QueryRow(ctx, `SELECT state, coalesce(error, ''), moves_done, moves_total, rows_copied, bytes_copied, paused
-			FROM helios.reshard_jobs ORDER BY id DESC LIMIT 1`, pgx.QueryExecModeSimpleProtocol).
-			Scan(&state, &failure, &movesDone, &movesAll, &rows, &bytes, &paused)
+		var rate *float64 // these are nil at a router of an earlier release
+		var left *int64
+		err = conn.QueryRow(ctx, `SELECT state, coalesce(error, ''), moves_done, moves_total, rows_copied, bytes_copied, paused,
+				(to_jsonb(j) ->> 'mb_per_second')::float8, (to_jsonb(j) ->> 'seconds_left')::bigint
+			FROM helios.reshard_jobs j ORDER BY id DESC LIMIT 1`, pgx.QueryExecModeSimpleProtocol).
+			Scan(&state, &failure, &movesDone, &movesAll, &rows, &bytes, &paused, &rate, &left)
 		if errors.Is(err, pgx.ErrNoRows) {
 			return "", "", errors.New("the cluster has had no reshard job")
 		} else if err != nil {
@@ -154,9 +157,9 @@ func (c *client) follow(ctx context.Context, conn *pgx.Conn, out io.Writer) (sta
 		}
 		switch {
 		case bar:
-			fmt.Fprintf(out, "\r%s %s\x1b[K", progressBar(movesDone, movesAll), line)
+			fmt.Fprintf(out, "\r%s %s\x1b[K", progressBar(movesDone, movesAll), line+pace(rate, left))
 		case !c.json && line != last:
-			fmt.Fprintln(out, line)
+			fmt.Fprintln(out, line+pace(rate, left))
 		}
 		last = line
 		if state == "done" || state == "aborted" {
@@ -174,6 +177,14 @@ func (c *client) follow(ctx context.Context, conn *pgx.Conn, out io.Writer) (sta
 		case <-time.After(200 * time.Millisecond):
 		}
 	}
+}
+
+// pace describes the rate of a running job and its time left, if both are known.
+func pace(mbPerSecond *float64, secondsLeft *int64) string {
+	if mbPerSecond == nil || secondsLeft == nil {
+		return ""
+	}
+	return fmt.Sprintf(", %.1f MB/s, about %v left", *mbPerSecond, time.Duration(*secondsLeft)*time.Second)
 }
 
 func progressBar(done, all int64) string {

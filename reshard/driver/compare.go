@@ -159,7 +159,7 @@ func (v *mover) compareRows(ctx context.Context, job *reshard.Job, m *reshard.Mo
 	for n := 1; c.units < len(all); {
 		began := time.Now()
 		end := min(c.units+n, len(all))
-		differ, err := v.compareDigests(ctx, m, shard.FormatUnits(all[c.units:end]), 0, c.at, v.backgroundRate(ctx, job)*compareFactor)
+		differ, err := v.compareDigests(ctx, m, shard.FormatUnits(all[c.units:end]), 0, c.at, v.backgroundRate(ctx, job, m)*compareFactor)
 		if differ != "" || err != nil {
 			return differ, err
 		}

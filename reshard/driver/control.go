@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/reshard"
@@ -49,6 +48,8 @@ func (v *mover) applyControls(ctx context.Context, job *reshard.Job, m *reshard.
 	limit := int64(head.Limit.MBPerSecond()) * 1e6
 	if v.blocking {
 		limit = 0
+	} else if v.pacer != nil {
+		limit = v.pacer.targetRate(ctx, &head.Job, m)
 	}
 	_, err = v.o.Query(ctx, m.To, "SELECT helios.copy_limit($1)", strconv.FormatInt(limit, 10))
 	return err
@@ -63,15 +64,19 @@ const (
 
 // backgroundRate returns the bytes per second from which the limits of comparing and deleting derive,
 // or 0 for none. It is never below the default: a slower comparison would outlast its snapshot.
-func (v *mover) backgroundRate(ctx context.Context, job *reshard.Job) int64 {
+func (v *mover) backgroundRate(ctx context.Context, job *reshard.Job, m *reshard.Move) int64 {
 	head, _, err := jobDoc(v.o.Store, job.ID).Load(ctx)
-	if err != nil || v.blocking || head.Limit.MBPerSecond() == 0 {
+	rate := int64(head.Limit.MBPerSecond()) * 1e6
+	if v.pacer != nil {
+		rate = v.pacer.rate(&head.Job, m)
+	}
+	if err != nil || v.blocking || rate == 0 {
 		return 0
 	}
-	if now, _, err := consensus.At[protocol.Cluster](v.o.Store, protocol.Key).Load(ctx); err != nil || now.Version < protocol.Extensible {
+	if ok, _ := v.reached(ctx, protocol.Extensible); !ok {
 		return 0 // a shard may not accept the argument
 	}
-	return int64(max(head.Limit.MBPerSecond(), int(reshard.DefaultRate))) * 1e6
+	return max(rate, int64(reshard.DefaultRate)*1e6)
 }
 
 // callThrottled calls a function of a shard, with a rate as its last argument unless that is 0.
@@ -88,10 +93,10 @@ func (v *mover) callThrottled(ctx context.Context, id cluster.ShardID, function 
 
 // saveProgress stores the counters of a running copy, for helios.reshard_moves.
 func (v *mover) saveProgress(ctx context.Context, job *reshard.Job, m *reshard.Move) error {
-	if m.ID <= 0 || v.stored.rev == 0 { // not a stored move
+	if v.pacer == nil { // only a lane's move is certain to be stored
 		return nil
 	}
-	_, err := v.stored.save(ctx, v.o.Store, job)
+	_, err := v.stored.saveMove(ctx, v.o.Store, job.ID, *m)
 	return err
 }
 

@@ -13,8 +13,8 @@
 // jobstore.go stores them. plan.go surveys the cluster, with the sizes and loads of usage.go; rehash.go first
 // waits for tables that are in one slot. join.go adds a shard, and leave.go removes one. mover.go carries out
 // the effects of a move: compare.go verifies the copy, standbys.go checks that the target has enough
-// standbys, control.go applies pauses and rate limits, and ownership.go makes the cutover. balancer.go starts
-// jobs automatically.
+// standbys, control.go applies pauses and rate limits, and ownership.go makes the cutover. lane.go lets moves
+// run side by side, and pacer.go divides rates among them. balancer.go starts jobs automatically.
 package driver
 
 import (
@@ -132,5 +132,6 @@ func (d *Driver) Open(ctx context.Context, id uint64) (reshard.Job, reshard.Call
 	if err != nil {
 		return reshard.Job{}, nil, err
 	}
-	return job, &mover{Driver: d, stored: stored}, nil
+	shared := &sharedJob{turn: newTurn(), storedJob: stored}
+	return job, &jobMover{mover: &mover{Driver: d, stored: shared}, sealing: newTurn(), pacer: newPacer(&d.o)}, nil
 }

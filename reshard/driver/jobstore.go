@@ -117,6 +117,34 @@ func (s *storedJob) save(ctx context.Context, store consensus.Store, job *reshar
 	return s.head.Abort, err
 }
 
+// sharedJob is a storedJob for the goroutines of all running moves.
+type sharedJob struct {
+	turn turn
+	storedJob
+}
+
+func (s *sharedJob) save(ctx context.Context, store consensus.Store, job *reshard.Job) (abort bool, err error) {
+	if err := s.turn.take(ctx); err != nil {
+		return false, err
+	}
+	defer s.turn.leave()
+	return s.storedJob.save(ctx, store, job)
+}
+
+// saveMove is save for one move of a job whose plan is stored.
+func (s *sharedJob) saveMove(ctx context.Context, store consensus.Store, id uint64, m reshard.Move) (abort bool, err error) {
+	if err := s.turn.take(ctx); err != nil {
+		return false, err
+	}
+	defer s.turn.leave()
+	changed := []reshard.Move{m}
+	if reflect.DeepEqual(s.moves[moveKey(m.ID)].Value, m) {
+		changed = nil
+	}
+	err = s.swap(ctx, store, id, s.head, changed)
+	return s.head.Abort, err
+}
+
 // swap stores the head and some moves atomically. It fails if another driver has written one of the
 // moves, which fences a driver that has lost its lease.
 func (s *storedJob) swap(ctx context.Context, store consensus.Store, id uint64, head jobHead, moves []reshard.Move) error {

@@ -34,7 +34,7 @@ func TestLargeJob(t *testing.T) {
 	}
 	t.Cleanup(func() { store.Close() })
 	job := largeJob(1500)
-	v := &mover{Driver: New(Options{Store: store})}
+	v := &mover{Driver: New(Options{Store: store}), stored: &sharedJob{turn: newTurn()}}
 	if _, err := v.Save(t.Context(), job); err != nil {
 		t.Fatal(err)
 	}

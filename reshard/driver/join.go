@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
@@ -359,21 +361,22 @@ func (d *Driver) newShard(nodes []consensus.Node, id cluster.ShardID) cluster.Sh
 
 // awaitAdopted waits until every shard of a map has adopted its ownership version.
 func (v *mover) awaitAdopted(ctx context.Context, m *cluster.Map) error {
+	g, ctx := errgroup.WithContext(ctx)
 	for _, s := range m.Shards {
-		for {
-			text, err := v.o.Query(ctx, s.ID, "SELECT helios.map_version()")
-			if err != nil {
-				return err
+		g.Go(func() error {
+			for {
+				text, err := v.o.Query(ctx, s.ID, "SELECT helios.map_version()")
+				if err != nil {
+					return err
+				}
+				if n, err := strconv.ParseUint(text, 10, 64); err != nil || n >= m.Ownership {
+					return err
+				}
+				if err := retry.Sleep(ctx, 5*time.Millisecond); err != nil {
+					return err
+				}
 			}
-			if n, err := strconv.ParseUint(text, 10, 64); err != nil {
-				return err
-			} else if n >= m.Ownership {
-				break
-			}
-			if err := retry.Sleep(ctx, 5*time.Millisecond); err != nil {
-				return err
-			}
-		}
+		})
 	}
-	return nil
+	return g.Wait()
 }

@@ -16,10 +16,11 @@ import (
 	"github.com/heliosdb/helios/shard"
 )
 
-// mover implements reshard.Calls for one job.
+// mover implements reshard.Calls for one job, and one move at a time.
 type mover struct {
 	*Driver
-	stored      storedJob     // the job as last stored
+	stored      *sharedJob    // the job as last stored
+	pacer       *pacer        // nil outside a lane
 	verified    comparison    // how far the current move's copy is verified
 	compareTime time.Duration // how long its last comparison took
 	blocking    bool          // clients wait for the current copy, so it is neither paused nor limited
@@ -103,7 +104,7 @@ func (v *mover) do(ctx context.Context, job *reshard.Job, m *reshard.Move, e res
 		if _, err := v.o.Query(ctx, m.To, "SELECT helios.copy_stop($1)", copyKey(job, m)); err != nil {
 			return reshard.Event{}, err
 		}
-		_, err := v.callThrottled(ctx, m.From, "drop_units", v.backgroundRate(ctx, job)/dropDivisor, units)
+		_, err := v.callThrottled(ctx, m.From, "drop_units", v.backgroundRate(ctx, job, m)/dropDivisor, units)
 		return event(reshard.Cleaned), err
 	case reshard.Discard:
 		return event(reshard.Cleaned), v.discard(ctx, job, m, units)
@@ -151,6 +152,9 @@ func (v *mover) copy(ctx context.Context, job *reshard.Job, m *reshard.Move, uni
 		}
 		if s.State == copystatus.Following {
 			m.CopyMS = max(1, time.Since(began).Milliseconds())
+			if v.pacer != nil {
+				v.pacer.report(m)
+			}
 			return nil
 		}
 		if time.Since(checked) > controlInterval {

@@ -50,7 +50,7 @@ func (v *mover) Prepare(ctx context.Context, job *reshard.Job) error {
 	if err != nil {
 		return err
 	}
-	job.Moves, err = v.plan(ctx, now, job.Goal)
+	job.Moves, err = v.plan(ctx, now, job)
 	return err
 }
 
@@ -81,11 +81,12 @@ func (d *Driver) planRequest(ctx context.Context, r reshard.Request) ([]reshard.
 	if m, err = d.withNewShards(ctx, m, job.Shards); err != nil {
 		return nil, err
 	}
-	return d.plan(ctx, m, job.Goal)
+	return d.plan(ctx, m, &job)
 }
 
-// plan surveys the cluster and returns the moves that reach a goal on map m.
-func (d *Driver) plan(ctx context.Context, m *cluster.Map, goal reshard.Goal) (moves []reshard.Move, err error) {
+// plan surveys the cluster and returns the moves that reach a job's goal on map m.
+func (d *Driver) plan(ctx context.Context, m *cluster.Map, job *reshard.Job) (moves []reshard.Move, err error) {
+	goal := job.Goal
 	if err := d.o.Renew(ctx); err != nil {
 		return nil, err
 	}
@@ -108,7 +109,13 @@ func (d *Driver) plan(ctx context.Context, m *cluster.Map, goal reshard.Goal) (m
 	if err != nil {
 		return nil, err
 	}
-	return reshard.Cut(moves, bytes), nil
+	moves = reshard.Cut(moves, bytes)
+	if job.Parallel { // an earlier release refuses the field
+		for i := range moves {
+			moves[i].Size = bytes.Sum(moves[i].Units)
+		}
+	}
+	return moves, nil
 }
 
 // weights counts the rows in each unit of the tables that are placed by vector, range or zone.

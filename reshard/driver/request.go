@@ -21,6 +21,9 @@ func (d *Driver) resolve(ctx context.Context, r reshard.Request) (reshard.Job, *
 	if err != nil {
 		return job, nil, err
 	}
+	if job.Parallel, err = d.reached(ctx, protocol.ParallelMoves); err != nil {
+		return job, nil, err
+	}
 	for i, s := range m.Shards {
 		if s.State == cluster.Dead && !slices.Contains(r.Goal.Remove, s.ID) { // its job was lost with the control store
 			return job, nil, types.Errorf("55000", "the removal of shard %d is not complete", s.ID).WithHint("CALL helios.drain_shard(%d) completes it.", s.ID)
@@ -132,11 +135,13 @@ func checkGoal(m *cluster.Map, goal reshard.Goal, zones reshard.Zones) error {
 	return nil
 }
 
-// elastic reports whether every process of the cluster supports protocol.Elastic.
-func (d *Driver) elastic(ctx context.Context) (bool, error) {
+// reached reports whether every process of the cluster supports a protocol version.
+func (d *Driver) reached(ctx context.Context, version protocol.Version) (bool, error) {
 	now, _, err := consensus.At[protocol.Cluster](d.o.Store, protocol.Key).Load(ctx)
-	return now.Version >= protocol.Elastic, err
+	return now.Version >= version, err
 }
+
+func (d *Driver) elastic(ctx context.Context) (bool, error) { return d.reached(ctx, protocol.Elastic) }
 
 func (d *Driver) requireElastic(ctx context.Context) error {
 	if ok, err := d.elastic(ctx); ok || err != nil {

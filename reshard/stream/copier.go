@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -154,7 +155,7 @@ func (c *copier) fetchRange(ctx context.Context, client rpc.ReshardClient, fence
 			return nil
 		}
 		if tries > 20 || ctx.Err() != nil || status.Code(err) == codes.Unavailable {
-			return fmt.Errorf("copy a key range: %w", err)
+			return fmt.Errorf("copy a key range: %w", cmp.Or(err, io.ErrUnexpectedEOF))
 		}
 		if err := retry.Sleep(ctx, 50*time.Millisecond); err != nil {
 			return err

@@ -68,7 +68,7 @@ service:
   annotations: {}
 
 reshard:
-  maxMBPerSecond: 8 # 0 is no limit
+  maxMBPerSecond: null # null: each shard's rate follows its clients; 0 is no limit
 
 # The pods of the reshard, the drain check and the backup.
 job:

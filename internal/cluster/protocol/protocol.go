@@ -71,11 +71,11 @@ const (
 	// REINDEX, and the digests in the global indexes of tables that are placed by zone.
 	Repair Version = 14
 
-	// Tickets adds the tickets by which a shard refuses a request that its router may have given up.
-	Tickets Version = 15
+	// ParallelMoves adds reshard jobs whose moves run side by side, at rates that follow the shards' clients.
+	ParallelMoves Version = 15
 
 	// Newest is the highest version that this build supports.
-	Newest = Tickets
+	Newest = ParallelMoves
 )
 
 // Key is where the control store keeps the Cluster.

@@ -5,7 +5,10 @@ The reshard is a Job of the release, not a hook: a new shard's pods are ready on
 joined, and "helm upgrade --wait" would run a hook only after they are ready. A Job is immutable,
 so each revision has its own.
 */}}
-{{- $args := list "reshard" "grow" $shards (printf "--standbys=%d" (int .Values.standbys)) (printf "--max-mb-per-second=%d" (int .Values.reshard.maxMBPerSecond)) }}
+{{- $args := list "reshard" "grow" $shards (printf "--standbys=%d" (int .Values.standbys)) }}
+{{- if not (kindIs "invalid" .Values.reshard.maxMBPerSecond) }}
+{{- $args = append $args (printf "--max-mb-per-second=%d" (int .Values.reshard.maxMBPerSecond)) }}
+{{- end }}
 {{- $this := dict "root" . "component" "reshard" "args" $args "retries" 10 }}
 apiVersion: batch/v1
 kind: Job

@@ -89,7 +89,8 @@ function drawHistory(all) {
 function drawMoves(job, moves) {
   byId('job').textContent = !job ? 'No job has run.' : [
     `Job ${job.id}: ${job.state}`, `${job.moves_done} of ${job.moves_total} moves`,
-    `${count(job.rows_copied)} rows and ${bytes(job.bytes_copied)} copied`, job.error,
+    `${count(job.rows_copied)} rows and ${bytes(job.bytes_copied)} copied`, `${job.mb_per_second} MB/s`,
+    job.seconds_left != null && `about ${Math.ceil(job.seconds_left / 60)} min left`, job.error,
   ].filter(Boolean).join(' · ');
   const end = shard => [dot(shardColor(shard)), `shard ${shard}`];
   byId('moves').replaceChildren(job?.running ? bar(job.moves_done / job.moves_total) : '', moves.length ? table([

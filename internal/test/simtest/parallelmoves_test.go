@@ -1,0 +1,52 @@
+//go:build !chaosbug
+
+package simtest
+
+import (
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/heliosdb/helios/ha"
+)
+
+const (
+	runningMoves = "SELECT count(*) FROM helios.reshard_moves WHERE state NOT IN ('planned', 'done', 'aborted')"
+	lastJob      = " FROM helios.reshard_jobs ORDER BY id DESC LIMIT 1"
+)
+
+// loadWide stores about 16 MB in a table.
+func (c *scenario) loadWide() {
+	c.run("CREATE TABLE wide (id int PRIMARY KEY, n int, pad text)", "INSERT INTO wide SELECT g, 0, repeat(md5(g::text), 1000) FROM generate_series(1, 500) g")
+}
+
+// TestMovesRunSideBySide drains a shard into two others. A router dies amid both moves, and the other resumes them.
+func TestMovesRunSideBySide(t *testing.T) {
+	play(t, 3, ha.SemiSync, func(c *scenario) {
+		c.loadWide()
+		c.run("CALL helios.set_weight(3, 0)")
+		c.await(runningMoves, "2")
+		c.run("CALL helios.reshard_pause()")
+		time.Sleep(5 * time.Second)
+		c.expect(runningMoves, "2")
+		crashRouters.begin(c.sim, nil, c.rng)()
+		c.reconnect(1)
+		c.run("CALL helios.reshard_resume()")
+		c.await("SELECT state, error, adaptive, max_mb_per_second, mb_per_second > 0, seconds_left"+lastJob, "done||t|0|t|")
+		c.expect("SELECT count(*), count(*) FILTER (WHERE shard = 3) FROM wide JOIN helios.slots ON slot = wide.helios_slot", "500|0")
+		c.expect(faultsOfCheck, "")
+	})
+}
+
+// TestNamedLimitIsForTheJob has two moves share one limit.
+func TestNamedLimitIsForTheJob(t *testing.T) {
+	play(t, 3, ha.SemiSync, func(c *scenario) {
+		c.loadWide()
+		c.run("CALL helios.set_weight(3, 0, max_mb_per_second => 16)")
+		c.await("SELECT state, adaptive"+lastJob, "done|f")
+		rate, _ := strconv.ParseFloat(c.run("SELECT sum(bytes_copied) / 1000.0 / max(copy_ms) FROM helios.reshard_moves"), 64)
+		if rate < 8.5 || rate > 17 {
+			c.t.Errorf("the moves have copied %.1f MB/s together, under a limit of 16", rate)
+		}
+	})
+}

@@ -1,0 +1,150 @@
+package driver
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/throttle"
+	"github.com/heliosdb/helios/reshard"
+)
+
+// pacer divides rates among the running moves of a job. A named limit is for all of them together. Without one,
+// each shard has a rate that follows its clients, and a move gets the smaller of its shares at its two shards.
+type pacer struct {
+	o *Options
+
+	mu struct {
+		sync.Mutex
+		moves  map[int]*pacedMove // by ID
+		shards map[cluster.ShardID]*pacedShard
+	}
+}
+
+type pacedMove struct {
+	from, to cluster.ShardID
+	bytes    int64 // as last reported
+}
+
+// pacedShard is the rate of one shard, with the start of the window that will adapt it.
+type pacedShard struct {
+	throttle.Adaptive
+	moves               int
+	began               time.Time
+	statements, latency int64 // the shard's totals then
+	bytes               int64 // copied from or to it since
+	asking              bool  // a move is reading its totals
+}
+
+// A window is closed once it has lasted windowMin. One above windowMax had no copy that watched it, and is dropped.
+const windowMin, windowMax = controlInterval * 4 / 5, 10 * controlInterval
+
+func newPacer(o *Options) *pacer {
+	p := &pacer{o: o}
+	p.mu.moves, p.mu.shards = map[int]*pacedMove{}, map[cluster.ShardID]*pacedShard{}
+	return p
+}
+
+func (p *pacer) add(m *reshard.Move) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mu.moves[m.ID] = &pacedMove{m.From, m.To, m.Bytes}
+	for _, id := range []cluster.ShardID{m.From, m.To} {
+		if p.mu.shards[id] == nil {
+			p.mu.shards[id] = new(pacedShard)
+		}
+		p.mu.shards[id].moves++
+	}
+}
+
+func (p *pacer) remove(m *reshard.Move) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.mu.moves, m.ID)
+	p.mu.shards[m.From].moves--
+	p.mu.shards[m.To].moves--
+}
+
+// report counts the bytes that a move has copied since its last report.
+func (p *pacer) report(m *reshard.Move) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	x := p.mu.moves[m.ID]
+	added := max(0, m.Bytes-x.bytes) // a copy may start over
+	x.bytes = m.Bytes
+	p.mu.shards[m.From].bytes += added
+	p.mu.shards[m.To].bytes += added
+}
+
+// adapt closes a shard's window if that is due. A shard that does not answer keeps its rate.
+func (p *pacer) adapt(ctx context.Context, id cluster.ShardID) {
+	p.mu.Lock()
+	s := p.mu.shards[id]
+	due := !s.asking && time.Since(s.began) >= windowMin
+	s.asking = s.asking || due
+	p.mu.Unlock()
+	if !due {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, controlInterval)
+	defer cancel()
+	var statements, latency int64
+	text, err := p.o.Query(ctx, id, "SELECT helios.client_latency()")
+	if err == nil {
+		_, err = fmt.Sscan(text, &statements, &latency)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if s.asking = false; err != nil {
+		return
+	}
+	w := throttle.Window{Elapsed: time.Since(s.began), Statements: statements - s.statements, Latency: time.Duration(latency - s.latency), Bytes: s.bytes}
+	if w.Elapsed <= windowMax && w.Statements >= 0 && w.Latency >= 0 { // a new primary has other totals
+		s.Step(w)
+	}
+	s.began, s.statements, s.latency, s.bytes = time.Now(), statements, latency, 0
+}
+
+// rateLocked returns a move's rate under a job's controls, in bytes per second, or 0 for no limit.
+func (p *pacer) rateLocked(job *reshard.Job, m *pacedMove) (rate int64) {
+	if !job.Adaptive() {
+		return int64(job.Limit.MBPerSecond()) * 1e6 / int64(len(p.mu.moves))
+	}
+	for _, s := range []*pacedShard{p.mu.shards[m.from], p.mu.shards[m.to]} {
+		if share := s.Rate() / int64(s.moves); share > 0 && (rate == 0 || share < rate) {
+			rate = share
+		}
+	}
+	return rate
+}
+
+// rate returns the rate of one running move.
+func (p *pacer) rate(job *reshard.Job, m *reshard.Move) int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.rateLocked(job, p.mu.moves[m.ID])
+}
+
+// targetRate returns the limit for the target of a move. A target has one limit for all its copies, so that is
+// the lowest rate among them, times their number.
+func (p *pacer) targetRate(ctx context.Context, job *reshard.Job, m *reshard.Move) int64 {
+	if p.report(m); job.Adaptive() {
+		p.adapt(ctx, m.From)
+		p.adapt(ctx, m.To)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var lowest, copies int64
+	for _, x := range p.mu.moves {
+		if x.to != m.To {
+			continue
+		}
+		copies++
+		if rate := p.rateLocked(job, x); rate > 0 && (lowest == 0 || rate < lowest) {
+			lowest = rate
+		}
+	}
+	return lowest * copies
+}
