@@ -100,7 +100,7 @@ UNITS = GOGC=300 $(SUM) pkgname -- -vet off -count 1 -timeout $(TIMEOUT) -p 4 -p
 # PostgreSQL server, or build another module. A new package is part of "quick".
 SLOW := ./node ./internal/test/difftest ./internal/test/simtest ./router ./shard ./vecindex ./vectorpart \
         ./logical ./backup ./cmd/helios ./consensus ./bench/... \
-        ./internal/sql/binder ./internal/sql/optimizer ./sql/builtin ./region ./internal/importer ./reshard/stream ./reshard/driver \
+        ./internal/sql/binder ./internal/sql/optimizer ./sql/builtin ./region ./internal/importer ./internal/exporter ./reshard/stream ./reshard/driver \
         ./internal/changes/migrate ./internal/changes/pgclient ./internal/changes/tablediff
 # The test of package node that "quick" does run: a commit, a search and a failover on three shards.
 QUICK_CLUSTER := TestThreeShards
@@ -193,6 +193,7 @@ acceptance: build
 
 clients: build-plain
 	cd internal/test/clients/golang && $(GO) vet ./...
+	cd internal/test/clients/arrow && $(GO) vet ./...
 	HELIOS=$(CURDIR)/bin/helios $(SUM) pkgname -- -vet off -tags e2e -count 1 -timeout 10m ./internal/test/clients
 
 # Installs Helios in each documented way and runs it. Not part of "test": .ci/run calls it.

@@ -189,7 +189,7 @@ var layers = map[string]layer{
 	"reshard/driver": {8, []string{
 		"internal/cluster/redundancy", "internal/cluster/shardproto",
 		"internal/retry",
-		"internal/cluster/copystatus", "internal/cluster/feature", "internal/cluster/protocol", "cluster", "consensus", "ha", "hlc", "placement", "remote", "reshard", "shard", "sql", "sql/catalog", "types",
+		"internal/cluster/copystatus", "internal/cluster/feature", "internal/cluster/protocol", "internal/throttle", "cluster", "consensus", "ha", "hlc", "placement", "remote", "reshard", "shard", "sql", "sql/catalog", "types",
 	}},
 	"reshard/stream": {8, []string{
 		"internal/retry",
@@ -213,6 +213,7 @@ var layers = map[string]layer{
 
 	"internal/objstore": {1, []string{"internal/retry"}},
 	"internal/datafile": {2, []string{"internal/objstore", "types"}},
+	"internal/exporter": {4, []string{"internal/changes/pgclient", "internal/datafile", "internal/objstore", "sql", "types"}},
 	"internal/importer": {4, []string{"internal/changes/pgclient", "internal/datafile", "internal/retry", "sql", "types"}},
 	"backup": {8, []string{
 		"internal/cluster/repair", "internal/cluster/shardproto", "internal/changes/tablediff", "internal/retry",

@@ -90,7 +90,7 @@ To try it, run "helios demo", which starts a complete cluster in one process.`,
 	}
 	add("run", demoCommand(), serverCommand(), routerCommand(), proxyCommand())
 	add("operate", reshardCommand(), placementCommand(), rangeCommand(), mapCommand(), statusCommand(), switchoverCommand(), failoverCommand(), removeCommand(), observerCommand(), verifyCommand(), checkCommand(), repairCommand(), debugCommand())
-	add("operate", importCommand(), backupCommand(), restoreCommand(), pipelineCommand(), migrateCommand())
+	add("operate", importCommand(), exportCommand(), backupCommand(), restoreCommand(), pipelineCommand(), migrateCommand())
 	root.AddCommand(certCommand(), healthCommand(), versionCommand())
 	add("operate", branchCommand(), regionCommand())
 	completeChoices(root)

@@ -23,6 +23,7 @@ type File struct {
 	Location string // the same from any working directory
 	Size     int64
 	Modified time.Time
+	Manifest *Manifest // nil unless it is an unchanged part of an export
 
 	store  objstore.Tree // nil for a local file
 	object objstore.Info
@@ -38,8 +39,10 @@ func List(ctx context.Context, location string) (files []File, others []string, 
 		list = listBucket
 	}
 	entries, folder, err := list(ctx, location)
-	if err != nil || !folder {
-		return entries, nil, err
+	if err != nil {
+		return nil, nil, err
+	} else if !folder {
+		return entries, nil, attachManifests(ctx, entries, false)
 	}
 	slices.SortFunc(entries, func(a, b File) int { return CompareNames(a.Name, b.Name) })
 	isData := func(f File) bool { return f.Location != "" && formatByName(f.Name) != "" }
@@ -56,7 +59,7 @@ func List(ctx context.Context, location string) (files []File, others []string, 
 	if files == nil {
 		return nil, nil, fmt.Errorf("%s has no .parquet, .npy, .npz, .fvecs, .jsonl, .ndjson, .json, .csv or .tsv file", location)
 	}
-	return files, others, nil
+	return files, others, attachManifests(ctx, files, true)
 }
 
 // hidden reports whether an entry of a folder is a writer's own, as Spark's _SUCCESS and _temporary are.

@@ -1,10 +1,13 @@
 package datafile
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
+	"math"
 	"math/big"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/cockroachdb/apd/v3"
@@ -62,7 +65,7 @@ func scalarOf(t parquet.Type, element format.SchemaElement) scalar {
 		return textScalar(fmt.Sprintf("numeric(%d,%d)", logical.Precision, logical.Scale), Number, func(v parquet.Value) string { return decimalText(v, logical.Scale) })
 	case *format.DateType:
 		return textScalar("date", Time, func(v parquet.Value) string {
-			return time.Unix(integer(v)*secondsPerDay, 0).UTC().Format(time.DateOnly)
+			return cmp.Or(infinity(integer(v), math.MaxInt32), formatTime(time.Unix(integer(v)*secondsPerDay, 0), time.DateOnly))
 		})
 	case *format.TimeType:
 		return timeScalar("time", "15:04:05.999999999", logical.Unit)
@@ -114,8 +117,31 @@ func timeScalar(sqlType, layout string, unit format.TimeUnit) scalar {
 	perSecond := int64(time.Second / tick)
 	return textScalar(sqlType, Time, func(v parquet.Value) string {
 		n := integer(v)
-		return time.Unix(n/perSecond, n%perSecond*int64(tick)).UTC().Format(layout)
+		if sqlType == "time" && n == secondsPerDay*perSecond {
+			return "24:00:00"
+		}
+		return cmp.Or(infinity(n, math.MaxInt64), formatTime(time.Unix(n/perSecond, n%perSecond*int64(tick)), layout))
 	})
+}
+
+// infinity spells the greatest integer and its negative, which DuckDB and "helios export" write for infinite
+// times. It returns "" for others.
+func infinity(n, greatest int64) string {
+	switch n {
+	case greatest:
+		return "infinity"
+	case -greatest:
+		return "-infinity"
+	}
+	return ""
+}
+
+// formatTime formats a time in UTC. SQL has no year 0, and marks the years before 1 with BC.
+func formatTime(t time.Time, layout string) string {
+	if t = t.UTC(); t.Year() > 0 {
+		return t.Format(layout)
+	}
+	return fmt.Sprintf("%04d%s BC", 1-t.Year(), t.Format(strings.TrimPrefix(layout, "2006")))
 }
 
 // decimalText formats an unscaled integer, which is big-endian two's complement if it is held in bytes.

@@ -71,6 +71,10 @@ func (f *field) input(v datafile.Value) (text string, null bool, err error) {
 		return fmt.Sprintf(`\x%x`, text), false, nil
 	case v.Kind == datafile.Bytes && f.isBits():
 		return unpackBits([]byte(text)), false, nil
+	case f.exported != nil && f.exported.Text && f.exported.Type == f.typ.String(): // the server has printed it
+		return text, false, nil
+	case f.exported != nil && f.isJSON() && strings.HasPrefix(f.exported.Type, "json") && !f.exported.Text:
+		text = string(v.AppendJSON(nil))
 	case v.Kind == datafile.Floats, f.isJSON() && v.Kind != datafile.Field && !(v.Kind == datafile.String && isDocument(text)):
 		text = string(v.AppendJSON(nil))
 	case f.isText():

@@ -46,12 +46,18 @@ type guess struct {
 	long          bool   // see profile
 	floats        bool   // a file declares lists of 32-bit floats
 	matrix        bool   // a file of vectors fills it
+	exported      bool   // all its files are parts of exports, whose manifests give it sqlType
 	whyText       string // a notice, if some values make text of what seems to have another type
 }
 
 func (g *guess) add(s *source, c datafile.Column, o *Options) {
 	p := s.profiles[c.Name]
 	g.lists.merge(p.lists)
+	if x := s.file.Manifest.Column(c.Name); x != nil && (g.sqlType == "" || g.exported && g.sqlType == x.Type) {
+		g.sqlType, g.exported = x.Type, true
+		return
+	}
+	g.exported = false
 	g.long = g.long || p.long || c.Type == "bigint"
 	g.floats = g.floats || c.Type == "vector"
 	g.matrix = g.matrix || c.Type == "vector" && (s.format.OnlyVectors() || c.Name == s.vectorColumn)
@@ -85,6 +91,9 @@ func (g *guess) isList() bool { return g.sqlType == "vector" || g.sqlType == "do
 // final settles the type, and returns a notice of what the user may not expect, or "". wanted is set
 // if the options ask for vectors in this column.
 func (g *guess) final(wanted bool) (sqlType, notice string) {
+	if g.exported {
+		return g.sqlType, ""
+	}
 	if g.sqlType == "jsonb" && g.lists.quoted { // which would turn the strings into lists
 		g.sqlType = "text"
 	}
@@ -135,10 +144,14 @@ func (g *guess) exactList() string {
 // columnName returns the name that a created table has for a file's column.
 func columnName(name string) string {
 	name = types.TruncateName(cmp.Or(datafile.Identifier(name), strings.TrimSpace(name)))
-	if slices.Contains([]string{"tableoid", "ctid", "xmin", "xmax", "cmin", "cmax", "helios_slot"}, name) { // system columns
+	if isSystemColumn(name) {
 		return name + "_"
 	}
 	return name
+}
+
+func isSystemColumn(name string) bool {
+	return slices.Contains([]string{"tableoid", "ctid", "xmin", "xmax", "cmin", "cmax", "helios_slot"}, name)
 }
 
 // guessColumns returns the columns of all sources.
@@ -150,9 +163,12 @@ func guessColumns(sources []*source, o *Options) (guesses []*guess) {
 			if ignored || c.Absent {
 				continue
 			}
-			label := datafile.Label(target)
+			label, name := datafile.Label(target), columnName(target)
+			if target == c.Name && s.file.Manifest.Column(target) != nil && !isSystemColumn(target) { // it was a column's name
+				label, name = `"`+target, target
+			}
 			if byLabel[label] == nil {
-				byLabel[label] = &guess{name: columnName(target)}
+				byLabel[label] = &guess{name: name}
 				guesses = append(guesses, byLabel[label])
 			}
 			byLabel[label].add(s, c, o)
@@ -187,6 +203,9 @@ func infer(name tableName, sources []*source, o *Options) (*table, string, error
 			return nil, "", fmt.Errorf("column %q cannot have type %s: %w; pass --type with another", g.name, c.typeName, err)
 		} else if notice != "" {
 			o.Notice(notice)
+		}
+		if g.exported { // no text of a file becomes SQL
+			c.typeName = c.typ.String()
 		}
 		lines = append(lines, sql.QuoteIdent(c.name)+" "+c.typeName)
 	}

@@ -33,6 +33,7 @@ type field struct {
 	inferred           bool // the column's type may be a guess from other files
 	wasFloat           bool // the file declares floats, whose digits nobody has written
 	settings           *types.Settings
+	exported           *datafile.ExportedColumn // nil unless a manifest describes the file's column
 }
 
 // target returns the name under which one of a file's columns is sought in the table.
@@ -134,10 +135,14 @@ func (m *mapping) assign(t *table, o *Options) (map[*column]string, error) {
 				return nil, fmt.Errorf("%s: column %s is generated: pass --ignore %q", file, c.name, from.Name)
 			default:
 				filledBy[c] = from.Name
+				declared, exported := from.Type, m.source.file.Manifest.Column(from.Name)
+				if exported != nil {
+					declared = exported.Type
+				}
 				m.fields = append(m.fields, field{
 					column: c, from: i, settings: &types.Settings{Location: t.zone},
 					inferred: o.Create && !slices.ContainsFunc(o.chosen, func(chosen chosenType) bool { return t.find(chosen.column) == c }),
-					wasFloat: from.Type == "real" || from.Type == "double precision",
+					wasFloat: declared == "real" || declared == "double precision", exported: exported,
 				})
 			}
 		}
@@ -203,7 +208,7 @@ func (m *mapping) settle(o *Options) error {
 		if f.isDate() {
 			at = p.date
 		}
-		if _, err := f.respell(at.text); at.line > 0 && isAmbiguity(err) {
+		if _, err := f.respell(at.text); at.line > 0 && isAmbiguity(err) && f.exported == nil {
 			return fmt.Errorf("%s: %w", m.source.where(at.line, m.columns[f.from].Name), err)
 		}
 	}

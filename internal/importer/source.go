@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -73,6 +74,9 @@ type rows struct {
 func (s *source) open(ctx context.Context, o *Options, firstNumber int64) (r *rows, err error) {
 	r = &rows{numbered: o.RowNumber != "", number: firstNumber}
 	read := o.Read
+	if m := s.file.Manifest; m != nil {
+		read.Vector = cmp.Or(read.Vector, m.Vector)
+	}
 	read.Positional, read.Keys = r.numbered || s.vectors != nil, s.lateKeys
 	if r.main, err = datafile.Open(ctx, s.file, read); err != nil {
 		return nil, err
@@ -85,7 +89,7 @@ func (s *source) open(ctx context.Context, o *Options, firstNumber int64) (r *ro
 		}
 	}
 	if s.vectors != nil {
-		if r.vectors, err = datafile.Open(ctx, *s.vectors, datafile.Options{Vector: o.Read.Vector, Exact: o.Read.Exact}); err != nil {
+		if r.vectors, err = datafile.Open(ctx, *s.vectors, datafile.Options{Vector: read.Vector, Exact: o.Read.Exact}); err != nil {
 			r.main.Close()
 			return nil, err
 		}

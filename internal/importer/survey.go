@@ -53,7 +53,7 @@ func surveyAll(ctx context.Context, sources []*source, o *Options) error {
 
 // undeclared reports whether the values decide the type of one of the file's columns.
 func (r *rows) undeclared() bool {
-	return slices.ContainsFunc(r.main.Columns, func(c datafile.Column) bool {
+	return r.main.File.Manifest == nil && slices.ContainsFunc(r.main.Columns, func(c datafile.Column) bool {
 		return c.Type == "" || c.Type == "double precision[]" || c.Type == "vector" && r.main.Format == datafile.Parquet && !namesVectors(columnName(c.Name))
 	})
 }
@@ -120,7 +120,7 @@ func (s *source) profileRows(ctx context.Context, r *rows, o *Options, share int
 
 // lacksDims reports whether a column of Parquet's vectors has had none so far.
 func (s *source) lacksDims() bool {
-	return s.format == datafile.Parquet && slices.ContainsFunc(s.columns, func(c datafile.Column) bool {
+	return s.format == datafile.Parquet && s.file.Manifest == nil && slices.ContainsFunc(s.columns, func(c datafile.Column) bool {
 		return c.Type == "vector" && len(s.profiles[c.Name].lists.dims) == 0
 	})
 }

@@ -58,6 +58,7 @@ func TestClients(t *testing.T) {
 	t.Run("manual", func(t *testing.T) { manualExamples(t, servers[len(servers)-1]) })
 	t.Run("protocol", func(t *testing.T) { protocol(t, servers) })
 	t.Run("pgvector-python", func(t *testing.T) { pgvectorPython(t, servers) })
+	t.Run("arrow", func(t *testing.T) { arrowReadsExport(t, servers[len(servers)-1]) })
 	t.Run("pgbench", func(t *testing.T) { pgbench(t, servers) })
 	t.Run("sysbench", func(t *testing.T) { sysbench(t, servers) })
 }

@@ -26,6 +26,7 @@ type server struct {
 	postgres bool
 	vectors  bool // has pgvector, or is Helios
 	url      url.URL
+	binary   string // of Helios
 }
 
 // start runs a router over three shards and a standalone server until the test ends, and
@@ -47,6 +48,7 @@ func start(t *testing.T) []*server {
 		launch(t, "router", helios, "demo", "--empty", "--password-file", file),
 	}
 	for _, s := range servers {
+		s.binary = helios
 		s.ready(t)
 		exec1(t, s.connect(t), "CREATE EXTENSION vector")
 	}
