@@ -50,7 +50,7 @@ type NodeHealth struct {
 // NewHandler serves the HTTP port: /health answers 200 while the process lives, /ready 200
 // while clients can be served and else 503 with the reason, /ready?role=primary the same for
 // clients that write, /ready?synced the same by the source's method Synced if it has one,
-// /metrics in Prometheus' format,
+// /dispensable by its method Dispensable if it has one, /metrics in Prometheus' format,
 // /nodes the rows of helios.cluster_nodes as JSON. /metrics and /nodes are for this machine,
 // the networks that are allowed, and clients with a certificate: others get 403.
 func NewHandler(source Source, allowed []netip.Prefix) (http.Handler, error) {
@@ -72,6 +72,12 @@ func NewHandler(source Source, allowed []netip.Prefix) (http.Handler, error) {
 		}
 		ready(w, r)
 	})
+	mux.HandleFunc("GET /dispensable", dispensableHandler(func(context.Context) error {
+		if node, ok := source.(interface{ Dispensable() error }); ok {
+			return node.Dispensable()
+		}
+		return nil
+	}))
 	mux.Handle("GET /metrics", trusted(allowed, promhttp.HandlerFor(registry, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError})))
 	mux.Handle("GET /nodes", trusted(allowed, nodesHandler(source)))
 	return mux, nil
@@ -100,7 +106,8 @@ func writeReady(w http.ResponseWriter, err error) {
 }
 
 // NewObserverHandler serves the HTTP port of an observer: /health answers 200 while the
-// process lives, /ready while the control store has a leader, /ready?role=primary never.
+// process lives, /ready while the control store has a leader, /ready?role=primary never, and
+// /dispensable unless the store needs this observer for its majority.
 func NewObserverHandler(id string, store consensus.Store) http.Handler {
 	leader := func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, askLimit)
@@ -117,6 +124,7 @@ func NewObserverHandler(id string, store consensus.Store) http.Handler {
 	mux.HandleFunc("GET /ready", readyHandler(leader, func(context.Context) error {
 		return types.Errorf("25006", "this node is an observer")
 	}))
+	mux.HandleFunc("GET /dispensable", dispensableHandler(func(ctx context.Context) error { return observerDispensable(ctx, store) }))
 	return mux
 }
 

@@ -76,6 +76,14 @@ func (m measured) Synced() error {
 	return m.Ready()
 }
 
+// Dispensable passes on the source's answer to /dispensable.
+func (m measured) Dispensable() error {
+	if node, ok := m.Source.(*admin.NodeViews); ok {
+		return node.Dispensable()
+	}
+	return nil
+}
+
 // Describe implements prometheus.Collector.
 func (m measured) Describe(to chan<- *prometheus.Desc) {
 	m.Source.Describe(to)

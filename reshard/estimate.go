@@ -1,10 +1,13 @@
 package reshard
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 // Estimate returns a job's mean rate in bytes per second from its start until now or its end, and the time that
-// the rest would take at the pace so far. known is false if the job is paused, has ended, or has done too little
-// to tell.
+// the rest would take at the pace so far. known is false if the job is paused, has ended, or has done nothing
+// yet.
 func (j *Job) Estimate(now time.Time) (rate float64, left time.Duration, known bool) {
 	if j.State.Ended() {
 		now = j.Finished
@@ -19,10 +22,10 @@ func (j *Job) Estimate(now time.Time) (rate float64, left time.Duration, known b
 		copied, done, all = copied+float64(m.Bytes), done+size*m.share(), all+size
 	}
 	rate = copied / elapsed.Seconds()
-	if j.State.Ended() || j.Paused || done <= all/1000 {
+	if j.State.Ended() || j.Paused || done == 0 {
 		return rate, 0, false
 	}
-	return rate, time.Duration(float64(elapsed) * (all - done) / done), true
+	return rate, time.Duration(min(float64(elapsed)*(all-done)/done, math.MaxInt64/2)), true
 }
 
 // share returns about how much of a move's time has passed. Copying takes three quarters.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/changes/pgclient"
 	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/reshard"
 )
 
 // The commands of this file serve deployment tools, which declare a number of shards and may run a
@@ -168,7 +169,7 @@ The exit code is 3 if the job is aborted.`,
 	c.flags(cmd)
 	cmd.Flags().Var((*positive)(&g.shards), "shards", "least number of shards afterwards (required)")
 	cmd.Flags().IntVar(&g.standbys, "standbys", 1, "standbys that each new shard must have before the job starts")
-	cmd.Flags().IntVar(&limit, limitFlag, 0, limitUsage)
+	cmd.Flags().IntVar(&limit, limitFlag, int(reshard.DefaultRate), limitUsage)
 	_ = cmd.MarkFlagRequired("shards")
 	return cmd
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/spf13/cobra"
 
+	"github.com/heliosdb/helios/reshard"
 	"github.com/heliosdb/helios/sql"
 )
 
@@ -21,7 +22,7 @@ type jobFlags struct {
 
 const (
 	limitFlag  = "max-mb-per-second"
-	limitUsage = "rate limit of all copies together, or 0 for none; without this flag, each shard's rate follows its clients"
+	limitUsage = "rate limit of all copies together, or 0 for none; if it is not given, each shard's rate follows its clients, and only a cluster below protocol version 15 uses the default"
 )
 
 // limitArgument returns the argument that passes limitFlag to a procedure, with its comma, or "" if it is not set.
@@ -35,7 +36,7 @@ func limitArgument(cmd *cobra.Command, limit int) string {
 func (j *jobFlags) flags(cmd *cobra.Command) {
 	j.client.flags(cmd)
 	cmd.Flags().IntVar(&j.streams, "parallel-streams", 4, "copy streams for each pair of shards")
-	cmd.Flags().IntVar(&j.limit, limitFlag, 0, limitUsage)
+	cmd.Flags().IntVar(&j.limit, limitFlag, int(reshard.DefaultRate), limitUsage)
 	cmd.Flags().BoolVar(&j.wait, "wait", false, "show progress and return when the job has ended")
 }
 
@@ -182,6 +183,6 @@ func balancerCommand() *cobra.Command {
 	}
 	c.flags(cmd)
 	cmd.Flags().IntVar(&interval, "interval-seconds", 300, "time between two checks, and after a job")
-	cmd.Flags().IntVar(&limit, limitFlag, 0, limitUsage)
+	cmd.Flags().IntVar(&limit, limitFlag, int(reshard.DefaultRate), limitUsage)
 	return cmd
 }

@@ -76,7 +76,8 @@ func (v *mover) backgroundRate(ctx context.Context, job *reshard.Job, m *reshard
 	if ok, _ := v.reached(ctx, protocol.Extensible); !ok {
 		return 0 // a shard may not accept the argument
 	}
-	return max(rate, int64(reshard.DefaultRate)*1e6)
+	least := int64(reshard.DefaultRate) * 1e6
+	return max(rate, least)
 }
 
 // callThrottled calls a function of a shard, with a rate as its last argument unless that is 0.

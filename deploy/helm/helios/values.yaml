@@ -17,6 +17,10 @@ image:
 shards: 3
 # Standbys of each shard, besides its primary.
 standbys: 1
+# A hook that refuses to remove a shard in use. Turn it off for Argo CD, which runs it before every sync.
+drainCheck: true
+# How long a node or observer that is asked to stop may wait for another to take over.
+stopGraceSeconds: 600
 
 # A Secret with the keys cluster-secret and password. By default the chart generates one.
 existingSecret: ""
@@ -83,6 +87,7 @@ backup:
   enabled: false
   schedule: "0 3 * * *"
   keep: 14d
+  deadlineSeconds: 72000 # after which a backup is given up, so that the next can start
   existingClaim: "" # a PersistentVolumeClaim
   s3:
     url: "" # s3://BUCKET/PREFIX

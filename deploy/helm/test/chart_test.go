@@ -51,6 +51,7 @@ func TestChart(t *testing.T) {
 	}
 	t.Run("secret", testSecret)
 	t.Run("scaling", testScaling)
+	t.Run("rendered alone", testRenderedAlone)
 	t.Run("monitoring", testMonitoring)
 	t.Run("refusals", testRefusals)
 }
@@ -137,6 +138,9 @@ func checkStatefulSets(t *testing.T, r release) {
 		if len(terms) != 1 || !slices.Equal(selected(t, r, terms[0].LabelSelector), self) {
 			t.Errorf("the anti-affinity of %s does not cover exactly its own pods: %v", set.Name, terms)
 		}
+		if pod := set.Spec.Template.Spec; pod.Containers[0].Lifecycle.PreStop.HTTPGet.Path != "/dispensable?wait" || *pod.TerminationGracePeriodSeconds < 600 {
+			t.Errorf("a rolling update of %s can stop a pod that is needed", set.Name)
+		}
 		if claims := set.Spec.VolumeClaimTemplates; len(claims) != 1 || claims[0].Name != "data" {
 			t.Errorf("%s claims %v, want one volume", set.Name, claims)
 		}
@@ -148,7 +152,7 @@ func checkBudgets(t *testing.T, r release) {
 	covered := map[string]int{}
 	for _, budget := range all[*policy.PodDisruptionBudget](r) {
 		keys := selected(t, r, budget.Spec.Selector)
-		if len(keys) != 1 || budget.Spec.MaxUnavailable.IntValue() != 1 {
+		if len(keys) != 1 || budget.Spec.MaxUnavailable.IntValue() != 1 || *budget.Spec.UnhealthyPodEvictionPolicy != policy.AlwaysAllow {
 			t.Fatalf("budget %s allows %v of %v", budget.Name, budget.Spec.MaxUnavailable, keys)
 		}
 		covered[keys[0]]++
@@ -194,7 +198,7 @@ func testScaling(t *testing.T) {
 		}
 	}
 	get[*apps.StatefulSet](t, four, "StatefulSet/db-helios-shard-4")
-	grow := get[*batch.Job](t, four, "Job/db-helios-reshard-2")
+	grow := reshardJob(t, four)
 	if args := grow.Spec.Template.Spec.Containers[0].Args; !slices.Contains(args, "--shards=4") || grow.Annotations["helm.sh/hook"] != "" {
 		t.Errorf("the reshard runs %v, with annotations %v", args, grow.Annotations)
 	}
@@ -214,6 +218,32 @@ func testScaling(t *testing.T) {
 	}
 	if got := selected(t, four, &meta.LabelSelector{MatchLabels: get[*core.Service](t, four, "Service/db-helios").Spec.Selector}); !slices.Equal(got, []string{"Deployment/db-helios-router"}) {
 		t.Errorf("clients reach %v", got)
+	}
+}
+
+func reshardJob(t *testing.T, r release) *batch.Job {
+	t.Helper()
+	for _, job := range all[*batch.Job](r) {
+		if strings.HasPrefix(job.Name, "db-helios-reshard-") {
+			return job
+		}
+	}
+	t.Fatal("the release has no reshard Job")
+	return nil
+}
+
+// testRenderedAlone renders as Argo CD and "helm template" do: always as revision 1, and without lookups.
+func testRenderedAlone(t *testing.T) {
+	first := reshardJob(t, release{}.mustUpgrade(t))
+	for values, changes := range map[string]bool{"": false, "router: {replicas: 3}": false, "shards: 4": true, `image: {tag: "next"}`: true, "reshard: {maxMBPerSecond: 0}": true} {
+		if next := reshardJob(t, release{}.mustUpgrade(t, values)); (next.Name != first.Name) != changes || reflect.DeepEqual(next.Spec, first.Spec) == changes {
+			t.Errorf("%q: the Job %s follows %s, but a Job's spec is immutable", values, next.Name, first.Name)
+		}
+	}
+	for key, object := range (release{}).mustUpgrade(t, "drainCheck: false").objects {
+		if object.GetAnnotations()["helm.sh/hook"] != "" {
+			t.Errorf("%s is a hook, which would run before any router exists", key)
+		}
 	}
 }
 

@@ -126,6 +126,18 @@ readinessProbe:
   failureThreshold: 2
 {{- end }}
 
+{{/* A rolling update of a Parallel StatefulSet stops a pod although a lower one is unready. This hook keeps a pod running while it is needed. */}}
+{{- define "helios.awaitSuccessor" -}}
+lifecycle:
+  preStop:
+    httpGet: {path: "/dispensable?wait", port: http}
+{{- end }}
+
+{{/* How long a stopping node or observer may wait and hand over. The default serves "helm upgrade --reuse-values" from an earlier chart. */}}
+{{- define "helios.gracePeriod" -}}
+terminationGracePeriodSeconds: {{ int (.Values.stopGraceSeconds | default 600) }}
+{{- end }}
+
 {{/* Keeps the pods with the same labels apart. Takes what helios.labels takes, and optionally mode. */}}
 {{- define "helios.antiAffinity" -}}
 {{- $term := dict "topologyKey" .root.Values.antiAffinity.topologyKey "labelSelector" (dict "matchLabels" (include "helios.labels" . | fromYaml)) -}}
@@ -159,6 +171,7 @@ metadata:
   labels: {{- include "helios.labels" . | nindent 4 }}
 spec:
   maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow {{- /* or a shard without a ready pod would block the drain of its machines */}}
   selector:
     matchLabels: {{- include "helios.labels" . | nindent 6 }}
 {{- end }}

@@ -52,6 +52,7 @@ spec:
   jobTemplate:
     spec:
       backoffLimit: 3
+      activeDeadlineSeconds: {{ int ($backup.deadlineSeconds | default 72000) }} {{- /* a stuck pod would stop all later backups */}}
       template:
         metadata:
           labels: {{- include "helios.labels" $this | nindent 12 }}

@@ -30,6 +30,7 @@ spec:
     spec:
       {{- include "helios.pod" $this | nindent 6 }}
       {{- include "helios.antiAffinity" $this | nindent 6 }}
+      {{- include "helios.gracePeriod" $ | nindent 6 }}
       containers:
         - name: helios
           {{- include "helios.container" $this | nindent 10 }}
@@ -50,5 +51,6 @@ spec:
             - {name: peers, containerPort: 7401}
             - {name: http, containerPort: 8080}
           {{- include "helios.probes" "/ready" | nindent 10 }}
+          {{- include "helios.awaitSuccessor" $ | nindent 10 }}
           volumeMounts:
             - {name: data, mountPath: /data}

@@ -24,6 +24,7 @@ spec:
     spec:
       {{- include "helios.pod" $this | nindent 6 }}
       {{- include "helios.antiAffinity" $this | nindent 6 }}
+      {{- include "helios.gracePeriod" $ | nindent 6 }}
       containers:
         - name: helios
           {{- include "helios.container" $this | nindent 10 }}
@@ -49,6 +50,7 @@ spec:
             - {name: replication, containerPort: 5433}
             - {name: http, containerPort: 8080}
           {{- include "helios.probes" "/ready?synced" | nindent 10 }}
+          {{- include "helios.awaitSuccessor" $ | nindent 10 }}
           volumeMounts:
             - {name: data, mountPath: /data}
 {{- end }}
