@@ -143,7 +143,7 @@ var layers = map[string]layer{
 	"internal/cluster/redundancy": {6.5, []string{"cluster", "consensus", "ha", "types"}},
 	"internal/cluster/repair": {6.5, []string{
 		"internal/changes/pgclient", "internal/cluster/copystatus", "internal/cluster/protocol", "internal/cluster/shardproto", "internal/retry",
-		"cluster", "consensus", "ha", "sql", "sql/catalog", "types",
+		"cluster", "consensus", "ha", "placement", "sql", "sql/catalog", "types",
 	}},
 
 	"session": {6, []string{

@@ -77,6 +77,7 @@ func (r shardRestorer) tableTasks(ctx context.Context, rel *catalog.Relation) (t
 		return nil, err
 	}
 	table := &shardproto.RestoredTable{Table: rel.OID, At: r.request.At, Types: codec.Types, Missing: types.AppendRow(nil, codec.Types, codec.Missing)}
+	table.History = historyOf(r.state.cat, rel)
 	add := func(each func(ctx context.Context, f func(row []byte) error) error) {
 		tasks = append(tasks, func(ctx context.Context, conn *pgx.Conn) error {
 			var list []byte
@@ -111,4 +112,20 @@ func (r shardRestorer) tableTasks(ctx context.Context, rel *catalog.Relation) (t
 		add(func(_ context.Context, f func([]byte) error) error { return r.state.eachChangedRow(rows, f) })
 	}
 	return tasks, nil
+}
+
+// historyOf returns what a shard needs to tell which statements have changed a table's rows since the backup.
+func historyOf(cat *catalog.Catalog, rel *catalog.Relation) *shardproto.TableHistory {
+	h := &shardproto.TableHistory{Emptied: rel.LastEmptied(), Converted: rel.Rewrites.Columns}
+	for _, d := range cat.Databases() {
+		if d.Branch == nil {
+			continue
+		}
+		for oid, inherited := range d.Branch.Tables {
+			if inherited.Base == rel.OID {
+				h.Heirs = append(h.Heirs, oid)
+			}
+		}
+	}
+	return h
 }

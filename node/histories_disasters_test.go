@@ -58,14 +58,19 @@ func (r *historyRun) promoteDetached() {
 	mustExec(r.t, r.conn, "CREATE TABLE afterwards (id int)")
 }
 
-// restoreShard loses nothing, because the archive is complete.
-func (r *historyRun) restoreShard(id cluster.ShardID) {
+// loseAndRestore replaces a shard's only node by an empty one, and restores it from the archive.
+func (r *historyRun) loseAndRestore(id cluster.ShardID) {
 	r.stopNode(nodeID(id, "a"))
 	delete(r.dirs, nodeID(id, "a"))
 	r.startShard(id)
 	_, err := r.archive.Restore(r.t.Context(), r.url, backup.RestoreOptions{Shard: id})
 	r.must(err)
 	r.awaitRepair()
+}
+
+// restoreShard loses nothing, because the archive is complete.
+func (r *historyRun) restoreShard(id cluster.ShardID) {
+	r.loseAndRestore(id)
 	r.compare("the cluster with a restored shard", r.conn, true)
 	wantText(r.t, r.conn, allRows("helios.repair_conflicts"), "")
 	wantText(r.t, r.conn, failedChecks, "")

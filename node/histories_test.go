@@ -201,6 +201,12 @@ func (r *historyRun) newPostgresDatabase() *pgx.Conn {
 }
 
 func runHistory(t *testing.T, postgres *pgx.ConnConfig, h histories.History) {
+	if r := startHistory(t, postgres, h); r.runSteps() {
+		r.disaster()
+	}
+}
+
+func startHistory(t *testing.T, postgres *pgx.ConnConfig, h histories.History) *historyRun {
 	r := &historyRun{History: h, postgres: postgres, followers: map[histories.Follower]*historyFollower{}, stopped: map[histories.Follower]bool{}}
 	r.startSource(t)
 	r.oracle = r.newPostgresDatabase()
@@ -213,22 +219,25 @@ func runHistory(t *testing.T, postgres *pgx.ConnConfig, h histories.History) {
 			r.followers[kind] = start(r)
 		}
 	}
-	for _, s := range h.Steps {
-		if r.step(s); r.diverged || t.Failed() {
-			return
+	return r
+}
+
+// runSteps runs the steps, lets the followers finish, and reports whether all equal the oracle.
+func (r *historyRun) runSteps() bool {
+	for _, s := range r.Steps {
+		if r.step(s); r.diverged || r.t.Failed() {
+			return false
 		}
 	}
 	r.compare("the source", r.conn, true)
-	wantText(t, r.conn, failedChecks, "")
-	for _, kind := range h.Followers {
+	wantText(r.t, r.conn, failedChecks, "")
+	for _, kind := range r.Followers {
 		if f := r.followers[kind]; f != nil {
 			r.setStopped(kind, false)
 			f.finish()
 		}
 	}
-	if !t.Failed() {
-		r.disaster()
-	}
+	return !r.t.Failed()
 }
 
 func (r *historyRun) startSource(t *testing.T) {
@@ -286,6 +295,8 @@ func (r *historyRun) step(s histories.Step) {
 		r.setStopped(histories.Follower(s.Text), !r.stopped[histories.Follower(s.Text)])
 	case histories.Reshard:
 		r.reshard()
+	case histories.Fork:
+		r.fork(s.Text)
 	case histories.Detach:
 		r.detach(s.Text)
 	case histories.Kill, histories.WrongClock:
@@ -376,17 +387,22 @@ func (r *historyRun) runBoth(conn *pgx.Conn, text string) bool {
 	return err == nil
 }
 
-// mergeBranch runs First in the source and Second in a branch. Their rows differ, so that only the
-// branch's definitions can make the merge refuse.
-func (r *historyRun) mergeBranch(s histories.Step) {
+// fork creates a branch, and returns a session of it.
+func (r *historyRun) fork(name string) *pgx.Conn {
 	eventually(r.t, "the branch", func() error {
-		_, err := r.conn.Exec(r.t.Context(), "CALL helios.create_branch('dev')")
+		_, err := r.conn.Exec(r.t.Context(), "CALL helios.create_branch($1)", name)
 		if err != nil && codeOf(err) != "55006" { // which lasts until the rows of a dropped range are purged
 			r.t.Fatal(err)
 		}
 		return err
 	})
-	dev := inDatabase(r.t, r.conn, "dev")
+	return inDatabase(r.t, r.conn, name)
+}
+
+// mergeBranch runs First in the source and Second in a branch. Their rows differ, so that only the
+// branch's definitions can make the merge refuse.
+func (r *historyRun) mergeBranch(s histories.Step) {
+	dev := r.fork("dev")
 	for _, first := range s.First {
 		r.step(first)
 	}

@@ -134,6 +134,8 @@ func TestRules(t *testing.T) {
 	t.Parallel()
 	if rule := os.Getenv("HELIOS_BUG"); historyRules[rule].follower != "" {
 		t.Run(rule, func(t *testing.T) { findByHistories(t, historyRules[rule]) })
+	} else if _, ok := restoreRules[rule]; ok {
+		t.Run(rule, TestRestoredShardEqualsItsTwin)
 	}
 	for rule, write := range rules {
 		t.Run(rule, func(t *testing.T) {

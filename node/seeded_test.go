@@ -12,4 +12,5 @@ import (
 func TestFindsSeededBugs(t *testing.T) {
 	broken.Found(t, rules)
 	broken.Found(t, historyRules)
+	broken.Found(t, restoreRules)
 }

@@ -86,11 +86,17 @@ func (r *Router) LastValue(seq types.OID) (int64, bool) {
 // Renew reloads the catalog if the lowest shard has a newer one, or a failover has lost the cached one. It
 // reports whether the catalog has changed. If that shard's primary does not respond it fails, but first adopts
 // any newer catalog of the nodes that do.
-func (r *Router) Renew(ctx context.Context, _ *session.Info) (changed bool, err error) {
+func (r *Router) Renew(ctx context.Context, info *session.Info) (changed bool, err error) {
 	shards, _ := r.source()
-	err = catalogSurvey{shards, &r.catalogs, r.adopt}.backUp(ctx, r.o.Map, func() (err error) {
+	refresh := func() (err error) {
 		changed, err = r.refreshCatalog(ctx)
 		return err
+	}
+	err = catalogSurvey{shards, &r.catalogs, r.adopt}.backUp(ctx, r.o.Map, func() error {
+		if _, bounded := ctx.Deadline(); info == nil || !bounded {
+			return refresh()
+		}
+		return r.retryTransient(ctx, refresh) // a statement outlasts a switchover
 	})
 	return changed, err
 }

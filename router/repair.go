@@ -146,14 +146,14 @@ func (x repairs) Catalogs(ctx context.Context, mend bool, record func([]repair.F
 	return found, err
 }
 
-// MarkRebuilt marks in the catalog the branch tables that found reports as rebuilt. It implements
-// repair.Shards.
+// MarkRebuilt marks in the catalog the branch tables that found reports as rebuilt, by themselves or with their
+// whole branch. It implements repair.Shards.
 func (x repairs) MarkRebuilt(ctx context.Context, found []repair.Finding) error {
 	cat := x.p.r.Catalog()
 	rebuilt := func(rel *catalog.Relation) bool {
 		own := repair.About(repair.Catalog, cat, rel, shardproto.RebuiltBranch)
 		return slices.ContainsFunc(found, func(f repair.Finding) bool {
-			return f.Name == own.Name && f.Database == own.Database && f.Table == own.Table
+			return f.Name == own.Name && f.Database == own.Database && (f.Table == own.Table || f.Table == "")
 		})
 	}
 	return x.eachTable(func(rel *catalog.Relation) bool { return cat.BaseOf(rel) != 0 && rebuilt(rel) }, func(rel *catalog.Relation) error {

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"slices"
 
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
@@ -75,7 +76,7 @@ func canonicalRow(t *tablecodec.Table, row types.Row) []byte {
 
 // replaceRows implements helios.replace_rows(table, from, to, rows). It makes a range of a reference table's
 // primary keys hold exactly the given rows, and returns how many rows it wrote or deleted. An empty to is the
-// end of the table. The caller has locked the table.
+// end of the table. The caller has locked the table. The rows that it replaces are saved before it returns.
 func replaceRows(ctx context.Context, t *Tx, a []types.Value) (types.Value, error) {
 	s, tb, err := tableToWrite(ctx, t, a[0])
 	if err != nil {
@@ -95,8 +96,10 @@ func replaceRows(ctx context.Context, t *Tx, a []types.Value) (types.Value, erro
 	if err := cmp.Or(t.admitWrite(), s.registerWrite(ctx, tb, tb.Unit(0))); err != nil {
 		return types.Null, err
 	}
-	changed, err := eraseUnwanted(ctx, t, tb, a[1].AsBytes(), a[2].AsBytes(), wanted)
-	if err != nil {
+	unique, _ := t.e.clock.Next()
+	saved := newSavedRowsFile(t.e.opts, tb.Rel.OID, tb.Rel, uint64(unique))
+	changed, err := eraseUnwanted(ctx, t, tb, [2][]byte{a[1].AsBytes(), a[2].AsBytes()}, wanted, saved)
+	if err = errors.Join(err, saved.close()); err != nil {
 		return types.Null, err
 	}
 	for _, row := range wanted {
@@ -108,8 +111,9 @@ func replaceRows(ctx context.Context, t *Tx, a []types.Value) (types.Value, erro
 }
 
 // eraseUnwanted deletes the rows in a primary key range that wanted lacks, and removes from wanted the rows
-// that are already stored unchanged.
-func eraseUnwanted(ctx context.Context, t *Tx, tb *table, from, to []byte, wanted map[string]types.Row) (erased int64, err error) {
+// that are already stored unchanged. It saves all other stored rows.
+func eraseUnwanted(ctx context.Context, t *Tx, tb *table, keys [2][]byte, wanted map[string]types.Row, saved *savedRowsFile) (erased int64, err error) {
+	from, to := keys[0], keys[1]
 	s, err := t.newestSource(ctx)
 	if err != nil {
 		return 0, err
@@ -124,24 +128,28 @@ func eraseUnwanted(ctx context.Context, t *Tx, tb *table, from, to []byte, wante
 	defer it.Close()
 	for it.Next() {
 		key := slices.Clone(it.Row().Key)
-		want, ok := wanted[string(key)]
-		if !ok {
-			if err := t.tx.Lock(ctx, key, txn.Update, txn.Block, 0); err != nil {
-				return 0, err
-			}
-			if err := s.erase(tb, key); err != nil {
-				return 0, err
-			}
-			erased++
-			continue
-		}
 		have, err := tb.Decode(it.Row().Value, nil)
 		if err != nil {
 			return 0, err
 		}
-		if bytes.Equal(canonicalRow(tb.Table, have), canonicalRow(tb.Table, want)) {
+		want, kept := wanted[string(key)]
+		if kept && bytes.Equal(canonicalRow(tb.Table, have), canonicalRow(tb.Table, want)) {
 			delete(wanted, string(key))
+			continue
 		}
+		if err := saved.add(have); err != nil {
+			return 0, err
+		}
+		if kept {
+			continue
+		}
+		if err := t.tx.Lock(ctx, key, txn.Update, txn.Block, 0); err != nil {
+			return 0, err
+		}
+		if err := s.erase(tb, key); err != nil {
+			return 0, err
+		}
+		erased++
 	}
 	return erased, it.Err()
 }

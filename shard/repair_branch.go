@@ -28,7 +28,8 @@ func (c *catalogRepair) repairBranchTable(ctx context.Context, rel *catalog.Rela
 		return err
 	}
 	branch := c.after.BranchOf(rel)
-	convert := conform.New(ctx, c.after, c.typesInBranch(from, branch.Tables[rel.OID]), to.Table, c.t.e.rowID)
+	now, _ := c.after.ByOID(parent.OID)
+	convert := conform.New(ctx, c.after, typesInBranch(from.Types, now, branch.Tables[rel.OID]), to.Table, c.t.e.rowID)
 	if !convert.Retypes() && len(convert.Computed()) == 0 && sharesStorage(branch, parent, rel) {
 		return nil
 	}
@@ -43,11 +44,11 @@ func (c *catalogRepair) repairBranchTable(ctx context.Context, rel *catalog.Rela
 
 // typesInBranch returns the column types with which a branch decodes its parent's stored rows. A branch has
 // its own copy of each user-defined type, with the same stored form, and that copy replaces the original.
-func (c *catalogRepair) typesInBranch(parent *table, inherited catalog.BranchTable) []types.Type {
-	own := slices.Clone(parent.Types)
-	now, kept := c.after.ByOID(parent.Rel.OID)
+// now is the parent's present definition, or nil if it was dropped.
+func typesInBranch(stored []types.Type, now *catalog.Relation, inherited catalog.BranchTable) []types.Type {
+	own := slices.Clone(stored)
 	for i, t := range own {
-		if types.IsUserDefined(t.OID) && i < len(inherited.Columns) && (!kept || now.Columns[i].Type == t) {
+		if types.IsUserDefined(t.OID) && i < len(inherited.Columns) && (now == nil || now.Columns[i].Type == t) {
 			own[i] = inherited.Columns[i].Type
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 
 	"github.com/heliosdb/helios/cluster"
@@ -145,6 +146,14 @@ func (c *catalogRepair) convertRows(ctx context.Context, old, rel *catalog.Relat
 		return err
 	}
 	convert := conform.New(ctx, c.after, from.Types, to.Table, c.t.e.rowID)
+	for num, mark := range rel.Rewrites.Columns {
+		if mark != old.Rewrites.Columns[num] {
+			convert.NoteConverted([]int16{num})
+		}
+	}
+	if rel.Rewrites.Emptied != old.Rewrites.Emptied && rel.Emptied == old.Emptied {
+		c.noteDamage(rel, "(truncate)", "the shard has lost a TRUNCATE, and still has its rows from before")
+	}
 	renewed := old.StorageID() != rel.StorageID()
 	if renewed && old.Emptied != rel.Emptied {
 		return nil
@@ -166,10 +175,28 @@ func (c *catalogRepair) convertRows(ctx context.Context, old, rel *catalog.Relat
 	}
 	if rewrites {
 		err = c.rewrite(ctx, from, to, convert)
-	} else if err == nil && len(convert.Computed()) > 0 {
+	} else if err == nil && convert.MayDamage() {
 		err = c.t.eachOwnedRow(ctx, from, func(types.Row) error { convert.Kept(); return nil })
 	}
 	c.damage = append(c.damage, convert.Damage()...)
+	if err == nil && rel.Partition != nil && !reflect.DeepEqual(old.Partition, rel.Partition) {
+		err = c.checkBounds(ctx, to, convert)
+	}
+	return err
+}
+
+// checkBounds reports the rows that a partition no longer admits, which lost statements had deleted or moved.
+func (c *catalogRepair) checkBounds(ctx context.Context, to *table, convert *conform.Converter) error {
+	outside := shardproto.Damage{Table: to.Rel.OID, Name: shardproto.PartitionBound, Detail: "rows lie outside the partition's bounds, where queries of its parent may miss them"}
+	err := c.t.eachOwnedRow(ctx, to, func(row types.Row) error {
+		if !convert.Admits(row) {
+			outside.Rows++
+		}
+		return nil
+	})
+	if outside.Rows > 0 {
+		c.damage = append(c.damage, outside)
+	}
 	return err
 }
 

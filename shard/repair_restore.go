@@ -2,6 +2,8 @@ package shard
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
@@ -18,11 +20,16 @@ import (
 // shard keeps what it owns by the current catalog and map: rows, their entries in global unique indexes, and
 // sequences. So it does not matter where the rows were when the backup was taken. Repeating a call is
 // harmless.
+//
+// The statements between the backup and today are unknown, so the shard compares the two definitions of a
+// table. It follows a difference whose effect on the rows is certain, and reports any other as damage.
 type restoring struct {
 	e        *Engine
 	from     shardproto.RestoredTable
+	cat      *catalog.Catalog
 	at       hlc.Timestamp
 	versions []storage.Version
+	damage   []shardproto.Damage
 }
 
 // globalIndex is a global unique index with the hidden table that enforces it.
@@ -38,22 +45,30 @@ func (r *restoring) run(ctx context.Context, rows []byte) ([]shardproto.Damage, 
 	if !closed {
 		return nil, types.Errorf("55000", "shard %d is not being restored", r.e.opts.ID)
 	}
-	cat := r.e.Catalog()
-	rel, ok := cat.ByOID(r.from.Table)
+	r.cat = r.e.Catalog()
+	rel, exists := r.cat.ByOID(r.from.Table)
 	switch {
-	case !ok && !cat.Given(r.from.Table):
+	case !exists && !r.cat.Given(r.from.Table):
 		return nil, types.Errorf("55000", "the backup has a table that is newer than the catalog of shard %d", r.e.opts.ID).
 			WithHint("Start all other shards, and repeat the restore with empty data directories.")
-	case !ok: // dropped since the backup
+	case r.from.Mark != nil && exists && rel.Sequence != nil:
+		return nil, r.sequence(ctx, r.cat.CounterOf(rel))
+	case r.from.Mark != nil:
 		return nil, nil
-	case rel.Sequence != nil && r.from.Mark != nil:
-		return nil, r.sequence(ctx, cat.CounterOf(rel))
-	case rel.Kind != catalog.KindTable || !stored(rel) || rel.Placement.Strategy == catalog.Reference:
-		return nil, nil // reference tables come from another shard, which has newer rows
 	}
 	// The rows have today's definition, and must not show in a branch that was made before.
-	r.at = max(hlc.Timestamp(r.from.At), hlc.Timestamp(cat.Version()).Next())
-	return r.table(ctx, cat, rel, rows)
+	r.at = max(hlc.Timestamp(r.from.At), hlc.Timestamp(r.cat.Version()).Next())
+	if exists {
+		if err := r.table(ctx, rel, r.changesOf(rel, rel.LastEmptied()+1), rows); err != nil {
+			return nil, err
+		}
+	}
+	for _, heir := range r.laterHeirs() {
+		if err := r.table(ctx, heir, r.inheritedChanges(rel, heir), rows); err != nil {
+			return nil, err
+		}
+	}
+	return r.damage, ingest(ctx, r.e.Shard, r.versions, fromBackup)
 }
 
 func (r *restoring) sequence(ctx context.Context, counter *catalog.Relation) error {
@@ -63,53 +78,126 @@ func (r *restoring) sequence(ctx context.Context, counter *catalog.Relation) err
 	return r.e.SetSequence(ctx, counter.OID, r.from.Mark.Value, r.from.Mark.Called, r.e.opts.Slots)
 }
 
-func (r *restoring) table(ctx context.Context, cat *catalog.Catalog, rel *catalog.Relation, rows []byte) ([]shardproto.Damage, error) {
-	old := &tablecodec.Table{Types: r.from.Types, Missing: make(types.Row, len(r.from.Types))}
+// laterHeirs returns the tables that inherit from the restored one in branches that the backup lacks. They get
+// its rows as their own, since no version of those is as old as their branch point.
+func (r *restoring) laterHeirs() (heirs []*catalog.Relation) {
+	if r.from.History == nil || seeded("a later branch gets the restored rows") {
+		return nil
+	}
+	for _, d := range r.cat.Databases() {
+		if d.Branch == nil {
+			continue
+		}
+		for oid, inherited := range d.Branch.Tables {
+			if heir, ok := r.cat.ByOID(oid); ok && inherited.Base == r.from.Table && !slices.Contains(r.from.History.Heirs, oid) {
+				heirs = append(heirs, heir)
+			}
+		}
+	}
+	return heirs
+}
+
+// rowChanges is what statements have done to all rows of a table since the backup.
+type rowChanges struct {
+	types     []types.Type // with which the backup's rows are read
+	emptied   bool
+	converted []int16
+}
+
+// changesOf compares a table, which may be nil, with its definition in the backup. Only a TRUNCATE whose mark is
+// below a bound counts.
+func (r *restoring) changesOf(rel *catalog.Relation, bound types.OID) rowChanges {
+	c, was := rowChanges{types: r.from.Types}, r.from.History
+	if was == nil || rel == nil {
+		return c
+	}
+	c.emptied = rel.LastEmptied() != was.Emptied && rel.LastEmptied() < bound && !seeded("a restore follows TRUNCATE")
+	for num, mark := range rel.Rewrites.Columns {
+		if mark != was.Converted[num] && !seeded("a restore lists conversions") {
+			c.converted = append(c.converted, num)
+		}
+	}
+	return c
+}
+
+// inheritedChanges is changesOf for a table of a later branch. Marks and OIDs come from one counter, so they show
+// whether the parent was truncated before the branch point. parent is nil if it was dropped.
+func (r *restoring) inheritedChanges(parent, heir *catalog.Relation) rowChanges {
+	c := r.changesOf(parent, heir.OID)
+	c.types = typesInBranch(c.types, parent, r.cat.BranchOf(heir).Tables[heir.OID])
+	c.emptied = c.emptied || heir.LastEmptied() != 0
+	c.converted = slices.AppendSeq(c.converted, maps.Keys(heir.Rewrites.Columns))
+	return c
+}
+
+// table queues the rows of the backup that a table has on this shard.
+func (r *restoring) table(ctx context.Context, rel *catalog.Relation, changes rowChanges, rows []byte) error {
+	if rel.Kind != catalog.KindTable || !stored(rel) || rel.Placement.Strategy == catalog.Reference {
+		return nil // reference tables come from another shard, which has newer rows
+	}
+	if changes.emptied {
+		if rel.Materialized() {
+			r.note(rel, "(refresh)", 1, "the view was refreshed after the backup, and lacks this shard's rows until it is refreshed again")
+		}
+		return nil
+	}
+	old := &tablecodec.Table{Types: changes.types, Missing: make(types.Row, len(changes.types))}
 	if _, err := types.DecodeRow(old.Missing, r.from.Missing, old.Types, nil); err != nil {
-		return nil, err
+		return err
 	}
-	to, err := r.e.table(ctx, cat, rel)
+	to, err := r.e.table(ctx, r.cat, rel)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	global, err := r.globalIndexes(ctx, cat, rel)
+	global, err := r.globalIndexes(ctx, rel)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	convert := conform.New(ctx, cat, r.from.Types, to.Table, r.e.rowID)
-	keyless := shardproto.Damage{Table: rel.OID, Name: "(rows in the backup)", Detail: "rows of all shards are older than the table's primary key, and are not restored"}
+	convert := conform.New(ctx, r.cat, old.Types, to.Table, r.e.rowID)
+	convert.NoteConverted(changes.converted)
+	var keyless, misplaced int64
 	for stored, err := range shardproto.RestoredRows(rows) {
 		var row types.Row
 		if err == nil {
 			row, err = old.DecodeInPlace(stored, nil)
 		}
 		if err != nil {
-			return nil, err
+			return err
 		}
-		if row = convert.Row(row); !convert.HasKey(row) {
-			keyless.Rows++
-		} else if r.add(to, global, row) {
+		switch row = convert.Row(row); {
+		case !convert.HasKey(row):
+			keyless++
+		case !convert.Admits(row) && !seeded("a restore keeps to partition bounds"):
+			if unit, err := to.Placer.Row(row); err == nil && r.e.ownsUnit(to, unit.N) {
+				misplaced++
+			}
+		case r.add(to, global, row):
 			convert.Kept()
 		}
 	}
-	damage := convert.Damage()
-	if keyless.Rows > 0 {
-		damage = append(damage, keyless)
-	}
-	return damage, ingest(ctx, r.e.Shard, r.versions, fromBackup)
+	r.damage = append(r.damage, convert.Damage()...)
+	r.note(rel, "(rows in the backup)", keyless, "rows of all shards are older than the table's primary key, and are not restored")
+	r.note(rel, shardproto.PartitionBound, misplaced, "rows of the backup lie outside the partition's present bounds, and are not restored")
+	return nil
 }
 
-func (r *restoring) globalIndexes(ctx context.Context, cat *catalog.Catalog, rel *catalog.Relation) (list []globalIndex, err error) {
+func (r *restoring) note(rel *catalog.Relation, name string, rows int64, detail string) {
+	if rows > 0 {
+		r.damage = append(r.damage, shardproto.Damage{Table: rel.OID, Name: name, Rows: rows, Detail: detail})
+	}
+}
+
+func (r *restoring) globalIndexes(ctx context.Context, rel *catalog.Relation) (list []globalIndex, err error) {
 	for _, x := range rel.AllIndexes() {
-		hidden, ok := cat.ByOID(x.Global)
+		hidden, ok := r.cat.ByOID(x.Global)
 		if !ok {
 			continue
 		}
 		var g globalIndex
-		if g.Index, err = exec.CompileIndex(ctx, rel, x, tablecodec.IndexEnv(cat, rel)); err != nil {
+		if g.Index, err = exec.CompileIndex(ctx, rel, x, tablecodec.IndexEnv(r.cat, rel)); err != nil {
 			return nil, err
 		}
-		if g.keys, err = r.e.table(ctx, cat, hidden); err != nil {
+		if g.keys, err = r.e.table(ctx, r.cat, hidden); err != nil {
 			return nil, err
 		}
 		list = append(list, g)

@@ -9,13 +9,14 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 
-// savedRowsFile saves the rows of one table that do not fit an adopted catalog, in COPY's text format with a
+// savedRowsFile saves rows of one table that a repair is about to change or drop, in COPY's text format with a
 // header. The file stays in the node's data directory, and so in the rows' zone. It is created with its first
-// row, and a repeated adoption replaces it.
+// row. helios.lost_writes shows its rows.
 type savedRowsFile struct {
 	fs   vfs.FS
 	dir  string
@@ -27,13 +28,19 @@ type savedRowsFile struct {
 	rows int64
 }
 
-// newSavedRowsFile returns the file, not yet created, for a table's OID and a catalog version. rel describes
-// the rows to be saved.
-func newSavedRowsFile(o Options, table types.OID, rel *catalog.Relation, catalogVersion uint64) *savedRowsFile {
-	return &savedRowsFile{fs: o.FS, dir: o.FS.PathJoin(o.Dir, lostDir), name: fmt.Sprintf("rows-%d-%d.tsv", table, catalogVersion), rel: rel}
+// savedRowsName is the pattern of the files' names, with a table's OID and a timestamp.
+const savedRowsName = "rows-%d-%d.tsv"
+
+// newSavedRowsFile returns the file, not yet created, for a table's OID and a timestamp. It replaces an earlier
+// one for both. rel describes the rows to be saved.
+func newSavedRowsFile(o Options, table types.OID, rel *catalog.Relation, at uint64) *savedRowsFile {
+	return &savedRowsFile{fs: o.FS, dir: o.FS.PathJoin(o.Dir, lostDir), name: fmt.Sprintf(savedRowsName, table, at), rel: rel}
 }
 
-var copyEscapes = strings.NewReplacer(`\`, `\\`, "\t", `\t`, "\n", `\n`, "\r", `\r`)
+var (
+	copyEscapes   = strings.NewReplacer(`\`, `\\`, "\t", `\t`, "\n", `\n`, "\r", `\r`)
+	copyUnescapes = strings.NewReplacer(`\\`, `\`, `\t`, "\t", `\n`, "\n", `\r`, "\r")
+)
 
 func (f *savedRowsFile) add(row types.Row) (err error) {
 	if f.file == nil {
@@ -80,4 +87,34 @@ func (f *savedRowsFile) close() error {
 		err = errors.Join(err, dir.Sync(), dir.Close())
 	}
 	return err
+}
+
+// decodeSavedRows returns the rows of a savedRowsFile, each as a JSON object of its values' text forms. It omits a
+// last line that a crash has cut short.
+func decodeSavedRows(cat *catalog.Catalog, name string, data []byte) (rows []LostWrite) {
+	var table types.OID
+	var at hlc.Timestamp
+	if _, err := fmt.Sscanf(name, savedRowsName, &table, &at); err != nil {
+		return nil
+	}
+	w := LostWrite{Committed: at.Time().UTC(), Operation: "saved"}
+	if rel, ok := cat.ByOID(table); ok {
+		w.Table = rel.Schema + "." + rel.Name
+	}
+	lines := strings.Split(string(data), "\n")
+	names := strings.Split(lines[0], "\t")
+	for _, line := range lines[1:max(1, len(lines)-1)] {
+		object, before := []byte(nil), byte('{')
+		for i, field := range strings.SplitN(line, "\t", len(names)) {
+			object, before = append(types.AppendJSONString(append(object, before), copyUnescapes.Replace(names[i])), ':'), ','
+			if field == `\N` {
+				object = append(object, "null"...)
+			} else {
+				object = types.AppendJSONString(object, copyUnescapes.Replace(field))
+			}
+		}
+		w.Row, w.Bytes = string(append(object, '}')), len(line)
+		rows = append(rows, w)
+	}
+	return rows
 }

@@ -203,12 +203,13 @@ type LostWrite struct {
 	Committed time.Time // by that primary's clock
 	Bytes     int       // of the log record
 	Table     string    // with its schema; empty: a definition, or a table that is not known
-	Operation string    // write, delete, truncate, or definition
+	Operation string    // write, delete, truncate, definition, or saved for a row that a repair has replaced
 	Row       string    // JSON: the row as written, or the key of a deleted one; empty: not known
 }
 
-// LostWrites returns all writes that failovers have rolled back on this node, in log order. A table that the
-// lost records defined appears with its names from there, and other tables with their current names.
+// LostWrites returns all writes that failovers have rolled back on this node, in log order, and then the rows
+// that repairs have saved. A table that the lost records defined appears with its names from there, and other
+// tables with their current names.
 func (s *Shard) LostWrites(ctx context.Context) ([]LostWrite, error) {
 	dir := s.opts.FS.PathJoin(s.opts.Dir, lostDir)
 	names, err := s.opts.FS.List(dir)
@@ -222,14 +223,18 @@ func (s *Shard) LostWrites(ctx context.Context) ([]LostWrite, error) {
 	var out []LostWrite
 	size := 0
 	for _, name := range names {
-		if !strings.HasSuffix(name, ".log") {
+		saved := strings.HasSuffix(name, ".tsv")
+		if !saved && !strings.HasSuffix(name, ".log") {
 			continue // incomplete after a crash; its records were then still in the log
 		}
 		data, err := readAll(s.opts.FS, s.opts.FS.PathJoin(dir, name), lostShown-size)
 		if err != nil {
 			return nil, err
 		}
-		size += len(data)
+		if size += len(data); saved {
+			out = append(out, decodeSavedRows(s.Catalog(), name, data)...)
+			continue
+		}
 		writes, err := s.decodeLostFile(ctx, data)
 		if err != nil {
 			return nil, types.Errorf("XX001", "%s: %w", s.opts.FS.PathJoin(dir, name), err)

@@ -50,8 +50,9 @@ type Relation struct {
 	RowType     types.OID    `json:"rowType,omitempty"`    // number of its composite type
 	Transition  *Transition  `json:"transition,omitempty"` // of a shadow or retired table; never changed in place
 
-	Storage   StorageID `json:"storage,omitempty"`   // 0 stands for the OID: see StorageID
-	Emptied   StorageID `json:"emptied,omitempty"`   // the storage id that the last TRUNCATE or REFRESH gave it
+	Storage   StorageID `json:"storage,omitempty"` // 0 stands for the OID: see StorageID
+	Emptied   StorageID `json:"emptied,omitempty"` // the storage id that the last TRUNCATE or REFRESH gave it
+	Rewrites  Rewrites  `json:"rewrites,omitzero"`
 	DigestKey []byte    `json:"digestKey,omitempty"` // of a key table that holds keyed digests in place of values
 
 	Published       []PublishedTable `json:"published,omitempty"`

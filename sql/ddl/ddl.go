@@ -172,6 +172,9 @@ func applyAfter(shadows []types.OID, cat *catalog.Catalog, stmt sql.Statement, e
 	if err := cmp.Or(renewCounters(cat, a.edit, env, a.change.Fills), renewEmptied(cat, a.edit, env, a.change.Fills)); err != nil {
 		return Change{}, err
 	}
+	if err := recordRewrites(cat, a.edit, env, a.change.Fills); err != nil {
+		return Change{}, err
+	}
 	forgetSizes(a.edit, a.change.Fills)
 	a.tellCascades()
 	a.change.Edit = a.edit

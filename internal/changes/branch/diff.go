@@ -89,7 +89,7 @@ const (
 // each calls f with chunks of a table's differences.
 func (s *snapshot) each(ctx context.Context, t *table, f func([]difference) error) error {
 	if s.Tables[t.Rel.OID].Rebuilt {
-		return types.Errorf("55000", "table %q cannot be compared with the branch point, which a shard has lost in a failover", t.Rel.Name).
+		return types.Errorf("55000", "table %q cannot be compared with the branch point, which a shard has lost in a failover or a restore", t.Rel.Name).
 			WithHint("Copy what you need from the branch, and create it again.")
 	}
 	var chunk []difference

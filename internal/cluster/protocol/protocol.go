@@ -73,6 +73,8 @@ const (
 
 	// ParallelMoves adds reshard jobs whose moves run side by side, at rates that follow the shards' clients.
 	ParallelMoves Version = 15
+	// RewriteMarks adds the catalog field by which a restore finds that a table was converted or truncated.
+	RewriteMarks Version = 15
 
 	// Newest is the highest version that this build supports.
 	Newest = ParallelMoves

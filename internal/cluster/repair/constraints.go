@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
@@ -120,8 +121,10 @@ func (r *Repairer) constraints(ctx context.Context, lost bool) ([]Finding, error
 		for rel := range cat.Relations() {
 			for _, x := range rulesOf(cat, rel, lost) {
 				f := About(Constraints, cat, rel, x.name)
-				if f.Rows, err = x.count(ctx, conn, &owner); f.Rows > 0 {
+				if f.Rows, err = x.count(ctx, rel, conn, &owner); f.Rows > 0 {
 					f.Result, f.Detail, f.Inspect = Conflict, fmt.Sprintf(x.detail, f.Rows), x.query
+				} else if errors.Is(err, errTooSlow) {
+					f.Result, f.Detail = Unchecked, err.Error()
 				} else if lasting(err) {
 					f.Result, f.Detail = Unchecked, serverMessage(err)
 				} else if err != nil {
@@ -134,16 +137,35 @@ func (r *Repairer) constraints(ctx context.Context, lost bool) ([]Finding, error
 	})
 }
 
+// An owner's expression may never end, and a repair holds up all later ones. So it gets ownerTime, and ownerRowTime
+// for each row of its table.
+const ownerTime, ownerRowTime = time.Minute, time.Millisecond
+
+var errTooSlow = errors.New("its expression has taken over a minute and a millisecond for each row")
+
 // count returns the number of rows that break the rule. The superuser's session evaluates only Helios'
 // own expressions.
-func (x rule) count(ctx context.Context, superuser *pgclient.Conn, owner *ownerSession) (rows int64, err error) {
-	conn := superuser
-	if x.role != "" {
-		if conn, err = owner.of(ctx, x.role); err != nil {
-			return 0, err
-		}
+func (x rule) count(ctx context.Context, rel *catalog.Relation, superuser *pgclient.Conn, owner *ownerSession) (rows int64, err error) {
+	const count = "SELECT pg_catalog.count(*) FROM "
+	query := count + "(" + x.query + ") AS broken"
+	if x.role == "" {
+		return pgclient.Value[int64](ctx, superuser, query)
 	}
-	return pgclient.Value[int64](ctx, conn, "SELECT pg_catalog.count(*) FROM ("+x.query+") AS broken")
+	all, err := pgclient.Value[int64](ctx, superuser, count+nameOf(rel))
+	if err != nil {
+		return 0, err
+	}
+	conn, err := owner.of(ctx, x.role)
+	if err != nil {
+		return 0, err
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, ownerTime+time.Duration(all)*ownerRowTime, errTooSlow)
+	defer cancel()
+	if rows, err = pgclient.Value[int64](ctx, conn, query); err != nil && ctx.Err() != nil {
+		owner.close()
+		return 0, context.Cause(ctx)
+	}
+	return rows, err
 }
 
 // ownerSession keeps one session at a time, of the owner whose expressions are being evaluated.

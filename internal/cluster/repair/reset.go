@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"time"
@@ -15,6 +16,8 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/copystatus"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/placement"
+	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -45,7 +48,10 @@ func (r *Repairer) Restore(ctx context.Context, q RestoreRequest, rows []byte) (
 			return 0, types.Errorf("22023", "the backup is not of this cluster").
 				WithHint("One shard can be restored only from a backup of its own cluster, taken with protocol version 11 or later.")
 		}
-		return r.close(ctx, q.Shard, q.At)
+		if term, err = r.close(ctx, q.Shard, q.At); err != nil {
+			return 0, err
+		}
+		return term, r.update(ctx, func(s *State) { s.add(rebuiltBranches(r.o.Catalog(), r.o.Map(), q.Shard), time.Now().UTC()) })
 	}
 	primary, lease, err := r.holder(ctx, q.Shard)
 	switch {
@@ -69,6 +75,31 @@ func (r *Repairer) Restore(ctx context.Context, q RestoreRequest, rows []byte) (
 		err = r.update(ctx, func(s *State) { s.add(found, time.Now().UTC()) })
 	}
 	return q.Term, err
+}
+
+// rebuiltBranches lists the branches that inherit rows on a shard that is restored. A backup has such rows as the
+// branch's own, so a merge would take them all for inserts. The repair that follows marks their tables.
+func rebuiltBranches(cat *catalog.Catalog, m *cluster.Map, id cluster.ShardID) (found []Finding) {
+	mayHaveRows := func(rel *catalog.Relation) bool {
+		if cat.BaseOf(rel) == 0 || rel.Placement.Strategy == catalog.Reference {
+			return false
+		}
+		placer, err := placement.For(rel, m.SlotCount())
+		if err != nil || rel.Placement.Strategy != catalog.Single {
+			return true
+		}
+		unit, _ := placer.Key(nil)
+		return m.Slots[unit.N].Shard == id
+	}
+	for _, d := range cat.Databases() {
+		if d.Branch != nil && slices.ContainsFunc(slices.Collect(cat.In(d.OID).Relations()), mayHaveRows) {
+			found = append(found, Finding{
+				Step: Catalog, Result: Conflict, Once: true, Database: d.Name, Name: shardproto.RebuiltBranch,
+				Detail: fmt.Sprintf("shard %d: the branch's rows were restored without its branch point, so it cannot be compared or merged", id),
+			})
+		}
+	}
+	return found
 }
 
 func errInterrupted(id cluster.ShardID) error {

@@ -39,11 +39,19 @@ type Damage struct {
 // RestoredTable is the first argument of RestoreRows, as JSON. It describes the second: rows of a table
 // as a backup has them, or the position of a sequence.
 type RestoredTable struct {
-	Table   types.OID    `json:"table"`
-	At      uint64       `json:"at"`                // the backup's timestamp
-	Types   []types.Type `json:"types,omitempty"`   // of all columns, the dropped ones too
-	Missing []byte       `json:"missing,omitempty"` // a stored row: the values of columns that a row is too old to have
-	Mark    *Mark        `json:"mark,omitempty"`
+	Table   types.OID     `json:"table"`
+	At      uint64        `json:"at"`                // the backup's timestamp
+	Types   []types.Type  `json:"types,omitempty"`   // of all columns, the dropped ones too
+	Missing []byte        `json:"missing,omitempty"` // a stored row: the values of columns that a row is too old to have
+	Mark    *Mark         `json:"mark,omitempty"`
+	History *TableHistory `json:"history,omitempty"` // release 0.4.0 neither sends nor reads it
+}
+
+// TableHistory is what the backup's catalog says of a table's past, for comparison with today's.
+type TableHistory struct {
+	Emptied   types.OID           `json:"emptied,omitempty"`   // catalog.Relation.LastEmptied
+	Converted map[int16]types.OID `json:"converted,omitempty"` // catalog.Rewrites.Columns
+	Heirs     []types.OID         `json:"heirs,omitempty"`     // the tables of branches that inherit from it
 }
 
 // AppendRestoredRow adds a stored row to the second argument of RestoreRows.
@@ -70,3 +78,6 @@ func RestoredRows(list []byte) iter.Seq2[[]byte, error] {
 
 // RebuiltBranch is the Damage.Name of a branch's table that has got rows of its own.
 const RebuiltBranch = "(branch)"
+
+// PartitionBound is the Damage.Name of rows that their partition does not admit.
+const PartitionBound = "(partition bound)"

@@ -31,7 +31,9 @@ type Converter struct {
 	rows  int64 // that were kept
 
 	retypes bool
-	drawID  func() int64 // nil unless the rows get a row id
+	drawID  func() int64          // nil unless the rows get a row id
+	stale   []*catalog.Column     // that a statement has converted to their own type
+	bound   func(types.Row) error // of a partition; nil for another table
 }
 
 // cast converts one column.
@@ -48,6 +50,12 @@ func New(ctx context.Context, cat *catalog.Catalog, old []types.Type, to *tablec
 	c := &Converter{to: to, old: min(len(old), len(to.Rel.Columns))}
 	if id, ok := to.Rel.RowID(); ok && int(id.Num) > c.old && !placedBy(to.Rel, id) {
 		c.drawID = func() int64 { return cat.RegionOf(to.Rel).RowID(nextID()) }
+	}
+	if to.Rel.Partition != nil {
+		var err error
+		if c.bound, err = exec.NewRule(ctx, to.Rel, to.Rel, 0, "", tablecodec.IndexEnv(cat, to.Rel)); err != nil {
+			c.bound = func(types.Row) error { return err }
+		}
 	}
 	for i := range c.old {
 		now := &to.Rel.Columns[i]
@@ -87,6 +95,24 @@ func compile(ctx context.Context, env plan.Env, at int, from, to types.Type) fun
 		return types.ParseText(to, string(types.AppendText(nil, from, row[at], nil)), nil)
 	}
 }
+
+// NoteConverted tells the Converter that statements have converted columns. It reports those whose type is
+// the same again, since it cannot know what their USING has computed.
+func (c *Converter) NoteConverted(nums []int16) {
+	for _, num := range nums {
+		column := &c.to.Rel.Columns[num-1]
+		isCast := slices.ContainsFunc(c.casts, func(x cast) bool { return x.column == column })
+		if !column.Dropped && !isCast && !slices.Contains(c.stale, column) {
+			c.stale = append(c.stale, column)
+		}
+	}
+}
+
+// MayDamage reports whether Damage lists columns even if no value is cast.
+func (c *Converter) MayDamage() bool { return len(c.stale) > 0 || len(c.Computed()) > 0 }
+
+// Admits reports whether a converted row is within the table's bounds as a partition.
+func (c *Converter) Admits(row types.Row) bool { return c.bound == nil || c.bound(row) == nil }
 
 // Retypes reports whether the old rows are unreadable by the new types. That includes those of dropped
 // columns, whose values a reader must step over.
@@ -154,6 +180,9 @@ func (c *Converter) Damage() (list []shardproto.Damage) {
 	for _, x := range c.casts {
 		add(x.column, c.rows-x.lost, "values were cast to %s, without any USING expression", types.FormatType(x.column.Type))
 		add(x.column, x.lost, "values could not be cast to %s, and are NULL", types.FormatType(x.column.Type))
+	}
+	for _, column := range c.stale {
+		add(column, c.rows, "values are from before an ALTER COLUMN TYPE, whose USING expression was not applied")
 	}
 	for _, column := range c.Computed() {
 		add(column, c.rows, "rows are older than the column, and have NULL in it")

@@ -65,6 +65,7 @@ func export(cat *catalog.Catalog, database types.OID, keep func(*catalog.Relatio
 		}
 		if r = r.Clone(); keep(r) {
 			r.Storage, r.Emptied, r.Placement.Space, r.Conversions = 0, 0, 0, nil // a copy is stored under its new OIDs, with its present types
+			r.Rewrites = catalog.Rewrites{}
 			for _, x := range r.AllIndexes() {
 				x.Storage = 0
 			}

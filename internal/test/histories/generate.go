@@ -66,7 +66,9 @@ var combinations = [][]Follower{
 }
 
 // Generate returns the history of a seed. Without followers, the seed chooses them.
-func Generate(seed uint64, followers ...Follower) History {
+func Generate(seed uint64, followers ...Follower) History { return *generate(seed, followers).h }
+
+func generate(seed uint64, followers []Follower) *generator {
 	if len(followers) == 0 {
 		followers = combinations[seed%uint64(len(combinations))]
 	}
@@ -81,7 +83,7 @@ func Generate(seed uint64, followers ...Follower) History {
 			h.Steps = append(h.Steps, g.expire()...)
 		}
 	}
-	return h
+	return g
 }
 
 func pick[T any](g *generator, all ...T) T { return all[g.IntN(len(all))] }

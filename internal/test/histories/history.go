@@ -18,6 +18,7 @@ type History struct {
 	Followers []Follower
 	Setup     []string // creates and fills the first tables, before the followers start
 	Steps     []Step
+	Late      []Step // may follow Steps where nothing archives them. Each writes no row, or only deletes
 }
 
 // Follower is a kind of copy of the database.
@@ -51,7 +52,8 @@ const (
 	// Detach stops a standby of the shard Text. When the followers have finished, it is promoted, and a
 	// repair must leave no fault that it has not listed.
 	Detach Kind = "detach"
-	Lag    Kind = "lag" // the follower Text stops, or goes on
+	Lag    Kind = "lag"  // the follower Text stops, or goes on
+	Fork   Kind = "fork" // a branch named Text is created, and stays
 	// Concurrent has the follower Text, a branch or a region, write beside the source. First only
 	// writes rows, and Second writes other rows and may define, so the result is that of this order.
 	Concurrent Kind = "concurrent"
@@ -84,12 +86,18 @@ func (h History) String() string {
 		}
 	}
 	write("", h.Steps)
+	write("late ", h.Late)
 	return b.String()
 }
 
 // Shrink returns a history that still fails, and from which no single step can be removed. fails
 // may give up by returning false from then on.
 func Shrink(h History, fails func(History) bool) History {
+	h.Late = shrinkSteps(h.Late, func(steps []Step) bool {
+		smaller := h
+		smaller.Late = steps
+		return fails(smaller)
+	})
 	h.Steps = shrinkSteps(h.Steps, func(steps []Step) bool {
 		smaller := h
 		smaller.Steps = steps

@@ -58,6 +58,60 @@ func TestRepairNeedsEvidence(t *testing.T) {
 	})
 }
 
+// TestRepairSavesWhatItReplaces has an operator choose the outdated copy of a reference table, and undo that.
+func TestRepairSavesWhatItReplaces(t *testing.T) {
+	play(t, 2, ha.Async, func(c *scenario) {
+		const all = "SELECT * FROM plans ORDER BY id"
+		c.run("CREATE TABLE plans (id int PRIMARY KEY, note text) WITH (helios.strategy = 'reference')", "INSERT INTO plans VALUES (1, 'old'), (2, 'same')")
+		release := c.holdLock("repair")
+		var newer string
+		c.loseCommits(func() {
+			newer = c.run(`UPDATE plans SET note = E'a\t\\N"\n' WHERE id = 1`, "INSERT INTO plans VALUES (3, NULL)", all)
+		}, c.groups[0])
+		c.forgetLosses()
+		release()
+		c.run("CALL helios.repair_reference('plans', 1)")
+		c.expect(all, "1|old\n2|same")
+		const saved = " FROM helios.lost_writes WHERE operation = 'saved' AND table_name = 'public.plans'"
+		c.expect("SELECT shard, count(*)"+saved+" GROUP BY 1", "2|2")
+		c.run("INSERT INTO plans SELECT (row_data ->> 'id')::int, row_data ->> 'note'" + saved + " ON CONFLICT (id) DO UPDATE SET note = excluded.note")
+		c.expect(all, newer)
+	})
+}
+
+// TestRepairOutlastsEndlessCheck has a CHECK that never ends for a row which a lost statement had deleted.
+func TestRepairOutlastsEndlessCheck(t *testing.T) {
+	play(t, 2, ha.Async, func(c *scenario) {
+		c.run("CREATE FUNCTION slow(n int) RETURNS bool LANGUAGE plpgsql AS $$BEGIN WHILE n > 50 LOOP PERFORM pg_sleep(1); END LOOP; RETURN true; END$$",
+			"CREATE TABLE t (id int PRIMARY KEY)", "INSERT INTO t SELECT generate_series(1, 99)")
+		c.loseCommits(func() { c.run("DELETE FROM t WHERE id > 50", "ALTER TABLE t ADD CONSTRAINT slow CHECK (slow(id))") }, c.groups[1])
+		c.awaitRepair()
+		c.expect("SELECT result, detail LIKE '%over a minute%' FROM helios.repair() WHERE object_name = 'slow'", "not compared|t")
+	})
+}
+
+// TestUnknownNameInSwitchover looks up a missing table, which takes the lowest shard's catalog, all through switchovers.
+func TestUnknownNameInSwitchover(t *testing.T) {
+	play(t, 2, ha.SemiSync, func(c *scenario) {
+		operator := newScenario(c.sim)
+		defer operator.close()
+		for range 4 {
+			operator.awaitStandbys()
+			done := make(chan error, 1)
+			go func() {
+				_, err := operator.try("CALL helios.switchover('" + c.groups[0].standby(c.rng).name + "')")
+				done <- err
+			}()
+			for len(done) == 0 {
+				c.refuse("SELECT FROM missing", "42P01")
+			}
+			if err := <-done; err != nil {
+				c.t.Fatal(err)
+			}
+		}
+	})
+}
+
 // TestRepairSparesSequences advances no sequence in a healthy cluster, and none to a marker near its end.
 func TestRepairSparesSequences(t *testing.T) {
 	play(t, 2, ha.Async, func(c *scenario) {

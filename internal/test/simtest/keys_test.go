@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -199,6 +200,22 @@ func (w *workload) checkCopies(ctx context.Context, conn *pgconn.PgConn) error {
 			time.Sleep(time.Second)
 			return fmt.Errorf("%s returns %v", sql, rows)
 		}
+	}
+	return nil
+}
+
+// checkRepair holds that a repair changes nothing in a cluster that checkCopies has found sound.
+func (w *workload) checkRepair(ctx context.Context, conn *pgconn.PgConn) error {
+	const positions = "SELECT schemaname, sequencename, last_value FROM pg_sequences ORDER BY 1, 2"
+	var answers [3][][]string
+	for i, sql := range []string{positions, "SELECT * FROM helios.repair() WHERE result = 'repaired'", positions} {
+		var err error
+		if answers[i], err = query(ctx, conn, sql); err != nil {
+			return err
+		}
+	}
+	if len(answers[1]) > 0 || !slices.EqualFunc(answers[0], answers[2], slices.Equal) {
+		w.sim.fail("a repair of a healthy cluster has mended %v, and taken the sequences from %v to %v", answers[1], answers[0], answers[2])
 	}
 	return nil
 }
