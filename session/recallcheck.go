@@ -58,9 +58,12 @@ type searcher struct {
 	host     *Host
 	database types.OID
 	settings *values
+	// user is the login of the searcher's sessions. A search may call that role's functions, which must not
+	// get back to a stronger role that the original session logged in as.
+	user string
 }
 
-func searchesOf(i *Info) searcher { return searcher{i.host, i.DatabaseOID, i.values()} }
+func searchesOf(i *Info) searcher { return searcher{i.host, i.DatabaseOID, i.values(), i.User()} }
 
 // sample returns the zero Sample if the search cannot be repeated.
 func (r searcher) sample(ctx context.Context, env *exec.Env, scan *plan.Scan) recall.Sample {
@@ -89,16 +92,20 @@ func (r searcher) sample(ctx context.Context, env *exec.Env, scan *plan.Scan) re
 
 // open begins a session with the searcher's role and settings.
 func (r searcher) open(ctx context.Context) (*Local, error) {
-	l, err := r.host.OpenLocal(ctx, r.database, r.settings.sessionUser(), "")
+	l, err := r.host.OpenLocal(ctx, r.database, r.user, "")
 	if err != nil {
 		return nil, err
 	}
-	settings := &values{start: r.settings.start, session: map[string]string{}, local: map[string]string{}}
+	settings := &values{start: maps.Clone(r.settings.start), session: map[string]string{}, local: map[string]string{}}
 	maps.Copy(settings.session, r.settings.session)
 	maps.Copy(settings.session, r.settings.local)
 	maps.Copy(settings.session, map[string]string{
 		"application_name": "helios recall check", "statement_timeout": "0", "extra_float_digits": "1",
 	})
+	for _, name := range []string{"session_authorization", "role", "is_superuser"} {
+		settings.start[name], _ = l.s.values.get(name)
+		delete(settings.session, name)
+	}
 	l.s.info.client = true
 	l.s.values = nil // or the start values of a Local might stay
 	l.s.setValues(settings)

@@ -47,6 +47,11 @@ type measuredSearch struct {
 	key, op string
 }
 
+// usesExpressions reports whether the search contains code that the table's owner has written, and the caller has not.
+func (m measuredSearch) usesExpressions() bool {
+	return m.index != nil && (m.index.Where != "" || m.index.Keys[0].Expr != "")
+}
+
 // measureRecallOf implements helios.measure_recall for a session and its catalog.
 func measureRecallOf(ctx context.Context, i *Info, cat *catalog.Catalog, args []types.Value) ([]types.Row, error) {
 	k := args[2].AsInt()
@@ -68,11 +73,15 @@ func measureRecallOf(ctx context.Context, i *Info, cat *catalog.Catalog, args []
 			searches = append(searches, []*string{new(types.ToText(types.T(types.VectorOID), q))})
 		}
 	}
+	r := searchesOf(i)
+	if owner, ok := cat.RoleByOID(m.table.Owner); ok && m.usesExpressions() && cat.Acts(cat.RoleOID(r.user), owner.OID) {
+		r.user = owner.Name
+	}
 	var e recall.Estimate
-	if err := searchesOf(i).measure(ctx, &e, text, searches...); err != nil {
+	if err := r.measure(ctx, &e, text, searches...); err != nil {
 		return nil, err
 	}
-	aim, err := searchesOf(i).aim(ctx, text, i.Recall(m.index))
+	aim, err := r.aim(ctx, text, i.Recall(m.index))
 	return []types.Row{estimateColumns(i.Recall(m.index), aim, e)}, err
 }
 
