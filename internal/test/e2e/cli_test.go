@@ -31,28 +31,29 @@ func command(t *testing.T, args ...string) (out, errs string, code int) {
 	return stdout.String(), stderr.String(), cmd.ProcessState.ExitCode()
 }
 
+// eachCommand asks a command and all below it for their help, and visits each.
+func eachCommand(t *testing.T, path []string, visit func(path []string)) {
+	out, errs, code := command(t, append(path, "--help")...)
+	if code != 0 || errs != "" || !strings.Contains(out, "Usage:") {
+		t.Errorf("helios %s --help: code %d, %s%s", strings.Join(path, " "), code, out, errs)
+	}
+	inside := false
+	for line := range strings.Lines(out) {
+		switch word, _, _ := strings.Cut(strings.TrimSpace(line), " "); {
+		case strings.HasSuffix(strings.TrimSpace(line), ":"):
+			inside = strings.HasPrefix(line, "Run") || strings.HasPrefix(line, "Operate") || strings.Contains(line, "Commands:")
+		case inside && strings.HasPrefix(line, "  ") && word != "help":
+			eachCommand(t, append(path[:len(path):len(path)], word), visit)
+		}
+	}
+	visit(path)
+}
+
 // TestHelp asks every command for its help.
 func TestHelp(t *testing.T) {
 	t.Parallel()
 	seen := 0
-	var visit func(path ...string)
-	visit = func(path ...string) {
-		out, errs, code := command(t, append(path, "--help")...)
-		if code != 0 || errs != "" || !strings.Contains(out, "Usage:") {
-			t.Errorf("helios %s --help: code %d, %s%s", strings.Join(path, " "), code, out, errs)
-		}
-		seen++
-		inside := false
-		for line := range strings.Lines(out) {
-			switch word, _, _ := strings.Cut(strings.TrimSpace(line), " "); {
-			case strings.HasSuffix(strings.TrimSpace(line), ":"):
-				inside = strings.HasPrefix(line, "Run") || strings.HasPrefix(line, "Operate") || strings.Contains(line, "Commands:")
-			case inside && strings.HasPrefix(line, "  ") && word != "help":
-				visit(append(path[:len(path):len(path)], word)...)
-			}
-		}
-	}
-	visit()
+	eachCommand(t, nil, func([]string) { seen++ })
 	if seen < 12 {
 		t.Errorf("found %d commands, want all", seen)
 	}
