@@ -34,7 +34,7 @@
 //   - overlay: copy-on-write clones of a table's keys, for branches.
 //   - cache: ranges known to be deleted or empty, and the posting lists of inverted indexes.
 //   - changes: finding what was written in a window of time without reading the rest.
-//   - gc: removing versions below the garbage horizon, and whole ranges that nobody reads.
+//   - gc: removing versions below the garbage horizon, and whole ranges that nobody reads; compacting them away.
 //   - outofline: large values that are stored apart from their versions, behind a stub and a summary.
 //   - derived: unversioned data that a node computes for itself.
 //   - backup: incremental base backups, which send only the parts that differ.

@@ -109,6 +109,7 @@ type sweep struct {
 	tombstone []byte // its physical key, if it is a tombstone
 	sawNewest bool   // the newest version was passed
 	live      func(key []byte, bytes int)
+	freed     int // about the bytes of the hidden versions so far
 
 	overlays *overlays
 	newer    hlc.Timestamp // of the version passed last
@@ -134,10 +135,11 @@ func (w *sweep) next(it *cursor, horizon hlc.Timestamp) (garbage [][]byte, err e
 			w.tombstone = nil // it must go on hiding this version
 			return garbage, nil
 		}
-		s, _, err := it.stub()
+		s, value, err := it.stub()
 		if err != nil {
 			return nil, err
 		}
+		w.freed += entryBytes + max(len(value), int(s.length))
 		return append(garbage, k), deleteValue(w.b, userKey(w.prefix), s)
 	}
 	newest := !w.sawNewest

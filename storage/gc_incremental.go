@@ -233,6 +233,9 @@ func (c *collection) sweepKey(it *cursor, prefix []byte, b *pebble.Batch) error 
 			return err
 		}
 	}
+	if w.freed > 0 {
+		c.store.garbage.noteVersions(userKey(prefix), w.freed)
+	}
 	if tombstone := w.finish(); tombstone != nil && it.Error() == nil {
 		c.tombstones = append(c.tombstones, tombstone)
 	}

@@ -42,6 +42,9 @@ func TestCollectLeavesNoGarbage(t *testing.T) {
 			if err != nil || fullErr != nil || got != want {
 				rt.Fatalf("Collect removed %d (%v), GC %d (%v)", got, err, want, fullErr)
 			}
+			if err := s.CompactGarbage(t.Context()); err != nil {
+				rt.Fatal(err)
+			}
 			e := Export{Above: horizon, Base: true}
 			if got, want := show(export(rt, s, e)), show(export(rt, full, e)); got != want {
 				rt.Fatalf("left\n%s, want\n%s", got, want)

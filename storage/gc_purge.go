@@ -36,6 +36,7 @@ func (s *Store) Purge(lo, hi []byte) (found bool, err error) {
 		}
 	}
 	s.pending.Store(s.pending.Load().uncopied())
+	s.garbage.notePurge(lo, hi)
 	return true, s.commit(b)
 }
 

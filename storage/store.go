@@ -34,6 +34,7 @@ type Store struct {
 	coalescer coalescer
 	lists     listCache
 	dead      deadSpans
+	garbage   garbageLedger
 
 	outOfLine outOfLine
 

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"crypto/sha512"
 	"encoding/binary"
 	"fmt"
 	"testing"
@@ -65,5 +66,45 @@ func TestEarlyCompactions(t *testing.T) {
 	}
 	if flushDenseBlocks(t, s) == 0 {
 		t.Error("the deletions of all rows ask for no compaction")
+	}
+}
+
+// TestCompactGarbage deletes a share of a table's rows, spread over all its keys, in a store that is then idle.
+func TestCompactGarbage(t *testing.T) {
+	const rows = 20_000
+	for _, c := range []struct {
+		every   int
+		shrinks bool
+	}{{1, true}, {2, true}, {50, false}} {
+		s, err := Open(Options{FS: vfs.NewMem(), Dir: "store", noCompactions: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		key := func(i int) []byte { return binary.BigEndian.AppendUint64([]byte("r0001"), uint64(i)) }
+		mustApply(t, s, 1, Commit(1, batchOf(func(b *Batch) {
+			for i := range rows {
+				value := sha512.Sum512(key(i))
+				b.Put(key(i), value[:])
+			}
+		})))
+		flushStore(t, s)
+		before, _ := s.Size(nil, nil)
+		mustApply(t, s, 2, Commit(2, batchOf(func(b *Batch) {
+			for i := 0; i < rows; i += c.every {
+				b.Delete(key(i))
+			}
+		})))
+		if _, err := s.Collect(t.Context(), 2); err != nil {
+			t.Fatal(err)
+		}
+		for round, want := range []bool{false, c.shrinks} { // the first round finds the garbage still growing
+			if err := s.CompactGarbage(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			if size, err := s.Size(nil, nil); err != nil || (size < before*2/3) != want || (s.Stats().CompactionsCount > 0) != want {
+				t.Errorf("one in %d, round %d: %d of %d bytes are left (%v)", c.every, round, size, before, err)
+			}
+		}
+		closeTest(t, s)
 	}
 }

@@ -1,0 +1,176 @@
+package storage
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/heliosdb/helios/internal/syncutil"
+)
+
+const (
+	// regionBytes is the length of the key prefix by which garbage is counted. It names a table or an index.
+	regionBytes = 5
+	// rangesSampled is the number of a region's deleted ranges whose sizes stand for all.
+	rangesSampled = 32
+	// entryBytes is about the size of a deletion together with a small entry that it hides.
+	entryBytes = 64
+	// compactTime bounds a call of CompactGarbage, so that its caller's other work does not wait for a large table.
+	compactTime = 10 * time.Second
+)
+
+// garbageLedger counts the deleted data that no compaction is known to have removed. Pebble compacts only as
+// writes push data down, so what was deleted last would slow reads and fill the disk of an idle store for good.
+// The ledger is not stored: after a restart, only Pebble's own rules apply to earlier deletions.
+type garbageLedger struct {
+	syncutil.Mutex
+	regions map[string]*garbage
+}
+
+// garbage is the deleted data of one region. Keys are user keys.
+type garbage struct {
+	lo, hi []byte      // all of it lies from lo to hi, inclusive
+	bytes  uint64      // of single versions, before compression
+	ranges uint64      // the number of deleted ranges
+	sample [][2][]byte // the first of them
+	fresh  bool        // it has grown since the last call of CompactGarbage
+	kept   bool        // it was found too little to compact, and has not grown since
+}
+
+// region returns the entry for the keys from lo to hi, widened to include them. The ledger must be locked.
+func (l *garbageLedger) region(lo, hi []byte) *garbage {
+	name := lo[:min(len(lo), regionBytes)]
+	g := l.regions[string(name)]
+	if g == nil {
+		if l.regions == nil {
+			l.regions = map[string]*garbage{}
+		}
+		g = &garbage{lo: bytes.Clone(lo)}
+		l.regions[string(name)] = g
+	}
+	if bytes.Compare(lo, g.lo) < 0 {
+		g.lo = append(g.lo[:0], lo...)
+	}
+	if bytes.Compare(hi, g.hi) > 0 {
+		g.hi = append(g.hi[:0], hi...)
+	}
+	g.fresh, g.kept = true, false
+	return g
+}
+
+// noteVersions counts removed versions of a key.
+func (l *garbageLedger) noteVersions(key []byte, bytes int) {
+	l.Lock()
+	defer l.Unlock()
+	l.region(key, key).bytes += uint64(bytes)
+}
+
+// noteRange counts a deletion of the keys from lo to before hi.
+func (l *garbageLedger) noteRange(lo, hi []byte) {
+	if bytes.Compare(lo, hi) >= 0 {
+		return
+	}
+	l.Lock()
+	defer l.Unlock()
+	g := l.region(lo, hi)
+	if g.ranges++; len(g.sample) < rangesSampled {
+		g.sample = append(g.sample, [2][]byte{bytes.Clone(lo), bytes.Clone(hi)})
+	}
+}
+
+// notePurge counts the deletion of a whole region, which includes all its earlier garbage.
+func (l *garbageLedger) notePurge(lo, hi []byte) {
+	l.Lock()
+	delete(l.regions, string(lo))
+	l.Unlock()
+	l.noteRange(lo, hi)
+}
+
+// takeSettled removes and returns, in key order, the regions whose garbage has just stopped growing. One that keeps
+// growing is being written, and so is compacted anyway.
+func (l *garbageLedger) takeSettled() (settled []*garbage) {
+	l.Lock()
+	defer l.Unlock()
+	for _, name := range slices.Sorted(maps.Keys(l.regions)) {
+		g := l.regions[name]
+		if !g.fresh && !g.kept {
+			settled = append(settled, g)
+			delete(l.regions, name)
+		}
+		g.fresh = false
+	}
+	return settled
+}
+
+// putBack returns a region that takeSettled has removed.
+func (l *garbageLedger) putBack(g *garbage) {
+	l.Lock()
+	defer l.Unlock()
+	_, grown := l.regions[string(g.lo[:min(len(g.lo), regionBytes)])]
+	now := l.region(g.lo, g.hi)
+	now.bytes, now.ranges, now.sample = now.bytes+g.bytes, now.ranges+g.ranges, g.sample
+	now.fresh, now.kept = grown, g.kept && !grown
+}
+
+// CompactGarbage compacts the tables and indexes whose deleted data has not grown since the last call, and is a
+// third of their size or more. It thus rewrites at most twice as much as it frees. What it has no time for is left
+// to the next call. Calls must not overlap.
+func (s *Store) CompactGarbage(ctx context.Context) (err error) {
+	if err := s.acquireCurrent(); err != nil {
+		return err
+	}
+	defer s.release()
+	limited, cancel := context.WithTimeout(ctx, compactTime)
+	defer cancel()
+	for _, g := range s.garbage.takeSettled() {
+		done := false
+		if err == nil {
+			done, err = s.compactIfWorthwhile(limited, g)
+		}
+		if !done {
+			s.garbage.putBack(g)
+		}
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		return ctx.Err()
+	}
+	return err
+}
+
+// compactIfWorthwhile compacts a region or marks it as kept. It reports whether the ledger can forget the region.
+func (s *Store) compactIfWorthwhile(ctx context.Context, g *garbage) (done bool, err error) {
+	end := append(bytes.Clone(g.hi), 0)
+	waste, err := s.weigh(g)
+	if err != nil {
+		return false, err
+	}
+	size, err := s.Size(g.lo, end)
+	if err != nil {
+		return false, err
+	}
+	if g.kept = waste < reclaimBytesMin || waste < size/3; g.kept {
+		return g.bytes == 0 && waste < reclaimBytesMin, nil // or each dropped table would stay in the ledger
+	}
+	for _, space := range []byte{spaceData, spaceValues} {
+		if err := s.db.Compact(ctx, prefixOf(space, g.lo), prefixOf(space, end), true); err != nil {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// weigh estimates the bytes of a region's garbage.
+func (s *Store) weigh(g *garbage) (uint64, error) {
+	var sampled uint64
+	for _, r := range g.sample {
+		size, err := s.Size(r[0], r[1])
+		if err != nil {
+			return 0, err
+		}
+		sampled += entryBytes + size - min(size, uint64(blockBytes)) // Pebble counts a whole block for a single key
+	}
+	return g.bytes + sampled*g.ranges/uint64(max(1, len(g.sample))), nil
+}
