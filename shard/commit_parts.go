@@ -40,15 +40,25 @@ func (s *Shard) spill() (*storage.Scratch, error) {
 // has.
 var locksLeast = threshold.Of("shard.locksLeast", 1000, 64, 256)
 
+// locksMost is the number of locks beyond which a load spends more time on locks than on rows.
+const locksMost = 128 << 10
+
 // escalationThreshold returns the number of locks at which a transaction tries to escalate to a table lock:
-// as many as fit in memory beside its changes.
-func (s *Shard) escalationThreshold() int { return max(locksLeast, int(s.opts.TxSpillBytes>>11)) }
+// as many as take the memory that its changes may take.
+func (s *Shard) escalationThreshold() int {
+	const lockBytes = 256
+	return max(locksLeast, min(locksMost, int(s.opts.TxSpillBytes/lockBytes)))
+}
 
 // maybeEscalate escalates a transaction with very many locks to an exclusive lock on the table, which then
 // stands for all its row locks there and blocks other writers. If another transaction has written the table,
-// it tries again later.
+// it tries again later. When the node's transactions are short of memory, it escalates early.
 func (t *Tx) maybeEscalate(ctx context.Context, rel *catalog.Relation) error {
-	if t.tx.Locks()-t.spanLocks < cmp.Or(t.escalateAt, t.e.escalationThreshold()) {
+	limit := t.e.escalationThreshold()
+	if t.e.opts.TxMemory.Crowded() {
+		limit = max(locksLeast, limit/8)
+	}
+	if t.tx.Locks()-t.spanLocks < max(t.escalateAt, limit) {
 		return nil
 	}
 	return escalate(ctx, t, rel)

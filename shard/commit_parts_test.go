@@ -55,7 +55,7 @@ func TestLargeTransaction(t *testing.T) {
 // TestManyLocks holds that a transaction with very many locks has the table for itself when it
 // can, that others wait for it, and that a savepoint takes that back with what was locked since.
 func TestManyLocks(t *testing.T) {
-	s := sqlOn(t, openSlots(t, syncedRoot(t), testSlots, func(o *Options) { o.TxSpillBytes = 4 << 20 }))
+	s := sqlOn(t, openSlots(t, syncedRoot(t), testSlots, func(o *Options) { o.TxSpillBytes = 512 << 10 }))
 	defer closeShard(t, s.Shard)
 	c, other := s.session(), s.session()
 	c.run("CREATE TABLE t (id int PRIMARY KEY, x int UNIQUE); CREATE TABLE u (id int PRIMARY KEY)")

@@ -247,7 +247,7 @@ func TestLeadWithClashingLocks(t *testing.T) {
 	e := NewEngine(s.Shard, EngineOptions{Alone: true})
 	for i, gid := range []string{"a", "b"} {
 		other := txn.NewLocks(0, nil) // so that nobody sees the clash
-		x := &Tx{e: e, tx: txn.New(txn.ID(100+i), s.store(), other, txn.Options{}), term: s.pipeline.Term()}
+		x := &Tx{e: e, c: new(Client), tx: txn.New(txn.ID(100+i), s.store(), other, txn.Options{}), term: s.pipeline.Term()}
 		if err := x.tx.Lock(t.Context(), []byte("xk"), txn.Update, txn.Block, 0); err != nil {
 			t.Fatal(err)
 		}
@@ -325,7 +325,7 @@ func TestLeadWithLargePrepared(t *testing.T) {
 		a := s.session()
 		a.run("CREATE TABLE t (id int PRIMARY KEY, x int); CREATE INDEX ON t (x); CREATE TABLE u (id int PRIMARY KEY)")
 		a.run("BEGIN; INSERT INTO u VALUES (1)")
-		for i := range 5 {
+		for i := range 10 {
 			a.run(fmt.Sprintf("INSERT INTO t SELECT i, i FROM generate_series(%d, %d) i", i*1000+1, i*1000+1000))
 		}
 		a.run("PREPARE TRANSACTION 'x'")

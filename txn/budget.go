@@ -37,8 +37,8 @@ func (b *Budget) Held() int64 {
 // full tells that no transaction that holds much may take more.
 func (b *Budget) full() bool { return b != nil && b.held.Load() > b.limit }
 
-// crowded tells that little is left for everyone: who can go to files does so early.
-func (b *Budget) crowded() bool { return b != nil && b.held.Load() > b.limit/4*3 }
+// Crowded reports that little of the budget is left, so that transactions should spill and escalate early.
+func (b *Budget) Crowded() bool { return b != nil && b.held.Load() > b.limit/4*3 }
 
 func errFull(b *Budget) *types.Error {
 	return types.Errorf("53200", "out of memory").

@@ -273,7 +273,7 @@ func (t *Tx) fits() error {
 	size := t.buf.inLog()
 	large := t.maxBytes > 0 && size > t.maxBytes
 	switch {
-	case t.spill != nil && (large || size > spillLeast && t.locks.budget.crowded()):
+	case t.spill != nil && (large || size > spillLeast && t.locks.budget.Crowded()):
 		if err := t.buf.spill(t.spill); err != nil {
 			return err
 		}
