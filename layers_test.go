@@ -135,7 +135,7 @@ var layers = map[string]layer{
 
 	"internal/shard/logtail":  {6, []string{"internal/shard/record", "internal/shard/tablecodec", "hlc", "placement", "sql/catalog", "storage", "types", "wal"}},
 	"internal/shard/purge":    {6, []string{"internal/shard/tablecodec", "hlc", "storage"}},
-	"internal/shard/vecstore": {6, []string{"internal/shard/extsort", "internal/shard/tablecodec", "internal/sql/maxsim", "internal/throttle", "distance", "hlc", "sql/catalog", "storage", "txn", "types", "vecindex"}},
+	"internal/shard/vecstore": {6, []string{"internal/shard/extsort", "internal/shard/tablecodec", "internal/sql/maxsim", "internal/retry", "internal/throttle", "distance", "hlc", "sql/catalog", "storage", "txn", "types", "vecindex"}},
 
 	"internal/cluster/liveness":   {2, []string{"internal/retry", "cluster", "types"}},
 	"internal/cluster/wallclock":  {2, []string{"internal/retry"}},

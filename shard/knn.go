@@ -33,9 +33,8 @@ type vectorSearch struct {
 	k          int     // rows wanted; allRows for a search within a distance
 	within     float64 // the greatest distance that counts
 	recall     float64
-	among      []string // if not nil, the only keys that can match the filter
-	name       string   // the filter's name in the index's memos; "" if its results cannot be cached
-	minMatches int      // a lower bound of the filter's matches, just counted through other indexes
+	name       string // the filter's name in the index's memos; "" if its results cannot be cached
+	minMatches int    // a lower bound of the filter's matches, just counted through other indexes
 	reader     *txn.Reader
 	need       []bool               // the table columns that the scan returns
 	accepted   map[string]types.Row // rows that passed the filter, by key without the table's prefix
@@ -47,7 +46,9 @@ type vectorSearch struct {
 	covered    bool   // the primary key contains all of those columns
 	fetched    int    // rows read from the store
 	rejected   int    // rows rejected by the filter
+	ordered    orderedSearch
 	narrowing  narrowing
+	own        *ownRows // nil unless the transaction has written many rows
 	loaded     loadedRows
 	unasked    []preparedKey   // written by prepared transactions whose outcome the search has not looked up
 	versions   *storage.Lookup // nil before the first row that may be out of line
@@ -72,7 +73,7 @@ func (c *scan) nearest(ctx context.Context, env *exec.Env) (exec.Rows, error) {
 	if by != nil && by.Index != nil && by.Index.MaxSim() {
 		return searchSets(ctx, env, c)
 	}
-	if by == nil || s.t.tx.Spilled() { // the transaction's own rows are in no index, and too many to compare one by one
+	if by == nil {
 		return nil, nil
 	}
 	i := slices.IndexFunc(t.Vectors, func(x *tablecodec.Index) bool { return by.Index != nil && x.OID == by.Index.OID })
@@ -118,20 +119,41 @@ func (c *scan) nearest(ctx context.Context, env *exec.Env) (exec.Rows, error) {
 }
 
 // reasonToScan returns the reason why the search should scan the table instead of using the index, or "".
+// If it should use the index, it also decides between an order and the lists.
 func (n *vectorSearch) reasonToScan(ctx context.Context, env *exec.Env, at uint64) (why string, err error) {
+	serves := n.view.Serves(at)
+	if serves {
+		if err := n.selectOrdered(ctx, env); err != nil {
+			return "", err
+		}
+	}
+	if n.ordered.selection != nil && n.s.m.reads == nil { // a scan of few rows keeps a serializable read set small
+		return "", nil
+	}
 	few, err := n.filterIsSelective(ctx, env)
+	if !few || n.minMatches > n.k {
+		n.demandOrder()
+	}
 	switch {
-	case few && n.among == nil:
-		why = "the filter matches few rows"
-	case !n.view.Serves(at):
-		why = "the index does not cover the snapshot"
 	case few:
-	case n.k != allRows && n.k > n.view.Rows()/4:
-		why = "the query asks for more than a quarter of the rows"
-	case n.view.Unlisted() > max(mostUnlisted, n.view.Rows()/8):
-		why = "many rows are not assigned to a list yet"
+		why = "the filter matches few rows"
+	case !serves:
+		why = "the index does not cover the snapshot"
+	case n.ordered.selection == nil:
+		why = n.listsReason()
 	}
 	return why, err
+}
+
+// listsReason returns the reason why a scan of the table is faster than a search of the lists, or "".
+func (n *vectorSearch) listsReason() string {
+	switch {
+	case n.k != allRows && n.k > n.view.Rows()/4:
+		return "the query asks for more than a quarter of the rows"
+	case n.view.Unlisted() > max(mostUnlisted, n.view.Rows()/8):
+		return "many rows are not assigned to a list yet"
+	}
+	return ""
 }
 
 // noteIndexUnused records, for EXPLAIN ANALYZE, why the index was not used.
@@ -218,7 +240,7 @@ func (n *vectorSearch) search(ctx context.Context, ix *vecindex.Index, at uint64
 	if n.k == allRows {
 		q.Effort, q.Most = vecindex.Exact, min(q.Most, mostWithin)
 		q.Loads = q.Most
-	} else if n.name != "" && n.among == nil {
+	} else if n.name != "" && n.ordered.selection == nil {
 		q.Memo = n.memo()
 	}
 	if bound := n.s.m.Bound; bound > 0 && n.k != allRows && n.s.m.Cells[n.t.Rel.OID] != nil {
@@ -231,17 +253,19 @@ func (n *vectorSearch) search(ctx context.Context, ix *vecindex.Index, at uint64
 		q.Accept = func(key string, _ []float32) (bool, error) { return n.accept(vecindex.Hit{Key: key}) }
 		q.Narrow = n.narrower(ctx)
 	}
-	q.Skip = func(key string) bool { return !n.units.has(unitOfKey(key)) || len(own) > 0 && own[key] }
+	q.Skip = func(key string) bool {
+		return !n.units.has(unitOfKey(key)) || len(own) > 0 && own[key] || n.own.has(key)
+	}
 	found, err := n.find(q, own)
 	n.s.r.snap.Met(hlc.Timestamp(found.Newer))
-	if n.among == nil && (err == nil || errors.Is(err, vecindex.ErrMany)) {
+	if n.ordered.selection == nil && (err == nil || errors.Is(err, vecindex.ErrMany)) {
 		err = cmp.Or(n.sweepFilter(ctx, q), err)
 	}
 	if errors.Is(err, errInconsistentIndex) {
 		n.reportInconsistency("")
 		return nil, nil
 	}
-	if err != nil {
+	if err = cmp.Or(err, n.own.leaveOut(found, own)); err != nil {
 		return nil, err
 	}
 	if err := n.dropDistant(found, own); err != nil {
@@ -263,7 +287,7 @@ func (n *vectorSearch) search(ctx context.Context, ix *vecindex.Index, at uint64
 	count := n.s.e.scanCounter(n.x.OID)
 	count.scans.Add(1)
 	count.rows.Add(int64(len(out)))
-	return &searchRows{scan: n.scan, env: n.env, rows: out, held: n.held}, nil
+	return &searchRows{scan: n.scan, env: n.env, rows: out, own: n.own, held: n.held}, nil
 }
 
 // rowsOf returns, in key order, the rows that the index found and those of the uncertain keys own that pass
@@ -307,14 +331,18 @@ func (n *vectorSearch) reportInconsistency(key string) {
 
 // describe returns the line that EXPLAIN ANALYZE shows for a search.
 func (n *vectorSearch) describe(st vecindex.Stats) string {
-	if n.among != nil {
-		return fmt.Sprintf("Vector Index %s: the filter matches few rows: rows compared=%d rows read=%d", n.x.Name, st.Compared, n.fetched)
+	read := ""
+	if n.ordered.selection != nil {
+		if st.Read > 0 {
+			read = fmt.Sprintf(" blocks read=%d", st.Read)
+		}
+		return fmt.Sprintf("Vector Index %s: in the order of %s: codes=%d rows compared=%d rows read=%d%s",
+			n.x.Name, n.orderName(), st.Codes, st.Compared, n.fetched, read)
 	}
 	stopped := "the next list is too far away"
 	if st.All {
 		stopped = "no further list can contribute"
 	}
-	read := ""
 	if st.Read > 0 {
 		read = fmt.Sprintf(" lists read=%d", st.Read)
 	}
@@ -326,12 +354,12 @@ func (n *vectorSearch) describe(st vecindex.Stats) string {
 }
 
 // mostUncertain bounds the rows that a search reads one by one because the index cannot answer for them. With
-// more, it scans the table.
+// more of prepared transactions, it scans the table. More of its own transaction it streams.
 var mostUncertain = threshold.Of("shard.mostUncertain", 4000, 4, 128)
 
 // uncertainKeys returns the keys of the rows for which only the store can answer: those written by prepared
 // transactions that the snapshot may see, and the transaction's own. The search reads them all, unless
-// dropDistant excludes some.
+// dropDistant excludes some. If the transaction has written many, it sets n.own instead of listing those.
 func (n *vectorSearch) uncertainKeys() (map[string]bool, error) {
 	own := map[string]bool{}
 	for gid, keys := range n.view.Prepared() {
@@ -353,13 +381,22 @@ func (n *vectorSearch) uncertainKeys() (map[string]bool, error) {
 			}
 		}
 	}
-	if n.s.t.tx.Writes() > 0 {
-		prefix := tablecodec.TablePrefix(n.t.Rel.StorageID())
-		for key := range n.s.t.tx.Written(prefix, tablecodec.PrefixEnd(prefix)) {
-			if own[key[len(prefix):]] = true; len(own) > mostUncertain {
-				return nil, vecindex.ErrMany
-			}
+	if n.s.t.tx.Writes() == 0 {
+		return own, nil
+	}
+	prefix, many := tablecodec.TablePrefix(n.t.Rel.StorageID()), n.s.t.tx.Spilled()
+	var written []string
+	for key := range n.s.t.tx.Written(prefix, tablecodec.PrefixEnd(prefix)) {
+		if many = many || len(written) == mostUncertain; many {
+			break
 		}
+		written = append(written, key[len(prefix):])
+	}
+	if many {
+		n.own, written = &ownRows{n: n, key: prefix}, nil
+	}
+	for _, key := range written {
+		own[key] = true
 	}
 	return own, nil
 }
@@ -433,6 +470,9 @@ func unitOfKey(key string) uint32 {
 // load reads from the store the vector of a row that the index does not have in memory.
 func (n *vectorSearch) load(h vecindex.Hit) ([]float32, error) {
 	found, ok, err := n.fetch(h)
+	if !ok && h.Created == 0 { // an order has named the row, which need not exist
+		return nil, err
+	}
 	if err != nil || !ok {
 		return nil, cmp.Or(err, errInconsistentIndex)
 	}
@@ -449,10 +489,16 @@ type searchRows struct {
 	*scan
 	env  *exec.Env
 	rows []types.Row // not yet returned
+	own  *ownRows    // follow them; may be nil
 	held int64       // bytes charged to the statement's memory
 }
 
-func (r *searchRows) Next(context.Context) ([]types.Row, error) {
+func (r *searchRows) Next(ctx context.Context) (_ []types.Row, err error) {
+	if len(r.rows) == 0 && r.own != nil {
+		if r.rows, err = r.own.next(ctx); err != nil {
+			return nil, err
+		}
+	}
 	if err := cmp.Or(r.s.r.checkRestart(), r.s.checkUnitsOwned(r.units)); err != nil {
 		return nil, err
 	}
@@ -469,5 +515,5 @@ func (r *searchRows) Next(context.Context) ([]types.Row, error) {
 func (r *searchRows) Close() error {
 	err := r.env.Grow(-r.held)
 	r.rows, r.held = nil, 0
-	return cmp.Or(r.scan.Close(), err)
+	return cmp.Or(r.own.close(), r.scan.Close(), err)
 }

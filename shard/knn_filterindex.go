@@ -9,7 +9,8 @@ import (
 	"github.com/heliosdb/helios/vecindex"
 )
 
-// narrowing decides when a filtered search should get the rows that may pass from a B-tree or an inverted
+// narrowing serves the searches of the lists that no order serves, as while one is built. It
+// decides when such a search should get the rows that may pass from a B-tree or an inverted
 // index, instead of reading each candidate to test it. It waits until the search has wasted part of what that
 // would cost, so a filter that passes the near rows, or whose results are cached, pays nothing. Costs are
 // measured in index entries.
@@ -31,22 +32,11 @@ const (
 // narrowedMax bounds the size of a set of filter keys, beyond which it would have too many false matches.
 var narrowedMax = threshold.Of("shard.narrowedMax", 1<<16, 16, 1<<10)
 
-// filterPaths returns access paths that together find all rows which pass a scan's filter, if it has any.
-func filterPaths(n *plan.Scan) []*plan.Access {
-	if n.Access != nil {
-		return []*plan.Access{n.Access}
-	}
-	return n.Union
-}
-
 // narrower returns the callback vecindex.Query.Narrow, which builds the set of keys that may pass the filter
 // once that is worth its cost. It returns nil if no index serves the filter.
 func (n *vectorSearch) narrower(ctx context.Context) func() (*vecindex.KeySet, error) {
 	w := &n.narrowing
-	if w.paths = filterPaths(n.n); len(w.paths) == 0 && n.by.Matches != nil {
-		w.paths = []*plan.Access{n.by.Matches}
-	}
-	if len(w.paths) == 0 || n.k == allRows || n.among != nil {
+	if w.paths = n.matchPaths(); len(w.paths) == 0 || n.k == allRows {
 		return nil
 	}
 	guessed := slices.ContainsFunc(w.paths, (*plan.Access).Inverted) // the planner has no statistics of terms
@@ -63,13 +53,14 @@ func (n *vectorSearch) narrower(ctx context.Context) func() (*vecindex.KeySet, e
 			return nil, nil
 		}
 		limit := min(max(4*expected, 8*wasted), narrowedMax) + 1
-		m := matchCounter{left: limit, set: new(vecindex.KeySet)}
+		set := new(vecindex.KeySet)
+		m := matchCounter{left: limit, visit: set.Add}
 		err := m.addAll(ctx, n.env, n.scan, w.paths)
 		if w.spent += limit - m.left; err != nil || m.left == 0 {
 			w.minExpected = 2 * limit
 			return nil, err
 		}
-		w.keys, w.set = max(limit-m.left, 1), m.set
-		return m.set, nil
+		w.keys, w.set = max(limit-m.left, 1), set
+		return set, nil
 	}
 }

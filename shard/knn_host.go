@@ -29,6 +29,8 @@ type VectorStatus struct {
 	Measured     int       // number of rows at the last calibration; 0 before the first
 	MeasuredAt   time.Time // time of the last calibration
 	Recall       float64   // recall that it measured for the default target; 0 if unknown
+	OrderedBy    string    // the B-trees in whose order it also keeps codes, separated by commas
+	OrderedBytes int64     // the size of those in memory
 }
 
 // VectorIndexes describes the vector indexes in memory, ordered by table and name.
@@ -87,6 +89,12 @@ func (s vectorHost) PauseApply() (resume func()) {
 
 func (s vectorHost) Writers(table catalog.StorageID) []txn.ID {
 	return s.locks.Writers(string(tablecodec.TableLock(table)))
+}
+
+func (s vectorHost) OldestPrepared() hlc.Timestamp {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.txns.OldestLocked()
 }
 
 func (s vectorHost) LogDrop(ctx context.Context, lo, hi []byte) error {

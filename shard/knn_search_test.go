@@ -37,8 +37,8 @@ func TestNearestUnlisted(t *testing.T) {
 	}
 }
 
-// TestNearestUndecided holds that a search reads the table when its transaction has written many rows,
-// and uses the index beside a few, or beside prepared rows that it does not see.
+// TestNearestUndecided holds that a search uses the index beside the rows that its transaction has written, and
+// beside prepared rows that it does not see.
 func TestNearestUndecided(t *testing.T) {
 	db := openSQL(t, vfs.NewMem())
 	defer closeShard(t, db.Shard)
@@ -47,20 +47,20 @@ func TestNearestUndecided(t *testing.T) {
 	s.run("CREATE INDEX near ON v USING hnsw (e vector_l2_ops)")
 	db.ready("near")
 	const query = "SELECT id FROM v ORDER BY e <-> '[1000,1]' LIMIT 1"
-	by := func(who *sqlSession, want bool, when string) {
+	by := func(who *sqlSession, when string) {
 		t.Helper()
 		who.expect(query, "1000")
-		if got := strings.Contains(who.run("EXPLAIN ANALYZE "+query), "Vector Index near:"); got != want {
-			t.Errorf("%s: searched by the index is %v", when, got)
+		if plan := who.run("EXPLAIN ANALYZE " + query); !strings.Contains(plan, "Vector Index near:") {
+			t.Errorf("%s: the index is not searched:\n%s", when, plan)
 		}
 	}
-	for rows, few := range map[int]bool{100: true, 5000: false} {
+	for _, rows := range []int{100, 5000} {
 		other.run(fmt.Sprintf("BEGIN; INSERT INTO v SELECT g, ARRAY[g, 1]::vector FROM generate_series(3001, 3000 + %d) g", rows))
-		by(other, few, fmt.Sprintf("%d rows of its own", rows))
+		by(other, fmt.Sprintf("%d rows of its own", rows))
 		other.run("PREPARE TRANSACTION 'many'")
-		by(s, true, fmt.Sprintf("%d rows prepared", rows))
+		by(s, fmt.Sprintf("%d rows prepared", rows))
 		s.run("ROLLBACK PREPARED 'many'")
-		by(s, true, "none")
+		by(s, "none")
 	}
 }
 

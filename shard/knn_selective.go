@@ -3,7 +3,6 @@ package shard
 import (
 	"cmp"
 	"context"
-	"slices"
 
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/threshold"
@@ -14,28 +13,37 @@ import (
 )
 
 // filterIsSelective reports whether other indexes show that the filter matches so few rows that comparing
-// them all is faster than searching lists. If B-trees find the rows and those may be stored out of line, it
-// sets n.among to their keys, because a cached vector costs far less than reading such a row.
+// them all is faster than searching lists. It sets n.minMatches to those that it has counted.
 func (n *vectorSearch) filterIsSelective(ctx context.Context, env *exec.Env) (bool, error) {
 	paths := filterPaths(n.n)
 	if len(paths) == 0 {
 		return false, nil
 	}
 	most := n.view.ComparedMost(n.k)
-	if n.name != "" && n.view.HasMatches(n.name, most) {
+	if n.minMatches >= most || n.name != "" && n.view.HasMatches(n.name, most) {
 		return false, nil
 	}
 	m := matchCounter{left: most}
-	if n.k != allRows && n.t.HasSummaries() && !slices.ContainsFunc(paths, (*plan.Access).Inverted) {
-		m.keys = []string{}
+	err := m.addAll(ctx, env, n.scan, paths)
+	n.minMatches = m.found
+	return err == nil && m.left > 0, err
+}
+
+// filterPaths returns access paths that together find all rows which pass a scan's filter, if it has any.
+func filterPaths(n *plan.Scan) []*plan.Access {
+	if n.Access != nil {
+		return []*plan.Access{n.Access}
 	}
-	if err := m.addAll(ctx, env, n.scan, paths); err != nil || m.left == 0 {
-		n.minMatches = m.found
-		return false, err
+	return n.Union
+}
+
+// matchPaths is filterPaths with a path that the planner has found too costly for reading rows.
+func (n *vectorSearch) matchPaths() []*plan.Access {
+	paths := filterPaths(n.n)
+	if len(paths) == 0 && n.by.Matches != nil {
+		return []*plan.Access{n.by.Matches}
 	}
-	slices.Sort(m.keys) // several paths, or a stale entry, may lead to one row
-	n.among = slices.Compact(m.keys)
-	return true, nil
+	return paths
 }
 
 // memo returns the index's cache of this filter's results, or nil, and stores in it the number of matches
@@ -52,12 +60,11 @@ func (n *vectorSearch) memo() *vecindex.Memo {
 type matchCounter struct {
 	left  int // rows left until the limit; also 0 if a path is unusable
 	found int
-	keys  []string         // of the rows, without the table's prefix; nil if they are not collected
-	set   *vecindex.KeySet // collects the keys instead, unless it is nil
+	visit func(key []byte) // gets the key of each row, without the table's prefix; may be nil
 	key   []byte           // buffer
 }
 
-// matchesMax is the number of keys above which matches only counts.
+// matchesMax bounds the matches whose keys a search collects.
 var matchesMax = threshold.Of("shard.matchesMax", 1<<16, 8, 256)
 
 // addAll counts the rows of each path. It sets m.left to 0 if they are too many, or if a path cannot be used.
@@ -78,7 +85,7 @@ func (m *matchCounter) addAll(ctx context.Context, env *exec.Env, c *scan, paths
 
 func (m *matchCounter) add(ctx context.Context, env *exec.Env, c *scan, a *plan.Access) error {
 	if a.Inverted() {
-		found, err := countCandidates(ctx, env, c, a, m.left, m.set)
+		found, err := countCandidates(ctx, env, c, a, m.left, m.visit)
 		m.left, m.found = m.left-found, m.found+found
 		return err
 	}
@@ -102,10 +109,7 @@ func (m *matchCounter) add(ctx context.Context, env *exec.Env, c *scan, a *plan.
 
 // collect records the row key of an entry of the index by. If by is nil, key is a row key already.
 func (m *matchCounter) collect(t *table, by *tablecodec.Index, key []byte) (err error) {
-	if len(m.keys) == matchesMax {
-		m.keys = nil
-	}
-	if m.keys == nil && m.set == nil {
+	if m.visit == nil {
 		return nil
 	}
 	if by != nil {
@@ -114,25 +118,8 @@ func (m *matchCounter) collect(t *table, by *tablecodec.Index, key []byte) (err 
 		}
 		key = m.key
 	}
-	if key = key[tablecodec.IndexPrefixBytes:]; m.set != nil {
-		m.set.Add(key)
-	} else {
-		m.keys = append(m.keys, string(key))
-	}
+	m.visit(key[tablecodec.IndexPrefixBytes:])
 	return nil
-}
-
-// find runs the query on the index, restricted to n.among if that is set. It adds the keys that the index
-// cannot answer for to uncertain.
-func (n *vectorSearch) find(q vecindex.Query, uncertain map[string]bool) (vecindex.Found, error) {
-	if n.among == nil {
-		return n.view.Search(q)
-	}
-	found, unknown, err := n.view.SearchAmong(q, n.among)
-	for _, key := range unknown {
-		uncertain[key] = true
-	}
-	return found, err
 }
 
 // recordReads adds all rows that the search chooses from to a serializable transaction's read set. A search
@@ -142,12 +129,7 @@ func (n *vectorSearch) recordReads() {
 	if reads == nil {
 		return
 	}
-	for _, key := range n.among {
-		reads.Key(append(tablecodec.TablePrefix(n.t.Rel.StorageID()), key...))
-	}
-	if n.among == nil {
-		for _, r := range n.unitRanges() {
-			reads.Range(r.lo, r.hi)
-		}
+	for _, r := range n.unitRanges() {
+		reads.Range(r.lo, r.hi)
 	}
 }

@@ -22,7 +22,10 @@ func TestFewMatchesUseCachedVectors(t *testing.T) {
 		"SELECT id FROM v WHERE n = 3 OR id IN (703, 704)" + order + "4", "SELECT n FROM v WHERE id BETWEEN 690 AND 710" + order + "9",
 		"SELECT id FROM v WHERE n = -1" + order + "4",
 	}
-	if plan := s.run("EXPLAIN ANALYZE " + searches[0]); !strings.Contains(plan, "few rows: rows compared=20 rows read=0") {
+	for _, search := range searches {
+		s.awaitOrdered(search)
+	}
+	if plan := s.run("EXPLAIN ANALYZE " + searches[0]); !strings.Contains(plan, "rows read=0") {
 		t.Error(plan)
 	}
 	old.run("BEGIN ISOLATION LEVEL REPEATABLE READ")

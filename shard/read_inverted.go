@@ -15,7 +15,6 @@ import (
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
-	"github.com/heliosdb/helios/vecindex"
 )
 
 var _ exec.TermCounter = (*source)(nil)
@@ -58,9 +57,9 @@ func (v *invertedScan) close() error {
 	return cmp.Or(v.candidates.Close(), v.rows.Close())
 }
 
-// countCandidates counts the candidate rows of an access path through inverted indexes, up to limit. It adds
-// their keys to set, unless that is nil.
-func countCandidates(ctx context.Context, env *exec.Env, c *scan, a *plan.Access, limit int, set *vecindex.KeySet) (n int, err error) {
+// countCandidates counts the candidate rows of an access path through inverted indexes, up to limit. It passes
+// their keys to visit, unless that is nil.
+func countCandidates(ctx context.Context, env *exec.Env, c *scan, a *plan.Access, limit int, visit func(key []byte)) (n int, err error) {
 	one := *c.n
 	one.Access = a
 	candidates, err := postings.Open(ctx, env, c.s.view(), &one, c.units.has)
@@ -72,8 +71,8 @@ func countCandidates(ctx context.Context, env *exec.Env, c *scan, a *plan.Access
 		if key, err = candidates.Next(ctx); key == nil {
 			break
 		}
-		if set != nil {
-			set.Add(key[tablecodec.IndexPrefixBytes:])
+		if visit != nil {
+			visit(key[tablecodec.IndexPrefixBytes:])
 		}
 	}
 	return n, sqlError(cmp.Or(err, candidates.Close()))

@@ -22,6 +22,8 @@ type Room struct {
 	fine       atomic.Int64
 	conditions atomic.Int64
 	reserved   atomic.Int64
+	ordered    atomic.Int64  // bytes of all orders
+	orders     atomic.Int64  // their number
 	refused    atomic.Int64  // bytes of vectors that did not fit since the last eviction for them
 	age        atomic.Uint32 // counts evictions
 	memos      memos
@@ -40,7 +42,7 @@ func (m *Room) Limit() int64 { return m.limit }
 
 // Used returns the bytes in use, including reservations.
 func (m *Room) Used() int64 {
-	return m.codes.Load() + m.vectors.Load() + m.fine.Load() + m.conditions.Load() + m.reserved.Load()
+	return m.codes.Load() + m.vectors.Load() + m.fine.Load() + m.conditions.Load() + m.reserved.Load() + m.ordered.Load()
 }
 
 // Reserve takes up to the given bytes out of the budget for other work, until release is called. It evicts

@@ -60,19 +60,30 @@ var finePairs = func() (pairs [256][2]float32) {
 
 // fineBound returns a lower bound of a row's distance by its fine code.
 func (s *search) fineBound(r *row, code []byte, at ranked) float32 {
-	s.levels = grow(s.levels[:0], s.v.c.size)
-	levels, packed := s.levels, code[fineHeader:]
-	pairs := unsafe.Slice((*[2]float32)(levels), len(packed))
-	for i, b := range packed {
-		pairs[i] = finePairs[b]
-	}
+	levels := s.fineLevels(code)
 	product := distance.Dot(levels, s.rotated)
 	if s.v.c.Metric != distance.InnerProduct {
 		product -= distance.Dot(levels, s.v.centre(at.at))
 	}
+	return s.fineBoundOf(code, r.square, product, s.terms(at))
+}
+
+// fineLevels decodes the levels of a fine code. They are valid until the next call.
+func (s *search) fineLevels(code []byte) []float32 {
+	s.levels = grow(s.levels[:0], s.v.c.size)
+	packed := code[fineHeader:]
+	pairs := unsafe.Slice((*[2]float32)(s.levels), len(packed))
+	for i, b := range packed {
+		pairs[i] = finePairs[b]
+	}
+	return s.levels
+}
+
+// fineBoundOf is fineBound, given the row's squared distance from the centre and the product of its levels with
+// the query.
+func (s *search) fineBoundOf(code []byte, square, product float32, t distance.CodeTerms) float32 {
 	scale, deviation := math.Float32frombits(binary.LittleEndian.Uint32(code)), math.Float32frombits(binary.LittleEndian.Uint32(code[4:]))
-	t := s.terms(at)
-	return t.Square*r.square + t.Base - t.Product*scale*product - t.Error*deviation*max(1, fineSigmas/s.sigmas)
+	return t.Square*square + t.Base - t.Product*scale*product - t.Error*deviation*max(1, fineSigmas/s.sigmas)
 }
 
 // refine replaces the bounds of sorted candidates of the backlog by those of their fine codes, and

@@ -166,6 +166,7 @@ type scratch struct {
 
 	prefilter prefilter
 	states    []listState // by centre, like dots
+	flat      flatMemory
 }
 
 var scratches = sync.Pool{New: func() any { return new(scratch) }}
@@ -453,14 +454,17 @@ func (s *search) plain(l *list) error {
 
 // rounding bounds the rounding error of the query's squared distance from a centre, which is a difference of
 // numbers that may be far greater.
-func (s *search) rounding(at ranked) float32 {
-	return 1e-5 * (s.square + s.v.norms[at.at-int(FirstList)])
-}
+func (s *search) rounding(at ranked) float32 { return s.roundingFor(s.v.norms[at.at-int(FirstList)]) }
+
+// roundingFor is rounding for a centre of a squared length.
+func (s *search) roundingFor(norm float32) float32 { return 1e-5 * (s.square + norm) }
 
 // terms returns the coefficients that turn a code of the list into a lower bound of its row's distance. They
 // include a margin for rounding.
-func (s *search) terms(at ranked) distance.CodeTerms {
-	rounding := s.rounding(at)
+func (s *search) terms(at ranked) distance.CodeTerms { return s.termsWith(at, s.rounding(at)) }
+
+// termsWith is terms for any centre. Of at it uses only the square and the dot.
+func (s *search) termsWith(at ranked, rounding float32) distance.CodeTerms {
 	away := float32(math.Sqrt(float64(at.square + rounding)))
 	switch s.v.c.Metric {
 	case distance.InnerProduct:
@@ -538,7 +542,7 @@ func (s *search) load(r *row) (v []float32, ok bool, err error) {
 	} else {
 		v, err = s.Load(r.key)
 	}
-	if err != nil {
+	if err != nil || v == nil && r.created == 0 { // see SearchOrdered
 		return nil, false, err
 	}
 	if len(v) != s.v.c.Dims {

@@ -19,6 +19,9 @@ func (v *Indexes) Commit(b *storage.Batch, ts hlc.Timestamp) {
 	v.Sets.note(b, ts)
 	var buf [1]indexOps
 	for _, o := range v.groupByIndex(buf[:0], b, ts) {
+		if len(o.orders.list()) > 0 && changesRows(b) {
+			o.orders.note(o.ops)
+		}
 		v.apply(o.openIndex, o.ops)
 	}
 	clear(v.scratch[:]) // lets the record be garbage collected
@@ -64,6 +67,7 @@ func (v *Indexes) Resolve(gid string, ts hlc.Timestamp) error {
 				ops = append(ops, vecindex.Op{Key: k, Value: in.Value, Time: uint64(ts), Delete: in.Tombstone, Moved: in.At(ts).WriteTime != ts})
 			}
 		}
+		o.orders.note(ops)
 		v.apply(o, ops)
 		v.update(o, func() error { o.index.Release(gid); return nil })
 		delete(o.prepared, gid)

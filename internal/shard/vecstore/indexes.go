@@ -10,6 +10,7 @@ package vecstore
 import (
 	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -51,6 +52,8 @@ type Indexes struct {
 	turn    chan struct{}  // holds one token; a backfill runs only while it has the token
 	scratch [4]vecindex.Op // the applier's buffer, which saves small records an allocation
 
+	orderCount atomic.Uint64 // numbers the orders
+
 	warmed       atomic.Bool // a pass of the maintenance worker has left nothing to warm
 	stillWarming bool        // belongs to the worker: its pass has left some
 	presorter    presorter   // belongs to the worker
@@ -89,6 +92,9 @@ type Host interface {
 	LogDrop(ctx context.Context, lo, hi []byte) error
 	// Writers returns the open transactions that hold a table's lock.
 	Writers(table catalog.StorageID) []txn.ID
+	// OldestPrepared returns the least prepare timestamp of the unresolved transactions and their parts, or
+	// hlc.Max if there are none.
+	OldestPrepared() hlc.Timestamp
 	// NewSorter returns a sorter that spills to the node's disk.
 	NewSorter() *extsort.Sorter
 	// SpareBytes returns how much optional work may write before the disk counts as low.
@@ -134,6 +140,8 @@ type openIndex struct {
 	counting rowCount         // likewise; of the table, during the backfill
 
 	presortAfter time.Time // likewise; until then packing reads rows one by one
+
+	orders orderSet
 
 	broken atomic.Bool // the index rejected a change, so searches must scan the table
 
@@ -223,12 +231,13 @@ func (v *Indexes) Reset() error {
 	for _, o := range v.mu.open {
 		v.evictLocked(o)
 	}
-	return v.openStored()
+	return errors.Join(clearSpills(v.host.Store()), v.openStored())
 }
 
 func (v *Indexes) evictLocked(o *openIndex) {
 	delete(v.mu.open, o.oid)
 	v.count.Add(-1)
+	o.orders.close()
 	o.index.Close()
 }
 

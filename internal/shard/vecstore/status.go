@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -24,6 +25,8 @@ type Status struct {
 	Measured     int       // number of rows at the last calibration; 0 before the first
 	MeasuredAt   time.Time // time of the last calibration
 	Recall       float64   // recall that it measured for the default target; 0 if unknown
+	OrderedBy    string    // the B-trees in whose order it also keeps codes, separated by commas
+	OrderedBytes int64     // the size of those in memory
 }
 
 // Statuses describes the indexes in memory, ordered by table and name.
@@ -57,6 +60,8 @@ func (o *openIndex) status(store *storage.Store) Status {
 	status := Status{
 		Ready: state.Ready, Rows: v.Rows(), Lists: v.Lists(), Bytes: v.Bytes(), Measured: int(state.Rows), Recall: float64(state.Recall),
 	}
+	names, bytes := o.orders.describe()
+	status.OrderedBy, status.OrderedBytes = strings.Join(names, ", "), bytes
 	if state.MeasuredAt != 0 {
 		status.MeasuredAt = hlc.Timestamp(state.MeasuredAt).Time()
 	}

@@ -1,0 +1,277 @@
+package vecindex
+
+import (
+	"cmp"
+	"slices"
+	"sort"
+	"strings"
+	"sync"
+
+	"github.com/heliosdb/helios/distance"
+	"github.com/heliosdb/helios/internal/threshold"
+)
+
+// Lists follow the geometry of the vectors, so the rows of one tenant lie a few in each, and a search for them
+// would visit nearly all. An Ordered keeps a second code of each row by the key of a B-tree instead. All its codes
+// are relative to one centre, so a range of keys is one flat scan, and no split of a list concerns it.
+
+// Ordered holds the codes of an index's row versions in the order of other keys.
+//
+// Its owner must Add every version that a snapshot may see, before a search at that snapshot. Nothing else bears
+// on a result: a search looks each candidate up at its snapshot, so members that are stale or repeated only
+// cost time. It is safe for concurrent use, except that one goroutine calls Tidy and Close.
+type Ordered struct {
+	c      *coder
+	centre []float32
+	cache  orderCache
+
+	write sync.Mutex // serializes changes of the chunks; taken before mu
+	mu    struct {
+		sync.RWMutex
+		chunks []*chunk // ascending; the first begins at the empty key
+	}
+}
+
+// chunk has the members from one key up to the next chunk's. Ordered.mu guards recent, ends and dueAt.
+type chunk struct {
+	from   string
+	packed *packed             // nil if it has none
+	recent run                 // added since it was packed, in no order
+	ends   map[memberID]uint64 // when members were replaced or deleted
+	dueAt  uint64              // the horizon from which packing drops many members; 0 if none does
+}
+
+// memberID names a member.
+type memberID struct {
+	key     string
+	created uint64
+}
+
+// Member is a row version in an Ordered.
+type Member struct {
+	Key     []byte // its position, which ends with the row's key
+	RowKey  int    // the length of that
+	Created uint64
+	Vector  []float32 // nil for NULL
+}
+
+// chunkRows is the number of members that a chunk is packed for. It is split at twice as many.
+var chunkRows = threshold.Of("vecindex.chunkRows", 256, 4, 64)
+
+// NewOrdered returns an empty Ordered for the index, or nil if that has no lists yet. It counts against the index's
+// Room until Close, and keeps in spill what does not fit.
+func (v *View) NewOrdered(spill Spill) *Ordered {
+	centre, rows := make([]float32, v.c.size), 0
+	for i, l := range v.lists.from(int(FirstList)) {
+		if !v.hasCentre(l) || l.size() <= 0 {
+			continue
+		}
+		rows += l.size()
+		weight := float32(l.size()) / float32(rows)
+		for d, x := range v.centre(i + int(FirstList)) {
+			centre[d] += weight * (x - centre[d])
+		}
+	}
+	if rows == 0 {
+		return nil
+	}
+	o := &Ordered{c: v.c, centre: centre, cache: orderCache{room: v.x.cache.budget, spill: spill}}
+	o.mu.chunks = []*chunk{{}}
+	o.cache.room.orders.Add(1)
+	return o
+}
+
+// position returns the index of the chunk that a key belongs in. mu or write must be held.
+func (o *Ordered) position(key []byte) int {
+	return sort.Search(len(o.mu.chunks), func(i int) bool { return o.mu.chunks[i].from > string(key) }) - 1
+}
+
+// Add adds a row version, and copies what it keeps.
+func (o *Ordered) Add(m Member) {
+	k, fine, void := o.encode(m.Vector)
+	o.write.Lock()
+	defer o.write.Unlock()
+	c := o.mu.chunks[o.position(m.Key)]
+	next := c.recent // searches read only as far as their copy of it reaches
+	next.add(m.Key, memberInfo{created: m.Created, rowKey: uint32(m.RowKey), void: void}, fine, o.c)
+	next.encode(next.len()-1, k)
+	o.cache.count(next.bytes() - c.recent.bytes())
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	c.recent = next
+}
+
+// encode returns the codes of a vector. void reports that it has no distance from any query.
+func (o *Ordered) encode(vector []float32) (k code, fine []byte, void bool) {
+	b := o.c.buffer()
+	defer o.c.buffers.Put(b)
+	b.floats = grow(b.floats[:0], o.c.size)
+	if len(vector) != o.c.Dims || !o.c.rotate(b.floats, vector) {
+		k = noCode
+		k.bits = make([]uint64, o.c.size/64)
+		return k, nil, len(vector) != o.c.Dims || o.c.Metric == distance.Cosine
+	}
+	k = o.c.encode(b.floats, o.centre)
+	return k, o.c.encodeFine(b.floats, o.centre), false
+}
+
+// endBytes approximates the memory of an entry of chunk.ends without its key.
+const endBytes = 64
+
+// End records that a member's version was replaced or deleted at a time, so that later snapshots skip it.
+func (o *Ordered) End(key []byte, created, at uint64) {
+	o.write.Lock()
+	defer o.write.Unlock()
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	c := o.mu.chunks[o.position(key)]
+	before := len(c.ends)
+	c.end(memberID{string(key), created}, at)
+	o.cache.count(int64(len(c.ends)-before) * int64(endBytes+len(key)))
+}
+
+func (c *chunk) end(v memberID, at uint64) {
+	if c.ends == nil {
+		c.ends = map[memberID]uint64{}
+	}
+	if c.ends[v] = at; c.dueAt == 0 && 8*len(c.ends) > c.len() {
+		for _, at := range c.ends {
+			c.dueAt = max(c.dueAt, at)
+		}
+	}
+}
+
+func (c *chunk) len() int {
+	if c.packed == nil {
+		return c.recent.len()
+	}
+	return c.packed.rows + c.recent.len()
+}
+
+// unpackedBytes returns the memory of a chunk that only packing frees.
+func (c *chunk) unpackedBytes() int64 {
+	bytes := c.recent.bytes()
+	for v := range c.ends {
+		bytes += int64(endBytes + len(v.key))
+	}
+	return bytes
+}
+
+// Size returns the number of members, including stale ones, and their bytes in memory.
+func (o *Ordered) Size() (members int, bytes int64) {
+	o.mu.RLock()
+	defer o.mu.RUnlock()
+	for _, c := range o.mu.chunks {
+		members += c.len()
+	}
+	return members, o.cache.bytes.Load()
+}
+
+// Tidy packs the chunks that have changed much, without the members that ended at or below the horizon, and
+// then keeps the Ordered within its share of the cache. After an error the Ordered must be closed.
+func (o *Ordered) Tidy(horizon uint64) error {
+	defer o.cache.room.evictFor(0)
+	for _, c := range o.chunksWhere(func(c *chunk) bool { return 4*c.recent.len() >= chunkRows || c.dueAt != 0 && c.dueAt <= horizon }) {
+		if err := o.pack(c, horizon); err != nil {
+			return err
+		}
+	}
+	if err := o.trim(); err != nil || o.cache.excess() <= 0 {
+		return err
+	}
+	for _, c := range o.chunksWhere(func(c *chunk) bool { return 16*c.recent.len() >= chunkRows }) {
+		if err := o.pack(c, horizon); err != nil {
+			return err
+		}
+	}
+	return o.trim()
+}
+
+func (o *Ordered) chunksWhere(wanted func(*chunk) bool) (out []*chunk) {
+	o.mu.RLock()
+	defer o.mu.RUnlock()
+	for _, c := range o.mu.chunks {
+		if wanted(c) {
+			out = append(out, c)
+		}
+	}
+	return out
+}
+
+// pack replaces a chunk by sorted ones. Searches that have the old chunk go on with it.
+func (o *Ordered) pack(c *chunk, horizon uint64) error {
+	var old run
+	if c.packed != nil {
+		var err error
+		if old, err = o.whole(c.packed); err != nil {
+			return err
+		}
+	}
+	o.write.Lock()
+	next := o.divide(c, c.survivors(&old, horizon))
+	o.mu.Lock()
+	at := o.position([]byte(c.from))
+	if next[0].len() == 0 && at > 0 { // the chunk before takes over its keys
+		next = nil
+	}
+	o.mu.chunks = slices.Replace(o.mu.chunks, at, at+1, next...)
+	o.mu.Unlock()
+	bytes := -c.unpackedBytes()
+	for _, n := range next {
+		o.cache.inherit(n.packed, c.packed)
+		bytes += n.unpackedBytes() + n.packed.bytes()
+	}
+	o.cache.count(bytes)
+	o.write.Unlock()
+	return o.cache.discard(c.packed)
+}
+
+// place is a member in a run.
+type place struct {
+	*run
+	at int
+}
+
+func (p place) id() memberID { return memberID{p.key(p.at), p.infos[p.at].created} }
+
+func (p place) compare(o place) int {
+	a, b := p.id(), o.id()
+	return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.created, b.created))
+}
+
+// survivors returns the distinct members of a chunk that a snapshot above the horizon may see, in key order.
+func (c *chunk) survivors(packed *run, horizon uint64) []place {
+	all := make([]place, 0, c.len())
+	for _, r := range []*run{packed, &c.recent} {
+		for i := range r.len() {
+			p := place{r, i}
+			if at, ended := c.ends[p.id()]; !ended || at > horizon {
+				all = append(all, p)
+			}
+		}
+	}
+	slices.SortFunc(all, place.compare)
+	return slices.CompactFunc(all, func(a, b place) bool { return a.compare(b) == 0 })
+}
+
+// divide returns at least one chunk with the sorted members of c. The versions of one key stay together.
+func (o *Ordered) divide(c *chunk, members []place) (out []*chunk) {
+	for from := c.from; ; from = strings.Clone(members[0].id().key) {
+		n := len(members)
+		if n >= 2*chunkRows {
+			for n = chunkRows; n < len(members) && members[n].id().key == members[n-1].id().key; {
+				n++
+			}
+		}
+		next := &chunk{from: from, packed: newPacked(members[:n], o.c)}
+		for _, p := range members[:n] {
+			v := p.id()
+			if at, ended := c.ends[v]; ended {
+				next.end(memberID{strings.Clone(v.key), v.created}, at)
+			}
+		}
+		if out, members = append(out, next), members[n:]; len(members) == 0 {
+			return out
+		}
+	}
+}

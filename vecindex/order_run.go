@@ -1,0 +1,140 @@
+package vecindex
+
+import (
+	"sort"
+	"unsafe"
+
+	"github.com/heliosdb/helios/distance"
+)
+
+// run has some members of an Ordered as arrays, in the layout of their scan. A copy shares the arrays, and the
+// original may append beyond their length.
+type run struct {
+	codes   []uint64 // in groups, see package distance
+	factors []float32
+	infos   []memberInfo
+	keys    []byte
+	fine    []byte // zeros for a member without; nil in a packed run, whose fine codes are cached apart
+}
+
+type memberInfo struct {
+	created uint64
+	end     uint32 // of its key in run.keys
+	rowKey  uint32 // the length of the row's key, with which that ends
+	void    bool   // it has no distance
+}
+
+func (r *run) len() int { return len(r.infos) }
+
+func (r *run) bytes() int64 {
+	return int64(8*cap(r.codes) + 4*cap(r.factors) + int(unsafe.Sizeof(memberInfo{}))*cap(r.infos) + cap(r.keys) + cap(r.fine))
+}
+
+// key returns the i-th member's key, which points into the run.
+func (r *run) key(i int) string {
+	from := uint32(0)
+	if i > 0 {
+		from = r.infos[i-1].end
+	}
+	key := r.keys[from:r.infos[i].end]
+	return unsafe.String(unsafe.SliceData(key), len(key))
+}
+
+// rowKey returns the key of the i-th member's row, which points into the run.
+func (r *run) rowKey(i int) []byte {
+	info := r.infos[i]
+	return r.keys[info.end-info.rowKey : info.end]
+}
+
+// square returns the i-th member's squared distance from the centre.
+func (r *run) square(i int) float32 {
+	const group = distance.CodeGroup
+	return r.factors[(i/group*int(distance.Factors)+int(distance.FactorSquare))*group+i%group]
+}
+
+// search returns the position of the first member at or after a key. The run must be sorted.
+func (r *run) search(key []byte) int {
+	return sort.Search(r.len(), func(i int) bool { return r.key(i) >= string(key) })
+}
+
+// add appends a member without its one-bit code. fine may be nil.
+func (r *run) add(key []byte, info memberInfo, fine []byte, c *coder) {
+	r.keys = append(r.keys, key...)
+	info.end = uint32(len(r.keys))
+	r.infos = append(r.infos, info)
+	if fine == nil {
+		fine = make([]byte, c.fineBytes())
+	}
+	r.fine = append(r.fine, fine...)
+}
+
+// encode stores a member's one-bit code. Positions must be filled in order.
+func (r *run) encode(at int, k code) {
+	l := list{codes: r.codes, factors: r.factors}
+	l.encode(at, k)
+	r.codes, r.factors = l.codes, l.factors
+}
+
+// packed is a sorted run that never changes. Its two blobs are evicted separately.
+type packed struct {
+	rows, keyBytes int
+	coarse, fine   blob
+}
+
+// newPacked returns a packed run of sorted members, or nil if there are none.
+func newPacked(members []place, c *coder) *packed {
+	if len(members) == 0 {
+		return nil
+	}
+	p, words, size := &packed{rows: len(members)}, c.size/64, c.fineBytes()
+	for _, m := range members {
+		p.keyBytes += len(m.key(m.at))
+	}
+	coarse, fine := aligned(p.coarseBytes(c)), aligned(p.rows*size)
+	r := p.layOver(coarse, c)
+	r.keys = r.keys[:0]
+	for i, m := range members {
+		copyLane(r.codes, i, m.codes, m.at, words)
+		copyLane(r.factors, i, m.factors, m.at, int(distance.Factors))
+		copy(fine[i*size:], m.fine[m.at*size:][:size])
+		r.keys, r.infos[i] = append(r.keys, m.key(m.at)...), m.infos[m.at]
+		r.infos[i].end = uint32(len(r.keys))
+	}
+	p.coarse.data.Store(&coarse)
+	p.fine.data.Store(&fine)
+	return p
+}
+
+// bytes returns the memory of a new packed run, which may be nil.
+func (p *packed) bytes() int64 {
+	if p == nil {
+		return 0
+	}
+	return int64(len(*p.coarse.data.Load()) + len(*p.fine.data.Load()))
+}
+
+func (p *packed) coarseBytes(c *coder) int {
+	return inGroups(p.rows)*(c.size/8+4*int(distance.Factors)) + p.rows*int(unsafe.Sizeof(memberInfo{})) + p.keyBytes
+}
+
+// layOver returns the run whose arrays are the coarse blob's bytes. Only this process reads those, so they are
+// in its own byte order.
+func (p *packed) layOver(data []byte, c *coder) (r run) {
+	r.codes, data = carve[uint64](data, inGroups(p.rows)*c.size/64)
+	r.factors, data = carve[float32](data, inGroups(p.rows)*int(distance.Factors))
+	r.infos, r.keys = carve[memberInfo](data, p.rows)
+	return r
+}
+
+// carve returns the first n elements in data, which must be aligned for them, and the bytes that follow.
+func carve[T uint64 | float32 | memberInfo](data []byte, n int) ([]T, []byte) {
+	var element T
+	rest := data[n*int(unsafe.Sizeof(element)):]
+	return unsafe.Slice((*T)(unsafe.Pointer(unsafe.SliceData(data))), n), rest
+}
+
+// aligned returns n zero bytes at an address that suits a uint64.
+func aligned(n int) []byte {
+	words := make([]uint64, (n+7)/8)
+	return unsafe.Slice((*byte)(unsafe.Pointer(unsafe.SliceData(words))), n)
+}

@@ -1,0 +1,89 @@
+package vecindex
+
+import (
+	"bytes"
+	"slices"
+	"sort"
+)
+
+// KeyRange is the keys from Lo to before Hi. A nil Hi is no end.
+type KeyRange struct{ Lo, Hi []byte }
+
+func (r KeyRange) endsBy(key string) bool { return r.Hi != nil && string(r.Hi) <= key }
+
+// Selection is the members that an Ordered had in some ranges at one moment. It serves one search.
+type Selection struct {
+	// Rows counts the members of the chunks that the ranges cover entirely, so it is up to about a thousand too
+	// low for each range.
+	Rows int
+
+	o     *Ordered
+	parts []part
+}
+
+// part is a chunk that a Selection meets.
+type part struct {
+	*chunk
+	ranges  []KeyRange // those that meet it
+	covered bool       // by one of them
+	added   run        // chunk.recent at the time
+	hasEnds bool
+
+	sorted run // of chunk.packed, once a search has loaded it
+}
+
+// Select returns the members in some ranges, which it may reorder and overwrite.
+func (o *Ordered) Select(ranges []KeyRange) *Selection {
+	ranges = disjoint(ranges)
+	sel := &Selection{o: o}
+	o.mu.RLock()
+	defer o.mu.RUnlock()
+	chunks := o.mu.chunks
+	for i, r := range ranges {
+		for at := o.position(r.Lo); at < len(chunks) && !r.endsBy(chunks[at].from); at++ {
+			c := chunks[at]
+			if last := len(sel.parts) - 1; last >= 0 && sel.parts[last].chunk == c {
+				sel.parts[last].ranges = sel.parts[last].ranges[:len(sel.parts[last].ranges)+1]
+				continue
+			}
+			covered := string(r.Lo) <= c.from && (r.Hi == nil || at+1 < len(chunks) && chunks[at+1].from <= string(r.Hi))
+			if sel.parts = append(sel.parts, part{chunk: c, ranges: ranges[i : i+1], covered: covered, added: c.recent, hasEnds: len(c.ends) > 0}); covered {
+				sel.Rows += c.len()
+			}
+		}
+	}
+	return sel
+}
+
+// disjoint sorts ranges, drops the empty ones and merges those that overlap.
+func disjoint(ranges []KeyRange) []KeyRange {
+	slices.SortFunc(ranges, func(a, b KeyRange) int { return bytes.Compare(a.Lo, b.Lo) })
+	out := ranges[:0]
+	for _, r := range ranges {
+		switch last := len(out) - 1; {
+		case r.Hi != nil && bytes.Compare(r.Hi, r.Lo) <= 0:
+		case last < 0 || out[last].Hi != nil && bytes.Compare(out[last].Hi, r.Lo) < 0:
+			out = append(out, r)
+		case r.Hi == nil || out[last].Hi != nil && bytes.Compare(out[last].Hi, r.Hi) < 0:
+			out[last].Hi = r.Hi
+		}
+	}
+	return out
+}
+
+// has reports whether a key of the part's chunk is in one of its ranges.
+func (p *part) has(key string) bool {
+	i := sort.Search(len(p.ranges), func(i int) bool { return !p.ranges[i].endsBy(key) })
+	return i < len(p.ranges) && string(p.ranges[i].Lo) <= key
+}
+
+// endedBy reports whether a member of a part is known to be replaced or deleted at a snapshot.
+func (sel *Selection) endedBy(p *part, m place, at uint64) bool {
+	if !p.hasEnds {
+		return false
+	}
+	sel.o.mu.RLock()
+	defer sel.o.mu.RUnlock()
+	end, ok := p.ends[m.id()]
+	return ok && end <= at
+}

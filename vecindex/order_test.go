@@ -1,0 +1,146 @@
+package vecindex
+
+import (
+	"encoding/binary"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"testing"
+
+	"github.com/heliosdb/helios/distance"
+	"github.com/heliosdb/helios/internal/test/vectordata"
+)
+
+// memorySpill is a Spill in a map.
+type memorySpill struct{ sync.Map }
+
+func (s *memorySpill) Put(id uint64, data []byte) error { s.Store(id, slices.Clone(data)); return nil }
+func (s *memorySpill) Delete(id uint64) error           { s.Map.Delete(id); return nil }
+
+func (s *memorySpill) Get(id uint64, f func([]byte)) error {
+	if data, ok := s.Load(id); ok {
+		f(data.([]byte))
+	}
+	return nil
+}
+
+func tenantKey(tenant int) []byte { return binary.BigEndian.AppendUint32(nil, uint32(tenant)) }
+
+func tenantRange(tenant int) KeyRange { return KeyRange{tenantKey(tenant), tenantKey(tenant + 1)} }
+
+func tenantMember(tenant, row int, created uint64, vector []float32) Member {
+	return Member{Key: append(tenantKey(tenant), rowKey(row)...), RowKey: len(rowKey(row)), Created: created, Vector: vector}
+}
+
+// TestOrderedCounts searches tenants of unequal size, with their codes in memory and spilled. A search scans the
+// tenant's codes and no list, compares few rows, and keeps its recall.
+func TestOrderedCounts(t *testing.T) {
+	data, rows := vectordata.NewEmbeddings(128, 1), make([][]float32, 6000)
+	tenantOf := func(row int) int { return []int{0, 0, 0, 0, 1, 1, 2, 3 + row/8%50}[row%8] }
+	for i := range rows {
+		rows[i], _ = data.At(i)
+	}
+	for _, m := range []distance.Metric{distance.L2, distance.Cosine, distance.InnerProduct} {
+		x := built(t, m, rows)
+		for _, limit := range []int64{1 << 30, 128 << 10} {
+			v := x.View()
+			o := v.NewOrdered(new(memorySpill))
+			o.cache.room = NewRoom(limit)
+			for i, vector := range rows {
+				o.Add(tenantMember(tenantOf(i), i, 1, vector))
+			}
+			if err := o.Tidy(0); err != nil {
+				t.Fatal(err)
+			}
+			const searches = 60
+			hits, compared := 0, 0
+			for n := range searches {
+				q, _ := data.At(-2 - n)
+				var own [][]float32
+				var ids []int
+				for i, vector := range rows {
+					if tenantOf(i) == n%6 {
+						own, ids = append(own, vector), append(ids, i)
+					}
+				}
+				f, _, err := v.SearchOrdered(Query{Vector: q, K: 10, At: 1, Recall: 0.98, Load: loader(rows)}, o.Select([]KeyRange{tenantRange(n % 6)}))
+				if err != nil || f.Lists != 0 || f.Codes != len(own) || len(f.Hits) != 10 {
+					t.Fatalf("%v: %d hits, %+v for %d rows: %v", m, len(f.Hits), f.Stats, len(own), err)
+				}
+				for _, i := range truth(m, own, q, 10) {
+					if slices.ContainsFunc(f.Hits, func(h Hit) bool { return rowOf(h.Key) == ids[i] }) {
+						hits++
+					}
+				}
+				compared += f.Compared
+			}
+			recall, used := float64(hits)/(10*searches), o.cache.room.Used()
+			if t.Log(m, limit, recall, compared/searches, used); recall < 0.98 || compared > 40*searches || used > limit/2 {
+				t.Errorf("%v in %d bytes: recall %.3f, %d rows compared, %d bytes used", m, limit, recall, compared/searches, used)
+			}
+			if o.Close(); o.cache.room.Used() != 0 {
+				t.Errorf("a closed order keeps %d bytes", o.cache.room.Used())
+			}
+		}
+	}
+}
+
+// TestOrderedVersions changes the tenants and vectors of rows, and compares searches of random ranges at old and
+// new snapshots with a model. Packing drops the members that no snapshot sees.
+func TestOrderedVersions(t *testing.T) {
+	type state struct {
+		tenant  int
+		created uint64
+		vector  []float32
+	}
+	const rows, tenants = 1500, 12
+	set, random := vectordata.Images(2*rows, 1), rand.New(rand.NewPCG(1, 2))
+	x := built(t, distance.L2, set.Rows[:rows])
+	o := x.View().NewOrdered(new(memorySpill))
+	o.cache.room = NewRoom(256 << 10)
+	clear(x.mu.rows) // so that the search reads every row from the model
+	history := [][]state{nil, make([]state, rows)}
+	for i := range rows {
+		history[1][i] = state{i % tenants, 1, set.Rows[i]}
+		o.Add(tenantMember(i%tenants, i, 1, set.Rows[i]))
+	}
+	for now := uint64(2); now < 60; now++ {
+		next := slices.Clone(history[now-1])
+		for _, i := range random.Perm(rows)[:100] {
+			if old := next[i]; old.tenant >= 0 && i%10 > 0 { // some ends are never learned
+				o.End(tenantMember(old.tenant, i, 0, nil).Key, old.created, now)
+			}
+			if next[i] = (state{random.IntN(tenants+2) - 2, now, set.Rows[random.IntN(2*rows)]}); next[i].tenant >= 0 {
+				o.Add(tenantMember(next[i].tenant, i, now, next[i].vector))
+			}
+		}
+		history = append(history, next)
+		horizon := max(now, 4) - 3
+		at, a, b := horizon+random.Uint64N(now-horizon+1), random.IntN(tenants), random.IntN(tenants)
+		selection := o.Select([]KeyRange{tenantRange(a), tenantRange(b), tenantRange(a)})
+		matches := func(key string) bool { return slices.Contains([]int{a, b}, history[at][rowOf(key)].tenant) }
+		f, _, err := x.View().SearchOrdered(Query{
+			Vector: set.Queries[0], K: 20, At: at, Recall: 0.999999,
+			Load:   func(key string) ([]float32, error) { return history[at][rowOf(key)].vector, nil },
+			Accept: func(key string, _ []float32) (bool, error) { return matches(key), nil },
+		}, selection)
+		var got, want []float64
+		for i, s := range history[at] {
+			if matches(string(rowKey(i))) {
+				want = append(want, x.c.measure(set.Queries[0], s.vector))
+			}
+		}
+		for _, h := range f.Hits {
+			got = append(got, h.Distance)
+		}
+		if slices.Sort(want); err != nil || len(got) < 20 || !slices.Equal(got[:20], want[:20]) {
+			t.Fatalf("at %d of %d: got %v, want %v: %v", at, now, got, want[:20], err)
+		}
+		if err := o.Tidy(horizon); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if members, _ := o.Size(); members > 2*rows {
+		t.Errorf("%d members for %d rows", members, rows)
+	}
+}
