@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/heliosdb/helios/cluster"
 )
 
 // searchOften creates the indexed table seen, and runs enough filtered searches for some to be sampled.
@@ -54,6 +56,24 @@ func TestObservedRecallOfPartitions(t *testing.T) {
 		mustExec(t, conn, "SELECT id FROM seen ORDER BY e <-> '[3,4]' LIMIT 5")
 	}
 	awaitSelected(t, conn, "SELECT count(*) FROM helios.vector_recall WHERE samples > 0 AND table_name IN ('low', 'high')", "2")
+}
+
+// TestObservedRecallOfRelayedSearches holds that the shard checks the searches that a router does not see.
+func TestObservedRecallOfRelayedSearches(t *testing.T) {
+	t.Parallel()
+	p := newPair(t)
+	conn := p.sharded(2)
+	mustExec(t, conn, "SET helios.default_strategy = 'auto'")
+	mustExec(t, conn, `CREATE TABLE seen (id int PRIMARY KEY, e vector(2));
+		INSERT INTO seen SELECT g, ARRAY[g % 17, g % 19]::vector FROM generate_series(1, 200) g;
+		CREATE INDEX ON seen USING hnsw (e vector_l2_ops);
+		CREATE FUNCTION nearest(v vector) RETURNS SETOF int LANGUAGE plpgsql STABLE AS
+			$$ BEGIN RETURN QUERY SELECT id FROM seen ORDER BY e <-> v LIMIT 5; END $$`)
+	for range 24 {
+		mustExec(t, conn, "SELECT * FROM nearest('[3,4]')")
+	}
+	home := p.nodes[nodeID(cluster.ShardID(count(t, conn, "SELECT shard FROM helios.groups")), "a")]
+	awaitSelected(t, p.connect(home.sqlAddr), "SELECT table_name, observed_recall FROM helios.vector_recall", "seen|1")
 }
 
 // TestTextSearchInBranch: a branch has its parent's configurations, and merges its own.

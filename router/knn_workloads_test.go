@@ -1,12 +1,16 @@
 package router_test
 
 import (
+	"context"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/heliosdb/helios/internal/monitor/recall"
 	"github.com/heliosdb/helios/internal/test/sample"
@@ -240,5 +244,35 @@ func TestShortfallsAreMadeUp(t *testing.T) {
 				t.Errorf("recall %.3f after the checks %+v", got.Mean(), status)
 			}
 		})
+	}
+}
+
+// TestChecksShareScans has the monitor check 40 searches. Ten share a scan, and get the recall that they have alone.
+func TestChecksShareScans(t *testing.T) {
+	set := vectordata.Workload{Seed: 1, Dims: 32, Copies: 1, Queries: vectordata.LikeRows}.Generate(6000, 60)
+	_, s := newSearched(t, layout{"l2", false, true}, set.Rows)
+	s.must("SET helios.recall_target = 0.5")
+	s.recall(s.exam(set.Queries[:20])) // the monitor takes none of the first
+	want := s.recall(s.exam(set.Queries[20:])).Mean()
+	scans := func() int {
+		n, _ := strconv.Atoi(strings.Fields(s.must("SELECT seq_scan FROM pg_stat_user_tables WHERE relname = 'v'"))[0])
+		return n
+	}
+	before := scans()
+	s.exam(set.Queries[:1])
+	each := scans() - before
+	ctx, stop := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	running.Go(func() { s.monitor.Run(ctx) })
+	defer running.Wait()
+	defer stop()
+	for began := time.Now(); len(s.monitor.Statuses()) == 0 || s.monitor.Statuses()[0].Checked < 40; time.Sleep(10 * time.Millisecond) {
+		if time.Since(began) > 3*time.Minute {
+			t.Fatalf("the monitor has %+v", s.monitor.Statuses())
+		}
+	}
+	got, spent := s.monitor.Statuses()[0], scans()-before-each
+	if t.Log(want, each, spent); got.Samples != 40 || math.Abs(got.Mean()-want) > 0.01 || want == 1 || each == 0 || spent > 4*each {
+		t.Errorf("%d checks have found %.3f of %.3f, with %d scans where one has %d", got.Samples, got.Mean(), want, spent, each)
 	}
 }

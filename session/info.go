@@ -35,6 +35,8 @@ type Info struct {
 	notice func(*types.Error)
 	status func(name, value string)
 
+	relayed atomic.Bool // a router's session runs a client's statement
+
 	atClose []func()
 
 	tracker *tracker // nil if the session's statements are not tracked

@@ -26,9 +26,10 @@ func recallKey(rel *catalog.Relation, target float64, shape string) recall.Key {
 	return key
 }
 
-// recallMonitor is nil for a router's session on a shard, since the router monitors the whole search.
+// recallMonitor is nil for a router's session on a shard, since the router monitors the whole search. It
+// does not see into a statement that it relays, so then the shard does.
 func (i *Info) recallMonitor() *recall.Monitor {
-	if i.host == nil || i.Login == RouterRole {
+	if i.host == nil || i.Login == RouterRole && !i.relayed.Load() {
 		return nil
 	}
 	return i.host.options.Recall
@@ -80,11 +81,18 @@ func (r searcher) sample(ctx context.Context, env *exec.Env, scan *plan.Scan) re
 			bytes += len(*args[n])
 		}
 	}
-	return recall.Sample{Bytes: bytes, Check: func(ctx context.Context) (float64, bool) {
+	sample := recall.Sample{Bytes: bytes, Check: func(ctx context.Context) (float64, bool) {
 		var e recall.Estimate
 		err := types.Guarded(func() error { return r.measure(ctx, &e, text, args) })
 		return e.Mean(), err == nil && e.Samples > 0 // after DDL or REVOKE, or during a failover, a search may fail
 	}}
+	if batch, ok := r.batchFor(scan); ok {
+		if q, err := exec.EvalConst(ctx, scan.Nearest.Query, env); err == nil && !q.IsNull() {
+			sample.Search = recall.Search{Text: text, Args: args, Query: types.ToText(scan.Nearest.Query.Type(), q), K: int(k.AsInt())}
+			sample.Kind, sample.CheckAll, sample.Bytes = batch.kind(), batch.check, bytes+len(sample.Search.Query)
+		}
+	}
+	return sample
 }
 
 // open begins a session with the searcher's role and settings.

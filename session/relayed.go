@@ -64,6 +64,7 @@ func (r *standIn) begin(text string) (err error) {
 	clear(s.repeated.current) // of other clients
 	s.lastDrawn = 0
 	r.active, r.own, r.report, r.refusal, r.notices = true, s.values, relay.Report{ID: r.request.ID}, nil, 0
+	s.info.relayed.Store(true)
 	r.become(r.client.obeyed)
 	return nil
 }
@@ -102,6 +103,7 @@ func (r *standIn) end() {
 		s.info.ParameterStatus(relay.ReportParameter, r.report.String())
 	}
 	r.active = false
+	s.info.relayed.Store(false)
 	r.become(r.own)
 }
 

@@ -37,6 +37,20 @@ type Sample struct {
 	// empty, or the search can no longer run.
 	Check func(ctx context.Context) (recall float64, ok bool)
 	Bytes int // of memory that Check retains
+
+	// CheckAll, unless it is nil, checks the searches of several samples of one key and Kind for about the
+	// cost of one. It omits those that Check would not count.
+	CheckAll func(ctx context.Context, searches []Search) (recalls []float64)
+	Kind     string
+	Search   Search
+}
+
+// Search has the values in which samples of one kind differ.
+type Search struct {
+	Text  string // of its query
+	Args  []*string
+	Query string // the vector
+	K     int
 }
 
 const (
@@ -219,7 +233,7 @@ func (m *Monitor) Run(ctx context.Context) {
 func (m *Monitor) checkFor(ctx context.Context, d time.Duration) {
 	for n, end := 0, time.Now().Add(d); ctx.Err() == nil; n++ {
 		began := time.Now()
-		if n >= lullChecks && !began.Before(end) || !m.CheckNext(ctx) {
+		if n >= lullChecks && !began.Before(end) || !m.checkSome(ctx, decideEvery) {
 			return
 		}
 		retry.Sleep(ctx, time.Duration(float64(time.Since(began))*(1/duty-1))) //nolint:errcheck // the loop looks
@@ -241,22 +255,45 @@ func (m *Monitor) forgetIdle() {
 
 // CheckNext checks one sample, and reports whether there was one. It must not
 // run beside Run or itself.
-func (m *Monitor) CheckNext(ctx context.Context) bool {
+func (m *Monitor) CheckNext(ctx context.Context) bool { return m.checkSome(ctx, 1) }
+
+// checkSome is CheckNext with further samples that can be checked together, up to most in all.
+func (m *Monitor) checkSome(ctx context.Context, most int) bool {
 	s, sample := m.next()
 	if s == nil {
 		return false
 	}
 	began := time.Now()
-	recall, ok := sample.Check(ctx)
+	var recalls []float64
+	if others := m.takeAlike(s, sample, most); len(others) > 0 {
+		recalls = sample.CheckAll(ctx, append(others, sample.Search))
+	} else if recall, ok := sample.Check(ctx); ok {
+		recalls = append(recalls, recall)
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	s.turn = m.mu.turn + max(time.Since(began), time.Microsecond)
-	if m.mu.turns[s.key.owner()] = s.turn; ok {
+	m.mu.turns[s.key.owner()] = s.turn
+	for _, recall := range recalls {
 		s.control.observe(recall)
 		s.checked, s.last = s.checked+1, time.Now()
-		s.aim.Store(new(s.control.aim))
 	}
+	s.aim.Store(new(s.control.aim))
 	return true
+}
+
+// takeAlike takes random samples that can be checked together with one, so that they are at most most. It takes
+// no more than the controller needs for its next decision, since all run with the present aim.
+func (m *Monitor) takeAlike(s *series, sample Sample, most int) (others []Search) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	most = min(most, decideEvery-s.control.seen%decideEvery)
+	for tries := 0; sample.CheckAll != nil && len(others)+1 < most && len(s.queue) > 0 && tries < 4*most; tries++ {
+		if i := rand.IntN(len(s.queue)); s.queue[i].CheckAll != nil && s.queue[i].Kind == sample.Kind {
+			others = append(others, m.takeLocked(s, i).Search)
+		}
+	}
+	return others
 }
 
 // next takes a sample of the key whose turn it is. Tables get equal time (start-time fair queueing),
