@@ -284,6 +284,9 @@ func (n *vectorSearch) search(ctx context.Context, ix *vecindex.Index, at uint64
 	if q.Refusals > 0 && n.narrowing.keys == 0 {
 		n.s.t.reportRejected(shardproto.RefusedAt(found.Refused))
 	}
+	if by := n.ordered.by; by != nil && n.ordered.selection != nil { // so that nobody drops it as unused
+		n.s.e.scanCounter(by.OID).scans.Add(1)
+	}
 	count := n.s.e.scanCounter(n.x.OID)
 	count.scans.Add(1)
 	count.rows.Add(int64(len(out)))

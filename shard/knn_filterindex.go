@@ -19,7 +19,6 @@ type narrowing struct {
 	minExpected int // matches to expect after an attempt that found too many
 	spent       int // index entries read by attempts
 	keys        int // size of the set; 0 before there is one
-	set         *vecindex.KeySet
 }
 
 const (
@@ -60,7 +59,7 @@ func (n *vectorSearch) narrower(ctx context.Context) func() (*vecindex.KeySet, e
 			w.minExpected = 2 * limit
 			return nil, err
 		}
-		w.keys, w.set = max(limit-m.left, 1), set
+		w.keys = max(limit-m.left, 1)
 		return set, nil
 	}
 }

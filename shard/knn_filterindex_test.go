@@ -3,9 +3,7 @@ package shard
 import (
 	"fmt"
 	"regexp"
-	"slices"
 	"strconv"
-	"strings"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -57,46 +55,4 @@ func TestFilterIndexNarrowsSearch(t *testing.T) {
 		old.expect(search("tenant = %d", 14), before)
 	}
 	old.run("COMMIT")
-}
-
-// TestFilterSetIsRemembered holds that searches for one tenant soon read no entries of its btree, and that the
-// index learns nothing from a transaction's own rows or an old snapshot.
-func TestFilterSetIsRemembered(t *testing.T) {
-	db := sqlOn(t, openSlots(t, vfs.NewMem(), testSlots, func(o *Options) {
-		o.VectorCacheBytes, o.StoredLists = 300<<10, func() bool { return false }
-	}))
-	defer closeShard(t, db.Shard)
-	s, writer, old := db.session(), db.session(), db.session()
-	s.run(`CREATE TABLE v (id int PRIMARY KEY, tenant int, e vector(64));
-		INSERT INTO v SELECT g, g % 20, (ARRAY[g, g % 7] || array_fill(0, '{62}'))::vector FROM generate_series(1, 4000) g`)
-	s.run("CREATE INDEX ON v (tenant); CREATE INDEX near ON v USING hnsw (e vector_l2_ops); ANALYZE v")
-	db.ready("near")
-	search := func(at int) string {
-		return fmt.Sprintf("SELECT id FROM v WHERE tenant = 0 ORDER BY e <-> '[%d%s]' LIMIT 2", at, strings.Repeat(",0", 63))
-	}
-	narrows := func(s *sqlSession, at int) bool {
-		return strings.Contains(s.run("EXPLAIN ANALYZE "+search(at)), "filter keys=")
-	}
-	old.run("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM v")
-	s.run("UPDATE v SET tenant = 0 WHERE id = 3001")
-	writer.run("BEGIN; UPDATE v SET tenant = 1 WHERE id = 3200; UPDATE v SET tenant = 0 WHERE id = 3201")
-	if got := []bool{narrows(old, 110), narrows(old, 310), narrows(writer, 510)}; slices.Contains(got, false) {
-		t.Errorf("the first searches have built a set: %v", got)
-	}
-	writer.run("ROLLBACK")
-	for at := 710; at < 2800; at += 200 {
-		if narrows(s, at) {
-			t.Errorf("the search at %d has built a set again", at)
-		}
-		s.same(search(at + 3))
-	}
-	s.expect(search(3007), "3001|3000")
-	old.expect(search(3007), "3000|3020")
-	s.expect(search(3202), "3200|3220")
-	old.run("COMMIT")
-
-	s.run("DELETE FROM v WHERE tenant = 0 AND id > 100")
-	if plan := s.run("EXPLAIN ANALYZE " + search(3000)); !strings.Contains(plan, "matches few rows") {
-		t.Errorf("after most matches have gone:\n%s", plan)
-	}
 }

@@ -23,18 +23,12 @@ type filterSweep struct {
 	notRejected  map[string]bool // true for rows that pass, false for those on which the filter raised an error
 }
 
-// sweepFilter improves the index's cache of filter results after a search. It stores the search's set of
-// matching keys, if there is one, and evaluates the filter on part of the table once searches have wasted
-// enough reads.
+// sweepFilter improves the index's cache of filter results after a search of the lists. It evaluates the filter on
+// part of the table once searches have wasted enough reads.
 func (n *vectorSearch) sweepFilter(ctx context.Context, q vecindex.Query) error {
-	w, wasted := &n.narrowing, min(n.fetched, n.rejected)
-	if w.set == nil {
-		wasted += w.spent / entriesPerRead
-	} else {
-		if err := cmp.Or(n.s.r.checkRestart(), n.s.checkUnitsOwned(n.units)); err != nil { // the set may lack a row
-			return err
-		}
-		n.view.SweepBy(q.Memo, q.At, w.set, w.spent, q.Skip)
+	wasted := min(n.fetched, n.rejected)
+	if n.narrowing.keys == 0 {
+		wasted += n.narrowing.spent / entriesPerRead
 	}
 	return n.view.Sweep(q.Memo, q.At, wasted, func(from string, rows int) (string, func(string) (bool, bool), error) {
 		var attrs []int

@@ -35,44 +35,62 @@ func BenchmarkTenantSearch(b *testing.B) {
 		o.Dir, o.CacheBytes, o.VectorCacheBytes = b.TempDir(), 256*int64(rows), *tenantCache*int64(rows)
 	}))
 	defer closeShard(b, db.Shard)
-	s := db.session()
 	loadTenants(b, db, data, rows)
-	type filter struct {
-		name, where    string
-		first, tenants int
-	}
-	filters, first := []filter{{"all", "$2::int >= 0", 0, 1}}, 0
+	all := &tenantFilter{name: "all", data: data, tenants: 1}
+	filters, first := []*tenantFilter{all}, 0
 	for _, k := range tenantShares {
-		filters, first = append(filters, filter{fmt.Sprint(float64(k.share)/100, "%"), "tenant = $2", first, k.tenants}), first+k.tenants
+		filters = append(filters, &tenantFilter{fmt.Sprint(float64(k.share)/100, "%"), "WHERE tenant = $2", data, first, k.tenants, 0})
+		first += k.tenants
 	}
-	filters = append(filters, filter{"range-1%", "tenant BETWEEN $2 AND $2 + 9", 26, 140}, filter{"gin-1%", "tags @> ARRAY[$2::int]", 6, 20})
-	queries := 0
-	search := func(f filter) (text string, query []float32, tenant int) {
-		queries++
-		query, _ = data.At(-2 - queries)
-		text, tenant = "SELECT id, body FROM v WHERE "+f.where+" ORDER BY e <=> $1 LIMIT 10", f.first+queries%f.tenants
-		return strings.Replace(text, "WHERE $2::int >= 0", "", 1), query, tenant
+	filters = append(filters, &tenantFilter{"range-1%", "WHERE tenant BETWEEN $2 AND $2 + 9", data, 26, 140, 0})
+	gin := &tenantFilter{"1%", "WHERE tags @> ARRAY[$2::int]", data, 6, 20, 0}
+	b.Run("btree", func(b *testing.B) { compareFilters(b, db.session(), filters) })
+	b.Run("gin", func(b *testing.B) { compareFilters(b, db.session(), []*tenantFilter{all, gin}) })
+}
+
+// tenantFilter makes searches whose $2 goes through some tenants, each with a new query.
+type tenantFilter struct {
+	name, where              string
+	data                     *vectordata.Embeddings
+	first, tenants, searches int
+}
+
+func (f *tenantFilter) text() string {
+	return "SELECT id, body FROM v " + f.where + " ORDER BY e <=> $1 LIMIT 10"
+}
+
+func (f *tenantFilter) next() (query []float32, tenant int) {
+	f.searches++
+	query, _ = f.data.At(-2 - f.searches)
+	return query, f.first + f.searches%f.tenants
+}
+
+func (f *tenantFilter) params() [][]byte {
+	query, tenant := f.next()
+	if f.where == "" {
+		return [][]byte{appendVector(nil, query)}
 	}
-	literal := func(f filter) string {
-		text, query, tenant := search(f)
-		return strings.NewReplacer("$1", "'"+strings.ReplaceAll(fmt.Sprint(query), " ", ",")+"'", "$2", strconv.Itoa(tenant), ", body", "").Replace(text)
-	}
+	return [][]byte{appendVector(nil, query), binary.BigEndian.AppendUint32(nil, uint32(tenant))}
+}
+
+func (f *tenantFilter) literal() string {
+	query, tenant := f.next()
+	return strings.NewReplacer("$1", "'"+strings.ReplaceAll(fmt.Sprint(query), " ", ",")+"'", "$2", strconv.Itoa(tenant), ", body", "").Replace(f.text())
+}
+
+// compareFilters reports the processor time of searches with each filter as a ratio to that with the first.
+func compareFilters(b *testing.B, s *sqlSession, filters []*tenantFilter) {
 	s.run("SET helios.recall_target = 0.98")
-	began := processorTime(b)
-	s.awaitOrdered(literal(filters[len(filters)-3]))
-	b.Logf("the first order took %v of processor time", time.Duration(processorTime(b)-began))
-	s.awaitOrdered(literal(filters[len(filters)-1]))
+	s.awaitOrdered(filters[len(filters)-1].literal())
 	for _, f := range filters {
-		text, _, _ := search(f)
-		prepare(b, s, f.name, text)
+		prepare(b, s, f.name, f.text())
 	}
 	spent := make([]int64, len(filters))
 	round := func() {
 		for i, f := range filters {
 			var params [20][][]byte
 			for n := range params {
-				_, query, tenant := search(f)
-				params[n] = [][]byte{appendVector(nil, query), binary.BigEndian.AppendUint32(nil, uint32(tenant))}[:min(i+1, 2)]
+				params[n] = f.params()
 			}
 			began := processorTime(b)
 			for _, p := range params {
@@ -88,11 +106,11 @@ func BenchmarkTenantSearch(b *testing.B) {
 		round()
 	}
 	b.ReportMetric(float64(spent[0])/20e3/float64(b.N), "all-cpu-µs")
-	for i, f := range filters {
-		b.ReportMetric(float64(spent[i])/float64(spent[0]), f.name+"/all")
-		if _, note, _ := strings.Cut(s.run("EXPLAIN ANALYZE "+literal(f)), "Vector Index"); i > 0 {
-			b.Logf("%s: recall %.3f;%.100s", f.name, recallOfSearches(s, func() string { return literal(f) }), note)
-		}
+	for i, f := range filters[1:] {
+		b.ReportMetric(float64(spent[i+1])/float64(spent[0]), f.name+"/all")
+		_, note, _ := strings.Cut(s.run("EXPLAIN ANALYZE "+f.literal()), "Vector Index")
+		note, _, _ = strings.Cut(note, "|")
+		b.Logf("%s: recall %.3f;%s", f.name, recallOfSearches(s, f.literal), note)
 	}
 }
 

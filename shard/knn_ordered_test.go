@@ -19,7 +19,7 @@ import (
 // awaitOrdered repeats a search until an order serves it, and returns its plan.
 func (s *sqlSession) awaitOrdered(search string) string {
 	s.t.Helper()
-	for deadline := time.Now().Add(5 * time.Minute); ; time.Sleep(2 * time.Millisecond) {
+	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(2 * time.Millisecond) {
 		plan := s.run("EXPLAIN ANALYZE " + search)
 		if strings.Contains(plan, "in the order of") {
 			return plan
@@ -209,6 +209,38 @@ func TestOrderGetsArrivingRows(t *testing.T) {
 	s.awaitOrdered(search)
 	s.run("SET helios.recall_target = 0.9999")
 	s.expect(search, want)
+}
+
+// TestOrderAfterDefinitions changes what an order's keys and vectors were computed from.
+func TestOrderAfterDefinitions(t *testing.T) {
+	db := openSQL(t, vfs.NewMem())
+	defer closeShard(t, db.Shard)
+	s := db.session()
+	const fill = "INSERT INTO v SELECT g, g % 20, " + scattered + " FROM generate_series(1, 2000) g"
+	const function = "CREATE OR REPLACE FUNCTION team(int) RETURNS int LANGUAGE sql IMMUTABLE AS 'SELECT ($1 + %d) %% 30'"
+	s.run("CREATE TABLE v (id int PRIMARY KEY, tenant int, e vector(8)); " + fill + "; " + fmt.Sprintf(function, 0))
+	s.run("CREATE INDEX ON v (tenant); CREATE INDEX teams ON v (team(id)); CREATE INDEX near ON v USING hnsw (e vector_l2_ops); ANALYZE v")
+	const order = " ORDER BY e <-> '[1,1,1,1,1,1,1,1]' LIMIT 10"
+	searches := []string{"SELECT id FROM v WHERE tenant = 3" + order, "SELECT id FROM v WHERE team(id) = 3" + order}
+	for _, changes := range [][]string{
+		{"ALTER TABLE v ALTER tenant TYPE int USING (tenant + 1) % 20"},
+		{"ALTER TABLE v ALTER e TYPE vector(8) USING e * '[1,-1,1,-1,1,-1,1,-1]'"},
+		{"ALTER TABLE v ALTER tenant TYPE bigint"},
+		{"ALTER TABLE v ADD extra float DEFAULT random()", "UPDATE v SET tenant = 3 WHERE id % 9 = 0"},
+		{fmt.Sprintf(function, 1), "REINDEX INDEX teams"},
+		{fmt.Sprintf(function, 2), "REINDEX INDEX CONCURRENTLY teams"},
+		{"BEGIN; TRUNCATE v; " + strings.Replace(fill, "g % 20", "g % 19", 1) + "; COMMIT"},
+	} {
+		db.ready("near")
+		for _, search := range searches {
+			s.awaitOrdered(search)
+		}
+		for _, change := range changes {
+			s.run(change)
+		}
+		db.ready("near")
+		s.same(searches...)
+	}
 }
 
 // TestOrdersAreLimited filters by more B-trees than an index may have orders for.

@@ -10,7 +10,7 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// Room is the cache budget that indexes share for codes, vectors and memos. What does not fit is read from
+// Room is the cache budget that indexes share for codes, vectors, memos and orders. What does not fit is read from
 // the store each time. It evicts from the least recently searched lists first, and vectors before codes,
 // which are smaller and save more.
 //
@@ -24,6 +24,7 @@ type Room struct {
 	reserved   atomic.Int64
 	ordered    atomic.Int64  // bytes of all orders
 	orders     atomic.Int64  // their number
+	borrowed   atomic.Int64  // bytes that running searches have read of them, outside the budget
 	refused    atomic.Int64  // bytes of vectors that did not fit since the last eviction for them
 	age        atomic.Uint32 // counts evictions
 	memos      memos

@@ -29,16 +29,18 @@ type Ordered struct {
 	mu    struct {
 		sync.RWMutex
 		chunks []*chunk // ascending; the first begins at the empty key
+		floor  uint64   // older snapshots may see members that were dropped
 	}
 }
 
-// chunk has the members from one key up to the next chunk's. Ordered.mu guards recent, ends and dueAt.
+// chunk has the members from one key up to the next chunk's. Ordered.mu guards all but from and packed.
 type chunk struct {
-	from   string
-	packed *packed             // nil if it has none
-	recent run                 // added since it was packed, in no order
-	ends   map[memberID]uint64 // when members were replaced or deleted
-	dueAt  uint64              // the horizon from which packing drops many members; 0 if none does
+	from      string
+	packed    *packed             // nil if it has none
+	recent    run                 // added since it was packed, in no order
+	ends      map[memberID]uint64 // when members were replaced or deleted
+	endsBytes int64
+	dueAt     uint64 // the horizon from which packing drops many members; 0 if none does
 }
 
 // memberID names a member.
@@ -125,14 +127,17 @@ func (o *Ordered) End(key []byte, created, at uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	c := o.mu.chunks[o.position(key)]
-	before := len(c.ends)
+	before := c.endsBytes
 	c.end(memberID{string(key), created}, at)
-	o.cache.count(int64(len(c.ends)-before) * int64(endBytes+len(key)))
+	o.cache.count(c.endsBytes - before)
 }
 
 func (c *chunk) end(v memberID, at uint64) {
 	if c.ends == nil {
 		c.ends = map[memberID]uint64{}
+	}
+	if _, known := c.ends[v]; !known {
+		c.endsBytes += int64(endBytes + len(v.key))
 	}
 	if c.ends[v] = at; c.dueAt == 0 && 8*len(c.ends) > c.len() {
 		for _, at := range c.ends {
@@ -149,13 +154,7 @@ func (c *chunk) len() int {
 }
 
 // unpackedBytes returns the memory of a chunk that only packing frees.
-func (c *chunk) unpackedBytes() int64 {
-	bytes := c.recent.bytes()
-	for v := range c.ends {
-		bytes += int64(endBytes + len(v.key))
-	}
-	return bytes
-}
+func (c *chunk) unpackedBytes() int64 { return c.recent.bytes() + c.endsBytes }
 
 // Size returns the number of members, including stale ones, and their bytes in memory.
 func (o *Ordered) Size() (members int, bytes int64) {
@@ -167,32 +166,67 @@ func (o *Ordered) Size() (members int, bytes int64) {
 	return members, o.cache.bytes.Load()
 }
 
-// Tidy packs the chunks that have changed much, without the members that ended at or below the horizon, and
-// then keeps the Ordered within its share of the cache. After an error the Ordered must be closed.
+// Tidy packs the chunks that have changed much, without the members that ended at or below the horizon, and keeps
+// the Ordered within its share of the cache. After an error that must be closed.
 func (o *Ordered) Tidy(horizon uint64) error {
 	defer o.cache.room.evictFor(0)
-	for _, c := range o.chunksWhere(func(c *chunk) bool { return 4*c.recent.len() >= chunkRows || c.dueAt != 0 && c.dueAt <= horizon }) {
-		if err := o.pack(c, horizon); err != nil {
+	for i, p := range o.packings(horizon) {
+		if err := o.pack(p.chunk, p.horizon); err != nil {
 			return err
 		}
-	}
-	if err := o.trim(); err != nil || o.cache.excess() <= 0 {
-		return err
-	}
-	for _, c := range o.chunksWhere(func(c *chunk) bool { return 16*c.recent.len() >= chunkRows }) {
-		if err := o.pack(c, horizon); err != nil {
-			return err
+		if i%packsPerTrim == packsPerTrim-1 {
+			if err := o.trim(); err != nil {
+				return err
+			}
 		}
 	}
 	return o.trim()
 }
 
-func (o *Ordered) chunksWhere(wanted func(*chunk) bool) (out []*chunk) {
+var packsPerTrim = threshold.Of("vecindex.packsPerTrim", 64, 1, 8)
+
+// repacking is a chunk that is to be packed without the members that ended by a time.
+type repacking struct {
+	*chunk
+	horizon uint64
+	bytes   int64
+}
+
+// packings returns the chunks that are due. What is not packed cannot be spilled, so it adds the largest of the
+// others while those exceed half of the share. If their ends take the space, as under a pinned snapshot, it has
+// the ended members dropped, and older snapshots do without the Ordered.
+func (o *Ordered) packings(horizon uint64) (due []repacking) {
+	var others []repacking
+	over := -max(o.cache.room.limit/4/max(o.cache.room.orders.Load(), 1), deletedBytesMin)
+	o.mu.RLock()
+	for _, c := range o.mu.chunks {
+		switch p := (repacking{c, horizon, c.unpackedBytes()}); {
+		case 4*c.recent.len() >= chunkRows || c.dueAt != 0 && c.dueAt <= horizon:
+			due = append(due, p)
+		case p.bytes > 0:
+			if 2*c.endsBytes > p.bytes {
+				p.horizon = Never
+			}
+			others, over = append(others, p), over+p.bytes
+		}
+	}
+	o.mu.RUnlock()
+	if over > 0 {
+		slices.SortFunc(others, func(a, b repacking) int { return cmp.Compare(b.bytes, a.bytes) })
+	}
+	for ; over > 0; others = others[1:] {
+		due, over = append(due, others[0]), over-others[0].bytes
+	}
+	return due
+}
+
+// packedRuns returns the packed runs of all chunks.
+func (o *Ordered) packedRuns() (out []*packed) {
 	o.mu.RLock()
 	defer o.mu.RUnlock()
 	for _, c := range o.mu.chunks {
-		if wanted(c) {
-			out = append(out, c)
+		if c.packed != nil {
+			out = append(out, c.packed)
 		}
 	}
 	return out
@@ -210,6 +244,11 @@ func (o *Ordered) pack(c *chunk, horizon uint64) error {
 	o.write.Lock()
 	next := o.divide(c, c.survivors(&old, horizon))
 	o.mu.Lock()
+	for _, end := range c.ends {
+		if end <= horizon {
+			o.mu.floor = max(o.mu.floor, end)
+		}
+	}
 	at := o.position([]byte(c.from))
 	if next[0].len() == 0 && at > 0 { // the chunk before takes over its keys
 		next = nil

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // Spill stores the parts of an Ordered that do not fit in memory. They need not outlive the process. It must be
@@ -91,8 +93,16 @@ func (p *orderCache) read(b *blob, size int) (data []byte, err error) {
 	return data, err
 }
 
-// load is read for a search. It caches the blob if there is room.
-func (p *orderCache) load(b *blob, size int) ([]byte, error) {
+// borrowedMin is the memory that searches may hold of uncached blobs, however small the cache is.
+var borrowedMin = threshold.Of[int64]("vecindex.borrowedMin", 32<<20, 64<<10, 1<<20)
+
+// load is read for a search. It caches the blob if there is room, and otherwise adds its size to borrowed, which
+// the search takes off Room.borrowed at its end. It fails with ErrMany if searches hold a quarter of the Room's
+// budget that way.
+func (p *orderCache) load(b *blob, size int, borrowed *int64) ([]byte, error) {
+	if p.room.borrowed.Load() > max(p.room.limit/4, borrowedMin) {
+		return nil, ErrMany
+	}
 	data, err := p.read(b, size)
 	if err != nil {
 		return nil, err
@@ -103,7 +113,10 @@ func (p *orderCache) load(b *blob, size int) ([]byte, error) {
 		p.refused.Add(int64(size))
 	} else if !b.gone && b.data.CompareAndSwap(nil, &data) {
 		p.countLocked(int64(size))
+		return data, nil
 	}
+	*borrowed += int64(size)
+	p.room.borrowed.Add(int64(size))
 	return data, nil
 }
 
@@ -180,8 +193,8 @@ func (o *Ordered) trim() error {
 		idle uint32
 	}
 	var all []cached
-	for _, c := range o.chunksWhere(func(c *chunk) bool { return c.packed != nil }) {
-		for _, b := range []cached{{&c.packed.coarse, 0}, {&c.packed.fine, fineAgeMax}} {
+	for _, r := range o.packedRuns() {
+		for _, b := range []cached{{&r.coarse, 0}, {&r.fine, fineAgeMax}} {
 			if b.data.Load() != nil {
 				all = append(all, cached{b.blob, b.idle + now - b.seen.Load()})
 			}

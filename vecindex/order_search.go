@@ -20,6 +20,7 @@ type flatScan struct {
 	sel      *Selection
 	weights  distance.CodeTerms
 	residual []float32 // what the levels of a fine code are multiplied with
+	borrowed int64     // see orderCache.load
 	seen     map[string]bool
 	one      list // has the row that is compared
 }
@@ -49,17 +50,18 @@ const flatSigmas = 0.5
 // For a row that the index does not have in memory, LoadHit gets a Created of 0. It must then read the row at the
 // snapshot, and return nil if there is none or it has no vector. unknown has the keys of rows that may have no
 // distance, if the query needs such; the caller reads them. The search fails with ErrMany if it has looked up
-// q.Most rows, or cannot use the codes.
+// q.Most rows, or cannot use the codes for its query or snapshot.
 func (v *View) SearchOrdered(q Query, sel *Selection) (found Found, unknown []string, err error) {
 	memory := scratches.Get().(*scratch)
 	defer scratches.Put(memory)
 	defer memory.flat.reset()
 	q.Effort, q.Memo, q.Narrow, q.Refusals = 0, nil, nil, 0
 	f := &flatScan{search: v.begin(q, memory), flatMemory: &memory.flat, sel: sel, seen: map[string]bool{}}
-	if !f.codes || sel.o.c != v.c {
+	if !f.codes || sel.o.c != v.c || q.At < sel.floor {
 		return Found{}, nil, ErrMany
 	}
 	f.one = list{rows: []*row{nil}, ids: []uint32{noID}}
+	defer func() { sel.o.cache.room.borrowed.Add(-f.borrowed) }()
 	f.aim()
 	for i := range sel.parts {
 		if err := f.scanPart(&sel.parts[i]); err != nil {
@@ -120,7 +122,7 @@ func (f *flatScan) scanPart(p *part) (err error) {
 	data := o.cache.touch(&p.packed.coarse)
 	if data == nil {
 		f.Read++
-		if data, err = o.cache.load(&p.packed.coarse, p.packed.coarseBytes(o.c)); err != nil {
+		if data, err = o.cache.load(&p.packed.coarse, p.packed.coarseBytes(o.c), &f.borrowed); err != nil {
 			return err
 		}
 	}
@@ -256,7 +258,7 @@ func (f *flatScan) fineCode(i int) (_ []byte, err error) {
 	if last := i + fineReadFrom - 1; m.fine == nil && last < len(f.batch) {
 		if other, _ := f.member(f.batch[last].row()); other == p {
 			f.Read++
-			m.fine, err = o.cache.load(&p.packed.fine, p.packed.rows*size)
+			m.fine, err = o.cache.load(&p.packed.fine, p.packed.rows*size, &f.borrowed)
 		}
 	}
 	if m.fine == nil {

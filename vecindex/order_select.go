@@ -18,6 +18,7 @@ type Selection struct {
 	Rows int
 
 	o     *Ordered
+	floor uint64
 	parts []part
 }
 
@@ -39,6 +40,7 @@ func (o *Ordered) Select(ranges []KeyRange) *Selection {
 	o.mu.RLock()
 	defer o.mu.RUnlock()
 	chunks := o.mu.chunks
+	sel.floor = o.mu.floor
 	for i, r := range ranges {
 		for at := o.position(r.Lo); at < len(chunks) && !r.endsBy(chunks[at].from); at++ {
 			c := chunks[at]

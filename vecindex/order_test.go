@@ -1,7 +1,9 @@
 package vecindex
 
 import (
+	"cmp"
 	"encoding/binary"
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -142,5 +144,35 @@ func TestOrderedVersions(t *testing.T) {
 	}
 	if members, _ := o.Size(); members > 2*rows {
 		t.Errorf("%d members for %d rows", members, rows)
+	}
+}
+
+// TestOrderedUnderPin deletes rows while the horizon stands still. The ends stay within their share of the cache,
+// and a snapshot that would miss a dropped member is refused.
+func TestOrderedUnderPin(t *testing.T) {
+	defer func(was int64) { deletedBytesMin = was }(deletedBytesMin)
+	deletedBytesMin = 4 << 10
+	set := vectordata.Images(3000, 1)
+	v := built(t, distance.L2, set.Rows).View()
+	o := v.NewOrdered(new(memorySpill))
+	o.cache.room = NewRoom(64 << 10)
+	for i, vector := range set.Rows {
+		o.Add(tenantMember(0, i, 1, vector))
+	}
+	search := func(at uint64) error {
+		_, _, err := v.SearchOrdered(Query{Vector: set.Queries[0], K: 1, At: at, Load: loader(set.Rows)}, o.Select([]KeyRange{tenantRange(0)}))
+		return err
+	}
+	if err := cmp.Or(o.Tidy(0), search(1)); err != nil {
+		t.Fatal(err)
+	}
+	for i := range 2000 {
+		o.End(tenantMember(0, i, 0, nil).Key, 1, 2)
+	}
+	if err := cmp.Or(o.Tidy(0), search(2)); err != nil {
+		t.Fatal(err)
+	}
+	if err, room := search(1), o.cache.room; !errors.Is(err, ErrMany) || room.Used() > room.limit/2 || room.borrowed.Load() != 0 {
+		t.Errorf("the old snapshot gets %v, with %d bytes used and %d borrowed", err, room.Used(), room.borrowed.Load())
 	}
 }

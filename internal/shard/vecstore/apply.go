@@ -19,8 +19,11 @@ func (v *Indexes) Commit(b *storage.Batch, ts hlc.Timestamp) {
 	v.Sets.note(b, ts)
 	var buf [1]indexOps
 	for _, o := range v.groupByIndex(buf[:0], b, ts) {
-		if len(o.orders.list()) > 0 && changesRows(b) {
-			o.orders.note(o.ops)
+		if len(o.orders.list()) > 0 {
+			if !o.index.Ready() { // it is being rebuilt, so rows may have been written without entries
+				o.orders.lose()
+			}
+			o.orders.note(withoutReassigned(o.ops, b, ts))
 		}
 		v.apply(o.openIndex, o.ops)
 	}

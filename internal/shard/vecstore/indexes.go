@@ -5,6 +5,9 @@
 // every committed batch to both the store and the index. On a primary, a maintenance worker
 // backfills new indexes and reorganizes existing ones. It writes through the log, so standbys
 // receive the same changes.
+//
+// Each node also keeps an index's codes in the order of the B-trees by which its own searches filter
+// (orders.go).
 package vecstore
 
 import (

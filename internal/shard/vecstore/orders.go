@@ -224,6 +224,9 @@ func (r *order) fits(rel *catalog.Relation) bool {
 	if rel == own || rel == r.fitted.Load() {
 		return true
 	}
+	if r.layout.need == nil { // the B-tree has an expression, whose functions may have changed before a REINDEX
+		return false
+	}
 	has := func(x *tablecodec.Index) bool {
 		return x == nil || slices.ContainsFunc(append([]*catalog.Index{rel.PrimaryKey}, rel.Indexes...), func(y *catalog.Index) bool {
 			return y != nil && y.StorageID() == x.StorageID() && y.Where == x.Where && slices.EqualFunc(y.Keys, x.Keys, sameKey)

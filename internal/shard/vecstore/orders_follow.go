@@ -53,18 +53,28 @@ type noteQueue struct {
 // note queues the versions that ops write to a vector index for all its orders. Only the applier calls it.
 func (s *orderSet) note(ops []vecindex.Op) {
 	for _, r := range s.list() {
-		if !r.notes.add(ops) {
-			r.stop(errOrderObsolete)
+		if r.notes.count.Load() > int64(notesMax) {
+			r.lose(errOrderObsolete)
+		} else {
+			r.notes.add(ops)
 		}
 	}
 }
 
-// add reports false if the queue has overflowed.
-func (q *noteQueue) add(ops []vecindex.Op) bool {
-	if q.count.Load() > int64(notesMax) {
-		q.lost.Store(true)
-		return false
+// lose gives up all orders.
+func (s *orderSet) lose() {
+	for _, r := range s.list() {
+		r.lose(errOrderObsolete)
 	}
+}
+
+// lose gives up an order that may lack a version.
+func (r *order) lose(cause error) {
+	r.notes.lost.Store(true)
+	r.stop(cause)
+}
+
+func (q *noteQueue) add(ops []vecindex.Op) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	before := len(q.mu.notes)
@@ -82,7 +92,6 @@ func (q *noteQueue) add(ops []vecindex.Op) bool {
 		default:
 		}
 	}
-	return true
 }
 
 // take removes up to n of the oldest notes.
@@ -105,14 +114,17 @@ func (q *noteQueue) done(taken int, left []note) {
 	q.count.Add(int64(len(left) - taken))
 }
 
-// changesRows reports whether a batch writes or drops rows, and not only the lists that their entries name.
-func changesRows(b *storage.Batch) bool {
-	for op := range b.Ops() {
-		if op.Kind != storage.OpVersion || len(op.Key) > 0 && op.Key[0] == tablecodec.RowTag {
-			return true
+// withoutReassigned returns the ops of a batch, or none if it only assigns the entries of unchanged rows to lists.
+func withoutReassigned(ops []vecindex.Op, b *storage.Batch, ts hlc.Timestamp) []vecindex.Op {
+	if slices.ContainsFunc(ops, func(op vecindex.Op) bool { return op.Time == uint64(ts) && !vecindex.IsMeta(op.Key) }) {
+		return ops
+	}
+	for op := range b.Ops() { // a move copies entries together with their rows
+		if len(op.Key) > 0 && op.Key[0] == tablecodec.RowTag {
+			return ops
 		}
 	}
-	return false
+	return nil
 }
 
 // catchUp resolves all notes for a search, and returns the keys of those up to a time that the store cannot
@@ -177,8 +189,7 @@ func (r *order) resolve(n int, settled map[note]bool) (left []note, err error) {
 	notes, complete := r.notes.take(n), false
 	defer func() { // also after a panic
 		if !complete {
-			r.notes.lost.Store(true)
-			r.stop(cmp.Or(err, errOrderObsolete))
+			r.lose(cmp.Or(err, errOrderObsolete))
 		}
 		r.notes.done(len(notes), left)
 	}()
