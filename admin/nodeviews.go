@@ -117,6 +117,8 @@ func (v *NodeViews) rows(ctx context.Context, name string) ([]types.Row, error) 
 		return lostRows(v.ID, v.Shard, writes)
 	case vectorIndexes:
 		return v.vectorRows(), nil
+	case vectorOrders:
+		return vectorOrderRows(v), nil
 	case createIndex:
 		return v.buildRows(), nil
 	case replicationSlots:

@@ -37,6 +37,7 @@ const (
 	reshardJobs         = "reshard_jobs"
 	reshardMoves        = "reshard_moves"
 	vectorIndexes       = "vector_indexes"
+	vectorOrders        = "vector_orders"
 	vectorRecall        = "vector_recall"
 	createIndex         = "pg_stat_progress_create_index"
 	replicationSlots    = "pg_replication_slots"
@@ -102,6 +103,7 @@ var views = []view{
 	{16419, 16459, vectorIndexes, `node_id text, shard integer, table_name text, index_name text, state text, rows bigint,
 		lists integer, code_bytes bigint, measured_rows bigint, drift double precision, disk_bytes bigint,
 		measured_at timestamptz, estimated_recall double precision`},
+	{16436, 16476, vectorOrders, `node_id text, shard integer, table_name text, index_name text, ordered_by text, memory_bytes bigint`},
 	{16431, 16471, vectorRecall, `table_name text, table_oid oid, recall_target double precision, effective_target double precision,
 		samples integer, observed_recall double precision, recall_low double precision, recall_high double precision,
 		total_samples bigint, checked_at timestamptz, shape text`},

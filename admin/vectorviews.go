@@ -33,6 +33,22 @@ func (v *NodeViews) vectorRows() []types.Row {
 	return out
 }
 
+// vectorOrderRows are the rows of helios.vector_orders: the indexes whose codes this node also keeps in the order
+// of some filters.
+func vectorOrderRows(v *NodeViews) (out []types.Row) {
+	if v.DB == nil {
+		return nil
+	}
+	for _, x := range v.DB.VectorIndexes() {
+		if x.OrderedBy != "" {
+			out = append(out, types.Row{
+				types.Text(v.ID), types.Int(int64(v.Shard)), types.Text(x.Table), types.Text(x.Index), types.Text(x.OrderedBy), types.Int(x.OrderedBytes),
+			})
+		}
+	}
+	return out
+}
+
 // buildRows are the rows of pg_stat_progress_create_index. The work is the shard's own: it has
 // no process of a client.
 func (v *NodeViews) buildRows() []types.Row {

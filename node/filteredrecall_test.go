@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -75,7 +76,8 @@ func (d *regionalRows) recall(t *testing.T, query []float32, result string, keep
 
 // TestFilteredRecallProperty holds the default recall target from the first search on, over workloads,
 // metrics and both placements: for filters and policies that keep a region away from the query or a tenant
-// that is everywhere, on primaries and on standbys.
+// that is everywhere, on primaries and on standbys. It also holds it for the orders that those searches
+// have built, after rows have changed their tenants or gone, and in a branch.
 func TestFilteredRecallProperty(t *testing.T) {
 	const workloads = 12
 	for seed := range workloads {
@@ -112,12 +114,13 @@ func filteredRecall(t *testing.T, seed int) {
 		CREATE POLICY p ON v USING (region IN (SELECT region FROM member WHERE person = current_setting('app.person')::int)); ANALYZE`, rowRegions-1))
 	awaitSelected(t, conn, "SELECT count(*) FROM helios.vector_indexes WHERE state = 'ready'", fmt.Sprint(2*shards))
 
+	tenantOf := func(id int) int { return id % rowTenants }
 	// measure runs each query with a filter that has its number n.
 	measure := func(what, text string, inRegion bool) {
 		var got recall.Estimate
 		for i, q := range d.Queries {
 			n := i % rowTenants
-			keeps := func(id int) bool { return id%rowTenants == n }
+			keeps := func(id int) bool { return tenantOf(id) == n }
 			if inRegion {
 				n = (d.regionOf(q) + 1 + i%(rowRegions-1)) % rowRegions
 				keeps = func(id int) bool { return d.regions[id] == n }
@@ -143,4 +146,26 @@ func filteredRecall(t *testing.T, seed int) {
 	if standbys, primaries := scans["s1b"]+scans["s2b"]+scans["s3b"], scans["s1a"]+scans["s2a"]+scans["s3a"]; 3*standbys < primaries {
 		t.Errorf("the nodes have run %v scans", scans)
 	}
+
+	mustExec(t, conn, "RESET ALL")
+	const byTenant = "SELECT id FROM v WHERE tenant = %d"
+	awaitOrdered := func() {
+		search := fmt.Sprintf("EXPLAIN ANALYZE "+byTenant+" ORDER BY e %s '%s' LIMIT 10", 0, op, vectorText(d.Queries[0]))
+		for deadline := time.Now().Add(2 * time.Minute); !strings.Contains(selected(conn, search), "in the order of"); time.Sleep(5 * time.Millisecond) {
+			if time.Now().After(deadline) {
+				t.Fatalf("no order serves the search: %s", selected(conn, search))
+			}
+		}
+	}
+	awaitOrdered()
+	awaitSelected(t, conn, "SELECT count(*) > 0 FROM helios.vector_orders WHERE ordered_by = 'v_tenant_idx' AND memory_bytes > 0", "t")
+	mustExec(t, conn, fmt.Sprintf("UPDATE v SET tenant = (tenant + 1) %% %d WHERE id %% 7 = 0; DELETE FROM v WHERE id %% 7 = 1", rowTenants))
+	tenantOf = func(id int) int { return []int{(id + 1) % rowTenants, -1, id % rowTenants}[min(id%7, 2)] }
+	measure("changed tenants", byTenant, false)
+	conn = createBranch(t, conn, "dev")
+	mustExec(t, conn, "REINDEX INDEX v_e_idx") // a branch inherits it unbuilt
+	awaitOrdered()
+	mustExec(t, conn, "UPDATE v SET tenant = id % 20 WHERE id % 7 = 0")
+	tenantOf = func(id int) int { return []int{id % rowTenants, -1, id % rowTenants}[min(id%7, 2)] }
+	measure("a branch", byTenant, false)
 }
