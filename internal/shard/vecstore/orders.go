@@ -32,14 +32,12 @@ var (
 	orderDemand = threshold.Of("vecstore.orderDemand", 8, 1, 4)
 	// ordersMax limits the orders of one vector index.
 	ordersMax = threshold.Of("vecstore.ordersMax", 4, 2, 4)
+	// orderIdle is how long an order is kept without a search.
+	orderIdle = threshold.Of("vecstore.orderIdle", 24*time.Hour, 2*time.Second, time.Minute)
 )
 
-const (
-	// orderIdle is how long an order is kept without a search.
-	orderIdle = 24 * time.Hour
-	// orderRetry is how long after a failure an order is not built again.
-	orderRetry = time.Minute
-)
+// orderRetry is how long after a failure an order is not built again.
+const orderRetry = time.Minute
 
 // orderSet is the orders of one open index, and the demand for others.
 type orderSet struct {
