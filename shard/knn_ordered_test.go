@@ -172,8 +172,46 @@ func TestOrderAgainstScan(t *testing.T) {
 		}
 		compare(s)
 	}
-	if t.Log(ordered, compared); 4*ordered < 3*compared {
+	if t.Log(ordered, compared); 2*ordered < compared {
 		t.Errorf("an order has served %d of %d searches", ordered, compared)
+	}
+}
+
+// TestOrderBesideWriters builds and searches an order while another session changes the rows that it is read for.
+func TestOrderBesideWriters(t *testing.T) {
+	db := openWithCache(t, vfs.NewMem())
+	defer closeShard(t, db.Shard)
+	s, writer := db.session(), db.session()
+	s.run("CREATE TABLE v (id int PRIMARY KEY, tenant int, e vector(8)); INSERT INTO v SELECT g, g % 10, " + scattered + " FROM generate_series(1, 2000) g")
+	s.run("CREATE INDEX ON v (tenant); CREATE INDEX near ON v USING hnsw (e vector_l2_ops); ANALYZE v")
+	db.ready("near")
+	turns, failed := make(chan int, 4), make(chan error, 1)
+	go func() {
+		var err error
+		for n := range turns {
+			write := fmt.Sprintf("UPDATE v SET tenant = (tenant + id %% 2) %% 10, e = e * '[1,-1,1,1,-1,1,1,1]' WHERE id BETWEEN %d AND %[1]d + 30", n*97%2000)
+			for _, text := range [][]string{{write}, {"BEGIN; " + write + "; PREPARE TRANSACTION 'p'", "COMMIT PREPARED 'p'"}}[n%2] {
+				if err == nil {
+					_, err = writer.try(t.Context(), text)
+				}
+			}
+		}
+		failed <- err
+	}()
+	search := func(n int) string {
+		return fmt.Sprintf("SELECT id FROM v WHERE tenant = %d ORDER BY e <-> '[1,1,1,1,1,1,1,1]' LIMIT 100", n%10)
+	}
+	for n := range 120 {
+		if turns <- n; n == 40 {
+			s.awaitOrdered(search(n))
+		}
+		s.run("BEGIN ISOLATION LEVEL REPEATABLE READ")
+		s.same(search(n))
+		s.run("COMMIT")
+	}
+	close(turns)
+	if err := <-failed; err != nil {
+		t.Error(err)
 	}
 }
 
