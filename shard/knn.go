@@ -284,13 +284,18 @@ func (n *vectorSearch) search(ctx context.Context, ix *vecindex.Index, at uint64
 	if q.Refusals > 0 && n.narrowing.keys == 0 {
 		n.s.t.reportRejected(shardproto.RefusedAt(found.Refused))
 	}
+	n.countScans(len(out))
+	return &searchRows{scan: n.scan, env: n.env, rows: out, own: n.own, held: n.held}, nil
+}
+
+// countScans adds a search that has found some rows to the statistics of its indexes.
+func (n *vectorSearch) countScans(rows int) {
 	if by := n.ordered.by; by != nil && n.ordered.selection != nil { // so that nobody drops it as unused
 		n.s.e.scanCounter(by.OID).scans.Add(1)
 	}
 	count := n.s.e.scanCounter(n.x.OID)
 	count.scans.Add(1)
-	count.rows.Add(int64(len(out)))
-	return &searchRows{scan: n.scan, env: n.env, rows: out, own: n.own, held: n.held}, nil
+	count.rows.Add(int64(rows))
 }
 
 // rowsOf returns, in key order, the rows that the index found and those of the uncertain keys own that pass

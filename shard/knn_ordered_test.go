@@ -104,6 +104,30 @@ func TestOrderServesFilters(t *testing.T) {
 	}
 }
 
+// TestOrderOfPrimaryKey searches tables whose primary key begins with the tenant, hashed by that or by the rest.
+func TestOrderOfPrimaryKey(t *testing.T) {
+	db := openSQL(t, vfs.NewMem())
+	defer closeShard(t, db.Shard)
+	s := db.session()
+	for _, key := range []string{"tenant", "id"} {
+		s.run("CREATE TABLE v (tenant text, id int, e vector(8), PRIMARY KEY (tenant, id)) WITH (helios.shard_key = '" + key + "')")
+		s.run("INSERT INTO v SELECT 't' || g % 20, g, " + scattered + " FROM generate_series(1, 3000) g")
+		s.run("CREATE INDEX near ON v USING hnsw (e vector_ip_ops); ANALYZE v")
+		db.ready("near")
+		for tenant := range 3 {
+			search := fmt.Sprintf("SELECT id FROM v WHERE tenant = 't%d' ORDER BY e <#> '[1,1,1,1,1,1,1,1]' LIMIT 10", tenant)
+			if m := orderedCounts.FindStringSubmatch(s.awaitOrdered(search)); m[1] != "v_pkey" {
+				t.Errorf("by %s: %s", key, m[0])
+			} else if codes, _ := strconv.Atoi(m[2]); codes > 150+chunkSlack {
+				t.Errorf("by %s: %s", key, m[0])
+			}
+			s.run(fmt.Sprintf("UPDATE v SET tenant = 't%d' WHERE id %% 300 = 7 + %[1]d", tenant))
+			s.same(search)
+		}
+		s.run("DROP TABLE v")
+	}
+}
+
 // chunkSlack is how many codes of other rows a search may scan beside the ends of its ranges, until those are packed.
 const chunkSlack = 128
 
