@@ -10,7 +10,7 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// Room is the cache budget that indexes share for codes, vectors and memos. What does not fit is read from
+// Room is the cache budget that indexes share for codes, vectors, memos and orders. What does not fit is read from
 // the store each time. It evicts from the least recently searched lists first, and vectors before codes,
 // which are smaller and save more.
 //
@@ -22,6 +22,9 @@ type Room struct {
 	fine       atomic.Int64
 	conditions atomic.Int64
 	reserved   atomic.Int64
+	ordered    atomic.Int64  // bytes of all orders
+	orders     atomic.Int64  // their number
+	borrowed   atomic.Int64  // bytes that running searches have read of them, outside the budget
 	refused    atomic.Int64  // bytes of vectors that did not fit since the last eviction for them
 	age        atomic.Uint32 // counts evictions
 	memos      memos
@@ -40,7 +43,7 @@ func (m *Room) Limit() int64 { return m.limit }
 
 // Used returns the bytes in use, including reservations.
 func (m *Room) Used() int64 {
-	return m.codes.Load() + m.vectors.Load() + m.fine.Load() + m.conditions.Load() + m.reserved.Load()
+	return m.codes.Load() + m.vectors.Load() + m.fine.Load() + m.conditions.Load() + m.reserved.Load() + m.ordered.Load()
 }
 
 // Reserve takes up to the given bytes out of the budget for other work, until release is called. It evicts
