@@ -62,7 +62,7 @@ func (r *region) lookupFor(left leafSet, i int) *lookup {
 		return by
 	}
 	var by *lookup
-	if keys, match, _ := r.condsOf(left, 1<<i); !ir.ReadsOuter(l.node) && copyable(l.node) {
+	if keys, match, _ := r.condsOf(left, 1<<i); !ir.ReadsOuter(l.node) && probeable(l.node) {
 		for k := range keys {
 			keys[k].Right = ir.ShiftColumns(keys[k].Right, -l.from)
 		}

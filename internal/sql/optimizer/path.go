@@ -260,8 +260,19 @@ const heightMax = 6
 // copyable reports whether a plan may appear, and run, more than once in the final plan.
 func copyable(n ir.Node) bool { return lowerThan(n, heightMax) && ir.Repeatable(n) }
 
+// probeable reports whether a lookup may copy a plan. The search plans each sub-plan once, and the copy shares
+// it, so sub-plans add to the plan's size but not to its height. Nested policies make deep ones.
+func probeable(n ir.Node) bool {
+	return copyable(n) || ir.IsSmallPlan(n) && ir.Repeatable(n) && fitsHeight(n, heightMax, func(int) int { return heightMax })
+}
+
 // lowerThan reports whether a plan has at most so many levels. Projections and UNION ALL do not count.
 func lowerThan(n ir.Node, height int) bool {
+	return fitsHeight(n, height, func(left int) int { return left - 2 })
+}
+
+// fitsHeight is lowerThan, where nested returns the levels that a sub-plan may have if so many are left.
+func fitsHeight(n ir.Node, height int, nested func(left int) int) bool {
 	switch n := n.(type) {
 	case *ir.With, *ir.Pages, *ir.Widen:
 		return false
@@ -274,8 +285,8 @@ func lowerThan(n ir.Node, height int) bool {
 		height--
 	}
 	ok := height >= 0
-	ir.EachSubPlan(n, func(s *ir.SubPlan) { ok = ok && lowerThan(s.Plan, height-2) })
-	return ok && !slices.ContainsFunc(n.Inputs(), func(in ir.Node) bool { return !lowerThan(in, height) })
+	ir.EachSubPlan(n, func(s *ir.SubPlan) { ok = ok && fitsHeight(s.Plan, nested(height), nested) })
+	return ok && !slices.ContainsFunc(n.Inputs(), func(in ir.Node) bool { return !fitsHeight(in, height, nested) })
 }
 
 // replayable reports whether every run of a plan at one snapshot returns the same rows, byte for byte,
