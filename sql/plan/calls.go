@@ -47,7 +47,7 @@ type onFetch struct {
 }
 
 // OnFetch returns the part of a cursor's query that may be read ahead, and the select list over its rows,
-// which calls volatile functions and so must wait until a row is fetched. reads is nil for other queries.
+// which calls volatile functions or may fail, and so must wait until a row is fetched. reads is nil for other queries.
 func (q *Query) OnFetch() (reads *Query, exprs []ir.Expr) {
 	if q.onFetch == nil {
 		return nil, nil
@@ -55,7 +55,7 @@ func (q *Query) OnFetch() (reads *Query, exprs []ir.Expr) {
 	return q.onFetch.reads, q.onFetch.exprs
 }
 
-// splitOnFetch divides a bound query below the volatile calls of its select list, or returns nil. Subqueries
+// splitOnFetch divides a bound query below a select list that must wait, or returns nil. Subqueries
 // and stable routines that read tables stay below, at the cursor's snapshot, unless a CASE or the like guards them.
 func (p *planner) splitOnFetch(q Query) (*onFetch, error) {
 	root := &q.Root
@@ -64,7 +64,7 @@ func (p *planner) splitOnFetch(q Query) (*onFetch, error) {
 		q.Root, root = &own, &own.Body
 	}
 	top, ok := (*root).(*ir.Project)
-	if !ok || !slices.ContainsFunc(top.Exprs, ir.IsVolatile) {
+	if !ok || !slices.ContainsFunc(top.Exprs, func(e ir.Expr) bool { return ir.IsVolatile(e) || ir.WaitsForFetch(e) }) {
 		return nil, nil
 	}
 	below := &ir.Project{Input: top.Input}
@@ -87,6 +87,6 @@ func (p *planner) splitOnFetch(q Query) (*onFetch, error) {
 	for _, c := range below.Columns {
 		q.Columns = append(q.Columns, ResultColumn{Name: c.Name, Type: c.Type})
 	}
-	q.Volatile = calls(q.Root)
+	q.Volatile = q.Volatile && calls(q.Root)
 	return &onFetch{&q, exprs}, p.planGeneric(&q)
 }

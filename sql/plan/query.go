@@ -117,7 +117,7 @@ func bind(stmt sql.Statement, env binder.Env) (*Query, error) {
 		return q, nil
 	}
 	p := planner{env: s.Env, barriers: s.Barriers, budget: w}
-	if env.Cursor && q.Volatile {
+	if env.Cursor {
 		if q.onFetch, err = p.splitOnFetch(q.unshared()); err != nil {
 			return nil, err
 		}

@@ -12,8 +12,9 @@ import (
 // in make_sort_input_target of PostgreSQL's planner. So are parameters whose type follows from what
 // the rows are for. The result has them by their place; they read the projection's rows, which get
 // columns for that and NULL in the entries' own places. sets are the set-returning calls that have yet
-// to run: their entries wait too, and postpone points their arguments to the projection's rows.
-func postpone(p *ir.Project, shown int, keys []ir.SortKey, sets []ir.Expr) map[int]ir.Expr {
+// to run: their entries wait too, and postpone points their arguments to the projection's rows. With fetched, the
+// projection is that of a cursor, whose entries also wait if they may fail.
+func postpone(p *ir.Project, shown int, keys []ir.SortKey, sets []ir.Expr, fetched bool) map[int]ir.Expr {
 	late, places := map[int]ir.Expr{}, map[int]int{}
 	place := func(i int) int {
 		at, ok := places[i]
@@ -27,7 +28,7 @@ func postpone(p *ir.Project, shown int, keys []ir.SortKey, sets []ir.Expr) map[i
 	}
 	for i, e := range p.Exprs[:shown] {
 		sorted := slices.ContainsFunc(keys, func(k ir.SortKey) bool { return k.Expr.(*ir.Column).Index == i })
-		if sorted || !waits(e) {
+		if sorted || !waits(e) && !(fetched && ir.WaitsForFetch(e)) {
 			continue
 		}
 		late[i] = ir.Remap(e, place)

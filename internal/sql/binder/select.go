@@ -157,7 +157,7 @@ func (k *block) finish(q *sql.Select, p *ir.Project, shown int, keys []ir.SortKe
 	hidden := len(p.Exprs) > shown
 	var late map[int]ir.Expr
 	if len(on) > 0 && len(keys) > 0 {
-		late = postpone(p, shown, sortedOn(keys, on), k.sets)
+		late = postpone(p, shown, sortedOn(keys, on), k.sets, false)
 	}
 	p, err := collator{k}.sorted(p, keys, on)
 	if err != nil {
@@ -180,7 +180,7 @@ func (k *block) finish(q *sql.Select, p *ir.Project, shown int, keys []ir.SortKe
 		}
 	}
 	if late == nil && !q.Distinct && (len(keys) > 0 || q.Limit != nil || q.Offset != nil) {
-		late = postpone(p, shown, sortedOn(keys, on), nil)
+		late = postpone(p, shown, sortedOn(keys, on), nil, k.b.env.Cursor && k.enclosing == nil && len(k.sets) == 0)
 	}
 	if sorted := sortedOn(keys, on); len(sorted) > 0 {
 		node = &ir.Sort{Input: node, Keys: sorted}

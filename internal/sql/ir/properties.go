@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/types"
 )
 
 // Repeatable tells whether running a plan again gives the same rows: it calls nothing
@@ -124,6 +125,13 @@ func CannotFail(e Expr) bool {
 		return x
 	})
 	return ok
+}
+
+// WaitsForFetch reports whether a cursor computes an entry of its select list only for the rows that are fetched,
+// because it may fail for others. One over vectors does not wait: they are much larger than what it makes of them.
+func WaitsForFetch(e Expr) bool {
+	vector := func(x Expr) bool { return types.IsVector(x.Type().OID) }
+	return ReadsColumn(e) && !CannotFail(e) && !HasSubPlan(e) && !RunsStatements(e) && !AnyExpr(e, vector)
 }
 
 // Foreseeable tells whether the plan's frame can be computed before it is needed.
