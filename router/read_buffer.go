@@ -30,7 +30,7 @@ func spoolRows(ctx context.Context, rows exec.Rows, memory exec.Memory) (exec.Ro
 // heldRows yields the batches that holdRows has buffered, and then the remaining rows.
 type heldRows struct {
 	batches [][]types.Row
-	rest    exec.Rows
+	rest    exec.Rows // nil if it has ended, and is closed
 	ended   bool
 }
 
@@ -77,4 +77,9 @@ func (h *heldRows) Next(ctx context.Context) ([]types.Row, error) {
 	return batch, clientError(err)
 }
 
-func (h *heldRows) Close() error { return h.rest.Close() }
+func (h *heldRows) Close() error {
+	if h.rest == nil {
+		return nil
+	}
+	return h.rest.Close()
+}

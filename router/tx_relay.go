@@ -2,6 +2,7 @@ package router
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -55,6 +56,24 @@ func (r relayer) run(ctx context.Context, t *Tx, q *plan.Query, env *exec.Env) (
 		}
 		r.Wanted[seq] = max(1, min(r.Wanted[seq]*loanGrowth, loanMax))
 	}
+}
+
+// relayedBytesMax bounds the rows that a router holds of a relayed read which its shard may still hand back.
+var relayedBytesMax = threshold.Of("router.relayedBytesMax", 16<<20, 16<<10, 256<<10)
+
+// holdRelayed reads all rows of such a read, and closes them. It hands a read with more rows back itself: that
+// has had no effect, and its usual plan passes rows on as they come.
+func holdRelayed(ctx context.Context, rows exec.Rows) (exec.Rows, error) {
+	held, err := holdRows(ctx, rows, relayedBytesMax)
+	closed := rows.Close()
+	if errors.Is(err, errTooBig) {
+		return nil, relay.Refusal("returns many rows")
+	}
+	if err = errors.Join(err, closed); err != nil {
+		return nil, err
+	}
+	held.rest = nil
+	return held, nil
 }
 
 // result returns res, for a write with the row count from the shard's command tag.

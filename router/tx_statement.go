@@ -182,7 +182,12 @@ func (s *statement) run(ctx context.Context) (*exec.Result, error) {
 		return res, nil
 	}
 	if !s.q.ReadOnly || env.Relay != nil && env.Relay.Held {
-		if res.Rows, err = spoolRows(ctx, res.Rows, s.env.Memory); err != nil {
+		if s.q.ReadOnly {
+			res.Rows, err = holdRelayed(ctx, res.Rows)
+		} else {
+			res.Rows, err = spoolRows(ctx, res.Rows, s.env.Memory)
+		}
+		if err != nil {
 			return nil, err
 		}
 		return res, nil

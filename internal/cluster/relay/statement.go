@@ -24,7 +24,7 @@ type Statement struct {
 	// Once says that the shard must plan the text anew each time.
 	Once bool
 	// Held says that the shard may refuse the statement after its first rows, or has something to report.
-	// The router then reads all rows before it passes on any.
+	// The router then reads all rows before it passes on any, or runs a large read by its usual plan.
 	Held bool
 	// Routines says that the plan calls routines or fires triggers that may run statements.
 	Routines bool
