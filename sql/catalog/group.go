@@ -42,6 +42,13 @@ func (p *Placement) StrategyOption() Strategy {
 	return p.Strategy
 }
 
+// Managed reports whether Helios may change the placement of a table that is not in a group: it has the
+// option helios.managed, and a strategy that Helios chooses itself.
+func (r *Relation) Managed() bool {
+	s := r.Placement.Strategy
+	return (s == Hash || s == Vector || s == Reference) && !r.Placement.Auto && !r.Hidden && r.enabled("managed")
+}
+
 // groupKey is the prefix of the search keys of a group's tables.
 func groupKey(database types.OID, scope GroupScope, schema string) searchKey {
 	if scope == DatabaseGroup {

@@ -27,7 +27,7 @@ type PlacementOptions struct {
 	Policy RangePolicy // it places no row either
 }
 
-const placementHint = "Placement options are helios.shard_key, helios.strategy, helios.colocate_with, helios.group_by, " +
+const placementHint = "Placement options are helios.shard_key, helios.strategy, helios.colocate_with, helios.group_by, helios.managed, " +
 	"helios.num_centroids, helios.metric, helios.border_copies, helios.split_at, helios.range_interval, helios.ranges_ahead, " +
 	"helios.retention, helios.zone_column and helios.zones."
 
@@ -51,7 +51,7 @@ func ParsePlacement(options []sql.Option) (PlacementOptions, error) {
 			return p, types.Errorf("22023", "parameter %q specified more than once", full)
 		case known:
 			seen[full], seen["helios."+o.Name] = true, true
-			p.Given = p.Given || o.Name != "border_copies"
+			p.Given = p.Given || o.Name != "border_copies" && o.Name != "managed"
 			if err := p.set(o); err != nil {
 				return p, err
 			}
@@ -75,7 +75,7 @@ const copiesMost = 0.25
 
 var placementNames = []string{
 	"shard_key", "strategy", "colocate_with", "num_centroids", "metric", "border_copies", "split_at", "zone_column", "zones",
-	"range_interval", "ranges_ahead", "retention", "group_by",
+	"range_interval", "ranges_ahead", "retention", "group_by", "managed",
 }
 
 // NormalOptions writes all placement options with their prefix.
@@ -115,6 +115,10 @@ func (p *PlacementOptions) set(o sql.Option) error {
 	case "group_by":
 		if p.GroupBy = GroupScope(strings.ToLower(value)); p.GroupBy != DatabaseGroup && p.GroupBy != SchemaGroup {
 			return badValue(o, "database or schema")
+		}
+	case "managed": // Relation.Managed reads it
+		if _, err := types.ParseText(types.T(types.BoolOID), value, nil); err != nil {
+			return badValue(o, "true or false")
 		}
 	case "num_centroids":
 		p.NumCentroids, err = strconv.Atoi(value)

@@ -51,6 +51,12 @@ func (a *applier) alter(s *sql.AlterTable) error {
 			a.later = append(a.later, s.Cmds[done:]...)
 			break
 		}
+		if moved, err := (manager{&builder{applier: a, rel: a.renewed(r)}}).beforeRetype(&s.Cmds[done]); err != nil {
+			return err
+		} else if moved {
+			a.later = slices.Clone(s.Cmds[done:])
+			break
+		}
 		if err := a.alterCmd(r.OID, &s.Cmds[done]); err != nil {
 			return err
 		}

@@ -153,7 +153,8 @@ func (b *builder) tableOptions(c *sql.AlterCmd) error {
 	options := slices.DeleteFunc(slices.Clone(b.rel.Options), func(o sql.Option) bool {
 		return slices.ContainsFunc(said, func(n sql.Option) bool { return n.Name == o.Name && n.Namespace == o.Namespace })
 	})
-	if c.Kind == "set options" {
+	if options = handOver(options, said, c.Kind == "set options"); c.Kind == "set options" {
+		manager{b}.declare(said)
 		options = append(withoutFormerStrategy(options, b.rel.Placement.StrategyOption(), said), said...)
 	}
 	before, err := catalog.ParsePlacement(b.rel.Options)

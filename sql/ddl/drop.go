@@ -412,6 +412,9 @@ func (a *applier) dropColumn(rel *catalog.Relation, c *sql.AlterCmd) error {
 	if err := a.releaseColumn(rel, col, c.Cascade); err != nil {
 		return err
 	}
+	if err := (manager{&builder{applier: a, rel: a.renewed(rel)}}).releaseKey(col); err != nil {
+		return err
+	}
 	if rel = a.renewed(rel); keyedBy(rel, col) {
 		if err := a.dropPrimaryKey(rel, c.Cascade); err != nil {
 			return err

@@ -51,7 +51,7 @@ func (g grouper) place(p catalog.Placement, o catalog.PlacementOptions) (catalog
 		if err == nil {
 			p, err = g.colocateWith(p, other)
 		}
-		if err == nil || !g.waivesColocation() {
+		if err == nil || !g.waivesColocation(with) {
 			return p, err
 		}
 	}
@@ -64,10 +64,16 @@ func (g grouper) place(p catalog.Placement, o catalog.PlacementOptions) (catalog
 }
 
 // waivesColocation reports whether a table may do without a colocation that has failed, and then removes that option.
-// A replica may: it repeats the definitions of a source whose other tables can be placed differently.
-func (g grouper) waivesColocation() bool {
+// A replica may: it repeats the definitions of a source whose other tables can be placed differently. So may a
+// table that names one whose placement Helios chooses, since the user cannot know that choice.
+func (g grouper) waivesColocation(with sql.Name) bool {
 	if g.setting("session_replication_role") != "replica" {
-		return false
+		other, err := g.cat().ResolveVisible(g.env.SearchPath, with)
+		if err != nil || !other.Placement.Auto && !other.Managed() {
+			return false
+		}
+		g.needs(protocol.ManagedPlacement)
+		g.notice("00000", "helios.colocate_with has no effect, because Helios chooses the placement of table %q", other.Name)
 	}
 	g.rel.Options = slices.DeleteFunc(slices.Clone(g.rel.Options), func(o sql.Option) bool { return o.Name == "colocate_with" })
 	return true
@@ -124,11 +130,11 @@ func (g grouper) colocateWith(p catalog.Placement, other *catalog.Relation) (cat
 	return p, nil
 }
 
-// forgetSizes drops the statistics of the grouped tables that a statement empties. They would otherwise leave
-// their group for a size that they no longer have.
+// forgetSizes drops the statistics of the grouped and managed tables that a statement empties. They would
+// otherwise move for rows that they no longer have.
 func forgetSizes(edit *catalog.Edit, fills []Fill) {
 	for _, f := range fills {
-		if rel, ok := edit.Catalog().ByOID(f.Table); ok && f.Kind == FillEmpty && rel.Placement.Auto && !rel.Materialized() {
+		if rel, ok := edit.Catalog().ByOID(f.Table); ok && f.Kind == FillEmpty && (rel.Placement.Auto || rel.Managed()) && !rel.Materialized() {
 			edit.DropStatistics(rel.OID)
 		}
 	}

@@ -22,6 +22,7 @@ func (b *builder) place(o catalog.PlacementOptions) error {
 		}
 		return nil
 	}
+	manager{b}.declare(b.rel.Options)
 	p, err := b.placement(grouper{b}.withDefaults(o))
 	if err != nil {
 		return err
@@ -41,7 +42,7 @@ func (b *builder) place(o catalog.PlacementOptions) error {
 	}
 	if p.Strategy == catalog.Hash {
 		err := b.colocate(o.ColocateWith)
-		if err != nil && (grouper{b}).waivesColocation() {
+		if err != nil && (grouper{b}).waivesColocation(o.ColocateWith) {
 			err = b.colocate(nil)
 		}
 		if err != nil {

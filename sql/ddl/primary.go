@@ -28,7 +28,7 @@ func rekeys(rel *catalog.Relation, c *sql.AlterCmd) bool {
 		return key != nil && key.Name == c.Name
 	case "drop column":
 		col, ok := rel.Column(c.Name)
-		return ok && (keyedBy(rel, col) || inHiddenKey(rel, col) || placesByVector(rel, col))
+		return ok && (keyedBy(rel, col) || inHiddenKey(rel, col) || placesByVector(rel, col) || isManagedKey(rel, col))
 	}
 	return c.Kind == "set options" || c.Kind == "reset options"
 }

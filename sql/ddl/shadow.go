@@ -29,7 +29,7 @@ func checkShadowable(rel *catalog.Relation) error {
 }
 
 func (a *applier) beginChange(rel *catalog.Relation, step Step) error {
-	if p := rel.Placement; step.State.Automatic && (!p.Auto || p.Shadow != 0) { // the user has come first
+	if p := rel.Placement; step.State.Automatic && (!p.Auto && !rel.Managed() || p.Shadow != 0) { // the user has come first
 		return types.Errorf("55000", "table %q is no longer placed automatically", rel.Name)
 	}
 	if err := checkShadowable(rel); err != nil {
@@ -50,7 +50,7 @@ func (a *applier) beginChange(rel *catalog.Relation, step Step) error {
 			WithHint("ALTER TABLE … SET changes such options without blocking writers.")
 	}
 	for _, parent := range a.cat().Ancestors(rel) { // later partitions begin where this one goes
-		if step.State.Automatic && parent.Placement.Auto {
+		if step.State.Automatic && (parent.Placement.Auto || parent.Managed()) {
 			if err := a.alterTable(parent, set); err != nil {
 				return err
 			}

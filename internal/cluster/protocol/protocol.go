@@ -75,6 +75,9 @@ const (
 	ParallelMoves Version = 15
 	// RewriteMarks adds the catalog field by which a restore finds that a table was converted or truncated.
 	RewriteMarks Version = 15
+	// ManagedPlacement adds the option helios.managed, the candidates of placement decisions, and the
+	// requests for recorded statements.
+	ManagedPlacement Version = 15
 
 	// Newest is the highest version that this build supports.
 	Newest = ParallelMoves
