@@ -91,12 +91,13 @@ var layers = map[string]layer{
 	"internal/monitor/sqltext":     {2, []string{"sql"}},
 	"internal/monitor/sqlmetrics":  {2, []string{"internal/sql/sqlstate", "remote", "sql", "types"}},
 	"internal/monitor/stmtstats":   {2, []string{"types"}},
+	"internal/monitor/workload":    {2.5, []string{"sql", "sql/builtin", "types"}},
 	"internal/sql/maxsim":          {0, []string{"distance", "types"}},
 	"internal/monitor/recall":      {2, []string{"internal/retry", "types"}},
 	"internal/monitor/stmtlog":     {3, []string{"internal/monitor/sqltext", "internal/monitor/stmttrace", "sql"}},
 	"internal/monitor/stmttrace":   {0, nil},
 	"internal/monitor/diagnostics": {3, []string{"internal/monitor/sqltext", "internal/retry", "types"}},
-	"internal/monitor/routers":     {3, []string{"internal/monitor/sqlmetrics", "internal/monitor/stmtstats", "internal/sql/tablelock", "types"}},
+	"internal/monitor/routers":     {3, []string{"internal/monitor/sqlmetrics", "internal/monitor/stmtstats", "internal/monitor/workload", "internal/sql/tablelock", "types"}},
 
 	"internal/changes/history": {3, []string{"hlc", "sql/catalog", "types"}},
 
@@ -104,7 +105,7 @@ var layers = map[string]layer{
 	"internal/sql/plpgsql": {3, []string{"internal/sql/sqlstate", "sql/builtin", "sql/catalog", "sql", "types"}},
 	"reshard":              {3, []string{"cluster", "hashring", "hlc", "rpc", "vectorpart", "wal"}},
 
-	"internal/cluster/autoplace": {4, []string{"cluster", "consensus", "internal/cluster/advisor", "placement", "sql", "sql/catalog", "types"}},
+	"internal/cluster/autoplace": {5, []string{"cluster", "consensus", "internal/cluster/advisor", "internal/monitor/workload", "placement", "sql/catalog", "types"}},
 
 	"internal/sql/ir":        {3, []string{"internal/sql/collation", "internal/sql/inverted", "sql", "sql/builtin", "sql/catalog", "types"}},
 	"internal/sql/binder":    {3.1, []string{"internal/sql/collation", "internal/sql/extension", "internal/sql/ir", "sql", "sql/builtin", "sql/catalog", "types"}},
@@ -153,7 +154,7 @@ var layers = map[string]layer{
 		"internal/sql/catalogcopy",
 		"internal/sql/plpgsql",
 		"internal/monitor/recall",
-		"internal/monitor/routers", "internal/monitor/sqlmetrics", "internal/monitor/sqltext", "internal/monitor/stmtlog", "internal/monitor/stmtstats", "internal/monitor/stmttrace",
+		"internal/monitor/routers", "internal/monitor/sqlmetrics", "internal/monitor/sqltext", "internal/monitor/stmtlog", "internal/monitor/stmtstats", "internal/monitor/stmttrace", "internal/monitor/workload",
 		"pgwire", "sql/builtin", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "sql/temp", "sql", "types",
 	}},
 	"change": {6, []string{"internal/changes/history", "internal/shard/tablecodec", "hlc", "sql/catalog", "types"}},
@@ -207,8 +208,8 @@ var layers = map[string]layer{
 	"internal/changes/applier":    {5, []string{"internal/retry", "internal/changes/history", "internal/changes/pgclient", "internal/changes/schemacopy", "internal/changes/tablediff", "sql", "sql/exec", "types"}},
 	"logical":                     {6, []string{"internal/changes/applier", "internal/changes/pgclient", "internal/changes/schemacopy", "sql"}},
 
-	"internal/cluster/advisor":      {2, []string{"sql", "sql/builtin", "types"}},
-	"internal/changes/migrate":      {6, []string{"internal/cluster/advisor", "internal/retry", "internal/changes/applier", "internal/conninfo", "internal/changes/pgclient", "internal/changes/schemacopy", "internal/changes/tablediff", "sql", "sql/builtin"}},
+	"internal/cluster/advisor":      {4.5, []string{"internal/cluster/protocol", "internal/cluster/relay", "internal/monitor/workload", "internal/sql/ir", "internal/sql/optimizer", "placement", "sql", "sql/builtin", "sql/catalog", "sql/ddl", "sql/plan", "types"}},
+	"internal/changes/migrate":      {6, []string{"internal/cluster/advisor", "internal/retry", "internal/changes/applier", "internal/conninfo", "internal/changes/pgclient", "internal/changes/schemacopy", "internal/changes/tablediff", "sql", "sql/builtin", "sql/catalog"}},
 	"internal/changes/subscription": {7, []string{"internal/retry", "internal/changes/applier", "internal/changes/pgclient", "internal/cluster/pgenv", "session", "sql", "sql/catalog", "sql/ddl", "sql/exec", "types"}},
 
 	"internal/objstore": {1, []string{"internal/retry"}},

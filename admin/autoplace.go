@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"encoding/json"
 	"math"
 	"slices"
 
@@ -83,9 +84,16 @@ func decisionRows(ctx context.Context, store consensus.Store) (rows []types.Row,
 		return nil, types.Errorf("58000", "the placement decisions could not be read from the control store: %w", err)
 	}
 	for _, d := range log.Decisions {
+		candidates := types.Null
+		if len(d.Candidates) > 0 {
+			encoded, _ := json.Marshal(d.Candidates) // they were read from JSON
+			if candidates, err = types.ParseText(types.T(types.JSONBOID), string(encoded), nil); err != nil {
+				return nil, err
+			}
+		}
 		rows = append(rows, types.Row{
 			moment(d.At), types.Text(d.Database), types.Text(d.Name), types.Text(d.Options), types.Text(d.Reason),
-			types.Text(string(d.State)), moment(d.Since), types.Int(int64(d.Aborts)), text(d.Error),
+			types.Text(string(d.State)), moment(d.Since), types.Int(int64(d.Aborts)), text(d.Error), candidates,
 		})
 	}
 	return rows, nil

@@ -84,7 +84,7 @@ var views = []view{
 	{16446, 16486, tables, `table_name text, strategy text, shard_key text, colocation bigint, global_indexes text, rows bigint, bytes bigint`},
 	{16424, 16464, groups, `database text, schema text, slot integer, shard integer, tables integer, bytes bigint`},
 	{16425, 16465, placementDecisions, `decided_at timestamptz, database text, table_name text, options text, reason text, state text,
-		state_since timestamptz, aborts integer, error text`},
+		state_since timestamptz, aborts integer, error text, candidates jsonb`},
 	{16440, 16480, ranges, `table_name text, range integer, lower_bound text, upper_bound text, cell bigint, shard integer`},
 	{16441, 16481, placementChanges, `table_name text, strategy text, state text, rows_copied bigint, rows_estimated bigint,
 		rows_per_second bigint`},

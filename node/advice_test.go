@@ -2,12 +2,15 @@ package node
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/heliosdb/helios/internal/cluster/advisor"
+	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/catalog"
 )
 
 // An order-entry schema after TPC-C. It declares no foreign key, and its names do not show what is related.
@@ -19,10 +22,10 @@ const (
 		CREATE TABLE store (j int, k int, amount int, PRIMARY KEY (j, k));
 		CREATE TABLE journal (l int, m int, amount int); CREATE INDEX ON journal (m);
 		CREATE TABLE goods (n int PRIMARY KEY, price int);
-		INSERT INTO site SELECT g, 0 FROM generate_series(1, 3) g;
-		INSERT INTO goods SELECT g, g FROM generate_series(1, 50) g;
-		INSERT INTO area SELECT a, g, 1 FROM site, generate_series(1, 10) g;
-		INSERT INTO buyer SELECT b, c, g, 'n' || g FROM area, generate_series(1, 5) g;
+		INSERT INTO site SELECT g, 0 FROM generate_series(1, 120) g;
+		INSERT INTO goods SELECT g, g FROM generate_series(1, 5) g;
+		INSERT INTO area SELECT a, g, 1 FROM site, generate_series(3, 4) g;
+		INSERT INTO buyer SELECT b, c, g, 'n' || g FROM area, generate_series(1, 2) g;
 		INSERT INTO line SELECT d, e, f, f FROM buyer;
 		INSERT INTO journal SELECT e, d, 0 FROM buyer;
 		INSERT INTO store SELECT a, n, 9 FROM site, goods`
@@ -34,7 +37,7 @@ const (
 		SELECT amount FROM store WHERE (j, k) IN ((2, 1), (2, 2)) FOR UPDATE
 		SELECT count(*) FROM line, store WHERE g = 2 AND h = 4 AND j = 2 AND k = article
 		INSERT INTO journal VALUES (4, 2, 1)`
-	orderEntryAdvice = "area b, buyer d, goods reference, journal m, line g, store j"
+	orderEntryAdvice = "buyer d, goods reference, line g, store j"
 )
 
 // A multi-tenant schema with surrogate keys, a queue and a table of embeddings.
@@ -95,20 +98,44 @@ func TestPlacementAdvice(t *testing.T) {
 	}
 }
 
-// TestAdviceForPostgres advises on a database that has yet to be migrated, and has no recorded statements.
+// TestAdviceForPostgres advises on a database that has yet to be migrated.
 func TestAdviceForPostgres(t *testing.T) {
 	t.Parallel()
-	conn := startPostgres(t)
+	conn := startPostgres(t, "shared_preload_libraries=pg_stat_statements")
 	mustExec(t, conn, orderEntry+"; ANALYZE")
-	database, err := advisor.Load(t.Context(), advisor.Over(conn.PgConn()))
+	parsed, err := sql.Parse(orderEntry)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var got []string
-	for _, p := range advisor.Advise(database) {
-		got = append(got, fmt.Sprint(p.Table, " ", p.Options))
+	var schema []sql.Statement
+	for _, p := range parsed {
+		schema = append(schema, p.Statement)
 	}
-	if want := "public.area strategy = 'hash', shard_key = 'b', colocate_with = 'public.site'"; len(got) != 5 || got[0] != want {
+	advise := func() (got []string) {
+		in, err := advisor.FromPostgres(t.Context(), conn.PgConn(), schema, catalog.Hash)
+		if err != nil {
+			t.Fatal(err)
+		}
+		judge, err := advisor.New(t.Context(), in)
+		if err != nil {
+			t.Fatal(err)
+		}
+		proposals, _ := judge.Advise()
+		for _, p := range proposals {
+			got = append(got, fmt.Sprint(p.Table, " ", p.Options))
+		}
+		return got
+	}
+	if got := advise(); got != nil {
+		t.Errorf("without statements: %q", got)
+	}
+	mustExec(t, conn, "CREATE EXTENSION pg_stat_statements")
+	for range 20 {
+		for line := range strings.Lines(orderEntryWork) {
+			mustExec(t, conn, line)
+		}
+	}
+	if got := advise(); !slices.Contains(got, "public.buyer strategy = 'hash', shard_key = 'd'") || !slices.Contains(got, "public.goods strategy = 'reference'") {
 		t.Errorf("got %q", got)
 	}
 }

@@ -9,9 +9,9 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
-	"github.com/heliosdb/helios/internal/cluster/advisor"
 	"github.com/heliosdb/helios/internal/cluster/autoplace"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/monitor/workload"
 	"github.com/heliosdb/helios/internal/optional"
 	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/reshard/driver"
@@ -19,7 +19,7 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// groupsEvery is how often a router looks for tables that have outgrown their group.
+// groupsEvery is how often a router looks for tables that have outgrown their placement.
 const groupsEvery = 10 * time.Second
 
 // groupRoundLimit bounds a round, which may ask a shard that has no primary.
@@ -50,7 +50,7 @@ func (g groupKeeper) store(ctx context.Context) (consensus.Store, error) {
 
 func (g groupKeeper) Catalog(ctx context.Context) (_ *catalog.Catalog, err error) {
 	r := g.f.router
-	if _, err = r.Renew(ctx, nil); err == nil && r.Catalog().HasGroups() {
+	if _, err = r.Renew(ctx, nil); err == nil && autoplace.Watches(r.Catalog()) {
 		err = r.RenewStatistics(ctx)
 	}
 	return r.Catalog(), err
@@ -62,29 +62,30 @@ func (g groupKeeper) Resharding(ctx context.Context) bool { return !driver.Idle(
 
 func (g groupKeeper) Load(ctx context.Context) (autoplace.Load, error) {
 	load := autoplace.Load{}
-	for _, s := range g.Map().Shards {
-		if s.State != cluster.Active {
-			continue
-		}
-		text, err := g.f.peers.one(ctx, s.ID, "SELECT helios.accesses()")
+	for _, id := range activeShards(g.Map()) {
+		text, err := g.f.peers.one(ctx, id, "SELECT helios.accesses()")
 		if err != nil {
 			return nil, err
 		}
-		load[s.ID] = map[types.OID]int64{}
+		load[id] = map[types.OID]int64{}
 		for line := range strings.Lines(text) {
 			var space, unit, table uint32
 			var n int64
 			if _, err := fmt.Sscan(line, &space, &unit, &n, &table); err != nil {
-				return nil, fmt.Errorf("parse the accesses of shard %d: %w", s.ID, err)
+				return nil, fmt.Errorf("parse the accesses of shard %d: %w", id, err)
 			}
-			load[s.ID][types.OID(table)] += n
+			load[id][types.OID(table)] += n
 		}
 	}
 	return load, nil
 }
 
-func (g groupKeeper) Describe(ctx context.Context, database types.OID) (*advisor.Database, error) {
-	return describeDatabase(ctx, g.f.host, database, "")
+func (g groupKeeper) Statements(ctx context.Context, database types.OID) ([]workload.Statement, error) {
+	return g.f.changes.adviser.statements(ctx, database)
+}
+
+func (g groupKeeper) Manages() bool {
+	return g.f.o.world.versions.inForce() >= protocol.ManagedPlacement
 }
 
 func (g groupKeeper) Begin(ctx context.Context, table types.OID, options string, rowsPerSecond int64) error {

@@ -112,7 +112,7 @@ const tenantApplication = `CREATE EXTENSION vector;
 	CREATE TABLE embeddings (mark bigint PRIMARY KEY, body text, v vector(3));
 	CREATE INDEX ON embeddings USING hnsw (v vector_cosine_ops);
 	CREATE TABLE jobs (id bigserial PRIMARY KEY, mark bigint);
-	INSERT INTO kinds VALUES (1, 'note'); INSERT INTO tenants SELECT g, 't' || g FROM generate_series(1, 50) g`
+	INSERT INTO kinds VALUES (1, 'note'); INSERT INTO tenants SELECT g, 't' || g FROM generate_series(1, 400) g`
 
 // application is the clients of that schema.
 type application struct {
@@ -126,7 +126,7 @@ type application struct {
 
 // step adds a document, and uses the others.
 func (a *application) step(ctx context.Context, conn *pgx.Conn) error {
-	mark, tenant, v := a.marks.Add(1), 1+rand.IntN(50), fmt.Sprintf("[%f, %f, 1]", rand.NormFloat64(), rand.NormFloat64())
+	mark, tenant, v := a.marks.Add(1), 1+rand.IntN(400), fmt.Sprintf("[%f, %f, 1]", rand.NormFloat64(), rand.NormFloat64())
 	began, excused := time.Now(), a.failover.Load()
 	err := pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
 		var b pgx.Batch
@@ -147,6 +147,7 @@ func (a *application) step(ctx context.Context, conn *pgx.Conn) error {
 	a.mu.Unlock()
 	for text, arg := range map[string]any{
 		"SELECT count(*) FROM documents d JOIN comments c ON (c.tenant_id, c.document_id) = (d.tenant_id, d.id) WHERE d.tenant_id = $1": tenant,
+		"SELECT name FROM documents d JOIN kinds k ON k.id = d.kind WHERE d.tenant_id = $1 ORDER BY d.id DESC LIMIT 5":                  tenant,
 		"SELECT mark FROM embeddings ORDER BY v <=> $1::text::vector LIMIT 5":                                                           v,
 		"DELETE FROM jobs WHERE id IN (SELECT id FROM jobs ORDER BY id LIMIT $1 FOR UPDATE SKIP LOCKED)":                                2,
 	} {
@@ -242,6 +243,7 @@ func TestTablesLeaveUnderLoad(t *testing.T) {
 	}
 	stop()
 
+	t.Log(textOf(t, conn, "SELECT string_agg(concat_ws(' ', table_name, options, reason, candidates), E'\\n') FROM helios.placement_decisions"))
 	wantText(t, conn, "SELECT string_agg(concat_ws(' ', table_name, strategy, shard_key), ', ' ORDER BY table_name) FROM helios.tables",
 		"comments hash tenant_id, documents hash tenant_id, embeddings vector v, jobs auto, kinds reference, tenants auto")
 	var lost int

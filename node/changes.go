@@ -28,11 +28,13 @@ type changes struct {
 	subscriber *subscriber
 	branches   branch.Manager
 	region     regionPart
+	adviser    adviser
 }
 
 func (c *changes) functions() []*builtin.Func {
-	return append(feed.Functions(func() *feed.Pins { return c.pins }), branch.DiffFunction(&c.branches), session.MeasureRecallFunction(),
-		adviceFunction(func() *session.Host { return c.branches.Host }))
+	c.adviser.host = func() *session.Host { return c.branches.Host }
+	return append(append(feed.Functions(func() *feed.Pins { return c.pins }), branch.DiffFunction(&c.branches), session.MeasureRecallFunction()),
+		c.adviser.functions()...)
 }
 
 func (c *changes) views(others feed.Views) feed.Views {

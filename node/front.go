@@ -186,6 +186,7 @@ func (f *front) open(ctx context.Context) error {
 	}
 	procedures := f.changes.withProcedures(f.o.world, f.procedures())
 	views := f.clusterViews()
+	f.changes.adviser.router = f
 	o := router.Options{
 		Map: f.current.Load, Refresh: f.refresh, Shards: f.data.shards, Incarnation: incarnation,
 		AssignUnits: f.assigner(maps), Exclusive: f.exclusive, Password: newVerifier, Procedures: map[string]router.Procedure{}, Signature: admin.Signature, Functions: setFunctions(append(procedures.Functions(), views.CentroidsFunction())),

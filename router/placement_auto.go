@@ -17,7 +17,9 @@ import (
 const automaticLockWait = 2 * time.Second
 
 // BeginAutomatic starts the placement change that moves a table with strategy auto out of its colocation
-// group; Run copies the rows. The change yields to users' DDL. It fails with 55P03 if the table's writers do
+// group, or places a managed one anew; Run copies the rows.
+//
+// The change yields to users' DDL. It fails with 55P03 if the table's writers do
 // not pause, and with 55000 while a shard lacks a standby.
 func (p *Placements) BeginAutomatic(ctx context.Context, table types.OID, options string, rowsPerSecond int64) error {
 	parsed, err := parseOptions(options)
@@ -38,6 +40,9 @@ func (p *Placements) keepsCopies(ctx context.Context, table types.OID) error {
 	rel, ok := p.r.Catalog().ByOID(table)
 	if err != nil || !ok || p.r.o.KeepsCopies == nil {
 		return err
+	}
+	if rel.Placement.Strategy == catalog.Reference { // every shard has its rows
+		return p.r.o.KeepsCopies(ctx, serving(m), serving(m))
 	}
 	s := &statement{r: p.r, m: m}
 	units, err := unitsOf(s, rel)

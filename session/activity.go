@@ -28,6 +28,9 @@ func (h *Host) Answer(request routers.Request) (reply routers.Reply, ok bool) {
 		reply.Statements = h.statements.Snapshot()
 	case routers.Reset:
 		h.statements.Reset(request.Match)
+		h.workload.Reset(request.Match.User, request.Match.Database, request.Match.Query)
+	case routers.Workload:
+		reply.Workload = h.workload.Statements(request.Match.Database)
 	case routers.TableLocks, routers.CloseGate:
 		reply.TableLocks = h.tableLocks(request)
 	case routers.Load:

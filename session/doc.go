@@ -32,7 +32,7 @@
 //	settings       settings.go set.go check.go info.go
 //	relaying       relay.go relayed.go
 //	temporary      temp.go tempschema.go
-//	monitoring     tracker.go activity.go locks.go lockwaits.go recall.go
+//	monitoring     tracker.go recorder.go activity.go locks.go lockwaits.go recall.go
 //
 // # Example
 //

@@ -21,6 +21,7 @@ import (
 	"github.com/heliosdb/helios/internal/monitor/sqlmetrics"
 	"github.com/heliosdb/helios/internal/monitor/stmtlog"
 	"github.com/heliosdb/helios/internal/monitor/stmtstats"
+	"github.com/heliosdb/helios/internal/monitor/workload"
 	"github.com/heliosdb/helios/internal/sql/notify"
 	"github.com/heliosdb/helios/internal/sql/tablelock"
 	"github.com/heliosdb/helios/pgwire"
@@ -98,6 +99,7 @@ type Host struct {
 	started time.Time
 
 	statements *stmtstats.Store
+	workload   workload.Store
 	metrics    *sqlmetrics.Statements
 	log        stmtlog.Log
 

@@ -9,6 +9,7 @@ import (
 	"weak"
 
 	"github.com/heliosdb/helios/internal/monitor/sqltext"
+	"github.com/heliosdb/helios/internal/monitor/workload"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
@@ -97,6 +98,7 @@ type planEntry struct {
 	bytes     int
 
 	normalized atomic.Pointer[sqltext.Fingerprint] // of the only statement; nil until it has run
+	recorded   atomic.Pointer[workload.Entry]      // that counted its last execution
 }
 
 // isOf reports whether the plan was made of a catalog, which may be a transaction's draft.

@@ -11,6 +11,7 @@ import (
 	"weak"
 
 	"github.com/heliosdb/helios/internal/monitor/sqltext"
+	"github.com/heliosdb/helios/internal/monitor/workload"
 	"github.com/heliosdb/helios/internal/sql/plpgsql"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/sql"
@@ -24,23 +25,24 @@ import (
 // prepared is a statement that has been parsed: of Parse, of PREPARE, or of a query string.
 type prepared struct {
 	name      string
-	text      string            // the whole text it came in
-	parsed    sql.Parsed        // its tree; Statement nil for an empty one
-	declared  []types.OID       // types of parameters: the client's, once described those of all
-	entry     *planEntry        // the plan it was given last, nil for a statement that is no query
-	params    []types.OID       // as described, and as Bind reads them
-	columns   []pgwire.Column   // as described first; a later plan must give the same
-	binary    []pgwire.Column   // the same in binary format, once asked for
-	fixed     bool              // columns are set
-	sole      bool              // the only statement of its text: its plan is cached by the text
-	fromSQL   bool              // made by PREPARE
-	fills     bool              // it fills a materialized view
-	cursor    bool              // it is the query of DECLARE CURSOR
-	kept      bool              // it is the query of a definition that does not run it
-	renewed   bool              // it runs a query that the catalog keeps
-	rowIDs    bool              // it reads the ctids behind views: see currentof.go
-	own       bool              // the session's, not the user's: it asks for no privileges
-	variables *plpgsql.Bindings // of the routine that it belongs to
+	text      string              // the whole text it came in
+	parsed    sql.Parsed          // its tree; Statement nil for an empty one
+	declared  []types.OID         // types of parameters: the client's, once described those of all
+	entry     *planEntry          // the plan it was given last, nil for a statement that is no query
+	params    []types.OID         // as described, and as Bind reads them
+	columns   []pgwire.Column     // as described first; a later plan must give the same
+	binary    []pgwire.Column     // the same in binary format, once asked for
+	fixed     bool                // columns are set
+	sole      bool                // the only statement of its text: its plan is cached by the text
+	fromSQL   bool                // made by PREPARE
+	fills     bool                // it fills a materialized view
+	cursor    bool                // it is the query of DECLARE CURSOR
+	kept      bool                // it is the query of a definition that does not run it
+	renewed   bool                // it runs a query that the catalog keeps
+	rowIDs    bool                // it reads the ctids behind views: see currentof.go
+	own       bool                // the session's, not the user's: it asks for no privileges
+	variables *plpgsql.Bindings   // of the routine that it belongs to
+	named     *workload.Variables // those of them that it names
 	made      time.Time
 
 	normalized *sqltext.Fingerprint // nil until it has run

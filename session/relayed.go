@@ -24,12 +24,13 @@ type standIn struct {
 	session *Session
 	active  bool
 
-	request relay.Request
-	client  *clientSettings
-	own     *values // of the router's connection
-	report  relay.Report
-	refusal error // the first; it ends the statement even if something has swallowed it
-	notices int
+	statement *prepared // that is relayed
+	request   relay.Request
+	client    *clientSettings
+	own       *values // of the router's connection
+	report    relay.Report
+	refusal   error // the first; it ends the statement even if something has swallowed it
+	notices   int
 
 	known map[string]*clientSettings // by relay.Request.Settings
 }
@@ -101,7 +102,7 @@ func (r *standIn) end() {
 	if !r.report.Empty() {
 		s.info.ParameterStatus(relay.ReportParameter, r.report.String())
 	}
-	r.active = false
+	r.active, r.statement = false, nil
 	r.become(r.own)
 }
 
@@ -118,6 +119,7 @@ func (r *standIn) run(ctx context.Context, po *portal, w pgwire.ResultWriter) (t
 	if _, setting := engineSetting(po.statement.parsed.Statement); setting || !isQuery(po.statement.parsed.Statement) {
 		return "", r.refuse("is not a query")
 	}
+	r.statement = po.statement
 	q, err := s.planned(po.statement)
 	if err != nil {
 		return "", err

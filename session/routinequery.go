@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/monitor/workload"
 	"github.com/heliosdb/helios/internal/sql/plpgsql"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/sql"
@@ -46,6 +47,7 @@ func (q *routineQuery) Run(ctx context.Context, limit int) (*plpgsql.Result, err
 	if err = s.finish(po, err); err != nil {
 		return nil, errors.Join(err, res.Rows.Close())
 	}
+	recorder{s}.ofRoutine(po.statement)
 	if res.Count = int64(res.Rows.Len()); planned.Kind != "SELECT" {
 		res.Count = po.result.Count()
 	}
@@ -212,7 +214,8 @@ func outputArguments(f *sql.FuncCall, r *catalog.Routine) (out []int) {
 // bindIn makes the variables of a routine's statement known to the binder.
 func (st *prepared) bindIn(env *plan.Env) {
 	if st.variables != nil {
-		env.Variables = st.variables
+		st.named = &workload.Variables{}
+		env.Variables = notedVariables{st.variables, st.named}
 	}
 }
 

@@ -187,7 +187,7 @@ func (m *Migration) define(ctx context.Context, skipUnsupported bool) ([]Finding
 		if err := m.store.Define(ctx, c.accepted, m.notice); err != nil {
 			return err
 		}
-		return m.spreadLarge(ctx)
+		return m.spreadLarge(ctx, c.accepted)
 	})
 }
 

@@ -1,24 +1,133 @@
-// Package advisor proposes placements for the tables of a database, from their keys, sizes and indexes
-// and from the statements in pg_stat_statements. It reads these by SQL, so it works on Helios and on a
-// PostgreSQL database that has yet to be migrated.
 package advisor
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
-	"strings"
 
+	"github.com/heliosdb/helios/internal/monitor/workload"
 	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/types"
 )
 
-// Proposal is a better placement for one table.
+// Input is what the advice rests on.
+type Input struct {
+	Catalog    *catalog.Catalog // of one database, with its statistics
+	Statements []workload.Statement
+	// Shards is the size of the cluster. Below two the advice is for assumedShards.
+	Shards int
+	// ReferenceBytes lowers the size up to which a table may become a reference table; 0 leaves it.
+	ReferenceBytes int64
+}
+
+const assumedShards = 4
+
+// Advisor judges the tables of one database. It is for one goroutine, and its results are void once its
+// context is done.
+type Advisor struct {
+	planner
+	referenceBytes float64
+
+	tables  []*table             // the largest first
+	byOID   map[types.OID]*table // also by those of their partitions
+	linked  sets[column]         // columns that hold the same kind of value
+	settled layout               // the moves that have been accepted
+}
+
+// New analyzes the statements of a database. It leaves out those that no longer bind.
+func New(ctx context.Context, in Input) (*Advisor, error) {
+	a := &Advisor{byOID: map[types.OID]*table{}, linked: sets[column]{}, settled: layout{}, referenceBytes: referenceBytes}
+	if in.ReferenceBytes > 0 {
+		a.referenceBytes = min(a.referenceBytes, float64(in.ReferenceBytes))
+	}
+	var err error
+	if a.planner, err = newPlanner(ctx, in.Catalog, in.Shards); err != nil {
+		return nil, err
+	}
+	a.addTables()
+	a.addStatements(workload.Merge(in.Statements))
+	return a, ctx.Err()
+}
+
+// Move gives a table another placement.
+type Move struct {
+	Table    *catalog.Relation // a partitioned table stands for its partitions
+	Strategy catalog.Strategy
+	Options  string // as helios.alter_placement takes them
+	Reason   string
+	// Candidates are the placements that were compared, the chosen one first. A table that moves for the sake
+	// of another has none.
+	Candidates []Candidate
+
+	table  *table
+	option *option
+}
+
+// Candidate is a placement of a table with its predicted effects, if related tables are placed to suit it.
+type Candidate struct {
+	Options string `json:"options"`
+	// RoundTrips and Shards are means over the calls of the table's statements; 0 if there are none. Shards
+	// counts a shard once for each request.
+	RoundTrips float64 `json:"round_trips"`
+	Shards     float64 `json:"shards_asked"`
+	// Skew is the rows of the fullest shard over the mean; 0 if unknown or if the rows are not divided.
+	Skew float64 `json:"skew"`
+	Veto string  `json:"veto,omitempty"`
+}
+
+// Larger returns the tables that have at least so many bytes, the largest first.
+func (a *Advisor) Larger(bytes int64) (oids []types.OID) {
+	for _, t := range a.tables {
+		if t.bytes >= float64(bytes) {
+			oids = append(oids, t.rel.OID)
+		}
+	}
+	return oids
+}
+
+// Read reports whether a recorded statement that writes nothing uses a table.
+func (a *Advisor) Read(oid types.OID) bool { return a.byOID[oid] != nil && a.byOID[oid].read }
+
+// Spread returns the moves that spread a table which cannot stay as it is, with those of the related tables for
+// which mayMove is true, in the order in which to make them. Later calls take these moves for granted, and
+// move none of their tables again.
+func (a *Advisor) Spread(oid types.OID, mayMove func(*catalog.Relation) bool) []Move {
+	t := a.byOID[oid]
+	if t == nil || a.settled[t] != nil {
+		return nil
+	}
+	moves, _ := a.newSearch(t, automatic, mayMove).run(true)
+	a.accept(moves)
+	return moves
+}
+
+// Improve is Spread for a table that may stay. It returns moves only if they are clearly cheaper and repay
+// their copies, or if statements have begun to update the table's key. It takes nothing for granted.
+func (a *Advisor) Improve(oid types.OID, mayMove func(*catalog.Relation) bool) []Move {
+	t := a.byOID[oid]
+	if t == nil || a.settled[t] != nil {
+		return nil
+	}
+	s := a.newSearch(t, automatic, mayMove)
+	moves, _ := s.run(t.present.veto == vetoUpdated)
+	return moves
+}
+
+func (a *Advisor) accept(moves []Move) {
+	for _, m := range moves {
+		a.settled[m.table] = m.option
+	}
+}
+
+// Proposal is a better placement for a table that its user has placed, or for one of its partitions.
 type Proposal struct {
 	Table   string // qualified and quoted
-	Options string // as helios.alter_placement takes them
+	Options string
 	Reason  string
-	// Calls counts the recorded executions of statements that use the table. Now and Then are the shares
-	// of them that ask one shard: as placed today, and after all proposals.
+	// Calls counts the recent executions of statements that use the table. Now and Then are the shares of
+	// them that ask one shard: as placed today, and after all proposals.
 	Calls     float64
 	Now, Then float64
 }
@@ -28,193 +137,44 @@ func (p Proposal) SQL() string {
 	return "CALL helios.alter_placement(" + sql.QuoteLiteral(p.Table) + ", " + sql.QuoteLiteral(p.Options) + ")"
 }
 
-// Thresholds of the advice.
-const (
-	gainMin        = 0.05    // of the share of one-shard statements that justifies a global index
-	distinctMin    = 32      // values of a shard key that has no parent table
-	nullsMax       = 0.1     // share of the rows that may have NULL as their shard key
-	referenceRows  = 200_000 // at most, as is the next
-	referenceBytes = 64 << 20
-	referenceWrite = 0.01 // share of its statements that may write a reference table
-	smallRows      = 10_000
-	vectorRows     = 50_000 // from which a search of all shards costs more than routing
-)
-
-// placement is where a table's rows are.
-type placement struct {
-	strategy string
-	key      []*column
+// Comparison is the candidates of a table, the best first.
+type Comparison struct {
+	Table      string // qualified and quoted
+	Candidates []Candidate
 }
 
-// choice is a placement with its reason.
-type choice struct {
-	placement
-	reason string
-}
-
-// Advise returns the proposals for a database. A table that is placed well gets none.
-func Advise(d *Database) []Proposal {
-	w := analyze(d)
-	chosen := map[*table]choice{}
-	for _, t := range d.tables {
-		if c, ok := w.choose(t); ok && (c.strategy != t.placed.strategy || !slices.Equal(c.key, t.placed.key)) {
-			chosen[t] = c
-		}
-	}
-	now := func(t *table) placement { return t.placed }
-	then := func(t *table) placement {
-		if c, ok := chosen[t]; ok {
-			return c.placement
-		}
-		return t.placed
-	}
-	var out []Proposal
-	for _, t := range d.tables {
-		c, ok := chosen[t]
-		if !ok {
+// Advise returns the proposals for the tables that users have placed, and the candidates of every table that
+// recorded statements use. It has none for placement by range or zone, whose reasons statements do not show.
+func (a *Advisor) Advise() (proposals []Proposal, compared []Comparison) {
+	var all []Move
+	for _, t := range a.tables {
+		if s := t.present.strategy; len(t.calls) == 0 || s == catalog.Range || s == catalog.Geo {
 			continue
 		}
-		p := Proposal{Table: t.qualified(), Options: "strategy = " + sql.QuoteLiteral(c.strategy), Reason: c.reason, Calls: w.calls(t, nil)}
-		if len(c.key) > 0 {
-			p.Options += ", shard_key = " + sql.QuoteLiteral(sql.QuoteIdent(c.key[0].name))
-			if parent := w.parent(c.key[0]); c.strategy == "hash" && parent != nil && parent.table != t && hashedBy(parent.table.placed, parent) && hashedBy(then(parent.table), parent) {
-				p.Options += ", colocate_with = " + sql.QuoteLiteral(parent.table.qualified())
-			}
-		}
-		p.Now = w.share(t, func(s *statement) bool { return s.asksOneShard(now) })
-		p.Then = w.share(t, func(s *statement) bool { return s.asksOneShard(then) })
-		if t.partitions == nil {
-			out = append(out, p)
-		}
-		for _, part := range t.partitions { // only they have rows to place
-			p.Table = part.qualified()
-			out = append(out, p)
+		s := a.newSearch(t, advised, func(rel *catalog.Relation) bool { return a.byOID[rel.OID].isUsers() })
+		moves, candidates := s.run(false)
+		if compared = append(compared, Comparison{qualified(t.rel), candidates}); t.isUsers() && a.settled[t] == nil {
+			a.accept(moves)
+			all = append(all, moves...)
 		}
 	}
-	return out
+	for _, m := range all {
+		now, then := a.costOf(m.table.calls, layout{}), a.costOf(m.table.calls, a.settled)
+		for _, leaf := range m.table.leaves {
+			proposals = append(proposals, Proposal{
+				Table: qualified(leaf), Options: m.Options, Reason: m.Reason,
+				Calls: now.calls, Now: now.perCall(now.oneShard), Then: then.perCall(then.oneShard),
+			})
+		}
+	}
+	slices.SortFunc(proposals, func(x, y Proposal) int { return cmp.Compare(x.Table, y.Table) })
+	return proposals, compared
 }
 
-func hashedBy(p placement, c *column) bool {
-	return p.strategy == "hash" && slices.Equal(p.key, []*column{c})
-}
+func qualified(rel *catalog.Relation) string { return sql.Name{rel.Schema, rel.Name}.String() }
 
-// choose returns the best placement of a table, if the evidence favours one.
-func (w *workload) choose(t *table) (choice, bool) {
-	if s := t.placed.strategy; s == "range" || s == "geo" { // retention and residency do not show in statements
-		return choice{}, false
-	}
-	if t.placed.strategy == "auto" { // it is best off in its group, until Leave is asked
-		return choice{}, false
-	}
-	if c, ok := w.byKey(t); ok && (t.vector == nil || t.rows < vectorRows || w.share(t, searchesAcross(t, c.key[0])) < 0.5) {
-		return c, true
-	}
-	if t.vector != nil && t.rows >= vectorRows && (w.calls(t, nil) == 0 || w.share(t, searchesAcross(t, nil)) >= 0.5) {
-		return choice{placement{"vector", []*column{t.vector}}, fmt.Sprintf(
-			"It has %.0f rows and a vector index on %s. A nearest-neighbour search then asks only the shards near its vector.", t.rows, t.vector.name)}, true
-	}
-	if len(t.primary) == 1 && w.parent(t.primary[0]) == t.primary[0] && w.hasChildrenPlacedBy(t.primary[0]) {
-		return choice{placement{"hash", t.primary}, "Other tables are placed by its primary key."}, true
-	}
-	return w.small(t)
-}
-
-func searchesAcross(t *table, key *column) func(*statement) bool {
-	return func(s *statement) bool { return s.searches && !s.fixes(t, key) }
-}
-
-func (w *workload) hasChildrenPlacedBy(parent *column) bool {
-	return slices.ContainsFunc(w.family(parent), func(c *column) bool {
-		best, ok := w.byKey(c.table)
-		return c.table != parent.table && ok && best.key[0] == c
-	})
-}
-
-// byKey chooses a shard key of one column that related rows share.
-func (w *workload) byKey(t *table) (choice, bool) {
-	candidates := slices.DeleteFunc(slices.Clone(t.columns), func(c *column) bool { return !w.suits(c) })
-	if len(candidates) == 0 {
-		return choice{}, false
-	}
-	fixed := func(c *column) float64 { return w.share(t, func(s *statement) bool { return s.fixes(t, c) }) }
-	rank := func(c *column) []float64 {
-		leads := number(c.leadsKey()) // saves a global index, which is worth gainMin
-		return []float64{float64(int(fixed(c)/gainMin)) + leads, leads, float64(w.tablesOf(c)), number(c.leadsIndex), number(c.inAllKeys())}
-	}
-	best := slices.MaxFunc(candidates, func(a, b *column) int { return slices.Compare(rank(a), rank(b)) })
-
-	var reasons []string
-	if w.calls(t, nil) > 0 {
-		reasons = append(reasons, fmt.Sprintf("%.0f %% of its statements fix %s.", 100*fixed(best), best.name))
-	}
-	if best.leadsKey() {
-		reasons = append(reasons, "Its primary key begins with "+best.name+".")
-	}
-	if parent := w.parent(best); parent != nil && parent.table != t && w.isReferenced(parent) {
-		reasons = append(reasons, fmt.Sprintf("%d tables have that column, which is the primary key of %s.", w.tablesOf(best), parent.table.name))
-	}
-	if !best.inAllKeys() {
-		reasons = append(reasons, "A unique key without "+best.name+" needs a global index.")
-	}
-	if best.distinct > 0 && best.distinct < distinctMin {
-		reasons = append(reasons, fmt.Sprintf("It has only %.0f values now, so it uses at most that many shards.", best.distinct))
-	}
-	return choice{placement{"hash", []*column{best}}, cmp.Or(strings.Join(reasons, " "), "Related tables share "+best.name+".")}, true
-}
-
-func number(b bool) float64 {
-	if b {
-		return 1
-	}
-	return 0
-}
-
-// suits reports whether a column can be the shard key of its table without harm to its statements.
-func (w *workload) suits(c *column) bool {
-	t, parent := c.table, w.parent(c)
-	few := c.distinct > 0 && c.distinct < distinctMin
-	if c.generated || c == t.vector || c.nulls > nullsMax || slices.Equal(t.primary, []*column{c}) || few && (parent == nil || !c.leadsKey() && w.tablesOf(c) < 3) {
-		return false
-	}
-	// Related tables share the column, so a transaction that uses several of them stays on one shard.
-	shared := w.tablesOf(c) >= 3 && (parent != nil || c.leadsIndex) && (c.leadsIndex || w.leadsKeys(c))
-	if w.calls(t, nil) == 0 {
-		return c.leadsKey() && w.tablesOf(c) > 1 || shared && (len(t.primary) == 0 || 2*w.tablesOf(c) > len(w.d.tables))
-	}
-	with := w.share(t, func(s *statement) bool { return s.fixes(t, c) })
-	without := w.share(t, func(s *statement) bool { return len(t.primary) > 0 && s.fixes(t, t.primary...) || s.inserts == t })
-	switch {
-	case with < 0.5:
-		return false
-	case c.leadsKey():
-		return with >= without && (w.tablesOf(c) > 1 || with > without)
-	case shared && with >= without:
-		return true
-	}
-	return with >= without+gainMin && (c.leadsIndex || parent != nil)
-}
-
-// small chooses between a copy on every shard and one shard, for a small table.
-func (w *workload) small(t *table) (choice, bool) {
-	if t.rows < 0 || t.rows > referenceRows || t.bytes > referenceBytes {
-		return choice{}, false
-	}
-	calls, writes := w.calls(t, nil), w.share(t, func(s *statement) bool { return slices.Contains(s.writes, t) })
-	byKey := w.share(t, func(s *statement) bool {
-		return s.usesOnly(t) && len(t.primary) > 0 && s.fixes(t, t.primary...) || s.inserts == t
-	})
-	referenced := slices.ContainsFunc(w.d.references, func(r reference) bool { return r.to.table == t && r.from.table.rows >= 10*max(t.rows, 1) })
-	switch {
-	case calls == 0 && referenced && t.rows <= smallRows:
-		return choice{placement{strategy: "reference"}, fmt.Sprintf(
-			"It has %.0f rows, and much larger tables refer to it. With a copy on every shard, joins and foreign keys stay there. Each write goes to all shards.", t.rows)}, true
-	case calls == 0:
-	case writes <= referenceWrite && (referenced || byKey < 1-gainMin):
-		return choice{placement{strategy: "reference"}, fmt.Sprintf(
-			"It has %.0f rows, and %.1f %% of its statements write. With a copy on every shard, any one of them answers a read.", t.rows, 100*writes)}, true
-	case writes > referenceWrite && t.rows <= smallRows && w.share(t, func(s *statement) bool { return s.usesOnly(t) }) > 0.9 && byKey <= 0.6 && calls >= 100:
-		return choice{placement{strategy: "single"}, fmt.Sprintf(
-			"It has %.0f rows and is written often, and %.0f %% of its statements ask every shard. One shard limits how far it can grow.", t.rows, 100*(1-byKey))}, true
-	}
-	return choice{}, false
+// describe compares the predicted costs of the statements of a table.
+func describe(chosen, other cost, otherName string) string {
+	return fmt.Sprintf("Its statements then take %.2f round trips and ask %.2f shards, against %.2f and %.2f %s.",
+		chosen.perCall(chosen.trips), chosen.perCall(chosen.requests), other.perCall(other.trips), other.perCall(other.requests), otherName)
 }

@@ -1,132 +1,201 @@
 package advisor
 
 import (
-	"context"
+	"fmt"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/heliosdb/helios/internal/monitor/workload"
 	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/types"
 )
 
-// answers returns a Query with fixed rows, which are separated by semicolons, and their fields by bars.
-func answers(rows map[string]string) Query {
-	return func(_ context.Context, text string) (out [][]string, _ error) {
-		if strings.Contains(text, "sum(calls)") {
-			text = statementsQuery
-		}
-		for row := range strings.SplitSeq(rows[text], ";") {
-			if row != "" {
-				out = append(out, strings.Split(row, "|"))
-			}
-		}
-		return out, nil
-	}
+// database is the input of a test. Tables have 100,000 rows unless rows says otherwise, and integer columns
+// have distinct values unless values has their number.
+type database struct {
+	schema     string
+	rows       map[string]int
+	values     map[string]int
+	statements string // a line for each, of 100 calls
+	role       string
 }
 
-// TestEmbeddings places a large table with a vector index by what its searches have in common.
-func TestEmbeddings(t *testing.T) {
-	const search = "SELECT id FROM docs ORDER BY v <=> $1 LIMIT $2|900"
-	for _, c := range []struct{ rows, distinct, statements, want string }{
-		{"1e6", "500", search, "strategy = 'vector', shard_key = 'v'"},
-		{"1e6", "500", "", "strategy = 'vector', shard_key = 'v'"},
-		{"1e6", "500", "SELECT id FROM docs WHERE owner = $3 ORDER BY v <=> $1 LIMIT $2|900;SELECT cut off (|5", "strategy = 'hash', shard_key = 'owner'"},
-		{"1e6", "3", "SELECT id FROM docs WHERE owner = $3 ORDER BY v <=> $1 LIMIT $2|900", "strategy = 'vector', shard_key = 'v'"},
-		{"1e6", "500", "SELECT v FROM docs WHERE id = $1|9000;" + search, ""},
-		{"1e6", "500", "SELECT v FROM docs WHERE owner = $1 OR id = $2|9000", ""},
-		{"1000", "500", search + ";INSERT INTO docs VALUES ($1, $2, $3)|9000", ""},
-	} {
-		d, err := Load(t.Context(), answers(map[string]string{
-			tablesQuery:     "1|public|docs|" + c.rows + "|1e9",
-			columnsQuery:    "1|1|id|20|f;1|2|owner|20|f;1|3|v|9000|f",
-			indexesQuery:    "1|1|t|t|btree;1|2|f|f|btree;1|3|f|f|hnsw",
-			statsQuery:      "public|docs|owner|" + c.distinct + "|0",
-			viewsQuery:      "public|pg_stat_statements",
-			statementsQuery: c.statements,
-		}))
-		if err != nil {
-			t.Fatal(err)
-		}
-		got := ""
-		for _, p := range Advise(d) {
-			got += p.Options
-		}
-		if got != c.want {
-			t.Errorf("%+v: %s", c, got)
-		}
-	}
-}
-
-// TestPolicyFixesTheTenant takes the condition of a policy for part of every statement.
-func TestPolicyFixesTheTenant(t *testing.T) {
-	for policy, want := range map[string]string{
-		"": "strategy = 'single'",
-		"1|(tenant = (current_setting('app.t'::text))::integer)": "strategy = 'hash', shard_key = 'tenant'",
-		"1|(( SELECT auth.uid() AS uid) = tenant)":               "strategy = 'hash', shard_key = 'tenant'",
-	} {
-		d, err := Load(t.Context(), answers(map[string]string{
-			tablesQuery:     "1|public|notes|1000|1e5",
-			columnsQuery:    "1|1|tenant|20|f;1|2|id|20|f;1|3|x|20|f",
-			indexesQuery:    "1|1 2|t|t|btree",
-			policiesQuery:   policy,
-			viewsQuery:      "public|pg_stat_statements",
-			statementsQuery: "SELECT * FROM notes n|100;UPDATE notes SET x = $1|100",
-		}))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := Advise(d); len(got) != 1 || got[0].Options != want {
-			t.Errorf("policy %q: %+v", policy, got)
-		}
-	}
-}
-
-// TestLeave takes a table out of its group with its relatives.
-func TestLeave(t *testing.T) {
-	const tenant = "SELECT * FROM orders o JOIN lines l ON l.tenant = o.tenant AND l.ord = o.id WHERE o.tenant = $1|900"
-	for statements, want := range map[string]string{
-		tenant:                                   "kinds reference; orders hash tenant; lines hash tenant",
-		tenant + ";UPDATE kinds SET id = $1|900": "orders hash tenant; lines hash tenant",
-	} {
-		d, err := Load(t.Context(), answers(map[string]string{
-			tablesQuery:     "1|public|orders|1e7|2e9;2|public|lines|1e5|1e7;3|public|kinds|9|8192;4|public|other|1e5|1e7",
-			columnsQuery:    "1|1|tenant|20|f;1|2|id|20|f;1|3|kind|20|f;2|1|tenant|20|f;2|2|ord|20|f;3|1|id|20|f;4|1|id|20|f",
-			indexesQuery:    "1|1 2|t|t|btree;2|1 2|f|f|btree;3|1|t|t|btree;4|1|t|t|btree",
-			referencesQuery: "2|{1,2}|1|{1,2};1|{3}|3|{1}",
-			statsQuery:      "public|orders|tenant|500|0;public|lines|tenant|500|0",
-			viewsQuery:      "public|pg_stat_statements",
-			statementsQuery: statements,
-		}))
-		if err != nil {
-			t.Fatal(err)
-		}
-		plan := NewPlan(d, func(sql.Name) bool { return true })
-		var got []string
-		for _, large := range append(plan.Larger(1<<30), sql.Name{"public", "lines"}) {
-			for _, m := range plan.Leave(large) {
-				got = append(got, m.Table[1]+" "+strings.NewReplacer("strategy = ", "", ", shard_key =", "", "'", "").Replace(m.Options))
-			}
-		}
-		if strings.Join(got, "; ") != want {
-			t.Errorf("%s: got %q, want %q", statements, got, want)
-		}
-	}
-}
-
-// TestTenantBeatsLeadingKey has a primary key (id, at), as partitioned tables do, and statements that all fix the tenant.
-func TestTenantBeatsLeadingKey(t *testing.T) {
-	d, err := Load(t.Context(), answers(map[string]string{
-		tablesQuery:     "1|public|events|1e7|2e9;2|public|tenants|500|1e4",
-		columnsQuery:    "1|1|id|20|f;1|2|at|1082|f;1|3|tenant|20|f;2|1|id|20|f",
-		indexesQuery:    "1|1 2|t|t|btree;2|1|t|t|btree",
-		referencesQuery: "1|{3}|2|{1}",
-		viewsQuery:      "public|pg_stat_statements",
-		statementsQuery: "INSERT INTO events VALUES ($1, $2, $3)|400;SELECT * FROM events WHERE tenant = $1|100;UPDATE events SET at = $3 WHERE tenant = $1 AND id = $2|60",
-	}))
+func (d database) input(t *testing.T, strategy catalog.Strategy) Input {
+	t.Helper()
+	parsed, err := sql.Parse(d.schema)
 	if err != nil {
 		t.Fatal(err)
 	}
-	moves := NewPlan(d, func(name sql.Name) bool { return name[1] == "events" }).Leave(sql.Name{"public", "events"})
-	if len(moves) != 1 || moves[0].Options != "strategy = 'hash', shard_key = 'tenant'" {
-		t.Errorf("the moves are %+v, want a hash of the tenant", moves)
+	var definitions []sql.Statement
+	for _, p := range parsed {
+		definitions = append(definitions, p.Statement)
+	}
+	cat, err := define(definitions, strategy)
+	if err != nil {
+		t.Fatal(err)
+	}
+	edit := catalog.NewEdit(cat)
+	for rel := range cat.Relations() {
+		if rel.Kind != catalog.KindTable || rel.Hidden || rel.Partitioned() {
+			continue
+		}
+		rows := 100_000
+		if n, ok := d.rows[rel.Name]; ok {
+			rows = n
+		}
+		stats := &catalog.Statistics{Table: rel.OID, Rows: float64(rows), Bytes: int64(rows) * 1000}
+		for _, c := range rel.Columns {
+			column := &catalog.ColumnStatistics{Column: c.Num, Type: c.Type, Width: 4, Distinct: -1}
+			if n, ok := d.values[c.Name]; ok {
+				column.Distinct = float64(n)
+			}
+			stats.Columns = append(stats.Columns, column)
+		}
+		edit.PutStatistics(stats)
+	}
+	in := Input{Catalog: edit.Catalog(), Shards: 4}
+	for i, text := range slices.Collect(strings.Lines(d.statements)) {
+		key := workload.Key{Role: catalog.SuperuserOID, Path: "public", Query: int64(i + 1)}
+		if d.role != "" {
+			key.Role = cat.RoleOID(d.role)
+		}
+		in.Statements = append(in.Statements, workload.Statement{Key: key, Text: text, Calls: 100})
+	}
+	return in
+}
+
+func spread(t *testing.T, in Input, name string) []Move {
+	t.Helper()
+	a, err := New(t.Context(), in)
+	rel, ok := in.Catalog.Relation("public", name)
+	if err != nil || !ok {
+		t.Fatalf("table %s: %v", name, err)
+	}
+	return a.Spread(rel.OID, func(*catalog.Relation) bool { return true })
+}
+
+var shorten = strings.NewReplacer("strategy = ", "", ", shard_key =", "", ", metric =", "", "'", "")
+
+func summary(moves []Move) string {
+	var list []string
+	for _, m := range moves {
+		list = append(list, m.Table.Name+" "+shorten.Replace(m.Options))
+	}
+	return strings.Join(list, "; ")
+}
+
+func TestSpread(t *testing.T) {
+	const (
+		plain   = "CREATE TABLE t (id int PRIMARY KEY, owner int, state int, day date, n int); CREATE INDEX ON t (owner);"
+		vectors = `CREATE EXTENSION vector; CREATE TABLE t (id int PRIMARY KEY, owner int, v vector(3), unused vector(3)); CREATE INDEX ON t (owner);
+			CREATE INDEX ON t USING hnsw (v vector_cosine_ops); CREATE INDEX ON t USING hnsw (unused vector_l2_ops);`
+		secured = plain + `CREATE ROLE member; GRANT ALL ON t TO member; ALTER TABLE t ENABLE ROW LEVEL SECURITY;
+			CREATE POLICY own ON t USING (owner = current_setting('app.owner')::int);`
+		family = `CREATE TABLE kinds (id int PRIMARY KEY, name text); CREATE TABLE other (id int PRIMARY KEY);
+			CREATE TABLE t (owner int, id int, kind int REFERENCES kinds, PRIMARY KEY (owner, id));
+			CREATE TABLE lines (owner int, t int, n int, PRIMARY KEY (owner, t, n), FOREIGN KEY (owner, t) REFERENCES t);`
+		joined = "SELECT name, n FROM t JOIN kinds k ON k.id = kind JOIN lines l ON (l.owner, l.t) = (t.owner, t.id) WHERE t.owner = $1\n"
+	)
+	for name, c := range map[string]struct{ schema, role, statements, want string }{
+		"no evidence":     {plain, "", "", "t hash"},
+		"by owner":        {plain, "", "SELECT * FROM t WHERE owner = 5", "t hash owner"},
+		"by primary key":  {plain, "", "SELECT * FROM t WHERE owner = 5\nSELECT * FROM t WHERE id = $1\nDELETE FROM t WHERE id = $1", "t hash"},
+		"either column":   {plain, "", "SELECT * FROM t WHERE owner = $1 OR n = $2", "t hash"},
+		"few values":      {plain, "", "SELECT * FROM t WHERE state = 1 LIMIT 1", "t hash"},
+		"a date":          {plain, "", "SELECT * FROM t WHERE day = $1", "t hash"},
+		"updated":         {plain, "", strings.Repeat("SELECT * FROM t WHERE owner = 5\n", 20) + "UPDATE t SET owner = 1 WHERE id = 1", "t hash"},
+		"broken texts":    {plain, "", "SELECT cut off (\nSELECT * FROM gone\nVACUUM\nSELECT * FROM t WHERE owner = 5", "t hash owner"},
+		"searched":        {vectors, "", "SELECT id FROM t ORDER BY v <=> $1 LIMIT 5\nINSERT INTO t VALUES ($1, $2, $3)", "t vector v cosine"},
+		"not searched":    {vectors, "", "INSERT INTO t VALUES ($1, $2, $3)", "t hash"},
+		"tenant's search": {vectors, "", "SELECT id FROM t WHERE owner = $2 ORDER BY v <=> $1 LIMIT 5", "t hash owner"},
+		"a policy":        {secured, "member", "SELECT count(*) FROM t", "t hash owner"},
+		"past the policy": {secured, "", "SELECT count(*) FROM t", "t hash"},
+		"two policies":    {secured + "CREATE POLICY open ON t USING (state = 1)", "member", "SELECT * FROM t WHERE n = 1", "t hash n"},
+		"a family":        {family, "", joined, "kinds reference; t hash owner; lines hash owner"},
+		"a busy parent":   {family, "", joined + strings.Repeat("UPDATE kinds SET name = $2 WHERE id = $1\n", 3), "t hash owner"},
+		"a queue": {
+			plain + "CREATE TABLE kinds (id int PRIMARY KEY, t int UNIQUE REFERENCES t)", "",
+			"INSERT INTO kinds VALUES ($1, $2)\nSELECT id FROM kinds WHERE t = $1\nDELETE FROM kinds WHERE id = $1", "t hash",
+		},
+		"partitions": {
+			`CREATE TABLE t (id int, day date, owner int, PRIMARY KEY (id, day)) PARTITION BY RANGE (day); CREATE INDEX ON t (owner);
+			CREATE TABLE t1 PARTITION OF t FOR VALUES FROM ('2020-01-01') TO ('2021-01-01'); CREATE TABLE t2 PARTITION OF t DEFAULT`, "",
+			"SELECT count(*) FROM t WHERE owner = $1 AND day > $2", "t hash owner",
+		},
+	} {
+		d := database{schema: c.schema, role: c.role, statements: c.statements, rows: map[string]int{"kinds": 9}, values: map[string]int{"owner": 5000, "state": 3, "kind": 9}}
+		if moves := spread(t, d.input(t, catalog.Auto), "t"); summary(moves) != c.want {
+			t.Errorf("%s: got %q, want %q: %+v", name, summary(moves), c.want, moves[0].Candidates)
+		}
+	}
+}
+
+func TestCandidates(t *testing.T) {
+	in := database{
+		schema:     "CREATE TABLE t (id int PRIMARY KEY, owner int, state int); CREATE INDEX ON t (owner)",
+		statements: "SELECT * FROM t WHERE owner = 5 AND state = 1", values: map[string]int{"owner": 1000, "state": 2},
+	}.input(t, catalog.Auto)
+	const want = "[{hash owner 1 1 1.09 } {hash 1 4 1 } {hash state 1 1 3.04 the rows would be spread unevenly}]"
+	if got := shorten.Replace(fmt.Sprint(spread(t, in, "t")[0].Candidates)); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+	if in.Statements[0].Calls = 1; summary(spread(t, in, "t")) != "t hash" {
+		t.Error("a statement that has run once has chosen the key")
+	}
+}
+
+// TestPlanningRunsNoFunction records calls of functions that a planner could be tempted to evaluate. One that
+// ran would fail or never return, and its statement would then not count.
+func TestPlanningRunsNoFunction(t *testing.T) {
+	for _, value := range []string{"endless(1)", "inlined(1)", "1::checked"} {
+		in := database{
+			schema: `CREATE FUNCTION endless(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN LOOP END LOOP; END';
+				CREATE FUNCTION inlined(int) RETURNS int IMMUTABLE LANGUAGE sql AS 'SELECT endless($1)';
+				CREATE DOMAIN checked AS int CHECK (endless(VALUE) > 0);
+				CREATE TABLE t (id int PRIMARY KEY, owner int, n int); CREATE INDEX ON t (owner)`,
+			statements: "SELECT " + value + " FROM t WHERE owner = 5",
+		}.input(t, catalog.Auto)
+		if got := summary(spread(t, in, "t")); got != "t hash owner" {
+			t.Errorf("%s: got %q", value, got)
+		}
+	}
+}
+
+// TestSkewBoundsHashing deals the values of a sample to shards at random, as a hash does.
+func TestSkewBoundsHashing(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	rel := &catalog.Relation{Columns: []catalog.Column{{Num: 1, Type: types.T(types.Int8OID)}}}
+	zipf := rand.NewZipf(random, 1.1, 20, 5000)
+	for name, draw := range map[string]func() int64{
+		"uniform": func() int64 { return random.Int64N(300) },
+		"zipf":    func() int64 { return int64(zipf.Uint64()) },
+		"giant":   func() int64 { return random.Int64N(10000) * random.Int64N(2) },
+	} {
+		sample, counts := &catalog.Sample{Total: sampleRows}, map[int64]float64{}
+		for i := range sampleRows {
+			v := draw()
+			sample.Add(rel, types.Row{types.Int(v)}, i)
+			counts[v]++
+		}
+		stats := catalog.NewStatistics(rel, []*catalog.Sample{sample}, 100)
+		for _, shards := range []int{2, 4, 16} {
+			const deals = 50
+			mean := 0.0
+			for range deals {
+				load := make([]float64, shards)
+				for _, v := range slices.Sorted(maps.Keys(counts)) {
+					load[random.IntN(shards)] += counts[v]
+				}
+				mean += slices.Max(load) * float64(shards) / sampleRows / deals
+			}
+			if got := skewOf(stats.Columns[0], stats.Rows, float64(shards)); got < 0.97*mean || math.Abs(got-1) > 2.5*(mean-1) {
+				t.Errorf("%s on %d shards: predicted %.2f, and the mean is %.2f", name, shards, got, mean)
+			}
+		}
 	}
 }

@@ -1,11 +1,6 @@
 package advisor
 
 import (
-	"context"
-	"math"
-
-	"github.com/jackc/pgx/v5/pgconn"
-
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/types"
 )
@@ -24,21 +19,35 @@ var Columns = []builtin.Column{
 func (p Proposal) Row() types.Row {
 	now, then := types.Null, types.Null
 	if p.Calls > 0 {
-		now, then = types.Float(math.Round(100*p.Now)/100), types.Float(math.Round(100*p.Then)/100)
+		now, then = types.Float(p.Now), types.Float(p.Then)
 	}
 	return types.Row{types.Text(p.Table), types.Text(p.Options), now, then, types.Text(p.Reason), types.Text(p.SQL())}
 }
 
-// Over returns a Query that uses a connection.
-func Over(conn *pgconn.PgConn) Query {
-	return func(ctx context.Context, text string) ([][]string, error) {
-		result := conn.ExecParams(ctx, text, nil, nil, nil, nil).Read()
-		rows := make([][]string, len(result.Rows))
-		for i, row := range result.Rows {
-			for _, value := range row {
-				rows[i] = append(rows[i], string(value))
-			}
+// CandidateColumns are those of helios.placement_candidates.
+var CandidateColumns = []builtin.Column{
+	{Name: "table_name", Type: types.TextOID},
+	{Name: "rank", Type: types.Int4OID},
+	{Name: "options", Type: types.TextOID},
+	{Name: "round_trips", Type: types.Float8OID},
+	{Name: "shards_asked", Type: types.Float8OID},
+	{Name: "skew", Type: types.Float8OID},
+	{Name: "veto", Type: types.TextOID},
+}
+
+// Rows returns the candidates as CandidateColumns.
+func (c Comparison) Rows() (rows []types.Row) {
+	for i, x := range c.Candidates {
+		skew, veto := types.Null, types.Null
+		if x.Skew > 0 {
+			skew = types.Float(x.Skew)
 		}
-		return rows, result.Err
+		if x.Veto != "" {
+			veto = types.Text(x.Veto)
+		}
+		rows = append(rows, types.Row{
+			types.Text(c.Table), types.Int(int64(i + 1)), types.Text(x.Options), types.Float(x.RoundTrips), types.Float(x.Shards), skew, veto,
+		})
 	}
+	return rows
 }

@@ -1,237 +1,267 @@
 package advisor
 
 import (
+	"encoding/binary"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/cluster/relay"
+	"github.com/heliosdb/helios/internal/monitor/workload"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/types"
 )
 
-// statement is what one recorded statement does with tables. Its constants are hidden, so the advice
-// takes the values that it gives to related columns for the same.
+// callsMin leaves out the statements that have run once, such as those of a load or a migration.
+const callsMin = 1.5
+
+// statement is a recorded statement with its plans.
 type statement struct {
-	calls    float64
-	uses     []*use
-	equal    sets[term] // the zero term stands for any constant
-	joins    []reference
-	writes   []*table
-	inserts  *table // gets the rows of a VALUES list
-	searches bool   // it orders by a vector distance
+	workload.Statement
+	tree   sql.Statement
+	tables []*table           // on whose placements its plan depends
+	known  map[string]planned // by the numbers of their options
 }
 
-// use is one occurrence of a table in a statement.
-type use struct {
-	table *table
-	alias string
+// planned is what the plan of a statement amounts to under one layout.
+type planned struct {
+	usual   cost // of one call that is not relayed
+	writes  bool
+	relayed types.OID // the group to which a router would relay it, or 0
+	scope   relay.Scope
 }
 
-type term struct {
-	use    *use
-	column *column
+// call is a client's statement with those that its routines and triggers run. All are relayed, or none.
+type call struct {
+	sent   []*statement // for each role and kind of transaction; none for CALL and DO
+	nested []*statement
 }
 
-// fixes reports whether each occurrence of a table has one value in each of some columns.
-func (s *statement) fixes(t *table, columns ...*column) bool {
-	for _, u := range s.uses {
-		if u.table == t && slices.ContainsFunc(columns, func(c *column) bool { return s.equal.find(term{u, c}) != s.equal.find(term{}) }) {
-			return false
-		}
-	}
-	return true
-}
-
-func (s *statement) usesOnly(t *table) bool {
-	return !slices.ContainsFunc(s.uses, func(u *use) bool { return u.table != t })
-}
-
-// asksOneShard reports whether the statement goes to one shard under a placement of the tables.
-func (s *statement) asksOneShard(placed func(*table) placement) bool {
-	var first *placement
-	for _, u := range s.uses {
-		p := placed(u.table)
-		switch {
-		case p.strategy == "reference" && !slices.Contains(s.writes, u.table):
+// addStatements binds the statements, and notes what they do with tables.
+func (a *Advisor) addStatements(list []workload.Statement) {
+	calls := map[int64]*call{}
+	for _, recorded := range list {
+		tree, err := sql.ParseOne(recorded.Text)
+		if _, exists := a.base.RoleByOID(recorded.Role); err != nil || !exists || recorded.Calls < callsMin || !isQuery(tree) {
 			continue
-		case p.strategy == "single", p.strategy == "auto", s.inserts == u.table && p.strategy != "reference":
-		case p.strategy == "reference", p.strategy == "vector", len(p.key) == 0, !s.fixes(u.table, p.key...):
-			return false
 		}
-		if first == nil {
-			first = &p
-		} else if u.table != s.uses[0].table && !colocated(*first, p) {
-			return false
+		s := &statement{Statement: recorded, tree: tree, known: map[string]planned{}}
+		q, err := a.bind(s, a.base)
+		if err != nil {
+			continue
+		}
+		(&usage{Advisor: a, statement: s, query: q}).note()
+		id := s.Query
+		if s.Caller != 0 {
+			id = s.Caller
+		}
+		if calls[id] == nil {
+			calls[id] = &call{}
+		}
+		c := calls[id]
+		if s.Caller == 0 {
+			c.sent = append(c.sent, s)
+		} else {
+			c.nested = append(c.nested, s)
+		}
+		for _, t := range s.tables {
+			if !slices.Contains(t.calls, c) {
+				t.calls = append(t.calls, c)
+			}
+			for _, other := range slices.Concat(c.sent, c.nested) {
+				if len(other.tables) > 0 {
+					t.relate(other.tables[0])
+				}
+			}
+		}
+	}
+}
+
+func isQuery(tree sql.Statement) bool {
+	switch tree.(type) {
+	case *sql.Select, *sql.Insert, *sql.Update, *sql.Delete, *sql.Merge:
+		return true
+	}
+	return false
+}
+
+// usage finds the tables and keys of one statement in its plan.
+type usage struct {
+	*Advisor
+	statement *statement
+	query     *plan.Query
+}
+
+func (u *usage) note() {
+	for _, rel := range u.query.Relations {
+		if t := u.use(rel.OID); t != nil && u.query.ReadOnly {
+			t.read = true
+		}
+	}
+	ir.EachNode(u.query.Root, u.node)
+}
+
+func (u *usage) use(oid types.OID) *table {
+	t := u.byOID[oid]
+	if t != nil && !slices.Contains(u.statement.tables, t) {
+		u.statement.tables = append(u.statement.tables, t)
+	}
+	return t
+}
+
+// columnOf returns the column of a table that an expression over a node's row is.
+func (u *usage) columnOf(n ir.Node, e ir.Expr) (_ column, ok bool) {
+	ref, ok := ir.Unrelabel(e).(*ir.Column)
+	if !ok {
+		return column{}, false
+	}
+	c := n.Cols()[ref.Index]
+	return u.column(c.Table, c.Num)
+}
+
+func (u *usage) column(oid types.OID, num int16) (_ column, ok bool) {
+	rel, _ := u.base.ByOID(oid)
+	if u.byOID[oid] == nil || num < 1 || int(num) > len(rel.Columns) {
+		return column{}, false
+	}
+	return column{u.byOID[oid], rel.Columns[num-1].Name}, true
+}
+
+func (u *usage) node(n ir.Node) bool {
+	switch n := n.(type) {
+	case *ir.Scan:
+		u.scan(n)
+	case *ir.Join:
+		for _, k := range n.Keys {
+			left, known := u.columnOf(n.Left, k.Left)
+			if right, ok := u.columnOf(n.Right, k.Right); ok && known {
+				u.link(left, right)
+			}
+		}
+	case *ir.Update:
+		u.assigns(n.Rel, n.Set, nil)
+	case *ir.Insert:
+		if ir.IsUpsert(n) {
+			u.assigns(n.Rel, n.OnConflict.Set, n.OnConflict.Arbiters)
+		}
+	}
+	for _, w := range ir.WatchesOf(n) {
+		u.use(w.Parent.OID)
+		if u.use(w.Child.OID); w.Side == ir.ParentSide {
+			eachAction(u.base, w.ForeignKey, 1, func(k *ir.ForeignKey, _ int) { u.use(k.Child.OID) })
 		}
 	}
 	return true
 }
 
-func colocated(a, b placement) bool {
-	return a.strategy == "auto" && b.strategy == "auto" || a.strategy == "hash" && b.strategy == "hash" && len(a.key) > 0 && slices.EqualFunc(a.key, b.key, func(x, y *column) bool { return x.typ == y.typ })
-}
-
-// scope resolves the names of one query block.
-type scope struct {
-	s     *statement
-	names map[string][]*table
-	outer *scope
-	uses  []*use
-}
-
-func (k *scope) inner() *scope { return &scope{s: k.s, names: k.names, outer: k} }
-
-func (k *scope) statement(tree sql.Statement) {
-	var from []sql.TableExpr
-	var where sql.Expr
-	switch x := tree.(type) {
-	case *sql.Select:
-		from, where = x.From, x.Where
-		if len(x.OrderBy) > 0 {
-			op, ok := x.OrderBy[0].Expr.(*sql.Op)
-			k.s.searches = k.s.searches || ok && slices.Contains([]string{"<->", "<=>", "<#>", "<+>"}, op.Name)
-		}
-	case *sql.Insert:
-		if u := k.target(x.Table); u != nil && (x.Query == nil || len(x.Query.From) == 0) {
-			k.s.inserts = u.table
-			for _, c := range u.table.columns {
-				k.s.equal.join(term{u, c}, term{})
-			}
-		}
-	case *sql.Update:
-		k.target(x.Table)
-		from, where = x.From, x.Where
-	case *sql.Delete:
-		k.target(x.Table)
-		from, where = x.Using, x.Where
-	default:
-		return
-	}
-	for _, item := range from {
-		k.from(item)
-	}
-	k.condition(where)
-	sql.Inspect(tree, func(node any) bool {
-		nested, ok := node.(sql.Statement)
-		if ok && nested != tree {
-			k.inner().statement(nested)
-		}
-		return !ok || nested == tree
-	})
-}
-
-func (k *scope) target(t *sql.Table) *use {
-	u := k.add(t)
-	if u != nil {
-		k.s.writes = append(k.s.writes, u.table)
-	}
-	return u
-}
-
-// add notes a table of the block. The search path is not recorded: a bare name means the table of
-// schema public, or else the first that has it.
-func (k *scope) add(t *sql.Table) *use {
-	name, schema := t.Name[len(t.Name)-1], "public"
-	if len(t.Name) > 1 {
-		schema = t.Name[len(t.Name)-2]
-	}
-	all := k.names[name]
-	i := slices.IndexFunc(all, func(x *table) bool { return x.schema == schema })
-	if len(all) == 0 || i < 0 && len(t.Name) > 1 {
-		return nil
-	}
-	u := &use{table: all[max(i, 0)], alias: name}
-	for _, policy := range u.table.policies { // the role is not known, so each policy counts
-		(&scope{s: k.s, uses: []*use{u}}).condition(policy)
-	}
-	if t.Alias != nil {
-		u.alias = t.Alias.Name
-	}
-	k.uses, k.s.uses = append(k.uses, u), append(k.s.uses, u)
-	return u
-}
-
-func (k *scope) from(item sql.TableExpr) {
-	switch x := item.(type) {
-	case *sql.Table:
-		k.add(x)
-	case *sql.Join:
-		k.from(x.Left)
-		left := &scope{uses: k.uses}
-		k.from(x.Right)
-		right := &scope{uses: k.uses[len(left.uses):]}
-		for _, name := range x.Using {
-			k.equate(left.column(sql.Name{name}), right.column(sql.Name{name}))
-		}
-		k.condition(x.On)
-	}
-}
-
-func (k *scope) column(name sql.Name) *term {
-	for ; k != nil && len(name) > 0; k = k.outer {
-		for _, u := range k.uses {
-			if c := u.table.column(name[len(name)-1]); c != nil && (len(name) == 1 || name[len(name)-2] == u.alias) {
-				return &term{u, c}
+func (u *usage) scan(n *ir.Scan) {
+	if n.Filter != nil {
+		fixed := ir.KeyTermsOf(n, nil).Equal
+		for _, c := range n.Rel.Columns {
+			if _, is := fixed[c.Num]; is && u.byOID[n.Rel.OID] != nil {
+				u.byOID[n.Rel.OID].addKey(c.Name)
 			}
 		}
 	}
-	return nil
-}
-
-// operand returns the column that an expression is, the zero term if it reads none, and otherwise nil.
-func (k *scope) operand(e sql.Expr) *term {
-	if ref, ok := e.(*sql.ColumnRef); ok {
-		return k.column(ref.Parts)
-	}
-	constant := &term{}
-	sql.Inspect(e, func(node any) bool {
-		switch x := node.(type) {
-		case *sql.ColumnRef:
-			constant = nil
-		case *sql.Select:
-			if len(x.From) > 0 {
-				constant = nil
-			}
-		}
-		return constant != nil
-	})
-	return constant
-}
-
-// condition notes the equalities that a condition requires.
-func (k *scope) condition(e sql.Expr) {
-	switch x := e.(type) {
-	case *sql.And:
-		for _, arg := range x.Args {
-			k.condition(arg)
-		}
-	case *sql.Op:
-		if x.Name == "=" && x.Left != nil {
-			k.compare(x.Left, x.Right)
-		}
-	case *sql.In:
-		// In a list of rows, the first field is the one that the rows usually share.
-		if row, ok := x.Left.(*sql.RowExpr); ok && !x.Not && len(x.List) > 1 && len(row.Fields) > 1 {
-			k.equate(k.operand(row.Fields[0]), &term{})
-		} else if !x.Not && len(x.List) == 1 {
-			k.compare(x.Left, x.List[0])
+	if knn := n.Nearest; knn != nil && operatorMetrics[knn.Op] != "" {
+		if c, ok := u.column(n.Rel.OID, knn.Column); ok && c.table.metrics[c.name] == "" {
+			c.table.metrics[c.name] = operatorMetrics[knn.Op]
 		}
 	}
 }
 
-func (k *scope) compare(a, b sql.Expr) {
-	left, isRow := a.(*sql.RowExpr)
-	if right, ok := b.(*sql.RowExpr); isRow && ok && len(left.Fields) == len(right.Fields) {
-		for i := range left.Fields {
-			k.compare(left.Fields[i], right.Fields[i])
+// assigns notes the columns that an update sets. An upsert that sets the columns of its arbiters keeps their values.
+func (u *usage) assigns(rel *catalog.Relation, set []ir.Assign, arbiters []*catalog.Index) {
+	for _, num := range ir.UpdateOf(set).Set {
+		kept := slices.ContainsFunc(arbiters, func(x *catalog.Index) bool {
+			nums, _ := x.Columns()
+			return slices.Contains(nums, num)
+		})
+		if c, ok := u.column(rel.OID, num); ok && !kept {
+			c.table.updated[c.name] = true
 		}
-		return
 	}
-	k.equate(k.operand(a), k.operand(b))
 }
 
-func (k *scope) equate(a, b *term) {
-	if a == nil || b == nil {
-		return
+// planned returns the plan of a statement under a layout. A statement that cannot be planned there costs more
+// than any other.
+func (a *Advisor) planned(s *statement, l layout) planned {
+	var key []byte
+	for _, t := range s.tables {
+		key = binary.AppendUvarint(key, uint64(l.of(t).number))
 	}
-	if k.s.equal.join(*a, *b); a.column != nil && b.column != nil {
-		k.s.joins = append(k.s.joins, reference{a.column, b.column})
+	p, ok := s.known[string(key)]
+	if !ok {
+		if err := types.Guarded(func() error { return a.plan(s, l, &p) }); err != nil {
+			p = planned{usual: cost{trips: unplannedTrips, requests: unplannedTrips}}
+		}
+		s.known[string(key)] = p
 	}
+	return p
+}
+
+const unplannedTrips = 100
+
+func (a *Advisor) plan(s *statement, l layout, into *planned) error {
+	cat, err := a.catalogOf(s.tables, l)
+	if err != nil {
+		return err
+	}
+	q, err := a.bind(s, cat)
+	if err != nil {
+		return err
+	}
+	distributed, err := q.DistributedIn(a.ctx, cat)
+	if err != nil {
+		return err
+	}
+	relayed, err := relay.Prepare(a.ctx, q, cat, func() string { return "" })
+	*into = planned{usual: costOfPlan(distributed, cat, a.shards, !s.InBlock), writes: !q.ReadOnly, scope: relay.ScopeOf(q, cat)}
+	if relayed != nil {
+		into.relayed = relayed.Home
+	}
+	return err
+}
+
+// costOf adds up the costs of calls under a layout.
+func (a *Advisor) costOf(calls []*call, l layout) (sum cost) {
+	for _, c := range calls {
+		sum.add(a.costOfCall(c, l), 1)
+	}
+	return sum
+}
+
+func (a *Advisor) costOfCall(c *call, l layout) cost {
+	var usual, relayed cost
+	var home types.OID
+	whole, writes, oneShard := len(c.sent) > 0, false, true
+	for _, s := range c.sent {
+		home = a.planned(s, l).relayed
+		whole = whole && home != 0
+	}
+	for _, s := range c.nested {
+		p := a.planned(s, l)
+		whole = whole && p.scope.Beyond == "" && !p.scope.LocksReference && (p.scope.Member == nil || p.scope.Member.Home() == home)
+		writes, oneShard = writes || p.writes, oneShard && p.usual.oneShard > 0
+		if len(c.sent) > 0 { // it is a part of their calls
+			p.usual.calls, p.usual.oneShard = 0, 0
+		}
+		usual.add(p.usual, s.Calls)
+	}
+	for _, s := range c.sent {
+		p := a.planned(s, l)
+		if writes && !p.writes && !s.InBlock { // the commit of what its routines have written
+			p.usual.trips, p.usual.requests = p.usual.trips+1, p.usual.requests+1
+		}
+		if !oneShard {
+			p.usual.oneShard = 0
+		}
+		usual.add(p.usual, s.Calls)
+		relayed.add(cost{calls: 1, oneShard: 1, trips: 1, requests: 1}, s.Calls)
+	}
+	if whole {
+		return relayed
+	}
+	return usual
 }

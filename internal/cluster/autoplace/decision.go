@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/heliosdb/helios/internal/cluster/advisor"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -24,7 +25,7 @@ const (
 
 func (s State) open() bool { return s == Waiting || s == Copying || s == Paused }
 
-// Decision takes one table out of its group: a partitioned one with all its partitions, one by one.
+// Decision gives one table another placement: a partitioned one with all its partitions, one by one.
 type Decision struct {
 	At       time.Time `json:"at"`
 	Database string    `json:"database"`
@@ -34,6 +35,9 @@ type Decision struct {
 	Options  string    `json:"options"`
 	Reason   string    `json:"reason"`
 	Bytes    int64     `json:"bytes,omitempty"` // the table's size, if the decision rests on that
+	// Again says that Helios has placed the table before. It needs protocol.ManagedPlacement, as Candidates do.
+	Again      bool                `json:"again,omitempty"`
+	Candidates []advisor.Candidate `json:"candidates,omitempty"`
 
 	State   State     `json:"state"`
 	Since   time.Time `json:"since"`             // of the state
@@ -67,27 +71,36 @@ func (l *Log) trim() {
 	})
 }
 
-// stored returns the tables that have the rows of one: itself, or its partitions.
-func stored(cat *catalog.Catalog, rel *catalog.Relation) []*catalog.Relation {
-	if !rel.Partitioned() {
-		return []*catalog.Relation{rel}
-	}
-	return slices.DeleteFunc(slices.Clone(cat.In(rel.Database).Descendants(rel)), (*catalog.Relation).Partitioned)
-}
-
-// movable returns those of them that Helios may take out of their group.
+// movable returns the table, or those of its partitions, that Helios may take out of their group.
 func movable(cat *catalog.Catalog, rel *catalog.Relation) []*catalog.Relation {
-	return slices.DeleteFunc(stored(cat, rel), func(r *catalog.Relation) bool { return !r.Placement.Auto || r.Materialized() })
+	return slices.DeleteFunc(advisor.Leaves(cat, rel), func(r *catalog.Relation) bool { return !r.Placement.Auto || r.Materialized() })
 }
 
 // sizeOf returns the bytes of a table's rows, by its statistics or those of its partitions.
 func sizeOf(cat *catalog.Catalog, rel *catalog.Relation) (bytes int64) {
-	for _, r := range stored(cat, rel) {
+	for _, r := range advisor.Leaves(cat, rel) {
 		if s := cat.Statistics(r.OID); s != nil {
 			bytes += s.Bytes
 		}
 	}
 	return bytes
+}
+
+// remaining returns the table, or those of its partitions, that the decision has yet to move. arrived reports
+// whether one is placed as it says.
+func (d *Decision) remaining(cat *catalog.Catalog, rel *catalog.Relation) (left []*catalog.Relation, arrived bool) {
+	left = movable(cat, rel)
+	for _, r := range advisor.Leaves(cat, rel) {
+		switch _, options := advisor.Named(r); {
+		case !d.Again:
+			arrived = arrived || string(r.Placement.Strategy) == d.Strategy
+		case r.Managed() && options == d.Options:
+			arrived = true
+		case r.Managed():
+			left = append(left, r)
+		}
+	}
+	return left, arrived
 }
 
 // follow brings a decision that is open or proposed up to date with the catalog.
@@ -97,12 +110,11 @@ func (d *Decision) follow(cat *catalog.Catalog, now time.Time) {
 		d.enter(Cancelled, now)
 		return
 	}
-	left := movable(cat, rel)
+	left, arrived := d.remaining(cat, rel)
 	copied := slices.IndexFunc(left, func(r *catalog.Relation) bool {
 		shadow, ok := cat.ByOID(r.Placement.Shadow)
 		return ok && shadow.Transition.Automatic
 	})
-	arrived := slices.ContainsFunc(stored(cat, rel), func(r *catalog.Relation) bool { return string(r.Placement.Strategy) == d.Strategy })
 	switch {
 	case copied >= 0:
 		if d.Current = left[copied].OID; d.State != Paused {

@@ -9,9 +9,14 @@
 // (due.go), asks package advisor where they and their relatives go, records that as a [Decision] in the
 // control store, and begins the next online placement change. The routers' usual upkeep copies the rows.
 //
+// A table that has left carries the option helios.managed. The keeper places it anew if it has outgrown its
+// copies, if its key has become skewed, or if another placement has long been cheaper (review.go).
+//
 // # Invariants
 //
-//   - Only a table with catalog.Placement.Auto is changed, and no change gives it back, so nothing oscillates.
+//   - Only a table with catalog.Placement.Auto or helios.managed is changed, and none returns to its group.
+//   - The limits that end a placement lie well beyond those that permit it, and each move for cost doubles
+//     the wait for the next one, so nothing oscillates.
 //   - A change begins only while no other placement change or reshard job runs.
 //   - The catalog says how far a decision has come (decision.go). A keeper may therefore die at any point,
 //     and a user's DDL may abort a change without telling it.

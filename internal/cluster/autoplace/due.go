@@ -20,12 +20,11 @@ type candidate struct {
 }
 
 // candidates returns the tables that are not small, the largest first, with the reasons that their sizes give.
-// Those of a branch stay, since they share their rows with its parent.
 func candidates(cat *catalog.Catalog, m *cluster.Map, p Policy) (list []*candidate) {
 	seen := map[types.OID]bool{}
 	for _, g := range Groups(cat, m) {
 		in := cat.In(g.Tables[0].Database)
-		if d := in.Database(); d.Branch != nil || d.Importing != "" {
+		if isFixed(in) {
 			continue
 		}
 		var largest *candidate
@@ -38,7 +37,7 @@ func candidates(cat *catalog.Catalog, m *cluster.Map, p Policy) (list []*candida
 					rel = ancestor
 				}
 			}
-			if seen[rel.OID] {
+			if seen[rel.OID] || rel.Managed() { // the partitions of such a table follow it
 				continue
 			}
 			seen[rel.OID] = true

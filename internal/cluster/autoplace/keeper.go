@@ -3,6 +3,7 @@ package autoplace
 import (
 	"context"
 	"errors"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -10,7 +11,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/internal/cluster/advisor"
-	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/internal/monitor/workload"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -24,21 +25,25 @@ type Cluster interface {
 	Resharding(ctx context.Context) bool
 	// Load has an entry for each active shard.
 	Load(ctx context.Context) (Load, error)
-	// Describe reads what the advisor needs of a database.
-	Describe(ctx context.Context, database types.OID) (*advisor.Database, error)
+	// Statements returns what all processes have recorded of a database.
+	Statements(ctx context.Context, database types.OID) ([]workload.Statement, error)
+	// Manages reports whether the cluster has reached protocol.ManagedPlacement.
+	Manages() bool
 	// Begin starts an automatic placement change, and does not wait for it.
 	Begin(ctx context.Context, table types.OID, options string, rowsPerSecond int64) error
 	// SetPaused pauses or resumes the copy of a table.
 	SetPaused(ctx context.Context, table types.OID, paused bool) error
 }
 
-// Keeper takes tables out of their groups. It is for one goroutine, of one router at a time.
+// Keeper takes tables out of their groups, and reviews those that have left. It is for one goroutine, of one router at a time.
 type Keeper struct {
 	Cluster Cluster
 	Store   consensus.Store
 	Every   time.Duration // between two rounds
 
-	hot map[types.OID]int // for how many rounds in a row a table has overloaded its shard
+	hot     map[types.OID]int    // for how many rounds in a row a table has overloaded its shard
+	rounds  int                  // in which it could have reviewed
+	streaks map[types.OID]streak // as of the last review
 }
 
 // hotRounds is how long a table must overload its shard, so that a burst moves nothing.
@@ -47,10 +52,12 @@ const hotRounds = 12
 // round is the state of one round.
 type round struct {
 	*Keeper
-	now    time.Time
-	cat    *catalog.Catalog
-	policy Policy
-	log    Log
+	now      time.Time
+	cat      *catalog.Catalog
+	policy   Policy
+	log      Log
+	shards   int                            // that are active
+	advisors map[types.OID]*advisor.Advisor // by database
 }
 
 // Round does one round of work. After an error the next one goes on.
@@ -60,8 +67,8 @@ func (k *Keeper) Round(ctx context.Context, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	r := &round{Keeper: k, now: now, log: Log{slices.Clone(log.Decisions)}}
-	if r.cat, err = k.Cluster.Catalog(ctx); err != nil || revision == 0 && !r.cat.HasGroups() {
+	r := &round{Keeper: k, now: now, log: Log{slices.Clone(log.Decisions)}, advisors: map[types.OID]*advisor.Advisor{}}
+	if r.cat, err = k.Cluster.Catalog(ctx); err != nil || revision == 0 && !Watches(r.cat) {
 		return err
 	}
 	if r.policy, _, err = PolicyIn(k.Store).Load(ctx); err != nil {
@@ -69,7 +76,7 @@ func (k *Keeper) Round(ctx context.Context, now time.Time) error {
 	}
 	r.policy = r.policy.WithDefaults()
 	save := func() (err error) {
-		if r.log.trim(); slices.Equal(r.log.Decisions, log.Decisions) {
+		if r.log.trim(); slices.EqualFunc(r.log.Decisions, log.Decisions, func(a, b Decision) bool { return reflect.DeepEqual(a, b) }) {
 			return nil
 		}
 		var swapped bool
@@ -108,41 +115,52 @@ func (r *round) decided(table types.OID) bool {
 // nowhere to spread them.
 func (r *round) decide(ctx context.Context) error {
 	m := r.Cluster.Map()
-	active := slices.DeleteFunc(slices.Clone(m.Shards), func(s cluster.Shard) bool { return s.State != cluster.Active })
-	if r.policy.Mode == Pause || len(active) < 2 {
+	r.shards = len(slices.DeleteFunc(slices.Clone(m.Shards), func(s cluster.Shard) bool { return s.State != cluster.Active }))
+	if r.policy.Mode == Pause || r.shards < 2 {
 		return nil
 	}
 	list := slices.DeleteFunc(candidates(r.cat, m, r.policy), func(c *candidate) bool { return r.decided(c.rel.OID) })
 	failed := r.addOverloads(ctx, list)
-	plans := map[types.OID]*advisor.Plan{}
 	for _, c := range list {
-		in := r.cat.In(c.rel.Database)
 		if c.reason == "" || r.decided(c.rel.OID) || c.bytes < r.policy.TableBytes && r.shrinks(c.group) {
 			continue
 		}
-		if plans[c.rel.Database] == nil {
-			described, err := r.Cluster.Describe(ctx, in.Database().OID)
-			if err != nil {
-				failed = errors.Join(failed, err)
-				continue
-			}
-			plans[c.rel.Database] = advisor.NewPlan(described, func(name sql.Name) bool {
-				rel, ok := in.Relation(name[0], name[1])
-				return ok && len(movable(in, rel)) > 0 && !r.decided(rel.OID)
-			})
-		}
-		if plan, name := plans[c.rel.Database], (sql.Name{c.rel.Schema, c.rel.Name}); c.forced || !awaitsIndex(c.rel) || plan.Read(name) {
-			r.record(in, c, plan.Leave(name))
+		if a, err := r.advisorOf(ctx, c.rel.Database); err != nil {
+			failed = errors.Join(failed, err)
+		} else if c.forced || !awaitsIndex(c.rel) || a.Read(c.rel.OID) {
+			r.record(c.rel, c.reason, c.bytes, a.Spread(c.rel.OID, r.mayMove))
 		}
 	}
-	return failed
+	return errors.Join(failed, r.review(ctx))
+}
+
+// advisorOf returns the round's advisor for a database.
+func (r *round) advisorOf(ctx context.Context, database types.OID) (*advisor.Advisor, error) {
+	if a := r.advisors[database]; a != nil {
+		return a, nil
+	}
+	in := r.cat.In(database)
+	statements, err := r.Cluster.Statements(ctx, in.Database().OID)
+	if err != nil {
+		return nil, err
+	}
+	a, err := advisor.New(ctx, advisor.Input{Catalog: in, Statements: statements, Shards: r.shards, ReferenceBytes: max(r.policy.TableBytes/referenceShare, 1)})
+	if err == nil {
+		r.advisors[database] = a
+	}
+	return a, err
+}
+
+// mayMove reports whether a table may move for the sake of another.
+func (r *round) mayMove(rel *catalog.Relation) bool {
+	return (rel.Managed() || len(movable(r.cat, rel)) > 0) && !r.decided(rel.OID)
 }
 
 // shrinks reports whether a table is already leaving a group, which may end its trouble.
 func (r *round) shrinks(g *Group) bool {
 	return slices.ContainsFunc(r.log.Decisions, func(d Decision) bool {
 		rel, ok := r.cat.ByOID(d.Table)
-		return ok && d.State.open() && slices.ContainsFunc(stored(r.cat, rel), func(x *catalog.Relation) bool { return slices.Contains(g.Tables, x) })
+		return ok && d.State.open() && slices.ContainsFunc(advisor.Leaves(r.cat, rel), func(x *catalog.Relation) bool { return slices.Contains(g.Tables, x) })
 	})
 }
 
@@ -173,16 +191,19 @@ func (r *round) addOverloads(ctx context.Context, list []*candidate) error {
 	return nil
 }
 
-// record adds the moves that a candidate has caused.
-func (r *round) record(in *catalog.Catalog, c *candidate, moves []advisor.Move) {
+// record adds the moves that a table has caused for a reason. bytes is its size, if the reason rests on that.
+func (r *round) record(cause *catalog.Relation, reason string, bytes int64, moves []advisor.Move) {
 	for _, m := range moves {
-		rel, _ := in.Relation(m.Table[0], m.Table[1]) // the plan has asked for it
+		rel, _ := r.cat.ByOID(m.Table.OID)
 		d := Decision{
-			At: r.now, Database: in.Database().Name, Name: strings.TrimPrefix(rel.Schema+"."+rel.Name, "public."), Table: rel.OID,
-			Strategy: m.Strategy, Options: m.Options, Reason: m.Reason, State: Waiting, Since: r.now,
+			At: r.now, Database: r.cat.In(rel.Database).Database().Name, Name: strings.TrimPrefix(rel.Schema+"."+rel.Name, "public."), Table: rel.OID,
+			Strategy: string(m.Strategy), Options: m.Options, Reason: m.Reason, State: Waiting, Since: r.now, Again: rel.Managed(),
 		}
-		if rel.OID == c.rel.OID {
-			d.Reason, d.Bytes = c.reason+" "+m.Reason, c.bytes
+		if rel.OID == cause.OID {
+			d.Reason, d.Bytes = strings.TrimSpace(reason+" "+m.Reason), bytes
+		}
+		if r.Cluster.Manages() {
+			d.Candidates = m.Candidates
 		}
 		if r.policy.Mode == Propose {
 			d.State = Proposed
@@ -231,8 +252,15 @@ func (r *round) busy(ctx context.Context) bool {
 // begin starts the change of a waiting decision's next table. The decision stays waiting if that table is in use.
 func (r *round) begin(ctx context.Context, d *Decision) error {
 	rel, _ := r.cat.ByOID(d.Table)
-	next := movable(r.cat, rel)[0].OID
-	switch err := r.Cluster.Begin(ctx, next, d.Options, r.policy.RowsPerSecond); {
+	left, _ := d.remaining(r.cat, rel)
+	if len(left) == 0 { // the next round ends the decision
+		return nil
+	}
+	next, options := left[0].OID, d.Options
+	if d.Again || r.Cluster.Manages() {
+		options += ", managed = true"
+	}
+	switch err := r.Cluster.Begin(ctx, next, options, r.policy.RowsPerSecond); {
 	case err == nil:
 		d.enter(Copying, r.now)
 		d.Current, d.Error = next, ""

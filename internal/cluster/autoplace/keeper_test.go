@@ -2,15 +2,17 @@ package autoplace
 
 import (
 	"context"
-	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
-	"github.com/heliosdb/helios/internal/cluster/advisor"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/monitor/workload"
+	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/ddl"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -21,12 +23,12 @@ type fake struct {
 	shards     int
 	load       Load
 	resharding bool
+	old        bool // below protocol.ManagedPlacement
+	statements []workload.Statement
 	refusal    error
 	keeper     Keeper
 	now        time.Time
 }
-
-const firstTable = 20000
 
 // newFake has tables a, b and so on in one group, of so many megabytes.
 func newFake(t *testing.T, megabytes ...int64) *fake {
@@ -34,19 +36,43 @@ func newFake(t *testing.T, megabytes ...int64) *fake {
 	if err != nil {
 		t.Fatal(err)
 	}
-	edit := catalog.NewEdit(cat)
-	for i, size := range megabytes {
-		oid := types.OID(firstTable + i)
-		rel := &catalog.Relation{OID: oid, Kind: catalog.KindTable, Schema: "public", Name: string(rune('a' + i))}
-		rel.Placement = catalog.Placement{Strategy: catalog.Single, Group: catalog.DatabaseGroup, Auto: true, SlotOf: firstTable}
-		if err := edit.AddRelation(rel); err != nil {
-			t.Fatal(err)
-		}
-		edit.PutStatistics(&catalog.Statistics{Table: oid, Bytes: size << 20})
-	}
-	f := &fake{t: t, cat: edit.Finish(2), shards: 3, now: time.Unix(0, 0).UTC()}
+	f := &fake{t: t, cat: cat, shards: 3, now: time.Unix(0, 0).UTC()}
 	f.keeper = Keeper{Cluster: f, Store: consensus.NewFake().Client("test"), Every: time.Second}
+	for i, size := range megabytes {
+		name := string(rune('a' + i))
+		f.define("CREATE TABLE " + name + " (id int PRIMARY KEY, x int, y int) WITH (strategy = 'auto')")
+		f.analyze(name, size, 1000)
+	}
 	return f
+}
+
+func (f *fake) define(text string) {
+	f.t.Helper()
+	stmt, err := sql.ParseOne(text)
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	change, err := ddl.Apply(f.cat, stmt, ddl.Env{User: "root", SearchPath: []string{"public"}, Protocol: protocol.Newest})
+	if err != nil {
+		f.t.Fatalf("%s: %v", text, err)
+	}
+	f.cat = change.Edit.Finish(f.cat.Version() + 1)
+}
+
+func (f *fake) table(name string) *catalog.Relation {
+	rel, _ := f.cat.Relation("public", name)
+	return rel
+}
+
+// analyze gives a table a size, and its columns so many values.
+func (f *fake) analyze(name string, megabytes int64, values float64) {
+	rel, edit := f.table(name), catalog.NewEdit(f.cat)
+	stats := &catalog.Statistics{Table: rel.OID, Bytes: megabytes << 20, Rows: 100_000}
+	for _, c := range rel.Columns {
+		stats.Columns = append(stats.Columns, &catalog.ColumnStatistics{Column: c.Num, Type: c.Type, Distinct: values})
+	}
+	edit.PutStatistics(stats)
+	f.cat = edit.Finish(f.cat.Version())
 }
 
 func (f *fake) Catalog(context.Context) (*catalog.Catalog, error) { return f.cat, nil }
@@ -62,34 +88,37 @@ func (f *fake) Map() *cluster.Map {
 	return m
 }
 
-// Describe answers only the advisor's first query, which lists the tables.
-func (f *fake) Describe(ctx context.Context, _ types.OID) (*advisor.Database, error) {
-	asked := false
-	return advisor.Load(ctx, func(context.Context, string) (rows [][]string, _ error) {
-		for rel := range f.cat.Relations() {
-			if !asked && rel.OID >= firstTable {
-				rows = append(rows, []string{fmt.Sprint(rel.OID), rel.Schema, rel.Name, "1000", "1000"})
-			}
-		}
-		asked = true
-		return rows, nil
-	})
+func (f *fake) Manages() bool { return !f.old }
+
+func (f *fake) Statements(context.Context, types.OID) ([]workload.Statement, error) {
+	return f.statements, nil
 }
 
-func (f *fake) Begin(_ context.Context, table types.OID, _ string, _ int64) error {
+// Begin makes all steps of a change.
+func (f *fake) Begin(_ context.Context, table types.OID, options string, _ int64) error {
 	if f.refusal != nil {
 		return f.refusal
 	}
-	rel, _ := f.cat.ByOID(table)
-	spread, edit := *rel, catalog.NewEdit(f.cat)
-	spread.Placement = catalog.Placement{Strategy: catalog.Hash}
-	err := edit.ReplaceRelation(&spread)
-	f.cat = edit.Finish(f.cat.Version() + 1)
+	stmt, err := sql.ParseOne("ALTER TABLE t SET (" + options + ")")
+	if err != nil {
+		return err
+	}
+	step := func(s ddl.Step) error {
+		s.Protocol = protocol.Newest
+		change, err := ddl.ApplyStep(f.cat, s, ddl.Env{})
+		if err == nil {
+			f.cat = change.Edit.Finish(f.cat.Version() + 1)
+		}
+		return err
+	}
+	err = step(ddl.Step{Kind: ddl.BeginChange, Table: table, Options: stmt.(*sql.AlterTable).Cmds[0].Options, State: catalog.Transition{Automatic: true}})
+	if rel, _ := f.cat.ByOID(table); err == nil {
+		err = step(ddl.Step{Kind: ddl.FinishChange, Table: rel.Placement.Shadow, State: catalog.Transition{Source: table}})
+	}
 	return err
 }
 
-// after fails unless the log is as wanted after some rounds.
-func (f *fake) after(rounds int, want string) {
+func (f *fake) run(rounds int) {
 	f.t.Helper()
 	for range rounds {
 		f.now = f.now.Add(f.keeper.Every)
@@ -97,6 +126,12 @@ func (f *fake) after(rounds int, want string) {
 			f.t.Fatal(err)
 		}
 	}
+}
+
+// after fails unless the log is as wanted after some rounds.
+func (f *fake) after(rounds int, want string) {
+	f.t.Helper()
+	f.run(rounds)
 	log, _, err := LogIn(f.keeper.Store).Load(f.t.Context())
 	var got []string
 	for _, d := range log.Decisions {
@@ -128,8 +163,8 @@ func TestLargeGroupLosesItsLargestTable(t *testing.T) {
 }
 
 func TestLoadMovesOnlyWhatItHelps(t *testing.T) {
-	const a, queue = firstTable, firstTable + 1
 	f := newFake(t, 500, 1)
+	a, queue := f.table("a").OID, f.table("b").OID
 	for _, load := range []Load{
 		{1: {a: 1e5}, 2: nil, 3: nil},             // the shard is not busy
 		{1: {a: 1e5, queue: 9e6}, 2: nil, 3: nil}, // a small table causes the load

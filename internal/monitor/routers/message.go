@@ -6,6 +6,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/monitor/sqlmetrics"
 	"github.com/heliosdb/helios/internal/monitor/stmtstats"
+	"github.com/heliosdb/helios/internal/monitor/workload"
 	"github.com/heliosdb/helios/internal/sql/tablelock"
 	"github.com/heliosdb/helios/types"
 )
@@ -21,6 +22,7 @@ const (
 	LockOwners Op = "locks"      // Reply.LockOwners
 	Statements Op = "statements" // Reply.Statements
 	Reset      Op = "reset"      // Request.Match
+	Workload   Op = "workload"   // Request.Match.Database, Reply.Workload
 	Load       Op = "load"       // Reply.Load
 	TableLocks Op = "tables"     // Reply.TableLocks: all, or those on Request.Table
 	CloseGate  Op = "gate"       // Request.Table and Mode, Reply.TableLocks
@@ -38,14 +40,15 @@ type Request struct {
 
 // Reply is a router's answer. It covers that router alone.
 type Reply struct {
-	From       string             `json:"-"` // address, set by the receiver
-	Router     uint32             // the answering router's number
-	Found      bool               `json:",omitzero"`
-	Sessions   []Session          `json:",omitzero"`
-	LockOwners Owners             `json:",omitzero"`
-	Statements stmtstats.Snapshot `json:",omitzero"`
-	Load       sqlmetrics.Load    `json:",omitzero"`
-	TableLocks []tablelock.Lock   `json:",omitzero"`
+	From       string               `json:"-"` // address, set by the receiver
+	Router     uint32               // the answering router's number
+	Found      bool                 `json:",omitzero"`
+	Sessions   []Session            `json:",omitzero"`
+	LockOwners Owners               `json:",omitzero"`
+	Statements stmtstats.Snapshot   `json:",omitzero"`
+	Workload   []workload.Statement `json:",omitzero"`
+	Load       sqlmetrics.Load      `json:",omitzero"`
+	TableLocks []tablelock.Lock     `json:",omitzero"`
 }
 
 // Session is a row of pg_stat_activity, before the reader's privileges are applied.

@@ -97,7 +97,7 @@ func watchesStayLocal(env binder.Env, rel *catalog.Relation, n ir.Node) bool {
 // staysLocal tells whether a shard can look after a foreign key: the rows of the other side
 // are there and can be changed there. seen are the keys that were looked at on the way.
 func staysLocal(env binder.Env, k *ir.ForeignKey, side ir.Side, w ir.Change, seen map[*catalog.Constraint]bool) bool {
-	if k.Deferrable || k.Child.Partitioned() || k.Parent.Partitioned() || !referenceOnOneShard(k.Child, k.Columns, k.Parent, k.RefColumns) {
+	if k.Deferrable || k.Child.Partitioned() || k.Parent.Partitioned() || !ReferenceOnOneShard(k.Child, k.Columns, k.Parent, k.RefColumns) {
 		return false
 	}
 	if side == ir.ChildSide || seen[k.Constraint] {
@@ -131,10 +131,10 @@ func staysLocal(env binder.Env, k *ir.ForeignKey, side ir.Side, w ir.Change, see
 	return ok
 }
 
-// referenceOnOneShard tells whether the row that a foreign key points at is on the shard of
+// ReferenceOnOneShard tells whether the row that a foreign key points at is on the shard of
 // the row that points: in a table that every shard has, in the same slot, or by equal shard keys. A row of the
 // first kind goes on every shard, and each looks after the rows there that point to it.
-func referenceOnOneShard(child *catalog.Relation, columns []int16, parent *catalog.Relation, refs []int16) bool {
+func ReferenceOnOneShard(child *catalog.Relation, columns []int16, parent *catalog.Relation, refs []int16) bool {
 	switch {
 	case parent.Placement.Strategy == catalog.Reference:
 		return true
