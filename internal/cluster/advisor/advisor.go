@@ -104,14 +104,13 @@ func (a *Advisor) Spread(oid types.OID, mayMove func(*catalog.Relation) bool) []
 }
 
 // Improve is Spread for a table that may stay. It returns moves only if they are clearly cheaper and repay
-// their copies, or if statements have begun to update the table's key. It takes nothing for granted.
+// their copies. It takes nothing for granted.
 func (a *Advisor) Improve(oid types.OID, mayMove func(*catalog.Relation) bool) []Move {
 	t := a.byOID[oid]
 	if t == nil || a.settled[t] != nil {
 		return nil
 	}
-	s := a.newSearch(t, automatic, mayMove)
-	moves, _ := s.run(t.present.veto == vetoUpdated)
+	moves, _ := a.newSearch(t, automatic, mayMove).run(false)
 	return moves
 }
 

@@ -149,6 +149,48 @@ func TestCandidates(t *testing.T) {
 	}
 }
 
+// TestWideSchema has 60 tables in a tree of foreign keys, and 600 statements. It counts plans, which are most of
+// the work of a search.
+func TestWideSchema(t *testing.T) {
+	d := database{values: map[string]int{"tenant": 5000}, rows: map[string]int{}}
+	d.schema = "CREATE TABLE t0 (id int, tenant int, parent int, a int, b int, PRIMARY KEY (tenant, id));"
+	for i := 1; i < 60; i++ {
+		names := strings.NewReplacer("T", fmt.Sprint("t", i), "P", fmt.Sprint("t", i/4), "G", fmt.Sprint("t", i/16))
+		d.rows[fmt.Sprint("t", i)] = 1000 * i
+		d.schema += names.Replace("create table T (id int, tenant int, parent int, a int, b int, primary key (tenant, id), foreign key (tenant, parent) references P);")
+		d.statements += names.Replace(`insert into T values ($1, $2, $3)
+			select * from T where tenant = $1 and id = $2
+			select * from T where tenant = $1 and a = $2
+			select count(*) from T where tenant = $1
+			select * from T where tenant = $1 and parent = $2 order by id limit 10
+			update T set b = $3 where tenant = $1 and id = $2
+			delete from T where tenant = $1 and id = $2
+			select * from T c join P p on p.id = c.parent and p.tenant = c.tenant where c.tenant = $1
+			select * from T c where tenant = $1 and exists (select from P p where p.tenant = c.tenant and p.a = c.a)
+			select * from T c join P p on (p.tenant, p.id) = (c.tenant, c.parent) join G g on (g.tenant, g.id) = (p.tenant, p.parent) where c.tenant = $1
+`)
+	}
+	in := d.input(t, catalog.Auto)
+	a, err := New(t.Context(), in)
+	if err != nil {
+		t.Fatal(err)
+	}
+	rel, _ := in.Catalog.Relation("public", "t5")
+	moves, plans := a.Spread(rel.OID, func(*catalog.Relation) bool { return true }), map[*statement]int{}
+	for _, table := range a.tables {
+		for _, c := range table.calls {
+			plans[c.sent[0]] = len(c.sent[0].known)
+		}
+	}
+	sum := 0
+	for _, n := range plans {
+		sum += n
+	}
+	if t.Logf("%d plans: %s", sum, summary(moves)); !strings.Contains(summary(moves), "t5 hash tenant") || sum > 10_000 {
+		t.Error("want t5 by its tenant, after at most 10,000 plans")
+	}
+}
+
 // TestPlanningRunsNoFunction records calls of functions that a planner could be tempted to evaluate. One that
 // ran would fail or never return, and its statement would then not count.
 func TestPlanningRunsNoFunction(t *testing.T) {

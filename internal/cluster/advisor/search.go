@@ -26,10 +26,10 @@ var tolls = map[catalog.Strategy]float64{catalog.Hash: 0.03, catalog.Vector: 0.0
 // recent calls. Those are the calls of about a day and a half.
 const copiedPerTrip = 100
 
-// These bound a search, to the nearest related tables and their most frequent calls.
+// These bound a search, to the nearest related tables and the most frequent calls of each.
 const (
 	relatedMax    = 16
-	callsMax      = 300
+	callsMax      = 100
 	passesMax     = 3
 	candidatesMax = 8
 )
@@ -54,12 +54,12 @@ type search struct {
 
 func (a *Advisor) newSearch(t *table, p purpose, mayMove func(*catalog.Relation) bool) *search {
 	s := &search{Advisor: a, purpose: p, subject: t, worth: map[*table]float64{}}
-	reached := []*table{t}
+	reached, seen := []*table{t}, map[*call]bool{}
 	for i := 0; i < len(reached); i++ {
 		a.optionsOf(reached[i])
-		for _, c := range reached[i].calls {
-			if len(s.calls) < callsMax && !slices.Contains(s.calls, c) {
-				s.calls = append(s.calls, c)
+		for _, c := range s.callsOf(reached[i]) {
+			if !seen[c] {
+				s.calls, seen[c] = append(s.calls, c), true
 			}
 		}
 		for _, other := range reached[i].related {
@@ -153,11 +153,17 @@ func (s *search) copying(t *table) float64 {
 func (s *search) price(l layout) float64 {
 	price := s.costOf(s.calls, l).total()
 	for _, t := range s.others {
-		if o := l.of(t); o != t.present {
-			price += max(tolls[o.strategy]*s.worth[t], gainMin/2) + s.copying(t)
-		}
+		price += s.toll(t, l.of(t))
 	}
 	return price
+}
+
+// toll is what a related table must save by an option.
+func (s *search) toll(t *table, o *option) float64 {
+	if o == t.present {
+		return 0
+	}
+	return max(tolls[o.strategy]*s.worth[t], gainMin/2) + s.copying(t)
 }
 
 // best places the related tables to suit an option of the subject. Moving one table at a time would miss the
@@ -178,12 +184,11 @@ func (s *search) best(o *option) outcome {
 	}
 	best := outcome{o, nil, math.Inf(1)}
 	for _, start := range []layout{alone, following, copied} {
-		x := outcome{o, start, s.price(start)}
 		if o.veto == "" { // else it is only shown
-			s.descend(&x)
+			s.descend(start)
 		}
-		if x.price < best.price {
-			best = x
+		if price := s.price(start); price < best.price {
+			best = outcome{o, start, price}
 		}
 	}
 	return best
@@ -196,20 +201,26 @@ func (s *search) follows(t *table, own, leading *option) bool {
 	})
 }
 
-// descend changes the placement of one related table at a time, for as long as that lowers the price.
-func (s *search) descend(x *outcome) {
+// descend changes the placement of one related table at a time, for as long as that lowers the price. Such a
+// change affects only that table's calls.
+func (s *search) descend(l layout) {
 	for pass, improved := 0, true; improved && pass < passesMax && s.ctx.Err() == nil; pass++ {
 		improved = false
 		for _, t := range s.others {
+			price := func(o *option) float64 {
+				l[t] = o
+				return s.costOf(s.callsOf(t), l).total() + s.toll(t, o)
+			}
+			best := l.of(t)
+			least := price(best)
 			for _, o := range append([]*option{t.present}, t.options...) {
-				if o == x.layout.of(t) || o != t.present && o.veto != "" {
-					continue
-				}
-				next := x.layout.with(t, o)
-				if price := s.price(next); price < x.price {
-					x.layout, x.price, improved = next, price, true
+				if o == t.present || o.veto == "" {
+					if p := price(o); p < least {
+						best, least, improved = o, p, true
+					}
 				}
 			}
+			l[t] = best
 		}
 	}
 }

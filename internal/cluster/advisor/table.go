@@ -53,8 +53,6 @@ type option struct {
 	leaves   []*catalog.Relation // as they would be defined
 }
 
-const vetoUpdated = "statements update the key"
-
 // layout gives some tables another placement than their present one.
 type layout map[*table]*option
 
@@ -268,7 +266,7 @@ func (a *Advisor) examine(t *table, o *option) {
 	}
 	switch {
 	case slices.ContainsFunc(o.key, func(name string) bool { return t.updated[name] }):
-		o.veto = vetoUpdated
+		o.veto = "statements update the key"
 	case o.skew == 0:
 		o.veto = "the table has no statistics"
 	case o.skew > skewMax:

@@ -85,9 +85,12 @@ func TestLastingGainMovesTable(t *testing.T) {
 	f.placed("a", byY)
 }
 
-func TestUpdatedKeyIsReplaced(t *testing.T) {
+func TestOftenUpdatedKeyIsReplaced(t *testing.T) {
 	f := newPlaced(t)
 	f.statements[1].Text, f.statements[1].Calls = "UPDATE a SET x = $1 WHERE id = $2", 100
+	f.reviews(2 * reviewsMin)
+	f.placed("a", byX)
+	f.statements[1].Calls = 1e6
 	f.reviews(reviewsMin)
 	f.placed("a", byID)
 }

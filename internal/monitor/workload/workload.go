@@ -50,19 +50,22 @@ const (
 	bytesMax   = 8 << 20
 	// forgotten is the weight below which a statement is dropped: that of one call after a week.
 	forgotten = 1.0 / 128
+	// renewal is how many calls pass before an example is replaced. Its constants would otherwise select
+	// partitions that are long gone.
+	renewal = 1024
 )
 
 // Entry counts the calls of one statement. Plans keep it, so that counting takes no lock.
 type Entry struct {
-	statement Statement // its Calls belong to the store's lock
+	statement Statement // all but its Key belongs to the store's lock
 	fresh     atomic.Int64
 	dropped   atomic.Bool
 }
 
 // Count adds a call, and reports whether it did. It does not if e is nil, is no longer in its store, or
-// belongs to another caller or kind of transaction.
+// belongs to another caller or kind of transaction, or if its example is due to be replaced.
 func (e *Entry) Count(caller int64, inBlock bool) bool {
-	if e == nil || e.statement.Caller != caller || e.statement.InBlock != inBlock || e.dropped.Load() {
+	if e == nil || e.statement.Caller != caller || e.statement.InBlock != inBlock || e.dropped.Load() || (e.fresh.Load()+1)%renewal == 0 {
 		return false
 	}
 	e.fresh.Add(1)
@@ -77,7 +80,7 @@ type Store struct {
 	aged    time.Time
 }
 
-// Record adds a call. It asks for an example only if the key is new.
+// Record adds a call. It asks for an example only if the key is new, or its example old.
 func (s *Store) Record(key Key, example func() Statement) *Entry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -93,7 +96,11 @@ func (s *Store) Record(key Key, example func() Statement) *Entry {
 		e.statement.Key = key
 		s.entries[key], s.bytes = e, s.bytes+len(e.statement.Text)
 	}
-	e.fresh.Add(1)
+	if e.fresh.Add(1)%renewal == 0 {
+		next, st := example(), &e.statement
+		s.bytes += len(next.Text) - len(st.Text)
+		st.Text, st.Params, st.Variables = next.Text, next.Params, next.Variables
+	}
 	return e
 }
 

@@ -41,13 +41,28 @@ func TestCallsFade(t *testing.T) {
 func TestFrequentStatementsSurvive(t *testing.T) {
 	for _, text := range []string{"short", strings.Repeat("x", TextMax)} {
 		var s Store
-		frequent := s.Record(Key{Query: -1}, example(text))
 		for i := range 3 * entriesMax {
 			s.Record(Key{Query: int64(i)}, example(text))
-			if !frequent.Count(0, false) || len(s.entries) > entriesMax || s.bytes > bytesMax+TextMax {
+			if s.Record(Key{Query: -1}, example(text)); len(s.entries) > entriesMax || s.bytes > bytesMax+TextMax {
 				t.Fatalf("after %d statements there are %d of %d bytes", i, len(s.entries), s.bytes)
 			}
 		}
+		if calls := Merge(s.Statements(0))[0].Calls; calls < 3*entriesMax*0.9 {
+			t.Errorf("the frequent statement has %v calls", calls)
+		}
+	}
+}
+
+func TestExampleIsRenewed(t *testing.T) {
+	var s Store
+	e := s.Record(Key{}, example("old"))
+	for range renewal {
+		if !e.Count(0, false) {
+			e = s.Record(Key{}, example("newer"))
+		}
+	}
+	if got := s.Statements(0)[0]; got.Text != "newer" || got.Calls != renewal+1 || s.bytes != len("newer") {
+		t.Errorf("got %+v, and %d bytes", got, s.bytes)
 	}
 }
 
