@@ -11,19 +11,19 @@ import (
 	"github.com/heliosdb/helios/sql/catalog"
 )
 
-// recorder gives a session's statements to the host's workload.Store. The process that a client is connected to
+// workloadRecorder gives statements to the host's workload.Store. The process that a client is connected to
 // records the client's own statements. Those of routines are recorded where they run, which is a shard if the
 // client's statement is relayed.
-type recorder struct{ session *Session }
+type workloadRecorder struct{ session *Session }
 
 // ofClient records a statement that a client has sent, after it has succeeded.
-func (r recorder) ofClient(st *prepared) {
+func (r workloadRecorder) ofClient(st *prepared) {
 	tx := &r.session.tx
 	r.record(st, 0, tx.state != implicit || tx.several)
 }
 
 // ofRoutine records a statement of a routine or trigger, unless no client is behind it.
-func (r recorder) ofRoutine(st *prepared) {
+func (r workloadRecorder) ofRoutine(st *prepared) {
 	var caller *prepared
 	if s := r.session; s.standIn.active {
 		caller = s.standIn.statement
@@ -35,7 +35,7 @@ func (r recorder) ofRoutine(st *prepared) {
 	}
 }
 
-func (r recorder) record(st *prepared, caller int64, inBlock bool) {
+func (r workloadRecorder) record(st *prepared, caller int64, inBlock bool) {
 	s, e := r.session, st.entry
 	if e == nil || e.query == nil || !s.values.often().trackStatements || e.recorded.Load().Count(caller, inBlock) {
 		return

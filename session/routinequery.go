@@ -47,7 +47,7 @@ func (q *routineQuery) Run(ctx context.Context, limit int) (*plpgsql.Result, err
 	if err = s.finish(po, err); err != nil {
 		return nil, errors.Join(err, res.Rows.Close())
 	}
-	recorder{s}.ofRoutine(po.statement)
+	workloadRecorder{s}.ofRoutine(po.statement)
 	if res.Count = int64(res.Rows.Len()); planned.Kind != "SELECT" {
 		res.Count = po.result.Count()
 	}

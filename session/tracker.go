@@ -100,7 +100,7 @@ func (t *tracker) ran(po *portal, tag string) {
 	if tag == "" {
 		po.elapsed += max(time.Since(t.began), 1)
 	} else if t.statement != nil {
-		recorder{t.session}.ofClient(t.statement)
+		workloadRecorder{t.session}.ofClient(t.statement)
 	}
 	if t.rows += po.sent; t.rows == 0 && t.earlier == 0 && tag != "" && tag[len(tag)-1] <= '9' {
 		t.rows, _ = strconv.ParseInt(tag[strings.LastIndexByte(tag, ' ')+1:], 10, 64)
