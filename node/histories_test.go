@@ -370,6 +370,9 @@ func (r *historyRun) runSQL(s histories.Step) {
 func (r *historyRun) runBoth(conn *pgx.Conn, text string) bool {
 	_, err := conn.Exec(r.t.Context(), text)
 	if codeOf(err) == "0A000" {
+		if r.Grouped && strings.Contains(err.Error(), "dropping a column of the shard key") {
+			r.t.Errorf("%s: %v", text, err)
+		}
 		return false
 	}
 	oracle := text

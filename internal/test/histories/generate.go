@@ -381,6 +381,7 @@ func (g *generator) placement() Step {
 		"strategy = 'single'", "strategy = 'range', shard_key = 'id', split_at = '30, 90, 5000'",
 	}
 	if g.h.Grouped {
+		options[1] += ", managed = true" // as if Helios had chosen that column
 		options = append(options, "strategy = 'auto'", "strategy = 'auto', group_by = 'schema'", "strategy = 'single', colocate_with = '"+g.tables[0].name+"'")
 	}
 	if g.vectors {

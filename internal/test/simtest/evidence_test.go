@@ -154,6 +154,26 @@ func TestTableWaitsForStandby(t *testing.T) {
 	})
 }
 
+// TestManagedTablesMoveAgain spreads an outgrown reference table and replaces a skewed key, but not while a shard
+// lacks its standby.
+func TestManagedTablesMoveAgain(t *testing.T) {
+	playShape(t, shape{shards: 2, nodes: 2, routers: 1, upkeep: true, mode: ha.SemiSync}, func(c *scenario) {
+		c.run("CREATE TABLE copied (id int PRIMARY KEY, note text) WITH (helios.strategy = 'reference', helios.managed = true)",
+			"CREATE TABLE skewed (id int PRIMARY KEY, team int, note text) WITH (helios.shard_key = 'team', helios.managed = true)",
+			"INSERT INTO copied SELECT generate_series(1, 500), repeat('x', 200)", "INSERT INTO skewed SELECT id, greatest(id, 450), note FROM copied")
+		standby := c.groups[1].standby(c.rng)
+		standby.powerOff()
+		c.await("SELECT count(*) FROM helios.cluster_nodes WHERE published", "1")
+		c.run("CALL helios.set_auto_placement('on', table_bytes => 50000)", "ANALYZE")
+		c.await("SELECT count(*) FROM helios.placement_decisions WHERE state = 'waiting' AND error LIKE 'waiting for a standby%'", "2")
+
+		standby.powerOn()
+		c.await("SELECT count(*) FROM helios.placement_decisions WHERE state = 'done'", "2")
+		c.expect("SELECT count(*) FROM helios.tables WHERE strategy = 'hash' AND shard_key = 'id'", "2")
+		c.expect("SELECT count(*) FROM copied JOIN skewed USING (id)", "500")
+	})
+}
+
 // TestGroupsOfOtherDatabases shows an ordinary role only the groups and decisions of its own database.
 func TestGroupsOfOtherDatabases(t *testing.T) {
 	playShape(t, shape{shards: 2, nodes: 2, routers: 1, upkeep: true, mode: ha.SemiSync}, func(c *scenario) {
