@@ -247,7 +247,7 @@ func TestLeadWithClashingLocks(t *testing.T) {
 	e := NewEngine(s.Shard, EngineOptions{Alone: true})
 	for i, gid := range []string{"a", "b"} {
 		other := txn.NewLocks(0, nil) // so that nobody sees the clash
-		x := &Tx{e: e, c: new(Client), tx: txn.New(txn.ID(100+i), s.store(), other, txn.Options{}), term: s.pipeline.Term()}
+		x := &Tx{e: e, c: new(conn), tx: txn.New(txn.ID(100+i), s.store(), other, txn.Options{}), term: s.pipeline.Term()}
 		if err := x.tx.Lock(t.Context(), []byte("xk"), txn.Update, txn.Block, 0); err != nil {
 			t.Fatal(err)
 		}
