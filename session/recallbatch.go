@@ -35,7 +35,7 @@ func (r searcher) batchFor(scan *plan.Scan) (_ recallBatch, ok bool) {
 
 // kind is equal for batches that may check each other's searches.
 func (b recallBatch) kind() string {
-	return b.settings.sessionUser() + "\x00" + b.table + "\x00" + b.distance
+	return b.user + "\x00" + b.table + "\x00" + b.distance
 }
 
 // check returns the recalls of some searches. It leaves out those that fail or have no result.
