@@ -56,6 +56,9 @@ var nodeMetrics = []metric{
 	}),
 	nodeMetric("commits_logged_total", "Records appended as primary.", counter, func(r *reading) float64 { return float64(r.stats.LogWrites) }),
 	nodeMetric("statement_restarts_total", "Statements restarted because they met a newer row version.", counter, func(r *reading) float64 { return float64(r.stats.Restarts) }),
+	nodeMetric("oldest_prepared_seconds", "Age of the oldest prepared transaction, which holds back garbage collection.", gauge, func(r *reading) float64 {
+		return r.stats.OldestPrepared.Seconds()
+	}),
 	nodeMetric("store_disk_bytes", "Size of the store on disk.", gauge, func(r *reading) float64 { return float64(r.stats.Store.DiskBytes) }),
 	nodeMetric("store_memtables", "Memtables, active and queued.", gauge, func(r *reading) float64 { return float64(r.stats.Store.MemTables) }),
 	nodeMetric("store_read_amplification", "Read amplification: sorted files that a point read may consult.", gauge, func(r *reading) float64 { return float64(r.stats.Store.ReadAmp) }),

@@ -367,3 +367,19 @@ func TestStandbyAsksWhatIsClosed(t *testing.T) {
 		r.close()
 	})
 }
+
+func TestAgeOfOldestPrepared(t *testing.T) {
+	s := openSQL(t, syncedRoot(t))
+	defer closeShard(t, s.Shard)
+	c := s.session()
+	c.run("CREATE TABLE t (id int PRIMARY KEY)")
+	c.run("BEGIN; INSERT INTO t VALUES (1); PREPARE TRANSACTION 'x'")
+	s.clock.Observe(hlc.At(s.clock.Last().Millis()+time.Hour.Milliseconds(), 0))
+	if age := s.Stats().OldestPrepared; age < time.Hour {
+		t.Errorf("it is %v old", age)
+	}
+	c.run("ROLLBACK PREPARED 'x'")
+	if age := s.Stats().OldestPrepared; age != 0 {
+		t.Errorf("none is left, and the oldest is %v old", age)
+	}
+}

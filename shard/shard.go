@@ -341,12 +341,14 @@ type Stats struct {
 	Restarts  int64 // statements rerun at a later snapshot after a write conflict
 	Log       wal.Stats
 	Store     storage.Stats
+	// OldestPrepared is the age of the oldest undecided prepared transaction, or 0. Unlike the others, it can fall.
+	OldestPrepared time.Duration
 }
 
 // Stats returns the shard's counters.
 func (s *Shard) Stats() Stats {
 	return Stats{
 		LogWrites: s.pipeline.Appended(), Restarts: s.counters.restarts.Load(),
-		Log: s.log.Stats(), Store: s.store().Stats(),
+		Log: s.log.Stats(), Store: s.store().Stats(), OldestPrepared: s.txns.OldestAge(s.clock.Last()),
 	}
 }

@@ -27,6 +27,7 @@ func statusCommand() *cobra.Command {
 			}
 			warnOfRepairs(ctx, conn, cmd.ErrOrStderr())
 			warnOfStore(ctx, conn, cmd.ErrOrStderr())
+			warnOfPrepared(ctx, conn, cmd.ErrOrStderr()) // last, since its timeout ends the connection
 			return nil
 		},
 	}
@@ -46,6 +47,18 @@ func warnOfStore(ctx context.Context, conn *pgx.Conn, out io.Writer) {
 		fmt.Fprintln(out, "warning: observers are down:", down)
 	case err != nil && !slices.Contains([]string{"0A000", "42501", "42883"}, failureOf(err).SQLSTATE):
 		fmt.Fprintln(out, "warning: the control store is unavailable or refused, so no shard can fail over; run helios observer list")
+	}
+}
+
+// warnOfPrepared names the oldest prepared transaction, if it seems forgotten. It is silent while a shard is down.
+func warnOfPrepared(ctx context.Context, conn *pgx.Conn, out io.Writer) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	var text string
+	err := conn.QueryRow(ctx, `SELECT format('the transaction %L in database %I was prepared at %s, and stops garbage collection', gid, database, prepared)
+		FROM pg_prepared_xacts WHERE prepared < now() - interval '10 minutes' ORDER BY prepared LIMIT 1`).Scan(&text)
+	if err == nil {
+		fmt.Fprintln(out, "warning:", text)
 	}
 }
 

@@ -113,6 +113,13 @@ groups:
           summary: "A repair has left conflicts"
           description: "Decide those in helios.repair_conflicts, then run helios repair."
 
+      - alert: HeliosPreparedTransactionOld
+        expr: max by (job, shard) (helios_oldest_prepared_seconds) > 600
+        labels: {severity: warning}
+        annotations:
+          summary: "A prepared transaction stops garbage collection on shard {{ $labels.shard }}"
+          description: "Find it in pg_prepared_xacts, and end it with COMMIT PREPARED or ROLLBACK PREPARED."
+
       - alert: HeliosPinLost
         expr: max by (job, pin) (helios_pin_lost) == 1
         labels: {severity: critical}

@@ -4,6 +4,20 @@ evaluation_interval: 1m
 tests:
   - interval: 1m
     input_series:
+      - {series: 'helios_oldest_prepared_seconds{job="helios", node="s1a", shard="1"}', values: '0+60x22'}
+      - {series: 'helios_oldest_prepared_seconds{job="helios", node="s2a", shard="2"}', values: '0x22'}
+    alert_rule_test:
+      - {alertname: HeliosPreparedTransactionOld, eval_time: 2m}
+      - alertname: HeliosPreparedTransactionOld
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "helios", shard: "1"}
+            exp_annotations:
+              summary: "A prepared transaction stops garbage collection on shard 1"
+              description: "Find it in pg_prepared_xacts, and end it with COMMIT PREPARED or ROLLBACK PREPARED."
+
+  - interval: 1m
+    input_series:
       - {series: 'up{job="helios", instance="db1"}', values: '1 1 0x20'}
       - {series: 'up{job="helios", instance="db2"}', values: '1x22'}
     alert_rule_test:

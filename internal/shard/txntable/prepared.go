@@ -341,6 +341,14 @@ func (t *Table) Undecided() []Preparation {
 	return out
 }
 
+// OldestAge returns how long before now the oldest undecided transaction was prepared, or 0 if there is none.
+func (t *Table) OldestAge(now hlc.Timestamp) (age time.Duration) {
+	for _, p := range t.Undecided() {
+		age = max(age, time.Duration(now.Millis()-p.At.Millis())*time.Millisecond)
+	}
+	return age
+}
+
 // PreparedUpTo lists what was prepared at or below ts.
 func (t *Table) PreparedUpTo(ts hlc.Timestamp) []Preparation {
 	return t.list(func(_ string, p *preparedTx) bool { return p.time <= ts })
