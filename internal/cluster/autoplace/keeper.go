@@ -44,10 +44,15 @@ type Keeper struct {
 	hot     map[types.OID]int    // for how many rounds in a row a table has overloaded its shard
 	rounds  int                  // in which it could have reviewed
 	streaks map[types.OID]streak // as of the last review
+	slow    map[types.OID]int    // by database: the rounds for which its statements are not planned
 }
 
 // hotRounds is how long a table must overload its shard, so that a burst moves nothing.
 const hotRounds = 12
+
+// A round plans for at most planTime, which leaves it time to save and act. A database whose statements have used
+// that up rests for slowRounds, so that it keeps neither the others waiting nor a processor busy.
+const planTime, slowRounds = 30 * time.Second, 60
 
 // round is the state of one round.
 type round struct {
@@ -58,6 +63,8 @@ type round struct {
 	log      Log
 	shards   int                            // that are active
 	advisors map[types.OID]*advisor.Advisor // by database
+	planning types.OID                      // the database that was last planned for in time
+	late     func() bool                    // reports whether planTime has run out
 }
 
 // Round does one round of work. After an error the next one goes on.
@@ -119,6 +126,10 @@ func (r *round) decide(ctx context.Context) error {
 	if r.policy.Mode == Pause || r.shards < 2 {
 		return nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, planTime)
+	defer cancel()
+	r.late = func() bool { return ctx.Err() != nil }
+	defer r.noteSlow()
 	list := slices.DeleteFunc(candidates(r.cat, m, r.policy), func(c *candidate) bool { return r.decided(c.rel.OID) })
 	failed := r.addOverloads(ctx, list)
 	for _, c := range list {
@@ -134,8 +145,26 @@ func (r *round) decide(ctx context.Context) error {
 	return errors.Join(failed, r.review(ctx))
 }
 
+// noteSlow counts down the rests of databases, and begins one for the database that has used up planTime.
+func (r *round) noteSlow() {
+	before := r.slow
+	r.slow = map[types.OID]int{}
+	for database, rounds := range before {
+		if rounds > 1 {
+			r.slow[database] = rounds - 1
+		}
+	}
+	if r.late() && len(r.advisors) > 0 {
+		r.slow[r.planning] = slowRounds
+	}
+}
+
 // advisorOf returns the round's advisor for a database.
 func (r *round) advisorOf(ctx context.Context, database types.OID) (*advisor.Advisor, error) {
+	if r.late() || r.slow[database] > 0 {
+		return nil, errors.New("planning the recorded statements takes too long")
+	}
+	r.planning = database
 	if a := r.advisors[database]; a != nil {
 		return a, nil
 	}
@@ -145,9 +174,7 @@ func (r *round) advisorOf(ctx context.Context, database types.OID) (*advisor.Adv
 		return nil, err
 	}
 	a, err := advisor.New(ctx, advisor.Input{Catalog: in, Statements: statements, Shards: r.shards, ReferenceBytes: max(r.policy.TableBytes/referenceShare, 1)})
-	if err == nil {
-		r.advisors[database] = a
-	}
+	r.advisors[database] = a // also after an error, to show that planning has begun
 	return a, err
 }
 
@@ -193,6 +220,9 @@ func (r *round) addOverloads(ctx context.Context, list []*candidate) error {
 
 // record adds the moves that a table has caused for a reason. bytes is its size, if the reason rests on that.
 func (r *round) record(cause *catalog.Relation, reason string, bytes int64, moves []advisor.Move) {
+	if r.late() { // the moves may rest on a part of the statements
+		return
+	}
 	for _, m := range moves {
 		rel, _ := r.cat.ByOID(m.Table.OID)
 		d := Decision{

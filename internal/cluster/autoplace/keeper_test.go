@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
@@ -26,6 +27,7 @@ type fake struct {
 	old        bool // below protocol.ManagedPlacement
 	statements []workload.Statement
 	refusal    error
+	delay      time.Duration // of fetching the statements
 	keeper     Keeper
 	now        time.Time
 }
@@ -91,6 +93,7 @@ func (f *fake) Map() *cluster.Map {
 func (f *fake) Manages() bool { return !f.old }
 
 func (f *fake) Statements(context.Context, types.OID) ([]workload.Statement, error) {
+	time.Sleep(f.delay)
 	return f.statements, nil
 }
 
@@ -187,4 +190,22 @@ func TestRefusedChangeRests(t *testing.T) {
 	f.refusal = nil
 	f.after(abortRest<<abortDoublings-1, "a failed")
 	f.after(2, "a failed, a done")
+}
+
+func TestSlowDatabaseRests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake(t, 3000)
+		f.delay = 2 * planTime
+		began := time.Now()
+		for range 1 + slowRounds {
+			if f.keeper.Round(t.Context(), f.now) == nil {
+				t.Fatal("a round has not reported the slow database")
+			}
+		}
+		if took := time.Since(began); took > f.delay {
+			t.Errorf("the rounds took %v", took)
+		}
+		f.delay = 0
+		f.after(1, "a copying")
+	})
 }
