@@ -55,21 +55,23 @@ func (o *occupancy) admits(m *Move, share int) bool {
 // schedule returns the indexes of the moves to start, given those that are running. Moves that an earlier driver
 // has begun always start, because clients may be waiting for them. Others start while fewer than most run, those
 // between idle shards first. None starts on a route on which a move was aborted, since it would meet the same
-// fault, nor after an operator's abort.
+// fault, nor after an operator's abort. A job that is not parallel ends with its first aborted move, as a driver of
+// an earlier release expects.
 func schedule(job *Job, running map[int]bool, most int) (start []int) {
 	o := occupancy{perShard: map[cluster.ShardID]int{}, closed: map[route]bool{}, adopting: map[cluster.ShardID]bool{}}
+	ended := job.Abort
 	for i := range job.Moves {
 		switch m := &job.Moves[i]; {
 		case running[i]:
 			o.add(m)
 		case m.State == Aborted:
-			o.closed[m.route()] = true
+			o.closed[m.route()], ended = true, ended || !job.Parallel
 		case m.State != Planned && m.State != Done:
 			o.add(m)
 			start = append(start, i)
 		}
 	}
-	for share := 1; share <= movesPerShard && !job.Abort; share++ {
+	for share := 1; share <= movesPerShard && !ended; share++ {
 		for i := range job.Moves {
 			if m := &job.Moves[i]; o.moves < most && m.State == Planned && o.admits(m, share) {
 				o.add(m)

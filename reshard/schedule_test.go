@@ -181,3 +181,12 @@ func TestEstimate(t *testing.T) {
 		t.Errorf("after its end: %v bytes a second, time left %t", rate, known)
 	}
 }
+
+func TestSerialJobEndsWithItsFirstFailure(t *testing.T) {
+	for parallel, want := range map[bool]int{false: 0, true: 1} {
+		job := Job{Parallel: parallel, Moves: []Move{{From: 1, To: 2, State: Aborted}, {From: 3, To: 4, State: Planned}}}
+		if got := schedule(&job, nil, 1); len(got) != want {
+			t.Errorf("parallel %v: %v start", parallel, got)
+		}
+	}
+}

@@ -26,6 +26,7 @@ type pacer struct {
 type pacedMove struct {
 	from, to cluster.ShardID
 	bytes    int64 // as last reported
+	retried  bool
 }
 
 // pacedShard is the rate of one shard, with the start of the window that will adapt it.
@@ -50,7 +51,7 @@ func newPacer(o *Options) *pacer {
 func (p *pacer) add(m *reshard.Move) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.mu.moves[m.ID] = &pacedMove{m.From, m.To, m.Bytes}
+	p.mu.moves[m.ID] = &pacedMove{m.From, m.To, m.Bytes, m.Retries > 0}
 	for _, id := range []cluster.ShardID{m.From, m.To} {
 		if p.mu.shards[id] == nil {
 			p.mu.shards[id] = new(pacedShard)
@@ -73,7 +74,7 @@ func (p *pacer) report(m *reshard.Move) {
 	defer p.mu.Unlock()
 	x := p.mu.moves[m.ID]
 	added := max(0, m.Bytes-x.bytes) // a copy may start over
-	x.bytes = m.Bytes
+	x.bytes, x.retried = m.Bytes, m.Retries > 0
 	p.mu.shards[m.From].bytes += added
 	p.mu.shards[m.To].bytes += added
 }
@@ -116,6 +117,9 @@ func (p *pacer) rateLocked(job *reshard.Job, m *pacedMove) (rate int64) {
 		if share := s.Rate() / int64(s.moves); share > 0 && (rate == 0 || share < rate) {
 			rate = share
 		}
+	}
+	if m.retried && rate > 0 { // a copy that is too slow outlasts the log that its source retains, and would again
+		return max(rate, int64(reshard.DefaultRate)*1e6)
 	}
 	return rate
 }
