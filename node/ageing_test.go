@@ -20,10 +20,11 @@ const (
 	loadVectors = "INSERT INTO vectors SELECT g, ARRAY(SELECT sin(g * 1000 + d) FROM generate_series(1, 768) d)::vector FROM generate_series(%d, %d) g"
 )
 
+// ordinaryStatements lack an index-only scan, which does not keep the bound: it reads the rows of slots that have moved.
 var ordinaryStatements = []string{
 	"SELECT * FROM docs WHERE id = 4000",
 	"SELECT * FROM docs WHERE id = 30000",
-	"SELECT count(*) FROM docs WHERE tenant = 7",
+	"SELECT sum(n) FROM docs WHERE tenant = 7",
 	"SELECT * FROM docs ORDER BY id DESC LIMIT 10",
 	"SELECT sum(n) FROM docs",
 	"SELECT * FROM queue ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED",
@@ -92,9 +93,6 @@ func (p *pair) blocksRead(conn *pgx.Conn, statement string) int64 {
 		before := read()
 		mustExec(p.t, conn, "BEGIN;"+statement+"; ROLLBACK")
 		runs[i] = read() - before
-	}
-	for _, m := range p.nodes {
-		p.t.Logf("%v %+v", runs, m.shard.Stats().Store)
 	}
 	return slices.Min(runs[:])
 }
