@@ -87,6 +87,10 @@ func runRestore(t *testing.T, postgres *pgx.ConnConfig, h histories.History) {
 		for _, s := range slices.Concat(fixedLateSteps[:h.Seed%4], h.Late, fixedLateSteps[h.Seed%4:]) {
 			r.step(s)
 		}
+		r.fork("narrower") // it lacks a column that its parent then converts
+		r.runBoth(r.conn, "ALTER TABLE rescaled ADD c int")
+		r.runBoth(r.conn, "ALTER TABLE rescaled ALTER c TYPE int USING c + 1")
+		branches = append(branches, "narrower")
 		r.compare("the twin", r.conn, true)
 	}
 	twin := map[string][]string{}

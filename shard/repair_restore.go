@@ -64,8 +64,12 @@ func (r *restoring) run(ctx context.Context, rows []byte) ([]shardproto.Damage, 
 		}
 	}
 	for _, heir := range r.laterHeirs() {
-		if err := r.table(ctx, heir, r.inheritedChanges(rel, heir), rows); err != nil {
+		changes := r.inheritedChanges(rel, heir)
+		if err := r.table(ctx, heir, changes, rows); err != nil {
 			return nil, err
+		}
+		if !changes.emptied && (rel == nil || rel.LastEmptied() > heir.OID) { // only the last TRUNCATE leaves a mark
+			r.note(heir, "(rows of the parent)", 1, "the parent's table was truncated or dropped after the branch point; rows that an earlier TRUNCATE removed may have returned")
 		}
 	}
 	return r.damage, ingest(ctx, r.e.Shard, r.versions, fromBackup)

@@ -221,20 +221,27 @@ func (s *Shard) LostWrites(ctx context.Context) ([]LostWrite, error) {
 	}
 	slices.Sort(names)
 	var out []LostWrite
-	size := 0
+	size, savedSize := 0, 0
 	for _, name := range names {
-		saved := strings.HasSuffix(name, ".tsv")
-		if !saved && !strings.HasSuffix(name, ".log") {
+		if strings.HasSuffix(name, ".tsv") {
+			data, err := readAll(s.opts.FS, s.opts.FS.PathJoin(dir, name), lostShown-savedSize)
+			if types.CodeOf(err) == "54000" { // one row without values stands for the file
+				out = append(out, LostWrite{Operation: "saved"})
+			} else if err != nil {
+				return nil, err
+			} else {
+				out, savedSize = append(out, decodeSavedRows(s.Catalog(), name, data)...), savedSize+len(data)
+			}
+			continue
+		}
+		if !strings.HasSuffix(name, ".log") {
 			continue // incomplete after a crash; its records were then still in the log
 		}
 		data, err := readAll(s.opts.FS, s.opts.FS.PathJoin(dir, name), lostShown-size)
 		if err != nil {
 			return nil, err
 		}
-		if size += len(data); saved {
-			out = append(out, decodeSavedRows(s.Catalog(), name, data)...)
-			continue
-		}
+		size += len(data)
 		writes, err := s.decodeLostFile(ctx, data)
 		if err != nil {
 			return nil, types.Errorf("XX001", "%s: %w", s.opts.FS.PathJoin(dir, name), err)

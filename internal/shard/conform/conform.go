@@ -100,6 +100,9 @@ func compile(ctx context.Context, env plan.Env, at int, from, to types.Type) fun
 // the same again, since it cannot know what their USING has computed.
 func (c *Converter) NoteConverted(nums []int16) {
 	for _, num := range nums {
+		if int(num) > len(c.to.Rel.Columns) { // a branch lacks the columns that its parent has added since
+			continue
+		}
 		column := &c.to.Rel.Columns[num-1]
 		isCast := slices.ContainsFunc(c.casts, func(x cast) bool { return x.column == column })
 		if !column.Dropped && !isCast && !slices.Contains(c.stale, column) {
