@@ -138,6 +138,7 @@ var layers = map[string]layer{
 	"internal/shard/purge":    {6, []string{"internal/shard/tablecodec", "hlc", "storage"}},
 	"internal/shard/vecstore": {6, []string{"internal/shard/extsort", "internal/shard/tablecodec", "internal/sql/maxsim", "internal/retry", "internal/throttle", "distance", "hlc", "sql/catalog", "storage", "txn", "types", "vecindex"}},
 
+	"internal/cluster/detour":     {1, []string{"internal/retry"}},
 	"internal/cluster/liveness":   {2, []string{"internal/retry", "cluster", "types"}},
 	"internal/cluster/wallclock":  {2, []string{"internal/retry"}},
 	"internal/shard/conform":      {6, []string{"internal/cluster/shardproto", "internal/shard/tablecodec", "sql", "sql/builtin", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "types"}},

@@ -187,7 +187,7 @@ func (h *Host) Listen(addr string) (net.Listener, error) {
 	return l, nil
 }
 
-// Dial is World.Dial.
+// Dial is World.Dial. Like TCP's handshake, it needs both directions.
 func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	if err := retry.Sleep(ctx, h.net.delay()); err != nil {
 		return nil, err
@@ -200,7 +200,7 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 			return nil, errRefused
 		}
 		cut, changed := h.net.isCut(h.name, l.host.name)
-		if !cut {
+		if cutBack, _ := h.net.isCut(l.host.name, h.name); !cut && !cutBack {
 			return h.connect(ctx, l)
 		}
 		select {
