@@ -37,6 +37,9 @@ var nodeMetrics = []metric{
 		return number(r.role != "standby" && r.status.LeaseValid)
 	}),
 	nodeMetric("degraded", "1 while a semi-sync primary commits without a standby.", gauge, func(r *reading) float64 { return number(r.status.Degraded) }),
+	nodeMetric("failsafe", "1 while a primary serves without reaching the control store.", gauge, func(r *reading) float64 {
+		return number(r.role != "standby" && r.status.Failsafe)
+	}),
 	nodeMetric("wal_current_lsn", "LSN of the end of the write-ahead log.", gauge, func(r *reading) float64 { return float64(r.status.CurrentLSN) }),
 	nodeMetric("wal_flush_lsn", "LSN up to which the write-ahead log is flushed to disk.", gauge, func(r *reading) float64 { return float64(r.status.Flush) }),
 	nodeMetric("wal_commit_lsn", "LSN up to which the node knows the log to be committed.", gauge, func(r *reading) float64 { return float64(r.status.Commit) }),

@@ -150,6 +150,8 @@ func sharedRows(ctx context.Context, name string, m *cluster.Map, cat *catalog.C
 		return rangeRows(m, cat), nil
 	case tables: // without a session there is no database
 		return nil, nil
+	case links: // a standalone server has none
+		return nil, nil
 	case placementChanges:
 		return changeRows(cat), nil
 	case groups:

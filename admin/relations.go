@@ -44,6 +44,7 @@ const (
 	pins                = "replication_slots" // package feed provides the rows
 	baseCopies          = "base_copies"
 	protocolVersions    = "protocol_versions"
+	links               = "links"
 	unreviewedDefaults  = "unreviewed_default_privileges"
 )
 
@@ -119,6 +120,7 @@ var views = []view{
 	{16442, 16482, "branches", `branch text, parent text, branched_at timestamptz, schema_changes integer`}, // package branch provides the rows
 	{16443, 16483, "regions", `region text, number integer, endpoint text, role text, state text, is_local boolean, lag_ms bigint,
 		conflict_strategy text, error text`}, // and package regionsync these
+	{16444, 16484, links, `process text, peer text, address text, state text, via text, since timestamptz`}, // and package node these
 	{16449, 16489, unreviewedDefaults, `database text, owner text, objects text, grantees text[]`},
 	{16427, 16467, repairs, `shard integer, term bigint, state text, step text, error text`},
 	{16426, 16466, repairConflicts, `database_name text, table_name text, object_name text, rows bigint, detail text, inspect text,

@@ -17,6 +17,11 @@ import (
 type Credentials struct {
 	TLS   *tls.Config
 	Token string // sent with every call, for Options.Admit
+
+	// Dialer opens the client's connections; nil uses TCP.
+	Dialer interface {
+		Dial(ctx context.Context, addr string) (net.Conn, error)
+	}
 }
 
 // ErrRefused says that a member does not accept a client's token.

@@ -72,6 +72,9 @@ func (c Credentials) client(endpoints []string) (*clientv3.Client, error) {
 	retry := backoff.DefaultConfig
 	retry.BaseDelay, retry.MaxDelay = 100*time.Millisecond, time.Second // gRPC's own limit is two minutes
 	options = append(options, grpc.WithConnectParams(grpc.ConnectParams{Backoff: retry, MinConnectTimeout: 5 * time.Second}))
+	if c.Dialer != nil {
+		options = append(options, grpc.WithContextDialer(c.Dialer.Dial))
+	}
 	if c.Token != "" {
 		options = append(options, grpc.WithPerRPCCredentials(token(c.Token)))
 	}

@@ -99,6 +99,19 @@ const (
 	HasMore       = " has more of the log than this node" // follows the name of the other node
 )
 
+// confirmedPrimary is the reason for refusing a promotion while this node's failsafe confirmation holds.
+const confirmedPrimary = "the primary was in contact recently, although it cannot reach the control store"
+
+// beginOusting reads the lease for an operator who wants this node to replace a primary in failsafe mode. If
+// the control store responds, this node could lead, and stops confirming that primary for one TTL. The
+// primary then steps down, and a repeated command succeeds. Withholding a confirmation is always safe.
+func (c *Core) beginOusting() {
+	if c.op == nil {
+		c.load()
+		c.op.ousts = true
+	}
+}
+
 // onPromote accepts an operator's command to promote this node, or refuses it with the reason.
 func (c *Core) onPromote(ev promote) {
 	refuse := func(why string) { c.emit(commandRefused{ev.command, why}) }
@@ -114,7 +127,8 @@ func (c *Core) onPromote(ev promote) {
 	case c.rev != 0 && !c.leaseExpired() && !c.lease.Released && !c.holdsLease():
 		refuse(LeaseValid)
 	case c.failsafeForbids(c.rules.Node):
-		refuse("the primary was in contact recently, although it cannot reach the control store")
+		refuse(confirmedPrimary)
+		c.beginOusting()
 	default:
 		c.command, c.promotion = &command{number: ev.command}, &ev
 		c.standby.retry = 0

@@ -111,6 +111,7 @@ type storeOp struct {
 	lease Lease
 	prev  int64 // the revision known when it began
 	sent  time.Duration
+	ousts bool // see beginOusting
 }
 
 // Boot is the durable state with which a node starts.
@@ -434,7 +435,7 @@ func (c *Core) onLeaseLoaded(ev leaseLoaded) {
 	if c.op == nil || c.op.swap {
 		return
 	}
-	known := c.op.prev
+	known, ousts := c.op.prev, c.op.ousts
 	c.op = nil
 	switch {
 	case ev.err != nil:
@@ -450,6 +451,10 @@ func (c *Core) onLeaseLoaded(ev leaseLoaded) {
 		c.onCandidateLoaded()
 	case Primary:
 		c.primary.loaded = true
+	case Standby:
+		if ousts && c.leaseExpired() {
+			c.standby.withholdUntil = c.now + c.rules.Profile.TTL
+		}
 	}
 }
 
@@ -583,14 +588,4 @@ func (c *Core) onStop() {
 		c.abandonElection("the node is stopping")
 	}
 	c.retarget()
-}
-
-func compareNames(a, b string) int {
-	switch {
-	case a < b:
-		return -1
-	case a > b:
-		return 1
-	}
-	return 0
 }

@@ -47,6 +47,9 @@ type Options struct {
 	Backoff []time.Duration   // pauses between attempts to reach the primary; nil: 5 s to 60 s
 	Now     func() time.Duration
 	Logger  *slog.Logger
+
+	// Reconnect ends a standby's backoff, as when a network link is back. It may be nil.
+	Reconnect <-chan struct{}
 }
 
 // Node connects a Core to the log, the applier, the control store and the network.

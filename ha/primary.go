@@ -309,10 +309,19 @@ func (c *Core) beat(p progress, commit bool) {
 		return
 	}
 	beat := sendHeartbeat{peer: p.member.Node, stream: p.stream, term: c.streamTerm(), commit: commit}
-	if c.role == Primary && c.now-c.primary.granted > 2*c.rules.Profile.Renew {
+	if c.role == Primary && c.inFailsafe() {
 		beat.failsafe = c.now
 	}
 	c.emit(beat)
+}
+
+// inFailsafe reports whether the lease's holder has missed two renewals, and still serves: as that primary
+// knows, or a standby that confirms it.
+func (c *Core) inFailsafe() bool {
+	if c.role == Primary {
+		return c.now-c.primary.granted > 2*c.rules.Profile.Renew
+	}
+	return c.now < c.standby.failsafeUntil && c.now-c.seen > 2*c.rules.Profile.Renew
 }
 
 // extendByFailsafe extends the lease of a primary that cannot reach the control store, if every member of the
@@ -365,4 +374,14 @@ func (c *Core) tickPrimary() {
 	if h := c.primary.handover; h != nil && c.now >= h.until {
 		c.abortSwitchover(TookTooLong)
 	}
+}
+
+func compareNames(a, b string) int {
+	switch {
+	case a < b:
+		return -1
+	case a > b:
+		return 1
+	}
+	return 0
 }

@@ -93,6 +93,7 @@ func (n *Node) waitBackoff(attempt int) *string {
 	case next := <-n.targets:
 		return &next
 	case <-n.endBackoff:
+	case <-n.opts.Reconnect:
 	case <-time.After(backoff):
 	case <-n.ctx.Done():
 	}

@@ -2,7 +2,9 @@
 
 package ha
 
+import "os"
+
 // seededBug names the bug that is switched on.
-var seededBug string
+var seededBug = os.Getenv("HELIOS_BUG")
 
 func seeded(bug string) bool { return bug == seededBug }

@@ -22,6 +22,7 @@ type standbyState struct {
 	retry         time.Duration // it starts no election before this time
 	failsafe      time.Duration // when the newest failsafe request was sent, by the primary's clock
 	failsafeUntil time.Duration // it neither starts an election nor promises a term before this time
+	withholdUntil time.Duration // it confirms no failsafe request before this time
 }
 
 // retarget follows the lease's holder, or the configured upstream. Without automatic failover it keeps
@@ -218,7 +219,7 @@ func (c *Core) onHeartbeat(ev heartbeatReceived) {
 		if ev.end <= c.log.written {
 			c.standby.progressed = c.now
 		}
-		if ev.failsafe > c.standby.failsafe {
+		if ev.failsafe > c.standby.failsafe && c.now >= c.standby.withholdUntil {
 			c.confirmFailsafe(ev.failsafe)
 		}
 		c.notePrimaryPositions(ev.end, ev.commit, ev.safe)

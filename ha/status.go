@@ -34,6 +34,7 @@ type Status struct {
 	LeaseValid bool
 	Copying    bool // its rows are invalid, and a base backup is to replace them
 	Primary    string
+	Failsafe   bool // the primary does not renew its lease, and relies on its standbys' confirmations
 }
 
 // StandbyStatus is one row of pg_replication_standbys.
@@ -115,7 +116,7 @@ func (n *Node) Status() Status {
 	s := Status{
 		NodeID: c.rules.Node, Role: c.role, SyncMode: c.lease.ModeOf(c.rules.Class), CurrentLSN: end, Flush: flush, Apply: apply, Commit: commit,
 		IsReadOnly: c.role != Primary, StandbyCount: -1, Uptime: time.Since(n.began), Term: c.promise.Term,
-		LogTerm: c.position().LastTerm, LeaseValid: valid, Copying: c.needsBackup, Primary: c.lease.Holder,
+		LogTerm: c.position().LastTerm, LeaseValid: valid, Copying: c.needsBackup, Primary: c.lease.Holder, Failsafe: c.inFailsafe(),
 	}
 	s.ListenAddress, s.ReplicationPort = n.opts.Address, port(n.opts.Address)
 	if c.role == Primary {

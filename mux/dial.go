@@ -58,6 +58,9 @@ func (d *Dialer) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	if c, ok := conn.(interface{ Detoured() bool }); ok && c.Detoured() { // streams would keep it beyond the detour
+		return conn, nil
+	}
 	if ok, err := request(ctx, conn); !ok {
 		if conn.Close(); err != nil {
 			return nil, err

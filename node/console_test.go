@@ -132,6 +132,7 @@ func TestShippedMetricsExist(t *testing.T) {
 		return nil
 	})
 	scraped := "\nhelios_follower_up " // of the commands, whose own test scrapes it
+	scraped += "\nhelios_link_down "   // only while a link is down: package detour's test collects it
 	for _, addr := range []string{c.a.web.addr, c.b.web.addr, c.nodes["s1"].web.addr, c.nodes["s1b"].web.addr} {
 		_, text := httpText(t, "GET", "http://"+addr+"/metrics", "", "")
 		scraped += text

@@ -14,9 +14,11 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/admin"
+	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/hashring"
+	"github.com/heliosdb/helios/internal/cluster/detour"
 	"github.com/heliosdb/helios/internal/cluster/liveness"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/redundancy"
@@ -87,6 +89,7 @@ type front struct {
 	turns   atomic.Uint64 // of exclusive work
 
 	diagnostics *diagnostics.Process
+	stopDetours func()
 
 	current newest
 	ctx     context.Context
@@ -116,7 +119,12 @@ func tryFront(ctx context.Context, o frontOptions) (f *front, err error) {
 	if o.hold == 0 {
 		o.hold = hold
 	}
-	f = &front{o: o, log: o.world.Logger.With("node", o.id), failed: make(chan error, 1), started: time.Now()}
+	if o.world.proof, err = auth.Proof(o.secret); err != nil {
+		return nil, err
+	}
+	var stopDetours func()
+	o.world, stopDetours = o.world.withDetours(membersAt(o.observers...)...)
+	f = &front{o: o, log: o.world.Logger.With("node", o.id), failed: make(chan error, 1), started: time.Now(), stopDetours: stopDetours}
 	f.ctx, f.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	defer func() {
 		if err != nil {
@@ -134,6 +142,7 @@ func tryFront(ctx context.Context, o frontOptions) (f *front, err error) {
 	}
 	f.addr = l.Addr().String()
 	name := o.world.reachedAt(f.addr)
+	f.threads.Go(func() { o.world.links.follow(f.ctx, o.store, routerAt(name)) })
 	if err := o.world.versions.announce(ctx, o.store, protocol.Router, name); err != nil {
 		return f, errors.Join(err, l.Close())
 	}
@@ -190,7 +199,7 @@ func (f *front) open(ctx context.Context) error {
 	o := router.Options{
 		Map: f.current.Load, Refresh: f.refresh, Shards: f.data.shards, Incarnation: incarnation,
 		AssignUnits: f.assigner(maps), Exclusive: f.exclusive, Password: newVerifier, Procedures: map[string]router.Procedure{}, Signature: admin.Signature, Functions: setFunctions(append(procedures.Functions(), views.CentroidsFunction())),
-		Relations: admin.Relations(), Virtual: f.changes.views(views.Rows), Logger: f.log, Reads: reads, RequireProtocol: requireProtocol(f.o.store),
+		Relations: admin.Relations(), Virtual: f.changes.views(linkView{links: f.o.world.links, peers: f.peers}.before(views.Rows)), Logger: f.log, Reads: reads, RequireProtocol: requireProtocol(f.o.store),
 		Protocol: f.o.world.versions.inForce, CutQuiet: f.wires.cutQuiet,
 		Limits: router.Limits{FanoutMax: f.o.limits.MaxFanout, Hold: f.o.hold},
 	}
@@ -246,6 +255,8 @@ func (f *front) reach() (reads *remote.Shards, err error) {
 	if f.peers, err = newPeers(f.o.world, f.o.secret, &f.current); err != nil {
 		return nil, err
 	}
+	f.threads.Go(func() { f.o.world.links.adoptProfile(f.ctx, f.o.store, &f.current) })
+	f.threads.Go(func() { hearsay{f.o.store, f.peers, &f.current, &f.wires, f.log}.run(f.ctx) })
 	name := f.addr + " " + rand.Text() // the address alone may be 0.0.0.0 on every machine
 	f.threads.Go(func() {
 		sendHeartbeats(f.ctx, &f.beats, f.peers, name, func() []cluster.ShardID { return servingShards(f.current.Load()) })
@@ -284,8 +295,11 @@ func (f *front) openSQL() error {
 		return err
 	}
 	keeper.renew, f.keeper = f.renewRoles, keeper
+	port := detour.NewPort()
+	f.threads.Go(func() { carryAt(f.ctx, f.o.world, port) })
 	f.wire, err = pgwire.New(pgwire.Options{
-		Auth: keeper, TLS: f.door.tls(), Log: f.log, Superuser: f.isSuperuser, Limits: f.door.o.connections.wire(),
+		Requests: map[uint32]func(context.Context, net.Conn, func()){detour.Request: port.Serve},
+		Auth:     keeper, TLS: f.door.tls(), Log: f.log, Superuser: f.isSuperuser, Limits: f.door.o.connections.wire(),
 		Node: f.number, ForwardCancel: f.forwardCancel, Peer: func(user string) bool { return user == shard.RouterRole },
 		NewSession: f.changes.sessions(f.host),
 	})
@@ -461,6 +475,7 @@ func (f *front) stop() {
 		}
 	}
 	f.wires.dialer.Wait()
+	f.stopDetours()
 }
 
 // firstMap makes the map that founds a cluster: slots by the exact planner from the

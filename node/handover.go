@@ -72,7 +72,12 @@ func (m *member) switchover(ctx context.Context, target string) error {
 			return err
 		}
 	}
-	return m.refusal(m.ha.Switchover(ctx, target))
+	err := m.ha.Switchover(ctx, target)
+	if _, refused := errors.AsType[*ha.Refusal](err); refused && m.ha.Status().Failsafe && m.published(target) && !m.o.inPrimary {
+		return types.Errorf("55000", "%s does not reach the control store, so it cannot hand its role over", m.o.id).
+			WithHint("If a majority of the observers is up (%s), run helios failover %s.", strings.Join(m.o.observers, ", "), target)
+	}
+	return m.refusal(err)
 }
 
 // answersSQL asks a node that is to be primary for a sign of life where clients will come.
@@ -130,12 +135,18 @@ func (m *member) failover(ctx context.Context, node string, allowLoss bool) erro
 		}
 		return callAt(ctx, m.forward.shards, n.SQL, failoverCall(node, allowLoss))
 	}
-	for began := time.Now(); ; {
-		if primary, hears := m.ha.Hears(ctx); hears { // it may have come back meanwhile
+	for began, ousting := time.Now(), false; ; {
+		// A primary that alone has lost the control store cannot switch over, so it is replaced.
+		primary, hears := m.ha.Hears(ctx) // it may have come back meanwhile
+		stranded := m.ha.Status().Failsafe && answers(ctx, m.o.store)
+		if ousting = ousting || stranded; hears && !stranded {
 			return types.Errorf("55000", "shard %d has a working primary, %s", m.o.shard, primary).
 				WithHint("Run helios switchover %s, which loses nothing and fails no statement.", m.o.id)
 		}
 		err := m.ha.Promote(ctx, allowLoss)
+		if ousting && m.ha.Status().Role == ha.Primary { // perhaps by itself, between two attempts
+			err = nil
+		}
 		if err == nil && m.shard.WaitLeading(ctx) != nil { // else its client's next statement would look for the old primary
 			return noPrimary(m.o.shard)
 		}
@@ -149,7 +160,8 @@ func (m *member) failover(ctx context.Context, node string, allowLoss bool) erro
 		}
 		// A node that has just started has not heard of its control store yet.
 		early := refused.Reason == ha.StoreSilent && time.Since(began) < storeSilence
-		if !refused.Later && !early {
+		bound := ousting && refused.Reason == ha.Opposed // other standbys have confirmed the primary for longer
+		if !refused.Later && !early && !bound {
 			return m.refusal(err)
 		}
 		if retry.Sleep(ctx, 500*time.Millisecond) != nil {

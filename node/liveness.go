@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"sync"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
@@ -18,8 +19,21 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// routerWatch ends the sessions of routers that have gone silent, on a node of a shard.
-type routerWatch struct{ routers liveness.Routers }
+// routerWatch ends the sessions of routers that have gone silent, and those that another process has
+// given up behind a cut link, on a node of a shard.
+type routerWatch struct {
+	routers liveness.Routers
+	sources sync.Map // the source address of each session of another process, by its pgwire.Client
+}
+
+// abandon ends the sessions that have come from some addresses.
+func (w *routerWatch) abandon(sources []string) {
+	for client, source := range w.sources.Range {
+		if slices.Contains(sources, source.(string)) {
+			client.(pgwire.Client).Terminate(types.Errorf("57P01", "terminating connection: its network link was cut"))
+		}
+	}
+}
 
 type newSession = func(context.Context, *pgwire.ConnInfo, pgwire.Client) (pgwire.Session, error)
 
@@ -27,6 +41,10 @@ type newSession = func(context.Context, *pgwire.ConnInfo, pgwire.Client) (pgwire
 func (w *routerWatch) sessions(open newSession) newSession {
 	return func(ctx context.Context, info *pgwire.ConnInfo, client pgwire.Client) (pgwire.Session, error) {
 		s, err := open(ctx, info, client)
+		if err == nil && info.User == shard.RouterRole && info.Remote != nil {
+			w.sources.Store(client, info.Remote.String())
+			context.AfterFunc(ctx, func() { w.sources.Delete(client) })
+		}
 		i := slices.IndexFunc(info.Settings, func(p pgwire.Parameter) bool { return p.Name == liveness.Setting })
 		if err == nil && i >= 0 && info.User == shard.RouterRole {
 			context.AfterFunc(ctx, w.routers.Join(info.Settings[i].Value, func() {

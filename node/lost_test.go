@@ -91,7 +91,7 @@ func TestLostBehindProxy(t *testing.T) {
 		b := p.start("s1b", alone, func(o *memberOptions) {
 			o.auto = false
 			o.world.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
-				if addr == a.nativeAddr && cut.Load() {
+				if addr != a.sqlAddr && cut.Load() { // nor does it reach a carrier of detours
 					return nil, errors.New("the link is cut")
 				}
 				conn, err := dial(ctx, addr)

@@ -17,6 +17,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/ha"
+	"github.com/heliosdb/helios/internal/cluster/detour"
 	"github.com/heliosdb/helios/internal/cluster/liveness"
 	"github.com/heliosdb/helios/internal/cluster/rebuild"
 	"github.com/heliosdb/helios/internal/cluster/wallclock"
@@ -108,7 +109,8 @@ type member struct {
 	keeper      *gatekeeper
 	diagnostics *diagnostics.Process
 	built       chan struct{} // closed when all parts are there
-	running     bool          // the threads were started
+	stopDetours func()
+	running     bool // the threads were started
 
 	users       *forwarder    // forwards what clients of this node write
 	wires       wires         // of users
@@ -127,10 +129,13 @@ func startMember(ctx context.Context, o memberOptions) (m *member, err error) {
 	if o.world.proof, err = auth.Proof(o.secret); err != nil {
 		return nil, err
 	}
+	var stopDetours func()
+	o.world, stopDetours = o.world.withDetours(o.configured()...)
+	o.world.links.dialer.SetSilence(silenceOf(o.profile.TTL))
 	m = &member{
 		o: o, log: o.world.Logger.With("node", o.id), changed: make(chan struct{}, 1), forwardNow: make(chan struct{}, 1),
 		failed: make(chan error, 4), started: time.Now(), built: make(chan struct{}), retained: logtail.NewRetention(time.Now),
-		diagnostics: newDiagnostics(o.world),
+		diagnostics: newDiagnostics(o.world), stopDetours: stopDetours,
 	}
 	m.ctx, m.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	defer func() {
@@ -158,6 +163,9 @@ func startMember(ctx context.Context, o memberOptions) (m *member, err error) {
 		return m, errors.Join(err, sqlListener.Close(), nativeListener.Close())
 	}
 	m.sqlAddr, m.nativeAddr = o.world.reachedAt(sqlListener.Addr().String()), o.world.reachedAt(nativeListener.Addr().String())
+	m.threads.Go(func() {
+		o.world.links.follow(m.ctx, o.store, detour.Member{Name: o.id, Shard: o.shard, SQL: m.sqlAddr, GRPC: m.nativeAddr})
+	})
 	known := m.dir.id.Slots > 0
 	away := known && !answers(ctx, o.store)
 	if !away {
@@ -171,7 +179,7 @@ func startMember(ctx context.Context, o memberOptions) (m *member, err error) {
 	}
 	m.fitness.clock.Start(ctx, m.shard.Visible().Millis())
 	m.run(sqlListener, nativeListener)
-	handler, err := admin.NewHandler(withSQLMetrics(m.views, m.door, m.wire, m.changes.subscriber.Health), o.world.HTTPAllow)
+	handler, err := admin.NewHandler(withSQLMetrics(m.views, m.door, m.wire, m.changes.subscriber.Health, o.world.links.dialer), o.world.HTTPAllow)
 	if err != nil {
 		return m, err
 	}
@@ -218,7 +226,7 @@ func (m *member) build() error {
 	}
 	m.copies = stream.NewTarget(m.ctx, stream.TargetOptions{Cluster: o.cluster, Shard: m.shard, Logger: m.log, Dial: m.dialPrimary, Durable: m.durable})
 	m.engine = shard.NewEngine(m.shard, shard.EngineOptions{
-		Views: m.changes.views(m.viewRows), Functions: append(m.functions(), m.changes.functions()...), Password: newVerifier, Call: callOf(m.changes.withProcedures(World{}, m.procedures())), Signature: admin.Signature,
+		Views: m.changes.views(linkView{o.world.links, peers, func() ha.Status { return m.ha.Status() }}.before(m.viewRows)), Functions: append(m.functions(), m.changes.functions()...), Password: newVerifier, Call: callOf(m.changes.withProcedures(World{}, m.procedures())), Signature: admin.Signature,
 		BulkIndexes: o.world.versions.bulkIndexes, Protocol: o.world.versions.inForce, Async: m.async, Now: o.world.Now,
 		Shards: m.current.shards, CatchUp: readBarrier{o.shard, m.shard, m.users, o.hold}.await,
 	})
@@ -229,7 +237,7 @@ func (m *member) build() error {
 		Log:   m.shard.Log(), FS: o.world.FS, Dir: o.data, Bell: bell,
 		Applier:   &applier{Shard: m.shard, engine: m.engine, serve: m.serve, stepDown: m.stepDown, retained: m.retained},
 		Authority: consensus.Lease[ha.Lease](o.store, o.shard), SlotBytes: m.slotBytes,
-		Dial: dialOptions(o.world), Backoff: o.backoff, Now: o.world.Now, Logger: o.world.Logger,
+		Dial: dialOptions(o.world), Backoff: o.backoff, Reconnect: o.world.links.dialer.Rerouted(), Now: o.world.Now, Logger: o.world.Logger,
 	})
 	if err != nil {
 		return err
@@ -247,6 +255,7 @@ func (m *member) build() error {
 	m.ha.Register(m.grpc)
 	rebuild.Register(m.grpc, o.cluster, witness{m})
 	diagnostics.Register(m.grpc, m.diagnostics)
+	detour.Register(m.grpc, o.world.links.dialer, m.routers.abandon)
 	rpc.RegisterReshardServer(m.grpc, stream.NewSource(o.cluster, m.shard, m.retained))
 	return m.buildSQL()
 }
@@ -561,6 +570,7 @@ func (m *member) stop() {
 			m.log.Warn("close", "err", err)
 		}
 	}
+	m.stopDetours()
 }
 
 // peersOf lists the nodes of a shard for replication.

@@ -111,7 +111,7 @@ func (f *front) pools() []remote.PoolStatus {
 
 // openHTTP serves the HTTP port of a router, whose SQL port is open.
 func (f *front) openHTTP(views *admin.ClusterViews, metrics *sqlmetrics.Router) error {
-	handler, err := admin.NewHandler(withSQLMetrics(views, f.door, f.wire, metrics, f.changes.pins, f.changes.region, f.changes.subscriber.Health, repairHost{f}.repairer()), f.o.world.HTTPAllow)
+	handler, err := admin.NewHandler(withSQLMetrics(views, f.door, f.wire, metrics, f.changes.pins, f.changes.region, f.changes.subscriber.Health, repairHost{f}.repairer(), f.o.world.links.dialer), f.o.world.HTTPAllow)
 	if err != nil {
 		return err
 	}

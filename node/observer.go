@@ -15,6 +15,7 @@ import (
 	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/cluster/detour"
 	"github.com/heliosdb/helios/internal/monitor/diagnostics"
 	"google.golang.org/grpc"
 )
@@ -28,6 +29,8 @@ type observer struct {
 	web     web
 	threads sync.WaitGroup
 	broken  chan error
+
+	stopDetours func()
 }
 
 type observerOptions struct {
@@ -62,36 +65,29 @@ func startObserver(ctx context.Context, o observerOptions) (*observer, error) {
 	if err != nil {
 		return nil, err
 	}
-	peers, err := nextPort(o.listen)
-	if err != nil {
-		return nil, errors.Join(err, dir.close())
-	}
-	name := o.id
-	if len(members) > 0 {
-		name = memberName(w.reachedAt(o.listen)) // the others know its address alone
-	}
-	host, _, _ := net.SplitHostPort(w.reachedAt(o.listen))
-	options := consensus.Options{
-		Name: name, Cluster: o.cluster, Dir: dir.sub("store"), Listen: o.listen, ListenPeers: peers, Host: host, Members: members, Log: w.Logger,
-	}
 	process := newDiagnostics(w)
-	options.Services = func(s *grpc.Server) { diagnostics.Register(s, process) }
-	if o.guarded && w.Trust == nil {
-		options.Admit = newProofKeeper(w.proof).admit
-	}
-	if options.TLS, err = trustFiles(w.Trust, dir.sub("certs")); err != nil {
+	carrier, stopDetours := w.withDetours(membersAt(o.all...)...)
+	options, err := o.storeOptions(ctx, w, dir, members)
+	if err != nil {
+		stopDetours()
 		return nil, errors.Join(err, dir.close())
 	}
-	if !exists(filepath.Join(options.Dir, "member", "wal")) {
-		if err := o.awaitSeat(ctx, w, &options); err != nil {
-			return nil, errors.Join(err, dir.close())
+	options.Services = func(s *grpc.Server) {
+		diagnostics.Register(s, process)
+		if o.guarded || w.Trust != nil { // otherwise anybody could ask
+			detour.Register(s, carrier.links.dialer, nil)
 		}
 	}
 	store, err := consensus.OpenEmbedded(ctx, options)
 	if err != nil {
+		stopDetours()
 		return nil, errors.Join(fmt.Errorf("control store: %w", err), dir.close())
 	}
 	b := &observer{dir: dir, store: store, addr: w.reachedAt(named(store.Address(), o.listen)), broken: make(chan error, 1)}
+	running, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	b.stopDetours = func() { cancel(); stopDetours() }
+	self := detour.Member{Name: o.id, GRPC: b.addr}
+	b.threads.Go(func() { carrier.links.follow(running, store, self) })
 	if b.web, err = openWeb(w, o.http); err != nil {
 		b.stop()
 		return nil, err
@@ -106,6 +102,29 @@ func startObserver(ctx context.Context, o observerOptions) (*observer, error) {
 		}
 	}
 	return b, nil
+}
+
+// storeOptions prepares the start of the store. An observer without data waits here for its seat.
+func (o observerOptions) storeOptions(ctx context.Context, w World, dir *dataDir, members map[string]string) (options consensus.Options, err error) {
+	peers, err := nextPort(o.listen)
+	if err != nil {
+		return options, err
+	}
+	name := o.id
+	if len(members) > 0 {
+		name = memberName(w.reachedAt(o.listen)) // the others know its address alone
+	}
+	host, _, _ := net.SplitHostPort(w.reachedAt(o.listen))
+	options = consensus.Options{
+		Name: name, Cluster: o.cluster, Dir: dir.sub("store"), Listen: o.listen, ListenPeers: peers, Host: host, Members: members, Log: w.Logger,
+	}
+	if o.guarded && w.Trust == nil {
+		options.Admit = newProofKeeper(w.proof).admit
+	}
+	if options.TLS, err = trustFiles(w.Trust, dir.sub("certs")); err == nil && !exists(filepath.Join(options.Dir, "member", "wal")) {
+		err = o.awaitSeat(ctx, w, &options)
+	}
+	return options, err
 }
 
 // named returns the address that is listened on with the host name that it was asked for by, if any.
@@ -165,6 +184,7 @@ func (o observerOptions) members(self string) (map[string]string, error) {
 }
 
 func (b *observer) stop() {
+	b.stopDetours()
 	b.web.close()
 	b.threads.Wait()
 	_ = errors.Join(b.store.Close(), b.dir.close())

@@ -67,6 +67,8 @@ func Proxy(ctx context.Context, o ProxyOptions) error {
 			return err
 		}
 	}
+	world, stopDetours := world.withDetours(membersAt(o.Observers...)...)
+	defer stopDetours()
 	to := arrival{world, o.Observers, o.Cluster, patience, asked && len(o.Observers) == 1}
 	answered := to.waiting(ctx)
 	defer answered()

@@ -136,6 +136,8 @@ func Router(ctx context.Context, o RouterOptions) error {
 	if err := mayOpen(file.Listen, file.TLS.Cert != "", o.DataDir); err != nil {
 		return err
 	}
+	world, stopDetours := world.withDetours(membersOf(file)...)
+	defer stopDetours()
 	to := arrival{world, file.Observers, file.Cluster, patience, false}
 	answered := to.waiting(ctx)
 	defer answered()

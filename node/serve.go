@@ -303,7 +303,10 @@ func (o ServerOptions) member(ctx context.Context, w World) error {
 		}
 		defer stopSoon(b.stop, w.Logger)
 	}
-	m.world, m.secret, m.observers, m.lodger, m.inPrimary = w, secret, o.Observers, own && !m.first, own
+	m.secret, m.observers, m.lodger, m.inPrimary = secret, o.Observers, own && !m.first, own
+	w, stopDetours := w.withDetours(m.configured()...)
+	defer stopDetours()
+	m.world = w
 	to := arrival{world: w, observers: o.Observers, name: o.Cluster, inPrimary: own}
 	if m.slots = stored(o.DataDir).Slots; !m.first && m.slots == 0 {
 		to.patience = patience

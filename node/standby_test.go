@@ -23,7 +23,7 @@ func cutPair(t *testing.T) (p *pair, cut *atomic.Bool) {
 	a := p.start("s1a", first, alone)
 	b := p.start("s1b", alone, func(o *memberOptions) {
 		o.world.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
-			if addr == a.nativeAddr && cut.Load() {
+			if addr != a.sqlAddr && cut.Load() { // nor does it reach a carrier of detours
 				return nil, errors.New("the link is cut")
 			}
 			conn, err := dial(ctx, addr)

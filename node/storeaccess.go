@@ -13,10 +13,14 @@ import (
 // storeCredentials is what this process shows to observers: the cluster's certificate, or the proof of
 // its secret where all are on this machine.
 func (w World) storeCredentials() consensus.Credentials {
+	c := consensus.Credentials{Token: w.proof}
 	if w.Trust != nil {
-		return consensus.Credentials{TLS: w.Trust.Client}
+		c = consensus.Credentials{TLS: w.Trust.Client}
 	}
-	return consensus.Credentials{Token: w.proof}
+	if w.links != nil {
+		c.Dialer = w.links.dialer
+	}
+	return c
 }
 
 // refusedByObserver reports whether the observer at addr answers and refuses this process's proof.

@@ -36,6 +36,7 @@ type World struct {
 	Host  string
 	proof string // shown to nodes of this machine, and asked of them, where there is no Trust
 
+	links    *links            // nil: Dial takes no detours
 	versions *versionGate      // nil: one that supports protocol.Newest
 	settings map[string]string // defaults of all sessions, from flags
 	features feature.Set

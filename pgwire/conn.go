@@ -85,6 +85,10 @@ func (c *conn) serve(ctx context.Context) {
 		c.carry(ctx)
 		return
 	}
+	if code, ok := errors.AsType[lent](err); ok {
+		c.lend(ctx, code)
+		return
+	}
 	if err == nil {
 		err = c.open(ctx)
 	}

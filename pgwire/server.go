@@ -40,6 +40,11 @@ type Options struct {
 	Node          uint32
 	ForwardCancel func(ctx context.Context, node, process, secret uint32) (reached bool)
 
+	// Requests lends a connection to another protocol, if it begins with one of these codes in the place
+	// of an SSLRequest. The function returns when it is done with the connection, or ctx ends. Until it
+	// calls known, the connection counts against Limits.Strangers.
+	Requests map[uint32]func(ctx context.Context, conn net.Conn, known func())
+
 	Limits Limits
 	Log    *slog.Logger // nil: slog.Default()
 }

@@ -36,6 +36,21 @@ var errQuiet = errors.New("closed silently")
 // errCarrier says that a connection does not log in: it asks to carry others.
 var errCarrier = errors.New("a carrier")
 
+// lent says that a connection does not log in: it asks for one of Options.Requests.
+type lent uint32
+
+func (lent) Error() string { return "another protocol" }
+
+// lend hands the connection to the protocol that it has asked for.
+func (c *conn) lend(ctx context.Context, code lent) {
+	c.clearDeadline()
+	c.server.opts.Requests[uint32(code)](ctx, c.net, func() {
+		c.server.mu.Lock()
+		defer c.server.mu.Unlock()
+		c.server.dropStranger(c)
+	})
+}
+
 // begin reads what comes before the first message: requests for encryption, then the
 // startup packet (or a CancelRequest, or garbage). Nothing is read beyond a packet, so a
 // plain byte sent ahead of the TLS handshake can never count as encrypted.
@@ -65,6 +80,8 @@ func (c *conn) begin(ctx context.Context) (*startup, error) {
 			return nil, errQuiet
 		case code == mux.Request && !sslDone && !gssDone && c.mayCarry():
 			return nil, errCarrier
+		case c.server.opts.Requests[code] != nil && !sslDone && !gssDone && c.mayCarry():
+			return nil, lent(code)
 		case code == sslRequest && !sslDone:
 			sslDone = true
 			if c.server.tls == nil {

@@ -55,7 +55,8 @@ type Conn struct {
 	claim      claim
 	pg         *pgconn.PgConn // has logged in, and sends cancel requests
 	wire       wire
-	shared     bool // it is of Options.DialShared
+	shared     bool  // it is of Options.DialShared
+	route      route // nil if the dialler has only one
 	status     byte
 	busy       bool // a flight is under way
 	broken     bool

@@ -5,8 +5,6 @@ package remote
 import (
 	"net"
 	"syscall"
-
-	"github.com/heliosdb/helios/mux"
 )
 
 // hungUp tells whether the other end of an idle connection has closed it: there is something
@@ -26,7 +24,7 @@ func Unread(c net.Conn) bool {
 // also said of a connection without a socket.
 func peek(c net.Conn) (n int, err error) {
 	c = innermost(c)
-	if s, ok := c.(*mux.Stream); ok {
+	if s, ok := c.(interface{ Peek() (n int, ended bool) }); ok { // a mux.Stream, or a detour
 		if n, ended := s.Peek(); n > 0 || ended {
 			return n, nil
 		}

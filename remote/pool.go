@@ -193,6 +193,8 @@ func (p *Pool) get(ctx context.Context) (*Conn, error) {
 // there and does not answer: a new one would wait as long.
 func (p *Pool) try(ctx context.Context, conn *Conn) (answers, silent bool) {
 	switch idle := time.Since(conn.idleSince); {
+	case conn.route != nil && conn.route.Outdated():
+		return false, false
 	case idle < peekAfter:
 		return true, false
 	case idle < pingAfter:
@@ -297,6 +299,7 @@ func (p *Pool) open(ctx context.Context, shared bool) (*Conn, error) {
 		}
 		return nil, notSent(connectError(ctx, p.key.addr, err))
 	}
+	conn.route = routeOf(pg.Conn())
 	p.overflow.add(&conn.claim)
 	p.mu.Lock()
 	defer p.mu.Unlock()

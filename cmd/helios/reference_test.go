@@ -20,6 +20,7 @@ import (
 	"github.com/heliosdb/helios/internal/changes/feed"
 	"github.com/heliosdb/helios/internal/changes/regionsync"
 	"github.com/heliosdb/helios/internal/changes/subscription"
+	"github.com/heliosdb/helios/internal/cluster/detour"
 	"github.com/heliosdb/helios/internal/monitor/recall"
 	"github.com/heliosdb/helios/internal/monitor/sqlmetrics"
 	"github.com/heliosdb/helios/sql"
@@ -180,7 +181,7 @@ func metricTables(t *testing.T) string {
 	table("a node", new(admin.NodeViews))
 	table("a router or proxy", new(admin.ClusterViews), sqlmetrics.NewRouter(nil))
 	table("a router, proxy or standalone server", new(feed.Pins), new(regionsync.Agent))
-	table("a node, router or proxy", sqlmetrics.NewStatements(), sqlmetrics.Connections(nil), new(subscription.Health), recall.NewMonitor())
+	table("a node, router or proxy", sqlmetrics.NewStatements(), sqlmetrics.Connections(nil), new(subscription.Health), recall.NewMonitor(), new(detour.Dialer))
 	return b.String()
 }
 

@@ -26,6 +26,7 @@ func statusCommand() *cobra.Command {
 				return err
 			}
 			warnOfRepairs(ctx, conn, cmd.ErrOrStderr())
+			warnOfLinks(ctx, conn, cmd.ErrOrStderr())
 			warnOfStore(ctx, conn, cmd.ErrOrStderr())
 			warnOfPrepared(ctx, conn, cmd.ErrOrStderr()) // last, since its timeout ends the connection
 			return nil
@@ -33,6 +34,21 @@ func statusCommand() *cobra.Command {
 	}
 	c.flags(cmd)
 	return cmd
+}
+
+// warnOfLinks reports each network link that is down, and each primary that has lost the control store. It is
+// silent if the server is of a release without helios.links.
+func warnOfLinks(ctx context.Context, conn *pgx.Conn, out io.Writer) {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	rows, _ := conn.Query(ctx, `SELECT DISTINCT CASE
+		WHEN address IS NULL THEN format('the primary %s has lost the observers, and serves only while all its standbys confirm it', process)
+		WHEN via IS NULL THEN format('the link from %s to %s is down, and has no detour', process, peer)
+		ELSE format('the link from %s to %s is down: detour via %s', process, peer, via) END FROM helios.links ORDER BY 1`)
+	warnings, _ := pgx.CollectRows(rows, pgx.RowTo[string])
+	for _, text := range warnings {
+		fmt.Fprintln(out, "warning:", text)
+	}
 }
 
 // warnOfStore reports a control store that is unavailable or refused: the nodes look healthy then, but

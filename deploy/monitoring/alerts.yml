@@ -50,6 +50,22 @@ groups:
           summary: "No router reaches observer {{ $labels.node }}"
           description: "Failover needs a majority of the observers."
 
+      - alert: HeliosLinkDown
+        expr: max by (job, process, peer, via) (helios_link_down) == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The link from {{ $labels.process }} to {{ $labels.peer }} is down"
+          description: "Detour: {{ or $labels.via \"none\" }}. Check the network between the two; helios status lists all such links."
+
+      - alert: HeliosPrimaryWithoutObservers
+        expr: helios_failsafe == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Primary {{ $labels.node }} has lost the observers"
+          description: "It serves only while all its standbys confirm it. If the observers are up, run helios failover."
+
       - alert: HeliosServerErrors
         expr: increase(helios_sql_errors_total{sqlstate=~"XX...|58...|53100|40003"}[10m]) > 0
         labels: {severity: critical}

@@ -261,3 +261,31 @@ tests:
             exp_annotations:
               summary: "A repair has left conflicts"
               description: "Decide those in helios.repair_conflicts, then run helios repair."
+
+  - interval: 1m
+    input_series:
+      - {series: 'helios_link_down{job="helios", process="s1b", peer="s1a", address="10.0.0.1:5432", via="o1"}', values: '_ _ 1x20'}
+      - {series: 'helios_link_down{job="helios", process="s1b", peer="s1a", address="10.0.0.1:5433", via="o1"}', values: '_ _ 1x20'}
+    alert_rule_test:
+      - {alertname: HeliosLinkDown, eval_time: 2m}
+      - alertname: HeliosLinkDown
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "helios", process: "s1b", peer: "s1a", via: "o1"}
+            exp_annotations:
+              summary: "The link from s1b to s1a is down"
+              description: "Detour: o1. Check the network between the two; helios status lists all such links."
+
+  - interval: 1m
+    input_series:
+      - {series: 'helios_failsafe{node="s1a"}', values: '0 0 1x20'}
+      - {series: 'helios_failsafe{node="s2a"}', values: '0x22'}
+    alert_rule_test:
+      - {alertname: HeliosPrimaryWithoutObservers, eval_time: 2m}
+      - alertname: HeliosPrimaryWithoutObservers
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: "critical", node: "s1a"}
+            exp_annotations:
+              summary: "Primary s1a has lost the observers"
+              description: "It serves only while all its standbys confirm it. If the observers are up, run helios failover."

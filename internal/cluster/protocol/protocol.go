@@ -78,6 +78,8 @@ const (
 	// ManagedPlacement adds the option helios.managed, the candidates of placement decisions, and the
 	// requests for recorded statements.
 	ManagedPlacement Version = 15
+	// Detours adds the connections that a third process carries around a cut link.
+	Detours Version = 15
 
 	// Newest is the highest version that this build supports.
 	Newest = ParallelMoves

@@ -14,6 +14,7 @@ func clusterPage(s *sqlSession, _ *http.Request) panels {
 		"session": s.query(`SELECT current_user AS role, current_database() AS database`),
 		"nodes":   s.query(`SELECT node_id, shard, role, sync_mode, state, sql_address, lag_bytes, lag_ms FROM helios.cluster_nodes ORDER BY shard, node_id`),
 		"regions": s.query(`SELECT region, endpoint, role, state, is_local, lag_ms, error FROM helios.regions ORDER BY number`),
+		"links":   s.query(`SELECT process, peer, address, state, via FROM helios.links ORDER BY process, peer, address`),
 		"recall": s.query(`SELECT table_name, shape, recall_target, effective_target, samples, observed_recall, recall_low, recall_high
 			FROM helios.vector_recall ORDER BY observed_recall - recall_target, table_name LIMIT 20`),
 		"repairs":   s.query(`SELECT shard, state FROM helios.repairs ORDER BY shard`),

@@ -20,6 +20,7 @@ func TestFindsBrokenBuild(t *testing.T) {
 	}{
 		{"confirm before the sync", "FAILURE: lost: ", false},
 		{"a lost write is not run again", `FAILURE: .*(there, though it failed| increments were confirmed| times \()`, false},
+		{"trust a restored disk", "FAILURE: (lost: |.*DIVERGED)", false},
 		{"T13 only a serving primary says not prepared", "FAILURE: (torn|lost): ", true},
 		{"a key outside the data space may have no suffix", "FAILURE: .*panic: .*index out of range", true},
 	} {

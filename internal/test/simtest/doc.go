@@ -26,6 +26,10 @@
 //	14      the cluster begins at the protocol version of an earlier release, which rises amid the faults,
 //	        two clients alter one table at once, and a replication slot must have all inserts in the end
 //
+// Before the other faults, every third seed cuts a random set of links, some of them one way, that leaves a path
+// between all processes. Each router must then write to every shard within a bound. Every fifth seed puts a node's
+// disk back to an earlier state.
+//
 // With half of all seeds, a client reads the views of any process, in whatever state that is.
 //
 // Brief faults overlap at random; one of them fails a write to the log or the store.

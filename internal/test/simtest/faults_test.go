@@ -52,14 +52,15 @@ var faults = []fault{
 		return s.store.cut(g.primary().name, rng)
 	}},
 	{"cut a standby off the primary", func(s *sim, g *group, rng *rand.Rand) func() {
-		return s.separate(g.primary().name, g.standby(rng).name)
+		return s.separate(g.primary().name, g.standby(rng).name, rng)
 	}},
 	{"cut a router off the primary", func(s *sim, g *group, rng *rand.Rand) func() {
-		return s.separate(g.primary().name, pick(rng, s.routers).name)
+		return s.separate(g.primary().name, pick(rng, s.routers).name, rng)
 	}},
 	{"cut a router off the control store", func(s *sim, _ *group, rng *rand.Rand) func() {
 		return s.store.cut(pick(rng, s.routers).name, rng)
 	}},
+	{"cut any links", func(s *sim, _ *group, rng *rand.Rand) func() { return s.cut(s.anyLinks(rng)) }},
 	{"restart a router", func(s *sim, _ *group, rng *rand.Rand) func() { return pick(rng, s.routers).crash() }},
 	{"stop the control store", func(s *sim, _ *group, _ *rand.Rand) func() { return s.store.crash() }},
 	{"set a clock", func(_ *sim, g *group, rng *rand.Rand) func() {
@@ -78,9 +79,9 @@ var faults = []fault{
 		s.operate(pick(rng, []string{b.sql, pick(rng, s.routers).addr}), "CALL helios."+procedure+"($1)", []byte(b.name))
 		return end
 	}},
-	{"cut the primary off another shard's", func(s *sim, g *group, _ *rand.Rand) func() { // last: see strikeBriefly
+	{"cut the primary off another shard's", func(s *sim, g *group, rng *rand.Rand) func() { // last: see strikeBriefly
 		next := s.groups[int(g.id)%len(s.groups)]
-		return s.separate(g.primary().name, next.primary().name)
+		return s.separate(g.primary().name, next.primary().name, rng)
 	}},
 }
 
@@ -100,15 +101,28 @@ func switchOver(s *sim, g *group, rng *rand.Rand) (end func()) {
 	order.Go(func() { s.trace("switchover to %s: %v", b.name, old.Switchover(ctx, b.name)) })
 	if fails {
 		time.Sleep(between(rng, 10*time.Microsecond, 200*time.Millisecond))
-		end = s.separate(p.name, b.name)
+		end = s.separate(p.name, b.name, rng)
 	}
 	return end
 }
 
-// separate cuts the network between two processes.
-func (s *sim) separate(a, b string) (end func()) {
-	s.net.Partition(a, b, true)
-	return func() { s.net.Partition(a, b, false) }
+// separate cuts every path between two processes, with each of the others on one side. At times it cuts only
+// their own link, so that they take a detour.
+func (s *sim) separate(a, b string, rng *rand.Rand) (end func()) {
+	near, far := []string{a}, []string{b}
+	if rng.IntN(4) > 0 {
+		share := pick(rng, []int{0, 1, 2})
+		for _, name := range s.processes() {
+			switch {
+			case name == a || name == b:
+			case rng.IntN(2) < share:
+				near = append(near, name)
+			default:
+				far = append(far, name)
+			}
+		}
+	}
+	return s.cut(linksBetween(near, far))
 }
 
 // isolate cuts a process off from the control store, the routers and the nodes, not from clients.

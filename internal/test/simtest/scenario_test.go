@@ -34,6 +34,7 @@ func playShape(t *testing.T, shape shape, script func(*scenario)) {
 		s := newShapedSim(t, 1, verifier, shape)
 		s.log = slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn, ReplaceAttr: s.relative}))
 		s.quiet = true
+		defer s.holdProtocol()()
 		s.startAll()
 		defer s.stopAll()
 		c := newScenario(s)
@@ -138,11 +139,15 @@ func (c *scenario) await(sql, want string) {
 	}
 }
 
-// awaitStandbys returns when each founding shard has a standby that has everything.
+// awaitStandbys returns when the standbys of the founding shards have everything.
 func (c *scenario) awaitStandbys() {
 	c.t.Helper()
-	shards := fmt.Sprint(c.shape.shards)
-	c.await("SELECT count(*) FROM helios.cluster_nodes WHERE published AND state = 'streaming' AND lag_bytes = 0 AND shard <= "+shards, shards)
+	shards, published := fmt.Sprint(c.shape.shards), c.shape.nodes-1
+	if c.shape.cascade {
+		published--
+	}
+	c.await("SELECT count(*) FROM helios.cluster_nodes WHERE published AND state = 'streaming' AND lag_bytes = 0 AND shard <= "+shards,
+		fmt.Sprint(c.shape.shards*published))
 }
 
 // loseCommits has some shards of mode async fail over without what during commits.

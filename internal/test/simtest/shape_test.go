@@ -15,6 +15,8 @@ type shape struct {
 	proxy   bool // one more router is a proxy
 	cascade bool // the third node follows the second
 	upkeep  bool // the routers do their background work, whatever the seed
+	older   bool // the cluster stays at the protocol version of release 0.4.0, which has no detours
+	patient bool // the nodes have the default HA profile, not the fast one
 	mode    ha.Mode
 }
 

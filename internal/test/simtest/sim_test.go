@@ -60,6 +60,9 @@ func newShapedSim(t *testing.T, seed uint64, verifier string, shape shape) *sim 
 	s.parts = node.Parts{
 		Cluster: "sim", Database: database, Verifier: verifier, Secret: secret, Slots: slots, Profile: ha.FastProfile,
 	}
+	if shape.patient {
+		s.parts.Profile = ha.DefaultProfile
+	}
 	for i := range s.shape.groups() {
 		s.groups = append(s.groups, newGroup(s, i+1))
 	}
@@ -187,6 +190,12 @@ func (s *sim) run() {
 		}
 		if s.failsBetweenParts() {
 			s.strikeParts(stream(s.seed, 84))
+		}
+		if s.cutsLinks() {
+			s.cutLinks(w, stream(s.seed, 85))
+		}
+		if s.putsDisksBack() {
+			s.putDiskBack(stream(s.seed, 86))
 		}
 		s.inflict(upgrade)
 		s.trace("all faults have ended")

@@ -47,6 +47,7 @@ func TestStaleCatalogInOutage(t *testing.T) {
 func TestStaleCatalogInPartition(t *testing.T) {
 	play(t, 2, ha.SemiSync, func(c *scenario) {
 		partition := func(cut bool) {
+			c.net.Partition(c.routers[0].name, c.routers[1].name, cut)
 			for _, m := range c.machines() {
 				c.net.Partition(c.routers[0].name, m.name, cut)
 			}

@@ -15,6 +15,9 @@ func (s *sim) upgrades() bool { return s.shape.sharded() && s.seed%16 == 14 }
 
 // firstProtocol is that older version.
 func (s *sim) firstProtocol() protocol.Version {
+	if s.shape.older {
+		return protocol.Repair
+	}
 	return pick(stream(s.seed, 81), []protocol.Version{protocol.OutOfLine, protocol.Identity, protocol.Serializable, protocol.Staged, protocol.Repair})
 }
 
@@ -22,7 +25,7 @@ func (s *sim) firstProtocol() protocol.Version {
 // messages of its version. After upgrade the router announces the newest version, and the others follow
 // at their own next announcements.
 func (s *sim) holdProtocol() (upgrade func()) {
-	if !s.upgrades() {
+	if !s.upgrades() && !s.shape.older {
 		return func() {}
 	}
 	version := s.firstProtocol()

@@ -52,6 +52,7 @@ function drawSummary(data) {
   const down = nodes.filter(isDown).length;
   const leaderless = shards.filter(s => !nodes.some(n => n.shard === s.shard && n.role === 'primary' && !isDown(n)));
   let health = ['good', 'All nodes up'];
+  if (data.links.rows.length) health = ['warn', 'Network links are down'];
   if (down) health = ['warn', `${down} of ${nodes.length} nodes down`];
   if (data.conflicts.rows[0]?.conflicts > 0) health = ['warn', 'Conflicts after a repair: see helios.repair_conflicts'];
   if (data.repairs.rows.length) health = ['bad', `Lost commits: ${data.repairs.rows.map(r => `${r.state} shard ${r.shard}`).join(', ')}`];
@@ -99,6 +100,13 @@ function drawMoves(job, moves) {
   ], moves) : '');
 }
 
+function drawLinks(links) {
+  byId('links-card').hidden = !links.length;
+  byId('links').replaceChildren(table([
+    ['From', l => l.process], ['To', l => l.peer], ['Address', l => l.address ?? '–'], ['Detour', l => l.via ?? 'none'],
+  ], links));
+}
+
 function drawRegions(regions) {
   byId('regions-card').hidden = !regions.length;
   byId('regions').replaceChildren(table([
@@ -125,6 +133,7 @@ export function drawCluster(data, before) {
   document.querySelector('.column').classList.toggle('wide', standalone);
   drawSummary(data);
   drawTopology(data, before);
+  drawLinks(data.links.rows);
   drawRegions(data.regions.rows);
   drawRecall(data.recall.rows);
   drawHistory(data.history.rows);
