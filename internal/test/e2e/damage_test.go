@@ -138,14 +138,19 @@ func (c *trio) leading(nodes []string) (name string) {
 	c.t.Helper()
 	eventually(c.t, 60*time.Second, "a node that leads", func() (bool, string) {
 		for _, name = range nodes {
-			var role string
-			if c.glance(name, &role, "SELECT role FROM pg_replication_status") == nil && role == "primary" {
+			if role, err := c.onMachine(name, "SELECT role FROM pg_replication_status"); err == nil && role == "primary" {
 				return true, ""
 			}
 		}
 		return false, fmt.Sprint("none of ", nodes)
 	})
 	return name
+}
+
+// onMachine runs a statement on a node from that node's own machine, which no cut link prevents.
+func (c *trio) onMachine(node, sql string) (string, error) {
+	out, err := c.net.command(node, "psql", c.url(node), "-XAtc", sql).CombinedOutput()
+	return strings.TrimSpace(string(out)), err
 }
 
 // notWithout holds that who asks for the primary's rows by a way gets an event, or no answer at all.

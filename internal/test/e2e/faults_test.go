@@ -245,13 +245,26 @@ var faults = []fault{
 		h.goesOn(30*time.Second, p)
 		c.net.hear(p, others...)
 	}},
-	{"F7 primary cut off its observers", true, func(c *trio, h *history) {
+	{"F7 all nodes cut off their observers", true, func(c *trio, h *history) {
+		heal := c.net.cut(dataNodes, observers)
+		time.Sleep(3 * time.Second)
+		h.goesOn(30 * time.Second)
+		heal()
+	}},
+	{"F7 primary reaches its observers by a detour", true, func(c *trio, h *history) {
 		heal := c.net.cut([]string{c.primary()}, observers)
 		time.Sleep(3 * time.Second)
 		h.goesOn(30 * time.Second)
 		heal()
 	}},
-	{"F6 standby cut off its primary", true, func(c *trio, h *history) {
+	{"F6 standby cut off", true, func(c *trio, h *history) {
+		s := c.standbys()[0]
+		heal := c.net.cut([]string{s}, slices.Concat(dataNodes, observers))
+		time.Sleep(2 * time.Second)
+		h.goesOn(30*time.Second, s)
+		heal()
+	}},
+	{"F6 standby reaches its primary by a detour", true, func(c *trio, h *history) {
 		s := c.standbys()[0]
 		heal := c.net.cut([]string{s}, []string{c.primary()})
 		time.Sleep(2 * time.Second)
@@ -323,11 +336,12 @@ var faults = []fault{
 	{"F19 router and proxy know an old primary alone", true, func(c *trio, _ *history) {
 		p, standbys := c.primary(), c.standbys()
 		quiet := []*pgx.Conn{connect(c.t, c.url("router")), connect(c.t, c.url("proxy"))}
-		find := c.net.cutFromTest(observers)
+		find := c.net.cutFromTest(slices.Concat(standbys, observers))
 		heal := c.net.cut([]string{p}, slices.Concat(standbys, observers)) // which they can still reach
-		next := connect(c.t, c.url(c.leading(standbys)))
-		id := lastID.Add(1)
-		mustExec(c.t, next, "INSERT INTO events VALUES ($1)", id)
+		next, id := c.leading(standbys), lastID.Add(1)
+		if out, err := c.onMachine(next, fmt.Sprint("INSERT INTO events VALUES (", id, ")")); err != nil {
+			c.t.Fatalf("%v: %s", err, out)
+		}
 		for _, way := range []string{"router", "proxy"} {
 			c.notWithout(way, id)
 		}
