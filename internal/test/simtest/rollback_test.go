@@ -41,11 +41,21 @@ func (s *sim) putDiskBack(rng *rand.Rand) {
 	if earlier == nil || replicated(context.Background()) != nil || g.drained.Load() {
 		return
 	}
+	var reconnects []func() // a standby without the control store cannot take over before the node is back
+	for _, other := range g.nodes {
+		if other != m && other != g.primary() && rng.IntN(4) > 0 {
+			reconnects = append(reconnects, s.store.cut(other.name, rng))
+		}
+	}
 	m.powerOff()
 	m.restore(earlier)
 	time.Sleep(between(rng, time.Millisecond, 3*time.Second))
 	s.activity.stir()
 	m.powerOn()
+	time.Sleep(5 * time.Second)
+	for _, reconnect := range reconnects {
+		reconnect()
+	}
 	// Until the node has caught up, a further fault could take the only copy.
 	_ = s.within(5*time.Minute, "the restored node to catch up", func(context.Context) error { return g.level() })
 }
