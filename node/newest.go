@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"sync"
 	"sync/atomic"
 
@@ -52,6 +53,27 @@ func (n *newest) moved() <-chan struct{} {
 		n.next = make(chan struct{})
 	}
 	return n.next
+}
+
+// primary names the primary of a shard, or nobody.
+func (n *newest) primary(id cluster.ShardID) string {
+	m := n.Load()
+	if m == nil {
+		return ""
+	}
+	s, _ := m.Shard(id)
+	return s.Primary
+}
+
+// awaitSuccessor returns when a shard has another primary than former, or ctx ends.
+func (n *newest) awaitSuccessor(ctx context.Context, id cluster.ShardID, former string) {
+	for moved := n.moved(); n.primary(id) == former; moved = n.moved() {
+		select {
+		case <-moved:
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // shards returns the number of shards in the map, or 1 without a map.

@@ -24,6 +24,7 @@ type forwarder struct {
 	client *remote.Client
 	shards *remote.Shards
 	prompt *remote.Shards // waits only until the map is up to date: see atPrimary
+	maps   *newest
 }
 
 var (
@@ -59,7 +60,7 @@ func newForwarder(w World, secret string, maps *newest, o remote.Options, hold t
 		return nil, err
 	}
 	return &forwarder{
-		client: client, shards: remote.NewShards(client, firstDatabase, maps.Load, hold).Hearing(maps.moved),
+		client: client, maps: maps, shards: remote.NewShards(client, firstDatabase, maps.Load, hold).Hearing(maps.moved),
 		prompt: remote.NewShards(client, firstDatabase, maps.Load, answerLimit).Hearing(maps.moved),
 	}, nil
 }
@@ -137,13 +138,26 @@ func (f *forwarder) PushClock(ctx context.Context, id cluster.ShardID, least hlc
 	return view.Clock, err
 }
 
-// one runs a statement on a shard's primary and gives its only value as text.
+// one runs a statement that may be repeated on a shard's primary, and gives its only value as text. If
+// that primary is replaced before it answers, as one whose machine is gone is, it asks the next.
 func (f *forwarder) one(ctx context.Context, id cluster.ShardID, text string, args ...string) (value string, err error) {
-	err = f.shards.Do(ctx, id, remote.Primary, func(c *remote.Conn) error {
-		value, err = oneValue(ctx, c, text, args...)
-		return err
-	})
-	return value, err
+	for {
+		attempt, cancel := context.WithCancel(ctx)
+		asked := f.maps.primary(id)
+		overdue := time.AfterFunc(checkLimit, func() { // most calls need no goroutine
+			f.maps.awaitSuccessor(attempt, id, asked)
+			cancel()
+		})
+		err = f.shards.Do(attempt, id, remote.Primary, func(c *remote.Conn) error {
+			value, err = oneValue(attempt, c, text, args...)
+			return err
+		})
+		replaced := err != nil && attempt.Err() != nil && ctx.Err() == nil
+		overdue.Stop()
+		if cancel(); !replaced {
+			return value, err
+		}
+	}
 }
 
 func oneValue(ctx context.Context, c *remote.Conn, text string, args ...string) (string, error) {

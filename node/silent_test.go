@@ -96,6 +96,56 @@ func TestSilentPrimary(t *testing.T) {
 	})
 }
 
+// expiringConn gives a silentConn the deadlines by which a canceled call ends.
+type expiringConn struct{ net.Conn }
+
+func (c expiringConn) SetReadDeadline(at time.Time) error { return c.SetDeadline(at) }
+
+func (c expiringConn) SetDeadline(at time.Time) error {
+	if !at.IsZero() {
+		time.AfterFunc(time.Until(at), func() { c.Close() })
+	}
+	return nil
+}
+
+// TestSilentPeer: a shard that asks a primary whose machine has vanished gets the next one's answer.
+func TestSilentPeer(t *testing.T) {
+	inFakeTime(t, func(t *testing.T) {
+		p := newPair(t)
+		p.start("s1a", first, alone)
+		b := p.start("s1b", alone)
+		p.published("s1a", "s1b")
+		s := &silence{since: make(chan struct{})}
+		peers, err := newPeers(World{Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+			conn, err := s.dial(ctx, addr)
+			if err != nil {
+				return nil, err
+			}
+			return expiringConn{conn}, nil
+		}}, p.options.secret, &b.current)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer peers.close()
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		defer cancel()
+		if _, err := peers.PushClock(ctx, 1, 0); err != nil {
+			t.Fatal(err)
+		}
+		close(s.since)
+		answered := make(chan error, 1)
+		go func() {
+			_, err := peers.PushClock(ctx, 1, 0)
+			answered <- err
+		}()
+		time.Sleep(100 * time.Millisecond) // on its way
+		p.kill("s1a")
+		if err := <-answered; err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 // pause has connections carry nothing while a process stands still that has others in its port's
 // queue.
 type pause struct{ on atomic.Bool }
