@@ -126,6 +126,8 @@ func (c *Core) onPromote(ev promote) {
 		refuse(NeverLed)
 	case c.rev != 0 && !c.leaseExpired() && !c.lease.Released && !c.holdsLease():
 		refuse(LeaseValid)
+	case c.failsafeForbids(c.rules.Node) && c.lease.Mode == Async && c.lease.Acks == 0 && !ev.allowLoss:
+		refuse(MayLoseWrites) // the primary works, and acknowledges writes that this node lacks
 	case c.failsafeForbids(c.rules.Node):
 		refuse(confirmedPrimary)
 		c.beginOusting()

@@ -235,3 +235,20 @@ func TestFailoverFromStrandedPrimary(t *testing.T) {
 		})
 	}
 }
+
+// TestStrandedAsyncPrimaryStays requires consent to replace a primary whose standby may lack its commits.
+func TestStrandedAsyncPrimaryStays(t *testing.T) {
+	playShape(t, shape{shards: 1, nodes: 2, routers: 1, mode: ha.Async, patient: true}, func(c *scenario) {
+		c.run("CREATE TABLE t (id int PRIMARY KEY)")
+		restart := c.store.crash()
+		time.Sleep(30 * time.Second)
+		defer c.store.cut("s1a", c.rng)()
+		restart()
+		time.Sleep(15 * time.Second)
+		if e, ok := c.refuse("CALL helios.failover('s1b')", "55000").(*pgconn.PgError); !ok || !strings.Contains(e.Hint, "--allow-data-loss") {
+			c.t.Errorf("the failover's hint: %+v", e)
+		}
+		time.Sleep(30 * time.Second)
+		c.run("INSERT INTO t VALUES (1)", "CALL helios.failover('s1b', allow_data_loss => true)", "INSERT INTO t VALUES (2)")
+	})
+}
