@@ -71,8 +71,8 @@ func (h hearsay) note(id cluster.ShardID, primary string, term uint32) {
 		return
 	}
 	next.Version = known.Version
-	if old, ok := h.current.take(next); ok {
+	if h.current.amend(known, next) {
 		h.log.Warn("the control store is unreachable: learned of a new primary from the nodes", "shard", id, "primary", primary, "term", term)
-		h.wires.leave(old, next)
+		h.wires.leave(known, next)
 	}
 }

@@ -23,12 +23,27 @@ func (n *newest) take(next *cluster.Map) (old *cluster.Map, taken bool) {
 	if old = n.Load(); old != nil && next.Version <= old.Version && !restored(old, next) {
 		return old, false
 	}
+	n.storeLocked(next)
+	return old, true
+}
+
+// amend replaces a map by one that was derived from it, unless another has arrived meanwhile.
+func (n *newest) amend(known, next *cluster.Map) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.Load() != known {
+		return false
+	}
+	n.storeLocked(next)
+	return true
+}
+
+func (n *newest) storeLocked(next *cluster.Map) {
 	n.Store(next)
 	if n.next != nil {
 		close(n.next)
 		n.next = nil
 	}
-	return old, true
 }
 
 // restored tells whether a map that does not have a higher version is newer all the same: observers
