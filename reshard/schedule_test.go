@@ -64,6 +64,7 @@ func (l *links) resize(t *testing.T, from, to int) (job Job, took time.Duration)
 	for id := range cluster.ShardID(to) {
 		ring = append(ring, hashring.Shard{ID: id + 1, Weight: 100})
 	}
+	job.Parallel = true
 	var err error
 	if job.Moves, err = Plan(weighted(t, 1024, slices.Repeat([]int{100}, from)...), ring, nil, nil); err != nil {
 		t.Fatal(err)
