@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
 	"github.com/jackc/pgx/v5"
 	"github.com/spf13/cobra"
 
@@ -41,7 +42,7 @@ files back with their types.`,
 		if err != nil {
 			return inFull(err)
 		}
-		p.result(r, "exported %s rows to %d files of %s in %v", humanize.Comma(r.Rows), r.Files, humanize.Bytes(uint64(r.Bytes)), time.Since(p.start).Round(10*time.Millisecond))
+		p.result(r, "exported %s rows to %s of %s in %v", humanize.Comma(r.Rows), english.Plural(r.Files, "file", ""), humanize.Bytes(uint64(r.Bytes)), time.Since(p.start).Round(10*time.Millisecond))
 		return nil
 	}
 	c.flags(cmd)

@@ -42,8 +42,16 @@ func List(ctx context.Context, location string) (files []File, others []string, 
 	if err != nil {
 		return nil, nil, err
 	} else if !folder {
-		return entries, nil, attachManifests(ctx, entries, false)
+		return entries, nil, attachManifests(ctx, entries, nil)
 	}
+	var manifests []File
+	entries = slices.DeleteFunc(entries, func(f File) bool {
+		if path.Base(f.Name) != ManifestName {
+			return false
+		}
+		manifests = append(manifests, f)
+		return true
+	})
 	slices.SortFunc(entries, func(a, b File) int { return CompareNames(a.Name, b.Name) })
 	isData := func(f File) bool { return f.Location != "" && formatByName(f.Name) != "" }
 	if !slices.ContainsFunc(entries, isData) {
@@ -59,12 +67,13 @@ func List(ctx context.Context, location string) (files []File, others []string, 
 	if files == nil {
 		return nil, nil, fmt.Errorf("%s has no .parquet, .npy, .npz, .fvecs, .jsonl, .ndjson, .json, .csv or .tsv file", location)
 	}
-	return files, others, attachManifests(ctx, files, true)
+	return files, others, attachManifests(ctx, files, manifests)
 }
 
 // hidden reports whether an entry of a folder is a writer's own, as Spark's _SUCCESS and _temporary are.
+// List needs the manifests of exports, and removes them itself.
 func hidden(name string) bool {
-	return strings.HasPrefix(name, ".") || strings.HasPrefix(name, "_") && !strings.Contains(name, "=")
+	return strings.HasPrefix(name, ".") || strings.HasPrefix(name, "_") && !strings.Contains(name, "=") && name != ManifestName
 }
 
 var numberOrText = regexp.MustCompile(`\d+|\D`)

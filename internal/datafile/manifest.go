@@ -53,10 +53,14 @@ func (m *Manifest) Column(name string) *ExportedColumn {
 	return nil
 }
 
-// attachManifests gives the parts of exports their manifests. whole says that the files are all of their folders,
-// which must then hold complete exports. A part that another program has rewritten gets no manifest.
-func attachManifests(ctx context.Context, files []File, whole bool) error {
-	folders := map[string][]*File{}
+// attachManifests gives the parts of exports their manifests. listed has the manifests of the folders that
+// are read whole, whose exports must be complete. A part that another program has rewritten gets no manifest.
+func attachManifests(ctx context.Context, files, listed []File) error {
+	folders, whole := map[string][]*File{}, listed != nil
+	for _, m := range listed {
+		folder, _ := path.Split(m.Name)
+		folders[folder] = nil // also if it has lost all its parts
+	}
 	for i := range files {
 		folder, name := path.Split(files[i].Name)
 		if strings.TrimSuffix(name, path.Ext(name)) == UnfinishedName {
@@ -66,7 +70,7 @@ func attachManifests(ctx context.Context, files []File, whole bool) error {
 		}
 	}
 	for folder, parts := range folders {
-		m, err := readManifest(ctx, folder, parts[0].store != nil)
+		m, err := readManifest(ctx, folder, files[0].store != nil)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		} else if err != nil {
@@ -74,8 +78,8 @@ func attachManifests(ctx context.Context, files []File, whole bool) error {
 		}
 		found := 0
 		for _, f := range parts {
-			size, listed := m.Parts[path.Base(f.Name)]
-			if listed && size == f.Size {
+			size, ok := m.Parts[path.Base(f.Name)]
+			if ok && size == f.Size {
 				f.Manifest = m
 				found++
 			}

@@ -270,6 +270,17 @@ func TestQueryKeepsItsOrder(t *testing.T) {
 	wantError(t, err, "is not empty")
 }
 
+func TestPartitionWithoutItsParts(t *testing.T) {
+	root := t.TempDir()
+	for _, tenant := range []string{"/tenant=1", "/tenant=2"} {
+		o := options(t, "")
+		o.Query, o.Format, o.Destination = "SELECT 1 AS id", datafile.JSON, root+tenant
+		must(Run(t.Context(), o))
+	}
+	must(0, os.Remove(must(filepath.Glob(root + "/tenant=2/part*"))[0]))
+	wantError(t, load(t, root), "1 of the 1 files")
+}
+
 func TestEmptyTable(t *testing.T) {
 	query(t, "DROP TABLE IF EXISTS t; CREATE TABLE t (id int PRIMARY KEY, e vector(3))")
 	roundTrip(t, options(t, "t"), []string{"e"}, []string{"vector(3)"})
