@@ -144,7 +144,8 @@ func TestRunbookRestoreShard(t *testing.T) {
 	if n := value[int](t, connect(t, c.url), "SELECT count(*) FROM country"); n != 5 {
 		t.Errorf("%d countries while the shard is gone, want 5", n)
 	}
-	if out := c.follow(restoreShard, 2, 0); !strings.Contains(out, fmt.Sprint("restored shard 2 as of ", time.Now().UTC().Year())) || strings.Contains(out, "conflict") {
+	if out := c.follow(restoreShard, 2, 0); !strings.Contains(out, fmt.Sprint("restored shard 2 as of ", time.Now().UTC().Year())) ||
+		strings.Count(out, "conflict") != 1 || !strings.Contains(out, "conflict in database branched") { // it can no longer be merged
 		t.Errorf("the restore prints:\n%s", out)
 	}
 	for i, name := range databases {
