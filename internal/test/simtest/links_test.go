@@ -81,8 +81,9 @@ func (s *sim) connected(cut []link) bool {
 	return true
 }
 
-// cutsLinks reports whether the run checks progress under cut links.
-func (s *sim) cutsLinks() bool { return s.seed%3 == 0 && !s.upgrades() }
+// cutsLinks reports whether the run checks progress under cut links. Nodes that lack memory may refuse the
+// write that shows it.
+func (s *sim) cutsLinks() bool { return s.seed%3 == 0 && !s.upgrades() && !s.lacksMemory() }
 
 // progressBound is how long a write may wait for detours, beside the other clients' work.
 const progressBound = 10 * time.Second

@@ -11,7 +11,10 @@ CREATE INDEX ON span USING gist (whole);
 CREATE INDEX ON span USING spgist (exact);
 CREATE INDEX ON span USING gist (room, during);
 CREATE INDEX ON span USING gist (parts);
+-- PostgreSQL's ANALYZE may fail on a range whose length is beyond double precision.
+UPDATE span SET exact = NULL WHERE id = -5;
 ANALYZE span;
+UPDATE span SET exact = '[1e-400,1e400)' WHERE id = -5;
 CREATE TABLE probe (test text PRIMARY KEY);
 INSERT INTO probe VALUES ('whole @> 70000::int8'), ('256::int8 <@ whole'), ($$whole && '[70000,70900)'$$), ($$whole @> '[70000,70010)'::int8range$$),
   ($$whole <@ '[70000,71000)'::int8range$$), ($$whole -|- '[512,768)'::int8range$$), ($$whole = '[512,768)'$$), ($$whole = 'empty'$$), ($$whole && 'empty'::int8range$$),
