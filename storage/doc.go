@@ -26,7 +26,8 @@
 //
 //   - store: opening and closing, Pebble's options, format versions, flushes, and tests that span several
 //     topics.
-//   - fs: file system wrappers and limits that work around Pebble's behaviour on crashes and full disks.
+//   - fs: file system wrappers and limits that work around Pebble's behaviour on crashes and full disks, and
+//     its small writes.
 //   - encoding: the bytes of keys, versions, intents and batches.
 //   - apply: turning log records into Pebble batches, and coalescing small ones.
 //   - intent: prepared transactions, their intents and staged batches, and how they are resolved.

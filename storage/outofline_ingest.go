@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -9,6 +8,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
+	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -87,7 +87,7 @@ func (s *Store) createTable(blockSize int) (*sstable.Writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return sstable.NewWriter(tableFile{file, bufio.NewWriterSize(file, tableWriteBytes)}, sstable.WriterOptions{
+	return sstable.NewWriter(objstorageprovider.NewFileWritable(newBufferedFile(file)), sstable.WriterOptions{
 		Comparer: comparer, TableFormat: s.db.TableFormat(), Compression: sstable.NoCompression,
 		BlockSize: blockSize, BlockSizeThreshold: 50, IndexBlockSize: blockBytes, FilterPolicy: bloom.FilterPolicy(bloomBitsPerKey),
 	}), nil
@@ -118,23 +118,3 @@ func (s *Store) removeIngestFile() error {
 	}
 	return nil
 }
-
-// tableFile writes a table in large pieces. Pebble's own writer makes a system call for each block.
-type tableFile struct {
-	file vfs.File
-	buf  *bufio.Writer
-}
-
-var tableWriteBytes = threshold.Of("storage.tableWriteBytes", 256<<10, 1<<10, 16<<10)
-
-// Write implements objstorage.Writable.
-func (t tableFile) Write(p []byte) error {
-	_, err := t.buf.Write(p)
-	return err
-}
-
-// Finish implements objstorage.Writable.
-func (t tableFile) Finish() error { return errors.Join(t.buf.Flush(), t.file.Sync(), t.file.Close()) }
-
-// Abort implements objstorage.Writable.
-func (t tableFile) Abort() { _ = t.file.Close() }

@@ -169,7 +169,7 @@ func Open(opts Options) (*Store, error) {
 func pebbleOptions(opts Options, cache *pebble.Cache, flushes *flushTracker) *pebble.Options {
 	backoff := &compactionBackoff{FS: opts.FS}
 	o := &pebble.Options{
-		FS: markerFS{backoff}, Cache: cache, Comparer: comparer,
+		FS: markerFS{bufferedFS{backoff}}, Cache: cache, Comparer: comparer,
 		FormatMajorVersion:          pebbleFormat,
 		DisableWAL:                  true,
 		DisableAutomaticCompactions: opts.noCompactions,
