@@ -217,7 +217,7 @@ func (c *carrier) take(kind byte, id uint32, n int, data []byte) (opened *Stream
 	case s == nil: // it has been closed here
 		return nil, nil
 	case kind == frameData:
-		s.in.Write(data)
+		s.buffer(data)
 	case kind == frameCredit:
 		s.credit += n
 	default:

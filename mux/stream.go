@@ -51,10 +51,27 @@ func (s *Stream) Read(b []byte) (int, error) {
 	}
 }
 
+// largeBuffers are empty receive buffers that are too large for an idle stream to keep. A stream with a long result
+// empties its buffer often, and would otherwise grow a new one each time.
+var largeBuffers sync.Pool
+
+// buffer keeps received data for Read.
+func (s *Stream) buffer(data []byte) {
+	if s.in.Cap() <= keepBytes && s.in.Len()+len(data) > keepBytes {
+		if large, ok := largeBuffers.Get().(*bytes.Buffer); ok {
+			large.Reset()
+			large.Write(s.in.Bytes())
+			s.in = *large
+		}
+	}
+	s.in.Write(data)
+}
+
 // give fills b with what has come, and lets the peer send more.
 func (s *Stream) give(b []byte) int {
 	n := copy(b, s.in.Next(len(b)))
 	if s.in.Len() == 0 && s.in.Cap() > keepBytes {
+		largeBuffers.Put(new(s.in))
 		s.in = bytes.Buffer{}
 	}
 	if s.owed += n; s.owed >= s.window/4 {
