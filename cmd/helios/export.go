@@ -38,6 +38,7 @@ files back with their types.`,
 		defer p.endBar()
 		o.Destination, o.PartBytes, o.Progress = args[0], min(partMB, exporter.PartBytesMax>>20+1)<<20, p.progress
 		o.Connect = func(ctx context.Context) (*pgx.Conn, error) { return c.dial(ctx, nil) }
+		adviseHugePages()
 		r, err := exporter.Run(cmd.Context(), o)
 		if err != nil {
 			return inFull(err)

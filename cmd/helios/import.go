@@ -42,6 +42,7 @@ given. To resume an interrupted import, run the same command again.`,
 		if c.url != "" {
 			o.Connect = func(ctx context.Context) (*pgx.Conn, error) { return c.dial(ctx, nil) }
 		}
+		adviseHugePages()
 		im, err := importer.Prepare(cmd.Context(), o)
 		if err != nil {
 			return err

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"math/bits"
 	"slices"
 
 	"github.com/jackc/pgx/v5"
@@ -196,6 +197,10 @@ func (c *column) appendFloats(dst, value []byte) ([]byte, int) {
 			binary.LittleEndian.PutUint32(to[4*i:], math.Float32bits(types.HalfFloat(binary.BigEndian.Uint16(from[2*i:]))))
 		}
 	} else {
+		for ; len(to) >= 16 && len(from) >= 16; to, from = to[16:], from[16:] { // four at a time
+			binary.LittleEndian.PutUint64(to, bits.RotateLeft64(binary.BigEndian.Uint64(from), 32))
+			binary.LittleEndian.PutUint64(to[8:16], bits.RotateLeft64(binary.BigEndian.Uint64(from[8:16]), 32))
+		}
 		for ; len(to) >= 4 && len(from) >= 4; to, from = to[4:], from[4:] {
 			binary.LittleEndian.PutUint32(to, binary.BigEndian.Uint32(from))
 		}

@@ -45,7 +45,7 @@ func TestExport(t *testing.T) {
 func BenchmarkExport(b *testing.B) {
 	c := start(b)
 	conn := connect(b, c.url)
-	for _, size := range []struct{ rows, dims int }{{60_000, 768}, {200_000, 100}} {
+	for _, size := range []struct{ rows, dims int }{{200_000, 768}, {1_000_000, 100}} {
 		b.Run(fmt.Sprintf("dims=%d", size.dims), func(b *testing.B) {
 			file, _ := writePassages(b, size.rows, size.dims)
 			runs := func(args ...string) {

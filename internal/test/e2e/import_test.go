@@ -131,7 +131,7 @@ func binaryPassages(passages []importedPassage) []byte {
 func BenchmarkImport(b *testing.B) {
 	c := start(b)
 	conn := connect(b, c.url)
-	for _, size := range []struct{ rows, dims int }{{30_000, 768}, {100_000, 100}} {
+	for _, size := range []struct{ rows, dims int }{{100_000, 768}, {400_000, 100}} {
 		b.Run(fmt.Sprintf("dims=%d", size.dims), func(b *testing.B) {
 			file, passages := writePassages(b, size.rows, size.dims)
 			data, took := binaryPassages(passages), map[string]float64{}
