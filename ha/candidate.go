@@ -102,6 +102,19 @@ const (
 // confirmedPrimary is the reason for refusing a promotion while this node's failsafe confirmation holds.
 const confirmedPrimary = "the primary was in contact recently, although it cannot reach the control store"
 
+// lagsBehind is the reason for not ousting a primary in favour of a standby that does not keep up.
+const lagsBehind = "this node lags far behind the primary, which goes on serving: name another standby"
+
+// keepsUp reports whether this standby has flushed all that the primary had at a command of the last TTL, or is
+// already ousting it. The primary's newest position is no measure, since under load no standby has reached it.
+func (c *Core) keepsUp() bool {
+	s := &c.standby
+	if c.now >= s.catchUpBy {
+		s.catchUpTo, s.catchUpBy = s.end, c.now+c.rules.Profile.TTL
+	}
+	return c.log.flushed >= s.catchUpTo || c.now < s.withholdUntil
+}
+
 // beginOusting reads the lease for an operator who wants this node to replace a primary in failsafe mode. If
 // the control store responds, this node could lead, and stops confirming that primary for one TTL. The
 // primary then steps down, and a repeated command succeeds. Withholding a confirmation is always safe.
@@ -128,6 +141,10 @@ func (c *Core) onPromote(ev promote) {
 		refuse(LeaseValid)
 	case c.failsafeForbids(c.rules.Node) && c.lease.Mode == Async && c.lease.Acks == 0 && !ev.allowLoss:
 		refuse(MayLoseWrites) // the primary works, and acknowledges writes that this node lacks
+	case c.failsafeForbids(c.rules.Node) && !c.lease.member(c.me()):
+		refuse(c.rules.Node + Unpublished) // the primary does not need its confirmations
+	case c.failsafeForbids(c.rules.Node) && !c.keepsUp():
+		refuse(lagsBehind)
 	case c.failsafeForbids(c.rules.Node):
 		refuse(confirmedPrimary)
 		c.beginOusting()

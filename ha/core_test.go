@@ -353,3 +353,22 @@ func TestSuccessorLacksHeartbeat(t *testing.T) {
 		}
 	}
 }
+
+// A standby ousts a primary that has lost the control store only once it has what that had at the command.
+func TestLaggingStandbyOustsNobody(t *testing.T) {
+	w, _ := primaryWith(t)
+	w.quiesce()
+	c, now := w.nodes["n2"].core, w.now+2*DefaultProfile.TTL
+	ousts := func(end wal.LSN) bool {
+		now += time.Second
+		c.Step(now, heartbeatReceived{stream: c.standby.stream, term: c.promise.Term, end: end, failsafe: now})
+		c.Step(now, promote{command: 1})
+		return c.op != nil && c.op.ousts
+	}
+	if ousts(lsn(5)) || ousts(lsn(6)) {
+		t.Error("a standby that receives nothing ousts its primary")
+	}
+	if c.log.written, c.log.flushed = lsn(5), lsn(5); !ousts(lsn(7)) {
+		t.Error("a standby that lags by two seconds does not oust its primary")
+	}
+}

@@ -58,7 +58,7 @@ func (n *Node) perform(e Effect) {
 		n.report(e)
 	case commandRefused:
 		n.log.Info("refused", "why", e.reason)
-		n.replyToCommand(e.command, &Refusal{Reason: e.reason, Later: e.reason == LeaseValid || e.reason == confirmedPrimary})
+		n.replyToCommand(e.command, &Refusal{Reason: e.reason, Later: e.reason == LeaseValid || e.reason == confirmedPrimary || e.reason == lagsBehind})
 	case commandDone:
 		n.replyToCommand(e.command, nil)
 	case halt:

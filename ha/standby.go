@@ -23,6 +23,8 @@ type standbyState struct {
 	failsafe      time.Duration // when the newest failsafe request was sent, by the primary's clock
 	failsafeUntil time.Duration // it neither starts an election nor promises a term before this time
 	withholdUntil time.Duration // it confirms no failsafe request before this time
+	catchUpTo     wal.LSN       // see keepsUp
+	catchUpBy     time.Duration
 }
 
 // retarget follows the lease's holder, or the configured upstream. Without automatic failover it keeps

@@ -135,17 +135,22 @@ func (m *member) failover(ctx context.Context, node string, allowLoss bool) erro
 		}
 		return callAt(ctx, m.forward.shards, n.SQL, failoverCall(node, allowLoss))
 	}
-	for began, ousting := time.Now(), false; ; {
+	for began, ousted := time.Now(), ""; ; {
 		// A primary that alone has lost the control store cannot switch over, so it is replaced.
 		primary, hears := m.ha.Hears(ctx) // it may have come back meanwhile
 		stranded := m.ha.Status().Failsafe && answers(ctx, m.o.store)
-		if ousting = ousting || stranded; hears && !stranded {
+		if stranded {
+			ousted = primary
+		}
+		ousting := ousted != ""
+		replaced := func() bool { return ousting && m.ha.Lease().Holder != ousted } // perhaps automatically
+		if hears && !stranded && !replaced() {
 			return types.Errorf("55000", "shard %d has a working primary, %s", m.o.shard, primary).
 				WithHint("Run helios switchover %s, which loses nothing and fails no statement.", m.o.id)
 		}
 		err := m.ha.Promote(ctx, allowLoss)
-		if ousting && m.ha.Status().Role == ha.Primary { // perhaps by itself, between two attempts
-			err = nil
+		if outrun := ousting && lacksCommits(err) && !m.ha.Status().Failsafe; outrun || err != nil && replaced() {
+			err = succession{m.ha, m.forward, m.current.Load(), m.o.shard, m.o.id, ousted}.run(ctx, allowLoss)
 		}
 		if err == nil && m.shard.WaitLeading(ctx) != nil { // else its client's next statement would look for the old primary
 			return noPrimary(m.o.shard)

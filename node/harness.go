@@ -33,11 +33,12 @@ type MemberConfig struct {
 	Data        string // directory in World.FS
 	Store       consensus.Store
 	First       bool // may be the first primary of its shard
+	Manual      bool // only an operator promotes it
 	Mode        ha.Mode
 	Upstream    string // the standby that it follows in place of the primary; commits then never wait for it
 }
 
-// Member is a running node of a shard that fails over by itself.
+// Member is a running node of a shard.
 type Member struct{ m *member }
 
 // StartMember starts a node. It returns once the node is registered in the control
@@ -52,7 +53,7 @@ func StartMember(ctx context.Context, c MemberConfig) (*Member, error) {
 	}
 	m, err := startMember(ctx, memberOptions{
 		world: c.World, id: c.ID, cluster: c.Cluster, shard: c.Shard, sql: c.SQL, native: c.Native, data: c.Data,
-		store: c.Store, first: c.First, auto: true, mode: c.Mode, class: class, profile: c.Profile, drain: drainUsual,
+		store: c.Store, first: c.First, auto: !c.Manual, mode: c.Mode, class: class, profile: c.Profile, drain: drainUsual,
 		database: c.Database, verifier: c.Verifier, secret: c.Secret, slots: c.Slots, upstream: c.Upstream,
 	})
 	if err != nil {
