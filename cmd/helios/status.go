@@ -41,10 +41,12 @@ func statusCommand() *cobra.Command {
 func warnOfLinks(ctx context.Context, conn *pgx.Conn, out io.Writer) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	rows, _ := conn.Query(ctx, `SELECT DISTINCT CASE
+	rows, _ := conn.Query(ctx, `SELECT CASE
 		WHEN address IS NULL THEN format('the primary %s has lost the observers, and serves only while all its standbys confirm it', process)
 		WHEN via IS NULL THEN format('the link from %s to %s is down, and has no detour', process, peer)
-		ELSE format('the link from %s to %s is down: detour via %s', process, peer, via) END FROM helios.links ORDER BY 1`)
+		ELSE format('the link from %s to %s is down: detour via %s', process, peer, via) END
+		FROM (SELECT process, peer, min(address) AS address, string_agg(DISTINCT via, ' and ') AS via
+			FROM helios.links GROUP BY process, peer, via IS NULL) l ORDER BY 1`)
 	warnings, _ := pgx.CollectRows(rows, pgx.RowTo[string])
 	for _, text := range warnings {
 		fmt.Fprintln(out, "warning:", text)
