@@ -16,6 +16,7 @@ import (
 	"github.com/heliosdb/helios/internal/monitor/workload"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -23,23 +24,26 @@ import (
 type adviser struct {
 	// host is asked at each call, because an engine needs its functions before its sessions exist.
 	host   func() *session.Host
-	router *front // nil on a node, which knows only its own statements
+	router *front          // nil on a node, which knows only its own statements
+	work   *exec.Workspace // set with the host
 }
 
 // functions returns helios.placement_advice(), helios.placement_candidates(), and the function by which a router
 // reads the statements that a shard has recorded.
-func (a adviser) functions() []*builtin.Func {
+func (a *adviser) functions() []*builtin.Func {
 	advice := func(name string, columns []builtin.Column, rows func([]advisor.Proposal, []advisor.Comparison) []types.Row) *builtin.Func {
 		return feed.SetFunction(name, nil, columns, func(ctx context.Context, info *session.Info, _ []types.Value, emit func(...types.Value) error) error {
+			ctx, cancel := context.WithCancel(ctx) // releases the context that the advisor derives
+			defer cancel()
 			judge, err := a.advisor(ctx, info)
 			if err != nil {
 				return err
 			}
 			all := rows(judge.Advise())
-			for i := 0; i < len(all) && err == nil && ctx.Err() == nil; i++ {
+			for i := 0; i < len(all) && err == nil && judge.Err() == nil; i++ {
 				err = emit(all[i]...)
 			}
-			return cmp.Or(err, ctx.Err())
+			return cmp.Or(err, judge.Err())
 		})
 	}
 	return []*builtin.Func{
@@ -72,13 +76,13 @@ func workloadRequest(database types.OID) routers.Request {
 }
 
 // advisor returns the advisor of a session's database.
-func (a adviser) advisor(ctx context.Context, info *session.Info) (*advisor.Advisor, error) {
+func (a *adviser) advisor(ctx context.Context, info *session.Info) (*advisor.Advisor, error) {
 	local, err := a.host().OpenLocal(ctx, info.DatabaseOID, info.User(), "helios placement advise")
 	if err != nil {
 		return nil, err
 	}
 	defer local.Close()
-	in := advisor.Input{Catalog: local.Catalog()}
+	in := advisor.Input{Catalog: local.Catalog(), Reserve: a.work.Reserve}
 	if in.Statements, err = a.statements(ctx, info.DatabaseOID); err != nil {
 		return nil, err
 	}
@@ -99,7 +103,7 @@ func activeShards(m *cluster.Map) (ids []cluster.ShardID) {
 
 // statements returns what this process has recorded of a database. A router adds the statements of the other
 // routers that answer, and those that routines of relayed statements have run on the primaries.
-func (a adviser) statements(ctx context.Context, database types.OID) ([]workload.Statement, error) {
+func (a *adviser) statements(ctx context.Context, database types.OID) ([]workload.Statement, error) {
 	own, _ := a.host().Answer(workloadRequest(database))
 	all, f := own.Workload, a.router
 	if f == nil || f.o.world.versions.inForce() < protocol.ManagedPlacement {

@@ -30,7 +30,7 @@ type groupKeeper struct{ f *front }
 
 // run does the keeper's rounds until ctx ends. The router must hold the lock on placement upkeep.
 func (g groupKeeper) run(ctx context.Context) {
-	keeper := &autoplace.Keeper{Cluster: g, Store: g.f.o.store, Every: cmp.Or(g.f.o.cells, groupsEvery)}
+	keeper := &autoplace.Keeper{Cluster: g, Store: g.f.o.store, Every: cmp.Or(g.f.o.cells, groupsEvery), Reserve: g.f.changes.adviser.work.Reserve}
 	for retry.Sleep(ctx, keeper.Every) == nil {
 		if g.f.o.world.versions.inForce() < protocol.Groups {
 			continue

@@ -59,7 +59,7 @@ func (c *changes) open(source history.Source, newest func() *catalog.Catalog, cl
 // host is openHost for sessions that can use the change stream.
 func (c *changes) host(ctx context.Context, w World, d *door, threads *sync.WaitGroup, o session.Options) *session.Host {
 	o.Snapshots, o.Slots, o.Subscriptions = c.pins, c.sender, c.subscriber
-	c.subscriber.Work = o.Work
+	c.subscriber.Work, c.adviser.work = o.Work, o.Work
 	threads.Go(func() { c.pins.Run(ctx, !w.Quiet) })
 	if w.region != nil {
 		o.Trunk = &c.region

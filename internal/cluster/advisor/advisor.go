@@ -20,12 +20,14 @@ type Input struct {
 	Shards int
 	// ReferenceBytes lowers the size up to which a table may become a reference table; 0 leaves it.
 	ReferenceBytes int64
+	// Reserve is builtin.Context.Reserve: planning takes from the memory that all statements share.
+	Reserve func(bytes int64) error
 }
 
 const assumedShards = 4
 
-// Advisor judges the tables of one database. It is for one goroutine, and its results are void once its
-// context is done.
+// Advisor judges the tables of one database. It is for one goroutine, and its results are void once Err
+// returns an error.
 type Advisor struct {
 	planner
 	referenceBytes float64
@@ -43,13 +45,16 @@ func New(ctx context.Context, in Input) (*Advisor, error) {
 		a.referenceBytes = min(a.referenceBytes, float64(in.ReferenceBytes))
 	}
 	var err error
-	if a.planner, err = newPlanner(ctx, in.Catalog, in.Shards); err != nil {
+	if a.planner, err = newPlanner(ctx, in.Catalog, in.Shards, in.Reserve); err != nil {
 		return nil, err
 	}
 	a.addTables()
 	a.addStatements(workload.Merge(in.Statements))
-	return a, ctx.Err()
+	return a, a.Err()
 }
+
+// Err returns why planning has stopped, if it has: the context is done, or memory was refused.
+func (a *Advisor) Err() error { return context.Cause(a.ctx) }
 
 // Move gives a table another placement.
 type Move struct {
@@ -75,6 +80,8 @@ type Candidate struct {
 	// Skew is the rows of the fullest shard over the mean; 0 if unknown or if the rows are not divided.
 	Skew float64 `json:"skew"`
 	Veto string  `json:"veto,omitempty"`
+	// Present marks the placement that the table has. Decisions do not store it.
+	Present bool `json:"-"`
 }
 
 // Larger returns the tables that have at least so many bytes, the largest first.
@@ -174,6 +181,6 @@ func qualified(rel *catalog.Relation) string { return sql.Name{rel.Schema, rel.N
 
 // describe compares the predicted costs of the statements of a table.
 func describe(chosen, other cost, otherName string) string {
-	return fmt.Sprintf("Its statements then take %.2f round trips and ask %.2f shards, against %.2f and %.2f %s.",
+	return fmt.Sprintf("On average its statements then take %.2f round trips and ask %.2f shards, against %.2f and %.2f %s.",
 		chosen.perCall(chosen.trips), chosen.perCall(chosen.requests), other.perCall(other.trips), other.perCall(other.requests), otherName)
 }

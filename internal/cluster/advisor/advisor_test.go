@@ -140,7 +140,7 @@ func TestCandidates(t *testing.T) {
 		schema:     "CREATE TABLE t (id int PRIMARY KEY, owner int, state int); CREATE INDEX ON t (owner)",
 		statements: "SELECT * FROM t WHERE owner = 5 AND state = 1", values: map[string]int{"owner": 1000, "state": 2},
 	}.input(t, catalog.Auto)
-	const want = "[{hash owner 1 1 1.09 } {hash 1 4 1 } {hash state 1 1 3.04 the rows would be spread unevenly}]"
+	const want = "[{hash owner 1 1 1.09  false} {hash 1 4 1  false} {hash state 1 1 3.04 the rows would be spread unevenly false}]"
 	if got := shorten.Replace(fmt.Sprint(spread(t, in, "t")[0].Candidates)); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
@@ -239,5 +239,36 @@ func TestSkewBoundsHashing(t *testing.T) {
 				t.Errorf("%s on %d shards: predicted %.2f, and the mean is %.2f", name, shards, got, mean)
 			}
 		}
+	}
+}
+
+// TestPlanningSharesMemory refuses memory while the statements are bound, and then while candidates are compared.
+func TestPlanningSharesMemory(t *testing.T) {
+	in := database{
+		schema:     "CREATE TABLE t (id int PRIMARY KEY, owner int)",
+		statements: "SELECT jsonb_array_length('[" + strings.Repeat("0,", 5000) + "0]') FROM t WHERE owner = 5",
+	}.input(t, catalog.Auto)
+	var held, limit int64
+	in.Reserve = func(bytes int64) error {
+		if held+bytes > limit {
+			return types.Errorf("53200", "out of memory")
+		}
+		held += bytes
+		return nil
+	}
+	if _, err := New(t.Context(), in); types.CodeOf(err) != "53200" {
+		t.Errorf("without memory: %v", err)
+	}
+	limit = 64 << 20
+	if got := summary(spread(t, in, "t")); got != "t hash owner" || held != 0 {
+		t.Errorf("with memory: %q, and %d bytes stay reserved", got, held)
+	}
+	a, err := New(t.Context(), in)
+	if err != nil {
+		t.Fatal(err)
+	}
+	limit = 0
+	if moves := a.Spread(a.Larger(0)[0], nil); moves != nil || types.CodeOf(a.Err()) != "53200" {
+		t.Errorf("after a refusal: %q, %v", summary(moves), a.Err())
 	}
 }

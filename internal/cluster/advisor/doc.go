@@ -16,5 +16,6 @@
 //
 //   - Nothing runs. Statements are bound as the role that ran them and then planned, without a session or an
 //     interpreter, so a user's function cannot be called.
+//   - One plan exists at a time, and counts against the memory of statements. A refusal voids the advice.
 //   - Results hold the names of tables and columns, but no text or constant of a statement.
 package advisor

@@ -33,6 +33,7 @@ var CandidateColumns = []builtin.Column{
 	{Name: "shards_asked", Type: types.Float8OID},
 	{Name: "skew", Type: types.Float8OID},
 	{Name: "veto", Type: types.TextOID},
+	{Name: "present", Type: types.BoolOID},
 }
 
 // Rows returns the candidates as CandidateColumns.
@@ -46,7 +47,7 @@ func (c Comparison) Rows() (rows []types.Row) {
 			veto = types.Text(x.Veto)
 		}
 		rows = append(rows, types.Row{
-			types.Text(c.Table), types.Int(int64(i + 1)), types.Text(x.Options), types.Float(x.RoundTrips), types.Float(x.Shards), skew, veto,
+			types.Text(c.Table), types.Int(int64(i + 1)), types.Text(x.Options), types.Float(x.RoundTrips), types.Float(x.Shards), skew, veto, types.Bool(x.Present),
 		})
 	}
 	return rows

@@ -2,6 +2,7 @@ package advisor
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -17,14 +18,18 @@ import (
 // planner derives the catalogs of placements that do not exist, and plans statements against them. These catalogs
 // stay drafts: finishing one would register its types for the whole process.
 type planner struct {
-	ctx    context.Context
-	base   *catalog.Catalog
-	shards float64
+	ctx     context.Context
+	base    *catalog.Catalog
+	shards  float64
+	reserve func(bytes int64) error
 }
 
 // newPlanner starts from the catalog as it would be on several shards, and without the changes under way.
-func newPlanner(ctx context.Context, cat *catalog.Catalog, shards int) (planner, error) {
+func newPlanner(ctx context.Context, cat *catalog.Catalog, shards int, reserve func(int64) error) (planner, error) {
 	p := planner{ctx: ctx, base: cat, shards: float64(shards)}
+	if reserve != nil {
+		p.ctx, p.reserve = endOnRefusal(ctx, reserve)
+	}
 	edit := catalog.NewEdit(cat)
 	edit.SetOneShard(false)
 	for rel := range cat.Relations() {
@@ -61,8 +66,23 @@ func newPlanner(ctx context.Context, cat *catalog.Catalog, shards int) (planner,
 	return p, nil
 }
 
+// endOnRefusal returns a context that ends when reserve refuses memory. A refusal says nothing about a statement or
+// a placement, so no choice may rest on the remaining plans.
+func endOnRefusal(ctx context.Context, reserve func(int64) error) (context.Context, func(int64) error) {
+	ctx, stop := context.WithCancelCause(ctx)
+	return ctx, func(bytes int64) error {
+		err := reserve(bytes)
+		if err != nil {
+			stop(err)
+		}
+		return err
+	}
+}
+
 // functions is the context of constant folding, which has no session behind it.
-func (p *planner) functions() *builtin.Context { return &builtin.Context{Ctx: p.ctx, Labels: p.base} }
+func (p *planner) functions() *builtin.Context {
+	return &builtin.Context{Ctx: p.ctx, Labels: p.base, Reserve: p.reserve}
+}
 
 func (p *planner) definer() ddl.Env {
 	first, _ := p.base.RoleByOID(catalog.SuperuserOID)
@@ -100,8 +120,16 @@ func (p *planner) catalogOf(tables []*table, l layout) (*catalog.Catalog, error)
 	return edit.Catalog(), nil
 }
 
-// bind plans a statement for a router, as its own role did.
+// bind plans a statement for a router, as its own role did. It parses the text each time, because the trees of all
+// statements would take many times the memory of their texts.
 func (p *planner) bind(s *statement, cat *catalog.Catalog) (q *plan.Query, err error) {
+	tree, err := sql.ParseOne(s.Text)
+	if err != nil {
+		return nil, err
+	}
+	if !isQuery(tree) {
+		return nil, errors.New("the statement has no plan")
+	}
 	env := plan.Env{
 		Catalog: cat, SearchPath: cat.UsablePath(s.Role, strings.Split(s.Path, "\x00")), Role: s.Role, ParamTypes: s.Params,
 		Policies: true, Spread: true, Fires: true, Builtin: p.functions(),
@@ -110,7 +138,7 @@ func (p *planner) bind(s *statement, cat *catalog.Catalog) (q *plan.Query, err e
 		env.Variables, env.ParamTypes = s.Variables, nil
 	}
 	err = types.Guarded(func() (err error) {
-		q, err = plan.Bind(s.tree, env)
+		q, err = plan.Bind(tree, env)
 		return err
 	})
 	return q, err

@@ -118,10 +118,13 @@ func (s *search) run(leaves bool) ([]Move, []Candidate) {
 		return cmp.Or(cmp.Compare(number(vetoed(x)), number(vetoed(y))), cmp.Compare(x.price, y.price))
 	})
 	candidates := s.candidates(all)
-	if all[0].option == t.present || s.ctx.Err() != nil {
+	if all[0].option == t.present {
 		return nil, candidates
 	}
-	return s.moves(all[0], standard, candidates), candidates
+	if moves := s.moves(all[0], standard, candidates); s.Err() == nil {
+		return moves, candidates
+	}
+	return nil, nil
 }
 
 func number(b bool) int {
@@ -228,7 +231,10 @@ func (s *search) descend(l layout) {
 func (s *search) candidates(all []outcome) (list []Candidate) {
 	for _, x := range all[:min(len(all), candidatesMax)] {
 		c, o := s.costOf(s.callsOf(s.subject), x.layout), x.option
-		list = append(list, Candidate{Options: o.text, RoundTrips: c.perCall(c.trips), Shards: c.perCall(c.requests), Skew: math.Round(100*o.skew) / 100, Veto: o.veto})
+		list = append(list, Candidate{
+			Options: o.text, RoundTrips: c.perCall(c.trips), Shards: c.perCall(c.requests), Skew: math.Round(100*o.skew) / 100, Veto: o.veto,
+			Present: o == s.subject.present,
+		})
 	}
 	return list
 }

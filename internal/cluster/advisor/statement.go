@@ -19,7 +19,6 @@ const callsMin = 1.5
 // statement is a recorded statement with its plans.
 type statement struct {
 	workload.Statement
-	tree   sql.Statement
 	tables []*table           // on whose placements its plan depends
 	known  map[string]planned // by the numbers of their options
 }
@@ -42,11 +41,10 @@ type call struct {
 func (a *Advisor) addStatements(list []workload.Statement) {
 	calls := map[int64]*call{}
 	for _, recorded := range list {
-		tree, err := sql.ParseOne(recorded.Text)
-		if _, exists := a.base.RoleByOID(recorded.Role); err != nil || !exists || recorded.Calls < callsMin || !isQuery(tree) {
+		if _, exists := a.base.RoleByOID(recorded.Role); !exists || recorded.Calls < callsMin || a.Err() != nil {
 			continue
 		}
-		s := &statement{Statement: recorded, tree: tree, known: map[string]planned{}}
+		s := &statement{Statement: recorded, known: map[string]planned{}}
 		q, err := a.bind(s, a.base)
 		if err != nil {
 			continue

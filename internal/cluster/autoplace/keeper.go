@@ -39,7 +39,8 @@ type Cluster interface {
 type Keeper struct {
 	Cluster Cluster
 	Store   consensus.Store
-	Every   time.Duration // between two rounds
+	Every   time.Duration           // between two rounds
+	Reserve func(bytes int64) error // see advisor.Input
 
 	hot     map[types.OID]int    // for how many rounds in a row a table has overloaded its shard
 	rounds  int                  // in which it could have reviewed
@@ -140,6 +141,7 @@ func (r *round) decide(ctx context.Context) error {
 			failed = errors.Join(failed, err)
 		} else if c.forced || !awaitsIndex(c.rel) || a.Read(c.rel.OID) {
 			r.record(c.rel, c.reason, c.bytes, a.Spread(c.rel.OID, r.mayMove))
+			failed = errors.Join(failed, a.Err())
 		}
 	}
 	return errors.Join(failed, r.review(ctx))
@@ -166,14 +168,16 @@ func (r *round) advisorOf(ctx context.Context, database types.OID) (*advisor.Adv
 	}
 	r.planning = database
 	if a := r.advisors[database]; a != nil {
-		return a, nil
+		return a, a.Err()
 	}
 	in := r.cat.In(database)
 	statements, err := r.Cluster.Statements(ctx, in.Database().OID)
 	if err != nil {
 		return nil, err
 	}
-	a, err := advisor.New(ctx, advisor.Input{Catalog: in, Statements: statements, Shards: r.shards, ReferenceBytes: max(r.policy.TableBytes/referenceShare, 1)})
+	a, err := advisor.New(ctx, advisor.Input{
+		Catalog: in, Statements: statements, Shards: r.shards, ReferenceBytes: max(r.policy.TableBytes/referenceShare, 1), Reserve: r.Reserve,
+	})
 	r.advisors[database] = a // also after an error, to show that planning has begun
 	return a, err
 }
