@@ -156,7 +156,11 @@ func (x repairs) MarkRebuilt(ctx context.Context, found []repair.Finding) error 
 			return f.Name == own.Name && f.Database == own.Database && (f.Table == own.Table || f.Table == "")
 		})
 	}
-	return x.eachTable(func(rel *catalog.Relation) bool { return cat.BaseOf(rel) != 0 && rebuilt(rel) }, func(rel *catalog.Relation) error {
+	// A step that changes nothing makes no new catalog version, for which its commit would wait.
+	unmarked := func(rel *catalog.Relation) bool {
+		return cat.BaseOf(rel) != 0 && !cat.BranchOf(rel).Tables[rel.OID].Rebuilt
+	}
+	return x.eachTable(func(rel *catalog.Relation) bool { return unmarked(rel) && rebuilt(rel) }, func(rel *catalog.Relation) error {
 		_, err := x.p.apply(ctx, ddl.Step{Kind: ddl.MarkRebuilt, Table: rel.OID}, 0)
 		return err
 	})

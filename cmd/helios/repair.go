@@ -114,7 +114,7 @@ func reconcile(ctx context.Context, c *client, notice func(string)) error {
 		return err
 	}
 	defer conn.Close(context.WithoutCancel(ctx))
-	rows, _ := conn.Query(ctx, `SELECT concat(concat_ws(' ', coalesce(table_name, 'database ' || database_name), object_name), ': ', detail, '; see ' || inspect)
+	rows, _ := conn.Query(ctx, `SELECT concat(concat_ws(', ', 'database ' || database_name, table_name, object_name), ': ', detail, '; see ' || inspect)
 		FROM helios.repair() WHERE result = 'conflict'`) // CollectRows reports the error
 	conflicts, err := pgx.CollectRows(rows, pgx.RowTo[string])
 	for _, text := range conflicts {

@@ -185,7 +185,7 @@ func (c *Converter) Damage() (list []shardproto.Damage) {
 		add(x.column, x.lost, "values could not be cast to %s, and are NULL", types.FormatType(x.column.Type))
 	}
 	for _, column := range c.stale {
-		add(column, c.rows, "values are from before an ALTER COLUMN TYPE, whose USING expression was not applied")
+		add(column, c.rows, "values may be from before an ALTER COLUMN TYPE, whose USING expression was not applied")
 	}
 	for _, column := range c.Computed() {
 		add(column, c.rows, "rows are older than the column, and have NULL in it")
