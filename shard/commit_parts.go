@@ -3,18 +3,18 @@ package shard
 import (
 	"cmp"
 	"context"
+	"log/slog"
 	"strconv"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
-	"github.com/heliosdb/helios/internal/threshold"
-	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/twophase"
-	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/wal"
 )
@@ -24,68 +24,26 @@ import (
 // that this shard coordinates. Until then nobody sees them, and a new primary aborts the parts of an
 // undecided transaction. See docs/internals/storage.md.
 
-// spillDir holds a directory for each open transaction whose changes have spilled to files.
+// spillDir holds a directory for each open transaction whose changes or locks have spilled to files.
 const spillDir = "open"
 
-// spill creates the scratch files for a transaction whose changes do not fit in memory.
+// spill creates the scratch files for a transaction whose changes do not fit in memory. They get the larger
+// cache only while half of the transactions' memory stays free, so that many loads can be open at once.
 func (s *Shard) spill() (*storage.Scratch, error) {
-	dir := s.opts.FS.PathJoin(s.opts.Dir, spillDir)
-	if err := s.opts.FS.MkdirAll(dir, 0o700); err != nil {
+	open := storage.OpenScratch
+	if budget := s.opts.TxMemory; budget.Held()+storage.ScratchBytes > budget.Limit()/2 {
+		open = storage.OpenSmallScratch
+	}
+	return s.opts.openSpill(s.txids.Add(1), open)
+}
+
+// openSpill creates scratch files under a number that no others have.
+func (o *Options) openSpill(number uint64, open func(vfs.FS, string, *slog.Logger) (*storage.Scratch, error)) (*storage.Scratch, error) {
+	dir := o.FS.PathJoin(o.Dir, spillDir)
+	if err := o.FS.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	return storage.OpenScratch(s.opts.FS, s.opts.FS.PathJoin(dir, strconv.FormatUint(s.txids.Add(1), 10)), s.logger)
-}
-
-// locksLeast is the number of locks that a transaction may take before escalation, however little memory it
-// has.
-var locksLeast = threshold.Of("shard.locksLeast", 1000, 64, 256)
-
-// locksMost is the number of locks beyond which a load spends more time on locks than on rows.
-const locksMost = 128 << 10
-
-// escalationThreshold returns the number of locks at which a transaction tries to escalate to a table lock:
-// as many as take the memory that its changes may take.
-func (s *Shard) escalationThreshold() int {
-	const lockBytes = 256
-	return max(locksLeast, min(locksMost, int(s.opts.TxSpillBytes/lockBytes)))
-}
-
-// maybeEscalate escalates a transaction with very many locks to an exclusive lock on the table, which then
-// stands for all its row locks there and blocks other writers. If another transaction has written the table,
-// it tries again later. When the node's transactions are short of memory, it escalates early.
-func (t *Tx) maybeEscalate(ctx context.Context, rel *catalog.Relation) error {
-	limit := t.e.escalationThreshold()
-	if t.e.opts.TxMemory.Crowded() {
-		limit = max(locksLeast, limit/8)
-	}
-	if t.tx.Locks()-t.spanLocks < max(t.escalateAt, limit) {
-		return nil
-	}
-	return escalate(ctx, t, rel)
-}
-
-// escalate replaces a transaction's row and value locks in a table by the exclusive table lock. If others
-// hold the table lock, it does nothing but postpone the next attempt.
-func escalate(ctx context.Context, t *Tx, rel *catalog.Relation) error {
-	all := [][]byte{tablecodec.TablePrefix(rel.StorageID())}
-	for _, x := range rel.AllIndexes() {
-		all = append(all, append([]byte{'u'}, tablecodec.IndexPrefix(x.StorageID())...))
-	}
-	if t.tx.Covers(all...) { // the many locks are on another table, whose next write escalates
-		return nil
-	}
-	alone := tablecodec.TableLock(rel.StorageID())
-	err := t.tx.Lock(ctx, alone, txn.Update, txn.NoWait, 0)
-	if types.CodeOf(err) == "55P03" {
-		t.escalateAt = t.tx.Locks() / 4 * 5
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	t.tx.Cover(alone, all...)
-	t.escalateAt = t.tx.Locks() + t.e.escalationThreshold()
-	return nil
+	return open(o.FS, o.FS.PathJoin(dir, strconv.FormatUint(number, 10)), o.Logger)
 }
 
 // afterCatalog is the first key after the catalog's keys. Those are logged with the decision and not in

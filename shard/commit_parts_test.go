@@ -52,14 +52,14 @@ func TestLargeTransaction(t *testing.T) {
 	s.session().expect("SELECT count(*), sum(n) FROM t", "900 900")
 }
 
-// TestManyLocks holds that a transaction with very many locks has the table for itself when it
-// can, that others wait for it, and that a savepoint takes that back with what was locked since.
+// TestManyLocks holds that a transaction with very many locks keeps few in the lock table,
+// that others wait for just its rows, and that a savepoint takes back what was locked since.
 func TestManyLocks(t *testing.T) {
 	s := sqlOn(t, openSlots(t, syncedRoot(t), testSlots, func(o *Options) { o.TxSpillBytes = 512 << 10 }))
 	defer closeShard(t, s.Shard)
 	c, other := s.session(), s.session()
 	c.run("CREATE TABLE t (id int PRIMARY KEY, x int UNIQUE); CREATE TABLE u (id int PRIMARY KEY)")
-	c.run(fmt.Sprintf("INSERT INTO t SELECT i, i FROM generate_series(1, %d) i", s.escalationThreshold()+1000))
+	c.run("INSERT INTO t SELECT i, i FROM generate_series(1, 3000) i")
 	other.run("SET lock_timeout = 10")
 
 	other.run("BEGIN; UPDATE t SET x = -1 WHERE id = 1")
@@ -69,7 +69,8 @@ func TestManyLocks(t *testing.T) {
 	if n := len(s.locks.List()); n > 1000 {
 		t.Errorf("%d locks are left", n)
 	}
-	other.refused("INSERT INTO t VALUES (-5, -5)", "55P03")
+	other.refused("DELETE FROM t WHERE id = 2999", "55P03")
+	other.run("INSERT INTO t VALUES (-6, -6)")
 	other.run("INSERT INTO u VALUES (1)")
 	other.expect("SELECT x FROM t WHERE id = 7", "7")
 	c.run("ROLLBACK")

@@ -28,7 +28,7 @@ var (
 type writeLoad struct {
 	keys     int
 	bytes    int64
-	spilled  bool // it did not fit in memory
+	spilled  bool // its writes, or the locks that it must log, did not fit in memory
 	prepares bool // as one record it would write intents
 	shared   bool // others have committed on the shard since it began
 }
@@ -55,7 +55,13 @@ func sharesLog(t *Tx) bool { return t.e.pipeline.SmallCommits() != t.smallCommit
 
 // choosePartSize sets t.partSize, and reports whether t is logged in parts.
 func choosePartSize(t *Tx, prepares bool) bool {
-	load := writeLoad{keys: t.tx.Writes(), bytes: t.tx.Bytes(), spilled: t.tx.Spilled(), prepares: prepares, shared: sharesLog(t)}
+	spilled := t.tx.Spilled() || prepares && t.tx.Overflowed()
+	load := writeLoad{keys: t.tx.Writes(), bytes: t.tx.Bytes(), spilled: spilled, prepares: prepares, shared: sharesLog(t)}
+	if spilled && t.tx.Overflowed() { // locks without a write fill parts too
+		const loggedLockBytes = 32
+		locks := max(0, t.tx.LockMark()-load.keys)
+		load.keys, load.bytes = load.keys+locks, load.bytes+int64(locks)*loggedLockBytes
+	}
 	t.partSize = min(load.partSize(), int(t.e.opts.TxSpillBytes))
 	return t.partSize > 0
 }

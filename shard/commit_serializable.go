@@ -306,7 +306,8 @@ func restoreGuard(guards *serial.Guards, id txn.ID, p storage.Prepared) {
 
 func readsGuard(l storage.Lock) bool { return l.Key[0] == guardTag && l.Key[1] == guardReads }
 
-// readsRows reports whether a prepared transaction guards reads of rows or index entries.
+// readsRows reports whether a prepared SERIALIZABLE transaction holds locks for rows or index entries that it has
+// read, and not only for the catalog.
 func readsRows(p storage.Prepared) bool {
 	return slices.ContainsFunc(p.Locks, func(l storage.Lock) bool { return readsGuard(l) && l.Key[2] != tablecodec.CatalogTag })
 }

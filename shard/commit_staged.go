@@ -16,7 +16,8 @@ func (o *EngineOptions) mayStage() bool {
 // an intent, and data written to every shard, such as pins, which routers expect on the first shard as soon
 // as they have committed.
 func reportStaging(t *Tx) {
-	small := t.tx.Writes() <= shardproto.StagedKeysMax && t.tx.Bytes() <= shardproto.StagedBytesMax && !t.tx.Spilled()
+	inParts := t.tx.Spilled() || t.tx.Overflowed()
+	small := t.tx.Writes() <= shardproto.StagedKeysMax && t.tx.Bytes() <= shardproto.StagedBytesMax && !inParts
 	t.c.setStaging(small && !t.notifies && t.everywhere == 0 && t.e.o.mayStage())
 }
 

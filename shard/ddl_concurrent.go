@@ -200,7 +200,7 @@ func (t *Tx) lockFootprint(ctx context.Context, f catalog.Footprint) (err error)
 	return err
 }
 
-// lockUncounted acquires a lock for the transaction that does not count towards lock escalation.
+// lockUncounted acquires a lock for the transaction that does not make it dirty.
 func (t *Tx) lockUncounted(ctx context.Context, key string, mode txn.Mode) error {
 	return t.e.locks.Acquire(ctx, t.tx.ID, key, mode, txn.Block, t.o.Info.LockTimeout())
 }

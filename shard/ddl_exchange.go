@@ -60,7 +60,7 @@ func beginExchange(ctx context.Context, t *Tx, a []types.Value) (types.Value, er
 	if !retired || committed || tb.Rel.Placement.Strategy != catalog.Hash || tb.KeySpansUnits || len(tb.Vectors) > 0 {
 		return types.Null, types.Errorf("55000", "the rows of table %q cannot be exchanged", tb.Rel.Name)
 	}
-	if err := escalate(ctx, t, tb.Rel); err != nil { // nobody else knows the storage, so this succeeds
+	if err := coverTable(ctx, t, tb.Rel); err != nil { // nobody else knows the storage, so this succeeds
 		return types.Null, err
 	}
 	s, err := t.newestSource(ctx)

@@ -44,7 +44,6 @@ type Tx struct {
 	held       map[txntable.Preparation]struct{} // prepared lock holders that were found undecided
 	grew       bool                              // has written rows, not only deleted some
 	reserved   reservation                       // disk space reserved for its records
-	escalateAt int                               // the number of locks at which it next tries to escalate; 0: escalationThreshold
 
 	smallCommits int64 // the shard's count of small commits when it began
 	partSize     int   // bytes of each part in which it is logged; 0 for one record
@@ -60,8 +59,6 @@ type Tx struct {
 
 	logged   loggedDefinitions
 	notifies bool // it has written notify.Key
-
-	spanLocks int // the number of its span locks, which escalation does not replace
 
 	shrunk int64 // bytes of its writes when a deletion last checked the disk space
 

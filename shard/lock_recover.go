@@ -17,7 +17,6 @@ import (
 // recoveredTx is a prepared transaction, with all its parts, whose locks a new primary is reacquiring.
 type recoveredTx struct {
 	id    txn.ID
-	rows  map[catalog.StorageID]int      // the number of rows written, by table
 	whole map[catalog.StorageID]struct{} // tables that it has locked exclusively, and so needs no row locks in
 }
 
@@ -31,16 +30,11 @@ func (s *Shard) relock(ctx context.Context) error {
 	err := s.store().Prepared(func(p storage.Prepared) error {
 		o := owners[record.WholeGID(p.GID)]
 		if o == nil {
-			o = &recoveredTx{txn.ID(s.txids.Add(1)), map[catalog.StorageID]int{}, map[catalog.StorageID]struct{}{}}
+			o = &recoveredTx{txn.ID(s.txids.Add(1)), map[catalog.StorageID]struct{}{}}
 			owners[record.WholeGID(p.GID)] = o
 		}
 		s.txns.Relock(p, o.id)
 		restoreGuard(s.locks.Guards(), o.id, p)
-		for _, k := range p.Keys {
-			if table, ok := tableOfRow(k); ok {
-				o.rows[table]++
-			}
-		}
 		if len(p.Locks) > 0 {
 			locking = append(locking, p.GID)
 		}
@@ -48,11 +42,6 @@ func (s *Shard) relock(ctx context.Context) error {
 	})
 	if err != nil || seeded("T15 a primary takes the locks of what is prepared") {
 		return err
-	}
-	for _, o := range owners {
-		if err := s.escalateRecovered(ctx, o); err != nil {
-			return err
-		}
 	}
 	var orphans []string
 	err = s.store().Prepared(func(p storage.Prepared) error {
@@ -121,24 +110,6 @@ func (s *Shard) relockTables(ctx context.Context, o *recoveredTx, p storage.Prep
 		}
 		if taken && txn.Mode(l.Strength).Table() >= tablelock.Exclusive {
 			o.whole[table] = struct{}{}
-		}
-	}
-	return nil
-}
-
-// escalateRecovered locks a table exclusively if the locks of all rows written there would need too much
-// memory, as Tx.maybeEscalate does. A transaction that was logging its parts may have logged its rows but not
-// yet the table lock that covered them.
-func (s *Shard) escalateRecovered(ctx context.Context, o *recoveredTx) error {
-	for table, rows := range o.rows {
-		if _, whole := o.whole[table]; whole || rows < s.escalationThreshold() {
-			continue
-		}
-		switch err := s.locks.Acquire(ctx, o.id, string(tablecodec.TableLock(table)), txn.Update, txn.NoWait, 0); {
-		case err == nil:
-			o.whole[table] = struct{}{}
-		case types.CodeOf(err) != "55P03":
-			return err
 		}
 	}
 	return nil

@@ -38,8 +38,6 @@ func (s *source) lockSpan(ctx context.Context, t *table, row types.Row) error {
 	if s.t.tx.LockMark() > spanLocksMax {
 		low, high = 0, math.MaxUint64
 	}
-	before := s.t.tx.Locks()
-	defer func() { s.t.spanLocks += s.t.tx.Locks() - before }()
 	for node, mode := range spanNodes(low, high) {
 		key := root
 		if node.depth > 0 {

@@ -193,6 +193,11 @@ func Open(o Options) (*Shard, error) {
 	if s.opts.TxSpillBytes == 0 {
 		s.opts.TxSpillBytes = min(txSpillBytes, o.TxMemory.Limit()/4)
 	}
+	s.locks.Overflow = txn.Overflow{
+		Admits: isRowOrValueLock, Ordered: isValueLock, Bytes: s.opts.TxSpillBytes / 8,
+		Open:    func() (*storage.Scratch, error) { return s.opts.openSpill(s.txids.Add(1), storage.OpenSmallScratch) },
+		Discard: func(files *storage.Scratch) { s.threads.Go(files.Close) },
+	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	connectParts(s)
 	s.mu.dropped = map[placement.Unit]hlc.Timestamp{}

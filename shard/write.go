@@ -23,7 +23,7 @@ import (
 
 // beginWrite prepares a statement to write a table, and returns the compiled table. It checks that this node is
 // the primary and the session may write, locks the table against DDL, and verifies that the plan still
-// matches the newest definition. It also paces a large transaction and escalates its locks.
+// matches the newest definition. It also paces a large transaction.
 func (s *source) beginWrite(ctx context.Context, rel *catalog.Relation) (*table, error) {
 	return s.beginWriteIn(ctx, rel, txn.KeyShare)
 }
@@ -46,8 +46,10 @@ func (s *source) beginWriteIn(ctx context.Context, rel *catalog.Relation, mode t
 		return nil, err
 	}
 	paceWrites(ctx, s.t)
-	if err := s.t.maybeEscalate(ctx, rel); err != nil {
-		return nil, err
+	if rewritesAlone(s.t, rel) && s.t.tx.Overflowed() {
+		if err := coverTable(ctx, s.t, rel); err != nil {
+			return nil, err
+		}
 	}
 	return s.e.table(ctx, s.t.Catalog(), rel)
 }

@@ -63,12 +63,47 @@ func TestTransactionMemory(t *testing.T) {
 	for range 5 {
 		c.run("INSERT INTO u SELECT (SELECT coalesce(max(id), 0) FROM u) + i FROM generate_series(1, 2000) i")
 	}
+	other.run("BEGIN; SELECT * FROM u FOR SHARE")
 	c.run("BEGIN")
-	c.refused("SELECT * FROM u FOR UPDATE", "53200")
+	c.run("SELECT * FROM u FOR SHARE")
+	other.run("ROLLBACK")
 	c.run("ROLLBACK")
 	empty("locks")
 	c.run("BEGIN; " + "UPDATE t SET x = 'z'")
 	s.StepDown()
 	c.refused("COMMIT", "40001")
 	empty("the end of leadership")
+}
+
+// TestOpenLoadsShareMemory keeps four loads of one table open, which together exceed the least transaction memory
+// of a server. None waits for another, so all must spill.
+func TestOpenLoadsShareMemory(t *testing.T) {
+	s := sqlOn(t, openSlots(t, vfs.NewMem(), testSlots, func(o *Options) { o.TxMemory = txn.NewBudget(64 << 20) }))
+	defer closeShard(t, s.Shard)
+	s.session().run("CREATE TABLE t (id serial PRIMARY KEY, x text)")
+	for range 4 {
+		c := s.session()
+		defer c.Close()
+		c.run("BEGIN; INSERT INTO t (x) SELECT repeat('x', 2000) FROM generate_series(1, 12000)")
+		if got := c.run("SELECT count(*), sum(length(x)) FROM t"); got != "12000 24000000" {
+			t.Errorf("a load reads %q of its own rows", got)
+		}
+	}
+}
+
+// TestSpillingSavesMemory grows transactions together, each to less than the files of a spill would be charged.
+func TestSpillingSavesMemory(t *testing.T) {
+	s := sqlOn(t, openSlots(t, vfs.NewMem(), testSlots, func(o *Options) { o.TxMemory = txn.NewBudget(32 << 20) }))
+	defer closeShard(t, s.Shard)
+	s.session().run("CREATE TABLE t (id serial PRIMARY KEY, x text)")
+	var grow []func()
+	for range 7 {
+		c := s.session()
+		defer c.Close()
+		c.run("BEGIN")
+		grow = append(grow, func() { c.run("INSERT INTO t (x) SELECT repeat('x', 50000) FROM generate_series(1, 10)") })
+	}
+	for i := range 8 * len(grow) {
+		grow[i%len(grow)]()
+	}
 }

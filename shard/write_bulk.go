@@ -20,7 +20,7 @@ var manyRows = threshold.Of("shard.manyRows", 64, 2, 16)
 // reports errors in the order given.
 func (s *source) insertMany(ctx context.Context, t *table, rows []types.Row) (out []types.Row, err error) {
 	if _, committed := s.e.Catalog().ByStorage(t.Rel.StorageID()); !committed && s.t.defines(t.Rel) { // nobody else can write there
-		if err := escalate(ctx, s.t, t.Rel); err != nil {
+		if err := coverTable(ctx, s.t, t.Rel); err != nil {
 			return nil, err
 		}
 	}

@@ -28,19 +28,33 @@ type Draft struct {
 type Scratch struct {
 	store  *Store // its values are references into values
 	values *valueLog
+	memory int64
 }
 
 const (
 	scratchMemTable = 8 << 20
 	// ScratchBytes is about what a Scratch takes in memory.
 	ScratchBytes = 3 * scratchMemTable
+
+	smallScratchMemTable = 1 << 20
+	// SmallScratchBytes is the same for one of OpenSmallScratch.
+	SmallScratchBytes = 3 * smallScratchMemTable
 )
 
 var scratchBatch = threshold.Of("storage.scratchBatch", 1<<20, 1<<10, 32<<10)
 
 // OpenScratch makes an empty scratch in a directory that does not exist.
 func OpenScratch(fs vfs.FS, dir string, logger *slog.Logger) (*Scratch, error) {
-	s, err := Open(Options{FS: scratchFS{fs}, Dir: dir, CacheBytes: scratchMemTable, Logger: logger, memTableBytes: scratchMemTable})
+	return openScratch(fs, dir, logger, scratchMemTable)
+}
+
+// OpenSmallScratch is OpenScratch with less memory, which makes reads slower.
+func OpenSmallScratch(fs vfs.FS, dir string, logger *slog.Logger) (*Scratch, error) {
+	return openScratch(fs, dir, logger, smallScratchMemTable)
+}
+
+func openScratch(fs vfs.FS, dir string, logger *slog.Logger, memTable int) (*Scratch, error) {
+	s, err := Open(Options{FS: scratchFS{fs}, Dir: dir, CacheBytes: int64(memTable), Logger: logger, memTableBytes: memTable})
 	if err != nil {
 		return nil, errors.Join(err, fs.RemoveAll(dir))
 	}
@@ -48,8 +62,11 @@ func OpenScratch(fs vfs.FS, dir string, logger *slog.Logger) (*Scratch, error) {
 	if err != nil {
 		return nil, errors.Join(err, s.Close(), fs.RemoveAll(dir))
 	}
-	return &Scratch{store: s, values: &valueLog{file: file}}, nil
+	return &Scratch{store: s, values: &valueLog{file: file}, memory: 3 * int64(memTable)}, nil
 }
+
+// Memory returns about how many bytes of memory the scratch takes.
+func (s *Scratch) Memory() int64 { return s.memory }
 
 // Write adds changes, and copies their bytes. Each run that ascends by key, and descends by number within a
 // key, becomes one sorted table, so changes should come in that order.

@@ -37,7 +37,7 @@ func (b *Budget) Held() int64 {
 // full tells that no transaction that holds much may take more.
 func (b *Budget) full() bool { return b != nil && b.held.Load() > b.limit }
 
-// Crowded reports that little of the budget is left, so that transactions should spill and escalate early.
+// Crowded reports that little of the budget is left, so that transactions should spill early.
 func (b *Budget) Crowded() bool { return b != nil && b.held.Load() > b.limit/4*3 }
 
 func errFull(b *Budget) *types.Error {

@@ -6,7 +6,6 @@ import (
 	"unsafe"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/storage"
 )
 
 // write is a pending change of one key. Kept is the original write timestamp of a row
@@ -179,7 +178,7 @@ func (b *buffer) memory() int64 {
 	if b.spilled == nil {
 		return b.inLog()
 	}
-	return b.inLog() + storage.ScratchBytes
+	return b.inLog() + b.spilled.files.Memory() + 8*int64(len(b.spilled.filter))
 }
 
 // rollback undoes every change from a mark on.

@@ -10,7 +10,7 @@ import (
 type cover struct{ prefix, lock string }
 
 // Cover has the lock of key, which the transaction holds alone, stand for those of all keys that
-// begin with one of the prefixes: they are given back, and no more are taken.
+// begin with one of the prefixes: those in the table are given back, and no more are taken.
 func (t *Tx) Cover(key []byte, prefixes ...[]byte) {
 	for _, p := range prefixes {
 		t.covers = append(t.covers, cover{string(p), string(key)})
@@ -72,8 +72,8 @@ func (l *Locks) drop(id ID, lock string, covered func(string) bool, marks []int)
 	var kept []grip
 	corrected := 0
 	for i, g := range held {
-		for ; corrected < len(marks) && marks[corrected] <= i; corrected++ {
-			marks[corrected] = len(kept)
+		for ; corrected < len(marks) && marks[corrected] <= i+g.after; corrected++ {
+			marks[corrected] -= i - len(kept)
 		}
 		if g.run == nil {
 			if gone := covered(g.key); gone && !g.stronger {
@@ -98,7 +98,7 @@ func (l *Locks) drop(id ID, lock string, covered func(string) bool, marks []int)
 		}
 	}
 	for ; corrected < len(marks); corrected++ {
-		marks[corrected] = len(kept)
+		marks[corrected] -= len(held) - len(kept)
 	}
 	l.mu.held[id] = kept
 	l.mu.runs = slices.DeleteFunc(l.mu.runs, func(r *run) bool {

@@ -10,8 +10,9 @@
 // is a numbered log of changes, so a savepoint or the start of a statement is just a position in it.
 //
 // [Locks] is the lock table for rows, tables and advisory locks, with PostgreSQL's modes. It finds deadlocks
-// among its own waiters; routers find those across shards. Locks exist only in memory, so a new primary takes
-// those of prepared transactions again, and open transactions fail.
+// among its own waiters; routers find those across shards. A large transaction's locks spill to files
+// too ([Overflow]). No lock is durable, so a new primary takes those of
+// prepared transactions again, and open transactions fail.
 //
 // # Invariants
 //
@@ -23,7 +24,8 @@
 // # Files
 //
 //	transactions   txn.go view.go walked.go summary.go
-//	locks          locks.go modes.go run.go cover.go settle.go session.go
+//	locks          locks.go holders.go modes.go settle.go session.go
+//	many locks     run.go cover.go overflow.go locklog.go lockfiles.go lockscan.go
 //	write buffer   buffer.go keyindex.go keyorder.go parts.go
 //	large ones     budget.go spill.go sorted.go keyfilter.go
 //

@@ -19,5 +19,11 @@ func (f *keyFilter) mayHave(key []byte) bool {
 }
 
 func (f *keyFilter) place(hash uint64) (word *uint64, bits uint64) {
-	return &f[hash>>32%uint64(len(f))], 1<<(hash&63) | 1<<(hash>>6&63) | 1<<(hash>>12&63)
+	i, bits := filterBits(hash, len(f))
+	return &f[i], bits
+}
+
+// filterBits returns the bits that stand for a hash in a Bloom filter of so many words.
+func filterBits(hash uint64, words int) (word int, bits uint64) {
+	return int(hash >> 32 % uint64(words)), 1<<(hash&63) | 1<<(hash>>6&63) | 1<<(hash>>12&63)
 }

@@ -3,6 +3,7 @@ package txn
 import (
 	"context"
 	"slices"
+	"sort"
 	"time"
 
 	"github.com/heliosdb/helios/internal/monitor/stmttrace"
@@ -48,33 +49,25 @@ type ID uint64
 type Locks struct {
 	// OnWait, if set before the first use, is called when a transaction begins to wait. It must not block.
 	OnWait func()
+	// Overflow, if set before the first use, bounds the memory of each transaction's locks.
+	Overflow Overflow
 
 	deadlockAfter time.Duration
 	budget        *Budget
 	guards        serial.Guards
 	mu            struct {
 		syncutil.Mutex
-		locks   map[string]*lock
-		runs    []*run         // keys locked many at once, see AcquireRun
-		held    map[ID][]grip  // in order of first acquisition
-		waiting map[ID]*waiter // what a transaction waits for
-		closed  error          // set by Reset: every waiter and caller gets it
-		waits   uint64         // numbers them
-		bytes   int64          // of locks and runs, about
-		share   share          // of the budget
-		owner   map[ID]ID      // of transactions and the locks of their session: Join
+		locks     map[string]*lock
+		runs      []*run         // keys locked many at once, see AcquireRun
+		overflows []*overflow    // of the transactions with many locks
+		held      map[ID][]grip  // in order of first acquisition
+		waiting   map[ID]*waiter // what a transaction waits for
+		closed    error          // set by Reset: every waiter and caller gets it
+		waits     uint64         // numbers them
+		bytes     int64          // of locks and runs, about
+		share     share          // of the budget
+		owner     map[ID]ID      // of transactions and the locks of their session: Join
 	}
-}
-
-type lock struct {
-	holders []holder
-	queue   []*waiter
-	room    [1]holder // of holders, mostly
-}
-
-type holder struct {
-	id    ID
-	modes modeSet
 }
 
 // grip is what a transaction has taken at once: a key, or those of a run from a place on, or more
@@ -85,30 +78,7 @@ type grip struct {
 	from     int
 	stronger bool
 	was      modeSet // before it became stronger
-}
-
-// modes gives what id holds; false for nothing.
-func (lk *lock) modes(id ID) (modeSet, bool) {
-	for _, h := range lk.holders {
-		if h.id == id {
-			return h.modes, true
-		}
-	}
-	return 0, false
-}
-
-func (lk *lock) set(id ID, modes modeSet) {
-	for i := range lk.holders {
-		if lk.holders[i].id == id {
-			lk.holders[i].modes = modes
-			return
-		}
-	}
-	lk.holders = append(lk.holders, holder{id, modes})
-}
-
-func (lk *lock) drop(id ID) {
-	lk.holders = slices.DeleteFunc(lk.holders, func(h holder) bool { return h.id == id })
+	after    int     // the number of the next lock in the transaction's overflow then
 }
 
 type waiter struct {
@@ -139,36 +109,64 @@ func NewLocks(deadlockAfter time.Duration, b *Budget) *Locks {
 // 55P03 (NoWait, or timeout passed; 0 means none), 40P01 when waiting would never end,
 // or the context's cause.
 func (l *Locks) Acquire(ctx context.Context, id ID, key string, mode Mode, wait Wait, timeout time.Duration) error {
+	return l.acquire(ctx, request{id: id, key: key, mode: mode, wait: wait}, timeout)
+}
+
+// request asks for a lock.
+type request struct {
+	id     ID
+	key    string
+	mode   Mode
+	wait   Wait
+	forNew bool // the lock only guards a write of the key, which implies it
+}
+
+func (l *Locks) acquire(ctx context.Context, r request, timeout time.Duration) error {
 	l.mu.Lock()
-	if err := l.mu.closed; err != nil {
-		l.mu.Unlock()
+	w, err := l.grantOrEnqueue(r)
+	l.mu.Unlock()
+	if w == nil {
 		return err
 	}
-	lk := l.lock(key)
-	if lk == nil {
-		lk = l.add(key)
-	}
-	held, holds := lk.modes(id)
-	if held.covers(mode) {
-		l.mu.Unlock()
-		return nil
-	}
-	pass := holds || wait&Pass != 0
-	if wait &^= Pass; l.free(lk, id, mode) && (pass || !lk.contended()) {
-		l.grant(lk, key, id, mode)
-		l.mu.Unlock()
-		return nil
-	}
-	if wait != Block {
-		l.mu.Unlock()
-		if wait == Skip {
-			return ErrSkipped
-		}
-		return types.Errorf("55P03", "could not obtain lock on row")
-	}
-	w := l.enqueue(lk, id, key, mode)
-	l.mu.Unlock()
 	return l.await(ctx, w, timeout)
+}
+
+// grantOrEnqueue grants or refuses a request, or returns its waiter. mu is held.
+func (l *Locks) grantOrEnqueue(r request) (*waiter, error) {
+	own := l.overflowFor(r.id, r.key, r.mode)
+	switch {
+	case l.mu.closed != nil:
+		return nil, l.mu.closed
+	case own == nil:
+	case own.unusable != nil:
+		return nil, own.unusable
+	case !r.forNew:
+		own.logged = own.logged.with(r.key)
+	}
+	lk := l.lock(r.key)
+	if lk == nil {
+		var err error
+		if lk, err = l.keepOrAdd(own, r); lk == nil {
+			return nil, err
+		}
+		if len(lk.holders) > 0 {
+			defer l.forgetUnused(r.key, lk)
+		}
+	}
+	held := lk.of(r.id).all()
+	pass := held != 0 || r.wait&Pass != 0
+	switch wait := r.wait &^ Pass; {
+	case held.covers(r.mode):
+	case l.free(lk, r.id, r.mode) && (pass || !lk.contended()):
+		l.grant(lk, r.key, r.id, r.mode)
+	case wait == Block:
+		return l.enqueue(lk, r.id, r.key, r.mode), nil
+	case wait == Skip:
+		return nil, ErrSkipped
+	default:
+		return nil, types.Errorf("55P03", "could not obtain lock on row")
+	}
+	return nil, nil
 }
 
 // await waits for the grant; it looks for a cycle once, after deadlockAfter.
@@ -220,7 +218,7 @@ func (l *Locks) free(lk *lock, id ID, mode Mode) bool {
 func (l *Locks) grant(lk *lock, key string, id ID, mode Mode) {
 	have, holds := lk.modes(id)
 	if !have.covers(mode) {
-		l.mu.held[id] = append(l.mu.held[id], grip{key: key, stronger: holds, was: have})
+		l.mu.held[id] = append(l.mu.held[id], grip{key: key, stronger: holds, was: have, after: l.overflowOf(id).next()})
 		lk.set(id, have.with(mode))
 	}
 }
@@ -239,6 +237,23 @@ func (l *Locks) lock(key string) *lock {
 		}
 	}
 	return nil
+}
+
+// peek is lock for callers that change nothing, and also finds a key in an overflow. An overflow that cannot be
+// read counts as holding the key. mu is held.
+func (l *Locks) peek(key string) *lock {
+	if lk := l.lock(key); lk != nil {
+		return lk
+	}
+	holders, _ := l.findOverflowed(key, nil)
+	if holders == nil {
+		return nil
+	}
+	lk := new(lock)
+	for _, h := range holders {
+		lk.holder(h.in.id).overflowed = h.modes
+	}
+	return lk
 }
 
 func (l *Locks) add(key string) *lock {
@@ -305,17 +320,31 @@ func (l *Locks) wake(key string, lk *lock) {
 		w.ready <- nil
 	}
 	lk.queue = rest
-	if len(lk.queue) == 0 && len(lk.holders) == 0 {
-		delete(l.mu.locks, key)
-		l.grow(-lockBytes - int64(len(key)))
+	l.forgetUnused(key, lk)
+}
+
+func (l *Locks) forgetUnused(key string, lk *lock) {
+	if !lk.unused() {
+		return
 	}
+	for _, h := range lk.holders {
+		delete(l.overflowOf(h.id).listed, key)
+	}
+	delete(l.mu.locks, key)
+	l.grow(-lockBytes - int64(len(key)))
 }
 
 // Mark is a point in a transaction's row of locks, for ReleaseSince.
 func (l *Locks) Mark(id ID) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return len(l.mu.held[id])
+	return len(l.mu.held[id]) + l.overflowOf(id).next()
+}
+
+// gripsBefore returns how many of a transaction's grips precede a mark. The rest of the mark is a number in its
+// overflow.
+func gripsBefore(held []grip, mark int) int {
+	return sort.Search(len(held), func(i int) bool { return i+held[i].after >= mark })
 }
 
 // ReleaseSince gives back the locks, and the strength of locks, taken after mark, as ROLLBACK TO
@@ -324,7 +353,8 @@ func (l *Locks) ReleaseSince(id ID, mark int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	held := l.mu.held[id]
-	for _, g := range slices.Backward(held[min(mark, len(held)):]) {
+	kept := gripsBefore(held, mark)
+	for _, g := range slices.Backward(held[kept:]) {
 		switch {
 		case g.run != nil:
 			l.cut(g.run, g.from)
@@ -337,8 +367,13 @@ func (l *Locks) ReleaseSince(id ID, mark int) {
 	if mark == 0 {
 		delete(l.mu.held, id)
 		delete(l.mu.owner, id)
-	} else if mark < len(held) {
-		l.mu.held[id] = held[:mark:mark]
+	} else if kept < len(held) {
+		l.mu.held[id] = held[:kept:kept]
+	}
+	if o := l.overflowOf(id); o != nil && mark == 0 {
+		l.endOverflow(o)
+	} else if o != nil {
+		l.cutOverflow(o, mark-kept)
 	}
 }
 
@@ -346,10 +381,16 @@ func (l *Locks) ReleaseSince(id ID, mark int) {
 func (l *Locks) releaseLast(id ID, key string, mark int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	held := l.mu.held[id]
-	if last := len(held) - 1; last >= mark && held[last] == (grip{key: key}) {
-		l.mu.held[id] = held[:last]
-		l.release(id, key)
+	held, o := l.mu.held[id], l.overflowOf(id)
+	switch last, next := len(held)-1, o.next(); {
+	case last+next < mark:
+	case last >= 0 && held[last].after == next:
+		if held[last] == (grip{key: key, after: next}) {
+			l.mu.held[id] = held[:last]
+			l.release(id, key)
+		}
+	case next > o.first && string(o.log.key(next-o.first-1)) == key:
+		l.cutOverflow(o, next-1)
 	}
 }
 
@@ -408,7 +449,7 @@ func (l *Locks) ReleaseWhere(id ID, match func(key string) bool) {
 func (l *Locks) HeldByOther(id ID, key string, mode Mode) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	lk := l.lock(key)
+	lk := l.peek(key)
 	return lk != nil && !l.free(lk, id, mode)
 }
 
@@ -416,7 +457,7 @@ func (l *Locks) HeldByOther(id ID, key string, mode Mode) bool {
 func (l *Locks) SharedByOthers(id ID, key []byte) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	lk := l.lock(string(key))
+	lk := l.peek(string(key))
 	return lk != nil && !l.free(lk, id, Update) && l.free(lk, id, Share)
 }
 
@@ -424,7 +465,7 @@ func (l *Locks) SharedByOthers(id ID, key []byte) bool {
 func (l *Locks) Holders(key string) []ID {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	lk := l.lock(key)
+	lk := l.peek(key)
 	if lk == nil {
 		return nil
 	}
@@ -475,7 +516,12 @@ func (l *Locks) Reset(err error) {
 		}
 	}
 	clear(l.mu.locks)
-	l.mu.runs = nil
+	for _, o := range l.mu.overflows {
+		if o.files != nil {
+			l.Overflow.Discard(o.files.files)
+		}
+	}
+	l.mu.runs, l.mu.overflows = nil, nil
 	clear(l.mu.held)
 	clear(l.mu.waiting)
 	clear(l.mu.owner)

@@ -1,9 +1,7 @@
 package txn
 
 import (
-	"cmp"
 	"errors"
-	"slices"
 
 	"github.com/heliosdb/helios/storage"
 )
@@ -12,9 +10,9 @@ import (
 // order, in batches of about so many bytes: those of a transaction that memory cannot hold.
 // The locks between come with them, as Batch gives them. Nothing may be written meanwhile.
 func (t *Tx) Parts(lo, hi []byte, bytes int, each func(*storage.Batch) error) (err error) {
-	locks := t.lockedKeys(lo, hi)
+	locks := t.scanLocks(lo, hi)
 	own := t.buf.own(lo, hi, false, now)
-	defer func() { err = errors.Join(err, own.close()) }()
+	defer func() { err = errors.Join(err, own.close(), locks.close()) }()
 	b := new(storage.Batch)
 	full := func() error {
 		if b.Size() < bytes {
@@ -27,11 +25,16 @@ func (t *Tx) Parts(lo, hi []byte, bytes int, each func(*storage.Batch) error) (e
 	}
 	for !own.empty() {
 		w := own.next()
-		for len(locks) > 0 && locks[0].key <= w.key {
-			if locks[0].key < w.key || locks[0].mode < Update {
-				b.Lock([]byte(locks[0].key), uint8(locks[0].mode))
+		for ; locks.key != nil && string(locks.key) < w.key; locks.next() {
+			b.Lock(locks.key, uint8(locks.mode))
+			if err := full(); err != nil {
+				return err
 			}
-			locks = locks[1:]
+		}
+		for ; locks.key != nil && string(locks.key) == w.key; locks.next() {
+			if locks.mode < Update { // in the same batch as its write
+				b.Lock(locks.key, uint8(locks.mode))
+			}
 		}
 		w.add(b, []byte(w.key))
 		if err := full(); err != nil {
@@ -41,8 +44,8 @@ func (t *Tx) Parts(lo, hi []byte, bytes int, each func(*storage.Batch) error) (e
 	if err := own.err(); err != nil {
 		return err
 	}
-	for _, l := range locks {
-		b.Lock([]byte(l.key), uint8(l.mode))
+	for ; locks.key != nil; locks.next() {
+		b.Lock(locks.key, uint8(locks.mode))
 		if err := full(); err != nil {
 			return err
 		}
@@ -51,21 +54,4 @@ func (t *Tx) Parts(lo, hi []byte, bytes int, each func(*storage.Batch) error) (e
 		return nil
 	}
 	return each(b)
-}
-
-type lockedKey struct {
-	key  string
-	mode Mode
-}
-
-// lockedKeys are the keys of a range that the transaction has locked, in order.
-func (t *Tx) lockedKeys(lo, hi []byte) []lockedKey {
-	var out []lockedKey
-	for key, mode := range t.locks.Of(t.ID) {
-		if key >= string(lo) && (hi == nil || key < string(hi)) {
-			out = append(out, lockedKey{key, mode})
-		}
-	}
-	slices.SortFunc(out, func(a, b lockedKey) int { return cmp.Compare(a.key, b.key) })
-	return out
 }

@@ -33,8 +33,8 @@ func (r *run) meets(keys []string) bool {
 }
 
 // AcquireRun locks ascending keys for id alone if that needs neither a wait nor a run that
-// lies across another of id's, as the batches of a load in no order would; false means that
-// nothing was done. The table keeps the keys.
+// lies across another of id's, as the batches of a load in no order would, and id has not too
+// many; false means that nothing was locked. The table keeps the keys.
 func (l *Locks) AcquireRun(id ID, keys []string) (bool, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -43,6 +43,13 @@ func (l *Locks) AcquireRun(id ID, keys []string) (bool, error) {
 	}
 	if len(keys) == 0 {
 		return true, nil
+	}
+	if l.overflowOf(id) != nil {
+		return false, nil
+	}
+	if l.hasMany(id, len(keys)) {
+		l.beginOverflow(id)
+		return false, nil
 	}
 	at := slices.IndexFunc(l.mu.runs, func(r *run) bool { return r.id == id && r.keys[len(r.keys)-1] < keys[0] })
 	scattered := at < 0 && slices.ContainsFunc(l.mu.runs, func(r *run) bool { return r.id == id && r.meets(keys) })
@@ -79,6 +86,9 @@ func (l *Locks) anyHeld(keys []string) bool {
 			}
 		}
 	} else if slices.ContainsFunc(keys, func(key string) bool { return l.mu.locks[key] != nil }) {
+		return true
+	}
+	if len(l.mu.overflows) > 0 && slices.ContainsFunc(keys, func(key string) bool { return l.peek(key) != nil }) {
 		return true
 	}
 	return slices.ContainsFunc(l.mu.runs, func(r *run) bool {

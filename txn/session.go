@@ -63,14 +63,14 @@ type Held struct {
 }
 
 // List gives all locks and waits in order of their keys, of a run only those that others
-// have asked for and the first.
+// have asked for and the first, and of an overflow those that have a lock in the table.
 func (l *Locks) List() []Held {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var out []Held
 	for key, lk := range l.mu.locks {
 		for _, h := range lk.holders {
-			for mode := range h.modes.all() {
+			for mode := range h.all().all() {
 				out = append(out, Held{ID: h.id, Key: key, Mode: mode, Granted: true})
 			}
 		}

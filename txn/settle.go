@@ -25,7 +25,7 @@ func (l *Locks) Settle(ctx context.Context, id ID, key string, timeout time.Dura
 	lk := l.mu.locks[key]
 	holds := false
 	if lk != nil {
-		_, holds = lk.modes(id) // not if a savepoint has taken the lock back
+		holds = lk.of(id).all() != 0 // not if a savepoint has taken the lock back
 	}
 	if !holds || l.free(lk, id, settled) {
 		l.mu.Unlock()
@@ -40,7 +40,7 @@ func (l *Locks) Settle(ctx context.Context, id ID, key string, timeout time.Dura
 func (l *Locks) enqueue(lk *lock, id ID, key string, mode Mode) *waiter {
 	l.mu.waits++
 	w := &waiter{id: id, key: key, mode: mode, n: l.mu.waits, since: time.Now(), ready: make(chan error, 1)}
-	if _, holds := lk.modes(id); holds && mode != settled { // an upgrade goes first: it blocks everyone behind it anyway
+	if lk.of(id).all() != 0 && mode != settled { // an upgrade goes first: it blocks everyone behind it anyway
 		lk.queue = append([]*waiter{w}, lk.queue...)
 	} else {
 		lk.queue = append(lk.queue, w)
@@ -56,14 +56,14 @@ func (l *Locks) bars(lk *lock, i int, id ID, mode Mode) bool {
 		return false
 	}
 	if mode != settled {
-		return conflicts[mode]&h.modes != 0
+		return conflicts[mode]&h.all() != 0
 	}
 	for _, later := range lk.holders[i+1:] {
 		if later.id == id {
 			return true
 		}
 	}
-	return h.modes != 1<<KeyShare
+	return h.all() != 1<<KeyShare
 }
 
 // contended tells whether somebody waits to hold the lock.

@@ -10,9 +10,7 @@ import (
 // spilled are the older changes of a buffer that has no room for all: the same log, by number,
 // in files. What was undone stays there and is not seen.
 type spilled struct {
-	files  *storage.Scratch
-	undone []span          // ascending; a new slice at each change
-	end    int             // the number behind its last change; files of a failed write may have more
+	draftFiles
 	failed error           // the write that failed: there is no other
 	kinds  map[string]keys // by the first bytes of keys: loads ask for what is behind all of a table
 	filter *keyFilter
@@ -20,11 +18,26 @@ type spilled struct {
 	bytes  int64
 }
 
+// draftFiles are numbered changes in files, of which some were undone.
+type draftFiles struct {
+	files  *storage.Scratch
+	undone []span // ascending; a new slice at each change
+	end    int    // the number behind its last change; files of a failed write may have more
+}
+
 // span is the changes from a number to before another.
 type span struct{ from, to int }
 
 // keys is a range of them, both ends included.
 type keys struct{ least, most string }
+
+// with returns the range, which may be empty, extended to a key.
+func (k keys) with(key string) keys {
+	if k.most == "" {
+		return keys{key, key}
+	}
+	return keys{min(k.least, key), max(k.most, key)}
+}
 
 // kindBytes is how many bytes of a key name its table or index.
 const kindBytes = 5
@@ -35,7 +48,7 @@ func kindOf(key string) string { return key[:min(kindBytes, len(key))] }
 const now = math.MaxInt
 
 // sees tells of which changes a reader at a mark knows. It may be asked while others are undone.
-func (s *spilled) sees(mark int) func(int) bool {
+func (s *draftFiles) sees(mark int) func(int) bool {
 	undone, mark := s.undone, min(mark, s.end)
 	return func(n int) bool {
 		i := sort.Search(len(undone), func(i int) bool { return undone[i].to > n })
@@ -44,7 +57,7 @@ func (s *spilled) sees(mark int) func(int) bool {
 }
 
 // undo takes back the changes from a number to before another, which is above all.
-func (s *spilled) undo(from, to int) {
+func (s *draftFiles) undo(from, to int) {
 	i := sort.Search(len(s.undone), func(i int) bool { return s.undone[i].to >= from })
 	if i < len(s.undone) {
 		from = min(from, s.undone[i].from)
@@ -97,11 +110,7 @@ func (s *spilled) take(b *buffer) error {
 // noteKey extends the range of a key's kind to it.
 func (s *spilled) noteKey(key string) {
 	kind := kindOf(key)
-	k, ok := s.kinds[kind]
-	if !ok {
-		k.least = key
-	}
-	if k.least, k.most = min(k.least, key), max(k.most, key); !ok || k != s.kinds[kind] {
+	if k := s.kinds[kind].with(key); k != s.kinds[kind] {
 		s.kinds[kind] = k
 	}
 }
@@ -113,7 +122,7 @@ func (b *buffer) spill(open func() (*storage.Scratch, error)) error {
 		if err != nil {
 			return err
 		}
-		b.spilled = &spilled{files: files, kinds: map[string]keys{}, filter: new(keyFilter)}
+		b.spilled = &spilled{draftFiles: draftFiles{files: files}, kinds: map[string]keys{}, filter: new(keyFilter)}
 	}
 	if err := b.spilled.take(b); err != nil {
 		return err

@@ -163,7 +163,7 @@ func (t *Tx) holds(locks int) error {
 }
 
 // LockNew locks the keys of many rows of one table to be written anew, in ascending order and
-// each once. The transaction keeps the slice.
+// each once. The transaction keeps the slice. Once it is prepared, it may hold only those that it has written.
 func (t *Tx) LockNew(ctx context.Context, keys []string) error {
 	if len(keys) > 0 && t.covered(keys[0]) {
 		return nil
@@ -175,7 +175,7 @@ func (t *Tx) LockNew(ctx context.Context, keys []string) error {
 		return err
 	}
 	for _, key := range keys {
-		if err := t.locks.Acquire(ctx, t.ID, key, Update, Block, t.lockTimeout); err != nil {
+		if err := t.locks.acquire(ctx, request{id: t.ID, key: key, mode: Update, forNew: true}, t.lockTimeout); err != nil {
 			return err
 		}
 	}
@@ -266,14 +266,18 @@ func (t *Tx) set(key []byte, w write) error {
 }
 
 // spillLeast is what it takes for writes to go to files because of others' memory.
-var spillLeast = threshold.Of[int64]("txn.spillLeast", storage.ScratchBytes, 1<<10, 8<<10)
+var spillLeast = threshold.Of[int64]("txn.spillLeast", storage.SmallScratchBytes, 1<<10, 8<<10)
 
 // fits holds that the writes are within what a transaction may keep in memory.
 func (t *Tx) fits() error {
 	size := t.buf.inLog()
 	large := t.maxBytes > 0 && size > t.maxBytes
+	least := spillLeast
+	if t.buf.spilled == nil { // the first spill must also save the memory of its files and their filter
+		least *= 2
+	}
 	switch {
-	case t.spill != nil && (large || size > spillLeast && t.locks.budget.Crowded()):
+	case t.spill != nil && (large || size > least && t.locks.budget.Crowded()):
 		if err := t.buf.spill(t.spill); err != nil {
 			return err
 		}
