@@ -1,12 +1,13 @@
 package node
 
 import (
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -77,7 +78,8 @@ func (d *regionalRows) recall(t *testing.T, query []float32, result string, keep
 // TestFilteredRecallProperty holds the default recall target from the first search on, over workloads,
 // metrics and both placements: for filters and policies that keep a region away from the query or a tenant
 // that is everywhere, on primaries and on standbys. It also holds it for the orders that those searches
-// have built, after rows have changed their tenants or gone, and in a branch.
+// have built: after rows have changed their tenants or gone, at a snapshot from before, on standbys, after a
+// move, after a restart and in a branch.
 func TestFilteredRecallProperty(t *testing.T) {
 	const workloads = 12
 	for seed := range workloads {
@@ -114,29 +116,13 @@ func filteredRecall(t *testing.T, seed int) {
 		CREATE POLICY p ON v USING (region IN (SELECT region FROM member WHERE person = current_setting('app.person')::int)); ANALYZE`, rowRegions-1))
 	awaitSelected(t, conn, "SELECT count(*) FROM helios.vector_indexes WHERE state = 'ready'", fmt.Sprint(2*shards))
 
-	tenantOf := func(id int) int { return id % rowTenants }
-	// measure runs each query with a filter that has its number n.
-	measure := func(what, text string, inRegion bool) {
-		var got recall.Estimate
-		for i, q := range d.Queries {
-			n := i % rowTenants
-			keeps := func(id int) bool { return tenantOf(id) == n }
-			if inRegion {
-				n = (d.regionOf(q) + 1 + i%(rowRegions-1)) % rowRegions
-				keeps = func(id int) bool { return d.regions[id] == n }
-			}
-			got.Add(d.recall(t, q, selected(conn, fmt.Sprintf(text+" ORDER BY e %s '%s' LIMIT 10", n, op, vectorText(q))), keeps))
-		}
-		t.Logf("%s: %.3f", what, got.Mean())
-		if _, high := got.Interval(); high < 0.95 {
-			t.Errorf("%v by %s, placed by vector %v, %s: recall %.3f", load, d.metric, placed, what, got.Mean())
-		}
-	}
+	r := &recallRun{regionalRows: d, p: p, op: op, about: fmt.Sprintf("%v by %s, placed by vector %v", load, d.metric, placed)}
+	r.tenantOf = func(id int) int { return id % rowTenants }
 	all := func(from string) {
-		measure(from+", region", "SELECT id FROM v WHERE region = %d", true)
-		measure(from+", tenant", "SELECT id FROM v WHERE tenant = %d", false)
+		r.measure(conn, from+", region", "SELECT id FROM v WHERE region = %d", true)
+		r.measure(conn, from+", tenant", searchByTenant, false)
 		mustExec(t, conn, "SET ROLE reader")
-		measure(from+", policy", "SET app.person = %d; SELECT id FROM v", true)
+		r.measure(conn, from+", policy", "SET app.person = %d; SELECT id FROM v", true)
 		mustExec(t, conn, "RESET ROLE")
 	}
 	all("primaries")
@@ -146,26 +132,103 @@ func filteredRecall(t *testing.T, seed int) {
 	if standbys, primaries := scans["s1b"]+scans["s2b"]+scans["s3b"], scans["s1a"]+scans["s2a"]+scans["s3a"]; 3*standbys < primaries {
 		t.Errorf("the nodes have run %v scans", scans)
 	}
+	r.throughChanges(p.connect(p.front.addr), conn)
+}
 
-	mustExec(t, conn, "RESET ALL")
-	const byTenant = "SELECT id FROM v WHERE tenant = %d"
-	awaitOrdered := func() {
-		search := fmt.Sprintf("EXPLAIN ANALYZE "+byTenant+" ORDER BY e %s '%s' LIMIT 10", 0, op, vectorText(d.Queries[0]))
-		for deadline := time.Now().Add(2 * time.Minute); !strings.Contains(selected(conn, search), "in the order of"); time.Sleep(5 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatalf("no order serves the search: %s", selected(conn, search))
+const searchByTenant = "SELECT id FROM v WHERE tenant = %d"
+
+// recallRun measures searches of regionalRows on a cluster of pairs.
+type recallRun struct {
+	*regionalRows
+	p         *pair
+	op, about string
+	tenantOf  func(id int) int // -1 for a deleted row
+}
+
+func (r *recallRun) search(text string, n int, q []float32) string {
+	return fmt.Sprintf(text+" ORDER BY e %s '%s' LIMIT 10", n, r.op, vectorText(q))
+}
+
+// measure runs each query with a filter that has the number of a region or a tenant.
+func (r *recallRun) measure(conn *pgx.Conn, what, text string, inRegion bool) {
+	var got recall.Estimate
+	for i, q := range r.Queries {
+		n := i % rowTenants
+		keeps := func(id int) bool { return r.tenantOf(id) == n }
+		if inRegion {
+			n = (r.regionOf(q) + 1 + i%(rowRegions-1)) % rowRegions
+			keeps = func(id int) bool { return r.regions[id] == n }
+		}
+		got.Add(r.recall(r.p.t, q, selected(conn, r.search(text, n, q)), keeps))
+	}
+	r.p.t.Logf("%s: %.3f", what, got.Mean())
+	if _, high := got.Interval(); high < 0.95 {
+		r.p.t.Errorf("%s, %s: recall %.3f", r.about, what, got.Mean())
+	}
+}
+
+// awaitOrders searches until some nodes have the tenants' order. An index that is too small for lists gets none.
+func (r *recallRun) awaitOrders(conn *pgx.Conn, nodes ...string) {
+	n := 0
+	eventually(r.p.t, "the orders", func() error {
+		n++
+		selected(conn, r.search(searchByTenant, n%rowTenants, r.Rows[n*997%len(r.Rows)]))
+		for _, id := range nodes {
+			if all := r.p.nodes[id].shard.VectorIndexes(); len(all) == 0 || !all[0].Ready || all[0].Lists > 0 && all[0].OrderedBy != "v_tenant_idx" {
+				return fmt.Errorf("%s has %+v", id, all)
 			}
 		}
-	}
-	awaitOrdered()
+		return nil
+	})
+}
+
+// measureOrdered measures the tenants' searches once an order serves the session.
+func (r *recallRun) measureOrdered(conn *pgx.Conn, what string) {
+	eventually(r.p.t, "an order for "+what, func() error {
+		if plan := selected(conn, "EXPLAIN ANALYZE "+r.search(searchByTenant, 0, r.Queries[0])); !strings.Contains(plan, "in the order of") {
+			return errors.New(plan)
+		}
+		return nil
+	})
+	r.measure(conn, what, searchByTenant, false)
+}
+
+// throughChanges measures the orders after each kind of change. The second session spreads its reads over all nodes.
+func (r *recallRun) throughChanges(conn, balanced *pgx.Conn) {
+	t, p := r.p.t, r.p
+	r.awaitOrders(balanced, slices.Collect(maps.Keys(p.nodes))...)
 	awaitSelected(t, conn, "SELECT count(*) > 0 FROM helios.vector_orders WHERE ordered_by = 'v_tenant_idx' AND memory_bytes > 0", "t")
-	mustExec(t, conn, fmt.Sprintf("UPDATE v SET tenant = (tenant + 1) %% %d WHERE id %% 7 = 0; DELETE FROM v WHERE id %% 7 = 1", rowTenants))
-	tenantOf = func(id int) int { return []int{(id + 1) % rowTenants, -1, id % rowTenants}[min(id%7, 2)] }
-	measure("changed tenants", byTenant, false)
+	old := p.connect(p.front.addr)
+	mustExec(t, old, "UPDATE v SET region = region WHERE id % 100 = 0") // its snapshot is then above the builds
+	mustExec(t, old, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM v")
+	mustExec(t, balanced, fmt.Sprintf("UPDATE v SET tenant = (tenant + 1) %% %d WHERE id %% 7 = 0; DELETE FROM v WHERE id %% 7 = 1", rowTenants))
+	r.measureOrdered(old, "an old snapshot")
+	mustExec(t, old, "COMMIT")
+
+	r.tenantOf = func(id int) int { return []int{(id + 1) % rowTenants, -1, id % rowTenants}[min(id%7, 2)] }
+	r.measureOrdered(conn, "changed tenants")
+	p.awaitSpread(balanced, 2, "SELECT count(*) FROM v WHERE id % 7 = 1", "0", "s1a:1 s1b:1 s2a:1 s2b:1 s3a:1 s3b:1")
+	if scans := p.scansDuring(func() { r.measureOrdered(balanced, "changed tenants, balanced") }); scans["s1b"]+scans["s2b"]+scans["s3b"] == 0 {
+		t.Errorf("the nodes have run %v scans", scans)
+	}
+
+	before := p.nodes["s1a"].shard.VectorIndexes()[0].Rows
+	runJob(t, conn, "set_weight(1, 200)")
+	if r.measureOrdered(conn, "a move"); p.nodes["s1a"].shard.VectorIndexes()[0].Rows <= before {
+		t.Errorf("no rows have joined the %d of the first shard", before)
+	}
+
+	p.kill("s1b")
+	p.start("s1b", func(o *memberOptions) { o.shard = 1 })
+	p.switchTo("s1b", conn)
+	r.measure(conn, "a restart", searchByTenant, false)
+	r.awaitOrders(conn, "s1b")
+	r.measureOrdered(conn, "a restart, rebuilt")
+
 	conn = createBranch(t, conn, "dev")
 	mustExec(t, conn, "REINDEX INDEX v_e_idx") // a branch inherits it unbuilt
-	awaitOrdered()
+	r.measureOrdered(conn, "a branch")
 	mustExec(t, conn, "UPDATE v SET tenant = id % 20 WHERE id % 7 = 0")
-	tenantOf = func(id int) int { return []int{id % rowTenants, -1, id % rowTenants}[min(id%7, 2)] }
-	measure("a branch", byTenant, false)
+	r.tenantOf = func(id int) int { return []int{id % rowTenants, -1, id % rowTenants}[min(id%7, 2)] }
+	r.measureOrdered(conn, "changed tenants in a branch")
 }

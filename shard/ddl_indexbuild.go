@@ -228,17 +228,22 @@ type sortFile struct {
 // files.
 func newSorter(s *Shard, of int) *extsort.Sorter {
 	return extsort.New(min(sortRunBytes, int(s.opts.TxSpillBytes))/of, func() (extsort.File, error) {
-		fs := s.opts.FS
-		path := fs.PathJoin(s.opts.Dir, spillDir, strconv.FormatUint(s.txids.Add(1), 10))
-		if err := fs.MkdirAll(fs.PathDir(path), 0o700); err != nil {
-			return nil, err
-		}
-		f, err := fs.Create(path, vfs.WriteCategoryUnspecified)
+		f, err := sortFile{s: s}.create()
 		if err != nil {
 			return nil, err
 		}
-		return sortFile{f, s, path}, nil
+		return f, nil
 	})
+}
+
+// create returns a new file of the same shard.
+func (f sortFile) create() (_ sortFile, err error) {
+	fs := f.s.opts.FS
+	f.path = fs.PathJoin(f.s.opts.Dir, spillDir, strconv.FormatUint(f.s.txids.Add(1), 10))
+	if err = fs.MkdirAll(fs.PathDir(f.path), 0o700); err == nil {
+		f.File, err = fs.Create(f.path, vfs.WriteCategoryUnspecified)
+	}
+	return f, err
 }
 
 func (f sortFile) Write(p []byte) (int, error) {

@@ -47,7 +47,6 @@ type vectorSearch struct {
 	fetched    int    // rows read from the store
 	rejected   int    // rows rejected by the filter
 	ordered    orderedSearch
-	narrowing  narrowing
 	own        *ownRows // nil unless the transaction has written many rows
 	loaded     loadedRows
 	unasked    []preparedKey   // written by prepared transactions whose outcome the search has not looked up
@@ -130,7 +129,7 @@ func (n *vectorSearch) reasonToScan(ctx context.Context, env *exec.Env, at uint6
 	if n.ordered.selection != nil && n.s.m.reads == nil { // a scan of few rows keeps a serializable read set small
 		return "", nil
 	}
-	few, err := n.filterIsSelective(ctx, env)
+	few, err := n.filterIsSelective(ctx)
 	if !few || n.minMatches > n.k {
 		n.demandOrder()
 	}
@@ -251,12 +250,11 @@ func (n *vectorSearch) search(ctx context.Context, ix *vecindex.Index, at uint64
 	}
 	if n.n.Filter != nil { // otherwise only the final hits are read
 		q.Accept = func(key string, _ []float32) (bool, error) { return n.accept(vecindex.Hit{Key: key}) }
-		q.Narrow = n.narrower(ctx)
 	}
 	q.Skip = func(key string) bool {
 		return !n.units.has(unitOfKey(key)) || len(own) > 0 && own[key] || n.own.has(key)
 	}
-	found, err := n.find(q, own)
+	found, err := n.find(ctx, q, own)
 	n.s.r.snap.Met(hlc.Timestamp(found.Newer))
 	if n.ordered.selection == nil && (err == nil || errors.Is(err, vecindex.ErrMany)) {
 		err = cmp.Or(n.sweepFilter(ctx, q), err)
@@ -281,7 +279,7 @@ func (n *vectorSearch) search(ctx context.Context, ix *vecindex.Index, at uint64
 	if notes := n.s.t.searches; notes != nil {
 		*notes = append(*notes, n.describe(found.Stats))
 	}
-	if q.Refusals > 0 && n.narrowing.keys == 0 {
+	if q.Refusals > 0 {
 		n.s.t.reportRejected(shardproto.RefusedAt(found.Refused))
 	}
 	n.countScans(len(out))
@@ -353,9 +351,6 @@ func (n *vectorSearch) describe(st vecindex.Stats) string {
 	}
 	if st.Read > 0 {
 		read = fmt.Sprintf(" lists read=%d", st.Read)
-	}
-	if n.narrowing.keys > 0 {
-		read += fmt.Sprintf(" filter keys=%d", n.narrowing.keys)
 	}
 	return fmt.Sprintf("Vector Index %s: lists=%d/%d codes=%d rows compared=%d rows read=%d%s, stopped: %s",
 		n.x.Name, st.Lists, n.view.Lists(), st.Codes, st.Compared, n.fetched, read, stopped)

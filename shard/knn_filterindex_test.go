@@ -38,6 +38,7 @@ func TestFilterIndexNarrowsSearch(t *testing.T) {
 	}
 	unindexed := reads("plain = %d")
 	for _, filter := range []string{"tenant = %d", "tags @> ARRAY[%d]", "tenant IN (%d, 19) AND id %% 3 > 0"} {
+		s.awaitOrdered(search(filter, 18))
 		got := reads(filter)
 		if t.Log(filter, got, unindexed); 3*got > unindexed {
 			t.Errorf("%s reads %d rows, and %d without an index", filter, got, unindexed)

@@ -27,9 +27,6 @@ type filterSweep struct {
 // part of the table once searches have wasted enough reads.
 func (n *vectorSearch) sweepFilter(ctx context.Context, q vecindex.Query) error {
 	wasted := min(n.fetched, n.rejected)
-	if n.narrowing.keys == 0 {
-		wasted += n.narrowing.spent / entriesPerRead
-	}
 	return n.view.Sweep(q.Memo, q.At, wasted, func(from string, rows int) (string, func(string) (bool, bool), error) {
 		var attrs []int
 		plan.Walk(n.n.Filter, func(e plan.Expr) bool {

@@ -11,6 +11,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/extsort"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/vecstore"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
@@ -71,6 +72,8 @@ func (s vectorHost) MayStoreLists() bool { return s.opts.StoredLists == nil || s
 func (s vectorHost) MayStoreBlocks() bool { return s.opts.ListBlocks == nil || s.opts.ListBlocks() }
 
 func (s vectorHost) NewSorter() *extsort.Sorter { return newSorter(s.Shard, 1) }
+
+func (s vectorHost) CreateTemp() (vecstore.TempFile, error) { return sortFile{s: s.Shard}.create() }
 
 func (s vectorHost) SpareBytes() int64 { return s.space.spare() }
 

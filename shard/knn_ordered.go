@@ -15,12 +15,14 @@ import (
 
 // orderedSearch is the part of a vectorSearch that scans the codes of its filter's matches, and visits no list.
 // A filter that one B-tree serves is some ranges of the order by that B-tree. For any other that indexes serve,
-// it collects the matches' keys, and looks each up in the order of row keys.
+// and beyond the limit of orders, it collects the matches' keys, and looks each up in the order of row keys.
 type orderedSearch struct {
 	paths     []*plan.Access
 	by        *tablecodec.Index   // nil for the order of row keys
 	selection *vecindex.Selection // nil unless an order serves the search
+	matches   int                 // about how many rows that has
 	uncertain []string            // keys that the order may lack
+	onTrial   bool                // paths is a B-tree's, and the scan's inverted index may have fewer matches
 	wanted    bool                // there is no such order, and it might serve the search
 }
 
@@ -29,6 +31,9 @@ var (
 	flatRowsMin = threshold.Of("shard.flatRowsMin", 4096, 16, 1<<10)
 	// flatLookupsMin is the number of rows that a scan of codes may always look up.
 	flatLookupsMin = threshold.Of("shard.flatLookupsMin", 2000, 16, 256)
+	// trialPerHit is how many rows for each hit a search looks up in a B-tree's order, before it counts whether an
+	// inverted index on another condition has fewer matches.
+	trialPerHit = threshold.Of("shard.trialPerHit", 12, 1, 4)
 )
 
 // wordsPerHit is how many words of codes a scan gets through while a search of the lists tests the candidates for
@@ -44,10 +49,26 @@ func (n *vectorSearch) flatRowsMax() int {
 
 // selectOrdered sets n.ordered.selection if an order serves the search, and its filter has few enough matches.
 func (n *vectorSearch) selectOrdered(ctx context.Context, env *exec.Env) error {
-	o := &n.ordered
-	if o.paths = n.matchPaths(); len(o.paths) == 0 || n.k == allRows || !n.by.Filtered {
+	paths := n.matchPaths()
+	if len(paths) == 0 || n.k == allRows || !n.by.Filtered {
 		return nil
 	}
+	if btree := n.by.Matches; btree != nil && btree != paths[0] {
+		fewTerms, err := n.matchesFewer(ctx, trialPerHit*n.k)
+		if !fewTerms && err == nil {
+			err = n.selectBy(ctx, env, []*plan.Access{btree})
+		}
+		if n.ordered.onTrial = n.ordered.selection != nil; n.ordered.onTrial || n.ordered.wanted || err != nil {
+			return err
+		}
+	}
+	return n.selectBy(ctx, env, paths)
+}
+
+// selectBy is selectOrdered for some access paths that together find all matches.
+func (n *vectorSearch) selectBy(ctx context.Context, env *exec.Env, paths []*plan.Access) error {
+	o := &n.ordered
+	*o = orderedSearch{paths: paths}
 	byRanges := len(o.paths) == 1 && !o.paths[0].Inverted()
 	if byRanges {
 		if narrows, err := exec.Narrows(ctx, env, o.paths[0]); !narrows || err != nil {
@@ -55,6 +76,9 @@ func (n *vectorSearch) selectOrdered(ctx context.Context, env *exec.Env) error {
 		}
 		if o.by = n.t.Index(o.paths[0].Index.OID); o.by == nil && o.paths[0].Index.OID != n.t.Rel.PrimaryKey.OID {
 			return nil
+		}
+		if !n.s.e.vectors.MayOrder(n.x, o.by) {
+			o.by, byRanges = nil, false
 		}
 	}
 	order, ok := n.s.e.vectors.Order(n.t.Table, n.x, o.by, n.s.r.snap.Time())
@@ -71,7 +95,10 @@ func (n *vectorSearch) selectOrdered(ctx context.Context, env *exec.Env) error {
 		return err
 	}
 	if selection := order.Select(ranges); selection.Rows <= n.flatRowsMax() {
-		o.selection, o.uncertain = selection, order.Uncertain
+		o.selection, o.matches, o.uncertain = selection, selection.Rows, order.Uncertain
+		if !byRanges { // Rows counts only whole chunks
+			o.matches = len(ranges)
+		}
 	}
 	return nil
 }
@@ -131,7 +158,7 @@ func (n *vectorSearch) demandOrder() {
 
 // find runs the query on the selection of an order if there is one, and otherwise on the lists. It adds the keys
 // that the index cannot answer for to uncertain.
-func (n *vectorSearch) find(q vecindex.Query, uncertain map[string]bool) (vecindex.Found, error) {
+func (n *vectorSearch) find(ctx context.Context, q vecindex.Query, uncertain map[string]bool) (vecindex.Found, error) {
 	o := &n.ordered
 	if o.selection == nil {
 		return n.view.Search(q)
@@ -144,11 +171,20 @@ func (n *vectorSearch) find(q vecindex.Query, uncertain map[string]bool) (vecind
 	if most := flatLookupsMin + 16*n.k; o.selection.Rows > 8*most { // coarse codes, or a selective second condition
 		flat.Most = most
 	}
+	if o.onTrial {
+		flat.Most = trialPerHit * n.k
+	}
 	found, unknown, err := n.view.SearchOrdered(flat, o.selection)
+	if errors.Is(err, vecindex.ErrMany) && o.onTrial {
+		if err := n.endTrial(ctx); err != nil {
+			return found, err
+		}
+		return n.find(ctx, q, uncertain)
+	}
 	if errors.Is(err, vecindex.ErrMany) {
 		o.selection = nil
-		if n.listsReason() != "" {
-			return found, err
+		if few, err := n.filterIsSelective(ctx); few || err != nil || n.listsReason() != "" {
+			return found, cmp.Or(err, vecindex.ErrMany)
 		}
 		return n.view.Search(q)
 	}
@@ -156,6 +192,21 @@ func (n *vectorSearch) find(q vecindex.Query, uncertain map[string]bool) (vecind
 		uncertain[key] = true
 	}
 	return found, err
+}
+
+// endTrial replaces a B-tree's selection by that of the scan's inverted index, if an order serves that and it has
+// fewer matches.
+func (n *vectorSearch) endTrial(ctx context.Context) error {
+	n.ordered.onTrial = false
+	byTree := n.ordered
+	if fewer, err := n.matchesFewer(ctx, min(byTree.matches, matchesMax)); !fewer || err != nil {
+		return err
+	}
+	err := n.selectBy(ctx, n.env, filterPaths(n.n))
+	if n.demandOrder(); n.ordered.selection == nil {
+		n.ordered = byTree
+	}
+	return err
 }
 
 // orderName returns the name of the index in whose order the search has scanned codes.

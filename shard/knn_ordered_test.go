@@ -30,6 +30,12 @@ func (s *sqlSession) awaitOrdered(search string) string {
 	}
 }
 
+// tempFiles returns the names of the shard's temporary files, among which are the spills of orders.
+func (db *sqlShard) tempFiles() []string {
+	names, _ := db.opts.FS.List(db.opts.FS.PathJoin(db.opts.Dir, spillDir)) // the first file makes the directory
+	return names
+}
+
 var orderedCounts = regexp.MustCompile(`in the order of (\w+): codes=(\d+) rows compared=(\d+)`)
 
 // scattered is a vector of 8 dimensions for each number g.
@@ -101,6 +107,46 @@ func TestOrderServesFilters(t *testing.T) {
 	s.run("DROP INDEX near")
 	for db.vectors.Cache.Used() > 0 {
 		time.Sleep(10 * time.Millisecond)
+	}
+}
+
+// TestOrderBesideInvertedIndex filters by a tenant and by a tag, whose share the planner cannot know. The search
+// scans the codes of whichever has fewer rows.
+func TestOrderBesideInvertedIndex(t *testing.T) {
+	db := openSQL(t, vfs.NewMem())
+	defer closeShard(t, db.Shard)
+	s := db.session()
+	s.run("CREATE TABLE v (id int PRIMARY KEY, tenant int, meta jsonb, e vector(8))")
+	s.run("INSERT INTO v SELECT g, g % 5, jsonb_build_object('half', g % 2, 'some', g % 37, 'few', g % 199), " + scattered + " FROM generate_series(1, 4000) g")
+	s.run("CREATE INDEX ON v (tenant); CREATE INDEX ON v USING gin (meta jsonb_path_ops); CREATE INDEX near ON v USING hnsw (e vector_l2_ops); ANALYZE v")
+	db.ready("near")
+	for _, c := range [][2]string{{"half", "v_tenant_idx"}, {"few", "v_pkey"}, {"some", "v_pkey"}, {"half", "v_tenant_idx"}} {
+		search := `SELECT id FROM v WHERE tenant = 1 AND meta @> '{"` + c[0] + `": 1}' ORDER BY e <-> '[1,1,1,1,1,1,1,1]' LIMIT 5`
+		m := orderedCounts.FindStringSubmatch(s.awaitOrdered(search))
+		if compared, _ := strconv.Atoi(m[3]); m[1] != c[1] || compared > 60 {
+			t.Errorf("%s: %s", search, m[0])
+		}
+		s.same(search)
+	}
+}
+
+// TestFurtherTreeBesideInvertedIndex filters by a B-tree beyond the limit of orders, and by a rarer tag that none of
+// its rows has. The search goes through the tag's rows.
+func TestFurtherTreeBesideInvertedIndex(t *testing.T) {
+	db := openSQL(t, vfs.NewMem())
+	defer closeShard(t, db.Shard)
+	s := db.session()
+	s.run("CREATE TABLE v (id int PRIMARY KEY, c0 int, c1 int, c2 int, c3 int, meta jsonb, e vector(8))")
+	s.run("INSERT INTO v SELECT g, g % 5, g % 5, g % 5, g % 5, jsonb_build_object('tag', g % 40), " + scattered + " FROM generate_series(1, 4000) g")
+	s.run("CREATE INDEX ON v USING gin (meta jsonb_path_ops); CREATE INDEX near ON v USING hnsw (e vector_l2_ops)")
+	db.ready("near")
+	const nearest = " ORDER BY e <-> '[1,1,1,1,1,1,1,1]' LIMIT 5"
+	for c := range 4 {
+		s.run(fmt.Sprintf("CREATE INDEX ON v (c%d); ANALYZE v", c))
+		s.awaitOrdered(fmt.Sprintf("SELECT id FROM v WHERE c%d = 1"+nearest, c))
+	}
+	if m := orderedCounts.FindStringSubmatch(s.awaitOrdered(`SELECT id FROM v WHERE c3 = 1 AND meta @> '{"tag": 2}'` + nearest)); m[2] != "100" {
+		t.Errorf("%s, want the tag's 100 codes", m[0])
 	}
 }
 
@@ -177,14 +223,14 @@ func TestOrderAgainstScan(t *testing.T) {
 		s.run("BEGIN; " + write())
 		compare(s)
 		s.run("PREPARE TRANSACTION 'p'")
-		if compare(s); round == 0 && derivedPairs(t, db.Shard, 'o') == 0 {
+		if compare(s); round == 0 && len(db.tempFiles()) == 0 {
 			t.Error("no codes are spilled")
 		}
 		if round%3 == 1 {
 			crash := crashed(fs)
 			closeShard(t, db.Shard)
 			fs, db = crash, openWithCache(t, crash)
-			if s = db.session(); derivedPairs(t, db.Shard, 'o') != 0 {
+			if s = db.session(); len(db.tempFiles()) != 0 {
 				t.Error("spilled codes outlive a crash")
 			}
 		}
@@ -305,7 +351,8 @@ func TestOrderAfterDefinitions(t *testing.T) {
 	}
 }
 
-// TestOrdersAreLimited filters by more B-trees than an index may have orders for.
+// TestOrdersAreLimited filters by more B-trees than an index may have orders for. The order of row keys serves
+// the others.
 func TestOrdersAreLimited(t *testing.T) {
 	db := openSQL(t, vfs.NewMem())
 	defer closeShard(t, db.Shard)
@@ -316,11 +363,11 @@ func TestOrdersAreLimited(t *testing.T) {
 	db.ready("near")
 	for c := range 5 {
 		s.run(fmt.Sprintf("CREATE INDEX ON v (c%d); ANALYZE v", c))
-		for range 10 {
-			s.same(fmt.Sprintf("SELECT id FROM v WHERE c%d = 1 ORDER BY e <-> '[1,1,1,1,1,1,1,1]' LIMIT 5", c))
-		}
+		search := fmt.Sprintf("SELECT id FROM v WHERE c%d = 1 ORDER BY e <-> '[1,1,1,1,1,1,1,1]' LIMIT 5", c)
+		s.awaitOrdered(search)
+		s.same(search)
 	}
-	if got := db.VectorIndexes()[0].OrderedBy; strings.Count(got, "_idx") != 4 || strings.Contains(got, "c4") {
+	if got := db.VectorIndexes()[0].OrderedBy; got != "v_c0_idx, v_c1_idx, v_c2_idx, v_pkey" {
 		t.Errorf("the index has orders by %s", got)
 	}
 }

@@ -13,18 +13,23 @@ import (
 )
 
 // filterIsSelective reports whether other indexes show that the filter matches so few rows that comparing
-// them all is faster than searching lists. It sets n.minMatches to those that it has counted.
-func (n *vectorSearch) filterIsSelective(ctx context.Context, env *exec.Env) (bool, error) {
-	paths := filterPaths(n.n)
-	if len(paths) == 0 {
+// them all is faster than searching lists.
+func (n *vectorSearch) filterIsSelective(ctx context.Context) (bool, error) {
+	if len(filterPaths(n.n)) == 0 {
 		return false, nil
 	}
 	most := n.view.ComparedMost(n.k)
 	if n.minMatches >= most || n.name != "" && n.view.HasMatches(n.name, most) {
 		return false, nil
 	}
-	m := matchCounter{left: most}
-	err := m.addAll(ctx, env, n.scan, paths)
+	return n.matchesFewer(ctx, most)
+}
+
+// matchesFewer reports whether the scan's own access paths find fewer rows than a limit. It sets n.minMatches to
+// those that it has counted.
+func (n *vectorSearch) matchesFewer(ctx context.Context, limit int) (bool, error) {
+	m := matchCounter{left: limit}
+	err := m.addAll(ctx, n.env, n.scan, filterPaths(n.n))
 	n.minMatches = m.found
 	return err == nil && m.left > 0, err
 }

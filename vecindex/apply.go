@@ -277,11 +277,11 @@ func (l *list) drop(gone func(*row) bool, words int) {
 		}
 	}
 	l.rows, l.ids, l.codes, l.factors, l.fine, l.squares, l.widest = nil, nil, nil, nil, nil, 0, 0
-	if l.tags = nil; len(stay) == 0 {
+	if len(stay) == 0 {
 		return
 	}
 	capacity := withSpare(len(stay))
-	l.rows, l.ids, l.tags = make([]*row, 0, capacity), make([]uint32, 0, capacity), make([]uint32, 0, capacity)
+	l.rows, l.ids = make([]*row, 0, capacity), make([]uint32, 0, capacity)
 	for _, i := range stay {
 		l.hold(old.rows[i], old.ids[i])
 	}

@@ -24,7 +24,6 @@ type Room struct {
 	reserved   atomic.Int64
 	ordered    atomic.Int64  // bytes of all orders
 	orders     atomic.Int64  // their number
-	borrowed   atomic.Int64  // bytes that running searches have read of them, outside the budget
 	refused    atomic.Int64  // bytes of vectors that did not fit since the last eviction for them
 	age        atomic.Uint32 // counts evictions
 	memos      memos

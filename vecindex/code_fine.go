@@ -65,7 +65,9 @@ func (s *search) fineBound(r *row, code []byte, at ranked) float32 {
 	if s.v.c.Metric != distance.InnerProduct {
 		product -= distance.Dot(levels, s.v.centre(at.at))
 	}
-	return s.fineBoundOf(code, r.square, product, s.terms(at))
+	t := s.terms(at)
+	t.Error *= max(1, fineSigmas/s.sigmas)
+	return fineBoundOf(code, r.square, product, t)
 }
 
 // fineLevels decodes the levels of a fine code. They are valid until the next call.
@@ -81,9 +83,9 @@ func (s *search) fineLevels(code []byte) []float32 {
 
 // fineBoundOf is fineBound, given the row's squared distance from the centre and the product of its levels with
 // the query.
-func (s *search) fineBoundOf(code []byte, square, product float32, t distance.CodeTerms) float32 {
+func fineBoundOf(code []byte, square, product float32, t distance.CodeTerms) float32 {
 	scale, deviation := math.Float32frombits(binary.LittleEndian.Uint32(code)), math.Float32frombits(binary.LittleEndian.Uint32(code[4:]))
-	return t.Square*square + t.Base - t.Product*scale*product - t.Error*deviation*max(1, fineSigmas/s.sigmas)
+	return t.Square*square + t.Base - t.Product*scale*product - t.Error*deviation
 }
 
 // refine replaces the bounds of sorted candidates of the backlog by those of their fine codes, and

@@ -50,9 +50,8 @@ func TestKeySetSparesReads(t *testing.T) {
 	}
 }
 
-// TestKeySetSparesCodes searches all lists for one row in a hundred. It scans only the groups of codes that
-// have such a row, and finds what comparing these rows does.
-func TestKeySetSparesCodes(t *testing.T) {
+// TestKeySetInAllLists searches all lists for one row in a hundred, and finds what comparing these rows does.
+func TestKeySetInAllLists(t *testing.T) {
 	data := vectordata.Workload{Seed: 2, Dims: 64, Copies: 1, Queries: vectordata.LikeRows}.Generate(12_000, 20)
 	n := storedIndex(t, distance.L2, data.Rows, 1<<30)
 	n.Wait()
@@ -72,8 +71,8 @@ func TestKeySetSparesCodes(t *testing.T) {
 		for _, h := range f.Hits {
 			got = append(got, rowOf(h.Key)/100)
 		}
-		if want := truth(distance.L2, own, q, 10); !slices.Equal(got, want) || f.Codes > len(data.Rows)/5 {
-			t.Errorf("tenant %d: rows %v from %d codes, want %v", tenant, got, f.Codes, want)
+		if want := truth(distance.L2, own, q, 10); !slices.Equal(got, want) {
+			t.Errorf("tenant %d: rows %v, want %v", tenant, got, want)
 		}
 	}
 }

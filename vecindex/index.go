@@ -122,7 +122,6 @@ type list struct {
 	open    bool // takes new entries
 	rows    []*row
 	ids     []uint32       // of the rows, for memos
-	tags    []uint32       // of the rows' keys, for a KeySet; nil in an evicted list, or one with a block
 	block   *block         // has the rows that are nil in rows; only in a list that one search has read
 	codes   []uint64       // in groups, see package distance; nil: in the store alone
 	factors []float32      // the same
@@ -345,9 +344,6 @@ func (l *list) len() int { return len(l.rows) + l.unread }
 
 // hold appends a row without its code. The list must be a private copy.
 func (l *list) hold(r *row, id uint32) {
-	if len(l.tags) == len(l.rows) && !l.evicted {
-		l.tags = append(l.tags, tagOf(r.key))
-	}
 	l.rows, l.ids = append(l.rows, r), append(l.ids, id)
 	l.measure(r)
 }

@@ -233,7 +233,7 @@ func (v *View) readPairs(l *list, b *listBuffer) (delta []storedRow, err error) 
 		own := &b.stored
 		own.rows, own.stamp, own.wantsFine, own.buffer = stored.rows, stored.stamp, v.c.packedFineBytes() > 0, b
 		own.times, own.ends, own.keys = append(own.times[:0], stored.times...), append(own.ends[:0], stored.ends...), append(own.keys[:0], stored.keys...)
-		l.block, l.rows, l.ids, l.tags = own, grow(l.rows, own.rows), grow(l.ids, own.rows), nil
+		l.block, l.rows, l.ids = own, grow(l.rows, own.rows), grow(l.ids, own.rows)
 		clear(l.rows)
 		for i := range l.ids {
 			l.ids[i] = noID

@@ -162,8 +162,7 @@ func (b *listBuffer) lend(l *list, rows int, c *coder) {
 		from, b.arena, b.keys = &b.list, slices.Grow(b.arena[:0], rows), slices.Grow(b.keys[:0], rows*shortKey)
 	}
 	from.rows, from.ids = slices.Grow(from.rows[:0], rows), slices.Grow(from.ids[:0], rows)
-	from.tags = slices.Grow(from.tags[:0], rows)
-	l.rows, l.ids, l.tags = from.rows, from.ids, from.tags
+	l.rows, l.ids = from.rows, from.ids
 	if l.number >= FirstList {
 		from.codes = slices.Grow(from.codes[:0], inGroups(rows)*c.size/64)
 		from.factors = slices.Grow(from.factors[:0], inGroups(rows)*int(distance.Factors))
@@ -281,7 +280,7 @@ func (c *change) evict(l *list) {
 	rows, ids, known := l.rows, l.ids, c.x.mu.rows
 	c.v.disk.peak = max(c.v.disk.peak, len(known))
 	live := make([]*row, 0, len(rows))
-	l.rows, l.ids, l.tags, l.codes, l.factors, l.fine = nil, nil, nil, nil, nil, nil
+	l.rows, l.ids, l.codes, l.factors, l.fine = nil, nil, nil, nil, nil
 	for i, r := range rows {
 		if r.deleted.Load() != Never {
 			l.rows, l.ids = append(l.rows, r), append(l.ids, ids[i])

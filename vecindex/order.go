@@ -2,6 +2,7 @@ package vecindex
 
 import (
 	"cmp"
+	"encoding/binary"
 	"slices"
 	"sort"
 	"strings"
@@ -89,13 +90,36 @@ func (o *Ordered) position(key []byte) int {
 }
 
 // Add adds a row version, and copies what it keeps.
-func (o *Ordered) Add(m Member) {
+func (o *Ordered) Add(m Member) { o.AddCoded(m.Key, o.AppendCoded(nil, m)) }
+
+// codedHeader is the size of a coded member before its entry and its fine record: the version's time, the length of
+// the row's key, and whether it is void.
+const codedHeader = 8 + 4 + 1
+
+// AppendCoded appends all that AddCoded needs of a member beside its key, so that a build can sort the members
+// without their vectors.
+func (o *Ordered) AppendCoded(dst []byte, m Member) []byte {
 	k, fine, void := o.encode(m.Vector)
+	dst = binary.LittleEndian.AppendUint64(slices.Grow(dst, 2*codedHeader+o.c.size/8+o.c.recordBytes()), m.Created)
+	if dst = append(binary.LittleEndian.AppendUint32(dst, uint32(m.RowKey)), 0); void {
+		dst[len(dst)-1] = 1
+	}
+	return o.c.appendRecord(appendEntry(dst, FirstList, k), fine, k.square)
+}
+
+// AddCoded is Add for a result of AppendCoded.
+func (o *Ordered) AddCoded(key, coded []byte) {
+	record := len(coded) - o.c.recordBytes()
+	_, k, _ := o.c.readEntry(coded[codedHeader:record])
 	o.write.Lock()
 	defer o.write.Unlock()
-	c := o.mu.chunks[o.position(m.Key)]
+	c := o.mu.chunks[o.position(key)]
 	next := c.recent // searches read only as far as their copy of it reaches
-	next.add(m.Key, memberInfo{created: m.Created, rowKey: uint32(m.RowKey), void: void}, fine, o.c)
+	next.add(key, memberInfo{created: binary.LittleEndian.Uint64(coded), rowKey: binary.LittleEndian.Uint32(coded[8:]), void: coded[12] != 0})
+	if cap(next.fine)-len(next.fine) < o.c.recordBytes() { // the small steps of append would copy it five times
+		next.fine = slices.Grow(next.fine, len(next.fine))
+	}
+	next.fine = append(next.fine, coded[record:]...)
 	next.encode(next.len()-1, k)
 	o.cache.count(next.bytes() - c.recent.bytes())
 	o.mu.Lock()
@@ -169,6 +193,10 @@ func (o *Ordered) Size() (members int, bytes int64) {
 // Tidy packs the chunks that have changed much, without the members that ended at or below the horizon, and keeps
 // the Ordered within its share of the cache. After an error that must be closed.
 func (o *Ordered) Tidy(horizon uint64) error {
+	if err := o.cache.failed(); err != nil {
+		return err
+	}
+	o.cache.deleteRetired()
 	defer o.cache.room.evictFor(0)
 	for i, p := range o.packings(horizon) {
 		if err := o.pack(p.chunk, p.horizon); err != nil {
@@ -262,7 +290,8 @@ func (o *Ordered) pack(c *chunk, horizon uint64) error {
 	}
 	o.cache.count(bytes)
 	o.write.Unlock()
-	return o.cache.discard(c.packed)
+	o.cache.discard(c.packed)
+	return nil
 }
 
 // place is a member in a run.

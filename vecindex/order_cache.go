@@ -2,26 +2,29 @@ package vecindex
 
 import (
 	"cmp"
+	"fmt"
+	"hash/crc32"
 	"slices"
 	"sync"
 	"sync/atomic"
-
-	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// Spill stores the parts of an Ordered that do not fit in memory. They need not outlive the process. It must be
-// safe for concurrent use.
+// Spill stores the parts of an Ordered that do not fit in memory. They need not outlive the process. Only Read is
+// called concurrently.
 type Spill interface {
 	Put(id uint64, data []byte) error
-	// Get calls f with what Put has stored, unless it is deleted. f does not retain it.
-	Get(id uint64, f func(data []byte)) error
-	Delete(id uint64) error
+	// Read fills dst from an offset in what Put has stored, unless that is deleted.
+	Read(id uint64, offset int, dst []byte) (found bool, err error)
+	Delete(id uint64)
 }
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // blob is an immutable array that is in memory, in the Spill, or both.
 type blob struct {
 	data atomic.Pointer[[]byte]
 	id   atomic.Uint64 // in the Spill; 0 before it is stored
+	sum  uint32        // its checksum, set before id
 	seen atomic.Uint32 // orderCache.clock when a search last used it
 	gone bool          // its chunk was replaced; guarded by orderCache.mu
 }
@@ -32,9 +35,11 @@ type orderCache struct {
 	room    *Room
 	spill   Spill
 	lastID  uint64
-	bytes   atomic.Int64  // changed under mu
-	clock   atomic.Uint32 // counts the calls of trim
-	refused atomic.Int64  // bytes of blobs that were read and did not fit, since trim last made room for such
+	retired []uint64              // blobs that stay in the Spill until the next Tidy, for running searches
+	failure atomic.Pointer[error] // of a read, which ends the Ordered
+	bytes   atomic.Int64          // changed under mu
+	clock   atomic.Uint32         // counts the calls of trim
+	refused atomic.Int64          // bytes that were read and not cached, since trim last made room for such
 
 	mu struct {
 		sync.Mutex
@@ -78,45 +83,57 @@ func (b *blob) cached() []byte {
 	return nil
 }
 
-// read returns a blob of a known size from the Spill. It fails with ErrMany if the blob has been discarded, so
-// that a search takes another way.
-func (p *orderCache) read(b *blob, size int) (data []byte, err error) {
-	err = p.spill.Get(b.id.Load(), func(stored []byte) {
-		if len(stored) == size {
-			data = aligned(size)
-			copy(data, stored)
-		}
-	})
-	if err == nil && data == nil {
-		err = ErrMany
+// read fills dst from an offset of a spilled blob. It fails with ErrMany, so that a search takes another way, if
+// the blob has been deleted, cannot be read, or is not intact. The next Tidy reports the last two.
+func (p *orderCache) read(b *blob, offset int, dst []byte, intact func([]byte) bool) error {
+	found, err := p.spill.Read(b.id.Load(), offset, dst)
+	if err == nil && found && !intact(dst) {
+		err = ErrCorrupt
 	}
-	return data, err
+	if err != nil {
+		p.failure.Store(new(fmt.Errorf("read spilled codes: %w", err)))
+	}
+	if err != nil || !found {
+		return ErrMany
+	}
+	return nil
 }
 
-// borrowedMin is the memory that searches may hold of uncached blobs, however small the cache is.
-var borrowedMin = threshold.Of[int64]("vecindex.borrowedMin", 32<<20, 64<<10, 1<<20)
+func (b *blob) intact(data []byte) bool { return crc32.Checksum(data, castagnoli) == b.sum }
 
-// load is read for a search. It caches the blob if there is room, and otherwise adds its size to borrowed, which
-// the search takes off Room.borrowed at its end. It fails with ErrMany if searches hold a quarter of the Room's
-// budget that way.
-func (p *orderCache) load(b *blob, size int, borrowed *int64) ([]byte, error) {
-	if p.room.borrowed.Load() > max(p.room.limit/4, borrowedMin) {
-		return nil, ErrMany
+// failed returns the error of an earlier read, or nil.
+func (p *orderCache) failed() error {
+	if err := p.failure.Load(); err != nil {
+		return *err
 	}
-	data, err := p.read(b, size)
+	return nil
+}
+
+// contents returns all bytes of a blob of a known size, and caches nothing.
+func (p *orderCache) contents(b *blob, size int) ([]byte, error) {
+	if data := b.cached(); data != nil {
+		return data, nil
+	}
+	data := aligned(size)
+	return data, p.read(b, 0, data, b.intact)
+}
+
+// admit caches a spilled blob for a search that needs some of its bytes, and returns it. If there is no room it
+// returns nil, and the search reads those bytes into memory of its own.
+func (p *orderCache) admit(b *blob, size, needed int) ([]byte, error) {
+	if p.excess()+int64(size) > 0 {
+		p.refused.Add(int64(needed))
+		return nil, nil
+	}
+	data, err := p.contents(b, size)
 	if err != nil {
 		return nil, err
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.excess()+int64(size) > 0 {
-		p.refused.Add(int64(size))
-	} else if !b.gone && b.data.CompareAndSwap(nil, &data) {
+	if !b.gone && b.data.CompareAndSwap(nil, &data) {
 		p.countLocked(int64(size))
-		return data, nil
 	}
-	*borrowed += int64(size)
-	p.room.borrowed.Add(int64(size))
 	return data, nil
 }
 
@@ -146,36 +163,33 @@ func (p *orderCache) inherit(next, old *packed) {
 }
 
 // discard frees a packed run that has been replaced, and may be nil.
-func (p *orderCache) discard(old *packed) error {
+func (p *orderCache) discard(old *packed) {
 	if old == nil {
-		return nil
+		return
 	}
 	for _, b := range []*blob{&old.coarse, &old.fine} {
-		if p.drop(b, true); b.id.Load() == 0 {
-			continue
-		}
-		if err := p.spill.Delete(b.id.Load()); err != nil {
-			return err
+		if p.drop(b, true); b.id.Load() != 0 {
+			p.retired = append(p.retired, b.id.Load())
 		}
 	}
-	return nil
 }
 
-// whole returns a packed run with its fine codes, and caches nothing.
+// deleteRetired deletes the discarded blobs from the Spill.
+func (p *orderCache) deleteRetired() {
+	for _, id := range p.retired {
+		p.spill.Delete(id)
+	}
+	p.retired = nil
+}
+
+// whole returns a packed run with its fine records, and caches nothing.
 func (o *Ordered) whole(p *packed) (r run, err error) {
-	coarse, fine := p.coarse.cached(), p.fine.cached()
-	if coarse == nil {
-		coarse, err = o.cache.read(&p.coarse, p.coarseBytes(o.c))
+	coarse, err := o.cache.contents(&p.coarse, p.coarseBytes(o.c))
+	if err == nil {
+		r = p.layOver(coarse, o.c)
+		r.fine, err = o.cache.contents(&p.fine, p.rows*o.c.recordBytes())
 	}
-	if fine == nil && err == nil {
-		fine, err = o.cache.read(&p.fine, p.rows*o.c.fineBytes())
-	}
-	if err != nil {
-		return run{}, err
-	}
-	r = p.layOver(coarse, o.c)
-	r.fine = fine
-	return r, nil
+	return r, cmp.Or(o.cache.failed(), err)
 }
 
 // trim spills blobs while the Ordered exceeds its share, and to make room for one in eight of the bytes that
@@ -208,6 +222,7 @@ func (o *Ordered) trim() error {
 				return err
 			}
 			p.lastID++
+			b.sum = crc32.Checksum(b.cached(), castagnoli)
 			b.id.Store(p.lastID)
 		}
 		over -= p.drop(b, false)

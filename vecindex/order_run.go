@@ -1,6 +1,9 @@
 package vecindex
 
 import (
+	"encoding/binary"
+	"hash/crc32"
+	"math"
 	"sort"
 	"unsafe"
 
@@ -14,7 +17,7 @@ type run struct {
 	factors []float32
 	infos   []memberInfo
 	keys    []byte
-	fine    []byte // zeros for a member without; nil in a packed run, whose fine codes are cached apart
+	fine    []byte // a fineRecord for each; nil in a packed run, which caches them apart
 }
 
 type memberInfo struct {
@@ -46,10 +49,34 @@ func (r *run) rowKey(i int) []byte {
 	return r.keys[info.end-info.rowKey : info.end]
 }
 
-// square returns the i-th member's squared distance from the centre.
-func (r *run) square(i int) float32 {
-	const group = distance.CodeGroup
-	return r.factors[(i/group*int(distance.Factors)+int(distance.FactorSquare))*group+i%group]
+// fineRecord is all that refines a member's bound, so that a search can read it alone: the fine code, or zeros if
+// there is none, the squared distance from the centre, and a checksum of both.
+type fineRecord []byte
+
+func (c *coder) recordBytes() int { return c.fineBytes() + 8 }
+
+// appendRecord appends a fineRecord. fine may be nil.
+func (c *coder) appendRecord(dst, fine []byte, square float32) []byte {
+	from := len(dst)
+	dst = append(append(dst, fine...), make([]byte, c.fineBytes()-len(fine))...)
+	dst = binary.LittleEndian.AppendUint32(dst, math.Float32bits(square))
+	return binary.LittleEndian.AppendUint32(dst, crc32.Checksum(dst[from:], castagnoli))
+}
+
+// code returns the fine code, or nil.
+func (r fineRecord) code() []byte {
+	if binary.LittleEndian.Uint32(r) == 0 {
+		return nil
+	}
+	return r[:len(r)-8]
+}
+
+func (r fineRecord) square() float32 {
+	return math.Float32frombits(binary.LittleEndian.Uint32(r[len(r)-8:]))
+}
+
+func recordIsIntact(r []byte) bool {
+	return crc32.Checksum(r[:len(r)-4], castagnoli) == binary.LittleEndian.Uint32(r[len(r)-4:])
 }
 
 // search returns the position of the first member at or after a key. The run must be sorted.
@@ -57,15 +84,19 @@ func (r *run) search(key []byte) int {
 	return sort.Search(r.len(), func(i int) bool { return r.key(i) >= string(key) })
 }
 
-// add appends a member without its one-bit code. fine may be nil.
-func (r *run) add(key []byte, info memberInfo, fine []byte, c *coder) {
+// between returns the positions of a sorted run's members in a range.
+func (r *run) between(keys KeyRange) (from, to int) {
+	if keys.Hi == nil {
+		return r.search(keys.Lo), r.len()
+	}
+	return r.search(keys.Lo), r.search(keys.Hi)
+}
+
+// add appends a member without its codes.
+func (r *run) add(key []byte, info memberInfo) {
 	r.keys = append(r.keys, key...)
 	info.end = uint32(len(r.keys))
 	r.infos = append(r.infos, info)
-	if fine == nil {
-		fine = make([]byte, c.fineBytes())
-	}
-	r.fine = append(r.fine, fine...)
 }
 
 // encode stores a member's one-bit code. Positions must be filled in order.
@@ -78,6 +109,7 @@ func (r *run) encode(at int, k code) {
 // packed is a sorted run that never changes. Its two blobs are evicted separately.
 type packed struct {
 	rows, keyBytes int
+	hasVoid        bool // some member has no distance
 	coarse, fine   blob
 }
 
@@ -86,9 +118,10 @@ func newPacked(members []place, c *coder) *packed {
 	if len(members) == 0 {
 		return nil
 	}
-	p, words, size := &packed{rows: len(members)}, c.size/64, c.fineBytes()
+	p, words, size := &packed{rows: len(members)}, c.size/64, c.recordBytes()
 	for _, m := range members {
 		p.keyBytes += len(m.key(m.at))
+		p.hasVoid = p.hasVoid || m.infos[m.at].void
 	}
 	coarse, fine := aligned(p.coarseBytes(c)), aligned(p.rows*size)
 	r := p.layOver(coarse, c)
@@ -113,8 +146,13 @@ func (p *packed) bytes() int64 {
 	return int64(len(*p.coarse.data.Load()) + len(*p.fine.data.Load()))
 }
 
+// codeBytes returns the size of the codes and factors, with which the coarse blob begins.
+func (p *packed) codeBytes(c *coder) int {
+	return inGroups(p.rows) * (c.size/8 + 4*int(distance.Factors))
+}
+
 func (p *packed) coarseBytes(c *coder) int {
-	return inGroups(p.rows)*(c.size/8+4*int(distance.Factors)) + p.rows*int(unsafe.Sizeof(memberInfo{})) + p.keyBytes
+	return p.codeBytes(c) + p.rows*int(unsafe.Sizeof(memberInfo{})) + p.keyBytes
 }
 
 // layOver returns the run whose arrays are the coarse blob's bytes. Only this process reads those, so they are

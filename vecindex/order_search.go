@@ -1,8 +1,6 @@
 package vecindex
 
 import (
-	"cmp"
-	"encoding/binary"
 	"math"
 	"slices"
 	"sort"
@@ -20,7 +18,7 @@ type flatScan struct {
 	sel      *Selection
 	weights  distance.CodeTerms
 	residual []float32 // what the levels of a fine code are multiplied with
-	borrowed int64     // see orderCache.load
+	buffered *packed   // whose coarse blob is in flatMemory.buffer
 	seen     map[string]bool
 	one      list // has the row that is compared
 }
@@ -29,8 +27,9 @@ type flatScan struct {
 type flatMemory struct {
 	coarse       []float32 // the members' bounds, span by span; infinite outside the ranges, or once taken
 	spans        []span
-	batch, ready []bounded // by position in coarse; ready ones are refined, and not yet compared
-	fines        [][]byte  // of the batch
+	batch, ready []bounded  // by position in coarse; ready ones are refined, and not yet compared
+	buffer       []byte     // for one spilled blob at a time, so that a search needs no memory for its matches' codes
+	record       fineRecord // likewise
 }
 
 // span is consecutive members of a run, from the start of a group.
@@ -38,11 +37,11 @@ type span struct {
 	at    int // its position in flatMemory.coarse
 	first int // and in the run
 	part  *part
-	run   *run
+	added bool // the run is part.added, and not the packed one
 }
 
-// flatSigmas widens the margin of the codes in a flat scan. Their errors are larger than those in a list, so that
-// more of the neighbours count as the last.
+// flatSigmas widens the margin of both kinds of code in a flat scan. Their errors are larger than those in a list,
+// so that more of the neighbours count as the last. Nothing else loses a neighbour, so fineSigmas is not needed.
 const flatSigmas = 0.5
 
 // SearchOrdered is Search among the members of a selection, whatever q.Effort. The view must serve the snapshot.
@@ -61,9 +60,11 @@ func (v *View) SearchOrdered(q Query, sel *Selection) (found Found, unknown []st
 		return Found{}, nil, ErrMany
 	}
 	f.one = list{rows: []*row{nil}, ids: []uint32{noID}}
-	defer func() { sel.o.cache.room.borrowed.Add(-f.borrowed) }()
 	f.aim()
 	for i := range sel.parts {
+		if i+1 < len(sel.parts) {
+			sel.parts[i+1].prefetch(v.c)
+		}
 		if err := f.scanPart(&sel.parts[i]); err != nil {
 			return Found{}, nil, err
 		}
@@ -75,14 +76,13 @@ func (v *View) SearchOrdered(q Query, sel *Selection) (found Found, unknown []st
 	f.noteDeletedHits()
 	f.hasRadius, f.radius, f.All = true, f.worst, true
 	if prefetchPayloads(f.Hits); f.wantsVoid() {
-		unknown = f.voidKeys()
+		unknown, err = f.voidKeys()
 	}
-	return f.Found, unknown, nil
+	return f.Found, unknown, err
 }
 
 func (m *flatMemory) reset() {
 	clear(m.spans)
-	clear(m.fines[:cap(m.fines)])
 	m.coarse, m.spans, m.ready = m.coarse[:0], m.spans[:0], m.ready[:0]
 }
 
@@ -103,12 +103,12 @@ func (f *flatScan) aim() {
 }
 
 // scanPart bounds the selected members of one chunk.
-func (f *flatScan) scanPart(p *part) (err error) {
+func (f *flatScan) scanPart(p *part) error {
 	if err := f.check(); err != nil {
 		return err
 	}
-	if p.added.len() > 0 {
-		bounds := f.scanSpan(p, &p.added, 0, p.added.len())
+	if p.added != nil {
+		bounds := f.scanSpan(p, p.added, 0, p.added.len())
 		for i := 0; !p.covered && i < len(bounds); i++ {
 			if !p.has(p.added.key(i)) {
 				bounds[i] = infinite
@@ -118,27 +118,42 @@ func (f *flatScan) scanPart(p *part) (err error) {
 	if p.packed == nil {
 		return nil
 	}
-	o := f.sel.o
-	data := o.cache.touch(&p.packed.coarse)
-	if data == nil {
-		f.Read++
-		if data, err = o.cache.load(&p.packed.coarse, p.packed.coarseBytes(o.c), &f.borrowed); err != nil {
-			return err
-		}
+	sorted, err := f.open(p.packed)
+	if err != nil {
+		return err
 	}
-	p.sorted = p.packed.layOver(data, o.c)
 	for _, r := range p.ranges {
-		from, to := 0, p.sorted.len()
+		from, to := 0, sorted.len()
 		if !p.covered {
-			if from = p.sorted.search(r.Lo); r.Hi != nil {
-				to = p.sorted.search(r.Hi)
-			}
+			from, to = sorted.between(r)
 		}
 		if from < to {
-			f.scanSpan(p, &p.sorted, from, to)
+			f.scanSpan(p, &sorted, from, to)
 		}
 	}
 	return nil
+}
+
+// open returns a packed run without its fine records. It is valid until the next call.
+func (f *flatScan) open(p *packed) (_ run, err error) {
+	cache, c := &f.sel.o.cache, f.v.c
+	data, size := cache.touch(&p.coarse), p.coarseBytes(c)
+	if data == nil && f.buffered != p {
+		f.Read++
+		if data, err = cache.admit(&p.coarse, size, size); data == nil && err == nil {
+			if f.buffered = p; len(f.buffer) < size {
+				f.buffer = aligned(2 * size)
+			}
+			err = cache.read(&p.coarse, 0, f.buffer[:size], p.coarse.intact)
+		}
+	}
+	if err != nil {
+		return run{}, err
+	}
+	if data == nil {
+		data = f.buffer[:size]
+	}
+	return p.layOver(data, c), nil
 }
 
 // scanSpan bounds the members of a run from one position to before another, and returns their bounds.
@@ -150,14 +165,19 @@ func (f *flatScan) scanSpan(p *part, r *run, from, to int) []float32 {
 	for i := range from - first {
 		bounds[i] = infinite
 	}
-	f.spans, f.Codes = append(f.spans, span{at, first, p, r}), f.Codes+to-from
+	for i := from; i < to && (r == p.added || p.packed.hasVoid); i++ {
+		if r.infos[i].void {
+			bounds[i-first] = infinite
+		}
+	}
+	f.spans, f.Codes = append(f.spans, span{at, first, p, r == p.added}), f.Codes+to-from
 	return bounds[from-first:]
 }
 
-// member returns the member at a position of f.coarse.
-func (f *flatScan) member(position int) (*part, place) {
+// member returns the span that has a position of f.coarse, and the member's position in that span's run.
+func (f *flatScan) member(position int) (*span, int) {
 	s := &f.spans[sort.Search(len(f.spans), func(i int) bool { return f.spans[i].at > position })-1]
-	return s.part, place{s.run, s.first + position - s.at}
+	return s, s.first + position - s.at
 }
 
 // compareNearest compares members in the order of their bounds, until the rest cannot be hits.
@@ -211,65 +231,75 @@ func (f *flatScan) take(n int, limit float32) (rest float64) {
 	return rest
 }
 
-// fineReadFrom is the number of a chunk's members in a batch from which reading its fine codes costs less than
-// reading their rows.
-var fineReadFrom = threshold.Of("vecindex.fineReadFrom", 4, 1, 2)
-
-// refineBatch adds the batch to the ready members, with the bounds of their fine codes. It leaves out those that
-// have ended or have no distance.
+// refineBatch adds the batch to the ready members, with the bounds of their fine codes.
 func (f *flatScan) refineBatch() error {
-	f.batch = slices.DeleteFunc(f.batch, func(b bounded) bool {
-		p, m := f.member(b.row())
-		return m.infos[m.at].void || f.sel.endedBy(p, m, f.At)
-	})
-	slices.SortFunc(f.batch, func(a, b bounded) int { return cmp.Compare(a.row(), b.row()) })
-	f.fines = f.fines[:0]
-	for i := range f.batch {
-		code, err := f.fineCode(i)
+	fetched := 0
+	for i, b := range f.batch {
+		for ; fetched < min(i+aheadRows, len(f.batch)); fetched++ {
+			if r := f.cachedRecord(f.member(f.batch[fetched].row())); r != nil {
+				distance.Prefetch(&r[0], len(r))
+			}
+		}
+		r, err := f.fineRecord(f.member(b.row()))
+		if i%checkRows == 0 && err == nil {
+			err = f.check()
+		}
 		if err != nil {
 			return err
 		}
-		f.fines = append(f.fines, code)
-	}
-	for i, b := range f.batch {
-		if ahead := i + aheadRows; ahead < len(f.fines) && f.fines[ahead] != nil {
-			distance.Prefetch(&f.fines[ahead][0], len(f.fines[ahead]))
-		}
-		if code := f.fines[i]; code != nil && binary.LittleEndian.Uint32(code) != 0 {
-			_, m := f.member(b.row())
-			b = boundedRow(f.fineBoundOf(code, m.square(m.at), distance.Dot(f.fineLevels(code), f.residual), f.weights), b.row(), false)
+		if code := r.code(); code != nil {
+			b = boundedRow(fineBoundOf(code, r.square(), distance.Dot(f.fineLevels(code), f.residual), f.weights), b.row(), false)
 		}
 		if b.bound() <= f.worst {
 			f.ready = append(f.ready, b)
 		}
 	}
 	slices.Sort(f.ready)
-	return f.check()
+	return nil
 }
 
-// fineCode returns the fine code of the i-th member of the batch, or nil if that is not worth reading. The batch
-// is in the order of positions.
-func (f *flatScan) fineCode(i int) (_ []byte, err error) {
-	p, m := f.member(f.batch[i].row())
-	o, size := f.sel.o, f.v.c.fineBytes()
-	if m.fine == nil {
-		m.fine = o.cache.touch(&p.packed.fine)
+// cachedRecord returns a member's fine record, or nil if that is not in memory.
+func (f *flatScan) cachedRecord(s *span, at int) fineRecord {
+	size := f.v.c.recordBytes()
+	if s.added {
+		return s.part.added.fine[at*size:][:size]
 	}
-	if last := i + fineReadFrom - 1; m.fine == nil && last < len(f.batch) {
-		if other, _ := f.member(f.batch[last].row()); other == p {
-			f.Read++
-			m.fine, err = o.cache.load(&p.packed.fine, p.packed.rows*size, &f.borrowed)
-		}
+	if all := f.sel.o.cache.touch(&s.part.packed.fine); all != nil {
+		return all[at*size:][:size]
 	}
-	if m.fine == nil {
+	return nil
+}
+
+// fineRecord returns a member's fine record, which is valid until the next call.
+func (f *flatScan) fineRecord(s *span, at int) (fineRecord, error) {
+	if r := f.cachedRecord(s, at); r != nil {
+		return r, nil
+	}
+	cache, p, size := &f.sel.o.cache, s.part.packed, f.v.c.recordBytes()
+	f.Read++
+	if all, err := cache.admit(&p.fine, p.rows*size, size); err != nil {
 		return nil, err
+	} else if all != nil {
+		return all[at*size:][:size], nil
 	}
-	return m.fine[m.at*size:][:size], nil
+	f.record = slices.Grow(f.record[:0], size)[:size]
+	return f.record, cache.read(&p.fine, at*size, f.record, recordIsIntact)
 }
 
-// compareMember compares the version that the snapshot sees of a member's row.
+// compareMember compares the version that the snapshot sees of a member's row, unless the member has ended.
 func (f *flatScan) compareMember(position int) error {
-	_, m := f.member(position)
+	s, at := f.member(position)
+	m := place{s.part.added, at}
+	if !s.added {
+		sorted, err := f.open(s.part.packed)
+		if err != nil {
+			return err
+		}
+		m.run = &sorted
+	}
+	if f.sel.endedBy(s.part, m, f.At) {
+		return f.check()
+	}
 	key := m.rowKey(m.at)
 	if created := m.infos[m.at].created; created > f.At || f.seen[string(key)] {
 		f.noteNewer(created)
@@ -299,7 +329,7 @@ func (x *Index) newestRow(key []byte) *row {
 }
 
 // voidKeys returns the keys of the selected rows that are no hits, and may have no distance at the snapshot.
-func (f *flatScan) voidKeys() (keys []string) {
+func (f *flatScan) voidKeys() (keys []string, _ error) {
 	for _, r := range f.undefined {
 		keys = append(keys, r.key)
 	}
@@ -307,15 +337,25 @@ func (f *flatScan) voidKeys() (keys []string) {
 	for _, h := range f.Hits {
 		hits[h.Key] = true
 	}
-	for i := range f.sel.parts {
-		p := &f.sel.parts[i]
-		for _, r := range []*run{&p.sorted, &p.added} {
-			for at, info := range r.infos {
-				if info.void && p.has(r.key(at)) && !hits[string(r.rowKey(at))] && !f.sel.endedBy(p, place{r, at}, f.At) {
-					keys = append(keys, string(r.rowKey(at)))
-				}
+	add := func(p *part, r *run) {
+		for at, info := range r.infos {
+			if info.void && p.has(r.key(at)) && !hits[string(r.rowKey(at))] && !f.sel.endedBy(p, place{r, at}, f.At) {
+				keys = append(keys, string(r.rowKey(at)))
 			}
 		}
 	}
-	return keys
+	for i := range f.sel.parts {
+		p := &f.sel.parts[i]
+		if p.added != nil {
+			add(p, p.added)
+		}
+		if p.packed != nil && p.packed.hasVoid {
+			sorted, err := f.open(p.packed)
+			if err != nil {
+				return nil, err
+			}
+			add(p, &sorted)
+		}
+	}
+	return keys, nil
 }

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"slices"
 	"sort"
+
+	"github.com/heliosdb/helios/distance"
 )
 
 // KeyRange is the keys from Lo to before Hi. A nil Hi is no end.
@@ -27,10 +29,8 @@ type part struct {
 	*chunk
 	ranges  []KeyRange // those that meet it
 	covered bool       // by one of them
-	added   run        // chunk.recent at the time
+	added   *run       // chunk.recent at the time; nil if that was empty
 	hasEnds bool
-
-	sorted run // of chunk.packed, once a search has loaded it
 }
 
 // Select returns the members in some ranges, which it may reorder and overwrite.
@@ -40,7 +40,7 @@ func (o *Ordered) Select(ranges []KeyRange) *Selection {
 	o.mu.RLock()
 	defer o.mu.RUnlock()
 	chunks := o.mu.chunks
-	sel.floor = o.mu.floor
+	sel.floor, sel.parts = o.mu.floor, make([]part, 0, min(len(ranges), len(chunks))+1)
 	for i, r := range ranges {
 		for at := o.position(r.Lo); at < len(chunks) && !r.endsBy(chunks[at].from); at++ {
 			c := chunks[at]
@@ -49,7 +49,11 @@ func (o *Ordered) Select(ranges []KeyRange) *Selection {
 				continue
 			}
 			covered := string(r.Lo) <= c.from && (r.Hi == nil || at+1 < len(chunks) && chunks[at+1].from <= string(r.Hi))
-			if sel.parts = append(sel.parts, part{chunk: c, ranges: ranges[i : i+1], covered: covered, added: c.recent, hasEnds: len(c.ends) > 0}); covered {
+			p := part{chunk: c, ranges: ranges[i : i+1], covered: covered, hasEnds: len(c.ends) > 0}
+			if c.recent.len() > 0 {
+				p.added = new(c.recent)
+			}
+			if sel.parts = append(sel.parts, p); covered {
 				sel.Rows += c.len()
 			}
 		}
@@ -77,6 +81,19 @@ func disjoint(ranges []KeyRange) []KeyRange {
 func (p *part) has(key string) bool {
 	i := sort.Search(len(p.ranges), func(i int) bool { return !p.ranges[i].endsBy(key) })
 	return i < len(p.ranges) && string(p.ranges[i].Lo) <= key
+}
+
+// prefetch requests the start of each page of a covered part's codes. A long scan waits for memory, and the
+// processor's own prefetcher stops at the end of a page.
+func (p *part) prefetch(c *coder) {
+	const pageBytes, startBytes = 4096, 256
+	if !p.covered || p.packed == nil {
+		return
+	}
+	data := p.packed.coarse.cached()
+	for at := 0; at < min(len(data), p.packed.codeBytes(c)); at += pageBytes {
+		distance.Prefetch(&data[at], min(startBytes, len(data)-at))
+	}
 }
 
 // endedBy reports whether a member of a part is known to be replaced or deleted at a snapshot.

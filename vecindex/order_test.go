@@ -17,13 +17,14 @@ import (
 type memorySpill struct{ sync.Map }
 
 func (s *memorySpill) Put(id uint64, data []byte) error { s.Store(id, slices.Clone(data)); return nil }
-func (s *memorySpill) Delete(id uint64) error           { s.Map.Delete(id); return nil }
+func (s *memorySpill) Delete(id uint64)                 { s.Map.Delete(id) }
 
-func (s *memorySpill) Get(id uint64, f func([]byte)) error {
-	if data, ok := s.Load(id); ok {
-		f(data.([]byte))
+func (s *memorySpill) Read(id uint64, offset int, dst []byte) (bool, error) {
+	data, ok := s.Load(id)
+	if ok {
+		copy(dst, data.([]byte)[offset:][:len(dst)])
 	}
-	return nil
+	return ok, nil
 }
 
 func tenantKey(tenant int) []byte { return binary.BigEndian.AppendUint32(nil, uint32(tenant)) }
@@ -77,7 +78,7 @@ func TestOrderedCounts(t *testing.T) {
 				compared += f.Compared
 			}
 			recall, used := float64(hits)/(10*searches), o.cache.room.Used()
-			if t.Log(m, limit, recall, compared/searches, used); recall < 0.98 || compared > 40*searches || used > limit/2 {
+			if t.Log(m, limit, recall, compared/searches, used); recall < 0.98 || compared > 25*searches || used > limit/2 {
 				t.Errorf("%v in %d bytes: recall %.3f, %d rows compared, %d bytes used", m, limit, recall, compared/searches, used)
 			}
 			if o.Close(); o.cache.room.Used() != 0 {
@@ -172,7 +173,76 @@ func TestOrderedUnderPin(t *testing.T) {
 	if err := cmp.Or(o.Tidy(0), search(2)); err != nil {
 		t.Fatal(err)
 	}
-	if err, room := search(1), o.cache.room; !errors.Is(err, ErrMany) || room.Used() > room.limit/2 || room.borrowed.Load() != 0 {
-		t.Errorf("the old snapshot gets %v, with %d bytes used and %d borrowed", err, room.Used(), room.borrowed.Load())
+	if err, room := search(1), o.cache.room; !errors.Is(err, ErrMany) || room.Used() > room.limit/2 {
+		t.Errorf("the old snapshot gets %v, with %d bytes used", err, room.Used())
+	}
+}
+
+// TestOrderedDamage changes spilled bytes. A search that reads them is refused, and the order ends.
+func TestOrderedDamage(t *testing.T) {
+	set := vectordata.Images(1500, 1)
+	v := built(t, distance.L2, set.Rows).View()
+	for _, fine := range []bool{false, true} {
+		spill := new(memorySpill)
+		o := v.NewOrdered(spill)
+		o.cache.room = NewRoom(0)
+		for i, vector := range set.Rows {
+			o.Add(tenantMember(0, i, 1, vector))
+		}
+		if err := o.Tidy(0); err != nil {
+			t.Fatal(err)
+		}
+		for _, p := range o.packedRuns() {
+			data, _ := spill.Load(map[bool]*blob{false: &p.coarse, true: &p.fine}[fine].id.Load())
+			for at := 20; at < len(data.([]byte)); at += o.c.recordBytes() {
+				data.([]byte)[at]++
+			}
+		}
+		_, _, err := v.SearchOrdered(Query{Vector: set.Queries[0], K: 1, At: 1, Load: loader(set.Rows)}, o.Select([]KeyRange{tenantRange(0)}))
+		if tidied := o.Tidy(0); !errors.Is(err, ErrMany) || !errors.Is(tidied, ErrCorrupt) {
+			t.Errorf("fine codes %v: the search gets %v, and Tidy %v", fine, err, tidied)
+		}
+	}
+}
+
+// TestOrderedManyTenants surrounds some tenants with 10,000 tiny ones, and then with 100,000, of whose codes the
+// cache holds a hundredth. Their searches scan the same codes, compare the same rows and rank no centre.
+func TestOrderedManyTenants(t *testing.T) {
+	data, rows := vectordata.NewEmbeddings(64, 1), make([][]float32, 3000)
+	for i := range rows {
+		rows[i], _ = data.At(i)
+	}
+	v := built(t, distance.Cosine, rows).View()
+	blind := *v
+	blind.norms = nil // ranking a centre would panic
+	sizes := []int{2000, 300, 20, 1}
+	search := func(tiny int, cacheBytes int64) (stats []Stats) {
+		o := v.NewOrdered(new(memorySpill))
+		o.cache.room = NewRoom(cacheBytes)
+		for i := range tiny {
+			o.Add(tenantMember(2*i, len(rows)+i, 1, rows[i%len(rows)]))
+		}
+		for tenant, size := range sizes {
+			for i := range size {
+				o.Add(tenantMember(1+4000*tenant, i, 1, rows[i]))
+			}
+		}
+		if err := o.Tidy(0); err != nil {
+			t.Fatal(err)
+		}
+		for tenant := range sizes {
+			q, _ := data.At(-2 - tenant)
+			f, _, err := blind.SearchOrdered(Query{Vector: q, K: 10, At: 1, Recall: 0.98, Load: loader(rows)}, o.Select([]KeyRange{tenantRange(1 + 4000*tenant)}))
+			if stats = append(stats, f.Stats); err != nil || o.cache.room.Used() > cacheBytes/2 {
+				t.Fatalf("%d bytes used: %v", o.cache.room.Used(), err)
+			}
+		}
+		return stats
+	}
+	few := search(10_000, 1<<30)
+	for i, got := range search(100_000, 256<<10) {
+		if got.Lists != 0 || got.Codes != sizes[i] || got.Compared != few[i].Compared || got.Read == 0 {
+			t.Errorf("a tenant of %d rows: %+v, and %+v among fewer", sizes[i], got, few[i])
+		}
 	}
 }

@@ -31,7 +31,8 @@ func groupedFrom(size int) int {
 	return groupedElementsMin
 }
 
-// level is the second level of one version of the centres. It is immutable.
+// level clusters the centres of an index's lists into groups, so that a search need not read every centre. It
+// belongs to one version of the centres, and is immutable.
 type level struct {
 	groups  []group
 	order   []int32 // the members of all groups, which point into it

@@ -87,12 +87,7 @@ func (s *search) filterByCodes(l *list, at ranked) []bounded {
 		s.bounds = make([]float32, 2*capacity)
 	}
 	s.bounds = s.bounds[:len(l.rows)]
-	var places []int32
-	if s.keys != nil && len(l.tags) == len(l.rows) {
-		places = s.nearMembers(l, at)
-	} else {
-		places = s.nearRows(l, at)
-	}
+	places := s.nearRows(l, at)
 	s.near = slices.Grow(s.near[:0], len(places))
 	out, bounds := s.near, s.bounds
 	for _, i := range places {
@@ -121,7 +116,7 @@ func (s *search) nearRows(l *list, at ranked) []int32 {
 	if s.places = distance.Within(s.places, s.bounds, s.codeLimit()); s.keys == nil {
 		return s.places
 	}
-	members := slices.DeleteFunc(s.places, func(i int32) bool { return !s.keys.hasRow(l, int(i)) })
+	members := slices.DeleteFunc(s.places, func(i int32) bool { return !s.keys.has(l.key(int(i))) })
 	s.inside, s.outside = s.inside+len(members), s.outside+len(s.places)-len(members)
 	return members
 }

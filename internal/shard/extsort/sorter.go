@@ -46,6 +46,9 @@ func (s *Sorter) Add(key, value []byte) error {
 // Bytes returns the size of the pairs added so far.
 func (s *Sorter) Bytes() int64 { return s.bytes }
 
+// Spilled reports whether the pairs have outgrown the memory, so that further ones go to the file.
+func (s *Sorter) Spilled() bool { return s.file != nil }
+
 // bufferBytes is the most that one read or write of the file transfers.
 var bufferBytes = threshold.Of("extsort.bufferBytes", 128<<10, 256, 4<<10)
 

@@ -13,7 +13,6 @@ package vecstore
 import (
 	"cmp"
 	"context"
-	"errors"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -54,8 +53,6 @@ type Indexes struct {
 	wake    chan struct{}  // wakes the maintenance worker
 	turn    chan struct{}  // holds one token; a backfill runs only while it has the token
 	scratch [4]vecindex.Op // the applier's buffer, which saves small records an allocation
-
-	orderCount atomic.Uint64 // numbers the orders
 
 	warmed       atomic.Bool // a pass of the maintenance worker has left nothing to warm
 	stillWarming bool        // belongs to the worker: its pass has left some
@@ -100,6 +97,8 @@ type Host interface {
 	OldestPrepared() hlc.Timestamp
 	// NewSorter returns a sorter that spills to the node's disk.
 	NewSorter() *extsort.Sorter
+	// CreateTemp returns an empty file on the node's disk.
+	CreateTemp() (TempFile, error)
 	// SpareBytes returns how much optional work may write before the disk counts as low.
 	SpareBytes() int64
 	// Go runs f in a goroutine that the host waits for when it closes.
@@ -234,7 +233,7 @@ func (v *Indexes) Reset() error {
 	for _, o := range v.mu.open {
 		v.evictLocked(o)
 	}
-	return errors.Join(clearSpills(v.host.Store()), v.openStored())
+	return v.openStored()
 }
 
 func (v *Indexes) evictLocked(o *openIndex) {

@@ -30,14 +30,13 @@ import (
 var (
 	// orderDemand is the number of searches that must have wanted an order before it is built.
 	orderDemand = threshold.Of("vecstore.orderDemand", 8, 1, 4)
-	// ordersMax limits the orders of one vector index.
-	ordersMax = threshold.Of("vecstore.ordersMax", 4, 2, 4)
+	// ordersMax limits the orders of one vector index, apart from that by row keys, which serves all other filters.
+	ordersMax = threshold.Of("vecstore.ordersMax", 3, 1, 3)
 	// orderIdle is how long an order is kept without a search.
 	orderIdle = threshold.Of("vecstore.orderIdle", 24*time.Hour, 2*time.Second, time.Minute)
+	// orderRetry is how long after a failure an order is not built again.
+	orderRetry = threshold.Of("vecstore.orderRetry", time.Minute, 100*time.Millisecond, 5*time.Second)
 )
-
-// orderRetry is how long after a failure an order is not built again.
-const orderRetry = time.Minute
 
 // orderSet is the orders of one open index, and the demand for others.
 type orderSet struct {
@@ -84,6 +83,21 @@ func (s *orderSet) find(id catalog.StorageID) *order {
 	return nil
 }
 
+func (s *orderSet) anyBuilt() bool {
+	return slices.ContainsFunc(s.list(), func(r *order) bool { return r.floor.Load() != 0 })
+}
+
+// permits reports whether an order exists, or is within the limit.
+func (s *orderSet) permits(id catalog.StorageID) bool {
+	others := 0
+	for _, r := range s.list() {
+		if r.layout.by != nil && r.layout.id != id {
+			others++
+		}
+	}
+	return id == orderID(nil) || others < ordersMax
+}
+
 // close stops the orders of an index that is evicted.
 func (s *orderSet) close() {
 	s.mu.Lock()
@@ -121,6 +135,12 @@ func (v *Indexes) opened(x *tablecodec.Index) *openIndex {
 	return v.mu.open[x.StorageID()]
 }
 
+// MayOrder reports whether an index has an order by a B-tree, or may get one.
+func (v *Indexes) MayOrder(x, by *tablecodec.Index) bool {
+	o := v.opened(x)
+	return o == nil || o.orders.permits(orderID(by))
+}
+
 // WantOrder counts a search of a loaded index that an order by a B-tree, or by row keys if by is nil, would have
 // served better. Enough of them start its build.
 func (v *Indexes) WantOrder(t *tablecodec.Table, x, by *tablecodec.Index) {
@@ -133,7 +153,7 @@ func (v *Indexes) WantOrder(t *tablecodec.Table, x, by *tablecodec.Index) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	d := s.mu.demand[id]
-	if s.mu.closed || len(s.list()) >= ordersMax || s.find(id) != nil || time.Now().Before(d.after) {
+	if s.mu.closed || !s.permits(id) || s.find(id) != nil || time.Now().Before(d.after) {
 		return
 	}
 	if s.mu.demand == nil {
@@ -147,7 +167,7 @@ func (v *Indexes) WantOrder(t *tablecodec.Table, x, by *tablecodec.Index) {
 	if !r.definedIn(cat) { // the search's transaction has another definition
 		return
 	}
-	spill := &orderSpill{host: v.host, store: store, number: v.orderCount.Add(1)}
+	spill := &orderSpill{create: v.host.CreateTemp, spareBytes: v.host.SpareBytes}
 	if r.codes = view.NewOrdered(spill); r.codes == nil {
 		return
 	}
@@ -175,9 +195,7 @@ func (v *Indexes) runOrder(ctx context.Context, s *orderSet, r *order, spill *or
 	s.remove(r, pause)
 	r.stop(errOrderObsolete)
 	r.codes.Close()
-	if v.ctx.Err() == nil {
-		_ = spill.clear() // the next start deletes what is left
-	}
+	_ = spill.close() // the next start removes what is left
 }
 
 // keep follows the writes, and tidies the order every second.

@@ -1,10 +1,8 @@
 package vecstore
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
@@ -55,15 +53,21 @@ func (l *orderLayout) position(v storage.Version) ([]byte, error) {
 	return e.Key[tablecodec.IndexPrefixBytes:], nil
 }
 
-// add makes a row version a member, unless either index excludes it. buf has space for its vector.
-func (r *order) add(v storage.Version, buf []float32) error {
-	key, err := r.layout.position(v)
+// member returns a row version as a member. ok is false if either index excludes it. buf has space for its vector.
+func (l *orderLayout) member(v storage.Version, buf []float32) (_ vecindex.Member, ok bool, err error) {
+	key, err := l.position(v)
 	if key == nil {
-		return err
+		return vecindex.Member{}, false, err
 	}
-	vector, in, err := r.layout.t.StoredVector(r.layout.x, buf, v.Value)
-	if in && err == nil {
-		r.codes.Add(vecindex.Member{Key: key, RowKey: len(v.Key) - tablecodec.IndexPrefixBytes, Created: uint64(v.Time), Vector: vector})
+	vector, in, err := l.t.StoredVector(l.x, buf, v.Value)
+	return vecindex.Member{Key: key, RowKey: len(v.Key) - tablecodec.IndexPrefixBytes, Created: uint64(v.Time), Vector: vector}, in && err == nil, err
+}
+
+// add makes a row version a member, unless either index excludes it.
+func (r *order) add(v storage.Version, buf []float32) error {
+	m, ok, err := r.layout.member(v, buf)
+	if ok {
+		r.codes.Add(m)
 	}
 	return err
 }
@@ -82,69 +86,61 @@ func (r *order) build(ctx context.Context, host Host) error {
 			return err
 		}
 	}
-	prefix := tablecodec.TablePrefix(r.layout.t.Rel.StorageID())
-	if r.layout.by != nil {
-		prefix = tablecodec.IndexPrefix(r.layout.id)
+	floor, err := r.addTable(ctx, host)
+	if err == nil {
+		err = cmp.Or(r.tidy(), r.drain(ctx))
 	}
-	var floor hlc.Timestamp
-	for from := prefix; from != nil; {
-		sn := r.store.Snapshot(r.store.Visible(), skipIntents)
-		next, err := r.addRange(ctx, sn, from, tablecodec.PrefixEnd(prefix))
-		sn.Close()
-		if err = cmp.Or(err, r.tidy()); err != nil {
-			return err
-		}
-		if !r.definedIn(host.Catalog()) {
-			return errOrderObsolete
-		}
-		from, floor = next, sn.Time()
+	if err == nil {
+		r.floor.Store(uint64(floor))
 	}
-	if err := r.drain(ctx); err != nil {
-		return err
-	}
-	r.floor.Store(uint64(floor))
-	return nil
+	return err
 }
 
-// addRange adds the rows of the first keys in a range of the B-tree or the table. It returns the key at which to
-// go on, or nil after the last.
-func (r *order) addRange(ctx context.Context, sn *storage.Snapshot, lo, hi []byte) (next []byte, err error) {
-	it := sn.Scan(lo, hi, false)
-	defer it.Close()
-	it.Heed(ctx)
-	rows, err := r.store.Lookup()
-	if err != nil {
-		return nil, err
+// addTable adds the table's rows in the order's sequence, so that each chunk is packed once. It scans them and
+// sorts their codes, since following the B-tree would read a block for each row. None of its snapshots is above floor.
+func (r *order) addTable(ctx context.Context, host Host) (floor hlc.Timestamp, err error) {
+	added := 0
+	add := func(key, coded []byte) error {
+		r.codes.AddCoded(key, coded)
+		if added++; added%orderStepRows != 0 {
+			return nil
+		}
+		return cmp.Or(context.Cause(ctx), r.tidy())
 	}
-	defer rows.Close() // its reads report their errors
-	buf := make([]float32, r.layout.x.Shape.Dims)
-	for n := 0; it.Next() && ctx.Err() == nil; n++ {
-		v, ok := it.Version(), true
-		if n == orderStepRows {
-			return slices.Clone(v.Key), nil
-		}
-		if r.layout.by != nil {
-			v, ok, err = r.rowOf(rows, v.Key, sn.Time())
-		}
-		if ok && err == nil {
-			err = r.add(v, buf)
-		}
-		if err != nil {
-			return nil, err
-		}
+	if r.layout.by == nil {
+		return r.scanCoded(ctx, host, add)
 	}
-	return nil, cmp.Or(it.Err(), context.Cause(ctx))
+	sorter := host.NewSorter()
+	defer sorter.Close() // a file that is to vanish
+	floor, err = r.scanCoded(ctx, host, func(key, coded []byte) error {
+		if added++; added%orderStepRows == 0 && sorter.Spilled() && host.SpareBytes() <= 0 {
+			return errNoSpill
+		}
+		return sorter.Add(key, coded)
+	})
+	if err == nil {
+		err = sorter.Each(add)
+	}
+	return floor, err
 }
 
-// rowOf returns the row of a B-tree's entry at a snapshot. ok is false for an entry that a move has left behind.
-func (r *order) rowOf(rows *storage.Lookup, entry []byte, at hlc.Timestamp) (v storage.Version, ok bool, err error) {
-	key, _, err := r.layout.by.RowKeyOf(r.layout.t.Rel.StorageID(), entry)
-	if err != nil {
-		return v, false, err
+// scanCoded calls f with the key and the codes of each row's member.
+func (r *order) scanCoded(ctx context.Context, host Host, f func(key, coded []byte) error) (floor hlc.Timestamp, err error) {
+	prefix, buf := tablecodec.TablePrefix(r.layout.t.Rel.StorageID()), make([]float32, r.layout.x.Shape.Dims)
+	var coded []byte
+	running := func() (bool, error) { return ctx.Err() == nil, context.Cause(ctx) }
+	for from := prefix; from != nil && err == nil; {
+		from, err = scanChunk(r.store, from, tablecodec.PrefixEnd(prefix), running, func(v storage.Version) error {
+			m, ok, err := r.layout.member(v, buf)
+			if !ok {
+				return err
+			}
+			coded = r.codes.AppendCoded(coded[:0], m)
+			return f(m.Key, coded)
+		})
+		if err == nil && !r.definedIn(host.Catalog()) {
+			err = errOrderObsolete
+		}
 	}
-	if v, ok, err = rows.At(key, at); !ok || v.Tombstone || err != nil {
-		return v, false, err
-	}
-	position, err := r.layout.position(v)
-	return v, bytes.Equal(position, entry[tablecodec.IndexPrefixBytes:]), err
+	return r.store.Visible(), err
 }

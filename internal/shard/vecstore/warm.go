@@ -16,7 +16,8 @@ import (
 var warmStepsPerPass = threshold.Of("vecstore.warmStepsPerPass", 8, 1, 4)
 
 // warm caches rows of an index while the cache has free space. A standby reads all, since it gets no
-// searches that would. A primary reads those written since it opened the index.
+// searches that would. A primary reads those written since it opened the index, unless that has an order, whose
+// searches load no list and so could cache nothing.
 func (v *Indexes) warm(ctx context.Context, t *tablecodec.Table, x *tablecodec.Index) error {
 	o := v.open(x.StorageID(), x.Shape)
 	if !o.isLoaded() || o.failed() {
@@ -31,7 +32,7 @@ func (v *Indexes) warm(ctx context.Context, t *tablecodec.Table, x *tablecodec.I
 	if o.warming.Fine != building {
 		o.warming = vecindex.Warming{Fine: building}
 	}
-	if v.host.Serving() != nil {
+	if v.host.Serving() != nil || o.orders.anyBuilt() {
 		if o.warming.Since != 0 {
 			o.warming = vecindex.Warming{Fine: building}
 		}

@@ -92,7 +92,7 @@ type KNN struct {
 	// to keep; 0 if there are none.
 	OverFetch float64
 	// Matches finds the rows that may pass the scan's filter, where the scan has no access path because
-	// reading the table would be cheaper. It may be nil.
+	// reading the table would be cheaper, or by a B-tree where it has an inverted index. It may be nil.
 	Matches *Access
 	// Shape describes the search without its values. Searches of one shape share their observed recall.
 	Shape string

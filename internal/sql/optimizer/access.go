@@ -45,7 +45,7 @@ func (e *estimator) byIndex(s *ir.Scan) ir.Node {
 	return e.byIndexAmong(s, func(*ir.Access) bool { return true })
 }
 
-// byIndexAmong is byIndex for the access paths of B-trees that pass a test.
+// byIndexAmong is byIndex for the access paths that pass a test.
 func (e *estimator) byIndexAmong(s *ir.Scan, pass func(*ir.Access) bool) ir.Node {
 	if s.Filter == nil || s.Rel.Virtual || e.avoid.IndexScan {
 		return s
@@ -69,7 +69,7 @@ func (e *estimator) byIndexAmong(s *ir.Scan, pass func(*ir.Access) bool) ir.Node
 			best, score, least = a, points, cost
 		}
 	}
-	if a := invertedAccess(e, s); a != nil {
+	if a := invertedAccess(e, s); a != nil && pass(a) {
 		if _, cost := e.scanCost(s, a); best == nil || known && cost < least || !known && invertedPoints > score {
 			best = a
 		}

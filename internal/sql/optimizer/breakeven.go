@@ -34,7 +34,7 @@ func (e *estimator) withBreakeven(s *ir.Scan, whole float64) *ir.Scan {
 	var otherwise *ir.Access
 	bare := *s
 	bare.Access = nil
-	if other := e.byIndexAmong(&bare, func(a *ir.Access) bool { return !undecidedAccess(a) }).(*ir.Scan).Access; other != nil {
+	if other := e.byIndexAmong(&bare, func(a *ir.Access) bool { return a.Inverted() || !undecidedAccess(a) }).(*ir.Scan).Access; other != nil {
 		if _, cost := e.scanCost(s, other); cost < b.Whole {
 			otherwise, b.Whole = other, cost
 		}

@@ -19,8 +19,8 @@ func (e *estimator) nearest(scan *ir.Scan, keys []ir.SortKey, count ir.Expr) *ir
 	marked := *scan
 	if k := e.knnBy(keys[0], scan); k != nil {
 		k.K, k.Share, k.Shape = count, e.selectivity(scan, scan.Filter), shapeOfSearch(scan, k)
-		if k.Index != nil && k.Filtered && scan.Access == nil && len(scan.Union) == 0 {
-			k.Matches = e.byIndex(scan).(*ir.Scan).Access
+		if k.Index != nil && k.Filtered {
+			k.Matches = e.matchesOfSearch(scan)
 		}
 		marked.Nearest, marked.Reach = k, nil
 		marked.Access = sparseAccess(e, &marked)
@@ -28,6 +28,22 @@ func (e *estimator) nearest(scan *ir.Scan, keys []ir.SortKey, count ir.Expr) *ir
 		return nil
 	}
 	return &marked
+}
+
+// matchesOfSearch returns KNN.Matches. It prefers a B-tree that excludes most rows to an inverted index, whose
+// estimate is a guess, and whose matches a search has to look up one by one.
+func (e *estimator) matchesOfSearch(scan *ir.Scan) *ir.Access {
+	if len(scan.Union) > 0 || scan.Access != nil && !scan.Access.Inverted() {
+		return nil
+	}
+	bare := *scan
+	bare.Access = nil
+	rows, _, _ := e.tableRows(scan.Rel)
+	selective := func(a *ir.Access) bool { return !a.Inverted() && 4*e.rowsFound(scan, a) <= rows }
+	if a := e.byIndexAmong(&bare, selective).(*ir.Scan).Access; a != nil || scan.Access != nil {
+		return a
+	}
+	return e.byIndex(scan).(*ir.Scan).Access
 }
 
 // cursorPages are the sizes of the searches that feed a cursor.
