@@ -215,7 +215,7 @@ func (a *ingestBatch) add(ctx context.Context, v storage.Version) error {
 }
 
 // addEntries adds the index entries of a copied row version to the record. Entries of versions that were
-// replaced later remain, and point to rows that no longer have the value; readers check for that.
+// replaced later remain, and point to rows that no longer have the value; readers check for that until a vacuum.
 func (a *ingestBatch) addEntries(ctx context.Context, t *table, v storage.Version) error {
 	gone := func(x *tablecodec.Index) { // a vector index tracks row versions itself, so it needs tombstones
 		a.b.PutVersion(storage.Version{Key: append(tablecodec.IndexPrefix(x.StorageID()), v.Key[5:]...), Time: v.Time, WriteTime: v.WriteTime, Tombstone: true})

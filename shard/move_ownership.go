@@ -105,7 +105,7 @@ func (u *units) of(space uint32) *ownedSet {
 	if set := u.sets[space]; set != nil {
 		return set
 	}
-	set := &ownedSet{space: space, borders: &ownedSet{space: space}}
+	set := &ownedSet{space: space, borders: &ownedSet{space: space}, vacuums: &indexVacuums{}}
 	for unit, x := range u.state {
 		if unit.Space != space || x.State == record.UnitGone {
 			continue
@@ -117,7 +117,7 @@ func (u *units) of(space uint32) *ownedSet {
 		}
 		to.list = append(to.list, unit.N)
 		if x.Epoch > firstEpoch {
-			set.moved = append(set.moved, unit.N)
+			set.moved, set.since = append(set.moved, unit.N), max(set.since, x.Since)
 		}
 		if x.State == record.UnitReadsOff && !seeded("T20 the old owner stops reads before the flip") {
 			to.readsOff = append(to.readsOff, unit.N)
@@ -143,11 +143,14 @@ type ownedSet struct {
 	moved    []uint32  // ascending; the units of the full set that may have been copied here
 	whole    *ownedSet // the full set, if this is a subset
 	borders  *ownedSet // full set only: its boundary cells, which are read only by statements that name them
+
+	since   hlc.Timestamp // full set only: the last change of a unit of moved, or 0 after a restart
+	vacuums *indexVacuums // of the full set
 }
 
 // only returns the subset of o, including its boundary cells, that is also in units.
 func (o *ownedSet) only(units []uint32) *ownedSet {
-	part := &ownedSet{space: o.space, whole: o, moved: o.moved}
+	part := &ownedSet{space: o.space, whole: o, moved: o.moved, vacuums: o.vacuums}
 	for _, from := range [...]*ownedSet{o, o.borders} {
 		for _, n := range units {
 			if from != nil && from.has(n) {

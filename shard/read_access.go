@@ -50,7 +50,7 @@ func (c *scan) accessRanges(ctx context.Context, env *exec.Env, a *plan.Access) 
 	}
 	if x != nil && (!primary || seeks > fewUnits*len(prefixes)) {
 		ranges, err = entryRanges(ctx, env, a, prefixes)
-		cheap := a.Few || c.top != nil && c.top.wanted > 0 || c.indexOnly() && len(c.units.moved) == 0
+		cheap := a.Few || c.top != nil && c.top.wanted > 0 || c.indexOnly() && len(c.untrustedUnits(x)) == 0
 		if err != nil || !primary || cheap || c.fewerEntries(ctx, ranges, seeks) {
 			return ranges, x, err
 		}

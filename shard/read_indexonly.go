@@ -9,7 +9,8 @@ import (
 
 // A transaction deletes the index entries of a row that it changes. A move does not: it writes an entry for
 // each version that it copies, and a branch does the same when it takes over inherited rows. So an entry in a
-// slot that has never moved always matches a current row, and all others must be checked against their rows.
+// slot that has never moved always matches a current row, and all others must be checked against their rows
+// until their index has been vacuumed (move_vacuum.go).
 
 // firstEpoch is the epoch of a unit that has never moved.
 const firstEpoch = 1
@@ -28,11 +29,19 @@ func (c *scan) indexOnly() bool {
 }
 
 func newEntryReader(c *scan) *entryReader {
-	return &entryReader{t: c.t, index: c.byIndex, need: c.t.ColumnsOf(nil, c.n.Attrs), moved: c.units.moved}
+	return &entryReader{t: c.t, index: c.byIndex, need: c.t.ColumnsOf(nil, c.n.Attrs), moved: c.untrustedUnits(c.byIndex)}
+}
+
+// untrustedUnits returns the units in which the scan may meet stale entries of an index, ascending.
+func (c *scan) untrustedUnits(x *tablecodec.Index) []uint32 {
+	if len(c.units.moved) == 0 || c.units.vacuums.clean(c.t.Rel.OID, x.Index, c.s.r.at) {
+		return nil
+	}
+	return c.units.moved
 }
 
 // trusts reports whether the index entry for a row key can be used without checking the row, because its unit
-// has never moved. A nil reader trusts no entry.
+// has no stale entries. A nil reader trusts no entry.
 func (r *entryReader) trusts(key []byte) bool {
 	if r == nil {
 		return false

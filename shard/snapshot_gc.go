@@ -44,6 +44,7 @@ func (c *collector) round(s *Shard, exact bool) {
 		step("purge dropped tables and indexes", func() error { return c.purger.Run(s.ctx, s.store(), cat.Version(), releasedIn(cat)) })
 	}
 	step("drop the entries of an abandoned index", func() error { return collectOrphans(s) })
+	step("vacuum indexes", func() error { return (&vacuumRound{s: s}).run(s.ctx) })
 	step("compact deleted data", func() error { return s.store().CompactGarbage(s.ctx) })
 	s.releaseLog()
 }
