@@ -85,7 +85,7 @@ func (p param) accepts(oid types.OID) bool {
 func (p param) value(arg session.Arg) (types.Value, error) {
 	v := arg.Value
 	if v.IsNull() {
-		if p.optional {
+		if p.optional || p.nullable {
 			return p.def, nil
 		}
 		return types.Null, types.Errorf("22004", "%s must not be null", p.name)

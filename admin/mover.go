@@ -167,7 +167,7 @@ func moverProcedures() []procedure {
 		}}
 	}
 	requiredLimit := limitParam
-	requiredLimit.optional = false
+	requiredLimit.optional, requiredLimit.nullable = false, true
 	interval := param{name: "interval_seconds", typ: types.Int8OID, optional: true, def: types.Int(300), low: 1, high: 1 << 20}
 	list := []procedure{
 		steer("helios.reshard_pause", nil, func(ctx context.Context, j Jobs, _ []types.Value) error { return j.SetPaused(ctx, true) }),

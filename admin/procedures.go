@@ -93,6 +93,7 @@ type param struct {
 	typ       types.OID // bigint, boolean or text
 	def       types.Value
 	optional  bool
+	nullable  bool  // it must be given, and NULL stands for def
 	low, high int64 // of a bigint
 }
 

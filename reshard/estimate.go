@@ -5,14 +5,20 @@ import (
 	"time"
 )
 
-// Estimate returns a job's mean rate in bytes per second from its start until now or its end, and the time that
-// the rest would take at the pace so far. known is false if the job is paused, has ended, or has done nothing
-// yet.
+// A job begins with joins and at a low rate, so its pace counts only after some of its work or of time.
+const paceAfterShare, paceAfterTime = 0.25, 30 * time.Second
+
+// Estimate returns a job's mean rate in bytes per second from its start until now or its end, without its pauses,
+// and the time that the rest would take at that pace. known is false if the job is paused, has ended, or has only
+// begun.
 func (j *Job) Estimate(now time.Time) (rate float64, left time.Duration, known bool) {
 	if j.State.Ended() {
 		now = j.Finished
 	}
-	elapsed := now.Sub(j.Started)
+	if !j.PausedAt.IsZero() {
+		now = j.PausedAt
+	}
+	elapsed := now.Sub(j.Started) - time.Duration(j.PausedMS)*time.Millisecond
 	if elapsed <= 0 {
 		return 0, 0, false
 	}
@@ -22,7 +28,8 @@ func (j *Job) Estimate(now time.Time) (rate float64, left time.Duration, known b
 		copied, done, all = copied+float64(m.Bytes), done+size*m.share(), all+size
 	}
 	rate = copied / elapsed.Seconds()
-	if j.State.Ended() || j.Paused || done == 0 {
+	early := done == 0 || done < paceAfterShare*all && elapsed < paceAfterTime
+	if j.State.Ended() || j.Paused || early {
 		return rate, 0, false
 	}
 	return rate, time.Duration(min(float64(elapsed)*(all-done)/done, math.MaxInt64/2)), true

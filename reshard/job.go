@@ -79,6 +79,10 @@ type Job struct {
 	// Parallel lets moves run side by side. It needs protocol version 15, because an earlier driver would
 	// resume only one of them.
 	Parallel bool `json:"parallel,omitempty"`
+
+	// A Parallel job notes when its current pause began, and how long the earlier ones took.
+	PausedAt time.Time `json:"paused_at,omitzero"`
+	PausedMS int64     `json:"paused_ms,omitempty"`
 }
 
 // Adaptive reports whether the job's rate follows the clients of each shard, since no limit was named.

@@ -177,6 +177,12 @@ func TestEstimate(t *testing.T) {
 	if rate, left, known := job.Estimate(began.Add(10 * time.Second)); rate != 2e5 || left != 30*time.Second || !known {
 		t.Errorf("got %v bytes a second, and %v left (%t); want 2e5 and 30s", rate, left, known)
 	}
+	job.Moves[1].Size = 1e9
+	for after, want := range map[time.Duration]bool{time.Second: false, time.Minute: true} {
+		if _, left, known := job.Estimate(began.Add(after)); known != want {
+			t.Errorf("a thousandth is done after %v: %v left (%t)", after, left, known)
+		}
+	}
 	job.State, job.Finished = Aborted, began.Add(20*time.Second)
 	if rate, _, known := job.Estimate(began.Add(time.Hour)); rate != 1e5 || known {
 		t.Errorf("after its end: %v bytes a second, time left %t", rate, known)

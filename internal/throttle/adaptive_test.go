@@ -34,7 +34,8 @@ func TestAdaptive(t *testing.T) {
 		rate, kept float64 // at least
 	}{
 		{"idle", machine{200e6, 0, 0}, 195e6, 0},
-		{"small and saturated", machine{20e6, 5000, 0}, AdaptiveFloor, 0.75},
+		{"small and saturated", machine{20e6, 5000, 0}, firstRate, 0.75},
+		{"slowed by the first rate", machine{7e6, 5000, 0}, firstRate / 2, 0.75},
 		{"large and saturated", machine{400e6, 50000, 0}, 20e6, 0.8},
 		{"large with room", machine{400e6, 5000, 0.7}, 150e6, throughputFall},
 	} {
@@ -52,14 +53,26 @@ func TestAdaptiveFollowsClients(t *testing.T) {
 		rate   int64
 	}{
 		{quiet, 0},
-		{busy, AdaptiveFloor},
-		{busy, 1.5 * AdaptiveFloor},
-		{Window{time.Second, 1000, time.Second, 0}, 1.5 * AdaptiveFloor}, // nothing was copied
-		{quiet, AdaptiveFloor}, // the work may have stalled them
+		{busy, baselineRate},
+		{busy, firstRate},
+		{Window{time.Second, 1000, time.Second, 0}, firstRate}, // nothing was copied
+		{busy, 1.25 * firstRate},
+		{quiet, firstRate}, // the work may have stalled them
 		{quiet, 0},
 	} {
 		if a.Step(step.window); a.Rate() != step.rate {
 			t.Fatalf("after window %d: rate %d, want %d", i, a.Rate(), step.rate)
 		}
+	}
+}
+
+func TestSlowBaselineHidesNoHarm(t *testing.T) {
+	var a Adaptive
+	fast, slow := Window{time.Second, 1000, time.Second, 1e9}, Window{time.Second, 600, time.Second, 1e9}
+	for _, w := range []Window{fast, slow, slow, slow} { // a baseline and harm, twice
+		a.Step(w)
+	}
+	if a.Rate() != baselineRate {
+		t.Errorf("the rate is %d, although clients are slower than in the first baseline", a.Rate())
 	}
 }

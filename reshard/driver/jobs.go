@@ -86,7 +86,16 @@ func (d *Driver) SetPaused(ctx context.Context, paused bool) error {
 	if err := d.requireElastic(ctx); err != nil {
 		return err
 	}
-	return d.updateControls(ctx, func(j *jobHead) { j.Paused = paused })
+	return d.updateControls(ctx, func(j *jobHead) {
+		switch {
+		case !j.Parallel: // a driver of an earlier release refuses fields that it does not know
+		case paused && !j.Paused:
+			j.PausedAt = time.Now()
+		case !paused && !j.PausedAt.IsZero():
+			j.PausedAt, j.PausedMS = time.Time{}, j.PausedMS+max(0, time.Since(j.PausedAt).Milliseconds())
+		}
+		j.Paused = paused
+	})
 }
 
 // SetLimit changes the rate limit of the unfinished job, including the copy that is running.

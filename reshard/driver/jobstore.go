@@ -152,6 +152,7 @@ func (s *storedJob) swap(ctx context.Context, store consensus.Store, id uint64, 
 		head.Abort = head.Abort || s.head.Abort
 		if s.rev != 0 {
 			head.Paused, head.Limit = s.head.Paused, s.head.Limit
+			head.PausedAt, head.PausedMS = s.head.PausedAt, s.head.PausedMS
 		}
 		same := s.rev != 0 && reflect.DeepEqual(head, s.head)
 		writes, err := s.writes(store, id, head, same, moves)

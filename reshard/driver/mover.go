@@ -99,15 +99,11 @@ func (v *mover) do(ctx context.Context, job *reshard.Job, m *reshard.Move, e res
 	case reshard.Unseal:
 		return reshard.Event{}, undoMove(ctx, v.o.Store, m.From, unitsOf(m), m.Epochs)
 	case reshard.Await:
-		return event(reshard.Serving), v.awaitOwner(ctx, m, units)
+		return event(reshard.Serving), v.awaitOwner(ctx, m)
 	case reshard.Clean:
-		if _, err := v.o.Query(ctx, m.To, "SELECT helios.copy_stop($1)", copyKey(job, m)); err != nil {
-			return reshard.Event{}, err
-		}
-		_, err := v.callThrottled(ctx, m.From, "drop_units", v.backgroundRate(ctx, job, m)/dropDivisor, units)
-		return event(reshard.Cleaned), err
+		return event(reshard.Cleaned), v.dropLeftovers(ctx, job, m, m.From, v.backgroundRate(ctx, job, m)/dropDivisor)
 	case reshard.Discard:
-		return event(reshard.Cleaned), v.discard(ctx, job, m, units)
+		return event(reshard.Cleaned), v.discard(ctx, job, m)
 	}
 	return reshard.Event{}, fmt.Errorf("unknown effect %q", e.Kind)
 }
@@ -236,10 +232,14 @@ func (v *mover) timestamp(ctx context.Context, id cluster.ShardID, text string, 
 
 // awaitOwner waits for the target to learn of the cutover. It polls briefly before it fails, because
 // the new map normally takes a few milliseconds to arrive.
-func (v *mover) awaitOwner(ctx context.Context, m *reshard.Move, units string) error {
+func (v *mover) awaitOwner(ctx context.Context, m *reshard.Move) error {
+	units, _, err := splitByOwner(ctx, v.o.Store, m, m.To)
+	if err != nil || len(units) == 0 {
+		return err
+	}
 	backoff := retry.NewBackoff(time.Millisecond, 64*time.Millisecond)
 	for range 7 {
-		if text, err := v.o.Query(ctx, m.To, "SELECT helios.owns($1)", units); err != nil || text == "t" {
+		if text, err := v.o.Query(ctx, m.To, "SELECT helios.owns($1)", shard.FormatUnits(units)); err != nil || text == "t" {
 			return err
 		}
 		if err := retry.Sleep(ctx, backoff.Next()); err != nil {
@@ -250,13 +250,22 @@ func (v *mover) awaitOwner(ctx context.Context, m *reshard.Move, units string) e
 }
 
 // discard rolls a move back: it lifts the seal, if there is one, and drops the copy.
-func (v *mover) discard(ctx context.Context, job *reshard.Job, m *reshard.Move, units string) error {
+func (v *mover) discard(ctx context.Context, job *reshard.Job, m *reshard.Move) error {
 	if err := undoMove(ctx, v.o.Store, m.From, unitsOf(m), m.Epochs); err != nil {
 		return err
 	}
+	return v.dropLeftovers(ctx, job, m, m.To, 0)
+}
+
+// dropLeftovers stops a move's copy, and drops the rows of its units from a shard that does not own them.
+func (v *mover) dropLeftovers(ctx context.Context, job *reshard.Job, m *reshard.Move, id cluster.ShardID, rate int64) error {
 	if _, err := v.o.Query(ctx, m.To, "SELECT helios.copy_stop($1)", copyKey(job, m)); err != nil {
 		return err
 	}
-	_, err := v.o.Query(ctx, m.To, "SELECT helios.drop_units($1)", units)
+	_, units, err := splitByOwner(ctx, v.o.Store, m, id)
+	if err != nil || len(units) == 0 {
+		return err
+	}
+	_, err = v.callThrottled(ctx, id, "drop_units", rate, shard.FormatUnits(units))
 	return err
 }

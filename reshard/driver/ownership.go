@@ -80,6 +80,23 @@ func undoMove(ctx context.Context, store consensus.Store, from cluster.ShardID, 
 	return err
 }
 
+// splitByOwner divides a move's units into those that the stored map gives to a shard, and the others. The
+// move's state does not tell: DDL may reassign the units that DDL which was rolled back has left in the map.
+func splitByOwner(ctx context.Context, store consensus.Store, m *reshard.Move, id cluster.ShardID) (owned, others []placement.Unit, err error) {
+	now, _, err := consensus.ClusterMap(store).Load(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, u := range unitsOf(m) {
+		if ownerOf(now, u).Shard == id {
+			owned = append(owned, u)
+		} else {
+			others = append(others, u)
+		}
+	}
+	return owned, others, nil
+}
+
 func ownerOf(m *cluster.Map, u placement.Unit) cluster.Owner {
 	if u.Space == 0 {
 		return m.Slots[u.N]

@@ -26,7 +26,17 @@ type pacer struct {
 type pacedMove struct {
 	from, to cluster.ShardID
 	bytes    int64 // as last reported
-	retried  bool
+	least    int64 // of an adaptive rate
+}
+
+// leastRate returns the rate below which clients cannot slow a move. It ends the copy within its timeout. A move that
+// is retried gets the default rate, because its copy may have outlasted the log that its source retains.
+func leastRate(m *reshard.Move) int64 {
+	const most = int64(reshard.DefaultRate) * 1e6
+	if m.Retries > 0 {
+		return most
+	}
+	return min(most, m.Size/int64(0.8*effectTimeout[reshard.Copy].Seconds()))
 }
 
 // pacedShard is the rate of one shard, with the start of the window that will adapt it.
@@ -51,7 +61,7 @@ func newPacer(o *Options) *pacer {
 func (p *pacer) add(m *reshard.Move) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.mu.moves[m.ID] = &pacedMove{m.From, m.To, m.Bytes, m.Retries > 0}
+	p.mu.moves[m.ID] = &pacedMove{m.From, m.To, m.Bytes, leastRate(m)}
 	for _, id := range []cluster.ShardID{m.From, m.To} {
 		if p.mu.shards[id] == nil {
 			p.mu.shards[id] = new(pacedShard)
@@ -74,12 +84,12 @@ func (p *pacer) report(m *reshard.Move) {
 	defer p.mu.Unlock()
 	x := p.mu.moves[m.ID]
 	added := max(0, m.Bytes-x.bytes) // a copy may start over
-	x.bytes, x.retried = m.Bytes, m.Retries > 0
+	x.bytes, x.least = m.Bytes, leastRate(m)
 	p.mu.shards[m.From].bytes += added
 	p.mu.shards[m.To].bytes += added
 }
 
-// adapt closes a shard's window if that is due. A shard that does not answer keeps its rate.
+// adapt closes a shard's window if that is due.
 func (p *pacer) adapt(ctx context.Context, id cluster.ShardID) {
 	p.mu.Lock()
 	s := p.mu.shards[id]
@@ -99,6 +109,7 @@ func (p *pacer) adapt(ctx context.Context, id cluster.ShardID) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if s.asking = false; err != nil {
+		s.Miss()
 		return
 	}
 	w := throttle.Window{Elapsed: time.Since(s.began), Statements: statements - s.statements, Latency: time.Duration(latency - s.latency), Bytes: s.bytes}
@@ -118,8 +129,8 @@ func (p *pacer) rateLocked(job *reshard.Job, m *pacedMove) (rate int64) {
 			rate = share
 		}
 	}
-	if m.retried && rate > 0 { // a copy that is too slow outlasts the log that its source retains, and would again
-		return max(rate, int64(reshard.DefaultRate)*1e6)
+	if rate > 0 {
+		return max(rate, m.least)
 	}
 	return rate
 }
@@ -132,7 +143,7 @@ func (p *pacer) rate(job *reshard.Job, m *reshard.Move) int64 {
 }
 
 // targetRate returns the limit for the target of a move. A target has one limit for all its copies, so that is
-// the lowest rate among them, times their number.
+// the lowest rate among them that leaves each its leastRate, times their number.
 func (p *pacer) targetRate(ctx context.Context, job *reshard.Job, m *reshard.Move) int64 {
 	if p.report(m); job.Adaptive() {
 		p.adapt(ctx, m.From)
@@ -140,15 +151,18 @@ func (p *pacer) targetRate(ctx context.Context, job *reshard.Job, m *reshard.Mov
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	var lowest, copies int64
+	var lowest, least, copies int64
 	for _, x := range p.mu.moves {
 		if x.to != m.To {
 			continue
 		}
-		copies++
+		copies, least = copies+1, max(least, x.least)
 		if rate := p.rateLocked(job, x); rate > 0 && (lowest == 0 || rate < lowest) {
 			lowest = rate
 		}
+	}
+	if job.Adaptive() && lowest > 0 {
+		lowest = max(lowest, least)
 	}
 	return lowest * copies
 }

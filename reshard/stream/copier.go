@@ -18,6 +18,7 @@ import (
 	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/threshold"
+	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/rpc"
 	"github.com/heliosdb/helios/shard"
@@ -107,7 +108,7 @@ func (c *copier) attempt(ctx context.Context, streams int) error {
 }
 
 // fetch copies key ranges over parallel streams. Each stream keeps receiving while its previous
-// batch is logged, and what it receives meanwhile goes into one record, even across ranges.
+// record is logged.
 func (c *copier) fetch(ctx context.Context, client rpc.ReshardClient, fence *rpc.Fence, ranges [][2][]byte, streams int) error {
 	work := make(chan [2][]byte)
 	g, running := errgroup.WithContext(ctx)
@@ -122,16 +123,21 @@ func (c *copier) fetch(ctx context.Context, client rpc.ReshardClient, fence *rpc
 		}
 		return nil
 	})
+	limit := &c.target.throttle
+	if len(c.units) == 0 { // the catalog, which is copied under a lock
+		limit = throttle.New(0)
+	}
 	for range streams {
-		queue := make(chan batch, 1)
+		queue := make(chan batch)
 		g.Go(func() error {
 			defer close(queue)
+			out := &recordCutter{queue: queue, limit: limit}
 			for r := range work {
-				if err := c.fetchRange(running, client, fence, r, queue); err != nil {
+				if err := c.fetchRange(running, client, fence, r, out); err != nil {
 					return err
 				}
 			}
-			return nil
+			return out.flush(running)
 		})
 		g.Go(func() error {
 			for x := range queue {
@@ -147,10 +153,10 @@ func (c *copier) fetch(ctx context.Context, client rpc.ReshardClient, fence *rpc
 
 // fetchRange copies one range, and after an error resumes with the last key that it received. It
 // does not retry if the source is unavailable, because the tail has then ended too.
-func (c *copier) fetchRange(ctx context.Context, client rpc.ReshardClient, fence *rpc.Fence, r [2][]byte, queue chan batch) error {
+func (c *copier) fetchRange(ctx context.Context, client rpc.ReshardClient, fence *rpc.Fence, r [2][]byte, out *recordCutter) error {
 	var history historyBuffer
 	for tries := 0; ; tries++ {
-		last, err := c.fetchStream(ctx, client, fence, r, &history, queue)
+		last, err := c.fetchStream(ctx, client, fence, r, &history, out)
 		if err == nil && last {
 			return nil
 		}
@@ -164,7 +170,7 @@ func (c *copier) fetchRange(ctx context.Context, client rpc.ReshardClient, fence
 }
 
 // fetchStream makes one Copy call, and reports whether it received the last chunk of the range.
-func (c *copier) fetchStream(ctx context.Context, client rpc.ReshardClient, fence *rpc.Fence, r [2][]byte, history *historyBuffer, queue chan batch) (last bool, err error) {
+func (c *copier) fetchStream(ctx context.Context, client rpc.ReshardClient, fence *rpc.Fence, r [2][]byte, history *historyBuffer, out *recordCutter) (last bool, err error) {
 	stream, err := client.Copy(ctx, &rpc.CopyRequest{
 		Fence: fence, Range: &rpc.KeyRange{Start: r[0], End: r[1]}, ResumeAfter: history.resume(),
 	})
@@ -188,7 +194,7 @@ func (c *copier) fetchStream(ctx context.Context, client rpc.ReshardClient, fenc
 				c.keys[string(v.Key)] = struct{}{}
 			}
 		}
-		if err := c.enqueueThrottled(ctx, queue, history.reorder(x, chunk.GetLast())); err != nil {
+		if err := out.add(ctx, history.reorder(x, chunk.GetLast())); err != nil {
 			return false, err
 		}
 		last = chunk.GetLast()
@@ -204,16 +210,18 @@ type batch struct {
 
 // add appends a version, and counts its size in a chunk.
 func (x *batch) add(v storage.Version) {
-	x.versions, x.bytes = append(x.versions, v), x.bytes+len(v.Key)+record.VersionHeadBytes+len(v.Value)
+	x.versions, x.bytes = append(x.versions, v), x.bytes+chunkSize(v)
 }
 
-// cut removes and returns the first versions of x, at least one, that have about size bytes.
+func chunkSize(v storage.Version) int { return len(v.Key) + record.VersionHeadBytes + len(v.Value) }
+
+// cut removes and returns the first versions of x, at least one, that fit into size bytes.
 func (x *batch) cut(size int) (head batch) {
-	n := len(x.versions)
-	if size < x.bytes {
-		n = max(1, n*size/x.bytes)
+	n := 0
+	for ; n < len(x.versions) && (n == 0 || head.bytes+chunkSize(x.versions[n]) <= size); n++ {
+		head.bytes += chunkSize(x.versions[n])
 	}
-	head = batch{versions: x.versions[:n:n], bytes: x.bytes * n / len(x.versions)}
+	head.versions = x.versions[:n:n]
 	x.versions, x.bytes = x.versions[n:], x.bytes-head.bytes
 	return head
 }
@@ -252,24 +260,45 @@ func (c *copier) ingest(ctx context.Context, x batch) error {
 	return nil
 }
 
-// enqueueThrottled queues fetched rows at the target's rate limit, in records of the size that the
-// limit allows: a client's commit waits for all records before it. The stream receives nothing
-// meanwhile, which slows the source too.
-func (c *copier) enqueueThrottled(ctx context.Context, queue chan batch, x batch) error {
-	if len(c.units) == 0 { // the catalog, which is copied under a lock
-		return enqueue(ctx, queue, x, batchBytes)
-	}
-	for limit := &c.target.throttle; len(x.versions) > 0; {
-		size := limit.Batch(fetchBytes)
-		part := x.cut(size)
-		if err := limit.Pay(ctx, part.bytes); err != nil {
-			return err
-		}
-		if err := enqueue(ctx, queue, part, size); err != nil {
+// recordCutter divides the rows of one stream into log records, at the target's rate limit. Records are as large as
+// the limit allows, even across ranges, and no larger: a client's commit waits for all records before it.
+type recordCutter struct {
+	queue   chan<- batch
+	limit   *throttle.Limiter
+	pending batch
+}
+
+// add takes fetched rows, and queues the records that they complete. The stream receives nothing meanwhile, which
+// slows the source too.
+func (r *recordCutter) add(ctx context.Context, x batch) error {
+	r.pending.versions, r.pending.bytes = append(r.pending.versions, x.versions...), r.pending.bytes+x.bytes
+	for r.pending.bytes >= r.limit.Batch(fetchBytes) {
+		if err := r.send(ctx); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// flush queues the remaining rows.
+func (r *recordCutter) flush(ctx context.Context) (err error) {
+	for err == nil && len(r.pending.versions) > 0 {
+		err = r.send(ctx)
+	}
+	return err
+}
+
+func (r *recordCutter) send(ctx context.Context) error {
+	part := r.pending.cut(r.limit.Batch(fetchBytes))
+	if err := r.limit.Pay(ctx, part.bytes); err != nil {
+		return err
+	}
+	select {
+	case r.queue <- part:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
 }
 
 // follow applies the tail until ctx ends or an error occurs. It logs everything received so far as

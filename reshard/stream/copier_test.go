@@ -13,6 +13,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/rpc"
 	"github.com/heliosdb/helios/shard"
 	"github.com/heliosdb/helios/storage"
@@ -99,5 +100,37 @@ func TestFollowInBatches(t *testing.T) {
 	}
 	if versions != records || ingests > records/10 {
 		t.Errorf("%d versions came in %d records, want %d in few", versions, ingests, records)
+	}
+}
+
+// TestRecordsAreFilled sends small chunks to a target that keeps up with them. Only records of the full size bypass
+// its memtable.
+func TestRecordsAreFilled(t *testing.T) {
+	const chunks = 105
+	for _, rate := range []int64{0, 1e8} {
+		queue, limit := make(chan batch, chunks), throttle.New(rate)
+		out, size := &recordCutter{queue: queue, limit: limit}, limit.Batch(fetchBytes)
+		for i := range chunks {
+			var x batch
+			x.add(storage.Version{Time: hlc.Timestamp(i), Value: make([]byte, size/10-record.VersionHeadBytes)})
+			if err := out.add(t.Context(), x); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := out.flush(t.Context()); err != nil || len(queue) != 11 {
+			t.Fatalf("at rate %d: %d records, want 11: %v", rate, len(queue), err)
+		}
+		close(queue)
+		var next hlc.Timestamp
+		for x := range queue {
+			for _, v := range x.versions {
+				if next++; v.Time != next-1 || x.bytes > size {
+					t.Fatalf("at rate %d: version %d in place of %d, in a record of %d bytes", rate, v.Time, next-1, x.bytes)
+				}
+			}
+		}
+		if next != chunks {
+			t.Errorf("at rate %d: %d versions, want %d", rate, next, chunks)
+		}
 	}
 }

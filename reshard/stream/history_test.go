@@ -3,6 +3,7 @@ package stream
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/record"
+	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/rpc"
 	"github.com/heliosdb/helios/storage"
 )
@@ -87,7 +89,8 @@ func checkFetchOrder(rt *rapid.T) {
 	}()
 	func() {
 		defer close(queue)
-		if err := new(copier).fetchRange(rt.Context(), source, nil, [2][]byte{}, queue); err != nil {
+		out := &recordCutter{queue: queue, limit: throttle.New(0)}
+		if err := errors.Join(new(copier).fetchRange(rt.Context(), source, nil, [2][]byte{}, out), out.flush(rt.Context())); err != nil {
 			rt.Fatal(err)
 		}
 	}()

@@ -25,7 +25,7 @@ func clusterPage(s *sqlSession, _ *http.Request) panels {
 		"history": s.query(`SELECT extract(epoch FROM started_at)::float8 AS at, seconds, statements, errors, p50_ms, p95_ms, p99_ms
 			FROM helios.statement_history ORDER BY started_at`),
 		"jobs": s.query(`SELECT id, state, target_shards, moves_done, moves_total, rows_copied, bytes_copied, error, finished_at IS NULL AS running,
-				mb_per_second, seconds_left
+				mb_per_second, seconds_left, paused
 			FROM helios.reshard_jobs ORDER BY id DESC LIMIT 1`),
 		"moves": s.query(`SELECT move, from_shard, to_shard, units, state, rows_copied, bytes_copied FROM helios.reshard_moves
 			WHERE job IN (SELECT id FROM helios.reshard_jobs WHERE finished_at IS NULL) AND state NOT IN ('planned', 'done', 'aborted')

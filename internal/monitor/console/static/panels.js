@@ -89,7 +89,7 @@ function drawHistory(all) {
 
 function drawMoves(job, moves) {
   byId('job').textContent = !job ? 'No job has run.' : [
-    `Job ${job.id}: ${job.state}`, `${job.moves_done} of ${job.moves_total} moves`,
+    `Job ${job.id}: ${job.state}`, job.paused && 'paused', `${job.moves_done} of ${job.moves_total} moves`,
     `${count(job.rows_copied)} rows and ${bytes(job.bytes_copied)} copied`, `${job.mb_per_second} MB/s`,
     job.seconds_left != null && `about ${Math.ceil(job.seconds_left / 60)} min left`, job.error,
   ].filter(Boolean).join(' · ');
