@@ -104,6 +104,7 @@ func plainly(query string) string { return query }
 // counted has the maintenance worker look, after which there are copies that searches count on.
 func (b *bordered) counted(when string) {
 	b.t.Helper()
+	b.awaitResolved() // the worker skips locked rows
 	b.tend()
 	rows, _ := strconv.Atoi(strings.TrimSpace(b.c.must("SELECT count(*) FROM v")))
 	if n := b.copies(); n < rows/8 || n > rows/4 || !b.uses(b.c, plainly) {

@@ -8,9 +8,8 @@ import (
 	"github.com/heliosdb/helios/router"
 )
 
-// recount has every shard count its cells' rows. It first waits for the participants of acknowledged
-// commits to resolve them, because the count skips intents.
-func (w *world) recount() {
+// awaitResolved waits until the participants of acknowledged commits have resolved them.
+func (w *world) awaitResolved() {
 	w.t.Helper()
 	for _, s := range w.mapNow().Shards {
 		c, limit := w.connectShard(s.ID), time.Now().Add(time.Minute)
@@ -20,6 +19,14 @@ func (w *world) recount() {
 			}
 			time.Sleep(time.Millisecond)
 		}
+	}
+}
+
+// recount has every shard count its cells' rows.
+func (w *world) recount() {
+	w.t.Helper()
+	w.awaitResolved() // the count skips intents
+	for _, s := range w.mapNow().Shards {
 		w.node(s.ID).now().shard.Collect()
 	}
 }

@@ -55,6 +55,8 @@ type world struct {
 	pids     atomic.Uint32   // processes given to clients
 	ahead    atomic.Int64    // how far the routers' wall clocks are ahead, ms
 	afar     atomic.Int64    // how long it takes to connect to a shard, ms
+
+	outcomeDelay time.Duration // how long a COMMIT PREPARED takes to reach its shard
 }
 
 // node is a shard's primary.
@@ -238,6 +240,9 @@ func (c *wire) Write(b []byte) (int, error) {
 	if c.node.refuse.Load() {
 		c.Conn.Close()
 		return 0, io.ErrClosedPipe
+	}
+	if delay := c.node.w.outcomeDelay; delay > 0 && bytes.Contains(b, []byte("COMMIT PREPARED")) {
+		time.Sleep(delay)
 	}
 	// A pipe takes bytes when the other end reads: nobody else may have to wait for that.
 	if met, deliver := c.meetsFault(b); met && !deliver {

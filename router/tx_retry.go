@@ -191,7 +191,10 @@ func (t *Tx) retry(ctx context.Context, s *statement, err error, a *attempts) er
 		t.releaseAll(ctx)
 		return nil
 	}
-	if s.attempt.optimistic() && types.CodeOf(err) == "55P03" && ctx.Err() == nil && s.undo(ctx, false) {
+	if s.attempt.optimistic() && types.CodeOf(err) == "55P03" && ctx.Err() == nil {
+		if !s.undo(ctx, false) { // the timeout is the router's own, and would mislead the client
+			return serialization(err, "a shard has lost the transaction")
+		}
 		t.r.stats.yields.Add(1)
 		a.ordered = true
 		return nil

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
@@ -13,6 +14,12 @@ import (
 // TestAgainOnce loses the connection to one shard under a statement of a transaction that
 // has written elsewhere before: when the statement runs again, nothing happens twice.
 func TestAgainOnce(t *testing.T) {
+	for _, delay := range []time.Duration{0, time.Second} { // with a delay, the statement also meets the locks of the load
+		synctest.Test(t, func(t *testing.T) { checkAgainOnce(t, delay) })
+	}
+}
+
+func checkAgainOnce(t *testing.T, outcomeDelay time.Duration) {
 	for _, x := range []struct{ begin, sql, look, want, lost string }{
 		{"BEGIN", "INSERT INTO log VALUES (1,1),(2,1),(3,1),(4,1),(5,1),(6,1),(7,1),(8,1),(9,1),(10,1)", "SELECT count(*) FROM log", "11\n", "0\n"},
 		{"BEGIN ISOLATION LEVEL REPEATABLE READ", "UPDATE log SET v = v + 1", "SELECT min(v), max(v) FROM log", "1 | 1\n", "0 | 0\n"},
@@ -20,6 +27,7 @@ func TestAgainOnce(t *testing.T) {
 	} {
 		for _, deliver := range []bool{false, true} {
 			w := newWorld(t, 2)
+			w.outcomeDelay = outcomeDelay
 			c := w.connect(w.newRouter(1))
 			c.must("CREATE TABLE log (k int, v int) WITH (helios.shard_key = 'k')")
 			if strings.HasPrefix(x.sql, "UPDATE") {
