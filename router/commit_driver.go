@@ -56,7 +56,7 @@ type driver struct {
 }
 
 // run drives the protocol from the given effects until the client's result is known, and returns it. The rest
-// runs in the background, except after DDL or a bulk load.
+// runs in the background, except after DDL, ANALYZE or a bulk load.
 func (d *driver) run(effects []twophase.Effect) error {
 	d.r.watched.add(d.t.gid(), nil)
 	defer d.r.watched.remove(d.t.gid())
@@ -71,12 +71,12 @@ func (d *driver) run(effects []twophase.Effect) error {
 		effects = d.coordinator.Step(d.await())
 	}
 	d.r.o.Metrics.Commit(began, d.err)
-	if t := d.t; (t.ddl || t.loaded >= loadRowsMin) && d.err == nil {
+	if t := d.t; (t.ddl || t.statistics || t.loaded >= loadRowsMin) && d.err == nil {
 		var loading sync.WaitGroup
 		if t.ddl && d.pending > 0 { // the router reads the catalog at the coordinator shard
 			loading.Go(func() { t.adoptCommittedCatalog(d.ctx) })
 		}
-		d.finish() // the next statement needs the new catalog, or the loaded rows, on every shard
+		d.finish() // the next statement needs the new catalog, statistics or rows on every shard
 		loading.Wait()
 	} else if d.pending > 0 {
 		d.r.work.Go(d.finish)

@@ -88,6 +88,7 @@ func (r *Router) setStatistics(ctx context.Context, s *catalog.Statistics) error
 			return err
 		}
 		tx := r.internal(0)
+		tx.statistics = true
 		w := (&statement{t: tx, r: r, m: m, settings: tx.settings()}).newBatch()
 		w.copies = true // lock the first shard first, since the deadlock detector does not watch this transaction
 		for _, id := range serving(m) {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -59,4 +60,19 @@ func TestConcurrentAnalyze(t *testing.T) {
 		})
 	}
 	sessions.Wait()
+}
+
+// TestAnalyzeAwaitsShards delays the commit of statistics on one shard, which must still plan the client's next
+// statement with them.
+func TestAnalyzeAwaitsShards(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 2)
+		w.outcomeDelay = 100 * time.Millisecond
+		c := w.connect(w.newRouter(1))
+		c.must("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 20)")
+		c.must("ANALYZE t")
+		if rel, _ := c.r.Catalog().Relation("public", "t"); w.node(2).now().shard.Catalog().Statistics(rel.OID) == nil {
+			t.Error("ANALYZE has returned before shard 2 has the statistics")
+		}
+	})
 }

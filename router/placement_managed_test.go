@@ -6,8 +6,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-
-	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // placedBy fails unless a table has a shard key, and is managed or not.
@@ -106,27 +104,21 @@ func TestColocationWithHeliosChoice(t *testing.T) {
 	}
 }
 
-// TestEstimatesOfAllPlacements compares ANALYZE with the truth. Under drawn thresholds it reads only a part of a large unit.
+// TestEstimatesOfAllPlacements compares ANALYZE with the truth, for rows of which a block holds many. Under drawn
+// thresholds it reads only a part of a large unit.
 func TestEstimatesOfAllPlacements(t *testing.T) {
 	w := newWorld(t, 3)
 	c := w.connect(w.newRouter(1))
 	c.must("CREATE EXTENSION vector")
 	const rows = 15_000
-	within := 0.1
-	if threshold.Checks { // a drawn limit may extrapolate from 768 rows; TestSampleOfUnequalUnits has the same bound
-		within = 0.25
-	}
-	// The part that is read must span many blocks, as it does in a release, since files are measured in blocks.
-	const pad = "sha512((i || 'a')::bytea) || sha512((i || 'b')::bytea) || sha512((i || 'c')::bytea) || sha512((i || 'd')::bytea)"
 	for _, options := range []string{
 		"strategy = 'auto'", "strategy = 'single'", "strategy = 'reference'", "shard_key = 'id'", "shard_key = 'rare'",
 		"strategy = 'range', shard_key = 'id', split_at = '100, 14000'", "strategy = 'vector'",
 	} {
-		c.must("DROP TABLE IF EXISTS t; CREATE TABLE t (id int, rare int, v vector(1), pad bytea) WITH (" + options + ")")
-		c.must(fmt.Sprintf("INSERT INTO t SELECT i, CASE WHEN i %% 10 = 0 THEN i END, ARRAY[i], %s FROM generate_series(1, %d) i", pad, rows))
-		c.must("CHECKPOINT") // a large unit is extrapolated by its files, which lack the unflushed rows
+		c.must("DROP TABLE IF EXISTS t; CREATE TABLE t (id int, rare int, v vector(1)) WITH (" + options + ")")
+		c.must(fmt.Sprintf("INSERT INTO t SELECT i, CASE WHEN i %% 10 = 0 THEN i END, ARRAY[i] FROM generate_series(1, %d) i", rows))
 		c.must("ANALYZE t")
-		if got := c.r.Catalog().Statistics(c.table("t").OID).Rows; math.Abs(got-rows) > within*rows {
+		if got := c.r.Catalog().Statistics(c.table("t").OID).Rows; math.Abs(got-rows) > rows/10 {
 			t.Errorf("%s: ANALYZE reports %.0f of %d rows", options, got, rows)
 		}
 	}

@@ -55,6 +55,7 @@ type Tx struct {
 	draft      *catalog.Catalog // the catalog with its uncommitted DDL, or nil
 	made       []types.OID      // sequences that it has created or restarted
 	ddl        bool
+	statistics bool          // it stores a table's statistics
 	idempotent bool          // its DDL may have changed nothing
 	concurrent bool          // its DDL runs beside that of others, and needs finalizeDDL
 	at         hlc.Timestamp // the commit timestamp

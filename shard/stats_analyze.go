@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
@@ -31,9 +32,10 @@ const (
 	sampleSeen   = 10 // rows read for each row kept
 	sampleUnits  = 16 // units read before a sample may stop early
 	samplePieces = 100
+	sampleBlocks = 12 // of the store, that the start of a large unit must span
 )
 
-// sampleUnitRows bounds the rows that a sample reads sequentially from a large unit.
+// sampleUnitRows bounds the rows that a sample reads from a large unit before it considers extrapolating.
 var sampleUnitRows = threshold.Of("shard.sampleUnitRows", sampleSeen*sampleRows, 768, 1<<10)
 
 // sample returns up to want random rows of a table from this shard's units, including the transaction's own
@@ -80,9 +82,9 @@ func (t *Tx) sampleUnits(ctx context.Context, tb *table, units []uint32, want in
 	if err != nil {
 		return nil, err
 	}
-	samples := make([]*catalog.Sample, len(strata))
+	samples, flush := make([]*catalog.Sample, len(strata)), sync.OnceValue(e.store().Flush)
 	for i, x := range strata {
-		s := &sampling{t: tb, view: view, want: x.want, most: min(sampleSeen*x.want, sampleUnitRows), out: &catalog.Sample{}}
+		s := &sampling{t: tb, view: view, flush: flush, want: x.want, most: min(sampleSeen*x.want, sampleUnitRows), out: &catalog.Sample{}}
 		if err := s.sampleStratum(ctx, e.store(), x); err != nil {
 			return nil, err
 		}
@@ -97,8 +99,9 @@ func (t *Tx) sampleUnits(ctx context.Context, tb *table, units []uint32, want in
 type sampling struct {
 	t           *table
 	view        txn.View
-	want        int // rows to keep
-	most        int // rows to read sequentially from a large unit
+	flush       func() error // gives unflushed rows a size in the store
+	want        int          // rows to keep
+	most        int          // rows to read sequentially from a large unit
 	out         *catalog.Sample
 	seen        int
 	rows, bytes float64 // estimated totals of the table
@@ -130,30 +133,32 @@ func (s *sampling) sampleUnit(ctx context.Context, store *storage.Store, lo, hi 
 	if cut {
 		most = s.most
 	}
-	rows, bytes, last, err := s.read(ctx, lo, hi, most)
-	if err != nil {
-		return err
-	}
-	s.rows, s.bytes = s.rows+float64(rows), s.bytes+float64(bytes)
-	if rows < most {
-		return nil
-	}
-	read, err := readableSize(store, lo, last)
-	if err != nil {
-		return err
+	var rows, bytes int
+	var last []byte
+	var read, grain uint64
+	for from := lo; read <= sampleBlocks*grain; from = append(last, 0) {
+		n, size, key, err := s.read(ctx, from, hi, most)
+		rows, bytes, last = rows+n, bytes+size, key
+		if s.rows, s.bytes = s.rows+float64(n), s.bytes+float64(size); err != nil || n < most {
+			return err
+		}
+		if err := s.flush(); err != nil {
+			return err
+		}
+		if read, grain, err = spanSize(store, lo, last); err != nil {
+			return err
+		}
 	}
 	end := s.view.Scan(last, hi, true)
 	defer end.Close()
 	if !end.Next() {
 		return end.Err()
 	}
-	all, err := readableSize(store, lo, end.Row().Key) // stop at the last visible row: a branch's parent may have grown beyond it
+	all, _, err := spanSize(store, lo, end.Row().Key) // stop at the last visible row: a branch's parent may have grown beyond it
 	if err != nil {
 		return err
 	}
-	// The store reports no size for unflushed rows, so a remainder that looks short may be long: read all of
-	// it.
-	if read == 0 || all <= 2*read {
+	if all <= 2*read { // the rest is short, or is the transaction's own and has no size
 		return s.sampleUnit(ctx, store, append(last, 0), hi, false)
 	}
 	more := float64(all)/float64(read) - 1 // the size of the rest, as a multiple of what was read
@@ -161,6 +166,17 @@ func (s *sampling) sampleUnit(ctx context.Context, store *storage.Store, lo, hi 
 	// The rest gets its share of the sample: each piece replaces some of the rows kept so far.
 	places := int(float64(len(s.out.Rows)) * more / (1 + more))
 	return s.samplePieces(ctx, store, append(last, 0), slices.Clone(end.Row().Key), rand.Perm(len(s.out.Rows))[:places])
+}
+
+// spanSize estimates the bytes in files from lo to the row at last. The store counts whole blocks, so the result
+// may be off by grain, the size of those around one key.
+func spanSize(store *storage.Store, lo, last []byte) (size, grain uint64, err error) {
+	end := append(slices.Clone(last), 0)
+	if grain, err = readableSize(store, last, end); err != nil {
+		return 0, 0, err
+	}
+	size, err = readableSize(store, lo, end)
+	return size - min(size, grain/2), grain, err
 }
 
 // samplePieces stores rows with keys from lo up to and including last at the given positions of the sample. It

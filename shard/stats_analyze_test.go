@@ -87,6 +87,7 @@ func TestSamplePart(t *testing.T) {
 	t.Run("in files", func(t *testing.T) { checkSamplePart(t, 60_000, 60_000) })
 	t.Run("in memory", func(t *testing.T) { checkSamplePart(t, 8_000, 0) })
 	t.Run("in both", func(t *testing.T) { checkSamplePart(t, 9_000, 6_000) })
+	t.Run("half in memory", func(t *testing.T) { checkSamplePart(t, 24_000, 13_000) })
 }
 
 func checkSamplePart(t *testing.T, rows, flushed int64) {
@@ -150,7 +151,7 @@ func checkSampleOfBranch(t *testing.T) {
 	}
 	sn := s.store().Snapshot(s.Visible(), skipIntents)
 	defer sn.Close()
-	got := &sampling{t: tb, view: txn.View{Snapshot: sn}, want: 500, most: 5000, out: &catalog.Sample{}}
+	got := &sampling{t: tb, view: txn.View{Snapshot: sn}, flush: s.store().Flush, want: 500, most: 5000, out: &catalog.Sample{}}
 	if err := got.sampleUnit(t.Context(), s.store(), lo, tablecodec.PrefixEnd(lo), true); err != nil {
 		t.Fatal(err)
 	}
