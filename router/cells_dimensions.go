@@ -52,24 +52,28 @@ func (t *trainer) chooseDims(ctx context.Context) error {
 		return err
 	}
 	counts := map[int]int{}
-	for _, id := range serving(m) {
+	for _, id := range t.holders(m) {
 		if err := t.countByDims(ctx, id, counts); err != nil {
 			return err
 		}
 	}
-	best := 0
+	t.commonDims = mostCommon(counts)
+	return nil
+}
+
+// mostCommon returns the length that most vectors have, given their counts by length.
+func mostCommon(counts map[int]int) (best int) {
 	for dims, n := range counts {
 		if n > counts[best] || n == counts[best] && dims > best {
 			best = dims
 		}
 	}
-	t.commonDims = best
-	return nil
+	return best
 }
 
 // countByDims adds the vectors of one shard to counts, by their length.
 func (t *trainer) countByDims(ctx context.Context, id cluster.ShardID, counts map[int]int) error {
-	st := remote.Statement{Once: true, SQL: fmt.Sprintf("SELECT vector_dims(%s), count(*) FROM %s AS t WHERE %[1]s IS NOT NULL GROUP BY 1", t.vector(), sqlOf(t.rel).name)}
+	st := remote.Statement{Once: true, SQL: fmt.Sprintf("SELECT vector_dims(%s), count(*) FROM %s AS t WHERE %[1]s IS NOT NULL GROUP BY 1", t.vector(), t.sampledName())}
 	var rows [][][]byte
 	err := t.r.shardsIn(t.rel.Database).Do(ctx, id, remote.Primary, func(c *remote.Conn) (err error) {
 		rows, err = queryOn(ctx, c, st)

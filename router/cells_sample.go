@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"context"
 	"strconv"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/memlimit"
 	"github.com/heliosdb/helios/remote"
+	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -23,10 +25,21 @@ func trainRows(cells, dims int) int {
 	return min(max(sampleMin, samplePerCell*cells), int(min(sampleBytes, memlimit.Divide(1).Statements/2))/(4*max(dims, 1)))
 }
 
+// sampledName returns the SQL name of the table that has the rows.
+func (t *trainer) sampledName() string { return sqlOf(cmp.Or(t.source, t.rel)).name }
+
+// holders returns shards that together have each row once.
+func (t *trainer) holders(m *cluster.Map) []cluster.ShardID {
+	if t.source != nil && t.source.Placement.Strategy == catalog.Reference {
+		return serving(m)[:1]
+	}
+	return serving(m)
+}
+
 // count counts the table's vectors on all shards. and is an extra condition that begins with " AND ", or "".
 func (t *trainer) count(ctx context.Context, m *cluster.Map, and string) (rows int64, err error) {
 	query := "SELECT count(*)" + t.withVector() + and
-	for _, id := range serving(m) {
+	for _, id := range t.holders(m) {
 		text, err := t.r.queryValue(ctx, endpoint{shard: id, database: t.rel.Database}, query)
 		for classify(err) == newerVersion && sleep(ctx, 10*time.Millisecond) == nil { // a commit is in progress there
 			text, err = t.r.queryValue(ctx, endpoint{shard: id, database: t.rel.Database}, query)
@@ -68,7 +81,7 @@ func (t *trainer) sample(ctx context.Context) (sample [][]float32, rows int64, e
 
 // withVector returns the FROM and WHERE clauses for the rows whose vectors belong in trained cells.
 func (t *trainer) withVector() string {
-	return " FROM " + sqlOf(t.rel).name + " AS t WHERE " + t.fits()
+	return " FROM " + t.sampledName() + " AS t WHERE " + t.fits()
 }
 
 // sampleShare reads a random fraction share of the table's vectors from all shards. and is an extra
@@ -80,7 +93,7 @@ func (t *trainer) sampleShare(ctx context.Context, m *cluster.Map, and string, s
 		st.Params = []remote.Param{textParam(strconv.FormatFloat(share, 'f', -1, 64))}
 	}
 	st.Once = true // the name may denote a table with another vector type next time
-	for _, id := range serving(m) {
+	for _, id := range t.holders(m) {
 		part, err := t.vectors(ctx, id, st)
 		for classify(err) == newerVersion && sleep(ctx, 10*time.Millisecond) == nil { // a commit is in progress there
 			part, err = t.vectors(ctx, id, st)

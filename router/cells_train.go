@@ -38,6 +38,7 @@ import (
 type trainer struct {
 	r      *Router
 	rel    *catalog.Relation
+	source *catalog.Relation // has the rows, if they are yet to be copied to rel
 	cells  int
 	left   map[uint32]bool // cells with rows that are still to be moved; nil: not known
 	notice func(string)
@@ -277,24 +278,32 @@ func adjustedCount(present, least, most int) int {
 // its square is merged.
 const splitFactor = 3
 
-// install calibrates a set of cells on the sample, assigns the new ones to shards, and stores the set in the
-// catalog in state moving.
-func (t *trainer) install(ctx context.Context, set *centroids.Set, sample [][]float32) (err error) {
+// install prepares a set of cells, and stores it in the catalog in state moving.
+func (t *trainer) install(ctx context.Context, set *centroids.Set, sample [][]float32) error {
+	blob, err := t.prepare(ctx, set, sample)
+	if err != nil {
+		return err
+	}
+	learned := cmp.Or(calibratedUpTo(t.r.Catalog(), t.rel), t.sampled) // uncalibrated rows stay so until all have moved
+	return t.setPlacement(ctx, catalog.Moving, uint32(set.Generation), blob, learned)
+}
+
+// prepare calibrates a set of cells on the sample, assigns the new ones to shards, and returns the set encoded.
+func (t *trainer) prepare(ctx context.Context, set *centroids.Set, sample [][]float32) (blob []byte, err error) {
 	var coverage *vectorpart.Coverage
 	if len(sample) >= learnMin {
 		if coverage, err = vectorpart.Learn(set, sample, set.Generation); err != nil {
-			return types.Errorf("22000", "cannot calibrate the routing of table %q: %w", t.rel.Name, err)
+			return nil, types.Errorf("22000", "cannot calibrate the routing of table %q: %w", t.rel.Name, err)
 		}
 	}
 	owners, err := t.assignCurrent(ctx, set, coverage)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if coverage != nil {
 		coverage = coverage.Settle(set, owners)
 	}
-	learned := cmp.Or(calibratedUpTo(t.r.Catalog(), t.rel), t.sampled) // uncalibrated rows stay so until all have moved
-	return t.setPlacement(ctx, catalog.Moving, uint32(set.Generation), vectorpart.Encode(set, coverage), learned)
+	return vectorpart.Encode(set, coverage), nil
 }
 
 // waitWriters waits for the transactions that may have written rows to the old cells. It takes no locks, so
@@ -345,10 +354,15 @@ func (r *Router) internal(database types.OID) *Tx {
 // catalog on all shards. The table's lock keeps writers out meanwhile, so every later writer has planned with
 // the new placement.
 func (t *trainer) setPlacement(ctx context.Context, state string, generation uint32, blob []byte, learned hlc.Timestamp) error {
-	return t.define(ctx, remote.Statement{SQL: shardproto.SetPlacement, Params: []remote.Param{
-		oidParam(t.rel.OID), textParam(state), param(types.T(types.Int4OID), types.Int(int64(generation))), bytesParam(blob),
-		bigParam(int64(learned)),
-	}})
+	return t.define(ctx, placementCall(t.rel.OID, catalog.Placement{State: state, Generation: generation, Blob: blob, Learned: uint64(learned)}))
+}
+
+// placementCall returns the request that stores the training of p on a shard.
+func placementCall(table types.OID, p catalog.Placement) remote.Statement {
+	return remote.Statement{SQL: shardproto.SetPlacement, Params: []remote.Param{
+		oidParam(table), textParam(p.State), param(types.T(types.Int4OID), types.Int(int64(p.Generation))), bytesParam(p.Blob),
+		bigParam(int64(p.Learned)),
+	}}
 }
 
 // define commits a statement that changes the table's catalog entry on all shards, with retries, and updates

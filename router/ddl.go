@@ -169,7 +169,10 @@ func (d *definition) send(ctx context.Context, after *catalog.Catalog) error {
 	if err := d.takeOut(ctx, after, moved); err != nil {
 		return err
 	}
-	var err error
+	trained, err := d.trainMoved(ctx, after, moved)
+	if err != nil {
+		return err
+	}
 	if d.optimistic != nil {
 		err = d.optimistic.send(ctx, after)
 	} else {
@@ -179,6 +182,9 @@ func (d *definition) send(ctx context.Context, after *catalog.Catalog) error {
 		return err
 	}
 	d.t.draft, d.t.ddl = after, true
+	if err := d.storeCells(ctx, trained); err != nil {
+		return err
+	}
 	d.t.startSequences(d.before, d.change.Edit.Relations())
 	for _, f := range d.change.Fills { // RESTART and RESTART IDENTITY
 		if f.Kind == ddl.SetSequence {

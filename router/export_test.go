@@ -14,6 +14,7 @@ import (
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/types"
 )
 
 // Victimize ends every statement that may wait for locks, as a deadlock's victim, and tells how many.
@@ -194,3 +195,15 @@ func (r *Router) Kill() { r.cancel() }
 
 // SetStrictZones sets Options.StrictZones for a router that is not in use yet.
 func (r *Router) SetStrictZones() { r.o.StrictZones = true }
+
+// TrainFrom sets the row count from which tables are trained, until restore is called. The test must not be parallel.
+func TrainFrom(rows int) (restore func()) {
+	before := trainedFrom
+	trainedFrom = rows
+	return func() { trainedFrom = before }
+}
+
+// Drive carries out the placement change that fills a shadow.
+func (p *Placements) Drive(ctx context.Context, shadow types.OID) error {
+	return p.drive(ctx, shadow, func(int64) {})
+}

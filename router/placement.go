@@ -174,7 +174,11 @@ func (p *Placements) await(ctx context.Context, info *session.Info, shadow types
 		if err != nil && types.CodeOf(err) != "40001" { // else the router lost its lock
 			return clientError(err)
 		}
-		switch rel, ok := p.r.Catalog().ByStorage(catalog.StorageID(shadow)); {
+		cat := p.r.Catalog()
+		if former, ok := cat.ByOID(shadow); ok && former.StorageID() != catalog.StorageID(shadow) {
+			return nil // the table has taken the shadow's storage, even if it has since moved on
+		}
+		switch rel, ok := cat.ByStorage(catalog.StorageID(shadow)); {
 		case !ok || rel.Retired():
 			return types.Errorf("57014", "the placement change was aborted")
 		case rel.Transition == nil:

@@ -117,6 +117,9 @@ func (w *walk) copyAll(ctx context.Context, progress func(rows int64)) error {
 		if state.Paused {
 			return nil
 		}
+		if err := w.p.openShadow(ctx, w.table, w.shadow); err != nil {
+			return err
+		}
 		limit, before, start := walkRows, w.rows, time.Now()
 		if state.RowsPerSecond > 0 {
 			limit = int(min(int64(walkRows), state.RowsPerSecond/10+1))
@@ -160,6 +163,10 @@ func (w *walk) step(ctx context.Context, limit int) error {
 	rel, ok := cat.ByOID(w.table)
 	if !ok || rel.Placement.Shadow != w.shadow && w.shadow != 0 {
 		return types.Errorf("55000", "table with OID %d has changed while its rows were read", w.table)
+	}
+	if w.shadow != 0 && rel.Placement.ShadowIdle { // the router has yet to load the step that opened it
+		_, err := r.refreshCatalog(ctx)
+		return err
 	}
 	tx := r.internal(rel.Database)
 	tx.snapshotCatalog = cat.In(rel.Database)

@@ -18,7 +18,7 @@ import (
 // and the backfill reach the shadow in the same order as the table. times are the write times of rows that
 // are only copied.
 func (s *statement) writeShadow(ctx context.Context, rel *catalog.Relation, deleted, written []types.Row, times ...hlc.Timestamp) error {
-	if rel.Placement.Shadow == 0 {
+	if rel.Placement.Shadow == 0 || rel.Placement.ShadowIdle {
 		return nil
 	}
 	shadow, ok := s.t.Catalog().ByOID(rel.Placement.Shadow)

@@ -340,3 +340,16 @@ func TestCitusAliases(t *testing.T) {
 	c.gives("SELECT create_distributed_table('r', 'id', 'append')", "ERROR 0A000")
 	c.gives("SELECT create_reference_table('a') WHERE false", "ERROR 42883")
 }
+
+// A caller learns that its change has succeeded, even if a later change has replaced that placement meanwhile.
+func TestPlacementChangeIsSuperseded(t *testing.T) {
+	w := newWorld(t, 2)
+	first, second := newOperator(w, 1), newOperator(w, 2)
+	first.must("CREATE TABLE t (id int PRIMARY KEY, k int, n int); INSERT INTO t VALUES (1, 2, 3)")
+	first.r.SetExclusive(func(ctx context.Context, _ string, work func(context.Context) error) error {
+		first.ok(work(ctx))
+		second.ok(second.Alter(ctx, second.info, "t", "shard_key = 'n'", waiting))
+		return work(ctx) // as if it had waited for the lock until now
+	})
+	first.ok(first.Alter(t.Context(), first.info, "t", "shard_key = 'k'", waiting))
+}

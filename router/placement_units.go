@@ -13,8 +13,7 @@ import (
 )
 
 // assignUnits gives owners to the ranges, zone units and cells that a DDL statement adds. Shards adopt them
-// from the cluster map. It runs before the DDL is written, because a shard refuses to commit a catalog change
-// if ownership changed in between.
+// from the cluster map. It runs before the DDL is written, which may need those units.
 //
 // The map is not part of the transaction. So DDL only adds to it, and never takes a unit that may have rows
 // from its owner: after a rollback the earlier placement still finds its rows, and the added units stay

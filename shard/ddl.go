@@ -161,6 +161,9 @@ func (t *Tx) alter(ctx context.Context, before *catalog.Catalog, change ddl.Chan
 	if err := t.ownUnits(ctx, before, change.Edit.Relations()); err != nil {
 		return err
 	}
+	if err := t.registerInheritedUnits(ctx, before, after, change.Edit.Relations()); err != nil {
+		return err
+	}
 	converted := map[types.OID]bool{}
 	for _, f := range change.Fills {
 		if f.Kind == ddl.FillIndex && converted[f.Table] {
@@ -492,8 +495,10 @@ func (e *Engine) setPlacement(ctx context.Context, c *conn, args []types.Value) 
 	if t == nil {
 		return types.Null, types.Errorf("25P01", "helios.set_placement needs a transaction")
 	}
-	if err := t.lockCatalog(ctx); err != nil {
-		return types.Null, err
+	if t.draft == nil { // else the definition that has placed the table holds its locks
+		if err := t.lockCatalog(ctx); err != nil {
+			return types.Null, err
+		}
 	}
 	before := t.Catalog()
 	rel, err := vectorPlaced(before, args[0])
@@ -507,6 +512,11 @@ func (e *Engine) setPlacement(ctx context.Context, c *conn, args []types.Value) 
 	}
 	if again {
 		return types.Text(""), nil
+	}
+	if rel.Transition != nil { // nothing would move the rows that a shadow already has
+		if source, ok := before.ByOID(rel.Transition.Source); !ok || !source.Placement.ShadowIdle {
+			return types.Null, types.Errorf("55000", "the placement change no longer awaits its cells")
+		}
 	}
 	if err := checkMetric(rel, blob); err != nil {
 		return types.Null, err

@@ -84,6 +84,31 @@ func releaseBranches(s *Shard) error {
 	return nil
 }
 
+// registerInheritedUnits makes the commit of a new branch fail if a range, zone unit or cell of it or of its
+// parent moves first. The router has given both the same owner, and until the commit a move does not know that
+// one reads the other's rows. Hash slots need no such care, because a slot moves with all its tables.
+func (t *Tx) registerInheritedUnits(ctx context.Context, before, after *catalog.Catalog, changed []*catalog.Relation) error {
+	for _, rel := range changed {
+		base := after.BaseOf(rel)
+		if _, existed := before.ByOID(rel.OID); existed || base == 0 || unitClass(rel) != catalog.Range {
+			continue
+		}
+		if err := t.registerOwnedUnits(ctx, before, base); err != nil {
+			return err
+		}
+		if err := t.registerOwnedUnits(ctx, after, rel.OID); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// mayCreateBranch reports whether a prepared transaction writes the catalog row of a database.
+func mayCreateBranch(p storage.Prepared) bool {
+	databases := []byte{tablecodec.CatalogTag, catalog.DatabaseKey}
+	return slices.ContainsFunc(p.Keys, func(key []byte) bool { return bytes.HasPrefix(key, databases) })
+}
+
 // EachToCopy calls f with the versions of a key range that a move sends. A branch's range includes
 // the rows that it inherits, so its units move independently of the parent's.
 func EachToCopy(s *Shard, lo, hi []byte, f func(storage.Version) error) error {

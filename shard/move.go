@@ -278,17 +278,17 @@ func (s *Shard) sealApplied(units []placement.Unit) (sealed hlc.Timestamp, appli
 	return sealed, applied, nil
 }
 
-// holdsUnits reports whether a prepared transaction has written or locked rows of the units, which then
-// cannot move until it is decided.
+// holdsUnits reports whether a prepared transaction has written or locked rows of the units, or may give them
+// to a branch. They cannot move until it is decided.
 func (s *Shard) holdsUnits(p storage.Prepared, units []placement.Unit) bool {
-	return slices.ContainsFunc(p.Keys, func(k []byte) bool { return s.inUnits(k, units) }) ||
+	return mayCreateBranch(p) || slices.ContainsFunc(p.Keys, func(k []byte) bool { return s.inUnits(k, units) }) ||
 		slices.ContainsFunc(p.Locks, func(l storage.Lock) bool {
 			return (l.Key[0] == tablecodec.RowTag || txn.Mode(l.Strength).Table().BlocksWriters()) && s.inUnits(l.Key, units)
 		})
 }
 
 func (s *Shard) inUnits(key []byte, units []placement.Unit) bool {
-	if table, ok := tablecodec.TableOfLock(key); ok { // a table lock may stand for row locks; see Tx.maybeEscalate
+	if table, ok := tablecodec.TableOfLock(key); ok { // a table lock may stand for row locks; see coverTable
 		space := spaceOfStorage(s.Catalog(), table)
 		return slices.ContainsFunc(units, func(u placement.Unit) bool { return u.Space == space || u.Space == 0 })
 	}

@@ -6,9 +6,11 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/commit"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"
 )
@@ -28,7 +30,7 @@ func (s *Shard) Settled(units []placement.Unit) (hlc.Timestamp, error) {
 
 // Digest returns a checksum of the units' rows at a timestamp at or below which nothing more can commit. If
 // since is not 0, it covers only what was committed after since. It returns 72000 if versions of that time
-// may have been collected.
+// may have been collected, or if the table of a unit did not exist yet.
 func (s *Shard) Digest(ctx context.Context, units []placement.Unit, since, at hlc.Timestamp) (storage.Digest, error) {
 	return digestUnits(ctx, s, units, since, at, throttle.New(0))
 }
@@ -39,6 +41,9 @@ func digestUnits(ctx context.Context, s *Shard, units []placement.Unit, since, a
 		s.clock.Observe(at)
 	}
 	if since != 0 {
+		if err := checkTablesExisted(s.store(), units, since); err != nil {
+			return storage.Digest{}, sqlError(err)
+		}
 		d, err := s.store().Changes(s.Ranges(units), since, at)
 		return d, sqlError(err)
 	}
@@ -57,6 +62,30 @@ func digestUnits(ctx context.Context, s *Shard, units []placement.Unit, since, a
 		return sum, types.Errorf("55000", "%d rows of the units are not decided yet", sum.Intents)
 	}
 	return sum, nil
+}
+
+// checkTablesExisted returns 72000, which makes a move compare all rows again, if the table of a unit was
+// created after since. The map has a table's units before its creation commits, and the rows that a branch's
+// table then inherits are too old to count as changes. It reads the store, which the cached catalog may trail.
+func checkTablesExisted(store *storage.Store, units []placement.Unit, since hlc.Timestamp) error {
+	for i, u := range units {
+		if u.Space == 0 || i > 0 && u.Space == units[i-1].Space {
+			continue
+		}
+		key := catalog.RelationKey(types.OID(u.Space))
+		newest, exists, err := store.NewestTimes(append([]byte{tablecodec.CatalogTag}, key...))
+		missing := false
+		if err == nil && exists && newest.Time > since {
+			missing, err = rowsChanged(store, [][]byte{key}, uint64(since), since)
+		}
+		if err != nil {
+			return err
+		}
+		if missing {
+			return types.Errorf("72000", "the table of %s was created after its rows were compared", u)
+		}
+	}
+	return nil
 }
 
 // digestFunctions returns the SQL functions with which a move compares its source and target. Each digest

@@ -54,6 +54,7 @@ type Placement struct {
 	NextRange     uint32    `json:"nextRange,omitempty"`     // the unit of the next new range, if RangeUnits is set
 	DroppedRanges []uint32  `json:"droppedRanges,omitempty"` // units whose rows are invisible, but not deleted yet
 	Shadow        types.OID `json:"shadow,omitempty"`        // the hidden table that routers also write: see Transition
+	ShadowIdle    bool      `json:"shadowIdle,omitempty"`    // nothing writes the shadow yet, because it awaits its cells
 	SlotOf        types.OID `json:"slotOf,omitempty"`        // single: the number that chooses the slot, if that is not the storage id
 	Space         uint32    `json:"space,omitempty"`         // range, geo, vector: see Relation.Space; 0 until the storage is renewed
 	OneSlot       bool      `json:"oneSlot,omitempty"`       // hash, single: all rows are in slot 0, as a standalone server stored them

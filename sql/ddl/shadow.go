@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -92,6 +93,9 @@ func (a *applier) addShadow(rel, shadow *catalog.Relation, step Step, place func
 	a.change.Fills = []Fill{{Kind: LockTable, Table: rel.OID}} // later writers see the shadow
 	next := rel.Clone()
 	next.Placement.Shadow = shadow.OID
+	if placed, _ := a.cat().ByOID(shadow.OID); placed.Placement.Strategy == catalog.Vector {
+		next.Placement.ShadowIdle = step.Protocol >= protocol.TrainedCopies && MetricChosen(placed) && !a.cat().OneShard()
+	}
 	return a.edit.ReplaceRelation(next)
 }
 
@@ -138,7 +142,7 @@ func (a *applier) retire(oid types.OID) error {
 func (a *applier) abortChange(shadow *catalog.Relation) error {
 	source, _ := a.cat().ByOID(shadow.Transition.Source)
 	next := source.Clone()
-	next.Placement.Shadow = 0
+	next.Placement.Shadow, next.Placement.ShadowIdle = 0, false
 	a.fill(Fill{Kind: LockTable, Table: source.OID})
 	return cmp.Or(a.edit.ReplaceRelation(next), a.retire(shadow.OID))
 }

@@ -40,6 +40,7 @@ const (
 	BeginChange   StepKind = "begin"   // give Table a shadow with another placement
 	BeginRehash   StepKind = "rehash"  // give Table a shadow with the same options, all slots and new key tables
 	SetTransition StepKind = "set"     // store the state of the hidden Table
+	OpenShadow    StepKind = "open"    // routers begin to write the idle shadow Table
 	FinishChange  StepKind = "finish"  // the shadow Table replaces its source
 	AbortChange   StepKind = "abort"   // retire the shadow Table
 	DropRetired   StepKind = "retired" // drop the retired Table
@@ -105,6 +106,12 @@ func (a *applier) step(rel *catalog.Relation, step Step) error {
 	case SetTransition:
 		next := rel.Clone()
 		next.Transition = &step.State
+		return a.edit.ReplaceRelation(next)
+	case OpenShadow:
+		source, _ := a.cat().ByOID(rel.Transition.Source)
+		next := source.Clone()
+		next.Placement.ShadowIdle = false
+		a.fill(Fill{Kind: LockTable, Table: source.OID}) // later writers see that
 		return a.edit.ReplaceRelation(next)
 	case FinishChange:
 		return a.finishChange(rel)

@@ -78,6 +78,8 @@ const (
 	// ManagedPlacement adds the option helios.managed, the candidates of placement decisions, and the
 	// requests for recorded statements.
 	ManagedPlacement Version = 15
+	// TrainedCopies adds idle shadows, and cells that are stored by the transaction that places a table by vector.
+	TrainedCopies Version = 15
 	// Detours adds the connections that a third process carries around a cut link.
 	Detours Version = 15
 
