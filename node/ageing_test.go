@@ -20,10 +20,10 @@ const (
 	loadVectors = "INSERT INTO vectors SELECT g, ARRAY(SELECT sin(g * 1000 + d) FROM generate_series(1, 768) d)::vector FROM generate_series(%d, %d) g"
 )
 
-// ordinaryStatements lack an index-only scan, which does not keep the bound: it reads the rows of slots that have moved.
 var ordinaryStatements = []string{
 	"SELECT * FROM docs WHERE id = 4000",
 	"SELECT * FROM docs WHERE id = 30000",
+	"SELECT count(*) FROM docs WHERE tenant = 7",
 	"SELECT sum(n) FROM docs WHERE tenant = 7",
 	"SELECT * FROM docs ORDER BY id DESC LIMIT 10",
 	"SELECT sum(n) FROM docs",
@@ -47,11 +47,12 @@ func TestAgedCluster(t *testing.T) {
 			for load, rows := range map[string]int{loadDocs: 8000, loadQueue: 5000, loadVectors: 300} {
 				mustExec(t, old, fmt.Sprintf(load, round*rows+1, (round+1)*rows))
 			}
-			mustExec(t, old, "UPDATE docs SET n = n + 1 WHERE id <= 8000")
+			mustExec(t, old, "UPDATE docs SET n = n + 1, tenant = (tenant + 25) % 100 WHERE id <= 8000")
 			mustExec(t, old, "CHECKPOINT")
 			runJob(t, old, fmt.Sprintf("set_weight(2, %d)", []int{300, 100}[round%2]))
 		}
 		mustExec(t, old, "DELETE FROM docs WHERE id > 8000; DELETE FROM queue WHERE id <= 19900; DELETE FROM vectors WHERE id > 200; DROP TABLE dropped")
+		mustExec(t, old, "SELECT count(*) FROM docs WHERE tenant = 1") // only indexes with index-only scans are vacuumed
 
 		mustExec(t, fresh, agedSchema)
 		mustExec(t, fresh, fmt.Sprintf(loadDocs+";"+loadQueue+";"+loadVectors, 1, 8000, 19901, 20000, 1, 200))

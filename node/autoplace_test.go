@@ -88,12 +88,12 @@ func TestLeavingYields(t *testing.T) {
 		{"big copying 0", "ALTER TABLE big ADD n int"},
 		{"big copying 1", "TRUNCATE big"},
 		{"big cancelled 1", fill + "; ANALYZE big"},
+		{"big cancelled 1, big copying 0", "CALL helios.set_auto_placement(rows_per_second => 0)"}, // for the next copy
 		{"big cancelled 1, big copying 0", "CALL helios.create_branch('dev')"},
 	} {
 		awaitText(t, conn, decisions, step.after)
 		mustExec(t, conn, step.text)
 	}
-	mustExec(t, conn, "CALL helios.set_auto_placement(rows_per_second => 0)")
 	awaitText(t, conn, decisions, "big cancelled 1, big done 1")
 	wantText(t, conn, "SELECT string_agg(table_name || ' ' || strategy, ', ' ORDER BY table_name) FROM helios.tables", "big hash, pinned single")
 	for _, c := range []*pgx.Conn{conn, inDatabase(t, conn, "dev")} {

@@ -359,10 +359,26 @@ func (r *historyRun) runSQL(s histories.Step) {
 			ends = append(ends, f.define(s.Schema))
 		}
 	}
+	if r.Sharded && strings.Contains(s.Text, "SERIALIZABLE") {
+		r.awaitPurges()
+	}
 	done := r.runBoth(r.conn, s.Text)
 	for _, end := range ends {
 		end(done)
 	}
+}
+
+// awaitPurges waits until the rows of dropped ranges are deleted. The router does that as a concurrent writer,
+// which the oracle lacks.
+func (r *historyRun) awaitPurges() {
+	eventually(r.t, "the purge of dropped ranges", func() error {
+		for rel := range r.nodes[nodeID(1, "a")].shard.Catalog().Relations() {
+			if rel.Transition == nil && len(rel.Placement.DroppedRanges) > 0 {
+				return fmt.Errorf("table %s has some", rel.Name)
+			}
+		}
+		return nil
+	})
 }
 
 // runBoth runs a text on Helios and, unless that refuses it as unsupported, on the oracle. It

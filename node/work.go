@@ -64,6 +64,9 @@ func keepStatistics(ctx context.Context, w World, threads *sync.WaitGroup, host 
 
 // txMemory bounds what the open transactions of a node hold together.
 func txMemory(w World) *txn.Budget {
+	if w.TxMemory != nil {
+		return w.TxMemory
+	}
 	return txn.NewBudget(cmp.Or(w.TxBytes, max(txLeast, memlimit.Divide(1).Transactions)))
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/monitor/diagnostics"
 	"github.com/heliosdb/helios/socket"
+	"github.com/heliosdb/helios/txn"
 )
 
 // World is what a node touches outside of its own memory. The zero World is the real
@@ -48,11 +49,12 @@ type World struct {
 	FreeBytesMin int64 // of the disk, see shard.Options
 	SlotBytes    int64 // of the log, kept for nodes that are behind; 0: the default
 	CacheBytes   int64
-	Quiet        bool  // nothing analyses tables by itself
-	WorkBytes    int64 // for sorts, groups and joins of all statements; 0: a quarter of the memory budget
-	TxBytes      int64 // for changes and locks of all open transactions; 0: an eighth of it
-	TxSpillBytes int64 // see shard.Options
-	VectorBytes  int64 // for the cache of vector indexes; 0: a third of the memory budget
+	Quiet        bool        // nothing analyses tables by itself
+	WorkBytes    int64       // for sorts, groups and joins of all statements; 0: a quarter of the memory budget
+	TxBytes      int64       // for changes and locks of all open transactions; 0: an eighth of it
+	TxMemory     *txn.Budget // replaces TxBytes, for a caller that watches the budget
+	TxSpillBytes int64       // see shard.Options
+	VectorBytes  int64       // for the cache of vector indexes; 0: a third of the memory budget
 }
 
 func (w World) withDefaults() World {

@@ -385,7 +385,7 @@ func (g *generator) placement() Step {
 		options = append(options, "strategy = 'auto'", "strategy = 'auto', group_by = 'schema'", "strategy = 'single', colocate_with = '"+g.tables[0].name+"'")
 	}
 	if g.vectors {
-		options = append(options, "strategy = 'vector', shard_key = 'e', num_centroids = 4")
+		options = append(options, "strategy = 'vector', shard_key = 'e', metric = 'l2', num_centroids = 4")
 	}
 	chosen := pick(g, options...)
 	text := pick(g, "ALTER TABLE "+name+" SET ("+chosen+")", "CALL helios.alter_placement('"+name+"', $$"+chosen+"$$)")

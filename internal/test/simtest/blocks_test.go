@@ -30,7 +30,7 @@ func (s *sim) searchesBlocks() bool { return s.shape.sharded() && s.seed%4 == 0 
 
 func (b *blockSearcher) searchOnce(ctx context.Context, conn *pgconn.PgConn, rng *rand.Rand) {
 	first := rng.IntN(blockRows)
-	switch n := rng.IntN(11); {
+	switch n := rng.IntN(15); {
 	case !b.loaded:
 		_, err := run(ctx, conn, "CREATE TABLE IF NOT EXISTS blocked (id int PRIMARY KEY, kind int, embedding vector(4)) WITH (helios.strategy = 'single')")
 		if err == nil {
@@ -47,6 +47,8 @@ func (b *blockSearcher) searchOnce(ctx context.Context, conn *pgconn.PgConn, rng
 		_, _ = run(ctx, conn, fmt.Sprintf("DELETE FROM blocked WHERE id BETWEEN %d AND %[1]d + 9", first))
 	case n < 3:
 		_, _ = run(ctx, conn, upsertBlocked(first, 1<<rng.IntN(8), rng.IntN(1000)))
+	case n > 10:
+		b.searchKinds(ctx, conn, rng)
 	case n == 8:
 		b.searchAmidCommit(ctx, conn, first, rng)
 	case n == 9:

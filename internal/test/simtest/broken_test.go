@@ -14,21 +14,24 @@ func TestFindsBrokenBuild(t *testing.T) {
 	if count == 1 { // no one seed has the shapes for all bugs
 		count = 300
 	}
+	sharded := func(s *sim) bool { return s.shape.sharded() }
+	single := func(s *sim) bool { return !sharded(s) }
 	for _, bug := range []struct {
 		rule, sign string
-		sharded    bool // whether to try the seeds with several shards, or the others
+		tries      func(*sim) bool // selects the seeds
 	}{
-		{"confirm before the sync", "FAILURE: lost: ", false},
-		{"a lost write is not run again", `FAILURE: .*(there, though it failed| increments were confirmed| times \()`, false},
-		{"trust a restored disk", "FAILURE: (lost: |.*DIVERGED)", false},
-		{"T13 only a serving primary says not prepared", "FAILURE: (torn|lost): ", true},
-		{"a key outside the data space may have no suffix", "FAILURE: .*panic: .*index out of range", true},
+		{"confirm before the sync", "FAILURE: lost: ", single},
+		{"a lost write is not run again", `FAILURE: .*(there, though it failed| increments were confirmed| times \()`, single},
+		{"trust a restored disk", "FAILURE: (lost: |.*DIVERGED)", func(s *sim) bool { return single(s) && s.putsDisksBack() }},
+		{"a write that was given up is refused", "FAILURE: late: ", (*sim).delaysRequests},
+		{"T13 only a serving primary says not prepared", "FAILURE: (torn|lost): ", sharded},
+		{"a key outside the data space may have no suffix", "FAILURE: .*panic: .*index out of range", sharded},
 	} {
 		t.Run(bug.rule, func(t *testing.T) {
 			t.Setenv("HELIOS_BUG", bug.rule)
 			sign := regexp.MustCompile(bug.sign + ".{0,200}")
 			for seed := first; seed < first+count; seed++ {
-				if shapeOf(seed).sharded() != bug.sharded {
+				if !bug.tries(&sim{seed: seed, shape: shapeOf(seed)}) {
 					continue
 				}
 				if output, err := runSeed(t, seed); err != nil && sign.MatchString(output) {

@@ -45,6 +45,7 @@ func (w *workload) check() {
 		}
 	} else {
 		s.groups[0].compare()
+		_ = w.atRouter(2*time.Minute, "a repair of the healthy cluster", w.checkRepair)
 	}
 	_ = w.atRouter(time.Minute, "a balanced read on a standby", w.checkBalance)
 	_ = w.atRouter(20*time.Second, "the last read", w.checkWrites)

@@ -101,6 +101,7 @@ func (s *sim) runDisasters() {
 	s.trace("conflicts:\n%s", c.run("SELECT * FROM helios.repair_conflicts"))
 	c.expect(unlistedFaults, "")
 	c.await("SELECT * FROM helios.verify() WHERE result <> 'equal'", "")
+	_ = c.w.atRouter(2*time.Minute, "a second repair", c.w.checkRepair)
 	c.run("CREATE TABLE afterwards (id int)", "INSERT INTO users (n) SELECT generate_series(1, 50)", "INSERT INTO orders (n) SELECT generate_series(1, 50)")
 	c.expect("SELECT abs((current_setting('helios.last_commit_ts')::bigint >> 16) / 1000 - extract(epoch FROM now())) < 60", "t")
 }

@@ -10,20 +10,6 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/liveness"
 )
 
-// holdRequests keeps all that the first router sends on its way until release is called, as a middlebox may.
-func (c *scenario) holdRequests() (release func()) {
-	set := func(cut bool) {
-		for _, g := range c.groups {
-			for _, m := range g.nodes {
-				c.net.Silence(c.routers[0].name, m.name, cut)
-			}
-		}
-		c.net.Silence(c.routers[0].name, c.routers[1].name, cut)
-	}
-	set(true)
-	return func() { set(false) }
-}
-
 // TestGivenUpWriteStaysGivenUp lets a write reach its commit after the time that the manual names.
 func TestGivenUpWriteStaysGivenUp(t *testing.T) {
 	const pay = "UPDATE accounts SET n = n + 100 WHERE id = 1"

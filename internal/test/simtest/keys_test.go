@@ -204,7 +204,7 @@ func (w *workload) checkCopies(ctx context.Context, conn *pgconn.PgConn) error {
 	return nil
 }
 
-// checkRepair holds that a repair changes nothing in a cluster that checkCopies has found sound.
+// checkRepair holds that a repair changes nothing in a cluster that has been found sound.
 func (w *workload) checkRepair(ctx context.Context, conn *pgconn.PgConn) error {
 	const positions = "SELECT schemaname, sequencename, last_value FROM pg_sequences ORDER BY 1, 2"
 	var answers [3][][]string

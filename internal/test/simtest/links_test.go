@@ -81,9 +81,8 @@ func (s *sim) connected(cut []link) bool {
 	return true
 }
 
-// cutsLinks reports whether the run checks progress under cut links. Nodes that lack memory may refuse the
-// write that shows it.
-func (s *sim) cutsLinks() bool { return s.seed%3 == 0 && !s.upgrades() && !s.lacksMemory() }
+// cutsLinks reports whether the run checks progress under cut links.
+func (s *sim) cutsLinks() bool { return s.seed%3 == 0 && !s.upgrades() }
 
 // progressBound is how long a write may wait for detours, beside the other clients' work.
 const progressBound = 10 * time.Second
@@ -118,12 +117,19 @@ func (s *sim) cutLinks(w *workload, rng *rand.Rand) {
 	end()
 }
 
-// writeEverywhere inserts so many rows through a router that each shard gets some.
+// writeEverywhere inserts so many rows through a router that each shard gets some: at once, or in pairs if the
+// nodes lack the memory for more.
 func (w *workload) writeEverywhere(ctx context.Context, r *router) error {
+	tables, each := slices.Repeat([]string{"keyed"}, 2*slots), 2*slots
+	if w.sim.lacksMemory() {
+		each = 2
+	}
 	return w.do(ctx, r.addr, func(conn *pgconn.PgConn) error {
-		x := w.begin("probe", slices.Repeat([]string{"keyed"}, 2*slots)...)
-		if w.insert(ctx, conn, x); x.outcome != acked {
-			return errors.New(x.note)
+		for some := range slices.Chunk(tables, each) {
+			x := w.begin("probe", some...)
+			if w.insert(ctx, conn, x); x.outcome != acked {
+				return errors.New(x.note)
+			}
 		}
 		return nil
 	})

@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -15,6 +16,7 @@ import (
 	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/internal/test/simworld"
 	"github.com/heliosdb/helios/node"
+	"github.com/heliosdb/helios/txn"
 )
 
 // machine is a computer that runs one node of a shard: its disk outlives its lives.
@@ -40,6 +42,7 @@ type machine struct {
 
 // life is what a machine is from power on to power off.
 type life struct {
+	txMemory *txn.Budget
 	host     *simworld.Host
 	disk     *simworld.Disk
 	store    consensus.Store
@@ -81,6 +84,7 @@ func (m *machine) powerOn() {
 	}
 	l := &life{host: m.sim.net.Host(m.name), store: m.sim.store.connect(m.name)}
 	l.disk = simworld.NewDisk(m.mu.files, simworld.DiskOptions{Yields: m.mu.rng.IntN(4) * 20, Full: m.full.Load, PowerOff: func() { m.cut(l) }})
+	l.txMemory = txn.NewBudget(cmp.Or(m.sim.txBytes.Load(), ampleTxBytes))
 	l.shutdown = make(chan chan struct{})
 	l.over, l.end = context.WithCancel(context.Background())
 	l.inParts = pick(m.mu.rng, []int64{0, 200})
@@ -91,7 +95,7 @@ func (m *machine) powerOn() {
 		l.inParts = max(l.inParts, 4<<10)
 	}
 	m.mu.life = l
-	m.sim.trace("%s: power on", m.name)
+	m.sim.trace("%s: power on, spill bytes %d", m.name, l.inParts)
 	m.lives.Go(func() { m.live(l) })
 }
 
@@ -179,13 +183,13 @@ func (m *machine) live(l *life) {
 	}
 	member, err := node.StartMember(l.over, node.MemberConfig{
 		Parts: m.sim.parts, ID: m.name, Shard: m.group.id, SQL: m.sql, Native: m.native, Data: "data",
-		Store: l.store, First: m.first, Mode: m.sim.shape.mode, Upstream: m.upstream,
+		Store: l.store, First: m.first, Mode: m.sim.shape.mode, Upstream: m.upstream, Manual: m.sim.shape.manual,
 		World: node.World{
 			Quiet: true,
 			FS:    l.disk, Listen: l.host.Listen, Dial: l.host.Dial, Logger: m.sim.log,
 			Now:          func() time.Duration { return time.Since(started) + m.skew },
 			Wall:         func() int64 { return time.Now().UnixMilli() + m.wall.Load() },
-			SegmentBytes: 32 << 10, CacheBytes: 1 << 20, TxSpillBytes: l.inParts, TxBytes: m.sim.txBytes.Load(), VectorBytes: vectorBytes,
+			SegmentBytes: 32 << 10, CacheBytes: 1 << 20, TxSpillBytes: l.inParts, TxMemory: l.txMemory, VectorBytes: vectorBytes,
 		},
 	})
 	if err != nil {
@@ -230,4 +234,14 @@ func (m *machine) exited(l *life, how string, err error) {
 	default:
 		m.sim.fail("%s %s: %v", m.name, how, err)
 	}
+}
+
+// txMemoryFree returns an error if transactions hold some of the node's budget.
+func (m *machine) txMemoryFree(context.Context) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if l := m.mu.life; l != nil && l.txMemory.Held() != 0 {
+		return fmt.Errorf("%s counts %d bytes", m.name, l.txMemory.Held())
+	}
+	return nil
 }

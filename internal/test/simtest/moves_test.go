@@ -23,7 +23,7 @@ func (w *workload) moveOnce(ctx context.Context, conn *pgconn.PgConn, rng *rand.
 		call = fmt.Sprintf("set_weight(%d, %d)", g.id, 50<<rng.IntN(3))
 	case n == 7:
 		call = "reshard_abort()"
-	case n == 8 && s.shape.shards == 3 && !s.draining():
+	case n == 8 && len(s.groups) == 3 && !s.shape.spare && !s.draining(): // a spare's join would recall the removed shard
 		g.drained.Store(true)
 		call = fmt.Sprintf("drain_shard(%d)", g.id)
 	default:

@@ -10,10 +10,7 @@ import (
 	"github.com/heliosdb/helios/ha"
 )
 
-const (
-	runningMoves = "SELECT count(*) FROM helios.reshard_moves WHERE state NOT IN ('planned', 'done', 'aborted')"
-	lastJob      = " FROM helios.reshard_jobs ORDER BY id DESC LIMIT 1"
-)
+const lastJob = " FROM helios.reshard_jobs ORDER BY id DESC LIMIT 1"
 
 // loadWide stores about 16 MB in a table.
 func (c *scenario) loadWide() {
@@ -48,5 +45,21 @@ func TestNamedLimitIsForTheJob(t *testing.T) {
 		if rate < 8.5 || rate > 17 {
 			c.t.Errorf("the moves have copied %.1f MB/s together, under a limit of 16", rate)
 		}
+	})
+}
+
+// TestPausesDoNotLowerTheRate also returns a job from a named limit to the adaptive rate.
+func TestPausesDoNotLowerTheRate(t *testing.T) {
+	play(t, 2, ha.SemiSync, func(c *scenario) {
+		c.loadWide()
+		c.run("CALL helios.set_weight(2, 0, max_mb_per_second => 1)")
+		c.await(runningMoves, "1")
+		for range 2 {
+			c.run("CALL helios.reshard_pause()")
+			time.Sleep(10 * time.Second)
+		}
+		c.run("CALL helios.reshard_limit(NULL)", "CALL helios.reshard_resume()")
+		c.await("SELECT state, adaptive"+lastJob, "done|t")
+		c.expect("SELECT round(extract(epoch FROM finished_at - started_at)::float8 - bytes_copied / 1e6 / mb_per_second)"+lastJob, "20")
 	})
 }

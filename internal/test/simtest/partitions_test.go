@@ -146,15 +146,20 @@ func TestReadBesideCutPrimaries(t *testing.T) {
 				return err
 			})
 		})
-		for i := range 300 {
-			began := time.Now()
-			if c.run(fmt.Sprint("SELECT n FROM pulse WHERE id = ", i%32)); time.Since(began) > 5*time.Second {
-				c.t.Fatalf("a read took %v", time.Since(began))
+		// A detour takes over a second to appear, and reads that meet no undecided row take less.
+		const detours = "SELECT count(*) FROM helios.links WHERE process LIKE 's_a' AND peer LIKE 's_a' AND state = 'detour'"
+		for range 20 {
+			for i := range 300 {
+				began := time.Now()
+				if c.run(fmt.Sprint("SELECT n FROM pulse WHERE id = ", i%32)); time.Since(began) > 5*time.Second {
+					c.t.Fatalf("a read took %v", time.Since(began))
+				}
+			}
+			if c.run(detours) != "0" {
+				return
 			}
 		}
-		if c.run("SELECT count(*) FROM helios.links WHERE process LIKE 's_a' AND peer LIKE 's_a' AND state = 'detour'") == "0" {
-			c.t.Error("no shard has asked the other")
-		}
+		c.t.Error("no shard has asked the other")
 	})
 }
 
@@ -251,4 +256,37 @@ func TestStrandedAsyncPrimaryStays(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		c.run("INSERT INTO t VALUES (1)", "CALL helios.failover('s1b', allow_data_loss => true)", "INSERT INTO t VALUES (2)")
 	})
+}
+
+// TestFailoverToLaggingStandby names a standby that misses the last commit of a stranded primary.
+func TestFailoverToLaggingStandby(t *testing.T) {
+	for _, manual := range []bool{false, true} {
+		for _, allowLoss := range []bool{false, true} {
+			t.Run(fmt.Sprintf("manual %t, allow loss %t", manual, allowLoss), func(t *testing.T) {
+				// Without detours, a cut link keeps the commit from the standby.
+				playShape(t, shape{shards: 1, nodes: 3, routers: 1, mode: ha.SemiSync, patient: true, older: true, manual: manual}, func(c *scenario) {
+					c.run("CREATE TABLE t (id int PRIMARY KEY)")
+					operator, done := newScenario(c.sim), make(chan error, 1)
+					defer operator.close()
+					defer c.store.cut("s1a", c.rng)()
+					time.Sleep(30 * time.Second)
+					go func() {
+						_, err := operator.try(fmt.Sprintf("CALL helios.failover('s1c', %t)", allowLoss))
+						done <- err
+					}()
+					time.Sleep(2 * time.Second)
+					defer c.cut([]link{{"s1a", "s1c"}})()
+					c.run("INSERT INTO t VALUES (1)")
+					if err := <-done; err != nil {
+						c.t.Fatal(err)
+					}
+					c.run("INSERT INTO t VALUES (2)")
+					c.expect("SELECT count(*) FROM t", "2")
+					if lease, _, _ := c.groups[0].lease(); lease.Holder != "s1c" || lease.Lossy != 0 {
+						c.t.Errorf("the lease is %+v", lease)
+					}
+				})
+			})
+		}
+	}
 }

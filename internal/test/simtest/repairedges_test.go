@@ -6,8 +6,12 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/ha"
+	"github.com/heliosdb/helios/internal/cluster/repair"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 )
 
 // TestRepairKeepsRows loses definitions that renew a table's storage, or that its old rows do not fit.
@@ -183,5 +187,32 @@ func TestRepairOfDroppedColumn(t *testing.T) {
 		c.loseCommits(func() { c.run("ALTER TABLE t ALTER gone TYPE bigint", "ALTER TABLE t DROP gone") }, c.groups[1])
 		c.awaitRepair()
 		c.expect("SELECT sum(n), (SELECT count(*) FROM helios.repair_conflicts) FROM t", "5050|0")
+	})
+}
+
+// TestBranchIsRebuiltTwice loses a shard twice while a branch is listed as rebuilt, as a restore lists it. The
+// second repair finds the branch's tables marked, and must not wait for a catalog that marks them again.
+func TestBranchIsRebuiltTwice(t *testing.T) {
+	play(t, 2, ha.SemiSync, func(c *scenario) {
+		c.run("CREATE TABLE a (id int PRIMARY KEY)", "CREATE TABLE b (id int PRIMARY KEY)", "CALL helios.create_branch('dev')")
+		_, err := consensus.At[repair.State](c.store.observer(), "repair").Update(c.t.Context(), func(s *repair.State) error {
+			s.Conflicts = []repair.Finding{{Step: repair.Catalog, Result: repair.Conflict, Once: true, Database: "dev", Name: shardproto.RebuiltBranch}}
+			return nil
+		})
+		if err != nil {
+			c.t.Fatal(err)
+		}
+		for loss := range 2 {
+			c.awaitStandbys()
+			c.groups[1].wipe()
+			time.Sleep(10 * time.Second)
+			c.run("CALL helios.reset_shard(2, true)")
+			began := time.Now()
+			c.reconnect(0)
+			if c.awaitRepair(); time.Since(began) > 10*time.Second {
+				c.t.Errorf("repair %d took %v", loss+1, time.Since(began))
+			}
+			c.refuse("CALL helios.merge_branch('dev')", "55000")
+		}
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/heliosdb/helios/internal/test/sample"
@@ -27,6 +28,29 @@ func TestDisasters(t *testing.T) {
 	runSeeds(t, firstDisaster+first%firstDisaster, max(1, count/10))
 }
 
+// TestParallelSeeds runs a tenth as many seeds as TestSeeds, whose faults meet several moves at once. They are
+// even, like all seeds with several shards.
+func TestParallelSeeds(t *testing.T) {
+	first, count := seeds(t)
+	count = max(1, count/10)
+	var ran, seen atomic.Uint64
+	t.Cleanup(func() {
+		if t.Logf("%s in %d of %d seeds", sawParallel, seen.Load(), ran.Load()); seen.Load() < ran.Load()/8 {
+			t.Error("too few seeds have reached parallel moves")
+		}
+	})
+	for i := range count {
+		seed := firstParallel + 2*(first+i)%firstParallel
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			if ran.Add(1); strings.Contains(checkSeed(t, seed, false), sawParallel) {
+				t.Log(sawParallel)
+				seen.Add(1)
+			}
+		})
+	}
+}
+
 // failureSigns matches what a reader of a long output needs first: failures, panics, and the top frames of
 // goroutines that keep the bubble's clock from advancing.
 var failureSigns = regexp.MustCompile(`(?m)^.*FAILURE: .*|^panic: .*|^goroutine \d+ \[(runn|sync\.(RW)?Mutex).*bubble.*(\n.+){0,20}`)
@@ -35,13 +59,20 @@ func runSeeds(t *testing.T, first, count uint64) {
 	for seed := first; seed < first+count; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			if output, err := runSeed(t, seed); err != nil {
-				t.Errorf("seed %d: %v\n%s\n%s", seed, err, strings.Join(failureSigns.FindAllString(output, 6), "\n"), output)
-			} else if count == 1 {
-				t.Logf("seed %d\n%s", seed, output)
-			}
+			checkSeed(t, seed, count == 1)
 		})
 	}
+}
+
+// checkSeed plays a seed and returns its output, which it logs after a failure or if verbose is set.
+func checkSeed(t *testing.T, seed uint64, verbose bool) string {
+	output, err := runSeed(t, seed)
+	if err != nil {
+		t.Errorf("seed %d: %v\n%s\n%s", seed, err, strings.Join(failureSigns.FindAllString(output, 6), "\n"), output)
+	} else if verbose {
+		t.Logf("seed %d\n%s", seed, output)
+	}
+	return output
 }
 
 // seeds says which seeds to run.

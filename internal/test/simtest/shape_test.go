@@ -17,6 +17,7 @@ type shape struct {
 	upkeep  bool // the routers do their background work, whatever the seed
 	older   bool // the cluster stays at the protocol version of release 0.4.0, which has no detours
 	patient bool // the nodes have the default HA profile, not the fast one
+	manual  bool // only an operator promotes a standby
 	mode    ha.Mode
 }
 
@@ -26,6 +27,9 @@ func shapeOf(seed uint64) shape {
 		return disasterShape(seed)
 	}
 	rng := stream(seed, 5)
+	if seed >= firstParallel {
+		return shape{shards: 3, spare: rng.IntN(2) == 0, nodes: 2, routers: 2, mode: pick(rng, []ha.Mode{ha.SemiSync, ha.Sync})}
+	}
 	modes := []ha.Mode{ha.Async, ha.SemiSync, ha.SemiSync, ha.Sync, ha.Quorum}
 	s := shape{shards: 1, nodes: 2 + rng.IntN(2), routers: 1}
 	if seed%2 == 0 {

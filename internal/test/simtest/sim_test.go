@@ -46,7 +46,7 @@ type sim struct {
 	routers  []*router
 	activity *activity
 	log      *slog.Logger
-	txBytes  atomic.Int64 // the transaction memory of nodes that start; 0 for the default
+	txBytes  atomic.Int64 // the transaction memory of nodes that start; 0 for ampleTxBytes
 	quiet    bool         // the trace goes to the test's log, as the run has no process of its own
 }
 
@@ -141,8 +141,12 @@ func (s *sim) draining() bool {
 	return slices.ContainsFunc(s.groups, func(g *group) bool { return g.drained.Load() })
 }
 
-// scarceTxBytes is less than some loads need.
-const scarceTxBytes = 48 << 10
+// The transaction memory of nodes. The scarce one is less than the files of a spill need, so a node refuses every
+// transaction that outgrows life.inParts.
+const (
+	scarceTxBytes = 48 << 10
+	ampleTxBytes  = 2 << 30
+)
 
 // lacksMemory reports whether nodes have scarceTxBytes for their transactions until the faults have ended.
 func (s *sim) lacksMemory() bool { return s.shape.sharded() && s.seed%16 == 10 }
@@ -194,18 +198,24 @@ func (s *sim) run() {
 		if s.cutsLinks() {
 			s.cutLinks(w, stream(s.seed, 85))
 		}
+		if s.delaysRequests() {
+			s.delayRequests(w, stream(s.seed, 87))
+		}
 		if s.putsDisksBack() {
 			s.putDiskBack(stream(s.seed, 86))
 		}
 		s.inflict(upgrade)
 		s.trace("all faults have ended")
-		if s.lacksMemory() { // the checks need more
-			s.restartWith(0)
-		}
 		if s.startAll(); s.upgrades() {
 			s.awaitProtocol()
 		}
 		stop()
+		for _, m := range s.machines() {
+			_ = s.within(15*time.Minute, "the return of the transactions' memory", m.txMemoryFree)
+		}
+		if s.lacksMemory() { // the checks need more
+			s.restartWith(0)
+		}
 		w.check()
 	}
 	s.stopAll()

@@ -238,6 +238,9 @@ func (w *workload) start() (stop func()) {
 		if s.shape.spare || s.rng.IntN(2) == 0 {
 			add(router, 3*time.Second, w.moveOnce)
 		}
+		if s.seed >= firstParallel {
+			add(router, time.Second, w.reweighOnce)
+		}
 	} else {
 		for range 3 {
 			add(w.wayIn(s.rng), 60*time.Millisecond, w.writeOnce)
