@@ -2,7 +2,7 @@
 
 package e2e
 
-// A step is a command line that begins with "helios", or SQL for the superuser, or SQL for the traps' author behind
+// A step is a command line that begins with "helios", or SQL. The superuser runs it, or the traps' author behind
 // "author:". Words in capitals behind $ are replaced by trapRun.values. Each step must succeed, since one that is
 // refused proves nothing.
 
@@ -44,11 +44,27 @@ var clusterSteps = []string{
 	"SELECT helios.isolate_tenant_plan('hashed', '2', 2)",
 	"helios reshard weight 2 150 --wait", "helios reshard status", "helios reshard grow --shards 2",
 
-	"helios switchover s1b", "CALL helios.switchover('s2b')",
+	"author: helios export $DIR/export --table plain", "author: helios import $DIR/export --table plain --ignore g --on-conflict update",
+
+	"SELECT helios.failover_drill('s1b')", "helios switchover s1b", "CALL helios.switchover('s2b')",
 
 	"helios backup --to $DIR/backup", "helios backup list --from $DIR/backup", "helios backup verify --from $DIR/backup",
 	"helios backup prune --from $DIR/backup --keep 1d", "helios restore --from $DIR/backup --database heliosdb --as restored",
 	"helios restore --from $DIR/backup --table public.hashed --as hashed_again",
+}
+
+// jobSteps each start a reshard job, which ends before the next. They begin with two shards, and end with one.
+var jobSteps = []string{
+	"helios reshard move-slot $SLOT 2",
+	"CALL helios.move_slot($SLOT, 1)",
+	"helios reshard move-cell celled $CELL 2",
+	"CALL helios.move_cell('celled', $CELL, 1)",
+	"helios reshard rebalance bytes",
+	"helios reshard isolate hashed 1 2",
+	"CALL helios.set_weight(2, 100)",
+	"CALL helios.isolate_tenant('hashed', '2', 2)",
+	"helios reshard start --shards 2",
+	"helios reshard drain 2",
 }
 
 // pipelineSteps run while "helios pipeline run" has copied the tables, and after it has stopped.
@@ -73,11 +89,13 @@ var regionSteps = []string{
 	"CALL helios.set_conflict_strategy('merge')",
 }
 
-// otherSteps are what TestTraps runs by code of its own, and the background jobs that it provokes.
+// otherSteps are what TestTraps runs by code of its own or through a command, and the background jobs that it provokes.
 var otherSteps = []string{
 	"helios server", "helios router", "helios pipeline run", "helios region promote", "CALL helios.promote_region()",
 	"CALL helios.restore_shard()", "CALL helios.set_auto_placement()",
-	"job: repair", "job: automatic placement", "job: recall checks",
+	"job: repair", "job: automatic placement", "job: recall checks", "job: cell maintenance", "helios.reset_shard(",
+	"helios region add", "helios.add_region(", "helios region remove", "helios.remove_region(",
+	"helios.reshard(", "helios.rebalance(", "helios.drain_shard(",
 }
 
 // withoutTraps lists what TestTraps does not run, by the reason.
@@ -85,19 +103,14 @@ var withoutTraps = map[string][]string{
 	"opens no session, or only relays those of its clients": {
 		"helios version", "helios health", "helios cert create-client", "helios demo", "helios proxy",
 	},
-	"runs the user's own statements under the user's own login, as psql does": {"helios import", "helios export"},
 	"changes who belongs to the cluster, and reads no table": {
 		"helios observer add", "helios observer remove", "helios observer replace", "helios observer rebuild", "helios remove",
-		"helios failover", "helios region remove", "helios.add_observer(", "helios.remove_observer(", "helios.replace_observer(",
-		"helios.rebuild_control_store(", "helios.remove_node(", "helios.failover(", "helios.failover_drill(", "helios.remove_region(",
+		"helios failover", "helios.add_observer(", "helios.remove_observer(", "helios.replace_observer(",
+		"helios.rebuild_control_store(", "helios.remove_node(", "helios.failover(",
 	},
-	`plans or steers the job that "helios reshard weight" runs`: {
-		"helios reshard start", "helios reshard drain", "helios reshard rebalance", "helios reshard isolate", "helios reshard move-slot",
-		"helios reshard move-cell", "helios reshard pause", "helios reshard resume", "helios reshard limit", "helios reshard abort",
-		"helios.reshard(", "helios.drain_shard(", "helios.set_weight(", "helios.rebalance(", "helios.isolate_tenant(", "helios.move_slot(",
-		"helios.move_cell(", "helios.reshard_pause(", "helios.reshard_resume(", "helios.reshard_limit(", "helios.reshard_abort(",
+	"changes the state or the rate of a stored job, and reads no table": {
+		"helios reshard pause", "helios reshard resume", "helios reshard limit", "helios reshard abort",
+		"helios.reshard_pause(", "helios.reshard_resume(", "helios.reshard_limit(", "helios.reshard_abort(",
 	},
-	"starts the copy that a region's first start makes": {"helios region add", "helios.add_region("},
-	"is a restore of a shard without rows":              {"helios.reset_shard("},
-	"does on a timer what ANALYZE and helios.train do":  {"job: statistics", "job: cell maintenance"},
+	"reloads the catalog, as a router does after each definition": {"job: statistics"},
 }

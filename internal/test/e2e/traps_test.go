@@ -46,6 +46,7 @@ func TestTrapsMeetEverything(t *testing.T) {
 		}
 	}
 	known := slices.Concat(append(slices.Collect(maps.Values(withoutTraps)), clusterSteps, pipelineSteps, migrationSteps, cutoverSteps, regionSteps, otherSteps)...)
+	known = append(known, jobSteps...)
 	for _, name := range all {
 		if !slices.ContainsFunc(known, func(step string) bool { return strings.Contains(step+" ", name) }) {
 			t.Errorf("%q meets no trap: add it to traps_steps_test.go", name)
@@ -62,6 +63,7 @@ func TestTraps(t *testing.T) {
 	inThird(t, 2)
 	t.Parallel()
 	t.Run("cluster", func(t *testing.T) {
+		t.Parallel()
 		c := start(t, "HELIOS_SHARDS=2")
 		r := plantTraps(t, c.url, c.dir)
 		r.values["MIRROR"] = r.plantIn("mirror")
@@ -75,12 +77,10 @@ func TestTraps(t *testing.T) {
 		for _, database := range []string{"heliosdb", "mirror", "restored", "subscriber", "migrated"} {
 			r.requireUnsprung(inDatabase(c.url, database))
 		}
-		logs, _ := filepath.Glob(filepath.Join(c.dir, "*.log")) // the pattern is valid
-		for _, log := range logs {
-			r.requireQuiet(log, readText(t, log))
-		}
+		r.requireQuietLogs()
 		r.requireArmed()
 	})
+	t.Run("moves", trapMoves)
 	t.Run("regions", func(t *testing.T) {
 		p := &regionPair{t: t, dir: t.TempDir(), port: freePorts(t, 4)}
 		first, b := p.up(0), &trapRun{t, map[string]string{"URL": p.up(1)}}
@@ -100,11 +100,49 @@ func TestTraps(t *testing.T) {
 			return value[bool](t, connect(t, b.values["URL"]), "SELECT EXISTS (SELECT FROM helios.conflicts)"), ""
 		})
 		a.run(regionSteps...)
+		b.addRegion()
 		for _, r := range []*trapRun{a, b} {
 			r.requireUnsprung(r.values["URL"])
 			r.requireQuiet("helios.conflicts", psql(t, r.values["URL"], "TABLE helios.conflicts"))
 		}
 	})
+}
+
+// trapMoves has Helios train a table by itself, give up a shard, and move rows in every way.
+func trapMoves(t *testing.T) {
+	t.Parallel()
+	c := start(t, "HELIOS_SHARDS=2")
+	r := plantTraps(t, c.url, c.dir)
+	c.awaitStandbys()
+	r.run(`author: CREATE TABLE tended (id int PRIMARY KEY CHECK (trap('check', id) > 0), e vector(2)) WITH (helios.strategy = 'vector', helios.shard_key = 'e');
+		CREATE INDEX ON tended (trap('index', id))`, "author: INSERT INTO tended SELECT g, ARRAY[g % 100, g / 100] FROM generate_series(1, 12000) g",
+		"author: CREATE TRIGGER each_row BEFORE INSERT OR UPDATE OR DELETE ON tended FOR EACH ROW EXECUTE FUNCTION trap_trigger(); ALTER TABLE tended ENABLE ALWAYS TRIGGER each_row",
+		"ANALYZE tended", "CALL helios.train('celled', 4)")
+	eventually(t, 3*time.Minute, "automatic training", func() (bool, string) {
+		return strings.Contains(readText(t, filepath.Join(c.dir, "router.log")), "12000 rows moved"), ""
+	})
+	r.run("DROP TABLE tended")
+	c.follow(restoreShard, 1, 0)
+	r.run("CALL helios.reset_shard(2, true)", "SELECT helios.repair()")
+	c.awaitStandbys()
+	conn := connect(t, c.url)
+	r.values["SLOT"] = value[string](t, conn, "SELECT min(slot)::text FROM helios.slots WHERE shard = 1")
+	r.values["CELL"] = value[string](t, conn, "SELECT max(cell)::text FROM helios.cells WHERE table_name = 'celled' AND shard = 1")
+	for _, step := range jobSteps {
+		r.run(step)
+		r.await(c.url, "bool_and(state = 'done') FROM helios.reshard_jobs")
+	}
+	for _, name := range []string{"s2a", "s2b"} { // the nodes of a drained shard stop, and leave their files
+		eventually(t, time.Minute, "the exit of "+name, func() (bool, string) {
+			_, err := c.try("pid", c.dir, name)
+			return err != nil, "it is running"
+		})
+		if err := os.Remove(filepath.Join(c.dir, name+".pid")); err != nil {
+			t.Error(err)
+		}
+	}
+	r.requireUnsprung(c.url)
+	r.requireQuietLogs()
 }
 
 // trapRun runs steps in a database with traps.
@@ -239,6 +277,28 @@ func (r *trapRun) migrate() {
 		r.run("CREATE DATABASE " + database)
 		m := &trapRun{r.t, map[string]string{"URL": inDatabase(r.values["URL"], database), "POSTGRES": source}}
 		m.run([][]string{migrationSteps, cutoverSteps}[i]...)
+	}
+}
+
+// addRegion has an empty region copy the traps, and removes it again.
+func (r *trapRun) addRegion() {
+	port := freePorts(r.t, 2)
+	endpoint := fmt.Sprint("127.0.0.1:", port+1)
+	server := &standalone{
+		t: r.t, dir: filepath.Join(r.t.TempDir(), "c"), env: []string{"HELIOS_CLUSTER_SECRET=the secret of the regions in tests"},
+		flags: []string{"--ha-mode", "multi-primary", "--ha-region", "c", "--ha-bind", endpoint},
+	}
+	address := server.up(port)
+	r.run("helios region add c " + endpoint)
+	r.await(address, "count(*) = 20 FROM resolved")
+	r.run("helios region remove c")
+	r.requireUnsprung(address)
+}
+
+func (r *trapRun) requireQuietLogs() {
+	logs, _ := filepath.Glob(filepath.Join(r.values["DIR"], "*.log")) // the pattern is valid
+	for _, log := range logs {
+		r.requireQuiet(log, readText(r.t, log))
 	}
 }
 
