@@ -125,7 +125,7 @@ func (c *collection) builders(ctx context.Context, _ options, f *field) (all []*
 	return all, nil
 }
 
-// searchers returns a contender for each placement of Helios and each index of pgvector, tuned to searchRecall.
+// searchers returns a contender for each placement of Helios and each index of pgvector.
 // With tenants, each search is among the rows of another one.
 func (c *collection) searchers(ctx context.Context, o options, f *field, tenants int) (all []*contender, err error) {
 	set, err := c.plain.read()
@@ -169,7 +169,7 @@ func (c *collection) searchers(ctx context.Context, o options, f *field, tenants
 	return all, nil
 }
 
-// prepareSearches connects the contender's clients, and gives them the cheapest setting that reaches searchRecall.
+// prepareSearches connects the contender's clients.
 func (c *contender) prepareSearches(ctx context.Context, o options, t *indexed, a access, queries [][]float32, tenants int, want [][]int) (err error) {
 	view, where := *t, ""
 	view.method, view.orderBy = a.method, a.orderBy
@@ -188,26 +188,37 @@ func (c *contender) prepareSearches(ctx context.Context, o options, t *indexed, 
 			}
 		}
 	}
-	first := clients[0]
-	if err := first.reach(ctx, searchRecall, want); err != nil {
-		return err
-	}
-	if first.recall < searchRecall {
-		return fmt.Errorf("recall is only %.3f with %s", first.recall, first.setting)
-	}
-	for _, x := range clients {
-		if _, err := x.conn.Exec(ctx, "SET "+first.setting); err != nil {
-			return err
+	c.tune = func(ctx context.Context) (changed bool, err error) {
+		changed, err = tune(ctx, clients, want)
+		if c.recall = clients[0].recall; a.method != none {
+			c.setting = clients[0].setting
 		}
-	}
-	if c.setting, c.recall = first.setting, first.recall; a.method == none {
-		c.setting = ""
+		return changed, err
 	}
 	var next atomic.Int64 // runs on from turn to turn, so that no turn repeats the queries of the last
 	c.turn = func(ctx context.Context) (float64, error) {
 		return searchRate(ctx, clients, &next, time.Duration(o.seconds)*time.Second)
 	}
 	return nil
+}
+
+// tune gives clients the cheapest setting that reaches searchRecall, unless theirs still does.
+func tune(ctx context.Context, clients []*side, want [][]int) (changed bool, err error) {
+	first := clients[0]
+	if first.setting != "" {
+		if err := first.set(ctx, first.setting, want); err != nil || first.recall >= searchRecall {
+			return false, err
+		}
+	}
+	if err := first.reach(ctx, searchRecall, want); err != nil {
+		return false, err
+	}
+	for _, x := range clients {
+		if _, err := x.conn.Exec(ctx, "SET "+first.setting); err != nil {
+			return false, err
+		}
+	}
+	return true, nil
 }
 
 // searchRate returns the searches per second that all clients complete together, from query number next on.

@@ -125,7 +125,7 @@ func (b benchmark) measure(ctx context.Context, o options, f *field) (result, er
 		err = settle()
 	}
 	if err == nil && !b.once {
-		err = interleave(ctx, contenders, o.rounds, b.lower, settle)
+		err = atRecall(ctx, contenders, func() error { return interleave(ctx, contenders, o.rounds, b.lower, settle) })
 	}
 	for _, c := range contenders {
 		if err == nil && b.once {

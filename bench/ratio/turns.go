@@ -13,6 +13,7 @@ const (
 	warmTurnsMax  = 10
 	disagreement  = 1.15 // between the two halves of a contender's rounds
 	roundsStretch = 3    // times -rounds at most, while the halves disagree
+	tunedRunsMax  = 4    // of all rounds, while a search loses its recall during them
 )
 
 // contender is one server with one way to do a workload. Its connections stay open from turn to turn.
@@ -20,6 +21,9 @@ type contender struct {
 	name   string
 	server *server
 	turn   func(context.Context) (float64, error)
+
+	// tune measures a search's recall, and chooses another setting if that is too low. It is nil for other work.
+	tune func(context.Context) (changed bool, err error)
 
 	setting string  // of a search
 	recall  float64 // of a search
@@ -65,6 +69,36 @@ func interleave(ctx context.Context, contenders []*contender, rounds int, lower 
 		}
 	}
 	return nil
+}
+
+// atRecall tunes the contenders and calls run, until all have their recall after a run too. Helios calibrates
+// a new table in the background, after which the same setting can be faster and find less.
+func atRecall(ctx context.Context, contenders []*contender, run func() error) error {
+	for runs := 0; ; runs++ {
+		var retuned *contender
+		for _, c := range contenders {
+			if c.tune == nil {
+				continue
+			}
+			if changed, err := c.tune(ctx); err != nil {
+				return fmt.Errorf("%s: %w", c.name, err)
+			} else if changed {
+				retuned = c
+			}
+		}
+		if runs > 0 && retuned == nil {
+			return nil
+		}
+		if runs == tunedRunsMax {
+			return fmt.Errorf("%s: no setting keeps its recall; %s has %.3f", retuned.name, retuned.setting, retuned.recall)
+		}
+		for _, c := range contenders {
+			c.figures, c.cpu, c.operations = nil, 0, 0
+		}
+		if err := run(); err != nil {
+			return err
+		}
+	}
 }
 
 // measure adds one turn to the results.

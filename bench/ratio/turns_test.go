@@ -50,3 +50,18 @@ pgbench: error: client 0 aborted
 		t.Errorf("got %v, want pgbench's error", err)
 	}
 }
+
+func TestAtRecallDiscardsRunsThatLostIt(t *testing.T) {
+	for losses := range tunedRunsMax + 1 {
+		runs := 0
+		c := &contender{tune: func(context.Context) (bool, error) { return runs <= losses, nil }}
+		err := atRecall(t.Context(), []*contender{c, {}}, func() error {
+			runs++
+			c.figures = append(c.figures, float64(runs))
+			return nil
+		})
+		if (err != nil) != (losses == tunedRunsMax) || err == nil && (len(c.figures) != 1 || runs != losses+1) {
+			t.Errorf("%d losses of recall: the figures of runs %v, and %v", losses, c.figures, err)
+		}
+	}
+}

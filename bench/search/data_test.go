@@ -99,11 +99,7 @@ func (d *dataset) exactAnswers() map[string][][]neighbour {
 		if answers[f.name] == nil {
 			answers[f.name] = make([][]neighbour, recallQueries)
 		}
-		if best := answers[f.name][q]; len(best) < limit || similarities[q] > best[limit-1].similarity {
-			best = append(best, neighbour{id, similarities[q]})
-			slices.SortFunc(best, func(a, b neighbour) int { return cmp.Compare(b.similarity, a.similarity) })
-			answers[f.name][q] = best[:min(limit, len(best))]
-		}
+		answers[f.name][q] = withNeighbour(answers[f.name][q], neighbour{id, similarities[q]})
 	}
 	for id := range d.rows {
 		v, topic := d.row(id)
@@ -125,6 +121,16 @@ func (d *dataset) exactAnswers() map[string][][]neighbour {
 		}
 	}
 	return answers
+}
+
+// withNeighbour adds a row to the nearest ones so far, if it is among them.
+func withNeighbour(best []neighbour, n neighbour) []neighbour {
+	if len(best) == limit && n.similarity <= best[limit-1].similarity {
+		return best
+	}
+	best = append(best, n)
+	slices.SortFunc(best, func(a, b neighbour) int { return cmp.Compare(b.similarity, a.similarity) })
+	return best[:min(limit, len(best))]
 }
 
 // columns defines the table whose rows fields returns.
@@ -151,13 +157,13 @@ func encodeVector(v []float32) []byte {
 	return out
 }
 
-// writeCopy writes all rows as the input of a binary COPY.
-func (d *dataset) writeCopy(to io.Writer) error {
+// writeCopy writes some rows as the input of a binary COPY.
+func writeCopy(to io.Writer, rows int, fieldsOf func(id int) [][]byte) error {
 	w := bufio.NewWriterSize(to, 1<<16)
 	w.WriteString("PGCOPY\n\xff\r\n\x00\x00\x00\x00\x00\x00\x00\x00\x00")
 	var row []byte
-	for id := range d.rows {
-		fields := d.fields(id)
+	for id := range rows {
+		fields := fieldsOf(id)
 		row = binary.BigEndian.AppendUint16(row[:0], uint16(len(fields)))
 		for _, field := range fields {
 			row = append(binary.BigEndian.AppendUint32(row, uint32(len(field))), field...)

@@ -7,4 +7,8 @@
 // Costs are the processor time of all server processes, which must run on this Linux machine. The
 // peer is any PostgreSQL with pgvector. The benchmarks replace the tables bench_hash, bench_vector
 // and bench_peer. "go test ./bench/search -args -help" lists the flags.
+//
+// BenchmarkTenants and BenchmarkTenantWrites start clusters of their own, without standbys:
+//
+//	go test ./bench/search -v -bench 'Tenants$' -benchtime 10x -timeout 0 -rows 1000000 -shards 1 -memory 4GB -keep DIR
 package search

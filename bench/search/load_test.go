@@ -15,12 +15,13 @@ import (
 // table is the data set on one side of the comparison.
 type table struct {
 	side   string // hash, vector or peer
+	suffix string // of its name
 	server *server
 	data   *dataset
 	loaded bool
 }
 
-func (t *table) name() string { return "bench_" + t.side }
+func (t *table) name() string { return "bench_" + t.side + t.suffix }
 
 // BenchmarkLoad loads each table with one COPY, gives it its cells if the COPY has not, and indexes
 // it. The processor time of a step includes the background work that it leaves behind.
@@ -92,16 +93,20 @@ func (t *table) create(b *testing.B, conn *pgx.Conn) {
 func (t *table) copy(b *testing.B, conn *pgx.Conn) { t.copyWhere(b, conn, "") }
 
 func (t *table) copyWhere(b *testing.B, conn *pgx.Conn, where string) {
+	copyRows(b, conn, "COPY "+t.name()+" FROM STDIN (FORMAT binary)"+where, t.data.rows, t.data.fields)
+}
+
+func copyRows(b *testing.B, conn *pgx.Conn, statement string, rows int, fields func(id int) [][]byte) {
 	r, w := io.Pipe()
 	defer r.Close()
-	go func() { w.CloseWithError(t.data.writeCopy(w)) }()
-	_, err := conn.PgConn().CopyFrom(b.Context(), r, "COPY "+t.name()+" FROM STDIN (FORMAT binary)"+where)
+	go func() { w.CloseWithError(writeCopy(w, rows, fields)) }()
+	_, err := conn.PgConn().CopyFrom(b.Context(), r, statement)
 	check(b, err)
 }
 
 func (t *table) train(b *testing.B, conn *pgx.Conn) {
 	if t.count(b, conn, "helios.cells", "kind = 'vector'") == 0 {
-		execute(b, conn, "CALL helios.train('bench_vector')")
+		execute(b, conn, "CALL helios.train('"+t.name()+"')")
 	}
 }
 

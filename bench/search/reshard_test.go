@@ -48,12 +48,17 @@ func BenchmarkAddShard(b *testing.B) {
 // addShard starts the nodes of one more shard, and returns its number.
 func (s *server) addShard(b *testing.B, conn *pgx.Conn) (shard int) {
 	check(b, conn.QueryRow(b.Context(), "SELECT max(shard) + 1 FROM helios.cluster_nodes").Scan(&shard))
-	add := exec.Command("../../scripts/cluster", "add", s.dir, strconv.Itoa(shard))
-	add.Env, add.Stderr = append(os.Environ(), "HELIOS_MEMORY="+*memory), os.Stderr
-	check(b, add.Run())
+	s.startShard(b, shard)
 	s.idle = nil
 	s.measureIdle()
 	return shard
+}
+
+// startShard starts the two nodes of a shard that is not yet in the map.
+func (s *server) startShard(b *testing.B, shard int, env ...string) {
+	add := exec.Command("../../scripts/cluster", "add", s.dir, strconv.Itoa(shard))
+	add.Env, add.Stderr = append(append(os.Environ(), env...), "HELIOS_MEMORY="+*memory), os.Stderr
+	check(b, add.Run())
 }
 
 // awaitJob waits for the end of the newest reshard job, and returns the megabytes that it copied.

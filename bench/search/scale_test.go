@@ -88,7 +88,7 @@ func dropPages(file *os.File) error {
 }
 
 func readPages(file *os.File) error {
-	_, err := io.Copy(io.Discard, file)
+	_, err := io.CopyBuffer(struct{ io.Writer }{io.Discard}, struct{ io.Reader }{file}, make([]byte, 256<<10)) // their own methods read 8 KiB at a time
 	return err
 }
 

@@ -19,7 +19,7 @@ import (
 	"time"
 )
 
-var cpus = flag.Float64("cpus", 0.1, "processor quota of each shard node in Observed, in cores")
+var cpus = flag.Float64("cpus", 0.1, "processor quota of each shard node in Observed and Doubling, in cores")
 
 // scaledWork is a workload whose rate should grow with the shards.
 type scaledWork struct {
@@ -116,9 +116,6 @@ const observedRound = 5 * time.Second
 // as if it had a small machine of its own. It needs a Docker engine. The router and the clients have no
 // quota, and stand for enough of them. A rate means little if machine-share is near 1: lower -cpus then.
 func BenchmarkObserved(b *testing.B) {
-	if _, err := exec.LookPath("docker"); err != nil {
-		b.Skip("no Docker engine")
-	}
 	data := newDataset(b)
 	chart := plot{xLabel: "shards", yLabel: "statements a second, relative to the fewest shards", relative: true}
 	for _, shards := range []int{1, 2, 4, 8} {
@@ -130,6 +127,10 @@ func BenchmarkObserved(b *testing.B) {
 					w.warm(b)
 					cluster.limit(b, *cpus)
 					defer cluster.limit(b, float64(runtime.NumCPU()))
+					// The recall monitor pauses in proportion to its last check, which has had no quota yet.
+					for began := time.Now(); strings.HasPrefix(w.name, "search") && time.Since(began) < 2*observedRound; w.next += roundSize {
+						w.run(b, w.next, roundSize)
+					}
 					for b.Loop() {
 						for end := w.elapsed + observedRound; w.elapsed < end; {
 							w.round(b, roundSize/4*shards)
@@ -149,11 +150,16 @@ func BenchmarkObserved(b *testing.B) {
 // containers is a cluster whose shard nodes run in containers.
 type containers struct {
 	*server
+	image string
+	env   []string // with which scripts/cluster starts a node in a container
 	names []string
 }
 
 // startContainers starts a cluster without quotas, which ends with the benchmark.
-func startContainers(b *testing.B, shards int) containers {
+func startContainers(b *testing.B, shards int) *containers {
+	if _, err := exec.LookPath("docker"); err != nil {
+		b.Skip("no Docker engine")
+	}
 	wrapper, err := filepath.Abs("testdata/contain")
 	check(b, err)
 	binary, err := filepath.Abs(cmp.Or(os.Getenv("HELIOS"), "../../bin/helios"))
@@ -161,14 +167,22 @@ func startContainers(b *testing.B, shards int) containers {
 	image := fmt.Sprintf("helios-bench-%d-%d", os.Getpid(), shards)
 	docker(b, make([]byte, 1024), "import", "-", image) // an empty archive
 	b.Cleanup(func() { docker(b, nil, "rmi", "--force", image) })
-	c := containers{server: startCluster(b, "", shards, "HELIOS="+wrapper, "BENCH_BINARY="+binary, "BENCH_IMAGE="+image)}
+	c := &containers{image: image, env: []string{"HELIOS=" + wrapper, "BENCH_BINARY=" + binary, "BENCH_IMAGE=" + image}}
+	c.server = startCluster(b, "", shards, c.env...)
 	b.Cleanup(func() { check(b, c.stop()) })
-	pids := c.processes()
+	c.findNodes(b)
+	return c
+}
+
+// findNodes records the containers and their processes. The cluster's own files name only Docker's clients.
+func (c *containers) findNodes(b *testing.B) {
+	pids := c.pidFiles()
+	c.names, c.idle = nil, nil
 	for _, node := range slices.Sorted(maps.Keys(pids)) {
 		if !strings.HasPrefix(node, "s") {
 			continue
 		}
-		name := image + "-" + node
+		name := c.image + "-" + node
 		c.names = append(c.names, name)
 		for pids[node] = 0; pids[node] == 0; time.Sleep(100 * time.Millisecond) { // the router does not wait for standbys
 			if exec.Command("../../scripts/cluster", "pid", c.dir, node).Run() != nil {
@@ -180,11 +194,10 @@ func startContainers(b *testing.B, shards int) containers {
 	}
 	c.processes = func() map[string]int { return pids }
 	c.measureIdle()
-	return c
 }
 
 // limit sets the quota of each node. Its period is short, so that a throttled node misses no heartbeat.
-func (c containers) limit(b *testing.B, cores float64) {
+func (c *containers) limit(b *testing.B, cores float64) {
 	const periodMicros = 25_000
 	docker(b, nil, append([]string{"update", fmt.Sprint("--cpu-period=", periodMicros), fmt.Sprint("--cpu-quota=", int(cores*periodMicros))}, c.names...)...)
 }

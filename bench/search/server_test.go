@@ -48,22 +48,25 @@ func startCluster(b *testing.B, dir string, shards int, env ...string) *server {
 		check(b, err)
 	}
 	s.url, err = clusterScript("up", s.dir, append(env,
-		fmt.Sprint("HELIOS_SHARDS=", shards), fmt.Sprint("HELIOS_PORT=", freePorts(b, 10*shards+20)), "HELIOS_MEMORY="+*memory)...)
+		fmt.Sprint("HELIOS_SHARDS=", shards), fmt.Sprint("HELIOS_PORT=", freePorts(b, 20*shards+20)), "HELIOS_MEMORY="+*memory)...)
 	if err != nil {
 		_, _ = clusterScript("down", s.dir) // keeps the logs, and reports its own failure
 		b.Fatal(err)
 	}
 	s.url += "?sslmode=disable"
-	s.processes = func() map[string]int {
-		files, _ := filepath.Glob(filepath.Join(s.dir, "*.pid"))
-		pids := map[string]int{}
-		for _, file := range files {
-			pids[strings.TrimSuffix(filepath.Base(file), ".pid")] = numberIn(file, "")
-		}
-		return pids
-	}
+	s.processes = s.pidFiles
 	s.measureIdle()
 	return s
+}
+
+// pidFiles returns the processes that scripts/cluster has started, by name.
+func (s *server) pidFiles() map[string]int {
+	files, _ := filepath.Glob(filepath.Join(s.dir, "*.pid"))
+	pids := map[string]int{}
+	for _, file := range files {
+		pids[strings.TrimSuffix(filepath.Base(file), ".pid")] = numberIn(file, "")
+	}
+	return pids
 }
 
 // stop ends a cluster and deletes its data.

@@ -140,8 +140,9 @@ func (w *workload) latencyMillis(percentile int) float64 {
 // fails the benchmark.
 func (w *workload) recall(b *testing.B, f filter) float64 {
 	found, wanted := 0.0, 0.0
-	for q, r := range w.run(b, 0, recallQueries) {
-		exact := w.data.truth()[f.name][q]
+	answers := w.data.truth()[f.name]
+	for q, r := range w.run(b, 0, len(answers)) {
+		exact := answers[q]
 		if len(r.ids) != len(exact) && w.side != "peer" {
 			b.Fatalf("%s: query %d returned %d rows, want %d", w.name(), q, len(r.ids), len(exact))
 		}
