@@ -92,6 +92,7 @@ func OpenEmbedded(ctx context.Context, o Options) (*Embedded, error) {
 		return nil, fmt.Errorf("consensus: start member %s: %w", o.Name, err)
 	}
 	client := v3client.New(server.Server)
+	client.Watcher = &separateWatches{Watcher: client.Watcher}
 	e := &Embedded{etcdStore{client: client, prefix: root(o.Cluster)}, server, make(chan error, 2)}
 	var keeper sync.WaitGroup
 	e.done = func() error {
