@@ -127,7 +127,7 @@ func BenchmarkObserved(b *testing.B) {
 					w.warm(b)
 					cluster.limit(b, *cpus)
 					defer cluster.limit(b, float64(runtime.NumCPU()))
-					// The recall monitor pauses in proportion to its last check, which has had no quota yet.
+					// The first searches under the quota are slower than later ones, so they are not measured.
 					for began := time.Now(); strings.HasPrefix(w.name, "search") && time.Since(began) < 2*observedRound; w.next += roundSize {
 						w.run(b, w.next, roundSize)
 					}
