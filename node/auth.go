@@ -33,7 +33,7 @@ func newGatekeeper(secret string, d *door, current func() *catalog.Catalog) (*ga
 	if err != nil {
 		return nil, err
 	}
-	salts, err := auth.SaltSecret(secret)
+	salts, err := saltSecrets.derive(secret)
 	if err != nil {
 		return nil, err
 	}
