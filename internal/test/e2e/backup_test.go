@@ -144,6 +144,7 @@ TRUNCATE pending; INSERT INTO pending VALUES (1, 'after TRUNCATE');
 // TestRestoreEveryKindOfObject restores all types, placements and kinds of objects, once from the
 // archive and once from a snapshot, into a cluster and into a standalone server.
 func TestRestoreEveryKindOfObject(t *testing.T) {
+	inThird(t, 1)
 	c, repository := start(t, "HELIOS_SHARDS=2"), t.TempDir()
 	a := startArchiver(t, c.url, repository)
 	psql(t, c.url, "", "-v", "ON_ERROR_STOP=1", "-f", "testdata/fixtures/load.sql")

@@ -65,6 +65,7 @@ func (h *pairs) operate(asJSON bool, port int, args ...string) (primary string) 
 // TestOperate changes the primary as an operator does, on processes of their own: a planned
 // switchover, and a failover after the primary was killed; each told to people and to scripts.
 func TestOperate(t *testing.T) {
+	inThird(t, 1)
 	h := startPairs(t, "HA_PROFILE=fast")
 	h.exec(primary, "CREATE TABLE t (id int PRIMARY KEY)")
 	ports := map[string]int{"primary": primary, "standby-sync": syncStandby, "standby-semisync": semiSyncStandby}

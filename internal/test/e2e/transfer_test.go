@@ -12,6 +12,7 @@ import (
 
 // TestTransfers moves money over shards and wants the same sum in every snapshot.
 func TestTransfers(t *testing.T) {
+	inThird(t, 0)
 	t.Parallel()
 	c := start(t)
 	conn := connect(t, c.url)
