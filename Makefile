@@ -9,7 +9,7 @@ LDFLAGS := -X main.version=$(VERSION)
 PGO     ?= cmd/helios/cpu.pgo
 BUILD   := $(if $(filter off,$(PGO)),,-pgo $(PGO))
 
-.PHONY: demo build build-plain static dist test-install test-compose test-tutorial test-regions test-containers test-chart test-helm test-alerts test-console test test-long test-pauses rest summary units packages plain plain-node quick-packages quick-cluster slow-packages simulation processes background race compile-race compile-bugs figures seeds bugs quick lint format bench ratio performance profile e2e e2e-race clients acceptance thresholds coverage
+.PHONY: demo build build-plain static dist test-install test-compose test-tutorial test-regions test-containers test-chart test-helm test-alerts test-console test test-long test-pauses rest summary units packages plain plain-node quick-packages quick-cluster slow-packages clockless simulation processes background race compile-race compile-bugs figures seeds bugs quick lint format bench ratio performance profile e2e e2e-race clients acceptance thresholds coverage
 MAKEFLAGS += --keep-going
 
 demo: build-plain
@@ -75,21 +75,22 @@ test-long:
 	HELIOS_LONG=1 $(MAKE) test
 
 # The linters, and the tests of the plain build that "quick" leaves out.
-rest: slow-packages thresholds processes
+rest:
+	+@$(SUBMAKE) --jobs 2 slow-packages thresholds; status=$$?; $(SUBMAKE) processes && exit $$status
 
 units: plain thresholds lint race
 
 packages: lint race plain
 
-plain: quick-packages quick-cluster slow-packages simulation
+plain: quick-packages quick-cluster slow-packages clockless
 
-# The end-to-end tests mostly wait, so the linters, the simulation and the builds that AHEAD names run
-# beside them. Nothing else does: only these can have the lowest priority, since no real clock binds them.
+# The end-to-end tests mostly wait, so the linters, the packages of CLOCKLESS and the builds that AHEAD
+# names run beside them. Only these can have the lowest priority, since no real clock binds them.
 processes: build-plain
 	+@$(SUBMAKE) --jobs 2 e2e background
 
 background:
-	@MAKEFLAGS= nice -n 19 $(SUBMAKE) GO='$(GO)' lint simulation $(AHEAD)
+	@MAKEFLAGS= nice -n 19 $(SUBMAKE) GO='$(GO)' lint clockless $(AHEAD)
 
 # Many tests wait for disks and timers, so more packages run at once than there are processors.
 # "lint" runs vet, and a larger heap spares the linker and the tests most of their garbage collection.
@@ -98,10 +99,12 @@ UNITS = GOGC=300 $(SUM) pkgname -- -vet off -count 1 -timeout $(TIMEOUT) -p 4 -p
 
 # The packages that "quick" leaves out, the slowest first. They take long to compile or to run, need a
 # PostgreSQL server, or build another module. A new package is part of "quick".
-SLOW := ./node ./internal/test/difftest ./internal/test/simtest ./router ./shard ./vecindex ./vectorpart \
+SLOW := ./router ./node ./internal/test/difftest ./internal/test/simtest ./shard ./vecindex ./vectorpart \
         ./logical ./backup ./cmd/helios ./consensus ./bench/... \
         ./internal/sql/binder ./internal/sql/optimizer ./sql/builtin ./region ./internal/importer ./internal/exporter ./reshard/stream ./reshard/driver \
         ./internal/changes/migrate ./internal/changes/pgclient ./internal/changes/tablediff
+# Those of them that only compute, or run in fake time.
+CLOCKLESS := ./internal/test/simtest ./vecindex ./vectorpart ./internal/sql/binder ./internal/sql/optimizer
 # The test of package node that "quick" does run: a commit, a search and a failover on three shards.
 QUICK_CLUSTER := TestThreeShards
 
@@ -112,7 +115,10 @@ quick-cluster:
 	@$(UNITS) -run '^($(QUICK_CLUSTER))$$' ./node
 
 slow-packages:
-	$(UNITS) -skip '^($(QUICK_CLUSTER)$(if $(HELIOS_LONG),,|$(DRAWN)))$$' $(filter-out %/simtest,$(SLOW))
+	$(UNITS) -skip '^($(QUICK_CLUSTER)$(if $(HELIOS_LONG),,|$(DRAWN)))$$' $(filter-out $(CLOCKLESS),$(SLOW))
+
+clockless:
+	$(UNITS) $(CLOCKLESS)
 
 simulation:
 	$(UNITS) ./internal/test/simtest
