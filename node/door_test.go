@@ -368,6 +368,7 @@ func TestUnknownUsers(t *testing.T) {
 	a := p.start("a", first)
 	b := p.start("b")
 	p.route()
+	p.connect(b.sqlAddr) // a standby refuses all users until it has the catalog
 	if of, at := saltOf(t, a.sqlAddr, "nobody"), saltOf(t, p.front.addr, "nobody"); of != at || of != saltOf(t, b.sqlAddr, "nobody") {
 		t.Error("an unknown user's salt is another one at each node")
 	}
