@@ -9,7 +9,7 @@ LDFLAGS := -X main.version=$(VERSION)
 PGO     ?= cmd/helios/cpu.pgo
 BUILD   := $(if $(filter off,$(PGO)),,-pgo $(PGO))
 
-.PHONY: demo build build-plain static dist test-install test-compose test-tutorial test-regions test-containers test-chart test-helm test-alerts test-console test test-long test-pauses rest summary units packages plain plain-node quick-packages quick-cluster slow-packages clockless simulation processes background race compile-race compile-bugs figures seeds bugs quick lint format bench ratio performance profile e2e e2e-race clients acceptance thresholds coverage
+.PHONY: demo build build-plain static dist test-install test-compose test-tutorial test-regions test-containers test-chart test-helm test-alerts test-console test test-long test-pauses rest summary units packages plain plain-node quick-packages quick-cluster slow-packages clockless simulation processes foreground background race compile-race compile-bugs figures seeds bugs quick lint format bench ratio performance profile e2e e2e-race clients acceptance thresholds coverage
 MAKEFLAGS += --keep-going
 
 demo: build-plain
@@ -75,8 +75,7 @@ test-long:
 	HELIOS_LONG=1 $(MAKE) test
 
 # The linters, and the tests of the plain build that "quick" leaves out.
-rest:
-	+@$(SUBMAKE) --jobs 2 slow-packages thresholds; status=$$?; $(SUBMAKE) processes && exit $$status
+rest: slow-packages processes
 
 units: plain thresholds lint race
 
@@ -84,10 +83,14 @@ packages: lint race plain
 
 plain: quick-packages quick-cluster slow-packages clockless
 
-# The end-to-end tests mostly wait, so the linters, the packages of CLOCKLESS and the builds that AHEAD
-# names run beside them. Only these can have the lowest priority, since no real clock binds them.
+# The corpus and the end-to-end tests leave a processor idle, so the linters, CLOCKLESS and the builds that
+# AHEAD names run beside them. Only these can have the lowest priority, since no real clock binds them.
 processes: build-plain
-	+@$(SUBMAKE) --jobs 2 e2e background
+	+@$(SUBMAKE) --jobs 2 foreground background
+
+# The corpus reads the catalogs of the whole PostgreSQL server, so no other user of that server may run beside it.
+foreground:
+	@MAKEFLAGS= $(SUBMAKE) GO='$(GO)' thresholds e2e
 
 background:
 	@MAKEFLAGS= nice -n 19 $(SUBMAKE) GO='$(GO)' lint clockless $(AHEAD)
