@@ -141,6 +141,10 @@ func checkStatefulSets(t *testing.T, r release) {
 		if pod := set.Spec.Template.Spec; pod.Containers[0].Lifecycle.PreStop.HTTPGet.Path != "/dispensable?wait" || *pod.TerminationGracePeriodSeconds < 600 {
 			t.Errorf("a rolling update of %s can stop a pod that is needed", set.Name)
 		}
+		const dnsCacheSeconds = 30
+		if set.Spec.Template.Spec.Containers[0].ReadinessProbe.InitialDelaySeconds <= dnsCacheSeconds {
+			t.Errorf("a rolling update of %s can hand over to a pod whose name still resolves to its old address", set.Name)
+		}
 		if claims := set.Spec.VolumeClaimTemplates; len(claims) != 1 || claims[0].Name != "data" {
 			t.Errorf("%s claims %v, want one volume", set.Name, claims)
 		}

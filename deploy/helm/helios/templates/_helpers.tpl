@@ -107,7 +107,12 @@ resources: {{ toJson . }}
 {{ include "helios.clientEnv" (dict "root" . "address" (printf "%s.%s.svc.%s:%d" (include "helios.name" .) .Release.Namespace .Values.clusterDomain (int .Values.service.port))) }}
 {{- end }}
 
-{{/* Takes the path of the readiness probe. A process opens its HTTP port only after it has found the observers and replayed its log, so it gets an hour to start. */}}
+{{/*
+Takes path, that of the readiness probe, and named, which is true if peers find the pod by its DNS name.
+A process opens its HTTP port only after it has found the observers and replayed its log, so it gets an hour to start.
+Cluster DNS commonly caches a replaced pod's old address for 30 seconds. A named pod stays unready for longer, so
+that a rolling update does not hand over to a pod that its peers cannot reach.
+*/}}
 {{- define "helios.probes" -}}
 startupProbe:
   httpGet: {path: /health, port: http}
@@ -120,7 +125,10 @@ livenessProbe:
   timeoutSeconds: 5
   failureThreshold: 6
 readinessProbe:
-  httpGet: {path: {{ quote . }}, port: http}
+  httpGet: {path: {{ quote .path }}, port: http}
+  {{- if .named }}
+  initialDelaySeconds: 40
+  {{- end }}
   periodSeconds: 2
   timeoutSeconds: 5
   failureThreshold: 2

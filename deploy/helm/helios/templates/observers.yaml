@@ -50,7 +50,7 @@ spec:
             - {name: store, containerPort: 7400}
             - {name: peers, containerPort: 7401}
             - {name: http, containerPort: 8080}
-          {{- include "helios.probes" "/ready" | nindent 10 }}
+          {{- include "helios.probes" (dict "path" "/ready" "named" true) | nindent 10 }}
           {{- include "helios.awaitSuccessor" $ | nindent 10 }}
           volumeMounts:
             - {name: data, mountPath: /data}

@@ -84,7 +84,7 @@ spec:
             - {name: sql, containerPort: 5432}
             - {name: http, containerPort: 8080}
           {{- /* A router opens its HTTP port after its SQL port. /ready would fail on all routers while one shard is down. */}}
-          {{- include "helios.probes" "/health" | nindent 10 }}
+          {{- include "helios.probes" (dict "path" "/health") | nindent 10 }}
           {{- /* The Service drops a pod only after it has begun to stop. The image has no shell, and older versions cannot sleep without one. */}}
           {{- if semverCompare ">=1.30.0-0" .Capabilities.KubeVersion.Version }}
           lifecycle:

@@ -49,7 +49,7 @@ spec:
             - {name: sql, containerPort: 5432}
             - {name: replication, containerPort: 5433}
             - {name: http, containerPort: 8080}
-          {{- include "helios.probes" "/ready?synced" | nindent 10 }}
+          {{- include "helios.probes" (dict "path" "/ready?synced" "named" true) | nindent 10 }}
           {{- include "helios.awaitSuccessor" $ | nindent 10 }}
           volumeMounts:
             - {name: data, mountPath: /data}
