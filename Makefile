@@ -190,13 +190,13 @@ test-pauses:
 e2e: build-plain
 	HELIOS=$(CURDIR)/bin/helios $(SUM) standard-verbose -- -vet off -tags e2e -count 1 -timeout $(TIMEOUT) -parallel 3 ./internal/test/e2e
 
-# The same with the race detector in every process. It takes over an hour; TESTS selects some.
+# The same with the race detector in every process, and all long scenarios. It takes over an hour; TESTS selects some.
 e2e-race:
 	$(GO) build -race -ldflags '$(LDFLAGS)' -o bin/helios-race ./cmd/helios
-	HELIOS=$(CURDIR)/bin/helios-race $(SUM) standard-verbose -- -tags e2e -count 1 -timeout 6h -parallel 1 -run '$(TESTS)' ./internal/test/e2e
+	HELIOS_SAMPLE= HELIOS=$(CURDIR)/bin/helios-race $(SUM) standard-verbose -- -tags e2e -count 1 -timeout 6h -parallel 1 -run '$(TESTS)' ./internal/test/e2e
 
 # What a new user does, at full size, in every order of table, index and load. JOURNEY selects some,
-# as in words/vector. HELIOS_DATA has the real vectors. "e2e" runs one of its journeys.
+# as in words/vector. HELIOS_DATA has the real vectors. Some samples of "e2e" run one journey.
 acceptance: build
 	HELIOS=$(CURDIR)/bin/helios $(SUM) standard-verbose -- -tags e2e -count 1 -timeout 6h -run 'TestAcceptance/$(JOURNEY)' ./internal/test/e2e -acceptance
 
