@@ -28,6 +28,7 @@ func TestViews(t *testing.T) {
 			}
 		}
 		time.Sleep(5 * time.Second)
+		synctest.Wait() // the primary may ship a record at this very instant
 
 		s := a.node.Status()
 		if s.NodeID != "a" || s.Role != ha.Primary || s.SyncMode != ha.Sync || s.ListenAddress != "a:5433" || s.ReplicationPort != 5433 ||
