@@ -4,13 +4,11 @@ import (
 	"context"
 	"net"
 	"net/http"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/heliosdb/helios/consensus"
-	"github.com/heliosdb/helios/ha"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -27,11 +25,23 @@ func (v *NodeViews) Dispensable() error {
 		}
 		return nil
 	}
-	if !slices.ContainsFunc(r.standbys, func(s ha.StandbyStatus) bool { return s.State == "streaming" && *r.published(s.NodeID) }) {
-		return types.Errorf("55000", "no standby can take over from this primary")
+	reason := "no standby can take over from this primary"
+	for _, s := range r.standbys {
+		if s.State != "streaming" || !*r.published(s.NodeID) {
+			continue
+		}
+		if time.Since(s.ConnectedAt) >= dnsCacheWait {
+			return nil
+		}
+		reason = "the standby has just connected, and DNS caches may still have its old address"
 	}
-	return nil
+	return types.Errorf("55000", "%s", reason)
 }
+
+// dnsCacheWait is how long a standby must be connected before its primary is dispensable. A replaced pod has a new
+// address, and cluster DNS commonly caches the old one for 30 seconds. A lookup by the primary would prove nothing,
+// because routers may ask another cache.
+const dnsCacheWait = 35 * time.Second
 
 // observerDispensable tells why stopping an observer now would cost the control store its majority. A store that
 // has none, or that needs every member for it, gains nothing by a wait. A member opens its port for clients only

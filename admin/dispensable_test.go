@@ -20,6 +20,8 @@ func TestDispensable(t *testing.T) {
 	outside.HA.(*madeUp).primary.State = "disconnected"
 	_, heir := newPair()
 	heir.HA.(*madeUp).primary.State = "disconnected"
+	early, _ := newPair()
+	early.HA.(*madeUp).standbys[1].ConnectedAt = time.Now()
 	for i, c := range []struct {
 		source Source
 		code   int
@@ -30,6 +32,7 @@ func TestDispensable(t *testing.T) {
 		{outside, 200, "dispensable"},
 		{newCluster(), 200, "dispensable"},
 		{lone, 503, "no standby can take over"},
+		{early, 503, "DNS caches"},
 		{heir, 503, "may have to take over"},
 	} {
 		if w := get(t, c.source, "/dispensable", far, nil); w.Code != c.code || !strings.Contains(w.Body.String(), c.says) {
