@@ -37,7 +37,7 @@ func startEtcd(cfg *embed.Config, log *slog.Logger, up *atomic.Bool) (*embed.Etc
 	}
 	hook := &startHook{failed: make(chan error, 1)}
 	defer hook.over.Store(true)
-	cfg.ZapLoggerBuilder = embed.NewZapLoggerBuilder(zap.New(&slogCore{log: log, up: up}, zap.WithPanicHook(hook), zap.WithFatalHook(hook)))
+	cfg.ZapLoggerBuilder = embed.NewZapLoggerBuilder(zap.New(newLogCore(log, up), zap.WithPanicHook(hook), zap.WithFatalHook(hook)))
 	type result struct {
 		server *embed.Etcd
 		err    error

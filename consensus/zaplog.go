@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"sync/atomic"
+	"time"
 
 	"go.uber.org/zap/zapcore"
 )
@@ -16,6 +17,15 @@ type slogCore struct {
 	log    *slog.Logger
 	fields []zapcore.Field
 	up     *atomic.Bool // between start and stop
+}
+
+// repeatsPerMinute bounds how often one message is logged. While a member is down, the leader warns of each
+// heartbeat that it drops.
+const repeatsPerMinute = 5
+
+// newLogCore returns a slogCore that drops a message's repeats beyond repeatsPerMinute, whatever their fields.
+func newLogCore(log *slog.Logger, up *atomic.Bool) zapcore.Core {
+	return zapcore.NewSamplerWithOptions(&slogCore{log: log, up: up}, time.Minute, repeatsPerMinute, 0)
 }
 
 func (c *slogCore) Enabled(level zapcore.Level) bool { return level >= zapcore.WarnLevel }
