@@ -28,13 +28,13 @@ func workloads(o options) []benchmark {
 	afterCopy := func(command string) benchmark {
 		return benchmark{
 			name: command + " of 200,000 rows", unit: "ms", lower: true,
-			enter: onEachServer(dataset{}, writes, func(ctx context.Context, _ options, s *server) (float64, error) {
+			enter: onEachServer(dataset{}, writes, repeated(func(ctx context.Context, _ options, s *server) (float64, error) {
 				if _, err := copyRows(ctx, s); err != nil {
 					return 0, err
 				}
 				took, err := elapsed(ctx, s, command+" copied")
 				return 1000 * took, err
-			}),
+			})),
 		}
 	}
 	brief := func(b benchmark) benchmark { b.brief = true; return b }
@@ -46,9 +46,9 @@ func workloads(o options) []benchmark {
 		brief(throughput("pgbench TPC-B", bank, writes, 8, transaction(tellerAndBranch))),
 		brief(throughput("job queue with SKIP LOCKED", queue, writes, 4, queueScript)),
 		throughput("order entry after TPC-C", orderEntry, writes, 8, orderEntryScript),
-		{name: "COPY", unit: "rows per second", enter: onEachServer(dataset{}, writes, func(ctx context.Context, _ options, s *server) (float64, error) {
+		{name: "COPY", unit: "rows per second", enter: onEachServer(dataset{}, writes, repeated(func(ctx context.Context, _ options, s *server) (float64, error) {
 			return copyRows(ctx, s)
-		})},
+		}))},
 		afterCopy("DROP TABLE"),
 		afterCopy("TRUNCATE"),
 		latency("100 rows by a secondary index", rangeScan("day", o.rows)),
@@ -56,6 +56,19 @@ func workloads(o options) []benchmark {
 		latency("20 rows, each with a count in a subquery", "SELECT t.id, (SELECT count(*) FROM facts f WHERE f.thing = t.id) FROM things t ORDER BY t.id LIMIT 20;\n"),
 		latency("aggregate over "+significant(float64(o.rows), 3)+" rows", aggregateQuery),
 		latency("the same rows joined to a tenth as many", joinQuery),
+	}
+}
+
+// repeated returns the median of five runs of a statement, one of which is too short for a steady figure.
+func repeated(run work) work {
+	return func(ctx context.Context, o options, s *server) (_ float64, err error) {
+		figures := make([]float64, 5)
+		for i := range figures {
+			if figures[i], err = run(ctx, o, s); err != nil {
+				return 0, err
+			}
+		}
+		return median(figures), nil
 	}
 }
 
