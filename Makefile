@@ -111,6 +111,9 @@ CLOCKLESS := ./internal/test/simtest ./vecindex ./vectorpart ./internal/sql/bind
 # The test of package node that "quick" does run: a commit, a search and a failover on three shards.
 QUICK_CLUSTER := TestThreeShards
 
+# The flag that skips the tests $(1), and those that HELIOS_DEFERRED names: .ci/run leaves them to other samples.
+skip = -skip '^($(1)|$(HELIOS_DEFERRED))$$'
+
 quick-packages:
 	@$(UNITS) $$($(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | grep -vxF "$$($(GO) list $(SLOW))")
 
@@ -118,10 +121,10 @@ quick-cluster:
 	@$(UNITS) -run '^($(QUICK_CLUSTER))$$' ./node
 
 slow-packages:
-	$(UNITS) -skip '^($(QUICK_CLUSTER)$(if $(HELIOS_LONG),,|$(DRAWN)))$$' $(filter-out $(CLOCKLESS),$(SLOW))
+	$(UNITS) $(call skip,$(QUICK_CLUSTER)$(if $(HELIOS_LONG),,|$(DRAWN))) $(filter-out $(CLOCKLESS),$(SLOW))
 
 clockless:
-	$(UNITS) $(CLOCKLESS)
+	$(UNITS) $(call skip) $(CLOCKLESS)
 
 simulation:
 	$(UNITS) ./internal/test/simtest
@@ -141,7 +144,8 @@ thresholds:
 STARTS := (^|\s)go \S+\(|\.Go\(
 CONCURRENT = $(shell grep -rlE '$(STARTS)' --include '*.go' --exclude large_test.go --exclude-dir difftest --exclude-dir clients --exclude-dir e2e --exclude-dir install --exclude-dir helm . | xargs dirname | sort -u)
 # It makes these packages too slow for a default run, so only every eighth of their tests runs with it.
-# CI has the detector in every third sample. Since 3 and 8 are coprime, 24 consecutive samples cover all.
+# CI has the detector in every third sample. Since 3 and 8 are coprime, 24 consecutive samples cover all,
+# and 72 those of .ci/long-tests.
 SAMPLED := ./node ./router ./shard ./vecindex ./vectorpart ./internal/test/simtest \
            ./bench ./centroids ./cmd/helios ./consensus ./ha ./reshard/driver ./sql ./storage ./wal ./backup ./logical
 RACED    = $(shell grep -ho -e '^func Test\w*' -e '^func Example\w*' $(SAMPLED:%=%/*_test.go) | cut -c 6- | LC_ALL=C sort -u | \
@@ -150,7 +154,7 @@ RACED    = $(shell grep -ho -e '^func Test\w*' -e '^func Example\w*' $(SAMPLED:%
 race:
 	$(UNITS) -race $(filter-out $(SAMPLED),$(CONCURRENT))
 	@echo 'With the race detector: sample $(HELIOS_SAMPLE) of $(SAMPLED)'
-	@$(UNITS) -race -run '^($(RACED))$$' $(SAMPLED)
+	@$(UNITS) -race -run '^($(RACED))$$' $(call skip) $(SAMPLED)
 
 # These two only compile what "race" and "bugs" need, for AHEAD.
 compile-race:
@@ -188,7 +192,7 @@ test-pauses:
 	$(UNITS) -tags lockpause ./internal/syncutil ./internal/shard/... ./txn ./wal ./storage ./ha ./shard ./router ./reshard/... ./node
 
 e2e: build-plain
-	HELIOS=$(CURDIR)/bin/helios $(SUM) standard-verbose -- -vet off -tags e2e -count 1 -timeout $(TIMEOUT) -parallel 3 ./internal/test/e2e
+	HELIOS=$(CURDIR)/bin/helios $(SUM) standard-verbose -- -vet off -tags e2e -count 1 -timeout $(TIMEOUT) -parallel 3 $(call skip) ./internal/test/e2e
 
 # The same with the race detector in every process, and all long scenarios. It takes over an hour; TESTS selects some.
 e2e-race:
