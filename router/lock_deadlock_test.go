@@ -364,13 +364,18 @@ func TestMoverVictim(t *testing.T) {
 }
 
 // TestMoverBesideWriters trains a table while a client takes one of its rows, with its key, and then
-// all, which the mover does in another order: both come to an end.
+// all, which the mover does in another order: both come to an end. The client's transactions bound each
+// training, because both slow down alike on a busy machine.
 func TestMoverBesideWriters(t *testing.T) {
 	w := newWorld(t, 2)
 	r := w.newRouter(1)
 	c, other := w.connect(r), w.connect(r)
 	c.must("CREATE TABLE t (id int PRIMARY KEY, e vector(2), n int) WITH (helios.strategy = 'vector', helios.shard_key = 'e')")
 	c.must("INSERT INTO t SELECT g, ARRAY[g % 20, g % 7]::real[]::vector, 0 FROM generate_series(1, 2000) g")
+	const transactionsMax = 100 // for each training, which needs about two
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var transactions atomic.Int32
 	trained := make(chan struct{})
 	var writer sync.WaitGroup
 	writer.Go(func() {
@@ -378,6 +383,9 @@ func TestMoverBesideWriters(t *testing.T) {
 			other.run("BEGIN; INSERT INTO t VALUES (" + strconv.Itoa(id) + ", '[1,1]', 0) ON CONFLICT (id) DO UPDATE SET n = 0")
 			other.run("UPDATE t SET n = n + 1; COMMIT")
 			other.run("ROLLBACK")
+			if transactions.Add(1) > transactionsMax {
+				cancel()
+			}
 			select {
 			case <-trained:
 				return
@@ -388,11 +396,9 @@ func TestMoverBesideWriters(t *testing.T) {
 	defer writer.Wait()
 	defer close(trained)
 	for cells := 6; cells < 10; cells++ {
-		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-		err := r.Train(ctx, c.s.Info(), "t", cells)
-		cancel()
-		if err != nil {
-			t.Fatal(err)
+		transactions.Store(0)
+		if err := r.Train(ctx, c.s.Info(), "t", cells); err != nil {
+			t.Fatalf("after %d transactions of the client: %v", transactions.Load(), err)
 		}
 	}
 }
