@@ -52,7 +52,7 @@ func (t *table) conflictKey(names []string) ([]*column, error) {
 		}
 	}
 	if names == nil {
-		return nil, fmt.Errorf("--on-conflict: table %s has no primary key that is checked at once: pass --conflict-key, or --primary-key for a new table", t.name)
+		return nil, fmt.Errorf("--on-conflict: table %s has no primary key, or a deferrable one: add one with ALTER TABLE, name a unique key with --conflict-key, or pass --primary-key for a new table", t.name)
 	}
 	return nil, fmt.Errorf("--conflict-key: table %s has no unique key %s; it must not be partial, deferrable or on an expression", t.name, strings.Join(names, ","))
 }
