@@ -86,6 +86,6 @@ func seeds(t *testing.T) (first, count uint64) {
 	if sample.Long() {
 		return 1, seedCount
 	}
-	const parts = 10
+	const parts = min(32, seedCount)
 	return 1 + sample.Number(t)%parts*(seedCount/parts), seedCount / parts
 }
