@@ -143,13 +143,14 @@ thresholds:
 # watchdog, but its bounds on time and memory are those of a build without the detector.
 STARTS := (^|\s)go \S+\(|\.Go\(
 CONCURRENT = $(shell grep -rlE '$(STARTS)' --include '*.go' --exclude large_test.go --exclude-dir difftest --exclude-dir clients --exclude-dir e2e --exclude-dir install --exclude-dir helm . | xargs dirname | sort -u)
-# It makes these packages too slow for a default run, so only every eighth of their tests runs with it.
-# CI has the detector in every third sample. Since 3 and 8 are coprime, 24 consecutive samples cover all,
-# and 72 those of .ci/long-tests.
+# It makes these packages too slow for a default run, so only every 16th of their tests runs with it.
+# CI has the detector in every third sample. Since 3 and 16 are coprime, 48 consecutive samples cover all,
+# and 144 those of .ci/long-tests.
 SAMPLED := ./node ./router ./shard ./vecindex ./vectorpart ./internal/test/simtest \
-           ./bench ./centroids ./cmd/helios ./consensus ./ha ./reshard/driver ./sql ./storage ./wal ./backup ./logical
+           ./bench ./centroids ./cmd/helios ./consensus ./ha ./reshard/driver ./sql ./storage ./wal ./backup ./logical \
+           ./internal/exporter ./internal/importer
 RACED    = $(shell grep -ho -e '^func Test\w*' -e '^func Example\w*' $(SAMPLED:%=%/*_test.go) | cut -c 6- | LC_ALL=C sort -u | \
-             awk '(NR + $(HELIOS_SAMPLE)) % $(if $(HELIOS_LONG),1,8) == 0' | paste -sd '|')
+             awk '(NR + $(HELIOS_SAMPLE)) % $(if $(HELIOS_LONG),1,16) == 0' | paste -sd '|')
 
 race:
 	$(UNITS) -race $(filter-out $(SAMPLED),$(CONCURRENT))
