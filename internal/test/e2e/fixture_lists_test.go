@@ -21,7 +21,7 @@ func writeLists(t *testing.T, dir string) {
 		CREATE INDEX ON item USING hnsw (e vector_l2_ops)`, "-v", "ON_ERROR_STOP=1")
 	conn := connect(t, url)
 	eventually(t, time.Minute, "the index", func() (bool, string) {
-		return value[bool](t, conn, "SELECT bool_and(state = 'ready') FROM helios.vector_indexes"), ""
+		return value[bool](t, conn, "SELECT bool_and(state = 'ready') IS TRUE FROM helios.vector_indexes"), ""
 	})
 	time.Sleep(10 * time.Second) // no view shows that the lists are stored and packed
 	psql(t, url, `CREATE TABLE chunk (id int PRIMARY KEY, body text);

@@ -6,9 +6,10 @@ CREATE FUNCTION is_helios() RETURNS boolean LANGUAGE sql STABLE AS $$ SELECT cur
 CREATE FUNCTION runs_by(pattern text, query text) RETURNS boolean LANGUAGE plpgsql AS $$
   DECLARE line text; BEGIN IF NOT is_helios() THEN RETURN true; END IF; FOR line IN EXECUTE 'EXPLAIN ANALYZE ' || query LOOP
   IF line ~ pattern THEN RETURN true; END IF; END LOOP; RETURN false; END $$;
+-- A shard lists an index only once it has opened it, which may be after the others have finished.
 CREATE PROCEDURE await_index(name text) LANGUAGE plpgsql AS $$
   BEGIN IF is_helios() THEN WHILE EXISTS (SELECT FROM pg_stat_progress_create_index WHERE index_relid = name::regclass) OR
-  (SELECT bool_and(state = 'ready') IS NOT TRUE FROM helios.vector_indexes WHERE index_name = name) LOOP
+  (SELECT bool_and(state = 'ready') IS NOT TRUE OR count(DISTINCT shard) < (SELECT count(*) FROM helios.shards) FROM helios.vector_indexes WHERE index_name = name) LOOP
   PERFORM pg_sleep(0.02); END LOOP; END IF; END $$;
 CREATE FUNCTION wide(a real, b real, c real, d real) RETURNS vector LANGUAGE sql IMMUTABLE AS $$
   SELECT (array_fill(a, '{64}') || array_fill(b, '{64}') || array_fill(c, '{64}') || array_fill(d, '{64}'))::vector $$;
