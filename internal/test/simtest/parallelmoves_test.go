@@ -10,8 +10,6 @@ import (
 	"github.com/heliosdb/helios/ha"
 )
 
-const lastJob = " FROM helios.reshard_jobs ORDER BY id DESC LIMIT 1"
-
 // loadWide stores about 16 MB in a table.
 func (c *scenario) loadWide() {
 	c.run("CREATE TABLE wide (id int PRIMARY KEY, n int, pad text)", "INSERT INTO wide SELECT g, 0, repeat(md5(g::text), 1000) FROM generate_series(1, 500) g")

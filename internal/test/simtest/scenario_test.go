@@ -232,3 +232,5 @@ func (m *machine) shutDown() {
 }
 
 const faultsOfCheck = "SELECT table_name, index_name, result, detail FROM helios.check() WHERE result <> 'equal'"
+
+const lastJob = " FROM helios.reshard_jobs ORDER BY id DESC LIMIT 1"
