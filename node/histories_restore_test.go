@@ -3,6 +3,7 @@ package node
 import (
 	"flag"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -38,7 +39,7 @@ func TestRestoredShardEqualsItsTwin(t *testing.T) {
 			fails := func(h histories.History) bool {
 				return !t.Run("run", func(t *testing.T) { runRestore(t, server.Config(), h) })
 			}
-			if h := histories.GenerateRestore(seed); fails(h) {
+			if h := histories.GenerateRestore(seed); fails(h) && os.Getenv("HELIOS_BUG") == "" { // a seeded bug needs no shrinking
 				limit := time.Now().Add(*shrinkTime)
 				t.Errorf("this history fails:\n%s", histories.Shrink(h, func(h histories.History) bool { return time.Now().Before(limit) && fails(h) }))
 			}
