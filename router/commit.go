@@ -102,6 +102,11 @@ func (t *Tx) Commit(ctx context.Context) error {
 			return t.refusePrepare(ctx, err)
 		}
 	}
+	if t.begun == commitLater && len(t.order) > 0 {
+		if err := t.s.draws.validate(ctx, &t.r.o); err != nil {
+			return t.refusePrepare(ctx, err)
+		}
+	}
 	defer t.end()
 	err := t.commit(ctx)
 	if err == nil && t.ddl {

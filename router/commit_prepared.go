@@ -39,6 +39,9 @@ func (t *Tx) Prepare(ctx context.Context, name string) error {
 	if err := t.bindCoordinator(ctx, owner); err != nil {
 		return t.refusePrepare(ctx, clientError(err))
 	}
+	if err := t.s.draws.validate(ctx, &t.r.o); err != nil {
+		return t.refusePrepare(ctx, err)
+	}
 	gid := twophase.GID{
 		Incarnation: t.r.o.Incarnation, Seq: t.seq, Owner: owner,
 		Database: uint32(t.o.Info.DatabaseOID), Role: uint32(t.r.Catalog().RoleOID(t.o.Info.User())), Name: name,

@@ -279,6 +279,7 @@ func (t *Tx) end() {
 	}
 	clear(t.links)
 	t.order, t.running = nil, nil
+	t.s.draws.rewind(0)
 	t.s.setLockName("", false)
 	if t.fixed != 0 {
 		t.r.snapshots.remove(t)

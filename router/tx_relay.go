@@ -34,6 +34,7 @@ const (
 var loanMax = threshold.Of("router.loanMax", 512, 8, 64)
 
 func (r relayer) run(ctx context.Context, t *Tx, q *plan.Query, env *exec.Env) (*exec.Result, error) {
+	drawn := t.s.draws.mark()
 	for try := 1; ; try++ {
 		if err := r.lend(); err != nil { // such as the end of a sequence, which the statement may never reach
 			r.closeLoans(ctx, nil)
@@ -41,6 +42,11 @@ func (r relayer) run(ctx context.Context, t *Tx, q *plan.Query, env *exec.Env) (
 			return nil, relay.Refusal("cannot get its sequence values in advance")
 		}
 		res, err := t.run(ctx, q, env)
+		if errors.Is(err, errLostDraw) && try < loanTries { // the statement has had no effect
+			if t.s.draws.rewind(drawn); t.s.draws.validate(ctx, &t.r.o) == nil {
+				continue
+			}
+		}
 		switch {
 		case relay.IsRefusal(err), r.Heard && session.WantsReplan(err):
 			r.closeLoans(ctx, nil)
@@ -107,7 +113,7 @@ func (r relayer) lend() error {
 		loan := relay.Loan{Sequence: seq}
 		err := q.onCounter(seq, func(ctx context.Context, rel *catalog.Relation) error {
 			for len(loan.Values) < r.Wanted[seq] {
-				v, err := q.cat.RegionOf(rel).Draw(rel, func() (int64, error) { return q.r.nextval(ctx, rel) })
+				v, err := q.cat.RegionOf(rel).Draw(rel, func() (int64, error) { return q.nextval(ctx, rel) })
 				if err != nil {
 					return err
 				}

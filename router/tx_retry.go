@@ -34,6 +34,7 @@ import (
 //	noPrimary,          undo; refresh the map; back off        Limits.Hold: see primaryWait
 //	neverSent,
 //	lostAnswer
+//	errLostDraw         the same; draw new sequence values     fails if an earlier statement drew the lost one
 //	final               the client gets the error
 //
 // Undoing (statement.undo) rolls each shard back to the statement's savepoint, or ends the shard's part of
@@ -65,7 +66,7 @@ func (t *Tx) run(ctx context.Context, d *plan.Query, env *exec.Env) (*exec.Resul
 		t.open.finish(ctx)
 	}
 	tries := attempts{wait: newPrimaryWait(t.r.o.Limits.Hold), whole: t.o.Alone && len(t.links) == 0, backoff: statementBackoff()}
-	replanned := t.refused.take(d)
+	replanned, drawn := t.refused.take(d), t.s.draws.mark()
 	for {
 		s := &t.first
 		if s.t != nil || !t.o.Alone { // an earlier statement's rows may still be read
@@ -108,6 +109,11 @@ func (t *Tx) run(ctx context.Context, d *plan.Query, env *exec.Env) (*exec.Resul
 				return exec.Changed(s.q, d.rows), nil
 			}
 			return nil, err
+		}
+		if errors.Is(err, errLostDraw) {
+			if err := t.s.draws.redraw(ctx, &t.r.o, env, drawn); err != nil {
+				return nil, err
+			}
 		}
 		if !env.Nested.Repeatable() && (d.Volatile || !d.ReadOnly) { // the session undoes what its routines did
 			return nil, session.Replan(clientError(err))
@@ -153,6 +159,8 @@ func (t *Tx) verdictOn(s *statement, err error) verdict {
 	v := classify(err)
 	switch {
 	case v != final:
+	case errors.Is(err, errLostDraw):
+		return neverSent
 	case s.committed != nil && types.CodeOf(err) == "40003":
 		return lostAnswer // lostWrite has found that it did not commit
 	case isUnknownName(err) && t.replans < unknownTries:

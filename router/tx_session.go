@@ -20,6 +20,7 @@ type sessionState struct {
 	advisory advisoryLink // used by the session's goroutine alone
 	reads    readHistory  // likewise
 	names    lockNames
+	draws    drawLog
 	settings atomic.Pointer[cachedSettings]
 	reusable atomic.Pointer[reusableContext]
 	writes   atomic.Pointer[statement]  // the running statement that changes rows, or nil

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -452,6 +453,9 @@ func (s *statement) link(ctx context.Context, id cluster.ShardID, p part) (*link
 	s.mu.asked = true
 	s.mu.Unlock()
 	if own != nil {
+		if err := s.validateDraws(ctx, p); err != nil {
+			return nil, err
+		}
 		s.reuse(own, p)
 		return own, nil
 	}
@@ -459,7 +463,7 @@ func (s *statement) link(ctx context.Context, id cluster.ShardID, p part) (*link
 	if err != nil {
 		return nil, err
 	}
-	if err := s.t.s.checkLostCommit(l); err != nil {
+	if err := cmp.Or(s.t.s.checkLostCommit(l), s.validateDraws(ctx, p)); err != nil { // connect may have waited out a failover
 		l.release()
 		return nil, err
 	}

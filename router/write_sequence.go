@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,7 +22,7 @@ import (
 // values there. A block is logged before it is used, so no value is returned twice, even after a failover. As
 // with CACHE in PostgreSQL, values are ordered only within a block, and the rest of a block is lost when the
 // router stops. It is also dropped when the shard gets another primary, which in async mode may not know of
-// the block, and hand it out again.
+// the block, and hand it out again. A drawLog protects the values that transactions hold by then.
 
 // sequenceBlocks holds, for each sequence, the values that the router has reserved and not yet handed out.
 type sequenceBlocks struct {
@@ -171,11 +172,29 @@ func sequenceShard(m *cluster.Map, seq types.OID) (cluster.ShardID, error) {
 	return cluster.None, types.Errorf("57P03", "no shard owns slot %d, where sequence %d is kept", slot, seq)
 }
 
-// errNewIssuer makes Nextval start again, after a failover or a move of the sequence during its call.
+// errNewIssuer makes nextval start again, after a failover or a move of the sequence during its call.
 var errNewIssuer = errors.New("the sequence has another primary")
 
 // nextval returns the next value from the router's block of a sequence, and reserves a new block when needed.
-func (r *Router) nextval(ctx context.Context, rel *catalog.Relation) (int64, error) {
+// It records the value's issuer in the session's drawLog.
+func (q *sequences) nextval(ctx context.Context, rel *catalog.Relation) (int64, error) {
+	for {
+		from, err := q.r.issuer(rel.OID)
+		if err != nil {
+			return 0, err
+		}
+		v, err := q.r.nextval(ctx, rel, from)
+		if err == nil && q.s.info != nil { // internal transactions share one sessionState
+			q.s.draws.add(from)
+		}
+		if !errors.Is(err, errNewIssuer) {
+			return v, err
+		}
+	}
+}
+
+// nextval returns a value that the given primary has issued, or errNewIssuer.
+func (r *Router) nextval(ctx context.Context, rel *catalog.Relation, from blockIssuer) (int64, error) {
 	if err := r.o.Repairs.AwaitSequences(ctx, r.o.Map()); err != nil {
 		return 0, err
 	}
@@ -184,9 +203,8 @@ func (r *Router) nextval(ctx context.Context, rel *catalog.Relation) (int64, err
 		return 0, err
 	}
 	defer b.leave()
-	from, err := r.issuer(rel.OID)
-	if err != nil {
-		return 0, err
+	if now, err := r.issuer(rel.OID); err != nil || now != from { // the caller must first await the new term's repair
+		return 0, cmp.Or(err, errNewIssuer)
 	}
 	now := rel.Sequence
 	if committed, ok := r.Catalog().Counter(rel.OID); ok { // the shard counts by the committed definition
@@ -428,12 +446,7 @@ func (q *sequences) onCounter(seq types.OID, f func(context.Context, *catalog.Re
 func (q *sequences) Nextval(seq types.OID) (int64, error) {
 	var v int64
 	err := q.onCounter(seq, func(ctx context.Context, rel *catalog.Relation) (err error) {
-		v, err = q.cat.RegionOf(rel).Draw(rel, func() (v int64, err error) {
-			for err = errNewIssuer; errors.Is(err, errNewIssuer); {
-				v, err = q.r.nextval(ctx, rel)
-			}
-			return v, err
-		})
+		v, err = q.cat.RegionOf(rel).Draw(rel, func() (int64, error) { return q.nextval(ctx, rel) })
 		return err
 	})
 	if err != nil {

@@ -163,3 +163,7 @@ func (a *engineAttempts) Begin() {
 	}
 	a.first, a.begun = a.of.mark(), true
 }
+
+// DiscardDraws makes later attempts draw new sequence values. A router calls it when a failover may have lost
+// the reservation of those drawn so far.
+func (a *engineAttempts) DiscardDraws() { a.of.expose() }

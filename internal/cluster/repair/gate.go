@@ -7,6 +7,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/ha"
 	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/types"
 )
@@ -68,6 +69,18 @@ func (g *Gate) AwaitSequences(ctx context.Context, m *cluster.Map) error {
 		g.nextval.Store(terms(m))
 	}
 	return err
+}
+
+// LostSince reports whether a shard may have lost commits of a term or a later one. It assumes so if the
+// control store does not answer.
+func (g *Gate) LostSince(ctx context.Context, shard cluster.ShardID, term uint32) bool {
+	if g == nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, storeWait)
+	defer cancel()
+	lease, _, err := consensus.Lease[ha.Lease](g.store, shard).Load(ctx)
+	return err != nil || lease.Lossy > term
 }
 
 func (g *Gate) await(ctx context.Context, m *cluster.Map, step Step, open *atomic.Uint64) (passed bool, err error) {
