@@ -129,12 +129,13 @@ func (r relayer) lend() error {
 }
 
 // closeLoans records the values that the shard has drawn for the session's currval and lastval, and returns
-// the unused ones to the router's blocks.
+// the unused ones to the router's blocks, unless a failover may have lost them: a new block may have issued
+// the same values.
 func (r relayer) closeLoans(ctx context.Context, draws []relay.Draw) {
 	q, used := r.sequences, relay.Report{Draws: draws}
 	for _, loan := range r.Request.Loans {
 		unused := loan.Values[min(used.Used(loan.Sequence), len(loan.Values)):]
-		if rel, err := q.relation(loan.Sequence); err == nil && len(unused) > 0 {
+		if rel, err := q.relation(loan.Sequence); err == nil && len(unused) > 0 && q.s.draws.validate(ctx, &q.r.o) == nil {
 			q.r.sequences.of(rel.OID).takeBack(ctx, unused)
 		}
 	}
