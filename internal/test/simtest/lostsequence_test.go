@@ -3,6 +3,7 @@ package simtest
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -25,32 +26,48 @@ func (c *scenario) mustRun(conn *pgconn.PgConn, sql string) {
 // TestHeldInsertsDrawAgain starts inserts while the primary that issued the router's block is dead. They wait
 // for its successor, which lacks that block, and must all succeed with distinct values.
 func TestHeldInsertsDrawAgain(t *testing.T) {
-	for _, x := range []struct{ shards, lost int }{{1, 0}, {2, 0}, {2, 1}} {
-		t.Run(fmt.Sprintf("shard %d of %d", x.lost+1, x.shards), func(t *testing.T) {
-			play(t, x.shards, ha.Async, func(c *scenario) {
-				c.run("CREATE TABLE events (id int PRIMARY KEY, n serial)")
-				var writers sync.WaitGroup
-				c.loseCommits(func() {
-					c.run("INSERT INTO events SELECT generate_series(1, 84)")
-					for id := range 24 { // more than the rest of the block
-						conn := c.session(0)
-						writers.Go(func() {
-							defer conn.Close(context.Background())
-							time.Sleep(2 * time.Second)
-							c.mustRun(conn, fmt.Sprintf("INSERT INTO events VALUES (%d)", 100+id))
-						})
+	for _, x := range []struct{ name, strategy, insert string }{
+		{"plain", "hash", "INSERT INTO events VALUES (%d)"},
+		{"function", "hash", "SELECT add_event(%d)"},
+		{"relayed", "auto", "WITH e AS (INSERT INTO events VALUES (%d) RETURNING n) SELECT n FROM e"},
+	} {
+		for _, at := range []struct{ shards, lost int }{{1, 0}, {2, 0}, {2, 1}} {
+			t.Run(fmt.Sprintf("%s, shard %d of %d", x.name, at.lost+1, at.shards), func(t *testing.T) {
+				play(t, at.shards, ha.Async, func(c *scenario) {
+					c.run("CREATE TABLE events (id int PRIMARY KEY, n serial) WITH (helios.strategy = '"+x.strategy+"')",
+						"CREATE FUNCTION add_event(id int) RETURNS void LANGUAGE plpgsql AS $$BEGIN INSERT INTO events VALUES (id); END$$")
+					if plan := c.run("EXPLAIN " + fmt.Sprintf(x.insert, 0)); strings.Contains(plan, "Helios Relay") != (x.name == "relayed") {
+						c.t.Fatalf("unexpected plan:\n%s", plan)
 					}
-				}, c.groups[x.lost])
-				writers.Wait()
-				c.run("INSERT INTO events SELECT generate_series(1001, 1100)")
-				c.expect(duplicateSerials, "0")
+					c.holdInserts(x.insert, c.groups[at.lost])
+					c.run("INSERT INTO events SELECT generate_series(1001, 1200)")
+					c.expect("SELECT count(*) FROM events WHERE id >= 100", "224")
+					c.expect(duplicateSerials, "0")
+				})
 			})
-		})
+		}
 	}
 }
 
+// holdInserts runs an insert for each of 24 ids from 100 on, while a shard that loses commits has no primary.
+func (c *scenario) holdInserts(insert string, lost *group) {
+	var writers sync.WaitGroup
+	c.loseCommits(func() {
+		c.run("INSERT INTO events SELECT generate_series(1, 84)")
+		for id := range 24 { // more than the rest of the block
+			conn := c.session(0)
+			writers.Go(func() {
+				defer conn.Close(context.Background())
+				time.Sleep(2 * time.Second)
+				c.mustRun(conn, fmt.Sprintf(insert, 100+id))
+			})
+		}
+	}, lost)
+	writers.Wait()
+}
+
 // TestOpenTransactionWithLostValue keeps transactions open on each shard while the one with their sequence loses
-// commits. The repair cannot see their rows, so they must not commit.
+// commits. The repair cannot see their rows, so they must not commit or prepare.
 func TestOpenTransactionWithLostValue(t *testing.T) {
 	for lost := range 2 {
 		t.Run(fmt.Sprint("shard", lost+1), func(t *testing.T) {
@@ -59,10 +76,12 @@ func TestOpenTransactionWithLostValue(t *testing.T) {
 				ends := map[*pgconn.PgConn]string{}
 				c.loseCommits(func() {
 					for id := range 8 {
-						wrote, drew := c.session(0), c.session(0)
+						wrote, drew, prepares := c.session(0), c.session(0), c.session(0)
 						c.mustRun(wrote, fmt.Sprintf("BEGIN; INSERT INTO events VALUES (%d)", id))
 						c.mustRun(drew, "BEGIN; SELECT nextval('events_n_seq')")
 						ends[wrote], ends[drew] = "COMMIT", fmt.Sprintf("INSERT INTO events VALUES (%d, lastval()); COMMIT", 100+id)
+						c.mustRun(prepares, fmt.Sprintf("BEGIN; INSERT INTO events VALUES (%d)", 200+id))
+						ends[prepares] = fmt.Sprintf("PREPARE TRANSACTION 'p%d'", id)
 					}
 				}, c.groups[lost])
 				c.run("INSERT INTO events SELECT generate_series(1001, 1100)")
@@ -73,6 +92,9 @@ func TestOpenTransactionWithLostValue(t *testing.T) {
 					}
 					c.mustRun(conn, "ROLLBACK; BEGIN; INSERT INTO events VALUES (-nextval('events_n_seq')); COMMIT")
 					conn.Close(context.Background())
+				}
+				for gid := range strings.FieldsSeq(c.run("SELECT gid FROM pg_prepared_xacts")) {
+					c.run("COMMIT PREPARED '" + gid + "'")
 				}
 				c.expect(duplicateSerials, "0")
 			})
