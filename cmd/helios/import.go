@@ -26,7 +26,7 @@ func importCommand() *cobra.Command {
 FILE is a file, a folder with its subfolders, or an s3:// URL; files may be compressed with gzip,
 zstd or bzip2. A .npy, .npz or .fvecs file is paired with a file of the other columns if both are
 given. To resume an interrupted import, run the same command again.`,
-		Example: `  helios import passages.parquet --table passages --create --index cosine
+		Example: `  helios import passages.parquet --table passages --create --primary-key id --index cosine
   helios import titles.csv vectors.npy --table items --rejects bad.jsonl
   helios import s3://exports/parts/ --table items --dry-run`,
 	}
