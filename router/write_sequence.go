@@ -184,7 +184,7 @@ func (q *sequences) nextval(ctx context.Context, rel *catalog.Relation) (int64, 
 			return 0, err
 		}
 		v, err := q.r.nextval(ctx, rel, from)
-		if err == nil && q.s.info != nil { // internal transactions share one sessionState
+		if err == nil && q.s.info != nil { // a client's transaction
 			q.s.draws.add(from)
 		}
 		if !errors.Is(err, errNewIssuer) {
