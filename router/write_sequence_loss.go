@@ -39,17 +39,17 @@ func (d *drawLog) mark() int {
 func (d *drawLog) rewind(mark int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.issuers = slices.Clip(d.issuers[:min(mark, len(d.issuers))]) // validate may still read the rest
+	d.issuers = d.issuers[:min(mark, len(d.issuers))]
 }
 
 // validate returns 40001 if an issuer's shard may have lost commits since its term. It asks the control store
 // only about a shard whose term has changed.
 func (d *drawLog) validate(ctx context.Context, o *Options) error {
 	d.mu.Lock()
-	issuers := d.issuers
+	issuers := append(make([]blockIssuer, 0, 4), d.issuers...) // a copy on the stack: the lock must not cover a read of the store
 	d.mu.Unlock()
 	for _, from := range issuers {
-		if s, ok := o.Map().Shard(from.shard); ok && s.Term != from.term && o.Repairs.LostSince(ctx, from.shard, from.term) {
+		if s, ok := o.Map().Shard(from.shard); ok && s.Term != from.term && o.Repairs.LostSince(ctx, s, from.term) {
 			return serialization(errLostDraw, "a failover may have lost the transaction's sequence values")
 		}
 	}

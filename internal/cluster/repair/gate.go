@@ -2,6 +2,7 @@ package repair
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -18,10 +19,19 @@ import (
 type Gate struct {
 	store            consensus.Store
 	catalog, nextval atomic.Uint64 // the terms under which each may pass
+
+	mu struct {
+		sync.Mutex
+		leases map[cluster.ShardID]ha.Lease // as LostSince last read them
+	}
 }
 
 // NewGate returns the Gate of the cluster in a control store.
-func NewGate(store consensus.Store) *Gate { return &Gate{store: store} }
+func NewGate(store consensus.Store) *Gate {
+	g := &Gate{store: store}
+	g.mu.leases = map[cluster.ShardID]ha.Lease{}
+	return g
+}
 
 const (
 	gateWait  = 15 * time.Second
@@ -71,16 +81,28 @@ func (g *Gate) AwaitSequences(ctx context.Context, m *cluster.Map) error {
 	return err
 }
 
-// LostSince reports whether a shard may have lost commits of a term or a later one. It assumes so if the
-// control store does not answer.
-func (g *Gate) LostSince(ctx context.Context, shard cluster.ShardID, term uint32) bool {
+// LostSince reports whether a shard may have lost commits of a term or a later one. A loss always begins a new
+// term, so LostSince reads the shard's lease once for each term. It assumes a loss if that read fails.
+func (g *Gate) LostSince(ctx context.Context, shard cluster.Shard, term uint32) bool {
 	if g == nil {
 		return false
 	}
+	g.mu.Lock()
+	lease, ok := g.mu.leases[shard.ID]
+	g.mu.Unlock()
+	if ok && lease.Term >= shard.Term {
+		return lease.Lossy > term
+	}
 	ctx, cancel := context.WithTimeout(ctx, storeWait)
 	defer cancel()
-	lease, _, err := consensus.Lease[ha.Lease](g.store, shard).Load(ctx)
-	return err != nil || lease.Lossy > term
+	lease, _, err := consensus.Lease[ha.Lease](g.store, shard.ID).Load(ctx)
+	if err != nil {
+		return true
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.mu.leases[shard.ID] = lease
+	return lease.Lossy > term
 }
 
 func (g *Gate) await(ctx context.Context, m *cluster.Map, step Step, open *atomic.Uint64) (passed bool, err error) {

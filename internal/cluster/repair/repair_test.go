@@ -110,6 +110,44 @@ func TestLossDuringRepairStaysPending(t *testing.T) {
 	}
 }
 
+// TestKnownLossesNeedNoStore checks that an outage of the control store fails no transaction under a term whose
+// losses the gate has read.
+func TestKnownLossesNeedNoStore(t *testing.T) {
+	f := newFixture(t)
+	store := &failingStore{Store: f.store}
+	gate := NewGate(store)
+	expect := func(when string, since uint32, want bool) {
+		t.Helper()
+		if got := gate.LostSince(t.Context(), f.m.Shards[1], since); got != want {
+			t.Errorf("%s: lost since term %d: %t, want %t", when, since, got, want)
+		}
+	}
+	f.m.Shards[1].Term++
+	_, err := consensus.Lease[ha.Lease](f.store, 2).Update(t.Context(), func(l *ha.Lease) error { l.Term = 2; return nil })
+	f.must(err)
+	expect("after a switchover", 1, false)
+	store.down = true
+	expect("in an outage", 1, false)
+	f.lose()
+	expect("in an outage, under an unread term", 2, true)
+	store.down = false
+	expect("after a loss", 2, true)
+	expect("after a loss", 3, false)
+}
+
+// failingStore fails reads while it is down.
+type failingStore struct {
+	consensus.Store
+	down bool
+}
+
+func (s *failingStore) Get(ctx context.Context, key string) (consensus.Item, error) {
+	if s.down {
+		return consensus.Item{}, errors.New("the store is down")
+	}
+	return s.Store.Get(ctx, key)
+}
+
 // TestGate stalls a repair between the steps for which DDL and nextval wait.
 func TestGate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
