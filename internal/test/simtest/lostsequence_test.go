@@ -67,8 +67,10 @@ func (c *scenario) holdInserts(insert string, lost *group) {
 }
 
 // TestOpenTransactionWithLostValue keeps transactions open on each shard while the one with their sequence loses
-// commits. The repair cannot see their rows, so they must not commit or prepare.
+// commits. The repair cannot see their rows, so they must not commit or prepare. If the other shard loses commits,
+// the values stay valid, and a transaction that has only drawn one must commit.
 func TestOpenTransactionWithLostValue(t *testing.T) {
+	const issuer = 1 // the group that owns the slot of events_n_seq
 	for lost := range 2 {
 		t.Run(fmt.Sprint("shard", lost+1), func(t *testing.T) {
 			play(t, 2, ha.Async, func(c *scenario) {
@@ -89,6 +91,8 @@ func TestOpenTransactionWithLostValue(t *testing.T) {
 					_, err := query(c.t.Context(), conn, sql)
 					if code := codeOf(err); err != nil && code != "40001" {
 						c.t.Errorf("%s: %v", sql, err)
+					} else if refused := err != nil; strings.HasPrefix(sql, "INSERT") && refused != (lost == issuer) {
+						c.t.Errorf("%s: refused: %t, want %t", sql, refused, !refused)
 					}
 					c.mustRun(conn, "ROLLBACK; BEGIN; INSERT INTO events VALUES (-nextval('events_n_seq')); COMMIT")
 					conn.Close(context.Background())
