@@ -28,8 +28,8 @@ type CellKeeper struct {
 	counted time.Time // when the rows of untrained tables were last counted
 
 	validations map[types.OID]validation // the last recall validation of each table's uncalibrated rows
-	// resting is until when new statistics alone make no check of a table's calibration due. A check reads
-	// the table, and steady writes renew the statistics at every look.
+	// resting holds, by table, the time before which new statistics alone do not trigger a check of the table's
+	// calibration. A check reads the table, and steady writes would renew the statistics in every round.
 	resting map[types.OID]time.Time
 
 	storage  map[types.OID]uint32 // the unit space of each table in the last round
@@ -70,8 +70,8 @@ func (r *Router) NewCellKeeper() *CellKeeper {
 }
 
 // Tend runs one round of maintenance. It judges every vector-placed table by its statistics, and trains,
-// adjusts, replicates and validates those that are due, one after the other. It joins the tables' errors; the
-// next round tries each again.
+// adjusts, replicates and validates those that are due, one after the other. It returns the tables' errors
+// joined, and the next round retries those tables.
 func (k *CellKeeper) Tend(ctx context.Context) error {
 	errs := []error{k.recount(ctx)}
 	cat := k.r.Catalog()
@@ -116,9 +116,9 @@ func (k *CellKeeper) Tend(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// keepsCopies fails while a shard is degraded, because new cells would move rows there from shards that
-// replicate them. It compares only shards with equally many synchronous nodes: fewer are the operator's
-// choice.
+// keepsCopies fails while a shard is degraded, because new cells would move rows to it from shards that keep
+// more copies of them (Options.KeepsCopies). It compares only shards with equally many synchronous nodes, since
+// a smaller number is the operator's choice and not a failure.
 func (k *CellKeeper) keepsCopies(ctx context.Context) error {
 	m, err := k.r.clusterMap()
 	if err != nil || k.r.o.KeepsCopies == nil {
@@ -171,9 +171,10 @@ func (k *CellKeeper) recount(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// expiredCells returns a table's retired cells that no snapshot or pin needs any more, because they were
-// first seen empty long ago. Cells numbered above all current ones stay: new cells are numbered from them, so
-// that no number has two histories of owners.
+// expiredCells returns a table's retired cells (those that a training has replaced and emptied) that no
+// snapshot or history pin needs, because the worker first saw them retired more than k.keep ago. It records
+// that time for newly retired cells. It omits cells numbered above all current ones: new cells are numbered
+// from the highest in the cluster map, and a number must never be reused.
 func (k *CellKeeper) expiredCells(rel *catalog.Relation) (cells []uint32) {
 	if rel.Placement.State != catalog.Trained {
 		return nil // rows are still being moved
@@ -219,7 +220,8 @@ const (
 	drop             // remove retired cells from the cluster map
 )
 
-// due returns the maintenance that a table of so many rows needs. calm says that it is not being loaded.
+// due returns the maintenance task that a table with the given row count needs. calm says that the table is not
+// being loaded: see calmGrowth.
 func (k *CellKeeper) due(rel *catalog.Relation, rows float64, calm bool) (task, error) {
 	switch {
 	case k.r.Catalog().OneShard():

@@ -16,8 +16,8 @@ import (
 )
 
 // A row near the edge of its cell may have a boundary replica on a second shard (helios.border_copies). This
-// file has the statements' side: searches read replicas, and updates and deletes remove them. The CellKeeper
-// writes them (cells_boundary_worker.go). See docs/internals/vector-routing.md.
+// file has what SQL statements do with replicas: searches read replicas, and updates and deletes remove them.
+// The CellKeeper writes them (cells_boundary_worker.go). See docs/internals/vector-routing.md.
 
 // termsOf returns a checksum of the shards' terms, which changes with every failover. A failover may have
 // lost one shard's part of a transaction, so boundary replicas made under other terms are not trusted.
@@ -28,10 +28,10 @@ func termsOf(m *cluster.Map) (sum uint64) {
 	return sum
 }
 
-// mayReadReplicas reports whether a search may read boundary replicas in place of their rows. The replicas
-// count as complete once the maintenance worker has scanned the table since its last ANALYZE, which runs when
-// a tenth of the rows has changed. A statement that locks or changes what it finds, or reads a row's slot,
-// needs the rows themselves.
+// mayReadReplicas reports whether a search may read boundary replicas in place of the original rows. The
+// replicas must be complete, which they are taken to be once the maintenance worker has scanned the table since
+// its last ANALYZE (run when a tenth of the rows has changed). A search that has a filter, locks or changes
+// what it finds, or reads a row's slot, needs the original rows.
 func (s *statement) mayReadReplicas(g *plan.Gather, p *placement.Placer) bool {
 	rel, b := g.Rels[0].Rel, p.Borders()
 	if b == nil || g.KNN.Filtered || g.KNN.Within != nil || rel.Placement.BordersTerms != termsOf(s.m) {
@@ -56,8 +56,9 @@ func (s *statement) mayReadReplicas(g *plan.Gather, p *placement.Placer) bool {
 	return plain && scans == 1
 }
 
-// dropReplicas adds requests to w that delete the boundary replicas of the changed rows, whether or not these
-// exist yet. The rows are locked by now, so no replica of them is being written.
+// dropReplicas adds requests to w that delete the boundary replicas of the batch's changed rows, whether or not
+// those replicas exist yet. The transaction has locked the rows, so the replicaWorker cannot be replicating
+// them.
 func (c *changeBatch) dropReplicas(ctx context.Context, w *writeBatch) error {
 	if err := c.checkBoundaries(ctx); err != nil || c.placer.Borders() == nil {
 		return err
@@ -74,9 +75,9 @@ func (c *changeBatch) dropReplicas(ctx context.Context, w *writeBatch) error {
 	return w.addReplicaCalls(shardproto.DropCopies, c.t.rel, copies)
 }
 
-// checkBoundaries fails with 40001 if the table's boundary definition is newer than the statement's. Shards
-// check that themselves, except for a statement that changes the newest rows by the catalog of an older
-// snapshot.
+// checkBoundaries fails with 40001 if the table's boundaries in the newest catalog differ from those that the
+// statement was planned with. It checks only a statement that changes the newest rows using the catalog of an
+// older snapshot, because shards check the catalog version of all others.
 func (c *changeBatch) checkBoundaries(ctx context.Context) error {
 	s, rel := c.s, c.t.rel
 	if s.schema != 0 || s.t.draft != nil || rel.Placement.Strategy != catalog.Vector {
@@ -91,16 +92,17 @@ func (c *changeBatch) checkBoundaries(ctx context.Context) error {
 	return nil
 }
 
-// addReplicaCalls adds one request for each shard that some of the boundary replicas belong on. It runs call
-// with the table and that shard's replicas.
+// addReplicaCalls groups boundary replicas by the shard that owns their cell, and adds one request to w for
+// each such shard. The request is the SQL text call, with the table's OID and that shard's replicas as
+// parameters.
 func (w *writeBatch) addReplicaCalls(call string, rel *catalog.Relation, copies []placement.Copy) error {
 	return w.s.groupReplicas(rel, copies, func(t target, list remote.Param) {
 		w.add(t.shard, remote.Statement{SQL: call, Params: []remote.Param{oidParam(rel.OID), list}}, nil, nil)
 	})
 }
 
-// groupReplicas groups boundary replicas by the shard that owns their cell, and calls each with every such
-// shard and its list as a JSON parameter.
+// groupReplicas groups boundary replicas by the shard that owns their cell, and calls the function each once
+// for every such shard, with that shard's replicas as a JSON parameter.
 func (s *statement) groupReplicas(rel *catalog.Relation, copies []placement.Copy, each func(t target, list remote.Param)) error {
 	var targets targetSet
 	byShard := map[cluster.ShardID][]placement.Copy{}

@@ -153,8 +153,10 @@ func (c *replicaWorker) assignCells(ctx context.Context, b *vectorpart.Borders) 
 	return c.t.r.o.AssignUnits(ctx, c.t.rel.Space(), set)
 }
 
-// catchUp writes the missing boundary replicas. It scans all rows if the boundaries or the statistics are
-// new, and otherwise, after a pause, the rows written since the last pass.
+// catchUp writes the missing boundary replicas. It scans all rows if the boundaries or the statistics are new.
+// Otherwise it scans the rows written since the last pass, once it has paused for rest times that pass's
+// duration. Afterwards it marks the replicas as complete, unless it has skipped many locked rows, or chooses
+// new boundaries if too many rows need a replica.
 func (c *replicaWorker) catchUp(ctx context.Context, known *catalog.Statistics, rest time.Duration) error {
 	_, p, err := c.reload()
 	if err != nil || p.Borders() == nil || p.Borders().Len() == 0 {
@@ -298,8 +300,9 @@ func (c *replicaWorker) once(ctx context.Context, work func(context.Context, *st
 	return tx.Commit(ctx)
 }
 
-// markComplete records in the table's statistics that its boundary replicas are complete, unless the table
-// has been analyzed again since known.
+// markComplete records in the table's statistics that the replicas of the boundaries whose Borders.First is
+// first are complete. It records nothing if the table has been analyzed again since the statistics known were
+// read.
 func (c *replicaWorker) markComplete(ctx context.Context, known *catalog.Statistics, first uint32) error {
 	return c.t.r.updateStatistics(ctx, known.Table, func(s *catalog.Statistics) bool {
 		s.Copied = first
@@ -307,8 +310,9 @@ func (c *replicaWorker) markComplete(ctx context.Context, known *catalog.Statist
 	})
 }
 
-// sweep empties the boundary cells that are no longer in use, and removes them from the cluster map after
-// keep, when no snapshot needs them. The highest one stays, because new cells are numbered from it.
+// sweep empties the boundary cells that the table's current boundaries do not use. A later call removes them
+// from the cluster map once the duration keep has passed, when no snapshot needs them. The highest-numbered
+// cell stays in the map, because new cells are numbered from it.
 func (c *replicaWorker) sweep(ctx context.Context, keep time.Duration) error {
 	m, err := c.t.r.clusterMap()
 	if err != nil {

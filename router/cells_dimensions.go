@@ -9,15 +9,17 @@ import (
 	"github.com/heliosdb/helios/remote"
 )
 
-// A vector column without declared dimensions may hold vectors of several lengths. Training makes cells
-// for the most common length. Other vectors stay in the untrained cells, like rows without a vector.
+// A vector column without declared dimensions may hold vectors with different numbers of dimensions. Training
+// makes cells for the most common number. Other vectors stay in the untrained cells, like rows without a
+// vector.
 
-// declaredDims returns the dimensions in the type of the placing column, or 0.
+// declaredDims returns n if the column by which the table is placed has the type vector(n), and otherwise 0.
 func (t *trainer) declaredDims() int {
 	return max(0, int(t.rel.Columns[t.rel.Placement.VectorColumn-1].Type.Mod))
 }
 
-// dims returns the length of the vectors that belong in trained cells, or 0 if it is not known yet.
+// dims returns the number of dimensions of the vectors that belong in trained cells, or 0 if it is not known
+// yet.
 func (t *trainer) dims() int {
 	if n := max(t.declaredDims(), t.commonDims); n > 0 {
 		return n
@@ -33,7 +35,7 @@ func (t *trainer) dims() int {
 	return p.Dims()
 }
 
-// fits returns the SQL condition that a row has a vector of the length that trained cells hold.
+// fits returns the SQL condition that a row has a vector with the number of dimensions that trained cells hold.
 func (t *trainer) fits() string {
 	if t.declaredDims() > 0 || t.dims() == 0 {
 		return t.vector() + " IS NOT NULL"
@@ -41,8 +43,8 @@ func (t *trainer) fits() string {
 	return fmt.Sprintf("vector_dims(%s) = %d", t.vector(), t.dims())
 }
 
-// chooseDims sets t.commonDims to the most common length of the table's vectors, unless the column declares
-// one.
+// chooseDims sets t.commonDims to the most common number of dimensions among the table's vectors. It does
+// nothing if the column's type declares the dimensions.
 func (t *trainer) chooseDims(ctx context.Context) error {
 	if t.declaredDims() > 0 {
 		return nil
@@ -61,7 +63,8 @@ func (t *trainer) chooseDims(ctx context.Context) error {
 	return nil
 }
 
-// mostCommon returns the length that most vectors have, given their counts by length.
+// mostCommon returns the number of dimensions that has the highest count of vectors in counts; of a tie, the
+// greater.
 func mostCommon(counts map[int]int) (best int) {
 	for dims, n := range counts {
 		if n > counts[best] || n == counts[best] && dims > best {
@@ -71,7 +74,8 @@ func mostCommon(counts map[int]int) (best int) {
 	return best
 }
 
-// countByDims adds the vectors of one shard to counts, by their length.
+// countByDims counts the table's vectors on one shard by their number of dimensions, and adds the result to
+// counts.
 func (t *trainer) countByDims(ctx context.Context, id cluster.ShardID, counts map[int]int) error {
 	st := remote.Statement{Once: true, SQL: fmt.Sprintf("SELECT vector_dims(%s), count(*) FROM %s AS t WHERE %[1]s IS NOT NULL GROUP BY 1", t.vector(), t.sampledName())}
 	var rows [][][]byte

@@ -24,8 +24,9 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// One transaction moves at least moveBatch rows, and more until they take batchBytes, up to moveBatchMax. Its
-// round trips do not depend on their number.
+// These size the batches of a row-by-row move. One transaction asks for as many rows as fit in batchBytes, but
+// for at least moveBatch and at most moveBatchMax. Its number of round trips does not depend on the number of
+// rows.
 var (
 	moveBatch    = threshold.Of("router.moveBatch", 256, 4, 32)
 	moveBatchMax = threshold.Of("router.moveBatchMax", 2048, 32, 128)
@@ -43,8 +44,8 @@ type source struct {
 	resume types.Value
 }
 
-// movePass moves all misplaced rows that are not locked to their cells. It returns how many it has moved, and
-// how many remain.
+// movePass makes one pass over the misplaced rows, and moves those that no other transaction has locked into
+// their proper cells. It returns how many rows it has moved, and how many are still misplaced.
 func (t *trainer) movePass(ctx context.Context) (moved int, left int64, err error) {
 	m, err := t.r.clusterMap()
 	if err != nil {
@@ -146,8 +147,9 @@ func nextBatch(rows, bytes int) int {
 	return min(max(batchBytes/max(1, bytes/rows), moveBatch), moveBatchMax)
 }
 
-// sources lists the cells that may hold misplaced vectors: the untrained cells, those of former trainings,
-// and those that were kept while others changed.
+// sources lists, by shard, the cells that may hold misplaced vectors: the untrained cells, the cells of former
+// trainings, and the cells that an adjustment has kept while it split or merged others. If t.left is set, it
+// lists only cells in that set.
 func (t *trainer) sources(m *cluster.Map) ([]source, error) {
 	p, err := t.r.placer(m, t.rel)
 	if err != nil {
@@ -175,7 +177,7 @@ func (t *trainer) sources(m *cluster.Map) ([]source, error) {
 // misplacedWhere returns the WHERE clause that selects the rows to move out of a source.
 func (t *trainer) misplacedWhere(from source) string {
 	text := " WHERE " + t.fits()
-	if t.declaredDims() == 0 { // a retired cell is emptied whatever its vectors' length
+	if t.declaredDims() == 0 { // a retired cell is emptied whatever its vectors' dimensions
 		text = fmt.Sprintf(" WHERE (t.helios_slot >= %d OR %s)", placement.UntrainedCells, t.fits())
 	}
 	if from.strays {
@@ -193,8 +195,9 @@ func (t *trainer) remainingWhere(from source) (where string, params []remote.Par
 	return t.misplacedWhere(from) + " AND " + column(key.Name) + " >= $1", []remote.Param{param(key.Type, from.resume)}
 }
 
-// lockQuery returns the query that locks and reads up to most rows to move from a source, with their cells
-// and write times, and its column types. It skips locked rows.
+// lockQuery returns the query that locks and reads at most the given number of a source's misplaced rows, and
+// the types of its result columns. Each row is followed by its cell and its write time, which is NULL unless
+// dated is set. The query skips locked rows.
 func (t *trainer) lockQuery(from source, most int, dated bool) (remote.Statement, []types.Type) {
 	text := "SELECT "
 	var columns []types.Type
@@ -264,7 +267,8 @@ func (t *trainer) moveSome(ctx context.Context, from *source, most int) (rows, b
 	return len(changes), bytes, nil
 }
 
-// lockSome locks and reads rows to move with their write times, and counts their bytes.
+// lockSome locks and reads at most the given number of a source's misplaced rows. It returns them as changes,
+// with their write times and their total size.
 func (t *trainer) lockSome(ctx context.Context, s *statement, from source, most int) (changes []exec.Change, written []hlc.Timestamp, bytes int, err error) {
 	st, columns := t.lockQuery(from, most, t.r.o.identityProtocol(ctx) != 0)
 	attrs := visibleAttrs(t.rel)
@@ -297,8 +301,8 @@ func (t *trainer) lockSome(ctx context.Context, s *statement, from source, most 
 	return changes, written, bytes, err
 }
 
-// countLeft counts the rows that are still in the wrong cell, and records their cells in t.left. No writer
-// adds misplaced rows to other cells.
+// countLeft counts the rows that are still in the wrong cell, and records their cells in t.left. Later passes
+// need to read only those cells, because no writer adds misplaced rows to the others.
 func (t *trainer) countLeft(ctx context.Context) (int64, error) {
 	m, err := t.r.clusterMap()
 	if err != nil {

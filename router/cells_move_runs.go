@@ -24,10 +24,10 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// A training moves rows in sorted runs. The shards list the keys of the rows that belong elsewhere, the
-// router sorts them by their new keys, and each transaction moves a run of neighbours in that order. Their
-// shard can then ingest the vectors as a sorted table. The list is only a hint: the shard that has a row
-// decides under its lock where it goes.
+// A training moves rows in sorted runs. The shards list the keys of the rows that belong elsewhere, the router
+// sorts them by their new keys, and each transaction moves a run of neighbours in that order. The destination
+// shard can then ingest the vectors as a sorted table. The list is only a hint: the shard that has a row locks
+// the row, and then decides which cell it belongs in.
 
 const (
 
@@ -39,8 +39,8 @@ var (
 	// One round of a runMover lists about listedMax rows, and at most listedPerCell of each cell.
 	listedMax     = threshold.Of("router.listedMax", 1<<20, 256, 4<<10)
 	listedPerCell = threshold.Of("router.listedPerCell", 1<<16, 16, 256)
-	// runBytes is the target size of a run: enough for the store to ingest it as a sorted table, and too
-	// little for a commit in parts.
+	// runBytes is the target size of a run: large enough for the store to ingest the run as a sorted table, and
+	// small enough that the shard need not split its commit into parts.
 	runBytes   = threshold.Of("router.runBytes", 3<<19, 2<<10, 32<<10)
 	runRowsMax = threshold.Of("router.runRowsMax", 1024, 4, 64)
 )
@@ -60,7 +60,8 @@ type runMover struct {
 	pass *movingRows
 }
 
-// moveAll moves the rows of sources, each of one cell, in rounds. It leaves locked rows to the next pass.
+// moveAll moves the misplaced rows of sources, each of which must be a single cell. It works in rounds that
+// list some rows and then move them, and leaves locked rows to the next pass.
 func (v runMover) moveAll(ctx context.Context, sources []source) error {
 	for len(sources) > 0 {
 		before := v.pass.moved.Load()
@@ -78,8 +79,8 @@ func (v runMover) moveAll(ctx context.Context, sources []source) error {
 	return nil
 }
 
-// list reads the keys and destinations of about listedMax misplaced rows. It also returns the sources that it
-// has not reached, and those that have more rows.
+// list reads the keys and destinations of about listedMax misplaced rows. unread are the sources that it has
+// not reached, and unfinished are those whose listing was cut off by the limit for one cell.
 func (v runMover) list(ctx context.Context, sources []source) (rows []strayRow, unread, unfinished []source, err error) {
 	for unread = sources; len(unread) > 0 && len(rows) < listedMax && err == nil; {
 		m, mapErr := v.r.clusterMap()
@@ -118,8 +119,8 @@ func (v runMover) listing(from source) remote.Statement {
 
 func (v runMover) perCell() int { return cmp.Or(v.listedMost, listedPerCell) }
 
-// appendListed decodes the reply to a listing of one cell, and appends its rows. It also returns the first
-// key column of the last, at which to resume.
+// appendListed decodes a shard's reply to the query of runMover.listing for one cell, and appends the listed
+// rows to rows. last is the first primary key column of the last listed row, at which the next listing resumes.
 func (v runMover) appendListed(rows []strayRow, cell uint32, a answer) (_ []strayRow, last types.Value, err error) {
 	keys, row := v.rel.PrimaryKey.Keys, make(types.Row, len(v.rel.Columns))
 	var columns []plan.Col

@@ -13,8 +13,9 @@ import (
 	"github.com/heliosdb/helios/vectorpart"
 )
 
-// assignCurrent calls trainer.assign with the newest cluster map. It retries if a reshard changes that map,
-// because repeating the whole training would take long enough to meet the next cutover.
+// assignCurrent calls trainer.assign with the newest cluster map. If a reshard changes the map meanwhile, it
+// retries only the assignment, because repeating the whole training would take long enough to collide with the
+// reshard's next cutover.
 func (t *trainer) assignCurrent(ctx context.Context, set *centroids.Set, coverage *vectorpart.Coverage) (map[uint32]cluster.ShardID, error) {
 	for try := 1; ; try++ {
 		m, err := t.r.clusterMap()
@@ -60,7 +61,8 @@ func (t *trainer) assign(ctx context.Context, m *cluster.Map, set *centroids.Set
 	if err != nil {
 		return nil, types.Errorf("XX000", "cannot assign the cells of table %q to shards: %w", t.rel.Name, err)
 	}
-	// After a placement change a table counts its generations from 1 again, but the map's never decreases.
+	// After a placement change a table counts its generations from 1 again, but the generation in the cluster
+	// map never decreases.
 	next := cluster.CellSet{Generation: max(set.Generation, old.Generation), Cells: slices.Clone(old.Cells)}
 	for _, c := range set.Cells {
 		if _, ok := owned[c.ID]; !ok {

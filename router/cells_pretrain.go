@@ -13,9 +13,9 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// pretrainer holds back the first rows of a COPY into an empty table without cells, and trains the
-// table on them. Each row is then written once, to its cell. The rows count as written since
-// calibration, so searches keep their recall if the first rows are unlike the rest.
+// pretrainer holds back the first rows of a COPY into an empty table without cells, and trains the table on
+// them. Each row is then written once, to its cell. All rows of the COPY count as uncalibrated (see
+// cells_uncalibrated.go), so searches keep their recall even if the first rows are unlike the rest.
 //
 // Training commits by itself, and is only an optimization: if it fails, the rows go to the
 // untrained cells and the maintenance worker trains the table later.
@@ -25,14 +25,14 @@ type pretrainer struct {
 	rows       []types.Row
 	counted    *exec.Spool // counts rows against the memory of statements
 	work       *exec.Workspace
-	vectors    map[int][][]float32 // of rows, by length
+	vectors    map[int][][]float32 // of rows, by number of dimensions
 	wanted     int                 // rows to hold
 	memoryFull bool                // memory permits no more rows
 }
 
 const (
-	// pretrainLeast is the fewest sample vectors per cell with which a COPY trains its table, when memory
-	// limits the sample.
+	// pretrainLeast is the least number of sample vectors per cell with which a COPY trains its table. It
+	// matters when memory limits the sample, or when the COPY is short or has few vectors.
 	pretrainLeast = 32
 	// pretrainWait bounds how long a COPY waits for another training of its table.
 	pretrainWait = 30 * time.Second
@@ -40,8 +40,9 @@ const (
 	pretrainLockWait = 5 * time.Second
 )
 
-// newPretrainer returns nil unless the COPY can train its table. The transaction must hold no
-// locks, which training could wait for, and must be able to see a newer catalog.
+// newPretrainer returns a pretrainer for a COPY into an untrained vector-placed table, or nil if the COPY
+// cannot train its table. The transaction must hold no locks, which training could wait for, and must be READ
+// COMMITTED, so that it sees the catalog that training commits.
 func newPretrainer(c *copySink) *pretrainer {
 	t, rel := c.t, c.opened
 	column := slices.Index(c.cols, rel.Placement.VectorColumn)
@@ -64,7 +65,7 @@ func newPretrainer(c *copySink) *pretrainer {
 	return p
 }
 
-// hold buffers rows for the training sample. It returns false, without taking them, once it has enough rows
+// hold buffers rows for the training sample. It returns false, without taking them, once it has p.wanted rows
 // or memory is short.
 func (p *pretrainer) hold(rows []types.Row) (held bool, err error) {
 	if p.work != nil && p.work.Limit() > 0 {
@@ -84,8 +85,10 @@ func (p *pretrainer) hold(rows []types.Row) (held bool, err error) {
 	return true, p.counted.Add(rows...)
 }
 
-// train trains the table on the held vectors of the most common length, if they are enough. It only logs a
-// failure.
+// train trains the table on the vectors that hold has buffered, using those with the most common number of
+// dimensions. It does nothing with fewer than pretrainLeast such vectors per cell, or if the whole COPY has
+// fewer rows than both p.wanted and trainedFrom. It logs a failure, and leaves the training to the maintenance
+// worker.
 func (p *pretrainer) train(ctx context.Context) {
 	var sample [][]float32
 	for _, vectors := range p.vectors {

@@ -12,9 +12,9 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// dropReleasedUnits removes from the cluster map the units of dropped or replaced storage that no snapshot or
-// pin needs. The transaction that drops a table or changes its placement cannot do so, because it may still
-// be rolled back.
+// dropReleasedUnits removes from the cluster map the units of tables that were dropped, or whose storage a
+// placement change has replaced, once no snapshot or history pin needs them. The transaction that drops or
+// changes the table cannot remove them, because it may still be rolled back.
 func (k *CellKeeper) dropReleasedUnits(ctx context.Context, cat *catalog.Catalog) error {
 	k.noteStorage(cat)
 	m, err := k.r.clusterMap()
@@ -68,7 +68,8 @@ func (k *CellKeeper) noteStorage(cat *catalog.Catalog) {
 	k.storage = now
 }
 
-// inGracePeriod reports whether snapshots may still read the former storage of a table that exists.
+// inGracePeriod reports whether snapshots may still read the replaced unit space id of a table that still
+// exists: less than k.keep has passed since the worker first saw the replacement.
 func (k *CellKeeper) inGracePeriod(cat *catalog.Catalog, id uint32) bool {
 	if rel, ok := cat.ByOID(types.OID(id)); ok && !rel.Hidden && k.released[id].IsZero() { // its first storage, replaced before the worker's first round
 		k.released[id] = time.Now()

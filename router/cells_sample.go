@@ -20,15 +20,18 @@ const (
 	sampleBytes   = 512 << 20 // of vectors; training holds them more than once
 )
 
-// trainRows returns the sample size for training so many cells, limited by memory.
+// trainRows returns how many vectors of dims dimensions to sample for training the given number of cells. The
+// available memory limits the result.
 func trainRows(cells, dims int) int {
 	return min(max(sampleMin, samplePerCell*cells), int(min(sampleBytes, memlimit.Divide(1).Statements/2))/(4*max(dims, 1)))
 }
 
-// sampledName returns the SQL name of the table that has the rows.
+// sampledName returns the SQL name of the table from which the trainer reads vectors: t.source if it is set,
+// and otherwise t.rel.
 func (t *trainer) sampledName() string { return sqlOf(cmp.Or(t.source, t.rel)).name }
 
-// holders returns shards that together have each row once.
+// holders returns the shards to read so as to see each row of the sampled table once: one shard for a reference
+// table, and otherwise all serving shards.
 func (t *trainer) holders(m *cluster.Map) []cluster.ShardID {
 	if t.source != nil && t.source.Placement.Strategy == catalog.Reference {
 		return serving(m)[:1]
@@ -36,7 +39,8 @@ func (t *trainer) holders(m *cluster.Map) []cluster.ShardID {
 	return serving(m)
 }
 
-// count counts the table's vectors on all shards. and is an extra condition that begins with " AND ", or "".
+// count counts the table's vectors on all shards. The parameter named and is an extra SQL condition that begins
+// with " AND ", or "".
 func (t *trainer) count(ctx context.Context, m *cluster.Map, and string) (rows int64, err error) {
 	query := "SELECT count(*)" + t.withVector() + and
 	for _, id := range t.holders(m) {
@@ -56,8 +60,8 @@ func (t *trainer) count(ctx context.Context, m *cluster.Map, and string) (rows i
 	return rows, nil
 }
 
-// sample returns a random sample of the table's vectors from all shards, sized for training, and the total
-// count. It records the time and the count in t.
+// sample returns a random sample of the table's vectors from all shards, sized for training, and the number of
+// vectors in the table. It sets t.sampled and t.rows, and fails with 55000 if the table has no vectors.
 func (t *trainer) sample(ctx context.Context) (sample [][]float32, rows int64, err error) {
 	m, err := t.r.clusterMap()
 	if err != nil {
@@ -84,8 +88,8 @@ func (t *trainer) withVector() string {
 	return " FROM " + t.sampledName() + " AS t WHERE " + t.fits()
 }
 
-// sampleShare reads a random fraction share of the table's vectors from all shards. and is an extra
-// condition, as for count.
+// sampleShare reads a random sample of the table's vectors from all shards, taking each with probability share.
+// The parameter named and is an extra SQL condition, as for trainer.count.
 func (t *trainer) sampleShare(ctx context.Context, m *cluster.Map, and string, share float64) (sample [][]float32, err error) {
 	st := remote.Statement{SQL: "SELECT " + t.vector() + t.withVector() + and, Result: remote.Binary}
 	if share < 1 {
@@ -125,10 +129,10 @@ func (t *trainer) vectors(ctx context.Context, id cluster.ShardID, st remote.Sta
 	return out, err
 }
 
-// calibratedAfterMove returns the time up to which rows count as calibrated after a training's move, which
-// rewrites them. That is now if the table still has as many rows as when it was sampled. Otherwise it is the
-// time of the sample, so that moved and new rows alike are uncalibrated until the maintenance worker has
-// validated their recall.
+// calibratedAfterMove returns the write time up to which rows count as calibrated once a training has moved
+// them. If the table has as many vectors as when it was sampled, that is the current time. Otherwise it is the
+// time of the sample, so that later rows are uncalibrated until the maintenance worker has validated their
+// recall. If another trainer took the sample, the time in the catalog stays.
 func (t *trainer) calibratedAfterMove(ctx context.Context) hlc.Timestamp {
 	if t.sampled == 0 { // another trainer began this training
 		return hlc.Timestamp(t.rel.Placement.Learned)

@@ -132,7 +132,7 @@ func addUnitRows(m *cluster.Map, id cluster.ShardID, text string, out map[Cell]C
 	}
 }
 
-// askedCells counts the nearest-neighbour searches that asked each cell, since the router started.
+// askedCells counts, for each cell, the nearest-neighbour searches that have read it since the router started.
 type askedCells struct {
 	renew syncutil.Mutex
 	now   atomic.Pointer[cellCounters]

@@ -260,13 +260,16 @@ func (t *trainer) adjustCells(ctx context.Context, outdated bool) (bool, error) 
 	return true, t.install(ctx, set, sample)
 }
 
-// outgrown is how many times rowsPerCell the average cell may hold before all are split. That
-// moves every row, which a table that was trained at the start of its load should be spared.
+// outgrown is the multiple of rowsPerCell that the average cell may hold before an adjustment raises the number
+// of cells to match the row count. It is large because splitting all cells moves every row, which a table that
+// was trained at the start of its load should be spared.
 const outgrown = 16
 
-// adjustedCount returns the number of cells whose mean size an adjustment aims at. The number of shards calls
-// for least cells, and the number of rows for most. A new shard raises only the former, and so splits no
-// table as a whole.
+// adjustedCount returns the number of cells by which an adjustment divides the rows to get its target cell
+// size. present is the table's number of cells, least is the number that the shard count calls for, and most is
+// the number that the row count calls for. The result is present, clamped to [least, most], or most if the
+// table has outgrown its cells. A new shard raises only least, and so does not split all cells of a large
+// table.
 func adjustedCount(present, least, most int) int {
 	if most/outgrown > present {
 		return most
@@ -274,11 +277,12 @@ func adjustedCount(present, least, most int) int {
 	return min(most, max(present, least))
 }
 
-// splitFactor is the multiple of the target size at which a cell is split. A cell below the target divided by
-// its square is merged.
+// splitFactor sets the bounds of an adjustment: a cell is split above splitFactor times the target size, and
+// merged below the target size divided by splitFactor squared.
 const splitFactor = 3
 
-// install prepares a set of cells, and stores it in the catalog in state moving.
+// install makes a set of cells the table's current generation: it calibrates them, assigns them to shards, and
+// stores them in the catalog in state moving. It moves no rows.
 func (t *trainer) install(ctx context.Context, set *centroids.Set, sample [][]float32) error {
 	blob, err := t.prepare(ctx, set, sample)
 	if err != nil {
@@ -357,7 +361,8 @@ func (t *trainer) setPlacement(ctx context.Context, state string, generation uin
 	return t.define(ctx, placementCall(t.rel.OID, catalog.Placement{State: state, Generation: generation, Blob: blob, Learned: uint64(learned)}))
 }
 
-// placementCall returns the request that stores the training of p on a shard.
+// placementCall returns the request that stores p's training state, generation, encoded cells and calibration
+// time in a shard's catalog.
 func placementCall(table types.OID, p catalog.Placement) remote.Statement {
 	return remote.Statement{SQL: shardproto.SetPlacement, Params: []remote.Param{
 		oidParam(table), textParam(p.State), param(types.T(types.Int4OID), types.Int(int64(p.Generation))), bytesParam(p.Blob),
@@ -414,8 +419,9 @@ func (t *trainer) defineIn(ctx context.Context, tx *Tx, st remote.Statement) err
 	return w.run(ctx, false)
 }
 
-// placedAnew reports whether DDL has discarded what a training began with: by another placement, or by
-// converting the placing column.
+// placedAnew reports whether DDL has invalidated a running training, given the table's definition as the
+// training last saw it and the current one: the table has other storage, its vector column has another type, or
+// it is untrained again.
 func placedAnew(was, now *catalog.Relation) bool {
 	column := was.Placement.VectorColumn - 1
 	return now.StorageID() != was.StorageID() || now.Columns[column].Type != was.Columns[column].Type ||

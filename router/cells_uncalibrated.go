@@ -45,8 +45,8 @@ func (a *rowAges) noteRows(rows []types.Row) {
 	}
 }
 
-// share returns the fraction of rows that are uncalibrated; all must have passed noteRows. Boundary replicas
-// have no write time, and do not count.
+// share returns the fraction of rows that are uncalibrated. The caller must have passed all of them to
+// noteRows. Boundary replicas have no write time, and do not count.
 func (a *rowAges) share(rows []types.Row) float64 {
 	if !a.met {
 		return 0
@@ -70,8 +70,8 @@ type validation struct {
 }
 
 const (
-	// tryRest throttles recall validation: the pause after one is this multiple of its duration, and at least
-	// countEvery.
+	// tryRest throttles recall validation: the pause after a validation is this multiple of its duration, and
+	// at least countEvery.
 	tryRest = 100
 	// recalibrateShare is the share of uncalibrated rows at which a table is recalibrated, if searches for
 	// them miss their target. Fewer would weigh too little in the calibration, and are found better while
@@ -80,8 +80,9 @@ const (
 )
 
 // maintainCalibration marks a table's newer rows as calibrated once sample searches for them reach the recall
-// target, even while the table grows. If they miss it, are many, and the table is not being loaded (calm), it
-// recalibrates the table. rested says that the pause after the last check is over.
+// target, even while the table grows. It recalibrates the table if the searches miss the target, those rows are
+// at least recalibrateShare of the table, and the table is not being loaded (calm). rested says that the pause
+// that restAfter has set is over.
 func (k *CellKeeper) maintainCalibration(ctx context.Context, table types.OID, calm, rested bool) error {
 	cat := k.r.Catalog()
 	rel, ok := cat.ByOID(table)
@@ -118,9 +119,11 @@ func (k *CellKeeper) validationDue(rel *catalog.Relation) bool {
 	return last.of != k.stateOf(rel) || time.Now().After(last.next)
 }
 
-// validateRecall runs sample searches for the uncalibrated rows. If these reach their target, it marks the
-// rows as calibrated in the statistics. Otherwise it returns the number of those rows. before is that number
-// from the last failure: the count must change by a tenth before another try, lest the rows pass by chance.
+// validateRecall runs sample searches for the table's uncalibrated rows. If the searches reach the recall
+// target, it marks the rows as calibrated in the statistics and returns 0. Otherwise it returns the number of
+// those rows. It also returns 0 if they are too few to validate. before is the result of the previous call:
+// until the number has changed by a tenth, it returns before without searching, so that repeated tries cannot
+// pass by chance.
 func (t *trainer) validateRecall(ctx context.Context, before int64) (missed int64, err error) {
 	if err := t.r.RenewStatistics(ctx); err != nil { // an earlier maintenance worker may have validated these rows
 		return 0, err

@@ -194,8 +194,8 @@ func (w *remoteWindow) Close() {
 	}
 }
 
-// Pins returns the pins of the lowest shard, which decides every change of them, and the greatest
-// floor of all shards.
+// Pins returns the history pins as stored on the lowest shard, which decides every change to them. If there are
+// any, State.Floor, below which row versions are gone, is the greatest of all shards.
 func (h clusterHistory) Pins(ctx context.Context) (state history.State, err error) {
 	if err := requireProtocol(ctx, h.r, protocol.Extensible); types.CodeOf(err) == "55000" {
 		return state, nil // none can exist, and shards may lack the function
@@ -246,7 +246,7 @@ func (h clusterHistory) UpdatePin(ctx context.Context, name string, exclusive bo
 }
 
 // writePin applies edit to a history pin under its lock on the lowest shard, and writes the result to all
-// shards. With exclusive it first takes the catalog lock on each.
+// shards. With exclusive it first takes the catalog lock on every shard.
 func writePin(ctx context.Context, s *statement, name string, exclusive bool, edit history.Edit) error {
 	ids := serving(s.m)
 	for _, id := range ids {
@@ -290,8 +290,8 @@ func (t *Tx) ShareSnapshot() uint64 {
 	return uint64(t.fixed)
 }
 
-// UseSnapshot makes the transaction read at another's snapshot, with the catalog of that time. It implements
-// session.SnapshotSharer.
+// UseSnapshot makes the transaction read at the snapshot that another transaction has shared, with the catalog
+// of that time. It implements session.SnapshotSharer.
 func (t *Tx) UseSnapshot(ctx context.Context, at uint64) error {
 	cat, err := clusterHistory{t.r}.CatalogAt(ctx, hlc.Timestamp(at))
 	if err != nil {

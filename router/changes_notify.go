@@ -80,16 +80,16 @@ func (h clusterHistory) notifications(ctx context.Context) (notify.Cursor, hlc.T
 // notificationRefresh is how often a cursor advances without notifications, to stay above the garbage horizon.
 const notificationRefresh = 5 * time.Second
 
-// notificationCursor implements notify.Cursor. It keeps a long poll on each shard, with one goroutine
-// each. When one reports notifications, it gathers a timestamp and reads all shards up to it.
+// notificationCursor implements notify.Cursor. It keeps a long poll on each shard, each in its own goroutine.
+// When a poll reports notifications, the cursor gathers a timestamp and reads all shards up to that timestamp.
 type notificationCursor struct {
 	history   clusterHistory
 	after     hlc.Timestamp
 	ownership uint64 // the map's ownership version at the last read
 	lastRead  time.Time
 
-	// shards are those that may have commits above after; the value is true during a poll. A shard
-	// that leaves the cluster stays here until it has reported its end.
+	// shards are those that may have commits above after; the value is true during a poll. A shard that leaves
+	// the cluster stays here until it has reported that it will have no more notifications.
 	shards  map[cluster.ShardID]bool
 	results chan pollResult
 	polls   sync.WaitGroup
@@ -177,7 +177,8 @@ func (c *notificationCursor) note(result pollResult) bool {
 	return result.state != shardproto.NoNotifications
 }
 
-// collect records the results of all polls that have ended, without waiting. The caller must read afterwards.
+// collect records the results of all polls that have ended, without waiting. It ignores whether they found
+// notifications, so the caller must read the shards afterwards.
 func (c *notificationCursor) collect() {
 	for {
 		select {
@@ -189,7 +190,8 @@ func (c *notificationCursor) collect() {
 	}
 }
 
-// hasLeaver reports whether a shard that has yet to report its end is not in the newest map.
+// hasLeaver reports whether a shard has left the newest cluster map before reporting that it has no more
+// notifications.
 func (c *notificationCursor) hasLeaver() bool {
 	m := c.history.r.o.Map()
 	for id := range c.shards {

@@ -78,8 +78,8 @@ func chooseCommit(f commitFacts) commitKind {
 	return commitTwoPhase
 }
 
-// commitFacts returns the facts for a write of the statement to so many shards. last says that it is the
-// statement's only remaining write.
+// commitFacts returns the facts for the statement's next write, which goes to the given number of shards. last
+// says that no other write of the statement follows.
 func (s *statement) commitFacts(shards int, last bool) commitFacts {
 	f := commitFacts{shards: shards, preparesAtCommit: s.t.preparesAtCommit}
 	if last && s.autocommit {
@@ -147,8 +147,9 @@ func (t *Tx) commit(ctx context.Context) error {
 	return d.run(effects)
 }
 
-// chooseCoordinator puts the coordinator shard first in the order, after the last statement. With DDL it is
-// the lowest shard, because routers take that shard's catalog for the newest (T22).
+// chooseCoordinator puts the coordinator shard first in t.order, and is called after the last statement. A
+// transaction with DDL gets its lowest shard, because routers treat that shard's catalog as the newest (T22).
+// Any other transaction keeps its order.
 func (t *Tx) chooseCoordinator() {
 	if t.ddl {
 		slices.Sort(t.order)

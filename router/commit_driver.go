@@ -142,7 +142,8 @@ func (d *driver) do(e twophase.Effect) {
 	}
 }
 
-// start schedules f, which produces an event. It begins when the next effect is scheduled, or in await.
+// start schedules f, which performs an effect and returns its event. f begins to run at the next call of start,
+// detach or await, so that a lone effect needs no goroutine.
 func (d *driver) start(f func() twophase.Event) {
 	d.detach()
 	d.pending++
@@ -271,8 +272,9 @@ func mayBeForgotten(began, now time.Time) bool {
 	return max(now.Sub(began), now.Round(0).Sub(began.Round(0))) > shardproto.CommitKept*9/10
 }
 
-// resolve delivers the outcome to a participant, whose intents keep others waiting. If that stays unreachable
-// for Limits.Decide, the decision is kept, and the participant later asks the coordinator shard itself.
+// resolve delivers the outcome to a participant, whose intents keep others waiting. If the participant stays
+// unreachable for Limits.Decide, the decision is kept, and the participant later asks the coordinator shard
+// itself.
 func (d *driver) resolve(e twophase.Effect) twophase.Event {
 	if !d.r.sendOutcome(e.Shard, d.gid, e.Outcome) {
 		d.r.finished.keep(d.gid)

@@ -58,8 +58,8 @@ func (l *link) outcomeUnknown(err error) bool {
 	return l.dead || types.CodeOf(err) == "40003"
 }
 
-// lostCommit determines the outcome of a single-shard COMMIT whose reply was lost. It returns nil if that has
-// committed, 40001 if not, and 40003 if it cannot tell.
+// lostCommit determines the outcome of a single-shard COMMIT whose reply was lost. It returns nil if the
+// transaction has committed, 40001 if not, and 40003 if it cannot tell.
 func (t *Tx) lostCommit(ctx context.Context, l *link, cause error) error {
 	if ctx.Err() != nil { // the client has cancelled
 		return unknownOutcome(cause)
@@ -82,8 +82,8 @@ type doneError struct{ rows int64 }
 
 func (e *doneError) Error() string { return fmt.Sprintf("the statement has changed %d rows", e.rows) }
 
-// lostWrite determines the outcome of a failed statement that carried its own commit. It returns nil if that
-// had no effect and may run again, and a doneError if it has committed and its whole result is known.
+// lostWrite determines the outcome of a failed statement that carried its own commit. It returns nil if the
+// statement had no effect and may run again, and a doneError if it has committed and its whole result is known.
 // Otherwise it returns 40003: returned rows are lost with the reply, and so is a very large row count.
 func (t *Tx) lostWrite(ctx context.Context, s *statement, l *link, cause error) error {
 	switch {

@@ -58,8 +58,9 @@ func commitRequest(m *cluster.Map) shardRequest {
 	return shardRequest{Context: shardproto.Context{Versions: shardproto.Versions{Ownership: m.Ownership}}, Statement: remote.Statement{SQL: "COMMIT"}, bare: true}
 }
 
-// coverLinks reports whether the batch, the last of an autocommit statement, can carry the commit although
-// earlier requests have taken locks. If so it extends the batch to their shards, which must all prepare.
+// coverLinks reports whether the batch, which is the last of an autocommit statement, can carry the commit
+// although the statement's earlier requests have taken locks. If so, it adds the shards of those requests to
+// the batch, so that the commit reaches every shard of the transaction.
 func (w *writeBatch) coverLinks() bool {
 	t := w.s.t
 	if w.copies || t.preparesAtCommit {
@@ -81,8 +82,9 @@ func (w *writeBatch) coverLinks() bool {
 	return true
 }
 
-// endsOn reports whether a Gather is the last write of an autocommit statement that has locked rows on that
-// shard and on no other. One without RETURNING is left out: the log would not have its row count (I15).
+// endsOn reports whether the Gather is the last write of an autocommit statement that has locked rows on shard
+// id and on no other, so that its request can carry the COMMIT. It is false for a write without RETURNING,
+// whose row count the shard's log could not supply after a lost reply (I15).
 func (gr *gatherRows) endsOn(id cluster.ShardID) bool {
 	s := gr.s
 	return !gr.count && s.autocommit && s.t.serial == nil && len(s.t.links) == 1 && s.t.links[id] != nil && endsStatement(s.q.Root, gr.g)

@@ -58,9 +58,9 @@ func (t *Tx) Prepare(ctx context.Context, name string) error {
 	return nil
 }
 
-// awaitDuties returns the cluster map once its lowest shard is not handing its duties, which include clients'
-// prepared transactions, to another, or after Limits.Hold. In the latter case the shard will refuse the
-// transaction.
+// awaitDuties returns the cluster map, but first waits for up to Limits.Hold while the lowest shard is handing
+// its cluster-wide duties, such as keeping clients' prepared transactions, to another shard. If the wait times
+// out, it returns the map anyway, and the shard will refuse the transaction.
 func awaitDuties(ctx context.Context, r *Router) (*cluster.Map, error) {
 	for deadline := time.Now().Add(r.o.Limits.Hold); ; {
 		m, err := r.clusterMap()
@@ -121,9 +121,10 @@ func (d *driver) prepareAll(effects []twophase.Effect) []twophase.Effect {
 	return out
 }
 
-// prepareCoordinator prepares the coordinator shard, above the participants' timestamps, where the protocol
-// would commit it. From then on only the client ends the transaction. If a participant has failed, it runs
-// the abort instead.
+// prepareCoordinator takes the step at which two-phase commit would commit on the coordinator shard, and
+// prepares that shard instead, above the participants' timestamps. From then on only the client ends the
+// transaction. effects come from prepareAll: if a participant has failed, it runs them to abort the
+// transaction.
 func (t *Tx) prepareCoordinator(ctx context.Context, d *driver, effects []twophase.Effect) error {
 	if effects[0].Kind != twophase.CommitOwner {
 		return d.run(effects)

@@ -15,13 +15,15 @@ import (
 
 // The conditions of a parallel commit (T29), and its pipelined form. Records and settings call it a staged commit.
 
-// stagedSetting is the setting that, when off, restricts a session to two-phase commit.
+// stagedSetting names the session setting that permits parallel commits. When it is off, a transaction on
+// several shards uses two-phase commit. One on a single shard commits in one phase either way.
 const stagedSetting = "helios.staged_commit"
 
-// stagedGID returns the GID for a parallel commit over the transaction's links, or false if it needs
-// two-phase commit. A serializable transaction does, because as a participant it would fail more concurrent
-// transactions. So does the router's internal work, which has no session and gains nothing from a shorter
-// wait.
+// stagedGID returns the GID for a parallel commit over the transaction's links. It returns false if the
+// transaction has fewer than two links or has DDL, or if a shard, the protocol version or stagedSetting rules a
+// parallel commit out. It also returns false for a serializable transaction, which fails more concurrent
+// transactions while prepared than while committing, and for the router's internal work, which has no client to
+// gain from a shorter wait.
 func (t *Tx) stagedGID() (twophase.GID, bool) {
 	if len(t.order) < 2 {
 		return twophase.GID{}, false

@@ -103,8 +103,9 @@ func (l *link) remoteSession() *remoteSession {
 }
 
 // checkLostCommit fails, once, if a failover of the link's shard may have lost the session's last commit, or
-// the one whose token it was given. The session must not silently read older data. A new primary closes all
-// connections from before its term, so every connection has the current list of losses.
+// the commit named by the read-your-writes token that the client has set. The session must not silently read
+// older data. A new primary closes all connections from before its term, so every connection has the current
+// list of losses.
 func (s *sessionState) checkLostCommit(l *link) error {
 	if lost := l.remoteSession().lost; len(lost) > 0 && s.info != nil {
 		return s.info.Survived(lost)
@@ -180,8 +181,10 @@ func (l *link) buildPipeline(set settings, savepoints int, requests []shardReque
 	return all, lead
 }
 
-// setContext returns the statement that sends c to a shard session that already has the versions known, and
-// whether the shard needs it. It encodes into buffer, which may be nil; one on the stack would escape.
+// setContext returns the statement that sends the statement context c to a shard session. known are the
+// versions that the session already has, and needed is false if there is nothing to send. buffer is scratch
+// space for the encoding, and may be nil. The caller provides it because a local array would escape to the
+// heap.
 func setContext(buffer []byte, c *shardproto.Context, known shardproto.Versions) (set remote.Statement, needed bool) {
 	text := c.Append(buffer[:0], known)
 	if len(text) == 0 {
@@ -191,8 +194,9 @@ func setContext(buffer []byte, c *shardproto.Context, known shardproto.Versions)
 	return remote.Statement{SQL: shardproto.SetContext, Params: []remote.Param{param}}, true
 }
 
-// savepointName returns the name on shards of the transaction's i-th savepoint. The client's names will not
-// do: it may use one several times, and a savepoint that it has released exists until the next pipeline.
+// savepointName returns the name on shards of the transaction's i-th savepoint. The client's own names are
+// unsuitable: a client may reuse a name, and a savepoint that it has released stays on a shard until the next
+// pipeline.
 func savepointName(i int) string { return "s" + strconv.Itoa(i) }
 
 func textParam(s string) remote.Param {
@@ -236,8 +240,9 @@ func (l *link) finish(rows *remote.Rows) error {
 	return l.noteError(err)
 }
 
-// observe returns the timestamp that the shard last reported on this connection, or 0, and raises the
-// router's to it. It also notes whether the shard has reported another catalog version.
+// observe returns the timestamp that the shard last reported on this connection, or 0, and raises the router's
+// greatest known timestamp to it. If the shard has reported another catalog version, it marks the cached
+// catalog as outdated.
 func (l *link) observe() hlc.Timestamp {
 	if l.conn == nil {
 		return 0
@@ -254,8 +259,9 @@ func (l *link) observe() hlc.Timestamp {
 	return ts
 }
 
-// lacks returns ts unless the shard has reported one as great, and 0 otherwise. A session passes its
-// last commit, which its next write must exceed whatever the wall clocks say (T1).
+// lacks returns ts if the shard has not yet reported a timestamp at or above it on this connection, and
+// otherwise 0. The caller passes its session's last commit, which the session's next write must exceed whatever
+// the wall clocks say (T1).
 func (l *link) lacks(ts hlc.Timestamp) hlc.Timestamp {
 	if l.observe() >= ts {
 		return 0

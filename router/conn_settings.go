@@ -61,7 +61,8 @@ func (t *Tx) settings() settings {
 	return read.settings
 }
 
-// cachedSettings caches the settings derived from one version, of, of a session's settings.
+// cachedSettings caches the values that the router derives from a session's settings. The field of identifies
+// the version of the settings from which they were derived.
 type cachedSettings struct {
 	of        any
 	staleness time.Duration // that balanced reads permit; 0 if reads are not balanced

@@ -113,7 +113,8 @@ var (
 	errMoreRows  = errors.New("a full batch has been read")
 )
 
-// readRows reads the rest of the result. With once it returns errMoreRows after a full batch.
+// readRows decodes the rest of the result, and queues it for the reader in batches. With once set, it stops
+// after the first full batch and returns errMoreRows.
 func (s *stream) readRows(once bool) error {
 	if s.decoded == 0 && (!skip(s.rows, s.lead) || !s.rows.NextResult()) {
 		return nil // the error comes with finish

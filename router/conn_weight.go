@@ -7,8 +7,8 @@ import (
 	"github.com/heliosdb/helios/sql/exec"
 )
 
-// weighed is a context from which package remote learns how much memory the session's writing statement holds
-// while it waits for a primary.
+// weighed is a context that carries a weight: the bytes of memory that the session's running write statement
+// holds. Package remote reads the weight while the statement waits for a primary.
 type weighed struct {
 	context.Context
 	s *sessionState

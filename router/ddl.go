@@ -262,8 +262,9 @@ func (d *definition) mayBulkLoad(ctx context.Context) bool {
 // reached reports whether the cluster's protocol version, as last read, is at least v.
 func (o *Options) reached(v protocol.Version) bool { return o.Protocol == nil || o.Protocol() >= v }
 
-// identityProtocol returns the cluster's version if it has reached protocol.Identity, and otherwise 0.
-// It does not wait long for the control store: every cluster accepts the behaviour of the earlier versions.
+// identityProtocol returns the cluster's protocol version if that is at least protocol.Identity, and otherwise
+// 0. It waits at most a second for the control store and then returns 0, which is safe because every cluster
+// accepts the behaviour of earlier versions.
 func (o *Options) identityProtocol(ctx context.Context) protocol.Version {
 	if o.Protocol != nil && o.Protocol() >= protocol.Repair { // a version never falls
 		return o.Protocol()
@@ -279,8 +280,9 @@ func (o *Options) identityProtocol(ctx context.Context) protocol.Version {
 	return max(o.Protocol(), protocol.Identity)
 }
 
-// lock takes the catalog lock on the lowest shard. It returns errOvertaken unless the catalog that the router
-// planned with is still the newest, which the lock then preserves. Concurrent DDL skips this.
+// lock takes the catalog lock on the lowest shard. It returns errOvertaken if the catalog has changed since the
+// router planned the statement. While the lock is held, no other DDL can change the catalog. For concurrent
+// DDL, which locks only the catalog entries that it uses, it does nothing.
 func (d *definition) lock(ctx context.Context) error {
 	id, err := lowestOf(d.s.m)
 	if err != nil || d.t.concurrent { // concurrent DDL has locked its footprint instead
@@ -360,8 +362,8 @@ func (d *definition) runFollowUp(ctx context.Context) (string, error) {
 	return d.change.Tag, d.announceBackfill(ctx, false)
 }
 
-// announceBackfill tells the shards that the UPDATE of new columns begins or has ended. They do not
-// check its rows against constraints that are NOT VALID.
+// announceBackfill tells the shards that the UPDATE that fills a table's new columns begins or has ended. In
+// between, they do not check the updated rows against constraints that are NOT VALID.
 func (d *definition) announceBackfill(ctx context.Context, begins bool) error {
 	update, ok := d.change.Then.(*sql.Update)
 	if !ok || d.version < protocol.Identity {

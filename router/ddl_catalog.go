@@ -189,14 +189,15 @@ func (c *catalogs) noteLost(lost session.Lost) {
 	}
 }
 
-// keepsCurrent reports whether to keep the cached catalog, of version current, instead of a loaded one. A newer
-// one always replaces it, and an older one only if a failover has rolled back the cached version.
+// keepsCurrent reports whether the router should keep its cached catalog, whose version is current, and ignore
+// a loaded catalog of the given version. A newer catalog always replaces the cached one. An older catalog does
+// so only if a failover has lost the cached version.
 func (c *catalogs) keepsCurrent(current, version uint64) bool {
 	return version == current || version < current && c.lost.Load() != current
 }
 
-// adopt installs a loaded catalog as the router's current one, unless keepsCurrent holds. From one of equal
-// version it takes only newer statistics.
+// adopt installs a loaded catalog as the router's current one, unless keepsCurrent says otherwise. From a
+// catalog of the same version it takes only the statistics, if they are newer.
 func (r *Router) adopt(cat *catalog.Catalog) {
 	cat = cat.WithVirtual(r.catalogs.relations)
 	r.catalogs.adopting.Lock()

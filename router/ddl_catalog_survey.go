@@ -12,9 +12,10 @@ import (
 	"github.com/heliosdb/helios/sql/catalog"
 )
 
-// Every node has the catalog, so a router that misses the lowest shard's primary can still learn of a change,
-// such as a revoked password, from any node that it reaches. Such an answer only advances the router's catalog.
-// It does not prove that there is no newer one (T30), so the renewal still fails.
+// Every node has the catalog, so a router that cannot reach the lowest shard's primary can still learn of a
+// change, such as a revoked password, from any node that it reaches. Asking those nodes is a survey. It can
+// advance the router's catalog, but does not prove that there is no newer one (T30), so Router.Renew still
+// fails.
 
 const (
 	// surveyStep is how long a survey waits for the nodes that it has asked, before it asks twice as many more.
@@ -57,8 +58,8 @@ func surveyOrder(m *cluster.Map) []surveyed {
 	return slices.Concat(primaries, standbys)
 }
 
-// backUp calls renew, and surveys the nodes of the current map if renew fails or is slow. It returns renew's
-// error when both have ended.
+// backUp calls renew, and falls back on a survey of the nodes in the current map if renew fails or takes longer
+// than probeWait. It returns renew's error once renew and the survey have both ended.
 func (s catalogSurvey) backUp(ctx context.Context, current func() *cluster.Map, renew func() error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -43,9 +43,9 @@ func (d definer) Apply(cat *catalog.Catalog) (ddl.Change, error) {
 	return change, err
 }
 
-// Lock locks a statement's footprint in the catalog on the lowest shard, and returns the first OID reserved
-// for it. It waits for the session's whole lock_timeout, because these locks block no reader or writer of
-// rows.
+// Lock locks a statement's footprint, the catalog entries that it depends on or changes, on the lowest shard.
+// It returns the first OID reserved for the statement. It waits for the session's whole lock_timeout, because
+// these locks block no reader or writer of rows.
 func (d definer) Lock(ctx context.Context, f catalog.Footprint) (types.OID, error) {
 	request, err := json.Marshal(f)
 	if err != nil {
@@ -101,7 +101,7 @@ func (t *Tx) Rebase() error {
 }
 
 // base returns the version of the committed catalog on which the transaction's concurrent DDL builds, or 0 if
-// it has none.
+// the transaction has no such DDL.
 func (s *statement) base() uint64 {
 	switch t := s.t; {
 	case s.defining != nil:

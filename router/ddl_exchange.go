@@ -32,8 +32,8 @@ func (d *definition) exchanges(f ddl.Fill, after *catalog.Catalog) bool {
 }
 
 // exchange redistributes the stored rows of a table among the shards, and then backfills its global unique
-// indexes. In each round every shard gets what the others returned in the round before, so the router holds
-// little.
+// indexes. It works in rounds: each shard returns some of its old rows, and receives those from the previous
+// round that belong to it. The router thus holds only about one round's rows.
 func (d *definition) exchange(ctx context.Context, table types.OID) error {
 	old, _ := d.before.ByOID(table)
 	rel, _ := d.t.draft.ByOID(table)

@@ -34,8 +34,9 @@ var errNeedsOrderedDDL = errors.New("the definition must take its steps in turn"
 // optimisticDefinitionWait bounds each lock wait of an optimisticDefinition.
 const optimisticDefinitionWait = 10 * time.Millisecond
 
-// Defer reports whether locking the footprint can be left to an optimisticDefinition, and sets one up if so.
-// The statement must begin its transaction, and a failure must waste little work and leave no trace.
+// Defer reports whether locking the footprint can be left to an optimisticDefinition, and sets one up if so. It
+// requires that the statement is the first of its transaction to use a shard, and that a failed attempt would
+// waste little work and leave no effect that a rollback cannot undo.
 func (d definer) Defer(before *catalog.Catalog, change ddl.Change, f catalog.Footprint) bool {
 	if d.s.attempt.ordered() || len(d.t.order) > 0 || d.t.draft != nil || f.All || !d.t.r.o.reached(protocol.Groups) {
 		return false
@@ -105,8 +106,9 @@ func (h *optimisticDefinition) lock(lowest bool) (remote.Statement, error) {
 	return remote.Statement{SQL: shardproto.LockDefinitionAs, Params: []remote.Param{textParam(string(request)), textParam(want.String())}}, err
 }
 
-// canFinalize reports whether the same round trip can also do the work of Tx.finalizeDDL: the statement is
-// the whole transaction, and no OID of another transaction needs the lowest shard's decision.
+// canFinalize reports whether the same round trip can also do the work of Tx.finalizeDDL: the statement is the
+// whole transaction, and its commit skips no OID that another transaction may have reserved, on which the
+// lowest shard would have to decide.
 func (h *optimisticDefinition) canFinalize(after *catalog.Catalog) bool {
 	for range after.Passed(h.d.before) {
 		return false

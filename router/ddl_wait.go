@@ -39,9 +39,10 @@ func (t *Tx) DDL(ctx context.Context, stmt sql.Statement, env *exec.Env) (string
 			}
 			continue
 		}
-		// An outdated catalog may also explain why a name exists or does not. A shard whose primary has
-		// changed since the transaction began there reports 40001. A catalog that is stale once more means
-		// that other DDL came first again.
+		// Refresh the catalog and try again if that may help. An outdated catalog may explain why a name exists
+		// or does not. A shard whose primary has changed since the transaction began there reports 40001. If
+		// the catalog is stale again, other DDL has come first again, and the retries go on for up to
+		// Limits.Hold.
 		changed, rerr := t.r.refreshCatalog(ctx)
 		old := isStaleCatalog(err)
 		if tries++; rerr != nil || !changed && !old && types.CodeOf(err) != "40001" || tries > mapTries && !(old && time.Now().Before(wait.limit)) {

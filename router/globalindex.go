@@ -31,8 +31,8 @@ type globalIndex struct {
 	tableSQL
 }
 
-// entry is a row's entry in a global index, with the entry's own place. Its row is nil if the indexed row
-// needs no entry.
+// entry is a row's entry in a global index, with the unit and the shards that store the entry. The field row is
+// nil if the indexed row needs no entry.
 type entry struct {
 	placed
 	id string // equal for equal keys
@@ -112,8 +112,8 @@ func (s *statement) addKeys(w *writeBatch, tables []*globalIndex, at []placed) e
 }
 
 // insertEntries inserts the global index entries of the rows at positions todo, skipping keys that are taken.
-// It returns the positions without a conflict as free, and those of them that got an entry as made. With
-// locate, the same round trip looks up the units of the conflicting rows.
+// free lists the positions without a conflict, including rows that need no entry, and made lists those for
+// which it has inserted an entry. With locate, the same round trip looks up the units of the conflicting rows.
 func (s *statement) insertEntries(ctx context.Context, k *globalIndex, at []placed, todo []int, locate bool) (free, made []int, err error) {
 	byKey := map[string]int{}
 	byShard := map[cluster.ShardID][]types.Row{}
@@ -163,8 +163,9 @@ func (k *globalIndex) remove(w *writeBatch, e entry) {
 	w.add(e.shards[0], remote.Statement{SQL: "DELETE FROM " + k.name + " AS t WHERE " + where, Params: params}, nil, nil)
 }
 
-// survives reports whether a row's entry stays unchanged when an update assigns the columns at positions set,
-// and the row stays in its unit.
+// survives reports whether a row's entry is certain to stay unchanged by an update that assigns the columns at
+// positions set and leaves the row in its unit. It is always false for a partial index or an index on an
+// expression.
 func (k *globalIndex) survives(set []int) bool {
 	key, plain := k.index.Columns()
 	primary, _ := k.rel.PrimaryKey.Columns()
@@ -181,7 +182,7 @@ func (k *globalIndex) respelled(before, after types.Row) bool {
 
 // addChange adds the index maintenance for one row change to w: it deletes the old entry and inserts the new
 // one. If the key is unchanged and only the row's location or primary key differs, it appends an update to
-// relocated instead, so that many share a statement.
+// relocated instead, so that the caller can send many such updates in one statement.
 func (k *globalIndex) addChange(w *writeBatch, x exec.Change, old, fresh placed, relocated *changeBatch) error {
 	before, err := w.s.entryOf(k, x.Old, old.unit.N)
 	if err != nil {
@@ -256,9 +257,9 @@ func indexText(rel *catalog.Relation, x *catalog.Index) string {
 	return strings.Join(names, ", ")
 }
 
-// locate adds index lookups to w that set placed.existing, the unit of the conflicting row, for the new rows
-// at positions some. It skips those already set. The lookups lock no entry, because whoever changes one has
-// locked its row before.
+// locate adds index lookups to w for the new rows at the positions some. Each lookup that finds an entry sets
+// the row's placed.existing to the unit of the conflicting row. Rows that have that field set are skipped. The
+// lookups lock no entry, because a transaction that changes an entry has first locked the indexed row.
 func (k *globalIndex) locate(w *writeBatch, at []placed, some []int) error {
 	p, err := w.s.r.placer(w.s.m, k.rel)
 	if err != nil {

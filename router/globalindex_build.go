@@ -15,8 +15,8 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// buildGlobalIndex backfills the global unique index of CREATE INDEX CONCURRENTLY, if it has one. All
-// writers maintain it by now.
+// buildGlobalIndex backfills the global unique index of CREATE INDEX CONCURRENTLY, if it has one. All writers
+// must already be maintaining that index.
 //
 // Until the backfill reaches a row, another row can take its key, and deleting the first then removes
 // the entry of the second. But an entry always belongs to a row with its key, so the index is complete
@@ -98,8 +98,8 @@ func globalIndexOf(ctx context.Context, s *statement, table, index types.OID) (*
 	return nil, errIndexDropped()
 }
 
-// enterRows writes the missing global index entries of locked rows. It calls duplicate with each row whose
-// key has the entry of another row, and stops at the first error that this returns.
+// enterRows writes the missing global index entries of locked rows. It calls duplicate with each row whose key
+// is taken by another row's entry, and stops at the first error from duplicate.
 func enterRows(ctx context.Context, s *statement, k *globalIndex, at []placed, duplicate func(placed) error) (err error) {
 	entries, taken := make([]entry, len(at)), map[string]bool{}
 	var todo, repeated []int

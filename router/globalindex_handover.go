@@ -9,10 +9,10 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// After a shard has lost commits, several rows can share a key of a global unique index, which stores only
-// one entry for it. A change that takes the key from one of them removes that entry. While the index is
-// marked as damaged, the change therefore looks for another row with the key, and writes its entry: the key
-// stays protected, and upserts find its row.
+// After a shard has lost commits, several rows can share a key of a global unique index, which stores only one
+// entry for it. Deleting one of those rows, or changing its key, removes that entry. While the index is marked
+// as damaged, the change therefore looks for another row with the key, and writes its entry: the key stays
+// protected, and upserts find its row.
 
 // handsOver reports whether a table has a damaged global index, so that changes of its rows must call
 // handOverEntries.

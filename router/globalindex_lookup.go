@@ -21,7 +21,9 @@ type uniqueLookup struct {
 	access *plan.Access
 }
 
-// uniqueLookupOf returns the lookup for a Gather, and false if it needs none or cannot have one.
+// uniqueLookupOf returns the lookup for a Gather that selects one row by the key of a global unique index. It
+// returns false for any other Gather, in a statement that writes, in a proxy, and below uniqueLookupShards
+// shards.
 func uniqueLookupOf(s *statement, g *plan.Gather) (uniqueLookup, bool) {
 	if len(g.Rels) != 1 || g.Rels[0].Unique == nil || s.q == nil || !s.q.ReadOnly || s.r.o.Reads != nil || len(s.m.Shards) < uniqueLookupShards {
 		return uniqueLookup{}, false

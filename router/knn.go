@@ -40,17 +40,18 @@ type search struct {
 	refused *refusedRows // of a filtered search
 	quota   *quota       // of a table that is placed by hash
 
-	// Calibration does not cover newer rows. beyond returns the targets of a second pass, and the reason, if
-	// the rows found are uncalibrated, or nearer or farther than predicted. After boundary replicas were
-	// read, that pass replaces the first.
+	// rowAges recognizes results that are newer than the table's calibration. beyond returns the targets of a
+	// second pass, and the reason for it, if the rows found are uncalibrated, or nearer or farther than
+	// predicted. After boundary replicas were read, that pass replaces the first.
 	rowAges
 	beyond func(vectorpart.Found) (_ []target, why string, _ error)
 	why    string // the reason for the second pass
 }
 
-// secondPass returns what a search must ask after its first pass has found some rows: the shards that filled
-// their quota, all other cells if the rows are fewer than k, or the cells within their distance if
-// calibration does not hold for them.
+// secondPass returns the targets that a search for k rows must still ask, given the sorted rows that its first
+// pass has found. With a quota, these are the shards that may have more of the best k. With fewer than k rows,
+// they are all remaining cells. Otherwise x.beyond, if set, chooses further cells when the calibration does not
+// hold for the rows found.
 func (x *search) secondPass(found []types.Row, keys []plan.SortKey, k int64) (out []target, err error) {
 	if x.quota != nil {
 		return x.quota.exceeded(found, keys, k), nil
@@ -78,9 +79,9 @@ func (x *search) secondPass(found []types.Row, keys []plan.SortKey, k int64) (ou
 	return out, err
 }
 
-// nearTargets routes a nearest-neighbour search. It chooses the cells that hold the wanted share of the
-// neighbours, and every cell whose rows may be misplaced. A batched search shares its round trips with
-// others, so it does not ask the nearest shard first.
+// nearTargets routes a nearest-neighbour search. It chooses the cells that are expected to hold enough of the
+// neighbours for the recall target, and every cell whose rows may be misplaced. A batched search shares its
+// round trips with others, so it does not ask the nearest shard first.
 func (s *statement) nearTargets(ctx context.Context, env *exec.Env, g *plan.Gather, batched bool) (search, error) {
 	rel := g.Rels[0].Rel
 	p, err := s.r.placer(s.m, rel)
@@ -189,7 +190,8 @@ func (s *statement) nearCells(ctx context.Context, env *exec.Env, g *plan.Gather
 	if g.KNN.Index != nil {
 		recall, x.recall = shareMisses(recall)
 	}
-	// An index spans the cells of its shard, so more of them cost little, and a second search much.
+	// A shard's index spans all its cells, so searching more cells costs little, while a second search costs
+	// much.
 	x.whole = g.KNN.Filtered && g.KNN.Index != nil && rel.Placement.State == catalog.Trained
 	x.bounded = g.KNN.Index != nil && g.KNN.Op != "<#>" && len(g.Rels) == 1 && s.r.o.reached(protocol.OutOfLine)
 	part = part.Holding(s.vectorsOf(rel))
@@ -235,8 +237,9 @@ func aimOf(info *session.Info, g *plan.Gather) float64 {
 	return info.Recall(g.KNN.Index)
 }
 
-// monitor offers a Gather's searches to the recall monitor for sampling. Unless routing has set gr.recall, it
-// sets it to the highest recall target that the monitor has raised, which is sent to the shards.
+// monitor offers a Gather's searches to the recall monitor for sampling. If the monitor has raised the recall
+// target of any of them, it sets gr.recall, which is sent to the shards, to the highest raised target. It keeps
+// a gr.recall that routing has set.
 func (gr *gatherRows) monitor(ctx context.Context) {
 	info, routed := gr.s.t.o.Info, gr.recall != 0
 	if info == nil {
@@ -298,9 +301,8 @@ func (s *statement) vectorsOf(rel *catalog.Relation) float64 {
 }
 
 // shareMisses splits a recall target into one for the choice of cells and one for the shards' vector indexes.
-// An index that finds 0.99 of word vectors takes a tenth more processor time than one that finds 0.95, while
-// routing for that many more neighbours takes twice the shards. So the cells get most of the permitted
-// misses.
+// On word vectors, raising an index's recall from 0.95 to 0.99 takes a tenth more processor time, while the
+// same gain by routing takes twice the shards. So the cells get most of the permitted misses.
 func shareMisses(recall float64) (cells, within float64) {
 	miss := 1 - recall
 	return 1 - miss*(1-missedWithin), 1 - miss*missedWithin

@@ -6,8 +6,9 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 )
 
-// refusedRows holds the shards' reports of the rows that a search's filter has rejected, by which
-// vectorpart decides whether the first pass is enough. A nil *refusedRows asks for none, and knows nothing.
+// refusedRows holds the shards' reports of the rows that a search's filter has rejected, by which vectorpart
+// decides whether the first pass is enough. A nil *refusedRows requests no reports, and its methods treat the
+// number of rejected rows as unknown.
 type refusedRows struct {
 	wanted int // of each shard
 
@@ -34,8 +35,9 @@ func (r *refusedRows) record(l *link) {
 	}
 }
 
-// within returns how many rows within distance the filter has rejected on the given number of shards, for
-// vectorpart.Found.Refused. It returns routedMax if the reports do not tell.
+// within returns how many rows within the given distance of the query the filter has rejected, summed over the
+// shards' reports, for vectorpart.Found.Refused. shards is the number of reports expected. It returns routedMax
+// if a report is missing or does not cover that distance.
 func (r *refusedRows) within(distance float64, shards int) (rows int) {
 	if r == nil {
 		return routedMax

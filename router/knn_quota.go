@@ -11,9 +11,9 @@ import (
 )
 
 // A hash spreads the k nearest rows over all shards, so each has few of them. A search by an index therefore
-// asks each shard for only its quota, which costs it fewer lists, comparisons and rows. A shard may have
-// more if the last row of its quota is among the best k; it is then asked again, for k. So the quota
-// affects only the cost, also where near rows share a shard key.
+// asks each shard for only its quota, which costs it fewer lists, comparisons and rows. If the last row of a
+// shard's quota is among the best k overall, that shard may have more of them, and is asked again for k rows.
+// So the quota affects only the cost, even if the nearest rows share a shard key.
 
 // quota limits the rows that each shard returns in the first pass of a search of a hash-placed table. A nil
 // *quota asks each for all k rows.
@@ -32,7 +32,8 @@ type fullQuota struct {
 // small.
 const overQuotaShare = 0.1
 
-// newQuota returns the quota for k rows of a table that is placed by hash, or nil if it would be k.
+// newQuota returns the quota for a search for k rows on the given shards of a hash-placed table. It returns nil
+// if the quota would not be below k, if there are fewer than two shards, or if k exceeds routedMax.
 func newQuota(slots []cluster.Owner, shards []target, k int64) *quota {
 	if len(shards) < 2 || k > routedMax {
 		return nil
@@ -53,8 +54,8 @@ func newQuota(slots []cluster.Owner, shards []target, k int64) *quota {
 	return nil
 }
 
-// binomialQuota returns the least n for which n or more of k draws succeed with a probability of at most
-// tail, if each does with probability p. It is k if there is none below.
+// binomialQuota returns the least n, up to k, for which P(X ≥ n) ≤ tail, where X is the number of successes in
+// k independent trials that each succeed with probability p. It returns k if there is no such n.
 func binomialQuota(k int, p, tail float64) int {
 	if !(p < 1) {
 		return k
@@ -98,7 +99,8 @@ func (q *quota) exceeded(found []types.Row, keys []plan.SortKey, k int64) (again
 }
 
 // merge returns the first k rows of two sorted lists. After a quota was lifted it drops duplicates: sort keys
-// end with the primary key, so equal rows are one that a shard has returned twice.
+// end with the primary key, so two rows that compare equal are the same row, which a shard has returned in both
+// passes.
 func (q *quota) merge(keys []plan.SortKey, a, b []types.Row, k int64) []types.Row {
 	if k > 0 && int64(len(a)) == k && (len(b) == 0 || exec.CompareRows(keys, a[k-1], b[0]) < 0) {
 		return a

@@ -55,8 +55,8 @@ func (gr *gatherRows) startNearest(ctx context.Context) error {
 	return nil
 }
 
-// searchMore asks further targets, bounded by the k-th distance so far if the search permits, and returns the
-// best k of their rows and found.
+// searchMore searches further targets, and returns the best k of their rows and of those in found. If the
+// search is bounded, it sends the distance of the k-th row of found, beyond which the shards may omit rows.
 func (gr *gatherRows) searchMore(ctx context.Context, found []types.Row, targets []target) ([]types.Row, error) {
 	gr.closeStreams()
 	if gr.bound = 0; gr.bounded && gr.k > 0 && int64(len(found)) >= gr.k {
@@ -72,7 +72,8 @@ func (gr *gatherRows) searchMore(ctx context.Context, found []types.Row, targets
 	return gr.quota.merge(gr.g.MergeKeys, found, more, gr.k), err
 }
 
-// noteSecondPass records a search's second pass for EXPLAIN, unless it only follows a quota.
+// noteSecondPass records a search's second pass for EXPLAIN, unless that pass only asks shards again that had
+// filled their quota.
 func (gr *gatherRows) noteSecondPass(others []target, found []types.Row) {
 	if gr.quota == nil {
 		gr.s.noteSecondPass(gr.g, gr.near, others, int64(len(found)) < gr.k, gr.why)

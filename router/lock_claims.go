@@ -11,8 +11,8 @@ import (
 
 // claims remembers the latest rows that the router's sessions have locked with SKIP LOCKED under a LIMIT. The
 // workers of a job queue read the same candidates at about the same time. Later workers skip the rows of the
-// first without asking the shards. A shard could have given the same result, since the rows were locked
-// during their statement.
+// first without asking the shards. That is a valid result of SKIP LOCKED, because those rows were locked at
+// some time during the later worker's statement.
 type claims struct {
 	answered atomic.Uint64 // counts the claims that the shards have answered
 
@@ -47,8 +47,9 @@ func claimKey(n *plan.Lock, row types.Row) string {
 	return string(key)
 }
 
-// take claims and returns those of the rows that no other session has claimed since c.answered was since. The
-// caller must pass the claim to confirm. It is nil if no row is free.
+// take claims for owner those of the rows that no other session has claimed, and returns them as free. It
+// ignores claims that the shards answered before the statement began, when the counter c.answered had the value
+// since. The caller must pass own to confirm. own is nil if no row is free.
 func (c *claims) take(owner *sessionState, n *plan.Lock, rows []types.Row, since uint64) (free []types.Row, own *claim) {
 	own = &claim{owner: owner, table: n.Targets[0].Rel.OID, keys: make(map[string]struct{}, len(rows))}
 	keys := make([]string, len(rows))

@@ -21,8 +21,8 @@ type pausedWait struct {
 // requeueTime is the time allowed for the next attempt of a DDL statement to queue for its lock again.
 const requeueTime = 100 * time.Millisecond
 
-// sampleWait starts a timer that stores the session's lock wait in s.paused halfway through a DDL attempt.
-// stop cancels it.
+// sampleWait starts a timer that stores the session's lock wait in s.paused halfway through a DDL attempt. The
+// returned function cancels the timer, and waits for a sample in progress.
 func sampleWait(ctx context.Context, list session.LockLister, s *sessionState) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	until, sampled := time.Now().Add(lockMoment+lockRespite+requeueTime), make(chan struct{})

@@ -11,8 +11,9 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// Gate performs an action at a table's gate on the lowest shard, where new statements queue behind a LOCK
-// TABLE. If the transaction holds no gate afterwards, it is left as it was. It implements session.Gatekeeper.
+// Gate performs an action at a table's gate: a lock on the lowest shard at which new statements queue behind a
+// LOCK TABLE. The action tablelock.Pass only waits at the gate, and leaves the transaction as it was. Gate
+// implements session.Gatekeeper.
 func (t *Tx) Gate(ctx context.Context, table types.OID, mode tablelock.Mode, action tablelock.Action) error {
 	if !t.r.o.reached(protocol.Serializable) {
 		return nil

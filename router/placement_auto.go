@@ -16,8 +16,8 @@ import (
 // the next round.
 const automaticLockWait = 2 * time.Second
 
-// BeginAutomatic starts the placement change that moves a table with strategy auto out of its colocation
-// group, or places a managed one anew; Run copies the rows.
+// BeginAutomatic starts the placement change that moves a table with strategy auto out of its colocation group,
+// or gives a table that the cluster places automatically another placement; Run copies the rows.
 //
 // The change yields to users' DDL. It fails with 55P03 if the table's writers do
 // not pause, and with 55000 while a shard lacks a standby.
@@ -34,7 +34,8 @@ func (p *Placements) BeginAutomatic(ctx context.Context, table types.OID, option
 	return err
 }
 
-// keepsCopies fails while spreading a table over all shards would leave some of its rows with fewer copies.
+// keepsCopies fails while spreading a table over all shards would leave some of its rows on fewer nodes, as
+// when a shard has lost its standby: see Options.KeepsCopies.
 func (p *Placements) keepsCopies(ctx context.Context, table types.OID) error {
 	m, err := p.r.clusterMap()
 	rel, ok := p.r.Catalog().ByOID(table)
@@ -74,9 +75,10 @@ func (p *Placements) PauseAutomatic(ctx context.Context, table types.OID, paused
 // for this multiple of its duration.
 const automaticRest = 3
 
-// restAfter returns how long a backfill pauses after a batch, to obey its rate limit. An automatic one also
-// leaves most of the time to clients. It stops doing so once it has copied twice the expected rows, because
-// it would never overtake clients that append faster.
+// restAfter returns how long a backfill must pause to obey its rate limit, after a batch of so many rows that
+// lasted for took. An automatic backfill also pauses by automaticRest, to leave most of the time to clients. It
+// stops that once copied, its total of rows, reaches twice the expected rows, because it would otherwise never
+// overtake clients that append faster.
 func restAfter(state *catalog.Transition, took time.Duration, batch, copied, expected int64) (rest time.Duration) {
 	if state.RowsPerSecond > 0 {
 		rest = time.Duration(batch)*time.Second/time.Duration(state.RowsPerSecond) - took

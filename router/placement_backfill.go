@@ -34,9 +34,9 @@ func (p *Placements) exclusive(ctx context.Context, table types.OID, work func(c
 }
 
 // drive backfills a shadow table from its source table, and then switches the table to the new placement. It
-// returns early, without error, if the change is paused or has ended, and aborts a change that cannot
-// succeed. Copying a row twice is harmless, so the lock only saves work, and the cursor in the catalog may
-// lag.
+// returns early, without error, if the change is paused or has ended, and aborts a change that cannot succeed.
+// It runs under a cluster-wide lock. Copying a row twice is harmless, so that lock only saves work, and the
+// cursor in the catalog may lag.
 func (p *Placements) drive(ctx context.Context, shadow types.OID, progress func(rows int64)) error {
 	return p.exclusive(ctx, shadow, func(ctx context.Context) error {
 		if _, err := p.r.refreshCatalog(ctx); err != nil {

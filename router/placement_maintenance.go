@@ -17,8 +17,8 @@ const (
 	// the next round.
 	policyLockWait = 5 * time.Second
 	// upkeepWorkers bounds the tables that Run backfills, or purges of dropped ranges, at the same time.
-	// Retired tables are purged one at a time apart from those, because nobody waits for that, and it pauses
-	// for clients.
+	// Retired tables are purged by one further worker, because nobody waits for such a purge, and it pauses for
+	// clients.
 	upkeepWorkers = 4
 )
 

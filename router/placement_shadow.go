@@ -15,8 +15,8 @@ import (
 
 // writeShadow repeats deletes and writes of a table's rows in its shadow table, if it has one, and in the
 // shadow's global indexes. The caller has made the changes in the table and holds the rows' locks, so writers
-// and the backfill reach the shadow in the same order as the table. times are the write times of rows that
-// are only copied.
+// and the backfill reach the shadow in the same order as the table. times, if given, are the write times that
+// the rows in written keep, because they are copied or moved and not changed.
 func (s *statement) writeShadow(ctx context.Context, rel *catalog.Relation, deleted, written []types.Row, times ...hlc.Timestamp) error {
 	if rel.Placement.Shadow == 0 || rel.Placement.ShadowIdle {
 		return nil

@@ -17,8 +17,10 @@ import (
 // cell. With too few vectors, or with some that cannot be trained on, the rows go to the untrained cells, and
 // training is left to the maintenance worker.
 
-// openShadow trains an idle shadow on its table's rows, and then has routers write it. It does nothing if the
-// shadow is open, or its change is paused or has ended.
+// openShadow trains the cells of an idle shadow table, one that routers do not write yet, on the rows of its
+// source table. It then opens the shadow, so that routers repeat their writes in it. A failed training is left
+// to the maintenance worker. It does nothing if the shadow is already open, or its change is paused or has
+// ended.
 func (p *Placements) openShadow(ctx context.Context, table, shadow types.OID) error {
 	for {
 		cat := p.r.Catalog()
@@ -37,7 +39,8 @@ func (p *Placements) openShadow(ctx context.Context, table, shadow types.OID) er
 	}
 }
 
-// trainShadow gives the empty shadow t.rel its cells, unless an earlier driver has.
+// trainShadow trains cells for the empty shadow table t.rel on a sample of t.source, and stores them in the
+// catalog. It does nothing if the shadow has cells already, or the source has fewer than trainedFrom vectors.
 func (t *trainer) trainShadow(ctx context.Context) error {
 	if t.rel.Placement.State != catalog.Untrained {
 		return nil
@@ -73,8 +76,9 @@ func (t *trainer) firstCells(ctx context.Context, sample [][]float32) (catalog.P
 	return p, err
 }
 
-// trainMoved trains the tables whose spooled rows the statement places by vector, and returns their definitions
-// with the cells. Like assignUnits, it changes the cluster map before the DDL is written.
+// trainMoved trains cells for each table that the DDL statement makes vector-placed, on the rows that takeOut
+// has spooled into moved. It returns the definitions of the trained tables, with their cells, and skips tables
+// with too few vectors. Like assignUnits, it changes the cluster map before the DDL is written.
 func (d *definition) trainMoved(ctx context.Context, after *catalog.Catalog, moved map[types.OID]*exec.Spool) (trained []*catalog.Relation, err error) {
 	if len(moved) == 0 || d.version < protocol.TrainedCopies || after.OneShard() {
 		return nil, nil
@@ -113,7 +117,8 @@ func (d *definition) trainMoved(ctx context.Context, after *catalog.Catalog, mov
 	return trained, d.renewMap(ctx)
 }
 
-// sampleSpool is trainer.sample for the spooled rows of t.source. It returns nil if they are too few.
+// sampleSpool is trainer.sample for the spooled rows of t.source. It returns nil if fewer than trainedFrom of
+// their vectors have the most common number of dimensions.
 func (t *trainer) sampleSpool(ctx context.Context, rows *exec.Spool) (sample [][]float32, err error) {
 	each := func(visit func([]float32)) error {
 		return pieces(ctx, t.source, rows, func(piece []placed) error {

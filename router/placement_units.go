@@ -40,16 +40,16 @@ func (d *definition) assignUnits(ctx context.Context) error {
 	return cmp.Or(d.renewMap(ctx), d.checkInheritedUnits())
 }
 
-// sameUnits reports whether a definition leaves the set of a table's units as it is. Training,
-// not DDL, changes the cells of a vector-placed table.
+// sameUnits reports whether two placements of a table, before and after a DDL statement, have the same set of
+// units. It ignores the cells of a vector-placed table, which only training changes.
 func sameUnits(a, b catalog.Placement) bool {
 	sameName := func(x, y catalog.Zone) bool { return x.Name == y.Name }
 	return a.Strategy == b.Strategy && len(a.SplitAt) == len(b.SplitAt) && slices.Equal(a.RangeUnits, b.RangeUnits) &&
 		slices.EqualFunc(a.Zones, b.Zones, sameName)
 }
 
-// lacksRange reports whether the last range of a table has no owner. Release 0.1.0 could store a
-// split without one; the next definition of the table repairs that.
+// lacksRange reports whether the last range of a table has no owner. Release 0.1.0 could store a split without
+// one; the next DDL statement on the table repairs that.
 func lacksRange(m *cluster.Map, rel *catalog.Relation) bool {
 	_, owned := m.Cell(rel.Space(), rel.Placement.RangeUnit(len(rel.Placement.SplitAt)))
 	return rel.Placement.Strategy == catalog.Range && !owned
@@ -83,8 +83,8 @@ func (d *definition) assignTable(ctx context.Context, old, rel *catalog.Relation
 	return d.t.r.o.AssignUnits(ctx, rel.Space(), set)
 }
 
-// addedUnits returns those of the units that the table, if it exists, does not use yet or that
-// have no owner.
+// addedUnits returns those of units that need an owner: the ones that the table's old definition does not use,
+// or that have no owner in m. old is nil for a new table, and then it returns all.
 func addedUnits(m *cluster.Map, old *catalog.Relation, units []placement.Unit) ([]placement.Unit, error) {
 	if old == nil {
 		return units, nil
@@ -110,10 +110,14 @@ func (d *definition) renewMap(ctx context.Context) error {
 	return nil
 }
 
-// distributeUnits returns the table's cell set with owners for the given units added. It spreads new units
-// evenly over the active shards, and a zone's units over the shards in that zone or, if there are none, onto
-// one active shard. A unit already in the map keeps its owner, unless it now belongs to a zone and its owner
-// does not. Such a unit is left over and empty, since a new zone never gets the number of a unit in use.
+// distributeUnits returns the table's cell set from m, with owners for the given units added. It assigns units
+// round-robin to the active shards of positive weight, and fails with 57P03 if there are none. A zone's units
+// go to such shards in that zone, or else to the zone's active shards of weight 0. If the zone has no active
+// shard, all its units go to one shard elsewhere.
+//
+// A unit that is already in the map keeps its owner, unless it is a zone's unit and the owner is not among the
+// shards chosen in that zone. Reassigning it loses no rows: a new zone never gets the number of a unit in use,
+// so the map's entry is an empty remnant of earlier DDL.
 func distributeUnits(m *cluster.Map, rel *catalog.Relation, units []placement.Unit) (cluster.CellSet, error) {
 	var active []cluster.ShardID
 	inZone := map[string][]cluster.ShardID{}

@@ -84,8 +84,9 @@ func (z *residency) remember(key digestedKey) {
 	z.keys[z.next], z.next = key, (z.next+1)%digestsKept
 }
 
-// reveal replaces the digest in a shard's 23505 with the values of the statement's own row, as a
-// global index of values would have shown them.
+// reveal rewrites a shard's duplicate key error (23505) on a global index that stores digests of keys. It
+// replaces the digest with the key values of the row that this statement has written. It returns other errors,
+// and those with a digest that it does not remember, unchanged.
 func (z *residency) reveal(err error) error {
 	e, ok := errors.AsType[*types.Error](err)
 	if !ok || e.Code != "23505" {
@@ -104,9 +105,10 @@ func (z *residency) reveal(err error) error {
 	return err
 }
 
-// zoneUpkeep returns the work that stops a table from an earlier release from storing values outside their
-// zones, or nil. It drops the values in its statistics, or replaces its global indexes with ones of digests,
-// by an online placement change of one table at a time.
+// zoneUpkeep returns the background work that a table with zones needs, or nil. A table from an earlier release
+// may have column values outside their zones: in its statistics, or in its global indexes. The work drops the
+// values from the statistics, or starts an online placement change that rebuilds the global indexes with
+// digests of the keys.
 func zoneUpkeep(p *Placements, rel *catalog.Relation) func(context.Context) error {
 	cat := p.r.Catalog()
 	if rel.Hidden || !cat.Zoned(rel) {

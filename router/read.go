@@ -124,7 +124,7 @@ type gatherRows struct {
 	request      remote.Statement
 	columns      []plan.Col
 	write, count bool
-	search             // the shards to ask; other than a nearest-neighbour search, it uses only near
+	search             // the shards to ask; a Gather that is not a nearest-neighbour search uses only near
 	k            int64 // rows wanted of a nearest-neighbour search
 	held         int64 // bytes of rows charged to the statement's memory
 	batched      bool  // it is one of the searches of a NearestEach
@@ -179,8 +179,8 @@ func (gr *gatherRows) closeStreams() {
 }
 
 // fewRows returns the most rows that a shard can return for a nearest-neighbour search, or 0 if that may be a
-// batch or more. Such short results are never cancelled individually, so their streams share one watch of the
-// context.
+// batch or more, or the Gather is not such a search. Short results are never cancelled individually, so their
+// streams share one watch for the context's cancellation.
 func (gr *gatherRows) fewRows() int {
 	if gr.g.KNN == nil || gr.write || gr.k >= int64(streamBatch) {
 		return 0

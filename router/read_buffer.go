@@ -9,8 +9,8 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// spoolRows reads all rows into a spool, closes rows, and returns an iterator over the spool. A statement
-// that writes or locks has then done all its work, which could not simply be repeated later.
+// spoolRows reads all rows into a spool, closes rows, and returns an iterator over the spool. A statement that
+// writes or locks thus does all its work before the client sees a row, after which it could not be retried.
 func spoolRows(ctx context.Context, rows exec.Rows, memory exec.Memory) (exec.Rows, error) {
 	all := exec.NewSpool(memory)
 	for {

@@ -21,8 +21,10 @@ type openResult struct {
 	err    error // of reading ahead; the reader gets it
 }
 
-// add registers the rows of a query that reads shards in several steps, and returns their wrapper. A query
-// that calls routines or volatile functions is left to tap, because these must run when the client fetches.
+// add registers the rows of a query that reads shards in several steps, and returns a wrapper to read in their
+// place. It returns other queries' rows unchanged. That includes a query that calls routines or volatile
+// functions: those calls must run when the client fetches, so openResults.tap registers only the part below
+// them.
 func (o *openResults) add(q *plan.Query, rows exec.Rows, memory exec.Memory) exec.Rows {
 	if _, several, _ := shape(q.Root); !several || q.Volatile || q.Nests {
 		return rows

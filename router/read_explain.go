@@ -33,7 +33,7 @@ func (t *Tx) Explain(ctx context.Context, q *plan.Query, env *exec.Env, out *pla
 }
 
 // describe returns EXPLAIN's annotation of a Gather that has not run: the shards and cells that it would ask,
-// or a placeholder if that depends on values not known yet.
+// or a placeholder if the choice depends on values not known yet.
 func (s *statement) describe(ctx context.Context, g *plan.Gather) string {
 	if _, args := g.SQL(); readsOuter(args) {
 		return "shards=by row"

@@ -16,8 +16,9 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// keyJoin reads or locks many rows of a table by a unique key of plain columns. A shard gets one
-// statement over arrays for its rows, in their order, if they are at least setMin.
+// keyJoin reads or locks many rows of a table by a unique key of plain columns. A shard with at least setMin
+// requests gets one statement that joins the table with arrays of their keys. With fewer, it normally gets one
+// statement for each.
 type keyJoin struct {
 	t       tableSQL
 	key     []catalog.IndexKey
@@ -53,8 +54,8 @@ func fitsArray(oid types.OID) bool {
 	return types.ArrayOf(oid) != 0 && !types.IsArray(oid) && !types.IsComposite(oid)
 }
 
-// take adds a request for a shard, and reports whether it could. It refuses if j is nil, the key has a NULL,
-// or the presence of cells does not match inCells. The caller then sends a statement of its own.
+// take adds r to the requests for shard id, and reports whether it did. It refuses if j is nil or the key has a
+// NULL, and unless cells is set exactly when j.inCells is. The caller must then send a statement of its own.
 func (j *keyJoin) take(id cluster.ShardID, cells shardproto.Cells, r keyRequest) bool {
 	if j == nil || (cells != nil) != j.inCells || slices.ContainsFunc(j.key, func(k catalog.IndexKey) bool { return r.row[k.Column-1].IsNull() }) {
 		return false

@@ -33,8 +33,8 @@ type merge struct {
 	keys    []plan.SortKey
 	heads   []mergeHead
 	pending []mergeHead // streams whose next batch must be read before the merge goes on
-	// limit, if not 0, is the LIMIT of each stream. The merge ends with a stream that has reached it,
-	// whose shard may have rows that precede the remaining ones.
+	// limit, if not 0, is the LIMIT of each stream. The merge ends as soon as it has consumed that many rows of
+	// one stream, because that shard's unsent rows may sort before the other streams' remaining rows.
 	limit int64
 }
 

@@ -19,9 +19,10 @@ func (s *statement) remaps() bool {
 	return s.q != nil && s.q.ReadOnly && s.at != 0 && s.mode != shardproto.Fresh
 }
 
-// byNewestMap runs part, which must yield no rows if it fails. A read that has already sent rows cannot
-// restart. So if it may change maps (see remaps), part runs with the newest cluster map, and is retried for up
-// to Limits.Hold after a stale map or a standby's failure. Otherwise Tx.run handles its errors.
+// byNewestMap runs part, a step of the statement that must yield no rows if it fails. Normally it just calls
+// part, and Tx.run handles the errors. But a read that has already sent rows to the client cannot restart. If
+// such a read may change maps (see remaps), part runs with the newest cluster map, and is retried for up to
+// Limits.Hold after a stale map or a standby's failure.
 func (s *statement) byNewestMap(ctx context.Context, part func(*statement) error) error {
 	if !s.streaming || !s.remaps() {
 		return part(s)

@@ -71,8 +71,8 @@ func (s *statement) virtualRows(ctx context.Context, n *plan.Scan, params []type
 	return s.r.viewOf(info.Catalog(s.t.Catalog())).RowsFor(n, params, info)
 }
 
-// Scans returns each relation's scan and row counts, summed over all shards. One statement may count a scan
-// on each.
+// Scans returns each relation's scan and row counts, summed over all shards. A statement that asks several
+// shards may count as one scan on each of them.
 func (r *Router) Scans(ctx context.Context) (map[types.OID]catalog.ScanCount, error) {
 	m, err := r.clusterMap()
 	if err != nil {

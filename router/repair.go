@@ -146,8 +146,8 @@ func (x repairs) Catalogs(ctx context.Context, mend bool, record func([]repair.F
 	return found, err
 }
 
-// MarkRebuilt marks in the catalog the branch tables that found reports as rebuilt, by themselves or with their
-// whole branch. It implements repair.Shards.
+// MarkRebuilt marks tables of branches as rebuilt in the catalog: each table for which found has a finding that
+// the table itself, or its whole branch, was rebuilt. It implements repair.Shards.
 func (x repairs) MarkRebuilt(ctx context.Context, found []repair.Finding) error {
 	cat := x.p.r.Catalog()
 	rebuilt := func(rel *catalog.Relation) bool {
@@ -156,7 +156,8 @@ func (x repairs) MarkRebuilt(ctx context.Context, found []repair.Finding) error 
 			return f.Name == own.Name && f.Database == own.Database && (f.Table == own.Table || f.Table == "")
 		})
 	}
-	// A step that changes nothing makes no new catalog version, for which its commit would wait.
+	// Skip tables that are marked already: that step would make no new catalog version, and its commit would
+	// wait for one.
 	unmarked := func(rel *catalog.Relation) bool {
 		return cat.BaseOf(rel) != 0 && !cat.BranchOf(rel).Tables[rel.OID].Rebuilt
 	}
@@ -192,8 +193,8 @@ func shardsHave(ids []cluster.ShardID) string {
 	return fmt.Sprintf("shards %v have", ids)
 }
 
-// spreadCatalog replaces the catalog of others with that of source, and returns the damage that they report.
-// All shards commit it under a new version.
+// spreadCatalog replaces the catalog on the shards in others with that of source, and returns the damage that
+// the shards report. All shards commit the catalog under a new version.
 func (x repairs) spreadCatalog(ctx context.Context, s *statement, source shardCatalog, others []cluster.ShardID) (found []repair.Finding, err error) {
 	text, err := s.r.queryValue(ctx, primaryOf(source.id), shardproto.CatalogAt(hlc.Timestamp(source.Version)))
 	if err != nil {

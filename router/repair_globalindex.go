@@ -13,11 +13,12 @@ import (
 )
 
 // indexMender makes a global index match its table while clients write. It deletes the entries that no row
-// accounts for, and then adds the missing ones, whose keys those may have held.
+// accounts for, and then adds the missing entries, whose keys the deleted ones may have occupied.
 //
-// An entry may hold only digests, so the mender cannot look its row up. It collects the hashes of the entries
-// that the rows should have instead. An entry that nobody has written since that walk began is right only if
-// its row stayed in place throughout, and then the walk has seen the row.
+// An entry may hold only digests, so the mender cannot look its row up. Instead it scans the table, and
+// collects the hashes of the entries that the rows should have. It then deletes each entry whose hash it has
+// not collected, unless the entry was written after the scan began. That is safe: an older entry is valid only
+// if its row stayed in place throughout, and then the scan has seen the row.
 type indexMender struct {
 	repairs
 	rel   *catalog.Relation
@@ -31,8 +32,8 @@ type indexMender struct {
 // takes several passes.
 var mendHashes = threshold.Of[int64]("router.mendHashes", 16<<20, 256, 4096)
 
-// mendTries bounds the attempts to repair a global index. One fails only if a client deletes a row that had
-// lost its entry, and with it the entry of another row.
+// mendTries bounds the attempts to repair a global index. An attempt fails only if a client meanwhile deletes a
+// row that had lost its entry, which removes the entry of another row with the same key.
 const mendTries = 3
 
 // globalFault describes how the global index of x differs from the table, or returns "".
@@ -44,8 +45,9 @@ func (c TableChecks) globalFault(rel *catalog.Relation, x *catalog.Index) string
 	return ""
 }
 
-// run repairs the index, given a check of its table, until it lacks only the entries of rows with duplicate
-// keys. The index is marked as damaged from its first fault until a run leaves none.
+// run repairs the index, given the results of a check of its table. Afterwards the index lacks only the entries
+// of rows with duplicate keys, which m.duplicates counts. It marks a faulty index as damaged in the catalog
+// before the repair, and clears the mark only if no duplicates remain.
 func (m *indexMender) run(ctx context.Context, checks TableChecks) error {
 	faulty := checks.globalFault(m.rel, m.index) != ""
 	if faulty && !m.index.GlobalDamaged {

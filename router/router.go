@@ -75,10 +75,10 @@ type Options struct {
 	// Reads provides connections to any node of the only shard, for statements that read, and so makes the
 	// router a proxy. If it is nil, reads go through Shards.
 	Reads *remote.Shards
-	// Led reports to a proxy whether the primary is reachable; nil means that it is.
+	// Led reports to a proxy whether the primary is reachable. If Led is nil, the primary counts as reachable.
 	Led func() bool
-	// CutQuiet closes those connections of Shards to a node that await a reply and have received nothing
-	// since a time. If it is nil, a balanced read waits for a standby that hangs.
+	// CutQuiet closes the connections of Shards to the node at addr that await a reply and have received
+	// nothing since the given time. If it is nil, a balanced read waits for a standby that hangs.
 	CutQuiet func(addr string, since time.Time)
 	// Incarnation identifies this start of this router, and is unique in the cluster.
 	Incarnation uint32
@@ -91,8 +91,9 @@ type Options struct {
 	// context and fails with 40001. nil means that there is no other router.
 	Exclusive func(ctx context.Context, name string, work func(context.Context) error) error
 
-	// KeepsCopies fails while rows that move from any of the shards from to any of to would have fewer copies
-	// afterwards. Work that moves rows by itself waits for it. nil permits every move.
+	// KeepsCopies returns an error while moving rows from a shard in from to a shard in to would leave them on
+	// fewer nodes, as when a destination has lost its standby. Background work does not move rows until it
+	// succeeds. nil permits every move.
 	KeepsCopies func(ctx context.Context, from, to []cluster.ShardID) error
 
 	// Protocol returns the cluster's protocol version as last read, without waiting; nil: the newest.
@@ -128,7 +129,7 @@ type Options struct {
 	// StrictZones refuses a row that would be stored outside its zone. Otherwise the client gets a warning.
 	StrictZones bool
 
-	// Metrics counts searches and two-phase commits. It may be nil.
+	// Metrics counts searches and distributed commits, both two-phase and parallel. It may be nil.
 	Metrics *sqlmetrics.Router
 
 	Logger *slog.Logger
@@ -208,7 +209,7 @@ func (r *Router) Close() {
 // observe raises the router's greatest known timestamp to one that a shard has reported.
 func (r *Router) observe(ts hlc.Timestamp) { raise(&r.heard, ts) }
 
-// raise atomically sets to to the maximum of its value and ts.
+// raise atomically stores ts in the variable to, if ts is greater than its value.
 func raise(to *atomic.Uint64, ts hlc.Timestamp) {
 	for {
 		old := to.Load()

@@ -29,7 +29,7 @@ type Stats struct {
 	StaleMaps    int64 // replies that the router's map was outdated
 	StaleSchemas int64 // replies that the router's catalog was outdated
 	Gathers      int64 // snapshots gathered from all primaries
-	Distributed  int64 // transactions committed over several shards
+	Distributed  int64 // commits begun over several shards, including those that aborted
 	Reloads      int64 // of the catalog
 }
 

@@ -24,15 +24,15 @@ func (r *Router) ahead() hlc.Timestamp {
 	return 0
 }
 
-// covered says where a gathered snapshot is known to include all acknowledged commits. Its keys are the
-// shards that replied. Each value lists the silent shards that coordinate transactions prepared on that
-// shard, which may have been acknowledged above the snapshot. Nothing is known of a shard without a key. A
-// nil map covers all shards that the snapshot is meant for.
+// covered says where a gathered snapshot is known to include all acknowledged commits. Its keys are the shards
+// that replied. A shard's value lists the silent shards, those that did not reply, that coordinate transactions
+// prepared on it. Those transactions may have been acknowledged above the snapshot. Nothing is known of a shard
+// that is not a key. A nil map covers all shards that the snapshot is meant for.
 type covered map[cluster.ShardID][]cluster.ShardID
 
-// modeFor returns the snapshot mode for a shard, and the silent coordinator shards whose decisions the
-// snapshot may lack there. The mode is complete if the snapshot covers the shard, and otherwise Fresh, in
-// which a newer version restarts the statement.
+// modeFor returns the snapshot mode for a shard, and the silent coordinator shards whose decisions the snapshot
+// may lack there. The mode is the argument complete if the snapshot covers the shard, and otherwise
+// shardproto.Fresh, in which a newer version restarts the statement.
 func (c covered) modeFor(id cluster.ShardID, complete shardproto.SnapshotMode) (shardproto.SnapshotMode, []cluster.ShardID) {
 	silent, told := c[id]
 	if c == nil || told || seeded("T7 a snapshot without a shard refuses what is newer there") {
@@ -59,7 +59,7 @@ type gather struct {
 
 // snapshot returns a timestamp at or above every commit acknowledged before the call, and the shards that it
 // covers. It asks all primaries, not only those that the statement needs: a commit acknowledged elsewhere may
-// have left intents on those whose decision is not known there yet.
+// have left intents on the needed shards, which may not know its decision yet.
 func (r *Router) snapshot(ctx context.Context) (hlc.Timestamp, covered, error) {
 	g := &r.gathers
 	g.mu.Lock()

@@ -30,16 +30,17 @@ type readHistory struct {
 	passed bool
 }
 
-// requireNewerRound rules out the rounds begun so far, if a statement has run on the primaries since the last
-// call. That statement must have taken its snapshot by now.
+// requireNewerRound keeps the session's later balanced reads from using the rounds begun so far, if a statement
+// has run on the primaries since the last call. The caller must ensure that this statement has already taken
+// its snapshot.
 func (h *readHistory) requireNewerRound(b *balancer) {
 	if h.pending {
 		h.after, h.pending = b.begun.Load(), false
 	}
 }
 
-// mayBalance reports whether standbys may answer the statement. What a transaction reads must be current
-// if it may go on to write.
+// mayBalance reports whether standbys may answer the statement. It is false in a transaction that may go on to
+// write, whose reads must be current. It also updates Tx.mayWrite and Tx.nestsReads.
 func (s *statement) mayBalance() bool {
 	t, q := s.t, s.q
 	if !s.env.InRoutine {
@@ -158,7 +159,7 @@ var ownNetworks = sync.OnceValue(func() (own []netip.Prefix) {
 	return own
 })
 
-// noteError handles an error from a standby. If the primary might not fail the same way, it takes the standby
+// noteError handles an error from a standby. If the error may be specific to that standby, it takes the standby
 // out of rotation and marks the attempt for a retry.
 func (r *balancedRead) noteError(n *balance.Node, err error) {
 	if code := types.CodeOf(err); isTransient(err) || code == "40001" || code == "72000" || code == "XX001" {

@@ -129,8 +129,8 @@ func (b *balancer) gather(ctx context.Context) *balance.Round {
 	return round
 }
 
-// probe asks a standby whether it can serve a round's snapshot, and records the result. After a timeout it
-// closes the connections of reads that wait for that standby, so that they run again elsewhere.
+// probe asks a standby whether it can serve a round's snapshot, and records the result. If the probe times out,
+// it closes the connections of reads that wait for that standby, so that they run again elsewhere.
 func (b *balancer) probe(p balance.Probe, ownership uint64) {
 	ctx, cancel := context.WithTimeout(b.ctx, probeMax)
 	defer cancel()

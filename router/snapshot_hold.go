@@ -13,8 +13,8 @@ import (
 )
 
 // snapshots registers the fixed snapshots of open transactions, so that shards keep the row versions that the
-// oldest needs. The router reports that one every few seconds, once it is old enough to matter. Shards drop
-// the hold when the router falls silent (T21).
+// oldest needs. The router reports the oldest to the shards every holdEvery, once it is older than holdAfter.
+// Shards drop the hold when the router falls silent (T21).
 type snapshots struct {
 	mu   syncutil.Mutex
 	open map[*Tx]hlc.Timestamp

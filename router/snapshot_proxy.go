@@ -13,9 +13,9 @@ import (
 )
 
 // A proxy is a router over one shard that lets any of the shard's nodes answer reads, in rotation. The chosen
-// node waits until it has applied every commit that the proxy has acknowledged, and everything that the
-// session has seen, so no session goes back in time. While the primary is unreachable the node waits only for
-// the latter, because possibly no standby knows the last commit.
+// node waits until it has applied every commit that the proxy has acknowledged, and everything that the session
+// has seen, so no session goes back in time. While the primary is unreachable the node waits only for what the
+// session has seen, because the last commit may have reached no standby.
 
 // readsAnywhere reports whether a proxy may send the statement to any node of its shard. An attempt with a
 // pinned snapshot, as after meeting a newer version, runs on the primary. So does every statement once the
@@ -30,10 +30,10 @@ func (s *statement) readsAnywhere() bool {
 // Repeats reports whether the transaction is REPEATABLE READ, so that all its statements read one snapshot.
 func (t *Tx) Repeats() bool { return t.o.Isolation == session.RepeatableRead }
 
-// chooseNode picks the node that answers a proxy's statement. reads says that the plan reads a shard, and
-// several that it does so more than once. Several reads, or those of a REPEATABLE READ transaction, share one
-// timestamp from that node. A statement without tables only pings a node, so that a proxy does not answer for
-// a shard that is down.
+// chooseNode picks the node that answers a proxy's statement. reads says that the plan reads the shard, and
+// several says that it does so more than once. Multiple reads, and all reads of a REPEATABLE READ transaction,
+// share one timestamp from that node. A statement without tables only pings a node, so that a proxy does not
+// answer for a shard that is down.
 func (s *statement) chooseNode(ctx context.Context, reads, several bool) error {
 	if s.t.Repeats() {
 		reads, several = true, true // the first statement takes the snapshot, whatever it reads

@@ -25,8 +25,9 @@ const (
 	// lockOptimistic sends all its steps to all shards at once. Shards wait only briefly for a lock, and
 	// then refuse with 55P03.
 	lockOptimistic
-	// lockBrief waits as briefly as lockOptimistic, for an operation that is optimistic on its own terms: a
-	// cascade, DDL, or the insert of one row with its global index entries. Other steps may not rely on it.
+	// lockBrief makes shards wait as briefly as lockOptimistic does, but only for one operation that decides by
+	// itself to be optimistic: a cascade, DDL, or the insert of one row with its global index entries. It does
+	// not permit the attempt's other steps to ignore the lock order.
 	lockBrief
 	// lockOrdered takes its locks in the order that prevents deadlocks, and waits for each.
 	lockOrdered
@@ -80,7 +81,8 @@ func (a attemptState) mayBeOptimistic() bool {
 // ordered reports whether the attempt must follow the lock order, even in an autocommit statement.
 func (a attemptState) ordered() bool { return a.locking == lockOrdered }
 
-// tryOptimistic makes the rest of the attempt optimistic if mayBeOptimistic holds, and reports whether it does.
+// tryOptimistic makes the rest of the attempt optimistic if mayBeOptimistic holds, and reports whether the
+// attempt is lockOptimistic afterwards.
 func (a *attemptState) tryOptimistic() bool {
 	if a.locking == lockUndoable {
 		a.locking = lockOptimistic

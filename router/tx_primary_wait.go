@@ -19,9 +19,9 @@ func newPrimaryWait(hold time.Duration) primaryWait {
 	return primaryWait{hold: hold, limit: time.Now().Add(hold)}
 }
 
-// expired reports whether the statement must stop retrying after this error. The limit restarts when it first
-// loses a primary, so its earlier running time does not count. Other errors may come at the end of a wait,
-// which does count.
+// expired reports whether the statement must stop retrying after the transient error refusal. If its first such
+// error is the loss of a primary (see lostPrimary), the time limit restarts, so that the statement's earlier
+// running time does not count. Other errors may end a wait for a primary, which does count.
 func (w *primaryWait) expired(refusal error) bool {
 	first := !w.refused
 	switch w.refused = true; {

@@ -15,9 +15,9 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// refusal is a plan that a shard refused because it had a newer catalog. That catalog has all DDL
-// from before the statement began. Once the statement is planned with it, further DDL is concurrent,
-// and matters only if it changes what a fragment uses (T22).
+// refusal is a plan that a shard refused because it had a newer catalog. That catalog has all DDL from before
+// the statement began. Once the statement is planned again with it, any further DDL is concurrent with the
+// statement, and matters only if it changes what a fragment uses (T22).
 type refusal struct {
 	plan    *plan.Query
 	version uint64 // of the shard's catalog
@@ -52,8 +52,10 @@ func (rs *refusals) take(q *plan.Query) bool {
 // usesMax is the most relations for which a statement sends its dependencies to the shards.
 var usesMax = threshold.Of("router.usesMax", 256, 1, 4)
 
-// dependencies returns the relations and names by which shards can tell that newer DDL does not concern a
-// statement. It returns nil for one that reads the catalog, and for one request that a refusal leaves without effect.
+// dependencies returns the OIDs of the relations and other catalog objects that a statement uses, by which
+// shards can tell that newer DDL does not concern it. It returns nil, so that any newer catalog makes a shard
+// refuse the statement, if the statement reads a virtual relation, uses more than usesMax relations, or is a
+// single request that a refusal leaves without effect, or if the protocol version is too old.
 func (o *Options) dependencies(q *plan.Query) (used []types.OID) {
 	if q.Brief() && !q.Volatile && !q.Nests && !q.Watched || len(q.Relations) > usesMax || !o.reached(protocol.UsedRelations) {
 		return nil
@@ -84,15 +86,17 @@ func (o *Options) dependencies(q *plan.Query) (used []types.OID) {
 }
 
 // mayLagSnapshot reports whether a refused plan's catalog may be older than the transaction's snapshot. That
-// happens when a first statement that asks no shard fixes the router's catalog unchecked.
+// happens when the transaction's first statement asks no shard: the router's cached catalog then becomes the
+// snapshot's catalog, although no shard has checked its version.
 func (t *Tx) mayLagSnapshot(refusal error) bool {
 	return t.snapshotCatalog == nil || uint64(shardproto.TimestampOf(refusal)) > t.snapshotCatalog.Version()
 }
 
-// checkPruning guards a statement that asked no shard, so that none has checked its catalog version. If it
-// reads a partitioned table and a newer catalog exists, it asks for a new plan: another router may have added
-// a partition. It does the same for a query of pg_catalog once a shard has reported a newer catalog, so that
-// a client never sees rows without their definitions.
+// checkPruning checks the catalog version of a statement that has asked no shard, since no shard has checked
+// it. If the statement reads a partitioned table and a newer catalog exists, it closes res and returns the
+// error that asks the session for a new plan: another router may have added a partition. It does the same for a
+// query of pg_catalog once a shard has reported a newer catalog, so that a client never sees rows without their
+// definitions.
 func (s *statement) checkPruning(ctx context.Context, res *exec.Result) error {
 	s.mu.Lock()
 	asked := s.mu.asked

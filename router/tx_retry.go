@@ -275,8 +275,9 @@ func (t *Tx) releaseAll(ctx context.Context) {
 }
 
 // dropSnapshot discards the transaction's fixed snapshot unless a statement has succeeded at it, and reports
-// whether the next attempt takes a new one. What the last attempt met may have been acknowledged before the
-// transaction began, on a shard that the snapshot does not cover.
+// whether the next attempt takes a new one. A retry needs a new snapshot because the newer row or catalog
+// version that the last attempt met may have been acknowledged before the transaction began, on a shard that
+// the snapshot does not cover.
 func (t *Tx) dropSnapshot() bool {
 	if t.fixed != 0 && !t.shown {
 		t.r.snapshots.remove(t)
@@ -291,7 +292,8 @@ func (t *Tx) replan(ctx context.Context, cause error) error {
 	if t.draft != nil && !t.concurrent {
 		return clientError(cause)
 	}
-	// One shard may be ahead of another for a moment. What was loaded before the pause could be old after it.
+	// One shard may be ahead of another for a moment. Pause before the reload, because a catalog that was
+	// loaded before the pause could be outdated after it.
 	t.replans++
 	if err := sleep(ctx, min(time.Millisecond<<t.replans, 250*time.Millisecond)); err != nil {
 		return err
@@ -302,8 +304,9 @@ func (t *Tx) replan(ctx context.Context, cause error) error {
 	return cmp.Or(t.Rebase(), session.Replan(cause))
 }
 
-// replanAtSnapshot is Tx.replan with the catalog as of the transaction's snapshot. The router may never have
-// had that one: it lagged then, or the first shard that it asked had yet to apply some DDL.
+// replanAtSnapshot is Tx.replan with the catalog as of the transaction's snapshot. It loads that catalog from a
+// shard if necessary. The router may never have cached it, because its cache lagged at the time, or the first
+// shard that it asked had yet to apply some DDL.
 func (t *Tx) replanAtSnapshot(ctx context.Context, cause error) error {
 	t.r.stats.staleSchemas.Add(1)
 	again := t.replan(ctx, cause)

@@ -17,8 +17,9 @@ import (
 // serialTx is the router's part of a SERIALIZABLE transaction that may write (T27). Its reads go
 // over the transaction's own links, and each of those shards validates them at the commit.
 type serialTx struct {
-	// mover marks a background move of rows. It reads under locks, so shards record nothing, but its
-	// writes must respect the guards of others, or a row would escape them.
+	// mover marks a background move of rows. The move reads under locks, so shards do not record its reads. But
+	// they must check its writes against the reads of other committing serializable transactions, or a moved
+	// row would escape that validation.
 	mover bool
 	wrote bool // a link has been used for a write or a lock; the statement's mu guards it
 	// parents are the partitioned tables that were read. Fragments name only partitions.
@@ -57,8 +58,8 @@ func (t *Tx) beginSerial(ctx context.Context, q *plan.Query) error {
 func (s *statement) checksKeys() bool { return s.env != nil && s.env.Follows != exec.FollowsNone }
 
 // recordsReads reports whether the statement must read over the transaction's own links, so that shards can
-// validate its reads at a serializable commit. A failed check of keys matters only if a savepoint lets the
-// transaction go on.
+// validate its reads at a serializable commit. The reads of a key check (see checksKeys) matter only if the
+// check fails and the transaction goes on, so they are recorded only while a savepoint is open.
 func (s *statement) recordsReads() bool {
 	return s.t.serial != nil && !s.t.serial.mover && (!s.checksKeys() || len(s.t.savepoints) > 0)
 }

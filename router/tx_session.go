@@ -73,7 +73,7 @@ func (r *Router) Forget(_ context.Context, info *session.Info, what session.Forg
 }
 
 // reusableContext is a cancellable context that a session's short statements share one after another, so that
-// the weight and the cancellation watch are set up only once.
+// its memory accounting (see weighed) and its watch for cancellation are set up only once.
 type reusableContext struct {
 	of, ctx context.Context
 	cancel  context.CancelCauseFunc
@@ -94,8 +94,8 @@ func (s *sessionState) takeContext(ctx context.Context) *reusableContext {
 	return l
 }
 
-// keepContext stores a context for the session's next statement. It ends one with a deadline instead, which
-// belonged to a single statement.
+// keepContext stores a context from takeContext for the session's next statement. If the context's parent has a
+// deadline, it cancels the context instead, because that deadline belonged to a single statement.
 func (s *sessionState) keepContext(l *reusableContext) {
 	if _, limited := l.of.Deadline(); !limited {
 		l = s.reusable.Swap(l)

@@ -21,10 +21,10 @@ import (
 // statement is one attempt to run a statement. It is the exec.Source through which the plan reaches the
 // shards.
 //
-// Its snapshot is one of four kinds. If at is 0, each shard reads its own newest state, which is correct when
-// one shard has everything or nothing is read. Otherwise all shards read at at, which is one of these: the
-// greatest observed timestamp, where a shard that meets a newer version asks for a restart; one gathered from
-// all primaries (pinned), where nothing newer can matter; or the transaction's fixed one (REPEATABLE READ).
+// The field at is its snapshot. If that is 0, each shard reads its own newest state, which is correct when at most one
+// shard is read. Otherwise all shards read at the same timestamp: the greatest that the router has observed, where a
+// shard that meets a newer version asks for a restart; one gathered from all primaries (pinned), where nothing newer
+// can matter; or the transaction's fixed one (REPEATABLE READ).
 type statement struct {
 	t   *Tx
 	r   *Router
@@ -283,10 +283,9 @@ func (s *statement) chooseFixed(ctx context.Context, gather *plan.Gather, severa
 	return nil
 }
 
-// chooseSingle takes a REPEATABLE READ snapshot from the one shard that the first statement needs, and
-// confines the transaction to it. It does nothing if the statement needs several, or if that shard has
-// prepared transactions that other shards decide: these may already be acknowledged, above what is visible
-// there.
+// chooseSingle takes a REPEATABLE READ snapshot from the only shard that the first statement needs, and confines the
+// transaction to that shard. It does nothing if the statement needs several shards, or if the shard has prepared
+// transactions that other shards decide, which may have been acknowledged above what is visible there.
 func (s *statement) chooseSingle(ctx context.Context, g *plan.Gather) error {
 	targets, err := s.targets(ctx, s.env, g)
 	if err != nil || len(targets) != 1 {
@@ -427,8 +426,7 @@ const (
 	writesByItself      // writesAll, and it carries its own commit
 )
 
-// writing returns the part of a pipeline that writes. only says that it is the statement's only write
-// request.
+// writing classifies a pipeline that writes. only says that it is the statement's only write request.
 func (s *statement) writing(only bool) part {
 	switch {
 	case chooseCommit(s.commitFacts(1, only)) == commitOnePhasePipelined:
@@ -491,8 +489,7 @@ func (s *statement) link(ctx context.Context, id cluster.ShardID, p part) (*link
 	return l, nil
 }
 
-// linksPerShard bounds the connections of one transaction, on average over the shards, since pools grow on
-// demand.
+// linksPerShard bounds a transaction's connections, averaged over the shards, since pools grow on demand.
 const linksPerShard = 256
 
 // connect gets another connection to a shard, from the node that the statement reads on, and counts it
@@ -527,9 +524,8 @@ func (s *statement) connect(ctx context.Context, id cluster.ShardID) (l *link, e
 // later snapshot.
 func (s *statement) mayRestart() bool { return s.at != 0 && s.mode != shardproto.Fixed }
 
-// reuse prepares to undo the statement on a link that the transaction already has. It schedules a savepoint
-// if the statement may succeed there and fail elsewhere. A shard that asks for a retry has undone its own
-// part.
+// reuse prepares to undo the statement on a link that the transaction already has. It schedules a savepoint if the
+// statement may succeed there and fail elsewhere. A shard that asks for a retry has already undone its own part.
 func (s *statement) reuse(l *link, p part) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

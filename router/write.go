@@ -31,7 +31,7 @@ type writeBatch struct {
 	recall   float64 // the shards' target for nearest-neighbour searches; 0 for helios.recall_target
 	refusals int     // Context.Refusals of such a search
 
-	step      step // of what is added next
+	step      step // the step to which the next requests belong
 	committed bool // it carried a parallel commit, which has succeeded
 
 	answered func(*link) // if not nil, it is called after each shard's last answer
@@ -164,8 +164,8 @@ func (w *writeBatch) deliver(ids []cluster.ShardID, links []*link, answers [][]a
 	return nil
 }
 
-// singleRequest reports whether no shard has more than one request. Only then has a shard that refuses done
-// nothing: of several requests it keeps the earlier ones.
+// singleRequest reports whether no shard has more than one request. Only then does a refusal mean that the
+// shard has done nothing: a shard that refuses one of several requests keeps the effects of the earlier ones.
 func (w *writeBatch) singleRequest() bool {
 	for _, x := range w.shards {
 		if len(x.requests) > 1 {
@@ -422,11 +422,12 @@ func (s *statement) insertInOrder(ctx context.Context, rel *catalog.Relation, ke
 }
 
 // oneWriter reports whether n is the root of the plan, and so the statement's only node that writes. It is
-// true for internal statements.
+// always true for the router's internal statements, which have no plan.
 func (s *statement) oneWriter(n plan.Node) bool { return s.q == nil || s.q.Root == n }
 
-// oneBatch reports whether an INSERT hands all its rows to one call and computes nothing
-// afterwards that could fail. only says that its source has ended with this batch.
+// oneBatch reports whether an INSERT is the root of its plan, passes all its rows to a single call of
+// statement.Insert, and computes nothing afterwards that could fail. only says that the executor has found the
+// current batch to be the only one.
 func oneBatch(n *plan.Insert, root plan.Node, only bool) bool {
 	if root != plan.Node(n) || n.Triggers != nil && n.Triggers.Nests {
 		return false
@@ -476,8 +477,8 @@ func (r *Router) fillRowIDs(rel *catalog.Relation, rows []types.Row) []types.Row
 	return out
 }
 
-// rowIDs generates hidden row IDs from the seconds since 2020, a counter and the router's incarnation, so
-// that no two routers generate the same.
+// rowIDs generates hidden row IDs from the seconds since 2020, a counter and the low 10 bits of the router's
+// incarnation. Routers whose incarnations differ in those bits never generate the same ID.
 type rowIDs struct {
 	mu   syncutil.Mutex
 	last int64

@@ -22,8 +22,9 @@ const copyHead = "PGCOPY\n\xff\r\n\x00\x00\x00\x00\x00\x00\x00\x00\x00"
 
 var (
 	copyMin = threshold.Of("router.copyMin", 32, 2, 8) // rows; fewer go by INSERT
-	// loadRowsMin is the size from which a load is acknowledged only when all participants have stored
-	// its rows. Whatever uses the table next would otherwise wait for that.
+	// loadRowsMin is the number of rows from which a bulk load's commit is acknowledged only once all
+	// participants have stored the rows. The next statement that uses the table would otherwise have to wait
+	// for them.
 	loadRowsMin = threshold.Of("router.loadRowsMin", 4096, 8, 128)
 	// These bound one COPY request, so that the shard executes it as one statement.
 	copyRows  = threshold.Of("router.copyRows", 1000, 8, 128)
@@ -39,8 +40,9 @@ func (s *statement) InsertRows() int { return loadRows(s.m) }
 // each shard, since their shares vary.
 func loadRows(m *cluster.Map) int { return copyRows * 9 / 10 * len(m.Shards) }
 
-// copyStatements returns binary COPY statements that insert rows, or nil if they are too few. Rows that are
-// only being moved always use COPY if the table has domains or NOT VALID checks, which COPY can skip.
+// copyStatements returns binary COPY statements that insert rows, or nil if they are too few. moved says that
+// the rows are only being relocated. Such rows always use COPY if the table has domains or NOT VALID checks,
+// because a COPY can tell the shard to skip those checks.
 func (t tableSQL) copyStatements(rows []types.Row, moved bool) (out []remote.Statement) {
 	moved = moved && (slices.ContainsFunc(t.rel.Columns, func(c catalog.Column) bool { return c.Domain != 0 && !c.Dropped }) ||
 		slices.ContainsFunc(t.rel.Constraints, func(c catalog.Constraint) bool { return c.Kind == 'c' && !c.Valid }))

@@ -23,8 +23,8 @@ import (
 // level's global index entries. Levels cannot share a round trip: children may be read only once their
 // parents are locked.
 //
-// It handles success only. If a check fails, a lock is busy or a level is large, it undoes all levels, and
-// the session runs a statement for each step. That produces the same error as PostgreSQL.
+// A cascade never reports a violation itself. If a check fails, a lock is busy or a level is large, it undoes
+// all levels, and the session runs a statement for each step. That produces the same error as PostgreSQL.
 type cascade struct {
 	s   *statement
 	cat *catalog.Catalog
@@ -137,8 +137,9 @@ func stepAfter(k *plan.ForeignKey, deleted bool) (stepKind, bool) {
 	return detachChildren, action == "set null" && len(k.SetColumns) == 0
 }
 
-// supports reports whether the shards can run a step, and all that may follow it, while the router only
-// removes global index entries. seen holds the tables whose deletions it has already examined.
+// supports reports whether a cascade can handle a step and all steps that may follow from it. The shards must
+// be able to run them as plain SQL, leaving the router only the removal of global index entries. seen holds the
+// tables whose deletions it has already examined.
 func (c *cascade) supports(step keyStep, seen map[types.OID]bool) bool {
 	child := step.Child
 	if step.Kind != 'f' || step.Deferrable || !c.usable(child) || !c.usable(step.Parent) {

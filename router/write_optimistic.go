@@ -23,8 +23,8 @@ import (
 //   - Each step fails on its shard if anything is wrong, so the router needs no reply before it commits.
 //   - Of several errors, that of the earliest step counts, as if the later steps had never been sent.
 
-// canUndo reports whether all work of the statement, which has not begun, could be rolled back without that
-// of another statement. An optimistic attempt requires this.
+// canUndo reports whether the statement, which has not begun yet, could be rolled back as a whole without
+// undoing the work of another statement. An optimistic attempt requires this.
 func (s *statement) canUndo() bool {
 	t := s.t
 	if s.env.Nested != nil || s.explain != "" || t.o.Info == nil || t.serial != nil || t.draft != nil {
@@ -42,8 +42,8 @@ func (s *statement) canUndo() bool {
 // the client gets.
 type step struct {
 	rank int
-	// missing is the error to report for a division by zero, by which a foreign key check fails: see
-	// lockParent. It is nil for other steps.
+	// missing is set for a foreign key check, and is nil for other steps. The check signals a missing parent
+	// row by a division by zero (see lockParent), and the client gets this error instead.
 	missing *exec.MissingParent
 }
 
@@ -149,10 +149,10 @@ func lockParent(key *exec.MissingParent) remote.Statement {
 	return st
 }
 
-// planSingleRoundTrip lets the batch send its changes together with the index entries and moves that depend
-// on them, and perhaps with the commit, if n is the statement's only writing node. Each change will find its
-// row: a shard restarts the statement if another transaction has changed it. only says that n has no other
-// batch.
+// planSingleRoundTrip lets the batch send its changes together with the index entries and moves that depend on
+// them, and perhaps with the commit, if n is the statement's only writing node. Each change will find its row:
+// a shard restarts the statement if another transaction has changed it. only says that n produces no other
+// batch. If the batch qualifies, this sets c.sure, and perhaps c.whole.
 func (c *changeBatch) planSingleRoundTrip(n plan.Node, returning []plan.Expr, only bool) {
 	s := c.s
 	if !s.attempt.mayBeOptimistic() || s.q.Root != n || s.q.Watched && !s.q.Spread() || !c.placer.Spread() || c.placer.Borders() != nil {

@@ -127,8 +127,8 @@ func (c *changeBatch) locate() error {
 	return nil
 }
 
-// whereIs returns a row's place: the unit slot in which it was read or, if slot is negative, the one that its
-// values map to.
+// whereIs returns the unit and the shards of a stored row. slot is the slot or cell in which the row was read.
+// If slot is negative, or the table is a reference table, it computes the place from the row's values.
 func (s *statement) whereIs(p *placement.Placer, rel *catalog.Relation, row types.Row, slot int32) (placed, error) {
 	if !p.Spread() || slot < 0 {
 		at, err := s.place(rel, []types.Row{row})
@@ -257,8 +257,9 @@ func (s *statement) Lock(ctx context.Context, _ *exec.Env, n *plan.Lock, rows []
 	return s.lockOnShards(ctx, n, rows)
 }
 
-// lockOnShards sends the lock requests of statement.Lock. Requests that may wait for each other visit the
-// shards in one order. Otherwise two statements could each come first on some shard, and deadlock.
+// lockOnShards sends the lock requests of statement.Lock, and returns the rows for which it got all locks.
+// Requests that may wait for each other visit the shards in ascending order, unless the attempt is optimistic.
+// Otherwise two statements could each come first on some shard, and deadlock.
 func (s *statement) lockOnShards(ctx context.Context, n *plan.Lock, rows []types.Row) ([]types.Row, error) {
 	missing := make([]int, len(rows)) // targets of each row that are not locked
 	w := s.newBatch()

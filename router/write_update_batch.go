@@ -49,16 +49,17 @@ func (c *changeBatch) addOld(w *writeBatch) {
 }
 
 // spansCells reports whether one statement can apply these changes although their rows are in several cells.
-// They are then reordered by cell, so no unique index may depend on the order of updates.
+// That reorders them by cell, so it is false if they include an in-place update and the table has a unique or
+// exclusion index, for which the order of updates matters.
 func (c *changeBatch) spansCells(changes []int) bool {
 	unique := func(x *catalog.Index) bool { return x.Unique || x.Excludes != nil }
 	return len(changes) >= setMin && keyInOneCell(c.t.rel) &&
 		!(slices.ContainsFunc(c.t.rel.Indexes, unique) && slices.ContainsFunc(changes, c.inPlace))
 }
 
-// keyInOneCell reports whether a table is placed by vector, and no two of its cells ever have one primary
-// key. A shard seeks each key of a join from the cell of the last one on, so keys in the order of their cells
-// cost it about one lookup each.
+// keyInOneCell reports whether a table is placed by vector, and a primary key value never occurs in two of its
+// cells. In a join, a shard searches for each key starting at the cell of the previous key, so keys in the
+// order of their cells cost it about one lookup each.
 func keyInOneCell(rel *catalog.Relation) bool {
 	return rel.Placement.Strategy == catalog.Vector && !rel.PrimaryKey.Deferrable
 }

@@ -68,9 +68,9 @@ func errConflictNewer() error {
 	return types.Errorf(shardproto.Restart, "the conflicting rows of ON CONFLICT are newer than the snapshot")
 }
 
-// insertOrLock runs insertNew under a rowLocker, so that locks are taken in the order of the rows, and
-// returns the positions that conflict. DO UPDATE may safely wait for any of those afterwards: they are locked
-// already, or the attempt is optimistic, or there is only one.
+// insertOrLock runs insertNew under a rowLocker, so that locks are taken in the order of the rows, and returns
+// the positions that conflict. DO UPDATE can then lock the conflicting rows without risking a deadlock: they
+// are locked already, or the attempt is optimistic, or there is only one.
 func (s *statement) insertOrLock(ctx context.Context, n *plan.Insert, t tableSQL, at []placed, todo []int, out []types.Row) (left []int, err error) {
 	err = rowLocker{s, func(from, to int) error {
 		some := todo[from:to]
@@ -311,8 +311,9 @@ func arbiterOf(o *plan.OnConflict) (*catalog.Index, error) {
 	return o.Arbiters[0], nil
 }
 
-// An upsert reads and changes existing rows in batches. These set the first and the greatest number of rows,
-// and the target size.
+// An upsert reads and changes existing rows in batches. existingFirst is the row count of the first batch,
+// unless statistics permit more. existingMost is the greatest row count of a batch, and existingBytes is its
+// target size.
 var (
 	existingFirst = threshold.Of("router.existingFirst", 4, 1, 2)
 	existingMost  = threshold.Of("router.existingMost", 1024, 4, 64)
@@ -320,7 +321,7 @@ var (
 )
 
 // firstBatchRows returns how many existing rows an upsert reads in its first round trip: as many as fill half
-// of existingBytes, by the table's statistics. These may be nil.
+// of existingBytes according to stats, but between existingFirst and existingMost. stats may be nil.
 func firstBatchRows(stats *catalog.Statistics) int {
 	if stats == nil || stats.Rows < 1 || stats.Bytes < 1 {
 		return existingFirst
@@ -425,8 +426,9 @@ func countRows(rows []types.Row) (n int64) {
 	return n
 }
 
-// lockExisting locks the rows that conflict with those at positions inserts, and returns one Change for each.
-// Old is nil if the row is gone. Otherwise it is the row or, without read, empty.
+// lockExisting locks the existing rows that conflict with the proposed rows at the positions inserts, and
+// returns one Change for each position. Change.Old is nil if the existing row is gone. Otherwise it holds that
+// row if read is set, and is empty but not nil if not.
 func (s *statement) lockExisting(ctx context.Context, n *plan.Insert, t tableSQL, at []placed, inserts []int, read bool) ([]exec.Change, error) {
 	arbiter, err := arbiterOf(n.OnConflict)
 	if err != nil {
@@ -517,7 +519,8 @@ func wholeRow(rel *catalog.Relation) (selects string, cols []plan.Col) {
 	return selects + "t.helios_slot", append(cols, plan.Col{Name: "helios_slot", Type: types.T(types.Int4OID)})
 }
 
-// selectBy returns a query for selects of the stored row that has the same key as row in a unique index.
+// selectBy returns a query that finds the stored row with the same key as row in the unique index x. selects is
+// the query's select list.
 func (s *statement) selectBy(ctx context.Context, t tableSQL, x *catalog.Index, row types.Row, selects string) (remote.Statement, error) {
 	var conds []string
 	st := remote.Statement{Result: remote.Binary}

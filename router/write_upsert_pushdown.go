@@ -50,7 +50,8 @@ func newShardUpsert(ctx context.Context, s *statement, env *exec.Env, n *plan.In
 			return nil, err
 		}
 	}
-	// The clause may fail only on a conflict, and a function's failed statement cannot be taken back here.
+	// The clause's arguments are evaluated in advance, but may raise an error only if a row conflicts. If a
+	// function's statement failed here, the router could not undo that failure.
 	if len(u.Args) > 0 && s.q.Nests {
 		return nil, nil
 	}
