@@ -16,8 +16,9 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// NewHistory returns the change stream and pins of a shard that is the whole cluster: a standalone server, or
-// the primary of a one-shard cluster. mayWrite refuses pins while the cluster's protocol version lacks them.
+// NewHistory returns the change stream and pins of a shard that is the whole cluster: a standalone server, or the
+// primary of a one-shard cluster. mayWrite is called before each change of a pin, and must return an error while
+// the cluster's protocol version does not support pins.
 func NewHistory(e *Engine, mayWrite func(context.Context) error) history.Source {
 	return localHistory{e, mayWrite}
 }
@@ -96,8 +97,8 @@ func (h localHistory) UpdatePin(ctx context.Context, name string, exclusive bool
 	return err
 }
 
-// editPin locks a pin, and with exclusive also the catalog, calls edit on the pin's current value, and
-// returns the batch that stores the result.
+// editPin locks the named pin for the lock owner id, and with exclusive also the catalog. It calls edit on the
+// pin's current value, and returns a batch that stores the result, or deletes the pin if the result is nil.
 func (h localHistory) editPin(ctx context.Context, id txn.ID, name string, exclusive bool, edit history.Edit) (*storage.Batch, error) {
 	keys := [][]byte{pinKey(name)}
 	if exclusive {

@@ -30,8 +30,8 @@ func (t *Tx) Notify(_ context.Context, batch []byte) error {
 	return t.tx.Put(notify.Key, batch)
 }
 
-// wakeListeners wakes the readers of notifications if the transaction sent any. It is called once its record is
-// applied.
+// wakeListeners wakes the readers of notifications if the transaction sent any. Its callers wait until the
+// transaction's commit record is applied, or never will be.
 func (t *Tx) wakeListeners() {
 	if t.notifies {
 		t.e.notified.Broadcast()
@@ -107,8 +107,8 @@ func (l notificationLog) state(ctx context.Context, after hlc.Timestamp) (shardp
 	return shardproto.NoNotifications, nil
 }
 
-// await is a long poll of state: if there is nothing to report, it waits up to notificationPoll for the
-// shard's next signal.
+// await returns what the method state reports, as a long poll: if that is NoNotifications, it waits up to
+// notificationPoll for the shard to signal a change, and then asks again.
 func (l notificationLog) await(ctx context.Context, after hlc.Timestamp) (shardproto.NotificationState, error) {
 	signal := l.e.notified.Next()
 	if state, err := l.state(ctx, after); state != shardproto.NoNotifications {
@@ -123,9 +123,9 @@ func (l notificationLog) await(ctx context.Context, after hlc.Timestamp) (shardp
 	return l.state(ctx, after)
 }
 
-// hasReaders reports whether a router has recently polled for notifications. A leaving shard stays in the
-// cluster map while one does, so that its last notifications are delivered. Routers stop polling once it
-// reports the end.
+// hasReaders reports whether a router has polled for notifications within readerSilence. A leaving shard stays in
+// the cluster map while that is so, in order to deliver its last notifications. Routers stop polling once the shard
+// reports NotificationsEnded.
 func (l notificationLog) hasReaders() bool {
 	last := l.e.polled.Load()
 	return last != nil && time.Since(*last) < readerSilence

@@ -17,8 +17,10 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// Pins and logged definitions are versioned rows whose keys sort just after the catalog mark. Every shard has
-// them, and a joining shard copies them with the catalog. They do not create a new catalog version.
+// A pin is a named timestamp that holds back garbage collection for a reader of history, such as a replication
+// slot. A logged definition is a DDL statement recorded for the change stream. Both are versioned rows whose keys
+// sort just after the catalog mark, the key that every catalog change writes. Every shard has them, and a joining
+// shard copies them with the catalog. They do not create a new catalog version.
 var (
 	definitionPrefix = []byte{catalogcache.MarkKey[0], 'd'}
 	pinPrefix        = []byte{catalogcache.MarkKey[0], 'p'}
@@ -68,8 +70,9 @@ func pinnedHorizon(s *Shard) hlc.Timestamp {
 	return oldest
 }
 
-// logDefinition records a statement for the change stream, if a pin exists. The keys repeat
-// in every transaction, so the log consists of their versions and needs no clean-up of its own.
+// logDefinition writes a DDL statement and its effects into the transaction, for the change stream. It does nothing
+// if no pin exists. Every transaction numbers its statements from 1 and so reuses the same keys: older statements
+// are older versions of those keys, which garbage collection removes.
 func logDefinition(t *Tx, stmt sql.Statement, path []string, before *catalog.Catalog, change ddl.Change) error {
 	state, err := pinState(t.e.Shard)
 	if err != nil || len(state.Pins) == 0 {
@@ -126,10 +129,11 @@ func logDefinition(t *Tx, stmt sql.Statement, path []string, before *catalog.Cat
 // loggedDefinitions tracks the statements that one transaction has logged for the change stream.
 type loggedDefinitions struct {
 	count uint32
-	rest  string // what the last ALTER TABLE left to do; its logged text includes that
+	rest  string // the remaining steps of the last ALTER TABLE, which its logged text already includes
 }
 
-// computedDefaults returns the values that existing rows got for new columns, except for literals.
+// computedDefaults returns the values that existing rows got for the columns that rel adds to old. It omits columns
+// whose default is a literal.
 func computedDefaults(old, rel *catalog.Relation) (out []history.Default) {
 	for _, c := range rel.Columns[min(len(old.Columns), len(rel.Columns)):] {
 		e := c.DefaultExpr()
@@ -143,8 +147,9 @@ func computedDefaults(old, rel *catalog.Relation) (out []history.Default) {
 	return out
 }
 
-// unfilledColumns returns the new columns that a following UPDATE fills, if the table has no primary key.
-// A consumer finds its rows by all their old values, so it must not compute values of its own.
+// unfilledColumns returns the columns that rel adds to old and that the follow-up UPDATE then fills, each with the
+// value history.Unfilled. It returns nil if the table has a declared primary key. Without such a key, a consumer of
+// the change stream finds a row by all its old values, so it must not compute the new columns itself.
 func unfilledColumns(old, rel *catalog.Relation, then sql.Statement) (out []history.Default) {
 	update, ok := then.(*sql.Update)
 	if !ok || rel.PrimaryKey == nil || !rel.PrimaryKey.Hidden {
@@ -170,8 +175,9 @@ func unitClass(rel *catalog.Relation) catalog.Strategy {
 	return catalog.Hash
 }
 
-// relocation returns a record for the change stream that counts how often this shard's slots, and its units
-// of these tables, have moved. checkRelocations compares such counts.
+// relocation returns a record for the change stream with the total number of ownership changes, as this shard knows
+// them, of the hash slots and of the given tables' units. checkRelocations compares the total with a later one to
+// detect moves.
 func relocation(s *Shard, tables []types.OID) *history.Relocation {
 	r := &history.Relocation{Tables: tables, Shard: uint16(s.opts.ID)}
 	s.mu.Lock()
@@ -184,8 +190,8 @@ func relocation(s *Shard, tables []types.OID) *history.Relocation {
 	return r
 }
 
-// checkRelocations refuses a window of changes that begins before a table changed its placement strategy in
-// place, if units have moved since that change.
+// checkRelocations returns a history.ErrLost error if a table changed its placement strategy after r.After while
+// keeping its storage id, and units have moved between shards since that change.
 func checkRelocations(s *Shard, r history.Request) error {
 	if r.Ownership == 0 || hlc.Timestamp(s.Catalog().Version()) <= r.After {
 		return nil

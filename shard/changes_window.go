@@ -35,7 +35,7 @@ type window struct {
 	owned unitSet
 	oids  tableOIDs
 	keys  keySorter // item keys; those of rows end in the storage id
-	marks []byte    // the items of sequences, which begin the first chunk
+	marks []byte    // the encoded positions of sequences, which begin the first chunk
 
 	at        hlc.Timestamp      // the timestamp of the commit being sent
 	cat       *catalog.Catalog   // the catalog as of that commit
@@ -163,8 +163,9 @@ func commitIntents(ctx context.Context, s *Shard, p txntable.Preparation, o twop
 	return s.txns.WaitResolved(ctx, p)
 }
 
-// ownedUnits returns the units that the shard owns in a version of the cluster map. A reader calls
-// it after it has opened its iterator, which then holds all versions of these units (T19).
+// ownedUnits returns the units that the shard owns. It fails if the node is not the primary, if version, the
+// ownership version of the reader's map, is older than the shard's, or if a unit's reads are off for a cutover. A
+// reader must open its iterator first, so that the iterator holds all row versions of these units (T19).
 func ownedUnits(e *Engine, version uint64) (unitSet, error) {
 	if version == 0 && e.o.Shards != nil && e.o.Shards() > 1 {
 		return nil, errNeedsRouter("reading the change stream")
@@ -195,8 +196,8 @@ func ownedUnits(e *Engine, version uint64) (unitSet, error) {
 	return owned, nil
 }
 
-// reportsUnit reports whether this shard is responsible for sending a table's rows in a unit to the change
-// stream. common says that it sends those of reference tables.
+// reportsUnit reports whether this shard is responsible for sending a table's rows in a unit to the change stream.
+// Every shard has the rows of reference tables, so it sends those only if common is set.
 func reportsUnit(owned unitSet, common bool, rel *catalog.Relation, unit uint32) bool {
 	if rel.Placement.Strategy == catalog.Reference {
 		return common
@@ -414,8 +415,9 @@ func (w *window) applyCatalog() error {
 	return nil
 }
 
-// appendDropped appends a deletion for the next rows of a dropped range. The rows vanish for clients
-// at this commit. The purge removes them later, when another range may hold the same keys.
+// appendDropped appends to chunk a deletion for each of the next rows of the first range in w.dropped, until the
+// chunk is full. For clients, the rows vanish with the commit that dropped the range. They are purged from the
+// store only later, when another range may hold the same keys.
 func (w *window) appendDropped(chunk []byte) ([]byte, error) {
 	from := w.dropped[0]
 	sn := w.store.Snapshot(w.at-1, skipIntents)

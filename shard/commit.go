@@ -61,9 +61,10 @@ func (t *Tx) lostLocks() bool {
 	return t.ended.Load() || !t.e.pipeline.LeadsInLocked(t.term)
 }
 
-// failoverError translates a not-primary error (57P03) for the caller. alone means that the failed statement
-// is the transaction's only work, so that a router can rerun it on the new primary: the error is then kept,
-// except for a direct client whose transaction Drain ended. All others have lost work here, and get 40001.
+// failoverError converts a not-primary error (57P03) into 40001, because the transaction has lost work here, and
+// returns other errors unchanged. alone means that the failed statement is the transaction's only work, so that a
+// router can rerun it on the new primary. 57P03 is then kept, unless the session is a direct client's and Drain has
+// terminated its transaction.
 func (t *Tx) failoverError(err error, alone bool) error {
 	if types.CodeOf(err) != "57P03" || alone && (t.c.info.Login == RouterRole || !t.ended.Load()) {
 		return err
@@ -116,8 +117,8 @@ func (t *Tx) mayCommit() error {
 	return nil
 }
 
-// mayDecide is mayCommit for a record that can be the commit point. That also needs the session's commit lease,
-// so that a write which its router has given up cannot take effect late.
+// mayDecide is mayCommit for a record that can be the commit point. It also requires a valid commit lease, if the
+// session has one, so that a write which the router has abandoned cannot take effect late.
 func (t *Tx) mayDecide() error {
 	if err := t.c.lease.Check(); err != nil && !seeded("a write that was given up is refused") {
 		return err
@@ -125,8 +126,9 @@ func (t *Tx) mayDecide() error {
 	return t.mayCommit()
 }
 
-// staleMapError converts a commit error that a new cluster map caused into a stale-map error (ZH001) for a
-// router, which then repeats an autocommit write or definition. For direct clients it returns err.
+// staleMapError wraps a commit error that a new cluster map caused in a stale-map error (ZH001), on which a router
+// repeats an autocommit write or DDL statement. It returns err unchanged unless a router planned the last
+// statement, or the transaction is a router's and has run DDL.
 func (t *Tx) staleMapError(err error) error {
 	if defines := t.draft != nil && t.o.Info.Login == RouterRole; t.last.Schema == 0 && !defines {
 		return err
@@ -236,9 +238,10 @@ func (s *Shard) mayWrite(written *writtenUnits) error {
 	return nil
 }
 
-// checkShardSet returns 40001 if the set of shards has changed, or is about to, since a transaction first wrote
-// data that every shard must have (reference tables and the catalog). version is that of the set at the time,
-// or 0 if there was no such write. It runs under the log latch, with mu held.
+// checkShardSet returns 40001 if the set of shards has changed since a transaction first wrote data that every
+// shard must have (reference tables and the catalog), or if a joining shard already has its final copy of that
+// data. version is the ownership version of the set at that first write; 0 means no such write, and always passes.
+// It runs under the log latch, with mu held.
 func (s *Shard) checkShardSet(version uint64) error {
 	if version != 0 && (version != s.mu.members || s.mu.roster.admitting()) {
 		return types.Errorf("40001", "could not commit: the set of shards has changed").WithHint("Run the transaction again.")

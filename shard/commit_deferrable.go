@@ -24,8 +24,9 @@ func (t *Tx) claimDeferrable(ctx context.Context, e tablecodec.Entry) error {
 	return nil
 }
 
-// awaitDeferrableKeys waits, if the statement checks deferred keys, until the values that the transaction has
-// claimed in its tables' deferrable keys can be checked against other claimants.
+// awaitDeferrableKeys runs before a statement that checks deferred unique keys, and does nothing for others. For
+// each value that the transaction has claimed in the statement's tables (see claimDeferrable), it waits until the
+// value can be checked against the other transactions that claim it. It then forgets those claims.
 func (t *Tx) awaitDeferrableKeys(ctx context.Context, m statementContext, q *plan.Query) error {
 	if !m.ChecksDeferred {
 		return nil

@@ -8,9 +8,9 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// newIndexes holds the storage ids of the B-trees that exist only in one transaction's draft catalog. Nobody
-// else reads their entries before it commits, so they need no intents, and it bulk loads them as an index
-// build does.
+// newIndexes holds the storage ids of the B-trees that exist only in one transaction's draft catalog, that is, in
+// its uncommitted DDL. No other transaction reads their entries before the commit, so the entries need no intents:
+// a transaction that is logged in parts bulk loads them, as an index build does.
 type newIndexes map[catalog.StorageID]bool
 
 func newIndexesOf(t *Tx) newIndexes {

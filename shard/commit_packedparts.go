@@ -42,7 +42,8 @@ func newPartPacker(version protocol.Version, cat *catalog.Catalog) partPacker {
 	return s
 }
 
-// canPack reports whether a part can be packed: it writes something, and nothing that needs an intent.
+// canPack reports whether a part can be packed: the protocol version permits it, and the part has at least one
+// write, but none in s.vectors or at or after afterRows.
 func (s partPacker) canPack(part *storage.Batch) (writes bool) {
 	if !s.permitted {
 		return false

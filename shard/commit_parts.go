@@ -27,8 +27,9 @@ import (
 // spillDir holds a directory for each open transaction whose changes or locks have spilled to files.
 const spillDir = "open"
 
-// spill creates the scratch files for a transaction whose changes do not fit in memory. They get the larger
-// cache only while half of the transactions' memory stays free, so that many loads can be open at once.
+// spill creates the scratch files for a transaction whose changes do not fit in memory. The files get a full-size
+// cache only if half of Options.TxMemory stays free with it, and otherwise a small cache, so that many large
+// transactions can be open at once.
 func (s *Shard) spill() (*storage.Scratch, error) {
 	open := storage.OpenScratch
 	if budget := s.opts.TxMemory; budget.Held()+storage.ScratchBytes > budget.Limit()/2 {
@@ -37,7 +38,8 @@ func (s *Shard) spill() (*storage.Scratch, error) {
 	return s.opts.openSpill(s.txids.Add(1), open)
 }
 
-// openSpill creates scratch files under a number that no others have.
+// openSpill calls open to create scratch files in the subdirectory of spillDir that is named by number. The caller
+// must choose a number that is not in use.
 func (o *Options) openSpill(number uint64, open func(vfs.FS, string, *slog.Logger) (*storage.Scratch, error)) (*storage.Scratch, error) {
 	dir := o.FS.PathJoin(o.Dir, spillDir)
 	if err := o.FS.MkdirAll(dir, 0o700); err != nil {
@@ -126,7 +128,9 @@ func (t *Tx) prepareInParts(client context.Context, gid string, answer func(hlc.
 	}
 }
 
-// dropParts aborts the logged parts of a transaction that failed. Resolving the last part releases its locks.
+// dropParts aborts the logged parts of a transaction that failed with the error why. Resolving the last part
+// releases the transaction's locks; without parts they are released at once. If why is 40003 (outcome unknown), it
+// leaves the parts to the next primary.
 func (t *Tx) dropParts(gid string, parts int, why error) {
 	if parts == 0 {
 		t.tx.End()

@@ -15,8 +15,8 @@ var (
 	// While others commit on the shard, a record holds at most about this many keys and bytes.
 	sharedPartKeys  = threshold.Of("shard.sharedPartKeys", 2048, 8, 128)
 	sharedPartBytes = threshold.Of[int64]("shard.sharedPartBytes", 256<<10, 1<<10, 16<<10)
-	// A transaction up to this size is logged as one record: parts would cost it more syncs than they save
-	// work.
+	// A transaction within both of these limits is logged as one record, unless it has spilled to files: parts
+	// would cost more in syncs than they save in work.
 	wholeKeys  = 2 * sharedPartKeys
 	wholeBytes = threshold.Of[int64]("shard.wholeBytes", 2<<20, 4<<10, 64<<10)
 	// sharedPartsMax bounds the number of parts by making those of a very large transaction larger, because

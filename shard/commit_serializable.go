@@ -21,8 +21,8 @@ import (
 type serialTx struct {
 	at    hlc.Timestamp // the router's snapshot; a client of the shard has it in Tx.fixed
 	reads serial.Reads
-	// checks holds what the last statement's key checks have read. Row locks keep a passed check true,
-	// so these count only if the statement fails and the transaction goes on.
+	// checks holds what the last statement's key checks have read. Row locks keep a passed check true, so these
+	// keys are added to reads only if the transaction rolls back to a savepoint, as after a failed check.
 	checks serial.Reads
 	units  map[*catalog.Relation]unitsRead
 
@@ -85,8 +85,8 @@ func relationRowKey(oid types.OID) []byte {
 	return append([]byte{tablecodec.CatalogTag}, catalog.RelationKey(oid)...)
 }
 
-// touchParents writes a new version of the catalog row of each table that has gained a partition. The
-// row lists none, but serializable readers of the table must notice.
+// touchParents rewrites, unchanged, the catalog row of each table that has gained a partition. That row does not
+// list the table's partitions, but serializable readers of the table detect the change by its new version.
 func touchParents(ctx context.Context, tx *txn.Tx, before *catalog.Catalog, changed []*catalog.Relation) error {
 	for _, rel := range changed {
 		if old, ok := before.ByOID(rel.OID); rel.Partition == nil || ok && old.Partition != nil {
@@ -121,9 +121,11 @@ func (s *source) duplicate(key []byte, violation error) error {
 	return violation
 }
 
-// validate runs the commit-time checks of a serializable transaction or one with definitions. It finalizes
-// the definitions, enters the transaction's reads and writes, or its catalog rows, in the list of committers,
-// and then verifies that nothing that it read has changed. g says how the transaction commits.
+// validate runs the commit-time checks of a transaction that is serializable or has run DDL, and does nothing for
+// others. It finalizes the DDL, and registers a guard (serial.Guard) against which other committing transactions
+// check for conflicts. The guard holds the read and write sets or, if the transaction is not serializable, the
+// catalog rows written. It then returns 40001 if anything in the read set has changed. The caller sets the fields
+// of g that say how the transaction commits.
 func (t *Tx) validate(ctx context.Context, g serial.Guard) error {
 	if t.serial == nil && t.draft == nil {
 		return nil
@@ -158,9 +160,10 @@ func (t *Tx) validate(ctx context.Context, g serial.Guard) error {
 	return unchangedSince(t.e.store(), guard.Snapshot, guard.Reads)
 }
 
-// checkNoCommittedIntents returns 40001 if a key that was read has an intent of a transaction that has
-// committed above the snapshot, or whose outcome cannot be learned. Writers of other isolation levels have no
-// guard, and may be acknowledged before they are resolved here. Those in parts are too large to look through.
+// checkNoCommittedIntents returns 40001 if a key in reads has an intent of a transaction that has committed above
+// the snapshot at, or whose outcome cannot be learned. Writers of other isolation levels register no serial.Guard,
+// and may be acknowledged before they are resolved here. Transactions that are logged in parts are not checked,
+// because they have too many keys.
 func (t *Tx) checkNoCommittedIntents(ctx context.Context, at hlc.Timestamp, reads serial.Spans) error {
 	if len(reads) == 0 {
 		return nil
@@ -283,7 +286,8 @@ func (t *Tx) logGuard(b *storage.Batch) {
 	}
 }
 
-// restoreGuard enters a transaction that an earlier primary has prepared in the list of committers.
+// restoreGuard rebuilds the serial.Guard of a transaction that an earlier primary has prepared, from the read and
+// write sets that logGuard stored and the catalog rows written. It adds the guard to guards unless it is empty.
 func restoreGuard(guards *serial.Guards, id txn.ID, p storage.Prepared) {
 	var reads, writes []serial.Span
 	for _, l := range p.Locks {

@@ -21,8 +21,9 @@ func reportStaging(t *Tx) {
 	t.c.setStaging(small && !t.notifies && t.everywhere == 0 && t.e.o.mayStage())
 }
 
-// resetStaging allows staged commits again at the end of a transaction that ruled them out, since the router
-// may stage the connection's next transaction with its first statement.
+// resetStaging runs at the end of a transaction. If the connection last reported that staged (one-round) commits
+// are ruled out, it reports them as allowed again, provided that the shard permits them. The router needs this in
+// advance, because it may stage the next transaction together with its first statement.
 func resetStaging(t *Tx) {
 	if t.c.staging == noStaging {
 		t.c.setStaging(t.e.o.mayStage())

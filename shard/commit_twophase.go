@@ -27,7 +27,8 @@ func (s *Shard) Decide(ctx context.Context, gid string) (twophase.Outcome, error
 	return s.txns.Decide(ctx, gid)
 }
 
-// Abandon is Decide called by the transaction's own router, which has given up on it.
+// Abandon is Decide for the transaction's own router, which will not commit it. Unlike Decide, it aborts the
+// transaction even if that still counts as running.
 func (s *Shard) Abandon(ctx context.Context, gid string) (twophase.Outcome, error) {
 	return s.txns.Abandon(ctx, gid)
 }
@@ -51,13 +52,15 @@ func (s *Shard) Heard(gids []string) {
 }
 
 // StillRunning records that a router is still working on these transactions, so that they are not treated as
-// abandoned for a while. The names omit the coordinator shard.
+// abandoned for txntable.AbandonedAfter. Each is named as by twophase.GID.Transaction: a gid without its
+// coordinator shard.
 func (s *Shard) StillRunning(gids []string) {
 	s.txns.StillRunning(gids)
 }
 
-// SessionOutcome reports whether a session whose connection a router has lost committed a transaction above
-// after, the last timestamp that the router received from it. If it has not, it never will.
+// SessionOutcome tells a router that has lost a session's connection whether the session committed a transaction
+// above after, the last timestamp that the router received from it. Aborted means that it has not and never will.
+// Undecided means that the shard does not remember that far back.
 func (s *Shard) SessionOutcome(ctx context.Context, session uint64, after hlc.Timestamp) (twophase.Outcome, error) {
 	return s.txns.SessionOutcome(ctx, session, after)
 }
@@ -73,11 +76,13 @@ func (s *Shard) forgettable() hlc.Timestamp {
 	return newest
 }
 
-// decidedWait bounds the outcome lookup of NOWAIT and SKIP LOCKED.
+// decidedWait bounds the lookup of a prepared transaction's outcome where the caller must not block for long: in
+// NOWAIT and SKIP LOCKED, and in the commit-time checks of SERIALIZABLE and DDL.
 const decidedWait = time.Second
 
-// resolveDecided looks up the outcomes of the prepared transactions among the lock holders ids, resolves those
-// that are decided, and reports whether there were any. It asks only once about each holder.
+// resolveDecided looks up the outcomes of the prepared transactions among the lock holders ids, resolves those that
+// are decided, and reports whether it found any decided. If a holder is undecided or its lookup fails, t does not
+// ask about it again.
 func (t *Tx) resolveDecided(ctx context.Context, ids []txn.ID) (ended bool, err error) {
 	s := t.e.Shard
 	for _, p := range s.txns.Holding(ids) {

@@ -125,8 +125,8 @@ func (t *Tx) runFollowUp(ctx context.Context, stmt sql.Statement, env *exec.Env)
 	return res.Count(), res.Rows.Close()
 }
 
-// lockCatalog takes the exclusive lock that serializes schema changes. A transaction with a fixed snapshot
-// gets 40001 if another schema change has committed since that snapshot.
+// lockCatalog takes the exclusive lock that serializes schema changes. A transaction that has a fixed snapshot and
+// no DDL of its own gets 40001 if another schema change has committed since that snapshot.
 func (t *Tx) lockCatalog(ctx context.Context) error {
 	before := t.Catalog().Version()
 	if err := t.lockMark(ctx); err != nil {
@@ -287,8 +287,8 @@ func (t *Tx) registerOwnedUnits(ctx context.Context, cat *catalog.Catalog, oid t
 	return nil
 }
 
-// clear deletes all rows of a table and their index entries; older snapshots can still read them. With moved,
-// the deletions keep the rows' write times, for a rewrite that reinserts them.
+// clear deletes all rows of a table and their index entries; older snapshots can still read them. If moved is set,
+// the deletions keep the rows' write times, for a rewrite that reinserts the rows.
 func (t *Tx) clear(ctx context.Context, cat *catalog.Catalog, oid types.OID, moved bool) error {
 	rel, ok := cat.ByOID(oid)
 	if !ok {
@@ -489,7 +489,9 @@ func (t *Tx) checkRows(ctx context.Context, before, after *catalog.Catalog, f dd
 }
 
 // setPlacement implements helios.set_placement(table, state, generation, blob, learned). In the caller's
-// transaction, it records a step of a vector-placed table's training in the catalog.
+// transaction, it records in the catalog a step of training, which computes the cells of a vector-placed table. A
+// non-empty blob holds the encoded cells of the next generation. It returns 40001 if generation shows that the
+// cells were changed concurrently.
 func (e *Engine) setPlacement(ctx context.Context, c *conn, args []types.Value) (types.Value, error) {
 	t := c.tx()
 	if t == nil {

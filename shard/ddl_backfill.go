@@ -19,11 +19,11 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// An online backfill fills an index while others write, in parts that are each a transaction. It first waits
-// for the writers that began before the index was in the catalog; all later ones maintain their rows' entries
-// themselves. A part locks its rows, and the values of a unique index, without waiting: at the first lock
-// that is taken it ends, and the next part begins there. So no writer waits longer than one part's commit,
-// and none can deadlock with the backfill.
+// An online backfill fills an index while others write, in parts that are each a transaction. It first waits for
+// the writers that began before the index was in the catalog; all later ones maintain their rows' entries
+// themselves. A part locks its rows, and the values of a unique index, without waiting: it ends at the first lock
+// that another transaction holds, and the next part begins at that row. So no writer waits longer than one part's
+// commit, and none can deadlock with the backfill.
 
 // fillPartRows is the most rows in one part of a backfill.
 var fillPartRows = threshold.Of("shard.fillPartRows", 512, 4, 64)
@@ -159,8 +159,8 @@ func (s *source) backfillRow(ctx context.Context, tb *table, x *tablecodec.Index
 	return true, putEntries(s.t.tx, entries)
 }
 
-// ignoreSkipped returns nil for txn.ErrSkipped, which means that a lock was taken, and any other error
-// unchanged.
+// ignoreSkipped returns nil for txn.ErrSkipped, which means that another transaction holds the lock, and any other
+// error unchanged.
 func ignoreSkipped(err error) error {
 	if errors.Is(err, txn.ErrSkipped) {
 		return nil

@@ -17,7 +17,8 @@ import (
 	"github.com/heliosdb/helios/storage"
 )
 
-// addOverlays adds the overlays of a branch, which may be nil, to a set.
+// addOverlays adds to all an overlay for each table and index that branch b inherits. An overlay makes the branch's
+// key prefix read through to its parent's as of the branch point. b may be nil.
 func addOverlays(all map[storage.OverlayPrefix]storage.Overlay, b *catalog.Branch) {
 	if b == nil {
 		return
@@ -84,9 +85,10 @@ func releaseBranches(s *Shard) error {
 	return nil
 }
 
-// registerInheritedUnits makes the commit of a new branch fail if a range, zone unit or cell of it or of its
-// parent moves first. The router has given both the same owner, and until the commit a move does not know that
-// one reads the other's rows. Hash slots need no such care, because a slot moves with all its tables.
+// registerInheritedUnits registers, as written by the transaction, the units of a new branch's tables and of their
+// parent tables, so that the commit fails if one of these units moves first. The router has given a table's unit
+// and its parent's the same owner, and until the commit a move does not know that the branch reads the parent's
+// rows. Only ranges, zone units and cells need this, because a hash slot moves with all its tables.
 func (t *Tx) registerInheritedUnits(ctx context.Context, before, after *catalog.Catalog, changed []*catalog.Relation) error {
 	for _, rel := range changed {
 		base := after.BaseOf(rel)
@@ -103,7 +105,8 @@ func (t *Tx) registerInheritedUnits(ctx context.Context, before, after *catalog.
 	return nil
 }
 
-// mayCreateBranch reports whether a prepared transaction writes the catalog row of a database.
+// mayCreateBranch reports whether a prepared transaction writes the catalog row of a database, as the creation of a
+// branch does.
 func mayCreateBranch(p storage.Prepared) bool {
 	databases := []byte{tablecodec.CatalogTag, catalog.DatabaseKey}
 	return slices.ContainsFunc(p.Keys, func(key []byte) bool { return bytes.HasPrefix(key, databases) })

@@ -10,8 +10,9 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// loadCatalog reads the catalog as of ts, after a write to its rows, and brings what depends on it up
-// to date. mu is held.
+// loadCatalog loads the catalog as of ts into the cache, after a write to its rows. It registers new branches with
+// the store, clears the compiled tables and, where the change requires it, starts a flush of the store and wakes
+// the maintenance of vector indexes. mu must be held.
 func (s *Shard) loadCatalog(ts hlc.Timestamp, written catalogcache.Write) error {
 	return s.catalogs.LoadLocked(ts, written, func(c catalogcache.Change) error {
 		if err := openBranches(s, c.Old, c.New, c.Reloaded); err != nil {

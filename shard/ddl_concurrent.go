@@ -25,10 +25,11 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// From protocol.Serializable on, definitions (DDL statements) run concurrently: they share the catalog lock,
-// and lock their footprints on the lowest shard (T22). An OID is reserved by locking it on every shard. The
-// catalog mark and the OID counter, which every definition changes, are written only when the transaction
-// finalizes its definitions, just before it commits.
+// From protocol.Serializable on, definitions (DDL statements) run concurrently: they share the catalog lock, and
+// lock their footprints (catalog.Footprint) on the lowest-numbered shard (T22). An OID is reserved by locking it on
+// every shard. Every definition changes the OID counter and the catalog mark, the key whose timestamp is the
+// catalog's version. These two are therefore written only when the transaction finalizes its definitions, just
+// before it commits.
 
 // finalizeLock is the key of the lock that a transaction holds from finalizing its definitions until it ends,
 // and briefly while it reserves OIDs. Finalization therefore sees the OIDs of every open transaction.
@@ -113,8 +114,8 @@ func (d definer) Lock(ctx context.Context, f catalog.Footprint) (types.OID, erro
 	return d.t.reserveOIDs(ctx, f.OIDs)
 }
 
-// Newest returns the transaction's view of the newest catalog. A transaction with an older snapshot plans
-// with that catalog from now on.
+// Newest returns the newest catalog with the transaction's own definitions applied. If the transaction was planning
+// with an older catalog, the result becomes its draft, with which it plans later statements.
 func (d definer) Newest(context.Context) (*catalog.Catalog, error) {
 	t := d.t
 	cat, err := t.draftOn(t.e.Catalog())
@@ -141,8 +142,8 @@ func (t *Tx) draftOn(base *catalog.Catalog) (*catalog.Catalog, error) {
 	return t.draft, nil
 }
 
-// followBase rebases the transaction's draft catalog onto the newest catalog or, for a router, onto the base
-// of its next statement.
+// followBase rebases the transaction's draft catalog onto the newest catalog or, in a router's session, onto the
+// catalog version that the router has sent for the next statement. On a conflict the draft stays unchanged.
 func (t *Tx) followBase() {
 	base := t.e.Catalog()
 	if t.o.Info.Login == RouterRole {
@@ -200,14 +201,15 @@ func (t *Tx) lockFootprint(ctx context.Context, f catalog.Footprint) (err error)
 	return err
 }
 
-// lockUncounted acquires a lock for the transaction that does not make it dirty.
+// lockUncounted acquires a lock for the transaction directly in the lock table, so that the lock does not count
+// towards txn.Tx.Dirty. It waits up to the session's lock timeout.
 func (t *Tx) lockUncounted(ctx context.Context, key string, mode txn.Mode) error {
 	return t.e.locks.Acquire(ctx, t.tx.ID, key, mode, txn.Block, t.o.Info.LockTimeout())
 }
 
-// overtakeAfter is how long a definition queues behind one that waits to lock a whole database or the
-// catalog, before it overtakes. That lets short transactions drain, while an open migration cannot stop
-// unrelated work.
+// overtakeAfter is how long a request for a shared lock on a database or the catalog queues behind a waiting
+// exclusive request, before it overtakes that request. The delay lets short transactions drain for the exclusive
+// waiter. The limit keeps an open migration, which blocks that waiter, from also stopping unrelated DDL.
 const overtakeAfter = 250 * time.Millisecond
 
 // lockSharedScope acquires, in shared mode, a lock that all definitions of a database or of the cluster take.
@@ -299,8 +301,8 @@ func (t *Tx) finalizeDefinitions(ctx context.Context, s *finalization) error {
 
 func (t *Tx) needsFinalizing() bool { return t.concurrent && t.draft != nil && t.draft.Edited() }
 
-// finalizeOwnDefinitions finalizes the definitions of a direct client's transaction. It fails for a router
-// that has not finalized its own.
+// finalizeOwnDefinitions calls finalizeDefinitions for a direct client's transaction that still needs it. A router
+// must finalize its definitions before it commits, so a router's transaction in that state gets an internal error.
 func (t *Tx) finalizeOwnDefinitions(ctx context.Context) error {
 	if t.needsFinalizing() && t.o.Info.Login == RouterRole {
 		return types.Errorf("XX000", "a router commits definitions that it has not sealed")

@@ -19,10 +19,10 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// exchange is a shard's state during a change of a hash-placed table's primary key. The shard reads its rows
-// from the storage that the definition has retired, and a router carries those that now belong to other
-// shards there, as stored bytes. Each shard sorts the rows that it keeps or receives, and writes them in key
-// order. See docs/internals/storage.md.
+// exchange is a shard's state during a change of a hash-placed table's primary key. The shard reads its rows from
+// the table's old storage, which the DDL statement has retired. A router carries the rows whose new slot is on
+// another shard to that shard, as stored bytes. Each shard sorts the rows that it keeps or receives, and writes
+// them in key order. See docs/internals/storage.md.
 type exchange struct {
 	to     *table // the table under its new definition
 	owned  []bool // whether the shard owns each slot
@@ -225,7 +225,8 @@ func (x *exchange) writeRows(ctx context.Context, t *Tx, sorters []*extsort.Sort
 	})
 }
 
-// putSorted writes the keys of a sorter, each with the value and the write time that stored returns.
+// putSorted writes the keys of a sorter into the transaction, in order. It calls stored with each key and its value
+// in the sorter, to get the value and the write time to store.
 func putSorted(ctx context.Context, t *Tx, sorted *extsort.Sorter, stored func(key, value []byte) ([]byte, hlc.Timestamp, error)) error {
 	if sorted.Bytes() == 0 {
 		return nil

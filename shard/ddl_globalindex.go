@@ -89,9 +89,9 @@ func (f *globalBackfill) fill(ctx context.Context, key []byte) (free bool, err e
 	return true, f.s.store(ctx, f.keys, unit, at, entry)
 }
 
-// checkWriteNeedsRouter refuses a write to a table that has a global unique index or an online placement
-// change in progress, unless it comes from those who maintain these: routers, and this shard's standbys while
-// it is the only shard.
+// checkWriteNeedsRouter returns 0A000 for a write to a table that has a global unique index or an online placement
+// change in progress, because routers maintain both. It admits routers and, while this is the only shard, the
+// sessions on which its standbys forward statements.
 func (e *Engine) checkWriteNeedsRouter(info *session.Info, rel *catalog.Relation) error {
 	if !hasGlobalIndex(rel) && rel.Placement.Shadow == 0 || info.Login == RouterRole && e.seesWholeCluster(info) {
 		return nil

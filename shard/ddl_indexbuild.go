@@ -236,7 +236,7 @@ func newSorter(s *Shard, of int) *extsort.Sorter {
 	})
 }
 
-// create returns a new file of the same shard.
+// create creates a temporary file in the spill directory of the shard f.s, and returns it as a sortFile.
 func (f sortFile) create() (_ sortFile, err error) {
 	fs := f.s.opts.FS
 	f.path = fs.PathJoin(f.s.opts.Dir, spillDir, strconv.FormatUint(f.s.txids.Add(1), 10))

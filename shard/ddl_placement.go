@@ -147,10 +147,9 @@ func (s *source) erase(tb *table, key []byte) error {
 // limit rows of a unit, starting at the encoded primary key from. The first element of the result is the key
 // at which to continue, or NULL after the unit's last row. One element follows for each row.
 //
-// With purge it deletes the rows, and their elements are empty. Otherwise it locks them against writers, and
-// stops at a row that another transaction holds. It waits instead only for the first row, and only with wait,
-// so that a caller without other locks cannot cause a deadlock. With dated, each row is preceded by its write
-// time.
+// With purge it deletes the rows, and their elements are empty. Otherwise it locks them against writers, and stops
+// at a row that another transaction holds. If wait is set, it waits for the lock of the first row, and of no other,
+// so that a caller without other locks cannot cause a deadlock. With dated, each row is preceded by its write time.
 func walkRows(ctx context.Context, t *Tx, a []types.Value) (types.Value, error) {
 	s, tb, err := tableToWrite(ctx, t, a[0])
 	if err != nil {
@@ -229,9 +228,9 @@ func (s *source) holdRow(ctx context.Context, tb *table, key []byte, wait, dated
 // rangeCheckRows bounds the rows that checkRange reads while writers wait.
 var rangeCheckRows = threshold.Of("shard.rangeCheckRows", 10_000, 4, 128)
 
-// checkRange verifies that the rows of a unit still belong there after a split or merge; 23514 if
-// they do not, or if there are too many to tell. Where the primary key begins with the shard key,
-// the first and the last row decide.
+// checkRange verifies that the rows of the unit f.Value still belong there after a split or merge of ranges. It
+// returns 23514 if one does not, or if there are more than rangeCheckRows to check. If the primary key begins with
+// the shard key, it checks only the first and the last row.
 func (t *Tx) checkRange(ctx context.Context, after *catalog.Catalog, f ddl.Fill) error {
 	rel, _ := after.ByOID(f.Table)
 	tb, err := t.e.table(ctx, after, rel)
@@ -274,8 +273,8 @@ func (s *source) rowsStay(tb *table, unit uint32, firstOnly, backward bool) erro
 	return it.Err()
 }
 
-// visibleUnits returns the owned units of a table, minus those of dropped ranges. If restricted, it returns
-// the owned units among only.
+// visibleUnits returns the units of owned, minus those of the table's dropped ranges. If restricted is set, it
+// instead returns owned.only(only): the listed units that the shard owns, including boundary cells.
 func visibleUnits(t *table, owned *ownedSet, only []uint32, restricted bool) *ownedSet {
 	switch {
 	case restricted:

@@ -53,8 +53,9 @@ func (t *Tx) checkSchema(q *plan.Query, params []types.Value, m statementContext
 	return nil
 }
 
-// checkDraftBase checks a plan of a transaction that has concurrent definitions. It returns an error if
-// others have changed anything that the plan uses since the base of the transaction's draft.
+// checkDraftBase returns an error if another transaction has changed a catalog row that the plan uses, since the
+// catalog version on which the statement was planned. It applies only to a transaction whose own DDL is concurrent
+// and not yet finalized, and skips the rows that this DDL has written.
 func (t *Tx) checkDraftBase(q *plan.Query, params []types.Value, m statementContext) error {
 	base := cmp.Or(m.Base, q.CatalogVersion)
 	if !t.concurrent || base >= t.e.Catalog().Version() {

@@ -9,8 +9,9 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// ownUnits makes a standalone shard the owner of the units of tables whose placement is new or changed.
-// Routers assign such units themselves. For a direct client of a cluster node it returns 0A000.
+// ownUnits makes a standalone shard the owner of the units of tables whose placement is new or changed. It does
+// nothing for a router, which assigns such units itself. If a direct client of a cluster node needs new units, it
+// returns 0A000.
 func (t *Tx) ownUnits(ctx context.Context, before *catalog.Catalog, changed []*catalog.Relation) error {
 	var units []placement.Unit
 	for _, rel := range changed {
@@ -36,7 +37,8 @@ func (t *Tx) ownUnits(ctx context.Context, before *catalog.Catalog, changed []*c
 		WithHint("Connect to a router: it writes the cluster map.")
 }
 
-// sameUnits reports whether a change of a table certainly needs no new unit. Routers assign cells.
+// sameUnits reports whether two placements of a table have the same strategy, number of ranges, range units and
+// zones, so that a change from a to b needs no new unit. It ignores cells, which routers assign.
 func sameUnits(a, b catalog.Placement) bool {
 	sameZone := func(x, y catalog.Zone) bool { return x.Name == y.Name }
 	return a.Strategy == b.Strategy && len(a.SplitAt) == len(b.SplitAt) && slices.Equal(a.RangeUnits, b.RangeUnits) &&

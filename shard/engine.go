@@ -67,9 +67,9 @@ type EngineOptions struct {
 	Async func() bool
 	// Now is the clock of the sessions' commit leases; nil: CLOCK_BOOTTIME.
 	Now func() time.Duration
-	// CatchUp waits until this standby has all that the shard's primary had committed when it was called, and
-	// returns a timestamp that covers that. It is called before the reads of a session that began on the node
-	// as a primary; nil: those read as on any standby.
+	// CatchUp waits until this standby has applied all that the primary had committed at the time of the call, and
+	// returns a timestamp that covers those commits. The engine calls it before the reads of a session that began
+	// while this node was the primary. If it is nil, such sessions read as on any standby.
 	CatchUp func(ctx context.Context) (hlc.Timestamp, error)
 	// Views returns the rows of the virtual relations that the node provides or overrides; ok is false for
 	// others. Options.Relations defines them.
@@ -81,7 +81,8 @@ type EngineOptions struct {
 	Signature func(name string) []session.Arg // the parameters of a procedure of Call, by qualified name; nil: unknown
 }
 
-// protocol returns the protocol version under which the definitions of direct clients are applied.
+// protocol returns the cluster's protocol version, or 0 if it is unknown. For a standalone shard without the
+// Protocol option it returns the newest.
 func (o *EngineOptions) protocol() protocol.Version {
 	switch {
 	case o.Protocol != nil:
@@ -186,7 +187,8 @@ func (e *Engine) Report(info *session.Info) [][2]string {
 	return parameters
 }
 
-// noteCommit records the timestamp of a session's commit as its token, and reports it to the router.
+// noteCommit stores a commit's timestamp as the session's token, the timestamp up to which its later reads must see
+// all commits. It also reports the timestamp to a router.
 func (c *conn) noteCommit(ts hlc.Timestamp) {
 	c.info.SetToken(uint64(ts))
 	c.reportTimestamp(ts)
@@ -229,8 +231,10 @@ func (e *Engine) Begin(ctx context.Context, o session.TxOptions) (session.Tx, er
 	return e.begin(o), nil
 }
 
-// syncOwnership ensures that the router and the shard use the same ownership version. If the shard is behind,
-// it waits up to five seconds for the map. If the router is behind, it returns a stale-map error.
+// syncOwnership checks a statement's ownership version against the shard's, unless the statement has none. If the
+// router is behind, it returns a stale-map error. A primary that is behind waits up to five seconds for the map,
+// and then returns the same error. A standby does not wait, and returns 57P03 unless m.AnyNode is set. A shard that
+// is being restored returns 57P03.
 func (e *Engine) syncOwnership(ctx context.Context, m statementContext) error {
 	version, anyNode := m.Ownership, m.AnyNode
 	if version == 0 {
@@ -292,8 +296,8 @@ func (e *Engine) unregisterTx(t *Tx) {
 // Functions returns the SQL functions that the shard and its node provide.
 func (e *Engine) Functions() []*builtin.Func { return e.functions }
 
-// InOrder returns the number of separately sorted runs in which a scan by index x yields rows; 1 means fully
-// sorted. A scan by primary key yields one run for each unit.
+// InOrder estimates, for the planner, the number of separately sorted runs in which a scan by index x yields rows.
+// 1 guarantees that they are fully sorted. A scan by primary key usually yields one run for each unit.
 func (e *Engine) InOrder(rel *catalog.Relation, x *catalog.Index) (parts int) {
 	hashed := rel.Placement.Strategy == catalog.Hash
 	if x != rel.PrimaryKey || rel.Placement.Strategy == catalog.Reference || rel.Placement.Strategy == catalog.Single || hashed && e.opts.Slots == 1 || rel.Placement.OneSlot {
@@ -402,8 +406,9 @@ func (e *Engine) Setting(ctx context.Context, info *session.Info, name, value st
 // tokenWait is how long setting a token waits for this node to apply the token's timestamp.
 const tokenWait = 5 * time.Second
 
-// setToken sets a session's token, after waiting until all commits up to its timestamp are visible here. It
-// fails if they are not applied in time, or were lost in a failover.
+// setToken sets a session's token, the timestamp up to which its reads must see all commits. It first waits up to
+// tokenWait for those commits to be visible here. It fails if they are not, or if the timestamp is of a commit that
+// a failover has lost.
 func (e *Engine) setToken(ctx context.Context, info *session.Info, name, value string) error {
 	ts, err := strconv.ParseUint(value, 10, 63)
 	if err != nil {

@@ -130,8 +130,8 @@ func (t *Tx) repeatable(m statementContext) bool {
 	return t.o.Isolation == session.RepeatableRead && !m.newest
 }
 
-// Repeats reports whether the client's statement reads at its transaction's snapshot, on this shard
-// alone or over several.
+// Repeats reports whether the client's statement reads at a snapshot that lasts for its whole transaction: under
+// REPEATABLE READ on this shard, or because a router has fixed the snapshot across shards.
 func (t *Tx) Repeats() bool { return t.o.Isolation == session.RepeatableRead || t.last.fixed() }
 
 // SetModes implements session.ModeSetter.

@@ -340,7 +340,8 @@ func (q *sequences) StateOf(seq types.OID) (value int64, called bool, err error)
 	return m.Value, m.Called, err
 }
 
-// NextID returns a new unique number to serve as a transaction ID.
+// NextID returns a number to serve as a transaction ID. It comes from the counter of row ids, so each is greater
+// than the last.
 func (q *sequences) NextID() int64 { return q.e.rowID() }
 
 // errNeedsRouter returns the error (0A000) for an operation that needs a router because the cluster has several

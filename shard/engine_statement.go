@@ -240,8 +240,9 @@ func (t *Tx) admit(ctx context.Context, m statementContext, q *plan.Query, env *
 	return nil
 }
 
-// statementStart returns the point in the transaction's writes at which the client's statement began. That is
-// here, unless a router sends the current statement as a continuation of it.
+// statementStart returns the point in the transaction's writes at which the client's statement began. That is the
+// mark here, unless m says that the router's statement continues an earlier one for the same client statement. It
+// is then the router's savepoint twophase.StatementMark, or the start of the transaction.
 func (t *Tx) statementStart(m statementContext, here txn.Mark) txn.Mark {
 	if !m.Continues {
 		return here
@@ -250,8 +251,8 @@ func (t *Tx) statementStart(m statementContext, here txn.Mark) txn.Mark {
 	return mark
 }
 
-// execute runs the plan at the snapshot of s, with a fast path for point queries. here marks the
-// transaction's writes at the start of the statement.
+// execute runs the plan at the snapshot of s, with a fast path for point queries. The argument here is the position
+// in the transaction's writes at the start of the statement.
 func (t *Tx) execute(ctx context.Context, q *plan.Query, env *exec.Env, s source, here txn.Mark) (*exec.Result, error) {
 	p := q.Point()
 	if env.Actuals != nil { // a point query has no operators for EXPLAIN ANALYZE to measure
@@ -287,8 +288,8 @@ func (r *readSnapshot) checkBeforeFirstRow(ctx context.Context, res *exec.Result
 	return r.checkRestart()
 }
 
-// A statement whose snapshot the shard chose prefetches up to this many rows and bytes before it returns the
-// first, so that what they meet can still restart it unnoticed.
+// A statement whose snapshot the shard chose prefetches up to about this many rows and bytes before it returns the
+// first row. If reading them calls for a later snapshot, the statement restarts without the client noticing.
 var (
 	aheadRows  = threshold.Of("shard.aheadRows", 4096, 8, 128)
 	aheadBytes = threshold.Of[int64]("shard.aheadBytes", 16<<20, 4<<10, 64<<10)

@@ -179,9 +179,10 @@ func (t *Tx) lock(ctx context.Context, key []byte, mode txn.Mode, wait txn.Wait,
 	}
 }
 
-// heldByOther reports whether SKIP LOCKED would skip a row now, without locking it or logging anything. It
-// reuses the outcomes that the statement has looked up. A decided holder does not count, since Tx.lock
-// resolves it, unless it committed above a pinned snapshot: it then held the row during the statement.
+// heldByOther reports whether SKIP LOCKED would skip a row, without locking the row or logging anything. It reuses
+// the outcomes that the statement has looked up. A prepared holder that is already decided does not count, since
+// Tx.lock would resolve it. The exception is a holder that committed above the snapshot while pinned is set
+// (shardproto.Pinned), because it held the row during the statement.
 func (t *Tx) heldByOther(r *readSnapshot, key []byte, pinned bool) bool {
 	if !t.e.locks.HeldByOther(t.tx.ID, string(key), txn.NoKeyUpdate) {
 		return false

@@ -61,8 +61,8 @@ const allRows = math.MaxInt32
 // find them. Beyond that, a full scan is faster.
 var mostWithin = threshold.Of("shard.mostWithin", 10_000, 8, 256)
 
-// mostUnlisted is the number of rows not yet assigned to a list that a search always tolerates. It compares
-// those one by one.
+// mostUnlisted is the number of rows not yet assigned to a list up to which a search uses the index's lists,
+// however small the index is. The search compares such rows one by one. See listsReason.
 var mostUnlisted = threshold.Of("shard.mostUnlisted", 10_000, 8, 256)
 
 // nearest answers a scan for the nearest rows, or for those within a distance, through a vector index. It
@@ -117,8 +117,8 @@ func (c *scan) nearest(ctx context.Context, env *exec.Env) (exec.Rows, error) {
 	return rows, sqlError(err)
 }
 
-// reasonToScan returns the reason why the search should scan the table instead of using the index, or "".
-// If it should use the index, it also decides between an order and the lists.
+// reasonToScan returns the reason why the search should scan the table instead of using the index, or "". It also
+// chooses how to search the index, by setting n.ordered.selection if an order serves (see orderedSearch).
 func (n *vectorSearch) reasonToScan(ctx context.Context, env *exec.Env, at uint64) (why string, err error) {
 	serves := n.view.Serves(at)
 	if serves {
@@ -286,7 +286,8 @@ func (n *vectorSearch) search(ctx context.Context, ix *vecindex.Index, at uint64
 	return &searchRows{scan: n.scan, env: n.env, rows: out, own: n.own, held: n.held}, nil
 }
 
-// countScans adds a search that has found some rows to the statistics of its indexes.
+// countScans adds one scan and the given number of rows to the statistics of the vector index. If the search used
+// the order of a B-tree, it also counts a scan of that B-tree.
 func (n *vectorSearch) countScans(rows int) {
 	if by := n.ordered.by; by != nil && n.ordered.selection != nil { // so that nobody drops it as unused
 		n.s.e.scanCounter(by.OID).scans.Add(1)
@@ -296,8 +297,8 @@ func (n *vectorSearch) countScans(rows int) {
 	count.rows.Add(int64(rows))
 }
 
-// rowsOf returns, in key order, the rows that the index found and those of the uncertain keys own that pass
-// the filter.
+// rowsOf returns, in key order, the rows that the index found, and the rows of the keys in own (see uncertainKeys)
+// that exist and pass the filter. It returns errInconsistentIndex if a row that the index found does not.
 func (n *vectorSearch) rowsOf(ctx context.Context, found vecindex.Found, own map[string]bool) ([]types.Row, error) {
 	hits := found.Hits
 	for _, key := range found.Void {
@@ -356,8 +357,9 @@ func (n *vectorSearch) describe(st vecindex.Stats) string {
 		n.x.Name, st.Lists, n.view.Lists(), st.Codes, st.Compared, n.fetched, read, stopped)
 }
 
-// mostUncertain bounds the rows that a search reads one by one because the index cannot answer for them. With
-// more of prepared transactions, it scans the table. More of its own transaction it streams.
+// mostUncertain bounds the uncommitted rows that a search reads one by one because the index cannot answer for
+// them. If prepared transactions have written more, the search scans the table instead. If its own transaction has
+// written more, the search streams those rows (see ownRows).
 var mostUncertain = threshold.Of("shard.mostUncertain", 4000, 4, 128)
 
 // uncertainKeys returns the keys of the rows for which only the store can answer: those written by prepared
@@ -492,7 +494,7 @@ type searchRows struct {
 	*scan
 	env  *exec.Env
 	rows []types.Row // not yet returned
-	own  *ownRows    // follow them; may be nil
+	own  *ownRows    // the transaction's own rows, returned after rows; may be nil
 	held int64       // bytes charged to the statement's memory
 }
 

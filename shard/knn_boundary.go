@@ -151,9 +151,9 @@ func (e *Engine) setBorders(ctx context.Context, c *conn, a []types.Value) (type
 	return types.Text(""), t.alter(ctx, before, ddl.Change{Edit: edit})
 }
 
-// borderRows scans part of a cell, starting at the primary key from, for rows that need a boundary replica
-// and were written after since. It locks them and returns their current values. Rows locked by others are
-// only counted.
+// borderRows scans part of a cell, starting at the primary key from, for rows that need a boundary replica and were
+// written after since. It locks them and returns their current values. It skips such rows if another transaction
+// has locked them, and counts them in the result's Busy.
 func (s *source) borderRows(ctx context.Context, t *table, cell uint32, from []byte, since hlc.Timestamp) (*placement.BorderRows, error) {
 	if err := s.registerWrite(ctx, t, t.Unit(cell)); err != nil {
 		return nil, err

@@ -38,10 +38,10 @@ func (t *Tx) lastVectorEntry() *vecstore.Placed {
 	return t.placed
 }
 
-// checkVectors verifies that each existing row yields a valid vector for a new vector index, which is built
-// later in the background. done is false for other kinds of index. Writers are not blocked, so a second pass
-// checks the rows that changed during the first. A transaction that began to write before the index was
-// known, and commits after that, is not refused: an invalid row then counts as having no vector.
+// checkVectors verifies that each existing row yields a valid vector for a new vector index, which is built later
+// in the background. done is false for other kinds of index. Writers are not blocked, so a second pass checks the
+// rows that changed during the first. A transaction that began to write before the index was known, and commits
+// after the second pass, escapes the check: an invalid row of it counts as having no vector.
 func (t *Tx) checkVectors(ctx context.Context, before, after *catalog.Catalog, f ddl.Fill) (done bool, err error) {
 	rel, _ := after.ByOID(f.Table)
 	if x, ok := rel.IndexByOID(f.Index); !ok || x.Backfilled() {

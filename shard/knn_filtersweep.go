@@ -10,7 +10,8 @@ import (
 	"github.com/heliosdb/helios/vecindex"
 )
 
-// sweepPassingMax is the number of matching rows at which a sweep ends, because it holds their keys.
+// sweepPassingMax is the number of rows not rejected by the filter at which a filterSweep stops, because it keeps
+// their keys in memory.
 var sweepPassingMax = threshold.Of("shard.sweepPassingMax", 1<<15, 8, 256)
 
 // filterSweep evaluates a search's filter for a range of rows, to fill the index's cache of filter results.
@@ -23,8 +24,9 @@ type filterSweep struct {
 	notRejected  map[string]bool // true for rows that pass, false for those on which the filter raised an error
 }
 
-// sweepFilter improves the index's cache of filter results after a search of the lists. It evaluates the filter on
-// part of the table once searches have wasted enough reads.
+// sweepFilter runs after a search of the lists, and reports to the index how many rows the search read only for the
+// filter to reject them. Once searches have wasted enough such reads, it evaluates the filter on a part of the
+// table, and stores the results in the index's cache for that filter.
 func (n *vectorSearch) sweepFilter(ctx context.Context, q vecindex.Query) error {
 	wasted := min(n.fetched, n.rejected)
 	return n.view.Sweep(q.Memo, q.At, wasted, func(from string, rows int) (string, func(string) (bool, bool), error) {

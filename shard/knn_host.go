@@ -107,10 +107,10 @@ func (s vectorHost) LogDrop(ctx context.Context, lo, hi []byte) error {
 	return err
 }
 
-// LogOps logs index changes that were computed from rows read at or after since. An op with a time
-// replaces that version of the entry. It needs no row lock, because a writer of the row creates a
-// newer version. Under the log latch, LogOps omits the ops of units that were dropped after since:
-// their entries would outlive the rows.
+// LogOps logs changes of vector index x that were computed from rows read at or after since. An op with a Time
+// replaces the entry's version of that time. Such an op needs no row lock, because a writer of the row creates a
+// newer version. LogOps omits the ops that stillCurrent rejects and, under the log latch, those of units that were
+// dropped after since, whose entries would outlive the rows.
 func (s vectorHost) LogOps(ctx context.Context, t *tablecodec.Table, x *tablecodec.Index, ops []vecindex.Op, since hlc.Timestamp) error {
 	ops, checked, err := s.stillCurrent(t, ops)
 	if err != nil || len(ops) == 0 {
@@ -171,8 +171,10 @@ func (s vectorHost) LogOps(ctx context.Context, t *tablecodec.Table, x *tablecod
 	return s.LogOps(ctx, t, x, left, since)
 }
 
-// stillCurrent returns the ops whose rows had not changed by the timestamp checked. A node may have collected
-// the tombstone that such a change left, and the op would then revive the entry (T21).
+// stillCurrent returns ops without those whose row is gone or has a version newer than the op's Time. A node may
+// have collected the tombstone that such a change left in the index, and the op would then revive the entry (T21).
+// Ops without a Time, and ops on the index's metadata, are kept unchecked. The result checked is the visible
+// timestamp just before the rows were read.
 func (s vectorHost) stillCurrent(t *tablecodec.Table, ops []vecindex.Op) (current []vecindex.Op, checked hlc.Timestamp, err error) {
 	s.PauseApply()() // wait for the applier, which updates the index before the store
 	checked = s.Visible()

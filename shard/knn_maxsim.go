@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// setCandidatesMin is how many rows with the best estimates a MaxSim search considers, besides
-	// setCandidatesPerRow for each row wanted. If these are not enough it compares all rows.
+	// A MaxSim search for k rows considers at most the setCandidatesMin + k*setCandidatesPerRow rows with the best
+	// estimated distances. If these are not enough, it compares all rows.
 	setCandidatesMin, setCandidatesPerRow = 8192, 32
 )
 
@@ -30,8 +30,9 @@ var (
 	fewSets = threshold.Of("shard.fewSets", 1000, 4, 64)
 )
 
-// setSearch is a search through a MaxSim index. It reads rows in the order of the distances estimated from
-// their sketches, until the remaining ones are unlikely to be in the result.
+// setSearch is a search through a MaxSim index, whose rows each hold a set of vectors. An index entry has a sketch,
+// a compact summary of that set. The search reads rows in the order of the distances estimated from their sketches,
+// until the remaining rows are unlikely to be in the result.
 type setSearch struct {
 	*scan
 	env    *exec.Env
@@ -160,9 +161,10 @@ func (s *setSearch) candidates(ctx context.Context) (setCandidates, error) {
 	return scanned, err
 }
 
-// estimate scans all entries of the index, counting them in sketches, and returns the most rows with the best
-// estimates, best first. complete says that these are all rows that have a distance. It returns none if rows
-// without a distance would sort first.
+// estimate scans all entries of the index, adds their number to *sketches, and returns the candidates with the best
+// estimated distances, best first. The argument most limits their number. complete says that the result has every
+// row that has a distance. It returns no candidates if a row without a distance would sort first, or if an estimate
+// overflows.
 func (s *setSearch) estimate(ctx context.Context, estimator maxsim.Estimator, most int, sketches *int) (out []setCandidate, complete bool, err error) {
 	worst := float32(math.Inf(1))
 	trim := func() {

@@ -13,35 +13,41 @@ import (
 	"github.com/heliosdb/helios/vecindex"
 )
 
-// orderedSearch is the part of a vectorSearch that scans the codes of its filter's matches, and visits no list.
-// A filter that one B-tree serves is some ranges of the order by that B-tree. For any other that indexes serve,
-// and beyond the limit of orders, it collects the matches' keys, and looks each up in the order of row keys.
+// orderedSearch is the state of a vectorSearch that uses an order instead of the index's lists. An order
+// (vecindex.Ordered) is a second copy of the rows' codes, their quantized vectors, sorted by the key of a B-tree or
+// by row key. It lets the search scan only the codes of the rows that match its filter.
+//
+// If one B-tree serves the filter, the matches are key ranges in that B-tree's order. If other access paths serve
+// it, or the vector index may have no further order, the search collects the matches' row keys, and looks each up
+// in the order of row keys.
 type orderedSearch struct {
 	paths     []*plan.Access
 	by        *tablecodec.Index   // nil for the order of row keys
 	selection *vecindex.Selection // nil unless an order serves the search
-	matches   int                 // about how many rows that has
+	matches   int                 // the approximate number of rows in selection
 	uncertain []string            // keys that the order may lack
-	onTrial   bool                // paths is a B-tree's, and the scan's inverted index may have fewer matches
-	wanted    bool                // there is no such order, and it might serve the search
+	onTrial   bool                // a B-tree's order is tried first; see endTrial
+	wanted    bool                // the order is missing, and might have served the search
 }
 
 var (
-	// flatRowsMin is the number of matches that are scanned whatever their share of the rows.
+	// flatRowsMin is the number of matches up to which a search may scan their codes, however large a share of the
+	// index's rows they are.
 	flatRowsMin = threshold.Of("shard.flatRowsMin", 4096, 16, 1<<10)
-	// flatLookupsMin is the number of rows that a scan of codes may always look up.
+	// flatLookupsMin is the number of rows that a search of an order may look up, in addition to 16 for each row
+	// wanted, before it gives up the order. That limit applies only if the matches exceed eight times the limit.
 	flatLookupsMin = threshold.Of("shard.flatLookupsMin", 2000, 16, 256)
-	// trialPerHit is how many rows for each hit a search looks up in a B-tree's order, before it counts whether an
-	// inverted index on another condition has fewer matches.
+	// trialPerHit is the number of rows, for each row wanted, that a search looks up through a B-tree's order
+	// before it counts whether an inverted index on another condition has fewer matches.
 	trialPerHit = threshold.Of("shard.trialPerHit", 12, 1, 4)
 )
 
-// wordsPerHit is how many words of codes a scan gets through while a search of the lists tests the candidates for
-// one hit.
+// wordsPerHit is the cost of finding one result row in the lists, expressed as the number of 64-bit words of codes
+// that a scan of an order reads in the same time.
 const wordsPerHit = 140_000
 
-// flatRowsMax returns the most matches for which a scan of their codes is cheaper than a search of the lists. That
-// tests rows/matches times as many candidates as one without a filter.
+// flatRowsMax returns the greatest number of matches for which a scan of their codes is cheaper than a search of
+// the lists. With a filter, a search of the lists tests rows/matches times as many candidates as without.
 func (n *vectorSearch) flatRowsMax() int {
 	rows, words := float64(n.view.Rows()), float64(n.x.Shape.Dims/64+2)
 	return max(flatRowsMin, int(min(rows/4, math.Sqrt(rows*float64(n.k)*wordsPerHit/words))))
@@ -65,7 +71,8 @@ func (n *vectorSearch) selectOrdered(ctx context.Context, env *exec.Env) error {
 	return n.selectBy(ctx, env, paths)
 }
 
-// selectBy is selectOrdered for some access paths that together find all matches.
+// selectBy resets n.ordered for the given access paths, which together must find all matches of the filter. It sets
+// n.ordered.selection if a suitable order exists and the matches are at most flatRowsMax.
 func (n *vectorSearch) selectBy(ctx context.Context, env *exec.Env, paths []*plan.Access) error {
 	o := &n.ordered
 	*o = orderedSearch{paths: paths}
@@ -103,7 +110,8 @@ func (n *vectorSearch) selectBy(ctx context.Context, env *exec.Env, paths []*pla
 	return nil
 }
 
-// matchedRanges returns the ranges of the only access path, in its order.
+// matchedRanges returns the key ranges of the search's only access path, without the index or table prefix, for
+// selecting from the order of that path's B-tree or of the row keys.
 func (n *vectorSearch) matchedRanges(ctx context.Context, env *exec.Env) (_ []vecindex.KeyRange, ok bool, err error) {
 	a := n.ordered.paths[0]
 	prefixes, err := exec.KeyPrefixes(ctx, env, a)
@@ -130,7 +138,8 @@ func (n *vectorSearch) matchedRanges(ctx context.Context, env *exec.Env) (_ []ve
 	return out, err == nil, err
 }
 
-// matchedKeys returns a range for each row that the access paths find, unless those are too many.
+// matchedKeys returns a range of one row key for each row that the access paths find. ok is false if the rows are
+// too many, or a path cannot be used.
 func (n *vectorSearch) matchedKeys(ctx context.Context, env *exec.Env) (ranges []vecindex.KeyRange, ok bool, err error) {
 	most := min(matchesMax, n.flatRowsMax()/2)
 	if n.name != "" && n.view.HasMatches(n.name, most) {
@@ -149,7 +158,8 @@ func (n *vectorSearch) matchedKeys(ctx context.Context, env *exec.Env) (ranges [
 	return ranges, true, nil
 }
 
-// demandOrder counts the search towards the build of an order that it lacked.
+// demandOrder reports to the vector index that the search lacked an order, if n.ordered.wanted is set. Enough such
+// reports start the build of that order.
 func (n *vectorSearch) demandOrder() {
 	if n.ordered.wanted {
 		n.s.e.vectors.WantOrder(n.t.Table, n.x, n.ordered.by)
@@ -194,8 +204,9 @@ func (n *vectorSearch) find(ctx context.Context, q vecindex.Query, uncertain map
 	return found, err
 }
 
-// endTrial replaces a B-tree's selection by that of the scan's inverted index, if an order serves that and it has
-// fewer matches.
+// endTrial is called when a search of a B-tree's order has used up its lookups (see trialPerHit). It switches
+// n.ordered to the matches of the scan's inverted index, if those are fewer and an order can serve them. Otherwise
+// the search keeps the B-tree's order, without that limit.
 func (n *vectorSearch) endTrial(ctx context.Context) error {
 	n.ordered.onTrial = false
 	byTree := n.ordered

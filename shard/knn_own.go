@@ -17,7 +17,7 @@ type ownRows struct {
 	n      *vectorSearch
 	found  vecindex.Found
 	writes *txn.OwnIterator // nil before the first batch
-	err    error            // of a lookup by has
+	err    error            // the first error of any call of ownRows.has
 	key    []byte
 	steps  uint
 }
@@ -34,8 +34,9 @@ func (o *ownRows) has(key string) bool {
 	return own
 }
 
-// leaveOut removes the transaction's rows from the keys that a finished search must read, since next returns
-// them. It reports a failure of has. o may be nil.
+// leaveOut is called when the index search has finished. It stores found, with which o.next compares rows, and
+// removes the transaction's own rows from uncertain, because o.next returns them. It returns the first error of any
+// call of o.has. o may be nil.
 func (o *ownRows) leaveOut(found vecindex.Found, uncertain map[string]bool) error {
 	if o == nil {
 		return nil

@@ -7,8 +7,9 @@ import (
 	"github.com/heliosdb/helios/vecindex"
 )
 
-// unaskedMax is the number of rows of prepared transactions that a search compares instead of looking up
-// their outcome. A lookup takes a round trip to the coordinator shard, and may wait for its commit.
+// unaskedMax is the number of rows written by prepared transactions up to which a search first computes their
+// distances, instead of looking up the transactions' outcomes (see dropDistant). A lookup takes a round trip to the
+// coordinator shard, and may wait for its commit.
 var unaskedMax = threshold.Of("shard.unaskedMax", 16, 1, 4)
 
 // preparedKey is a row's key, without the table's prefix, that a prepared transaction has written.

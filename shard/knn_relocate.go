@@ -17,8 +17,9 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// A training moves rows in their stored form and with their write times, so nothing is parsed or checked
-// again. The router maintains the global unique indexes in the same transaction.
+// Training computes new cells for a vector-placed table, and then moves each row to the cell in which it belongs.
+// Rows travel in their stored form and with their write times, so nothing is parsed or checked again. The router
+// maintains the global unique indexes in the same transaction.
 
 // cellFor implements helios.cell_for(table, vector). It returns the cell in which a vector belongs, or some
 // untrained cell if it fits no trained one.

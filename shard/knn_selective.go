@@ -42,7 +42,8 @@ func filterPaths(n *plan.Scan) []*plan.Access {
 	return n.Union
 }
 
-// matchPaths is filterPaths with a path that the planner has found too costly for reading rows.
+// matchPaths returns the scan's filterPaths. If there are none, it returns the path plan.KNN.Matches, if any, which
+// finds the filter's matches but which the planner found too costly for reading their rows.
 func (n *vectorSearch) matchPaths() []*plan.Access {
 	paths := filterPaths(n.n)
 	if len(paths) == 0 && n.by.Matches != nil {

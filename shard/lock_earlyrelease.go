@@ -48,8 +48,9 @@ func (e earlyRelease) plan(gid string, id txn.ID, commit hlc.Timestamp) (release
 	}, lazy
 }
 
-// plainTable reports whether a key is the lock of a table without a vector index. Such an index is
-// maintained under row locks, and learns of a commit only from the applier.
+// plainTable reports whether a lock key is that of a table in cat that has no vector index. Tables with a vector
+// index rule out early release, because that index is maintained under row locks, and learns of a commit only from
+// the applier.
 func plainTable(cat *catalog.Catalog, lock string) bool {
 	id, ok := tablecodec.TableOfLock([]byte(lock))
 	if !ok || cat == nil {

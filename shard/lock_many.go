@@ -16,8 +16,9 @@ func isRowOrValueLock(key string) bool { return key[0] == tablecodec.RowTag || i
 
 func isValueLock(key string) bool { return key[0] == 'u' }
 
-// rewritesAlone reports whether a transaction that holds a table's lock has redefined the table, and already
-// keeps all others from locking its rows.
+// rewritesAlone reports whether t has redefined a table, and no other transaction can lock its rows: either the
+// table's storage is not committed yet, or the table's lock is held in a mode that excludes ROW SHARE. t must hold
+// the table's lock.
 func rewritesAlone(t *Tx, rel *catalog.Relation) bool {
 	if !t.defines(rel) {
 		return false
@@ -27,8 +28,9 @@ func rewritesAlone(t *Tx, rel *catalog.Relation) bool {
 	return !committed || t.e.locks.HeldByOther(anyone, string(tablecodec.TableLock(rel.StorageID())), txn.OfTable(tablelock.RowShare))
 }
 
-// coverTable lets the exclusive lock of a table that nobody else can write stand for the transaction's row and
-// value locks there, which saves taking and logging them.
+// coverTable tries, without waiting, to lock a table exclusively. If that succeeds, the table lock replaces the
+// transaction's locks on the table's rows and unique values, which saves taking and logging them. If another
+// transaction holds the table, it does nothing and returns nil.
 func coverTable(ctx context.Context, t *Tx, rel *catalog.Relation) error {
 	all := [][]byte{tablecodec.TablePrefix(rel.StorageID())}
 	for _, x := range rel.AllIndexes() {

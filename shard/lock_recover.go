@@ -20,10 +20,10 @@ type recoveredTx struct {
 	whole map[catalog.StorageID]struct{} // tables that it has locked exclusively, and so needs no row locks in
 }
 
-// relock reacquires the locks of unresolved prepared transactions on a new primary, before it serves: first
-// table locks, then those of written rows, then those of rows that were only locked. The rows of orphaned
-// parts come last and may fail: such parts lack their table locks, so a later transaction that locked a whole
-// table can have written the same rows.
+// relock reacquires the locks of unresolved prepared transactions on a new primary, before it serves: first table
+// locks, then those of written rows, then those of rows that were only locked. Orphaned parts, those of a large
+// transaction that the old primary did not log to the end, come last. A conflict on their rows is ignored: such
+// parts lack their table locks, so a later transaction that locked a whole table can have written the same rows.
 func (s *Shard) relock(ctx context.Context) error {
 	owners := map[string]*recoveredTx{}
 	var locking []string // the gids that hold locks besides those of their writes

@@ -20,7 +20,8 @@ import (
 // in catalog.ExclusionLocks. The locks are ordinary ones: prepared transactions keep them, and
 // deadlock detection sees them.
 
-// spanLocksMax is how many locks a transaction may hold before it locks whole hashes instead of spans.
+// spanLocksMax is how many locks a transaction may hold before it locks, instead of each further span, all
+// positions under the span's hash.
 var spanLocksMax = threshold.Of("shard.spanLocksMax", 1<<15, 1<<12, 1<<13)
 
 // isSpanLock reports whether inserting row into rel is really a request to lock a span for an exclusion

@@ -15,8 +15,9 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// A table has three keys in the lock table, all with PostgreSQL's modes (T28). Writers lock
-// tablecodec.TableLock, and so does whoever must keep them out. The other two go by OID.
+// A table has three keys in the lock table, all with PostgreSQL's modes (T28). The first is tablecodec.TableLock,
+// which writers lock, as does whoever must keep them out. The other two consist of one of these tags and the
+// table's OID.
 const (
 	// declaredTag marks the lock that LOCK TABLE and definitions take. It is separate from the writers' lock,
 	// because many definitions need not wait for writers.

@@ -278,8 +278,8 @@ func (s *Shard) sealApplied(units []placement.Unit) (sealed hlc.Timestamp, appli
 	return sealed, applied, nil
 }
 
-// holdsUnits reports whether a prepared transaction has written or locked rows of the units, or may give them
-// to a branch. They cannot move until it is decided.
+// holdsUnits reports whether a prepared transaction keeps the units from moving until it is decided: it has written
+// or locked rows there, has locked one of their tables against writers, or may create a branch.
 func (s *Shard) holdsUnits(p storage.Prepared, units []placement.Unit) bool {
 	return mayCreateBranch(p) || slices.ContainsFunc(p.Keys, func(k []byte) bool { return s.inUnits(k, units) }) ||
 		slices.ContainsFunc(p.Locks, func(l storage.Lock) bool {
@@ -310,9 +310,9 @@ func spaceOfStorage(cat *catalog.Catalog, id catalog.StorageID) uint32 {
 	return uint32(id)
 }
 
-// ReadsOff logs a record that stops fresh reads of sealed units, and returns its timestamp, above which the
-// new owner must start its clock. If no cutover follows within deadline, the shard asks to get the units
-// back.
+// ReadsOff logs a record that stops new reads of sealed units, and returns its timestamp, above which the new owner
+// must start its clock. If no cutover follows within deadline, the shard calls Options.Undo to ask the control
+// store to return the units.
 func (s *Shard) ReadsOff(ctx context.Context, units []placement.Unit, deadline time.Duration) (hlc.Timestamp, error) {
 	var at hlc.Timestamp
 	_, err := s.pipeline.Log(ctx, wal.TypeReadsOff, func(ts hlc.Timestamp) ([]byte, error) {

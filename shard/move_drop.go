@@ -18,9 +18,10 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// DropUnits deletes the rows and index entries of units that this shard does not own: what a move left
-// behind, or copied before it was cancelled. It can be repeated, and resumes where it stopped. Stale entries
-// of copied rows that changed later remain; readers skip them.
+// DropUnits deletes the rows and index entries of units that this shard does not own: what a move left behind, or
+// copied before it was cancelled. It returns 55000 rather than delete from a unit that the shard owns. It can be
+// repeated, and resumes where it stopped. Index entries whose row version is gone or cannot be decoded may remain;
+// readers skip them.
 func (s *Shard) DropUnits(ctx context.Context, units []placement.Unit) error {
 	return (&unitDrop{s: s, units: units, limit: throttle.New(0)}).run(ctx)
 }

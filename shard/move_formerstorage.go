@@ -72,9 +72,10 @@ func RangesToCopy(s *Shard, units []placement.Unit) ([][2][]byte, error) {
 	return ranges, err
 }
 
-// tableStoredUnder returns the table whose rows are stored under a storage id, and the catalog that defines
-// it. If the table has since got other storage, that is the last of the ascending catalogs in which it had
-// this one, and released is the next version. rel is nil for a dropped table.
+// tableStoredUnder returns the table whose rows are stored under a storage id, and the catalog that defines it.
+// That is newest, with released 0, if the table still uses the id. Otherwise it is the last of catalogs, which must
+// be in ascending order, in which the table used the id, and released is the version of the catalog after it. rel
+// is nil if the table was dropped, or no catalog has the id.
 func tableStoredUnder(newest *catalog.Catalog, catalogs []*catalog.Catalog, id catalog.StorageID) (_ *catalog.Catalog, rel *catalog.Relation, released hlc.Timestamp) {
 	if rel, ok := newest.ByStorage(id); ok {
 		return newest, rel, 0

@@ -82,8 +82,9 @@ func ingest(ctx context.Context, s *Shard, versions []storage.Version, from prov
 	return err
 }
 
-// awaitStorage waits until the catalog knows the storage ids of the rows among versions. The sender may have
-// applied the definition that allocated one before this shard, and the rows would then get no index entries.
+// awaitStorage resolves the prepared transactions that may have allocated a storage id which occurs in versions, if
+// the catalog does not know that id yet. The sender may have applied such DDL before this shard, and the rows would
+// then get no index entries.
 func awaitStorage(ctx context.Context, s *Shard, versions []storage.Version) error {
 	cat := s.Catalog()
 	pending := func(id catalog.StorageID) bool { return cat != nil && !cat.Given(types.OID(id)) }

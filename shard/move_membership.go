@@ -51,8 +51,8 @@ func (r roster) left(id cluster.ShardID) bool {
 	return !ok || s.State == cluster.Dead
 }
 
-// admitting reports whether a shard is about to join, and has received its final copy of the catalog and the
-// reference tables.
+// admitting reports whether any shard in the map is still joining, but already has its final copy of the catalog
+// and the reference tables. No shard may commit a change of those meanwhile.
 func (r roster) admitting() bool {
 	return r.m != nil && slices.ContainsFunc(r.m.Shards, func(s cluster.Shard) bool { return s.State == cluster.Joining && s.Yielding })
 }
@@ -110,9 +110,9 @@ func admitAdvisory(e *Engine, c *conn) (done func(), err error) {
 	return func() { e.lockers.Add(-1) }, nil
 }
 
-// duties returns the version of the adopted map, the number of advisory locks held or requested, and the
-// number of transactions that clients have prepared here. If that map makes the shard hand these duties over
-// and both counts are 0, they stay 0.
+// duties returns the version of the adopted map, the number of advisory locks held or requested, and the number of
+// transactions that clients have prepared here. The lowest-numbered shard serves both for the cluster. If the
+// adopted map makes this shard hand that role over and both counts are 0, they stay 0.
 func duties(e *Engine) (version uint64, locks, prepared int) {
 	e.mu.Lock()
 	if m := e.mu.roster.m; m != nil {

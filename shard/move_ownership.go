@@ -50,7 +50,8 @@ func (u *units) apply(ts hlc.Timestamp, o record.Ownership) {
 	}
 }
 
-// hasEpoch reports whether the table already has x's epoch of the unit, or a later one.
+// hasEpoch reports whether the ownership table already has x.Unit at x.Epoch or a later epoch. A unit's epoch grows
+// each time that a cluster map assigns it anew.
 func (u *units) hasEpoch(x record.OwnedUnit) bool { return u.state[x.Unit].Epoch >= x.Epoch }
 
 // checkAccess returns a stale-map error unless a statement may read the unit or, with write, write it.
@@ -254,8 +255,8 @@ func (u *units) diff(m *cluster.Map, me cluster.ShardID) (own, lost record.Owner
 	return own, lost
 }
 
-// ownedMeta is the prefix of the ownership table's meta keys: "own/", space u32 and unit u32, big-endian. The
-// value is epoch u32 and the state. The key "own" alone holds the adopted version.
+// ownedMeta is the prefix of the ownership table's meta keys: "own/", space u32 and unit u32, big-endian. The value
+// is epoch u32 and the state. The key "own" alone holds the ownership version that was logged last.
 const ownedMeta = "own/"
 
 func ownedKey(unit placement.Unit) []byte {

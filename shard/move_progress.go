@@ -60,8 +60,8 @@ func (s *Shard) awaitDrained(ctx context.Context, units []placement.Unit) error 
 	}
 }
 
-// UnitBytes estimates the disk space of the rows of each unit that the shard owns. It returns one line for
-// each unit: space, number and bytes.
+// UnitBytes estimates the disk space of the rows of each unit that the shard owns, except units that are sealed or
+// have their reads off for a move. It returns one line for each unit: space, number and bytes.
 func (s *Shard) UnitBytes() (string, error) {
 	s.mu.Lock()
 	var owned []placement.Unit

@@ -44,7 +44,8 @@ type indexVacuum struct {
 	cleanFrom    atomic.Uint64 // the first snapshot without stale entries; 0 until the vacuum ends
 }
 
-// clean reports whether a snapshot has no stale entry in an index. The first call requests the index's vacuum.
+// clean reports whether the vacuum of index x has finished, so that a snapshot at the given timestamp sees no stale
+// entry in it. The first call for an index requests its vacuum.
 func (l *indexVacuums) clean(table types.OID, x *catalog.Index, at hlc.Timestamp) bool {
 	id := x.StorageID()
 	v, ok := l.byIndex.Load(id)

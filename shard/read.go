@@ -111,8 +111,9 @@ func (s *source) union(ctx context.Context, env *exec.Env, n *plan.Scan, filter 
 	return exec.Chain(all...), nil
 }
 
-// ScanLeading is Scan for only the first width columns. It applies when the other columns serve only
-// conditions that an index or row summaries answer, and otherwise returns false.
+// ScanLeading is Scan for only the first width columns of n.Attrs; the others must be needed only by the scan's
+// filter. It returns false unless an index or row summaries (rows without their out-of-line vectors) can answer
+// that filter.
 func (s *source) ScanLeading(ctx context.Context, env *exec.Env, n *plan.Scan, width int) (exec.Rows, bool, error) {
 	if n.Rel.Virtual {
 		return nil, false, nil

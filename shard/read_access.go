@@ -81,8 +81,8 @@ func (c *scan) nextByKey(ctx context.Context) (txn.Row, bool, error) {
 	return txn.Row{}, false, nil
 }
 
-// fewUnits is the number of units up to which a primary key range is always sought in each unit separately,
-// instead of through the primary key's index entries.
+// fewUnits is the number of units up to which a scan of a primary key range always seeks the range in each unit's
+// rows. With more, it may use the primary key's index entries, if the table has them.
 var fewUnits = threshold.Of("shard.fewUnits", 4, 1, 2)
 
 // fewerEntries reports whether the index ranges contain fewer than limit entries. It chooses between the

@@ -75,8 +75,9 @@ func canonicalRow(t *tablecodec.Table, row types.Row) []byte {
 }
 
 // replaceRows implements helios.replace_rows(table, from, to, rows). It makes a range of a reference table's
-// primary keys hold exactly the given rows, and returns how many rows it wrote or deleted. An empty to is the
-// end of the table. The caller has locked the table. The rows that it replaces are saved before it returns.
+// primary keys hold exactly the given rows, and returns how many rows it wrote or deleted. An empty to is the end
+// of the table. The caller has locked the table. The old rows that it overwrites or deletes are saved in a
+// savedRowsFile before it returns.
 func replaceRows(ctx context.Context, t *Tx, a []types.Value) (types.Value, error) {
 	s, tb, err := tableToWrite(ctx, t, a[0])
 	if err != nil {
@@ -110,8 +111,9 @@ func replaceRows(ctx context.Context, t *Tx, a []types.Value) (types.Value, erro
 	return types.Int(changed + int64(len(wanted))), nil
 }
 
-// eraseUnwanted deletes the rows in a primary key range that wanted lacks, and removes from wanted the rows
-// that are already stored unchanged. It saves all other stored rows.
+// eraseUnwanted deletes the rows in a primary key range that wanted lacks, and returns their number. It removes
+// from wanted the rows that are already stored unchanged. It adds to saved each row that it deletes, and each that
+// differs from its counterpart in wanted.
 func eraseUnwanted(ctx context.Context, t *Tx, tb *table, keys [2][]byte, wanted map[string]types.Row, saved *savedRowsFile) (erased int64, err error) {
 	from, to := keys[0], keys[1]
 	s, err := t.newestSource(ctx)

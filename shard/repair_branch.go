@@ -11,9 +11,10 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// repairBranchTable repairs a table of a branch whose creation this shard has lost. Such a table reads its
-// parent's rows and index entries as of the branch point, and on this shard those lack every lost schema
-// change. If that matters, the table gets its own converted copy of the rows.
+// repairBranchTable repairs a table of a branch whose creation this shard has lost, and does nothing for other
+// tables. Such a table reads its parent's rows and index entries as of the branch point, and on this shard those
+// lack every lost schema change. If the table cannot read them as they are stored, it gets its own converted copy
+// of the rows, and the repair reports that as damage.
 func (c *catalogRepair) repairBranchTable(ctx context.Context, rel *catalog.Relation) error {
 	parent, inherits := c.before.ByOID(c.after.BaseOf(rel))
 	if _, known := c.before.ByOID(rel.OID); known || !inherits || !stored(rel) || rel.Hidden || rel.Partitioned() || c.truncated(parent, rel) {

@@ -75,8 +75,9 @@ func (t *Tx) check(ctx context.Context, oid types.OID) (*exec.TableCheck, error)
 	return found, err
 }
 
-// withTableCheck calls look with a check of the table, if the table exists. It reads at the snapshot that the
-// router named or, without one, at the current snapshot, and then retries on a restart.
+// withTableCheck calls look with a tableCheck for the table, if the table exists. It reads at the snapshot that the
+// router named. If there is none, it reads at the current snapshot, and calls look again whenever the read must
+// restart at a later one.
 func (t *Tx) withTableCheck(ctx context.Context, oid types.OID, look func(*tableCheck) error) error {
 	if err := t.e.syncOwnership(ctx, t.last); err != nil {
 		return err

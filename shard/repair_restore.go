@@ -21,8 +21,9 @@ import (
 // sequences. So it does not matter where the rows were when the backup was taken. Repeating a call is
 // harmless.
 //
-// The statements between the backup and today are unknown, so the shard compares the two definitions of a
-// table. It follows a difference whose effect on the rows is certain, and reports any other as damage.
+// The statements that ran since the backup are unknown, so the shard compares a table's current definition with
+// that in the backup. Where the effect of a difference on the rows is certain, the shard applies that effect. It
+// reports any other difference as damage.
 type restoring struct {
 	e        *Engine
 	from     shardproto.RestoredTable
@@ -82,8 +83,9 @@ func (r *restoring) sequence(ctx context.Context, counter *catalog.Relation) err
 	return r.e.SetSequence(ctx, counter.OID, r.from.Mark.Value, r.from.Mark.Called, r.e.opts.Slots)
 }
 
-// laterHeirs returns the tables that inherit from the restored one in branches that the backup lacks. They get
-// its rows as their own, since no version of those is as old as their branch point.
+// laterHeirs returns the tables that inherit from the restored table, in branches that were created after the
+// backup. Each must get its own copy of the restored rows, because those rows get timestamps above its branch
+// point, and so are not inherited.
 func (r *restoring) laterHeirs() (heirs []*catalog.Relation) {
 	if r.from.History == nil || seeded("a later branch gets the restored rows") {
 		return nil
@@ -108,8 +110,9 @@ type rowChanges struct {
 	converted []int16
 }
 
-// changesOf compares a table, which may be nil, with its definition in the backup. Only a TRUNCATE whose mark is
-// below a bound counts.
+// changesOf returns what has happened to a table's rows since the backup, by comparing rel with the backup's
+// definition. rel is nil for a dropped table, and then no change is reported. A TRUNCATE counts only if
+// rel.LastEmptied, a number from the OID counter, is below bound.
 func (r *restoring) changesOf(rel *catalog.Relation, bound types.OID) rowChanges {
 	c, was := rowChanges{types: r.from.Types}, r.from.History
 	if was == nil || rel == nil {
@@ -124,8 +127,9 @@ func (r *restoring) changesOf(rel *catalog.Relation, bound types.OID) rowChanges
 	return c
 }
 
-// inheritedChanges is changesOf for a table of a later branch. Marks and OIDs come from one counter, so they show
-// whether the parent was truncated before the branch point. parent is nil if it was dropped.
+// inheritedChanges is changesOf for heir, a table of a branch that was created after the backup. It combines the
+// parent's changes with the heir's own. The parent's TRUNCATE counts only if it preceded the branch point, which a
+// comparison with the heir's OID shows. parent is nil if it was dropped.
 func (r *restoring) inheritedChanges(parent, heir *catalog.Relation) rowChanges {
 	c := r.changesOf(parent, heir.OID)
 	c.types = typesInBranch(c.types, parent, r.cat.BranchOf(heir).Tables[heir.OID])
@@ -134,7 +138,8 @@ func (r *restoring) inheritedChanges(parent, heir *catalog.Relation) rowChanges 
 	return c
 }
 
-// table queues the rows of the backup that a table has on this shard.
+// table converts the backup's rows to the definition of rel, and adds those that belong to this shard to
+// r.versions. It skips reference tables, and tables that were emptied since the backup.
 func (r *restoring) table(ctx context.Context, rel *catalog.Relation, changes rowChanges, rows []byte) error {
 	if rel.Kind != catalog.KindTable || !stored(rel) || rel.Placement.Strategy == catalog.Reference {
 		return nil // reference tables come from another shard, which has newer rows

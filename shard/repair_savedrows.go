@@ -31,8 +31,8 @@ type savedRowsFile struct {
 // savedRowsName is the pattern of the files' names, with a table's OID and a timestamp.
 const savedRowsName = "rows-%d-%d.tsv"
 
-// newSavedRowsFile returns the file, not yet created, for a table's OID and a timestamp. It replaces an earlier
-// one for both. rel describes the rows to be saved.
+// newSavedRowsFile returns a savedRowsFile that is named by a table's OID and the timestamp at. The file is created
+// with its first row, and then replaces any file of the same name. rel describes the rows to be saved.
 func newSavedRowsFile(o Options, table types.OID, rel *catalog.Relation, at uint64) *savedRowsFile {
 	return &savedRowsFile{fs: o.FS, dir: o.FS.PathJoin(o.Dir, lostDir), name: fmt.Sprintf(savedRowsName, table, at), rel: rel}
 }

@@ -63,8 +63,9 @@ func (s *Shard) oldestSnapshot() hlc.Timestamp {
 // releases the hold.
 func (s *Shard) HoldSnapshot(node string, oldest hlc.Timestamp) { s.hold(node, hold{oldest: oldest}) }
 
-// Export sends one consistent state of the store to a base backup's receiver. It calls begin with the state's
-// LSN, and skips the parts that has reports the receiver to have; see storage.Store.Export.
+// Export sends one consistent state of the store to a base backup's receiver. It first calls begin with the state's
+// LSN. The callback has yields the parts that the receiver already holds, which are not sent; see
+// storage.Store.Export.
 func (s *Shard) Export(_ context.Context, begin func(at wal.LSN) error, has func() (storage.Part, error), to storage.Taker) error {
 	return s.store().Export(func(p storage.Position) error { return begin(p.LSN) }, has, to)
 }

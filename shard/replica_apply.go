@@ -147,8 +147,9 @@ func (s *Shard) applyFlushed(own wal.Record) {
 	}
 }
 
-// applyWithToken runs apply for a caller that has taken the applier's token, and returns the token afterwards.
-// An error or panic, even on a session's goroutine, fails the shard, and nothing more is applied.
+// applyWithToken runs apply, and then puts the applier's token back. That token is the exclusive right to apply
+// records, and the caller must have taken it from the channel in Shard.applier. An error or panic, even on a
+// session's goroutine, fails the shard, and nothing more is applied.
 func (s *Shard) applyWithToken(apply func() error) {
 	defer func() { s.applier.changeUnitState <- struct{}{} }()
 	if s.applier.stuck || s.ctx.Err() != nil {
@@ -248,8 +249,9 @@ func (s *Shard) readRecords(r *wal.Reader, records []wal.Record, bytes int) ([]w
 	return records, nil
 }
 
-// applyRecords applies the first record, together with those that follow if all are plain commits, and then
-// wakes their waiters. It returns the number applied or, on error, the index of the record that failed.
+// applyRecords applies the first record and, if it is a plain commit (rows only, no catalog change), the plain
+// commits directly after it. It then wakes their waiters. It returns the number applied or, on error, the index of
+// the record that failed, or 0 if the store refused the whole batch.
 func (s *Shard) applyRecords(records []wal.Record, generation int64) (int, error) {
 	s.applying.Lock()
 	defer s.applying.Unlock()

@@ -35,9 +35,9 @@ func (s *Shard) lostSpans() session.Lost {
 	return nil
 }
 
-// checkNotLost refuses a read if its session may know of a commit that a failover has since lost. A router
-// checks that itself, using the lost spans that it received on connecting, so a router's connection from
-// before the failover is terminated.
+// checkNotLost refuses a read if its session may know of a commit that a failover has since lost. A router checks
+// that itself, using the lost spans that it received on connecting. A router's connection that predates the last
+// such failover lacks a span, and so gets 57P01, which makes the router connect again.
 func (e *Engine) checkNotLost(c *conn) error {
 	lost := e.lostSpans()
 	switch {

@@ -35,7 +35,8 @@ import (
 // records verbatim. Only operators delete them.
 const lostDir = "lost"
 
-// lostShown bounds the bytes that LostWrites reads, because it holds them all in memory.
+// lostShown bounds the bytes of saved log records that LostWrites reads, and separately the bytes of rows that
+// repairs have saved, because it holds them all in memory.
 const lostShown = 64 << 20
 
 // KeepLost durably saves the transactions that the log holds from an LSN on, before the log is truncated

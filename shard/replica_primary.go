@@ -251,5 +251,7 @@ func (s *Shard) releaseLog() {
 	}
 }
 
-// maxReplay bounds the bytes of log that a restart has to replay.
+// maxReplay is the number of bytes of log, applied but not yet durable in the store, above which releaseLog flushes
+// the store to shorten the replay at a restart. It is checked only periodically, so a restart may replay more.
+// Without Options.SegmentBytes, it is also the growth of the log at which runMaintenance calls releaseLog.
 var maxReplay = threshold.Of[wal.LSN]("shard.maxReplay", 64<<20, 256<<10, 4<<20)

@@ -109,7 +109,7 @@ type Options struct {
 	FS     vfs.FS // vfs.Default if nil
 	Dir    string // contains wal/ and the store
 	Wall   func() int64
-	Logger *slog.Logger
+	Logger *slog.Logger // discards everything if nil
 
 	CacheBytes   int64         // 64 MiB if 0
 	SegmentBytes int64         // of the log, 64 MiB if 0
@@ -131,7 +131,8 @@ type Options struct {
 	// ListBlocks reports whether the protocol version permits storing those lists in the layout in which they
 	// are scanned; nil: it does.
 	ListBlocks func() bool
-	// Busy is wal.Options.Busy. While it is true, large transactions also pause for small ones.
+	// Busy reports whether the machine is short of processor time; see wal.Options.Busy. While it returns true,
+	// large transactions also pause for small ones. If it is nil, they never pause.
 	Busy func() bool
 	// Lease reports whether this node may still serve as primary; nil: always.
 	Lease func() bool
@@ -147,7 +148,7 @@ type Options struct {
 	// Undo asks the control store to return units to this shard when their move has stalled after the
 	// reads-off record. It is nil where nothing moves.
 	Undo func(ctx context.Context, units []placement.Unit) error
-	// OnApply is called after the applier has made progress. It must not block.
+	// OnApply is called after the applier has made progress. It must not block, and may be nil.
 	OnApply func()
 	// Relations are virtual relations that the node adds to every catalog.
 	Relations []*catalog.Relation
@@ -162,7 +163,8 @@ type Peers interface {
 	// Outcome asks the coordinator shard for the outcome of a distributed transaction. An undecided one will
 	// not commit at or below at.
 	Outcome(ctx context.Context, gid twophase.GID, at hlc.Timestamp) (twophase.Outcome, error)
-	// Decide makes the coordinator shard decide a transaction: unless it has committed, it is aborted.
+	// Decide asks the coordinator shard for the outcome of a transaction, and makes it abort one that has none. The
+	// result is Undecided while the transaction's client or router may still decide; see Shard.Decide.
 	Decide(ctx context.Context, gid twophase.GID) (twophase.Outcome, error)
 	// Resolve delivers a transaction's outcome to a participant.
 	Resolve(ctx context.Context, shard cluster.ShardID, gid twophase.GID, o twophase.Outcome) error

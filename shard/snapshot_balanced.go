@@ -12,9 +12,10 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// A standby answers a router's balanced read (T31) only if it has closed the snapshot, and its units are
-// those of the router's map. The first does not imply the second: moved rows keep their timestamps, so a
-// standby that has closed a snapshot may still lack rows of it that its shard has received since.
+// A balanced read is one that a router sends to a standby to spread load (T31). The standby answers it only if its
+// closed timestamp has reached the snapshot, and its units are those of the router's map. The first condition does
+// not imply the second: moved rows keep their timestamps, so the standby may still lack rows at or below the
+// snapshot that a later move has brought to its shard.
 
 // checkMatchesMap returns an error unless the applied ownership matches the given ownership version, whose map
 // should be m. A unit whose reads are off also fails the check, because its next owner may commit below later
@@ -50,8 +51,8 @@ func (e *Engine) checkAppliedOwnership(version uint64) error {
 	return e.mu.units.checkMatchesMap(e.mu.roster.m, version, e.opts.ID)
 }
 
-// askClosedEvery is how often a probe repeats its request for a closed timestamp. A reply counts only
-// if the log that it refers to is applied already.
+// askClosedEvery is how often awaitClosed repeats its request for the primary's closed timestamp. The request needs
+// repeating because a standby ignores a reply that refers to log which it has not yet applied.
 const askClosedEvery = 50 * time.Millisecond
 
 // awaitClosed reports whether a standby can serve a timestamp within replicaWait.

@@ -19,19 +19,19 @@ import (
 // A transaction's rows are visible from its commit on, but its definitions reach the catalog cache later. These
 // methods keep a statement from seeing the rows without the definitions (T22).
 
-// mayMissDefinitions reports whether a definition is prepared, or has committed above an optimistic snapshot.
-// Either may have been acknowledged before the statement began, without leaving a row version that would
-// reveal it (T6).
+// mayMissDefinitions reports whether the statement may have to see DDL that the snapshot's catalog lacks: DDL is
+// prepared here or, if the snapshot is not fixed, is being applied or has committed above it. Such DDL may have
+// been acknowledged before the statement began, without leaving a row version that would reveal it (T6).
 func (r *readSnapshot) mayMissDefinitions() bool {
 	pending := &r.s.catalogs.Pending
 	return pending.Prepared() || !r.fixed && (pending.Applying(hlc.Max) || r.s.Catalog().Version() > uint64(r.at))
 }
 
-// resolveDefinitions reads the catalog rows that a plan uses, as the first reads of the snapshot. It thus
-// meets the intents of a prepared definition as it would those of rows (T8), and waits until any commit that
-// the snapshot sees is applied. It returns a restart error if the snapshot is too low for one. Readers of
-// other tables do not depend on the definition's coordinator shard, unless their router already has its
-// catalog; planned is the router's catalog version, or 0.
+// resolveDefinitions reads the catalog rows that a plan uses, as the first reads of the snapshot. It thus meets the
+// intents of prepared DDL as it would those of rows (T8). It waits until such DDL is applied if it has committed at
+// or below the snapshot, and returns a restart error if the statement must see a commit above it. Statements on
+// other tables do not wait for the DDL's coordinator shard, unless planned, the router's catalog version or 0, is
+// newer than the shard's catalog.
 func (r *readSnapshot) resolveDefinitions(q *plan.Query, params []types.Value, planned uint64) error {
 	cat := r.s.Catalog()
 	keys := usedRows(q, params, cat)

@@ -107,8 +107,9 @@ type sampling struct {
 	rows, bytes float64 // estimated totals of the table
 }
 
-// sampleStratum fills s.out. No unit counts for more than its share of the rows to be seen, so one that is
-// unexpectedly large cannot end the sample and be taken for typical.
+// sampleStratum samples the units of a stratum into s.out. It stops early, and extrapolates the totals, once it has
+// read sampleUnits units and enough rows. Each unit counts towards those rows only up to an equal share, so that
+// one unexpectedly large unit cannot end the sample and be taken for typical.
 func (s *sampling) sampleStratum(ctx context.Context, store *storage.Store, x stratum) error {
 	enough, counted := sampleSeen*s.want, 0
 	for i, u := range x.units {
@@ -179,9 +180,10 @@ func spanSize(store *storage.Store, lo, last []byte) (size, grain uint64, err er
 	return size - min(size, grain/2), grain, err
 }
 
-// samplePieces stores rows with keys from lo up to and including last at the given positions of the sample. It
-// halves the range, and divides the positions by the halves' sizes, until each part is one short piece. Keys
-// alone would mislead, because a large tenant's rows fill a tiny part of the key space.
+// samplePieces fills the positions of the sample that places lists with rows whose keys are from lo up to and
+// including last. It halves the key range recursively, and divides places in proportion to the halves' sizes on
+// disk, until a part is small enough to fill from consecutive rows. Dividing by keys alone would mislead, because a
+// large tenant's rows fill a tiny part of the key space.
 func (s *sampling) samplePieces(ctx context.Context, store *storage.Store, lo, last []byte, places []int) error {
 	end := append(slices.Clone(last), 0)
 	first, err := s.edgeKey(lo, end, false)

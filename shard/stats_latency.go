@@ -19,8 +19,8 @@ type clientLatency struct {
 // latencyCap keeps one long query or lock wait from outweighing thousands of short statements.
 const latencyCap = 100 * time.Millisecond
 
-// add counts some statements and the time since began, if the context is that of a client's statement. Calls of
-// the cluster's own work have no ownership version.
+// add adds statements to the count, and the time since began, at most latencyCap, to the total time. It does
+// nothing if m has no ownership version, which is so for direct clients and for the cluster's internal calls.
 func (l *clientLatency) add(m *statementContext, statements int64, began time.Time) {
 	if m.Ownership != 0 {
 		l.statements.Add(statements)
@@ -28,7 +28,8 @@ func (l *clientLatency) add(m *statementContext, statements int64, began time.Ti
 	}
 }
 
-// function is helios.client_latency().
+// function returns the SQL function helios.client_latency(), which reports the two totals as text: statements, then
+// nanoseconds.
 func (l *clientLatency) function() *builtin.Func {
 	return primaryQuery("client_latency", types.TextOID, nil, func(context.Context, *conn, []types.Value) (types.Value, error) {
 		return types.Text(fmt.Sprint(l.statements.Load(), l.nanoseconds.Load())), nil

@@ -30,8 +30,8 @@ func (q *sequences) Size(function string, args []types.Value) (bytes int64, ok b
 	return bytes, true, nil
 }
 
-// prefixesOf returns the key prefixes that a size function counts for a relation. An index counts its entries
-// and its global unique index's table. A primary key has no entries, because the rows are stored in its
+// prefixesOf returns the key prefixes that a size function counts for a relation. An index counts its entries and
+// its global unique index's table. A primary key usually has no entries, because each unit's rows are stored in its
 // order.
 func prefixesOf(cat *catalog.Catalog, rel *catalog.Relation, function string) (prefixes [][]byte) {
 	var indexes []*catalog.Index

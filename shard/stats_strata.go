@@ -40,8 +40,9 @@ func occupiedUnits(view txn.View, t *table, units []uint32) ([]uint32, error) {
 	return slices.DeleteFunc(slices.Clone(units), func(u uint32) bool { return !occupied[u] }), nil
 }
 
-// stratify divides occupied units into strata, which keep about want rows together. Of few units each is a
-// stratum. Of many, the largest are, as those of large tenants, and the others keep their order in one.
+// stratify divides occupied units into strata. With fewer than sampleUnits units, each is a stratum of its own.
+// With more, only the largest are, such as those of large tenants (see largeUnitFactor), and all others form one
+// stratum, in their given order. That stratum keeps want rows, and the single-unit strata about want between them.
 func stratify(store *storage.Store, t *table, units []uint32, want int) (strata []stratum, err error) {
 	sizes := make(map[uint32]uint64, len(units))
 	for _, u := range units {

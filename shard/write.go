@@ -205,8 +205,9 @@ func (s *source) store(ctx context.Context, t *table, unit uint32, key []byte, r
 	return s.t.tx.Put(key, t.Encode(row))
 }
 
-// storeEntries checks the unique indexes for a new row, and writes its index entries. With load, values that
-// a global unique index checks are only locked, because the router enters them there in the same statement.
+// storeEntries checks the unique indexes for a new row, and writes its index entries. load is set for a router's
+// bulk insert: values that a global unique index enforces are then locked but not checked here, because the router
+// inserts them into that index in the same statement.
 func (s *source) storeEntries(ctx context.Context, t *table, unit uint32, row types.Row, load bool) error {
 	entries, err := t.Entries(unit, row)
 	if err != nil {
@@ -256,8 +257,9 @@ func (s *source) uniqueHolder(ctx context.Context, t *table, e tablecodec.Entry,
 	return s.findValueHolder(t, e, except, refusePrepared)
 }
 
-// refusePrepared is a storage.Resolver that returns 40001 for any intent. Under a value's lock, an intent can
-// come only from a transaction that was prepared before removals locked their values.
+// refusePrepared is a storage.Resolver that returns 40001 for any intent. It is for reads under a unique value's
+// lock. An intent there can come only from a transaction prepared by an older release, which removed unique values
+// without locking them.
 func refusePrepared(in storage.Intent) (hlc.Timestamp, error) {
 	return 0, types.Errorf("40001", "could not serialize access due to the prepared transaction %q", in.GID)
 }

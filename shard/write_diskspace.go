@@ -144,8 +144,8 @@ func (s *diskSpace) reserve(g *reservation, bytes int64, removal bool) error {
 	})
 }
 
-// checkReserved returns 53100 if the disk no longer has space for a part of what g reserved, since other
-// processes write to it too.
+// checkReserved is called before a transaction logs the given bytes out of its reservation g. It returns 53100 if
+// the disk lacks space for them despite the reservation, since other processes write to it too.
 func (s *diskSpace) checkReserved(g *reservation, bytes int64, removal bool) error {
 	s.mu.Lock()
 	need := writtenTwice*bytes - g.left
@@ -230,8 +230,8 @@ func (s *diskSpace) checkStartup() error {
 	return nil
 }
 
-// measure queries the file system for its free space, and computes the floor; asking must be held. A file
-// system that cannot report its size has no floor. The answer may miss what commits write meanwhile, so that
+// measure queries the file system for its free space, and computes the floor. s.measuring must be held. A file
+// system that cannot report its size has no floor. The answer may miss what commits write during the query, so that
 // is subtracted.
 func (s *diskSpace) measure() error {
 	s.mu.Lock()

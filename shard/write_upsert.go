@@ -124,13 +124,15 @@ func (s *source) findConflict(ctx context.Context, t *table, o *plan.OnConflict,
 	return nil, nil
 }
 
-// findStableHolder calls look to find the holder of a primary key or unique value, and takes that value's
-// lock, key, only if the answer could change. An existing holder that nobody is changing is returned without
-// the lock, so that nobody waits for it; DO UPDATE locks the row next, before its values, as all writers do.
-// If there is no holder, it looks again under the exclusive lock.
+// findStableHolder returns the key of the row or index entry that holds a primary key or unique value, or nil. look
+// searches for that holder, and key is the value's lock, which is taken only if the answer could change. An
+// existing holder that nobody is changing is returned without the lock, so that nobody waits for it. So is any
+// holder for DO UPDATE, which locks the row next, before its values, as all writers do. If there is no holder,
+// findStableHolder looks again under the exclusive lock.
 //
-// A row of a reference table is met on each shard in turn, and must still exist on the last. A shared lock
-// keeps it while letting others do the same.
+// The statement meets a row of a reference table on each shard in turn, and the row must still exist on the last.
+// So for such a table an existing holder always gets a shared lock, which keeps the row without blocking other
+// upserts of it.
 func (s *source) findStableHolder(ctx context.Context, t *table, o *plan.OnConflict, key []byte, look func(storage.Resolver) ([]byte, error)) ([]byte, error) {
 	tx := s.t.tx
 	found, err := look(skipIntents)
