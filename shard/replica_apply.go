@@ -113,7 +113,7 @@ func (s *Shard) wakeApplier() {
 func (s *Shard) runApplier() {
 	for {
 		select {
-		case <-s.applier.changeUnitState:
+		case <-s.applier.token:
 			s.applyWithToken(s.applyCommitted)
 		case <-s.ctx.Done():
 			return
@@ -132,7 +132,7 @@ func (s *Shard) runApplier() {
 func (s *Shard) applyFlushed(own wal.Record) {
 	s.commitUpTo(s.log.Flushed())
 	select {
-	case <-s.applier.changeUnitState:
+	case <-s.applier.token:
 		s.applyWithToken(func() error {
 			if generation := s.logGeneration.Load(); s.Applied() == own.LSN {
 				if _, err := s.applyRecords([]wal.Record{own}, generation); err != nil {
@@ -151,7 +151,7 @@ func (s *Shard) applyFlushed(own wal.Record) {
 // records, and the caller must have taken it from the channel in Shard.applier. An error or panic, even on a
 // session's goroutine, fails the shard, and nothing more is applied.
 func (s *Shard) applyWithToken(apply func() error) {
-	defer func() { s.applier.changeUnitState <- struct{}{} }()
+	defer func() { s.applier.token <- struct{}{} }()
 	if s.applier.stuck || s.ctx.Err() != nil {
 		return
 	}

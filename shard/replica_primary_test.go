@@ -349,9 +349,9 @@ func TestLeadWithLargePrepared(t *testing.T) {
 }
 
 // pauseApplier has nothing applied, not even by an inline commit, until resumeApplier.
-func (s *Shard) pauseApplier() { <-s.applier.changeUnitState }
+func (s *Shard) pauseApplier() { <-s.applier.token }
 
-func (s *Shard) resumeApplier() { s.applier.changeUnitState <- struct{}{} }
+func (s *Shard) resumeApplier() { s.applier.token <- struct{}{} }
 
 // A standby that is to read above what it has asks its primary, and does not wait for a heartbeat.
 func TestStandbyAsksWhatIsClosed(t *testing.T) {

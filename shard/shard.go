@@ -72,8 +72,8 @@ type Shard struct {
 	builds        indexBuilds
 
 	applier struct {
-		changeUnitState chan struct{} // holds one token, whose taker applies: the applier or an inline commit
-		stuck           bool          // a record could not be applied
+		token chan struct{} // holds one token, whose taker applies: the applier or an inline commit
+		stuck bool          // a record could not be applied
 	}
 
 	upkeep  syncutil.RWMutex // shared by maintenance, exclusive to replace the store; taken before mu
@@ -209,8 +209,8 @@ func Open(o Options) (*Shard, error) {
 	s.mu.labels = map[txn.ID]string{}
 	s.mu.units = newUnits()
 	s.vectors = vecstore.New(s.ctx, vectorHost{s}, o.VectorCacheBytes, o.Logger.With("shard", o.ID))
-	s.applier.changeUnitState = make(chan struct{}, 1)
-	s.applier.changeUnitState <- struct{}{}
+	s.applier.token = make(chan struct{}, 1)
+	s.applier.token <- struct{}{}
 	s.locks.Reset(commit.NotPrimary())
 	if err := s.open(); err != nil {
 		s.cancel()
@@ -302,7 +302,7 @@ func (s *Shard) Close() error {
 	s.returnReserves()
 	s.StepDown()
 	s.cancel()
-	s.applier.changeUnitState <- <-s.applier.changeUnitState // wait for an inline commit that is applying; no other can start
+	s.applier.token <- <-s.applier.token // wait for an inline commit that is applying; no other can start
 	s.threads.Wait()
 	s.mu.Lock()
 	s.discardCheckpoint()
