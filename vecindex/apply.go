@@ -15,10 +15,11 @@ type Op struct {
 	Time   uint64
 	Delete bool
 	Erase  bool // all versions of the key are gone, at once
-	// Moved marks the entry of an unchanged row that comes from another unit, where the same record deletes it.
+	// Moved marks the entry of a row that only changes its unit: the same record deletes the old unit's entry.
 	// The row keeps what is cached of it, and does not count as written since calibration.
 	Moved bool
-	// Loaded marks an entry that is read from the store into a new index, so that no deletion hides it.
+	// Loaded marks an entry that is read from the store to fill a new index. Apply then does not search the store
+	// for a later deletion of it.
 	Loaded bool
 }
 
@@ -161,7 +162,8 @@ func (c *change) apply(op Op) error {
 	return nil
 }
 
-// erase removes all versions of a row; old may be nil. The same version may return if its unit moves back.
+// erase removes all versions of a row, of which old is the newest or nil. It leaves no tombstone, because the same
+// version is written again if the row's unit moves back to this shard.
 func (c *change) erase(op Op, old *row) {
 	if old != nil {
 		c.v.floor = max(c.v.floor, old.created) // older ones are still here
@@ -183,7 +185,7 @@ func (c *change) put(op Op, old *row) error {
 	r := member{op.Time, number, k.square}.fill(newRow(op.Key))
 	l := c.mutableList(number)
 	if old != nil {
-		if at := old.deleted.Load(); at != Never && (op.Time < at || op.Time == old.created) { // it is hidden too
+		if at := old.deleted.Load(); at != Never && (op.Time < at || op.Time == old.created) { // r is deleted too
 			r.deleted.Store(at)
 			c.x.mu.deletedRows = append(c.x.mu.deletedRows, r)
 			l.dead++
@@ -221,8 +223,8 @@ func (c *change) put(op Op, old *row) error {
 	return nil
 }
 
-// count counts an op as written since calibration, unless it is a move or, as when the index is loaded,
-// precedes the calibration.
+// count adds an op to View.changed, the versions written since calibration. It ignores an op that is Moved or that
+// precedes the calibration, as many do while the index is loaded.
 func (c *change) count(op Op) {
 	if op.Time > c.v.state.measured && !op.Moved {
 		c.v.changed++
@@ -302,9 +304,9 @@ func (l *list) drop(gone func(*row) bool, words int) {
 	}
 }
 
-// mutableList returns the change's private copy of a list, and makes it on first use. An entry that was
-// written while its list was being removed may name an unknown list. That is then created without a centre,
-// and every search scans it.
+// mutableList returns the change's private copy of a list, which it makes on first use. If no list has the number,
+// as for an entry written while its list was being removed, it creates a list without a centre, which every search
+// scans.
 func (c *change) mutableList(number uint32) *list {
 	at, ok := c.v.position(number)
 	if !ok {

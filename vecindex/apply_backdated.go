@@ -1,8 +1,8 @@
 package vecindex
 
-// A move, a backfill and a change of list write backdated versions, which may be older than others of their
-// row. An index remembers the deletions above its floor and asks the store for the others, so that such
-// a version never revives a deleted row.
+// A move between shards, a backfill and a change of list write backdated versions, which may arrive after newer
+// versions or the deletion of their row. An index remembers the deletions after its floor, and looks up earlier
+// ones in the store, so that a backdated version never revives a deleted row.
 
 // versionReader looks up the stored versions of entries, like ListStore.Entry. An index without a ListStore
 // uses its Entries, if they implement it.
@@ -32,8 +32,9 @@ func (c *change) closeVersions() {
 	}
 }
 
-// forgottenDeletion returns the tombstone that hides an op's version, for an index that has all live rows in
-// memory and none with the op's key. It returns nil if there is none.
+// forgottenDeletion looks in the store for a deletion, already dropped from memory, that hides an op's backdated
+// version. It returns a tombstone for that deletion, or nil if there is none. The index must have all live rows in
+// memory, and no row with the op's key.
 func (c *change) forgottenDeletion(op Op) (*row, error) {
 	if op.Loaded || op.Erase || op.Time >= c.v.floor {
 		return nil, nil
@@ -49,9 +50,9 @@ func (c *change) forgottenDeletion(op Op) (*row, error) {
 	return tombstone(op.Key, e.Time), nil
 }
 
-// skipSuperseded handles an op whose version is older than its row's newest, without applying it. If the
-// store already has that version, the op only changes its list, which the index may ignore. Otherwise it is
-// history that the index lacks, so the view's floor rises.
+// skipSuperseded handles an op that is older than newest, the newest version of its row, without applying it. If
+// the store already has the op's version, the op only changes that version's list, which the index may ignore.
+// Otherwise the index lacks a version that older snapshots see, so the view's floor rises to newest's commit time.
 func (c *change) skipSuperseded(op Op, newest *row) error {
 	known := op.Time >= newest.first || c.v.disk != nil // rows from a ListStore do not know their first version
 	if known && newest.created > c.v.floor {

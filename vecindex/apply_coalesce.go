@@ -48,9 +48,10 @@ func (x *Index) publishCoalesced() {
 // published returns the last published view. It has all centres, but may lack coalesced commits.
 func (x *Index) published() *View { return x.view.Load() }
 
-// coalesce buffers the ops of a record instead of applying them, and reports whether it did. They must be
-// newer than anything that Forget may examine, come in commit order, be unable to fail, and write to no
-// ListStore. x.mu must be held.
+// coalesce buffers the ops of a record instead of applying them, and reports whether it did. It buffers only after
+// several commits without a call of View, and only in an index without a ListStore. The ops must be well-formed
+// writes or deletions of rows, in commit order, and newer than the published view and its floor, so that applying
+// them later cannot fail or affect Forget. x.mu must be held.
 func (x *Index) coalesce(ops []Op) bool {
 	g, newest := &x.coalescer, max(x.published().newest, x.published().floor)
 	if g.unread++; g.accessed.Swap(false) {
@@ -85,8 +86,8 @@ func (g *coalescer) own(b []byte) []byte {
 	return g.bytes[len(g.bytes)-len(b):]
 }
 
-// keep saves a copy of an entry's vector for caching, if op is the last buffered one, and reports whether it
-// is. Index.mu must be held.
+// keep reports whether op is the last buffered op. If so, it saves a copy of vector, to be cached when the op is
+// applied. Index.mu must be held.
 func (g *coalescer) keep(op Op, vector []float32, heap vectorHeap) bool {
 	last := len(g.ops) - 1
 	if last < 0 || g.ops[last].Time != op.Time || string(g.ops[last].Key) != string(op.Key) {

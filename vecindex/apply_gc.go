@@ -6,11 +6,12 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// forgetRows is roughly how many rows Forget rebuilds under one hold of the lock, during which commits wait.
+// forgetRows is roughly how many rows Forget processes each time it takes the index's lock, which blocks commits.
 var forgetRows = threshold.Of("vecindex.forgetRows", 10_000, 8, 256)
 
-// Forget drops the deleted rows that no snapshot at or above the horizon sees. It rebuilds a few lists at a
-// time.
+// Forget drops the deleted rows that no snapshot at or above the horizon sees. If there are any, it raises the
+// floor to the horizon. An index with a ListStore uses a later horizon if deleted rows take too much memory. Forget
+// rebuilds a few lists at a time.
 func (x *Index) Forget(horizon uint64) {
 	defer x.cache.budget.evictFor(0) // a list that is made anew may take more
 	x.mu.Lock()

@@ -14,7 +14,7 @@ import (
 // the store each time. It evicts from the least recently searched lists first, and vectors before codes,
 // which are smaller and save more.
 //
-// Its lock is taken before those of its indexes.
+// A Room's lock is taken before the locks of its indexes.
 type Room struct {
 	limit      int64
 	codes      atomic.Int64
@@ -57,8 +57,8 @@ func (m *Room) Reserve(bytes int64) (release func()) {
 // slack returns how many extra bytes an eviction frees, since each one has to examine all lists.
 func (m *Room) slack() int64 { return m.limit / 16 }
 
-// evictFor evicts the least needed data if the given bytes do not fit, until they and the slack do. The
-// caller must not hold an index's lock.
+// evictFor makes space for the given bytes. If they exceed the free budget, it evicts the least needed data until
+// they fit with the slack to spare, or nothing is left to evict. The caller must not hold an index's lock.
 func (m *Room) evictFor(bytes int64) {
 	if m.Used()+bytes <= m.limit {
 		return
@@ -100,8 +100,8 @@ func (m *Room) evictFor(bytes int64) {
 	}
 }
 
-// fineAgeMax is the number of evictions after which a list that nobody searches loses its fine codes
-// to the vectors of others.
+// fineAgeMax is the number of evictions (Room.age) for which an unsearched list's fine codes take priority over
+// cached vectors. After that they are evicted together with the list's vectors.
 var fineAgeMax = threshold.Of[uint32]("vecindex.fineAgeMax", 64, 1, 8)
 
 // evictable is a list that may have data in the cache, with its index and the time of its last use.
@@ -248,7 +248,7 @@ func (p *cacheShare) transferVector(from, to *row) {
 	}
 }
 
-// transferAll moves all that is cached of a row to its successor in the same list.
+// transferAll moves a row's cached vector, payload and fine code to the row that replaces it in the same list.
 func (p *cacheShare) transferAll(from, to *row) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

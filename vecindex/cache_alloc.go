@@ -8,10 +8,10 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// vectorHeap allocates the vectors that an index caches. Statements decode vectors of the same
-// length all the time. Go would put both in the same spans, which a few cached ones then pin: the
-// cache takes twice its size, and the collector runs without pause. Objects with a pointer have spans
-// of their own, so a long vector gets one, which stays nil.
+// vectorHeap allocates the vectors that an index caches, apart from the short-lived vectors of the same length that
+// statements decode. If both shared the Go allocator's spans, a few cached vectors would pin each span: the cache
+// would take twice its size, and the garbage collector would run without pause. Go gives objects that contain
+// pointers spans of their own, so a long vector is allocated in a struct with an unused pointer.
 type vectorHeap struct {
 	object reflect.Type // nil for short vectors, of which the collector would have too many to scan
 	bytes  int64        // that one vector takes

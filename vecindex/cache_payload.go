@@ -23,7 +23,8 @@ func (h Hit) Payload() []byte {
 	return nil
 }
 
-// prefetchPayloads overlaps the cache misses that the caller would take one by one.
+// prefetchPayloads issues CPU prefetches for the cached payloads of the first hits, so that the caller does not
+// wait for their cache misses one by one.
 func prefetchPayloads(hits []Hit) {
 	hits = hits[:min(len(hits), fewHits)]
 	for _, h := range hits {
@@ -38,8 +39,8 @@ func prefetchPayloads(hits []Hit) {
 	}
 }
 
-// KeepPayload caches the result of encode for a hit, unless that is nil. A payload evicts nothing: encode is
-// not called if the cache has no space for another vector.
+// KeepPayload caches the result of encode as the payload of a hit's row, unless the result is nil or does not fit;
+// it evicts nothing. It calls encode only if the row's vector is cached and the cache has space for another vector.
 func (v *View) KeepPayload(h Hit, encode func() []byte) {
 	p, r := v.x.cache, h.row
 	if r == nil || r.vector.Load() == nil || p.budget.Used()+p.heap.bytes > p.budget.limit {
@@ -67,7 +68,7 @@ func (x *Index) KeepPayloads(ops []Op, payloads [][]byte) {
 	}
 }
 
-// rowOf returns the row that an applied op has made, or nil if another has superseded it.
+// rowOf returns the row that an applied op has created, or nil if that row is superseded or not in memory.
 func (x *Index) rowOf(op Op) *row {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -7,19 +7,21 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// Warming caches the rows of an index before searches ask for them: on a standby, so that it is fast
-// when it is promoted, and after writes. It uses only free space, and evicts nothing. The zero value has
-// looked at no row. It is not safe for concurrent use.
+// Warming caches the rows of an index before searches ask for them: on a standby, so that it is fast when it is
+// promoted, and after writes. It works in passes, each of which takes several calls of Step and visits the lists
+// that have changed since the previous pass. It uses only free space, and evicts nothing. The zero value is ready
+// for its first pass. It is not safe for concurrent use.
 type Warming struct {
-	// Since is the commit time up to which rows are left to the searches.
+	// Since excludes the rows committed at or before this time, which are cached only when a search reads them.
 	Since uint64
-	// Fine asks for fine codes although the vectors fit so far: those of the complete index will not.
+	// Fine makes Step cache fine codes instead of vectors even while the vectors fit, for an index that is expected
+	// to outgrow the cache.
 	Fine bool
 
 	done    uint64 // the lists of all changes up to this one are warm
 	running uint64 // the last change before the pass that is under way; 0 between passes
-	next    uint32 // the list at which that goes on; Void after the last
-	queue   []*row // cold rows of the lists before it
+	next    uint32 // the next list that the pass examines; Void after the last
+	queue   []*row // uncached rows of the lists before next
 	sorted  bool   // the queue is in key order, and is being read
 }
 
@@ -34,9 +36,9 @@ var (
 	warmQueueMax = threshold.Of("vecindex.warmQueueMax", 1<<19, 64, 1<<10)
 )
 
-// Step caches some rows of the lists that have changed since the last pass, and reports whether that has
-// more to do. An index whose vectors exceed the cache gets fine codes instead. It reads the rows of many
-// lists in the order of their keys, since neighbours in the store share a block.
+// Step advances the current pass, or begins one, by caching a batch of rows. It reports whether the pass has more
+// to do. If the index's vectors exceed the cache, it caches fine codes instead. It reads the rows of many lists in
+// key order, since adjacent keys share a block of the store.
 func (w *Warming) Step(x *Index, load LoadRow) (more bool, err error) {
 	if w.running == 0 {
 		w.running, w.next = x.latestChange(), Plain
@@ -60,8 +62,9 @@ func (w *Warming) Step(x *Index, load LoadRow) (more bool, err error) {
 // spare returns how many bytes warming may still take.
 func (m *Room) spare() int64 { return m.limit - 2*m.slack() - m.Used() }
 
-// enqueue adds the uncached rows of the next lists to the queue. It sorts the queue once that has all of
-// them, or as many as fit in the cache.
+// enqueue adds the uncached rows of the next lists to the queue. Once the queue has the rows of all lists, or as
+// many as the cache or warmQueueMax allows, it sorts the queue and sets w.sorted. It returns earlier, with the
+// queue unsorted, after reading many evicted lists.
 func (w *Warming) enqueue(v *View) (err error) {
 	p, fine, read := v.x.cache, w.Fine || v.exceedsCache(), 0
 	each := p.heap.bytes

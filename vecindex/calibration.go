@@ -41,9 +41,10 @@ func (v *View) calibrate(load Load) (Work, bool, error) {
 	return Work{What: "measure", Ops: []Op{{Key: StateKey(), Value: state.Append(nil)}}}, true, nil
 }
 
-// extraProbes plans additional probes for an index that can afford only a few full ones, whose efforts would
-// have a wide margin. Each visits twice as many lists as any full probe has needed. ok is false if there are
-// none to run.
+// extraProbes plans cheaper, additional probes for an index so large that only a few probes can scan all lists,
+// which would leave its efforts imprecise. first and count describe those full probes, and needed is the most lists
+// that any of them needed. Each extra probe visits twice that many, and at least furtherLists. ok is false if there
+// are none to run.
 func (v *View) extraProbes(first probing, count, needed int) (_ probing, ok bool) {
 	lists := max(2*needed, furtherLists)
 	more := min(probes-count, v.probeBudgetFor(lists*v.Rows()/v.Lists()))
@@ -60,8 +61,9 @@ type writeMark struct {
 	newest  uint64
 }
 
-// effortsSuffice reports whether searches for the rows written since a mark reach their recall targets. That
-// takes an eighth of the time of a calibration, which would have hardly more searches for such rows.
+// effortsSuffice reports whether the current efforts reach their recall targets in probes for the rows written
+// since a mark. It also returns false if it cannot run enough probes to tell. The check takes an eighth of the time
+// of a calibration, which would run hardly more probes for those rows.
 func (v *View) effortsSuffice(since writeMark, load Load) (bool, error) {
 	if v.probeBudget() < 3*validationProbes {
 		return false, nil
@@ -88,8 +90,9 @@ type findings struct {
 	lists   int                       // the most that a search has needed for ten neighbours
 }
 
-// add runs the probes that how selects, and records their results. They visit each list together, so evicted
-// codes are read only twice however many probes there are, and only one list's codes need to be in memory.
+// add runs the probes that how selects, and records their results. All probes visit one list before any goes to the
+// next, so evicted codes are read at most twice however many probes there are, and only one list's codes need to be
+// in memory.
 func (f *findings) add(v *View, how probing, load Load) error {
 	shared := sharedLoads{load: load, vectors: map[string][]float32{}}
 	probes, err := v.probes(how, shared.get)
@@ -129,8 +132,8 @@ func (f *findings) add(v *View, how probing, load Load) error {
 	return nil
 }
 
-// sharedLoads keeps the vectors of the list that all probes look at in turn, so that each is read once even
-// if the cache is full. A view has one live version of a key.
+// sharedLoads memoizes the vectors of the list that the probes are visiting, so that each vector is read once even
+// if the cache is full. The row's key suffices as the map key, because a view has one live version of each row.
 type sharedLoads struct {
 	load    Load
 	vectors map[string][]float32

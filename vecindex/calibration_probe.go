@@ -7,7 +7,8 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
-// probe is a calibration search for the neighbours of a row. It trusts the bounds of the codes.
+// probe is a calibration search for the neighbours of a row. It takes its hits for the true neighbours, although it
+// rules rows out by the bounds of their codes.
 type probe struct {
 	*search
 	kind    queryKind
@@ -28,13 +29,13 @@ type sampledSearch struct {
 // Sizes of sampled searches.
 const (
 	sampledNeighbours = 20
-	sampledProbes     = 100 // approximate number of probes that have one for each step
+	sampledProbes     = 100 // roughly how many probes run a sampled search, for each of samplingSteps
 )
 
-// samplingSteps has the n of each kind of sampledSearch.
+// samplingSteps lists the strides of sampled searches: a search with stride n examines every n-th row.
 var samplingSteps = []int{5, 50}
 
-// probeBudget returns the number of probes through all lists that a calibration runs.
+// probeBudget returns how many full probes, which scan all lists, a calibration runs.
 func (v *View) probeBudget() int { return max(20, v.probeBudgetFor(v.Rows())) }
 
 // probeBudgetFor returns how many probes a calibration can afford if each scans the given number of rows.
@@ -55,8 +56,8 @@ type probing struct {
 	lists int    // each visits only this many nearest lists; 0: all
 }
 
-// probes starts a probe for rows spread over the index, as how selects. Each has visited its own list and the
-// plain one.
+// probes returns a probe for each row that how selects, spread evenly over the index. Each probe has already
+// visited its row's list and the plain list.
 func (v *View) probes(how probing, load Load) (out []probe, err error) {
 	n, turns, memory := 0, how.turns, new(scratch) // the probes run one at a time and share it
 	every := max(1, how.every)
@@ -132,8 +133,8 @@ func (p probe) start(l *list, i int) error {
 	return p.follow(plain)
 }
 
-// look visits the i-th list with a centre, unless it is beyond the horizon. Its hits carry the list's
-// position in Hit.far, since the list's distance is not known yet.
+// look visits l, the i-th list with a centre, unless its rank exceeds p.horizon. The hits from l carry the list's
+// position in Hit.far, since its listDistance is not known yet.
 func (p probe) look(l *list, i int) error {
 	p.far, p.bounds = float64(i+int(FirstList)), p.bounds[:0]
 	at := p.ranked(i, distance.Dot(p.rotated, p.v.centre(i+int(FirstList))))
@@ -168,9 +169,9 @@ func (p probe) follow(l *list) error {
 	return nil
 }
 
-// reached returns, for each of limits, the effort at which a search would have found each of that many
-// neighbours, or nothing if the probe cannot tell. needed is the number of lists that it takes to find the
-// probe's own hits.
+// reached returns, for each k in limits, the effort that a search needs to find each of the probe's k nearest rows,
+// or nil if the probe has no hits to represent those. needed is the number of lists that a search must visit to
+// find the probe's own hits.
 func (p probe) reached() (out [][]float64, needed int) {
 	out = make([][]float64, len(limits))
 	lists := listOrder{search: p.search, order: p.rank(), ranks: make([]int32, p.v.lists.len())}
@@ -220,8 +221,9 @@ type listOrder struct {
 	ranks []int32  // by position in the view: 1 + the index in lists, or 0
 }
 
-// of returns for each hit the effort at which a search visits its list: the list's distance relative to that
-// of the last hit. With borders, a list that searchBoundaries would visit needs no effort.
+// of returns, for each of a probe's sorted hits, the least effort at which a search visits the hit's list: that
+// list's listDistance divided by the reach of the last hit. If borders is set, a list that searchBoundaries would
+// visit anyway needs an effort of 0. It returns nil if the reach is 0.
 func (s *listOrder) of(hits []Hit, borders bool) []float64 {
 	s.worst = hits[len(hits)-1].Distance
 	reach := s.reach()

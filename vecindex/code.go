@@ -19,7 +19,7 @@ type coder struct {
 	block int // the greatest power of two up to size: the width of one Hadamard transform
 	signs []float32
 
-	groupedFrom int // see the function; tests lower it
+	groupedFrom int // the result of the function groupedFrom; tests lower it
 
 	buffers sync.Pool
 }
@@ -76,8 +76,8 @@ func (c *coder) rotate(dst, v []float32) bool {
 	return true
 }
 
-// unrotate returns the inverse of rotate. Under cosine distance the result is comparable with normalized
-// rows.
+// unrotate transforms a rotated vector back into the space of the rows, in new memory. It does not undo the
+// normalization for cosine distance, so compare the result with normalized rows.
 func (c *coder) unrotate(v []float32) []float32 {
 	v = slices.Clone(v)
 	scale := float32(1 / math.Sqrt(float64(c.block)))
@@ -185,8 +185,8 @@ func (c *coder) readEntryTo(buf []uint64, value []byte) (list uint32, k code, ok
 	return list, k, true
 }
 
-// splitEntry returns the list number of an entry and its encoded code. ok reports whether that has the right
-// length.
+// splitEntry returns the list number of an entry and its code, still encoded. ok is false if the number is
+// malformed or the code has the wrong length.
 func (c *coder) splitEntry(value []byte) (list uint32, coded []byte, ok bool) {
 	n, size := binary.Uvarint(value)
 	if size <= 0 || n > math.MaxUint32 {

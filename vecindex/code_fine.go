@@ -10,9 +10,9 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
-// A fine code is a row's code with four bits per dimension (extended RaBitQ, arXiv 2409.09913). Its
-// error is about a seventh of the stored code's. An index whose vectors exceed the cache keeps fine
-// codes there, and then reads hardly more rows than a search returns. Only packs store them.
+// A fine code is a row's code with four bits per dimension (extended RaBitQ, arXiv 2409.09913). Its error is about
+// a seventh of the one-bit code's. An index whose vectors exceed the cache caches fine codes instead, and a search
+// then reads hardly more rows than it returns. Entries do not contain fine codes; the packs of a ListStore may.
 //
 // Layout: the scale and the error as float32, then two dimensions per byte.
 const (
@@ -81,15 +81,16 @@ func (s *search) fineLevels(code []byte) []float32 {
 	return s.levels
 }
 
-// fineBoundOf is fineBound, given the row's squared distance from the centre and the product of its levels with
-// the query.
+// fineBoundOf returns a lower bound of a row's distance by its fine code. square is the row's squared distance from
+// the centre. product is the inner product of the code's levels with the rotated query, from which the centre is
+// subtracted unless the metric is the inner product.
 func fineBoundOf(code []byte, square, product float32, t distance.CodeTerms) float32 {
 	scale, deviation := math.Float32frombits(binary.LittleEndian.Uint32(code)), math.Float32frombits(binary.LittleEndian.Uint32(code[4:]))
 	return t.Square*square + t.Base - t.Product*scale*product - t.Error*deviation
 }
 
-// refine replaces the bounds of sorted candidates of the backlog by those of their fine codes, and
-// sorts them again. A row with a cached vector keeps its bound, because it costs no read.
+// refine tightens the bounds of near, sorted candidates of the backlog, by their fine codes where they have any,
+// and sorts near again. It skips rows with a cached vector, which can be compared without a read.
 func (s *search) refine(near []bounded) error {
 	count := sort.Search(len(near), func(i int) bool { return near[i].bound() > s.worst })
 	for _, c := range near[:count] { // overlaps the cache misses, as in compare
@@ -140,7 +141,8 @@ func (x *Index) KeepFineCodes(ops []Op, vectors [][]float32) {
 	}
 }
 
-// keepFine caches a row's fine code. It evicts vectors for it, but no codes of either kind.
+// keepFine computes a row's fine code from its vector and caches it. It may evict vectors to make space, but caches
+// nothing if codes of either kind would have to be evicted.
 func (v *View) keepFine(r *row, vector []float32) {
 	p, m := v.x.cache, v.x.cache.budget
 	if r.transient || r.fine.Load() != nil || r.list < FirstList || m.Used()-m.vectors.Load()+p.fineBytes > m.limit-2*m.slack() {

@@ -10,13 +10,14 @@ import (
 // The codes of a list are cached as one block of memory. They are evicted when the cache is full, and the
 // next search of the list reads them again from its rows' entries.
 //
-// Meanwhile entries change in the store and in memory, at different moments. That is harmless, because a code
-// only saves a comparison, and because a key, a commit time and a list always identify the same code. If the
-// store does not have that entry, not yet or no longer, the row gets no code and is compared exactly. Codes
-// that were read are cached only if the list still has the same rows, and no live row lacks its code.
+// While the codes are evicted, entries change in the store and in memory, at different moments. That is harmless,
+// because a code only saves a comparison, and because a key, a commit time and a list always identify the same
+// code. If the store lacks a row's entry, the row gets no code and is compared exactly. Codes that were read are
+// cached only if the list still has the same rows, and no live row lacks its code.
 
-// Entries reads entries from the store. If the owner applies backdated versions, it must also implement the
-// Entry method of a [ListStore], for which [Index.Apply] opens it.
+// Entries is a reader of the index's entries in the store, from which evicted codes are reloaded. If the index may
+// receive backdated versions, the reader must also have the method Entry of [ListStore]: [Index.Apply] then opens a
+// reader to check whether such a version is already stored, or its row deleted.
 type Entries interface {
 	// At returns the value of the entry that was committed at exactly time, valid until the next call. ok is
 	// false if the store has none.
@@ -48,7 +49,8 @@ func (v *View) coded(l *list) (full *list, read bool, err error) {
 	return v.codedIn(l, bufferFor(l))
 }
 
-// codedIn is coded with a buffer for an evicted list that does not enter the cache.
+// codedIn is like coded, but reads an evicted list into b if the cache does not admit the list. The result is then
+// valid until b is reused.
 func (v *View) codedIn(l *list, b *listBuffer) (full *list, read bool, err error) {
 	x := v.x
 	x.touch(l)
@@ -202,7 +204,7 @@ func copyLane[T any](dst []T, to int, src []T, from, n int) {
 	}
 }
 
-// codeOf is like code, but returns the zero code for the lists Void and Plain.
+// codeOf returns the code of the row at a position, or the zero code for the lists Void and Plain, which have none.
 func (l *list) codeOf(at, words int) code {
 	if l.number < FirstList {
 		return code{}

@@ -15,6 +15,26 @@
 // records that the shard applies. A large index has a [ListStore], and keeps only the lists in use.
 // docs/internals/vector-index.md has the reasons and the rejected designs.
 //
+// # Terms
+//
+//   - The owner is the code that creates an index and applies log records to it: in Helios, the shard.
+//   - An entry's key is the row's unit, a four-byte number for the rows that move between shards together,
+//     followed by its primary key.
+//   - An open list accepts new rows. A closed list is being emptied, after a split or a merge. The lists [Void]
+//     and [Plain] have no centre and no codes.
+//   - A backdated version is written with an earlier commit time than that of its log record, by a backfill, a
+//     move between shards or a change of list. It may arrive after newer versions of its row.
+//   - A view's floor is the oldest snapshot for which the view is sure to have all rows.
+//   - A row's bound is a lower bound on its distance from the query, computed from its code. To compare a row is
+//     to compute its exact distance. The last hit is the K-th nearest row found so far.
+//   - A fine code has four bits per dimension, and gives a tighter bound than the one-bit code.
+//   - The effort is the stopping threshold of a search: how far a list may be, relative to the last hit, and
+//     still be visited. A probe is a search for one of the index's own rows, by which efforts are calibrated.
+//   - A review is the maintenance that reassigns rows to nearer lists which were created after the rows were placed.
+//   - A pack is a single key-value pair of a ListStore that holds all rows of one list. The list's delta is the
+//     pairs for the rows that have joined or left since. A block is a pack laid out for scanning. The chunks of
+//     an [Ordered] are packed in another sense: sorted into immutable arrays.
+//
 // # Invariants
 //
 //   - A [View] is immutable. Searching it at a timestamp sees the rows that a read of the store would.

@@ -6,10 +6,11 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
-// memoized returns the memo's result for a row, and counts it in the search's tally.
+// memoized looks up a row id in the memo: known reports whether the filter's result is recorded, and holds whether
+// the row passes. It counts the result in the search's tally.
 func (s *search) memoized(id uint32) (known, holds bool) {
 	known, holds = s.Memo.get(id)
-	if s.Memo != nil && s.keys == nil && s.Memo.narrowed.Load() { // it stands for a KeySet, and counts as one
+	if s.Memo != nil && s.keys == nil && s.Memo.narrowed.Load() { // the memo replaces a KeySet, so tally it like one
 		if known && !holds {
 			s.outside++
 			return known, holds

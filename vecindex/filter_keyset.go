@@ -5,12 +5,12 @@ import (
 	"math"
 )
 
-// A selective condition that no search has had before makes a search read many rows, only to refuse them.
-// If another index finds the rows that may pass, their keys become a KeySet, which the scan of codes tests
-// before any row is read. Shards use an Ordered instead, which also spares the visits of the lists.
+// With a selective condition that has no memo yet, a search reads many rows only to reject them. If another index
+// finds the rows that may pass, their keys become a KeySet, against which the search tests its candidates before it
+// reads any row. Shards use an Ordered instead, which also avoids visiting the lists.
 
-// KeySet holds the keys of all rows that may pass a condition. It is a Bloom filter, so it seems to hold
-// some others too. The zero value is empty.
+// KeySet holds the keys of all rows that may pass a condition. It is a Bloom filter, so it has false positives. The
+// zero value is empty.
 type KeySet struct {
 	low  [1 << 16 / 64]uint64 // by the low bits of a key's hash
 	high [1 << 19 / 64]uint64 // by its high bits
@@ -36,14 +36,14 @@ func (s *search) narrow() (err error) {
 	if s.Narrow == nil || s.keys != nil {
 		return nil
 	}
-	if s.keys, err = s.Narrow(); s.keys != nil { // from now on the set refuses most of what the condition has
+	if s.keys, err = s.Narrow(); s.keys != nil { // the set takes over most of the filter's rejections
 		s.tally = tally{hits: s.hits, inside: s.passed, outside: s.refused}
 	}
 	return err
 }
 
-// ComparedMost returns the most rows, found by another index, that are cheaper to compare one by one than to
-// search for in the lists, in a search for the k nearest.
+// ComparedMost returns the number of rows up to which comparing all rows that another index has found, with
+// [View.SearchAmong], is cheaper than a filtered search of the lists for the k nearest.
 func (v *View) ComparedMost(k int) int {
 	return int(2 * math.Sqrt(float64(k)*float64(v.rows)))
 }

@@ -15,8 +15,8 @@ type Memo struct {
 	// Two bits for each row: whether it is known, and whether it holds.
 	words []atomic.Uint64
 
-	credit    atomic.Int64 // rows that the next sweep may scan
-	setCredit atomic.Int64 // the same for SweepBy
+	credit    atomic.Int64 // rows that the next Sweep may scan, earned by wasted reads
+	setCredit atomic.Int64 // cost of the KeySets built since the last SweepBy, in rows tested
 	narrowed  atomic.Bool  // SweepBy has run, so a row without a verdict was in a KeySet, or is new
 	matches   atomic.Pointer[matchCount]
 	sweep     struct {
@@ -39,7 +39,7 @@ type memos struct {
 	order linked.List // of *Memo, the one asked for last in front
 }
 
-// memoShare is the divisor of a Room's budget that limits its memos.
+// memoShare limits the memos of a Room to 1/memoShare of its budget.
 const memoShare = 8
 
 // memoBytes approximates the size of a memo without its words and name.
@@ -66,8 +66,8 @@ func (v *View) NoteMatches(m *Memo, least int) {
 	}
 }
 
-// HasMatches reports whether NoteMatches has recorded at least least matches for a condition, and too few
-// rows have changed since to make that far wrong. It creates no memo.
+// HasMatches reports whether NoteMatches has recorded at least least matches for the named condition, and no more
+// than least/2 rows have been written or removed since. It creates no memo.
 func (v *View) HasMatches(name string, least int) bool {
 	all := &v.x.cache.budget.memos
 	all.Lock()

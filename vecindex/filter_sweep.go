@@ -1,14 +1,15 @@
 package vecindex
 
-// A search with a selective condition reads many rows only to refuse them. A sequential scan answers
-// the condition some fifty times more cheaply per row. So once the searches with one condition have
-// wasted as much as a scan of a part of the table costs, one of them sweeps that part into their memo.
-// A condition that never comes again costs at most twice what it did.
+// A search with a selective condition reads many rows only to reject them. A sequential scan evaluates the
+// condition some fifty times more cheaply per row. So once the searches with one condition have wasted as much as a
+// scan of a part of the table costs, one of them sweeps: it scans that part and records the results in their memo.
+// If the condition is never used again, sweeping has at most doubled its cost.
 
 const (
 	// sweptPerRead is how many rows a scan gets through in the time of one scattered read.
 	sweptPerRead = 50
-	// sweepParts is the most steps in which a table is swept. Each one examines all rows in memory.
+	// sweepParts limits the sweeps that cover a table: each scans at least 1/sweepParts of the rows, because
+	// storing its results takes a loop over all rows in memory.
 	sweepParts = 8
 )
 
@@ -16,9 +17,9 @@ const (
 // search. It returns the key to resume from, or "" at the end, and a function that looks up its results.
 type Sweeper func(from string, rows int) (next string, verdict func(key string) (known, holds bool), err error)
 
-// Sweep records that a search at a snapshot has read wasted rows that its condition rejected. Once enough
-// reads are wasted, it calls sweep and stores the results in the memo. m may be nil, and must otherwise be of
-// this view.
+// Sweep charges to a memo the rows that a search at the snapshot at has read and its condition rejected; wasted is
+// their number. Once enough reads are wasted, it calls sweep for the next part of the table and stores the results
+// in the memo. m must be nil or a memo of this view.
 func (v *View) Sweep(m *Memo, at uint64, wasted int, sweep Sweeper) error {
 	if m == nil || wasted == 0 || 2*v.evicted > v.lists.len() { // a memo knows only rows in memory
 		return nil
@@ -40,10 +41,10 @@ func (v *View) Sweep(m *Memo, at uint64, wasted int, sweep Sweeper) error {
 // one entry of an index for it.
 const sweptPerEntry = 8
 
-// SweepBy records that a search at a snapshot has read the given number of index entries to build its KeySet.
-// Once the searches with one condition have spent as much on their sets as a pass over the rows in memory
-// costs, it marks the rows outside the set as rejected in the memo, and later searches need no set. skip is
-// Query.Skip.
+// SweepBy charges to a memo the index entries that a search at the snapshot at has read to build keys. Once the
+// searches with this condition have spent as much on KeySets as testing all rows in memory costs, it marks the rows
+// outside keys as rejected in the memo, so that later searches need no KeySet. It leaves alone the rows for which
+// skip, the search's Query.Skip, is true.
 func (v *View) SweepBy(m *Memo, at uint64, keys *KeySet, entries int, skip func(key string) bool) {
 	if m == nil || 2*v.evicted > v.lists.len() || m.setCredit.Add(int64(entries)*sweptPerEntry) < int64(v.rows) || !m.sweep.TryLock() {
 		return

@@ -122,7 +122,7 @@ type list struct {
 	open    bool // takes new entries
 	rows    []*row
 	ids     []uint32       // of the rows, for memos
-	block   *block         // has the rows that are nil in rows; only in a list that one search has read
+	block   *block         // source of the rows that are nil in rows; only in a search's private copy
 	codes   []uint64       // in groups, see package distance; nil: in the store alone
 	factors []float32      // the same
 	fine    []byte         // the packed fine codes of its first rows; zeros for a row without
@@ -133,13 +133,13 @@ type list struct {
 	seen    *atomic.Uint32 // Room.age when it was last searched; shared by all versions
 
 	changes  *event // chain of the changes after this version; nil if the list is in no ListStore
-	written  uint64 // the last change that wrote to it there
-	packed   bool   // it has a pack there
-	blocked  bool   // which is a block
+	written  uint64 // the last change that wrote to the list in the ListStore
+	packed   bool   // it has a pack in the ListStore
+	blocked  bool   // that pack is a block
 	delta    int    // changes since it was packed, or made
 	evicted  bool   // rows has only the deleted ones, without codes
 	unread   int    // the live rows of an evicted list
-	readFrom uint64 // the batch of the evicted version, in one that differs from it only by being resident
+	readFrom uint64 // if this version only reloads an evicted one, that version's batch
 }
 
 // New returns an empty index, whose codes and vectors count against room until Close. entries opens a reader
@@ -162,7 +162,8 @@ func New(s Shape, room *Room, entries func() (Entries, error)) *Index {
 
 func newList(number uint32) *list { return &list{number: number, seen: new(atomic.Uint32)} }
 
-// Since records that the index may lack rows which snapshots below at see, so that it does not serve them.
+// Since raises the index's floor to at: the index may lack rows that older snapshots see, so [View.Serves] is false
+// for those snapshots.
 func (x *Index) Since(at uint64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -171,7 +172,7 @@ func (x *Index) Since(at uint64) {
 	c.publish()
 }
 
-// Entry is [View.Entry] for the current lists. Unlike View it never waits.
+// Entry is [View.Entry] on the last published view. Unlike [Index.View], it never waits for the index's lock.
 func (x *Index) Entry(vector []float32) []byte { return x.published().Entry(vector) }
 
 // Ready reports whether the index's backfill is complete. Unlike View it does not end the coalescing of
@@ -263,9 +264,9 @@ func (v *View) entryIn(at int, rotated []float32) []byte {
 
 func (v *View) centre(at int) []float32 { return v.at(at-int(FirstList), v.c.size) }
 
-// outside reports whether a vector is an outlier, given the position and squared distance of its nearest
-// centre. A search for it would not find it in that list. Such rows stay in the plain list until there are
-// enough for new lists.
+// outside reports whether a vector is an outlier, given the position and squared distance of its nearest centre: it
+// is much farther from that centre than is usual both in that list and in the whole index. Searches would miss it
+// there, so outliers stay in the plain list until there are enough to train new lists.
 func (v *View) outside(at int, square float32) bool {
 	l := v.lists.at(at)
 	if l.size() < mergeRows { // the list may be new, and made for this row
@@ -308,8 +309,8 @@ func (v *View) nearest(rotated []float32) (at int, square float32) {
 	return at, square
 }
 
-// cancelled is the share of the sum of two squared lengths below which cancellation makes a squared distance
-// too imprecise.
+// cancelled is the threshold of catastrophic cancellation: a squared distance computed as |x|² + |c|² - 2x·c is too
+// imprecise if it is below cancelled × (|x|² + |c|²).
 const cancelled = 1e-3
 
 // squared returns the squared distance of x from the i-th centre, given x's squared length and their inner

@@ -60,8 +60,9 @@ func (k code) near(o code) bool {
 	return differ <= len(k.bits) && math.Abs(float64(k.square-o.square)) <= 1e-3*float64(k.square+o.square)
 }
 
-// Superseded yields the keys of the rows that a snapshot sees, and that have been changed or deleted since. The store
-// may have such a version in another list than the view, which ignores a late move.
+// Superseded yields the keys of the rows that a snapshot sees, and that have been changed or deleted since. The
+// store and the view may have such a version in different lists, because the view ignores a change of list that
+// arrives after a newer version.
 func (v *View) Superseded(at uint64) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for _, l := range v.lists.from(0) {

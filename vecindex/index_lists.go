@@ -34,8 +34,8 @@ func (s *lists) from(first int) iter.Seq2[int, *list] {
 	}
 }
 
-// set replaces the list at a position, and copies its page unless the change batch already has. The slice of
-// pages must be private to that change.
+// set replaces the list at a position. batch is the number of the current change; the list's page is copied first
+// unless that change has already copied it. The slice of pages must be private to the change.
 func (s *lists) set(i int, l *list, batch uint64) {
 	p := &s.pages[i/pageLists]
 	if (*p).batch != batch {

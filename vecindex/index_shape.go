@@ -42,8 +42,8 @@ func ShapeFor(op string, dims int) (Shape, error) {
 // Bits reports whether the vectors represent bit strings.
 func (s Shape) Bits() bool { return s.Order == Hamming || s.Order == Jaccard }
 
-// measure returns the distance by which hits are ordered. Codes bound it, and it is monotonic in the true
-// distance.
+// measure returns the distance between two vectors on the scale of Hit.Distance, which the codes bound. It grows
+// with the distance that the index's operator returns: for L2, it is the square.
 func (s Shape) measure(q, v []float32) float64 {
 	switch {
 	case s.Order == Taxicab:
@@ -57,8 +57,9 @@ func (s Shape) measure(q, v []float32) float64 {
 	return s.Metric.Distance(q, v)
 }
 
-// measured converts a true distance to the scale of measure. For Jaccard that is the Dice distance, the share
-// of all ones without a partner, which equals the cosine distance if both vectors have equally many.
+// measured converts a distance as the index's operator returns it to the scale of measure. For Jaccard that is the
+// Dice distance: the share of both vectors' set bits that the other vector lacks. It equals the cosine distance if
+// both have equally many set bits.
 func (s Shape) measured(d float64) float64 {
 	switch {
 	case math.IsInf(d, 1) || s.Order == Hamming:

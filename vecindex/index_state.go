@@ -14,11 +14,11 @@ type State struct {
 	Next uint32
 	// Rows is the number of rows at the last calibration, or 0 before the first.
 	Rows uint64
-	// Efforts has the calibrated efforts: for each of limits, one for each of [Targets]. An earlier release
-	// stored only those for ten rows.
+	// Efforts has the calibrated efforts: for each result size in limits, one effort for each of [Targets]. A state
+	// stored by an earlier release has only those for ten rows.
 	Efforts []float32
-	// Reviewed is the list number below which the review is complete: hardly any row is nearer to such a list
-	// than to its own.
+	// Reviewed is the list number below which all lists are reviewed: the rows of other lists that were nearer to
+	// their centres have been reassigned, with few exceptions.
 	Reviewed uint32
 	// Recall is the recall that calibration measured with the effort for [UsualTarget], or 0 if unknown.
 	Recall float32

@@ -32,7 +32,7 @@ type ListStore interface {
 // The first bytes of the keys in a ListStore.
 const (
 	tagChanged   = 'c' // View.changed
-	tagDirectory = 'd' // by list: its live rows, the sum of their squares, the greatest square, its delta
+	tagDirectory = 'd' // by list: list.size, squares, widest and delta, and the form of its pack
 	tagFine      = 'f' // by list: the fine codes of its block
 	tagMember    = 'm' // by list and row: the time and the code of a live entry; or the list's pack
 )
@@ -48,7 +48,7 @@ type disk struct {
 	refused atomic.Uint32 // lists that were read while the cache was full
 
 	// Guarded by Index.mu.
-	unstored   map[string]member // rows changed since then; the zero member for one that has no live entry
+	unstored   map[string]member // rows changed after stored; the zero member if a row has no live entry
 	changed    int               // as last written
 	peak       int               // of len(Index.mu.rows), since that map was made
 	key, value []byte            // buffers
@@ -71,15 +71,15 @@ func (x *Index) WorthStoring() bool {
 	return int64(x.published().rows)*rowBytes > min(x.cache.budget.limit/8, storedBytesMin)
 }
 
-// storedBytesMin is the memory of an index's rows from which it is always worth storing.
+// storedBytesMin is the memory use of an index's rows above which WorthStoring is true, however large the cache.
 var storedBytesMin = threshold.Of[int64]("vecindex.storedBytesMin", 2<<20, 1<<10, 64<<10)
 
 // storeRows is about how many rows one call of StoreLists writes.
 var storeRows = threshold.Of("vecindex.storeRows", 4096, 32, 256)
 
-// StoreLists copies the next lists to a store, which is empty at the first call, and reports whether
-// it has them all. The index keeps the copied ones up to date. The owner calls it between two records,
-// stores the buffered changes, and calls Stored.
+// StoreLists copies the next few lists to store, which must be empty at the first call, and reports whether all
+// lists are copied. The index keeps the copied lists up to date. The owner calls StoreLists between two log
+// records, then stores the changes that store has buffered, and calls [Index.Stored].
 func (x *Index) StoreLists(store ListStore) (done bool, err error) {
 	defer x.cache.budget.evictFor(0)
 	x.mu.Lock()
@@ -208,8 +208,8 @@ func (d *disk) saveChanged(changed int) {
 	}
 }
 
-// storeMember adds a live row to the stored copy of its list, if it has one. l must be the change's private
-// copy.
+// storeMember adds a live row to its list's copy in the ListStore, if the list has such a copy. l must be the
+// change's private copy of the list.
 func (c *change) storeMember(l *list, r *row, k code) {
 	if l.changes != nil {
 		c.v.disk.setMember(r, k)
@@ -275,7 +275,7 @@ func (c *change) newest(op Op) (*row, error) {
 // fill initializes r as the live row that m describes, and returns it.
 func (m member) fill(r *row) *row {
 	r.created, r.first, r.list, r.square = m.created, m.created, m.list, m.square
-	if r.deleted.Load() != Never { // a buffer's row has it already, and a store would wait for all earlier ones
+	if r.deleted.Load() != Never { // skips the atomic store, a memory barrier, for a reused row
 		r.deleted.Store(Never)
 	}
 	return r

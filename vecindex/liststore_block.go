@@ -12,16 +12,16 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
-// A block is a pack in the layout of its scan: the codes and their factors as package distance reads them,
-// then the rows' times and keys. A search of a list that does not enter the cache copies these arrays, and
-// builds a row only for a candidate that it compares. The fine codes are a second pair, which it reads only
-// if the list has such a candidate. The store's own cache keeps both as bytes.
+// A block is a pack laid out for scanning: the codes and their factors as package distance reads them, then the
+// rows' times and keys. If the cache does not admit the list, a search copies these arrays, and builds a row only
+// for a candidate that it compares. The fine codes are in a second key-value pair, which the search reads only if
+// the list has a candidate. The store's own cache keeps both pairs as bytes.
 
 // blockKey is the key of a list's block, after the list's prefix.
 var blockKey = append(slices.Clone(packKey), 2)
 
-// blockHeader is the size of a block's header: the number of rows, and a stamp that the pair of fine codes
-// repeats.
+// blockHeader is the size of a block's header: the number of rows, and a stamp, which is a hash of their times and
+// keys. The block's fine codes are stored with the same stamp, so that a reader can tell that they match.
 const blockHeader = 4 + stampBytes
 
 const stampBytes = 8
@@ -96,7 +96,8 @@ func (c *coder) decodeBlock(l *list, value []byte) (b block, err error) {
 
 var littleEndian = binary.NativeEndian.Uint16([]byte{1, 0}) == 1
 
-// takeNumbers fills dst from the start of a value that is long enough, and returns the rest.
+// takeNumbers decodes len(dst) little-endian numbers from the start of value, which must be long enough, and
+// returns the rest of value.
 func takeNumbers[T uint64 | float32](dst []T, value []byte) []byte {
 	size := len(dst) * int(unsafe.Sizeof(T(0)))
 	if littleEndian {
@@ -152,8 +153,8 @@ func (v *View) unblock(number uint32, value []byte, except [][]byte, f func(stor
 	return err
 }
 
-// scannable is codedIn for a search. The result may be backed by a block, so its rows must be accessed by
-// list.row and list.key.
+// scannable returns a list with its codes, like codedIn, but may leave the rows of an evicted list undecoded in
+// their block. The caller must therefore access rows through list.row and list.key.
 func (v *View) scannable(l *list, b *listBuffer) (full *list, read bool, err error) {
 	if l.evicted && l.blocked && l.unread > 0 {
 		return v.residentBy(l, b, v.readBlock)
@@ -164,7 +165,8 @@ func (v *View) scannable(l *list, b *listBuffer) (full *list, read bool, err err
 // errNoBlock reports that a list has lost its block since the view was taken.
 var errNoBlock = errors.New("vecindex: the list has no block")
 
-// replacedRow stands for a row of a block that the list does not have in this view. No snapshot sees it.
+// replacedRow is the placeholder for a row of a block that has been removed or replaced, by the delta or by a
+// change after the reader's view. No snapshot sees it.
 var replacedRow = &row{transient: true}
 
 // readBlock is readList for a list with a block. It builds none of the block's rows.
@@ -275,7 +277,8 @@ func (l *list) key(i int) string {
 	return unsafe.String(&key[0], len(key))
 }
 
-// loadFine reads the fine codes of a list that has come with a block, on the first call.
+// loadFine reads the fine codes of a list that is backed by a block, unless they are already read. It does nothing
+// for other lists.
 func (v *View) loadFine(l *list) (err error) {
 	if l.block != nil && l.block.wantsFine {
 		l.block.wantsFine = false

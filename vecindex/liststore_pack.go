@@ -10,12 +10,12 @@ import (
 	"unsafe"
 )
 
-// A ListStore charges for each pair that it reads. An index that does not fit in the cache therefore
-// keeps the rows of a list in one pair, its pack. The list's other pairs are the delta: rows that have
-// arrived since, and empty values for those that have left. Packing changes no list's content.
+// Reading a ListStore has a cost for each key-value pair. An index that does not fit in the cache therefore keeps
+// all rows of a list in one pair, the list's pack. The list's other pairs are its delta: rows that have arrived
+// since packing, and empty values for those that have left. Packing changes no list's content.
 //
-// The code of a short vector has so few bits that a search must read over a hundred rows. Packs of such
-// vectors also have fine codes, which spare most of these reads.
+// The one-bit code of a low-dimensional vector is so coarse that a search must read over a hundred rows. Packs of
+// such vectors also have fine codes, which spare most of these reads.
 
 // packKey is the key of a list's pack, after the list's prefix. No row's key begins with it or sorts after
 // it.
@@ -25,7 +25,7 @@ const (
 	// packedFineMax is the most dimensions for which a pack has fine codes. Beyond, they cost more to read
 	// than the rows that they save.
 	packedFineMax = 256
-	// packShare is the ratio of a list's rows to the changes in its delta below which it is packed again.
+	// packShare sets when a list is packed again: once its delta has more than one change for every packShare rows.
 	packShare = 8
 )
 
@@ -109,7 +109,8 @@ func appendPacked(pack []byte, r storedRow) []byte {
 	return append(append(append(pack, r.key...), r.value...), r.fine...)
 }
 
-// Packing is one step of packing: some lists, and the fine codes that their rows lack.
+// Packing is a batch of lists whose rows are ready to be rewritten in the ListStore as one pack for each list. It
+// holds the fine codes that the stored rows lack, computed in advance so that [Packing.Store] reads no vectors.
 type Packing struct {
 	x      *Index
 	blocks bool
@@ -124,12 +125,14 @@ type rowVersion struct {
 	list    uint32
 }
 
-// NextPacking prepares the next step of packing, or returns nil if none is due. It may read many vectors, but
-// blocks no other work. The owner calls it on every node once StoreLists is done.
+// NextPacking chooses the next batch of lists to pack and computes their missing fine codes, or returns nil if no
+// list is due. It may read many vectors with load, but blocks no other work. The owner calls it on every node once
+// StoreLists is done.
 func (x *Index) NextPacking(load Load) (*Packing, error) { return x.nextPacking(load, false, nil) }
 
-// NextBlockPacking is NextPacking for a store that may have blocks. It converts packs of the earlier form.
-// It reads only the rows whose codes presorted lacks, which may be nil.
+// NextBlockPacking is like NextPacking, but the batch is written as blocks, and lists whose pack is not a block are
+// due too. It takes fine codes from presorted, which may be nil, and reads vectors only for the codes still
+// missing.
 func (x *Index) NextBlockPacking(presorted PresortedCodes, load Load) (*Packing, error) {
 	return x.nextPacking(load, true, presorted)
 }
@@ -164,8 +167,8 @@ func (v *View) dueForPacking(blocks bool) iter.Seq[*list] {
 	}
 }
 
-// encode finds the missing fine codes. It reads the rows that have none in the cache or in presorted, which
-// may be nil, in the order of their keys.
+// encode fills p.fine with the fine codes that the stored rows of p.lists lack. It takes them from presorted, which
+// may be nil, or from the cache, and computes the rest from vectors that it loads in key order.
 func (p *Packing) encode(v *View, load Load, presorted PresortedCodes) error {
 	for i := 0; i < len(p.lists) && v.c.packedFineBytes() > 0; i++ {
 		err := v.eachStored(p.lists[i], func(r storedRow) error {
@@ -203,8 +206,9 @@ func (p *Packing) encode(v *View, load Load, presorted PresortedCodes) error {
 	return nil
 }
 
-// Store replaces the pairs of its lists, as they are by now, with packs. The owner calls it between
-// two records, stores the buffered changes, and calls [Index.Stored]. After an error nothing has changed.
+// Store replaces the key-value pairs of each list in the batch with one pack of the list's current rows. The owner
+// calls it between two log records, then stores the changes that the ListStore has buffered, and calls
+// [Index.Stored]. After an error nothing has changed.
 func (p *Packing) Store() error {
 	x := p.x
 	x.mu.Lock()
@@ -242,7 +246,8 @@ func (p *Packing) Store() error {
 	return nil
 }
 
-// pack encodes the stored rows of a list. Only a block has a second pair.
+// pack encodes the stored rows of a list as a pack, or as a block if p.blocks is set. fine is the value of a
+// block's separate pair of fine codes, or nil if there is none.
 func (p *Packing) pack(v *View, number uint32) (pack, fine []byte, err error) {
 	var rows []storedRow
 	err = v.eachStored(number, func(r storedRow) error {
@@ -262,7 +267,8 @@ func (p *Packing) pack(v *View, number uint32) (pack, fine []byte, err error) {
 	return pack, nil, err
 }
 
-// clearLists deletes the pairs of lists, which ascend, with one range for each run of neighbours.
+// clearLists deletes the stored rows and packs of the lists with the given ascending numbers. It uses one range
+// deletion for each run of adjacent lists.
 func (c *change) clearLists(numbers []uint32) {
 	for len(numbers) > 0 {
 		at, _ := c.v.position(numbers[0])

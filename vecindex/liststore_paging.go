@@ -34,7 +34,7 @@ func (l *list) record(key string, left member, batch uint64) {
 // rowBytes is about what a row of a resident list takes beside its code.
 const rowBytes = 150
 
-// noID is the id of a row that no memo covers.
+// noID is the id of a row for which memos record nothing.
 const noID = math.MaxUint32
 
 // resident returns a list with all its rows, and reports whether it had to be read.
@@ -42,12 +42,13 @@ func (v *View) resident(l *list) (full *list, read bool, err error) {
 	return v.residentIn(l, bufferFor(l))
 }
 
-// residentIn is resident with a buffer for a list that does not enter the cache.
+// residentIn is like resident, but reads an evicted list into b if the cache does not admit the list. The result is
+// then valid until b is reused.
 func (v *View) residentIn(l *list, b *listBuffer) (full *list, read bool, err error) {
 	return v.residentBy(l, b, v.readList)
 }
 
-// residentBy is residentIn with the function that reads a list into the buffer.
+// residentBy is like residentIn, but calls buffered to read a list that the cache does not admit.
 func (v *View) residentBy(l *list, b *listBuffer, buffered func(*list, *listBuffer) (*list, error)) (full *list, read bool, err error) {
 	if !l.evicted {
 		return l, false, nil
@@ -75,7 +76,8 @@ func (v *View) residentBy(l *list, b *listBuffer, buffered func(*list, *listBuff
 	return full, true, nil
 }
 
-// refusedPerPacked is refusedPerAdmitted for packed lists, which cost far less to read than to admit.
+// refusedPerPacked is how many reads of packed lists a full cache rejects for each that it admits. It exceeds
+// refusedPerAdmitted because such a list costs far less to read than to admit.
 const refusedPerPacked = 127
 
 // admits reports whether a list that is about to be read is to stay in the cache. As with vectors, a
@@ -208,8 +210,9 @@ func (b *listBuffers) take(l *list) *listBuffer {
 // recycle makes all buffers available again, which invalidates the lists in them.
 func (b *listBuffers) recycle() { b.used, b.rows = 0, 0 }
 
-// undo reverts, in a private list that was just read, the changes made since its version. A row's first event
-// has its earlier state. A row that has left is restored without a code, so a search compares it exactly.
+// undo rolls a private list that was just read from the ListStore back to the reader's version, by reverting the
+// events chained after that version. A row that has left since is restored with the placeholder code none, so a
+// search compares it exactly.
 func (l *list) undo(none code) {
 	changed, left := l.changesSince()
 	if changed == nil {
@@ -221,8 +224,8 @@ func (l *list) undo(none code) {
 	}
 }
 
-// changesSince returns the keys that have changed after a list's version, and the events of those whose
-// rows it had.
+// changesSince returns the keys that have changed after this version of the list. left has the first event of each
+// such key that was in this version, which describes the row as it was then.
 func (l *list) changesSince() (changed map[string]bool, left []*event) {
 	for e := l.changes; e.next.Load() != nil; e = e.next.Load() {
 		if changed == nil {
@@ -236,7 +239,8 @@ func (l *list) changesSince() (changed map[string]bool, left []*event) {
 	return changed, left
 }
 
-// install makes a list that was read resident, unless its evicted version is no longer the newest.
+// install publishes full, the rows just read for the list version evicted, as the resident list, and reports
+// whether it did. It does nothing if the list has changed since that version.
 func (x *Index) install(evicted, full *list) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -314,9 +318,10 @@ func (l *list) dropEvicted(gone func(*row) bool) {
 // deletedBytesMin is the memory that deleted rows may take however small the cache is.
 var deletedBytesMin = threshold.Of[int64]("vecindex.deletedBytesMin", 16<<20, 4<<10, 64<<10)
 
-// affordableHorizon returns a horizon, at or above the given one, above which deleted rows take at most about
-// a quarter of the cache. Searches at older snapshots then compare all rows. Without this, a pinned snapshot
-// would let deleted rows fill the memory.
+// affordableHorizon raises a horizon for Forget, if necessary, until the deleted rows that remain take at most a
+// quarter of the cache or deletedBytesMin, whichever is more. Otherwise a pinned snapshot would let deleted rows
+// fill the memory. Searches at older snapshots must then do without the index. It returns horizon unchanged for an
+// index without a ListStore.
 func (x *Index) affordableHorizon(horizon uint64, deletedRows []*row) uint64 {
 	most := int(max(x.cache.budget.limit/4, deletedBytesMin) / rowBytes)
 	if x.published().disk == nil || len(deletedRows) <= most {

@@ -4,8 +4,8 @@ package vecindex
 // each row. When many rows lack fine codes, the owner instead computes all codes in one scan of the table,
 // sorts them by list, and passes them to the packing.
 
-// PresortedCodes calls f with the results of [View.FineCode] for a list's rows, each with its key and commit
-// time. It may omit rows, and has none for a list below one that it was asked for earlier.
+// PresortedCodes calls f with the results of [View.FineCode] for a list's rows, each with its key and commit time.
+// It may omit rows. Ask for lists in ascending order: it yields nothing for a lower number than an earlier call's.
 type PresortedCodes func(list uint32, f func(key string, created uint64, code []byte)) error
 
 // UncodedRows estimates how many rows packing into blocks would now read for their fine codes.
@@ -41,7 +41,7 @@ func (v *View) FineCode(entry []byte, vector []float32) (list uint32, code []byt
 	return list, v.c.encodeFine(b.floats, v.centre(at))
 }
 
-// takePresorted fills in the missing codes of a list that presorted has.
+// takePresorted copies into p.fine those of a list's missing fine codes that presorted supplies.
 func (p *Packing) takePresorted(presorted PresortedCodes, list uint32) error {
 	return presorted(list, func(key string, created uint64, code []byte) {
 		r := rowVersion{key, created, list}

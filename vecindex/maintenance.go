@@ -7,10 +7,10 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// Work is one small step of index maintenance, whose ops the owner logs. Neither applying nor dropping them
-// changes any row, and a successor resumes by calling Index.Work.
+// Work is one small step of index maintenance, whose ops the owner logs and applies. The ops change no table row,
+// so a step may be discarded, and a new primary resumes maintenance by calling [Index.Work].
 type Work struct {
-	What string // train, split, merge, move, measure
+	What string // train, split, merge, move, review, adopt or measure
 	// Ops are the changes to log. One with a Time replaces the version of that time; the others are new
 	// versions.
 	Ops []Op
@@ -79,11 +79,11 @@ func (x *Index) Work(load Load) (w Work, ok bool, err error) {
 	return v.calibrate(load)
 }
 
-// needsCalibration reports whether the efforts must be measured again: the rows have doubled or halved, half
-// of them were written, or a sixteenth were and writing has stopped. Even a few rows of a new kind may have
-// their neighbours in more lists. A calibration would slow their writers, so after each quarter it only
-// validates the efforts for them. Efforts that an earlier release measured for a single limit are outdated
-// too.
+// needsCalibration reports whether the efforts must be measured again: they are missing or in an earlier release's
+// form, the rows have doubled or halved, half of them were written, or a sixteenth were and writing has stopped.
+// Even a few rows of a new kind may have their neighbours in more lists. A calibration would slow ongoing writes,
+// so each time another quarter of the rows is written it runs the cheaper effortsSuffice, and reports true if that
+// check fails.
 func (x *Index) needsCalibration(v *View, load Load) (bool, error) {
 	if x.quiet.looks++; x.quiet.changed != v.changed {
 		x.quiet.changed, x.quiet.looks = v.changed, 0
@@ -103,8 +103,8 @@ func (x *Index) needsCalibration(v *View, load Load) (bool, error) {
 // restLooks is the number of calls of Work without a write after which writing counts as stopped.
 const restLooks = 3
 
-// beginCalibration resets the count of versions written since calibration. It does so whatever the result, so
-// that unchanged efforts cause no second calibration.
+// beginCalibration resets the count of versions written since calibration. Resetting it at the start prevents a
+// calibration that leaves the efforts unchanged from being due again at once.
 func (x *Index) beginCalibration() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -204,7 +204,8 @@ func (v *View) isUnsplittable(l *list) bool {
 	return ok && 8*max(l.size()-was, was-l.size()) < max(was, 8*listRows)
 }
 
-// noteSplittable records whether training has found centres that separate the rows of a list, and returns ok.
+// noteSplittable records for isUnsplittable the outcome ok of training on a list: whether it found centres that
+// separate the list's rows. It returns ok.
 func (v *View) noteSplittable(l *list, ok bool) bool {
 	if delete(v.x.unsplittable, l.number); !ok {
 		v.x.unsplittable[l.number] = l.size()

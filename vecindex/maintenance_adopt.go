@@ -7,8 +7,9 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
-// Adoption copies lists from another index of the same shape, so that rows which move here can keep their
-// entries and need neither training nor coding. The owner must not run Work until those rows have arrived.
+// Adoption copies the list centres of a source index of the same shape, so that rows which move here from the
+// source can keep their codes, and no lists need training for them. The owner must not call [Index.Work] until
+// those rows have arrived.
 type Adoption struct {
 	x     *Index
 	lists []Op // the source's lists that are still to be opened
@@ -18,7 +19,7 @@ type Adoption struct {
 	next    uint32            // the number after theirs
 }
 
-// Adopt begins an adoption. lists are the source's keys and values of the lists, in ascending order.
+// Adopt begins an adoption. lists has the stored key and value of each of the source's centres, in key order.
 func (x *Index) Adopt(lists []Op) *Adoption {
 	return &Adoption{x: x, lists: lists, numbers: map[uint32]uint32{}}
 }

@@ -137,8 +137,8 @@ func (r *reviewer) neighbours(l *list) {
 	}
 }
 
-// findCandidates sets r.candidates to the rows of l whose codes admit that a list in r.near is nearer, sorted
-// by row.
+// findCandidates sets r.candidates to the pairs of a row of l and a list in r.near that, by the row's code, may be
+// nearer to the row than l is. They are sorted by row.
 func (r *reviewer) findCandidates(l *list) {
 	own, _ := r.v.position(l.number)
 	r.bounds = grow(r.bounds[:0], inGroups(len(l.rows)))[:len(l.rows)]

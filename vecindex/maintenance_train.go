@@ -13,9 +13,9 @@ const (
 	listRows   = 200          // what training and splits aim at, up to a million rows
 	splitRatio = 3            // a list this many times the target size is split
 	mergeRows  = listRows / 8 // a shorter list is merged into others
-	trainLists = 1024         // up to this many lists, training uses sampled vectors for each
-	sampled    = 48
-	sampledMin = 10 // with more lists it uses fewer, but at least this many
+	trainLists = 1024         // the most lists for which training takes a full sample
+	sampled    = 48           // vectors for each list in a full sample
+	sampledMin = 10           // least vectors for each list, if there are more lists than trainLists
 )
 
 // listRowsFor returns the target size of a list in an index of the given rows. From a million rows on it

@@ -12,15 +12,16 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// Lists follow the geometry of the vectors, so the rows of one tenant lie a few in each, and a search for them
-// would visit nearly all. An Ordered keeps a second code of each row by the key of a B-tree instead. All its codes
-// are relative to one centre, so a range of keys is one flat scan, and no split of a list concerns it.
+// Lists follow the geometry of the vectors, so each has a few rows of any one tenant, and a search for that
+// tenant's rows would visit nearly all lists. An Ordered instead keeps a second code of each row, sorted by the
+// row's key in a B-tree index. All its codes are relative to one centre, so a range of keys takes one sequential
+// scan, and splits of lists do not affect it.
 
-// Ordered holds the codes of an index's row versions in the order of other keys.
+// Ordered holds codes of an index's row versions, its members, sorted by their keys in a B-tree index.
 //
-// Its owner must Add every version that a snapshot may see, before a search at that snapshot. Nothing else bears
-// on a result: a search looks each candidate up at its snapshot, so members that are stale or repeated only
-// cost time. It is safe for concurrent use, except that one goroutine calls Tidy and Close.
+// The owner must Add every version that a snapshot may see, before a search at that snapshot. That alone makes
+// results correct: a search looks each candidate up at its snapshot, so members that are stale or repeated only
+// cost time. An Ordered is safe for concurrent use, except that Tidy and Close must be called by one goroutine.
 type Ordered struct {
 	c      *coder
 	centre []float32
@@ -52,17 +53,17 @@ type memberID struct {
 
 // Member is a row version in an Ordered.
 type Member struct {
-	Key     []byte // its position, which ends with the row's key
-	RowKey  int    // the length of that
+	Key     []byte // its sort key, which ends with the row's key
+	RowKey  int    // the length of the row's key
 	Created uint64
 	Vector  []float32 // nil for NULL
 }
 
-// chunkRows is the number of members that a chunk is packed for. It is split at twice as many.
+// chunkRows is the target number of members in a chunk. Packing splits a chunk that has twice as many.
 var chunkRows = threshold.Of("vecindex.chunkRows", 256, 4, 64)
 
-// NewOrdered returns an empty Ordered for the index, or nil if that has no lists yet. It counts against the index's
-// Room until Close, and keeps in spill what does not fit.
+// NewOrdered returns an empty Ordered for the index, or nil if no list with a centre has rows. The Ordered counts
+// against the index's Room until Close, and writes to spill what does not fit.
 func (v *View) NewOrdered(spill Spill) *Ordered {
 	centre, rows := make([]float32, v.c.size), 0
 	for i, l := range v.lists.from(int(FirstList)) {
@@ -96,8 +97,8 @@ func (o *Ordered) Add(m Member) { o.AddCoded(m.Key, o.AppendCoded(nil, m)) }
 // the row's key, and whether it is void.
 const codedHeader = 8 + 4 + 1
 
-// AppendCoded appends all that AddCoded needs of a member beside its key, so that a build can sort the members
-// without their vectors.
+// AppendCoded appends to dst the codes and metadata of a member: all that AddCoded needs besides the key. A bulk
+// load can thus sort members without their vectors.
 func (o *Ordered) AppendCoded(dst []byte, m Member) []byte {
 	k, fine, void := o.encode(m.Vector)
 	dst = binary.LittleEndian.AppendUint64(slices.Grow(dst, 2*codedHeader+o.c.size/8+o.c.recordBytes()), m.Created)
@@ -190,8 +191,9 @@ func (o *Ordered) Size() (members int, bytes int64) {
 	return members, o.cache.bytes.Load()
 }
 
-// Tidy packs the chunks that have changed much, without the members that ended at or below the horizon, and keeps
-// the Ordered within its share of the cache. After an error that must be closed.
+// Tidy compacts the Ordered: it sorts recent additions into the chunks that have changed much, and drops their
+// members that ended at or below the horizon. It also spills codes to stay within its share of the cache. After an
+// error the caller must close the Ordered.
 func (o *Ordered) Tidy(horizon uint64) error {
 	if err := o.cache.failed(); err != nil {
 		return err
@@ -220,9 +222,10 @@ type repacking struct {
 	bytes   int64
 }
 
-// packings returns the chunks that are due. What is not packed cannot be spilled, so it adds the largest of the
-// others while those exceed half of the share. If their ends take the space, as under a pinned snapshot, it has
-// the ended members dropped, and older snapshots do without the Ordered.
+// packings returns the chunks that Tidy is to pack: those with many recent or ended members. Unpacked data cannot
+// be spilled, so while that of the other chunks exceeds half of the Ordered's cache share and deletedBytesMin, it
+// adds the chunks with the most. If such a chunk's unpacked data is mostly chunk.ends, as under a pinned snapshot,
+// its horizon is Never: all its ended members are dropped, and older snapshots cannot use the Ordered.
 func (o *Ordered) packings(horizon uint64) (due []repacking) {
 	var others []repacking
 	over := -max(o.cache.room.limit/4/max(o.cache.room.orders.Load(), 1), deletedBytesMin)
@@ -260,7 +263,8 @@ func (o *Ordered) packedRuns() (out []*packed) {
 	return out
 }
 
-// pack replaces a chunk by sorted ones. Searches that have the old chunk go on with it.
+// pack replaces c by one or more sorted chunks, without the members that ended at or below the horizon, or removes
+// c if no member remains and it is not the first. Running searches keep using the old chunk.
 func (o *Ordered) pack(c *chunk, horizon uint64) error {
 	var old run
 	if c.packed != nil {
@@ -322,7 +326,8 @@ func (c *chunk) survivors(packed *run, horizon uint64) []place {
 	return slices.CompactFunc(all, func(a, b place) bool { return a.compare(b) == 0 })
 }
 
-// divide returns at least one chunk with the sorted members of c. The versions of one key stay together.
+// divide distributes members, the sorted survivors of c, over new packed chunks of about chunkRows each, and
+// returns at least one. The versions of one key stay together.
 func (o *Ordered) divide(c *chunk, members []place) (out []*chunk) {
 	for from := c.from; ; from = strings.Clone(members[0].id().key) {
 		n := len(members)

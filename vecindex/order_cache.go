@@ -13,7 +13,7 @@ import (
 // called concurrently.
 type Spill interface {
 	Put(id uint64, data []byte) error
-	// Read fills dst from an offset in what Put has stored, unless that is deleted.
+	// Read fills dst from an offset in the data that Put stored under id. found is false if the data was deleted.
 	Read(id uint64, offset int, dst []byte) (found bool, err error)
 	Delete(id uint64)
 }
@@ -60,8 +60,8 @@ func (p *orderCache) countLocked(bytes int64) {
 	}
 }
 
-// excess returns how many bytes the Ordered must give up; if negative, how many more it may take. One that is
-// within an equal part of the orders' share gives up none.
+// excess returns how many bytes the Ordered must evict or, if negative, how many more it may cache. It must evict
+// only while all orders together exceed half of the Room, and it exceeds its own equal share of that half.
 func (p *orderCache) excess() int64 {
 	share := p.room.limit / 2
 	return min(p.room.ordered.Load()-share, p.bytes.Load()-share/max(p.room.orders.Load(), 1))
@@ -83,8 +83,9 @@ func (b *blob) cached() []byte {
 	return nil
 }
 
-// read fills dst from an offset of a spilled blob. It fails with ErrMany, so that a search takes another way, if
-// the blob has been deleted, cannot be read, or is not intact. The next Tidy reports the last two.
+// read fills dst from an offset of a spilled blob, and verifies it with intact. It fails with ErrMany, so that the
+// caller searches without the Ordered, if the blob has been deleted, cannot be read, or is corrupt. The next Tidy
+// reports the last two cases.
 func (p *orderCache) read(b *blob, offset int, dst []byte, intact func([]byte) bool) error {
 	found, err := p.spill.Read(b.id.Load(), offset, dst)
 	if err == nil && found && !intact(dst) {
@@ -118,8 +119,9 @@ func (p *orderCache) contents(b *blob, size int) ([]byte, error) {
 	return data, p.read(b, 0, data, b.intact)
 }
 
-// admit caches a spilled blob for a search that needs some of its bytes, and returns it. If there is no room it
-// returns nil, and the search reads those bytes into memory of its own.
+// admit reads a spilled blob of the given size into the cache, and returns its bytes. If the blob does not fit, it
+// returns nil and counts needed, the bytes that the search wants of it, as refused; the search then reads those
+// into its own memory.
 func (p *orderCache) admit(b *blob, size, needed int) ([]byte, error) {
 	if p.excess()+int64(size) > 0 {
 		p.refused.Add(int64(needed))
@@ -137,7 +139,9 @@ func (p *orderCache) admit(b *blob, size, needed int) ([]byte, error) {
 	return data, nil
 }
 
-// drop evicts a blob that is in the Spill, or stops counting one that is gone. It returns the bytes freed.
+// drop takes a blob out of the cache's accounts, and returns the bytes freed. Unless gone is set, it also evicts
+// the data, which must be in the Spill. gone means that the blob's chunk was replaced; its data then stays for
+// running searches.
 func (p *orderCache) drop(b *blob, gone bool) (bytes int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -149,7 +153,8 @@ func (p *orderCache) drop(b *blob, gone bool) (bytes int64) {
 	return bytes
 }
 
-// inherit gives a new packed run the recency of the one that it replaces, or else the present. Either may be nil.
+// inherit gives the packed run next the last-use times of old, which it replaces, or marks it as just used if old
+// is nil. It does nothing if next is nil.
 func (p *orderCache) inherit(next, old *packed) {
 	if next == nil {
 		return
@@ -192,9 +197,9 @@ func (o *Ordered) whole(p *packed) (r run, err error) {
 	return r, cmp.Or(o.cache.failed(), err)
 }
 
-// trim spills blobs while the Ordered exceeds its share, and to make room for one in eight of the bytes that
-// searches could not cache. The least recently searched go first, and fine codes before the others, which are
-// smaller and save more.
+// trim moves blobs from memory to the Spill while the Ordered exceeds its share of the cache. It also makes space
+// for an eighth of the bytes that searches could not cache. The least recently searched blobs go first, and fine
+// codes before one-bit codes, which are smaller and save more.
 func (o *Ordered) trim() error {
 	p := &o.cache
 	now := p.clock.Add(1)

@@ -49,8 +49,8 @@ func (r *run) rowKey(i int) []byte {
 	return r.keys[info.end-info.rowKey : info.end]
 }
 
-// fineRecord is all that refines a member's bound, so that a search can read it alone: the fine code, or zeros if
-// there is none, the squared distance from the centre, and a checksum of both.
+// fineRecord holds everything needed to tighten one member's bound, so that a search can read it by itself from the
+// Spill: the fine code, or zeros if there is none, the squared distance from the centre, and a checksum of both.
 type fineRecord []byte
 
 func (c *coder) recordBytes() int { return c.fineBytes() + 8 }
@@ -106,7 +106,8 @@ func (r *run) encode(at int, k code) {
 	r.codes, r.factors = l.codes, l.factors
 }
 
-// packed is a sorted run that never changes. Its two blobs are evicted separately.
+// packed is a sorted run that never changes. It is stored in two blobs, which are evicted separately: fine has the
+// fine records, and coarse the one-bit codes and everything else.
 type packed struct {
 	rows, keyBytes int
 	hasVoid        bool // some member has no distance
@@ -155,8 +156,8 @@ func (p *packed) coarseBytes(c *coder) int {
 	return p.codeBytes(c) + p.rows*int(unsafe.Sizeof(memberInfo{})) + p.keyBytes
 }
 
-// layOver returns the run whose arrays are the coarse blob's bytes. Only this process reads those, so they are
-// in its own byte order.
+// layOver returns a run whose arrays alias data, the bytes of p's coarse blob. They are in native byte order, since
+// only this process reads them.
 func (p *packed) layOver(data []byte, c *coder) (r run) {
 	r.codes, data = carve[uint64](data, inGroups(p.rows)*c.size/64)
 	r.factors, data = carve[float32](data, inGroups(p.rows)*int(distance.Factors))

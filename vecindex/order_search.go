@@ -40,16 +40,18 @@ type span struct {
 	added bool // the run is part.added, and not the packed one
 }
 
-// flatSigmas widens the margin of both kinds of code in a flat scan. Their errors are larger than those in a list,
-// so that more of the neighbours count as the last. Nothing else loses a neighbour, so fineSigmas is not needed.
+// flatSigmas is added to the margin, in standard deviations, of both kinds of code in a flat scan. Codes relative
+// to a single centre have larger errors than those in a list, so more neighbours are within the error of the last
+// hit and could be missed. A flat scan has no other source of misses, so it does not apply fineSigmas.
 const flatSigmas = 0.5
 
-// SearchOrdered is Search among the members of a selection, whatever q.Effort. The view must serve the snapshot.
+// SearchOrdered is like Search, but scans the members of a selection instead of lists, and ignores q.Effort. The
+// view must serve the snapshot q.At.
 //
-// For a row that the index does not have in memory, LoadHit gets a Created of 0. It must then read the row at the
-// snapshot, and return nil if there is none or it has no vector. unknown has the keys of rows that may have no
-// distance, if the query needs such; the caller reads them. The search fails with ErrMany if it has looked up
-// q.Most rows, or cannot use the codes for its query or snapshot.
+// For a row that the index does not have in memory, q.LoadHit gets a Created of 0. It must then read the row at the
+// snapshot, and return nil if there is none or it has no vector. If the result needs rows without a distance (see
+// Found.Void), unknown has the keys of the rows that may be such, for the caller to read. The search fails with
+// ErrMany if it needs more than q.Most rows, or cannot use the codes for its query or snapshot.
 func (v *View) SearchOrdered(q Query, sel *Selection) (found Found, unknown []string, err error) {
 	memory := scratches.Get().(*scratch)
 	defer scratches.Put(memory)
@@ -86,7 +88,7 @@ func (m *flatMemory) reset() {
 	m.coarse, m.spans, m.ready = m.coarse[:0], m.spans[:0], m.ready[:0]
 }
 
-// aim codes the query against the Ordered's centre.
+// aim prepares the scan's quantized query, residual and bound coefficients, relative to the Ordered's centre.
 func (f *flatScan) aim() {
 	centre := f.sel.o.centre
 	f.sigmas += flatSigmas
@@ -102,7 +104,7 @@ func (f *flatScan) aim() {
 	}
 }
 
-// scanPart bounds the selected members of one chunk.
+// scanPart appends to f.coarse the distance bounds, by one-bit codes, of the selected members of one chunk.
 func (f *flatScan) scanPart(p *part) error {
 	if err := f.check(); err != nil {
 		return err
@@ -156,7 +158,7 @@ func (f *flatScan) open(p *packed) (_ run, err error) {
 	return p.layOver(data, c), nil
 }
 
-// scanSpan bounds the members of a run from one position to before another, and returns their bounds.
+// scanSpan appends to f.coarse the distance bounds of the members of r at positions [from, to), and returns them.
 func (f *flatScan) scanSpan(p *part, r *run, from, to int) []float32 {
 	first, at := from&^(distance.CodeGroup-1), len(f.coarse)
 	f.coarse = slices.Grow(f.coarse, inGroups(to-first))[:at+to-first]
@@ -206,8 +208,8 @@ func (f *flatScan) compareNearest() error {
 // takeStep is the number of bounds that take tests before it lowers its limit.
 var takeStep = threshold.Of("vecindex.takeStep", 256, 4, 32)
 
-// take moves up to n members with the least bounds, none above limit, to the batch. It returns a number that no
-// bound of the others is below.
+// take fills f.batch with up to n members that have the least bounds, none above limit, and marks them as taken in
+// f.coarse. It returns a lower bound on the bounds of the members that remain.
 func (f *flatScan) take(n int, limit float32) (rest float64) {
 	f.batch, rest = f.batch[:0], float64(limit)
 	if limit == math.MaxFloat32 {
@@ -286,7 +288,9 @@ func (f *flatScan) fineRecord(s *span, at int) (fineRecord, error) {
 	return f.record, cache.read(&p.fine, at*size, f.record, recordIsIntact)
 }
 
-// compareMember compares the version that the snapshot sees of a member's row, unless the member has ended.
+// compareMember computes the exact distance of the member at a position of f.coarse, from the version of its row
+// that the snapshot sees, and adds it to the hits if it qualifies. It skips a member that the snapshot does not
+// see, and a row that it has already compared.
 func (f *flatScan) compareMember(position int) error {
 	s, at := f.member(position)
 	m := place{s.part.added, at}
@@ -328,7 +332,8 @@ func (x *Index) newestRow(key []byte) *row {
 	return x.mu.rows[string(key)]
 }
 
-// voidKeys returns the keys of the selected rows that are no hits, and may have no distance at the snapshot.
+// voidKeys returns the keys of the selected rows that are not among the hits, and may have no distance at the
+// snapshot.
 func (f *flatScan) voidKeys() (keys []string, _ error) {
 	for _, r := range f.undefined {
 		keys = append(keys, r.key)

@@ -8,15 +8,15 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
-// KeyRange is the keys from Lo to before Hi. A nil Hi is no end.
+// KeyRange is the half-open range of keys [Lo, Hi). A nil Hi means no upper bound.
 type KeyRange struct{ Lo, Hi []byte }
 
 func (r KeyRange) endsBy(key string) bool { return r.Hi != nil && string(r.Hi) <= key }
 
 // Selection is the members that an Ordered had in some ranges at one moment. It serves one search.
 type Selection struct {
-	// Rows counts the members of the chunks that the ranges cover entirely, so it is up to about a thousand too
-	// low for each range.
+	// Rows estimates the number of selected members. It counts only the chunks that lie entirely within a range, so
+	// it is up to about a thousand too low for each range.
 	Rows int
 
 	o     *Ordered
@@ -24,16 +24,16 @@ type Selection struct {
 	parts []part
 }
 
-// part is a chunk that a Selection meets.
+// part is a chunk that overlaps the ranges of a Selection.
 type part struct {
 	*chunk
-	ranges  []KeyRange // those that meet it
-	covered bool       // by one of them
+	ranges  []KeyRange // the ranges that overlap the chunk
+	covered bool       // one range contains the whole chunk
 	added   *run       // chunk.recent at the time; nil if that was empty
 	hasEnds bool
 }
 
-// Select returns the members in some ranges, which it may reorder and overwrite.
+// Select returns the members whose keys are in any of the ranges. It may reorder and overwrite the slice ranges.
 func (o *Ordered) Select(ranges []KeyRange) *Selection {
 	ranges = disjoint(ranges)
 	sel := &Selection{o: o}
@@ -83,8 +83,9 @@ func (p *part) has(key string) bool {
 	return i < len(p.ranges) && string(p.ranges[i].Lo) <= key
 }
 
-// prefetch requests the start of each page of a covered part's codes. A long scan waits for memory, and the
-// processor's own prefetcher stops at the end of a page.
+// prefetch issues a CPU prefetch for the start of each memory page of the part's packed one-bit codes, if they are
+// cached and the whole chunk is selected. A long scan is bound by memory latency, and the hardware prefetcher stops
+// at the end of a page.
 func (p *part) prefetch(c *coder) {
 	const pageBytes, startBytes = 4096, 256
 	if !p.covered || p.packed == nil {

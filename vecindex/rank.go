@@ -31,8 +31,8 @@ type listState struct {
 	taken   bool // the search has visited it or ruled it out
 }
 
-// roughFrom is the number of elements in all centres from which they outgrow the processor's caches. A search
-// then ranks them with the prefilter, and reads only the nearest exactly.
+// roughFrom is the total size of the centres (lists × dimensions) from which they outgrow the processor's caches. A
+// search then ranks them with the prefilter, and reads only the nearest exactly.
 var roughFrom = threshold.Of("vecindex.roughFrom", 1<<16, 16, 1<<10)
 
 // rank returns the ranking of the lists with centres for the query.
@@ -57,7 +57,7 @@ func (s *search) rank() *ranking {
 	return r
 }
 
-// admit raises the limit, and adds the lists that may be within it to the heap.
+// admit raises r.limit to limit, and adds to the heap the lists whose centres may be within that squared distance.
 func (r *ranking) admit(s *search, limit float32) {
 	r.limit = limit
 	for _, i := range s.prefilter.within(0, s.v.Lists(), limit) {
@@ -153,7 +153,8 @@ func (r *ranking) sink(i int) {
 	}
 }
 
-// beyond reports whether the search is exact and can skip a list, because that is out of reach.
+// beyond reports whether an exact search can skip a list because the triangle inequality rules out all its rows. It
+// is false for approximate searches, for the inner product, and for a list without a centre.
 func (s *search) beyond(l *list, at ranked) bool {
 	return s.Effort == Exact && s.v.c.Metric != distance.InnerProduct && at.rank > -math.MaxFloat32 && s.outOfReach(l, at)
 }

@@ -14,8 +14,8 @@ import (
 // codes, and reads only the few centres that may be near (rank_prefilter.go). Each node derives the level from
 // the centres, so it is not stored, and nodes need not agree on it.
 
-// An index has a second level if its vectors have groupedDimsMin dimensions, and all centres together
-// groupedElementsMin elements.
+// An index has a second level if its vectors have at least groupedDimsMin dimensions, and its centres have at least
+// groupedElementsMin elements in total.
 var (
 	groupedDimsMin     = threshold.Of("vecindex.groupedDimsMin", 384, 64, 128)
 	groupedElementsMin = threshold.Of("vecindex.groupedElementsMin", 1<<19, 256, 1<<10)
@@ -91,8 +91,9 @@ func (c *centres) regroup(k *coder) {
 	c.level = next
 }
 
-// trainGroups returns empty groups for the centres, which it marks as ungrouped, or nil if no list has a
-// centre. More groups would cost a search more than their tighter codes save.
+// trainGroups clusters the centres by k-means, returns a level whose groups have no members yet, and marks every
+// centre as ungrouped. It returns nil if no list has a centre. It makes about √n/4 groups for n centres, since more
+// would cost a search more than their tighter codes save.
 func (c *centres) trainGroups(size int) *level {
 	var known [][]float32
 	for i, norm := range c.norms {

@@ -14,8 +14,9 @@ import (
 const (
 	// optimism is the share of a list's spread that counts towards its rank.
 	optimism = 0.4
-	// productUnit scales the efforts of inner-product indexes. Earlier releases stored numbers of
-	// lists, which are all below leastProductEffort. They read these efforts as "all lists".
+	// productUnit scales the efforts of inner-product indexes, so that they differ from those of earlier releases,
+	// which are numbers of lists and all below leastProductEffort. Such a release reads a scaled effort as "all
+	// lists".
 	productUnit        = 1e9
 	leastProductEffort = 1e6
 )
@@ -28,8 +29,8 @@ func (s *search) spreadOf(i int) float32 {
 	return s.length * float32(math.Sqrt(square))
 }
 
-// productDistance is search.listDistance for the inner product, given a list's turn i and its gap. The cube
-// makes it grow about as the number of lists does, like the distances of the other metrics.
+// productDistance is search.listDistance for the inner product, for the i-th list in rank order with the given
+// search.gap. Cubing the gap makes the result grow about as the number of lists does, as with the other metrics.
 func productDistance(i int, gap float64) float64 {
 	if !(gap > 0) {
 		return leastProductEffort
@@ -52,14 +53,14 @@ func (s *search) minListDistance(i int, at ranked) float64 {
 	return productDistance(i, optimism+(at.rank-s.worst)/float64(s.widest))
 }
 
-// unpromising reports whether a search by inner product passes over the i-th list. Later lists may
-// still be worth a visit, because they are wider.
+// unpromising reports whether a search by inner product skips the i-th list in rank order, as too far for its
+// effort. The search does not stop there, because a later list with a greater spread may still be near enough.
 func (s *search) unpromising(i int, at ranked) bool {
 	return s.v.c.Metric == distance.InnerProduct && at.rank > -math.MaxFloat32 && s.enoughAt(s.listDistance(i, at))
 }
 
-// countsLists reports whether the efforts are those that an earlier release stored for an
-// inner-product index. They count as not calibrated.
+// countsLists reports whether an inner-product index has efforts that are numbers of lists, as an earlier release
+// stored them. Such an index is treated as not calibrated.
 func (v *View) countsLists() bool {
 	e := v.state.Efforts
 	return v.c.Metric == distance.InnerProduct && len(e) > 0 && e[0] > 0 && e[0] < leastProductEffort

@@ -14,8 +14,9 @@ import (
 // once in 10¹¹ times.
 const sigmasCertain = 7
 
-// prefilter finds the centres that may be within a distance of a vector, by their quantized copies. With a
-// second level it reads only those whose codes admit the distance.
+// prefilter finds the centres that may be within a distance of a vector, without using the exact centres. To read a
+// centre, here, is to compute a lower bound of its squared distance from its 8-bit quantized copy. If the index has
+// a second level, the centres that its one-bit codes rule out need not be read.
 type prefilter struct {
 	centres *centres
 	vector  []float32
@@ -45,7 +46,8 @@ func (s *prefilter) reset(c *centres, vector []float32) {
 // release drops the references that would keep a version of the centres alive.
 func (s *prefilter) release() { s.centres, s.vector = nil, nil }
 
-// bound prepares the prefilter for a vector, and returns the lower bound of a near centre, as a first limit.
+// bound prepares the prefilter for a vector. It returns a lower bound of the squared distance to a centre that is
+// probably among the nearest, for use as the first limit of within.
 func (s *prefilter) bound(c *centres, vector []float32) (near float32) {
 	if s.reset(c, vector); c.level == nil {
 		return s.readRange(0, len(c.norms))
@@ -60,8 +62,9 @@ func (s *prefilter) bound(c *centres, vector []float32) (near float32) {
 	return s.readSome(s.scanGroups(c.level))
 }
 
-// scanGroups bounds the members of all groups by their codes. It returns the most promising member of
-// some groups, the nearest among them.
+// scanGroups fills s.coarse with lower bounds, by one-bit codes, of the squared distances to all grouped centres.
+// It returns the indexes of a few promising centres: the one with the least bound in each group that is nearer than
+// all groups before it.
 func (s *prefilter) scanGroups(l *level) []int32 {
 	s.coarse, s.passed = grow(s.coarse[:0], len(l.order)+distance.CodeGroup)[:0], s.passed[:0] // the kernel writes whole groups of codes
 	nearest := math.Inf(1)
@@ -130,7 +133,8 @@ func (s *prefilter) readSome(which []int32) (least float32) {
 	return least
 }
 
-// cover reads all centres whose codes admit a squared distance within limit.
+// cover reads every centre that no earlier call has read, unless its one-bit code places it beyond the squared
+// distance limit.
 func (s *prefilter) cover(limit float32) {
 	s.covered, s.passed = limit, distance.Within(s.passed, s.coarse, min(limit, math.MaxFloat32))
 	for i, at := range s.passed {
@@ -139,12 +143,12 @@ func (s *prefilter) cover(limit float32) {
 	s.readSome(s.passed)
 }
 
-// within returns the centres from first to before end that may be within a squared distance, and the
-// lists without one. They ascend, and are valid until the next call.
+// within returns the indexes in [first, end) of the centres whose squared distance from the vector may be at most
+// limit, and of the lists that have no centre. The indexes ascend, and are valid until the next call.
 func (s *prefilter) within(first, end int, limit float32) []int32 {
 	switch {
 	case !(limit > s.covered):
-	case 16*(end-first) <= len(s.squares): // cheaper than those of all ranges that a high limit admits
+	case 16*(end-first) <= len(s.squares): // reading a short range is cheaper than cover with a high limit
 		s.readRange(first, end)
 	default:
 		s.cover(limit)
@@ -156,8 +160,9 @@ func (s *prefilter) within(first, end int, limit float32) []int32 {
 	return s.places
 }
 
-// ascending yields the centres before end that may be within a limit, which the caller lowers as it
-// finds near ones. It takes them in ranges of growing length, so that most meet a low limit.
+// ascending yields, in index order, the indexes below end of the centres whose squared distance may be at most
+// *limit. The caller lowers *limit as it finds near centres. They are examined in ranges of doubling length, so
+// that most are tested against a limit that is already low.
 func (s *prefilter) ascending(end int, limit *float32) iter.Seq[int] {
 	return func(yield func(int) bool) {
 		for first, last := 0, 16; first < end; first, last = last, 2*last {

@@ -35,8 +35,9 @@ type Query struct {
 	AcceptHit func(Hit) (bool, error)
 	// Memo, when set, caches the results of Accept.
 	Memo *Memo
-	// Narrow, when set, is called after each row that Accept refuses, until it returns a set of all keys
-	// that Accept may pass at the snapshot. Found.Refused then lacks the others.
+	// Narrow, when set, is called after each row that Accept rejects, until it returns a set that has the keys of
+	// all rows which Accept may pass at the snapshot. The search then skips rows outside the set, and omits them
+	// from Found.Refused.
 	Narrow func() (*KeySet, error)
 	// Refusals, when not 0, is the number of distances wanted in Found.Refused.
 	Refusals int
@@ -96,7 +97,8 @@ type Stats struct {
 	All                    bool // it went through all lists
 }
 
-// ErrMany reports that a search has exceeded its limit of rows, so that a sequential scan is faster.
+// ErrMany reports that a search has given up, and that the caller must find the rows another way, such as a
+// sequential scan. Either the search has exceeded its limit of rows, or codes that it needs are unavailable.
 var ErrMany = errors.New("vecindex: too many rows have to be looked at")
 
 // Exact is the effort that finds what comparing all rows would. The effort thorough also visits all lists,
@@ -112,9 +114,9 @@ const (
 	sigmasMax = 5.0
 )
 
-// sigmasFor returns the margin for a recall, in standard deviations, so that a code misleads no more often
-// than the search may miss. A wrong bound loses a neighbour only if that is one of the last: for word
-// vectors, one time in seven.
+// sigmasFor returns the error margin of the codes' bounds for a recall target, in standard deviations, so that a
+// bound is too high with a probability of at most 1 - recall. Such a bound loses a neighbour only if that neighbour
+// is nearly as far as the last hit: for word vectors, one time in seven.
 func sigmasFor(recall float64) float32 {
 	return float32(min(max(sigmasMin, math.Sqrt2*math.Erfinv(2*recall-1)), sigmasMax))
 }
@@ -150,7 +152,7 @@ type search struct {
 	omits       bool // it has passed over an unpromising list
 	loadVersion Load // replaces Query.Load in a search without a snapshot of the store
 
-	undefined []*row // whose distance is not a number, found while such were wanted
+	undefined []*row // rows with a distance of NaN, found while wantsVoid was true
 }
 
 // scratch is memory that a search needs for one list, or for one pass over the lists.
@@ -287,8 +289,8 @@ func (s *search) lists() error {
 	}
 }
 
-// exhausted completes a search that has reached the end of its ranking. If it has skipped lists, it also
-// searches their boundaries.
+// exhausted completes a search that has reached the end of its ranking, by comparing its backlog. If it has skipped
+// lists as unpromising, it also runs searchBoundaries.
 func (s *search) exhausted() error {
 	if err := s.drain(); err != nil || !s.omits {
 		s.All = true
@@ -298,8 +300,8 @@ func (s *search) exhausted() error {
 	return s.searchBoundaries()
 }
 
-// account updates the stopping rules with a list's tally: whether it had hits, or only rows that the filter
-// rejects.
+// account updates the stopping rules with a visited list's tally. A list with hits sets the scale of an empty
+// region. One in which the filter rejected many rows and passed none does not count towards the effort.
 func (s *search) account(l *list, t tally) {
 	if t.hits > 0 || s.Bound > 0 && s.dense == 0 { // assumed hits count as those of the nearest list
 		s.noteHits(l)
@@ -309,8 +311,8 @@ func (s *search) account(l *list, t tally) {
 	}
 }
 
-// finish completes a search whose effort is spent. It visits the lists from next on that may still have near
-// rows, in an empty region or across a boundary.
+// finish completes a search whose effort is spent before the list next. It visits the lists that may still have
+// near rows, because the query is in an empty region (inEmptyRegion) or near their boundary (searchBoundaries).
 func (s *search) finish(next ranked, order *ranking) error {
 	if s.postpones = false; s.inEmptyRegion() {
 		if err := s.remaining(next, order); err != nil {
@@ -456,7 +458,7 @@ func (s *search) plain(l *list) error {
 // numbers that may be far greater.
 func (s *search) rounding(at ranked) float32 { return s.roundingFor(s.v.norms[at.at-int(FirstList)]) }
 
-// roundingFor is rounding for a centre of a squared length.
+// roundingFor is like rounding, for a centre whose squared length is norm.
 func (s *search) roundingFor(norm float32) float32 { return 1e-5 * (s.square + norm) }
 
 // terms returns the coefficients that turn a code of the list into a lower bound of its row's distance. They

@@ -44,8 +44,8 @@ func (s *search) postpone(l *list, at ranked) {
 	b.lists = append(b.lists, postponed{l, at, s.tally.minus(before)})
 }
 
-// mayEnd reports whether the search would stop before a list if every postponed candidate were as near as its
-// bound.
+// mayEnd reports whether the search could stop before the list at, in the best case that every candidate in the
+// backlog is as near as its bound. The backlog must then be drained to decide.
 func (s *search) mayEnd(at ranked) bool {
 	best := s.backlog.bestCase.heap
 	if s.v.c.Metric == distance.InnerProduct {

@@ -13,10 +13,11 @@ import (
 //   - Rows that were placed before a nearer list was made stay in their list until they are reassigned, or
 //     for good if a review has missed them or their transaction ended after it.
 //
-// One invariant holds for every row: its list was the nearest open one when it was placed. Centres do not
-// move, list numbers only grow and no list is reopened, so no open list with a lower number is nearer to the
-// row than its own. The one of those that is nearest to the query is a list's rival, and the list has no row
-// beyond their boundary. Among reviewed lists, hardly any row is beyond the boundary with any other.
+// One invariant holds for every row: its list was the nearest open one when it was placed. Centres do not move,
+// list numbers only grow and no list is reopened, so no open list with a lower number is nearer to the row than its
+// own. Of the open lists with lower numbers, the one nearest to the query is a list's rival. The list has no row on
+// the rival's side of their boundary, the plane halfway between their centres. Among reviewed lists, hardly any row
+// is beyond the boundary with any other.
 
 const (
 	// denseRatio is the ratio of the last hit's squared distance to that of a centre, below which the hits
@@ -68,8 +69,8 @@ func (s *search) isNearerOpen(i int, other ranked) bool {
 	return s.prefilter.squares[i] < other.square && s.v.lists.at(i+int(FirstList)).open && s.refined(i).square < other.square
 }
 
-// limit returns the squared distance beyond which searchBoundaries can skip any list with this rival or a
-// nearer one.
+// limit returns the squared distance from the query to a centre beyond which searchBoundaries can skip that
+// centre's list, provided that the list's rival is no farther than the given one.
 func (s *search) limit(rival ranked) float32 {
 	away := math.Sqrt(float64(rival.square)) + 2*s.margin(rival)
 	return float32(min(away*away*(1+3*roundingShareMax), math.MaxFloat32))
@@ -84,9 +85,9 @@ func (s *search) roundingBound(at ranked) float32 {
 	return min(s.rounding(at), roundingShareMax*at.square)
 }
 
-// mayHaveQuery reports whether the query may equal the vector of a row in l: it is on the list's side of the
-// boundary with rival, and some row is equally far from the centre. The test relies on no review and no
-// estimate.
+// mayHaveQuery reports whether l may have a row whose vector equals the query: the query is on l's side of the
+// boundary with rival, and some row may be as far from l's centre as the query is. The test depends neither on
+// reviews nor on estimates from codes.
 func (s *search) mayHaveQuery(l *list, at, rival ranked) bool {
 	low, high := at.square-s.roundingBound(at), at.square+s.roundingBound(at)
 	return !(low-s.roundingBound(rival) > rival.square) && float64(low) <= l.widest && (l.evicted || l.hasSquare(low, high))

@@ -12,13 +12,13 @@ import (
 // hits show this, by being much farther from the query than from the centres of their lists. Such
 // a search continues through every list that may still hold a nearer row.
 
-// sparse is the ratio from which a query counts as in an empty region: of the squared distance of
-// its last hit to the mean squared distance of rows from their centres. Two rows of one list have
-// a ratio of at most about 2.
+// sparse is the threshold for an empty region: a query is in one if its last hit's squared distance exceeds sparse
+// times the mean squared distance of rows from their centre. For two rows of one list that ratio is at most about
+// 2.
 const sparse = 2.5
 
-// noteHits records that a list has yielded hits, whose spread then sets the distance from which a region
-// counts as empty.
+// noteHits records that l has yielded hits. It raises s.dense, the squared distance of the last hit beyond which
+// the query is in an empty region, to suit the spread of l's rows.
 func (s *search) noteHits(l *list) { s.dense = max(s.dense, sparse*l.squares/float64(l.len())) }
 
 // inEmptyRegion reports whether the hits are too far for the calibrated effort to hold. A filter thins out
@@ -29,8 +29,9 @@ func (s *search) inEmptyRegion() bool {
 		(s.euclidean() > s.dense*s.filterFactor() || s.lacksContrast())
 }
 
-// flat bounds the product of two ratios of the last hit's squared distance: to the mean within its
-// list, and to the mean of all centres. Ordinary queries of embeddings mostly stay below 1.5.
+// flat is the threshold of lacksContrast for the product of two ratios: the last hit's squared distance over the
+// mean squared distance of rows from their centre, and over the query's mean squared distance from all centres.
+// Ordinary queries of embeddings mostly stay below 1.5.
 const flat = 1.65
 
 // lacksContrast reports whether the last hit is hardly nearer than an average centre. That detects an empty
@@ -62,9 +63,9 @@ func (s *search) remaining(next ranked, order *ranking) error {
 	return nil
 }
 
-// mayHoldNearer reports whether a row of a list can beat the last hit. In many dimensions little of
-// a row's offset from its centre points at the query: at most four standard deviations are allowed
-// for, as of no more than 64 dimensions, since rows seldom fill more.
+// mayHoldNearer estimates whether a row of a list can be nearer than the last hit. In many dimensions a row's
+// offset from its centre is almost orthogonal to the query's. The estimate assumes that their cosine is at most
+// four standard deviations, 4/√d, where d is capped at 64 because rows seldom span more dimensions.
 func (s *search) mayHoldNearer(l *list, at ranked) bool {
 	cosine, radius := min(1, 4/math.Sqrt(float64(min(s.v.c.Dims, 64)))), math.Sqrt(l.widest)
 	away := math.Sqrt(float64(at.square))

@@ -80,8 +80,8 @@ const (
 	aheadBytes = 1024
 )
 
-// filterByCodes returns the rows of a list whose codes admit the distance of the last hit. It omits those
-// known to fail the filter, unless Found.Refused may need them.
+// filterByCodes returns the candidates of a list: the rows whose bounds do not exceed the distance of the last hit.
+// It omits those known to fail the filter, unless Found.Refused may need them.
 func (s *search) filterByCodes(l *list, at ranked) []bounded {
 	if capacity := inGroups(len(l.rows)); cap(s.bounds) < capacity {
 		s.bounds = make([]float32, 2*capacity)
@@ -102,8 +102,8 @@ func (s *search) filterByCodes(l *list, at ranked) []bounded {
 	return out
 }
 
-// nearRows returns the positions of the rows whose codes admit the distance of the last hit, and that are in
-// the search's set if it has one. It writes their bounds to s.bounds.
+// nearRows returns the positions of the rows whose bounds do not exceed the distance of the last hit, and that are
+// in the search's KeySet if it has one. It writes the bounds of all rows of l to s.bounds.
 func (s *search) nearRows(l *list, at ranked) []int32 {
 	n := len(l.rows)
 	if s.Memo != nil && n > 0 {

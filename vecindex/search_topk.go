@@ -67,8 +67,9 @@ func (s *search) hit(h Hit) {
 	}
 }
 
-// assumeHits fills the heap with K placeholders at a distance, for Query.Bound. They count as uncalibrated if
-// many rows of the index are, because the rows that they displace would have shown that.
+// assumeHits fills the heap with K placeholders at a distance, for Query.Bound. They count as written after
+// calibration if over a sixteenth of the index's rows were, so that uncalibratedFactor applies as it might with the
+// real hits that they displace.
 func (s *search) assumeHits(distance float64) {
 	s.worst = min(s.worst, distance)
 	for range s.K {
