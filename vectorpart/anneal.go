@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// halfAskedShare is the share of a query's neighbours for which, at high recall targets, it asks a shard
-	// half of the time.
+	// halfAskedShare is the share of a query's neighbours that a shard must hold for a search with a high recall
+	// target to ask that shard half of the time.
 	halfAskedShare = 0.005
 	// negligibleShare is the share of a query's neighbours below which a cell is ignored.
 	negligibleShare = 2e-4
@@ -40,10 +40,10 @@ func (c *Coverage) forecasts(set *centroids.Set) (out [][]cellMass, err error) {
 	return out, nil
 }
 
-// demand is the objective of annealing: an estimate of how many shards some queries ask. A shard with a share
-// x of a query's neighbours counts as x / (x + halfAskedShare), because a search for a high recall pays as
-// much for a shard with a few of them as for one with most. Keeping pairs of neighbours together ignores
-// that, and asked a sixth more shards on word vectors.
+// demand is the objective of annealing: an estimate of how many shards some queries ask. A shard with a share x of
+// a query's neighbours counts as x / (x + halfAskedShare), because a search for a high recall pays as much for a
+// shard with a few of them as for one with most. The simpler objective of keeping pairs of neighbours on one shard
+// ignores that, and asks a sixth more shards on word vectors.
 type demand struct {
 	*grouping
 	held [][]float32 // x + halfAskedShare, by shard and query
@@ -99,9 +99,9 @@ func (d *demand) move(cell, to int) {
 	d.put(cell, to)
 }
 
-// anneal moves and swaps cells, within the shards' capacities, so that queries ask fewer shards. It is
-// simulated annealing from the temperature first: it accepts ever fewer worsening moves. Those are needed
-// because cells that belong together move one by one, and the first move is a loss.
+// anneal moves and swaps cells, within the shards' capacities, so that queries ask fewer shards. It uses simulated
+// annealing, whose temperature falls to 0 from first, in the unit of annealHeat. Moves that make the objective
+// worse must be possible, because cells that belong together move one by one, and the first move is a loss.
 func (g *grouping) anneal(forecasts [][]cellMass, first float64, rng *rand.Rand) {
 	d := newDemand(g, forecasts)
 	heat, steps := first*d.asked()/float64(len(g.cells)), min(annealSteps*len(g.cells), annealMost)

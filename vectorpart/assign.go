@@ -25,9 +25,9 @@ type Shard struct {
 	Weight int
 }
 
-// Assign returns a shard for every cell of a set. Neighbouring cells share a shard, and no shard has more
-// than 5 % over its share of the rows, unless single cells are too large for that. coverage may be nil. If it
-// comes from Learn and not yet from Settle, Assign also groups the cells that the same queries ask.
+// Assign returns a shard for every cell of a set. Neighbouring cells share a shard, and no shard has more than 5 %
+// over its share of the rows, unless single cells are too large for that. coverage may be nil. If it is a result of
+// [Learn], and not of [Coverage.Settle], Assign also groups the cells that the same queries ask.
 //
 // Outline:
 //
@@ -119,8 +119,8 @@ func newGrouping(set *centroids.Set, shards []Shard) (*grouping, error) {
 	return g, nil
 }
 
-// seedCenters chooses the shards' initial centers: the centroid with the most rows, and then each time the
-// one with the greatest cost to those chosen.
+// seedCenters chooses the shards' initial centers among the centroids, farthest first: the centroid with the most
+// rows, and then each time the one whose cost from the nearest chosen center is greatest.
 func (g *grouping) seedCenters() {
 	far := make([]float64, len(g.cells))
 	next := 0
@@ -146,7 +146,7 @@ func (g *grouping) cost(i, shard int) float64 {
 	return g.rows[i] * distance.L2Squared.Distance(g.cells[i].Centroid, g.centers[shard])
 }
 
-// fits reports whether a shard can take so many more rows within its capacity.
+// fits reports whether a shard stays within its capacity if it gains the given number of rows.
 func (g *grouping) fits(shard int, rows float64) bool {
 	return g.load[shard]+rows <= slackRatio*g.target[shard]
 }

@@ -21,8 +21,7 @@ type cellBias struct {
 // constant, padded to whole registers.
 func biasWidth(dims int) int { return (dims + 2 + 7) &^ 7 }
 
-// features returns the inputs of the bias for a query: its direction and distance from the centre, and a
-// constant.
+// features returns the inputs of the bias for a query: its direction and distance from l.centre, and a constant.
 func (l *cellBias) features(q []float32, metric distance.Metric) []float32 {
 	f := make([]float32, biasWidth(len(q)))
 	copy(f, pointOf(q, metric))

@@ -13,9 +13,9 @@ import (
 // Limits of the sample that Learn uses. It takes a random part of a larger one.
 const (
 	minBase         = 20_000    // rows among which neighbours are sought, if there are so many
-	maxBase         = 40_000    // the same for short vectors
+	maxBase         = 40_000    // the most such rows, reached with short vectors
 	baseFloats      = 4_000_000 // most elements in all rows, if there are more rows than minBase
-	minTrainingRows = 8_000     // rows whose neighbours fill the tables, or two fifths if more; up to a fifth is held out
+	minTrainingRows = 8_000     // rows whose neighbours fill the tables; two fifths of the rows if that is more
 	minSample       = 100
 	coverageK       = 10 // neighbours of a row that count in the tables
 )
@@ -162,8 +162,8 @@ func (l *calibrator) trainLandmarks(from, to int, seed uint64) (*centroids.Set, 
 	return centroids.Train(l.base[from:to], centroids.Options{K: k, Metric: l.set.Metric, Seed: seed, Iterations: 6, MaxRatio: 4})
 }
 
-// tables returns for each landmark the shares of its training rows' neighbours, by the cell that cellOf
-// returns for them.
+// tables returns for each landmark the shares of its training rows' neighbours, by the cell that cellOf returns for
+// each neighbour. A neighbour for which cellOf returns false counts in the total but in no cell.
 func (l *calibrator) tables(landmarks int, cellOf func(row int32) (uint32, bool)) [][]cellMass {
 	counts, totals := make([]map[uint32]int, landmarks), make([]int, landmarks)
 	for i, mark := range l.marks {
@@ -226,8 +226,9 @@ func (t trial) ranks(predicted []cellMass) []int {
 	return ranks
 }
 
-// tune returns the shape that finds the trials' neighbours in the fewest cells: the one with the least log
-// loss, or a sharpened version of it, which spends less on queries whose neighbours are everywhere.
+// tune returns the shape that finds the trials' neighbours in the fewest cells. The candidates are the shape with
+// the least log loss, and versions of it with a steeper distance rule, which ask fewer cells for queries whose
+// neighbours are widely scattered.
 func (m *model) tune(trials []trial) (best shape) {
 	trials = trials[:min(len(trials), 3000)]
 	fit, fewest := m.fit(trials), math.Inf(1)
@@ -240,8 +241,8 @@ func (m *model) tune(trials []trial) (best shape) {
 	return best
 }
 
-// cost scores a shape by the sum, over some recall targets, of the logarithm of the mean number of cells that
-// the trials ask.
+// cost scores a shape, lower being better. For each of several recall targets it finds the mean number of cells
+// that the trials must ask to reach the target, and returns the sum of the logarithms.
 func (m *model) cost(s shape, trials []trial) (sum float64) {
 	cells, recall := make([]float64, len(thresholds)), make([]float64, len(thresholds))
 	for _, t := range trials {

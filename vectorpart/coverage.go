@@ -14,8 +14,8 @@ const (
 	// blended is the number of landmarks whose tables a query blends, and the
 	// rank of the cell whose distance is the unit of the distance rule.
 	blended = 24
-	// unseen is the share of the neighbours that is predicted by distance alone, so that cells which are in
-	// no landmark's table still have an order and a share above 0.
+	// unseen is the weight with which the distance rule is mixed into the landmarks' tables, so that cells which
+	// are in no table still have an order and a share above 0.
 	unseen = 0.02
 )
 
@@ -66,8 +66,9 @@ type shape struct {
 type curve struct {
 	k      int
 	recall []float64
-	// shifts has for each stratum, and each target 1 - thresholds[i], by how many steps its threshold is
-	// below the one that recall gives; it is empty without strata.
+	// shifts adjusts the threshold for each stratum. shifts[s*len(thresholds)+i] is the number of steps by which
+	// stratum s lowers the common threshold for the recall target 1 - thresholds[i]; a negative number raises it.
+	// It is empty without strata.
 	shifts []float32
 }
 
@@ -126,8 +127,8 @@ func (m *model) predict(s shape, q queryView) []cellMass {
 //	tables = landmarks' tables, each weighted by exp(-sharpness x)
 //	rule   = exp(-reach x + biasWeight × the bias of the cell)
 //
-// and x is the squared distance above that of the nearest, in units of that of
-// the farthest blended.
+// and x is the query's squared distance from the landmark or centroid, rescaled to be 0 for the nearest and 1 for
+// the one of rank blended.
 func (m *model) shares(s shape, q queryView) []cellMass {
 	tables := m.blend(s, q.marks)
 	shares := logWeights(q.near, s.reach) // first the weights of the distance rule
@@ -179,8 +180,9 @@ func (m *model) blend(s shape, marks []centroids.Neighbour) []float64 {
 	return tables
 }
 
-// weights returns exp(-fall x) for each neighbour. x is linear in the squared distance, from 0 at the nearest
-// to 1 at the last one blended. No weight is 0.
+// weights returns exp(-fall x) for each of near, which are landmarks or cells in order of distance. x is linear in
+// the squared distance, from 0 at the nearest to 1 at the one of rank blended, or at the last if there are fewer.
+// No weight is 0.
 func weights(near []centroids.Neighbour, fall float64) []float64 {
 	out := logWeights(near, fall)
 	for i, x := range out {
@@ -205,8 +207,8 @@ func logWeights(near []centroids.Neighbour, fall float64) []float64 {
 
 func square(x float64) float64 { return x * x }
 
-// take returns how many of the first cells it takes to leave at most threshold of the predicted neighbours
-// uncovered.
+// take returns how many cells from the start of predicted a search must ask to leave at most threshold of the
+// predicted neighbours uncovered.
 func take(predicted []cellMass, threshold float64) int {
 	uncovered := 1.0
 	for i, m := range predicted {
@@ -227,9 +229,10 @@ func (c *Coverage) scaled(k int, rows float64) float64 {
 	return float64(k)
 }
 
-// threshold returns the greatest uncovered share with which held-out queries reach a recall for the k nearest
-// in a table of the given rows, adjusted for a stratum. It returns false if there is none. It interpolates
-// between the calibrated thresholds and values of k.
+// threshold returns the greatest share of predicted neighbours that a search may leave uncovered and still reach a
+// recall for the k nearest, in a table of the given rows. It interpolates between the thresholds and values of k in
+// curves, and adjusts the result for the stratum. It returns false if k or the recall is beyond the calibrated
+// range.
 func (c *Coverage) threshold(curves []curve, k int, rows, recall float64, stratum int) (float64, bool) {
 	scaled := c.scaled(k, rows)
 	at := slices.IndexFunc(curves, func(x curve) bool { return float64(x.k) >= scaled })

@@ -11,7 +11,7 @@ import (
 // nearness describes how near the neighbours of held-out queries were. Results that are nearer belong to a
 // dense cluster which the sample lacked, so calibration does not know their cells or replicas.
 type nearness struct {
-	least [2]float64 // lower bound on the distance of the coverageK-th neighbour, in each of the query's units; 0: none
+	least [2]float64 // least usual distance of the coverageK-th neighbour, in each of model.units; 0: none
 	slope float64    // the distance of the k-th neighbour grows with k to this power
 
 	outlying float64 // a query whose [outlying] is greater resembles few rows; 0: unknown
@@ -20,9 +20,9 @@ type nearness struct {
 // denseShare is the share of the held-out queries that are below each bound in nearness.least.
 const denseShare = 0.003
 
-// units returns two scales for the distances around a query. The first is its distance from the nearest
-// landmark, which reveals a dense cluster where there were no rows. The second adds the landmarks' radius,
-// which reveals one among the old rows.
+// units returns two lengths against which the distances of a query's results are judged. The first is the query's
+// distance from the nearest landmark, which reveals a new dense cluster where the sample had no rows. The second
+// also includes the mean radius of the nearby landmarks, which reveals a new cluster among the sampled rows.
 func (m *model) units(q queryView) [2]float64 {
 	radius := 0.0
 	for _, mark := range q.marks {
@@ -92,13 +92,13 @@ func euclidean(metric distance.Metric, d float64) float64 {
 	return d
 }
 
-// Beyond returns the route for a search's second pass, after the first pass r has found all its rows. It is
-// empty unless those are farther or nearer than calibration predicts, are uncalibrated, or come after too
-// many rows that a filter has rejected. It then has those remaining cells that a higher recall target selects
-// and that may hold nearer rows.
+// Beyond returns the route for a search's second pass, given the route r of a first pass that has found as many
+// rows as wanted, and its results f. The route is empty unless those rows are farther or nearer than calibration
+// predicts, were written since calibration, or come after too many rows that a filter has rejected. Otherwise it
+// has the cells of r.Rest that a higher recall target selects and that may hold nearer rows.
 //
-// If r has Copies, a result that is not empty replaces r instead of extending it: each new shard is asked
-// with all its cells, instead of their replicas.
+// If r has Copies, a route that is not empty replaces r instead of extending it. It asks all cells of each added
+// shard and omits the replicas of that shard's rows, so that no row is found twice.
 func (p *Partitioner) Beyond(r Route, q []float32, f Found) (Route, error) {
 	aim, why := r.aim(p.set.Metric, f)
 	if aim == 0 {
@@ -138,11 +138,11 @@ func (p *Partitioner) Beyond(r Route, q []float32, f Found) (Route, error) {
 	return p.finish(whole), nil
 }
 
-// reaches reports which cells may hold rows within distance d of q, by the metric of the set: those whose
-// boundary with q's cell is within share × d. A share of 1 is exact. Less suffices for a dense cluster,
-// because in many dimensions little of an offset points in any one direction. Beyond allows three standard
-// deviations, for at most 100 dimensions, since rows seldom fill more. For the inner product, all cells
-// qualify.
+// reaches reports which cells may hold rows within distance d of q, by the metric of the set: those whose boundary
+// with q's cell is within share × d. A share of 1 misses no such cell. A smaller share suffices for a dense
+// cluster, because in many dimensions little of a row's offset from q points towards any one boundary. Beyond then
+// passes three standard deviations, 3/√dims, with dims capped at 100 since rows seldom span more. For the inner
+// product, all cells qualify.
 func (p *Partitioner) reaches(q []float32, d, share float64) (map[uint32]bool, error) {
 	reach := euclidean(p.set.Metric, d) * share
 	if p.set.Metric == distance.InnerProduct {

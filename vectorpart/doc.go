@@ -14,6 +14,17 @@
 // [Partitioner.Beyond] chooses cells for a second pass. Rows near the boundary of a shard may also have a
 // replica on another ([Borders]). docs/internals/vector-routing.md has the reasons and the measurements.
 //
+// # Terms
+//
+//   - To ask a cell or shard is to search it. A neighbour is uncovered if its cell is not asked.
+//   - The distance rule is the part of the model that predicts a cell's share of a query's neighbours from the
+//     distance of its centroid. It is combined with the landmarks' tables.
+//   - A trial is a held-out sample row that serves as a query. A layout is an assignment of cells to shards.
+//   - A step is an index into the descending list of calibrated thresholds, and may be fractional. A higher step
+//     asks more cells.
+//   - A stratum is a class of queries of similar predicted hardness, which has its own threshold.
+//   - A shard's share is the part of all rows that its weight entitles it to.
+//
 // # Invariants
 //
 //   - Routers and shards place a vector in the same cell.

@@ -18,14 +18,15 @@ const (
 	// duplicateShare is the share of the cells' spread within which two rows count as the same,
 	// such as two embeddings of one passage.
 	duplicateShare = 0.1
-	// duplicateDims is the number of dimensions below which unrelated rows come that near, so that
-	// only equal ones count.
+	// duplicateDims is the number of dimensions below which only equal rows count as duplicates, because unrelated
+	// rows may then be within duplicateShare too.
 	duplicateDims = 12
 	// sketchDims is the number of random projections that rule out most pairs.
 	sketchDims = 8
 )
 
-// sketch is a row's projections on random directions, each of which keeps distances on average.
+// sketch holds a row's projections on random directions. Each projection preserves squared distances on average, so
+// sketches that are far apart rule out a pair of rows cheaply.
 type sketch struct {
 	row int
 	at  [sketchDims]float32
@@ -42,9 +43,9 @@ func withoutDuplicates(set *centroids.Set, sample [][]float32) (out [][]float32)
 	return out
 }
 
-// Train is [centroids.Train] with rows held out for [Learn]. If many rows of the sample are nearly equal,
-// it makes them equal, in place. Otherwise a held-out row's twins would be trained on, and draw
-// their centroid nearer than any query finds it.
+// Train is [centroids.Train] with rows held out for [Learn]. If over a tenth of the sample's rows are
+// near-duplicates, it overwrites each in sample with the representative of its group, and trains again. Otherwise
+// the near-duplicates of a held-out row would be trained on, and pull a centroid nearer to it than to a real query.
 func Train(sample [][]float32, o centroids.Options) (*centroids.Set, error) {
 	o.HoldOut = true
 	set, err := centroids.Train(sample, o)

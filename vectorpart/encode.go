@@ -231,7 +231,7 @@ func (r *reader) strata(anywhere, there []curve) (s strata) {
 	return s
 }
 
-// ceilings reads none, or one for each of calibratedKs.
+// ceilings decodes the ceilings, of which there are either none or one for each of calibratedKs.
 func (r *reader) ceilings() []ceiling {
 	n := int(r.uint32())
 	if n != len(calibratedKs) {

@@ -36,8 +36,7 @@ func newExact(metric distance.Metric, rows [][]float32) *exact {
 
 func (e *exact) row(i int) []float32 { return e.packed[i*e.stride : (i+1)*e.stride] }
 
-// nearest returns, for each of the rows from..to, the k other rows nearest to
-// it, nearest first.
+// nearest returns, for each row in [from, to), the indexes of the k other rows nearest to it, nearest first.
 func (e *exact) nearest(from, to, k int) [][]int32 {
 	out := make([][]int32, to-from)
 	workers := throttle.Workers(len(out)/16 + 1)

@@ -17,12 +17,13 @@ import (
 //     k may is then enough, even if every row that it misses would have passed.
 //   - By geometry, otherwise: the search asks every cell whose boundary is nearer than the k-th result.
 
-// refusalsMax is the most rejected rows that the rule by rank allows for. Shards report their distances.
+// refusalsMax is the most rejected rows for which a search uses the rule by rank. It bounds the number of distances
+// of rejected rows that shards must report.
 const refusalsMax = 256
 
-// RouteFiltered is Route for the k nearest rows that pass a filter, which is estimated to keep the given
-// share of the table. The estimate affects only the cost: the caller must pass its results to
-// [Partitioner.Beyond], with the rejected rows that Route.Refusals asks for.
+// RouteFiltered is Route for the k nearest rows that pass a filter, which is estimated to keep the given share of
+// the table. The search must also look for the Route.Refusals nearest rows that the filter rejects, and pass its
+// results to [Partitioner.Beyond]. A wrong estimate then affects only the cost.
 func (p *Partitioner) RouteFiltered(q []float32, k int, share, recall float64) (Route, error) {
 	if recall >= 1 || p.set == nil {
 		return p.Route(q, k, 1)
@@ -48,5 +49,6 @@ func (p *Partitioner) RouteFiltered(q []float32, k int, share, recall float64) (
 	return p.finish(nearest), nil
 }
 
-// needsGeometry reports whether a filtered search cannot stop by rank.
+// needsGeometry reports whether a filtered search has met too many rejected rows to stop by rank, and so must ask
+// every cell whose boundary is nearer than its last result.
 func (r Route) needsGeometry(f Found) bool { return r.filtered && f.Refused >= r.Refusals }

@@ -9,11 +9,12 @@ import (
 // The inner product has no geometry that bounds a search: a long row is the neighbour of queries in many
 // directions. So a search whose results are unlike those of the held-out queries asks all cells.
 
-// unusualShare is the share of the held-out queries that is beyond each of the bounds.
+// unusualShare is the share of the held-out queries that exceed each bound in nearness.least, for the inner
+// product.
 const unusualShare = 0.01
 
-// products measures nearness for the inner product. Distances are negated products, so nearness.least has
-// upper bounds on the product with the coverageK-th neighbour, in each of the query's units.
+// products is calibrator.nearness for the inner product. Distances are negated products, so nearness.least has
+// upper bounds on a query's product with its coverageK-th neighbour, as multiples of each of productUnits.
 func (l *calibrator) products(trials []trial) nearness {
 	var along [2][]float64
 	var slopes []float64

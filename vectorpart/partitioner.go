@@ -56,13 +56,13 @@ type Route struct {
 	// cluster that calibration did not see, and needs a second pass ([Partitioner.Beyond]).
 	Crowded float64
 
-	// Refusals is how many of the nearest rows that its filter rejects a search must look for, to fill
-	// Found.Refused. If that many precede its last result, the route does not suffice.
+	// Refusals is the number of rows rejected by the filter, nearest first, that a search must look for to fill
+	// Found.Refused. If that many are no farther than its last result, it needs a second pass.
 	Refusals int
 
 	filtered bool    // it comes from RouteFiltered
-	sparse   float64 // a search whose last row is farther has lost the neighbours that calibration saw
-	k        int     // rows that it is for; 0 unless it relies on calibration
+	sparse   float64 // a last result beyond this distance calls for a second pass: rows are sparser than calibrated
+	k        int     // number of nearest rows that the route is for; 0 unless it relies on calibration
 	recall   float64 // its recall target
 	outlying bool    // few rows of the calibration's sample resemble the query
 }
@@ -253,9 +253,9 @@ func (p *Partitioner) finish(r Route) Route {
 	return r
 }
 
-// distanceShare returns the share of the cells, nearest centroids first, that reaches a recall without
-// calibration. It was measured on vectors without clusters, the hardest case, so easier data costs too much
-// rather than losing recall.
+// distanceShare returns the share of the cells, nearest centroids first, that a search must ask to reach a recall
+// without calibration. It was measured on vectors without clusters, the hardest case, so on easier data a search
+// asks more cells than necessary rather than losing recall.
 func distanceShare(recall float64) float64 {
 	points := []struct{ recall, share float64 }{
 		{0, 0.02}, {0.5, 0.1}, {0.8, 0.31}, {0.9, 0.48}, {0.95, 0.63}, {0.99, 0.84}, {1, 1},

@@ -9,10 +9,11 @@ import (
 )
 
 const (
-	// stayingPrice is the share of additional shards that searches may ask so that rows can stay on their
-	// shards.
+	// stayingPrice is the relative increase in shards asked, over the result of Assign, that Reassign accepts in
+	// order to keep rows on their shards.
 	stayingPrice = 0.02
-	// stayingHeat is the share of annealHeat for Reassign, which mends boundaries but moves few cells far.
+	// stayingHeat is the fraction of annealHeat at which Reassign starts annealing: enough to improve the
+	// boundaries between shards, but not to rearrange many cells.
 	stayingHeat = 0.25
 )
 

@@ -17,10 +17,11 @@ type Move struct {
 	Rows     uint64
 }
 
-// Rebalance returns the moves that spread the cells over the given shards by weight, ascending by cell. Cells
-// of shards that are gone or drained get new owners. Other cells move only from a shard above its share to
-// one below, and only until both are within 5 % of their shares. So no row moves needlessly, except for the
-// excess of one cell for each source. Among suitable cells, the one nearest to the target's own cells moves.
+// Rebalance returns the moves that spread the cells over the given shards by weight, ascending by cell. Cells of
+// shards that are gone or drained get new owners. Other cells move only from a shard above its share to one below,
+// and only until both are within 5 % of their shares. So no row moves needlessly, except that the last cell to
+// leave a shard may overshoot. Of the suitable cells it moves the one that is nearest to the receiving shard's
+// cells, relative to those of its own shard.
 func Rebalance(set *centroids.Set, current map[uint32]cluster.ShardID, shards []Shard) ([]Move, error) {
 	g, err := newGrouping(set, shards)
 	if err != nil {
@@ -121,8 +122,9 @@ func (g *grouping) relieve(own []int) bool {
 	return false
 }
 
-// pickCell returns the giver's cell that is nearest to the taker, among those whose move brings the two
-// closer to their shares without overshooting by more than the slack.
+// pickCell returns the index of the cell to move from shard giver to shard taker, or false if none is suitable. A
+// suitable cell brings the two closer to their shares without overshooting by more than slackRatio allows, and own
+// does not pin it to giver. Of those it picks the one that is nearest to taker's center, relative to giver's.
 func (g *grouping) pickCell(giver, taker int, own []int) (best int, ok bool) {
 	over, under := g.excess(giver), -g.excess(taker)
 	slack := (slackRatio - 1) * min(g.target[giver], g.target[taker])
@@ -144,7 +146,7 @@ func (g *grouping) pickCell(giver, taker int, own []int) (best int, ok bool) {
 // excess returns how many rows a shard holds above its share.
 func (g *grouping) excess(s int) float64 { return g.load[s] - g.target[s] }
 
-// distanceTo returns a cell's squared distance from the center of a shard, or 0 if that has no cells.
+// distanceTo returns cell i's squared distance from the center of shard s, or 0 if the shard has no cells.
 func (g *grouping) distanceTo(i, s int) float64 {
 	if g.load[s] == 0 {
 		return 0

@@ -88,14 +88,14 @@ func (b *Borders) Of(cell uint32, v []float32) (uint32, bool) {
 	return b.First + uint32(i), ok
 }
 
-// scoredRow describes a row by the two shards, other than its own, that have most of its predicted
-// neighbours.
+// scoredRow describes a row's candidates for a boundary replica. home is the row's own shard, to has the two other
+// shards with most of its predicted neighbours, and mass has their shares of those neighbours.
 type scoredRow struct {
 	cell    uint32
 	home    int
 	to      [2]int
 	mass    [2]float64
-	central float64 // the mean distance from a centroid divided by its own, at most 2
+	central float64 // the set's spread divided by the row's distance from its centroid, at most 2
 }
 
 // scoringLandmarks is the number of landmarks that predict a row's neighbours in scoreRow.
@@ -138,9 +138,9 @@ func (b *Borders) scoreRow(v []float32) (scoredRow, error) {
 	return w, nil
 }
 
-// worth returns the value of a replica on the row's i-th other shard: its share of neighbours there, times
-// central to the power of 2^hub. In many dimensions, rows near a centroid are the neighbours of far more
-// queries than other rows are.
+// worth returns the value of a replica of a row on the shard w.to[i]: the share of the row's neighbours there,
+// times w.central to the power of 2^hub, or times 1 if hub is 0. Central rows are worth more because, in many
+// dimensions, rows near a centroid are the neighbours of far more queries than other rows are.
 func (b *Borders) worth(w scoredRow, i int) float64 {
 	factor := 1.0
 	if b.hub > 0 {
@@ -163,7 +163,7 @@ func (b *Borders) replicaCellOf(w scoredRow) (int, bool) {
 	return 0, false
 }
 
-// step is a shard in the order in which a query asks them.
+// step is one entry in the order in which a query asks shards. It is unrelated to the steps of thresholds.
 type step struct {
 	shard     int
 	uncovered float64 // share of the neighbours that this shard and those before it miss

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// spare is the part of the allowed share of replicas that is left unplanned, because the table may differ
+	// spare is the fraction of the allowed replicas that calibration leaves unused, because the table may differ
 	// from the sample.
 	spare = 0.03
 	// hubMost is the greatest Borders.hub.
@@ -91,9 +91,10 @@ func (b *Borders) allot(rows []scoredRow, share float64) {
 	})
 }
 
-// take grants replicas in the cells that may permits, most valuable first, and returns their number by cell.
-// It sets each shard's floor to the worth of the first that it rejects. Replicas may make a shard 5 % fuller
-// than they make the average one.
+// take grants replicas to at most the given share of the rows, most valuable first, in the replica cells for which
+// may returns true, and returns their number by cell. A shard takes replicas until they have grown it to 5 % over
+// (1 + share) times its own rows. take sets each shard's floor in b.floors to the worth of the most valuable
+// replica that was refused there.
 func (b *Borders) take(rows []scoredRow, share float64, may func(replicaCell) bool) map[replicaCell]int {
 	type wish struct {
 		row   int

@@ -18,8 +18,8 @@ import (
 const (
 	// sparseShare is the share of the held-out queries that exceed the upper bound.
 	sparseShare = 0.005
-	// productMargin widens the bound by inner product, where other tests already send 2 %
-	// of the searches to all cells.
+	// productMargin widens the upper bound for the inner product, where the test for dense clusters already sends 2
+	// % of the searches to all cells.
 	productMargin = 1.75
 	// predictors is the number of inputs of the regression, its constant included.
 	predictors = 7
@@ -31,7 +31,8 @@ const (
 // linear function of the query's predictors.
 type ceiling [predictors]float64
 
-// defaultCeiling is used for coverage that was stored without ceilings: 1.4 times the query's second unit.
+// defaultCeiling is used for coverage that was stored without ceilings. It bounds the distance by 1.4 times the
+// second result of model.units.
 var defaultCeiling = ceiling{math.Log(1.4), 1}
 
 func (c *ceiling) at(x [predictors]float64) (y float64) {
@@ -90,8 +91,9 @@ func (l *calibrator) ceilings(m *model, trials []trial) (out []ceiling) {
 	return out
 }
 
-// fitCeiling fits ys by least squares, then raises the constant by margin times the residual that
-// sparseShare of them exceed.
+// fitCeiling fits ys as a linear function of xs by ridge regression, and turns the fit into an upper bound: it
+// raises the constant by margin times the residual that sparseShare of the points exceed. ok is false if there are
+// too few points or no finite solution.
 func fitCeiling(xs [][predictors]float64, ys []float64, margin float64) (c ceiling, ok bool) {
 	n := len(ys)
 	if n < 10*predictors {

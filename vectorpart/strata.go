@@ -9,8 +9,9 @@ import (
 // and a kind of rows whose queries are all hard stays far below the target. So queries are divided into
 // strata by their predicted hardness, and each stratum has its own threshold, some steps from the common one.
 
-// hardness estimates how poorly centroids and landmarks locate a query, from 0 to about 1. It is outlying,
-// times the ratio of the query's distances from the nearest and the last blended landmark.
+// hardness estimates how poorly centroids and landmarks locate a query, from 0 to about 1. It is the result of the
+// function outlying, times the ratio of the query's distances from the nearest and the farthest blended landmark.
+// variance is that of the centroids.
 func hardness(q queryView, variance float64) float64 {
 	last := q.marks[len(q.marks)-1].Distance
 	if x := outlying(q.near, variance) * q.marks[0].Distance / last; x < math.MaxFloat32 {
@@ -88,7 +89,7 @@ type outcome struct {
 	recall, error, cost series // the mean, its standard error, and the shards or cells asked
 }
 
-// series has a number for each threshold, and is interpolated linearly between these steps.
+// series has one value for each of thresholds. Its method at interpolates linearly at a fractional step.
 type series []float64
 
 func (s series) at(step float64) float64 {
@@ -96,8 +97,8 @@ func (s series) at(step float64) float64 {
 	return between(s[i], s[i+1], step-float64(i))
 }
 
-// reach returns the first, possibly fractional, step at which the recall minus errors standard errors reaches
-// the given one. If none does, it returns the last step and false.
+// reach returns the first, possibly fractional, step at which the mean recall, less the given number of standard
+// errors, is at least recall. If there is none, it returns the last step and false.
 func (o outcome) reach(recall, errors float64) (step float64, ok bool) {
 	last := 0.0
 	for i := range o.recall {
@@ -116,14 +117,15 @@ func (o outcome) reach(recall, errors float64) (step float64, ok bool) {
 const (
 	// margin is the number of standard errors by which held-out queries must exceed a target.
 	margin = 3
-	// doubt is the number of standard errors by which a stratum must miss the target, beyond slack, to get a
-	// lower threshold at any cost.
+	// doubt is the number of standard errors by which a stratum's recall must fall below the target less slack to
+	// count as failing. A failing stratum gets a lower threshold whatever that costs.
 	doubt = 2
-	// evenPrice is the share of additional shards that may be asked for the other strata to pass the target.
+	// evenPrice is the relative increase in shards or cells asked that balanceStrata may spend to bring all strata
+	// closer to passing the target by the full margin.
 	evenPrice = 0.03
-	// A table has very different kinds of rows if helping the doubtful strata costs more than unevenPrice, or
-	// if a stratum misses unevenJump times as much as the one before. All strata must then pass the target,
-	// at any cost.
+	// A table has very different kinds of rows if correcting only the failing strata raises the cost by more than
+	// the fraction unevenPrice, or if a stratum misses unevenJump times as many neighbours as the next easier one.
+	// All strata must then pass the target by the full margin, at any cost.
 	unevenPrice, unevenJump = 0.1, 5
 )
 
@@ -140,14 +142,19 @@ func shifts(all outcome, each []outcome) []float32 {
 	return out
 }
 
-// balanceStrata returns each stratum's threshold step for a target that all queries together pass at the step
-// common. Each stratum passes with as much confidence as the allowed cost buys. The mean recall is kept, plus
-// half a standard error, because steps that are fitted to some queries overrate those.
+// balanceStrata returns the threshold step of each stratum for a recall target. all is the outcome of all trials,
+// which reach the target at the step common, and each has the outcomes of the strata.
+//
+// It holds every stratum to one standard, the strictest that raises the cost by at most evenPrice. The laxest
+// standard is that the stratum is not failing (see doubt), and the strictest that it exceeds the target by margin
+// standard errors. A table with very different kinds of rows gets the strictest at any cost. It then raises the
+// lowest steps, to at most common + 1, until the overall recall is that at common plus half a standard error. That
+// extra is needed because steps fitted to the trials overestimate the recall of other queries.
 func balanceStrata(all outcome, each []outcome, target, common float64) []float64 {
 	steps, mean := make([]float64, len(each)), all.recall.at(common)+all.error.at(common)/2
 	last := float64(len(thresholds) - 1)
-	// price sets the steps and returns their extra cost. sure runs from 0, which allows doubt and slack, to
-	// 1, which requires the margin.
+	// price sets steps for a strictness sure, and returns their relative extra cost. At 0 a stratum need only not
+	// be failing (see doubt); at 1 it must exceed the target by margin standard errors.
 	price := func(sure float64) (cost float64) {
 		for s, o := range each {
 			if o.queries > 0 {

@@ -48,8 +48,8 @@ func (c *choice) shards() (n int) {
 	return n
 }
 
-// tail is the share of the threshold that a search may leave uncovered on shards that it asks. It is small,
-// because more cells on a shard cost far less than another shard.
+// tail is the fraction of the threshold that a search may additionally leave uncovered, by omitting unpromising
+// cells of the shards that it asks. It is small, because more cells on a shard cost far less than another shard.
 const tail = 0.02
 
 // choose selects the fewest shards that leave at most threshold of the predicted neighbours uncovered, and
@@ -81,9 +81,9 @@ func (h cellLayout) choose(predicted []cellMass, threshold float64) choice {
 }
 
 // Settle returns a copy of the coverage that is also calibrated for one assignment of cells to shards. The
-// thresholds of [Learn] hold for any assignment, and are mostly stricter than needed, because the last shard
-// asked covers more than was missing. They apply again as soon as a cell changes its shard. The copy drops
-// the held-out queries that Learn has kept.
+// thresholds of [Learn] hold for any assignment, and are mostly stricter than needed, because asking a whole shard
+// covers more neighbours than the threshold requires. Routing falls back to them as soon as a cell changes its
+// shard, and always uses them with more than 16 shards. The copy drops the held-out queries that Learn has kept.
 func (c *Coverage) Settle(set *centroids.Set, owners map[uint32]cluster.ShardID) *Coverage {
 	next := *c
 	next.heldOut = nil
@@ -141,8 +141,8 @@ type heldOutSet struct {
 	others [][]float32 // queries for assigning cells to shards, which the held-out ones must not influence
 }
 
-// marginQueriesMax caps the number of queries in the standard error of a recall, because a client's queries
-// are a finite sample too.
+// marginQueriesMax caps the sample size from which the standard error of a recall is computed. The margin thus
+// stays wide enough for a client, who also measures recall on a finite number of queries.
 const marginQueriesMax = 3000
 
 // finding evaluates a held-out query at a threshold. finds reports whether its i-th nearest row is found.

@@ -2,8 +2,8 @@ package vectorpart
 
 import "slices"
 
-// After returns the partitioner for the time in which rows move here from a former placement. Each row is
-// where one of the two places it, so a query asks the cells that either chooses, and keeps its recall.
+// After returns a copy of p for use while rows move from the placement former to p. Each row is where one of the
+// two places it, so a query asks the cells that either chooses, and keeps its recall.
 func (p *Partitioner) After(former *Partitioner) *Partitioner {
 	next := *p
 	next.former = former

@@ -28,8 +28,8 @@ const (
 	// uncalibratedShareMax is the share of uncalibrated results up to which a search needs no second pass. A
 	// table that is being written always has some.
 	uncalibratedShareMax = 0.15
-	// caution is the power of ten by which a search that finds only uncalibrated rows divides the share that
-	// it may miss.
+	// caution sets how much uncalibrated results raise the recall target of the second pass: the share of
+	// neighbours that it may miss is divided by 10^(caution × Found.Young).
 	caution = 3
 	// outlyingShare is the share of the held-out queries that count as outlying.
 	outlyingShare = 0.1
@@ -109,14 +109,15 @@ const (
 	// YoungLeast is the least number of uncalibrated rows that Holds can validate, and YoungMost the most
 	// that it uses.
 	YoungLeast, YoungMost = minSample, checkedQueries
-	// slack is how far below the target the recall for uncalibrated rows may be.
+	// slack is how far the recall of uncalibrated rows, or of a stratum, may be below the target.
 	slack = 0.01
 )
 
-// Holds reports whether the calibration also holds for rows written since. The first pass of searches for
-// them must reach the recall target, less slack, by one standard error, with and without boundary replicas.
-// uncalibrated is a random part of those rows; sample is of all rows, as for [Learn]. Unlike
-// [Partitioner.Outdated] it requires proof, and old rows cannot make up for the new ones.
+// Holds reports whether the calibration also holds for rows written since. uncalibrated is a random sample of those
+// rows, and sample one of all rows, as for [Learn]. With the uncalibrated rows as queries, the first pass of
+// searches for a recall of 0.95 must exceed that target less slack by one standard error, with and without boundary
+// replicas. Unlike [Partitioner.Outdated], it gives the calibration no benefit of the doubt: it is false if there
+// are too few rows, and old rows cannot make up for the new ones.
 func (p *Partitioner) Holds(sample, uncalibrated [][]float32) (bool, error) {
 	if p.coverage == nil || len(sample) < minSample || len(uncalibrated) < YoungLeast {
 		return false, nil

@@ -34,8 +34,9 @@ func (p *Partitioner) Outdated(sample [][]float32) (bool, error) {
 type score struct{ mean, standardError float64 }
 
 // validate reports whether good accepts the recall of some queries, both with and without boundary replicas.
-// truth has the nearest sample rows of the first queries. The queries use the common threshold, not that of
-// their stratum: rows of a new kind look hard, and would pass by always asking many cells.
+// truth[i] has the nearest sample rows of queries[i], and any further queries are ignored. The queries use the
+// common threshold, not that of their stratum: rows of a new kind look hard, and would pass by always asking many
+// cells.
 func (p *Partitioner) validate(l *calibrator, queries [][]float32, truth [][]int32, good func(score) bool) (bool, error) {
 	p = p.Holding(float64(len(l.base)))
 	p.validating = true
