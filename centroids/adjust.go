@@ -9,10 +9,11 @@ import (
 // adjustRounds bounds the rounds of splitting in Adjust. By then each cell is as small as it can be.
 const adjustRounds = 12
 
-// Adjust returns the next generation of the set, resized to a sample. Cells with more than most of its rows
-// are split repeatedly, and those with fewer than least are merged with a neighbour. Other cells stay, so
-// only rows near the changed ones belong elsewhere now. Rows, radius and spread are measured on the sample.
-// If every cell fits, it returns s itself.
+// Adjust returns the next generation of the set, with cells resized to suit a sample. least and most are the limits
+// on the sample's rows in a cell. If some cell exceeds most, large cells are split repeatedly; if some cell is
+// below least, small cells are merged with a neighbour. Both steps aim well inside the limits. Other cells stay, so
+// only rows in or near the changed cells get a new cell. Rows, radius and spread are measured on the sample. If no
+// cell changes, it returns s itself.
 func (s *Set) Adjust(sample [][]float32, least, most int) (*Set, error) {
 	oversized, undersized, members := false, false, s.members(sample)
 	for _, c := range s.Cells {
@@ -90,9 +91,9 @@ func (s *Set) splitLarge(sample [][]float32, least, most int) (*Set, error) {
 	return s, nil
 }
 
-// splitEvenly splits a cell into two with at least least members each, or returns s itself if it cannot. A
-// few outliers get no cell of their own, since that would be merged, and split off again by the next
-// adjustment.
+// splitEvenly splits a cell into two with at least least members each, or returns s itself if it cannot. If a split
+// only separates a few outliers, it tries again without them: their cell would be merged, and split off again by
+// the next adjustment.
 func (s *Set) splitEvenly(cell uint32, members [][]float32, least int) (*Set, error) {
 	for range 4 {
 		next, parts, err := s.Split(cell, members)
@@ -119,8 +120,8 @@ func (s *Set) splitEvenly(cell uint32, members [][]float32, least int) (*Set, er
 	return s, nil
 }
 
-// mergeSmall merges each cell with fewer than least rows of the sample, smallest first, into the nearest cell
-// with which it has at most most/2.
+// mergeSmall merges each cell with fewer than least rows of the sample, smallest first, with the nearest cell such
+// that the two together have at most most/2 rows. A cell without such a partner stays.
 func (s *Set) mergeSmall(sample [][]float32, least, most int) (*Set, error) {
 	rows := map[uint32]int{}
 	for id, members := range s.members(sample) {

@@ -7,9 +7,9 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
-// quantized is a copy of a set's centroids with one byte per dimension. Ranking a large set waits for
-// memory, so it first bounds all distances by this copy, and then reads only the nearest centroids.
-// The copy is made on first use.
+// quantized is a copy of a set's centroids with one byte per dimension. Ranking a large set is bound by memory
+// bandwidth, so it first computes lower bounds of all distances from this copy, and then reads only the nearest
+// centroids. The copy is made on first use.
 type quantized struct {
 	once          sync.Once
 	stride        int

@@ -4,18 +4,17 @@
 // A cell holds the rows whose nearest centroid is its own. Every node must find the same cell for the same
 // row, so [Set.Nearest] decides near ties in arithmetic that rounds alike on every architecture.
 //
-// Distances to centroids are Euclidean in the placement space of the set's
-// metric: the vectors themselves for L2 and L1, their directions (scaled to
-// length 1) for cosine and inner product. So the triangle inequality holds for
-// every metric: no row of a cell is nearer to a query than its centroid's
-// distance less the cell's radius.
+// Distances to centroids are Euclidean in the placement space of the set's metric: the vectors themselves for L2
+// and L1, their directions (scaled to length 1) for cosine and inner product. So the triangle inequality holds for
+// every metric: no row that a cell's radius was measured on is nearer to a query than the centroid's distance less
+// that radius.
 //
 // # Files
 //
-// set.go finds the nearest cells, with the help of quantized.go in large sets. train.go trains a balanced
-// set, and subdivide.go plain centroids, both by the steps in kmeans.go. split.go splits and merges single
-// cells, and adjust.go all that a sample shows to be too large or small. manager.go keeps the current set and
-// measures its drift. encode.go has the stored form.
+// set.go finds the nearest cells, with the help of quantized.go in large sets. train.go trains a balanced set, and
+// subdivide.go bare centroids without a Set, both with the k-means primitives in kmeans.go. split.go splits and
+// merges single cells, and adjust.go all cells that a sample shows to be too large or small. manager.go keeps the
+// current set and measures its drift. encode.go has the stored form.
 package centroids
 
 import (

@@ -11,9 +11,9 @@ const (
 	subdivideRounds = 4    // rounds of subdividing cells that are too large
 )
 
-// Centroids returns about K centroids for the vectors, like [Train] but without a Set. It returns more where
-// rows are dense, because it subdivides each cell with more than MaxRatio times its share of the sample and
-// removes none in return. It returns fewer if there are fewer distinct vectors.
+// Centroids returns about o.K centroids for the vectors, like [Train] but without a Set. It may return more,
+// because it subdivides each cell with more than o.MaxRatio times the target size, the sample's rows divided by
+// o.K, and removes no small cell in return. It returns fewer if there are fewer distinct vectors.
 func Centroids(vectors [][]float32, o Options) ([][]float32, error) {
 	pts, o, rng, err := prepare(vectors, o)
 	if err != nil {
@@ -38,8 +38,8 @@ func Centroids(vectors [][]float32, o Options) ([][]float32, error) {
 	return out, nil
 }
 
-// subdivide returns new centers, in which each that has more than maxRatio times share points is replaced by
-// several, one for each share.
+// subdivide returns new centers, in which each center with more than maxRatio × share points is replaced by several
+// with about share points each.
 func (cs *centers) subdivide(pts *points, share, maxRatio float64, rng *rand.Rand) *centers {
 	out := newCenters(pts, cs.k)
 	for c, size := range cs.sizes {

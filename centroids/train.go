@@ -34,18 +34,17 @@ func HeldOut(v []float32) bool {
 	return (h>>32)%6 == 0
 }
 
-// holdOutFrom is the least number of rows for each cell, counting at least ten cells, that must remain for
-// rows to be held out.
+// holdOutFrom is the number of training rows for each cell that must remain after holding rows out; otherwise none
+// are held out. Fewer than ten cells count as ten.
 const holdOutFrom = 16
 
 // balanceRounds bounds the rounds in which balance repairs cells that are too large.
 const balanceRounds = 40
 
-// Train returns K cells for the vectors, balanced so that no cell has more than
-// MaxRatio times the mean of the sample's rows if that can be reached, and fewer
-// cells when there are fewer distinct vectors. All vectors have the same length.
-// Rows with NaN or Infinity, and zero rows where directions count, are skipped.
-// Equal input and seed give an equal set. It keeps none of the vectors.
+// Train returns a set of o.K cells for the vectors, or fewer if there are fewer distinct vectors. It balances them,
+// where it can, so that no cell has more than o.MaxRatio times the mean number of sampled rows. All vectors must
+// have the same length. It skips vectors with NaN or Infinity, and zero vectors for cosine and inner product. Equal
+// input and seed give an equal set. It retains none of the vectors.
 //
 // Outline:
 //
