@@ -7,8 +7,8 @@ import (
 	"github.com/heliosdb/helios/cluster"
 )
 
-// A shard's level is its cost divided by its share of the total cost, so 1 is balanced. The peak is
-// the highest level in the cluster.
+// A shard's share is the part of the total cost that its weight entitles it to. Its level is its cost divided by
+// its share, so 1 is balanced. The peak is the highest level in the cluster.
 const (
 	// balanceTrigger is the peak up to which nothing moves.
 	balanceTrigger = 1.10
@@ -20,7 +20,7 @@ const (
 	balanceGain = 0.95
 )
 
-// bin is a shard while a rebalance is planned.
+// bin is the planner's model of a shard: its cost after the moves planned so far, and its share.
 type bin struct {
 	id          cluster.ShardID
 	cost, share float64
@@ -86,8 +86,8 @@ func (b *balancer) peak() (peak float64) {
 	return peak
 }
 
-// pass offers each unit of each shard above its share to the shard whose level would be lowest with it, and
-// plans the move if accept agrees.
+// pass goes once through the units of all shards that are above their share, highest level first. It offers each
+// unit to the shard whose level would be lowest with it, and plans the move if accept agrees.
 func (b *balancer) pass(accept func(from, to *bin, cost float64) bool) {
 	slices.SortStableFunc(b.bins, func(x, y *bin) int { return cmp.Compare(y.level(0), x.level(0)) })
 	for _, from := range b.bins {

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// A job begins with joins and at a low rate, so its pace counts only after some of its work or of time.
+// A job starts slowly, since it first joins shards and copies at a low rate. Estimate therefore predicts the time
+// left only once paceAfterShare of the work is done or paceAfterTime has passed.
 const paceAfterShare, paceAfterTime = 0.25, 30 * time.Second
 
 // Estimate returns a job's mean rate in bytes per second from its start until now or its end, without its pauses,
@@ -35,7 +36,7 @@ func (j *Job) Estimate(now time.Time) (rate float64, left time.Duration, known b
 	return rate, time.Duration(min(float64(elapsed)*(all-done)/done, math.MaxInt64/2)), true
 }
 
-// share returns about how much of a move's time has passed. Copying takes three quarters.
+// share estimates the completed fraction of a move, from 0 to 1. Copying counts as three quarters of the whole.
 func (m *Move) share() float64 {
 	switch m.State {
 	case Planned:

@@ -31,8 +31,8 @@ const (
 	ByLoad  Measure = "load"  // recent accesses
 )
 
-// Rate limits the copying of a job, in MB (10^6 bytes) per second. Zero names no limit: a Parallel job
-// adapts its rate, and another runs at DefaultRate.
+// Rate limits the copying of a job, in MB (10^6 bytes) per second. Zero means that the operator has set no limit: a
+// Parallel job then adapts its rate, and any other job runs at DefaultRate.
 type Rate int
 
 // Special rates.
@@ -41,7 +41,7 @@ const (
 	DefaultRate Rate = 8
 )
 
-// MBPerSecond returns the limit in force, or 0 if there is none.
+// MBPerSecond returns the rate as a fixed limit: DefaultRate if r is zero, and 0 if r is Unlimited.
 func (r Rate) MBPerSecond() int {
 	if r == 0 {
 		r = DefaultRate
@@ -79,7 +79,7 @@ func (g Goal) Operation() string {
 // IsZero reports whether the goal is a plain reshard, which every protocol version can run.
 func (g Goal) IsZero() bool { return g.Operation() == "reshard" }
 
-// Apply returns a shard with the weight and the pins that it has once the goal is reached.
+// Apply returns s with the weight and the pinned slots that it has once the goal is reached.
 func (g Goal) Apply(s cluster.Shard) cluster.Shard {
 	weight, changed := g.Weights[s.ID]
 	switch {
@@ -106,7 +106,7 @@ func (g Goal) Empties(id cluster.ShardID) bool {
 
 // Survey holds the measurements that planning needs besides the map.
 type Survey struct {
-	Rows  Weights // of the units in tables' own spaces
+	Rows  Weights // row counts of the ranges and cells; slots have none
 	Cost  Weights // by Goal.By, of all units
 	Zones Zones
 	// Neighbours has the nearest other cells of each cell of a vector-placed table, nearest first.

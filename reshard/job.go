@@ -31,8 +31,8 @@ import (
 	"github.com/heliosdb/helios/hlc"
 )
 
-// Unit is the smallest part of the data that moves: a slot (Space 0), or a range or cell in a table's own
-// space.
+// Unit is the smallest part of the data that moves. If Space is 0, it is hash slot N. Otherwise it is range or cell
+// N of the table that Space identifies.
 type Unit struct {
 	Space uint32 `json:"space,omitempty"`
 	N     uint32 `json:"n"`
@@ -85,7 +85,8 @@ type Job struct {
 	PausedMS int64     `json:"paused_ms,omitempty"`
 }
 
-// Adaptive reports whether the job's rate follows the clients of each shard, since no limit was named.
+// Adaptive reports whether the job adapts its copy rate to the latency of each shard's clients. A Parallel job does
+// so unless the operator has set a limit.
 func (j *Job) Adaptive() bool { return j.Parallel && j.Limit == 0 }
 
 // Move is a batch of units that is transferred from one shard to another, with one cutover.
@@ -96,7 +97,7 @@ type Move struct {
 	Units   []Unit          `json:"units"`
 	Epochs  []uint32        `json:"epochs,omitempty"` // of Units, before they were sealed
 	State   State           `json:"state"`
-	Floor   hlc.Timestamp   `json:"floor,omitempty"` // timestamp of the reads-off record
+	Floor   hlc.Timestamp   `json:"floor,omitempty"` // when the source logged that it serves no more fresh reads
 	Rows    int64           `json:"rows"`
 	Bytes   int64           `json:"bytes"`
 	Size    int64           `json:"size,omitempty"`     // of the units on disk when planned, in a Parallel job

@@ -15,7 +15,7 @@ const (
 	Differ    Kind = "differ"    // the digests differ
 	IsSealed  Kind = "sealed"    // the source blocks writes to the units
 	IsDrained Kind = "drained"   // the units have no undecided transaction, the target has caught up, and the digests agree
-	ReadsOff  Kind = "reads off" // the source serves no fresh reads; Time is the record's
+	ReadsOff  Kind = "reads off" // the source has logged, at Time, that it serves no more fresh reads
 	Lost      Kind = "lost"      // the seal is gone: the source has undone it, or failed over and back
 	FlipDone  Kind = "flip done" // the control store made the target the owner
 	FlipLost  Kind = "flip lost" // the source undid the move before the cutover
@@ -133,8 +133,9 @@ func (m *Move) abort(why string) []Effect {
 	return m.to(Aborting, Effect{Kind: Discard})
 }
 
-// retry returns the effect that repeats another after a pause, or aborts the move after maxRetries. A move
-// that is being aborted keeps its original error.
+// retry counts a failure, records why, and returns the effect that repeats kind after a pause. After maxRetries it
+// aborts the move instead, unless the cutover may have happened or the move is already being aborted. A move that
+// is being aborted keeps its original error.
 func (m *Move) retry(kind Kind, why string) []Effect {
 	m.Retries++
 	if m.State != Aborting {
@@ -171,9 +172,9 @@ func (m *Move) stepVerifying(e Event) []Effect {
 	return nil
 }
 
-// stepSealed handles the events from the seal to the cutover: seal, drain, reads off, cutover. A failure
-// lifts the seal and retries from the comparison, while the copy keeps following the source. Digests that
-// differ abort the move.
+// stepSealed handles the events from the seal to the cutover: seal, drain, reads off, cutover. A failure before the
+// cutover lifts the seal and retries from the comparison, while the copy keeps following the source. A failed
+// cutover is repeated, since it may have taken effect. Digests that differ abort the move.
 func (m *Move) stepSealed(e Event) []Effect {
 	switch e.Kind {
 	case IsSealed:

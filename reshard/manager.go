@@ -135,7 +135,8 @@ func (g *Manager) save(ctx context.Context, job *Job) error {
 // ErrRefused is wrapped by errors that make a job impossible, so that it is not retried.
 var ErrRefused = errors.New("the reshard cannot be done")
 
-// ErrBusy is wrapped by a failure that lasts until clients release something. The job does not give up.
+// ErrBusy is wrapped by a failure that lasts until clients release a lock or a prepared transaction. The job
+// retries it without limit.
 var ErrBusy = errors.New("waiting for clients")
 
 func (g *Manager) cancelRest(job *Job) {

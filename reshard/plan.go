@@ -60,9 +60,9 @@ func plan(m *cluster.Map, shards []hashring.Shard, survey Survey) ([]Move, error
 	return batches(moves), nil
 }
 
-// paired exchanges the targets among slots that move, so that each source has few targets. Every shard gives and
-// takes as many as before. Doubling n shards then takes n routes, which all run at once, and not n² small moves
-// with a cutover each.
+// paired exchanges the targets among the slots that move, in place, so that each source sends to few targets. Every
+// shard still gives and takes the same number of slots. Doubling n shards then needs n pairs of source and target,
+// which all run at once, instead of n² small moves with a cutover each.
 func paired(slots []hashring.Move) []hashring.Move {
 	if !slices.ContainsFunc(slots, func(s hashring.Move) bool { return s.From != slots[0].From }) {
 		return slots
@@ -131,9 +131,10 @@ func byZone(m *cluster.Map, table uint32, shards []hashring.Shard, zones Zones) 
 	return out
 }
 
-// planCells adds the moves that balance the units of one table. It moves the heaviest unit from the shard
-// most above its share to the one most below, as long as that brings the pair closer together. Among cells
-// with neighbours it prefers the one that separates the fewest, so that searches still ask few shards.
+// planCells adds to moves the transfers that balance the units of one table. It repeatedly moves a unit from the
+// shard most above its share to the one most below, as long as that narrows the gap between the two. It picks the
+// heaviest such unit or, if cells have neighbours, the cell that is most strongly tied to the target relative to
+// its own shard, so that searches still ask few shards.
 func planCells(table uint32, cells []cluster.CellOwner, shards []hashring.Shard, survey Survey, moves map[[2]cluster.ShardID][]Unit) {
 	weight := func(cell uint32) float64 { return float64(max(1, survey.Rows[Unit{Space: table, N: cell}])) }
 	share, load := map[cluster.ShardID]float64{}, map[cluster.ShardID]float64{}
@@ -174,8 +175,8 @@ func planCells(table uint32, cells []cluster.CellOwner, shards []hashring.Shard,
 	}
 }
 
-// extremes returns the shard most above its share, or first one that must be emptied, and the shard most
-// below its share.
+// extremes returns the source and the target of the next transfer. from is a shard that has units but no share, if
+// there is one, and otherwise the shard most above its share. to is the shard most below its share.
 func extremes(load, share map[cluster.ShardID]float64, held map[cluster.ShardID][]cluster.CellOwner, shards []hashring.Shard) (from, to cluster.ShardID) {
 	over := func(id cluster.ShardID) float64 { return load[id] - share[id] }
 	to = shards[0].ID
@@ -197,9 +198,10 @@ func extremes(load, share map[cluster.ShardID]float64, held map[cluster.ShardID]
 	return from, to
 }
 
-// takeCell picks, of the units whose move brings both shards closer to their shares, the one with the
-// greatest gain, or the heaviest if gain is nil. If empty is set, the source must be emptied and any unit
-// qualifies.
+// takeCell picks the unit to move among held, the source's units, heaviest first. excess is the source's load above
+// its share, and deficit the target's below. A unit qualifies if it weighs less than their sum, so that its move
+// narrows the gap, or if empty is set because the source must be emptied. Of those it returns the one with the
+// greatest gain, or the heaviest if gain is nil.
 func takeCell(held []cluster.CellOwner, excess, deficit float64, empty bool, weight, gain func(uint32) float64) (best uint32, ok bool) {
 	most := 0.0
 	for _, c := range held {

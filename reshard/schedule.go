@@ -25,7 +25,8 @@ type route struct{ from, to cluster.ShardID }
 
 func (m *Move) route() route { return route{m.From, m.To} }
 
-// hasCells reports whether a move has units of a table's own space, which may bring lists of a vector index.
+// hasCells reports whether a move has ranges or cells, as opposed to only hash slots. The target may then adopt
+// lists of the source's vector indexes.
 func (m *Move) hasCells() bool {
 	return slices.ContainsFunc(m.Units, func(u Unit) bool { return u.Space != 0 })
 }
@@ -34,8 +35,8 @@ func (m *Move) hasCells() bool {
 type occupancy struct {
 	moves    int
 	perShard map[cluster.ShardID]int
-	closed   map[route]bool           // it has a running move, or one that was aborted
-	adopting map[cluster.ShardID]bool // it takes cells: an index adopts the lists of one source at a time
+	closed   map[route]bool           // routes with a running or an aborted move
+	adopting map[cluster.ShardID]bool // targets of cells: an index adopts the lists of one source at a time
 }
 
 func (o *occupancy) add(m *Move) {
@@ -46,17 +47,18 @@ func (o *occupancy) add(m *Move) {
 	o.adopting[m.To] = o.adopting[m.To] || m.hasCells()
 }
 
-// admits reports whether a move fits, if no shard may have more than share moves afterwards.
+// admits reports whether a move may start: neither of its shards would be in more than share moves, its route is
+// not closed, and its target would not receive cells from two moves at once.
 func (o *occupancy) admits(m *Move, share int) bool {
 	roomy := max(o.perShard[m.From], o.perShard[m.To]) < share
 	return roomy && !o.closed[m.route()] && (!o.adopting[m.To] || !m.hasCells())
 }
 
 // schedule returns the indexes of the moves to start, given those that are running. Moves that an earlier driver
-// has begun always start, because clients may be waiting for them. Others start while fewer than most run, those
-// between idle shards first. None starts on a route on which a move was aborted, since it would meet the same
-// fault, nor after an operator's abort. A job that is not parallel ends with its first aborted move, as a driver of
-// an earlier release expects.
+// has begun always start, because clients may be waiting for them. Planned moves start while fewer than most are
+// running, those between idle shards first. No planned move starts after an operator's abort, nor between a source
+// and a target that had an aborted move, since it would meet the same fault. A job that is not parallel ends with
+// its first aborted move, as a driver of an earlier release expects.
 func schedule(job *Job, running map[int]bool, most int) (start []int) {
 	o := occupancy{perShard: map[cluster.ShardID]int{}, closed: map[route]bool{}, adopting: map[cluster.ShardID]bool{}}
 	ended := job.Abort

@@ -1,7 +1,7 @@
 package reshard
 
-// MoveBytes bounds the size of one move. The source retains only a few GB of its log, and the target reads
-// none of that before the copy is complete.
+// MoveBytes bounds the size of one move. The target starts reading the source's log only when it has fetched all
+// rows, and the source retains only a few GB of log, so the fetch must not take long.
 const MoveBytes = 2 << 30
 
 // Cut splits moves of more than MoveBytes, and renumbers all moves. A unit that is larger by itself moves

@@ -39,8 +39,8 @@ type autoBalancer struct {
 	unbalanced      bool // the last check had a plan
 }
 
-// leastCost is the average cost per shard below which the balancer does nothing. Less data is not
-// worth a job, and the sampling error of less load exceeds the 2.5 % that the planner tolerates.
+// leastCost is the average cost per shard below which the balancer does nothing. Less data is not worth a job, and
+// with less load the sampling error exceeds the 2.5 % that the planner tolerates.
 var leastCost = map[reshard.Measure]int64{reshard.ByBytes: leastBytes, reshard.ByLoad: 100_000}
 
 var leastBytes = threshold.Of[int64]("driver.leastBytes", 1<<20, 256, 4<<10)

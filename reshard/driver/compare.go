@@ -29,7 +29,7 @@ type comparison struct {
 	at    hlc.Timestamp // both sides had the same rows at this time; 0 before the first comparison
 	units int           // how many of the move's units, from the first, are compared as of at
 	terms [2]string     // of the primaries of source and target
-	marks string        // the sequence marks that the target has received
+	marks string        // the high-water marks of sequences that the target has received
 }
 
 // fastCompare is the duration of a comparison that is short enough to repeat while writes wait.
@@ -111,8 +111,9 @@ func (v *mover) epochs(ctx context.Context, m *reshard.Move) (epochs []uint32, e
 	return epochs, nil
 }
 
-// compare waits for the target to catch up, and extends the comparison to the source's settled
-// timestamp. It returns an event of kind same if the two sides are equal, and Differ if not.
+// compare waits for the target to catch up with source, and extends v.verified towards source.Settled: by the
+// changes since the last comparison, or by all rows of the units not yet compared. It returns an event of the kind
+// passed as same if the two sides are equal, and of kind Differ if not.
 func (v *mover) compare(ctx context.Context, job *reshard.Job, m *reshard.Move, units string, source shard.Standing, same reshard.Kind) (e reshard.Event, err error) {
 	if err := v.awaitCaughtUp(ctx, job, m, source); err != nil {
 		return v.restartLostCopy(ctx, job, m, err)

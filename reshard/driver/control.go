@@ -62,8 +62,9 @@ const (
 	dropDivisor   = 8
 )
 
-// backgroundRate returns the bytes per second from which the limits of comparing and deleting derive,
-// or 0 for none. It is never below the default: a slower comparison would outlast its snapshot.
+// backgroundRate returns the base rate, in bytes per second, that callers scale to throttle a move's comparison and
+// clean-up, or 0 for no limit. Any other result is at least reshard.DefaultRate: a slower comparison would outlast
+// its snapshot.
 func (v *mover) backgroundRate(ctx context.Context, job *reshard.Job, m *reshard.Move) int64 {
 	head, _, err := jobDoc(v.o.Store, job.ID).Load(ctx)
 	rate := int64(head.Limit.MBPerSecond()) * 1e6

@@ -7,6 +7,15 @@
 // and compare-and-set writes to the control store. Jobs live in the control store, so any router
 // can resume a job when the router that drove it fails.
 //
+// # Terms
+//
+//   - A job's head is its stored document without the moves. Its controls are the fields that operators set:
+//     abort, pause and rate limit.
+//   - A lane runs one of a job's concurrent moves.
+//   - The lowest shard, the serving shard with the lowest ID, has duties for the whole cluster: it holds the
+//     clients' advisory locks and prepared transactions. While the map marks it as yielding, it accepts no new
+//     ones, so that another shard can become the lowest.
+//
 // # Files
 //
 // driver.go holds the lease and runs jobs. jobs.go submits and controls them, request.go validates them, and
@@ -125,8 +134,8 @@ func (d *Driver) runUnfinished(ctx context.Context) error {
 	return nil
 }
 
-// Open loads a job, and returns it with the calls through which a reshard.Manager advances it. The
-// calls are for one goroutine. Their Save fails once another driver has stored the same moves.
+// Open loads a job, and returns it with the calls through which a reshard.Manager advances it. The calls are for
+// one goroutine. Their Save fails if another driver has meanwhile stored a move that Save must write.
 func (d *Driver) Open(ctx context.Context, id uint64) (reshard.Job, reshard.Calls, error) {
 	job, stored, err := openJob(ctx, d.o.Store, id)
 	if err != nil {

@@ -159,9 +159,9 @@ func (j *joiner) copyCatalog(ctx context.Context, restart bool) (units string, e
 	return j.o.Query(ctx, j.to, fmt.Sprintf("SELECT helios.copy_catalog($1::int, %t)", restart), strconv.Itoa(int(j.from)))
 }
 
-// admit blocks DDL and writes to reference tables, finishes the copies and activates the shard. It
-// also copies the tables that were created or redefined since the last copy began. yielded is as
-// for setState.
+// admit blocks DDL and writes to reference tables, finishes the copies and activates the shard. It also copies the
+// tables that were created or redefined since the last copy began. yielded is the version of the map in which the
+// lowest shard was marked as yielding, or 0 if it was not.
 func (j *joiner) admit(ctx context.Context, yielded uint64) error {
 	j.blocking = true
 	defer func() { j.blocking = false }()
@@ -201,10 +201,11 @@ func (j *joiner) admit(ctx context.Context, yielded uint64) error {
 	return j.setState(ctx, j.to, cluster.Active, yielded)
 }
 
-// fence marks the joining shard as yielding in the map, which blocks the same writes as the locks on conn.
-// The locks alone do not suffice: they end with a failover or a broken connection, and the write that
-// activates the shard may arrive after that. It returns the version of that map, once the lowest shard has
-// adopted it while the locks were held. Prepare lifts the fence of a failed attempt.
+// fence marks the joining shard as yielding in the map, which blocks DDL and writes to reference tables, as the
+// locks on conn do. The locks alone do not suffice: a failover or a broken connection releases them, and the map
+// update that activates the shard may arrive after that. fence waits until the lowest shard has adopted the marked
+// map, checks that the locks are still held, and returns that map's version. A non-zero yielded is the version that
+// the map must have before. Prepare clears the mark of a failed attempt.
 func (j *joiner) fence(ctx context.Context, conn *remote.Conn, yielded uint64) (uint64, error) {
 	if ok, err := j.elastic(ctx); err != nil || !ok { // older processes cannot read the mark
 		return yielded, err

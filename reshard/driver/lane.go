@@ -32,8 +32,9 @@ type jobMover struct {
 	pacer   *pacer
 }
 
-// MovesMax implements reshard.Concurrent. Moves share a named limit, and none gets less than the default rate of
-// it: a slower copy could outlast the log that its source retains.
+// MovesMax implements reshard.Concurrent. A limit set by the operator is divided among the running moves, so it
+// allows only as many as leave each the default rate, and at least one: a slower copy could outlast the log that
+// its source retains.
 func (j *jobMover) MovesMax(ctx context.Context, job *reshard.Job) int {
 	if !job.Parallel {
 		return 1
@@ -58,8 +59,9 @@ func (j *jobMover) Lane(m reshard.Move) (reshard.Calls, func()) {
 	}
 }
 
-// lane implements reshard.Calls for one of several running moves. Lanes take turns from the seal to the cutover.
-// All cutovers change one map, and a compare-and-set that lost to another would lengthen a pause of writes.
+// lane implements reshard.Calls for one of several running moves. Only one lane at a time, the one that has the
+// turn, may be between its seal and its cutover. All cutovers change the same map, and a compare-and-set that lost
+// to another would keep writes blocked for longer.
 type lane struct {
 	*mover
 	sealing turn
@@ -71,7 +73,8 @@ func (l *lane) Save(ctx context.Context, job *reshard.Job) (bool, error) {
 	return l.stored.saveMove(ctx, l.o.Store, job.ID, job.Moves[0])
 }
 
-// Do is mover.Do within the lane's turn.
+// Do carries out an effect like mover.Do. It takes the turn before a Seal, and gives it up once the cutover is done
+// or the move has failed or been aborted.
 func (l *lane) Do(ctx context.Context, job *reshard.Job, m *reshard.Move, e reshard.Effect) reshard.Event {
 	switch e.Kind {
 	case reshard.Seal:
@@ -89,8 +92,9 @@ func (l *lane) Do(ctx context.Context, job *reshard.Job, m *reshard.Move, e resh
 	return ev
 }
 
-// takeTurn waits until no other move is sealed. The changes of a long wait would have to be compared under the
-// seal, so it compares them first. If it fails, it returns the event that says why.
+// takeTurn waits until no other move is sealed. After a long wait it compares the changes made meanwhile, which
+// would otherwise be compared while writes are blocked. If ok is false, the lane does not have the turn, and ev
+// says why.
 func (l *lane) takeTurn(ctx context.Context, job *reshard.Job, m *reshard.Move) (ev reshard.Event, ok bool) {
 	began := time.Now()
 	err := l.sealing.take(ctx)

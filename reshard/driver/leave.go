@@ -68,7 +68,8 @@ func (v *mover) editShards(ctx context.Context, change func(*cluster.Shard)) err
 
 var errMapChanged = errors.New("the cluster map changed while the set of shards was about to change")
 
-// editShardsAt is editShards on condition that the map is of a version, unless that is 0.
+// editShardsAt is like editShards, and returns the resulting map. Unless version is 0, it fails with errMapChanged
+// if the stored map has another version.
 func (v *mover) editShardsAt(ctx context.Context, version uint64, change func(*cluster.Shard)) (*cluster.Map, error) {
 	return consensus.ClusterMap(v.o.Store).Edit(ctx, func(now *cluster.Map) (*cluster.Map, error) {
 		if version != 0 && now.Version != version {
@@ -80,8 +81,8 @@ func (v *mover) editShardsAt(ctx context.Context, version uint64, change func(*c
 			}
 			return nil
 		})
-		// During a join even an edit without a change is written. It voids the fence of a failed attempt
-		// that is still on its way to the store.
+		// During a join even an edit without a change is written. The new version makes a delayed write of a failed
+		// attempt's fence fail, should that still reach the store.
 		joining := slices.ContainsFunc(now.Shards, func(s cluster.Shard) bool { return s.State == cluster.Joining })
 		if err == nil && !joining && reflect.DeepEqual(next.Shards, now.Shards) {
 			return now, nil
@@ -228,8 +229,8 @@ func (v *mover) awaitNoDuties(ctx context.Context, id cluster.ShardID, version u
 	}
 }
 
-// markNodes waits until no shard needs a Dead one any more, and then marks its nodes as removed. The
-// marks are the point after which its primary may be gone, so a resumed removal does not ask it again.
+// markNodes waits until no prepared transaction involves the Dead shard s, and then marks its nodes as removed in
+// the control store. A marked primary may be gone, so a resumed removal that finds its mark skips the wait.
 func (v *mover) markNodes(ctx context.Context, s cluster.Shard) error {
 	marks := consensus.RemovedNodes(v.o.Store)
 	_, begun, err := marks.At(s.Primary).Load(ctx)
@@ -260,8 +261,9 @@ func (v *mover) markNodes(ctx context.Context, s cluster.Shard) error {
 	return nil
 }
 
-// awaitUninvolved waits until every shard has durably resolved the transactions that a Dead shard
-// coordinates, and that shard has nothing prepared. A shard that has adopted the map accepts no more.
+// awaitUninvolved waits until every shard has durably resolved the transactions that the Dead shard id coordinates,
+// and that shard has nothing prepared. It first waits for all shards to adopt the current map, after which they
+// accept no new such transactions.
 func (v *mover) awaitUninvolved(ctx context.Context, id cluster.ShardID) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()

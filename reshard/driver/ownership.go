@@ -80,8 +80,9 @@ func undoMove(ctx context.Context, store consensus.Store, from cluster.ShardID, 
 	return err
 }
 
-// splitByOwner divides a move's units into those that the stored map gives to a shard, and the others. The
-// move's state does not tell: DDL may reassign the units that DDL which was rolled back has left in the map.
+// splitByOwner divides a move's units into those that the stored map assigns to shard id, and the others. The owner
+// cannot be inferred from the move's state: a rolled-back DDL statement can leave units in the map, which later DDL
+// may reassign.
 func splitByOwner(ctx context.Context, store consensus.Store, m *reshard.Move, id cluster.ShardID) (owned, others []placement.Unit, err error) {
 	now, _, err := consensus.ClusterMap(store).Load(ctx)
 	if err != nil {

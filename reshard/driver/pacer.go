@@ -11,8 +11,9 @@ import (
 	"github.com/heliosdb/helios/reshard"
 )
 
-// pacer divides rates among the running moves of a job. A named limit is for all of them together. Without one,
-// each shard has a rate that follows its clients, and a move gets the smaller of its shares at its two shards.
+// pacer divides copy rates among the running moves of a job. A limit set by the operator is shared equally by all
+// of them. Without one, each shard has a rate that adapts to the latency of its clients and is shared by its moves,
+// and a move gets the smaller of its shares at its source and its target.
 type pacer struct {
 	o *Options
 
@@ -26,11 +27,12 @@ type pacer struct {
 type pacedMove struct {
 	from, to cluster.ShardID
 	bytes    int64 // as last reported
-	least    int64 // of an adaptive rate
+	least    int64 // lower bound on its adaptive rate; see leastRate
 }
 
-// leastRate returns the rate below which clients cannot slow a move. It ends the copy within its timeout. A move that
-// is retried gets the default rate, because its copy may have outlasted the log that its source retains.
+// leastRate returns the lower bound on a move's adaptive rate, in bytes per second: enough to finish the copy
+// within its timeout, but at most the default rate. A move that is retried gets the default rate, because its copy
+// may have outlasted the log that its source retains.
 func leastRate(m *reshard.Move) int64 {
 	const most = int64(reshard.DefaultRate) * 1e6
 	if m.Retries > 0 {
@@ -39,7 +41,8 @@ func leastRate(m *reshard.Move) int64 {
 	return min(most, m.Size/int64(0.8*effectTimeout[reshard.Copy].Seconds()))
 }
 
-// pacedShard is the rate of one shard, with the start of the window that will adapt it.
+// pacedShard is the adaptive rate of one shard, with its current window: the interval over which client latency and
+// copied bytes are measured for the next adjustment.
 type pacedShard struct {
 	throttle.Adaptive
 	moves               int
@@ -49,7 +52,8 @@ type pacedShard struct {
 	asking              bool  // a move is reading its totals
 }
 
-// A window is closed once it has lasted windowMin. One above windowMax had no copy that watched it, and is dropped.
+// A window ends once it has lasted windowMin. One longer than windowMax spans a time in which no copy was running,
+// and is discarded.
 const windowMin, windowMax = controlInterval * 4 / 5, 10 * controlInterval
 
 func newPacer(o *Options) *pacer {
@@ -89,7 +93,8 @@ func (p *pacer) report(m *reshard.Move) {
 	p.mu.shards[m.To].bytes += added
 }
 
-// adapt closes a shard's window if that is due.
+// adapt ends a shard's window if it has lasted windowMin: it reads the shard's client latency, adjusts the shard's
+// rate by it, and starts the next window.
 func (p *pacer) adapt(ctx context.Context, id cluster.ShardID) {
 	p.mu.Lock()
 	s := p.mu.shards[id]
@@ -142,8 +147,10 @@ func (p *pacer) rate(job *reshard.Job, m *reshard.Move) int64 {
 	return p.rateLocked(job, p.mu.moves[m.ID])
 }
 
-// targetRate returns the limit for the target of a move. A target has one limit for all its copies, so that is
-// the lowest rate among them that leaves each its leastRate, times their number.
+// targetRate records a move's progress, adapts the rates of its shards if that is due, and returns the limit to set
+// on its target, in bytes per second, or 0 for none. A target has one limit for all copies that it receives, so the
+// result is their number times the lowest of their rates. In an adaptive job that rate is first raised to the
+// highest leastRate among them.
 func (p *pacer) targetRate(ctx context.Context, job *reshard.Job, m *reshard.Move) int64 {
 	if p.report(m); job.Adaptive() {
 		p.adapt(ctx, m.From)

@@ -9,8 +9,9 @@ import (
 	"github.com/heliosdb/helios/reshard"
 )
 
-// rehash waits until the tables of a converted standalone server use all slots; before that, moving
-// slots would not spread their rows. The job's status names the table meanwhile.
+// rehash waits until the tables of a converted standalone server, which start with all rows in one slot, are spread
+// over all slots. Before that, moving slots would not spread their rows. Meanwhile job.Error names the table in
+// progress.
 func (v *mover) rehash(ctx context.Context, job *reshard.Job) error {
 	if v.o.Rehash == nil || len(job.Moves) > 0 {
 		return nil

@@ -25,9 +25,9 @@ import (
 	"github.com/heliosdb/helios/storage"
 )
 
-// copier is one running copy on its target. It first opens the tail, which fixes the source's log
-// position and prepared transactions. It then fetches the existing versions over parallel streams,
-// and finally applies the tail until it is stopped.
+// copier is one running copy on its target. It first opens the tail, the stream of the source's log, which fixes
+// the log position and the prepared transactions from which changes are sent. It then fetches the existing versions
+// over parallel streams, and finally applies the tail until it is stopped.
 type copier struct {
 	target *Target
 	from   cluster.ShardID
@@ -229,8 +229,9 @@ func (x *batch) cut(size int) (head batch) {
 // batchBytes is the size up to which batches are merged into one log record.
 var batchBytes = threshold.Of("stream.batchBytes", 1<<20, 1<<10, 32<<10)
 
-// fetchBytes replaces batchBytes for fetched rows without a rate limit. The store writes the vectors of a
-// record of more than 1 MiB as a sorted table, which bypasses the memtable and its compactions.
+// fetchBytes is the size of a log record of fetched rows, unless a rate limit makes it smaller. It exceeds
+// batchBytes because the store writes the vectors of a record of more than 1 MiB as a sorted table, which bypasses
+// the memtable and its compactions.
 var fetchBytes = threshold.Of("stream.fetchBytes", 3<<20, 2<<10, 64<<10)
 
 // decodeChunk decodes the versions of a chunk. They point into the chunk.
@@ -260,8 +261,9 @@ func (c *copier) ingest(ctx context.Context, x batch) error {
 	return nil
 }
 
-// recordCutter divides the rows of one stream into log records, at the target's rate limit. Records are as large as
-// the limit allows, even across ranges, and no larger: a client's commit waits for all records before it.
+// recordCutter divides the rows of one stream into log records, at the target's rate limit. It fills each record,
+// even across key ranges, up to the size that the limiter allows. Larger records would delay clients, whose commits
+// wait for all earlier records.
 type recordCutter struct {
 	queue   chan<- batch
 	limit   *throttle.Limiter
@@ -342,8 +344,8 @@ func receive(ctx context.Context, tail grpc.ServerStreamingClient[rpc.TailRecord
 	}
 }
 
-// enqueue merges x into the batch that waits in queue, or blocks if the result would exceed
-// size bytes. queue must have capacity one and no other sender.
+// enqueue puts x in queue, merged with the batch that is waiting there, if any. If the two together would exceed
+// size bytes, it waits for that batch to be taken instead. queue must have capacity one and no other sender.
 func enqueue(ctx context.Context, queue chan batch, x batch, size int) error {
 	select {
 	case old := <-queue:

@@ -12,12 +12,13 @@ import (
 // Copied versions may lie below the target's garbage horizon. Any of its nodes could therefore collect a
 // tombstone between two log records, and an older version in the second would revive the deleted row.
 //
-// A history of more than batchBytes is passed on in parts. Its tombstones follow the last part, and its
-// newest version is repeated there, since it may delete the row from a partial index. The zero value is empty.
+// If the versions of one key exceed batchBytes, they are passed on in parts, newest part first. The key's
+// tombstones are then deferred until the last part. So is a second copy of its newest version, since that may
+// delete the row from a partial index. The zero value is empty.
 type historyBuffer struct {
 	key      []byte            // the last one received
-	held     batch             // of key, newest first
-	deferred []storage.Version // of the parts that were passed on
+	held     batch             // versions of key not yet passed on, newest first
+	deferred []storage.Version // from key's earlier parts, to be logged with its last
 }
 
 // resume returns the key at which the next stream begins, and drops the held versions, which that stream

@@ -181,8 +181,8 @@ func (t *Target) status(key string) copystatus.Status {
 	return s
 }
 
-// adoptSequences advances this shard's sequences to the marks of a copy's source. The copy reports
-// no progress until the marks are durable.
+// adoptSequences advances this shard's sequences to marks, their high-water marks on the source of the copy named
+// key. That copy reports no progress until the change is durable.
 func (t *Target) adoptSequences(ctx context.Context, key, marks string) error {
 	if marks == "" {
 		return nil
