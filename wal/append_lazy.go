@@ -12,8 +12,8 @@ type lazy struct {
 	armed bool
 }
 
-// AppendLazy is Append for a record that needs no sync of its own. It goes with the next group, or
-// after lazyWait, and the writer does not count it when it sizes groups.
+// AppendLazy is like Append, but does not wake the writer. The record is synced with the next group, or after
+// lazyWait if none comes, and does not count towards the group sizes that the writer expects.
 func (l *Log) AppendLazy(term uint32, typ Type, flags uint8, txid uint64, fill Fill) (end LSN, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// Errors of a log. After a failed write or sync every call returns ErrFailed, because the contents of the
-// disk are then unknown.
+// Errors of a log. After a failed write or sync, later appends, reads and truncations return ErrFailed, because the
+// contents of the disk are then unknown.
 var (
 	ErrFailed    = errors.New("wal: the log failed")
 	ErrDamaged   = errors.New("wal: a durable part of the log is damaged")

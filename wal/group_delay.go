@@ -2,16 +2,17 @@ package wal
 
 import "time"
 
-// groupDelay decides the group commit delay: how long the writer waits for more records before it syncs.
-// However few records a group has, it costs a local sync, a message to each standby, a sync there and a
-// reply. On a fast disk all that is over before the next of eight busy clients commits.
+// groupDelay decides the group commit delay: how long the writer waits for more records before it syncs. However
+// few records a group has, it costs a local sync, a message to each standby, a sync there and a reply. On a fast
+// disk all that can finish before the next client commits, even with eight busy clients, so without a delay groups
+// would hardly form.
 //
-// So the writer expects as many records as the last group had, plus those that just missed it. It waits one
-// sync time for each missing record, which is what that record saves by joining. A client that does not
-// arrive in time is not expected again. A single client does not wait, nor do clients that queue for one
-// lock, except once after another record, such as a heartbeat, has arrived close to theirs. Linux's jbd2 also
-// batches commits by the duration of a commit; PostgreSQL has commit_delay and commit_siblings, which are set
-// by hand.
+// The writer therefore expects as many records as the last group had, plus those that arrived during its sync. It
+// waits one sync time for each missing record, which is what that record saves by joining. A client that does not
+// arrive in time is not expected again. A single client does not wait, nor do clients that queue for one lock,
+// except once after an unrelated record, such as a heartbeat, has raised the expected number. Linux's jbd2 also
+// batches commits by the duration of a commit; PostgreSQL has commit_delay and commit_siblings, which are set by
+// hand.
 //
 // On a busy machine a group takes processor time from the clients that are preparing the next one, and
 // waiting costs nothing while they work. There the writer waits longer, and aims for one more record after
@@ -54,7 +55,8 @@ func (c *groupDelay) timeout() time.Duration {
 	return min(time.Duration(c.missing())*c.syncTime, waitMax)
 }
 
-// take starts a group with all queued records, and sets the expected size of the next group from it.
+// take notes that a group has taken all queued records, and sets the expected and wanted sizes of the next group
+// from their number.
 func (c *groupDelay) take() {
 	if c.penalty = max(c.penalty-1, 0); c.present() < c.wanted {
 		c.wanted, c.penalty = c.present(), c.penalty+timeoutPenalty

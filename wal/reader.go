@@ -14,7 +14,7 @@ type Reader struct {
 	log   *Log
 	pos   LSN   // of the next record; guarded by log.mu
 	err   error // why the reader is finished; guarded by log.mu
-	waits bool  // it has got Log.mu.appended since it last found a record; guarded by log.mu
+	waits bool  // its last read found no record, so it may wait on Log.mu.appended; guarded by log.mu
 	use   struct {
 		syncutil.Mutex          // held while reading, not while waiting; before log.mu
 		file           *scanner // open segment, if the last record came from one

@@ -52,7 +52,7 @@ type segment struct {
 
 	unsynced int // bytes of the current group written since the last sync
 
-	small  int     // credit for steady mode: a small group adds one, and another subtracts steadyAfter
+	small  int     // credit for steady mode: a small group adds one, a large one subtracts steadyAfter
 	steady *steady // nil unless the log is in steady mode
 }
 
@@ -217,11 +217,12 @@ func (s *scanner) fill(n int) error {
 	return nil
 }
 
-// zeroBytes is the size of the writes that zero a file. Linux caches a file in pieces as large as the writes
-// that made it, and a later write and its sync go through all blocks of their piece.
+// zeroBytes is the size of the writes that zero a file. It is small because Linux caches a file in pieces as large
+// as the writes that created it, and each later write and sync processes every block of the piece that it touches.
 const zeroBytes = 32 << 10
 
-// zeroFill writes zeros over f in [from, to). It calls stop before each piece, and returns its error.
+// zeroFill writes zeros over f in [from, to). It calls stop before each write, and gives up with stop's error if
+// that is not nil.
 func zeroFill(f vfs.File, from, to int64, stop func() error) error {
 	zeros := make([]byte, min(zeroBytes, max(to-from, 0)))
 	for from < to {

@@ -14,9 +14,9 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// The cost of a small group is in its writes, not its bytes: one for the mark at the head of the segment, one
-// for the records, both into the page cache, and the sync that writes them out. So after a run of small
-// groups the log enters steady mode. A group is then one write of whole pages, which bypasses the page cache
+// The cost of a small group is in its writes, not its bytes: one for the durability mark at the head of the
+// segment, one for the records, both into the page cache, and the sync that writes them out. So after a run of
+// small groups the log enters steady mode. A group is then one write of whole pages, which bypasses the page cache
 // where the system allows it, with its mark at the end of the last page.
 //
 //	| earlier records | the group | zeros        | zeros                 | mark | mark |
@@ -34,9 +34,9 @@ const (
 	steadyPages = 3
 )
 
-// steadyAfter is the number of small groups after which the log enters steady mode. A large group subtracts
-// as many, because leaving that mode costs a sync. The count saturates at steadyCredit times this number, so
-// that a few large groups among many small ones change little.
+// steadyAfter is the credit (segment.small) above which the log enters steady mode. Each small group adds one, and
+// a large group subtracts steadyAfter, because leaving that mode costs a sync. The credit saturates at steadyCredit
+// × steadyAfter, so that a few large groups among many small ones change little.
 var steadyAfter = threshold.Of("wal.steadyAfter", 32, 2, 8)
 
 // steady is the state of steady mode: a copy of the segment's last pages, and the file for direct writes.
@@ -49,7 +49,8 @@ type steady struct {
 // pageOf returns the start of the page that contains offset.
 func pageOf(offset int64) int64 { return offset &^ (pageBytes - 1) }
 
-// markPageEnd returns the end of the first page that is free of records, if those end at offset end.
+// markPageEnd returns the file offset at which a steady write ends, given the offset end of its records: the end of
+// the first page without records, which takes the mark.
 func markPageEnd(end int64) int64 { return pageOf(end+pageBytes-1) + pageBytes }
 
 // tryWriteSteady writes and syncs a group in steady mode, if the group and its predecessors are small enough,
@@ -141,8 +142,8 @@ func newSalt() uint32 {
 // salted returns the value that a mark of steady mode has in place of the segment's start.
 func salted(start LSN, salt uint32) LSN { return start ^ LSN(salt)<<32 }
 
-// markedBehind returns the greatest durable LSN in the marks of steady mode after the scanner's position, or
-// 0.
+// markedBehind searches the rest of the segment file, from the scanner's position on, for the durability marks of
+// steady mode. It returns the greatest LSN that they prove durable, or 0 if there are none.
 func (s *scanner) markedBehind() (durable LSN, err error) {
 	buf := make([]byte, 16*pageBytes)
 	for from := pageOf(dataOffset + int64(s.at.lsn-s.start)); ; from += int64(len(buf)) {

@@ -18,7 +18,8 @@ const (
 	termBytes  = 12
 )
 
-// pending is a change of the whole log that a crash may have interrupted.
+// pending is the kind of operation, a cut (TruncateTo) or a Reset, that the state file records before it begins, so
+// that Open can complete it after a crash.
 type pending uint32
 
 const (

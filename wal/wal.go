@@ -1,11 +1,12 @@
 // Package wal is the log of one shard on one node: append a record, get an LSN, sync
 // in groups, read from any LSN.
 //
-// Append assigns a record its LSN and returns. One writer goroutine takes the records that have queued, after
-// a short delay for others that it expects (see groupDelay), and writes and syncs them as one group.
-// WaitFlushed waits for that. A single client commits inline instead (AppendAlone). A Reader follows the log
-// and sees records before they are synced, so that a standby's sync overlaps with the local one. Payloads are
-// opaque bytes. docs/format/wal.md has the bytes on disk.
+// Append assigns a record its LSN and returns. One writer goroutine takes the records that have queued, after a
+// short delay for others that it expects (see groupDelay), and writes and syncs them as one group. WaitFlushed
+// waits for that. A single client commits inline instead (AppendAlone). A Reader follows the log and sees records
+// before they are synced, so that a standby's sync overlaps with the local one. Payloads are opaque bytes. The log
+// is stored in segment files, whose durability marks state how much of it was synced, so that recovery can tell a
+// torn tail from damage. docs/format/wal.md has the bytes on disk.
 //
 // # Files
 //
@@ -158,8 +159,8 @@ type Stats struct {
 	Groups    uint64        // group commits
 	Syncs     uint64        // of segment files
 	LastFlush time.Duration // time to write and sync the last group
-	// DiskOps grows whenever the log completes a bounded amount of disk work, also within one
-	// large group. It stands still while records wait only if the disk hangs.
+	// DiskOps grows whenever the log completes a bounded amount of disk work, even within one large group. If it
+	// stops growing while records wait for a sync, the disk is hung.
 	DiskOps uint64
 }
 
@@ -180,10 +181,10 @@ func (l *Log) Append(term uint32, typ Type, flags uint8, txid uint64, fill Fill)
 	return end, err
 }
 
-// AppendAlone is Append with an inline commit, for a caller that would only wait for its record. If no other
-// record is unflushed or expected, the caller writes and syncs it, which is cheaper than waking the writer
-// and being woken by it. flushed is then true and OnFlush is not called: the caller must read Flushed, which
-// may be beyond its record.
+// AppendAlone is Append with an inline commit, for a caller that has nothing to do but wait for its record. If no
+// other record is unflushed or expected, AppendAlone writes and syncs the record itself, which is cheaper than
+// waking the writer and being woken by it. If that succeeds, flushed is true and OnFlush is not called: the caller
+// must read Flushed, which may be beyond its record. Otherwise the caller waits as after Append.
 func (l *Log) AppendAlone(term uint32, typ Type, flags uint8, txid uint64, fill Fill) (end LSN, flushed bool, err error) {
 	end, alone, err := l.addInline(term, typ, flags, txid, fill)
 	if !alone {
@@ -299,8 +300,8 @@ func (l *Log) extend(r Record) {
 
 // announce wakes the writer and the readers that wait at the end.
 //
-// The goroutine that is woken last runs first: what goes to a standby should leave before the
-// writer's sync holds the processor.
+// It wakes the readers last, because Go runs the goroutine woken last first: records should leave for a standby
+// before the writer's sync occupies the processor.
 func (l *Log) announce() {
 	signal(l.work)
 	l.wakeReaders()
@@ -459,8 +460,7 @@ func (l *Log) finish() error {
 	return l.disk.segment.file.SyncData()
 }
 
-// fail marks the log as failed, so that every later call returns ErrFailed, and wakes all waiters. It returns
-// err.
+// fail marks the log as failed, so that later operations return ErrFailed, and wakes all waiters. It returns err.
 func (l *Log) fail(err error) error {
 	l.mu.Lock()
 	first := l.mu.err == nil

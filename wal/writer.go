@@ -47,9 +47,9 @@ func (l *Log) flush() error {
 //
 // In steady mode one write replaces the three middle steps: see small_writes.go.
 //
-// The mark rides with the group, so it never claims more than an earlier sync proved;
-// a mark of its own would need a second sync. A failed write or sync is final: after
-// it the page cache may show what the disk does not hold, so nothing is tried again.
+// The mark is synced together with the group, so it claims only what an earlier sync made durable; a mark that
+// covered the group would need a second sync. A failed write or sync is final: after it the page cache may show
+// what the disk does not hold, so nothing is tried again.
 func (l *Log) flushLocked() error {
 	began := time.Now()
 	l.mu.Lock()
@@ -384,8 +384,8 @@ func (l *Log) recycle(name string) error {
 	return nil
 }
 
-// dropSpares removes every spare. A spare may hold records of this log that a cut or
-// reset has undone, valid down to their LSN.
+// dropSpares removes every spare file. A spare that was recycled from a segment still holds its old records. After
+// a reset the log may reach their LSNs again, and recovery would then take them for valid.
 func (l *Log) dropSpares() error {
 	l.spare.Lock()
 	defer l.spare.Unlock()
