@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -53,6 +54,18 @@ func (m *Manifest) Column(name string) *ExportedColumn {
 	return nil
 }
 
+// Sorted returns a file's columns in the export's order, followed by those that the export lacks. m may be nil.
+func (m *Manifest) Sorted(columns []Column) []Column {
+	if m == nil {
+		return columns
+	}
+	rank := map[string]int{} // negative for the export's columns, so that the others come last
+	for i, c := range m.Columns {
+		rank[c.Name] = i - len(m.Columns)
+	}
+	return slices.SortedStableFunc(slices.Values(columns), func(a, b Column) int { return rank[a.Name] - rank[b.Name] })
+}
+
 // attachManifests gives the parts of exports their manifests. listed has the manifests of the folders that
 // are read whole, whose exports must be complete. A part that another program has rewritten gets no manifest.
 func attachManifests(ctx context.Context, files, listed []File) error {
@@ -64,14 +77,20 @@ func attachManifests(ctx context.Context, files, listed []File) error {
 	for i := range files {
 		folder, name := path.Split(files[i].Name)
 		if strings.TrimSuffix(name, path.Ext(name)) == UnfinishedName {
-			return fmt.Errorf("%s belongs to an export that is still running or has failed", files[i].Name)
+			return errUnfinished(files[i].Name)
 		} else if strings.HasPrefix(name, "part-") {
 			folders[folder] = append(folders[folder], &files[i])
 		}
 	}
 	for folder, parts := range folders {
-		m, err := readManifest(ctx, folder, files[0].store != nil)
+		remote := files[0].store != nil
+		m, err := readManifest(ctx, folder, remote)
 		if errors.Is(err, fs.ErrNotExist) {
+			if len(parts) == 1 && exportedPart.MatchString(path.Base(parts[0].Name)) { // it may be named without its folder
+				if err := checkFinished(ctx, folder, remote); err != nil {
+					return err
+				}
+			}
 			continue
 		} else if err != nil {
 			return fmt.Errorf("%s%s: %w", folder, ManifestName, err)
@@ -91,25 +110,47 @@ func attachManifests(ctx context.Context, files, listed []File) error {
 	return nil
 }
 
-func readManifest(ctx context.Context, folder string, remote bool) (*Manifest, error) {
-	var text []byte
+// exportedPart matches the names that an export gives its parts.
+var exportedPart = regexp.MustCompile(`^part-\d{3,}-\d{6,}\.(?:parquet|jsonl|npy)$`)
+
+func errUnfinished(marker string) error {
+	return fmt.Errorf("%s marks an export that is still running or has failed: export again, or delete that file to import the parts that exist", marker)
+}
+
+// checkFinished fails if a folder has the marker of an unfinished export.
+func checkFinished(ctx context.Context, folder string, remote bool) error {
+	for _, format := range []Format{Parquet, JSON, NumPy} {
+		marker := UnfinishedName + "." + string(format)
+		if _, err := readInFolder(ctx, folder, marker, remote); err == nil {
+			return errUnfinished(folder + marker)
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("%s%s: %w", folder, marker, err)
+		}
+	}
+	return nil
+}
+
+// readInFolder returns the content of a small file of a local folder, or with remote of an S3 prefix.
+func readInFolder(ctx context.Context, folder, name string, remote bool) ([]byte, error) {
 	if remote {
 		store, err := objstore.Open(folder)
-		if err == nil {
-			text, err = store.Get(ctx, ManifestName)
-		}
 		if err != nil {
 			return nil, err
 		}
-	} else {
-		f, err := os.Open(folder + ManifestName)
-		if err != nil {
-			return nil, err
-		}
-		defer f.Close()
-		if text, err = io.ReadAll(io.LimitReader(f, manifestBytesMax)); err != nil {
-			return nil, err
-		}
+		return store.Get(ctx, name)
+	}
+	f, err := os.Open(folder + name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(io.LimitReader(f, manifestBytesMax))
+}
+
+func readManifest(ctx context.Context, folder string, remote bool) (*Manifest, error) {
+	text, err := readInFolder(ctx, folder, ManifestName, remote)
+	if err != nil {
+		return nil, err
 	}
 	m := new(Manifest)
 	if err := json.Unmarshal(text, m); err != nil {

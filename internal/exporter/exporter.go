@@ -147,7 +147,7 @@ func manifestOf(columns []*column) datafile.Manifest {
 func (e *export) claim(ctx context.Context, marker string) error {
 	existing, err := e.store.List(ctx, "")
 	if err == nil && len(existing) > 0 {
-		return fmt.Errorf("%s is not empty, as %s shows: name a new folder, or delete its files", e.Destination, existing[0].Name)
+		return fmt.Errorf("%s is not empty (it has %s): name a new folder, or delete its files", e.Destination, existing[0].Name)
 	} else if err == nil || errors.Is(err, fs.ErrNotExist) {
 		err = e.store.Create(ctx, marker, []byte("The export to this folder is still running, or has failed.\n"))
 	}

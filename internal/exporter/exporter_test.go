@@ -124,6 +124,10 @@ func roundTrip(t rapid.TB, o Options, names, typeNames []string) {
 	if err := load(t, o.Destination); err != nil {
 		t.Fatalf("%s: %v", o.Format, err)
 	}
+	const order = "SELECT attname FROM pg_attribute WHERE attrelid = '%s'::regclass AND attnum > 0 ORDER BY attnum"
+	if got, want := query(t, fmt.Sprintf(order, "back")), query(t, fmt.Sprintf(order, "t")); got != want {
+		t.Errorf("%s: the columns are %q, want %q", o.Format, got, want)
+	}
 	for i, name := range names {
 		values := "SELECT id, " + sql.QuoteIdent(name) + " FROM %s ORDER BY id"
 		if got, want := query(t, fmt.Sprintf(values, "back")), query(t, fmt.Sprintf(values, "t")); got != want {
@@ -279,6 +283,22 @@ func TestPartitionWithoutItsParts(t *testing.T) {
 	}
 	must(0, os.Remove(must(filepath.Glob(root + "/tenant=2/part*"))[0]))
 	wantError(t, load(t, root), "1 of the 1 files")
+}
+
+// TestPartOfFailedExport names a part by itself, as a shell's part* does.
+func TestPartOfFailedExport(t *testing.T) {
+	for _, format := range formats {
+		o := options(t, "")
+		o.Query, o.Format, o.PartBytes = "SELECT '[1]'::vector(1) AS e, i FROM generate_series(1, 2) i", format, 1
+		must(Run(t.Context(), o))
+		part := o.Destination + "/part-000-000000." + string(format)
+		must(0, load(t, part))
+		marker := o.Destination + "/" + datafile.UnfinishedName + "." + string(format)
+		must(0, os.Rename(o.Destination+"/"+datafile.ManifestName, marker))
+		wantError(t, load(t, part), "still running or has failed")
+		must(0, os.Remove(marker))
+		must(0, load(t, part))
+	}
 }
 
 func TestEmptyTable(t *testing.T) {

@@ -158,7 +158,7 @@ func isSystemColumn(name string) bool {
 func guessColumns(sources []*source, o *Options) (guesses []*guess) {
 	byLabel := map[string]*guess{}
 	for _, s := range sources {
-		for _, c := range s.columns {
+		for _, c := range s.file.Manifest.Sorted(s.columns) { // a paired .npy file would put its column last
 			target, ignored := o.target(c.Name, s.columns)
 			if ignored || c.Absent {
 				continue
