@@ -129,7 +129,7 @@ func (p *importPrinter) run(ctx context.Context, im *importer.Import, o importer
 	}
 	text := fmt.Sprintf("imported %s rows into %s in %v", humanize.Comma(r.Loaded), o.Table, time.Since(p.start).Round(10*time.Millisecond))
 	if r.Skipped > 0 {
-		text += fmt.Sprintf("; skipped %s that an earlier run has handled", humanize.Comma(r.Skipped))
+		text += fmt.Sprintf("; skipped %s that an earlier run has handled (--restart loads them again)", humanize.Comma(r.Skipped))
 	}
 	if r.Existing > 0 {
 		text += fmt.Sprintf("; skipped %s whose keys the table has", humanize.Comma(r.Existing))

@@ -162,7 +162,7 @@ func Prepare(ctx context.Context, o Options) (*Import, error) {
 		}
 	}
 	if im.table == nil && !o.Create && !o.DryRun {
-		return nil, fmt.Errorf("table %s does not exist: pass --create to infer it from the files", name)
+		return nil, fmt.Errorf("table %s does not exist: check its name, or pass --create to infer it from the files", name)
 	}
 	im.options.Create = o.Create || im.table == nil
 	im.options.expect(im.table)

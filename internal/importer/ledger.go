@@ -20,6 +20,7 @@ import (
 type ledger struct {
 	name   tableName
 	target int64 // the OID of the table that is loaded
+	update bool  // this run has --on-conflict update
 }
 
 const ledgerColumns = `(target bigint, file text, first_record bigint, records bigint NOT NULL, loaded bigint NOT NULL,
@@ -31,7 +32,7 @@ func openLedger(ctx context.Context, c *pgclient.Conn, t *table, sources []*sour
 	if err != nil {
 		return nil, err
 	}
-	l := &ledger{name, t.oid}
+	l := &ledger{name, t.oid, o.OnConflict == update}
 	if t.readable { // no row of an empty table can be loaded twice
 		err := c.Run(ctx, fmt.Sprintf("DELETE FROM %s WHERE target = $1::int8 AND NOT EXISTS (SELECT FROM %s)", name, t.name), t.oid)
 		if err != nil {
@@ -84,17 +85,26 @@ func (s *source) stamp() (text string) {
 	return text
 }
 
+// updateMark precedes the stamp of a batch that was loaded with --on-conflict update.
+const updateMark = "update "
+
+// read sets what earlier runs have done of a source. It refuses to resume an update from runs that were none and
+// have left rows out, because the update would then skip those rows too.
 func (l *ledger) read(ctx context.Context, c *pgclient.Conn, s *source) error {
 	type entry struct {
-		First, Count, Checksum int64
-		Last                   bool
-		Stamp                  string
+		First, Count, Loaded, Checksum int64
+		Last                           bool
+		Stamp                          string
 	}
-	entries, err := pgclient.Rows[entry](ctx, c, fmt.Sprintf(`SELECT first_record, records, checksum, is_last, stamp FROM %s
+	entries, err := pgclient.Rows[entry](ctx, c, fmt.Sprintf(`SELECT first_record, records, loaded, checksum, is_last, stamp FROM %s
 		WHERE target = $1::int8 AND file = $2::text`, l.name), l.target, s.file.Location)
 	s.done = map[int64]receipt{}
 	for _, e := range entries {
-		stamp, number, _ := strings.Cut(e.Stamp, "#")
+		stamp, updated := strings.CutPrefix(e.Stamp, updateMark)
+		if l.update && !updated && e.Loaded < e.Count {
+			return fmt.Errorf("an earlier import of %s has skipped or rejected rows without updating them: pass --restart", s.file.Name)
+		}
+		stamp, number, _ := strings.Cut(stamp, "#")
 		s.done[e.First], s.touched = receipt{e.First, e.Count, e.Checksum, e.Last}, s.touched || stamp != s.stamp()
 		if n, err := strconv.ParseInt(number, 10, 64); err == nil {
 			s.earlierNumber = n
@@ -149,6 +159,9 @@ func (s *source) errChanged() error {
 // for a transaction that has claimed the batch and has not ended.
 func (l *ledger) claim(ctx context.Context, c *pgclient.Conn, b *batch) (bool, error) {
 	stamp := b.source.stamp()
+	if l.update {
+		stamp = updateMark + stamp
+	}
 	if b.source.firstNumber >= 0 {
 		stamp += fmt.Sprint("#", b.source.firstNumber)
 	}

@@ -118,7 +118,11 @@ func (l *load) reject(b *batch, bad []badRow) error {
 	if len(bad) == 0 {
 		return nil
 	} else if l.rejects == nil {
-		return fmt.Errorf("%s; correct the row and run the command again, or pass --rejects FILE to set such rows aside", bad[0].describe(b.source))
+		remedy := "correct the row and run the command again, or pass --rejects FILE to set such rows aside"
+		if bad[0].duplicate && l.options.OnConflict == "" {
+			remedy += ", or --on-conflict update or skip"
+		}
+		return fmt.Errorf("%s; %s", bad[0].describe(b.source), remedy)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -76,8 +76,11 @@ func (im *Import) match() error {
 		for _, from := range m.skipped {
 			notice(s, fmt.Sprintf(": skipping column %q, which table %s lacks", s.columns[from].Name, im.table.name))
 		}
-		if missing := slices.DeleteFunc(m.unfilled(im.table), func(c *column) bool { return c.hasDefault }); len(missing) > 0 {
+		if missing := slices.DeleteFunc(m.unfilled(im.table), func(c *column) bool { return c.hasDefault || c.notNull }); len(missing) > 0 {
 			notice(s, fmt.Sprintf(" has no values for %s, which will be NULL in new rows", listColumns(missing)))
+		}
+		if required := slices.DeleteFunc(m.unfilled(im.table), func(c *column) bool { return c.hasDefault || !c.notNull }); len(required) > 0 {
+			notice(s, fmt.Sprintf(" has no values for %s, which must not be NULL, so a row with a new key is a bad row", listColumns(required)))
 		}
 	}
 	return nil
@@ -160,8 +163,11 @@ func newMapping(s *source, columns []datafile.Column, t *table, o *Options) (*ma
 		name := columns[i].Name
 		given := slices.ContainsFunc(s.partitions, func(p partition) bool { return p.given && p.Column == name })
 		if unfilled := m.unfilled(t); len(unfilled) > 0 && !given { // it may be a misspelling
-			return nil, fmt.Errorf("%s: table %s has no column for %q, and the file has none for %s: pass --rename FILE_COLUMN=TABLE_COLUMN or --ignore FILE_COLUMN, or --columns if the file has no header",
-				s.file.Name, t.name, name, listColumns(unfilled))
+			remedy := "pass --rename FILE_COLUMN=TABLE_COLUMN or --ignore FILE_COLUMN"
+			if s.format == datafile.CSV {
+				remedy += ", or --columns if the file has no header"
+			}
+			return nil, fmt.Errorf("%s: table %s has no column for %q, and the file has none for %s: %s", s.file.Name, t.name, name, listColumns(unfilled), remedy)
 		}
 	}
 	for _, c := range t.columns {

@@ -39,3 +39,30 @@ func TestRefreshOfRewrittenFile(t *testing.T) {
 	expect(t, run(t, o, dir), "Loaded:2")
 	expect(t, query(t, "SELECT count(*), sum(n) FROM refreshed"), "2|30")
 }
+
+// TestUpdateAfterRowsWereLeftOut imports one file in several modes. Only rows that an earlier run has written count
+// as updated.
+func TestUpdateAfterRowsWereLeftOut(t *testing.T) {
+	query(t, "CREATE TABLE twice (id int PRIMARY KEY, n int CHECK (n > 0)); INSERT INTO twice VALUES (2, 1)")
+	file, rejects := write(t, "f.csv", "id,n\n1,10\n2,20\n3,-1\n"), filepath.Join(t.TempDir(), "bad.jsonl")
+	o := Options{Table: "twice", batchRows: 1}
+	expect(t, run(t, o, file), "--on-conflict")
+	o.OnConflict, o.Rejects = skip, rejects
+	expect(t, run(t, o, file), "Loaded:0 Rejected:1 Skipped:1 Existing:1")
+	o.OnConflict = update
+	expect(t, run(t, o, file), "pass --restart")
+	o.Restart = true
+	expect(t, run(t, o, file), "Loaded:2 Rejected:1")
+	o.Restart = false
+	expect(t, run(t, o, file), "Loaded:0 Rejected:0 Skipped:3")
+	expect(t, query(t, "SELECT * FROM twice ORDER BY id"), "1|10 / 2|20")
+}
+
+func TestNoticeOfRequiredColumn(t *testing.T) {
+	query(t, "CREATE TABLE required (id int PRIMARY KEY, n int, body text NOT NULL, title text)")
+	var notices string
+	o := Options{Table: "required", OnConflict: update, Notice: func(text string) { notices += text }}
+	run(t, o, write(t, "f.csv", "id,n\n1,1\n"))
+	expect(t, notices, "no values for title, which will be NULL")
+	expect(t, notices, "no values for body, which must not be NULL")
+}

@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/apd/v3"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/heliosdb/helios/internal/changes/pgclient"
 	"github.com/heliosdb/helios/internal/datafile"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/types"
@@ -25,6 +26,7 @@ type badRow struct {
 	index           int    // in its batch
 	column, message string // column is the file's name for it, or ""
 	paired          int64  // its row in the file of vectors, if the fault is there; else 0
+	duplicate       bool   // the table has its key
 }
 
 func newBadRow(b *batch, index int, column string, err error) badRow {
@@ -37,6 +39,7 @@ func newBadRow(b *batch, index int, column string, err error) badRow {
 		}
 	}
 	bad := badRow{record: b.records[index], index: index, column: column, message: fmt.Sprintf("%.300s", message)} // it may quote a whole vector
+	bad.duplicate = pgclient.HasCode(err, "23505")
 	if column != "" && column == b.source.vectorColumn {
 		bad.paired = b.First + int64(index) + 1
 	}
