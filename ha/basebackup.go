@@ -44,7 +44,8 @@ type backupSender struct {
 	count  int
 }
 
-// BaseCopy sends a snapshot of the shard's state at one LSN.
+// BaseCopy is the gRPC handler that sends a standby a base backup: a snapshot of the shard's state at one LSN. Only
+// a primary with a valid lease, or a standby that is itself streaming, serves the request.
 func (s *service) BaseCopy(wire grpc.BidiStreamingServer[rpc.BaseCopyRequest, rpc.BaseCopyChunk]) error {
 	n := s.node
 	first, err := wire.Recv()
@@ -87,7 +88,7 @@ func (c *backupSender) begin(at wal.LSN) error {
 	})
 }
 
-// nextStandbyPart receives the description of the next part that the standby already has.
+// nextStandbyPart receives the end, size and checksum of the next key range of the standby's current state.
 func (c *backupSender) nextStandbyPart() (Part, error) {
 	m, err := c.wire.Recv()
 	if err != nil {
@@ -178,8 +179,9 @@ func (n *Node) BaseCopies() []BaseCopy {
 	return all
 }
 
-// backupTimeoutTTLs is how long a base backup waits for its next message, in lease TTLs. A hung primary does
-// not close the connection, and a working one sends far more often, since it reports every small part.
+// backupTimeoutTTLs is how long the receiver of a base backup waits for the next message, in lease TTLs. The
+// timeout detects a hung sender, which does not close the connection. A working sender stays far below it, since it
+// sends a message for every part, even an unchanged one.
 const backupTimeoutTTLs = 5
 
 // takeBaseBackup replaces this node's log and state by a base backup of the given node, and reports the
@@ -225,8 +227,9 @@ func (n *Node) fetchBaseBackup(ctx context.Context, node string) (base wal.Base,
 		return base, err
 	}
 	base = wal.Base{LSN: wal.LSN(first.GetLsn()), Prev: first.GetPrev(), Chain: first.GetChain(), Terms: termStarts(first.GetHistory())}
-	// Recovery after a crash could not tell a backup at the same LSN from the current state. A backup from an
-	// upstream standby may also be older than that state.
+	// Refuse a backup at this node's applied LSN: recovery after a crash could not tell it from the current state.
+	// Also refuse an older backup, unless it comes from the current primary: an upstream standby may just be
+	// lagging.
 	lease := n.Lease()
 	primary := node == lease.Holder && first.GetFence().GetTerm() == lease.Term
 	if at := n.opts.Applier.Applied(); base.LSN == at || base.LSN < at && !primary {

@@ -60,17 +60,19 @@ func (c *Core) mayCampaign() bool {
 	return c.rules.Auto && c.lease.member(c.me()) && !c.hearsPrimary() && c.now-c.seen >= c.lease.TTL+c.rules.Profile.Margin+turn
 }
 
-// promotionRequested reports whether an operator's command lets this node start an election now. If the node
-// would fail over automatically and could lose acknowledged writes by that, only a command that allows the
-// loss starts the election early: until then, a node that has those writes may return.
+// promotionRequested reports whether an operator's pending promotion lets this node start an election without
+// waiting for automatic failover. There is one exception: if commits are asynchronous and this node would fail over
+// automatically anyway, the promotion must allow the loss of writes. Otherwise the node waits, because a node that
+// has all acknowledged writes may still return.
 func (c *Core) promotionRequested() bool {
 	byItself := c.rules.Auto && c.lease.member(c.me())
 	lossy := c.lease.Mode == Async && c.lease.Acks == 0
 	return c.promotion != nil && (c.promotion.allowLoss || !byItself || !lossy)
 }
 
-// lacksAsyncWrites reports whether this node lacks writes that the previous primary had acknowledged in async
-// mode before its shutdown. That primary may restart soon.
+// lacksAsyncWrites reports whether the shard is in async mode and this node's log ends before the position that the
+// primary recorded when it released the lease. This node then lacks acknowledged writes, and does not take over at
+// once, because that primary may restart soon.
 func (c *Core) lacksAsyncWrites() bool {
 	return c.lease.Mode == Async && c.lease.Acks == 0 && c.position().Compare(c.lease.End) < 0
 }
@@ -99,14 +101,17 @@ const (
 	HasMore       = " has more of the log than this node" // follows the name of the other node
 )
 
-// confirmedPrimary is the reason for refusing a promotion while this node's failsafe confirmation holds.
+// confirmedPrimary is the reason for refusing a promotion while this node is bound by its promise to a primary in
+// failsafe mode to take part in no election.
 const confirmedPrimary = "the primary was in contact recently, although it cannot reach the control store"
 
-// lagsBehind is the reason for not ousting a primary in favour of a standby that does not keep up.
+// lagsBehind is the reason for refusing to replace a primary in failsafe mode by a standby that lags; see keepsUp.
 const lagsBehind = "this node lags far behind the primary, which goes on serving: name another standby"
 
-// keepsUp reports whether this standby has flushed all that the primary had at a command of the last TTL, or is
-// already ousting it. The primary's newest position is no measure, since under load no standby has reached it.
+// keepsUp reports whether this standby is current enough to replace a primary in failsafe mode: it has flushed the
+// log up to a target, or already withholds its failsafe confirmations (see beginOusting). A call sets the target to
+// the primary's last reported log end, unless an earlier call did so within the last TTL. The target stays fixed
+// between an operator's attempts because, under load, no standby ever reaches the primary's newest position.
 func (c *Core) keepsUp() bool {
 	s := &c.standby
 	if c.now >= s.catchUpBy {
@@ -115,9 +120,10 @@ func (c *Core) keepsUp() bool {
 	return c.log.flushed >= s.catchUpTo || c.now < s.withholdUntil
 }
 
-// beginOusting reads the lease for an operator who wants this node to replace a primary in failsafe mode. If
-// the control store responds, this node could lead, and stops confirming that primary for one TTL. The
-// primary then steps down, and a repeated command succeeds. Withholding a confirmation is always safe.
+// beginOusting starts a read of the lease, for an operator who wants this node to replace a primary in failsafe
+// mode. It does nothing while another call to the control store is in progress. If the read succeeds and the lease
+// has expired, this node withholds its failsafe confirmations for one TTL. The primary then steps down, and a
+// repeated command succeeds. Withholding a confirmation is always safe.
 func (c *Core) beginOusting() {
 	if c.op == nil {
 		c.load()
@@ -176,8 +182,8 @@ func (c *Core) considerCampaign() {
 	c.load()
 }
 
-// explainNoFailover logs why this node does not take over automatically, once for each reason, when no
-// primary has renewed the lease for longer than a failover takes.
+// explainNoFailover logs why this node does not take over automatically. It logs only after the lease has gone
+// unrenewed for two TTLs, and each reason only once for each revision of the lease.
 func (c *Core) explainNoFailover(why string) {
 	may := c.rev != 0 && (c.rules.Auto || c.holdsLease())
 	if !may || c.now-c.seen < 2*max(c.lease.TTL, c.rules.Profile.TTL) || slices.Contains(c.loggedReasons, why) {
@@ -227,9 +233,9 @@ func (c *Core) onCandidateLoaded() {
 	}
 }
 
-// storeOutdated reports whether the control store lacks a term that has begun, unless an operator has
-// accepted the loss. Every term begins in a control store, so this one was restored from a backup, or belongs
-// to a primary that was replaced under another store.
+// storeOutdated reports whether the control store lacks a term that has begun, unless an operator has accepted the
+// loss. Every term begins in a control store, so a store that lacks a term was restored from a backup, or has been
+// superseded by another store under which a new primary was elected.
 func (c *Core) storeOutdated() bool {
 	accepted := c.promotion != nil && c.promotion.allowLoss
 	return c.rev != 0 && max(c.maxBegunTerm, c.position().LastTerm) > c.lease.Term && !accepted
@@ -241,8 +247,9 @@ func (c *Core) distrustStore() {
 	c.standby.retry = c.now + c.rules.Profile.TTL
 }
 
-// newStoreTermGap is the number of terms skipped when an operator gives a shard with data a new control
-// store. An absent primary may keep the old store and begin terms there; the gap keeps those terms lower.
+// newStoreTermGap is the number of terms that a candidate skips when its shard has data but the control store has
+// no lease, as after an operator has replaced the store. An unreachable primary may still use the old store and
+// begin terms there; the gap keeps those terms below the new ones.
 const newStoreTermGap = 1000
 
 func (c *Core) requestPromises() {
@@ -303,10 +310,10 @@ func (c *Core) responded(node string) bool {
 
 // considerElection claims the term once enough nodes have promised it. Until the election's timeout, it also
 // waits for:
-//   - every member of the sync set, because one that does not respond is removed from the set;
-//   - a holder that released its lease, because it can join the sync set at once;
-//   - every node, if this node holds the lease itself, because another may have become primary under another
-//     control store in its absence.
+//   - every member of the sync set, because a member that does not respond is left out of the new set;
+//   - a previous primary that released its lease, because that node can join the new sync set at once;
+//   - every node, if this node holds the lease itself, because another node may have become primary under
+//     another control store while this node was away.
 func (c *Core) considerElection() {
 	if c.candidate.step != collecting || c.op != nil {
 		return
@@ -353,9 +360,11 @@ func (c *Core) bestElector() string {
 	return slices.MaxFunc(c.candidate.electors, func(a, b elector) int { return a.Position.Compare(b.Position) }).Node
 }
 
-// claim writes the lease of the new term. The new sync set keeps only nodes that provably have every
-// acknowledged record: all voters if this node already held the lease and every voter has promised, and
-// otherwise those whose logs end where this node's does.
+// claim starts writing the lease of the new term to the control store. lossy records that acknowledged writes may
+// be missing, and forced that an operator accepted this. The new sync set is drawn from the old members and the old
+// holder that have promised the term. All of those stay if this node already held the lease, nothing is lost, and
+// the commit rule remains the same. Otherwise only those stay whose logs end where this node's does, since only
+// they provably have every acknowledged record.
 func (c *Core) claim(lossy, forced bool) {
 	old, me := c.lease, c.me()
 	next := Lease{

@@ -22,7 +22,8 @@ type bypass struct {
 	flushed wal.LSN       // this node's flushed LSN at that probe
 }
 
-// relays reports whether this standby may send its log to another standby.
+// relays reports whether this node is a standby that may send its log on to cascading standbys: it is streaming,
+// and its log is not being truncated or replaced.
 func (c *Core) relays() bool { return c.role == Standby && c.standby.streaming && !c.rewriting }
 
 // streamTerm returns the term of the streams that this node sends on: its own as a primary, and its promised
@@ -34,8 +35,9 @@ func (c *Core) streamTerm() uint32 {
 	return c.promise.Term
 }
 
-// dropRelayed closes the streams that this node sends on as an upstream standby, before its log or its term
-// changes. Their standbys reconnect and compare logs again.
+// dropRelayed closes the streams on which this node, as an upstream standby, sends its log. The core calls it
+// before this node's log or term changes, so that the cascading standbys reconnect and compare logs again. It does
+// nothing on a primary.
 func (c *Core) dropRelayed() {
 	if c.role == Primary {
 		return
@@ -74,7 +76,8 @@ func (c *Core) followsAnother(node string) bool {
 	return slices.ContainsFunc(c.peers, func(p Peer) bool { return p.Node == node && p.Upstream != "" && p.Upstream != c.rules.Node })
 }
 
-// considerBypass bypasses an upstream that sends no log, and then probes it once per TTL.
+// considerBypass switches a cascading standby to the primary once it has had no stream from its upstream for
+// Profile.Degrade. During that bypass it probes the upstream once per TTL.
 func (c *Core) considerBypass() {
 	d, relay := &c.bypass, c.rules.Upstream
 	switch {
@@ -94,11 +97,12 @@ func (c *Core) considerBypass() {
 	}
 }
 
-// onProbed ends a bypass if the upstream has all that this node had when it probed. A primary appends all
-// the time, so an upstream that receives nothing is behind by then.
+// onProbed handles the reply to a probe. A cascading standby returns to its upstream if the upstream has flushed
+// all that this node had when it sent the probe. The primary appends continually, so an upstream that receives no
+// log fails this test.
 //
-// A primary steps down if it finds a primary of a later term. That one runs under another control store,
-// which an operator created in this node's absence; see probeAbsentPeers.
+// A primary steps down if the reply comes from a primary of a later term. That other primary runs under another
+// control store, which an operator created while this node was unreachable; see probeAbsentPeers.
 func (c *Core) onProbed(ev probed) {
 	switch {
 	case c.role == Primary && ev.role == Primary && ev.term > c.primary.term:
@@ -139,7 +143,8 @@ func (n *Node) probe(e probe) {
 	}
 }
 
-// onHigherTerm records that a peer has promised a term above that of its stream. A primary steps down.
+// onHigherTerm records that a peer has promised a later term than the one in which this node sends its log, so that
+// this node never claims a lower term. A primary steps down.
 func (c *Core) onHigherTerm(peer string, term uint32) {
 	c.minNextTerm = max(c.minNextTerm, term)
 	if c.role == Primary {

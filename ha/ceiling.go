@@ -2,20 +2,24 @@ package ha
 
 import "context"
 
-// A primary may promise only timestamps up to a ceiling, above which every successor starts (T2). Committed
-// heartbeats normally keep the ceiling ahead of the clock. While commits wait for an unresponsive standby,
-// the lease does so instead: a successor replaces the lease by compare-and-set, so it has read the last
-// ceiling written there. Reads at new timestamps can then continue.
+// A primary may issue timestamps, and serve reads at them, only up to a ceiling, above which every successor's
+// clock starts (T2). Committed heartbeat records normally keep the ceiling ahead of the clock. While commits wait
+// for an unresponsive standby, lease renewals raise the ceiling instead, so that reads at new timestamps can
+// continue. That is safe because a successor replaces the lease by compare-and-set, and so has read the last
+// ceiling written there.
 
 // ceilingRaiser is implemented by an Applier whose ceiling a lease renewal may raise.
 type ceilingRaiser interface {
-	// WantedCeiling returns a ceiling that lasts for a few seconds from now.
+	// WantedCeiling returns a timestamp a few seconds ahead of the clock, for the next renewal to store.
 	WantedCeiling() uint64
-	// RaiseCeiling reports that every later primary will start above ceiling.
+	// RaiseCeiling tells the applier that ceiling is stored in the lease, so every later primary will start above
+	// it.
 	RaiseCeiling(ceiling uint64)
 }
 
-// swapLease writes a lease to the control store. This node's own lease carries its ceiling.
+// swapLease writes a lease to the control store by compare-and-set, and returns the outcome as an event. If the
+// lease names this node, swapLease first raises Lease.Ceiling to the applier's ceiling, or further while commits
+// are stalled.
 func (n *Node) swapLease(ctx context.Context, call swapLease) leaseSwapped {
 	lease := call.lease
 	own := lease.Holder == n.opts.Rules.Node

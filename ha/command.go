@@ -20,8 +20,8 @@ func (o *command) String() string {
 	return "a switchover to " + o.target
 }
 
-// finishCommand replies to the command in progress, which has succeeded if primary is the node that it asked
-// for.
+// finishCommand replies to the operator's command in progress, if any, after the node named primary has taken that
+// role. The command succeeds if it asked for that node, and is refused otherwise.
 func (c *Core) finishCommand(primary string) {
 	switch {
 	case c.command == nil:
@@ -98,8 +98,8 @@ func (n *Node) runCommand(ctx context.Context, event func(number uint64) Event) 
 	}
 }
 
-// stopWaiting removes a caller that has stopped waiting. The last caller cancels the command, which no other
-// can join afterwards.
+// stopWaiting removes a caller's channel from the waiters of r. If no waiter remains, it asks the core to cancel
+// the command, and a later identical request starts a new command instead of sharing this one.
 func (n *Node) stopWaiting(r *pendingCommand, done chan error) {
 	n.mu.Lock()
 	r.waiters = slices.DeleteFunc(r.waiters, func(c chan error) bool { return c == done })

@@ -91,7 +91,8 @@ func (a *Applicator) Rewind(_ context.Context, to wal.LSN) error {
 	return nil
 }
 
-// Jump continues at an LSN, after the state was rewound or replaced by a base backup.
+// Jump sets the applied and commit LSNs to the given LSN, so that applying resumes there. Call it after the state
+// was rewound or replaced by a base backup.
 func (a *Applicator) Jump(to wal.LSN) {
 	a.mu.Lock()
 	a.mu.commit, a.mu.applied, a.mu.begun = to, to, to
@@ -180,8 +181,8 @@ func (n *Node) FailoverWatcher() FailoverWatcher { return FailoverWatcher{n} }
 // OnFailover registers a hook that is called once for every change of primary.
 func (w FailoverWatcher) OnFailover(hook func(Failover)) { w.node.OnFailover(hook) }
 
-// LSNManager reports the positions of this node's log. All but Current only grow, across restarts and
-// failovers; Current may fall back over uncommitted records.
+// LSNManager reports the positions of this node's log. They normally only grow. They can fall when the node
+// truncates its log or installs a base backup after a failover, and across a restart.
 type LSNManager struct{ node *Node }
 
 // LSNManager returns the node's positions.

@@ -28,7 +28,7 @@ type Rules struct {
 	Incarnation uint64 // random; drawn when the data directory was created
 	Mode        Mode   // the commit rule of a shard that this node bootstraps
 	Count       int    // as Lease.Count
-	Decrees     bool   // Mode and Count replace the lease's rule whenever this node becomes primary
+	Decrees     bool   // as primary, this node imposes its Mode and Count instead of keeping the lease's
 	Class       Mode   // determines whether this node's flush counts for commits while it is a standby
 	Upstream    string // the standby that this one follows instead of the primary; empty: none
 	Auto        bool   // take over automatically when the primary fails
@@ -363,8 +363,8 @@ func (c *Core) observe(lease Lease, rev int64) {
 	}
 }
 
-// checkFounder reports whether the lease belongs to the same history as this node's log. It halts a node whose
-// data is another cluster's, because as a standby it would replace its rows.
+// checkFounder reports whether this node may adopt the lease, and records the lease's Founder if it is new. If the
+// log has records under another Founder, it halts the node: a standby would replace that cluster's rows.
 func (c *Core) checkFounder(lease Lease) bool {
 	switch {
 	case lease.Founder == 0 || lease.Founder == c.founder:
@@ -387,7 +387,8 @@ func (c *Core) duplicateName(old Lease) bool {
 		c.lease.Term == old.Term && c.lease.Renewal != old.Renewal && c.now-c.since >= c.rules.Profile.TTL
 }
 
-// extendLease extends this primary's time to serve if lease is one of its own renewals.
+// extendLease extends the time until which this primary may serve, if lease is the result of one of its own
+// renewals that is in progress or had an unknown outcome.
 func (c *Core) extendLease(lease Lease) {
 	if c.role != Primary || lease.Term != c.primary.term || lease.Holder != c.rules.Node {
 		return
@@ -538,8 +539,9 @@ func (c *Core) onApplied(ev applied) {
 	}
 }
 
-// onPromiseRequested replies to a candidate's request for a promise. It refuses a term that already has a
-// primary, and refuses while this node's own lease is valid.
+// onPromiseRequested replies to a candidate's request to promise a term. It refuses a term that already has a
+// primary or is below an earlier promise. It also refuses while this node serves as primary, is stopping, is bound
+// by a failsafe confirmation, or is having its log truncated or replaced.
 func (c *Core) onPromiseRequested(ev promiseRequested) {
 	led := max(c.lease.Term, lastTerm(c.log.terms))
 	c.minNextTerm = max(c.minNextTerm, ev.term)

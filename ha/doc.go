@@ -15,6 +15,17 @@
 // truncate its log, or needs a base backup. A primary that cannot reach the control store keeps serving in
 // failsafe mode, for as long as every member of the sync set confirms that it takes part in no election.
 //
+// # Vocabulary
+//
+//   - The commit rule says how many members of the sync set must flush a record before it is committed. The
+//     members whose flushes count are its voters. The commit LSN is the end of the committed records, and
+//     the safe LSN is the end of those whose commit waited for a standby.
+//   - A term is lossy if it may have begun without some writes that were acknowledged to clients.
+//   - A node's incarnation is a random number that identifies its data directory.
+//   - The ceiling is a timestamp above all that a primary has issued. Its successor's clock starts above it.
+//   - A closed timestamp is the primary's promise that no further record will commit at or below that
+//     timestamp, so a standby may serve reads there.
+//
 // # Files
 //
 // The protocol:

@@ -59,7 +59,7 @@ type (
 		stream   uint64
 		term     uint32
 		failsafe time.Duration // if not 0, requests a failsafe confirmation; the time by this node's clock
-		commit   bool          // it only reports the commit LSN, so outgoing records may replace it
+		commit   bool          // sent only for the commit LSN; omitted if outgoing records carry that LSN
 	}
 	sendAck struct {
 		peer     string
@@ -104,9 +104,9 @@ type (
 		lossy bool
 	}
 
-	// appendTermStart appends the first record of a term. lossy means that acknowledged writes of the
-	// previous term may be missing, and forced that an operator accepted this. ceiling is above their
-	// timestamps.
+	// appendTermStart appends the first record of a term. lossy means that acknowledged writes of the previous term
+	// may be missing, and forced that an operator accepted this. ceiling is Lease.Ceiling, above which the term's
+	// clock must start.
 	appendTermStart struct {
 		term    uint32
 		planned bool
@@ -137,7 +137,7 @@ type (
 	}
 	// serve opens the primary to clients.
 	serve struct{ term uint32 }
-	// drain blocks new statements and waits for the running ones; resume undoes it.
+	// drain blocks new transactions and waits for the open ones to end; resume admits transactions again.
 	drain  struct{ term uint32 }
 	resume struct{ term uint32 }
 

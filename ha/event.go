@@ -120,7 +120,7 @@ type (
 		elector elector
 		term    uint32 // the sender's promised term
 		refused bool
-		commit  wal.LSN // the sender knows its log to be committed up to here; may be 0 unless that log is the longer one
+		commit  wal.LSN // the sender's commit LSN; 0 if unknown, as when its log is not longer than this node's
 	}
 	// promiseFailed reports that the peer could not be asked for a promise.
 	promiseFailed struct {
@@ -174,7 +174,7 @@ type (
 		target  string
 		command uint64
 	}
-	// drained answers drain: no statement is running, and none can start.
+	// drained answers drain: no transaction can commit any more, and none can start.
 	drained struct{ term uint32 }
 	// promote asks a standby to become primary; with allowLoss, even if that may lose acknowledged writes.
 	promote struct {

@@ -2,9 +2,10 @@ package ha
 
 import "github.com/heliosdb/helios/wal"
 
-// forkPoint returns the LSN up to which two logs agree: the lower end of the last term that both have. A term
-// has one primary, so it begins at the same LSN in both logs, unless a control store lost the term and issued
-// it again. Then ok is false, and the logs agree at most up to the earlier of the two starts.
+// forkPoint returns the LSN up to which two logs agree, given each log's term starts and end. It finds the last
+// term that both logs have, and returns where that term ends in the log that has less of it. A term has one
+// primary, so it begins at the same LSN in both logs, unless a control store lost the term and issued it again.
+// Then ok is false, and fork covers only the common terms before that one.
 func forkPoint(mine []wal.TermStart, myEnd wal.LSN, theirs []wal.TermStart, theirEnd wal.LSN) (fork wal.LSN, ok bool) {
 	i, j := 0, 0
 	for i < len(mine) && j < len(theirs) {

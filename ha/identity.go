@@ -33,8 +33,8 @@ type identity struct {
 	Copy        *wal.Base `json:"copy,omitempty"`   // a base backup whose state may be installed while its log is not
 }
 
-// openIdentity reads the identity, or creates one with a new incarnation if no shard has written to the log
-// yet.
+// openIdentity reads the identity file in dir. If the file is missing and emptyLog is set, it creates the file with
+// a new incarnation. A missing file beside a log with records is an error, because the node's promises are lost.
 func openIdentity(fs vfs.FS, dir string, emptyLog bool) (identity, error) {
 	id, err := readIdentity(fs, dir)
 	if errors.Is(err, os.ErrNotExist) {

@@ -31,9 +31,10 @@ type Applier interface {
 	Advance(commit wal.LSN, term uint32)
 	// Applied returns the LSN below which all records are applied.
 	Applied() wal.LSN
-	// Rewind revokes the commit of the records at or above an LSN, where the log is about to be truncated.
-	// When it returns, none of them is applied, and their replacements are applied only after Advance. Any
-	// error, such as one for applied records that cannot be undone, leads to a base backup.
+	// Rewind undoes the records at or above an LSN, where the log is about to be truncated. When it returns nil,
+	// none of those records is applied or counts as committed, and the records that replace them are applied only
+	// after another Advance. After any error, for example because applied records cannot be undone, the node takes
+	// a base backup.
 	Rewind(ctx context.Context, to wal.LSN) error
 	// KeepLost durably saves the log's records from an LSN on. They may have been acknowledged to clients,
 	// and are about to be truncated.
@@ -105,15 +106,17 @@ type Taker interface {
 type Clock interface {
 	// Ceiling returns a timestamp above all that were issued so far.
 	Ceiling() uint64
-	// Closed returns a timestamp at or below which no record at or above lsn
-	// will commit, and the garbage horizon.
+	// Closed returns the closed timestamp, an LSN, and the garbage horizon. No record at or above lsn will commit
+	// at or below closed. Versions that only reads below horizon need may be removed.
 	Closed() (closed uint64, lsn wal.LSN, horizon uint64)
-	// SetClosed passes a standby the result of its primary's Closed. It takes effect once all records below
-	// lsn are applied.
+	// SetClosed gives a standby's applier the results of Closed on its primary. They take effect once all records
+	// below lsn are applied.
 	SetClosed(closed uint64, lsn wal.LSN, horizon uint64)
-	// OldestSnapshot returns the oldest timestamp read here, 0 for none.
+	// OldestSnapshot returns the timestamp of the oldest snapshot that is in use on this node or held for a standby
+	// that follows it, or 0 if there is none.
 	OldestSnapshot() uint64
-	// HoldSnapshot passes a primary a standby's oldest snapshot, whose versions it must keep. 0 releases it.
+	// HoldSnapshot tells the applier the oldest snapshot in use on the named standby, so that garbage collection
+	// keeps the versions which that snapshot reads. 0 releases the standby's hold.
 	HoldSnapshot(node string, oldest uint64)
 }
 

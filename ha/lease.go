@@ -10,6 +10,9 @@ import (
 
 // Lease is the control store's record of one shard. It is one document, always replaced as a whole by
 // compare-and-set on its revision, so claims, renewals and changes of the sync set are serialized.
+//
+// End.Flush is the commit LSN as of the last renewal or release. End.LastTerm is set only by a holder that
+// releases the lease in a switchover or shutdown, and then means that it acknowledged nothing beyond End.Flush.
 type Lease struct {
 	Term        uint32        `json:"term"`
 	Holder      string        `json:"holder"`
@@ -19,7 +22,7 @@ type Lease struct {
 	TTL         time.Duration `json:"ttl"`
 	Released    bool          `json:"released,omitempty"` // the holder has stopped serving and given the lease up
 	Target      string        `json:"target,omitempty"`   // the target of a switchover
-	End         Position      `json:"end,omitzero"`       // Flush is the commit LSN at the last write. With a LastTerm, the holder acknowledged nothing beyond
+	End         Position      `json:"end,omitzero"`       // see the type's comment
 	Mode        Mode          `json:"mode"`
 	Count       int           `json:"count,omitempty"`  // sync: standbys that a commit waits for, 0 means 1; quorum: copies including the primary's, 0 means a majority
 	Acks        int           `json:"acks"`             // standby flushes that a commit waits for
@@ -30,8 +33,8 @@ type Lease struct {
 	Forced      uint32        `json:"forced,omitempty"` // the last term that an operator forced to begin, accepting any loss
 }
 
-// ModeOf returns the mode that views show for a standby of a class. Quorum is a rule, not a class: under it,
-// a semi-sync standby is shown as one of the quorum's copies.
+// ModeOf returns the mode that the replication views show for a standby of the given class. That is the class
+// itself, except that a semi-sync standby is shown as Quorum while the shard is in quorum mode.
 func (l Lease) ModeOf(class Mode) Mode {
 	if l.Mode == Quorum && class == SemiSync {
 		return Quorum
@@ -48,9 +51,9 @@ func (l Lease) InForce() Mode {
 	return l.Mode
 }
 
-// Member is a standby in the sync set. It may be promoted, because no commit is acknowledged before the
-// rule's number of members have it. A node with a new, empty directory has another incarnation, and so is
-// another member.
+// Member is a standby in the sync set. It may be promoted, because no commit is acknowledged before as many members
+// have flushed it as the commit rule requires. A node that restarts with a new, empty directory has another
+// incarnation, and so counts as a different member.
 type Member struct {
 	Node        string `json:"node"`
 	Incarnation uint64 `json:"incarnation"`
@@ -74,8 +77,8 @@ type rule struct {
 	voters []Member
 }
 
-// rule returns the lease's commit rule. In sync mode the members of class sync vote, or those of class
-// semi-sync if the set has no others.
+// rule returns the lease's commit rule. In sync mode the members of class sync vote, or, if there are none, those
+// of class semi-sync. In the other modes all members vote.
 func (l Lease) rule() rule {
 	voters := l.Members
 	if l.Mode == Sync {
@@ -105,9 +108,9 @@ func (r rule) commit(own wal.LSN, flush func(Member) wal.LSN) wal.LSN {
 	return min(own, flushed[len(flushed)-r.acks])
 }
 
-// promisesNeeded returns how many voters must promise a term before one of them may take over: enough to
-// intersect every set of acks voters. 0 means that no number is enough, since only the holder has every
-// record.
+// promisesNeeded returns how many voters must promise a term before a voter may take over: enough to include at
+// least one of any r.acks voters, and so a voter with every committed record. It returns 0 if no number is enough,
+// because only the lease's holder is sure to have every record.
 func (r rule) promisesNeeded() int {
 	if r.acks == 0 || len(r.voters) == 0 {
 		return 0
@@ -139,8 +142,8 @@ func (l Lease) holds(r elector) bool {
 	return l.Holder == r.Node && l.Incarnation == r.Incarnation && r.Position.Compare(l.Start) >= 0 && !l.lacksCommits(r.Position)
 }
 
-// elects reports whether me may claim the next term, given the nodes that have promised it, including me.
-// lossy reports that acknowledged writes may be lost by that, which happens only in async mode.
+// elects reports whether me may claim the next term, given the nodes that have promised it, including me. lossy
+// reports that electing me may lose acknowledged writes, which happens only in async mode.
 func (l Lease) elects(me elector, electors []elector) (ok, lossy bool) {
 	if !l.member(me) && !l.holds(me) {
 		return false, false

@@ -8,9 +8,11 @@ import (
 // then treats it as unresponsive at once, and removes it from the sync set if the mode permits. That change
 // follows the usual order (I7), so it is safe even if the standby did not mean to leave.
 
-// Leave takes this standby out of the sync set before it stops, so that commits do not wait for it. It
-// returns once the primary has been notified, or at once if no primary depends on this node. Afterwards the
-// node follows no primary.
+// Leave asks the primary to stop waiting for this standby, which is about to shut down. If the standby is
+// streaming, Leave half-closes the stream and returns when the stream has ended; the node then follows no primary
+// again. A member of the sync set first waits until it is streaming and the primary's term has its first commit,
+// unless the lease is released. If the node is not streaming and no primary depends on it, Leave returns at once
+// and changes nothing.
 func (n *Node) Leave(ctx context.Context) error {
 	var id uint64
 	err := n.await(ctx, func(c *Core) bool {

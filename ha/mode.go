@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// Mode is a commit rule on a primary. On a standby it is a class, which determines the rules for which the
-// standby's flush counts.
+// Mode has two uses. For a primary it names the commit rule: which standbys a commit waits for. For a standby it is
+// the standby's class, which determines whether its flushes count toward that rule: those of Sync and SemiSync
+// standbys can, and those of Async standbys cannot.
 type Mode string
 
 // The modes. Quorum is a rule only, never a class.

@@ -20,7 +20,8 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// Options are the configuration and the dependencies of a Node. All but the hooks are required.
+// Options are the configuration and the dependencies of a Node. Locate, PrimaryHint, FS, SlotBytes, Backoff, Now,
+// Logger and Reconnect are optional.
 type Options struct {
 	Cluster string
 	Shard   cluster.ShardID
@@ -222,9 +223,10 @@ func (n *Node) Stop(ctx context.Context) error {
 	return n.await(ctx, func(c *Core) bool { return c.role != Primary && c.pendingRelease == nil && c.op == nil })
 }
 
-// Level waits until every connected standby has applied what is committed here. A primary calls it before a
-// shutdown, after which no node would send them the commit LSN. It gives up after timeout. The timeout does
-// not run while this node has the only copy of acknowledged records and a standby is receiving them.
+// Level waits until every connected standby has applied what is committed here. A primary calls it before it shuts
+// down, because afterwards no node would send the standbys the commit LSN. It returns context.DeadlineExceeded
+// after timeout. The timeout does not run while this node has the only copy of acknowledged records and a member of
+// the sync set is connected to receive them.
 func (n *Node) Level(ctx context.Context, timeout time.Duration) error {
 	began, late := n.opts.Now(), false
 	err := n.await(ctx, func(c *Core) bool {
@@ -264,7 +266,8 @@ func (n *Node) await(ctx context.Context, ok func(*Core) bool) error {
 	}
 }
 
-// subscribe returns a channel that gets a token after every step.
+// subscribe returns a channel that is signalled after every step of the core, and a function that ends the
+// subscription. Signals that the subscriber has not received yet merge into one.
 func (n *Node) subscribe() (changed chan struct{}, done func()) {
 	changed = make(chan struct{}, 1)
 	n.mu.Lock()
@@ -289,7 +292,8 @@ func (n *Node) post(events ...Event) {
 	signal(n.wake)
 }
 
-// postQuietly queues events without waking the loop. It suits events that only need to precede later ones.
+// postQuietly queues events without waking the loop. It suits events that need no prompt handling, and must only
+// reach the core before the events that are posted after them.
 func (n *Node) postQuietly(events ...Event) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

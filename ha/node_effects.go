@@ -247,9 +247,9 @@ func (n *Node) drain(term uint32) {
 	})
 }
 
-// truncateLog removes the records from e.lsn on. It first saves them as lost writes if e.lossy, lowers the
-// stored commit LSN, and undoes what was applied. It retries while a deposed primary's last appends are in
-// progress, and posts the outcome.
+// truncateLog removes the records from e.lsn on. Before that, it saves them with keepLost if e.lossy is set, lowers
+// the commit LSN in the identity file, and has the applier undo them. It retries the truncation while a deposed
+// primary's last appends are in progress, and posts the outcome.
 func (n *Node) truncateLog(e truncate) {
 	if !n.keepLost(e.lsn, e.lossy) {
 		return
@@ -277,8 +277,9 @@ func (n *Node) truncateLog(e truncate) {
 	n.post(truncated{lsn: lsn, terms: n.opts.Log.Terms(), err: err})
 }
 
-// keepLost saves the records from an LSN on, if they may have been acknowledged, before the log loses them.
-// If that fails, it stops the node, which has their only copy, and returns false.
+// keepLost has the applier save the records from an LSN on, if lossy says that they may have been acknowledged to
+// clients. It reports whether the caller may discard those records from the log. If saving fails it stops the node,
+// which may have their only copy.
 func (n *Node) keepLost(from wal.LSN, lossy bool) bool {
 	if !lossy {
 		return true

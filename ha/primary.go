@@ -26,7 +26,7 @@ type primaryState struct {
 	waiting    []helloReceived // hellos that are answered once TERM_START is appended
 	joining    *Lease          // a changed lease whose rule commits already obey, not yet sent to the control store
 	joinUntil  time.Duration   // when joining is abandoned
-	joinRetry  time.Duration   // after that, when it may be tried again
+	joinRetry  time.Duration   // an abandoned change is not tried again before this time
 	handover   *handover
 }
 
@@ -294,8 +294,8 @@ func (c *Core) heartbeat() {
 	}
 }
 
-// announceCommit sends the commit LSN in a heartbeat to each standby that was sent no uncommitted records. The
-// others learn it with the next records, or when theirs are committed.
+// announceCommit sends the commit LSN in a heartbeat to each connected standby that has been sent only committed
+// records. Any other standby learns the LSN with its next records, or once the records sent to it are committed.
 func (c *Core) announceCommit() {
 	for _, p := range c.primary.progress {
 		if p.sent <= c.commit {
@@ -315,8 +315,9 @@ func (c *Core) beat(p progress, commit bool) {
 	c.emit(beat)
 }
 
-// inFailsafe reports whether the lease's holder has missed two renewals, and still serves: as that primary
-// knows, or a standby that confirms it.
+// inFailsafe reports whether the shard is in failsafe mode, as far as this node knows: the lease has gone unrenewed
+// for more than two renewal intervals, and this node is either the primary or a standby whose failsafe confirmation
+// still binds it.
 func (c *Core) inFailsafe() bool {
 	if c.role == Primary {
 		return c.now-c.primary.granted > 2*c.rules.Profile.Renew
@@ -324,9 +325,9 @@ func (c *Core) inFailsafe() bool {
 	return c.now < c.standby.failsafeUntil && c.now-c.seen > 2*c.rules.Profile.Renew
 }
 
-// extendByFailsafe extends the lease of a primary that cannot reach the control store, if every member of the
-// sync set has confirmed that it will take part in no election. All must confirm, because a subset could
-// elect one of them. With an empty sync set the lease is not extended.
+// extendByFailsafe extends the time until which a primary that cannot reach the control store may serve, if every
+// member of the sync set has confirmed that it will take part in no election. All must confirm, because the
+// remaining members could otherwise elect a new primary. With an empty sync set it extends nothing.
 func (c *Core) extendByFailsafe() {
 	oldest := c.now
 	all := true

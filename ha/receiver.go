@@ -82,7 +82,8 @@ func (n *Node) follower() {
 	}
 }
 
-// waitBackoff pauses before the next attempt, or returns a new target.
+// waitBackoff pauses after the given number of failed attempts to connect. If the core chooses another node to
+// follow meanwhile, it returns that node's name at once, and otherwise nil.
 func (n *Node) waitBackoff(attempt int) *string {
 	if attempt == 0 {
 		return nil
@@ -300,8 +301,8 @@ func (r *receiver) writeLoop(ctx context.Context) error {
 	}
 }
 
-// hello waits until the whole log is on disk, and describes it to the primary. The core is given the same
-// position.
+// hello waits until the whole log is on disk, and describes it to the primary. It also posts the flushed position
+// to the core, so that the core judges the reply against the position that was sent.
 func (r *receiver) hello(ctx context.Context) error {
 	n, log := r.node, r.node.opts.Log
 	end := log.End()

@@ -26,9 +26,10 @@ var windowBytes = threshold.Of[wal.LSN]("ha.windowBytes", 16<<20, 16<<10, 256<<1
 // sender is the primary's end of one stream. It reads records as they are appended, before they are on the
 // primary's disk, so that the two syncs overlap.
 //
-// readLoop receives hellos and acks, and writeLoop sends replies and heartbeats. Once the logs are matched,
-// sendRecords sends the log and announce the commit LSN. The gRPC handler waits for the last three
-// goroutines, and Run for all.
+// readLoop receives hellos and acks, and writeLoop sends replies and heartbeats. Once a hello has shown that the
+// standby's log is a prefix of this node's, two more goroutines start: sendRecords, which sends the log, and
+// announce, which sends new commit LSNs. The gRPC handler waits for all of them except readLoop; Node.Run waits for
+// that too.
 type sender struct {
 	node *Node
 	*stream
@@ -180,9 +181,10 @@ const (
 	busyInterval = 5 * time.Millisecond
 )
 
-// announce sends each new commit LSN at once, unless the stream is busy. Then each batch carries the commit
-// LSN, and the last one follows after busyInterval: a heartbeat and its ack for every group commit cost a
-// fifth of replication's work. A reader that cannot wait calls AskClosed.
+// announce queues a heartbeat whenever the commit LSN advances, unless unsent records will carry the LSN. While the
+// stream is busy it does so at most once per busyInterval, since each batch of records carries the commit LSN
+// anyway: a heartbeat and its ack for every group commit would cost a fifth of replication's work. A reader on the
+// standby that cannot wait calls AskClosed.
 func (s *sender) announce(ctx context.Context) {
 	for {
 		select {

@@ -24,7 +24,7 @@ type SlotStatus string
 // The states of a slot, as in PostgreSQL.
 const (
 	SlotReserved   SlotStatus = "reserved"   // within what the node retains for itself
-	SlotExtended   SlotStatus = "extended"   // beyond that
+	SlotExtended   SlotStatus = "extended"   // beyond what the node retains for itself, but within the limit
 	SlotUnreserved SlotStatus = "unreserved" // beyond the limit, and about to be given up
 	SlotLost       SlotStatus = "lost"       // given up: the standby needs a base backup
 )
@@ -32,9 +32,10 @@ const (
 // ownLogBytes is roughly how much log a node retains for its own restart.
 var ownLogBytes = threshold.Of[int64]("ha.ownLogBytes", 64<<20, 256<<10, 4<<20)
 
-// slots lists the slots of a node whose log reaches from start to end, and which retains at most limit bytes
-// for others. A node that has not connected in this term may need all the log that existed when the term
-// began. A standby has slots only for the nodes that follow it; its primary reports what the others need.
+// slots lists the replication slots of a node whose log reaches from start to end, and which retains at most limit
+// bytes for other nodes. A primary does not know the position of a node that has not connected in this term, so
+// that node's slot retains all it can, until the term has written more than limit bytes. A standby has slots only
+// for the nodes that follow it; its primary reports what the others need.
 func (c *Core) slots(start, end wal.LSN, limit int64) []Slot {
 	var out []Slot
 	add := func(s Slot, from wal.LSN, gone bool) {
@@ -113,9 +114,10 @@ func (n *Node) logBounds() (start, end wal.LSN, limit int64) {
 	return n.opts.Log.Start(), n.opts.Log.End(), limit
 }
 
-// Retain returns the LSN below which no other node needs this node's log. A disconnected standby can resume
-// where it was, unless it is too far behind. A standby retains what its primary retains, because it may have
-// to take over; after a restart it retains everything until the primary has reported that LSN.
+// Retain returns the LSN below which no other node needs this node's log. The log from there on lets a disconnected
+// standby resume streaming, unless that standby is further behind than Options.SlotBytes allows. On a standby, the
+// result also covers what the primary retains, because the standby may have to take over. Until the primary has
+// reported that LSN, as after a restart, the standby retains all that the limit allows.
 func (n *Node) Retain() wal.LSN {
 	start, end, limit := n.logBounds()
 	n.mu.Lock()

@@ -82,8 +82,9 @@ func (c *Core) onDisconnected(ev disconnected) {
 	}
 }
 
-// acceptMessage reports whether a message belongs to the open stream, and records the contact. A sender whose
-// term is below the promised one gets an ack with that term, and steps down.
+// acceptMessage reports whether this standby should handle a message, and if so records the time of contact. The
+// message must belong to the open stream, and its term must not be below the promised term. For a lower term, the
+// standby sends an ack with the promised term, which makes a primary step down, and closes the stream.
 func (c *Core) acceptMessage(stream uint64, term uint32) bool {
 	if stream != c.standby.stream || stream == 0 || c.role == Primary {
 		return false
@@ -131,9 +132,9 @@ func (c *Core) onHelloReplied(ev helloReplied) {
 	}
 }
 
-// diverged halts the node, and returns true, if truncating to the LSN would remove records that were
-// committed with a standby. If an operator has accepted the loss, it returns false instead: the records are
-// saved (KeepLost), and the node follows.
+// diverged halts the node, and returns true, if truncating the log to the LSN would remove records whose commit
+// waited for a standby. If an operator has forced a later term and so accepted the loss, diverged instead lowers
+// the safe LSN durably and returns false, so that the truncation can proceed.
 func (c *Core) diverged(to wal.LSN) bool {
 	if to >= c.safe {
 		return false
@@ -241,16 +242,18 @@ func (c *Core) onLogEnd(ev logEnd) {
 	c.hello()
 }
 
-// confirmFailsafe confirms a primary that cannot reach the control store: for one lease's duration from now,
-// this node takes part in no election.
+// confirmFailsafe promises a primary that cannot reach the control store that this node will take part in no
+// election for one TTL plus the margin. The promise is sent as an ack that echoes asked, the time of the primary's
+// request.
 func (c *Core) confirmFailsafe(asked time.Duration) {
 	c.standby.failsafe = asked
 	c.standby.failsafeUntil = c.now + c.rules.Profile.TTL + c.rules.Profile.Margin
 	c.ack()
 }
 
-// failsafeForbids reports whether a failsafe confirmation forbids this node to support a candidate. It never
-// forbids the holder to begin a new term, and it ends when the lease is released.
+// failsafeForbids reports whether this node's failsafe confirmation still forbids it to support the given
+// candidate, which may be this node. A confirmation never forbids supporting the lease's holder, and ends when the
+// lease is released.
 func (c *Core) failsafeForbids(candidate string) bool {
 	return c.now < c.standby.failsafeUntil && candidate != c.lease.Holder && !c.lease.Released
 }
@@ -275,9 +278,9 @@ func (c *Core) advanceStandby() {
 	c.announceCommit()
 }
 
-// advanceToBootCommit applies what was committed before this node started, even without a primary, because an
-// operator must be able to log in to promote it. Records committed without a standby may be undone later, as
-// they could have been without the restart.
+// advanceToBootCommit raises the commit LSN to the one that this node had persisted before it started, so that
+// those records are applied even without a primary: an operator must be able to log in to promote the node. Records
+// that were committed without a standby may still be undone later, just as without the restart.
 func (c *Core) advanceToBootCommit() {
 	if lsn := min(max(c.safe, c.bootCommit), c.log.flushed); lsn > c.commit && !c.rewriting {
 		c.commit = lsn

@@ -32,7 +32,7 @@ type Status struct {
 	Apply      wal.LSN
 	Degraded   bool
 	LeaseValid bool
-	Copying    bool // its rows are invalid, and a base backup is to replace them
+	Copying    bool // the node's rows are invalid until a base backup replaces them
 	Primary    string
 	Failsafe   bool // the primary does not renew its lease, and relies on its standbys' confirmations
 }
@@ -268,14 +268,14 @@ func (n *Node) Lease() Lease {
 	return l
 }
 
-// Mode returns the commit rule that the lease records, without Lease's copy of the members.
+// Mode returns the mode that the lease records. It is cheaper than Lease().Mode, which copies the sync set.
 func (n *Node) Mode() Mode {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.mu.core.lease.Mode
 }
 
-// Self returns this node as a lease lists it.
+// Self returns this node's name, incarnation and class, in the form in which a lease lists its sync set.
 func (n *Node) Self() Member {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -306,8 +306,9 @@ func (c *Core) committed() wal.LSN {
 	return max(c.commit, c.standby.commit)
 }
 
-// lagMeter records when the commit LSN reached each position, to convert a lag in bytes into time. That lag
-// is the age of the oldest unapplied record, and zero if there is none, however old the last record is.
+// lagMeter records when the commit LSN reached each position, to convert a standby's lag in bytes into time. The
+// lag in time is how long ago the oldest unapplied record was committed. It is zero when all committed records are
+// applied, however long ago the last commit was.
 type lagMeter struct {
 	samples []lagSample
 }

@@ -8,7 +8,8 @@ import (
 )
 
 // mode returns the commit rule that this node uses as primary, and its count. The rule outlives a primary: a
-// successor keeps the lease's rule, unless its own Rules.Decrees is set.
+// successor keeps the lease's mode and count. The node uses its own configuration only if Rules.Decrees is set, or
+// the lease has no mode yet.
 func (c *Core) mode() (Mode, int) {
 	if c.rules.Decrees || c.lease.Mode == "" {
 		return c.rules.Mode, c.rules.Count
@@ -52,9 +53,9 @@ func (c *Core) acks(l Lease) int {
 // renewLease renews the lease when that is due, together with any change of the sync set.
 //
 // The order of a change makes it safe. During the change, commits obey both the old and the new rule
-// (advancePrimary), and the new rule is written to the control store only once all committed records satisfy
-// it. So commits wait for a joining standby before any node can read that it may be promoted, and for a
-// leaving one until no node can.
+// (advancePrimary), and the new rule is written to the control store only once all committed records satisfy it. So
+// commits wait for a joining standby before the stored lease lists it as a member, and keep waiting for a leaving
+// standby until the stored lease omits it.
 func (c *Core) renewLease() {
 	if c.op != nil || c.primary.end == 0 || c.now < c.primary.storeRetry {
 		return
@@ -81,9 +82,10 @@ func (c *Core) renewLease() {
 	c.swap(next)
 }
 
-// prepareSyncSet reports whether a changed lease may be written to the control store. If the committed
-// records do not satisfy its rule yet, it makes commits obey that rule meanwhile. Since they then wait for
-// the joining standby, tickPrimary abandons the change unless that standby catches up soon.
+// prepareSyncSet reports whether next, a lease with a changed sync set or rule, may be written to the control store
+// now. It returns false if changed is false. If the committed records do not satisfy the new rule yet, it also
+// returns false, and makes commits obey the new rule in addition to the old. Commits then wait for the joining
+// standby, so tickPrimary abandons the change unless that standby catches up within two heartbeats.
 func (c *Core) prepareSyncSet(next Lease, changed bool) bool {
 	p := &c.primary
 	if !changed || c.satisfies(next.rule()) || seeded("publish before streaming") {
@@ -100,7 +102,8 @@ func (c *Core) prepareSyncSet(next Lease, changed bool) bool {
 	return false
 }
 
-// satisfies reports whether all committed records, and all records of earlier terms, satisfy a rule.
+// satisfies reports whether r is the rule in force, or enough of r's voters have flushed all committed records and
+// the first record of this term.
 func (c *Core) satisfies(r rule) bool {
 	return r.equal(c.lease.rule()) || r.commit(c.log.flushed, c.flushOf) >= max(c.commit, c.primary.end)
 }
@@ -119,7 +122,8 @@ func (c *Core) nextMembers() []Member {
 	return keep
 }
 
-// replaced reports whether a member's node has reconnected as another member, as with a new, empty directory.
+// replaced reports whether a member's node is connected with another incarnation or class than m has, as after a
+// restart with a new, empty directory.
 func (c *Core) replaced(m Member) bool {
 	i, ok := c.find(m.Node)
 	return ok && c.primary.progress[i].member != m && c.primary.progress[i].stream != 0
@@ -183,11 +187,12 @@ func (c *Core) ruleChanged(old rule, lease Lease) {
 	c.emit(appendSyncSet{lease})
 }
 
-// TookTooLong is the reason why a switchover was undone if its target did not catch up, or commits wait for a
-// standby.
+// TookTooLong is the reason given when a switchover is undone at its deadline, for example because its target did
+// not catch up or commits were waiting for another standby.
 const TookTooLong = "the switchover took too long and was undone"
 
-// Unpublished follows a standby's name in the refusal of a switchover to a node outside the sync set.
+// Unpublished is appended to a standby's name to form the reason for refusing a switchover or promotion to that
+// standby, if it is not in the sync set or, for a switchover, is not connected.
 const Unpublished = " is not a published standby"
 
 func (c *Core) onSwitchover(ev switchover) {
@@ -210,9 +215,9 @@ func (c *Core) onSwitchover(ev switchover) {
 	}
 }
 
-// reachesStore reports whether the control store has responded since the switchover was requested, and within
-// the last heartbeat. A primary that drains or has released its lease takes no writes, and only the store can
-// end that state, so it enters neither without a recent response.
+// reachesStore reports whether the control store has confirmed a renewal since the switchover in progress was
+// requested, and within the last heartbeat interval. A switchover proceeds only while that holds: it blocks writes,
+// and cannot finish without the store.
 func (c *Core) reachesStore() bool {
 	return c.primary.confirmed >= max(c.primary.handover.since, c.now-c.rules.Profile.Heartbeat)
 }

@@ -12,9 +12,9 @@ import (
 // can take seconds on a loaded machine, and a needless failover costs more than that.
 const minStall = 5 * time.Second
 
-// watchdog appends heartbeats through the commit path of a primary and reports a hung disk to the
-// core, which gives up the lease. A slow disk is not hung: only a log that has records to flush and
-// completes no disk operation for a whole lease time is.
+// watchdog periodically appends a heartbeat record through the commit path of a primary, and reports a hung disk to
+// the core, which then steps down. A disk counts as hung, rather than slow, only if the log has records to flush
+// and completes no disk operation for a lease's TTL, or for minStall if that is longer.
 func (n *Node) watchdog() {
 	profile := n.opts.Rules.Profile
 	every, limit := min(time.Second, profile.Renew), max(profile.TTL, minStall)
@@ -37,8 +37,9 @@ func (n *Node) watchdog() {
 	}
 }
 
-// beat appends a heartbeat on a serving primary and returns its end, else 0. If the previous
-// one is not committed yet, the lease is renewed at once to raise the ceiling in its place.
+// beat appends a heartbeat record and returns its end LSN, or returns 0 if this node is not a serving primary.
+// previous is the result of the last call. If that record is not committed yet, heartbeats are failing to raise the
+// timestamp ceiling, so beat requests an early lease renewal, which raises the ceiling instead.
 func (n *Node) beat(serving bool, previous wal.LSN) wal.LSN {
 	late := serving && n.gate.Commit() < previous
 	if n.commitsWait.Store(late); late {
