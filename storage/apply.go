@@ -23,7 +23,7 @@ type Effect struct {
 
 	summarizer Summarizer
 	derived    *Batch
-	abandoned  *func(gid string) bool // a pointer keeps Effect comparable, as it was released
+	abandoned  *func(gid string) bool // a pointer, because the public API has Effect as a comparable type
 }
 
 type effectKind uint8
@@ -67,9 +67,9 @@ var (
 	ErrEffect   = errors.New("storage: the record cannot be applied")
 )
 
-// Apply makes one record's effect visible, atomically with its position. It ignores a record at or below
-// Applied. Records must come in log order. One that raises Visible to ts must have been written when no later
-// record could get a commit or prepare timestamp at or below ts.
+// Apply makes one record's effect visible, atomically with its position. It ignores a record at or below Applied.
+// Records must come in log order. Apply raises Visible to the effect's timestamp, so the log's writer must ensure
+// that no record after this one is assigned a commit or prepare timestamp at or below that timestamp.
 //
 // Several effects stand for consecutive records, of which none is applied yet and the last ends at pos. They
 // must all be commits, and become visible together.
@@ -154,7 +154,8 @@ func (s *Store) commitAt(b *pebble.Batch, position [appliedBytes]byte) error {
 	return s.commit(b)
 }
 
-// keepBatch lets Pebble reuse the memory of batches up to the size of one piece of a copy.
+// keepBatch is a batch option that lets Pebble reuse a closed batch's buffer of up to 4 MiB, enough for the large
+// records of a bulk copy.
 var keepBatch = pebble.WithMaxRetainedSizeBytes(4 << 20)
 
 // batchBytesFor estimates the size of the Pebble batch for effects, without the intents that they resolve.
@@ -285,8 +286,9 @@ func (s *Store) writePrepare(b *writer, eff Effect) (err error) {
 // preparedBytesMin is the size from which a prepare stores its large values out of line at once.
 var preparedBytesMin = threshold.Of("storage.preparedBytesMin", 32<<10, 256, 8<<10)
 
-// writeIntent adds an intent. A large record's values go out of line now, so that they are written only once.
-// Other values do when they commit, so that readers find them by their commit time.
+// writeIntent adds the intent for op to b. If the record is large, a value that the summarizer selects goes out of
+// line at once, so that it is written only once. In a small record the value stays in the intent, and goes out of
+// line at commit, where readers can find it directly by its commit time.
 func writeIntent(b *writer, finder *intentFinder, eff Effect, op Op) (err error) {
 	stored, found, err := finder.find(op.Key)
 	if found {
@@ -334,7 +336,8 @@ func (s *Store) writeResolve(b *writer, eff Effect) error {
 	return s.writeCommit(b, eff.time, eff.batch)
 }
 
-// resolveAll commits or aborts everything that the stored row of a prepared transaction lists.
+// resolveAll adds to b the writes that commit or abort a prepared transaction, as eff says. prepared is the
+// transaction's stored row, which lists its intents and meta rows, or holds its staged batch.
 func (s *Store) resolveAll(b *writer, eff Effect, prepared []byte) (err error) {
 	_, kept, err := decodePrepared(prepared)
 	if err != nil {
@@ -413,9 +416,10 @@ func commitIntent(b *writer, eff Effect, key, value []byte) error {
 	return setVersion(b.Batch, s, key, eff.time, in.Tombstone, in.written, in.Value)
 }
 
-// ramp flushes memtables early during the first writes after Open. Pebble begins with a tiny memtable,
-// doubles it at each rotation, and flushes nothing until a full one's worth is queued, so every read would
-// search all of them. While they grow, ramp starts a flush whenever there are more than two.
+// ramp flushes memtables early during the first writes after Open. Pebble begins with a tiny memtable, doubles the
+// size at each rotation, and flushes nothing until the queued memtables add up to a full-sized one. Every read
+// would have to search that whole queue, so during this phase ramp starts a flush whenever there are more than two
+// memtables.
 type ramp struct {
 	written  int             // bytes since the start
 	checked  int             // the value of written when the memtables were last counted

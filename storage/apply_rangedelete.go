@@ -39,9 +39,9 @@ type rangeDeleter struct {
 	b     *pebble.Batch
 
 	it      *cursor  // over the store without b; nil before the first range
-	pending [][]byte // sorted keys that b had when it was opened
-	count   uint32   // of b after the last range; another count means that pending is incomplete
-	mixed   bool     // the record writes between its ranges, which are then left as they are
+	pending [][]byte // sorted keys that b had written when the cursor was opened
+	count   uint32   // b.Count() after the last range; if that changes, pending is incomplete
+	mixed   bool     // the record writes between its ranges, so all further ranges get range tombstones
 }
 
 func (d *rangeDeleter) delete(lo, hi []byte) (err error) {

@@ -71,7 +71,8 @@ func (w *writer) setValue(v heldValue) error {
 	return op.Finish()
 }
 
-// endBulk adds the held out-of-line values to the batch, and makes later ones go there directly.
+// endBulk writes the out-of-line values that were held back for ingestion into the Pebble batch instead, and makes
+// the writer put later values there directly.
 func (w *writer) endBulk() error {
 	for _, v := range w.held {
 		if err := w.setValue(v); err != nil {
@@ -114,7 +115,8 @@ func (w *writer) finish() error {
 	return w.endBulk()
 }
 
-// deleteValue removes the out-of-line value of a stub. Its size makes Pebble compact the table soon.
+// deleteValue adds to b the deletion of the out-of-line value that s refers to, if any. The deletion carries the
+// value's size, so that Pebble gives priority to the compaction that frees the space.
 func deleteValue(b *pebble.Batch, key []byte, s stub) error {
 	if s.ref == 0 {
 		return nil

@@ -108,7 +108,8 @@ func (s *Store) Export(begin func(Position) error, has func() (Part, error), to 
 	}
 }
 
-// exportPart sends the pairs within the iterator's bounds, unless their size and checksum match has.
+// exportPart compares the pairs within the iterator's bounds with has, the receiver's size and checksum of that
+// range. It reports the result to the Taker, and sends the pairs only if they differ.
 func exportPart(it *pebble.Iterator, has Part, to Taker) error {
 	sum := newPartSum()
 	for ok := it.First(); ok && sum.bytes <= has.Bytes; ok = it.Next() {

@@ -9,11 +9,12 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// deadScan is the state with which an Iterator skips the store's deadSpans. The iterator reads its range in
-// segments between the spans, by setting Pebble's bounds, so live rows cost nothing extra.
+// deadScan is the state with which an Iterator skips the cached ranges of deleted keys (deadSpans), and finds new
+// ones. The iterator reads its range in segments between the cached spans, by setting Pebble's bounds, so live rows
+// cost nothing extra.
 type deadScan struct {
 	on       bool
-	epoch    uint64 // of the spans before the iterator was opened
+	epoch    uint64 // deadSpans.epoch from before the iterator was opened
 	lo, hi   []byte // the range that is left, as physical prefixes
 	from, to []byte // the segment of it that is being read
 
@@ -80,8 +81,9 @@ func (i *Iterator) noteDeadKey() {
 	d.last = append(d.last[:0], i.prefix...)
 }
 
-// endRun ends the current run of deleted keys. It caches the run as a span if it is long, or if it fills the
-// whole gap between a span and either another span or the start of the range.
+// endRun ends the current run of consecutive deleted keys. beforeSpan means that the run reaches the end of its
+// segment, where a cached span begins. The run is cached as a span if it has at least deadRunMin keys, or if it
+// fills the whole segment before such a span.
 func (i *Iterator) endRun(beforeSpan bool) {
 	d := &i.dead
 	keys, leading := d.keys, d.leading
@@ -118,9 +120,9 @@ func (s *Store) cacheDeadRange(ctx context.Context, lo, hi []byte) (err error) {
 	return err
 }
 
-// verifyDead reads a registered range in the newest state of the store, and cuts the keys that are not
-// deleted out of its spans. It returns the timestamp and samples for the rest, or nil if there are too many
-// cuts.
+// verifyDead rereads a range that was registered as an unverified span, in the newest state of the store, and
+// removes from the span each key that is not deleted. It returns a deadSpan with only since and samples set, which
+// describe the deleted keys. It returns nil if more than deadCutsMax keys are not deleted.
 func (s *Store) verifyDead(ctx context.Context, lo, hi []byte) (found *deadSpan, err error) {
 	it, err := s.newIter(&pebble.IterOptions{LowerBound: lo, UpperBound: hi})
 	if err != nil {

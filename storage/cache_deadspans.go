@@ -14,9 +14,9 @@ import (
 // deadSpans caches key ranges that hold only deleted keys, so that scans seek past them. Garbage collection
 // cannot do that job: it runs a minute behind, and not at all while a snapshot is pinned.
 //
-// A scan that has walked over many tombstones registers their range as unverified and then reads it again.
-// The applier cuts each written key out of its span after Pebble has the write and before any snapshot can
-// need it. A write is therefore either seen by the second read or cut out.
+// A scan that has walked over many tombstones registers their range as unverified and then reads it again. Apply
+// cuts each written key out of the span that contains it, after Pebble has the write and before any snapshot can
+// need that write. So either the second read sees a concurrent write, or Apply removes its key from the span.
 type deadSpans struct {
 	count atomic.Int64  // len(mu.list), so that a store without spans takes no lock
 	epoch atomic.Uint64 // counts range deletions, which remove keys that open iterators still see
@@ -39,8 +39,8 @@ type deadSpan struct {
 	used    atomic.Uint64
 }
 
-// deadSample is a deleted key that stands for weight others nearby. When a write cuts a span, a part
-// without a sample is dropped, since a seek past it would cost more than it saves.
+// deadSample is a deleted key that represents about weight deleted keys around it. When a write splits a span, a
+// part without a sample is dropped: it has so few deleted keys that a seek past them would cost more than it saves.
 type deadSample struct {
 	prefix []byte
 	weight int
@@ -54,7 +54,7 @@ var (
 	deadSpansMax   = threshold.Of("storage.deadSpansMax", 16<<10, 2, 64)
 	deadSamplesMax = threshold.Of("storage.deadSamplesMax", 16, 2, 8)
 	deadKeyMax     = threshold.Of("storage.deadKeyMax", 512, 16, 64) // bytes of a bound or sample
-	deadCutsMax    = threshold.Of("storage.deadCutsMax", 64, 1, 8)   // of an unverified range, after which the parts that are cut again are dropped
+	deadCutsMax    = threshold.Of("storage.deadCutsMax", 64, 1, 8)   // cuts after which a verification gives up
 )
 
 func (s *deadSpan) usableAt(at hlc.Timestamp) bool { return s.check == nil && s.since <= at }
@@ -163,7 +163,7 @@ func samplesIn(all []deadSample, lo, hi []byte) (in []deadSample) {
 	return in
 }
 
-// successor returns the least prefix above another.
+// successor returns the least byte string that sorts after prefix: a copy with a zero byte appended.
 func successor(prefix []byte) []byte { return append(slices.Clip(prefix), 0) }
 
 // thinSamples merges the adjacent samples of least weight until at most deadSamplesMax are left. They then
@@ -211,8 +211,9 @@ func (d *deadSpans) evictLocked() {
 	slices.SortFunc(d.mu.list, func(a, b *deadSpan) int { return bytes.Compare(a.lo, b.lo) })
 }
 
-// confirm marks what is left of a registered gap as verified, with the timestamp and samples of found. If
-// found is nil, it drops the gap.
+// confirm ends the verification of gap, a range that register returned for check. The spans that writes have left
+// of it become usable by scans, with the since and samples of found; a fragment without a sample is dropped. If
+// found is nil, all of them are dropped.
 func (d *deadSpans) confirm(gap [2][]byte, check *deadCheck, found *deadSpan, now hlc.Timestamp) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -238,9 +239,10 @@ func (d *deadSpans) confirm(gap [2][]byte, check *deadCheck, found *deadSpan, no
 	}
 }
 
-// mergeLocked merges neighbours in the chain of abutting spans around index i. A merged span serves
-// only snapshots that the newer part serves, so two merge once that part is as old as they are
-// apart. A chain then has logarithmically many spans, and an old snapshot can still skip most of it.
+// mergeLocked merges verified neighbours in the chain of abutting spans around index i. A merged span takes the
+// later of the two since timestamps, so older snapshots lose the use of the other part. Two spans therefore merge
+// only if the later timestamp's age at now is at least the difference between the two. A chain then has
+// logarithmically many spans, and an old snapshot can still skip most of it.
 func (d *deadSpans) mergeLocked(i int, now hlc.Timestamp) {
 	abuts := func(i int) bool { return i+1 < len(d.mu.list) && bytes.Equal(d.mu.list[i].hi, d.mu.list[i+1].lo) }
 	for i > 0 && abuts(i-1) {

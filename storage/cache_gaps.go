@@ -27,8 +27,9 @@ func (v *keyGap) has(prefix []byte) bool {
 	return bytes.Compare(prefix, v.before) < 0 && bytes.Compare(prefix, v.after) > 0
 }
 
-// surveyEvery is the number of missed lookups after which the store measures the gap that follows one. No
-// bloom filter speeds that read up, and it is useless for random keys.
+// surveyEvery is the number of lookups of absent keys between two attempts to cache the empty range that follows
+// such a key. Attempts are rare because each needs a seek that no bloom filter speeds up, and gains nothing if keys
+// are random.
 var surveyEvery = threshold.Of("storage.surveyEvery", 256, 2, 16)
 
 func (v *gapCache) has(prefix []byte) bool {
@@ -60,8 +61,8 @@ func (v *gapCache) endWrite() {
 	v.writers, v.writes = v.writers-1, v.writes+1
 }
 
-// takenMost is the most keys of a batch that are compared with a gap, while readers wait. A larger batch
-// discards the gaps.
+// takenMost is the most keys in a batch for which beginWrite shrinks the cached gaps key by key, which blocks
+// readers of the cache. A larger batch discards the gaps instead.
 var takenMost = threshold.Of[uint32]("storage.takenMost", 2048, 2, 32)
 
 func (v *keyGap) shrink(b *pebble.Batch) {

@@ -69,8 +69,9 @@ func (l *List) SkipDisjoint(i int, other *List, j int) (int, int) {
 	return i, j
 }
 
-// skipBelow returns the first position from i whose head is not less than head. Within a block it counts
-// instead of searching, because those branches cannot be predicted.
+// skipBelow returns the first index at or after i whose element of the sorted heads is not less than head, or
+// len(heads). Within a block of eight it counts the smaller elements instead of searching, because the processor
+// could not predict a search's branches.
 func skipBelow(heads []uint64, i int, head uint64) int {
 	below := func(x uint64) uint64 { _, borrow := bits.Sub64(x, head, 0); return borrow }
 	for ; i+8 <= len(heads); i += 8 {

@@ -15,13 +15,15 @@ import (
 
 // listCache keeps the rows of often scanned prefixes in memory: the posting lists of inverted indexes.
 //
-// A list is read at a snapshot that met no intent and no newer version, so it also holds for every later
-// snapshot, except for the keys written since. Apply notes those, and the next reader reads just them again.
-// A reader that the cache cannot serve scans the store.
+// A list is cached only if the snapshot that read it met no intent and no newer version. The list is therefore also
+// valid for every later snapshot, except for the keys written since. Apply records those keys, and the next reader
+// rereads only them. A reader that the cache cannot serve scans the store.
 type listCache struct {
 	budget int // bytes
-	// credit counts the rows that scans have read, by a hash of the prefix. A load may read a few
-	// times as many, so queries that touch little of a long list do not pay for all of it.
+	// credit decides which prefixes are worth loading, and is indexed by a hash of the prefix. earned counts the
+	// rows that uncached scans have read. A load may read listCreditFactor times as many, so queries that touch
+	// little of a long list do not pay for all of it. After a load that was cut short, earned must exceed needed
+	// before the next attempt.
 	credit [4096]struct{ earned, needed atomic.Int64 }
 
 	mu struct { // taken after Store.apply
@@ -44,8 +46,8 @@ type cachedList struct {
 }
 
 const (
-	listCacheShare   = 4 // the lists' memory is the block cache's divided by this
-	listShare        = 4 // and one list's at most theirs divided by this
+	listCacheShare   = 4 // the cache's budget is the block cache's size divided by this
+	listShare        = 4 // a list is loaded only if it fits in the cache's budget divided by this
 	listCreditFactor = 4
 	listEntryBytes   = 4096 // charged for each list, which also bounds their number
 )
@@ -66,8 +68,9 @@ func (sn *Snapshot) Scanned(prefix []byte, rows int) {
 	}
 }
 
-// List returns the snapshot's rows under a prefix if they are in memory or worth loading, else nil.
-// No prefix may begin with another one, or end with the byte 0xFF.
+// List returns the snapshot's rows under a key prefix from the store's cache, and loads them first if enough scans
+// were reported to Scanned. If it returns nil, the caller must scan the store instead. Among all prefixes passed to
+// List, none may begin with another, and none may end with the byte 0xFF.
 func (sn *Snapshot) List(prefix []byte) *List {
 	c := &sn.store.lists
 	// A move can add to the base of an overlay, which the cache would not note.
@@ -197,8 +200,9 @@ func (c *listCache) claim(prefix []byte, at hlc.Timestamp) (e *cachedList, old *
 	return e, e.rows, slices.Clone(e.written)
 }
 
-// release ends a claim. It caches rows, if not nil, which include the changes of the first reflected keys of
-// e.written.
+// release ends the claim on e. If rows is not nil, it caches them for snapshots from at on, and forgets the first
+// reflected keys of e.written, whose changes rows already include. It evicts the entry if rows are too large, or if
+// its first load has failed.
 func (c *listCache) release(e *cachedList, rows *List, at hlc.Timestamp, reflected int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -9,8 +9,9 @@ import (
 	"github.com/heliosdb/helios/hlc"
 )
 
-// Changes bounds what was written to a store during a period, so that background work can skip the
-// rest. The zero value stands for anything: a store does not know what happened before it was opened.
+// Changes summarizes what was written to a store during a period, by a lower bound on the commit times and a key
+// range around all range deletions, so that background work can skip unchanged data. The zero value means that
+// anything may have changed, as for the time before the store was opened.
 type Changes struct {
 	above hlc.Timestamp // every version written has a greater commit time; hlc.Max: there is none
 
@@ -51,7 +52,8 @@ func (c *Changes) merge(other Changes) {
 	c.deleted = true
 }
 
-// TakeChanges returns what was written since the previous call. A store has one such caller.
+// TakeChanges returns a summary of what was written since the previous call, and starts a new summary. A store must
+// therefore have only one consumer that calls it.
 func (s *Store) TakeChanges() Changes {
 	s.apply.Lock()
 	defer s.apply.Unlock()
@@ -60,8 +62,8 @@ func (s *Store) TakeChanges() Changes {
 	return c
 }
 
-// Touched reports whether c may have changed a key from lo to before hi, which is not empty. It reads
-// only blocks with versions as recent as c.
+// Touched reports whether the writes that c summarizes may have changed a key from lo to before hi. hi must not be
+// empty. It reads only blocks that have versions within c's range of commit times.
 func (s *Store) Touched(c Changes, lo, hi []byte) (touched bool, err error) {
 	switch {
 	case c.above == 0, c.deleted && bytes.Compare(c.lo, hi) < 0 && (len(c.hi) == 0 || bytes.Compare(lo, c.hi) < 0):

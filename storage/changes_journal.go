@@ -19,23 +19,24 @@ import (
 // guards it. Entries are never changed, so a reader may keep the slice.
 type journal struct {
 	tags    string        // first bytes of the keys to list; "" while the journal is off
-	since   hlc.Timestamp // every such version above it is listed
+	since   hlc.Timestamp // all versions of those keys that were committed above since are listed
 	entries []journalEntry
 	bytes   int
-	read    bool // since the last eviction
+	read    bool // Written has been called since the last eviction
 }
 
 type journalEntry struct {
 	key      string
 	time     hlc.Timestamp
-	greatest hlc.Timestamp // of this and all earlier entries: commit times do not follow the log
+	greatest hlc.Timestamp // maximum time up to this entry; commit times do not ascend in log order
 }
 
 const journalEntryBytes = 32
 
 var journalBytes = threshold.Of("storage.journalBytes", 16<<20, 1<<10, 64<<10)
 
-// note adds the key of an op that is applied at commit time ts to the journal, if it has one of the tags.
+// note adds the key of an op that is applied at commit time ts to the journal, if the op writes a version and the
+// key's first byte is among j.tags.
 func (j *journal) note(op Op, ts hlc.Timestamp) {
 	switch op.Kind {
 	case OpVersion:

@@ -12,8 +12,9 @@ import (
 // vector index in list order. They are not logged and not compared between nodes. They are written
 // atomically with the record that they follow from, so crashes and base backups keep them consistent.
 //
-// An earlier release applies records without maintaining them. Every batch therefore also stores the
-// position that they belong to, and Open discards them if that is not the applied position.
+// A release of Helios that does not know derived data applies records without updating them. Every batch therefore
+// also stores the log position up to which the derived data are current, and Open discards the data if that is not
+// the applied position.
 
 var keyDerivedAt = prefixOf(spaceNode, []byte("derived"))
 
@@ -117,5 +118,6 @@ func (s *Store) DerivedSize(lo, hi []byte) (uint64, error) {
 	return s.db.EstimateDiskUsage(prefixOf(spaceDerived, lo), endOf(spaceDerived, hi))
 }
 
-// IgnoreMarked makes a Lookup see only applied versions, and no intents of MarkCommitted.
+// IgnoreMarked makes the Lookup see only applied versions. By default it also sees the intents of transactions that
+// were passed to Store.MarkCommitted.
 func (l *Lookup) IgnoreMarked() { l.decided = nil }

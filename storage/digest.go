@@ -64,8 +64,9 @@ var paceBytes = threshold.Of("storage.paceBytes", 64<<10, 256, 4<<10)
 // count only as one in wideBytesPer for pacing.
 const narrowRowBytes, wideBytesPer = 256, 8
 
-// DigestPaced is Digest for background work. It reports the bytes that it has read to pace, those of wide
-// rows at a discount. pace may wait, or end the digest with an error.
+// DigestPaced is Digest for background work that must limit its rate. It periodically calls pace with the bytes
+// read since the last call, where a row's bytes beyond narrowRowBytes count only as a fraction. pace may sleep, or
+// end the digest by returning an error.
 func (s *Store) DigestPaced(lo, hi []byte, ts hlc.Timestamp, pace func(bytes int) error) (d Digest, err error) {
 	sn := s.Snapshot(ts, func(in Intent) (hlc.Timestamp, error) {
 		switch {
@@ -98,9 +99,9 @@ func (s *Store) DigestPaced(lo, hi []byte, ts hlc.Timestamp, pace func(bytes int
 	return d, pace(unpaced)
 }
 
-// Changes returns the digest of all versions in some ranges, including tombstones, that were committed in
-// (since, at]. Two nodes that agreed at since also agree at at if these digests match. While the changes are
-// few, it reads little else.
+// Changes returns the digest of all versions in some ranges, including tombstones, that were committed in (since,
+// at]. If two nodes had equal rows at the start of that interval and these digests match, they have equal rows at
+// its end. The scan skips blocks without a version above since, so it is cheap while changes are few.
 func (s *Store) Changes(ranges [][2][]byte, since, at hlc.Timestamp) (d Digest, err error) {
 	it := s.Versions(Export{Above: since})
 	defer func() { err = errors.Join(err, it.Close()) }()

@@ -7,18 +7,23 @@
 // row's other columns. Derived data are unversioned pairs that a node computes for itself.
 // docs/format/storage.md has the bytes, and docs/internals/storage.md the reasons.
 //
+// A Pebble key, called physical, is a prefix and an optional suffix. The prefix is the caller's key behind a byte
+// that names its space, such as data or meta rows. The suffix is a commit timestamp, or marks an intent. Meta rows
+// are unversioned pairs that log records write. A gid is the identifier of a prepared transaction. A moved row has
+// changed only its location, and keeps the earlier time at which its content was written.
+//
 // The shard's log is the write-ahead log, so Pebble's own is off. [Store.Apply] writes a record's effect and
 // its log position as one atomic batch. After a crash the store holds exactly the records up to
 // [Store.Applied], and the shard replays the rest.
 //
 // # Invariants
 //
-//   - Apply takes records in log order, and ignores those that it has. Besides it, only garbage collection,
-//     purges and imports change rows.
+//   - Apply takes records in log order, and ignores those that are already applied. Besides Apply, only garbage
+//     collection, purges and imports change rows.
 //   - A key has at most one intent.
 //   - Garbage collection keeps the newest version at or below the horizon. A read below it fails.
-//   - Caches and shortcuts never change an answer. Their limits are in package threshold, and store_checks.go
-//     compares some with Pebble itself in tests.
+//   - Caches and shortcuts never change an answer. Their limits are declared through package threshold. In tests,
+//     store_checks.go compares some of the shortcuts with what Pebble holds.
 //
 // # Topics
 //

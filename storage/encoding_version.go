@@ -24,7 +24,7 @@ type Intent struct {
 	GID       string
 	Time      hlc.Timestamp // prepare time: the commit time will not be below it
 	Tombstone bool
-	Staged    bool          // it stands for a staged batch that may write what is read; Key is one of its keys
+	Staged    bool          // represents a staged batch that may write a key being read; Key is a key of that batch
 	written   hlc.Timestamp // write time of a moved row, else 0
 }
 

@@ -11,8 +11,9 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// bufferedFS is a file system that writes Pebble's tables in large pieces. Pebble makes two system calls for
-// each block. It only appends to a table, and reads it only after closing it.
+// bufferedFS is a file system that buffers the writes to Pebble's table files, because Pebble would otherwise make
+// two system calls for each block. Buffering is safe because Pebble only appends to a table, and reads the table
+// only after closing it.
 type bufferedFS struct{ vfs.FS }
 
 var tableWriteBytes = threshold.Of("storage.tableWriteBytes", 256<<10, 1<<10, 16<<10)

@@ -15,10 +15,10 @@ import (
 // gcBatchBytes is the batch size at which garbage collection commits its deletions.
 var gcBatchBytes = threshold.Of("storage.gcBatchBytes", 256<<10, 64, 4<<10)
 
-// GC removes the versions of the keys from lo to before hi that no snapshot at or above horizon sees, and
-// returns their number. It keeps those above the horizon, and the newest at or below it unless that is a
-// tombstone. As soon as it starts, reads below horizon fail with ErrTooOld in the whole store. It needs no
-// log record, because no node with that horizon can read what it removes.
+// GC removes the versions of the keys from lo to before hi that no snapshot at or above horizon sees, and returns
+// their number. It keeps the versions above the horizon, the newest at or below the horizon unless that is a
+// tombstone, and whatever an overlay needs. As soon as it starts, reads below horizon fail with ErrTooOld in the
+// whole store. It needs no log record, because no node with that horizon can read what it removes.
 //
 // If live is not nil, GC calls it in order with each key whose newest committed version is not a tombstone,
 // and the size of that key and its value. The key is valid until live returns.
@@ -99,9 +99,9 @@ func (s *Store) raiseHorizon(ts hlc.Timestamp) error {
 	return nil
 }
 
-// sweep finds the versions to remove while its caller iterates over physical keys in order. A tombstone that
-// all snapshots see is removed last, in the same batch as the versions that it hides or a later one, so that
-// an older version never reappears.
+// sweep finds the versions to remove while its caller iterates over physical keys in order. A tombstone at or below
+// the horizon is removed only after the versions that it hides, in the same batch or a later batch, so that an
+// older version never reappears.
 type sweep struct {
 	b         *pebble.Batch // gets the deletions of out-of-line values; the caller adds those of their stubs
 	prefix    []byte

@@ -22,9 +22,10 @@ const (
 	compactTime = 10 * time.Second
 )
 
-// garbageLedger counts the deleted data that no compaction is known to have removed. Pebble compacts only as
-// writes push data down, so what was deleted last would slow reads and fill the disk of an idle store for good.
-// The ledger is not stored: after a restart, only Pebble's own rules apply to earlier deletions.
+// garbageLedger counts, for each region (a table or an index), the deleted data that no compaction is known to have
+// removed. Pebble compacts only as new writes push data down its levels, so in an idle store the last deletions
+// would slow reads and occupy the disk indefinitely. The ledger is kept only in memory: after a restart, earlier
+// deletions are left to Pebble's own compactions.
 type garbageLedger struct {
 	syncutil.Mutex
 	regions map[string]*garbage
@@ -89,8 +90,9 @@ func (l *garbageLedger) notePurge(lo, hi []byte) {
 	l.noteRange(lo, hi)
 }
 
-// takeSettled removes and returns, in key order, the regions whose garbage has just stopped growing. One that keeps
-// growing is being written, and so is compacted anyway.
+// takeSettled removes and returns, in key order, the regions whose garbage has not grown since the previous call,
+// except those already found too small to compact. A region whose garbage keeps growing is being written, so Pebble
+// compacts it anyway.
 func (l *garbageLedger) takeSettled() (settled []*garbage) {
 	l.Lock()
 	defer l.Unlock()
@@ -105,7 +107,7 @@ func (l *garbageLedger) takeSettled() (settled []*garbage) {
 	return settled
 }
 
-// putBack returns a region that takeSettled has removed.
+// putBack reinserts a region that takeSettled has removed, and merges it with any garbage counted there since.
 func (l *garbageLedger) putBack(g *garbage) {
 	l.Lock()
 	defer l.Unlock()
@@ -115,9 +117,10 @@ func (l *garbageLedger) putBack(g *garbage) {
 	now.fresh, now.kept = grown, g.kept && !grown
 }
 
-// CompactGarbage compacts the tables and indexes whose deleted data has not grown since the last call, and is a
-// third of their size or more. It thus rewrites at most twice as much as it frees. What it has no time for is left
-// to the next call. Calls must not overlap.
+// CompactGarbage compacts, in each table or index, the key range that holds deleted data, if that data has not
+// grown since the last call and is estimated at a third or more of the range's size. It thus rewrites at most about
+// twice as much as it frees. It stops after compactTime, and leaves the rest to the next call. Calls must not
+// overlap.
 func (s *Store) CompactGarbage(ctx context.Context) (err error) {
 	if err := s.acquireCurrent(); err != nil {
 		return err
@@ -140,7 +143,8 @@ func (s *Store) CompactGarbage(ctx context.Context) (err error) {
 	return err
 }
 
-// compactIfWorthwhile compacts a region or marks it as kept. It reports whether the ledger can forget the region.
+// compactIfWorthwhile compacts a region's key range if it has enough garbage, and otherwise sets g.kept. It reports
+// whether the ledger can forget the region.
 func (s *Store) compactIfWorthwhile(ctx context.Context, g *garbage) (done bool, err error) {
 	end := append(bytes.Clone(g.hi), 0)
 	waste, err := s.weigh(g)

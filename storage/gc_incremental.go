@@ -20,11 +20,12 @@ var collectStepKeys = threshold.Of("storage.collectStepKeys", 16<<10, 16, 256)
 
 const collectPauseMax = 20 * time.Millisecond
 
-// Collect runs garbage collection on the whole store, at a cost proportional to recent writes, and returns
-// the number of versions removed. A key gains garbage only when the horizon passes one of its versions. So
-// Collect visits only keys with a version that no earlier call has seen at or below its horizon, and reads
-// only the blocks with such versions. The first call with a horizon after Open reads everything. Backdated
-// versions cost only a pass over their key range. Calls must not overlap.
+// Collect runs garbage collection on the whole store, at a cost proportional to recent writes, and returns the
+// number of versions removed. A key gains garbage only when the horizon passes one of its versions. So Collect
+// visits only keys with a version that no earlier call has seen at or below its horizon, and reads only the blocks
+// with such versions. The first call with a horizon after Open reads everything. Versions written by
+// Batch.PutVersion, whose commit times may be old, cost only an extra pass over their key range. Calls must not
+// overlap.
 func (s *Store) Collect(ctx context.Context, horizon hlc.Timestamp) (removed int, err error) {
 	if err := s.raiseHorizon(horizon); err != nil {
 		return 0, err
@@ -54,9 +55,10 @@ func (s *Store) Collect(ctx context.Context, horizon hlc.Timestamp) (removed int
 	return removed, err
 }
 
-// backdated bounds the versions that were written with a commit time of their own, as by the backfill of
-// a vector index, its reorganization or a move. They may be as old as the oldest row, so by their times
-// alone Collect would have to read the whole store. The zero value stands for none.
+// backdated holds bounds on the keys and commit times of the versions written by Batch.PutVersion, as in the
+// backfill or reorganization of a vector index, or a move between shards. Those versions may be as old as the
+// oldest row, so by their times alone Collect would have to read the whole store. The zero value means that there
+// are none.
 type backdated struct {
 	exist       bool
 	above       hlc.Timestamp // as in Changes
@@ -179,9 +181,9 @@ func (c *collection) step(ctx context.Context) (err error) {
 // applier.
 var tombstonesPerLock = threshold.Of("storage.tombstonesPerLock", 128, 1, 8)
 
-// removeTombstones deletes some tombstones, given in ascending order, whose older versions are gone. It locks
-// out the applier, and keeps those that now hide a backdated version. The next Collect visits these keys
-// again.
+// removeTombstones deletes tombstones, given as ascending physical keys, whose older versions the pass has removed.
+// It holds the apply lock, and keeps any tombstone below which Apply has meanwhile written a backdated version,
+// because that version would become visible. The next Collect visits such keys again.
 func (c *collection) removeTombstones(tombstones [][]byte) (err error) {
 	s := c.store
 	s.apply.Lock()
@@ -201,7 +203,8 @@ func (c *collection) removeTombstones(tombstones [][]byte) (err error) {
 	return s.apply.ramp.wrote(s.db, size)
 }
 
-// withoutHiding filters out the tombstones that have an older version. The apply lock must be held.
+// withoutHiding returns the tombstones that are safe to delete. If a backdated version may lie below any of them,
+// it rereads them all, and omits those that hide an older version or are already gone. The apply lock must be held.
 func (c *collection) withoutHiding(tombstones [][]byte) ([][]byte, error) {
 	s := c.store
 	if !slices.ContainsFunc(tombstones, s.apply.backdated.mayPrecede) {
@@ -212,7 +215,7 @@ func (c *collection) withoutHiding(tombstones [][]byte) ([][]byte, error) {
 		return nil, err
 	}
 	tombstones = slices.DeleteFunc(tombstones, func(k []byte) bool {
-		gone := !it.SeekPrefixGE(k) || !bytes.Equal(it.Key(), k) // deleted with its unit, which may be moving back
+		gone := !it.SeekPrefixGE(k) || !bytes.Equal(it.Key(), k) // range-deleted; the rows may be moving back
 		spared := gone || it.Next()
 		err = cmp.Or(err, it.Error())
 		return spared

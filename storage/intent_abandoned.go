@@ -2,9 +2,9 @@ package storage
 
 import "fmt"
 
-// Replacing returns a Prepare that replaces the intents of abandoned transactions instead of failing with
-// ErrIntent. abandoned, unless nil, must be true only of a transaction that can no longer commit. Apply calls it with
-// the apply lock held.
+// Replacing returns a copy of e, a Prepare effect, that overwrites the intents of abandoned transactions instead of
+// failing with ErrIntent. abandoned must return true only for a transaction that can never commit; Apply calls it
+// with the apply lock held. If abandoned is nil, e is returned unchanged.
 func (e Effect) Replacing(abandoned func(gid string) bool) Effect {
 	if abandoned != nil {
 		e.abandoned = new(abandoned)

@@ -17,8 +17,9 @@ func (s *Store) MarkCommitted(gid string, commit hlc.Timestamp) {
 	s.changeDecided(func(d decided) { d[gid] = commit })
 }
 
-// HasMarked reports whether any transaction is marked by MarkCommitted, so that Newest may return a version
-// above Visible. Call it before Visible.
+// HasMarked reports whether any transaction is marked by MarkCommitted, so that Newest may return a version above
+// Visible. A caller that also reads Visible must call HasMarked first, because Apply raises Visible before it
+// removes a mark.
 func (s *Store) HasMarked() bool { return s.decided.Load() != nil }
 
 // LastMarked returns the greatest commit timestamp among transactions that are marked by MarkCommitted and

@@ -10,10 +10,11 @@ import (
 // pending lists the store's prepared transactions, each from before its intents are written until
 // after they are gone. It is immutable, and replaced under the apply lock.
 //
-// All intents of a key have one physical key. Pebble keeps each write and deletion of it until the next
-// flush, and an iterator steps over them one by one: thousands, for a row that every transaction
-// updates. Readers therefore seek past that key unless the list may have an intent there. The applier
-// also prepares and resolves small transactions from the list, without a read.
+// All intents of a key share one physical key. Pebble keeps each write and deletion of that physical key until the
+// next flush, and an iterator steps over them one by one: thousands, for a row that every transaction updates.
+// Readers therefore seek past the intent's key unless this list says that an intent may be there. The list also
+// holds copies of small transactions' intents, so that Apply can prepare and resolve those transactions without
+// reading Pebble.
 type pending []*pendingTx
 
 // pendingTx is the pending list's entry for a prepared transaction, or for one part of a large one.
@@ -50,7 +51,8 @@ func (tx *pendingTx) add(key, stored []byte) {
 	}
 }
 
-// newPendingTx describes a batch that is about to be prepared. The caller adds its intents and its row.
+// newPendingTx returns the pending list's entry for a batch that is about to be prepared. If copied is set, the
+// entry keeps copies of the stored intents and of the transaction's row, which the caller must add.
 func newPendingTx(gid string, b *Batch, copied bool) *pendingTx {
 	var first, last []byte
 	keys := 0
@@ -141,8 +143,9 @@ func (s *Store) loadPending() error {
 	return err
 }
 
-// mayHaveIntent reports whether a snapshot must look for an intent at key. One that was prepared after
-// the cursor took its list commits above every snapshot that existed then.
+// mayHaveIntent reports whether a snapshot must look for an intent at key, judging by the pending list as it was
+// when the cursor was opened. Intents prepared after that can be ignored, because they commit above every snapshot
+// that existed then.
 func (c *cursor) mayHaveIntent(key []byte) bool { return c.pending == nil || c.pending.mayHave(key) }
 
 // appendFirst extends a prefix to the first physical key that a snapshot must read: that of the intent if
@@ -154,8 +157,9 @@ func (c *cursor) appendFirst(prefix []byte) []byte {
 	return appendTime(prefix, hlc.Max)
 }
 
-// mayBeHot reports whether the intent at a prefix belongs to a small transaction. The row may then have had
-// many intents, and a seek past them is faster than a step.
+// mayBeHot reports whether the key with the given physical prefix has an intent of a transaction that is small
+// enough for the pending list to copy. Such a row may be updated often and have many obsolete intents in Pebble, so
+// a seek past them is faster than a step.
 func (c *cursor) mayBeHot(prefix []byte) bool {
 	if c.pending == nil {
 		return false

@@ -24,8 +24,9 @@ type intentSpan struct {
 	bytes    int
 }
 
-// intentSpans returns the large spans of the intents that kept lists, in order. If the search fails it
-// returns none, and the intents are deleted one by one.
+// intentSpans returns, in key order, the ranges of a prepared transaction's intents that are large enough to delete
+// with a range tombstone. kept is the batch from the transaction's stored row, which lists the intents. If the
+// search fails it returns none, and the intents are deleted one by one.
 func (s *Store) intentSpans(kept *Batch) (spans []intentSpan) {
 	if kept.Count() <= fewIntents {
 		return nil
@@ -100,8 +101,9 @@ func (f *spanFinder) add(key []byte) {
 	f.last, f.open.to, f.open.bytes = append(f.last[:0], prefix...), at+1, f.open.bytes+size
 }
 
-// end closes the open span. If an intent follows, the span extends to it: the tombstones of a
-// transaction's parts must abut to cover whole files.
+// end closes the open span, and adds it to f.spans if it has at least spanBytesMin bytes. If the next key in the
+// store is an intent, the span extends up to that key, so that the range tombstones of a transaction's parts abut
+// and can cover whole files.
 func (f *spanFinder) end() {
 	span := f.open
 	f.open, f.breaks = intentSpan{}, f.breaks+1

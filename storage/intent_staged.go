@@ -36,7 +36,7 @@ type stagedBatch struct {
 	time       hlc.Timestamp
 	spans      []keySpan   // one for each table or index
 	batchBytes int         // size of its versions in a Pebble batch
-	resolved   atomic.Bool // new cursors have its versions, if it has committed
+	resolved   atomic.Bool // its Resolve is applied, so new cursors see any versions that it wrote
 }
 
 // keySpan is a range of keys, both ends included.
@@ -76,8 +76,9 @@ func (w *writer) writeStaged(eff Effect) (err error) {
 	return set.Finish()
 }
 
-// resolveStaged asks the snapshot's resolver about the staged batches that may write keys from lo to before
-// hi. If the snapshot sees one, the cursor predates its versions, and is reopened with o.
+// resolveStaged asks the snapshot's resolver about the staged batches that may write keys from lo to before hi. If
+// such a batch has committed at or below the snapshot, the cursor may be too old to see the batch's versions, so
+// resolveStaged reopens the cursor in place with the options o.
 func (sn *Snapshot) resolveStaged(it *cursor, o *pebble.IterOptions, lo, hi []byte) (reopened bool, err error) {
 	for _, run := range it.staged {
 		saw, err := sn.resolveRun(run.between(lo, hi))
@@ -98,9 +99,9 @@ func (sn *Snapshot) resolveStaged(it *cursor, o *pebble.IterOptions, lo, hi []by
 	return true, sn.store.closeIter(fresh)
 }
 
-// resolveRun asks the resolver about some spans of one run, and reports whether the snapshot sees any, whose
-// versions are then in the store. It stops at the first that is not visible, because later batches share that
-// outcome.
+// resolveRun asks the resolver about the batches of some spans of one stagedRun, in order, and reports whether the
+// snapshot sees any of them. The versions of such a batch are in the store by then. It stops at the first batch
+// that the snapshot does not see, because the later ones belong to the same transaction and share that outcome.
 func (sn *Snapshot) resolveRun(spans []stagedSpan) (saw bool, err error) {
 	for _, span := range spans {
 		b := span.batch

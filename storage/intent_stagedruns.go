@@ -7,19 +7,20 @@ import (
 	"sync/atomic"
 )
 
-// stagedBatches lists the store's staged batches, each until its versions can be read. Its methods
-// need the apply lock; only the method now works without it.
+// stagedBatches lists the store's staged batches, each from its Prepare until its Resolve is applied. Callers must
+// hold the apply lock for every method except stagedBatches.now.
 type stagedBatches struct {
 	transaction func(gid string) string // Options.Transaction
 	named       map[string]*stagedBatch
 	runs        atomic.Pointer[stagedRuns]
 }
 
-// stagedRuns is what readers know of the staged batches. It is immutable, and nil when empty. A
-// transaction whose batches come in key order has one run, whatever its size.
+// stagedRuns is the readers' index of the key ranges that staged batches will write. It is immutable, and nil when
+// empty. A transaction whose batches come in key order has one run, whatever its size.
 type stagedRuns []stagedRun
 
-// stagedRun has disjoint spans of one transaction. Their keys and prepare timestamps ascend.
+// stagedRun is a sequence of disjoint key ranges that the staged batches of one transaction will write. The ranges
+// ascend by key, and their prepare timestamps never decrease.
 type stagedRun struct {
 	transaction string
 	spans       []stagedSpan // never empty

@@ -29,7 +29,8 @@ type outOfLine struct {
 	}
 }
 
-// commitsMax bounds the cache of commit times. One entry serves a whole part of a transaction.
+// commitsMax is the most entries in outOfLine's cache of commit times. One entry serves all values that one prepare
+// record wrote.
 var commitsMax = threshold.Of("storage.commitsMax", 1<<16, 2, 32)
 
 // HasOutOfLine reports whether the store has values out of line, or has had some since Open.
@@ -65,7 +66,8 @@ func (o *outOfLine) overlaps(lo, hi []byte) bool {
 	return o.used.Load() && bytes.Compare(lo, o.last) <= 0 && (len(hi) == 0 || bytes.Compare(o.first, hi) < 0)
 }
 
-// committedAt reports whether a value is known to be that of the version committed at ts.
+// committedAt reports whether the out-of-line value with reference ref is known to belong to a version committed at
+// ts. False may also mean that the commit time is not cached.
 func (o *outOfLine) committedAt(ref valueRef, ts hlc.Timestamp) bool {
 	if ref == committedRef(ts) {
 		return true
@@ -76,8 +78,9 @@ func (o *outOfLine) committedAt(ref valueRef, ts hlc.Timestamp) bool {
 	return ok && known == ts
 }
 
-// noteCommit records the commit time of a stub. All values with its reference share it, because no
-// two records have the same prepare time.
+// noteCommit caches ts as the commit time of the value that s refers to, if a prepare wrote that value. The entry
+// holds for every value with the same reference, which is the prepare time, because no two records have the same
+// prepare time.
 func (o *outOfLine) noteCommit(s stub, ts hlc.Timestamp) {
 	if s.ref == 0 || s.ref == committedRef(ts) {
 		return

@@ -26,8 +26,9 @@ var (
 )
 
 // ingest writes out-of-line values as a sorted table and links it into Pebble, so that they bypass memtables,
-// flushes and compactions. It reports whether it did. They must be large enough, ascend, and have no stored
-// value among their keys, because overlapping tables would be compacted more often than flushed ones.
+// flushes and compactions. It reports whether it did so. It declines if the values are too small in total or their
+// keys do not ascend. It also declines if their key range already has out-of-line values, because overlapping
+// tables would be compacted more often than flushed ones.
 //
 // The table is durable before the batch with the stubs. After a crash between the two, replaying the record
 // writes the same keys again.
@@ -56,8 +57,8 @@ func (s *Store) ingest(values []heldValue) (done bool, err error) {
 	return true, nil
 }
 
-// syncFormat makes the raised format version durable ahead of the first ingested table, so that no
-// release opens the store that would ignore that table.
+// syncFormat raises the store's format version and flushes it, once after Open, before the first table is ingested.
+// An older release, which would ignore that table, then refuses to open the store.
 func (s *Store) syncFormat() error {
 	if s.outOfLine.formatSynced {
 		return nil
@@ -71,7 +72,8 @@ func (s *Store) syncFormat() error {
 }
 
 // hasValues reports whether a key from first to last has an out-of-line value. Like every read it commits the
-// coalesced records, so that none of their range deletions follows an ingestion.
+// coalesced records, so that none of their range deletions reaches Pebble after the ingestion and removes the
+// ingested values.
 func (s *Store) hasValues(first, last []byte) (bool, error) {
 	it, err := s.newIter(&pebble.IterOptions{LowerBound: prefixOf(spaceValues, first), UpperBound: append(prefixOf(spaceValues, last), 0)})
 	if err != nil {

@@ -65,8 +65,9 @@ func cutStub(stored []byte) (stub, []byte) {
 	return stub{valueRef(le.Uint64(stored[1:])), Layout(le.Uint64(stored[9:])), le.Uint32(stored[17:])}, stored[stubBytes:]
 }
 
-// valueRef distinguishes the out-of-line values of one key, by the time of the commit or prepare that wrote
-// them. The two kinds differ in the top bit, because commit times also come from other shards.
+// valueRef distinguishes the out-of-line values of one key, by the time of the commit or prepare that wrote them.
+// References by commit time and by prepare time differ in the top bit, because a commit time that comes from
+// another shard could equal a local prepare time.
 type valueRef uint64
 
 func committedRef(ts hlc.Timestamp) valueRef { return ^valueRef(ts) }

@@ -38,8 +38,9 @@ func (s *Store) Overlays() map[OverlayPrefix]Overlay {
 	return nil
 }
 
-// UpdateOverlays adds and removes overlays. They are not stored: the owner adds them after Open,
-// before it reads or collects, and adds a new one before the horizon passes its timestamp.
+// UpdateOverlays adds and removes overlays. The store does not persist them, so the caller must add the existing
+// overlays again after Open, before any read or garbage collection. It must add a new overlay before the horizon
+// passes that overlay's timestamp.
 func (s *Store) UpdateOverlays(add map[OverlayPrefix]Overlay, remove []OverlayPrefix) {
 	if len(add)+len(remove) == 0 {
 		return
@@ -115,7 +116,8 @@ func (s *Store) newestOverlaid(key []byte) (v Version, ok bool, err error) {
 	return v, ok, errors.Join(err, l.Close())
 }
 
-// ScanOwn is a forward Scan that inherits nothing, and also returns tombstones.
+// ScanOwn is a forward Scan that returns only the versions stored under the keys themselves, including tombstones.
+// It omits the rows that an overlay inherits from its base.
 func (sn *Snapshot) ScanOwn(lo, hi []byte) *Iterator {
 	i := &Iterator{snap: sn, tombstones: true}
 	i.it, i.err = sn.iterator(&pebble.IterOptions{LowerBound: prefixOf(spaceData, lo), UpperBound: endOf(spaceData, hi)})
@@ -123,8 +125,8 @@ func (sn *Snapshot) ScanOwn(lo, hi []byte) *Iterator {
 	return i
 }
 
-// scanRetained opens an iterator at an overlay's timestamp, which may be below the horizon, over the same
-// state of the store as it.
+// scanRetained opens an iterator over the keys from lo to before hi as of an overlay's timestamp, which may be
+// below the horizon. The iterator reads the same state of the store as the given cursor, and skips intents.
 func (s *Store) scanRetained(it *cursor, at hlc.Timestamp, lo, hi []byte, reverse bool) *Iterator {
 	i := &Iterator{snap: &Snapshot{store: s, at: at, resolve: func(Intent) (hlc.Timestamp, error) { return 0, nil }}, reverse: reverse}
 	if i.err = s.acquire(); i.err != nil {

@@ -11,8 +11,9 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// Iterator iterates over the rows that a snapshot sees, forward or in reverse. It reads one state of the
-// store until it is closed, unless Reach meets a staged batch. It is for one goroutine.
+// Iterator iterates over the rows that a snapshot sees, forward or in reverse. It reads one state of the store
+// until it is closed, except that Reach switches to a newer state if the snapshot sees a staged batch in the new
+// range. It is for one goroutine.
 type Iterator struct {
 	snap    *Snapshot
 	it      *cursor
@@ -262,9 +263,9 @@ func (v *Values) At(i int) []byte {
 	return v.Bytes[from:v.Ends[i]]
 }
 
-// Gather advances over up to n rows and appends their values to v, stopping early when v is full. If wanted
-// is not nil, it appends only the rows whose keys that accepts. It reports whether more rows may follow. The
-// iterator has no current row until the next call of Next.
+// Gather advances over up to n rows and appends their values to v, stopping early when v is full. If wanted is not
+// nil, Gather appends only the rows for whose keys wanted returns true; the others still count toward n. It reports
+// whether more rows may follow. The iterator has no current row until the next call of Next.
 func (i *Iterator) Gather(v *Values, n int, wanted func(key []byte) bool) bool {
 	return i.gather(v, n, wanted, false)
 }

@@ -43,8 +43,8 @@ func (n *seeker) find(to []byte) bool {
 	return n.moved(n.it.SeekGEWithLimit(to, n.limitOf(to)))
 }
 
-// limitOf returns the least key above all versions of to. An iterator without such a limit would skip every
-// deleted key up to the next live one, even those of other tables.
+// limitOf returns the least physical key above all versions of the key that the physical key to belongs to. An
+// iterator without such a limit would skip every deleted key up to the next live one, even those of other tables.
 func (n *seeker) limitOf(to []byte) []byte {
 	n.limit = append(append(n.limit[:0], to[:split(to)]...), 0)
 	return n.limit
@@ -83,9 +83,9 @@ func (n *seeker) stepTo(to []byte) bool {
 	return valid || n.it.Error() == nil
 }
 
-// Reader looks up many keys of a snapshot with one iterator. It sees the state of the store at its creation,
-// or a later one once it has met a staged batch. Keys that ascend in small steps cost least. It is for one
-// goroutine, and must be closed.
+// Reader looks up many keys of a snapshot with one iterator. It sees the state of the store at its creation, and
+// switches to a newer state when it needs the versions of a staged batch that has committed. Keys that ascend in
+// small steps cost least. It is for one goroutine, and must be closed.
 type Reader struct {
 	snap   *Snapshot
 	seeker seeker
@@ -151,9 +151,9 @@ func (r *Reader) inherited(key []byte) (value []byte, written hlc.Timestamp, ok 
 // Close releases the reader's iterator.
 func (r *Reader) Close() error { return r.snap.store.closeIter(r.seeker.it) }
 
-// Lookup finds versions of many keys at any timestamp, with one iterator. It sees the state of the store at
-// its creation, and no intents except those of MarkCommitted. Keys in ascending order cost least. It is for
-// one goroutine, and must be closed.
+// Lookup finds versions of many keys at any timestamp, with one iterator. It sees the state of the store at its
+// creation, and no intents except those of transactions that were passed to Store.MarkCommitted. Keys in ascending
+// order cost least. It is for one goroutine, and must be closed.
 type Lookup struct {
 	store   *Store
 	seeker  seeker

@@ -72,9 +72,9 @@ func (e *IntentError) Error() string {
 // Time returns the snapshot's timestamp.
 func (sn *Snapshot) Time() hlc.Timestamp { return sn.at }
 
-// Newer returns the greatest commit timestamp above the snapshot's that its reads have met, or 0. A statement
-// that must see every commit from before its start has to restart above that timestamp, if the commit may
-// have preceded it (T6).
+// Newer returns the greatest commit timestamp above the snapshot's that its reads have met, or 0. If that commit
+// may have happened before the reading statement began, and the statement must see all such commits, the statement
+// has to restart with a snapshot that includes the commit (T6).
 func (sn *Snapshot) Newer() hlc.Timestamp { return hlc.Timestamp(sn.newer.Load()) }
 
 // Close releases the snapshot. Its iterators must be closed separately.
@@ -91,8 +91,8 @@ func (sn *Snapshot) Close() {
 	}
 }
 
-// OldestSnapshot returns the least timestamp of an open snapshot: the garbage horizon
-// stays at or below it.
+// OldestSnapshot returns the least timestamp of an open snapshot; ok is false if none is open. The store does not
+// protect open snapshots by itself: the caller of GC or Collect uses this to choose a horizon that spares them.
 func (s *Store) OldestSnapshot() (ts hlc.Timestamp, ok bool) {
 	s.open.Lock()
 	defer s.open.Unlock()
@@ -230,8 +230,8 @@ func (sn *Snapshot) readIntent(it *cursor, prefix []byte) (v Version, ok bool, e
 	return in.At(c), true, nil
 }
 
-// Hides reports whether key has an intent of gid that the snapshot does not see. It then sees no
-// other write of that transaction either.
+// Hides reports whether key has an intent of the transaction gid that the snapshot does not see, according to its
+// Resolver. If so, the snapshot sees no other write of that transaction either.
 func (sn *Snapshot) Hides(gid string, key []byte) (bool, error) {
 	in, ok, err := sn.store.IntentAt(key)
 	if !ok || in.GID != gid {
@@ -242,8 +242,8 @@ func (sn *Snapshot) Hides(gid string, key []byte) (bool, error) {
 	return err == nil && (c == 0 || c > sn.at), err
 }
 
-// Met records a commit timestamp for Newer, if it is above the snapshot's. It is for readers of data outside
-// the store that have skipped such a commit; reads of the store record theirs.
+// Met makes Newer account for a commit timestamp, if that is above the snapshot's. Code that reads data outside the
+// store at this snapshot calls Met when it skips such a commit. Reads of the store do so by themselves.
 func (sn *Snapshot) Met(ts hlc.Timestamp) {
 	if ts > sn.at {
 		sn.noteNewer(ts)

@@ -37,7 +37,7 @@ const (
 	ScratchBytes = 3 * scratchMemTable
 
 	smallScratchMemTable = 1 << 20
-	// SmallScratchBytes is the same for one of OpenSmallScratch.
+	// SmallScratchBytes is about the memory that a Scratch from OpenSmallScratch takes.
 	SmallScratchBytes = 3 * smallScratchMemTable
 )
 
@@ -110,7 +110,8 @@ func (s *Scratch) Write(drafts iter.Seq[Draft]) (err error) {
 	return err
 }
 
-// ingest makes a table readable, after the values that it refers to.
+// ingest finishes a sorted table and adds it to the scratch's store. It first flushes the value log, to which the
+// table's entries refer.
 func (s *Scratch) ingest(table *sstable.Writer) error {
 	if err := errors.Join(table.Close(), s.values.flush()); err != nil {
 		return err
@@ -121,8 +122,8 @@ func (s *Scratch) ingest(table *sstable.Writer) error {
 // numbered maps a change's number to the timestamp under which it is stored, which is never 0.
 func numbered(n int) hlc.Timestamp { return hlc.Timestamp(n + 1) }
 
-// Find returns the last change of a key among those whose numbers sees accepts. Its Key is the argument, and
-// the caller may retain its Value.
+// Find returns the last change of a key among the changes for whose numbers the function sees returns true. The
+// result's Key is the argument, and the caller may retain its Value.
 func (s *Scratch) Find(key []byte, sees func(number int) bool) (d Draft, ok bool, err error) {
 	it, err := s.store.newIter(pointRead)
 	if err != nil {
@@ -182,8 +183,8 @@ type Drafts struct {
 	prefix, value []byte // backing of draft
 }
 
-// Scan returns an iterator over the keys from lo to before hi; an empty hi means no end. For each key it
-// yields the last change whose number sees accepts. It must be closed.
+// Scan returns an iterator over the keys from lo to before hi; an empty hi means no end. For each key it yields the
+// last change for whose number the function sees returns true. It must be closed.
 func (s *Scratch) Scan(lo, hi []byte, reverse bool, sees func(number int) bool) *Drafts {
 	d := &Drafts{scratch: s, reverse: reverse, sees: sees}
 	d.it, d.err = s.store.newIter(&pebble.IterOptions{LowerBound: prefixOf(spaceData, lo), UpperBound: endOf(spaceData, hi)})

@@ -9,8 +9,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// scratchFS is the file system of a store that is never opened again. It syncs nothing, and stores only
-// data. Pebble panics if it cannot write its manifest, so a full disk would stop the node instead of one transaction.
+// scratchFS is the file system of a Scratch, whose store is never opened again. It syncs nothing, and keeps
+// Pebble's metadata files in memory: Pebble panics if it cannot write its manifest, so a full disk would otherwise
+// stop the node instead of failing one transaction.
 type scratchFS struct{ vfs.FS }
 
 // isMetadata reports whether Pebble reads a file only when it opens a store: its manifest, markers, options

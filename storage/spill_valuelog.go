@@ -27,7 +27,8 @@ const (
 	refLoggedBytes = 1 + 8 + 4 + 4
 )
 
-// loggedBytesMin is the length from which a value is worth a read of its own.
+// loggedBytesMin is the length from which a value is stored in the valueLog, at the cost of an extra read. Shorter
+// values are stored in the reference itself.
 var loggedBytesMin = threshold.Of("storage.loggedBytesMin", 1<<10, 32, 256)
 
 // add appends a reference to value to dst. It can be resolved after the next flush.

@@ -56,7 +56,7 @@ type Store struct {
 
 		changes     Changes   // since TakeChanges
 		uncollected Changes   // versions that Collect has not seen at or below its horizon
-		backdated   backdated // likewise, for those that came with a commit time of their own
+		backdated   backdated // the same for versions written by Batch.PutVersion
 		journal     journal
 	}
 	open struct {
@@ -110,9 +110,9 @@ var (
 	separateBytes = blockBytes // values of this length are stored in Pebble's value files
 )
 
-// denseDeletions is the share of a block's bytes from which its deleted keys make Pebble compact the table
-// early. Each resolved intent leaves a deletion beside its version. Those slow no scan, but by Pebble's
-// defaults they would have every flush rewrite the levels below it.
+// denseDeletions is the share of a block's bytes that deletions must reach before Pebble compacts the table early.
+// It is above Pebble's default, because each resolved intent leaves a deletion beside its version. Those deletions
+// slow no scan, but with the default they would make every flush rewrite the lower levels.
 const denseDeletions = 0.9
 
 // ErrFormat reports that a directory has a format that this version of Helios does not read.

@@ -88,8 +88,8 @@ type flushTracker struct {
 
 // flushProgress is the state after a flush has ended.
 type flushProgress struct {
-	bytes int64         // written before the last one began: nearly all of them are on disk
-	next  chan struct{} // closed when the next one has ended
+	bytes int64         // written before that flush began, and so nearly all on disk
+	next  chan struct{} // closed when the next flush has ended
 }
 
 func newFlushTracker(opts Options) *flushTracker {
