@@ -49,7 +49,7 @@ func (d *drawLog) validate(ctx context.Context, o *Options) error {
 	issuers := append(make([]blockIssuer, 0, 4), d.issuers...) // a copy on the stack: the lock must not cover a read of the store
 	d.mu.Unlock()
 	for _, from := range issuers {
-		if s, ok := o.Map().Shard(from.shard); ok && s.Term != from.term && o.Repairs.LostSince(ctx, s, from.term) {
+		if o.Repairs.LostSince(ctx, o.Map(), from.shard, from.term) {
 			return serialization(errLostDraw, "a failover may have lost the transaction's sequence values")
 		}
 	}

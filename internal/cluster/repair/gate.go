@@ -22,14 +22,14 @@ type Gate struct {
 
 	mu struct {
 		sync.Mutex
-		leases map[cluster.ShardID]ha.Lease // as LostSince last read them
+		leases map[cluster.ShardID]knownLease // as LostSince last read them
 	}
 }
 
 // NewGate returns the Gate of the cluster in a control store.
 func NewGate(store consensus.Store) *Gate {
 	g := &Gate{store: store}
-	g.mu.leases = map[cluster.ShardID]ha.Lease{}
+	g.mu.leases = map[cluster.ShardID]knownLease{}
 	return g
 }
 
@@ -81,27 +81,35 @@ func (g *Gate) AwaitSequences(ctx context.Context, m *cluster.Map) error {
 	return err
 }
 
+// knownLease is a shard's lease, as read under one version of the set of shards. A shard that is removed and added
+// again keeps its ID but starts at term 1, so the term alone does not identify a lease.
+type knownLease struct {
+	ha.Lease
+	shardSet uint64 // cluster.Map.Members
+}
+
 // LostSince reports whether a shard may have lost commits of a term or a later one. A loss always begins a new
-// term, so LostSince reads the shard's lease once for each term. It assumes a loss if that read fails.
-func (g *Gate) LostSince(ctx context.Context, shard cluster.Shard, term uint32) bool {
-	if g == nil {
+// term, so LostSince reads the shard's lease only once for each later term in m. It assumes a loss if that read fails.
+func (g *Gate) LostSince(ctx context.Context, m *cluster.Map, id cluster.ShardID, term uint32) bool {
+	shard, ok := m.Shard(id)
+	if g == nil || !ok || shard.Term == term {
 		return false
 	}
 	g.mu.Lock()
-	lease, ok := g.mu.leases[shard.ID]
+	known, ok := g.mu.leases[id]
 	g.mu.Unlock()
-	if ok && lease.Term >= shard.Term {
-		return lease.Lossy > term
+	if ok && known.shardSet == m.Members && known.Term >= shard.Term {
+		return known.Lossy > term
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeWait)
 	defer cancel()
-	lease, _, err := consensus.Lease[ha.Lease](g.store, shard.ID).Load(ctx)
+	lease, _, err := consensus.Lease[ha.Lease](g.store, id).Load(ctx)
 	if err != nil {
 		return true
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.mu.leases[shard.ID] = lease
+	g.mu.leases[id] = knownLease{lease, m.Members}
 	return lease.Lossy > term
 }
 

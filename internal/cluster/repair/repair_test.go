@@ -118,7 +118,7 @@ func TestKnownLossesNeedNoStore(t *testing.T) {
 	gate := NewGate(store)
 	expect := func(when string, since uint32, want bool) {
 		t.Helper()
-		if got := gate.LostSince(t.Context(), f.m.Shards[1], since); got != want {
+		if got := gate.LostSince(t.Context(), f.m, 2, since); got != want {
 			t.Errorf("%s: lost since term %d: %t, want %t", when, since, got, want)
 		}
 	}
@@ -133,6 +133,10 @@ func TestKnownLossesNeedNoStore(t *testing.T) {
 	store.down = false
 	expect("after a loss", 2, true)
 	expect("after a loss", 3, false)
+	f.m.Members, f.m.Shards[1].Term = f.m.Members+2, 2
+	_, err = consensus.Lease[ha.Lease](f.store, 2).Update(t.Context(), func(l *ha.Lease) error { *l = ha.Lease{Term: 2}; return nil })
+	f.must(err)
+	expect("after another shard has taken its ID", 1, false)
 }
 
 // failingStore fails reads while it is down.
