@@ -114,7 +114,7 @@ func attachManifests(ctx context.Context, files, listed []File) error {
 var exportedPart = regexp.MustCompile(`^part-\d{3,}-\d{6,}\.(?:parquet|jsonl|npy)$`)
 
 func errUnfinished(marker string) error {
-	return fmt.Errorf("%s marks an export that is still running or has failed: export again, or delete that file to import the parts that exist", marker)
+	return fmt.Errorf("%s marks an export that is still running or has failed: export again, or move that file out of the folder to import the parts that exist", marker)
 }
 
 // checkFinished fails if a folder has the marker of an unfinished export.
