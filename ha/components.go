@@ -35,7 +35,8 @@ func (r Replicator) Records(ctx context.Context, from wal.LSN) iter.Seq2[wal.Rec
 	}
 }
 
-// Standbys describes all standbys.
+// Standbys returns the status of each standby that follows this node, or should. It omits standbys that
+// follow another standby.
 func (r Replicator) Standbys() []StandbyStatus { return r.node.Standbys() }
 
 // Wait returns when a record that ends at end is committed; see Gate.

@@ -48,8 +48,9 @@ func newKeyJoin(t tableSQL, key []catalog.IndexKey, selects string) *keyJoin {
 	return &keyJoin{t: t, key: key, selects: selects, byShard: map[cluster.ShardID][]keyRequest{}}
 }
 
-// fitsArray reports whether unnest returns values of a type as they are. It flattens arrays and spreads
-// composite values.
+// fitsArray reports whether values of a type can be sent in an array and read back unchanged by unnest. The
+// type must have an array type. It must not be an array or a composite, because unnest flattens arrays and
+// expands composites into columns.
 func fitsArray(oid types.OID) bool {
 	return types.ArrayOf(oid) != 0 && !types.IsArray(oid) && !types.IsComposite(oid)
 }

@@ -171,7 +171,8 @@ func (r *vacuumRound) findStale(ctx context.Context, t *table, x *tablecodec.Ind
 	return tombstones, nil, entries.Err()
 }
 
-// isStale reports whether an entry is in a moved slot, and its row is gone or has other values.
+// isStale reports whether a move has left an index entry stale: its slot may have been copied to this shard,
+// and its row is missing or no longer matches it. Entries of other slots are never stale.
 func (r *vacuumRound) isStale(rows *txn.Reader, t *table, x *tablecodec.Index, entry []byte) (bool, error) {
 	key, unit, err := x.RowKeyOf(t.Rel.StorageID(), entry)
 	if _, moved := slices.BinarySearch(r.slots.moved, unit); err != nil || !moved {

@@ -83,7 +83,8 @@ func countRows(ctx context.Context, store *storage.Store, lo, hi []byte) (n unit
 	return n, it.Close()
 }
 
-// covers reports whether c, which may be nil, has a count for every unit of other.
+// covers reports whether c, which may be nil, has a count for every unit of other under the same storage ID.
+// A count of a table's former storage is outdated.
 func (c *unitCounter) covers(other *unitCounter) bool {
 	for u := range other.units {
 		if c == nil || c.units[u] == nil || c.storage[u.Space] != other.storage[u.Space] {

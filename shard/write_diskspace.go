@@ -57,7 +57,8 @@ type diskSpace struct {
 	}
 }
 
-// admit admits a write of the given bytes and counts it against the free space, or returns 53100.
+// admit charges a write of the given size against the free space, twice, because it goes to both the log and
+// the store. It returns SQLSTATE 53100 (disk full) if too little space would remain.
 func (s *diskSpace) admit(bytes int64) error { return s.admitWrite(bytes, false) }
 
 // admitWrite is admit with a removal flag, which lets a transaction that only deletes rows use part of the

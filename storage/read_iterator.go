@@ -157,7 +157,8 @@ func (i *Iterator) skipKey() {
 }
 
 // readKeyForward reads the snapshot's version of the current key into i.row. ok reports that there is a row
-// to return, and deleted that the snapshot sees a tombstone.
+// to return, which may be a tombstone if i.tombstones is set. Otherwise it skips the key, and deleted reports
+// that it did so because of a tombstone. On failure it sets i.err and returns false for both.
 func (i *Iterator) readKeyForward() (ok, deleted bool) {
 	k := i.it.Key()
 	n := split(k)

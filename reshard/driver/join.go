@@ -94,7 +94,8 @@ func (j *joiner) stop(ctx context.Context) error {
 	return nil
 }
 
-// awaitCopies waits until every copy has reached the source's current position.
+// awaitCopies reads the source's log position once, and waits until every copy of the reference tables on
+// the joining shard has reached it.
 func (j *joiner) awaitCopies(ctx context.Context) error {
 	if len(j.copies) == 0 {
 		return nil
