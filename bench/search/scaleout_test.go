@@ -117,7 +117,7 @@ const observedRound = 5 * time.Second
 // quota, and stand for enough of them. A rate means little if machine-share is near 1: lower -cpus then.
 func BenchmarkObserved(b *testing.B) {
 	data := newDataset(b)
-	chart := plot{xLabel: "shards", yLabel: "statements a second, relative to the fewest shards", relative: true}
+	chart := plot{xLabel: "shards", yLabel: "statements a second, relative to two shards", relative: true}
 	for _, shards := range []int{1, 2, 4, 8} {
 		b.Run(fmt.Sprint("shards=", shards), func(b *testing.B) {
 			cluster := startContainers(b, shards)
@@ -139,7 +139,9 @@ func BenchmarkObserved(b *testing.B) {
 					b.ReportMetric(0, "ns/op")
 					b.ReportMetric(w.perSecond(), "ops/s")
 					b.ReportMetric(w.used.total().Seconds()/w.elapsed.Seconds()/float64(runtime.NumCPU()), "machine-share")
-					chart.add(w.label, point{float64(shards), w.perSecond()})
+					if shards > 1 { // a single node's rate is too unsteady for a baseline, and a low one flatters every line
+						chart.add(w.label, point{float64(shards), w.perSecond()})
+					}
 				})
 			}
 		})
