@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
@@ -43,6 +44,7 @@ func (w *world) afterRoundTrip(n int, then func()) {
 }
 
 // recoverUntil has the transactions decided that stay prepared, sooner than the shards do, until ctx ends.
+// The caller runs in fake time: on a real clock, a transaction of a slow router would be aborted too.
 func (w *world) recoverUntil(ctx context.Context) {
 	seen, shards := map[string]bool{}, map[cluster.ShardID]*client{1: w.connectShard(1), 2: w.connectShard(2)}
 	for retry.Sleep(ctx, 100*time.Millisecond) == nil {
@@ -63,13 +65,11 @@ func (w *world) recoverUntil(ctx context.Context) {
 // once, with its write time, before the training is taken up again and afterwards.
 func TestMoveSurvivesKills(t *testing.T) {
 	for _, victim := range []cluster.ShardID{1, 2, cluster.None} {
-		var steps sync.WaitGroup // side by side, since a shard that starts again waits a second for its clock
 		for step := range 14 {
-			steps.Go(func() {
-				t.Run(fmt.Sprintf("shard=%d/step=%d", victim, step), func(t *testing.T) { killMove(t, victim, step) })
+			t.Run(fmt.Sprintf("shard=%d/step=%d", victim, step), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) { killMove(t, victim, step) })
 			})
 		}
-		steps.Wait()
 	}
 }
 

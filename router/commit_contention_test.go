@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -58,36 +59,38 @@ func TestContention(t *testing.T) {
 // TestPrepareTravels breaks autocommit writes over several shards in their only round trip to
 // the shards: what has prepared elsewhere is taken back, and nobody waits for its locks.
 func TestPrepareTravels(t *testing.T) {
-	w := newWorld(t, 3)
-	r := w.newRouter(1)
-	c := w.connect(r)
-	c.must("CREATE TABLE t (id int PRIMARY KEY, n int CHECK (n < 100))")
-	c.must("INSERT INTO t SELECT g, g FROM generate_series(1, 30) g")
-	for _, sql := range []string{
-		"UPDATE t SET n = n + 70",                                    // too much for one row
-		"UPDATE t SET n = 10 / (n - 5)",                              // fails on one shard
-		"INSERT INTO t VALUES (101, 1), (102, 1), (7, 1), (103, 1)",  // a duplicate
-		"DELETE FROM t WHERE id > 0 RETURNING 1 / (id - 9)",          // fails in its answer
-		"UPDATE t SET n = n WHERE id < 20 AND 5 / (id - 13) IS NULL", // fails while it looks
-	} {
-		if out := c.run(sql); !strings.Contains(out, "ERROR") {
-			t.Errorf("%s: %s", sql, out)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 3)
+		r := w.newRouter(1)
+		c := w.connect(r)
+		c.must("CREATE TABLE t (id int PRIMARY KEY, n int CHECK (n < 100))")
+		c.must("INSERT INTO t SELECT g, g FROM generate_series(1, 30) g")
+		for _, sql := range []string{
+			"UPDATE t SET n = n + 70",                                    // too much for one row
+			"UPDATE t SET n = 10 / (n - 5)",                              // fails on one shard
+			"INSERT INTO t VALUES (101, 1), (102, 1), (7, 1), (103, 1)",  // a duplicate
+			"DELETE FROM t WHERE id > 0 RETURNING 1 / (id - 9)",          // fails in its answer
+			"UPDATE t SET n = n WHERE id < 20 AND 5 / (id - 13) IS NULL", // fails while it looks
+		} {
+			if out := c.run(sql); !strings.Contains(out, "ERROR") {
+				t.Errorf("%s: %s", sql, out)
+			}
+			if got := c.must("SELECT count(*), sum(n) FROM t"); got != "30 | 465\n" {
+				t.Errorf("after %s: %s", sql, got)
+			}
 		}
-		if got := c.must("SELECT count(*), sum(n) FROM t"); got != "30 | 465\n" {
-			t.Errorf("after %s: %s", sql, got)
+		if got := c.must("UPDATE t SET n = 1; SELECT sum(n) FROM t"); !strings.Contains(got, "30") {
+			t.Errorf("a later write: %s", got)
 		}
-	}
-	if got := c.must("UPDATE t SET n = 1; SELECT sum(n) FROM t"); !strings.Contains(got, "30") {
-		t.Errorf("a later write: %s", got)
-	}
-	w.node(2).stop()
-	w.node(2).start()
-	before := r.Stats().RoundTrips
-	c.must("UPDATE t SET n = 2")
-	if got := c.must("SELECT sum(n) FROM t"); got != "60\n" {
-		t.Errorf("after a restart: %s", got)
-	}
-	t.Logf("round_trips=%d after a restart", r.Stats().RoundTrips-before)
+		w.node(2).stop()
+		w.node(2).start()
+		before := r.Stats().RoundTrips
+		c.must("UPDATE t SET n = 2")
+		if got := c.must("SELECT sum(n) FROM t"); got != "60\n" {
+			t.Errorf("after a restart: %s", got)
+		}
+		t.Logf("round_trips=%d after a restart", r.Stats().RoundTrips-before)
+	})
 }
 
 // TestPoolsFull has transactions hold all connections to one shard each and want one to the

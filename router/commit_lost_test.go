@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -86,28 +87,30 @@ func TestCancelledWrite(t *testing.T) {
 // TestForgottenTooEarly loses the answer of the owner's commit and then the owner itself,
 // for longer than the router asks: the decision must be there when the owner is.
 func TestForgottenTooEarly(t *testing.T) {
-	w := newWorld(t, 2)
-	w.limits.Decide = time.Second
-	r := w.newRouter(1)
-	c := w.connect(r)
-	c.must("CREATE TABLE t (id int PRIMARY KEY, n int); SET helios.staged_commit = off")
-	w.fault.mu.Lock()
-	w.fault.text, w.fault.deliver = "helios.commit", true
-	w.fault.then = func() { w.node(1).refuse.Store(true) }
-	w.fault.mu.Unlock()
-	out := c.run("INSERT INTO t SELECT g, 1 FROM generate_series(1, 100) g")
-	if !strings.Contains(out, "ERROR 40003") {
-		t.Errorf("got %s", out)
-	}
-	w.node(1).refuse.Store(false)
-	time.Sleep(2 * time.Second) // the router has told owners what may be forgotten
-	for range 50 {
-		if got := w.connect(r).must("SELECT count(*) FROM t"); got == "100\n" {
-			return
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 2)
+		w.limits.Decide = time.Second
+		r := w.newRouter(1)
+		c := w.connect(r)
+		c.must("CREATE TABLE t (id int PRIMARY KEY, n int); SET helios.staged_commit = off")
+		w.fault.mu.Lock()
+		w.fault.text, w.fault.deliver = "helios.commit", true
+		w.fault.then = func() { w.node(1).refuse.Store(true) }
+		w.fault.mu.Unlock()
+		out := c.run("INSERT INTO t SELECT g, 1 FROM generate_series(1, 100) g")
+		if !strings.Contains(out, "ERROR 40003") {
+			t.Errorf("got %s", out)
 		}
-		time.Sleep(200 * time.Millisecond)
-	}
-	t.Errorf("count(*) = %s", w.connect(r).must("SELECT count(*) FROM t"))
+		w.node(1).refuse.Store(false)
+		time.Sleep(2 * time.Second) // the router has told owners what may be forgotten
+		for range 50 {
+			if got := w.connect(r).must("SELECT count(*) FROM t"); got == "100\n" {
+				return
+			}
+			time.Sleep(200 * time.Millisecond)
+		}
+		t.Errorf("count(*) = %s", w.connect(r).must("SELECT count(*) FROM t"))
+	})
 }
 
 // TestLostWhileInParts loses the owner's answer while it still logs a large transaction in parts:

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -51,42 +52,40 @@ func TestPrepareTransaction(t *testing.T) {
 // TestPreparedOutlives holds that nobody but a client ends what a client has prepared, and
 // that it survives restarts of all shards.
 func TestPreparedOutlives(t *testing.T) {
-	t.Parallel()
-	if testing.Short() {
-		t.Skip("waits until shards look for abandoned transactions")
-	}
-	w := newWorld(t, 3)
-	a := w.connect(w.newRouter(1))
-	a.must("CREATE TABLE t (id int PRIMARY KEY, n int)")
-	a.must("INSERT INTO t SELECT g, 0 FROM generate_series(1, 30) g")
-	a.run("BEGIN; UPDATE t SET n = n + 1; PREPARE TRANSACTION 'x'")
-	a.run("BEGIN; UPDATE t SET n = n + 5 WHERE id > 30; PREPARE TRANSACTION 'empty'")
-	time.Sleep(7 * time.Second)
-	for _, n := range w.nodes {
-		n.stop()
-		n.start()
-	}
-	b := w.connect(w.newRouter(2))
-	if got := b.must("SELECT count(*) FROM pg_prepared_xacts"); got != "2\n" {
-		t.Errorf("%s are prepared", got)
-	}
-	if got := b.run("SET lock_timeout = 100; UPDATE t SET n = 7 WHERE id = 3"); !strings.Contains(got, "ERROR 55P03") {
-		t.Errorf("a row of the prepared transaction: %s", got)
-	}
-	b.run("COMMIT PREPARED 'x'")
-	b.run("ROLLBACK PREPARED 'empty'")
-	if got := b.must("SELECT sum(n) FROM t"); got != "30\n" {
-		t.Errorf("sum %s", got)
-	}
-	if got := b.run("COMMIT PREPARED 'x'"); !strings.Contains(got, "ERROR 42704") {
-		t.Errorf("a second time: %s", got)
-	}
-	if got := b.must("UPDATE t SET n = 7; SELECT sum(n) FROM t"); !strings.Contains(got, "210") {
-		t.Errorf("afterwards: %s", got)
-	}
-	if got := b.must("SELECT count(*) FROM pg_prepared_xacts"); got != "0\n" {
-		t.Errorf("%s are prepared", got)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 3)
+		a := w.connect(w.newRouter(1))
+		a.must("CREATE TABLE t (id int PRIMARY KEY, n int)")
+		a.must("INSERT INTO t SELECT g, 0 FROM generate_series(1, 30) g")
+		a.run("BEGIN; UPDATE t SET n = n + 1; PREPARE TRANSACTION 'x'")
+		a.run("BEGIN; UPDATE t SET n = n + 5 WHERE id > 30; PREPARE TRANSACTION 'empty'")
+		time.Sleep(7 * time.Second)
+		for _, n := range w.nodes {
+			n.stop()
+			n.start()
+		}
+		b := w.connect(w.newRouter(2))
+		if got := b.must("SELECT count(*) FROM pg_prepared_xacts"); got != "2\n" {
+			t.Errorf("%s are prepared", got)
+		}
+		if got := b.run("SET lock_timeout = 100; UPDATE t SET n = 7 WHERE id = 3"); !strings.Contains(got, "ERROR 55P03") {
+			t.Errorf("a row of the prepared transaction: %s", got)
+		}
+		b.run("COMMIT PREPARED 'x'")
+		b.run("ROLLBACK PREPARED 'empty'")
+		if got := b.must("SELECT sum(n) FROM t"); got != "30\n" {
+			t.Errorf("sum %s", got)
+		}
+		if got := b.run("COMMIT PREPARED 'x'"); !strings.Contains(got, "ERROR 42704") {
+			t.Errorf("a second time: %s", got)
+		}
+		if got := b.must("UPDATE t SET n = 7; SELECT sum(n) FROM t"); !strings.Contains(got, "210") {
+			t.Errorf("afterwards: %s", got)
+		}
+		if got := b.must("SELECT count(*) FROM pg_prepared_xacts"); got != "0\n" {
+			t.Errorf("%s are prepared", got)
+		}
+	})
 }
 
 // TestFinishPreparedWaitsForPrimary requires that COMMIT PREPARED and ROLLBACK PREPARED wait, as

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
@@ -125,27 +126,28 @@ func TestStagedRefusal(t *testing.T) {
 // TestStagedWithoutRouter acknowledges a commit whose outcome reaches no member. Readers derive it from
 // the votes, also after both members have restarted, and recovery frees the rows.
 func TestStagedWithoutRouter(t *testing.T) {
-	t.Parallel()
-	w, c, other, first, second := apart(t)
-	w.fault.mu.Lock()
-	w.fault.text, w.fault.every = "COMMIT PREPARED 'hs:", true
-	w.fault.mu.Unlock()
-	c.must(transfer(first, second) + "; COMMIT")
-	for _, id := range []cluster.ShardID{1, 2} {
-		w.node(id).stop()
-		w.node(id).start()
-		for _, query := range []string{
-			"SELECT -n FROM t WHERE id = " + first, "SELECT n FROM t WHERE id = " + second, "SELECT count(*) / 2 FROM t WHERE n <> 0",
-		} {
-			if got := other.must(query); got != "1\n" {
-				t.Errorf("%s: %s", query, got)
+	synctest.Test(t, func(t *testing.T) {
+		w, c, other, first, second := apart(t)
+		w.fault.mu.Lock()
+		w.fault.text, w.fault.every = "COMMIT PREPARED 'hs:", true
+		w.fault.mu.Unlock()
+		c.must(transfer(first, second) + "; COMMIT")
+		for _, id := range []cluster.ShardID{1, 2} {
+			w.node(id).stop()
+			w.node(id).start()
+			for _, query := range []string{
+				"SELECT -n FROM t WHERE id = " + first, "SELECT n FROM t WHERE id = " + second, "SELECT count(*) / 2 FROM t WHERE n <> 0",
+			} {
+				if got := other.must(query); got != "1\n" {
+					t.Errorf("%s: %s", query, got)
+				}
 			}
 		}
-	}
-	other.must("SET lock_timeout = '1min'; UPDATE t SET n = 2 * n")
-	if got := other.must("SELECT min(n), max(n) FROM t"); got != "-2 | 2\n" {
-		t.Errorf("after recovery: %s", got)
-	}
+		other.must("SET lock_timeout = '1min'; UPDATE t SET n = 2 * n")
+		if got := other.must("SELECT min(n), max(n) FROM t"); got != "-2 | 2\n" {
+			t.Errorf("after recovery: %s", got)
+		}
+	})
 }
 
 // stagedRestart: a member that chooses a snapshot has prepared below it, and the acknowledged commit is

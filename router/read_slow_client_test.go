@@ -3,6 +3,7 @@ package router_test
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/heliosdb/helios/types"
@@ -23,17 +24,18 @@ func (c *slowClient) DataRow(row types.Row) error {
 // TestSlowReader commits a write over several shards whose client reads its rows for longer than a
 // prepared transaction waits for a router that says nothing.
 func TestSlowReader(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t, 2)
-	c := w.connect(w.newRouter(1))
-	c.must("CREATE TABLE t (id int PRIMARY KEY, n int)")
-	c.must("INSERT INTO t SELECT g, 0 FROM generate_series(1, 30) g")
-	if err := c.s.SimpleQuery(t.Context(), "UPDATE t SET n = 1 RETURNING id", &slowClient{c, 8 * time.Second}); err != nil {
-		t.Error(err)
-	}
-	if got, want := c.must("SELECT sum(n) FROM t"), "30\n"; got != want {
-		t.Errorf("of 30 rows %sare changed", got)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 2)
+		c := w.connect(w.newRouter(1))
+		c.must("CREATE TABLE t (id int PRIMARY KEY, n int)")
+		c.must("INSERT INTO t SELECT g, 0 FROM generate_series(1, 30) g")
+		if err := c.s.SimpleQuery(t.Context(), "UPDATE t SET n = 1 RETURNING id", &slowClient{c, 8 * time.Second}); err != nil {
+			t.Error(err)
+		}
+		if got, want := c.must("SELECT sum(n) FROM t"), "30\n"; got != want {
+			t.Errorf("of 30 rows %sare changed", got)
+		}
+	})
 }
 
 // TestBackAfterRefusal ends statements about when they go out, some before their shard is told

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/heliosdb/helios/pgwire"
@@ -135,31 +136,32 @@ const serialPair = "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t SE
 // TestSerializablePrepared checks that a prepared transaction guards its reads and writes, also on a
 // primary that has restarted.
 func TestSerializablePrepared(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t, 3)
-	connect := w.connector(1)
-	a, b := connect(), connect()
-	a.must(serialPair + "; CREATE TABLE u (LIKE t INCLUDING ALL); CREATE TABLE other (LIKE t INCLUDING ALL)")
-	a.must("BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT sum(n) FROM t; INSERT INTO u VALUES (1, 1); PREPARE TRANSACTION 'p'")
-	b.must("SET default_transaction_isolation = serializable")
-	for range 2 {
-		b.expectCode("BEGIN; UPDATE t SET n = 1 WHERE id < 20; COMMIT", "40001")
-		b.expectCode("BEGIN; SELECT count(*) FROM u; INSERT INTO other VALUES (0); COMMIT", "40001")
-		b.expectCode("BEGIN; SELECT count(*) FROM t; DELETE FROM other; COMMIT", "")
-		b.expectCode("BEGIN; SELECT count(*) FROM u; COMMIT", "")
-		for _, n := range w.nodes {
-			n.stop()
-			n.start()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 3)
+		connect := w.connector(1)
+		a, b := connect(), connect()
+		a.must(serialPair + "; CREATE TABLE u (LIKE t INCLUDING ALL); CREATE TABLE other (LIKE t INCLUDING ALL)")
+		a.must("BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT sum(n) FROM t; INSERT INTO u VALUES (1, 1); PREPARE TRANSACTION 'p'")
+		b.must("SET default_transaction_isolation = serializable")
+		for range 2 {
+			b.expectCode("BEGIN; UPDATE t SET n = 1 WHERE id < 20; COMMIT", "40001")
+			b.expectCode("BEGIN; SELECT count(*) FROM u; INSERT INTO other VALUES (0); COMMIT", "40001")
+			b.expectCode("BEGIN; SELECT count(*) FROM t; DELETE FROM other; COMMIT", "")
+			b.expectCode("BEGIN; SELECT count(*) FROM u; COMMIT", "")
+			for _, n := range w.nodes {
+				n.stop()
+				n.start()
+			}
+			b.must("SELECT count(*) FROM t")
 		}
-		b.must("SELECT count(*) FROM t")
-	}
-	a.must("COMMIT PREPARED 'p'")
-	b.must("BEGIN; SELECT count(*) FROM u; UPDATE t SET n = 1 WHERE id < 20; COMMIT")
+		a.must("COMMIT PREPARED 'p'")
+		b.must("BEGIN; SELECT count(*) FROM u; UPDATE t SET n = 1 WHERE id < 20; COMMIT")
 
-	a.must("BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT sum(n) FROM t")
-	w.node(2).stop()
-	w.node(2).start()
-	a.expectCode("INSERT INTO u VALUES (2, 2); COMMIT", "40001")
+		a.must("BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT sum(n) FROM t")
+		w.node(2).stop()
+		w.node(2).start()
+		a.expectCode("INSERT INTO u VALUES (2, 2); COMMIT", "40001")
+	})
 }
 
 // TestSerializableReaders checks that readers never fail, and when the modes take effect.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/heliosdb/helios/types"
 )
@@ -58,37 +59,38 @@ func TestLoadsWriteOnce(t *testing.T) {
 // TestStagedPartsWithoutRouter: participants that do not hear of a commit show its rows all the same, also
 // after a restart, and keep its locks.
 func TestStagedPartsWithoutRouter(t *testing.T) {
-	t.Parallel()
-	const rows = 15_000
-	w := newWorld(t, 3)
-	c := w.connect(w.newRouter(1))
-	c.must("CREATE TABLE t (id int PRIMARY KEY, n int); CREATE INDEX ON t (n); CREATE TABLE other (id int PRIMARY KEY)")
-	c.must(fmt.Sprintf("INSERT INTO t SELECT generate_series(1, %d), 0", rows))
-	restart := func() {
-		for _, n := range w.nodes {
-			n.stop()
-			n.start()
+	synctest.Test(t, func(t *testing.T) {
+		const rows = 15_000
+		w := newWorld(t, 3)
+		c := w.connect(w.newRouter(1))
+		c.must("CREATE TABLE t (id int PRIMARY KEY, n int); CREATE INDEX ON t (n); CREATE TABLE other (id int PRIMARY KEY)")
+		c.must(fmt.Sprintf("INSERT INTO t SELECT generate_series(1, %d), 0", rows))
+		restart := func() {
+			for _, n := range w.nodes {
+				n.stop()
+				n.start()
+			}
+			c = w.connect(w.newRouter(2))
 		}
-		c = w.connect(w.newRouter(2))
-	}
-	c.must("BEGIN; UPDATE t SET n = 1; PREPARE TRANSACTION 'undone'")
-	restart()
-	c.gives("SELECT count(*), sum(n) FROM t", fmt.Sprint(rows, "|0\n"))
-	c.expectCode("SELECT FROM t WHERE id = 7 FOR UPDATE NOWAIT", "55P03")
-	c.must("ROLLBACK PREPARED 'undone'")
+		c.must("BEGIN; UPDATE t SET n = 1; PREPARE TRANSACTION 'undone'")
+		restart()
+		c.gives("SELECT count(*), sum(n) FROM t", fmt.Sprint(rows, "|0\n"))
+		c.expectCode("SELECT FROM t WHERE id = 7 FOR UPDATE NOWAIT", "55P03")
+		c.must("ROLLBACK PREPARED 'undone'")
 
-	w.fault.mu.Lock()
-	w.fault.text, w.fault.every = "COMMIT PREPARED", true
-	w.fault.mu.Unlock()
-	before := keysWritten(w)
-	c.must("UPDATE t SET n = 2")
-	c.gives("SELECT count(*) FROM other", "0\n")
-	if keys := keysWritten(w) - before; keys > 2*rows { // of the row and two entries, on one shard of three
-		t.Errorf("%d keys are written after a read of another table", keys)
-	}
-	c.gives("SELECT count(*) FROM t WHERE n = 2", fmt.Sprintln(rows))
-	c.gives("SELECT sum(n) FROM t WHERE id BETWEEN 1 AND 10", "20\n")
-	c.gives("SELECT sum(n + id - id) FROM t", fmt.Sprintln(2*rows))
+		w.fault.mu.Lock()
+		w.fault.text, w.fault.every = "COMMIT PREPARED", true
+		w.fault.mu.Unlock()
+		before := keysWritten(w)
+		c.must("UPDATE t SET n = 2")
+		c.gives("SELECT count(*) FROM other", "0\n")
+		if keys := keysWritten(w) - before; keys > 2*rows { // of the row and two entries, on one shard of three
+			t.Errorf("%d keys are written after a read of another table", keys)
+		}
+		c.gives("SELECT count(*) FROM t WHERE n = 2", fmt.Sprintln(rows))
+		c.gives("SELECT sum(n) FROM t WHERE id BETWEEN 1 AND 10", "20\n")
+		c.gives("SELECT sum(n + id - id) FROM t", fmt.Sprintln(2*rows))
+	})
 }
 
 // TestStagedPartsShareOneLookup: a scan over many undecided parts asks once on each shard.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 )
 
 // TestFailedCopy ends a COPY by a bad line after rows have been handed over, fewer than go
@@ -34,16 +35,17 @@ func TestFailedCopy(t *testing.T) {
 
 // TestCopiesWithoutPrimary: the rows of a COPY count among what waits for a primary.
 func TestCopiesWithoutPrimary(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t, 1)
-	c := w.connect(w.newRouter(1))
-	c.must("CREATE TABLE t (id int, pad text)")
-	w.node(1).refuse.Store(true)
-	c.copy = "1\tx\n"
-	if out := c.run("COPY t FROM STDIN"); !strings.Contains(out, "ERROR 57P03") {
-		t.Errorf("a COPY that waits in vain gives %s", out)
-	}
-	w.crowd("COPY t FROM STDIN", strings.Repeat("1\t"+strings.Repeat("x", 1<<20)+"\n", 5))
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		c := w.connect(w.newRouter(1))
+		c.must("CREATE TABLE t (id int, pad text)")
+		w.node(1).refuse.Store(true)
+		c.copy = "1\tx\n"
+		if out := c.run("COPY t FROM STDIN"); !strings.Contains(out, "ERROR 57P03") {
+			t.Errorf("a COPY that waits in vain gives %s", out)
+		}
+		w.crowd("COPY t FROM STDIN", strings.Repeat("1\t"+strings.Repeat("x", 1<<20)+"\n", 5))
+	})
 }
 
 // TestCopyMeetsNewTrigger copies through a router that has not heard of the table's trigger. The COPY
