@@ -9,7 +9,7 @@ LDFLAGS := -X main.version=$(VERSION)
 PGO     ?= cmd/helios/cpu.pgo
 BUILD   := $(if $(filter off,$(PGO)),,-pgo $(PGO))
 
-.PHONY: demo build build-plain static dist test-install test-compose test-tutorial test-regions test-containers test-chart test-helm test-alerts test-console test test-long test-pauses rest summary units packages plain plain-node quick-packages quick-cluster slow-packages clockless simulation processes foreground background race compile-race compile-bugs figures seeds bugs quick lint format bench ratio performance profile e2e e2e-race clients acceptance thresholds coverage
+.PHONY: demo build build-plain static dist test-install test-compose test-tutorial test-regions test-containers test-chart test-helm test-alerts test-console test test-long test-pauses rest summary units packages plain plain-node quick-packages quick-cluster slow-packages clockless simulation processes foreground background race race-whole race-sampled race-clockless compile-race compile-bugs figures seeds bugs bugs-clocked bugs-clockless quick lint format bench ratio performance profile e2e e2e-race clients acceptance thresholds coverage
 MAKEFLAGS += --keep-going
 
 demo: build-plain
@@ -83,22 +83,25 @@ packages: lint race plain
 
 plain: quick-packages quick-cluster slow-packages clockless
 
-# The corpus and the end-to-end tests leave a processor idle, so the linters, CLOCKLESS and the builds that
+# The corpus and the end-to-end tests leave a processor idle, so the linters, CLOCKLESS and the targets that
 # AHEAD names run beside them. Only these can have the lowest priority, since no real clock binds them.
-processes: build-plain
+processes:
 	+@$(SUBMAKE) --jobs 2 foreground background
 
 # The corpus reads the catalogs of the whole PostgreSQL server, so no other user of that server may run beside it.
 foreground:
 	@MAKEFLAGS= $(SUBMAKE) GO='$(GO)' thresholds e2e
 
+# CLOCKLESS comes last: it can use every processor if it outlasts the foreground.
 background:
-	@MAKEFLAGS= nice -n 19 $(SUBMAKE) GO='$(GO)' lint clockless $(AHEAD)
+	@MAKEFLAGS= nice -n 19 $(SUBMAKE) GO='$(GO)' lint $(AHEAD) clockless
 
 # Many tests wait for disks and timers, so more packages run at once than there are processors.
 # "lint" runs vet, and a larger heap spares the linker and the tests most of their garbage collection.
 SUM   = $(TOOL) gotestsum $(if $(HELIOS_RESULTS),--jsonfile "$$(mktemp "$$HELIOS_RESULTS/XXXXXX")" --hide-summary skipped) --format
-UNITS = GOGC=300 $(SUM) pkgname -- -vet off -count 1 -timeout $(TIMEOUT) -p 4 -parallel 3
+# A run links some 150 test programs. Where gold is installed, it saves an eighth of that time.
+LINKER := $(if $(shell command -v ld.gold),-ldflags -extldflags=-fuse-ld=gold)
+UNITS = GOGC=300 $(SUM) pkgname -- $(LINKER) -vet off -count 1 -timeout $(TIMEOUT) -p 4 -parallel 3
 
 # The packages that "quick" leaves out, the slowest first. They take long to compile or to run, need a
 # PostgreSQL server, or build another module. A new package is part of "quick".
@@ -152,10 +155,23 @@ SAMPLED := ./node ./router ./shard ./vecindex ./vectorpart ./internal/test/simte
 RACED    = $(shell grep -ho -e '^func Test\w*' -e '^func Example\w*' $(SAMPLED:%=%/*_test.go) | cut -c 6- | LC_ALL=C sort -u | \
              awk '(NR + $(HELIOS_SAMPLE)) % $(if $(HELIOS_LONG),1,16) == 0' | paste -sd '|')
 
-race:
+# Runs that sample of the packages $(1).
+define raceSample
+@echo 'With the race detector: sample $(HELIOS_SAMPLE) of $(1)'
+@$(UNITS) -race -run '^($(RACED))$$' $(call skip) $(1)
+endef
+
+# Its parts, like those of "bugs", are separate so that .ci/run can name the clockless one in AHEAD.
+race: race-whole race-sampled race-clockless
+
+race-whole:
 	$(UNITS) -race $(filter-out $(SAMPLED),$(CONCURRENT))
-	@echo 'With the race detector: sample $(HELIOS_SAMPLE) of $(SAMPLED)'
-	@$(UNITS) -race -run '^($(RACED))$$' $(call skip) $(SAMPLED)
+
+race-sampled:
+	$(call raceSample,$(filter-out $(CLOCKLESS),$(SAMPLED)))
+
+race-clockless:
+	$(call raceSample,$(filter $(CLOCKLESS),$(SAMPLED)))
 
 # These two only compile what "race" and "bugs" need, for AHEAD.
 compile-race:
@@ -185,8 +201,13 @@ seeds:
 
 # Seeded bugs, each of which a test must find.
 BUGGY := ./internal/test/simtest ./internal/shard/txntable ./ha ./shard ./router ./node
-bugs:
-	$(UNITS) -tags chaosbug -run TestFinds $(BUGGY)
+bugs: bugs-clocked bugs-clockless
+
+bugs-clocked:
+	$(UNITS) -tags chaosbug -run TestFinds $(filter-out $(CLOCKLESS),$(BUGGY))
+
+bugs-clockless:
+	$(UNITS) -tags chaosbug -run TestFinds $(filter $(CLOCKLESS),$(BUGGY))
 
 # The transaction and replication paths, with random pauses around their locks.
 test-pauses:
