@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/internal/test/alone"
+	"github.com/heliosdb/helios/internal/test/ports"
 )
 
 // startS3 runs versitygw on loopback with a bucket named "backups", and points the environment to it.
@@ -20,11 +21,9 @@ func startS3(w *world) (bucket string, stop func()) {
 	build.Dir, build.Stderr = "../tools/s3", w.Output()
 	binary, err := build.Output()
 	w.must(err)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	w.must(err)
-	address, root := l.Addr().String(), w.TempDir()
+	address, root := ports.Free(w).String(), w.TempDir()
 	bucket = filepath.Join(root, "backups")
-	w.must(errors.Join(l.Close(), os.Mkdir(bucket, 0o700)))
+	w.must(os.Mkdir(bucket, 0o700))
 	server := exec.Command(strings.TrimSpace(string(binary)), "--quiet", "--port", address, "--access", "tester", "--secret", "tester-secret",
 		"posix", "--sidecar", w.TempDir(), root)
 	server.Env, server.Stderr = []string{}, w.Output()

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"sync"
 	"testing"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/internal/test/ports"
 )
 
 // TestStore holds all three stores to the same promises.
@@ -308,10 +308,10 @@ func TestThreeMembers(t *testing.T) {
 	names := []string{"o1", "o2", "o3"}
 	peers, options := map[string]string{}, map[string]Options{}
 	for _, name := range names {
-		peers[name] = freePort(t)
+		peers[name] = ports.Free(t).String()
 	}
 	for _, name := range names {
-		options[name] = Options{Name: name, Cluster: "three", Dir: t.TempDir(), Listen: freePort(t), ListenPeers: peers[name], Members: peers}
+		options[name] = Options{Name: name, Cluster: "three", Dir: t.TempDir(), Listen: ports.Free(t).String(), ListenPeers: peers[name], Members: peers}
 	}
 	members := make([]*Embedded, len(names))
 	var wg sync.WaitGroup
@@ -487,16 +487,6 @@ func keys(items []Item) (out []string) {
 		out = append(out, item.Key+"="+string(item.Value))
 	}
 	return out
-}
-
-func freePort(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
 }
 
 // TestStopWithClients: a member that is stopped does not wait for clients that watch it.

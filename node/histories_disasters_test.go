@@ -29,8 +29,7 @@ func (r *historyRun) startStandby() *member {
 func (r *historyRun) stopNode(id string) {
 	m := r.nodes[id]
 	m.stop()
-	reservePort(r.t, m.sqlAddr)
-	reservePort(r.t, m.nativeAddr)
+	reservePorts(r.t, m.sqlAddr, m.nativeAddr)
 	delete(r.nodes, id)
 }
 

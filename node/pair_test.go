@@ -18,6 +18,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/ha"
+	"github.com/heliosdb/helios/internal/test/ports"
 )
 
 const testPassword = "a password for tests"
@@ -115,9 +116,20 @@ func (p *pair) kill(id string) {
 	p.store.Cut(id, consensus.CutOff)
 	m := p.nodes[id]
 	m.stop()
-	reservePort(p.t, m.sqlAddr)
-	reservePort(p.t, m.nativeAddr)
+	reservePorts(p.t, m.sqlAddr, m.nativeAddr)
 	delete(p.nodes, id)
+}
+
+// reservePorts keeps the addresses of a stopped node. Otherwise the kernel may assign them to a node of a
+// parallel test, which rejects this cluster's secret.
+func reservePorts(t *testing.T, addrs ...string) {
+	t.Helper()
+	if simulated != nil {
+		return
+	}
+	for _, addr := range addrs {
+		ports.Reserve(t, addr)
+	}
 }
 
 // expireLease puts a standby's lease clock forward until the lease of its killed primary has run out.

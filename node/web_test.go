@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/heliosdb/helios/auth"
+	"github.com/heliosdb/helios/internal/test/ports"
 )
 
 // TestMetricsOverTLS reads a node's metrics from elsewhere: the HTTP port takes both plain HTTP
@@ -65,14 +66,7 @@ func TestMetricsOverTLS(t *testing.T) {
 
 // TestAloneOverHTTP asks a standalone server how it is.
 func TestAloneOverHTTP(t *testing.T) {
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr := free.Addr().String()
-	if err := free.Close(); err != nil {
-		t.Fatal(err)
-	}
+	addr := ports.Free(t).String()
 	serveAlone(t, ServerOptions{HTTP: addr})
 	for _, path := range []string{"/health", "/ready", "/ready?role=primary", "/metrics", "/nodes"} {
 		if got := answerOf(t, "http://"+addr+path, nil, nil); got != http.StatusOK {

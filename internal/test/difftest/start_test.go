@@ -6,13 +6,13 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"net"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/heliosdb/helios/internal/test/ports"
 	"github.com/heliosdb/helios/node"
 )
 
@@ -61,12 +61,7 @@ func startDemo(t *testing.T, empty bool) (url string) {
 func startShard(t *testing.T) (url string) {
 	const password = "difference"
 	t.Setenv("HELIOS_PASSWORD", password)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr := l.Addr().String()
-	l.Close()
+	addr := ports.Free(t).String()
 	dir := t.TempDir()
 	runPart(t, "shard", func(ctx context.Context) error {
 		return node.Server(ctx, node.ServerOptions{

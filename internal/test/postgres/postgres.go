@@ -4,7 +4,6 @@ package postgres
 import (
 	"cmp"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"os/user"
@@ -13,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/heliosdb/helios/internal/test/ports"
 )
 
 // reference is the major version whose behaviour Helios follows.
@@ -81,19 +82,17 @@ func Start(t testing.TB, settings ...string) (url string) {
 		}
 	}
 	run("initdb", "-N", "-U", "postgres", "-A", "trust", "-E", "UTF8", "--locale", "C")
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(err)
-	must(l.Close())
-	options := fmt.Sprintf("-h 127.0.0.1 -p %d -k %s", l.Addr().(*net.TCPAddr).Port, dir)
+	addr := ports.Free(t)
+	options := fmt.Sprintf("-h %s -p %d -k %s", addr.Addr(), addr.Port(), dir)
 	for _, s := range append([]string{"fsync=off", "wal_level=logical", "wal_retrieve_retry_interval=200ms"}, settings...) {
 		options += " -c " + s
 	}
-	run("pg_ctl", "start", "-w", "-l", log, "-o", options)
-	t.Cleanup(func() {
+	t.Cleanup(func() { // also if the server does not start
 		if text, _ := os.ReadFile(log); t.Failed() {
 			t.Logf("%s", text[max(0, len(text)-2000):])
 		}
-		run("pg_ctl", "stop", "-m", "immediate")
 	})
-	return "postgres://postgres:unchecked@" + l.Addr().String() + "/postgres"
+	run("pg_ctl", "start", "-w", "-l", log, "-o", options)
+	t.Cleanup(func() { run("pg_ctl", "stop", "-m", "immediate") })
+	return "postgres://postgres:unchecked@" + addr.String() + "/postgres"
 }
