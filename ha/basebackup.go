@@ -198,7 +198,7 @@ func (n *Node) takeBaseBackup(ctx context.Context, node string) {
 	if err == nil {
 		n.gate.advance(base.LSN, 0)
 	}
-	n.post(baseCopied{peer: node, lsn: base.LSN, terms: base.Terms, err: err})
+	n.post(baseBackupDone{peer: node, lsn: base.LSN, terms: base.Terms, err: err})
 }
 
 // fetchBaseBackup receives and installs a base backup. A crash leaves either the old state and log, or the new

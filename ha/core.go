@@ -218,8 +218,8 @@ func (c *Core) dispatch(ev Event) {
 		c.onHandoverAppended(ev)
 	case truncated:
 		c.onTruncated(ev)
-	case baseCopied:
-		c.onBaseCopied(ev)
+	case baseBackupDone:
+		c.onBaseBackupDone(ev)
 	case switchover:
 		c.onSwitchover(ev)
 	case drained:

@@ -105,10 +105,10 @@ func TestCopying(t *testing.T) {
 	expect("at first", false)
 	hello(77, verdictBaseCopy)
 	expect("while it copies", true)
-	c.Step(w.now, baseCopied{peer: "n1", err: errors.New("broken off")})
+	c.Step(w.now, baseBackupDone{peer: "n1", err: errors.New("broken off")})
 	expect("after a copy that failed", true)
 	hello(78, verdictBaseCopy)
-	c.Step(w.now, baseCopied{lsn: lsn(5), terms: c.log.terms})
+	c.Step(w.now, baseBackupDone{lsn: lsn(5), terms: c.log.terms})
 	expect("with the copy", false)
 }
 

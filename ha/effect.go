@@ -8,7 +8,7 @@ import (
 
 // Effect is an action that Core asks its node to carry out. The effects of one step are carried out in order,
 // and persist is on disk before the next one begins. Slow effects (calls to the control store, truncate,
-// baseCopy, dialling) are only started in order, and report their outcome by an event.
+// baseBackup, dialling) are only started in order, and report their outcome by an event.
 type Effect interface{ effect() }
 
 type (
@@ -96,9 +96,9 @@ type (
 		lsn   wal.LSN
 		lossy bool
 	}
-	// baseCopy replaces the log and the state by a base backup of peer. The current state remains until the
+	// baseBackup replaces the log and the state by a base backup of peer. The current state remains until the
 	// backup is complete. lossy is as in truncate, for the records above lsn.
-	baseCopy struct {
+	baseBackup struct {
 		peer  string
 		lsn   wal.LSN
 		lossy bool
@@ -196,7 +196,7 @@ func (replyPromise) effect()    {}
 func (probe) effect()           {}
 func (writeRecords) effect()    {}
 func (truncate) effect()        {}
-func (baseCopy) effect()        {}
+func (baseBackup) effect()      {}
 func (appendTermStart) effect() {}
 func (appendSyncSet) effect()   {}
 func (appendHandover) effect()  {}

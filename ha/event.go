@@ -161,8 +161,8 @@ type (
 		terms []wal.TermStart
 		err   error
 	}
-	// baseCopied answers baseCopy. With err, the old state is unchanged.
-	baseCopied struct {
+	// baseBackupDone answers baseBackup. With err, the old state is unchanged.
+	baseBackupDone struct {
 		peer  string
 		lsn   wal.LSN
 		terms []wal.TermStart
@@ -237,7 +237,7 @@ func (logEnd) event()            {}
 func (termStarted) event()       {}
 func (handoverAppended) event()  {}
 func (truncated) event()         {}
-func (baseCopied) event()        {}
+func (baseBackupDone) event()    {}
 func (switchover) event()        {}
 func (drained) event()           {}
 func (promote) event()           {}

@@ -75,7 +75,7 @@ func (n *Node) performLocal(e Effect) {
 		n.write(e)
 	case truncate:
 		n.threads.Go(func() { n.truncateLog(e) })
-	case baseCopy:
+	case baseBackup:
 		ctx, stop := context.WithCancel(n.ctx)
 		n.backupSource, n.cancelBackup = e.peer, stop
 		n.threads.Go(func() {

@@ -294,7 +294,7 @@ func (c *chaos) lastEffect(effects []Effect) int {
 
 func decides(e Effect) bool {
 	switch e.(type) {
-	case persist, persistFounder, setRole, truncate, baseCopy, appendTermStart, serve:
+	case persist, persistFounder, setRole, truncate, baseBackup, appendTermStart, serve:
 		return true
 	}
 	return false

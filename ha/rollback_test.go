@@ -223,7 +223,7 @@ func TestLossFoundLater(t *testing.T) {
 
 func rewritesLog(e Effect) bool {
 	switch e.(type) {
-	case truncate, baseCopy:
+	case truncate, baseBackup:
 		return true
 	}
 	return false

@@ -128,7 +128,7 @@ func (c *Core) onHelloReplied(ev helloReplied) {
 		c.info("cannot resume the write-ahead log from %v, taking a base backup", c.log.flushed)
 		c.dropRelayed()
 		c.rewriting, c.needsBackup, c.bootCommit = true, true, 0
-		c.emit(baseCopy{c.standby.leader, ev.lsn, c.mayBeAcknowledged(ev.lsn)})
+		c.emit(baseBackup{c.standby.leader, ev.lsn, c.mayBeAcknowledged(ev.lsn)})
 	}
 }
 
@@ -175,7 +175,7 @@ func (c *Core) onTruncated(ev truncated) {
 	if ev.err != nil {
 		c.warn("cannot truncate the write-ahead log to %v, taking a base backup: %v", ev.lsn, ev.err)
 		c.needsBackup = true
-		c.emit(baseCopy{peer: c.standby.leader})
+		c.emit(baseBackup{peer: c.standby.leader})
 		return
 	}
 	c.rewriting = false
@@ -184,7 +184,7 @@ func (c *Core) onTruncated(ev truncated) {
 	c.hello()
 }
 
-func (c *Core) onBaseCopied(ev baseCopied) {
+func (c *Core) onBaseBackupDone(ev baseBackupDone) {
 	c.rewriting = false
 	if ev.err != nil {
 		c.warn("base backup failed: %v", ev.err)

@@ -314,7 +314,7 @@ func (w *world) carryOutLocal(n *testNode, e Effect) {
 	case truncate:
 		w.checkCut(n, index(e.lsn), e.lossy)
 		n.jobs = append(n.jobs, func() { w.finishCut(n, index(e.lsn)) })
-	case baseCopy:
+	case baseBackup:
 		w.checkCut(n, index(e.lsn), e.lossy)
 		n.jobs = append(n.jobs, func() { w.finishCopy(n, e.peer) })
 	case appendTermStart:
@@ -371,17 +371,17 @@ func (w *world) finishCut(n *testNode, to int) {
 func (w *world) finishCopy(n *testNode, from string) {
 	p := w.nodes[from]
 	if !p.live() || w.cut[[2]string{from, n.id}] || p.core.role != Primary && (!p.core.relays() || p.applied < n.applied) {
-		w.step(n.id, baseCopied{peer: from, err: errors.New("primary not reached")})
+		w.step(n.id, baseBackupDone{peer: from, err: errors.New("primary not reached")})
 		return
 	}
 	if w.apply(p); !p.up {
-		w.step(n.id, baseCopied{peer: from, err: errors.New("primary died")})
+		w.step(n.id, baseBackupDone{peer: from, err: errors.New("primary died")})
 		return
 	}
 	n.log = slices.Clone(p.log[:p.applied])
 	n.first, n.durable, n.applied, n.checkpoint = p.applied, p.applied, p.applied, p.applied
 	n.noted = min(n.noted, lsn(p.applied))
-	w.step(n.id, baseCopied{peer: from, lsn: lsn(p.applied), terms: n.terms()})
+	w.step(n.id, baseBackupDone{peer: from, lsn: lsn(p.applied), terms: n.terms()})
 }
 
 // flush syncs a node's log.

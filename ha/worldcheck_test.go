@@ -186,7 +186,7 @@ func (w *world) traceEffect(n *testNode, e Effect) {
 		w.trace(n.id, fmt.Sprintf("answers %s's hello: %v at %d", e.peer, e.verdict, index(e.lsn)))
 	case truncate:
 		w.trace(n.id, fmt.Sprintf("cuts its log to %d%s", index(e.lsn), keeps(e.lossy)))
-	case baseCopy:
+	case baseBackup:
 		w.trace(n.id, "copies "+e.peer+keeps(e.lossy))
 	case replyPromise:
 		word := "promises"

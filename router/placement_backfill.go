@@ -303,11 +303,11 @@ func (p *Placements) countBoth(ctx context.Context, table types.OID, where strin
 	if err != nil {
 		return counts, err
 	}
-	at, told, err := p.r.snapshot(ctx)
+	at, reported, err := p.r.snapshot(ctx)
 	if err != nil {
 		return counts, err
 	}
-	if slices.ContainsFunc(serving(m), func(id cluster.ShardID) bool { _, ok := told[id]; return !ok }) {
+	if slices.ContainsFunc(serving(m), func(id cluster.ShardID) bool { _, ok := reported[id]; return !ok }) {
 		return counts, types.Errorf("40001", "a shard is missing from the snapshot")
 	}
 	for i, oid := range []types.OID{table, other} {

@@ -94,12 +94,12 @@ func (p *Placements) pinned(ctx context.Context, database types.OID) (*statement
 	if err != nil {
 		return nil, err
 	}
-	at, told, err := p.r.snapshot(ctx)
+	at, reported, err := p.r.snapshot(ctx)
 	if err != nil {
 		return nil, err
 	}
 	for _, id := range serving(m) {
-		if _, ok := told[id]; !ok {
+		if _, ok := reported[id]; !ok {
 			return nil, types.Errorf("57P03", "shard %d does not answer", id)
 		}
 	}

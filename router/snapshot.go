@@ -34,8 +34,8 @@ type covered map[cluster.ShardID][]cluster.ShardID
 // may lack there. The mode is the argument complete if the snapshot covers the shard, and otherwise
 // shardproto.Fresh, in which a newer version restarts the statement.
 func (c covered) modeFor(id cluster.ShardID, complete shardproto.SnapshotMode) (shardproto.SnapshotMode, []cluster.ShardID) {
-	silent, told := c[id]
-	if c == nil || told || seeded("T7 a snapshot without a shard refuses what is newer there") {
+	silent, reported := c[id]
+	if c == nil || reported || seeded("T7 a snapshot without a shard refuses what is newer there") {
 		return complete, silent
 	}
 	return shardproto.Fresh, nil
@@ -137,8 +137,8 @@ func coveredBy(views map[cluster.ShardID]shardproto.View) covered {
 	out := covered{}
 	for id, v := range views {
 		out[id] = slices.DeleteFunc(v.Coordinators, func(owner cluster.ShardID) bool {
-			_, told := views[owner]
-			return told || seeded("T7 a snapshot without an owner lacks its participants")
+			_, reported := views[owner]
+			return reported || seeded("T7 a snapshot without an owner lacks its participants")
 		})
 	}
 	return out

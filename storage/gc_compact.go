@@ -90,24 +90,24 @@ func (l *garbageLedger) notePurge(lo, hi []byte) {
 	l.noteRange(lo, hi)
 }
 
-// takeSettled removes and returns, in key order, the regions whose garbage has not grown since the previous call,
+// takeStable removes and returns, in key order, the regions whose garbage has not grown since the previous call,
 // except those already found too small to compact. A region whose garbage keeps growing is being written, so Pebble
 // compacts it anyway.
-func (l *garbageLedger) takeSettled() (settled []*garbage) {
+func (l *garbageLedger) takeStable() (stable []*garbage) {
 	l.Lock()
 	defer l.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(l.regions)) {
 		g := l.regions[name]
 		if !g.fresh && !g.kept {
-			settled = append(settled, g)
+			stable = append(stable, g)
 			delete(l.regions, name)
 		}
 		g.fresh = false
 	}
-	return settled
+	return stable
 }
 
-// putBack reinserts a region that takeSettled has removed, and merges it with any garbage counted there since.
+// putBack reinserts a region that takeStable has removed, and merges it with any garbage counted there since.
 func (l *garbageLedger) putBack(g *garbage) {
 	l.Lock()
 	defer l.Unlock()
@@ -128,7 +128,7 @@ func (s *Store) CompactGarbage(ctx context.Context) (err error) {
 	defer s.release()
 	limited, cancel := context.WithTimeout(ctx, compactTime)
 	defer cancel()
-	for _, g := range s.garbage.takeSettled() {
+	for _, g := range s.garbage.takeStable() {
 		done := false
 		if err == nil {
 			done, err = s.compactIfWorthwhile(limited, g)

@@ -142,10 +142,10 @@ type list struct {
 	readFrom uint64 // if this version only reloads an evicted one, that version's batch
 }
 
-// New returns an empty index, whose codes and vectors count against room until Close. entries opens a reader
+// New returns an empty index, whose codes and vectors count against budget until Close. entries opens a reader
 // for evicted codes; if it is nil, they are not evicted.
-func New(s Shape, room *Room, entries func() (Entries, error)) *Index {
-	x := &Index{c: newCoder(s), entries: entries, cache: &cacheShare{budget: room, heap: newVectorHeap(s.Dims)}, unsplittable: map[uint32]int{}}
+func New(s Shape, budget *Room, entries func() (Entries, error)) *Index {
+	x := &Index{c: newCoder(s), entries: entries, cache: &cacheShare{budget: budget, heap: newVectorHeap(s.Dims)}, unsplittable: map[uint32]int{}}
 	x.cache.fineBytes = int64(cap(slices.Grow([]byte(nil), x.c.fineBytes())))
 	x.mu.rows = map[string]*row{}
 	plain := newList(Plain)
@@ -154,9 +154,9 @@ func New(s Shape, room *Room, entries func() (Entries, error)) *Index {
 	v.lists.insert(int(Void), newList(Void), 0)
 	v.lists.insert(int(Plain), plain, 0)
 	x.view.Store(v)
-	room.mu.Lock()
-	defer room.mu.Unlock()
-	room.mu.indexes = append(room.mu.indexes, x)
+	budget.mu.Lock()
+	defer budget.mu.Unlock()
+	budget.mu.indexes = append(budget.mu.indexes, x)
 	return x
 }
 

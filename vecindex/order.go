@@ -79,9 +79,9 @@ func (v *View) NewOrdered(spill Spill) *Ordered {
 	if rows == 0 {
 		return nil
 	}
-	o := &Ordered{c: v.c, centre: centre, cache: orderCache{room: v.x.cache.budget, spill: spill}}
+	o := &Ordered{c: v.c, centre: centre, cache: orderCache{budget: v.x.cache.budget, spill: spill}}
 	o.mu.chunks = []*chunk{{}}
-	o.cache.room.orders.Add(1)
+	o.cache.budget.orders.Add(1)
 	return o
 }
 
@@ -199,7 +199,7 @@ func (o *Ordered) Tidy(horizon uint64) error {
 		return err
 	}
 	o.cache.deleteRetired()
-	defer o.cache.room.evictFor(0)
+	defer o.cache.budget.evictFor(0)
 	for i, p := range o.packings(horizon) {
 		if err := o.pack(p.chunk, p.horizon); err != nil {
 			return err
@@ -228,7 +228,7 @@ type repacking struct {
 // its horizon is Never: all its ended members are dropped, and older snapshots cannot use the Ordered.
 func (o *Ordered) packings(horizon uint64) (due []repacking) {
 	var others []repacking
-	over := -max(o.cache.room.limit/4/max(o.cache.room.orders.Load(), 1), deletedBytesMin)
+	over := -max(o.cache.budget.limit/4/max(o.cache.budget.orders.Load(), 1), deletedBytesMin)
 	o.mu.RLock()
 	for _, c := range o.mu.chunks {
 		switch p := (repacking{c, horizon, c.unpackedBytes()}); {

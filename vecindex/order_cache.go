@@ -32,7 +32,7 @@ type blob struct {
 // orderCache accounts for what one Ordered keeps in a Room. All of a Room's orders may take half of it, and
 // displace lists and vectors for that.
 type orderCache struct {
-	room    *Room
+	budget  *Room
 	spill   Spill
 	lastID  uint64
 	retired []uint64              // blobs that stay in the Spill until the next Tidy, for running searches
@@ -56,15 +56,15 @@ func (p *orderCache) count(bytes int64) {
 func (p *orderCache) countLocked(bytes int64) {
 	if !p.mu.closed {
 		p.bytes.Add(bytes)
-		p.room.ordered.Add(bytes)
+		p.budget.ordered.Add(bytes)
 	}
 }
 
 // excess returns how many bytes the Ordered must evict or, if negative, how many more it may cache. It must evict
 // only while all orders together exceed half of the Room, and it exceeds its own equal share of that half.
 func (p *orderCache) excess() int64 {
-	share := p.room.limit / 2
-	return min(p.room.ordered.Load()-share, p.bytes.Load()-share/max(p.room.orders.Load(), 1))
+	share := p.budget.limit / 2
+	return min(p.budget.ordered.Load()-share, p.bytes.Load()-share/max(p.budget.orders.Load(), 1))
 }
 
 // touch marks a blob as recently used, and returns its bytes if they are in memory.
@@ -203,7 +203,7 @@ func (o *Ordered) whole(p *packed) (r run, err error) {
 func (o *Ordered) trim() error {
 	p := &o.cache
 	now := p.clock.Add(1)
-	over := p.excess() + min(p.refused.Swap(0)/(refusedPerAdmitted+1), p.room.slack())
+	over := p.excess() + min(p.refused.Swap(0)/(refusedPerAdmitted+1), p.budget.slack())
 	if over <= 0 {
 		return nil
 	}
@@ -242,7 +242,7 @@ func (o *Ordered) Close() {
 	defer p.mu.Unlock()
 	if !p.mu.closed {
 		p.countLocked(-p.bytes.Load())
-		p.room.orders.Add(-1)
+		p.budget.orders.Add(-1)
 		p.mu.closed = true
 	}
 }

@@ -48,7 +48,7 @@ func TestOrderedCounts(t *testing.T) {
 		for _, limit := range []int64{1 << 30, 128 << 10} {
 			v := x.View()
 			o := v.NewOrdered(new(memorySpill))
-			o.cache.room = NewRoom(limit)
+			o.cache.budget = NewRoom(limit)
 			for i, vector := range rows {
 				o.Add(tenantMember(tenantOf(i), i, 1, vector))
 			}
@@ -77,12 +77,12 @@ func TestOrderedCounts(t *testing.T) {
 				}
 				compared += f.Compared
 			}
-			recall, used := float64(hits)/(10*searches), o.cache.room.Used()
+			recall, used := float64(hits)/(10*searches), o.cache.budget.Used()
 			if t.Log(m, limit, recall, compared/searches, used); recall < 0.98 || compared > 25*searches || used > limit/2 {
 				t.Errorf("%v in %d bytes: recall %.3f, %d rows compared, %d bytes used", m, limit, recall, compared/searches, used)
 			}
-			if o.Close(); o.cache.room.Used() != 0 {
-				t.Errorf("a closed order keeps %d bytes", o.cache.room.Used())
+			if o.Close(); o.cache.budget.Used() != 0 {
+				t.Errorf("a closed order keeps %d bytes", o.cache.budget.Used())
 			}
 		}
 	}
@@ -100,7 +100,7 @@ func TestOrderedVersions(t *testing.T) {
 	set, random := vectordata.Images(2*rows, 1), rand.New(rand.NewPCG(1, 2))
 	x := built(t, distance.L2, set.Rows[:rows])
 	o := x.View().NewOrdered(new(memorySpill))
-	o.cache.room = NewRoom(256 << 10)
+	o.cache.budget = NewRoom(256 << 10)
 	clear(x.mu.rows) // so that the search reads every row from the model
 	history := [][]state{nil, make([]state, rows)}
 	for i := range rows {
@@ -156,7 +156,7 @@ func TestOrderedUnderPin(t *testing.T) {
 	set := vectordata.Images(3000, 1)
 	v := built(t, distance.L2, set.Rows).View()
 	o := v.NewOrdered(new(memorySpill))
-	o.cache.room = NewRoom(64 << 10)
+	o.cache.budget = NewRoom(64 << 10)
 	for i, vector := range set.Rows {
 		o.Add(tenantMember(0, i, 1, vector))
 	}
@@ -173,7 +173,7 @@ func TestOrderedUnderPin(t *testing.T) {
 	if err := cmp.Or(o.Tidy(0), search(2)); err != nil {
 		t.Fatal(err)
 	}
-	if err, room := search(1), o.cache.room; !errors.Is(err, ErrMany) || room.Used() > room.limit/2 {
+	if err, room := search(1), o.cache.budget; !errors.Is(err, ErrMany) || room.Used() > room.limit/2 {
 		t.Errorf("the old snapshot gets %v, with %d bytes used", err, room.Used())
 	}
 }
@@ -185,7 +185,7 @@ func TestOrderedDamage(t *testing.T) {
 	for _, fine := range []bool{false, true} {
 		spill := new(memorySpill)
 		o := v.NewOrdered(spill)
-		o.cache.room = NewRoom(0)
+		o.cache.budget = NewRoom(0)
 		for i, vector := range set.Rows {
 			o.Add(tenantMember(0, i, 1, vector))
 		}
@@ -218,7 +218,7 @@ func TestOrderedManyTenants(t *testing.T) {
 	sizes := []int{2000, 300, 20, 1}
 	search := func(tiny int, cacheBytes int64) (stats []Stats) {
 		o := v.NewOrdered(new(memorySpill))
-		o.cache.room = NewRoom(cacheBytes)
+		o.cache.budget = NewRoom(cacheBytes)
 		for i := range tiny {
 			o.Add(tenantMember(2*i, len(rows)+i, 1, rows[i%len(rows)]))
 		}
@@ -233,8 +233,8 @@ func TestOrderedManyTenants(t *testing.T) {
 		for tenant := range sizes {
 			q, _ := data.At(-2 - tenant)
 			f, _, err := blind.SearchOrdered(Query{Vector: q, K: 10, At: 1, Recall: 0.98, Load: loader(rows)}, o.Select([]KeyRange{tenantRange(1 + 4000*tenant)}))
-			if stats = append(stats, f.Stats); err != nil || o.cache.room.Used() > cacheBytes/2 {
-				t.Fatalf("%d bytes used: %v", o.cache.room.Used(), err)
+			if stats = append(stats, f.Stats); err != nil || o.cache.budget.Used() > cacheBytes/2 {
+				t.Fatalf("%d bytes used: %v", o.cache.budget.Used(), err)
 			}
 		}
 		return stats

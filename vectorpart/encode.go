@@ -143,16 +143,16 @@ func Decode(raw []byte) (*centroids.Set, *Coverage, error) {
 	cells, marks := r.uint64(), r.uint64()
 	c := &Coverage{SampleRows: r.uint64(), TableRows: r.uint64()}
 	c.shape = shape{r.share(math.MaxFloat32), r.share(1), r.share(math.MaxFloat32), 0}
-	curves, steps, settled := r.uint32(), r.uint32(), 0
+	curves, steps, assigned := r.uint32(), r.uint32(), 0
 	if v != noLayoutVersion {
-		settled = int(r.uint32())
+		assigned = int(r.uint32())
 	}
 	set, err := centroids.Decode(r.bytes(cells))
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	if marks == 0 {
-		if curves != 0 || steps != 0 || settled != 0 || len(r.raw) != 0 || c.SampleRows != 0 || c.TableRows != 0 || c.shape != (shape{}) {
+		if curves != 0 || steps != 0 || assigned != 0 || len(r.raw) != 0 || c.SampleRows != 0 || c.TableRows != 0 || c.shape != (shape{}) {
 			return nil, nil, fmt.Errorf("%w: coverage without landmarks", ErrInvalid)
 		}
 		return set, nil, nil
@@ -167,13 +167,13 @@ func Decode(raw []byte) (*centroids.Set, *Coverage, error) {
 	for _, cell := range set.Cells {
 		c.cells = append(c.cells, cell.ID)
 	}
-	if settled != 0 && settled != len(c.cells) {
-		return nil, nil, fmt.Errorf("%w: %d of %d cells have a shard", ErrInvalid, settled, len(c.cells))
+	if assigned != 0 && assigned != len(c.cells) {
+		return nil, nil, fmt.Errorf("%w: %d of %d cells have a shard", ErrInvalid, assigned, len(c.cells))
 	}
 	c.mass = r.tables(len(c.landmarks.Cells), len(c.cells))
-	c.layout = r.layout(settled)
+	c.layout = r.layout(assigned)
 	c.curves = r.curves(int(curves))
-	if settled > 0 {
+	if assigned > 0 {
 		c.layoutCurves = r.curves(int(curves))
 	}
 	if c.nearness = r.nearness(v); v > noStrataVersion {

@@ -12,7 +12,8 @@
 //
 // wal.go appends, and append_lazy.go does so without causing a sync. writer.go writes groups and prepares
 // segments, group_delay.go decides how long a group waits for more records, and small_writes.go makes a small
-// group durable with one write. reader.go follows the log, through the in-memory tail.go where it can.
+// group durable with one write, by direct I/O where direct_linux.go applies and not direct_other.go.
+// reader.go follows the log, through the in-memory tail.go where it can.
 // record.go, segment.go and state.go have the formats. recover.go opens a log after a crash, truncate.go
 // cuts, resets and releases it, and errors.go lists the errors.
 package wal
