@@ -38,8 +38,10 @@ func (c *Core) leaseExpired() bool {
 
 // mayCampaign reports whether this node may start an election now.
 func (c *Core) mayCampaign() bool {
+	busy := c.op != nil || c.rewriting
+	unfit := c.stuck || c.stopped || !c.known
 	switch {
-	case c.op != nil || c.rewriting || c.stuck || c.stopped || !c.known || c.now < c.standby.retry || c.failsafeForbids(c.rules.Node):
+	case busy || unfit || c.now < c.standby.retry || c.failsafeForbids(c.rules.Node):
 		return false
 	case c.rev == 0:
 		return c.mayBootstrap() || c.promotion != nil && c.promotion.allowLoss
@@ -47,7 +49,8 @@ func (c *Core) mayCampaign() bool {
 		return false // the cluster map that lists the other nodes, if it has this shard, arrives soon after the lease
 	case c.lease.Released:
 		anyone := c.lease.Target == "" // the holder was shut down: a standby may take over, or the holder after its restart
-		mine := c.lease.Target == c.rules.Node || anyone && (c.holdsLease() || c.rules.Auto && c.lease.member(c.me()) && !c.lacksAsyncWrites())
+		successor := c.rules.Auto && c.lease.member(c.me()) && !c.lacksAsyncWrites()
+		mine := c.lease.Target == c.rules.Node || anyone && (c.holdsLease() || successor)
 		return mine || c.promotionRequested() || c.leaseExpired() && (c.rules.Auto || c.holdsLease())
 	case c.holdsLease():
 		return true // it stepped down or restarted, and no other node has taken over

@@ -45,7 +45,10 @@ func (t *Tx) DDL(ctx context.Context, stmt sql.Statement, env *exec.Env) (string
 		// Limits.Hold.
 		changed, rerr := t.r.refreshCatalog(ctx)
 		old := isStaleCatalog(err)
-		if tries++; rerr != nil || !changed && !old && types.CodeOf(err) != "40001" || tries > mapTries && !(old && time.Now().Before(wait.limit)) {
+		tries++
+		mayHelp := changed || old || types.CodeOf(err) == "40001"
+		mayRetry := tries <= mapTries || old && time.Now().Before(wait.limit)
+		if rerr != nil || !mayHelp || !mayRetry {
 			return tag, clientError(err)
 		}
 	}

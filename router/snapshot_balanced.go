@@ -47,10 +47,17 @@ func (s *statement) mayBalance() bool {
 		t.nestsReads = q.ReadOnly && !q.Volatile && q.Nests
 	}
 	t.mayWrite = t.mayWrite || !q.ReadOnly || q.Volatile && q.Nests
-	return (t.o.ReadOnly || t.o.Alone || t.o.Implicit && !t.Repeats() && (!s.env.InRoutine || t.nestsReads)) &&
-		!t.mayWrite && !t.o.Serializable && !s.attempt.pinSnapshot && len(t.links) == 0 && t.draft == nil && t.scope == cluster.None &&
-		s.env.Follows == exec.FollowsNone && s.r.o.OneShard == nil && s.r.o.reached(protocol.BalancedReads) &&
-		(s.env.Relay == nil || !s.env.Relay.Routines) // a routine's statements would choose their own snapshots
+	implicitRead := t.o.Implicit && !t.Repeats() && (!s.env.InRoutine || t.nestsReads)
+	if t.mayWrite || !(t.o.ReadOnly || t.o.Alone || implicitRead) {
+		return false
+	}
+	needsPrimary := t.o.Serializable || s.attempt.pinSnapshot || s.env.Follows != exec.FollowsNone
+	boundToShards := len(t.links) > 0 || t.draft != nil || t.scope != cluster.None
+	relaysRoutines := s.env.Relay != nil && s.env.Relay.Routines // their statements would choose their own snapshots
+	if needsPrimary || boundToShards || relaysRoutines {
+		return false
+	}
+	return s.r.o.OneShard == nil && s.r.o.reached(protocol.BalancedReads)
 }
 
 // balance sets s.balanced and a snapshot that standbys can serve, if the session asks for balanced reads and

@@ -216,7 +216,7 @@ func (t *Tx) retry(ctx context.Context, s *statement, err error, a *attempts) er
 	if s.env.Nested.Repeatable() && !s.undo(ctx, v == newerVersion && !s.attempt.optimistic()) {
 		return clientError(err)
 	}
-	if v == staleSchema && s.mode == shardproto.Fixed && (s.q.ReadOnly || isStaleCatalog(err) && t.mayLagSnapshot(err)) && t.draft == nil && (t.shown || t.replans >= 2) {
+	if v == staleSchema && t.needsSnapshotCatalog(s, err) {
 		return t.replanAtSnapshot(ctx, err)
 	}
 	again := t.dropSnapshot() || s.mode != shardproto.Fixed // a check of keys reads what is newest
@@ -249,6 +249,17 @@ func (t *Tx) retry(ctx context.Context, s *statement, err error, a *attempts) er
 		}
 	}
 	return sleep(ctx, a.backoff.Next())
+}
+
+// needsSnapshotCatalog reports whether a statement that a shard has refused for its schema must be planned by
+// the catalog as of the transaction's snapshot, instead of the newest. That is so once the snapshot stays,
+// because a statement has succeeded at it or newer catalogs have failed twice.
+func (t *Tx) needsSnapshotCatalog(s *statement, refusal error) bool {
+	if s.mode != shardproto.Fixed || t.draft != nil {
+		return false
+	}
+	mayHelp := s.q.ReadOnly || isStaleCatalog(refusal) && t.mayLagSnapshot(refusal)
+	return mayHelp && (t.shown || t.replans >= 2)
 }
 
 // remap refreshes the cluster map after a shard has refused a statement for a stale one. It returns the

@@ -354,7 +354,9 @@ func (s *statement) Insert(ctx context.Context, env *exec.Env, n *plan.Insert, r
 	if err != nil {
 		return nil, err
 	}
-	if s.q != nil && s.q.PointWrite() != nil && n.Rel.Placement.Shadow == 0 && len(keys) == 0 && len(at[0].shards) == 1 && s.explain == "" && !env.Moved {
+	pointWrite := s.q != nil && s.q.PointWrite() != nil && s.explain == "" && !env.Moved
+	writesOnlyRow := n.Rel.Placement.Shadow == 0 && len(keys) == 0
+	if pointWrite && writesOnlyRow && len(at[0].shards) == 1 {
 		err = s.insertDirect(ctx, n.Rel, at[0].shards[0], rows[0])
 	} else {
 		err = s.insertAll(ctx, env, n, keys, at)

@@ -180,7 +180,9 @@ func (c *cascade) supports(step keyStep, seen map[types.OID]bool) bool {
 // neither partitioned, a partition, local nor placed by zone.
 func (c *cascade) usable(rel *catalog.Relation) bool {
 	now, ok := c.cat.ByOID(rel.OID)
-	return ok && (now == rel || now.Same(rel)) && !rel.Partitioned() && rel.Partition == nil && !rel.Local() && rel.Placement.Strategy != catalog.Geo
+	unchanged := ok && (now == rel || now.Same(rel))
+	partitioned := rel.Partitioned() || rel.Partition != nil
+	return unchanged && !partitioned && !rel.Local() && rel.Placement.Strategy != catalog.Geo
 }
 
 // nullsInPlace reports whether setting some columns to NULL neither moves a row nor affects another key or a

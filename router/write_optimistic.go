@@ -84,8 +84,12 @@ var parentsMax = threshold.Of("router.parentsMax", 32, 2, 8)
 // which must be all that the statement writes. It adds none, and returns false, unless it can check them all.
 func (w *writeBatch) addParents(env *exec.Env, n *plan.Insert, at []placed) bool {
 	s := w.s
+	checksAtOnce := env.Log != nil && !env.Log.Keep && len(n.Watches) > 0
+	if !checksAtOnce || len(at) > parentsMax || w.copies {
+		return false
+	}
 	// A check must see the newest parent, so the statement must have no snapshot.
-	if env.Log == nil || env.Log.Keep || len(n.Watches) == 0 || len(at) > parentsMax || w.copies || !s.attempt.mayBeOptimistic() || s.at != 0 || s.t.o.Isolation != session.ReadCommitted {
+	if !s.attempt.mayBeOptimistic() || s.at != 0 || s.t.o.Isolation != session.ReadCommitted {
 		return false
 	}
 	entries, err := env.NewKeys(n, placedRows(at))
@@ -173,8 +177,11 @@ var fewRows = threshold.Of("router.fewRows", 128, 2, 8)
 // mayCommit reports whether the batch's requests can carry the commit, if they are the statement's last.
 func (c *changeBatch) mayCommit() bool {
 	// A pipeline that commits keeps no locks if it is restarted, so only the first attempt uses one.
-	return c.sure && c.s.autocommit && !c.s.attempt.pinSnapshot && len(c.changes) <= fewRows && c.t.rel.Placement.Shadow == 0 && c.placer.Borders() == nil &&
-		!handsOver(c.t.rel)
+	firstAttempt := c.s.autocommit && !c.s.attempt.pinSnapshot
+	if !c.sure || !firstAttempt || len(c.changes) > fewRows {
+		return false
+	}
+	return c.t.rel.Placement.Shadow == 0 && c.placer.Borders() == nil && !handsOver(c.t.rel)
 }
 
 // onlyColumns reports whether a RETURNING list computes nothing, and so cannot fail.
