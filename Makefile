@@ -72,7 +72,7 @@ test:
 
 # The same with whole matrices, and every test under the race detector. It takes hours.
 test-long:
-	HELIOS_LONG=1 $(MAKE) test
+	HELIOS_LONG=1 RAPID_SEED=$(if $(filter file,$(origin RAPID_SEED)),0,$(RAPID_SEED)) $(MAKE) test
 
 # The linters, and the tests of the plain build that "quick" leaves out.
 rest: slow-packages processes
