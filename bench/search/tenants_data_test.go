@@ -137,12 +137,14 @@ func primaries(b *testing.B, name string) *server {
 	return s
 }
 
-// tenantTable returns a loaded table of tenants. The role bench_reader may read it only through a view, which
-// keeps the recall monitor's scans out of the measurements. With -keep, a table that has its view is reused.
+// tenantTable returns a loaded table of tenants. Its last step lets the role bench_reader read the table, so with
+// -keep, a table that has this grant is complete, and is reused.
 func tenantTable(b *testing.B, t *table) *table {
 	conn, name := t.server.connect(b), t.name()
 	t.loaded = true
-	if _, err := conn.Exec(b.Context(), "SELECT FROM "+name+"_view LIMIT 0"); err == nil && *keep != "" {
+	var granted bool
+	err := conn.QueryRow(b.Context(), "SELECT has_table_privilege('bench_reader', '"+name+"', 'SELECT')").Scan(&granted)
+	if err == nil && granted && *keep != "" {
 		return t
 	}
 	key, options := "id", fmt.Sprintf("WITH (helios.strategy = 'hash', helios.shard_key = '%s')", *tenantKey)
@@ -164,7 +166,7 @@ func tenantTable(b *testing.B, t *table) *table {
 	run("CREATE INDEX ON @ (tenant); CREATE INDEX ON @ USING gin (tags)")
 	t.index(b, conn)
 	execute(b, conn, "DO 'BEGIN CREATE ROLE bench_reader; EXCEPTION WHEN duplicate_object THEN NULL; END'")
-	run("CREATE VIEW @_view AS TABLE @; GRANT SELECT ON @_view TO bench_reader")
+	run("GRANT SELECT ON @ TO bench_reader")
 	t.server.awaitIdle(b)
 	return t
 }

@@ -20,8 +20,9 @@ const (
 )
 
 // BenchmarkTenants searches another tenant each time, in tables of a tenth of -rows and of all, each on a cluster
-// of its own. No tenant is searched before it is measured, except the one that has the order built. The filters and
-// the peer take turns. Each filter's processor time is also reported as a ratio to that of the unfiltered search.
+// of its own. The filters and the peer take turns. Each filter's processor time is also reported as a ratio to that
+// of the unfiltered search. It includes the recall monitor, which rests 32 times as long as it has scanned, so a
+// short run may miss its work. The metric "checks" counts the searches that the monitor has checked in the run.
 func BenchmarkTenants(b *testing.B) {
 	for _, n := range []int{*rows / 10, *rows} {
 		b.Run(fmt.Sprint("rows=", n), func(b *testing.B) {
@@ -58,7 +59,7 @@ func (t *table) tenantSearches(b *testing.B, f tenantFilter) *workload {
 }
 
 func (t *table) tenantSearch(f tenantFilter) string {
-	return fmt.Sprintf("SELECT id, body FROM %s_view %s ORDER BY v <=> $1 LIMIT %d", t.name(), f.where, limit)
+	return fmt.Sprintf("SELECT id, body FROM %s %s ORDER BY v <=> $1 LIMIT %d", t.name(), f.where, limit)
 }
 
 // awaitOrders repeats a filter's search until no node lacks its order, and returns the processor time of that.
@@ -101,6 +102,13 @@ func (t *table) cacheFiles(b *testing.B) {
 	}
 }
 
+// recallChecks returns the number of searches that the router's recall monitor has checked.
+func (t *table) recallChecks(b *testing.B) (checks float64) {
+	const query = "SELECT coalesce(sum(total_samples), 0)::float8 FROM helios.vector_recall"
+	check(b, t.server.connect(b).QueryRow(b.Context(), query).Scan(&checks))
+	return checks
+}
+
 // compareTenants runs the sides in turn, without a filter and with each of some that share an order.
 func compareTenants(b *testing.B, sides []*table, filters []tenantFilter) {
 	var build time.Duration
@@ -117,11 +125,13 @@ func compareTenants(b *testing.B, sides []*table, filters []tenantFilter) {
 	all[0].warm(b)
 	sides[0].server.awaitIdle(b)
 	sides[0].cacheFiles(b)
+	checked := sides[0].recallChecks(b)
 	for b.Loop() {
 		for _, w := range all {
 			w.round(b, tenantRound)
 		}
 	}
+	b.ReportMetric(sides[0].recallChecks(b)-checked, "checks")
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(build.Seconds(), "build-cpu-s")
 	lines := make([]string, len(filters))
@@ -147,7 +157,7 @@ func BenchmarkTenantWrites(b *testing.B) {
 	for _, suffix := range []string{"_plain", "_ordered"} {
 		cluster := primaries(b, "tenant-writes"+suffix)
 		t := &table{side: tenantSide(), suffix: suffix, server: cluster, data: data}
-		execute(b, cluster.connect(b), "DROP VIEW IF EXISTS "+t.name()+"_view") // an earlier run has changed the rows
+		execute(b, cluster.connect(b), "DROP TABLE IF EXISTS "+t.name()+" CASCADE") // an earlier run has changed the rows
 		both = append(both, tenantTable(b, t))
 	}
 	both[1].awaitOrders(b, btreeSearches[0])
