@@ -476,6 +476,9 @@ func (c *Core) onLeaseSwapped(ev leaseSwapped) {
 	if ev.err != nil && op.prev == c.rev {
 		c.ambiguous = append(c.ambiguous, *op)
 	}
+	if ev.err == nil && c.role == Candidate {
+		c.candidate.claim = storeOp{} // the store has refused it, so an equal lease is an earlier request's
+	}
 	c.primary.loaded = false
 	if ev.err != nil && c.role == Primary {
 		c.storeFailed()

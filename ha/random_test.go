@@ -405,3 +405,11 @@ func (c *chaos) checkWhole() {
 		}
 	}
 }
+
+// TestRefusedClaimIsNotAdopted repeats worlds in which a candidate finds an earlier write that equals its claim.
+// Its lease must not count from the later request (I16).
+func TestRefusedClaimIsNotAdopted(t *testing.T) {
+	for _, seed := range []uint64{1798988330818303492, 1798988350606843392} {
+		runRandomWorld(t, seed, 2000)
+	}
+}
