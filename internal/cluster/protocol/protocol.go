@@ -83,8 +83,11 @@ const (
 	// Detours adds the connections that a third process carries around a cut link.
 	Detours Version = 15
 
+	// Dependencies has DROP and RENAME follow the catalog's dependency graph.
+	Dependencies Version = 16
+
 	// Newest is the highest version that this build supports.
-	Newest = ParallelMoves
+	Newest = Dependencies
 )
 
 // Key is where the control store keeps the Cluster.

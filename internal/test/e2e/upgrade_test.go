@@ -27,7 +27,7 @@ import (
 //
 // The old binary is this one under --max-protocol, or the one of the last release that HELIOS_OLD names.
 func TestRollingUpgrade(t *testing.T) {
-	old, newest := protocol.Repair, protocol.Newest
+	old, newest := protocol.ParallelMoves, protocol.Newest
 	if os.Getenv("HELIOS_OLD") == "" {
 		old = []protocol.Version{protocol.Announced, old, protocol.OutOfLine, old, protocol.Staged}[sample.Number(t)%5]
 	}
