@@ -93,7 +93,7 @@ var layers = map[string]layer{
 	"internal/monitor/stmtstats":   {2, []string{"types"}},
 	"internal/monitor/workload":    {2.5, []string{"sql", "sql/builtin", "types"}},
 	"internal/sql/maxsim":          {0, []string{"distance", "types"}},
-	"internal/monitor/recall":      {2, []string{"internal/retry", "types"}},
+	"internal/monitor/recall":      {2, []string{"internal/throttle", "internal/retry", "types"}},
 	"internal/monitor/stmtlog":     {3, []string{"internal/monitor/sqltext", "internal/monitor/stmttrace", "sql"}},
 	"internal/monitor/stmttrace":   {0, nil},
 	"internal/monitor/diagnostics": {3, []string{"internal/monitor/sqltext", "internal/retry", "types"}},
@@ -149,6 +149,7 @@ var layers = map[string]layer{
 	}},
 
 	"session": {6, []string{
+		"internal/throttle",
 		"internal/retry", "internal/retry", "internal/sql/ddllock", "internal/sql/inverted", "internal/sql/tablelock",
 		"internal/sql/notify", "hlc", "placement", "internal/cluster/relay",
 		"internal/cluster/shardproto",

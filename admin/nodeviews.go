@@ -150,7 +150,7 @@ func sharedRows(ctx context.Context, name string, m *cluster.Map, cat *catalog.C
 		return rangeRows(m, cat), nil
 	case tables: // without a session there is no database
 		return nil, nil
-	case links: // a standalone server has none
+	case links, backgroundWork: // package node provides the rows, where there are any
 		return nil, nil
 	case placementChanges:
 		return changeRows(cat), nil

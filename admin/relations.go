@@ -45,6 +45,7 @@ const (
 	baseCopies          = "base_copies"
 	protocolVersions    = "protocol_versions"
 	links               = "links"
+	backgroundWork      = "background_work"
 	unreviewedDefaults  = "unreviewed_default_privileges"
 )
 
@@ -121,6 +122,8 @@ var views = []view{
 	{16443, 16483, "regions", `region text, number integer, endpoint text, role text, state text, is_local boolean, lag_ms bigint,
 		conflict_strategy text, error text`}, // and package regionsync these
 	{16444, 16484, links, `process text, peer text, address text, state text, via text, since timestamptz`}, // and package node these
+	{16434, 16474, backgroundWork, `process text, worker text, class text, batches bigint, bytes bigint, running_ms bigint,
+		waiting_ms bigint`},
 	{16449, 16489, unreviewedDefaults, `database text, owner text, objects text, grantees text[]`},
 	{16427, 16467, repairs, `shard integer, term bigint, state text, step text, error text`},
 	{16426, 16466, repairConflicts, `database_name text, table_name text, object_name text, rows bigint, detail text, inspect text,

@@ -101,7 +101,7 @@ type front struct {
 // startFront starts a router or proxy as soon as there is a node to read the catalog from; it answers
 // SQL when it returns.
 func startFront(ctx context.Context, o frontOptions) (*front, error) {
-	o.world = o.world.withDefaults()
+	o.world = o.world.withDefaults().withResources()
 	for {
 		f, err := tryFront(ctx, o)
 		if types.CodeOf(err) != "57P03" || ctx.Err() != nil {
@@ -196,11 +196,12 @@ func (f *front) open(ctx context.Context) error {
 	procedures := f.changes.withProcedures(f.o.world, f.procedures())
 	views := f.clusterViews()
 	f.changes.adviser.router = f
+	resources := resourceViews{world: f.o.world, peers: f.peers}
 	o := router.Options{
 		Map: f.current.Load, Refresh: f.refresh, Shards: f.data.shards, Incarnation: incarnation,
 		AssignUnits: f.assigner(maps), Exclusive: f.exclusive, Password: newVerifier, Procedures: map[string]router.Procedure{}, Signature: admin.Signature, Functions: setFunctions(append(procedures.Functions(), views.CentroidsFunction())),
-		Relations: admin.Relations(), Virtual: f.changes.views(linkView{links: f.o.world.links, peers: f.peers}.before(views.Rows)), Logger: f.log, Reads: reads, RequireProtocol: requireProtocol(f.o.store),
-		Protocol: f.o.world.versions.inForce, CutQuiet: f.wires.cutQuiet,
+		Relations: admin.Relations(), Virtual: f.changes.views(linkView{links: f.o.world.links, peers: f.peers}.before(resources.before(views.Rows))), Logger: f.log, Reads: reads, RequireProtocol: requireProtocol(f.o.store),
+		Protocol: f.o.world.versions.inForce, CutQuiet: f.wires.cutQuiet, Scheduler: f.o.world.scheduler,
 		Limits: router.Limits{FanoutMax: f.o.limits.MaxFanout, Hold: f.o.hold},
 	}
 	f.group, o.Repairs, o.Heartbeats, o.StrictZones = f.routerGroup(), repair.NewGate(f.o.store), &f.beats, f.o.strictZones

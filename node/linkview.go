@@ -30,7 +30,9 @@ func (v linkView) before(others feed.Views) feed.Views {
 		case info != nil && info.Login == shard.RouterRole: // it asks everybody itself
 			return v.own(), true, nil
 		}
-		return v.all(ctx), true, nil
+		// The link to a process that is silent shows among this one's own.
+		theirs := v.links.askOthers(ctx, v.peers, "SELECT process, peer, address, state, via, since FROM helios.links")
+		return append(v.own(), theirs...), true, nil
 	}
 }
 
@@ -59,22 +61,20 @@ func (v linkView) lostStore() bool {
 	return s.Role == ha.Primary && s.Failsafe
 }
 
-// all returns the rows of this process, and of the nodes and routers that answer in time.
-func (v linkView) all(ctx context.Context) []types.Row {
+// askOthers returns the rows of a query from the other nodes and routers that answer in time.
+func (l *links) askOthers(ctx context.Context, peers *forwarder, query string) []types.Row {
 	ctx, cancel := context.WithTimeout(ctx, checkLimit)
 	defer cancel()
-	self, members := v.links.members()
+	self, members := l.members()
 	answers := make([][]types.Row, len(members))
 	var calls sync.WaitGroup
 	for i, m := range members {
 		if m.SQL != "" && m.Name != self.Name {
-			calls.Go(func() { // the link to one that is silent shows among this process's own
-				answers[i], _ = v.peers.ask(ctx, m.SQL, firstDatabase, "SELECT process, peer, address, state, via, since FROM helios.links")
-			})
+			calls.Go(func() { answers[i], _ = peers.ask(ctx, m.SQL, firstDatabase, query) })
 		}
 	}
 	calls.Wait()
-	return append(v.own(), slices.Concat(answers...)...)
+	return slices.Concat(answers...)
 }
 
 // members returns this process, and all that are known.

@@ -122,7 +122,7 @@ type member struct {
 // startMember starts a node of a shard. It answers SQL as soon as the shard has a
 // catalog, whatever its role.
 func startMember(ctx context.Context, o memberOptions) (m *member, err error) {
-	o.world = o.world.withDefaults()
+	o.world = o.world.withDefaults().withResources()
 	if o.hold == 0 {
 		o.hold = hold
 	}
@@ -205,7 +205,7 @@ func (m *member) build() error {
 	}
 	m.shard, err = shard.Open(shard.Options{
 		ID: o.shard, Slots: o.slots, FS: o.world.FS, Dir: o.data, Logger: m.log, Peers: peers,
-		Wall: m.fitness.clock.Now, Busy: o.world.Busy,
+		Wall: m.fitness.clock.Now, Busy: o.world.Busy, Scheduler: o.world.scheduler,
 		CacheBytes: o.world.CacheBytes, SegmentBytes: o.world.SegmentBytes, FreeBytesMin: o.world.FreeBytesMin, TxMemory: txMemory(o.world), TxSpillBytes: o.world.TxSpillBytes,
 		VectorCacheBytes: vectorMemory(o.world),
 		OutOfLine:        o.world.versions.outOfLine,
@@ -224,9 +224,12 @@ func (m *member) build() error {
 	if err != nil {
 		return err
 	}
-	m.copies = stream.NewTarget(m.ctx, stream.TargetOptions{Cluster: o.cluster, Shard: m.shard, Logger: m.log, Dial: m.dialPrimary, Durable: m.durable})
+	m.copies = stream.NewTarget(m.ctx, stream.TargetOptions{
+		Cluster: o.cluster, Shard: m.shard, Logger: m.log, Dial: m.dialPrimary, Durable: m.durable, Scheduler: o.world.scheduler,
+	})
+	resources := resourceViews{world: o.world, name: o.id, peers: peers}
 	m.engine = shard.NewEngine(m.shard, shard.EngineOptions{
-		Views: m.changes.views(linkView{o.world.links, peers, func() ha.Status { return m.ha.Status() }}.before(m.viewRows)), Functions: append(m.functions(), m.changes.functions()...), Password: newVerifier, Call: callOf(m.changes.withProcedures(World{}, m.procedures())), Signature: admin.Signature,
+		Views: m.changes.views(linkView{o.world.links, peers, func() ha.Status { return m.ha.Status() }}.before(resources.before(m.viewRows))), Functions: append(m.functions(), m.changes.functions()...), Password: newVerifier, Call: callOf(m.changes.withProcedures(World{}, m.procedures())), Signature: admin.Signature,
 		BulkIndexes: o.world.versions.bulkIndexes, Protocol: o.world.versions.inForce, Async: m.async, Now: o.world.Now,
 		Shards: m.current.shards, CatchUp: readBarrier{o.shard, m.shard, m.users, o.hold}.await,
 	})

@@ -39,14 +39,14 @@ func (c Common) logSettings() (map[string]string, error) {
 // openHost returns the session host of a SQL port, and runs its background work until ctx ends.
 func openHost(ctx context.Context, w World, d *door, threads *sync.WaitGroup, o session.Options) *session.Host {
 	o = d.sessions(o)
-	o.Logger, o.Metrics, o.Recall = d.log, d.metrics, d.recall
+	o.Logger, o.Metrics, o.Recall, o.Scheduler = d.log, d.metrics, d.recall, w.scheduler
 	maps.Copy(o.Defaults, w.settings)
 	o.Defaults[feature.Setting] = w.features.String()
 	host := session.NewHost(o)
 	keepStatistics(ctx, w, threads, host)
 	if !w.Quiet {
 		threads.Go(func() { host.LogLockWaits(ctx) })
-		threads.Go(func() { d.recall.Run(ctx) })
+		threads.Go(func() { d.recall.Run(ctx, w.scheduler) })
 	}
 	return host
 }

@@ -49,7 +49,7 @@ type standaloneOptions struct {
 }
 
 func startStandalone(ctx context.Context, o standaloneOptions) (s *standalone, err error) {
-	o.world = o.world.withDefaults()
+	o.world = o.world.withDefaults().withResources()
 	s = &standalone{log: o.world.Logger, failed: make(chan error, 1)}
 	ctx, s.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	defer func() {
@@ -86,7 +86,7 @@ func (s *standalone) open(ctx context.Context, o standaloneOptions) error {
 	var err error
 	s.shard, err = shard.Open(shard.Options{
 		ID: 1, FS: o.world.FS, Dir: o.data, Logger: s.log,
-		Wall: o.world.Wall, Busy: o.world.Busy,
+		Wall: o.world.Wall, Busy: o.world.Busy, Scheduler: o.world.scheduler,
 		CacheBytes: o.world.CacheBytes, SegmentBytes: o.world.SegmentBytes, FreeBytesMin: o.world.FreeBytesMin, TxMemory: txMemory(o.world), TxSpillBytes: o.world.TxSpillBytes,
 		VectorCacheBytes: vectorMemory(o.world),
 		OutOfLine:        o.world.versions.outOfLineAlone,
@@ -153,9 +153,10 @@ func (s *standalone) engine(w World, views *admin.NodeViews, debug diagnostician
 			return checkShard(ctx, s.shard.Catalog(), e.CheckTable)
 		},
 	}
+	resources := resourceViews{world: w, name: views.ID}
 	return shard.NewEngine(s.shard, shard.EngineOptions{
 		Protocol: func() protocol.Version { return w.versions.supported },
-		Alone:    true, Views: s.changes.views(views.Rows), Password: newVerifier, Signature: admin.Signature,
+		Alone:    true, Views: s.changes.views(resources.before(views.Rows)), Password: newVerifier, Signature: admin.Signature,
 		Call: callOf(s.changes.withProcedures(w, procedures)), Functions: append(append(setFunctions(procedures.Functions()), debug.function()), s.changes.functions()...),
 	})
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/feature"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/monitor/diagnostics"
+	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/socket"
 	"github.com/heliosdb/helios/txn"
 )
@@ -42,6 +43,8 @@ type World struct {
 	settings map[string]string // defaults of all sessions, from flags
 	features feature.Set
 	region   *regionConfig // nil unless the process is part of a region
+
+	scheduler *throttle.Scheduler // of one router or node; see withResources
 
 	HTTPAllow []netip.Prefix // who may read metrics without a certificate, beside this machine
 
@@ -76,6 +79,12 @@ func (w World) withDefaults() World {
 	if w.Logger == nil {
 		w.Logger = slog.New(slog.DiscardHandler)
 	}
+	return w
+}
+
+// withResources returns the world of one router or node that starts, with a scheduler of its own.
+func (w World) withResources() World {
+	w.scheduler = throttle.NewScheduler(w.Busy)
 	return w
 }
 

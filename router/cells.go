@@ -9,6 +9,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/threshold"
+	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -38,7 +39,9 @@ type CellKeeper struct {
 	pinned hlc.Timestamp // the oldest pin in the last round; units that it can see stay on the map
 
 	replicaWorkers map[types.OID]*replicaWorker
-	rest           time.Duration // restFactor
+
+	// These charge a run to the scheduler, and return when the next is due.
+	nextReplicaPass, nextCheck func(began time.Time) time.Time
 }
 
 // checkedState identifies the cells and statistics of a table at a check. Another check finds nothing new
@@ -65,7 +68,9 @@ const (
 func (r *Router) NewCellKeeper() *CellKeeper {
 	return &CellKeeper{
 		r: r, rows: map[types.OID]float64{}, fits: map[types.OID]checkedState{}, former: map[types.OID]map[uint32]time.Time{}, from: float64(trainedFrom), keep: 2 * shardproto.SnapshotKept,
-		validations: map[types.OID]validation{}, resting: map[types.OID]time.Time{}, replicaWorkers: map[types.OID]*replicaWorker{}, rest: restFactor, pinned: hlc.Max, released: map[uint32]time.Time{},
+		validations: map[types.OID]validation{}, resting: map[types.OID]time.Time{}, replicaWorkers: map[types.OID]*replicaWorker{}, pinned: hlc.Max, released: map[uint32]time.Time{},
+		nextReplicaPass: r.o.Scheduler.Worker("boundary replicas", throttle.Check).NextRun,
+		nextCheck:       r.o.Scheduler.Worker("recall validation", throttle.Check).NextRun,
 	}
 }
 
@@ -247,13 +252,6 @@ func (k *CellKeeper) stateOf(rel *catalog.Relation) checkedState {
 	return f
 }
 
-// restAfter postpones a table's next calibration check, in proportion to the duration of the check that
-// started at began.
-func (k *CellKeeper) restAfter(table types.OID, began time.Time) {
-	now := time.Now()
-	k.resting[table] = now.Add(max(0, k.resting[table].Sub(now)) + k.rest*now.Sub(began))
-}
-
 // train performs a task under the table's training lock. It does nothing if another router has changed the
 // table's cells meanwhile.
 func (k *CellKeeper) train(ctx context.Context, table types.OID, what task) error {
@@ -280,7 +278,7 @@ func (k *CellKeeper) train(ctx context.Context, table types.OID, what task) erro
 			look, began := k.stateOf(t.rel), time.Now()
 			changed, err := t.adjustCells(ctx, what == recalibrate)
 			if !changed && err == nil {
-				k.restAfter(table, began)
+				k.resting[table] = k.nextCheck(began)
 			}
 			if err != nil {
 				if !isTransient(err) && ctx.Err() == nil {

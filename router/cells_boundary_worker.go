@@ -39,9 +39,6 @@ type replicaWorker struct {
 }
 
 const (
-	// restFactor throttles maintenance: the pause after a pass over a table is this multiple of the pass's
-	// duration.
-	restFactor = 20
 	// writersTimeout bounds the wait for a table's writers in one maintenance round.
 	writersTimeout = 10 * time.Second
 	// copyTries bounds the attempts of one transaction of a replicaWorker.
@@ -82,7 +79,7 @@ func (k *CellKeeper) maintainReplicas(ctx context.Context, table types.OID, calm
 	if k.validationDue(c.t.rel) { // rows that become calibrated are assumed to have their replicas
 		c.next = time.Time{}
 	}
-	return c.catchUp(ctx, known, k.rest)
+	return c.catchUp(ctx, known, k.nextReplicaPass)
 }
 
 // reload updates the worker's table from the router's catalog, and returns the current cluster map and the
@@ -154,10 +151,10 @@ func (c *replicaWorker) assignCells(ctx context.Context, b *vectorpart.Borders) 
 }
 
 // catchUp writes the missing boundary replicas. It scans all rows if the boundaries or the statistics are new.
-// Otherwise it scans the rows written since the last pass, once it has paused for rest times that pass's
-// duration. Afterwards it marks the replicas as complete, unless it has skipped many locked rows, or chooses
+// Otherwise it scans the rows written since the last pass, once the time has come that nextPass
+// returned. Afterwards it marks the replicas as complete, unless it has skipped many locked rows, or chooses
 // new boundaries if too many rows need a replica.
-func (c *replicaWorker) catchUp(ctx context.Context, known *catalog.Statistics, rest time.Duration) error {
+func (c *replicaWorker) catchUp(ctx context.Context, known *catalog.Statistics, nextPass func(began time.Time) time.Time) error {
 	_, p, err := c.reload()
 	if err != nil || p.Borders() == nil || p.Borders().Len() == 0 {
 		return err
@@ -181,7 +178,7 @@ func (c *replicaWorker) catchUp(ctx context.Context, known *catalog.Statistics, 
 			return err
 		}
 	}
-	c.analyzed, c.next = known.Analyzed, time.Now().Add(rest*time.Since(began))
+	c.analyzed, c.next = known.Analyzed, nextPass(began)
 	if whole && float64(all.copies) > b.Share*float64(all.rows) && c.computed != known.Analyzed {
 		return c.chooseBoundaries(ctx, known) // the rows have drifted to the boundaries
 	}

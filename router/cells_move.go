@@ -16,7 +16,6 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/threshold"
-	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -63,8 +62,7 @@ func (t *trainer) movePass(ctx context.Context) (moved int, left int64, err erro
 			cells, byShard[from.shard] = append(cells, one), append(byShard[from.shard], one)
 		}
 	}
-	space := t.rel.Space()
-	pass := &movingRows{yielder: throttle.NewYielder(func() int64 { return t.r.asked.total(m, space) })}
+	pass := &movingRows{job: newBackgroundJob(&t.r.o, "training")}
 	var g errgroup.Group // without a context: one worker's error does not cancel the others
 	if t.r.o.reached(protocol.Staged) {
 		mover := runMover{*t, pass}
@@ -92,8 +90,8 @@ func (t *trainer) movePass(ctx context.Context) (moved int, left int64, err erro
 
 // movingRows is the throttle and the progress counter that the workers of one movePass share.
 type movingRows struct {
-	yielder *throttle.Yielder // to searches of the table through this router
-	moved   atomic.Int64
+	job   backgroundJob
+	moved atomic.Int64
 }
 
 const progressEvery = 10 * time.Second
@@ -127,7 +125,10 @@ func (t *trainer) emptyAll(ctx context.Context, sources []source, pass *movingRo
 func (t *trainer) empty(ctx context.Context, from source, pass *movingRows) (err error) {
 	for rows := moveBatch; ; {
 		var n, bytes int
-		pass.yielder.Step(ctx, func() { n, bytes, err = t.moveSome(ctx, &from, rows) })
+		err = pass.job.step(ctx, func() (err error) {
+			n, bytes, err = t.moveSome(ctx, &from, rows)
+			return err
+		})
 		pass.moved.Add(int64(n))
 		rows = nextBatch(n, bytes)
 		switch {

@@ -103,7 +103,7 @@ func (v runMover) list(ctx context.Context, sources []source) (rows []strayRow, 
 				return err
 			})
 		}
-		v.pass.yielder.Step(ctx, func() { err = w.run(ctx, false) })
+		err = v.pass.job.step(ctx, func() error { return w.run(ctx, false) })
 		unread = later
 	}
 	return rows, unread, unfinished, err
@@ -167,8 +167,8 @@ func (v runMover) moveRuns(ctx context.Context, rows []strayRow) (err error) {
 	for try := 1; len(rows) > 0; try++ {
 		run := rows[:min(len(rows), max(1, runBytes/rowBytes))]
 		var moved []movedRow
-		v.pass.yielder.Step(ctx, func() {
-			err = v.inMove(ctx, func(ctx context.Context, s *statement) (_ bool, err error) {
+		err = v.pass.job.step(ctx, func() error {
+			return v.inMove(ctx, func(ctx context.Context, s *statement) (_ bool, err error) {
 				moved, err = moveRun(ctx, s, v.rel, run)
 				return len(moved) > 0, err
 			})

@@ -171,16 +171,6 @@ func (a *askedCells) countersFor(m *cluster.Map) *cellCounters {
 	return next
 }
 
-// total returns the sum of the search counters of a table's cells.
-func (a *askedCells) total(m *cluster.Map, space uint32) (sum int64) {
-	for cell, n := range a.countersFor(m).cells {
-		if cell.Space == space {
-			sum += n.Load()
-		}
-	}
-	return sum
-}
-
 // note increments the counter of each of a table's cells that a search asks in targets.
 func (a *askedCells) note(m *cluster.Map, table *catalog.Relation, targets []target) {
 	if table == nil {

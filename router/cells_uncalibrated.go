@@ -70,9 +70,6 @@ type validation struct {
 }
 
 const (
-	// tryRest throttles recall validation: the pause after a validation is this multiple of its duration, and
-	// at least countEvery.
-	tryRest = 100
 	// recalibrateShare is the share of uncalibrated rows at which a table is recalibrated, if searches for
 	// them miss their target. Fewer would weigh too little in the calibration, and are found better while
 	// searches treat them as uncalibrated.
@@ -82,7 +79,7 @@ const (
 // maintainCalibration marks a table's newer rows as calibrated once sample searches for them reach the recall
 // target, even while the table grows. It recalibrates the table if the searches miss the target, those rows are
 // at least recalibrateShare of the table, and the table is not being loaded (calm). rested says that the pause
-// that restAfter has set is over.
+// after the table's last check is over.
 func (k *CellKeeper) maintainCalibration(ctx context.Context, table types.OID, calm, rested bool) error {
 	cat := k.r.Catalog()
 	rel, ok := cat.ByOID(table)
@@ -100,8 +97,8 @@ func (k *CellKeeper) maintainCalibration(ctx context.Context, table types.OID, c
 		if err != nil && (isTransient(err) || ctx.Err() != nil) {
 			return err
 		}
-		k.restAfter(table, began)
-		last = validation{k.stateOf(rel), time.Now().Add(max(countEvery, tryRest*time.Since(began))), missed}
+		k.resting[table] = k.nextCheck(began)
+		last = validation{k.stateOf(rel), time.Now().Add(max(countEvery, time.Until(k.resting[table]))), missed}
 		if k.validations[table] = last; err != nil {
 			return err
 		}

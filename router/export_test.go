@@ -65,10 +65,15 @@ func (k *CellKeeper) Keep(d time.Duration) { k.keep = d }
 func TrainRows(cells, dims int) int { return trainRows(cells, dims) }
 
 // NoRest has the maintenance worker look for rows without their copies, and check calibration, each time.
-func (k *CellKeeper) NoRest() { k.rest = 0 }
+func (k *CellKeeper) NoRest() { k.restFor(0) }
 
 // LongRest has the maintenance worker rest for longer than any test takes.
-func (k *CellKeeper) LongRest() { k.rest = 1e6 }
+func (k *CellKeeper) LongRest() { k.restFor(time.Hour) }
+
+func (k *CellKeeper) restFor(d time.Duration) {
+	k.nextCheck = func(began time.Time) time.Time { return began.Add(d) }
+	k.nextReplicaPass = k.nextCheck
+}
 
 // Copies runs a query of one column over the border cells in force, and over all other cells, at
 // one snapshot.

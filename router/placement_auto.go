@@ -70,21 +70,3 @@ func (p *Placements) PauseAutomatic(ctx context.Context, table types.OID, paused
 	}
 	return p.transition(ctx, ddl.SetTransition, rel.Placement.Shadow, table, automaticLockWait, func(t *catalog.Transition) { t.Paused = paused })
 }
-
-// automaticRest throttles an automatic backfill and the purge of a retired table: after each batch they pause
-// for this multiple of its duration.
-const automaticRest = 3
-
-// restAfter returns how long a backfill must pause to obey its rate limit, after a batch of so many rows that
-// lasted for took. An automatic backfill also pauses by automaticRest, to leave most of the time to clients. It
-// stops that once copied, its total of rows, reaches twice the expected rows, because it would otherwise never
-// overtake clients that append faster.
-func restAfter(state *catalog.Transition, took time.Duration, batch, copied, expected int64) (rest time.Duration) {
-	if state.RowsPerSecond > 0 {
-		rest = time.Duration(batch)*time.Second/time.Duration(state.RowsPerSecond) - took
-	}
-	if state.Automatic && copied < 2*expected {
-		rest = max(rest, automaticRest*min(took, time.Second)) // a longer batch has waited for something
-	}
-	return rest
-}

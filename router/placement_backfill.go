@@ -120,31 +120,37 @@ func (w *walk) copyAll(ctx context.Context, progress func(rows int64)) error {
 		if err := w.p.openShadow(ctx, w.table, w.shadow); err != nil {
 			return err
 		}
-		limit, before, start := walkRows, w.rows, time.Now()
-		if state.RowsPerSecond > 0 {
-			limit = int(min(int64(walkRows), state.RowsPerSecond/10+1))
-		}
-		if err := w.step(ctx, limit); err != nil {
+		if err := w.copyBatch(ctx, state.RowsPerSecond, expected); err != nil {
 			return err
-		}
-		if rest := restAfter(state, time.Since(start), w.rows-before, w.rows, expected); rest > 0 {
-			if err := sleep(ctx, rest); err != nil {
-				return err
-			}
 		}
 	}
 	return nil
 }
 
+// copyBatch copies one batch in its turn, and obeys the rate limit. A copy that has reached twice the expected
+// rows no longer waits for its turn, because it would otherwise never overtake clients that append faster.
+func (w *walk) copyBatch(ctx context.Context, rowsPerSecond, expected int64) (err error) {
+	rows, before, began := walkRows, w.rows, time.Now()
+	if rowsPerSecond > 0 {
+		rows = int(min(int64(walkRows), rowsPerSecond/10+1))
+	}
+	job, batch := newBackgroundJob(&w.p.r.o, "placement changes"), func() error { return w.step(ctx, rows) }
+	if w.rows < 2*expected {
+		err = job.step(ctx, batch)
+	} else {
+		err = job.runNow(batch)
+	}
+	if err != nil || rowsPerSecond <= 0 {
+		return err
+	}
+	return sleep(ctx, time.Until(began.Add(time.Duration(w.rows-before)*time.Second/time.Duration(rowsPerSecond))))
+}
+
 // purge deletes the rows in some units of a table, or in all if units is nil. Older snapshots still see them.
-// After each batch it pauses for rest times the batch's duration.
-func (p *Placements) purge(ctx context.Context, table types.OID, units []uint32, rest time.Duration) error {
+func (p *Placements) purge(ctx context.Context, table types.OID, units []uint32) error {
+	job := newBackgroundJob(&p.r.o, "purge of old rows")
 	for w := (&walk{p: p, table: table, deletes: true, only: units}); !w.done; {
-		start := time.Now()
-		if err := w.step(ctx, walkRows); err != nil {
-			return err
-		}
-		if err := sleep(ctx, rest*min(time.Since(start), time.Second)); err != nil {
+		if err := job.step(ctx, func() error { return w.step(ctx, walkRows) }); err != nil {
 			return err
 		}
 	}

@@ -85,7 +85,7 @@ func (p *Placements) due(rel *catalog.Relation) func(context.Context) error {
 		return func(ctx context.Context) error { return p.drive(ctx, rel.OID, func(int64) {}) }
 	case state.PurgedAt == 0:
 		return func(ctx context.Context) error {
-			if err := p.purge(ctx, rel.OID, nil, automaticRest); err != nil {
+			if err := p.purge(ctx, rel.OID, nil); err != nil {
 				return err
 			}
 			return p.transition(ctx, ddl.SetTransition, rel.OID, 0, 0, func(t *catalog.Transition) { t.PurgedAt = p.now().UnixMilli() })
@@ -101,7 +101,7 @@ func (p *Placements) due(rel *catalog.Relation) func(context.Context) error {
 // purgeRanges deletes the rows of a table's dropped ranges.
 func (p *Placements) purgeRanges(ctx context.Context, rel *catalog.Relation) error {
 	for _, unit := range rel.Placement.DroppedRanges {
-		if err := p.purge(ctx, rel.OID, []uint32{unit}, 0); err != nil {
+		if err := p.purge(ctx, rel.OID, []uint32{unit}); err != nil {
 			return err
 		}
 		if _, err := p.apply(ctx, ddl.Step{Kind: ddl.ForgetRange, Table: rel.OID, Unit: unit}, 0); err != nil {

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -16,6 +17,7 @@ import (
 	"github.com/heliosdb/helios/internal/monitor/routers"
 	"github.com/heliosdb/helios/internal/monitor/sqlmetrics"
 	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
@@ -132,6 +134,9 @@ type Options struct {
 	// Metrics counts searches and distributed commits, both two-phase and parallel. It may be nil.
 	Metrics *sqlmetrics.Router
 
+	// Scheduler paces the background work of the process; nil: the router makes its own.
+	Scheduler *throttle.Scheduler
+
 	Logger *slog.Logger
 	Limits Limits
 }
@@ -177,7 +182,7 @@ func New(ctx context.Context, o Options) (*Router, error) {
 	if o.Exclusive == nil {
 		o.Exclusive = func(ctx context.Context, _ string, work func(context.Context) error) error { return work(ctx) }
 	}
-	o.Limits = o.Limits.withDefaults()
+	o.Limits, o.Scheduler = o.Limits.withDefaults(), cmp.Or(o.Scheduler, throttle.NewScheduler(nil))
 	r := &Router{o: o, log: o.Logger}
 	r.ctx, r.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	r.mu.sessions = map[*session.Info]*sessionState{}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/session"
@@ -386,6 +387,7 @@ func (s *statement) contextFor(l *link, cells shardproto.Cells) shardproto.Conte
 	c := shardproto.Context{Versions: shardproto.Versions{Ownership: s.m.Ownership, Schema: s.schema}, Snapshot: s.at, Cells: cells}
 	c.RouterChecksKeys = s.q == nil || s.q.Spread() // the router's internal writes violate no foreign key
 	c.Balanced = l.balanced != nil
+	c.Background = (s.t.o.Info == nil || s.t.o.Info.Background()) && s.r.o.reached(protocol.BackgroundLabels)
 	c.AnyNode, c.Floor = s.node != "" || c.Balanced, s.floor
 	c.ChecksDeferred = s.env != nil && s.env.Follows == exec.FollowsSettled
 	if s.mode != shardproto.Fixed { // a fixed snapshot needs its own catalog

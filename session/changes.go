@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -201,8 +202,13 @@ func (h *Host) analyze(ctx context.Context, database types.OID, tables []sql.Nam
 		return
 	}
 	defer s.Close()
+	worker := h.options.Scheduler.Worker("automatic analyze", throttle.Maintenance)
 	for _, name := range tables {
+		began := time.Now()
 		_ = s.SimpleQuery(ctx, sql.Print(&sql.Analyze{Tables: []sql.Name{name}}), silent{})
+		if worker.Pace(ctx, throttle.Cost{Time: time.Since(began)}) != nil {
+			return
+		}
 	}
 }
 

@@ -24,6 +24,7 @@ import (
 	"github.com/heliosdb/helios/internal/monitor/workload"
 	"github.com/heliosdb/helios/internal/sql/notify"
 	"github.com/heliosdb/helios/internal/sql/tablelock"
+	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
@@ -71,6 +72,9 @@ type Options struct {
 
 	// Recall samples vector searches and adjusts their effort; nil: nothing does.
 	Recall *recall.Monitor
+
+	// Scheduler paces automatic ANALYZE. On a router, sessions report their latency to it. It may be nil.
+	Scheduler *throttle.Scheduler
 
 	// Snapshots exports and imports snapshots; nil refuses both.
 	Snapshots Snapshots

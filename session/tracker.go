@@ -118,6 +118,9 @@ func (t *tracker) end(sqlstate string) {
 	shards := len(t.shards)
 	s.host.metrics.Observe(sqlmetrics.KindOf(st.parsed.Statement), now, elapsed, t.shards)
 	t.shardsMu.Unlock()
+	if shards > 0 { // on a node, the shard reports
+		s.host.options.Scheduler.Observe(1, t.began, now)
+	}
 	if sqlstate == "" && settings.counts(st.parsed.Statement) {
 		f := st.fingerprint()
 		s.host.statements.Record(stmtstats.Key{User: t.userOID, Database: s.info.DatabaseOID, Query: f.ID}, f.Text,

@@ -110,7 +110,7 @@ func (t *Tx) catchUpWithPrimary(ctx context.Context) (hlc.Timestamp, error) {
 // undone but its locks stay.
 func (t *Tx) Query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Result, error) {
 	t.tx.SetLockTimeout(t.o.Info.LockTimeout())
-	defer t.e.latency.add(&t.last, 1, time.Now())
+	defer t.e.latency.add(t, 1, time.Now())
 	mark, worked := t.tx.Mark(), t.tx.Dirty() || t.serial != nil
 	res, err := t.query(ctx, q, env)
 	if t.ended.Load() && t.tx.Dirty() && err == nil {

@@ -11,7 +11,6 @@ import (
 	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/txntable"
 	"github.com/heliosdb/helios/internal/shard/vecstore"
-	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -47,8 +46,7 @@ type Tx struct {
 
 	smallCommits int64 // the shard's count of small commits when it began
 	partSize     int   // bytes of each part in which it is logged; 0 for one record
-	pacer        throttle.Pacer
-	pacedKeys    int // its writes at the last call of paceWrites
+	pacedKeys    int   // its writes at the last call of paceWrites
 
 	defining  statementContext // the context of the definition in progress
 	functions *builtin.Context // the session and time that functions in the current definition see

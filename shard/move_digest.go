@@ -99,7 +99,7 @@ func (e *Engine) digestFunctions() []*builtin.Func {
 			return types.Null, err
 		}
 		term, _ := e.Leading()
-		d, err := digestUnits(ctx, e.Shard, units, hlc.Timestamp(a[1].AsInt()), hlc.Timestamp(a[2].AsInt()), rateArgument(a, 3))
+		d, err := digestUnits(ctx, e.Shard, units, hlc.Timestamp(a[1].AsInt()), hlc.Timestamp(a[2].AsInt()), rateArgument(e.opts.Scheduler, a, 3))
 		if now, leading := e.Leading(); err == nil && (!leading || now != term) {
 			err = commit.NotPrimary()
 		}
@@ -120,9 +120,14 @@ func (e *Engine) digestFunctions() []*builtin.Func {
 }
 
 // rateArgument returns the limiter for the optional argument i, in bytes per second.
-func rateArgument(a []types.Value, i int) *throttle.Limiter {
+func rateArgument(scheduler *throttle.Scheduler, a []types.Value, i int) *throttle.Limiter {
+	limit := &throttle.Limiter{Worker: reshardWorker(scheduler)}
 	if i < len(a) {
-		return throttle.New(a[i].AsInt())
+		limit.SetRate(a[i].AsInt())
 	}
-	return throttle.New(0)
+	return limit
+}
+
+func reshardWorker(s *throttle.Scheduler) *throttle.Worker {
+	return s.Worker("resharding", throttle.Job)
 }

@@ -33,7 +33,7 @@ func dropUnitsCall(s *Shard) func(context.Context, *conn, []types.Value) (types.
 		if err != nil {
 			return types.Null, err
 		}
-		return types.Text(""), (&unitDrop{s: s, units: units, limit: rateArgument(a, 1)}).run(ctx)
+		return types.Text(""), (&unitDrop{s: s, units: units, limit: rateArgument(s.opts.Scheduler, a, 1)}).run(ctx)
 	}
 }
 

@@ -95,7 +95,7 @@ func (e *Engine) progressFunctions() []*builtin.Func {
 	}
 	args := []types.OID{types.TextOID, types.Int4OID}
 	return []*builtin.Func{
-		e.latency.function(),
+		e.latency.function(), awaitTurnFunction(e.opts.Scheduler),
 		primaryQuery("unit_bytes", types.TextOID, nil, func(context.Context, *conn, []types.Value) (types.Value, error) {
 			text, err := e.UnitBytes()
 			return types.Text(text), err

@@ -62,6 +62,7 @@ func (s *Shard) openStores() error {
 func (s *Shard) openStore(name string) (*storage.Store, error) {
 	return storage.Open(storage.Options{
 		FS: s.opts.FS, Dir: s.storeDir(name), CacheBytes: s.opts.CacheBytes, Logger: s.logger, Failed: s.pipeline.Fail, Transaction: record.WholeGID,
+		Scheduler: s.opts.Scheduler,
 	})
 }
 

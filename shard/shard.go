@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,7 @@ import (
 	"github.com/heliosdb/helios/internal/sql/notify"
 	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/internal/threshold"
+	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -131,9 +133,11 @@ type Options struct {
 	// ListBlocks reports whether the protocol version permits storing those lists in the layout in which they
 	// are scanned; nil: it does.
 	ListBlocks func() bool
-	// Busy reports whether the machine is short of processor time; see wal.Options.Busy. While it returns true,
-	// large transactions also pause for small ones. If it is nil, they never pause.
+	// Busy reports whether the machine is short of processor time; see wal.Options.Busy. If it is nil, large
+	// transactions never pause for small ones.
 	Busy func() bool
+	// Scheduler paces the node's background work; nil: the shard makes its own.
+	Scheduler *throttle.Scheduler
 	// Lease reports whether this node may still serve as primary; nil: always.
 	Lease func() bool
 	// AskClosed asks the primary to send its closed timestamp now instead of with its next heartbeat, because
@@ -187,6 +191,7 @@ func Open(o Options) (*Shard, error) {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
+	o.Scheduler = cmp.Or(o.Scheduler, throttle.NewScheduler(o.Busy))
 	s := &Shard{
 		opts: o, logger: o.Logger, clock: hlc.New(o.Wall), locks: txn.NewLocks(time.Second, o.TxMemory),
 		advanced: make(chan struct{}, 1), collector: collector{wake: make(chan struct{}, 1)},
@@ -209,6 +214,7 @@ func Open(o Options) (*Shard, error) {
 	s.mu.labels = map[txn.ID]string{}
 	s.mu.units = newUnits()
 	s.vectors = vecstore.New(s.ctx, vectorHost{s}, o.VectorCacheBytes, o.Logger.With("shard", o.ID))
+	s.vectors.Scheduler = o.Scheduler
 	s.applier.token = make(chan struct{}, 1)
 	s.applier.token <- struct{}{}
 	s.locks.Reset(commit.NotPrimary())

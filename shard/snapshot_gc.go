@@ -7,6 +7,7 @@ import (
 	"github.com/heliosdb/helios/internal/optional"
 	"github.com/heliosdb/helios/internal/shard/purge"
 	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/throttle"
 )
 
 // collector is the state of garbage collection and row counting. Both read only what was written
@@ -20,10 +21,6 @@ type collector struct {
 	recountFrom time.Time      // the earliest time at which changed units are counted again
 	purger      purge.Purger
 }
-
-// recountRest is the pause before changed units are counted again, as a multiple of the time that the last
-// count took. Large units that change constantly thus cost at most 2 % of a processor.
-const recountRest = 50
 
 // round runs one pass of maintenance: it counts rows, collects garbage and releases log. With exact, it
 // recounts changed units even if that is not yet due. A base backup cannot replace the store meanwhile.
@@ -58,7 +55,7 @@ func (c *collector) count(s *Shard, exact bool) error {
 	if err != nil {
 		next = nil // the changes are consumed, so the next round must count all units
 	} else if recount {
-		c.recountFrom = time.Now().Add(recountRest * time.Since(began))
+		c.recountFrom = s.opts.Scheduler.Worker("row counts", throttle.Check).NextRun(began)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

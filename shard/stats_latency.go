@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/types"
 )
@@ -16,16 +17,36 @@ type clientLatency struct {
 	statements, nanoseconds atomic.Int64
 }
 
-// latencyCap keeps one long query or lock wait from outweighing thousands of short statements.
-const latencyCap = 100 * time.Millisecond
-
-// add adds statements to the count, and the time since began, at most latencyCap, to the total time. It does
-// nothing if m has no ownership version, which is so for direct clients and for the cluster's internal calls.
-func (l *clientLatency) add(m *statementContext, statements int64, began time.Time) {
-	if m.Ownership != 0 {
+// add accounts for a statement of t, or with statements 0 for its commit, that has run since began. What a router
+// has labelled as background work is charged to the scheduler, and what a client waits for is reported to it.
+// The cluster's internal calls are neither.
+func (l *clientLatency) add(t *Tx, statements int64, began time.Time) {
+	scheduler, now := t.e.opts.Scheduler, time.Now()
+	switch info := t.o.Info; {
+	case t.last.Background:
+		routerRequests(scheduler).Charge(throttle.Cost{Time: now.Sub(began)})
+		return
+	case t.last.Ownership != 0:
 		l.statements.Add(statements)
-		l.nanoseconds.Add(int64(min(time.Since(began), latencyCap)))
+		l.nanoseconds.Add(int64(min(now.Sub(began), throttle.LatencyCap)))
+	case info == nil, info.Background(), info.Login == RouterRole:
+		return
 	}
+	if t.pacedKeys <= wholeKeys { // a large transaction must not yield to itself
+		scheduler.Observe(statements, began, now)
+	}
+}
+
+func routerRequests(s *throttle.Scheduler) *throttle.Worker {
+	return s.Worker("router requests", throttle.Job)
+}
+
+// awaitTurnFunction returns helios.await_turn(), which a router calls between two batches of background work,
+// when it holds no locks. It returns once the scheduler has covered the labelled requests so far.
+func awaitTurnFunction(s *throttle.Scheduler) *builtin.Func {
+	return contextFunction("await_turn", types.BoolOID, nil, func(ctx context.Context, _ *lookup, _ []types.Value) (types.Value, error) {
+		return types.Bool(true), routerRequests(s).Wait(ctx)
+	})
 }
 
 // function returns the SQL function helios.client_latency(), which reports the two totals as text: statements, then

@@ -98,7 +98,7 @@ func (c *unitCounter) covers(other *unitCounter) bool {
 const countWait = 500 * time.Millisecond
 
 // UnitRows returns the latest row counts, one line for each unit: space, number, rows and bytes. They are up
-// to half a minute old, or older if counting is slow (see recountRest). New units are counted at once; if
+// to half a minute old, or older if counting is slow. New units are counted at once; if
 // that takes too long, they appear in a later call.
 func (s *Shard) UnitRows(ctx context.Context) string {
 	owned := s.newUnitCounter()

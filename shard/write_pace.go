@@ -2,18 +2,23 @@ package shard
 
 import (
 	"context"
+	"time"
 
 	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/internal/throttle"
 )
 
-// pace throttles a large transaction: it is called for each batch of keys, and pauses if small commits
-// compete with it. Nothing is paced where the machine's load is unknown.
+// keyTime is the processor time that a large transaction is charged for a key. The charge follows the keys, not
+// the clock, because a shard's batch also waits for the pauses of other shards.
+const keyTime = 1500 * time.Nanosecond
+
+// pace is called for each batch of keys of a large transaction. That counts as background work once a small
+// one has committed beside it; a lone loader is the only client. Nothing is paced where the machine's load is
+// unknown. The end of ctx ends the pause.
 func pace(ctx context.Context, t *Tx, keys int) {
-	if busy := t.e.opts.Busy; busy != nil {
-		t.pacer.Step(ctx, keys, throttle.Contention{Commits: t.e.pipeline.SmallCommits() - t.smallCommits, Busy: busy()})
-	} else {
-		throttle.NoteBulk()
+	if throttle.NoteBulk(); t.e.opts.Busy != nil && sharesLog(t) {
+		worker := t.e.opts.Scheduler.Worker("large transactions", throttle.Bulk)
+		_ = worker.Pace(ctx, throttle.Cost{Time: time.Duration(keys) * keyTime})
 	}
 }
 

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"fmt"
+	"runtime"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -9,6 +10,7 @@ import (
 
 // TestLargeWorkIsPaced runs on a fake clock, which only pauses advance.
 func TestLargeWorkIsPaced(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2)) // the allowance grows with the processors
 	synctest.Test(t, func(t *testing.T) {
 		rows := 4 * wholeKeys
 		s := sqlOn(t, openSlots(t, syncedRoot(t), testSlots, func(o *Options) {
@@ -28,12 +30,15 @@ func TestLargeWorkIsPaced(t *testing.T) {
 		} {
 			for _, shared := range []bool{false, true} {
 				if c.run("BEGIN; SELECT 1 FROM t LIMIT 1"); shared {
-					small.run("INSERT INTO small VALUES (1)")
+					for range 30 {
+						small.run("INSERT INTO small VALUES (1)")
+						time.Sleep(20 * time.Millisecond)
+					}
 				}
 				began := time.Now()
 				c.run(work)
 				if paused := time.Since(began); (paused > time.Duration(rows/2)*time.Microsecond) != (large && shared) {
-					t.Errorf("%s, beside a small commit: %t: paused for %v", work, shared, paused)
+					t.Errorf("%s, beside small commits: %t: paused for %v", work, shared, paused)
 				}
 				c.run("ROLLBACK")
 			}

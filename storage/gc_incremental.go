@@ -12,13 +12,12 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/threshold"
+	"github.com/heliosdb/helios/internal/throttle"
 )
 
 // collectStepKeys is the number of keys in one step of a collection. Each step opens its own iterators, so
-// that no file stays pinned for long, and is followed by a pause as long as it took, up to collectPauseMax.
+// that no file stays pinned for long, and the scheduler may pause between two steps.
 var collectStepKeys = threshold.Of("storage.collectStepKeys", 16<<10, 16, 256)
-
-const collectPauseMax = 20 * time.Millisecond
 
 // Collect runs garbage collection on the whole store, at a cost proportional to recent writes, and returns the
 // number of versions removed. A key gains garbage only when the horizon passes one of its versions. So Collect
@@ -107,8 +106,11 @@ func (c *collection) run(ctx context.Context) error {
 		if err := c.step(ctx); err != nil {
 			return err
 		}
-		if c.from != nil {
-			time.Sleep(min(time.Since(began), collectPauseMax))
+		if c.store.collector.Charge(throttle.Cost{Time: time.Since(began)}); c.from == nil {
+			break
+		}
+		if err := c.store.collector.Wait(ctx); err != nil {
+			return err
 		}
 	}
 	c.done = true

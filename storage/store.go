@@ -24,6 +24,8 @@ import (
 // Store is a shard's state machine on one node. It is safe for concurrent use, but one goroutine applies the
 // records, in log order.
 type Store struct {
+	collector *throttle.Worker
+
 	db        *pebble.DB
 	fs        vfs.FS
 	dir       string
@@ -84,6 +86,8 @@ type Options struct {
 	// Transaction, if not nil, names the transaction that a prepared batch is a part of. All parts of
 	// one must have the same outcome.
 	Transaction func(gid string) string
+	// Scheduler paces garbage collection. If it is nil, nothing does.
+	Scheduler *throttle.Scheduler
 
 	tolerateCorruption bool // corruption is returned to the reader instead of ending the process
 	noCompactions      bool // for tests
@@ -152,6 +156,7 @@ func Open(opts Options) (*Store, error) {
 		return nil, fmt.Errorf("open store %s: %w", opts.Dir, err)
 	}
 	s := &Store{db: db, fs: opts.FS, dir: opts.Dir, logger: opts.Logger, flushes: flushes}
+	s.collector = opts.Scheduler.Worker("garbage collection", throttle.Maintenance)
 	s.lists.budget = int(opts.CacheBytes / listCacheShare)
 	s.staged.transaction = opts.Transaction
 	s.refs.count.Store(1)

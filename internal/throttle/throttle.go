@@ -1,4 +1,19 @@
 // Package throttle limits background and bulk work, so that it leaves processors and disks to clients.
+//
+// Each router and node has one Scheduler. It measures the clients' latency, lets Adaptive find how much
+// background work they bear, and divides that among its Workers by Class. A worker reports each batch, and
+// waits until its share has covered it:
+//
+//	worker := scheduler.Worker("index build", throttle.Job)
+//	for more {
+//		began := time.Now()
+//		bytes := doBatch()
+//		if err := worker.Pace(ctx, throttle.Cost{Time: time.Since(began), Bytes: bytes}); err != nil {
+//			return err
+//		}
+//	}
+//
+// A Limiter enforces a rate that an operator or a job has named.
 package throttle
 
 import (
@@ -11,6 +26,10 @@ import (
 // higher rate. Idle time earns no burst beyond slack, so the limit also holds over a series of small
 // jobs. The zero value has no limit.
 type Limiter struct {
+	// Worker is charged with the bytes, so that other background work leaves room for them. It may be nil, and
+	// must be set before the first payment.
+	Worker *Worker
+
 	mu struct {
 		sync.Mutex
 		rate       float64 // bytes per second; 0 is unlimited
@@ -83,6 +102,8 @@ func (t *Limiter) accrue() {
 
 // Pay waits until the rate has covered bytes and everything before them.
 func (t *Limiter) Pay(ctx context.Context, bytes int) error {
+	t.Worker.Charge(Cost{Bytes: int64(bytes)})
+	defer t.Worker.noteWait(time.Now())
 	t.mu.Lock()
 	t.accrue()
 	t.mu.owed, t.mu.active = t.mu.owed+float64(bytes), t.mu.at

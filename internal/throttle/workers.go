@@ -16,6 +16,9 @@ func NoteForeground() {
 	}
 }
 
+// contentionLasts bridges the gaps between requests, and the relief that pauses themselves bring.
+const contentionLasts = time.Second
+
 // bulkPieces is the size from which a parallel computation is bulk work.
 const bulkPieces = 16
 

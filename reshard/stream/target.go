@@ -49,7 +49,7 @@ type Target struct {
 	}
 }
 
-// TargetOptions connect a Target to its node. All fields are required.
+// TargetOptions connect a Target to its node. All fields but Scheduler are required.
 type TargetOptions struct {
 	Cluster string // the cluster's name, which sources check
 	Shard   *shard.Shard
@@ -59,11 +59,14 @@ type TargetOptions struct {
 	Dial func(cluster.ShardID) (*grpc.ClientConn, error)
 	// Durable returns the LSN up to which this node's log would survive a failover.
 	Durable func() wal.LSN
+	// Scheduler is charged with the copied bytes. It may be nil.
+	Scheduler *throttle.Scheduler
 }
 
 // NewTarget returns a Target without copies. Copies that it starts end when ctx does.
 func NewTarget(ctx context.Context, o TargetOptions) *Target {
 	t := &Target{ctx: ctx, o: o}
+	t.throttle.Worker = o.Scheduler.Worker("resharding", throttle.Job)
 	t.mu.copies = map[string]*copier{}
 	return t
 }

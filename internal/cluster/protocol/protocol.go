@@ -82,6 +82,8 @@ const (
 	TrainedCopies Version = 15
 	// Detours adds the connections that a third process carries around a cut link.
 	Detours Version = 15
+	// BackgroundLabels adds the label of background requests to the statement context, and helios.await_turn.
+	BackgroundLabels Version = 16
 
 	// Dependencies has DROP and RENAME follow the catalog's dependency graph.
 	Dependencies Version = 16

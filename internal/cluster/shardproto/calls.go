@@ -63,6 +63,9 @@ const (
 	AdvisoryCheck  = "SELECT helios.advisory_check()"
 )
 
+// AwaitTurn returns once a shard's scheduler admits more background requests. It needs protocol.BackgroundLabels.
+const AwaitTurn = "SELECT helios.await_turn()"
+
 // The catalog and definitions.
 const (
 	CatalogVersion = "SELECT helios.catalog_version()"

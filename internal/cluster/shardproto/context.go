@@ -80,6 +80,10 @@ type Context struct {
 	// protocol.SearchLimits.
 	Quota int
 
+	// Background marks a request that no client waits for, which the shard charges to its scheduler. It needs
+	// protocol.BackgroundLabels.
+	Background bool
+
 	// Relay is the request with which the statement runs as its client's, or "". It needs protocol.Groups.
 	// The shard's session takes it off with CutRelay, so Parse does not know it.
 	Relay string
@@ -144,6 +148,7 @@ func (c *Context) Append(b []byte, known Versions) []byte {
 	w.flag('k', c.RouterChecksKeys)
 	w.flag('w', c.ChecksDeferred)
 	w.flag('h', c.ShortLockWait)
+	w.flag('B', c.Background)
 	if c.SkipLocked != 0 {
 		w.number('l', uint64(c.SkipLocked))
 	}
@@ -280,6 +285,8 @@ func (c *Context) setNumber(key, value string) error {
 		c.ChecksDeferred = n == 1
 	case "h":
 		c.ShortLockWait = n == 1
+	case "B":
+		c.Background = n == 1
 	case "z":
 		c.Serializable, c.SerialSnapshot = true, hlc.Timestamp(n)
 	case "x":

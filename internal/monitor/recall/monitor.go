@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -54,8 +54,6 @@ type Search struct {
 }
 
 const (
-	// duty is the share of the time that checks may take.
-	duty = 0.03
 	// warmUp is the number of a key's first searches that are not sampled. A few ad-hoc queries are
 	// not worth a table scan each.
 	warmUp = 20
@@ -211,15 +209,16 @@ func (m *Monitor) takeLocked(s *series, i int) Sample {
 	return sample
 }
 
-// Run checks samples until ctx ends, but only while searches arrive. It rests after each check, so that
-// checks take at most the share duty of the time. Each involves one processor on every shard.
-func (m *Monitor) Run(ctx context.Context) {
+// Run checks samples until ctx ends, but only while searches arrive. The scheduler paces the checks, each
+// of which involves one processor on every shard.
+func (m *Monitor) Run(ctx context.Context, scheduler *throttle.Scheduler) {
+	worker := scheduler.Worker("recall monitor", throttle.Check)
 	hourly := time.NewTicker(time.Hour)
 	defer hourly.Stop()
 	for {
 		select {
 		case <-m.wake:
-			m.checkFor(ctx, lull)
+			m.checkFor(ctx, worker, lull)
 		case <-hourly.C:
 			m.forgetIdle()
 		case <-ctx.Done():
@@ -230,13 +229,13 @@ func (m *Monitor) Run(ctx context.Context) {
 
 // checkFor begins checks for some time, or until no sample is left. Each makes room for a new sample,
 // whose Offer wakes Run again.
-func (m *Monitor) checkFor(ctx context.Context, d time.Duration) {
+func (m *Monitor) checkFor(ctx context.Context, worker *throttle.Worker, d time.Duration) {
 	for n, end := 0, time.Now().Add(d); ctx.Err() == nil; n++ {
 		began := time.Now()
 		if n >= lullChecks && !began.Before(end) || !m.checkSome(ctx, decideEvery) {
 			return
 		}
-		retry.Sleep(ctx, time.Duration(float64(time.Since(began))*(1/duty-1))) //nolint:errcheck // the loop looks
+		worker.Pace(ctx, throttle.Cost{Time: time.Since(began)}) //nolint:errcheck // the loop looks
 	}
 }
 

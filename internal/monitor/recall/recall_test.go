@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -123,7 +124,7 @@ func TestRunKeepsToItsShare(t *testing.T) {
 				search()
 			}
 		})
-		m.Run(ctx)
+		m.Run(ctx, throttle.NewScheduler(nil))
 		searching.Wait()
 		if got := busy.Load(); got != 3000 {
 			t.Errorf("checks took %d ms of 100 s", got)
@@ -151,7 +152,7 @@ func TestRunFallsSilent(t *testing.T) {
 				}
 			}
 			if searches > 1 {
-				go m.Run(t.Context())
+				go m.Run(t.Context(), throttle.NewScheduler(nil))
 			}
 			time.Sleep(10 * time.Minute)
 			if n := checks.Swap(0); n < 1 || n > int64(lull/time.Second)+1 {

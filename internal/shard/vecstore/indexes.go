@@ -23,6 +23,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/extsort"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
@@ -36,6 +37,9 @@ type Indexes struct {
 	// Cache is the memory budget that the indexes share for codes and vectors. The owner may
 	// replace it until the first index is opened.
 	Cache *vecindex.Room
+
+	// Scheduler paces background work. The owner sets it before it runs Maintain; nil paces nothing.
+	Scheduler *throttle.Scheduler
 
 	// Sets has the lists of MaxSim indexes.
 	Sets *Sets
