@@ -30,7 +30,7 @@ var layers = map[string]layer{
 	"distance": {-1, nil},
 	"hashring": {0, nil},
 	"hlc":      {0, nil},
-	"wal":      {0, nil},
+	"wal":      {0, []string{"internal/integrity"}},
 	"cluster":  {0, nil},
 	"auth":     {0, nil},
 	"rpc":      {0, nil},
@@ -42,6 +42,8 @@ var layers = map[string]layer{
 	"internal/syncutil":           {-1, nil},
 	"internal/threshold":          {-2, nil},
 	"internal/optional":           {-1, nil},
+	"internal/integrity":          {-0.5, []string{"types"}},
+	"internal/shard/transfer":     {0.5, []string{"internal/integrity", "wal"}},
 	"internal/keyfile":            {0, nil},
 	"internal/keysort":            {0, nil},
 	"internal/retry":              {0, nil},
@@ -63,13 +65,13 @@ var layers = map[string]layer{
 
 	"sql":         {1, []string{"internal/sql/quote", "types"}},
 	"sql/builtin": {1, []string{"internal/sql/collation", "internal/sql/geometry", "internal/sql/ltree", "internal/sql/maxsim", "internal/sql/quote", "internal/sql/pgcrypto", "internal/sql/trigram", "internal/sql/tsearch", "distance", "types"}},
-	"storage":     {1, []string{"hlc", "internal/throttle", "wal"}},
+	"storage":     {1, []string{"hlc", "internal/integrity", "internal/throttle", "wal"}},
 	"centroids":   {1, []string{"distance", "internal/keysort", "internal/throttle"}},
 	"twophase":    {1, []string{"hlc"}},
 	"pgwire":      {1, []string{"internal/retry", "mux", "types"}},
 	"remote":      {1, []string{"internal/monitor/stmttrace", "internal/retry", "cluster", "internal/cluster/pgenv", "mux", "types"}},
 	"consensus":   {1, []string{"internal/retry", "internal/cluster/protocol", "cluster"}},
-	"ha":          {1, []string{"internal/boottime", "internal/retry", "cluster", "rpc", "wal"}},
+	"ha":          {1, []string{"internal/boottime", "internal/integrity", "internal/retry", "internal/shard/transfer", "cluster", "rpc", "wal"}},
 
 	"internal/sql/pghash": {0, []string{"types"}},
 
@@ -170,6 +172,7 @@ var layers = map[string]layer{
 		"internal/shard/postings", "internal/shard/extsort", "internal/shard/serial", "internal/sql/ddllock", "internal/sql/tablelock",
 		"internal/changes/history", "internal/cluster/protocol",
 		"session", "sql/builtin", "sql/catalog", "cluster", "distance", "sql/ddl", "sql/exec", "hashring", "hlc",
+		"internal/integrity", "internal/shard/transfer",
 		"placement", "sql/pgcatalog", "sql/plan", "sql", "storage", "twophase", "txn", "types", "vecindex", "vectorpart", "wal",
 		"internal/shard/logtail", "internal/shard/record", "internal/shard/tablecodec", "internal/throttle", "internal/shard/vecstore",
 	}},
@@ -199,7 +202,7 @@ var layers = map[string]layer{
 		"internal/cluster/copystatus", "internal/shard/logtail", "internal/shard/record", "internal/throttle", "cluster", "hlc", "placement", "rpc", "shard", "sql/builtin", "storage", "types", "wal",
 	}},
 
-	"admin":                    {8, []string{"sql", "internal/cluster/autoplace", "internal/cluster/repair", "internal/monitor/routers", "internal/monitor/sqlmetrics", "sql/catalog", "cluster", "consensus", "ha", "internal/cluster/protocol", "placement", "reshard", "router", "session", "shard", "types"}},
+	"admin":                    {8, []string{"sql", "internal/integrity", "internal/cluster/autoplace", "internal/cluster/repair", "internal/monitor/routers", "internal/monitor/sqlmetrics", "sql/catalog", "cluster", "consensus", "ha", "internal/cluster/protocol", "placement", "reshard", "router", "session", "shard", "types"}},
 	"internal/cluster/rebuild": {8, []string{"cluster", "consensus", "ha", "internal/cluster/protocol", "internal/shard/record", "placement"}},
 	"node":                     {9, below},
 

@@ -20,7 +20,7 @@ func (v *NodeViews) Dispensable() error {
 		return nil
 	}
 	if r.primary != nil {
-		if *r.published(r.id) && r.state() != "streaming" {
+		if *r.published(r.id) && r.primary.State != "streaming" {
 			return types.Errorf("55000", "this standby has lost its primary, and may have to take over")
 		}
 		return nil

@@ -62,6 +62,13 @@ var nodeMetrics = []metric{
 	nodeMetric("oldest_prepared_seconds", "Age of the oldest prepared transaction, which holds back garbage collection.", gauge, func(r *reading) float64 {
 		return r.stats.OldestPrepared.Seconds()
 	}),
+	nodeMetric("damaged", "1 while the node has a damaged file.", gauge, func(r *reading) float64 { return number(r.damaged) }),
+	nodeMetric("file_check_age_seconds", "Time since the last complete check of all files began.", gauge, func(r *reading) float64 {
+		return r.checkAge.Seconds()
+	}),
+	nodeMetric("file_check_interval_seconds", "Time within which all files are to be checked.", gauge, func(r *reading) float64 {
+		return r.checkInterval.Seconds()
+	}),
 	nodeMetric("store_disk_bytes", "Size of the store on disk.", gauge, func(r *reading) float64 { return float64(r.stats.Store.DiskBytes) }),
 	nodeMetric("store_memtables", "Memtables, active and queued.", gauge, func(r *reading) float64 { return float64(r.stats.Store.MemTables) }),
 	nodeMetric("store_read_amplification", "Read amplification: sorted files that a point read may consult.", gauge, func(r *reading) float64 { return float64(r.stats.Store.ReadAmp) }),

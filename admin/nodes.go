@@ -18,6 +18,7 @@ const (
 	serving  = "serving"  // a primary whose lease is valid, or a standalone node
 	fenced   = "fenced"   // a primary whose lease has run out: it answers no statement
 	copying  = "copying"  // a standby that gets a copy of the primary's rows, or is to get one
+	damaged  = "damaged"  // a node of any role that has found a damaged file
 	down     = "down"     // did not answer a router in time
 )
 
@@ -149,6 +150,8 @@ func describeSelf(n *nodeInfo, r reading) {
 // state is what the node itself says of its state.
 func (r reading) state() string {
 	switch {
+	case r.damaged:
+		return damaged
 	case r.status.Copying:
 		return copying
 	case r.primary != nil:

@@ -9,6 +9,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/ha"
+	"github.com/heliosdb/helios/internal/integrity"
 	"github.com/heliosdb/helios/reshard"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/shard"
@@ -48,6 +49,8 @@ type NodeViews struct {
 
 	// Problem returns the state of a primary that should hand its role over, or "". It may be nil.
 	Problem func() string
+	// Files says whether the node's files are damaged, and when they were checked. It may be nil.
+	Files *integrity.Monitor
 }
 
 // Rows gives the rows of a view; ok is false for relations that are not of this package.
@@ -203,12 +206,17 @@ type reading struct {
 	problem           string // of a primary: why it should not be one
 	bare              bool   // there is no catalog yet: no SQL is answered
 	idle              bool   // it leads no term that has begun: it takes no writes
+
+	damaged                 bool
+	checkAge, checkInterval time.Duration // of the file check
 }
 
 // read asks the parts. A standalone node has no replication: its positions are the log's
 // own, and what is flushed is committed.
 func (v *NodeViews) read() reading {
 	r := reading{id: v.ID, shard: v.Shard, sql: v.SQL, native: v.Native, http: v.HTTP, uptime: time.Since(v.Started)}
+	r.damaged = v.Files.Damaged()
+	r.checkAge, r.checkInterval = v.Files.CheckAge()
 	if v.DB != nil {
 		r.stats, r.bare = v.DB.Stats(), v.DB.Catalog() == nil
 		_, leading := v.DB.Leading()

@@ -42,6 +42,11 @@ type backupSender struct {
 	packed []byte
 	last   []byte
 	count  int
+
+	// Of a resumable backup.
+	snapshot uint64
+	records  *wal.Reader        // nil: the standby takes no log
+	retain   func(sent wal.LSN) // keeps the log that the standby may still need
 }
 
 // BaseCopy is the gRPC handler that sends a standby a base backup: a snapshot of the shard's state at one LSN. Only
@@ -62,10 +67,7 @@ func (s *service) BaseCopy(wire grpc.BidiStreamingServer[rpc.BaseCopyRequest, rp
 	n.updateBackup(c.to, func(b *baseBackupState) {
 		*b = baseBackupState{BaseCopy: BaseCopy{Node: c.to, State: "copying", Began: time.Now()}}
 	})
-	err = n.opts.Applier.Export(wire.Context(), c.begin, c.nextStandbyPart, c)
-	if err == nil {
-		err = c.flush(true)
-	}
+	err = c.send(first)
 	n.updateBackup(c.to, func(b *baseBackupState) {
 		b.Ended, b.State = time.Now(), "done"
 		if err != nil {
@@ -78,6 +80,25 @@ func (s *service) BaseCopy(wire grpc.BidiStreamingServer[rpc.BaseCopyRequest, rp
 	return nil
 }
 
+func (c *backupSender) send(req *rpc.BaseCopyRequest) (err error) {
+	r := c.node.resumer
+	if r == nil {
+		err = c.node.opts.Applier.Export(c.wire.Context(), c.begin, c.nextStandbyPart, c)
+	} else {
+		err = c.sendResumable(r, req)
+	}
+	if c.records != nil {
+		defer c.records.Close()
+	}
+	if err == nil {
+		err = c.flush(true)
+	}
+	if err == nil && r != nil {
+		r.Sent(c.to)
+	}
+	return err
+}
+
 func (c *backupSender) begin(at wal.LSN) error {
 	base, err := c.node.opts.Log.BaseAt(at)
 	if err != nil {
@@ -85,6 +106,7 @@ func (c *backupSender) begin(at wal.LSN) error {
 	}
 	return c.wire.Send(&rpc.BaseCopyChunk{
 		Fence: c.node.fence(c.term), Lsn: uint64(base.LSN), History: wireTerms(base.Terms), Chain: base.Chain, Prev: base.Prev,
+		Snapshot: c.snapshot,
 	})
 }
 
@@ -120,10 +142,10 @@ func (c *backupSender) Put(key, value []byte) error {
 	return c.flush(false)
 }
 
-// flush sends the buffered pairs. end marks the last chunk of the backup.
+// flush sends new records and the buffered pairs. end marks the last chunk of the backup.
 func (c *backupSender) flush(end bool) error {
-	if c.count == 0 && !end {
-		return nil
+	if err := c.sendLog(); err != nil || c.count == 0 && !end {
+		return err
 	}
 	m := &rpc.BaseCopyChunk{Fence: c.node.fence(c.term), Chunk: rpc.NewChunk(c.packed, c.count, c.last), Last: end}
 	if err := c.wire.Send(m); err != nil {
@@ -187,7 +209,7 @@ const backupTimeoutTTLs = 5
 // takeBaseBackup replaces this node's log and state by a base backup of the given node, and reports the
 // outcome to the core.
 func (n *Node) takeBaseBackup(ctx context.Context, node string) {
-	base, err := n.fetchBaseBackup(ctx, node)
+	err := n.fetchBaseBackup(ctx, node)
 	if n.ctx.Err() != nil {
 		return
 	}
@@ -195,60 +217,108 @@ func (n *Node) takeBaseBackup(ctx context.Context, node string) {
 		n.fail(err)
 		return
 	}
+	at := n.opts.Applier.Applied()
 	if err == nil {
-		n.gate.advance(base.LSN, 0)
+		n.gate.advance(at, 0)
 	}
-	n.post(baseBackupDone{peer: node, lsn: base.LSN, terms: base.Terms, err: err})
+	n.post(baseBackupDone{peer: node, lsn: at, end: n.opts.Log.End(), terms: n.opts.Log.Terms(), err: err})
 }
 
-// fetchBaseBackup receives and installs a base backup. A crash leaves either the old state and log, or the new
-// state and an entry in the identity file that says where its log begins.
-func (n *Node) fetchBaseBackup(ctx context.Context, node string) (base wal.Base, err error) {
+// fetchBaseBackup receives and installs a base backup.
+func (n *Node) fetchBaseBackup(ctx context.Context, node string) error {
+	if n.resumer != nil {
+		return n.withStaged(ctx, func(b *stagedBackup) error {
+			if err := b.complete(ctx, node); err != nil {
+				return err
+			}
+			return b.install()
+		})
+	}
+	return n.requestBackup(ctx, node, &rpc.BaseCopyRequest{}, func(c *backupReceiver, first *rpc.BaseCopyChunk) error {
+		if err := n.checkBackupPosition(node, first); err != nil {
+			return err
+		}
+		base := baseOf(first)
+		return n.installBackup(base, func() error { return n.opts.Applier.Import(ctx, base.LSN, c.run) })
+	})
+}
+
+// requestBackup sends a request for a base backup to a node, and passes the stream and its first message to receive.
+func (n *Node) requestBackup(ctx context.Context, node string, req *rpc.BaseCopyRequest,
+	receive func(c *backupReceiver, first *rpc.BaseCopyChunk) error,
+) (err error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	conn, err := n.dial(n.locatePrimary(ctx, node))
 	if err != nil {
-		return base, err
+		return err
 	}
 	defer func() { err = errors.Join(err, conn.Close()) }()
 	wire, err := rpc.NewReplicationClient(conn).BaseCopy(ctx)
 	if err != nil {
-		return base, err
+		return err
 	}
-	if err := wire.Send(&rpc.BaseCopyRequest{Fence: n.fence(0), Node: n.opts.Rules.Node}); err != nil && !errors.Is(err, io.EOF) {
-		return base, err // after EOF, Recv returns the real error
+	req.Fence, req.Node = n.fence(0), n.opts.Rules.Node
+	if err := wire.Send(req); err != nil && !errors.Is(err, io.EOF) {
+		return err // after EOF, Recv returns the real error
 	}
 	c := &backupReceiver{wire: wire, stop: stop, timeout: backupTimeoutTTLs * n.opts.Rules.Profile.TTL}
 	first, err := c.next()
 	if err != nil {
-		return base, err
+		return err
 	}
 	if err := n.checkFence(first.GetFence()); err != nil {
-		return base, err
+		return err
 	}
-	base = wal.Base{LSN: wal.LSN(first.GetLsn()), Prev: first.GetPrev(), Chain: first.GetChain(), Terms: termStarts(first.GetHistory())}
-	// Refuse a backup at this node's applied LSN: recovery after a crash could not tell it from the current state.
-	// Also refuse an older backup, unless it comes from the current primary: an upstream standby may just be
-	// lagging.
-	lease := n.Lease()
+	if err := receive(c, first); err != nil {
+		return err
+	}
+	n.log.Info("base backup complete", "primary", node, "bytes", c.bytes, "parts", c.parts, "parts_kept", c.kept)
+	return nil
+}
+
+func baseOf(first *rpc.BaseCopyChunk) wal.Base {
+	return wal.Base{LSN: wal.LSN(first.GetLsn()), Prev: first.GetPrev(), Chain: first.GetChain(), Terms: termStarts(first.GetHistory())}
+}
+
+// checkBackupPosition refuses a new backup at this node's applied LSN: recovery after a crash could not tell it from
+// the current state. It also refuses an older backup, unless it comes from the current primary: an upstream standby
+// may just be lagging.
+func (n *Node) checkBackupPosition(node string, first *rpc.BaseCopyChunk) error {
+	lease, lsn := n.Lease(), wal.LSN(first.GetLsn())
 	primary := node == lease.Holder && first.GetFence().GetTerm() == lease.Term
-	if at := n.opts.Applier.Applied(); base.LSN == at || base.LSN < at && !primary {
-		return base, fmt.Errorf("ha: the copy is at %v, this node at %v; a later one will do", base.LSN, at)
+	if at := n.opts.Applier.Applied(); lsn == at || lsn < at && !primary {
+		return fmt.Errorf("ha: the copy is at %v, this node at %v; a later one will do", lsn, at)
 	}
+	return nil
+}
+
+// installBackup calls installState, and then replaces the log. A crash leaves either the old state and log, or the
+// new state and an entry in the identity file that says where its log begins.
+func (n *Node) installBackup(base wal.Base, installState func() error) error {
 	if err := n.persistPendingBackup(&base); err != nil {
-		return base, err
+		return err
 	}
-	switch err := n.opts.Applier.Import(ctx, base.LSN, c.run); {
+	switch err := installState(); {
 	case errors.Is(err, ErrHalfway): // recovery needs the entry in the identity file
-		return base, err
+		return err
 	case err != nil:
-		return base, errors.Join(err, n.persistPendingBackup(nil))
+		return errors.Join(err, n.persistPendingBackup(nil))
 	}
-	n.log.Info("base backup complete", "primary", node, "lsn", base.LSN, "bytes", c.bytes, "parts", c.parts, "parts_kept", c.kept)
-	if err := n.opts.Log.Reset(base); err != nil {
-		return base, fmt.Errorf("%w: begin the log: %w", ErrHalfway, err)
+	n.mu.Lock()
+	o := n.opts // SetPeers changes it
+	n.mu.Unlock()
+	err := installLog(o, base)
+	if err == nil {
+		err = n.persistPendingBackup(nil)
 	}
-	return base, n.persistPendingBackup(nil)
+	if err == nil {
+		err = errors.Join(o.FS.RemoveAll(o.FS.PathJoin(o.Dir, adoptedDir)), o.Integrity.Clear())
+	}
+	if err != nil {
+		return fmt.Errorf("%w: begin the log: %w", ErrHalfway, err)
+	}
+	return nil
 }
 
 func (n *Node) persistPendingBackup(base *wal.Base) error {
@@ -264,8 +334,9 @@ func (n *Node) persistPendingBackup(base *wal.Base) error {
 type backupReceiver struct {
 	wire    grpc.BidiStreamingClient[rpc.BaseCopyRequest, rpc.BaseCopyChunk]
 	stop    func()
-	timeout time.Duration // for each message
-	bytes   int           // received
+	records func([]byte) error // takes the log; nil if it was not requested
+	timeout time.Duration      // for each message
+	bytes   int                // received
 	parts   int
 	kept    int // parts that this node already had
 }
@@ -299,12 +370,22 @@ func (c *backupReceiver) next() (*rpc.BaseCopyChunk, error) {
 	return m, err
 }
 
-// receiveAll passes the received parts and pairs to the Taker, until the last chunk or an error.
+// receiveAll passes the received parts and pairs to the Taker, until the last chunk or an error. The Taker is nil
+// if only the log is missing.
 func (c *backupReceiver) receiveAll(to Taker) error {
 	for {
 		m, err := c.next()
 		if err != nil {
 			return fmt.Errorf("ha: base backup interrupted: %w", err)
+		}
+		if len(m.GetRecords()) > 0 && c.records != nil {
+			if err := c.records(m.GetRecords()); err != nil {
+				return err
+			}
+			continue
+		}
+		if to == nil && (m.GetPart() != nil || m.GetChunk().GetCount() > 0) {
+			return errors.New("ha: the source sends keys of a base backup that is complete")
 		}
 		if p := m.GetPart(); p != nil {
 			c.parts++

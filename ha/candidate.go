@@ -39,7 +39,7 @@ func (c *Core) leaseExpired() bool {
 // mayCampaign reports whether this node may start an election now.
 func (c *Core) mayCampaign() bool {
 	busy := c.op != nil || c.rewriting
-	unfit := c.stuck || c.stopped || !c.known
+	unfit := c.stuck || c.stopped || !c.known || c.yieldsToHealthy()
 	switch {
 	case busy || unfit || c.now < c.standby.retry || c.failsafeForbids(c.rules.Node):
 		return false

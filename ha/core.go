@@ -90,6 +90,7 @@ type Core struct {
 
 	rewriting      bool     // the log is being truncated or replaced
 	needsBackup    bool     // this standby's state must be replaced by a base backup
+	damaged        bool     // some of the node's files are
 	stuck          bool     // the commit path is hung
 	stopped        bool     // the node is shutting down
 	pendingRelease *Lease   // a release that is not in the control store yet
@@ -168,77 +169,6 @@ func (c *Core) servesUntil() time.Duration {
 		return math.MaxInt64
 	}
 	return c.primary.validUntil
-}
-
-func (c *Core) dispatch(ev Event) {
-	switch ev := ev.(type) {
-	case tick:
-		c.onTick()
-	case leaseSeen:
-		c.onLeaseSeen(ev)
-	case leaseLoaded:
-		c.onLeaseLoaded(ev)
-	case leaseSwapped:
-		c.onLeaseSwapped(ev)
-	case topology:
-		c.onTopology(ev)
-	case connected:
-		c.onConnected(ev)
-	case disconnected:
-		c.onDisconnected(ev)
-	case standbyLeft:
-		c.onLeft(ev)
-	case helloReceived:
-		c.onHello(ev)
-	case helloReplied:
-		c.onHelloReplied(ev)
-	case appendReceived:
-		c.onAppend(ev)
-	case heartbeatReceived:
-		c.onHeartbeat(ev)
-	case ackReceived:
-		c.onAck(ev)
-	case sent:
-		c.onSent(ev)
-	case promiseRequested:
-		c.onPromiseRequested(ev)
-	case promiseReplied:
-		c.onPromiseReplied(ev)
-	case promiseFailed:
-		c.onPromiseFailed(ev)
-	case flushed:
-		c.onFlushed(ev)
-	case applied:
-		c.onApplied(ev)
-	case logEnd:
-		c.onLogEnd(ev)
-	case termStarted:
-		c.onTermStarted(ev)
-	case handoverAppended:
-		c.onHandoverAppended(ev)
-	case truncated:
-		c.onTruncated(ev)
-	case baseBackupDone:
-		c.onBaseBackupDone(ev)
-	case switchover:
-		c.onSwitchover(ev)
-	case drained:
-		c.onDrained(ev)
-	case promote:
-		c.onPromote(ev)
-	case commandCanceled:
-		c.onCommandCanceled(ev)
-	case probed:
-		c.onProbed(ev)
-	case hung:
-		c.onHung(ev)
-	case renewEarly:
-		c.onRenewEarly()
-	case stop:
-		c.onStop()
-	default:
-		panic(fmt.Sprintf("ha: event %T has no handler", ev))
-	}
 }
 
 func (c *Core) emit(e ...Effect) { c.out = append(c.out, e...) }

@@ -30,8 +30,8 @@
 //
 // The protocol:
 //
-//   - core.go: [Core], its dispatch of events, and its view of the lease.
-//   - event.go, effect.go: its inputs and outputs.
+//   - core.go: [Core], and its view of the lease.
+//   - event.go, effect.go: its inputs and their dispatch, and its outputs.
 //   - lease.go, mode.go: the lease, the commit rules, who may be elected, and the timing profiles.
 //   - candidate.go: elections.
 //   - rollback.go: the detection of a disk that was restored from a snapshot.
@@ -47,6 +47,7 @@
 //   - service.go: the gRPC services.
 //   - stream.go, sender.go, receiver.go: a replication stream and its two ends.
 //   - basebackup.go: sending and installing base backups.
+//   - basebackup_resume.go: staging a base backup with its log, so that it survives restarts.
 //   - gate.go: where commits wait for replication.
 //   - identity.go: the file with a node's incarnation and promises.
 //   - watchdog.go: heartbeat records, and the detection of a hung disk.
@@ -58,6 +59,7 @@
 //   - command.go: an operator's switchover or promotion.
 //   - cascade.go: standbys that follow another standby.
 //   - ceiling.go: the timestamp ceiling in the lease.
+//   - damage.go: how a node with damaged files avoids the primary role, and replaces them.
 //   - leave.go: a standby's clean shutdown.
 //   - slots.go: how much log is retained for other nodes.
 //

@@ -103,6 +103,8 @@ type (
 		lsn   wal.LSN
 		lossy bool
 	}
+	// installRepair replaces the files of the log and the state by the base backup that a damaged node has staged.
+	installRepair struct{}
 
 	// appendTermStart appends the first record of a term. lossy means that acknowledged writes of the previous term
 	// may be missing, and forced that an operator accepted this. ceiling is Lease.Ceiling, above which the term's
@@ -197,6 +199,7 @@ func (probe) effect()           {}
 func (writeRecords) effect()    {}
 func (truncate) effect()        {}
 func (baseBackup) effect()      {}
+func (installRepair) effect()   {}
 func (appendTermStart) effect() {}
 func (appendSyncSet) effect()   {}
 func (appendHandover) effect()  {}

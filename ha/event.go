@@ -1,6 +1,7 @@
 package ha
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/heliosdb/helios/wal"
@@ -164,10 +165,17 @@ type (
 	// baseBackupDone answers baseBackup. With err, the old state is unchanged.
 	baseBackupDone struct {
 		peer  string
-		lsn   wal.LSN
+		lsn   wal.LSN // of the state
+		end   wal.LSN // of the log, if records came with the state
 		terms []wal.TermStart
 		err   error
 	}
+	// damageChanged reports whether this node's files are damaged.
+	damageChanged struct{ damaged bool }
+	// repairStaged reports that a damaged standby has a complete base backup.
+	repairStaged struct{}
+	// repairInstalled answers installRepair, also after a failure. The log ends where it did.
+	repairInstalled struct{ applied wal.LSN }
 
 	// switchover asks the primary to hand its role to target. command identifies the reply.
 	switchover struct {
@@ -238,6 +246,9 @@ func (termStarted) event()       {}
 func (handoverAppended) event()  {}
 func (truncated) event()         {}
 func (baseBackupDone) event()    {}
+func (damageChanged) event()     {}
+func (repairStaged) event()      {}
+func (repairInstalled) event()   {}
 func (switchover) event()        {}
 func (drained) event()           {}
 func (promote) event()           {}
@@ -245,3 +256,88 @@ func (commandCanceled) event()   {}
 func (hung) event()              {}
 func (renewEarly) event()        {}
 func (stop) event()              {}
+
+func (c *Core) dispatch(ev Event) {
+	switch ev := ev.(type) {
+	case tick:
+		c.onTick()
+	case leaseSeen:
+		c.onLeaseSeen(ev)
+	case leaseLoaded:
+		c.onLeaseLoaded(ev)
+	case leaseSwapped:
+		c.onLeaseSwapped(ev)
+	case topology:
+		c.onTopology(ev)
+	case connected:
+		c.onConnected(ev)
+	case disconnected:
+		c.onDisconnected(ev)
+	case standbyLeft:
+		c.onLeft(ev)
+	case helloReceived:
+		c.onHello(ev)
+	case helloReplied:
+		c.onHelloReplied(ev)
+	case appendReceived:
+		c.onAppend(ev)
+	case heartbeatReceived:
+		c.onHeartbeat(ev)
+	case ackReceived:
+		c.onAck(ev)
+	case sent:
+		c.onSent(ev)
+	case promiseRequested:
+		c.onPromiseRequested(ev)
+	case promiseReplied:
+		c.onPromiseReplied(ev)
+	case promiseFailed:
+		c.onPromiseFailed(ev)
+	default:
+		c.dispatchLocal(ev)
+	}
+}
+
+// dispatchLocal handles the events of this node's log, state and operator.
+func (c *Core) dispatchLocal(ev Event) {
+	switch ev := ev.(type) {
+	case flushed:
+		c.onFlushed(ev)
+	case applied:
+		c.onApplied(ev)
+	case logEnd:
+		c.onLogEnd(ev)
+	case termStarted:
+		c.onTermStarted(ev)
+	case handoverAppended:
+		c.onHandoverAppended(ev)
+	case truncated:
+		c.onTruncated(ev)
+	case baseBackupDone:
+		c.onBaseBackupDone(ev)
+	case damageChanged:
+		c.damaged = ev.damaged
+	case repairStaged:
+		c.onRepairStaged()
+	case repairInstalled:
+		c.onRepairInstalled(ev)
+	case switchover:
+		c.onSwitchover(ev)
+	case drained:
+		c.onDrained(ev)
+	case promote:
+		c.onPromote(ev)
+	case commandCanceled:
+		c.onCommandCanceled(ev)
+	case probed:
+		c.onProbed(ev)
+	case hung:
+		c.onHung(ev)
+	case renewEarly:
+		c.onRenewEarly()
+	case stop:
+		c.onStop()
+	default:
+		panic(fmt.Sprintf("ha: event %T has no handler", ev))
+	}
+}

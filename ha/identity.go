@@ -5,13 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc32"
-	"io"
 	"math/rand/v2"
 	"os"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/heliosdb/helios/internal/integrity"
 	"github.com/heliosdb/helios/wal"
 )
 
@@ -48,21 +47,11 @@ func openIdentity(fs vfs.FS, dir string, emptyLog bool) (identity, error) {
 }
 
 func readIdentity(fs vfs.FS, dir string) (identity, error) {
-	f, err := fs.Open(fs.PathJoin(dir, identityFile))
+	line, err := integrity.ReadLine(fs, fs.PathJoin(dir, identityFile))
 	if err != nil {
 		return identity{}, err
 	}
-	text, err := io.ReadAll(f)
-	if err := errors.Join(err, f.Close()); err != nil {
-		return identity{}, err
-	}
-	var id identity
-	line := text[:max(0, len(text)-len(checksumLine(nil)))]
-	if !bytes.Equal(text[len(line):], checksumLine(line)) {
-		err = errors.New("checksum does not match")
-	} else {
-		id, err = parseIdentity(line)
-	}
+	id, err := parseIdentity(line)
 	if err != nil {
 		return identity{}, fmt.Errorf("ha: %s: %w", fs.PathJoin(dir, identityFile), err)
 	}
@@ -83,13 +72,6 @@ func parseIdentity(line []byte) (id identity, err error) {
 	return id, nil
 }
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
-// checksumLine is what follows the line of JSON in the file.
-func checksumLine(line []byte) []byte {
-	return fmt.Appendf(nil, "\n%08x\n", crc32.Checksum(line, castagnoli))
-}
-
 // write replaces the file and returns when it is on disk.
 func (id identity) write(fs vfs.FS, dir string) error {
 	id.Format = identityFormat
@@ -97,24 +79,5 @@ func (id identity) write(fs vfs.FS, dir string) error {
 	if err != nil {
 		return err
 	}
-	path := fs.PathJoin(dir, identityFile)
-	f, err := fs.Create(path+".tmp", vfs.WriteCategoryUnspecified)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(append(line, checksumLine(line)...))
-	if err == nil {
-		err = f.Sync()
-	}
-	if err := errors.Join(err, f.Close()); err != nil {
-		return err
-	}
-	if err := fs.Rename(path+".tmp", path); err != nil {
-		return err
-	}
-	d, err := fs.OpenDir(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
+	return integrity.WriteLine(fs, fs.PathJoin(dir, identityFile), line)
 }

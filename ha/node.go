@@ -16,6 +16,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/boottime"
+	"github.com/heliosdb/helios/internal/integrity"
 	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/wal"
 )
@@ -51,6 +52,8 @@ type Options struct {
 
 	// Reconnect ends a standby's backoff, as when a network link is back. It may be nil.
 	Reconnect <-chan struct{}
+	// Integrity says whether the node's files are damaged. It may be nil.
+	Integrity *integrity.Monitor
 }
 
 // Node connects a Core to the log, the applier, the control store and the network.
@@ -61,6 +64,7 @@ type Options struct {
 //   - follower keeps the stream to the primary open;
 //   - watchdog appends heartbeats on a primary, and detects a hung disk;
 //   - persistCommits saves the commit LSN periodically;
+//   - repairer stages a base backup while the node's files are damaged;
 //   - runHooks calls the failover hooks.
 //
 // Streams, requests for promises, truncations and base backups have goroutines of their own.
@@ -83,10 +87,16 @@ type Node struct {
 	endDrain     func()        // cancels the last drain and waits for it; owned by loop
 	backupSource string        // the source of the last base backup; owned by loop
 	cancelBackup func()        // cancels that base backup; owned by loop
+	damaged      bool          // as the core knows it; owned by loop
 	denied       bool          // a primary's rejection of the credentials has been logged; owned by follower
 
 	leaving     atomic.Bool // Leave has closed the stream, and the follower must not redial
 	commitsWait atomic.Bool // the watchdog's last heartbeat was not committed in time
+
+	resumer    resumer       // the Applier, or nil if it cannot resume base backups
+	staging    chan struct{} // holds a token while a goroutine uses the staged backup
+	hasStaged  atomic.Bool   // the disk may have one
+	repairFrom atomic.Uint64 // a repair needs this node's log from here on; 0: none does
 
 	threads sync.WaitGroup
 	ctx     context.Context // of Run
@@ -142,6 +152,9 @@ func NewNode(o Options) (*Node, error) {
 	if err := finishBaseBackup(o, &id); err != nil {
 		return nil, err
 	}
+	if err := o.FS.RemoveAll(o.FS.PathJoin(o.Dir, adoptedDir)); err != nil {
+		return nil, err
+	}
 	o.Rules.Incarnation = id.Incarnation
 	if applied, end := o.Applier.Applied(), o.Log.End(); applied > end {
 		return nil, fmt.Errorf("ha: the state is at %v, the log ends at %v before it", applied, end)
@@ -151,6 +164,9 @@ func NewNode(o Options) (*Node, error) {
 		wake: make(chan struct{}, 1), wakeHooks: make(chan struct{}, 1), endBackoff: make(chan struct{}, 1), calls: make(chan Effect, 4), targets: make(chan string, 1),
 		began: time.Now(), process: rand.Uint64(), previousRole: Standby, endDrain: func() {}, cancelBackup: func() {},
 	}
+	n.resumer, _ = o.Applier.(resumer)
+	n.staging = make(chan struct{}, 1)
+	n.hasStaged.Store(true)
 	n.mu.identity = id
 	n.mu.streams = make(map[uint64]*stream)
 	n.mu.promises = make(map[uint64]chan replyPromise)
@@ -167,14 +183,14 @@ func NewNode(o Options) (*Node, error) {
 	return n, nil
 }
 
-// finishBaseBackup completes a base backup that a crash interrupted. If its state was installed, the log is
-// reset to the backup's LSN.
+// finishBaseBackup completes a base backup that a crash interrupted. If its state was installed, so is
+// its log.
 func finishBaseBackup(o Options, id *identity) error {
 	if id.Copy == nil {
 		return nil
 	}
 	if o.Applier.Applied() == id.Copy.LSN {
-		if err := o.Log.Reset(*id.Copy); err != nil {
+		if err := installLog(o, *id.Copy); err != nil {
 			return fmt.Errorf("ha: start the log at the base backup: %w", err)
 		}
 	}
@@ -188,7 +204,7 @@ func (n *Node) Run(ctx context.Context) error {
 	n.opts.Applier.SetRole(Standby, n.mu.core.promise.Term)
 	stop := context.AfterFunc(ctx, func() { n.cancel(nil) })
 	defer stop()
-	for _, thread := range []func(){n.loop, n.storeCaller, n.storeWatcher, n.follower, n.watchdog, n.persistCommits, n.runHooks} {
+	for _, thread := range []func(){n.loop, n.storeCaller, n.storeWatcher, n.follower, n.watchdog, n.persistCommits, n.repairer, n.runHooks} {
 		n.threads.Go(thread)
 	}
 	<-n.ctx.Done()
@@ -325,8 +341,12 @@ func (n *Node) loop() {
 	}
 }
 
-// stepPosted steps the core with every posted event.
+// stepPosted steps the core with every posted event, after any change of the damaged state.
 func (n *Node) stepPosted() {
+	if now := n.opts.Integrity.Damaged(); now != n.damaged {
+		n.damaged = now
+		n.step(damageChanged{now})
+	}
 	for n.ctx.Err() == nil {
 		n.mu.Lock()
 		events := n.mu.events

@@ -84,6 +84,8 @@ func (n *Node) performLocal(e Effect) {
 				n.takeBaseBackup(ctx, e.peer)
 			}
 		})
+	case installRepair:
+		n.threads.Go(n.installRepair)
 	case appendTermStart:
 		n.startTerm(e)
 	case appendSyncSet:

@@ -118,7 +118,8 @@ func (s *sender) hello(m *rpc.StandbyMessage) {
 		peer: s.peer, stream: s.id, term: m.GetFence().GetTerm(), address: h.GetAddress(),
 		member:  Member{Node: h.GetNode(), Incarnation: h.GetIncarnation(), Class: Mode(h.GetSyncClass())},
 		history: termStarts(h.GetHistory()), flush: flush, end: log.End(),
-		same: known && chain == h.GetChain(), differs: known && chain != h.GetChain() || errors.Is(err, wal.ErrBoundary), retained: flush >= log.Start(), cascade: h.GetCascade(),
+		same: known && chain == h.GetChain(), differs: known && chain != h.GetChain() || errors.Is(err, wal.ErrBoundary),
+		retained: s.node.canSendLog(flush), cascade: h.GetCascade(),
 	})
 }
 

@@ -132,6 +132,9 @@ func (n *Node) Retain() wal.LSN {
 		}
 	}
 	n.retain.Store(uint64(lowest))
+	if from := wal.LSN(n.repairFrom.Load()); from != 0 {
+		lowest = min(lowest, max(from, lsnBefore(end, limit)))
+	}
 	return lowest
 }
 

@@ -195,7 +195,8 @@ func (c *Core) onBaseBackupDone(ev baseBackupDone) {
 		return
 	}
 	c.needsBackup = false
-	c.log.terms, c.log.written, c.log.flushed, c.log.applied = ev.terms, ev.lsn, ev.lsn, ev.lsn
+	end := max(ev.lsn, ev.end)
+	c.log.terms, c.log.written, c.log.flushed, c.log.applied = ev.terms, end, end, ev.lsn
 	c.commit = ev.lsn
 	c.hello()
 }

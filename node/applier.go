@@ -8,7 +8,7 @@ import (
 
 	"github.com/heliosdb/helios/ha"
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/shard/logtail"
+	"github.com/heliosdb/helios/internal/shard/transfer"
 	"github.com/heliosdb/helios/shard"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"
@@ -18,10 +18,10 @@ import (
 // applier makes a shard what replication drives: ha.Applier.
 type applier struct {
 	*shard.Shard
+	resumableBackups
 	engine   *shard.Engine
 	serve    func(term uint32) // the term has begun for good
 	stepDown func()
-	retained *logtail.Retention
 }
 
 var _ ha.Applier = (*applier)(nil)
@@ -59,27 +59,56 @@ func (a *applier) Beat(ctx context.Context) (wal.LSN, error) {
 }
 
 func (a *applier) Export(ctx context.Context, begin func(wal.LSN) error, has func() (ha.Part, error), to ha.Taker) error {
-	done := func() {}
-	defer func() { done() }()
-	keep := func(at wal.LSN) error {
-		done = a.retained.Open(fmt.Sprintf("base copy %p", &done), at)
-		return begin(at)
-	}
-	parts := func() (storage.Part, error) {
-		p, err := has()
-		return storage.Part(p), err
-	}
-	return a.Shard.Export(ctx, keep, parts, to)
+	return a.Shard.Export(ctx, begin, storageParts(has), to)
 }
 
-func (a *applier) Import(ctx context.Context, at wal.LSN, take func(has func(give func(ha.Part) error) error, to ha.Taker) error) error {
-	err := a.Shard.Import(ctx, at, func(has func(give func(storage.Part) error) error, to storage.Taker) error {
+func (a *applier) Import(ctx context.Context, at wal.LSN, take receiveFunc) error {
+	return markHalfway(a.Shard.Import(ctx, at, intoStorage(take)))
+}
+
+// resumableBackups gives the applier the methods by which package ha resumes base backups.
+type resumableBackups struct{ stores *shard.Stores }
+
+func (b resumableBackups) Send(standby string, received transfer.Progress, begin func(wal.LSN, uint64) error,
+	has func() (ha.Part, error), to ha.Taker,
+) error {
+	return b.stores.Send(standby, received, begin, storageParts(has), to)
+}
+
+func (b resumableBackups) RetainLog(standby string, from wal.LSN) {
+	b.stores.Checkpoints.RetainLog(standby, from)
+}
+
+func (b resumableBackups) Stage(p transfer.Progress, take receiveFunc) error {
+	return b.stores.Stage(p, intoStorage(take))
+}
+
+func (b resumableBackups) Sent(standby string)         { b.stores.Checkpoints.Sent(standby) }
+func (b resumableBackups) Progress() transfer.Progress { return b.stores.Progress() }
+func (b resumableBackups) Install(at wal.LSN) error    { return markHalfway(b.stores.Install(at)) }
+func (b resumableBackups) Discard() error              { return b.stores.Discard() }
+
+// receiveFunc runs the transfer of a base backup; see ha.Copier.
+type receiveFunc = func(has func(give func(ha.Part) error) error, to ha.Taker) error
+
+func intoStorage(take receiveFunc) func(func(func(storage.Part) error) error, storage.Taker) error {
+	return func(has func(give func(storage.Part) error) error, to storage.Taker) error {
 		return take(func(give func(ha.Part) error) error {
 			return has(func(p storage.Part) error { return give(ha.Part(p)) })
 		}, to)
-	})
+	}
+}
+
+func storageParts(has func() (ha.Part, error)) func() (storage.Part, error) {
+	return func() (storage.Part, error) {
+		p, err := has()
+		return storage.Part(p), err
+	}
+}
+
+func markHalfway(err error) error {
 	if errors.Is(err, shard.ErrHalfway) {
-		err = fmt.Errorf("%w: %w", ha.ErrHalfway, err)
+		return fmt.Errorf("%w: %w", ha.ErrHalfway, err)
 	}
 	return err
 }

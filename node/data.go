@@ -59,17 +59,12 @@ func openData(f vfs.FS, path string, want identity) (*dataDir, error) {
 // identify compares DATA/NODE with who this node says it is.
 func (d *dataDir) identify(want identity) error {
 	want.Format = dataFormat
-	name := d.fs.PathJoin(d.path, "NODE")
-	f, err := d.fs.Open(name)
+	b, flipped, err := readNodeFile(d.fs, d.path)
 	if errors.Is(err, fs.ErrNotExist) || os.IsNotExist(err) {
 		d.formats = firstFormats
 		return d.write(want)
 	}
 	if err != nil {
-		return err
-	}
-	b, err := io.ReadAll(f)
-	if err := errors.Join(err, f.Close()); err != nil {
 		return err
 	}
 	file, err := parseNodeFile(b)
@@ -79,11 +74,11 @@ func (d *dataDir) identify(want identity) error {
 	have := file.identity
 	have.Format, want.Slots, want.StandaloneTerm = dataFormat, have.Slots, have.StandaloneTerm
 	d.id, d.formats = have, file.Formats
-	if have == want && file.Format < dataFormat {
+	if have == want && (flipped || file.Format < dataFormat) {
 		return d.write(want) // from now on older builds refuse the directory
 	}
 	if have == want {
-		return nil
+		return d.keepCopy(b)
 	}
 	err = fmt.Errorf("data directory %s belongs to %s %s of cluster %s, shard %d, not to %s %s of cluster %s, shard %d",
 		d.path, have.Kind, have.Node, have.Cluster, have.Shard, want.Kind, want.Node, want.Cluster, want.Shard)
@@ -125,7 +120,11 @@ func (d *dataDir) store(id identity) error {
 	if err != nil {
 		return err
 	}
-	return replaceFile(d.fs, d.sub("NODE"), append(b, '\n'))
+	b = append(b, '\n')
+	if err := d.keepCopy(b); err != nil {
+		return err
+	}
+	return replaceFile(d.fs, d.sub("NODE"), b)
 }
 
 // replaceFile writes a file, whole or not at all, so that it stays through a power loss.

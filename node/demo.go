@@ -231,7 +231,7 @@ func nodeID(id cluster.ShardID, letter string) string { return fmt.Sprintf("s%d%
 func (d *demo) startPair(ctx context.Context, id cluster.ShardID) (cluster.Shard, error) {
 	s := cluster.Shard{ID: id, Weight: defaultWeight, State: cluster.Joining}
 	for _, letter := range []string{"a", "b"} {
-		m, err := startMember(ctx, memberOptions{
+		m, err := startMemberDespiteDamage(ctx, memberOptions{
 			world: d.world, id: nodeID(id, letter), cluster: "demo", shard: id,
 			sql: "127.0.0.1:0", native: "127.0.0.1:0", data: filepath.Join(d.dir, nodeID(id, letter)),
 			store: d.observer.store, first: letter == "a", auto: true,

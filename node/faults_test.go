@@ -126,7 +126,7 @@ func TestStoreFull(t *testing.T) {
 	holds(t, conn, append(answered, -1))
 }
 
-// TestLogDamaged: a node whose log has lost a bit that was on disk does not start and says why.
+// TestLogDamaged: a node whose log has lost a bit that was on disk fails its first start and says why.
 // With its directory gone it is a new standby. Proves F11.
 func TestLogDamaged(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {

@@ -18,15 +18,16 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// What keeps a node from being a good primary. The first two are states in helios.cluster_nodes.
+// What keeps a node from being a good primary. The first three are states in helios.cluster_nodes.
 const (
+	damaged    = "damaged"     // one of its files is
 	diskFull   = "disk_full"   // it refuses writes
 	clockAhead = "clock_ahead" // its time of day is not used
 	diskLow    = "disk_low"    // it may soon refuse writes, so no primary hands over to it by itself
 )
 
 // fitness decides whether a node should be the primary, and hands the role over when it should not:
-// because of its disk or clock, or because it is told to stop. A failover does not ask. Any primary is
+// because of its files, disk or clock, or because it is told to stop. A failover does not ask. Any primary is
 // better than none, and the guard keeps a wrong clock out of the timestamps.
 type fitness struct {
 	m     *member
@@ -101,9 +102,11 @@ func (f *fitness) voters(ctx context.Context) (addrs []string) {
 	return addrs
 }
 
-// problem returns diskFull, clockAhead or "".
+// problem returns damaged, diskFull, clockAhead or "".
 func (f *fitness) problem() string {
 	switch {
+	case f.m.files.Damaged():
+		return damaged
 	case types.CodeOf(f.m.shard.Room(0)) == "53100":
 		return diskFull
 	case f.clock.Ahead() > 0:
@@ -137,6 +140,8 @@ func (f *fitness) problemOf(ctx context.Context, id string) string {
 // admit refuses a switchover to a node that has a problem.
 func (f *fitness) admit(ctx context.Context, id string) error {
 	switch f.problemOf(ctx, id) {
+	case damaged:
+		return errDamagedNode(id).WithHint("Wait until it has copied the shard again, or name another standby.")
 	case diskFull:
 		return types.Errorf("55000", "the disk of %s is too full to take writes", id).WithHint("Free some space there, or name another standby.")
 	case clockAhead:
@@ -145,10 +150,35 @@ func (f *fitness) admit(ctx context.Context, id string) error {
 	return nil
 }
 
-// run hands the role over while this node is a primary with a problem, until ctx ends.
+func errDamagedNode(id string) *types.Error { return types.Errorf("55000", "%s has damaged files", id) }
+
+// admitPromotion refuses an operator's failover to this node if it is damaged, and a healthy standby can take over.
+func (f *fitness) admitPromotion(ctx context.Context) error {
+	m := f.m
+	if !m.files.Damaged() {
+		return nil
+	}
+	own := m.ha.Status()
+	for _, other := range m.ha.Lease().Members {
+		n, _ := nodeOf(m.current.Load(), other.Node)
+		limited, cancel := context.WithTimeout(ctx, checkLimit)
+		rows, err := m.forward.ask(limited, n.SQL, firstDatabase, "SELECT helios.fitness(), flush_lsn FROM helios.wal_stats")
+		cancel()
+		if err == nil && len(rows) == 1 && rows[0][0].AsText() != damaged && rows[0][1].AsInt() >= int64(own.Flush) {
+			return errDamagedNode(m.o.id).WithHint("Promote %s, which is healthy.", n.ID)
+		}
+	}
+	return nil
+}
+
+// run hands the role over while this node is a primary with a problem, until ctx ends. It also frees the disk of
+// what base backups no longer need.
 func (f *fitness) run(ctx context.Context) {
 	m, reported := f.m, ""
 	for retry.Sleep(ctx, fitnessEvery) == nil {
+		if err := m.shard.Stores.Checkpoints.Expire(m.shard.Cramped()); err != nil {
+			m.log.Warn("could not delete the checkpoint of a base backup", "err", err)
+		}
 		problem := f.problem()
 		if problem == clockAhead && reported != problem {
 			m.log.Warn("this machine's clock is far ahead of the cluster's, and is not used", "ahead", f.clock.Ahead())
@@ -157,7 +187,11 @@ func (f *fitness) run(ctx context.Context) {
 		if _, leading := m.shard.Leading(); problem == "" || !leading || !m.o.auto {
 			continue
 		}
-		if target := m.successor(ctx, func(id string) bool { return f.problemOf(ctx, id) == "" }); target != "" {
+		fit := func(id string) bool {
+			theirs := f.problemOf(ctx, id)
+			return theirs == "" || theirs == diskLow && problem == damaged
+		}
+		if target := m.successor(ctx, fit); target != "" {
 			m.log.Warn("handing the primary role over", "why", problem, "to", target, "err", m.switchover(ctx, target))
 		}
 	}

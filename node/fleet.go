@@ -161,6 +161,9 @@ func (v *fleet) askNode(ctx context.Context, n cluster.Node) error {
 			lag = max(lag, time.Duration(v.AsInt())*unit)
 		}
 	}
+	if m := v.f.current.Load(); rows[0][0].AsText() == damaged && v.led() && m.Shards[0].Primary != n.ID {
+		return unfit{damaged, "it has damaged files"}
+	}
 	return mayRead(rows[0][0].AsText(), lag, v.led())
 }
 

@@ -135,6 +135,9 @@ func (m *member) failover(ctx context.Context, node string, allowLoss bool) erro
 		}
 		return callAt(ctx, m.forward.shards, n.SQL, failoverCall(node, allowLoss))
 	}
+	if err := m.fitness.admitPromotion(ctx); err != nil {
+		return err
+	}
 	for began, ousted := time.Now(), ""; ; {
 		// A primary that alone has lost the control store cannot switch over, so it is replaced.
 		primary, hears := m.ha.Hears(ctx) // it may have come back meanwhile
@@ -283,17 +286,18 @@ func (a standing) compare(b standing, allowLoss bool) int {
 func (f *front) heir(ctx context.Context, id cluster.ShardID, allowLoss bool) string {
 	s, _ := f.current.Load().Shard(id)
 	var best standing
+	var bestHealthy bool
 	for _, n := range s.Nodes {
 		wait, cancel := context.WithTimeout(ctx, checkLimit)
-		rows, err := f.ask(wait, n.SQL, "SELECT published, coalesce(log_term, 0), w.flush_lsn FROM helios.cluster_nodes n JOIN helios.wal_stats w USING (node_id) "+
-			"WHERE role = 'standby' AND node_id = "+sql.QuoteLiteral(n.ID))
+		rows, err := f.ask(wait, n.SQL, "SELECT published, coalesce(log_term, 0), w.flush_lsn, state "+
+			"FROM helios.cluster_nodes n JOIN helios.wal_stats w USING (node_id) WHERE role = 'standby' AND node_id = "+sql.QuoteLiteral(n.ID))
 		cancel()
 		if err != nil || len(rows) != 1 || rows[0][0].IsNull() {
 			continue
 		}
 		x := standing{n.ID, rows[0][0].AsBool(), rows[0][1].AsInt(), rows[0][2].AsInt()}
-		if best.node == "" || x.compare(best, allowLoss) > 0 {
-			best = x
+		if healthy := rows[0][3].AsText() != damaged; best.node == "" || cmp.Or(x.compare(best, allowLoss), compareBool(healthy, bestHealthy)) > 0 {
+			best, bestHealthy = x, healthy
 		}
 	}
 	return best.node

@@ -51,7 +51,7 @@ func StartMember(ctx context.Context, c MemberConfig) (*Member, error) {
 	if c.Upstream != "" {
 		c.Mode, class = ha.SemiSync, ha.Async
 	}
-	m, err := startMember(ctx, memberOptions{
+	m, err := startMemberDespiteDamage(ctx, memberOptions{
 		world: c.World, id: c.ID, cluster: c.Cluster, shard: c.Shard, sql: c.SQL, native: c.Native, data: c.Data,
 		store: c.Store, first: c.First, auto: !c.Manual, mode: c.Mode, class: class, profile: c.Profile, drain: drainUsual,
 		database: c.Database, verifier: c.Verifier, secret: c.Secret, slots: c.Slots, upstream: c.Upstream,

@@ -21,6 +21,7 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/liveness"
 	"github.com/heliosdb/helios/internal/cluster/rebuild"
 	"github.com/heliosdb/helios/internal/cluster/wallclock"
+	"github.com/heliosdb/helios/internal/integrity"
 	"github.com/heliosdb/helios/internal/monitor/diagnostics"
 	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/internal/shard/logtail"
@@ -80,6 +81,7 @@ type member struct {
 	o          memberOptions
 	log        *slog.Logger
 	dir        *dataDir
+	files      *integrity.Monitor
 	shard      *shard.Shard
 	engine     *shard.Engine
 	changes    changes
@@ -140,11 +142,11 @@ func startMember(ctx context.Context, o memberOptions) (m *member, err error) {
 	m.ctx, m.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	defer func() {
 		if err != nil {
+			m.files.Stopped(err)
 			m.stop()
 		}
 	}()
-	m.dir, err = openData(o.world.FS, o.data, identity{Kind: "node", Node: o.id, Cluster: o.cluster, Shard: o.shard})
-	if err != nil {
+	if m.dir, m.files, err = openShardData(ctx, o, m.log); err != nil {
 		return m, err
 	}
 	if m.door, err = openDoor(o.door, m.log); err != nil {
@@ -215,8 +217,8 @@ func (m *member) build() error {
 		AskClosed:        m.askClosed,
 		OnFlush:          bell.Flushed,
 		OnApply:          bell.Ring,
-		Fatal:            m.fail,
-		Relations:        admin.Relations(), Hold: m.hold,
+		Fatal:            m.fail, Integrity: m.files,
+		Relations: admin.Relations(), Hold: m.hold,
 		Undo: func(ctx context.Context, units []placement.Unit) error {
 			return driver.Undo(ctx, o.store, o.shard, units)
 		},
@@ -238,8 +240,8 @@ func (m *member) build() error {
 		Cluster: o.cluster, Shard: o.shard, Address: m.nativeAddr, Locate: registeredAddress(o.store), PrimaryHint: o.primary,
 		Rules: ha.Rules{Node: o.id, Mode: o.mode, Class: o.class, Upstream: o.upstream, Auto: o.auto, Bootstrap: o.first, Inherited: m.dir.id.StandaloneTerm, Profile: o.profile, Drain: o.drain, Count: o.count, Decrees: o.decrees},
 		Log:   m.shard.Log(), FS: o.world.FS, Dir: o.data, Bell: bell,
-		Applier:   &applier{Shard: m.shard, engine: m.engine, serve: m.serve, stepDown: m.stepDown, retained: m.retained},
-		Authority: consensus.Lease[ha.Lease](o.store, o.shard), SlotBytes: m.slotBytes,
+		Applier:   &applier{Shard: m.shard, engine: m.engine, serve: m.serve, stepDown: m.stepDown, resumableBackups: resumableBackups{m.shard.Stores}},
+		Authority: consensus.Lease[ha.Lease](o.store, o.shard), SlotBytes: m.slotBytes, Integrity: m.files,
 		Dial: dialOptions(o.world), Backoff: o.backoff, Reconnect: o.world.links.dialer.Rerouted(), Now: o.world.Now, Logger: o.world.Logger,
 	})
 	if err != nil {
@@ -251,7 +253,7 @@ func (m *member) build() error {
 			return peers.ask(ctx, addr, firstDatabase, text)
 		}},
 		Map: m.current.Load, Jobs: func(ctx context.Context) ([]reshard.Job, error) { return driver.Jobs(ctx, o.store) }, Started: m.started,
-		Store: o.store, Problem: m.fitness.problem,
+		Store: o.store, Problem: m.fitness.problem, Files: m.files,
 	}
 	close(m.built)
 	m.grpc = newGRPCServer(o.world, m.membersOnly()...)
@@ -314,6 +316,7 @@ func (m *member) run(sqlListener, nativeListener net.Listener) {
 	})
 	m.threads.Go(m.watchMap)
 	m.threads.Go(m.govern)
+	m.threads.Go(func() { checkFiles(m.ctx, m.o.world, m.files) })
 	m.threads.Go(func() { m.fitness.clock.Run(m.ctx) })
 	m.threads.Go(func() { m.fitness.run(m.ctx) })
 	m.threads.Go(func() { m.routers.run(m.ctx, m.shard, m.log) })
@@ -471,35 +474,8 @@ func (m *member) rule(term uint32, led *uint32) error {
 	return nil
 }
 
-// firstStart is what all shards set up their catalogs from: the first node to need it
-// writes it.
-type firstStart struct {
-	Database string `json:"database"`
-	Verifier string `json:"verifier"`
-	OneShard bool   `json:"oneShard,omitempty"`
-}
-
-// storeFirstStart stores proposal unless there is a firstStart, and returns the one in force.
-func storeFirstStart(ctx context.Context, store consensus.Store, proposal firstStart) (firstStart, error) {
-	return consensus.At[firstStart](store, "bootstrap").Update(ctx, func(f *firstStart) error {
-		if f.Database == "" {
-			*f = proposal
-		}
-		return nil
-	})
-}
-
-func (m *member) firstStart(ctx context.Context, current *cluster.Map) (firstStart, error) {
-	first, err := storeFirstStart(ctx, m.o.store, firstStart{Database: m.o.database, Verifier: m.o.verifier, OneShard: len(current.Shards) == 1})
-	// A verifier has a salt of its own: an equal one is this node's.
-	if tell := m.o.founded; err == nil && first.Verifier == m.o.verifier && tell != nil {
-		m.o.founded = nil
-		tell()
-	}
-	return first, err
-}
-
 func (m *member) fail(err error) {
+	m.files.Stopped(err)
 	select {
 	case m.failed <- fmt.Errorf("node %s: %w", m.o.id, err):
 	default:

@@ -9,7 +9,8 @@ import (
 const (
 	// slotDefault bounds the log that is kept for standbys when the node names no bound: one
 	// that is further behind gets a base copy, so one that never comes back cannot fill the
-	// disk. A copy under way has as much in any case, or it would never come to its end.
+	// disk. A move, or an interrupted base backup, has at least as much. A running base backup
+	// carries the log along, and needs little.
 	slotDefault = 4 << 30
 	// slotLeast is the bound while the disk is nearly full, and the least that may be named.
 	slotLeast = 64 << 20
@@ -37,7 +38,7 @@ func (m *member) hold() wal.LSN {
 		return 0
 	}
 	end, most := m.shard.Log().End(), wal.LSN(m.spare(max(m.o.world.SlotBytes, slotDefault)))
-	copies := m.retained.Lowest(end)
+	copies := m.shard.Stores.Checkpoints.Lowest(m.retained.Lowest(end))
 	if end > most {
 		copies = max(copies, end-most)
 	}

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
@@ -82,12 +84,13 @@ type ServerOptions struct {
 	Weight         int    // of a new shard: its share of the data; 0 is 100
 	Database       string
 	PasswordFile   string
-	FreeSpaceMin   string      // size such as 512MB; empty for the default, 0 for none
-	CacheSize      string      // size; empty for the default
-	TxMemory       string      // the same
-	SlotSize       string      // the same
-	Busy           func() bool // World.Busy
-	MaxConnections int         // of SQL clients; 0: 500
+	FreeSpaceMin   string        // size such as 512MB; empty for the default, 0 for none
+	CacheSize      string        // size; empty for the default
+	TxMemory       string        // the same
+	SlotSize       string        // the same
+	FileCheck      time.Duration // World.FileCheck
+	Busy           func() bool   // World.Busy
+	MaxConnections int           // of SQL clients; 0: 500
 
 	ConvertStandalone bool // make the directory of a standalone server that of this primary
 
@@ -112,7 +115,9 @@ func Server(ctx context.Context, o ServerOptions) error {
 	if o.Mode == "standalone" && o.Region.Name != "" {
 		return errors.New("--ha-region needs --ha-mode multi-primary")
 	}
-	world.Busy = o.Busy
+	if world.Busy, world.FileCheck = o.Busy, o.FileCheck; o.FileCheck != 0 && o.FileCheck < time.Second {
+		return fmt.Errorf("--file-check-interval %v: must be at least 1s", o.FileCheck)
+	}
 	if world.FreeBytesMin, err = freeSpaceMin(o.FreeSpaceMin); err != nil {
 		return err
 	}
@@ -138,13 +143,13 @@ func Server(ctx context.Context, o ServerOptions) error {
 	}
 	switch o.Mode {
 	case "standalone":
-		return o.standalone(ctx, world)
+		return restartOnDamage(func() error { return o.standalone(ctx, world) })
 	case "multi-primary":
-		return o.multiPrimary(ctx, world)
+		return restartOnDamage(func() error { return o.multiPrimary(ctx, world) })
 	case "observer":
 		return o.observer(ctx, world)
 	case "primary", "standby":
-		return o.member(ctx, world)
+		return restartOnDamage(func() error { return o.member(ctx, world) })
 	}
 	return fmt.Errorf("--ha-mode %q: must be standalone, primary, standby, observer or multi-primary", o.Mode)
 }
@@ -152,7 +157,7 @@ func Server(ctx context.Context, o ServerOptions) error {
 // stored is what a data directory was made for: a node's name stays when its port changes. It is
 // empty for a new directory; openData tells what is wrong with a bad one.
 func stored(data string) (have identity) {
-	if b, err := os.ReadFile(filepath.Join(data, "NODE")); err != nil || json.Unmarshal(b, &have) != nil {
+	if b, _, err := readNodeFile(vfs.Default, data); err != nil || json.Unmarshal(b, &have) != nil {
 		return identity{}
 	}
 	return have

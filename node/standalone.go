@@ -12,6 +12,7 @@ import (
 
 	"github.com/heliosdb/helios/admin"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/integrity"
 	"github.com/heliosdb/helios/internal/monitor/console"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/session"
@@ -25,6 +26,7 @@ import (
 type standalone struct {
 	log     *slog.Logger
 	dir     *dataDir
+	files   *integrity.Monitor
 	door    *door
 	shard   *shard.Shard
 	changes changes
@@ -54,10 +56,14 @@ func startStandalone(ctx context.Context, o standaloneOptions) (s *standalone, e
 	ctx, s.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	defer func() {
 		if err != nil {
+			s.files.Stopped(err)
 			s.stop()
 		}
 	}()
 	if s.dir, err = openData(o.world.FS, o.data, identity{Kind: "standalone", Node: o.id, Cluster: o.cluster}); err != nil {
+		return s, err
+	}
+	if s.files, err = integrity.Open(o.world.FS, o.data, s.log); err != nil {
 		return s, err
 	}
 	if s.secret, _, err = secretFile(s.dir.sub("secret"), "secret"); err != nil {
@@ -79,6 +85,7 @@ func startStandalone(ctx context.Context, o standaloneOptions) (s *standalone, e
 	}
 	s.changes.subscriber.start(ctx, o.world, s.wire, &s.threads)
 	s.threads.Go(func() { s.serve(ctx, l) })
+	s.threads.Go(func() { checkFiles(ctx, o.world, s.files) })
 	return s, nil
 }
 
@@ -92,7 +99,7 @@ func (s *standalone) open(ctx context.Context, o standaloneOptions) error {
 		OutOfLine:        o.world.versions.outOfLineAlone,
 		StoredLists:      o.world.versions.storedListsAlone,
 		ListBlocks:       o.world.versions.listBlocksAlone,
-		Fatal:            s.fail, Relations: admin.Relations(),
+		Fatal:            s.fail, Relations: admin.Relations(), Integrity: s.files,
 	})
 	if err != nil {
 		return err
@@ -108,6 +115,7 @@ func (s *standalone) open(ctx context.Context, o standaloneOptions) error {
 		return err
 	}
 	views := &admin.NodeViews{ID: o.id, Shard: 1, SQL: s.addr, HTTP: s.web.addr, DB: s.shard, Started: time.Now()}
+	views.Files = s.files
 	debug := diagnostician{name: o.id, self: newDiagnostics(o.world)}
 	engine := s.engine(o.world, views, debug)
 	s.changes.open(shard.NewHistory(engine, func(context.Context) error { return nil }), s.shard.Catalog, o.cluster, true, func() protocol.Version { return o.world.versions.supported }, s.log)
@@ -182,6 +190,7 @@ func (s *standalone) serve(ctx context.Context, l net.Listener) {
 }
 
 func (s *standalone) fail(err error) {
+	s.files.Stopped(err)
 	select {
 	case s.failed <- err:
 	default:

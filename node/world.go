@@ -48,6 +48,8 @@ type World struct {
 
 	HTTPAllow []netip.Prefix // who may read metrics without a certificate, beside this machine
 
+	FileCheck time.Duration // within which all files are checked for damage; 0: a week
+
 	SegmentBytes int64 // of the log, 0: the default
 	FreeBytesMin int64 // of the disk, see shard.Options
 	SlotBytes    int64 // of the log, kept for nodes that are behind; 0: the default

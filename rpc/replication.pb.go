@@ -868,10 +868,18 @@ func (x *SealReply) GetRefused() bool {
 // BaseCopyRequest names the standby in the first message; each further one has
 // a part.
 type BaseCopyRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Fence         *Fence                 `protobuf:"bytes,1,opt,name=fence,proto3" json:"fence,omitempty"`
-	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
-	Part          *BaseCopyPart          `protobuf:"bytes,3,opt,name=part,proto3" json:"part,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Fence *Fence                 `protobuf:"bytes,1,opt,name=fence,proto3" json:"fence,omitempty"`
+	Node  string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	Part  *BaseCopyPart          `protobuf:"bytes,3,opt,name=part,proto3" json:"part,omitempty"`
+	// The first message only. A source that does not know these fields sends a
+	// whole new copy without records.
+	WithLog       bool   `protobuf:"varint,4,opt,name=with_log,json=withLog,proto3" json:"with_log,omitempty"`    // send the log from the copy's LSN on between the chunks
+	Snapshot      uint64 `protobuf:"varint,5,opt,name=snapshot,proto3" json:"snapshot,omitempty"`                 // continue this copy if possible; 0: none
+	Next          []byte `protobuf:"bytes,6,opt,name=next,proto3" json:"next,omitempty"`                          // the standby has its keys below this one
+	Complete      bool   `protobuf:"varint,7,opt,name=complete,proto3" json:"complete,omitempty"`                 // it has all keys, and needs only the log
+	LogEnd        uint64 `protobuf:"varint,8,opt,name=log_end,json=logEnd,proto3" json:"log_end,omitempty"`       // it has the log up to here
+	LogChain      uint64 `protobuf:"varint,9,opt,name=log_chain,json=logChain,proto3" json:"log_chain,omitempty"` // hash chain there
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -925,6 +933,48 @@ func (x *BaseCopyRequest) GetPart() *BaseCopyPart {
 		return x.Part
 	}
 	return nil
+}
+
+func (x *BaseCopyRequest) GetWithLog() bool {
+	if x != nil {
+		return x.WithLog
+	}
+	return false
+}
+
+func (x *BaseCopyRequest) GetSnapshot() uint64 {
+	if x != nil {
+		return x.Snapshot
+	}
+	return 0
+}
+
+func (x *BaseCopyRequest) GetNext() []byte {
+	if x != nil {
+		return x.Next
+	}
+	return nil
+}
+
+func (x *BaseCopyRequest) GetComplete() bool {
+	if x != nil {
+		return x.Complete
+	}
+	return false
+}
+
+func (x *BaseCopyRequest) GetLogEnd() uint64 {
+	if x != nil {
+		return x.LogEnd
+	}
+	return 0
+}
+
+func (x *BaseCopyRequest) GetLogChain() uint64 {
+	if x != nil {
+		return x.LogChain
+	}
+	return 0
 }
 
 // BaseCopyPart is a stretch of a state's pairs: from where the part before it
@@ -1003,13 +1053,17 @@ type BaseCopyChunk struct {
 	// The first message only: the LSN of the copy, and what a log that begins
 	// there must know: its term history, its hash chain, the length of the record
 	// before.
-	Lsn           uint64        `protobuf:"varint,2,opt,name=lsn,proto3" json:"lsn,omitempty"`
-	History       []*TermStart  `protobuf:"bytes,3,rep,name=history,proto3" json:"history,omitempty"`
-	Chain         uint64        `protobuf:"varint,4,opt,name=chain,proto3" json:"chain,omitempty"`
-	Prev          uint32        `protobuf:"varint,5,opt,name=prev,proto3" json:"prev,omitempty"`
-	Part          *BaseCopyPart `protobuf:"bytes,8,opt,name=part,proto3" json:"part,omitempty"` // begins: end and same alone
-	Chunk         *Chunk        `protobuf:"bytes,6,opt,name=chunk,proto3" json:"chunk,omitempty"`
-	Last          bool          `protobuf:"varint,7,opt,name=last,proto3" json:"last,omitempty"`
+	Lsn     uint64        `protobuf:"varint,2,opt,name=lsn,proto3" json:"lsn,omitempty"`
+	History []*TermStart  `protobuf:"bytes,3,rep,name=history,proto3" json:"history,omitempty"`
+	Chain   uint64        `protobuf:"varint,4,opt,name=chain,proto3" json:"chain,omitempty"`
+	Prev    uint32        `protobuf:"varint,5,opt,name=prev,proto3" json:"prev,omitempty"`
+	Part    *BaseCopyPart `protobuf:"bytes,8,opt,name=part,proto3" json:"part,omitempty"` // begins: end and same alone
+	Chunk   *Chunk        `protobuf:"bytes,6,opt,name=chunk,proto3" json:"chunk,omitempty"`
+	Last    bool          `protobuf:"varint,7,opt,name=last,proto3" json:"last,omitempty"`
+	// The first message only: identifies the copy. If it is the one requested,
+	// parts begin at next and records at log_end, and fields 2 to 5 are absent.
+	Snapshot      uint64 `protobuf:"varint,9,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
+	Records       []byte `protobuf:"bytes,10,opt,name=records,proto3" json:"records,omitempty"` // the next committed records, alone in their message
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1098,6 +1152,20 @@ func (x *BaseCopyChunk) GetLast() bool {
 		return x.Last
 	}
 	return false
+}
+
+func (x *BaseCopyChunk) GetSnapshot() uint64 {
+	if x != nil {
+		return x.Snapshot
+	}
+	return 0
+}
+
+func (x *BaseCopyChunk) GetRecords() []byte {
+	if x != nil {
+		return x.Records
+	}
+	return nil
 }
 
 type HandoverRequest struct {
@@ -1272,16 +1340,22 @@ const file_rpc_replication_proto_rawDesc = "" +
 	"\n" +
 	"sync_class\x18\x04 \x01(\tR\tsyncClass\x12/\n" +
 	"\bposition\x18\x05 \x01(\v2\x13.helios.v1.PositionR\bposition\x12\x18\n" +
-	"\arefused\x18\x06 \x01(\bR\arefused\"z\n" +
+	"\arefused\x18\x06 \x01(\bR\arefused\"\x97\x02\n" +
 	"\x0fBaseCopyRequest\x12&\n" +
 	"\x05fence\x18\x01 \x01(\v2\x10.helios.v1.FenceR\x05fence\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12+\n" +
-	"\x04part\x18\x03 \x01(\v2\x17.helios.v1.BaseCopyPartR\x04part\"\\\n" +
+	"\x04part\x18\x03 \x01(\v2\x17.helios.v1.BaseCopyPartR\x04part\x12\x19\n" +
+	"\bwith_log\x18\x04 \x01(\bR\awithLog\x12\x1a\n" +
+	"\bsnapshot\x18\x05 \x01(\x04R\bsnapshot\x12\x12\n" +
+	"\x04next\x18\x06 \x01(\fR\x04next\x12\x1a\n" +
+	"\bcomplete\x18\a \x01(\bR\bcomplete\x12\x17\n" +
+	"\alog_end\x18\b \x01(\x04R\x06logEnd\x12\x1b\n" +
+	"\tlog_chain\x18\t \x01(\x04R\blogChain\"\\\n" +
 	"\fBaseCopyPart\x12\x10\n" +
 	"\x03end\x18\x01 \x01(\fR\x03end\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12\x10\n" +
 	"\x03sum\x18\x03 \x01(\fR\x03sum\x12\x12\n" +
-	"\x04same\x18\x04 \x01(\bR\x04same\"\x8c\x02\n" +
+	"\x04same\x18\x04 \x01(\bR\x04same\"\xc2\x02\n" +
 	"\rBaseCopyChunk\x12&\n" +
 	"\x05fence\x18\x01 \x01(\v2\x10.helios.v1.FenceR\x05fence\x12\x10\n" +
 	"\x03lsn\x18\x02 \x01(\x04R\x03lsn\x12.\n" +
@@ -1290,7 +1364,10 @@ const file_rpc_replication_proto_rawDesc = "" +
 	"\x04prev\x18\x05 \x01(\rR\x04prev\x12+\n" +
 	"\x04part\x18\b \x01(\v2\x17.helios.v1.BaseCopyPartR\x04part\x12&\n" +
 	"\x05chunk\x18\x06 \x01(\v2\x10.helios.v1.ChunkR\x05chunk\x12\x12\n" +
-	"\x04last\x18\a \x01(\bR\x04last\"Q\n" +
+	"\x04last\x18\a \x01(\bR\x04last\x12\x1a\n" +
+	"\bsnapshot\x18\t \x01(\x04R\bsnapshot\x12\x18\n" +
+	"\arecords\x18\n" +
+	" \x01(\fR\arecords\"Q\n" +
 	"\x0fHandoverRequest\x12&\n" +
 	"\x05fence\x18\x01 \x01(\v2\x10.helios.v1.FenceR\x05fence\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\tR\x06target\"7\n" +

@@ -9,8 +9,8 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/commit"
+	"github.com/heliosdb/helios/internal/shard/transfer"
 	"github.com/heliosdb/helios/storage"
-	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/wal"
 )
 
@@ -84,42 +84,11 @@ func (s *Shard) SizeUpTo(end []byte) uint64 {
 // from the current store; see storage.Import. The old store stays in use until the new one is complete on
 // disk, and is removed after its last reader. The caller must reset the log.
 func (s *Shard) Import(_ context.Context, at wal.LSN, take func(has func(give func(storage.Part) error) error, to storage.Taker) error) error {
-	name := s.nextStore()
-	dir := s.storeDir(name)
-	if err := s.opts.FS.RemoveAll(dir); err != nil {
-		return err
-	}
-	store, err := s.buildStore(name, at, take)
+	err := s.Stores.Stage(transfer.Progress{At: at}, take)
 	if err != nil {
-		return errors.Join(err, s.opts.FS.RemoveAll(dir))
+		return errors.Join(err, s.Stores.Discard())
 	}
-	return s.swapStore(name, store, at)
-}
-
-// buildStore builds a new store from a base backup and opens it. It reuses matching parts of the current store,
-// unless the previous attempt found that one corrupt.
-func (s *Shard) buildStore(name string, at wal.LSN, take func(has func(give func(storage.Part) error) error, to storage.Taker) error) (*storage.Store, error) {
-	from := s.store()
-	if s.stores.damaged {
-		from = nil
-	}
-	err := storage.Import(storage.Options{FS: s.opts.FS, Dir: s.storeDir(name), Logger: s.logger}, from,
-		func(has func(give func(storage.Part) error) error, to storage.Taker) error {
-			return take(has, &spaceCheckedTaker{Taker: to, space: s.space})
-		})
-	if err != nil {
-		s.stores.damaged = errors.Is(err, storage.ErrCorrupt)
-		return nil, err
-	}
-	s.stores.damaged = false
-	store, err := s.openStore(name)
-	if err != nil {
-		return nil, err
-	}
-	if got := store.Applied().LSN; got != at {
-		return nil, errors.Join(types.Errorf("XX001", "a base backup at %v holds the state at %v", at, got), store.Close())
-	}
-	return store, nil
+	return s.Stores.Install(at)
 }
 
 // ErrHalfway means that Import failed after the base backup was complete. The shard fails, and its next start
@@ -133,15 +102,16 @@ func (s *Shard) swapStore(name string, store *storage.Store, at wal.LSN) error {
 	defer s.upkeep.Unlock()
 	s.applying.Lock()
 	defer s.applying.Unlock()
-	if err := s.moveMarker(name); err != nil {
+	if err := s.Stores.moveMarker(name); err != nil {
 		err = errors.Join(fmt.Errorf("%w: %w", ErrHalfway, err), store.Close())
 		s.pipeline.Fail(err)
 		return err
 	}
-	replaced := s.storeDir(s.stores.name)
-	s.stores.name = name
+	replaced := s.Stores.dir(s.Stores.name)
+	s.Stores.name = name
 	s.logGeneration.Add(1)
 	s.mu.Lock()
+	s.Stores.noteSwap(s.store(), store)
 	old := s.data.Swap(store)
 	s.mu.units = newUnits()
 	s.catalogs.ResetLocked()

@@ -16,6 +16,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/integrity"
 	"github.com/heliosdb/helios/internal/shard/catalogcache"
 	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/sequence"
@@ -43,10 +44,12 @@ import (
 //
 // Lock order: applying and the log latch come before mu. The log must not be called while mu is held.
 type Shard struct {
+	// Stores sends and receives base backups that can be resumed.
+	Stores *Stores
+
 	opts   Options
 	log    *wal.Log
 	data   atomic.Pointer[storage.Store] // replaced by a base backup
-	stores stores
 	clock  *hlc.Clock
 	locks  *txn.Locks
 	logger *slog.Logger
@@ -160,6 +163,8 @@ type Options struct {
 	Hold func() wal.LSN
 	// Fatal is called once if the log or the store fails. The process must then exit.
 	Fatal func(error)
+	// Integrity learns of damaged files, and checks the log and the store in the background. It may be nil.
+	Integrity *integrity.Monitor
 }
 
 // Peers reaches the primaries of other shards.
@@ -262,16 +267,17 @@ func (s *Shard) open() error {
 	if err := s.opts.FS.RemoveAll(dir(spillDir)); err != nil {
 		return err
 	}
-	if err := s.openStores(); err != nil {
+	s.Stores = &Stores{opts: &s.opts, space: s.space, current: s.store, swap: s.swapStore, fail: s.pipeline.Fail, wake: s.collector.wake}
+	if err := s.Stores.locate(); err != nil {
 		return err
 	}
 	err := s.space.checkStartup() // after leftover files are removed
 	if err != nil {
-		return errors.Join(err, s.stores.marker.Close())
+		return errors.Join(err, s.Stores.marker.Close())
 	}
-	store, err := s.openStore(s.stores.name)
+	store, err := s.Stores.open(s.Stores.name)
 	if err != nil {
-		return errors.Join(err, s.stores.marker.Close())
+		return errors.Join(err, s.Stores.marker.Close())
 	}
 	s.data.Store(store)
 	onFlush := s.opts.OnFlush
@@ -280,17 +286,19 @@ func (s *Shard) open() error {
 	}
 	s.log, err = wal.Open(wal.Options{
 		FS: s.opts.FS, Dir: dir("wal"), SegmentBytes: s.opts.SegmentBytes, Logger: s.logger,
-		OnFlush: onFlush, Busy: s.opts.Busy, Fatal: s.pipeline.Fail,
+		OnFlush: onFlush, Busy: s.opts.Busy, Fatal: s.pipeline.Fail, Integrity: s.opts.Integrity,
 	})
 	if err == nil {
 		s.pipeline.SetLog(s.log)
 		s.locks.OnWait = s.log.NoteLockWait
 		s.mu.Lock()
-		err = s.loadLocked()
+		if err = s.loadLocked(); err != nil && s.Stores.derivedDamaged.Swap(false) {
+			err = errors.Join(store.DropDerived(s.ctx), s.loadLocked())
+		}
 		s.mu.Unlock()
 	}
 	if err != nil {
-		err = errors.Join(err, store.Close(), s.stores.marker.Close())
+		err = errors.Join(err, store.Close(), s.Stores.marker.Close())
 		if s.log != nil {
 			err = errors.Join(err, s.log.Close())
 		}
@@ -313,7 +321,7 @@ func (s *Shard) Close() error {
 	s.mu.Lock()
 	s.discardCheckpoint()
 	s.mu.Unlock()
-	return errors.Join(s.log.Close(), s.store().Close(), s.stores.marker.Close())
+	return errors.Join(s.log.Close(), s.store().Close(), s.Stores.marker.Close())
 }
 
 // store returns the store in use. A base backup may replace it at any time: the old store then keeps working

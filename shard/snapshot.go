@@ -81,8 +81,7 @@ func (s *Shard) openPrimarySnapshot(ctx context.Context, at hlc.Timestamp, from 
 		return nil, err
 	}
 	r.ctx = ctx
-	r.snap = s.store().Snapshot(r.at, r.resolve)
-	return r, nil
+	return r.open()
 }
 
 // resolve is the snapshot's storage.Resolver: it returns the commit timestamp of an intent's transaction, or
@@ -201,9 +200,9 @@ func (s *Shard) openStandbySnapshot(ctx context.Context, at, floor hlc.Timestamp
 		}
 	}
 	if fixed && at > 0 {
-		return s.standbyAt(ctx, at), nil
+		return s.standbyAt(ctx, at)
 	}
-	return s.standbyAt(ctx, max(s.store().Visible(), least)), nil
+	return s.standbyAt(ctx, max(s.store().Visible(), least))
 }
 
 func errBehind() *types.Error {
@@ -211,10 +210,19 @@ func errBehind() *types.Error {
 		WithHint("Run it again, or on the primary.")
 }
 
-func (s *Shard) standbyAt(ctx context.Context, at hlc.Timestamp) *readSnapshot {
+func (s *Shard) standbyAt(ctx context.Context, at hlc.Timestamp) (*readSnapshot, error) {
 	r := &readSnapshot{s: s, at: at, fixed: true, ctx: ctx}
-	r.snap = s.store().Snapshot(r.at, r.resolve)
-	return r
+	return r.open()
+}
+
+// open opens the snapshot in the store, unless a base backup has just taken that back in time.
+func (r *readSnapshot) open() (*readSnapshot, error) {
+	store := r.s.store()
+	if r.s.Stores.isReplaying(store) {
+		return nil, errBehind()
+	}
+	r.snap = store.Snapshot(r.at, r.resolve)
+	return r, nil
 }
 
 // checkRestart is called after rows were read, and returns a restart error if the statement must run again at a

@@ -34,6 +34,9 @@ func (c *collector) round(s *Shard, exact bool) {
 			s.logger.Warn(name, "err", err)
 		}
 	}
+	if s.Stores.derivedDamaged.Swap(false) {
+		step("drop damaged derived data", s.vectors.DropStoredLists)
+	}
 	step("count the rows of units", func() error { return c.count(s, exact) })
 	step("garbage collection", func() error { _, err := s.store().Collect(s.ctx, s.garbageHorizon()); return err })
 	step("release dropped branches", func() error { return releaseBranches(s) })

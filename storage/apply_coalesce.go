@@ -42,7 +42,7 @@ func (g *coalescer) shouldBuffer(bytes int) bool {
 // coalesce adds the batch of a record that ends at position to the coalescer, and commits that when it is
 // full.
 func (s *Store) coalesce(b *pebble.Batch, position [appliedBytes]byte) error {
-	if err := s.flushes.admit(b.Len()); err != nil {
+	if err := s.admit(b.Len()); err != nil {
 		return err
 	}
 	defer s.gaps.endWrite()

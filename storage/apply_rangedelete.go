@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -66,12 +67,15 @@ func (d *rangeDeleter) delete(lo, hi []byte) (err error) {
 		}
 		keys = append(keys, slices.Clone(d.it.Key()))
 	}
+	if err := d.it.Error(); err != nil {
+		return cmp.Or(ignoreDamage(err), d.b.DeleteRange(lo, hi, nil))
+	}
 	for _, key := range keys {
 		if err := d.b.Delete(key, nil); err != nil {
 			return err
 		}
 	}
-	return d.it.Error()
+	return nil
 }
 
 func (d *rangeDeleter) open() (err error) {
@@ -95,5 +99,5 @@ func (d *rangeDeleter) close() error {
 	if d.it == nil {
 		return nil
 	}
-	return d.store.closeIter(d.it)
+	return ignoreDamage(d.store.closeIter(d.it))
 }

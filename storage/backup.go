@@ -2,14 +2,17 @@ package storage
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash"
+	"io"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/internal/threshold"
 )
@@ -47,7 +50,7 @@ type partSum struct {
 
 func newPartSum() *partSum { return &partSum{sum: sha256.New()} }
 
-func (p *partSum) add(it *pebble.Iterator) error {
+func (p *partSum) add(it watchedIter) error {
 	value, err := it.ValueAndErr()
 	if err != nil {
 		return err
@@ -82,7 +85,42 @@ func (s *Store) Export(begin func(Position) error, has func() (Part, error), to 
 	if err := begin(state.at); err != nil {
 		return err
 	}
-	it, err := state.sn.NewIter(nil)
+	return s.exportFrom(state.sn, nil, has, to)
+}
+
+// ExportCheckpoint is Export for the checkpoint in opts.Dir, from the physical key start on. Several calls may read
+// one checkpoint at a time.
+func ExportCheckpoint(opts Options, start []byte, begin func(Position) error, has func() (Part, error), to Taker) (err error) {
+	opts.FS, opts.readOnly, opts.CacheBytes, opts.memTableBytes = unlockedFS{cmp.Or(opts.FS, vfs.Default)}, true, exportCacheBytes, exportCacheBytes
+	s, _, err := openPebble(opts)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.Close()) }()
+	var at Position
+	value, found, err := s.read(keyApplied)
+	if found {
+		at, _, err = decodeApplied(value)
+	}
+	if err != nil {
+		return err
+	}
+	if err := begin(at); err != nil {
+		return err
+	}
+	return s.exportFrom(s.db, start, has, to)
+}
+
+// exportCacheBytes is small, because an export reads each block at most twice in a row.
+const exportCacheBytes = 4 << 20
+
+// unlockedFS is a file system whose locks exclude nobody.
+type unlockedFS struct{ vfs.FS }
+
+func (unlockedFS) Lock(string) (io.Closer, error) { return io.NopCloser(nil), nil }
+
+func (s *Store) exportFrom(state pebble.Reader, start []byte, has func() (Part, error), to Taker) (err error) {
+	it, err := s.watch.open(state, nil)
 	if err != nil {
 		return err
 	}
@@ -90,7 +128,7 @@ func (s *Store) Export(begin func(Position) error, has func() (Part, error), to 
 	if has == nil {
 		has = func() (Part, error) { return Part{}, nil }
 	}
-	for from := []byte(nil); ; {
+	for from := start; ; {
 		part, err := has()
 		if err != nil {
 			return err
@@ -110,7 +148,7 @@ func (s *Store) Export(begin func(Position) error, has func() (Part, error), to 
 
 // exportPart compares the pairs within the iterator's bounds with has, the receiver's size and checksum of that
 // range. It reports the result to the Taker, and sends the pairs only if they differ.
-func exportPart(it *pebble.Iterator, has Part, to Taker) error {
+func exportPart(it watchedIter, has Part, to Taker) error {
 	sum := newPartSum()
 	for ok := it.First(); ok && sum.bytes <= has.Bytes; ok = it.Next() {
 		if err := sum.add(it); err != nil {
@@ -158,27 +196,33 @@ func Import(opts Options, from *Store, take func(has func(give func(Part) error)
 		if err := from.Checkpoint(opts.Dir); err != nil {
 			return err
 		}
-		opts.tolerateCorruption = true // parts reports the damage
 	}
-	s, err := Open(opts)
+	return ResumeImport(opts, nil, func([]byte) error { return nil }, take)
+}
+
+// ResumeImport is Import into whatever opts.Dir holds, for the physical keys from start on. It repeatedly passes
+// reached a key below which the import is durable, and from which a later call may start.
+func ResumeImport(opts Options, start []byte, reached func(next []byte) error,
+	take func(has func(give func(Part) error) error, to Taker) error,
+) (err error) {
+	s, _, err := openPebble(opts)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
-	t := &importer{store: s, batch: s.db.NewBatch()}
+	t := &importer{store: s, batch: s.db.NewBatch(), from: start, next: slices.Clone(start), reached: reached}
+	t.total = s.db.Metrics().DiskSpaceUsage()
 	defer func() { err = errors.Join(err, t.batch.Close()) }()
-	if err := take(s.parts, t); err != nil {
-		return err
+	err = take(func(give func(Part) error) error { return s.parts(start, give) }, t)
+	if saveErr := errors.Join(t.commit(), s.Flush()); saveErr != nil || err == nil {
+		return errors.Join(err, saveErr)
 	}
-	if err := t.commit(); err != nil {
-		return err
-	}
-	return s.Flush()
+	return errors.Join(err, reached(t.next))
 }
 
-// parts divides the store into parts and calls give with each. It returns ErrCorrupt for unreadable data.
-func (s *Store) parts(give func(Part) error) (err error) {
-	it, err := s.newIter(nil)
+// parts divides the keys from start on into parts and calls give with each. It returns ErrCorrupt for unreadable data.
+func (s *Store) parts(start []byte, give func(Part) error) (err error) {
+	it, err := s.newIter(&pebble.IterOptions{LowerBound: start})
 	if err != nil {
 		return err
 	}
@@ -192,7 +236,7 @@ func (s *Store) parts(give func(Part) error) (err error) {
 			}
 		}
 		last = append(last[:0], prefix...)
-		if err := sum.add(it.Iterator); err != nil {
+		if err := sum.add(it.watchedIter); err != nil {
 			return fmt.Errorf("%w: %w", ErrCorrupt, err)
 		}
 	}
@@ -210,13 +254,44 @@ type importer struct {
 	store *Store
 	batch *pebble.Batch
 	from  []byte // where the next part begins; nil: at the first pair
+
+	next           []byte // all keys below it are in the store or the batch
+	reached        func(next []byte) error
+	total, unsaved uint64          // about the bytes so far, and those since the last flush began
+	flushing       <-chan struct{} // of that flush; nil before the first
+	flushedTo      []byte          // next when it began
+}
+
+// importFlushes bounds the work that a crash undoes: an import flushes whenever it has grown by this fraction.
+const importFlushes = 32
+
+// advance counts imported bytes. When a flush is due, it reports the end of the previous one and starts the next.
+func (t *importer) advance(bytes uint64) (err error) {
+	t.total += bytes
+	if t.unsaved += bytes; t.unsaved < max(uint64(importBytes), t.total/importFlushes) {
+		return nil
+	}
+	if t.flushing != nil {
+		if err := t.store.awaitFlush(t.flushing); err != nil {
+			return err
+		}
+		if err := t.reached(t.flushedTo); err != nil {
+			return err
+		}
+	}
+	if err := t.commit(); err != nil {
+		return err
+	}
+	t.unsaved, t.flushedTo = 0, slices.Clone(t.next)
+	t.flushing, err = t.store.db.AsyncFlush()
+	return err
 }
 
 func (t *importer) Part(end []byte, same bool) error {
 	from := t.from
-	t.from = slices.Clone(end)
+	t.from, t.next = slices.Clone(end), append(t.next[:0], from...)
 	if same {
-		return nil
+		return t.advance(partBytes)
 	}
 	if len(end) == 0 {
 		end = nil
@@ -251,7 +326,11 @@ func (t *importer) Put(key, value []byte) error {
 	if len(key) < 2 {
 		return fmt.Errorf("%w: a copied key of %d bytes", ErrCorrupt, len(key))
 	}
-	if err := t.batch.Set(key, value, nil); err != nil || t.batch.Len() < importBytes {
+	if err := t.batch.Set(key, value, nil); err != nil {
+		return err
+	}
+	t.next = append(t.next[:0], key[:split(key)]...)
+	if err := t.advance(uint64(len(key) + len(value))); err != nil || t.batch.Len() < importBytes {
 		return err
 	}
 	return t.commit()

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 
@@ -89,6 +90,21 @@ func (s *Store) loadDerived() error {
 	return s.db.Delete(keyDerivedAt, pebble.NoSync)
 }
 
+// DropDerived deletes all derived data and their files without reading them, so it also removes damaged ones.
+func (s *Store) DropDerived(ctx context.Context) error {
+	s.apply.Lock()
+	defer s.apply.Unlock()
+	if err := s.acquireCurrent(); err != nil {
+		return err
+	}
+	defer s.release()
+	if err := s.flush(); err != nil { // or Pebble would delete the files only with a later flush
+		return err
+	}
+	defer func() { s.watch.seen.Store(s.watch.damaged.Load()) }()
+	return s.db.Excise(ctx, pebble.KeyRange{Start: prefixOf(spaceDerived, nil), End: endOf(spaceDerived, nil)})
+}
+
 // EachDerived calls f with the derived pairs from lo to before hi, in key order and from one state of
 // the store. Key and value are valid until f returns. f's error ends the walk and is returned.
 func (s *Store) EachDerived(lo, hi []byte, f func(key, value []byte) error) (err error) {
@@ -98,7 +114,7 @@ func (s *Store) EachDerived(lo, hi []byte, f func(key, value []byte) error) (err
 	}
 	defer func() { err = errors.Join(err, s.closeIter(it)) }()
 	for ok := it.First(); ok; ok = it.Next() {
-		value, err := it.Iterator.ValueAndErr()
+		value, err := it.watchedIter.ValueAndErr()
 		if err == nil {
 			err = f(userKey(it.Key()), value)
 		}

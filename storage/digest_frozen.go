@@ -39,7 +39,7 @@ func (f *Frozen) At() Position { return f.at }
 
 // Intents calls take with each intent whose key is wanted, in the order of gids. take may retain it.
 func (f *Frozen) Intents(wanted func(key []byte) bool, take func(Intent)) (err error) {
-	it, err := f.sn.NewIter(&pebble.IterOptions{LowerBound: prefixOf(spacePrepared, nil), UpperBound: endOf(spacePrepared, nil)})
+	it, err := f.store.watch.open(f.sn, &pebble.IterOptions{LowerBound: prefixOf(spacePrepared, nil), UpperBound: endOf(spacePrepared, nil)})
 	if err != nil {
 		return err
 	}
@@ -79,8 +79,8 @@ func (f *Frozen) intent(gid string, key []byte, take func(Intent)) error {
 }
 
 func (f *Frozen) newIter(o *pebble.IterOptions) (*cursor, error) {
-	it, err := f.sn.NewIter(o)
-	return &cursor{Iterator: it}, err
+	it, err := f.store.watch.open(f.sn, o)
+	return &cursor{watchedIter: it}, err
 }
 
 // Rows returns the digest of the keys from lo to before hi; an empty hi means no end. Once it has read limit
@@ -125,7 +125,7 @@ func (f *Frozen) Rows(lo, hi []byte, limit uint64) (d Digest, next []byte, err e
 
 // Rest returns the digest of the unversioned data: meta rows and prepared transactions.
 func (f *Frozen) Rest() (d Digest, err error) {
-	it, err := f.sn.NewIter(&pebble.IterOptions{LowerBound: prefixOf(spaceMeta, nil), UpperBound: prefixOf(spaceData, nil)})
+	it, err := f.store.watch.open(f.sn, &pebble.IterOptions{LowerBound: prefixOf(spaceMeta, nil), UpperBound: prefixOf(spaceData, nil)})
 	if err != nil {
 		return d, err
 	}

@@ -44,6 +44,7 @@
 //   - outofline: large values that are stored apart from their versions, behind a stub and a summary.
 //   - derived: unversioned data that a node computes for itself.
 //   - backup: incremental base backups, which send only the parts that differ.
+//   - damage: reporting damaged files, and checking all files in the background.
 //   - digest: checksums by which replicas, and the two sides of a move, compare their rows.
 //   - spill: temporary stores for the writes of a transaction that exceeds its memory.
 //

@@ -24,11 +24,15 @@ const (
 
 // garbageLedger counts, for each region (a table or an index), the deleted data that no compaction is known to have
 // removed. Pebble compacts only as new writes push data down its levels, so in an idle store the last deletions
-// would slow reads and occupy the disk indefinitely. The ledger is kept only in memory: after a restart, earlier
-// deletions are left to Pebble's own compactions.
+// would slow reads and occupy the disk indefinitely. gc_ledger.go carries the ledger across a restart.
 type garbageLedger struct {
 	syncutil.Mutex
 	regions map[string]*garbage
+	taken   []garbage // as takeStable has returned them, until CompactGarbage ends
+	dirty   bool      // the file lacks a change
+
+	saving syncutil.Mutex // held while the file is written; taken before the ledger's own lock
+	saved  int            // the regions in the file; guarded by saving
 }
 
 // garbage is the deleted data of one region. Keys are user keys.
@@ -58,7 +62,7 @@ func (l *garbageLedger) region(lo, hi []byte) *garbage {
 	if bytes.Compare(hi, g.hi) > 0 {
 		g.hi = append(g.hi[:0], hi...)
 	}
-	g.fresh, g.kept = true, false
+	g.fresh, g.kept, l.dirty = true, false, true
 	return g
 }
 
@@ -99,12 +103,19 @@ func (l *garbageLedger) takeStable() (stable []*garbage) {
 	for _, name := range slices.Sorted(maps.Keys(l.regions)) {
 		g := l.regions[name]
 		if !g.fresh && !g.kept {
-			stable = append(stable, g)
+			stable, l.taken = append(stable, g), append(l.taken, *g)
 			delete(l.regions, name)
 		}
 		g.fresh = false
 	}
 	return stable
+}
+
+// forgetTaken drops the regions that takeStable has removed and putBack has not reinserted.
+func (l *garbageLedger) forgetTaken() {
+	l.Lock()
+	defer l.Unlock()
+	l.taken, l.dirty = nil, l.dirty || len(l.taken) > 0
 }
 
 // putBack reinserts a region that takeStable has removed, and merges it with any garbage counted there since.
@@ -137,6 +148,8 @@ func (s *Store) CompactGarbage(ctx context.Context) (err error) {
 			s.garbage.putBack(g)
 		}
 	}
+	s.garbage.forgetTaken()
+	s.saveGarbage()
 	if errors.Is(err, context.DeadlineExceeded) {
 		return ctx.Err()
 	}
@@ -159,11 +172,20 @@ func (s *Store) compactIfWorthwhile(ctx context.Context, g *garbage) (done bool,
 		return g.bytes == 0 && waste < reclaimBytesMin, nil // or each dropped table would stay in the ledger
 	}
 	for _, space := range []byte{spaceData, spaceValues} {
-		if err := s.db.Compact(ctx, prefixOf(space, g.lo), prefixOf(space, end), true); err != nil {
+		if err := s.compact(ctx, prefixOf(space, g.lo), prefixOf(space, end), true); err != nil {
 			return false, err
 		}
 	}
 	return true, nil
+}
+
+// compact compacts a range of physical keys. It does nothing in a damaged store, where it would wait behind
+// compactions that keep failing.
+func (s *Store) compact(ctx context.Context, lo, hi []byte, parallel bool) error {
+	if s.watch.seen.Load() {
+		return nil
+	}
+	return s.watch.classify(s.db.Compact(ctx, lo, hi, parallel))
 }
 
 // weigh estimates the bytes of a region's garbage.

@@ -51,7 +51,7 @@ func (s *Store) Reclaim(ctx context.Context, lo, hi []byte) error {
 		from, to := prefixOf(space, lo), endOf(space, hi)
 		bytes, err := s.db.EstimateDiskUsage(from, to)
 		if err == nil && bytes >= reclaimBytesMin {
-			err = s.db.Compact(ctx, from, to, false)
+			err = s.compact(ctx, from, to, false)
 		}
 		if err != nil {
 			return err

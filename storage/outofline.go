@@ -36,9 +36,9 @@ var commitsMax = threshold.Of("storage.commitsMax", 1<<16, 2, 32)
 // HasOutOfLine reports whether the store has values out of line, or has had some since Open.
 func (s *Store) HasOutOfLine() bool { return s.outOfLine.used.Load() }
 
-func (o *outOfLine) load(db *pebble.DB) error {
+func (o *outOfLine) load(db *pebble.DB, watch *damageWatch) error {
 	o.bulkBytes = bulkBytesMin
-	it, err := db.NewIter(&pebble.IterOptions{LowerBound: prefixOf(spaceValues, nil), UpperBound: endOf(spaceValues, nil)})
+	it, err := watch.open(db, &pebble.IterOptions{LowerBound: prefixOf(spaceValues, nil), UpperBound: endOf(spaceValues, nil)})
 	if err != nil {
 		return err
 	}
@@ -48,7 +48,11 @@ func (o *outOfLine) load(db *pebble.DB) error {
 		}
 		o.include(userKey(it.Key()[:split(it.Key())]))
 	}
-	return errors.Join(it.Error(), it.Close())
+	if it.Error() != nil { // a damaged store opens with bounds that exclude nothing
+		o.include(nil)
+		o.include([]byte{0xff})
+	}
+	return ignoreDamage(errors.Join(it.Error(), it.Close()))
 }
 
 // include records that key has an out-of-line value, by widening the bounds.

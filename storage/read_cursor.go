@@ -10,7 +10,7 @@ import (
 
 // cursor is a Pebble iterator that follows stubs to their out-of-line values.
 type cursor struct {
-	*pebble.Iterator
+	watchedIter
 	pending *pending   // from before the iterator was opened; nil if unknown
 	staged  stagedRuns // from before the iterator was opened
 	layout  Layout     // of the summaries that ValueAndErr may return
@@ -20,13 +20,13 @@ type cursor struct {
 
 // valueIter reads out-of-line values in the same state of the store as its cursor.
 type valueIter struct {
-	*pebble.Iterator
+	watchedIter
 	key, intent []byte // buffers
 }
 
 // ValueAndErr returns the current value without a stub, valid until the next call or move.
 func (c *cursor) ValueAndErr() ([]byte, error) {
-	stored, err := c.Iterator.ValueAndErr()
+	stored, err := c.watchedIter.ValueAndErr()
 	if c.last = (stub{}); !hasStub(stored) || c.Key()[0] != spaceData {
 		return stored, err
 	}
@@ -46,7 +46,7 @@ func (c *cursor) ValueAndErr() ([]byte, error) {
 
 // stub returns the stub of the current version or intent, and what follows it.
 func (c *cursor) stub() (stub, []byte, error) {
-	stored, err := c.Iterator.ValueAndErr()
+	stored, err := c.watchedIter.ValueAndErr()
 	s, rest := cutStub(stored)
 	return s, rest, err
 }
@@ -74,7 +74,7 @@ func (c *cursor) openValues() (*valueIter, error) {
 		if err != nil {
 			return nil, err
 		}
-		c.values = &valueIter{Iterator: it}
+		c.values = &valueIter{watchedIter: watchedIter{it, c.watch}}
 	}
 	return c.values, nil
 }
@@ -82,9 +82,9 @@ func (c *cursor) openValues() (*valueIter, error) {
 // Close releases the state of the store that the cursor reads.
 func (c *cursor) Close() error {
 	if c.values == nil {
-		return c.Iterator.Close()
+		return c.watchedIter.Close()
 	}
-	return errors.Join(c.values.Close(), c.Iterator.Close())
+	return errors.Join(c.values.Close(), c.watchedIter.Close())
 }
 
 // intentAt returns a copy of the intent at key.

@@ -235,7 +235,7 @@ func (in *intentFinder) find(key []byte) (value []byte, found bool, err error) {
 	if !in.seeker.find(in.key) || !bytes.Equal(it.Key(), in.key) {
 		return nil, false, it.Error()
 	}
-	value, err = it.Iterator.ValueAndErr()
+	value, err = it.watchedIter.ValueAndErr()
 	return value, err == nil, err
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/integrity"
 	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/internal/throttle"
@@ -32,6 +33,8 @@ type Store struct {
 	refs      refCount
 	logger    *slog.Logger
 	flushes   *flushTracker
+	stall     *writeStall
+	watch     *damageWatch
 	gaps      gapCache
 	coalescer coalescer
 	lists     listCache
@@ -88,11 +91,16 @@ type Options struct {
 	Transaction func(gid string) string
 	// Scheduler paces garbage collection. If it is nil, nothing does.
 	Scheduler *throttle.Scheduler
+	// Integrity, if not nil, learns of damaged files, and checks the store in the background.
+	Integrity *integrity.Monitor
+	// DerivedDamaged, if not nil, is called instead for a file that holds only derived data. It must not block, and
+	// should lead to a call of DropDerived.
+	DerivedDamaged func()
 
-	tolerateCorruption bool // corruption is returned to the reader instead of ending the process
-	noCompactions      bool // for tests
-	separateBytes      int  // for tests: separateBytes if 0
-	memTableBytes      int  // memTableBytes if 0
+	readOnly      bool
+	noCompactions bool // for tests
+	separateBytes int  // for tests: separateBytes if 0
+	memTableBytes int  // memTableBytes if 0
 }
 
 const (
@@ -130,6 +138,19 @@ var (
 
 // Open opens the store in a directory, or creates an empty one.
 func Open(opts Options) (*Store, error) {
+	s, files, err := openPebble(opts)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.load(); err != nil {
+		return nil, fmt.Errorf("open store %s: %w", opts.Dir, errors.Join(err, s.Close()))
+	}
+	opts.Integrity.Attach("store", files)
+	return s, nil
+}
+
+// openPebble opens a store without interpreting its pairs, which suffices to copy them.
+func openPebble(opts Options) (*Store, storeFiles, error) {
 	if opts.FS == nil {
 		opts.FS = vfs.Default
 	}
@@ -147,34 +168,33 @@ func Open(opts Options) (*Store, error) {
 	}
 	cache := pebble.NewCache(opts.CacheBytes + int64(cachedMemTables*opts.memTableBytes))
 	defer cache.Unref()
-	flushes := newFlushTracker(opts)
-	if err := checkFormat(opts.Dir, pebbleOptions(opts, cache, flushes)); err != nil {
-		return nil, fmt.Errorf("open store %s: %w", opts.Dir, err)
+	s := &Store{fs: opts.FS, dir: opts.Dir, logger: opts.Logger, flushes: newFlushTracker(opts), stall: newWriteStall()}
+	s.watch = &damageWatch{opts: opts, closing: make(chan struct{}), changed: s.stall.wake}
+	options := s.pebbleOptions(opts, cache)
+	err := checkFormat(opts.Dir, options.Clone())
+	if err == nil {
+		s.db, err = pebble.Open(opts.Dir, options)
 	}
-	db, err := pebble.Open(opts.Dir, pebbleOptions(opts, cache, flushes))
 	if err != nil {
-		return nil, fmt.Errorf("open store %s: %w", opts.Dir, err)
+		return nil, storeFiles{}, fmt.Errorf("open store %s: %w", opts.Dir, s.watch.classifyOpen(err))
 	}
-	s := &Store{db: db, fs: opts.FS, dir: opts.Dir, logger: opts.Logger, flushes: flushes}
 	s.collector = opts.Scheduler.Worker("garbage collection", throttle.Maintenance)
+	s.watch.db.Store(s.db)
 	s.lists.budget = int(opts.CacheBytes / listCacheShare)
 	s.staged.transaction = opts.Transaction
 	s.refs.count.Store(1)
 	s.open.snapshots = make(map[hlc.Timestamp]int)
-	if err := s.load(); err != nil {
-		return nil, fmt.Errorf("open store %s: %w", opts.Dir, errors.Join(err, db.Close()))
-	}
-	return s, nil
+	return s, storeFiles{s, options.MakeReaderOptions()}, nil
 }
 
 // pebbleOptions returns the options with which a store opens Pebble. Memtables are small, because every read
 // searches all queued ones, and Pebble queues many after a start (see ramp). The format is explicit, because
 // Pebble's default is its oldest. Large values go to separate files, because a lookup reads the block where
 // its key would be, and must not pay for a neighbour of many megabytes.
-func pebbleOptions(opts Options, cache *pebble.Cache, flushes *flushTracker) *pebble.Options {
-	backoff := &compactionBackoff{FS: opts.FS}
+func (s *Store) pebbleOptions(opts Options, cache *pebble.Cache) *pebble.Options {
+	backoff := &compactionBackoff{FS: valueGuardFS{opts.FS, s.watch}, closing: s.watch.closing}
 	o := &pebble.Options{
-		FS: markerFS{bufferedFS{backoff}}, Cache: cache, Comparer: comparer,
+		FS: markerFS{bufferedFS{backoff}}, Cache: cache, Comparer: comparer, ReadOnly: opts.readOnly, DisableTableStats: opts.readOnly,
 		FormatMajorVersion:          pebbleFormat,
 		DisableWAL:                  true,
 		DisableAutomaticCompactions: opts.noCompactions,
@@ -182,19 +202,13 @@ func pebbleOptions(opts Options, cache *pebble.Cache, flushes *flushTracker) *pe
 		MemTableSize:                uint64(opts.memTableBytes),
 		MemTableStopWritesThreshold: 1 << 20,           // in effect no limit: see Store.commit
 		L0CompactionThreshold:       2 * flushesMerged, // as Pebble counts
-		L0StopWritesThreshold:       5 * flushesMerged,
+		L0StopWritesThreshold:       1 << 20,           // in effect no limit: see writeStall
 		Logger:                      pebbleLogger{opts.Logger},
 		BlockPropertyCollectors:     []func() pebble.BlockPropertyCollector{newCommitTimes},
 	}
 	compactions := max(1, runtime.GOMAXPROCS(0)/2) // Pebble adds them as its backlog grows
 	o.CompactionConcurrencyRange = func() (lower, upper int) { return 1, compactions }
-	o.EventListener = &pebble.EventListener{}
-	backoff.listen(o.EventListener)
-	if opts.tolerateCorruption {
-		o.EventListener.DataCorruption = func(pebble.DataCorruptionInfo) {}
-	}
-	o.EventListener.FlushBegin, o.EventListener.FlushEnd, o.EventListener.BackgroundError = flushes.began, flushes.ended, flushes.background
-	o.EventListener.TableCreated = func(pebble.TableCreateInfo) { throttle.NoteBulk() } // each file of a flush or compaction
+	o.EventListener = s.listener(backoff)
 	o.Experimental.ValueSeparationPolicy = func() pebble.ValueSeparationPolicy {
 		return pebble.ValueSeparationPolicy{
 			Enabled: true, MinimumSize: opts.separateBytes, MaxBlobReferenceDepth: separateDepth,
@@ -207,7 +221,42 @@ func pebbleOptions(opts Options, cache *pebble.Cache, flushes *flushTracker) *pe
 		o.Levels[i].BlockSize = blockBytes
 		o.Levels[i].FilterPolicy = bloom.FilterPolicy(bloomBitsPerKey)
 	}
+	o.EnsureDefaults()
 	return o
+}
+
+// listener returns the handlers of Pebble's events.
+func (s *Store) listener(backoff *compactionBackoff) *pebble.EventListener {
+	return &pebble.EventListener{
+		FlushBegin: s.flushes.began,
+		FlushEnd: func(info pebble.FlushInfo) {
+			s.stall.due.Store(true)
+			s.flushes.ended(info)
+		},
+		TableIngested: func(pebble.TableIngestInfo) { s.stall.due.Store(true) },
+		CompactionEnd: func(info pebble.CompactionInfo) {
+			backoff.ended(info.Err)
+			s.stall.wake()
+		},
+		BlobFileRewriteEnd: func(info pebble.BlobFileRewriteInfo) { backoff.ended(info.Err) },
+		TableCreated: func(info pebble.TableCreateInfo) {
+			throttle.NoteBulk()
+			if info.Reason == "flushing" { // before the deletions become durable
+				s.saveGarbage()
+			}
+		},
+		DataCorruption: func(info pebble.DataCorruptionInfo) {
+			_ = s.watch.reportEvent(info) // the reader gets the error from Pebble
+			backoff.delayRetry()
+		},
+		BackgroundError: func(err error) {
+			if integrity.IsDamage(s.watch.classify(err)) {
+				backoff.metDamage.Store(true)
+			} else {
+				s.flushes.background(err)
+			}
+		},
+	}
 }
 
 // splitAtSpaces is the span policy that makes Pebble end a table at the bounds of the data and value spaces.
@@ -238,7 +287,8 @@ func (l pebbleLogger) Fatalf(format string, args ...any) {
 // load initializes an opened store from its format, applied position, horizon, prepared transactions and
 // derived data.
 func (s *Store) load() error {
-	if err := errors.Join(s.removeIngestFile(), s.outOfLine.load(s.db)); err != nil {
+	s.loadGarbage()
+	if err := errors.Join(s.removeIngestFile(), s.outOfLine.load(s.db, s.watch)); err != nil {
 		return err
 	}
 	_, found, err := s.read(keyFormat) // checkFormat has compared it
@@ -302,7 +352,7 @@ func (s *Store) read(key []byte) (value []byte, found bool, err error) {
 		return nil, false, nil
 	}
 	if err != nil {
-		return nil, false, err
+		return nil, false, s.watch.classify(err)
 	}
 	value = append([]byte{}, v...)
 	return value, true, closer.Close()
@@ -365,10 +415,10 @@ func (s *Store) Size(lo, hi []byte) (bytes uint64, err error) {
 	}
 	defer s.release()
 	if bytes, err = s.db.EstimateDiskUsage(prefixOf(spaceData, lo), endOf(spaceData, hi)); err != nil || !s.HasOutOfLine() {
-		return bytes, err
+		return bytes, s.watch.classify(err)
 	}
 	values, err := s.db.EstimateDiskUsage(prefixOf(spaceValues, lo), endOf(spaceValues, hi))
-	return bytes + values, err
+	return bytes + values, s.watch.classify(err)
 }
 
 // Stats returns the store's sizes and counts, or zeros if it is closed. It is too costly to call for every

@@ -33,6 +33,11 @@ func (s *Store) flush() error {
 	if err != nil {
 		return err
 	}
+	return s.awaitFlush(flushed)
+}
+
+// awaitFlush waits for a channel that Pebble's AsyncFlush has returned.
+func (s *Store) awaitFlush(flushed <-chan struct{}) error {
 	select {
 	case <-flushed:
 		return nil
@@ -58,7 +63,7 @@ func (s *Store) Checkpoint(dir string) error {
 // commit writes a batch to the memtable, after any coalesced records. It first waits while too much data is
 // unflushed. Pebble's own write stall would do the same, but would never end after a failed flush.
 func (s *Store) commit(b *pebble.Batch) error {
-	if err := s.flushes.admit(b.Len()); err != nil {
+	if err := s.admit(b.Len()); err != nil {
 		return err
 	}
 	if err := s.coalescer.commit(); err != nil {

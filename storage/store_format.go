@@ -7,6 +7,8 @@ import (
 	"io/fs"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/heliosdb/helios/internal/integrity"
 )
 
 // pebbleFormat is the version of Pebble's files. It is named, not pebble.FormatNewest: Open
@@ -25,12 +27,31 @@ func checkFormat(dir string, options *pebble.Options) error {
 	case found.FormatMajorVersion > pebbleFormat:
 		return fmt.Errorf("%w: Pebble's files have format %d, this program reads up to %d", ErrFormat, found.FormatMajorVersion, pebbleFormat)
 	}
-	options.ReadOnly = true
+	if err := verifyManifest(options.FS, found.ManifestFilename); err != nil {
+		return err
+	}
+	if err := removeDamagedOptions(dir, found.OptionsFilename, options); err != nil {
+		return err
+	}
+	options.ReadOnly, options.DisableTableStats = true, true
 	db, err := pebble.Open(dir, options)
 	if err != nil {
 		return err
 	}
 	return errors.Join(checkVersion(db), db.Close())
+}
+
+// removeDamagedOptions removes Pebble's record of its last options if Pebble would refuse it. The file has no
+// checksum, and each Open writes it anew. What must not change between runs is also in the manifest.
+func removeDamagedOptions(dir, path string, options *pebble.Options) error {
+	if path == "" {
+		return nil
+	}
+	text, err := integrity.ReadFile(options.FS, path)
+	if err != nil || options.CheckCompatibility(dir, string(text)) == nil {
+		return err
+	}
+	return options.FS.Remove(path)
 }
 
 // checkVersion returns ErrFormat unless this build reads the store's own format version. A store has none

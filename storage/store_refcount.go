@@ -66,13 +66,13 @@ func (s *Store) newIter(o *pebble.IterOptions) (*cursor, error) {
 	if err := s.acquireCurrent(); err != nil {
 		return nil, err
 	}
-	it, err := s.db.NewIter(o)
+	it, err := s.watch.open(s.db, o)
 	if err != nil {
 		s.release()
 		return nil, err
 	}
 	c := cursors.Get().(*cursor)
-	c.Iterator, c.pending, c.staged = it, pending, staged
+	c.watchedIter, c.pending, c.staged = it, pending, staged
 	return c, nil
 }
 
@@ -92,6 +92,7 @@ func (s *Store) Close() error {
 	if s.refs.closing.Swap(true) {
 		return ErrClosed
 	}
+	close(s.watch.closing)
 	if n := s.refs.count.Add(-1); n > 0 {
 		return fmt.Errorf("storage: closed while %d snapshots, iterators or calls are open", n)
 	}
@@ -103,6 +104,7 @@ func (s *Store) Close() error {
 func (s *Store) Retire(last func(error)) {
 	s.refs.onClose = last
 	if !s.refs.closing.Swap(true) {
+		close(s.watch.closing)
 		s.release()
 	}
 }

@@ -120,6 +120,9 @@ func (r *Reader) read(max int) (lsn LSN, raw []byte, appended <-chan struct{}, e
 	for err = errCutAway; err == errCutAway; { //nolint:errorlint // never wrapped
 		lsn, raw, appended, err = r.readOnce(max)
 	}
+	if err != nil {
+		err = r.log.confirmDamage(err)
+	}
 	return lsn, raw, appended, err
 }
 

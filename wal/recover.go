@@ -22,13 +22,14 @@ func Open(opts Options) (*Log, error) {
 	l.mu.pending = new(group)
 	l.mu.readers = make(map[*Reader]struct{})
 	if err := l.load(); err != nil {
-		return nil, fmt.Errorf("open log %s: %w", opts.Dir, errors.Join(err, l.closeSegment()))
+		return nil, fmt.Errorf("open log %s: %w", opts.Dir, errors.Join(l.diagnoseOpen(err), l.closeSegment()))
 	}
 	l.mu.end = l.disk.written
 	l.flushed.Store(uint64(l.mu.end.lsn))
 	l.threads.Go(l.runWriter)
 	l.threads.Go(l.runFiller)
 	signal(l.refill)
+	opts.Integrity.Attach("log", logFiles{l})
 	return l, nil
 }
 

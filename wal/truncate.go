@@ -45,7 +45,8 @@ func (l *Log) locate(lsn LSN) (point, error) {
 	case err != nil:
 		return point{}, err
 	case from == nil:
-		return l.walkSegment(segment, lsn)
+		p, err := l.walkSegment(segment, lsn)
+		return p, l.confirmDamage(err)
 	}
 	return walk(*from, bytes, lsn)
 }
@@ -155,14 +156,14 @@ func (l *Log) truncate(lsn LSN) (failed bool, err error) {
 // Reset durably discards the log and begins an empty one at base, after a base backup. Readers get
 // ErrTruncated.
 func (l *Log) Reset(base Base) error {
-	failed, err := l.reset(base)
+	failed, err := l.reset(base, l.finishReset)
 	if failed {
 		l.reportFailure(err)
 	}
 	return err
 }
 
-func (l *Log) reset(base Base) (failed bool, err error) {
+func (l *Log) reset(base Base, finish func() error) (failed bool, err error) {
 	l.disk.Lock()
 	defer l.disk.Unlock()
 	if err := l.flushLocked(); err != nil {
@@ -179,7 +180,7 @@ func (l *Log) reset(base Base) (failed bool, err error) {
 	return l.rebuild(state{
 		start: base.LSN, newest: base.LSN, pending: pendingReset, base: base,
 		terms: termsBelow(base.Terms, base.LSN),
-	}, l.finishReset)
+	}, finish)
 }
 
 // rebuild stores s, which describes a pending cut or reset, calls finish to carry it out, and adopts the new
@@ -238,14 +239,8 @@ func (l *Log) finishCut() error {
 // finishReset carries out the reset that the state file has pending. It is idempotent.
 func (l *Log) finishReset() error {
 	s := l.disk.state
-	starts, err := l.listSegments()
-	if err != nil {
+	if err := l.removeSegments(); err != nil {
 		return err
-	}
-	for _, start := range starts {
-		if err := l.opts.FS.Remove(l.segmentPath(start)); err != nil {
-			return err
-		}
 	}
 	if err := l.dropSpares(); err != nil {
 		return err
@@ -257,6 +252,19 @@ func (l *Log) finishReset() error {
 	l.finishAt(s)
 	s.pending = nothing
 	return l.saveState(s)
+}
+
+func (l *Log) removeSegments() error {
+	starts, err := l.listSegments()
+	if err != nil {
+		return err
+	}
+	for _, start := range starts {
+		if err := l.opts.FS.Remove(l.segmentPath(start)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // finishAt sets the end of the log to the pending LSN of s.

@@ -15,7 +15,7 @@
 // group durable with one write, by direct I/O where direct_linux.go applies and not direct_other.go.
 // reader.go follows the log, through the in-memory tail.go where it can.
 // record.go, segment.go and state.go have the formats. recover.go opens a log after a crash, truncate.go
-// cuts, resets and releases it, and errors.go lists the errors.
+// cuts, resets and releases it, adopt.go replaces it by another, verify.go finds damage, and errors.go lists the errors.
 package wal
 
 import (
@@ -30,6 +30,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/heliosdb/helios/internal/integrity"
 	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/internal/threshold"
 )
@@ -120,6 +121,8 @@ type Options struct {
 	// Fatal, if set, is called once with the error after which the log can no longer be written.
 	Fatal  func(error)
 	Logger *slog.Logger // discards if nil
+	// Integrity, if set, learns of damaged files, and checks the log in the background.
+	Integrity *integrity.Monitor
 
 	steadyAfter int // for tests: steadyAfter if 0
 }

@@ -131,6 +131,7 @@ func haFlags(f *pflag.FlagSet, o *node.ServerOptions) {
 	f.DurationVar(&o.DrainTimeout, "drain-timeout", 5*time.Second, "how long a switchover waits for open transactions before it aborts them with SQLSTATE 40001")
 	f.StringVar(&o.Profile, "ha-profile", "default", "failure detection timing: default (10 s lease) or fast (1.2 s lease)")
 	f.DurationSliceVar(&o.Backoff, "reconnect-backoff", nil, "delays between a standby's attempts to reconnect to its primary, with 10% jitter; the last one repeats. An empty list means 5s,10s,20s,40s,1m")
+	f.DurationVar(&o.FileCheck, "file-check-interval", 7*24*time.Hour, "time within which all files are read in the background to find damage")
 	f.StringVar(&o.SlotSize, "max-slot-wal-keep-size", "", "write-ahead log retained for lagging or disconnected standbys, at least 64MB; a standby further behind takes a new base backup (default 4GB)")
 	f.Uint16Var(&o.Shard, "shard", 0, "number of the node's shard in a sharded cluster (default unsharded)")
 	f.BoolVar(&o.ConvertStandalone, "convert-standalone", false, "make the data directory of a standalone server that of this primary, the first of a new cluster; this cannot be undone")
@@ -190,7 +191,7 @@ a difference.`,
 func refuseUnused(cmd *cobra.Command, mode string) error {
 	unused := map[string][]string{
 		"standalone": {"convert-standalone", "ha-bind", "advertise", "ha-primary", "observers", "ha-sync-mode", "ha-sync-count", "ha-quorum-size", "failover", "drain-timeout", "ha-profile", "reconnect-backoff", "shard", "zone", "weight", "cluster-secret-file", "max-slot-wal-keep-size", "ha-upstream"},
-		"observer":   {"features", "convert-standalone", "listen", "max-connections", "http-allow", "free-space-min", "cache-size", "transaction-memory", "ha-primary", "ha-sync-mode", "ha-sync-count", "ha-quorum-size", "failover", "drain-timeout", "ha-profile", "reconnect-backoff", "shard", "zone", "weight", "database", "password-file", "tls-cert", "tls-key", "tls-ca", "hba-file", "max-slot-wal-keep-size", "ha-upstream", "max-protocol"},
+		"observer":   {"features", "convert-standalone", "listen", "max-connections", "http-allow", "free-space-min", "file-check-interval", "cache-size", "transaction-memory", "ha-primary", "ha-sync-mode", "ha-sync-count", "ha-quorum-size", "failover", "drain-timeout", "ha-profile", "reconnect-backoff", "shard", "zone", "weight", "database", "password-file", "tls-cert", "tls-key", "tls-ca", "hba-file", "max-slot-wal-keep-size", "ha-upstream", "max-protocol"},
 		"primary":    {"ha-primary", "ha-upstream"},
 		"standby":    {"convert-standalone", "ha-sync-count", "ha-quorum-size"}, // its primary's go on when it takes over
 	}

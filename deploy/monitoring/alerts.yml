@@ -165,3 +165,18 @@ groups:
         annotations:
           summary: "Reshard job {{ $labels.reshard }} makes no progress"
           description: "Run helios reshard status."
+
+      - alert: HeliosNodeDamaged
+        expr: helios_damaged == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.node }} has a damaged file"
+          description: "It copies the shard again if another node is healthy. Check its disk, and see Damaged files in the manual."
+
+      - alert: HeliosFileCheckOverdue
+        expr: helios_file_check_age_seconds > helios_file_check_interval_seconds
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.node }} has not checked all its files in time"
+          description: "Damage may go unnoticed. helios.background_work shows how long the file check waits."

@@ -289,3 +289,30 @@ tests:
             exp_annotations:
               summary: "Primary s1a has lost the observers"
               description: "It serves only while all its standbys confirm it. If the observers are up, run helios failover."
+
+  - interval: 1m
+    input_series:
+      - {series: 'helios_damaged{job="helios", node="s1a", shard="1"}', values: '0x5 1x16'}
+    alert_rule_test:
+      - {alertname: HeliosNodeDamaged, eval_time: 2m}
+      - alertname: HeliosNodeDamaged
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: "critical", job: "helios", node: "s1a", shard: "1"}
+            exp_annotations:
+              summary: "s1a has a damaged file"
+              description: "It copies the shard again if another node is healthy. Check its disk, and see Damaged files in the manual."
+
+  - interval: 1m
+    input_series:
+      - {series: 'helios_file_check_age_seconds{job="helios", node="s1a", shard="1"}', values: '0+60x22'}
+      - {series: 'helios_file_check_interval_seconds{job="helios", node="s1a", shard="1"}', values: '300x22'}
+    alert_rule_test:
+      - {alertname: HeliosFileCheckOverdue, eval_time: 2m}
+      - alertname: HeliosFileCheckOverdue
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "helios", node: "s1a", shard: "1"}
+            exp_annotations:
+              summary: "s1a has not checked all its files in time"
+              description: "Damage may go unnoticed. helios.background_work shows how long the file check waits."

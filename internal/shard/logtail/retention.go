@@ -10,10 +10,9 @@ import (
 )
 
 // gracePeriod is how long a Retention keeps a reader's position after its last stream ended.
-// A base backup is followed by a replication stream that starts at the backup's LSN.
 var gracePeriod = threshold.Of("logtail.gracePeriod", time.Minute, 5*time.Second, 30*time.Second)
 
-// Retention tracks the log positions that named readers, such as base backups and the tails of
+// Retention tracks the log positions that named readers, such as the tails of
 // moves, still need. It is safe for concurrent use.
 type Retention struct {
 	now func() time.Time

@@ -197,11 +197,6 @@ var faults = []fault{
 				c.t.Fatal(err)
 			}
 			c.start(s)
-			if c.gaveUp(s); !strings.Contains(c.lastWords(s), "damaged") {
-				c.t.Errorf("%s ends, and says %s", s, c.lastWords(s))
-			}
-			c.newDisk(s)
-			c.start(s)
 			c.whole()
 		}
 	}},

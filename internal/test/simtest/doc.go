@@ -30,6 +30,8 @@
 // between all processes. Each router must then write to every shard within a bound. Every fifth seed puts a node's
 // disk back to an earlier state.
 //
+// Seeds from 250,000 on also flip bits in each kind of file, on primaries and standbys, running or stopped.
+//
 // With half of all seeds, a client reads the views of any process, in whatever state that is.
 //
 // Brief faults overlap at random; one of them fails a write to the log or the store.

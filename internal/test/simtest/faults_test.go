@@ -175,9 +175,11 @@ func (m *machine) failDisk(rng *rand.Rand) (end func()) {
 // ended when it returns. It calls beforeLast before the last episode.
 func (s *sim) inflict(beforeLast func()) {
 	episodes := []func(*rand.Rand){s.strikeBriefly}
-	if s.shape.sharded() && !s.tends() {
+	switch {
+	case s.shape.damages: // days of frequent file checks would take too long
+	case s.shape.sharded() && !s.tends():
 		episodes = append(episodes, s.outage, s.outage, s.outage)
-	} else if s.tends() || s.rng.IntN(8) == 0 {
+	case s.tends() || s.rng.IntN(8) == 0:
 		episodes = append(episodes, s.outage)
 	}
 	for n, i := range s.rng.Perm(len(episodes)) {

@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/integrity"
 	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/internal/test/simworld"
 	"github.com/heliosdb/helios/node"
@@ -181,12 +182,16 @@ func (m *machine) live(l *life) {
 	if m.sim.searchesBlocks() {
 		vectorBytes = blockCacheBytes
 	}
+	var checkEvery time.Duration
+	if m.sim.shape.damages {
+		checkEvery = fileCheck
+	}
 	member, err := node.StartMember(l.over, node.MemberConfig{
 		Parts: m.sim.parts, ID: m.name, Shard: m.group.id, SQL: m.sql, Native: m.native, Data: "data",
 		Store: l.store, First: m.first, Mode: m.sim.shape.mode, Upstream: m.upstream, Manual: m.sim.shape.manual,
 		World: node.World{
-			Quiet: true,
-			FS:    l.disk, Listen: l.host.Listen, Dial: l.host.Dial, Logger: m.sim.log,
+			Quiet: true, FileCheck: checkEvery,
+			FS: l.disk, Listen: l.host.Listen, Dial: l.host.Dial, Logger: m.sim.log,
 			Now:          func() time.Duration { return time.Since(started) + m.skew },
 			Wall:         func() int64 { return time.Now().UnixMilli() + m.wall.Load() },
 			SegmentBytes: 32 << 10, CacheBytes: 1 << 20, TxSpillBytes: l.inParts, TxMemory: l.txMemory, VectorBytes: vectorBytes,
@@ -226,6 +231,10 @@ func (m *machine) exited(l *life, how string, err error) {
 	inPath, failed := l.disk.Failed()
 	switch {
 	case l.over.Err() != nil:
+	case m.sim.shape.damages && integrity.IsDamage(err): // a server restarts its node
+		m.sim.trace("%s %s: %v", m.name, how, err)
+		m.cut(l)
+		m.powerOn()
 	case failed && inPath != spillFiles:
 		m.sim.trace("%s %s: %v", m.name, how, err)
 		m.cut(l)

@@ -28,6 +28,13 @@ func TestDisasters(t *testing.T) {
 	runSeeds(t, firstDisaster+first%firstDisaster, max(1, count/10))
 }
 
+// TestFlippedBits runs a tenth as many seeds that damage files of primaries and standbys under load. Nothing may be
+// lost, and each shard must end with good copies only.
+func TestFlippedBits(t *testing.T) {
+	first, count := seeds(t)
+	runSeeds(t, firstFlip+first%firstFlip, max(1, count/10))
+}
+
 // TestParallelSeeds runs a tenth as many seeds as TestSeeds, whose faults meet several moves at once. They are
 // even, like all seeds with several shards.
 func TestParallelSeeds(t *testing.T) {

@@ -18,6 +18,7 @@ type shape struct {
 	older   bool // the cluster stays at the protocol version of release 0.4.0, which has no detours
 	patient bool // the nodes have the default HA profile, not the fast one
 	manual  bool // only an operator promotes a standby
+	damages bool // files get damaged, so the nodes check them often
 	mode    ha.Mode
 }
 
@@ -41,6 +42,9 @@ func shapeOf(seed uint64) shape {
 		modes = modes[:len(modes)-1]
 	}
 	s.mode = modes[rng.IntN(len(modes))]
+	if s.damages = seed >= firstFlip; s.damages && s.mode == ha.Async { // the damaged copy may be the only one of a write
+		s.mode = ha.SemiSync
+	}
 	s.proxy, s.cascade = seed%8 == 7, seed%4 == 1 && s.nodes == 3 && s.mode != ha.Quorum
 	return s
 }

@@ -204,6 +204,10 @@ func (s *sim) run() {
 		if s.putsDisksBack() {
 			s.putDiskBack(stream(s.seed, 86))
 		}
+		if s.shape.damages {
+			s.startAll()
+			s.damageFiles(w, stream(s.seed, 88))
+		}
 		s.inflict(upgrade)
 		s.trace("all faults have ended")
 		if s.startAll(); s.upgrades() {

@@ -95,7 +95,7 @@ func (w *workload) connectTo(ctx context.Context, addr, database string) (*pgcon
 	c.DialFunc = func(ctx context.Context, _, addr string) (net.Conn, error) { return w.host.Dial(ctx, addr) }
 	c.OnNotification = w.notifier.hear
 	c.OnPgError = func(_ *pgconn.PgConn, e *pgconn.PgError) bool {
-		if strings.HasPrefix(e.Code, "XX") {
+		if expected := w.sim.shape.damages && e.Code == "XX001"; strings.HasPrefix(e.Code, "XX") && !expected {
 			w.sim.fail("a client got an internal error: %v", e)
 		}
 		if e.Code == "42601" { // many clients ignore refusals, and would test nothing

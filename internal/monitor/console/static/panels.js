@@ -4,9 +4,10 @@ import {cellMap, linearAxis, logAxis, timeChart} from './charts.js';
 import {bar, byId, bytes, count, dot, duration, html, legend, shardColor, table} from './dom.js';
 
 const isDown = node => node.state === 'down';
+const isBad = node => isDown(node) || node.state === 'damaged';
 
 function nodeColor(node) {
-  if (isDown(node)) return 'var(--bad)';
+  if (isBad(node)) return 'var(--bad)';
   if (node.state === 'disk_full' || node.state === 'clock_ahead') return 'var(--warn)';
   return node.role === 'standby' && (node.state !== 'streaming' || node.lag_ms > 10000) ? 'var(--warn)' : 'var(--good)';
 }
@@ -15,7 +16,7 @@ function nodeLine(node) {
   const streams = node.role === 'standby' && node.state === 'streaming';
   return html('div', {class: 'node', title: node.sql_address ?? ''},
     dot(nodeColor(node)), html('b', {}, node.node_id), html('span', {class: 'muted'}, node.role),
-    html('span', {class: isDown(node) ? 'bad' : 'muted'},
+    html('span', {class: isBad(node) ? 'bad' : 'muted'},
       streams ? `lag ${duration(node.lag_ms)}, ${bytes(node.lag_bytes)}` : node.state ?? ''));
 }
 
