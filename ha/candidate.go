@@ -363,6 +363,14 @@ func (c *Core) bestElector() string {
 	return slices.MaxFunc(c.candidate.electors, func(a, b elector) int { return a.Position.Compare(b.Position) }).Node
 }
 
+// drawClaimNonce returns a pseudo-random amount by which a claim raises Lease.Renewal. It tells the claim from one
+// that this node made before its disk or the control store was restored, which may be equal in all else. NewNode
+// seeds the sequence with an odd number; without a seed it is all zeros.
+func (c *Core) drawClaimNonce() uint64 {
+	c.claimNonce *= 747796405
+	return uint64(c.claimNonce)
+}
+
 // claim starts writing the lease of the new term to the control store. lossy records that acknowledged writes may
 // be missing, and forced that an operator accepted this. The new sync set is drawn from the old members and the old
 // holder that have promised the term. All of those stay if this node already held the lease, nothing is lost, and
@@ -374,6 +382,7 @@ func (c *Core) claim(lossy, forced bool) {
 		Term: c.candidate.term, Holder: me.Node, Incarnation: me.Incarnation, Founder: cmp.Or(old.Founder, c.founder, me.Incarnation), Renewal: c.nextRenewal(),
 		TTL: c.rules.Profile.TTL, Start: me.Position, Ceiling: old.Ceiling, Lossy: old.Lossy, Forced: old.Forced,
 	}
+	next.Renewal += c.drawClaimNonce()
 	if lossy {
 		next.Lossy = next.Term
 	}

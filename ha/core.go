@@ -68,6 +68,7 @@ type Core struct {
 	role         Role
 	founder      uint64 // as Lease.Founder; 0: unknown
 	promise      Promise
+	claimNonce   uint32 // see drawClaimNonce
 	minNextTerm  uint32 // the lowest term to claim next, given other nodes' promises and this node's before it started
 	maxBegunTerm uint32 // the latest term that another node is known to have begun
 	log          struct {

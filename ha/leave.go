@@ -8,31 +8,27 @@ import (
 // then treats it as unresponsive at once, and removes it from the sync set if the mode permits. That change
 // follows the usual order (I7), so it is safe even if the standby did not mean to leave.
 
-// Leave asks the primary to stop waiting for this standby, which is about to shut down. If the standby is
-// streaming, Leave half-closes the stream and returns when the stream has ended; the node then follows no primary
-// again. A member of the sync set first waits until it is streaming and the primary's term has its first commit,
-// unless the lease is released. If the node is not streaming and no primary depends on it, Leave returns at once
-// and changes nothing.
+// Leave asks the primary to stop waiting for this standby, which is about to shut down. It half-closes the stream,
+// if there is one, and returns when that has ended. The node then follows no primary again. A member of the sync set
+// first waits until it is streaming and the primary's term has its first commit, unless the lease is released.
 func (n *Node) Leave(ctx context.Context) error {
-	var id uint64
 	err := n.await(ctx, func(c *Core) bool {
-		id = 0
-		if c.standby.streaming {
-			id = c.standby.stream
-		}
 		counted := c.lease.member(c.me()) && !c.lease.Released
-		termBegun := id != 0 && c.standby.commit > c.lease.Start.Flush // a new primary needs this node to begin its term
+		termBegun := c.standby.streaming && c.standby.commit > c.lease.Start.Flush // a new primary needs this node to begin its term
 		return !counted || termBegun
 	})
-	n.mu.Lock()
-	s := n.mu.streams[id]
-	n.mu.Unlock()
-	if err != nil || s == nil {
+	if err != nil {
 		return err
 	}
 	n.leaving.Store(true)
+	n.mu.Lock()
+	s := n.mu.streams[n.mu.core.standby.stream] // the only one that can have carried a hello
+	n.mu.Unlock()
+	if s == nil {
+		return nil
+	}
 	s.enqueue(halfClose{})
-	return n.await(ctx, func(c *Core) bool { return c.standby.stream != id })
+	return n.await(ctx, func(c *Core) bool { return c.standby.stream != s.id })
 }
 
 // halfClose asks a standby's stream to half-close. Leave sends it; the core never emits it.

@@ -90,7 +90,7 @@ type Node struct {
 	damaged      bool          // as the core knows it; owned by loop
 	denied       bool          // a primary's rejection of the credentials has been logged; owned by follower
 
-	leaving     atomic.Bool // Leave has closed the stream, and the follower must not redial
+	leaving     atomic.Bool // Leave was called, so this node sends no further hello
 	commitsWait atomic.Bool // the watchdog's last heartbeat was not committed in time
 
 	resumer    resumer       // the Applier, or nil if it cannot resume base backups
@@ -178,6 +178,7 @@ func NewNode(o Options) (*Node, error) {
 	n.mu.core = NewCore(o.Rules, Boot{
 		Founder: id.Founder, Promise: promise, Terms: o.Log.Terms(), Flushed: o.Log.Flushed(), Applied: o.Applier.Applied(), Commit: id.Commit,
 	}, o.Now())
+	n.mu.core.claimNonce = rand.Uint32() | 1
 	n.ctx, n.cancel = context.WithCancelCause(context.Background())
 	n.post(topology{slices.Clone(o.Peers)})
 	return n, nil

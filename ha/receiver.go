@@ -106,7 +106,12 @@ func (n *Node) waitBackoff(attempt int) *string {
 func (n *Node) followOnce(target string, attempt int) (next *string, established bool) {
 	peer := n.locatePrimary(n.ctx, target)
 	n.log.Info(fmt.Sprintf("Attempting reconnection to primary (attempt %d)...", attempt), "primary", target, "address", peer.Address)
-	n.setFollower(func(f *followerState) { f.peer, f.state = peer, "connecting" })
+	n.setFollower(func(f *followerState) {
+		if f.peer.Node != peer.Node {
+			f.end = 0
+		}
+		f.peer, f.state = peer, "connecting"
+	})
 	ctx, cancel := context.WithCancel(n.ctx)
 	defer cancel()
 	done, refused := make(chan error, 1), false
@@ -241,7 +246,7 @@ func (r *receiver) handle(m *rpc.PrimaryMessage) {
 				if f.established {
 					f.reconnects++
 				}
-				f.state, f.established = "streaming", true
+				f.state, f.established, f.end = "streaming", true, wal.LSN(reply.GetLsn()) // a crash may have shortened its log
 			})
 		}
 		n.post(helloReplied{r.peer, r.id, term, verdict(reply.GetVerdict()), wal.LSN(reply.GetLsn())})
@@ -284,7 +289,7 @@ func (r *receiver) writeLoop(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if t.halfClose {
+		if t.halfClose || r.node.leaving.Load() {
 			return r.wire.CloseSend()
 		}
 		if t.hello {
