@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"bytes"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -57,20 +58,41 @@ func NewAuthority(cluster string, now time.Time) (*Authority, error) {
 	if err != nil {
 		return nil, fmt.Errorf("auth: make a key: %w", err)
 	}
-	return newAuthority(cluster, key, now)
+	return newAuthority(cluster, key, validity{now.Add(-clockSkew), now.Add(authorityLife)})
 }
 
-func newAuthority(cluster string, key crypto.Signer, now time.Time) (*Authority, error) {
+// validity is the period in which a certificate is accepted.
+type validity struct{ from, until time.Time }
+
+// Renew returns an authority with the same name and key that is valid for ten years from now, so certificates of
+// either are accepted by both. It returns a itself while that is valid and outlasts a new certificate, or if
+// NewAuthority has not made it.
+func (a *Authority) Renew(now time.Time) (*Authority, error) {
+	generated := slices.Equal(a.cert.Subject.Organization, []string{"Helios"}) && bytes.Equal(a.cert.RawIssuer, a.cert.RawSubject)
+	if current := !now.Before(a.cert.NotBefore) && a.cert.NotAfter.After(now.Add(leafLife)); current || !generated {
+		return a, nil
+	}
+	template := *a.cert // keeps the key identifier, by which verifiers find the authority
+	template.SerialNumber = serial()
+	template.NotBefore, template.NotAfter = earlier(a.cert.NotBefore, now.Add(-clockSkew)), now.Add(authorityLife)
+	return signAuthority(&template, a.key)
+}
+
+func newAuthority(cluster string, key crypto.Signer, valid validity) (*Authority, error) {
 	template := &x509.Certificate{
 		SerialNumber:          serial(),
 		Subject:               pkix.Name{Organization: []string{"Helios"}, CommonName: cluster},
-		NotBefore:             now.Add(-clockSkew),
-		NotAfter:              now.Add(authorityLife),
+		NotBefore:             valid.from,
+		NotAfter:              valid.until,
 		IsCA:                  true,
 		MaxPathLenZero:        true,
 		BasicConstraintsValid: true,
 		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}
+	return signAuthority(template, key)
+}
+
+func signAuthority(template *x509.Certificate, key crypto.Signer) (*Authority, error) {
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		return nil, fmt.Errorf("auth: sign the authority: %w", err)
@@ -114,6 +136,10 @@ func Fingerprint(cert *x509.Certificate) string {
 // now but no longer than the authority. Hosts are the names and addresses it serves at;
 // a client needs none.
 func (a *Authority) Issue(role Role, name string, hosts []string, now time.Time) (Pair, error) {
+	return a.issue(role, name, hosts, validity{now.Add(-clockSkew), earlier(now.Add(leafLife), a.cert.NotAfter)})
+}
+
+func (a *Authority) issue(role Role, name string, hosts []string, valid validity) (Pair, error) {
 	if !slices.Contains([]Role{NodeRole, RouterRole, ObserverRole, ClientRole}, role) {
 		return Pair{}, fmt.Errorf("auth: unknown role %q", role)
 	}
@@ -127,8 +153,8 @@ func (a *Authority) Issue(role Role, name string, hosts []string, now time.Time)
 	template := &x509.Certificate{
 		SerialNumber:          serial(),
 		Subject:               pkix.Name{Organization: []string{"Helios"}, OrganizationalUnit: []string{string(role)}, CommonName: name},
-		NotBefore:             now.Add(-clockSkew),
-		NotAfter:              earlier(now.Add(leafLife), a.cert.NotAfter),
+		NotBefore:             valid.from,
+		NotAfter:              valid.until,
 		BasicConstraintsValid: true,
 		KeyUsage:              x509.KeyUsageDigitalSignature,
 		ExtKeyUsage:           []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},

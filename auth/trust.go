@@ -32,16 +32,20 @@ type Trust struct {
 	CA     []byte // PEM
 }
 
-// NewTrust makes the certificate of a process that has the cluster's secret.
-func NewTrust(secret string, role Role, name string, now time.Time) (*Trust, error) {
+// always is the validity of a cluster's certificates; its end is that of RFC 5280 for no expiry. They prove the
+// secret, whose holder can issue one for any time, so a shorter period would only make them depend on clocks.
+var always = validity{time.Unix(0, 0), time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)}
+
+// NewTrust makes the certificate of a process that has the cluster's secret. It is valid at any time.
+func NewTrust(secret string, role Role, name string, _ time.Time) (*Trust, error) {
 	if len(secret) < secretMin {
 		return nil, fmt.Errorf("auth: the cluster secret has %d characters: beyond loopback it needs at least %d random ones", len(secret), secretMin)
 	}
-	authority, err := authorityOf(secret, now)
+	authority, err := authorityOf(secret)
 	if err != nil {
 		return nil, err
 	}
-	pair, err := authority.Issue(role, name, []string{ClusterName}, now)
+	pair, err := authority.issue(role, name, []string{ClusterName}, always)
 	if err != nil {
 		return nil, err
 	}
@@ -72,14 +76,14 @@ func Proof(secret string) (string, error) {
 
 // authorityOf is the authority of a secret: the key is the same everywhere, and so
 // everyone's certificate is good for everyone.
-func authorityOf(secret string, now time.Time) (*Authority, error) {
+func authorityOf(secret string) (*Authority, error) {
 	for i := range 100 { // hardly any number is no key
 		raw, err := hkdf.Key(sha256.New, []byte(secret), nil, "helios cluster authority "+strconv.Itoa(i), 32)
 		if err != nil {
 			return nil, err
 		}
 		if key, err := ecdsa.ParseRawPrivateKey(elliptic.P256(), raw); err == nil {
-			return newAuthority("cluster", key, now)
+			return newAuthority("cluster", key, always)
 		}
 	}
 	return nil, errors.New("auth: no key follows from the secret")

@@ -41,6 +41,12 @@ func TestTrust(t *testing.T) {
 	if err := meet(member(secret).Client); err != nil {
 		t.Errorf("with the secret: %v", err)
 	}
+	for _, years := range []int{1, -20} {
+		now = time.Now().AddDate(years, 0, 0)
+		if err := meet(member(secret).Client); err != nil {
+			t.Errorf("a process that started at %v by its clock: %v", now, err)
+		}
+	}
 	if err := meet(member("another secret of the same length").Client); err == nil {
 		t.Error("one with another secret was let in")
 	}

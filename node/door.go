@@ -43,6 +43,9 @@ type door struct {
 	log    *slog.Logger
 	config atomic.Pointer[tls.Config] // nil: no TLS
 	rules  atomic.Pointer[auth.Rules] // nil: everyone by password
+	expiry atomic.Pointer[certificateExpiry]
+
+	generated bool // the server certificate is this process's own, which it renews
 
 	metrics *sqlmetrics.Statements // of the port's clients
 	recall  *recall.Monitor        // of their vector searches
@@ -73,7 +76,7 @@ func (d *door) load() error {
 			return fmt.Errorf("%s:%d: requires client certificates, but no certificate authority is configured", d.o.rules, r.Line)
 		}
 	}
-	d.config.Store(config)
+	d.useTLS(config)
 	if rules != nil {
 		d.rules.Store(&rules)
 	}
@@ -91,14 +94,24 @@ func (d *door) reload() error {
 	return err
 }
 
-// onHangup reloads on SIGHUP until stop is called.
+// onHangup reloads on SIGHUP, and renews generated certificates, until stop is called.
 func (d *door) onHangup() (stop func()) {
 	hangups, ended := make(chan os.Signal, 1), make(chan struct{})
 	signal.Notify(hangups, syscall.SIGHUP)
 	go func() {
 		defer close(ended)
-		for range hangups {
-			_ = d.reload() // it logs what is wrong
+		for tick := time.Tick(renewEvery); ; {
+			select {
+			case _, open := <-hangups:
+				if !open {
+					return
+				}
+				_ = d.reload() // it logs what is wrong
+			case now := <-tick:
+				if err := d.renew(now); err != nil {
+					d.log.Warn("could not renew the generated certificates", "err", err)
+				}
+			}
 		}
 	}()
 	return func() {
@@ -239,7 +252,7 @@ func (d *door) makeOwn(now time.Time) error {
 	if err := makeDir(vfs.Default, dir); err != nil {
 		return err
 	}
-	authority, err := ownAuthority(dir, now)
+	authority, _, err := d.renewAuthority(dir, now)
 	if err != nil {
 		return err
 	}
@@ -250,14 +263,10 @@ func (d *door) makeOwn(now time.Time) error {
 		return nil
 	}
 	d.o.cert, d.o.key = filepath.Join(dir, ownCert), filepath.Join(dir, ownCertKey)
-	if authority == nil || d.serves(now) {
+	if d.generated = true; authority == nil || d.serves(now) {
 		return nil
 	}
-	pair, err := authority.Issue(auth.NodeRole, d.o.hosts[0], d.o.hosts, now)
-	if err != nil {
-		return err
-	}
-	return errors.Join(writeFile(d.o.key, pair.Key), writeFile(d.o.cert, pair.Cert))
+	return d.issue(authority, now)
 }
 
 // ownAuthority reads the authority in a directory, or makes it; nil when its key was taken
@@ -289,7 +298,7 @@ func ownAuthority(dir string, now time.Time) (*auth.Authority, error) {
 	return auth.ParseAuthority(auth.Pair{Cert: text, Key: []byte(secret)})
 }
 
-// renewBefore is how long before its end an own certificate is replaced at a start.
+// renewBefore is how long before its end an own certificate is replaced.
 const renewBefore = 60 * 24 * time.Hour
 
 // serves tells whether the certificate that is there is good for this server's names.
@@ -299,7 +308,7 @@ func (d *door) serves(now time.Time) bool {
 		return false
 	}
 	cert, err := auth.ParseCertificate(text)
-	return err == nil && cert.NotAfter.After(now.Add(renewBefore)) &&
+	return err == nil && isCurrent(cert, now) &&
 		!slices.ContainsFunc(d.o.hosts, func(host string) bool { return cert.VerifyHostname(host) != nil })
 }
 

@@ -65,7 +65,7 @@ func withSQLMetrics(source admin.Source, d *door, server *pgwire.Server, more ..
 			Clients: s.Conns - s.Peers, Peers: s.Peers, Limit: d.o.connections.clients(), Accepted: s.Accepted, Refused: s.Refused,
 		}
 	})
-	return measured{source, append(more, d.metrics, d.recall, connections)}
+	return measured{source, append(more, d.metrics, d.recall, sqlmetrics.Certificates(d.expiries), connections)}
 }
 
 // Synced passes on the source's answer to /ready?synced, which embedding the interface would hide.

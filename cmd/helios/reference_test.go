@@ -181,7 +181,8 @@ func metricTables(t *testing.T) string {
 	table("a node", new(admin.NodeViews))
 	table("a router or proxy", new(admin.ClusterViews), sqlmetrics.NewRouter(nil))
 	table("a router, proxy or standalone server", new(feed.Pins), new(regionsync.Agent))
-	table("a node, router or proxy", sqlmetrics.NewStatements(), sqlmetrics.Connections(nil), new(subscription.Health), recall.NewMonitor(), new(detour.Dialer))
+	table("a node, router or proxy", sqlmetrics.NewStatements(), sqlmetrics.Connections(nil), sqlmetrics.Certificates(nil),
+		new(subscription.Health), recall.NewMonitor(), new(detour.Dialer))
 	return b.String()
 }
 

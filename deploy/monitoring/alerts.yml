@@ -180,3 +180,11 @@ groups:
         annotations:
           summary: "{{ $labels.node }} has not checked all its files in time"
           description: "Damage may go unnoticed. helios.background_work shows how long the file check waits."
+
+      - alert: HeliosCertificateExpires
+        expr: helios_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires within 30 days"
+          description: "Replace the file, and reload the process."

@@ -316,3 +316,17 @@ tests:
             exp_annotations:
               summary: "s1a has not checked all its files in time"
               description: "Damage may go unnoticed. helios.background_work shows how long the file check waits."
+
+  - interval: 1m
+    input_series:
+      - {series: 'helios_certificate_expiry_timestamp_seconds{job="helios", instance="db1", certificate="server"}', values: '2592300x22'}
+      - {series: 'helios_certificate_expiry_timestamp_seconds{job="helios", instance="db1", certificate="authority"}', values: '9000000x22'}
+    alert_rule_test:
+      - {alertname: HeliosCertificateExpires, eval_time: 2m}
+      - alertname: HeliosCertificateExpires
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "helios", instance: "db1", certificate: "server"}
+            exp_annotations:
+              summary: "The server certificate of db1 expires within 30 days"
+              description: "Replace the file, and reload the process."
