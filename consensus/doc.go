@@ -47,6 +47,9 @@ func (d Doc[T]) Swap(ctx context.Context, v T, prev int64) (rev int64, swapped b
 // Put is the write of Swap, for a swap of several documents at once.
 func (d Doc[T]) Put(v T, prev int64) (Write, error) {
 	value, err := marshal(v, documentFormat)
+	if err == nil { // a document that cannot be read could not be replaced either
+		_, err = decode[T](Item{Key: d.key, Value: value})
+	}
 	if err != nil {
 		return Write{}, fmt.Errorf("consensus: encode %s: %w", d.key, err)
 	}

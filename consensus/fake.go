@@ -3,6 +3,7 @@ package consensus
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -61,6 +62,13 @@ func (f *Fake) announce() {
 }
 
 func (f *Fake) swap(writes []Write) (int64, error) {
+	size := 0
+	for _, w := range writes {
+		size += len(w.key) + len(w.value)
+	}
+	if len(writes) > txnWritesMax || size > txnBytesMax {
+		return 0, fmt.Errorf("consensus: etcd refuses a transaction of %d writes and %d bytes", len(writes), size)
+	}
 	for _, w := range writes {
 		if !w.unconditional && f.mu.items[w.key].Rev != w.rev {
 			return 0, ErrConflict

@@ -10,14 +10,18 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // etcd takes 128 operations and 1.5 MiB in one transaction. The limits leave room for keys, and
 // for the nodes and moves that must still fit into a map that has reached its limit of cells.
 const (
-	pagesPerWrite = 100
+	txnWritesMax  = 128
+	txnBytesMax   = 1536 << 10
 	writeBytesMax = 1280 << 10
 )
+
+var pagesPerWrite = threshold.Of("consensus.pagesPerWrite", 100, 1, 8)
 
 // ErrTooLarge is wrapped when a change of the map exceeds what the store takes at once. Nothing
 // was changed.
@@ -37,6 +41,9 @@ func (m Map) write(ctx context.Context, old storedMap, next *cluster.Map) error 
 	if old.m == nil {
 		old.m = &cluster.Map{}
 	}
+	if err := validateChange(old.m, next); err != nil {
+		return err
+	}
 	prepare := wholeWrite
 	if paged {
 		prepare = pagedWrite
@@ -55,6 +62,22 @@ func (m Map) write(ctx context.Context, old storedMap, next *cluster.Map) error 
 	}
 	m.seen.Store(&stored)
 	return nil
+}
+
+// validateChange refuses a map that readers would refuse. It leaves out the cells of unchanged tables while all
+// shards remain, so that its cost follows the change.
+func validateChange(old, next *cluster.Map) error {
+	if slices.ContainsFunc(old.Shards, func(was cluster.Shard) bool { now, ok := next.Shard(was.ID); return !ok || now.State != was.State }) {
+		return next.Validate()
+	}
+	changed := *next
+	changed.CellSets = map[uint32]cluster.CellSet{}
+	for table, set := range next.CellSets {
+		if before, existed := old.CellSets[table]; !existed || !before.Equal(set) {
+			changed.CellSets[table] = set
+		}
+	}
+	return changed.Validate()
 }
 
 // wholeWrite encodes a map as one document.

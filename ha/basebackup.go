@@ -142,12 +142,13 @@ func (c *backupSender) Put(key, value []byte) error {
 	return c.flush(false)
 }
 
-// flush sends new records and the buffered pairs. end marks the last chunk of the backup.
+// flush sends new records and the buffered pairs. end marks the last chunk of the backup. The chunk does not repeat
+// its last key, which could make the message too large.
 func (c *backupSender) flush(end bool) error {
 	if err := c.sendLog(); err != nil || c.count == 0 && !end {
 		return err
 	}
-	m := &rpc.BaseCopyChunk{Fence: c.node.fence(c.term), Chunk: rpc.NewChunk(c.packed, c.count, c.last), Last: end}
+	m := &rpc.BaseCopyChunk{Fence: c.node.fence(c.term), Chunk: rpc.NewChunk(c.packed, c.count, nil), Last: end}
 	if err := c.wire.Send(m); err != nil {
 		return err
 	}

@@ -88,6 +88,9 @@ func (b *Batch) DeleteRange(lo, hi []byte) { b.bytes(b.op(OpDeleteRange), lo, hi
 
 // PutVersion writes a version with its own commit time, such as one that is copied from another shard.
 func (b *Batch) PutVersion(v Version) {
+	if v.Tombstone {
+		v.Value = nil // which DecodeBatch would refuse
+	}
 	var written hlc.Timestamp
 	if v.WriteTime != v.Time {
 		written = v.WriteTime

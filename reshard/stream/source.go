@@ -79,7 +79,9 @@ func (s *source) Copy(req *rpc.CopyRequest, wire grpc.ServerStreamingServer[rpc.
 	}
 	err = shard.EachToCopy(s.shard, lo, req.GetRange().GetEnd(), func(v storage.Version) error {
 		value = record.AppendVersion(value[:0], v)
-		buf, last = rpc.AppendEntry(buf, v.Key, value), append(last[:0], v.Key...)
+		if buf = rpc.AppendEntry(buf, v.Key, value); len(v.Key) <= chunkBytes { // a longer key may not fit into a message twice
+			last = append(last[:0], v.Key...)
+		}
 		if count++; len(buf) < chunkBytes {
 			return nil
 		}
@@ -106,13 +108,17 @@ func (s *source) Tail(req *rpc.TailRequest, wire grpc.ServerStreamingServer[rpc.
 	if err != nil {
 		return err
 	}
+	var sent uint64
 	err = tail.Run(wire.Context(), func(end uint64, versions []storage.Version) error {
-		var payload []byte
-		for _, v := range versions {
-			payload = rpc.AppendEntry(payload, v.Key, record.AppendVersion(nil, v))
-		}
 		s.retention.Advance(name, wal.LSN(end))
-		return wire.Send(&rpc.TailRecord{Fence: fence, End: end, Type: uint32(len(versions)), Payload: payload, Commit: end})
+		for _, m := range tailMessages(sent, end, versions, tailMessageBytes) {
+			m.Fence = fence
+			if err := wire.Send(m); err != nil {
+				return err
+			}
+		}
+		sent = end
+		return nil
 	})
 	if errors.Is(err, context.Canceled) {
 		return nil
@@ -153,4 +159,26 @@ func movingOf(units []placement.Unit) *rpc.Moving {
 		}
 	}
 	return m
+}
+
+// tailMessageBytes bounds the payload of a tail's message, unless one version is longer. A record that fits into a
+// message may not do so once each of its rows has a timestamp.
+var tailMessageBytes = threshold.Of("stream.tailMessageBytes", rpc.MaxMessageBytes/2, 1<<10, 64<<10)
+
+// tailMessages packs the versions of the record from start to end into one or more messages. Only the last
+// advances the target's position.
+func tailMessages(start, end uint64, versions []storage.Version, limit int) []*rpc.TailRecord {
+	last := &rpc.TailRecord{End: start, Commit: start}
+	messages := []*rpc.TailRecord{last}
+	var value, entry []byte
+	for _, v := range versions {
+		value = record.AppendVersion(value[:0], v)
+		if entry = rpc.AppendEntry(entry[:0], v.Key, value); last.Type > 0 && len(last.Payload)+len(entry) > limit {
+			last = &rpc.TailRecord{End: start, Commit: start}
+			messages = append(messages, last)
+		}
+		last.Payload, last.Type = append(last.Payload, entry...), last.Type+1
+	}
+	last.End, last.Commit = end, end
+	return messages
 }
