@@ -3,7 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
-	"fmt"
+	"errors"
 	"log/slog"
 	"slices"
 	"strings"
@@ -31,8 +31,8 @@ func checkFiles(ctx context.Context, w World, files *integrity.Monitor) {
 func restartOnDamage(run func() error) error {
 	err := integrity.Restart(run)
 	if integrity.IsDamage(err) {
-		return fmt.Errorf("%w: the node cannot run with this file, and has deleted nothing. If the shard has another node, "+
-			"make that the primary and start this one again. Otherwise see \"Damaged files\" in the manual", err)
+		return errors.New(err.Error() + ": the node cannot run with this file, and has deleted nothing. If the shard has " +
+			"another node, make that the primary and start this one again. Otherwise see \"Damaged files\" in the manual")
 	}
 	return err
 }

@@ -413,7 +413,9 @@ func (m *member) govern() {
 	var led uint32
 	for {
 		term := m.serving.Load()
-		if err := m.rule(term, &led); err != nil && m.ctx.Err() == nil {
+		if err := m.rule(term, &led); integrity.IsDamage(err) {
+			m.fail(err)
+		} else if err != nil && m.ctx.Err() == nil {
 			m.log.Warn("promotion is not complete yet", "term", term, "err", err)
 			select {
 			case <-time.After(200 * time.Millisecond):

@@ -281,12 +281,14 @@ func (s *Shard) open() error {
 	}
 	s.data.Store(store)
 	onFlush := s.opts.OnFlush
-	if onFlush == nil {
-		onFlush = s.Advance
+	var obsolete storage.Position
+	if onFlush == nil { // no other node reads the log
+		onFlush, obsolete = s.Advance, store.Applied()
 	}
 	s.log, err = wal.Open(wal.Options{
 		FS: s.opts.FS, Dir: dir("wal"), SegmentBytes: s.opts.SegmentBytes, Logger: s.logger,
 		OnFlush: onFlush, Busy: s.opts.Busy, Fatal: s.pipeline.Fail, Integrity: s.opts.Integrity,
+		Obsolete: obsolete.LSN, ObsoleteTerm: obsolete.Term,
 	})
 	if err == nil {
 		s.pipeline.SetLog(s.log)

@@ -197,7 +197,10 @@ func (l *Log) scanLast(start LSN) (end point, durable LSN, err error) {
 	var why error
 	for {
 		var r Record
-		if r, _, why = sc.next(); why != nil {
+		if r, _, why = sc.next(); notARecord(why) && l.isObsolete(sc, why) {
+			p = l.skipObsolete(sc, why)
+			continue
+		} else if why != nil {
 			break
 		}
 		if why = p.step(r); why != nil {

@@ -128,6 +128,32 @@ func (l *Log) diagnoseOpen(err error) error {
 	return e
 }
 
+// isObsolete reports whether recovery may skip the invalid record at which it stands. The segment must prove that it
+// goes on, by a mark or a record at Options.Obsolete: otherwise this log may be older than its store.
+func (l *Log) isObsolete(sc *scanner, why error) bool {
+	if l.opts.Integrity == nil || sc.at.lsn >= l.opts.Obsolete || errors.Is(why, errType) {
+		return false
+	}
+	there := *sc
+	there.at, there.buf = point{lsn: l.opts.Obsolete}, nil
+	_, _, err := there.next()
+	return err == nil || sc.durable > sc.at.lsn
+}
+
+// skipObsolete reports the damaged record at which recovery stands, and moves it on to Options.Obsolete.
+func (l *Log) skipObsolete(sc *scanner, why error) point {
+	at := sc.at.lsn
+	l.opts.Integrity.ReportLog(&integrity.Error{File: l.segmentPath(sc.start), Cause: damage(at, why)}, uint64(l.opts.Obsolete)-1)
+	if l.opts.ObsoleteTerm > lastTerm(l.mu.terms) {
+		l.mu.terms = append(l.mu.terms, TermStart{Term: l.opts.ObsoleteTerm, LSN: at})
+	}
+	sc.at, sc.buf = point{lsn: l.opts.Obsolete, term: l.opts.ObsoleteTerm}, nil
+	if next, _, err := sc.next(); err == nil {
+		sc.at.prev = next.Prev
+	}
+	return sc.at
+}
+
 // endsInChecksum reports whether the last four bytes of b are the checksum of the others.
 func endsInChecksum(b []byte) bool {
 	return len(b) > 4 && crc32.Checksum(b[:len(b)-4], castagnoli) == binary.LittleEndian.Uint32(b[len(b)-4:])

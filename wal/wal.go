@@ -123,6 +123,10 @@ type Options struct {
 	Logger *slog.Logger // discards if nil
 	// Integrity, if set, learns of damaged files, and checks the log in the background.
 	Integrity *integrity.Monitor
+	// Obsolete, if set with Integrity, is a record boundary below which nobody reads the log, and ObsoleteTerm the
+	// term there. Open reports damage below it, and goes on. Chain hashes then no longer match those of other nodes.
+	Obsolete     LSN
+	ObsoleteTerm uint32
 
 	steadyAfter int // for tests: steadyAfter if 0
 }

@@ -9,7 +9,8 @@ import (
 )
 
 // Stopped tells the monitor why the node cannot start or go on, and prepares the next start if that is damage. It
-// corrects a flipped bit, and records any other damage as blocking.
+// corrects a flipped bit, and records any other damage as blocking. It corrects a doubtful flip only if the node
+// has started as blocked, and so has found no other copy.
 func (m *Monitor) Stopped(reason error) {
 	e, ok := errors.AsType[*Error](reason)
 	if !ok || m == nil {
@@ -18,15 +19,16 @@ func (m *Monitor) Stopped(reason error) {
 	m.Report(e)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if e.Flip != nil {
-		err := e.Flip.correct(m.fs, e.File)
-		if err == nil {
+	f := finding{Reason: e.forOperator(), At: time.Now(), Blocking: true}
+	if e.Flip != nil && (!e.Flip.Doubtful || m.openedBlocked) {
+		if err := e.Flip.correct(m.fs, e.File); err != nil {
+			m.log.Warn("could not correct a flipped bit", "file", e.File, "err", err)
+		} else {
 			m.log.Warn("corrected a flipped bit that stopped this node", "file", e.File, "offset", e.Flip.Offset, "byte", e.Flip.Written)
-			return
+			f.Reason, f.Blocking = e.Error()+"; one flipped bit was corrected", false
 		}
-		m.log.Warn("could not correct a flipped bit", "file", e.File, "err", err)
 	}
-	if err := m.store(finding{Reason: e.Error(), At: time.Now(), Blocking: true}); err != nil {
+	if err := m.store(f); err != nil {
 		m.log.Warn("could not record the damage", "err", err)
 	}
 }
@@ -55,7 +57,7 @@ func (m *Monitor) SetAside(names []string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	f := *m.finding.Load()
-	f.Blocking, f.Moving = false, names
+	f.Blocking, f.Moving, m.openedBlocked = false, names, false
 	if err := m.store(f); err != nil {
 		return err
 	}
@@ -84,14 +86,14 @@ func (m *Monitor) finishMove(f finding) error {
 }
 
 // Restart calls run, which starts a node, and calls it again each time new damage has stopped the node. It returns
-// any other result, and damage that has stopped the node before.
+// any other result, and damage about which Stopped can do no more.
 func Restart(run func() error) error {
-	for seen := map[string]bool{}; ; {
+	for seen := map[string]int{}; ; {
 		err := run()
 		e, ok := errors.AsType[*Error](err)
-		if !ok || seen[e.Error()] {
+		if !ok || seen[e.Error()] > 1 || seen[e.Error()] == 1 && e.Flip == nil {
 			return err
 		}
-		seen[e.Error()] = true
+		seen[e.Error()]++
 	}
 }

@@ -17,6 +17,14 @@ type Error struct {
 
 func (e *Error) Error() string { return fmt.Sprintf("file %s is damaged: %v", e.File, e.Cause) }
 
+// forOperator is Error with the flip, which is stored data and so not for every client.
+func (e *Error) forOperator() string {
+	if e.Flip == nil {
+		return e.Error()
+	}
+	return fmt.Sprintf("%v; the checksum matches if the byte at offset %d is %#02x", e, e.Flip.Offset, e.Flip.Written)
+}
+
 // Unwrap returns the error that a client sees, which wraps the cause.
 func (e *Error) Unwrap() error {
 	client := types.Errorf("XX001", "%s", e.Error()).
@@ -33,13 +41,18 @@ func IsDamage(err error) bool {
 
 // Flip is a byte of a file that differs in one bit from what was written.
 type Flip struct {
-	Offset  int64
-	Written byte
+	Offset   int64
+	Written  byte
+	Doubtful bool // its checksum covers more than trustedSpanMax
 }
 
-// FlipSpanMax is the most bytes under one checksum in which a flipped bit is located. Wider damage to n bits
-// passes for a single flip with a probability of n/2^32, which is 1/16,000 for a block of the store.
-const FlipSpanMax = 1 << 20
+// Wider damage to n bits under one checksum passes for a single flip with a probability of n/2^32.
+const (
+	// FlipSpanMax is the most bytes in which a flipped bit is located. It exceeds the log records of bulk loads.
+	FlipSpanMax = 8 << 20
+	// trustedSpanMax is the most bytes in which one is corrected before the node has looked for another copy.
+	trustedSpanMax = 128 << 10
+)
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
@@ -52,7 +65,7 @@ func Locate(data []byte, offset int64, want uint32) *Flip {
 	difference, effect := crc32.Checksum(data, castagnoli)^want, uint32(crc32.Castagnoli)
 	for bit := 8*len(data) - 1; bit >= 0; bit-- {
 		if effect == difference {
-			return &Flip{offset + int64(bit/8), data[bit/8] ^ 1<<(bit%8)}
+			return &Flip{offset + int64(bit/8), data[bit/8] ^ 1<<(bit%8), len(data) > trustedSpanMax}
 		}
 		effect = effect>>1 ^ effect&1*crc32.Castagnoli
 	}
@@ -68,7 +81,7 @@ func Search(field []byte, offset int64, valid func() bool) *Flip {
 		field[bit/8] = written
 		ok := valid()
 		if field[bit/8] = stored; ok {
-			return &Flip{offset + int64(bit/8), written}
+			return &Flip{offset + int64(bit/8), written, false}
 		}
 	}
 	return nil

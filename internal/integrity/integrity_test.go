@@ -36,7 +36,7 @@ func TestLocate(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		data := rapid.SliceOfN(rapid.Byte(), 2, 2000).Draw(rt, "data")
 		sum, at := crc32.Checksum(data, castagnoli), rapid.IntRange(0, len(data)-1).Draw(rt, "at")
-		want := Flip{int64(100 + at), data[at]}
+		want := Flip{int64(100 + at), data[at], false}
 		data[at] ^= 1 << rapid.IntRange(0, 7).Draw(rt, "bit")
 		if got := Locate(data, 100, sum); got == nil || *got != want {
 			rt.Fatalf("got %v, want %v", got, want)
@@ -51,7 +51,7 @@ func TestStoppedCorrectsOneBit(t *testing.T) {
 	fs := vfs.NewCrashableMem()
 	m := open(t, fs)
 	must(t, WriteNote(fs, "data/note", "value"))
-	must(t, Flip{0, '{' ^ 4}.correct(fs, "data/note"))
+	must(t, Flip{Written: '{' ^ 4}.correct(fs, "data/note"))
 	starts := 0
 	must(t, Restart(func() error {
 		_, err := ReadNote[string](fs, "data/note")
@@ -63,6 +63,28 @@ func TestStoppedCorrectsOneBit(t *testing.T) {
 	}))
 	if m = open(t, fs.CrashClone(vfs.CrashCloneCfg{})); starts != 2 || !m.Damaged() || m.Blocked() {
 		t.Errorf("%d starts, damaged %v, blocked %v", starts, m.Damaged(), m.Blocked())
+	}
+}
+
+// TestDoubtfulFlipWaits holds that a node first starts as blocked, and so looks for another copy.
+func TestDoubtfulFlipWaits(t *testing.T) {
+	fs, data := vfs.NewMem(), make([]byte, trustedSpanMax+1)
+	sum := crc32.Checksum(data, castagnoli)
+	data[7] = 1
+	must(t, WriteLine(fs, "/large", data))
+	var blocked []bool
+	must(t, Restart(func() (err error) {
+		m := open(t, fs)
+		blocked = append(blocked, m.Blocked())
+		if flip := Locate(ReadRange(fs, "/large", 0, len(data)), 0, sum); flip != nil {
+			err = &Error{File: "/large", Cause: ErrChecksum, Flip: flip}
+		}
+		m.Stopped(err)
+		m.Stopped(err) // several parts of a node may fail at once
+		return err
+	}))
+	if !slices.Equal(blocked, []bool{false, true, false}) {
+		t.Errorf("blocked at each start: %v", blocked)
 	}
 }
 

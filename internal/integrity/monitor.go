@@ -26,6 +26,8 @@ type Monitor struct {
 	dir string
 	log *slog.Logger
 
+	openedBlocked bool // and the files are still in place; guarded by mu
+
 	finding   atomic.Pointer[finding] // nil: no damage is known
 	logIntact atomic.Uint64           // see LogIntactFrom
 	checked   atomic.Int64            // position.Checked, in Unix seconds
@@ -62,6 +64,7 @@ func Open(fs vfs.FS, dir string, log *slog.Logger) (*Monitor, error) {
 		return nil, err
 	}
 	m.finding.Store(&f)
+	m.openedBlocked = f.Blocking
 	log.Warn("this node has damaged files", "since", f.At, "reason", f.Reason)
 	return m, m.finishMove(f)
 }
@@ -89,8 +92,8 @@ func (m *Monitor) Report(e *Error) {
 	if m.Damaged() {
 		return
 	}
-	m.log.Error("found a damaged file", "file", e.File, "reason", e.Cause.Error())
-	if err := m.store(finding{Reason: e.Error(), At: time.Now()}); err != nil {
+	m.log.Error("found a damaged file", "reason", e.forOperator())
+	if err := m.store(finding{Reason: e.forOperator(), At: time.Now()}); err != nil {
 		m.log.Warn("could not record the damage: after a restart it must be found again", "err", err)
 	}
 	signal(m.found)

@@ -103,6 +103,9 @@ func ReadRange(fs vfs.FS, path string, offset int64, n int) []byte {
 		return nil
 	}
 	defer f.Close()
+	if info, err := f.Stat(); err == nil {
+		n = int(max(0, min(int64(n), info.Size()-offset)))
+	}
 	b := make([]byte, n)
 	n, _ = f.ReadAt(b, offset) // the length tells
 	return b[:n]

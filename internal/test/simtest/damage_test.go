@@ -34,8 +34,14 @@ func playDamage(t *testing.T, nodes int, mode ha.Mode, script func(*scenario, *g
 	})
 }
 
+// firstRecord is an offset in the first record of a segment.
+const firstRecord = 3*4096 + 30
+
 // spoil restarts a node with inverted bits in a file of a kind: the largest, or the last of the log.
 func (c *scenario) spoil(m *machine, kind string, mask ...byte) (name string) {
+	for _, dir := range simworld.Glob(m.files(), "data/db*") {
+		_ = integrity.SyncDir(m.files(), dir) // or deleted tables would come back
+	}
 	m.powerOff()
 	defer m.powerOn()
 	largest, at := int64(0), simworld.Middle
@@ -45,7 +51,7 @@ func (c *scenario) spoil(m *machine, kind string, mask ...byte) (name string) {
 		}
 	}
 	if kind == "wal/*.wal" {
-		at = func(int) int { return 3*4096 + 30 } // in its first record
+		at = func(int) int { return firstRecord }
 	}
 	if err := simworld.Invert(m.files(), name, at, mask...); err != nil {
 		c.t.Fatalf("%s: %v", kind, err)
@@ -149,4 +155,42 @@ func TestBothCopiesDamaged(t *testing.T) {
 			t.Error("a damaged file was deleted without a new copy")
 		}
 	})
+}
+
+// TestStandbyNeedsDamagedLog damages the part of a running primary's log that its stopped standby lacks.
+func TestStandbyNeedsDamagedLog(t *testing.T) {
+	playDamage(t, 2, ha.SemiSync, func(c *scenario, g *group) {
+		a, b := g.nodes[0], g.nodes[1]
+		b.powerOff()
+		c.run("INSERT INTO pages VALUES (2, repeat('y', 60000))", "INSERT INTO pages VALUES (3, repeat('y', 60000))", "CHECKPOINT")
+		segments := simworld.Glob(a.files(), "data/wal/*.wal")
+		if err := simworld.Invert(a.files(), segments[len(segments)-2], func(int) int { return firstRecord }, manyBits...); err != nil {
+			t.Fatal(err)
+		}
+		c.awaitState(a, "primary|damaged")
+		b.powerOn()
+		c.awaitMended(g)
+		c.expect("SELECT count(*) FROM pages", "3")
+	})
+}
+
+// TestApplierMeetsDamage has running nodes apply a commit that must read a damaged block.
+func TestApplierMeetsDamage(t *testing.T) {
+	for nodes, mask := range map[int][]byte{1: {4}, 2: manyBits} {
+		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
+			playShape(t, shape{shards: 1, nodes: nodes, routers: 1, mode: ha.SemiSync, damages: true}, func(c *scenario) {
+				g := c.groups[0]
+				c.run("CREATE TABLE accounts (id int)", "CREATE TABLE pages (id int PRIMARY KEY, v text)", "CHECKPOINT")
+				c.run("BEGIN", "INSERT INTO pages SELECT i, repeat(md5(i::text), 30) FROM generate_series(2, 200) i",
+					"PREPARE TRANSACTION 'p'", "CHECKPOINT")
+				tables := simworld.Glob(g.nodes[0].files(), "data/db/*.sst")
+				c.spoil(g.nodes[0], tables[len(tables)-1][len("data/"):], mask...) // it has the intents
+				c.await("SELECT count(*) FROM accounts", "0")
+				_, _ = c.try("COMMIT PREPARED 'p'") // its node may restart
+				if c.await("SELECT count(*) FROM pages", "199"); nodes > 1 {
+					_ = c.within(time.Minute, "the repair", g.mended)
+				}
+			})
+		})
+	}
 }
