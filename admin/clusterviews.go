@@ -79,7 +79,7 @@ func (v *ClusterViews) Rows(ctx context.Context, info *session.Info, rel *catalo
 		rows = append(rows, info.IndexBuildRows()...)
 	default:
 		if rows, err = v.rows(ctx, def); v.Catalog != nil {
-			rows = visibleRows(def.name, rows, v.Catalog(), info)
+			rows = visibleRows(def, rows, v.Catalog(), info)
 		}
 	}
 	return rows, true, err
@@ -185,6 +185,9 @@ func (v *ClusterViews) ask(ctx context.Context, def *view, n nodeInfo) answer {
 		where = " WHERE node_id = " + sql.QuoteLiteral(n.id) + " OR state = '" + copying + "'"
 	}
 	rows, err := v.Ask(ctx, n.sql, def.query(where))
+	if spansDatabases[def.name] && types.CodeOf(err) == "42703" { // a node of release 0.5.0
+		rows, err = v.Ask(ctx, n.sql, def.query(where, databaseColumn))
+	}
 	if err != nil {
 		return answer{err: err}
 	}

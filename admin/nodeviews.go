@@ -79,7 +79,7 @@ func (v *NodeViews) Rows(ctx context.Context, info *session.Info, rel *catalog.R
 		return rows, true, err
 	}
 	rows, err = v.rows(ctx, def.name)
-	return visibleRows(def.name, rows, v.catalog(), info), true, err
+	return visibleRows(def, rows, v.catalog(), info), true, err
 }
 
 func (v *NodeViews) rows(ctx context.Context, name string) ([]types.Row, error) {

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/heliosdb/helios/sql/catalog"
@@ -104,8 +105,9 @@ var views = []view{
 		rows_copied bigint, bytes_copied bigint, pause_ms bigint, retries integer, error text, copy_ms bigint`},
 	{16419, 16459, vectorIndexes, `node_id text, shard integer, table_name text, index_name text, state text, rows bigint,
 		lists integer, code_bytes bigint, measured_rows bigint, drift double precision, disk_bytes bigint,
-		measured_at timestamptz, estimated_recall double precision`},
-	{16436, 16476, vectorOrders, `node_id text, shard integer, table_name text, index_name text, ordered_by text, memory_bytes bigint`},
+		measured_at timestamptz, estimated_recall double precision, database text`},
+	{16436, 16476, vectorOrders, `node_id text, shard integer, table_name text, index_name text, ordered_by text, memory_bytes bigint,
+		database text`},
 	{16431, 16471, vectorRecall, `table_name text, table_oid oid, recall_target double precision, effective_target double precision,
 		samples integer, observed_recall double precision, recall_low double precision, recall_high double precision,
 		total_samples bigint, checked_at timestamptz, shape text`},
@@ -194,12 +196,15 @@ func columns(list string) []catalog.Column {
 	return out
 }
 
-// query asks another node for the rows of a view, columns by name.
-func (v *view) query(where string) string {
+// query asks another node for the rows of a view, columns by name. It reads NULL for the columns that the
+// node lacks.
+func (v *view) query(where string, lacking ...string) string {
 	cols := v.cols()
 	names := make([]string, len(cols))
 	for i, c := range cols {
-		names[i] = c.Name
+		if names[i] = c.Name; slices.Contains(lacking, c.Name) {
+			names[i] = "NULL::text"
+		}
 	}
 	from := "pg_catalog." + v.name
 	if v.alias != 0 {

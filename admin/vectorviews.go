@@ -27,7 +27,7 @@ func (v *NodeViews) vectorRows() []types.Row {
 		out = append(out, types.Row{
 			types.Text(v.ID), types.Int(int64(v.Shard)), types.Text(x.Table), types.Text(x.Index), types.Text(state),
 			types.Int(int64(x.Rows)), types.Int(int64(x.Lists)), types.Int(x.Bytes), positive(x.Measured), drift,
-			types.Int(x.DiskBytes), moment(x.MeasuredAt), recall,
+			types.Int(x.DiskBytes), moment(x.MeasuredAt), recall, types.Text(x.Database),
 		})
 	}
 	return out
@@ -43,6 +43,7 @@ func vectorOrderRows(v *NodeViews) (out []types.Row) {
 		if x.OrderedBy != "" {
 			out = append(out, types.Row{
 				types.Text(v.ID), types.Int(int64(v.Shard)), types.Text(x.Table), types.Text(x.Index), types.Text(x.OrderedBy), types.Int(x.OrderedBytes),
+				types.Text(x.Database),
 			})
 		}
 	}

@@ -8,20 +8,22 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// databaseColumn gives, for the views that list the tables of all databases, the position of the column
-// that names the database.
-var databaseColumn = map[string]int{placementDecisions: 1, groups: 0}
+// spansDatabases has the views that list the tables of all databases, each with its databaseColumn.
+var spansDatabases = map[string]bool{placementDecisions: true, groups: true, vectorIndexes: true, vectorOrders: true}
+
+const databaseColumn = "database"
 
 // visibleRows drops a view's rows about other databases than the session's, unless its role is a superuser.
-// With a schema for each tenant, such rows would list another application's tenants.
-func visibleRows(view string, rows []types.Row, cat *catalog.Catalog, info *session.Info) []types.Row {
-	column, spansDatabases := databaseColumn[view]
-	if !spansDatabases || info == nil || cat == nil {
+// With a schema for each tenant, such rows would list another application's tenants. A router gets all
+// rows of a node, and drops them for its own client.
+func visibleRows(def *view, rows []types.Row, cat *catalog.Catalog, info *session.Info) []types.Row {
+	if !spansDatabases[def.name] || info == nil || cat == nil || info.User() == session.RouterRole {
 		return rows
 	}
 	if role, ok := cat.Role(info.User()); ok && role.Superuser {
 		return rows
 	}
 	own := cat.In(info.DatabaseOID).Database().Name
-	return slices.DeleteFunc(rows, func(row types.Row) bool { return row[column].AsText() != own })
+	column := slices.IndexFunc(def.cols(), func(c catalog.Column) bool { return c.Name == databaseColumn })
+	return slices.DeleteFunc(rows, func(row types.Row) bool { return row[column].IsNull() || row[column].AsText() != own })
 }

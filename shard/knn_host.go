@@ -32,6 +32,7 @@ type VectorStatus struct {
 	Recall       float64   // recall that it measured for the default target; 0 if unknown
 	OrderedBy    string    // the B-trees in whose order it also keeps codes, separated by commas
 	OrderedBytes int64     // the size of those in memory
+	Database     string
 }
 
 // VectorIndexes describes the vector indexes in memory, ordered by table and name.

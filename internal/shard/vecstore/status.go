@@ -27,6 +27,7 @@ type Status struct {
 	Recall       float64   // recall that it measured for the default target; 0 if unknown
 	OrderedBy    string    // the B-trees in whose order it also keeps codes, separated by commas
 	OrderedBytes int64     // the size of those in memory
+	Database     string
 }
 
 // Statuses describes the indexes in memory, ordered by table and name.
@@ -43,7 +44,7 @@ func (v *Indexes) Statuses() []Status {
 		for _, x := range rel.Indexes {
 			if o := open[x.StorageID()]; o != nil {
 				status := o.status(v.host.Store())
-				status.Table, status.Index = rel.Name, x.Name
+				status.Database, status.Table, status.Index = cat.In(rel.Database).Database().Name, rel.Name, x.Name
 				out = append(out, status)
 			}
 		}
