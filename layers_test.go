@@ -142,6 +142,7 @@ var layers = map[string]layer{
 
 	"internal/cluster/detour":     {1, []string{"internal/retry"}},
 	"internal/cluster/liveness":   {2, []string{"internal/retry", "cluster", "types"}},
+	"internal/cluster/rowid":      {2, []string{"internal/retry", "consensus", "types"}},
 	"internal/cluster/wallclock":  {2, []string{"internal/retry"}},
 	"internal/shard/conform":      {6, []string{"internal/cluster/shardproto", "internal/shard/tablecodec", "sql", "sql/builtin", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "types"}},
 	"internal/cluster/redundancy": {6.5, []string{"cluster", "consensus", "ha", "types"}},

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"slices"
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -40,6 +41,7 @@ type tableState struct {
 	baseRel *catalog.Relation // as of the snapshot
 	prefix  []byte            // of its keys in the overlay; nil if no row has changed
 	changes int64
+	byRowID bool // the overlay has its rows under their row IDs alone; see keyByRowID
 }
 
 // readState reads the catalog and folds the archive. The caller closes the state.
@@ -111,10 +113,10 @@ func (s *state) table(oid types.OID) *tableState {
 	return s.tables[oid]
 }
 
-// appendIdentity appends what identifies a row. That is its primary key; but of a hidden key only
-// the row id, because a placement change alters the shard key in front of it.
-func appendIdentity(dst []byte, rel *catalog.Relation, key []byte) (_ []byte, err error) {
-	if keys := rel.PrimaryKey.Keys; rel.PrimaryKey.Hidden {
+// appendIdentity appends what identifies a row of the table, given its key under the definition rel. That is the
+// whole key: releases up to 0.5.0 could give rows of different shard keys the same hidden row ID.
+func (t *tableState) appendIdentity(dst []byte, rel *catalog.Relation, key []byte) (_ []byte, err error) {
+	if keys := rel.PrimaryKey.Keys; t.byRowID && rel.PrimaryKey.Hidden {
 		for _, k := range keys[:len(keys)-1] {
 			if _, key, err = types.DecodeKey(key, storedType(rel.Columns[k.Column-1].Type), false); err != nil {
 				return nil, fmt.Errorf("table %q: %w", rel.Name, err)
@@ -131,7 +133,7 @@ func (s *state) eachBaseRow(ctx context.Context, t *tableState, chunks []chunkID
 		if t.prefix == nil {
 			return f(row)
 		}
-		if id, err = appendIdentity(id[:len(t.prefix)], t.baseRel, key); err != nil {
+		if id, err = t.appendIdentity(id[:len(t.prefix)], t.baseRel, key); err != nil {
 			return err
 		}
 		_, closer, err := s.overlay.Get(id)
@@ -146,15 +148,23 @@ func (s *state) eachBaseRow(ctx context.Context, t *tableState, chunks []chunkID
 
 // eachChangedRow calls f with the stored rows that were written after the snapshot.
 func (s *state) eachChangedRow(t *tableState, f func(row []byte) error) error {
-	end := binary.BigEndian.AppendUint32(nil, binary.BigEndian.Uint32(t.prefix)+1)
-	it, err := s.overlay.NewIter(&pebble.IterOptions{LowerBound: t.prefix, UpperBound: end})
+	return s.eachOverlaid(t.prefix, func(_, row []byte) error {
+		if len(row) == 0 {
+			return nil
+		}
+		return f(row)
+	})
+}
+
+// eachOverlaid calls f with the identities under a prefix of the overlay, and their rows. A deleted row is empty.
+func (s *state) eachOverlaid(prefix []byte, f func(identity, row []byte) error) error {
+	end := binary.BigEndian.AppendUint32(nil, binary.BigEndian.Uint32(prefix)+1)
+	it, err := s.overlay.NewIter(&pebble.IterOptions{LowerBound: prefix, UpperBound: end})
 	if err != nil {
 		return err
 	}
 	for ok := it.First(); ok && err == nil; ok = it.Next() {
-		if row := it.Value(); len(row) > 0 {
-			err = f(row)
-		}
+		err = f(it.Key()[len(prefix):], it.Value())
 	}
 	return cmp.Or(err, it.Close())
 }
@@ -237,10 +247,48 @@ func (f *folder) applyCatalog() error {
 		if now, exists := next.ByOID(oid); existed && exists && shadow.Transition != nil && now.Transition == nil {
 			f.tables[oid] = f.table(shadow.Transition.Source)
 			delete(f.tables, shadow.Transition.Source)
+			if source, ok := f.cat.ByOID(shadow.Transition.Source); ok && !slices.EqualFunc(source.PrimaryKey.Keys, now.PrimaryKey.Keys, sameColumn) {
+				if err := f.keyByRowID(f.tables[oid], source); err != nil {
+					return err
+				}
+			}
 		}
 	}
 	f.cat, f.pending = next, nil
 	return nil
+}
+
+func sameColumn(a, b catalog.IndexKey) bool { return a.Column == b.Column }
+
+// keyByRowID prepares a table for a shadow that puts another shard key in front of the row IDs, so that only
+// those still connect a later event with its row. rel is the definition before.
+func (f *folder) keyByRowID(t *tableState, rel *catalog.Relation) error {
+	old := t.prefix
+	if t.byRowID || old == nil {
+		t.byRowID = true
+		return nil
+	}
+	t.byRowID, t.prefix = true, f.newPrefix()
+	for _, deleted := range []bool{true, false} { // a row that changed its shard key was deleted under the former
+		err := f.eachOverlaid(old, func(key, row []byte) (err error) {
+			if deleted != (len(row) == 0) {
+				return nil
+			}
+			if f.key, err = t.appendIdentity(append(f.key[:0], t.prefix...), rel, key); err != nil {
+				return err
+			}
+			return f.overlay.Set(f.key, row, pebble.NoSync)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (f *folder) newPrefix() []byte {
+	f.prefixes++
+	return binary.BigEndian.AppendUint32(nil, f.prefixes)
 }
 
 func (f *folder) applyRow(e event) (err error) {
@@ -255,11 +303,10 @@ func (f *folder) applyRow(e event) (err error) {
 	}
 	t := f.table(e.relation)
 	if t.prefix == nil {
-		f.prefixes++
-		t.prefix = binary.BigEndian.AppendUint32(nil, f.prefixes)
+		t.prefix = f.newPrefix()
 	}
 	t.changes++
-	if f.key, err = appendIdentity(append(f.key[:0], t.prefix...), rel, e.key); err != nil {
+	if f.key, err = t.appendIdentity(append(f.key[:0], t.prefix...), rel, e.key); err != nil {
 		return err
 	}
 	if failure := f.failure.Load(); failure != nil {

@@ -84,7 +84,7 @@ func (m *member) makeForwarding(ctx context.Context) (*router.Router, error) {
 		return nil, err
 	}
 	f, err := router.New(ctx, router.Options{
-		Map: m.oneShard, Shards: m.users.shards, Incarnation: m.incarnation.Load(), Logger: m.log,
+		Map: m.oneShard, Shards: m.users.shards, Incarnation: m.incarnation.Load(), NextRowID: m.rowIDs.Next, Logger: m.log,
 		OneShard: func() bool {
 			c := m.current.Load()
 			return c != nil && len(c.Shards) > 1

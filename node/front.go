@@ -23,6 +23,7 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/redundancy"
 	"github.com/heliosdb/helios/internal/cluster/repair"
+	"github.com/heliosdb/helios/internal/cluster/rowid"
 	"github.com/heliosdb/helios/internal/monitor/console"
 	"github.com/heliosdb/helios/internal/monitor/diagnostics"
 	"github.com/heliosdb/helios/internal/monitor/routers"
@@ -197,8 +198,10 @@ func (f *front) open(ctx context.Context) error {
 	views := f.clusterViews()
 	f.changes.adviser.router = f
 	resources := resourceViews{world: f.o.world, peers: f.peers}
+	rowIDs := rowid.New(f.o.store, f.o.world.wall)
+	f.threads.Go(func() { rowIDs.Run(f.ctx) })
 	o := router.Options{
-		Map: f.current.Load, Refresh: f.refresh, Shards: f.data.shards, Incarnation: incarnation,
+		Map: f.current.Load, Refresh: f.refresh, Shards: f.data.shards, Incarnation: incarnation, NextRowID: rowIDs.Next,
 		AssignUnits: f.assigner(maps), Exclusive: f.exclusive, Password: newVerifier, Procedures: map[string]router.Procedure{}, Signature: admin.Signature, Functions: setFunctions(append(procedures.Functions(), views.CentroidsFunction())),
 		Relations: admin.Relations(), Virtual: f.changes.views(linkView{links: f.o.world.links, peers: f.peers}.before(resources.before(views.Rows))), Logger: f.log, Reads: reads, RequireProtocol: requireProtocol(f.o.store),
 		Protocol: f.o.world.versions.inForce, CutQuiet: f.wires.cutQuiet, Scheduler: f.o.world.scheduler,

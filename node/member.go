@@ -20,6 +20,7 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/detour"
 	"github.com/heliosdb/helios/internal/cluster/liveness"
 	"github.com/heliosdb/helios/internal/cluster/rebuild"
+	"github.com/heliosdb/helios/internal/cluster/rowid"
 	"github.com/heliosdb/helios/internal/cluster/wallclock"
 	"github.com/heliosdb/helios/internal/integrity"
 	"github.com/heliosdb/helios/internal/monitor/diagnostics"
@@ -118,6 +119,7 @@ type member struct {
 	wires       wires         // of users
 	forwardNow  chan struct{} // holds a token while forwarding is made
 	forwarding  atomic.Pointer[router.Router]
+	rowIDs      *rowid.Allocator
 	incarnation atomic.Uint32 // of forwarding, drawn while the control store is there; 0: not yet
 }
 
@@ -230,10 +232,11 @@ func (m *member) build() error {
 		Cluster: o.cluster, Shard: m.shard, Logger: m.log, Dial: m.dialPrimary, Durable: m.durable, Scheduler: o.world.scheduler,
 	})
 	resources := resourceViews{world: o.world, name: o.id, peers: peers}
+	m.rowIDs = rowid.New(o.store, m.fitness.clock.Now)
 	m.engine = shard.NewEngine(m.shard, shard.EngineOptions{
 		Views: m.changes.views(linkView{o.world.links, peers, func() ha.Status { return m.ha.Status() }}.before(resources.before(m.viewRows))), Functions: append(m.functions(), m.changes.functions()...), Password: newVerifier, Call: callOf(m.changes.withProcedures(World{}, m.procedures())), Signature: admin.Signature,
 		BulkIndexes: o.world.versions.bulkIndexes, Protocol: o.world.versions.inForce, Async: m.async, Now: o.world.Now,
-		Shards: m.current.shards, CatchUp: readBarrier{o.shard, m.shard, m.users, o.hold}.await,
+		Shards: m.current.shards, CatchUp: readBarrier{o.shard, m.shard, m.users, o.hold}.await, NextRowID: m.rowIDs.Next,
 	})
 	m.changes.open(memberHistory(m.engine, o.store), m.shard.Catalog, o.cluster, false, o.world.versions.inForce, m.log)
 	m.ha, err = ha.NewNode(ha.Options{
@@ -315,6 +318,7 @@ func (m *member) run(sqlListener, nativeListener net.Listener) {
 		}
 	})
 	m.threads.Go(m.watchMap)
+	m.threads.Go(func() { m.rowIDs.Run(m.ctx) })
 	m.threads.Go(m.govern)
 	m.threads.Go(func() { checkFiles(m.ctx, m.o.world, m.files) })
 	m.threads.Go(func() { m.fitness.clock.Run(m.ctx) })

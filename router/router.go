@@ -43,7 +43,6 @@ type Router struct {
 	acknowledged atomic.Uint64 // hlc.Timestamp: the newest commit acknowledged to a client
 	seq          atomic.Uint64 // the last sequence number of a GID
 	turn         atomic.Uint32 // rotates the reads of reference tables among the shards
-	rowIDs       rowIDs
 	stats        counters
 	asked        askedCells
 
@@ -84,6 +83,9 @@ type Options struct {
 	CutQuiet func(addr string, since time.Time)
 	// Incarnation identifies this start of this router, and is unique in the cluster.
 	Incarnation uint32
+	// NextRowID returns a hidden row ID or transaction ID that is unique in the cluster. If it is nil, the IDs
+	// are unique only among routers whose incarnations differ in the low 10 bits.
+	NextRowID func(ctx context.Context) (int64, error)
 	// Wall is the time in milliseconds since 1970; nil is the machine's clock.
 	Wall func() int64
 	// AssignUnits stores the owners of a table's units in the cluster map, from which shards adopt them. It
@@ -186,7 +188,9 @@ func New(ctx context.Context, o Options) (*Router, error) {
 	r := &Router{o: o, log: o.Logger}
 	r.ctx, r.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	r.mu.sessions = map[*session.Info]*sessionState{}
-	r.rowIDs.salt = int64(o.Incarnation)
+	if o.NextRowID == nil {
+		r.o.NextRowID = (&clockIDs{wall: r.o.Wall, incarnation: o.Incarnation}).next
+	}
 	r.sequences.init()
 	r.finished.init()
 	r.catalogs.init(r)

@@ -342,7 +342,10 @@ func (s *statement) place(rel *catalog.Relation, rows []types.Row) ([]placed, er
 // which detect duplicates of keys without the shard key. It also handles ON CONFLICT, and returns the rows as
 // written.
 func (s *statement) Insert(ctx context.Context, env *exec.Env, n *plan.Insert, rows []types.Row, conflict exec.Conflict) ([]types.Row, error) {
-	rows = s.r.fillRowIDs(n.Rel, rows)
+	rows, err := s.r.fillRowIDs(ctx, n.Rel, rows)
+	if err != nil {
+		return nil, err
+	}
 	at, err := s.place(n.Rel, rows)
 	if err != nil {
 		return nil, err
@@ -463,37 +466,43 @@ func (s *statement) addInserts(w *writeBatch, rel *catalog.Relation, at []placed
 
 // fillRowIDs returns the rows with their missing hidden row IDs generated, for a table without a declared
 // primary key.
-func (r *Router) fillRowIDs(rel *catalog.Relation, rows []types.Row) []types.Row {
+func (r *Router) fillRowIDs(ctx context.Context, rel *catalog.Relation, rows []types.Row) ([]types.Row, error) {
 	c, ok := rel.RowID()
 	if !ok {
-		return rows
+		return rows, nil
 	}
-	out := make([]types.Row, len(rows))
+	out := slices.Clone(rows)
 	for i, row := range rows {
-		out[i] = row
 		if row[c.Num-1].IsNull() {
+			id, err := r.o.NextRowID(ctx)
+			if err != nil {
+				return nil, err
+			}
 			out[i] = slices.Clone(row)
-			out[i][c.Num-1] = types.Int(r.Catalog().RegionOf(rel).RowID(r.rowIDs.next(r.o.Wall())))
+			out[i][c.Num-1] = types.Int(r.Catalog().RegionOf(rel).RowID(id))
 		}
 	}
-	return out
+	return out, nil
 }
 
-// rowIDs generates hidden row IDs from the seconds since 2020, a counter and the low 10 bits of the router's
-// incarnation. Routers whose incarnations differ in those bits never generate the same ID.
-type rowIDs struct {
-	mu   syncutil.Mutex
-	last int64
-	salt int64
+// clockIDs is the default of Options.NextRowID, for a router without a control store. An ID consists of the
+// seconds since 2020, a counter and the low 10 bits of the incarnation.
+type clockIDs struct {
+	wall        func() int64
+	incarnation uint32
+	mu          struct {
+		syncutil.Mutex
+		last int64
+	}
 }
 
 // rowIDEpoch is 2020-01-01 in seconds since 1970.
 const rowIDEpoch = 1577836800
 
-func (d *rowIDs) next(wallMillis int64) int64 {
+func (d *clockIDs) next(context.Context) (int64, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	base := (wallMillis/1000 - rowIDEpoch) << 20
-	d.last = max(d.last+1, base)
-	return d.last<<10 | d.salt&(1<<10-1)
+	base := (d.wall()/1000 - rowIDEpoch) << 20
+	d.mu.last = max(d.mu.last+1, base)
+	return d.mu.last<<10 | int64(d.incarnation)&(1<<10-1), nil
 }

@@ -523,8 +523,11 @@ func (q *sequences) StateOf(seq types.OID) (value int64, called bool, err error)
 	return value, called, err
 }
 
-// NextID returns a new cluster-wide unique number for use as a transaction ID.
-func (q *sequences) NextID() int64 { return q.r.rowIDs.next(q.r.o.Wall()) }
+// NextID returns a transaction ID, which comes from the same source as row IDs, or 0 if there is none.
+func (q *sequences) NextID() int64 {
+	id, _ := q.r.o.NextRowID(q.s.info.Context())
+	return id
+}
 
 // Size implements pg_relation_size and its relatives, as the sum over all shards. It returns false for an
 // unknown relation.

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
@@ -130,6 +131,10 @@ func (s *Session) transactionID(ctx context.Context, c builtin.Catalog) (types.V
 		rows, ok, err := c.Call(ctx, "txid_current", nil)
 		if err != nil || !ok {
 			return types.Null, err
+		}
+		if rows[0][0].AsInt() == 0 {
+			return types.Null, cmp.Or(context.Cause(ctx), error(types.Errorf("57P03", "cannot reserve transaction IDs in the control store").
+				WithHint("Check the observers with helios status.")))
 		}
 		s.tx.id = rows[0][0]
 	}

@@ -98,7 +98,7 @@ func removeRewritten(ctx context.Context, t *Tx, before *catalog.Catalog, f ddl.
 
 // insertMoved inserts a row and keeps its earlier write time. A written of 0 means this transaction.
 func (s *source) insertMoved(ctx context.Context, t *table, row types.Row, written hlc.Timestamp) error {
-	row, err := s.e.fillHidden(t.Rel, row)
+	row, err := s.e.fillHidden(ctx, t.Rel, row)
 	if err != nil {
 		return err
 	}

@@ -37,7 +37,6 @@ type Engine struct {
 	*Shard
 	o         EngineOptions
 	functions []*builtin.Func
-	rowIDs    atomic.Int64
 	polled    atomic.Pointer[time.Time] // when a router last asked for notifications
 	lockers   atomic.Int64              // requests of routers for advisory locks that are in progress
 	leases    *liveness.Leases
@@ -67,6 +66,10 @@ type EngineOptions struct {
 	Async func() bool
 	// Now is the clock of the sessions' commit leases; nil: CLOCK_BOOTTIME.
 	Now func() time.Duration
+	// NextRowID returns a hidden row ID or transaction ID that is unique in the cluster. If it is nil, as in a
+	// standalone server, the IDs are timestamps of the shard's clock: a row commits above its ID, and the clock
+	// restarts above every commit.
+	NextRowID func(ctx context.Context) (int64, error)
 	// CatchUp waits until this standby has applied all that the primary had committed at the time of the call, and
 	// returns a timestamp that covers those commits. The engine calls it before the reads of a session that began
 	// while this node was the primary. If it is nil, such sessions read as on any standby.
@@ -97,6 +100,12 @@ func (o *EngineOptions) protocol() protocol.Version {
 func NewEngine(s *Shard, o EngineOptions) *Engine {
 	if o.Now == nil {
 		o.Now = boottime.Now
+	}
+	if o.NextRowID == nil {
+		o.NextRowID = func(context.Context) (int64, error) {
+			ts, _ := s.clock.Next() // the ceiling bounds the commit
+			return int64(ts), nil
+		}
 	}
 	e := &Engine{Shard: s, o: o, leases: liveness.NewLeases(o.Now)}
 	e.held.conns = map[*session.Info]*conn{}
@@ -502,20 +511,6 @@ func (e *Engine) LastValue(seq types.OID) (int64, bool) {
 	}
 	m, used := e.sequences.Position(e.Catalog().CounterOf(rel).OID)
 	return m.Value, used && m.Called
-}
-
-// rowID generates the hidden key of a row in a table without a primary key. The high 40 bits are seconds, so
-// that rows are stored in insertion order; the low 24 bits start from the shard's ID and count up. The
-// seconds are never behind the shard's clock, which a new primary starts above all that the old one issued.
-func (e *Engine) rowID() int64 {
-	seconds := max(e.opts.Wall(), e.clock.Last().Millis()) / 1000
-	for {
-		last := e.rowIDs.Load()
-		next := max(last+1, seconds<<24|int64(e.opts.ID)<<12)
-		if e.rowIDs.CompareAndSwap(last, next) {
-			return next
-		}
-	}
 }
 
 // newSession returns a random session ID, which is unique in the cluster for all practical purposes.

@@ -340,9 +340,11 @@ func (q *sequences) StateOf(seq types.OID) (value int64, called bool, err error)
 	return m.Value, m.Called, err
 }
 
-// NextID returns a number to serve as a transaction ID. It comes from the counter of row ids, so each is greater
-// than the last.
-func (q *sequences) NextID() int64 { return q.e.rowID() }
+// NextID returns a transaction ID, which comes from the same source as row IDs, or 0 if there is none.
+func (q *sequences) NextID() int64 {
+	id, _ := q.e.o.NextRowID(q.c.info.Context())
+	return id
+}
 
 // errNeedsRouter returns the error (0A000) for an operation that needs a router because the cluster has several
 // shards.

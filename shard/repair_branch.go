@@ -30,7 +30,7 @@ func (c *catalogRepair) repairBranchTable(ctx context.Context, rel *catalog.Rela
 	}
 	branch := c.after.BranchOf(rel)
 	now, _ := c.after.ByOID(parent.OID)
-	convert := conform.New(ctx, c.after, typesInBranch(from.Types, now, branch.Tables[rel.OID]), to.Table, c.t.e.rowID)
+	convert := conform.New(ctx, c.after, typesInBranch(from.Types, now, branch.Tables[rel.OID]), to.Table, c.t.e.o.NextRowID)
 	if !convert.Retypes() && len(convert.Computed()) == 0 && sharesStorage(branch, parent, rel) {
 		return nil
 	}

@@ -145,7 +145,7 @@ func (c *catalogRepair) convertRows(ctx context.Context, old, rel *catalog.Relat
 	if err != nil {
 		return err
 	}
-	convert := conform.New(ctx, c.after, from.Types, to.Table, c.t.e.rowID)
+	convert := conform.New(ctx, c.after, from.Types, to.Table, c.t.e.o.NextRowID)
 	for num, mark := range rel.Rewrites.Columns {
 		if mark != old.Rewrites.Columns[num] {
 			convert.NoteConverted([]int16{num})
@@ -267,9 +267,10 @@ func (c *catalogRepair) rewrite(ctx context.Context, from, to *table, convert *c
 // store writes one converted row if it belongs to this shard. whole is false if some or all of the row's data
 // would be lost: its key is missing or duplicate, an index rejects it, or a cast failed.
 func (c *catalogRepair) store(ctx context.Context, to *table, convert *conform.Converter, old types.Row, written hlc.Timestamp) (whole bool, err error) {
-	t, row := c.t, convert.Row(old)
-	if !convert.HasKey(row) {
-		return false, nil
+	t := c.t
+	row, err := convert.Row(ctx, old)
+	if err != nil || !convert.HasKey(row) {
+		return false, err
 	}
 	home, err := to.Placer.Row(row)
 	if err != nil || !t.e.ownsUnit(to, home.N) {

@@ -162,7 +162,7 @@ func (r *restoring) table(ctx context.Context, rel *catalog.Relation, changes ro
 	if err != nil {
 		return err
 	}
-	convert := conform.New(ctx, r.cat, old.Types, to.Table, r.e.rowID)
+	convert := conform.New(ctx, r.cat, old.Types, to.Table, r.e.o.NextRowID)
 	convert.NoteConverted(changes.converted)
 	var keyless, misplaced int64
 	for stored, err := range shardproto.RestoredRows(rows) {
@@ -170,10 +170,12 @@ func (r *restoring) table(ctx context.Context, rel *catalog.Relation, changes ro
 		if err == nil {
 			row, err = old.DecodeInPlace(stored, nil)
 		}
-		if err != nil {
-			return err
+		if err == nil {
+			row, err = convert.Row(ctx, row)
 		}
-		switch row = convert.Row(row); {
+		switch {
+		case err != nil:
+			return err
 		case !convert.HasKey(row):
 			keyless++
 		case !convert.Admits(row) && !seeded("a restore keeps to partition bounds"):

@@ -135,7 +135,7 @@ func (s *source) Insert(ctx context.Context, _ *exec.Env, n *plan.Insert, rows [
 	}
 	out := make([]types.Row, len(rows))
 	for i, row := range rows {
-		row, err = s.e.fillHidden(n.Rel, row)
+		row, err = s.e.fillHidden(ctx, n.Rel, row)
 		if err != nil {
 			return nil, err
 		}
@@ -152,14 +152,15 @@ func (s *source) Insert(ctx context.Context, _ *exec.Env, n *plan.Insert, rows [
 }
 
 // fillHidden returns row with a generated row id, if its table has no primary key and the row has no id yet.
-func (e *Engine) fillHidden(rel *catalog.Relation, row types.Row) (types.Row, error) {
+func (e *Engine) fillHidden(ctx context.Context, rel *catalog.Relation, row types.Row) (types.Row, error) {
 	c, ok := rel.RowID()
 	if !ok || !row[c.Num-1].IsNull() {
 		return row, nil
 	}
+	id, err := e.o.NextRowID(ctx)
 	row = slices.Clone(row)
-	row[c.Num-1] = types.Int(e.Catalog().RegionOf(rel).RowID(e.rowID()))
-	return row, nil
+	row[c.Num-1] = types.Int(e.Catalog().RegionOf(rel).RowID(id))
+	return row, err
 }
 
 // insert locks and writes one new row with its index entries. It returns 23505 if a key is duplicate.

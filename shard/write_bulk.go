@@ -28,7 +28,7 @@ func (s *source) insertMany(ctx context.Context, t *table, rows []types.Row) (ou
 	if _, hidden := t.Rel.RowID(); hidden {
 		n.rows = make([]types.Row, len(rows))
 		for i, row := range rows {
-			if n.rows[i], err = s.e.fillHidden(t.Rel, row); err != nil {
+			if n.rows[i], err = s.e.fillHidden(ctx, t.Rel, row); err != nil {
 				return nil, err
 			}
 		}

@@ -122,8 +122,7 @@ func (c *Commit) readRows(ctx context.Context, m *merger) error {
 				continue
 			}
 		}
-		next, ok := m.current()
-		if same := len(it.Key) - 4; ok && !slices.Contains(c.Truncated, oid) && len(next.Key) == len(it.Key) && bytes.Equal(next.Key[:same], it.Key[:same]) {
+		if next, ok := m.current(); ok && !slices.Contains(c.Truncated, oid) && isOneRow(table.Rel, it, next) {
 			if it.Old == nil {
 				it.Old = next.Old
 			} else {
@@ -143,6 +142,16 @@ func (c *Commit) readRows(ctx context.Context, m *merger) error {
 		}
 	}
 	return nil
+}
+
+// isOneRow reports whether two adjacent items are the two units of a row that has moved. Releases up to 0.5.0 could
+// give rows in different units the same hidden key: two items that both have an old or a new row are such rows.
+func isOneRow(rel *catalog.Relation, a, b history.Item) bool {
+	if same := len(a.Key) - 4; len(a.Key) != len(b.Key) || !bytes.Equal(a.Key[:same], b.Key[:same]) {
+		return false
+	}
+	bothOld, bothNew := a.Old != nil && b.Old != nil, a.New != nil && b.New != nil
+	return !rel.PrimaryKey.Hidden || !bothOld && !bothNew
 }
 
 // Table returns a table of the commit's catalog, compiled for decoding.

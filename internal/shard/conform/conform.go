@@ -31,10 +31,13 @@ type Converter struct {
 	rows  int64 // that were kept
 
 	retypes bool
-	drawID  func() int64          // nil unless the rows get a row id
+	drawID  IDSource              // nil unless the rows get a row id
 	stale   []*catalog.Column     // that a statement has converted to their own type
 	bound   func(types.Row) error // of a partition; nil for another table
 }
+
+// IDSource draws hidden row IDs.
+type IDSource func(context.Context) (int64, error)
 
 // cast converts one column.
 type cast struct {
@@ -46,10 +49,13 @@ type cast struct {
 
 // New returns a Converter from rows with columns of the types old to the table to, which cat defines.
 // nextID draws the shard's row ids, for a table that has lost its primary key.
-func New(ctx context.Context, cat *catalog.Catalog, old []types.Type, to *tablecodec.Table, nextID func() int64) *Converter {
+func New(ctx context.Context, cat *catalog.Catalog, old []types.Type, to *tablecodec.Table, nextID IDSource) *Converter {
 	c := &Converter{to: to, old: min(len(old), len(to.Rel.Columns))}
 	if id, ok := to.Rel.RowID(); ok && int(id.Num) > c.old && !placedBy(to.Rel, id) {
-		c.drawID = func() int64 { return cat.RegionOf(to.Rel).RowID(nextID()) }
+		c.drawID = func(ctx context.Context) (int64, error) {
+			id, err := nextID(ctx)
+			return cat.RegionOf(to.Rel).RowID(id), err
+		}
 	}
 	if to.Rel.Partition != nil {
 		var err error
@@ -122,13 +128,17 @@ func (c *Converter) Admits(row types.Row) bool { return c.bound == nil || c.boun
 func (c *Converter) Retypes() bool { return c.retypes }
 
 // Row returns a row of the new definition. A value that cannot be converted becomes NULL.
-func (c *Converter) Row(old types.Row) types.Row {
+func (c *Converter) Row(ctx context.Context, old types.Row) (types.Row, error) {
 	row := slices.Concat(old[:c.old], c.to.Missing[c.old:])
 	for i := range row {
 		if column := &c.to.Rel.Columns[i]; column.Dropped {
 			row[i] = types.Null
 		} else if column.Hidden && c.drawID != nil {
-			row[i] = types.Int(c.drawID())
+			id, err := c.drawID(ctx)
+			if err != nil {
+				return nil, err
+			}
+			row[i] = types.Int(id)
 		}
 	}
 	for i := range c.casts {
@@ -139,7 +149,7 @@ func (c *Converter) Row(old types.Row) types.Row {
 		}
 		row[x.column.Num-1] = v
 	}
-	return row
+	return row, nil
 }
 
 // Failed reports whether a value of the last row could not be converted.

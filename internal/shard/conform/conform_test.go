@@ -26,13 +26,18 @@ func TestConverter(t *testing.T) {
 	c := New(t.Context(), cat, old, &tablecodec.Table{Rel: rel, Missing: types.Row{3: types.Int(9), 4: types.Null}}, nil)
 
 	for text, want := range map[string]types.Value{"17": types.Int(17), "seventeen": types.Null} {
-		row := c.Row(types.Row{types.Float(1.6), types.Text(text), types.Text("dropped")})
+		row, err := c.Row(t.Context(), types.Row{types.Float(1.6), types.Text(text), types.Text("dropped")})
+		if err != nil {
+			t.Fatal(err)
+		}
 		c.Kept()
 		if row[0].AsInt() != 2 || row[1] != want || !row[2].IsNull() || row[3].AsInt() != 9 || !row[4].IsNull() {
 			t.Errorf("%s: got %v", text, row)
 		}
 	}
-	c.Row(types.Row{types.Float(0), types.Text("another shard's"), types.Null})
+	if _, err := c.Row(t.Context(), types.Row{types.Float(0), types.Text("another shard's"), types.Null}); err != nil {
+		t.Fatal(err)
+	}
 	var got string
 	for _, d := range c.Damage() {
 		got += fmt.Sprintf("%s:%d ", d.Name, d.Rows)
