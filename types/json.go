@@ -73,6 +73,9 @@ func NormalizeJSON(s string) (Value, error) {
 	if err := CheckUTF8(s); err != nil {
 		return Null, err
 	}
+	if text, ok := normalizeUsualJSON(s); ok {
+		return JSONB(text), nil
+	}
 	j, err := ParseJSON(s)
 	if err != nil {
 		return Null, err
@@ -335,20 +338,20 @@ func (p *jsonParser) anyValue() (JSON, error) {
 	case c == '-' || isDigit(c):
 		return p.number()
 	}
-	for word, j := range jsonWords {
+	for _, word := range [...]string{"true", "false", "null"} {
 		if strings.HasPrefix(p.s[p.i:], word) {
 			end := p.i + len(word)
 			if end < len(p.s) && (isAlpha(p.s[end]) || isDigit(p.s[end]) || p.s[end] == '_') {
 				break
 			}
-			p.i = end
-			return j, nil
+			if p.i = end; word == "null" {
+				return JSON{Kind: JSONNull}, nil
+			}
+			return JSON{Kind: JSONBool, Bool: word == "true"}, nil
 		}
 	}
 	return JSON{}, p.unexpected("")
 }
-
-var jsonWords = map[string]JSON{"true": {Kind: JSONBool, Bool: true}, "false": {Kind: JSONBool}, "null": {Kind: JSONNull}}
 
 func (p *jsonParser) nested(inner func() (JSON, error)) (JSON, error) {
 	if p.depth++; p.depth > maxJSONDepth {
@@ -484,7 +487,7 @@ func (p *jsonParser) number() (JSON, error) {
 func (p *jsonParser) str() (string, error) {
 	p.i++
 	start, plain := p.i, true
-	for ; p.i < len(p.s); p.i++ {
+	for p.skipPlain(); p.i < len(p.s); p.skipPlain() {
 		switch c := p.s[p.i]; {
 		case c == '"':
 			text := p.s[start:p.i]
@@ -498,11 +501,21 @@ func (p *jsonParser) str() (string, error) {
 			if err := p.escape(); err != nil {
 				return "", err
 			}
+			p.i++
 		case c < 0x20:
 			return "", p.bad("Character with value 0x" + strconv.FormatInt(int64(c)+0x100, 16)[1:] + " must be escaped.")
 		}
 	}
 	return "", p.bad("Token \"" + p.s[start-1:] + "\" is invalid.")
+}
+
+// skipPlain steps over the bytes of a string that stand for themselves.
+func (p *jsonParser) skipPlain() {
+	s, i := p.s, p.i
+	for i < len(s) && s[i] >= 0x20 && s[i] != '"' && s[i] != '\\' {
+		i++
+	}
+	p.i = i
 }
 
 // escape checks the escape sequence at p.i and steps onto its last byte.

@@ -10,15 +10,19 @@ import (
 // objectContains is @> for the normalized texts of two jsonb objects. Both list their keys in one
 // order, so it takes one pass, and parses only values of equal keys whose texts differ.
 func objectContains(ctx *Context, x, y string) (bool, error) {
-	for x, y = x[1:], y[1:]; len(y) > 1; {
-		var key, want, other, got string
-		for key, want, y = cutMember(y); other != key; other, got, x = cutMember(x) {
-			if len(x) <= 1 {
+	x = x[1:]
+	for key, want, y := cutMember(y[1:]); key != ""; key, want, y = cutMember(y) {
+		var other, got string
+		for other != key {
+			if other, got, x = cutMember(x); other == "" {
 				return false, nil
 			}
 		}
 		if got == want {
 			continue
+		}
+		if strings.HasPrefix(want, `"`) { // a string has one normalized text
+			return false, nil
 		}
 		a, err := types.ParseJSON(got)
 		if err != nil {
@@ -30,35 +34,4 @@ func objectContains(ctx *Context, x, y string) (bool, error) {
 		}
 	}
 	return true, nil
-}
-
-// cutMember returns the texts of the key and value with which the rest of a normalized object begins.
-func cutMember(s string) (key, value, rest string) {
-	key, rest = cutJSON(s)
-	value, rest = cutJSON(strings.TrimPrefix(rest, " "))
-	return key, value, strings.TrimPrefix(rest, " ")
-}
-
-// cutJSON cuts s around the punctuation that ends its first value.
-func cutJSON(s string) (value, rest string) {
-	for i, depth := 0, 0; i < len(s); i++ {
-		switch c := s[i]; c {
-		case '"':
-			for i++; i < len(s) && s[i] != '"'; i++ {
-				if s[i] == '\\' {
-					i++
-				}
-			}
-		case '{', '[':
-			depth++
-		case '}', ']', ',', ':':
-			if depth == 0 {
-				return s[:i], s[i+1:]
-			}
-			if c == '}' || c == ']' {
-				depth--
-			}
-		}
-	}
-	return s, ""
 }

@@ -103,29 +103,20 @@ func (d document) path(steps []types.Value) (document, bool) {
 
 func jsonFuncs() map[string]evalFunc {
 	m := make(map[string]evalFunc)
-	get := func(pick func(d document, a types.Value) (document, bool), text bool) evalFunc {
+	element := func(show func(document) types.Value) evalFunc {
 		return func(_ *Context, a []types.Value) (types.Value, error) {
 			d, err := openJSON(a[0])
-			if err != nil {
-				return types.Null, err
+			if found, ok := d.element(a[1].AsInt()); ok && err == nil {
+				return show(found), nil
 			}
-			found, ok := pick(d, a[1])
-			switch {
-			case !ok:
-				return types.Null, nil
-			case text:
-				return found.text(), nil
-			}
-			return found.value(), nil
+			return types.Null, err
 		}
 	}
-	field := func(d document, a types.Value) (document, bool) { return d.field(a.AsText()) }
-	element := func(d document, a types.Value) (document, bool) { return d.element(a.AsInt()) }
-	path := func(d document, a types.Value) (document, bool) { return d.path(a.AsArray().Elems) }
 	for _, kind := range []string{"json", "jsonb"} {
-		m[kind+"_object_field"], m[kind+"_object_field_text"] = get(field, false), get(field, true)
-		m[kind+"_array_element"], m[kind+"_array_element_text"] = get(element, false), get(element, true)
-		m[kind+"_extract_path"], m[kind+"_extract_path_text"] = get(path, false), get(path, true)
+		m[kind+"_object_field"], m[kind+"_object_field_text"] = jsonMember(rawJSON.value), jsonMember(rawJSON.asText)
+		m[kind+"_array_element"], m[kind+"_array_element_text"] = element(document.value), element(document.text)
+		m[kind+"_extract_path"] = jsonAtPath(rawJSON.value, document.value)
+		m[kind+"_extract_path_text"] = jsonAtPath(rawJSON.asText, document.text)
 		m[kind+"_typeof"] = func(_ *Context, a []types.Value) (types.Value, error) {
 			d, err := openJSON(a[0])
 			return types.Text(d.Kind.String()), err
@@ -133,7 +124,14 @@ func jsonFuncs() map[string]evalFunc {
 		m[kind+"_array_length"] = jsonArrayLength
 		m[kind+"_strip_nulls"] = jsonStripNulls
 	}
-	m["jsonb_exists"] = jsonHas(func(has func(types.Value) bool, keys types.Value) bool { return has(keys) })
+	hasElement := jsonHas(func(has func(types.Value) bool, keys types.Value) bool { return has(keys) })
+	m["jsonb_exists"] = func(ctx *Context, a []types.Value) (types.Value, error) {
+		if r := (rawJSON{a[0].AsText(), true}); r.isObject() {
+			_, ok := r.member(a[1].AsText())
+			return types.Bool(ok), nil
+		}
+		return hasElement(ctx, a)
+	}
 	m["jsonb_exists_any"] = jsonHas(func(has func(types.Value) bool, keys types.Value) bool {
 		return slices.ContainsFunc(keys.AsArray().Elems, has)
 	})

@@ -12,18 +12,21 @@ import (
 // The functions and operators of SQL/JSON paths over jsonb. jsonpathrun.go evaluates a path.
 
 // pathCache keeps parsed paths that are not long.
-var pathCache cache[types.JSONPath]
+var pathCache cache[compiledPath]
 
-func parsedPath(text string) (*types.JSONPath, error) {
+func parsedPath(text string) (*compiledPath, error) {
 	if p := pathCache.get(text); p != nil {
 		return p, nil
 	}
 	text = strings.Clone(text) // it may be a stored row's, whose memory is used again
-	p, err := types.ParseJSONPath(text)
-	if err != nil || len(text) > 4096 {
-		return p, err
+	parsed, err := types.ParseJSONPath(text)
+	if err != nil {
+		return nil, err
 	}
-	pathCache.put(text, p)
+	p := compilePath(parsed)
+	if len(text) <= 4096 {
+		pathCache.put(text, p)
+	}
 	return p, nil
 }
 
@@ -35,7 +38,7 @@ func runPath(ctx *Context, a []types.Value, all bool) (items []types.JSON, found
 	if err != nil {
 		return nil, false, false, err
 	}
-	target, err := types.ParseJSON(a[0].AsText())
+	target, err := path.target(a[0].AsText(), all)
 	if err != nil {
 		return nil, false, false, err
 	}
@@ -58,8 +61,7 @@ func runPath(ctx *Context, a []types.Value, all bool) (items []types.JSON, found
 		out = nil
 	}
 	found, err = run.item(path.Root, target, out, run.lax)
-	var fault *pathFault
-	if errors.As(err, &fault) {
+	if fault, ok := errors.AsType[*pathFault](err); ok {
 		if silent {
 			return items, false, true, nil
 		}
