@@ -1,10 +1,13 @@
 package catalog
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"math"
 	"slices"
+	"strings"
+	"unicode/utf8"
 
 	"github.com/heliosdb/helios/types"
 )
@@ -43,22 +46,25 @@ func (s *Sample) Add(rel *Relation, row types.Row, at int) {
 	s.Rows = append(s.Rows, kept)
 }
 
-// short gives a value as a sample keeps it: the beginning of long text, next to nothing of
-// what has no order.
+// short returns a value as a sample keeps it: the beginning of a long one, and next to nothing of one that
+// has no order. The result shares no memory with v, which may point into a large stored row.
 func short(v types.Value) types.Value {
 	switch v.Kind() {
 	case types.KindText:
-		if s := v.AsText(); len(s) > widestSampled {
-			cut := widestSampled
-			for cut > 0 && s[cut]&0xC0 == 0x80 {
-				cut--
-			}
-			return types.Text(s[:cut])
-		}
+		return types.Text(shortText(v.AsText()))
+	case types.KindCIText:
+		return types.CIText(shortText(v.AsText()))
 	case types.KindBytes:
-		if b := v.AsBytes(); len(b) > widestSampled {
-			return types.Bytes(b[:widestSampled])
+		b := v.AsBytes()
+		return types.Bytes(bytes.Clone(b[:min(len(b), widestSampled)]))
+	case types.KindArray:
+		return shortArray(v.AsArray())
+	case types.KindRecord:
+		fields := make([]types.Value, len(v.AsRecord()))
+		for i, f := range v.AsRecord() {
+			fields[i] = short(f)
 		}
+		return types.RecordNamed(fields, v.RecordTypes(), v.RecordNames())
 	case types.KindVector:
 		return types.Vector([]float32{0})
 	case types.KindSparse:
@@ -67,6 +73,31 @@ func short(v types.Value) types.Value {
 		return types.JSONB("0")
 	}
 	return v
+}
+
+func shortText(s string) string {
+	cut := min(len(s), widestSampled)
+	for cut > 0 && cut < len(s) && !utf8.RuneStart(s[cut]) {
+		cut--
+	}
+	return strings.Clone(s[:cut])
+}
+
+// shortArray keeps the leading elements of an array, up to about widestSampled bytes in memory.
+func shortArray(a *types.Array) types.Value {
+	var elems []types.Value
+	for size := 0; len(elems) < len(a.Elems) && size < widestSampled; {
+		e := short(a.Elems[len(elems)])
+		if elems, size = append(elems, e), size+types.ValueBytes; e.Kind() == types.KindText || e.Kind() == types.KindBytes {
+			size += len(e.AsBytes())
+		}
+	}
+	if len(elems) < len(a.Elems) {
+		return types.NewArray(a.Elem, elems)
+	}
+	whole := *a
+	whole.Elems = elems
+	return types.ArrayValue(&whole)
 }
 
 // width is how many bytes a value takes.
