@@ -208,7 +208,9 @@ func (s *Session) Execute(ctx context.Context, name string, maxRows int, last bo
 	po, err := s.portal(name)
 	text := ""
 	if err == nil {
-		text = po.statement.text
+		if text = po.statement.text; po.statement.lifted != nil {
+			text = po.statement.lifted.sent
+		}
 	}
 	ctx, done := s.enter(ctx, text)
 	defer done()

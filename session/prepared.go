@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 	"weak"
@@ -43,6 +44,7 @@ type prepared struct {
 	own       bool                // the session's, not the user's: it asks for no privileges
 	variables *plpgsql.Bindings   // of the routine that it belongs to
 	named     *workload.Variables // those of them that it names
+	lifted    *liftedVectors      // nil unless text has parameters in place of the client's literals
 	made      time.Time
 
 	normalized *sqltext.Fingerprint // nil until it has run
@@ -169,6 +171,9 @@ func (s *Session) keyOf(st *prepared) planKey {
 func (s *Session) placeOf(st *prepared) string {
 	if st.own {
 		return s.planPlace() + "\x00"
+	}
+	if st.lifted != nil {
+		return s.planPlace() + "\x00literals from " + strconv.Itoa(st.lifted.first)
 	}
 	return s.planPlace()
 }
@@ -323,6 +328,14 @@ func (s *Session) parse(name, text string, declared []types.OID) error {
 		delete(s.statements, "")
 	} else if _, ok := s.statements[name]; ok {
 		return types.Errorf("42P05", "prepared statement \"%s\" already exists", name)
+	}
+	if l := sqltext.LiftVectors(text, len(declared)); l != nil && s.tx.state != failed && !s.inner() {
+		if st, err := prepareLifted(s, text, l, declared); err != nil {
+			return err
+		} else if st != nil {
+			st.name, st.fixed, s.statements[name] = name, true, st
+			return nil
+		}
 	}
 	st := &prepared{name: name, text: text, declared: slices.Clone(declared), made: time.Now()}
 	if entry, ok := s.cached(s.planKey(text, declared)); ok && len(entry.parsed) == 1 {

@@ -213,6 +213,9 @@ func outputArguments(f *sql.FuncCall, r *catalog.Routine) (out []int) {
 
 // bindIn makes the variables of a routine's statement known to the binder.
 func (st *prepared) bindIn(env *plan.Env) {
+	if st.lifted != nil {
+		env.FirstLiteral = st.lifted.first
+	}
 	if st.variables != nil {
 		st.named = &workload.Variables{}
 		env.Variables = notedVariables{st.variables, st.named}
@@ -220,8 +223,11 @@ func (st *prepared) bindIn(env *plan.Env) {
 }
 
 // values returns the parameters of a statement that has just been planned: a routine's variables,
-// or else those given.
+// or else those given, with its lifted vectors.
 func (st *prepared) values(given []types.Value) []types.Value {
+	if st.lifted != nil {
+		return slices.Concat(given[:len(st.params)], st.lifted.values)
+	}
 	if st.variables == nil {
 		return given
 	}

@@ -49,7 +49,7 @@ func (s *Session) objectRows(relation string) []types.Row {
 		for name, po := range s.portals.byName {
 			c := po.cursor
 			rows = append(rows, types.Row{
-				types.Text(name), types.Text(po.statement.parsed.Text), types.Bool(c != nil && c.hold),
+				types.Text(name), types.Text(po.statement.clientText()), types.Bool(c != nil && c.hold),
 				types.Bool(c != nil && c.binary), types.Bool(c != nil && c.scroll), timestamp(po.made),
 			})
 		}
@@ -64,7 +64,7 @@ func (s *Session) objectRows(relation string) []types.Row {
 			params[i] = types.Int(int64(p))
 		}
 		rows = append(rows, types.Row{
-			types.Text(name), types.Text(st.parsed.Text), timestamp(st.made), types.NewArray(types.RegtypeOID, params),
+			types.Text(name), types.Text(st.clientText()), timestamp(st.made), types.NewArray(types.RegtypeOID, params),
 			types.Bool(st.fromSQL), types.Int(0), types.Int(0),
 		})
 	}

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/monitor/sqltext"
 	"github.com/heliosdb/helios/internal/monitor/stmttrace"
 	"github.com/heliosdb/helios/internal/sql/plpgsql"
 	"github.com/heliosdb/helios/pgwire"
@@ -109,6 +110,18 @@ func (s *Session) SimpleQuery(ctx context.Context, text string, w pgwire.ResultW
 }
 
 func (s *Session) queryString(ctx context.Context, text string, w pgwire.ResultWriter) error {
+	if l := sqltext.LiftVectors(text, 0); l != nil && l.First == 1 && s.tx.state != failed && !s.inner() {
+		planning, stop := s.statementTimer(ctx)
+		st, err := prepareLifted(s, text, l, nil)
+		if err != nil {
+			err = s.cause(planning, err)
+		}
+		if stop(); err != nil {
+			return err
+		} else if st != nil {
+			return s.simpleStatement(ctx, st, false, true, w)
+		}
+	}
 	key := s.planKey(text, nil)
 	entry, ok := s.cached(key)
 	if !ok {

@@ -74,7 +74,7 @@ func (t *tracker) begin(po *portal) {
 		t.user, t.userOID = settings.user, s.roleOID(s.catalog())
 	}
 	if level := settings.logStatement; level != stmtlog.None && t.earlier == 0 && level >= stmtlog.LevelOf(t.statement.parsed.Statement) {
-		s.host.log.Statement(s.info.source(), t.sent.parsed.Text)
+		s.host.log.Statement(s.info.source(), t.sent.clientText())
 	}
 	t.shardsMu.Lock()
 	t.shards = t.shards[:0]
@@ -131,7 +131,7 @@ func (t *tracker) end(sqlstate string) {
 		if s.info.trace.Recording() { // unless this statement has turned the log on
 			trace = s.info.trace.Summary()
 		}
-		s.host.log.Duration(s.info.source(), t.sent.parsed.Text, elapsed, shards, trace, sqlstate)
+		s.host.log.Duration(s.info.source(), t.sent.clientText(), elapsed, shards, trace, sqlstate)
 	}
 	s.info.trace.Stop()
 	t.statement, t.sent = nil, nil

@@ -1,5 +1,6 @@
 // Package sqltext prepares statement texts for statistics and logs: it replaces constants with
-// parameters, as pg_stat_statements does, and removes passwords.
+// parameters, as pg_stat_statements does, and removes passwords. For the plan cache, it replaces
+// vector literals with parameters.
 package sqltext
 
 import (

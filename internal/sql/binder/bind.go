@@ -35,6 +35,9 @@ func Bind(stmt sql.Statement, env Env, w *ir.Budget) (Statement, error) {
 	if err = cmp.Or(env.Catalog.CheckLabels(b.relations), err); err != nil {
 		return Statement{}, err
 	}
+	if err := env.checkLiterals(root); err != nil {
+		return Statement{}, err
+	}
 	params, err := b.paramTypes()
 	if err != nil {
 		return Statement{}, err
@@ -284,7 +287,7 @@ func (b *binder) fillParam(e ir.Expr) ir.Expr {
 // inferred returns x, or, if x is a parameter that had no type when it was bound, that parameter
 // with the type inferred since.
 func (b *binder) inferred(x ir.Expr) ir.Expr {
-	if p, ok := x.(*ir.Param); ok && b.params[p.N-1] != 0 {
+	if p, ok := x.(*ir.Param); ok && b.params[p.N-1] != 0 && !b.env.isLiteral(p.N) {
 		return &ir.Param{N: p.N, Typ: types.T(b.params[p.N-1])}
 	}
 	return x

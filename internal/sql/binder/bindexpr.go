@@ -271,7 +271,7 @@ func (k *block) param(n int) (ir.Expr, error) {
 	for len(k.b.params) < n {
 		k.b.params = append(k.b.params, 0)
 	}
-	if t := k.b.params[n-1]; t != 0 {
+	if t := k.b.params[n-1]; t != 0 && !k.b.env.isLiteral(n) {
 		return &ir.Param{N: n, Typ: types.T(t)}, nil
 	}
 	return &ir.Param{N: n, Typ: types.T(types.UnknownOID)}, nil

@@ -114,7 +114,7 @@ func (k *block) typeParam(p *ir.Param, to types.Type, context byte) (ir.Expr, er
 		known = to.OID
 	}
 	x := &ir.Param{N: p.N, Typ: types.T(known)}
-	if known != to.OID && !canCast(known, to.OID, context) {
+	if known != to.OID && (k.b.env.isLiteral(p.N) || !canCast(known, to.OID, context)) {
 		return nil, types.Errorf("42P08", "inconsistent types deduced for parameter $%d", p.N).
 			WithDetail("%s versus %s", known.Name(), to.OID.Name())
 	}

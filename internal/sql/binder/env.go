@@ -1,6 +1,7 @@
 package binder
 
 import (
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -42,6 +43,9 @@ type Env struct {
 	// ParamTypes are the types of parameters that the client declared; 0 (or a parameter
 	// beyond the end) is inferred.
 	ParamTypes []types.OID
+	// FirstLiteral, unless 0, is the first of the parameters that stand for untyped literals. As for literals,
+	// each reference gets its type from its own context. Binding fails with 42P08 unless these agree.
+	FirstLiteral int
 	// Spread says that a router asks: rows of several shards have to travel to be joined.
 	Spread bool
 	// LargestShare returns the greatest fraction of a hash-placed table's rows that one shard has. If it is
@@ -84,3 +88,29 @@ type Avoid struct{ SeqScan, IndexScan, BitmapScan, NestLoop, HashJoin, MergeJoin
 // InOrderer tells in how many parts reading a table by an index gives its rows, each in the
 // order of the index's keys: 1 is in their order as a whole.
 type InOrderer func(rel *catalog.Relation, x *catalog.Index) (parts int)
+
+// isLiteral reports whether a parameter stands for a literal whose type is still to be inferred.
+func (env *Env) isLiteral(n int) bool {
+	return env.FirstLiteral > 0 && n >= env.FirstLiteral && n > len(env.ParamTypes)
+}
+
+// checkLiterals refuses a plan with a reference to such a parameter that no context has given a type.
+func (env *Env) checkLiterals(root ir.Node) error {
+	if env.FirstLiteral == 0 {
+		return nil
+	}
+	untyped := false
+	ir.EachNode(root, func(n ir.Node) bool {
+		ir.EachExpr(n, func(e ir.Expr) {
+			untyped = untyped || ir.AnyExpr(e, func(x ir.Expr) bool {
+				p, ok := x.(*ir.Param)
+				return ok && p.Typ.OID == types.UnknownOID && env.isLiteral(p.N)
+			})
+		})
+		return !untyped
+	})
+	if untyped {
+		return types.Errorf("42P08", "a literal is used with and without a type")
+	}
+	return nil
+}
