@@ -25,10 +25,10 @@ func keysFirst(w *ir.Budget, n *ir.Limit, sizes SizeClasses) ir.Node {
 		return nil
 	}
 	width := len(sort.Cols())
-	page := ir.PassThrough(ir.LimitOver(n, &ir.Sort{Input: withPrimaryKey(sort.Input), Keys: sort.Keys}))
+	page := ir.PassThrough(ir.LimitOver(n, &ir.Sort{Input: (&identifier{}).rows(sort.Input), Keys: sort.Keys}))
 	page.Exprs, page.Columns = page.Exprs[width:], page.Columns[width:]
-	rows := withPrimaryKey(sort.Input)
-	join := &ir.Join{Left: page, Right: rows, Columns: slices.Concat(page.Columns, rows.Columns)}
+	rows := (&identifier{}).rows(sort.Input)
+	join := &ir.Join{Left: page, Right: rows, Columns: slices.Concat(page.Columns, rows.Cols())}
 	for i, c := range page.Columns {
 		eq, _, err := builtin.ResolveOperator("=", c.Type.OID, c.Type.OID)
 		if err != nil || !ir.KeyPreserves(c.Type) {

@@ -30,16 +30,30 @@ func (e *estimator) pages(n ir.Node) ir.Node {
 		return n
 	}
 	sizes := searchSizes(l)
-	if len(sizes) < 2 || !e.pageable(s, l) {
+	if len(sizes) < 2 || !ir.Repeatable(s) || ir.ReadsOuter(l) || !ownCTEs(s) {
 		return n
 	}
-	rows := withPrimaryKey(s.Input)
-	var sequence ir.Node = &ir.Limit{Input: &ir.Sort{Input: rows, Keys: s.Keys}, Count: sizes[0]}
-	for _, size := range sizes[1:] {
-		more := &ir.Limit{Input: &ir.Sort{Input: withPrimaryKey(s.Input), Keys: s.Keys}, Count: size}
-		sequence = &ir.SetOp{Op: "union", All: true, Left: sequence, Right: more, Columns: rows.Cols()}
+	searched := e.approximateScans(s.Input, s.Keys[0], ir.LimitBound(l))
+	if len(searched) == 0 || slices.ContainsFunc(s.Cols(), func(c ir.Col) bool { return comparableType(c.Type).OID == 0 }) {
+		return n
 	}
-	page := ir.PassThrough(&ir.Sort{Input: &ir.Limit{Input: &ir.Distinct{Input: sequence}, Count: l.Count, Offset: l.Offset}, Keys: s.Keys})
+	var sequence, rows ir.Node
+	for _, size := range sizes {
+		if rows = (&identifier{searched: searched}).rows(s.Input); rows == nil {
+			return n
+		}
+		found := converted(&ir.Limit{Input: &ir.Sort{Input: rows, Keys: s.Keys}, Count: size}, func(i int) types.Type {
+			return comparableType(rows.Cols()[i].Type)
+		})
+		if sequence != nil {
+			found = &ir.SetOp{Op: "union", All: true, Left: sequence, Right: found, Columns: found.Cols()}
+		}
+		sequence = found
+	}
+	cut := converted(&ir.Limit{Input: &ir.Distinct{Input: sequence}, Count: l.Count, Offset: l.Offset}, func(i int) types.Type {
+		return rows.Cols()[i].Type
+	})
+	page := ir.PassThrough(&ir.Sort{Input: cut, Keys: s.Keys})
 	page.Exprs, page.Columns = page.Exprs[:len(s.Cols())], page.Columns[:len(s.Cols())]
 	var replace func(ir.Node) ir.Node
 	replace = func(n ir.Node) ir.Node {
@@ -51,21 +65,41 @@ func (e *estimator) pages(n ir.Node) ir.Node {
 	return replace(l.Input)
 }
 
-// pageable reports whether a sort is an approximate search that can run several times.
-func (e *estimator) pageable(s *ir.Sort, l *ir.Limit) bool {
-	key, in := s.Keys[0], s.Input
-	for p, ok := in.(*ir.Project); ok && !ir.Swells(key.Expr, p.Exprs); p, ok = in.(*ir.Project) {
-		key.Expr, in = ir.Substitute(key.Expr, p.Exprs), p.Input
+// approximateScans returns the scans whose approximate searches give the first rows of a plan by a key.
+func (e *estimator) approximateScans(n ir.Node, key ir.SortKey, bound ir.Expr) (found []*ir.Scan) {
+	narrowed(n, key, func(rows ir.Node, key ir.SortKey) ir.Node {
+		if scan, ok := rows.(*ir.Scan); !ok {
+			for _, branch := range rows.Inputs() {
+				found = append(found, e.approximateScans(branch, key, bound)...)
+			}
+		} else if search := e.nearest(scan, []ir.SortKey{key}, bound); search != nil && search.Approximate() {
+			found = append(found, scan)
+		}
+		return rows
+	})
+	return found
+}
+
+// comparableType returns a type with an equality that holds all values of t exactly. Its OID is 0 if there is none.
+func comparableType(t types.Type) types.Type {
+	switch {
+	case types.Comparable(t.OID):
+		return t
+	case t.OID == types.JSONOID, types.ElemOf(t.OID) == types.JSONOID:
+		return types.T(types.TextOID)
 	}
-	scan, ok := in.(*ir.Scan)
-	if !ok {
-		return false
+	return types.Type{}
+}
+
+// converted casts each column of a plan to the type for its position.
+func converted(n ir.Node, typeOf func(int) types.Type) ir.Node {
+	out, p := n, ir.PassThrough(n)
+	for i, c := range p.Columns {
+		if to := typeOf(i); to != c.Type {
+			out, p.Exprs[i], p.Columns[i].Type = p, &ir.Cast{Arg: p.Exprs[i], Typ: to, Explicit: true}, to
+		}
 	}
-	if scan = e.nearest(scan, []ir.SortKey{key}, ir.LimitBound(l)); scan == nil || !scan.Approximate() || len(ir.KeyPositions(scan.Rel)) == 0 {
-		return false
-	}
-	incomparable := func(c ir.Col) bool { return !types.Comparable(c.Type.OID) }
-	return ir.Repeatable(s) && !ir.ReadsOuter(l) && ownCTEs(s) && !slices.ContainsFunc(s.Cols(), incomparable)
+	return out
 }
 
 // searchSizes returns the LIMITs of the searches that a page needs. With parameters those that turn out
@@ -101,29 +135,4 @@ func searchSizes(l *ir.Limit) []ir.Expr {
 		sizes = append(sizes, &ir.Case{Whens: []ir.When{{Cond: needed, Result: size}}, Else: number(0), Typ: bigint})
 	}
 	return sizes
-}
-
-// withPrimaryKey copies projections over a scan, with the primary key as their last columns.
-func withPrimaryKey(n ir.Node) *ir.Project {
-	if p, ok := n.(*ir.Project); ok {
-		in := withPrimaryKey(p.Input)
-		out := &ir.Project{Input: in, Exprs: slices.Clone(p.Exprs), Columns: slices.Clone(p.Columns)}
-		for i := len(p.Input.Cols()); i < len(in.Columns); i++ {
-			c := in.Columns[i]
-			out.Exprs, out.Columns = append(out.Exprs, &ir.Column{Index: i, Typ: c.Type, Name: c.Name}), append(out.Columns, c)
-		}
-		return out
-	}
-	s := *n.(*ir.Scan)
-	s.Attrs, s.Columns = slices.Clone(s.Attrs), slices.Clone(s.Columns)
-	out := ir.PassThrough(&s)
-	for _, attr := range ir.KeyPositions(s.Rel) {
-		c := s.Rel.Columns[attr]
-		col, at := ir.Col{Name: c.Name, Type: c.Type, Table: s.Rel.OID, Num: c.Num}, slices.Index(s.Attrs, attr)
-		if at < 0 {
-			at, s.Attrs, s.Columns = len(s.Attrs), append(s.Attrs, attr), append(s.Columns, col)
-		}
-		out.Exprs, out.Columns = append(out.Exprs, &ir.Column{Index: at, Typ: c.Type, Name: c.Name}), append(out.Columns, col)
-	}
-	return out
 }
