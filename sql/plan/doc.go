@@ -17,8 +17,8 @@
 //     The result is the generic plan, which is correct for all parameters; sessions cache it. A
 //     statement of one row by its primary key is marked to run without operators (brief.go).
 //  2. For each execution, [Query.Pruned] may choose a custom plan (variants.go). A statement keeps one
-//     for each outcome of a parameter or setting that selects a branch of a condition, a rare value or
-//     the size class of a LIMIT, up to 64, and one for each set of partitions that its values select.
+//     for each outcome of a parameter or setting that selects a branch of a condition, a rare value, an
+//     index or the size class of a LIMIT, up to 64, and one for each set of partitions that its values select.
 //     Planning every execution was rejected: a point read would pay for it.
 //  3. On a router, [Query.Distributed] puts [Gather] nodes where shards take over (distributed.go), and
 //     finds the statements that one shard answers whole (direct.go). [Gather.SQL] is the text that a

@@ -20,8 +20,9 @@ type variants struct {
 	planner planner // without anything of a session
 	bound   Query   // before optimization
 
-	deciding []ir.Expr  // switches and skewed parameters
-	sizes    []ir.Expr  // arguments of LIMIT and OFFSET
+	deciding []ir.Expr // switches and skewed parameters
+	sizes    []ir.Expr // arguments of LIMIT and OFFSET
+	guards   []optimizer.IndexGuard
 	scans    []*ir.Scan // of partitioned tables, if values at execution prune them further
 
 	mu struct {
@@ -63,11 +64,12 @@ func (p *planner) planGeneric(q *Query) error {
 	if len(sizes) > 0 && optimizer.SearchesNearest(q.Root) {
 		sizes = nil
 	}
-	if deciding = append(deciding, optimizer.SkewedParameters(p.env.Catalog, q.Root)...); len(deciding)+len(sizes) > 0 {
+	guards := optimizer.IndexGuardsOf(p.env.Catalog, bound.Root, bound.Relations)
+	if deciding = append(deciding, optimizer.SkewedParameters(p.env.Catalog, q.Root)...); len(deciding)+len(sizes)+len(guards) > 0 {
 		if q.variants == nil {
 			q.variants = p.newVariants(bound)
 		}
-		q.variants.deciding, q.variants.sizes = deciding, sizes
+		q.variants.deciding, q.variants.sizes, q.variants.guards = deciding, sizes, guards
 	}
 	return nil
 }
@@ -108,10 +110,12 @@ func (q *Query) Prunes() bool { return q.variants != nil }
 // that parameters and stable functions select. eval computes those, and functions is the session's. The result may be q,
 // which is correct for all values.
 func (q *Query) Pruned(functions *builtin.Context, eval func(ir.Expr) (types.Value, error)) (*Query, error) {
-	if v := q.variants; v != nil && len(v.deciding)+len(v.sizes) > 0 {
-		if key, values, ok := v.outcomes(eval); ok {
+	if v := q.variants; v != nil && len(v.deciding)+len(v.sizes)+len(v.guards) > 0 {
+		key, values, ok := v.outcomes(eval)
+		key, guards := v.guardsThatHold(key, eval)
+		if ok && len(values)+len(guards) > 0 {
 			var err error
-			if q, err = v.forOutcomes(key, values, functions); err != nil {
+			if q, err = v.forOutcomes(key, values, guards, functions); err != nil {
 				return nil, err
 			}
 		}
@@ -148,8 +152,18 @@ func (v *variants) outcomes(eval func(ir.Expr) (types.Value, error)) (key []byte
 	return key, values, true
 }
 
-// forOutcomes returns the plan for what outcomes has computed.
-func (v *variants) forOutcomes(key []byte, values []types.Value, functions *builtin.Context) (*Query, error) {
+// guardsThatHold returns the index guards of one execution, and appends their numbers to the key of its plan.
+func (v *variants) guardsThatHold(key []byte, eval func(ir.Expr) (types.Value, error)) (_ []byte, guards []optimizer.IndexGuard) {
+	for i, g := range v.guards {
+		if value, err := eval(g.Arg); err == nil && g.Holds(value) {
+			key, guards = append(key, byte(i)), append(guards, g)
+		}
+	}
+	return key, guards
+}
+
+// forOutcomes returns the plan for what outcomes and guardsThatHold have computed.
+func (v *variants) forOutcomes(key []byte, values []types.Value, guards []optimizer.IndexGuard, functions *builtin.Context) (*Query, error) {
 	return v.plan(key, outcomesWeight, functions, func(p *planner, q *Query) error {
 		given := optimizer.Outcomes{}
 		for i, e := range v.deciding { // the value may point into the client's message
@@ -159,7 +173,7 @@ func (v *variants) forOutcomes(key []byte, values []types.Value, functions *buil
 			}
 			given[ir.Key(e)] = &ir.Const{Value: kept[0], Typ: e.Type()}
 		}
-		q.Root, q.sizes = given.InPlan(q.Root), make(optimizer.SizeClasses, len(v.sizes))
+		q.Root, q.sizes = optimizer.WithIndexGuards(given.InPlan(q.Root), guards), make(optimizer.SizeClasses, len(v.sizes))
 		constants := binder.Folder{Functions: p.env.Builtin, Budget: p.budget}
 		for i, e := range v.sizes {
 			q.sizes[ir.Key(constants.Fold(given.InExpr(e)))] = &ir.Const{Value: values[len(v.deciding)+i], Typ: e.Type()}
