@@ -29,7 +29,11 @@ type invertedScan struct {
 // openInverted opens a scan through the inverted indexes of c's access path. It returns nil if they exclude
 // no row.
 func openInverted(ctx context.Context, env *exec.Env, c *scan) (*invertedScan, error) {
-	candidates, err := postings.Open(ctx, env, c.s.view(), c.n, c.units.has)
+	within, err := intersectedKeys(ctx, env, c)
+	if err != nil {
+		return nil, err
+	}
+	candidates, err := postings.Open(ctx, env, c.s.view(), c.n, c.units.has, within)
 	if candidates == nil {
 		return nil, sqlError(err)
 	}
@@ -62,7 +66,7 @@ func (v *invertedScan) close() error {
 func countCandidates(ctx context.Context, env *exec.Env, c *scan, a *plan.Access, limit int, visit func(key []byte)) (n int, err error) {
 	one := *c.n
 	one.Access = a
-	candidates, err := postings.Open(ctx, env, c.s.view(), &one, c.units.has)
+	candidates, err := postings.Open(ctx, env, c.s.view(), &one, c.units.has, nil)
 	if candidates == nil {
 		return limit, sqlError(err)
 	}

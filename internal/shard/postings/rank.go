@@ -131,6 +131,7 @@ func (r *Reader) textRanking(rank *plan.Ranking, b *best, query types.Value, arg
 	if rank.Rest != nil {
 		required = append(required, r.condition(rank.Rest))
 	}
+	required = append(required, r.restriction())
 	t.candidates = combine(len(required), required)
 	return t
 }

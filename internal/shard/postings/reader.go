@@ -29,6 +29,8 @@ type Reader struct {
 	owns  func(unit uint32) bool
 	table catalog.StorageID
 
+	within [][]byte // see Open
+
 	rows   cursor
 	best   *best  // nil unless rows is a ranking
 	target []byte // the least row that can be next
@@ -42,19 +44,28 @@ type Reader struct {
 }
 
 // Open returns the reader for an access path by inverted indexes, or nil if the values of its
-// conditions exclude no row, so that the table must be scanned. owns selects the units to read.
-func Open(ctx context.Context, env *exec.Env, view txn.View, n *plan.Scan, owns func(unit uint32) bool) (*Reader, error) {
-	r := &Reader{ctx: ctx, env: env, view: view, owns: owns, table: n.Rel.StorageID()}
+// conditions exclude no row, so that the table must be scanned. owns selects the units to read. within, unless
+// nil, has the sorted keys of the only rows that can pass the scan's filter, without the table's prefix.
+func Open(ctx context.Context, env *exec.Env, view txn.View, n *plan.Scan, owns func(unit uint32) bool, within [][]byte) (*Reader, error) {
+	r := &Reader{ctx: ctx, env: env, view: view, owns: owns, table: n.Rel.StorageID(), within: within}
 	if rank := n.Access.Ranking; rank != nil {
 		r.rows = r.ranked(rank)
 	}
 	if r.rows == nil && n.Access.Terms != nil {
-		r.rows = r.condition(n.Access.Terms)
+		r.rows = combine(2, []cursor{r.restriction(), r.condition(n.Access.Terms)})
 	}
 	if r.rows == nil || r.err != nil {
 		return nil, cmp.Or(r.err, r.Close())
 	}
 	return r, nil
+}
+
+// restriction returns a new cursor over r.within, or nil for all rows.
+func (r *Reader) restriction() cursor {
+	if r.within == nil {
+		return nil
+	}
+	return new(list(r.within))
 }
 
 // Next returns the key of the next row, valid until the next call, or nil after the last.

@@ -478,6 +478,9 @@ func (x *explainer) scan(n *ir.Scan, filter string) *explained {
 	p := x.printer(n)
 	if n.Access != nil {
 		s.add("Index Cond", p.access(n, n.Access))
+		if within := n.Access.Within; within != nil {
+			s.add("Intersect With", sql.QuoteIdent(within.Index.Name))
+		}
 		if r := n.Access.Ranking; r != nil && r.Func != nil {
 			s.add("Best by "+r.Func.Name, p.count(r.K))
 		}

@@ -143,6 +143,8 @@ type Access struct {
 	Terms   *TermCond
 	Ranking *Ranking
 	Counts  *TermKey
+	// Within, beside Terms, is a B-tree path that also finds all wanted rows. A source may intersect the two.
+	Within *Access
 
 	notes AccessNotes
 }

@@ -238,6 +238,7 @@ func MapAccessExprs(a *Access, f func(Expr) Expr) *Access {
 	}
 	c.Low, c.High = bound(a.Low), bound(a.High)
 	c.Terms, c.Ranking = a.Terms.mapExprs(f), a.Ranking.mapExprs(f)
+	c.Within = MapAccessExprs(a.Within, f)
 	if a.First != nil {
 		c.First = f(a.First)
 	}

@@ -71,6 +71,9 @@ func (e *estimator) byIndexAmong(s *ir.Scan, pass func(*ir.Access) bool) ir.Node
 	}
 	if a := invertedAccess(e, s); a != nil && pass(a) {
 		if _, cost := e.scanCost(s, a); best == nil || known && cost < least || !known && invertedPoints > score {
+			if best != nil && e.isWorthIntersecting(s, best) {
+				a.Within = best
+			}
 			best = a
 		}
 	}

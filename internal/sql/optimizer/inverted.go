@@ -193,6 +193,13 @@ func invertedAccess(e *estimator, s *ir.Scan) *ir.Access {
 	return &ir.Access{Index: ir.TermLeaves(c)[0].Key.Index, Terms: c}
 }
 
+// isWorthIntersecting reports whether a B-tree path excludes most rows, as a tenant's does. Whether the terms of
+// an inverted index are rarer still is known only at run time.
+func (e *estimator) isWorthIntersecting(s *ir.Scan, a *ir.Access) bool {
+	rows, _, _ := e.tableRows(s.Rel)
+	return 4*e.rowsFound(s, a) <= rows
+}
+
 // shareTerms is the assumed share of rows that have a term. ANALYZE keeps no statistics of terms.
 const shareTerms = 0.005
 

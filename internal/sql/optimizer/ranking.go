@@ -45,7 +45,7 @@ func rankText(e *estimator, s *ir.Scan, key ir.SortKey, k ir.Expr, ties bool) *i
 	if r.Key = conds[i].Key; len(conds) > 1 {
 		r.Rest = &ir.TermCond{Args: slices.Concat(conds[:i], conds[i+1:])}
 	}
-	return &ir.Access{Index: r.Key.Index, Terms: s.Access.Terms, Ranking: r}
+	return &ir.Access{Index: r.Key.Index, Terms: s.Access.Terms, Ranking: r, Within: s.Access.Within}
 }
 
 // sparseOps are the operators of the sparsevec operator classes.
