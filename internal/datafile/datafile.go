@@ -132,7 +132,7 @@ func FormatOf(ctx context.Context, f File, chosen Format) (Format, error) {
 	in, err := openInput(ctx, f)
 	if err == nil {
 		defer in.close()
-		chosen, err = detectFormat(f.Name, in.stream, chosen)
+		chosen, err = detectFormat(f, in.stream, chosen)
 	}
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", f.Name, err)
@@ -141,7 +141,7 @@ func FormatOf(ctx context.Context, f File, chosen Format) (Format, error) {
 }
 
 func (r *Reader) start(o Options) (err error) {
-	if r.Format, err = detectFormat(r.File.Name, r.input.stream, o.Format); err != nil {
+	if r.Format, err = detectFormat(r.File, r.input.stream, o.Format); err != nil {
 		return err
 	}
 	switch r.Format {
@@ -177,12 +177,15 @@ func formatByName(name string) Format {
 
 // detectFormat goes by a file's signature, the user's choice and the file's name, in that order. It
 // returns "" for text of either format.
-func detectFormat(name string, in *bufio.Reader, chosen Format) (Format, error) {
+func detectFormat(f File, in *bufio.Reader, chosen Format) (Format, error) {
+	name := f.Name
 	head, err := peek(in, 8)
 	has := func(signature string) bool { return bytes.HasPrefix(head, []byte(signature)) }
 	switch {
 	case err != nil:
 		return "", err
+	case f.Manifest != nil && formatByName(name) == JSON: // the export of an empty table has an empty part
+		return JSON, nil
 	case len(head) < 8 && len(bytes.TrimSpace(head)) == 0:
 		if format := cmp.Or(chosen, formatByName(name)); format != "" && !format.Textual() {
 			return "", errors.New("the file is empty, so it is truncated")

@@ -33,14 +33,26 @@ type jsonDecoder struct {
 	columns []Column
 	byName  map[string]int
 	byLabel map[string]int
-	fixed   bool     // no column can be added
-	rejects bool     // a record has RejectedKey
-	ahead   []Record // read to find the columns
+	known   map[string]bool // exact names of columns, which are distinct even if their labels are equal
+	fixed   bool            // no column can be added
+	rejects bool            // a record has RejectedKey
+	ahead   []Record        // read to find the columns
 }
 
 func (r *Reader) startJSON(in text, head []byte, o Options) error {
 	first, _, _ := bytes.Cut(head, []byte("\n"))
-	d := &jsonDecoder{in: in, spanning: head[0] == '[' || string(bytes.TrimSpace(first)) == "{", byName: map[string]int{}, byLabel: map[string]int{}}
+	d := &jsonDecoder{in: in, byName: map[string]int{}, byLabel: map[string]int{}, known: map[string]bool{}}
+	d.spanning = bytes.HasPrefix(head, []byte("[")) || string(bytes.TrimSpace(first)) == "{"
+	for _, name := range o.Expected {
+		d.known[name] = true
+	}
+	if m := r.File.Manifest; m != nil { // it names the columns of an empty part too
+		for _, c := range m.Columns {
+			if d.known[c.Name] = true; c.Name != m.Vector {
+				d.column(c.Name)
+			}
+		}
+	}
 	for size := 0; len(d.ahead) < keySampleRecords && size < keySampleBytes; size += len(d.raw) {
 		record, err := d.read()
 		if err == io.EOF {
@@ -72,6 +84,10 @@ func (d *jsonDecoder) column(name string) (int, bool) {
 		return i, true
 	}
 	i, ok := d.byLabel[Label(name)]
+	if ok && d.known[name] && d.known[d.columns[i].Name] && d.columns[i].Name != name {
+		i = slices.IndexFunc(d.columns, func(c Column) bool { return c.Name == name })
+		ok = i >= 0
+	}
 	if !ok && !d.fixed && len(d.columns) < columnsMax {
 		i, ok = len(d.columns), true
 		d.byLabel[Label(name)], d.columns = i, append(d.columns, Column{Name: name})
@@ -250,7 +266,7 @@ func (d *jsonDecoder) parse(object []byte) ([]Value, *Fault) {
 func jsonValue(raw []byte) (Value, bool) {
 	switch raw[0] {
 	case 'n':
-		return Value{}, true
+		return Value{Stated: true}, true
 	case 't', 'f':
 		return Value{Kind: Bool, Text: string(raw)}, true
 	case '[', '{':

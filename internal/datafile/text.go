@@ -43,7 +43,7 @@ func (r *Reader) startText(o Options) error {
 		return err
 	}
 	start := bytes.TrimSpace(head)
-	if len(start) == 0 {
+	if len(start) == 0 && r.File.Manifest == nil {
 		return ErrEmpty
 	}
 	if r.Format == "" {

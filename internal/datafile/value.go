@@ -29,6 +29,7 @@ const (
 // how they are parsed.
 type Value struct {
 	Kind   Kind
+	Stated bool // of Null in a JSON file: the object says null, and does not just lack the key
 	Text   string
 	Floats []float32
 }

@@ -190,7 +190,7 @@ func TestGeneratedTablesReadBack(t *testing.T) {
 	defer func(release int) { pageBytes = release }(pageBytes)
 	rapid.Check(t, func(r *rapid.T) {
 		typeNames := rapid.SliceOfN(rapid.SampledFrom(allTypes()), 1, 4).Draw(r, "types")
-		names := rapid.Permutation([]string{"Unit Price", `a"b`, "select", "embedding", "_x", "é"}).Draw(r, "names")[:len(typeNames)]
+		names := rapid.Permutation([]string{"Unit Price", `a"b`, "select", "embedding", "_x", "é", "t", "T"}).Draw(r, "names")[:len(typeNames)]
 		fill(r, names, typeNames, rapid.IntRange(1, 20).Draw(r, "rows"), func(_, n int) int { return rapid.IntRange(0, n).Draw(r, "value") })
 		o := options(t, "t")
 		o.Format, o.PartBytes, pageBytes = rapid.SampledFrom(formats).Draw(r, "format"), rapid.IntRange(300, 2000).Draw(r, "part"), rapid.IntRange(1, 200).Draw(r, "page")
@@ -303,7 +303,55 @@ func TestPartOfFailedExport(t *testing.T) {
 
 func TestEmptyTable(t *testing.T) {
 	query(t, "DROP TABLE IF EXISTS t; CREATE TABLE t (id int PRIMARY KEY, e vector(3))")
-	roundTrip(t, options(t, "t"), []string{"e"}, []string{"vector(3)"})
+	for _, format := range formats {
+		o := options(t, "t")
+		o.Format = format
+		roundTrip(t, o, []string{"e"}, []string{"vector(3)"})
+	}
+}
+
+// TestExportsLoadIntoTheirOwnDefinition draws tables with special columns, and exports them below a folder that is
+// named like a partition. Each is imported twice into a table of the same definition, the second time as a refresh.
+func TestExportsLoadIntoTheirOwnDefinition(t *testing.T) {
+	rapid.Check(t, func(r *rapid.T) {
+		columns := "url text UNIQUE, e vector(2) DEFAULT '[1,2]', day date DEFAULT '2020-02-02'"
+		for _, c := range []string{
+			"id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY", "words tsvector GENERATED ALWAYS AS (to_tsvector('english', url)) STORED",
+			`t int DEFAULT 1, "T" int DEFAULT 2`,
+		} {
+			if rapid.Bool().Draw(r, c) {
+				columns += ", " + c
+			}
+		}
+		query(r, fmt.Sprintf("DROP TABLE IF EXISTS t, back; CREATE TABLE t (%s); CREATE TABLE back (%[1]s); INSERT INTO t (url) SELECT 'cat' || generate_series(1, %d)",
+			columns, rapid.IntRange(0, 3).Draw(r, "rows")))
+		o := options(t, "t")
+		o.Format, o.Destination = rapid.SampledFrom(formats).Draw(r, "format"), o.Destination+"/day=2026-01-05/url=x/t"
+		must(Run(t.Context(), o))
+		for range 2 {
+			im, err := importer.Prepare(t.Context(), importer.Options{
+				Connect: connect, Files: []string{o.Destination}, Table: "back", OnConflict: "update", ConflictKey: []string{"url"},
+				NoResume: true, Jobs: 1, Notice: func(string) {}, Progress: func(importer.Progress) {},
+			})
+			if err == nil {
+				_, err = im.Run(t.Context())
+			}
+			if got, want := query(r, "TABLE back ORDER BY url"), query(r, "TABLE t ORDER BY url"); err != nil || got != want {
+				r.Fatalf("got %q, %v; want %q", got, err, want)
+			}
+		}
+	})
+}
+
+func TestFolderAboveAnExportFillsNoColumn(t *testing.T) {
+	o := options(t, "")
+	o.Query, o.Destination = "SELECT 1 AS id", o.Destination+"/tenant=7/ids"
+	must(Run(t.Context(), o))
+	for folder, want := range map[string]string{o.Destination: "1", filepath.Dir(filepath.Dir(o.Destination)): "1|7"} {
+		if err := load(t, folder); err != nil || strings.TrimSpace(query(t, "TABLE back")) != want {
+			t.Errorf("%s: got %q, %v; want %q", folder, query(t, "TABLE back"), err, want)
+		}
+	}
 }
 
 func TestRefusals(t *testing.T) {

@@ -18,10 +18,13 @@ type partition struct {
 	given bool // the folder is in the path that the user gave, so it need not belong to the data
 }
 
+func (p partition) isGiven() bool { return p.given }
+
 // listSources finds the files, and pairs those of vectors with the others if there are both kinds.
 func listSources(ctx context.Context, o *Options) ([]*source, error) {
 	var tables, vectors []*source
 	var empty []string
+	noticed := false
 	seen, locations := map[string]bool{}, inNumericOrder(o.Files)
 	for i, location := range locations {
 		files, others, err := datafile.List(ctx, location)
@@ -39,6 +42,13 @@ func listSources(ctx context.Context, o *Options) ([]*source, error) {
 			}
 			seen[f.Location] = true
 			s := &source{file: f, partitions: partitionsOf(f, location), reordered: reordered, firstNumber: -1, earlierNumber: -1}
+			if given := slices.IndexFunc(s.partitions, partition.isGiven); given >= 0 && f.Manifest != nil { // an export reads the same anywhere
+				if !noticed {
+					o.Notice(fmt.Sprintf("%s is an export, so the folder %s=… in its path fills no column; import that folder's parent if it should",
+						location, s.partitions[given].Column))
+				}
+				s.partitions, noticed = slices.DeleteFunc(s.partitions, partition.isGiven), true
+			}
 			switch format, err := datafile.FormatOf(ctx, f, o.Read.Format); {
 			case errors.Is(err, datafile.ErrEmpty) && len(files)+len(locations) > 2:
 				empty = append(empty, f.Name)

@@ -18,6 +18,7 @@ type mapping struct {
 	fields     []field
 	unexpected []int  // values that must be NULL: of keys that the first rows lack, for columns that are filled otherwise
 	skipped    []int  // columns that the table lacks
+	computed   []int  // columns of an export that the table generates itself
 	binary     bool   // false if the server must parse one of the types
 	copy       string // the statement
 	merge      *merge // nil without --on-conflict
@@ -76,6 +77,14 @@ func (im *Import) match() error {
 		for _, from := range m.skipped {
 			notice(s, fmt.Sprintf(": skipping column %q, which table %s lacks", s.columns[from].Name, im.table.name))
 		}
+		for _, from := range m.computed {
+			notice(s, fmt.Sprintf(": skipping column %q, which table %s generates", s.columns[from].Name, im.table.name))
+		}
+		for _, p := range s.partitions {
+			if p.given && slices.ContainsFunc(m.fields, func(f field) bool { return f.from >= s.ownColumns && s.columns[f.from].Name == p.Column }) {
+				notice(s, fmt.Sprintf(": the name of a folder in its path fills column %q; pass --ignore %[1]q if it should not", p.Column))
+			}
+		}
 		if missing := slices.DeleteFunc(m.unfilled(im.table), func(c *column) bool { return c.hasDefault || c.notNull }); len(missing) > 0 {
 			notice(s, fmt.Sprintf(" has no values for %s, which will be NULL in new rows", listColumns(missing)))
 		}
@@ -91,6 +100,11 @@ func (m *mapping) unfilled(t *table) []*column {
 	return slices.DeleteFunc(slices.Clone(t.columns), func(c *column) bool {
 		return c.generated || slices.ContainsFunc(m.fields, func(f field) bool { return f.column == c && !m.columns[f.from].Absent })
 	})
+}
+
+// lacks reports whether a record's value is that of a key which its JSON object does not have.
+func (m *mapping) lacks(r datafile.Record, from int) bool {
+	return m.source.format == datafile.JSON && from < m.source.ownColumns && r.Values[from].Kind == datafile.Null && !r.Values[from].Stated
 }
 
 func (m *mapping) filled() (columns []*column) {
@@ -134,6 +148,8 @@ func (m *mapping) assign(t *table, o *Options) (map[*column]string, error) {
 				m.skipped = append(m.skipped, i)
 			case taken:
 				return nil, fmt.Errorf("%s: both %q and %q would fill column %s: pass --ignore with one, or give them different names, such as by --columns with --header-line", file, other, from.Name, c.name)
+			case c.generated && m.source.file.Manifest.Column(from.Name) != nil:
+				m.computed = append(m.computed, i)
 			case c.generated:
 				return nil, fmt.Errorf("%s: column %s is generated: pass --ignore %q", file, c.name, from.Name)
 			default:

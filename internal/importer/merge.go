@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/changes/pgclient"
+	"github.com/heliosdb/helios/internal/datafile"
 	"github.com/heliosdb/helios/sql"
 )
 
@@ -60,10 +61,13 @@ func (t *table) conflictKey(names []string) ([]*column, error) {
 // stage is the temporary table that COPY fills in place of the target, since COPY has no ON CONFLICT.
 const stage = "pg_temp.helios_import_stage"
 
-// merge holds the statements that move a batch's rows from the stage to the table.
+// merge moves a batch's rows from the stage to the table.
 type merge struct {
-	prepare    string // creates the stage for one transaction
-	statements []string
+	prepare string // creates the stage for one transaction
+	table   *table
+	key     []*column
+	action  string
+	partial bool // the file lacks columns of the table
 }
 
 func newMerge(m *mapping, t *table, o *Options) (*merge, error) {
@@ -81,29 +85,68 @@ func newMerge(m *mapping, t *table, o *Options) (*merge, error) {
 	for _, c := range filled {
 		definitions = append(definitions, sql.QuoteIdent(c.name)+" "+c.typeName)
 	}
-	g := &merge{prepare: fmt.Sprintf("CREATE TEMP TABLE %s (%s) ON COMMIT DROP", stage, strings.Join(definitions, ", "))}
-	insert := fmt.Sprintf("INSERT INTO %s (%s) OVERRIDING SYSTEM VALUE SELECT * FROM %s s", t.name, listColumns(filled), stage)
-	conflict := fmt.Sprintf(" ON CONFLICT (%s) DO ", listColumns(key))
-	values := slices.DeleteFunc(slices.Clone(filled), func(c *column) bool { return slices.Contains(key, c) })
-	switch {
-	case o.OnConflict == skip:
-		g.statements = []string{insert + conflict + "NOTHING"}
-		return g, nil
-	case len(values) == 0:
+	g := &merge{table: t, key: key, action: o.OnConflict, partial: len(m.unfilled(t)) > 0}
+	g.prepare = fmt.Sprintf("CREATE TEMP TABLE %s (%s) ON COMMIT DROP", stage, strings.Join(definitions, ", "))
+	if g.action == update && len(g.updated(filled)) == 0 {
 		return nil, fmt.Errorf("%s has only the key's columns, so there is nothing to update: pass --on-conflict skip", m.source.file.Name)
 	}
-	if len(m.unfilled(t)) > 0 { // ON CONFLICT would check the constraints and draw the defaults of a row that lacks the other columns
-		same := spellColumns(key, "t.%s = s.%[1]s", " AND ")
-		g.statements = []string{fmt.Sprintf("UPDATE %s t SET %s FROM %s s WHERE %s", t.name, spellColumns(values, "%s = s.%[1]s", ", "), stage, same)}
-		insert += fmt.Sprintf(" WHERE NOT EXISTS (SELECT FROM %s t WHERE %s)", t.name, same)
-	}
-	g.statements = append(g.statements, insert+conflict+"UPDATE SET "+spellColumns(values, "%s = excluded.%[1]s", ", "))
 	return g, nil
 }
 
-// run empties the stage into the table, and returns how many rows it has inserted or updated.
-func (g *merge) run(ctx context.Context, c *pgclient.Conn) (rows int64, err error) {
-	for _, statement := range g.statements {
+// updated returns those of a row's columns that an update sets.
+func (g *merge) updated(columns []*column) []*column {
+	return slices.DeleteFunc(slices.Clone(columns), func(c *column) bool { return c.identity || slices.Contains(g.key, c) })
+}
+
+// shape says which fields a record lacks: it has a byte for each, which is 1 if so. It is "" if none is lacking.
+type shape string
+
+// shapeOf returns the shape of a record. Only an update tells a key that is absent from one that is null.
+func (m *mapping) shapeOf(r datafile.Record) shape {
+	if m.merge == nil || m.merge.action != update || r.Fault != nil {
+		return ""
+	}
+	var lacking []byte
+	for i, f := range m.fields {
+		if m.lacks(r, f.from) && !slices.Contains(m.merge.key, f.column) {
+			if lacking == nil {
+				lacking = make([]byte, len(m.fields))
+			}
+			lacking[i] = 1
+		}
+	}
+	return shape(lacking)
+}
+
+// statements returns those for staged rows of one shape.
+func (g *merge) statements(m *mapping, s shape) []string {
+	var given []*column
+	for i, f := range m.fields {
+		if s == "" || s[i] == 0 {
+			given = append(given, f.column)
+		}
+	}
+	name, values := g.table.name, g.updated(given)
+	insert := fmt.Sprintf("INSERT INTO %s (%s) OVERRIDING SYSTEM VALUE SELECT %[2]s FROM %s s", name, listColumns(given), stage)
+	conflict := fmt.Sprintf(" ON CONFLICT (%s) DO ", listColumns(g.key))
+	if g.action == skip {
+		return []string{insert + conflict + "NOTHING"}
+	}
+	var list []string
+	if g.partial || s != "" { // ON CONFLICT would check the constraints and draw the defaults of a row that lacks the other columns
+		same := spellColumns(g.key, "t.%s = s.%[1]s", " AND ")
+		insert += fmt.Sprintf(" WHERE NOT EXISTS (SELECT FROM %s t WHERE %s)", name, same)
+		if len(values) == 0 {
+			return []string{insert + conflict + "NOTHING"}
+		}
+		list = []string{fmt.Sprintf("UPDATE %s t SET %s FROM %s s WHERE %s", name, spellColumns(values, "%s = s.%[1]s", ", "), stage, same)}
+	}
+	return append(list, insert+conflict+"UPDATE SET "+spellColumns(values, "%s = excluded.%[1]s", ", "))
+}
+
+// run empties the stage, whose rows have one shape, into the table. It returns how many it has inserted or updated.
+func (g *merge) run(ctx context.Context, c *pgclient.Conn, m *mapping, s shape) (rows int64, err error) {
+	for _, statement := range g.statements(m, s) {
 		tag, err := c.Exec(ctx, statement)
 		if err != nil {
 			return 0, err

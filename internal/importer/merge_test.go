@@ -1,7 +1,9 @@
 package importer
 
 import (
+	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -65,4 +67,22 @@ func TestNoticeOfRequiredColumn(t *testing.T) {
 	run(t, o, write(t, "f.csv", "id,n\n1,1\n"))
 	expect(t, notices, "no values for title, which will be NULL")
 	expect(t, notices, "no values for body, which must not be NULL")
+}
+
+// TestUpdateLeavesAbsentKeys: each JSON line sets only its own keys, also after it was rejected and corrected.
+func TestUpdateLeavesAbsentKeys(t *testing.T) {
+	query(t, `CREATE TABLE sparse (id int PRIMARY KEY, title text NOT NULL, note text DEFAULT 'new', n int CHECK (n > 0));
+		INSERT INTO sparse SELECT i, 'title', 'note', i FROM generate_series(1, 5) i`)
+	rejects := filepath.Join(t.TempDir(), "bad.jsonl")
+	expect(t, run(t, Options{Table: "sparse", OnConflict: update, Rejects: rejects}, write(t, "f.jsonl", `{"id": 1, "title": "one"}
+		{"id": 2, "note": null, "n": 20}
+		{"id": 1, "n": 10}
+		{"id": 3, "title": "three"}
+		{"id": 4}
+		{"id": 5, "n": -50}
+		{"id": 6, "title": "six"}`)), "Loaded:5 Rejected:1")
+	corrected := strings.Replace(string(must(os.ReadFile(rejects))), `"n":-50`, `"n":50`, 1) + `{"id": 4, "note": "four"}`
+	expect(t, run(t, Options{Table: "sparse", OnConflict: update}, write(t, "corrected.jsonl", corrected)), "Loaded:2")
+	expect(t, query(t, "SELECT * FROM sparse ORDER BY id"),
+		"1|one|note|10 / 2|title||20 / 3|three|note|3 / 4|title|four|4 / 5|title|note|50 / 6|six|new|")
 }

@@ -138,6 +138,9 @@ func (r badRow) appendJSON(dst []byte, m *mapping) []byte {
 	}
 	dst = append(dst, '}')
 	for i, v := range r.record.Values {
+		if m.lacks(r.record, i) || slices.Contains(m.computed, i) { // a null would erase the stored value in a refresh
+			continue
+		}
 		if at := slices.IndexFunc(m.fields, func(f field) bool { return f.from == i }); at >= 0 {
 			v = m.fields[at].portable(v)
 		}

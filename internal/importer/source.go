@@ -19,12 +19,13 @@ type source struct {
 	reordered  bool // it comes earlier or later than the bytes of its name alone would put it
 
 	// Set by survey.
-	format    datafile.Format
-	delimiter string
-	rejects   bool     // it is a file of rejected rows
-	lateKeys  []string // of JSON, which its first records lack
-	columns   []datafile.Column
-	profiles  map[string]*profile // by the column's name
+	format     datafile.Format
+	delimiter  string
+	rejects    bool     // it is a file of rejected rows
+	lateKeys   []string // of JSON, which its first records lack
+	ownColumns int      // how many of columns, from the first, the file itself has
+	columns    []datafile.Column
+	profiles   map[string]*profile // by the column's name
 
 	vectorColumn string // the column that the paired file fills, or ""
 

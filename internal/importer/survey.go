@@ -62,6 +62,7 @@ func (r *rows) undeclared() bool {
 func (s *source) survey(ctx context.Context, r *rows, o *Options, sources int) error {
 	defer r.close()
 	s.format, s.delimiter, s.rejects, s.columns, s.profiles = r.main.Format, r.main.Delimiter, r.main.Rejects, r.columns, map[string]*profile{}
+	s.ownColumns = len(r.main.Columns)
 	for _, c := range s.columns {
 		s.profiles[c.Name] = &profile{}
 	}

@@ -57,6 +57,7 @@ type column struct {
 	notNull        bool
 	hasDefault     bool
 	generated      bool
+	identity       bool // GENERATED ALWAYS AS IDENTITY, so no UPDATE may set it
 }
 
 // describe returns nil if the table does not exist.
@@ -82,18 +83,19 @@ func (o *Options) describe(ctx context.Context, c *pgclient.Conn, name tableName
 		return nil, fmt.Errorf("the session's time zone: %w", err)
 	}
 	type attribute struct {
-		Name, Type                     string
-		OID, Mod                       int64
-		NotNull, HasDefault, Generated bool
+		Name, Type                               string
+		OID, Mod                                 int64
+		NotNull, HasDefault, Generated, Identity bool
 	}
 	attributes, err := pgclient.Rows[attribute](ctx, c, `SELECT attname::text, pg_catalog.format_type(atttypid, atttypmod),
 			CASE typtype::text WHEN 'd' THEN typbasetype::int8 WHEN 'e' THEN 25 ELSE atttypid::int8 END,
 			CASE typtype::text WHEN 'd' THEN typtypmod::int8 ELSE atttypmod::int8 END,
-			attnotnull, atthasdef OR attidentity::text <> '' OR typdefault IS NOT NULL, attgenerated::text <> ''
+			attnotnull, atthasdef OR attidentity::text <> '' OR typdefault IS NOT NULL, attgenerated::text <> '', attidentity::text = 'a'
 		FROM pg_catalog.pg_attribute JOIN pg_catalog.pg_type y ON y.oid = atttypid
 		WHERE attrelid = $1::int8::oid AND attnum > 0 AND NOT attisdropped ORDER BY attnum`, r.OID)
 	for _, a := range attributes {
-		t.columns = append(t.columns, &column{a.Name, a.Type, types.Type{OID: types.OID(a.OID), Mod: int32(a.Mod)}, a.NotNull, a.HasDefault, a.Generated})
+		typ := types.Type{OID: types.OID(a.OID), Mod: int32(a.Mod)}
+		t.columns = append(t.columns, &column{a.Name, a.Type, typ, a.NotNull, a.HasDefault, a.Generated, a.Identity})
 	}
 	if err == nil && o.OnConflict != "" {
 		err = t.describeKeys(ctx, c)

@@ -23,10 +23,11 @@ type worker struct {
 	conn *pgclient.Conn // nil until it is needed
 
 	// The current batch.
-	data    []byte // its valid rows in COPY's format
-	starts  []int  // of each row in data, and of the end
-	records []int  // of each row in the batch
-	doubt   Result // what it did in an attempt whose commit may have succeeded
+	data    []byte  // its valid rows in COPY's format
+	starts  []int   // of each row in data, and of the end
+	records []int   // of each row in the batch
+	shapes  []shape // of each record of the batch
+	doubt   Result  // what it did in an attempt whose commit may have succeeded
 }
 
 func (w *worker) run(ctx context.Context, batches <-chan *batch) error {
@@ -59,8 +60,8 @@ func (w *worker) disconnect() {
 // encode converts a batch, and returns the rows that do not fit the table's types.
 func (w *worker) encode(b *batch) (bad []badRow, err error) {
 	w.data, w.starts, w.records, w.doubt = w.data[:0], append(w.starts[:0], 0), w.records[:0], Result{}
-	for i, record := range b.records {
-		var column string
+	for _, i := range w.order(b) {
+		record, column := b.records[i], ""
 		if w.data, column, err = b.appendRow(w.data, record); err == nil {
 			w.starts, w.records = append(w.starts, len(w.data)), append(w.records, i)
 			continue
@@ -72,6 +73,25 @@ func (w *worker) encode(b *batch) (bad []badRow, err error) {
 		}
 	}
 	return bad, nil
+}
+
+// order sets the shapes of a batch's records, and returns their numbers in the order in which they are loaded. Each
+// run of one shape takes statements of its own, so it brings equal shapes together unless rows depend on earlier ones.
+func (w *worker) order(b *batch) []int {
+	numbers := make([]int, len(b.records))
+	first := map[shape]int{}
+	w.shapes = w.shapes[:0]
+	for i, record := range b.records {
+		s := b.shapeOf(record)
+		if _, seen := first[s]; !seen {
+			first[s] = i
+		}
+		numbers[i], w.shapes = i, append(w.shapes, s)
+	}
+	if len(first) > 1 && !w.table.selfReference {
+		slices.SortStableFunc(numbers, func(i, j int) int { return first[w.shapes[i]] - first[w.shapes[j]] })
+	}
+	return numbers
 }
 
 // rowFault reports whether the server has refused a row for its values: by a type, a constraint, a size
@@ -172,14 +192,27 @@ const (
 )
 
 // copyRows sends the encoded rows from one number up to another, and returns how many the table took.
-func (w *worker) copyRows(ctx context.Context, b *batch, from, to int) (int64, error) {
+func (w *worker) copyRows(ctx context.Context, b *batch, from, to int) (loaded int64, err error) {
+	for end := from; from < to && err == nil; from = end {
+		for end < to && w.shapes[w.records[end]] == w.shapes[w.records[from]] {
+			end++
+		}
+		var n int64
+		n, err = w.copyRun(ctx, b, from, end)
+		loaded += n
+	}
+	return loaded, err
+}
+
+// copyRun is copyRows for rows of one shape.
+func (w *worker) copyRun(ctx context.Context, b *batch, from, to int) (int64, error) {
 	var data io.Reader = bytes.NewReader(w.data[w.starts[from]:w.starts[to]])
 	if b.binary {
 		data = io.MultiReader(strings.NewReader(binaryHeader), data, strings.NewReader(binaryTrailer))
 	}
 	tag, err := w.conn.PgConn().CopyFrom(ctx, data, b.copy)
 	if err == nil && b.merge != nil {
-		return b.merge.run(ctx, w.conn)
+		return b.merge.run(ctx, w.conn, b.mapping, w.shapes[w.records[from]])
 	}
 	return tag.RowsAffected(), err
 }
