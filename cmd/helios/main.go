@@ -75,6 +75,7 @@ func command() *cobra.Command {
 		Long: `Helios is a PostgreSQL-compatible, vector-aware, sharded SQL database.
 
 To try it, run "helios demo", which starts a complete cluster in one process.`,
+		Version:       version,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
@@ -94,6 +95,8 @@ To try it, run "helios demo", which starts a complete cluster in one process.`,
 	root.AddCommand(certCommand(), healthCommand(), versionCommand())
 	add("operate", branchCommand(), regionCommand())
 	completeChoices(root)
+	refuseUnknownSubcommands(root)
+	root.SetVersionTemplate("helios {{.Version}}\n")
 	root.SetFlagErrorFunc(explainNumber)
 	return root
 }

@@ -81,6 +81,7 @@ func serverCommand() *cobra.Command {
 	f.StringVar(&firstPrimary, "first-primary", "", "in place of --ha-mode, for nodes that share one command line: the node with this --node-id starts as primary, and any other as standby")
 	regionFlags(f, &o.Region)
 	listEnvironment(cmd)
+	groupFlags(cmd, serverTopics)
 	return cmd
 }
 
