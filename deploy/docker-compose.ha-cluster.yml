@@ -16,6 +16,7 @@ x-node: &node
 
 x-environment: &environment
   HELIOS_DATA_DIR: /data
+  HELIOS_MEMORY: 512MB
   HELIOS_OBSERVERS: observer:7000
   HELIOS_CLUSTER_SECRET: for-the-tutorial-alone-5b1f9c70e2
   HELIOS_PASSWORD: helios

@@ -14,6 +14,7 @@ x-region: &region
   healthcheck: {test: [CMD, /helios, health], interval: 2s, timeout: 6s, retries: 30}
   environment:
     HELIOS_DATA_DIR: /data
+    HELIOS_MEMORY: 1GB
     HELIOS_CLUSTER_SECRET: for-the-tutorial-alone-5b1f9c70e2
     HELIOS_PASSWORD: helios
     HELIOS_LISTEN: 0.0.0.0:5432

@@ -22,7 +22,7 @@ x-environment: &environment
 
 x-observer: &observer
   <<: *process
-  environment: {<<: *environment, HELIOS_HA_BIND: "0.0.0.0:7400"}
+  environment: {<<: *environment, HELIOS_HA_BIND: "0.0.0.0:7400", HELIOS_MEMORY: 256MB}
 
 x-node: &node
   <<: *process
@@ -31,6 +31,7 @@ x-node: &node
     HELIOS_PASSWORD: ${HELIOS_PASSWORD:?set it to the initial password of user helios}
     HELIOS_LISTEN: 0.0.0.0:5432
     HELIOS_HA_BIND: 0.0.0.0:5433
+    HELIOS_MEMORY: ${HELIOS_NODE_MEMORY:-1GB}
     HELIOS_HA_PROFILE: ${HELIOS_HA_PROFILE:-default}
   depends_on: [o1, o2, o3]
 
@@ -39,7 +40,7 @@ services:
     <<: *process
     hostname: router
     command: router --config /cluster.yaml
-    environment: *environment
+    environment: {<<: *environment, HELIOS_MEMORY: 512MB}
     ports: ["${HELIOS_PUBLISH:-127.0.0.1:7409}:5432"]
     volumes: ["router:/data", "./sharded-cluster.yaml:/cluster.yaml:ro"]
     depends_on: [s1a, s1b, s2a, s2b, s3a, s3b]

@@ -50,6 +50,7 @@ func Proxy(ctx context.Context, o ProxyOptions) error {
 	if err != nil {
 		return err
 	}
+	logMemoryBudget(log)
 	world, err := o.world(log)
 	if err != nil {
 		return err

@@ -109,6 +109,7 @@ func Router(ctx context.Context, o RouterOptions) error {
 		return err
 	}
 	o.Features = cmp.Or(o.Features, strings.Join(file.Features, ","))
+	logMemoryBudget(log)
 	world, err := o.world(log)
 	if err = cmp.Or(err, checkMapFeatures(world.features, first)); err != nil {
 		return err

@@ -105,6 +105,7 @@ func Server(ctx context.Context, o ServerOptions) error {
 	if err != nil {
 		return fmt.Errorf("--log-level: %w", err)
 	}
+	logMemoryBudget(log)
 	world, err := o.world(log)
 	if err != nil {
 		return err

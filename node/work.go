@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"strconv"
 	"sync"
@@ -80,4 +81,10 @@ func workMemory() int64 { return memlimit.Divide(1).Statements }
 func sharedWorld(nodes int) World {
 	s := memlimit.Divide(nodes)
 	return World{CacheBytes: min(s.Blocks, cacheMost), VectorBytes: s.Vectors, WorkBytes: s.Statements, TxBytes: max(txLeast, s.Transactions)}
+}
+
+// logMemoryBudget reports the budget at a process's start, because its default suits only a process that has the
+// machine to itself.
+func logMemoryBudget(log *slog.Logger) {
+	log.Info("memory budget; --memory sets it", "budget_mb", memlimit.Budget()>>20, "available_mb", memlimit.Available()>>20)
 }

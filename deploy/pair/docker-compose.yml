@@ -13,6 +13,7 @@ x-node: &node
 
 x-environment: &environment
   HELIOS_DATA_DIR: /data
+  HELIOS_MEMORY: ${HELIOS_NODE_MEMORY:-1GB}
   HELIOS_LISTEN: 0.0.0.0:5432
   HELIOS_HA_BIND: 0.0.0.0:5433
   HELIOS_HTTP: 0.0.0.0:8080
