@@ -85,7 +85,7 @@ func comparableType(t types.Type) types.Type {
 	switch {
 	case types.Comparable(t.OID):
 		return t
-	case t.OID == types.JSONOID, types.ElemOf(t.OID) == types.JSONOID:
+	case !types.IsRow(t.OID): // json, the geometric types and the like read back from their text
 		return types.T(types.TextOID)
 	}
 	return types.Type{}
