@@ -335,7 +335,11 @@ func (d *demo) load(ctx context.Context, url string) error {
 		return err
 	}
 	d.say("clustering the vectors into cells with k-means")
-	_, err = conn.Exec(ctx, "CALL helios.train('words')", pgx.QueryExecModeSimpleProtocol)
+	if _, err := conn.Exec(ctx, "CALL helios.train('words')", pgx.QueryExecModeSimpleProtocol); err != nil {
+		return err
+	}
+	d.say("building the vector index")
+	_, err = conn.Exec(ctx, "CREATE INDEX ON words USING hnsw (embedding vector_l2_ops)")
 	return err
 }
 
