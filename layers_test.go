@@ -136,9 +136,10 @@ var layers = map[string]layer{
 	"internal/shard/catalogcache": {6, []string{"internal/shard/tablecodec", "hlc", "sql/catalog", "storage", "types"}},
 	"internal/shard/sequence":     {6, []string{"internal/cluster/shardproto", "internal/shard/commit", "internal/shard/record", "hlc", "sql/catalog", "storage", "types", "wal"}},
 
-	"internal/shard/logtail":  {6, []string{"internal/shard/record", "internal/shard/tablecodec", "hlc", "placement", "sql/catalog", "storage", "types", "wal"}},
-	"internal/shard/purge":    {6, []string{"internal/shard/tablecodec", "hlc", "storage"}},
-	"internal/shard/vecstore": {6, []string{"internal/shard/extsort", "internal/shard/tablecodec", "internal/sql/maxsim", "internal/retry", "internal/throttle", "distance", "hlc", "sql/catalog", "storage", "txn", "types", "vecindex"}},
+	"internal/shard/logtail":    {6, []string{"internal/shard/record", "internal/shard/tablecodec", "hlc", "placement", "sql/catalog", "storage", "types", "wal"}},
+	"internal/shard/purge":      {6, []string{"internal/shard/tablecodec", "hlc", "storage"}},
+	"internal/shard/filterterm": {5, []string{"internal/sql/ir", "types"}},
+	"internal/shard/vecstore":   {6, []string{"internal/shard/filterterm", "internal/shard/extsort", "internal/shard/tablecodec", "internal/sql/maxsim", "internal/retry", "internal/throttle", "distance", "hlc", "sql/catalog", "storage", "txn", "types", "vecindex"}},
 
 	"internal/cluster/detour":     {1, []string{"internal/retry"}},
 	"internal/cluster/liveness":   {2, []string{"internal/retry", "cluster", "types"}},
@@ -170,7 +171,7 @@ var layers = map[string]layer{
 		"internal/shard/conform", "internal/sql/maxsim", "internal/sql/notify",
 		"internal/cluster/shardproto", "internal/cluster/liveness", "internal/boottime",
 		"internal/shard/catalogcache", "internal/shard/commit", "internal/shard/purge", "internal/shard/sequence", "internal/shard/txntable",
-		"internal/shard/postings", "internal/shard/extsort", "internal/shard/serial", "internal/sql/ddllock", "internal/sql/tablelock",
+		"internal/shard/postings", "internal/shard/filterterm", "internal/shard/extsort", "internal/shard/serial", "internal/sql/ddllock", "internal/sql/tablelock",
 		"internal/changes/history", "internal/cluster/protocol",
 		"session", "sql/builtin", "sql/catalog", "cluster", "distance", "sql/ddl", "sql/exec", "hashring", "hlc",
 		"internal/integrity", "internal/shard/transfer",

@@ -33,19 +33,21 @@ func (v *NodeViews) vectorRows() []types.Row {
 	return out
 }
 
-// vectorOrderRows are the rows of helios.vector_orders: the indexes whose codes this node also keeps in the order
-// of some filters.
+// vectorOrderRows are the rows of helios.vector_orders: the vector indexes, and the columns without one, whose codes
+// this node keeps in the order of some filters.
 func vectorOrderRows(v *NodeViews) (out []types.Row) {
 	if v.DB == nil {
 		return nil
 	}
-	for _, x := range v.DB.VectorIndexes() {
-		if x.OrderedBy != "" {
-			out = append(out, types.Row{
-				types.Text(v.ID), types.Int(int64(v.Shard)), types.Text(x.Table), types.Text(x.Index), types.Text(x.OrderedBy), types.Int(x.OrderedBytes),
-				types.Text(x.Database),
-			})
+	for _, x := range v.DB.VectorOrders() {
+		index := types.Null
+		if x.Index != "" {
+			index = types.Text(x.Index)
 		}
+		out = append(out, types.Row{
+			types.Text(v.ID), types.Int(int64(v.Shard)), types.Text(x.Table), index, types.Text(x.OrderedBy), types.Int(x.Bytes),
+			types.Text(x.Database),
+		})
 	}
 	return out
 }

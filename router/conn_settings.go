@@ -3,13 +3,15 @@ package router
 import (
 	"slices"
 	"time"
+
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 )
 
 // forwardedSettings names the session settings that are sent to shards, so that they compute as the router
 // would, wait as long for locks, and plan as the client asks.
 var forwardedSettings = [...]string{
 	"TimeZone", "DateStyle", "IntervalStyle", "extra_float_digits", "bytea_output", "lock_timeout", "work_mem",
-	"helios.recall_target", "helios.vector_exact", "hnsw.ef_search", "ivfflat.probes",
+	"helios.recall_target", "helios.vector_exact", "helios.vector_orders", "hnsw.ef_search", "ivfflat.probes",
 	"pg_trgm.similarity_threshold", "pg_trgm.strict_word_similarity_threshold", "pg_trgm.word_similarity_threshold",
 	"enable_seqscan", "enable_indexscan", "enable_bitmapscan", "enable_nestloop", "enable_hashjoin", "enable_mergejoin",
 }
@@ -46,13 +48,15 @@ func (t *Tx) settings() settings {
 		own[slices.Index(forwardedSettings[:], "lock_timeout")] = "0"     // withShortLockTimeout may have left it short
 		return own
 	}
-	now := t.o.Info.Settings()
-	if known := t.s.settings.Load(); known != nil && known.of == now {
+	now, orders := t.o.Info.Settings(), t.r.o.reached(protocol.FilterOrders)
+	if known := t.s.settings.Load(); known != nil && known.of == now && known.orders == orders {
 		return known.settings
 	}
-	read := &cachedSettings{of: now, staleness: stalenessOf(t.o.Info.Raw)}
+	read := &cachedSettings{of: now, orders: orders, staleness: stalenessOf(t.o.Info.Raw)}
 	for i, name := range forwardedSettings {
-		read.settings[i], _ = t.o.Info.Raw(name)
+		if orders || name != "helios.vector_orders" {
+			read.settings[i], _ = t.o.Info.Raw(name)
+		}
 	}
 	if read.settings[0] == "" {
 		read.settings[0] = "UTC"
@@ -65,6 +69,7 @@ func (t *Tx) settings() settings {
 // the version of the settings from which they were derived.
 type cachedSettings struct {
 	of        any
+	orders    bool          // all shards know helios.vector_orders
 	staleness time.Duration // that balanced reads permit; 0 if reads are not balanced
 	settings
 }

@@ -32,6 +32,9 @@ func (i *Info) Recall(x *catalog.Index) float64 {
 	return target
 }
 
+// VectorOrders reports whether searches may use orders of codes, and have them built: helios.vector_orders.
+func (i *Info) VectorOrders() bool { return i.values().often().recall.orders }
+
 // usualCandidates is pgvector's default of hnsw.ef_search. For ivfflat.probes, whose default finds
 // little, its manual begins with the square root of the lists.
 const usualCandidates = 40
@@ -54,9 +57,9 @@ func listsOf(x *catalog.Index) int {
 	return 100
 }
 
-// recallSettings are the settings that Recall depends on.
+// recallSettings are the settings that Recall and VectorOrders depend on.
 type recallSettings struct {
-	exact                      bool
+	exact, orders              bool
 	target, candidates, probes float64
 }
 
@@ -65,6 +68,7 @@ func recallSettingsOf(v *values) recallSettings {
 	target, err := strconv.ParseFloat(text, 64)
 	return recallSettings{
 		exact:  err != nil || v.on("helios.vector_exact") || !v.on("enable_indexscan"), // pgvector's way to the exact answer
+		orders: v.on("helios.vector_orders"),
 		target: target, candidates: float64(v.number("hnsw.ef_search")), probes: float64(v.number("ivfflat.probes")),
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/vecstore"
 	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
@@ -23,7 +24,7 @@ import (
 )
 
 // vectorSearch is the state of one search through a vector index, either for the k nearest rows or for all rows
-// within a distance.
+// within a distance. For a column without an index, x is a stand-in, and only an order can serve (knn_unindexed.go).
 type vectorSearch struct {
 	*scan
 	by         *plan.KNN
@@ -42,10 +43,11 @@ type vectorSearch struct {
 	held       int64 // bytes of accepted that are charged to the statement's memory
 
 	decoder    *rowDecoder
-	needOthers []bool // need, without the indexed vector
-	covered    bool   // the primary key contains all of those columns
-	fetched    int    // rows read from the store
-	rejected   int    // rows rejected by the filter
+	needOthers []bool           // need, without the indexed vector
+	covered    bool             // the primary key contains all of those columns
+	fetched    int              // rows read from the store
+	rejected   int              // rows rejected by the filter
+	orders     []vecstore.Order // those that serve the snapshot
 	ordered    orderedSearch
 	own        *ownRows // nil unless the transaction has written many rows
 	loaded     loadedRows
@@ -65,8 +67,8 @@ var mostWithin = threshold.Of("shard.mostWithin", 10_000, 8, 256)
 // however small the index is. The search compares such rows one by one. See listsReason.
 var mostUnlisted = threshold.Of("shard.mostUnlisted", 10_000, 8, 256)
 
-// nearest answers a scan for the nearest rows, or for those within a distance, through a vector index. It
-// returns nil if no index applies, or if all rows must be compared anyway; the caller then scans the table.
+// nearest answers a scan for the nearest rows, or for those within a distance, through a vector index or an order. It
+// returns nil if neither applies, or if all rows must be compared anyway; the caller then scans the table.
 func (c *scan) nearest(ctx context.Context, env *exec.Env) (exec.Rows, error) {
 	s, t, by := c.s, c.t, cmp.Or(c.n.Nearest, c.n.Reach)
 	if by != nil && by.Index != nil && by.Index.MaxSim() {
@@ -75,39 +77,25 @@ func (c *scan) nearest(ctx context.Context, env *exec.Env) (exec.Rows, error) {
 	if by == nil {
 		return nil, nil
 	}
-	i := slices.IndexFunc(t.Vectors, func(x *tablecodec.Index) bool { return by.Index != nil && x.OID == by.Index.OID })
-	if i < 0 {
-		return nil, nil
-	}
-	n := &vectorSearch{scan: c, by: by, x: t.Vectors[i], accepted: map[string]types.Row{}, env: env, need: t.ColumnsOf(nil, c.n.Attrs)}
+	n := &vectorSearch{scan: c, by: by, accepted: map[string]types.Row{}, env: env, need: t.ColumnsOf(nil, c.n.Attrs)}
 	if ok, err := n.evalParams(ctx, env); !ok || err != nil {
 		return nil, err
 	}
-	if n.k == allRows && !s.e.vectors.Loaded(n.x) { // a full scan is no slower than loading the index
-		n.noteIndexUnused("the index is not loaded")
-		return nil, nil
+	choose := n.chooseInIndex
+	if n.x.IsUnindexed() {
+		choose = n.chooseUnindexed
 	}
-	ix, err := s.e.vectors.Index(ctx, n.x)
-	if err != nil || ix == nil {
+	n.watchFilter(ctx)
+	if ok, err := choose(ctx); !ok || err != nil {
 		return nil, err
-	}
-	n.view = ix.View()
-	if name, ok := filterName(n.n, env.Params); ok && n.k != allRows {
-		n.name = name
-	}
-	at := uint64(s.r.snap.Time())
-	if why, err := n.reasonToScan(ctx, env, at); err != nil {
-		return nil, err
-	} else if why != "" {
-		n.noteIndexUnused(why)
-		return nil, nil
 	}
 	n.recordReads()
 	n.decoder, n.needOthers = newRowDecoder(t, c.n.Attrs, n.need), n.x.WithoutVector(n.need)
 	n.reader, n.covered = s.view().ScatteredReader(), t.KeyCovers(n.needOthers)
 	defer n.release()
-	rows, err := n.search(ctx, ix, at)
+	rows, err := n.search(ctx, uint64(s.r.snap.Time()))
 	if rows == nil {
+		n.ordered.selection = nil
 		env.Grow(-n.held) // releasing memory never fails
 	}
 	if errors.Is(err, vecindex.ErrMany) {
@@ -115,6 +103,27 @@ func (c *scan) nearest(ctx context.Context, env *exec.Env) (exec.Rows, error) {
 		return nil, nil
 	}
 	return rows, sqlError(err)
+}
+
+// chooseInIndex sets n.view, and chooses how to search the vector index. ok is false if a scan is to answer.
+func (n *vectorSearch) chooseInIndex(ctx context.Context) (ok bool, err error) {
+	if n.k == allRows && !n.s.e.vectors.Loaded(n.x) { // a full scan is no slower than loading the index
+		n.noteIndexUnused("the index is not loaded")
+		return false, nil
+	}
+	ix, err := n.s.e.vectors.Index(ctx, n.x)
+	if err != nil || ix == nil {
+		return false, err
+	}
+	n.view = ix.View()
+	if name, ok := filterName(n.n, n.env.Params); ok && n.k != allRows {
+		n.name = name
+	}
+	why, err := n.reasonToScan(ctx, n.env, uint64(n.s.r.snap.Time()))
+	if why != "" && err == nil {
+		n.noteIndexUnused(why)
+	}
+	return why == "", err
 }
 
 // reasonToScan returns the reason why the search should scan the table instead of using the index, or "". It also
@@ -157,15 +166,19 @@ func (n *vectorSearch) listsReason() string {
 
 // noteIndexUnused records, for EXPLAIN ANALYZE, why the index was not used.
 func (n *vectorSearch) noteIndexUnused(why string) {
-	if notes := n.s.t.searches; notes != nil {
+	if notes := n.s.t.searches; notes != nil && !n.x.IsUnindexed() {
 		*notes = append(*notes, fmt.Sprintf("Index %s not used, exact scan of the matching rows: %s", n.x.Name, why))
 	}
 }
 
 // evalParams evaluates the search's parameters: k, the query vector, the recall target and the distance
-// bound. It returns false if an index cannot serve them.
+// bound. It sets n.x, and returns false if neither an index nor an order can serve them.
 func (n *vectorSearch) evalParams(ctx context.Context, env *exec.Env) (bool, error) {
-	n.k = allRows
+	if n.k = allRows; n.by.Index != nil {
+		if n.x = n.t.Index(n.by.Index.OID); n.x == nil || !n.x.IsVector() {
+			return false, nil
+		}
+	}
 	if n.by.K != nil {
 		k, err := exec.EvalConst(ctx, n.by.K, env)
 		if err != nil || k.IsNull() || k.AsInt() < 1 || k.AsInt() >= allRows {
@@ -177,7 +190,12 @@ func (n *vectorSearch) evalParams(ctx context.Context, env *exec.Env) (bool, err
 	if err != nil || q.IsNull() {
 		return false, err
 	}
-	if info := n.s.t.o.Info; n.n.Nearest == nil {
+	if info := n.s.t.o.Info; n.x == nil {
+		if n.x = n.unindexed(q); n.x == nil {
+			return false, nil
+		}
+		n.recall = info.Recall(nil)
+	} else if n.n.Nearest == nil {
 		n.recall = info.Recall(n.x.Index)
 	} else {
 		n.recall = info.SearchAim(n.n)
@@ -221,7 +239,7 @@ var loadsLeast = threshold.Of("shard.loadsLeast", 1000, 16, 256)
 
 // search searches the index at snapshot at, and returns the rows found in key order, as a scan would. It
 // returns nil if the index turns out to be inconsistent with the table.
-func (n *vectorSearch) search(ctx context.Context, ix *vecindex.Index, at uint64) (exec.Rows, error) {
+func (n *vectorSearch) search(ctx context.Context, at uint64) (exec.Rows, error) {
 	own, err := n.uncertainKeys()
 	if err != nil {
 		return nil, err
@@ -286,13 +304,18 @@ func (n *vectorSearch) search(ctx context.Context, ix *vecindex.Index, at uint64
 	return &searchRows{scan: n.scan, env: n.env, rows: out, own: n.own, held: n.held}, nil
 }
 
-// countScans adds one scan and the given number of rows to the statistics of the vector index. If the search used
-// the order of a B-tree, it also counts a scan of that B-tree.
+// countScans adds one scan and the given number of rows to the statistics of the vector index, or else of the table.
+// If the search used the order of a B-tree, it counts a scan of that B-tree.
 func (n *vectorSearch) countScans(rows int) {
+	counted := cmp.Or(n.x.OID, n.t.Rel.OID)
 	if by := n.ordered.by; by != nil && n.ordered.selection != nil { // so that nobody drops it as unused
-		n.s.e.scanCounter(by.OID).scans.Add(1)
+		if n.x.IsUnindexed() {
+			counted = by.OID
+		} else {
+			n.s.e.scanCounter(by.OID).scans.Add(1)
+		}
 	}
-	count := n.s.e.scanCounter(n.x.OID)
+	count := n.s.e.scanCounter(counted)
 	count.scans.Add(1)
 	count.rows.Add(int64(rows))
 }
@@ -343,8 +366,12 @@ func (n *vectorSearch) describe(st vecindex.Stats) string {
 		if st.Read > 0 {
 			read = fmt.Sprintf(" blocks read=%d", st.Read)
 		}
-		return fmt.Sprintf("Vector Index %s: in the order of %s: codes=%d rows compared=%d rows read=%d%s",
-			n.x.Name, n.orderName(), st.Codes, st.Compared, n.fetched, read)
+		subject := "Vector Index"
+		if n.x.IsUnindexed() {
+			subject = "Column"
+		}
+		return fmt.Sprintf("%s %s: in the order of %s: codes=%d rows compared=%d rows read=%d%s",
+			subject, n.x.Name, n.ordered.sorting().Name(n.t.Rel), st.Codes, st.Compared, n.fetched, read)
 	}
 	stopped := "the next list is too far away"
 	if st.All {
@@ -375,7 +402,7 @@ func (n *vectorSearch) uncertainKeys() (map[string]bool, error) {
 			for _, key := range keys {
 				n.unasked = append(n.unasked, preparedKey{gid, key})
 			}
-		} else if hidden, err := n.s.r.snap.Hides(gid, append(tablecodec.IndexPrefix(n.x.StorageID()), keys[0]...)); err != nil {
+		} else if hidden, err := n.s.r.snap.Hides(gid, append(tablecodec.TablePrefix(n.t.Rel.StorageID()), keys[0]...)); err != nil {
 			return nil, err
 		} else if hidden {
 			continue
@@ -486,6 +513,9 @@ func (n *vectorSearch) load(h vecindex.Hit) ([]float32, error) {
 		n.vector = make([]float32, n.x.Shape.Dims)
 	}
 	vector, _, err := n.t.StoredVector(n.x, n.vector, found.Value)
+	if h.Created == 0 && len(vector) != n.x.Shape.Dims { // the order reports this version as one to be read
+		return nil, err
+	}
 	return vector, err
 }
 

@@ -30,7 +30,7 @@ type VectorStatus struct {
 	Measured     int       // number of rows at the last calibration; 0 before the first
 	MeasuredAt   time.Time // time of the last calibration
 	Recall       float64   // recall that it measured for the default target; 0 if unknown
-	OrderedBy    string    // the B-trees in whose order it also keeps codes, separated by commas
+	OrderedBy    string    // the B-trees and fields in whose order it also keeps codes, separated by commas
 	OrderedBytes int64     // the size of those in memory
 	Database     string
 }

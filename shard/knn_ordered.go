@@ -5,8 +5,11 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 
+	"github.com/heliosdb/helios/internal/shard/filterterm"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/vecstore"
 	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
@@ -14,20 +17,25 @@ import (
 )
 
 // orderedSearch is the state of a vectorSearch that uses an order instead of the index's lists. An order
-// (vecindex.Ordered) is a second copy of the rows' codes, their quantized vectors, sorted by the key of a B-tree or
-// by row key. It lets the search scan only the codes of the rows that match its filter.
+// (vecindex.Ordered) is a second copy of the rows' codes, their quantized vectors, sorted by the key of a B-tree, by
+// row key, or by the values of fields. It lets the search scan only the codes of the rows that match its filter.
 //
 // If one B-tree serves the filter, the matches are key ranges in that B-tree's order. If other access paths serve
 // it, or the vector index may have no further order, the search collects the matches' row keys, and looks each up
-// in the order of row keys.
+// in the order of row keys. An order by fields needs no access path: see selectByTerms.
 type orderedSearch struct {
 	paths     []*plan.Access
-	by        *tablecodec.Index   // nil for the order of row keys
-	selection *vecindex.Selection // nil unless an order serves the search
+	by        *tablecodec.Index   // nil unless it is the order of a B-tree
+	fields    []filterterm.Field  // nil unless it is an order by fields
+	served    []filterterm.Field  // those of them by which the search selects
+	selection *vecstore.Selection // nil unless an order serves the search
 	matches   int                 // the approximate number of rows in selection
-	uncertain []string            // keys that the order may lack
 	onTrial   bool                // a B-tree's order is tried first; see endTrial
 	wanted    bool                // the order is missing, and might have served the search
+}
+
+func (o *orderedSearch) sorting() vecstore.Sorting {
+	return vecstore.Sorting{Tree: o.by, Fields: o.fields}
 }
 
 var (
@@ -49,14 +57,34 @@ const wordsPerHit = 140_000
 // flatRowsMax returns the greatest number of matches for which a scan of their codes is cheaper than a search of
 // the lists. With a filter, a search of the lists tests rows/matches times as many candidates as without.
 func (n *vectorSearch) flatRowsMax() int {
+	if n.x.IsUnindexed() {
+		return allRows
+	}
 	rows, words := float64(n.view.Rows()), float64(n.x.Shape.Dims/64+2)
 	return max(flatRowsMin, int(min(rows/4, math.Sqrt(rows*float64(n.k)*wordsPerHit/words))))
 }
 
 // selectOrdered sets n.ordered.selection if an order serves the search, and its filter has few enough matches.
 func (n *vectorSearch) selectOrdered(ctx context.Context, env *exec.Env) error {
+	if !n.mayUseOrders() {
+		return nil
+	}
+	n.orders = n.s.e.vectors.Orders.Serving(n.t.Table, n.x, n.s.r.snap.Time())
+	if err := n.selectByPaths(ctx, env); err != nil {
+		return err
+	}
+	return n.selectByTerms(ctx)
+}
+
+// mayUseOrders reports whether the search is of a kind that orders serve, and the session permits them.
+func (n *vectorSearch) mayUseOrders() bool {
+	return n.k != allRows && (n.by.Filtered || n.x.IsUnindexed()) && n.s.t.o.Info.VectorOrders()
+}
+
+// selectByPaths is selectOrdered for the orders that the scan's access paths lead to.
+func (n *vectorSearch) selectByPaths(ctx context.Context, env *exec.Env) error {
 	paths := n.matchPaths()
-	if len(paths) == 0 || n.k == allRows || !n.by.Filtered {
+	if len(paths) == 0 || !n.by.Filtered {
 		return nil
 	}
 	if btree := n.by.Matches; btree != nil && btree != paths[0] {
@@ -84,12 +112,12 @@ func (n *vectorSearch) selectBy(ctx context.Context, env *exec.Env, paths []*pla
 		if o.by = n.t.Index(o.paths[0].Index.OID); o.by == nil && o.paths[0].Index.OID != n.t.Rel.PrimaryKey.OID {
 			return nil
 		}
-		if !n.s.e.vectors.MayOrder(n.x, o.by) {
+		if !n.s.e.vectors.Orders.Permits(n.t.Table, n.x, o.by) {
 			o.by, byRanges = nil, false
 		}
 	}
-	order, ok := n.s.e.vectors.Order(n.t.Table, n.x, o.by, n.s.r.snap.Time())
-	if !ok {
+	at := slices.IndexFunc(n.orders, func(order vecstore.Order) bool { return order.IsBy(o.by) })
+	if at < 0 {
 		o.wanted = 2*n.by.Share < 1
 		return nil
 	}
@@ -101,8 +129,8 @@ func (n *vectorSearch) selectBy(ctx context.Context, env *exec.Env, paths []*pla
 	if !ok || err != nil {
 		return err
 	}
-	if selection := order.Select(ranges); selection.Rows <= n.flatRowsMax() {
-		o.selection, o.matches, o.uncertain = selection, selection.Rows, order.Uncertain
+	if selection := n.orders[at].Select(ranges, n.s.r.snap.Time()); selection != nil && selection.Rows <= n.flatRowsMax() {
+		o.selection, o.matches = selection, selection.Rows
 		if !byRanges { // Rows counts only whole chunks
 			o.matches = len(ranges)
 		}
@@ -162,7 +190,7 @@ func (n *vectorSearch) matchedKeys(ctx context.Context, env *exec.Env) (ranges [
 // reports start the build of that order.
 func (n *vectorSearch) demandOrder() {
 	if n.ordered.wanted {
-		n.s.e.vectors.WantOrder(n.t.Table, n.x, n.ordered.by)
+		n.s.e.vectors.Orders.Want(n.t.Table, n.x, n.ordered.by)
 	}
 }
 
@@ -173,7 +201,7 @@ func (n *vectorSearch) find(ctx context.Context, q vecindex.Query, uncertain map
 	if o.selection == nil {
 		return n.view.Search(q)
 	}
-	for _, key := range o.uncertain {
+	for _, key := range o.selection.Uncertain {
 		uncertain[key] = true
 	}
 	flat := q
@@ -181,17 +209,20 @@ func (n *vectorSearch) find(ctx context.Context, q vecindex.Query, uncertain map
 	if most := flatLookupsMin + 16*n.k; o.selection.Rows > 8*most { // coarse codes, or a selective second condition
 		flat.Most = most
 	}
+	if n.x.IsUnindexed() && flat.Most > 0 { // only a scan could take over
+		flat.Most = max(flat.Most, o.selection.Rows/rowsPerLookup)
+	}
 	if o.onTrial {
 		flat.Most = trialPerHit * n.k
 	}
-	found, unknown, err := n.view.SearchOrdered(flat, o.selection)
+	found, unknown, err := n.view.SearchOrdered(flat, o.selection.Selection)
 	if errors.Is(err, vecindex.ErrMany) && o.onTrial {
 		if err := n.endTrial(ctx); err != nil {
 			return found, err
 		}
 		return n.find(ctx, q, uncertain)
 	}
-	if errors.Is(err, vecindex.ErrMany) {
+	if errors.Is(err, vecindex.ErrMany) && !n.x.IsUnindexed() {
 		o.selection = nil
 		if few, err := n.filterIsSelective(ctx); few || err != nil || n.listsReason() != "" {
 			return found, cmp.Or(err, vecindex.ErrMany)
@@ -218,12 +249,4 @@ func (n *vectorSearch) endTrial(ctx context.Context) error {
 		n.ordered = byTree
 	}
 	return err
-}
-
-// orderName returns the name of the index in whose order the search has scanned codes.
-func (n *vectorSearch) orderName() string {
-	if by := n.ordered.by; by != nil {
-		return by.Name
-	}
-	return cmp.Or(n.t.Rel.PrimaryKey.Name, "row keys")
 }

@@ -227,6 +227,7 @@ type scan struct {
 	iterKey iteratorKey
 
 	prefilter *rowDecoder   // nil unless the filter is applied to summaries
+	watch     *filterWatch  // nil unless it is a search that an order might serve
 	rejects   *rejectedRows // nil unless the router wants to know of rejected rows
 
 	byTerms *invertedScan // the scan through inverted indexes, used instead of ranges
@@ -494,7 +495,8 @@ func (c *scan) nextRange() error {
 
 // Close releases the scan's iterators, readers and buffers.
 func (c *scan) Close() error {
-	c.ranges = nil
+	c.watch.report()
+	c.ranges, c.watch = nil, nil
 	err := cmp.Or(c.closeLookup(), c.byTerms.close())
 	c.byTerms = nil
 	if c.byKey != nil {

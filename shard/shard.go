@@ -44,6 +44,9 @@ import (
 //
 // Lock order: applying and the log latch come before mu. The log must not be called while mu is held.
 type Shard struct {
+	// VectorOrders describes the sorted codes that this node keeps for its searches, for helios.vector_orders.
+	VectorOrders func() []vecstore.OrderStatus
+
 	// Stores sends and receives base backups that can be resumed.
 	Stores *Stores
 
@@ -219,7 +222,7 @@ func Open(o Options) (*Shard, error) {
 	s.mu.labels = map[txn.ID]string{}
 	s.mu.units = newUnits()
 	s.vectors = vecstore.New(s.ctx, vectorHost{s}, o.VectorCacheBytes, o.Logger.With("shard", o.ID))
-	s.vectors.Scheduler = o.Scheduler
+	s.vectors.Scheduler, s.VectorOrders = o.Scheduler, s.vectors.Orders.Statuses
 	s.applier.token = make(chan struct{}, 1)
 	s.applier.token <- struct{}{}
 	s.locks.Reset(commit.NotPrimary())

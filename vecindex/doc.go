@@ -52,8 +52,8 @@
 //   - rank: ordering the lists for a query, with quantized centres and a second level for large indexes.
 //   - search: scanning lists, re-ranking candidates, and the rules by which a search stops or goes on.
 //   - filter: searches of the lists with a condition, their memos of its results, and key sets from other indexes.
-//   - order: a second copy of the codes in the order of a B-tree ([Ordered]), of which a search with such a
-//     filter scans one range, and no list.
+//   - order: a second copy of the codes in the order of a filter's values ([Ordered]), of which a search with such
+//     a filter scans one range, and no list. It also serves a column without an index ([NewUnlisted]).
 //   - maintenance: training, splitting and merging lists, reassigning rows, and adopting the lists of
 //     another index.
 //   - calibration: measuring the effort that each recall target needs, with rows as queries.

@@ -14,18 +14,19 @@ import (
 
 // Lists follow the geometry of the vectors, so each has a few rows of any one tenant, and a search for that
 // tenant's rows would visit nearly all lists. An Ordered instead keeps a second code of each row, sorted by the
-// row's key in a B-tree index. All its codes are relative to one centre, so a range of keys takes one sequential
+// row's key in a B-tree index, or by the values that filters ask for. All its codes are relative to one centre, so a range of keys takes one sequential
 // scan, and splits of lists do not affect it.
 
-// Ordered holds codes of an index's row versions, its members, sorted by their keys in a B-tree index.
+// Ordered holds codes of an index's row versions, its members, sorted by keys that its owner chooses.
 //
 // The owner must Add every version that a snapshot may see, before a search at that snapshot. That alone makes
 // results correct: a search looks each candidate up at its snapshot, so members that are stale or repeated only
 // cost time. An Ordered is safe for concurrent use, except that Tidy and Close must be called by one goroutine.
 type Ordered struct {
-	c      *coder
-	centre []float32
-	cache  orderCache
+	c       *coder
+	centre  []float32
+	sampled int // the weight of the vectors that Sample has got
+	cache   orderCache
 
 	write sync.Mutex // serializes changes of the chunks; taken before mu
 	mu    struct {
@@ -56,14 +57,22 @@ type Member struct {
 	Key     []byte // its sort key, which ends with the row's key
 	RowKey  int    // the length of the row's key
 	Created uint64
-	Vector  []float32 // nil for NULL
+	Vector  []float32 // nil for NULL; in a column without declared dimensions it may have others than the index
 }
 
 // chunkRows is the target number of members in a chunk. Packing splits a chunk that has twice as many.
 var chunkRows = threshold.Of("vecindex.chunkRows", 256, 4, 64)
 
-// NewOrdered returns an empty Ordered for the index, or nil if no list with a centre has rows. The Ordered counts
-// against the index's Room until Close, and writes to spill what does not fit.
+// NewUnlisted returns the Index of a column that has no vector index. It never has rows or lists, and serves to make
+// and search an Ordered, whose searches are then exact. Its views list the keys of [Index.Hold].
+func NewUnlisted(s Shape, budget *Room) *Index {
+	x := New(s, budget, nil)
+	x.unlisted, x.published().newest = true, Never-1 // the store has every member, so each may count as Found.Newer
+	return x
+}
+
+// NewOrdered returns an empty Ordered for the index, or nil if it is an index of lists of which none with a centre
+// has rows. The Ordered counts against the index's Room until Close, and writes to spill what does not fit.
 func (v *View) NewOrdered(spill Spill) *Ordered {
 	centre, rows := make([]float32, v.c.size), 0
 	for i, l := range v.lists.from(int(FirstList)) {
@@ -76,13 +85,27 @@ func (v *View) NewOrdered(spill Spill) *Ordered {
 			centre[d] += weight * (x - centre[d])
 		}
 	}
-	if rows == 0 {
+	if rows == 0 && !v.x.unlisted {
 		return nil
 	}
 	o := &Ordered{c: v.c, centre: centre, cache: orderCache{budget: v.x.cache.budget, spill: spill}}
 	o.mu.chunks = []*chunk{{}}
 	o.cache.budget.orders.Add(1)
 	return o
+}
+
+// Sample makes the centre of the codes the weighted mean of the vectors that it is called with. It serves an unlisted
+// index, which has no centres, and must not be called after the first Add.
+func (o *Ordered) Sample(vector []float32, weight int) {
+	b := o.c.buffer()
+	defer o.c.buffers.Put(b)
+	if b.floats = grow(b.floats[:0], o.c.size); len(vector) != o.c.Dims || !o.c.rotate(b.floats, vector) {
+		return
+	}
+	o.sampled += weight
+	for d, x := range b.floats {
+		o.centre[d] += float32(weight) / float32(o.sampled) * (x - o.centre[d])
+	}
 }
 
 // position returns the index of the chunk that a key belongs in. mu or write must be held.
@@ -94,17 +117,15 @@ func (o *Ordered) position(key []byte) int {
 func (o *Ordered) Add(m Member) { o.AddCoded(m.Key, o.AppendCoded(nil, m)) }
 
 // codedHeader is the size of a coded member before its entry and its fine record: the version's time, the length of
-// the row's key, and whether it is void.
+// the row's key, and its memberKind.
 const codedHeader = 8 + 4 + 1
 
 // AppendCoded appends to dst the codes and metadata of a member: all that AddCoded needs besides the key. A bulk
 // load can thus sort members without their vectors.
 func (o *Ordered) AppendCoded(dst []byte, m Member) []byte {
-	k, fine, void := o.encode(m.Vector)
+	k, fine, kind := o.encode(m.Vector)
 	dst = binary.LittleEndian.AppendUint64(slices.Grow(dst, 2*codedHeader+o.c.size/8+o.c.recordBytes()), m.Created)
-	if dst = append(binary.LittleEndian.AppendUint32(dst, uint32(m.RowKey)), 0); void {
-		dst[len(dst)-1] = 1
-	}
+	dst = append(binary.LittleEndian.AppendUint32(dst, uint32(m.RowKey)), byte(kind))
 	return o.c.appendRecord(appendEntry(dst, FirstList, k), fine, k.square)
 }
 
@@ -116,7 +137,7 @@ func (o *Ordered) AddCoded(key, coded []byte) {
 	defer o.write.Unlock()
 	c := o.mu.chunks[o.position(key)]
 	next := c.recent // searches read only as far as their copy of it reaches
-	next.add(key, memberInfo{created: binary.LittleEndian.Uint64(coded), rowKey: binary.LittleEndian.Uint32(coded[8:]), void: coded[12] != 0})
+	next.add(key, memberInfo{created: binary.LittleEndian.Uint64(coded), rowKey: binary.LittleEndian.Uint32(coded[8:]), kind: memberKind(coded[12])})
 	if cap(next.fine)-len(next.fine) < o.c.recordBytes() { // the small steps of append would copy it five times
 		next.fine = slices.Grow(next.fine, len(next.fine))
 	}
@@ -128,18 +149,23 @@ func (o *Ordered) AddCoded(key, coded []byte) {
 	c.recent = next
 }
 
-// encode returns the codes of a vector. void reports that it has no distance from any query.
-func (o *Ordered) encode(vector []float32) (k code, fine []byte, void bool) {
+// encode returns the codes of a vector, and whether it has a distance.
+func (o *Ordered) encode(vector []float32) (k code, fine []byte, kind memberKind) {
 	b := o.c.buffer()
 	defer o.c.buffers.Put(b)
 	b.floats = grow(b.floats[:0], o.c.size)
 	if len(vector) != o.c.Dims || !o.c.rotate(b.floats, vector) {
 		k = noCode
 		k.bits = make([]uint64, o.c.size/64)
-		return k, nil, len(vector) != o.c.Dims || o.c.Metric == distance.Cosine
+		if vector != nil && len(vector) != o.c.Dims {
+			kind = misfitMember
+		} else if vector == nil || o.c.Metric == distance.Cosine {
+			kind = voidMember
+		}
+		return k, nil, kind
 	}
 	k = o.c.encode(b.floats, o.centre)
-	return k, o.c.encodeFine(b.floats, o.centre), false
+	return k, o.c.encodeFine(b.floats, o.centre), measurableMember
 }
 
 // endBytes approximates the memory of an entry of chunk.ends without its key.

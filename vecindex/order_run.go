@@ -24,8 +24,17 @@ type memberInfo struct {
 	created uint64
 	end     uint32 // of its key in run.keys
 	rowKey  uint32 // the length of the row's key, with which that ends
-	void    bool   // it has no distance
+	kind    memberKind
 }
+
+// memberKind says whether a member has a distance from a query.
+type memberKind uint8
+
+const (
+	measurableMember memberKind = iota
+	voidMember                  // its distance is NULL or NaN
+	misfitMember                // it has other dimensions, so its distance is an error
+)
 
 func (r *run) len() int { return len(r.infos) }
 
@@ -110,7 +119,7 @@ func (r *run) encode(at int, k code) {
 // fine records, and coarse the one-bit codes and everything else.
 type packed struct {
 	rows, keyBytes int
-	hasVoid        bool // some member has no distance
+	worst          memberKind // the greatest among its members
 	coarse, fine   blob
 }
 
@@ -122,7 +131,7 @@ func newPacked(members []place, c *coder) *packed {
 	p, words, size := &packed{rows: len(members)}, c.size/64, c.recordBytes()
 	for _, m := range members {
 		p.keyBytes += len(m.key(m.at))
-		p.hasVoid = p.hasVoid || m.infos[m.at].void
+		p.worst = max(p.worst, m.infos[m.at].kind)
 	}
 	coarse, fine := aligned(p.coarseBytes(c)), aligned(p.rows*size)
 	r := p.layOver(coarse, c)

@@ -50,15 +50,18 @@ const flatSigmas = 0.5
 //
 // For a row that the index does not have in memory, q.LoadHit gets a Created of 0. It must then read the row at the
 // snapshot, and return nil if there is none or it has no vector. If the result needs rows without a distance (see
-// Found.Void), unknown has the keys of the rows that may be such, for the caller to read. The search fails with
-// ErrMany if it needs more than q.Most rows, or cannot use the codes for its query or snapshot.
+// Found.Void), unknown has the keys of the rows that may be such, for the caller to read. It always has those of rows
+// with other dimensions. The search fails with ErrMany if it needs more than q.Most rows, or cannot use the codes for
+// its query or snapshot. For an unlisted index it uses strict bounds, and misses no row.
 func (v *View) SearchOrdered(q Query, sel *Selection) (found Found, unknown []string, err error) {
 	memory := scratches.Get().(*scratch)
 	defer scratches.Put(memory)
 	defer memory.flat.reset()
-	q.Effort, q.Memo, q.Narrow, q.Refusals = 0, nil, nil, 0
+	if q.Effort, q.Memo, q.Narrow, q.Refusals = 0, nil, nil, 0; v.x.unlisted {
+		q.Effort = Exact
+	}
 	f := &flatScan{search: v.begin(q, memory), flatMemory: &memory.flat, sel: sel, seen: map[string]bool{}}
-	if !f.codes || sel.o.c != v.c || q.At < sel.floor {
+	if !f.codes || sel.o.c.Shape != v.c.Shape || q.At < sel.floor {
 		return Found{}, nil, ErrMany
 	}
 	f.one = list{rows: []*row{nil}, ids: []uint32{noID}}
@@ -78,7 +81,9 @@ func (v *View) SearchOrdered(q Query, sel *Selection) (found Found, unknown []st
 	f.noteDeletedHits()
 	f.hasRadius, f.radius, f.All = true, f.worst, true
 	if prefetchPayloads(f.Hits); f.wantsVoid() {
-		unknown, err = f.voidKeys()
+		unknown, err = f.keysFrom(voidMember)
+	} else {
+		unknown, err = f.keysFrom(misfitMember)
 	}
 	return f.Found, unknown, err
 }
@@ -95,6 +100,7 @@ func (f *flatScan) aim() {
 	at := ranked{square: float32(distance.L2Squared.Distance(f.rotated, centre)), dot: distance.Dot(f.rotated, centre)}
 	f.weights = f.termsWith(at, f.roundingFor(distance.Dot(centre, centre)))
 	if f.residual = f.rotated; f.v.c.Metric == distance.InnerProduct { // begin has coded it
+		f.weights.Base -= 1e-5 * f.length * float32(distance.Norm(centre)) // the rounding of at.dot
 		return
 	}
 	f.coded.Set(f.rotated, centre)
@@ -167,8 +173,8 @@ func (f *flatScan) scanSpan(p *part, r *run, from, to int) []float32 {
 	for i := range from - first {
 		bounds[i] = infinite
 	}
-	for i := from; i < to && (r == p.added || p.packed.hasVoid); i++ {
-		if r.infos[i].void {
+	for i := from; i < to && (r == p.added || p.packed.worst != measurableMember); i++ {
+		if r.infos[i].kind != measurableMember {
 			bounds[i-first] = infinite
 		}
 	}
@@ -332,19 +338,25 @@ func (x *Index) newestRow(key []byte) *row {
 	return x.mu.rows[string(key)]
 }
 
-// voidKeys returns the keys of the selected rows that are not among the hits, and may have no distance at the
-// snapshot.
-func (f *flatScan) voidKeys() (keys []string, _ error) {
-	for _, r := range f.undefined {
-		keys = append(keys, r.key)
+// keysFrom returns the keys of the selected rows that are not among the hits, and at the snapshot may be of a kind
+// or a greater one.
+func (f *flatScan) keysFrom(least memberKind) (keys []string, _ error) {
+	for i := 0; i < len(f.undefined) && least == voidMember; i++ {
+		keys = append(keys, f.undefined[i].key)
 	}
-	hits := make(map[string]bool, len(f.Hits))
-	for _, h := range f.Hits {
-		hits[h.Key] = true
-	}
+	var hits map[string]bool
 	add := func(p *part, r *run) {
 		for at, info := range r.infos {
-			if info.void && p.has(r.key(at)) && !hits[string(r.rowKey(at))] && !f.sel.endedBy(p, place{r, at}, f.At) {
+			if info.kind < least || !p.has(r.key(at)) || f.sel.endedBy(p, place{r, at}, f.At) {
+				continue
+			}
+			if hits == nil {
+				hits = make(map[string]bool, len(f.Hits))
+				for _, h := range f.Hits {
+					hits[h.Key] = true
+				}
+			}
+			if !hits[string(r.rowKey(at))] {
 				keys = append(keys, string(r.rowKey(at)))
 			}
 		}
@@ -354,7 +366,7 @@ func (f *flatScan) voidKeys() (keys []string, _ error) {
 		if p.added != nil {
 			add(p, p.added)
 		}
-		if p.packed != nil && p.packed.hasVoid {
+		if p.packed != nil && p.packed.worst >= least {
 			sorted, err := f.open(p.packed)
 			if err != nil {
 				return nil, err

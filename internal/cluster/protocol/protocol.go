@@ -84,6 +84,8 @@ const (
 	Detours Version = 15
 	// BackgroundLabels adds the label of background requests to the statement context, and helios.await_turn.
 	BackgroundLabels Version = 16
+	// FilterOrders adds the setting helios.vector_orders, which routers forward to shards.
+	FilterOrders Version = 16
 
 	// Dependencies has DROP and RENAME follow the catalog's dependency graph.
 	Dependencies Version = 16

@@ -40,6 +40,24 @@ func compileVectorIndex(ctx context.Context, rel *catalog.Relation, x *catalog.I
 	return out, nil
 }
 
+// Unindexed returns a stand-in for the vector index that a column lacks, for a distance operator and so many
+// dimensions. It has no entries, and its rows may have other dimensions. It is nil unless codes can bound the distance.
+func (t *Table) Unindexed(column int16, op string, dims int) *Index {
+	shape, err := vecindex.ShapeFor(op, dims)
+	typ := t.Types[column-1].OID
+	if err != nil || shape.Order != vecindex.Own || dims == 0 || typ != types.VectorOID && typ != types.HalfvecOID {
+		return nil
+	}
+	return &Index{
+		Index: &catalog.Index{Name: t.Rel.Columns[column-1].Name, Keys: []catalog.IndexKey{{Column: column}}},
+		Shape: shape, Reads: t.ColumnsOf(nil, []int{int(column) - 1}),
+		value: func(row types.Row) (types.Value, error) { return row[column-1], nil },
+	}
+}
+
+// IsUnindexed reports whether x is a result of Table.Unindexed.
+func (x *Index) IsUnindexed() bool { return x.OID == 0 }
+
 // VectorOf returns the indexed vector of a row, or nil if it is NULL; in is false if the index
 // excludes the row.
 func (x *Index) VectorOf(row types.Row) (vector []float32, in bool, err error) {

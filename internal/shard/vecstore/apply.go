@@ -10,20 +10,20 @@ import (
 	"github.com/heliosdb/helios/vecindex"
 )
 
-// AnyOpen reports whether any index is in memory. If none is, the applier can skip Commit.
-func (v *Indexes) AnyOpen() bool { return v.count.Load() > 0 || v.Sets.count.Load() > 0 }
+// AnyOpen reports whether any index or order is in memory. If none is, the applier can skip Commit.
+func (v *Indexes) AnyOpen() bool {
+	return v.count.Load() > 0 || v.Sets.count.Load() > 0 || len(v.Orders.byTable()) > 0
+}
 
 // Commit applies the index entries in a committed batch to the open indexes. The applier calls it
 // before it updates the store, so that no reader sees ts while an index lacks the batch.
 func (v *Indexes) Commit(b *storage.Batch, ts hlc.Timestamp) {
 	v.Sets.note(b, ts)
+	v.Orders.commit(b, ts)
 	var buf [1]indexOps
 	for _, o := range v.groupByIndex(buf[:0], b, ts) {
-		if len(o.orders.list()) > 0 {
-			if !o.index.Ready() { // it is being rebuilt, so rows may have been written without entries
-				o.orders.lose()
-			}
-			o.orders.note(withoutReassigned(o.ops, b, ts))
+		if !o.index.Ready() { // it is being rebuilt, perhaps because a function of its expression has changed
+			v.Orders.loseIndex(o.oid)
 		}
 		v.apply(o.openIndex, o.ops)
 	}
@@ -34,6 +34,7 @@ func (v *Indexes) Commit(b *storage.Batch, ts hlc.Timestamp) {
 // those rows from the store. Only the applier calls it.
 func (v *Indexes) Prepare(gid string, b *storage.Batch) {
 	v.Sets.note(b, 0)
+	v.Orders.prepare(gid, b)
 	defer clear(v.scratch[:])
 	for _, o := range v.groupByIndex(nil, b, 0) {
 		for _, op := range o.ops {
@@ -47,6 +48,7 @@ func (v *Indexes) Prepare(gid string, b *storage.Batch) {
 // The applier calls it before it updates the store, because the entries are read from the intents.
 func (v *Indexes) Resolve(gid string, ts hlc.Timestamp) error {
 	v.Sets.noteTime(ts)
+	v.Orders.resolve(gid, ts)
 	if v.count.Load() == 0 {
 		return nil
 	}
@@ -70,7 +72,6 @@ func (v *Indexes) Resolve(gid string, ts hlc.Timestamp) error {
 				ops = append(ops, vecindex.Op{Key: k, Value: in.Value, Time: uint64(ts), Delete: in.Tombstone, Moved: in.At(ts).WriteTime != ts})
 			}
 		}
-		o.orders.note(ops)
 		v.apply(o, ops)
 		v.update(o, func() error { o.index.Release(gid); return nil })
 		delete(o.prepared, gid)

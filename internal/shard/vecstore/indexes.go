@@ -6,8 +6,8 @@
 // backfills new indexes and reorganizes existing ones. It writes through the log, so standbys
 // receive the same changes.
 //
-// Each node also keeps an index's codes in the order of the B-trees by which its own searches filter
-// (orders.go).
+// Each node also keeps codes in the order of the values by which its own searches filter, also for columns without
+// a vector index (orders.go).
 package vecstore
 
 import (
@@ -43,6 +43,9 @@ type Indexes struct {
 
 	// Sets has the lists of MaxSim indexes.
 	Sets *Sets
+
+	// Orders has the codes that are sorted for filters.
+	Orders *Orders
 
 	// Recoded counts the copied rows whose entries this shard has computed, instead of taking the source's.
 	Recoded atomic.Int64
@@ -120,7 +123,7 @@ func New(ctx context.Context, host Host, cacheBytes int64, logger *slog.Logger) 
 		wake: make(chan struct{}, 1), turn: make(chan struct{}, 1),
 	}
 	v.mu.open, v.mu.backfills = map[catalog.StorageID]*openIndex{}, map[catalog.StorageID]*Progress{}
-	v.Sets = &Sets{v: v}
+	v.Sets, v.Orders = &Sets{v: v}, newOrders(v)
 	v.Sets.mu.refused = map[catalog.StorageID]int{}
 	v.turn <- struct{}{}
 	return v
@@ -146,8 +149,6 @@ type openIndex struct {
 	counting rowCount         // likewise; of the table, during the backfill
 
 	presortAfter time.Time // likewise; until then packing reads rows one by one
-
-	orders orderSet
 
 	broken atomic.Bool // the index rejected a change, so searches must scan the table
 
@@ -232,6 +233,7 @@ func (v *Indexes) Evict(oid catalog.StorageID) {
 // records to a store: at the start, and when a base backup has replaced the store.
 func (v *Indexes) Reset() error {
 	v.Sets.evict(func(*setIndex) bool { return true })
+	v.Orders.reset()
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for _, o := range v.mu.open {
@@ -243,7 +245,7 @@ func (v *Indexes) Reset() error {
 func (v *Indexes) evictLocked(o *openIndex) {
 	delete(v.mu.open, o.oid)
 	v.count.Add(-1)
-	o.orders.close()
+	v.Orders.loseIndex(o.oid)
 	o.index.Close()
 }
 

@@ -3,144 +3,201 @@ package vecstore
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
+	"errors"
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/threshold"
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/vecindex"
 )
 
-// orderLayout turns row versions into the members of an order. It is immutable.
-type orderLayout struct {
-	id    catalog.StorageID
-	t     *tablecodec.Table
-	x, by *tablecodec.Index // by is nil for the order of row keys
-	need  []bool            // the columns of by's entries
+var (
+	// orderStepRows is the number of rows that an order takes in between two calls of Tidy.
+	orderStepRows = threshold.Of("vecstore.orderStepRows", 4096, 16, 256)
+	// sampledRows is the number of rows after which the sample for a centre becomes one row sparser.
+	sampledRows = threshold.Of("vecstore.sampledRows", 128, 2, 16)
+	// sampledChunks is the number of chunks of rows that the sample is taken from.
+	sampledChunks = threshold.Of("vecstore.sampledChunks", 10, 1, 2)
+)
+
+// memberBuffers is memory that is reused for coding one row after another.
+type memberBuffers struct {
+	vector []float32
+	coded  []byte
 }
 
-func newOrderLayout(t *tablecodec.Table, x, by *tablecodec.Index) orderLayout {
-	var key []int
-	for _, k := range t.Rel.PrimaryKey.Keys {
-		key = append(key, int(k.Column)-1)
-	}
-	return orderLayout{id: orderID(by), t: t, x: x, by: by, need: t.ColumnsOf(by, key)}
+func (r *order) newBuffers() *memberBuffers {
+	return &memberBuffers{vector: make([]float32, r.layout.x.Shape.Dims)}
 }
 
-func (l *orderLayout) name() string {
-	if l.by == nil {
-		return l.t.Rel.PrimaryKey.Name
+// code calls f with the key and the codes of each member of a row version. It has none if an index excludes it.
+func (r *order) code(v storage.Version, b *memberBuffers, f func(key, coded []byte) error) error {
+	keys, err := r.layout.positions(v)
+	if len(keys) == 0 {
+		return err
 	}
-	return l.by.Name
-}
-
-// position returns a row version's key in the order, or nil if the B-tree has no entry for it.
-func (l *orderLayout) position(v storage.Version) ([]byte, error) {
-	if l.by == nil {
-		return v.Key[tablecodec.IndexPrefixBytes:], nil
-	}
-	row, err := l.t.DecodeInPlace(v.Value, l.need)
-	if err != nil {
-		return nil, err
-	}
-	e, in, err := l.t.Entry(l.by, tablecodec.UnitOfRowKey(v.Key), row)
+	vector, in, err := r.layout.t.StoredVector(r.layout.x, b.vector, v.Value)
 	if !in || err != nil {
-		return nil, err
+		return err
 	}
-	return e.Key[tablecodec.IndexPrefixBytes:], nil
-}
-
-// member returns a row version as a member. ok is false if either index excludes it. buf has space for its vector.
-func (l *orderLayout) member(v storage.Version, buf []float32) (_ vecindex.Member, ok bool, err error) {
-	key, err := l.position(v)
-	if key == nil {
-		return vecindex.Member{}, false, err
-	}
-	vector, in, err := l.t.StoredVector(l.x, buf, v.Value)
-	return vecindex.Member{Key: key, RowKey: len(v.Key) - tablecodec.IndexPrefixBytes, Created: uint64(v.Time), Vector: vector}, in && err == nil, err
-}
-
-// add makes a row version a member, unless either index excludes it.
-func (r *order) add(v storage.Version, buf []float32) error {
-	m, ok, err := r.layout.member(v, buf)
-	if ok {
-		r.codes.Add(m)
+	r.units.add(v.Key, 1)
+	member := vecindex.Member{RowKey: len(v.Key) - tablecodec.IndexPrefixBytes, Created: uint64(v.Time), Vector: vector}
+	b.coded = r.codes.AppendCoded(b.coded[:0], member)
+	for i := 0; i < len(keys) && err == nil; i++ {
+		err = f(keys[i], b.coded)
 	}
 	return err
 }
 
-// orderStepRows is the number of rows that an order takes in between two calls of Tidy.
-var orderStepRows = threshold.Of("vecstore.orderStepRows", 4096, 16, 256)
+// endBytes is the size of a deferred end, which no member's codes have: the times of the version and of its end.
+const endBytes = 16
 
-// build adds the rows that were committed before the applier began to note them, and then the notes so far.
-func (r *order) build(ctx context.Context, host Host) error {
-	// A large transaction is resolved part by part, so a row may follow its entry in the vector index, of
-	// which there is no note.
-	resume := host.PauseApply()
-	began := r.store.Visible()
-	for resume(); host.OldestPrepared() <= began; {
-		if err := retry.Sleep(ctx, 20*time.Millisecond); err != nil {
+// end records that a row version was replaced or deleted at a time.
+func (r *order) end(v storage.Version, at hlc.Timestamp) (err error) {
+	keys, _ := r.layout.positions(v) // without them, its members only stay longer
+	if len(keys) > 0 {
+		r.units.add(v.Key, -1)
+	}
+	for _, key := range keys {
+		if r.codes.End(key, uint64(v.Time), uint64(at)); r.deferEnd != nil && err == nil {
+			err = r.deferEnd(key, binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(v.Time)), uint64(at)))
+		}
+	}
+	return err
+}
+
+// orderBuild is the state of one order's build. It resolves the notes between its steps, so that no load of the
+// table can make them too many.
+type orderBuild struct {
+	*order
+	v      *Indexes
+	worker *throttle.Worker
+	began  time.Time // of the current step
+	// bytes and paid are the size of the rows that were read, and how much of that the scheduler need not be told.
+	// A table within the size of the cache is probably in memory.
+	bytes, paid int64
+	added       int
+}
+
+// build adds the rows that were committed before the applier began to note them, and the notes so far.
+func (r *order) build(ctx context.Context, v *Indexes) error {
+	b := &orderBuild{order: r, v: v, worker: v.Scheduler.Worker("vector orders", throttle.Job), began: time.Now(), paid: v.Cache.Limit()}
+	if r.unlisted != nil {
+		if err := b.sampleCentre(ctx); err != nil {
 			return err
 		}
 	}
-	floor, err := r.addTable(ctx, host)
+	// The applier does not note the rows of transactions that were prepared before now.
+	resume := v.host.PauseApply()
+	began := r.store.Visible()
+	for resume(); v.host.OldestPrepared() <= began; b.began = time.Now() {
+		if err := cmp.Or(retry.Sleep(ctx, 20*time.Millisecond), r.drain(ctx)); err != nil {
+			return err
+		}
+	}
+	floor, err := b.addTable(ctx)
 	if err == nil {
 		err = cmp.Or(r.tidy(), r.drain(ctx))
 	}
-	if err == nil {
+	if b.worker.Charge(throttle.Cost{Time: time.Since(b.began)}); err == nil {
 		r.floor.Store(uint64(floor))
 	}
 	return err
 }
 
+// sampleCentre centres the codes on a sample of the table's first rows. It gets sparser as it goes, since their
+// number is unknown.
+func (b *orderBuild) sampleCentre(ctx context.Context) (err error) {
+	from, vector := tablecodec.TablePrefix(b.layout.subject.table), b.newBuffers().vector
+	end, rows, weight := tablecodec.PrefixEnd(from), 0, 0
+	choose := func(hlc.Timestamp) (bool, error) {
+		rows, weight = rows+1, weight+1
+		return weight > rows/sampledRows, context.Cause(ctx)
+	}
+	for chunks := 0; from != nil && err == nil && chunks < sampledChunks; chunks++ {
+		from, err = scanChunk(b.store, from, end, choose, func(v storage.Version) error {
+			sample, _, err := b.layout.t.StoredVector(b.layout.x, vector, v.Value)
+			b.codes.Sample(sample, weight)
+			weight = 0
+			return err
+		})
+	}
+	return err
+}
+
 // addTable adds the table's rows in the order's sequence, so that each chunk is packed once. It scans them and
-// sorts their codes, since following the B-tree would read a block for each row. None of its snapshots is above floor.
-func (r *order) addTable(ctx context.Context, host Host) (floor hlc.Timestamp, err error) {
-	added := 0
+// sorts their codes, since following a B-tree would read a block for each row. None of its snapshots is above floor.
+func (b *orderBuild) addTable(ctx context.Context) (floor hlc.Timestamp, err error) {
 	add := func(key, coded []byte) error {
-		r.codes.AddCoded(key, coded)
-		if added++; added%orderStepRows != 0 {
+		if len(coded) == endBytes {
+			b.codes.End(key, binary.BigEndian.Uint64(coded), binary.BigEndian.Uint64(coded[8:]))
 			return nil
 		}
-		return cmp.Or(context.Cause(ctx), r.tidy())
+		b.codes.AddCoded(key, coded)
+		if b.added++; b.added%orderStepRows != 0 {
+			return nil
+		}
+		return cmp.Or(b.tidy(), b.drain(ctx))
 	}
-	if r.layout.by == nil {
-		return r.scanCoded(ctx, host, add)
+	if b.layout.Tree == nil && len(b.layout.Fields) == 0 {
+		return b.scanCoded(ctx, add)
 	}
-	sorter := host.NewSorter()
+	sorter := b.v.host.NewSorter()
 	defer sorter.Close() // a file that is to vanish
-	floor, err = r.scanCoded(ctx, host, func(key, coded []byte) error {
-		if added++; added%orderStepRows == 0 && sorter.Spilled() && host.SpareBytes() <= 0 {
+	b.deferEnd = sorter.Add
+	floor, err = b.scanCoded(ctx, func(key, coded []byte) error {
+		if b.added++; b.added%orderStepRows == 0 && sorter.Spilled() && b.v.host.SpareBytes() <= 0 {
 			return errNoSpill
 		}
 		return sorter.Add(key, coded)
 	})
-	if err == nil {
+	if b.deferEnd = nil; err == nil {
 		err = sorter.Each(add)
 	}
 	return floor, err
 }
 
-// scanCoded calls f with the key and the codes of each row's member.
-func (r *order) scanCoded(ctx context.Context, host Host, f func(key, coded []byte) error) (floor hlc.Timestamp, err error) {
-	prefix, buf := tablecodec.TablePrefix(r.layout.t.Rel.StorageID()), make([]float32, r.layout.x.Shape.Dims)
-	var coded []byte
-	running := func() (bool, error) { return ctx.Err() == nil, context.Cause(ctx) }
-	for from := prefix; from != nil && err == nil; {
-		from, err = scanChunk(r.store, from, tablecodec.PrefixEnd(prefix), running, func(v storage.Version) error {
-			m, ok, err := r.layout.member(v, buf)
-			if !ok {
-				return err
-			}
-			coded = r.codes.AppendCoded(coded[:0], m)
-			return f(m.Key, coded)
+// scanCoded calls f with the key and the codes of each member of the rows that the applier has not noted.
+func (b *orderBuild) scanCoded(ctx context.Context, f func(key, coded []byte) error) (floor hlc.Timestamp, err error) {
+	from, buffers, noted := tablecodec.TablePrefix(b.layout.subject.table), b.newBuffers(), b.store.Visible()
+	end, err := endOfRows(b.store, from)
+	unnoted := func(written hlc.Timestamp) (bool, error) { return written <= noted, context.Cause(ctx) }
+	for from != nil && end != nil && err == nil {
+		from, err = scanChunk(b.store, from, end, unnoted, func(v storage.Version) error {
+			b.bytes += int64(len(v.Value))
+			return b.code(v, buffers, f)
 		})
-		if err == nil && !r.definedIn(host.Catalog()) {
+		if err == nil && !b.definedIn(b.v.host.Catalog()) {
 			err = errOrderObsolete
 		}
+		if err == nil && from != nil {
+			err = b.pace(ctx)
+		}
 	}
-	return r.store.Visible(), err
+	return b.store.Visible(), err
+}
+
+// endOfRows returns the key after a table's last row, or nil if it has none. A scan up to there ends, however fast
+// rows are appended.
+func endOfRows(store *storage.Store, prefix []byte) (end []byte, _ error) {
+	sn := store.Snapshot(store.Visible(), skipIntents)
+	defer sn.Close()
+	it := sn.Scan(prefix, tablecodec.PrefixEnd(prefix), true)
+	if it.Summaries(storage.AnyLayout); it.Next() {
+		end = append(append(end, it.Version().Key...), 0)
+	}
+	return end, errors.Join(it.Err(), it.Close())
+}
+
+// pace ends a step of the scan: it resolves the notes, and waits for the scheduler.
+func (b *orderBuild) pace(ctx context.Context) error {
+	cost := throttle.Cost{Time: time.Since(b.began), Bytes: max(0, b.bytes-b.paid)}
+	err := cmp.Or(b.settle(ctx, b.v.host), b.tidy(), b.worker.Pace(ctx, cost))
+	b.began, b.paid = time.Now(), max(b.paid, b.bytes)
+	return err
 }

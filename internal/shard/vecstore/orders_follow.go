@@ -1,6 +1,7 @@
 package vecstore
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"math"
@@ -13,7 +14,6 @@ import (
 	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/storage"
-	"github.com/heliosdb/helios/vecindex"
 )
 
 // The applier only notes which versions it has applied, so commits do not wait for an order. The order's
@@ -37,10 +37,9 @@ type note struct {
 
 // noteQueue has the notes that an order has not resolved.
 type noteQueue struct {
-	count  atomic.Int64 // includes those that are being resolved
-	erased atomic.Int64 // rows that have left the shard, whose members stay
-	lost   atomic.Bool  // the order lacks a version, and serves no more searches
-	wake   chan struct{}
+	count atomic.Int64 // includes those that are being resolved
+	lost  atomic.Bool  // the order lacks a version, and serves no more searches
+	wake  chan struct{}
 
 	resolving syncutil.Mutex // held from take until done
 	mu        struct {
@@ -50,21 +49,96 @@ type noteQueue struct {
 	}
 }
 
-// note queues the versions that ops write to a vector index for all its orders. Only the applier calls it.
-func (s *orderSet) note(ops []vecindex.Op) {
-	for _, r := range s.list() {
-		if r.notes.count.Load() > int64(notesMax) {
-			r.lose(errOrderObsolete)
-		} else {
-			r.notes.add(ops)
+// ofRow returns the orders of the table that a key belongs to, if it is a row's key or the start of a range of such.
+func (m ordersByTable) ofRow(key []byte) []*order {
+	if len(key) < tablecodec.IndexPrefixBytes || key[0] != tablecodec.RowTag {
+		return nil
+	}
+	return m[tablecodec.TableOfRowKey(key)]
+}
+
+// writesVersion reports whether an op gives its key a new version, or a deletion.
+func writesVersion(op storage.Op) bool {
+	return slices.Contains([]storage.OpKind{storage.OpPut, storage.OpDelete, storage.OpPutMoved, storage.OpDeleteMoved, storage.OpVersion}, op.Kind)
+}
+
+// commit notes the row versions of a batch that commits at ts. Only the applier calls it.
+func (o *Orders) commit(b *storage.Batch, ts hlc.Timestamp) {
+	tables := o.byTable()
+	if len(tables) == 0 {
+		return
+	}
+	for op := range b.Ops() {
+		switch orders := tables.ofRow(op.Key); {
+		case op.Kind == storage.OpVersion:
+			noteVersion(orders, op.Key, op.Time)
+		case writesVersion(op):
+			noteVersion(orders, op.Key, ts)
+		case op.Kind == storage.OpDeleteRange:
+			for _, r := range orders {
+				r.units.erase(op.Key, op.Value)
+			}
 		}
 	}
 }
 
-// lose gives up all orders.
-func (s *orderSet) lose() {
-	for _, r := range s.list() {
-		r.lose(errOrderObsolete)
+// prepare remembers that a prepared transaction writes to tables with orders. Only the applier calls it.
+func (o *Orders) prepare(gid string, b *storage.Batch) {
+	tables, held := o.byTable(), map[*order][][]byte{}
+	if len(tables) == 0 {
+		return
+	}
+	for op := range b.Ops() {
+		for _, r := range tables.ofRow(op.Key) {
+			if o.prepared[gid] = true; r.unlisted != nil && writesVersion(op) { // a vector index lists these keys itself
+				held[r] = append(held[r], op.Key[tablecodec.IndexPrefixBytes:])
+			}
+		}
+	}
+	for r, keys := range held {
+		r.unlisted.Hold(gid, keys)
+		count := 0
+		for _, keys := range r.unlisted.View().Prepared() {
+			count += len(keys)
+		}
+		if count > notesMax {
+			r.lose(errOrderObsolete)
+		}
+	}
+}
+
+// resolve notes the rows of a prepared transaction that commits at ts, or forgets it if ts is 0. Only the applier
+// calls it, while the store still has the transaction.
+func (o *Orders) resolve(gid string, ts hlc.Timestamp) {
+	if !o.prepared[gid] {
+		return
+	}
+	delete(o.prepared, gid)
+	tables := o.byTable()
+	p, _, err := o.v.host.Store().PreparedAs(gid)
+	for i := 0; i < len(p.Keys) && ts != 0; i++ {
+		noteVersion(tables.ofRow(p.Keys[i]), p.Keys[i], ts)
+	}
+	for r := range tables.all {
+		if err != nil {
+			r.lose(err)
+		} else if r.unlisted != nil { // after the notes, so that a search finds each key in one of the two
+			r.unlisted.Release(gid)
+		}
+	}
+}
+
+func noteVersion(orders []*order, key []byte, ts hlc.Timestamp) {
+	if len(orders) == 0 {
+		return
+	}
+	own := string(key[tablecodec.IndexPrefixBytes:])
+	for _, r := range orders {
+		if r.notes.count.Load() > int64(notesMax) {
+			r.lose(errOrderObsolete)
+		} else {
+			r.notes.add(own, ts)
+		}
 	}
 }
 
@@ -74,24 +148,60 @@ func (r *order) lose(cause error) {
 	r.stop(cause)
 }
 
-func (q *noteQueue) add(ops []vecindex.Op) {
+func (q *noteQueue) add(key string, ts hlc.Timestamp) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	before := len(q.mu.notes)
-	for _, op := range ops {
-		if op.Erase {
-			q.erased.Add(1)
-		} else if !vecindex.IsMeta(op.Key) {
-			q.mu.seq++
-			q.mu.notes = append(q.mu.notes, note{q.mu.seq, string(op.Key), hlc.Timestamp(op.Time)})
-		}
-	}
-	if q.count.Add(int64(len(q.mu.notes)-before)) >= int64(notesPerBatch) {
+	q.mu.seq++
+	q.mu.notes = append(q.mu.notes, note{q.mu.seq, key, ts})
+	if q.count.Add(1) >= int64(notesPerBatch) {
 		select {
 		case q.wake <- struct{}{}:
 		default:
 		}
 	}
+}
+
+// unitRows counts an order's rows by unit, to tell how many of them have left the shard. Their members stay.
+type unitRows struct {
+	mu struct {
+		syncutil.Mutex
+		rows          map[uint32]int
+		total, erased int
+	}
+}
+
+// add counts a row that has come, or with -1 one that was replaced or deleted.
+func (u *unitRows) add(key []byte, n int) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.mu.rows == nil {
+		u.mu.rows = map[uint32]int{}
+	}
+	u.mu.rows[tablecodec.UnitOfRowKey(key)] += n
+	u.mu.total += n
+}
+
+// erase counts the rows of each unit whose end is in a range of row keys. A shard drops a unit from its start.
+func (u *unitRows) erase(lo, hi []byte) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if len(lo) >= tablecodec.UnitPrefixBytes && bytes.HasPrefix(hi, lo[:tablecodec.UnitPrefixBytes]) {
+		return
+	}
+	for unit, rows := range u.mu.rows {
+		end := tablecodec.PrefixEnd(tablecodec.UnitPrefix(tablecodec.TableOfRowKey(lo), unit))
+		if bytes.Compare(lo, end) < 0 && bytes.Compare(end, hi) <= 0 {
+			u.mu.erased += rows
+			delete(u.mu.rows, unit)
+		}
+	}
+}
+
+// counts returns the number of rows, and how many of those have left.
+func (u *unitRows) counts() (total, erased int) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.mu.total, u.mu.erased
 }
 
 // take removes up to n of the oldest notes.
@@ -112,19 +222,6 @@ func (q *noteQueue) done(taken int, left []note) {
 	defer q.mu.Unlock()
 	q.mu.notes = append(q.mu.notes, left...)
 	q.count.Add(int64(len(left) - taken))
-}
-
-// withoutReassigned returns the ops of a batch, or none if it only assigns the entries of unchanged rows to lists.
-func withoutReassigned(ops []vecindex.Op, b *storage.Batch, ts hlc.Timestamp) []vecindex.Op {
-	if slices.ContainsFunc(ops, func(op vecindex.Op) bool { return op.Time == uint64(ts) && !vecindex.IsMeta(op.Key) }) {
-		return ops
-	}
-	for op := range b.Ops() { // a move copies entries together with their rows
-		if len(op.Key) > 0 && op.Key[0] == tablecodec.RowTag {
-			return ops
-		}
-	}
-	return nil
 }
 
 // catchUp resolves all notes for a search, and returns the keys of those up to a time that the store cannot
@@ -216,7 +313,7 @@ func (r *order) read(notes []note) (missing []note, err error) {
 	defer formers.Close()
 	formers.Summaries(r.layout.t.SummariesFor(r.layout.need))
 	slices.SortFunc(notes, func(a, b note) int { return strings.Compare(a.key, b.key) })
-	key, buf := tablecodec.TablePrefix(r.layout.t.Rel.StorageID()), make([]float32, r.layout.x.Shape.Dims)
+	key, buf := tablecodec.TablePrefix(r.layout.t.Rel.StorageID()), r.newBuffers()
 	for _, n := range notes {
 		key = append(key[:tablecodec.IndexPrefixBytes], n.key...)
 		v, ok, err := rows.At(key, n.time)
@@ -225,14 +322,14 @@ func (r *order) read(notes []note) (missing []note, err error) {
 			continue
 		}
 		if err == nil && !v.Tombstone {
-			err = r.add(v, buf)
+			err = r.code(v, buf, func(key, coded []byte) error { r.codes.AddCoded(key, coded); return nil })
 		}
 		if err != nil {
 			return nil, err
 		}
 		if v, ok, _ = formers.At(key, n.time-1); ok && !v.Tombstone { // without it, the former member only stays longer
-			if position, _ := r.layout.position(v); position != nil {
-				r.codes.End(position, uint64(v.Time), uint64(n.time))
+			if err := r.end(v, n.time); err != nil {
+				return nil, err
 			}
 		}
 	}

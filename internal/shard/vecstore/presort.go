@@ -7,6 +7,7 @@ import (
 	"iter"
 	"time"
 
+	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/extsort"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/threshold"
@@ -47,7 +48,7 @@ func (p *presort) scan(t *tablecodec.Table, x *tablecodec.Index) error {
 	prefix, buf := tablecodec.IndexPrefix(x.StorageID()), make([]float32, x.Shape.Dims)
 	var key, value []byte
 	end := tablecodec.PrefixEnd(tablecodec.TablePrefix(t.Rel.StorageID()))
-	p.from, err = scanChunk(store, p.from, end, func() (bool, error) { return true, nil }, func(row storage.Version) error {
+	p.from, err = scanChunk(store, p.from, end, func(hlc.Timestamp) (bool, error) { return true, nil }, func(row storage.Version) error {
 		own := row.Key[tablecodec.IndexPrefixBytes:]
 		key = append(append(key[:0], prefix...), own...)
 		entry, ok, err := entries.At(key, row.Time)

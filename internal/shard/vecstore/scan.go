@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -28,7 +29,8 @@ func eachChosen(ctx context.Context, host Host, table catalog.StorageID, choose 
 			return err
 		}
 		var err error
-		if lo, err = scanChunk(host.Store(), lo, tablecodec.PrefixEnd(prefix), choose, f); err != nil {
+		lo, err = scanChunk(host.Store(), lo, tablecodec.PrefixEnd(prefix), func(hlc.Timestamp) (bool, error) { return choose() }, f)
+		if err != nil {
 			return err
 		}
 	}
@@ -47,7 +49,7 @@ func (c *rowCount) step(store *storage.Store, table catalog.StorageID) error {
 	if c.from == nil {
 		c.from = prefix
 	}
-	next, err := scanChunk(store, c.from, tablecodec.PrefixEnd(prefix), func() (bool, error) { rows++; return false, nil }, nil)
+	next, err := scanChunk(store, c.from, tablecodec.PrefixEnd(prefix), func(hlc.Timestamp) (bool, error) { rows++; return false, nil }, nil)
 	if err == nil {
 		c.rows, c.from, c.done = c.rows+rows, next, next == nil
 	}
@@ -57,8 +59,11 @@ func (c *rowCount) step(store *storage.Store, table catalog.StorageID) error {
 // chunkRows is the number of rows that EachRow reads from one snapshot.
 var chunkRows = threshold.Of("vecstore.chunkRows", 10_000, 16, 512)
 
+// chooser decides by its commit time whether a scan wants a row version.
+type chooser func(hlc.Timestamp) (bool, error)
+
 // scanChunk returns the key at which the next chunk starts, or nil after the last one.
-func scanChunk(store *storage.Store, lo, hi []byte, choose func() (bool, error), f func(storage.Version) error) (next []byte, err error) {
+func scanChunk(store *storage.Store, lo, hi []byte, choose chooser, f func(storage.Version) error) (next []byte, err error) {
 	sn := store.Snapshot(store.Visible(), skipIntents)
 	defer sn.Close()
 	it := sn.Scan(lo, hi, false)
@@ -69,7 +74,7 @@ func scanChunk(store *storage.Store, lo, hi []byte, choose func() (bool, error),
 		if n == chunkRows {
 			return slices.Clone(v.Key), nil
 		}
-		chosen, err := choose()
+		chosen, err := choose(v.Time)
 		if chosen {
 			if v.Value, err = it.Whole(); err == nil {
 				err = f(v)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -25,7 +24,7 @@ type Status struct {
 	Measured     int       // number of rows at the last calibration; 0 before the first
 	MeasuredAt   time.Time // time of the last calibration
 	Recall       float64   // recall that it measured for the default target; 0 if unknown
-	OrderedBy    string    // the B-trees in whose order it also keeps codes, separated by commas
+	OrderedBy    string    // the B-trees and fields in whose order it also keeps codes, separated by commas
 	OrderedBytes int64     // the size of those in memory
 	Database     string
 }
@@ -45,6 +44,7 @@ func (v *Indexes) Statuses() []Status {
 			if o := open[x.StorageID()]; o != nil {
 				status := o.status(v.host.Store())
 				status.Database, status.Table, status.Index = cat.In(rel.Database).Database().Name, rel.Name, x.Name
+				status.OrderedBy, status.OrderedBytes = describeOrders(v.Orders.ofIndex(x.StorageID()))
 				out = append(out, status)
 			}
 		}
@@ -61,8 +61,6 @@ func (o *openIndex) status(store *storage.Store) Status {
 	status := Status{
 		Ready: state.Ready, Rows: v.Rows(), Lists: v.Lists(), Bytes: v.Bytes(), Measured: int(state.Rows), Recall: float64(state.Recall),
 	}
-	names, bytes := o.orders.describe()
-	status.OrderedBy, status.OrderedBytes = strings.Join(names, ", "), bytes
 	if state.MeasuredAt != 0 {
 		status.MeasuredAt = hlc.Timestamp(state.MeasuredAt).Time()
 	}

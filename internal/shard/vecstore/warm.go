@@ -32,7 +32,7 @@ func (v *Indexes) warm(ctx context.Context, t *tablecodec.Table, x *tablecodec.I
 	if o.warming.Fine != building {
 		o.warming = vecindex.Warming{Fine: building}
 	}
-	if v.host.Serving() != nil || o.orders.anyBuilt() {
+	if v.host.Serving() != nil || v.Orders.anyBuilt(o.oid) {
 		if o.warming.Since != 0 {
 			o.warming = vecindex.Warming{Fine: building}
 		}
