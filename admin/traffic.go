@@ -132,8 +132,8 @@ func (v *ClusterViews) collectJobs(to chan<- prometheus.Metric) {
 		to <- prometheus.NewInvalidMetric(reshardMovesLeft, err)
 		return
 	}
-	for i := range jobs {
-		j := &jobs[i]
+	if len(jobs) > 0 {
+		j := &jobs[len(jobs)-1]
 		done, total, rows, bytes := j.Progress()
 		id := strconv.FormatUint(j.ID, 10)
 		to <- prometheus.MustNewConstMetric(reshardRows, gauge, float64(rows), id)

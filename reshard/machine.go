@@ -22,6 +22,7 @@ const (
 	Serving   Kind = "serving"   // the target serves the units
 	Cleaned   Kind = "cleaned"   // the source (or, aborting, the target) dropped its rows
 	Failed    Kind = "failed"    // the call failed and may be retried; Text has the cause
+	Waiting   Kind = "waiting"   // a condition outside the job is not met, however long that lasts; Text names it
 	Cancel    Kind = "cancel"    // an operator asked for an abort
 )
 
@@ -147,12 +148,20 @@ func (m *Move) retry(kind Kind, why string) []Effect {
 	return []Effect{{Kind: Retry, Again: kind}}
 }
 
+// await is retry without counting a failure, so only an operator ends the wait.
+func (m *Move) await(kind Kind, why string) []Effect {
+	m.Error = why
+	return []Effect{{Kind: Retry, Again: kind}}
+}
+
 func (m *Move) stepCopying(e Event) []Effect {
 	switch e.Kind {
 	case Copied:
 		return m.to(Verifying, Effect{Kind: Compare})
 	case Failed:
 		return m.retry(Copy, e.Text)
+	case Waiting:
+		return m.await(Copy, e.Text)
 	}
 	return nil
 }
@@ -168,6 +177,8 @@ func (m *Move) stepVerifying(e Event) []Effect {
 		return m.abort("the copy differs from the source: " + e.Text)
 	case Failed:
 		return m.retry(Compare, e.Text)
+	case Waiting:
+		return m.await(Compare, e.Text)
 	}
 	return nil
 }
@@ -192,12 +203,13 @@ func (m *Move) stepSealed(e Event) []Effect {
 	case FlipLost:
 		m.Retries++
 		return m.to(Verifying, Effect{Kind: Retry, Again: Compare})
-	case Failed, Lost:
+	case Failed, Lost, Waiting:
 		if m.State == Drained { // the cutover's answer was lost, so ask again
 			return m.retry(Flip, e.Text)
 		}
-		m.Error = e.Text
-		m.Retries++
+		if m.Error = e.Text; e.Kind != Waiting {
+			m.Retries++
+		}
 		if m.Retries > maxRetries {
 			return m.abort(e.Text)
 		}

@@ -171,6 +171,7 @@ func (g *Manager) wait(ctx context.Context, tries int) error {
 // drive runs the state machine of one move, and carries out its effects, until the move is done or aborted.
 func (g *Manager) drive(ctx context.Context, job *Job, m *Move) error {
 	queue := m.Step(Event{Kind: Start})
+	waits := 0 // Waiting events in a row
 	for len(queue) > 0 && !m.State.Ended() || len(queue) > 0 && queue[0].Kind == Save {
 		e := queue[0]
 		queue = queue[1:]
@@ -190,7 +191,7 @@ func (g *Manager) drive(ctx context.Context, job *Job, m *Move) error {
 			if e.Kind == Save {
 				continue
 			}
-			tries := m.Retries
+			tries := max(m.Retries, waits)
 			if m.mayHaveCutOver() { // statements may be waiting, so retry soon
 				tries = 1
 			}
@@ -200,6 +201,9 @@ func (g *Manager) drive(ctx context.Context, job *Job, m *Move) error {
 			e.Kind, e.Time = e.Again, m.Floor
 		}
 		ev := g.calls.Do(ctx, job, m, e)
+		if waits++; ev.Kind != Waiting {
+			waits = 0
+		}
 		if e.Kind != Unseal {
 			queue = append(queue, m.Step(ev)...)
 		}

@@ -17,6 +17,7 @@ type script struct {
 	abortIn int          // after so many saves
 	fail    map[Kind]int // how often an effect fails first
 	away    time.Time    // until when all fail
+	waits   map[Kind]int // how often an effect finds its condition unmet first
 	done    []Kind
 	asked   bool
 }
@@ -44,6 +45,10 @@ func (s *script) Do(_ context.Context, _ *Job, _ *Move, e Effect) Event {
 	s.done = append(s.done, e.Kind)
 	if time.Now().Before(s.away) {
 		return Event{Kind: Failed, Text: "no primary"}
+	}
+	if s.waits[e.Kind] > 0 {
+		s.waits[e.Kind]--
+		return Event{Kind: Waiting, Text: "no standby"}
 	}
 	if s.fail[e.Kind] > 0 {
 		s.fail[e.Kind]--
@@ -89,6 +94,23 @@ func TestManagerOutlastsAFailover(t *testing.T) {
 			t.Errorf("it took %v", took)
 		}
 	})
+}
+
+// TestManagerWaitsWithoutLimit has a standby missing for far more looks than a move may fail, at each step that
+// looks. An operator can still abort the job.
+func TestManagerWaitsWithoutLimit(t *testing.T) {
+	for abortIn, want := range map[int]State{0: Done, 500: Aborted} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &script{waits: map[Kind]int{Copy: 1000, Compare: 1000, Drain: 100}, abortIn: abortIn}
+			job := &Job{ID: 1, Shards: []uint16{1, 2}}
+			if err := NewManager(s, slog.New(slog.DiscardHandler)).Run(t.Context(), job); err != nil {
+				t.Fatal(err)
+			}
+			if job.State != want || job.Moves[0].Retries != 0 {
+				t.Errorf("job %s after %d retries, want %s after none: %s", job.State, job.Moves[0].Retries, want, job.Error)
+			}
+		})
+	}
 }
 
 // TestManagerAbort ends a job that an operator cancels while rows are compared: the

@@ -57,7 +57,10 @@ func (v *mover) verify(ctx context.Context, job *reshard.Job, m *reshard.Move, u
 	}
 	for last := shard.SealDeadlineMax; ; {
 		if err := v.awaitNoOldPrepared(ctx, job, m, units); err != nil {
-			return reshard.Event{}, fmt.Errorf("wait for prepared transactions on shard %d: %w", m.From, err)
+			if err = fmt.Errorf("wait for prepared transactions on shard %d: %w", m.From, err); ctx.Err() != nil {
+				err = unmetCondition{err} // it has waited for as long as an effect may take
+			}
+			return reshard.Event{}, err
 		}
 		began := time.Now()
 		source, err := v.sourceProgress(ctx, m, "SELECT helios.standing($1, $2::int)", units)

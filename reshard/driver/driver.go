@@ -131,7 +131,7 @@ func (d *Driver) runUnfinished(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	return pruneJobs(ctx, d.o.Store, jobs)
 }
 
 // Open loads a job, and returns it with the calls through which a reshard.Manager advances it. The calls are for

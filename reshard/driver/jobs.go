@@ -132,13 +132,15 @@ func Idle(ctx context.Context, store consensus.Store) bool {
 	return err == nil && !slices.ContainsFunc(jobs, func(j reshard.Job) bool { return !j.State.Ended() })
 }
 
-// Jobs returns all reshard jobs with their moves, oldest first.
+// Jobs returns the last reshard jobs with their moves, oldest first. It leaves out earlier ones, which the driver
+// may be deleting.
 func Jobs(ctx context.Context, store consensus.Store) ([]reshard.Job, error) {
 	jobs, err := jobHeads(ctx, store)
+	jobs = jobs[max(0, len(jobs)-jobsKept):]
 	for i := range jobs {
 		if jobs[i], _, err = openJob(ctx, store, jobs[i].ID); err != nil {
 			return nil, err
 		}
 	}
-	return jobs, err
+	return slices.DeleteFunc(jobs, func(j reshard.Job) bool { return j.ID == 0 }), err // deleted after a new one began
 }

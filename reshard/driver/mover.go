@@ -41,7 +41,7 @@ func (v *mover) Save(ctx context.Context, job *reshard.Job) (bool, error) {
 	return v.stored.save(ctx, v.o.Store, job)
 }
 
-// Do carries out one effect. It reports an error as a Failed event.
+// Do carries out one effect. It reports an error as a Failed event, or an unmet condition as a Waiting one.
 func (v *mover) Do(ctx context.Context, job *reshard.Job, m *reshard.Move, e reshard.Effect) reshard.Event {
 	var ev reshard.Event
 	attempt := func() (err error) {
@@ -53,6 +53,9 @@ func (v *mover) Do(ctx context.Context, job *reshard.Job, m *reshard.Move, e res
 		err = v.unlessPaused(ctx, job, attempt)
 	} else {
 		err = attempt()
+	}
+	if _, unmet := errors.AsType[unmetCondition](err); unmet && ctx.Err() == nil {
+		return reshard.Event{Kind: reshard.Waiting, Text: err.Error()}
 	}
 	if err != nil {
 		v.o.Logger.Debug("reshard step failed", "job", job.ID, "move", m.ID, "effect", e.Kind, "err", err)
@@ -69,7 +72,7 @@ func (v *mover) do(ctx context.Context, job *reshard.Job, m *reshard.Move, e res
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	units := shard.FormatUnits(unitsOf(m))
-	if e.Kind == reshard.Copy {
+	if e.Kind == reshard.Copy || e.Kind == reshard.Compare {
 		if err := checkStandbys(ctx, v.o.Store, m); err != nil {
 			return reshard.Event{}, err
 		}
@@ -196,6 +199,9 @@ func recordStatus(m *reshard.Move, text string) (copystatus.Status, error) {
 			err = fmt.Errorf("%w: shard %d: %s", errNoSuchCopy, m.To, s.Cause)
 		} else if !s.Running() {
 			err = errNoSuchCopy
+		}
+		if s.DiskFull() {
+			err = unmetCondition{err}
 		}
 	}
 	return s, err

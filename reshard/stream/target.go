@@ -147,7 +147,9 @@ func (t *Target) start(key string, units []placement.Unit, from cluster.ShardID,
 		defer close(c.done)
 		if err := c.run(ctx, max(1, streams)); err != nil && ctx.Err() == nil {
 			t.o.Logger.Warn("reshard copy failed", "move", key, "from", from, "err", err)
-			c.cause = err.Error()
+			if c.cause = err.Error(); types.CodeOf(err) == "53100" {
+				c.cause = copystatus.DiskFullCause(err)
+			}
 			c.state.Store(copystatus.Failed)
 		}
 	}()

@@ -26,6 +26,15 @@ const (
 	Failed    State = "failed"    // the copy ended with an error
 )
 
+// diskFull begins the Cause of a copy for which the target lacks disk space.
+const diskFull = "disk full: "
+
+// DiskFullCause returns the Cause for such an error.
+func DiskFullCause(err error) string { return diskFull + err.Error() }
+
+// DiskFull reports whether the copy has failed for lack of disk space, and can go on once there is some.
+func (s Status) DiskFull() bool { return strings.HasPrefix(s.Cause, diskFull) }
+
 // Running reports whether the copy can still make progress.
 func (s Status) Running() bool { return s.State != None && s.State != Failed }
 
