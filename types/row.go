@@ -39,7 +39,7 @@ func DecodeRow(dst Row, src []byte, columns []Type, need []bool) (stored int, er
 		return 0, errRow
 	}
 	count, size := binary.Uvarint(src[1:])
-	if size <= 0 || count > 1<<20 {
+	if size <= 0 || count > 8*uint64(len(src)) { // each has a bit; the elements of an array are such a row too
 		return 0, errRow
 	}
 	b := src[1+size:]

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path"
@@ -24,8 +23,6 @@ const (
 	UnfinishedName = "UNFINISHED"
 	// ManifestFormat is the version of the manifest.
 	ManifestFormat = 1
-
-	manifestBytesMax = 64 << 20
 )
 
 // Manifest describes a complete export.
@@ -130,7 +127,7 @@ func checkFinished(ctx context.Context, folder string, remote bool) error {
 	return nil
 }
 
-// readInFolder returns the content of a small file of a local folder, or with remote of an S3 prefix.
+// readInFolder returns the content of a file of a local folder, or with remote of an S3 prefix.
 func readInFolder(ctx context.Context, folder, name string, remote bool) ([]byte, error) {
 	if remote {
 		store, err := objstore.Open(folder)
@@ -139,12 +136,7 @@ func readInFolder(ctx context.Context, folder, name string, remote bool) ([]byte
 		}
 		return store.Get(ctx, name)
 	}
-	f, err := os.Open(folder + name)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	return io.ReadAll(io.LimitReader(f, manifestBytesMax))
+	return os.ReadFile(folder + name)
 }
 
 func readManifest(ctx context.Context, folder string, remote bool) (*Manifest, error) {

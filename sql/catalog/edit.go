@@ -70,7 +70,10 @@ func (e *Edit) Finish(version uint64) *Catalog {
 	return &next
 }
 
-// NextOID draws the number of a new object.
+// oidLimit is the first of the OIDs that package types reserves for user-defined types.
+const oidLimit = 1 << 28
+
+// NextOID draws the number of a new object. Rows refuses an edit that has drawn oidLimit.
 func (e *Edit) NextOID() types.OID {
 	oid := cmp.Or(e.drawn[1], e.base.cursor, e.draft.nextOID)
 	e.drawn = OIDRange{cmp.Or(e.drawn[0], oid), oid + 1}
@@ -230,6 +233,9 @@ func (e *Edit) Relations() []*Relation {
 // Rows gives exactly the rows that differ from the catalog the edit began with, in
 // order of their keys.
 func (e *Edit) Rows() ([]Change, error) {
+	if e.drawn[1] > oidLimit {
+		return nil, types.Errorf("54000", "the cluster has used up its OIDs").WithHint("Restore a backup into a new cluster.")
+	}
 	var out []Change
 	for _, key := range slices.Sorted(maps.Keys(e.changed)) {
 		row, err := e.compare(key)

@@ -45,8 +45,13 @@ func movedBy(err, refusal error) error {
 	return err
 }
 
-// check gives 23502 or 23514 for a row that breaks a rule.
+// check gives 23502 or 23514 for a row that breaks a rule, and the error of checkStorable.
 func (c *checker) check(row types.Row) error {
+	for i := 0; c.rel != nil && i < min(len(row), len(c.rel.Columns)); i++ {
+		if err := checkStorable(c.rel.Columns[i].Type.OID, row[i]); err != nil {
+			return err
+		}
+	}
 	tests := c.tests
 	for i := range c.checks {
 		t := &c.checks[i]
