@@ -226,6 +226,7 @@ var layers = map[string]layer{
 	"backup": {8, []string{
 		"internal/cluster/repair", "internal/cluster/shardproto", "internal/changes/tablediff", "internal/retry",
 		"internal/sql/catalogcopy", "internal/cluster/feature", "internal/changes/feed", "internal/changes/history", "internal/changes/pgclient", "internal/objstore", "internal/shard/tablecodec", "hlc", "sql", "sql/catalog", "types",
+		"placement", "sql/exec",
 	}},
 
 	"conflict": {1, []string{"hlc", "types"}},

@@ -66,7 +66,7 @@ func repairRows(ctx context.Context, name string, store consensus.Store, m *clus
 	return rows, nil
 }
 
-// repairFunctions are helios.repair(), helios.repair_plan(), and the function behind helios restore --shard.
+// repairFunctions are helios.repair(), helios.repair_plan(), and the functions behind helios restore --shard.
 func (p *Procedures) repairFunctions() []Function {
 	findings := func(name string, run func(*repair.Repairer, context.Context) ([]repair.Finding, error)) Function {
 		return Function{Name: name, Superuser: true, Columns: columns(findingColumns), Rows: func(ctx context.Context, _ []types.Value) (rows []types.Row, err error) {
@@ -84,19 +84,40 @@ func (p *Procedures) repairFunctions() []Function {
 		findings("helios.repair", (*repair.Repairer).Repair),
 		findings("helios.repair_plan", (*repair.Repairer).Plan),
 		{Name: "helios.restore_shard", Superuser: true, Args: columns("request text, rows bytea"), Columns: columns("term bigint"), Rows: p.restoreShard},
+		{Name: "helios.restore_scope", Superuser: true, Args: columns("request text"), Columns: columns("scope text"), Rows: p.restoreScope},
 	}
 }
 
-func (p *Procedures) restoreShard(ctx context.Context, args []types.Value) ([]types.Row, error) {
+func (p *Procedures) restoreRequest(text types.Value) (request repair.RestoreRequest, err error) {
 	if p.Repairer == nil {
-		return nil, oneShard("restoring one shard")
+		return request, oneShard("restoring one shard")
 	}
-	var request repair.RestoreRequest
-	if err := json.Unmarshal([]byte(args[0].AsText()), &request); err != nil {
-		return nil, types.Errorf("22023", "invalid restore request: %w", err)
+	if err := json.Unmarshal([]byte(text.AsText()), &request); err != nil {
+		return request, types.Errorf("22023", "invalid restore request: %w", err)
+	}
+	return request, nil
+}
+
+func (p *Procedures) restoreShard(ctx context.Context, args []types.Value) ([]types.Row, error) {
+	request, err := p.restoreRequest(args[0])
+	if err != nil {
+		return nil, err
 	}
 	term, err := p.Repairer().Restore(ctx, request, args[1].AsBytes())
 	return []types.Row{{types.Int(int64(term))}}, err
+}
+
+func (p *Procedures) restoreScope(ctx context.Context, args []types.Value) ([]types.Row, error) {
+	request, err := p.restoreRequest(args[0])
+	if err != nil {
+		return nil, err
+	}
+	scope, err := p.Repairer().Scope(ctx, request)
+	if err != nil {
+		return nil, err
+	}
+	text, err := json.Marshal(scope)
+	return []types.Row{{types.Text(string(text))}}, err
 }
 
 var repairProcedures = []procedure{

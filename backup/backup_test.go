@@ -240,7 +240,7 @@ func TestSecretsAreNotShown(t *testing.T) {
 func TestPackBuffersAreReused(t *testing.T) {
 	w := &world{T: t, dir: t.TempDir()}
 	w.open(nil)
-	p := newPacker(w.r, chunkIndex{})
+	p := newPacker(w.r, &chunkIndex{})
 	var adders errgroup.Group
 	adders.SetLimit(workers)
 	for i := range (packBuffers + 1) * packBytes / maxChunkBytes {
@@ -256,7 +256,7 @@ func TestPackBuffersAreReused(t *testing.T) {
 	if err != nil || len(packs) <= packBuffers {
 		t.Fatalf("%d packs, %v; want more than %d", len(packs), err, packBuffers)
 	}
-	for id := range p.mu.known {
+	for id := range p.mu.known.recent {
 		_, err := w.r.readChunk(t.Context(), p.mu.known, id)
 		w.must(err)
 	}

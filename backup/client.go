@@ -10,7 +10,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/heliosdb/helios/internal/changes/pgclient"
 	"github.com/heliosdb/helios/internal/cluster/feature"
@@ -87,41 +86,14 @@ func disconnect(conn *pgx.Conn) {
 	conn.Close(ctx) //nolint:errcheck // the work is done, or has failed with a better error
 }
 
-// task is work for one session.
-type task func(context.Context, *pgx.Conn) error
-
-// parallel runs tasks on up to workers new sessions, until one fails.
-func (s *server) parallel(ctx context.Context, database string, tasks []task) error {
-	queue := make(chan task, len(tasks))
-	for _, t := range tasks {
-		queue <- t
-	}
-	close(queue)
-	g, ctx := errgroup.WithContext(ctx)
-	for range min(workers, len(tasks)) {
-		g.Go(func() error {
-			conn, err := s.connect(ctx, database)
-			if err != nil {
-				return err
-			}
-			defer disconnect(conn)
-			for t := range queue {
-				if err := t(ctx, conn); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
-	}
-	return g.Wait()
-}
-
 // reporter serializes the calls of a Reporter, and keeps the count of the current phase.
 type reporter struct {
 	to Reporter
 	mu struct {
 		sync.Mutex
 		Progress
+		advanced    time.Time // when the count last changed
+		interrupted time.Time // when noticeInterruption last reported
 	}
 }
 
@@ -143,9 +115,30 @@ func (r *reporter) begin(phase string, total int64) {
 func (r *reporter) advance(steps, rows int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.mu.advanced = time.Now()
 	r.mu.Done += steps
 	r.mu.Rows += rows
 	if r.to.Progress != nil {
 		r.to.Progress(r.mu.Progress)
+	}
+}
+
+// stalled returns how long the operation has made no progress.
+func (r *reporter) stalled() time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return time.Since(r.mu.advanced)
+}
+
+// noticeInterruption reports a failure that is retried, but only once for all sessions that share it.
+func (r *reporter) noticeInterruption(err error) {
+	r.mu.Lock()
+	shared := time.Since(r.mu.interrupted) < 10*time.Second
+	if !shared {
+		r.mu.interrupted = time.Now()
+	}
+	r.mu.Unlock()
+	if !shared {
+		r.notice("the work is interrupted, and will be retried: %v", err)
 	}
 }

@@ -42,6 +42,7 @@ func (r *Repository) originOf(ctx context.Context, m *manifest, withCatalog bool
 		return origin{id: m.Cluster, archive: m.Archive}, nil
 	}
 	s := &state{r: r}
+	defer s.close()
 	err := s.readSnapshot(ctx, m)
 	return origin{m.Cluster, m.Archive, s.cat}, err
 }

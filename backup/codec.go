@@ -9,6 +9,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"hash/crc32"
 
 	"github.com/klauspost/compress/zstd"
@@ -19,19 +20,24 @@ import (
 type codec struct {
 	encoder  *zstd.Encoder
 	decoder  *zstd.Decoder
+	limit    int         // of an object before compression, for writers and readers
 	aead     cipher.AEAD // nil without a key
 	nameKey  []byte
 	keyCheck string
 }
 
-// maxObjectBytes bounds what a frame may claim to hold. An object ends with the row that fills it, and a
-// row comes in one message of the protocol, which has at most 1 GiB.
-const maxObjectBytes = 1<<30 + 2*packBytes
+const (
+	// maxObjectBytes bounds what a frame may hold. An object ends with the row that fills it, and a row comes in
+	// one message of the protocol, which has at most 1 GiB.
+	maxObjectBytes = 1<<30 + 2*packBytes
+	// maxListBytes takes its place for the contents of format 1, whose writers had no limit.
+	maxListBytes = 16 << 30
+)
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func newCodec(repository string, key []byte) (c *codec, err error) {
-	c = &codec{}
+	c = &codec{limit: maxObjectBytes}
 	c.encoder, err = zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderCRC(false),
 		zstd.WithZeroFrames(true), zstd.WithEncoderConcurrency(workers), zstd.WithWindowSize(1<<20))
 	if err != nil {
@@ -57,12 +63,24 @@ func checksum(name string, data []byte) uint32 {
 	return crc32.Update(crc32.Checksum([]byte(name), castagnoli), castagnoli, data)
 }
 
-func (c *codec) seal(name string, plain []byte) []byte {
+// seal refuses what open would refuse. Every object and chunk passes through it.
+func (c *codec) seal(name string, plain []byte) ([]byte, error) {
+	if len(plain) > c.limit {
+		return nil, permanent{fmt.Errorf("cannot store %s: it has %d bytes, and a restore reads at most %d", name, len(plain), c.limit)}
+	}
 	packed := c.encoder.EncodeAll(plain, nil)
 	if c.aead != nil {
-		return c.aead.Seal(nil, nil, packed, []byte(name))
+		return c.aead.Seal(nil, nil, packed, []byte(name)), nil
 	}
-	return binary.BigEndian.AppendUint32(packed, checksum(name, packed))
+	return binary.BigEndian.AppendUint32(packed, checksum(name, packed)), nil
+}
+
+// forWholeLists returns a codec that opens up to maxListBytes.
+func (c *codec) forWholeLists() (_ *codec, err error) {
+	large := *c
+	large.limit = maxListBytes
+	large.decoder, err = zstd.NewReader(nil, zstd.WithDecoderMaxMemory(maxListBytes))
+	return &large, err
 }
 
 func (c *codec) open(name string, sealed []byte) (plain []byte, ok bool) {
@@ -78,7 +96,7 @@ func (c *codec) open(name string, sealed []byte) (plain []byte, ok bool) {
 		packed = sealed[:end]
 	}
 	plain, err = c.decoder.DecodeAll(packed, nil)
-	return plain, err == nil
+	return plain, err == nil && len(plain) <= c.limit
 }
 
 // chunkID names a chunk by its content.

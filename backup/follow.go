@@ -15,6 +15,7 @@ import (
 	"github.com/heliosdb/helios/internal/changes/history"
 	"github.com/heliosdb/helios/internal/changes/pgclient"
 	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -274,11 +275,15 @@ func (f *follower) readChanges(ctx context.Context, conn *pgx.Conn, w *segmentWr
 	return to, rows.Err()
 }
 
+// definitionsMax keeps a segment's header far below the limit of an object. Later statements of the segment are
+// archived, but not listed.
+var definitionsMax = threshold.Of("backup.definitionsMax", 1<<16, 256, 1<<10)
+
 // noteDefinition lists a statement in the segment's header. The stream has no text for TRUNCATE, so
 // "" stands for a truncation, which is listed unless a statement of its commit explains it.
 func noteDefinition(w *segmentWriter, at Point, statement string) {
 	list := w.header.Definitions
-	if statement == "" && len(list) > 0 && list[len(list)-1].At == at {
+	if statement == "" && len(list) > 0 && list[len(list)-1].At == at || len(list) >= definitionsMax {
 		return
 	}
 	line := []rune(strings.Join(strings.Fields(cmp.Or(statement, "TRUNCATE")), " "))

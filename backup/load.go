@@ -2,14 +2,12 @@ package backup
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"encoding/binary"
 	"fmt"
 	"io"
 	"math"
 	"slices"
-	"sync"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/jackc/pgx/v5"
@@ -22,28 +20,15 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-const (
-	copyHeader = "PGCOPY\n\xff\r\n\x00\x00\x00\x00\x00\x00\x00\x00\x00"
-	// A COPY, and so a transaction, ends after copyBytes. A task loads taskChunks chunks.
-	copyBytes  = 2 << 20
-	taskChunks = 16
-)
+const copyHeader = "PGCOPY\n\xff\r\n\x00\x00\x00\x00\x00\x00\x00\x00\x00"
 
-// tableLoader copies one table's rows from a state to the target.
-type tableLoader struct {
-	state   *state
-	rows    *tableState
-	report  *reporter
+// tableFormat converts one table's stored rows to the target's binary COPY format.
+type tableFormat struct {
 	name    string // qualified and quoted
 	columns []loadColumn
 	types   []types.Type // by which stored rows are decoded
 	need    []bool
 	missing types.Row
-
-	mu struct {
-		sync.Mutex
-		want tablediff.Checksum
-	}
 }
 
 // loadColumn is a column that the user sees.
@@ -72,21 +57,18 @@ func qualified(schema, name string) string {
 	return sql.QuoteIdent(schema) + "." + sql.QuoteIdent(name)
 }
 
-func newTableLoader(ctx context.Context, conn *pgx.Conn, s *state, rel *catalog.Relation, report *reporter) (*tableLoader, error) {
-	codec, err := tablecodec.CompileColumns(ctx, s.cat, rel)
+func newTableFormat(ctx context.Context, conn *pgx.Conn, cat *catalog.Catalog, rel *catalog.Relation) (*tableFormat, error) {
+	codec, err := tablecodec.CompileColumns(ctx, cat, rel)
 	if err != nil {
 		return nil, err
 	}
-	l := &tableLoader{
-		state: s, rows: s.table(rel.OID), report: report, name: qualified(rel.Schema, rel.Name),
-		need: make([]bool, len(rel.Columns)), missing: codec.Missing,
-	}
+	l := &tableFormat{name: qualified(rel.Schema, rel.Name), need: make([]bool, len(rel.Columns)), missing: codec.Missing}
 	for _, t := range codec.Types {
 		l.types = append(l.types, storedType(t))
 	}
 	for _, c := range rel.Visible() {
 		column := loadColumn{Column: c}
-		if e, ok := s.cat.EnumByOID(c.Type.OID &^ 1); ok {
+		if e, ok := cat.EnumByOID(c.Type.OID &^ 1); ok {
 			column.labels = map[int64]string{}
 			for _, label := range e.Labels {
 				column.labels[label.Order] = label.Name
@@ -95,11 +77,11 @@ func newTableLoader(ctx context.Context, conn *pgx.Conn, s *state, rel *catalog.
 				return nil, err
 			}
 		}
-		if column.composite, err = newCompositeEncoder(ctx, conn, s.cat.In(rel.Database), c.Type); err != nil {
+		if column.composite, err = newCompositeEncoder(ctx, conn, cat.In(rel.Database), c.Type); err != nil {
 			return nil, err
 		}
 		if kind, ok := referenceType(c.Type); ok {
-			if column.references, err = resolveReferences(ctx, conn, s.cat.In(rel.Database), kind); err != nil {
+			if column.references, err = resolveReferences(ctx, conn, cat.In(rel.Database), kind); err != nil {
 				return nil, err
 			}
 		}
@@ -109,12 +91,12 @@ func newTableLoader(ctx context.Context, conn *pgx.Conn, s *state, rel *catalog.
 }
 
 // statement returns COPY for the table; direction is "FROM STDIN" or "TO STDOUT".
-func (l *tableLoader) statement(direction string) string {
+func (l *tableFormat) statement(direction string) string {
 	return "COPY " + l.name + " " + direction + " (FORMAT binary)"
 }
 
 // appendTuple appends a stored row in COPY's binary format. row is scratch space.
-func (l *tableLoader) appendTuple(dst, stored []byte, row types.Row) ([]byte, error) {
+func (l *tableFormat) appendTuple(dst, stored []byte, row types.Row) ([]byte, error) {
 	n, err := types.DecodeRow(row, stored, l.types, l.need)
 	if err != nil {
 		return nil, fmt.Errorf("table %s: %w", l.name, err)
@@ -162,56 +144,8 @@ func (c loadColumn) appendValue(dst []byte, v types.Value) []byte {
 	return dst
 }
 
-// tasks returns the work of loading the table. With dryRun it only computes the digest.
-func (l *tableLoader) tasks(dryRun bool) (tasks []task) {
-	l.mu.want = tablediff.Checksum{}
-	for chunks := range slices.Chunk(l.rows.base.Chunks, taskChunks) {
-		tasks = append(tasks, func(ctx context.Context, conn *pgx.Conn) error {
-			return l.copyIn(ctx, conn, dryRun, func(f func([]byte) error) error { return l.state.eachBaseRow(ctx, l.rows, chunks, f) })
-		})
-	}
-	if l.rows.prefix != nil {
-		tasks = append(tasks, func(ctx context.Context, conn *pgx.Conn) error {
-			return l.copyIn(ctx, conn, dryRun, func(f func([]byte) error) error { return l.state.eachChangedRow(l.rows, f) })
-		})
-	}
-	return tasks
-}
-
-func (l *tableLoader) copyIn(ctx context.Context, conn *pgx.Conn, dryRun bool, each func(func(stored []byte) error) error) error {
-	var batch tablediff.Checksum
-	data, row := []byte(copyHeader), make(types.Row, len(l.types))
-	flush := func() error {
-		if batch.Rows > 0 && !dryRun {
-			if _, err := conn.PgConn().CopyFrom(ctx, bytes.NewReader(append(data, 0xff, 0xff)), l.statement("FROM STDIN")); err != nil {
-				return fmt.Errorf("load table %s: %w", l.name, err)
-			}
-			l.report.advance(batch.Rows, batch.Rows)
-		}
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		l.mu.want.Merge(batch)
-		data, batch = data[:len(copyHeader)], tablediff.Checksum{}
-		return ctx.Err()
-	}
-	err := each(func(stored []byte) (err error) {
-		start := len(data)
-		if data, err = l.appendTuple(data, stored, row); err != nil {
-			return err
-		}
-		if batch.Add(xxhash.Sum64(data[start:])); len(data) < copyBytes {
-			return nil
-		}
-		return flush()
-	})
-	if err != nil {
-		return err
-	}
-	return flush()
-}
-
-// stored reads the table back from the target.
-func (l *tableLoader) stored(ctx context.Context, conn *pgx.Conn) (d tablediff.Checksum, err error) {
+// readBack returns the digest of the rows that the table has in the target.
+func (l *tableFormat) readBack(ctx context.Context, conn *pgx.Conn) (d tablediff.Checksum, err error) {
 	err = pgclient.CopyOut(ctx, conn.PgConn(), l.statement("TO STDOUT"), func(in io.Reader) (err error) {
 		d, err = digestOf(bufio.NewReaderSize(in, 64<<10))
 		return err
@@ -245,34 +179,4 @@ func digestOf(in *bufio.Reader) (d tablediff.Checksum, err error) {
 		}
 	}
 	return d, err
-}
-
-// verify compares the target's rows with those that the tasks have read.
-func (l *tableLoader) verify(ctx context.Context, conn *pgx.Conn) error {
-	got, err := l.stored(ctx, conn)
-	if err == nil && got != l.mu.want {
-		return fmt.Errorf("table %s differs from the backup after loading: it has %d rows with digest %016x, but should have %d with %016x",
-			l.name, got.Rows, got.Sum, l.mu.want.Rows, l.mu.want.Sum)
-	}
-	l.report.advance(got.Rows, got.Rows)
-	return err
-}
-
-// resume reports whether an interrupted restore has loaded the whole table. If it has loaded a part,
-// resume removes that.
-func (l *tableLoader) resume(ctx context.Context, conn *pgx.Conn) (complete bool, err error) {
-	got, err := l.stored(ctx, conn)
-	if err != nil || got.Rows == 0 {
-		return false, err
-	}
-	for _, t := range l.tasks(true) {
-		if err := t(ctx, conn); err != nil {
-			return false, err
-		}
-	}
-	if got == l.mu.want {
-		return true, nil
-	}
-	_, err = conn.Exec(ctx, "TRUNCATE "+l.name)
-	return false, err
 }

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -11,14 +12,10 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/cespare/xxhash/v2"
-	"golang.org/x/sync/errgroup"
 )
 
 const (
-	chunkBytes    = 256 << 10 // on average
-	maxChunkBytes = 2 << 20   // a chunk ends with the row that reaches it
+	maxChunkBytes = 2 << 20 // a chunk ends with the row that reaches it
 	packBytes     = 16 << 20
 
 	// packBuffers is the number of packs in memory, being filled or uploaded.
@@ -27,14 +24,6 @@ const (
 	// workers is the number of connections that read or load rows, and of concurrent downloads.
 	workers = 4
 )
-
-// extent is where a sealed chunk is stored.
-type extent struct {
-	pack           string
-	offset, length int64
-}
-
-type chunkIndex map[chunkID]extent
 
 func packName(pack string) string  { return packFolder + "/" + pack }
 func indexName(pack string) string { return indexFolder + "/" + pack }
@@ -63,33 +52,6 @@ func (r *Repository) readPackIndex(ctx context.Context, pack string) (x packInde
 	return x, nil
 }
 
-// readIndex merges the indexes of packs; of two copies of a chunk the later one counts. If usable is
-// not nil, it leaves out the packs that usable rejects and those whose index is damaged.
-func (r *Repository) readIndex(ctx context.Context, packs []string, usable func(pack string, size int64) bool) (chunkIndex, error) {
-	each := make([]packIndex, len(packs))
-	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(4 * workers)
-	for i, pack := range packs {
-		g.Go(func() (err error) {
-			each[i], err = r.readPackIndex(ctx, pack)
-			if usable != nil && (errors.Is(err, ErrDamaged) || err == nil && !usable(pack, each[i].size)) {
-				each[i], err = packIndex{}, nil
-			}
-			return err
-		})
-	}
-	if err := g.Wait(); err != nil {
-		return nil, err
-	}
-	index := chunkIndex{}
-	for _, x := range each {
-		for i, id := range x.ids {
-			index[id] = x.extents[i]
-		}
-	}
-	return index, nil
-}
-
 // storedPacks returns the size of each pack.
 func (r *Repository) storedPacks(ctx context.Context) (map[string]int64, error) {
 	objects, err := r.list(ctx, packFolder)
@@ -101,7 +63,7 @@ func (r *Repository) storedPacks(ctx context.Context) (map[string]int64, error) 
 }
 
 // reusableChunks returns the chunks of all packs that have the size that their index expects.
-func (r *Repository) reusableChunks(ctx context.Context) (chunkIndex, error) {
+func (r *Repository) reusableChunks(ctx context.Context) (*chunkIndex, error) {
 	sizes, err := r.storedPacks(ctx)
 	if err != nil {
 		return nil, err
@@ -109,10 +71,10 @@ func (r *Repository) reusableChunks(ctx context.Context) (chunkIndex, error) {
 	return r.readIndex(ctx, slices.Sorted(maps.Keys(sizes)), func(pack string, size int64) bool { return sizes[pack] == size })
 }
 
-func (r *Repository) readChunk(ctx context.Context, index chunkIndex, id chunkID) ([]byte, error) {
-	at, ok := index[id]
-	if !ok {
-		return nil, errMissing("chunk " + id.String())
+func (r *Repository) readChunk(ctx context.Context, index *chunkIndex, id chunkID) ([]byte, error) {
+	at, found, err := index.find(id)
+	if !found {
+		return nil, cmp.Or(err, errMissing("chunk "+id.String()))
 	}
 	sealed, err := r.store.GetRange(ctx, packName(at.pack), at.offset, at.length)
 	if errors.Is(err, io.ErrUnexpectedEOF) {
@@ -131,24 +93,17 @@ func (r *Repository) openChunk(id chunkID, at extent, sealed []byte) ([]byte, er
 	return plain, nil
 }
 
-// eachRecord calls f with the keys and values of chunks.
-func (r *Repository) eachRecord(ctx context.Context, index chunkIndex, chunks []chunkID, f func(key, value []byte) error) error {
-	for _, id := range chunks {
-		plain, err := r.readChunk(ctx, index, id)
-		if err != nil {
-			return err
+// eachRecord calls f with the keys and values of a chunk.
+func (r *Repository) eachRecord(ctx context.Context, index *chunkIndex, id chunkID, f func(key, value []byte) error) error {
+	plain, err := r.readChunk(ctx, index, id)
+	for in := (fields{rest: plain}); err == nil && in.more(); {
+		key, value := in.bytes(), in.bytes()
+		if in.malformed {
+			return errCorrupt("chunk " + id.String())
 		}
-		for in := (fields{rest: plain}); in.more(); {
-			key, value := in.bytes(), in.bytes()
-			if in.malformed {
-				return errCorrupt(packName(index[id].pack))
-			}
-			if err := f(key, value); err != nil {
-				return err
-			}
-		}
+		err = f(key, value)
 	}
-	return nil
+	return err
 }
 
 // packer stores the chunks of one snapshot that the repository lacks. It is safe for concurrent use.
@@ -157,7 +112,7 @@ type packer struct {
 	free chan []byte // the buffers that no pack uses; nil ones are yet to be allocated
 	mu   struct {
 		sync.Mutex
-		known   chunkIndex
+		known   *chunkIndex
 		used    map[string]bool // packs that hold a chunk of the snapshot
 		open    *openPack
 		written int64
@@ -169,7 +124,7 @@ type openPack struct {
 	data, index []byte
 }
 
-func newPacker(r *Repository, known chunkIndex) *packer {
+func newPacker(r *Repository, known *chunkIndex) *packer {
 	p := &packer{r: r, free: make(chan []byte, packBuffers)}
 	for range packBuffers {
 		p.free <- nil
@@ -178,30 +133,33 @@ func newPacker(r *Repository, known chunkIndex) *packer {
 	return p
 }
 
-func (p *packer) reuse(id chunkID) bool {
+func (p *packer) reuse(id chunkID) (bool, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	at, ok := p.mu.known[id]
-	if ok {
+	at, found, err := p.mu.known.find(id)
+	if found {
 		p.mu.used[at.pack] = true
 	}
-	return ok
+	return found, err
 }
 
 // add stores a chunk, at the latest in flush.
 func (p *packer) add(ctx context.Context, plain []byte) (chunkID, error) {
 	id := p.r.codec.identify(plain)
-	if p.reuse(id) {
-		return id, nil
+	if reused, err := p.reuse(id); reused || err != nil {
+		return id, err
 	}
-	sealed := p.r.codec.seal(id.String(), plain)
+	sealed, err := p.r.codec.seal(id.String(), plain)
+	if err != nil {
+		return id, err
+	}
 	p.mu.Lock()
 	if p.mu.open == nil { // names ascend with time, so that later backups prefer a newer copy
 		p.mu.open = &openPack{name: fmt.Sprintf("%012x-%s", time.Now().UnixMilli(), randomID(10))}
 		p.mu.open.data = slices.Grow(<-p.free, packBytes+maxChunkBytes) // upload frees one without the lock
 	}
 	pack := p.mu.open
-	p.mu.known[id], p.mu.used[pack.name] = extent{pack.name, int64(len(pack.data)), int64(len(sealed))}, true
+	p.mu.used[pack.name], err = true, p.mu.known.put(id, extent{pack.name, int64(len(pack.data)), int64(len(sealed))})
 	pack.data = append(pack.data, sealed...)
 	pack.index = binary.BigEndian.AppendUint32(append(pack.index, id[:]...), uint32(len(sealed)))
 	full := len(pack.data) >= packBytes
@@ -210,9 +168,9 @@ func (p *packer) add(ctx context.Context, plain []byte) (chunkID, error) {
 	}
 	p.mu.Unlock()
 	if full {
-		return id, p.upload(ctx, pack)
+		return id, cmp.Or(p.upload(ctx, pack), err)
 	}
-	return id, nil
+	return id, err
 }
 
 // upload writes the index after the pack, so that no index promises what is not stored.
@@ -236,38 +194,4 @@ func (p *packer) flush(ctx context.Context) (packs []string, written int64, err 
 		err = p.upload(ctx, p.mu.open)
 	}
 	return slices.Sorted(maps.Keys(p.mu.used)), p.mu.written, err
-}
-
-// chunker cuts a sequence of rows into chunks. Whether a chunk ends at a row depends on that row
-// alone, so a changed row changes only its own chunk.
-type chunker struct {
-	packer *packer
-	buffer []byte
-	extract
-}
-
-// extract is a sequence of rows as chunks.
-type extract struct {
-	Chunks []chunkID `json:"chunks,omitempty"`
-	Rows   int64     `json:"rows"`
-	Bytes  int64     `json:"bytes"`
-}
-
-func (c *chunker) add(ctx context.Context, key, value []byte) error {
-	c.buffer = appendField(appendField(c.buffer, key), value)
-	c.Rows++
-	if xxhash.Sum64(key)%chunkBytes < uint64(len(key)+len(value)) || len(c.buffer) >= maxChunkBytes {
-		return c.cut(ctx)
-	}
-	return nil
-}
-
-// cut ends the current chunk, if it has a row.
-func (c *chunker) cut(ctx context.Context) error {
-	if len(c.buffer) == 0 {
-		return nil
-	}
-	id, err := c.packer.add(ctx, c.buffer)
-	c.Chunks, c.Bytes, c.buffer = append(c.Chunks, id), c.Bytes+int64(len(c.buffer)), c.buffer[:0]
-	return err
 }

@@ -171,14 +171,17 @@ func randomID(n int) string {
 // put stores bytes that are already sealed.
 func (r *Repository) put(ctx context.Context, name string, sealed []byte) error {
 	if err := r.store.Create(ctx, name, sealed); err != nil {
-		return fmt.Errorf("cannot write %s to %s: %w", name, r.location, err)
+		return permanent{fmt.Errorf("cannot write %s to %s: %w", name, r.location, err)}
 	}
 	return nil
 }
 
 // write seals and stores an object, and returns its stored size.
 func (r *Repository) write(ctx context.Context, name string, plain []byte) (int64, error) {
-	sealed := r.codec.seal(name, plain)
+	sealed, err := r.codec.seal(name, plain)
+	if err != nil {
+		return 0, err
+	}
 	return int64(len(sealed)), r.put(ctx, name, sealed)
 }
 
@@ -186,7 +189,7 @@ func (r *Repository) readError(name string, err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return errMissing(name)
 	}
-	return fmt.Errorf("cannot read %s from %s: %w", name, r.location, err)
+	return permanent{fmt.Errorf("cannot read %s from %s: %w", name, r.location, err)}
 }
 
 // read returns what write has stored.
@@ -205,7 +208,7 @@ func (r *Repository) read(ctx context.Context, name string) ([]byte, error) {
 func (r *Repository) list(ctx context.Context, folder string) ([]objstore.Info, error) {
 	all, err := r.store.List(ctx, folder)
 	if err != nil {
-		return nil, fmt.Errorf("cannot list %s in %s: %w", folder, r.location, err)
+		return nil, permanent{fmt.Errorf("cannot list %s in %s: %w", folder, r.location, err)}
 	}
 	return all, nil
 }

@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -29,12 +30,18 @@ type Snapshot struct {
 // manifest is written last, and makes a snapshot exist.
 type manifest struct {
 	Snapshot
-	Archive  string   `json:"archive,omitempty"` // that holds the commits after it
-	Contents chunkID  `json:"contents"`
-	Packs    []string `json:"packs"`
+	Archive string `json:"archive,omitempty"` // that holds the commits after it
+	// Format 1 has WholeLists, and format 2 has Contents. A reader of format 1 would take paged lists for empty
+	// tables, so it must not find them.
+	Format     int      `json:"format,omitempty"`
+	WholeLists chunkID  `json:"contents,omitzero"`
+	Contents   chunkID  `json:"pagedContents,omitzero"`
+	Packs      []string `json:"packs"`
 
 	name string
 }
+
+const snapshotFormat = 2
 
 // contents lists the chunks of a snapshot. It is a chunk itself.
 type contents struct {
@@ -60,8 +67,8 @@ type BackupOptions struct {
 }
 
 // Backup takes a snapshot of all databases at a superuser's URL, while clients go on working. It
-// continues through failovers and resharding, but fails if it loses its own connections; the next
-// backup then reuses what this one has stored.
+// continues through failovers, resharding and lost connections. If it fails, the next backup reuses
+// what this one has stored.
 func (r *Repository) Backup(ctx context.Context, url string, o BackupOptions) (Snapshot, error) {
 	s, err := newServer(url, "helios backup", o.Reporter)
 	if err != nil {
@@ -74,11 +81,11 @@ func (r *Repository) Backup(ctx context.Context, url string, o BackupOptions) (S
 }
 
 func (r *Repository) backup(ctx context.Context, s *server, o BackupOptions) (Snapshot, error) {
-	conn, err := s.connect(ctx, "")
+	main, err := s.open(ctx)
 	if err != nil {
 		return Snapshot{}, err
 	}
-	defer disconnect(conn) // which drops the pin
+	defer main.close()
 	l, err := r.acquire(ctx, backupLock)
 	if err != nil {
 		return Snapshot{}, err
@@ -87,16 +94,17 @@ func (r *Repository) backup(ctx context.Context, s *server, o BackupOptions) (Sn
 	if err := awaitPrune(ctx, l, s.reporter); err != nil {
 		return Snapshot{}, err
 	}
-	if err := r.admit(ctx, conn, o.Adopt); err != nil {
+	if err := main.do(ctx, func(ctx context.Context, conn *pgx.Conn) error { return r.admit(ctx, conn, o.Adopt) }); err != nil {
 		return Snapshot{}, err
 	}
-	known := chunkIndex{}
+	known := &chunkIndex{}
 	if !o.Full {
 		if known, err = r.reusableChunks(ctx); err != nil {
 			return Snapshot{}, err
 		}
 	}
-	reader := &snapshotReader{server: s, conn: conn, pin: "backup_snapshot_" + randomID(8), packer: newPacker(r, known)}
+	defer known.close()
+	reader := &snapshotReader{server: s, main: main, packer: newPacker(r, known)}
 	m, err := reader.read(ctx, r)
 	if err = cmp.Or(err, l.held()); err != nil {
 		return Snapshot{}, err
@@ -127,35 +135,46 @@ func awaitPrune(ctx context.Context, l *lock, report *reporter) error {
 	}
 }
 
-// snapshotReader reads a cluster at a temporary pin, which lasts as long as conn.
+// snapshotReader reads a cluster at a temporary pin.
 type snapshotReader struct {
 	*server
-	conn   *pgx.Conn
-	pin    string
+	main   *session
+	pin    *snapshotPin
 	packer *packer
 }
 
 func (s *snapshotReader) read(ctx context.Context, r *Repository) (m manifest, err error) {
-	archive, err := r.findArchivePin(ctx, s.conn) // first, so that the archive begins before the snapshot
+	err = s.main.do(ctx, func(ctx context.Context, conn *pgx.Conn) error { // first, so that the archive begins before the snapshot
+		archive, err := r.findArchivePin(ctx, conn)
+		if !archive.lost {
+			m.Archive = archive.id
+		}
+		return err
+	})
 	if err != nil {
 		return m, err
 	}
-	if !archive.lost {
-		m.Archive = archive.id
-	}
-	if err := s.conn.QueryRow(ctx, "SELECT helios.create_pin($1, 'point', true)", s.pin).Scan(&m.At); err != nil {
+	if s.pin, err = pinPresent(ctx, s.main); err != nil {
 		return m, err
 	}
+	defer s.pin.release(ctx, s.main)
 	var c contents
 	var cat *catalog.Catalog
-	if c.Sequences, err = s.readMarks(ctx); err != nil {
+	var slots int64
+	err = s.main.do(ctx, func(ctx context.Context, conn *pgx.Conn) (err error) {
+		if c.Sequences, err = readMarks(ctx, conn); err != nil {
+			return err
+		}
+		if c.Catalog, cat, err = s.readCatalog(ctx, conn); err != nil {
+			return err
+		}
+		return conn.QueryRow(ctx, "SELECT count(*) FROM helios.slots").Scan(&slots)
+	})
+	if err != nil {
 		return m, err
 	}
-	if c.Catalog, cat, err = s.readCatalog(ctx, m.At); err != nil {
-		return m, err
-	}
-	m.Cluster = cat.SystemID()
-	if c.Tables, err = s.readTables(ctx, cat); err != nil {
+	m.Format, m.At, m.Cluster = snapshotFormat, s.pin.at, cat.SystemID()
+	if c.Tables, err = s.readTables(ctx, cat, slots); err != nil {
 		return m, err
 	}
 	for _, t := range c.Tables {
@@ -172,11 +191,11 @@ func (s *snapshotReader) read(ctx context.Context, r *Repository) (m manifest, e
 	return m, err
 }
 
-func (s *snapshotReader) readMarks(ctx context.Context) (map[types.OID]mark, error) {
+func readMarks(ctx context.Context, conn *pgx.Conn) (map[types.OID]mark, error) {
 	marks := map[types.OID]mark{}
 	var oid uint32
 	var m mark
-	rows, _ := s.conn.Query(ctx, "SELECT * FROM helios.sequence_positions()") // ForEachRow reports the error
+	rows, _ := conn.Query(ctx, "SELECT * FROM helios.sequence_positions()") // ForEachRow reports the error
 	_, err := pgx.ForEachRow(rows, []any{&oid, &m.Value, &m.Called}, func() error {
 		marks[types.OID(oid)] = m
 		return nil
@@ -184,18 +203,18 @@ func (s *snapshotReader) readMarks(ctx context.Context) (map[types.OID]mark, err
 	return marks, err
 }
 
-func (s *snapshotReader) readCatalog(ctx context.Context, at Point) (extract, *catalog.Catalog, error) {
-	stored, cat, err := pinnedCatalog(ctx, s.conn, s.pin, at)
+func (s *snapshotReader) readCatalog(ctx context.Context, conn *pgx.Conn) (rows extract, cat *catalog.Catalog, err error) {
+	stored, cat, err := pinnedCatalog(ctx, conn, s.pin.name, s.pin.at)
 	c := chunker{packer: s.packer}
 	for _, row := range stored {
 		if err == nil {
-			err = c.add(ctx, row.Key, row.Value)
+			err = c.add(ctx, 0, row.Key, row.Value)
 		}
 	}
 	if err == nil {
-		err = c.cut(ctx)
+		rows, err = c.finish(ctx)
 	}
-	return c.extract, cat, err
+	return rows, cat, err
 }
 
 func pinnedCatalog(ctx context.Context, conn *pgx.Conn, pin string, at Point) ([]catalog.Change, *catalog.Catalog, error) {
@@ -231,67 +250,71 @@ func unitRanges(rel *catalog.Relation, slots int64) [][2]int64 {
 	return ranges
 }
 
-func (s *snapshotReader) readTables(ctx context.Context, cat *catalog.Catalog) (map[types.OID]extract, error) {
-	var slots int64
-	if err := s.conn.QueryRow(ctx, "SELECT count(*) FROM helios.slots").Scan(&slots); err != nil {
-		return nil, err
-	}
+func (s *snapshotReader) readTables(ctx context.Context, cat *catalog.Catalog, slots int64) (map[types.OID]extract, error) {
+	var readers []*rangeReader
 	var tasks []task
-	parts := map[types.OID][]extract{}
 	for rel := range cat.Relations() {
 		if !isUserTable(rel) {
 			continue
 		}
-		ranges := unitRanges(rel, slots)
-		results := make([]extract, len(ranges))
-		parts[rel.OID] = results
-		for i, units := range ranges {
-			tasks = append(tasks, func(ctx context.Context, conn *pgx.Conn) (err error) {
-				results[i], err = s.readRows(ctx, conn, rel, units)
-				return err
-			})
+		for _, units := range unitRanges(rel, slots) {
+			r := &rangeReader{snapshotReader: s, rel: rel, unit: uint32(units[0]), lastUnit: uint32(units[1]), chunks: chunker{packer: s.packer}}
+			readers, tasks = append(readers, r), append(tasks, r.readRest)
 		}
 	}
 	s.begin("reading", int64(len(tasks)))
-	if err := s.parallel(ctx, "", tasks); err != nil {
+	if err := s.parallel(ctx, "", taskList(tasks)); err != nil {
 		return nil, err
 	}
 	tables := map[types.OID]extract{}
-	for oid, list := range parts {
-		var all extract
-		for _, part := range list {
-			all = extract{append(all.Chunks, part.Chunks...), all.Rows + part.Rows, all.Bytes + part.Bytes}
-		}
-		tables[oid] = all
+	for _, r := range readers {
+		all := tables[r.rel.OID]
+		all.append(r.result)
+		tables[r.rel.OID] = all
 	}
 	return tables, nil
+}
+
+// rangeReader stores the rows of a table in a range of units.
+type rangeReader struct {
+	*snapshotReader
+	rel      *catalog.Relation
+	unit     uint32 // of the last row that was read, or else the first of the range
+	key      []byte // of that row
+	lastUnit uint32
+	chunks   chunker
+	result   extract
 }
 
 // progressRows is how many rows pass between two reports.
 const progressRows = 4096
 
-func (s *snapshotReader) readRows(ctx context.Context, conn *pgx.Conn, rel *catalog.Relation, units [2]int64) (extract, error) {
+// readRest reads the rows after the last one that it has read, and so continues after a lost connection.
+func (r *rangeReader) readRest(ctx context.Context, conn *pgx.Conn) (err error) {
+	call, args := "helios.pin_rows($1, $2, $3, $4)", []any{pgx.QueryResultFormats{pgx.BinaryFormatCode}}
+	if args = append(args, r.pin.name, uint32(r.rel.OID), int64(r.unit), int64(r.lastUnit)); r.chunks.Rows > 0 {
+		call, args = "helios.pin_rows($1, $2, $3, $4, $5)", append(args, append(slices.Clone(r.key), 0))
+	}
 	ctx, cancel := context.WithCancel(ctx)
-	rows, _ := conn.Query(ctx, "SELECT key, value FROM helios.pin_rows($1, $2, $3, $4)", // rows.Err reports the error
-		pgx.QueryResultFormats{pgx.BinaryFormatCode}, s.pin, uint32(rel.OID), units[0], units[1])
+	rows, _ := conn.Query(ctx, "SELECT unit, key, value FROM "+call, args...) // rows.Err reports the error
 	defer rows.Close()
 	defer cancel() // first, or Close would read the rest of the table after a failure
-	c := chunker{packer: s.packer}
 	for rows.Next() {
 		raw := rows.RawValues()
-		if err := c.add(ctx, raw[0], raw[1]); err != nil {
-			return extract{}, err
+		r.unit, r.key = uint32(binary.BigEndian.Uint64(raw[0])), append(r.key[:0], raw[1]...)
+		if err := r.chunks.add(ctx, r.unit, r.key, raw[2]); err != nil {
+			return err
 		}
-		if c.Rows%progressRows == 0 {
-			s.advance(0, progressRows)
+		if r.chunks.Rows%progressRows == 0 {
+			r.advance(0, progressRows)
 		}
 	}
 	if err := rows.Err(); err != nil {
-		return extract{}, fmt.Errorf("read table %q: %w", rel.Name, err)
+		return fmt.Errorf("read table %q: %w", r.rel.Name, err)
 	}
-	s.advance(1, c.Rows%progressRows)
-	err := c.cut(ctx)
-	return c.extract, err
+	r.advance(1, r.chunks.Rows%progressRows)
+	r.result, err = r.chunks.finish(ctx)
+	return err
 }
 
 func (r *Repository) readManifest(ctx context.Context, name string) (*manifest, error) {
@@ -303,19 +326,33 @@ func (r *Repository) readManifest(ctx context.Context, name string) (*manifest, 
 	if json.Unmarshal(text, m) != nil {
 		return nil, errCorrupt(name)
 	}
+	if m.Format > snapshotFormat {
+		return nil, fmt.Errorf("%s has format %d, but this version of Helios reads only formats up to %d", name, m.Format, snapshotFormat)
+	}
 	return m, nil
 }
 
-// readContents returns the index of a snapshot's packs, and its list of chunks.
-func (r *Repository) readContents(ctx context.Context, m *manifest) (index chunkIndex, c contents, err error) {
+// readContents returns the index of a snapshot's packs, which the caller closes, and the lists of its chunks.
+func (r *Repository) readContents(ctx context.Context, m *manifest) (index *chunkIndex, c contents, err error) {
+	reader, id := *r, m.Contents
+	if m.Format < snapshotFormat {
+		id = m.WholeLists
+		if reader.codec, err = r.codec.forWholeLists(); err != nil {
+			return nil, c, err
+		}
+	}
 	if index, err = r.readIndex(ctx, m.Packs, nil); err != nil {
 		return nil, c, err
 	}
-	text, err := r.readChunk(ctx, index, m.Contents)
+	text, err := reader.readChunk(ctx, index, id)
 	if err == nil && json.Unmarshal(text, &c) != nil {
-		err = errCorrupt(packName(index[m.Contents].pack))
+		err = errCorrupt("chunk " + id.String())
 	}
-	return index, c, err
+	if err != nil {
+		index.close()
+		return nil, c, err
+	}
+	return index, c, nil
 }
 
 // checkPacks returns an error if a pack of the snapshot is missing.

@@ -1,47 +1,42 @@
 package backup
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
-	"sync/atomic"
-
-	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/bloom"
 
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 
 // state is a cluster at one point: a snapshot, overlaid with the last archived version of each row
-// that changed after it. The overlay is a temporary Pebble store, so its size is not bounded by memory.
+// that changed after it. The overlay is a temporary store, so its size is not bounded by memory.
 type state struct {
-	r      *Repository
-	index  chunkIndex
-	at     Point
-	cat    *catalog.Catalog
-	marks  map[types.OID]mark
-	tables map[types.OID]*tableState
+	r        *Repository
+	index    *chunkIndex
+	snapshot string // the name of its manifest
+	at       Point
+	cat      *catalog.Catalog
+	marks    map[types.OID]mark
+	tables   map[types.OID]*tableState
 
-	overlay     *pebble.DB // nil until a row changes
-	overlayPath string
-	prefixes    uint32 // drawn so far
+	overlay  *scratch // nil until a row changes
+	prefixes uint32   // drawn so far
 }
+
+const overlayBufferBytes = 32 << 20
 
 // tableState is the rows of one table.
 type tableState struct {
-	base    extract           // in the snapshot
-	baseRel *catalog.Relation // as of the snapshot
-	prefix  []byte            // of its keys in the overlay; nil if no row has changed
-	changes int64
-	byRowID bool // the overlay has its rows under their row IDs alone; see keyByRowID
+	base         extract           // in the snapshot
+	baseRel      *catalog.Relation // as of the snapshot
+	prefix       []byte            // of its keys in the overlay; nil if no row has changed
+	changes      int64
+	changedBytes int64
+	byRowID      bool // the overlay has its rows under their row IDs alone; see keyByRowID
 }
 
 // readState reads the catalog and folds the archive. The caller closes the state.
@@ -54,8 +49,9 @@ func (r *Repository) readState(ctx context.Context, until Point, report *reporte
 	if err != nil {
 		return nil, err
 	}
-	s := &state{r: r, at: at}
+	s := &state{r: r, snapshot: m.name, at: at}
 	if err := s.readSnapshot(ctx, m); err != nil {
+		s.close()
 		return nil, err
 	}
 	if len(chain) > 0 {
@@ -78,9 +74,11 @@ func (s *state) readSnapshot(ctx context.Context, m *manifest) (err error) {
 		return err
 	}
 	stored := catalog.Stored{Version: uint64(m.At)}
-	err = s.r.eachRecord(ctx, s.index, c.Catalog.Chunks, func(key, value []byte) error {
-		stored.Rows = append(stored.Rows, catalog.Change{Key: key, Value: value})
-		return nil
+	err = s.r.eachChunk(ctx, s.index, c.Catalog, func(ref chunkRef) error {
+		return s.r.eachRecord(ctx, s.index, ref.id, func(key, value []byte) error {
+			stored.Rows = append(stored.Rows, catalog.Change{Key: key, Value: value})
+			return nil
+		})
 	})
 	if err != nil {
 		return err
@@ -98,11 +96,8 @@ func (s *state) readSnapshot(ctx context.Context, m *manifest) (err error) {
 }
 
 func (s *state) close() {
-	if s.overlay != nil {
-		s.overlay.Close() //nolint:errcheck // temporary
-	}
-	if s.overlayPath != "" {
-		os.RemoveAll(s.overlayPath) //nolint:errcheck // temporary
+	if s.overlay.close(); s.index != nil {
+		s.index.close()
 	}
 }
 
@@ -126,47 +121,9 @@ func (t *tableState) appendIdentity(dst []byte, rel *catalog.Relation, key []byt
 	return append(dst, key...), nil
 }
 
-// eachBaseRow calls f with the stored rows of some of a table's chunks that have not changed since.
-func (s *state) eachBaseRow(ctx context.Context, t *tableState, chunks []chunkID, f func(row []byte) error) error {
-	id := bytes.Clone(t.prefix)
-	return s.r.eachRecord(ctx, s.index, chunks, func(key, row []byte) (err error) {
-		if t.prefix == nil {
-			return f(row)
-		}
-		if id, err = t.appendIdentity(id[:len(t.prefix)], t.baseRel, key); err != nil {
-			return err
-		}
-		_, closer, err := s.overlay.Get(id)
-		if errors.Is(err, pebble.ErrNotFound) {
-			return f(row)
-		} else if err != nil {
-			return err
-		}
-		return closer.Close()
-	})
-}
-
-// eachChangedRow calls f with the stored rows that were written after the snapshot.
-func (s *state) eachChangedRow(t *tableState, f func(row []byte) error) error {
-	return s.eachOverlaid(t.prefix, func(_, row []byte) error {
-		if len(row) == 0 {
-			return nil
-		}
-		return f(row)
-	})
-}
-
-// eachOverlaid calls f with the identities under a prefix of the overlay, and their rows. A deleted row is empty.
-func (s *state) eachOverlaid(prefix []byte, f func(identity, row []byte) error) error {
-	end := binary.BigEndian.AppendUint32(nil, binary.BigEndian.Uint32(prefix)+1)
-	it, err := s.overlay.NewIter(&pebble.IterOptions{LowerBound: prefix, UpperBound: end})
-	if err != nil {
-		return err
-	}
-	for ok := it.First(); ok && err == nil; ok = it.Next() {
-		err = f(it.Key()[len(prefix):], it.Value())
-	}
-	return cmp.Or(err, it.Close())
+// prefixEnd returns the first key of the overlay after those with a prefix.
+func prefixEnd(prefix []byte) []byte {
+	return binary.BigEndian.AppendUint32(nil, binary.BigEndian.Uint32(prefix)+1)
 }
 
 // folder applies archived events to a state.
@@ -177,7 +134,6 @@ type folder struct {
 	pending    []catalog.Change // of the commit at pendingAt
 	pendingAt  Point
 	key        []byte
-	failure    atomic.Pointer[error] // of the overlay in the background
 }
 
 func (f *folder) fold(ctx context.Context, s segment) error {
@@ -270,14 +226,14 @@ func (f *folder) keyByRowID(t *tableState, rel *catalog.Relation) error {
 	}
 	t.byRowID, t.prefix = true, f.newPrefix()
 	for _, deleted := range []bool{true, false} { // a row that changed its shard key was deleted under the former
-		err := f.eachOverlaid(old, func(key, row []byte) (err error) {
+		err := f.overlay.each(old, prefixEnd(old), func(key, row []byte) (err error) {
 			if deleted != (len(row) == 0) {
 				return nil
 			}
-			if f.key, err = t.appendIdentity(append(f.key[:0], t.prefix...), rel, key); err != nil {
+			if f.key, err = t.appendIdentity(append(f.key[:0], t.prefix...), rel, key[len(old):]); err != nil {
 				return err
 			}
-			return f.overlay.Set(f.key, row, pebble.NoSync)
+			return f.overlay.set(f.key, row)
 		})
 		if err != nil {
 			return err
@@ -297,36 +253,17 @@ func (f *folder) applyRow(e event) (err error) {
 		return fmt.Errorf("the archive has a row of table %d at %s, but not its definition", e.relation, e.at)
 	}
 	if f.overlay == nil {
-		if err := f.openOverlay(); err != nil {
-			return fmt.Errorf("cannot create a temporary store: %w", err)
+		if f.overlay, err = openScratch(overlayBufferBytes); err != nil {
+			return err
 		}
 	}
 	t := f.table(e.relation)
 	if t.prefix == nil {
 		t.prefix = f.newPrefix()
 	}
-	t.changes++
+	t.changes, t.changedBytes = t.changes+1, t.changedBytes+int64(len(e.value))
 	if f.key, err = t.appendIdentity(append(f.key[:0], t.prefix...), rel, e.key); err != nil {
 		return err
 	}
-	if failure := f.failure.Load(); failure != nil {
-		return fmt.Errorf("cannot write to %s; set TMPDIR to a directory with more space: %w", f.overlayPath, *failure)
-	}
-	return f.overlay.Set(f.key, e.value, pebble.NoSync)
+	return f.overlay.set(f.key, e.value)
 }
-
-func (f *folder) openOverlay() (err error) {
-	if f.overlayPath, err = os.MkdirTemp("", "helios-restore-"); err != nil {
-		return err
-	}
-	o := &pebble.Options{DisableWAL: true, MemTableSize: 32 << 20, MemTableStopWritesThreshold: 8, CacheSize: 64 << 20, Logger: quietLogger{pebble.DefaultLogger}}
-	o.Levels[0].FilterPolicy = bloom.FilterPolicy(10)
-	// Pebble retries a failed flush for ever, and would stall the writer.
-	o.EventListener = &pebble.EventListener{BackgroundError: func(err error) { f.failure.Store(&err) }}
-	f.overlay, err = pebble.Open(f.overlayPath, o)
-	return err
-}
-
-type quietLogger struct{ pebble.Logger }
-
-func (quietLogger) Infof(string, ...any) {}

@@ -17,35 +17,47 @@ import (
 	"github.com/heliosdb/helios/sql/catalog"
 )
 
+// tableAttemptsMax bounds the transactions of a single table, each of which makes the same progress again.
+const tableAttemptsMax = 10
+
 // restoreTable restores one table in one transaction. It creates the target database if need be.
 func (r *restorer) restoreTable(ctx context.Context, database, as, table string) error {
-	objects, err := r.export(database)
-	if err != nil {
-		return err
-	}
-	rel, err := r.findTable(objects, table)
-	if err != nil {
-		return err
-	}
-	foreign := append(inheritedForeignKeys(r.state.cat, rel), objects.KeepTable(rel.OID)...)
-	objects.KeepUsedRoles()
-	request := catalogcopy.Request{Database: cmp.Or(as, database), Objects: objects}
-	r.result.Databases = []string{request.Database}
-	conn, err := r.connect(ctx, request.Database)
-	if missing, ok := errors.AsType[*pgconn.PgError](err); ok && missing.Code == "3D000" {
-		if _, err = r.conn.Exec(ctx, "CREATE DATABASE "+sql.QuoteIdent(request.Database)+localeClause(objects.Database.Locale)); err == nil {
-			conn, err = r.connect(ctx, request.Database)
-		}
-	}
-	if err != nil {
-		return err
-	}
-	defer disconnect(conn)
-	return pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
-		if err := r.loadTable(ctx, conn, request, rel); err != nil {
+	target := cmp.Or(as, database)
+	r.result.Databases = []string{target}
+	attempts := 0
+	return r.main.do(ctx, func(ctx context.Context, main *pgx.Conn) (err error) {
+		defer func() {
+			if attempts++; err != nil && attempts >= tableAttemptsMax {
+				err = permanent{err}
+			}
+		}()
+		r.result.Tables, r.result.Rows = 0, 0
+		objects, err := r.export(database)
+		if err != nil {
 			return err
 		}
-		return r.addForeignKeys(ctx, tx, rel, foreign)
+		rel, err := r.findTable(objects, table)
+		if err != nil {
+			return err
+		}
+		foreign := append(inheritedForeignKeys(r.state.cat, rel), objects.KeepTable(rel.OID)...)
+		objects.KeepUsedRoles()
+		conn, err := r.connect(ctx, target)
+		if pgclient.HasCode(err, "3D000") {
+			if _, err = main.Exec(ctx, "CREATE DATABASE "+sql.QuoteIdent(target)+localeClause(objects.Database.Locale)); err == nil {
+				conn, err = r.connect(ctx, target)
+			}
+		}
+		if err != nil {
+			return err
+		}
+		defer disconnect(conn)
+		return pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
+			if err := r.loadTable(ctx, conn, catalogcopy.Request{Database: target, Objects: objects}, rel); err != nil {
+				return err
+			}
+			return r.addForeignKeys(ctx, tx, rel, foreign)
+		})
 	})
 }
 
@@ -85,26 +97,20 @@ func (r *restorer) loadTable(ctx context.Context, conn *pgx.Conn, request catalo
 	if err := r.renameTaken(ctx, conn, request.Objects, rel); err != nil {
 		return err
 	}
-	requests := []catalogcopy.Request{request}
-	if err := r.beginImports(ctx, conn, requests); err != nil {
+	if err := r.beginImport(ctx, conn, request); err != nil {
 		return err
 	}
-	l, err := newTableLoader(ctx, conn, r.state, rel, r.reporter)
+	t, err := newTableCopy(ctx, conn, r, rel)
 	if err != nil {
 		return err
 	}
-	err = r.load([]*tableLoader{l}, func(tasks []task) error {
-		for _, t := range tasks {
-			if err := t(ctx, conn); err != nil {
-				return err
-			}
-		}
-		return nil
+	err = r.copyTables([]*tableCopy{t}, func(produce producer) error {
+		return produce(ctx, func(t task) error { return t(ctx, conn) })
 	})
 	if err != nil {
 		return err
 	}
-	if err := importStage(ctx, conn, catalogcopy.Finish, requests); err != nil {
+	if err := runStage(ctx, conn, catalogcopy.Finish, request); err != nil {
 		return err
 	}
 	return r.setSequences(ctx, conn, request.Objects.Relations)

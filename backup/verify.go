@@ -84,11 +84,17 @@ func (r *Repository) verifyContents(ctx context.Context, m *manifest) error {
 	if err != nil {
 		return err
 	}
+	defer index.close()
+	listed := func(ref chunkRef) error {
+		_, found, err := index.find(ref.id)
+		if !found && err == nil {
+			return errMissing(fmt.Sprintf("chunk %s of %s", ref.id, m.name))
+		}
+		return err
+	}
 	for _, e := range append(slices.Collect(maps.Values(c.Tables)), c.Catalog) {
-		for _, id := range e.Chunks {
-			if _, ok := index[id]; !ok {
-				return errMissing(fmt.Sprintf("chunk %s of %s", id, m.name))
-			}
+		if err := r.eachChunk(ctx, index, e, listed); err != nil {
+			return err
 		}
 	}
 	return nil

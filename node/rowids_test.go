@@ -33,10 +33,7 @@ func TestRepeatedRowIDs(t *testing.T) {
 	mustExec(t, conn, "CREATE TABLE events (tenant int, n int) WITH (shard_key = 'tenant')")
 	mustExec(t, conn, insert+"(0, 99) i")
 	wantText(t, conn, "SELECT count(DISTINCT e.helios_rowid) FROM events e", "10")
-	repository, err := backup.Open(t.Context(), t.TempDir(), backup.Options{Create: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	repository := newRepository(t)
 	archive := func() {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()

@@ -3,6 +3,7 @@ package feed
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"iter"
@@ -33,6 +34,7 @@ func Functions(pins func() *Pins) []*builtin.Func {
 	return []*builtin.Func{
 		d.scalar("create_pin", big, createPin, []types.OID{text, text, types.BoolOID}, types.Text(string(history.Range)), types.Bool(false)),
 		d.scalar("advance_pin", big, advancePin, []types.OID{text, big}),
+		d.scalar("renew_pin", types.VoidOID, renewPin, []types.OID{text}),
 		d.scalar("drop_pin", types.VoidOID, dropPin, []types.OID{text}),
 		d.set("changes", []builtin.Column{
 			{Name: "commit_ts", Type: big},
@@ -46,7 +48,7 @@ func Functions(pins func() *Pins) []*builtin.Func {
 		d.set("pin_catalog", []builtin.Column{{Name: "key", Type: raw}, {Name: "value", Type: raw}},
 			pinCatalog, []types.OID{text, big}, types.Int(0)),
 		d.set("pin_rows", []builtin.Column{{Name: "unit", Type: big}, {Name: "key", Type: raw}, {Name: "value", Type: raw}},
-			pinRows, []types.OID{text, oid, big, big}, types.Int(0), types.Int(math.MaxUint32)),
+			pinRows, []types.OID{text, oid, big, big, raw}, types.Int(0), types.Int(math.MaxUint32), types.Bytes([]byte{})),
 		d.set("sequence_positions", []builtin.Column{{Name: "sequence", Type: oid}, {Name: "value", Type: big}, {Name: "called", Type: types.BoolOID}},
 			sequencePositions, nil),
 	}
@@ -136,6 +138,10 @@ func advancePin(c call) (types.Value, error) {
 	}
 	at, err := c.pins.Advance(c.ctx, c.Info, c.args[0].AsText(), hlc.Timestamp(max(0, c.args[1].AsInt())))
 	return types.Int(int64(at)), err
+}
+
+func renewPin(c call) (types.Value, error) {
+	return types.Text(""), c.pins.Renew(c.ctx, c.Info, c.args[0].AsText())
 }
 
 func dropPin(c call) (types.Value, error) {
@@ -235,7 +241,7 @@ func pinCatalog(c call, emit func(...types.Value) error) error {
 	return err
 }
 
-// pinRows is helios.pin_rows(pin, table, first unit, last unit).
+// pinRows is helios.pin_rows(pin, table, first unit, last unit, first key in the first unit).
 func pinRows(c call, emit func(...types.Value) error) error {
 	pin, err := c.pins.Get(c.ctx, c.args[0].AsText())
 	if err != nil {
@@ -245,7 +251,8 @@ func pinRows(c call, emit func(...types.Value) error) error {
 	if table == 0 || first < 0 || last < first || last > math.MaxUint32 {
 		return types.Errorf("22023", "invalid table %d or range of units %d to %d", table, first, last)
 	}
-	return StoredRows(c.ctx, c.pins.Source(), pin.At, table, uint32(first), uint32(last), func(unit uint32, key, row []byte) bool {
+	start := append(binary.BigEndian.AppendUint32(nil, uint32(first)), c.args[4].AsBytes()...)
+	return StoredRows(c.ctx, c.pins.Source(), pin.At, table, start, uint32(last), func(unit uint32, key, row []byte) bool {
 		return emit(types.Int(int64(unit)), types.Bytes(key), types.Bytes(row)) == nil
 	})
 }

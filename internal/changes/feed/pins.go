@@ -47,6 +47,11 @@ const (
 	leaseTime      = 10 * time.Second
 	renewEvery     = 3 * time.Second
 	releaseTimeout = 5 * time.Second // a lease that cannot be released expires
+
+	// clientProcess is the holder of a lease that a client renews, through any session. Such a lease lasts longer,
+	// because the client must first reconnect.
+	clientProcess   = "client"
+	clientLeaseTime = 90 * time.Second
 )
 
 // NewPins returns the pins of a source.
@@ -65,7 +70,7 @@ func (p *Pins) Catalog() *catalog.Catalog { return p.o.Catalog() }
 // Active reports whether a session holds a pin's lease.
 func (p *Pins) Active(pin *history.Pin, now hlc.Timestamp) bool {
 	if pin.Lease.Process != p.process {
-		return !p.o.Alone && pin.Lease.Until > now
+		return (!p.o.Alone || pin.Lease.Process == clientProcess) && pin.Lease.Until > now
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -83,7 +88,8 @@ func (p *Pins) leasedTo(pin *history.Pin, pid uint32) bool {
 
 // orphaned reports whether a temporary pin has outlived its session.
 func (p *Pins) orphaned(pin *history.Pin, now hlc.Timestamp) bool {
-	return pin.Abandoned(now) || pin.Temporary && p.o.Alone && pin.Lease.Process != p.process
+	ofFormerProcess := p.o.Alone && pin.Lease.Process != p.process && pin.Lease.Process != clientProcess
+	return pin.Abandoned(now) || pin.Temporary && ofFormerProcess
 }
 
 // track has Run renew a session's lease until it is released or the session ends.
@@ -170,7 +176,7 @@ func (p *Pins) mayChange(info *session.Info, name string, pin *history.Pin, now 
 	switch {
 	case pin == nil:
 		return errMissing(name)
-	case p.Active(pin, now) && !p.leasedTo(pin, info.PID):
+	case p.Active(pin, now) && !p.leasedTo(pin, info.PID) && pin.Lease.Process != clientProcess:
 		return types.Errorf("55006", "replication slot %q is active for PID %d", name, pin.Lease.Session)
 	}
 	return nil
@@ -210,6 +216,26 @@ func (p *Pins) Acquire(ctx context.Context, info *session.Info, name string) (pi
 		p.untrack(name, info.PID)
 	}
 	return pin, err
+}
+
+// Renew makes a temporary pin independent of its session, and keeps it for clientLeaseTime from now.
+func (p *Pins) Renew(ctx context.Context, info *session.Info, name string) error {
+	err := p.o.Source.UpdatePin(ctx, name, false, func(old *history.Pin, now hlc.Timestamp) (*history.Pin, error) {
+		switch err := p.mayChange(info, name, old, now); {
+		case err != nil:
+			return nil, err
+		case !old.Temporary:
+			return nil, types.Errorf("42809", "pin %q is not temporary", name)
+		case !old.Holds(now):
+			return nil, errInvalidated(name)
+		}
+		old.Lease = history.Lease{Process: clientProcess, Until: hlc.At(now.Millis()+clientLeaseTime.Milliseconds(), 0)}
+		return old, nil
+	})
+	if err == nil {
+		p.untrack(name, info.PID)
+	}
+	return err
 }
 
 // Release ends a session's lease, and with it a temporary pin.

@@ -158,11 +158,12 @@ func Marks(ctx context.Context, source history.Source) ([]Mark, error) {
 }
 
 // StoredRows calls yield with the rows that a table had at a pinned timestamp in some units, by
-// unit and primary key, until yield returns false. It continues through failovers and moves.
-func StoredRows(ctx context.Context, source history.Source, at hlc.Timestamp, table types.OID, firstUnit, lastUnit uint32,
+// unit and primary key, until yield returns false. start is the first unit, as 4 bytes, and a key in it.
+// It continues through failovers and moves.
+func StoredRows(ctx context.Context, source history.Source, at hlc.Timestamp, table types.OID, start []byte, lastUnit uint32,
 	yield func(unit uint32, key, row []byte) bool,
 ) error {
-	r := history.Request{Until: at, Table: table, Start: binary.BigEndian.AppendUint32(nil, firstUnit), LastUnit: lastUnit}
+	r := history.Request{Until: at, Table: table, Start: start, LastUnit: lastUnit}
 	for {
 		m, err := openMerger(ctx, source, r)
 		var last []byte

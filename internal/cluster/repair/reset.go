@@ -37,6 +37,10 @@ type RestoreRequest struct {
 	At      uint64                    `json:"at"`             // the point that is restored
 	Term    uint32                    `json:"term,omitempty"` // the answer to the first request; 0 in that one
 	Table   *shardproto.RestoredTable `json:"table,omitempty"`
+
+	// Done, unless it is 0, says that the shard has the first so many pieces of the client's Plan.
+	Plan string `json:"plan,omitempty"`
+	Done int64  `json:"done,omitempty"`
 }
 
 // Restore takes one request of a shard's restore. The first closes the shard, those with a table fill
@@ -73,6 +77,9 @@ func (r *Repairer) Restore(ctx context.Context, q RestoreRequest, rows []byte) (
 	found, err := Damaged(r.o.Catalog(), q.Shard, []byte(answer))
 	if len(found) > 0 {
 		err = r.update(ctx, func(s *State) { s.add(found, time.Now().UTC()) })
+	}
+	if err == nil && q.Done > 0 {
+		err = recordProgress(ctx, r.o.Store, q)
 	}
 	return q.Term, err
 }
@@ -334,6 +341,9 @@ func (r *Repairer) open(ctx context.Context, id cluster.ShardID, term uint32) er
 	})
 	for err == nil && r.o.Map().Version < m.Version {
 		err = retry.Sleep(ctx, 5*time.Millisecond)
+	}
+	if err == nil {
+		err = forgetProgress(ctx, r.o.Store, id)
 	}
 	if err != nil {
 		return err

@@ -1,0 +1,173 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"sync"
+
+	"github.com/cespare/xxhash/v2"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/heliosdb/helios/internal/changes/tablediff"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/types"
+)
+
+// tableCopy loads one table piece by piece, and compares it with the backup.
+type tableCopy struct {
+	*restorer
+	format  *tableFormat
+	oid     types.OID // in the backup
+	rows    *tableState
+	ledger  *ledger // nil if one transaction loads the whole table
+	earlier *tableProgress
+
+	mu struct {
+		sync.Mutex
+		want tablediff.Checksum // of the pieces that the target has
+	}
+}
+
+func newTableCopy(ctx context.Context, conn *pgx.Conn, r *restorer, rel *catalog.Relation) (*tableCopy, error) {
+	format, err := newTableFormat(ctx, conn, r.state.cat, rel)
+	return &tableCopy{restorer: r, format: format, oid: rel.OID, rows: r.state.table(rel.OID), earlier: &tableProgress{}}, err
+}
+
+// resume continues after the entries that a ledger has for the table; earlier is nil if there are none. Rows
+// without entries are those of an older release or another plan, or have failed a comparison. resume keeps them if
+// they are the whole table, and otherwise removes them.
+func (t *tableCopy) resume(ctx context.Context, conn *pgx.Conn, l *ledger, earlier *tableProgress) error {
+	if t.ledger = l; earlier != nil {
+		t.earlier, t.mu.want = earlier, earlier.sum
+		return nil
+	}
+	got, err := t.format.readBack(ctx, conn)
+	if err != nil || got.Rows == 0 {
+		return err
+	}
+	var whole tablediff.Checksum
+	err = t.state.eachPiece(ctx, t.rows, func(p piece) error {
+		_, sum, err := t.encode(ctx, p)
+		whole.Merge(sum)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if got == whole {
+		t.earlier, t.mu.want = &tableProgress{sum: whole, compared: true}, whole
+		return nil
+	}
+	return pgx.BeginFunc(ctx, conn, func(pgx.Tx) error {
+		if _, err := conn.Exec(ctx, "TRUNCATE "+t.format.name); err != nil {
+			return err
+		}
+		return l.forget(ctx, conn, t.oid) // a killed run may have committed a piece since the ledger was read
+	})
+}
+
+// encode returns a piece as the input of a binary COPY, and its digest.
+func (t *tableCopy) encode(ctx context.Context, p piece) (data []byte, sum tablediff.Checksum, err error) {
+	data, row := append(make([]byte, 0, pieceBytesMax/2), copyHeader...), make(types.Row, len(t.format.types))
+	err = t.state.eachRow(ctx, t.rows, p, func(stored []byte) (err error) {
+		start := len(data)
+		if data, err = t.format.appendTuple(data, stored, row); err == nil {
+			sum.Add(xxhash.Sum64(data[start:]))
+		}
+		return err
+	})
+	return append(data, 0xff, 0xff), sum, err
+}
+
+// loadPiece copies a piece to the target, unless the ledger has it.
+func (t *tableCopy) loadPiece(ctx context.Context, conn *pgx.Conn, p piece) error {
+	data, sum, err := t.encode(ctx, p)
+	if err != nil || sum.Rows == 0 {
+		return err
+	}
+	send := func() error {
+		_, err := conn.PgConn().CopyFrom(ctx, bytes.NewReader(data), t.format.statement("FROM STDIN"))
+		return err
+	}
+	if t.ledger == nil {
+		err = send()
+	} else {
+		err = pgx.BeginFunc(ctx, conn, func(pgx.Tx) error {
+			if added, err := t.ledger.enter(ctx, conn, t.oid, p.number, sum); !added || err != nil {
+				return err
+			}
+			return send()
+		})
+	}
+	if err != nil {
+		return fmt.Errorf("load table %s: %w", t.format.name, err)
+	}
+	t.advance(sum.Rows, sum.Rows)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.mu.want.Merge(sum)
+	return nil
+}
+
+// compare reads the table back, after all its pieces are loaded. If it differs, the next run loads it again.
+func (t *tableCopy) compare(ctx context.Context, conn *pgx.Conn) error {
+	got, err := t.format.readBack(ctx, conn)
+	switch want := t.mu.want; {
+	case err != nil:
+		return err
+	case got != want:
+		if t.ledger != nil {
+			if err := t.ledger.forget(ctx, conn, t.oid); err != nil {
+				return err
+			}
+		}
+		return fmt.Errorf("table %s differs from the backup after loading: it has %d rows with digest %016x, but should have %d with %016x",
+			t.format.name, got.Rows, got.Sum, want.Rows, want.Sum)
+	case t.ledger != nil && got.Rows > 0:
+		if _, err := t.ledger.enter(ctx, conn, t.oid, comparedPiece, got); err != nil {
+			return err
+		}
+	}
+	t.advance(got.Rows, got.Rows)
+	return nil
+}
+
+// copyTables loads tables and compares them, with run executing the tasks of each phase.
+func (r *restorer) copyTables(tables []*tableCopy, run func(producer) error) error {
+	var estimate, loaded int64
+	for _, t := range tables {
+		estimate, loaded = estimate+max(t.rows.base.Rows, t.rows.changes), loaded+t.earlier.sum.Rows
+	}
+	r.begin("loading", estimate)
+	r.advance(loaded, loaded)
+	err := run(func(ctx context.Context, run func(task) error) (err error) {
+		for _, t := range tables {
+			if err != nil || t.earlier.compared {
+				continue
+			}
+			err = r.state.eachPiece(ctx, t.rows, func(p piece) error {
+				if t.earlier.pieces.Bit(int(p.number)) == 1 {
+					return nil
+				}
+				return run(func(ctx context.Context, conn *pgx.Conn) error { return t.loadPiece(ctx, conn, p) })
+			})
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	var checks []task
+	var unread int64
+	for _, t := range tables {
+		if t.mu.want == t.earlier.sum && t.mu.want.Rows > 0 {
+			r.notice("table %s is already loaded", t.format.name)
+		}
+		if r.result.Tables, r.result.Rows = r.result.Tables+1, r.result.Rows+t.mu.want.Rows; !t.earlier.compared {
+			checks, unread = append(checks, t.compare), unread+t.mu.want.Rows
+		}
+	}
+	r.begin("comparing", unread)
+	return run(taskList(checks))
+}

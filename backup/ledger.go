@@ -1,0 +1,87 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"math/big"
+
+	"github.com/cespare/xxhash/v2"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/heliosdb/helios/internal/changes/tablediff"
+	"github.com/heliosdb/helios/types"
+)
+
+// ledger is the table in which the restore of a database records its progress. It is in that database, so a
+// piece and its entry commit together, and no piece is loaded twice. The transaction that opens the database
+// drops it.
+type ledger struct {
+	schema string // named after the import
+	table  string // qualified; named after the plan, because the pieces of another plan mean other rows
+}
+
+// comparedPiece is the number of the entry that says that a table was read back, and matched the backup.
+const comparedPiece = -1
+
+func newLedger(importID, plan string) ledger {
+	schema := fmt.Sprintf("restore_%016x", xxhash.Sum64String(importID))
+	return ledger{schema, fmt.Sprintf("%s.pieces_%016x", schema, xxhash.Sum64String(plan))}
+}
+
+func (l ledger) create(ctx context.Context, conn *pgx.Conn) error {
+	_, err := conn.Exec(ctx, "CREATE SCHEMA IF NOT EXISTS "+l.schema+"; CREATE TABLE IF NOT EXISTS "+l.table+
+		" (relation bigint, piece bigint, row_count bigint, digest bigint, PRIMARY KEY (relation, piece))")
+	return err
+}
+
+func (l ledger) exists(ctx context.Context, conn *pgx.Conn) (found bool, err error) {
+	err = conn.QueryRow(ctx, "SELECT EXISTS (SELECT FROM pg_namespace WHERE nspname::text = $1)", l.schema).Scan(&found)
+	return found, err
+}
+
+func (l ledger) drop(ctx context.Context, conn *pgx.Conn) error {
+	_, err := conn.Exec(ctx, "DROP SCHEMA "+l.schema+" CASCADE")
+	return err
+}
+
+// enter adds an entry, and reports false if it exists. It waits for a transaction that is adding the same entry,
+// such as one whose client has lost its connection during the commit.
+func (l ledger) enter(ctx context.Context, conn *pgx.Conn, table types.OID, piece int64, sum tablediff.Checksum) (added bool, err error) {
+	tag, err := conn.Exec(ctx, "INSERT INTO "+l.table+" VALUES ($1, $2, $3, $4) ON CONFLICT DO NOTHING", int64(table), piece, sum.Rows, int64(sum.Sum))
+	return tag.RowsAffected() > 0, err
+}
+
+// forget removes the entries of a table.
+func (l ledger) forget(ctx context.Context, conn *pgx.Conn, table types.OID) error {
+	_, err := conn.Exec(ctx, "DELETE FROM "+l.table+" WHERE relation = $1", int64(table))
+	return err
+}
+
+// tableProgress is what earlier runs have done for one table.
+type tableProgress struct {
+	pieces   big.Int            // a bit for each that is loaded
+	sum      tablediff.Checksum // of their rows; of all rows if compared
+	compared bool
+}
+
+// read returns the progress of the tables that have entries, by their OIDs in the backup.
+func (l ledger) read(ctx context.Context, conn *pgx.Conn) (map[types.OID]*tableProgress, error) {
+	all := map[types.OID]*tableProgress{}
+	var table, piece, count, digest int64
+	rows, _ := conn.Query(ctx, "SELECT * FROM "+l.table) // ForEachRow reports the error
+	_, err := pgx.ForEachRow(rows, []any{&table, &piece, &count, &digest}, func() error {
+		p, sum := all[types.OID(table)], tablediff.Checksum{Rows: count, Sum: uint64(digest)}
+		if p == nil {
+			p = &tableProgress{}
+			all[types.OID(table)] = p
+		}
+		if piece == comparedPiece {
+			p.sum, p.compared = sum, true
+		} else if !p.compared {
+			p.pieces.SetBit(&p.pieces, int(piece), 1)
+			p.sum.Merge(sum)
+		}
+		return nil
+	})
+	return all, err
+}

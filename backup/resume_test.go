@@ -1,0 +1,205 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+)
+
+// set changes a threshold for the rest of a test.
+func set[T any](t *testing.T, threshold *T, value T) {
+	before := *threshold
+	*threshold = value
+	t.Cleanup(func() { *threshold = before })
+}
+
+// manyPieces gives largeTable about 400 chunks and 130 pieces, an index that spills, and lists of several pages.
+func manyPieces(t *testing.T) {
+	set(t, &chunkBytes, 1<<10)
+	set(t, &pieceBytesMax, 8<<10)
+	set(t, &pageBytes, 1<<10)
+	set(t, &indexEntriesMax, 50)
+}
+
+const (
+	largeTable = "CREATE TABLE t (id int, v text); INSERT INTO t SELECT i, md5(i::text) FROM generate_series(1, 6000) i"
+	digestOfT  = "SELECT count(*) || ' ' || md5(string_agg(id || v, '' ORDER BY id, v)) FROM t"
+)
+
+// asLoader is the suffix of a database's name with which a session enters it during a restore.
+const asLoader = "?application_name=helios%20restore"
+
+// TestInterruptedRestoreKeepsItsPieces counts the rows that each run loads into a table without a key, which would
+// accept a piece twice. The last third of the rows is in the archive.
+func TestInterruptedRestoreKeepsItsPieces(t *testing.T) {
+	manyPieces(t)
+	w := newWorld(t, nil, largeTable)
+	w.archive("INSERT INTO t SELECT i, md5(i::text) FROM generate_series(6001, 9000) i", "UPDATE t SET v = 'new' WHERE id % 50 = 0")
+	var reached int64
+	for _, stop := range []int64{1000, 5000, 7500, 9001} {
+		ctx, cancel := context.WithCancel(t.Context())
+		reports := 0
+		_, err := w.r.Restore(ctx, w.url, RestoreOptions{Database: "heliosdb", As: "copy", Reporter: Reporter{Progress: func(p Progress) {
+			if p.Phase != "loading" {
+				return
+			}
+			if reports++; reports == 2 && p.Rows < reached { // the first report begins the phase
+				t.Errorf("the restore continues after %d rows, but had loaded %d", p.Rows, reached)
+			}
+			if reached = max(reached, p.Rows); p.Rows >= stop {
+				cancel()
+			}
+		}}})
+		if cancel(); (err == nil) != (stop > 9000) {
+			t.Fatalf("stopped after %d rows: got %v", stop, err)
+		}
+	}
+	w.want("copy", digestOfT, w.exec("heliosdb", digestOfT))
+	w.want("copy", "SELECT count(*) FROM pg_namespace WHERE nspname LIKE 'restore%'", "0")
+}
+
+// TestLostConnections ends all sessions of a backup, and then of a restore, again and again.
+func TestLostConnections(t *testing.T) {
+	manyPieces(t)
+	w := newWorld(t, nil, largeTable+"; INSERT INTO t SELECT i, repeat('x', 500) FROM generate_series(1, 20000) i")
+	var ended atomic.Int64
+	terminate := func() {
+		n, _ := w.query("heliosdb", "SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity WHERE application_name LIKE 'helios %'")
+		if n != "0" {
+			ended.Add(1)
+		}
+	}
+	s, err := w.r.Backup(t.Context(), w.url, BackupOptions{Reporter: Reporter{Progress: func(Progress) { terminate() }}})
+	w.must(err)
+	if s.Rows != 26000 || ended.Swap(0) < 2 {
+		t.Errorf("the snapshot has %d rows, want 26000 after several interruptions", s.Rows)
+	}
+	w.want("heliosdb", "SELECT count(*) FROM helios.replication_slots", "0")
+	if again := w.backup(); again.Written != 0 {
+		t.Errorf("an uninterrupted backup wrote %d bytes, want the same chunks", again.Written)
+	}
+	set(t, &pieceBytesMax, 256<<10)
+	var reads atomic.Int64
+	w.hook(func(string) error {
+		if reads.Add(1)%1000 == 0 {
+			terminate()
+		}
+		return nil
+	})
+	w.must(w.restoreAs("copy", 0))
+	if w.want("copy", digestOfT, w.exec("heliosdb", digestOfT)); ended.Load() < 2 {
+		t.Errorf("the restore was interrupted %d times, want several", ended.Load())
+	}
+}
+
+func TestOneDatabaseDoesNotKeepOthersClosed(t *testing.T) {
+	source := newWorld(t, nil, smallTable)
+	for _, name := range []string{"failing", "last"} {
+		source.exec("heliosdb", "CREATE DATABASE "+name)
+		source.exec(name, smallTable)
+	}
+	source.backup()
+	w := newWorld(t, nil, "")
+	var once sync.Once
+	_, err := source.r.Restore(t.Context(), w.url, RestoreOptions{Reporter: Reporter{Progress: func(p Progress) {
+		if count, _ := w.query("failing"+asLoader, "SELECT count(*) FROM t"); p.Phase == "comparing" && count == "200" {
+			once.Do(func() { w.exec("failing"+asLoader, "DELETE FROM t WHERE id = 7") })
+		}
+	}}})
+	w.fails(err, "database failing: table public.t differs from the backup")
+	_, err = w.query("failing", "SELECT 1")
+	w.fails(err, "is not completely restored")
+	w.want("heliosdb", "SELECT count(*) FROM t", "200")
+	w.want("last", "DELETE FROM t WHERE id = 1; SELECT count(*) FROM t", "199")
+
+	_, err = source.r.Restore(t.Context(), w.url, RestoreOptions{})
+	w.must(err)
+	w.want("failing", "SELECT count(*) FROM t", "200")
+	w.want("last", "SELECT count(*) FROM t", "199")
+	_, err = source.r.Restore(t.Context(), w.url, RestoreOptions{})
+	w.fails(err, "is not empty")
+}
+
+// TestWhatIsWrittenIsRead draws the limit of an object, and the sizes of chunks and pages. A backup either fails or
+// restores whole, and it succeeds under a limit that the list of all its chunks exceeds.
+func TestWhatIsWrittenIsRead(t *testing.T) {
+	manyPieces(t)
+	w := newWorld(t, nil, largeTable)
+	want, refused := w.exec("heliosdb", digestOfT), 0
+	for seed := range uint64(8) {
+		draw := rand.New(rand.NewPCG(seed, 0))
+		w.dir = t.TempDir()
+		w.open(nil)
+		w.r.codec.limit = 500 << seed
+		set(t, &chunkBytes, 200+draw.Uint64N(200))
+		set(t, &pageBytes, 500+draw.IntN(2000))
+		set(t, &inlineBytes, draw.IntN(200))
+		_, err := w.r.Backup(t.Context(), w.url, BackupOptions{})
+		if err != nil {
+			w.fails(err, "a restore reads at most")
+			w.fails(w.restoreAs("copy", 0), "no complete snapshot")
+			refused++
+			continue
+		}
+		w.must(w.r.Verify(t.Context(), Reporter{}))
+		name := fmt.Sprint("copy", seed)
+		w.must(w.restoreAs(name, 0))
+		w.want(name, digestOfT, want)
+		w.exec("heliosdb", "DROP DATABASE "+name+" WITH (FORCE)")
+	}
+	if refused == 0 || refused == 8 {
+		t.Errorf("%d of 8 backups were refused, want some", refused)
+	}
+}
+
+// TestListsDoNotGrow reads 20,000 chunks, whose list has 700 kB, under a limit of 16 kB for an object.
+func TestListsDoNotGrow(t *testing.T) {
+	set(t, &chunkBytes, 1)
+	set(t, &pageBytes, 8<<10)
+	set(t, &indexEntriesMax, 1000)
+	w := &world{T: t, dir: t.TempDir()}
+	w.open(nil)
+	known := &chunkIndex{}
+	defer known.close()
+	c := chunker{packer: newPacker(w.r, known)}
+	for unit := range uint32(20000) {
+		w.must(c.add(t.Context(), unit, fmt.Append(nil, unit), nil))
+		if len(c.page) > pageBytes || len(known.recent) > indexEntriesMax {
+			t.Fatalf("a page of %d bytes and %d entries of the index are in memory", len(c.page), len(known.recent))
+		}
+	}
+	rows, err := c.finish(t.Context())
+	w.must(err)
+	packs, _, err := c.packer.flush(t.Context())
+	w.must(err)
+	index, err := w.r.readIndex(t.Context(), packs, nil)
+	w.must(err)
+	defer index.close()
+	w.r.codec.limit = 16 << 10
+	var next uint32
+	w.must(w.r.eachChunk(t.Context(), index, rows, func(ref chunkRef) error {
+		return w.r.eachRecord(t.Context(), index, ref.id, func(key, _ []byte) error {
+			if string(key) != fmt.Sprint(next) || ref.firstUnit != next || ref.lastUnit != next {
+				return fmt.Errorf("got key %s in %+v, want %d", key, ref, next)
+			}
+			next++
+			return nil
+		})
+	}))
+	if next != 20000 {
+		t.Errorf("read %d chunks, want 20000", next)
+	}
+}
+
+func TestNewerSnapshotIsRefused(t *testing.T) {
+	w := &world{T: t, dir: t.TempDir()}
+	w.open(nil)
+	w.must(w.r.writeManifest(t.Context(), &manifest{Format: snapshotFormat + 1}))
+	if _, err := w.r.List(t.Context()); err == nil || !strings.Contains(err.Error(), "has format 3") {
+		t.Errorf("got %v, want a refusal of the format", err)
+	}
+}
