@@ -25,7 +25,7 @@ var (
 )
 
 // TestHistories runs random histories on Helios and on PostgreSQL. The source must equal PostgreSQL,
-// and so must each follower, unless it has refused with an error.
+// and so must each follower, unless it has refused with an error. A restore of everything must equal the source.
 func TestHistories(t *testing.T) {
 	t.Parallel()
 	server, count := startPostgres(t, "max_logical_replication_workers=8", "max_worker_processes=16"), uint64(4)
@@ -201,7 +201,12 @@ func (r *historyRun) newPostgresDatabase() *pgx.Conn {
 }
 
 func runHistory(t *testing.T, postgres *pgx.ConnConfig, h histories.History) {
-	if r := startHistory(t, postgres, h); r.runSteps() {
+	r := startHistory(t, postgres, h)
+	equal := r.runSteps()
+	if !t.Failed() {
+		r.restoreWhole()
+	}
+	if equal {
 		r.disaster()
 	}
 }
@@ -282,6 +287,8 @@ func (r *historyRun) step(s histories.Step) {
 	switch s.Kind {
 	case histories.SQL:
 		r.runSQL(s)
+	case histories.Writers:
+		r.writeAtOnce(s.First)
 	case histories.Placement:
 		if r.place(s.Text); r.Grouped { // the larger tables then leave their group, beside the next steps
 			mustExec(r.t, r.conn, "ANALYZE")

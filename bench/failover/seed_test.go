@@ -106,20 +106,25 @@ func (r *seeding) write(ctx context.Context, conn *pgx.Conn) error {
 	}
 }
 
+// keepWriting updates rows until stop is called.
+func (r *seeding) keepWriting() (stop func()) {
+	ctx, cancel := context.WithCancel(r.Context())
+	var writer sync.WaitGroup
+	writer.Go(func() {
+		for ; ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
+			_ = r.onPrimary(ctx, r.write) // the primary gets killed
+		}
+	})
+	return func() { cancel(); writer.Wait() }
+}
+
 func (r *seeding) run() {
 	s := r.shard
 	ports, err := freePorts(2)
 	must(r.B, err)
 	s.names, s.ports, r.sent = append(s.names, "n2"), slices.Insert(s.ports, len(s.ports)-1, ports...), map[time.Time]float64{}
-	writing, stop := context.WithCancel(r.Context())
-	var writer sync.WaitGroup
-	defer writer.Wait()
+	stop := r.keepWriting()
 	defer stop()
-	writer.Go(func() {
-		for ; writing.Err() == nil; time.Sleep(100 * time.Millisecond) {
-			_ = r.onPrimary(writing, r.write) // the primary gets killed
-		}
-	})
 	began := time.Now()
 	must(r.B, s.start("n2"))
 	for limit := 10*time.Minute + time.Duration(*seedMB)*time.Second; ; time.Sleep(100 * time.Millisecond) {

@@ -78,12 +78,39 @@ func generate(seed uint64, followers []Follower) *generator {
 	for range 3 {
 		h.Setup = append(h.Setup, g.createTable(nil).Text, g.insert(g.tables[len(g.tables)-1], 40))
 	}
+	var writers []Step
+	writersAt := 0
 	for i := range 24 {
+		if i == int(seed%16)+4 {
+			writers, writersAt = g.writers(), len(h.Steps)
+		}
 		if h.Steps = append(h.Steps, g.step()); i == int(seed%8) && seed%3 == 2 {
 			h.Steps = append(h.Steps, g.expire()...)
 		}
 	}
+	h.Steps = slices.Insert(h.Steps, writersAt, writers...)
 	return g
+}
+
+// writers adds a table without a key to the setup. It returns steps in which several writers fill that table, placed
+// by a shard key, and another. It draws from a source of its own, so the other steps of a seed do not depend on it.
+func (g *generator) writers() []Step {
+	own := &generator{Rand: rand.New(rand.NewPCG(g.h.Seed, 2)), nextID: 1_000_000, parity: -1, vectors: g.vectors}
+	events, other := &table{name: "events"}, pick(own, g.tables...)
+	columns := "id int NOT NULL, " + Serial + " serial"
+	if g.vectors {
+		columns += ", e vector"
+	}
+	g.h.Setup = append(g.h.Setup, "CREATE TABLE events ("+columns+")"+events.fullIdentity())
+	s := Step{Kind: Writers}
+	for _, t := range []*table{events, events, events, other, other} {
+		s.First = append(s.First, Step{Kind: SQL, Text: own.insert(t, 10+own.IntN(30))})
+	}
+	return []Step{
+		{Kind: Placement, Text: "ALTER TABLE events SET (strategy = 'hash', shard_key = 'id')"},
+		s,
+		{Kind: SQL, Text: "DELETE FROM events WHERE id % 7 = 0; UPDATE events SET id = id + 10000 WHERE id % 7 = 1"},
+	}
 }
 
 func pick[T any](g *generator, all ...T) T { return all[g.IntN(len(all))] }

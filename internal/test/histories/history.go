@@ -44,6 +44,7 @@ type Kind string
 const (
 	SQL       Kind = "sql"       // Text runs as one transaction, on Helios and on the oracle
 	Placement Kind = "placement" // Text runs on Helios alone, and changes no row
+	Writers   Kind = "writers"   // the inserts in First run at the same time, through several routers if there can be
 	// DropRange drops the range of the table Text that ends at the id ExpiredBelow, unless Helios refuses.
 	DropRange  Kind = "drop range"
 	Reshard    Kind = "reshard"     // a shard joins, or units move

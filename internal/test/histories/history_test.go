@@ -20,7 +20,7 @@ func TestSeedsRepeatAndCoverAllKinds(t *testing.T) {
 			followers[f] = true
 		}
 	}
-	if len(kinds) != 9 || len(followers) != 6 {
+	if len(kinds) != 10 || len(followers) != 6 {
 		t.Errorf("the histories have only %v and %v", kinds, followers)
 	}
 }
