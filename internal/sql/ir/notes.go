@@ -30,6 +30,7 @@ func AccessNotesOf(a *Access) *AccessNotes { return &a.notes }
 type JoinNotes struct {
 	WantsMerge *MergeOrder // the order that the search has arranged; it becomes Join.Merge once proven
 	Repeated   bool        // of a semi or anti join: the right side has each key several times
+	FewLookups bool        // a router looks up the partners of a few left rows by an index
 	EachRow    bool        // a router runs Probe on the shards for each left row
 }
 

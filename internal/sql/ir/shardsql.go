@@ -148,6 +148,10 @@ func (d *deparser) node(n Node) *query {
 		return d.distinct(n)
 	case *ShippedRows:
 		return d.shipped(n)
+	case *Values:
+		if len(n.Rows) == 1 {
+			return &query{sel: &sql.Select{}, cols: d.exprs(n.Rows[0], nil)}
+		}
 	case *Join:
 		return d.join(n)
 	case *SetOp:

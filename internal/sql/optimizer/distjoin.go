@@ -18,11 +18,10 @@ func (d *distributor) join(n *ir.Join) part {
 		c.Left, c.Right = d.whole(n.Left), d.inFrames(n.Right, true)
 		return part{node: d.subPlans(&c), site: router}
 	}
-	l, r := d.part(n.Left), d.part(n.Right)
-	exprs := []ir.Expr{n.Cond}
-	for _, k := range n.Keys {
-		exprs = append(exprs, k.Left, k.Right)
+	if p, ok := d.combinedLookups(n); ok {
+		return p
 	}
+	l, r, exprs := d.part(n.Left), d.part(n.Right), joinExprs(n)
 	c := *n
 	c.Probe, c.Batched = nil, false
 	if l.takes(exprs...) && r.takes(exprs...) {

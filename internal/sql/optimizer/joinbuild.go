@@ -128,6 +128,7 @@ func (b *joinBuilder) useLookup(n *ir.Join, j *joined) {
 			by = b.inBatches(by, b.leaves[j.right.set.first()].node, n.Keys)
 		}
 		n.Probe, n.Batched, n.Probes = by.node, by.batched, b.lookupsMax(j.right.path, by)
+		ir.JoinNotesOf(n).FewLookups = j.looksUp && !j.remote() && !by.batched && j.left.rows*b.shareRead() <= combinedLookupsMax
 		ir.JoinNotesOf(n).Repeated = first && j.fanout > typicalShards
 		composite := by.keys > 1 && j.left.rows*b.shareRead() > firstPageMin
 		ir.JoinNotesOf(n).EachRow = j.looksUp && !by.batched && b.known && (eachFirst || composite)
