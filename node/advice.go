@@ -82,7 +82,7 @@ func (a *adviser) advisor(ctx context.Context, info *session.Info) (*advisor.Adv
 		return nil, err
 	}
 	defer local.Close()
-	in := advisor.Input{Catalog: local.Catalog(), Reserve: a.work.Reserve}
+	in := advisor.Input{Catalog: local.Catalog(), Reserve: a.work.Reserve, CountsChanges: a.countsChanges()}
 	if in.Statements, err = a.statements(ctx, info.DatabaseOID); err != nil {
 		return nil, err
 	}
@@ -90,6 +90,11 @@ func (a *adviser) advisor(ctx context.Context, info *session.Info) (*advisor.Adv
 		in.Shards = len(activeShards(a.router.current.Load()))
 	}
 	return advisor.New(ctx, in)
+}
+
+// countsChanges reports whether all processes count the values that updates change.
+func (a *adviser) countsChanges() bool {
+	return a.router == nil || a.router.o.world.versions.inForce() >= protocol.PlacementEvidence
 }
 
 func activeShards(m *cluster.Map) (ids []cluster.ShardID) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -86,6 +87,17 @@ func (g groupKeeper) Statements(ctx context.Context, database types.OID) ([]work
 
 func (g groupKeeper) Manages() bool {
 	return g.f.o.world.versions.inForce() >= protocol.ManagedPlacement
+}
+
+func (g groupKeeper) HasEvidence() bool { return g.f.changes.adviser.countsChanges() }
+
+func (g groupKeeper) FreeBytes(ctx context.Context, id cluster.ShardID) int64 {
+	if !g.HasEvidence() {
+		return 0
+	}
+	text, _ := g.f.peers.one(ctx, id, "SELECT helios.free_bytes()") // a failure gives 0
+	free, _ := strconv.ParseInt(text, 10, 64)
+	return free
 }
 
 func (g groupKeeper) Begin(ctx context.Context, table types.OID, options string, rowsPerSecond int64) error {

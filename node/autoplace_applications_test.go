@@ -41,7 +41,8 @@ var shapedApplications = []shapedApplication{{
 		SELECT id FROM task WHERE state = 1 ORDER BY id LIMIT 5
 		INSERT INTO task (tenant, project, state) VALUES (@, @, 0)
 		UPDATE task SET state = 1 WHERE id = @
-		UPDATE project SET name = 'n#' WHERE id = @`,
+		UPDATE project SET name = 'n#' WHERE id = @
+		UPDATE task SET tenant = @, project = @, state = 1, body = 'saved #' WHERE id = @`,
 	placements: []placedTable{{"task", "id tenant project"}, {"project", "auto reference id tenant"}},
 }, {
 	name: "retrieval through a function",
@@ -55,7 +56,8 @@ var shapedApplications = []shapedApplication{{
 	grow: "INSERT INTO chunk (team, document, body, embedding) SELECT 1 + i % 200, 1 + i % 200, repeat(md5(i::text), 8), ARRAY[sin(i), cos(i), 1] FROM generate_series(1, 800) i",
 	work: `SELECT * FROM retrieve(@, '[1,0,0.#]') AS layout
 		SELECT count(*) FROM retrieve(@, '[0,1,0.#]') AS layout
-		INSERT INTO chunk (team, document, body, embedding) VALUES (@, @, 'new', '[1,2,#]')`,
+		INSERT INTO chunk (team, document, body, embedding) VALUES (@, @, 'new', '[1,2,#]')
+		UPDATE chunk SET team = @, document = @, body = 'saved #', embedding = '[1,1,1]' WHERE id = @`,
 	placements: []placedTable{{"chunk", "id team document ~embedding"}, {"document", "auto reference id team"}},
 }, {
 	name: "job queue",
@@ -66,7 +68,7 @@ var shapedApplications = []shapedApplication{{
 		INSERT INTO ready (job, priority) VALUES (#, 1)
 		DELETE FROM ready WHERE id = (SELECT id FROM ready ORDER BY priority LIMIT 1 FOR UPDATE SKIP LOCKED) RETURNING job
 		SELECT arguments FROM job WHERE id = # AND queue = 1
-		UPDATE job SET finished = true WHERE id = #`,
+		UPDATE job SET id = #, queue = 1, finished = true, arguments = NULL WHERE id = #`,
 	placements: []placedTable{{"job", "id"}, {"ready", "auto reference id job"}},
 }, {
 	name: "events by time",
@@ -79,7 +81,8 @@ var shapedApplications = []shapedApplication{{
 	work: `INSERT INTO event (day, device, kind) VALUES ('2024-02-28', @, 1)
 		SELECT count(*) FROM event WHERE device = @ AND day >= '2024-02-01'
 		SELECT site, max(day) FROM event e JOIN device d ON d.id = e.device WHERE e.device = @ GROUP BY site
-		SELECT kind, count(*) FROM event WHERE day = '2024-02-28' GROUP BY kind`,
+		SELECT kind, count(*) FROM event WHERE day = '2024-02-28' GROUP BY kind
+		UPDATE device SET id = @, site = 's#' WHERE id = @`,
 	placements: []placedTable{{"event_1 event_2", "id,day id device"}, {"device", "auto reference id"}},
 }, {
 	name: "shop",
@@ -95,7 +98,8 @@ var shapedApplications = []shapedApplication{{
 		INSERT INTO purchase VALUES (#, @)
 		INSERT INTO item AS layout (purchase, product) VALUES (#, @)
 		SELECT total, price FROM purchase o JOIN item i ON i.purchase = o.id JOIN product p ON p.id = i.product WHERE o.id = #
-		SELECT o.id, count(*) FROM purchase o JOIN item i ON i.purchase = o.id WHERE customer = @ GROUP BY o.id`,
+		SELECT o.id, count(*) FROM purchase o JOIN item i ON i.purchase = o.id WHERE customer = @ GROUP BY o.id
+		UPDATE purchase SET customer = @, total = 1 WHERE id = #`,
 	placements: []placedTable{{"item", "id purchase product"}, {"purchase", "auto reference id customer"}, {"product", "auto reference id"}},
 }}
 

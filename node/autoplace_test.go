@@ -75,6 +75,10 @@ func TestLeavingYields(t *testing.T) {
 	mustExec(t, conn, `SET helios.default_strategy = 'auto'; CREATE TABLE big (id int PRIMARY KEY, filler text);
 		CREATE TABLE pinned (id int, filler text) WITH (strategy = 'single', colocate_with = 'big');`+fill+"; INSERT INTO pinned SELECT * FROM big")
 	mustExec(t, conn, "ANALYZE")
+	awaitText(t, conn, "SELECT string_agg(error, '') ~ 'no statement' FROM helios.placement_decisions", "true")
+	for range 3 {
+		mustExec(t, conn, "SELECT filler FROM big WHERE id = 1")
+	}
 	awaitText(t, conn, decisions, "big proposed 0")
 	wantText(t, conn, "SELECT count(*) FROM helios.placement_changes", "0")
 

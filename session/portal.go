@@ -246,7 +246,7 @@ func (po *portal) start(ctx context.Context, s *Session, q *plan.Query, relayed 
 func (s *Session) openBrief(ctx context.Context, tx Tx, q *plan.Query, po *portal) error {
 	var err error
 	if po.env = (exec.Env{Params: po.params, Memory: s.memory(), InRoutine: s.routines.running()}); !q.ReadOnly {
-		po.env.Builtin, po.env.Routines = s.builtinContext(), routinesOf(s)
+		po.env.Builtin, po.env.Routines, po.env.Changes = s.builtinContext(), routinesOf(s), &s.host.workload
 	}
 	if q.Volatile {
 		po.env.Attempts = &engineAttempts{of: &s.repeated}

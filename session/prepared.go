@@ -290,7 +290,7 @@ func (s *Session) execEnv(params []types.Value) *exec.Env {
 	return &exec.Env{
 		Params: params, Builtin: s.builtinContext(), Local: s.temp.tables(),
 		Memory: s.memory(), Routines: routinesOf(s), Writers: &s.routines.writers, Exclusions: excluder{s}.ofStatement(),
-		InRoutine: s.routines.running(),
+		InRoutine: s.routines.running(), Changes: &s.host.workload,
 	}
 }
 

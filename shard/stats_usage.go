@@ -182,6 +182,9 @@ func usageFunctions(e *Engine) []*builtin.Func {
 			}
 			return types.Text(text), nil
 		}),
+		primaryQuery("free_bytes", types.Int8OID, nil, func(context.Context, *conn, []types.Value) (types.Value, error) {
+			return types.Int(e.space.spare()), nil
+		}),
 		// A line for each key: space, unit, accesses per minute, table, and the key as a Go string literal.
 		primaryQuery("accesses", types.TextOID, nil, func(context.Context, *conn, []types.Value) (types.Value, error) {
 			var b strings.Builder

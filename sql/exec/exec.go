@@ -86,6 +86,8 @@ type Env struct {
 	Memory Memory
 	// Actuals takes what each node of the plan does; nil when nobody asks.
 	Actuals plan.Actuals
+	// Changes counts the values that updates change; it may be nil.
+	Changes changeCounter
 	// Log takes the keys that the statement changes; nil when nobody asks.
 	Log *KeyLog
 	// Routines runs functions and triggers in the client's session. Without it they may only compute.

@@ -245,6 +245,7 @@ func (env *Env) conflict(n *plan.Insert) (Conflict, *updates, error) {
 		if err := cmp.Or(movedBy(bounds.check(row), errUpsertMoves), done.count(row)); err != nil {
 			return nil, err
 		}
+		env.countChanges(n.Rel, o.Set, []Change{{Old: existing, New: row}})
 		if noted {
 			done.old[&row[0]] = existing
 		}

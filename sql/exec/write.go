@@ -121,7 +121,7 @@ func (env *Env) updater(n *plan.Update) (w writer, err error) {
 	apply := func(ctx context.Context, changes []Change) ([]bool, error) {
 		return env.tables(n.Rel).Update(ctx, env, n, changes)
 	}
-	return writer{action: "updated", strength: "no key update", single: triggers.oneAtATime() || env.rowByRow(n), table: n.Rel, rel: width, source: n.Source, returning: n.Returning, change: change, apply: apply, watch: watch, merges: n.Once}, nil
+	return writer{action: "updated", strength: "no key update", single: triggers.oneAtATime() || env.rowByRow(n), table: n.Rel, rel: width, source: n.Source, returning: n.Returning, set: n.Set, change: change, apply: apply, watch: watch, merges: n.Once}, nil
 }
 
 func (env *Env) deleter(n *plan.Delete) (w writer, err error) {
@@ -148,6 +148,7 @@ type writer struct {
 	rel       int // its columns
 	source    plan.Node
 	returning []plan.Expr
+	set       []plan.Assign                                            // of an update
 	change    func(row types.Row, rest []types.Row) (types.Row, error) // rest come after it
 	apply     func(context.Context, []Change) ([]bool, error)
 	watch     *watcher
@@ -351,6 +352,7 @@ func (env *Env) applyChanges(ctx context.Context, w writer, batch []types.Row, c
 	if err != nil {
 		return err
 	}
+	env.countChanges(w.table, w.set, changes)
 	for i, row := range batch {
 		if !done[i] {
 			continue

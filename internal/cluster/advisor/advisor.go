@@ -16,6 +16,9 @@ import (
 type Input struct {
 	Catalog    *catalog.Catalog // of one database, with its statistics
 	Statements []workload.Statement
+	// CountsChanges says that Statements has the changes of all columns. Otherwise a key that a statement
+	// sets is assumed to change.
+	CountsChanges bool
 	// Shards is the size of the cluster. Below two the advice is for assumedShards.
 	Shards int
 	// ReferenceBytes lowers the size up to which a table may become a reference table; 0 leaves it.
@@ -24,6 +27,8 @@ type Input struct {
 	Reserve func(bytes int64) error
 }
 
+// assumedShards is the least size of a cluster for which statements are priced. A key outlasts the cluster that it
+// was chosen in, and a statement that asks all shards gets dearer with each that is added.
 const assumedShards = 4
 
 // Advisor judges the tables of one database. It is for one goroutine, and its results are void once Err
@@ -31,6 +36,7 @@ const assumedShards = 4
 type Advisor struct {
 	planner
 	referenceBytes float64
+	countsChanges  bool
 
 	tables  []*table             // the largest first
 	byOID   map[types.OID]*table // also by those of their partitions
@@ -41,6 +47,7 @@ type Advisor struct {
 // New analyzes the statements of a database. It leaves out those that no longer bind.
 func New(ctx context.Context, in Input) (*Advisor, error) {
 	a := &Advisor{byOID: map[types.OID]*table{}, linked: sets[column]{}, settled: layout{}, referenceBytes: referenceBytes}
+	a.countsChanges = in.CountsChanges
 	if in.ReferenceBytes > 0 {
 		a.referenceBytes = min(a.referenceBytes, float64(in.ReferenceBytes))
 	}
@@ -96,6 +103,9 @@ func (a *Advisor) Larger(bytes int64) (oids []types.OID) {
 
 // Read reports whether a recorded statement that writes nothing uses a table.
 func (a *Advisor) Read(oid types.OID) bool { return a.byOID[oid] != nil && a.byOID[oid].read }
+
+// Used reports whether a recorded statement uses a table other than by plainly inserting into it, as a load does.
+func (a *Advisor) Used(oid types.OID) bool { return a.byOID[oid] != nil && a.byOID[oid].used }
 
 // Spread returns the moves that spread a table which cannot stay as it is, with those of the related tables for
 // which mayMove is true, in the order in which to make them. Later calls take these moves for granted, and

@@ -272,3 +272,19 @@ func TestPlanningSharesMemory(t *testing.T) {
 		t.Errorf("after a refusal: %q, %v", summary(moves), a.Err())
 	}
 }
+
+// TestKeyIsPricedByItsChanges has an ORM's UPDATE, which sets the key whether or not it changes.
+func TestKeyIsPricedByItsChanges(t *testing.T) {
+	for changes, want := range map[float64]string{0: "t hash owner", 10: "t hash owner", 2000: "t hash"} {
+		in := database{
+			schema:     "CREATE TABLE t (id int PRIMARY KEY, owner int, n int); CREATE INDEX ON t (owner)",
+			statements: strings.Repeat("SELECT * FROM t WHERE owner = 5\n", 20) + "UPDATE t SET owner = $1, n = $2 WHERE id = $3",
+		}.input(t, catalog.Auto)
+		rel, _ := in.Catalog.Relation("public", "t")
+		in.CountsChanges = true
+		in.Statements = append(in.Statements, workload.Statement{Key: workload.Key{Table: rel.OID, Column: 2}, Calls: changes, Rows: changes})
+		if got := summary(spread(t, in, "t")); got != want {
+			t.Errorf("with %v changes: got %q, want %q", changes, got, want)
+		}
+	}
+}

@@ -28,6 +28,13 @@ const (
 	rowWeight     = 1.0 / 1000
 )
 
+// An update that changes a shard key deletes its rows and inserts them elsewhere. That adds two round trips to each
+// batch, and each row is written as if it were new.
+var (
+	costOfMoving   = cost{trips: 2, requests: 3}
+	costOfMovedRow = cost{rows: 50}
+)
+
 func (c cost) total() float64 {
 	return c.trips + (c.requests-c.trips)*requestWeight + c.searches*searchWeight + c.rows*rowWeight
 }

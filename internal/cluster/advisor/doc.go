@@ -3,8 +3,8 @@
 //
 //  1. The candidates of a table are its primary key, the columns that statements compare or foreign keys
 //     share, its vector columns, and for a small table a copy on every shard (table.go).
-//  2. A key is vetoed if ANALYZE's sample says that it would fill the shards unevenly (skew.go), or if
-//     statements update it. The primary key is never vetoed.
+//  2. A key is vetoed if ANALYZE's sample says that it would fill the shards unevenly (skew.go). The
+//     primary key is never vetoed. Updates that have changed a key's value add to its price.
 //  3. A plan costs its round trips, its further requests and the rows that it moves (cost.go). Statements
 //     count by their calls, and those of routines with the statement that ran them (statement.go).
 //  4. For each candidate, a local search finds the best placements of the related tables. The cheapest

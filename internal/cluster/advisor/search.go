@@ -154,9 +154,9 @@ func (s *search) copying(t *table) float64 {
 
 // price is the cost of the calls under a layout, with the tolls of the related tables that it moves.
 func (s *search) price(l layout) float64 {
-	price := s.costOf(s.calls, l).total()
+	price := s.costOf(s.calls, l).total() + s.subject.movingRows(l.of(s.subject))
 	for _, t := range s.others {
-		price += s.toll(t, l.of(t))
+		price += s.toll(t, l.of(t)) + t.movingRows(l.of(t))
 	}
 	return price
 }
@@ -212,7 +212,7 @@ func (s *search) descend(l layout) {
 		for _, t := range s.others {
 			price := func(o *option) float64 {
 				l[t] = o
-				return s.costOf(s.callsOf(t), l).total() + s.toll(t, o)
+				return s.costOf(s.callsOf(t), l).total() + s.toll(t, o) + t.movingRows(o)
 			}
 			best := l.of(t)
 			least := price(best)

@@ -41,6 +41,12 @@ type call struct {
 func (a *Advisor) addStatements(list []workload.Statement) {
 	calls := map[int64]*call{}
 	for _, recorded := range list {
+		if c, ok := (&usage{Advisor: a}).column(recorded.Table, recorded.Column); ok {
+			moves := c.table.moves[c.name]
+			moves.add(costOfMoving, recorded.Calls)
+			moves.add(costOfMovedRow, recorded.Rows)
+			c.table.moves[c.name] = moves
+		}
 		if _, exists := a.base.RoleByOID(recorded.Role); !exists || recorded.Calls < callsMin || a.Err() != nil {
 			continue
 		}
@@ -98,6 +104,13 @@ func (u *usage) note() {
 		}
 	}
 	ir.EachNode(u.query.Root, u.node)
+	var loaded *table
+	if n, ok := u.query.Root.(*ir.Insert); ok && n.OnConflict == nil {
+		loaded = u.byOID[n.Rel.OID]
+	}
+	for _, t := range u.statement.tables {
+		t.used = t.used || t != loaded
+	}
 }
 
 func (u *usage) use(oid types.OID) *table {
@@ -215,7 +228,7 @@ func (a *Advisor) plan(s *statement, l layout, into *planned) error {
 		return err
 	}
 	relayed, err := relay.Prepare(a.ctx, q, cat, func() string { return "" })
-	*into = planned{usual: costOfPlan(distributed, cat, a.shards, !s.InBlock), writes: !q.ReadOnly, scope: relay.ScopeOf(q, cat)}
+	*into = planned{usual: costOfPlan(distributed, cat, max(a.shards, assumedShards), !s.InBlock), writes: !q.ReadOnly, scope: relay.ScopeOf(q, cat)}
 	if relayed != nil {
 		into.relayed = relayed.Home
 	}

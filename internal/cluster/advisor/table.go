@@ -27,9 +27,11 @@ type table struct {
 	calls   []*call           // whose cost depends on its placement
 	related []*table          // by foreign keys and statements
 	read    bool              // by a statement that writes nothing
+	used    bool              // see Advisor.Used
 	keys    [][]string        // that statements compare, or foreign keys share
 	metrics map[string]string // of its vector columns that are searched or indexed
-	updated map[string]bool
+	updated map[string]bool   // the columns that statements set
+	moves   map[string]cost   // by column: what its changes would add if it were in the shard key
 
 	present *option
 	options []*option // the others, the primary key first; nil until they are needed
@@ -68,7 +70,7 @@ func Leaves(cat *catalog.Catalog, rel *catalog.Relation) []*catalog.Relation {
 
 // newTable describes a table as it is placed. It returns nil for one without partitions.
 func newTable(cat *catalog.Catalog, rel *catalog.Relation) *table {
-	t := &table{rel: rel, leaves: Leaves(cat, rel), metrics: map[string]string{}, updated: map[string]bool{}}
+	t := &table{rel: rel, leaves: Leaves(cat, rel), metrics: map[string]string{}, updated: map[string]bool{}, moves: map[string]cost{}}
 	if len(t.leaves) == 0 {
 		return nil
 	}
@@ -265,7 +267,7 @@ func (a *Advisor) examine(t *table, o *option) {
 		return slices.Contains([]types.OID{types.DateOID, types.TimestampOID, types.TimestampTZOID}, c.Type.OID)
 	}
 	switch {
-	case slices.ContainsFunc(o.key, func(name string) bool { return t.updated[name] }):
+	case !a.countsChanges && slices.ContainsFunc(o.key, func(name string) bool { return t.updated[name] }):
 		o.veto = "statements update the key"
 	case o.skew == 0:
 		o.veto = "the table has no statistics"
@@ -274,6 +276,14 @@ func (a *Advisor) examine(t *table, o *option) {
 	case !slices.ContainsFunc(o.key, func(name string) bool { return !dated(name) }):
 		o.veto = "new rows would share a shard"
 	}
+}
+
+// movingRows returns what it costs that updates move rows to other shards under an option.
+func (t *table) movingRows(o *option) (most float64) {
+	for _, name := range o.key {
+		most = max(most, t.moves[name].total())
+	}
+	return most
 }
 
 // sets is a union-find structure.

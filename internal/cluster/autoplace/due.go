@@ -16,7 +16,7 @@ type candidate struct {
 	group  *Group
 	bytes  int64
 	reason string // why it must leave; "" while it need not
-	forced bool   // its group is too large, so it cannot wait for more evidence of its use
+	forced bool   // its group is too large or its shard overloaded, so it cannot wait for more evidence of its use
 }
 
 // candidates returns the tables that are not small, the largest first, with the reasons that their sizes give.

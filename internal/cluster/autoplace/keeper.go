@@ -29,6 +29,10 @@ type Cluster interface {
 	Statements(ctx context.Context, database types.OID) ([]workload.Statement, error)
 	// Manages reports whether the cluster has reached protocol.ManagedPlacement.
 	Manages() bool
+	// HasEvidence reports whether it has reached protocol.PlacementEvidence.
+	HasEvidence() bool
+	// FreeBytes returns the disk space that a shard's primary may still fill, or 0 if that is not known.
+	FreeBytes(ctx context.Context, id cluster.ShardID) int64
 	// Begin starts an automatic placement change, and does not wait for it.
 	Begin(ctx context.Context, table types.OID, options string, rowsPerSecond int64) error
 	// SetPaused pauses or resumes the copy of a table.
@@ -58,14 +62,16 @@ const planTime, slowRounds = 30 * time.Second, 60
 // round is the state of one round.
 type round struct {
 	*Keeper
-	now      time.Time
-	cat      *catalog.Catalog
-	policy   Policy
-	log      Log
-	shards   int                            // that are active
-	advisors map[types.OID]*advisor.Advisor // by database
-	planning types.OID                      // the database that was last planned for in time
-	late     func() bool                    // reports whether planTime has run out
+	now        time.Time
+	cat        *catalog.Catalog
+	policy     Policy
+	log        Log
+	held       Log // the tables that are due, and cannot be placed yet
+	heldBefore []Decision
+	shards     int                            // that are active
+	advisors   map[types.OID]*advisor.Advisor // by database
+	planning   types.OID                      // the database that was last planned for in time
+	late       func() bool                    // reports whether planTime has run out
 }
 
 // Round does one round of work. After an error the next one goes on.
@@ -75,7 +81,8 @@ func (k *Keeper) Round(ctx context.Context, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	r := &round{Keeper: k, now: now, log: Log{slices.Clone(log.Decisions)}, advisors: map[types.OID]*advisor.Advisor{}}
+	r := &round{Keeper: k, now: now, heldBefore: log.Decisions, advisors: map[types.OID]*advisor.Advisor{}}
+	r.log.Decisions = slices.DeleteFunc(slices.Clone(log.Decisions), Decision.isHeld)
 	if r.cat, err = k.Cluster.Catalog(ctx); err != nil || revision == 0 && !Watches(r.cat) {
 		return err
 	}
@@ -84,14 +91,16 @@ func (k *Keeper) Round(ctx context.Context, now time.Time) error {
 	}
 	r.policy = r.policy.WithDefaults()
 	save := func() (err error) {
-		if r.log.trim(); slices.EqualFunc(r.log.Decisions, log.Decisions, func(a, b Decision) bool { return reflect.DeepEqual(a, b) }) {
+		r.log.trim()
+		next := Log{slices.Concat(r.log.Decisions, r.held.Decisions)}
+		if slices.EqualFunc(next.Decisions, log.Decisions, func(a, b Decision) bool { return reflect.DeepEqual(a, b) }) {
 			return nil
 		}
 		var swapped bool
-		if revision, swapped, err = doc.Swap(ctx, r.log, revision); err == nil && !swapped {
+		if revision, swapped, err = doc.Swap(ctx, next, revision); err == nil && !swapped {
 			err = errors.New("another router has changed the placement decisions")
 		}
-		log.Decisions = slices.Clone(r.log.Decisions)
+		log = next
 		return err
 	}
 	r.follow()
@@ -139,7 +148,10 @@ func (r *round) decide(ctx context.Context) error {
 		}
 		if a, err := r.advisorOf(ctx, c.rel.Database); err != nil {
 			failed = errors.Join(failed, err)
-		} else if c.forced || !awaitsIndex(c.rel) || a.Read(c.rel.OID) {
+			r.hold(c, "its statements could not be planned: "+err.Error())
+		} else if lacking := r.lackingEvidence(ctx, c, a); lacking != "" {
+			r.hold(c, lacking)
+		} else {
 			r.record(c.rel, c.reason, c.bytes, a.Spread(c.rel.OID, r.mayMove))
 			failed = errors.Join(failed, a.Err())
 		}
@@ -177,6 +189,7 @@ func (r *round) advisorOf(ctx context.Context, database types.OID) (*advisor.Adv
 	}
 	a, err := advisor.New(ctx, advisor.Input{
 		Catalog: in, Statements: statements, Shards: r.shards, ReferenceBytes: max(r.policy.TableBytes/referenceShare, 1), Reserve: r.Reserve,
+		CountsChanges: r.Cluster.HasEvidence(),
 	})
 	r.advisors[database] = a // also after an error, to show that planning has begun
 	return a, err
@@ -195,13 +208,6 @@ func (r *round) shrinks(g *Group) bool {
 	})
 }
 
-// awaitsIndex reports whether a table has vectors and no vector index. While nothing reads it, it is being
-// loaded, and neither its metric nor its use is known.
-func awaitsIndex(rel *catalog.Relation) bool {
-	return slices.ContainsFunc(rel.Columns, func(c catalog.Column) bool { return !c.Dropped && types.IsVector(c.Type.OID) }) &&
-		!slices.ContainsFunc(rel.Indexes, (*catalog.Index).IsVector)
-}
-
 // addOverloads gives a reason to the candidates that have overloaded their shards for long enough.
 func (r *round) addOverloads(ctx context.Context, list []*candidate) error {
 	before := r.hot
@@ -215,7 +221,7 @@ func (r *round) addOverloads(ctx context.Context, list []*candidate) error {
 	for _, c := range list {
 		if reason := load.overload(r.cat, c, r.policy); reason != "" && c.reason == "" {
 			if r.hot[c.rel.OID] = before[c.rel.OID] + 1; r.hot[c.rel.OID] >= hotRounds {
-				c.reason = reason
+				c.reason, c.forced = reason, true
 			}
 		}
 	}

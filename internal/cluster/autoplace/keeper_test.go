@@ -26,6 +26,7 @@ type fake struct {
 	resharding bool
 	old        bool // below protocol.ManagedPlacement
 	statements []workload.Statement
+	free       int64 // of each shard's disk
 	refusal    error
 	delay      time.Duration // of fetching the statements
 	keeper     Keeper
@@ -90,7 +91,10 @@ func (f *fake) Map() *cluster.Map {
 	return m
 }
 
-func (f *fake) Manages() bool { return !f.old }
+func (f *fake) Manages() bool     { return !f.old }
+func (f *fake) HasEvidence() bool { return !f.old }
+
+func (f *fake) FreeBytes(context.Context, cluster.ShardID) int64 { return f.free }
 
 func (f *fake) Statements(context.Context, types.OID) ([]workload.Statement, error) {
 	time.Sleep(f.delay)
@@ -155,6 +159,37 @@ func TestLargeTablesLeaveOneByOne(t *testing.T) {
 	f.after(1, "c copying, b waiting")
 	f.after(1, "c done, b copying")
 	f.after(3, "c done, b done")
+}
+
+// TestLoadedTableWaitsForStatements restores two tables, by COPY and by INSERT, before their application runs.
+func TestLoadedTableWaitsForStatements(t *testing.T) {
+	f := newFake(t, 2000, 3000)
+	statement := func(text string) {
+		key := workload.Key{Role: catalog.SuperuserOID, Path: "public", Query: int64(len(f.statements) + 1)}
+		f.statements = append(f.statements, workload.Statement{Key: key, Text: text, Calls: 100})
+	}
+	f.free = 100 << 30
+	statement("INSERT INTO a VALUES (1, 2, 3)")
+	f.after(5, "b waiting, a waiting")
+	if log, revision, _ := LogIn(f.keeper.Store).Load(t.Context()); !strings.Contains(log.Decisions[0].Error, "no statement") {
+		t.Errorf("the reason of the wait is %q", log.Decisions[0].Error)
+	} else if f.run(3); must(LogIn(f.keeper.Store).Load(t.Context())) != revision {
+		t.Error("a round rewrites decisions that have not changed")
+	}
+	statement("SELECT * FROM a WHERE x = 5")
+	f.after(3, "a done, b waiting")
+	if key := f.table("a").Placement.KeyColumns; len(key) != 1 || key[0] != 2 {
+		t.Errorf("a is placed by columns %v, want x", key)
+	}
+	f.free = 5 << 30
+	f.after(3, "a done, b done")
+}
+
+func must(_ Log, revision int64, err error) int64 {
+	if err != nil {
+		panic(err)
+	}
+	return revision
 }
 
 func TestLargeGroupLosesItsLargestTable(t *testing.T) {

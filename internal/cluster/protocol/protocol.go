@@ -87,6 +87,10 @@ const (
 	// FilterOrders adds the setting helios.vector_orders, which routers forward to shards.
 	FilterOrders Version = 16
 
+	// PlacementEvidence adds the counts of changed values to recorded statements, and placement decisions that wait
+	// for statements.
+	PlacementEvidence Version = 16
+
 	// Dependencies has DROP and RENAME follow the catalog's dependency graph.
 	Dependencies Version = 16
 

@@ -28,6 +28,10 @@ type Key struct {
 	Caller int64 `json:",omitzero"`
 	// InBlock says that the statement was not all of its transaction, and so did not commit.
 	InBlock bool `json:",omitzero"`
+	// Table and Column alone are set for the changes of a column's value, which are reported as a Statement
+	// without a text. Its Calls are batches of updates.
+	Table  types.OID `json:",omitzero"`
+	Column int16     `json:",omitzero"`
 }
 
 // Statement is an example of the executions of a Key.
@@ -38,6 +42,7 @@ type Statement struct {
 	Variables *Variables  `json:",omitzero"` // of its routine
 	// Calls counts the executions, each of which loses half its weight in HalfLife.
 	Calls float64
+	Rows  float64 `json:",omitzero"` // in which a Column has changed, discounted likewise
 }
 
 // HalfLife is long enough for the work of the day and that of the night to count together.
@@ -78,6 +83,7 @@ type Store struct {
 	entries map[Key]*Entry
 	bytes   int
 	aged    time.Time
+	changes changes
 }
 
 // Record adds a call. It asks for an example only if the key is new, or its example old.
@@ -133,6 +139,9 @@ func (s *Store) drop(e *Entry) {
 
 // Reset drops the statements of a role, a database and a query ID. Zero matches any.
 func (s *Store) Reset(role, database types.OID, query int64) {
+	if role == 0 && database == 0 && query == 0 {
+		s.changes.reset()
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for k, e := range s.entries {
@@ -142,7 +151,7 @@ func (s *Store) Reset(role, database types.OID, query int64) {
 	}
 }
 
-// Statements returns those of a database, in no order.
+// Statements returns those of a database, in no order, and the changes of all columns.
 func (s *Store) Statements(database types.OID) (list []Statement) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -152,7 +161,7 @@ func (s *Store) Statements(database types.OID) (list []Statement) {
 			list = append(list, e.statement)
 		}
 	}
-	return list
+	return append(list, s.changes.list()...)
 }
 
 // Merge adds up the statements of several processes, and returns them with the most frequent first.
@@ -161,6 +170,7 @@ func Merge(all []Statement) (merged []Statement) {
 	for _, s := range all {
 		if i, ok := at[s.Key]; ok {
 			merged[i].Calls += s.Calls
+			merged[i].Rows += s.Rows
 		} else {
 			at[s.Key], merged = len(merged), append(merged, s)
 		}

@@ -216,6 +216,8 @@ func (r *trapRun) await(address, condition string) {
 }
 
 func (r *trapRun) leaveGroup() {
+	const read = "author: SELECT count(*) FROM grouped WHERE id = 1" // a table waits until statements have used it
+	r.run(read, read, read)
 	r.run("author: INSERT INTO grouped (id) SELECT generate_series(21, 300); ANALYZE grouped", "CALL helios.set_auto_placement('on', table_bytes => 1000)")
 	r.await(r.values["URL"], "EXISTS (SELECT FROM helios.placement_decisions WHERE table_name LIKE '%grouped' AND state = 'done')")
 	r.run("CALL helios.set_auto_placement('pause')")

@@ -131,6 +131,9 @@ func TestTableWaitsForStandby(t *testing.T) {
 	playShape(t, shape{shards: 2, nodes: 2, routers: 1, upkeep: true, mode: ha.SemiSync}, func(c *scenario) {
 		c.run("CREATE TABLE orders (id int PRIMARY KEY, note text) WITH (helios.strategy = 'auto')",
 			"INSERT INTO orders SELECT generate_series(1, 500), repeat('x', 200)", "ANALYZE orders")
+		for range 3 { // a table waits until statements have used it
+			c.run("SELECT note FROM orders WHERE id = 1")
+		}
 		home, _ := strconv.Atoi(c.run("SELECT shard FROM helios.groups"))
 		standby := c.groups[2-home].standby(c.rng)
 		withoutStandby := func() {
