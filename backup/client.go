@@ -35,7 +35,7 @@ func newServer(url, application string, r Reporter) (*server, error) {
 	for name, value := range map[string]string{
 		"application_name": application, "statement_timeout": "0", "idle_in_transaction_session_timeout": "0",
 		"client_encoding": "UTF8", "default_transaction_isolation": "read committed", "default_transaction_read_only": "off",
-		"search_path": "pg_catalog",
+		"search_path": "pg_catalog", "standard_conforming_strings": "on",
 	} {
 		config.RuntimeParams[name] = value
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/cespare/xxhash/v2"
@@ -20,7 +21,8 @@ type tableCopy struct {
 	format  *tableFormat
 	oid     types.OID // in the backup
 	rows    *tableState
-	ledger  *ledger // nil if one transaction loads the whole table
+	key     *rangeKey // nil if the table cannot be compared in ranges
+	ledger  *ledger   // nil if one transaction loads the whole table
 	earlier *tableProgress
 
 	mu struct {
@@ -31,7 +33,9 @@ type tableCopy struct {
 
 func newTableCopy(ctx context.Context, conn *pgx.Conn, r *restorer, rel *catalog.Relation) (*tableCopy, error) {
 	format, err := newTableFormat(ctx, conn, r.state.cat, rel)
-	return &tableCopy{restorer: r, format: format, oid: rel.OID, rows: r.state.table(rel.OID), earlier: &tableProgress{}}, err
+	return &tableCopy{
+		restorer: r, format: format, oid: rel.OID, rows: r.state.table(rel.OID), key: rangeKeyOf(rel), earlier: &tableProgress{},
+	}, err
 }
 
 // resume continues after the entries that a ledger has for the table; earlier is nil if there are none. Rows
@@ -42,14 +46,14 @@ func (t *tableCopy) resume(ctx context.Context, conn *pgx.Conn, l *ledger, earli
 		t.earlier, t.mu.want = earlier, earlier.sum
 		return nil
 	}
-	got, err := t.format.readBack(ctx, conn)
+	got, err := t.format.readBack(ctx, conn, "")
 	if err != nil || got.Rows == 0 {
 		return err
 	}
 	var whole tablediff.Checksum
 	err = t.state.eachPiece(ctx, t.rows, func(p piece) error {
-		_, sum, err := t.encode(ctx, p)
-		whole.Merge(sum)
+		in, err := t.encode(ctx, p)
+		whole.Merge(in.sum)
 		return err
 	})
 	if err != nil {
@@ -67,34 +71,45 @@ func (t *tableCopy) resume(ctx context.Context, conn *pgx.Conn, l *ledger, earli
 	})
 }
 
-// encode returns a piece as the input of a binary COPY, and its digest.
-func (t *tableCopy) encode(ctx context.Context, p piece) (data []byte, sum tablediff.Checksum, err error) {
-	data, row := append(make([]byte, 0, pieceBytesMax/2), copyHeader...), make(types.Row, len(t.format.types))
+// copyInput is a piece in the format of a binary COPY.
+type copyInput struct {
+	data   []byte
+	sum    tablediff.Checksum
+	sample string // of its first row; see rangeKey.sample
+}
+
+func (t *tableCopy) encode(ctx context.Context, p piece) (in copyInput, err error) {
+	in.data = append(make([]byte, 0, pieceBytesMax/2), copyHeader...)
+	row := make(types.Row, len(t.format.types))
 	err = t.state.eachRow(ctx, t.rows, p, func(stored []byte) (err error) {
-		start := len(data)
-		if data, err = t.format.appendTuple(data, stored, row); err == nil {
-			sum.Add(xxhash.Sum64(data[start:]))
+		start := len(in.data)
+		if in.data, err = t.format.appendTuple(in.data, stored, row); err != nil {
+			return err
 		}
-		return err
+		if in.sum.Add(xxhash.Sum64(in.data[start:])); in.sum.Rows == 1 {
+			in.sample = t.key.sample(row)
+		}
+		return nil
 	})
-	return append(data, 0xff, 0xff), sum, err
+	in.data = append(in.data, 0xff, 0xff)
+	return in, err
 }
 
 // loadPiece copies a piece to the target, unless the ledger has it.
 func (t *tableCopy) loadPiece(ctx context.Context, conn *pgx.Conn, p piece) error {
-	data, sum, err := t.encode(ctx, p)
-	if err != nil || sum.Rows == 0 {
+	in, err := t.encode(ctx, p)
+	if err != nil || in.sum.Rows == 0 {
 		return err
 	}
 	send := func() error {
-		_, err := conn.PgConn().CopyFrom(ctx, bytes.NewReader(data), t.format.statement("FROM STDIN"))
+		_, err := conn.PgConn().CopyFrom(ctx, bytes.NewReader(in.data), "COPY "+t.format.name+" FROM STDIN (FORMAT binary)")
 		return err
 	}
 	if t.ledger == nil {
 		err = send()
 	} else {
 		err = pgx.BeginFunc(ctx, conn, func(pgx.Tx) error {
-			if added, err := t.ledger.enter(ctx, conn, t.oid, p.number, sum); !added || err != nil {
+			if added, err := t.ledger.enter(ctx, conn, t.oid, p.number, in.sum, in.sample); !added || err != nil {
 				return err
 			}
 			return send()
@@ -103,33 +118,10 @@ func (t *tableCopy) loadPiece(ctx context.Context, conn *pgx.Conn, p piece) erro
 	if err != nil {
 		return fmt.Errorf("load table %s: %w", t.format.name, err)
 	}
-	t.advance(sum.Rows, sum.Rows)
+	t.advance(in.sum.Rows, in.sum.Rows)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.mu.want.Merge(sum)
-	return nil
-}
-
-// compare reads the table back, after all its pieces are loaded. If it differs, the next run loads it again.
-func (t *tableCopy) compare(ctx context.Context, conn *pgx.Conn) error {
-	got, err := t.format.readBack(ctx, conn)
-	switch want := t.mu.want; {
-	case err != nil:
-		return err
-	case got != want:
-		if t.ledger != nil {
-			if err := t.ledger.forget(ctx, conn, t.oid); err != nil {
-				return err
-			}
-		}
-		return fmt.Errorf("table %s differs from the backup after loading: it has %d rows with digest %016x, but should have %d with %016x",
-			t.format.name, got.Rows, got.Sum, want.Rows, want.Sum)
-	case t.ledger != nil && got.Rows > 0:
-		if _, err := t.ledger.enter(ctx, conn, t.oid, comparedPiece, got); err != nil {
-			return err
-		}
-	}
-	t.advance(got.Rows, got.Rows)
+	t.mu.want.Merge(in.sum)
 	return nil
 }
 
@@ -158,16 +150,11 @@ func (r *restorer) copyTables(tables []*tableCopy, run func(producer) error) err
 	if err != nil {
 		return err
 	}
-	var checks []task
-	var unread int64
 	for _, t := range tables {
 		if t.mu.want == t.earlier.sum && t.mu.want.Rows > 0 {
 			r.notice("table %s is already loaded", t.format.name)
 		}
-		if r.result.Tables, r.result.Rows = r.result.Tables+1, r.result.Rows+t.mu.want.Rows; !t.earlier.compared {
-			checks, unread = append(checks, t.compare), unread+t.mu.want.Rows
-		}
+		r.result.Tables, r.result.Rows = r.result.Tables+1, r.result.Rows+t.mu.want.Rows
 	}
-	r.begin("comparing", unread)
-	return run(taskList(checks))
+	return r.compareTables(slices.DeleteFunc(tables, func(t *tableCopy) bool { return t.earlier.compared }), run)
 }

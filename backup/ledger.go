@@ -23,6 +23,9 @@ type ledger struct {
 // comparedPiece is the number of the entry that says that a table was read back, and matched the backup.
 const comparedPiece = -1
 
+// rangePiece returns the number of the entry that has the digest of a range of the table in the target.
+func rangePiece(i int) int64 { return comparedPiece - 1 - int64(i) }
+
 func newLedger(importID, plan string) ledger {
 	schema := fmt.Sprintf("restore_%016x", xxhash.Sum64String(importID))
 	return ledger{schema, fmt.Sprintf("%s.pieces_%016x", schema, xxhash.Sum64String(plan))}
@@ -30,7 +33,7 @@ func newLedger(importID, plan string) ledger {
 
 func (l ledger) create(ctx context.Context, conn *pgx.Conn) error {
 	_, err := conn.Exec(ctx, "CREATE SCHEMA IF NOT EXISTS "+l.schema+"; CREATE TABLE IF NOT EXISTS "+l.table+
-		" (relation bigint, piece bigint, row_count bigint, digest bigint, PRIMARY KEY (relation, piece))")
+		" (relation bigint, piece bigint, row_count bigint, digest bigint, sample text, PRIMARY KEY (relation, piece))")
 	return err
 }
 
@@ -46,9 +49,18 @@ func (l ledger) drop(ctx context.Context, conn *pgx.Conn) error {
 
 // enter adds an entry, and reports false if it exists. It waits for a transaction that is adding the same entry,
 // such as one whose client has lost its connection during the commit.
-func (l ledger) enter(ctx context.Context, conn *pgx.Conn, table types.OID, piece int64, sum tablediff.Checksum) (added bool, err error) {
-	tag, err := conn.Exec(ctx, "INSERT INTO "+l.table+" VALUES ($1, $2, $3, $4) ON CONFLICT DO NOTHING", int64(table), piece, sum.Rows, int64(sum.Sum))
-	return tag.RowsAffected() > 0, err
+// sample is an SQL expression.
+func (l ledger) enter(ctx context.Context, conn *pgx.Conn, table types.OID, piece int64, sum tablediff.Checksum, sample string) (bool, error) {
+	const insert = "INSERT INTO %s VALUES (%d, %d, %d, '%d', %s) ON CONFLICT DO NOTHING"
+	results, err := conn.PgConn().Exec(ctx, fmt.Sprintf(insert, l.table, table, piece, sum.Rows, int64(sum.Sum), sample)).ReadAll()
+	return err == nil && results[0].CommandTag.RowsAffected() > 0, err
+}
+
+// samples returns those of every so many pieces of a table, in the order that they have after a cast.
+func (l ledger) samples(ctx context.Context, conn *pgx.Conn, table types.OID, stride int64, cast string) ([]string, error) {
+	rows, _ := conn.Query(ctx, "SELECT sample FROM "+l.table+ // CollectRows reports the error
+		" WHERE relation = $1 AND piece % $2 = 0 AND sample IS NOT NULL ORDER BY sample"+cast+", piece", int64(table), stride)
+	return pgx.CollectRows(rows, pgx.RowTo[string])
 }
 
 // forget removes the entries of a table.
@@ -59,8 +71,9 @@ func (l ledger) forget(ctx context.Context, conn *pgx.Conn, table types.OID) err
 
 // tableProgress is what earlier runs have done for one table.
 type tableProgress struct {
-	pieces   big.Int            // a bit for each that is loaded
-	sum      tablediff.Checksum // of their rows; of all rows if compared
+	pieces   big.Int                      // a bit for each that is loaded
+	sum      tablediff.Checksum           // of their rows; of all rows if compared
+	ranges   map[int64]tablediff.Checksum // that are read back, by rangePiece
 	compared bool
 }
 
@@ -68,16 +81,19 @@ type tableProgress struct {
 func (l ledger) read(ctx context.Context, conn *pgx.Conn) (map[types.OID]*tableProgress, error) {
 	all := map[types.OID]*tableProgress{}
 	var table, piece, count, digest int64
-	rows, _ := conn.Query(ctx, "SELECT * FROM "+l.table) // ForEachRow reports the error
+	rows, _ := conn.Query(ctx, "SELECT relation, piece, row_count, digest FROM "+l.table) // ForEachRow reports the error
 	_, err := pgx.ForEachRow(rows, []any{&table, &piece, &count, &digest}, func() error {
 		p, sum := all[types.OID(table)], tablediff.Checksum{Rows: count, Sum: uint64(digest)}
 		if p == nil {
-			p = &tableProgress{}
+			p = &tableProgress{ranges: map[int64]tablediff.Checksum{}}
 			all[types.OID(table)] = p
 		}
-		if piece == comparedPiece {
+		switch {
+		case piece == comparedPiece:
 			p.sum, p.compared = sum, true
-		} else if !p.compared {
+		case piece < 0:
+			p.ranges[piece] = sum
+		case !p.compared:
 			p.pieces.SetBit(&p.pieces, int(piece), 1)
 			p.sum.Merge(sum)
 		}

@@ -90,11 +90,6 @@ func newTableFormat(ctx context.Context, conn *pgx.Conn, cat *catalog.Catalog, r
 	return l, nil
 }
 
-// statement returns COPY for the table; direction is "FROM STDIN" or "TO STDOUT".
-func (l *tableFormat) statement(direction string) string {
-	return "COPY " + l.name + " " + direction + " (FORMAT binary)"
-}
-
 // appendTuple appends a stored row in COPY's binary format. row is scratch space.
 func (l *tableFormat) appendTuple(dst, stored []byte, row types.Row) ([]byte, error) {
 	n, err := types.DecodeRow(row, stored, l.types, l.need)
@@ -144,9 +139,14 @@ func (c loadColumn) appendValue(dst []byte, v types.Value) []byte {
 	return dst
 }
 
-// readBack returns the digest of the rows that the table has in the target.
-func (l *tableFormat) readBack(ctx context.Context, conn *pgx.Conn) (d tablediff.Checksum, err error) {
-	err = pgclient.CopyOut(ctx, conn.PgConn(), l.statement("TO STDOUT"), func(in io.Reader) (err error) {
+// readBack returns the digest of the rows that the table has in the target, or of those that meet a
+// condition on its alias t.
+func (l *tableFormat) readBack(ctx context.Context, conn *pgx.Conn, condition string) (d tablediff.Checksum, err error) {
+	source := l.name
+	if condition != "" {
+		source = "(SELECT * FROM " + l.name + " t WHERE " + condition + ")"
+	}
+	err = pgclient.CopyOut(ctx, conn.PgConn(), "COPY "+source+" TO STDOUT (FORMAT binary)", func(in io.Reader) (err error) {
 		d, err = digestOf(bufio.NewReaderSize(in, 64<<10))
 		return err
 	})

@@ -62,6 +62,34 @@ func TestInterruptedRestoreKeepsItsPieces(t *testing.T) {
 	w.want("copy", "SELECT count(*) FROM pg_namespace WHERE nspname LIKE 'restore%'", "0")
 }
 
+// TestComparisonResumes interrupts the comparison of tables with several kinds of keys. The ledger must have what was
+// read back, in ranges of less than a tenth.
+func TestComparisonResumes(t *testing.T) {
+	manyPieces(t)
+	for _, definition := range []string{
+		"(id int, v text)", "(id int PRIMARY KEY, v text)", `(id int, v text COLLATE "en-x-icu" PRIMARY KEY)`,
+		"(id int, v text, at timestamptz DEFAULT clock_timestamp(), PRIMARY KEY (at, id))", "(id int, v text, k int) WITH (shard_key = 'k')",
+	} {
+		w := newWorld(t, nil, "CREATE TABLE t "+definition+"; INSERT INTO t (id, v) SELECT i, md5(i::text) || chr(39) || chr(92) FROM generate_series(1, 6000) i")
+		if strings.Contains(definition, "shard_key") {
+			w.exec("heliosdb", "UPDATE t SET k = id WHERE id % 100 > 0")
+		}
+		w.backup()
+		ctx, cancel := context.WithCancel(t.Context())
+		_, err := w.r.Restore(ctx, w.url, RestoreOptions{Database: "heliosdb", As: "copy", Reporter: Reporter{Progress: func(p Progress) {
+			if p.Phase == "comparing" && p.Rows > 3000 {
+				cancel()
+			}
+		}}})
+		cancel()
+		w.fails(err, "canceled")
+		ledger := w.exec("copy"+asLoader, "SELECT min(schemaname || '.' || tablename) FROM pg_tables WHERE tablename LIKE 'pieces%'")
+		w.want("copy"+asLoader, "SELECT sum(row_count) > 3000 AND max(row_count) < 600 FROM "+ledger+" WHERE piece < -1", "t")
+		w.must(w.restoreAs("copy", 0))
+		w.want("copy", digestOfT, w.exec("heliosdb", digestOfT))
+	}
+}
+
 // TestLostConnections ends all sessions of a backup, and then of a restore, again and again.
 func TestLostConnections(t *testing.T) {
 	manyPieces(t)
