@@ -209,6 +209,7 @@ var layers = map[string]layer{
 	"node":                     {9, below},
 
 	"internal/conninfo":           {0, nil},
+	"internal/changes/dbcopy":     {6, []string{"internal/changes/pgclient", "internal/retry", "internal/sql/catalogcopy", "sql", "sql/catalog", "types"}},
 	"internal/changes/pgclient":   {3, []string{"internal/retry", "sql", "sql/catalog"}},
 	"internal/changes/tablediff":  {4, []string{"internal/changes/pgclient", "sql"}},
 	"internal/changes/schemacopy": {4, []string{"internal/conninfo", "internal/changes/history", "internal/changes/pgclient", "internal/sql/portable", "sql", "sql/catalog"}},

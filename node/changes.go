@@ -61,6 +61,10 @@ func (c *changes) host(ctx context.Context, w World, d *door, threads *sync.Wait
 	o.Snapshots, o.Slots, o.Subscriptions = c.pins, c.sender, c.subscriber
 	c.subscriber.Work, c.adviser.work = o.Work, o.Work
 	threads.Go(func() { c.pins.Run(ctx, !w.Quiet) })
+	copier := newCopier(c.subscriber)
+	if o.CopyTemplate = copier.Copy; !w.Quiet {
+		threads.Go(func() { copier.Run(ctx) })
+	}
 	if w.region != nil {
 		o.Trunk = &c.region
 	}

@@ -3,20 +3,15 @@ package node
 import (
 	"context"
 	"errors"
-	"net"
-
-	"github.com/jackc/pgx/v5"
 
 	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/ha"
 	"github.com/heliosdb/helios/internal/changes/pgclient"
-	"github.com/heliosdb/helios/internal/cluster/pgenv"
 	"github.com/heliosdb/helios/internal/cluster/rebuild"
 	"github.com/heliosdb/helios/internal/cluster/repair"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/router"
-	"github.com/heliosdb/helios/shard"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -38,22 +33,10 @@ func (h repairHost) repairer() *repair.Repairer {
 
 // connect implements repair.Options.Connect with a connection inside the process.
 func (h repairHost) connect(ctx context.Context, database types.OID, as string) (*pgclient.Conn, error) {
-	config, err := pgenv.Without(pgx.ParseConfig, "host=memory sslmode=disable password=none")
+	config, err := h.f.changes.subscriber.ownConfig(catalog.Address(database))
 	if err != nil {
 		return nil, err
 	}
-	config.User, config.Database = "", catalog.Address(database)
-	for _, role := range h.f.router.Catalog().Roles() {
-		if role.Superuser && role.Login && role.Name != shard.RouterRole && (config.User == "" || role.OID == catalog.SuperuserOID) {
-			config.User = role.Name
-		}
-	}
-	if config.User == "" {
-		return nil, errors.New("no superuser may log in")
-	}
-	config.LookupFunc = func(_ context.Context, host string) ([]string, error) { return []string{host}, nil }
-	config.DialFunc = func(ctx context.Context, _, _ string) (net.Conn, error) { return h.f.changes.subscriber.Dial(ctx) }
-	config.RuntimeParams["helios.restrict_functions"] = "on" // a schema's owner could put a view in the place of a table
 	if as != "" {
 		config.RuntimeParams["helios.login_as"] = as
 	}

@@ -46,7 +46,7 @@ func (h *Host) admit(cat *catalog.Catalog, conn *pgwire.ConnInfo, db *catalog.Da
 		return nil
 	case !role.Login:
 		return types.Errorf("28000", "role \"%s\" is not permitted to log in", conn.User)
-	case conn.User == RouterRole:
+	case conn.User == RouterRole, isCopier(conn) && role.Superuser:
 		return nil
 	case db.Importing != "":
 		if role.Superuser && slices.Contains(conn.Settings, pgwire.Parameter{Name: "application_name", Value: catalogcopy.LoaderName}) {
@@ -67,6 +67,34 @@ func (h *Host) admit(cat *catalog.Catalog, conn *pgwire.ConnInfo, db *catalog.Da
 	return nil
 }
 
+// isCopier reports whether the process itself connects, through memory, to copy a template. Such a session enters
+// closed databases, and does not count as their user.
+func isCopier(conn *pgwire.ConnInfo) bool {
+	loader := pgwire.Parameter{Name: "application_name", Value: catalogcopy.LoaderName}
+	return conn.Remote != nil && conn.Remote.Network() == "bufconn" && slices.Contains(conn.Settings, loader)
+}
+
+// templateOf returns the name of the database that a statement copies.
+func templateOf(create *sql.CreateDatabase) string {
+	name := "template1"
+	for _, o := range create.Options {
+		if o.Name == "template" && o.Value != nil {
+			name = *o.Value
+		}
+	}
+	return name
+}
+
+// copiesObjects reports whether a statement creates a database for which it needs Options.CopyTemplate.
+func copiesObjects(cat *catalog.Catalog, stmt sql.Statement) bool {
+	create, ok := stmt.(*sql.CreateDatabase)
+	if !ok {
+		return false
+	}
+	template, ok := cat.FindDatabase(templateOf(create))
+	return ok && catalogcopy.HasObjects(cat.In(template.OID))
+}
+
 // loggedIn counts the clients' sessions of a role.
 func (h *Host) loggedIn(role string) (n int) {
 	for _, i := range h.Sessions() {
@@ -81,7 +109,7 @@ func (h *Host) loggedIn(role string) (n int) {
 func (h *Host) usersOf(database types.OID, but *Info) []*Info {
 	var out []*Info
 	for _, i := range h.Sessions() {
-		if i.DatabaseOID == database && i != but && i.Login != RouterRole && !i.own {
+		if i.DatabaseOID == database && i != but && i.Login != RouterRole && !i.own && !i.copier {
 			out = append(out, i)
 		}
 	}
@@ -186,12 +214,7 @@ func (s *Session) needsDatabase(ctx context.Context, stmt sql.Statement) error {
 			name = x.Name[0]
 		}
 	case *sql.CreateDatabase:
-		name, what = "template1", "source database"
-		for _, o := range x.Options {
-			if o.Name == "template" && o.Value != nil {
-				name = *o.Value
-			}
-		}
+		name, what = templateOf(x), "source database"
 	}
 	cat := s.catalog()
 	d, ok := cat.FindDatabase(name)

@@ -3,8 +3,10 @@ package session
 import (
 	"cmp"
 	"context"
+	"errors"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/sql/catalogcopy"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -153,7 +155,7 @@ func (s *Session) ddl(ctx context.Context, stmt sql.Statement, po *portal) (stri
 	if forwarded, err := forwardToTrunk(ctx, s, stmt); forwarded || err != nil {
 		return command, err
 	}
-	if online(stmt) && !s.inner() {
+	if (online(stmt) || copiesObjects(s.catalog(), stmt)) && !s.inner() {
 		tag, err := s.defineOnline(ctx, stmt)
 		return tag, positioned(err, po.statement.parsed, po.statement.text)
 	}
@@ -236,7 +238,7 @@ func online(stmt sql.Statement) bool {
 }
 
 // defineOnline changes the catalog in a transaction of its own, then fills the indexes that
-// this has made or named.
+// this has made or named, or copies the template of a new database.
 func (s *Session) defineOnline(ctx context.Context, stmt sql.Statement) (string, error) {
 	tx, err := s.engine.Begin(ctx, TxOptions{Implicit: true, Info: s.info})
 	if err != nil {
@@ -248,6 +250,9 @@ func (s *Session) defineOnline(ctx context.Context, stmt sql.Statement) (string,
 	tx.EndStatement(err)
 	if err != nil {
 		tx.Rollback(ctx) //nolint:errcheck // why it failed says more
+		if request, ok := errors.AsType[*catalogcopy.TemplateCopy](err); ok && s.host.options.CopyTemplate != nil {
+			return commandOf(stmt), s.host.options.CopyTemplate(ctx, request)
+		}
 		return "", err
 	}
 	if err := tx.Commit(ctx); err != nil {

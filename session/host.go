@@ -22,6 +22,7 @@ import (
 	"github.com/heliosdb/helios/internal/monitor/stmtlog"
 	"github.com/heliosdb/helios/internal/monitor/stmtstats"
 	"github.com/heliosdb/helios/internal/monitor/workload"
+	"github.com/heliosdb/helios/internal/sql/catalogcopy"
 	"github.com/heliosdb/helios/internal/sql/notify"
 	"github.com/heliosdb/helios/internal/sql/tablelock"
 	"github.com/heliosdb/helios/internal/throttle"
@@ -91,6 +92,9 @@ type Options struct {
 	// Trunk runs the definitions of a region that is not the trunk; nil refuses them.
 	Trunk Trunk
 
+	// CopyTemplate creates a database whose template has tables or other objects; nil refuses that.
+	CopyTemplate func(context.Context, *catalogcopy.TemplateCopy) error
+
 	// Routers are the other routers, which statistics views cover; nil unless this is a router.
 	Routers *routers.Group
 }
@@ -157,7 +161,7 @@ func (h *Host) Open(ctx context.Context, conn *pgwire.ConnInfo, client pgwire.Cl
 		statements: make(map[string]*prepared),
 		info: &Info{
 			PID: conn.PID, Login: conn.User, Database: db.Name, DatabaseOID: db.OID, Remote: conn.Remote, Local: conn.Local, Started: time.Now(), TLS: conn.TLS,
-			host: h, own: own, notice: client.Notice, status: client.ParameterStatus,
+			host: h, own: own, copier: isCopier(conn), notice: client.Notice, status: client.ParameterStatus,
 		},
 	}
 	s.info.tracker, s.restrictor.session = newTracker(s, client), s

@@ -31,6 +31,7 @@ type Info struct {
 
 	host   *Host
 	own    bool // the node has it for itself: no client is behind it
+	copier bool // see isCopier
 	client bool // though own, it repeats a client's queries
 	notice func(*types.Error)
 	status func(name, value string)

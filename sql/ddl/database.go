@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/sql/catalogcopy"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -31,7 +32,8 @@ func (a *applier) ownDatabase(name string) (catalog.Database, error) {
 	return d, a.owns(d.Owner, "database", name)
 }
 
-// createDatabase copies the template's schemas, extensions and default privileges.
+// createDatabase copies the template's schemas, extensions and default privileges. It leaves a template with other
+// objects to the session: see catalogcopy.TemplateCopy.
 func (a *applier) createDatabase(s *sql.CreateDatabase) error {
 	d := catalog.Database{Name: types.TruncateName(s.Name), Owner: a.user.OID}
 	template := "template1"
@@ -66,6 +68,14 @@ func (a *applier) createDatabase(s *sql.CreateDatabase) error {
 	if d.Locale, err = (collationDefiner{a}).localeOf(from.Locale, s.Options); err != nil {
 		return err
 	}
+	if catalogcopy.HasObjects(a.before.In(from.OID)) {
+		refusal := types.Errorf("0A000", "copying database %q is not supported here", template).
+			WithHint("Dump it with pg_dump and restore it into a new one.")
+		if from.Region == nil && from.Importing == "" {
+			refusal.Cause = &catalogcopy.TemplateCopy{Template: from.OID, Database: d}
+		}
+		return refusal
+	}
 	d.OID = a.edit.NextOID()
 	a.edit.PutDatabase(d)
 	return a.copyTemplate(a.before.In(from.OID), d.OID)
@@ -79,14 +89,6 @@ func (a *applier) freeDatabase(name string) error {
 }
 
 func (a *applier) copyTemplate(from *catalog.Catalog, to types.OID) error {
-	for r := range from.Relations() {
-		if !r.Virtual {
-			return notYet("copying a database that has tables, views or sequences", "Dump it with pg_dump and restore it into a new one.")
-		}
-	}
-	if len(from.Enums()) > 0 || len(from.Domains()) > 0 || len(from.Functions()) > 0 || len(from.Database().Collations) > 0 {
-		return notYet("copying a database that has types, collations or functions", "Dump it with pg_dump and restore it into a new one.")
-	}
 	schemas := map[types.OID]types.OID{}
 	a.edit.Within(to, func() {
 		for _, s := range from.Schemas() {
