@@ -43,6 +43,9 @@ func MapInitPlans(n *InitPlans, f func(Node) Node) Node {
 type InitValue struct {
 	Index int
 	Typ   types.Type
+	// JoinKeys, if not 0, says that the value is the array of the keys of a join's other side, and estimates their
+	// number. Only the choice of a plan depends on it.
+	JoinKeys float64
 }
 
 // Type is the type of the value.

@@ -74,6 +74,11 @@ func KeyTermsOf(s *Scan, exprs []IndexedExpr) KeyTerms {
 	t := KeyTerms{exprs: exprs, Equal: make(map[int16]KeyCond), Low: make(map[int16]*Bound), High: make(map[int16]*Bound), Like: make(map[int16]*Call), NotNull: make(map[int16]bool), Null: make(map[int16]Expr)}
 	conds := Conjuncts(s.Filter)
 	for _, c := range conds {
+		if column, value, ok := BooleanColumn(c); ok {
+			if num, ok := s.keyColumn(column, types.BoolOID); ok {
+				t.addEqual(num, KeyCond{Values: []Expr{&Const{types.Bool(value), BoolType}}, source: c})
+			}
+		}
 		switch e := c.(type) {
 		case *Call:
 			t.addCall(s, e)
@@ -104,6 +109,22 @@ func KeyTermsOf(s *Scan, exprs []IndexedExpr) KeyTerms {
 		}
 	}
 	return t
+}
+
+// BooleanColumn recognizes a condition that is true just where a column has a value, and does not compare it: the
+// column alone, its negation, IS TRUE or IS FALSE.
+func BooleanColumn(cond Expr) (column *Column, value, ok bool) {
+	value = true
+	switch e := cond.(type) {
+	case *Not:
+		cond, value = e.Arg, false
+	case *BoolTest:
+		if !e.Not && e.Test != "unknown" {
+			cond, value = e.Arg, e.Test == "true"
+		}
+	}
+	column, ok = cond.(*Column)
+	return column, value, ok
 }
 
 // AnyKeyCond is the condition of = ANY (array): the elements where they are written out.

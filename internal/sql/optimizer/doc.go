@@ -18,7 +18,8 @@
 // The table passes in rewrite.go lists them in order:
 //
 //  1. Constant folding.
-//  2. Inlining of common table expressions (inlinecte.go).
+//  2. Inlining of common table expressions (inlinecte.go), and of a materialized one that only an
+//     exact vector search reads (searchcte.go).
 //  3. Uncorrelated subqueries become init plans or short lists (initplan.go, notin.go). So does a
 //     subquery of at most one row that bounds the other side of a join, such as the cursor of a page
 //     (singlerow.go). Text searches and bounds on ranks take the form that an index serves
@@ -26,7 +27,9 @@
 //  4. Conditions move out of OR (conditions.go, negation.go), and subqueries are decorrelated into
 //     joins (unnest.go, decorrelate.go).
 //  5. Costly outputs move above their LIMIT (postpone.go). Predicate pushdown (pushdown.go) also
-//     carries a constant, list or closed range on one join key to the other (constants.go).
+//     carries a constant, list or closed range on one join key to the other (constants.go). A vector
+//     search gets the keys of a join that restricts it (searchkeys.go), and its conditions enter the
+//     materialized expression that it reads.
 //  6. Security barriers are lowered (barrier.go).
 //  7. Partition pruning (partitionscan.go).
 //  8. Column pruning and join removal (prune.go).

@@ -308,6 +308,9 @@ func elements(array ir.Expr) float64 {
 	if _, ok := array.(*ir.Outer); ok {
 		return 1
 	}
+	if keys := joinKeyCount(array); keys > 0 {
+		return keys
+	}
 	return unknownElements
 }
 

@@ -13,6 +13,11 @@ func inlineCTEs(n ir.Node) ir.Node {
 		}
 		return true
 	})
+	return replaceCTEs(n, inline)
+}
+
+// replaceCTEs puts the plans of some expressions in the place of their scans.
+func replaceCTEs(n ir.Node, inline map[*ir.CTE]bool) ir.Node {
 	var rewrite func(ir.Node) ir.Node
 	rewrite = func(n ir.Node) ir.Node {
 		switch n := n.(type) {
@@ -45,5 +50,8 @@ func inlinable(c *ir.CTE) bool {
 	if c.Recursive != nil || c.Materialized == "yes" || ir.CTENotesOf(c).Readers > 1 && (c.Materialized != "no" || !ir.IsSmallPlan(c.Plan)) {
 		return false
 	}
-	return ir.Repeatable(c.Plan) && ir.ReadOnly(c.Plan) && !ir.ReadsOuter(c.Plan)
+	return isPure(c.Plan)
 }
+
+// isPure reports whether a plan has no effects, and returns the same rows wherever it runs in its statement.
+func isPure(n ir.Node) bool { return ir.Repeatable(n) && ir.ReadOnly(n) && !ir.ReadsOuter(n) }

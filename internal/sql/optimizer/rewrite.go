@@ -18,9 +18,12 @@ type pass struct {
 var passes = []pass{
 	{apply: (*rewriter).foldConstants},
 	{apply: func(_ *rewriter, root ir.Node) ir.Node { return inlineCTEs(root) }},
+	{apply: (*rewriter).inlineExactSearches},
 	{apply: (*rewriter).liftSubqueries},
 	{apply: (*rewriter).unnestSubqueries, lifted: true},
 	{apply: (*rewriter).pushConditions, lifted: true},
+	{apply: (*rewriter).listJoinKeys},
+	{apply: (*rewriter).filterSearchedCTEs},
 	{apply: (*rewriter).removeBarriers, lifted: true},
 	{apply: (*rewriter).expandPartitions, lifted: true},
 	{apply: (*rewriter).pruneColumns, lifted: true},
@@ -33,6 +36,7 @@ type rewriter struct {
 	estimates  *estimator
 	budget     *ir.Budget
 	folder     binder.Folder
+	spread     bool                // a router asks
 	barriers   bool                // the plan has security barriers
 	partitions *PartitionExpansion // nil unless the plan has partitioned tables to expand
 	initPlans  []*ir.SubPlan       // what liftSubqueries has taken out
@@ -43,7 +47,7 @@ func newRewriter(env *binder.Env, w *ir.Budget, o Options) *rewriter {
 	e.avoid, e.budget = env.Avoid, w
 	return &rewriter{
 		passes: passes, estimates: e, budget: w, folder: binder.Folder{Functions: env.Builtin, Budget: w},
-		barriers: o.Barriers, partitions: o.Partitions,
+		spread: env.Spread, barriers: o.Barriers, partitions: o.Partitions,
 	}
 }
 

@@ -128,7 +128,7 @@ func (p *joinParameters) removeRight(j *ir.Join, key ir.SortKey) ir.Node {
 	for _, k := range j.Keys {
 		conds = append(conds, &ir.Call{Fn: k.Eq, Op: "=", Args: []ir.Expr{k.Left, ir.ShiftColumns(k.Right, width)}, Typ: ir.BoolType})
 	}
-	if p.e.searched(out, key, !hasQuery) == nil {
+	if table := p.e.searched(out, key, false); table == nil || !hasQuery && !hasVectors(table.Rel) && p.e.searched(out, key, true) == nil {
 		return nil
 	}
 	p.source, p.frame = j.Right, append(p.frame, ir.PassThrough(j.Right).Exprs...)

@@ -88,10 +88,10 @@ func (l *lifter) fewKeys(keys ir.Node) bool {
 }
 
 // ofSearchedTable reports whether an expression over input reads one table, which the statement sorts by a
-// distance and which has a vector index or placement.
+// distance of vectors.
 func (l *lifter) ofSearchedTable(input ir.Node, e ir.Expr) bool {
 	scan, _ := traceToTable(input, e)
-	if scan == nil || l.estimates.avoid.IndexScan || !searchable(scan.Rel) {
+	if scan == nil || l.estimates.avoid.IndexScan || !searchable(scan.Rel) && !hasVectors(scan.Rel) {
 		return false
 	}
 	if l.sorted == nil {
@@ -109,6 +109,7 @@ func (l *lifter) ofSearchedTable(input ir.Node, e ir.Expr) bool {
 	return l.sorted[scan.Rel.OID]
 }
 
+// searchable reports whether a table has a vector index or placement.
 func searchable(rel *catalog.Relation) bool {
 	return rel.Placement.Strategy == catalog.Vector || slices.ContainsFunc(rel.Indexes, func(x *catalog.Index) bool {
 		return x.Method == "hnsw" || x.Method == "ivfflat"

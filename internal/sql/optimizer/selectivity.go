@@ -34,6 +34,11 @@ func (e *estimator) shareOfOperand(n ir.Node, cond ir.Expr) float64 {
 }
 
 func (e *estimator) share(n ir.Node, cond ir.Expr) float64 {
+	if column, value, ok := ir.BooleanColumn(cond); ok {
+		if t := e.column(n, column.Index); t != nil && t.stats != nil {
+			return e.shareEqual(t, types.Bool(value))
+		}
+	}
 	switch c := cond.(type) {
 	case *ir.Const:
 		if !c.Value.IsNull() && c.Value.IsTrue() {

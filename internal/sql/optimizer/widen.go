@@ -29,7 +29,7 @@ func (s *search) overFetched(n ir.Node, w ir.Widen, plain path, rows float64) pa
 		}
 	}
 	_, scanned := s.scanCost(table, nil)
-	if s.cat.Statistics(table.Rel.OID) != nil && plain.arrived().cost(rows) < min(cost, scanned) {
+	if s.cat.Statistics(table.Rel.OID) != nil && !hasJoinKeys(table) && plain.arrived().cost(rows) < min(cost, scanned) {
 		return plain
 	}
 	w.All = plain.node
@@ -76,7 +76,7 @@ func (e *estimator) byDistance(n ir.Node, want demand) bool {
 }
 
 // searched returns the scan whose nearest rows give the first rows of a plan by a key, or nil. indexed
-// requires that an index or the placement finds them.
+// requires that an index or the placement finds them, or that the scan has the keys of its join.
 func (e *estimator) searched(n ir.Node, key ir.SortKey, indexed bool) (table *ir.Scan) {
 	if e.avoid.IndexScan {
 		return nil
@@ -86,7 +86,7 @@ func (e *estimator) searched(n ir.Node, key ir.SortKey, indexed bool) (table *ir
 		case *ir.SetOp:
 			table = cmp.Or(e.searched(rows.Left, key, indexed), e.searched(rows.Right, key, indexed))
 		case *ir.Scan:
-			if k := e.knnBy(key, rows); k != nil && (!indexed || k.Index != nil || placedBy(rows.Rel, k.Column) || hasSparseIndex(e, rows, k)) {
+			if k := e.knnBy(key, rows); k != nil && (!indexed || hasJoinKeys(rows) || k.Index != nil || placedBy(rows.Rel, k.Column) || hasSparseIndex(e, rows, k)) {
 				table = rows
 			}
 		}
@@ -139,6 +139,9 @@ const (
 
 // tried says for each try how many rows of a scan it takes for one of a plan above it.
 func (e *estimator) tried(scan *ir.Scan, above ir.Node) []float64 {
+	if hasJoinKeys(scan) {
+		return []float64{1, triedFirst}
+	}
 	rows := e.node(scan).Rows
 	each := math.Round(triedSpare * max(1, rows/max(1, e.node(above).Rows)))
 	if each > triedMost || rows < triedFrom && e.cat.Statistics(scan.Rel.OID) != nil {
