@@ -49,7 +49,8 @@ type vectorSearch struct {
 	rejected   int              // rows rejected by the filter
 	orders     []vecstore.Order // those that serve the snapshot
 	ordered    orderedSearch
-	own        *ownRows // nil unless the transaction has written many rows
+	own        *ownRows      // nil unless the transaction has written many rows
+	prepared   *preparedRows // nil unless prepared transactions have written many rows
 	loaded     loadedRows
 	unasked    []preparedKey   // written by prepared transactions whose outcome the search has not looked up
 	versions   *storage.Lookup // nil before the first row that may be out of line
@@ -270,7 +271,7 @@ func (n *vectorSearch) search(ctx context.Context, at uint64) (exec.Rows, error)
 		q.Accept = func(key string, _ []float32) (bool, error) { return n.accept(vecindex.Hit{Key: key}) }
 	}
 	q.Skip = func(key string) bool {
-		return !n.units.has(unitOfKey(key)) || len(own) > 0 && own[key] || n.own.has(key)
+		return !n.units.has(unitOfKey(key)) || len(own) > 0 && own[key] || n.prepared.has(key) || n.own.has(key)
 	}
 	found, err := n.find(ctx, q, own)
 	n.s.r.snap.Met(hlc.Timestamp(found.Newer))
@@ -287,6 +288,9 @@ func (n *vectorSearch) search(ctx context.Context, at uint64) (exec.Rows, error)
 	if err := n.dropDistant(found, own); err != nil {
 		return nil, err
 	}
+	if n.prepared != nil {
+		n.prepared.found, n.prepared.handled = found, own
+	}
 	out, err := n.rowsOf(ctx, found, own)
 	if errors.Is(err, errInconsistentIndex) {
 		return nil, nil
@@ -301,7 +305,7 @@ func (n *vectorSearch) search(ctx context.Context, at uint64) (exec.Rows, error)
 		n.s.t.reportRejected(shardproto.RefusedAt(found.Refused))
 	}
 	n.countScans(len(out))
-	return &searchRows{scan: n.scan, env: n.env, rows: out, own: n.own, held: n.held}, nil
+	return &searchRows{scan: n.scan, env: n.env, rows: out, own: n.own, prepared: n.prepared, held: n.held}, nil
 }
 
 // countScans adds one scan and the given number of rows to the statistics of the vector index, or else of the table.
@@ -384,14 +388,13 @@ func (n *vectorSearch) describe(st vecindex.Stats) string {
 		n.x.Name, st.Lists, n.view.Lists(), st.Codes, st.Compared, n.fetched, read, stopped)
 }
 
-// mostUncertain bounds the uncommitted rows that a search reads one by one because the index cannot answer for
-// them. If prepared transactions have written more, the search scans the table instead. If its own transaction has
-// written more, the search streams those rows (see ownRows).
+// mostUncertain bounds the uncommitted rows that a search holds because the index cannot answer for them. If
+// prepared transactions or its own have written more, the search streams those rows (see preparedRows and ownRows).
 var mostUncertain = threshold.Of("shard.mostUncertain", 4000, 4, 128)
 
 // uncertainKeys returns the keys of the rows for which only the store can answer: those written by prepared
 // transactions that the snapshot may see, and the transaction's own. The search reads them all, unless
-// dropDistant excludes some. If the transaction has written many, it sets n.own instead of listing those.
+// dropDistant excludes some. Where they are many, it sets n.prepared or n.own instead of listing them.
 func (n *vectorSearch) uncertainKeys() (map[string]bool, error) {
 	own := map[string]bool{}
 	for gid, keys := range n.view.Prepared() {
@@ -407,10 +410,13 @@ func (n *vectorSearch) uncertainKeys() (map[string]bool, error) {
 		} else if hidden {
 			continue
 		}
+		if len(own)+len(keys) > mostUncertain {
+			n.prepared = cmp.Or(n.prepared, &preparedRows{n: n})
+			n.prepared.parts = append(n.prepared.parts, keys)
+			continue
+		}
 		for _, key := range keys {
-			if own[key] = true; len(own) > mostUncertain {
-				return nil, vecindex.ErrMany
-			}
+			own[key] = true
 		}
 	}
 	if n.s.t.tx.Writes() == 0 {
@@ -522,13 +528,19 @@ func (n *vectorSearch) load(h vecindex.Hit) ([]float32, error) {
 // searchRows returns the result of an index search in batches. It implements exec.Rows.
 type searchRows struct {
 	*scan
-	env  *exec.Env
-	rows []types.Row // not yet returned
-	own  *ownRows    // the transaction's own rows, returned after rows; may be nil
-	held int64       // bytes charged to the statement's memory
+	env      *exec.Env
+	rows     []types.Row   // not yet returned
+	own      *ownRows      // the transaction's own rows, returned after rows; may be nil
+	prepared *preparedRows // likewise, those of prepared transactions
+	held     int64         // bytes charged to the statement's memory
 }
 
 func (r *searchRows) Next(ctx context.Context) (_ []types.Row, err error) {
+	if len(r.rows) == 0 && r.prepared != nil {
+		if r.rows, err = r.prepared.next(ctx); err != nil {
+			return nil, err
+		}
+	}
 	if len(r.rows) == 0 && r.own != nil {
 		if r.rows, err = r.own.next(ctx); err != nil {
 			return nil, err
@@ -550,5 +562,5 @@ func (r *searchRows) Next(ctx context.Context) (_ []types.Row, err error) {
 func (r *searchRows) Close() error {
 	err := r.env.Grow(-r.held)
 	r.rows, r.held = nil, 0
-	return cmp.Or(r.own.close(), r.scan.Close(), err)
+	return cmp.Or(r.prepared.close(), r.own.close(), r.scan.Close(), err)
 }

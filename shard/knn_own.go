@@ -52,7 +52,6 @@ func (o *ownRows) next(ctx context.Context) (rows []types.Row, _ error) {
 	if o.writes == nil {
 		prefix := tablecodec.TablePrefix(n.t.Rel.StorageID())
 		o.writes = n.s.view().ScanOwn(prefix, tablecodec.PrefixEnd(prefix))
-		n.decoder.need, n.vector = n.need, make([]float32, n.x.Shape.Dims)
 	}
 	for size := 0; len(rows) < batchRows && size < batchBytes && o.writes.Next(); {
 		o.steps++
@@ -60,23 +59,33 @@ func (o *ownRows) next(ctx context.Context) (rows []types.Row, _ error) {
 			return nil, err
 		}
 		stored := o.writes.Row()
-		unit := tablecodec.UnitOfRowKey(stored.Key)
-		vector, _, _ := n.t.StoredVector(n.x, n.vector, stored.Value) // decoding the row reports a failure
-		if !n.units.has(unit) || n.view.Excludes(o.found, n.query, vector) {
-			continue
-		}
-		if _, err := n.decoder.decode(stored); err != nil {
+		if row, ok, err := n.streamedRow(o.found, stored, tablecodec.UnitOfRowKey(stored.Key)); err != nil {
 			return nil, err
-		}
-		row := n.decoder.project(unit)
-		if pass, err := n.filter(row); err != nil {
-			return nil, err
-		} else if pass {
-			n.decoder.keep()
+		} else if ok {
 			rows, size = append(rows, row), size+len(stored.Value)
 		}
 	}
 	return rows, o.writes.Err()
+}
+
+// streamedRow decodes a row that the index could not answer for. ok is false unless it passes the filter, and may be
+// nearer than what the index search has found.
+func (n *vectorSearch) streamedRow(found vecindex.Found, stored txn.Row, unit uint32) (row types.Row, ok bool, err error) {
+	if n.decoder.need = n.need; n.vector == nil {
+		n.vector = make([]float32, n.x.Shape.Dims)
+	}
+	vector, _, _ := n.t.StoredVector(n.x, n.vector, stored.Value) // decoding the row reports a failure
+	if !n.units.has(unit) || n.view.Excludes(found, n.query, vector) {
+		return nil, false, nil
+	}
+	if _, err := n.decoder.decode(stored); err != nil {
+		return nil, false, err
+	}
+	row = n.decoder.project(unit)
+	if ok, err = n.filter(row); ok && err == nil {
+		n.decoder.keep()
+	}
+	return row, ok, err
 }
 
 // close ends the stream. o may be nil.

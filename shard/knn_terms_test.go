@@ -231,3 +231,30 @@ func TestExpressionOrderSurvivesGrant(t *testing.T) {
 		t.Error(plan)
 	}
 }
+
+// TestOrderIsBuiltUnderLoad holds that a build takes in the rows that are written while it waits or scans, and ends
+// their former versions.
+func TestOrderIsBuiltUnderLoad(t *testing.T) {
+	db := openSQL(t, vfs.NewMem())
+	defer closeShard(t, db.Shard)
+	s := db.session()
+	s.run(tenants + "; INSERT INTO v SELECT g, g % 60, NULL, NULL, " + scattered + " FROM generate_series(3001, 21000) g")
+	const search = "SELECT id FROM v WHERE tenant = 1" + nearOnes
+	s.run("BEGIN; INSERT INTO v VALUES (-1, 1); PREPARE TRANSACTION 'p'")
+	for db.orders() != "(tenant) (building)" {
+		s.run(search)
+	}
+	for n := 0; strings.Contains(db.orders(), "building"); n++ {
+		s.run(fmt.Sprintf("UPDATE v SET tenant = (tenant + 1) %% 60 WHERE id BETWEEN %d AND %[1]d + 200", n*997%21000))
+		s.run(fmt.Sprintf("INSERT INTO v SELECT g, g %% 60, NULL, NULL, %s FROM generate_series(%d, %[2]d + 99) g", scattered, 30000+100*n))
+		if n == 3 {
+			s.run("COMMIT PREPARED 'p'")
+		}
+	}
+	if got := db.orders(); got != "(tenant)" {
+		t.Fatalf("the build has ended with the orders %q", got)
+	}
+	for tenant := range 10 {
+		s.same(fmt.Sprintf("SELECT id FROM v WHERE tenant = %d ORDER BY e <=> '[1,1,1,1,1,1,1,1]', id LIMIT 500", tenant))
+	}
+}

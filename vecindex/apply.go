@@ -444,6 +444,8 @@ func (x *Index) Hold(gid string, keys [][]byte) {
 	if len(u.keys) == 0 {
 		return
 	}
+	slices.Sort(u.keys)
+	u.keys = slices.Compact(u.keys)
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	c := x.change()

@@ -216,8 +216,8 @@ func (v *View) Undecided() iter.Seq[string] {
 	}
 }
 
-// Prepared yields each prepared transaction with its undecided keys, of which it has at least one. They must
-// not be modified.
+// Prepared yields each prepared transaction with its undecided keys, of which it has at least one. They are
+// ascending, and must not be modified.
 func (v *View) Prepared() iter.Seq2[string, []string] {
 	return func(yield func(string, []string) bool) {
 		for _, u := range v.undecided {
