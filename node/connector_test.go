@@ -71,3 +71,21 @@ func startConnector(t *testing.T, conn *pgx.Conn) (answers []string) {
 	}
 	return answers
 }
+
+// TestConnectorGetsNoRewrite: the option "messages", which Debezium always passes, brings neither Helios's own
+// messages nor the old rows of a table whose column has changed its type.
+func TestConnectorGetsNoRewrite(t *testing.T) {
+	t.Parallel()
+	conn := newPair(t).sharded(2)
+	mustExec(t, conn, "CREATE TABLE payment (id serial PRIMARY KEY, cents int); INSERT INTO payment (cents) VALUES (1), (2); CREATE PUBLICATION cdc FOR TABLE payment")
+	mustExec(t, conn, "SELECT pg_create_logical_replication_slot('cdc', 'pgoutput')")
+	mustExec(t, conn, "ALTER TABLE payment ALTER cents TYPE bigint")
+	mustExec(t, conn, "INSERT INTO payment VALUES (3, 3)")
+	const kinds = `SELECT string_agg(kind, '') FILTER (WHERE kind <> 'M') || bool_or(kind = 'M') FROM (SELECT chr(get_byte(data, 0)) AS kind
+		FROM pg_logical_slot_peek_binary_changes('cdc', NULL, NULL, 'proto_version', '1', 'publication_names', 'cdc', '%s', 'true')) m
+		WHERE kind IN ('I', 'T', 'M')`
+	wantText(t, conn, fmt.Sprintf(kinds, "messages"), "Ifalse")
+	wantText(t, conn, fmt.Sprintf(kinds, "helios_definitions"), "TIIItrue")
+	mustExec(t, conn, "SET search_path = pg_catalog; SET row_security = off; SET check_function_bodies = off")
+	wantText(t, conn, fmt.Sprintf(kinds, "messages"), "TIIItrue")
+}

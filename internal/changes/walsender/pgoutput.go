@@ -21,8 +21,9 @@ import (
 // https://www.postgresql.org/docs/15/protocol-logicalrep-message-formats.html
 type pgoutput struct {
 	output
-	publications     []string
-	binary, messages bool
+	publications []string
+	binary       bool
+	definitions  bool // the client replays DDL and sequences
 
 	cat    *catalog.Catalog // for which tables were worked out
 	tables map[types.OID]*publishedTable
@@ -50,7 +51,11 @@ func newPgoutput(out output, options []option) (plugin, error) {
 		case "binary":
 			p.binary, err = o.boolean()
 		case "messages":
-			p.messages, err = o.boolean()
+			on, err = o.boolean()
+			p.definitions = p.definitions || on && out.ownApplier
+		case "helios_definitions":
+			on, err = o.boolean()
+			p.definitions = p.definitions || on
 		case "streaming": // permits sending transactions in progress, and does not require it
 			_, err = o.boolean()
 		case "two_phase":
@@ -101,7 +106,7 @@ func splitNames(text string) (names []string, err error) {
 	return nil, types.Errorf("42602", "invalid publication_names syntax")
 }
 
-func (p *pgoutput) wantsSequences() bool { return p.messages }
+func (p *pgoutput) wantsSequences() bool { return p.definitions }
 
 func (p *pgoutput) commit(ctx context.Context, c *feed.Commit) error {
 	if cat := c.Catalog.In(p.database); p.cat == nil || len(c.CatalogRows) > 0 || cat.Version() != p.cat.Version() {
@@ -177,7 +182,7 @@ func (p *pgoutput) table(ctx context.Context, rel *catalog.Relation) (t *publish
 
 // sendMessages sends definitions and the marks of sequences as transactional messages.
 func (p *pgoutput) sendMessages(c *feed.Commit) error {
-	if !p.messages {
+	if !p.definitions {
 		return nil
 	}
 	message := func(prefix string, content []byte) error {
@@ -212,7 +217,7 @@ func (p *pgoutput) sendMessages(c *feed.Commit) error {
 // publishes nothing. A client that replays definitions gets the rows, because its own conversion
 // could compute others.
 func (p *pgoutput) hidesRewrite(c *feed.Commit, t *publishedTable) bool {
-	return slices.Contains(c.Rewritten, t.rel.OID) && !(p.messages && t.truncates && t.filters[feed.Insert] != nil)
+	return slices.Contains(c.Rewritten, t.rel.OID) && !(p.definitions && t.truncates && t.filters[feed.Insert] != nil)
 }
 
 // marksOf returns the marks to send with a commit. A mark is ahead of its commit, so those that were sent
