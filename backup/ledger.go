@@ -50,7 +50,9 @@ func (l ledger) drop(ctx context.Context, conn *pgx.Conn) error {
 // enter adds an entry, and reports false if it exists. It waits for a transaction that is adding the same entry,
 // such as one whose client has lost its connection during the commit.
 // sample is an SQL expression.
-func (l ledger) enter(ctx context.Context, conn *pgx.Conn, table types.OID, piece int64, sum tablediff.Checksum, sample string) (bool, error) {
+func (l ledger) enter(
+	ctx context.Context, conn *pgx.Conn, table types.OID, piece int64, sum tablediff.Checksum, sample string,
+) (added bool, err error) {
 	const insert = "INSERT INTO %s VALUES (%d, %d, %d, '%d', %s) ON CONFLICT DO NOTHING"
 	results, err := conn.PgConn().Exec(ctx, fmt.Sprintf(insert, l.table, table, piece, sum.Rows, int64(sum.Sum), sample)).ReadAll()
 	return err == nil && results[0].CommandTag.RowsAffected() > 0, err

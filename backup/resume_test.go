@@ -70,7 +70,8 @@ func TestComparisonResumes(t *testing.T) {
 		"(id int, v text)", "(id int PRIMARY KEY, v text)", `(id int, v text COLLATE "en-x-icu" PRIMARY KEY)`,
 		"(id int, v text, at timestamptz DEFAULT clock_timestamp(), PRIMARY KEY (at, id))", "(id int, v text, k int) WITH (shard_key = 'k')",
 	} {
-		w := newWorld(t, nil, "CREATE TABLE t "+definition+"; INSERT INTO t (id, v) SELECT i, md5(i::text) || chr(39) || chr(92) FROM generate_series(1, 6000) i")
+		w := newWorld(t, nil, "CREATE TABLE t "+definition)
+		w.exec("heliosdb", "INSERT INTO t (id, v) SELECT i, md5(i::text) || chr(39) || chr(92) FROM generate_series(1, 6000) i")
 		if strings.Contains(definition, "shard_key") {
 			w.exec("heliosdb", "UPDATE t SET k = id WHERE id % 100 > 0")
 		}

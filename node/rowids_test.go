@@ -23,6 +23,22 @@ func TestRowIDsOfSeveralWriters(t *testing.T) {
 	wantText(t, conn, "SELECT count(DISTINCT e.helios_rowid) || ' ' || count(DISTINCT tx) FROM events e", "24000 3")
 }
 
+// TestRepeatedHiddenKeys has pairs of rows with the same whole key in different slots, as release 0.5.0 could leave
+// them after a placement change. It follows the changelog's check and remedy.
+func TestRepeatedHiddenKeys(t *testing.T) {
+	t.Parallel()
+	conn := newPair(t).sharded(2)
+	mustExec(t, conn, "CREATE TABLE t (n int); ALTER TABLE t SET (strategy = 'range', shard_key = 'n', split_at = '10')")
+	mustExec(t, conn, "SELECT helios.create_pin('audit')")
+	mustExec(t, conn, "INSERT INTO t (n, helios_rowid) SELECT i, i % 10 FROM generate_series(0, 19) i")
+	wantText(t, conn, "SELECT count(*) FROM helios.changes('audit') WHERE op = 'insert'", "20")
+	const repeated = "SELECT count(*) FROM (SELECT ctid FROM t GROUP BY ctid HAVING count(*) > 1) x"
+	wantText(t, conn, repeated, "10")
+	mustExec(t, conn, "CREATE TABLE kept AS TABLE t; TRUNCATE t; INSERT INTO t TABLE kept; DROP TABLE kept")
+	wantText(t, conn, repeated, "0")
+	wantText(t, conn, "SELECT count(DISTINCT n) FROM t", "20")
+}
+
 // TestRepeatedRowIDs has a table as release 0.5.0 could leave it: each row ID occurs under ten shard keys.
 func TestRepeatedRowIDs(t *testing.T) {
 	t.Parallel()

@@ -18,7 +18,8 @@ const templateObjects = `CREATE EXTENSION vector; CREATE SCHEMA shop; SET ROLE t
 	CREATE FUNCTION fire() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.fired := NEW.fired + 1; RETURN NEW; END';
 	CREATE TRIGGER fire BEFORE INSERT ON plan FOR EACH ROW EXECUTE FUNCTION fire();
 	CREATE TABLE usage (plan int REFERENCES plan, day int) PARTITION BY RANGE (day); CREATE TABLE usage_rest PARTITION OF usage DEFAULT;
-	INSERT INTO plan (name, m, p, n, e, of) VALUES ('free', 'sad', '(1,glad)', 1, '[1,2]', 'plan'), ('team', 'glad', NULL, 2, '[3,4]', 'usage');
+	INSERT INTO plan (name, m, p, n, e, of)
+		VALUES ('free', 'sad', '(1,glad)', 1, '[1,2]', 'plan'), ('team', 'glad', NULL, 2, '[3,4]', 'usage');
 	INSERT INTO usage SELECT 1 + i % 2, i FROM generate_series(1, 100) i;
 	CREATE VIEW names AS SELECT name FROM plan; CREATE MATERIALIZED VIEW totals AS SELECT count(*) FROM usage;
 	CREATE MATERIALIZED VIEW later AS SELECT 1 WITH NO DATA;
@@ -58,7 +59,8 @@ func TestTemplateWithTables(t *testing.T) {
 		first := inDatabase(t, conn, "copy0")
 		wantText(t, first, rows, want)
 		mustExec(t, first, "INSERT INTO plan (name, n) VALUES ('large', 3)")
-		wantText(t, first, "SELECT concat_ws(' ', id, fired, double, current_setting('work_mem') <> '7MB') FROM plan WHERE name = 'large'", "3 1 6 t")
+		wantText(t, first, "SELECT concat_ws(' ', id, fired, double) FROM plan WHERE name = 'large'", "3 1 6")
+		wantText(t, first, "SELECT current_setting('work_mem') <> '7MB'", "true")
 		if _, err := first.Exec(t.Context(), "DELETE FROM plan"); codeOf(err) != "23503" {
 			t.Errorf("got %v, want the violation of the foreign key", err)
 		}

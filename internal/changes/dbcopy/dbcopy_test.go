@@ -37,11 +37,14 @@ func TestFailedCopyLeavesNothing(t *testing.T) {
 	if err := errors.Join(created, filled); err != nil {
 		t.Fatal(err)
 	}
-	for _, c := range []struct{ body, timeout, code string }{{"id := id / 0;", "0", "22012"}, {"FOR i IN 1..1000000 LOOP END LOOP;", "500", "57014"}} {
+	for _, c := range []struct{ body, timeout, code string }{
+		{"id := id / 0;", "0", "22012"}, {"FOR i IN 1..1000000 LOOP END LOOP;", "500", "57014"},
+	} {
 		if _, err := run("model", fmt.Sprintf(function, c.body)); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := run("heliosdb", "SET statement_timeout = "+c.timeout, "CREATE DATABASE copy TEMPLATE model"); !pgclient.HasCode(err, c.code) {
+		_, err := run("heliosdb", "SET statement_timeout = "+c.timeout, "CREATE DATABASE copy TEMPLATE model")
+		if !pgclient.HasCode(err, c.code) {
 			t.Errorf("%s: got %v, want %s", c.body, err, c.code)
 		}
 		if left, err := run("heliosdb", "SELECT count(*)::text FROM pg_database WHERE datname LIKE '%copy%'"); left != "0" {
