@@ -92,10 +92,13 @@ func generate(seed uint64, followers []Follower) *generator {
 	return g
 }
 
+// writersFirstID lies between the other ids, which updates raise by multiples of 10,000.
+const writersFirstID = 7000
+
 // writers adds a table without a key to the setup. It returns steps in which several writers fill that table, placed
 // by a shard key, and another. It draws from a source of its own, so the other steps of a seed do not depend on it.
 func (g *generator) writers() []Step {
-	own := &generator{Rand: rand.New(rand.NewPCG(g.h.Seed, 2)), nextID: 1_000_000, parity: -1, vectors: g.vectors}
+	own := &generator{Rand: rand.New(rand.NewPCG(g.h.Seed, 2)), nextID: writersFirstID, parity: -1, vectors: g.vectors}
 	events, other := &table{name: "events"}, pick(own, g.tables...)
 	columns := "id int NOT NULL, " + Serial + " serial"
 	if g.vectors {
