@@ -86,7 +86,7 @@ var layers = map[string]layer{
 
 	"internal/sql/notify":      {2, []string{"hlc", "pgwire", "storage", "types"}},
 	"internal/sql/extension":   {2, []string{"sql/builtin", "types"}},
-	"internal/sql/catalogcopy": {3, []string{"internal/sql/tsearch", "sql", "sql/catalog", "types"}},
+	"internal/sql/catalogcopy": {3.3, []string{"internal/sql/binder", "internal/sql/depend", "internal/sql/tsearch", "sql", "sql/catalog", "types"}},
 	"internal/sql/portable":    {2, []string{"sql", "types"}},
 
 	"internal/monitor/console":     {2, []string{"pgwire", "types"}},
@@ -112,15 +112,16 @@ var layers = map[string]layer{
 	"internal/sql/ir":        {3, []string{"internal/sql/collation", "internal/sql/inverted", "sql", "sql/builtin", "sql/catalog", "types"}},
 	"internal/sql/binder":    {3.1, []string{"internal/sql/collation", "internal/sql/extension", "internal/sql/ir", "sql", "sql/builtin", "sql/catalog", "types"}},
 	"internal/sql/optimizer": {3.2, []string{"internal/sql/binder", "internal/sql/inverted", "internal/sql/ir", "sql/builtin", "sql/catalog", "types"}},
+	"internal/sql/depend":    {3.2, []string{"internal/sql/binder", "internal/sql/collation", "internal/sql/extension", "internal/sql/inverted", "internal/sql/ir", "internal/sql/plpgsql", "internal/sql/tsearch", "sql", "sql/builtin", "sql/catalog", "types"}},
 	"internal/sql/explain":   {3.3, []string{"internal/monitor/stmttrace", "internal/sql/ir", "internal/sql/optimizer", "sql", "sql/catalog", "types"}},
 	"sql/plan":               {3.4, []string{"internal/sql/binder", "internal/sql/collation", "internal/sql/explain", "internal/sql/ir", "internal/sql/optimizer", "sql", "sql/builtin", "sql/catalog", "types"}},
 
 	"internal/cluster/relay": {3.5, []string{"internal/cluster/shardproto", "internal/sql/ir", "internal/sql/tablelock", "sql/catalog", "sql/plan", "types"}},
 
 	"sql/exec":             {4, []string{"internal/cluster/relay", "internal/sql/plpgsql", "sql", "sql/builtin", "sql/catalog", "sql/plan", "types"}},
-	"sql/ddl":              {4, []string{"internal/sql/collation", "internal/sql/pghash", "internal/sql/tsearch", "internal/sql/catalogcopy", "internal/sql/plpgsql", "sql/builtin", "internal/sql/inverted", "internal/sql/extension", "internal/sql/portable", "internal/cluster/protocol", "placement", "sql/catalog", "sql/plan", "sql", "types"}},
+	"sql/ddl":              {4, []string{"internal/sql/depend", "internal/sql/collation", "internal/sql/pghash", "internal/sql/tsearch", "internal/sql/catalogcopy", "internal/sql/plpgsql", "sql/builtin", "internal/sql/inverted", "internal/sql/extension", "internal/sql/portable", "internal/cluster/protocol", "placement", "sql/catalog", "sql/plan", "sql", "types"}},
 	"internal/sql/deparse": {4, []string{"sql/builtin", "sql/plan", "sql", "types"}},
-	"sql/pgcatalog":        {5, []string{"internal/sql/collation", "internal/sql/ir", "internal/sql/deparse", "internal/conninfo", "internal/sql/plpgsql", "internal/sql/inverted", "internal/sql/tsearch", "internal/sql/extension", "internal/sql/portable", "sql/builtin", "sql/catalog", "sql/plan", "sql", "types"}},
+	"sql/pgcatalog":        {5, []string{"internal/sql/depend", "internal/sql/collation", "internal/sql/ir", "internal/sql/deparse", "internal/conninfo", "internal/sql/plpgsql", "internal/sql/inverted", "internal/sql/tsearch", "internal/sql/extension", "internal/sql/portable", "sql/builtin", "sql/catalog", "sql/plan", "sql", "types"}},
 
 	"internal/shard/serial":  {1, []string{"hlc", "types"}},
 	"internal/sql/ddllock":   {5, []string{"internal/sql/tablelock", "sql", "sql/catalog", "sql/ddl", "types"}},

@@ -104,6 +104,9 @@ func (r *restorer) beginImport(ctx context.Context, conn *pgx.Conn, request cata
 	if err := runStage(ctx, conn, catalogcopy.Begin, request); err != nil {
 		return err
 	}
+	for _, omitted := range request.Objects.Omitted() {
+		r.notice("in database %q, %s", request.Database, omitted)
+	}
 	for _, role := range request.Objects.Roles {
 		if source, _ := r.state.cat.Role(role.Name); source.Password != "" && !slices.Contains(existing, role.Name) {
 			if _, err := conn.Exec(ctx, "ALTER ROLE "+sql.QuoteIdent(role.Name)+" PASSWORD "+sql.QuoteLiteral(source.Password)); err != nil {

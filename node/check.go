@@ -13,6 +13,7 @@ import (
 	"github.com/heliosdb/helios/router"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/sql/pgcatalog"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -24,6 +25,9 @@ func (f *front) check(ctx context.Context) (out []admin.Checked, err error) {
 		return checkedFindings(spanning), err
 	}
 	cat := f.router.Catalog()
+	if out, err = checkDefinitions(ctx, cat, f.router); err != nil {
+		return nil, err
+	}
 	err = f.router.Check(ctx, func(rel *catalog.Relation, found router.TableChecks) {
 		out = append(out, checked(cat, rel, found)...)
 	})
@@ -48,7 +52,7 @@ func checkedFindings(found []repair.Finding) (out []admin.Checked) {
 // check compares the tables of this node's shard with their indexes, at its primary. What key
 // tables on other shards have is not known here.
 func (m *member) check(ctx context.Context) ([]admin.Checked, error) {
-	return checkShard(ctx, m.shard.Catalog(), func(ctx context.Context, table types.OID) (*exec.TableCheck, error) {
+	return checkShard(ctx, m.shard.Catalog(), m.engine, func(ctx context.Context, table types.OID) (*exec.TableCheck, error) {
 		text, err := m.forward.one(ctx, m.o.shard, fmt.Sprintf("SELECT helios.check_table(%d)", table))
 		if err != nil {
 			return nil, err
@@ -58,8 +62,13 @@ func (m *member) check(ctx context.Context) ([]admin.Checked, error) {
 	})
 }
 
-// checkShard has the tables of one shard compared, one by one.
-func checkShard(ctx context.Context, cat *catalog.Catalog, check func(context.Context, types.OID) (*exec.TableCheck, error)) (out []admin.Checked, err error) {
+// checkShard checks the definitions, and has the tables of one shard compared, one by one.
+func checkShard(
+	ctx context.Context, cat *catalog.Catalog, process pgcatalog.Node, check func(context.Context, types.OID) (*exec.TableCheck, error),
+) (out []admin.Checked, err error) {
+	if out, err = checkDefinitions(ctx, cat, process); err != nil {
+		return nil, err
+	}
 	for rel := range cat.Relations() {
 		if rel.Kind != catalog.KindTable || rel.Hidden || rel.Local() {
 			continue

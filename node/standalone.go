@@ -158,7 +158,7 @@ func (s *standalone) engine(w World, views *admin.NodeViews, debug diagnostician
 	procedures := &admin.Procedures{
 		Superuser: func(info *session.Info) bool { return s.isSuperuser(info.User()) },
 		Check: func(ctx context.Context) ([]admin.Checked, error) {
-			return checkShard(ctx, s.shard.Catalog(), e.CheckTable)
+			return checkShard(ctx, s.shard.Catalog(), e, e.CheckTable)
 		},
 	}
 	resources := resourceViews{world: w, name: views.ID}

@@ -131,7 +131,7 @@ func (t *Tx) checkAt(ctx context.Context, oid types.OID, r *readSnapshot, look f
 // open prepares the table's indexes for the check, and marks those that are still being built.
 func (c *tableCheck) open(ctx context.Context) error {
 	for _, x := range c.t.Rel.AllIndexes() {
-		if x.Global == 0 && c.t.Index(x.OID) == nil {
+		if compiled := c.t.Index(x.OID); compiled == nil && x.Global == 0 || compiled != nil && compiled.Unbound {
 			continue
 		}
 		c.found.Index(x.OID).Filling = x.Filling
@@ -207,6 +207,9 @@ func (c *tableCheck) checkRow(unit uint32, row types.Row) error {
 		}
 	}
 	for _, x := range c.t.Indexes {
+		if x.Unbound { // the check of the definitions reports it
+			continue
+		}
 		found := c.found.Index(x.OID)
 		if found.Filling {
 			continue

@@ -46,7 +46,8 @@ func checkCommand() *cobra.Command {
 row must have its index entries, vector indexes and global unique indexes must have no extra
 entries, and every boundary replica must match its row. Through a router it also compares the
 shards' catalogs and reference tables, and checks foreign keys and exclusion constraints, and
-after a lossy failover the sequences. The cluster stays online.
+after a lossy failover the sequences. It lists the definitions that name a missing object. The
+cluster stays online.
 
 The exit code is 0 if all objects match, 3 if one differs, and 1 if one could not be compared,
 for example because it is still being built.`,

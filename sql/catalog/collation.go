@@ -88,19 +88,12 @@ func (r *Relation) NamesCollation(names ...string) bool {
 		return false
 	}
 	m := collationSearch{names: names}
-	m.text(r.View)
-	m.checks(r.Constraints)
+	m.texts(r.Texts())
 	for i := range r.Columns {
 		m.name(r.Columns[i].Collation)
-		m.text(r.Columns[i].Default)
 	}
 	for _, x := range r.Indexes {
 		m.keys(x.Keys)
-		m.text(x.Where)
-	}
-	for i := range r.Policies {
-		m.text(r.Policies[i].Using)
-		m.text(r.Policies[i].Check)
 	}
 	if r.Partitioned() {
 		m.keys(r.Partitioning.Keys)
@@ -112,7 +105,7 @@ func (r *Relation) NamesCollation(names ...string) bool {
 func (d *Domain) NamesCollation(names ...string) bool {
 	m := collationSearch{names: names}
 	m.name(d.Collation)
-	m.checks(d.Checks)
+	m.texts(d.Texts())
 	return m.found
 }
 
@@ -128,22 +121,19 @@ func (m *collationSearch) name(text string) {
 	})
 }
 
-func (m *collationSearch) text(text string) {
-	if strings.Contains(text, "COLLATE") {
-		m.name(text)
-	}
-}
-
-func (m *collationSearch) checks(list []Constraint) {
-	for i := range list {
-		m.text(list[i].Expr)
+// texts leaves out the kinds that have never counted, since the answer decides a collation's version.
+func (m *collationSearch) texts(list []Text) {
+	for _, t := range list {
+		ignored := []TextKind{MissingText, TriggerText, FilterText, DomainDefaultText}
+		if !slices.Contains(ignored, t.Kind) && strings.Contains(*t.SQL, "COLLATE") {
+			m.name(*t.SQL)
+		}
 	}
 }
 
 func (m *collationSearch) keys(list []IndexKey) {
 	for _, k := range list {
 		m.name(k.CollationName())
-		m.text(k.Expr)
 	}
 }
 

@@ -56,9 +56,11 @@ func endsWord(r rune) bool { return r != '_' && !unicode.IsLetter(r) && !unicode
 // mentionList collects the mentions of one object.
 type mentionList []Mention
 
-func (l *mentionList) addWords(text string) {
-	for _, word := range slices.Compact(slices.Sorted(strings.FieldsFuncSeq(text, endsWord))) {
-		*l = append(*l, Mention{Name: word})
+func (l *mentionList) addTexts(texts []Text) {
+	for _, t := range texts {
+		for _, word := range slices.Compact(slices.Sorted(strings.FieldsFuncSeq(*t.SQL, endsWord))) {
+			*l = append(*l, Mention{Name: word})
+		}
 	}
 }
 
@@ -75,12 +77,7 @@ func (l *mentionList) addOIDs(oids ...types.OID) {
 
 func (f *Function) mentions() []Mention {
 	var l mentionList
-	if f.Standard != "" {
-		l.addWords(f.Source)
-	}
-	for _, p := range f.Params {
-		l.addWords(p.Default)
-	}
+	l.addTexts(f.Texts())
 	f.Uses(func(t TypeRef) bool {
 		l.addOIDs(t.Row, t.Domain, t.Type.OID)
 		return false
@@ -93,11 +90,8 @@ func (f *Function) mentions() []Mention {
 
 func (d *Domain) mentions() []Mention {
 	var l mentionList
-	l.addWords(d.Default)
-	for _, c := range d.Checks {
-		l.addWords(c.Expr)
-	}
-	l.addOIDs(d.Type.OID)
+	l.addTexts(d.Texts())
+	l.addOIDs(d.Type.OID, d.Base)
 	return l
 }
 

@@ -377,48 +377,25 @@ func (x *Index) relation(table *Relation) *Relation {
 
 // parse fills the parsed form of every SQL text the relation holds.
 func (r *Relation) parse() (err error) {
-	parse := func(text string) sql.Expr {
-		if text == "" || err != nil {
-			return nil
+	for _, t := range r.textFields() {
+		var e sql.Expr
+		switch text := *t.SQL; {
+		case text == "":
+		case t.Kind == QueryText:
+			r.viewQuery, err = parseView(r)
+		default:
+			if e, err = parsedExprs.get(text, sql.ParseExpr); err != nil {
+				err = types.Errorf("XX001", "relation %q holds an expression that does not parse: %s: %w", r.Name, text, err)
+			}
 		}
-		e, perr := parsedExprs.get(text, sql.ParseExpr)
-		if perr != nil {
-			err = types.Errorf("XX001", "relation %q holds an expression that does not parse: %s: %w", r.Name, text, perr)
+		if err != nil {
+			return err
 		}
-		return e
-	}
-	for i := range r.Columns {
-		c := &r.Columns[i]
-		c.defaultExpr, c.missingExpr = parse(c.Default), parse(c.Missing)
-	}
-	for i := range r.Triggers {
-		r.Triggers[i].when = parse(r.Triggers[i].When)
-	}
-	if r.Partitioned() {
-		for i := range r.Partitioning.Keys {
-			r.Partitioning.Keys[i].parsed = parse(r.Partitioning.Keys[i].Expr)
+		if t.parsed != nil {
+			*t.parsed = e
 		}
 	}
-	for i := range r.Policies {
-		p := &r.Policies[i]
-		p.using, p.check = parse(p.Using), parse(p.Check)
-	}
-	for i := range r.Constraints {
-		r.Constraints[i].parsed = parse(r.Constraints[i].Expr)
-	}
-	for _, t := range r.Published {
-		parse(t.Where)
-	}
-	for _, x := range r.AllIndexes() {
-		x.whereExpr = parse(x.Where)
-		for i := range x.Keys {
-			x.Keys[i].parsed = parse(x.Keys[i].Expr)
-		}
-	}
-	if r.View != "" && err == nil {
-		r.viewQuery, err = parseView(r)
-	}
-	return err
+	return nil
 }
 
 func parseView(r *Relation) (*sql.Select, error) {

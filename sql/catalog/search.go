@@ -36,6 +36,8 @@ const (
 	listedUnder                           // number: the Placement.Space of this table; the database is left 0
 	grouped                               // number: the database of this table in a group; text: its schema, if the group is the schema's
 	hasColumnOf                           // number: a user's type that a column has, alone or as an array
+	quotes                                // text: a name in a string of one of the relation's SQL texts; see quotedNames
+	refersTo                              // number: the domain of a column, the function of a trigger, or the table after its FROM
 	compiledWithTypes                     // the table's keys or stored values may depend on a user's type; the database is left 0
 	compiledWithFunctions                 // the same for a user's function
 
@@ -58,7 +60,10 @@ func (r *Relation) searchKeys() (keys []searchKey) {
 	r.mentioned(func(name string) { add(mentions, name, 0) }, func(name string) { add(calls, name, 0) })
 	for _, t := range r.Triggers {
 		add(calls, "", uint32(t.Function))
+		add(refersTo, "", uint32(t.Function))
+		add(refersTo, "", uint32(t.From))
 	}
+	r.quotedNames(func(name string) { add(quotes, name, 0) })
 	if r.Partition != nil {
 		if r.Partitioned() || r.HasExclusions() || slices.ContainsFunc(keys, func(k searchKey) bool { return k.property == calls }) {
 			keys = append(keys, searchKey{property: complexPartitionOf, number: uint32(r.Partition.Parent), relation: r.OID})
@@ -68,6 +73,9 @@ func (r *Relation) searchKeys() (keys []searchKey) {
 	for i := range r.Columns {
 		if oid := r.Columns[i].Type.OID &^ 1; types.IsUserDefined(oid) {
 			add(hasColumnOf, "", uint32(oid))
+		}
+		if domain := r.Columns[i].Domain; domain != 0 {
+			add(refersTo, "", uint32(domain))
 		}
 	}
 	if r.Kind == KindTable && r.dependsOnCode() {
@@ -135,42 +143,7 @@ func (r *Relation) mentioned(found, called func(name string)) {
 		}
 		return true
 	}
-	inspect := func(e sql.Expr) {
-		if e != nil {
-			sql.Inspect(e, visit)
-		}
-	}
-	for i := range r.Columns {
-		inspect(r.Columns[i].defaultExpr)
-		inspect(r.Columns[i].missingExpr)
-	}
-	for i := range r.Constraints {
-		inspect(r.Constraints[i].parsed)
-	}
-	for _, x := range r.AllIndexes() {
-		inspect(x.whereExpr)
-		for _, key := range x.Keys {
-			inspect(key.parsed)
-		}
-	}
-	for i := range r.Triggers {
-		inspect(r.Triggers[i].when)
-	}
-	if r.Partitioned() {
-		for _, key := range r.Partitioning.Keys {
-			inspect(key.parsed)
-		}
-	}
-	for _, p := range r.Published {
-		inspect(p.Filter())
-	}
-	for i := range r.Policies {
-		inspect(r.Policies[i].using)
-		inspect(r.Policies[i].check)
-	}
-	if r.viewQuery != nil {
-		sql.Inspect(r.viewQuery, visit)
-	}
+	r.inspectTexts(visit)
 }
 
 // find returns the relations whose entries equal key apart from the relation, in order of OID.

@@ -16,24 +16,9 @@ type labelUse struct {
 
 // labelsIn returns the labels that occur in the quoted parts of a relation's definition.
 func (c *Catalog) labelsIn(r *Relation) (uses []labelUse) {
-	texts := []string{r.View}
-	for _, x := range r.Columns {
-		texts = append(texts, x.Default, x.Missing)
-	}
-	for _, x := range r.Constraints {
-		texts = append(texts, x.Expr)
-	}
-	for _, x := range r.Triggers {
-		texts = append(texts, x.When)
-	}
-	for _, x := range r.Policies {
-		texts = append(texts, x.Using, x.Check)
-	}
-	for _, x := range r.Indexes {
-		texts = append(texts, x.Where)
-		for _, k := range x.Keys {
-			texts = append(texts, k.Expr)
-		}
+	var texts []string
+	for _, t := range r.Texts() {
+		texts = append(texts, *t.SQL)
 	}
 	text := strings.Join(texts, " ")
 	first := strings.IndexByte(text, '\'')

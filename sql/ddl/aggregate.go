@@ -188,17 +188,3 @@ func (d aggregateDefiner) setHints(f *catalog.Function, all attributes) (err err
 	}
 	return d.setOptions(f, sql.RoutineOptions{Parallel: all["parallel"].Text()})
 }
-
-// supportedBy lists the aggregates and range types that refer to a function.
-func (d aggregateDefiner) supportedBy(f *catalog.Function) []dependent {
-	ref := catalog.FuncRef{User: f.OID}
-	deps := d.routinesWhere(catalog.Mention{OID: f.OID}, func(g *catalog.Function) bool {
-		return !d.dropping[g.OID] && slices.Contains(g.Aggregate.Support(), ref)
-	})
-	for _, e := range d.cat().EnumsMentioning(catalog.Mention{OID: f.OID}) {
-		if e.Difference == ref {
-			deps = append(deps, dependent{what: "type " + e.Name, drop: func() error { return d.dropEnum(e, true) }})
-		}
-	}
-	return deps
-}

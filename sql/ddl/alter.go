@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/sql/depend"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
@@ -161,7 +162,7 @@ func (a *applier) alterCmd(oid types.OID, c *sql.AlterCmd) error {
 		}
 	case catalog.KindView:
 		if c.Kind == "set options" || c.Kind == "reset options" {
-			return a.viewOptions(r, c)
+			return viewOptions(a.edit, r, c)
 		}
 		if c.Kind == "set default" || c.Kind == "drop default" {
 			return notYet("a default for a column of a view", "Give the default to the column of the table.")
@@ -180,7 +181,7 @@ func (a *applier) alterTable(r *catalog.Relation, c *sql.AlterCmd) error {
 	b := &builder{applier: a, rel: r.Clone()}
 	switch c.Kind {
 	case "add column":
-		return b.alterAddColumn(c)
+		return a.reshaping(r, "", func() error { return b.alterAddColumn(c) })
 	case "drop column":
 		return a.dropColumn(b.rel, c)
 	case "add constraint":
@@ -434,14 +435,13 @@ func (b *builder) changeIdentity(col *catalog.Column, c *sql.AlterCmd) error {
 		}
 		return types.Errorf("55000", "column %q of relation %q is not an identity column", col.Name, b.rel.Name)
 	}
-	owned := slices.DeleteFunc(b.ownedSequences(b.rel.OID, col.Num), func(r *catalog.Relation) bool { return !r.Sequence.Identity })
+	owned := slices.DeleteFunc(ownedSequences(b.cat(), b.rel.OID, col.Num), func(r *catalog.Relation) bool { return !r.Sequence.Identity })
 	if c.Kind == "drop identity" {
 		col.Identity = 0
-		for _, s := range owned {
-			b.edit.DropRelation(s.OID)
-			b.fill(Fill{Kind: DropSequence, Table: s.OID})
+		if err := b.edit.ReplaceRelation(b.rel); err != nil {
+			return err
 		}
-		return b.edit.ReplaceRelation(b.rel)
+		return b.dropObjects(false, depend.OfRelation(owned[0]))
 	}
 	var rest []sql.Option
 	for _, o := range c.Options {

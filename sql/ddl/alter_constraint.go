@@ -2,9 +2,9 @@ package ddl
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/sql/depend"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -95,24 +95,7 @@ func (a *applier) dropConstraint(rel *catalog.Relation, c *sql.AlterCmd) error {
 		}
 		return types.Errorf("42704", "constraint %q of relation %q does not exist", c.Name, rel.Name)
 	}
-	k := rel.Constraints[i]
-	if k.Kind == 'p' && !k.Deferrable {
-		return a.dropPrimaryKey(rel, c.Cascade)
-	}
-	if k.Kind == 'f' {
-		return a.dropForeign(rel.OID, k.OID)
-	}
-	if k.OwnsIndex() {
-		what := fmt.Sprintf("constraint %s on %s", k.Name, a.described(rel))
-		if err := a.releaseKey(rel, k.Index, what, c.Cascade); err != nil {
-			return err
-		}
-		rel = a.renewed(rel)
-		a.dropIndexOf(rel, k.Index)
-	} else {
-		rel.Constraints = slices.Delete(rel.Constraints, i, i+1)
-	}
-	return a.edit.ReplaceRelation(rel)
+	return a.dropObjects(c.Cascade, depend.PartOf(depend.Constraint, rel.OID, rel.Constraints[i].OID))
 }
 
 // dropIndexOf takes an index and the constraint it serves out of a table being edited.

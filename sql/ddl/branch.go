@@ -124,8 +124,8 @@ func (im *importer) retireBranch() error {
 }
 
 // withoutBranches refuses to drop a database from which branches inherit.
-func (a *applier) withoutBranches(parent catalog.Database) error {
-	for _, d := range a.cat().Databases() {
+func withoutBranches(cat *catalog.Catalog, parent catalog.Database) error {
+	for _, d := range cat.Databases() {
 		if d.Branch != nil && d.Branch.Parent == parent.OID {
 			return types.Errorf("2BP01", "cannot drop database %s because branch %s depends on it", parent.Name, d.Name).WithHint("Drop the branch first.")
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql/collation"
+	"github.com/heliosdb/helios/internal/sql/depend"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
@@ -215,7 +216,11 @@ func (d collationDefiner) alter(s *sql.AlterTable) error {
 	if s.Cmds[0].Kind == "refresh version" {
 		return collationVersions(d).refreshCollation(s.Name)
 	}
-	return d.change(s.Name, func(c *catalog.Collation) (err error) {
+	var moved []depend.Object
+	if i, ok := d.find(s.Name); ok && s.Cmds[0].Kind != "owner" {
+		moved = append(moved, depend.Of(depend.Collation, d.all()[i].OID))
+	}
+	alter := func(c *catalog.Collation) (err error) {
 		to := s.Cmds[0].Name
 		if s.Cmds[0].Kind == "owner" {
 			c.Owner, err = d.newOwner(to)
@@ -230,7 +235,8 @@ func (d collationDefiner) alter(s *sql.AlterTable) error {
 		}
 		c.Schema = schema.OID
 		return nil
-	})
+	}
+	return d.renaming(func() error { return d.change(s.Name, alter) }, moved...)
 }
 
 func (d collationDefiner) comment(name sql.Name, text string) error {
@@ -247,86 +253,12 @@ func (d collationDefiner) reassign(owned func(types.OID) bool, to types.OID) {
 	}
 }
 
-func (d collationDefiner) dropNamed(name sql.Name, s *sql.Drop) error {
-	var found catalog.Collation
-	err := d.change(name, func(c *catalog.Collation) error { found = *c; return nil })
+func (d collationDefiner) dropped(name sql.Name, s *sql.Drop) (target depend.Object, err error) {
+	err = d.change(name, func(c *catalog.Collation) error { target = depend.Of(depend.Collation, c.OID); return nil })
 	if types.CodeOf(err) == "42704" {
-		return d.missing("collation", name.String(), s.IfExists, "42704")
-	} else if err != nil {
-		return err
+		err = d.missing("collation", name.String(), s.IfExists, "42704")
 	}
-	return d.drop(found, s.Cascade)
-}
-
-// dependents returns some collations as what a DROP takes along.
-func (d collationDefiner) dependents(wanted func(catalog.Collation) bool, cascade bool) (deps []dependent) {
-	for _, c := range d.all() {
-		if wanted(c) {
-			deps = append(deps, dependent{what: "collation " + c.Name, drop: func() error { return d.drop(c, cascade) }})
-		}
-	}
-	return deps
-}
-
-func (d collationDefiner) drop(c catalog.Collation, cascade bool) error {
-	others := slices.DeleteFunc(d.all(), func(other catalog.Collation) bool { return other.OID == c.OID })
-	if _, predefined := collation.Find(c.Name); !predefined && !slices.ContainsFunc(others, func(other catalog.Collation) bool { return other.Name == c.Name }) {
-		deps := d.users(c.Name)
-		if len(deps) > 0 && !cascade {
-			return dependencyError("collation "+c.Name, deps)
-		}
-		if err := d.dropAll(deps); err != nil {
-			return err
-		}
-	}
-	d.store(others)
-	return nil
-}
-
-// users returns what names a collation.
-func (d collationDefiner) users(name string) (deps []dependent) {
-	texts := d.textsOfTypes("")
-	for _, r := range slices.Collect(d.cat().Relations()) {
-		if r.Virtual || r.Hidden || r.Kind == catalog.KindIndex {
-			continue
-		}
-		texts = append(texts, d.textsOf(r)...)
-		for _, x := range r.Indexes {
-			if slices.ContainsFunc(x.Keys, func(k catalog.IndexKey) bool { return k.CollationName() == name }) {
-				deps = append(deps, dependent{what: "index " + x.Name, oid: r.OID, drop: func() error {
-					now := d.renewed(r)
-					d.dropIndexOf(now, x.OID)
-					return d.edit.ReplaceRelation(now)
-				}})
-			}
-		}
-		for _, c := range r.Visible() {
-			if c.Collation == name && r.View == "" {
-				deps = append(deps, dependent{what: "column " + c.Name + " of " + d.described(r), oid: r.OID, drop: func() error { return d.dropColumnOf(r.OID, c.Name) }})
-			}
-		}
-	}
-	for _, t := range texts {
-		if t.drop == nil || !strings.Contains(*t.text, "COLLATE") {
-			continue
-		}
-		found := false
-		tree, _ := t.bind(*t.text, d.bindKept()) // only the tree counts
-		sql.Inspect(tree, func(node any) bool {
-			clause, ok := node.(*sql.Collate)
-			found = found || ok && clause.Name[len(clause.Name)-1] == name
-			return !found
-		})
-		if found {
-			deps = append(deps, t.dependent)
-		}
-	}
-	for _, domain := range d.cat().Domains() { // after their checks
-		if domain.Collation == name {
-			deps = append(deps, dependent{what: "type " + domain.Name, drop: func() error { return d.dropDomain(domain, true) }})
-		}
-	}
-	return deps
+	return target, err
 }
 
 // importAll adds the collations of an import that the database lacks.

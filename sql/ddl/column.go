@@ -307,7 +307,7 @@ func (b *builder) copyIndexes() {
 			words = append(words, b.rel.Columns[num-1].Name)
 		}
 		x.OID = b.edit.NextOID()
-		x.Name = chooseName(b.rel.Name, sqlJoin(numbered(words)), "idx", b.relationTaken(b.rel.Schema, append(b.names, b.rel.Name)...))
+		x.Name = chooseName(b.rel.Name, sqlJoin(numbered(words)), "idx", relationTaken(b.cat(), b.rel.Schema, append(b.names, b.rel.Name)...))
 		b.names = append(b.names, x.Name)
 		b.rel.Indexes = append(b.rel.Indexes, x)
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/sql/depend"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
@@ -20,7 +21,7 @@ func (a *applier) createComposite(s *sql.CreateComposite) error {
 		return err
 	}
 	name = types.TruncateName(name)
-	if err := cmp.Or(a.mayCreateIn(schema, name), a.freeTypeName(schema, name)); err != nil {
+	if err := cmp.Or(a.mayCreateIn(schema, name), freeTypeName(a.cat(), schema, name)); err != nil {
 		return err
 	}
 	r := &catalog.Relation{OID: a.edit.NextOID(), Schema: schema, Name: name, Kind: catalog.KindComposite, Owner: a.user.OID}
@@ -75,7 +76,7 @@ func (a *applier) setAttributeType(r *catalog.Relation, c *catalog.Column, name 
 		return types.Errorf("42P16", "composite type %s cannot be made a member of itself", r.Name)
 	case t.Row != 0 && !types.IsUserDefined(t.Type.OID):
 		return notYet("the row type of a table inside a composite type", "Create a type with the table's columns.")
-	case len(a.nestedTypes(t.Type)) >= compositeDepthMax:
+	case len(nestedTypes(a.cat(), t.Type)) >= compositeDepthMax:
 		return types.Errorf("54000", "composite types can be nested at most %d levels deep", compositeDepthMax)
 	}
 	c.Type, c.Dims, c.Domain = t.Type, name.Dims, t.Domain
@@ -83,12 +84,12 @@ func (a *applier) setAttributeType(r *catalog.Relation, c *catalog.Column, name 
 }
 
 // nestedTypes returns the composite types in a type, level by level.
-func (a *applier) nestedTypes(t types.Type) (levels [][]*catalog.Relation) {
+func nestedTypes(cat *catalog.Catalog, t types.Type) (levels [][]*catalog.Relation) {
 	for members := []types.Type{t}; ; {
 		var level []*catalog.Relation
 		var inner []types.Type
 		for _, m := range members {
-			if r, ok := a.cat().CompositeByOID(m.OID); ok && !slices.Contains(level, r) {
+			if r, ok := cat.CompositeByOID(m.OID); ok && !slices.Contains(level, r) {
 				level, inner = append(level, r), append(inner, r.Composite().Types...)
 			}
 		}
@@ -102,7 +103,7 @@ func (a *applier) nestedTypes(t types.Type) (levels [][]*catalog.Relation) {
 // checkStoredFields refuses to store a composite type with a field of a domain, whose constraints
 // nothing would check, or of regclass and its kin, which a dump would write as a number.
 func (a *applier) checkStoredFields(t types.Type) error {
-	for _, r := range slices.Concat(a.nestedTypes(t)...) {
+	for _, r := range slices.Concat(nestedTypes(a.cat(), t)...) {
 		if slices.ContainsFunc(r.Visible(), func(c *catalog.Column) bool { return c.Domain != 0 }) {
 			return notYet("a column of a composite type that has a field of a domain", "Use the domain's base type in the field, and a CHECK constraint.")
 		}
@@ -135,13 +136,49 @@ func (a *applier) alterComposite(r *catalog.Relation, cmds []sql.AlterCmd) error
 	case "set schema":
 		return a.moveSchema(r, c.Name)
 	}
-	next := r.Clone()
-	for i := range cmds {
-		if err := a.alterAttribute(next, &cmds[i]); err != nil {
+	if err := a.releaseAttributes(r, cmds); err != nil {
+		return err
+	}
+	return a.reshaping(r, "", func() error {
+		next := r.Clone()
+		for i := range cmds {
+			if err := a.alterAttribute(next, &cmds[i]); err != nil {
+				return err
+			}
+		}
+		return a.replaceComposite(next)
+	})
+}
+
+// releaseAttributes refuses to drop or retype an attribute that is in use. With CASCADE it drops the users of
+// a dropped one.
+func (a *applier) releaseAttributes(r *catalog.Relation, cmds []sql.AlterCmd) error {
+	for _, c := range cmds {
+		column, ok := r.Column(c.Name)
+		if ok && c.Kind == "alter type" {
+			if err := a.checkRetypable(r, column); err != nil {
+				return err
+			}
+		}
+		if !ok || c.Kind != "drop column" {
+			continue
+		}
+		target := []depend.Object{depend.ColumnOf(r.OID, column.Num)}
+		closure := depend.New(a.bind()).Closure(target, nil)
+		if len(closure.Cascades) == 0 {
+			continue
+		} else if !c.Cascade {
+			return dependencyError(a.cat(), a.env.SearchPath, target, closure)
+		}
+		var users []depend.Object
+		for _, e := range closure.Cascades {
+			users, a.cascades = append(users, e.From), append(a.cascades, depend.Describe(a.cat(), a.env.SearchPath, e.From))
+		}
+		if err := cmp.Or(a.version().require(protocol.Dependencies, "dropping an attribute in use"), a.dropObjects(true, users...)); err != nil {
 			return err
 		}
 	}
-	return a.replaceComposite(next)
+	return nil
 }
 
 func (a *applier) alterAttribute(r *catalog.Relation, c *sql.AlterCmd) error {
@@ -153,20 +190,23 @@ func (a *applier) alterAttribute(r *catalog.Relation, c *sql.AlterCmd) error {
 	case c.Kind == "alter type":
 		return a.setAttributeType(r, column, *c.Type, c.Collation)
 	}
-	r.Columns = slices.DeleteFunc(r.Columns, func(column catalog.Column) bool { return column.Name == c.Name })
+	withoutAttribute(r, c.Name)
+	return nil
+}
+
+// withoutAttribute removes an attribute from a copy of a composite type, and returns that.
+func withoutAttribute(r *catalog.Relation, name string) *catalog.Relation {
+	r.Columns = slices.DeleteFunc(r.Columns, func(column catalog.Column) bool { return column.Name == name })
 	for i := range r.Columns {
 		r.Columns[i].Num = int16(i + 1)
 	}
-	return nil
+	return r
 }
 
 // renameComposite renames a composite type, or one of its attributes.
 func (a *applier) renameComposite(r *catalog.Relation, attribute, to string) error {
 	if attribute == "" {
-		if err := a.freeTypeName(r.Schema, to); err != nil {
-			return err
-		}
-		return a.move(r, sql.Name{r.Schema, to})
+		return a.moveType(depend.OfRelation(r), r.Schema, to)
 	}
 	next := r.Clone()
 	c, ok := next.Column(attribute)
@@ -177,22 +217,20 @@ func (a *applier) renameComposite(r *catalog.Relation, attribute, to string) err
 		return types.Errorf("42701", "column %q of relation %q already exists", to, r.Name)
 	}
 	c.Name = to
-	return a.replaceComposite(next)
+	return a.reshaping(r, attribute, func() error { return a.replaceComposite(next) })
 }
 
 // replaceComposite stores a type with other attributes under a new OID, to which routines follow.
 func (a *applier) replaceComposite(r *catalog.Relation) error {
 	old := r.RowType
-	users := a.columnsOfType(old)
-	for _, other := range a.cat().Mentioning(sql.Name{r.Schema, r.Name}) {
-		users = append(users, dependent{what: a.described(other)})
-	}
-	if len(users) > 0 {
-		return types.Errorf("0A000", "cannot alter type %q because %s uses it", r.Name, users[0].what).
-			WithHint("Create a new type, and convert columns by ALTER COLUMN … TYPE … USING.")
+	for _, e := range depend.New(a.bind()).Dependents(depend.OfRelation(r)) {
+		if user := e.From.Definition(); user.OID != r.OID && user.Kind != depend.Routine && (user.Kind != depend.Domain || e.Text == 0) {
+			return types.Errorf("0A000", "cannot alter type %q because %s uses it", r.Name, depend.Describe(a.cat(), a.env.SearchPath, e.From)).
+				WithHint("Create a new type, and convert columns by ALTER COLUMN … TYPE … USING.")
+		}
 	}
 	r.RowType = a.compositeOID(r, "", nil)
-	a.changeRoutines(catalog.Mention{}, func(f *catalog.Function) (changed bool) {
+	changeRoutines(a.edit, catalog.Mention{}, func(f *catalog.Function) (changed bool) {
 		follow := func(t *catalog.TypeRef) {
 			if t.Row != r.OID && t.Type.OID&^1 != old {
 				return
@@ -213,35 +251,4 @@ func (a *applier) replaceComposite(r *catalog.Relation) error {
 		return changed
 	})
 	return a.edit.ReplaceRelation(r)
-}
-
-// columnsOfType lists the columns, views and domains that have an enumerated or composite type, or
-// its array. It drops the retired tables that have one, which only older snapshots read.
-func (a *applier) columnsOfType(oid types.OID) (deps []dependent) {
-	if !types.IsUserDefined(oid) {
-		return nil
-	}
-	for _, r := range a.cat().WithColumnOf(oid) {
-		for _, c := range r.Visible() {
-			if c.Type.OID&^1 != oid || r.Kind == catalog.KindIndex || r.Hidden && r.Transition == nil {
-				continue
-			}
-			if r.Retired() {
-				a.edit.DropRelation(r.OID)
-				a.fill(Fill{Kind: DropTable, Table: r.OID})
-				break
-			}
-			if r.View != "" {
-				deps = append(deps, dependent{what: a.described(r), oid: r.OID, drop: func() error { return a.dropWith(r, true) }})
-				break
-			}
-			deps = append(deps, dependent{what: "column " + c.Name + " of " + a.described(r), oid: r.OID, drop: func() error { return a.dropColumnOf(r.OID, c.Name) }})
-		}
-	}
-	for _, d := range a.cat().DomainsMentioning(catalog.Mention{OID: oid}) {
-		if d.Type.OID&^1 == oid {
-			deps = append(deps, dependent{what: "type " + d.Name, drop: func() error { return a.dropDomain(d, true) }})
-		}
-	}
-	return deps
 }

@@ -221,7 +221,7 @@ func (a *applier) dropDatabase(name string, ifExists bool) error {
 		return types.Errorf("2BP01", "cannot drop database %s because it is required by the database system", name).
 			WithHint("It is the cluster's first database. It can be renamed.")
 	}
-	if err := a.withoutBranches(d); err != nil {
+	if err := withoutBranches(a.cat(), d); err != nil {
 		return err
 	}
 	a.dropRelationsOf(d.OID)
@@ -253,11 +253,11 @@ func (a *applier) dropRelationsOf(database types.OID) {
 }
 
 // objectsOf counts what a role owns or has privileges for in a database.
-func (a *applier) objectsOf(role, database types.OID) (n int) {
+func objectsOf(cat *catalog.Catalog, role, database types.OID) (n int) {
 	mentions := func(on catalog.Access) bool {
 		return on.Owner == role || slices.ContainsFunc(on.ACL, func(g catalog.Grant) bool { return g.Grantee == role || g.Grantor == role })
 	}
-	cat := a.cat().In(database)
+	cat = cat.In(database)
 	for _, s := range cat.Schemas() {
 		if !s.System && mentions(s.Access()) {
 			n++

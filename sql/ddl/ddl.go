@@ -1,12 +1,6 @@
-// Package ddl turns a definition statement and a catalog into the next catalog, and
-// tells which tables and indexes have to be filled, checked or emptied for it.
-//
-// It is a pure function: the same statement on the same catalog gives the same edit,
-// numbers of new objects included, wherever it runs.
 package ddl
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/heliosdb/helios/internal/cluster/protocol"
@@ -156,27 +150,19 @@ func applyAfter(shadows []types.OID, cat *catalog.Catalog, stmt sql.Statement, e
 	if err := a.apply(stmt); err != nil {
 		return Change{}, err
 	}
-	if err := (partitioner{a}).syncAll(stmt); err != nil {
-		return Change{}, err
+	for _, pass := range passes {
+		if err := pass(a, stmt); err != nil {
+			return Change{}, err
+		}
 	}
-	if err := (pinner{applier: a}).pinTemporary(); err != nil {
-		return Change{}, err
+	for _, pass := range storagePasses {
+		if err := pass(cat, a.edit, env, a.change.Fills); err != nil {
+			return Change{}, err
+		}
 	}
-	collationVersions{a}.markFirstUses(stmt)
-	if err := cmp.Or(a.protectChanges(), a.checkPolicies(), a.followPublications(), a.checkReplayed(stmt), a.checkInherited(), a.checkConflictOptions(), a.checkPlacedLabels(), a.identifyTables(), excluder{a}.settle(), collationDefiner{a}.settleOrders()); err != nil {
-		return Change{}, err
+	if forgetSizes(a.edit, a.change.Fills); len(a.cascades) > 0 {
+		a.change.Notices = append(a.change.Notices, cascadeNotice(a.cascades))
 	}
-	if err := recordConversions(cat, a.edit, env, a.change.Fills); err != nil {
-		return Change{}, err
-	}
-	if err := cmp.Or(renewCounters(cat, a.edit, env, a.change.Fills), renewEmptied(cat, a.edit, env, a.change.Fills)); err != nil {
-		return Change{}, err
-	}
-	if err := recordRewrites(cat, a.edit, env, a.change.Fills); err != nil {
-		return Change{}, err
-	}
-	forgetSizes(a.edit, a.change.Fills)
-	a.tellCascades()
 	a.change.Edit = a.edit
 	return a.change, nil
 }
@@ -190,8 +176,6 @@ type applier struct {
 	change Change
 	// cascades is what CASCADE drops, as in "view v".
 	cascades []string
-	// dropping are the tables, views, functions and domains that the statement drops.
-	dropping map[types.OID]bool
 	// later are the commands of an ALTER TABLE that wait until those before it are done with the rows.
 	later  []sql.AlterCmd
 	kept   bool // what is bound is a text of the catalog
@@ -214,7 +198,7 @@ func newApplier(cat *catalog.Catalog, env Env) (*applier, error) {
 		return nil, DroppedRole(env.User)
 	}
 	env.SearchPath = cat.UsablePath(user.OID, env.SearchPath)
-	return &applier{env: env, user: user, before: cat, edit: catalog.NewEdit(cat), dropping: map[types.OID]bool{}}, nil
+	return &applier{env: env, user: user, before: cat, edit: catalog.NewEdit(cat)}, nil
 }
 
 func (a *applier) apply(stmt sql.Statement) error {
@@ -489,8 +473,8 @@ func (a *applier) tempName(name sql.Name, temp bool) sql.Name {
 }
 
 // mayBeTemp refuses a temporary object in another schema than the session's own.
-func (a *applier) mayBeTemp(schema string, temp bool) error {
-	if temp && !a.cat().IsTemp(schema) {
+func mayBeTemp(cat *catalog.Catalog, schema string, temp bool) error {
+	if temp && !cat.IsTemp(schema) {
 		return types.Errorf("42P16", "cannot create temporary relation in non-temporary schema")
 	}
 	return nil
@@ -571,9 +555,9 @@ func chooseName(table, column, label string, taken func(string) bool) string {
 }
 
 // relationTaken tells whether a name is used in a schema.
-func (a *applier) relationTaken(schema string, also ...string) func(string) bool {
+func relationTaken(cat *catalog.Catalog, schema string, also ...string) func(string) bool {
 	return func(name string) bool {
-		_, ok := a.cat().Relation(schema, name)
+		_, ok := cat.Relation(schema, name)
 		return ok || slices.Contains(also, name)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/sql/depend"
 	"github.com/heliosdb/helios/internal/sql/extension"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -23,7 +24,7 @@ func (a *applier) createDomain(s *sql.CreateDomain) error {
 	if err := a.mayCreateIn(schema, name); err != nil {
 		return err
 	}
-	if err := a.freeTypeName(schema, name); err != nil {
+	if err := freeTypeName(a.cat(), schema, name); err != nil {
 		return err
 	}
 	base := plan.FindDomain(s.Type, a.cat(), a.env.SearchPath)
@@ -222,57 +223,19 @@ func (a *applier) renewDomain(d *catalog.Domain, rule Fill) error {
 	return nil
 }
 
-func (a *applier) dropDomainNamed(name sql.Name, s *sql.Drop) error {
+func (a *applier) droppedDomain(name sql.Name, s *sql.Drop) (none depend.Object, err error) {
 	if _, ok := a.cat().Domain(a.env.SearchPath, name); !ok && s.IfExists {
-		return a.missing("type", name.String(), true, "42704")
+		return none, a.missing("type", name.String(), true, "42704")
 	}
 	d, err := a.domain(name)
 	if err != nil {
-		return err
+		return none, err
 	}
 	if d.Extension != "" {
-		return types.Errorf("2BP01", "cannot drop type %s because extension %s requires it", d.Name, d.Extension).
+		return none, types.Errorf("2BP01", "cannot drop type %s because extension %s requires it", d.Name, d.Extension).
 			WithHint("You can drop extension %s instead.", d.Extension)
 	}
-	return a.dropDomain(d, s.Cascade)
-}
-
-// dropDomain drops a domain, and with cascade the columns that have it: else 2BP01.
-func (a *applier) dropDomain(d *catalog.Domain, cascade bool) error {
-	if _, ok := a.cat().DomainByOID(d.OID); !ok || a.dropping[d.OID] { // a function that it calls may name it
-		return nil
-	}
-	a.dropping[d.OID] = true
-	deps := nameUsers{a}.ofType(d.OID, sql.Name{d.Schema, d.Name})
-	for _, over := range a.cat().Domains() {
-		if over.Base == d.OID {
-			deps = append(deps, dependent{what: "type " + over.Name, drop: func() error { return a.dropDomain(over, true) }})
-		}
-	}
-	for r := range a.cat().Relations() {
-		for _, c := range r.Visible() {
-			if c.Domain == d.OID {
-				deps = append(deps, dependent{what: "column " + c.Name + " of " + a.described(r), oid: r.OID, drop: func() error { return a.dropColumnOf(r.OID, c.Name) }})
-			}
-		}
-	}
-	if len(deps) > 0 && !cascade {
-		return dependencyError("type "+d.Name, deps)
-	}
-	if err := a.dropAll(deps); err != nil {
-		return err
-	}
-	if r := a.mentions(sql.Name{d.Schema, d.Name}); r != nil {
-		return types.Errorf("2BP01", "cannot drop type %s because other objects depend on it", d.Name).
-			WithDetail("%s depends on type %s", a.described(r), d.Name)
-	}
-	a.edit.DropDomain(d.OID)
-	return nil
-}
-
-// domainsOf are the domains of a schema.
-func (a *applier) domainsOf(schema string) []*catalog.Domain {
-	return slices.DeleteFunc(a.cat().Domains(), func(d *catalog.Domain) bool { return d.Schema != schema })
+	return depend.Of(depend.Domain, d.OID), nil
 }
 
 // alterOwnerOfDomain is ALTER DOMAIN … OWNER TO and SET SCHEMA.
@@ -284,7 +247,7 @@ func (a *applier) alterOwnerOfDomain(s *sql.AlterTable) error {
 	next := *d
 	for _, c := range s.Cmds {
 		if c.Kind == "set schema" {
-			return domainMover{a}.move(s.Name, c.Name, d.Name)
+			return a.moveDomain(s.Name, c.Name, d.Name)
 		}
 		if c.Kind != "owner" {
 			return notYet("ALTER DOMAIN "+strings.ToUpper(c.Kind), "Create a new domain.")
@@ -297,12 +260,9 @@ func (a *applier) alterOwnerOfDomain(s *sql.AlterTable) error {
 	return nil
 }
 
-// domainMover gives domains another name or schema.
-type domainMover struct{ *applier }
-
-// move is RENAME TO and SET SCHEMA. An empty schema is the domain's own.
-func (m domainMover) move(from sql.Name, schema, name string) error {
-	d, err := m.domain(from)
+// moveDomain is RENAME TO and SET SCHEMA. An empty schema is the domain's own.
+func (a *applier) moveDomain(from sql.Name, schema, name string) error {
+	d, err := a.domain(from)
 	switch {
 	case err != nil:
 		return err
@@ -311,17 +271,5 @@ func (m domainMover) move(from sql.Name, schema, name string) error {
 	case schema == d.Schema:
 		return nil
 	}
-	schema = cmp.Or(schema, d.Schema)
-	if err := cmp.Or(m.mayCreateIn(schema, name), m.freeTypeName(schema, name)); err != nil {
-		return err
-	}
-	return m.name(d, schema, name)
-}
-
-// name stores the new name, and rewrites the stored texts that have the old one.
-func (m domainMover) name(d *catalog.Domain, schema, name string) error {
-	next := *d
-	next.Schema, next.Name = schema, name
-	m.edit.PutDomain(&next)
-	return m.followType(sql.Name{d.Schema, d.Name}, sql.Name{schema, name})
+	return a.moveType(depend.Of(depend.Domain, d.OID), cmp.Or(schema, d.Schema), name)
 }

@@ -27,7 +27,7 @@ func (e earthDefiner) create(s *sql.CreateExtension, schema string) error {
 		}
 	}
 	d := &catalog.Domain{OID: e.edit.NextOID(), Schema: schema, Name: "earth", Owner: e.user.OID, Type: types.T(types.CubeOID), Extension: earthExtension}
-	if err := e.freeTypeName(schema, d.Name); err != nil {
+	if err := freeTypeName(e.cat(), schema, d.Name); err != nil {
 		return err
 	}
 	for _, check := range [][2]string{
@@ -39,39 +39,4 @@ func (e earthDefiner) create(s *sql.CreateExtension, schema string) error {
 	}
 	e.edit.PutDomain(d)
 	return nil
-}
-
-// domain returns nil if the extension is not installed.
-func (e earthDefiner) domain() *catalog.Domain {
-	for _, d := range e.cat().Domains() {
-		if d.Extension == earthExtension {
-			return d
-		}
-	}
-	return nil
-}
-
-// move gives the domain the extension's new schema.
-func (e earthDefiner) move(schema string) error {
-	old := e.domain()
-	if old == nil {
-		return nil
-	}
-	if err := e.freeTypeName(schema, old.Name); err != nil {
-		return err
-	}
-	next := *old
-	next.Schema = schema
-	e.edit.PutDomain(&next)
-	return e.followType(sql.Name{old.Schema, old.Name}, sql.Name{schema, old.Name})
-}
-
-// dependents lists earthdistance if it requires the named extension.
-func (e earthDefiner) dependents(required string) []dependent {
-	if _, ok := e.cat().Extension(earthExtension); !ok || required != "cube" {
-		return nil
-	}
-	return []dependent{{what: "extension " + earthExtension, drop: func() error {
-		return e.dropExtension(earthExtension, &sql.Drop{Cascade: true})
-	}}}
 }

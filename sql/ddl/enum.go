@@ -1,9 +1,12 @@
 package ddl
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/sql/depend"
 	"github.com/heliosdb/helios/internal/sql/extension"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -21,7 +24,7 @@ func (a *applier) createEnum(s *sql.CreateEnum) error {
 	if err := a.mayCreateIn(schema, name); err != nil {
 		return err
 	}
-	if err := a.freeTypeName(schema, name); err != nil {
+	if err := freeTypeName(a.cat(), schema, name); err != nil {
 		return err
 	}
 	taken := func(oid types.OID) bool { _, ok := a.cat().EnumByOID(oid); return ok }
@@ -40,10 +43,10 @@ func (a *applier) createEnum(s *sql.CreateEnum) error {
 }
 
 // freeTypeName refuses the name of a type or a relation, whose rows have a type.
-func (a *applier) freeTypeName(schema, name string) error {
-	_, isEnum := a.cat().Enum(nil, sql.Name{schema, name})
-	_, isDomain := a.cat().Domain(nil, sql.Name{schema, name})
-	r, isRelation := a.cat().Relation(schema, name)
+func freeTypeName(cat *catalog.Catalog, schema, name string) error {
+	_, isEnum := cat.Enum(nil, sql.Name{schema, name})
+	_, isDomain := cat.Domain(nil, sql.Name{schema, name})
+	r, isRelation := cat.Relation(schema, name)
 	if isEnum || isDomain || isRelation && r.Kind != catalog.KindIndex && r.Kind != catalog.KindSequence {
 		return types.Errorf("42710", "type %q already exists", name)
 	}
@@ -148,132 +151,30 @@ func orderBetween(labels []*types.EnumLabel, i int) (int64, error) {
 	return low + (high-low)/2, nil
 }
 
-// enumsOf are the enumerated types of a schema.
-func (a *applier) enumsOf(schema string) []*catalog.Enum {
-	return slices.DeleteFunc(a.cat().Enums(), func(e *catalog.Enum) bool { return e.Schema != schema })
-}
-
-func (a *applier) dropType(name sql.Name, s *sql.Drop) error {
-	if found, err := a.onComposite(name, func(r *catalog.Relation) error { return a.dropWith(r, s.Cascade) }); found {
-		return err
+func (a *applier) droppedType(name sql.Name, s *sql.Drop) (target depend.Object, err error) {
+	if found, err := a.onComposite(name, func(r *catalog.Relation) error { target = depend.OfRelation(r); return nil }); found {
+		return target, err
 	}
 	if _, ok := a.cat().Enum(a.env.SearchPath, name); !ok && types.LookupName(name[len(name)-1]) == nil {
-		return a.missing("type", name.String(), s.IfExists, "42704")
+		if _, ok := a.cat().Domain(a.env.SearchPath, name); !ok {
+			return target, a.missing("type", name.String(), s.IfExists, "42704")
+		}
+		target, err = a.droppedDomain(name, s)
+		return target, cmp.Or(err, a.version().require(protocol.Dependencies, "DROP TYPE of a domain"))
 	}
 	e, err := a.enum(name)
 	if err != nil {
+		return target, err
+	}
+	return depend.Of(depend.Enum, e.OID), nil
+}
+
+// moveType gives a type another name or schema.
+func (a *applier) moveType(o depend.Object, schema, name string) error {
+	if err := cmp.Or(a.mayCreateIn(schema, name), freeTypeName(a.cat(), schema, name)); err != nil {
 		return err
 	}
-	return a.dropEnum(e, s.Cascade)
-}
-
-// dropEnum drops a type, and with cascade the columns that have it: else 2BP01. Views and
-// kept expressions that name it are the user's to drop first.
-func (a *applier) dropEnum(e *catalog.Enum, cascade bool) error {
-	if _, ok := a.cat().EnumByOID(e.OID); !ok {
-		return nil
-	}
-	if err := (rangeDefiner{a}).dropConstructors(e, cascade); err != nil {
-		return err
-	}
-	deps := append(nameUsers{a}.ofType(e.OID, sql.Name{e.Schema, e.Name}), a.columnsOfType(e.OID)...)
-	if len(deps) > 0 && !cascade {
-		return dependencyError("type "+e.Name, deps)
-	}
-	if err := a.dropAll(deps); err != nil {
-		return err
-	}
-	if r := a.mentions(sql.Name{e.Schema, e.Name}); r != nil {
-		return types.Errorf("2BP01", "cannot drop type %s because other objects depend on it", e.Name).
-			WithDetail("%s depends on type %s", a.described(r), e.Name)
-	}
-	a.edit.DropEnum(e.OID)
-	return nil
-}
-
-// dropColumnOf drops a column with what needs it, which for a partition key is the table.
-func (a *applier) dropColumnOf(table types.OID, column string) error {
-	r, ok := a.cat().ByOID(table)
-	if !ok {
-		return nil
-	}
-	if _, ok := r.Column(column); !ok {
-		return nil
-	}
-	if keyed := partitionedBy(a.cat(), r, column); keyed != nil {
-		return a.dropWith(keyed, true)
-	}
-	if a.dropping[table] {
-		return a.dropWith(r, true)
-	}
-	for _, child := range a.cat().Descendants(r) {
-		if keyed := partitionedBy(a.cat(), child, column); keyed != nil {
-			if err := a.dropWith(keyed, true); err != nil {
-				return err
-			}
-		}
-	}
-	if r.Kind == catalog.KindComposite {
-		return a.alterComposite(r, []sql.AlterCmd{{Kind: "drop column", Name: column}})
-	}
-	tag := a.change.Tag
-	defer func() { a.change.Tag = tag }()
-	return a.alter(&sql.AlterTable{Kind: "table", Name: sql.Name{r.Schema, r.Name}, Cmds: []sql.AlterCmd{{Kind: "drop column", Name: column, Cascade: true}}})
-}
-
-// mentions finds a relation of which a kept expression or query names a type.
-func (a *applier) mentions(name sql.Name) *catalog.Relation {
-	for _, r := range a.cat().Mentioning(name) {
-		if rewritten(r, typeRenamer(name, sql.Name{""})) != nil {
-			return r
-		}
-	}
-	return nil
-}
-
-// renameEnum is ALTER TYPE … RENAME TO.
-func (a *applier) renameEnum(name sql.Name, to string) error {
-	e, err := a.enum(name)
-	if err != nil {
-		return err
-	}
-	return a.moveEnum(e, e.Schema, to)
-}
-
-// moveEnum gives a type another name or schema.
-func (a *applier) moveEnum(e *catalog.Enum, schema, name string) error {
-	if err := a.mayCreateIn(schema, name); err != nil {
-		return err
-	}
-	if err := a.freeTypeName(schema, name); err != nil {
-		return err
-	}
-	return a.nameEnum(e, sql.Name{schema, name})
-}
-
-func (a *applier) nameEnum(e *catalog.Enum, to sql.Name) error {
-	next := *e
-	next.Schema, next.Name = to[0], to[1]
-	a.edit.PutEnum(&next)
-	return a.followType(sql.Name{e.Schema, e.Name}, to)
-}
-
-// followType has kept expressions and queries, also of domains and routines, follow a type's new name.
-func (a *applier) followType(from, to sql.Name) error {
-	rename := typeRenamer(from, to)
-	var changed []*catalog.Relation
-	for _, r := range a.cat().Mentioning(from) {
-		if next := rewritten(r, rename); next != nil {
-			changed = append(changed, next)
-		}
-	}
-	for _, r := range changed {
-		if err := a.edit.ReplaceRelation(r); err != nil {
-			return err
-		}
-	}
-	nameUsers{a}.followInBodies(from[1], rename)
-	return nameUsers{a}.followInExprs(from[1], rename)
+	return a.move(o, schema, name)
 }
 
 // alterTypeOf is ALTER TYPE … OWNER TO and SET SCHEMA.
@@ -282,7 +183,9 @@ func (a *applier) alterTypeOf(s *sql.AlterTable) error {
 		return err
 	}
 	e, err := a.enum(s.Name)
-	if err != nil {
+	if _, ok := a.cat().Domain(a.env.SearchPath, s.Name); ok && e == nil {
+		return a.alterOwnerOfDomain(s)
+	} else if err != nil {
 		return err
 	}
 	for _, c := range s.Cmds {
@@ -296,7 +199,7 @@ func (a *applier) alterTypeOf(s *sql.AlterTable) error {
 			next.Owner = owner
 			a.edit.PutEnum(&next)
 		case "set schema":
-			if err := a.moveEnum(e, c.Name, e.Name); err != nil {
+			if err := a.moveType(depend.Of(depend.Enum, e.OID), c.Name, e.Name); err != nil {
 				return err
 			}
 		default:

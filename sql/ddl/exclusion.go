@@ -31,7 +31,7 @@ func (b *builder) addExclusion(k sql.Constraint) error {
 		return types.Errorf("0A000", "access method %q does not support multicolumn indexes", method)
 	}
 	b.needs(protocol.Serializable)
-	taken := b.relationTaken(b.rel.Schema, append(b.names, b.rel.Name)...)
+	taken := relationTaken(b.cat(), b.rel.Schema, append(b.names, b.rel.Name)...)
 	name := types.TruncateName(k.Name)
 	switch {
 	case name == "":

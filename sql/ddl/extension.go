@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/sql/depend"
 	"github.com/heliosdb/helios/internal/sql/extension"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -92,8 +93,7 @@ func (a *applier) updateExtension(s *sql.AlterExtension) error {
 	return types.Errorf("22023", "extension %q has no update path from version %q to version %q", s.Name, x.Version, to)
 }
 
-// moveExtension is ALTER EXTENSION … SET SCHEMA. Stored texts name an extension's members
-// without a schema, so they need no change.
+// moveExtension is ALTER EXTENSION … SET SCHEMA.
 func (a *applier) moveExtension(name, schema string) error {
 	x, ok := a.cat().Extension(name)
 	if !ok {
@@ -114,83 +114,38 @@ func (a *applier) moveExtension(name, schema string) error {
 	case x.Builtin():
 		return types.Errorf("0A000", "extension %q does not support SET SCHEMA", name)
 	}
-	if name == earthExtension {
-		if err := (earthDefiner{a}).move(schema); err != nil {
-			return err
+	for _, d := range a.cat().Domains() {
+		if d.Extension == name {
+			if err := a.moveType(depend.Of(depend.Domain, d.OID), schema, d.Name); err != nil {
+				return err
+			}
 		}
 	}
-	a.putExtensionIn(x, schema)
-	return nil
-}
-
-func (a *applier) putExtensionIn(x *catalog.Extension, schema string) {
-	next := *x
-	next.Schema = schema
-	a.edit.PutExtension(&next)
+	o := depend.Of(depend.Extension, x.OID)
+	return a.renaming(func() error { return setName(a.edit, o, schema, name) }, o)
 }
 
 // extensionsOf returns the extensions that are installed in a schema.
-func (a *applier) extensionsOf(schema string) []*catalog.Extension {
-	return slices.DeleteFunc(a.cat().Extensions(), func(x *catalog.Extension) bool { return x.Schema != schema })
+func extensionsOf(cat *catalog.Catalog, schema string) []*catalog.Extension {
+	return slices.DeleteFunc(cat.Extensions(), func(x *catalog.Extension) bool { return x.Schema != schema })
 }
 
-// dropExtension drops an extension and, with CASCADE, the columns and views that have its types.
-// Its functions and operators stay available, so nothing else depends on it.
-func (a *applier) dropExtension(name string, s *sql.Drop) error {
+func (a *applier) droppedExtension(name string, s *sql.Drop) (none depend.Object, err error) {
 	x, ok := a.cat().Extension(name)
 	if !ok {
-		return a.missing("extension", name, s.IfExists, "42704")
+		return none, a.missing("extension", name, s.IfExists, "42704")
 	}
 	if x.Builtin() {
-		return types.Errorf("2BP01", "cannot drop extension %s because it is required by the database system", name)
+		return none, types.Errorf("2BP01", "cannot drop extension %s because it is required by the database system", name)
 	}
-	if err := a.owns(a.cat().Database().Owner, "extension", name); err != nil {
-		return err
-	}
-	deps := a.routinesWhere(catalog.Mention{}, func(f *catalog.Function) bool {
-		return f.Uses(func(t catalog.TypeRef) bool { return extension.Of(t.Type.OID) == name })
-	})
-	deps = append(deps, searchDefiner{a}.ofExtension(name)...)
-	deps = append(deps, earthDefiner{a}.dependents(name)...)
-	for _, d := range a.cat().Domains() {
-		if extension.Of(d.Type.OID) == name && d.Extension == "" {
-			deps = append(deps, dependent{what: "type " + d.Name, drop: func() error { return a.dropDomain(d, true) }})
-		}
-	}
-	for r := range a.cat().Relations() {
-		deps = append(deps, a.indexesOfExtension(r, name)...)
-		for _, c := range r.Visible() {
-			if r.Virtual || r.Hidden || extension.Of(c.Type.OID) != name {
-				continue
-			}
-			dep := dependent{what: "column " + c.Name + " of " + a.described(r), on: "type " + c.Type.OID.Name(), oid: r.OID}
-			dep.drop = func() error { return a.dropColumnOf(r.OID, c.Name) }
-			if r.View != "" {
-				dep.what, dep.drop = a.described(r), func() error { return a.dropWith(r, true) }
-			}
-			deps = append(deps, dep)
-		}
-	}
-	if len(deps) > 0 && !s.Cascade {
-		return dependencyError("extension "+name, deps)
-	}
-	if err := a.dropAll(deps); err != nil {
-		return err
-	}
-	if d := (earthDefiner{a}).domain(); d != nil && name == earthExtension {
-		if err := a.dropDomain(d, s.Cascade); err != nil {
-			return err
-		}
-	}
-	a.edit.DropExtension(name)
-	return nil
+	return depend.Of(depend.Extension, x.OID), a.owns(a.cat().Database().Owner, "extension", name)
 }
 
 // dropExtensionSchema removes from one node of a text to be stored the schema of an extension's
 // member. The bare name resolves under every search path, wherever the extension moves later.
 func (a *applier) dropExtensionSchema(node any) {
 	installed := func(owners []string, schema string) bool {
-		return schema != "pg_catalog" && slices.ContainsFunc(a.extensionsOf(schema), func(x *catalog.Extension) bool { return slices.Contains(owners, x.Name) })
+		return schema != "pg_catalog" && slices.ContainsFunc(extensionsOf(a.cat(), schema), func(x *catalog.Extension) bool { return slices.Contains(owners, x.Name) })
 	}
 	switch n := node.(type) {
 	case *sql.TypeName:
@@ -219,7 +174,7 @@ func (a *applier) checkClassSchema(class sql.Name, method string) error {
 	}
 	schema := class[len(class)-2]
 	_, created := a.cat().Extension(extension.Vector)
-	if schema == "pg_catalog" || schema == "public" || !created || len(a.extensionsOf(schema)) > 0 {
+	if schema == "pg_catalog" || schema == "public" || !created || len(extensionsOf(a.cat(), schema)) > 0 {
 		return nil
 	}
 	if _, ok := a.cat().Schema(schema); !ok {

@@ -2,7 +2,6 @@ package ddl
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/heliosdb/helios/sql"
@@ -221,27 +220,6 @@ func (a *applier) dropForeign(table, constraint types.OID) error {
 	return a.edit.ReplaceRelation(next)
 }
 
-// foreignTo finds the foreign keys of other tables that point to a table and that are
-// chosen; those of tables that are being dropped go without a word.
-func (a *applier) foreignTo(parent *catalog.Relation, on string, chosen func(*catalog.Constraint) bool) []dependent {
-	var out []dependent
-	for _, r := range parent.Referenced {
-		child, ok := a.cat().ByOID(r.Table)
-		if !ok || r.Table == parent.OID && on == "" || a.dropping[r.Table] {
-			continue
-		}
-		c, ok := child.Constraint(r.Constraint)
-		if !ok || !chosen(c) {
-			continue
-		}
-		out = append(out, dependent{
-			what: fmt.Sprintf("constraint %s on %s", c.Name, a.described(child)), on: on, oid: child.OID,
-			drop: func() error { return a.dropForeign(r.Table, r.Constraint) },
-		})
-	}
-	return out
-}
-
 // dropForeignOf takes the foreign keys of a table that goes off the tables that they point
 // to, and those of tables that are being dropped with it.
 func (a *applier) dropForeignOf(rel *catalog.Relation) error {
@@ -255,39 +233,6 @@ func (a *applier) dropForeignOf(rel *catalog.Relation) error {
 	for _, r := range rel.Referenced {
 		if r.Table != rel.OID {
 			if err := a.dropForeign(r.Table, r.Constraint); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// releaseKey drops, with CASCADE, the foreign keys that need a key: else 2BP01.
-func (a *applier) releaseKey(rel *catalog.Relation, index types.OID, what string, cascade bool) error {
-	x, ok := rel.IndexByOID(index)
-	if !ok {
-		return nil
-	}
-	deps := a.foreignTo(rel, "index "+x.Name, func(c *catalog.Constraint) bool { return c.Index == index })
-	if len(deps) > 0 && !cascade {
-		return dependencyError(what, deps)
-	}
-	return a.dropAll(deps)
-}
-
-// releaseColumn drops the foreign keys of a column and, with CASCADE, those that point to it.
-func (a *applier) releaseColumn(rel *catalog.Relation, col *catalog.Column, cascade bool) error {
-	what := fmt.Sprintf("column %s of %s", col.Name, a.described(rel))
-	deps := a.foreignTo(rel, what, func(c *catalog.Constraint) bool { return slices.Contains(c.RefColumns, col.Num) })
-	if len(deps) > 0 && !cascade {
-		return dependencyError(what, deps)
-	}
-	if err := a.dropAll(deps); err != nil {
-		return err
-	}
-	for _, c := range rel.Constraints {
-		if c.Kind == 'f' && slices.Contains(c.Columns, col.Num) {
-			if err := a.dropForeign(rel.OID, c.OID); err != nil {
 				return err
 			}
 		}

@@ -44,11 +44,15 @@ func TestDefinitionIgnoresCatalogSize(t *testing.T) {
 	}
 	const (
 		filler = `CREATE TYPE e# AS ENUM ('a'); CREATE TYPE c# AS (a int); CREATE DOMAIN d# AS int CHECK (VALUE > 0);
-			CREATE FUNCTION f#(int) RETURNS int RETURN 1; CREATE TABLE t# (e e#, c c#, d d#)`
+			CREATE FUNCTION f#(int) RETURNS int RETURN 1; CREATE TABLE t# (e e#, c c#, d d#, n int);
+			CREATE VIEW w# AS TABLE t#; CREATE FUNCTION b#() RETURNS bigint RETURN (SELECT count(n) FROM t#)`
 		measured = `CREATE DOMAIN code# AS text; CREATE TABLE m# (id int PRIMARY KEY, c code#); ALTER TABLE m# ADD n int CHECK (n > 0);
 			CREATE INDEX ON m# (n); COMMENT ON TABLE m# IS 'measured'; CREATE VIEW v# AS TABLE m#;
 			CREATE FUNCTION g#() RETURNS int RETURN 1; CREATE OR REPLACE FUNCTION g#() RETURNS int RETURN 2;
-			CREATE TYPE n# AS ENUM ('a'); DROP VIEW v#; DROP FUNCTION g#; DROP TYPE n#; DROP TABLE m#`
+			CREATE TYPE n# AS ENUM ('a'); CREATE FUNCTION h#() RETURNS bigint RETURN (SELECT count(n) FROM m#);
+			ALTER TABLE m# RENAME n TO k; ALTER TABLE m# RENAME TO r#;
+			ALTER TABLE r# ALTER id TYPE int; DROP VIEW v#; ALTER TABLE r# DROP k CASCADE; DROP DOMAIN code# CASCADE;
+			DROP FUNCTION g#; DROP TYPE n#; DROP TABLE r#`
 	)
 	define(filler, 30)
 	define(measured, 1) // builds the tables of built-in functions

@@ -6,8 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/sql/depend"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/plan"
 )
 
 // compareIncremental runs after every definition of these tests. The catalog that Apply makes of
@@ -33,8 +35,10 @@ func (s *session) compareIncremental(before, edited *catalog.Catalog, rows []cat
 		for r := range cat.Relations() {
 			name := sql.Name{r.Schema, r.Name}
 			for other := range cat.Relations() {
-				if retarget(other, name, sql.Name{"other", "name"}) != nil && !slices.Contains(cat.Mentioning(name), other) {
-					s.t.Fatalf("%s mentions %s, but the index does not say so", other.Name, name)
+				for _, e := range depend.New(plan.Env{Catalog: cat}).Edges(depend.OfRelation(other)) {
+					if e.To == depend.OfRelation(r) && !slices.Contains(depend.New(plan.Env{Catalog: cat}).Dependents(e.To), e) {
+						s.t.Fatalf("%s refers to %s, but the index does not say so", other.Name, name)
+					}
 				}
 			}
 		}

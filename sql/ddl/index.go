@@ -28,7 +28,7 @@ func (a *applier) createIndex(s *sql.CreateIndex) error {
 	}
 	name := types.TruncateName(s.Name)
 	if name == "" {
-		name = chooseName(table.Name, indexWords(s.Keys, s.Include), "idx", a.relationTaken(table.Schema))
+		name = chooseName(table.Name, indexWords(s.Keys, s.Include), "idx", relationTaken(a.cat(), table.Schema))
 	} else if _, ok := a.cat().Relation(table.Schema, name); ok {
 		if s.IfNotExists {
 			a.notice("42P07", "relation %q already exists, skipping", name)
@@ -324,4 +324,10 @@ func optionOr(options []sql.Option, name string, otherwise int) int {
 		}
 	}
 	return otherwise
+}
+
+func usesColumn(rel *catalog.Relation, x *catalog.Index, col *catalog.Column) bool {
+	reads := func(e sql.Expr) bool { return e != nil && slices.Contains(columnsOf(e), col.Name) }
+	return slices.Contains(x.Include, col.Num) || reads(x.WhereExpr()) ||
+		slices.ContainsFunc(x.Keys, func(k catalog.IndexKey) bool { return k.Column == col.Num || reads(k.ParsedExpr()) })
 }

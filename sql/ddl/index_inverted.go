@@ -140,29 +140,17 @@ func (a *applier) needsFor(e plan.Expr) {
 		if call, ok := e.(*plan.Call); ok {
 			a.needsFunction(call.Fn)
 		}
-		if c, ok := e.(*plan.Const); ok {
-			searchDefiner{a}.needsForConstant(c)
+		if c, ok := e.(*plan.Const); ok && namesCJK(c) {
+			a.needs(protocol.Identity)
 		}
 		a.needsType(e.Type())
 		return true
 	})
 }
 
-// indexesOfExtension lists the indexes of a table that name an operator class of an extension.
-func (a *applier) indexesOfExtension(r *catalog.Relation, name string) (deps []dependent) {
-	for _, x := range r.Indexes {
-		named := func(k catalog.IndexKey) bool {
-			return slices.ContainsFunc(inverted.Classes, func(c inverted.Class) bool {
-				return c.Method == x.Method && strings.HasSuffix("."+k.OpClass, "."+c.Name) && extension.Of(c.OID) == name
-			})
-		}
-		if !r.Hidden && (x.Method == name || slices.ContainsFunc(x.Keys, named)) {
-			deps = append(deps, dependent{what: "index " + x.Name, oid: r.OID, drop: func() error {
-				now := a.renewed(r)
-				a.dropIndexOf(now, x.OID)
-				return a.edit.ReplaceRelation(now)
-			}})
-		}
-	}
-	return deps
+// namesCJK reports whether a constant is the configuration cjk or its dictionary, which an older node could not compile.
+func namesCJK(c *plan.Const) bool {
+	t := c.Typ.OID
+	return (t == types.RegconfigOID || t == types.RegdictionaryOID) && !c.Value.IsNull() &&
+		strings.HasPrefix(types.ToText(c.Typ, c.Value), "cjk")
 }

@@ -42,7 +42,7 @@ func (b *builder) addKey(k keyDecl) error {
 	if primary {
 		column, label = "", "pkey"
 	}
-	taken := b.relationTaken(b.rel.Schema, append(b.names, b.rel.Name)...)
+	taken := relationTaken(b.cat(), b.rel.Schema, append(b.names, b.rel.Name)...)
 	name := types.TruncateName(k.Name)
 	switch {
 	case name == "":

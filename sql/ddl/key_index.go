@@ -1,6 +1,7 @@
 package ddl
 
 import (
+	"github.com/heliosdb/helios/internal/sql/depend"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -17,7 +18,7 @@ func (b *builder) useIndex(k sql.Constraint) error {
 		k.Name = x.Name
 	}
 	if k.Name != x.Name {
-		if b.relationTaken(b.rel.Schema)(k.Name) {
+		if relationTaken(b.cat(), b.rel.Schema)(k.Name) {
 			return types.Errorf("42P07", "relation %q already exists", k.Name)
 		}
 		b.notice("00000", "ALTER TABLE / ADD CONSTRAINT USING INDEX will rename index %q to %q", x.Name, k.Name)
@@ -33,16 +34,12 @@ func (b *builder) useIndex(k sql.Constraint) error {
 		})
 		return b.edit.ReplaceRelation(b.rel)
 	}
-	if err := b.releaseKey(b.rel, x.OID, "index "+x.Name, false); err != nil {
+	if err := b.dropObjects(false, depend.PartOf(depend.Index, b.rel.OID, x.OID)); err != nil {
 		return err
 	}
 	k.Index, k.Columns, k.Include = "", b.columnNames(keys), b.columnNames(x.Include)
 	k.NullsNotDistinct, k.Options = x.NullsNotDistinct, x.Options
-	b.dropIndexOf(b.rel, x.OID)
-	if err := b.edit.ReplaceRelation(b.rel); err != nil {
-		return err
-	}
-	b.rel = b.rel.Clone()
+	b.rel = b.renewed(b.rel)
 	return b.alterAddKey(keyDecl{k, -1})
 }
 

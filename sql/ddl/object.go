@@ -26,7 +26,7 @@ func (a *applier) createSchema(s *sql.CreateSchema) error {
 		a.notice("42P06", "schema %q already exists, skipping", name)
 		return nil
 	}
-	if err := a.checkSchemaName(name); err != nil {
+	if err := checkSchemaName(a.cat(), name); err != nil {
 		return err
 	}
 	role, _ := a.cat().RoleByOID(owner)
@@ -34,12 +34,12 @@ func (a *applier) createSchema(s *sql.CreateSchema) error {
 	return nil
 }
 
-func (a *applier) checkSchemaName(name string) error {
+func checkSchemaName(cat *catalog.Catalog, name string) error {
 	if strings.HasPrefix(name, "pg_") {
 		return types.Errorf("42939", "unacceptable schema name %q", name).
 			WithDetail("The prefix \"pg_\" is reserved for system schemas.")
 	}
-	if _, ok := a.cat().Schema(name); ok {
+	if _, ok := cat.Schema(name); ok {
 		return types.Errorf("42P06", "schema %q already exists", name)
 	}
 	return nil

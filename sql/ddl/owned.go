@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/sql/depend"
 	"github.com/heliosdb/helios/internal/sql/tsearch"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -26,7 +28,7 @@ func (a *applier) usesOfRole(oid types.OID) []string {
 	for _, d := range a.cat().Databases() {
 		add(d.Access(), "database "+d.Name)
 		out = append(out, ownedInDatabaseRow(d, oid)...)
-		if n := a.objectsOf(oid, d.OID); n > 0 && d.OID != here {
+		if n := objectsOf(a.cat(), oid, d.OID); n > 0 && d.OID != here {
 			what := "objects"
 			if n == 1 {
 				what = "object"
@@ -35,7 +37,7 @@ func (a *applier) usesOfRole(oid types.OID) []string {
 		}
 	}
 	for _, f := range a.cat().Functions() {
-		add(f.Access(), a.routineDependent(f).what)
+		add(f.Access(), depend.Describe(a.cat(), a.env.SearchPath, depend.Of(depend.Routine, f.OID)))
 	}
 	for _, s := range a.cat().Schemas() {
 		add(s.Access(), "schema "+s.Name)
@@ -147,59 +149,51 @@ func (a *applier) dropOwned(s *sql.DropOwned) error {
 			return err
 		}
 	}
-	for _, r := range a.relationsOf(owned) {
-		deps, err := a.dependents(r)
-		if err != nil {
-			return err
-		}
-		deps = slices.DeleteFunc(deps, func(d dependent) bool {
-			if d.of != 0 { // a domain would take the columns of any role along
-				f, ok := a.cat().FunctionByOID(d.of)
-				return ok && owned(f.Owner)
-			}
-			other, ok := a.cat().ByOID(d.oid)
-			return !ok || owned(other.Owner)
-		})
-		if len(deps) > 0 && !s.Cascade {
-			return dependencyError(a.described(r), deps)
-		}
-		if err := a.dropWith(r, true); err != nil {
-			return err
+	return a.dropObjects(s.Cascade, objectsOwned(a.cat(), owned, a.version())...)
+}
+
+// objectsOwned returns what DROP OWNED drops. Older releases leave types.
+func objectsOwned(cat *catalog.Catalog, owned func(types.OID) bool, v version) (found []depend.Object) {
+	add := func(kind depend.Kind, oid, owner types.OID) {
+		if owned(owner) {
+			found = append(found, depend.Of(kind, oid))
 		}
 	}
-	for _, f := range a.cat().Functions() {
-		a.dropping[f.OID] = owned(f.Owner)
+	for _, r := range relationsOf(cat, owned) {
+		add(depend.Relation, r.OID, r.Owner)
 	}
-	for _, f := range a.cat().Functions() {
-		if owned(f.Owner) {
-			if err := a.dropRoutine(f, s.Cascade); err != nil {
-				return err
-			}
+	for _, f := range cat.Functions() {
+		add(depend.Routine, f.OID, f.Owner)
+	}
+	for _, c := range cat.Database().Collations {
+		add(depend.Collation, c.OID, c.Owner)
+	}
+	for _, d := range cat.TextSearch().All() {
+		add(depend.TextSearch, d.OID, d.Owner)
+	}
+	for _, s := range cat.Schemas() {
+		if !s.System {
+			add(depend.Schema, s.OID, s.Owner)
 		}
 	}
-	if err := a.dropAll(collationDefiner{a}.dependents(func(c catalog.Collation) bool { return owned(c.Owner) }, s.Cascade)); err != nil {
-		return err
+	if !v.reached(protocol.Dependencies) {
+		return found
 	}
-	if err := (searchDefiner{a}).dropOwned(owned, s.Cascade); err != nil {
-		return err
+	for _, e := range cat.Enums() {
+		add(depend.Enum, e.OID, e.Owner)
 	}
-	if !s.Cascade {
-		a.cascades = nil // what went besides was theirs, too
-	}
-	for _, schema := range a.cat().Schemas() {
-		if owned(schema.Owner) && !schema.System {
-			if err := a.dropSchema(schema.Name, &sql.Drop{Cascade: s.Cascade}); err != nil {
-				return err
-			}
+	for _, d := range cat.Domains() {
+		if d.Extension == "" {
+			add(depend.Domain, d.OID, d.Owner)
 		}
 	}
-	return nil
+	return found
 }
 
 // relationsOf lists the relations whose owner is one of some; sequences of tables come with them.
-func (a *applier) relationsOf(owned func(types.OID) bool) []*catalog.Relation {
+func relationsOf(cat *catalog.Catalog, owned func(types.OID) bool) []*catalog.Relation {
 	var out []*catalog.Relation
-	for r := range a.cat().Relations() {
+	for r := range cat.Relations() {
 		if r.Virtual || r.Hidden || r.Kind == catalog.KindIndex || !owned(r.Owner) || r.Sequence != nil && r.Sequence.OwnerTable != 0 {
 			continue
 		}
@@ -223,7 +217,7 @@ func (a *applier) forgetGrants(role types.OID) error {
 			a.edit.PutSchema(&next)
 		}
 	}
-	a.changeRoutines(catalog.Mention{}, func(f *catalog.Function) bool {
+	changeRoutines(a.edit, catalog.Mention{}, func(f *catalog.Function) bool {
 		f.ACL = f.Access().Forgotten(role)
 		return f.Owner != role
 	})
@@ -277,19 +271,19 @@ func (a *applier) reassignOwned(s *sql.ReassignOwned) error {
 			return err
 		}
 	}
-	for _, r := range a.relationsOf(owned) {
+	for _, r := range relationsOf(a.cat(), owned) {
 		if err := a.giveTo(r, to.OID); err != nil {
 			return err
 		}
 	}
-	a.changeRoutines(catalog.Mention{}, func(f *catalog.Function) bool {
+	changeRoutines(a.edit, catalog.Mention{}, func(f *catalog.Function) bool {
 		was := f.Owner
 		f.ACL, f.Owner = catalog.Reowned(f.ACL, was, to.OID), to.OID
 		return owned(was)
 	})
 	for _, schema := range a.cat().Schemas() {
 		if owned(schema.Owner) {
-			a.giveSchema(schema, to.OID)
+			giveSchema(a.edit, schema, to.OID)
 		}
 	}
 	for _, d := range a.cat().Databases() {
@@ -302,16 +296,16 @@ func (a *applier) reassignOwned(s *sql.ReassignOwned) error {
 	return nil
 }
 
-func (a *applier) giveSchema(s *catalog.Schema, to types.OID) {
+func giveSchema(edit *catalog.Edit, s *catalog.Schema, to types.OID) {
 	next := *s
 	next.ACL = catalog.Reowned(s.ACL, s.Owner, to)
 	next.Owner = to
-	a.edit.PutSchema(&next)
+	edit.PutSchema(&next)
 }
 
 // giveTo gives a relation to another owner; its sequences and hidden tables follow.
 func (a *applier) giveTo(r *catalog.Relation, to types.OID) error {
-	all := append(a.ownedSequences(r.OID, 0), r)
+	all := append(ownedSequences(a.cat(), r.OID, 0), r)
 	for _, x := range r.AllIndexes() {
 		if keys, ok := a.cat().ByOID(x.Global); ok {
 			all = append(all, keys)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/sql/depend"
 	"github.com/heliosdb/helios/internal/sql/pghash"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -60,10 +61,13 @@ func (d partitioner) partitionBy(rel *catalog.Relation, by *sql.PartitionBy) err
 		if err = cmp.Or(err, checkBtreeKey(t, key)); err != nil {
 			return err
 		}
+		wholeRow := func(name string) bool { _, isColumn := rel.Column(name); return !isColumn && name == rel.Name }
 		generated := func(num int16) bool { return num != 0 && rel.Columns[num-1].Generated != 0 }
 		switch {
 		case generated(key.Column) || slices.ContainsFunc(columnNums(rel, key.Expr), generated):
 			return types.Errorf("42P17", "cannot use generated column in partition key")
+		case slices.ContainsFunc(columnsOf(written.Expr), wholeRow):
+			return notYet("a partition key that reads the whole row", "Name its columns.")
 		case types.IsRow(t.OID) || p.Strategy == catalog.ByHash && !pghash.Supports(t.OID):
 			return notYet(by.Strategy+" partitioning by type "+t.OID.Name(), "Partition by an expression of another type, such as a cast to text.")
 		}
@@ -356,7 +360,7 @@ func (d partitioner) detach(parent, child *catalog.Relation) error {
 		return types.Errorf("42P01", "relation %q is not a partition of relation %q", child.Name, parent.Name)
 	}
 	ancestors := d.cat().Ancestors(child)
-	d.leaving(child)
+	d.leaving(child, &depend.Closure{})
 	if err := d.revise(append(d.cat().Descendants(child), child)); err != nil {
 		return err
 	}
@@ -383,33 +387,12 @@ func (d partitioner) detach(parent, child *catalog.Relation) error {
 	return d.sync(child.OID)
 }
 
-// dropPartitions prepares the drop of a table: its partitions go with it. With CASCADE, so do the
-// foreign keys that point to its ancestors.
-func (d partitioner) dropPartitions(r *catalog.Relation, cascade bool) error {
-	for _, ancestor := range d.cat().Ancestors(r) {
-		if cascade && !d.dropping[ancestor.OID] {
-			if err := d.dropAll(d.foreignTo(ancestor, d.described(r), func(*catalog.Constraint) bool { return true })); err != nil {
-				return err
-			}
-		}
-	}
-	if d.leaving(r); r.Partitioned() {
-		d.dropping[r.OID] = true
-	}
-	for _, child := range d.cat().Partitions(r) {
-		if err := d.dropWith(child, cascade); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // leaving has the foreign keys that point to a partition's ancestors checked once its rows have left them.
-func (d partitioner) leaving(child *catalog.Relation) {
+func (d partitioner) leaving(child *catalog.Relation, dropped *depend.Closure) {
 	for _, ancestor := range d.cat().Ancestors(child) {
 		for _, ref := range ancestor.Referenced {
 			table, _ := d.cat().ByOID(ref.Table)
-			if d.dropping[ancestor.OID] || slices.Contains(d.change.Keys, ref) {
+			if dropped.Has(depend.PartOf(depend.Constraint, ref.Table, ref.Constraint)) || slices.Contains(d.change.Keys, ref) {
 				continue
 			}
 			for _, r := range append(d.cat().Descendants(table), table) {

@@ -122,13 +122,3 @@ func checkNotInPartitionKey(r *catalog.Relation, c *catalog.Column, verb string)
 	}
 	return nil
 }
-
-// partitionedBy returns the highest among a table and its ancestors whose partition key reads a column, or nil.
-func partitionedBy(cat *catalog.Catalog, r *catalog.Relation, column string) (keyed *catalog.Relation) {
-	for _, table := range append([]*catalog.Relation{r}, cat.Ancestors(r)...) {
-		if c, ok := table.Column(column); ok && checkNotInPartitionKey(table, c, "drop") != nil {
-			keyed = table
-		}
-	}
-	return keyed
-}

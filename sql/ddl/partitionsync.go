@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/sql/depend"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -19,6 +20,23 @@ type syncState struct {
 	only    types.OID                       // the table that the statement names with ONLY
 	cascade bool                            // the statement drops what depends on the partitions' columns and indexes too
 	synced  map[types.OID]*catalog.Relation // partitioned tables as their partitions last followed them
+}
+
+// followed notes that a column's default has been rewritten in a partitioned table. The partitions have their own
+// defaults, which may differ and have been rewritten too, so they do not get the table's.
+func (s *syncState) followed(before *catalog.Catalog, table *catalog.Relation, text catalog.TextID) {
+	was := s.synced[table.OID]
+	if was == nil {
+		was, _ = before.ByOID(table.OID)
+	}
+	if text.Kind != catalog.DefaultText || was == nil || text.Position > len(was.Columns) {
+		return
+	}
+	if s.synced == nil {
+		s.synced = map[types.OID]*catalog.Relation{}
+	}
+	s.synced[table.OID] = was.Clone()
+	s.synced[table.OID].Columns[text.Position-1].Default = table.Columns[text.Position-1].Default
 }
 
 // syncAll lets the partitions follow all tables that the statement has changed.
@@ -130,7 +148,7 @@ func (d partitioner) syncColumns(was, now *catalog.Relation, oid types.OID) erro
 			err = d.addColumn(child, c)
 		case c.Dropped:
 			if err = checkNotInPartitionKey(child, own, "drop"); err == nil {
-				err = d.dropColumn(child, &sql.AlterCmd{Name: old.Name, Cascade: d.partitions.cascade})
+				err = d.removeColumn(child, old.Name)
 			}
 		case c.Name != old.Name:
 			err = d.renameColumn(child, old.Name, c.Name)
@@ -278,12 +296,7 @@ func (d partitioner) dropIndex(child *catalog.Relation, x *catalog.Index) error 
 	if x.Constraint {
 		return d.dropConstraint(child, &sql.AlterCmd{Name: x.Name, Cascade: d.partitions.cascade})
 	}
-	if err := d.releaseKey(child, x.OID, "index "+x.Name, d.partitions.cascade); err != nil {
-		return err
-	}
-	child = d.table(child.OID)
-	d.dropIndexOf(child, x.OID)
-	return d.edit.ReplaceRelation(child)
+	return d.dropObjects(d.partitions.cascade, depend.PartOf(depend.Index, child.OID, x.OID))
 }
 
 // attachedTo returns the index of a partition that is attached to one of its parent, or nil.
@@ -347,7 +360,7 @@ func (d partitioner) createIndexLike(parent *catalog.Relation, x *catalog.Index,
 		k.Columns = append(k.Columns, key.Column)
 	}
 	b := &builder{applier: d.applier, rel: child.Clone()}
-	k.Name = chooseName(child.Name, sqlJoin(k.Columns), "key", d.relationTaken(child.Schema)) // a name keeps it apart from an equal key
+	k.Name = chooseName(child.Name, sqlJoin(k.Columns), "key", relationTaken(d.cat(), child.Schema)) // a name keeps it apart from an equal key
 	if x.Primary {
 		k.Name = ""
 	}

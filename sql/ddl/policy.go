@@ -11,8 +11,7 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// policies defines row-level security policies, and keeps them valid when the objects that they
-// name change.
+// policies defines row-level security policies.
 type policies struct{ *applier }
 
 func (d policies) apply(s *sql.Policy) error {
@@ -168,111 +167,6 @@ func (d policies) text(e sql.Expr, r *catalog.Relation) (string, error) {
 		}
 	}
 	return sql.PrintExpr(applied(q.Where, d.dropExtensionSchema)), err
-}
-
-// storedPolicy is a policy with its table.
-type storedPolicy struct {
-	table *catalog.Relation
-	*catalog.Policy
-}
-
-// around returns the policies of a relation and of the tables that mention it, as far as one of
-// their expressions matches.
-func (d policies) around(r *catalog.Relation, matches func(sql.Expr, *catalog.Relation) bool) (out []storedPolicy) {
-	tables := d.cat().Mentioning(sql.Name{r.Schema, r.Name})
-	if own, ok := d.cat().ByOID(r.OID); ok && !slices.Contains(tables, own) {
-		tables = append(tables, own)
-	}
-	for _, t := range tables {
-		for i := range t.Policies {
-			p := &t.Policies[i]
-			if p.Using != "" && matches(p.UsingExpr(), t) || p.Check != "" && matches(p.CheckExpr(), t) {
-				out = append(out, storedPolicy{t, p})
-			}
-		}
-	}
-	return out
-}
-
-func (d policies) dependents(list []storedPolicy) (out []dependent) {
-	for _, p := range list {
-		what := "policy " + p.Name + " on " + d.described(p.table)
-		out = append(out, dependent{what: what, oid: p.table.OID, drop: func() error { return d.remove(p.table.OID, p.OID) }})
-	}
-	return out
-}
-
-// naming returns the policies of other tables that cannot be without a relation.
-func (d policies) naming(r *catalog.Relation) []dependent {
-	return d.dependents(d.around(r, func(e sql.Expr, table *catalog.Relation) bool {
-		return table.OID != r.OID && !d.dropping[table.OID] && namesTable(&sql.Select{Where: e}, r)
-	}))
-}
-
-func (d policies) uses(e sql.Expr, table *catalog.Relation) (plan.PolicyUses, error) {
-	env := d.bindKept()
-	env.Role = 0
-	return plan.BindPolicy(e, table, catalog.PolicyRow, env)
-}
-
-// reading returns the policies that read a column.
-func (d policies) reading(r *catalog.Relation, column int16) []storedPolicy {
-	return d.around(r, func(e sql.Expr, table *catalog.Relation) bool {
-		uses, err := d.uses(e, table)
-		return err != nil || uses.Reads(r.OID, column)
-	})
-}
-
-// releaseColumn drops, with CASCADE, the policies that read a column, and otherwise returns 2BP01.
-func (d policies) releaseColumn(r *catalog.Relation, column int16, what string, cascade bool) error {
-	deps := d.dependents(d.reading(r, column))
-	if len(deps) > 0 && !cascade {
-		return dependencyError(what, deps)
-	}
-	return d.dropAll(deps)
-}
-
-// renamingColumn prepares the policies that read a column for its new name. The caller stores the
-// renamed column and then calls the result.
-func (d policies) renamingColumn(r *catalog.Relation, column catalog.Column, to string) (store func() error) {
-	list := d.reading(r, column.Num)
-	renamed := func(e sql.Expr, table *catalog.Relation) string {
-		if e == nil {
-			return ""
-		}
-		e = sql.Clone(e)
-		uses, _ := d.uses(e, table) // the result is checked when it is stored
-		for ref, c := range uses.Columns {
-			if last := len(ref.Parts) - 1; c.Table == r.OID && c.Num == column.Num && ref.Parts[last] == column.Name {
-				ref.Parts[last] = to
-			}
-		}
-		return sql.PrintExpr(e)
-	}
-	for i, old := range list {
-		p := *old.Policy
-		p.Using, p.Check = renamed(p.UsingExpr(), old.table), renamed(p.CheckExpr(), old.table)
-		list[i].Policy = &p
-	}
-	return func() error {
-		for _, p := range list {
-			table := d.renewed(p.table)
-			stored, _ := table.Policy(p.Name)
-			stored.Using, stored.Check = p.Using, p.Check
-			if err := d.edit.ReplaceRelation(table); err != nil {
-				return err
-			}
-			for _, e := range []sql.Expr{stored.UsingExpr(), stored.CheckExpr()} {
-				if e == nil {
-					continue
-				}
-				if _, err := d.uses(e, table); err != nil { // it is named in USING, or beside a column of the new name
-					return notYet("renaming this column under policy "+sql.QuoteIdent(p.Name), "Drop the policy, and create it again afterwards.")
-				}
-			}
-		}
-		return nil
-	}
 }
 
 // forgetRole removes a role from the database's policies, and drops those that name no other.

@@ -1,13 +1,11 @@
 package ddl
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -61,14 +59,10 @@ func (b *builder) alterAddPrimaryKey(k keyDecl) error {
 }
 
 // dropPrimaryKey puts a row id in the place of a table's primary key.
-func (a *applier) dropPrimaryKey(rel *catalog.Relation, cascade bool) error {
+func (a *applier) dropPrimaryKey(rel *catalog.Relation) error {
 	key := *declaredKey(rel)
 	if c, taken := rel.Column(rowIDName); taken && !c.Hidden {
 		return types.Errorf("42701", "column name %q conflicts with a system column name", rowIDName)
-	}
-	what := fmt.Sprintf("constraint %s on %s", key.Name, a.described(rel))
-	if err := a.releaseKey(rel, key.Index, what, cascade); err != nil {
-		return err
 	}
 	b := &builder{applier: a, rel: a.renewed(rel)}
 	class := b.rel.KeyClass()
@@ -81,20 +75,7 @@ func (a *applier) dropPrimaryKey(rel *catalog.Relation, cascade bool) error {
 		b.rel.Options = append(b.rel.Options, sql.Option{Namespace: "helios", Name: "shard_key", Value: &name})
 	}
 	b.hideKey()
-	if err := b.rekeyed(class); err != nil {
-		return err
-	}
-	return a.dropGrouped(b.rel, what, cascade)
-}
-
-// dropGrouped drops, with CASCADE, the views that are grouped by a primary key which has gone, and
-// show other columns of its table.
-func (a *applier) dropGrouped(rel *catalog.Relation, what string, cascade bool) error {
-	views := slices.DeleteFunc(a.dependentViews(rel), func(v *catalog.Relation) bool {
-		_, err := plan.Bind(v.ViewQuery(), a.bindKept())
-		return types.CodeOf(err) != "42803"
-	})
-	return a.dropViews(views, what, cascade)
+	return b.rekeyed(class)
 }
 
 // placedByKey tells whether a table is hashed by whatever its key is.

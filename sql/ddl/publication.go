@@ -33,7 +33,7 @@ func (a *applier) publication(s *sql.Publication) error {
 	}
 	if s.Action == "set" && len(s.Objects) > 0 {
 		p.Schemas = nil
-		if err := a.unpublishAll(p); err != nil {
+		if err := unpublishAll(a.edit, p); err != nil {
 			return err
 		}
 	}
@@ -287,13 +287,13 @@ func (a *applier) rowFilter(r *catalog.Relation, where sql.Expr) (string, error)
 }
 
 // unpublishAll removes all tables from a publication.
-func (a *applier) unpublishAll(p catalog.Publication) error {
+func unpublishAll(edit *catalog.Edit, p catalog.Publication) error {
 	is := func(t catalog.PublishedTable) bool { return t.Publication == p.OID }
-	for r := range a.cat().Relations() {
+	for r := range edit.Catalog().Relations() {
 		if slices.ContainsFunc(r.Published, is) {
 			next := r.Clone()
 			next.Published = replaced(r.Published, is, nil)
-			if err := a.edit.ReplaceRelation(next); err != nil {
+			if err := edit.ReplaceRelation(next); err != nil {
 				return err
 			}
 		}
@@ -310,7 +310,7 @@ func (a *applier) dropPublication(name string, ifExists bool) error {
 		return err
 	}
 	a.putPublication(p.OID, nil)
-	return a.unpublishAll(p)
+	return unpublishAll(a.edit, p)
 }
 
 // unpublishSchema takes a schema that is dropped out of all publications.
@@ -322,32 +322,6 @@ func (a *applier) unpublishSchema(schema types.OID) {
 			a.putPublication(p.OID, &p)
 		}
 	}
-}
-
-// filtersBy reports whether a row filter reads a column.
-func filtersBy(t catalog.PublishedTable, col *catalog.Column) bool {
-	return t.Where != "" && slices.Contains(columnsOf(t.Filter()), col.Name)
-}
-
-// unpublishColumn takes a table out of the publications that name a column which is dropped;
-// 2BP01 without cascade.
-func (a *applier) unpublishColumn(rel *catalog.Relation, col *catalog.Column, what string, cascade bool) error {
-	a.unlistColumn(rel, col)
-	uses := func(t catalog.PublishedTable) bool { return slices.Contains(t.Columns, col.Num) || filtersBy(t, col) }
-	var deps []dependent
-	for _, p := range a.cat().Database().Publications {
-		if slices.ContainsFunc(rel.Published, func(t catalog.PublishedTable) bool { return t.Publication == p.OID && uses(t) }) {
-			deps = append(deps, dependent{what: "publication of " + a.described(rel) + " in publication " + p.Name})
-		}
-	}
-	if len(deps) > 0 && !cascade {
-		return dependencyError(what, deps)
-	}
-	for _, d := range deps {
-		a.cascades = append(a.cascades, d.what)
-	}
-	rel.Published = slices.DeleteFunc(rel.Published, uses)
-	return nil
 }
 
 // replicaIdentity is ALTER TABLE … REPLICA IDENTITY on a copy of the table.

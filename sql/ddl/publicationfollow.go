@@ -39,7 +39,7 @@ func (a *applier) followPublications() error {
 			if same, ok := a.cat().Relation(r.Schema, r.Name); !ok || same.OID != r.OID || !r.Publishable() || r.Partitioned() {
 				continue // it may be in another database
 			}
-			err := a.follow(p, r)
+			err := a.addFollowed(p, r)
 			if err == nil && p.ByName {
 				err = omitByName(a.edit, a.before, &p, r.OID)
 				a.putPublication(p.OID, &p)
@@ -52,7 +52,7 @@ func (a *applier) followPublications() error {
 	return nil
 }
 
-func (a *applier) follow(p catalog.Publication, r *catalog.Relation) error {
+func (a *applier) addFollowed(p catalog.Publication, r *catalog.Relation) error {
 	var omitted []string
 	named := slices.IndexFunc(p.Named, func(n catalog.PublishedName) bool { return n.Schema == r.Schema && n.Table == r.Name })
 	if named >= 0 {
@@ -81,12 +81,14 @@ func (a *applier) follow(p catalog.Publication, r *catalog.Relation) error {
 	return a.edit.ReplaceRelation(next)
 }
 
-// unlistColumn takes a column that is dropped out of the lists of following publications, unless
+// unlistColumn takes a column that is to be dropped out of the lists of following publications, unless
 // it is their last.
-func (a *applier) unlistColumn(rel *catalog.Relation, col *catalog.Column) {
-	for _, p := range a.cat().Database().Publications {
+func unlistColumn(edit *catalog.Edit, rel *catalog.Relation, col *catalog.Column) error {
+	rel = rel.Clone()
+	for _, p := range edit.Catalog().Database().Publications {
 		if i := membership(rel, p); i >= 0 && p.Follow != "" && len(rel.Published[i].Columns) > 1 {
 			rel.Published[i].Columns = replaced(rel.Published[i].Columns, func(num int16) bool { return num == col.Num }, nil)
 		}
 	}
+	return edit.ReplaceRelation(rel)
 }

@@ -24,7 +24,7 @@ func (d rangeDefiner) create(s *sql.Define) error {
 	}
 	name = types.TruncateName(name)
 	all, err := attributesOf(s, "subtype subtype_opclass subtype_diff collation multirange_type_name", "canonical")
-	if err := cmp.Or(d.mayCreateIn(schema, name), d.freeTypeName(schema, name), err); err != nil {
+	if err := cmp.Or(d.mayCreateIn(schema, name), freeTypeName(d.cat(), schema, name), err); err != nil {
 		return err
 	}
 	subtype, err := d.subtype(all)
@@ -87,16 +87,4 @@ func (d rangeDefiner) addConstructor(e *catalog.Enum, flags string, more ...type
 		f.Params = append(f.Params, catalog.Parameter{Mode: catalog.ModeIn, TypeRef: catalog.TypeRef{Type: types.T(oid)}})
 	}
 	return d.storeRoutine(f, false)
-}
-
-// dropConstructors drops the functions that came with a type.
-func (d rangeDefiner) dropConstructors(e *catalog.Enum, cascade bool) error {
-	for _, f := range d.cat().Functions() {
-		if f.Constructs == e.OID {
-			if err := d.dropRoutine(f, cascade); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heliosdb/helios/internal/sql/plpgsql"
+	"github.com/heliosdb/helios/internal/sql/depend"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
@@ -24,23 +24,26 @@ type relabeller struct {
 // relabel runs after the type has been changed.
 func (a *applier) relabel(enum types.OID, from string) error {
 	l := relabeller{a, enum, from}
-	for _, r := range slices.Collect(a.cat().Relations()) {
+	for r := range a.cat().Relations() {
 		if r.Virtual || r.Kind == catalog.KindIndex {
 			continue
 		}
-		if err := cmp.Or(l.checkIndexes(r), l.checkOptions(r), l.follow(a.textsOf(r))); err != nil {
+		if err := cmp.Or(l.checkIndexes(r), l.checkOptions(r)); err != nil {
 			return err
 		}
 	}
-	if err := l.follow(a.textsOfTypes("")); err != nil {
-		return err
-	}
-	for _, f := range a.cat().Functions() {
-		if err := l.followBody(f); err != nil {
-			return err
+	before := depend.New(l.bindBefore())
+	for _, o := range before.Definitions() {
+		for _, t := range depend.Texts(a.before, o) {
+			if !t.Contains(from) {
+				continue
+			}
+			if err := l.renameIn(before.Bind(t)); err != nil {
+				return cmp.Or(before.Err(), err)
+			}
 		}
 	}
-	return nil
+	return before.Err()
 }
 
 var dropQuoting = strings.NewReplacer(`'`, "", `"`, "", `\`, "")
@@ -60,69 +63,29 @@ func (l relabeller) refuse(user string) *types.Error {
 	return types.Errorf("0A000", "cannot rename enum label %q because %s depends on its name", l.from, user)
 }
 
-// renameIn rewrites the literals of a bound tree that have the label. If binding has failed, their
+// renameIn rewrites the literals of a bound text that have the label. If binding has failed, their
 // types are unknown, so it refuses any literal that may have the label.
-func renameIn[Tree any](l relabeller, what string, tree Tree, m *plan.Meanings, failure error) (changed bool, err error) {
-	sql.Inspect(tree, func(n any) bool {
+func (l relabeller) renameIn(b *depend.Bound) (err error) {
+	changed := false
+	sql.Inspect(b.Trees, func(n any) bool {
 		lit, ok := n.(*sql.Literal)
 		if !ok || lit.Kind != 's' || !l.mayName(lit.Text) {
 			return true
 		}
-		if failure != nil {
-			err = l.refuse(what).WithDetail("Its definition is invalid: %s.", types.AsError(failure).Message).WithHint("Drop or replace it first.")
-		} else if c := m.Literals[lit]; c != nil {
+		if b.Err != nil {
+			err = l.refuse(depend.Describe(l.cat(), l.env.SearchPath, b.Owner)).
+				WithDetail("Its definition is invalid: %s.", types.AsError(b.Err).Message).WithHint("Drop or replace it first.")
+		} else if c := b.Meanings.Literals[lit]; c != nil {
 			if text := types.ToText(c.Typ, types.Relabel(c.Typ, c.Value, l.cat())); text != types.ToText(c.Typ, c.Value) {
 				lit.Text, changed = text, true
 			}
 		}
 		return true
 	})
-	return changed, err
-}
-
-func (l relabeller) follow(texts []storedText) error {
-	for _, t := range texts {
-		if !l.mayName(*t.text) {
-			continue
-		}
-		env := l.bindBefore()
-		tree, err := t.bind(*t.text, env)
-		changed, err := renameIn(l, t.what, tree, env.Meanings, err)
-		if changed {
-			*t.text = sql.Print(tree)
-			err = t.save()
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// followBody rewrites a body in the standard's form. Quoted bodies stay, as in PostgreSQL.
-func (l relabeller) followBody(f *catalog.Function) error {
-	if f.Standard == "" || !l.mayName(f.Source) {
-		return nil
-	}
-	body, err := plpgsql.Analyze(f)
-	if err != nil {
+	if err != nil || !changed {
 		return err
 	}
-	for _, stmt := range body.Statements {
-		env := l.bindBefore()
-		env.Variables, env.Fires = plpgsql.Arguments(l.before, f), true
-		_, err := plan.Bind(stmt, env)
-		changed, err := renameIn(l, l.routineDependent(f).what, stmt, env.Meanings, err)
-		if err != nil {
-			return err
-		}
-		if changed {
-			next := *f
-			next.Source = printStatements(body.Statements)
-			l.edit.PutFunction(&next)
-		}
-	}
-	return nil
+	return l.storeText(b.Printed())
 }
 
 // inType reports whether the values of a type contain those of the enumerated one.

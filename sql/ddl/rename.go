@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/sql/depend"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -23,7 +24,7 @@ func (a *applier) rename(s *sql.Rename) error {
 		if s.Constraint != "" {
 			return a.renameDomainCheck(s.Name, s.Constraint, to)
 		}
-		return domainMover{a}.move(s.Name, "", to)
+		return a.moveDomain(s.Name, "", to)
 	case "subscription":
 		return a.alterSubscription(s.Name[0], func(s *catalog.Subscription) { s.Name = to })
 	case sql.SearchConfiguration, sql.SearchDictionary:
@@ -40,9 +41,13 @@ func (a *applier) rename(s *sql.Rename) error {
 			return types.Errorf("42P01", "composite type %q does not exist", s.Name.String())
 		}
 		if _, ok := a.cat().Domain(a.env.SearchPath, s.Name); ok {
-			return domainMover{a}.move(s.Name, "", to)
+			return a.moveDomain(s.Name, "", to)
 		}
-		return a.renameEnum(s.Name, to)
+		e, err := a.enum(s.Name)
+		if err != nil {
+			return err
+		}
+		return a.moveType(depend.Of(depend.Enum, e.OID), e.Schema, to)
 	}
 	r, err := a.altered(s.Kind, s.Name, s.IfExists)
 	if err != nil || r == nil {
@@ -50,14 +55,14 @@ func (a *applier) rename(s *sql.Rename) error {
 	}
 	switch {
 	case s.Column != "":
-		return a.renameColumn(r, s.Column, to)
+		return a.reshaping(r, s.Column, func() error { return a.renameColumn(r, s.Column, to) })
 	case s.Constraint != "":
-		return a.renameConstraint(r, s.Constraint, to)
+		return a.renaming(func() error { return renameConstraint(a.edit, r, s.Constraint, to) }, depend.OfRelation(r))
 	case r.Kind == catalog.KindIndex:
-		return a.renameIndex(r, to)
+		return a.renaming(func() error { return renameIndex(a.edit, r, to) }, depend.Of(depend.Relation, r.Parent))
 	}
 	a.keepWritersOut(r)
-	return a.move(r, sql.Name{r.Schema, to})
+	return a.move(depend.OfRelation(r), r.Schema, to)
 }
 
 // keepWritersOut has the statement wait for transactions that have written to a table: their
@@ -68,47 +73,48 @@ func (a *applier) keepWritersOut(r *catalog.Relation) {
 	}
 }
 
-// move gives a relation another schema and name, and follows it in the views and
-// defaults that name it.
-func (a *applier) move(r *catalog.Relation, to sql.Name) error {
-	from := sql.Name{r.Schema, r.Name}
-	if err := a.mayCreateIn(to[0], to[1]); err != nil {
+// move gives a relation or a type another schema and name, which stored texts follow.
+func (a *applier) move(o depend.Object, schema, name string) error {
+	if err := a.mayCreateIn(schema, name); err != nil {
 		return err
 	}
-	next := r.Clone()
-	next.Schema, next.Name = to[0], to[1]
-	if err := a.edit.ReplaceRelation(next); err != nil {
-		return err
-	}
-	if r.Kind == catalog.KindComposite {
-		if err := a.followType(from, to); err != nil {
-			return err
-		}
-	}
-	if err := (nameUsers{a}).followRelation(from, to); err != nil {
-		return err
-	}
-	var changed []*catalog.Relation
-	for _, other := range a.cat().Mentioning(from) {
-		if twin := retarget(other, from, to); twin != nil {
-			changed = append(changed, twin)
-		}
-	}
-	for _, twin := range changed {
-		if err := a.edit.ReplaceRelation(twin); err != nil {
-			return err
-		}
+	return a.renaming(func() error { return setName(a.edit, o, schema, name) }, o)
+}
+
+// setName stores a definition under another schema and name. Collations and text search objects have the OID
+// of their schema, and their own statements.
+func setName(edit *catalog.Edit, o depend.Object, schema, name string) error {
+	switch cat := edit.Catalog(); o.Kind {
+	case depend.Relation:
+		r, _ := cat.ByOID(o.OID)
+		next := r.Clone()
+		next.Schema, next.Name = schema, name
+		return edit.ReplaceRelation(next)
+	case depend.Enum:
+		e, _ := cat.EnumByOID(o.OID)
+		next := *e
+		next.Schema, next.Name = schema, name
+		edit.PutEnum(&next)
+	case depend.Domain:
+		d, _ := cat.DomainByOID(o.OID)
+		next := *d
+		next.Schema, next.Name = schema, name
+		edit.PutDomain(&next)
+	case depend.Routine:
+		f, _ := cat.FunctionByOID(o.OID)
+		next := *f
+		next.Schema, next.Name = schema, name
+		edit.PutFunction(&next)
+	case depend.Extension:
+		x, _ := cat.Extension(name)
+		next := *x
+		next.Schema = schema
+		edit.PutExtension(&next)
 	}
 	return nil
 }
 
-// retarget gives a copy of a relation whose texts name to where they named from, nil if
-// they did not.
-func retarget(r *catalog.Relation, from, to sql.Name) *catalog.Relation {
-	return rewritten(r, relationRenamer(from, to))
-}
-
-// renameColumn follows the new name in the table's own texts; views keep the old one.
+// renameColumn gives a column another name. The caller has the stored texts follow.
 func (a *applier) renameColumn(r *catalog.Relation, from, to string) error {
 	next := r.Clone()
 	col, ok := next.Column(from)
@@ -118,77 +124,9 @@ func (a *applier) renameColumn(r *catalog.Relation, from, to string) error {
 	if _, taken := next.Column(to); taken || isSystemColumn(to) {
 		return types.Errorf("42701", "column %q of relation %q already exists", to, r.Name)
 	}
-	if err := a.keepNames(a.viewsOf(r, col.Num), r, func(*sql.Table) bool { return true }); err != nil {
-		return err
-	}
 	a.keepWritersOut(r)
-	storePolicies := policies{a}.renamingColumn(r, *col, to)
-	col.Name = to
-	follow := func(e sql.Expr, text *string) {
-		if e != nil {
-			*text = sql.PrintExpr(sql.Rewrite(e, func(e sql.Expr) sql.Expr {
-				if ref, ok := e.(*sql.ColumnRef); ok && len(ref.Parts) == 1 && ref.Parts[0] == from {
-					ref.Parts = sql.Name{to}
-				}
-				return e
-			}))
-		}
-	}
-	for i := range next.Columns {
-		if c := &next.Columns[i]; c.Generated != 0 {
-			follow(c.DefaultExpr(), &c.Default)
-		}
-	}
-	followRules(next, follow)
-	renameInTriggers(next, from, to)
-	next.Options = renameOption(next.Options, from, to)
-	if err := a.edit.ReplaceRelation(next); err != nil {
-		return err
-	}
-	return storePolicies()
-}
-
-// keepNames has views list all columns of a relation behind its alias, where it is chosen, by the
-// names that they know them by: FROM t AS t(id, mail). Columns that are gone are left out, so that
-// the text also fits a table that is restored from a dump.
-func (a *applier) keepNames(views []*catalog.Relation, r *catalog.Relation, chosen func(*sql.Table) bool) error {
-	for _, v := range views {
-		next, q := v.Clone(), sql.Clone(v.ViewQuery())
-		next.Known = nil
-		sql.Inspect(q, func(n any) bool {
-			if t, ok := n.(*sql.Table); ok {
-				if slices.Equal(t.Name, sql.Name{r.Schema, r.Name}) && chosen(t) {
-					listColumns(t, r)
-				}
-				next.Known = append(next.Known, t.Known)
-			}
-			return true
-		})
-		next.View = sql.Print(q)
-		if err := a.edit.ReplaceRelation(next); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func listColumns(t *sql.Table, r *catalog.Relation) {
-	known, given := t.Known, t.Alias.Columns
-	if known == nil {
-		for _, c := range r.Visible() {
-			known = append(known, c.Num)
-		}
-	}
-	t.Known, t.Alias.Columns = nil, nil
-	for i, num := range known {
-		c := r.Columns[num-1]
-		if i < len(given) {
-			c.Name = given[i]
-		}
-		if !c.Dropped {
-			t.Known, t.Alias.Columns = append(t.Known, num), append(t.Alias.Columns, c.Name)
-		}
-	}
+	col.Name, next.Options = to, renameOption(next.Options, from, to)
+	return a.edit.ReplaceRelation(next)
 }
 
 // renameOption follows a column's new name in helios.shard_key and helios.zone_column, so
@@ -216,7 +154,7 @@ func renameOption(options []sql.Option, from, to string) []sql.Option {
 	return out
 }
 
-func (a *applier) renameConstraint(r *catalog.Relation, from, to string) error {
+func renameConstraint(edit *catalog.Edit, r *catalog.Relation, from, to string) error {
 	next := r.Clone()
 	i := slices.IndexFunc(next.Constraints, func(k catalog.Constraint) bool { return k.Name == from })
 	if i < 0 {
@@ -231,11 +169,11 @@ func (a *applier) renameConstraint(r *catalog.Relation, from, to string) error {
 			x.Name = to
 		}
 	}
-	return a.edit.ReplaceRelation(next)
+	return edit.ReplaceRelation(next)
 }
 
-func (a *applier) renameIndex(r *catalog.Relation, to string) error {
-	table, _ := a.cat().ByOID(r.Parent)
+func renameIndex(edit *catalog.Edit, r *catalog.Relation, to string) error {
+	table, _ := edit.Catalog().ByOID(r.Parent)
 	next := table.Clone()
 	for _, x := range next.AllIndexes() {
 		if x.OID == r.OID {
@@ -247,7 +185,7 @@ func (a *applier) renameIndex(r *catalog.Relation, to string) error {
 			k.Name = to
 		}
 	}
-	return a.edit.ReplaceRelation(next)
+	return edit.ReplaceRelation(next)
 }
 
 func (a *applier) renameSchema(from, to string) error {
@@ -261,44 +199,21 @@ func (a *applier) renameSchema(from, to string) error {
 	if s.System {
 		return types.Errorf("42501", "permission denied: %q is a system schema", from)
 	}
-	if err := a.checkSchemaName(to); err != nil {
+	if err := checkSchemaName(a.cat(), to); err != nil {
 		return err
 	}
-	next := *s
-	next.Name = to
-	if err := (searchDefiner{a}).renameSchema(s.OID, to, func() { a.edit.PutSchema(&next) }); err != nil {
-		return err
-	}
-	var inside []*catalog.Relation
-	for r := range a.cat().Relations() {
-		if r.Schema == from && r.Kind != catalog.KindIndex {
-			inside = append(inside, r)
+	members := depend.New(a.bind()).Members(from)
+	return a.renaming(func() error {
+		next := *s
+		next.Name = to
+		a.edit.PutSchema(&next)
+		for _, o := range members {
+			if err := setName(a.edit, o, to, depend.Name(a.cat(), o)[1]); err != nil {
+				return err
+			}
 		}
-	}
-	for _, r := range inside {
-		now, _ := a.cat().ByOID(r.OID) // an earlier move may have changed its texts
-		if err := a.move(now, sql.Name{to, r.Name}); err != nil {
-			return err
-		}
-	}
-	if err := a.moveRoutines(from, to); err != nil {
-		return err
-	}
-	for _, x := range a.extensionsOf(from) {
-		a.putExtensionIn(x, to)
-	}
-	for _, e := range a.enumsOf(from) {
-		if err := a.nameEnum(e, sql.Name{to, e.Name}); err != nil {
-			return err
-		}
-	}
-	for _, d := range a.domainsOf(from) {
-		now, _ := a.cat().DomainByOID(d.OID)
-		if err := (domainMover{a}).name(now, to, d.Name); err != nil {
-			return err
-		}
-	}
-	return nil
+		return nil
+	}, append(members, depend.Of(depend.Schema, s.OID))...)
 }
 
 // moveSchema is SET SCHEMA; the sequences of a table go with it.
@@ -318,12 +233,8 @@ func (a *applier) moveSchema(r *catalog.Relation, schema string) error {
 		return types.Errorf("0A000", "cannot move an owned sequence into another schema").
 			WithDetail("Sequence %q is linked to table %q.", r.Name, t.Name)
 	}
-	owned := a.ownedSequences(r.OID, 0)
-	if err := a.move(r, sql.Name{schema, r.Name}); err != nil {
-		return err
-	}
-	for _, s := range owned {
-		if err := a.move(s, sql.Name{schema, s.Name}); err != nil {
+	for _, each := range append([]*catalog.Relation{r}, ownedSequences(a.cat(), r.OID, 0)...) {
+		if err := a.move(depend.OfRelation(each), schema, each.Name); err != nil {
 			return err
 		}
 	}
@@ -359,7 +270,7 @@ func (a *applier) alterOwner(s *sql.AlterTable) error {
 	if d := a.cat().Database(); !a.cat().May(a.user.OID, d.Access(), "C") {
 		return types.Errorf("42501", "permission denied for database %s", d.Name)
 	}
-	a.giveSchema(schema, to)
+	giveSchema(a.edit, schema, to)
 	return nil
 }
 

@@ -3,6 +3,7 @@ package ddl
 import (
 	"slices"
 
+	"github.com/heliosdb/helios/internal/sql/depend"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
@@ -66,25 +67,31 @@ func (b *builder) mayChangeType(col *catalog.Column, using sql.Expr) error {
 		return types.Errorf("42611", "cannot specify USING when altering type of generated column").
 			WithDetail("Column %q is a generated column.", col.Name)
 	}
-	if slices.ContainsFunc(b.rel.Published, func(t catalog.PublishedTable) bool { return filtersBy(t, col) }) {
-		return types.Errorf("0A000", "cannot alter type of a column used by a publication WHERE clause")
-	}
-	if views := b.viewsOf(b.rel, col.Num); len(views) > 0 {
-		return types.Errorf("0A000", "cannot alter type of a column used by a view or rule").
-			WithDetail("view %s depends on table %s", views[0].Name, b.rel.Name)
-	}
-	if list := (policies{b.applier}).reading(b.rel, col.Num); len(list) > 0 {
-		return types.Errorf("0A000", "cannot alter type of a column used in a policy definition").
-			WithDetail("policy %s on table %s depends on column %q", list[0].Name, list[0].table.Name, col.Name)
-	}
-	for i := range b.rel.Columns {
-		g := &b.rel.Columns[i]
-		if g.Generated != 0 && !g.Dropped && slices.Contains(columnNums(b.rel, g.Default), col.Num) {
-			return types.Errorf("0A000", "cannot alter type of a column used by a generated column").
-				WithDetail("Column %q is used by generated column %q.", col.Name, g.Name)
+	return b.checkRetypable(b.rel, col)
+}
+
+// typeUsers words the kinds of objects that keep the type of a column which they use from changing.
+var typeUsers = map[depend.Kind]string{
+	depend.Membership: "by a publication WHERE clause", depend.Relation: "by a view or rule", depend.Policy: "in a policy definition",
+	depend.Column: "by a generated column", depend.Trigger: "in a trigger definition", depend.Routine: "by a function or procedure",
+}
+
+// checkRetypable refuses another type for a column or attribute that a stored text uses, apart from the
+// checks and indexes of its table.
+func (a *applier) checkRetypable(r *catalog.Relation, col *catalog.Column) error {
+	g := depend.New(a.bind())
+	for _, e := range g.Dependents(depend.ColumnOf(r.OID, col.Num)) {
+		how, ok := typeUsers[e.From.Kind]
+		if !ok || e.Text == 0 && e.From.Kind != depend.Trigger {
+			continue
 		}
+		err := types.Errorf("0A000", "cannot alter type of a column used %s", how)
+		if e.From.Kind == depend.Column {
+			return err.WithDetail("Column %q is used by generated column %q.", col.Name, depend.Name(a.cat(), e.From)[0])
+		}
+		return err.WithDetail("%s depends on column %q", depend.Describe(a.cat(), a.env.SearchPath, e.From), col.Name)
 	}
-	return nil
+	return g.Err()
 }
 
 // convert asks for the rows to be written anew with the column's values in its new type, which

@@ -89,7 +89,7 @@ func (a *applier) createRoutine(s *sql.CreateRoutine) error {
 
 // storeRoutine adds a routine or, with replace, puts it in the place of the one with its signature.
 func (a *applier) storeRoutine(f *catalog.Function, replace bool) error {
-	if old := a.sameSignature(f); old == nil {
+	if old := sameSignature(a.cat(), f); old == nil {
 		f.OID = a.edit.NextOID()
 		if err := (pinner{applier: a}).admit(f); err != nil {
 			return err
@@ -333,8 +333,8 @@ func setRoutineSetting(f *catalog.Function, s *sql.Set) error {
 func sameType(a, b catalog.Parameter) bool { return a.TypeRef == b.TypeRef }
 
 // sameSignature returns another routine with the name and the input types of f, or nil.
-func (a *applier) sameSignature(f *catalog.Function) *catalog.Function {
-	for _, other := range a.cat().Overloads(nil, sql.Name{f.Schema, f.Name}) {
+func sameSignature(cat *catalog.Catalog, f *catalog.Function) *catalog.Function {
+	for _, other := range cat.Overloads(nil, sql.Name{f.Schema, f.Name}) {
 		if other.OID != f.OID && slices.EqualFunc(other.Inputs(), f.Inputs(), sameType) {
 			return other
 		}
@@ -486,10 +486,10 @@ func (a *applier) grantRoutines(s *sql.Grant, kind string, inSchemas bool) error
 
 // changeRoutines applies change to a copy of each routine that has a mention, and keeps those that
 // it reports as changed.
-func (a *applier) changeRoutines(m catalog.Mention, change func(*catalog.Function) bool) {
-	for _, f := range a.cat().FunctionsMentioning(m) {
+func changeRoutines(edit *catalog.Edit, m catalog.Mention, change func(*catalog.Function) bool) {
+	for _, f := range edit.Catalog().FunctionsMentioning(m) {
 		if next := *f; change(&next) {
-			a.edit.PutFunction(&next)
+			edit.PutFunction(&next)
 		}
 	}
 }

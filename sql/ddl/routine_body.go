@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql/plpgsql"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -92,7 +93,7 @@ func (a *applier) bindBody(f *catalog.Function, body []sql.Statement) error {
 		if f.Standard != "" {
 			qualifyCalls(stmt, env.Meanings)
 			a.qualifyNames(stmt)
-			if err := (nameUsers{a}).qualifyConstants(stmt); err != nil {
+			if err := a.qualifyConstants(stmt); err != nil {
 				return err
 			}
 		}
@@ -179,4 +180,19 @@ func (a *applier) qualifyCallsIn(e sql.Expr, rel *catalog.Relation) {
 	env.Meanings = &plan.Meanings{}
 	_, _ = plan.BindExpr(e, rel, types.Type{}, env) // the caller binds it again and reports errors
 	qualifyCalls(e, env.Meanings)
+}
+
+// qualifyConstants resolves the relations that a standard body names in strings, as PostgreSQL does when
+// it creates the routine.
+func (a *applier) qualifyConstants(stmt sql.Statement) (err error) {
+	sql.Inspect(stmt, func(n any) bool {
+		if a.env.Protocol >= protocol.Repair && err == nil {
+			qualifyRegclass(n, func(lit *sql.Literal) *sql.Literal { return a.qualifyText(lit, &err) })
+		}
+		if types.CodeOf(err) == "42602" { // a number stays as it is, and the binder reads it
+			err = nil
+		}
+		return err == nil
+	})
+	return err
 }

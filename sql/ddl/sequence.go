@@ -15,7 +15,7 @@ const defaultCache = 1
 func (a *applier) createSequence(s *sql.CreateSequence) error {
 	schema, name, exists, err := a.newName(a.tempName(s.Name, s.Temp), s.IfNotExists)
 	if err == nil {
-		err = a.mayBeTemp(schema, s.Temp)
+		err = mayBeTemp(a.cat(), schema, s.Temp)
 	}
 	if err != nil || exists {
 		return err
@@ -46,7 +46,7 @@ func (b *builder) ownSequence(c *catalog.Column, options []sql.Option) (*catalog
 			schema = o.List[len(o.List)-2]
 		}
 	}
-	taken := b.relationTaken(schema, b.sequenceNames()...)
+	taken := relationTaken(b.cat(), schema, b.sequenceNames()...)
 	if name == "" {
 		name = chooseName(b.rel.Name, c.Name, "seq", func(n string) bool { return taken(n) || n == b.rel.Name })
 	} else if taken(name) {
@@ -275,7 +275,7 @@ func (a *applier) retypeIdentity(rel *catalog.Relation, col *catalog.Column, to 
 		return err
 	}
 	name := to.OID.Name()
-	for _, s := range a.ownedSequences(rel.OID, col.Num) {
+	for _, s := range ownedSequences(a.cat(), rel.OID, col.Num) {
 		if s.Sequence.Identity {
 			return a.alterSequence(s, []sql.Option{{Name: "as", Value: &name}})
 		}
@@ -284,9 +284,9 @@ func (a *applier) retypeIdentity(rel *catalog.Relation, col *catalog.Column, to 
 }
 
 // ownedSequences gives the sequences that belong to a table's column, to any for column 0.
-func (a *applier) ownedSequences(table types.OID, column int16) []*catalog.Relation {
+func ownedSequences(cat *catalog.Catalog, table types.OID, column int16) []*catalog.Relation {
 	var out []*catalog.Relation
-	for _, r := range a.cat().OwnedSequences(table) {
+	for _, r := range cat.OwnedSequences(table) {
 		if column == 0 || r.Sequence.OwnerColumn == column {
 			out = append(out, r)
 		}

@@ -53,7 +53,7 @@ type keyDecl struct {
 func (a *applier) createTable(s *sql.CreateTable) error {
 	schema, name, exists, err := a.newName(a.tempName(s.Name, s.Temp), s.IfNotExists)
 	if err == nil {
-		err = a.mayBeTemp(schema, s.Temp)
+		err = mayBeTemp(a.cat(), schema, s.Temp)
 	}
 	if err != nil || exists {
 		return err

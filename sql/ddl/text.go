@@ -2,7 +2,6 @@ package ddl
 
 import (
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -68,6 +67,9 @@ func (a *applier) expression(e sql.Expr, rel *catalog.Relation, want types.Type,
 // refuse tells what must not stand in a kept expression.
 func refuse(e sql.Expr, rel *catalog.Relation, what string) (err error) {
 	sql.Inspect(e, func(n any) bool {
+		if err != nil {
+			return false
+		}
 		switch n := n.(type) {
 		case *sql.Select:
 			err = types.Errorf("0A000", "cannot use subquery in %s", what)
@@ -182,48 +184,6 @@ func (a *applier) numbered(e sql.Expr) sql.Expr {
 	})
 }
 
-// namesRelation tells whether a kept text names a relation by a regclass constant.
-func namesRelation(e sql.Expr, r *catalog.Relation) (found bool) {
-	full := sql.Name{r.Schema, r.Name}.String()
-	sql.Inspect(e, func(n any) bool {
-		if c, ok := n.(*sql.Cast); ok && isRegclass(c.Type) {
-			if lit, ok := c.Arg.(*sql.Literal); ok && lit.Text == full {
-				found = true
-			}
-		}
-		return !found
-	})
-	return found
-}
-
-// relationRenamer replaces a relation's full name in FROM and in regclass constants.
-func relationRenamer(from, to sql.Name) func(any) {
-	return func(n any) {
-		switch n := n.(type) {
-		case *sql.Table:
-			if slices.Equal(n.Name, from) {
-				n.Name = to
-			}
-		case *sql.Cast:
-			if slices.Equal(n.Type.Name, from) { // its row type
-				n.Type.Name = to
-			}
-			if lit, ok := n.Arg.(*sql.Literal); ok && isRegclass(n.Type) && lit.Text == from.String() {
-				lit.Text = to.String()
-			}
-		}
-	}
-}
-
-// typeRenamer replaces the full name of an enumerated type or a domain.
-func typeRenamer(from, to sql.Name) func(any) {
-	return func(n any) {
-		if t, ok := n.(*sql.TypeName); ok && slices.Equal(t.Name, from) {
-			t.Name = to
-		}
-	}
-}
-
 // applied gives a copy of a statement or expression to whose nodes change has been applied.
 func applied[T any](node T, change func(any)) T {
 	node = sql.Clone(node)
@@ -232,43 +192,6 @@ func applied[T any](node T, change func(any)) T {
 		return true
 	})
 	return node
-}
-
-// rewritten gives a copy of a relation to the nodes of whose kept texts change has been applied; nil
-// if they stay as they were.
-func rewritten(r *catalog.Relation, change func(any)) *catalog.Relation {
-	if r.Virtual {
-		return nil
-	}
-	next, changed := r.Clone(), false
-	follow := func(e sql.Expr, text *string) {
-		if e == nil {
-			return
-		}
-		if now := sql.PrintExpr(applied(e, change)); now != sql.PrintExpr(e) {
-			*text, changed = now, true
-		}
-	}
-	for i := range next.Columns {
-		c := &next.Columns[i]
-		follow(c.DefaultExpr(), &c.Default)
-		follow(c.MissingExpr(), &c.Missing)
-	}
-	followRules(next, follow)
-	for i := range next.Policies {
-		p := &next.Policies[i]
-		follow(p.UsingExpr(), &p.Using)
-		follow(p.CheckExpr(), &p.Check)
-	}
-	if q := r.ViewQuery(); q != nil {
-		if text := sql.Print(applied(q, change)); text != sql.Print(q) {
-			next.View, changed = text, true
-		}
-	}
-	if !changed {
-		return nil
-	}
-	return next
 }
 
 // columnsOf gives the names of the columns that an expression reads.
@@ -281,29 +204,4 @@ func columnsOf(e sql.Expr) []string {
 		return true
 	})
 	return out
-}
-
-// followRules calls follow with each expression that the constraints and indexes of a relation
-// keep, and its text.
-func followRules(next *catalog.Relation, follow func(e sql.Expr, text *string)) {
-	for i := range next.Triggers {
-		follow(next.Triggers[i].WhenExpr(), &next.Triggers[i].When)
-	}
-	for i := range next.Constraints {
-		follow(next.Constraints[i].CheckExpr(), &next.Constraints[i].Expr)
-	}
-	if next.Partitioned() {
-		for i := range next.Partitioning.Keys {
-			follow(next.Partitioning.Keys[i].ParsedExpr(), &next.Partitioning.Keys[i].Expr)
-		}
-	}
-	for i := range next.Published {
-		follow(next.Published[i].Filter(), &next.Published[i].Where)
-	}
-	for _, x := range next.AllIndexes() {
-		follow(x.WhereExpr(), &x.Where)
-		for i := range x.Keys {
-			follow(x.Keys[i].ParsedExpr(), &x.Keys[i].Expr)
-		}
-	}
 }

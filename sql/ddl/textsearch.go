@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/sql/depend"
 	"github.com/heliosdb/helios/internal/sql/tsearch"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/types"
@@ -318,4 +319,39 @@ func (s searchDefiner) importAll(all *tsearch.Definitions) {
 			s.put(d)
 		}
 	}
+}
+
+// renewUsers has stored expressions compiled again with a changed object. An index on one is refused:
+// its entries could no longer be found from their rows.
+func (s searchDefiner) renewUsers(d tsearch.Definition) error {
+	g, changed := depend.New(s.bind()), depend.Of(depend.TextSearch, d.OID)
+	edges := g.Dependents(changed)
+	for _, e := range g.Dependents(changed) {
+		if e.From.Kind == depend.TextSearch {
+			edges = append(edges, g.Dependents(e.From)...)
+		}
+	}
+	renewed := map[depend.Object]bool{}
+	for _, e := range edges {
+		if e.From.Kind == depend.Index {
+			user := depend.Describe(s.cat(), s.env.SearchPath, e.From)
+			return types.Errorf("0A000", "cannot change %s %s because %s depends on it", tsearch.Kind(d.RegType()), d.Name, user).
+				WithHint("Drop the index, and create it again afterwards.")
+		}
+		if domain, ok := s.cat().DomainByOID(e.From.OID); ok && !renewed[e.From] {
+			if err := s.renewDomain(domain, Fill{}); err != nil {
+				return err
+			}
+		}
+		renewed[e.From] = true
+	}
+	return g.Err()
+}
+
+// move gives an object another schema or name, which stored texts follow.
+func (s searchDefiner) move(d tsearch.Definition, schema, name string) error {
+	if err := s.named(&d, schema, name); err != nil {
+		return err
+	}
+	return s.renaming(func() error { s.put(d); return nil }, depend.Of(depend.TextSearch, d.OID))
 }

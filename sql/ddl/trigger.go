@@ -288,38 +288,3 @@ func foreignKeyOIDs(r *catalog.Relation) (keys []types.OID) {
 	}
 	return keys
 }
-
-func (a *applier) triggerDependent(r *catalog.Relation, t catalog.Trigger) dependent {
-	return dependent{what: "trigger " + t.Name + " on " + a.described(r), oid: r.OID, drop: func() error {
-		now := a.renewed(r)
-		now.Triggers = slices.DeleteFunc(now.Triggers, func(o catalog.Trigger) bool { return o.OID == t.OID })
-		return a.storeTriggers(now)
-	}}
-}
-
-// releaseTriggers drops, with CASCADE, the triggers that name a column: else 2BP01.
-func (a *applier) releaseTriggers(r *catalog.Relation, c *catalog.Column, what string, cascade bool) error {
-	var deps []dependent
-	for _, t := range r.Triggers {
-		if slices.Contains(t.Columns, c.Num) || t.When != "" && slices.Contains(columnsOf(t.WhenExpr()), c.Name) {
-			deps = append(deps, a.triggerDependent(r, t))
-		}
-	}
-	if len(deps) > 0 && !cascade {
-		return dependencyError(what, deps)
-	}
-	return a.dropAll(deps)
-}
-
-// renameInTriggers follows a column's new name in the conditions of a relation's triggers.
-func renameInTriggers(r *catalog.Relation, from, to string) {
-	for i := range r.Triggers {
-		if t := &r.Triggers[i]; t.When != "" {
-			t.When = sql.PrintExpr(applied(t.WhenExpr(), func(n any) {
-				if ref, ok := n.(*sql.ColumnRef); ok && len(ref.Parts) == 2 && ref.Parts[1] == from {
-					ref.Parts[1] = to
-				}
-			}))
-		}
-	}
-}

@@ -3,6 +3,7 @@ package ddl
 import (
 	"slices"
 
+	"github.com/heliosdb/helios/internal/sql/depend"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
@@ -16,7 +17,7 @@ func (a *applier) createView(s *sql.CreateView) error {
 	full := a.tempName(s.Name, s.Temp)
 	schema, name, err := a.cat().ResolveNew(a.env.SearchPath, full)
 	if err == nil {
-		err = a.mayBeTemp(schema, s.Temp)
+		err = mayBeTemp(a.cat(), schema, s.Temp)
 	}
 	if err != nil {
 		return err
@@ -96,7 +97,7 @@ func isColumn(t sql.Target) bool {
 }
 
 // viewOptions is ALTER VIEW … SET (…) and RESET (…).
-func (a *applier) viewOptions(v *catalog.Relation, c *sql.AlterCmd) error {
+func viewOptions(edit *catalog.Edit, v *catalog.Relation, c *sql.AlterCmd) error {
 	reset := c.Kind == "reset options"
 	if err := checkViewOptions(c.Options, v.ViewQuery(), reset); err != nil {
 		return err
@@ -108,7 +109,7 @@ func (a *applier) viewOptions(v *catalog.Relation, c *sql.AlterCmd) error {
 	if !reset {
 		next.Options = append(next.Options, c.Options...)
 	}
-	return a.edit.ReplaceRelation(next)
+	return edit.ReplaceRelation(next)
 }
 
 // defineView binds the query for the view's columns and keeps its text, names in it
@@ -161,59 +162,8 @@ func (a *applier) spellOut(q *sql.Select) error {
 	for _, fn := range env.Meanings.Calls {
 		a.needsFunction(fn)
 	}
-	number := func(list []sql.Expr) {
-		for i, e := range list {
-			if ref, ok := e.(*sql.ColumnRef); ok && env.Meanings.Groups[ref] > 0 {
-				list[i] = &sql.Literal{Kind: 'i', Text: itoa(env.Meanings.Groups[ref]), At: -1}
-			}
-		}
-	}
-	sql.Inspect(q, func(n any) bool {
-		switch n := n.(type) {
-		case *sql.Select:
-			number(n.GroupBy)
-			n.Targets = spellStars(n.Targets, env.Meanings)
-		case *sql.GroupingSet:
-			number(n.Items)
-		case *sql.RowExpr:
-			number(n.Fields)
-		case *sql.ColumnRef:
-			if item, ok := env.Meanings.Columns[n]; ok {
-				n.Parts = sql.Name{item, n.Parts[0]}
-			}
-		case *sql.Join:
-			if columns, ok := env.Meanings.Joins[n]; ok {
-				spellJoin(n, columns)
-			}
-		}
-		return true
-	})
+	depend.SpellOut(q, env.Meanings)
 	return nil
-}
-
-func spellStars(targets []sql.Target, m *plan.Meanings) (out []sql.Target) {
-	for _, t := range targets {
-		ref, _ := t.Expr.(*sql.ColumnRef)
-		names, ok := m.Stars[ref]
-		if !ok {
-			out = append(out, t)
-		}
-		for _, name := range names {
-			out = append(out, sql.Target{Expr: &sql.ColumnRef{Parts: name, At: -1}})
-		}
-	}
-	return out
-}
-
-func spellJoin(j *sql.Join, columns []string) {
-	j.Natural, j.Using = false, columns
-	switch {
-	case len(columns) > 0:
-	case j.Kind == "inner":
-		j.Kind = "cross"
-	default:
-		j.On = &sql.Literal{Kind: 'b', Text: "true", At: -1}
-	}
 }
 
 // replaceView is CREATE OR REPLACE VIEW: columns may only be added at the end.
@@ -238,7 +188,10 @@ func (a *applier) replaceView(old, v *catalog.Relation) error {
 	}
 	v.Triggers = slices.Clone(old.Triggers)
 	v.OID, v.Database, v.RowType, v.Owner, v.ACL, v.Comment = old.OID, old.Database, old.RowType, old.Owner, old.ACL, old.Comment
-	return a.edit.ReplaceRelation(v)
+	if len(v.Columns) == len(old.Columns) {
+		return a.edit.ReplaceRelation(v)
+	}
+	return a.reshaping(old, "", func() error { return a.edit.ReplaceRelation(v) })
 }
 
 // expander qualifies the names of a view's query.

@@ -1,9 +1,6 @@
 package pgcatalog
 
-import (
-	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/types"
-)
+import "github.com/heliosdb/helios/types"
 
 // userAggregates are the rows of pg_aggregate for the aggregates that users have created.
 func (v *View) userAggregates(emit func(fields)) {
@@ -37,14 +34,5 @@ func (v *View) userRanges(emit func(fields)) {
 			row["rngcollation"] = v.collationOID("C")
 		}
 		emit(row)
-	}
-}
-
-// onSupport adds the users' functions that an aggregate or a range type refers to.
-func (d dependencyRows) onSupport(from object, functions ...catalog.FuncRef) {
-	for _, f := range functions {
-		if f.User != 0 {
-			d.add(from, object{pgProc, f.User, 0}, 'n')
-		}
 	}
 }

@@ -2,12 +2,10 @@ package pgcatalog
 
 import (
 	"cmp"
-	"slices"
 
-	"github.com/heliosdb/helios/internal/sql/extension"
-	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/internal/sql/depend"
+	"github.com/heliosdb/helios/internal/sql/tsearch"
 	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -17,7 +15,7 @@ type object struct {
 	column     int16
 }
 
-// dependencyRows derives pg_depend, by which pg_dump orders definitions.
+// dependencyRows shows the dependency graph as pg_depend, by which pg_dump orders definitions.
 type dependencyRows struct {
 	*View
 	emit func(fields)
@@ -31,235 +29,130 @@ func (d dependencyRows) add(from, on object, kind byte) {
 	})
 }
 
-func (d dependencyRows) onSchema(from object, schema string) {
-	d.add(from, object{pgNamespace, d.namespaceOID(schema), 0}, 'n')
-}
-
-// onType skips PostgreSQL's own types, which cannot be dropped.
-func (d dependencyRows) onType(from object, t types.OID) {
-	if t >= catalog.HeliosSchemaOID || extension.Of(t) != "" {
-		d.add(from, object{pgType, t, 0}, 'n')
-	}
-}
-
 func (v *View) dependencies(emit func(fields)) {
-	d := dependencyRows{v, emit}
-	for _, x := range v.cat.Extensions() {
-		if !x.Builtin() {
-			d.onSchema(object{pgExtension, x.OID, 0}, v.extensionSchema(x.Name))
-			if cube, ok := v.cat.Extension("cube"); ok && x.Name == "earthdistance" {
-				d.add(object{pgExtension, x.OID, 0}, object{pgExtension, cube.OID, 0}, 'n')
-			}
-			members(x.Name, func(class, oid types.OID) { d.add(object{class, oid, 0}, object{pgExtension, x.OID, 0}, 'e') })
-		}
-	}
-	for _, e := range v.cat.Enums() {
-		d.onSchema(object{pgType, e.OID, 0}, e.Schema)
-		d.onSupport(object{pgType, e.OID, 0}, e.Difference)
-		d.add(object{pgType, e.OID + 1, 0}, object{pgType, e.OID, 0}, 'i')
-	}
-	for _, domain := range v.cat.Domains() {
-		d.ofDomain(domain)
-	}
-	v.relations(func(r *catalog.Relation) {
-		if !r.Virtual && r.Kind != catalog.KindIndex {
-			d.ofRelation(r)
-		}
-	})
-	d.ofTextSearch()
-	v.eachIndex(d.ofIndex)
-	v.eachTrigger(d.ofTrigger)
-	v.eachPolicy(d.ofPolicy)
-	for _, f := range v.cat.Functions() {
-		d.ofRoutine(f)
-	}
-}
-
-func (d dependencyRows) ofDomain(domain *catalog.Domain) {
-	self := object{pgType, domain.OID, 0}
-	d.onSchema(self, domain.Schema)
-	if x, ok := d.cat.Extension(domain.Extension); ok {
-		d.add(self, object{pgExtension, x.OID, 0}, 'e')
-	}
-	d.onType(self, cmp.Or(domain.Base, domain.Type.OID))
-	d.ofText(self, domain.Default)
-	for _, c := range domain.Checks {
-		d.add(object{pgConstraint, c.OID, 0}, self, 'a')
-		d.ofText(object{pgConstraint, c.OID, 0}, c.Expr)
-	}
-}
-
-func (d dependencyRows) ofRelation(r *catalog.Relation) {
-	self := object{pgClass, r.OID, 0}
-	d.onSchema(self, r.Schema)
-	if r.Kind == catalog.KindComposite {
-		d.add(self, object{pgType, r.RowType, 0}, 'i')
-	} else if r.RowType != 0 {
-		d.add(object{pgType, r.RowType, 0}, self, 'i')
-	}
-	if types.IsComposite(r.RowType) {
-		d.add(object{pgType, r.RowType + 1, 0}, object{pgType, r.RowType, 0}, 'i')
-	}
-	if r.Partition != nil {
-		d.add(self, object{pgClass, r.Partition.Parent, 0}, 'a')
-	}
-	if s := r.Sequence; s != nil && s.OwnerTable != 0 {
-		kind := byte('a')
-		if s.Identity {
-			kind = 'i'
-		}
-		d.add(self, object{pgClass, s.OwnerTable, s.OwnerColumn}, kind)
-	}
-	for _, c := range r.Visible() {
-		column := object{pgClass, r.OID, c.Num}
-		d.onType(column, cmp.Or(c.Domain, c.Type.OID))
-		if c.Default != "" {
-			d.add(object{pgAttrdef, derivedOID(r.OID, c.Num), 0}, column, 'a')
-			d.ofText(object{pgAttrdef, derivedOID(r.OID, c.Num), 0}, c.Default)
-		}
-	}
-	for i := range r.Constraints {
-		d.ofConstraint(r, &r.Constraints[i])
-	}
-	if r.ViewQuery() != nil {
-		d.ofRule(r)
-	}
-}
-
-func (d dependencyRows) ofConstraint(r *catalog.Relation, c *catalog.Constraint) {
-	self := object{pgConstraint, c.OID, 0}
-	if len(c.Columns) == 0 {
-		d.add(self, object{pgClass, r.OID, 0}, 'a')
-	}
-	for _, num := range c.Columns {
-		d.add(self, object{pgClass, r.OID, num}, 'a')
-	}
-	for _, num := range c.RefColumns {
-		d.add(self, object{pgClass, c.RefTable, num}, 'n')
-	}
-	if c.Kind == 'f' && c.Index != 0 {
-		d.add(self, object{pgClass, c.Index, 0}, 'n')
-	}
-	d.ofText(self, c.Expr)
-}
-
-func (d dependencyRows) ofIndex(r *catalog.Relation, x *catalog.Index) {
-	self := object{pgClass, x.OID, 0}
-	if c := constraintOf(r, x); c != nil {
-		d.add(self, object{pgConstraint, c.OID, 0}, 'i')
-		return
-	}
-	for _, k := range x.Keys {
-		d.add(self, object{pgClass, r.OID, k.Column}, 'a')
-	}
-}
-
-// ofText adds the relations and types that a stored expression names.
-func (d dependencyRows) ofText(from object, text string) {
-	if text == "" {
-		return
-	}
-	if e, err := sql.ParseExpr(text); err == nil {
-		for _, on := range d.named(e) {
-			d.add(from, on, 'n')
+	d, g := dependencyRows{v, emit}, depend.New(v.bindEnv())
+	for _, o := range g.Definitions() {
+		if r, ok := v.cat.ByOID(o.OID); !ok || !r.Hidden {
+			d.ofEdges(g.Edges(o))
+			d.ofInternals(o)
 		}
 	}
 }
 
-// ofRule adds what the query of a view or materialized view reads: each column, or the whole
-// relation if it reads no column of it.
-func (d dependencyRows) ofRule(view *catalog.Relation) {
-	rule, query := object{pgRewrite, derivedOID(view.OID, 0), 0}, view.ViewQuery()
-	d.add(rule, object{pgClass, view.OID, 0}, 'i')
-	d.add(rule, object{pgClass, view.OID, 0}, 'n') // PostgreSQL 15 has both rows
-	bound, err := plan.Bind(query, d.bindEnv())
-	for _, on := range d.named(query) {
-		r, ok := d.cat.ByOID(on.oid)
-		if on.class != pgClass || !ok || err != nil {
-			d.add(rule, on, 'n')
-			continue
-		}
-		read := slices.DeleteFunc(r.Visible(), func(c *catalog.Column) bool { return !bound.Reads(r.OID, c.Num) })
-		if len(read) == 0 {
-			d.add(rule, on, 'n')
-		}
-		for _, c := range read {
-			d.add(rule, object{pgClass, r.OID, c.Num}, 'n')
-		}
-		if d.groupsByKey(query, r) {
-			d.add(rule, object{pgConstraint, constraintOf(r, r.PrimaryKey).OID, 0}, 'n')
-		}
-	}
+// dependency is a row of pg_depend.
+type dependency struct {
+	from, on object
+	mode     depend.Mode
 }
 
-// groupsByKey reports whether a query is valid only because GROUP BY has the table's primary
-// key, which determines the other columns. It binds the query against the table without the key.
-func (d dependencyRows) groupsByKey(query *sql.Select, table *catalog.Relation) bool {
-	grouped := false
-	sql.Inspect(query, func(n any) bool {
-		if s, ok := n.(*sql.Select); ok && len(s.GroupBy) > 0 {
-			grouped = true
-		}
-		return !grouped
-	})
-	if !grouped || table.PrimaryKey == nil || constraintOf(table, table.PrimaryKey) == nil {
-		return false
-	}
-	keyless, edit := table.Clone(), catalog.NewEdit(d.cat)
-	keyless.PrimaryKey.Hidden = true
-	if edit.ReplaceRelation(keyless) != nil {
-		return false
-	}
-	env := d.bindEnv()
-	env.Catalog = edit.Catalog()
-	_, err := plan.Bind(query, env)
-	return types.CodeOf(err) == "42803"
-}
-
-// named returns the users' relations and the types that a stored expression or query names,
-// each once.
-func (v *View) named(node any) []object {
-	var out []object
-	add := func(class, oid types.OID) {
-		if o := (object{class, oid, 0}); !slices.Contains(out, o) {
-			out = append(out, o)
-		}
-	}
-	relation := func(name sql.Name, path []string) {
-		if r, err := v.cat.Resolve(path, name); err == nil && !r.Virtual {
-			add(pgClass, r.OID)
-		}
-	}
-	sql.Inspect(node, func(n any) bool {
-		switch n := n.(type) {
-		case *sql.Table:
-			relation(n.Name, nil) // a name without a schema is that of a common table expression
-		case *sql.Cast:
-			if literal, ok := n.Arg.(*sql.Literal); ok && n.Type.Name[len(n.Type.Name)-1] == "regclass" {
-				if name, ok := splitName(literal.Text); ok {
-					relation(name, nobody{}.SearchPath())
-				}
-			}
-		case *sql.FuncCall:
-			for _, f := range v.cat.Overloads(nil, n.Name) {
-				add(pgProc, f.OID)
-			}
-		case *sql.TypeName:
-			if e, ok := v.cat.Enum(nil, n.Name); ok {
-				add(pgType, e.OID)
-			} else if d, ok := v.cat.Domain(nil, n.Name); ok {
-				add(pgType, d.OID)
-			} else if len(n.Name) > 0 && extension.OfType(n.Name[len(n.Name)-1]) != "" {
-				add(pgType, types.LookupName(n.Name[len(n.Name)-1]).OID)
-			} else if r, err := v.cat.Resolve(nil, n.Name); err == nil && r.Kind == catalog.KindComposite {
-				add(pgType, r.RowType)
-			} else if len(n.Name) > 1 {
-				relation(n.Name, nil)
+// ofEdges emits the edges of a definition. As in PostgreSQL, one to a column stands for one to its relation.
+func (d dependencyRows) ofEdges(edges []depend.Edge) {
+	var rows []dependency
+	covered := map[dependency]bool{}
+	for _, e := range edges {
+		if row, ok := d.rowOf(e); ok {
+			if rows = append(rows, row); row.on.column != 0 {
+				covered[dependency{row.from, object{pgClass, row.on.oid, 0}, row.mode}] = true
 			}
 		}
-		return true
-	})
-	return out
+	}
+	for _, row := range rows {
+		if !covered[row] {
+			covered[row] = true
+			d.add(row.from, row.on, byte(row.mode))
+		}
+	}
+}
+
+// rowOf returns an edge in PostgreSQL's terms; ok is false if PostgreSQL has no such row.
+func (d dependencyRows) rowOf(e depend.Edge) (row dependency, ok bool) {
+	row = dependency{d.objectOf(e.From), d.objectOf(e.To), e.Mode}
+	r, _ := d.cat.ByOID(e.From.OID)
+	switch e.From.Kind {
+	case depend.Column:
+		if e.Mode == depend.Internal {
+			return row, false
+		} else if e.Text != 0 { // of a generated column
+			row.from = object{pgAttrdef, derivedOID(r.OID, e.From.Column), 0}
+		}
+	case depend.Index: // the constraint has the columns of its index
+		if x, _ := r.IndexByOID(e.From.Part); x.Hidden || constraintOf(r, x) != nil && e.Mode == depend.Auto {
+			return row, false
+		}
+	case depend.Relation:
+		if e.Text == catalog.QueryText {
+			row.from = object{pgRewrite, derivedOID(r.OID, 0), 0}
+		} else if e.To.Kind == depend.Column && e.To.OID == r.OID { // of the partition key
+			row = dependency{row.on, row.from, depend.Internal}
+		}
+	case depend.Domain:
+		if e.Mode == depend.Internal {
+			row.mode = 'e'
+		}
+	case depend.Routine:
+		if f, _ := d.cat.FunctionByOID(e.From.OID); f.Constructs != 0 && e.Mode != depend.Internal {
+			return row, false
+		}
+	}
+	if e.Type != 0 {
+		row.on = object{pgType, e.Type, 0}
+	} else if e.Function != 0 {
+		row.on = object{pgProc, e.Function, 0}
+	}
+	return row, true
+}
+
+// pgPublicationRel is the OID of pg_publication_rel.
+const pgPublicationRel types.OID = 6106
+
+var objectClasses = map[depend.Kind]types.OID{
+	depend.Schema: pgNamespace, depend.Extension: pgExtension, depend.Collation: pgCollation, depend.Enum: pgType, depend.Domain: pgType,
+	depend.Routine: pgProc, depend.Relation: pgClass, depend.Column: pgClass, depend.Constraint: pgConstraint, depend.Index: pgClass,
+	depend.Trigger: pgTrigger, depend.Policy: pgPolicy, depend.Membership: pgPublicationRel, depend.DomainCheck: pgConstraint,
+}
+
+func (d dependencyRows) objectOf(o depend.Object) object {
+	switch o.Kind {
+	case depend.Default:
+		return object{pgAttrdef, derivedOID(o.OID, o.Column), 0}
+	case depend.TextSearch:
+		x, _ := d.cat.TextSearch().ByOID(o.OID)
+		return object{searchClass(x), o.OID, 0}
+	}
+	return object{objectClasses[o.Kind], cmp.Or(o.Part, o.OID), o.Column}
+}
+
+// ofInternals emits the rows of what PostgreSQL creates with a definition, and Helios only shows: array and row
+// types, rules, and the members of extensions.
+func (d dependencyRows) ofInternals(o depend.Object) {
+	self := d.objectOf(o)
+	switch o.Kind {
+	case depend.Extension:
+		name := depend.Name(d.cat, o)[1]
+		members(name, func(class, oid types.OID) { d.add(object{class, oid, 0}, self, 'e') })
+		d.eachSearchObject(func(x tsearch.Definition) {
+			if name == "unaccent" && x.OID < types.FirstUserOID && x.Template == tsearch.UnaccentTemplate {
+				d.add(object{searchClass(x), x.OID, 0}, self, 'e')
+				d.add(object{pgTSTemplate, searchTemplateOIDs[x.Template], 0}, self, 'e')
+			}
+		})
+	case depend.Enum:
+		d.add(object{pgType, o.OID + 1, 0}, self, 'i')
+	case depend.Relation:
+		r, _ := d.cat.ByOID(o.OID)
+		if r.Kind == catalog.KindComposite {
+			d.add(self, object{pgType, r.RowType, 0}, 'i')
+		} else if r.RowType != 0 {
+			d.add(object{pgType, r.RowType, 0}, self, 'i')
+		}
+		if types.IsComposite(r.RowType) {
+			d.add(object{pgType, r.RowType + 1, 0}, object{pgType, r.RowType, 0}, 'i')
+		}
+		if rule := (object{pgRewrite, derivedOID(r.OID, 0), 0}); r.View != "" {
+			d.add(rule, self, 'i')
+			d.add(rule, self, 'n') // PostgreSQL 15 has both rows
+		}
+	}
 }
 
 // rules are the rows of pg_rewrite: the rule _RETURN of each view and materialized view.

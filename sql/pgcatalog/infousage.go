@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/sql/depend"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
@@ -43,8 +44,13 @@ func (v *View) eachViewSource(s Session, f func(view, source *catalog.Relation, 
 		if view.Kind != catalog.KindView || view.ViewQuery() == nil {
 			return
 		}
-		for _, on := range v.named(view.ViewQuery()) {
-			if r, ok := v.cat.ByOID(on.oid); ok && on.class == pgClass && r.Sequence == nil && !r.Materialized() && v.cat.Acts(user, r.Owner) {
+		seen := map[depend.Object]bool{}
+		for _, e := range depend.New(v.bindEnv()).Edges(depend.OfRelation(view)) {
+			if e.Text != catalog.QueryText || e.To.Kind != depend.Relation || e.Type != 0 || seen[e.To] {
+				continue
+			}
+			seen[e.To] = true
+			if r, ok := v.cat.ByOID(e.To.OID); ok && r.Sequence == nil && !r.Materialized() && v.cat.Acts(user, r.Owner) {
 				f(view, r, fields{
 					"view_catalog": db, "view_schema": view.Schema, "view_name": view.Name,
 					"table_catalog": db, "table_schema": r.Schema, "table_name": r.Name,

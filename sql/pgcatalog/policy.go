@@ -111,10 +111,3 @@ func policyText(stored sql.Expr, r *catalog.Relation) string {
 	}
 	return sql.PrintExpr(e)
 }
-
-func (d dependencyRows) ofPolicy(r *catalog.Relation, p *catalog.Policy) {
-	self := object{pgPolicy, p.OID, 0}
-	d.add(self, object{pgClass, r.OID, 0}, 'a')
-	d.ofText(self, p.Using)
-	d.ofText(self, p.Check)
-}

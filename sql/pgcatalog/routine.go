@@ -253,31 +253,6 @@ func (l *lookup) routineName(f *catalog.Function, arguments bool) string {
 	return name.String() + "(" + strings.Join(args, ",") + ")"
 }
 
-func (d dependencyRows) ofRoutine(f *catalog.Function) {
-	self := object{pgProc, f.OID, 0}
-	if f.Constructs != 0 {
-		d.add(self, object{pgType, f.Constructs, 0}, 'i')
-		return
-	}
-	d.onSchema(self, f.Schema)
-	d.onSupport(self, f.Aggregate.Support()...)
-	for _, p := range append(slices.Clone(f.Params), catalog.Parameter{TypeRef: f.Result}) {
-		if p.Row != 0 {
-			p.Type = types.T(types.RecordOID) // an array of rows has no type of its own
-		}
-		d.onType(self, d.typeOID(p.TypeRef))
-		d.ofText(self, p.Default)
-	}
-	parsed, _ := sql.Parse(f.Source) // a standard body was printed from trees
-	for i := 0; f.Standard != "" && i < len(parsed); i++ {
-		for _, on := range d.named(parsed[i].Statement) {
-			if on != self {
-				d.add(self, on, 'n')
-			}
-		}
-	}
-}
-
 // specificName is the name by which information_schema tells overloads apart.
 func specificName(f *catalog.Function) string { return f.Name + "_" + text(int64(f.OID)) }
 

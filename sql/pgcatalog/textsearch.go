@@ -1,8 +1,6 @@
 package pgcatalog
 
 import (
-	"slices"
-
 	"github.com/heliosdb/helios/internal/sql/tsearch"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -96,32 +94,6 @@ func (v *View) searchTemplates(emit func(fields)) {
 			emit(fields{"oid": searchTemplateOIDs[t], "tmplname": string(t), "tmplnamespace": schema})
 		}
 	}
-}
-
-// ofTextSearch emits the dependencies of users' objects, and the membership of the extension's.
-func (d dependencyRows) ofTextSearch() {
-	unaccent, _ := d.cat.Extension("unaccent")
-	d.eachSearchObject(func(x tsearch.Definition) {
-		self := object{searchClass(x), x.OID, 0}
-		if x.OID < types.FirstUserOID {
-			if x.Template == tsearch.UnaccentTemplate {
-				d.add(self, object{pgExtension, unaccent.OID, 0}, 'e')
-				d.add(object{pgTSTemplate, searchTemplateOIDs[x.Template], 0}, object{pgExtension, unaccent.OID, 0}, 'e')
-			}
-			return
-		}
-		d.add(self, object{pgNamespace, x.Schema, 0}, 'n')
-		var used []types.OID
-		for _, m := range x.Mappings {
-			used = append(used, m.Dictionaries...)
-		}
-		slices.Sort(used)
-		for _, oid := range slices.Compact(used) {
-			if oid >= types.FirstUserOID {
-				d.add(self, object{pgTSDict, oid, 0}, 'n')
-			}
-		}
-	})
 }
 
 // searchObjectVisible answers pg_ts_config_is_visible and pg_ts_dict_is_visible.

@@ -110,15 +110,6 @@ func triggerConstraintDef(t *catalog.Trigger) string {
 	return "TRIGGER"
 }
 
-func (d dependencyRows) ofTrigger(r *catalog.Relation, t *catalog.Trigger) {
-	self := object{pgTrigger, t.OID, 0}
-	d.add(self, object{pgClass, r.OID, 0}, 'a')
-	if _, ok := d.cat.FunctionByOID(t.Function); ok {
-		d.add(self, object{pgProc, t.Function, 0}, 'n')
-	}
-	d.ofText(self, t.When)
-}
-
 func (v *View) infoTriggers(emit func(fields)) {
 	type position struct {
 		rel   types.OID

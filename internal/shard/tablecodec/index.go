@@ -22,6 +22,8 @@ type Index struct {
 	where func(types.Row) (bool, error) // nil unless the index is partial
 	kinds []inverted.Kind               // of the keys of an inverted index
 
+	Unbound bool // its expressions name a missing object, so it has no keys; see unboundIndex
+
 	Sketcher *maxsim.Sketcher // of a MaxSim index, whose only key column is a sketch
 
 	// The remaining fields describe a vector index. Its entries have no key columns, and unlike

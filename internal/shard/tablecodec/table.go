@@ -46,33 +46,10 @@ func Compile(ctx context.Context, cat *catalog.Catalog, rel *catalog.Relation, s
 	if t.Placer, err = placement.For(rel, slots); err != nil {
 		return nil, err
 	}
-	env := IndexEnv(cat, rel)
 	for _, x := range rel.Indexes {
-		if x.Inverted {
-			v, err := compileInvertedIndex(ctx, rel, x, env)
-			if err != nil {
-				return nil, err
-			}
-			t.Indexes, t.Inverted = append(t.Indexes, v), append(t.Inverted, v)
-			continue
-		}
-		if x.MaxSim() {
-			if err := t.addSketches(ctx, cat, x); err != nil {
-				return nil, err
-			}
-			continue
-		}
-		if x.Method != "btree" {
-			v, err := compileVectorIndex(ctx, rel, x, env)
-			if err != nil {
-				return nil, err
-			}
-			if v != nil {
-				t.Indexes, t.Vectors = append(t.Indexes, v), append(t.Vectors, v)
-			}
-			continue
-		}
-		if err := t.addBTree(ctx, cat, x); err != nil {
+		if err := t.addIndex(ctx, cat, x); isUnbound(x, err) {
+			t.Indexes = append(t.Indexes, unboundIndex(x, err))
+		} else if err != nil {
 			return nil, err
 		}
 	}
@@ -85,6 +62,43 @@ func Compile(ctx context.Context, cat *catalog.Catalog, rel *catalog.Relation, s
 	}
 	t.referable, t.KeySpansUnits = rel.Referable(), keySpansUnits(rel, slots)
 	return t, nil
+}
+
+func (t *Table) addIndex(ctx context.Context, cat *catalog.Catalog, x *catalog.Index) error {
+	switch env := IndexEnv(cat, t.Rel); {
+	case x.Inverted:
+		v, err := compileInvertedIndex(ctx, t.Rel, x, env)
+		if err == nil {
+			t.Indexes, t.Inverted = append(t.Indexes, v), append(t.Inverted, v)
+		}
+		return err
+	case x.MaxSim():
+		return t.addSketches(ctx, cat, x)
+	case x.Method != "btree":
+		v, err := compileVectorIndex(ctx, t.Rel, x, env)
+		if err == nil && v != nil {
+			t.Indexes, t.Vectors = append(t.Indexes, v), append(t.Vectors, v)
+		}
+		return err
+	}
+	return t.addBTree(ctx, cat, x)
+}
+
+// isUnbound reports whether an index has failed to compile because an expression names a missing object, which
+// a DROP or RENAME of an earlier release could leave.
+func isUnbound(x *catalog.Index, err error) bool {
+	_, plain := x.Columns()
+	return err != nil && (!plain || x.Where != "") && slices.Contains([]string{"42704", "42P01", "42883", "42703", "3F000"}, types.CodeOf(err))
+}
+
+// unboundIndex stands for such an index. The table can be read, since no plan uses the index. Computing an
+// entry fails, so that no write leaves the index behind.
+func unboundIndex(x *catalog.Index, cause error) *Index {
+	plain := *x
+	plain.Inverted = false
+	return &Index{Index: &plain, Unbound: true, where: func(types.Row) (bool, error) {
+		return false, types.Errorf("55000", "index %q is invalid: %s", x.Name, types.AsError(cause).Message).WithHint("Drop the index.")
+	}}
 }
 
 // CompileUnique is CompileColumns with the unique indexes.

@@ -284,10 +284,12 @@ func (k *block) columnRef(e *sql.ColumnRef) (*scopeCol, error) {
 			collator{k}.noteColumn(c)
 		}
 		k.b.env.Meanings.source(e, c)
+		k.b.env.Meanings.tracing().column(e, c, false)
 		return c, err
 	}
-	c, err := k.resolve(e.Parts)
-	c, err = columnOrVariable(k, e.Parts, c, err)
+	column, err := k.resolve(e.Parts)
+	c, err := columnOrVariable(k, e.Parts, column, err)
+	k.b.env.Meanings.tracing().column(e, c, c != column)
 	if c == nil && (err == nil || types.CodeOf(err) == "42703") {
 		if computed := computedColumn(k, e); computed != nil {
 			return computed, nil

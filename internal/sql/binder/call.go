@@ -104,6 +104,7 @@ func (k *block) funcCall(f *sql.FuncCall) (ir.Expr, error) {
 	call, err := builtin.ResolveCall(name, ir.TypeOIDs(args), builtin.Notation{Names: f.ArgNames, Variadic: f.Variadic})
 	if err != nil {
 		if x := attributeCall(collator{k}, f.Name, args); x != nil {
+			k.b.env.Meanings.tracing().field(f, f.Args[0], f.Name[0], args[0], rowFields(args[0]))
 			return x, nil
 		}
 		return nil, err

@@ -81,6 +81,9 @@ func (k *block) coerceUnknown(x ir.Expr, to types.Type, context byte) (ir.Expr, 
 		if x.Value.IsNull() {
 			return &ir.Const{Value: types.Null, Typ: to}, nil
 		}
+		if oid := k.b.readName(k.b.literals[x], to.OID); oid != 0 {
+			return &ir.Const{Value: types.Int(int64(oid)), Typ: to}, nil
+		}
 		v, err := k.readLiteral(x.Value.AsText(), to)
 		if err != nil {
 			return nil, errorAt(err, k.literalAt(x))

@@ -26,6 +26,7 @@ func (k *block) behind(t *sql.Table, alias, verb, letter string) (*written, erro
 	if err != nil {
 		return nil, err
 	}
+	k.b.env.Meanings.tracing().table(t, rel)
 	schema := ""
 	if alias == "" {
 		alias, schema = rel.Name, rel.Schema

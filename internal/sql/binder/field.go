@@ -60,6 +60,7 @@ func (k *block) field(e *sql.Field) (ir.Expr, error) {
 		return nil, types.Errorf("42809", "column notation .%s applied to type %s, which is not a composite type",
 			e.Name, arg.Type().OID.Name())
 	}
+	k.b.env.Meanings.tracing().field(e, e.Arg, e.Name, arg, fields)
 	i := slices.IndexFunc(fields, func(c ir.Col) bool { return c.Name == e.Name })
 	if i < 0 {
 		return nil, types.Errorf("42703", "could not identify column %q in record data type", e.Name)

@@ -104,11 +104,12 @@ func newJoin(kind ir.JoinKind, left ir.Node, right side, cond ir.Expr) *ir.Join 
 }
 
 // fromItem binds one item. left is what a lateral item sees, nil otherwise.
-func (k *block) fromItem(item sql.TableExpr, left *scope) (n ir.Node, _ *scope, err error) {
+func (k *block) fromItem(item sql.TableExpr, left *scope) (n ir.Node, sc *scope, err error) {
 	if err := k.b.deeper(); err != nil {
 		return nil, nil, err
 	}
 	defer func() {
+		k.b.env.Meanings.tracing().item(item, sc)
 		if k.b.depth--; err == nil && !k.b.budget.Hold(ir.ColumnBytes*len(n.Cols())) {
 			err = k.b.budget.Err
 		}
@@ -145,6 +146,7 @@ func (k *block) fromTable(t *sql.Table) (ir.Node, *scope, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	k.b.env.Meanings.tracing().table(t, rel)
 	if rel.Kind == catalog.KindComposite {
 		return nil, nil, types.Errorf("42809", "%q is a composite type", rel.Name)
 	}
@@ -433,6 +435,7 @@ func (k *block) joinCond(t *sql.Join, kind ir.JoinKind, left, right, sc *scope) 
 		k.b.env.Meanings.join(t, using)
 	}
 	if t.Natural || len(using) > 0 {
+		k.b.env.Meanings.tracing().join(t, using, left, right)
 		return k.joinUsing(using, kind, left, right, sc)
 	}
 	if t.On == nil {

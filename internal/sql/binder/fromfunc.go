@@ -26,6 +26,7 @@ func (k *block) fromFunction(t *sql.FuncTable) (ir.Node, *scope, error) {
 		if err != nil {
 			return nil, nil, errorAt(err, sql.At(f.Pos()))
 		}
+		k.b.env.Meanings.tracing().function(t, len(scan.Funcs), x, cols)
 		if scan.Alias == "" {
 			scan.Alias = name
 		}

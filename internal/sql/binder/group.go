@@ -224,6 +224,7 @@ func (k *block) dependent(group []ir.Expr) []ir.Expr {
 		if len(t.key) == 0 || slices.ContainsFunc(t.key, func(i int) bool { return !has(i) }) {
 			continue
 		}
+		k.b.env.Meanings.tracing().group(t.rel)
 		for _, c := range slices.Concat(t.cols, t.later) {
 			if col, ok := c.expr.(*ir.Column); ok && !has(col.Index) {
 				group = append(group, col)

@@ -16,7 +16,7 @@ func (k *block) insert(s *sql.Insert) (ir.Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	rel := w.rel
+	rel, written := w.rel, s
 	if s, err = w.insertion(s); err != nil {
 		return nil, err
 	}
@@ -29,6 +29,7 @@ func (k *block) insert(s *sql.Insert) (ir.Node, error) {
 		return nil, err
 	}
 	w.writes(attrs, inserted)
+	k.b.env.Meanings.tracing().insert(written, len(attrs))
 	n := &ir.Insert{Rel: rel, Partitions: w.partitions}
 	if n.Source, err = k.wholeRows(source, rel, attrs, s); err != nil {
 		return nil, err

@@ -19,6 +19,8 @@ type Meanings struct {
 	Literals map[*sql.Literal]*ir.Const    // the value of a string that is read as a user-defined type
 	// SearchObjects has the user's text search configuration or dictionary that a string names.
 	SearchObjects map[*sql.Literal]SearchObject
+	// Trace takes what the dependency graph needs besides; nil when nobody asks.
+	Trace *Trace
 
 	sources  map[*sql.ColumnRef]*scopeCol // of each reference, for BindPolicy
 	resolved map[*sql.FuncCall]resolution
@@ -119,6 +121,7 @@ func (k *block) meanStar(e *sql.ColumnRef, cols []scopeCol) {
 	if m == nil {
 		return
 	}
+	m.Trace.star(e, cols)
 	names := make([]sql.Name, len(cols))
 	for i, c := range cols {
 		if names[i] = (sql.Name{c.of, c.name}); c.of == "" {

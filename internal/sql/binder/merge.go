@@ -221,6 +221,7 @@ func (m *merging) insert(when sql.MergeWhen, rows ir.Node) (ir.Node, error) {
 		rows = p
 	}
 	m.w.writes(attrs, inserted)
+	k.b.env.Meanings.tracing().insert(s, len(attrs))
 	n := &ir.Insert{Rel: rel, Partitions: m.w.partitions}
 	if n.Source, err = k.wholeRows(rows, rel, attrs, s); err != nil {
 		return nil, err

@@ -50,6 +50,8 @@ type scopeCol struct {
 	// noted further inside.
 	asks *Permission
 	row  []scopeCol // the columns of a whole row
+
+	origin *Origin // set only for a Trace
 }
 
 func (c scopeCol) shifted(n int) scopeCol {

@@ -382,6 +382,7 @@ func (k *block) fieldStar(f *sql.Field) ([]target, error) {
 	if len(fields) == 0 {
 		return nil, types.Errorf("42809", "type %s is not composite", arg.Type().OID.Name())
 	}
+	k.b.env.Meanings.tracing().field(f, f.Arg, "", arg, fields)
 	var out []target
 	for i, c := range fields {
 		out = append(out, target{name: c.Name, expr: collator{k}.selectField(arg, i, c), from: ir.Col{Fields: c.Fields, Collation: c.Collation}})

@@ -7,6 +7,8 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/sql/binder"
+	"github.com/heliosdb/helios/internal/sql/depend"
 	"github.com/heliosdb/helios/internal/sql/tsearch"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -26,6 +28,10 @@ type Objects struct {
 	Collations []catalog.Collation  `json:"collations,omitempty"`
 	Functions  []*catalog.Function  `json:"functions,omitempty"`
 	Relations  []*catalog.Relation  `json:"relations,omitempty"`
+
+	// These are lost in JSON.
+	omitted map[types.OID][]string // by table; see Omitted
+	source  *catalog.Catalog
 }
 
 // routerRole belongs to the cluster's processes, and every cluster has its own.
@@ -33,10 +39,60 @@ const routerRole = "helios_router"
 
 // Export returns a deep copy of a database's definitions, with all roles.
 func Export(cat *catalog.Catalog, database types.OID) (*Objects, error) {
-	return export(cat, database, func(r *catalog.Relation) bool {
-		detach(r)
+	omitted := map[types.OID][]string{}
+	o, err := export(cat, database, func(r *catalog.Relation) bool {
+		if detach(r); !r.Hidden {
+			omitted[r.OID] = omitUnbound(cat.In(database), r)
+		}
 		return !r.Hidden
 	})
+	if err == nil {
+		o.omitted = omitted
+	}
+	return o, err
+}
+
+// Omitted describes what Export has left out of the tables, because rows could not be loaded with it.
+func (o *Objects) Omitted() (notices []string) {
+	for _, r := range o.Relations {
+		notices = append(notices, o.omitted[r.OID]...)
+	}
+	return notices
+}
+
+// omitUnbound takes the indexes and partition keys out of a copy of a table that an earlier release has left
+// with a name of a dropped object, and describes them. The partitions of such a key become tables of their own.
+func omitUnbound(cat *catalog.Catalog, r *catalog.Relation) (omitted []string) {
+	g := depend.New(binder.Env{Catalog: cat})
+	faultsOf := func(table types.OID, kind catalog.TextKind) (faults []depend.Fault) {
+		for _, t := range depend.Texts(cat, depend.Of(depend.Relation, table)) {
+			if t.Kind != kind {
+				continue
+			}
+			if err := g.Bind(t).Err; err != nil {
+				faults = append(faults, depend.Fault{Text: t, Err: err})
+			}
+		}
+		return faults
+	}
+	note := func(what string, f depend.Fault) {
+		omitted = append(omitted, what+" is left out, because it is invalid: "+types.AsError(f.Err).Message)
+	}
+	for _, f := range faultsOf(r.OID, catalog.IndexText) {
+		if x, ok := r.IndexByOID(f.Owner.Part); ok {
+			note(depend.Describe(cat, nil, f.Owner), f)
+			r.Indexes = slices.DeleteFunc(r.Indexes, func(y *catalog.Index) bool { return y == x })
+			r.Constraints = slices.DeleteFunc(r.Constraints, func(k catalog.Constraint) bool { return k.OwnsIndex() && k.Index == x.OID })
+		}
+	}
+	if faults := faultsOf(r.OID, catalog.PartitionKeyText); len(faults) > 0 {
+		note("the partition key of "+depend.Describe(cat, nil, faults[0].Owner), faults[0])
+		r.Partitioning = nil
+	}
+	if r.Partition != nil && len(faultsOf(r.Partition.Parent, catalog.PartitionKeyText)) > 0 {
+		r.Detach()
+	}
+	return omitted
 }
 
 // ExportStored is Export for a branch, which reads the rows where they are: it keeps placements and
@@ -76,7 +132,7 @@ func export(cat *catalog.Catalog, database types.OID, keep func(*catalog.Relatio
 	if err != nil {
 		return nil, err
 	}
-	o := &Objects{}
+	o := &Objects{source: cat}
 	if err := json.Unmarshal(text, o); err != nil {
 		return nil, err
 	}

@@ -69,3 +69,42 @@ func TestRenumberKeepsReferences(t *testing.T) {
 		t.Errorf("the sequence belongs to %d, want %d", owner, orders.OID)
 	}
 }
+
+func TestKeepTableFollowsTheGraph(t *testing.T) {
+	cat := plantest.Env(t, `CREATE SCHEMA lib; CREATE SCHEMA unused; CREATE TYPE lib.mood AS ENUM ('low'); CREATE TYPE unused.mood AS ENUM ('low');
+		CREATE SEQUENCE lib.counter; CREATE FUNCTION lib.quoted() RETURNS bigint LANGUAGE sql AS $$SELECT nextval('lib.counter')$$;
+		CREATE FUNCTION lib.f(m lib.mood DEFAULT 'low') RETURNS bigint RETURN lib.quoted(); CREATE FUNCTION lib.f(int) RETURNS int RETURN 1;
+		CREATE TABLE t (id bigint DEFAULT lib.f())`).Catalog
+	objects, err := catalogcopy.Export(cat, catalog.DatabaseOID)
+	if err != nil {
+		t.Fatal(err)
+	}
+	objects.KeepTable(named(t, objects, "t").OID)
+	named(t, objects, "counter")
+	if got := []int{len(objects.Schemas), len(objects.Enums), len(objects.Functions)}; !slices.Equal(got, []int{2, 1, 2}) {
+		t.Errorf("the table comes with %v schemas, types and functions, want 2, 1 and 2", got)
+	}
+}
+
+// TestExportOmitsInvalidKeys drops a type as earlier releases did, without its users.
+func TestExportOmitsInvalidKeys(t *testing.T) {
+	cat := plantest.Env(t, `CREATE TYPE extent AS (width int); CREATE TABLE photo (w int CHECK ((ROW(w)::extent).width > 0));
+		CREATE INDEX invalid ON photo (((ROW(w)::extent).width)); CREATE INDEX valid ON photo ((w + 1));
+		CREATE TABLE parted (w int) PARTITION BY LIST (((ROW(w)::extent).width)); CREATE TABLE part PARTITION OF parted DEFAULT`).Catalog
+	extent, _ := cat.Relation("public", "extent")
+	edit := catalog.NewEdit(cat)
+	edit.DropRelation(extent.OID)
+	objects, err := catalogcopy.Export(edit.Finish(9), catalog.DatabaseOID)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if photo := named(t, objects, "photo"); len(photo.Indexes) != 1 || photo.Indexes[0].Name != "valid" || len(photo.Constraints) != 1 {
+		t.Errorf("photo has %d indexes and %d constraints, want the valid index and its check", len(photo.Indexes), len(photo.Constraints))
+	}
+	if named(t, objects, "parted").Partitioned() || named(t, objects, "part").Partition != nil {
+		t.Error("the invalid partition key is exported")
+	}
+	if got := objects.Omitted(); len(got) != 2 {
+		t.Errorf("the notices are %q, want those of the index and the key", got)
+	}
+}

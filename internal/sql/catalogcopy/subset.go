@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/sql/binder"
+	"github.com/heliosdb/helios/internal/sql/depend"
 	"github.com/heliosdb/helios/internal/sql/tsearch"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -32,7 +34,7 @@ func (o *Objects) KeepUsedRoles() {
 
 // KeepTable reduces the objects to one table with the schemas, extensions, types, sequences and
 // functions that it needs. It removes the table from publications, and returns the foreign keys to
-// other tables, which it removes too.
+// other tables, which it removes too. The objects must come from Export.
 func (o *Objects) KeepTable(oid types.OID) (foreign []catalog.Constraint) {
 	table := o.Relations[slices.IndexFunc(o.Relations, func(r *catalog.Relation) bool { return r.OID == oid })]
 	table.Published = nil
@@ -48,12 +50,7 @@ func (o *Objects) KeepTable(oid types.OID) (foreign []catalog.Constraint) {
 	for i := range table.Triggers {
 		table.Triggers[i].From = 0
 	}
-	n := needs{oids: map[types.OID]bool{}, schemas: map[string]bool{}}
-	n.addRelation(table)
-	for before := 0; before < len(n.oids); {
-		before = len(n.oids)
-		n.grow(o, table)
-	}
+	n := o.needsOf(table)
 	o.Database = catalog.Database{OID: o.Database.OID, Name: o.Database.Name, Locale: o.Database.Locale, Corrected: o.Database.Corrected}
 	o.Relations = slices.DeleteFunc(o.Relations, func(r *catalog.Relation) bool { return r != table && !(n.oids[r.OID] && isSupport(r)) })
 	o.Enums = slices.DeleteFunc(o.Enums, func(e *catalog.Enum) bool { return !n.oids[e.OID] })
@@ -118,8 +115,8 @@ func (o *Objects) RenameTaken(oid types.OID, taken func(schema, name string) boo
 		constant := func() string { return sql.QuoteLiteral(sql.Name{r.Schema, r.Name}.String()) + "::regclass" }
 		old := constant()
 		r.Name = free(r.Schema, r.Name)
-		for i, c := range table.Columns {
-			table.Columns[i].Default = strings.ReplaceAll(c.Default, old, constant())
+		for _, t := range table.Texts() {
+			*t.SQL = strings.ReplaceAll(*t.SQL, old, constant())
 		}
 	}
 	return renamed
@@ -130,80 +127,59 @@ func isSupport(r *catalog.Relation) bool {
 	return r.Kind == catalog.KindSequence || r.Kind == catalog.KindComposite
 }
 
-// needs collects the dependencies of a table. The catalog stores expressions as text, so an object
-// counts as needed if its name occurs in one.
+// needs is what a table's copy must come with.
 type needs struct {
-	oids    map[types.OID]bool
+	oids    map[types.OID]bool // of definitions
 	schemas map[string]bool
-	texts   []string
 }
 
-func (n *needs) addRelation(r *catalog.Relation) {
-	maps.Copy(n.oids, mentioned(r))
-	n.schemas[r.Schema] = true
-	for _, c := range r.Columns {
-		n.texts = append(n.texts, c.Default)
+// needsOf follows the edges of the dependency graph from a table. It stops at other tables and views, and at the
+// routines that take or return their rows.
+func (o *Objects) needsOf(table *catalog.Relation) needs {
+	n, g := needs{map[types.OID]bool{}, map[string]bool{}}, depend.New(binder.Env{Catalog: o.source})
+	foreign := func(oid types.OID) bool {
+		r, ok := o.source.ByOID(oid)
+		return ok && oid != table.OID && !isSupport(r)
 	}
-	for _, c := range r.Constraints {
-		n.texts = append(n.texts, c.Expr)
-	}
-	for _, t := range r.Triggers {
-		n.texts = append(n.texts, t.When)
-	}
-	for _, p := range r.Policies {
-		n.texts = append(n.texts, p.Using, p.Check)
-	}
-	for _, x := range r.Indexes {
-		n.texts = append(n.texts, x.Where)
-		for _, k := range x.Keys {
-			n.texts = append(n.texts, k.Expr)
+	for queue := []depend.Object{depend.OfRelation(table)}; len(queue) > 0; queue = queue[1:] {
+		next := queue[0]
+		f, isRoutine := o.source.FunctionByOID(next.OID)
+		if n.oids[next.OID] || foreign(next.OID) || isRoutine && f.Uses(func(t catalog.TypeRef) bool { return foreign(t.Row) }) {
+			continue
+		}
+		if n.oids[next.OID] = true; next.Kind == depend.Schema {
+			n.schemas[depend.Name(o.source, next)[0]] = true
+		}
+		for _, e := range g.Edges(next) {
+			queue = append(queue, e.To.Definition())
+		}
+		queue = append(queue, o.createdWith(next)...)
+		if isRoutine && f.Standard == "" {
+			queue = append(queue, o.namedIn(g, f.Source)...)
 		}
 	}
+	return n
 }
 
-// wants reports whether an object is needed, and then notes its schema.
-func (n *needs) wants(oid types.OID, schema, name string) bool {
-	named := func(text string) bool { return hasWord(text, sql.QuoteIdent(name)) }
-	if n.oids[oid] || types.IsUserDefined(oid) && n.oids[oid+1] || slices.ContainsFunc(n.texts, named) {
-		n.oids[oid], n.schemas[schema] = true, true
+// createdWith returns the sequences of a table's columns, and the constructors of a range type.
+func (o *Objects) createdWith(d depend.Object) (found []depend.Object) {
+	for _, s := range o.source.OwnedSequences(d.OID) {
+		found = append(found, depend.OfRelation(s))
 	}
-	return n.oids[oid]
+	for _, f := range o.source.FunctionsMentioning(catalog.Mention{OID: d.OID}) {
+		if f.Constructs == d.OID {
+			found = append(found, depend.Of(depend.Routine, f.OID))
+		}
+	}
+	return found
 }
 
-// grow adds the objects that those found so far need.
-func (n *needs) grow(o *Objects, table *catalog.Relation) {
-	for _, r := range o.Relations {
-		owned := r.Sequence != nil && r.Sequence.OwnerTable == table.OID
-		if isSupport(r) && (owned || types.IsComposite(r.RowType) && n.wants(r.RowType, r.Schema, r.Name) || n.wants(r.OID, r.Schema, r.Name)) {
-			n.addRelation(r)
-		}
-	}
-	for _, e := range o.Enums {
-		if n.wants(e.OID, e.Schema, e.Name) {
-			maps.Copy(n.oids, mentioned(&e.Difference))
-		}
-	}
-	for _, d := range o.Domains {
-		if n.wants(d.OID, d.Schema, d.Name) {
-			maps.Copy(n.oids, mentioned(d))
-			n.texts = append(n.texts, d.Default)
-			for _, c := range d.Checks {
-				n.texts = append(n.texts, c.Expr)
-			}
-		}
-	}
-	for _, f := range o.Functions {
-		if n.oids[f.Constructs] {
-			n.oids[f.OID] = true
-		}
-		takesOtherTable := f.Uses(func(t catalog.TypeRef) bool {
-			return slices.ContainsFunc(o.Relations, func(r *catalog.Relation) bool { return r.OID == t.Row && r != table && !isSupport(r) })
-		})
-		if !takesOtherTable && n.wants(f.OID, f.Schema, f.Name) {
-			maps.Copy(n.oids, mentioned(f))
-			n.texts = append(n.texts, f.Source)
-		}
-	}
+// namedIn returns the definitions whose names occur in a quoted body, which has no edges.
+func (o *Objects) namedIn(g *depend.Graph, body string) []depend.Object {
+	return slices.DeleteFunc(g.Definitions(), func(d depend.Object) bool {
+		name := depend.Name(o.source, d)
+		return !hasWord(body, sql.QuoteIdent(name[len(name)-1]))
+	})
 }
 
 // hasWord reports whether word occurs in text other than as a part of a longer identifier.

@@ -45,6 +45,9 @@
 //
 //	go test -run TestWrites ./internal/test/difftest -first-schema 100 -schemas 30
 //
+// TestDependents generates each combination of an object, a stored expression that names it, and a DROP or
+// RENAME, and compares with testdata/generated, which -rewrite records. It dumps and backs up a sample.
+//
 // TestDump runs pg_dump and restores into Helios and, with HELIOS_POSTGRES, through PostgreSQL:
 // the scripts in testdata/dump, the demo, and a sample of the corpus (all of it with HELIOS_LONG=1).
 package difftest

@@ -251,7 +251,7 @@ var definitions = []func(*generator, *table) Step{
 	(*generator).createTable, (*generator).dropTable, (*generator).renameTable, (*generator).changeKey,
 	(*generator).addColumn, (*generator).addColumn, (*generator).replaceColumn, (*generator).renameColumn,
 	(*generator).convertColumn, (*generator).convertColumn, (*generator).convertColumn, (*generator).addIndex,
-	(*generator).changePartitions, (*generator).addPolicy,
+	(*generator).changePartitions, (*generator).addPolicy, (*generator).cascadeType, (*generator).cascadeColumn,
 }
 
 func (g *generator) definition() Step { return pick(g, definitions...)(g, pick(g, g.tables...)) }
@@ -362,6 +362,23 @@ func (g *generator) replaceColumn(t *table) Step {
 	former := c.name
 	*c = column{pick(g, former, g.name("c")), "int"}
 	return define("ALTER TABLE %s DROP %s; ALTER TABLE %[1]s ADD %[3]s int", t.name, former, c.name)
+}
+
+// cascadeType has an index and a check name a type, which is then renamed, and dropped with them.
+func (g *generator) cascadeType(t *table) Step {
+	return define(`CREATE TYPE %[2]s AS (a int); CREATE INDEX %[3]s ON %[1]s (((ROW(%[4]s)::%[2]s).a)); `+
+		`ALTER TABLE %[1]s ADD CONSTRAINT %[3]s_check CHECK ((ROW(%[4]s)::%[2]s).a > 0); `+
+		`ALTER TYPE %[2]s RENAME TO %[2]s_; DROP TYPE %[2]s_ CASCADE`, t.name, g.name("k"), g.name("x"), Serial)
+}
+
+// cascadeColumn has a function's body name a column, which is then renamed, and replaced with CASCADE.
+func (g *generator) cascadeColumn(t *table) Step {
+	c := &t.columns[g.IntN(len(t.columns))]
+	former := c.name
+	*c = column{g.name("c"), "int"}
+	return define(`CREATE FUNCTION counted_%[3]s() RETURNS bigint RETURN (SELECT count(%[2]s) FROM %[1]s); `+
+		`ALTER TABLE %[1]s RENAME %[2]s TO %[2]s_; ALTER TABLE %[1]s DROP %[2]s_ CASCADE; ALTER TABLE %[1]s ADD %[3]s int`,
+		t.name, former, c.name)
 }
 
 func (g *generator) renameColumn(t *table) Step {

@@ -1,0 +1,321 @@
+package depend
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/types"
+)
+
+// Users are the texts that a change concerns, bound before it.
+type Users struct {
+	graph *Graph
+	texts [][]*Bound // each in the spellings to try, the stored one first
+	// relations are those whose columns change, as they were; nil if only names of other objects do.
+	relations map[types.OID]*catalog.Relation
+	change    ColumnChange
+}
+
+// Users returns the texts that name some definitions or their parts, before these are renamed or moved.
+func (g *Graph) Users(definitions ...Object) *Users {
+	u := &Users{graph: g}
+	for _, b := range g.bindNear(definitions) {
+		u.texts = append(u.texts, []*Bound{b})
+	}
+	return u
+}
+
+// bindNear binds the texts that refer to some definitions or their parts.
+func (g *Graph) bindNear(definitions []Object) (found []*Bound) {
+	wanted, seen := map[Object]bool{}, map[Object]bool{}
+	for _, o := range definitions {
+		wanted[o] = true
+	}
+	for _, o := range definitions {
+		for _, candidate := range g.textCandidates(o) {
+			if seen[candidate] {
+				continue
+			}
+			seen[candidate] = true
+			for _, t := range Texts(g.cat, candidate) {
+				if b := g.Bind(t); slices.ContainsFunc(b.References, func(r Reference) bool { return wanted[r.To.Definition()] }) {
+					found = append(found, b)
+				}
+			}
+		}
+	}
+	return found
+}
+
+// Readers returns the views and policies that name a column's relation and need the privilege to read the
+// column. Earlier releases take them all for its dependents.
+func (g *Graph) Readers(column Object) (found []Object) {
+	for _, b := range g.bindNear([]Object{column.Definition()}) {
+		if b.reads != nil && b.reads(column.OID, column.Column) {
+			found = append(found, b.Owner)
+		}
+	}
+	return found
+}
+
+// textCandidates is candidates without some whose texts cannot have a reference.
+func (g *Graph) textCandidates(o Object) []Object {
+	switch name := Name(g.cat, o); {
+	case name != nil && o.Kind >= Enum:
+		return g.neighbours(o, name)
+	case name != nil && o.Kind == Extension: // the names of its members never change
+		return g.scan(func(d Object) bool { return g.contains(d, name[0]+".") })
+	}
+	return g.candidates(o)
+}
+
+// ColumnChange says what happens to the columns of a relation.
+type ColumnChange struct {
+	Renamed string // the column that gets another name; empty if columns are added or dropped
+	// AliasViews has the views that read it keep the old name in an alias, as earlier releases do.
+	AliasViews bool
+}
+
+// ColumnUsers returns the texts that may mean something else when the columns of some relations change.
+func (g *Graph) ColumnUsers(change ColumnChange, relations ...*catalog.Relation) *Users {
+	u := &Users{graph: g, relations: map[types.OID]*catalog.Relation{}, change: change}
+	var definitions []Object
+	for _, r := range relations {
+		u.relations[r.OID], definitions = r, append(definitions, Of(Relation, r.OID))
+	}
+	for _, b := range g.bindNear(definitions) {
+		spellings := []*Bound{b}
+		add := func(t Text) Text {
+			if !t.equal(spellings[len(spellings)-1].Text) {
+				if next := g.Bind(t); next.Err == nil {
+					spellings = append(spellings, next)
+				}
+			}
+			return spellings[len(spellings)-1].Text
+		}
+		switch {
+		case b.Err != nil:
+		case change.AliasViews && b.Kind == catalog.QueryText:
+			if read := u.renamedIn(b); len(read) > 0 {
+				spellings = append(spellings, g.Bind(g.aliased(b.Text, read)))
+				b.Trees = nil // the stored spelling is not to be tried
+			}
+		case change.Renamed != "":
+			add(g.aliased(add(g.spelledOut(b.Text)), u.relations))
+		default:
+			add(g.spelledOut(b.Text))
+		}
+		u.texts = append(u.texts, spellings)
+	}
+	return u
+}
+
+// renamedIn returns the relations of which a view needs the privilege to read the renamed column.
+func (u *Users) renamedIn(view *Bound) map[types.OID]*catalog.Relation {
+	read := map[types.OID]*catalog.Relation{}
+	for oid, r := range u.relations {
+		if c, ok := r.Column(u.change.Renamed); ok && view.reads(oid, c.Num) {
+			read[oid] = r
+		}
+	}
+	return read
+}
+
+// Revision is a text that has been rewritten.
+type Revision struct {
+	Text
+	Renamed []Reference // those that have got another name
+	// Respelled reports other changes than of these names, and than of the lists behind a view's aliases.
+	Respelled bool
+	Pinned    bool // a call has got casts; see binder.Meanings.Hold
+
+	meaning []columnMeaning // that it must have
+}
+
+// Follow rewrites the texts for the catalog of an edit, which has the change, and returns those that it has
+// stored. It returns 0A000 if a text that was valid cannot keep its meaning.
+func (u *Users) Follow(edit *catalog.Edit) (stored []Revision, err error) {
+	cat := edit.Catalog()
+	type choice struct {
+		original  *Bound
+		revisions []Revision
+	}
+	var pending []choice
+	for _, spellings := range u.texts {
+		c := choice{original: spellings[0]}
+		if now, ok := c.original.in(cat); !ok || now.SQL != c.original.SQL { // the change has removed or replaced it
+			continue
+		}
+		if c.revisions, err = u.revisions(cat, spellings); err != nil {
+			return nil, err
+		}
+		if len(c.revisions) > 0 && !c.revisions[0].equal(c.original.Text) { // texts that use this one can then be bound
+			if err := Store(edit, c.revisions[0].Text); err != nil {
+				return nil, err
+			}
+		}
+		pending = append(pending, c)
+	}
+	for before := 0; len(pending) != before; { // a text that fails may do so because of another
+		before = len(pending)
+		pending = slices.DeleteFunc(pending, func(c choice) bool {
+			r, ok := find(c.revisions, func(r Revision) bool { return c.original.Err != nil || u.holds(cat, r, c.original) })
+			if now, _ := r.in(cat); ok && !now.equal(r.Text) {
+				err = cmp.Or(err, Store(edit, r.Text))
+			}
+			if ok && !r.equal(c.original.Text) {
+				stored = append(stored, r)
+			}
+			return ok
+		})
+	}
+	if err = cmp.Or(u.graph.Err(), err); err == nil && len(pending) > 0 {
+		what := Describe(cat, nil, pending[0].original.Owner)
+		err = types.Errorf("0A000", "%s would no longer mean the same", what).WithHint("Drop it, and create it again afterwards.")
+	}
+	return stored, err
+}
+
+// revisions rewrites each spelling of a text, and leaves out those that cannot be rewritten.
+func (u *Users) revisions(cat *catalog.Catalog, spellings []*Bound) (revisions []Revision, err error) {
+	for i, b := range spellings {
+		if b.Trees == nil {
+			continue
+		}
+		r, ok, err := u.rewrite(cat, b)
+		if err != nil {
+			return nil, err
+		}
+		if r.Respelled = r.Respelled || i > 0 && spellings[0].Trees != nil; ok || b.Err != nil {
+			revisions = append(revisions, r)
+		}
+	}
+	return revisions, nil
+}
+
+// nameNow returns the name that the object of a reference has after the change, or nil.
+func (u *Users) nameNow(cat *catalog.Catalog, ref Reference) sql.Name {
+	if ref.To.Kind != Column || u.change.Renamed != "" {
+		return Name(cat, ref.To)
+	}
+	return ref.name // the number of a composite type's attribute changes when another is dropped
+}
+
+// rewrite writes the new names into the trees of a text. ok is false if it has a name that it cannot change.
+func (u *Users) rewrite(cat *catalog.Catalog, b *Bound) (r Revision, ok bool, err error) {
+	results, aliases, unchanged := resultNames(b), functionAliases(b), b.Printed()
+	ok = true
+	for _, ref := range b.References {
+		now := ref.name
+		if now != nil {
+			now = u.nameNow(cat, ref)
+		}
+		if ref.use != nil && !ref.use.open {
+			r.meaning = append(r.meaning, meaningOf(ref, now))
+		}
+		if now == nil || slices.Equal(now, ref.name) {
+			continue
+		}
+		if ref.write != nil {
+			ref.write(slices.Clone(now), cat)
+			r.Renamed = append(r.Renamed, ref)
+		} else if ref.use != nil && ref.use.fixed && !ref.use.open {
+			ok = false
+		}
+	}
+	for target, name := range results {
+		if sql.TargetName(target.Expr) != name {
+			target.Alias, r.Respelled = name, true
+		}
+	}
+	for item, name := range aliases {
+		if sql.TargetName(item.Funcs[0]) != name {
+			item.Alias, r.Respelled = &sql.Alias{Name: name}, true
+		}
+	}
+	r.Respelled = u.adjustAliases(cat, b) && b.Kind != catalog.QueryText || r.Respelled
+	for _, ref := range r.Renamed {
+		if ref.call != nil {
+			pinned, err := b.Meanings.Hold(ref.call, cat)
+			if err != nil {
+				return r, false, Overloaded(err, Describe(cat, nil, b.Owner))
+			}
+			r.Pinned = r.Pinned || pinned
+		}
+	}
+	if r.Text = b.Printed(); r.equal(unchanged) { // an earlier release may have printed it differently
+		r.Text = b.Text
+	}
+	return r, ok, nil
+}
+
+// Overloaded completes the error for a call in a stored text that cannot keep its routine.
+func Overloaded(err error, user string) error {
+	return types.AsError(err).WithDetail("%s depends on it.", user).WithHint("Choose another name or other parameter types.")
+}
+
+// adjustAliases takes dropped columns out of the lists behind the aliases of tables, and gives a new column
+// another name there if the list has its own. It reports whether a list has changed.
+func (u *Users) adjustAliases(cat *catalog.Catalog, b *Bound) (changed bool) {
+	for _, t := range nodesOf[*sql.Table](b.Trees) {
+		before := b.Meanings.Trace.Tables[t]
+		if before == nil || u.relations[before.OID] == nil || len(aliasColumns(t)) == 0 {
+			continue
+		}
+		now, _ := cat.ByOID(before.OID)
+		added := now.Visible()[min(len(before.Visible()), len(now.Visible())):]
+		lost := slices.ContainsFunc(before.Visible(), func(c *catalog.Column) bool { return now.Columns[c.Num-1].Dropped })
+		taken := func(c *catalog.Column) bool { return slices.Contains(t.Alias.Columns, c.Name) }
+		if !lost && (t.Known != nil || !slices.ContainsFunc(added, taken)) { // a view does not see new columns
+			continue
+		}
+		listColumns(t, before, now)
+		for _, c := range added {
+			name := c.Name
+			for slices.Contains(t.Alias.Columns, name) {
+				name = "_" + name
+			}
+			t.Alias.Columns = append(t.Alias.Columns, name)
+		}
+		changed = true
+	}
+	return changed
+}
+
+// columnMeaning is what a name of a column must resolve to before and after a change.
+type columnMeaning struct {
+	relation        types.OID // 0 unless it is a column of one
+	item, name      string
+	whole, variable bool
+}
+
+func meaningOf(ref Reference, name sql.Name) columnMeaning {
+	m := columnMeaning{ref.To.OID, ref.use.Of, ref.use.Name, ref.use.Whole, ref.use.Variable}
+	if ref.To.Kind == Column {
+		m.name = strings.Join(name, "")
+	}
+	return m
+}
+
+// holds reports whether a revision binds, and whether its names then mean the columns that they meant.
+func (u *Users) holds(cat *catalog.Catalog, r Revision, original *Bound) bool {
+	if u.relations == nil && r.equal(original.Text) {
+		return true // Broken looks at it
+	}
+	t, _ := r.in(cat)
+	t.SQL, t.known = r.SQL, r.known
+	b := u.graph.on(cat).Bind(t)
+	if b.Err != nil || u.relations == nil {
+		return b.Err == nil || b.failsWhenRun()
+	}
+	var meaning []columnMeaning
+	for _, ref := range b.References {
+		if ref.use != nil && !ref.use.open {
+			meaning = append(meaning, meaningOf(ref, ref.name))
+		}
+	}
+	return slices.Equal(meaning, r.meaning)
+}

@@ -1,0 +1,41 @@
+package node
+
+import (
+	"context"
+	"strings"
+
+	"github.com/heliosdb/helios/admin"
+	"github.com/heliosdb/helios/internal/sql/depend"
+	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/pgcatalog"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/types"
+)
+
+// checkDefinitions lists the stored expressions of all databases that cannot be bound, which a DROP or
+// RENAME of an earlier release could leave.
+func checkDefinitions(ctx context.Context, whole *catalog.Catalog, process pgcatalog.Node) (out []admin.Checked, err error) {
+	for _, d := range whole.Databases() {
+		cat := whole.In(d.OID)
+		names := &builtin.Context{Ctx: ctx, Catalog: pgcatalog.New(cat, process).Lookup(checkSession{}, nil)}
+		g := depend.New(plan.Env{Catalog: cat, Functions: process.Functions(), Builtin: names})
+		for _, fault := range g.Faults(g.Definitions()...) {
+			out = append(out, admin.Checked{
+				Database: d.Name, Table: strings.Join(depend.Name(cat, fault.Owner.Definition()), "."), Index: depend.Describe(cat, nil, fault.Owner),
+				Result: admin.Different, Detail: "its definition is invalid: " + types.AsError(fault.Err).Message + "; drop or replace it",
+			})
+		}
+		if err := g.Err(); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
+}
+
+// checkSession is the session in which checkDefinitions reads constants such as 'integer'::regtype.
+type checkSession struct{}
+
+func (checkSession) User() string                    { return "" }
+func (checkSession) SearchPath() []string            { return []string{"public"} }
+func (checkSession) Rows(string) ([]types.Row, bool) { return nil, false }
