@@ -174,7 +174,8 @@ func (r *recallRun) awaitOrders(conn *pgx.Conn, nodes ...string) {
 		n++
 		selected(conn, r.search(searchByTenant, n%rowTenants, r.Rows[n*997%len(r.Rows)]))
 		for _, id := range nodes {
-			if all := r.p.nodes[id].shard.VectorIndexes(); len(all) == 0 || !all[0].Ready || all[0].Lists > 0 && all[0].OrderedBy != "v_tenant_idx" {
+			all := r.p.nodes[id].shard.VectorIndexes() // the searches by region may have caused an order too
+			if len(all) == 0 || !all[0].Ready || all[0].Lists > 0 && !strings.HasSuffix(all[0].OrderedBy, "v_tenant_idx") {
 				return fmt.Errorf("%s has %+v", id, all)
 			}
 		}
@@ -197,7 +198,7 @@ func (r *recallRun) measureOrdered(conn *pgx.Conn, what string) {
 func (r *recallRun) throughChanges(conn, balanced *pgx.Conn) {
 	t, p := r.p.t, r.p
 	r.awaitOrders(balanced, slices.Collect(maps.Keys(p.nodes))...)
-	awaitSelected(t, conn, "SELECT count(*) > 0 FROM helios.vector_orders WHERE ordered_by = 'v_tenant_idx' AND memory_bytes > 0", "t")
+	awaitSelected(t, conn, "SELECT count(*) > 0 FROM helios.vector_orders WHERE ordered_by LIKE '%v_tenant_idx' AND memory_bytes > 0", "t")
 	old := p.connect(p.front.addr)
 	mustExec(t, old, "UPDATE v SET region = region WHERE id % 100 = 0") // its snapshot is then above the builds
 	mustExec(t, old, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM v")

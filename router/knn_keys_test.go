@@ -41,9 +41,12 @@ func TestSearchByJoinKeys(t *testing.T) {
 	c.must("CREATE TABLE doc (id int PRIMARY KEY, team int); INSERT INTO doc SELECT g, g % 20 FROM generate_series(0, 399) g")
 	c.must("CREATE TABLE tag (doc int, name int); INSERT INTO tag SELECT g % 400, g % 40 FROM generate_series(0, 799) g")
 	c.must("CREATE TABLE apart (id int PRIMARY KEY, doc int, e vector(3))")
-	c.must("CREATE TABLE beside (id int, doc int, e vector(3), PRIMARY KEY (doc, id)) WITH (helios.shard_key = 'doc', helios.colocate_with = 'doc')")
-	c.must("INSERT INTO apart SELECT g, g % 400, ARRAY[g * 7919 % 1009, g * 6101 % 997, g * 5381 % 991]::vector FROM generate_series(1, 4000) g")
-	c.must("INSERT INTO beside TABLE apart; CREATE INDEX ON beside USING hnsw (e vector_l2_ops); ANALYZE; SET helios.recall_target = 0.9999")
+	c.must("CREATE TABLE beside (id int, doc int, e vector(3), PRIMARY KEY (doc, id))" +
+		" WITH (helios.shard_key = 'doc', helios.colocate_with = 'doc')")
+	c.must("INSERT INTO apart SELECT g, g % 400, ARRAY[g * 7919 % 1009, g * 6101 % 997, g * 5381 % 991]::vector" +
+		" FROM generate_series(1, 4000) g")
+	c.must("INSERT INTO beside TABLE apart; CREATE INDEX ON beside USING hnsw (e vector_l2_ops); ANALYZE;" +
+		" SET helios.recall_target = 0.9999")
 	for _, table := range []string{"apart", "beside"} {
 		for _, from := range []string{
 			"v JOIN doc d ON d.id = v.doc WHERE d.team = 3",
@@ -85,7 +88,8 @@ func TestSearchThroughMaterialized(t *testing.T) {
 	for _, search := range searches {
 		awaitPlan(t, c, search, `Column e: in the order of`)
 		want = append(want, c.must(search))
-		if twice := c.must(strings.Replace(search, " WHERE s", " WHERE (SELECT count(*) FROM sized) > 0 AND s", 1)); twice != want[len(want)-1] {
+		if twice := c.must(strings.Replace(search, " WHERE s", " WHERE (SELECT count(*) FROM sized) > 0 AND s",
+			1)); twice != want[len(want)-1] {
 			t.Errorf("%s returns\n%s\nand with a second reader\n%s", search, want[len(want)-1], twice)
 		}
 	}
@@ -93,11 +97,13 @@ func TestSearchThroughMaterialized(t *testing.T) {
 	c.must("CREATE INDEX ON v USING hnsw (e vector_l2_ops); CREATE INDEX ON v (set); ANALYZE")
 	for i, search := range searches {
 		plan := c.must("EXPLAIN " + search)
-		if got := c.must(search); got != want[i] || strings.Contains(plan, "Nearest Scan") || !strings.Contains(plan, "Index Cond: (set =") {
+		if got := c.must(search); got != want[i] || strings.Contains(plan, "Nearest Scan") || !strings.Contains(plan,
+			"Index Cond: (set =") {
 			t.Errorf("%s returns\n%s\nwant\n%s\nby the B-tree alone:\n%s", search, got, want[i], plan)
 		}
 	}
-	for _, search := range []string{strings.Replace(searches[0], "= 3)", "= 3 AND random() < 2)", 1), with + "SELECT id FROM sized WHERE set = 3"} {
+	for _, search := range []string{strings.Replace(searches[0], "= 3)", "= 3 AND random() < 2)", 1), with + "SELECT id" +
+		" FROM sized WHERE set = 3"} {
 		if plan := c.must("EXPLAIN " + search); strings.Contains(plan, "Index Cond") {
 			t.Errorf("the condition of %s has entered the expression:\n%s", search, plan)
 		}
@@ -109,7 +115,8 @@ func TestSearchOwnOrPublic(t *testing.T) {
 	w := newWorld(t, 1)
 	c := w.connect(w.newRouter(1))
 	c.must("CREATE TABLE v (id int PRIMARY KEY, owner int, public bool, private bool, e vector(2))")
-	c.must("INSERT INTO v SELECT g, g % 150, nullif(g % 401, 1) = 0, nullif(g % 401, 1) > 0, ARRAY[g, g % 7]::vector FROM generate_series(1, 4000) g")
+	c.must("INSERT INTO v SELECT g, g % 150, nullif(g % 401, 1) = 0, nullif(g % 401, 1) > 0, ARRAY[g, g % 7]::vector" +
+		" FROM generate_series(1, 4000) g")
 	c.must("CREATE INDEX ON v (owner); CREATE INDEX ON v (public); CREATE INDEX ON v (private); ANALYZE")
 	manyRemoved := regexp.MustCompile(`Removed by Filter: \d{4}`)
 	for arm, indexed := range map[string]bool{

@@ -52,7 +52,8 @@ func TestOrderServesSpellings(t *testing.T) {
 			s.run("CREATE INDEX near ON v USING hnsw (e vector_cosine_ops)")
 			db.ready("near")
 		}
-		s.run(`PREPARE by_key (text, text) AS SELECT id FROM v WHERE CASE WHEN $2 IS NULL THEN m ->> $1 IS NULL ELSE m ->> $1 = $2 END` + nearOnes)
+		s.run(`PREPARE by_key (text, text) AS SELECT id FROM v WHERE CASE WHEN $2 IS NULL THEN m ->> $1 IS NULL
+			ELSE m ->> $1 = $2 END` + nearOnes)
 		// The index remembers the results of a filter, so only other values cost enough for an order.
 		for n, c := range []struct{ order, filter string }{
 			{"(m ->> 't')", `m ->> 't' = 't%d'`},
@@ -104,7 +105,8 @@ func TestUnindexedSearchIsExact(t *testing.T) {
 	s, random := db.session(), rand.New(rand.NewPCG(1, 2))
 	s.run(`CREATE TABLE v (id int PRIMARY KEY, tenant int, e vector); CREATE INDEX ON v (tenant);
 		INSERT INTO v SELECT g, g % 10, CASE WHEN g % 500 = 1 THEN NULL WHEN g % 500 = 2 THEN array_fill(0, '{70}')
-		ELSE ARRAY(SELECT 3 + sin(g * d * 0.37 + d * d) * (1 + g % 3) FROM generate_series(1, 70) d) END::vector FROM generate_series(1, 2000) g;
+		ELSE ARRAY(SELECT 3 + sin(g * d * 0.37 + d * d) * (1 + g % 3) FROM generate_series(1,
+			70) d) END::vector FROM generate_series(1, 2000) g;
 		ANALYZE v; SET helios.recall_target = 0.01`)
 	search := func(where, op string) string {
 		query := make([]string, 70)
@@ -141,13 +143,18 @@ func TestTermOrderAgainstScan(t *testing.T) {
 	}
 	scalar := rapid.SampledFrom([]string{`"x"`, `"\u0078"`, `"y"`, `70`, `70.0`, `7e1`, `"70"`, `true`, `"true"`, `null`})
 	value := rapid.Custom(func(t *rapid.T) string {
-		form := rapid.SampledFrom([]string{"%[1]s", "%[1]s", "[%s, %s]", "[[%s], %s]", `{"x": %[1]s}`, "[1,2,3,4,5,6,7,8,%[1]s]"}).Draw(t, "form")
+		form := rapid.SampledFrom([]string{
+			"%[1]s", "%[1]s", "[%s, %s]", "[[%s], %s]", `{"x": %[1]s}`,
+			"[1,2,3,4,5,6,7,8,%[1]s]",
+		}).Draw(t, "form")
 		return fmt.Sprintf(form, scalar.Draw(t, "scalar"), scalar.Draw(t, "scalar"))
 	})
 	filters := rapid.SampledFrom([]string{
-		`m ->> 't' = '%s'::jsonb #>> '{}'`, `j ->> 't' IN ('%s'::json #>> '{}', 't2')`, `m -> 't' = '%s'`, `m @> '{"t": %s}'`, `m @> '{"t": [%s]}'`,
+		`m ->> 't' = '%s'::jsonb #>> '{}'`, `j ->> 't' IN ('%s'::json #>> '{}', 't2')`, `m -> 't' = '%s'`, `m @> '{"t": %s}'`,
+		`m @> '{"t": [%s]}'`,
 		`j::jsonb @@ '$.t == %s'`, `m @? 'strict $.t ? (@ == %s)'`, `jsonb_path_match(m, '$.t[*] == $v', '{"v": %s}')`,
-		`m -> 't' ? ('%s'::jsonb #>> '{}')`, `CASE WHEN json_typeof(j -> 'n') = 'number' THEN (j ->> 'n')::numeric = 70 AND m @@ '$.n == %s' END`,
+		`m -> 't' ? ('%s'::jsonb #>> '{}')`,
+		`CASE WHEN json_typeof(j -> 'n') = 'number' THEN (j ->> 'n')::numeric = 70 AND m @@ '$.n == %s' END`,
 	})
 	searches, ordered := 0, 0
 	rapid.Check(t, func(t *rapid.T) {
@@ -159,7 +166,8 @@ func TestTermOrderAgainstScan(t *testing.T) {
 		if rapid.IntRange(0, 7).Draw(t, "delete") == 7 {
 			write = "DELETE FROM v"
 		}
-		search := "SELECT id FROM v WHERE " + fmt.Sprintf(filters.Draw(t, "filter"), scalar.Draw(t, "wanted")) + " ORDER BY e <=> '[1,1,1,1,1,1,1,1]', id LIMIT 30"
+		search := "SELECT id FROM v WHERE " + fmt.Sprintf(filters.Draw(t, "filter"), scalar.Draw(t, "wanted")) + "" +
+			" ORDER BY e <=> '[1,1,1,1,1,1,1,1]', id LIMIT 30"
 		s.run(fmt.Sprintf("BEGIN; %s WHERE id BETWEEN %d AND %[2]d + 5", write, first))
 		end := rapid.SampledFrom([][]string{{"COMMIT"}, {"PREPARE TRANSACTION 'p'", "COMMIT PREPARED 'p'"}}).Draw(t, "end")
 		if len(end) == 1 {
@@ -226,7 +234,8 @@ func TestExpressionOrderSurvivesGrant(t *testing.T) {
 	const search = "SELECT id FROM v WHERE m ->> 't' = 't1' ORDER BY e <=> '[1,1,1,1,1,1,1,1]' LIMIT 1"
 	s.run("UPDATE v SET m = '{\"t\": \"t1\"}' WHERE tenant = 2")
 	s.awaitOrdered(search)
-	s.run("GRANT SELECT ON v TO PUBLIC; COMMENT ON INDEX by_t IS 'c'; ALTER TABLE v ADD extra int; ALTER TABLE v RENAME e TO f; ALTER TABLE v RENAME f TO e")
+	s.run("GRANT SELECT ON v TO PUBLIC; COMMENT ON INDEX by_t IS 'c'; ALTER TABLE v ADD extra int; ALTER TABLE v RENAME e TO f;" +
+		" ALTER TABLE v RENAME f TO e")
 	if plan := s.run("EXPLAIN ANALYZE " + search); !strings.Contains(plan, "Column e: in the order of by_t") {
 		t.Error(plan)
 	}

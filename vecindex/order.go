@@ -14,8 +14,8 @@ import (
 
 // Lists follow the geometry of the vectors, so each has a few rows of any one tenant, and a search for that
 // tenant's rows would visit nearly all lists. An Ordered instead keeps a second code of each row, sorted by the
-// row's key in a B-tree index, or by the values that filters ask for. All its codes are relative to one centre, so a range of keys takes one sequential
-// scan, and splits of lists do not affect it.
+// row's key in a B-tree index, or by the values that filters ask for. All its codes are relative to one centre, so a
+// range of keys takes one sequential scan, and splits of lists do not affect it.
 
 // Ordered holds codes of an index's row versions, its members, sorted by keys that its owner chooses.
 //
@@ -137,7 +137,8 @@ func (o *Ordered) AddCoded(key, coded []byte) {
 	defer o.write.Unlock()
 	c := o.mu.chunks[o.position(key)]
 	next := c.recent // searches read only as far as their copy of it reaches
-	next.add(key, memberInfo{created: binary.LittleEndian.Uint64(coded), rowKey: binary.LittleEndian.Uint32(coded[8:]), kind: memberKind(coded[12])})
+	created, rowKey := binary.LittleEndian.Uint64(coded), binary.LittleEndian.Uint32(coded[8:])
+	next.add(key, memberInfo{created: created, rowKey: rowKey, kind: memberKind(coded[12])})
 	if cap(next.fine)-len(next.fine) < o.c.recordBytes() { // the small steps of append would copy it five times
 		next.fine = slices.Grow(next.fine, len(next.fine))
 	}

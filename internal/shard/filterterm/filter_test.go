@@ -61,7 +61,8 @@ func TestTermsOfSpellings(t *testing.T) {
 			`m ->> 'k' = 'x'`, `'x' = m ->> ('k' || '')`, `m -> 'k' = '"x"'`, `m['k'] = '"x"'`, `m #>> '{k}' = 'x'`, `m @> '{"k": "x"}'`,
 			`'{"k": ["x"]}' <@ m`, `m -> 'k' ? 'x'`, `m -> 'k' ->> 0 = 'x'`, `m @@ '$.k == "x"'`, `m @? '$.k ? (@ == "x")'`,
 			`m @? 'strict $ ? (@.k[*] == "x")'`, `jsonb_path_match(m, '$.k == $v', '{"v": "x"}')`, `jsonb_extract_path_text(m, 'k') = 'x'`,
-			`(m ->> 'k')::varchar = 'x'`, `m ->> 'k' IS NOT DISTINCT FROM 'x'`, `(m ->> 'k' = 'x') IS TRUE`, `'x' IS NULL OR m ->> 'k' = 'x'`,
+			`(m ->> 'k')::varchar = 'x'`, `m ->> 'k' IS NOT DISTINCT FROM 'x'`, `(m ->> 'k' = 'x') IS TRUE`,
+			`'x' IS NULL OR m ->> 'k' = 'x'`,
 			`CASE WHEN 'x' IS NULL THEN m ->> 'k' IS NULL ELSE m ->> 'k' = 'x' END`, `CASE WHEN n > 0 THEN m ->> 'k' = 'x' END`,
 			`CASE length(now()::text) WHEN 0 THEN true WHEN 1 THEN true ELSE m ->> 'k' = 'x' END`, `m ->> 'k' IN ('1', '1.0') AND n > 1`,
 		},
@@ -114,7 +115,8 @@ func TestKeysOfRows(t *testing.T) {
 // The values are few, so that drawn filters often match drawn rows.
 var (
 	scalars = rapid.SampledFrom([]string{
-		`"x"`, `"\u0078"`, `"k"`, `1`, `1.0`, `1e0`, `0.6`, `-0`, `0`, `"1"`, `" 1"`, `"01"`, `"1.0"`, `true`, `"true"`, `"t"`, `null`, `"null"`, `"[1]"`,
+		`"x"`, `"\u0078"`, `"k"`, `1`, `1.0`, `1e0`, `0.6`, `-0`, `0`, `"1"`, `" 1"`, `"01"`, `"1.0"`, `true`, `"true"`, `"t"`,
+		`null`, `"null"`, `"[1]"`,
 	})
 	texts = rapid.SampledFrom([]string{`x`, `k`, `1`, `1.0`, `1e0`, `0`, `-0`, ` 1`, `true`, `null`, `[1]`, `{}`})
 	names = rapid.SampledFrom([]string{"k", "k", "k", "a", "0"})
@@ -143,22 +145,36 @@ func drawJSON(t *rapid.T, depth int) string {
 var grammar = map[string][]string{
 	"FILTER": {
 		"TEST", "TEST", "TEST", "(FILTER AND FILTER)", "(FILTER OR FILTER)", "(NOT FILTER)", "(FILTER) IS TRUE", "((FILTER) = false)",
-		"CASE WHEN FILTER THEN FILTER END", "CASE WHEN FILTER THEN FILTER ELSE FILTER END", "CASE n WHEN 0 THEN FILTER WHEN 1 THEN FILTER END",
+		"CASE WHEN FILTER THEN FILTER END", "CASE WHEN FILTER THEN FILTER ELSE FILTER END",
+		"CASE n WHEN 0 THEN FILTER WHEN 1 THEN FILTER END",
 	},
 	"TEST": {
-		"STRING = 'WORD'", "STRING IN ('WORD', 'WORD', NULL)", "STRING IS NOT DISTINCT FROM 'WORD'", "STRING IS NULL", "BINARY = 'DOCUMENT'",
+		"STRING = 'WORD'", "STRING IN ('WORD', 'WORD', NULL)", "STRING IS NOT DISTINCT FROM 'WORD'", "STRING IS NULL",
+		"BINARY = 'DOCUMENT'",
 		"(STRING)::int = 1", "(STRING)::numeric = 1", "(STRING)::float8 IN (0, 1)", "(STRING)::bool", "(BINARY)::int = 1", "(BINARY)::bool",
-		"BINARY @> 'DOCUMENT'", "'DOCUMENT' <@ BINARY", "BINARY ? 'WORD'", "BINARY ?| ARRAY['WORD', 'WORD']", "BINARY ?& ARRAY['WORD', NULL]",
+		"BINARY @> 'DOCUMENT'", "'DOCUMENT' <@ BINARY", "BINARY ? 'WORD'", "BINARY ?| ARRAY['WORD', 'WORD']",
+		"BINARY ?& ARRAY['WORD', NULL]",
 		"BINARY @@ 'MODE PREDICATE'", "BINARY @? 'MODE ROUTE'", "BINARY @? 'MODE PREDICATE'",
-		`jsonb_path_match(BINARY, 'MODE ROUTE == $v', '{"v": DOCUMENT}')`, `jsonb_path_exists(BINARY, 'MODE ROUTE ? (@ == $v)', '{"v": DOCUMENT}')`,
+		`jsonb_path_match(BINARY, 'MODE ROUTE == $v', '{"v": DOCUMENT}')`,
+		`jsonb_path_exists(BINARY, 'MODE ROUTE ? (@ == $v)', '{"v": DOCUMENT}')`,
 		"n = 1", "n::text = 'WORD'", "n IS NOT DISTINCT FROM NULL", "b", "true", "NULL::bool",
-		"tags @> ARRAY['WORD', 'WORD']", "tags @> ARRAY[NULL, 'WORD']", "tags && ARRAY['WORD', 'WORD']", "'WORD' = ANY (tags)", "tags <@ ARRAY['WORD']",
+		"tags @> ARRAY['WORD', 'WORD']", "tags @> ARRAY[NULL, 'WORD']", "tags && ARRAY['WORD', 'WORD']", "'WORD' = ANY (tags)",
+		"tags <@ ARRAY['WORD']",
 	},
-	"BINARY": {"m", "m", "m", "j::jsonb", "s::jsonb", "(EITHER -> 'NAME')::jsonb", "(EITHER -> 0)::jsonb", "(BINARY)['NAME']", "(BINARY #> '{NAME}')"},
+	"BINARY": {
+		"m", "m", "m", "j::jsonb", "s::jsonb", "(EITHER -> 'NAME')::jsonb", "(EITHER -> 0)::jsonb", "(BINARY)['NAME']",
+		"(BINARY #> '{NAME}')",
+	},
 	"EITHER": {"j", "m::json", "BINARY", "(EITHER -> 'NAME')"},
-	"STRING": {"(EITHER ->> 'NAME')", "(EITHER ->> -1)", "(EITHER #>> '{NAME,NAME}')", "(EITHER #>> '{}')", "jsonb_extract_path_text(BINARY, 'NAME')", "s"},
-	"MODE":   {"lax", "lax", "strict"},
-	"ROUTE":  {`$."NAME"`, "$", `ROUTE."NAME"`, "ROUTE[*]", "ROUTE[0]", "ROUTE.*", "ROUTE.size()", `ROUTE ? (@."NAME" == SCALAR)`, "ROUTE ? (PREDICATE)"},
+	"STRING": {
+		"(EITHER ->> 'NAME')", "(EITHER ->> -1)", "(EITHER #>> '{NAME,NAME}')", "(EITHER #>> '{}')",
+		"jsonb_extract_path_text(BINARY, 'NAME')", "s",
+	},
+	"MODE": {"lax", "lax", "strict"},
+	"ROUTE": {
+		`$."NAME"`, "$", `ROUTE."NAME"`, "ROUTE[*]", "ROUTE[0]", "ROUTE.*", "ROUTE.size()",
+		`ROUTE ? (@."NAME" == SCALAR)`, "ROUTE ? (PREDICATE)",
+	},
 	"PREDICATE": {
 		"ROUTE == SCALAR", "SCALAR == ROUTE", "ROUTE != SCALAR", "(PREDICATE && PREDICATE)", "(PREDICATE || PREDICATE)", "!(PREDICATE)",
 		"exists(ROUTE)", "(PREDICATE) is unknown", "ROUTE == ROUTE",
@@ -167,7 +183,10 @@ var grammar = map[string][]string{
 
 // expand replaces the placeholders of a text.
 func expand(t *rapid.T, text string, depth int) string {
-	for _, name := range []string{"FILTER", "TEST", "STRING", "BINARY", "EITHER", "MODE", "PREDICATE", "ROUTE", "DOCUMENT", "SCALAR", "WORD", "NAME"} {
+	for _, name := range []string{
+		"FILTER", "TEST", "STRING", "BINARY", "EITHER", "MODE", "PREDICATE", "ROUTE", "DOCUMENT",
+		"SCALAR", "WORD", "NAME",
+	} {
 		before, after, found := strings.Cut(text, name)
 		if !found {
 			continue

@@ -59,7 +59,11 @@ func (m ordersByTable) ofRow(key []byte) []*order {
 
 // writesVersion reports whether an op gives its key a new version, or a deletion.
 func writesVersion(op storage.Op) bool {
-	return slices.Contains([]storage.OpKind{storage.OpPut, storage.OpDelete, storage.OpPutMoved, storage.OpDeleteMoved, storage.OpVersion}, op.Kind)
+	switch op.Kind {
+	case storage.OpPut, storage.OpDelete, storage.OpPutMoved, storage.OpDeleteMoved, storage.OpVersion:
+		return true
+	}
+	return false
 }
 
 // commit notes the row versions of a batch that commits at ts. Only the applier calls it.

@@ -184,5 +184,6 @@ func storedIndex(rel *catalog.Relation, id catalog.StorageID) *catalog.Index {
 }
 
 func sameKey(a, b catalog.IndexKey) bool {
-	return a.Column == b.Column && a.Expr == b.Expr && a.OpClass == b.OpClass && a.Collation == b.Collation && a.Desc == b.Desc && a.NullsFirst == b.NullsFirst
+	return a.Column == b.Column && a.Expr == b.Expr && a.OpClass == b.OpClass && a.Collation == b.Collation &&
+		a.Desc == b.Desc && a.NullsFirst == b.NullsFirst
 }

@@ -49,7 +49,8 @@ func (c *rowCount) step(store *storage.Store, table catalog.StorageID) error {
 	if c.from == nil {
 		c.from = prefix
 	}
-	next, err := scanChunk(store, c.from, tablecodec.PrefixEnd(prefix), func(hlc.Timestamp) (bool, error) { rows++; return false, nil }, nil)
+	count := func(hlc.Timestamp) (bool, error) { rows++; return false, nil }
+	next, err := scanChunk(store, c.from, tablecodec.PrefixEnd(prefix), count, nil)
 	if err == nil {
 		c.rows, c.from, c.done = c.rows+rows, next, next == nil
 	}

@@ -128,7 +128,11 @@ func (p *joinParameters) removeRight(j *ir.Join, key ir.SortKey) ir.Node {
 	for _, k := range j.Keys {
 		conds = append(conds, &ir.Call{Fn: k.Eq, Op: "=", Args: []ir.Expr{k.Left, ir.ShiftColumns(k.Right, width)}, Typ: ir.BoolType})
 	}
-	if table := p.e.searched(out, key, false); table == nil || !hasQuery && !hasVectors(table.Rel) && p.e.searched(out, key, true) == nil {
+	table := p.e.searched(out, key, false)
+	if table == nil {
+		return nil
+	}
+	if !hasQuery && !hasVectors(table.Rel) && p.e.searched(out, key, true) == nil { // neither an order nor an index would serve
 		return nil
 	}
 	p.source, p.frame = j.Right, append(p.frame, ir.PassThrough(j.Right).Exprs...)

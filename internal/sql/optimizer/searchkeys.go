@@ -116,7 +116,8 @@ func (l *lifter) restrictedBy(j *ir.Join, distance ir.Expr) ir.Node {
 	}
 	k, e := j.Keys[at], newEstimator(l.estimates.cat)
 	e.budget = l.budget
-	keys := &ir.Distinct{Input: &ir.Project{Input: j.Right, Exprs: []ir.Expr{k.Right}, Columns: []ir.Col{{Name: "key", Type: k.Right.Type()}}}}
+	column := []ir.Col{{Name: "key", Type: k.Right.Type()}}
+	keys := &ir.Distinct{Input: &ir.Project{Input: j.Right, Exprs: []ir.Expr{k.Right}, Columns: column}}
 	count := e.node(j.Right).Rows
 	share := e.node(j).Rows / max(e.node(j.Left).Rows, 1)
 	rows, _, known := e.tableRows(searched.Rel)
@@ -185,5 +186,7 @@ func joinKeyCount(array ir.Expr) float64 {
 
 // hasVectors reports whether a table has a column that an order can serve without an index.
 func hasVectors(rel *catalog.Relation) bool {
-	return slices.ContainsFunc(rel.Columns, func(c catalog.Column) bool { return c.Type.OID == types.VectorOID || c.Type.OID == types.HalfvecOID })
+	return slices.ContainsFunc(rel.Columns, func(c catalog.Column) bool {
+		return c.Type.OID == types.VectorOID || c.Type.OID == types.HalfvecOID
+	})
 }

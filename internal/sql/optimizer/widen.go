@@ -86,7 +86,8 @@ func (e *estimator) searched(n ir.Node, key ir.SortKey, indexed bool) (table *ir
 		case *ir.SetOp:
 			table = cmp.Or(e.searched(rows.Left, key, indexed), e.searched(rows.Right, key, indexed))
 		case *ir.Scan:
-			if k := e.knnBy(key, rows); k != nil && (!indexed || hasJoinKeys(rows) || k.Index != nil || placedBy(rows.Rel, k.Column) || hasSparseIndex(e, rows, k)) {
+			k, exempt := e.knnBy(key, rows), !indexed || hasJoinKeys(rows)
+			if k != nil && (exempt || k.Index != nil || placedBy(rows.Rel, k.Column) || hasSparseIndex(e, rows, k)) {
 				table = rows
 			}
 		}
