@@ -56,6 +56,22 @@ func TestManagedKeyYieldsToDDL(t *testing.T) {
 	c.gives("ALTER TABLE own SET (managed = 'perhaps')", "ERROR 22023")
 }
 
+// TestManagedKeyYieldsToAnyRefusal gives the chosen key a collation by which rows cannot be placed.
+func TestManagedKeyYieldsToAnyRefusal(t *testing.T) {
+	w := newWorld(t, 3)
+	c := w.connect(w.newRouter(1))
+	c.must(`CREATE COLLATION any_case (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
+		CREATE TABLE t (id int PRIMARY KEY, email text UNIQUE) WITH (shard_key = 'email', managed = true);
+		INSERT INTO t SELECT i, 'user' || i FROM generate_series(1, 20) i; CREATE VIEW ids AS SELECT id FROM t`)
+	c.gives("ALTER TABLE t ALTER id TYPE bigint", "ERROR 0A000") // for the view, and not for the key
+	c.placedBy("t", "email", true)
+	c.must("ALTER TABLE t ADD n int DEFAULT 1, ALTER email TYPE text COLLATE any_case")
+	c.placedBy("t", "id", true)
+	c.gives("SELECT id, n FROM t WHERE email = 'USER7'", "7|1\n")
+	c.gives("INSERT INTO t VALUES (21, 'User7')", "ERROR 23505")
+	operator{client: c}.consistent()
+}
+
 func TestManagedTablesGetUUIDKeys(t *testing.T) {
 	w := newWorld(t, 3)
 	c := w.connect(w.newRouter(1))

@@ -52,7 +52,7 @@ func (a *applier) alter(s *sql.AlterTable) error {
 			a.later = append(a.later, s.Cmds[done:]...)
 			break
 		}
-		if moved, err := (manager{&builder{applier: a, rel: a.renewed(r)}}).beforeRetype(&s.Cmds[done]); err != nil {
+		if moved, err := (manager{&builder{applier: a, rel: a.renewed(r)}}).beforeCommand(&s.Cmds[done]); err != nil {
 			return err
 		} else if moved {
 			a.later = slices.Clone(s.Cmds[done:])

@@ -30,6 +30,8 @@ type Env struct {
 	// PlaceGroup returns the Placement.SlotOf of a group that the statement founds in a catalog. If it is
 	// nil or returns 0, the proposed number is taken.
 	PlaceGroup func(cat *catalog.Catalog, proposed types.OID) types.OID
+
+	managedKey keyRelease
 }
 
 // keepsIdentity reports whether the catalog fields and the behaviour of protocol.Identity are permitted.
@@ -130,7 +132,9 @@ func Is(stmt sql.Statement) bool {
 // Apply makes the next catalog. It changes nothing else. Errors are PostgreSQL's, with
 // Position the byte offset in the statement plus one; what Helios does not have is 0A000.
 func Apply(cat *catalog.Catalog, stmt sql.Statement, env Env) (Change, error) {
-	return yielding(cat, func(shadows []types.OID) (Change, error) { return applyAfter(shadows, cat, stmt, env) })
+	return withoutManagedKey(stmt, env, func(env Env) (Change, error) {
+		return yielding(cat, func(shadows []types.OID) (Change, error) { return applyAfter(shadows, cat, stmt, env) })
+	})
 }
 
 // applyAfter is Apply, after it has aborted the placement changes of some shadows.

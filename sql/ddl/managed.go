@@ -80,20 +80,44 @@ func (m manager) releaseKey(col *catalog.Column) error {
 	return m.rekeyed(class)
 }
 
-// beforeRetype places a managed table by its primary key if a command gives its shard key a type that cannot
-// place rows in the same way. It reports whether it did; the command must then wait until the rows have moved.
-func (m manager) beforeRetype(c *sql.AlterCmd) (moved bool, err error) {
-	col, ok := m.rel.Column(c.Name)
-	if c.Kind != "alter type" || !ok {
+// keyRelease says whether an ALTER TABLE gives up the shard key that Helios has chosen for its table.
+type keyRelease byte
+
+const (
+	releaseIfRefused keyRelease = iota
+	releaseFirst                // the table is placed by its primary key, and all commands wait for that
+	releaseNever
+)
+
+// withoutManagedKey calls apply. If that refuses an ALTER TABLE which would be accepted once the table is placed
+// by its primary key, it returns the change that places it so, with the statement as its Rest.
+func withoutManagedKey(stmt sql.Statement, env Env, apply func(Env) (Change, error)) (Change, error) {
+	change, refusal := apply(env)
+	if _, alters := stmt.(*sql.AlterTable); !alters || types.CodeOf(refusal) != "0A000" || env.managedKey != releaseIfRefused {
+		return change, refusal
+	}
+	env.managedKey = releaseFirst
+	released, err := apply(env)
+	if err != nil || released.Rest == nil {
+		return change, refusal
+	}
+	env.managedKey = releaseNever
+	if _, err := Apply(released.Edit.Catalog(), released.Rest, env); err != nil {
+		return change, refusal // the key was not the cause, so no row is moved in vain
+	}
+	return released, nil
+}
+
+// beforeCommand places a managed table by its primary key if its statement has asked for that, or if a command gives
+// its shard key a type that cannot place rows in the same way. It reports whether it did; the command must then
+// wait until the rows have moved.
+func (m manager) beforeCommand(c *sql.AlterCmd) (moved bool, err error) {
+	all := m.env.managedKey == releaseFirst
+	if !all && !m.retypesPastPlacing(c) {
 		return false, nil
 	}
-	to, _, err := m.columnType(*c.Type)
-	hashed := !types.IsVector(to.OID) && to.OID != types.SparsevecOID && types.Comparable(to.OID) && checkOrdered(to) == nil
-	if err != nil || hashed && !types.IsVector(col.Type.OID) || types.IsVector(to.OID) && types.IsVector(col.Type.OID) {
-		return false, nil // the command reports the error
-	}
 	for _, rel := range append(m.cat().Descendants(m.rel), m.rel) {
-		if own, ok := rel.Column(c.Name); ok && isManagedKey(rel, own) {
+		if slices.ContainsFunc(rel.Columns, func(col catalog.Column) bool { return (all || col.Name == c.Name) && isManagedKey(rel, &col) }) {
 			if err := (manager{&builder{applier: m.applier, rel: rel.Clone()}}).placeByPrimaryKey(); err != nil {
 				return false, err
 			}
@@ -101,4 +125,21 @@ func (m manager) beforeRetype(c *sql.AlterCmd) (moved bool, err error) {
 		}
 	}
 	return moved, nil
+}
+
+// retypesPastPlacing reports whether a command gives a column a type that cannot place rows as its present one does.
+func (m manager) retypesPastPlacing(c *sql.AlterCmd) bool {
+	col, ok := m.rel.Column(c.Name)
+	if c.Kind != "alter type" || !ok {
+		return false
+	}
+	to, _, err := m.columnType(*c.Type)
+	if err != nil { // the command reports it
+		return false
+	}
+	if types.IsVector(col.Type.OID) {
+		return !types.IsVector(to.OID)
+	}
+	hashed := !types.IsVector(to.OID) && to.OID != types.SparsevecOID && types.Comparable(to.OID)
+	return !hashed || checkOrdered(to) != nil
 }
