@@ -21,6 +21,7 @@ type databaseImport struct {
 	*restorer
 	request catalogcopy.Request
 	ledger  ledger
+	whole   bool // it is part of the restore of all databases
 	stage   importStage
 	err     error // that has ended it
 }
@@ -37,7 +38,8 @@ const (
 func (r *restorer) imports(name, as string) (all []*databaseImport, err error) {
 	add := func(source string, request catalogcopy.Request, err error) {
 		request.ID = fmt.Sprintf("%s/%d/%s", r.state.r.id, uint64(r.state.at), source)
-		all = append(all, &databaseImport{restorer: r, request: request, ledger: newLedger(request.ID, r.state.plan()), err: err})
+		l := newLedger(request.ID, r.state.plan())
+		all = append(all, &databaseImport{restorer: r, request: request, ledger: l, whole: name == "", err: err})
 	}
 	if name != "" {
 		objects, err := r.export(name)
@@ -109,19 +111,22 @@ func beginAll(ctx context.Context, conn *pgx.Conn, all []*databaseImport, resume
 	})
 }
 
-// isUnfinished reports whether an earlier run of the same restore has left the database closed.
+// isUnfinished reports whether an earlier restore of all databases has left the database closed.
 func (d *databaseImport) isUnfinished(ctx context.Context) bool {
 	conn, err := d.connect(ctx, d.request.Database)
 	if err != nil {
 		return false
 	}
 	defer disconnect(conn)
-	found, _ := d.ledger.exists(ctx, conn) // the import reports what is wrong
+	found, _ := d.ledger.isMarkedWhole(ctx, conn) // the import reports what is wrong
 	return found
 }
 
 func (d *databaseImport) createLedger(ctx context.Context, c *session) error {
-	return c.do(ctx, d.ledger.create)
+	if err := c.do(ctx, d.ledger.create); err != nil || !d.whole {
+		return err
+	}
+	return c.do(ctx, d.ledger.markWhole)
 }
 
 // load copies the pieces that the database lacks, compares its tables, and sets its sequences.

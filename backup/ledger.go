@@ -42,6 +42,21 @@ func (l ledger) exists(ctx context.Context, conn *pgx.Conn) (found bool, err err
 	return found, err
 }
 
+// wholeMark is an empty table in the ledger's schema. It says that the restore of all databases has begun this one,
+// and so had found the others empty.
+const wholeMark = "all_databases"
+
+func (l ledger) markWhole(ctx context.Context, conn *pgx.Conn) error {
+	_, err := conn.Exec(ctx, "CREATE TABLE IF NOT EXISTS "+l.schema+"."+wholeMark+" (unused bigint PRIMARY KEY)")
+	return err
+}
+
+func (l ledger) isMarkedWhole(ctx context.Context, conn *pgx.Conn) (found bool, err error) {
+	const query = "SELECT EXISTS (SELECT FROM pg_tables WHERE schemaname::text = $1 AND tablename::text = $2)"
+	err = conn.QueryRow(ctx, query, l.schema, wholeMark).Scan(&found)
+	return found, err
+}
+
 func (l ledger) drop(ctx context.Context, conn *pgx.Conn) error {
 	_, err := conn.Exec(ctx, "DROP SCHEMA "+l.schema+" CASCADE")
 	return err

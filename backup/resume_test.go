@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -231,4 +232,25 @@ func TestNewerSnapshotIsRefused(t *testing.T) {
 	if _, err := w.r.List(t.Context()); err == nil || !strings.Contains(err.Error(), "has format 3") {
 		t.Errorf("got %v, want a refusal of the format", err)
 	}
+}
+
+// TestOneDatabaseDoesNotVouchForOthers interrupts the restore of one database, which says nothing about the others.
+func TestOneDatabaseDoesNotVouchForOthers(t *testing.T) {
+	w := newWorld(t, nil, smallTable)
+	w.exec("heliosdb", "CREATE DATABASE other")
+	w.exec("other", "CREATE TABLE u AS SELECT 1 AS x")
+	w.backup()
+	w.exec("heliosdb", "DELETE FROM t")
+	w.exec("heliosdb", "DROP DATABASE other WITH (FORCE)")
+	remove := w.hook(func(string) error {
+		if w.exec("heliosdb", "SELECT count(*) FROM pg_database WHERE datname = 'other'") == "1" {
+			return errors.New("interrupted")
+		}
+		return nil
+	})
+	_, err := w.r.Restore(t.Context(), w.url, RestoreOptions{Database: "other"})
+	w.fails(err, "interrupted")
+	remove()
+	_, err = w.r.Restore(t.Context(), w.url, RestoreOptions{})
+	w.fails(err, `"heliosdb" is not empty`)
 }
