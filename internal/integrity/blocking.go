@@ -51,8 +51,8 @@ func (m *Monitor) Blocked() bool {
 	return f != nil && f.Blocking
 }
 
-// SetAside moves the named entries of a blocked node's data directory into a subdirectory, where they stay until
-// Clear. After a crash, either none has moved or Open moves the rest.
+// SetAside moves the named entries of a blocked node's data directory into a subdirectory, which only an operator
+// deletes. After a crash, either none has moved or Open moves the rest.
 func (m *Monitor) SetAside(names []string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -80,7 +80,7 @@ func (m *Monitor) finishMove(f finding) error {
 	if err := errors.Join(SyncDir(m.fs, to), SyncDir(m.fs, m.dir)); err != nil {
 		return err
 	}
-	m.log.Warn("set the damaged files aside until the shard is copied again", "dir", to)
+	m.log.Warn("set the damaged files aside, to copy the shard again", "dir", to)
 	f.Moving = nil
 	return m.store(f)
 }

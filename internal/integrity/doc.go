@@ -11,7 +11,7 @@
 //
 // # Invariants
 //
-//   - Only a complete base backup, or an operator, ends the damaged state. Files that were set aside stay until then.
+//   - Only a complete base backup, or an operator, ends the damaged state. Only an operator deletes files that were set aside.
 //   - The monitor changes no file that the node can run with.
 //
 // # Files

@@ -123,20 +123,23 @@ func (m *Monitor) store(f finding) error {
 	return WriteNote(m.fs, m.path(findingFile), f)
 }
 
-// Clear ends the damaged state, and deletes the files that were set aside. The caller must have durably replaced
-// the log and the store.
+// Clear ends the damaged state. The caller must have durably replaced the log and the store. Files that were set
+// aside stay, because they may be the only copy of commits that a failover took back.
 func (m *Monitor) Clear() error {
 	if !m.Damaged() {
 		return nil
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if err := errors.Join(m.fs.RemoveAll(m.path(asideDir)), m.fs.RemoveAll(m.path(findingFile)), SyncDir(m.fs, m.dir)); err != nil {
+	if err := errors.Join(m.fs.RemoveAll(m.path(findingFile)), SyncDir(m.fs, m.dir)); err != nil {
 		return err
 	}
 	m.finding.Store(nil)
 	m.logIntact.Store(0)
 	m.log.Warn("a base backup has replaced the damaged files")
+	if _, err := m.fs.Stat(m.path(asideDir)); err == nil {
+		m.log.Warn("the damaged files are kept: delete them unless the failover has lost commits", "dir", m.path(asideDir))
+	}
 	m.Suspect() // the disk has failed once
 	return nil
 }

@@ -92,11 +92,11 @@ func (m *machine) damage(kind int, rng *rand.Rand) string {
 	return name
 }
 
-// mended returns an error unless all nodes of the shard are level, and none is damaged or keeps damaged files.
+// mended returns an error unless all nodes of the shard are level, and none is damaged.
 func (g *group) mended(context.Context) error {
 	err := g.level()
 	for _, m := range g.nodes {
-		if !g.drained.Load() && (m.has("DAMAGED") || m.has("set-aside")) {
+		if !g.drained.Load() && m.has("DAMAGED") {
 			return fmt.Errorf("%s is damaged", m.name)
 		}
 	}
