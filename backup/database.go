@@ -51,6 +51,10 @@ func (r *restorer) imports(name, as string) (all []*databaseImport, err error) {
 		return all, nil
 	}
 	for _, d := range r.state.cat.Databases() {
+		if d.Importing != "" {
+			r.notice("database %s is left out: it was still being restored or copied at this point", d.Name)
+			continue
+		}
 		objects, err := catalogcopy.Export(r.state.cat, d.OID)
 		builtin := slices.Contains([]types.OID{catalog.Template0OID, catalog.Template1OID, catalog.PostgresOID}, d.OID)
 		if err != nil || !builtin || !catalogcopy.Empty(r.state.cat.In(d.OID)) || len(objects.Extensions)+len(d.Settings) > 0 {

@@ -80,6 +80,9 @@ type restorer struct {
 func (r *restorer) export(name string) (*catalogcopy.Objects, error) {
 	var names []string
 	for _, d := range r.state.cat.Databases() {
+		if d.Name == name && d.Importing != "" {
+			return nil, fmt.Errorf("database %q was still being restored or copied at %s", name, r.state.at)
+		}
 		if d.Name == name {
 			return catalogcopy.Export(r.state.cat, d.OID)
 		}

@@ -254,3 +254,28 @@ func TestOneDatabaseDoesNotVouchForOthers(t *testing.T) {
 	_, err = w.r.Restore(t.Context(), w.url, RestoreOptions{})
 	w.fails(err, `"heliosdb" is not empty`)
 }
+
+// TestUnfinishedDatabaseIsLeftOut restores a snapshot that was taken while a database was half loaded.
+func TestUnfinishedDatabaseIsLeftOut(t *testing.T) {
+	w := newWorld(t, nil, smallTable)
+	w.backup()
+	const halves = "SELECT count(*) FROM pg_database WHERE datname = 'half'"
+	remove := w.hook(func(string) error {
+		if w.exec("heliosdb", halves) == "1" {
+			return errors.New("interrupted")
+		}
+		return nil
+	})
+	_, err := w.r.Restore(t.Context(), w.url, RestoreOptions{Database: "heliosdb", As: "half"})
+	w.fails(err, "interrupted")
+	remove()
+	w.backup()
+	w.exec("heliosdb", "DROP DATABASE half WITH (FORCE)")
+	w.exec("heliosdb", "DROP TABLE t")
+
+	_, err = w.r.Restore(t.Context(), w.url, RestoreOptions{Database: "half"})
+	w.fails(err, "still being restored or copied")
+	if _, err := w.r.Restore(t.Context(), w.url, RestoreOptions{}); err != nil || w.exec("heliosdb", halves) != "0" {
+		t.Errorf("the unfinished database was restored, or the others were not: %v", err)
+	}
+}
