@@ -114,6 +114,12 @@ func (c *Copier) export(ctx context.Context, source *pgclient.Conn, request *cat
 	if err != nil {
 		return nil, err
 	}
+	if omitted := objects.Omitted(); len(omitted) > 0 {
+		return nil, &types.Error{
+			Code: "55000", Message: "the template has invalid definitions", Detail: strings.Join(omitted, "\n"),
+			Hint: "Run helios check, and drop what it names.",
+		}
+	}
 	d, template := request.Database, objects.Database
 	d.OID, d.Name, d.Publications, d.Corrected = template.OID, template.Name, template.Publications, template.Corrected
 	objects.Database = d
