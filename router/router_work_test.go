@@ -319,7 +319,7 @@ func TestDistanceIsAnOrder(t *testing.T) {
 		"SELECT min(e <-> '[1,2,3]') FROM mail":                                                                   1,
 		"SELECT id FROM mail ORDER BY e <-> '[1,2,3]' LIMIT (SELECT 5)":                                           1,
 		"DECLARE c CURSOR FOR SELECT id FROM mail ORDER BY e <-> '[1,2,3]'":                                       1,
-		"SELECT m.id FROM mail m JOIN owner o ON o.id = m.owner WHERE team = 7 ORDER BY e <-> '[1,2,3]' LIMIT 10": 0,
+		"SELECT m.id FROM mail m JOIN owner o ON o.id = m.owner WHERE team = 7 ORDER BY e <-> '[1,2,3]' LIMIT 10": 1,
 	} {
 		plan, got := c.must("EXPLAIN "+text), 0
 		for _, index := range []string{"mail_near", "memo_near"} {
@@ -341,6 +341,7 @@ func TestDistanceIsAnOrder(t *testing.T) {
 		"SELECT * FROM (SELECT id FROM mail ORDER BY DISTANCE FETCH FIRST 5 ROWS WITH TIES) s ORDER BY id",
 		"SELECT owner, DISTANCE d FROM mail UNION SELECT owner, DISTANCE FROM memo ORDER BY d, owner LIMIT 5",
 		"SELECT s.id FROM (TABLE mail UNION ALL TABLE memo) s JOIN owner o ON o.id = s.owner ORDER BY DISTANCE, s.id LIMIT 5",
+		"SELECT m.id FROM mail m JOIN owner o ON o.id = m.owner WHERE team = 7 ORDER BY DISTANCE, m.id LIMIT 10",
 		"SELECT s.id FROM (TABLE mail UNION ALL TABLE memo) s, memo q WHERE q.id = 7 ORDER BY s.e <-> q.e, s.id LIMIT 5",
 	} {
 		text = strings.ReplaceAll(text, "DISTANCE", "e <-> '[1,2,3]'")

@@ -39,8 +39,9 @@ func TestPathsOnOneServer(t *testing.T) {
 		{joined + "AND l.day = h.day ORDER BY h.id, l.id LIMIT 100", "Merge Join", 2000},
 		{"SELECT h.id, l.id FROM head h LEFT JOIN line l ON l.head = h.id ORDER BY h.id, l.id LIMIT 100", "Merge Left Join", 600},
 		{"SELECT id FROM head h WHERE NOT EXISTS (SELECT FROM line WHERE head = h.id) ORDER BY id LIMIT 20", "Merge Anti Join", 3000},
-		// The rows that pass come last, so the merge changes to lookups.
-		{"SELECT h.id, l.id FROM head h LEFT JOIN line l ON l.head = h.id WHERE late ORDER BY h.id, l.id LIMIT 100", "Merge Left Join", 6000},
+		// The rows that pass come last, so the merge changes to lookups. Statistics foresee that for the bare column.
+		{"SELECT h.id, l.id FROM head h LEFT JOIN line l ON l.head = h.id WHERE coalesce(late, false) ORDER BY h.id, l.id LIMIT 100", "Merge Left Join", 6000},
+		{"SELECT h.id, l.id FROM head h LEFT JOIN line l ON l.head = h.id WHERE late ORDER BY h.id, l.id LIMIT 100", "Nested Loop Left Join", 6000},
 		{"SELECT n FROM generate_series(0, 5) n WHERE EXISTS (SELECT FROM line l JOIN head h ON h.id = l.head WHERE l.qty = n) ORDER BY n", "line_qty_idx", 200},
 		{"SELECT count(*) FROM line WHERE head BETWEEN 5 AND 50", "Index Only Scan", 140},
 		{"SELECT id, price FROM head ORDER BY day OFFSET 2000 LIMIT 5", "Index Only Scan", 2400},

@@ -18,6 +18,7 @@ var answeredByAnyNode = map[string]string{
 	"read_definition": "returns nothing",
 	"advisory_check":  "fails for a session that held locks",
 	"advisory_unlock": "returns nothing",
+	"await_turn":      "only paces the caller",
 	"catalog_version": "a lower bound; routers ask a primary with shardproto.PrimaryCatalogVersion",
 	"catalog_at":      "a shard refuses a plan of an outdated catalog (T22)",
 	"map_version":     "a lower bound",
