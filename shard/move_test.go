@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
@@ -62,6 +63,29 @@ func TestDrainedOfLocks(t *testing.T) {
 			t.Fatal(err)
 		}
 		a.run("ROLLBACK PREPARED 'a'")
+	}
+}
+
+// TestWaiterForMovedRow moves a row away while a statement waits for its lock. The statement must not take the row
+// for deleted, and report that it changed none.
+func TestWaiterForMovedRow(t *testing.T) {
+	for _, text := range []string{
+		"UPDATE t SET n = 2 WHERE id = 1", "BEGIN; UPDATE t SET n = 2", "DELETE FROM t", "BEGIN; DELETE FROM t WHERE id = 1",
+		"INSERT INTO t VALUES (1, 2) ON CONFLICT (id) DO UPDATE SET n = 2",
+	} {
+		t.Run(text, func(t *testing.T) {
+			s := openSQL(t, syncedRoot(t))
+			defer closeShard(t, s.Shard)
+			holder := s.session()
+			holder.run("CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0)")
+			holder.run("BEGIN; UPDATE t SET n = 1")
+			done := s.session().start(s, text)
+			s.moveAway()
+			holder.run("ROLLBACK")
+			if err := <-done; types.CodeOf(err) != shardproto.StaleMap && types.CodeOf(err) != "40001" {
+				t.Errorf("got %v, want an error that makes the router or the client retry", err)
+			}
+		})
 	}
 }
 

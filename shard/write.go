@@ -353,6 +353,9 @@ func (s *source) change(ctx context.Context, rel *catalog.Relation, changes []ex
 		if exists, err := s.t.tx.LockRow(ctx, key, t.lockFor(c), txn.Block, s.t.conflictAt(s.r)); err != nil {
 			return nil, err
 		} else if !exists {
+			if err := s.checkRowStayed(t, uint32(c.Slot)); err != nil {
+				return nil, err
+			}
 			continue
 		}
 		if changed, err := s.before.Changed(key); err != nil {
@@ -373,6 +376,17 @@ func (s *source) change(ctx context.Context, rel *catalog.Relation, changes []ex
 		}
 	}
 	return done, nil
+}
+
+// checkRowStayed returns a stale-map error if a row is missing because its unit has moved away, as it may while a
+// statement waits for the row's lock. The commit would not notice, if the transaction writes nothing else.
+func (s *source) checkRowStayed(t *table, unit uint32) error {
+	if !t.Placer.Spread() {
+		return nil
+	}
+	s.e.mu.Lock()
+	defer s.e.mu.Unlock()
+	return s.e.mu.units.checkAccess(t.Unit(unit), false)
 }
 
 // lockFor returns the row lock mode that a change needs. An update that keeps the row's keys takes the weaker
