@@ -50,7 +50,6 @@ func Proxy(ctx context.Context, o ProxyOptions) error {
 	if err != nil {
 		return err
 	}
-	logMemoryBudget(log)
 	world, err := o.world(log)
 	if err != nil {
 		return err
@@ -94,6 +93,7 @@ func Proxy(ctx context.Context, o ProxyOptions) error {
 	}
 	defer f.stop()
 	defer f.door.onHangup()()
+	logMemoryBudget(log)
 	fmt.Fprintf(o.Out, "helios %s: proxy is ready on %s\n", o.Version, f.addr)
 	return waitFor(ctx, f.failed)
 }

@@ -109,7 +109,6 @@ func Router(ctx context.Context, o RouterOptions) error {
 		return err
 	}
 	o.Features = cmp.Or(o.Features, strings.Join(file.Features, ","))
-	logMemoryBudget(log)
 	world, err := o.world(log)
 	if err = cmp.Or(err, checkMapFeatures(world.features, first)); err != nil {
 		return err
@@ -168,6 +167,7 @@ func Router(ctx context.Context, o RouterOptions) error {
 	for _, d := range file.Differences(f.current.Load()) {
 		log.Warn("the cluster file differs from the running cluster; the running cluster's setting stays in effect", "difference", d.Error())
 	}
+	logMemoryBudget(log)
 	fmt.Fprintf(o.Out, "helios %s: router is ready on %s\n", o.Version, f.addr)
 	return waitFor(ctx, f.failed)
 }

@@ -105,7 +105,6 @@ func Server(ctx context.Context, o ServerOptions) error {
 	if err != nil {
 		return fmt.Errorf("--log-level: %w", err)
 	}
-	logMemoryBudget(log)
 	world, err := o.world(log)
 	if err != nil {
 		return err
@@ -227,6 +226,7 @@ func (o ServerOptions) standalone(ctx context.Context, w World) error {
 	}
 	defer stopSoon(s.stop, w.Logger)
 	defer s.door.onHangup()()
+	logMemoryBudget(w.Logger)
 	fmt.Fprintf(o.Out, "helios %s is ready on %s\n", o.Version, s.addr)
 	switch {
 	case !drawn:
@@ -269,6 +269,7 @@ func (o ServerOptions) observer(ctx context.Context, w World) error {
 		w.Logger.Warn("without --cluster-secret-file this observer trusts the first secret that a node presents")
 	}
 	b.register(ctx, o.NodeID, w.Logger)
+	logMemoryBudget(w.Logger)
 	fmt.Fprintf(o.Out, "helios %s: observer is listening on %s\n", o.Version, b.addr)
 	select {
 	case err := <-b.broken:
@@ -348,6 +349,7 @@ func (o ServerOptions) member(ctx context.Context, w World) error {
 	defer n.door.onHangup()()
 	n.threads.Go(func() {
 		if n.answering() {
+			logMemoryBudget(w.Logger)
 			fmt.Fprintf(o.Out, "helios %s: node %s of shard %d is ready on %s\n", o.Version, o.NodeID, m.shard, n.sqlAddr)
 			o.checkPassword(n)
 		}

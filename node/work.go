@@ -83,8 +83,8 @@ func sharedWorld(nodes int) World {
 	return World{CacheBytes: min(s.Blocks, cacheMost), VectorBytes: s.Vectors, WorkBytes: s.Statements, TxBytes: max(txLeast, s.Transactions)}
 }
 
-// logMemoryBudget reports the budget at a process's start, because its default suits only a process that has the
-// machine to itself.
+// logMemoryBudget reports the budget once a process has started, because its default suits only a process that has
+// the machine to itself.
 func logMemoryBudget(log *slog.Logger) {
 	log.Info("memory budget; --memory sets it", "budget_mb", memlimit.Budget()>>20, "available_mb", memlimit.Available()>>20)
 }

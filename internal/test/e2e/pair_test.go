@@ -7,12 +7,16 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 )
+
+// composeDefault matches a variable of a compose file, with the value that it has if it is not set.
+var composeDefault = regexp.MustCompile(`\$\{\w+:-(.*)\}`)
 
 // TestTwoServices starts the primary and the standby of the small compose file, with its commands
 // and its environment, as processes: the empty standby copies its primary (S42, S43, S46).
@@ -32,7 +36,7 @@ func TestTwoServices(t *testing.T) {
 			"HELIOS_DATA_DIR="+filepath.Join(dir, name), fmt.Sprint("HELIOS_LISTEN=127.0.0.1:", port+6*n), fmt.Sprint("HELIOS_HA_BIND=127.0.0.1:", port+6*n+1))
 		for key, value := range s.Environment {
 			if !slices.ContainsFunc(cmd.Env, func(set string) bool { return strings.HasPrefix(set, key+"=") }) && key != "HELIOS_HTTP" {
-				cmd.Env = append(cmd.Env, key+"="+value)
+				cmd.Env = append(cmd.Env, key+"="+composeDefault.ReplaceAllString(value, "$1"))
 			}
 		}
 		log, err := os.Create(filepath.Join(dir, name+".log"))

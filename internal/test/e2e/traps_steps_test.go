@@ -112,5 +112,6 @@ var withoutTraps = map[string][]string{
 		"helios reshard pause", "helios reshard resume", "helios reshard limit", "helios reshard abort",
 		"helios.reshard_pause(", "helios.reshard_resume(", "helios.reshard_limit(", "helios.reshard_abort(",
 	},
-	"reloads the catalog, as a router does after each definition": {"job: statistics"},
+	"reads the cluster map and the progress of a restore, and no table": {"helios.restore_scope("},
+	"reloads the catalog, as a router does after each definition":       {"job: statistics"},
 }
