@@ -10,6 +10,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/serial"
 	"github.com/heliosdb/helios/internal/shard/txntable"
+	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/wal"
 )
@@ -24,12 +25,11 @@ func (t *Tx) commit(ctx context.Context) error {
 	request := t.c.takeCommit()
 	defer t.e.unregisterTx(t)
 	if request == nil && t.tx.Writes() == 0 && !t.needsFinalizing() {
-		lost := !t.o.Implicit && t.tx.Dirty() && t.lostLocks()
-		t.tx.End()
-		if lost {
-			return errLostLocks()
+		defer t.tx.End()
+		if t.o.Implicit || !t.tx.Dirty() {
+			return nil
 		}
-		return nil
+		return t.checkLocksHeld()
 	}
 	if err := t.validate(ctx, serial.Guard{Decides: true, Alone: request == nil}); err != nil {
 		t.over = true
@@ -51,6 +51,25 @@ func (t *Tx) commit(ctx context.Context) error {
 		t.c.noteCommit(ts)
 	}
 	return err
+}
+
+// checkLocksHeld returns 40001 if a failover or a move has let others lock the rows that the transaction has locked.
+func (t *Tx) checkLocksHeld() error {
+	if t.lostLocks() {
+		return errLostLocks()
+	}
+	t.e.mu.Lock()
+	defer t.e.mu.Unlock()
+	for u := range t.units.all {
+		if t.e.mu.units.checkAccess(u, false) != nil {
+			return errMoved(u)
+		}
+	}
+	return nil
+}
+
+func errMoved(u placement.Unit) error {
+	return types.Errorf("40001", "could not commit: %s moved to another shard", u).WithHint("Run the transaction again.")
 }
 
 // lostLocks reports whether the transaction's locks are void, because this node has left the term in which
@@ -231,8 +250,7 @@ func (t *Tx) prepare(ctx context.Context, gid string) error {
 func (s *Shard) mayWrite(written *writtenUnits) error {
 	for u := range written.all {
 		if err := s.mu.units.checkAccess(u, true); err != nil && !seeded("T19 a commit looks at who owns its rows") {
-			return types.Errorf("40001", "could not commit: %s moved to another shard", u).
-				WithHint("Run the transaction again.")
+			return errMoved(u)
 		}
 	}
 	return nil

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
@@ -190,7 +191,7 @@ func walkRows(ctx context.Context, t *Tx, a []types.Value) (types.Value, error) 
 			out, size = append(out, types.Bytes(row)), size+len(row)
 		}
 	}
-	return types.NewArray(types.ByteaOID, out), it.Err()
+	return types.NewArray(types.ByteaOID, out), cmp.Or(it.Err(), s.checkUnitStayed(tb, unit))
 }
 
 func (s *source) purgeRow(ctx context.Context, tb *table, key []byte) error {

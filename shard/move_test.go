@@ -67,11 +67,12 @@ func TestDrainedOfLocks(t *testing.T) {
 }
 
 // TestWaiterForMovedRow moves a row away while a statement waits for its lock. The statement must not take the row
-// for deleted, and report that it changed none.
+// for deleted, and report that it changed none, nor return it as locked.
 func TestWaiterForMovedRow(t *testing.T) {
 	for _, text := range []string{
 		"UPDATE t SET n = 2 WHERE id = 1", "BEGIN; UPDATE t SET n = 2", "DELETE FROM t", "BEGIN; DELETE FROM t WHERE id = 1",
-		"INSERT INTO t VALUES (1, 2) ON CONFLICT (id) DO UPDATE SET n = 2",
+		"INSERT INTO t VALUES (1, 2) ON CONFLICT (id) DO UPDATE SET n = 2", "SELECT n FROM t LIMIT 1 FOR UPDATE",
+		"BEGIN; SELECT n FROM t WHERE id = 1 FOR SHARE", "SELECT n FROM t ORDER BY n FOR UPDATE",
 	} {
 		t.Run(text, func(t *testing.T) {
 			s := openSQL(t, syncedRoot(t))
@@ -86,6 +87,23 @@ func TestWaiterForMovedRow(t *testing.T) {
 				t.Errorf("got %v, want an error that makes the router or the client retry", err)
 			}
 		})
+	}
+}
+
+// TestMoveVoidsLocks commits a transaction that has only locked a row, which the new owner has let others lock since.
+func TestMoveVoidsLocks(t *testing.T) {
+	s := openSQL(t, syncedRoot(t))
+	defer closeShard(t, s.Shard)
+	a := s.session()
+	a.run("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
+	a.run("BEGIN; SELECT FROM t FOR UPDATE")
+	s.turnUnits(1, record.UnitSealed)
+	a.run("COMMIT") // a seal gives nobody else the row
+	s.turnUnits(1, record.UnitOwned)
+	a.run("BEGIN; SELECT FROM t FOR UPDATE")
+	s.moveAway()
+	if _, err := a.try(t.Context(), "COMMIT"); types.CodeOf(err) != "40001" {
+		t.Errorf("got %v, want 40001", err)
 	}
 }
 

@@ -353,7 +353,7 @@ func (s *source) change(ctx context.Context, rel *catalog.Relation, changes []ex
 		if exists, err := s.t.tx.LockRow(ctx, key, t.lockFor(c), txn.Block, s.t.conflictAt(s.r)); err != nil {
 			return nil, err
 		} else if !exists {
-			if err := s.checkRowStayed(t, uint32(c.Slot)); err != nil {
+			if err := s.checkUnitStayed(t, uint32(c.Slot)); err != nil {
 				return nil, err
 			}
 			continue
@@ -378,9 +378,9 @@ func (s *source) change(ctx context.Context, rel *catalog.Relation, changes []ex
 	return done, nil
 }
 
-// checkRowStayed returns a stale-map error if a row is missing because its unit has moved away, as it may while a
-// statement waits for the row's lock. The commit would not notice, if the transaction writes nothing else.
-func (s *source) checkRowStayed(t *table, unit uint32) error {
+// checkUnitStayed returns a stale-map error if a unit has moved away, as it may while a statement waits for a row's
+// lock. The row is then missing or outdated here, and a transaction that writes nothing logs no commit to notice that.
+func (s *source) checkUnitStayed(t *table, unit uint32) error {
 	if !t.Placer.Spread() {
 		return nil
 	}
@@ -539,6 +539,14 @@ func (s *source) lockTarget(ctx context.Context, target plan.LockTarget, row typ
 	for i, k := range target.Rel.PrimaryKey.Keys {
 		key = types.AppendKey(key, row[target.Key[i]], k.Desc, k.NullsFirst)
 	}
+	if err := s.lockKey(ctx, t, key, mode, wait); err != nil {
+		return err
+	}
+	return s.checkUnitStayed(t, unit)
+}
+
+// lockKey locks a row for a locking clause, and fails if it has changed in a way that the mode forbids.
+func (s *source) lockKey(ctx context.Context, t *table, key []byte, mode txn.Mode, wait txn.Wait) error {
 	if mode != txn.KeyShare {
 		return s.lockUnchanged(ctx, key, mode, wait)
 	}
