@@ -73,10 +73,12 @@ func (l ledger) enter(
 	return err == nil && results[0].CommandTag.RowsAffected() > 0, err
 }
 
-// samples returns those of every so many pieces of a table, in the order that they have after a cast.
+// samples returns every stride-th of a table's samples, in ascending order. It counts them in that order and not by
+// piece, because the samples of row IDs ascend in the order in which the workers happened to load the pieces.
 func (l ledger) samples(ctx context.Context, conn *pgx.Conn, table types.OID, stride int64, cast string) ([]string, error) {
-	rows, _ := conn.Query(ctx, "SELECT sample FROM "+l.table+ // CollectRows reports the error
-		" WHERE relation = $1 AND piece % $2 = 0 AND sample IS NOT NULL ORDER BY sample"+cast+", piece", int64(table), stride)
+	ranked := "SELECT sample, row_number() OVER (ORDER BY sample" + cast + ", piece) AS n FROM " + l.table +
+		" WHERE relation = $1 AND sample IS NOT NULL"
+	rows, _ := conn.Query(ctx, "SELECT sample FROM ("+ranked+") s WHERE n % $2 = 0 ORDER BY n", int64(table), stride) // CollectRows reports the error
 	return pgx.CollectRows(rows, pgx.RowTo[string])
 }
 

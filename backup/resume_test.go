@@ -67,6 +67,7 @@ func TestInterruptedRestoreKeepsItsPieces(t *testing.T) {
 // read back, in ranges of less than a tenth.
 func TestComparisonResumes(t *testing.T) {
 	manyPieces(t)
+	set(t, &chunkBytes, 256) // pieces are then even, so a range is small however the workers interleave
 	for _, definition := range []string{
 		"(id int, v text)", "(id int PRIMARY KEY, v text)", `(id int, v text COLLATE "en-x-icu" PRIMARY KEY)`,
 		"(id int, v text, at timestamptz DEFAULT clock_timestamp(), PRIMARY KEY (at, id))", "(id int, v text, k int) WITH (shard_key = 'k')",
