@@ -18,6 +18,7 @@ type coder struct {
 	size  int // dimensions in that space
 	block int // the greatest power of two up to size: the width of one Hadamard transform
 	signs []float32
+	exact bool // it serves an unlisted index, whose orders have byte codes and search with strict bounds
 
 	groupedFrom int // the result of the function groupedFrom; tests lower it
 

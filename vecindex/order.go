@@ -67,7 +67,7 @@ var chunkRows = threshold.Of("vecindex.chunkRows", 256, 4, 64)
 // and search an Ordered, whose searches are then exact. Its views list the keys of [Index.Hold].
 func NewUnlisted(s Shape, budget *Room) *Index {
 	x := New(s, budget, nil)
-	x.unlisted, x.published().newest = true, Never-1 // the store has every member, so each may count as Found.Newer
+	x.c.exact, x.published().newest = true, Never-1 // the store has every member, so each may count as Found.Newer
 	return x
 }
 
@@ -85,7 +85,7 @@ func (v *View) NewOrdered(spill Spill) *Ordered {
 			centre[d] += weight * (x - centre[d])
 		}
 	}
-	if rows == 0 && !v.x.unlisted {
+	if rows == 0 && !v.c.exact {
 		return nil
 	}
 	o := &Ordered{c: v.c, centre: centre, cache: orderCache{budget: v.x.cache.budget, spill: spill}}
@@ -165,7 +165,9 @@ func (o *Ordered) encode(vector []float32) (k code, fine []byte, kind memberKind
 		}
 		return k, nil, kind
 	}
-	k = o.c.encode(b.floats, o.centre)
+	if k = o.c.encode(b.floats, o.centre); o.c.exact {
+		return k, o.c.encodeBytes(b.floats, o.centre), measurableMember
+	}
 	return k, o.c.encodeFine(b.floats, o.centre), measurableMember
 }
 

@@ -62,12 +62,20 @@ func (r *run) rowKey(i int) []byte {
 // Spill: the fine code, or zeros if there is none, the squared distance from the centre, and a checksum of both.
 type fineRecord []byte
 
-func (c *coder) recordBytes() int { return c.fineBytes() + 8 }
+func (c *coder) recordBytes() int {
+	if c.exact {
+		return fineHeader + c.size + recordTrailer
+	}
+	return c.fineBytes() + recordTrailer
+}
+
+// recordTrailer is the size of a fineRecord without its code.
+const recordTrailer = 8
 
 // appendRecord appends a fineRecord. fine may be nil.
 func (c *coder) appendRecord(dst, fine []byte, square float32) []byte {
 	from := len(dst)
-	dst = append(append(dst, fine...), make([]byte, c.fineBytes()-len(fine))...)
+	dst = append(append(dst, fine...), make([]byte, c.recordBytes()-recordTrailer-len(fine))...)
 	dst = binary.LittleEndian.AppendUint32(dst, math.Float32bits(square))
 	return binary.LittleEndian.AppendUint32(dst, crc32.Checksum(dst[from:], castagnoli))
 }
@@ -77,11 +85,11 @@ func (r fineRecord) code() []byte {
 	if binary.LittleEndian.Uint32(r) == 0 {
 		return nil
 	}
-	return r[:len(r)-8]
+	return r[:len(r)-recordTrailer]
 }
 
 func (r fineRecord) square() float32 {
-	return math.Float32frombits(binary.LittleEndian.Uint32(r[len(r)-8:]))
+	return math.Float32frombits(binary.LittleEndian.Uint32(r[len(r)-recordTrailer:]))
 }
 
 func recordIsIntact(r []byte) bool {

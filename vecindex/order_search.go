@@ -57,11 +57,11 @@ func (v *View) SearchOrdered(q Query, sel *Selection) (found Found, unknown []st
 	memory := scratches.Get().(*scratch)
 	defer scratches.Put(memory)
 	defer memory.flat.reset()
-	if q.Effort, q.Memo, q.Narrow, q.Refusals = 0, nil, nil, 0; v.x.unlisted {
+	if q.Effort, q.Memo, q.Narrow, q.Refusals = 0, nil, nil, 0; v.c.exact {
 		q.Effort = Exact
 	}
 	f := &flatScan{search: v.begin(q, memory), flatMemory: &memory.flat, sel: sel, seen: map[string]bool{}}
-	if !f.codes || sel.o.c.Shape != v.c.Shape || q.At < sel.floor {
+	if !f.codes || sel.o.c.Shape != v.c.Shape || sel.o.c.exact != v.c.exact || q.At < sel.floor {
 		return Found{}, nil, ErrMany
 	}
 	f.one = list{rows: []*row{nil}, ids: []uint32{noID}}
@@ -256,7 +256,7 @@ func (f *flatScan) refineBatch() error {
 			return err
 		}
 		if code := r.code(); code != nil {
-			b = boundedRow(fineBoundOf(code, r.square(), distance.Dot(f.fineLevels(code), f.residual), f.weights), b.row(), false)
+			b = boundedRow(fineBoundOf(code, r.square(), f.product(code), f.weights), b.row(), false)
 		}
 		if b.bound() <= f.worst {
 			f.ready = append(f.ready, b)
@@ -264,6 +264,14 @@ func (f *flatScan) refineBatch() error {
 	}
 	slices.Sort(f.ready)
 	return nil
+}
+
+// product returns the inner product of a record's levels with the query.
+func (f *flatScan) product(code []byte) float32 {
+	if f.v.c.exact {
+		return distance.DotRough(f.residual, byteLevels(code))
+	}
+	return distance.Dot(f.fineLevels(code), f.residual)
 }
 
 // cachedRecord returns a member's fine record, or nil if that is not in memory.

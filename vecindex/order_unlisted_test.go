@@ -29,7 +29,7 @@ func TestUnlistedOrderIsExact(t *testing.T) {
 		}
 		for n, q := range set.Queries {
 			f, unknown, err := v.SearchOrdered(Query{Vector: q, K: 10, At: 1, Recall: 0.01, Load: loader(rows)}, o.Select([]KeyRange{{}}))
-			if err != nil || len(unknown) != 1 || rowOf(unknown[0]) != len(rows) || f.Compared > len(rows)/2 {
+			if err != nil || len(unknown) != 1 || rowOf(unknown[0]) != len(rows) || f.Compared > 40 {
 				t.Fatalf("%v: %+v, unknown %q: %v", m, f.Stats, unknown, err)
 			}
 			if f.Newer != 0 && f.Newer != 5 || n == 0 && m == distance.L2 && f.Newer != 5 {
