@@ -94,8 +94,11 @@ const (
 	// Dependencies has DROP and RENAME follow the catalog's dependency graph.
 	Dependencies Version = 16
 
+	// Events adds the events by which a replication slot delivers each change in order, and logical messages.
+	Events Version = 17
+
 	// Newest is the highest version that this build supports.
-	Newest = Dependencies
+	Newest = Events
 )
 
 // Key is where the control store keeps the Cluster.
