@@ -9,6 +9,9 @@ import (
 
 // appendFloat4 prints a float4 by the fewest digits that read back to it.
 func appendFloat4(dst []byte, f float64) []byte {
+	if out, ok := appendBelowOne(dst, float32(f)); ok {
+		return out
+	}
 	if math.Abs(f) >= 1<<24 {
 		return appendLarge(dst, f, 32)
 	}
