@@ -69,6 +69,23 @@ func TestSearchByJoinKeys(t *testing.T) {
 	}
 }
 
+// TestJoinKeysFromIndex holds that the keys of a few owners, given as an array parameter, come from an index alone, and
+// that the join still tests the condition which that leaves out.
+func TestJoinKeysFromIndex(t *testing.T) {
+	w := newWorld(t, 1)
+	c := w.connect(w.newRouter(1))
+	c.must("CREATE TABLE asset (id int PRIMARY KEY, owner int, deleted date); CREATE INDEX ON asset (owner)")
+	c.must("INSERT INTO asset SELECT g, g % 30 FROM generate_series(1, 6000) g")
+	c.must("CREATE TABLE v (id int PRIMARY KEY, e vector(2)); INSERT INTO v SELECT id, ARRAY[id, id % 7]::vector FROM asset")
+	c.must("CREATE INDEX ON v USING hnsw (e vector_l2_ops); ANALYZE; UPDATE asset SET deleted = '2020-01-01' WHERE id IN (3, 33, 93)")
+	c.must(`PREPARE search (int[]) AS SELECT a.id FROM asset a JOIN v USING (id) WHERE owner = ANY ($1) AND deleted IS NULL
+		ORDER BY e <-> '[0,0]' LIMIT 3`)
+	awaitPlan(t, c, "EXECUTE search('{3}')", `(?s)Index Only Scan using asset_owner_idx`)
+	if got, want := c.must("EXECUTE search('{3}')"), c.must("VALUES (63), (123), (153)"); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 // TestSearchThroughMaterialized holds that conditions enter a materialized expression, which still guards the
 // distance and keeps a vector index out.
 func TestSearchThroughMaterialized(t *testing.T) {

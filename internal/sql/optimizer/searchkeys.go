@@ -21,6 +21,11 @@ const (
 	keysPerSearch = 500
 	// keyedRowsMin is the size of a table from which the keys spare it enough.
 	keyedRowsMin = 1000
+	// parameterElements is the assumed length of an array parameter. Most have one element, and the estimator assumes ten.
+	// Both mistakes cost by the square of the error, so this lies between.
+	parameterElements = 3
+	// idleShareMin is the share of rows that a condition must pass to be left out of the keys.
+	idleShareMin = 0.99
 )
 
 // searchSorts returns the sorts by a distance that run once for the statement and have a limit, with the scans that
@@ -117,9 +122,12 @@ func (l *lifter) restrictedBy(j *ir.Join, distance ir.Expr) ir.Node {
 	k, e := j.Keys[at], newEstimator(l.estimates.cat)
 	e.budget = l.budget
 	column := []ir.Col{{Name: "key", Type: k.Right.Type()}}
-	keys := &ir.Distinct{Input: &ir.Project{Input: j.Right, Exprs: []ir.Expr{k.Right}, Columns: column}}
+	keys := &ir.Distinct{Input: &ir.Project{Input: e.withoutIdleConditions(j.Right), Exprs: []ir.Expr{k.Right}, Columns: column}}
 	count := e.node(j.Right).Rows
 	share := e.node(j).Rows / max(e.node(j.Left).Rows, 1)
+	if comparesWithParameterArray(j.Right) {
+		count, share = count*parameterElements/unknownElements, share*parameterElements/unknownElements
+	}
 	rows, _, known := e.tableRows(searched.Rel)
 	pays := share <= keysShareMax && count*share <= keysPerSearch && (!known || rows >= keyedRowsMin)
 	if restricted, _ := traceToTable(j.Left, k.Left); restricted != searched {
@@ -137,6 +145,37 @@ func (l *lifter) restrictedBy(j *ir.Join, distance ir.Expr) ir.Node {
 	}
 	list.Array.(*ir.InitValue).JoinKeys = max(count, 1)
 	return push(l.budget, j.Left, []ir.Expr{list})
+}
+
+// comparesWithParameterArray reports whether a plan is a scan with a condition = ANY of an array of unknown length.
+func comparesWithParameterArray(n ir.Node) bool {
+	scan, ok := belowProjects(n).(*ir.Scan)
+	return ok && slices.ContainsFunc(ir.Conjuncts(scan.Filter), func(c ir.Expr) bool {
+		list, ok := c.(*ir.AnyAll)
+		if !ok || list.All || list.Op != "=" {
+			return false
+		}
+		array := ir.AnyKeyCond(list.Array).Array
+		return array != nil && ir.AnyExpr(array, func(e ir.Expr) bool { _, is := e.(*ir.Param); return is })
+	})
+}
+
+// withoutIdleConditions returns a scan without the conditions that nearly all rows pass, such as "deleted IS NULL". An
+// index alone can then supply the keys. They need only include those of the join, which tests every condition. The scan
+// stays as it is if such a condition may guard another one, or admit a partial index.
+func (e *estimator) withoutIdleConditions(n ir.Node) ir.Node {
+	scan, ok := n.(*ir.Scan)
+	if !ok || slices.ContainsFunc(scan.Rel.Indexes, func(x *catalog.Index) bool { return x.Where != "" }) {
+		return n
+	}
+	c := *scan
+	c.Filter = ir.Conjoin(slices.DeleteFunc(slices.Clone(ir.Conjuncts(scan.Filter)), func(c ir.Expr) bool {
+		return e.selectivity(scan, c) >= idleShareMin
+	}))
+	if c.Filter == nil || !ir.Leakproof(c.Filter) {
+		return n
+	}
+	return &c
 }
 
 func belowFilters(n ir.Node) ir.Node {
