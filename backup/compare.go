@@ -22,6 +22,8 @@ const (
 	rangePiecesMax = 512
 )
 
+func (t *tableState) isLarge() bool { return t.base.Bytes+t.changedBytes >= rangedPieces*pieceBytesMax }
+
 // rangeKey is the column by which a table is divided. Any ascending bounds divide it correctly. They are chosen among
 // samples, one for each piece, so that the ranges are about equal.
 type rangeKey struct {
@@ -146,7 +148,7 @@ func (r *restorer) compareTables(tables []*tableCopy, run func(producer) error) 
 	for _, t := range tables {
 		c := &comparison{tableCopy: t}
 		all, conclusions, rows = append(all, c), append(conclusions, c.conclude), rows+t.mu.want.Rows
-		if large := t.rows.base.Bytes+t.rows.changedBytes >= rangedPieces*pieceBytesMax; large && t.key != nil && t.ledger != nil {
+		if t.rows.isLarge() && t.key != nil && t.ledger != nil {
 			divisions = append(divisions, c.divide)
 		}
 	}

@@ -171,21 +171,11 @@ func (d *databaseImport) load(ctx context.Context, c *session) error {
 
 // open completes the definitions, and admits clients.
 func (d *databaseImport) open(ctx context.Context, c *session) error {
-	committing := false
-	err := c.do(ctx, func(ctx context.Context, conn *pgx.Conn) error {
-		if committing { // with an unknown outcome
-			if unfinished, err := d.ledger.exists(ctx, conn); err != nil || !unfinished {
-				return err
-			}
-		}
-		return pgx.BeginFunc(ctx, conn, func(pgx.Tx) error {
-			err := d.ledger.drop(ctx, conn)
-			if err == nil {
-				err = runStage(ctx, conn, catalogcopy.Finish, d.request)
-			}
-			committing = committing || err == nil
+	err := d.ledger.conclude(ctx, c, func(tx pgx.Tx) error {
+		if err := d.ledger.drop(ctx, tx.Conn()); err != nil {
 			return err
-		})
+		}
+		return runStage(ctx, tx.Conn(), catalogcopy.Finish, d.request)
 	})
 	if err == nil {
 		d.stage = opened

@@ -12,9 +12,8 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// ledger is the table in which the restore of a database records its progress. It is in that database, so a
-// piece and its entry commit together, and no piece is loaded twice. The transaction that opens the database
-// drops it.
+// ledger is the table in which the restore of a database or a large table records its progress. It is in the target
+// database, so a piece and its entry commit together, and no piece is loaded twice. The last transaction drops it.
 type ledger struct {
 	schema string // named after the import
 	table  string // qualified; named after the plan, because the pieces of another plan mean other rows
@@ -60,6 +59,23 @@ func (l ledger) isMarkedWhole(ctx context.Context, conn *pgx.Conn) (found bool, 
 func (l ledger) drop(ctx context.Context, conn *pgx.Conn) error {
 	_, err := conn.Exec(ctx, "DROP SCHEMA "+l.schema+" CASCADE")
 	return err
+}
+
+// conclude runs the transaction that drops the ledger. It does not repeat one that has committed without an answer.
+func (l ledger) conclude(ctx context.Context, c *session, last func(pgx.Tx) error) error {
+	committing := false
+	return c.do(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+		if committing {
+			if unfinished, err := l.exists(ctx, conn); err != nil || !unfinished {
+				return err
+			}
+		}
+		return pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
+			err := last(tx)
+			committing = committing || err == nil
+			return err
+		})
+	})
 }
 
 // enter adds an entry, and reports false if it exists. It waits for a transaction that is adding the same entry,

@@ -37,7 +37,7 @@ type Restored struct {
 // A target database must be empty or absent. It refuses connections until all its rows have been read
 // back and compared. Restore continues through failovers and lost connections. After a failure, the
 // databases that it concerns stay closed, and the same call continues where this one has stopped. A
-// single table is restored in one transaction, into a database that does not have it. A single shard
+// single table appears at once, in a database that does not have it. A single shard
 // serves again when Restore returns, and the routers then reconcile it with the others; Restored
 // counts the rows that this call has sent to it.
 func (r *Repository) Restore(ctx context.Context, url string, o RestoreOptions) (Restored, error) {

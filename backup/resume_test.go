@@ -63,6 +63,49 @@ func TestInterruptedRestoreKeepsItsPieces(t *testing.T) {
 	w.want("copy", "SELECT count(*) FROM pg_namespace WHERE nspname LIKE 'restore%'", "0")
 }
 
+// TestInterruptedTableKeepsItsPieces restores a table beside its renamed original. Until the end no client finds it.
+func TestInterruptedTableKeepsItsPieces(t *testing.T) {
+	manyPieces(t)
+	w := newWorld(t, nil, `CREATE ROLE clerk; CREATE TYPE mood AS ENUM ('calm'); CREATE TABLE kinds (id int PRIMARY KEY);
+		CREATE TABLE t (id serial PRIMARY KEY, v text UNIQUE, kind int DEFAULT 1 REFERENCES kinds, m mood DEFAULT 'calm', CHECK (id > 0));
+		INSERT INTO kinds VALUES (1); INSERT INTO t (v) SELECT md5(i::text) FROM generate_series(1, 6000) i; GRANT SELECT ON t TO clerk`)
+	w.backup()
+	want := w.exec("heliosdb", digestOfT)
+	w.exec("heliosdb", "ALTER TABLE t RENAME TO former")
+	var reached int64
+	for _, stop := range []int64{1000, 4000, 6001} {
+		w.want("heliosdb", "SELECT to_regclass('t') IS NULL", "t")
+		w.want("heliosdb", "SELECT count(*) FROM pg_namespace WHERE nspname LIKE 'restore%' AND has_schema_privilege('clerk', oid, 'usage')", "0")
+		ctx, cancel := context.WithCancel(t.Context())
+		reports := 0
+		done, err := w.r.Restore(ctx, w.url, RestoreOptions{Table: "t", Reporter: Reporter{Progress: func(p Progress) {
+			if p.Phase != "loading" {
+				return
+			}
+			if reports++; reports == 2 && p.Rows < reached { // the first report begins the phase
+				t.Errorf("the restore continues after %d rows, but had loaded %d", p.Rows, reached)
+			}
+			if reached = max(reached, p.Rows); p.Rows >= stop {
+				cancel()
+			}
+		}}})
+		if cancel(); (err == nil) != (stop > 6000) || err == nil && done.Rows != 6000 {
+			t.Fatalf("stopped after %d rows: got %+v, %v", stop, done, err)
+		}
+	}
+	w.want("heliosdb", digestOfT, want)
+	w.want("heliosdb", "SELECT count(*) FROM pg_namespace WHERE nspname LIKE 'restore%'", "0")
+	w.want("heliosdb", "INSERT INTO t (v) VALUES ('new') RETURNING id > 6000 AND has_table_privilege('clerk', 't', 'select')", "t")
+	w.want("heliosdb", "SELECT string_agg(contype::text, '' ORDER BY contype) FROM pg_constraint WHERE conrelid = 't'::regclass", "cfpu")
+
+	w.exec("heliosdb", "DROP TABLE t; CREATE PUBLICATION everything FOR ALL TABLES")
+	_, err := w.r.Restore(t.Context(), w.url, RestoreOptions{Table: "t", Reporter: Reporter{Progress: func(Progress) {
+		w.want("heliosdb", "SELECT count(*) FROM pg_namespace WHERE nspname LIKE 'restore%'", "0")
+	}}})
+	w.must(err)
+	w.want("heliosdb", digestOfT, want)
+}
+
 // TestComparisonResumes interrupts the comparison of tables with several kinds of keys. The ledger must have what was
 // read back, in ranges of less than a tenth.
 func TestComparisonResumes(t *testing.T) {

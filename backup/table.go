@@ -20,45 +20,82 @@ import (
 // tableAttemptsMax bounds the transactions of a single table, each of which makes the same progress again.
 const tableAttemptsMax = 10
 
-// restoreTable restores one table in one transaction. It creates the target database if need be.
+// restoreTable restores one table, and creates the target database if need be. Clients see the table whole or not at all.
 func (r *restorer) restoreTable(ctx context.Context, database, as, table string) error {
 	target := cmp.Or(as, database)
 	r.result.Databases = []string{target}
-	attempts := 0
-	return r.main.do(ctx, func(ctx context.Context, main *pgx.Conn) (err error) {
-		defer func() {
-			if attempts++; err != nil && attempts >= tableAttemptsMax {
-				err = permanent{err}
-			}
-		}()
-		r.result.Tables, r.result.Rows = 0, 0
-		objects, err := r.export(database)
-		if err != nil {
-			return err
+	objects, err := r.export(database)
+	if err != nil {
+		return err
+	}
+	rel, err := r.findTable(objects, table)
+	if err != nil {
+		return err
+	}
+	c := &session{server: r.server, database: target}
+	defer c.close()
+	err = r.main.do(ctx, func(ctx context.Context, main *pgx.Conn) (err error) {
+		if c.conn, err = r.connect(ctx, target); pgclient.HasCode(err, "3D000") {
+			_, err = main.Exec(ctx, "CREATE DATABASE "+sql.QuoteIdent(target)+localeClause(objects.Database.Locale))
 		}
-		rel, err := r.findTable(objects, table)
-		if err != nil {
-			return err
-		}
-		foreign := append(inheritedForeignKeys(r.state.cat, rel), objects.KeepTable(rel.OID)...)
-		objects.KeepUsedRoles()
-		conn, err := r.connect(ctx, target)
-		if pgclient.HasCode(err, "3D000") {
-			if _, err = main.Exec(ctx, "CREATE DATABASE "+sql.QuoteIdent(target)+localeClause(objects.Database.Locale)); err == nil {
-				conn, err = r.connect(ctx, target)
-			}
-		}
-		if err != nil {
-			return err
-		}
-		defer disconnect(conn)
-		return pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
-			if err := r.loadTable(ctx, conn, catalogcopy.Request{Database: target, Objects: objects}, rel); err != nil {
-				return err
-			}
-			return r.addForeignKeys(ctx, tx, rel, foreign)
-		})
+		return err
 	})
+	staged, stages := newStagedTable(r, database, target, rel), false
+	if err == nil {
+		err = c.do(ctx, func(ctx context.Context, conn *pgx.Conn) (err error) {
+			stages, err = staged.applies(ctx, conn)
+			return err
+		})
+	}
+	if err != nil {
+		return err
+	}
+	if stages {
+		return staged.run(ctx, c)
+	}
+	attempts := 0
+	return c.do(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+		r.result.Tables, r.result.Rows = 0, 0
+		err := pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error { return r.loadTable(ctx, tx, database, target, rel) })
+		if attempts++; err != nil && attempts >= tableAttemptsMax {
+			return permanent{err}
+		}
+		return err
+	})
+}
+
+// tableDefinition is what the target needs to create one table.
+type tableDefinition struct {
+	catalogcopy.Request
+	rel     *catalog.Relation
+	foreign []catalog.Constraint // its keys to other tables, which the request lacks
+	renamed [][2]string
+}
+
+// defineTable returns a table's definition, under names that are free in the target.
+func (r *restorer) defineTable(ctx context.Context, conn *pgx.Conn, database, target string, rel *catalog.Relation) (tableDefinition, error) {
+	objects, err := r.export(database)
+	if err != nil {
+		return tableDefinition{}, err
+	}
+	foreign := append(inheritedForeignKeys(r.state.cat, rel), objects.KeepTable(rel.OID)...)
+	objects.KeepUsedRoles()
+	renamed, err := renameTaken(ctx, conn, objects, rel)
+	return tableDefinition{catalogcopy.Request{Database: target, Objects: objects}, rel, foreign, renamed}, err
+}
+
+// completeTable gives a loaded table the rest of its definition.
+func (r *restorer) completeTable(ctx context.Context, tx pgx.Tx, d tableDefinition) error {
+	if err := runStage(ctx, tx.Conn(), catalogcopy.Finish, d.Request); err != nil {
+		return err
+	}
+	for _, pair := range d.renamed {
+		r.notice("%q is restored as %q, because the target has a relation of that name", pair[0], pair[1])
+	}
+	if err := r.setSequences(ctx, tx.Conn(), d.Objects.Relations); err != nil {
+		return err
+	}
+	return r.addForeignKeys(ctx, tx, d.rel, d.foreign)
 }
 
 // localeClause returns the options of CREATE DATABASE that give text the order of a locale.
@@ -93,11 +130,14 @@ func (r *restorer) findTable(objects *catalogcopy.Objects, table string) (*catal
 	return rel, nil
 }
 
-func (r *restorer) loadTable(ctx context.Context, conn *pgx.Conn, request catalogcopy.Request, rel *catalog.Relation) error {
-	if err := r.renameTaken(ctx, conn, request.Objects, rel); err != nil {
+// loadTable restores a table within one transaction.
+func (r *restorer) loadTable(ctx context.Context, tx pgx.Tx, database, target string, rel *catalog.Relation) error {
+	conn := tx.Conn()
+	definition, err := r.defineTable(ctx, conn, database, target, rel)
+	if err != nil {
 		return err
 	}
-	if err := r.beginImport(ctx, conn, request); err != nil {
+	if err := r.beginImport(ctx, conn, definition.Request); err != nil {
 		return err
 	}
 	t, err := newTableCopy(ctx, conn, r, rel)
@@ -110,26 +150,20 @@ func (r *restorer) loadTable(ctx context.Context, conn *pgx.Conn, request catalo
 	if err != nil {
 		return err
 	}
-	if err := runStage(ctx, conn, catalogcopy.Finish, request); err != nil {
-		return err
-	}
-	return r.setSequences(ctx, conn, request.Objects.Relations)
+	return r.completeTable(ctx, tx, definition)
 }
 
-// renameTaken avoids the names that other relations of the target have.
-func (r *restorer) renameTaken(ctx context.Context, conn *pgx.Conn, objects *catalogcopy.Objects, rel *catalog.Relation) error {
+// renameTaken avoids the names that other relations of the target have, and returns the old and the new names.
+func renameTaken(ctx context.Context, conn *pgx.Conn, objects *catalogcopy.Objects, rel *catalog.Relation) ([][2]string, error) {
 	rows, _ := conn.Query(ctx, "SELECT nspname::text, relname::text FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace") // CollectRows reports the error
 	names, err := pgx.CollectRows(rows, pgx.RowToStructByPos[pgclient.Name])
 	if err != nil || slices.Contains(names, nameOf(rel)) { // which the import refuses
-		return err
+		return nil, err
 	}
 	taken := func(schema, name string) bool {
 		return slices.Contains(names, pgclient.Name{Schema: schema, Name: name})
 	}
-	for _, pair := range objects.RenameTaken(rel.OID, taken) {
-		r.notice("%q is restored as %q, because the target has a relation of that name", pair[0], pair[1])
-	}
-	return nil
+	return objects.RenameTaken(rel.OID, taken), nil
 }
 
 // inheritedForeignKeys returns the foreign keys of a partition's ancestors of which it has no copy, in
