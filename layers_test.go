@@ -156,7 +156,7 @@ var layers = map[string]layer{
 	"session": {6, []string{
 		"internal/throttle",
 		"internal/retry", "internal/retry", "internal/sql/ddllock", "internal/sql/inverted", "internal/sql/tablelock",
-		"internal/sql/notify", "hlc", "placement", "internal/cluster/relay",
+		"internal/sql/notify", "internal/changes/history", "hlc", "placement", "internal/cluster/relay",
 		"internal/cluster/shardproto",
 		"internal/sql/catalogcopy",
 		"internal/sql/plpgsql",

@@ -323,10 +323,10 @@ func TestUpdatesOfUniqueKeys(t *testing.T) {
 				t.Errorf("%s:\n got %s\nwant %s", step[0], got, step[1])
 			}
 		}
-		mustExec(t, conn, "CREATE PUBLICATION updates FOR TABLE t WITH (publish = 'update')")
 		mustExec(t, conn, "SELECT pg_create_logical_replication_slot('s', 'pgoutput')")
-		mustExec(t, conn, vacate+"UPDATE t SET u = id")
+		mustExec(t, conn, vacate+"UPDATE t SET u = id; CREATE PUBLICATION updates FOR TABLE t WITH (publish = 'update')") // too late for events
+		mustExec(t, conn, vacate+"UPDATE t SET u = 4 - id")
 		wantText(t, conn, `SELECT string_agg(chr(get_byte(data, 0)), '')
-			FROM pg_logical_slot_get_binary_changes('s', NULL, NULL, 'proto_version', '1', 'publication_names', 'updates')`, "BRUUUC")
+			FROM pg_logical_slot_get_binary_changes('s', NULL, NULL, 'proto_version', '1', 'publication_names', 'updates')`, "BRUUUCBUUUUUUC")
 	})
 }

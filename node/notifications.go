@@ -5,6 +5,8 @@ import (
 	"sync"
 
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/changes/history"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql/notify"
 	"github.com/heliosdb/helios/session"
@@ -35,4 +37,13 @@ func (t *routedTx) Notify(ctx context.Context, batch []byte) error {
 		return err
 	}
 	return tx.(session.Notifier).Notify(ctx, batch)
+}
+
+// WriteMessage implements history.MessageWriter: messages are forwarded like writes.
+func (t *routedTx) WriteMessage(ctx context.Context, m history.Message) (hlc.Timestamp, error) {
+	tx, err := t.primary(ctx)
+	if err != nil {
+		return 0, err
+	}
+	return tx.(history.MessageWriter).WriteMessage(ctx, m)
 }

@@ -132,7 +132,7 @@ func (s *statement) insertEntries(ctx context.Context, k *globalIndex, at []plac
 	w := s.newLockingBatch()
 	for id, list := range byShard {
 		for _, st := range k.insert(list, " ON CONFLICT DO NOTHING RETURNING "+k.keyList(), remote.Binary) {
-			w.add(id, st, nil, func(a answer) error {
+			w.add(id, st.Statement, nil, func(a answer) error {
 				keys, err := k.keysIn(a)
 				for key := range keys {
 					if i, ok := byKey[key]; ok {

@@ -121,7 +121,7 @@ func (s *statement) sendDirect(ctx context.Context, id cluster.ShardID, columns 
 	}
 	requests := s.t.buffers.requests[:]
 	requests[0].Context = s.contextFor(l, nil)
-	requests[0].Continues = s.mayHaveWritten(l)
+	requests[0].Continues, requests[0].Order = s.mayHaveWritten(l), s.steps.next()
 	row, n, err = l.queryRow(ctx, s, requests, columns)
 	if !l.bound {
 		if err == nil && what == writesByItself {

@@ -45,7 +45,8 @@ type Tx struct {
 	// statement calls only functions that read.
 	mayWrite, nestsReads bool
 
-	serial *serialTx // nil unless it is serializable and may write
+	serial *serialTx   // nil unless it is serializable and may write
+	events *eventSteps // nil until it may write a published table
 
 	begun commitKind // statement.commit of its last statement
 	// preparesAtCommit rules out a pipelined PREPARE. It is set after one has failed, and in a serializable

@@ -55,6 +55,8 @@ type statement struct {
 
 	claimsBefore uint64 // claims.answered when it began
 
+	steps *eventSteps // the transaction's, if the statement may write a published table
+
 	defining *definition // the DDL statement, once it has locked its footprint
 
 	known []target // the targets of the only Gather, if chooseSnapshot has computed them
@@ -151,6 +153,9 @@ func (s *statement) run(ctx context.Context) (*exec.Result, error) {
 	}
 	// A statement whose foreign keys the router checks afterwards must not commit by itself.
 	s.autocommit = s.t.o.Alone && len(s.t.links) == 0 && !(s.q.Watched && s.q.Spread())
+	if s.mayPublish() {
+		s.steps = s.t.steps()
+	}
 	s.balance(ctx)
 	if d := s.directPlan(); d != nil {
 		if s.readsAnywhere() {

@@ -31,6 +31,8 @@ type writeBatch struct {
 	recall   float64 // the shards' target for nearest-neighbour searches; 0 for helios.recall_target
 	refusals int     // Context.Refusals of such a search
 
+	joint shardproto.Order // of all its requests, if they write one batch of rows; otherwise each gets its own
+
 	step      step // the step to which the next requests belong
 	committed bool // it carried a parallel commit, which has succeeded
 
@@ -76,7 +78,11 @@ func (w *writeBatch) add(id cluster.ShardID, st remote.Statement, cells shardpro
 		x = &shardBatch{}
 		w.shards[id] = x
 	}
-	x.requests = append(x.requests, shardRequest{Statement: st})
+	request := shardRequest{Statement: st}
+	if request.Order = w.joint; !w.joint.Joint {
+		request.Order = w.s.steps.next()
+	}
+	x.requests = append(x.requests, request)
 	x.cells = append(x.cells, cells)
 	x.done, x.steps = append(x.done, done), append(x.steps, w.step)
 }
@@ -249,9 +255,9 @@ func (w *writeBatch) send(ctx context.Context, l *link, x *shardBatch) ([]answer
 			x.requests[i].Ownership = w.s.m.Ownership
 			continue
 		}
-		quota := x.requests[i].Quota
+		quota, order := x.requests[i].Quota, x.requests[i].Order
 		x.requests[i].Context = w.s.contextFor(l, x.cells[i])
-		x.requests[i].Quota = quota
+		x.requests[i].Quota, x.requests[i].Order = quota, order
 		x.requests[i].Recall, x.requests[i].Refusals = w.recall, w.refusals
 		x.requests[i].Continues = w.reads && w.s.q != nil && w.s.mayHaveWritten(l)
 	}
@@ -444,23 +450,21 @@ func oneBatch(n *plan.Insert, root plan.Node, only bool) bool {
 // table before, and are only being relocated.
 func (s *statement) addInserts(w *writeBatch, rel *catalog.Relation, at []placed, moved bool) {
 	t := sqlOf(rel)
-	byShard := map[cluster.ShardID][]types.Row{}
-	for _, p := range at {
+	byShard := batchRows{}
+	for i, p := range at {
 		w.copies = w.copies || len(p.shards) > 1
 		for _, id := range p.shards {
-			byShard[id] = append(byShard[id], p.row)
+			byShard.add(id, i, p.row)
 		}
 	}
-	for id, rows := range byShard {
-		statements := t.copyStatements(rows, moved)
-		if statements == nil {
-			statements = t.insert(rows, "", remote.Text)
+	for id, x := range byShard {
+		requests := t.copyStatements(x.rows, moved)
+		if requests == nil {
+			requests = t.insert(x.rows, "", remote.Text)
 		} else {
-			s.t.loaded += len(rows)
+			s.t.loaded += len(x.rows)
 		}
-		for _, st := range statements {
-			w.add(id, st, nil, nil)
-		}
+		w.addRows(id, x, requests, nil)
 	}
 }
 

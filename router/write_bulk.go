@@ -43,7 +43,7 @@ func loadRows(m *cluster.Map) int { return copyRows * 9 / 10 * len(m.Shards) }
 // copyStatements returns binary COPY statements that insert rows, or nil if they are too few. moved says that
 // the rows are only being relocated. Such rows always use COPY if the table has domains or NOT VALID checks,
 // because a COPY can tell the shard to skip those checks.
-func (t tableSQL) copyStatements(rows []types.Row, moved bool) (out []remote.Statement) {
+func (t tableSQL) copyStatements(rows []types.Row, moved bool) (out []rowsRequest) {
 	moved = moved && (slices.ContainsFunc(t.rel.Columns, func(c catalog.Column) bool { return c.Domain != 0 && !c.Dropped }) ||
 		slices.ContainsFunc(t.rel.Constraints, func(c catalog.Constraint) bool { return c.Kind == 'c' && !c.Valid }))
 	if len(rows) < copyMin && !moved {
@@ -63,7 +63,7 @@ func (t tableSQL) copyStatements(rows []types.Row, moved bool) (out []remote.Sta
 				data = slices.Grow(data, min(min(len(rows), most)*row, copyBytes)/8*9)
 			}
 		}
-		out = append(out, remote.Statement{SQL: text, Copy: binary.BigEndian.AppendUint16(data, 1<<16-1)})
+		out = append(out, rowsRequest{remote.Statement{SQL: text, Copy: binary.BigEndian.AppendUint16(data, 1<<16-1)}, n})
 		rows = rows[n:]
 	}
 	return out

@@ -79,6 +79,9 @@ func (t *Tx) EnforceKeys(ctx context.Context, entries []*exec.KeyEntry) (done bo
 		return false, nil
 	}
 	s.settings, s.schema = t.settings(), c.cat.Version()
+	if len(c.cat.Database().Publications) > 0 {
+		s.steps = t.steps()
+	}
 	t.open.finish(ctx)
 	defer t.releaseMarks()
 	switch err = c.run(t.s.weighed(ctx), steps); {

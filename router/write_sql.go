@@ -56,14 +56,14 @@ var insertBytes = threshold.Of[int64]("router.insertBytes", 4<<20, 1<<10, 64<<10
 
 // insert returns INSERT statements for rows, split into chunks. Each ends with tail, and asks for the format
 // result.
-func (t tableSQL) insert(rows []types.Row, tail string, result int16) []remote.Statement {
+func (t tableSQL) insert(rows []types.Row, tail string, result int16) []rowsRequest {
 	return t.insertAfter(nil, rows, tail, result)
 }
 
 // insertAfter is tableSQL.insert for a tail with parameters, args, which are numbered before those of the
 // rows.
-func (t tableSQL) insertAfter(args []remote.Param, rows []types.Row, tail string, result int16) []remote.Statement {
-	var out []remote.Statement
+func (t tableSQL) insertAfter(args []remote.Param, rows []types.Row, tail string, result int16) []rowsRequest {
+	var out []rowsRequest
 	for len(rows) > 0 {
 		fit, bytes := 0, int64(0)
 		for fit < min(len(rows), chunks[0]) && bytes < insertBytes {
@@ -83,7 +83,7 @@ func (t tableSQL) insertAfter(args []remote.Param, rows []types.Row, tail string
 				st.Params = append(st.Params, param(t.rel.Columns[i].Type, row[i]))
 			}
 		}
-		out = append(out, st)
+		out = append(out, rowsRequest{st, n})
 		rows = rows[n:]
 	}
 	return out

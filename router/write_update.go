@@ -89,6 +89,8 @@ func newChangeBatch(ctx context.Context, s *statement, rel *catalog.Relation, ch
 // this happens in the transaction, so a reader at any one timestamp finds the row exactly once.
 func (c *changeBatch) apply(ctx context.Context) ([]bool, error) {
 	s, rel, w := c.s, c.t.rel, c.s.newLockingBatch()
+	joint := s.steps.nextJoint()
+	w.joint = joint
 	c.addOld(w)
 	if c.sure { // the dependent writes need not wait for the reply
 		w.nextStep(nil)
@@ -97,6 +99,7 @@ func (c *changeBatch) apply(ctx context.Context) ([]bool, error) {
 		return nil, nameConstraint(s, rel, err)
 	} else {
 		w = s.newBatch()
+		w.joint = joint
 	}
 	if err := c.finishChanges(ctx, w); err != nil {
 		return nil, nameConstraint(s, rel, withoutLines(err))

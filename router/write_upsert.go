@@ -246,26 +246,24 @@ func (s *statement) insertDistinct(ctx context.Context, n *plan.Insert, t tableS
 // addNewRows adds INSERT … ON CONFLICT DO NOTHING for the rows at positions todo to w. inserted gets the
 // primary keys of the rows that were inserted.
 func (s *statement) addNewRows(w *writeBatch, n *plan.Insert, t tableSQL, at []placed, todo []int, inserted func(map[string]bool)) {
-	byShard := map[cluster.ShardID][]types.Row{}
+	byShard := batchRows{}
 	first := map[cluster.ShardID]bool{}
 	for _, i := range todo {
 		w.copies = w.copies || len(at[i].shards) > 1
 		for j, id := range at[i].shards {
-			byShard[id] = append(byShard[id], at[i].row)
+			byShard.add(id, i, at[i].row)
 			first[id] = first[id] || j == 0
 		}
 	}
 	tail := " ON CONFLICT" + arbiterText(n) + " DO NOTHING RETURNING " + t.keyList()
-	for id, rows := range byShard {
-		for _, st := range t.insert(rows, tail, remote.Binary) {
-			w.add(id, st, nil, func(a answer) error {
-				keys, err := t.keysIn(a)
-				if first[id] {
-					inserted(keys)
-				}
-				return err
-			})
-		}
+	for id, x := range byShard {
+		w.addRows(id, x, t.insert(x.rows, tail, remote.Binary), func(a answer) error {
+			keys, err := t.keysIn(a)
+			if first[id] {
+				inserted(keys)
+			}
+			return err
+		})
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
@@ -89,10 +88,10 @@ func (u *shardUpsert) run(ctx context.Context) ([]types.Row, error) {
 
 // send upserts the rows at positions [from, to) in one round trip, and stores their results in out.
 func (u *shardUpsert) send(ctx context.Context, from, to int, out []types.Row) error {
-	byShard := map[cluster.ShardID][]types.Row{}
+	byShard := batchRows{}
 	clear(out[from:to])
 	for i, p := range u.at[from:to] {
-		if byShard[p.shards[0]] = append(byShard[p.shards[0]], p.row); u.Returned == nil {
+		if byShard.add(p.shards[0], i, p.row); u.Returned == nil {
 			out[from+i] = p.row
 		}
 	}
@@ -101,10 +100,8 @@ func (u *shardUpsert) send(ctx context.Context, from, to int, out []types.Row) e
 		keep = func(a answer) error { return u.keepReturned(a, out) }
 	}
 	w := u.s.newLockingBatch()
-	for id, rows := range byShard {
-		for _, st := range u.t.insertAfter(u.args, rows, u.Clause, remote.Binary) {
-			w.add(id, st, nil, keep)
-		}
+	for id, x := range byShard {
+		w.addRows(id, x, u.t.insertAfter(u.args, x.rows, u.Clause, remote.Binary), keep)
 	}
 	// A pipeline may commit by itself only if the result is known without its reply, which can be lost.
 	all := to-from == len(u.at) && !u.s.trying

@@ -72,6 +72,9 @@ func (f *functions) Call(ctx context.Context, function string, args []types.Valu
 	case "pg_notify", "pg_listening_channels", "pg_notification_queue_usage":
 		rows, err := f.session.notifications.call(ctx, function, args)
 		return rows, true, err
+	case "pg_logical_emit_message":
+		lsn, err := f.emitMessage(ctx, args)
+		return []types.Row{{lsn}}, true, err
 	case "pg_stat_statements_reset":
 		return []types.Row{{types.Text("")}}, true, f.resetStatements(args)
 	case "pg_reload_conf":

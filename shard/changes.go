@@ -148,6 +148,7 @@ func historyFunctions(e *Engine) []*builtin.Func {
 			return readWindow(ctx, c, nil)
 		}),
 		function("read_window", types.ByteaOID, nil, readWindow),
+		txFunction("write_message", types.VoidOID, []types.OID{types.Int8OID, types.ByteaOID}, writeMessageCall),
 	}
 }
 

@@ -53,7 +53,7 @@ var (
 )
 
 // windowTags are the first bytes of the keys that a window reads.
-var windowTags = string([]byte{catalogcache.MarkKey[0], tablecodec.CatalogTag, tablecodec.RowTag})
+var windowTags = string([]byte{catalogcache.MarkKey[0], tablecodec.CatalogTag, tablecodec.EventPrefix[0], tablecodec.RowTag})
 
 // openCursor returns the cursor for a history request: a branch's diff, a table's rows at a timestamp, or a
 // window of changes.
@@ -239,8 +239,8 @@ func (w *window) readMarks() error {
 	})
 }
 
-// collect adds the key of a version committed at ts to the sorter, if it is a user table's row, a catalog row
-// or a logged definition.
+// collect adds the key of a version committed at ts to the sorter, if it is a user table's row, an event, a
+// catalog row or a logged definition.
 func (w *window) collect(key []byte, ts hlc.Timestamp) error {
 	switch {
 	case key[0] == tablecodec.RowTag:
@@ -249,6 +249,8 @@ func (w *window) collect(key []byte, ts hlc.Timestamp) error {
 			return nil
 		}
 		w.key = append(appendRowItemKey(w.key[:0], ts, history.KindRow, table, key), key[1:tablecodec.IndexPrefixBytes]...)
+	case key[0] == tablecodec.EventPrefix[0]:
+		return w.collectEvent(key, ts)
 	case key[0] == tablecodec.CatalogTag && key[1] != catalog.StatisticsKey:
 		w.key = append(history.AppendHead(w.key[:0], ts, history.KindCatalog), key[1:]...)
 	case bytes.HasPrefix(key, definitionPrefix):
@@ -316,6 +318,9 @@ func (w *window) appendVersion(chunk []byte, it history.Item, versions *storage.
 	case history.KindCatalog:
 		w.key = append(append(w.key[:0], tablecodec.CatalogTag), it.Body()...)
 	default:
+		if bytes.HasSuffix(it.Key, eventMark) {
+			return w.appendEvent(chunk, it.Key, versions)
+		}
 		return w.appendRow(chunk, it, versions)
 	}
 	if _, it.New, err = w.lookUp(versions); err != nil {

@@ -109,6 +109,7 @@ func (t *Tx) contextOf(q *plan.Query, env *exec.Env) statementContext {
 			m.reads = t.beginSerial(&m)
 		}
 		t.last = m
+		t.events.follow(&m)
 		if m.RouterChecksKeys {
 			env.Log = nil
 		}

@@ -56,6 +56,7 @@ type Tx struct {
 	serial *serialTx // nil unless it is serializable
 
 	logged   loggedDefinitions
+	events   eventClock
 	notifies bool // it has written notify.Key
 
 	shrunk int64 // bytes of its writes when a deletion last checked the disk space

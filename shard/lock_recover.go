@@ -117,7 +117,7 @@ func (s *Shard) relockTables(ctx context.Context, o *recoveredTx, p storage.Prep
 
 // relockRows reacquires the locks of the rows that a prepared transaction or part has written, in their
 // original modes, so no two transactions conflict. Many sorted keys are locked as one run, which takes less
-// memory. Index entries are never locked.
+// memory. Index entries and events are never locked.
 func (s *Shard) relockRows(ctx context.Context, o *recoveredTx, p storage.Prepared) error {
 	weaker := map[string]txn.Mode{}
 	for _, l := range p.Locks {
@@ -125,7 +125,7 @@ func (s *Shard) relockRows(ctx context.Context, o *recoveredTx, p storage.Prepar
 	}
 	var alone []string
 	for _, k := range p.Keys {
-		if k[0] == tablecodec.IndexTag || o.covers(k) {
+		if k[0] == tablecodec.IndexTag || k[0] == tablecodec.EventPrefix[0] || o.covers(k) {
 			continue
 		}
 		mode, ok := weaker[string(k)]

@@ -292,6 +292,9 @@ func (s *Shard) inUnits(key []byte, units []placement.Unit) bool {
 		space := spaceOfStorage(s.Catalog(), table)
 		return slices.ContainsFunc(units, func(u placement.Unit) bool { return u.Space == space || u.Space == 0 })
 	}
+	if u, _, ok := tablecodec.ParseEventHead(key); ok {
+		return slices.Contains(units, u)
+	}
 	if len(key) < 9 || key[0] != tablecodec.RowTag {
 		return false
 	}

@@ -57,9 +57,13 @@ func formerTables(s *Shard) (out []*catalog.Relation, err error) {
 }
 
 // RangesToCopy returns the key ranges that a move of units must copy: those of Shard.Ranges, and
-// those of former storage.
+// those of events and former storage.
 func RangesToCopy(s *Shard, units []placement.Unit) ([][2][]byte, error) {
-	ranges := s.Ranges(units)
+	events, err := eventRanges(s, units)
+	if err != nil {
+		return nil, err
+	}
+	ranges := append(s.Ranges(units), events...)
 	former, err := formerTables(s)
 	for _, rel := range former {
 		for _, u := range units {

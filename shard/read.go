@@ -29,7 +29,8 @@ type source struct {
 	// before marks the start of the statement, so that its reads do not see its own writes. It is nil in DDL.
 	before *txn.Before
 
-	backfill bool // plan.Update.Backfill of the statement
+	backfill bool         // plan.Update.Backfill of the statement
+	events   *eventWriter // of the batch that a statement is writing
 	// lastUnit is the position, among several units, at which the last point read found its row. The next
 	// starts there, because a router sends keys in the order of their cells.
 	lastUnit int

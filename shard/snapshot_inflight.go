@@ -112,6 +112,8 @@ func (reads readSet) dependsOn(op storage.Op) bool {
 		return true
 	case bytes.HasPrefix(op.Key, []byte{tablecodec.CatalogTag, catalog.StatisticsKey}):
 		return false // automatic ANALYZE changes plans, never results
+	case bytes.HasPrefix(op.Key, []byte(tablecodec.EventPrefix)):
+		return false
 	case len(op.Key) < tablecodec.IndexPrefixBytes || op.Key[0] != tablecodec.RowTag && op.Key[0] != tablecodec.IndexTag:
 		return true // the catalog
 	}

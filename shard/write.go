@@ -102,17 +102,22 @@ func (s *source) registerWrite(ctx context.Context, t *table, u placement.Unit) 
 		}
 		return s.t.noteWriteToAllShards(s.m.Ownership)
 	}
-	if s.t.units.has(u) {
+	return s.t.registerUnit(ctx, u)
+}
+
+// registerUnit is source.registerWrite for a unit that only one shard has.
+func (t *Tx) registerUnit(ctx context.Context, u placement.Unit) error {
+	if t.units.has(u) {
 		return nil
 	}
-	err := s.e.pipeline.Wait(ctx, func() (bool, error) {
-		if s.e.mu.units.moving(u) && s.e.pipeline.LeadingLocked() {
+	err := t.e.pipeline.Wait(ctx, func() (bool, error) {
+		if t.e.mu.units.moving(u) && t.e.pipeline.LeadingLocked() {
 			return false, nil
 		}
-		return true, s.e.mu.units.checkAccess(u, true)
+		return true, t.e.mu.units.checkAccess(u, true)
 	})
 	if err == nil {
-		s.t.units.add(u)
+		t.units.add(u)
 	}
 	return err
 }
@@ -130,6 +135,7 @@ func (s *source) Insert(ctx context.Context, _ *exec.Env, n *plan.Insert, rows [
 	if err := s.t.admitWrite(); err != nil {
 		return nil, err
 	}
+	defer s.endEvents(s.beginEvents(t, len(rows)))
 	if n.OnConflict == nil && len(rows) >= manyRows && !t.KeySpansUnits {
 		return s.insertMany(ctx, t, rows)
 	}
@@ -147,6 +153,7 @@ func (s *source) Insert(ctx context.Context, _ *exec.Env, n *plan.Insert, rows [
 		if err != nil {
 			return nil, err
 		}
+		s.events.nextRow()
 	}
 	return out, nil
 }
@@ -170,6 +177,14 @@ func (s *source) insert(ctx context.Context, t *table, row types.Row) error {
 		return err
 	}
 	key := tablecodec.RowKey(t.Rel, unit, row)
+	if err := s.insertAt(ctx, t, unit, key, row); err != nil {
+		return err
+	}
+	return s.events.inserted(key)
+}
+
+// insertAt is insert for a row whose unit and key are known. It writes no event.
+func (s *source) insertAt(ctx context.Context, t *table, unit uint32, key []byte, row types.Row) error {
 	if s.e.locks.SharedByOthers(s.t.tx.ID, t.KeyLock(key)) { // holders of a shared lock keep the row, so report a duplicate without waiting
 		if err := s.checkPrimaryKey(t, key, row); err != nil {
 			return err
@@ -344,6 +359,7 @@ func (s *source) change(ctx context.Context, rel *catalog.Relation, changes []ex
 	if err != nil {
 		return nil, err
 	}
+	defer s.endEvents(s.beginEvents(t, 0))
 	done := make([]bool, len(changes))
 	for i, c := range changes {
 		if err := s.registerWrite(ctx, t, t.Unit(uint32(c.Slot))); err != nil {
@@ -364,12 +380,12 @@ func (s *source) change(ctx context.Context, rel *catalog.Relation, changes []ex
 			continue
 		}
 		done[i] = true
-		if c.New == nil {
-			err = s.remove(ctx, t, key, c.Old)
-		} else {
+		if c.New != nil {
 			var unit uint32
 			unit, err = s.replace(ctx, t, key, c.Old, c.New)
 			changes[i].Slot = int32(unit)
+		} else if err = s.events.changing(key, c.Old, nil); err == nil {
+			err = s.remove(ctx, t, key, c.Old)
 		}
 		if err != nil {
 			return nil, err
@@ -442,11 +458,14 @@ func (s *source) replace(ctx context.Context, t *table, key []byte, old, row typ
 // replaceIn is replace for a new row whose unit is already known.
 func (s *source) replaceIn(ctx context.Context, t *table, unit uint32, key []byte, old, row types.Row) error {
 	next := tablecodec.RowKey(t.Rel, unit, row)
+	if err := s.events.changing(key, old, next); err != nil {
+		return err
+	}
 	if !bytes.Equal(next, key) {
 		if err := s.remove(ctx, t, key, old); err != nil {
 			return err
 		}
-		return s.insert(ctx, t, row)
+		return s.insertAt(ctx, t, unit, next, row)
 	}
 	before, err := t.SingleEntries(unit, old)
 	if err != nil {

@@ -49,6 +49,13 @@ func (s *source) insertMany(ctx context.Context, t *table, rows []types.Row) (ou
 		if err := s.t.tx.PutNew(n.keys[i], n.encode(t, row)); err != nil {
 			return nil, err
 		}
+		if s.events == nil {
+			continue
+		}
+		if err := s.events.inserted([]byte(n.keys[i])); err != nil {
+			return nil, err
+		}
+		s.events.nextRow()
 	}
 	return n.rows, nil
 }

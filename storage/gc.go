@@ -155,7 +155,7 @@ func (w *sweep) next(it *cursor, horizon hlc.Timestamp) (garbage [][]byte, err e
 	if err != nil {
 		return nil, err
 	}
-	if _, hidesBase := w.overlays.of(userKey(w.prefix)); w.kept && v.Tombstone && !hidesBase {
+	if _, hidesBase := w.overlays.of(userKey(w.prefix)); w.kept && (v.Tombstone || expires(userKey(w.prefix))) && !hidesBase {
 		w.tombstone = append([]byte{}, k...)
 	}
 	if newest && !v.Tombstone && w.live != nil {
@@ -163,6 +163,13 @@ func (w *sweep) next(it *cursor, horizon hlc.Timestamp) (garbage [][]byte, err e
 		w.live(key, len(key)+max(len(v.Value), int(s.length)))
 	}
 	return garbage, nil
+}
+
+// expires reports whether a key is that of an event of the change stream. Only readers of its commit need it, so it is
+// removed like a tombstone.
+func expires(key []byte) bool {
+	const prefix, leastBytes = "ev", 34
+	return len(key) >= leastBytes && string(key[:len(prefix)]) == prefix
 }
 
 // finish ends the current key, and returns the physical key of its removable tombstone, or nil.

@@ -123,7 +123,7 @@ func namingFuncs() map[string]evalFunc {
 
 // catalogCalls are answered by Catalog.Call.
 var catalogCalls = []string{
-	"pg_trigger_depth", "pg_notification_queue_usage",
+	"pg_trigger_depth", "pg_notification_queue_usage", "pg_logical_emit_message",
 	"acldefault", "pg_relation_is_publishable", "pg_relation_is_updatable", "pg_column_is_updatable", "pg_relation_filenode",
 	"pg_filenode_relation", "pg_sequence_last_value", "pg_index_column_has_property", "pg_index_has_property",
 	"pg_indexam_has_property", "pg_cancel_backend", "pg_terminate_backend", "pg_reload_conf", "pg_collation_actual_version",
@@ -152,9 +152,11 @@ func (f *Func) OfServer() bool {
 	return false
 }
 
-// Notifies reports whether the function is pg_notify. Like a routine that runs statements, it has an
-// effect that only the session can commit or undo.
-func (f *Func) Notifies() bool { return f.Name == "pg_notify" && f.Routine == nil }
+// Notifies reports whether the function is pg_notify or pg_logical_emit_message. Like a routine that runs
+// statements, it has an effect that only the session can commit or undo.
+func (f *Func) Notifies() bool {
+	return (f.Name == "pg_notify" || f.Name == "pg_logical_emit_message") && f.Routine == nil
+}
 
 // OfSession tells whether a function asks for what only the client's session knows: who the user is
 // and what he may do, which objects his names mean, how a setting stands.

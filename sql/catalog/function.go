@@ -178,7 +178,9 @@ func (c *Catalog) allCalled(f *Function, ok func(*Function) bool) bool {
 
 // SelfContained reports whether a routine, with all that it calls, only computes.
 func (c *Catalog) SelfContained(f *Function) bool {
-	return c.allCalled(f, func(f *Function) bool { return f.Computes && !slices.Contains(f.Calls, "pg_notify") })
+	return c.allCalled(f, func(f *Function) bool {
+		return f.Computes && !slices.Contains(f.Calls, "pg_notify") && !slices.Contains(f.Calls, "pg_logical_emit_message")
+	})
 }
 
 // Portable reports whether a function returns the same result without the caller's session. It

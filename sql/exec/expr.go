@@ -147,7 +147,7 @@ func (env *Env) compileCall(e *plan.Call) (evaluator, error) {
 		return nil, err
 	}
 	if e.Fn.Notifies() {
-		return unrepeatable(call2(e.Fn, args[0], args[1])), nil
+		return unrepeatable(callN(e.Fn, args)), nil
 	}
 	switch len(args) {
 	case 1:
@@ -161,7 +161,10 @@ func (env *Env) compileCall(e *plan.Call) (evaluator, error) {
 		}
 		return call2(e.Fn, args[0], args[1]), nil
 	}
-	fn := e.Fn
+	return callN(e.Fn, args), nil
+}
+
+func callN(fn *builtin.Func, args []evaluator) evaluator {
 	return func(env *Env, row types.Row) (types.Value, error) {
 		values := make([]types.Value, len(args))
 		for i, f := range args {
@@ -172,7 +175,7 @@ func (env *Env) compileCall(e *plan.Call) (evaluator, error) {
 			values[i] = v
 		}
 		return fn.Eval(env.Builtin, values)
-	}, nil
+	}
 }
 
 func call1(fn *builtin.Func, arg evaluator) evaluator {

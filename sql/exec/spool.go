@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sort"
 
+	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -123,6 +124,21 @@ func (s *Spool) Read() Rows {
 		return sliceRows(s.rows)
 	}
 	return &chain{inputs: []Rows{s.tape.read(), sliceRows(s.rows)}}
+}
+
+// Sorted gives all rows in ascending order of a column, and equal ones as they were added.
+func (s *Spool) Sorted(ctx context.Context, column int) (Rows, error) {
+	key := func(_ *Env, row types.Row) (types.Value, error) { return row[column], nil }
+	all := &sorting{by: &sorter{exprs: []evaluator{key}, order: []plan.SortKey{{}}, plain: true}, mem: account{l: s.mem.l}}
+	var sorted keyedRows
+	err := all.fill(ctx, &cursor{rows: s.Read()})
+	if err == nil {
+		sorted, err = all.finish(ctx)
+	}
+	if err != nil {
+		return nil, errors.Join(err, all.close())
+	}
+	return &closingRows{Rows: &plainRows{in: sorted}, also: all.close}, nil
 }
 
 // Close forgets the rows.

@@ -35,6 +35,9 @@ type Commit struct {
 	tables map[types.OID]*tablecodec.Table // compiled for Catalog
 	memory exec.Memory
 	spools [classes]*exec.Spool
+
+	ordered    bool // it has each change of a row that has events
+	splittable int  // those of its ordered updates that may become a delete and an insert
 }
 
 // Op is what happened to a row.
@@ -45,9 +48,11 @@ const (
 	Insert Op = 'I'
 	Update Op = 'U'
 	Delete Op = 'D'
+	// Message is no change of a row: Table is nil, Key is the message's prefix, and New its content.
+	Message Op = 'M'
 )
 
-// Change is the net change of one row. Table.Decode reads both stored rows.
+// Change is a change of one row: its net change, unless Options.Ordered is set. Table.Decode reads both stored rows.
 type Change struct {
 	Op        Op
 	Table     *tablecodec.Table
@@ -62,18 +67,19 @@ const (
 	updates
 	rekeys // updates that change a unique key
 	inserts
+	events // changes of any kind that have an order
 	classes
 )
 
 // read takes the items at the commit's timestamp from m.
-func (c *Commit) read(ctx context.Context, m *merger, database types.OID) error {
+func (c *Commit) read(ctx context.Context, m *merger, o Options) error {
 	var emptied, truncated []types.OID
 	for it, ok := m.current(); ok && it.Time() == c.Time && it.Kind() <= history.KindCatalog; it, ok = m.current() {
 		if it.Kind() == history.KindCatalog {
 			c.CatalogRows = append(c.CatalogRows, catalog.Change{Key: it.Body(), Value: it.New})
 		} else if d, err := history.Decode[history.Definition](it.New); err != nil {
 			return err
-		} else if database == 0 || d.Database == database {
+		} else if o.Database == 0 || d.Database == o.Database {
 			truncated = append(truncated, slices.DeleteFunc(slices.Clone(d.Emptied), func(oid types.OID) bool { return slices.Contains(d.Rewritten, oid) })...)
 			c.Backfilled = append(c.Backfilled, d.Backfilled...)
 			if emptied = append(emptied, d.Emptied...); d.Statement != "" {
@@ -100,48 +106,68 @@ func (c *Commit) read(ctx context.Context, m *merger, database types.OID) error 
 		return !ok || rel.Hidden
 	})
 	c.Rewritten = slices.DeleteFunc(slices.Clone(c.Truncated), func(oid types.OID) bool { return slices.Contains(truncated, oid) })
-	return c.readRows(ctx, m)
+	c.ordered = o.Ordered && !(o.Replays && len(c.Definitions) > 0)
+	return c.readRows(ctx, m, o)
 }
 
-// readRows spools the commit's rows. A row that changed its unit comes as two adjacent items.
-func (c *Commit) readRows(ctx context.Context, m *merger) error {
+// readRows spools the commit's rows and messages. A row's events follow its versions.
+func (c *Commit) readRows(ctx context.Context, m *merger, o Options) error {
 	converted := slices.Clone(c.Rewritten)
 	for it, ok := m.current(); ok && it.Time() == c.Time; it, ok = m.current() {
-		oid, key, _ := it.Row()
-		table, err := c.Table(ctx, oid)
+		e, isEvent := it.Event()
+		if isEvent && e.Op == history.EventMessage {
+			if err := cmp.Or(c.addMessage(e, o), m.advance(ctx)); err != nil {
+				return err
+			}
+			continue
+		}
+		var err error
+		net, changed := Change{Key: e.PrimaryKey}, false
+		if isEvent { // the row exists neither before nor after the commit
+			net.Table, err = c.Table(ctx, e.Table)
+		} else {
+			net, changed, err = c.readVersions(ctx, m, converted)
+		}
 		if err != nil {
 			return err
 		}
-		if err := m.advance(ctx); err != nil {
-			return err
+		ordered, err := c.readEvents(ctx, m, net)
+		if err == nil && changed && !ordered {
+			err = c.add(net)
 		}
-		rewritten := it.Old == nil && slices.Contains(converted, oid)
-		if it.Old != nil && len(it.Old) == 0 { // a write beside the rewrite
-			c.Rewritten = slices.DeleteFunc(c.Rewritten, func(other types.OID) bool { return other == oid })
-			if it.Old = nil; it.New == nil {
-				continue
-			}
-		}
-		if next, ok := m.current(); ok && !slices.Contains(c.Truncated, oid) && isOneRow(table.Rel, it, next) {
-			if it.Old == nil {
-				it.Old = next.Old
-			} else {
-				it.New = next.New
-			}
-			if err := m.advance(ctx); err != nil {
-				return err
-			}
-			if equal, err := sameRow(table, it.Old, it.New); err != nil {
-				return err
-			} else if equal && !slices.Contains(c.Backfilled, oid) {
-				continue
-			}
-		}
-		if err := c.add(Change{Table: table, Key: key, Old: it.Old, New: it.New, Rewritten: rewritten}); err != nil {
+		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// readVersions takes one row's net change from m. A row that changed its unit comes as two adjacent items; changed is
+// false if it has only moved. converted are the tables that the commit has rewritten.
+func (c *Commit) readVersions(ctx context.Context, m *merger, converted []types.OID) (net Change, changed bool, err error) {
+	it, _ := m.current()
+	oid, key, _ := it.Row()
+	table, err := c.Table(ctx, oid)
+	if err = cmp.Or(err, m.advance(ctx)); err != nil {
+		return net, false, err
+	}
+	net = Change{Table: table, Key: key, Old: it.Old, New: it.New, Rewritten: it.Old == nil && slices.Contains(converted, oid)}
+	if it.Old != nil && len(it.Old) == 0 { // a write beside the rewrite
+		c.Rewritten = slices.DeleteFunc(c.Rewritten, func(other types.OID) bool { return other == oid })
+		net.Old = nil
+		return net, net.New != nil, nil
+	}
+	next, ok := m.current()
+	if !ok || slices.Contains(c.Truncated, oid) || !isOneRow(table.Rel, it, next) {
+		return net, true, nil
+	}
+	if net.Old == nil {
+		net.Old = next.Old
+	} else {
+		net.New = next.New
+	}
+	equal, err := sameRow(table, net.Old, net.New)
+	return net, !equal || slices.Contains(c.Backfilled, oid), cmp.Or(err, m.advance(ctx))
 }
 
 // isOneRow reports whether two adjacent items are the two units of a row that has moved. Releases up to 0.5.0 could
@@ -223,10 +249,20 @@ func (c *Commit) add(ch Change) error {
 			class = rekeys
 		}
 	}
+	return c.spool(class, ch)
+}
+
+// spool adds a change to its class, with more columns behind those that changeOf reads.
+func (c *Commit) spool(class int, ch Change, more ...types.Value) error {
 	if c.spools[class] == nil {
 		c.spools[class] = exec.NewSpool(c.memory)
 	}
-	return c.spools[class].Add(types.Row{types.Int(int64(ch.Table.Rel.OID)), types.Bytes(ch.Key), bytesOrNull(ch.Old), bytesOrNull(ch.New), types.Bool(ch.Rewritten)})
+	var table types.OID
+	if ch.Table != nil {
+		table = ch.Table.Rel.OID
+	}
+	row := types.Row{types.Int(int64(table)), types.Bytes(ch.Key), bytesOrNull(ch.Old), bytesOrNull(ch.New), types.Bool(ch.Rewritten)}
+	return c.spools[class].Add(append(row, more...))
 }
 
 func bytesOrNull(b []byte) types.Value {
@@ -245,15 +281,15 @@ func (c *Commit) count(class int) int {
 
 // Len returns an upper bound of the number of changes that Changes reports, and 0 for none.
 func (c *Commit) Len() int {
-	n := c.count(deletes) + c.count(updates) + c.count(rekeys) + c.count(inserts)
+	n := c.count(deletes) + c.count(updates) + c.count(rekeys) + c.count(inserts) + c.count(events) + c.splittable
 	if c.count(rekeys) > 1 {
 		n += c.count(rekeys)
 	}
 	return n
 }
 
-// Changes calls f with the deletes, then the updates, then the inserts, in the same order at every
-// reading. Applied one by one, they violate no unique index: updates for which no order ensures that,
+// Changes calls f with the net deletes, then updates, then inserts, and last with the changes that have an
+// order: see Options.Ordered. That is the same at every reading. Applied one by one, they violate no unique index: updates for which no order ensures that,
 // such as a swap of two values, are each split into a delete and an insert.
 func (c *Commit) Changes(ctx context.Context, f func(Change) error) error {
 	return c.ChangesSplitting(ctx, func(*catalog.Relation) bool { return true }, f)
@@ -265,10 +301,13 @@ func (c *Commit) ChangesSplitting(ctx context.Context, maySplit func(*catalog.Re
 	if err != nil {
 		return err
 	}
-	return c.each(ctx, order, maySplit, f)
+	if err := c.each(ctx, order, maySplit, f); err != nil {
+		return err
+	}
+	return c.eachOrdered(ctx, maySplit, f)
 }
 
-// NetChanges is Changes for a consumer that writes rows as a set: every update stays one.
+// NetChanges is Changes for a consumer that writes rows as a set, without Options.Ordered: every update stays one.
 func (c *Commit) NetChanges(ctx context.Context, f func(Change) error) error {
 	return c.each(ctx, rekeyOrder{}, func(*catalog.Relation) bool { return false }, f)
 }
@@ -331,7 +370,7 @@ func (c *Commit) eachOf(ctx context.Context, class int, op Op, f func(int, Chang
 
 func (c *Commit) changeOf(spooled types.Row, op Op) Change {
 	ch := Change{Op: op, Table: c.tables[types.OID(spooled[0].AsInt())], Key: spooled[1].AsBytes(), Rewritten: spooled[4].AsBool()}
-	if op != Insert {
+	if op != Insert && op != Message {
 		ch.Old = spooled[2].AsBytes()
 	}
 	if op != Delete {
@@ -346,6 +385,7 @@ func (c *Commit) close() {
 			s.Close() //nolint:errcheck // a temporary file
 		}
 	}
+	c.spools = [classes]*exec.Spool{}
 }
 
 // indexReads reports whether an index's entries depend on a column.

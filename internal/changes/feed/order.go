@@ -13,7 +13,7 @@ import (
 const maxOrderedUpdates = 1_000_000
 
 // rekeyOrder says how a consumer with the same unique indexes can apply the updates that change their
-// keys. Updates are named by their positions in the spool. The order of the statements is not stored.
+// keys. Updates are named by their positions in the spool. Their own order is not known.
 type rekeyOrder struct {
 	sorted []int32 // each comes after those that give up its new values
 	listed []bool  // whether a position is in sorted; the others are part of a cycle, or wait for one

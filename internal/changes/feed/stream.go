@@ -32,6 +32,12 @@ type Options struct {
 	Database  types.OID   // only its rows, sequences and definitions; 0 for all
 	Sequences bool        // report the marks of sequences
 	Memory    exec.Memory // bounds one commit in memory; the rest of it goes to files
+
+	// Ordered gives each change of a published table in the order of the statements, and messages.
+	Ordered bool
+	// Replays makes an exception for commits with definitions. The reader runs those before the rows, and a row that
+	// the transaction has replaced since may violate them.
+	Replays bool
 }
 
 // Mark is the state of a sequence, as setval takes it. It is not behind any value that the stream's
@@ -104,7 +110,7 @@ func (s *Stream) readWindow(ctx context.Context, until hlc.Timestamp, emit func(
 // returns the other marks.
 func (s *Stream) deliver(ctx context.Context, c *Commit, m *merger, marks []Mark, emit func(*Commit) error) (later []Mark, err error) {
 	defer c.close()
-	if err := c.read(ctx, m, s.o.Database); err != nil {
+	if err := c.read(ctx, m, s.o); err != nil {
 		return nil, err
 	}
 	for _, mark := range marks {

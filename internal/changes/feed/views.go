@@ -12,7 +12,7 @@ import (
 )
 
 // CommitLSN returns the position that PostgreSQL's clients see for the commit at a timestamp.
-func CommitLSN(ts hlc.Timestamp) uint64 { return 4 * uint64(ts) }
+func CommitLSN(ts hlc.Timestamp) uint64 { return history.CommitLSN(ts) }
 
 // EndLSN returns the position behind the commit at a timestamp, and before the next one.
 func EndLSN(ts hlc.Timestamp) uint64 { return CommitLSN(ts) + 2 }

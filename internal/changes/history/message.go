@@ -7,6 +7,9 @@ const (
 	SequencePrefix = "helios.sequence" // the content is a SequenceMessage in JSON
 )
 
+// OwnPrefixes is how all those prefixes begin.
+const OwnPrefixes = "helios."
+
 // SequenceMessage is the state of a sequence, as setval takes it.
 type SequenceMessage struct {
 	Schema string `json:"schema"`

@@ -17,8 +17,8 @@ import (
 // plugin is an output plugin: it turns commits into messages.
 type plugin interface {
 	commit(ctx context.Context, c *feed.Commit) error
-	// wantsSequences reports whether the plugin sends the marks of sequences.
-	wantsSequences() bool
+	// replays reports whether the plugin sends definitions and the marks of sequences.
+	replays() bool
 }
 
 // output is where a plugin writes, and what it may know about its session.
@@ -58,13 +58,16 @@ type decoder struct {
 }
 
 func (s *Server) newDecoder(c session.Caller, slot history.Pin, after hlc.Timestamp, options []option, send func(uint64, hlc.Timestamp, []byte) error) (d *decoder, err error) {
-	d = &decoder{after: after, skipped: feed.NewStream(s.pins.Source(), slot.At, feed.Options{Database: slot.Database, Memory: c.Memory})}
+	d = &decoder{after: after}
 	d.positions.mu.last, d.settings = slot.Rows, *c.Settings
 	out := output{send, &d.positions, slot.Database, s.pins.Catalog().In(slot.Database), &d.settings, isOwnApplier(c.Info)}
 	if d.plugin, err = plugins[slot.Plugin](out, options); err != nil {
 		return nil, err
 	}
-	d.stream = feed.NewStream(s.pins.Source(), after, feed.Options{Database: slot.Database, Sequences: d.plugin.wantsSequences(), Memory: c.Memory})
+	o := feed.Options{Database: slot.Database, Memory: c.Memory, Ordered: true, Replays: d.plugin.replays()}
+	d.skipped = feed.NewStream(s.pins.Source(), slot.At, o)
+	o.Sequences = o.Replays
+	d.stream = feed.NewStream(s.pins.Source(), after, o)
 	return d, nil
 }
 
@@ -103,11 +106,13 @@ func (s *Server) advance(ctx context.Context, info *session.Info, slot string, d
 // xidOf returns the transaction ID that clients see for a commit. It is never one of the reserved.
 func xidOf(ts hlc.Timestamp) uint32 { return max(3, uint32(ts.Millis())*64+uint32(ts.Counter())) }
 
-// eachRow calls f with the decoded rows of the changes in tables that wanted accepts.
+// eachRow calls f with the decoded rows of the changes in tables that wanted accepts, and with each message.
 func (o output) eachRow(ctx context.Context, c *feed.Commit, wanted func(*catalog.Relation) (bool, error), maySplit func(*catalog.Relation) bool, f func(lsn uint64, ch feed.Change, before, after types.Row) error) error {
 	lsn := o.at.first
 	return c.ChangesSplitting(ctx, maySplit, func(ch feed.Change) error {
-		lsn += 2
+		if lsn += 2; ch.Op == feed.Message {
+			return f(lsn, ch, nil, nil)
+		}
 		ok, err := wanted(ch.Table.Rel)
 		var rows [2]types.Row
 		for i, stored := range [2][]byte{ch.Old, ch.New} {

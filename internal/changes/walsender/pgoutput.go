@@ -24,6 +24,7 @@ type pgoutput struct {
 	publications []string
 	binary       bool
 	definitions  bool // the client replays DDL and sequences
+	messages     bool // the client wants those of pg_logical_emit_message
 
 	cat    *catalog.Catalog // for which tables were worked out
 	tables map[types.OID]*publishedTable
@@ -52,7 +53,7 @@ func newPgoutput(out output, options []option) (plugin, error) {
 			p.binary, err = o.boolean()
 		case "messages":
 			on, err = o.boolean()
-			p.definitions = p.definitions || on && out.ownApplier
+			p.definitions, p.messages = p.definitions || on && out.ownApplier, on && !out.ownApplier
 		case "helios_definitions":
 			on, err = o.boolean()
 			p.definitions = p.definitions || on
@@ -106,7 +107,7 @@ func splitNames(text string) (names []string, err error) {
 	return nil, types.Errorf("42602", "invalid publication_names syntax")
 }
 
-func (p *pgoutput) wantsSequences() bool { return p.definitions }
+func (p *pgoutput) replays() bool { return p.definitions }
 
 func (p *pgoutput) commit(ctx context.Context, c *feed.Commit) error {
 	if cat := c.Catalog.In(p.database); p.cat == nil || len(c.CatalogRows) > 0 || cat.Version() != p.cat.Version() {
@@ -133,6 +134,9 @@ func (p *pgoutput) commit(ctx context.Context, c *feed.Commit) error {
 		return t != nil && t.publishesAllWrites()
 	}
 	err = p.eachRow(ctx, c, wanted, maySplit, func(lsn uint64, ch feed.Change, before, after types.Row) error {
+		if ch.Op == feed.Message {
+			return p.sendEmitted(c, lsn, string(ch.Key), ch.New)
+		}
 		if slices.Contains(replaced, table.as.OID) {
 			ch.Op, before = feed.Insert, nil // a deleted row then passes no filter
 		}
@@ -180,15 +184,26 @@ func (p *pgoutput) table(ctx context.Context, rel *catalog.Relation) (t *publish
 	return t, err
 }
 
+func (p *pgoutput) writeMessage(c *feed.Commit, lsn uint64, prefix string, content []byte) error {
+	b := appendString(binary.BigEndian.AppendUint64(append(p.buf[:0], 'M', 1), lsn), prefix)
+	return p.write(c, lsn, append(binary.BigEndian.AppendUint32(b, uint32(len(content))), content...))
+}
+
+// sendEmitted sends a message of pg_logical_emit_message. Any role can emit one, so a client that replays definitions
+// gets none that it could take for Helios's own.
+func (p *pgoutput) sendEmitted(c *feed.Commit, lsn uint64, prefix string, content []byte) error {
+	if !p.messages || p.definitions && strings.HasPrefix(prefix, history.OwnPrefixes) {
+		return nil
+	}
+	return p.writeMessage(c, lsn, prefix, content)
+}
+
 // sendMessages sends definitions and the marks of sequences as transactional messages.
 func (p *pgoutput) sendMessages(c *feed.Commit) error {
 	if !p.definitions {
 		return nil
 	}
-	message := func(prefix string, content []byte) error {
-		b := appendString(binary.BigEndian.AppendUint64(append(p.buf[:0], 'M', 1), p.at.first), prefix)
-		return p.write(c, p.at.first, append(binary.BigEndian.AppendUint32(b, uint32(len(content))), content...))
-	}
+	message := func(prefix string, content []byte) error { return p.writeMessage(c, p.at.first, prefix, content) }
 	if summary := summarize(c, p.database, p.publications); summary != nil {
 		content, _ := json.Marshal(summary) // it holds only strings and numbers
 		if err := message(history.SchemaPrefix, content); err != nil {

@@ -40,7 +40,7 @@ func newTestDecoding(out output, options []option) (plugin, error) {
 	return p, nil
 }
 
-func (p *testDecoding) wantsSequences() bool { return false }
+func (p *testDecoding) replays() bool { return false }
 
 func (p *testDecoding) commit(ctx context.Context, c *feed.Commit) error {
 	p.open = false
@@ -63,7 +63,11 @@ func (p *testDecoding) commit(ctx context.Context, c *feed.Commit) error {
 	}
 	wanted := func(rel *catalog.Relation) (bool, error) { return shown(rel), nil }
 	err := p.eachRow(ctx, c, wanted, (*catalog.Relation).Publishable, func(lsn uint64, ch feed.Change, before, after types.Row) error {
-		p.buf = p.appendChange(p.buf[:0], ch.Table.Rel, ch.Op, before, after)
+		if ch.Op == feed.Message {
+			p.buf = fmt.Appendf(p.buf[:0], "message: transactional: 1 prefix: %s, sz: %d content:%s", ch.Key, len(ch.New), ch.New)
+		} else {
+			p.buf = p.appendChange(p.buf[:0], ch.Table.Rel, ch.Op, before, after)
+		}
 		return p.write(c, lsn, p.buf)
 	})
 	if err != nil || !p.open {

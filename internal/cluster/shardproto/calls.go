@@ -116,6 +116,8 @@ const (
 	WritePin   = "SELECT helios.write_pin($1, $2)"
 	OpenWindow = "SELECT helios.open_window($1)"
 	ReadWindow = "SELECT helios.read_window()"
+	// WriteMessage needs protocol.Events.
+	WriteMessage = "SELECT helios.write_message($1, $2)"
 )
 
 // Notifications.

@@ -84,9 +84,22 @@ type Context struct {
 	// protocol.BackgroundLabels.
 	Background bool
 
+	// Order places the statement's changes of published tables in the change stream. It needs protocol.Events.
+	Order Order
+
 	// Relay is the request with which the statement runs as its client's, or "". It needs protocol.Groups.
 	// The shard's session takes it off with CutRelay, so Parse does not know it.
 	Relay string
+}
+
+// Order is the place of a request among those of its transaction. The zero value gives its changes no events.
+type Order struct {
+	Tx   uint64 // random, below 2^63
+	Step uint32
+	// Joint says that the step is one batch of rows, which other requests may share.
+	Joint bool
+	// Rows are the positions in that batch of the rows that the request inserts, or nil.
+	Rows []uint32
 }
 
 // Versions is the part of a Context that a connection remembers, so that it is sent only when it
@@ -183,6 +196,13 @@ func (c *Context) Append(b []byte, known Versions) []byte {
 	if c.Quota != 0 {
 		w.number('q', uint64(c.Quota))
 	}
+	if c.Order.Tx != 0 {
+		w.number('T', c.Order.Tx)
+		w.number('S', uint64(c.Order.Step))
+		if c.Order.Joint {
+			w.text = appendList(w.key('J'), c.Order.Rows)
+		}
+	}
 	if c.Schema != known.Schema {
 		w.number('s', c.Schema)
 	}
@@ -249,6 +269,9 @@ func (c *Context) set(key, value string) (err error) {
 		c.Bound, err = strconv.ParseFloat(value, 64)
 	case "j":
 		c.Groups, err = parseNumbers[uint32](value)
+	case "J":
+		c.Order.Joint = true
+		c.Order.Rows, err = parseNumbers[uint32](value)
 	case "m":
 		c.Uses, err = parseNumbers[types.OID](value)
 	case "c":
@@ -301,6 +324,10 @@ func (c *Context) setNumber(key, value string) error {
 		c.Quota = int(n)
 	case "u":
 		c.Refusals = int(n)
+	case "T":
+		c.Order.Tx = n
+	case "S":
+		c.Order.Step = uint32(n)
 	case "l":
 		c.SkipLocked = types.OID(n)
 	default:

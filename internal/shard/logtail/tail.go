@@ -87,10 +87,13 @@ func (t *Tail) Run(ctx context.Context, emit func(end uint64, versions []storage
 	}
 }
 
-// follows reports whether key may be the key of a row in one of the Tail's units. The catalog lacks
+// follows reports whether key may be the key of a row or event in one of the Tail's units. The catalog lacks
 // storage that is replaced by now, or that an undecided transaction has drawn. Its rows count if their
 // unit's number fits: a target ignores those of units that it does not own, and drops them before a copy.
 func (t *Tail) follows(cat *catalog.Catalog, key []byte) bool {
+	if u, _, ok := tablecodec.ParseEventHead(key); ok {
+		return t.units[u]
+	}
 	if len(key) < tablecodec.UnitPrefixBytes || key[0] != tablecodec.RowTag {
 		return false
 	}

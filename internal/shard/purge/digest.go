@@ -7,7 +7,7 @@ import (
 	"github.com/heliosdb/helios/storage"
 )
 
-// Live is a frozen store without the markers and the prefixes that they retire. Nodes purge both at
+// Live is a frozen store without the markers, the prefixes that they retire, and events. Nodes remove those at
 // different times, so a comparison of nodes must leave them out.
 type Live struct {
 	state   *storage.Frozen
@@ -17,7 +17,7 @@ type Live struct {
 // LivePart reads the markers of a frozen store.
 func LivePart(state *storage.Frozen) (Live, error) {
 	markers, err := state.Keys(markersLo, markersHi)
-	l := Live{state, [][]byte{markersLo}} // they sort before all rows and index entries
+	l := Live{state, [][]byte{markersLo, []byte(tablecodec.EventPrefix)}} // they sort before all rows and index entries
 	for _, key := range markers {
 		l.skipped = append(l.skipped, key[len(markerPrefix):])
 	}
