@@ -60,12 +60,7 @@ func (t *Tx) checkLocksHeld() error {
 	}
 	t.e.mu.Lock()
 	defer t.e.mu.Unlock()
-	for u := range t.units.all {
-		if t.e.mu.units.checkAccess(u, false) != nil {
-			return errMoved(u)
-		}
-	}
-	return nil
+	return t.e.mu.units.checkKept(&t.units, false)
 }
 
 func errMoved(u placement.Unit) error {
@@ -248,10 +243,8 @@ func (t *Tx) prepare(ctx context.Context, gid string) error {
 // mayWrite returns 40001 unless the shard may still write all the given units. It runs under the log latch,
 // so ownership cannot change before the record is appended. mu must be held.
 func (s *Shard) mayWrite(written *writtenUnits) error {
-	for u := range written.all {
-		if err := s.mu.units.checkAccess(u, true); err != nil && !seeded("T19 a commit looks at who owns its rows") {
-			return errMoved(u)
-		}
+	if err := s.mu.units.checkKept(written, true); err != nil && !seeded("T19 a commit looks at who owns its rows") {
+		return err
 	}
 	return nil
 }

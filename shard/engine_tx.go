@@ -81,6 +81,8 @@ type writtenUnits struct {
 	first  placement.Unit
 	any    bool
 	others unitSet
+
+	departures uint64 // units.departures when it got its first unit
 }
 
 func (w *writtenUnits) has(u placement.Unit) bool {

@@ -26,14 +26,26 @@ type units struct {
 	// unchanged holds each table's cells from the last map in which they needed no record. While later maps
 	// have the same cells, and no unit of the table changes here, diff skips the table.
 	unchanged map[uint32]cluster.CellSet
+
+	// departures counts the units that have left since the table was loaded, and left has that count for the last
+	// departure of each. A unit may return, but others have had its rows meanwhile, whatever was locked here.
+	departures uint64
+	left       map[placement.Unit]uint64
 }
 
 func newUnits() *units {
-	return &units{state: map[placement.Unit]record.OwnedUnit{}, sets: map[uint32]*ownedSet{}, unchanged: map[uint32]cluster.CellSet{}}
+	return &units{
+		state: map[placement.Unit]record.OwnedUnit{}, sets: map[uint32]*ownedSet{}, unchanged: map[uint32]cluster.CellSet{},
+		left: map[placement.Unit]uint64{},
+	}
 }
 
 // set stores the state of one unit, and invalidates the cached sets.
 func (u *units) set(x record.OwnedUnit) {
+	if x.State == record.UnitGone && u.has(x.Unit) {
+		u.departures++
+		u.left[x.Unit] = u.departures
+	}
 	u.state[x.Unit], u.readable, u.mapped = x, nil, 0
 	delete(u.sets, x.Unit.Space)
 	delete(u.unchanged, x.Unit.Space)
@@ -62,6 +74,17 @@ func (u *units) checkAccess(unit placement.Unit, write bool) error {
 		return staleMap(unit, x.Epoch, "this shard does not own it")
 	case x.State == record.UnitReadsOff, write && x.State == record.UnitSealed:
 		return staleMap(unit, x.Epoch, "it is moving to another shard")
+	}
+	return nil
+}
+
+// checkKept returns 40001 unless checkAccess accepts all units of a transaction, and none has been away since the
+// transaction began to write.
+func (u *units) checkKept(written *writtenUnits, write bool) error {
+	for unit := range written.all {
+		if u.checkAccess(unit, write) != nil || u.left[unit] > written.departures {
+			return errMoved(unit)
+		}
 	}
 	return nil
 }

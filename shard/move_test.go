@@ -73,6 +73,7 @@ func TestWaiterForMovedRow(t *testing.T) {
 		"UPDATE t SET n = 2 WHERE id = 1", "BEGIN; UPDATE t SET n = 2", "DELETE FROM t", "BEGIN; DELETE FROM t WHERE id = 1",
 		"INSERT INTO t VALUES (1, 2) ON CONFLICT (id) DO UPDATE SET n = 2", "SELECT n FROM t LIMIT 1 FOR UPDATE",
 		"BEGIN; SELECT n FROM t WHERE id = 1 FOR SHARE", "SELECT n FROM t ORDER BY n FOR UPDATE",
+		"BEGIN; SELECT helios.walk_rows('t'::regclass, (SELECT helios_slot FROM t), '', 10, true, false)",
 	} {
 		t.Run(text, func(t *testing.T) {
 			s := openSQL(t, syncedRoot(t))
@@ -87,6 +88,25 @@ func TestWaiterForMovedRow(t *testing.T) {
 				t.Errorf("got %v, want an error that makes the router or the client retry", err)
 			}
 		})
+	}
+}
+
+// TestReturnVoidsTransactions brings a unit back before a transaction that has written or locked a row there commits.
+func TestReturnVoidsTransactions(t *testing.T) {
+	for _, text := range []string{"UPDATE t SET n = n + 1", "SELECT FROM t FOR UPDATE"} {
+		s := openSQL(t, syncedRoot(t))
+		a := s.session()
+		a.run("CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0)")
+		a.run("BEGIN; " + text)
+		if err := s.Ingest(t.Context(), s.moveAway()); err != nil {
+			t.Fatal(err)
+		}
+		s.turnUnits(3, record.UnitOwned)
+		if _, err := a.try(t.Context(), "COMMIT"); types.CodeOf(err) != "40001" {
+			t.Errorf("%s: got %v, want 40001", text, err)
+		}
+		a.run("BEGIN; " + text + "; COMMIT")
+		closeShard(t, s.Shard)
 	}
 }
 

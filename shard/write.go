@@ -114,6 +114,9 @@ func (t *Tx) registerUnit(ctx context.Context, u placement.Unit) error {
 		if t.e.mu.units.moving(u) && t.e.pipeline.LeadingLocked() {
 			return false, nil
 		}
+		if !t.units.any {
+			t.units.departures = t.e.mu.units.departures
+		}
 		return true, t.e.mu.units.checkAccess(u, true)
 	})
 	if err == nil {
