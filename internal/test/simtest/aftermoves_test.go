@@ -3,6 +3,7 @@
 package simtest
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -49,5 +50,45 @@ func TestIdleShadowSurvivesRouters(t *testing.T) {
 		c.await("SELECT strategy FROM helios.tables WHERE table_name = 't'", "vector")
 		c.expect("SELECT count(*), count(*) FILTER (WHERE embedding = '[9,9]') FROM t", "1050|50")
 		c.expect(faultsOfCheck, "")
+	})
+}
+
+// TestSlotOutlastsItsShards reads the events of an outbox after a failover, and after all their units have moved.
+func TestSlotOutlastsItsShards(t *testing.T) {
+	play(t, 2, ha.SemiSync, func(c *scenario) {
+		c.run(append([]string{"CREATE TABLE keyed (id bigint PRIMARY KEY, writer text)"}, outboxTables...)...)
+		for _, call := range []string{"set_weight(2, 0)", "set_weight(2, 100)", "drain_shard(1)"} {
+			c.run("CALL helios." + call)
+			for range 20 { // before, during and after the copy
+				c.w.outbox.sendOnce(context.Background(), c.conn, c.rng)
+			}
+			c.await("SELECT state"+lastJob, "done")
+		}
+		c.groups[1].primary().powerOff()
+		time.Sleep(3 * time.Minute) // garbage is collected
+		if err := c.w.outbox.check(context.Background(), c.conn); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// TestReturningSlotVoidsWrites changes a row while its slot is away from the shard on which a transaction has written it.
+func TestReturningSlotVoidsWrites(t *testing.T) {
+	play(t, 2, ha.SemiSync, func(c *scenario) {
+		slot := c.run("CREATE TABLE t (id int PRIMARY KEY, n int)", "INSERT INTO t VALUES (1, 0)", "SELECT helios_slot FROM t")
+		home := c.run("SELECT shard FROM helios.slots WHERE slot = " + slot)
+		first := c.session(1)
+		defer hangUp(first)
+		if _, err := run(context.Background(), first, "BEGIN; UPDATE t SET n = n + 1 WHERE id = 1"); err != nil {
+			t.Fatal(err)
+		}
+		c.run("CALL helios.move_slot(" + slot + ", 3 - " + home + ")")
+		c.await("SELECT state"+lastJob, "done")
+		c.run("UPDATE t SET n = n + 10 WHERE id = 1", "CALL helios.move_slot("+slot+", "+home+")")
+		c.await("SELECT state"+lastJob, "done")
+		if _, err := run(context.Background(), first, "COMMIT"); codeOf(err) != "40001" {
+			t.Errorf("COMMIT: got %v, want 40001", err)
+		}
+		c.expect("SELECT n FROM t", "10")
 	})
 }

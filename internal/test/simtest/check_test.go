@@ -37,6 +37,9 @@ func (w *workload) check() {
 		if s.decodes() {
 			_ = w.atRouter(2*time.Minute, "the check of the slot", w.checkSlot)
 		}
+		if s.hasOutbox() {
+			_ = w.atRouter(2*time.Minute, "the check of the outbox", w.outbox.check)
+		}
 		if s.notifies() {
 			_ = w.atRouter(time.Minute, "a notification", w.notifier.check)
 		}

@@ -18,6 +18,8 @@
 // Further seeds of each sixteen:
 //
 //	2       a client sends notifications, and must hear each in order
+//	0, 8    a client waits for a row's lock while its slot moves away, and perhaps back
+//	2, 12, 14  a replication slot must have the events of an outbox, in order
 //	4, 14   a client creates a branch, and checks that it never changes with its parent
 //	6       every other time, a snapshot outlasts the cells that it reads
 //	8       a write to the files of a sort or of a large transaction fails

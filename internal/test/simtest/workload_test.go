@@ -53,6 +53,7 @@ type workload struct {
 	branch   brancher
 	definer  definer
 	notifier notifier
+	outbox   outbox
 	running  context.Context // ends when the clients are to stop
 	mu       struct {
 		sync.Mutex
@@ -69,6 +70,7 @@ func newWorkload(s *sim) *workload {
 	w := &workload{sim: s, host: s.net.Host("client"), tables: []string{"keyed", "loose"}}
 	w.loader, w.tended.loader = loader{w: w, prefix: "vectors"}, loader{w: w, prefix: "tended"}
 	w.branch.w, w.definer.w, w.notifier.w, w.mu.turns = w, w, w, map[string]bool{}
+	w.outbox.w = w
 	if s.shape.sharded() {
 		w.tables = append(w.tables, "claims")
 	}
@@ -194,6 +196,9 @@ func (w *workload) create(ctx context.Context, conn *pgconn.PgConn) error {
 	if w.sim.decodes() {
 		statements = append(statements, createSlot)
 	}
+	if w.sim.hasOutbox() {
+		statements = append(statements, outboxTables...)
+	}
 	for _, sql := range statements {
 		if _, err := run(ctx, conn, sql); err != nil {
 			return err
@@ -274,6 +279,12 @@ func (w *workload) start() (stop func()) {
 	if s.steers() {
 		add(router, time.Second, w.steerOnce)
 		add(router, 10*time.Second, w.deadlock)
+	}
+	if s.hasOutbox() {
+		add(router, 100*time.Millisecond, w.outbox.sendOnce)
+	}
+	if s.movesLocks() {
+		add(router, 3*time.Second, w.waitThroughMove)
 	}
 	return func() {
 		cancel()
