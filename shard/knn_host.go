@@ -8,10 +8,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/extsort"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
-	"github.com/heliosdb/helios/internal/shard/vecstore"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
@@ -74,7 +75,12 @@ func (s vectorHost) MayStoreBlocks() bool { return s.opts.ListBlocks == nil || s
 
 func (s vectorHost) NewSorter() *extsort.Sorter { return newSorter(s.Shard, 1) }
 
-func (s vectorHost) CreateTemp() (vecstore.TempFile, error) { return sortFile{s: s.Shard}.create() }
+// ordersDir has a file for each order of vector codes.
+const ordersDir = "orders"
+
+func (s vectorHost) OrderDir() (vfs.FS, string) {
+	return s.opts.FS, s.opts.FS.PathJoin(s.opts.Dir, ordersDir)
+}
 
 func (s vectorHost) SpareBytes() int64 { return s.space.spare() }
 
@@ -99,6 +105,11 @@ func (s vectorHost) OldestPrepared() hlc.Timestamp {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.txns.OldestLocked()
+}
+
+func (s vectorHost) LogBatch(ctx context.Context, b *storage.Batch) error {
+	_, err := s.pipeline.Log(ctx, wal.TypeIngest, func(hlc.Timestamp) ([]byte, error) { return b.Encode(), nil })
+	return err
 }
 
 func (s vectorHost) LogDrop(ctx context.Context, lo, hi []byte) error {

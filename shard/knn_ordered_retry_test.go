@@ -18,7 +18,7 @@ func TestOrderIsRetried(t *testing.T) {
 		var failing atomic.Pointer[errorfs.OpKind]
 		var failures atomic.Int64
 		db := openWithCache(t, errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
-			if kind := failing.Load(); kind == nil || op.Kind != *kind || !strings.Contains(op.Path, spillDir) {
+			if kind := failing.Load(); kind == nil || op.Kind != *kind || !strings.Contains(op.Path, ordersDir) {
 				return nil
 			}
 			failures.Add(1)
@@ -39,8 +39,8 @@ func TestOrderIsRetried(t *testing.T) {
 		}
 		for _, kind := range []errorfs.OpKind{errorfs.OpFileWriteAt, errorfs.OpFileReadAt} {
 			failing.Store(&kind)
-			if got := ordersAfter(50 * time.Second); got != "" || failures.Swap(0) == 0 || len(db.tempFiles()) > 0 {
-				t.Fatalf("while %v fails: orders %q, files %v", kind, got, db.tempFiles())
+			if got := ordersAfter(50 * time.Second); got != "" || failures.Swap(0) == 0 || len(db.orderFiles()) > 0 {
+				t.Fatalf("while %v fails: orders %q, files %v", kind, got, db.orderFiles())
 			}
 			failing.Store(nil)
 			if got := ordersAfter(15 * time.Second); got != "" {

@@ -30,7 +30,13 @@ func (s *sqlSession) awaitOrdered(search string) string {
 	}
 }
 
-// tempFiles returns the names of the shard's temporary files, among which are the spills of orders.
+// orderFiles returns the names of the files of the shard's orders.
+func (db *sqlShard) orderFiles() []string {
+	names, _ := db.opts.FS.List(db.opts.FS.PathJoin(db.opts.Dir, ordersDir)) // the first file makes the directory
+	return names
+}
+
+// tempFiles returns the names of the shard's temporary files.
 func (db *sqlShard) tempFiles() []string {
 	names, _ := db.opts.FS.List(db.opts.FS.PathJoin(db.opts.Dir, spillDir)) // the first file makes the directory
 	return names
@@ -223,16 +229,14 @@ func TestOrderAgainstScan(t *testing.T) {
 		s.run("BEGIN; " + write())
 		compare(s)
 		s.run("PREPARE TRANSACTION 'p'")
-		if compare(s); round == 0 && len(db.tempFiles()) == 0 {
+		if compare(s); round == 0 && len(db.orderFiles()) == 0 {
 			t.Error("no codes are spilled")
 		}
 		if round%3 == 1 {
 			crash := crashed(fs)
 			closeShard(t, db.Shard)
 			fs, db = crash, openWithCache(t, crash)
-			if s = db.session(); len(db.tempFiles()) != 0 {
-				t.Error("spilled codes outlive a crash")
-			}
+			s = db.session()
 		}
 		if s.run("COMMIT PREPARED 'p'"); round == 2 {
 			if err := db.Ingest(t.Context(), db.moveAway()); err != nil {

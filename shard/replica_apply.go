@@ -72,7 +72,10 @@ func (s *Shard) loadLocked() error {
 		return err
 	}
 	s.catalogs.Pending.SetPrepared(defining)
-	return s.loadCatalog(s.store().Visible(), catalogcache.Write{})
+	if err := s.loadCatalog(s.store().Visible(), catalogcache.Write{}); err != nil {
+		return err
+	}
+	return s.vectors.Orders.Open(s.catalogs.NewestLocked())
 }
 
 const versionMeta = "own"
@@ -339,7 +342,7 @@ type change struct {
 
 // withVectorWrites returns c extended to apply the batch, committed at ts, to the open vector indexes.
 func (c change) withVectorWrites(s *Shard, b *storage.Batch, ts hlc.Timestamp) change {
-	if s.vectors.AnyOpen() {
+	if s.vectors.AnyOpen() || !c.plain { // other records may announce an order
 		c.vectors = func() error { s.vectors.Commit(b, ts); return nil }
 	}
 	return c

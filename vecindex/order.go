@@ -88,10 +88,7 @@ func (v *View) NewOrdered(spill Spill) *Ordered {
 	if rows == 0 && !v.c.exact {
 		return nil
 	}
-	o := &Ordered{c: v.c, centre: centre, cache: orderCache{budget: v.x.cache.budget, spill: spill}}
-	o.mu.chunks = []*chunk{{}}
-	o.cache.budget.orders.Add(1)
-	return o
+	return newOrdered(v.c, centre, v.x.cache.budget, spill)
 }
 
 // Sample makes the centre of the codes the weighted mean of the vectors that it is called with. It serves an unlisted

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 )
 
-// Spill stores the parts of an Ordered that do not fit in memory. They need not outlive the process. Only Read is
+// Spill stores the parts of an Ordered that do not fit in memory, or that a checkpoint names. Only Read is
 // called concurrently.
 type Spill interface {
 	Put(id uint64, data []byte) error
@@ -222,13 +222,8 @@ func (o *Ordered) trim() error {
 	slices.SortStableFunc(all, func(a, b cached) int { return cmp.Compare(b.idle, a.idle) })
 	for ; over > 0 && len(all) > 0; all = all[1:] {
 		b := all[0].blob
-		if b.id.Load() == 0 {
-			if err := p.spill.Put(p.lastID+1, *b.data.Load()); err != nil {
-				return err
-			}
-			p.lastID++
-			b.sum = crc32.Checksum(b.cached(), castagnoli)
-			b.id.Store(p.lastID)
+		if err := p.store(b); err != nil {
+			return err
 		}
 		over -= p.drop(b, false)
 	}

@@ -174,7 +174,7 @@ func (p *packed) coarseBytes(c *coder) int {
 }
 
 // layOver returns a run whose arrays alias data, the bytes of p's coarse blob. They are in native byte order, since
-// only this process reads them.
+// only this node reads them.
 func (p *packed) layOver(data []byte, c *coder) (r run) {
 	r.codes, data = carve[uint64](data, inGroups(p.rows)*c.size/64)
 	r.factors, data = carve[float32](data, inGroups(p.rows)*int(distance.Factors))

@@ -22,7 +22,7 @@ func (v *Indexes) Commit(b *storage.Batch, ts hlc.Timestamp) {
 	v.Orders.commit(b, ts)
 	var buf [1]indexOps
 	for _, o := range v.groupByIndex(buf[:0], b, ts) {
-		if !o.index.Ready() { // it is being rebuilt, perhaps because a function of its expression has changed
+		if !o.loading && !o.index.Ready() { // it is being rebuilt, perhaps because a function of its expression has changed
 			v.Orders.loseIndex(o.oid)
 		}
 		v.apply(o.openIndex, o.ops)

@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"golang.org/x/sync/semaphore"
 
 	"github.com/heliosdb/helios/hlc"
@@ -95,6 +96,8 @@ type Host interface {
 	// LogOps logs changes to an index and waits until they are applied. The caller computed them
 	// from rows read at or after since; the host omits those of rows that have changed or gone since.
 	LogOps(ctx context.Context, t *tablecodec.Table, x *tablecodec.Index, ops []vecindex.Op, since hlc.Timestamp) error
+	// LogBatch logs writes of keys that belong to no table, and waits until they are applied.
+	LogBatch(ctx context.Context, b *storage.Batch) error
 	// LogDrop logs the removal of a key range and waits until it is applied.
 	LogDrop(ctx context.Context, lo, hi []byte) error
 	// Writers returns the open transactions that hold a table's lock.
@@ -104,8 +107,8 @@ type Host interface {
 	OldestPrepared() hlc.Timestamp
 	// NewSorter returns a sorter that spills to the node's disk.
 	NewSorter() *extsort.Sorter
-	// CreateTemp returns an empty file on the node's disk.
-	CreateTemp() (TempFile, error)
+	// OrderDir returns the directory for the files of orders, which need not exist.
+	OrderDir() (vfs.FS, string)
 	// SpareBytes returns how much optional work may write before the disk counts as low.
 	SpareBytes() int64
 	// Go runs f in a goroutine that the host waits for when it closes.

@@ -81,10 +81,11 @@ func (l *listStore) Scan(prefix []byte, f func(key, value []byte) error) error {
 // Apply is Store.Apply for records that went through Commit and Resolve. It adds the changes that
 // these have made to stored lists. Only the applier calls it.
 func (v *Indexes) Apply(store *storage.Store, pos storage.Position, effects []storage.Effect) error {
-	if len(v.touched) == 0 {
+	if orders := v.Orders.storeNotes(&v.derived, pos); !orders && len(v.touched) == 0 {
 		return store.Apply(pos, effects...)
 	}
 	defer v.stored()
+	defer v.Orders.applied()
 	effects[0] = effects[0].WithDerived(&v.derived)
 	return store.Apply(pos, effects...)
 }

@@ -5,6 +5,7 @@ package vecstore
 func (v *Indexes) DropStoredLists() error {
 	defer v.Wake()
 	defer v.host.PauseApply()()
+	v.Orders.reset()
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for _, o := range v.mu.open {

@@ -83,6 +83,7 @@ func (v *Indexes) maintainAll(ctx context.Context) error {
 			failed = cmp.Or(failed, v.maintain(ctx, t, x))
 		}
 	}
+	failed = cmp.Or(failed, v.Orders.followAnnouncements(ctx, cat))
 	if !v.stillWarming {
 		v.warmed.Store(true)
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -21,8 +22,8 @@ import (
 
 // An order keeps the codes of a table's vectors sorted by what searches filter by (see vecindex.Ordered and Sorting).
 // A node builds one for itself when its searches keep filtering that way (orders_demand.go), from the rows alone, so
-// it needs neither a B-tree nor a vector index, and standbys and branches have orders too. Nothing of it is logged
-// or outlives the process.
+// it needs neither a B-tree nor a vector index, and standbys and branches have orders too. It outlives the process
+// in a file of the node (orders_checkpoint.go). The log only says that it exists (orders_announce.go).
 //
 // Its one invariant is that it has every row version that a snapshot at or above its floor sees, or a note of it:
 //
@@ -45,9 +46,12 @@ type Orders struct {
 	all      atomic.Pointer[ordersByTable] // replaced under mu
 	prepared map[string]bool               // the transactions that have written to tables with orders; the applier owns it
 
+	announced announcements
+
 	mu struct {
 		syncutil.Mutex
 		demand map[subject]*demand
+		ended  map[string]time.Time // by the key of their announcement
 	}
 }
 
@@ -78,18 +82,22 @@ func subjectOf(t *tablecodec.Table, x *tablecodec.Index) subject {
 // order is one build of an order, with the goroutine that keeps it.
 type order struct {
 	layout   orderLayout
+	key      string // of its announcement
+	host     Host
+	spill    *orderSpill
+	journal  orderJournal
+	opening  chan struct{} // closed when its checkpoint is loaded, or that has failed; nil if it is built instead
 	codes    *vecindex.Ordered
 	unlisted *vecindex.Index // stands in for the vector index of a column without one; otherwise nil
 	store    *storage.Store
 	notes    noteQueue
 	units    unitRows
 	stop     context.CancelCauseFunc
-	// deferEnd, while the build sorts its members, takes the ends of those. Only the order's goroutine uses it.
-	deferEnd func(key, end []byte) error
 
 	floor    atomic.Uint64 // the oldest snapshot that it serves; 0 until it is built
 	searches atomic.Int64
 	unwanted atomic.Bool                      // orderYield applies, until its next search
+	mirrored atomic.Bool                      // this standby keeps it, because its primary has it
 	fitted   atomic.Pointer[catalog.Relation] // the last definition that was found to fit
 }
 
@@ -98,7 +106,7 @@ func (r *order) built() bool { return r.floor.Load() != 0 }
 func newOrders(v *Indexes) *Orders {
 	o := &Orders{v: v, prepared: map[string]bool{}}
 	o.all.Store(&ordersByTable{})
-	o.mu.demand = map[subject]*demand{}
+	o.mu.demand, o.mu.ended = map[subject]*demand{}, map[string]time.Time{}
 	return o
 }
 
@@ -143,84 +151,116 @@ func (o *Orders) loseIndex(index catalog.StorageID) {
 	}
 }
 
-// reset gives up all orders, because the store is replaced.
+// reset gives up all orders, because the store or its derived data are replaced. The applier must not be running.
 func (o *Orders) reset() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for r := range o.byTable().all {
-		r.lose(errOrderObsolete)
+		r.lose(errCheckpoint)
 	}
 	clear(o.prepared)
+	o.announced.current.Store(false)
 }
 
 // errOrderObsolete ends an order that is no longer needed, or that is cheaper to build again than to keep.
 var errOrderObsolete = errors.New("the order is obsolete")
 
+func (o *Orders) newOrder(id orderID, layout orderLayout) *order {
+	host := o.v.host
+	fs, dir := host.OrderDir()
+	r := &order{layout: layout, key: layout.definition().announcementKey(), host: host, store: host.Store()}
+	r.spill = &orderSpill{fs: fs, path: fs.PathJoin(dir, id.String()), spareBytes: host.SpareBytes}
+	r.notes.id, r.notes.wake, r.journal.notes = id, make(chan struct{}, 1), 1
+	return r
+}
+
 // startLocked begins to build an order, unless the searching transaction has another definition of the table than
-// the shard. index is the view of the vector index, or nil if the column has none.
-func (o *Orders) startLocked(layout orderLayout, index *vecindex.View) {
-	v := o.v
-	r := &order{layout: layout, store: v.host.Store()}
-	if !r.definedIn(v.host.Catalog()) {
+// the shard's catalog. index is the view of the vector index, or nil if the column has none.
+func (o *Orders) startLocked(cat *catalog.Catalog, layout orderLayout, index *vecindex.View) {
+	r := o.newOrder(orderID(rand.Uint64()), layout)
+	if !r.definedIn(cat) {
 		return
 	}
 	if index == nil {
-		r.unlisted = vecindex.NewUnlisted(layout.x.Shape, v.Cache)
+		r.unlisted = vecindex.NewUnlisted(layout.x.Shape, o.v.Cache)
 		index = r.unlisted.View()
 	}
-	spill := &orderSpill{create: v.host.CreateTemp, spareBytes: v.host.SpareBytes}
-	if r.codes = index.NewOrdered(spill); r.codes == nil {
+	if r.codes = index.NewOrdered(r.spill); r.codes != nil {
+		o.launchLocked(r, func(ctx context.Context) error { return r.build(ctx, o.v) })
+	}
+}
+
+// launchLocked has the applier note an order's rows, and starts its goroutine, which first calls fill.
+func (o *Orders) launchLocked(r *order, fill func(context.Context) error) {
+	var ctx context.Context
+	ctx, r.stop = context.WithCancelCause(o.v.ctx)
+	table := r.layout.subject.table
+	o.setLocked(table, append(slices.Clone(o.byTable()[table]), r))
+	delete(o.mu.ended, r.key)
+	o.v.host.Go(func() {
+		o.finish(ctx, r, optional.Step(o.v.logger, "ordered vector codes", func() error { return o.run(ctx, r, fill) }))
+	})
+}
+
+// run fills and keeps an order until that fails or is obsolete.
+func (o *Orders) run(ctx context.Context, r *order, fill func(context.Context) error) error {
+	if err := fill(ctx); err != nil {
+		return err
+	}
+	for _, shorter := range o.of(r.layout.subject) {
+		if len(shorter.layout.Fields) > 0 && shorter != r && r.layout.serves(shorter.layout.Sorting) {
+			shorter.stop(errOrderObsolete)
+		}
+	}
+	if err := r.persist(); err != nil {
+		return err
+	}
+	return r.keep(ctx)
+}
+
+// finish frees an order whose goroutine ends with an error. At a shutdown the order stays stored, and the applier goes on
+// taking its notes.
+func (o *Orders) finish(ctx context.Context, r *order, err error) {
+	if r.codes.Close(); r.unlisted != nil {
+		defer r.unlisted.Close()
+	}
+	if o.v.ctx.Err() != nil && !r.notes.lost.Load() {
+		_ = r.spill.close() // its checkpoint is durable
 		return
 	}
-	var ctx context.Context
-	ctx, r.stop = context.WithCancelCause(v.ctx)
-	r.notes.wake = make(chan struct{}, 1)
-	table := layout.subject.table
-	o.setLocked(table, append(slices.Clone(o.byTable()[table]), r))
-	v.host.Go(func() { o.run(ctx, r, spill) })
-}
-
-// run builds and keeps an order until that fails or is obsolete, and then frees it.
-func (o *Orders) run(ctx context.Context, r *order, spill *orderSpill) {
-	v := o.v
-	err := optional.Step(v.logger, "ordered vector codes", func() error {
-		if err := r.build(ctx, v); err != nil {
-			return err
-		}
-		for _, shorter := range o.of(r.layout.subject) {
-			if len(shorter.layout.Fields) > 0 && shorter != r && r.layout.serves(shorter.layout.Sorting) {
-				shorter.stop(errOrderObsolete)
-			}
-		}
-		return r.keep(ctx, v.host)
-	})
-	pause := time.Duration(0)
-	obsolete := errors.Is(err, errOrderObsolete) || errors.Is(context.Cause(ctx), errOrderObsolete)
-	if v.ctx.Err() == nil && !obsolete && r.definedIn(v.host.Catalog()) {
-		pause = orderRetry
-		v.logger.Warn("could not keep the codes of vectors in the order of a filter, so their searches do without",
+	err = cmp.Or(context.Cause(ctx), err)
+	r.lose(errOrderObsolete) // before the applier stops taking notes, since a search may just have chosen it
+	failed := !errors.Is(err, errOrderObsolete) && err != errCheckpoint && o.v.ctx.Err() == nil && r.definedIn(r.host.Catalog())
+	if failed {
+		o.v.logger.Warn("could not keep the codes of vectors in the order of a filter, so their searches do without",
 			"table", r.layout.t.Rel.Name, "vectors", r.layout.x.Name, "by", r.name(), "err", err)
 	}
-	r.lose(errOrderObsolete) // before the applier stops taking notes, since a search may just have chosen it
-	o.remove(r, pause)
-	if r.codes.Close(); r.unlisted != nil {
-		r.unlisted.Close()
-	}
-	_ = spill.close() // the next start removes what is left
+	_, _ = r.spill.close(), r.spill.fs.Remove(r.spill.path) // the next start removes what is left
+	o.remove(r, failed, errors.Is(err, errCheckpoint))
 }
 
-// remove forgets an order that has stopped. Searches must ask for it anew, and not before a pause.
-func (o *Orders) remove(r *order, pause time.Duration) {
+// remove forgets an order that has stopped. If it has only lost its checkpoint, its announcement has it built again.
+// Otherwise searches must ask for it anew, and after a failure not before a pause.
+func (o *Orders) remove(r *order, failed, rebuild bool) {
+	defer r.host.PauseApply()() // its header must go before the first record without its notes
+	var b storage.Batch
+	r.notes.id.erase(&b)
+	_ = r.store.WriteDerived(&b) // fails only with the store, and the header is void without the file
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	table := r.layout.subject.table
 	o.setLocked(table, slices.DeleteFunc(slices.Clone(o.byTable()[table]), func(other *order) bool { return other == r }))
-	o.demandLocked(r.layout.subject).after = time.Now().Add(pause)
+	if rebuild {
+		return
+	}
+	if o.mu.ended[r.key] = time.Now(); failed {
+		o.demandLocked(r.layout.subject).after = time.Now().Add(orderRetry)
+	}
 }
 
 // keep follows the writes, and tidies the order every second.
-func (r *order) keep(ctx context.Context, host Host) error {
-	tick := time.NewTicker(time.Second)
+func (r *order) keep(ctx context.Context) error {
+	host, tick := r.host, time.NewTicker(time.Second)
 	defer tick.Stop()
 	for searches, used := int64(0), time.Now(); ; {
 		select {
@@ -233,16 +273,19 @@ func (r *order) keep(ctx context.Context, host Host) error {
 			continue
 		case <-tick.C:
 		}
-		if n := r.searches.Load(); n != searches {
+		if n := r.searches.Load(); n != searches || r.mirrored.Load() {
 			searches, used = n, time.Now()
 			r.unwanted.Store(false)
 		}
 		idle := time.Since(used) > orderIdle || r.unwanted.Load() && time.Since(used) > orderYield
 		rows, erased := r.units.counts()
-		if idle || 2*erased > max(rows, 0) || !r.definedIn(host.Catalog()) || host.Store() != r.store {
+		if host.Store() != r.store {
+			return errCheckpoint
+		}
+		if idle || 2*erased > max(rows, 0) || !r.definedIn(host.Catalog()) {
 			return errOrderObsolete
 		}
-		if err := errors.Join(r.settle(ctx, host), r.tidy()); err != nil {
+		if err := errors.Join(r.settle(ctx, host), r.tidyAndPersist()); err != nil {
 			return err
 		}
 	}
@@ -250,6 +293,14 @@ func (r *order) keep(ctx context.Context, host Host) error {
 
 // tidy packs the order, and drops the members that no snapshot sees.
 func (r *order) tidy() error { return r.codes.Tidy(uint64(r.store.Horizon())) }
+
+// tidyAndPersist is tidy, after which a built order stores its changes.
+func (r *order) tidyAndPersist() error {
+	if err := r.tidy(); err != nil || !r.built() {
+		return err
+	}
+	return r.persist()
+}
 
 // describeOrders returns what some orders are sorted by, separated by commas, and their bytes in memory.
 func describeOrders(orders []*order) (by string, bytes int64) {

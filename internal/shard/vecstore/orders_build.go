@@ -54,25 +54,38 @@ func (r *order) code(v storage.Version, b *memberBuffers, f func(key, coded []by
 	return err
 }
 
-// endBytes is the size of a deferred end, which no member's codes have: the times of the version and of its end.
+// endBytes is the size of a coded end, which no member's codes have: the times of the version and of its end.
 const endBytes = 16
 
+// enter adds a coded member to the order, or records a coded end.
+func (r *order) enter(key, coded []byte) {
+	if len(coded) == endBytes {
+		r.codes.End(key, binary.BigEndian.Uint64(coded), binary.BigEndian.Uint64(coded[8:]))
+	} else {
+		r.codes.AddCoded(key, coded)
+	}
+}
+
+// enterAndJournal is enter for the resolution of a note.
+func (r *order) enterAndJournal(key, coded []byte) {
+	r.enter(key, coded)
+	r.journal.add(key, coded)
+}
+
 // end records that a row version was replaced or deleted at a time.
-func (r *order) end(v storage.Version, at hlc.Timestamp) (err error) {
+func (r *order) end(v storage.Version, at hlc.Timestamp) {
 	keys, _ := r.layout.positions(v) // without them, its members only stay longer
 	if len(keys) > 0 {
 		r.units.add(v.Key, -1)
 	}
+	coded := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(make([]byte, 0, endBytes), uint64(v.Time)), uint64(at))
 	for _, key := range keys {
-		if r.codes.End(key, uint64(v.Time), uint64(at)); r.deferEnd != nil && err == nil {
-			err = r.deferEnd(key, binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(v.Time)), uint64(at)))
-		}
+		r.enterAndJournal(key, coded)
 	}
-	return err
 }
 
-// orderBuild is the state of one order's build. It resolves the notes between its steps, so that no load of the
-// table can make them too many.
+// orderBuild is the state of one order's build. It leaves the notes for its end, so that no load of the table
+// can hold it up.
 type orderBuild struct {
 	*order
 	v      *Indexes
@@ -96,13 +109,13 @@ func (r *order) build(ctx context.Context, v *Indexes) error {
 	resume := v.host.PauseApply()
 	began := r.store.Visible()
 	for resume(); v.host.OldestPrepared() <= began; b.began = time.Now() {
-		if err := cmp.Or(retry.Sleep(ctx, 20*time.Millisecond), r.drain(ctx)); err != nil {
+		if err := retry.Sleep(ctx, 20*time.Millisecond); err != nil {
 			return err
 		}
 	}
 	floor, err := b.addTable(ctx)
 	if err == nil {
-		err = cmp.Or(r.tidy(), r.drain(ctx))
+		err = cmp.Or(r.tidy(), r.settle(ctx, v.host))
 	}
 	if b.worker.Charge(throttle.Cost{Time: time.Since(b.began)}); err == nil {
 		r.floor.Store(uint64(floor))
@@ -134,29 +147,24 @@ func (b *orderBuild) sampleCentre(ctx context.Context) (err error) {
 // sorts their codes, since following a B-tree would read a block for each row. None of its snapshots is above floor.
 func (b *orderBuild) addTable(ctx context.Context) (floor hlc.Timestamp, err error) {
 	add := func(key, coded []byte) error {
-		if len(coded) == endBytes {
-			b.codes.End(key, binary.BigEndian.Uint64(coded), binary.BigEndian.Uint64(coded[8:]))
-			return nil
-		}
 		b.codes.AddCoded(key, coded)
 		if b.added++; b.added%orderStepRows != 0 {
 			return nil
 		}
-		return cmp.Or(b.tidy(), b.drain(ctx))
+		return cmp.Or(b.tidy(), context.Cause(ctx))
 	}
 	if b.layout.Tree == nil && len(b.layout.Fields) == 0 {
 		return b.scanCoded(ctx, add)
 	}
 	sorter := b.v.host.NewSorter()
 	defer sorter.Close() // a file that is to vanish
-	b.deferEnd = sorter.Add
 	floor, err = b.scanCoded(ctx, func(key, coded []byte) error {
 		if b.added++; b.added%orderStepRows == 0 && sorter.Spilled() && b.v.host.SpareBytes() <= 0 {
 			return errNoSpill
 		}
 		return sorter.Add(key, coded)
 	})
-	if b.deferEnd = nil; err == nil {
+	if err == nil {
 		err = sorter.Each(add)
 	}
 	return floor, err
@@ -194,10 +202,10 @@ func endOfRows(store *storage.Store, prefix []byte) (end []byte, _ error) {
 	return end, errors.Join(it.Err(), it.Close())
 }
 
-// pace ends a step of the scan: it resolves the notes, and waits for the scheduler.
+// pace ends a step of the scan: it waits for the scheduler.
 func (b *orderBuild) pace(ctx context.Context) error {
 	cost := throttle.Cost{Time: time.Since(b.began), Bytes: max(0, b.bytes-b.paid)}
-	err := cmp.Or(b.settle(ctx, b.v.host), b.tidy(), b.worker.Pace(ctx, cost))
+	err := b.worker.Pace(ctx, cost)
 	b.began, b.paid = time.Now(), max(b.paid, b.bytes)
 	return err
 }

@@ -144,7 +144,8 @@ func (o *Orders) request(t *tablecodec.Table, x *tablecodec.Index, by Sorting) {
 	if !ok {
 		return
 	}
-	layout := newOrderLayout(o.v.host.Catalog(), t, x, by)
+	cat := o.v.host.Catalog() // before mu, which the shard takes while it holds the catalog's lock
+	layout := newOrderLayout(cat, t, x, by)
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.has(layout.subject, by) {
@@ -155,7 +156,7 @@ func (o *Orders) request(t *tablecodec.Table, x *tablecodec.Index, by Sorting) {
 		r.unwanted.Store(true)
 	}
 	if rivals == nil {
-		o.startLocked(layout, view)
+		o.startLocked(cat, layout, view)
 	}
 }
 

@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"maps"
 	"math"
 	"slices"
 	"strings"
-	"sync/atomic"
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
@@ -24,30 +24,9 @@ var (
 	notesPerBatch = threshold.Of("vecstore.notesPerBatch", 64, 2, 16)
 	// notesAwaited is the most notes that a search resolves. With more it does without the order.
 	notesAwaited = threshold.Of("vecstore.notesAwaited", 2048, 16, 256)
-	// notesMax is the number of notes at which an order is given up, because it does not keep up with a load.
-	notesMax = threshold.Of("vecstore.notesMax", 1<<20, 1<<10, 1<<14)
+	// heldKeysMax is the number of prepared rows at which the order of a column without an index is given up.
+	heldKeysMax = threshold.Of("vecstore.heldKeysMax", 1<<20, 1<<10, 1<<14)
 )
-
-// note names a row version or a deletion.
-type note struct {
-	seq  uint64 // tells apart two notes of one version, which a unit that returns has
-	key  string // without the table's prefix
-	time hlc.Timestamp
-}
-
-// noteQueue has the notes that an order has not resolved.
-type noteQueue struct {
-	count atomic.Int64 // includes those that are being resolved
-	lost  atomic.Bool  // the order lacks a version, and serves no more searches
-	wake  chan struct{}
-
-	resolving syncutil.Mutex // held from take until done
-	mu        struct {
-		syncutil.Mutex
-		notes []note
-		seq   uint64
-	}
-}
 
 // ofRow returns the orders of the table that a key belongs to, if it is a row's key or the start of a range of such.
 func (m ordersByTable) ofRow(key []byte) []*order {
@@ -69,11 +48,10 @@ func writesVersion(op storage.Op) bool {
 // commit notes the row versions of a batch that commits at ts. Only the applier calls it.
 func (o *Orders) commit(b *storage.Batch, ts hlc.Timestamp) {
 	tables := o.byTable()
-	if len(tables) == 0 {
-		return
-	}
 	for op := range b.Ops() {
 		switch orders := tables.ofRow(op.Key); {
+		case len(op.Key) > 0 && op.Key[0] == announcementTag:
+			o.announced.current.Store(false)
 		case op.Kind == storage.OpVersion:
 			noteVersion(orders, op.Key, op.Time)
 		case writesVersion(op):
@@ -105,7 +83,7 @@ func (o *Orders) prepare(gid string, b *storage.Batch) {
 		for _, keys := range r.unlisted.View().Prepared() {
 			count += len(keys)
 		}
-		if count > notesMax {
+		if count > heldKeysMax {
 			r.lose(errOrderObsolete)
 		}
 	}
@@ -138,11 +116,7 @@ func noteVersion(orders []*order, key []byte, ts hlc.Timestamp) {
 	}
 	own := string(key[tablecodec.IndexPrefixBytes:])
 	for _, r := range orders {
-		if r.notes.count.Load() > int64(notesMax) {
-			r.lose(errOrderObsolete)
-		} else {
-			r.notes.add(own, ts)
-		}
+		r.notes.add(own, ts)
 	}
 }
 
@@ -150,19 +124,6 @@ func noteVersion(orders []*order, key []byte, ts hlc.Timestamp) {
 func (r *order) lose(cause error) {
 	r.notes.lost.Store(true)
 	r.stop(cause)
-}
-
-func (q *noteQueue) add(key string, ts hlc.Timestamp) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.mu.seq++
-	q.mu.notes = append(q.mu.notes, note{q.mu.seq, key, ts})
-	if q.count.Add(1) >= int64(notesPerBatch) {
-		select {
-		case q.wake <- struct{}{}:
-		default:
-		}
-	}
 }
 
 // unitRows counts an order's rows by unit, to tell how many of them have left the shard. Their members stay.
@@ -208,30 +169,29 @@ func (u *unitRows) counts() (total, erased int) {
 	return u.mu.total, u.mu.erased
 }
 
-// take removes up to n of the oldest notes.
-func (q *noteQueue) take(n int) []note {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	n = min(n, len(q.mu.notes))
-	taken := q.mu.notes[:n:n]
-	if q.mu.notes = q.mu.notes[n:]; len(q.mu.notes) == 0 {
-		q.mu.notes = nil
-	}
-	return taken
+// unitCounts is the stored form of a unitRows.
+type unitCounts struct {
+	Rows   map[uint32]int `json:"rows"`
+	Total  int            `json:"total"`
+	Erased int            `json:"erased"`
 }
 
-// done ends the resolution of some notes, and puts back those that are left.
-func (q *noteQueue) done(taken int, left []note) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.mu.notes = append(q.mu.notes, left...)
-	q.count.Add(int64(len(left) - taken))
+func (u *unitRows) snapshot() unitCounts {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return unitCounts{maps.Clone(u.mu.rows), u.mu.total, u.mu.erased}
+}
+
+func (u *unitRows) restore(c unitCounts) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.mu.rows, u.mu.total, u.mu.erased = c.Rows, c.Total, c.Erased
 }
 
 // catchUp resolves all notes for a search, and returns the keys of those up to a time that the store cannot
 // resolve yet. ok is false if the order cannot serve the search.
 func (r *order) catchUp(upTo hlc.Timestamp) (uncertain []string, ok bool) {
-	if n := r.notes.count.Load(); n > int64(notesAwaited) {
+	if n := r.notes.count.Load(); n > int64(notesAwaited) || n > 0 && r.notes.hasUnread() {
 		return nil, false
 	} else if n > 0 {
 		left, err := r.resolve(math.MaxInt, nil)
@@ -250,11 +210,14 @@ func (r *order) catchUp(upTo hlc.Timestamp) (uncertain []string, ok bool) {
 // drain resolves as many notes as there are now, in batches between which searches get their turn.
 func (r *order) drain(ctx context.Context) error {
 	for n, count := 0, int(r.notes.count.Load()); n < count && ctx.Err() == nil; {
+		if err := r.notes.refill(r.store); err != nil {
+			return err
+		}
 		if _, err := r.resolve(notesPerBatch, nil); err != nil {
 			return err
 		}
 		if n += notesPerBatch; n%orderStepRows < notesPerBatch {
-			if err := r.tidy(); err != nil {
+			if err := r.tidyAndPersist(); err != nil {
 				return err
 			}
 		}
@@ -269,17 +232,24 @@ func (r *order) settle(ctx context.Context, host Host) error {
 	if err := r.drain(ctx); err != nil {
 		return err
 	}
-	missing, err := r.resolve(notesAwaited, nil)
-	if len(missing) == 0 || err != nil {
-		return err
+	for ctx.Err() == nil {
+		missing, err := r.resolve(notesAwaited, nil)
+		if len(missing) == 0 || err != nil {
+			return err
+		}
+		host.PauseApply()()
+		oldest, settled := host.OldestPrepared(), map[note]bool{}
+		for _, n := range missing {
+			if n.time < oldest {
+				settled[n] = true
+			}
+		}
+		r.notes.putFirst(missing)
+		if _, err = r.resolve(len(missing), settled); 2*len(settled) < notesAwaited || err != nil {
+			return err
+		}
 	}
-	host.PauseApply()()
-	oldest, settled := host.OldestPrepared(), map[note]bool{}
-	for _, n := range missing {
-		settled[n] = n.time < oldest
-	}
-	_, err = r.resolve(notesAwaited, settled)
-	return err
+	return context.Cause(ctx)
 }
 
 // resolve makes members of the versions of up to n notes, and returns the notes that remain of those: the ones
@@ -326,15 +296,13 @@ func (r *order) read(notes []note) (missing []note, err error) {
 			continue
 		}
 		if err == nil && !v.Tombstone {
-			err = r.code(v, buf, func(key, coded []byte) error { r.codes.AddCoded(key, coded); return nil })
+			err = r.code(v, buf, func(key, coded []byte) error { r.enterAndJournal(key, coded); return nil })
 		}
 		if err != nil {
 			return nil, err
 		}
 		if v, ok, _ = formers.At(key, n.time-1); ok && !v.Tombstone { // without it, the former member only stays longer
-			if err := r.end(v, n.time); err != nil {
-				return nil, err
-			}
+			r.end(v, n.time)
 		}
 	}
 	return missing, nil

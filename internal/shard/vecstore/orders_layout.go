@@ -61,6 +61,8 @@ type orderLayout struct {
 	need    []bool // the columns that the keys are made of; nil for all
 	// replaceable says that the B-tree may call a user's function, which can have changed before a REINDEX.
 	replaceable bool
+	// volatile says that the B-tree or the vector index may call one. Such an order has no checkpoint.
+	volatile bool
 }
 
 func newOrderLayout(cat *catalog.Catalog, t *tablecodec.Table, x *tablecodec.Index, by Sorting) orderLayout {
@@ -75,6 +77,7 @@ func newOrderLayout(cat *catalog.Catalog, t *tablecodec.Table, x *tablecodec.Ind
 		}
 		l.replaceable = namesRoutine(cat.In(t.Rel.Database), by.Tree.Index)
 	}
+	l.volatile = l.replaceable || namesRoutine(cat.In(t.Rel.Database), x.Index)
 	l.need = t.ColumnsOf(by.Tree, columns)
 	return l
 }
@@ -85,6 +88,9 @@ func namesRoutine(cat *catalog.Catalog, x *catalog.Index) bool {
 	text := x.Where
 	for _, k := range x.Keys {
 		text += " " + k.Expr
+	}
+	if strings.TrimSpace(text) == "" {
+		return false
 	}
 	for _, routine := range cat.Functions() {
 		if strings.Contains(strings.ToLower(text), strings.ToLower(routine.Name)) || strings.Contains(routine.Name, `"`) {

@@ -1,6 +1,7 @@
 package vecstore
 
 import (
+	"context"
 	"slices"
 
 	"github.com/heliosdb/helios/hlc"
@@ -16,11 +17,21 @@ type Order struct {
 	r *order
 }
 
-// Serving returns the orders of x's vectors that serve a snapshot.
-func (o *Orders) Serving(t *tablecodec.Table, x *tablecodec.Index, at hlc.Timestamp) (out []Order) {
+// Serving returns the orders of x's vectors that serve a snapshot. It waits for those that are being loaded, which takes
+// less time than the searches without them would.
+func (o *Orders) Serving(ctx context.Context, t *tablecodec.Table, x *tablecodec.Index, at hlc.Timestamp) (out []Order) {
 	s := subjectOf(t, x)
 	for _, r := range o.byTable()[s.table] {
-		if r.layout.subject == s && r.built() && uint64(at) >= r.floor.Load() && r.store == o.v.host.Store() && r.fits(t.Rel) {
+		if r.layout.subject != s {
+			continue
+		}
+		if r.opening != nil {
+			select {
+			case <-r.opening:
+			case <-ctx.Done():
+			}
+		}
+		if r.built() && uint64(at) >= r.floor.Load() && r.store == o.v.host.Store() && r.fits(t.Rel) {
 			out = append(out, Order{r.layout.Sorting, r})
 		}
 	}

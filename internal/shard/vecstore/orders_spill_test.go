@@ -4,15 +4,16 @@ import (
 	"bytes"
 	"errors"
 	"math/rand/v2"
-	"os"
 	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
 // TestSpillReusesSpace replaces parts of random sizes. Each keeps its bytes, and the file stops growing.
 func TestSpillReusesSpace(t *testing.T) {
 	const parts, largest = 100, 400
 	spare := int64(largest)
-	s := &orderSpill{create: func() (TempFile, error) { return os.CreateTemp(t.TempDir(), "") }, spareBytes: func() int64 { return spare }}
+	s := &orderSpill{fs: vfs.NewMem(), path: "orders/1", spareBytes: func() int64 { return spare }}
 	random, model := rand.New(rand.NewPCG(1, 2)), map[uint64][]byte{}
 	for n := range 5000 {
 		id := random.Uint64N(parts)

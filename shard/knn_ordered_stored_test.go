@@ -1,0 +1,193 @@
+package shard
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/heliosdb/helios/storage"
+)
+
+const tenantSearch = "SELECT id FROM v WHERE tenant = 3" + nearOnes
+
+// servedAtOnce reports whether an order serves a search without waiting for a build.
+func (s *sqlSession) servedAtOnce(search string) bool {
+	s.t.Helper()
+	return strings.Contains(s.run("EXPLAIN ANALYZE "+search), "in the order of")
+}
+
+// storedOrder returns a shard whose table has an order with a checkpoint. It must run in fake time.
+func storedOrder(t *testing.T, fs vfs.FS, indexes string) *sqlShard {
+	db := openWithCache(t, fs)
+	s := db.session()
+	if s.run(tenants + "; " + indexes); strings.Contains(indexes, "near") {
+		db.ready("near")
+	}
+	s.awaitOrdered(tenantSearch)
+	time.Sleep(3 * time.Second)
+	return db
+}
+
+// TestOrderOutlivesCrashes crashes a shard at drawn moments of writes, prepared transactions and checkpoints.
+// The first search after each start has the order, which is never built again, and finds what a scan does.
+func TestOrderOutlivesCrashes(t *testing.T) {
+	for seed, indexes := range []string{"", "CREATE INDEX ON v (tenant); CREATE INDEX near ON v USING hnsw (e vector_cosine_ops); ANALYZE v"} {
+		synctest.Test(t, func(t *testing.T) {
+			fs, random := syncedRoot(t), rand.New(rand.NewPCG(uint64(seed), 3))
+			db := storedOrder(t, fs, indexes)
+			defer func() { closeShard(t, db.Shard) }()
+			file := fmt.Sprint(db.orderFiles())
+			for round := range 12 {
+				s, prepared := db.session(), round%3 == 1
+				for range 1 + random.IntN(5) {
+					s.run(drawnWrite(random))
+					if time.Sleep(time.Duration(random.IntN(1500)) * time.Millisecond); random.IntN(3) == 0 {
+						mustFlush(t, db)
+					}
+				}
+				if round == 5 {
+					s.run("INSERT INTO v (id, tenant, e) SELECT g, 100 + g % 60, " + scattered + " FROM generate_series(5001, 9500) g")
+				}
+				if prepared {
+					s.run("BEGIN; " + drawnWrite(random) + "; PREPARE TRANSACTION 'p'")
+					mustFlush(t, db)
+				}
+				crash := fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50 * (round % 2), RNG: random})
+				if closeShard(t, db.Shard); round%4 != 3 {
+					fs = crash
+				}
+				db = openWithCache(t, fs)
+				if s = db.session(); prepared {
+					s.run("COMMIT PREPARED 'p'")
+				}
+				if time.Sleep(time.Second); !s.servedAtOnce(tenantSearch) || fmt.Sprint(db.orderFiles()) != file {
+					t.Fatalf("round %d: the order in %s has not served; there is %q in %v", round, file, db.orders(), db.orderFiles())
+				}
+				for tenant := range 7 {
+					s.same(fmt.Sprintf("SELECT id FROM v WHERE tenant = %d ORDER BY e <=> '[1,1,1,1,1,1,1,1]', id LIMIT 180", tenant))
+				}
+			}
+		})
+	}
+}
+
+func mustFlush(t *testing.T, db *sqlShard) {
+	t.Helper()
+	succeed(t, db.store().Flush())
+}
+
+func succeed(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func drawnWrite(random *rand.Rand) string {
+	first := random.IntN(3200)
+	where := fmt.Sprintf(" WHERE id BETWEEN %d AND %d", first, first+random.IntN(150))
+	return []string{
+		"DELETE FROM v" + where + " AND id % 4 = 0", "UPDATE v SET tenant = (tenant + id) % 60" + where,
+		"UPDATE v SET e = e * '[1,-1,2,1,1,-2,1,1]'" + where, "UPDATE v SET m = NULL" + where,
+		fmt.Sprintf(`INSERT INTO v (id, tenant, e) SELECT id, id %% 60, %s FROM generate_series(%d, %d) id, LATERAL (SELECT id + %f AS g) x
+			ON CONFLICT (id) DO UPDATE SET e = excluded.e, tenant = excluded.tenant`, scattered, first, first+150, random.Float64()),
+	}[random.IntN(5)]
+}
+
+// TestUnusableCheckpointIsRebuilt starts a shard whose order cannot be trusted. It builds the order again without a
+// search, and finds the rows that the checkpoint lacks.
+func TestUnusableCheckpointIsRebuilt(t *testing.T) {
+	for name, spoil := range map[string]func(*testing.T, *sqlShard, string){
+		"missing": func(t *testing.T, db *sqlShard, path string) { succeed(t, db.opts.FS.Remove(path)) },
+		"damaged": func(t *testing.T, db *sqlShard, path string) {
+			f, err := db.opts.FS.OpenReadWrite(path, vfs.WriteCategoryUnspecified)
+			succeed(t, err)
+			info, err := f.Stat()
+			succeed(t, err)
+			_, err = f.WriteAt(make([]byte, info.Size()), 0)
+			succeed(t, err)
+			succeed(t, f.Close())
+		},
+		"followed by an older release": func(t *testing.T, db *sqlShard, _ string) {
+			defer vectorHost{db.Shard}.PauseApply()()
+			var b storage.Batch
+			b.Put([]byte("oa"), make([]byte, 16))
+			succeed(t, db.store().WriteDerived(&b))
+			mustFlush(t, db)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				fs := syncedRoot(t)
+				db := storedOrder(t, fs, "")
+				before := db.orderFiles()
+				spoil(t, db, fs.PathJoin(db.opts.Dir, ordersDir, before[0]))
+				crash := fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
+				if closeShard(t, db.Shard); name == "missing" {
+					crash = fs
+				}
+				db = openWithCache(t, crash)
+				defer closeShard(t, db.Shard)
+				time.Sleep(5 * time.Second)
+				if now := db.orderFiles(); len(now) != 1 || now[0] == before[0] || !db.session().servedAtOnce(tenantSearch) {
+					t.Errorf("the order in %v has become %q in %v", before, db.orders(), now)
+				}
+				db.session().same(tenantSearch)
+			})
+		})
+	}
+}
+
+// TestCheckpointOfFormerDefinition restarts before the order has noticed that its column has another type.
+func TestCheckpointOfFormerDefinition(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs := syncedRoot(t)
+		db := storedOrder(t, fs, "")
+		db.session().run("ALTER TABLE v ALTER tenant TYPE numeric")
+		mustFlush(t, db)
+		crash := crashed(fs)
+		closeShard(t, db.Shard)
+		db = openWithCache(t, crash)
+		defer closeShard(t, db.Shard)
+		db.session().same(tenantSearch)
+	})
+}
+
+// TestStandbyKeepsAnnouncedOrders gives a standby the data of a primary. It builds the order of that without a search.
+func TestStandbyKeepsAnnouncedOrders(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		primary := storedOrder(t, syncedRoot(t), "")
+		stored := exported(t, primary.Shard)
+		closeShard(t, primary.Shard)
+		standby := &sqlShard{Shard: openStandby(t, syncedRoot(t))}
+		defer closeShard(t, standby.Shard)
+		succeed(t, standby.Import(t.Context(), stored.at, stored.all))
+		time.Sleep(5 * time.Second)
+		file := fmt.Sprint(standby.orderFiles())
+		if time.Sleep(time.Minute); standby.orders() != "(tenant)" || fmt.Sprint(standby.orderFiles()) != file {
+			t.Errorf("the standby has %q in %v, and had %s", standby.orders(), standby.orderFiles(), file)
+		}
+	})
+}
+
+// TestEndedOrderIsWithdrawn holds that an order which nobody uses leaves nothing, and does not return with a restart.
+func TestEndedOrderIsWithdrawn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs := syncedRoot(t)
+		db := storedOrder(t, fs, "")
+		db.session().run("SET helios.vector_orders = off; " + tenantSearch)
+		time.Sleep(6 * time.Minute)
+		closeShard(t, db.Shard)
+		db = openWithCache(t, fs)
+		defer closeShard(t, db.Shard)
+		time.Sleep(5 * time.Second)
+		if db.orders() != "" || len(db.orderFiles()) > 0 || derivedPairs(t, db.Shard, 'o') > 0 {
+			t.Errorf("it has left %q, %v and %d pairs", db.orders(), db.orderFiles(), derivedPairs(t, db.Shard, 'o'))
+		}
+	})
+}
