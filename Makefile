@@ -9,7 +9,7 @@ LDFLAGS := -X main.version=$(VERSION)
 PGO     ?= cmd/helios/cpu.pgo
 BUILD   := $(if $(filter off,$(PGO)),,-pgo $(PGO))
 
-.PHONY: demo build build-plain static dist test-install test-compose test-tutorial test-regions test-containers test-chart test-helm test-alerts test-console test test-long test-pauses rest summary units packages plain plain-node quick-packages quick-cluster slow-packages clockless simulation processes foreground background race race-whole race-sampled race-clockless compile-race compile-bugs figures seeds bugs bugs-clocked bugs-clockless quick lint format bench ratio performance profile e2e e2e-race clients acceptance thresholds coverage
+.PHONY: demo build build-plain static dist test-install test-compose test-tutorial test-regions test-containers test-chart test-helm test-alerts test-console test test-long test-pauses rest summary quick-packages quick-cluster slow-packages clockless processes foreground background race race-whole race-sampled race-clockless compile-race compile-bugs bugs bugs-clocked bugs-clockless quick lint format bench ratio performance profile e2e e2e-race clients acceptance thresholds coverage
 MAKEFLAGS += --keep-going
 
 demo: build-plain
@@ -77,12 +77,6 @@ test-long:
 # The linters, and the tests of the plain build that "quick" leaves out.
 rest: slow-packages processes
 
-units: plain thresholds lint race
-
-packages: lint race plain
-
-plain: quick-packages quick-cluster slow-packages clockless
-
 # The corpus and the end-to-end tests leave a processor idle, so the linters, CLOCKLESS and the targets that
 # AHEAD names run beside them. Only these can have the lowest priority, since no real clock binds them.
 processes:
@@ -128,12 +122,6 @@ slow-packages:
 
 clockless:
 	$(UNITS) $(call skip) $(CLOCKLESS)
-
-simulation:
-	$(UNITS) ./internal/test/simtest
-
-plain-node:
-	$(UNITS) $(if $(HELIOS_LONG),,-skip '^($(DRAWN))$$') ./node
 
 # The corpus and the histories run with small thresholds, drawn from the sample (internal/threshold), as the
 # simulation does by itself. Only a long run repeats them with those of the release.
@@ -191,13 +179,6 @@ coverage:
 	@$(GO) tool cover -func $(COVERAGE) | awk '$$3 == "0.0%" { print $$1, $$2 }'
 	@awk 'NR > 1 { size[$$1] = $$2; hits[$$1] += $$3 } END { for (b in size) { p = b; sub("/[^/]*$$", "", p); all[p] += size[b]; if (hits[b]) reached[p] += size[b] } \
 	  for (p in all) printf "%5.1f %% of %5d  %s\n", 100 * reached[p] / all[p], all[p], p }' $(COVERAGE) | sort -k5
-
-# Two parts of "plain", by themselves.
-figures:
-	$(UNITS) -run 'Cost$$|TestCellsFollowRows|TestRecall|TestBorderCopies|TestCopiesAmidChanges' ./shard ./router ./vectorpart
-
-seeds:
-	$(UNITS) -run TestSeeds ./internal/test/simtest
 
 # Seeded bugs, each of which a test must find.
 BUGGY := ./internal/test/simtest ./internal/shard/txntable ./ha ./shard ./router ./node
