@@ -1,23 +1,47 @@
 package ir
 
 import (
+	"slices"
+
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/types"
 )
 
-// Searches returns the approximate searches that are all of the fragment's reading: one, or one for each
-// branch of a union that has one.
+// Searches returns the fragment's approximate searches that can be repeated without the rest of it.
 func (g *Gather) Searches() []*Scan { return g.searches }
 
 func onlySearches(n Node, found []*Scan) []*Scan {
-	if s, ok := n.(*Scan); ok && s.Approximate() {
-		return append(found, s)
-	}
-	if _, union := n.(*SetOp); union || len(n.Inputs()) == 1 {
-		for _, in := range n.Inputs() {
-			found = onlySearches(in, found)
+	inputs := n.Inputs()
+	switch n := n.(type) {
+	case *Scan:
+		if n.Approximate() {
+			return append(found, n)
+		}
+	case *SetOp:
+	case *Join:
+		if n.Lateral {
+			inputs = inputs[:1]
+		}
+		for _, in := range inputs {
+			found = append(found, slices.DeleteFunc(onlySearches(in, nil), needsFragment)...)
+		}
+		return found
+	default:
+		if len(inputs) > 1 {
+			return found
 		}
 	}
+	for _, in := range inputs {
+		found = onlySearches(in, found)
+	}
+	return found
+}
+
+// needsFragment reports whether a scan reads values that only the shard computes.
+func needsFragment(s *Scan) (found bool) {
+	EachExpr(s, func(e Expr) {
+		found = found || AnyExpr(e, func(x Expr) bool { _, sub := x.(*SubPlan); return sub })
+	})
 	return found
 }
 
