@@ -180,7 +180,11 @@ func (s *statement) nearCells(ctx context.Context, env *exec.Env, g *plan.Gather
 	if err != nil {
 		return vectorpart.Route{}, x, err
 	}
-	if why := whyAllCells(g, part, q, k, recall, s.t.o.Info.Recall(g.KNN.Index)); why != "" {
+	target := s.t.o.Info.Recall(g.KNN.Index)
+	if s.t.o.Info.Background() { // the reference of a recall check must not rely on calibration
+		target = 0
+	}
+	if why := whyAllCells(g, part, q, k, recall, target); why != "" {
 		all := vectorpart.Route{Reason: "all cells: " + why}
 		for _, c := range part.Set().Cells {
 			all.Cells = append(all.Cells, c.ID)

@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"math"
 
@@ -62,12 +63,19 @@ type searcher struct {
 	// user is the login of the searcher's sessions. A search may call that role's functions, which must not
 	// get back to a stronger role that the original session logged in as.
 	user string
+	// byCodes says that a search of all codes stands in for the exact one, which would read every vector of the table.
+	byCodes bool
 }
 
-func searchesOf(i *Info) searcher { return searcher{i.host, i.DatabaseOID, i.values(), i.User()} }
+func searchesOf(i *Info) searcher {
+	return searcher{i.host, i.DatabaseOID, i.values(), i.User(), false}
+}
 
 // sample returns the zero Sample if the search cannot be repeated.
 func (r searcher) sample(ctx context.Context, env *exec.Env, scan *plan.Scan) recall.Sample {
+	if x := scan.Nearest.Index; x != nil && !x.MaxSim() {
+		r.byCodes = true
+	}
 	text, exprs, ok := scan.SearchSQL()
 	k, err := exec.EvalConst(ctx, scan.Nearest.K, env)
 	if !ok || err != nil || k.IsNull() || k.AsInt() < 1 || k.AsInt() > sampledRowsMax {
@@ -89,7 +97,7 @@ func (r searcher) sample(ctx context.Context, env *exec.Env, scan *plan.Scan) re
 		err := types.Guarded(func() error { return r.measure(ctx, &e, text, args) })
 		return e.Mean(), err == nil && e.Samples > 0 // after DDL or REVOKE, or during a failover, a search may fail
 	}}
-	if batch, ok := r.batchFor(scan); ok {
+	if batch, ok := r.batchFor(scan); ok && !r.byCodes {
 		if q, err := exec.EvalConst(ctx, scan.Nearest.Query, env); err == nil && !q.IsNull() {
 			sample.Search = recall.Search{Text: text, Args: args, Query: types.ToText(scan.Nearest.Query.Type(), q), K: int(k.AsInt())}
 			sample.Kind, sample.CheckAll, sample.Bytes = batch.kind(), batch.check, bytes+len(sample.Search.Query)
@@ -120,6 +128,15 @@ func (r searcher) open(ctx context.Context) (*Local, error) {
 	return l, nil
 }
 
+// referenceSetting returns the statement after which searches find the true neighbours. With recall.Exhaustive they
+// ask all cells and lists, and rule rows out only by a margin of five standard deviations.
+func (r searcher) referenceSetting() string {
+	if r.byCodes {
+		return fmt.Sprint("SET LOCAL helios.recall_target = ", recall.Exhaustive)
+	}
+	return "SET LOCAL helios.vector_exact = on"
+}
+
 // measure runs a query for distances with each list of arguments, approximately and exactly at one
 // snapshot, and adds the recalls to e. Searches without a result do not count.
 func (r searcher) measure(ctx context.Context, e *recall.Estimate, text string, searches ...[]*string) error {
@@ -130,7 +147,7 @@ func (r searcher) measure(ctx context.Context, e *recall.Estimate, text string, 
 	defer l.Close()
 	for _, args := range searches {
 		var found [2][][]*string
-		for n, before := range [...]string{"BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY", "SET LOCAL helios.vector_exact = on"} {
+		for n, before := range [...]string{"BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY", r.referenceSetting()} {
 			if err := l.Exec(ctx, before); err != nil {
 				return err
 			}
