@@ -62,6 +62,9 @@ var nodeMetrics = []metric{
 	nodeMetric("oldest_prepared_seconds", "Age of the oldest prepared transaction, which holds back garbage collection.", gauge, func(r *reading) float64 {
 		return r.stats.OldestPrepared.Seconds()
 	}),
+	nodeMetric("vector_backlog_rows", "Rows that the maintenance of vector indexes has yet to move to other lists.", gauge, func(r *reading) float64 {
+		return float64(r.stats.VectorBacklog)
+	}),
 	nodeMetric("damaged", "1 while the node has a damaged file.", gauge, func(r *reading) float64 { return number(r.damaged) }),
 	nodeMetric("file_check_age_seconds", "Time since the last complete check of all files began.", gauge, func(r *reading) float64 {
 		return r.checkAge.Seconds()

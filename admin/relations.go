@@ -105,7 +105,7 @@ var views = []view{
 		rows_copied bigint, bytes_copied bigint, pause_ms bigint, retries integer, error text, copy_ms bigint`},
 	{16419, 16459, vectorIndexes, `node_id text, shard integer, table_name text, index_name text, state text, rows bigint,
 		lists integer, code_bytes bigint, measured_rows bigint, drift double precision, disk_bytes bigint,
-		measured_at timestamptz, estimated_recall double precision, database text`},
+		measured_at timestamptz, estimated_recall double precision, database text, backlog_rows bigint`},
 	{16436, 16476, vectorOrders, `node_id text, shard integer, table_name text, index_name text, ordered_by text, memory_bytes bigint,
 		database text`},
 	{16431, 16471, vectorRecall, `table_name text, table_oid oid, recall_target double precision, effective_target double precision,

@@ -27,7 +27,7 @@ func (v *NodeViews) vectorRows() []types.Row {
 		out = append(out, types.Row{
 			types.Text(v.ID), types.Int(int64(v.Shard)), types.Text(x.Table), types.Text(x.Index), types.Text(state),
 			types.Int(int64(x.Rows)), types.Int(int64(x.Lists)), types.Int(x.Bytes), positive(x.Measured), drift,
-			types.Int(x.DiskBytes), moment(x.MeasuredAt), recall, types.Text(x.Database),
+			types.Int(x.DiskBytes), moment(x.MeasuredAt), recall, types.Text(x.Database), types.Int(x.Backlog),
 		})
 	}
 	return out

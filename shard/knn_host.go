@@ -30,10 +30,11 @@ type VectorStatus struct {
 	DiskBytes    int64     // size in the store's files, which excludes unflushed entries
 	Measured     int       // number of rows at the last calibration; 0 before the first
 	MeasuredAt   time.Time // time of the last calibration
-	Recall       float64   // recall that it measured for the default target; 0 if unknown
+	Recall       float64   // recall that it measured for the default target; 0 if unknown or outdated
 	OrderedBy    string    // the B-trees and fields in whose order it also keeps codes, separated by commas
 	OrderedBytes int64     // the size of those in memory
 	Database     string
+	Backlog      int64 // rows that maintenance has yet to move to other lists; 0 on a standby
 }
 
 // VectorIndexes describes the vector indexes in memory, ordered by table and name.

@@ -369,6 +369,9 @@ type Stats struct {
 	Store     storage.Stats
 	// OldestPrepared is the age of the oldest undecided prepared transaction, or 0. Unlike the others, it can fall.
 	OldestPrepared time.Duration
+
+	// VectorBacklog is the number of rows that the maintenance of vector indexes has yet to move to other lists.
+	VectorBacklog int64
 }
 
 // Stats returns the shard's counters.
@@ -376,5 +379,6 @@ func (s *Shard) Stats() Stats {
 	return Stats{
 		LogWrites: s.pipeline.Appended(), Restarts: s.counters.restarts.Load(),
 		Log: s.log.Stats(), Store: s.store().Stats(), OldestPrepared: s.txns.OldestAge(s.clock.Last()),
+		VectorBacklog: s.vectors.Backlog(),
 	}
 }

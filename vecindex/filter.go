@@ -10,13 +10,6 @@ import (
 // the row passes. It counts the result in the search's tally.
 func (s *search) memoized(id uint32) (known, holds bool) {
 	known, holds = s.Memo.get(id)
-	if s.Memo != nil && s.keys == nil && s.Memo.narrowed.Load() { // the memo replaces a KeySet, so tally it like one
-		if known && !holds {
-			s.outside++
-			return known, holds
-		}
-		s.inside++
-	}
 	if holds {
 		s.passed++
 	} else if known {
@@ -49,7 +42,7 @@ func (s *search) evaluate(h Hit, id uint32) (ok bool, err error) {
 	if s.refused++; s.Refusals > 0 {
 		s.rejects.add(topEntry{distance: h.Distance}, s.Refusals)
 	}
-	return false, s.narrow()
+	return false, nil
 }
 
 // wantsRefused reports whether a rejected row with a lower bound on its distance may belong in Found.Refused.

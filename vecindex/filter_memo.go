@@ -15,11 +15,9 @@ type Memo struct {
 	// Two bits for each row: whether it is known, and whether it holds.
 	words []atomic.Uint64
 
-	credit    atomic.Int64 // rows that the next Sweep may scan, earned by wasted reads
-	setCredit atomic.Int64 // cost of the KeySets built since the last SweepBy, in rows tested
-	narrowed  atomic.Bool  // SweepBy has run, so a row without a verdict was in a KeySet, or is new
-	matches   atomic.Pointer[matchCount]
-	sweep     struct {
+	credit  atomic.Int64 // rows that the next Sweep may scan, earned by wasted reads
+	matches atomic.Pointer[matchCount]
+	sweep   struct {
 		sync.Mutex
 		from string
 	}
@@ -122,7 +120,6 @@ func (m *Room) memo(key memoKey, rows int) *Memo {
 		return nil
 	}
 	if old != nil {
-		next.narrowed.Store(old.narrowed.Load())
 		for i := range old.words {
 			next.words[i].Store(old.words[i].Load())
 		}

@@ -37,25 +37,6 @@ func (v *View) Sweep(m *Memo, at uint64, wasted int, sweep Sweeper) error {
 	return nil
 }
 
-// sweptPerEntry is how many rows in memory are tested against a KeySet in the time that it takes to read
-// one entry of an index for it.
-const sweptPerEntry = 8
-
-// SweepBy charges to a memo the index entries that a search at the snapshot at has read to build keys. Once the
-// searches with this condition have spent as much on KeySets as testing all rows in memory costs, it marks the rows
-// outside keys as rejected in the memo, so that later searches need no KeySet. It leaves alone the rows for which
-// skip, the search's Query.Skip, is true.
-func (v *View) SweepBy(m *Memo, at uint64, keys *KeySet, entries int, skip func(key string) bool) {
-	if m == nil || 2*v.evicted > v.lists.len() || m.setCredit.Add(int64(entries)*sweptPerEntry) < int64(v.rows) || !m.sweep.TryLock() {
-		return
-	}
-	defer m.sweep.Unlock()
-	m.setCredit.Store(0)
-	m.credit.Store(0) // the pass ends the reads that have earned it
-	m.narrowed.Store(true)
-	v.remember(m, at, func(key string) (known, holds bool) { return !keys.has(key) && !skip(key), false })
-}
-
 // remember stores in the memo what verdict returns for each row in memory that is visible at a snapshot.
 func (v *View) remember(m *Memo, at uint64, verdict func(key string) (known, holds bool)) {
 	for _, l := range v.lists.from(0) {

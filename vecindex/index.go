@@ -32,7 +32,10 @@ type Index struct {
 	reviewing    struct {       // the progress of a review; only Work uses it
 		upto uint32 // the review covers the new lists below this number
 		next uint32 // the next list whose rows it checks
+
+		reach map[uint32]float32 // by new list: the squared distance of the farthest centre whose rows it checks
 	}
+	turns     turns
 	quiet     struct{ changed, looks int } // View.changed, and how many calls of Work have found it unchanged
 	validated writeMark                    // when the efforts were last validated; only Work uses it
 

@@ -40,14 +40,14 @@ var (
 )
 
 // Work returns the next maintenance step, or ok = false if none is due. In order of priority it moves rows,
-// trains, splits and merges lists, reviews rows, and calibrates.
+// trains, splits and merges lists, reviews rows, and calibrates. The last two also take turns with splits.
 func (x *Index) Work(load Load) (w Work, ok bool, err error) {
 	v := x.View()
 	open := v.lists.anyOpen()
-	if w, ok, err = v.move(x.placing, load); ok || err != nil {
+	if w, ok, err = v.move(x.placing, x.turns.reusing(load)); ok || err != nil {
 		return w, ok, err
 	}
-	x.placing = false
+	x.placing, x.turns.sampled = false, nil
 	if !open && v.lists.at(int(Plain)).size() < TrainRows {
 		return Work{}, false, nil
 	}
@@ -63,7 +63,12 @@ func (x *Index) Work(load Load) (w Work, ok bool, err error) {
 	if ops := v.dropEmptyOps(); len(ops) > 0 {
 		return Work{What: "merge", Ops: ops}, true, nil
 	}
-	if w, ok, err = v.split(load); ok || err != nil {
+	if w, ok, err = x.overdueWork(v, load); ok || err != nil {
+		return w, ok, err
+	}
+	if w, ok, err = v.split(x.turns.keeping(load)); ok || err != nil {
+		x.turns.beforeReview++
+		x.turns.beforeCalibration++
 		return w, ok, err
 	}
 	if l := v.mergeCandidate(); l != nil {
@@ -72,25 +77,21 @@ func (x *Index) Work(load Load) (w Work, ok bool, err error) {
 	if w, ok, err = x.review(v, load); ok || err != nil {
 		return w, ok, err
 	}
-	if ok, err = x.needsCalibration(v, load); !ok || err != nil {
-		return Work{}, false, err
-	}
-	x.beginCalibration()
-	return v.calibrate(load)
+	x.turns.beforeReview = 0
+	return x.calibrateIfDue(v, load, true)
 }
 
 // needsCalibration reports whether the efforts must be measured again: they are missing or in an earlier release's
 // form, the rows have doubled or halved, half of them were written, or a sixteenth were and writing has stopped.
 // Even a few rows of a new kind may have their neighbours in more lists. A calibration would slow ongoing writes,
 // so each time another quarter of the rows is written it runs the cheaper effortsSuffice, and reports true if that
-// check fails.
-func (x *Index) needsCalibration(v *View, load Load) (bool, error) {
-	if x.quiet.looks++; x.quiet.changed != v.changed {
+// check fails. idle says that no other work is due.
+func (x *Index) needsCalibration(v *View, load Load, idle bool) (bool, error) {
+	if x.quiet.looks++; x.quiet.changed != v.changed || !idle {
 		x.quiet.changed, x.quiet.looks = v.changed, 0
 	}
-	rows, were := v.Rows(), int(v.state.Rows)
-	switch {
-	case !v.state.byLimit(), v.countsLists(), rows > 2*were, rows < were/2, v.changed > (rows-1)/2, v.changed > rows/16 && x.quiet.looks >= restLooks:
+	switch rows := v.Rows(); {
+	case !v.state.byLimit(), v.countsLists(), v.Outdated(), x.listsOutgrown(v, idle), v.changed > rows/16 && x.quiet.looks >= restLooks:
 		return true, nil
 	case v.changed-x.validated.changed <= rows/4:
 		return false, nil

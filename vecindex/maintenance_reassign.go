@@ -29,10 +29,13 @@ func (x *Index) review(v *View, load Load) (Work, bool, error) {
 		if v.state.Reviewed >= v.state.Next {
 			return Work{}, false, nil
 		}
-		at.upto, at.next = v.state.Next, FirstList
+		at.upto, at.next, at.reach = v.state.Next, FirstList, nil
 	}
 	w := Work{What: "review"}
-	r := reviewer{v: v, load: load, rotated: make([]float32, v.c.size)}
+	if at.reach == nil {
+		at.reach = map[uint32]float32{}
+	}
+	r := reviewer{v: v, load: load, reach: at.reach, rotated: make([]float32, v.c.size)}
 	r.first, _ = v.position(max(v.state.Reviewed, FirstList))
 	r.last, _ = v.position(at.upto)
 	r.centres = make([][]float32, r.last-r.first)
@@ -62,9 +65,10 @@ func (x *Index) review(v *View, load Load) (Work, bool, error) {
 type reviewer struct {
 	v           *View
 	load        Load
-	first, last int // positions of the new lists: [first, last)
-	codes       int // that were compared with a new centre
-	compared    int // rows whose vectors were compared
+	reach       map[uint32]float32 // see Index.reviewing
+	first, last int                // positions of the new lists: [first, last)
+	codes       int                // that were compared with a new centre
+	compared    int                // rows whose vectors were compared
 
 	dots, bounds, rotated []float32
 	centres               [][]float32 // of the new lists, unrotated; each is nil until needed
@@ -131,10 +135,35 @@ func (r *reviewer) neighbours(l *list) {
 			continue
 		}
 		square := v.squared(from+i, v.centre(own), v.norms[own-int(FirstList)], dot)
-		if float64(square)*(1-1e-4) <= 4*l.widest {
+		if float64(square)*(1-1e-4) <= 4*l.widest && square <= r.reachOf(r.first+i) {
 			r.near = append(r.near, ranked{at: r.first + i, square: square})
 		}
 	}
+}
+
+// reviewedLists is the number of lists around a new centre whose rows a review checks. In many dimensions the strict
+// bound excludes hardly any list, and a review would scan the whole index for each split.
+const reviewedLists = 128
+
+// reachOf returns the squared distance from the centre of a new list within which reviewedLists others lie.
+func (r *reviewer) reachOf(at int) float32 {
+	v, number := r.v, r.v.lists.at(at).number
+	if len(v.norms) <= reviewedLists {
+		return infinite
+	}
+	if reach, known := r.reach[number]; known {
+		return reach
+	}
+	squares := make([]float32, len(v.norms))
+	distance.Dots(squares, v.centre(at), v.exact, v.c.size)
+	for i, dot := range squares {
+		if squares[i] = v.squared(i, v.centre(at), v.norms[at-int(FirstList)], dot); squares[i] != squares[i] { // no centre
+			squares[i] = infinite
+		}
+	}
+	slices.Sort(squares)
+	r.reach[number] = squares[reviewedLists]
+	return squares[reviewedLists]
 }
 
 // findCandidates sets r.candidates to the pairs of a row of l and a list in r.near that, by the row's code, may be

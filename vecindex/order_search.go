@@ -57,7 +57,7 @@ func (v *View) SearchOrdered(q Query, sel *Selection) (found Found, unknown []st
 	memory := scratches.Get().(*scratch)
 	defer scratches.Put(memory)
 	defer memory.flat.reset()
-	if q.Effort, q.Memo, q.Narrow, q.Refusals = 0, nil, nil, 0; v.c.exact {
+	if q.Effort, q.Memo, q.Refusals = 0, nil, 0; v.c.exact {
 		q.Effort = Exact
 	}
 	f := &flatScan{search: v.begin(q, memory), flatMemory: &memory.flat, sel: sel, seen: map[string]bool{}}

@@ -140,7 +140,6 @@ type search struct {
 	rejects topK    // for Found.Refused
 	trimAt  int     // the length of Hits at which it is trimmed
 	rotated []float32
-	keys    *KeySet // from Narrow
 	*scratch
 	length      float32 // of the query, where the metric is the inner product
 	square      float32 // the query's squared length
@@ -179,7 +178,9 @@ func (v *View) Search(q Query) (Found, error) {
 	defer scratches.Put(memory)
 	defer memory.prefilter.release()
 	s := v.begin(q, memory)
-	s.Hits = make([]Hit, 0, fewHits/2)
+	if s.Hits = make([]Hit, 0, fewHits/2); q.Narrow != nil {
+		s.narrow()
+	}
 	if err := s.plain(v.lists.at(int(Plain))); err != nil {
 		return Found{}, err
 	}
@@ -306,7 +307,7 @@ func (s *search) account(l *list, t tally) {
 	if t.hits > 0 || s.Bound > 0 && s.dense == 0 { // assumed hits count as those of the nearest list
 		s.noteHits(l)
 	}
-	if t.passed+t.inside <= 0 && t.refused+t.outside > l.len()/4 {
+	if t.passed <= 0 && t.refused > l.len()/4 {
 		s.idle++
 	}
 }
@@ -416,9 +417,11 @@ func (s *search) reachOf(worst float64) float64 {
 // filterFactor returns the factor by which a filter raises the effort: the K nearest of one row in a hundred
 // are as far apart as the K × 100 nearest of all.
 func (s *search) filterFactor() float64 {
-	each := float64(s.passed+s.refused+1) / float64(s.passed+1) * float64(s.inside+s.outside+1) / float64(s.inside+1)
-	return 1 + (math.Sqrt(each)-1)/4
+	return effortFactor(float64(s.passed+s.refused+1) / float64(s.passed+1))
 }
+
+// effortFactor is filterFactor for a filter that passes one in so many rows.
+func effortFactor(each float64) float64 { return 1 + (math.Sqrt(each)-1)/4 }
 
 // resident returns a list with all its rows.
 func (s *search) resident(l *list) (*list, error) {
@@ -482,10 +485,6 @@ func (s *search) termsWith(at ranked, rounding float32) distance.CodeTerms {
 // near enough and passes the filter. accepted says that it is known to pass.
 func (s *search) consider(l *list, i int, accepted bool) error {
 	r := l.row(i)
-	if s.keys != nil && !accepted && !s.keys.has(r.key) { // it became a candidate before there was a set
-		s.outside++
-		return nil
-	}
 	v, ok := r.cachedVector(s.v.c.Dims)
 	// Reading the key is one more cache miss. So until Skip has excluded a row, it is asked only about rows
 	// that are near enough or must be loaded.

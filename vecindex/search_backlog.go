@@ -108,14 +108,12 @@ type tally struct {
 	passed  int // rows that pass the filter
 	refused int // rows that are near enough but fail it
 	hits    int // rows that were among the nearest when they were found
-
-	inside, outside int // rows that may be near enough, by whether the search's KeySet has them
 }
 
 func (t tally) plus(o tally) tally {
-	return tally{t.passed + o.passed, t.refused + o.refused, t.hits + o.hits, t.inside + o.inside, t.outside + o.outside}
+	return tally{t.passed + o.passed, t.refused + o.refused, t.hits + o.hits}
 }
 
 func (t tally) minus(o tally) tally {
-	return tally{t.passed - o.passed, t.refused - o.refused, t.hits - o.hits, t.inside - o.inside, t.outside - o.outside}
+	return tally{t.passed - o.passed, t.refused - o.refused, t.hits - o.hits}
 }

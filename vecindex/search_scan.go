@@ -102,8 +102,8 @@ func (s *search) filterByCodes(l *list, at ranked) []bounded {
 	return out
 }
 
-// nearRows returns the positions of the rows whose bounds do not exceed the distance of the last hit, and that are
-// in the search's KeySet if it has one. It writes the bounds of all rows of l to s.bounds.
+// nearRows returns the positions of the rows whose bounds do not exceed the distance of the last hit. It
+// writes the bounds of all rows of l to s.bounds.
 func (s *search) nearRows(l *list, at ranked) []int32 {
 	n := len(l.rows)
 	if s.Memo != nil && n > 0 {
@@ -113,12 +113,8 @@ func (s *search) nearRows(l *list, at ranked) []int32 {
 	distance.Prefetch(unsafe.SliceData(l.factors), min(4*len(l.factors), aheadBytes))
 	s.Codes += n
 	s.coded.Bounds(s.bounds, l.codes, l.factors, s.codeQuery(at))
-	if s.places = distance.Within(s.places, s.bounds, s.codeLimit()); s.keys == nil {
-		return s.places
-	}
-	members := slices.DeleteFunc(s.places, func(i int32) bool { return !s.keys.has(l.key(int(i))) })
-	s.inside, s.outside = s.inside+len(members), s.outside+len(s.places)-len(members)
-	return members
+	s.places = distance.Within(s.places, s.bounds, s.codeLimit())
+	return s.places
 }
 
 // codeQuery sets s.coded for the codes of a list, and returns their terms.

@@ -107,6 +107,14 @@ groups:
           summary: "Vector searches of the table with OID {{ $labels.table_oid }} miss their recall target"
           description: "Look at helios.vector_recall."
 
+      - alert: HeliosVectorBacklog
+        expr: helios_vector_backlog_rows > 100000
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The vector indexes of {{ $labels.node }} do not keep up with their writes"
+          description: "Writes are slowed down until they do. Look at backlog_rows in helios.vector_indexes."
+
       - alert: HeliosFollowerFailing
         expr: helios_subscription_up == 0 or helios_follower_up == 0
         for: 5m

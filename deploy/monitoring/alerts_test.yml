@@ -292,6 +292,20 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'helios_vector_backlog_rows{job="helios", node="s1a", shard="1"}', values: '150000x22'}
+      - {series: 'helios_vector_backlog_rows{job="helios", node="s2a", shard="2"}', values: '150000x10 900x11'}
+    alert_rule_test:
+      - {alertname: HeliosVectorBacklog, eval_time: 10m}
+      - alertname: HeliosVectorBacklog
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "helios", node: "s1a", shard: "1"}
+            exp_annotations:
+              summary: "The vector indexes of s1a do not keep up with their writes"
+              description: "Writes are slowed down until they do. Look at backlog_rows in helios.vector_indexes."
+
+  - interval: 1m
+    input_series:
       - {series: 'helios_damaged{job="helios", node="s1a", shard="1"}', values: '0x5 1x16'}
     alert_rule_test:
       - {alertname: HeliosNodeDamaged, eval_time: 2m}

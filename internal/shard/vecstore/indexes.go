@@ -153,6 +153,8 @@ type openIndex struct {
 
 	presortAfter time.Time // likewise; until then packing reads rows one by one
 
+	backlog backlog
+
 	broken atomic.Bool // the index rejected a change, so searches must scan the table
 
 	reorganizing *semaphore.Weighted // held from the planning of a step until it is applied, since steps number lists
@@ -269,7 +271,11 @@ type Placed struct {
 // writes proceed while a large index loads. The entry may therefore name a list that has been
 // retired since.
 func (v *Indexes) Place(ctx context.Context, x *tablecodec.Index, row types.Row) (Placed, error) {
-	p, err := v.unplaced(ctx, v.open(x.StorageID(), x.Shape), x, row)
+	o := v.open(x.StorageID(), x.Shape)
+	if err := o.backlog.admit(ctx); err != nil {
+		return Placed{}, err
+	}
+	p, err := v.unplaced(ctx, o, x, row)
 	if err == nil {
 		p.Value = p.index.Entry(p.vector)
 	}

@@ -106,6 +106,8 @@ func (v *Indexes) maintain(ctx context.Context, t *tablecodec.Table, x *tablecod
 	err = optional.Step(v.logger, "vector cache warming", func() error { return v.warm(ctx, t, x) })
 	if v.host.Serving() == nil {
 		err = errors.Join(err, optional.Step(v.logger, "vector list reorganization", func() error { return v.maintainIndex(ctx, t, x, ix) }))
+	} else {
+		v.open(x.StorageID(), x.Shape).backlog.rows.Store(0)
 	}
 	packed := optional.Step(v.logger, "vector list packing", func() error { return v.packLists(ctx, t, x) })
 	if packed != nil {
@@ -153,12 +155,16 @@ func (v *Indexes) maintainIndex(ctx context.Context, t *tablecodec.Table, x *tab
 		}
 		more, err := v.reorganize(ctx, t, x, o, func(load vecindex.Load) (vecindex.Work, bool, error) {
 			if o.arrivals.Load() > 0 {
+				o.backlog.rows.Store(0) // writers must not wait for a move
 				return vecindex.Work{}, false, nil
 			}
+			o.backlog.rows.Store(int64(ix.Backlog()))
 			w, ok, err := ix.Work(load)
 			// The host omits the entries of rows that are being dropped, so the same step may come again.
 			repeated := len(w.Ops) > 0 && slices.EqualFunc(w.Ops, previous, sameWrite)
-			previous = w.Ops
+			if previous = w.Ops; !ok || repeated || err != nil { // waiting would not help
+				o.backlog.rows.Store(0)
+			}
 			return w, ok && !repeated, err
 		})
 		if err != nil || !more {

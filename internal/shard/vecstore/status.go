@@ -23,10 +23,11 @@ type Status struct {
 	DiskBytes    int64     // size in the store's files, which excludes unflushed entries
 	Measured     int       // number of rows at the last calibration; 0 before the first
 	MeasuredAt   time.Time // time of the last calibration
-	Recall       float64   // recall that it measured for the default target; 0 if unknown
+	Recall       float64   // recall that it measured for the default target; 0 if unknown or outdated
 	OrderedBy    string    // the B-trees and fields in whose order it also keeps codes, separated by commas
 	OrderedBytes int64     // the size of those in memory
 	Database     string
+	Backlog      int64 // rows that maintenance has yet to move to other lists; 0 on a standby
 }
 
 // Statuses describes the indexes in memory, ordered by table and name.
@@ -59,7 +60,10 @@ func (o *openIndex) status(store *storage.Store) Status {
 	v := o.index.View()
 	state := v.State()
 	status := Status{
-		Ready: state.Ready, Rows: v.Rows(), Lists: v.Lists(), Bytes: v.Bytes(), Measured: int(state.Rows), Recall: float64(state.Recall),
+		Ready: state.Ready, Rows: v.Rows(), Lists: v.Lists(), Bytes: v.Bytes(), Measured: int(state.Rows), Backlog: o.backlog.rows.Load(),
+	}
+	if !v.Outdated() {
+		status.Recall = float64(state.Recall)
 	}
 	if state.MeasuredAt != 0 {
 		status.MeasuredAt = hlc.Timestamp(state.MeasuredAt).Time()
