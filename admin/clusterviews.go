@@ -72,7 +72,7 @@ func (v *ClusterViews) Rows(ctx context.Context, info *session.Info, rel *catalo
 		rows = info.RecallRows(v.Catalog())
 	case def.name == tables && info != nil && v.Catalog != nil:
 		rows = tableRows(v.Catalog().In(info.DatabaseOID))
-	case (def.name == repairs || def.name == repairConflicts) && v.Catalog != nil:
+	case isRepairView(def.name) && v.Catalog != nil:
 		rows, err = repairRows(ctx, def.name, v.Store, m, v.Catalog(), info)
 	case def.name == createIndex && info != nil:
 		rows, err = v.rows(ctx, def)
@@ -97,7 +97,7 @@ func (v *ClusterViews) rows(ctx context.Context, def *view) ([]types.Row, error)
 	case protocolVersions:
 		return protocolRows(ctx, v.Store)
 	case replicationStatus, replicationStandbys, replicationPrimary, replicationMetrics, clusterNodes, walStats, failoverHistory,
-		lostWrites, vectorIndexes, vectorOrders, createIndex, replicationSlots, baseCopies:
+		lostWrites, vectorIndexes, vectorOrders, createIndex, replicationSlots, baseCopies, disks:
 	default:
 		var cat *catalog.Catalog
 		if v.Catalog != nil {
@@ -186,7 +186,7 @@ func (v *ClusterViews) ask(ctx context.Context, def *view, n nodeInfo) answer {
 	}
 	rows, err := v.Ask(ctx, n.sql, def.query(where))
 	if spansDatabases[def.name] && types.CodeOf(err) == "42703" { // a node of release 0.5.0
-		rows, err = v.Ask(ctx, n.sql, def.query(where, databaseColumn))
+		rows, err = v.Ask(ctx, n.sql, def.query(where, databaseColumn, "backlog_rows"))
 	}
 	if err != nil {
 		return answer{err: err}

@@ -68,7 +68,7 @@ func (v *NodeViews) Rows(ctx context.Context, info *session.Info, rel *catalog.R
 	if def.name == tables && info != nil && v.catalog() != nil {
 		return tableRows(v.catalog().In(info.DatabaseOID)), true, nil
 	}
-	if def.name == repairs || def.name == repairConflicts {
+	if isRepairView(def.name) {
 		rows, err = repairRows(ctx, def.name, v.Store, v.clusterMap(), v.catalog(), info)
 		return rows, true, err
 	}
@@ -98,6 +98,8 @@ func (v *NodeViews) rows(ctx context.Context, name string) ([]types.Row, error) 
 		return decisionRows(ctx, v.Store)
 	case protocolVersions:
 		return protocolRows(ctx, v.Store)
+	case disks:
+		return diskRows(v.read()), nil
 	case walStats:
 		return []types.Row{walRow(v.read())}, nil
 	case failoverHistory:
@@ -136,6 +138,14 @@ func (v *NodeViews) rows(ctx context.Context, name string) ([]types.Row, error) 
 		return baseCopyRows(v.Shard, v.HA.BaseCopies()), nil
 	}
 	return sharedRows(ctx, name, v.clusterMap(), v.catalog(), v.Jobs)
+}
+
+// diskRows is the row of helios.disks. A node that does not watch its free space has none.
+func diskRows(r reading) []types.Row {
+	if r.stats.DiskTotal == 0 {
+		return nil
+	}
+	return []types.Row{{types.Text(r.id), types.Int(int64(r.shard)), types.Int(r.stats.DiskFree), types.Int(r.stats.DiskTotal)}}
 }
 
 // sharedRows are the views that a node and a router answer alike: from map and jobs.

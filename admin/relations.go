@@ -46,6 +46,7 @@ const (
 	baseCopies          = "base_copies"
 	protocolVersions    = "protocol_versions"
 	links               = "links"
+	disks               = "disks"
 	backgroundWork      = "background_work"
 	unreviewedDefaults  = "unreviewed_default_privileges"
 )
@@ -130,6 +131,8 @@ var views = []view{
 	{16427, 16467, repairs, `shard integer, term bigint, state text, step text, error text`},
 	{16426, 16466, repairConflicts, `database_name text, table_name text, object_name text, rows bigint, detail text, inspect text,
 		found_at timestamptz`},
+	{16438, 16478, repairFindings, findingColumns + ", found_at timestamptz"},
+	{16439, 16479, disks, `node_id text, shard integer, free_bytes bigint, total_bytes bigint`},
 	{16430, 16470, protocolVersions, `name text, kind text, release text, protocol integer, cluster_protocol integer`},
 }
 

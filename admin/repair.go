@@ -18,6 +18,7 @@ import (
 const (
 	repairs         = "repairs"
 	repairConflicts = "repair_conflicts"
+	repairFindings  = "repair_findings"
 )
 
 const findingColumns = "step text, database_name text, table_name text, object_name text, result text, rows bigint, detail text, inspect text"
@@ -30,14 +31,23 @@ func findingRow(f repair.Finding) types.Row {
 	return types.Row{text(string(f.Step)), text(f.Database), text(f.Table), text(f.Name), text(string(f.Result)), rows, text(f.Detail), text(f.Inspect)}
 }
 
-// repairRows returns the rows of both views. Only superusers see the conflicts of other databases.
+func isRepairView(name string) bool {
+	return name == repairs || name == repairConflicts || name == repairFindings
+}
+
+// repairRows returns the rows of these views. Only superusers see the conflicts of other databases.
 func repairRows(ctx context.Context, name string, store consensus.Store, m *cluster.Map, cat *catalog.Catalog, info *session.Info) (rows []types.Row, err error) {
 	if store == nil || m == nil || cat == nil || len(m.Shards) < 2 {
 		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	status, err := repair.ReadStatus(ctx, store, m)
+	var status repair.Status
+	if name == repairFindings {
+		status.Conflicts, err = repair.ReadFindings(ctx, store)
+	} else {
+		status, err = repair.ReadStatus(ctx, store, m)
+	}
 	if err != nil {
 		return nil, types.Errorf("57P03", "could not read the control store: %w", err)
 	}
@@ -46,9 +56,12 @@ func repairRows(ctx context.Context, name string, store consensus.Store, m *clus
 		role, ok := cat.Role(info.User())
 		superuser = ok && role.Superuser
 	}
-	if name == repairConflicts {
+	if name != repairs {
 		for _, f := range status.Conflicts {
-			if superuser || info != nil && f.Database == cat.In(info.DatabaseOID).Database().Name {
+			switch visible := superuser || info != nil && f.Database == cat.In(info.DatabaseOID).Database().Name; {
+			case visible && name == repairFindings:
+				rows = append(rows, append(findingRow(f), types.FromTime(f.Found)))
+			case visible:
 				rows = append(rows, types.Row{text(f.Database), text(f.Table), text(f.Name), findingRow(f)[5], text(f.Detail), text(f.Inspect), types.FromTime(f.Found)})
 			}
 		}
@@ -66,7 +79,7 @@ func repairRows(ctx context.Context, name string, store consensus.Store, m *clus
 	return rows, nil
 }
 
-// repairFunctions are helios.repair(), helios.repair_plan(), and the functions behind helios restore --shard.
+// repairFunctions are those behind helios repair, and helios restore --shard.
 func (p *Procedures) repairFunctions() []Function {
 	findings := func(name string, run func(*repair.Repairer, context.Context) ([]repair.Finding, error)) Function {
 		return Function{Name: name, Superuser: true, Columns: columns(findingColumns), Rows: func(ctx context.Context, _ []types.Value) (rows []types.Row, err error) {
@@ -83,6 +96,7 @@ func (p *Procedures) repairFunctions() []Function {
 	return []Function{
 		findings("helios.repair", (*repair.Repairer).Repair),
 		findings("helios.repair_plan", (*repair.Repairer).Plan),
+		findings("helios.acknowledge_repairs", (*repair.Repairer).Acknowledge),
 		{Name: "helios.restore_shard", Superuser: true, Args: columns("request text, rows bytea"), Columns: columns("term bigint"), Rows: p.restoreShard},
 		{Name: "helios.restore_scope", Superuser: true, Args: columns("request text"), Columns: columns("scope text"), Rows: p.restoreScope},
 	}

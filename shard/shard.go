@@ -372,13 +372,16 @@ type Stats struct {
 
 	// VectorBacklog is the number of rows that the maintenance of vector indexes has yet to move to other lists.
 	VectorBacklog int64
+	// DiskFree and DiskTotal are the bytes of the disk at their last measurement, or 0 if the shard does not watch them.
+	DiskFree, DiskTotal int64
 }
 
 // Stats returns the shard's counters.
 func (s *Shard) Stats() Stats {
+	free, total := s.space.lastUsage()
 	return Stats{
 		LogWrites: s.pipeline.Appended(), Restarts: s.counters.restarts.Load(),
 		Log: s.log.Stats(), Store: s.store().Stats(), OldestPrepared: s.txns.OldestAge(s.clock.Last()),
-		VectorBacklog: s.vectors.Backlog(),
+		VectorBacklog: s.vectors.Backlog(), DiskFree: free, DiskTotal: total,
 	}
 }

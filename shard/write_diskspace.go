@@ -50,6 +50,7 @@ type diskSpace struct {
 	mu struct {
 		syncutil.Mutex
 		free, floor int64
+		total       int64 // 0 before the first measurement
 		since       time.Time
 		taken       int64 // bytes admitted since the last measurement
 		granted     int64 // bytes reserved for commits and not written yet
@@ -253,8 +254,15 @@ func (s *diskSpace) measure() error {
 	if s.min == 0 {
 		s.mu.floor = max(floorLeast, min(floorMost, int64(usage.TotalBytes/floorShare)))
 	}
-	s.mu.since, s.mu.taken = time.Now(), s.mu.taken-taken
+	s.mu.since, s.mu.taken, s.mu.total = time.Now(), s.mu.taken-taken, int64(min(usage.TotalBytes, 1<<62))
 	return nil
+}
+
+// lastUsage returns the last measurement, and does not wait for the disk.
+func (s *diskSpace) lastUsage() (free, total int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return min(max(s.mu.free, 0), s.mu.total), s.mu.total
 }
 
 // admitWrite must be called before a transaction writes more rows. It returns 53100 if the disk lacks space

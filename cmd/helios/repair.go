@@ -15,7 +15,7 @@ import (
 
 func repairCommand() *cobra.Command {
 	var c client
-	var plan, allowLoss bool
+	var plan, allowLoss, acknowledge bool
 	var reset, fromShard uint16
 	var reference string
 	cmd := &cobra.Command{
@@ -26,14 +26,20 @@ tables from the other shards, advances sequences, and rebuilds global indexes. I
 duplicates with a query that shows them, and deletes none. A router does the same by itself after
 each lossy failover. Copies of a reference table that differ without a recorded loss are a conflict,
 which --reference decides. The cluster stays online.
+What a repair has mended, and the conflicts that no later one can find again, stay in the view
+helios.repair_findings until --acknowledge.
 The exit code is 0 if all is consistent now, and 3 if conflicts remain or --plan finds work.`,
 		Example: `  helios repair --plan
   helios repair
+  helios repair --acknowledge
   helios repair --reference currencies --from-shard 2
   helios repair --reset-shard 2 --allow-data-loss`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch resets := cmd.Flags().Changed("reset-shard"); {
+			case acknowledge && !allowLoss:
+				_, err := c.compare(cmd, "SELECT * FROM helios.acknowledge_repairs()")
+				return err
 			case allowLoss && !resets:
 				return errors.New("--allow-data-loss needs --reset-shard")
 			case cmd.Flags().Changed("reference"):
@@ -50,11 +56,12 @@ The exit code is 0 if all is consistent now, and 3 if conflicts remain or --plan
 	}
 	c.flags(cmd)
 	cmd.Flags().BoolVar(&plan, "plan", false, "show what a repair would do, and change nothing")
+	cmd.Flags().BoolVar(&acknowledge, "acknowledge", false, "print the stored findings of earlier repairs and forget them, instead of a repair")
 	cmd.Flags().Uint16Var(&reset, "reset-shard", 0, "first give up all rows of this shard, whose disks are lost, and let its empty nodes serve")
 	cmd.Flags().BoolVar(&allowLoss, "allow-data-loss", false, "confirm --reset-shard")
 	cmd.Flags().StringVar(&reference, "reference", "", "first overwrite all copies of this reference table, in the URL's database, with that of --from-shard")
 	cmd.Flags().Uint16Var(&fromShard, "from-shard", 0, "the shard whose copy of --reference is right")
-	cmd.MarkFlagsMutuallyExclusive("plan", "reset-shard", "reference")
+	cmd.MarkFlagsMutuallyExclusive("plan", "reset-shard", "reference", "acknowledge")
 	cmd.MarkFlagsRequiredTogether("reference", "from-shard")
 	return cmd
 }
@@ -135,6 +142,10 @@ func warnOfRepairs(ctx context.Context, conn *pgx.Conn, out io.Writer) {
 		ELSE format('shard %s has lost commits, and its repair is not complete', shard) || coalesce(': ' || error, '') END FROM helios.repairs
 		UNION ALL SELECT format('a repair has left conflicts (%s): see helios.repair_conflicts', count(*)) FROM helios.repair_conflicts HAVING count(*) > 0`)
 	warnings, _ := pgx.CollectRows(rows, pgx.RowTo[string]) // warnOfStore reports a silent control store
+	var stored int
+	if conn.QueryRow(ctx, "SELECT count(*) FROM helios.repair_findings").Scan(&stored) == nil && stored > 0 { // older routers lack the view
+		warnings = append(warnings, fmt.Sprintf("repairs have left findings (%d): see helios.repair_findings, and helios repair --acknowledge", stored))
+	}
 	for _, text := range warnings {
 		fmt.Fprintln(out, "warning:", text)
 	}

@@ -112,10 +112,17 @@ func (r *Repairer) Status(ctx context.Context) (Status, error) {
 }
 
 // Repair runs a repair for an operator, and returns what it has mended and all conflicts. Those that no
-// repair can find again are returned for the last time.
+// repair can find again are returned for the last time, and stay among the findings (ReadFindings).
 func (r *Repairer) Repair(ctx context.Context) (found []Finding, err error) {
-	err = r.o.Exclusive(ctx, func(ctx context.Context) error {
+	err = r.o.Exclusive(ctx, func(ctx context.Context) (err error) {
 		if found, err = r.repair(ctx); err != nil {
+			return err
+		}
+		status, err := r.Status(ctx)
+		if err == nil { // a shard's restore has listed some too
+			err = r.keep(ctx, status.Conflicts)
+		}
+		if err != nil {
 			return err
 		}
 		isOnce := func(f Finding) bool { return f.Once }
@@ -210,6 +217,9 @@ func (r *Repairer) repair(ctx context.Context) (all []Finding, err error) {
 		if err != nil {
 			return all, fmt.Errorf("repair %s: %w", step, err)
 		}
+		if err := r.keep(ctx, found); err != nil {
+			return all, err
+		}
 		all = append(all, withoutEqual(found)...)
 		if err := r.update(ctx, func(s *State) { s.list(step, found, time.Now().UTC()) }); err != nil {
 			return all, err
@@ -236,6 +246,9 @@ func (r *Repairer) step(ctx context.Context, step Step, mend bool) ([]Finding, e
 	switch step {
 	case Catalog:
 		record := func(found []Finding) error {
+			if err := r.keep(ctx, found); err != nil {
+				return err
+			}
 			return r.update(ctx, func(s *State) { s.list(Catalog, found, time.Now().UTC()) })
 		}
 		ctx := context.WithValue(ctx, ownWork{}, true)

@@ -17,6 +17,12 @@ func clusterPage(s *sqlSession, _ *http.Request) panels {
 		"links":   s.query(`SELECT process, peer, address, state, via FROM helios.links ORDER BY process, peer, address`),
 		"recall": s.query(`SELECT table_name, shape, recall_target, effective_target, samples, observed_recall, recall_low, recall_high
 			FROM helios.vector_recall ORDER BY observed_recall - recall_target, table_name LIMIT 20`),
+		"indexes": s.query(`SELECT table_name, index_name, min(state) AS state, sum(rows)::bigint AS rows, sum(backlog_rows)::bigint AS backlog,
+				min(estimated_recall) AS recall
+			FROM helios.vector_indexes WHERE database = current_database()
+				AND node_id NOT IN (SELECT node_id FROM helios.cluster_nodes WHERE role = 'standby')
+			GROUP BY table_name, index_name ORDER BY rows DESC, table_name, index_name LIMIT 20`),
+		"disks":     s.query(`SELECT shard, free_bytes, total_bytes FROM helios.disks ORDER BY free_bytes`),
 		"repairs":   s.query(`SELECT shard, state FROM helios.repairs ORDER BY shard`),
 		"conflicts": s.query(`SELECT count(*) AS conflicts FROM helios.repair_conflicts`),
 		"routers":   s.query(`SELECT name FROM helios.protocol_versions WHERE kind = 'router' ORDER BY name`),

@@ -23,6 +23,9 @@ function nodeLine(node) {
 const meter = (label, share, text) =>
   html('div', {class: 'meter'}, html('span', {class: 'muted'}, label), bar(share), html('span', {}, text));
 
+// diskMeter shows the disk of a shard that has the least space left.
+const diskMeter = disk => disk ? meter('disk', 1 - disk.free_bytes / disk.total_bytes, `${bytes(disk.free_bytes)} free`) : meter('disk', 0, '–');
+
 // rates returns each shard's statements per second since the previous response, or null if that is
 // unknown. A router that restarts lowers the counters.
 function rates(now, before) {
@@ -34,7 +37,7 @@ function rates(now, before) {
 
 function drawTopology(data, before) {
   const nodes = data.nodes.rows, shards = data.shards.rows, load = rates(data, before);
-  const most = Math.max(...load), largest = Math.max(...shards.map(s => s.disk_bytes));
+  const most = Math.max(...load);
   byId('others').replaceChildren(...legend([
     ...data.routers.rows.map(r => [`router ${r.name}`, 'var(--accent)']),
     ...nodes.filter(n => n.role === 'observer').map(n => [`${n.node_id.startsWith('observer') ? '' : 'observer '}${n.node_id}${isDown(n) ? ' (down)' : ''}`, nodeColor(n)]),
@@ -42,9 +45,9 @@ function drawTopology(data, before) {
   byId('shards').replaceChildren(...shards.map((s, i) => html('div', {class: 'shard', style: {'--shard': shardColor(s.shard)}},
     html('div', {class: 'title'}, html('h2', {}, `Shard ${s.shard}`),
       s.state === 'active' ? [] : html('span', {class: 'badge warn'}, s.state),
-      html('small', {}, [s.zone, `${s.slots} slots`, `${s.cells} cells`].filter(Boolean).join(' · '))),
+      html('small', {}, [s.zone, `${s.slots} slots`, `${s.cells} cells`, bytes(s.disk_bytes)].filter(Boolean).join(' · '))),
     nodes.filter(n => n.shard === s.shard).map(nodeLine),
-    meter('disk', s.disk_bytes / largest, bytes(s.disk_bytes)),
+    diskMeter(data.disks.rows.find(d => d.shard === s.shard)),
     meter('load', load[i] / most, load[i] == null ? '–' : `${count(load[i])}/s`))));
 }
 
@@ -116,9 +119,18 @@ function drawRegions(regions) {
   ], regions));
 }
 
+const share = x => x === null ? '–' : x.toFixed(3);
+
+function drawIndexes(rows) {
+  byId('indexes-card').hidden = !rows.length;
+  byId('indexes').replaceChildren(table([
+    ['Table', r => r.table_name], ['Index', r => r.index_name], ['State', r => r.state], ['Rows', r => count(r.rows)],
+    ['Backlog', r => count(r.backlog)], ['Estimated recall', r => share(r.recall)],
+  ], rows));
+}
+
 function drawRecall(rows) {
   byId('recall-card').hidden = !rows.length;
-  const share = x => x === null ? '–' : x.toFixed(3);
   byId('recall').replaceChildren(table([
     ['Table', r => r.table_name], ['Search', r => r.shape], ['Target', r => share(r.recall_target)], ['Observed', r => share(r.observed_recall)],
     ['95 % interval', r => r.samples ? `${share(r.recall_low)} to ${share(r.recall_high)}` : '–'], ['Samples', r => count(r.samples)],
@@ -136,6 +148,7 @@ export function drawCluster(data, before) {
   drawTopology(data, before);
   drawLinks(data.links.rows);
   drawRegions(data.regions.rows);
+  drawIndexes(data.indexes.rows);
   drawRecall(data.recall.rows);
   drawHistory(data.history.rows);
   drawMoves(data.jobs.rows[0], data.moves.rows);
