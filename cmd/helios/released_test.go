@@ -26,6 +26,9 @@ import (
 //	go test ./cmd/helios -run TestReleased -release COMMIT
 const released = "testdata/released"
 
+// lastRelease is the folder of the newest release.
+const lastRelease = "41c09e70"
+
 var newRelease = flag.String("release", "", "commit under which the TestReleased tests record the present interface")
 
 // baselines returns the file of that name of every release. With -release it first calls record
@@ -94,24 +97,72 @@ func recordAPI(t *testing.T, dir, module, path string) {
 	outputOf(t, dir, apidiff, "-m", "-w", path, module)
 }
 
-// brokenAPI reports what the module in dir has removed from a recorded API, or changed in it.
-func brokenAPI(t *testing.T, path, dir string) string {
+// compareAPI reports what the module in dir has removed from a recorded API or changed in it, and lists what it has added.
+func compareAPI(t *testing.T, path, dir string) (broken string, added []string) {
 	t.Helper()
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return withoutMoves(outputOf(t, "../../tools", "go", "run", "./apicheck", path, dir))
+	for line := range strings.Lines(outputOf(t, "../../tools", "go", "run", "./apicheck", path, dir)) {
+		if name, ok := strings.CutPrefix(line, "+ "); ok {
+			added = append(added, strings.TrimSpace(name))
+		} else {
+			broken += line
+		}
+	}
+	return withoutMoves(broken), added
+}
+
+// exportedWithReason lists the names that packages without a public purpose export since the last release, because
+// another package of Helios needs them and they cannot move to internal/. Recording a release empties it.
+const exportedWithReason = "testdata/exported.txt"
+
+// unwantedNames returns those of the added names that belong to a package which the manual does not offer, unless excused.
+func unwantedNames(added []string, manual, excused string) (unwanted []string) {
+	for _, name := range added {
+		path, _, _ := strings.Cut(strings.TrimPrefix(name, "./"), ".")
+		offered := strings.Contains(manual, "`"+path+".") || strings.Contains(manual, "| `"+path+"` |")
+		if !offered && !slices.Contains(strings.Split(excused, "\n"), name) {
+			unwanted = append(unwanted, name)
+		}
+	}
+	return unwanted
+}
+
+func TestNewNamesNeedAnOfferedPackage(t *testing.T) {
+	added := []string{"./wal.New", "./ha.(*Node).M", "./sql/ddl.F", "./sql/ddl.G", "package m/extra"}
+	got := unwantedNames(added, "| `wal` | the log |\n`ha.Options`", "# reason\n./sql/ddl.G\n")
+	if want := []string{"./sql/ddl.F", "package m/extra"}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
 }
 
 // TestReleasedGoAPI compares the exported names of all packages outside internal/, and the fields and
-// methods of the internal types that their aliases stand for.
+// methods of the internal types that their aliases stand for. It also refuses names that no release had, outside the
+// packages of docs/go-api.md, because each would have to stay for good.
 func TestReleasedGoAPI(t *testing.T) {
 	record := func(path string) { recordAPI(t, "../..", "github.com/heliosdb/helios", path) }
+	var unreleased []string
 	for _, path := range baselines(t, "api.zip", record) {
-		if changes := brokenAPI(t, path, "../.."); changes != "" {
+		changes, added := compareAPI(t, path, "../..")
+		if changes != "" {
 			t.Errorf("incompatible with %s:\n%s", filepath.Base(filepath.Dir(path)), changes)
 		}
+		if filepath.Base(filepath.Dir(path)) == lastRelease {
+			unreleased = added
+		}
+	}
+	manual, err := os.ReadFile("../../docs/go-api.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	excused, err := os.ReadFile(exportedWithReason)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if unwanted := unwantedNames(unreleased, string(manual), string(excused)); len(unwanted) > 0 {
+		t.Errorf("move these to internal/, or give their reason in %s:\n%s", exportedWithReason, strings.Join(unwanted, "\n"))
 	}
 }
 
@@ -140,10 +191,10 @@ func TestAliasesAreFollowed(t *testing.T) {
 	for name, release := range map[string]string{"declared": module(whole, ""), "aliased": moved} {
 		path := filepath.Join(t.TempDir(), "api.zip")
 		recordAPI(t, release, "m", path)
-		if got := brokenAPI(t, path, moved); got != "" {
+		if got, _ := compareAPI(t, path, moved); got != "" {
 			t.Errorf("%s: the move is refused:\n%s", name, got)
 		}
-		got := brokenAPI(t, path, changed)
+		got, _ := compareAPI(t, path, changed)
 		for _, want := range []string{"T.A: changed from int to string", "T.B: removed", "T).M: removed"} {
 			if !strings.Contains(got, want) {
 				t.Errorf("%s: no %q in:\n%s", name, want, got)

@@ -1,5 +1,5 @@
 // Apicheck prints the incompatible changes of a module's API since a release, as apidiff does, and
-// follows aliases into internal packages.
+// follows aliases into internal packages. It then prints each added name after a plus sign.
 //
 //	apicheck RELEASE.zip DIRECTORY
 //
@@ -42,8 +42,14 @@ func main() {
 		log.Fatal(err)
 	}
 	followAliases(released, all, present)
-	if err := apidiff.ModuleChanges(released, present).TextIncompatible(os.Stdout, false); err != nil {
+	report := apidiff.ModuleChanges(released, present)
+	if err := report.TextIncompatible(os.Stdout, false); err != nil {
 		log.Fatal(err)
+	}
+	for _, change := range report.Changes {
+		if name, added := strings.CutSuffix(change.Message, ": added"); added && change.Compatible {
+			fmt.Println("+", name)
+		}
 	}
 }
 
