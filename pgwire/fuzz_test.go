@@ -11,7 +11,8 @@ import (
 )
 
 // FuzzStream feeds a server everything a client may send, from the first byte on. Nothing
-// may panic, every session must be closed, and the answer must be whole messages.
+// may panic, every session must be closed, and the answer must be whole messages. The seeds have every
+// message that pgproto3 decodes.
 func FuzzStream(f *testing.F) {
 	startup := unhex(f, "00000012 00030000 'user' 00 'ada' 00 00")
 	for _, seed := range []string{
@@ -21,6 +22,7 @@ func FuzzStream(f *testing.F) {
 		"51 0000000d 'copy~out' 00 51 0000000e 'copy~quit' 00 66 00000007 'no' 00",
 		"42 00000010 00 00 0000 0001 fffffffe 0000",
 		"46 00000012 00000001 0000 0001 fffffffe 0000",
+		"50 0000000f 00 'select~$1' 00 0000 44 00000006 'S' 00 43 00000006 'S' 00 43 00000006 'P' 00 53 00000004",
 		"70 00000008 00000000 48 00000004 58 00000004",
 	} {
 		f.Add(append(bytes.Clone(startup), unhex(f, seed)...))
