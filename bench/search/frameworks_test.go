@@ -20,7 +20,10 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
-var frameworkStrategy = flag.String("strategy", "auto", "default strategy of the tables of Frameworks")
+var (
+	frameworkStrategy = flag.String("strategy", "auto", "default strategy of the tables of Frameworks")
+	firstSearches     = flag.Bool("first", false, "Frameworks measures the searches before any order, beside the peer's scan")
+)
 
 const (
 	frameworkTenantRows = 200
@@ -34,6 +37,16 @@ const (
 //
 //	go test ./bench/search -v -run - -bench Frameworks -benchtime 5x -timeout 0 -rows 50000 -shards 1 -peer postgres://…
 func BenchmarkFrameworks(b *testing.B) {
+	var report frameworkReport
+	sides := frameworkSides(b)
+	for _, shape := range frameworkShapes {
+		b.Run(shape.name, func(b *testing.B) { report.add(b, shape.name, compareFramework(b, shape, sides)) })
+	}
+	fmt.Print(report.String())
+}
+
+// frameworkSides starts Helios, and gives it and the peer the rows from which each shape is filled.
+func frameworkSides(b *testing.B) []*frameworkSide {
 	data, servers := newDataset(b), []*server{primaries(b, "frameworks")}
 	if len(peers) > 0 {
 		servers = append(servers, findPeer(b, peers))
@@ -46,14 +59,13 @@ func BenchmarkFrameworks(b *testing.B) {
 		} else {
 			execute(b, side.conn, "SET maintenance_work_mem = '1GB'")
 		}
+		if *firstSearches {
+			execute(b, side.conn, []string{"SET helios.vector_orders = off", "SET enable_indexscan = off"}[i])
+		}
 		side.loadSource(b)
 		sides = append(sides, side)
 	}
-	var report frameworkReport
-	for _, shape := range frameworkShapes {
-		b.Run(shape.name, func(b *testing.B) { report.add(b, shape.name, compareFramework(b, shape, sides)) })
-	}
-	fmt.Print(report.String())
+	return sides
 }
 
 // frameworkSide is Helios or the peer.
@@ -200,25 +212,35 @@ func (s *frameworkSide) turn(b *testing.B, shape frameworkShape, least int, cost
 	cost.used += used.total()
 }
 
-// compareFramework loads a shape on each side, lets it finish what its first searches set off, and measures them in turns.
-func compareFramework(b *testing.B, shape frameworkShape, sides []*frameworkSide) []shapeCost {
-	const recallSample = 40
-	costs := make([]shapeCost, len(sides))
-	for i, s := range sides {
-		check(b, s.conn.DeallocateAll(b.Context()))
-		execute(b, s.conn, "DROP FUNCTION IF EXISTS fw_match", "DROP TABLE IF EXISTS fw, fw_parent", s.typed(shape.schema),
-			"INSERT INTO fw SELECT "+shape.fill+" FROM fw_source", cmp.Or(shape.indexes, "SELECT"), "ANALYZE fw")
-		if strings.Contains(shape.schema, "fw_parent") {
-			execute(b, s.conn, "ANALYZE fw_parent")
-		}
-		costs[i].results = map[int][]int{}
+// load replaces the tables by those of a shape.
+func (s *frameworkSide) load(b *testing.B, shape frameworkShape) {
+	check(b, s.conn.DeallocateAll(b.Context()))
+	execute(b, s.conn, "DROP FUNCTION IF EXISTS fw_match", "DROP TABLE IF EXISTS fw, fw_parent", s.typed(shape.schema),
+		"INSERT INTO fw SELECT "+shape.fill+" FROM fw_source", cmp.Or(shape.indexes, "SELECT"), "ANALYZE fw")
+	if strings.Contains(shape.schema, "fw_parent") {
+		execute(b, s.conn, "ANALYZE fw_parent")
 	}
+}
+
+// warmUp searches until Helios, the first side, has finished what the first searches set off.
+func warmUp(b *testing.B, shape frameworkShape, sides []*frameworkSide) {
 	for range 2 {
 		sides[0].awaitIdle(b)
 		for _, s := range sides {
 			s.turn(b, shape, 12, &shapeCost{results: map[int][]int{}})
 		}
 	}
+}
+
+// compareFramework loads a shape on each side, and measures them in turns.
+func compareFramework(b *testing.B, shape frameworkShape, sides []*frameworkSide) []shapeCost {
+	const recallSample = 40
+	costs := make([]shapeCost, len(sides))
+	for i, s := range sides {
+		s.load(b, shape)
+		costs[i].results = map[int][]int{}
+	}
+	warmUp(b, shape, sides)
 	for b.Loop() {
 		for i, s := range sides {
 			s.turn(b, shape, 1, &costs[i])
