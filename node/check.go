@@ -105,6 +105,10 @@ func checked(cat *catalog.Catalog, rel *catalog.Relation, found router.TableChec
 		one := &found[rel.OID].Indexes[at]
 		add(x.Name, max(one.Rows, one.Keys), one.Faults(keys), one.Filling)
 	}
+	if c := found[rel.OID]; c.Dangling > 0 {
+		fault := fmt.Sprintf("%d of %d rows refer to a vector that is missing, such as %s", c.Dangling, c.Rows, c.FirstDangling)
+		add("(vectors)", c.Rows, []string{fault}, false)
+	}
 	if c := found[rel.OID].Copies; c != nil {
 		add("(border copies)", c.Copies, c.Faults(), false)
 	}

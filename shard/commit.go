@@ -43,7 +43,7 @@ func (t *Tx) commit(ctx context.Context) error {
 	if request != nil {
 		return t.commitAsCoordinator(ctx, request)
 	}
-	payload := t.tx.Batch(false).Encode() // encode before taking the log latch, which others wait for
+	payload := t.patches.of(t.e.store(), t.tx.Batch(false)).Encode() // encode before taking the log latch, which others wait for
 	placed := t.lastVectorEntry()
 	ts, err := t.log(ctx, wal.TypeTxn, func(hlc.Timestamp) ([]byte, error) { return payload, nil })
 	if err == nil {
@@ -171,7 +171,7 @@ func (t *Tx) commitAsCoordinator(ctx context.Context, o *shardproto.CommitReques
 	if !seeded("T10 a commit is above its prepares") {
 		t.e.clock.Observe(o.Above)
 	}
-	rows := t.tx.Batch(false) // sorts the writes, which must not happen under the log latch
+	rows := t.patches.of(t.e.store(), t.tx.Batch(false)) // sorts the writes, which must not happen under the log latch
 	ts, err := t.log(ctx, wal.TypeDecision, func(ts hlc.Timestamp) ([]byte, error) {
 		return t.e.txns.CommitLocked(ts, o.GID, o.Participants, *rows)
 	})

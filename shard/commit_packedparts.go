@@ -53,6 +53,9 @@ func (s partPacker) canPack(part *storage.Batch) (writes bool) {
 			continue
 		}
 		stored := len(op.Key) >= tablecodec.IndexPrefixBytes && (op.Key[0] == tablecodec.RowTag || op.Key[0] == tablecodec.IndexTag)
+		if op.Kind == storage.OpPatch {
+			return false
+		}
 		if stored && s.vectors[catalog.StorageID(binary.BigEndian.Uint32(op.Key[1:]))] || string(op.Key) >= string(afterRows) {
 			return false
 		}

@@ -165,6 +165,7 @@ func (t *Tx) logParts(client context.Context, gid string) (done func(), parts in
 			return context.Cause(client)
 		}
 		pace(client, t, b.Count())
+		b = t.patches.of(t.e.store(), b)
 		if !t.isSmallDeletion() {
 			if err := t.e.space.checkReserved(&t.reserved, int64(b.Size()), !t.grew); err != nil {
 				return err

@@ -48,6 +48,7 @@ var rules = map[string]func(*testing.T){
 	"T20 the old owner stops reads before the flip":      readsStop,
 	"T21 garbage waits for those that may still read it": garbageWaits,
 	"T31 a standby has applied the ownership version":    standbyFollowsMap,
+	"collection keeps an anchor":                         anchorsStay,
 }
 
 func TestRules(t *testing.T) {

@@ -127,7 +127,7 @@ func (t *Tx) logPrepare(ctx context.Context, gid string) (hlc.Timestamp, error) 
 		}
 		p.Batch = b.Encode()
 	} else {
-		b := t.tx.Batch(true)
+		b := t.patches.of(t.e.store(), t.tx.Batch(true))
 		t.logGuard(b)
 		p.Batch = b.Encode()
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/heliosdb/helios/sql/ddl"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
 )
@@ -343,8 +344,8 @@ func (t *Tx) clearPrefix(ctx context.Context, prefix []byte, moved bool) error {
 }
 
 // eachOwnedRow calls f for each row of a table in the units that the shard owns, skipping boundary replicas.
-func (t *Tx) eachOwnedRow(ctx context.Context, tb *table, f func(row types.Row) error) error {
-	return t.eachRow(ctx, tb, func(unit uint32, own bool, row types.Row, _ hlc.Timestamp) error {
+func (t *Tx) eachOwnedRow(ctx context.Context, tb *table, layout storage.Layout, f func(row types.Row) error) error {
+	return t.eachRow(ctx, tb, layout, func(unit uint32, own bool, row types.Row, _ hlc.Timestamp) error {
 		if !own || cluster.IsBorder(unit) {
 			return nil
 		}
@@ -354,15 +355,17 @@ func (t *Tx) eachOwnedRow(ctx context.Context, tb *table, f func(row types.Row) 
 
 // eachRow calls f for each row of a table that the shard stores; own says whether it owns the row's unit. It
 // skips undecodable rows of other shards' units: they predate a type conversion, and their converted versions
-// are about to arrive.
-func (t *Tx) eachRow(ctx context.Context, tb *table, f func(unit uint32, own bool, row types.Row, written hlc.Timestamp) error) error {
+// are about to arrive. Unless layout is 0, a row may be a summary.
+func (t *Tx) eachRow(
+	ctx context.Context, tb *table, layout storage.Layout, f func(unit uint32, own bool, row types.Row, written hlc.Timestamp) error,
+) error {
 	s, err := t.newestSource(ctx)
 	if err != nil {
 		return err
 	}
 	defer s.r.close()
 	prefix := tablecodec.TablePrefix(tb.Rel.StorageID())
-	it := s.view().Scan(prefix, tablecodec.PrefixEnd(prefix), false)
+	it := s.view().Summaries(layout).Scan(prefix, tablecodec.PrefixEnd(prefix), false)
 	defer it.Close()
 	unit, own, known := uint32(0), false, false
 	for read := 1; it.Next(); read++ {
@@ -480,11 +483,12 @@ func (t *Tx) checkRows(ctx context.Context, before, after *catalog.Catalog, f dd
 		return err
 	}
 	return session.AsOwner(t.functions, f.Author(after), func(b *builtin.Context) error {
-		holds, err := exec.NewRule(ctx, old, rel, f.Column, f.Constraint, plan.Env{Catalog: after, SearchPath: []string{"public"}, Builtin: b})
+		env := plan.Env{Catalog: after, SearchPath: []string{"public"}, Builtin: b}
+		holds, err := exec.NewRule(ctx, old, rel, f.Column, f.Constraint, env)
 		if err != nil {
 			return err
 		}
-		return t.eachOwnedRow(ctx, tb, holds)
+		return t.eachOwnedRow(ctx, tb, tb.SummariesForRule(f.Column, f.Constraint, env), holds)
 	})
 }
 

@@ -66,7 +66,7 @@ func (t *Tx) backfillPart(ctx context.Context, index types.OID, from []byte) (ne
 	if err != nil || fill == nil {
 		return nil, err
 	}
-	it := s.view().Scan(from, tablecodec.PrefixEnd(prefix), false)
+	it := s.view().Summaries(storage.AnyLayout).Scan(from, tablecodec.PrefixEnd(prefix), false)
 	defer it.Close()
 	for n := 0; it.Next(); n++ {
 		key := slices.Clone(it.Row().Key)
@@ -99,12 +99,12 @@ func (s *source) backfillFunc(ctx context.Context, tb *table, index types.OID) (
 }
 
 // tryLockRow takes a shared lock on a row without waiting, and returns its newest version, or nil if it is
-// gone. free is false if another transaction holds the row.
-func (s *source) tryLockRow(ctx context.Context, tb *table, key []byte) (row types.Row, free bool, err error) {
+// gone. free is false if another transaction holds the row. Unless layout is 0, the row may be a summary.
+func (s *source) tryLockRow(ctx context.Context, tb *table, key []byte, layout storage.Layout) (row types.Row, free bool, err error) {
 	if err := s.t.tx.Lock(ctx, key, txn.Share, txn.Skip, 0); err != nil {
 		return nil, false, ignoreSkipped(err)
 	}
-	value, ok, err := s.t.tx.Newest(key)
+	value, ok, err := s.t.tx.NewestSummary(key, layout)
 	if err != nil || !ok {
 		return nil, err == nil, err
 	}
@@ -132,7 +132,7 @@ func (e *Engine) awaitIndexedTable(ctx context.Context, index types.OID) (rel *c
 // backfillRow writes the index entries of a row's newest version. free is false if another transaction has
 // locked the row or its unique value.
 func (s *source) backfillRow(ctx context.Context, tb *table, x *tablecodec.Index, key []byte) (free bool, err error) {
-	row, free, err := s.tryLockRow(ctx, tb, key)
+	row, free, err := s.tryLockRow(ctx, tb, key, x.Summaries)
 	if row == nil || err != nil {
 		return free, err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/heliosdb/helios/sql/ddl"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
 )
@@ -45,6 +46,8 @@ type globalBackfill struct {
 	tb    *table // the indexed table
 	index *exec.Index
 	keys  *table
+
+	summaries storage.Layout // of the indexed table, if those have the key
 }
 
 func (s *source) newGlobalBackfill(ctx context.Context, tb *table, x *catalog.Index) (*globalBackfill, error) {
@@ -58,7 +61,7 @@ func (s *source) newGlobalBackfill(ctx context.Context, tb *table, x *catalog.In
 		return nil, err
 	}
 	index, err := exec.CompileIndex(ctx, tb.Rel, x, tablecodec.IndexEnv(cat, tb.Rel))
-	return &globalBackfill{s, tb, index, keys}, err
+	return &globalBackfill{s, tb, index, keys, tb.SummariesForIndex(cat, x)}, err
 }
 
 // fill writes the global index entry of a row's newest version, unless the row's writer already has. free is
@@ -67,7 +70,7 @@ func (f *globalBackfill) fill(ctx context.Context, key []byte) (free bool, err e
 	if cluster.IsBorder(tablecodec.UnitOfRowKey(key)) {
 		return true, nil
 	}
-	row, free, err := f.s.tryLockRow(ctx, f.tb, key)
+	row, free, err := f.s.tryLockRow(ctx, f.tb, key, f.summaries)
 	if row == nil || err != nil {
 		return free, err
 	}

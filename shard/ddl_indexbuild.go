@@ -48,7 +48,7 @@ func buildIndex(ctx context.Context, t *Tx, tb *table, x *tablecodec.Index, bulk
 	defer func() { err = cmp.Or(err, sorter.Close()) }()
 	var entries []tablecodec.Entry
 	var total int64
-	err = t.eachRow(ctx, tb, func(unit uint32, own bool, row types.Row, _ hlc.Timestamp) (err error) {
+	err = t.eachRow(ctx, tb, x.Summaries, func(unit uint32, own bool, row types.Row, _ hlc.Timestamp) (err error) {
 		if entries, err = tb.AppendEntries(entries[:0], x, unit, row); err != nil && own { // see tablecodec.Table.EntriesOfCopy
 			return err
 		}

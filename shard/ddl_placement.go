@@ -212,7 +212,7 @@ func (s *source) holdRow(ctx context.Context, tb *table, key []byte, wait, dated
 			return nil, false, err
 		}
 	}
-	row, free, err := s.tryLockRow(ctx, tb, key)
+	row, free, err := s.tryLockRow(ctx, tb, key, 0)
 	if row == nil {
 		return nil, free, err
 	}

@@ -52,7 +52,7 @@ func rewriteRows(ctx context.Context, t *Tx, before, after *catalog.Catalog, f d
 	// The old rows are removed once the scan is open, so it still sees them all. Rows of units that the shard
 	// does not own will arrive from their owner, converted.
 	empty := sync.OnceValue(func() error { return removeRewritten(ctx, t, before, f) })
-	err = t.eachRow(ctx, from, func(unit uint32, own bool, row types.Row, written hlc.Timestamp) error {
+	err = t.eachRow(ctx, from, 0, func(unit uint32, own bool, row types.Row, written hlc.Timestamp) error {
 		switch {
 		case !own || cluster.IsBorder(unit):
 			return nil

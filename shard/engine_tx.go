@@ -63,7 +63,8 @@ type Tx struct {
 
 	claims map[types.OID][]string // by index: the locks of deferrable key values that it has claimed since the last check
 
-	placed *vecstore.Placed // the last vector index entry that it has written
+	placed  *vecstore.Placed // the last vector index entry that it has written
+	patches patches
 
 	searches *[]string // notes on vector searches for EXPLAIN ANALYZE; nil if not wanted
 

@@ -473,7 +473,7 @@ func (n *vectorSearch) decode(h vecindex.Hit) (ok bool, err error) {
 	if n.decoder.need = n.need; vector != nil {
 		n.decoder.need = n.needOthers
 	}
-	if n.covered && vector != nil {
+	if n.covered && vector != nil && h.Created != 0 {
 		err = n.t.DecodeKey(n.decoder.full, h.Key)
 	} else {
 		var found txn.Row

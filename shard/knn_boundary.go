@@ -183,7 +183,7 @@ func (s *source) borderRows(ctx context.Context, t *table, cell uint32, from []b
 		if _, ok := t.Placer.CopyOf(cell, row); !ok {
 			continue
 		}
-		row, free, err := s.tryLockRow(ctx, t, slices.Clone(v.Key))
+		row, free, err := s.tryLockRow(ctx, t, slices.Clone(v.Key), 0)
 		if err != nil {
 			return nil, err
 		}

@@ -60,7 +60,7 @@ func (t *Tx) checkVectors(ctx context.Context, before, after *catalog.Catalog, f
 		return true, err
 	}
 	since := t.e.Visible()
-	err = t.eachOwnedRow(ctx, tb, func(row types.Row) error {
+	err = t.eachOwnedRow(ctx, tb, 0, func(row types.Row) error {
 		_, _, err := x.VectorOf(row)
 		return err
 	})

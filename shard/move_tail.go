@@ -36,6 +36,8 @@ type tailSource struct{ *Shard }
 
 func (s tailSource) Freeze() (*storage.Frozen, error) { return s.store().Freeze() }
 
+func (s tailSource) Lookup() (*storage.Lookup, error) { return s.store().Lookup() }
+
 func (s tailSource) WaitApplied(ctx context.Context, end wal.LSN) error {
 	return s.pipeline.WaitApplied(ctx, end)
 }

@@ -176,7 +176,7 @@ func (c *catalogRepair) convertRows(ctx context.Context, old, rel *catalog.Relat
 	if rewrites {
 		err = c.rewrite(ctx, from, to, convert)
 	} else if err == nil && convert.MayDamage() {
-		err = c.t.eachOwnedRow(ctx, from, func(types.Row) error { convert.Kept(); return nil })
+		err = c.t.eachOwnedRow(ctx, from, 0, func(types.Row) error { convert.Kept(); return nil })
 	}
 	c.damage = append(c.damage, convert.Damage()...)
 	if err == nil && rel.Partition != nil && !reflect.DeepEqual(old.Partition, rel.Partition) {
@@ -188,7 +188,7 @@ func (c *catalogRepair) convertRows(ctx context.Context, old, rel *catalog.Relat
 // checkBounds reports the rows that a partition no longer admits, which lost statements had deleted or moved.
 func (c *catalogRepair) checkBounds(ctx context.Context, to *table, convert *conform.Converter) error {
 	outside := shardproto.Damage{Table: to.Rel.OID, Name: shardproto.PartitionBound, Detail: "rows lie outside the partition's bounds, where queries of its parent may miss them"}
-	err := c.t.eachOwnedRow(ctx, to, func(row types.Row) error {
+	err := c.t.eachOwnedRow(ctx, to, 0, func(row types.Row) error {
 		if !convert.Admits(row) {
 			outside.Rows++
 		}
@@ -234,7 +234,7 @@ func (c *catalogRepair) rewrite(ctx context.Context, from, to *table, convert *c
 	t, saved := c.t, newSavedRowsFile(c.t.e.opts, to.Rel.OID, from.Rel, c.before.Version())
 	cleared := from.Rel.StorageID() != to.Rel.StorageID()
 	unmapped := from.Placer.Own() && from.Rel.Space() != to.Rel.Space() // the map may have dropped the old units
-	err := t.eachRow(ctx, from, func(unit uint32, own bool, old types.Row, written hlc.Timestamp) error {
+	err := t.eachRow(ctx, from, 0, func(unit uint32, own bool, old types.Row, written hlc.Timestamp) error {
 		if !cleared { // the scan is already open, so it still sees all the old rows
 			cleared = true
 			if err := t.clear(ctx, c.before, from.Rel.OID, true); err != nil {

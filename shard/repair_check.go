@@ -5,6 +5,8 @@ import (
 	"context"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/heliosdb/helios/cluster"
@@ -16,6 +18,7 @@ import (
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/vecindex"
@@ -166,6 +169,7 @@ func (c *tableCheck) checkRows(ctx context.Context) error {
 	prefix := tablecodec.TablePrefix(c.t.Rel.StorageID())
 	it := c.s.r.snap.Scan(prefix, tablecodec.PrefixEnd(prefix), false)
 	defer it.Close()
+	it.Summaries(storage.AnyLayout)
 	for it.Next() {
 		v := it.Version()
 		unit := tablecodec.UnitOfRowKey(v.Key)
@@ -175,7 +179,14 @@ func (c *tableCheck) checkRows(ctx context.Context) error {
 		if c.found.Rows++; c.found.Rows%1024 == 0 && ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if c.t.Rel.Hidden {
+		whole, err := it.Whole()
+		if _, dangling := errors.AsType[*storage.DanglingError](err); dangling {
+			c.noteDangling(v.Key)
+			continue
+		} else if err != nil {
+			return err
+		}
+		if v.Value = whole; c.t.Rel.Hidden {
 			c.found.Sum += exec.SumRow(v.Value)
 		}
 		row, err := c.t.Decode(v.Value, nil)
@@ -190,6 +201,18 @@ func (c *tableCheck) checkRows(ctx context.Context) error {
 		}
 	}
 	return it.Err()
+}
+
+// noteDangling counts a row whose vectors are missing.
+func (c *tableCheck) noteDangling(key []byte) {
+	row := make(types.Row, len(c.t.Types))
+	if c.found.Dangling++; c.found.Dangling > 1 {
+		return
+	}
+	c.found.FirstDangling = fmt.Sprintf("the key %x", key)
+	if c.t.DecodeKey(row, string(key[tablecodec.IndexPrefixBytes:])) == nil {
+		c.found.FirstDangling = exec.KeyText(c.t.Rel, exec.PrimaryKey(c.t.Rel), row)
+	}
 }
 
 // checkRow verifies that a row has its entries in each local index, and adds its keys to the checksums of the

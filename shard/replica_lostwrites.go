@@ -282,8 +282,9 @@ func (s *Shard) decodeLostFile(ctx context.Context, data []byte) (out []LostWrit
 	if err != nil {
 		return nil, err
 	}
+	anchors := lostAnchors{store: s.store(), written: map[string][]byte{}}
 	for _, rec := range records {
-		out = append(out, s.lostWritesOf(ctx, rec, tables)...)
+		out = append(out, s.lostWritesOf(ctx, rec, tables, anchors)...)
 	}
 	return out, nil
 }
@@ -378,9 +379,33 @@ func undo(undone map[wal.LSN]bool, records []wal.LSN) {
 	}
 }
 
+// lostAnchors finds the vectors that lost updates refer to: in an earlier lost record, or else in the store.
+type lostAnchors struct {
+	store   *storage.Store
+	written map[string][]byte // by key, the last whole row of the lost records so far
+}
+
+// resolve returns op, or for a patch whose anchor it finds, a put of the whole row. Ops must come in log order.
+func (a lostAnchors) resolve(op storage.Op) storage.Op {
+	if op.Kind != storage.OpPatch {
+		a.written[string(op.Key)] = op.Value
+		return op
+	}
+	whole, err := op.Whole(a.written[string(op.Key)])
+	if err != nil {
+		at, _ := op.Patch()
+		anchor, _, _ := a.store.Anchor(op.Key, at) // Whole refuses a missing one
+		whole, err = op.Whole(anchor)
+	}
+	if err == nil {
+		op.Kind, op.Value = storage.OpPut, whole
+	}
+	return op
+}
+
 // lostWritesOf returns a LostWrite for each row that a record wrote, and a single one for all its catalog
 // changes.
-func (s *Shard) lostWritesOf(ctx context.Context, rec lostRecord, tables map[catalog.StorageID][]lostTable) (out []LostWrite) {
+func (s *Shard) lostWritesOf(ctx context.Context, rec lostRecord, tables map[catalog.StorageID][]lostTable, anchors lostAnchors) (out []LostWrite) {
 	defined := false
 	for op := range rec.batch.Ops() {
 		w := LostWrite{
@@ -409,7 +434,7 @@ func (s *Shard) lostWritesOf(ctx context.Context, rec lostRecord, tables map[cat
 			}
 			if ok {
 				w.Table = rel.Schema + "." + rel.Name
-				w.Row = s.lostRow(ctx, rel, op)
+				w.Row = s.lostRow(ctx, rel, anchors.resolve(op))
 			}
 		}
 		out = append(out, w)
@@ -418,7 +443,7 @@ func (s *Shard) lostWritesOf(ctx context.Context, rec lostRecord, tables map[cat
 }
 
 // lostRow returns a written row, or the primary key of a deleted one, as JSON. It returns "" if the table has
-// changed too much to decode it.
+// changed too much to decode it. For a patch it omits the vectors that the update has left as they were.
 func (s *Shard) lostRow(ctx context.Context, rel *catalog.Relation, op storage.Op) string {
 	if op.Kind == storage.OpDeleteRange {
 		return ""
@@ -428,6 +453,9 @@ func (s *Shard) lostRow(ctx context.Context, rel *catalog.Relation, op storage.O
 		return ""
 	}
 	shown := rel.Columns
+	if op.Kind == storage.OpPatch {
+		_, op.Value = op.Patch()
+	}
 	row := make(types.Row, len(shown))
 	if op.Tombstone {
 		shown = nil
@@ -445,7 +473,7 @@ func (s *Shard) lostRow(ctx context.Context, rel *catalog.Relation, op storage.O
 	}
 	text := []byte{'{'}
 	for _, c := range shown {
-		if c.Dropped || c.Hidden {
+		if c.Dropped || c.Hidden || op.Kind == storage.OpPatch && t.Omits(row, int(c.Num-1)) {
 			continue
 		}
 		if len(text) > 1 {

@@ -324,7 +324,7 @@ func (s *source) isLiveEntry(t *table, x *tablecodec.Index, key []byte) (bool, e
 	if err != nil || !s.e.mayRead(t.Unit(unit), t) || t.Placer.Dropped(unit) {
 		return false, err
 	}
-	value, ok, err := s.t.tx.Newest(rk)
+	value, ok, err := s.t.tx.NewestSummary(rk, x.Summaries)
 	if err != nil || !ok {
 		return false, err
 	}
@@ -502,16 +502,20 @@ func (s *source) replaceIn(ctx context.Context, t *table, unit uint32, key []byt
 		}
 	}
 	for _, e := range after { // a vector index entry gets a new version with each version of its row
-		if e.Index.IsVector() || !slices.ContainsFunc(before, func(b tablecodec.Entry) bool { return bytes.Equal(b.Key, e.Key) }) {
-			if err := s.putEntry(ctx, e, row); err != nil {
-				return err
-			}
+		if e.Index.IsVector() {
+			err = replaceVectorEntry(ctx, s, e, old, row)
+		} else if !slices.ContainsFunc(before, func(b tablecodec.Entry) bool { return bytes.Equal(b.Key, e.Key) }) {
+			err = s.putEntry(ctx, e, row)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	if s.backfill {
 		former, _, err := s.view().Get(key)
 		return cmp.Or(err, s.t.tx.PutMoved(key, t.Encode(row), former.Written))
 	}
+	s.t.patches.note(s, t, old, row)
 	return s.t.tx.Put(key, t.Encode(row))
 }
 
@@ -599,11 +603,12 @@ func (s *source) lockUnchanged(ctx context.Context, key []byte, mode txn.Mode, w
 // keysUnchanged reports whether the newest version of a locked row has the same keys as the version that the
 // statement sees, whatever else has changed.
 func (s *source) keysUnchanged(t *table, key []byte) (bool, error) {
-	value, ok, err := s.t.tx.Newest(key)
+	layout := t.SummariesOfKeys()
+	value, ok, err := s.t.tx.NewestSummary(key, layout)
 	if err != nil || !ok {
 		return false, err
 	}
-	seen, ok, err := s.view().Get(key)
+	seen, ok, err := s.view().Summaries(layout).Get(key)
 	if err != nil || !ok || bytes.Equal(value, seen.Value) {
 		return ok, err
 	}

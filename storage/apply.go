@@ -217,6 +217,12 @@ func writeOp(b *writer, ts hlc.Timestamp, op Op) error {
 			return fmt.Errorf("%w: a row without a commit timestamp", ErrEffect)
 		}
 		return b.setVersion(op.Key, ts, op.Tombstone, op.WriteTime, op.Value)
+	case OpPatch:
+		if ts == 0 {
+			return fmt.Errorf("%w: a row without a commit timestamp", ErrEffect)
+		}
+		p, summary := cutPatch(op.Value)
+		return b.setPatch(op.Key, ts, p, summary)
 	case OpVersion:
 		return b.setVersion(op.Key, op.Time, op.Tombstone, op.WriteTime, op.Value)
 	case OpPutMeta:
@@ -258,7 +264,7 @@ func (s *Store) writePrepare(b *writer, eff Effect) (err error) {
 	keep.Grow(0, int64(min(eff.batch.Size(), 32*eff.batch.Count())))
 	for op := range eff.batch.Ops() {
 		switch op.Kind {
-		case OpPut, OpDelete, OpPutMoved, OpDeleteMoved:
+		case OpPut, OpDelete, OpPutMoved, OpDeleteMoved, OpPatch:
 			if err := writeIntent(b, finder, eff, op); err != nil {
 				return err
 			}
@@ -297,14 +303,21 @@ func writeIntent(b *writer, finder *intentFinder, eff Effect, op Op) (err error)
 	if err != nil {
 		return err
 	}
-	var s stub
-	if b.bulk || eff.hasBytes(preparedBytesMin) {
+	var buf [128]byte
+	head := buf[:0]
+	if op.Kind == OpPatch {
+		var p patch
+		p, op.Value = cutPatch(op.Value)
+		head = append(head, p...)
+		b.store.outOfLine.notePatch()
+	} else if b.bulk || eff.hasBytes(preparedBytesMin) {
+		var s stub
 		if s, op.Value, err = b.separate(heldValue{preparedRef(eff.time), op.WriteTime, op.Key, op.Value}); err != nil {
 			return err
 		}
+		head = s.append(head)
 	}
-	var buf [128]byte
-	head := appendIntentHead(s.append(buf[:0]), op.Tombstone, op.WriteTime, eff.time, eff.gid)
+	head = appendIntentHead(head, op.Tombstone, op.WriteTime, eff.time, eff.gid)
 	set := b.SetDeferred(len(finder.key), len(head)+len(op.Value))
 	copy(set.Key, finder.key)
 	copy(set.Value[copy(set.Value, head):], op.Value)
@@ -398,8 +411,8 @@ func resolveIntent(b *writer, finder *intentFinder, eff Effect, key []byte, span
 }
 
 // commitIntent adds the version that a stored intent becomes, unless eff aborts it.
-func commitIntent(b *writer, eff Effect, key, value []byte) error {
-	s, value := cutStub(value)
+func commitIntent(b *writer, eff Effect, key, stored []byte) error {
+	s, value := cutStub(stored)
 	in, gid, err := decodeIntentRawGID(key, value)
 	if err != nil {
 		return err
@@ -410,6 +423,9 @@ func commitIntent(b *writer, eff Effect, key, value []byte) error {
 	switch {
 	case eff.time == 0:
 		return deleteValue(b.Batch, key, s)
+	case s.anchor != 0:
+		p, _ := cutPatch(stored)
+		return b.setPatch(key, eff.time, p, in.Value)
 	case s.ref == 0:
 		return b.setVersion(key, eff.time, in.Tombstone, in.written, in.Value)
 	}

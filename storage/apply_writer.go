@@ -100,8 +100,8 @@ func (w *writer) deleteRange(ranges *rangeDeleter, lo, hi []byte) error {
 // finish writes the held out-of-line values, as an ingested table if it can. It also raises the format
 // version in the first batch that has a stub.
 func (w *writer) finish() error {
-	if o := &w.store.outOfLine; !o.formatted && o.used.Load() {
-		if err := raiseFormat(w.Batch); err != nil {
+	if o := &w.store.outOfLine; !o.formatted && (o.used.Load() || o.patched.Load()) {
+		if err := o.raiseFormat(w.Batch); err != nil {
 			return err
 		}
 		o.formatted = true

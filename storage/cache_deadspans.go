@@ -123,7 +123,7 @@ func (d *deadSpans) noteWrites(effects []Effect) {
 		}
 		for op := range eff.batch.Ops() {
 			switch op.Kind {
-			case OpPut, OpDelete, OpPutMoved, OpDeleteMoved, OpVersion:
+			case OpPut, OpDelete, OpPutMoved, OpDeleteMoved, OpVersion, OpPatch:
 				prefix = appendPrefix(prefix[:0], spaceData, op.Key)
 				d.cutLocked(prefix)
 			}

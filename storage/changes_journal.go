@@ -41,7 +41,7 @@ func (j *journal) note(op Op, ts hlc.Timestamp) {
 	switch op.Kind {
 	case OpVersion:
 		ts = op.Time
-	case OpPut, OpDelete, OpPutMoved, OpDeleteMoved, opIntent:
+	case OpPut, OpDelete, OpPutMoved, OpDeleteMoved, opIntent, OpPatch:
 	default:
 		return
 	}

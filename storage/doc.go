@@ -21,7 +21,8 @@
 //   - Apply takes records in log order, and ignores those that are already applied. Besides Apply, only garbage
 //     collection, purges and imports change rows.
 //   - A key has at most one intent.
-//   - Garbage collection keeps the newest version at or below the horizon. A read below it fails.
+//   - Garbage collection keeps the newest version at or below the horizon, and the anchors of the patches that it
+//     keeps. A read below it fails.
 //   - Caches and shortcuts never change an answer. Their limits are declared through package threshold. In tests,
 //     store_checks.go compares some of the shortcuts with what Pebble holds.
 //
@@ -41,7 +42,8 @@
 //   - cache: ranges known to be deleted or empty, and the posting lists of inverted indexes.
 //   - changes: finding what was written in a window of time without reading the rest.
 //   - gc: removing versions below the garbage horizon, and whole ranges that nobody reads; compacting them away.
-//   - outofline: large values that are stored apart from their versions, behind a stub and a summary.
+//   - outofline: large values that are stored apart from their versions, behind a stub and a summary, and patches,
+//     which share them with an earlier version.
 //   - derived: unversioned data that a node computes for itself.
 //   - backup: incremental base backups, which send only the parts that differ.
 //   - damage: reporting damaged files, and checking all files in the background.

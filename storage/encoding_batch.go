@@ -38,13 +38,15 @@ const (
 	OpDeleteMeta
 	OpLock
 	opIntent
+	// OpPatch is an OpPut that takes the large parts of its value from an earlier version. See Store.Patched.
+	OpPatch
 )
 
 // Op is one change. Key and Value alias the batch.
 type Op struct {
 	Kind      OpKind
 	Key       []byte        // for OpDeleteRange, the lower bound
-	Value     []byte        // for OpDeleteRange, the exclusive upper bound
+	Value     []byte        // for OpDeleteRange, the exclusive upper bound; for OpPatch see Op.Patch
 	Time      hlc.Timestamp // commit time of OpVersion
 	WriteTime hlc.Timestamp // of OpPutMoved, OpDeleteMoved, OpVersion
 	Tombstone bool          // set for OpDelete, OpDeleteMoved and an OpVersion that deletes
@@ -211,6 +213,11 @@ func decodeOp(b []byte) (op Op, rest []byte, err error) {
 	switch op.Kind {
 	case OpPut, OpPutMoved, OpDeleteRange, OpVersion, OpPutMeta:
 		op.Value, rest, err = takeBytes(rest)
+	case OpPatch:
+		op.Value, rest, err = takeBytes(rest)
+		if p, _ := cutPatch(op.Value); p == nil && err == nil {
+			err = corrupt("the header of a patch")
+		}
 	}
 	if err == nil && op.Tombstone && len(op.Value) > 0 {
 		err = corrupt("a tombstone with a value")
@@ -221,7 +228,7 @@ func decodeOp(b []byte) (op Op, rest []byte, err error) {
 // decodeFixed decodes the fixed-size fields that precede an op's key.
 func (op *Op) decodeFixed(b []byte) (rest []byte, err error) {
 	switch op.Kind {
-	case OpPut, OpDelete, OpDeleteRange, OpPutMeta, OpDeleteMeta, opIntent:
+	case OpPut, OpDelete, OpDeleteRange, OpPutMeta, OpDeleteMeta, opIntent, OpPatch:
 		op.Tombstone = op.Kind == OpDelete
 		return b, nil
 	case OpPutMoved, OpDeleteMoved:

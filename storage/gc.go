@@ -17,7 +17,7 @@ var gcBatchBytes = threshold.Of("storage.gcBatchBytes", 256<<10, 64, 4<<10)
 
 // GC removes the versions of the keys from lo to before hi that no snapshot at or above horizon sees, and returns
 // their number. It keeps the versions above the horizon, the newest at or below the horizon unless that is a
-// tombstone, and whatever an overlay needs. As soon as it starts, reads below horizon fail with ErrTooOld in the
+// tombstone, and whatever an overlay or a patch needs. As soon as it starts, reads below horizon fail with ErrTooOld in the
 // whole store. It needs no log record, because no node with that horizon can read what it removes.
 //
 // If live is not nil, GC calls it in order with each key whose newest committed version is not a tombstone,
@@ -32,7 +32,7 @@ func (s *Store) GC(ctx context.Context, lo, hi []byte, horizon hlc.Timestamp, li
 	}
 	b := s.db.NewBatch()
 	defer func() { err = errors.Join(err, b.Close(), s.closeIter(it)) }()
-	sweep := sweep{b: b, live: live, overlays: s.overlays.Load()}
+	sweep := sweep{store: s, b: b, live: live, overlays: s.overlays.Load()}
 	for ok := it.First(); ok; ok = it.Next() {
 		garbage, err := sweep.next(it, horizon)
 		if err != nil {
@@ -61,7 +61,10 @@ func (s *Store) GC(ctx context.Context, lo, hi []byte, horizon hlc.Timestamp, li
 		}
 		removed++
 	}
-	return removed, s.commitGC(ctx, b)
+	if err := s.commitGC(ctx, b); err != nil {
+		return removed, err
+	}
+	return removed, s.leaveRemnants(sweep.overwritten)
 }
 
 func (s *Store) commitGC(ctx context.Context, b *pebble.Batch) error {
@@ -103,6 +106,7 @@ func (s *Store) raiseHorizon(ts hlc.Timestamp) error {
 // the horizon is removed only after the versions that it hides, in the same batch or a later batch, so that an
 // older version never reappears.
 type sweep struct {
+	store     *Store
 	b         *pebble.Batch // gets the deletions of out-of-line values; the caller adds those of their stubs
 	prefix    []byte
 	kept      bool   // the newest version at or below the horizon was passed
@@ -113,6 +117,9 @@ type sweep struct {
 
 	overlays *overlays
 	newer    hlc.Timestamp // of the version passed last
+
+	references  []reference // of the key's patches that are kept
+	overwritten [][]byte    // physical keys of patches whose anchors are due to become remnants
 }
 
 // next examines the iterator's current entry, and returns the physical keys that can now be removed.
@@ -123,7 +130,7 @@ func (w *sweep) next(it *cursor, horizon hlc.Timestamp) (garbage [][]byte, err e
 		if tombstone := w.finish(); tombstone != nil {
 			garbage = append(garbage, tombstone)
 		}
-		w.prefix, w.kept, w.sawNewest = append(w.prefix[:0], k[:n]...), false, false
+		w.prefix, w.kept, w.sawNewest, w.references = append(w.prefix[:0], k[:n]...), false, false, w.references[:0]
 	}
 	ts, isVersion := suffixTime(k[n:])
 	if !isVersion {
@@ -133,19 +140,25 @@ func (w *sweep) next(it *cursor, horizon hlc.Timestamp) (garbage [][]byte, err e
 	if w.newer = ts; w.kept {
 		if w.overlays.retains(userKey(w.prefix), ts, until) {
 			w.tombstone = nil // it must go on hiding this version
-			return garbage, nil
+			return garbage, w.noteReference(it, ts)
 		}
 		s, value, err := it.stub()
 		if err != nil {
 			return nil, err
 		}
-		w.freed += entryBytes + max(len(value), int(s.length))
+		if kept, err := w.keepsAnchor(it, ts, s, value); kept || err != nil {
+			w.tombstone = nil
+			return garbage, err
+		}
+		if w.freed += entryBytes + len(value); s.ref != 0 {
+			w.freed += int(s.length) - len(value)
+		}
 		return append(garbage, k), deleteValue(w.b, userKey(w.prefix), s)
 	}
 	newest := !w.sawNewest
 	w.sawNewest, w.kept = true, ts <= horizon
-	if !w.kept && (!newest || w.live == nil) {
-		return garbage, nil
+	if err := w.noteReference(it, ts); err != nil || !w.kept && (!newest || w.live == nil) {
+		return garbage, err
 	}
 	s, value, err := it.stub()
 	if err != nil {
@@ -155,7 +168,8 @@ func (w *sweep) next(it *cursor, horizon hlc.Timestamp) (garbage [][]byte, err e
 	if err != nil {
 		return nil, err
 	}
-	if _, hidesBase := w.overlays.of(userKey(w.prefix)); w.kept && (v.Tombstone || expires(userKey(w.prefix))) && !hidesBase {
+	removable := v.Tombstone && s.ref == 0 || expires(userKey(w.prefix)) // a remnant is no such tombstone
+	if _, hidesBase := w.overlays.of(userKey(w.prefix)); w.kept && removable && !hidesBase {
 		w.tombstone = append([]byte{}, k...)
 	}
 	if newest && !v.Tombstone && w.live != nil {

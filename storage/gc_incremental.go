@@ -93,6 +93,7 @@ type collection struct {
 	from, end      []byte        // physical keys; the next step begins at from, which is nil after the last
 	left           Changes       // versions above the horizon, for a later call
 	tombstones     [][]byte      // physical keys that the step removes after what they hide
+	overwritten    [][]byte      // as in sweep, for the step
 	done           bool
 	removed        int
 }
@@ -141,7 +142,7 @@ func (c *collection) step(ctx context.Context) (err error) {
 	b := s.db.NewBatch()
 	defer func() { err = errors.Join(err, b.Close(), s.closeIter(all)) }()
 
-	c.from, c.tombstones = nil, c.tombstones[:0]
+	c.from, c.tombstones, c.overwritten = nil, c.tombstones[:0], c.overwritten[:0]
 	var prefix []byte
 	swept, keys := false, 0
 	for ok := recent.First(); ok; ok = recent.Next() {
@@ -176,7 +177,7 @@ func (c *collection) step(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	return nil
+	return s.leaveRemnants(c.overwritten)
 }
 
 // tombstonesPerLock is the number of tombstones removed under one hold of the apply lock, which stops the
@@ -227,7 +228,7 @@ func (c *collection) withoutHiding(tombstones [][]byte) ([][]byte, error) {
 
 // sweepKey adds the deletions of one key's garbage to b, except that of a last tombstone.
 func (c *collection) sweepKey(it *cursor, prefix []byte, b *pebble.Batch) error {
-	w := sweep{b: b, overlays: c.store.overlays.Load()}
+	w := sweep{store: c.store, b: b, overlays: c.store.overlays.Load()}
 	ok := it.Valid() && samePrefix(it.Key(), prefix) || it.SeekGE(prefix) // the last sweep may have ended here
 	for ; ok && bytes.Equal(it.Key()[:split(it.Key())], prefix); ok = it.Next() {
 		garbage, err := w.next(it, c.horizon)
@@ -238,7 +239,7 @@ func (c *collection) sweepKey(it *cursor, prefix []byte, b *pebble.Batch) error 
 			return err
 		}
 	}
-	if w.freed > 0 {
+	if c.overwritten = append(c.overwritten, w.overwritten...); w.freed > 0 {
 		c.store.garbage.noteVersions(userKey(prefix), w.freed)
 	}
 	if tombstone := w.finish(); tombstone != nil && it.Error() == nil {

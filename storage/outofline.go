@@ -16,6 +16,7 @@ import (
 // outOfLine is a store's in-memory state about its out-of-line values.
 type outOfLine struct {
 	used      atomic.Bool // the store has such values, or has had some since Open
+	patched   atomic.Bool // the store has the format that permits patches
 	bulkBytes int         // bulkBytesMin, but for tests
 
 	// Guarded by Store.apply.
@@ -65,6 +66,14 @@ func (o *outOfLine) include(key []byte) {
 	}
 }
 
+// notePatch records that a batch writes a patch, so that it raises the store's format version.
+func (o *outOfLine) notePatch() {
+	if !o.patched.Load() {
+		o.patched.Store(true)
+		o.formatted = false
+	}
+}
+
 // overlaps reports whether keys from lo to before hi may have out-of-line values.
 func (o *outOfLine) overlaps(lo, hi []byte) bool {
 	return o.used.Load() && bytes.Compare(lo, o.last) <= 0 && (len(hi) == 0 || bytes.Compare(o.first, hi) < 0)
@@ -102,7 +111,7 @@ func (o *outOfLine) noteCommit(s stub, ts hlc.Timestamp) {
 // two. The value is valid until the next call.
 func (l *Lookup) Committed(key []byte, ts hlc.Timestamp) (v Version, ok bool, err error) {
 	if v, ok, err = l.direct(key, ts); ok || err != nil {
-		return v, ok, err
+		return v, ok && !v.Tombstone, err
 	}
 	l.seeker.seeks, l.seeker.from = apartMax, l.seeker.from[:0]
 	if v, ok, err = l.At(key, ts); !ok || v.Tombstone || v.Time != ts {

@@ -63,7 +63,7 @@ func (s *Store) syncFormat() error {
 	if s.outOfLine.formatSynced {
 		return nil
 	}
-	err := raiseFormat(s.db)
+	err := s.outOfLine.raiseFormat(s.db)
 	if err == nil {
 		err = s.flush()
 	}

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"encoding/binary"
+	"sync"
 
 	"github.com/heliosdb/helios/hlc"
 )
@@ -16,6 +17,21 @@ type Layout uint64
 
 // AnyLayout matches every summary, for a reader that does not decode them.
 const AnyLayout = ^Layout(0)
+
+// extended maps a Layout to the one that it extends. Layouts name formats, so the relation holds in every store.
+var extended sync.Map
+
+// Extends declares that readers of l can use the summaries of an earlier layout, and of those that it extends.
+func (l Layout) Extends(earlier Layout) { extended.LoadOrStore(l, earlier) }
+
+// accepts reports whether a reader of l can use the summaries of a stored layout.
+func (l Layout) accepts(stored Layout) bool {
+	for l != 0 && l != stored && l != AnyLayout {
+		earlier, _ := extended.Load(l)
+		l, _ = earlier.(Layout)
+	}
+	return l != 0
+}
 
 // Summarizer chooses the values that are stored out of line. It must not call the store.
 type Summarizer interface {
@@ -34,9 +50,10 @@ func (e Effect) Summarized(s Summarizer) Effect {
 }
 
 // stub is the reference to an out-of-line value. It precedes a stored version or intent that has only a
-// summary. The zero stub stands for none.
+// summary. The zero stub stands for none. That of a patch has an anchor and no reference.
 type stub struct {
 	ref    valueRef
+	anchor hlc.Timestamp
 	layout Layout
 	length uint32 // of the whole value
 }
@@ -54,15 +71,23 @@ func (s stub) append(dst []byte) []byte {
 	return le.AppendUint32(le.AppendUint64(le.AppendUint64(append(dst, stubTag), uint64(s.ref)), uint64(s.layout)), s.length)
 }
 
-func hasStub(stored []byte) bool { return len(stored) > stubBytes && stored[0] == stubTag }
+func hasStub(stored []byte) bool {
+	return len(stored) > stubBytes && (stored[0] == stubTag || stored[0] == patchTag)
+}
 
 // cutStub returns the stub of a stored version or intent, and what follows it.
 func cutStub(stored []byte) (stub, []byte) {
 	if !hasStub(stored) {
 		return stub{}, stored
 	}
+	if stored[0] == patchTag {
+		if p, rest := cutPatch(stored); p != nil {
+			return p.stub(), rest
+		}
+		return stub{}, stored
+	}
 	le := binary.LittleEndian
-	return stub{valueRef(le.Uint64(stored[1:])), Layout(le.Uint64(stored[9:])), le.Uint32(stored[17:])}, stored[stubBytes:]
+	return stub{valueRef(le.Uint64(stored[1:])), 0, Layout(le.Uint64(stored[9:])), le.Uint32(stored[17:])}, stored[stubBytes:]
 }
 
 // valueRef distinguishes the out-of-line values of one key, by the time of the commit or prepare that wrote them.

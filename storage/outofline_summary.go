@@ -25,7 +25,7 @@ func (i *Iterator) Whole() ([]byte, error) {
 	if int(s.length) <= len(i.row.Value) {
 		return i.row.Value, nil
 	}
-	whole, err := it.follow(s)
+	whole, err := it.whole(s)
 	if err != nil {
 		return nil, err
 	}
@@ -46,4 +46,16 @@ func (i *Iterator) current() *cursor {
 		return i.base.rows.it
 	}
 	return i.it
+}
+
+// whole returns bytes that end with the whole value of the current version or intent, which has the stub s.
+func (c *cursor) whole(s stub) ([]byte, error) {
+	if s.anchor == 0 {
+		return c.follow(s)
+	}
+	stored, err := c.watchedIter.ValueAndErr()
+	if err != nil {
+		return nil, err
+	}
+	return c.unpatch(stored)
 }

@@ -11,11 +11,13 @@ import (
 // cursor is a Pebble iterator that follows stubs to their out-of-line values.
 type cursor struct {
 	watchedIter
-	pending *pending   // from before the iterator was opened; nil if unknown
-	staged  stagedRuns // from before the iterator was opened
-	layout  Layout     // of the summaries that ValueAndErr may return
-	values  *valueIter // nil before the first use
-	last    stub       // of the value that ValueAndErr returned last, which a second read would invalidate
+	pending  *pending    // from before the iterator was opened; nil if unknown
+	staged   stagedRuns  // from before the iterator was opened
+	layout   Layout      // of the summaries that ValueAndErr may return
+	values   *valueIter  // nil before the first use
+	anchors  *anchorIter // nil before the first patch
+	accepted [2]Layout   // a layout, and an earlier one that it was last found to accept
+	last     stub        // of the value that ValueAndErr returned last, which a second read would invalidate
 }
 
 // valueIter reads out-of-line values in the same state of the store as its cursor.
@@ -31,8 +33,11 @@ func (c *cursor) ValueAndErr() ([]byte, error) {
 		return stored, err
 	}
 	s, summarized := cutStub(stored)
-	if c.last = s; c.layout == s.layout || c.layout == AnyLayout {
+	if c.last = s; c.accepts(s.layout) || summarized[0]&flagTombstone != 0 { // a remnant reads as a tombstone
 		return summarized, nil
+	}
+	if s.anchor != 0 {
+		return c.unpatch(stored)
 	}
 	whole, err := c.follow(s)
 	if _, isVersion := suffixTime(c.Key()[split(c.Key()):]); isVersion || err != nil {
@@ -42,6 +47,19 @@ func (c *cursor) ValueAndErr() ([]byte, error) {
 	head, value := summarized[:len(summarized)-len(in.Value)], whole[len(whole)-int(s.length):]
 	c.values.intent = append(append(c.values.intent[:0], head...), value...)
 	return c.values.intent, err
+}
+
+// accepts reports whether ValueAndErr may return a summary of a layout.
+func (c *cursor) accepts(stored Layout) bool {
+	pair := [2]Layout{c.layout, stored}
+	if c.layout == stored || c.accepted == pair {
+		return true
+	}
+	if !c.layout.accepts(stored) {
+		return false
+	}
+	c.accepted = pair
+	return true
 }
 
 // stub returns the stub of the current version or intent, and what follows it.
@@ -81,10 +99,17 @@ func (c *cursor) openValues() (*valueIter, error) {
 
 // Close releases the state of the store that the cursor reads.
 func (c *cursor) Close() error {
-	if c.values == nil {
+	var err error
+	if c.values != nil {
+		err = c.values.Close()
+	}
+	if c.anchors != nil {
+		err = errors.Join(err, c.anchors.Close())
+	}
+	if err == nil {
 		return c.watchedIter.Close()
 	}
-	return errors.Join(c.values.Close(), c.watchedIter.Close())
+	return errors.Join(err, c.watchedIter.Close())
 }
 
 // intentAt returns a copy of the intent at key.

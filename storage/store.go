@@ -106,6 +106,7 @@ type Options struct {
 const (
 	formatVersion     = 2
 	formatOutOfLine   = 3 // from the first stub on
+	formatPatches     = 4 // from the first patch on
 	defaultCacheBytes = 64 << 20
 	memTablesMax      = 4 // approximate limit of memtables in memory
 	cachedMemTables   = 2 // Pebble takes memtables out of its cache: the active one and one being flushed
@@ -291,10 +292,11 @@ func (s *Store) load() error {
 	if err := errors.Join(s.removeIngestFile(), s.outOfLine.load(s.db, s.watch)); err != nil {
 		return err
 	}
-	_, found, err := s.read(keyFormat) // checkFormat has compared it
+	format, found, err := s.read(keyFormat) // checkFormat has compared it
 	if err != nil {
 		return err
 	}
+	s.outOfLine.patched.Store(len(format) == 4 && binary.LittleEndian.Uint32(format) >= formatPatches)
 	if !found {
 		value := binary.LittleEndian.AppendUint32(nil, formatVersion)
 		if err := s.db.Set(keyFormat, value, pebble.NoSync); err != nil {

@@ -64,13 +64,17 @@ func checkVersion(db *pebble.DB) error {
 	if err != nil {
 		return err
 	}
-	if len(format) != 4 || binary.LittleEndian.Uint32(format) < formatVersion || binary.LittleEndian.Uint32(format) > formatOutOfLine {
-		err = fmt.Errorf("%w: %x, this program reads %d to %d", ErrFormat, format, formatVersion, formatOutOfLine)
+	if len(format) != 4 || binary.LittleEndian.Uint32(format) < formatVersion || binary.LittleEndian.Uint32(format) > formatPatches {
+		err = fmt.Errorf("%w: %x, this program reads %d to %d", ErrFormat, format, formatVersion, formatPatches)
 	}
 	return errors.Join(err, closer.Close())
 }
 
-// raiseFormat records that the store may have out-of-line values.
-func raiseFormat(w pebble.Writer) error {
-	return w.Set(keyFormat, binary.LittleEndian.AppendUint32(nil, formatOutOfLine), pebble.NoSync)
+// raiseFormat records that the store may have out-of-line values, and patches if it has had one.
+func (o *outOfLine) raiseFormat(w pebble.Writer) error {
+	format := uint32(formatOutOfLine)
+	if o.patched.Load() {
+		format = formatPatches
+	}
+	return w.Set(keyFormat, binary.LittleEndian.AppendUint32(nil, format), pebble.NoSync)
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 
+	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/storage"
 )
 
@@ -70,4 +71,21 @@ func (it *Iterator) Park() error {
 	err := it.own.close()
 	it.own = ownWrites{}
 	return err
+}
+
+// NewestSummary is Newest for a caller that can use a summary of a layout in place of the row.
+func (t *Tx) NewestSummary(key []byte, layout storage.Layout) (value []byte, ok bool, err error) {
+	if layout == 0 {
+		return t.Newest(key)
+	}
+	if w, own, err := t.buf.get(key, now); own || err != nil {
+		return w.value, !w.deleted, err
+	}
+	stored, err := t.store.Lookup()
+	if err != nil {
+		return nil, false, err
+	}
+	stored.Summaries(layout)
+	v, ok, err := stored.At(key, hlc.Max)
+	return bytes.Clone(v.Value), ok && !v.Tombstone, errors.Join(err, stored.Close())
 }

@@ -234,6 +234,19 @@ func (t *Tx) PutMoved(key, value []byte, written hlc.Timestamp) error {
 	return t.set(key, write{value: value, kept: written})
 }
 
+// Renew gives a key a new version with the content that it has, as PutMoved does, and reports whether it has one
+// then. It declines if that content was written after at, or takes refuses it. The transaction's own write stays.
+func (t *Tx) Renew(key []byte, at hlc.Timestamp, takes func(value []byte) bool) (bool, error) {
+	if w, own, err := t.buf.get(key, now); own || err != nil {
+		return !w.deleted, err
+	}
+	v, ok, err := t.store.Newest(key)
+	if err != nil || !ok || v.Tombstone || v.WriteTime > at || !takes(v.Value) {
+		return false, err
+	}
+	return true, t.PutMoved(key, v.Value, v.WriteTime)
+}
+
 // DeleteMoved removes a row from the place it leaves.
 func (t *Tx) DeleteMoved(key []byte, written hlc.Timestamp) error {
 	return t.set(key, write{deleted: true, kept: written})

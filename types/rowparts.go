@@ -53,3 +53,22 @@ func AppendEmptied(dst, src []byte, columns []Type, emptied func(Type) bool) ([]
 	}
 	return append(dst, src...), nil
 }
+
+// EachStored calls f with the position of each value of a stored row that is not NULL, and the offsets of its bytes,
+// which include its length. columns may end before the row does.
+func EachStored(src []byte, columns []Type, f func(column, from, to int)) error {
+	r, count, nulls := openRow(src)
+	for i := 0; i < min(count, len(columns)) && !r.fail; i++ {
+		if nulls[i/8]>>(i%8)&1 != 0 {
+			continue
+		}
+		from := len(src) - len(r.b)
+		if r.skip(columns[i]); !r.fail {
+			f(i, from, len(src)-len(r.b))
+		}
+	}
+	if r.fail {
+		return errRow
+	}
+	return nil
+}

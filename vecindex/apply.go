@@ -16,7 +16,8 @@ type Op struct {
 	Delete bool
 	Erase  bool // all versions of the key are gone, at once
 	// Moved marks the entry of a row that only changes its unit: the same record deletes the old unit's entry.
-	// The row keeps what is cached of it, and does not count as written since calibration.
+	// The row keeps what is cached of it, and does not count as written since calibration. Over a live entry with
+	// the same code, it marks an update that keeps the vector.
 	Moved bool
 	// Loaded marks an entry that is read from the store to fill a new index. Apply then does not search the store
 	// for a later deletion of it.
@@ -184,6 +185,9 @@ func (c *change) put(op Op, old *row) error {
 	}
 	r := member{op.Time, number, k.square}.fill(newRow(op.Key))
 	l := c.mutableList(number)
+	if renews(op, old, r) && c.renew(l, old, r, k) {
+		return nil
+	}
 	if old != nil {
 		if at := old.deleted.Load(); at != Never && (op.Time < at || op.Time == old.created) { // r is deleted too
 			r.deleted.Store(at)
@@ -195,7 +199,7 @@ func (c *change) put(op Op, old *row) error {
 	case old == nil:
 		c.count(op)
 	case op.Time == old.created: // the same version, in another list
-		r.first = old.first
+		r.first, r.shared, r.renewed = old.first, old.shared, old.renewed
 		c.x.cache.transferVector(old, r)
 		c.move(old)
 	default:
@@ -214,6 +218,7 @@ func (c *change) put(op Op, old *row) error {
 			c.x.cache.free(r)
 			l.unread++
 			l.measure(r)
+			c.keepEarlier(l, r)
 			return nil
 		}
 	}

@@ -63,6 +63,9 @@ type row struct {
 	moved   bool    // it is in no list, or is leaving its list; only the writer uses it
 	gone    bool    // its cache entries were freed or transferred; guarded by cacheShare.mu
 
+	shared  bool // it also answers for the versions from first on, which have the same vector
+	renewed bool // its next version has the same vector; only the writer uses it
+
 	transient bool // it was read for one search, so nothing is cached for it
 }
 
@@ -111,6 +114,7 @@ type View struct {
 	undecided []undecided // prepared versions, which callers must read from the store
 	floor     uint64      // older snapshots may see rows that the index lacks
 	newest    uint64      // commit time of the last change
+	renewed   uint64      // no shared row is newer
 	changed   int         // versions written since calibration
 
 	next     uint32 // the next row id
@@ -133,6 +137,7 @@ type list struct {
 	squares float64        // sum of the rows' squared distances from the centre, including dead rows
 	widest  float64        // the greatest of them
 	batch   uint64         // the change that made this version
+	copied  uint64         // the last change that has copied rows and ids
 	seen    *atomic.Uint32 // Room.age when it was last searched; shared by all versions
 
 	changes  *event // chain of the changes after this version; nil if the list is in no ListStore

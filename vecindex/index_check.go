@@ -67,7 +67,7 @@ func (v *View) Superseded(at uint64) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for _, l := range v.lists.from(0) {
 			for _, r := range l.rows {
-				if r.deleted.Load() != Never && r.visible(at) && !yield(r.key) {
+				if (r.deleted.Load() != Never && r.visible(at) || r.sharedAt(at)) && !yield(r.key) {
 					return
 				}
 			}

@@ -268,6 +268,9 @@ func (c *change) newest(op Op) (*row, error) {
 		l.rows, l.ids = append(l.rows, r), append(l.ids, c.v.next)
 		c.v.next++
 		c.x.mu.rows[r.key] = r
+		if op.Time > r.created && !op.Erase {
+			c.absorbFormer(l, r)
+		}
 	}
 	return r, nil
 }

@@ -292,6 +292,7 @@ func (c *change) evict(l *list) {
 		}
 		live = append(live, r)
 		delete(known, r.key)
+		c.keepEarlier(l, r)
 	}
 	c.x.cache.free(live...)
 	l.evicted, l.unread = true, len(live)

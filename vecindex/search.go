@@ -58,7 +58,7 @@ type Hit struct {
 	Key      string
 	Distance float64   // monotonic in the true distance; squared for L2
 	Vector   []float32 // nil unless it is cached; read only
-	Created  uint64    // the timestamp of the row's version
+	Created  uint64    // the timestamp of the row's version; 0 if the caller must read the row at the snapshot
 
 	far          float64 // the listDistance of its list
 	uncalibrated bool    // it was written after calibration
@@ -446,7 +446,7 @@ func (s *search) plain(l *list) error {
 		if err := s.countRow(); err != nil {
 			return err
 		}
-		known, holds := s.memoized(l.ids[i])
+		known, holds := s.memoized(s.memoID(l, i))
 		if known && !holds && s.Refusals == 0 {
 			continue
 		}
@@ -495,6 +495,10 @@ func (s *search) consider(l *list, i int, accepted bool) error {
 	if r = r.detached(); ask && s.skip(r) {
 		return nil
 	}
+	since := r.since()
+	if r.created > s.At {
+		r = r.standIn()
+	}
 	if !ok {
 		var err error
 		if v, ok, err = s.load(r); !ok || err != nil {
@@ -519,9 +523,9 @@ func (s *search) consider(l *list, i int, accepted bool) error {
 		return nil
 	}
 	kept, _ := r.cachedVector(s.v.c.Dims)
-	h := Hit{r.key, d, kept, r.created, s.far, s.v.state.measured != 0 && r.created > s.v.state.measured, r}
+	h := Hit{r.key, d, kept, r.created, s.far, s.v.state.measured != 0 && since > s.v.state.measured, r}
 	if !accepted && s.Accept != nil {
-		if ok, err := s.evaluate(h, l.ids[i]); !ok || err != nil {
+		if ok, err := s.evaluate(h, s.memoID(l, i)); !ok || err != nil {
 			return err
 		}
 	}

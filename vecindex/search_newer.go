@@ -7,7 +7,7 @@ package vecindex
 // Found.Newer.
 func (s *search) sees(r *row) bool {
 	s.noteNewer(r.created)
-	return r.visible(s.At)
+	return r.visible(s.At) || r.sharedAt(s.At)
 }
 
 // noteNewer records the time of a change, if the view has it and the snapshot does not.

@@ -93,7 +93,7 @@ func (s *search) filterByCodes(l *list, at ranked) []bounded {
 	for _, i := range places {
 		known, holds := false, false
 		if s.Memo != nil {
-			known, holds = s.memoized(l.ids[i])
+			known, holds = s.memoized(s.memoID(l, int(i)))
 		}
 		if !known || holds || s.wantsRefused(bounds[i]) {
 			out = append(out, boundedRow(bounds[i], int(i), holds))

@@ -14,6 +14,10 @@ type TableCheck struct {
 	Sum     uint64       // over the rows of a key table or reference table
 	Indexes []IndexCheck // those with entries or a key table
 	Copies  *CopyCheck   // nil: none count, or nobody has asked
+
+	// Dangling counts the rows that refer to vectors which the store lacks, and FirstDangling is the key of one.
+	Dangling      int64  `json:",omitempty"`
+	FirstDangling string `json:",omitempty"`
 }
 
 // CopyCheck is what a comparison of the copies of border rows with these has found. A row may lack its copy.
@@ -84,6 +88,7 @@ func (x *IndexCheck) Faults(keys *TableCheck) (out []string) {
 func (c *TableCheck) Add(o TableCheck) {
 	c.Rows += o.Rows
 	c.Sum += o.Sum
+	c.Dangling, c.FirstDangling = c.Dangling+o.Dangling, cmp.Or(c.FirstDangling, o.FirstDangling)
 	for _, x := range o.Indexes {
 		*c.Index(x.OID) = c.Index(x.OID).plus(x)
 	}

@@ -96,6 +96,8 @@ const (
 
 	// Events adds the events by which a replication slot delivers each change in order, and logical messages.
 	Events Version = 17
+	// Patches adds the updates that refer to their unchanged vectors, in the log and in store format 4.
+	Patches Version = 17
 
 	// Newest is the highest version that this build supports.
 	Newest = Events

@@ -5,6 +5,7 @@ package logtail
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/record"
@@ -20,6 +21,8 @@ type Source interface {
 	Log() *wal.Log
 	// Freeze returns a consistent view of the store at a known log position. The caller closes it.
 	Freeze() (*storage.Frozen, error)
+	// Lookup returns a reader of the store's versions. The caller closes it.
+	Lookup() (*storage.Lookup, error)
 	// WaitApplied returns once every record below end is applied, and therefore committed.
 	WaitApplied(ctx context.Context, end wal.LSN) error
 	// Catalog returns the newest applied catalog.
@@ -78,6 +81,9 @@ func (t *Tail) Run(ctx context.Context, emit func(end uint64, versions []storage
 			return err
 		}
 		versions, err := t.committedBy(rec)
+		if err == nil {
+			versions, err = t.completed(versions)
+		}
 		if err != nil {
 			return err
 		}
@@ -131,6 +137,34 @@ func (t *Tail) committedBy(rec wal.Record) ([]storage.Version, error) {
 	return nil, nil
 }
 
+// completed reads the values of the patches among applied versions, which have none yet. It omits one that the store
+// no longer has, as a copy would: a later record has replaced or removed its row.
+func (t *Tail) completed(versions []storage.Version) (whole []storage.Version, err error) {
+	isPatch := func(v storage.Version) bool { return v.Value == nil && !v.Tombstone }
+	if !slices.ContainsFunc(versions, isPatch) {
+		return versions, nil
+	}
+	stored, err := t.source.Lookup()
+	if err != nil {
+		return nil, err
+	}
+	defer stored.Close() // its reads report their errors
+	for _, v := range versions {
+		if isPatch(v) {
+			found, ok, err := stored.At(v.Key, v.Time)
+			if err != nil {
+				return nil, err
+			}
+			if !ok || found.Time != v.Time || found.Tombstone {
+				continue
+			}
+			v.Value = slices.Clone(found.Value)
+		}
+		whole = append(whole, v)
+	}
+	return whole, nil
+}
+
 // resolve forgets a prepared transaction and returns its versions, stamped with the commit time.
 // It returns none for an abort, whose ts is 0.
 func (t *Tail) resolve(gid string, ts hlc.Timestamp) []storage.Version {
@@ -156,6 +190,8 @@ func (t *Tail) versionsIn(b *storage.Batch, ts hlc.Timestamp) []storage.Version 
 		v := storage.Version{Key: op.Key, Value: op.Value, Time: ts, WriteTime: ts, Tombstone: op.Tombstone}
 		switch op.Kind {
 		case storage.OpPut, storage.OpDelete:
+		case storage.OpPatch:
+			v.Value = nil // see completed
 		case storage.OpPutMoved, storage.OpDeleteMoved:
 			v.WriteTime = op.WriteTime
 		case storage.OpVersion:

@@ -10,6 +10,7 @@ import (
 	"github.com/heliosdb/helios/internal/sql/maxsim"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/vecindex"
 )
@@ -21,6 +22,9 @@ type Index struct {
 	types []types.Type
 	where func(types.Row) (bool, error) // nil unless the index is partial
 	kinds []inverted.Kind               // of the keys of an inverted index
+
+	// Summaries is the layout of the row summaries from which its entries can be computed, or 0.
+	Summaries storage.Layout
 
 	Unbound bool // its expressions name a missing object, so it has no keys; see unboundIndex
 

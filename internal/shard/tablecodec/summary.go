@@ -79,6 +79,21 @@ func layoutOf(columns []types.Type) storage.Layout {
 	return storage.Layout(hash>>2 + 1)
 }
 
+// readerLayout returns the layout of a table's summaries. Its readers also get the summaries of rows that were written
+// before a large vector column was added, because such a row has nothing more to omit.
+func readerLayout(columns []types.Type) (layout storage.Layout) {
+	for i, t := range columns {
+		if !isLargeVector(t) {
+			continue
+		}
+		earlier := layout
+		if layout = layoutOf(columns[:i+1]); earlier != 0 {
+			layout.Extends(earlier)
+		}
+	}
+	return layout
+}
+
 // HasSummaries reports whether rows of the table may be stored out of line.
 func (t *Table) HasSummaries() bool { return t.layout != 0 }
 
@@ -103,3 +118,11 @@ func (t *Table) SummariesWith(attrs []int) storage.Layout {
 	}
 	return t.SummariesFor(t.ColumnsOf(nil, attrs))
 }
+
+// Omits reports whether a decoded summary lacks the value of the column at a position.
+func (t *Table) Omits(summary types.Row, column int) bool {
+	return isLargeVector(t.Types[column]) && !summary[column].IsNull() && len(summary[column].AsVector()) == 0
+}
+
+// SummariesOfKeys is SummariesFor with the columns that SameKeys compares.
+func (t *Table) SummariesOfKeys() storage.Layout { return t.SummariesWith(t.referable) }

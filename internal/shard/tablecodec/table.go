@@ -60,6 +60,9 @@ func Compile(ctx context.Context, cat *catalog.Catalog, rel *catalog.Relation, s
 			return nil, err
 		}
 	}
+	for _, x := range t.Indexes {
+		x.Summaries = t.SummariesForIndex(cat, x.Index)
+	}
 	t.referable, t.KeySpansUnits = rel.Referable(), keySpansUnits(rel, slots)
 	return t, nil
 }
@@ -127,7 +130,7 @@ func CompileColumns(ctx context.Context, cat *catalog.Catalog, rel *catalog.Rela
 	for _, c := range rel.Columns {
 		t.Types = append(t.Types, c.Type)
 	}
-	t.layout = layoutOf(summarized(t.Types))
+	t.layout = readerLayout(t.Types)
 	var err error
 	t.Missing, err = exec.MissingValues(ctx, rel, IndexEnv(cat, rel))
 	return t, err

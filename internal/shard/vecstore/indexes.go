@@ -282,6 +282,12 @@ func (v *Indexes) Place(ctx context.Context, x *tablecodec.Index, row types.Row)
 	return p, err
 }
 
+// Takes reports whether an update that keeps a row's vector may write its entry in x again as it is.
+func (v *Indexes) Takes(x *tablecodec.Index, entry []byte) bool {
+	ix := v.open(x.StorageID(), x.Shape).index
+	return ix.Shape() == x.Shape && ix.Takes(entry)
+}
+
 // unplaced is Place without the value.
 func (v *Indexes) unplaced(ctx context.Context, o *openIndex, x *tablecodec.Index, row types.Row) (Placed, error) {
 	ix, err := v.await(ctx, x, o, o.centroids)

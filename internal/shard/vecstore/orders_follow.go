@@ -39,7 +39,7 @@ func (m ordersByTable) ofRow(key []byte) []*order {
 // writesVersion reports whether an op gives its key a new version, or a deletion.
 func writesVersion(op storage.Op) bool {
 	switch op.Kind {
-	case storage.OpPut, storage.OpDelete, storage.OpPutMoved, storage.OpDeleteMoved, storage.OpVersion:
+	case storage.OpPut, storage.OpDelete, storage.OpPutMoved, storage.OpDeleteMoved, storage.OpVersion, storage.OpPatch:
 		return true
 	}
 	return false

@@ -89,7 +89,22 @@ func generate(seed uint64, followers []Follower) *generator {
 		}
 	}
 	h.Steps = slices.Insert(h.Steps, writersAt, writers...)
+	if g.vectors {
+		g.keepVectors()
+	}
 	return g
+}
+
+// keepVectors adds a table with large vectors, and between the steps updates that mostly leave those as they are.
+// It draws nothing.
+func (g *generator) keepVectors() {
+	const vector = "('[' || repeat('1,', 299) || %s || ']')::vector"
+	g.h.Setup = slices.Insert(g.h.Setup, 0, "CREATE TABLE wide (id int PRIMARY KEY, "+Serial+" serial, n int, note text, e vector)",
+		fmt.Sprintf("INSERT INTO wide (id, n, note, e) SELECT g, 0, 'new', "+vector+" FROM generate_series(1, 12) g", "g"))
+	updates := []string{"n = n + 1", "note = note || n, e = e::text::vector", fmt.Sprintf("e = "+vector+" WHERE id %% 3 = 0", "id + n")}
+	for at := len(g.h.Steps); at > 0; at -= 5 {
+		g.h.Steps = slices.Insert(g.h.Steps, at, Step{Kind: SQL, Text: "UPDATE wide SET " + updates[at%len(updates)]})
+	}
 }
 
 // writersFirstID lies between the other ids, which updates raise by multiples of 10,000.

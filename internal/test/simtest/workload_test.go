@@ -286,6 +286,7 @@ func (w *workload) start() (stop func()) {
 	if s.movesLocks() {
 		add(router, 3*time.Second, w.waitThroughMove)
 	}
+	add(router, time.Second, (&patcher{w: w}).workOnce)
 	return func() {
 		cancel()
 		all.Wait()
