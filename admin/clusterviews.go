@@ -97,7 +97,7 @@ func (v *ClusterViews) rows(ctx context.Context, def *view) ([]types.Row, error)
 	case protocolVersions:
 		return protocolRows(ctx, v.Store)
 	case replicationStatus, replicationStandbys, replicationPrimary, replicationMetrics, clusterNodes, walStats, failoverHistory,
-		lostWrites, vectorIndexes, vectorOrders, createIndex, replicationSlots, baseCopies, disks:
+		lostWrites, vectorIndexes, vectorOrders, createIndex, replicationSlots, baseCopies, disks, oldestSnapshots:
 	default:
 		var cat *catalog.Catalog
 		if v.Catalog != nil {

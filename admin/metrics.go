@@ -1,6 +1,9 @@
 package admin
 
 import (
+	"strings"
+	"time"
+
 	"github.com/prometheus/client_golang/prometheus"
 )
 
@@ -88,6 +91,12 @@ var (
 	ownLagSeconds     = describe("replication_lag_seconds", "Age of the oldest record this standby has not applied.", nodeLabels...)
 )
 
+// oldestSnapshot names its holder only from holderAgeMin on, so that short transactions add no series.
+var oldestSnapshot = describe("oldest_snapshot_seconds", "Age of the oldest snapshot, which holds back garbage collection.",
+	"node", "shard", "holder")
+
+const holderAgeMin = time.Minute
+
 func number(b bool) float64 {
 	if b {
 		return 1
@@ -100,7 +109,7 @@ func (v *NodeViews) Describe(to chan<- *prometheus.Desc) {
 	for _, m := range nodeMetrics {
 		to <- m.desc
 	}
-	for _, d := range []*prometheus.Desc{standbyLagBytes, standbyLagSeconds, standbyConnected, ownLagBytes, ownLagSeconds} {
+	for _, d := range []*prometheus.Desc{standbyLagBytes, standbyLagSeconds, standbyConnected, ownLagBytes, ownLagSeconds, oldestSnapshot} {
 		to <- d
 	}
 }
@@ -113,6 +122,11 @@ func (r reading) collect(to chan<- prometheus.Metric) {
 	for _, m := range nodeMetrics {
 		to <- prometheus.MustNewConstMetric(m.desc, m.kind, m.value(&r), r.id, shard)
 	}
+	oldest := r.stats.OldestSnapshot
+	if oldest.Age < holderAgeMin {
+		oldest.Holder = ""
+	}
+	to <- prometheus.MustNewConstMetric(oldestSnapshot, gauge, oldest.Age.Seconds(), r.id, shard, strings.ToValidUTF8(oldest.Holder, "?"))
 	for _, s := range r.standbys {
 		to <- prometheus.MustNewConstMetric(standbyLagBytes, gauge, float64(s.LagBytes), r.id, shard, s.NodeID)
 		to <- prometheus.MustNewConstMetric(standbyLagSeconds, gauge, s.Lag.Seconds(), r.id, shard, s.NodeID)

@@ -102,6 +102,8 @@ func (v *NodeViews) rows(ctx context.Context, name string) ([]types.Row, error) 
 		return diskRows(v.read()), nil
 	case walStats:
 		return []types.Row{walRow(v.read())}, nil
+	case oldestSnapshots:
+		return oldestSnapshotRows(v.read()), nil
 	case failoverHistory:
 		if v.Terms == nil {
 			return nil, nil

@@ -35,6 +35,7 @@ const (
 	failoverHistory     = "failover_history"
 	lostWrites          = "lost_writes"
 	walStats            = "wal_stats"
+	oldestSnapshots     = "oldest_snapshots"
 	reshardJobs         = "reshard_jobs"
 	reshardMoves        = "reshard_moves"
 	vectorIndexes       = "vector_indexes"
@@ -98,6 +99,7 @@ var views = []view{
 	{16416, 16456, walStats, `node_id text, shard integer, current_lsn bigint, flush_lsn bigint, commit_lsn bigint,
 		apply_lsn bigint, records bigint, bytes bigint, groups bigint, fsyncs bigint, last_flush_us bigint,
 		log_term bigint`},
+	{16435, 16475, oldestSnapshots, `node_id text, shard integer, holder text, taken_at timestamptz, age_seconds bigint`},
 	{16417, 16457, reshardJobs, `id bigint, state text, target_shards integer, parallel_streams integer, moves_done integer,
 		moves_total integer, rows_copied bigint, bytes_copied bigint, started_at timestamptz, finished_at timestamptz,
 		last_pause_ms bigint, retries integer, error text, operation text, paused boolean, max_mb_per_second integer,

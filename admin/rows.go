@@ -86,6 +86,14 @@ func metricsRow(r reading) types.Row {
 }
 
 // walRow is the row of helios.wal_stats. Counters begin at zero when the node starts.
+func oldestSnapshotRows(r reading) []types.Row {
+	o := r.stats.OldestSnapshot
+	if o.At == 0 {
+		return nil
+	}
+	return []types.Row{{text(r.id), types.Int(int64(r.shard)), text(o.Holder), moment(o.At.Time()), types.Int(int64(o.Age.Seconds()))}}
+}
+
 func walRow(r reading) types.Row {
 	s, log := r.status, r.stats.Log
 	return types.Row{

@@ -369,6 +369,7 @@ type Stats struct {
 	Store     storage.Stats
 	// OldestPrepared is the age of the oldest undecided prepared transaction, or 0. Unlike the others, it can fall.
 	OldestPrepared time.Duration
+	OldestSnapshot OldestSnapshot
 
 	// VectorBacklog is the number of rows that the maintenance of vector indexes has yet to move to other lists.
 	VectorBacklog int64
@@ -382,6 +383,7 @@ func (s *Shard) Stats() Stats {
 	return Stats{
 		LogWrites: s.pipeline.Appended(), Restarts: s.counters.restarts.Load(),
 		Log: s.log.Stats(), Store: s.store().Stats(), OldestPrepared: s.txns.OldestAge(s.clock.Last()),
-		VectorBacklog: s.vectors.Backlog(), DiskFree: free, DiskTotal: total,
+		OldestSnapshot: oldestSnapshot(s),
+		VectorBacklog:  s.vectors.Backlog(), DiskFree: free, DiskTotal: total,
 	}
 }

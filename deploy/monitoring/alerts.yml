@@ -144,6 +144,14 @@ groups:
           summary: "A prepared transaction stops garbage collection on shard {{ $labels.shard }}"
           description: "Find it in pg_prepared_xacts, and end it with COMMIT PREPARED or ROLLBACK PREPARED."
 
+      - alert: HeliosSnapshotOld
+        expr: max by (job, shard, holder) (helios_oldest_snapshot_seconds{holder!~"slot .*"}) > 1800
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A snapshot of {{ $labels.holder }} stops garbage collection on shard {{ $labels.shard }}"
+          description: "Old row versions pile up. See helios.oldest_snapshots, and end the transaction."
+
       - alert: HeliosPinLost
         expr: max by (job, pin) (helios_pin_lost) == 1
         labels: {severity: critical}

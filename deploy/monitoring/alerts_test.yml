@@ -18,6 +18,20 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'helios_oldest_snapshot_seconds{job="helios", node="s1a", shard="1", holder="session 7"}', values: '1200+60x22'}
+      - {series: 'helios_oldest_snapshot_seconds{job="helios", node="s2a", shard="2"}', values: '0x22'}
+    alert_rule_test:
+      - {alertname: HeliosSnapshotOld, eval_time: 2m}
+      - alertname: HeliosSnapshotOld
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "helios", shard: "1", holder: "session 7"}
+            exp_annotations:
+              summary: "A snapshot of session 7 stops garbage collection on shard 1"
+              description: "Old row versions pile up. See helios.oldest_snapshots, and end the transaction."
+
+  - interval: 1m
+    input_series:
       - {series: 'up{job="helios", instance="db1"}', values: '1 1 0x20'}
       - {series: 'up{job="helios", instance="db2"}', values: '1x22'}
     alert_rule_test:
