@@ -192,10 +192,10 @@ func errPending(command string, rel *catalog.Relation) error {
 
 // reading gives the relations that a portal's query still reads.
 func (po *portal) reading() []*catalog.Relation {
-	if po.rows == nil || po.statement.entry == nil || po.statement.entry.query == nil {
+	if po.rows == nil || po.locked == nil {
 		return nil
 	}
-	return po.statement.entry.query.Relations
+	return po.locked.Relations
 }
 
 // written is the table whose rows the work is about.

@@ -3,6 +3,7 @@ package session
 import (
 	"container/list"
 	"fmt"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -16,7 +17,7 @@ import (
 )
 
 // planCache keeps what parsing and planning of a text gave, least recently used out first.
-// Texts over planTextMax (vectors written out) are never kept. It is safe for concurrent
+// No key finds a text over planTextMax (vectors written out). It is safe for concurrent
 // use; what it holds is immutable.
 type planCache struct {
 	limit int
@@ -24,7 +25,8 @@ type planCache struct {
 	mu struct {
 		sync.Mutex
 		entries map[planKey]*list.Element
-		recent  list.List // of *planEntry, newest first
+		newest  map[planKey]*planEntry // the plan for the newest catalog, by key without version
+		recent  list.List              // of *planEntry, newest first
 		bytes   int
 	}
 }
@@ -95,7 +97,12 @@ type planEntry struct {
 
 	permitted atomic.Bool // key's user may run it
 	relayed   relayedPlan
-	bytes     int
+
+	statistics []*catalog.Statistics // of query.Relations, when it was planned
+
+	element *list.Element // in the cache, whose lock guards it; nil outside
+	bytes   atomic.Int64  // that the cache has counted; 0 outside
+	used    atomic.Bool   // by a prepared statement, which does not ask the cache
 
 	normalized atomic.Pointer[sqltext.Fingerprint] // of the only statement; nil until it has run
 	recorded   atomic.Pointer[workload.Entry]      // that counted its last execution
@@ -111,7 +118,7 @@ func (e *planEntry) isOf(cat *catalog.Catalog, draft bool) bool {
 
 func newPlanCache(limit int) *planCache {
 	c := &planCache{limit: limit}
-	c.mu.entries = make(map[planKey]*list.Element)
+	c.mu.entries, c.mu.newest = make(map[planKey]*list.Element), make(map[planKey]*planEntry)
 	return c
 }
 
@@ -126,37 +133,145 @@ func (c *planCache) get(key planKey) (*planEntry, bool) {
 	return el.Value.(*planEntry), true
 }
 
-// planWeight is roughly how much larger tree and plan are than the text, in bytes a byte,
-// planBase what each costs besides, and planRelation what each scan of a partition adds.
+// getEarlier returns the plan of a key for the newest other catalog, or nil.
+func (c *planCache) getEarlier(key planKey) *planEntry {
+	key.version = 0
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.mu.newest[key]
+}
+
+// planWeight is roughly how much larger tree and plan are than the text, in bytes a byte, and
+// planBase what each costs besides.
 const (
-	planWeight   = 40
-	planBase     = 4 << 10
-	planRelation = 1 << 10
+	planWeight = 40
+	planBase   = 4 << 10
 )
 
+func (e *planEntry) size() int64 {
+	bytes := int64(planBase + planWeight*len(e.key.text))
+	if e.query != nil {
+		bytes += e.query.Bytes()
+	}
+	return bytes
+}
+
+// put adds an entry under its key.
 func (c *planCache) put(e *planEntry) {
 	if len(e.key.text) > planTextMax {
 		return
 	}
-	e.bytes = planBase + planWeight*len(e.key.text)
-	if e.query != nil {
-		e.bytes += planRelation * len(e.query.Relations)
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if old, ok := c.mu.entries[e.key]; ok {
-		c.drop(old)
+		c.drop(old.Value.(*planEntry))
 	}
-	c.mu.entries[e.key] = c.mu.recent.PushFront(e)
-	c.mu.bytes += e.bytes
-	for c.mu.bytes > c.limit {
-		c.drop(c.mu.recent.Back())
+	if !c.add(e) {
+		return
+	}
+	c.mu.entries[e.key] = e.element
+	general := e.key
+	general.version = 0
+	if old := c.mu.newest[general]; e.query != nil && (old == nil || old.query.CatalogVersion <= e.query.CatalogVersion) {
+		c.mu.newest[general] = e
+	}
+	c.trim()
+}
+
+// hold keeps an entry in memory for a prepared statement, although no key may find it.
+func (c *planCache) hold(e *planEntry) {
+	if e.bytes.Load() != 0 {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e.element == nil && c.add(e) {
+		c.trim()
+	}
+}
+
+// remove drops an entry that another has replaced.
+func (c *planCache) remove(e *planEntry) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e.element != nil {
+		c.drop(e)
+	}
+}
+
+// resize counts the variants that executions have added to an entry.
+func (c *planCache) resize(e *planEntry) {
+	if counted := e.bytes.Load(); counted == 0 || counted == e.size() {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if size := e.size(); e.element != nil {
+		c.mu.bytes += int(size - e.bytes.Swap(size))
+		c.trim()
+	}
+}
+
+// add lists an entry, unless it alone exceeds the limit. It needs the lock.
+func (c *planCache) add(e *planEntry) bool {
+	size := e.size()
+	if size > int64(c.limit) {
+		return false
+	}
+	e.bytes.Store(size)
+	e.element = c.mu.recent.PushFront(e)
+	c.mu.bytes += int(size)
+	return true
+}
+
+// trim drops the least recently used entries beyond the limit. It needs the lock.
+func (c *planCache) trim() {
+	for spared := 0; c.mu.bytes > c.limit; {
+		if e := c.mu.recent.Back().Value.(*planEntry); e.used.Swap(false) && spared < c.mu.recent.Len() {
+			c.mu.recent.MoveToFront(e.element)
+			spared++
+		} else {
+			c.drop(e)
+		}
 	}
 }
 
 // drop needs the lock.
-func (c *planCache) drop(el *list.Element) {
-	e := c.mu.recent.Remove(el).(*planEntry)
-	delete(c.mu.entries, e.key)
-	c.mu.bytes -= e.bytes
+func (c *planCache) drop(e *planEntry) {
+	if c.mu.entries[e.key] == e.element {
+		delete(c.mu.entries, e.key)
+	}
+	general := e.key
+	if general.version = 0; c.mu.newest[general] == e {
+		delete(c.mu.newest, general)
+	}
+	c.mu.recent.Remove(e.element)
+	c.mu.bytes -= int(e.bytes.Swap(0))
+	e.element = nil
+}
+
+// statisticsOf returns the statistics that a plan was made with.
+func statisticsOf(q *plan.Query, cat *catalog.Catalog) (list []*catalog.Statistics) {
+	for _, rel := range q.Relations {
+		list = append(list, cat.Statistics(rel.OID))
+	}
+	return list
+}
+
+// carriedTo returns the entry for the same statement in a later catalog, or nil if it must be planned again.
+func (e *planEntry) carriedTo(key planKey, cat *catalog.Catalog) *planEntry {
+	if e == nil || e.query == nil || e.draft != (weak.Pointer[catalog.Catalog]{}) || e.key.place != key.place {
+		return nil
+	}
+	sameSizes := e.key.version^e.query.CatalogVersion == key.version^cat.Version()
+	if !sameSizes && (e.query.Sketch() || !slices.Equal(e.statistics, statisticsOf(e.query, cat))) {
+		return nil
+	}
+	query := e.query.CarriedTo(cat)
+	if query == nil {
+		return nil
+	}
+	next := &planEntry{key: key, parsed: e.parsed, query: query, statistics: e.statistics}
+	next.normalized.Store(e.normalized.Load())
+	return next
 }

@@ -23,7 +23,8 @@ type portal struct {
 	columns   []pgwire.Column // with the client's formats; nil before the first run of a simple query
 	internal  bool            // of a query string: in no table
 
-	rows   *rowReader // of a query that has begun
+	locked *plan.Query // whose relations the query has locked
+	rows   *rowReader  // of a query that has begun
 	result *exec.Result
 	sent   int64 // rows given to the client so far
 	done   bool  // ran to its end
@@ -183,7 +184,13 @@ func (s *Session) openOnce(ctx context.Context, po *portal) error {
 	if err != nil {
 		return err
 	}
-	if waited, err := s.tables.enter(ctx, tx, q); err != nil {
+	po.locked = q
+	if q.Sketch() { // only the partitions that this execution reads are locked
+		if po.locked, err = exec.Pruned(ctx, q, s.execEnv(po.params)); err != nil {
+			return err
+		}
+	}
+	if waited, err := s.tables.enter(ctx, tx, po.locked); err != nil {
 		return err
 	} else if waited {
 		return s.openOnce(ctx, po)

@@ -91,6 +91,13 @@ func (s *Session) cached(key planKey) (*planEntry, bool) {
 		if e, ok := s.host.plans.get(key); ok {
 			return e, true
 		}
+		if old := s.host.plans.getEarlier(key); old != nil {
+			if e := old.carriedTo(key, s.catalog()); e != nil {
+				s.host.plans.remove(old)
+				s.host.plans.put(e)
+				return e, true
+			}
+		}
 	}
 	if s.inner() && !s.routines.running() {
 		return s.host.plans.getCalls(key, s.catalog(), s.tx.ddl)
@@ -122,12 +129,20 @@ func namesMoment(text string) bool {
 // it depends on have changed. 0A000 if the result would look different than described.
 func (s *Session) planned(st *prepared) (*plan.Query, error) {
 	if e := st.entry; e != nil && e.query != nil && e.isOf(s.catalog(), s.tx.ddl) && e.key.place == s.placeOf(st) {
+		if e.query.Prunes() {
+			s.host.plans.resize(e)
+		}
 		return e.query, s.standIn.admit(st)
 	}
 	key := s.keyOf(st)
 	var entry *planEntry
 	if st.sole {
 		entry, _ = s.cached(key)
+	}
+	if entry == nil && !s.tx.ddl && st.variables == nil {
+		if entry = st.entry.carriedTo(key, s.catalog()); entry != nil {
+			s.host.plans.remove(st.entry)
+		}
 	}
 	if entry == nil || entry.query == nil {
 		version := s.catalog().Version()
@@ -142,7 +157,7 @@ func (s *Session) planned(st *prepared) (*plan.Query, error) {
 		if err != nil {
 			return nil, cmp.Or(s.standIn.forbid("names what the shard does not know"), positioned(err, st.parsed, st.text))
 		}
-		entry = &planEntry{key: key, parsed: []sql.Parsed{st.parsed}, query: query}
+		entry = &planEntry{key: key, parsed: []sql.Parsed{st.parsed}, query: query, statistics: statisticsOf(query, s.catalog())}
 		if s.tx.ddl {
 			entry.draft = weak.Make(s.catalog())
 		}
@@ -183,7 +198,7 @@ func (s *Session) plan(st *prepared) (*plan.Query, error) {
 	env.Fills, env.RowIDs, env.Defines, env.Kept = env.Fills || st.fills, st.rowIDs, st.kept, st.renewed
 	env.Kept = env.Kept || s.info.own && s.restrictor.waives() // a Local quotes stored expressions
 	st.bindIn(&env)
-	env.Cursor = st.cursor
+	env.Cursor, env.Prunes = st.cursor, true
 	if st.own {
 		env.Role, env.Checked, env.Policies = 0, false, false
 	}

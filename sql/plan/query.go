@@ -57,6 +57,9 @@ type Query struct {
 
 	onFetch *onFetch // of a cursor; see OnFetch
 
+	sketch bool  // see Sketch
+	bytes  int64 // see Bytes; without the variants
+
 	sizes       optimizer.SizeClasses  // of a specialized query
 	variants    *variants              // see Pruned; nil if one plan serves all executions
 	distributed *atomic.Pointer[Query] // the result of Distribute, once it has succeeded
@@ -147,6 +150,8 @@ type planner struct {
 	env      binder.Env
 	budget   *ir.Budget
 	barriers bool // the plan has security barriers
+
+	variantBytes *atomic.Int64 // of all variants of the statement; nil until it has some
 }
 
 // complete optimizes the plan of a bound query, and derives from it what the session needs to know.
@@ -160,14 +165,17 @@ func (p *planner) complete(q *Query, partitions *optimizer.PartitionExpansion) (
 		q.Watched = q.Watched || len(ir.WatchesOf(n)) > 0 || ir.PartitionsWritten(n) != nil
 		return true
 	})
-	if partitions != nil {
+	q.sketch, q.bytes = partitions != nil && partitions.Sketched, p.budget.Held()
+	if partitions != nil && !q.sketch {
 		q.Relations = slices.Concat(q.Relations, partitions.Leaves)
 	}
 	q.Triggers, q.Nests = ir.QueuedTriggers(q.Root), ir.NestsStatements(q.Root)
 	q.RowByRow = q.Volatile && ir.ReadsOwnDraws(q.Root)
 	q.Watched = q.Watched || len(q.Triggers) > 0
 	q.spread, q.catalog = optimizer.SpreadWrites(p.env, q.Root), namingCatalog(q, p.env.Catalog)
-	q.point, q.write = findPoint(q), findPointWrite(q)
+	if !q.sketch {
+		q.point, q.write = findPoint(q), findPointWrite(q)
+	}
 	q.brief = q.point != nil || q.write != nil
 	q.distributed = new(atomic.Pointer[Query])
 	return nil

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/ir"
@@ -28,7 +29,8 @@ type variants struct {
 	mu struct {
 		sync.Mutex
 		plans  map[string]*Query
-		weight int // of plans
+		weight int   // of plans
+		bytes  int64 // of plans
 	}
 }
 
@@ -37,6 +39,8 @@ const (
 	// each leaf and scan, and a plan for outcomes weighs outcomesWeight.
 	variantsWeightMax = 512
 	outcomesWeight    = 8
+	// variantBytes is about what a plan takes beside what its budget has counted.
+	variantBytes = 4 << 10
 	// outcomeMax is how many bytes an outcome may have; a longer one stays a parameter.
 	outcomeMax = 64
 )
@@ -47,8 +51,8 @@ const (
 	leavesKey   = 'l'
 )
 
-// planGeneric completes a query as it was bound, with a plan that is correct for all executions. It adds
-// variants if other plans may serve some of them better.
+// planGeneric completes a query as it was bound, with a sketch or a plan that is correct for all executions. It
+// adds variants if other plans may serve some of them better.
 func (p *planner) planGeneric(q *Query) error {
 	if q.Volatile || !optimizer.ReadsTable(q.Root) { // a volatile function may change a setting that a switch reads
 		return p.planAllLeaves(q)
@@ -80,7 +84,7 @@ func (p *planner) planAllLeaves(q *Query) error {
 	if p.env.Checked || !slices.ContainsFunc(q.Relations, (*catalog.Relation).Partitioned) { // routers name the leaves
 		return p.complete(q, nil)
 	}
-	bound, partitions := q.unshared(), &optimizer.PartitionExpansion{}
+	bound, partitions := q.unshared(), &optimizer.PartitionExpansion{Sketch: p.env.Prunes}
 	err := p.complete(q, partitions)
 	if partitions.Varies {
 		q.variants = p.newVariants(bound)
@@ -97,6 +101,9 @@ func (q *Query) unshared() Query {
 }
 
 func (p *planner) newVariants(bound Query) *variants {
+	if p.variantBytes == nil {
+		p.variantBytes = new(atomic.Int64)
+	}
 	v := &variants{planner: *p, bound: bound}
 	env := &v.planner.env
 	env.Builtin, env.Variables, env.Meanings, v.planner.budget = nil, nil, nil, nil
@@ -106,9 +113,21 @@ func (p *planner) newVariants(bound Query) *variants {
 // Prunes reports whether Pruned can return another plan.
 func (q *Query) Prunes() bool { return q.variants != nil }
 
+// Sketch reports whether the plan lacks partitions, so that only the result of Pruned may run. Its Relations
+// name no partition. Only Env.Prunes permits a sketch.
+func (q *Query) Sketch() bool { return q.sketch }
+
+// Bytes estimates the memory of the plan that its text does not bound. It grows as Pruned makes variants.
+func (q *Query) Bytes() int64 {
+	if q.variants == nil {
+		return q.bytes
+	}
+	return q.bytes + q.variants.planner.variantBytes.Load()
+}
+
 // Pruned returns the plan for one execution, which has only the partitions and the branches of conditions
 // that parameters and stable functions select. eval computes those, and functions is the session's. The result may be q,
-// which is correct for all values.
+// unless that is a sketch.
 func (q *Query) Pruned(functions *builtin.Context, eval func(ir.Expr) (types.Value, error)) (*Query, error) {
 	if v := q.variants; v != nil && len(v.deciding)+len(v.sizes)+len(v.guards) > 0 {
 		key, values, ok := v.outcomes(eval)
@@ -220,8 +239,11 @@ func (v *variants) plan(key []byte, weight int, functions *builtin.Context, comp
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.mu.weight += weight; v.mu.weight > variantsWeightMax || v.mu.plans == nil {
-		v.mu.plans, v.mu.weight = map[string]*Query{}, weight
+		v.planner.variantBytes.Add(-v.mu.bytes)
+		v.mu.plans, v.mu.weight, v.mu.bytes = map[string]*Query{}, weight, 0
 	}
+	v.planner.variantBytes.Add(variantBytes + q.bytes)
+	v.mu.bytes += variantBytes + q.bytes
 	v.mu.plans[string(key)] = &q
 	return &q, nil
 }

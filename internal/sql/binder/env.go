@@ -61,6 +61,9 @@ type Env struct {
 	// Changing are the tables that enclosing statements are updating or deleting from. Writes to
 	// them are not left to the shards, because exec.Writers must see their rows.
 	Changing []types.OID
+	// Prunes reports that the caller runs only what Query.Pruned returns. A statement whose parameters select
+	// partitions is then not planned for all of them.
+	Prunes bool
 	// Cursor reports that the client fetches the rows a few at a time, and may stop at any point.
 	Cursor bool
 	// KeyOrder returns the rows of tables in the order of their primary keys, where the statement

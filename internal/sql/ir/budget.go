@@ -82,3 +82,6 @@ func (w *Budget) Live() bool {
 	}
 	return w.Err == nil
 }
+
+// Held returns the sum of what Hold has counted.
+func (w *Budget) Held() int64 { return w.bytes }

@@ -20,7 +20,13 @@ type PartitionExpansion struct {
 	Given  [][]*catalog.Relation
 	Leaves []*catalog.Relation // all that the plan reads
 	Varies bool                // values that are known at execution would prune further
+	// Sketch permits leaving out leaves of a scan that varies, and Sketched reports that some were. Such a plan has
+	// the shape of the real ones, but must not run.
+	Sketch, Sketched bool
 }
+
+// sketchLeaves is how many leaves of a scan a sketch has: enough for a union.
+const sketchLeaves = 2
 
 func (x *PartitionExpansion) expand(cat *catalog.Catalog, w *ir.Budget, n ir.Node) ir.Node {
 	s, ok := n.(*ir.Scan)
@@ -34,10 +40,14 @@ func (x *PartitionExpansion) expand(cat *catalog.Catalog, w *ir.Budget, n ir.Nod
 	if x.Given != nil {
 		leaves = x.Given[len(x.Scans)]
 	} else {
-		leaves = PrunedLeaves(cat, s, func(e ir.Expr) (types.Value, bool) {
-			x.Varies = true
+		varies := false
+		leaves = PrunedLeaves(cat, s, func(ir.Expr) (types.Value, bool) {
+			varies = true
 			return types.Null, false
 		})
+		if x.Varies = x.Varies || varies; varies && x.Sketch && len(leaves) > sketchLeaves {
+			leaves, x.Sketched = leaves[:sketchLeaves], true
+		}
 	}
 	each := ir.LeafBytes + ir.ColumnBytes*len(s.Rel.Columns)
 	if s.Filter != nil {
