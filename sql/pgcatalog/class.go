@@ -12,7 +12,11 @@ import (
 
 // relations calls f for every relation that users see, system relations included.
 func (v *View) relations(f func(*catalog.Relation)) {
-	for r := range v.cat.Relations() {
+	all := v.cat.Relations()
+	if v.only != nil {
+		all = slices.Values(v.only)
+	}
+	for r := range all {
 		if !r.Hidden && !(v.forDump && r.Schema == ownSchema) {
 			f(r)
 		}

@@ -198,8 +198,8 @@ func text(n int64) string { return strconv.FormatInt(n, 10) }
 // ownedSequence finds the sequence that belongs to a column, nil if there is none; that of an
 // identity column before another.
 func (v *View) ownedSequence(rel types.OID, column int16) (found *catalog.Relation) {
-	for r := range v.cat.Relations() {
-		if s := r.Sequence; s != nil && s.OwnerTable == rel && s.OwnerColumn == column && (found == nil || s.Identity) {
+	for _, r := range v.cat.OwnedSequences(rel) {
+		if s := r.Sequence; s.OwnerColumn == column && (found == nil || s.Identity) {
 			found = r
 		}
 	}

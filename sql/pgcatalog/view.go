@@ -4,10 +4,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -18,6 +16,8 @@ type View struct {
 	node Node
 
 	forDump bool // the catalog is the derived one that dumps read
+
+	only []*catalog.Relation // unless nil, relations visits no others; see RowsFor
 
 	// These derive their results from the catalog once, on first use.
 	dumpView         func() (*View, error)
@@ -101,57 +101,6 @@ func (v *View) Rows(rel *catalog.Relation, s Session) ([]types.Row, error) {
 	v.mu.rows[rel.OID] = rows
 	v.mu.Unlock()
 	return rows, nil
-}
-
-// RowsFor is Rows for a scan, which it may reduce to those that the filter can pass. It computes the columns
-// of one relation alone, because migrations ask for them between definitions, when no rows are kept.
-func (v *View) RowsFor(n *plan.Scan, params []types.Value, s Session) ([]types.Row, error) {
-	if n.Rel.Name != "pg_attribute" || n.Rel.Schema != "pg_catalog" || v.forDump || dumps(s) {
-		return v.Rows(n.Rel, s)
-	}
-	oid, ok := fixedOID(n, "attrelid", params)
-	if !ok {
-		return v.Rows(n.Rel, s)
-	}
-	r, ok := v.cat.ByOID(oid)
-	if ok && r.Kind == catalog.KindIndex {
-		r, ok = v.cat.ByOID(r.Parent)
-	}
-	if !ok || r.Hidden || !r.Virtual && v.cat.In(r.Database).Database().OID != v.cat.Database().OID {
-		return nil, nil
-	}
-	return v.collect(n.Rel, func(emit func(fields)) {
-		v.attributesOf(r, emit)
-		for _, x := range r.AllIndexes() {
-			if !x.Hidden {
-				v.attributesOfIndex(r, x, emit)
-			}
-		}
-	})
-}
-
-// fixedOID returns the constant or parameter with which the filter of a scan equates a column.
-func fixedOID(n *plan.Scan, column string, params []types.Value) (types.OID, bool) {
-	for _, cond := range ir.Conjuncts(n.Filter) {
-		equal, ok := cond.(*ir.Call)
-		for i := 0; ok && equal.Op == "=" && i < len(equal.Args); i++ {
-			c, isColumn := equal.Args[i].(*ir.Column)
-			if !isColumn || n.Attrs[c.Index] < 0 || n.Rel.Columns[n.Attrs[c.Index]].Name != column {
-				continue
-			}
-			value := types.Null
-			switch e := ir.Unrelabel(equal.Args[1-i]).(type) {
-			case *ir.Const:
-				value = e.Value
-			case *ir.Param:
-				value = params[e.N-1]
-			}
-			if value.Kind() == types.KindInt {
-				return types.OID(value.AsInt()), true
-			}
-		}
-	}
-	return 0, false
 }
 
 // fields is a row by column name. A column left out is NULL, or the zero of its type
