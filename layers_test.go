@@ -138,6 +138,7 @@ var layers = map[string]layer{
 	"internal/shard/sequence":     {6, []string{"internal/cluster/shardproto", "internal/shard/commit", "internal/shard/record", "hlc", "sql/catalog", "storage", "types", "wal"}},
 
 	"internal/shard/logtail":    {6, []string{"internal/shard/record", "internal/shard/tablecodec", "hlc", "placement", "sql/catalog", "storage", "types", "wal"}},
+	"internal/shard/unitgrid":   {6, []string{"internal/shard/tablecodec", "sql/catalog", "storage"}},
 	"internal/shard/purge":      {6, []string{"internal/shard/tablecodec", "hlc", "storage"}},
 	"internal/shard/filterterm": {5, []string{"internal/sql/ir", "types"}},
 	"internal/shard/vecstore":   {6, []string{"internal/shard/filterterm", "internal/shard/extsort", "internal/shard/tablecodec", "internal/sql/maxsim", "internal/integrity", "internal/retry", "internal/throttle", "distance", "hlc", "sql/catalog", "storage", "txn", "types", "vecindex"}},
@@ -169,7 +170,7 @@ var layers = map[string]layer{
 		"internal/changes/history", "internal/shard/tablecodec", "hlc", "session", "sql", "sql/builtin", "sql/catalog", "sql/exec", "types",
 	}},
 	"shard": {7, []string{
-		"internal/shard/conform", "internal/sql/maxsim", "internal/sql/notify",
+		"internal/shard/conform", "internal/shard/unitgrid", "internal/sql/maxsim", "internal/sql/notify",
 		"internal/cluster/shardproto", "internal/cluster/liveness", "internal/boottime",
 		"internal/shard/catalogcache", "internal/shard/commit", "internal/shard/purge", "internal/shard/sequence", "internal/shard/txntable",
 		"internal/shard/postings", "internal/shard/filterterm", "internal/shard/extsort", "internal/shard/serial", "internal/sql/ddllock", "internal/sql/tablelock",
@@ -201,7 +202,7 @@ var layers = map[string]layer{
 		"internal/cluster/copystatus", "internal/cluster/feature", "internal/cluster/protocol", "internal/throttle", "cluster", "consensus", "ha", "hlc", "placement", "remote", "reshard", "shard", "sql", "sql/catalog", "types",
 	}},
 	"reshard/stream": {8, []string{
-		"internal/retry",
+		"internal/retry", "internal/shard/unitgrid",
 		"internal/cluster/copystatus", "internal/shard/logtail", "internal/shard/record", "internal/throttle", "cluster", "hlc", "placement", "rpc", "shard", "sql/builtin", "storage", "types", "wal",
 	}},
 

@@ -356,29 +356,12 @@ func (s *Shard) Owns(units []placement.Unit) bool {
 	return s.pipeline.LeadingLocked()
 }
 
-// tablesOf returns the tables whose rows are stored in a unit's space. A reference table has its own space
-// with the single unit 0.
-func (s *Shard) tablesOf(u placement.Unit) []*catalog.Relation {
-	var out []*catalog.Relation
-	for rel := range s.Catalog().Relations() {
-		if rel.Kind != catalog.KindTable || rel.Virtual {
-			continue
-		}
-		own := rel.Placement.Strategy == catalog.Range || rel.Placement.Strategy == catalog.Geo || rel.Placement.Strategy == catalog.Vector
-		own = own || rel.Placement.Strategy == catalog.Reference
-		switch {
-		case own && rel.Space() == u.Space, !own && u.Space == 0:
-			out = append(out, rel)
-		}
-	}
-	return out
-}
-
 // Ranges returns the key ranges that hold the rows of units, one for each unit and table.
 func (s *Shard) Ranges(units []placement.Unit) [][2][]byte {
 	var out [][2][]byte
+	tables := tablesBySpace(s.Catalog())
 	for _, u := range units {
-		for _, rel := range s.tablesOf(u) {
+		for _, rel := range tables[u.Space] {
 			lo, hi := tablecodec.UnitRange(rel.StorageID(), u)
 			out = append(out, [2][]byte{lo, hi})
 		}

@@ -1,8 +1,11 @@
 package shard
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/commit"
@@ -40,15 +43,30 @@ func digestUnits(ctx context.Context, s *Shard, units []placement.Unit, since, a
 	if _, leading := s.Leading(); leading {
 		s.clock.Observe(at)
 	}
+	// Whatever is prepared later commits above at. An undecided transaction may be staged, and have no keys yet.
+	visible := s.Visible()
+	settled, err := s.Settled(units)
+	if err != nil {
+		return storage.Digest{}, sqlError(err)
+	}
+	var ranges [][2][]byte
+	if undecided := settled < min(at, visible); undecided {
+		ranges = s.Ranges(units)
+	} else if occupied, err := occupiedRanges(s.store(), s.Catalog(), units); err == nil {
+		ranges = slices.Concat(slices.Collect(maps.Values(occupied))...)
+		slices.SortFunc(ranges, func(a, b [2][]byte) int { return bytes.Compare(a[0], b[0]) })
+	} else {
+		return storage.Digest{}, sqlError(err)
+	}
 	if since != 0 {
 		if err := checkTablesExisted(s.store(), units, since); err != nil {
 			return storage.Digest{}, sqlError(err)
 		}
-		d, err := s.store().Changes(s.Ranges(units), since, at)
+		d, err := s.store().Changes(ranges, since, at)
 		return d, sqlError(err)
 	}
 	var sum storage.Digest
-	for _, r := range s.Ranges(units) {
+	for _, r := range ranges {
 		if err := ctx.Err(); err != nil {
 			return sum, err
 		}

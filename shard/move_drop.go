@@ -3,12 +3,12 @@ package shard
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"slices"
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/unitgrid"
 	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/placement"
@@ -38,20 +38,31 @@ func dropUnitsCall(s *Shard) func(context.Context, *conn, []types.Value) (types.
 }
 
 func (d *unitDrop) run(ctx context.Context) error {
-	s := d.s
-	for _, u := range d.units {
-		for _, rel := range s.tablesOf(u) {
+	cat := d.s.Catalog()
+	tables := tablesBySpace(cat)
+	for _, g := range tables.grids(d.units) {
+		byStorage := make(map[catalog.StorageID]*catalog.Relation, len(g.Tables))
+		var vectorIndexes []catalog.StorageID
+		for _, rel := range tables[g.space] {
+			byStorage[rel.StorageID()] = rel
 			d.common = d.common || rel.Placement.Strategy == catalog.Reference
-			t, err := s.table(ctx, s.Catalog(), rel)
-			if err != nil {
+			for _, x := range rel.Indexes {
+				if x.IsVector() {
+					vectorIndexes = append(vectorIndexes, x.StorageID())
+				}
+			}
+		}
+		rows, err := g.Occupied(d.s.store())
+		if err != nil {
+			return err
+		}
+		for _, p := range rows {
+			if err := d.drop(ctx, cat, byStorage[p.Table], placement.Unit{Space: g.space, N: p.Unit}); err != nil {
 				return err
 			}
-			if err := d.unshare(ctx, rel.StorageID(), u.N); err != nil {
-				return err
-			}
-			if err := d.drop(ctx, t, u); err != nil {
-				return err
-			}
+		}
+		if err := d.dropVectorGrid(ctx, unitgrid.New(tablecodec.IndexTag, vectorIndexes, g.Units)); err != nil {
+			return err
 		}
 	}
 	return d.flush(ctx)
@@ -70,23 +81,32 @@ type unitDrop struct {
 // clients' commits wait meanwhile.
 var dropBytes = threshold.Of("shard.dropBytes", 128<<10, 256, 8<<10)
 
-// drop removes the rows of a unit in one table, then the entries of its vector indexes.
-func (d *unitDrop) drop(ctx context.Context, t *table, u placement.Unit) error {
-	if err := d.dropRows(ctx, t, u); err != nil {
+// drop removes the rows of a unit in one table.
+func (d *unitDrop) drop(ctx context.Context, cat *catalog.Catalog, rel *catalog.Relation, u placement.Unit) error {
+	t, err := d.s.table(ctx, cat, rel)
+	if err != nil {
 		return err
 	}
-	for _, x := range t.Vectors {
-		if err := d.dropVectorEntries(ctx, x, u); err != nil {
-			return err
-		}
+	if err := d.unshare(ctx, rel.StorageID(), u.N); err != nil {
+		return err
 	}
-	return nil
+	if err := d.dropRows(ctx, t, u); err != nil || d.b.Size() < d.limit.Batch(dropBytes) {
+		return err
+	}
+	return d.flush(ctx)
 }
 
-// dropVectorEntries deletes a unit's entries in a vector index, whether or not they have rows.
-func (d *unitDrop) dropVectorEntries(ctx context.Context, x *tablecodec.Index, u placement.Unit) error {
-	lo := binary.BigEndian.AppendUint32(tablecodec.IndexPrefix(x.StorageID()), u.N)
-	it := d.s.ExportUnits(lo, tablecodec.PrefixEnd(lo))
+// dropVectorGrid deletes the entries of units in vector indexes, whether or not they have rows.
+func (d *unitDrop) dropVectorGrid(ctx context.Context, g unitgrid.Grid) error {
+	pairs, err := g.Occupied(d.s.store())
+	for i := 0; err == nil && i < len(pairs); i++ {
+		err = d.dropVectorEntries(ctx, pairs[i].Range())
+	}
+	return err
+}
+
+func (d *unitDrop) dropVectorEntries(ctx context.Context, keys [2][]byte) error {
+	it := d.s.ExportUnits(keys[0], keys[1])
 	defer it.Close()
 	var last []byte
 	for it.Next() {

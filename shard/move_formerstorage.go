@@ -6,6 +6,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/unitgrid"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
@@ -59,19 +60,9 @@ func formerTables(s *Shard) (out []*catalog.Relation, err error) {
 // RangesToCopy returns the key ranges that a move of units must copy: those of Shard.Ranges, and
 // those of events and former storage.
 func RangesToCopy(s *Shard, units []placement.Unit) ([][2][]byte, error) {
-	events, err := eventRanges(s, units)
-	if err != nil {
-		return nil, err
-	}
-	ranges := append(s.Ranges(units), events...)
-	former, err := formerTables(s)
-	for _, rel := range former {
-		for _, u := range units {
-			if u.Space == spaceOf(rel) {
-				lo, hi := tablecodec.UnitRange(rel.StorageID(), u)
-				ranges = append(ranges, [2][]byte{lo, hi})
-			}
-		}
+	grids, ranges, err := MoveGrids{s}.ToCopy(units)
+	for _, g := range grids {
+		ranges = append(ranges, unitgrid.Ranges(g.All())...)
 	}
 	return ranges, err
 }

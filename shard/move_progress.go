@@ -71,10 +71,14 @@ func (s *Shard) UnitBytes() (string, error) {
 		}
 	}
 	s.mu.Unlock()
+	ranges, err := occupiedRanges(s.store(), s.Catalog(), owned)
+	if err != nil {
+		return "", err
+	}
 	var b strings.Builder
 	for _, u := range owned {
 		var sum uint64
-		for _, r := range s.Ranges([]placement.Unit{u}) {
+		for _, r := range ranges[u] {
 			n, err := s.store().Size(r[0], r[1])
 			if err != nil {
 				return "", err

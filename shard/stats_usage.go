@@ -127,11 +127,15 @@ func unitSizes(ctx context.Context, s *Shard) (string, error) {
 		}
 	}
 	s.mu.Unlock()
+	ranges, err := occupiedRanges(s.store(), s.Catalog(), owned)
+	if err != nil {
+		return "", err
+	}
 	flush := sync.OnceValue(s.store().Flush)
 	var b strings.Builder
 	for _, u := range owned {
 		var sum int64
-		for _, r := range s.Ranges([]placement.Unit{u}) {
+		for _, r := range ranges[u] {
 			n, err := rangeSize(ctx, s.store(), r[0], r[1], flush)
 			if err != nil {
 				return "", err

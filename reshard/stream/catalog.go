@@ -38,14 +38,14 @@ func (t *Target) copyCatalog(ctx context.Context, from cluster.ShardID, restart 
 	client := rpc.NewReshardClient(conn)
 	c := &copier{target: t, from: from, keys: map[string]struct{}{}}
 	rows, mark := shard.CatalogRanges()
-	if err := c.fetch(ctx, client, fence, rows, 1); err != nil {
+	if err := c.fetch(ctx, client, fence, piecesOfRanges(rows), 1); err != nil {
 		return nil, err
 	}
 	if err := t.o.Shard.KeepCatalog(ctx, c.keys); err != nil {
 		return nil, err
 	}
 	c.keys = nil
-	if err := c.fetch(ctx, client, fence, mark, 1); err != nil {
+	if err := c.fetch(ctx, client, fence, piecesOfRanges(mark), 1); err != nil {
 		return nil, err
 	}
 	if err := t.awaitDurable(ctx); err != nil {

@@ -91,13 +91,17 @@ func (c *copier) attempt(ctx context.Context, streams int) error {
 	c.unreachable = time.Time{}
 	c.rows.Store(0)
 	c.bytes.Store(0)
-	ranges, err := shard.RangesToCopy(c.target.o.Shard, c.units)
+	grids, events, err := shard.MoveGrids{Shard: c.target.o.Shard}.ToCopy(c.units)
+	if err != nil {
+		return err
+	}
+	pieces, err := piecesOfGrids(grids, streams, tail)
 	if err != nil {
 		return err
 	}
 	release, err := shard.AdoptLists(ctx, c.target.o.Shard, c.units, rangeReader{client, fence}.read)
 	if err == nil {
-		err = c.fetch(ctx, client, fence, ranges, streams)
+		err = c.fetch(ctx, client, fence, append(pieces, piecesOfRanges(events)...), streams)
 	}
 	if release(); err != nil {
 		return err
@@ -107,14 +111,14 @@ func (c *copier) attempt(ctx context.Context, streams int) error {
 	return c.follow(ctx, tail, cancel)
 }
 
-// fetch copies key ranges over parallel streams. Each stream keeps receiving while its previous
+// fetch copies pieces over parallel streams. Each stream keeps receiving while its previous
 // record is logged.
-func (c *copier) fetch(ctx context.Context, client rpc.ReshardClient, fence *rpc.Fence, ranges [][2][]byte, streams int) error {
-	work := make(chan [2][]byte)
+func (c *copier) fetch(ctx context.Context, client rpc.ReshardClient, fence *rpc.Fence, pieces []piece, streams int) error {
+	work := make(chan piece)
 	g, running := errgroup.WithContext(ctx)
 	g.Go(func() error {
 		defer close(work)
-		for _, r := range ranges {
+		for _, r := range pieces {
 			select {
 			case work <- r:
 			case <-running.Done():
@@ -151,9 +155,9 @@ func (c *copier) fetch(ctx context.Context, client rpc.ReshardClient, fence *rpc
 	return g.Wait()
 }
 
-// fetchRange copies one range, and after an error resumes with the last key that it received. It
+// fetchRange copies one piece, and after an error resumes with the last key that it received. It
 // does not retry if the source is unavailable, because the tail has then ended too.
-func (c *copier) fetchRange(ctx context.Context, client rpc.ReshardClient, fence *rpc.Fence, r [2][]byte, out *recordCutter) error {
+func (c *copier) fetchRange(ctx context.Context, client rpc.ReshardClient, fence *rpc.Fence, r piece, out *recordCutter) error {
 	var history historyBuffer
 	for tries := 0; ; tries++ {
 		last, err := c.fetchStream(ctx, client, fence, r, &history, out)
@@ -170,9 +174,9 @@ func (c *copier) fetchRange(ctx context.Context, client rpc.ReshardClient, fence
 }
 
 // fetchStream makes one Copy call, and reports whether it received the last chunk of the range.
-func (c *copier) fetchStream(ctx context.Context, client rpc.ReshardClient, fence *rpc.Fence, r [2][]byte, history *historyBuffer, out *recordCutter) (last bool, err error) {
-	stream, err := client.Copy(ctx, &rpc.CopyRequest{
-		Fence: fence, Range: &rpc.KeyRange{Start: r[0], End: r[1]}, ResumeAfter: history.resume(),
+func (c *copier) fetchStream(ctx context.Context, client rpc.ReshardClient, fence *rpc.Fence, r piece, history *historyBuffer, out *recordCutter) (last bool, err error) {
+	stream, err := client.Copy(r.context(ctx), &rpc.CopyRequest{
+		Fence: fence, Range: &rpc.KeyRange{Start: r.keys[0], End: r.keys[1]}, ResumeAfter: history.resume(),
 	})
 	if err != nil {
 		return false, err

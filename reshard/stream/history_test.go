@@ -90,7 +90,7 @@ func checkFetchOrder(rt *rapid.T) {
 	func() {
 		defer close(queue)
 		out := &recordCutter{queue: queue, limit: throttle.New(0)}
-		if err := errors.Join(new(copier).fetchRange(rt.Context(), source, nil, [2][]byte{}, out), out.flush(rt.Context())); err != nil {
+		if err := errors.Join(new(copier).fetchRange(rt.Context(), source, nil, piece{}, out), out.flush(rt.Context())); err != nil {
 			rt.Fatal(err)
 		}
 	}()

@@ -58,15 +58,15 @@ func (s *source) checkFence(f *rpc.Fence) (*rpc.Fence, error) {
 	return &rpc.Fence{Cluster: s.cluster, Shard: id, Term: term}, nil
 }
 
-// Copy sends every version in a key range that a read above the garbage collection horizon can see.
+// Copy sends every version in a key range or a grid that a read above the garbage collection horizon can see.
 func (s *source) Copy(req *rpc.CopyRequest, wire grpc.ServerStreamingServer[rpc.CopyChunk]) error {
 	fence, err := s.checkFence(req.GetFence())
 	if err != nil {
 		return err
 	}
-	lo := req.GetRange().GetStart()
-	if after := req.GetResumeAfter(); bytes.Compare(after, lo) > 0 {
-		lo = after
+	ranges, err := requestedRanges(wire.Context(), s.shard, req)
+	if err != nil {
+		return err
 	}
 	pooled := chunkBuffers.Get().(*[]byte)
 	defer chunkBuffers.Put(pooled)
@@ -77,7 +77,7 @@ func (s *source) Copy(req *rpc.CopyRequest, wire grpc.ServerStreamingServer[rpc.
 		buf, count = *pooled, 0
 		return err
 	}
-	err = shard.EachToCopy(s.shard, lo, req.GetRange().GetEnd(), func(v storage.Version) error {
+	add := func(v storage.Version) error {
 		value = record.AppendVersion(value[:0], v)
 		if buf = rpc.AppendEntry(buf, v.Key, value); len(v.Key) <= chunkBytes { // a longer key may not fit into a message twice
 			last = append(last[:0], v.Key...)
@@ -86,9 +86,11 @@ func (s *source) Copy(req *rpc.CopyRequest, wire grpc.ServerStreamingServer[rpc.
 			return nil
 		}
 		return send(false)
-	})
-	if err != nil {
-		return status.Error(codes.Internal, err.Error())
+	}
+	for _, r := range ranges {
+		if err := shard.EachToCopy(s.shard, r[0], r[1], add); err != nil {
+			return status.Error(codes.Internal, err.Error())
+		}
 	}
 	return send(true)
 }
@@ -102,6 +104,7 @@ func (s *source) Tail(req *rpc.TailRequest, wire grpc.ServerStreamingServer[rpc.
 	if err != nil {
 		return err
 	}
+	offerGrids(wire.Context())
 	name := readerName(wire.Context())
 	defer s.retention.Open(name, s.shard.Applied())()
 	tail, err := shard.NewTail(s.shard, unitsOf(req.GetMoving()))

@@ -11,7 +11,7 @@
 //
 // source.go is the gRPC service. target.go has the SQL functions, and copier.go runs one copy: history.go
 // orders each key's versions, progress.go tracks what is durable, and range_reader.go fetches the lists of
-// vector indexes. catalog.go copies the catalog to a shard that joins.
+// vector indexes. grid.go asks for many tables in one call. catalog.go copies the catalog to a shard that joins.
 package stream
 
 import (
