@@ -44,6 +44,7 @@ var layers = map[string]layer{
 	"internal/optional":           {-1, nil},
 	"internal/integrity":          {-0.5, []string{"types"}},
 	"internal/shard/transfer":     {0.5, []string{"internal/integrity", "wal"}},
+	"internal/admission":          {-0.5, []string{"types"}},
 	"internal/keyfile":            {0, nil},
 	"internal/keysort":            {0, nil},
 	"internal/retry":              {0, nil},
@@ -68,7 +69,7 @@ var layers = map[string]layer{
 	"storage":     {1, []string{"hlc", "internal/integrity", "internal/throttle", "wal"}},
 	"centroids":   {1, []string{"distance", "internal/keysort", "internal/throttle"}},
 	"twophase":    {1, []string{"hlc"}},
-	"pgwire":      {1, []string{"internal/retry", "mux", "types"}},
+	"pgwire":      {1, []string{"internal/admission", "internal/retry", "mux", "types"}},
 	"remote":      {1, []string{"internal/monitor/stmttrace", "internal/retry", "cluster", "internal/cluster/pgenv", "mux", "types"}},
 	"consensus":   {1, []string{"internal/retry", "internal/cluster/protocol", "cluster"}},
 	"ha":          {1, []string{"internal/boottime", "internal/integrity", "internal/retry", "internal/shard/transfer", "cluster", "rpc", "wal"}},
@@ -118,7 +119,7 @@ var layers = map[string]layer{
 
 	"internal/cluster/relay": {3.5, []string{"internal/cluster/shardproto", "internal/sql/ir", "internal/sql/tablelock", "sql/catalog", "sql/plan", "types"}},
 
-	"sql/exec":             {4, []string{"internal/cluster/relay", "internal/sql/plpgsql", "sql", "sql/builtin", "sql/catalog", "sql/plan", "types"}},
+	"sql/exec":             {4, []string{"internal/admission", "internal/cluster/relay", "internal/sql/plpgsql", "sql", "sql/builtin", "sql/catalog", "sql/plan", "types"}},
 	"sql/ddl":              {4, []string{"internal/sql/depend", "internal/sql/collation", "internal/sql/pghash", "internal/sql/tsearch", "internal/sql/catalogcopy", "internal/sql/plpgsql", "sql/builtin", "internal/sql/inverted", "internal/sql/extension", "internal/sql/portable", "internal/cluster/protocol", "placement", "sql/catalog", "sql/plan", "sql", "types"}},
 	"internal/sql/deparse": {4, []string{"sql/builtin", "sql/plan", "sql", "types"}},
 	"sql/pgcatalog":        {5, []string{"internal/sql/depend", "internal/sql/collation", "internal/sql/ir", "internal/sql/deparse", "internal/conninfo", "internal/sql/plpgsql", "internal/sql/inverted", "internal/sql/tsearch", "internal/sql/extension", "internal/sql/portable", "sql/builtin", "sql/catalog", "sql/plan", "sql", "types"}},
@@ -155,7 +156,7 @@ var layers = map[string]layer{
 	}},
 
 	"session": {6, []string{
-		"internal/throttle",
+		"internal/admission", "internal/memlimit", "internal/throttle",
 		"internal/retry", "internal/retry", "internal/sql/ddllock", "internal/sql/inverted", "internal/sql/tablelock",
 		"internal/sql/notify", "internal/changes/history", "hlc", "placement", "internal/cluster/relay",
 		"internal/cluster/shardproto",
@@ -274,7 +275,7 @@ var layers = map[string]layer{
 	"internal/test/shop":      {0, nil},
 
 	"internal/cluster/pgenv":   {0, nil},
-	"internal/memlimit":        {0, nil},
+	"internal/memlimit":        {0, []string{"internal/admission"}},
 	"internal/test/vectordata": {1, []string{"distance"}},
 }
 

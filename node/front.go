@@ -284,15 +284,15 @@ func (f *front) reach() (reads *remote.Shards, err error) {
 }
 
 func (f *front) openSQL() error {
-	work, err := openWork(f.o.world, f.o.door.own, nil)
+	sessions, err := openWork(f.o.world, f.o.door.own, nil)
 	if err != nil {
 		return err
 	}
-	f.host = f.changes.host(f.ctx, f.o.world, f.door, &f.threads, session.Options{
-		Notifications: startNotifications(f.ctx, f.o.world, f.o.store, router.NewNotificationSource(router.NewHistory(f.router)), &f.threads),
-		Work:          work, Routers: f.group, Engine: func() (session.Engine, error) { return f.router, nil },
-		LargestShare: func() float64 { return f.current.Load().LargestShare() },
-	})
+	source := router.NewNotificationSource(router.NewHistory(f.router))
+	sessions.Notifications = startNotifications(f.ctx, f.o.world, f.o.store, source, &f.threads)
+	sessions.Routers, sessions.Engine = f.group, func() (session.Engine, error) { return f.router, nil }
+	sessions.LargestShare = func() float64 { return f.current.Load().LargestShare() }
+	f.host = f.changes.host(f.ctx, f.o.world, f.door, &f.threads, sessions)
 	f.threads.Go(f.renewStatistics)
 	keeper, err := newGatekeeper(f.o.secret, f.door, f.router.Catalog)
 	if err != nil {

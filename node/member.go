@@ -278,15 +278,16 @@ func (m *member) askClosed() {
 
 // buildSQL makes the server of sessions.
 func (m *member) buildSQL() error {
-	work, err := openWork(m.o.world, m.o.data, m.shard.Room)
+	sessions, err := openWork(m.o.world, m.o.data, m.shard.Room)
 	if err != nil {
 		return err
 	}
-	hub := startNotifications(m.ctx, m.o.world, m.o.store, shard.NewNotificationSource(m.engine), &m.threads)
-	host := m.changes.host(m.ctx, m.o.world, m.door, &m.threads, session.Options{Work: work, Notifications: hub, Engine: m.engineNow, Standby: func() bool {
+	sessions.Notifications = startNotifications(m.ctx, m.o.world, m.o.store, shard.NewNotificationSource(m.engine), &m.threads)
+	sessions.Engine, sessions.Standby = m.engineNow, func() bool {
 		_, leading := m.shard.Leading()
 		return !leading
-	}})
+	}
+	host := m.changes.host(m.ctx, m.o.world, m.door, &m.threads, sessions)
 	if m.keeper, err = newGatekeeper(m.o.secret, m.door, m.catalog); err != nil {
 		return err
 	}

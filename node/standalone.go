@@ -119,12 +119,13 @@ func (s *standalone) open(ctx context.Context, o standaloneOptions) error {
 	debug := diagnostician{name: o.id, self: newDiagnostics(o.world)}
 	engine := s.engine(o.world, views, debug)
 	s.changes.open(shard.NewHistory(engine, func(context.Context) error { return nil }), s.shard.Catalog, o.cluster, true, func() protocol.Version { return o.world.versions.supported }, s.log)
-	work, err := openWork(o.world, o.data, s.shard.Room)
+	sessions, err := openWork(o.world, o.data, s.shard.Room)
 	if err != nil {
 		return err
 	}
-	hub := startNotifications(ctx, o.world, nil, shard.NewNotificationSource(engine), &s.threads)
-	host := s.changes.host(ctx, o.world, s.door, &s.threads, session.Options{Work: work, Notifications: hub, Engine: func() (session.Engine, error) { return engine, nil }})
+	sessions.Notifications = startNotifications(ctx, o.world, nil, shard.NewNotificationSource(engine), &s.threads)
+	sessions.Engine = func() (session.Engine, error) { return engine, nil }
+	host := s.changes.host(ctx, o.world, s.door, &s.threads, sessions)
 	keeper, err := newGatekeeper(s.secret, s.door, func() *catalog.Catalog { return s.shard.Catalog() })
 	if err != nil {
 		return err

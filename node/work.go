@@ -13,17 +13,18 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/heliosdb/helios/internal/admission"
 	"github.com/heliosdb/helios/internal/memlimit"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/txn"
 )
 
-// openWork makes the workspace of a node's statements: memory for sorts, groups and joins,
+// openWork returns the options that bound the memory of a node's sessions: the shares of their statements,
 // and files in a directory of its own, which is emptied first. Without a directory the files
 // lie with the system's temporary ones, for which an image may have no directory yet. A file has
 // no name from the moment it is made, so that nothing is left of it whatever ends the process.
-func openWork(w World, dir string, room func(bytes int64) error) (*exec.Workspace, error) {
+func openWork(w World, dir string, room func(bytes int64) error) (session.Options, error) {
 	fs, prefix := w.FS, ""
 	if dir == "" {
 		fs, dir, prefix = vfs.Default, os.TempDir(), fmt.Sprintf("helios-%d-", os.Getpid())
@@ -31,10 +32,10 @@ func openWork(w World, dir string, room func(bytes int64) error) (*exec.Workspac
 	} else {
 		dir = fs.PathJoin(dir, "tmp")
 		if err := fs.RemoveAll(dir); err != nil {
-			return nil, fmt.Errorf("temporary files: %w", err)
+			return session.Options{}, fmt.Errorf("temporary files: %w", err)
 		}
 		if err := makeDir(fs, dir); err != nil {
-			return nil, fmt.Errorf("temporary files: %w", err)
+			return session.Options{}, fmt.Errorf("temporary files: %w", err)
 		}
 	}
 	var made atomic.Int64
@@ -53,7 +54,12 @@ func openWork(w World, dir string, room func(bytes int64) error) (*exec.Workspac
 	if memory == 0 {
 		memory = workMemory()
 	}
-	return exec.NewWorkspace(exec.WorkspaceOptions{Memory: memory, Create: create, Room: room}), nil
+	shares := memlimit.Divide(max(w.sharers, 1))
+	shares.Admission.Create = func() (admission.File, error) { return create() }
+	return session.Options{
+		Work:      exec.NewWorkspace(exec.WorkspaceOptions{Memory: memory, Create: create, Room: room}),
+		Admission: admission.NewGate(shares.Admission), PlanCacheBytes: int(shares.Plans),
+	}, nil
 }
 
 // keepStatistics has a node analyse the tables that its clients change, until ctx ends.
@@ -80,7 +86,10 @@ func workMemory() int64 { return memlimit.Divide(1).Statements }
 // sharedWorld returns the world of one of several nodes that divide the memory of this process.
 func sharedWorld(nodes int) World {
 	s := memlimit.Divide(nodes)
-	return World{CacheBytes: min(s.Blocks, cacheMost), VectorBytes: s.Vectors, WorkBytes: s.Statements, TxBytes: max(txLeast, s.Transactions)}
+	return World{
+		CacheBytes: min(s.Blocks, cacheMost), VectorBytes: s.Vectors, WorkBytes: s.Statements, TxBytes: max(txLeast, s.Transactions),
+		sharers: nodes,
+	}
 }
 
 // logMemoryBudget reports the budget once a process has started, because its default suits only a process that has

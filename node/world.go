@@ -42,7 +42,9 @@ type World struct {
 	versions *versionGate      // nil: one that supports protocol.Newest
 	settings map[string]string // defaults of all sessions, from flags
 	features feature.Set
-	region   *regionConfig // nil unless the process is part of a region
+
+	sharers int           // nodes that divide the memory of this process; 0 for one
+	region  *regionConfig // nil unless the process is part of a region
 
 	scheduler *throttle.Scheduler // of one router or node; see withResources
 

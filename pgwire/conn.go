@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/heliosdb/helios/internal/admission"
 	"github.com/heliosdb/helios/types"
 	"github.com/jackc/pgproto3/v2"
 )
@@ -35,6 +36,9 @@ type conn struct {
 	changed  []Parameter  // to report before the next ReadyForQuery
 	results  resultWriter // reused
 	frequent frequent     // reused
+
+	charged  admission.Session // nil if large messages need no admission
+	copyLeft int               // unread bytes of a large CopyData message
 
 	notifications NotificationQueue // nil unless the session listens
 
@@ -94,7 +98,9 @@ func (c *conn) serve(ctx context.Context) {
 	}
 	for err == nil {
 		var message pgproto3.FrontendMessage
-		if message, err = c.receive(); err == nil {
+		if c.copyLeft > 0 { // of a COPY that failed
+			_, err = c.receivePiece()
+		} else if message, err = c.next(ctx); err == nil {
 			err = c.handle(ctx, message)
 		}
 	}
@@ -127,6 +133,7 @@ func (c *conn) open(ctx context.Context) error {
 
 // ready sends what changed and ReadyForQuery.
 func (c *conn) ready() error {
+	c.release()
 	for _, p := range c.changed {
 		if err := c.out.parameterStatus(p); err != nil {
 			return err
@@ -197,21 +204,26 @@ func (c *conn) receive() (m pgproto3.FrontendMessage, err error) {
 	if err == nil {
 		return m, nil
 	}
+	return nil, c.receiveError()
+}
+
+// receiveError says why a message could not be read.
+func (c *conn) receiveError() error {
 	var long *tooLong
 	switch {
 	case errors.As(c.in.err, &long) && c.admitted:
-		return nil, fatalf("54000", "message of %d bytes exceeds the limit of %d bytes", long.size, long.limit)
+		return fatalf("54000", "message of %d bytes exceeds the limit of %d bytes", long.size, long.limit)
 	case errors.As(c.in.err, &long):
-		return nil, fatalf("08P01", "invalid message length")
+		return fatalf("08P01", "invalid message length")
 	case c.in.err != nil:
 		if e := c.whyEnded(); e != nil && errors.Is(c.in.err, os.ErrDeadlineExceeded) {
-			return nil, e
+			return e
 		}
-		return nil, errQuiet
+		return errQuiet
 	case !isFrontendKind(c.in.kind):
-		return nil, fatalf("08P01", "invalid frontend message type %d", c.in.kind)
+		return fatalf("08P01", "invalid frontend message type %d", c.in.kind)
 	}
-	return nil, fatalf("08P01", "invalid message format")
+	return fatalf("08P01", "invalid message format")
 }
 
 // isFrontendKind tells the type bytes of clients' messages.
@@ -244,7 +256,10 @@ func (c *conn) handle(ctx context.Context, message pgproto3.FrontendMessage) err
 	case *pgproto3.CopyData, *pgproto3.CopyDone, *pgproto3.CopyFail:
 		return nil // left over from a COPY that failed
 	case *pgproto3.Flush:
+		c.release()
 		return c.out.flush()
+	case *refusal:
+		return c.answerRefusal(m)
 	case *pgproto3.Parse:
 		err = c.parse(ctx, m)
 	case *pgproto3.Bind:
@@ -261,7 +276,13 @@ func (c *conn) handle(ctx context.Context, message pgproto3.FrontendMessage) err
 	if err == nil {
 		return c.endedOr(c.out.err)
 	}
+	return c.failGroup(err)
+}
+
+// failGroup reports an error in an extended-query group, whose other messages are then skipped.
+func (c *conn) failGroup(err error) error {
 	c.skipping = true
+	c.release()
 	if err := c.report(err); err != nil {
 		return err
 	}
@@ -449,7 +470,11 @@ func (c *conn) execute(ctx context.Context, m *pgproto3.Execute) error {
 	maxRows := int(int32(m.MaxRows))
 	w := c.newResult(false)
 	last := c.in.follows('S')
-	return w.finish(c.session.Execute(ctx, m.Portal, max(maxRows, 0), last, w))
+	err := w.finish(c.session.Execute(ctx, m.Portal, max(maxRows, 0), last, w))
+	if !last { // otherwise the commit at Sync still needs the memory
+		c.release()
+	}
+	return err
 }
 
 func (c *conn) close(ctx context.Context, m *pgproto3.Close) error {

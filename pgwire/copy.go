@@ -29,7 +29,7 @@ func (r *copyReader) Read(p []byte) (int, error) {
 // receiveCopy reads the next message of a copy: data, io.EOF, or what went wrong. A broken
 // connection or protocol is a FATAL error, so that the Session's passing it on ends both.
 func (c *conn) receiveCopy() ([]byte, error) {
-	message, err := c.receive()
+	message, err := c.receivePiece()
 	if err != nil {
 		return nil, asFatal(err, "08006", "unexpected EOF on client connection during COPY from stdin")
 	}

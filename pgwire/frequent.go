@@ -35,14 +35,19 @@ func (c *conn) receiveFrequent() (pgproto3.FrontendMessage, error) {
 	if err != nil {
 		return nil, err
 	}
+	return c.frequent.decode(kind, body)
+}
+
+// decode reads the body of a Bind or Execute message.
+func (f *frequent) decode(kind byte, body []byte) (pgproto3.FrontendMessage, error) {
 	b := fields{rest: body}
 	if kind == 'E' {
-		m := &c.frequent.execute
+		m := &f.execute
 		m.Portal = b.text(m.Portal)
 		m.MaxRows = b.uint32()
 		return m, b.err()
 	}
-	m := &c.frequent.bind
+	m := &f.bind
 	m.DestinationPortal = b.text(m.DestinationPortal)
 	m.PreparedStatement = b.text(m.PreparedStatement)
 	m.ParameterFormatCodes = b.codes(m.ParameterFormatCodes)

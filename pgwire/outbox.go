@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"io"
 
+	"github.com/heliosdb/helios/internal/admission"
 	"github.com/heliosdb/helios/types"
 	"github.com/jackc/pgproto3/v2"
 )
@@ -21,7 +22,8 @@ type outbox struct {
 	start int   // where the message under construction begins, -1 if there is none
 	err   error // the first write error; it stays
 
-	charset *charset // of the client
+	charset *charset          // of the client
+	ticket  *admission.Ticket // is told when the client is awaited; may be nil
 }
 
 func newOutbox(w io.Writer) outbox { return outbox{w: w, start: -1} }
@@ -76,7 +78,9 @@ func (o *outbox) message(m pgproto3.BackendMessage) error {
 
 func (o *outbox) flush() error {
 	if o.err == nil && len(o.buf) > 0 {
+		o.ticket.AwaitClient()
 		_, o.err = o.w.Write(o.buf)
+		o.ticket.Resume()
 	}
 	if cap(o.buf) > keepSize {
 		o.buf = nil

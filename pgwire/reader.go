@@ -3,6 +3,8 @@ package pgwire
 import (
 	"fmt"
 	"io"
+
+	"github.com/heliosdb/helios/internal/admission"
 )
 
 const (
@@ -18,6 +20,8 @@ type reader struct {
 	limit int   // longest body, bytes
 	err   error // the first error of src or of the limit; it stays
 	kind  byte  // first byte of the last header: the message's type
+
+	ticket *admission.Ticket // is told when the client is awaited; may be nil
 
 	longest int // body that has arrived in full, up to trustedMax
 
@@ -70,6 +74,21 @@ func (r *reader) peek() (kind byte, ok bool) {
 	return r.buf[r.r], true
 }
 
+// Read gives the bytes of a body without keeping them. An error stays.
+func (r *reader) Read(p []byte) (n int, err error) {
+	if r.r < r.w {
+		n = copy(p, r.buf[r.r:r.w])
+		r.r += n
+		return n, nil
+	}
+	if r.err == nil {
+		r.ticket.AwaitClient()
+		n, r.err = r.src.Read(p)
+		r.ticket.Resume()
+	}
+	return n, r.err
+}
+
 // follows tells whether a message of a type is next among the bytes that have come.
 func (r *reader) follows(kind byte) bool { return r.r < r.w && r.buf[r.r] == kind }
 
@@ -87,7 +106,9 @@ func (r *reader) fill(n int) error {
 			}
 		}
 		want := min(n, len(r.buf)-r.r) - (r.w - r.r)
+		r.ticket.AwaitClient()
 		m, err := io.ReadAtLeast(r.src, r.buf[r.w:], want)
+		r.ticket.Resume()
 		r.w += m
 		if err != nil {
 			return err

@@ -79,7 +79,7 @@ const serializableTries = 5
 // whether it exchanges rows with the client.
 func autocommitWrite(s *Session, st *prepared) (writes, talks bool, err error) {
 	if x, ok := st.parsed.Statement.(*sql.Execute); ok {
-		if st, err = s.statement(x.Name); err != nil {
+		if st, err = s.statements.use(x.Name); err != nil {
 			return false, false, err
 		}
 	}

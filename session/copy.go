@@ -242,7 +242,8 @@ func (s *Session) copyFrom(ctx context.Context, x *sql.Copy, format *copyFormat,
 	}
 	in, err := w.CopyIn(len(columns), format.binary)
 	if err == nil {
-		err = load.run(ctx, progressReader{in, s.info.copying.Load()})
+		progress := s.info.copying.Load()
+		err = load.run(ctx, &chargedCopy{Reader: progressReader{in, progress}, ctx: ctx, intake: &s.intake, progress: progress})
 	}
 	var n int64
 	if err == nil {

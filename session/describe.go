@@ -143,7 +143,7 @@ func (s *Session) utilityColumns(stmt sql.Statement) ([]pgwire.Column, error) {
 	case *sql.Explain:
 		return explainColumns(x), nil
 	case *sql.Execute:
-		st, err := s.statement(x.Name)
+		st, err := s.statements.use(x.Name)
 		if err != nil {
 			return nil, err
 		}

@@ -83,7 +83,7 @@ func (s *Session) runSession(ctx context.Context, po *portal, w pgwire.ResultWri
 	case *sql.Show:
 		tag, err = s.show(x, po, w)
 	case *sql.Prepare:
-		tag, err = "PREPARE", s.prepare(x, po.statement.text, po.statement.parsed.Offset)
+		tag, err = "PREPARE", s.prepare(x, po.statement.text, po.statement.parsed)
 	case *sql.Deallocate:
 		tag, err = "DEALLOCATE", s.deallocate(x.Name)
 		if x.Name == "" {
@@ -366,17 +366,17 @@ func (s *Session) sendText(po *portal, w pgwire.ResultWriter, names []string, ro
 // execute is EXECUTE: the prepared statement's portal takes the place of this one.
 func (s *Session) execute(ctx context.Context, x *sql.Execute, po *portal, limit int, w pgwire.ResultWriter) (string, error) {
 	by := po.statement
-	st, err := s.statement(x.Name)
+	st, err := s.statements.use(x.Name)
 	for steps := 0; err == nil; steps++ {
 		next, again := st.parsed.Statement.(*sql.Execute) // prepared by the protocol, which takes any statement
 		if !again {
 			break
 		}
-		if steps > len(s.statements) { // they run one another for ever
+		if steps > len(s.statements.byName) { // they run one another for ever
 			return "", types.Errorf("54001", "stack depth limit exceeded")
 		}
 		x, by = next, st
-		st, err = s.statement(x.Name)
+		st, err = s.statements.use(x.Name)
 	}
 	if err != nil {
 		return "", err

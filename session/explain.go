@@ -129,7 +129,7 @@ func (s *Session) explained(ctx context.Context, x *sql.Explain, po *portal, ana
 	switch y := x.Statement.(type) {
 	case *sql.Execute:
 		var err error
-		if inner, err = s.statement(y.Name); err != nil {
+		if inner, err = s.statements.use(y.Name); err != nil {
 			return nil, nil, err
 		}
 		if params, err = s.executeArgs(ctx, y, inner); err != nil {

@@ -22,7 +22,7 @@ func (s *Session) Bind(ctx context.Context, name, statement string, paramFormats
 }
 
 func (s *Session) bind(name, statement string, paramFormats []int16, params [][]byte, resultFormats []int16) error {
-	st, err := s.statement(statement)
+	st, err := s.statements.use(statement)
 	if err != nil {
 		return err
 	}
@@ -43,6 +43,9 @@ func (s *Session) bind(name, statement string, paramFormats []int16, params [][]
 	po := &portal{name: name, statement: st, made: time.Now(), level: len(s.tx.savepoints)}
 	if po.params, err = s.readParams(po.room[:0], name, st, paramFormats, params); err != nil {
 		return err
+	}
+	for _, raw := range params {
+		po.bound += len(raw)
 	}
 	if po.columns, err = s.columnsOf(st, resultFormats); err != nil {
 		return err

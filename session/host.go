@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/heliosdb/helios/internal/admission"
 	"github.com/heliosdb/helios/internal/cluster/relay"
 	"github.com/heliosdb/helios/internal/monitor/recall"
 	"github.com/heliosdb/helios/internal/monitor/routers"
@@ -60,6 +61,9 @@ type Options struct {
 	// Work is the memory and the files that statements and cursors share; nil: there are no
 	// files, and nothing bounds all of them together.
 	Work *exec.Workspace
+
+	// Admission bounds the memory of large messages and of prepared statements; nil: by the process's budget, without files.
+	Admission *admission.Gate
 
 	// StatementMemory bounds what a statement's sorts, groups and joins hold, or a cursor's
 	// rows (256 MiB); four times work_mem if that is more.
@@ -128,6 +132,9 @@ func NewHost(o Options) *Host {
 	o.PlanCacheBytes = cmp.Or(o.PlanCacheBytes, 32<<20)
 	o.TempBytes = cmp.Or(o.TempBytes, 256<<20)
 	o.StatementMemory = cmp.Or(o.StatementMemory, 256<<20)
+	if o.Admission == nil {
+		o.Admission = defaultGate()
+	}
 	h := &Host{options: o, plans: newPlanCache(o.PlanCacheBytes), started: time.Now()}
 	h.statements, h.metrics, h.log = stmtstats.New(), cmp.Or(o.Metrics, sqlmetrics.NewStatements()), stmtlog.Log{Logger: o.Logger}
 	h.mu.sessions = make(map[*Session]bool)
@@ -158,14 +165,15 @@ func (h *Host) Open(ctx context.Context, conn *pgwire.ConnInfo, client pgwire.Cl
 	role, _ := cat.Role(conn.User)
 	s := &Session{
 		host: h, engine: engine, client: client,
-		statements: make(map[string]*prepared),
 		info: &Info{
 			PID: conn.PID, Login: conn.User, Database: db.Name, DatabaseOID: db.OID, Remote: conn.Remote, Local: conn.Local, Started: time.Now(), TLS: conn.TLS,
 			host: h, own: own, copier: isCopier(conn), notice: client.Notice, status: client.ParameterStatus,
 		},
 	}
 	s.info.tracker, s.restrictor.session = newTracker(s, client), s
-	s.relayer.session, s.standIn.session = s, s
+	s.relayer.session, s.standIn.session, s.intake.session = s, s, s
+	s.intake.claim.Context = s.info.Context
+	s.statements = statementSet{session: s, byName: make(map[string]*prepared)}
 	s.counts = h.counts(db.OID)
 	s.counts.sessions.Add(1)
 	s.resources = newResources(s)
@@ -192,6 +200,7 @@ func (h *Host) Open(ctx context.Context, conn *pgwire.ConnInfo, client pgwire.Cl
 	}
 	s.told, s.partial = s.reportedValues(), newPartialView(engine, s.info, &s.routines)
 	s.partial.warn(conn, role)
+	s.intake.attach()
 	h.mu.Lock()
 	h.mu.sessions[s] = true
 	h.mu.Unlock()

@@ -245,8 +245,19 @@ func (i *Info) active(text string, objects func(relation string) []types.Row) {
 		a.State, a.StateChange = "active", now
 	}
 	if text != "" {
-		a.Query, a.QueryStart = text, now
+		a.Query, a.QueryStart = abridged(text), now
 	}
+}
+
+// shownBytes bounds the text that views show of a statement, and that an idle session keeps of it.
+const shownBytes = 64 << 10
+
+// abridged returns a statement's text, or a copy of the beginning of a long one.
+func abridged(text string) string {
+	if len(text) <= shownBytes {
+		return text
+	}
+	return strings.ToValidUTF8(strings.Clone(text[:shownBytes]), "")
 }
 
 // resting notes that a call has ended.

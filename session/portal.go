@@ -21,6 +21,7 @@ type portal struct {
 	statement *prepared
 	params    []types.Value
 	columns   []pgwire.Column // with the client's formats; nil before the first run of a simple query
+	bound     int             // bytes of the parameters, as they were sent
 	internal  bool            // of a query string: in no table
 
 	locked *plan.Query // whose relations the query has locked

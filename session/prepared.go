@@ -48,6 +48,9 @@ type prepared struct {
 	made      time.Time
 
 	normalized *sqltext.Fingerprint // nil until it has run
+
+	idle parking
+	cost int64 // admission.CostOf a long text; 0 until it is parked
 }
 
 // isQuery tells whether a statement is planned and run by exec.
@@ -313,20 +316,9 @@ func (s *Session) execEnv(params []types.Value) *exec.Env {
 func (s *Session) memory() exec.Memory {
 	k := s.values.often()
 	return exec.Memory{
-		Work: s.host.options.Work, Operator: k.workMem, Files: k.fileMax,
+		Work: s.host.options.Work, Claim: &s.intake.claim, Operator: k.workMem, Files: k.fileMax,
 		Limit: max(s.host.options.StatementMemory, 4*k.workMem),
 	}
-}
-
-// statement finds a prepared statement: 26000 if there is none.
-func (s *Session) statement(name string) (*prepared, error) {
-	if st, ok := s.statements[name]; ok {
-		return st, nil
-	}
-	if name == "" {
-		return nil, types.Errorf("26000", "unnamed prepared statement does not exist")
-	}
-	return nil, types.Errorf("26000", "prepared statement \"%s\" does not exist", name)
 }
 
 // Parse prepares a statement of the protocol.
@@ -340,16 +332,16 @@ func (s *Session) Parse(ctx context.Context, name, text string, declared []types
 
 func (s *Session) parse(name, text string, declared []types.OID) error {
 	if name == "" {
-		delete(s.statements, "")
-	} else if _, ok := s.statements[name]; ok {
+		s.statements.remove("")
+	} else if _, ok := s.statements.byName[name]; ok {
 		return types.Errorf("42P05", "prepared statement \"%s\" already exists", name)
 	}
 	if l := sqltext.LiftVectors(text, len(declared)); l != nil && s.tx.state != failed && !s.inner() {
 		if st, err := prepareLifted(s, text, l, declared); err != nil {
 			return err
 		} else if st != nil {
-			st.name, st.fixed, s.statements[name] = name, true, st
-			return nil
+			st.name, st.fixed = name, true
+			return s.statements.add(st, len(st.text))
 		}
 	}
 	st := &prepared{name: name, text: text, declared: slices.Clone(declared), made: time.Now()}
@@ -373,8 +365,7 @@ func (s *Session) parse(name, text string, declared []types.OID) error {
 	if err := s.describe(st); err != nil {
 		return err
 	}
-	s.statements[name] = st
-	return nil
+	return s.statements.add(st, len(text))
 }
 
 // failing is fail for a call that may have succeeded.
@@ -389,7 +380,8 @@ func (s *Session) failing(ctx context.Context, err error) error {
 func (s *Session) DescribeStatement(ctx context.Context, name string) ([]types.OID, []pgwire.Column, error) {
 	ctx, done := s.enter(ctx, "")
 	defer done()
-	st, err := s.statement(name)
+	s.info.runsUnder(ctx)
+	st, err := s.statements.use(name)
 	if err == nil && s.tx.state == failed && st.columns != nil && !s.outsideTransactions(st.parsed.Statement) {
 		err = errFailedBlock()
 	}
@@ -401,20 +393,20 @@ func (s *Session) DescribeStatement(ctx context.Context, name string) ([]types.O
 
 // CloseStatement forgets a prepared statement.
 func (s *Session) CloseStatement(_ context.Context, name string) error {
-	delete(s.statements, name)
+	s.statements.remove(name)
 	return nil
 }
 
 // prepare is PREPARE.
-func (s *Session) prepare(p *sql.Prepare, text string, offset int) error {
-	if _, ok := s.statements[p.Name]; ok {
+func (s *Session) prepare(p *sql.Prepare, text string, own sql.Parsed) error {
+	if _, ok := s.statements.byName[p.Name]; ok {
 		return types.Errorf("42P05", "prepared statement \"%s\" already exists", p.Name)
 	}
 	if !isQuery(p.Statement) {
 		return types.Errorf("42601", "utility statements cannot be prepared")
 	}
 	st := &prepared{
-		name: p.Name, text: text, parsed: sql.Parsed{Statement: p.Statement, Text: text, Offset: offset},
+		name: p.Name, text: text, parsed: sql.Parsed{Statement: p.Statement, Text: text, Offset: own.Offset},
 		fromSQL: true, made: time.Now(),
 	}
 	for _, t := range p.Types {
@@ -427,8 +419,7 @@ func (s *Session) prepare(p *sql.Prepare, text string, offset int) error {
 	if err := s.describe(st); err != nil {
 		return err
 	}
-	s.statements[p.Name] = st
-	return nil
+	return s.statements.add(st, len(own.Text))
 }
 
 // executeArgs evaluates the arguments of EXECUTE; those of a statement without parameters
@@ -460,13 +451,13 @@ func (s *Session) executeArgs(ctx context.Context, x *sql.Execute, st *prepared)
 
 func (s *Session) deallocate(name string) error {
 	if name == "" {
-		clear(s.statements)
+		s.statements.clear()
 		return nil
 	}
-	if _, err := s.statement(name); err != nil {
+	if _, err := s.statements.find(name); err != nil {
 		return err
 	}
-	delete(s.statements, name)
+	s.statements.remove(name)
 	return nil
 }
 
@@ -495,7 +486,8 @@ func (s *Session) inputContext() *builtin.Context {
 		s.asked.context = builtin.Context{
 			User: s.info.User(), SessionUser: s.info.SessionUser(), Database: s.info.Database, SearchPath: s.info.SearchPath(),
 			Location: s.Settings().Location, BackendPID: int32(s.info.PID), Version: version, Started: s.host.started,
-			Settings: s.standIn.setting, SetSetting: s.setFunction, Catalog: s.functions(cat), Labels: cat, Reserve: s.host.options.Work.Reserve,
+			Settings: s.standIn.setting, SetSetting: s.setFunction, Catalog: s.functions(cat), Labels: cat,
+			Reserve: exec.Memory{Work: s.host.options.Work, Claim: &s.intake.claim}.Reserve,
 		}
 	}
 	s.asked.context.TxnStart, s.asked.context.InRecovery = s.tx.start, s.host.standby()

@@ -55,7 +55,7 @@ func (s *Session) objectRows(relation string) []types.Row {
 		}
 		return rows
 	}
-	for name, st := range s.statements {
+	for name, st := range s.statements.byName {
 		if name == "" {
 			continue
 		}
@@ -64,7 +64,7 @@ func (s *Session) objectRows(relation string) []types.Row {
 			params[i] = types.Int(int64(p))
 		}
 		rows = append(rows, types.Row{
-			types.Text(name), types.Text(st.clientText()), timestamp(st.made), types.NewArray(types.RegtypeOID, params),
+			types.Text(name), types.Text(s.statements.textOf(st)), timestamp(st.made), types.NewArray(types.RegtypeOID, params),
 			types.Bool(st.fromSQL), types.Int(0), types.Int(0),
 		})
 	}

@@ -34,7 +34,8 @@ type Session struct {
 	printing   *types.Settings   // made of them, nil until asked for
 	place      string            // planKey.place of them, "" until asked for
 	told       map[string]string // reported settings as the client knows them
-	statements map[string]*prepared
+	statements statementSet
+	intake     intake
 	tx         transaction
 
 	within struct { // of the server, under way or over: its context serves the next one, too
@@ -100,7 +101,7 @@ func (s *Session) SimpleQuery(ctx context.Context, text string, w pgwire.ResultW
 	ctx, done := s.enter(ctx, text)
 	defer done()
 	s.portals.close("")
-	delete(s.statements, "")
+	s.statements.remove("")
 	err := s.queryString(ctx, text, w)
 	if err != nil {
 		err = s.fail(ctx, err)
@@ -145,6 +146,9 @@ func (s *Session) queryString(ctx context.Context, text string, w pgwire.ResultW
 		}
 		if err := s.simpleStatement(ctx, st, len(entry.parsed) > 1, last, w); err != nil {
 			return err
+		}
+		if !last && !s.routines.running() {
+			s.statements.park()
 		}
 	}
 	return nil
@@ -263,6 +267,8 @@ func (s *Session) Close() {
 	defer cancel()
 	s.rollback(ctx)
 	s.portals.closeAll()
+	s.statements.clear()
+	s.intake.Release()
 	s.notifications.keep(nil)
 	s.temp.swap(nil)
 	for _, f := range s.info.atClose {

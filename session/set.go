@@ -388,7 +388,7 @@ func (s *Session) discardState(ctx context.Context, what string) error {
 		return err
 	}
 	s.portals.closeAll()
-	clear(s.statements)
+	s.statements.clear()
 	s.notifications.unlisten("")
 	next := &values{start: s.values.start, session: map[string]string{}, local: map[string]string{}}
 	s.setValues(next)

@@ -66,8 +66,10 @@ func (t *tracker) begin(po *portal) {
 	}
 	s := t.session
 	t.statement, t.sent, t.earlier, t.rows = po.statement, po.statement, po.elapsed, -po.sent
-	if x, ok := po.statement.parsed.Statement.(*sql.Execute); ok && s.statements[x.Name] != nil {
-		t.statement = s.statements[x.Name]
+	if x, ok := po.statement.parsed.Statement.(*sql.Execute); ok {
+		if st, err := s.statements.use(x.Name); err == nil { // the statement reports the error
+			t.statement = st
+		}
 	}
 	settings := s.values.often()
 	if settings.user != t.user {

@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/heliosdb/helios/pgwire"
+	"github.com/heliosdb/helios/session"
 )
 
 // everyone lets every client in.
@@ -25,6 +26,11 @@ func (everyone) Begin(context.Context, *pgwire.ConnInfo) (pgwire.Exchange, error
 func serve(t *testing.T) string {
 	t.Helper()
 	h, _ := newHost()
+	return serveHost(t, h)
+}
+
+func serveHost(t *testing.T, h *session.Host) string {
+	t.Helper()
 	server, err := pgwire.New(pgwire.Options{
 		Auth: everyone{},
 		NewSession: func(ctx context.Context, info *pgwire.ConnInfo, client pgwire.Client) (pgwire.Session, error) {

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+
+	"github.com/heliosdb/helios/internal/admission"
 )
 
 // MinBudget is the smallest budget in which a node's fixed buffers leave room for work.
@@ -34,13 +36,20 @@ type Shares struct {
 	Vectors      int64 // the cache of the vector indexes
 	Transactions int64 // writes and locks
 	Statements   int64 // sorts, groups and joins
+	Plans        int64 // cached plans
+
+	Admission admission.Options // messages, their trees and plans, and prepared statements
 }
 
 // Divide returns the shares of each of the nodes in this process. The remainder of the budget is for
 // memtables, log buffers, connections, the centres of vector indexes, and garbage.
 func Divide(nodes int) Shares {
 	all, heap := Budget()/int64(nodes), min(Budget(), Configured())/int64(nodes)
-	return Shares{Blocks: all / 16, Vectors: max(heap-fixedBytes, heap/4) / 3, Transactions: heap / 8, Statements: heap / 4}
+	return Shares{
+		Blocks: all / 16, Vectors: max(heap-fixedBytes, heap/4) / 3, Transactions: heap / 8, Statements: heap / 4, Plans: heap / 32,
+		// Nodes that share a process seldom need their reserves at once.
+		Admission: admission.Options{Running: heap / 6, Ceiling: max(heap/2, heap*int64(nodes)/4), Buffers: heap / 32, Kept: heap / 8},
+	}
 }
 
 // sizeUnits are PostgreSQL's: powers of 1024.

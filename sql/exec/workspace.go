@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"github.com/heliosdb/helios/internal/admission"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -15,7 +16,7 @@ import (
 type Workspace struct {
 	o WorkspaceOptions
 
-	held    atomic.Int64 // bytes of memory now
+	memory  admission.Pool
 	files   atomic.Int64 // made since the start
 	written atomic.Int64 // bytes written to them
 }
@@ -39,12 +40,14 @@ type TempFile interface {
 }
 
 // NewWorkspace makes a workspace.
-func NewWorkspace(o WorkspaceOptions) *Workspace { return &Workspace{o: o} }
+func NewWorkspace(o WorkspaceOptions) *Workspace {
+	return &Workspace{o: o, memory: admission.Pool{Limit: o.Memory}}
+}
 
 // Usage tells the memory held now, and how many files have been made and bytes written to
 // them since the start.
 func (w *Workspace) Usage() (memory, files, written int64) {
-	return w.held.Load(), w.files.Load(), w.written.Load()
+	return w.memory.Held(), w.files.Load(), w.written.Load()
 }
 
 // Limit returns the memory that all statements may hold, or 0 if there is no limit.
@@ -52,16 +55,22 @@ func (w *Workspace) Limit() int64 { return w.o.Memory }
 
 // Reserve takes bytes, or returns them if negative. Beyond the limit it takes nothing and returns
 // 53200. w may be nil.
-func (w *Workspace) Reserve(bytes int64) error {
-	if w != nil && w.o.Memory > 0 && w.held.Add(bytes) > w.o.Memory && bytes > 0 {
-		w.held.Add(-bytes)
-		return errShared(w.o.Memory)
+func (w *Workspace) Reserve(bytes int64) error { return Memory{Work: w}.Reserve(bytes) }
+
+// Reserve is Workspace.Reserve, but with a Claim it waits for what other statements hold.
+func (m Memory) Reserve(bytes int64) error {
+	if m.Work == nil {
+		return nil
 	}
-	return nil
+	err := m.Work.memory.Charge(m.Claim, bytes)
+	if errors.Is(err, admission.ErrFull) {
+		return errShared(m.Work.o.Memory).WithHint("Retry when other statements have finished, or lower work_mem so that more spills to disk.")
+	}
+	return err
 }
 
 // crowded tells that little is left for everyone: who can go to a file does so early.
-func (w *Workspace) crowded() bool { return w.o.Memory > 0 && w.held.Load() > w.o.Memory/4*3 }
+func (w *Workspace) crowded() bool { return w.o.Memory > 0 && w.memory.Held() > w.o.Memory/4*3 }
 
 // Memory says how much a statement, or a cursor's rows, may take.
 type Memory struct {
@@ -73,6 +82,8 @@ type Memory struct {
 	// Limit bounds what all operators of the statement hold together, and Files what they
 	// write; 0: nothing does.
 	Limit, Files int64
+	// Claim is the session's part of Work; nil: the statement fails rather than wait for other statements.
+	Claim *admission.Claim
 }
 
 // ledger counts what one statement holds.
@@ -108,14 +119,21 @@ func (l *ledger) pass(bytes int64) error {
 	if l.closed.Load() { // an operator that is closed after its statement
 		return nil
 	}
-	l.held.Add(bytes)
-	if l.Work != nil {
-		all := l.Work.held.Add(bytes)
-		if limit := l.Work.o.Memory; limit > 0 && all > limit && bytes > 0 {
-			return errShared(limit).WithHint("Retry when other statements have finished, or lower work_mem so that more spills to disk.")
-		}
+	err := l.Reserve(bytes)
+	if err != nil { // the operator has the memory already, and gives it back when it is closed
+		l.Work.memory.Force(l.Claim, bytes)
 	}
-	return nil
+	if l.held.Add(bytes); l.closed.Load() { // during a wait
+		l.giveBack()
+	}
+	return err
+}
+
+// giveBack returns all that the ledger has counted.
+func (l *ledger) giveBack() {
+	if l.Work != nil {
+		l.Work.memory.Force(l.Claim, -l.held.Swap(0))
+	}
 }
 
 func errShared(limit int64) *types.Error {
@@ -147,8 +165,8 @@ func (v *Variables) Reserve(w *Workspace, bytes int64) error {
 
 // close gives everything back, whatever the operators have left.
 func (l *ledger) close() error {
-	if !l.closed.Swap(true) && l.Work != nil {
-		l.Work.held.Add(-l.held.Load())
+	if !l.closed.Swap(true) {
+		l.giveBack()
 	}
 	l.mu.Lock()
 	open := l.mu.open

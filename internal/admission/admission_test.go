@@ -1,0 +1,270 @@
+package admission
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"math/rand/v2"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/heliosdb/helios/types"
+)
+
+var limits = Options{Running: 100, Ceiling: 300, Buffers: 100, Kept: 100}
+
+// request is a call of Grow that may still be waiting.
+type request struct {
+	*Ticket
+	done    chan error
+	evicted atomic.Bool
+}
+
+func ask(ctx context.Context, g *Gate, bytes int64, since time.Time) *request {
+	r := &request{done: make(chan error, 1)}
+	r.Ticket = g.NewTicket(func() { r.evicted.Store(true) })
+	go func() { r.done <- r.Grow(ctx, bytes, since) }()
+	synctest.Wait()
+	return r
+}
+
+// expect requires the request to be "waiting", "granted", or failed with a code.
+func (r *request) expect(t *testing.T, want string) {
+	t.Helper()
+	synctest.Wait()
+	got := "waiting"
+	select {
+	case err := <-r.done:
+		if r.done <- err; err == nil {
+			got = "granted"
+		} else {
+			got = types.CodeOf(err)
+		}
+	default:
+	}
+	if got != want {
+		t.Fatalf("the request is %s, want %s", got, want)
+	}
+}
+
+func TestQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := NewGate(limits)
+		ctx, cancel := context.WithCancelCause(t.Context())
+		first, cancelled := ask(t.Context(), g, 60, time.Time{}), ask(ctx, g, 60, time.Time{})
+		large, behind := ask(t.Context(), g, 250, time.Time{}), ask(t.Context(), g, 20, time.Time{})
+		ask(t.Context(), g, 301, time.Time{}).expect(t, "53200")
+		ask(t.Context(), g, 3, time.Time{}).expect(t, "granted")
+		first.expect(t, "granted")
+		behind.expect(t, "waiting")
+		cancel(types.Errorf("57014", "cancelled"))
+		cancelled.expect(t, "57014")
+		first.Release()
+		large.expect(t, "granted")
+		behind.expect(t, "waiting")
+		large.Release()
+		behind.expect(t, "granted")
+	})
+}
+
+// TestLockHolderPasses fills the gate with statements that wait for a transaction, which then sends a large statement.
+func TestLockHolderPasses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, began := NewGate(limits), time.Now()
+		var blocked []*request
+		for range 10 {
+			time.Sleep(time.Millisecond)
+			blocked = append(blocked, ask(t.Context(), g, 50, time.Now()))
+		}
+		outside := ask(t.Context(), g, 50, time.Time{})
+		time.Sleep(deadlockAfter / 2)
+		if held, _ := g.Usage(); held != 150 {
+			t.Fatalf("%d bytes are held, want the limit and one overdraft", held)
+		}
+		holder := ask(t.Context(), g, 50, began)
+		time.Sleep(2 * stallAfter)
+		holder.expect(t, "granted")
+		time.Sleep(10 * deadlockAfter)
+		blocked[9].expect(t, "40P01")
+		outside.expect(t, "waiting")
+	})
+}
+
+func TestSilentClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := NewGate(limits)
+		silent := ask(t.Context(), g, 200, time.Time{})
+		silent.expect(t, "granted")
+		silent.AwaitClient()
+		beside := ask(t.Context(), g, 100, time.Time{})
+		time.Sleep(2 * stallAfter)
+		beside.expect(t, "granted")
+		beside.Release()
+		if time.Sleep(10 * evictAfter); silent.evicted.Load() {
+			t.Fatal("a client that keeps nobody out is evicted")
+		}
+		large := ask(t.Context(), g, 150, time.Time{})
+		if time.Sleep(2 * evictAfter); !silent.evicted.Load() {
+			t.Fatal("the silent client is not evicted")
+		}
+		silent.Release()
+		large.expect(t, "granted")
+	})
+}
+
+// TestDrawnLoad has many connections grow their tickets in steps, some while they hold a lock that others need.
+func TestDrawnLoad(t *testing.T) {
+	for seed := range uint64(3) {
+		synctest.Test(t, func(t *testing.T) {
+			g, lock := NewGate(limits), make(chan struct{}, 1)
+			var all sync.WaitGroup
+			for n := range uint64(30) {
+				all.Go(func() {
+					draw, ticket := rand.New(rand.NewPCG(seed, n)), g.NewTicket(nil)
+					for range 10 {
+						drawnStatement(t, draw, ticket, lock)
+					}
+				})
+			}
+			all.Wait()
+			if held, waiting := g.Usage(); held != 0 || waiting != 0 {
+				t.Errorf("%d bytes and %d waiters are left", held, waiting)
+			}
+		})
+	}
+}
+
+func drawnStatement(t *testing.T, draw *rand.Rand, ticket *Ticket, lock chan struct{}) {
+	defer ticket.Release()
+	var since time.Time
+	if draw.IntN(4) == 0 {
+		lock <- struct{}{}
+		defer func() { <-lock }()
+		since = time.Now()
+	}
+	for range 1 + draw.IntN(2) {
+		if err := ticket.Grow(t.Context(), 1+draw.Int64N(40), since); err != nil {
+			if types.CodeOf(err) != "40P01" {
+				t.Error(err)
+			}
+			return
+		}
+	}
+	if held, _ := ticket.gate.Usage(); held > limits.Ceiling+limits.Running/quickAll {
+		t.Errorf("%d bytes are held", held)
+	}
+	if since.IsZero() && draw.IntN(4) == 0 {
+		lock <- struct{}{}
+		<-lock
+	}
+	time.Sleep(time.Duration(draw.IntN(100)) * time.Millisecond)
+}
+
+// TestPoolFinishesWhatFitsAlone has ten statements that each need most of the pool.
+func TestPoolFinishesWhatFitsAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := &Pool{Limit: 1000}
+		var all sync.WaitGroup
+		for range 10 {
+			all.Go(func() {
+				c := &Claim{Context: t.Context}
+				for range 90 {
+					if err := p.Charge(c, 10); err != nil || p.Held() > 2*p.Limit+100 {
+						t.Errorf("%v, with %d bytes held", err, p.Held())
+						return
+					}
+					time.Sleep(time.Second)
+				}
+				if err := p.Charge(c, 1000); !errors.Is(err, ErrFull) {
+					t.Errorf("a claim above the limit: %v", err)
+				}
+				p.Force(c, -900)
+			})
+		}
+		if all.Wait(); p.Held() != 0 {
+			t.Errorf("%d bytes are left", p.Held())
+		}
+	})
+}
+
+func TestPoolWaitsEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := &Pool{Limit: 1000}
+		if err := errors.Join(p.Charge(nil, 900), p.Charge(&Claim{}, 900), p.Charge(&Claim{}, 3)); err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if err := p.Charge(&Claim{Context: func() context.Context { return ctx }}, 100); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("a cancelled wait: %v", err)
+		}
+		if err := p.Charge(&Claim{Context: t.Context}, 100); !errors.Is(err, ErrFull) || p.Held() != 1803 {
+			t.Errorf("behind an overdrawer that never ends: %v, with %d bytes held", err, p.Held())
+		}
+	})
+}
+
+func TestBuffersAndTexts(t *testing.T) {
+	o, files := limits, 0
+	o.Create = func() (File, error) {
+		files++
+		return os.CreateTemp(t.TempDir(), "")
+	}
+	g := NewGate(o)
+	for _, size := range []int{40, 100_000} {
+		text := strings.Repeat("0123456789", size/10)
+		b := g.NewBuffer(size)
+		var seen bytes.Buffer
+		err := b.Fill(strings.NewReader(text+"next"), func(piece []byte) { seen.Write(piece) })
+		body, readErr := b.Bytes()
+		if b.Close(); err != nil || readErr != nil || string(body) != text || seen.String() != text {
+			t.Errorf("a buffer of %d bytes gives %d and shows %d: %v, %v", size, len(body), seen.Len(), err, readErr)
+		}
+		kept, err := g.KeepText(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := kept.Load(); got != text || err != nil {
+			t.Errorf("a text of %d bytes gives %d: %v", size, len(got), err)
+		}
+		kept.Close()
+	}
+	if held, _ := g.Usage(); held != 0 || files != 2 {
+		t.Errorf("%d bytes are left, and %d files were made", held, files)
+	}
+	if err := g.Keep(101); types.CodeOf(err) != "53200" {
+		t.Errorf("beyond the share of prepared statements: %v", err)
+	}
+}
+
+func TestFullDiskConsumesTheMessage(t *testing.T) {
+	o := limits
+	o.Create = func() (File, error) { return nil, syscall.ENOSPC }
+	b, src := NewGate(o).NewBuffer(1000), strings.NewReader(strings.Repeat("x", 1000)+"next")
+	defer b.Close()
+	err := b.Fill(src, func([]byte) {})
+	if rest, _ := io.ReadAll(src); err != nil || string(rest) != "next" || types.CodeOf(b.Err()) != "53100" {
+		t.Errorf("%v, then %v, and %q is left", err, b.Err(), rest)
+	}
+}
+
+func TestCost(t *testing.T) {
+	long := strings.Repeat("1,", 20_000)
+	for text, want := range map[string]int{
+		"SELECT a.b + 12.5":          4 * tokenCost,
+		"SELECT '" + long + "', x":   3 * tokenCost,
+		"SELECT x IN (" + long + ")": 20_003 * tokenCost,
+		"VALUES (" + long + "'a')":   20_002 * valueCost,
+	} {
+		if got := CostOf(text) - ByteCost*int64(len(text)); got != int64(want) {
+			t.Errorf("%.30s: the tokens cost %d, want %d", text, got, want)
+		}
+	}
+}

@@ -1,0 +1,343 @@
+// Package admission bounds the memory that clients' messages, and the syntax trees and plans made of them, take
+// in one process.
+//
+// A large message first arrives in a [Buffer], which is a file unless memory is free, so a client that stalls while
+// it sends holds nothing that others need. Its connection then charges the estimated [Cost] to its [Ticket], and
+// waits in a queue while the [Gate] is full. Small messages, and so logins, commits and heartbeats, bypass all this.
+//
+// # Deadlocks
+//
+// A statement keeps its memory while it waits for a lock, or for another process. Whoever it waits for may be in the
+// queue, and no process sees the whole cycle. The gate therefore has a reserve above its limit. When the queue stands
+// still, the waiter with the oldest transaction overdraws, unless an older one is doing so. If even that brings no
+// progress, waiters that may hold locks fail with 40P01, which releases those. The others cannot be part of a cycle,
+// and wait on.
+package admission
+
+import (
+	"context"
+	"io"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/heliosdb/helios/types"
+)
+
+// Options are the limits of a Gate, in bytes.
+type Options struct {
+	Running int64 // of the statements that run; a larger one runs alone
+	Ceiling int64 // the same with the reserve; a larger statement is refused
+	Buffers int64 // of messages that are arriving or waiting; the others are in files
+	Kept    int64 // of idle prepared statements
+
+	// Create makes an empty file that is gone when it is closed. If it is nil, buffers stay in memory.
+	Create func() (File, error)
+}
+
+// File is written from its beginning to its end.
+type File interface {
+	io.Writer
+	io.ReaderAt
+	io.Closer
+}
+
+const (
+	// stallAfter is how long a queue stands still before a waiter overdraws, and how long a client is silent before
+	// its memory counts only against the ceiling.
+	stallAfter = time.Second
+	// evictAfter is how long a silent client may keep a waiter out.
+	evictAfter = 5 * time.Second
+	// deadlockAfter is how long a waiter that may hold locks waits while no holder makes progress.
+	deadlockAfter = 20 * time.Second
+	// A request of up to Running/quickOne bytes skips the queue, while all such take up to Running/quickAll.
+	quickOne, quickAll = 32, 4
+)
+
+// Gate divides the memory for statements among the connections of a process. It is safe for concurrent use.
+type Gate struct {
+	o Options
+
+	buffered, kept atomic.Int64
+	quick          atomic.Int64 // held by requests that have skipped the queue
+	progress       atomic.Int64 // when a holder last finished, or exchanged data with its client; in Unix nanoseconds
+
+	mu struct {
+		sync.Mutex
+		holders []*Ticket
+		queue   []*Ticket
+		moved   time.Time // when memory within the limit was last granted or returned
+	}
+}
+
+// NewGate returns a gate with nothing charged.
+func NewGate(o Options) *Gate { return &Gate{o: o} }
+
+// Usage returns the bytes of running statements, buffers and idle prepared statements together, and the length of the queue.
+func (g *Gate) Usage() (bytes int64, waiting int) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	all, _ := g.held(time.Now())
+	return all + g.quick.Load() + g.buffered.Load() + g.kept.Load(), len(g.mu.queue)
+}
+
+// Fits returns 53200 if a statement of that cost can never run.
+func (g *Gate) Fits(cost int64) error {
+	if cost <= g.o.Ceiling {
+		return nil
+	}
+	return types.Errorf("53200", "out of memory").
+		WithDetail("The statement needs about %d MB, and this process has %d MB for one statement.", cost>>20, g.o.Ceiling>>20).
+		WithHint("Break it into smaller statements, use COPY, or raise --memory.")
+}
+
+// Ticket is the memory that one connection has been granted. One goroutine at a time may call its methods.
+type Ticket struct {
+	gate  *Gate
+	evict func()
+
+	quick       int64        // the part that has skipped the queue
+	holds       bool         // held is not 0
+	silentSince atomic.Int64 // in Unix nanoseconds; 0 unless the connection waits for its client
+
+	// The gate's lock guards the rest.
+	held      int64
+	overdraws bool
+	evicted   bool
+	age       time.Time // Grow's since
+
+	wanted  int64
+	queued  time.Time
+	granted chan struct{}
+}
+
+// NewTicket returns an empty ticket. The gate calls evict, which must not block, to end a connection whose silent
+// client keeps others waiting.
+func (g *Gate) NewTicket(evict func()) *Ticket { return &Ticket{gate: g, evict: evict} }
+
+// Grow adds bytes to the ticket, and waits for them until ctx ends. since is when the caller began to hold locks for
+// which others may wait, or zero if it has none. Grow returns 53200 if the sum can never fit, and 40P01 for a deadlock.
+func (t *Ticket) Grow(ctx context.Context, bytes int64, since time.Time) error {
+	g := t.gate
+	if bytes <= g.o.Running/quickOne && take(&g.quick, bytes, g.o.Running/quickAll) {
+		t.quick += bytes
+		return nil
+	}
+	g.mu.Lock()
+	if err := g.Fits(t.held + bytes); err != nil {
+		g.mu.Unlock()
+		return err
+	}
+	now := time.Now()
+	if t.wanted, t.queued, t.granted = bytes, now, make(chan struct{}); t.held == 0 || t.age.IsZero() {
+		t.age = since
+	}
+	if t.age.IsZero() && t.held > 0 { // others may wait for the memory that it has
+		t.age = now
+	}
+	g.mu.queue = append(g.mu.queue, t)
+	g.dispatch(now)
+	queued := t.wanted > 0
+	g.mu.Unlock()
+	if queued {
+		if err := t.wait(ctx); err != nil {
+			return err
+		}
+	}
+	t.holds = true
+	return nil
+}
+
+// take adds bytes to a counter, unless that would exceed a limit.
+func take(counter *atomic.Int64, bytes, limit int64) bool {
+	if counter.Add(bytes) > limit {
+		counter.Add(-bytes)
+		return false
+	}
+	return true
+}
+
+func (t *Ticket) wait(ctx context.Context) error {
+	tick := time.NewTicker(stallAfter / 4)
+	defer tick.Stop()
+	for {
+		select {
+		case <-t.granted:
+			return nil
+		case <-ctx.Done():
+		case <-tick.C:
+		}
+		if done, err := t.review(ctx); done {
+			return err
+		}
+	}
+}
+
+// review applies the rules that depend on time, and takes the ticket out of the queue if it must give up.
+func (t *Ticket) review(ctx context.Context) (done bool, err error) {
+	g, now := t.gate, time.Now()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	stuck := min(now.Sub(t.queued), now.Sub(time.Unix(0, g.progress.Load())))
+	switch {
+	case t.wanted == 0:
+		return true, nil
+	case ctx.Err() != nil:
+		err = context.Cause(ctx)
+	case !t.age.IsZero() && stuck >= deadlockAfter:
+		err = types.Errorf("40P01", "deadlock detected").
+			WithDetail("The statement waits for memory, and the statements that hold it may be waiting for this transaction.").
+			WithHint("Retry the transaction, send smaller statements, or raise --memory.")
+		g.progress.Store(now.UnixNano()) // one victim may be enough
+	}
+	if err != nil {
+		g.dequeue(t)
+	}
+	g.dispatch(now)
+	return t.wanted == 0, err
+}
+
+// Release returns all that the ticket holds.
+func (t *Ticket) Release() {
+	g := t.gate
+	if t.quick > 0 {
+		g.quick.Add(-t.quick)
+		t.quick = 0
+	}
+	if !t.holds {
+		return
+	}
+	t.holds = false
+	now := time.Now()
+	g.progress.Store(now.UnixNano())
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !t.overdraws {
+		g.mu.moved = now
+	}
+	t.held, t.overdraws = 0, false
+	g.mu.holders = slices.DeleteFunc(g.mu.holders, func(h *Ticket) bool { return h == t })
+	g.dispatch(now)
+}
+
+// AwaitClient notes that the connection begins to wait for its client, and Resume that the wait has ended.
+// t may be nil.
+func (t *Ticket) AwaitClient() {
+	if t != nil && t.holds {
+		t.silentSince.Store(time.Now().UnixNano())
+	}
+}
+
+// Resume ends AwaitClient.
+func (t *Ticket) Resume() {
+	if t != nil && t.holds {
+		t.silentSince.Store(0)
+		t.gate.progress.Store(time.Now().UnixNano())
+	}
+}
+
+func (t *Ticket) silentFor(now time.Time) time.Duration {
+	if since := t.silentSince.Load(); since != 0 {
+		return now.Sub(time.Unix(0, since))
+	}
+	return 0
+}
+
+// precedes orders tickets by the age of their locks. One without locks comes last.
+func (t *Ticket) precedes(other *Ticket) bool {
+	return !t.age.IsZero() && (other.age.IsZero() || t.age.Before(other.age))
+}
+
+// The remaining methods need the gate's lock.
+
+// held returns what all holders have, and the part of those whose clients are not silent.
+func (g *Gate) held(now time.Time) (all, active int64) {
+	for _, h := range g.mu.holders {
+		if all += h.held; h.silentFor(now) < stallAfter {
+			active += h.held
+		}
+	}
+	return all, active
+}
+
+// dispatch grants what fits in the order of arrival, and then considers an overdraft and an eviction. A ticket that
+// holds memory need not wait for earlier ones, which may be waiting for that memory.
+func (g *Gate) dispatch(now time.Time) {
+	if len(g.mu.queue) == 0 {
+		return
+	}
+	all, active := g.held(now)
+	first := true
+	for _, t := range slices.Clone(g.mu.queue) {
+		withinLimit := active == t.held || active+t.wanted <= g.o.Running
+		if (first || t.held > 0) && withinLimit && all+t.wanted <= g.o.Ceiling {
+			all, active, g.mu.moved = all+t.wanted, active+t.wanted, now
+			g.grant(t)
+		} else {
+			first = false
+		}
+	}
+	if t := g.overdrawer(now, all); t != nil {
+		t.overdraws = true
+		g.grant(t)
+	} else if len(g.mu.queue) > 0 {
+		g.evictFor(g.mu.queue[0], now, all)
+	}
+}
+
+// overdrawer returns the waiter that may take from the reserve now, or nil.
+func (g *Gate) overdrawer(now time.Time, all int64) (chosen *Ticket) {
+	var oldest *Ticket // of those that overdraw
+	for _, h := range g.mu.holders {
+		if h.overdraws && h.silentFor(now) < stallAfter && (oldest == nil || h.precedes(oldest)) {
+			oldest = h
+		}
+	}
+	for _, t := range g.mu.queue {
+		limit := g.o.Ceiling
+		if t.age.IsZero() { // the rest is for those that others may wait for
+			limit = (g.o.Running + g.o.Ceiling) / 2
+		}
+		stalled := min(now.Sub(g.mu.moved), now.Sub(t.queued)) >= stallAfter
+		free := oldest == nil || oldest == t
+		due := free && (stalled || t.held > 0) || stalled && t.precedes(oldest)
+		if due && all+t.wanted <= limit && (chosen == nil || t.precedes(chosen)) {
+			chosen = t
+		}
+	}
+	return chosen
+}
+
+// evictFor ends the silent holder with the most memory, if the ceiling has long kept a waiter out.
+func (g *Gate) evictFor(t *Ticket, now time.Time, all int64) {
+	if now.Sub(t.queued) < evictAfter {
+		return
+	}
+	var victim *Ticket
+	for _, h := range g.mu.holders {
+		if h.evicted {
+			all -= h.held
+		} else if h.silentFor(now) >= evictAfter && (victim == nil || h.held > victim.held) {
+			victim = h
+		}
+	}
+	if victim != nil && all+t.wanted > g.o.Ceiling {
+		victim.evicted = true
+		victim.evict()
+	}
+}
+
+func (g *Gate) grant(t *Ticket) {
+	if t.held == 0 {
+		g.mu.holders = append(g.mu.holders, t)
+	}
+	t.held += t.wanted
+	g.dequeue(t)
+	close(t.granted)
+}
+
+func (g *Gate) dequeue(t *Ticket) {
+	t.wanted = 0
+	g.mu.queue = slices.DeleteFunc(g.mu.queue, func(w *Ticket) bool { return w == t })
+}

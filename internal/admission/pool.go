@@ -1,0 +1,118 @@
+package admission
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+)
+
+// Pool is memory that running statements take piece by piece, so none knows its need in advance. When it is full, one
+// claim at a time may overdraw until it alone has the whole limit, and the others wait for that. A statement that fits
+// alone therefore ends, and all together take at most twice the limit. It is safe for concurrent use.
+type Pool struct {
+	Limit int64 // 0 for none
+
+	held       atomic.Int64
+	overdrawer atomic.Pointer[Claim]
+	steps      atomic.Int64 // of overdrawers; waiters tell progress by it
+}
+
+// Claim is what one session has of a Pool, over all its nested statements and cursors.
+type Claim struct {
+	// Context returns the context of the session's running statement, which ends a wait.
+	Context func() context.Context
+
+	held atomic.Int64
+}
+
+// ErrFull is returned by Pool.Charge for memory that cannot be had.
+var ErrFull = errors.New("the pool is full")
+
+const (
+	// A claim never waits for its first smallClaim bytes, or Limit/smallPart if that is less.
+	smallClaim, smallPart = 256 << 10, 256
+	pollEvery             = 5 * time.Millisecond
+)
+
+// Held returns the bytes that are charged.
+func (p *Pool) Held() int64 { return p.held.Load() }
+
+// Charge takes bytes, or returns them if negative. After an error it has taken nothing. That is ErrFull if the claim
+// alone would exceed the limit, if it is nil and the pool is full, or if the overdrawer makes no progress, as when it
+// waits for the caller's lock. Otherwise it is the cause that ended the claim's context.
+func (p *Pool) Charge(c *Claim, bytes int64) error {
+	switch {
+	case bytes <= 0:
+		p.giveBack(c, -bytes)
+	case p.try(c, bytes):
+	case c == nil || c.held.Load()+bytes > p.Limit:
+		return ErrFull
+	default:
+		return p.await(c, bytes)
+	}
+	return nil
+}
+
+// Force is Charge without a limit, for memory that is in use whatever the answer.
+func (p *Pool) Force(c *Claim, bytes int64) {
+	if bytes <= 0 {
+		p.giveBack(c, -bytes)
+		return
+	}
+	if p.held.Add(bytes); c != nil {
+		c.held.Add(bytes)
+	}
+}
+
+func (p *Pool) small() int64 { return min(smallClaim, p.Limit/smallPart) }
+
+func (p *Pool) giveBack(c *Claim, bytes int64) {
+	all := p.held.Add(-bytes)
+	if c != nil {
+		c.held.Add(-bytes)
+	}
+	if o := p.overdrawer.Load(); o != nil && (all <= p.Limit || o.held.Load() <= p.small()) {
+		p.overdrawer.CompareAndSwap(o, nil)
+	}
+}
+
+// try takes bytes if that needs no wait.
+func (p *Pool) try(c *Claim, bytes int64) bool {
+	fits := p.held.Add(bytes) <= p.Limit || p.Limit == 0
+	if c == nil {
+		if !fits {
+			p.held.Add(-bytes)
+		}
+		return fits
+	}
+	own := c.held.Add(bytes)
+	if fits || own <= p.small() {
+		return true
+	}
+	if own <= p.Limit && (p.overdrawer.Load() == c || p.overdrawer.CompareAndSwap(nil, c)) {
+		p.steps.Add(1)
+		return true
+	}
+	p.held.Add(-bytes)
+	c.held.Add(-bytes)
+	return false
+}
+
+func (p *Pool) await(c *Claim, bytes int64) error {
+	ctx, tick := c.Context(), time.NewTicker(pollEvery)
+	defer tick.Stop()
+	for steps, since := p.steps.Load(), time.Now(); !p.try(c, bytes); {
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case now := <-tick.C:
+			if latest := p.steps.Load(); latest != steps {
+				steps, since = latest, now
+			} else if now.Sub(since) >= deadlockAfter {
+				return ErrFull
+			}
+		}
+	}
+	return nil
+}

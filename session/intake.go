@@ -1,0 +1,120 @@
+package session
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"github.com/heliosdb/helios/internal/admission"
+	"github.com/heliosdb/helios/internal/memlimit"
+	"github.com/heliosdb/helios/types"
+)
+
+// intake charges a session's large messages, and the statements that they revive, to the memory of its process. It
+// implements admission.Session.
+type intake struct {
+	session *Session
+	ticket  *admission.Ticket // nil unless the client is a connection, which releases it
+	claim   admission.Claim   // on the memory of running statements
+}
+
+// defaultGate is the gate of a host that has been given none. It has no files.
+func defaultGate() *admission.Gate { return admission.NewGate(memlimit.Divide(1).Admission) }
+
+// attach has the session's connection charge its messages.
+func (i *intake) attach() {
+	conn, ok := i.session.client.(admission.Conn)
+	if !ok {
+		return
+	}
+	i.ticket = i.Gate().NewTicket(func() {
+		e := types.Errorf("53200", "terminating connection because its client is stalled, and other sessions wait for its memory").
+			WithHint("Read the result of a large statement without long pauses, or raise --memory.")
+		e.Severity = "FATAL"
+		i.session.client.Terminate(e)
+	})
+	conn.ChargeTo(i)
+}
+
+// Gate implements admission.Session.
+func (i *intake) Gate() *admission.Gate { return i.session.host.options.Admission }
+
+// Ticket implements admission.Session.
+func (i *intake) Ticket() *admission.Ticket { return i.ticket }
+
+// Admit implements admission.Session.
+func (i *intake) Admit(ctx context.Context, bytes int64, text string) error {
+	s := i.session
+	ctx, done := s.enter(ctx, text)
+	defer done()
+	ctx, stop := s.statementTimer(ctx)
+	defer stop()
+	return s.cause(ctx, i.grow(ctx, bytes))
+}
+
+// grow waits for more memory, which the session keeps until Release.
+func (i *intake) grow(ctx context.Context, bytes int64) error {
+	if i.ticket == nil {
+		return nil
+	}
+	return i.ticket.Grow(ctx, bytes, i.blocksSince())
+}
+
+// blocksSince returns since when others may be waiting for this session, or zero if none can. A router that sends a
+// request holds memory of its own, and perhaps locks on other shards.
+func (i *intake) blocksSince() time.Time {
+	s := i.session
+	switch {
+	case s.tx.tx != nil:
+		return s.tx.start
+	case len(s.advisory.held) > 0:
+		return s.info.Started
+	case s.info.Login == RouterRole:
+		return time.Now()
+	}
+	return time.Time{}
+}
+
+// Release implements admission.Session.
+func (i *intake) Release() {
+	i.session.statements.park()
+	if i.ticket != nil {
+		i.ticket.Release()
+	}
+}
+
+const (
+	// copyFreeBytes is how much input a COPY reads before it is charged.
+	copyFreeBytes = 128 << 10
+	// copyCost is the memory of a COPY with rows of usual width: its batch, and the one that the engine is writing.
+	copyCost = 3 * copyBatchBytes
+)
+
+// chargedCopy is the input of COPY FROM. It charges the memory of the batches, and of a row that exceeds them, before
+// they are read.
+type chargedCopy struct {
+	io.Reader
+	ctx      context.Context
+	intake   *intake
+	progress *copyProgress
+
+	rows, rowStart int64 // progress.tuples and progress.bytes when the last complete row was noticed
+	charged        int64
+}
+
+func (c *chargedCopy) Read(b []byte) (int, error) {
+	read := c.progress.bytes.Load()
+	if rows := c.progress.tuples.Load(); rows != c.rows {
+		c.rows, c.rowStart = rows, read
+	}
+	if need := max(copyCost, admission.ByteCost*(read-c.rowStart)); read > copyFreeBytes && need > c.charged {
+		if c.charged > 0 {
+			need += copyBatchBytes // so that a long row asks seldom
+		}
+		if err := c.intake.grow(c.ctx, need-c.charged); err != nil {
+			return 0, err
+		}
+		c.charged = need
+	}
+	return c.Reader.Read(b)
+}
