@@ -129,7 +129,9 @@ var layers = map[string]layer{
 	"internal/sql/tablelock": {0, []string{"types"}},
 	"internal/shard/record":  {4, []string{"hlc", "placement", "storage", "twophase", "types", "wal"}},
 
-	"sql/temp": {5, []string{"sql/builtin", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "types"}},
+	"internal/sql/samplesize": {5, []string{"sql/catalog", "sql/exec", "types"}},
+
+	"sql/temp": {5, []string{"internal/admission", "sql/builtin", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "types"}},
 
 	"internal/shard/tablecodec": {5, []string{"internal/sql/maxsim", "internal/sql/inverted", "cluster", "placement", "sql/builtin", "sql/catalog", "sql/exec", "sql/plan", "storage", "types", "vecindex"}},
 
@@ -156,7 +158,7 @@ var layers = map[string]layer{
 	}},
 
 	"session": {6, []string{
-		"internal/admission", "internal/memlimit", "internal/throttle",
+		"internal/admission", "internal/memlimit", "internal/sql/samplesize", "internal/throttle",
 		"internal/retry", "internal/retry", "internal/sql/ddllock", "internal/sql/inverted", "internal/sql/tablelock",
 		"internal/sql/notify", "internal/changes/history", "hlc", "placement", "internal/cluster/relay",
 		"internal/cluster/shardproto",
@@ -171,7 +173,7 @@ var layers = map[string]layer{
 		"internal/changes/history", "internal/shard/tablecodec", "hlc", "session", "sql", "sql/builtin", "sql/catalog", "sql/exec", "types",
 	}},
 	"shard": {7, []string{
-		"internal/shard/conform", "internal/shard/unitgrid", "internal/sql/maxsim", "internal/sql/notify",
+		"internal/shard/conform", "internal/shard/unitgrid", "internal/sql/maxsim", "internal/sql/samplesize", "internal/sql/notify",
 		"internal/cluster/shardproto", "internal/cluster/liveness", "internal/boottime",
 		"internal/shard/catalogcache", "internal/shard/commit", "internal/shard/purge", "internal/shard/sequence", "internal/shard/txntable",
 		"internal/shard/postings", "internal/shard/filterterm", "internal/shard/extsort", "internal/shard/serial", "internal/sql/ddllock", "internal/sql/tablelock",
@@ -182,7 +184,7 @@ var layers = map[string]layer{
 		"internal/shard/logtail", "internal/shard/record", "internal/shard/tablecodec", "internal/throttle", "internal/shard/vecstore",
 	}},
 	"router": {7, []string{
-		"internal/cluster/liveness", "internal/cluster/repair", "internal/sql/ddllock", "internal/sql/tablelock",
+		"internal/cluster/liveness", "internal/cluster/repair", "internal/sql/ddllock", "internal/sql/samplesize", "internal/sql/tablelock",
 		"internal/sql/notify",
 		"internal/cluster/balance", "internal/cluster/relay", "internal/cluster/shardproto", "internal/cluster/staged",
 		"internal/cluster/autoplace",

@@ -11,7 +11,7 @@ import (
 
 const (
 	flushSize  = 64 << 10 // a fuller buffer is written even before a flush point
-	keepSize   = 1 << 20  // a buffer that grew beyond is given back after the flush
+	keepSize   = 1 << 18  // a buffer that grew beyond is given back after the flush
 	messageMax = 1 << 30  // no message may be longer, as in PostgreSQL
 )
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/sql/samplesize"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
@@ -42,8 +43,13 @@ func (t *Tx) analyze(ctx context.Context, x *sql.Analyze) error {
 // analyzeTable samples one table and stores its statistics. auto marks an ANALYZE that no client has
 // requested.
 func (t *Tx) analyzeTable(ctx context.Context, x *sql.Analyze, rel *catalog.Relation, auto bool) error {
+	reserved, err := samplesize.Reserve(ctx, t.Catalog(), rel, sampleRows)
+	if err != nil {
+		return err
+	}
+	defer reserved.Release()
 	samples, err := t.Catalog().SampleLeaves(rel, sampleRows, func(leaf *catalog.Relation, want int) ([]*catalog.Sample, error) {
-		return t.samples(ctx, leaf, want)
+		return t.samples(ctx, leaf, reserved.Rows(want))
 	})
 	if err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/admission"
 	"github.com/heliosdb/helios/internal/memlimit"
+	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -73,6 +74,11 @@ func (i *intake) blocksSince() time.Time {
 		return time.Now()
 	}
 	return time.Time{}
+}
+
+// running returns the session's access to the memory of running statements.
+func (i *intake) running() exec.Memory {
+	return exec.Memory{Work: i.session.host.options.Work, Claim: &i.claim}
 }
 
 // Release implements admission.Session.

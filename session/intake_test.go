@@ -29,7 +29,7 @@ type tight struct {
 func serveTight(t *testing.T) tight {
 	dir, m := t.TempDir(), newMemory()
 	gate := admission.NewGate(admission.Options{
-		Running: 2 << 20, Ceiling: 8 << 20, Buffers: 256 << 10, Kept: 256 << 10,
+		Running: 2 << 20, Ceiling: 8 << 20, Buffers: 256 << 10, Kept: 256 << 10, Temporary: 1 << 20,
 		Create: func() (admission.File, error) { return os.CreateTemp(dir, "") },
 	})
 	h := session.NewHost(session.Options{Engine: func() (session.Engine, error) { return m, nil }, Admission: gate, PlanCacheBytes: 1})
@@ -217,4 +217,26 @@ func TestShareOfPreparedStatements(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.await("the share is empty", func(bytes int64, _ int) bool { return bytes == 0 })
+}
+
+// TestShareOfTemporaryTables has two sessions whose tables fit only one after the other.
+func TestShareOfTemporaryTables(t *testing.T) {
+	s := serveTight(t)
+	first, second := s.connect(), s.connect()
+	const fill = "CREATE TEMP TABLE scratch (body text); INSERT INTO scratch SELECT repeat('x', 1000) FROM generate_series(1, 600)"
+	for _, x := range []struct {
+		conn       *pgx.Conn
+		text, want string
+	}{
+		{first, fill, "<nil>"},
+		{second, fill, "53200"},
+		{first, "DROP TABLE scratch", "<nil>"},
+		{second, fill, "<nil>"},
+		{second, "DISCARD TEMP", "<nil>"},
+		{first, fill, "<nil>"},
+	} {
+		if _, err := x.conn.Exec(t.Context(), x.text); stateOf(err) != x.want {
+			t.Fatalf("%s: %v, want %s", x.text, err, x.want)
+		}
+	}
 }

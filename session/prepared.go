@@ -487,7 +487,7 @@ func (s *Session) inputContext() *builtin.Context {
 			User: s.info.User(), SessionUser: s.info.SessionUser(), Database: s.info.Database, SearchPath: s.info.SearchPath(),
 			Location: s.Settings().Location, BackendPID: int32(s.info.PID), Version: version, Started: s.host.started,
 			Settings: s.standIn.setting, SetSetting: s.setFunction, Catalog: s.functions(cat), Labels: cat,
-			Reserve: exec.Memory{Work: s.host.options.Work, Claim: &s.intake.claim}.Reserve,
+			Reserve: s.intake.running().Reserve,
 		}
 	}
 	s.asked.context.TxnStart, s.asked.context.InRecovery = s.tx.start, s.host.standby()

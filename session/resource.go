@@ -2,6 +2,8 @@ package session
 
 import (
 	"context"
+
+	"github.com/heliosdb/helios/internal/admission"
 )
 
 // resource is state that a session keeps beside the engine's transaction, and that commits and rolls
@@ -56,6 +58,7 @@ func newResources(s *Session) resources {
 	s.portals = portalSet{byName: map[string]*portal{}, finish: s.finish, complete: s.complete}
 	s.temp = tempSchema{
 		info: s.info, maxBytes: s.host.options.TempBytes, catalog: s.catalog, bindEnv: s.bindEnv,
+		share:   admission.Temporary{Gate: s.host.options.Admission},
 		changed: func() { s.temp.version, s.place = s.host.tempPlans.Add(1), "" },
 	}
 	s.advisory = advisoryLocks{engine: s.engine, info: s.info}

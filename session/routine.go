@@ -72,7 +72,10 @@ func (h *routineHost) Notice(e *types.Error) {
 }
 
 func (h *routineHost) Reserve(bytes int64) error {
-	return h.variables.Reserve(h.session.memory().Work, bytes)
+	if m := h.session.intake.running(); m.Work != nil && m.Work.Limit() > 0 {
+		return m.Reserve(bytes)
+	}
+	return h.variables.Reserve(nil, bytes)
 }
 
 func (h *routineHost) Epoch() plpgsql.Epoch {

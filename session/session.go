@@ -13,6 +13,7 @@ import (
 	"github.com/heliosdb/helios/internal/monitor/sqltext"
 	"github.com/heliosdb/helios/internal/monitor/stmttrace"
 	"github.com/heliosdb/helios/internal/sql/plpgsql"
+	"github.com/heliosdb/helios/internal/sql/samplesize"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -270,7 +271,7 @@ func (s *Session) Close() {
 	s.statements.clear()
 	s.intake.Release()
 	s.notifications.keep(nil)
-	s.temp.swap(nil)
+	s.temp.discard()
 	for _, f := range s.info.atClose {
 		f()
 	}
@@ -291,7 +292,7 @@ func (s *Session) enter(ctx context.Context, text string) (context.Context, func
 			s.within.cancel(nil)
 		}
 		s.within.parent = ctx
-		s.within.ctx, s.within.cancel = context.WithCancelCause(stmttrace.NewContext(ctx, &s.info.trace))
+		s.within.ctx, s.within.cancel = context.WithCancelCause(samplesize.WithMemory(stmttrace.NewContext(ctx, &s.info.trace), s.intake.running()))
 	}
 	if s.info.Login == RouterRole && !s.info.trace.Recording() {
 		s.info.trace.Start()

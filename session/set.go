@@ -381,7 +381,7 @@ func (s *Session) discardState(ctx context.Context, what string) error {
 		s.engine.Forget(ctx, s.info, ForgetSequences)
 		return nil
 	case "temp":
-		s.temp.swap(nil)
+		s.temp.discard()
 		return nil
 	}
 	if err := s.outsideBlock("DISCARD ALL"); err != nil {
@@ -392,7 +392,7 @@ func (s *Session) discardState(ctx context.Context, what string) error {
 	s.notifications.unlisten("")
 	next := &values{start: s.values.start, session: map[string]string{}, local: map[string]string{}}
 	s.setValues(next)
-	s.temp.swap(nil)
+	s.temp.discard()
 	if err := s.advisory.unlockAll(ctx); err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/admission"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/ddl"
@@ -21,6 +22,7 @@ type tempSchema struct {
 
 	info     *Info
 	maxBytes int64
+	share    admission.Temporary
 	catalog  func() *catalog.Catalog
 	bindEnv  func(declared []types.OID) plan.Env
 	changed  func() // invalidates the session's plans
@@ -35,8 +37,16 @@ func (t *tempSchema) open() error {
 	if !ok {
 		return ddl.DroppedRole(t.info.User())
 	}
-	t.swap(temp.New(catalog.NewTemporary(t.info.PID, user.OID), t.maxBytes))
+	store := temp.New(catalog.NewTemporary(t.info.PID, user.OID), t.maxBytes)
+	store.Share = &t.share
+	t.swap(store)
 	return nil
+}
+
+// discard drops all temporary objects.
+func (t *tempSchema) discard() {
+	t.swap(nil)
+	_ = t.share.Resize(0) // returning memory cannot fail
 }
 
 // swap replaces all temporary objects and returns the previous ones; nil stands for none.

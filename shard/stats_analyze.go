@@ -14,6 +14,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/sql/samplesize"
 	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
@@ -317,7 +318,13 @@ func (e *Engine) analyzeFunctions() []*builtin.Func {
 			if !ok || !stored(rel) {
 				return types.Null, types.Errorf("42P01", "table with OID %d does not exist", a[0].AsInt())
 			}
-			s, err := t.sample(ctx, rel, int(a[1].AsInt()))
+			want := int(a[1].AsInt())
+			reserved, err := samplesize.Reserve(ctx, t.Catalog(), rel, want)
+			if err != nil {
+				return types.Null, err
+			}
+			defer reserved.Release()
+			s, err := t.sample(ctx, rel, reserved.Rows(want))
 			if err != nil {
 				return types.Null, sqlError(err)
 			}
@@ -367,14 +374,21 @@ func (t *Tx) analyze(ctx context.Context, x *sql.Analyze, path []string) error {
 		return err
 	}
 	for _, rel := range list {
+		reserved, err := samplesize.Reserve(ctx, cat, rel, sampleRows)
+		if err != nil {
+			return err
+		}
 		samples, err := cat.SampleLeaves(rel, sampleRows, func(leaf *catalog.Relation, want int) ([]*catalog.Sample, error) {
-			s, err := t.sample(ctx, leaf, want)
+			s, err := t.sample(ctx, leaf, reserved.Rows(want))
 			return []*catalog.Sample{s}, err
 		})
 		if err != nil {
+			reserved.Release()
 			return sqlError(err)
 		}
-		if err := t.putStatistics(ctx, ddl.StatisticsOf(cat, x, rel, samples, isAutoAnalyze(t.o.Info))); err != nil {
+		statistics := ddl.StatisticsOf(cat, x, rel, samples, isAutoAnalyze(t.o.Info))
+		reserved.Release()
+		if err := t.putStatistics(ctx, statistics); err != nil {
 			return err
 		}
 	}

@@ -32,6 +32,8 @@ type Options struct {
 	Buffers int64 // of messages that are arriving or waiting; the others are in files
 	Kept    int64 // of idle prepared statements
 
+	Temporary int64 // of temporary tables; 0 for no limit
+
 	// Create makes an empty file that is gone when it is closed. If it is nil, buffers stay in memory.
 	Create func() (File, error)
 }
@@ -60,6 +62,7 @@ type Gate struct {
 	o Options
 
 	buffered, kept atomic.Int64
+	temporary      atomic.Int64
 	quick          atomic.Int64 // held by requests that have skipped the queue
 	progress       atomic.Int64 // when a holder last finished, or exchanged data with its client; in Unix nanoseconds
 

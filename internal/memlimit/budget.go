@@ -38,17 +38,17 @@ type Shares struct {
 	Statements   int64 // sorts, groups and joins
 	Plans        int64 // cached plans
 
-	Admission admission.Options // messages, their trees and plans, and prepared statements
+	Admission admission.Options // messages, their trees and plans, prepared statements and temporary tables
 }
 
 // Divide returns the shares of each of the nodes in this process. The remainder of the budget is for
 // memtables, log buffers, connections, the centres of vector indexes, and garbage.
 func Divide(nodes int) Shares {
 	all, heap := Budget()/int64(nodes), min(Budget(), Configured())/int64(nodes)
+	ceiling := max(heap/2, heap*int64(nodes)/4) // nodes that share a process seldom need theirs at once
 	return Shares{
 		Blocks: all / 16, Vectors: max(heap-fixedBytes, heap/4) / 3, Transactions: heap / 8, Statements: heap / 4, Plans: heap / 32,
-		// Nodes that share a process seldom need their reserves at once.
-		Admission: admission.Options{Running: heap / 6, Ceiling: max(heap/2, heap*int64(nodes)/4), Buffers: heap / 32, Kept: heap / 8},
+		Admission: admission.Options{Running: heap / 6, Ceiling: ceiling, Buffers: heap / 32, Kept: heap / 8, Temporary: ceiling / 2},
 	}
 }
 

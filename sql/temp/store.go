@@ -9,6 +9,7 @@ import (
 
 	"github.com/RaduBerinde/btreemap"
 
+	"github.com/heliosdb/helios/internal/admission"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
@@ -21,6 +22,9 @@ import (
 // to (the transaction's start, a savepoint, a statement's snapshot) is a state of its own
 // that costs next to nothing: going back takes that state again.
 type Store struct {
+	// Share, if not nil, is charged with the bytes of rows and entries, as they grow and when a transaction ends.
+	Share *admission.Temporary
+
 	limit int64 // bytes of rows and entries
 	now   state
 	gen   uint64 // tables of an older generation belong to some other state, too
@@ -118,8 +122,12 @@ func (s *Store) grow(bytes int64) error {
 			WithDetail("The temporary tables of a session can hold %d bytes.", s.limit).
 			WithHint("Use an ordinary table and drop it when done.")
 	}
-	return nil
+	return s.Share.Resize(s.now.bytes)
 }
+
+// recharge follows a change that has not passed through grow. If a rollback has brought back more than the share has
+// free, the next write fails.
+func (s *Store) recharge() { _ = s.Share.Resize(s.now.bytes) }
 
 // touch remembers, before the transaction's first change, what ROLLBACK goes back to.
 func (s *Store) touch() {
@@ -162,6 +170,7 @@ func (s *Store) Release(name string) {
 
 // Rollback goes back to before the transaction.
 func (s *Store) Rollback() {
+	defer s.recharge()
 	if s.begun != nil {
 		s.back(*s.begun)
 	}
@@ -171,6 +180,7 @@ func (s *Store) Rollback() {
 // Commit ends the transaction: tables ON COMMIT DELETE ROWS are emptied. Those ON COMMIT DROP
 // the caller has dropped before.
 func (s *Store) Commit() {
+	defer s.recharge()
 	s.begun, s.saved = nil, nil
 	for _, r := range s.now.objects.Relations() {
 		if r.OnCommit == "delete rows" {
