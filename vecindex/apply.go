@@ -132,6 +132,7 @@ func (c *change) publish() {
 	c.v.rows -= c.rows
 	if c.centres {
 		c.v.regroup(c.v.c)
+		c.x.cache.setCentres(c.v.centreBytes())
 	}
 	if len(c.deleted) > 0 { // few snapshots still see them, and their successors need the cache space
 		c.x.cache.dropVectors(c.deleted)

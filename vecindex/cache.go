@@ -18,6 +18,7 @@ import (
 type Room struct {
 	limit      int64
 	codes      atomic.Int64
+	centres    atomic.Int64 // never evicted
 	vectors    atomic.Int64
 	fine       atomic.Int64
 	conditions atomic.Int64
@@ -42,7 +43,7 @@ func (m *Room) Limit() int64 { return m.limit }
 
 // Used returns the bytes in use, including reservations.
 func (m *Room) Used() int64 {
-	return m.codes.Load() + m.vectors.Load() + m.fine.Load() + m.conditions.Load() + m.reserved.Load() + m.ordered.Load()
+	return m.codes.Load() + m.centres.Load() + m.vectors.Load() + m.fine.Load() + m.conditions.Load() + m.reserved.Load() + m.ordered.Load()
 }
 
 // Reserve takes up to the given bytes out of the budget for other work, until release is called. It evicts
@@ -135,6 +136,7 @@ type cacheShare struct {
 	mu        struct {
 		sync.Mutex
 		codes, vectors, fine int64
+		centres              int64
 		closed               bool
 	}
 }
@@ -185,6 +187,16 @@ func (p *cacheShare) countCodes(bytes int64) {
 	if !p.mu.closed {
 		p.mu.codes += bytes
 		p.budget.codes.Add(bytes)
+	}
+}
+
+// setCentres accounts for the present bytes of the centres, unless the index is closed.
+func (p *cacheShare) setCentres(bytes int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.mu.closed {
+		p.budget.centres.Add(bytes - p.mu.centres)
+		p.mu.centres = bytes
 	}
 }
 
@@ -285,5 +297,6 @@ func (x *Index) Close() {
 		p.vectors(-p.mu.vectors)
 		p.countFine(-p.mu.fine)
 		m.codes.Add(-p.mu.codes)
+		m.centres.Add(-p.mu.centres)
 	}
 }

@@ -32,7 +32,7 @@ func TestReserveEvictsVectorsOnly(t *testing.T) {
 	if room.codes.Load() != codes || room.vectors.Load() > vectors/2 || room.Used() > room.limit {
 		t.Errorf("codes %d of %d, vectors %d of %d", room.codes.Load(), codes, room.vectors.Load(), vectors)
 	}
-	if release(); room.Used() != codes+room.vectors.Load() {
+	if release(); room.centres.Load() == 0 || room.Used() != codes+room.centres.Load()+room.vectors.Load() {
 		t.Errorf("%d bytes are used after the release", room.Used())
 	}
 }

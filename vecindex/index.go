@@ -202,12 +202,14 @@ func (v *View) Lists() int { return len(v.norms) }
 
 // Bytes returns the memory that the view's codes and centres take.
 func (v *View) Bytes() int64 {
-	n := int64(4*len(v.exact)+len(v.rough)) + v.level.bytes()
+	n := v.centreBytes()
 	for _, l := range v.lists.from(0) {
 		n += l.codeBytes()
 	}
 	return n
 }
+
+func (v *View) centreBytes() int64 { return int64(4*len(v.exact)+len(v.rough)) + v.level.bytes() }
 
 // Undecided yields the keys that prepared transactions have written. The caller must read those rows from the
 // store.
