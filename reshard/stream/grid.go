@@ -40,7 +40,7 @@ func piecesOfRanges(ranges [][2][]byte) []piece {
 func piecesOfGrids(grids []unitgrid.Grid, streams int, tail grpc.ClientStream) (out []piece, err error) {
 	header, err := tail.Header()
 	for _, g := range grids {
-		if len(header.Get(gridsOffered)) == 0 {
+		if onePair := len(g.Tables)*len(g.Units) <= 1; onePair || len(header.Get(gridsOffered)) == 0 { // a key range says it all
 			out = append(out, piecesOfRanges(unitgrid.Ranges(g.All()))...)
 			continue
 		}
