@@ -57,7 +57,9 @@ func newPrefilter(t *table, n *plan.Scan) *rowDecoder {
 	if t.SummariesWith(values) == 0 {
 		return nil
 	}
-	return newRowDecoder(t, n.Attrs, t.ColumnsOf(nil, append(values, nulls...)))
+	d := newRowDecoder(t, n.Attrs, t.ColumnsOf(nil, append(values, nulls...)))
+	d.points = false // its rows do not outlive the iterator's, so they need no copy
+	return d
 }
 
 // scanPrefiltered opens a sequential scan that applies its filter to row summaries, and returns only the

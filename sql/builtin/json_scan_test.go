@@ -137,6 +137,33 @@ func TestPathsOverMembers(t *testing.T) {
 	})
 }
 
+// TestEqualStringsAsPathsDo compares the comparison of texts with the evaluation of the path, wherever it answers.
+func TestEqualStringsAsPathsDo(t *testing.T) {
+	answered := 0
+	rapid.Check(t, func(t *rapid.T) {
+		strings := rapid.SampledFrom([]string{`{"a": "a"}`, `{"a": "\"", "b": "a"}`, `{"a": "1", "b": "\""}`, `{"a": ["a"]}`})
+		documents := rapid.OneOf(rapid.Custom(drawJSONB), rapid.Map(strings, types.JSONB))
+		doc, vars := documents.Draw(t, "document"), documents.Draw(t, "variables")
+		for _, text := range []string{
+			`$.a == "a"`, `strict $.a == "\""`, `$.a == $b`, `strict $.b == $a`, `$.a == 1`, `$.a != "a"`, `$.a.b == "a"`, `$ == "a"`,
+			`($.a == "a").type()`, `$.a == $b.a`, `$.a == $.b`, `"a" == $.a`,
+		} {
+			a := []types.Value{doc, types.Text(text), vars, types.Bool(false)}
+			equal, ok := matchesAsStrings(a)
+			if !ok {
+				continue
+			}
+			items, _, _, err := runPath(&Context{}, a, true)
+			if answered++; err != nil || len(items) != 1 || items[0].Kind != types.JSONBool || items[0].Bool != equal {
+				t.Fatalf("%s over %s with %s: %v as texts, but %+v, %v", text, doc.AsText(), vars.AsText(), equal, items, err)
+			}
+		}
+	})
+	if answered == 0 {
+		t.Error("no comparison was answered from the texts")
+	}
+}
+
 // TestFiltersDoNotParseOtherMembers counts allocations: those of a filter must not grow with the document.
 func TestFiltersDoNotParseOtherMembers(t *testing.T) {
 	doc := types.JSONB(`{"a": [` + strings.Repeat(`{"b": 1.5}, `, 200) + `1], "owner": "t1"}`)

@@ -70,6 +70,19 @@ func runPath(ctx *Context, a []types.Value, all bool) (items []types.JSON, found
 	return items, found || len(items) > 0, false, err
 }
 
+// matchesAsStrings is compiledPath.equalStrings for the arguments of runPath.
+func matchesAsStrings(a []types.Value) (equal, ok bool) {
+	path, err := parsedPath(a[1].AsText())
+	if err != nil {
+		return false, false
+	}
+	variables := "{}"
+	if len(a) > 2 {
+		variables = a[2].AsText()
+	}
+	return path.equalStrings(a[0].AsText(), variables)
+}
+
 func jsonPathFuncs() map[string]evalFunc {
 	exists := func(ctx *Context, a []types.Value) (types.Value, error) {
 		_, found, failed, err := runPath(ctx, a, false)
@@ -79,6 +92,9 @@ func jsonPathFuncs() map[string]evalFunc {
 		return types.Bool(found), nil
 	}
 	match := func(ctx *Context, a []types.Value) (types.Value, error) {
+		if equal, ok := matchesAsStrings(a); ok {
+			return types.Bool(equal), nil
+		}
 		items, _, _, err := runPath(ctx, a, true)
 		switch {
 		case err != nil:

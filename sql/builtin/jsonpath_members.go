@@ -2,6 +2,7 @@ package builtin
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/heliosdb/helios/types"
 )
@@ -55,6 +56,36 @@ func (c *compiledPath) noteAccess(i *types.PathItem, outermost bool) {
 	case !slices.Contains(c.keys, i.Str):
 		c.keys = append(c.keys, i.Str)
 	}
+}
+
+// equalStrings answers the commonest filter, $.key == "text" or $.key == $variable, from the texts of the jsonb document and
+// variables. ok is false if the path is another, or either side is not a string.
+func (c *compiledPath) equalStrings(document, variables string) (equal, ok bool) {
+	root := c.Root
+	if root.Op != types.PathEqual || root.Next != nil || root.Left.Op != types.PathRoot || root.Right.Next != nil {
+		return false, false
+	}
+	key, wanted := root.Left.Next, root.Right.Str
+	if key == nil || key.Op != types.PathKey || key.Next != nil || !(rawJSON{text: variables}).isObject() {
+		return false, false
+	}
+	if ok = root.Right.Op == types.PathString; root.Right.Op == types.PathVariable {
+		wanted, ok = stringMember(variables, wanted)
+	}
+	if !ok {
+		return false, false
+	}
+	found, ok := stringMember(document, key.Str)
+	return found == wanted, ok
+}
+
+// stringMember returns a member of a jsonb object, if that is a string.
+func stringMember(object, key string) (_ string, ok bool) {
+	member, _ := rawJSON{object, true}.member(key)
+	if !strings.HasPrefix(member.text, `"`) {
+		return "", false
+	}
+	return jsonStringOf(member.text), true
 }
 
 // target parses the part of a jsonb document that the path needs. results says that the caller reads the
