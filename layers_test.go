@@ -111,6 +111,7 @@ var layers = map[string]layer{
 	"internal/cluster/autoplace": {5, []string{"cluster", "consensus", "internal/cluster/advisor", "internal/monitor/workload", "placement", "sql/catalog", "types"}},
 
 	"internal/sql/ir":        {3, []string{"internal/sql/collation", "internal/sql/inverted", "sql", "sql/builtin", "sql/catalog", "types"}},
+	"internal/sql/recheck":   {3.1, []string{"internal/sql/ir", "hlc", "types"}},
 	"internal/sql/binder":    {3.1, []string{"internal/sql/collation", "internal/sql/extension", "internal/sql/ir", "sql", "sql/builtin", "sql/catalog", "types"}},
 	"internal/sql/optimizer": {3.2, []string{"internal/sql/binder", "internal/sql/inverted", "internal/sql/ir", "sql/builtin", "sql/catalog", "types"}},
 	"internal/sql/depend":    {3.2, []string{"internal/sql/binder", "internal/sql/collation", "internal/sql/extension", "internal/sql/inverted", "internal/sql/ir", "internal/sql/plpgsql", "internal/sql/tsearch", "sql", "sql/builtin", "sql/catalog", "types"}},
@@ -119,7 +120,7 @@ var layers = map[string]layer{
 
 	"internal/cluster/relay": {3.5, []string{"internal/cluster/shardproto", "internal/sql/ir", "internal/sql/tablelock", "sql/catalog", "sql/plan", "types"}},
 
-	"sql/exec":             {4, []string{"internal/admission", "internal/cluster/relay", "internal/sql/plpgsql", "sql", "sql/builtin", "sql/catalog", "sql/plan", "types"}},
+	"sql/exec":             {4, []string{"internal/admission", "internal/cluster/relay", "internal/sql/plpgsql", "internal/sql/recheck", "sql", "sql/builtin", "sql/catalog", "sql/plan", "types"}},
 	"sql/ddl":              {4, []string{"internal/sql/depend", "internal/sql/collation", "internal/sql/pghash", "internal/sql/tsearch", "internal/sql/catalogcopy", "internal/sql/plpgsql", "sql/builtin", "internal/sql/inverted", "internal/sql/extension", "internal/sql/portable", "internal/cluster/protocol", "placement", "sql/catalog", "sql/plan", "sql", "types"}},
 	"internal/sql/deparse": {4, []string{"sql/builtin", "sql/plan", "sql", "types"}},
 	"sql/pgcatalog":        {5, []string{"internal/sql/depend", "internal/sql/collation", "internal/sql/ir", "internal/sql/deparse", "internal/conninfo", "internal/sql/plpgsql", "internal/sql/inverted", "internal/sql/tsearch", "internal/sql/extension", "internal/sql/portable", "sql/builtin", "sql/catalog", "sql/plan", "sql", "types"}},
@@ -173,7 +174,7 @@ var layers = map[string]layer{
 		"internal/changes/history", "internal/shard/tablecodec", "hlc", "session", "sql", "sql/builtin", "sql/catalog", "sql/exec", "types",
 	}},
 	"shard": {7, []string{
-		"internal/shard/conform", "internal/shard/unitgrid", "internal/sql/maxsim", "internal/sql/samplesize", "internal/sql/notify",
+		"internal/shard/conform", "internal/shard/unitgrid", "internal/sql/maxsim", "internal/sql/samplesize", "internal/sql/notify", "internal/sql/recheck",
 		"internal/cluster/shardproto", "internal/cluster/liveness", "internal/boottime",
 		"internal/shard/catalogcache", "internal/shard/commit", "internal/shard/purge", "internal/shard/sequence", "internal/shard/txntable",
 		"internal/shard/postings", "internal/shard/filterterm", "internal/shard/extsort", "internal/shard/serial", "internal/sql/ddllock", "internal/sql/tablelock",
@@ -185,7 +186,7 @@ var layers = map[string]layer{
 	}},
 	"router": {7, []string{
 		"internal/cluster/liveness", "internal/cluster/repair", "internal/sql/ddllock", "internal/sql/samplesize", "internal/sql/tablelock",
-		"internal/sql/notify",
+		"internal/sql/notify", "internal/sql/recheck",
 		"internal/cluster/balance", "internal/cluster/relay", "internal/cluster/shardproto", "internal/cluster/staged",
 		"internal/cluster/autoplace",
 		"internal/retry",

@@ -374,7 +374,7 @@ func (gr *gatherRows) openStream(ctx context.Context, t target, shards int) (*st
 	requests[0].Continues, requests[0].Recall, requests[0].Bound = s.mayHaveWritten(l), gr.recall, gr.bound
 	requests[0].Refusals, requests[0].Quota = gr.refused.count(), gr.quota.count()
 	if gr.write {
-		requests[0].Order = s.steps.next()
+		requests[0].Order, requests[0].Whole = s.steps.next(), true
 	}
 	if gr.g.SkipLocked != 0 && s.r.o.reached(protocol.Identity) {
 		requests[0].SkipLocked = gr.g.SkipLocked

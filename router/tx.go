@@ -61,6 +61,7 @@ type Tx struct {
 	concurrent bool          // its DDL runs beside that of others, and needs finalizeDDL
 	at         hlc.Timestamp // the commit timestamp
 	running    *statement
+	holds      bool      // an attempt that holds its rows is running
 	explain    *analysis // the innermost EXPLAIN ANALYZE under way
 	replans    int
 	refused    refusals

@@ -42,7 +42,8 @@ import (
 // be kept, as after a broken connection, the statement fails. The attempt's own locks are released, with one
 // exception: after newerVersion, an attempt that was not optimistic keeps the row locks that it took under
 // its savepoint, so that no other writer can get to those rows first again. An optimistic attempt took its
-// locks out of order, and keeping them could cause a deadlock.
+// locks out of order, and keeping them could cause a deadlock. An UPDATE or DELETE with a pinned snapshot
+// locks all its rows before it fails, so that the next attempt ends: see holding.
 //
 // No write takes effect twice (I15). If the attempt carried its own COMMIT, Tx.lostWrite first asks the shard
 // whether it has committed. If it carried PREPAREs, Tx.abandon aborts them. A statement that has committed by
@@ -76,7 +77,7 @@ func (t *Tx) run(ctx context.Context, d *plan.Query, env *exec.Env) (*exec.Resul
 		t.running, s.replanned, s.explain = s, replanned, t.explain.adopt(s)
 		s.attempt = chooseAttempt(s.attemptFacts(&tries))
 		cat := t.Catalog()
-		res, err := s.runWatched(ctx)
+		res, err := s.runAttempt(ctx, &tries)
 		if err == nil {
 			if err := s.checkPruning(ctx, res); err != nil {
 				return nil, err
@@ -129,9 +130,11 @@ type attempts struct {
 	ordered  bool // an optimistic attempt has failed, so the next ones lock in order
 	maps     int
 	restarts int
-	victims  int  // retries as a deadlock's victim
-	standbys int  // retries after a standby's failure
-	whole    bool // the statement is all that the transaction has done, not a check or action after another
+	victims  int         // retries as a deadlock's victim
+	standbys int         // retries after a standby's failure
+	whole    bool        // the statement is all that the transaction has done, not a check or action after another
+	held     heldAttempt // by the last attempt
+	slow     bool        // that has lasted slowAttempt
 	backoff  retry.Backoff
 }
 
@@ -213,6 +216,7 @@ func (t *Tx) retry(ctx context.Context, s *statement, err error, a *attempts) er
 	if ctx.Err() != nil {
 		return cancelled(ctx)
 	}
+	links := len(t.links)
 	if s.env.Nested.Repeatable() && !s.undo(ctx, v == newerVersion && !s.attempt.optimistic()) {
 		return clientError(err)
 	}
@@ -234,6 +238,9 @@ func (t *Tx) retry(ctx context.Context, s *statement, err error, a *attempts) er
 		t.r.observe(shardproto.TimestampOf(err))
 		if a.restarts++; a.restarts > restartTries || !again {
 			return clientError(err)
+		}
+		if s.env.Nested.Repeatable() {
+			a.held = s.heldAfterUndo(links)
 		}
 		a.pin, a.ordered = true, a.ordered || s.attempt.optimistic() // only an attempt that is not optimistic keeps its locks for the next
 		return nil

@@ -34,6 +34,7 @@ type statement struct {
 	m   *cluster.Map
 
 	attempt attemptState
+	holding holding
 	trying  bool // its requests are a trial of a rowLocker
 
 	explain string // the options of EXPLAIN ANALYZE, if it explains this statement
@@ -153,6 +154,9 @@ func (s *statement) run(ctx context.Context) (*exec.Result, error) {
 	}
 	// A statement whose foreign keys the router checks afterwards must not commit by itself.
 	s.autocommit = s.t.o.Alone && len(s.t.links) == 0 && !(s.q.Watched && s.q.Spread())
+	if s.holding.on { // its locks must outlast it
+		s.autocommit = false
+	}
 	if s.mayPublish() {
 		s.steps = s.t.steps()
 	}
@@ -177,7 +181,7 @@ func (s *statement) run(ctx context.Context) (*exec.Result, error) {
 	if !s.q.Spread() {
 		env.Log = nil // the shards enforce the foreign keys themselves
 	}
-	res, err := exec.Run(ctx, s.q, &env)
+	res, err := s.unlessOutdated(exec.Run(ctx, s.q, &env))
 	if err != nil {
 		return nil, err
 	}
@@ -405,6 +409,7 @@ func (s *statement) contextFor(l *link, cells shardproto.Cells) shardproto.Conte
 	if s.t.serial != nil {
 		s.t.serial.describe(&c, s)
 	}
+	s.holding.describe(&c, s)
 	c.Mode, c.Silent = s.covered.modeFor(l.shard, s.mode)
 	if s.q == nil || !s.q.ReadOnly {
 		c.Above = max(s.r.ahead(), l.lacks(s.t.s.lastCommit()))

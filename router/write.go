@@ -31,6 +31,7 @@ type writeBatch struct {
 	recall   float64 // the shards' target for nearest-neighbour searches; 0 for helios.recall_target
 	refusals int     // Context.Refusals of such a search
 
+	moves bool             // the rows that it deletes or inserts are those that an update moves
 	joint shardproto.Order // of all its requests, if they write one batch of rows; otherwise each gets its own
 
 	step      step // the step to which the next requests belong
@@ -258,6 +259,7 @@ func (w *writeBatch) send(ctx context.Context, l *link, x *shardBatch) ([]answer
 		quota, order := x.requests[i].Quota, x.requests[i].Order
 		x.requests[i].Context = w.s.contextFor(l, x.cells[i])
 		x.requests[i].Quota, x.requests[i].Order = quota, order
+		x.requests[i].MovesRows = w.moves
 		x.requests[i].Recall, x.requests[i].Refusals = w.recall, w.refusals
 		x.requests[i].Continues = w.reads && w.s.q != nil && w.s.mayHaveWritten(l)
 	}

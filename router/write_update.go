@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
@@ -89,8 +90,8 @@ func newChangeBatch(ctx context.Context, s *statement, rel *catalog.Relation, ch
 // this happens in the transaction, so a reader at any one timestamp finds the row exactly once.
 func (c *changeBatch) apply(ctx context.Context) ([]bool, error) {
 	s, rel, w := c.s, c.t.rel, c.s.newLockingBatch()
-	joint := s.steps.nextJoint()
-	w.joint = joint
+	joint, moves := s.steps.nextJoint(), slices.Contains(c.moves, true) && s.r.o.reached(protocol.Rechecks)
+	w.joint, w.moves = joint, moves
 	c.addOld(w)
 	if c.sure { // the dependent writes need not wait for the reply
 		w.nextStep(nil)
@@ -99,7 +100,7 @@ func (c *changeBatch) apply(ctx context.Context) ([]bool, error) {
 		return nil, nameConstraint(s, rel, err)
 	} else {
 		w = s.newBatch()
-		w.joint = joint
+		w.joint, w.moves = joint, moves
 	}
 	if err := c.finishChanges(ctx, w); err != nil {
 		return nil, nameConstraint(s, rel, withoutLines(err))

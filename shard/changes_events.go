@@ -198,11 +198,10 @@ var eventMark = []byte{0, 0, 0, 0}
 // collectEvent adds the key of an event that was committed at ts to the sorter.
 func (w *window) collectEvent(key []byte, ts hlc.Timestamp) error {
 	_, id, _ := tablecodec.ParseEventHead(key)
-	table := w.oids.of(id)
-	if table == 0 && id != 0 {
+	table, order := w.oids.of(id), len(key)-history.OrderBytes
+	if table == 0 && id != 0 || history.DecodeOrder(key[order:]).Tx == 0 { // or a mark: see rowTrail
 		return nil
 	}
-	order := len(key) - history.OrderBytes
 	w.key = history.AppendEventKey(w.key[:0], ts, table, key[tablecodec.EventHeadBytes:order], key[order:])
 	w.key = append(append(w.key, key[:tablecodec.EventHeadBytes]...), eventMark...)
 	return w.keys.add(w.key)

@@ -12,6 +12,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/commit"
+	"github.com/heliosdb/helios/internal/sql/recheck"
 	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -151,6 +152,7 @@ func (t *Tx) query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 	}
 	mark, first := t.tx.Mark(), t.fixed == 0
 	from := restartState{reads: readSetOf(q)}
+	var held recheck.Held
 	for {
 		if !env.Nested.Repeatable() { // the session undoes what its routines did
 			return nil, session.Replan(types.Errorf("40001", "could not serialize access due to concurrent update"))
@@ -168,7 +170,15 @@ func (t *Tx) query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 		}
 		var res *exec.Result
 		if err == nil {
-			res, err = t.execute(ctx, q, env, source{e: t.e, t: t, r: r, m: m}, mark)
+			run := t.holdingRunOf(q, env, &m, r.at, held)
+			res, err = t.execute(ctx, q, env, source{e: t.e, t: t, r: r, m: m, holding: run}, mark)
+			if run.outdated() && !m.Holds {
+				// The marks of the rows that have moved since must not be collected before the next run ends.
+				defer t.e.store().Snapshot(r.at, skipIntents).Close()
+				if res, held, err = run.end(res, err); r.checkRestart() != nil { // it has missed acknowledged rows
+					held, from.floor = recheck.Held{}, max(from.floor, r.decidedAbove())
+				}
+			}
 		}
 		if err == nil && res.Whole() {
 			err = r.checkRestart()

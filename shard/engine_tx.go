@@ -57,6 +57,7 @@ type Tx struct {
 
 	logged   loggedDefinitions
 	events   eventClock
+	reruns   reruns
 	notifies bool // it has written notify.Key
 
 	shrunk int64 // bytes of its writes when a deletion last checked the disk space

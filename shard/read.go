@@ -31,6 +31,7 @@ type source struct {
 
 	backfill bool         // plan.Update.Backfill of the statement
 	events   *eventWriter // of the batch that a statement is writing
+	holding  *holdingRun  // nil if the statement ends at a changed row
 	// lastUnit is the position, among several units, at which the last point read found its row. The next
 	// starts there, because a router sends keys in the order of their cells.
 	lastUnit int

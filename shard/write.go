@@ -183,7 +183,7 @@ func (s *source) insert(ctx context.Context, t *table, row types.Row) error {
 	if err := s.insertAt(ctx, t, unit, key, row); err != nil {
 		return err
 	}
-	return s.events.inserted(key)
+	return cmp.Or(s.events.inserted(key), s.markMoved(t, key, arrival))
 }
 
 // insertAt is insert for a row whose unit and key are known. It writes no event.
@@ -369,9 +369,10 @@ func (s *source) change(ctx context.Context, rel *catalog.Relation, changes []ex
 			return nil, err
 		}
 		key := tablecodec.RowKey(rel, uint32(c.Slot), c.Old)
-		if exists, err := s.t.tx.LockRow(ctx, key, t.lockFor(c), txn.Block, s.t.conflictAt(s.r)); err != nil {
+		exists, err := s.t.tx.LockRow(ctx, key, t.lockFor(c), txn.Block, s.t.conflictAt(s.r))
+		if taken, err := s.takes(t, key, err); err != nil {
 			return nil, err
-		} else if !exists {
+		} else if !taken || !exists {
 			if err := s.checkUnitStayed(t, uint32(c.Slot)); err != nil {
 				return nil, err
 			}
@@ -387,7 +388,7 @@ func (s *source) change(ctx context.Context, rel *catalog.Relation, changes []ex
 			var unit uint32
 			unit, err = s.replace(ctx, t, key, c.Old, c.New)
 			changes[i].Slot = int32(unit)
-		} else if err = s.events.changing(key, c.Old, nil); err == nil {
+		} else if err = cmp.Or(s.events.changing(key, c.Old, nil), s.markMoved(t, key, departure)); err == nil {
 			err = s.remove(ctx, t, key, c.Old)
 		}
 		if err != nil {
@@ -468,7 +469,10 @@ func (s *source) replaceIn(ctx context.Context, t *table, unit uint32, key []byt
 		if err := s.remove(ctx, t, key, old); err != nil {
 			return err
 		}
-		return s.insertAt(ctx, t, unit, next, row)
+		if err := s.insertAt(ctx, t, unit, next, row); err != nil {
+			return err
+		}
+		return cmp.Or(s.mark(t, key, departure), s.mark(t, next, arrival))
 	}
 	before, err := t.SingleEntries(unit, old)
 	if err != nil {
@@ -565,10 +569,14 @@ func (s *source) lockTarget(ctx context.Context, target plan.LockTarget, row typ
 	for i, k := range target.Rel.PrimaryKey.Keys {
 		key = types.AppendKey(key, row[target.Key[i]], k.Desc, k.NullsFirst)
 	}
-	if err := s.lockKey(ctx, t, key, mode, wait); err != nil {
-		return err
+	taken, err := s.takes(t, key, s.lockKey(ctx, t, key, mode, wait))
+	if err == nil {
+		err = s.checkUnitStayed(t, unit)
 	}
-	return s.checkUnitStayed(t, unit)
+	if err == nil && !taken {
+		return txn.ErrSkipped
+	}
+	return err
 }
 
 // lockKey locks a row for a locking clause, and fails if it has changed in a way that the mode forbids.

@@ -49,10 +49,11 @@ func (s *source) insertMany(ctx context.Context, t *table, rows []types.Row) (ou
 		if err := s.t.tx.PutNew(n.keys[i], n.encode(t, row)); err != nil {
 			return nil, err
 		}
-		if s.events == nil {
+		if s.events == nil && !s.m.MovesRows {
 			continue
 		}
-		if err := s.events.inserted([]byte(n.keys[i])); err != nil {
+		key := []byte(n.keys[i])
+		if err := errors.Join(s.events.inserted(key), s.markMoved(t, key, arrival)); err != nil {
 			return nil, err
 		}
 		s.events.nextRow()

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql/plpgsql"
+	"github.com/heliosdb/helios/internal/sql/recheck"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
@@ -272,9 +273,11 @@ func updateTSVector(env *Env, e *plpgsql.Firing, byColumn bool) (_ types.Row, er
 }
 
 // lockFirst locks the rows that a statement is about to change, before it calls a routine for any
-// of them. A concurrent change then restarts the statement while the routines have done nothing.
+// of them. A concurrent change then restarts the statement while the routines have done nothing. A
+// run that holds its rows may ask for the same.
 func (w *writer) lockFirst(ctx context.Context, env *Env, rows []types.Row) ([]types.Row, error) {
-	if env.Nested == nil || w.table.Kind != catalog.KindTable || w.table.Temp || len(rows) == 0 {
+	holder, holds := env.Source.(recheck.Source)
+	if env.Nested == nil && !(holds && holder.LocksFirst()) || w.table.Kind != catalog.KindTable || w.table.Temp || len(rows) == 0 {
 		return rows, nil
 	}
 	target := plan.LockTarget{Rel: w.table, Key: w.keyPositions(), Slot: w.rel}

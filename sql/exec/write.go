@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/heliosdb/helios/internal/sql/recheck"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
@@ -195,6 +196,11 @@ func (env *Env) openChange(n plan.Node) (Rows, error) {
 		})
 		if err := closing(err, in); err != nil {
 			return nil, errors.Join(err, rows.Close())
+		}
+		if holder, holds := env.Source.(recheck.Source); holds {
+			if outdated, err := holder.Outdated(); outdated || err != nil {
+				return sliceRows(nil), errors.Join(err, rows.Close())
+			}
 		}
 		defer env.Writers.enter(&w)()
 		err = eachBatch(ctx, rows.Batches(), func(batch []types.Row) error { return env.changeBatch(ctx, w, batch, out) })

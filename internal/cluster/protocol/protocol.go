@@ -98,6 +98,8 @@ const (
 	Events Version = 17
 	// Patches adds the updates that refer to their unchanged vectors, in the log and in store format 4.
 	Patches Version = 17
+	// Rechecks adds the runs of an UPDATE or DELETE that hold their rows, and the marks of rows that updates move.
+	Rechecks Version = 17
 
 	// Newest is the highest version that this build supports.
 	Newest = Events

@@ -84,6 +84,15 @@ type Context struct {
 	// protocol.BackgroundLabels.
 	Background bool
 
+	// Holds makes an UPDATE, a DELETE or their locks go on after a changed row, and report it in recheck.Parameter.
+	// With HeldSince they pass over one that has not arrived after that time. MovesRows says that the rows which the
+	// statement deletes or inserts are those that an update moves. They need protocol.Rechecks.
+	Holds     bool
+	HeldSince hlc.Timestamp
+	MovesRows bool
+	// Whole says that the statement, which Holds, selects all its rows on this shard itself.
+	Whole bool
+
 	// Order places the statement's changes of published tables in the change stream. It needs protocol.Events.
 	Order Order
 
@@ -162,6 +171,11 @@ func (c *Context) Append(b []byte, known Versions) []byte {
 	w.flag('w', c.ChecksDeferred)
 	w.flag('h', c.ShortLockWait)
 	w.flag('B', c.Background)
+	w.flag('M', c.MovesRows)
+	if c.Holds {
+		w.number('H', uint64(c.HeldSince))
+		w.flag('W', c.Whole)
+	}
 	if c.SkipLocked != 0 {
 		w.number('l', uint64(c.SkipLocked))
 	}
@@ -324,6 +338,12 @@ func (c *Context) setNumber(key, value string) error {
 		c.Quota = int(n)
 	case "u":
 		c.Refusals = int(n)
+	case "H":
+		c.Holds, c.HeldSince = true, hlc.Timestamp(n)
+	case "W":
+		c.Whole = n == 1
+	case "M":
+		c.MovesRows = n == 1
 	case "T":
 		c.Order.Tx = n
 	case "S":

@@ -1,0 +1,39 @@
+package recheck
+
+import (
+	"testing"
+
+	"github.com/heliosdb/helios/internal/sql/ir"
+)
+
+func TestApplies(t *testing.T) {
+	scan := &ir.Values{}
+	for _, c := range []struct {
+		root ir.Node
+		want bool
+	}{
+		{&ir.Delete{Source: scan}, true},
+		{&ir.Gather{Fragment: &ir.Update{Source: scan}}, true},
+		{&ir.Insert{Source: &ir.Delete{Source: scan}}, true},
+		{&ir.Insert{Source: scan}, false},
+		{&ir.Update{Source: &ir.Delete{Source: scan}}, false},
+		{&ir.Delete{Source: &ir.Limit{Input: scan}}, false},
+		{&ir.Delete{Source: &ir.Lock{Input: scan}}, false},
+	} {
+		if got := Applies(c.root); got != c.want {
+			t.Errorf("%#v: got %t", c.root, got)
+		}
+	}
+}
+
+func TestReportCountsForItsSnapshot(t *testing.T) {
+	stale := Stale{Newest: 9, Departed: true}
+	if got := ParseReport(stale.Report(5), 5); got != stale {
+		t.Errorf("got %v, want %v", got, stale)
+	}
+	for _, text := range []string{stale.Report(4), ""} {
+		if got := ParseReport(text, 5); got != (Stale{}) {
+			t.Errorf("%q: got %v, want none", text, got)
+		}
+	}
+}

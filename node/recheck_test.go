@@ -1,0 +1,137 @@
+package node
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+)
+
+// outrun runs a statement beside a writer that always has one of its rows locked, and commits only once the statement
+// waits for it. Before that, it runs the next round's two statements: one that commits, and one that takes the next lock.
+// outrun returns how often the statement has waited, which is at most once in each run.
+func outrun(t *testing.T, p *pair, addr, statement string, round func(n int) (commits, locks string)) (waits int) {
+	t.Helper()
+	const hopeless = 10
+	bulk, admin, writers := p.connect(addr), p.connect(addr), [2]*pgx.Conn{p.connect(addr), p.connect(addr)}
+	done := make(chan error, 1)
+	begin := func(n int) {
+		commits, locks := round(n)
+		mustExec(t, admin, commits)
+		mustExec(t, writers[n%2], "BEGIN; "+locks)
+	}
+	begin(0)
+	go func() { _, err := bulk.Exec(t.Context(), statement); done <- err }()
+	for {
+		blocker := writers[waits%2]
+		select {
+		case err := <-done:
+			if mustExec(t, blocker, "COMMIT"); err != nil {
+				t.Fatalf("%s: %v", statement, err)
+			}
+			return waits
+		case <-time.After(20 * time.Millisecond):
+		}
+		if textOf(t, admin, fmt.Sprintf("SELECT %d = ANY (pg_blocking_pids(%d))", blocker.PgConn().PID(), bulk.PgConn().PID())) != "true" {
+			continue
+		}
+		if waits++; waits < hopeless {
+			begin(waits)
+		} else {
+			mustExec(t, writers[waits%2], "BEGIN")
+		}
+		mustExec(t, blocker, "COMMIT")
+	}
+}
+
+// TestBulkStatementsEnd has each run of a statement meet a row that is newer than the run before, and changes under it.
+func TestBulkStatementsEnd(t *testing.T) {
+	aloneAndSharded(t, func(t *testing.T, p *pair, addr string) {
+		conn, most := p.connect(addr), 2
+		if p.front != nil {
+			most = 4 // a router's first two attempts may be too quick to hold their rows
+		}
+		mustExec(t, conn, `CREATE TABLE tenant (id int PRIMARY KEY); INSERT INTO tenant VALUES (1); CREATE TABLE fired (id int);
+			CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO fired VALUES (NEW.id); RETURN NEW; END $$`)
+		const bumped = "SELECT count(*) FROM t WHERE id <= 100 AND n = 1"
+		for _, c := range []struct{ prepare, statement, check string }{
+			{"", "UPDATE t SET n = n + 1", bumped},
+			{"", "BEGIN; UPDATE t SET n = n + 1 WHERE id = 0; UPDATE t SET n = n + 1; COMMIT", bumped},
+			{"", "DO $$ BEGIN UPDATE t SET n = n + 1; END $$", bumped},
+			{"", "UPDATE t SET n = n + 1 FROM tenant WHERE tenant.id = t.tenant", bumped},
+			{"CREATE UNIQUE INDEX ON t (u)", "UPDATE t SET n = n + 1, u = id", bumped},
+			{"", "DELETE FROM t USING tenant WHERE tenant.id = t.tenant", "SELECT 100 - count(*) FROM t WHERE id <= 100"},
+			{"", "WITH gone AS (DELETE FROM t RETURNING id) INSERT INTO fired SELECT id FROM gone", "SELECT count(*) FROM fired WHERE id <= 100"},
+			{
+				"CREATE TRIGGER note BEFORE UPDATE OF n ON t FOR EACH ROW EXECUTE FUNCTION note()", "UPDATE t SET n = n + 1",
+				"SELECT count(*) FROM fired JOIN t USING (id) WHERE id <= 100 AND n = 1",
+			},
+		} {
+			for _, write := range []string{"UPDATE t SET done = true WHERE id = %d", "DELETE FROM t WHERE id = %d"} {
+				mustExec(t, conn, `DROP TABLE IF EXISTS t; DELETE FROM fired;
+					CREATE TABLE t (id int PRIMARY KEY, tenant int DEFAULT 1, n int DEFAULT 0, u int, done bool);
+					INSERT INTO t (id) SELECT generate_series(1, 100); `+c.prepare)
+				waits := outrun(t, p, addr, c.statement, func(n int) (string, string) {
+					return fmt.Sprintf("INSERT INTO t (id) VALUES (%d)", 101+n), fmt.Sprintf(write, 101+n)
+				})
+				if waits < 2 || waits > most {
+					t.Errorf("%s beside %s: %d runs have waited, want 2 to %d", c.statement, write, waits, most)
+				}
+				wantText(t, conn, c.check, "100")
+			}
+		}
+	})
+}
+
+// TestBulkStatementsFollowMovedRows moves a row under each of a statement's first runs. None may take it for a new one.
+func TestBulkStatementsFollowMovedRows(t *testing.T) {
+	aloneAndSharded(t, func(t *testing.T, p *pair, addr string) {
+		conn := p.connect(addr)
+		mustExec(t, conn, "CREATE TABLE one (id int PRIMARY KEY); INSERT INTO one VALUES (1)")
+		const slow = "(tag > 1 OR pg_sleep(0.05 * tag) IS NOT NULL)"
+		const columns = "CREATE TABLE t (id int, home int NOT NULL, tag int, n int, "
+		for _, c := range [][2]string{
+			{columns + "PRIMARY KEY (id))", "id = id + 1000"},
+			{columns + "PRIMARY KEY (id)) WITH (helios.shard_key = 'home')", "home = home + 1000"},
+			{columns + "x int)", "id = id + 1000"},
+			{columns + `PRIMARY KEY (id, home)) PARTITION BY LIST (home); CREATE TABLE rest PARTITION OF t DEFAULT;
+				CREATE TABLE t1 PARTITION OF t FOR VALUES IN (1001, 3001, 5001)`, "home = home + 1000"},
+		} {
+			for _, statement := range []string{"UPDATE t SET n = n + 1 WHERE " + slow, "UPDATE t SET n = n + 1 FROM one WHERE one.id = sign(tag) AND " + slow} {
+				mustExec(t, conn, "DROP TABLE IF EXISTS t; "+c[0])
+				mustExec(t, conn, "INSERT INTO t SELECT g, g, g, 0 FROM generate_series(1, 50) g")
+				chase(t, p, addr, statement, "UPDATE t SET "+c[1]+" WHERE tag = 1")
+				wantText(t, conn, "SELECT count(*) FROM t WHERE n = 1", "50")
+			}
+		}
+	})
+}
+
+// chase runs a statement while another session moves one row again and again. The statement sleeps as it reads the
+// row, so the next move usually takes its lock between the statement's snapshot and the statement's lock.
+func chase(t *testing.T, p *pair, addr, statement, move string) {
+	t.Helper()
+	bulk, mover, admin := p.connect(addr), p.connect(addr), p.connect(addr)
+	mustExec(t, mover, "BEGIN; "+move)
+	done := make(chan error, 1)
+	go func() { _, err := bulk.Exec(t.Context(), statement); done <- err }()
+	blocks := fmt.Sprintf("SELECT %d = ANY (pg_blocking_pids(%d))", mover.PgConn().PID(), bulk.PgConn().PID())
+	for moves := 0; ; {
+		select {
+		case err := <-done:
+			if mustExec(t, mover, "COMMIT"); err != nil {
+				t.Fatalf("%s: %v", statement, err)
+			}
+			return
+		case <-time.After(10 * time.Millisecond):
+		}
+		if textOf(t, admin, blocks) != "true" {
+			continue
+		}
+		if mustExec(t, mover, "COMMIT; BEGIN"); moves < 4 {
+			mustExec(t, mover, move) // if it comes late, it waits for the statement's end
+		}
+		moves++
+	}
+}
