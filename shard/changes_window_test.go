@@ -14,6 +14,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/changes/history"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/types"
@@ -78,6 +79,36 @@ func TestPinHoldsUntilDiskIsFull(t *testing.T) {
 		if _, _, err := readChanges(t.Context(), s.Shard, pin.At); types.CodeOf(err) != "55000" {
 			t.Errorf("reading a pin that was given up: %v, want 55000", err)
 		}
+	})
+}
+
+// TestEventsAreSmallAndExpire counts what writes store for the change stream, and what remains of it.
+func TestEventsAreSmallAndExpire(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openSQL(t, syncedRoot(t))
+		defer closeShard(t, s.Shard)
+		want := func(events, bytes int) {
+			t.Helper()
+			prefix, count, size := []byte(tablecodec.EventPrefix), 0, 0
+			it := s.ExportUnits(prefix, tablecodec.PrefixEnd(prefix))
+			defer it.Close()
+			for ; it.Next(); count++ {
+				size += len(it.Version().Value)
+			}
+			if count != events || size != bytes {
+				t.Errorf("%d events with %d bytes of values, want %d with %d", count, size, events, bytes)
+			}
+		}
+		c := s.session()
+		c.run("CREATE TABLE t (id int PRIMARY KEY, x text); CREATE TABLE private (LIKE t INCLUDING ALL); CREATE PUBLICATION p FOR TABLE t")
+		for i, table := range []string{"private", "t"} {
+			c.run("INSERT INTO " + table + " SELECT g, repeat('x', 1000) FROM generate_series(1, 100) g")
+			c.run("UPDATE " + table + " SET x = x || 'y'")
+			want(200*i, 200*i)
+		}
+		time.Sleep(3 * time.Minute)
+		s.Collect()
+		want(0, 0)
 	})
 }
 

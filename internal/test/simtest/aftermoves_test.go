@@ -57,6 +57,7 @@ func TestIdleShadowSurvivesRouters(t *testing.T) {
 func TestSlotOutlastsItsShards(t *testing.T) {
 	play(t, 2, ha.SemiSync, func(c *scenario) {
 		c.run(append([]string{"CREATE TABLE keyed (id bigint PRIMARY KEY, writer text)"}, outboxTables...)...)
+		c.groups[0].drained.Store(true)
 		for _, call := range []string{"set_weight(2, 0)", "set_weight(2, 100)", "drain_shard(1)"} {
 			c.run("CALL helios." + call)
 			for range 20 { // before, during and after the copy
