@@ -68,7 +68,7 @@ func TestBulkStatementsEnd(t *testing.T) {
 				"SELECT count(*) FROM fired JOIN t USING (id) WHERE id <= 100 AND n = 1",
 			},
 		} {
-			for _, write := range []string{"UPDATE t SET done = true WHERE id = %d", "DELETE FROM t WHERE id = %d"} {
+			for _, write := range []string{"UPDATE t SET done = true WHERE id = %d", "DELETE FROM t WHERE id = %d", "UPDATE t SET id = id * 9 WHERE id = %d"} {
 				mustExec(t, conn, `DROP TABLE IF EXISTS t; DELETE FROM fired;
 					CREATE TABLE t (id int PRIMARY KEY, tenant int DEFAULT 1, n int DEFAULT 0, u int, done bool);
 					INSERT INTO t (id) SELECT generate_series(1, 100); `+c.prepare)
@@ -106,6 +106,27 @@ func TestBulkStatementsFollowMovedRows(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestBulkUpdateBesideEmbeddings has a worker move each new row of a table that is placed by vector to another cell,
+// and then one row again and again.
+func TestBulkUpdateBesideEmbeddings(t *testing.T) {
+	t.Parallel()
+	p := newPair(t)
+	conn := p.sharded(3)
+	mustExec(t, conn, `CREATE EXTENSION vector;
+		CREATE TABLE t (id int PRIMARY KEY, n int DEFAULT 0, v vector(2)) WITH (helios.strategy = 'vector', helios.shard_key = 'v', helios.num_centroids = 6)`)
+	mustExec(t, conn, "INSERT INTO t (id, v) SELECT g, ARRAY[sin(g), cos(g)] FROM generate_series(1, 1200) g")
+	mustExec(t, conn, "CALL helios.train('t')")
+	wantText(t, conn, "SELECT count(DISTINCT helios_slot) > 1 FROM t", "true")
+	waits := outrun(t, p, p.front.addr, "UPDATE t SET n = n + 1", func(n int) (string, string) {
+		return fmt.Sprintf("INSERT INTO t (id, v) VALUES (%d, '[1,0]')", 2000+n), fmt.Sprint("UPDATE t SET v = '[-1,0]' WHERE id = ", 2000+n)
+	})
+	if waits < 2 || waits > 4 {
+		t.Errorf("%d runs have waited, want 2 to 4", waits)
+	}
+	chase(t, p, p.front.addr, "UPDATE t SET n = n + 1 WHERE id > 1 OR pg_sleep(0.05 * id) IS NOT NULL", "UPDATE t SET v = v * '[-1,-1]' WHERE id = 1")
+	wantText(t, conn, "SELECT count(*) FROM t WHERE id <= 1200 AND n = 2", "1200")
 }
 
 // chase runs a statement while another session moves one row again and again. The statement sleeps as it reads the
