@@ -42,7 +42,8 @@ var shapedApplications = []shapedApplication{{
 		INSERT INTO task (tenant, project, state) VALUES (@, @, 0)
 		UPDATE task SET state = 1 WHERE id = @
 		UPDATE project SET name = 'n#' WHERE id = @
-		UPDATE task SET tenant = @, project = @, state = 1, body = 'saved #' WHERE id = @`,
+		UPDATE task SET tenant = @, project = @, state = 1, body = 'saved #' WHERE id = @
+		INSERT INTO task VALUES (@, @, @, 1) ON CONFLICT (id) DO UPDATE SET tenant = excluded.tenant, project = excluded.project, state = 1`,
 	placements: []placedTable{{"task", "id tenant project"}, {"project", "auto reference id tenant"}},
 }, {
 	name: "retrieval through a function",
@@ -57,7 +58,8 @@ var shapedApplications = []shapedApplication{{
 	work: `SELECT * FROM retrieve(@, '[1,0,0.#]') AS layout
 		SELECT count(*) FROM retrieve(@, '[0,1,0.#]') AS layout
 		INSERT INTO chunk (team, document, body, embedding) VALUES (@, @, 'new', '[1,2,#]')
-		UPDATE chunk SET team = @, document = @, body = 'saved #', embedding = '[1,1,1]' WHERE id = @`,
+		UPDATE chunk SET team = @, document = @, body = 'saved #', embedding = '[1,1,1]' WHERE id = @
+		INSERT INTO chunk VALUES (@, @, @, 'put #', '[1,1,1]') ON CONFLICT (id) DO UPDATE SET team = excluded.team, document = excluded.document, embedding = excluded.embedding`,
 	placements: []placedTable{{"chunk", "id team document ~embedding"}, {"document", "auto reference id team"}},
 }, {
 	name: "job queue",
@@ -68,7 +70,8 @@ var shapedApplications = []shapedApplication{{
 		INSERT INTO ready (job, priority) VALUES (#, 1)
 		DELETE FROM ready WHERE id = (SELECT id FROM ready ORDER BY priority LIMIT 1 FOR UPDATE SKIP LOCKED) RETURNING job
 		SELECT arguments FROM job WHERE id = # AND queue = 1
-		UPDATE job SET id = #, queue = 1, finished = true, arguments = NULL WHERE id = #`,
+		UPDATE job SET id = #, queue = 1, finished = true, arguments = NULL WHERE id = #
+		INSERT INTO job VALUES (#, 1, true) ON CONFLICT (id) DO UPDATE SET queue = excluded.queue, finished = excluded.finished`,
 	placements: []placedTable{{"job", "id"}, {"ready", "auto reference id job"}},
 }, {
 	name: "events by time",
@@ -82,7 +85,8 @@ var shapedApplications = []shapedApplication{{
 		SELECT count(*) FROM event WHERE device = @ AND day >= '2024-02-01'
 		SELECT site, max(day) FROM event e JOIN device d ON d.id = e.device WHERE e.device = @ GROUP BY site
 		SELECT kind, count(*) FROM event WHERE day = '2024-02-28' GROUP BY kind
-		UPDATE device SET id = @, site = 's#' WHERE id = @`,
+		UPDATE device SET id = @, site = 's#' WHERE id = @
+		INSERT INTO device VALUES (@, 'u#') ON CONFLICT (id) DO UPDATE SET site = excluded.site`,
 	placements: []placedTable{{"event_1 event_2", "id,day id device"}, {"device", "auto reference id"}},
 }, {
 	name: "shop",
@@ -99,7 +103,8 @@ var shapedApplications = []shapedApplication{{
 		INSERT INTO item AS layout (purchase, product) VALUES (#, @)
 		SELECT total, price FROM purchase o JOIN item i ON i.purchase = o.id JOIN product p ON p.id = i.product WHERE o.id = #
 		SELECT o.id, count(*) FROM purchase o JOIN item i ON i.purchase = o.id WHERE customer = @ GROUP BY o.id
-		UPDATE purchase SET customer = @, total = 1 WHERE id = #`,
+		UPDATE purchase SET customer = @, total = 1 WHERE id = #
+		INSERT INTO purchase VALUES (#, @, 2) ON CONFLICT (id) DO UPDATE SET customer = excluded.customer, total = excluded.total`,
 	placements: []placedTable{{"item", "id purchase product"}, {"purchase", "auto reference id customer"}, {"product", "auto reference id"}},
 }}
 

@@ -47,7 +47,8 @@ type statement struct {
 	mode       shardproto.SnapshotMode
 	covered    covered
 	committed  *link      // the link of a write that carries its own commit, once sent
-	autocommit bool       // nothing but this statement is in its transaction
+	alone      bool       // nothing but this statement is in its transaction
+	autocommit bool       // the same, and no checks of foreign keys follow it
 	staged     int64      // rows that it has committed by a parallel commit
 	commit     commitKind // chosen for its latest requests
 	streaming  bool       // the client may have received some of its rows
@@ -153,7 +154,8 @@ func (s *statement) run(ctx context.Context) (*exec.Result, error) {
 		s.uses = s.r.o.dependencies(s.q)
 	}
 	// A statement whose foreign keys the router checks afterwards must not commit by itself.
-	s.autocommit = s.t.o.Alone && len(s.t.links) == 0 && !(s.q.Watched && s.q.Spread())
+	s.alone = s.t.o.Alone && len(s.t.links) == 0
+	s.autocommit = s.alone && !(s.q.Watched && s.q.Spread())
 	if s.holding.on { // its locks must outlast it
 		s.autocommit = false
 	}

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"bytes"
 	"slices"
 
 	"github.com/heliosdb/helios/cluster"
@@ -157,7 +158,7 @@ func lockParent(key *exec.MissingParent) remote.Statement {
 // them, and perhaps with the commit, if n is the statement's only writing node. Each change will find its row:
 // a shard restarts the statement if another transaction has changed it. only says that n produces no other
 // batch. If the batch qualifies, this sets c.sure, and perhaps c.whole.
-func (c *changeBatch) planSingleRoundTrip(n plan.Node, returning []plan.Expr, only bool) {
+func (c *changeBatch) planSingleRoundTrip(n plan.Node, returning []plan.Expr, watches []*plan.Watch, only bool) {
 	s := c.s
 	if !s.attempt.mayBeOptimistic() || s.q.Root != n || s.q.Watched && !s.q.Spread() || !c.placer.Spread() || c.placer.Borders() != nil {
 		return
@@ -168,20 +169,44 @@ func (c *changeBatch) planSingleRoundTrip(n plan.Node, returning []plan.Expr, on
 		return
 	}
 	c.sure = true
-	c.whole = only && len(s.t.links) == 0 && onlyColumns(returning) && c.mayCommit()
+	c.whole = only && len(s.t.links) == 0 && onlyColumns(returning) && c.mayCommit(c.keepsKeys(watches))
 }
 
 // fewRows is the most rows for which a speculative request costs less than an extra round trip.
 var fewRows = threshold.Of("router.fewRows", 128, 2, 8)
 
-// mayCommit reports whether the batch's requests can carry the commit, if they are the statement's last.
-func (c *changeBatch) mayCommit() bool {
+// mayCommit reports whether the batch's requests can carry the commit, if they are the statement's last. unchecked says
+// that the statement leaves no foreign key to be checked afterwards.
+func (c *changeBatch) mayCommit(unchecked bool) bool {
 	// A pipeline that commits keeps no locks if it is restarted, so only the first attempt uses one.
-	firstAttempt := c.s.autocommit && !c.s.attempt.pinSnapshot
+	firstAttempt := (c.s.autocommit || c.s.alone && unchecked && len(c.s.q.Triggers) == 0) && !c.s.attempt.pinSnapshot
 	if !c.sure || !firstAttempt || len(c.changes) > fewRows {
 		return false
 	}
 	return c.t.rel.Placement.Shadow == 0 && c.placer.Borders() == nil && !handsOver(c.t.rel)
+}
+
+// keepsKeys reports whether the batch has only updates that leave the values of some foreign keys as they are. An ORM
+// sets every column, whether or not it changes.
+func (c *changeBatch) keepsKeys(watches []*plan.Watch) bool {
+	for _, w := range watches {
+		columns := w.Columns
+		if w.Side == plan.ParentSide {
+			columns = w.RefColumns
+		}
+		plain := w.Kind == 'f' && w.Match != "full" && c.t.rel.Partition == nil
+		if !plain || slices.ContainsFunc(c.changes, func(x exec.Change) bool { return !keeps(x, columns) }) {
+			return false
+		}
+	}
+	return true
+}
+
+// keeps reports whether a change is an update that leaves some columns as they are.
+func keeps(x exec.Change, columns []int16) bool {
+	return x.New != nil && !slices.ContainsFunc(columns, func(num int16) bool {
+		return !bytes.Equal(types.AppendKey(nil, x.Old[num-1], false, false), types.AppendKey(nil, x.New[num-1], false, false))
+	})
 }
 
 // onlyColumns reports whether a RETURNING list computes nothing, and so cannot fail.

@@ -37,6 +37,8 @@ func TestSpreadWriteCosts(t *testing.T) {
 		{"UPDATE comments SET id = id + 1000 WHERE id < 9", 2},
 		{"BEGIN; SELECT id FROM users WHERE id > 20 FOR UPDATE; DELETE FROM comments WHERE id > 1000; COMMIT", 3},
 		{"DELETE FROM users WHERE id = 9", 5},
+		{"UPDATE posts SET author = 2, slug = 'saved', kind = 1 WHERE id = 1", 2},
+		{"INSERT INTO posts VALUES (200, 3, 's2', 1) ON CONFLICT (slug) DO UPDATE SET author = excluded.author, kind = excluded.kind", 3},
 		{"INSERT INTO users VALUES (100, 'u5', 0) ON CONFLICT (email) DO UPDATE SET n = users.n + 1", 3},
 		{"INSERT INTO users VALUES (100, 'u6', 0), (101, 'u7', 0) ON CONFLICT (email) DO UPDATE SET n = 7 RETURNING id", 3},
 		{"INSERT INTO users SELECT 100 + g, 'u' || g, 0 FROM generate_series(10, 29) g ON CONFLICT (email) DO UPDATE SET n = 8", 3},
@@ -69,6 +71,9 @@ func TestErrorsOfOneRoundTrip(t *testing.T) {
 			{"INSERT INTO posts VALUES (#, 1, 's#', #)", "23503", "posts_kind_fkey #"},
 			{"INSERT INTO comments VALUES (#, 1#, 2#)", "23503", "comments_post_fkey 1#"},
 			{"INSERT INTO comments VALUES (#, 1, 1), (1#, 1, 2#), (2#, 1, 3#)", "23503", "comments_author_fkey 2#"},
+			{"UPDATE posts SET author = #, slug = 's#' WHERE id = # - 499", "23503", "posts_author_fkey #"},
+			{"INSERT INTO posts VALUES (#, #, 's1', 1) ON CONFLICT (slug) DO UPDATE SET author = excluded.author", "23503", "posts_author_fkey #"},
+			{"INSERT INTO posts VALUES (#, 2, 's1', 1), (1#, #, 's#', 1) ON CONFLICT (slug) DO UPDATE SET author = excluded.author", "23503", "posts_author_fkey #"},
 			{"UPDATE users SET email = 'u1' WHERE id = # - 499", "23505", "users_email_key u1"},
 		} {
 			text := strings.ReplaceAll(x[0], "#", fmt.Sprint(i))

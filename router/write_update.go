@@ -27,7 +27,7 @@ func (s *statement) Update(ctx context.Context, env *exec.Env, n *plan.Update, c
 	if err != nil {
 		return nil, err
 	}
-	c.planSingleRoundTrip(n, n.Returning, env.OnlyBatch)
+	c.planSingleRoundTrip(n, n.Returning, n.Watches, env.OnlyBatch)
 	done, err := c.apply(ctx)
 	if err != nil || s.oneWriter(n) {
 		return done, err
@@ -47,7 +47,7 @@ func (s *statement) Delete(ctx context.Context, env *exec.Env, n *plan.Delete, c
 	if err != nil {
 		return nil, err
 	}
-	c.planSingleRoundTrip(n, n.Returning, env.OnlyBatch)
+	c.planSingleRoundTrip(n, n.Returning, n.Watches, env.OnlyBatch)
 	return c.apply(ctx)
 }
 
@@ -89,6 +89,9 @@ func newChangeBatch(ctx context.Context, s *statement, rel *catalog.Relation, ch
 // new version belongs in another unit is deleted and inserted there, and its global index entries follow. All
 // this happens in the transaction, so a reader at any one timestamp finds the row exactly once.
 func (c *changeBatch) apply(ctx context.Context) ([]bool, error) {
+	if c.whole {
+		c.s.autocommit = true
+	}
 	s, rel, w := c.s, c.t.rel, c.s.newLockingBatch()
 	joint, moves := s.steps.nextJoint(), slices.Contains(c.moves, true) && s.r.o.reached(protocol.Rechecks)
 	w.joint, w.moves = joint, moves

@@ -393,7 +393,7 @@ func (s *statement) updateExisting(ctx context.Context, n *plan.Insert, t tableS
 			return nil, err
 		}
 		c.sure = !s.q.Nests // the rows are locked, and nothing has run since that could delete them
-		c.whole = last && len(left)+len(again)+len(todo) == 0 && c.mayCommit()
+		c.whole = last && len(left)+len(again)+len(todo) == 0 && c.mayCommit(countRows(out) == 0 && c.keepsKeys(n.OnConflict.Watches))
 		done, err := c.apply(ctx)
 		if err != nil {
 			return nil, err
