@@ -269,8 +269,8 @@ func sqlError(err error) error {
 	if errors.Is(err, storage.ErrTooOld) {
 		return types.Errorf("72000", "snapshot too old").WithHint("Run the transaction again.")
 	}
-	if _, dangling := errors.AsType[*storage.DanglingError](err); dangling {
-		return types.Errorf("XX001", "the stored vectors of a row are missing: %w", err).WithHint("Run helios check.")
+	if e, dangling := errors.AsType[*storage.DanglingError](err); dangling {
+		return types.Errorf("XX001", "the stored vectors of a row are missing: %s", e.Error()).WithHint("Run helios check.")
 	}
 	if errors.Is(err, storage.ErrClosed) {
 		return types.Errorf("40001", "could not continue: a base backup has replaced this node's data").WithHint("Run the transaction again.")

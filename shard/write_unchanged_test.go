@@ -17,6 +17,7 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"
@@ -222,6 +223,9 @@ func TestSearchesAmidRenewedEntries(t *testing.T) {
 }
 
 func TestRenewedEntriesAddNoCodes(t *testing.T) {
+	if strings.Contains(threshold.Describe(), "renewedListMax") {
+		t.Skip("the lists may be too long for their entries to be renewed in place")
+	}
 	s := openSQL(t, vfs.NewMem())
 	defer closeShard(t, s.Shard)
 	c, report := s.session(), s.session()
