@@ -45,7 +45,7 @@ func Proxy(ctx context.Context, o ProxyOptions) error {
 	if (o.TLSCert == "") != (o.TLSKey == "") {
 		return errors.New("--tls-cert and --tls-key must be given together")
 	}
-	memlimit.LimitHeap(programBytes)
+	memlimit.LimitHeap(programBytes + parserBytes())
 	secret, err := clusterSecret(o.SecretFile)
 	if err != nil {
 		return err

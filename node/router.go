@@ -125,7 +125,7 @@ func Router(ctx context.Context, o RouterOptions) error {
 	if o.Check {
 		return o.check(ctx, world, file)
 	}
-	memlimit.LimitHeap(programBytes)
+	memlimit.LimitHeap(programBytes + parserBytes())
 	secret, err := clusterSecret(o.SecretFile)
 	if err != nil {
 		return err

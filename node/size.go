@@ -78,3 +78,6 @@ const memTableBytes = 64 << 20
 
 // programBytes is about what the program's code adds to the resident set.
 const programBytes = 64 << 20
+
+// parserBytes is about what PostgreSQL's parser takes from C for the statements that a router admits at once.
+func parserBytes() int64 { return memlimit.Divide(1).Admission.Running / 2 }
