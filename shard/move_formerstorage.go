@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"bytes"
 	"errors"
 	"slices"
 
@@ -17,13 +18,17 @@ import (
 // its placement. Pins and older snapshots still read it.
 
 // eachRelationVersion calls f with the committed versions of tables' definitions above a timestamp,
-// the newest of each first. With base it includes those that were current at that timestamp.
-func eachRelationVersion(store *storage.Store, above hlc.Timestamp, base bool, f func(rel *catalog.Relation)) error {
+// the newest of each first. With former it includes those that were current at that timestamp, and leaves out
+// those that are current now, which saves parsing the whole catalog.
+func eachRelationVersion(store *storage.Store, above hlc.Timestamp, former bool, f func(rel *catalog.Relation)) error {
 	lo := []byte{tablecodec.CatalogTag, catalog.RelationKey(0)[0]}
-	it := store.Versions(storage.Export{Lo: lo, Hi: tablecodec.PrefixEnd(lo), Above: above, Base: base})
+	it := store.Versions(storage.Export{Lo: lo, Hi: tablecodec.PrefixEnd(lo), Above: above, Base: former})
 	defer it.Close()
+	var key []byte
 	for it.Next() {
-		if v := it.Version(); !v.Tombstone {
+		v := it.Version()
+		current := !bytes.Equal(v.Key, key)
+		if key = append(key[:0], v.Key...); !v.Tombstone && (!former || !current) {
 			rel, err := catalog.ParseRelation(v.Key[1:], v.Value)
 			if err != nil {
 				return err
