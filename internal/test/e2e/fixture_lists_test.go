@@ -4,12 +4,16 @@ package e2e
 
 import (
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 )
 
 // The fixture lists.tar.gz holds a server with the stored lists of a vector index. The last record in its
 // log resolves more than 1 MiB of adjacent intents. Release f70de8bd panics on that record, at every start.
+// Later fixtures also have a stored order.
+
+const tenantSearch = "SELECT id FROM item WHERE tenant = 7 ORDER BY e <-> '[3,3,3]' LIMIT 1"
 
 // writeLists writes that fixture into a directory.
 func writeLists(t *testing.T, dir string) {
@@ -23,7 +27,13 @@ func writeLists(t *testing.T, dir string) {
 	eventually(t, time.Minute, "the index", func() (bool, string) {
 		return value[bool](t, conn, "SELECT bool_and(state = 'ready') IS TRUE FROM helios.vector_indexes"), ""
 	})
-	time.Sleep(10 * time.Second) // no view shows that the lists are stored and packed
+	psql(t, url, "ALTER TABLE item ADD tenant int; UPDATE item SET tenant = id % 100", "-v", "ON_ERROR_STOP=1")
+	eventually(t, time.Minute, "an order", func() (bool, string) {
+		plan := psql(t, url, "EXPLAIN ANALYZE "+tenantSearch)
+		return strings.Contains(plan, "in the order of"), plan
+	})
+	psql(t, url, "UPDATE item SET tenant = 7 WHERE id = 3", "-v", "ON_ERROR_STOP=1") // for the order's journal
+	time.Sleep(10 * time.Second)                                                     // no view shows that the lists are stored and packed
 	psql(t, url, `CREATE TABLE chunk (id int PRIMARY KEY, body text);
 		BEGIN; INSERT INTO chunk SELECT i, repeat('x', 700) FROM generate_series(1, 2000) i; PREPARE TRANSACTION 'load';
 		CHECKPOINT`, "-v", "ON_ERROR_STOP=1")
@@ -50,6 +60,12 @@ func TestListFixtures(t *testing.T) {
 				SELECT state, rows FROM helios.vector_indexes`, "-At", "-v", "ON_ERROR_STOP=1")
 			if want := "2000|2001000|1400000\n0\n3\nready|15000\n"; got != want {
 				t.Errorf("%s: got\n%swant\n%s", archive, got, want)
+			}
+			if orders, _ := filepath.Glob(filepath.Join(server.dir, "*", "orders", "*")); len(orders) > 0 { // the pattern is valid
+				got := psql(t, url, tenantSearch+"; EXPLAIN ANALYZE "+tenantSearch, "-At")
+				if !strings.HasPrefix(got, "3\n") || !strings.Contains(got, "in the order of") {
+					t.Errorf("%s: the first searches by tenant give\n%s", archive, got)
+				}
 			}
 			awaitSound(t, url)
 			server.crash()
