@@ -189,6 +189,8 @@ func (c *change) put(op Op, old *row) error {
 	if renews(op, old, r) && c.renew(l, old, r, k) {
 		return nil
 	}
+	// Over a live entry the op is an update. What leaves is then the row's boundary replica, with its former columns.
+	arrives := op.Moved && (old == nil || op.Time > old.created && old.deleted.Load() != Never)
 	if old != nil {
 		if at := old.deleted.Load(); at != Never && (op.Time < at || op.Time == old.created) { // r is deleted too
 			r.deleted.Store(at)
@@ -208,7 +210,7 @@ func (c *change) put(op Op, old *row) error {
 		c.count(op)
 		c.markDeleted(old, op.Time)
 	}
-	if op.Moved && len(r.key) > unitBytes && (old == nil || op.Time > old.created) {
+	if arrives && len(r.key) > unitBytes {
 		if former := c.leaving[r.key[unitBytes:]]; former != nil && former.list == r.list && former.square == r.square {
 			c.x.cache.transferAll(former, r)
 		}

@@ -43,7 +43,7 @@ func prefetchPayloads(hits []Hit) {
 // it evicts nothing. It calls encode only if the row's vector is cached and the cache has space for another vector.
 func (v *View) KeepPayload(h Hit, encode func() []byte) {
 	p, r := v.x.cache, h.row
-	if r == nil || r.vector.Load() == nil || p.budget.Used()+p.heap.bytes > p.budget.limit {
+	if r == nil || r.transient || r.vector.Load() == nil || p.budget.Used()+p.heap.bytes > p.budget.limit {
 		return
 	}
 	payload := encode()

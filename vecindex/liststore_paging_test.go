@@ -231,6 +231,38 @@ func (h *history) write(count int, deletes bool) {
 	h.commit(ops...)
 }
 
+// renew updates some rows in one record, but not their vectors. A step of maintenance may precede its commit.
+func (h *history) renew() {
+	h.Wait()
+	var ops []Op
+	for row := h.random.IntN(4); row < historyRows; row += 1 + h.random.IntN(1+row/4) { // mostly the first rows
+		if stored, ok, _ := h.Entry(rowKey(row), Never); ok && !stored.Delete {
+			ops = append(ops, Op{Key: stored.Key, Value: stored.Value, Moved: true})
+		}
+	}
+	if h.random.IntN(4) == 0 {
+		h.maintain()
+	}
+	for _, op := range ops {
+		row := rowOf(string(op.Key))
+		h.rows[row] = append(h.rows[row], version{h.now + 1, h.seen(row, h.now)})
+	}
+	h.commit(ops...)
+}
+
+// checkVersion holds that a hit names the version that a snapshot sees, or none.
+func (h *history) checkVersion(hit Hit, at uint64) {
+	var seen uint64
+	for _, v := range h.rows[rowOf(hit.Key)] {
+		if v.at <= at {
+			seen = v.at
+		}
+	}
+	if hit.Created != 0 && hit.Created != seen {
+		h.Fatalf("at %d row %d has the version %d, want %d", at, rowOf(hit.Key), hit.Created, seen)
+	}
+}
+
 func (h *history) load(key string, since uint64) ([]float32, bool, error) {
 	v := h.seen(rowOf(key), since)
 	return v, v != nil, nil
@@ -271,7 +303,7 @@ func (h *history) evict() {
 
 // step does something that may also happen while a list is read.
 func (h *history) step() {
-	switch h.random.IntN(10) {
+	switch h.random.IntN(12) {
 	case 0, 1:
 		h.write(1+h.random.IntN(40), false)
 	case 2:
@@ -284,6 +316,8 @@ func (h *history) step() {
 		h.Wait()
 	case 7:
 		h.pack(h.load)
+	case 8, 9, 10:
+		h.renew()
 	}
 }
 
@@ -302,6 +336,9 @@ func (h *history) search(v *View, at uint64) {
 		Load: func(key string) ([]float32, error) { return h.seen(rowOf(key), at), nil },
 	})
 	h.check(err)
+	for _, hit := range got.Hits {
+		h.checkVersion(hit, at)
+	}
 	times := []uint64{at}
 	if got.Newer == 0 && v.newest > at {
 		times = append(times, v.newest)
@@ -351,8 +388,8 @@ func (h *history) auditFineCodes() {
 }
 
 // TestStoredListsAgainstBruteForce holds that exact searches equal brute force at every snapshot and in
-// old views, over writes, maintenance, moves, conversion, packing, eviction and restarts, also when those
-// happen while a list is read.
+// old views, over writes, renewals, maintenance, moves, conversion, packing, eviction and restarts, also when
+// those happen while a list is read.
 func TestStoredListsAgainstBruteForce(t *testing.T) {
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
