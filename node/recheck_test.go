@@ -156,3 +156,65 @@ func chase(t *testing.T, p *pair, addr, statement, move string) {
 		moves++
 	}
 }
+
+// TestBulkStatementsFollowTheirChoice has each run of a statement choose other rows than the run before, by another
+// table. A writer changes one of them under each run, and the statement must still change all rows of one choice.
+func TestBulkStatementsFollowTheirChoice(t *testing.T) {
+	aloneAndSharded(t, func(t *testing.T, p *pair, addr string) {
+		conn := p.connect(addr)
+		mustExec(t, conn, `CREATE TABLE t (id int PRIMARY KEY, n int DEFAULT 0, done bool); INSERT INTO t (id) SELECT generate_series(0, 29);
+			CREATE TABLE choice (id int); INSERT INTO choice VALUES (0)`)
+		for _, c := range [][2]string{
+			{"WHERE id = (SELECT max(id) * 2 FROM choice)", "1"},
+			{"WHERE id / 2 = (SELECT id FROM choice)", "2"},
+			{"WHERE id IN (SELECT id * 2 FROM choice)", "1"},
+			{"WHERE id / 2 IN (SELECT id FROM choice WHERE random() < 2)", "2"},
+			{"FROM choice WHERE t.id = choice.id * 2", "1"},
+		} {
+			mustExec(t, conn, "UPDATE t SET n = 0")
+			outrun(t, p, addr, "UPDATE t SET n = n + 1 "+c[0], func(n int) (string, string) {
+				return fmt.Sprint("UPDATE choice SET id = ", n), fmt.Sprint("UPDATE t SET done = true WHERE id = ", 2*n)
+			})
+			if got := textOf(t, conn, "SELECT count(*) FROM t WHERE n = 1"); got != c[1] {
+				t.Errorf("%s: %s rows have changed, want %s", c[0], got, c[1])
+			}
+		}
+	})
+}
+
+// TestBulkUpdateFollowsRowBackToItsPartition has a row leave its partition under the holding run and return before the
+// next, under which it changes again.
+func TestBulkUpdateFollowsRowBackToItsPartition(t *testing.T) {
+	t.Parallel()
+	p := newPair(t)
+	addr := p.alone()
+	bulk, mover, locker, admin := p.connect(addr), p.connect(addr), p.connect(addr), p.connect(addr)
+	mustExec(t, admin, `CREATE TABLE t (id int, home int, n int DEFAULT 0, done bool, PRIMARY KEY (id, home)) PARTITION BY LIST (home);
+		CREATE TABLE t1 PARTITION OF t FOR VALUES IN (1); CREATE TABLE t2 PARTITION OF t FOR VALUES IN (2);
+		INSERT INTO t VALUES (1, 1), (2, 2)`)
+	blocks := func(blocker *pgx.Conn) {
+		t.Helper()
+		asked := fmt.Sprintf("SELECT %d = ANY (pg_blocking_pids(%d))", blocker.PgConn().PID(), bulk.PgConn().PID())
+		for limit := time.Now().Add(time.Minute); textOf(t, admin, asked) != "true"; time.Sleep(10 * time.Millisecond) {
+			if time.Now().After(limit) {
+				t.Fatal("the statement does not wait")
+			}
+		}
+	}
+	mustExec(t, mover, "BEGIN; UPDATE t SET home = 2 WHERE id = 1")
+	mustExec(t, locker, "BEGIN; SELECT FROM t WHERE id = 2 FOR UPDATE")
+	done := make(chan error, 1)
+	go func() { _, err := bulk.Exec(t.Context(), "UPDATE t SET n = n + 1"); done <- err }()
+	blocks(mover)
+	mustExec(t, mover, "COMMIT")
+	blocks(locker)
+	mustExec(t, mover, "UPDATE t SET home = 1 WHERE id = 1")
+	mustExec(t, mover, "BEGIN; UPDATE t SET done = true WHERE id = 1")
+	mustExec(t, locker, "COMMIT")
+	blocks(mover)
+	mustExec(t, mover, "COMMIT")
+	if err := <-done; err != nil {
+		t.Fatal(err)
+	}
+	wantText(t, admin, "SELECT count(*) FROM t WHERE n = 1", "2")
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/sql/plan"
 )
 
 // holding is the state of an attempt that does not end at a changed row, but locks all its rows: see package recheck.
@@ -101,10 +102,18 @@ func (s *statement) endHolding(err error) error {
 // unlessOutdated returns the result of the attempt's plan, or the error of endHolding.
 func (s *statement) unlessOutdated(res *exec.Result, err error) (*exec.Result, error) {
 	ended := s.endHolding(err)
+	if ended == nil && s.holding.mayHaveMissed(s.q, res) && s.env.Nested.Repeatable() {
+		ended = shardproto.RestartAt(s.at)
+	}
 	if ended != nil && err == nil {
 		return nil, errors.Join(ended, res.Rows.Close())
 	}
 	return res, ended
+}
+
+// mayHaveMissed reports whether the attempt may have passed over all its rows, and must not: see recheck.MayShift.
+func (h *holding) mayHaveMissed(q *plan.Query, res *exec.Result) bool {
+	return h.on && h.held.At != 0 && q.Kind != "INSERT" && res.Count() == 0 && recheck.MayShift(q.Root)
 }
 
 // heldAfterUndo returns what the failed attempt holds for the next. links is how many the transaction had before the

@@ -172,6 +172,9 @@ func (t *Tx) query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 		if err == nil {
 			run := t.holdingRunOf(q, env, &m, r.at, held)
 			res, err = t.execute(ctx, q, env, source{e: t.e, t: t, r: r, m: m, holding: run}, mark)
+			if !m.Holds {
+				run.retractIfEmpty(q.Root, &t.reruns)
+			}
 			if run.outdated() && !m.Holds {
 				// The marks of the rows that have moved since must not be collected before the next run ends.
 				defer t.e.store().Snapshot(r.at, skipIntents).Close()

@@ -23,6 +23,9 @@ type holdingRun struct {
 	since hlc.Timestamp // recheck.Held.Since
 	stale recheck.Stale
 
+	passed hlc.Timestamp // the newest change of a row that it has passed over
+	took   bool          // it has taken a row
+
 	plan plan.Node // until a changed row makes it worth asking whether recheck applies; nil if it does
 }
 
@@ -61,6 +64,14 @@ func (t *Tx) holdingRunOf(q *plan.Query, env *exec.Env, m *statementContext, at 
 // outdated reports whether the run has met a changed row, and so only locks from now on. h may be nil.
 func (h *holdingRun) outdated() bool { return h != nil && h.stale.Newest != 0 }
 
+// retractIfEmpty makes a run outdated that has passed over all its rows, if recheck.MayShift. It then holds those.
+func (h *holdingRun) retractIfEmpty(root plan.Node, r *reruns) {
+	if h != nil && h.passed != 0 && !h.took && recheck.MayShift(root) {
+		h.stale.Add(recheck.Stale{Newest: h.passed, Departed: true})
+		r.newest = max(r.newest, h.passed)
+	}
+}
+
 // end returns the result of a run that the shard itself repeats. If that is outdated, it is the error that asks for
 // another, and held is set unless the run has failed midway.
 func (h *holdingRun) end(res *exec.Result, err error) (_ *exec.Result, held recheck.Held, _ error) {
@@ -87,6 +98,7 @@ func (s *source) takes(t *table, key []byte, locked error) (bool, error) {
 	}
 	newer, changed := errors.AsType[*txn.NewerError](locked)
 	if !changed {
+		h.took = true
 		return locked == nil && !h.outdated(), locked
 	}
 	if h.plan != nil && !recheck.Applies(h.plan) {
@@ -96,6 +108,7 @@ func (s *source) takes(t *table, key []byte, locked error) (bool, error) {
 	trail := rowTrail{s.e.store(), t.Rel, key}
 	if h.since != 0 {
 		if arrived, err := trail.arrivedAfter(h.since); err != nil || !arrived {
+			h.passed = max(h.passed, newer.Time)
 			return false, err
 		}
 	}
@@ -150,20 +163,20 @@ func (r rowTrail) departedAfter(ts hlc.Timestamp) (bool, error) {
 }
 
 // arrivedAfter reports whether a row has come to the key after a time. A move between cells that no update causes keeps
-// the row's write time instead of leaving a mark, and a partition's row may have come from another if it is new.
+// the row's write time instead of leaving a mark, and a partition's row may have come from another if it is new or back.
 func (r rowTrail) arrivedAfter(ts hlc.Timestamp) (arrived bool, err error) {
 	if arrived, err = r.marked(arrival, ts); arrived || err != nil || r.rel.Partition == nil && r.rel.Placement.Strategy != catalog.Vector {
 		return arrived, err
 	}
 	versions := r.store.Versions(storage.Export{Lo: r.key, Hi: append(slices.Clone(r.key), 0), Above: ts, Base: true})
 	defer versions.Close()
-	absent := true // just before the last version seen; they come newest first
+	absent, live := true, false // just before the last version seen, and at some time after it; they come newest first
 	for versions.Next() {
 		v := versions.Version()
-		if v.Time > ts && !v.Tombstone && v.WriteTime != v.Time {
+		if v.Time > ts && !v.Tombstone && v.WriteTime != v.Time || v.Tombstone && live && r.rel.Partition != nil {
 			return true, nil
 		}
-		absent = v.Time > ts || v.Tombstone
+		absent, live = v.Time > ts || v.Tombstone, live || !v.Tombstone
 	}
 	if errors.Is(versions.Err(), storage.ErrTooOld) {
 		return true, nil

@@ -20,13 +20,14 @@ import (
 
 // Applies reports whether a writing plan may hold its rows and pass over others. It must have one UPDATE or DELETE,
 // since a run ends with the first that has met a changed row. It must not lock rows for other ends, and no LIMIT may
-// choose its rows: a client that asks for the first free row must get one.
+// choose its rows: a client that asks for the first free row must get one. Nor may a value that each run computes anew.
 func Applies(root ir.Node) bool {
 	changes, others := 0, false
 	ir.EachNode(root, func(n ir.Node) bool {
 		switch n := n.(type) {
 		case *ir.Update, *ir.Delete:
-			changes++
+			_, source := ir.WrittenRelation(n)
+			changes, others = changes+1, others || anyInPlan(source, isComputedAnew)
 		case *ir.Merge, *ir.Lock, *ir.Limit:
 			others = true
 		case *ir.Insert:
@@ -35,6 +36,48 @@ func Applies(root ir.Node) bool {
 		return true
 	})
 	return changes == 1 && !others
+}
+
+// isComputedAnew reports whether an expression is a subquery whose one result may differ in the next run. That run would
+// select other rows than those that are held, and passing them over would leave both undone.
+func isComputedAnew(e ir.Expr) bool {
+	switch e := e.(type) {
+	case *ir.InitValue:
+		return e.JoinKeys == 0
+	case *ir.SubPlan:
+		isValue := e.Kind == ir.ScalarPlan || e.Kind == ir.ArrayPlan
+		return len(e.Args) == 0 && (!ir.Repeatable(e.Plan) || isValue && hasNode[*ir.Scan](e.Plan))
+	}
+	return false
+}
+
+// MayShift reports whether other rows decide which ones a plan selects. A run that has passed over all its rows must
+// then be repeated, since it may have selected them in the place of the held ones.
+func MayShift(root ir.Node) bool {
+	return hasNode[*ir.Join](root) || anyInPlan(root, func(e ir.Expr) bool {
+		switch e.(type) {
+		case *ir.SubPlan, *ir.InitValue:
+			return true
+		}
+		return ir.IsVolatile(e) || ir.CallsRoutine(e)
+	})
+}
+
+func hasNode[N ir.Node](root ir.Node) (found bool) {
+	ir.EachNode(root, func(n ir.Node) bool {
+		_, is := n.(N)
+		found = found || is
+		return !found
+	})
+	return found
+}
+
+func anyInPlan(root ir.Node, is func(ir.Expr) bool) (found bool) {
+	ir.EachNode(root, func(n ir.Node) bool {
+		ir.EachExpr(n, func(e ir.Expr) { found = found || ir.AnyExpr(e, is) })
+		return !found
+	})
+	return found
 }
 
 // Source is an exec.Source whose runs can hold rows.
