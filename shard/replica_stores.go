@@ -10,6 +10,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/integrity"
 	"github.com/heliosdb/helios/internal/shard/record"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/shard/transfer"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"
@@ -77,6 +78,7 @@ func (s *Stores) open(name string) (*storage.Store, error) {
 	return storage.Open(storage.Options{
 		FS: s.opts.FS, Dir: s.dir(name), CacheBytes: s.opts.CacheBytes, Logger: s.opts.Logger, Failed: s.fail,
 		Transaction: record.WholeGID, Scheduler: s.opts.Scheduler, Integrity: s.opts.Integrity, DerivedDamaged: s.noteDerivedDamage,
+		Expires: tablecodec.IsEvent,
 	})
 }
 

@@ -118,8 +118,9 @@ type sweep struct {
 	overlays *overlays
 	newer    hlc.Timestamp // of the version passed last
 
-	references  []reference // of the key's patches that are kept
-	overwritten [][]byte    // physical keys of patches whose anchors are due to become remnants
+	references   []reference   // of the key's patches that are kept
+	intentAnchor hlc.Timestamp // of the key's intent, if that is a patch
+	overwritten  [][]byte      // physical keys of patches whose anchors are due to become remnants
 }
 
 // next examines the iterator's current entry, and returns the physical keys that can now be removed.
@@ -130,11 +131,12 @@ func (w *sweep) next(it *cursor, horizon hlc.Timestamp) (garbage [][]byte, err e
 		if tombstone := w.finish(); tombstone != nil {
 			garbage = append(garbage, tombstone)
 		}
-		w.prefix, w.kept, w.sawNewest, w.references = append(w.prefix[:0], k[:n]...), false, false, w.references[:0]
+		w.prefix, w.kept, w.sawNewest = append(w.prefix[:0], k[:n]...), false, false
+		w.references, w.intentAnchor = w.references[:0], 0
 	}
 	ts, isVersion := suffixTime(k[n:])
 	if !isVersion {
-		return garbage, nil
+		return garbage, w.noteIntent(it)
 	}
 	until := w.newer
 	if w.newer = ts; w.kept {
@@ -146,9 +148,9 @@ func (w *sweep) next(it *cursor, horizon hlc.Timestamp) (garbage [][]byte, err e
 		if err != nil {
 			return nil, err
 		}
-		if kept, err := w.keepsAnchor(it, ts, s, value); kept || err != nil {
+		if w.keepsAnchor(ts, s, value) {
 			w.tombstone = nil
-			return garbage, err
+			return garbage, nil
 		}
 		if w.freed += entryBytes + len(value); s.ref != 0 {
 			w.freed += int(s.length) - len(value)
@@ -168,7 +170,7 @@ func (w *sweep) next(it *cursor, horizon hlc.Timestamp) (garbage [][]byte, err e
 	if err != nil {
 		return nil, err
 	}
-	removable := v.Tombstone && s.ref == 0 || expires(userKey(w.prefix)) // a remnant is no such tombstone
+	removable := v.Tombstone && s.ref == 0 || w.store.expires != nil && w.store.expires(userKey(w.prefix)) // a remnant is no such tombstone
 	if _, hidesBase := w.overlays.of(userKey(w.prefix)); w.kept && removable && !hidesBase {
 		w.tombstone = append([]byte{}, k...)
 	}
@@ -177,13 +179,6 @@ func (w *sweep) next(it *cursor, horizon hlc.Timestamp) (garbage [][]byte, err e
 		w.live(key, len(key)+max(len(v.Value), int(s.length)))
 	}
 	return garbage, nil
-}
-
-// expires reports whether a key is that of an event of the change stream. Only readers of its commit need it, so it is
-// removed like a tombstone.
-func expires(key []byte) bool {
-	const prefix, leastBytes = "ev", 34
-	return len(key) >= leastBytes && string(key[:len(prefix)]) == prefix
 }
 
 // finish ends the current key, and returns the physical key of its removable tombstone, or nil.

@@ -32,26 +32,33 @@ func (w *sweep) noteReference(it *cursor, ts hlc.Timestamp) error {
 	return err
 }
 
+// noteIntent records the anchor of the intent at the iterator. Later versions may have been written beneath the intent
+// of an abandoned transaction, and its resolution may come after the iterator was opened.
+func (w *sweep) noteIntent(it *cursor) error {
+	if !w.store.outOfLine.patched.Load() {
+		return nil
+	}
+	stored, err := it.watchedIter.ValueAndErr()
+	if p, _ := cutPatch(stored); p != nil {
+		w.intentAnchor = p.anchor()
+	}
+	return err
+}
+
 // keepsAnchor reports whether the hidden version at ts, which has the stub s, stays as an anchor.
-func (w *sweep) keepsAnchor(it *cursor, ts hlc.Timestamp, s stub, value []byte) (bool, error) {
+func (w *sweep) keepsAnchor(ts hlc.Timestamp, s stub, value []byte) bool {
 	remnant := len(value) > 0 && value[0]&flagTombstone != 0
 	if !w.store.outOfLine.patched.Load() || s.anchor != 0 || s.ref == 0 && len(value) < OutOfLineBytesMin {
-		return false, nil
+		return false
 	}
 	at := slices.IndexFunc(w.references, func(r reference) bool { return r.anchor == ts })
 	if at >= 0 && !seeded("collection keeps an anchor") {
 		if r := w.references[at]; r.overwrites && !remnant {
 			w.overwritten = append(w.overwritten, appendTime(bytes.Clone(w.prefix), r.by))
 		}
-		return true, nil
+		return true
 	}
-	if !it.mayHaveIntent(userKey(w.prefix)) {
-		return false, nil
-	}
-	// Later versions may have been written beneath the intent of an abandoned transaction.
-	intent, _, err := w.store.read(appendIntent(bytes.Clone(w.prefix)))
-	p, _ := cutPatch(intent)
-	return p != nil && p.anchor() == ts, err
+	return ts == w.intentAnchor
 }
 
 // remnantsPerLock is the number of anchors rewritten under one hold of the apply lock, which stops the applier.

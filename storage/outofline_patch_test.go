@@ -259,6 +259,34 @@ func TestAbandonedPatchKeepsItsAnchor(t *testing.T) {
 	}
 }
 
+// A sweep that began before such an intent was resolved does not see the version that it became.
+func TestPatchResolvedDuringASweepKeepsItsAnchor(t *testing.T) {
+	s := &patchedStore{Store: openTest(t, vfs.NewMem()), t: t}
+	defer closeTest(t, s.Store)
+	s.put("a", bracketedRow("a", 0, 1))
+	s.put("k", bracketedRow("a", 0, 1))
+	s.clock++
+	prepared := s.clock
+	s.apply(Prepare("g", prepared, s.logged(batchOf(func(b *Batch) { b.Put([]byte("k"), bracketedRow("a", 1, 1)) }))))
+	s.put("k", bracketedRow("a", 2, 1))
+	_, err := s.GC(t.Context(), nil, nil, s.clock, func(key []byte, _ int) {
+		if string(key) == "a" {
+			s.apply(Resolve("g", prepared, nil))
+		}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	it, err := s.newIter(pointRead)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, ok, err := it.anchorValue(prefixOf(spaceData, []byte("k")), prepared-1)
+	if err = errors.Join(err, s.closeIter(it)); !ok || err != nil {
+		t.Errorf("the anchor is gone: %v", err)
+	}
+}
+
 func TestPatchRefusesAnotherAnchor(t *testing.T) {
 	s := &patchedStore{Store: openTest(t, vfs.NewMem()), t: t}
 	defer closeTest(t, s.Store)

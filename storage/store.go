@@ -48,6 +48,7 @@ type Store struct {
 	visible  atomic.Uint64
 	horizon  atomic.Uint64
 	overlays atomic.Pointer[overlays]
+	expires  func(key []byte) bool // Options.Expires
 	decided  atomic.Pointer[decided]
 	pending  atomic.Pointer[pending]
 	staged   stagedBatches
@@ -89,6 +90,9 @@ type Options struct {
 	// Transaction, if not nil, names the transaction that a prepared batch is a part of. All parts of
 	// one must have the same outcome.
 	Transaction func(gid string) string
+	// Expires, if not nil, selects the keys that only readers of their commit need. Garbage collection removes such a
+	// key like a tombstone, once the horizon has passed it.
+	Expires func(key []byte) bool
 	// Scheduler paces garbage collection. If it is nil, nothing does.
 	Scheduler *throttle.Scheduler
 	// Integrity, if not nil, learns of damaged files, and checks the store in the background.
@@ -182,7 +186,7 @@ func openPebble(opts Options) (*Store, storeFiles, error) {
 	s.collector = opts.Scheduler.Worker("garbage collection", throttle.Maintenance)
 	s.watch.db.Store(s.db)
 	s.lists.budget = int(opts.CacheBytes / listCacheShare)
-	s.staged.transaction = opts.Transaction
+	s.staged.transaction, s.expires = opts.Transaction, opts.Expires
 	s.refs.count.Store(1)
 	s.open.snapshots = make(map[hlc.Timestamp]int)
 	return s, storeFiles{s, options.MakeReaderOptions()}, nil

@@ -7,7 +7,7 @@ import (
 	"github.com/heliosdb/helios/sql/catalog"
 )
 
-// EventPrefix begins the key of an event of the change stream, which package storage removes at the garbage horizon:
+// EventPrefix begins the key of an event of the change stream, which a shard's store removes at the garbage horizon:
 //
 //	"ev" space u32, unit u32, storage id u32, primary key, order
 //
@@ -27,6 +27,12 @@ func EventsOf(u placement.Unit) []byte {
 // EventHead returns an event's key up to the primary key.
 func EventHead(u placement.Unit, table catalog.StorageID) []byte {
 	return binary.BigEndian.AppendUint32(EventsOf(u), uint32(table))
+}
+
+// IsEvent reports whether a key of a shard's store is an event's.
+func IsEvent(key []byte) bool {
+	_, _, ok := ParseEventHead(key)
+	return ok
 }
 
 // ParseEventHead is the inverse of EventHead. ok is false if key is not an event's.
