@@ -18,9 +18,9 @@ func (w *world) seeks(c *client, query string) (rows string, n int64) {
 		}
 		return n
 	}
-	before := sum()
+	first, before := sum(), sum() // the statistics themselves scan the pins
 	rows = c.must(query)
-	return rows, sum() - before
+	return rows, sum() - before - (before - first)
 }
 
 // TestKeyRangesSeekOnce reads ranges of a hashed primary key with a few seeks on each shard, instead of
