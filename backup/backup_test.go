@@ -345,7 +345,7 @@ func TestRestoreResumes(t *testing.T) {
 		Database: "heliosdb", As: "resumed", Until: first.At, Reporter: Reporter{Notice: func(text string) { notices = append(notices, text) }},
 	})
 	w.must(err)
-	if got, want := fmt.Sprint(done.Rows, notices), "401 [table public.t is already loaded table public.v is already loaded]"; got != want {
+	if got, want := fmt.Sprint(done.Rows, notices), "401 [continuing after the 201 rows that an earlier run has loaded table public.t is already loaded table public.v is already loaded]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 	w.want("resumed", "SELECT count(*) FROM t JOIN u USING (id, v)", "200")

@@ -131,6 +131,9 @@ func (r *restorer) copyTables(tables []*tableCopy, run func(producer) error) err
 	for _, t := range tables {
 		estimate, loaded = estimate+max(t.rows.base.Rows, t.rows.changes), loaded+t.earlier.sum.Rows
 	}
+	if loaded > 0 {
+		r.notice("continuing after the %d rows that an earlier run has loaded", loaded)
+	}
 	r.begin("loading", estimate)
 	r.advance(loaded, loaded)
 	err := run(func(ctx context.Context, run func(task) error) (err error) {
