@@ -275,6 +275,7 @@ func (n *vectorSearch) search(ctx context.Context, at uint64) (exec.Rows, error)
 	}
 	found, err := n.find(ctx, q, own)
 	n.s.r.snap.Met(hlc.Timestamp(found.Newer))
+	n.watch.noteRemembered(found.Stats)
 	if n.ordered.selection == nil && (err == nil || errors.Is(err, vecindex.ErrMany)) {
 		err = cmp.Or(n.sweepFilter(ctx, q), err)
 	}

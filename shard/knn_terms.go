@@ -102,13 +102,36 @@ func (w *filterWatch) noteRejected(row types.Row) {
 	}
 	for _, t := range w.terms() {
 		if !t.Admits(row[slices.Index(w.n.n.Attrs, t.Field.Column)]) {
-			if w.rejectedBy == nil {
-				w.rejectedBy = map[filterterm.Field]int{}
-			}
-			w.rejectedBy[t.Field] += w.rejected - w.sampled
+			w.credit(t.Field, w.rejected-w.sampled)
 		}
 	}
 	w.sampled = w.rejected
+}
+
+// rememberedPerRead is the number of rows that an index's memo rejects at about the cost of one row of an order's build.
+const rememberedPerRead = 256
+
+// noteRemembered counts the rows for which the index knew the filter's result. Nobody reads those, so each term gets
+// the credit. w may be nil.
+func (w *filterWatch) noteRemembered(st vecindex.Stats) {
+	if w == nil || st.KnownRefused == 0 {
+		return
+	}
+	w.tested += st.KnownPassed + st.KnownRefused
+	w.rejected, w.sampled = w.rejected+st.KnownRefused, w.sampled+st.KnownRefused
+	for _, t := range w.terms() {
+		w.credit(t.Field, st.KnownRefused/rememberedPerRead)
+	}
+}
+
+func (w *filterWatch) credit(f filterterm.Field, rows int) {
+	if rows == 0 {
+		return
+	}
+	if w.rejectedBy == nil {
+		w.rejectedBy = map[filterterm.Field]int{}
+	}
+	w.rejectedBy[f] += rows
 }
 
 // report passes on what an order would have spared the search, which has ended. w may be nil.

@@ -54,7 +54,7 @@ func TestOrderServesSpellings(t *testing.T) {
 		}
 		s.run(`PREPARE by_key (text, text) AS SELECT id FROM v WHERE CASE WHEN $2 IS NULL THEN m ->> $1 IS NULL
 			ELSE m ->> $1 = $2 END` + nearOnes)
-		// The index remembers the results of a filter, so only other values cost enough for an order.
+		// The index remembers the results of a filter, so other values cost enough for an order much sooner.
 		for n, c := range []struct{ order, filter string }{
 			{"(m ->> 't')", `m ->> 't' = 't%d'`},
 			{"(m ->> 't')", `m @> '{"t": "t%d"}' AND id > 7`},
@@ -80,6 +80,20 @@ func TestOrderServesSpellings(t *testing.T) {
 		s.same(hidden)
 		closeShard(t, db.Shard)
 	}
+}
+
+// TestRepeatedFilterGetsOrder repeats one value. The index remembers its results, but still scans the codes of all tenants.
+func TestRepeatedFilterGetsOrder(t *testing.T) {
+	db := openSQL(t, vfs.NewMem())
+	defer closeShard(t, db.Shard)
+	s := db.session()
+	s.run(tenants + "; CREATE INDEX near ON v USING hnsw (e vector_cosine_ops)")
+	db.ready("near")
+	const search = "SELECT id FROM v WHERE m ->> 't' = 't7'" + nearOnes + "0"
+	for range 2 * rememberedPerRead {
+		s.run(search)
+	}
+	s.expectOrder(search, "(m ->> 't')", 50)
 }
 
 // TestOrderOfTwoConditions holds that the evidence chooses the fields: those that reject rows, and no others.

@@ -12,8 +12,10 @@ func (s *search) memoized(id uint32) (known, holds bool) {
 	known, holds = s.Memo.get(id)
 	if holds {
 		s.passed++
+		s.KnownPassed++
 	} else if known {
 		s.refused++
+		s.KnownRefused++
 	}
 	return known, holds
 }

@@ -95,6 +95,8 @@ type Stats struct {
 	Lists, Codes, Compared int
 	Read                   int  // lists whose rows or codes were not in memory
 	All                    bool // it went through all lists
+	// KnownPassed and KnownRefused count the rows for which the memo had the filter's result.
+	KnownPassed, KnownRefused int
 }
 
 // ErrMany reports that a search has given up, and that the caller must find the rows another way, such as a
