@@ -3,6 +3,7 @@ package simtest
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"fmt"
 
 	"github.com/heliosdb/helios/shard"
@@ -13,21 +14,35 @@ import (
 type state struct {
 	at    wal.LSN
 	pairs map[string]string
+	lists map[string]uint64 // the live rows of each stored vector list
 }
 
 // horizonKey is where a store notes up to where it has removed old versions, which each
 // node does by itself.
 var horizonKey = []byte("\x01horizon")
 
+// derivedSpace begins the keys of stored vector lists. Each node stores and packs those in its own time, and their
+// statistics depend on its restarts, so only the rows of a list that both have must agree.
+const derivedSpace = 6
+
+// isListRecord reports whether a derived key is that of a list's directory record (docs/format/vectors.md).
+func isListRecord(key []byte) bool { return len(key) == 12 && key[1] == 'i' && key[6] == 'd' }
+
 // exportState takes a node's state; of each key only the newest version if others may
 // have been removed as garbage, which each node does in its own time.
 func exportState(ctx context.Context, s *shard.Shard, newest bool) (*state, error) {
-	st := &state{pairs: map[string]string{}}
+	st := &state{pairs: map[string]string{}, lists: map[string]uint64{}}
 	var last []byte
 	err := s.Export(ctx, func(at wal.LSN) error {
 		st.at = at
 		return nil
 	}, nil, taker(func(key, value []byte) error {
+		if key[0] == derivedSpace {
+			if isListRecord(key) {
+				st.lists[string(key)] = binary.LittleEndian.Uint64(value)
+			}
+			return nil
+		}
 		prefix := key[:max(0, len(key)-int(key[len(key)-1]))] // the rest is the version
 		again := newest && len(prefix) < len(key) && bytes.Equal(prefix, last)
 		last = append(last[:0], prefix...)
@@ -47,6 +62,11 @@ func (f taker) Put(key, value []byte) error { return f(key, value) }
 
 // diff tells how two states differ, "" if they do not.
 func (s *state) diff(o *state) string {
+	for k, rows := range s.lists {
+		if others, ok := o.lists[k]; ok && others != rows {
+			return fmt.Sprintf("the list %x has %d and %d rows", k, rows, others)
+		}
+	}
 	missing, other := 0, 0
 	example := ""
 	for k, v := range s.pairs {
@@ -63,5 +83,6 @@ func (s *state) diff(o *state) string {
 	if missing+other+more == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%d keys are missing, %d more are there, %d have another value, as %x", missing, more, other, example)
+	return fmt.Sprintf("%d keys are missing, %d more are there, %d have another value, as %x: %.64x and %.64x",
+		missing, more, other, example, s.pairs[example], o.pairs[example])
 }
