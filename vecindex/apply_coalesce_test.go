@@ -66,10 +66,10 @@ func TestViewFollowsEviction(t *testing.T) {
 	for row := range gatherOps {
 		apply(Op{Key: rowKey(row), Value: entry, Time: uint64(row + 2)})
 	}
-	if room.Used() == 0 || !m.x.coalescer.nonEmpty.Load() {
+	if room.codes.Load() == 0 || !m.x.coalescer.nonEmpty.Load() {
 		t.Fatal("the test needs cached codes and waiting commits")
 	}
-	if codes, _ := m.taken(); codes != 0 || room.Used() != 0 {
-		t.Errorf("the view has %d bytes of codes and the cache counts %d, want none", codes, room.Used())
+	if codes, _ := m.taken(); codes != 0 || room.Used() != room.centres.Load() {
+		t.Errorf("the view has %d bytes of codes and the cache counts %d, want none", codes, room.Used()-room.centres.Load())
 	}
 }

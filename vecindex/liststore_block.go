@@ -268,15 +268,6 @@ func (l *list) row(i int) *row {
 	return l.rows[i]
 }
 
-// key returns the key of the i-th row of a list, which is valid as long as the list.
-func (l *list) key(i int) string {
-	if r := l.rows[i]; r != nil {
-		return r.key
-	}
-	key := l.block.key(i)
-	return unsafe.String(&key[0], len(key))
-}
-
 // loadFine reads the fine codes of a list that is backed by a block, unless they are already read. It does nothing
 // for other lists.
 func (v *View) loadFine(l *list) (err error) {
