@@ -28,6 +28,9 @@ func writeLists(t *testing.T, dir string) {
 		return value[bool](t, conn, "SELECT bool_and(state = 'ready') IS TRUE FROM helios.vector_indexes"), ""
 	})
 	psql(t, url, "ALTER TABLE item ADD tenant int; UPDATE item SET tenant = id % 100", "-v", "ON_ERROR_STOP=1")
+	for tenant := range 100 { // these reject enough rows to cause an order
+		value[int](t, conn, "SELECT count(*) FROM (SELECT FROM item WHERE tenant = $1 ORDER BY e <-> '[3,3,3]' LIMIT 10) near", tenant)
+	}
 	eventually(t, time.Minute, "an order", func() (bool, string) {
 		plan := psql(t, url, "EXPLAIN ANALYZE "+tenantSearch)
 		return strings.Contains(plan, "in the order of"), plan
@@ -61,7 +64,7 @@ func TestListFixtures(t *testing.T) {
 			if want := "2000|2001000|1400000\n0\n3\nready|15000\n"; got != want {
 				t.Errorf("%s: got\n%swant\n%s", archive, got, want)
 			}
-			if orders, _ := filepath.Glob(filepath.Join(server.dir, "*", "orders", "*")); len(orders) > 0 { // the pattern is valid
+			if orders, _ := filepath.Glob(filepath.Join(server.dir, "orders", "*")); len(orders) > 0 { // the pattern is valid
 				got := psql(t, url, tenantSearch+"; EXPLAIN ANALYZE "+tenantSearch, "-At")
 				if !strings.HasPrefix(got, "3\n") || !strings.Contains(got, "in the order of") {
 					t.Errorf("%s: the first searches by tenant give\n%s", archive, got)

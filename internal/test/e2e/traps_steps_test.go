@@ -11,6 +11,7 @@ var clusterSteps = []string{
 	"helios status", "helios map", "helios check", "helios verify", "helios repair --plan", "helios repair",
 	"helios debug --seconds 1 --output $DIR/debug.tar.gz", "helios observer list",
 	"SELECT helios.check()", "SELECT helios.verify()", "SELECT helios.repair_plan()", "SELECT helios.repair()",
+	"helios repair --acknowledge", "SELECT helios.acknowledge_repairs()",
 	"SELECT helios.diagnostics(0)", "SELECT helios.observer_list()", "CALL helios.repair_reference('copied', 1)", "ANALYZE", "VACUUM",
 
 	"helios branch create dev", "helios branch list", "author in dev: UPDATE hashed SET n = 2; DELETE FROM copied WHERE id = 1",
