@@ -44,3 +44,19 @@ func TestPagesOfOtherShapes(t *testing.T) {
 		}
 	}
 }
+
+// TestLimitOfZeroOpensNothing holds that the searches for later pages, whose LIMIT is 0 on the first, cost nothing.
+func TestLimitOfZeroOpensNothing(t *testing.T) {
+	set := vectordata.Workload{Seed: 1, Dims: 4, Copies: 1, Queries: vectordata.Between}.Generate(100, 1)
+	_, s := newSearched(t, layout{"l2", false, true}, set.Rows)
+	s.must("CREATE TABLE notes (id int PRIMARY KEY); INSERT INTO notes VALUES (1); PREPARE page (int) AS SELECT id FROM notes LIMIT $1")
+	const scans = "SELECT seq_scan + idx_scan FROM pg_stat_user_tables WHERE relname = 'notes'"
+	before := s.must(scans)
+	s.must("EXECUTE page (0)")
+	if got := s.must(scans); got != before {
+		t.Errorf("LIMIT 0 has scanned the table: %s scans, want %s", got, before)
+	}
+	if s.must("EXECUTE page (1)"); s.must(scans) == before {
+		t.Error("the view does not count a scan")
+	}
+}

@@ -29,12 +29,13 @@ func KeyPrefixes(ctx context.Context, env *Env, a *plan.Access) ([]KeyPrefix, er
 		return nil, err
 	}
 	prefixes := make([]KeyPrefix, len(keys))
+	var encoded []byte // earlier keys keep the memory that they have when this grows
 	for n, values := range keys {
-		p := &prefixes[n]
-		p.Values = values
+		start := len(encoded)
 		for i, v := range values {
-			p.Key = types.AppendKey(p.Key, v, a.Index.Keys[i].Desc, a.Index.Keys[i].NullsFirst)
+			encoded = types.AppendKey(encoded, v, a.Index.Keys[i].Desc, a.Index.Keys[i].NullsFirst)
 		}
+		prefixes[n] = KeyPrefix{Values: values, Key: slices.Clip(encoded[start:])}
 	}
 	slices.SortFunc(prefixes, func(a, b KeyPrefix) int { return bytes.Compare(a.Key, b.Key) })
 	return slices.CompactFunc(prefixes, func(a, b KeyPrefix) bool { return bytes.Equal(a.Key, b.Key) }), nil
@@ -61,8 +62,10 @@ func KeyCombinations(ctx context.Context, env *Env, conds []plan.KeyCond, most i
 		if err != nil || n > 0 && before > most/n {
 			return nil, false, err
 		}
-		for len(keys) < n*before {
-			keys = append(keys, slices.Clone(keys[len(keys)%before]))
+		copies := make([]types.Value, 0, max(n-1, 0)*before*len(conds))
+		for keys = slices.Grow(keys, max(n-1, 0)*before); len(keys) < n*before; {
+			copies = append(copies, keys[len(keys)%before]...)
+			keys = append(keys, slices.Clip(copies[len(copies)-len(conds):]))
 		}
 		keys = keys[:n*before]
 		for at, key := range keys {

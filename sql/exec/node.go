@@ -208,12 +208,15 @@ func (env *Env) openLimit(n *plan.Limit) (Rows, error) {
 	if err != nil {
 		return nil, err
 	}
+	if count == 0 { // opening the input would evaluate its keys, start its searches, and ask shards
+		return &chain{}, nil
+	}
 	in, err := env.openLimited(n.Input, skip, count)
 	if err != nil {
 		return nil, err
 	}
 	l := &limitRows{input: in, left: count, skip: skip, dense: n.Dense}
-	if len(n.Ties) > 0 && count > 0 {
+	if len(n.Ties) > 0 {
 		if l.ties, err = env.peers(n.Ties); err != nil {
 			return nil, closing(err, in)
 		}
