@@ -24,7 +24,7 @@ func BenchmarkDoubling(b *testing.B) {
 	var first time.Duration
 	for _, shards := range []int{1, 2, 4} {
 		b.Run(fmt.Sprint("shards=", shards), func(b *testing.B) {
-			cluster, data := startContainers(b, shards), newDataset(b)
+			cluster, data := startContainers(b, "", shards), newDataset(b)
 			data.rows *= shards
 			t, conn := &table{side: "hash", server: cluster.server, data: data}, cluster.connect(b)
 			t.load(b)

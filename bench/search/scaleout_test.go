@@ -120,7 +120,7 @@ func BenchmarkObserved(b *testing.B) {
 	chart := plot{xLabel: "shards", yLabel: "statements a second, relative to two shards", relative: true}
 	for _, shards := range []int{1, 2, 4, 8} {
 		b.Run(fmt.Sprint("shards=", shards), func(b *testing.B) {
-			cluster := startContainers(b, shards)
+			cluster := startContainers(b, "", shards)
 			cluster.clients = *clients * shards
 			for _, w := range scaledWorks(b, cluster.server, data) {
 				b.Run("work="+w.name, func(b *testing.B) {
@@ -157,8 +157,8 @@ type containers struct {
 	names []string
 }
 
-// startContainers starts a cluster without quotas, which ends with the benchmark.
-func startContainers(b *testing.B, shards int) *containers {
+// startContainers starts a cluster without quotas, which ends with the benchmark. dir and env are as in startCluster.
+func startContainers(b *testing.B, dir string, shards int, env ...string) *containers {
 	if _, err := exec.LookPath("docker"); err != nil {
 		b.Skip("no Docker engine")
 	}
@@ -169,8 +169,8 @@ func startContainers(b *testing.B, shards int) *containers {
 	image := fmt.Sprintf("helios-bench-%d-%d", os.Getpid(), shards)
 	docker(b, make([]byte, 1024), "import", "-", image) // an empty archive
 	b.Cleanup(func() { docker(b, nil, "rmi", "--force", image) })
-	c := &containers{image: image, env: []string{"HELIOS=" + wrapper, "BENCH_BINARY=" + binary, "BENCH_IMAGE=" + image}}
-	c.server = startCluster(b, "", shards, c.env...)
+	c := &containers{image: image, env: append(env, "HELIOS="+wrapper, "BENCH_BINARY="+binary, "BENCH_IMAGE="+image)}
+	c.server = startCluster(b, dir, shards, c.env...)
 	b.Cleanup(func() { check(b, c.stop()) })
 	c.findNodes(b)
 	return c

@@ -126,15 +126,20 @@ func primaries(b *testing.B, name string) *server {
 	if *keep == "" {
 		dir = b.TempDir()
 	}
-	for shard := range *shards { // the script starts the nodes that have a directory
-		check(b, os.MkdirAll(filepath.Join(dir, fmt.Sprintf("s%da", shard+1)), 0o700))
-	}
-	s := startCluster(b, dir, *shards)
+	s := startCluster(b, dirOfPrimaries(b, dir, *shards), *shards)
 	b.Cleanup(func() {
 		_, err := clusterScript("down", dir)
 		check(b, err)
 	})
 	return s
+}
+
+// dirOfPrimaries prepares dir so that a cluster in it has no standbys, and returns it.
+func dirOfPrimaries(b *testing.B, dir string, shards int) string {
+	for shard := range shards { // the script starts the nodes that have a directory
+		check(b, os.MkdirAll(filepath.Join(dir, fmt.Sprintf("s%da", shard+1)), 0o700))
+	}
+	return dir
 }
 
 // tenantTable returns a loaded table of tenants. Its last step lets the role bench_reader read the table, so with

@@ -1,0 +1,202 @@
+//go:build linux
+
+package search
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"golang.org/x/sys/unix"
+)
+
+var iops = flag.Int("iops", 200, "reads a second that each shard's disk allows in Disks")
+
+const (
+	diskTenantRows = 500
+	diskRound      = 10 * time.Second
+	diskEviction   = 100 * time.Millisecond // between two emptyings of the page cache
+)
+
+// BenchmarkDisks counts searches a second while each shard has -rows rows, -memory, and a disk of -iops reads a second.
+// The table is spread by the hash of its tenants, which are equally large. Its files are kept out of the page cache, as
+// if they were far larger than it. The disks leave the processors idle, so the rates are those of separate machines.
+// It needs a Docker engine, and TMPDIR on a disk.
+//
+//	go test ./bench/search -v -run - -bench Disks -benchtime 3x -timeout 0 -rows 40000 -memory 256MB -warmup 200 -clients 16
+func BenchmarkDisks(b *testing.B) {
+	chart := plot{xLabel: "shards", yLabel: "searches a second, relative to one shard", relative: true}
+	first := map[string]diskResult{}
+	for _, shards := range []int{1, 2, 4, 8} {
+		b.Run(fmt.Sprint("shards=", shards), func(b *testing.B) {
+			for _, w := range diskWorks(b, shards) {
+				b.Run("work="+w.name, func(b *testing.B) {
+					r := observeOnDisks(b, w.workload)
+					if _, ok := first[w.name]; !ok {
+						first[w.name] = r
+					}
+					b.ReportMetric(r.rate/first[w.name].rate, "rate-ratio")
+					b.ReportMetric(r.reads/first[w.name].reads, "reads-ratio")
+					chart.add(w.label, point{float64(shards), r.rate})
+				})
+			}
+		})
+	}
+	chart.save(b, "disks.svg")
+}
+
+// diskWorks starts and loads a cluster of primaries, and returns its searches of a tenant and of all rows.
+func diskWorks(b *testing.B, shards int) []scaledWork {
+	slow := fmt.Sprintf("BENCH_LIMITS=--device-read-iops=%s:%d", deviceOf(b, os.TempDir()), *iops)
+	cluster := startContainers(b, dirOfPrimaries(b, b.TempDir(), shards), shards, slow)
+	cluster.clients = *clients * shards
+	t := &table{side: "hash", server: cluster.server, data: newDataset(b), loaded: true}
+	conn := cluster.connect(b)
+	execute(b, conn, fmt.Sprintf(`CREATE TABLE bench_hash (id bigint, tenant bigint, body text, v vector(%d), PRIMARY KEY (id, tenant))
+		WITH (helios.strategy = 'hash', helios.shard_key = 'tenant')`, t.data.dims), "CREATE INDEX ON bench_hash (tenant)")
+	tenants := equalTenants(b, conn, shards)
+	copyRows(b, conn, "COPY bench_hash FROM STDIN (FORMAT binary)", shards**rows, func(n int) [][]byte {
+		fields := t.data.fields(n)
+		return [][]byte{fields[0], encodeInt(tenants[n%len(tenants)]), fields[3], fields[5]}
+	})
+	t.index(b, conn)
+	text := fmt.Sprintf("SELECT id, body FROM bench_hash %%s ORDER BY v <=> $1 LIMIT %d", limit)
+	own := t.prepare(b, fmt.Sprintf(text, "WHERE tenant = $2"), func(n int) [][]byte {
+		return [][]byte{encodeVector(t.data.query(n)), encodeInt(tenants[n*7919%len(tenants)])}
+	})
+	all := t.prepare(b, fmt.Sprintf(text, ""), func(n int) [][]byte { return [][]byte{encodeVector(t.data.query(1e7 + n))} })
+	for range 2 { // the first searches have the order built, and the next fill the caches
+		own.run(b, own.next, *warmup*shards)
+		own.next += *warmup * shards
+		all.warm(b)
+		cluster.awaitIdle(b)
+	}
+	return []scaledWork{{"tenant", "one tenant", own}, {"all", "all rows", all}}
+}
+
+var askedShard = regexp.MustCompile(`Shard \d+: requests`)
+
+// equalTenants returns tenants of which each shard has equally many. A hash spreads so few unevenly.
+func equalTenants(b *testing.B, conn *pgx.Conn, shards int) (tenants []int) {
+	each, counts := max(1, *rows/diskTenantRows), map[string]int{}
+	for tenant := 0; len(tenants) < shards*each; tenant++ {
+		r := conn.PgConn().ExecParams(b.Context(), fmt.Sprint("EXPLAIN ANALYZE SELECT FROM bench_hash WHERE tenant = ", tenant), nil, nil, nil, nil).Read()
+		check(b, r.Err)
+		shard := askedShard.FindString(fmt.Sprintf("%s", r.Rows))
+		if shard == "" {
+			b.Fatalf("the plan names no shard: %s", r.Rows)
+		}
+		if counts[shard]++; counts[shard] <= each {
+			tenants = append(tenants, tenant)
+		}
+	}
+	return tenants
+}
+
+// diskResult has the searches a second, and the reads of all disks for each.
+type diskResult struct{ rate, reads float64 }
+
+// observeOnDisks measures rounds of a workload, after one that does not count.
+func observeOnDisks(b *testing.B, w *workload) diskResult {
+	ctx, stop := context.WithCancel(b.Context())
+	var evictor sync.WaitGroup
+	defer evictor.Wait()
+	defer stop()
+	evictor.Go(func() {
+		for ; ctx.Err() == nil; time.Sleep(diskEviction) {
+			if err := eachFile(w.server.dir, dropPages); err != nil {
+				b.Error(err)
+			}
+		}
+	})
+	w.runFor(b, diskRound/2)
+	var rates []float64
+	searches, reads := 0, -w.server.diskReads(b)
+	used, elapsed := w.server.during(func() {
+		for b.Loop() {
+			began, count := time.Now(), w.runFor(b, diskRound)
+			rates, searches = append(rates, float64(count)/time.Since(began).Seconds()), searches+count
+		}
+	})
+	r := diskResult{float64(searches) / elapsed.Seconds(), float64(reads+w.server.diskReads(b)) / float64(searches)}
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(r.rate, "searches/s")
+	b.ReportMetric(r.reads, "reads/search")
+	b.ReportMetric(slices.Max(rates)/slices.Min(rates), "best/worst-round")
+	b.ReportMetric(used.total().Seconds()/elapsed.Seconds(), "cores")
+	return r
+}
+
+// runFor lets each client send one statement after another for some time, and returns how many they have sent. Unlike
+// run, it leaves no client idle while another finishes its share.
+func (w *workload) runFor(b *testing.B, d time.Duration) int {
+	var clients sync.WaitGroup
+	counts, binaryFormat := make([]int, len(w.conns)), []int16{1}
+	for client, conn := range w.conns {
+		clients.Go(func() {
+			for began := time.Now(); time.Since(began) < d; counts[client]++ {
+				params := w.params(w.next + counts[client]*len(w.conns) + client)
+				if err := conn.PgConn().ExecPrepared(b.Context(), "work", params, binaryFormat, binaryFormat).Read().Err; err != nil {
+					b.Error(err)
+					return
+				}
+			}
+		})
+	}
+	clients.Wait()
+	w.next += slices.Max(counts) * len(w.conns)
+	sum := 0
+	for _, count := range counts {
+		sum += count
+	}
+	return sum
+}
+
+// deviceOf returns the disk that holds a directory.
+func deviceOf(b *testing.B, dir string) string {
+	var stat unix.Stat_t
+	check(b, unix.Stat(dir, &stat))
+	path, err := filepath.EvalSymlinks(fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(stat.Dev), unix.Minor(stat.Dev)))
+	if err != nil {
+		b.Skipf("%s is not on a disk: set TMPDIR", dir)
+	}
+	if _, err := os.Stat(filepath.Join(path, "partition")); err == nil {
+		path = filepath.Dir(path)
+	}
+	return "/dev/" + filepath.Base(path)
+}
+
+var readCount = regexp.MustCompile(`(?: Read |rios=)(\d+)`)
+
+// diskReads returns the reads that the containers of all shard nodes have sent to disks, by their cgroups of version 1 or 2.
+func (s *server) diskReads(b *testing.B) (sum int) {
+	for name, pid := range s.processes() {
+		if !strings.HasPrefix(name, "s") {
+			continue
+		}
+		groups, err := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
+		check(b, err)
+		file := "/sys/fs/cgroup" + strings.TrimSpace(strings.TrimPrefix(string(groups), "0::")) + "/io.stat"
+		if _, rest, ok := strings.Cut(string(groups), ":blkio:"); ok {
+			group, _, _ := strings.Cut(rest, "\n")
+			file = "/sys/fs/cgroup/blkio" + group + "/blkio.throttle.io_serviced"
+		}
+		counts, err := os.ReadFile(file)
+		check(b, err)
+		for _, match := range readCount.FindAllSubmatch(counts, -1) {
+			n, _ := strconv.Atoi(string(match[1]))
+			sum += n
+		}
+	}
+	return sum
+}
