@@ -57,7 +57,12 @@ func (f storeFiles) Check(name string, pace func(bytes int) error) error {
 	if name != manifestName && s.watch.usesOf(name) == usedByNone && !f.hasValueFooter(path) {
 		return nil
 	}
-	err := f.read(path, func(int) error { return nil })
+	return f.verify(path)
+}
+
+// verify reads a complete file without pauses, and reports its damage.
+func (f storeFiles) verify(path string) error {
+	s, err := f.store, f.read(path, func(int) error { return nil })
 	if e, ok := errors.AsType[*integrity.Error](err); ok {
 		return s.watch.report(e)
 	} else if isUnreadable(err) {

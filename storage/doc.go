@@ -32,8 +32,8 @@
 //
 //   - store: opening and closing, Pebble's options, format versions, flushes, and tests that span several
 //     topics.
-//   - fs: file system wrappers and limits that work around Pebble's behaviour on crashes and full disks, and
-//     its small writes.
+//   - fs: file system wrappers and limits that work around Pebble's behaviour on crashes and full disks, its
+//     small writes, and its lack of read-ahead.
 //   - encoding: the bytes of keys, versions, intents and batches.
 //   - apply: turning log records into Pebble batches, and coalescing small ones.
 //   - intent: prepared transactions, their intents and staged batches, and how they are resolved.
@@ -42,8 +42,8 @@
 //   - cache: ranges known to be deleted or empty, and the posting lists of inverted indexes.
 //   - changes: finding what was written in a window of time without reading the rest.
 //   - gc: removing versions below the garbage horizon, and whole ranges that nobody reads; compacting them away.
-//   - outofline: large values that are stored apart from their versions, behind a stub and a summary, and patches,
-//     which share them with an earlier version.
+//   - outofline: large values that are stored apart from their versions, behind a stub and a summary; the value
+//     files in which Pebble keeps them; and patches, which share them with an earlier version.
 //   - derived: unversioned data that a node computes for itself.
 //   - backup: incremental base backups, which send only the parts that differ.
 //   - damage: reporting damaged files, and checking all files in the background.

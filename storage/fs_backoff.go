@@ -51,7 +51,7 @@ func (b *compactionBackoff) sleep(d time.Duration) {
 // Create creates a file, after a delay if it is for a compaction and those keep failing. The delay cannot be
 // in the event listener, because Pebble holds its lock while it reports an error.
 func (b *compactionBackoff) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	if (category == "pebble-compaction" || category == "pebble-blob-file-rewrite") && b.failures.Load() > 1 {
+	if (category == "pebble-compaction" || category == rewriteCategory) && b.failures.Load() > 1 {
 		b.failures.Store(1) // its further files do not wait
 		b.sleep(compactionRetry)
 	}

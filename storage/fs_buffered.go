@@ -11,7 +11,7 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-// bufferedFS is a file system that buffers the writes to Pebble's table files, because Pebble would otherwise make
+// bufferedFS is a file system that buffers the writes to Pebble's tables and value files, because Pebble would otherwise make
 // two system calls for each block. Buffering is safe because Pebble only appends to a table, and reads the table
 // only after closing it.
 type bufferedFS struct{ vfs.FS }
@@ -22,7 +22,7 @@ var tableBuffers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, t
 
 func (f bufferedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	file, err := f.FS.Create(name, category)
-	if err != nil || !strings.HasSuffix(name, ".sst") {
+	if err != nil || !strings.HasSuffix(name, tableExt) && !strings.HasSuffix(name, valueFileExt) {
 		return file, err
 	}
 	return newBufferedFile(file), nil

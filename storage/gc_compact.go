@@ -185,6 +185,8 @@ func (s *Store) compact(ctx context.Context, lo, hi []byte, parallel bool) error
 	if s.watch.seen.Load() {
 		return nil
 	}
+	s.separation.reclaiming.Add(1) // or the deleted values would stay in their value files
+	defer s.separation.reclaiming.Add(-1)
 	return s.watch.classify(s.db.Compact(ctx, lo, hi, parallel))
 }
 
@@ -192,7 +194,10 @@ func (s *Store) compact(ctx context.Context, lo, hi []byte, parallel bool) error
 func (s *Store) weigh(g *garbage) (uint64, error) {
 	var sampled uint64
 	for _, r := range g.sample {
-		size, err := s.Size(r[0], r[1])
+		size, err := s.sizeWith(r[0], r[1], func(lo, hi []byte) (uint64, error) { // deleted values cannot be counted
+			bytes, _, err := s.estimateValues(lo, hi)
+			return bytes, err
+		})
 		if err != nil {
 			return 0, err
 		}

@@ -177,7 +177,7 @@ func TestUpsertsAmongLoadedRows(t *testing.T) {
 			t.Fatalf("row %d has %d bytes: %v", i, len(v.Value), err)
 		}
 	}
-	if read := l.seeker.it.values.Stats().InternalStats.BlockBytes; read > uint64(4*ingestBlockBytes) {
+	if read := l.seeker.it.values.Stats().InternalStats.BlockBytes; read > uint64(64<<10) {
 		t.Errorf("%d bytes of blocks were read", read)
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"math"
 	"runtime"
 	"sync/atomic"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
@@ -41,7 +40,9 @@ type Store struct {
 	dead      deadSpans
 	garbage   garbageLedger
 
-	outOfLine outOfLine
+	outOfLine  outOfLine
+	separation *separation
+	blocks     blockSizer
 
 	ranges   atomic.Int64 // ranges scanned by closed iterators
 	written  atomic.Int64 // keys, by Apply
@@ -102,9 +103,10 @@ type Options struct {
 	DerivedDamaged func()
 
 	readOnly      bool
-	noCompactions bool // for tests
-	separateBytes int  // for tests: separateBytes if 0
-	memTableBytes int  // memTableBytes if 0
+	noCompactions bool                  // for tests
+	separateBytes int                   // for tests: separateBytes if 0
+	memTableBytes int                   // memTableBytes if 0
+	tune          func(*pebble.Options) // for tests; may be nil
 }
 
 const (
@@ -116,16 +118,9 @@ const (
 	cachedMemTables   = 2 // Pebble takes memtables out of its cache: the active one and one being flushed
 	flushesMerged     = 4 // overlapping flushes that trigger a compaction into the level below
 	bloomBitsPerKey   = 10
-	separateDepth     = 10 // overlapping value files that a table may refer to before they are rewritten
-	separateAge       = time.Minute
-	separateGarbage   = 0.2 // share of garbage at which a value file is rewritten
 )
 
-var (
-	memTableBytes = threshold.Of("storage.memTableBytes", 16<<20, 512<<10, 4<<20)
-	blockBytes    = threshold.Of("storage.blockBytes", 32<<10, 1<<10, 8<<10)
-	separateBytes = blockBytes // values of this length are stored in Pebble's value files
-)
+var memTableBytes = threshold.Of("storage.memTableBytes", 16<<20, 512<<10, 4<<20)
 
 // denseDeletions is the share of a block's bytes that deletions must reach before Pebble compacts the table early.
 // It is above Pebble's default, because each resolved intent leaves a deletion beside its version. Those deletions
@@ -175,6 +170,7 @@ func openPebble(opts Options) (*Store, storeFiles, error) {
 	defer cache.Unref()
 	s := &Store{fs: opts.FS, dir: opts.Dir, logger: opts.Logger, flushes: newFlushTracker(opts), stall: newWriteStall()}
 	s.watch = &damageWatch{opts: opts, closing: make(chan struct{}), changed: s.stall.wake}
+	s.separation, s.blocks.outOfLine = newSeparation(opts.separateBytes, &s.outOfLine.used, &s.watch.seen), &s.outOfLine.used
 	options := s.pebbleOptions(opts, cache)
 	err := checkFormat(opts.Dir, options.Clone())
 	if err == nil {
@@ -197,7 +193,8 @@ func openPebble(opts Options) (*Store, storeFiles, error) {
 // Pebble's default is its oldest. Large values go to separate files, because a lookup reads the block where
 // its key would be, and must not pay for a neighbour of many megabytes.
 func (s *Store) pebbleOptions(opts Options, cache *pebble.Cache) *pebble.Options {
-	backoff := &compactionBackoff{FS: valueGuardFS{opts.FS, s.watch}, closing: s.watch.closing}
+	rewrites := &rewriteGuard{FS: readAheadFS{valueGuardFS{opts.FS, s.watch}}, store: s}
+	backoff := &compactionBackoff{FS: rewrites, closing: s.watch.closing}
 	o := &pebble.Options{
 		FS: markerFS{bufferedFS{backoff}}, Cache: cache, Comparer: comparer, ReadOnly: opts.readOnly, DisableTableStats: opts.readOnly,
 		FormatMajorVersion:          pebbleFormat,
@@ -213,37 +210,52 @@ func (s *Store) pebbleOptions(opts Options, cache *pebble.Cache) *pebble.Options
 	}
 	compactions := max(1, runtime.GOMAXPROCS(0)/2) // Pebble adds them as its backlog grows
 	o.CompactionConcurrencyRange = func() (lower, upper int) { return 1, compactions }
-	o.EventListener = s.listener(backoff)
-	o.Experimental.ValueSeparationPolicy = func() pebble.ValueSeparationPolicy {
-		return pebble.ValueSeparationPolicy{
-			Enabled: true, MinimumSize: opts.separateBytes, MaxBlobReferenceDepth: separateDepth,
-			RewriteMinimumAge: separateAge, TargetGarbageRatio: separateGarbage,
-		}
-	}
+	o.EventListener = s.listener(backoff, rewrites)
+	o.Experimental.ValueSeparationPolicy = s.separation.policy
 	o.Experimental.SpanPolicyFunc = splitAtSpaces
 	o.Experimental.NumDeletionsThreshold, o.Experimental.DeletionSizeRatioThreshold = math.MaxInt, denseDeletions
+	s.blocks.configure(o)
 	for i := range o.Levels {
-		o.Levels[i].BlockSize = blockBytes
 		o.Levels[i].FilterPolicy = bloom.FilterPolicy(bloomBitsPerKey)
+	}
+	if opts.tune != nil {
+		opts.tune(o)
 	}
 	o.EnsureDefaults()
 	return o
 }
 
 // listener returns the handlers of Pebble's events.
-func (s *Store) listener(backoff *compactionBackoff) *pebble.EventListener {
+func (s *Store) listener(backoff *compactionBackoff, rewrites *rewriteGuard) *pebble.EventListener {
 	return &pebble.EventListener{
-		FlushBegin: s.flushes.began,
+		FlushBegin: func(info pebble.FlushInfo) {
+			s.flushes.began(info)
+			s.blocks.jobBegins()
+			s.separation.flushBegins()
+		},
 		FlushEnd: func(info pebble.FlushInfo) {
+			s.blocks.jobEnds()
 			s.stall.due.Store(true)
 			s.flushes.ended(info)
 		},
 		TableIngested: func(pebble.TableIngestInfo) { s.stall.due.Store(true) },
+		CompactionBegin: func(info pebble.CompactionInfo) {
+			s.blocks.jobBegins()
+			s.separation.compactionBegins(info)
+		},
 		CompactionEnd: func(info pebble.CompactionInfo) {
+			s.blocks.jobEnds()
 			backoff.ended(info.Err)
 			s.stall.wake()
 		},
-		BlobFileRewriteEnd: func(info pebble.BlobFileRewriteInfo) { backoff.ended(info.Err) },
+		BlobFileRewriteBegin: func(info pebble.BlobFileRewriteInfo) {
+			s.blocks.jobBegins()
+			rewrites.begins(info)
+		},
+		BlobFileRewriteEnd: func(info pebble.BlobFileRewriteInfo) {
+			s.blocks.jobEnds()
+			backoff.ended(info.Err)
+		},
 		TableCreated: func(info pebble.TableCreateInfo) {
 			throttle.NoteBulk()
 			if info.Reason == "flushing" { // before the deletions become durable
@@ -416,6 +428,11 @@ type Stats struct {
 
 // Size estimates the bytes on disk of the keys from lo up to hi.
 func (s *Store) Size(lo, hi []byte) (bytes uint64, err error) {
+	return s.sizeWith(lo, hi, s.sizeOfValues)
+}
+
+// sizeWith is Size with a given estimate of the out-of-line values.
+func (s *Store) sizeWith(lo, hi []byte, ofValues func(lo, hi []byte) (uint64, error)) (bytes uint64, err error) {
 	if err := s.acquire(); err != nil {
 		return 0, err
 	}
@@ -423,7 +440,7 @@ func (s *Store) Size(lo, hi []byte) (bytes uint64, err error) {
 	if bytes, err = s.db.EstimateDiskUsage(prefixOf(spaceData, lo), endOf(spaceData, hi)); err != nil || !s.HasOutOfLine() {
 		return bytes, s.watch.classify(err)
 	}
-	values, err := s.db.EstimateDiskUsage(prefixOf(spaceValues, lo), endOf(spaceValues, hi))
+	values, err := ofValues(lo, hi)
 	return bytes + values, s.watch.classify(err)
 }
 
