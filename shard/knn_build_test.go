@@ -2,11 +2,15 @@ package shard
 
 import (
 	"context"
+	"fmt"
 	"runtime"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/shard/vecstore"
@@ -58,7 +62,7 @@ func TestDropWhileBuilt(t *testing.T) {
 	s.run("DROP INDEX near")
 	dropped := b.Done.Load()
 	eventually(t, "the end of the filling", func() bool { return len(db.Buildings()) == 0 })
-	if done := b.Done.Load(); done > dropped+2*vecstore.BackfillBatch {
+	if done := b.Done.Load(); done > dropped+2*int64(vecstore.BackfillBatch) {
 		t.Errorf("%d entries are written after the drop", done-dropped)
 	}
 	sn := db.store().Snapshot(db.Visible(), nil)
@@ -72,6 +76,49 @@ func TestDropWhileBuilt(t *testing.T) {
 	}
 	if left > 0 {
 		t.Errorf("%d entries are left", left)
+	}
+}
+
+// TestBackfillResumes crashes a shard in the middle of a backfill. The next start logs entries only for the rest of the
+// table, and rows that were written meanwhile are in the index too.
+func TestBackfillResumes(t *testing.T) {
+	rows := 30 * vecstore.BackfillBatch
+	var building atomic.Pointer[Building]
+	fs, crash := syncedRoot(t), make(chan *vfs.MemFS, 1)
+	db := openSQL(t, errorfs.Wrap(fs, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if b := building.Load(); b != nil && op.Kind.ReadOrWrite() == errorfs.OpIsWrite && b.Done.Load() > int64(rows)*2/3 && building.CompareAndSwap(b, nil) {
+			crash <- crashed(fs)
+		}
+		return nil
+	})))
+	s, writer := db.session(), db.session()
+	s.run(fmt.Sprintf("CREATE TABLE v (id int PRIMARY KEY, e vector(8)); INSERT INTO v SELECT g, %s FROM generate_series(1, %d) g", scattered, rows))
+	writer.run("BEGIN; DELETE FROM v WHERE id = 1")
+	s.run("CREATE INDEX near ON v USING hnsw (e vector_l2_ops)")
+	eventually(t, "the backfill", func() bool { return len(db.Buildings()) == 1 })
+	building.Store(db.Buildings()[0])
+	began := db.Log().End()
+	writer.run("COMMIT")
+	db.ready("near")
+	whole := db.Log().End() - began
+	closeShard(t, db.Shard)
+
+	db = openSQL(t, <-crash)
+	defer closeShard(t, db.Shard)
+	began, s = db.Log().End(), db.session()
+	s.run("UPDATE v SET e = e + e WHERE id % 500 = 0")
+	if got := db.ready("near").View().Rows(); got != rows-1 || db.Log().End()-began > whole*6/10 {
+		t.Errorf("the index has %d rows after %d bytes of log, where a whole backfill takes %d", got, db.Log().End()-began, whole)
+	}
+	db.sound()
+	s.same("SELECT id FROM v" + strings.ReplaceAll(nearOnes, "<=>", "<->"))
+	eventually(t, "the end of the backfill", func() bool { return len(db.Buildings()) == 0 })
+	sn := db.store().Snapshot(db.Visible(), nil)
+	defer sn.Close()
+	it := sn.Scan([]byte("B"), []byte("C"), false)
+	defer it.Close()
+	if it.Next() {
+		t.Errorf("the position %x is left", it.Version().Key)
 	}
 }
 

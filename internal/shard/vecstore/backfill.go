@@ -10,6 +10,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/optional"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
@@ -34,10 +35,14 @@ type backfill struct {
 	payloads [][]byte      // and other columns
 
 	excluded int64 // rows so far that a partial index leaves out
+
+	from    []byte        // the key at which its scans begin, without the table's prefix
+	state   hlc.Timestamp // see position
+	batches int
 }
 
 // BackfillBatch is the number of entries that a backfill writes per log record.
-const BackfillBatch = 2000
+var BackfillBatch = threshold.Of("vecstore.BackfillBatch", 2000, 64, 512)
 
 // errIndexDropped ends the backfill of an index that has been dropped.
 var errIndexDropped = errors.New("the index was dropped")
@@ -58,6 +63,9 @@ func (v *Indexes) startBackfill(t *tablecodec.Table, x *tablecodec.Index, ix *ve
 		if errors.Is(err, errIndexDropped) { // DROP INDEX did not remove the entries logged after it
 			prefix := tablecodec.IndexPrefix(x.StorageID())
 			err = v.host.LogDrop(v.ctx, prefix, tablecodec.PrefixEnd(prefix))
+		}
+		if err == nil {
+			err = b.dropPositions(v.ctx)
 		}
 		v.mu.Lock()
 		delete(v.mu.backfills, x.StorageID())
@@ -83,15 +91,8 @@ func (b *backfill) run(ctx context.Context) error {
 		return context.Cause(ctx)
 	}
 	b.since = b.v.host.Store().Visible()
-	b.setPhase("building index: counting rows")
-	if err := b.eachRow(ctx, func() bool { b.Total.Add(1); return false }, nil); err != nil {
+	if err := b.prepare(ctx); err != nil {
 		return err
-	}
-	if rows := int(b.Total.Load()); b.ix.View().Lists() == 0 && rows >= vecindex.TrainRows {
-		b.setPhase("building index: performing k-means")
-		if err := b.train(ctx, rows); err != nil {
-			return err
-		}
 	}
 	b.setPhase("building index: loading tuples")
 	err := b.eachRow(ctx, func() bool { return true }, func(v storage.Version) error { return b.add(ctx, v) })
@@ -107,6 +108,33 @@ func (b *backfill) run(ctx context.Context) error {
 		return err
 	}
 	return b.checkDropped() // a drop may have preceded the last record
+}
+
+// prepare takes over the stored position, or else counts the rows and trains the lists.
+func (b *backfill) prepare(ctx context.Context) error {
+	p, err := b.storedPosition()
+	if err != nil {
+		return err
+	}
+	if p.last != nil {
+		b.Total.Store(p.total)
+		b.Done.Store(p.done)
+		b.from, b.state, b.excluded = append(p.last, 0), p.state, p.excluded
+		return nil
+	}
+	b.setPhase("building index: counting rows")
+	if err := b.eachRow(ctx, func() bool { b.Total.Add(1); return false }, nil); err != nil {
+		return err
+	}
+	if rows := int(b.Total.Load()); b.ix.View().Lists() == 0 && rows >= vecindex.TrainRows {
+		b.setPhase("building index: performing k-means")
+		if err := b.train(ctx, rows); err != nil {
+			return err
+		}
+	}
+	p, err = b.storedPosition()
+	b.state = p.state
+	return err
 }
 
 // checkDropped returns errIndexDropped if the index is not in the catalog.
@@ -144,7 +172,7 @@ func (b *backfill) waitWriters(ctx context.Context) error {
 // eachRow calls f with the newest version of each chosen row, and stops early if the index is dropped.
 func (b *backfill) eachRow(ctx context.Context, choose func() bool, f func(storage.Version) error) error {
 	rows := 0
-	return eachChosen(ctx, b.v.host, b.t.Rel.StorageID(), func() (bool, error) {
+	return eachChosen(ctx, b.v.host, b.t.Rel.StorageID(), b.from, func() (bool, error) {
 		if rows++; rows%BackfillBatch == 0 {
 			if err := b.checkDropped(); err != nil {
 				return false, err
@@ -208,7 +236,10 @@ func (b *backfill) add(ctx context.Context, v storage.Version) error {
 	if b.vectors = append(b.vectors, vector); len(b.ops) < BackfillBatch {
 		return nil
 	}
-	return b.flush(ctx)
+	if err := b.flush(ctx); err != nil {
+		return err
+	}
+	return b.logPosition(ctx, key)
 }
 
 // encode computes the buffered entries in parallel.

@@ -15,13 +15,14 @@ import (
 // chunk of rows, so that a long scan does not hold back garbage collection. It fails if the host
 // stops serving as primary.
 func EachRow(ctx context.Context, host Host, table catalog.StorageID, f func(storage.Version) error) error {
-	return eachChosen(ctx, host, table, func() (bool, error) { return true, nil }, f)
+	return eachChosen(ctx, host, table, nil, func() (bool, error) { return true, nil }, f)
 }
 
-// eachChosen is EachRow for the rows at which choose returns true. It reads no out-of-line value of others.
-func eachChosen(ctx context.Context, host Host, table catalog.StorageID, choose func() (bool, error), f func(storage.Version) error) error {
+// eachChosen is EachRow for the rows at which choose returns true. It reads no out-of-line value of others. It begins at the
+// key from, which lacks the table's prefix.
+func eachChosen(ctx context.Context, host Host, table catalog.StorageID, from []byte, choose func() (bool, error), f func(storage.Version) error) error {
 	prefix := tablecodec.TablePrefix(table)
-	for lo := prefix; lo != nil; {
+	for lo := slices.Concat(prefix, from); lo != nil; {
 		if err := ctx.Err(); err != nil {
 			return context.Cause(ctx)
 		}
