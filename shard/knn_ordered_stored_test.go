@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/heliosdb/helios/storage"
 )
@@ -73,6 +74,62 @@ func TestOrderOutlivesCrashes(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// TestOrderOutlivesKillsAtEachStep takes what a crash would leave before each write and sync of an order's file, from its build
+// on, and flips a bit in every third. Each shard that starts from these finds what a scan does, at once
+// and after it has an order again.
+func TestOrderOutlivesKillsAtEachStep(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs, random := syncedRoot(t), rand.New(rand.NewPCG(1, 4))
+		steps := make(chan *vfs.MemFS, 1000)
+		db := storedOrder(t, errorfs.Wrap(fs, errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if op.Kind.ReadOrWrite() == errorfs.OpIsWrite && strings.Contains(op.Path, ordersDir) {
+				steps <- fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50 * (len(steps) % 3), RNG: rand.New(rand.NewPCG(uint64(len(steps)), 1))})
+			}
+			return nil
+		})), "")
+		for range 4 {
+			db.session().run(drawnWrite(random))
+			mustFlush(t, db)
+			time.Sleep(2 * time.Second)
+		}
+		closeShard(t, db.Shard)
+		if close(steps); len(steps) < 20 {
+			t.Fatalf("the order's file had %d steps", len(steps))
+		}
+		t.Logf("%d steps", len(steps))
+		for crash := range steps {
+			if dir := crash.PathJoin(db.opts.Dir, ordersDir); len(steps)%3 == 0 {
+				flipBits(t, crash, dir, random)
+			}
+			db := openWithCache(t, crash)
+			s := db.session()
+			s.same(tenantSearch)
+			time.Sleep(2 * time.Minute) // a damaged part may have ended the order
+			s.awaitOrdered(tenantSearch)
+			s.same(tenantSearch, strings.Replace(tenantSearch, "= 3", "= 59", 1))
+			closeShard(t, db.Shard)
+		}
+	})
+}
+
+// flipBits flips one bit in each file of a directory, which need not exist.
+func flipBits(t *testing.T, fs vfs.FS, dir string, random *rand.Rand) {
+	names, _ := fs.List(dir)
+	for _, name := range names {
+		f, err := fs.OpenReadWrite(fs.PathJoin(dir, name), vfs.WriteCategoryUnspecified)
+		succeed(t, err)
+		info, err := f.Stat()
+		if succeed(t, err); info.Size() > 0 {
+			at, b := random.Int64N(info.Size()), []byte{0}
+			_, err = f.ReadAt(b, at)
+			succeed(t, err)
+			_, err = f.WriteAt([]byte{b[0] ^ 16}, at)
+			succeed(t, err)
+		}
+		succeed(t, f.Close())
 	}
 }
 
@@ -171,6 +228,35 @@ func TestStandbyKeepsAnnouncedOrders(t *testing.T) {
 		file := fmt.Sprint(standby.orderFiles())
 		if time.Sleep(time.Minute); standby.orders() != "(tenant)" || fmt.Sprint(standby.orderFiles()) != file {
 			t.Errorf("the standby has %q in %v, and had %s", standby.orders(), standby.orderFiles(), file)
+		}
+	})
+}
+
+// TestOrdersFollowMovedRows copies a table to a shard that has none of its rows. The first search there has the source's order,
+// also after a crash.
+func TestOrdersFollowMovedRows(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const indexes = "CREATE INDEX ON v (tenant); CREATE INDEX near ON v USING hnsw (e vector_cosine_ops); ANALYZE v"
+		source, fs := storedOrder(t, syncedRoot(t), indexes), syncedRoot(t)
+		defer closeShard(t, source.Shard)
+		target := openWithCache(t, fs)
+		table, _, _ := strings.Cut(tenants, ";")
+		target.session().run(table + "; " + indexes)
+		target.ready("near")
+		copyWithLists(t, source, target, 1)
+		time.Sleep(5 * time.Second)
+		mustFlush(t, target)
+		crash := crashed(fs)
+		for _, restart := range []bool{false, true} {
+			if restart {
+				target = openWithCache(t, crash)
+			}
+			s := target.session()
+			if s.run("ANALYZE v"); !s.servedAtOnce(tenantSearch) {
+				t.Errorf("the target has the orders %q", target.orders())
+			}
+			s.same(tenantSearch)
+			closeShard(t, target.Shard)
 		}
 	})
 }

@@ -1,13 +1,17 @@
 package vecstore
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
+	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
@@ -83,7 +87,9 @@ func (o *Orders) followAnnouncements(ctx context.Context, cat *catalog.Catalog) 
 		case primary && (!ok || over):
 			changes.Delete([]byte(key))
 		case ok && (!over || time.Since(ended) > standbyRetry) && !o.pauses(layout.subject):
-			o.request(layout.t, layout.x, layout.Sorting)
+			if hasRows(host.Store(), d.Table) {
+				o.request(layout.t, layout.x, layout.Sorting)
+			}
 		}
 	}
 	if o.forgetEnds(a.all, present); changes.Count() == 0 {
@@ -116,4 +122,40 @@ func (o *Orders) pauses(s subject) bool {
 	defer o.mu.Unlock()
 	d := o.mu.demand[s]
 	return d != nil && time.Now().Before(d.after)
+}
+
+// Follow announces the orders that the source of a move keeps of the tables for which moves returns true. The target and its
+// standbys then code the rows as they arrive, and have the orders when they begin to serve them.
+func (o *Orders) Follow(ctx context.Context, moves func(*catalog.Relation) bool, fetch Fetch) error {
+	newest := map[string]storage.Version{}
+	err := fetch(ctx, [][2][]byte{{{announcementTag}, {announcementTag + 1}}}, func(v storage.Version) {
+		if _, seen := newest[string(v.Key)]; !seen {
+			newest[string(v.Key)] = storage.Version{Value: bytes.Clone(v.Value), Tombstone: v.Tombstone}
+		}
+	})
+	if err != nil {
+		return err
+	}
+	var changes storage.Batch
+	cat := o.v.host.Catalog()
+	for _, key := range slices.Sorted(maps.Keys(newest)) {
+		var d orderDefinition
+		if v := newest[key]; v.Tombstone || json.Unmarshal(v.Value, &d) != nil {
+			continue
+		}
+		l, ok := d.layout(ctx, o.v.host, cat)
+		if ok && moves(l.t.Rel) && !o.has(l.subject, l.Sorting) && o.rivals(l.subject, l.Sorting) == nil {
+			changes.Put([]byte(d.announcementKey()), d.encode())
+		}
+	}
+	if changes.Count() == 0 {
+		return nil
+	}
+	return o.v.host.LogBatch(ctx, &changes)
+}
+
+// hasRows reports whether a table has a row. An order is centred on those that it finds at its start.
+func hasRows(store *storage.Store, table catalog.StorageID) bool {
+	end, _ := endOfRows(store, tablecodec.TablePrefix(table)) // after an error the next pass asks again
+	return end != nil
 }
