@@ -67,6 +67,9 @@ func (x *Index) Work(load Load) (w Work, ok bool, err error) {
 		return w, ok, err
 	}
 	if w, ok, err = v.split(x.turns.keeping(load)); ok || err != nil {
+		if ok {
+			x.turns.noteSiblings(v.state.Next, lastOpened(w.Ops))
+		}
 		x.turns.beforeReview++
 		x.turns.beforeCalibration++
 		return w, ok, err
@@ -146,15 +149,15 @@ func (v *View) mergeCandidate() *list {
 	return least
 }
 
-// vectors returns an evenly spaced sample of a list's vectors, for training. It examines at least least rows,
-// but no more than trainLists*sampled.
-func (v *View) vectors(l *list, least int, load Load) ([][]float32, error) {
+// vectors returns an evenly spaced sample of a list's vectors, for training. It examines the wanted number of
+// rows, but no more than trainLists*sampled.
+func (v *View) vectors(l *list, wanted int, load Load) ([][]float32, error) {
 	l, _, err := v.resident(l)
 	if err != nil {
 		return nil, err
 	}
 	var out [][]float32
-	n := min(len(l.rows)/max(1, len(l.rows)/least), trainLists*sampled)
+	n := min(len(l.rows), wanted, trainLists*sampled)
 	for i := range n {
 		x, ok, err := v.vector(l.rows[i*len(l.rows)/n], load)
 		if err != nil {
@@ -242,6 +245,14 @@ func (v *View) openListOps(centres [][]float32) (ops []Op) {
 	return append(ops, Op{Key: StateKey(), Value: state.Append(nil)})
 }
 
+// lastOpened returns the greatest number of a list among ops.
+func lastOpened(ops []Op) (last uint32) {
+	for _, op := range ops {
+		last = max(last, binary.BigEndian.Uint32(op.Key[4:]))
+	}
+	return last
+}
+
 // closeListOp returns the op that closes a list to new rows. Later steps move its rows away.
 func (v *View) closeListOp(l *list) Op {
 	at, _ := v.position(l.number)
@@ -268,7 +279,10 @@ func (v *View) split(load Load) (Work, bool, error) {
 		if !l.open || l.size() <= splitRows || v.isUnsplittable(l) {
 			continue
 		}
-		sample, err := v.vectors(l, min(l.size(), trainLists*sampled), load)
+		if len(closed) > 0 && (rows+l.size())*v.c.Dims > sampledFloatsMax { // its moves would read its rows again
+			break
+		}
+		sample, err := v.vectors(l, v.splitSample(l), load)
 		if err != nil {
 			return Work{}, false, err
 		}
@@ -288,6 +302,12 @@ func (v *View) split(load Load) (Work, bool, error) {
 		return Work{}, false, nil
 	}
 	return Work{What: "split", Ops: append(v.openListOps(centres), closed...)}, true, nil
+}
+
+// splitSample returns the number of rows on which a split of a list trains. That of a very long list, which is split many
+// ways at once, is no larger than what its moves can reuse, unless the new lists need more.
+func (v *View) splitSample(l *list) int {
+	return max(TrainRows, sampledFloatsMax/v.c.Dims, 2*sampledMin*l.size()/listRowsFor(v.Rows()))
 }
 
 // move returns the step that moves rows to their nearest open lists: those of closed lists and, if plain is

@@ -1,6 +1,7 @@
 package vecindex
 
 import (
+	"maps"
 	"math"
 	"slices"
 
@@ -58,6 +59,7 @@ func (x *Index) review(v *View, load Load) (Work, bool, error) {
 	state.Reviewed = at.upto
 	w.Ops = append(w.Ops, Op{Key: StateKey(), Value: state.Append(nil)})
 	at.next = 0
+	maps.DeleteFunc(x.turns.lastSibling, func(_, last uint32) bool { return last < at.upto })
 	return w, true, nil
 }
 
@@ -122,7 +124,8 @@ func (r *reviewer) reassignRows(l *list) (ops []Op, err error) {
 }
 
 // neighbours sets r.near to the new lists that may be nearer for a row of l. A row at distance d from its
-// centre cannot be nearer to a centre more than 2d away from that one.
+// centre cannot be nearer to a centre more than 2d away from that one. Nor is it nearer to a list that was opened
+// before or with its own, since it was placed among those.
 func (r *reviewer) neighbours(l *list) {
 	v, size := r.v, r.v.c.size
 	own, _ := v.position(l.number)
@@ -130,8 +133,9 @@ func (r *reviewer) neighbours(l *list) {
 	r.dots = grow(r.dots[:0], to-from)
 	distance.Dots(r.dots, v.centre(own), v.exact[from*size:to*size], size)
 	r.near = r.near[:0]
+	placedAmong := max(l.number, v.x.turns.lastSibling[l.number])
 	for i, dot := range r.dots {
-		if o := v.lists.at(r.first + i); o.number == l.number || !o.open {
+		if o := v.lists.at(r.first + i); o.number <= placedAmong || !o.open {
 			continue
 		}
 		square := v.squared(from+i, v.centre(own), v.norms[own-int(FirstList)], dot)

@@ -14,6 +14,8 @@ type turns struct {
 	calibratedLists                 int // the lists at this node's last calibration; 0 if it has run none
 
 	sampled map[string]sampledVector // what the last split has read, for the moves that follow it
+
+	lastSibling map[uint32]uint32 // by list that awaits its review: the last one that the same step has opened
 }
 
 type sampledVector struct {
@@ -54,6 +56,16 @@ func (x *Index) listsOutgrown(v *View, idle bool) bool {
 	lists, were := v.Lists(), x.turns.calibratedLists
 	sameRows := 8*v.Rows() < 9*int(v.state.Rows)
 	return were > 0 && (lists > 2*were || idle && sameRows && 4*lists > 5*were)
+}
+
+// noteSiblings records the lists that one record has opened, for reviews.
+func (t *turns) noteSiblings(first, last uint32) {
+	if t.lastSibling == nil {
+		t.lastSibling = map[uint32]uint32{}
+	}
+	for number := first; number < last; number++ {
+		t.lastSibling[number] = last
+	}
 }
 
 // sampledFloatsMax bounds the memory of turns.sampled.
