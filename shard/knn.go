@@ -246,7 +246,7 @@ func (n *vectorSearch) search(ctx context.Context, at uint64) (exec.Rows, error)
 		return nil, err
 	}
 	q := vecindex.Query{
-		Vector: n.query, K: n.k, Within: n.within, At: at, Effort: n.view.Effort(n.recall, n.k), Recall: n.recall, AcceptHit: n.accept, LoadHit: n.load,
+		Vector: n.query, K: n.k, Within: n.within, At: at, Recall: n.recall, AcceptHit: n.accept, LoadHit: n.load, Prefetch: n.prefetch,
 		VoidAlways: n.by.UndefinedFirst, VoidWithin: n.by.UndefinedPass, Most: max(loadsLeast, n.view.Rows()/8), Refusals: n.rejectionsWanted(),
 		Check: func() error {
 			if ctx.Err() != nil {
@@ -255,7 +255,7 @@ func (n *vectorSearch) search(ctx context.Context, at uint64) (exec.Rows, error)
 			return nil
 		},
 	}
-	if n.k == allRows {
+	if q.Effort, q.Slack = n.view.Plan(n.recall, n.k); n.k == allRows {
 		q.Effort, q.Most = vecindex.Exact, min(q.Most, mostWithin)
 		q.Loads = q.Most
 	} else if n.name != "" && n.ordered.selection == nil {
@@ -336,6 +336,7 @@ func (n *vectorSearch) rowsOf(ctx context.Context, found vecindex.Found, own map
 		hits = append(hits, vecindex.Hit{Key: key})
 	}
 	slices.SortFunc(hits, func(a, b vecindex.Hit) int { return cmp.Compare(a.Key, b.Key) })
+	n.prefetchHits(hits)
 	out := make([]types.Row, 0, len(hits))
 	for i, h := range hits {
 		if i%256 == 255 && ctx.Err() != nil {
@@ -509,7 +510,8 @@ func unitOfKey(key string) uint32 {
 // load reads from the store the vector of a row that the index does not have in memory.
 func (n *vectorSearch) load(h vecindex.Hit) ([]float32, error) {
 	found, ok, err := n.fetch(h)
-	if !ok && h.Created == 0 { // an order has named the row, which need not exist
+	unsure := h.Created == 0 || h.Presumed() // an order has named the row, which need not exist
+	if !ok && unsure {
 		return nil, err
 	}
 	if err != nil || !ok {
@@ -520,7 +522,7 @@ func (n *vectorSearch) load(h vecindex.Hit) ([]float32, error) {
 		n.vector = make([]float32, n.x.Shape.Dims)
 	}
 	vector, _, err := n.t.StoredVector(n.x, n.vector, found.Value)
-	if h.Created == 0 && len(vector) != n.x.Shape.Dims { // the order reports this version as one to be read
+	if unsure && len(vector) != n.x.Shape.Dims { // the order reports this version as one to be read
 		return nil, err
 	}
 	return vector, err

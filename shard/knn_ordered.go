@@ -215,7 +215,7 @@ func (n *vectorSearch) find(ctx context.Context, q vecindex.Query, uncertain map
 	if o.onTrial {
 		flat.Most = trialPerHit * n.k
 	}
-	found, unknown, err := n.view.SearchOrdered(flat, o.selection.Selection)
+	found, unknown, err := n.searchOrder(flat)
 	if errors.Is(err, vecindex.ErrMany) && o.onTrial {
 		if err := n.endTrial(ctx); err != nil {
 			return found, err

@@ -4,7 +4,6 @@ import (
 	"sync"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/shard/vecstore"
 	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/txn"
@@ -30,7 +29,7 @@ func (n *vectorSearch) stored(h vecindex.Hit) (row txn.Row, ok bool, err error) 
 // the row's version, that needs no visibility check, which saves reading the stub of an out-of-line row.
 func (n *vectorSearch) fetch(h vecindex.Hit) (row txn.Row, ok bool, err error) {
 	n.fetched++
-	key := append(tablecodec.TablePrefix(n.t.Rel.StorageID()), h.Key...)
+	key := n.storedKey(h)
 	if h.Created != 0 && n.t.HasSummaries() {
 		if n.versions == nil {
 			if n.versions, err = n.s.e.store().Lookup(); err != nil {

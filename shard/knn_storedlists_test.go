@@ -15,7 +15,8 @@ import (
 
 // openWithCache opens a shard whose vector cache is so small that every index stores its lists.
 func openWithCache(t *testing.T, fs vfs.FS, change ...func(*Options)) *sqlShard {
-	return sqlOn(t, openSlots(t, fs, testSlots, append(change, func(o *Options) { o.VectorCacheBytes = 256 << 10 })...))
+	small := []func(*Options){func(o *Options) { o.VectorCacheBytes = 256 << 10 }}
+	return sqlOn(t, openSlots(t, fs, testSlots, append(small, change...)...))
 }
 
 // derivedPairs counts the derived data under a first byte: 'h' for headers, 'i' for lists.
@@ -85,7 +86,8 @@ func TestStoredListsLifeCycle(t *testing.T) {
 // moves and crashes, at the newest snapshot and an older one.
 func TestStoredListsAgainstScan(t *testing.T) {
 	fs, random := syncedRoot(t), rand.New(rand.NewPCG(1, 2))
-	db := openWithCache(t, fs)
+	smaller := func(o *Options) { o.VectorCacheBytes = 96 << 10 } // than the compact lists
+	db := openWithCache(t, fs, smaller)
 	defer func() { closeShard(t, db.Shard) }()
 	s := db.session()
 	s.run(storedTable)
@@ -123,7 +125,7 @@ func TestStoredListsAgainstScan(t *testing.T) {
 		if round%2 == 0 {
 			crash := crashed(fs)
 			closeShard(t, db.Shard)
-			fs, db = crash, openWithCache(t, crash)
+			fs, db = crash, openWithCache(t, crash, smaller)
 			if s = db.session(); len(db.VectorIndexes()) != 1 || derivedPairs(t, db.Shard, 'h') != 1 {
 				t.Fatal("the index is not open after a crash")
 			}

@@ -28,6 +28,7 @@ type Room struct {
 	refused    atomic.Int64  // bytes of vectors that did not fit since the last eviction for them
 	age        atomic.Uint32 // counts evictions
 	memos      memos
+	pace       readPace
 
 	mu struct {
 		sync.Mutex
@@ -86,6 +87,12 @@ func (m *Room) evictFor(bytes int64) {
 			over -= h.x.cache.dropFine(h.rows...)
 		}
 	}
+	if used := m.Used(); over > 0 && m.compact(lists, over) {
+		if over -= used - m.Used(); over < m.slack()/2 {
+			return
+		}
+		lists = m.lists()
+	}
 	drop := map[*Index][]uint32{}
 	for _, h := range lists {
 		if over <= 0 {
@@ -118,7 +125,7 @@ func (m *Room) lists() []evictable {
 	var out []evictable
 	for _, x := range m.mu.indexes {
 		for _, l := range x.published().lists.from(0) {
-			if len(l.rows) > 0 {
+			if len(l.rows) > 0 || l.compact != nil {
 				out = append(out, evictable{l, x, l.seen.Load()})
 			}
 		}

@@ -9,7 +9,7 @@ import (
 
 // Warming caches the rows of an index before searches ask for them: on a standby, so that it is fast when it is
 // promoted, and after writes. It works in passes, each of which takes several calls of Step and visits the lists
-// that have changed since the previous pass. It uses only free space, and evicts nothing. The zero value is ready
+// that have changed since the previous pass. It uses only free space, except that codes displace vectors. The zero value is ready
 // for its first pass. It is not safe for concurrent use.
 type Warming struct {
 	// Since excludes the rows committed at or before this time, which are cached only when a search reads them.
@@ -38,12 +38,15 @@ var (
 
 // Step advances the current pass, or begins one, by caching a batch of rows. It reports whether the pass has more
 // to do. If the index's vectors exceed the cache, it caches fine codes instead. It reads the rows of many lists in
-// key order, since adjacent keys share a block of the store.
+// key order, since adjacent keys share a block of the store. If not even the fine codes fit, it reads only the lists.
 func (w *Warming) Step(x *Index, load LoadRow) (more bool, err error) {
 	if w.running == 0 {
 		w.running, w.next = x.latestChange(), Plain
 	}
 	v := x.published()
+	if v.disk != nil && !v.rowsFit(v.c.fineBytes()-v.c.packedFineBytes()) && !w.Fine {
+		return w.readCodes(v)
+	}
 	if !w.sorted {
 		if err := w.enqueue(v); err != nil || !w.sorted {
 			return err == nil, err
@@ -56,6 +59,30 @@ func (w *Warming) Step(x *Index, load LoadRow) (more bool, err error) {
 		return true, nil
 	}
 	w.done, w.running = w.running, 0
+	return false, nil
+}
+
+// readCodes is Step for an index whose fine codes exceed the cache. It reads the next stored lists in their
+// order, and no row.
+func (w *Warming) readCodes(v *View) (more bool, err error) {
+	m, buffer, read := v.x.cache.budget, new(listBuffer), 0
+	at, _ := v.position(w.next)
+	w.queue, w.sorted = nil, false
+	for _, l := range v.lists.from(at) {
+		if w.next = l.number; read >= 8*warmRows {
+			return true, nil
+		}
+		if m.spare()+m.vectors.Load() <= 0 {
+			break
+		}
+		if l.isMissing() {
+			if _, _, err := v.residentIn(l, buffer); err != nil {
+				return false, err
+			}
+			read += l.len()
+		}
+	}
+	w.running = 0
 	return false, nil
 }
 

@@ -115,6 +115,7 @@ func (s *search) refine(near []bounded) error {
 		}
 		if code != nil && r.vector.Load() == nil {
 			near[i] = boundedRow(s.fineBound(r, code, p.at), c.row(), c.accepted())
+			s.backlog.rows[c.row()].margin = 0
 		}
 	}
 	slices.Sort(near)

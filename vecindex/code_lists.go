@@ -33,7 +33,9 @@ func (l *list) coded() bool {
 	return !l.evicted && (l.number < FirstList || len(l.rows) == 0 || l.codes != nil)
 }
 
-func (l *list) codeBytes() int64 { return int64(8*cap(l.codes) + 4*cap(l.factors) + cap(l.fine)) }
+func (l *list) codeBytes() int64 {
+	return int64(8*cap(l.codes)+4*cap(l.factors)+cap(l.fine)) + l.compact.bytes()
+}
 
 // bytes returns the memory that evicting the list would free: its codes, and its rows if it is in a
 // ListStore.
@@ -147,7 +149,9 @@ func (x *Index) evictLists(numbers []uint32) {
 	c := x.change()
 	for _, number := range numbers {
 		switch l := c.v.list(number); {
-		case l == nil || l.evicted:
+		case l == nil || l.evicted && l.compact == nil:
+		case l.evicted:
+			c.mutableList(number).compact = nil
 		case l.changes != nil:
 			c.evict(c.mutableList(number))
 		default:
@@ -177,6 +181,12 @@ func (l *list) encode(at int, k code) {
 	set(distance.FactorScale, k.scale)
 	set(distance.FactorOnes, float32(k.ones()))
 	set(distance.FactorError, k.error(64*words))
+}
+
+// factorAt points to a factor of the code at a position.
+func factorAt(factors []float32, f distance.Factor, at int) *float32 {
+	const group = distance.CodeGroup
+	return &factors[(at/group*int(distance.Factors)+int(f))*group+at%group]
 }
 
 // grow extends s by n elements. They are zero only if the memory is new.

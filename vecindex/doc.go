@@ -50,7 +50,7 @@
 //   - apply: making the next view from a log record, and dropping rows that no snapshot sees.
 //   - code: the rotation, one-bit codes and four-bit fine codes, and their layout in a list.
 //   - rank: ordering the lists for a query, with quantized centres and a second level for large indexes.
-//   - search: scanning lists, re-ranking candidates, and the rules by which a search stops or goes on.
+//   - search: scanning lists, re-ranking candidates, the rules by which a search stops or goes on, and its reads.
 //   - filter: searches of the lists with a condition, their memos of its results, and key sets from other indexes.
 //   - order: a second copy of the codes in the order of a filter's values ([Ordered]), of which a search with such
 //     a filter scans one range, and no list. It also serves a column without an index ([NewUnlisted]).
@@ -58,7 +58,7 @@
 //     another index.
 //   - calibration: measuring the effort that each recall target needs, with rows as queries.
 //   - cache: the memory budget ([Room]) for codes, vectors and payloads, its eviction, and warming.
-//   - liststore: the copy of a large index in list order, from which evicted lists are read.
+//   - liststore: the copy of a large index in list order, from which evicted lists are read, and their compact form.
 //
 // # Example
 //

@@ -67,6 +67,7 @@ type row struct {
 	renewed bool // its next version has the same vector; only the writer uses it
 
 	transient bool // it was read for one search, so nothing is cached for it
+	presumed  bool // it is an order's member that the snapshot may not see
 }
 
 // detached returns r, or a copy if r is transient and may be in a buffer that will be reused.
@@ -75,7 +76,7 @@ func (r *row) detached() *row {
 		return r
 	}
 	own := member{r.created, r.list, r.square}.fill(newRow([]byte(r.key)))
-	own.transient = true
+	own.transient, own.presumed = true, r.presumed
 	return own
 }
 
@@ -148,6 +149,8 @@ type list struct {
 	evicted  bool   // rows has only the deleted ones, without codes
 	unread   int    // the live rows of an evicted list
 	readFrom uint64 // if this version only reloads an evicted one, that version's batch
+
+	compact *compactList // the live rows of an evicted list; nil if they are in the store alone
 }
 
 // New returns an empty index, whose codes and vectors count against budget until Close. entries opens a reader

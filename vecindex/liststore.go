@@ -215,6 +215,7 @@ func (c *change) storeMember(l *list, r *row, k code) {
 		c.v.disk.setMember(r, k)
 		c.v.disk.unstored[r.key] = member{r.created, r.list, r.square}
 		l.record(r.key, member{}, c.x.mu.batch)
+		l.compact = l.compact.with(r, k)
 	}
 }
 
@@ -229,6 +230,9 @@ func (c *change) removeMember(r *row) {
 		}
 		d.unstored[r.key] = member{}
 		l.record(r.key, member{r.created, r.list, r.square}, c.x.mu.batch)
+		if l.compact = l.compact.without(r.key); l.compact != nil && len(l.compact.gone) == l.compact.rows {
+			l.compact = nil // an empty list may be removed
+		}
 	}
 }
 

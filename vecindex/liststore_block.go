@@ -156,6 +156,9 @@ func (v *View) unblock(number uint32, value []byte, except [][]byte, f func(stor
 // scannable returns a list with its codes, like codedIn, but may leave the rows of an evicted list undecoded in
 // their block. The caller must therefore access rows through list.row and list.key.
 func (v *View) scannable(l *list, b *listBuffer) (full *list, read bool, err error) {
+	if l.compact != nil {
+		return v.residentBy(l, b, v.openCompact)
+	}
 	if l.evicted && l.blocked && l.unread > 0 {
 		return v.residentBy(l, b, v.readBlock)
 	}
@@ -261,8 +264,7 @@ func (b *listBuffer) transient(m member, key []byte) *row {
 // row returns the i-th row of a list, and builds it from the list's block on first use.
 func (l *list) row(i int) *row {
 	if l.rows[i] == nil {
-		const group = distance.CodeGroup
-		square := l.factors[(i/group*int(distance.Factors)+int(distance.FactorSquare))*group+i%group]
+		square := *factorAt(l.factors, distance.FactorSquare, i)
 		l.rows[i] = l.block.buffer.transient(member{binary.LittleEndian.Uint64(l.block.times[8*i:]), l.number, square}, l.block.key(i))
 	}
 	return l.rows[i]

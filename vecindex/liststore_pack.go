@@ -238,8 +238,11 @@ func (p *Packing) Store() error {
 		} else if l.blocked {
 			v.disk.Delete(listPrefix(nil, tagFine, number))
 		}
-		if l.packed, l.blocked, l.delta, l.written = true, p.blocks, 0, x.mu.batch; !l.evicted && v.c.packedFineBytes() > 0 {
-			c.evict(l) // the next read loads it with its fine codes
+		if l.packed, l.blocked, l.delta, l.written = true, p.blocks, 0, x.mu.batch; v.c.packedFineBytes() == 0 {
+			continue
+		}
+		if l.compact = nil; !l.evicted { // the next read loads it with its fine codes
+			c.evict(l)
 		}
 	}
 	c.publish()

@@ -58,34 +58,42 @@ func (v *View) residentBy(l *list, b *listBuffer, buffered func(*list, *listBuff
 	if now := x.published().list(l.number); now != nil && now.readFrom == l.batch { // by another search
 		return now, false, nil
 	}
-	admit := v.admits(l)
+	read, compacts := l.compact == nil, v.mayCompact(l)
+	admit := (read || !compacts) && v.admits(l, compacts)
 	if admit {
-		b, buffered = nil, v.readList
+		if buffered = v.readList; !compacts {
+			b = nil
+		}
 	}
 	if full, err = buffered(l, b); err != nil || full.block != nil {
-		return full, true, err
+		return full, read, err
 	}
-	if admit && x.install(l, full) {
+	if admit && compacts {
+		x.installCompact(l, full)
+	} else if admit && x.install(l, full) {
 		x.renumber()
 		x.cache.budget.evictFor(0)
-		return full, true, nil
+		return full, read, nil
 	}
 	for _, r := range full.rows[:len(full.rows)-len(l.rows)] {
 		r.transient = true
 	}
-	return full, true, nil
+	return full, read, nil
 }
 
 // refusedPerPacked is how many reads of packed lists a full cache rejects for each that it admits. It exceeds
 // refusedPerAdmitted because such a list costs far less to read than to admit.
 const refusedPerPacked = 127
 
-// admits reports whether a list that is about to be read is to stay in the cache. As with vectors, a
-// full cache admits only a few: a list that is read often still gets in.
-func (v *View) admits(l *list) bool {
+// admits reports whether a list that is about to be read is to stay in the cache, in compact form or resident. As with
+// vectors, a full cache admits only a few: a list that is read often still gets in.
+func (v *View) admits(l *list, compact bool) bool {
 	m, each, refused := v.x.cache.budget, rowBytes+v.c.size/8+16, uint32(refusedPerAdmitted)
 	if l.packed {
 		each, refused = each+v.c.packedFineBytes(), refusedPerPacked
+	}
+	if compact {
+		each -= rowBytes + 16 - compactRowBytes
 	}
 	bytes := int64(l.len()) * int64(each)
 	if m.Used()-m.vectors.Load()-m.fine.Load()+bytes <= m.limit-m.slack() {
@@ -98,13 +106,15 @@ func (v *View) admits(l *list) bool {
 // last. If b is not nil, the copy is valid until b is reused.
 func (v *View) readList(l *list, b *listBuffer) (*list, error) {
 	full, words := *l, v.c.size/64
-	full.evicted, full.unread, full.squares, full.widest = false, 0, 0, 0
+	full.evicted, full.unread, full.squares, full.widest, full.compact = false, 0, 0, 0, nil
 	b.lend(&full, l.len(), v.c)
 	none := noCode
 	if l.number >= FirstList {
 		none.bits = make([]uint64, words)
 	}
-	if l.unread > 0 {
+	if l.compact != nil {
+		l.compact.addTo(&full, b, v.c)
+	} else if l.unread > 0 {
 		if err := v.readMembers(&full, b); err != nil {
 			return nil, err
 		}
@@ -127,15 +137,18 @@ func (v *View) readMembers(l *list, b *listBuffer) error {
 		if !ok || number != l.number {
 			return ErrCorrupt
 		}
-		if r.fine != nil {
-			if missing := len(l.rows)*len(r.fine) - len(l.fine); missing > 0 {
-				l.fine = append(l.fine, make([]byte, missing)...)
-			}
-			l.fine = append(l.fine, r.fine...)
-		}
+		l.addFine(r.fine)
 		l.add(member{r.created(), number, k.square}.fill(b.newRow(r.key)), noID, k)
 		return nil
 	})
+}
+
+// addFine sets the packed fine code, which may be nil, of the row that is added next to a private list.
+func (l *list) addFine(code []byte) {
+	if missing := len(l.rows)*len(code) - len(l.fine); missing > 0 {
+		l.fine = append(l.fine, make([]byte, missing)...)
+	}
+	l.fine = append(l.fine, code...)
 }
 
 // listBuffer is memory for a list that is read for one use. A search of a large index reads megabytes
@@ -203,7 +216,11 @@ func (b *listBuffers) take(l *list) *listBuffer {
 	if b.used == len(b.all) {
 		b.all = append(b.all, new(listBuffer))
 	}
-	b.used, b.rows = b.used+1, b.rows+l.len()
+	rows := l.len()
+	if l.compact != nil && len(l.rows) == 0 { // its codes need no copy
+		rows /= 4
+	}
+	b.used, b.rows = b.used+1, b.rows+rows
 	return b.all[b.used-1]
 }
 

@@ -298,7 +298,12 @@ func (h *history) evict() {
 			numbers = append(numbers, l.number)
 		}
 	}
-	h.x.evictLists(numbers)
+	if h.random.IntN(2) == 0 {
+		h.x.evictLists(numbers)
+		return
+	}
+	h.x.compactLists(slices.DeleteFunc(numbers, func(n uint32) bool { return n < FirstList || h.x.View().list(n).changes == nil }))
+	h.x.cache.budget.evictFor(0)
 }
 
 // step does something that may also happen while a list is read.

@@ -14,8 +14,8 @@ import (
 
 // Lists follow the geometry of the vectors, so each has a few rows of any one tenant, and a search for that
 // tenant's rows would visit nearly all lists. An Ordered instead keeps a second code of each row, sorted by the
-// row's key in a B-tree index, or by the values that filters ask for. All its codes are relative to one centre, so a
-// range of keys takes one sequential scan, and splits of lists do not affect it.
+// row's key in a B-tree index, or by the values that filters ask for. Its codes do not depend on the lists, so a
+// range of keys takes one sequential scan, and their splits do not affect it.
 
 // Ordered holds codes of an index's row versions, its members, sorted by keys that its owner chooses.
 //
@@ -218,8 +218,8 @@ func (o *Ordered) Size() (members int, bytes int64) {
 }
 
 // Tidy compacts the Ordered: it sorts recent additions into the chunks that have changed much, and drops their
-// members that ended at or below the horizon. It also spills codes to stay within its share of the cache. After an
-// error the caller must close the Ordered.
+// members that ended at or below the horizon. It also spills codes to stay within its share of the cache, or reads
+// them back if that has space. After an error the caller must close the Ordered.
 func (o *Ordered) Tidy(horizon uint64) error {
 	if err := o.cache.failed(); err != nil {
 		return err
@@ -236,7 +236,10 @@ func (o *Ordered) Tidy(horizon uint64) error {
 			}
 		}
 	}
-	return o.trim()
+	if err := o.trim(); err != nil {
+		return err
+	}
+	return o.refill()
 }
 
 var packsPerTrim = threshold.Of("vecindex.packsPerTrim", 64, 1, 8)
@@ -362,7 +365,10 @@ func (o *Ordered) divide(c *chunk, members []place) (out []*chunk) {
 				n++
 			}
 		}
-		next := &chunk{from: from, packed: newPacked(members[:n], o.c)}
+		next := &chunk{from: from, packed: newPacked(members[:n], o.c, o.c.wantsCentre(members[:n]))}
+		if p := next.packed; p != nil && p.centred {
+			o.recentre(new(p.layOver(p.coarse.cached(), o.c)), members[:n])
+		}
 		for _, p := range members[:n] {
 			v := p.id()
 			if at, ended := c.ends[v]; ended {

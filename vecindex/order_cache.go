@@ -83,12 +83,12 @@ func (b *blob) cached() []byte {
 	return nil
 }
 
-// read fills dst from an offset of a spilled blob, and verifies it with intact. It fails with ErrMany, so that the
+// read fills dst with a spilled blob, and verifies it. It fails with ErrMany, so that the
 // caller searches without the Ordered, if the blob has been deleted, cannot be read, or is corrupt. The next Tidy
 // reports the last two cases.
-func (p *orderCache) read(b *blob, offset int, dst []byte, intact func([]byte) bool) error {
-	found, err := p.spill.Read(b.id.Load(), offset, dst)
-	if err == nil && found && !intact(dst) {
+func (p *orderCache) read(b *blob, dst []byte) error {
+	found, err := p.spill.Read(b.id.Load(), 0, dst)
+	if err == nil && found && crc32.Checksum(dst, castagnoli) != b.sum {
 		err = ErrCorrupt
 	}
 	if err != nil {
@@ -99,8 +99,6 @@ func (p *orderCache) read(b *blob, offset int, dst []byte, intact func([]byte) b
 	}
 	return nil
 }
-
-func (b *blob) intact(data []byte) bool { return crc32.Checksum(data, castagnoli) == b.sum }
 
 // failed returns the error of an earlier read, or nil.
 func (p *orderCache) failed() error {
@@ -116,15 +114,14 @@ func (p *orderCache) contents(b *blob, size int) ([]byte, error) {
 		return data, nil
 	}
 	data := aligned(size)
-	return data, p.read(b, 0, data, b.intact)
+	return data, p.read(b, data)
 }
 
 // admit reads a spilled blob of the given size into the cache, and returns its bytes. If the blob does not fit, it
-// returns nil and counts needed, the bytes that the search wants of it, as refused; the search then reads those
-// into its own memory.
-func (p *orderCache) admit(b *blob, size, needed int) ([]byte, error) {
+// returns nil and counts its bytes as refused; the search then reads it into its own memory.
+func (p *orderCache) admit(b *blob, size int) ([]byte, error) {
 	if p.excess()+int64(size) > 0 {
-		p.refused.Add(int64(needed))
+		p.refused.Add(int64(size))
 		return nil, nil
 	}
 	data, err := p.contents(b, size)
@@ -199,7 +196,7 @@ func (o *Ordered) whole(p *packed) (r run, err error) {
 
 // trim moves blobs from memory to the Spill while the Ordered exceeds its share of the cache. It also makes space
 // for an eighth of the bytes that searches could not cache. The least recently searched blobs go first, and fine
-// codes before one-bit codes, which are smaller and save more.
+// codes before one-bit codes, which are smaller and save more: all of them, if searches can do without.
 func (o *Ordered) trim() error {
 	p := &o.cache
 	now := p.clock.Add(1)
@@ -212,8 +209,12 @@ func (o *Ordered) trim() error {
 		idle uint32
 	}
 	var all []cached
+	fineAge := fineAgeMax
+	if !o.c.needsFine() {
+		fineAge = 1 << 31
+	}
 	for _, r := range o.packedRuns() {
-		for _, b := range []cached{{&r.coarse, 0}, {&r.fine, fineAgeMax}} {
+		for _, b := range []cached{{&r.coarse, 0}, {&r.fine, fineAge}} {
 			if b.data.Load() != nil {
 				all = append(all, cached{b.blob, b.idle + now - b.seen.Load()})
 			}

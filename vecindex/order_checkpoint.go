@@ -98,7 +98,7 @@ func (o *Ordered) saveChunk(w checkpointWriter, c *chunk) {
 	for i := range members {
 		members[i] = place{&recent, i}
 	}
-	added := newPacked(members, o.c) // only for its layout, since they are not sorted
+	added := newPacked(members, o.c, false) // only for its layout, since they are not sorted
 	if w.shape(added); added != nil {
 		_, _ = w.Write(added.coarse.cached()) // Flush reports the errors
 		_, _ = w.Write(added.fine.cached())
@@ -168,13 +168,20 @@ func (w checkpointWriter) text(s string) {
 	_, _ = w.WriteString(s)
 }
 
+// centredFlag is added to the greatest kind in the shape of a run with its own centre.
+const centredFlag = 16
+
 // shape writes the sizes of a packed run, which may be nil.
 func (w checkpointWriter) shape(p *packed) {
 	if p == nil {
 		w.numbers(0)
 		return
 	}
-	w.numbers(uint64(p.rows), uint64(p.keyBytes), uint64(p.worst))
+	flags := uint64(p.worst)
+	if p.centred {
+		flags |= centredFlag
+	}
+	w.numbers(uint64(p.rows), uint64(p.keyBytes), flags)
 }
 
 // checkpointReader keeps its first error, and returns zeros after it.
@@ -205,5 +212,6 @@ func (r *checkpointReader) shape() *packed {
 	if rows == 0 {
 		return nil
 	}
-	return &packed{rows: rows, keyBytes: int(r.number()), worst: memberKind(r.number())}
+	keyBytes, flags := int(r.number()), r.number()
+	return &packed{rows: rows, keyBytes: keyBytes, worst: memberKind(flags &^ centredFlag), centred: flags&centredFlag != 0}
 }

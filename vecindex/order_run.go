@@ -13,7 +13,8 @@ import (
 // run has some members of an Ordered as arrays, in the layout of their scan. A copy shares the arrays, and the
 // original may append beyond their length.
 type run struct {
-	codes   []uint64 // in groups, see package distance
+	centre  []float32 // see centreFloats; nil if the one-bit codes are relative to the Ordered's
+	codes   []uint64  // in groups, see package distance
 	factors []float32
 	infos   []memberInfo
 	keys    []byte
@@ -58,8 +59,8 @@ func (r *run) rowKey(i int) []byte {
 	return r.keys[info.end-info.rowKey : info.end]
 }
 
-// fineRecord holds everything needed to tighten one member's bound, so that a search can read it by itself from the
-// Spill: the fine code, or zeros if there is none, the squared distance from the centre, and a checksum of both.
+// fineRecord holds everything needed to tighten one member's bound:
+// the fine code, or zeros if there is none, the squared distance from the centre, and a checksum of both.
 type fineRecord []byte
 
 func (c *coder) recordBytes() int {
@@ -90,10 +91,6 @@ func (r fineRecord) code() []byte {
 
 func (r fineRecord) square() float32 {
 	return math.Float32frombits(binary.LittleEndian.Uint32(r[len(r)-recordTrailer:]))
-}
-
-func recordIsIntact(r []byte) bool {
-	return crc32.Checksum(r[:len(r)-4], castagnoli) == binary.LittleEndian.Uint32(r[len(r)-4:])
 }
 
 // search returns the position of the first member at or after a key. The run must be sorted.
@@ -128,15 +125,17 @@ func (r *run) encode(at int, k code) {
 type packed struct {
 	rows, keyBytes int
 	worst          memberKind // the greatest among its members
+	centred        bool       // it has its own centre
 	coarse, fine   blob
 }
 
 // newPacked returns a packed run of sorted members, or nil if there are none.
-func newPacked(members []place, c *coder) *packed {
+// The caller must recentre one that is centred.
+func newPacked(members []place, c *coder, centred bool) *packed {
 	if len(members) == 0 {
 		return nil
 	}
-	p, words, size := &packed{rows: len(members)}, c.size/64, c.recordBytes()
+	p, words, size := &packed{rows: len(members), centred: centred}, c.size/64, c.recordBytes()
 	for _, m := range members {
 		p.keyBytes += len(m.key(m.at))
 		p.worst = max(p.worst, m.infos[m.at].kind)
@@ -164,9 +163,13 @@ func (p *packed) bytes() int64 {
 	return int64(len(*p.coarse.data.Load()) + len(*p.fine.data.Load()))
 }
 
-// codeBytes returns the size of the codes and factors, with which the coarse blob begins.
+// codeBytes returns the size of the centre, codes and factors, with which the coarse blob begins.
 func (p *packed) codeBytes(c *coder) int {
-	return inGroups(p.rows) * (c.size/8 + 4*int(distance.Factors))
+	bytes := inGroups(p.rows) * (c.size/8 + 4*int(distance.Factors))
+	if p.centred {
+		bytes += 4 * c.centreFloats()
+	}
+	return bytes
 }
 
 func (p *packed) coarseBytes(c *coder) int {
@@ -176,6 +179,9 @@ func (p *packed) coarseBytes(c *coder) int {
 // layOver returns a run whose arrays alias data, the bytes of p's coarse blob. They are in native byte order, since
 // only this node reads them.
 func (p *packed) layOver(data []byte, c *coder) (r run) {
+	if p.centred {
+		r.centre, data = carve[float32](data, c.centreFloats())
+	}
 	r.codes, data = carve[uint64](data, inGroups(p.rows)*c.size/64)
 	r.factors, data = carve[float32](data, inGroups(p.rows)*int(distance.Factors))
 	r.infos, r.keys = carve[memberInfo](data, p.rows)

@@ -1,6 +1,7 @@
 package vecindex
 
 import (
+	"errors"
 	"math"
 	"slices"
 	"sort"
@@ -15,29 +16,37 @@ import (
 type flatScan struct {
 	*search
 	*flatMemory
-	sel      *Selection
-	weights  distance.CodeTerms
-	residual []float32 // what the levels of a fine code are multiplied with
-	buffered *packed   // whose coarse blob is in flatMemory.buffer
-	seen     map[string]bool
-	one      list // has the row that is compared
+	sel          *Selection
+	weights      distance.CodeTerms
+	residual     []float32          // what the levels of a fine code are multiplied with
+	buffered     *packed            // the run that open has read last
+	bufferedData []byte             // its coarse blob
+	held         map[*packed][]byte // see holdSpilled
+	opened       run                // see locate
+	seen         map[string]uint64  // the rows that were compared, with the commit time if that was presumed
+	one          list               // has the row that is compared
 }
 
 // flatMemory is the part of a flatScan that searches reuse.
 type flatMemory struct {
 	coarse       []float32 // the members' bounds, span by span; infinite outside the ranges, or once taken
 	spans        []span
-	batch, ready []bounded  // by position in coarse; ready ones are refined, and not yet compared
-	buffer       []byte     // for one spilled blob at a time, so that a search needs no memory for its matches' codes
-	record       fineRecord // likewise
+	batch, ready []bounded // by position in coarse; ready ones are refined, and not yet compared
+	arena        []byte    // for flatScan.held
+	buffer       []byte    // for one further spilled blob at a time
+	records      []byte    // for the spilled fine records of one chunk
+
+	local distance.CodeQuery // see codesFor
 }
 
 // span is consecutive members of a run, from the start of a group.
 type span struct {
-	at    int // its position in flatMemory.coarse
-	first int // and in the run
-	part  *part
-	added bool // the run is part.added, and not the packed one
+	at      int // its position in flatMemory.coarse
+	first   int // and in the run
+	members int
+	part    *part
+	added   bool    // the run is part.added, and not the packed one
+	weight  float32 // distance.CodeTerms.Error of its bounds
 }
 
 // flatSigmas is added to the margin, in standard deviations, of both kinds of code in a flat scan. Codes relative
@@ -48,8 +57,10 @@ const flatSigmas = 0.5
 // SearchOrdered is like Search, but scans the members of a selection instead of lists, and ignores q.Effort. The
 // view must serve the snapshot q.At.
 //
-// For a row that the index does not have in memory, q.LoadHit gets a Created of 0. It must then read the row at the
-// snapshot, and return nil if there is none or it has no vector. If the result needs rows without a distance (see
+// For a row that the index does not have in memory, q.LoadHit gets a Created of 0, unless q.Presume is set. It must then
+// read the row at the snapshot, and return nil if there is none or it has no vector.
+//
+// If the result needs rows without a distance (see
 // Found.Void), unknown has the keys of the rows that may be such, for the caller to read. It always has those of rows
 // with other dimensions. The search fails with ErrMany if it needs more than q.Most rows, or cannot use the codes for
 // its query or snapshot. For an unlisted index it uses strict bounds, and misses no row.
@@ -60,12 +71,15 @@ func (v *View) SearchOrdered(q Query, sel *Selection) (found Found, unknown []st
 	if q.Effort, q.Memo, q.Refusals = 0, nil, 0; v.c.exact {
 		q.Effort = Exact
 	}
-	f := &flatScan{search: v.begin(q, memory), flatMemory: &memory.flat, sel: sel, seen: map[string]bool{}}
+	f := &flatScan{search: v.begin(q, memory), flatMemory: &memory.flat, sel: sel, seen: map[string]uint64{}}
 	if !f.codes || sel.o.c.Shape != v.c.Shape || sel.o.c.exact != v.c.exact || q.At < sel.floor {
 		return Found{}, nil, ErrMany
 	}
 	f.one = list{rows: []*row{nil}, ids: []uint32{noID}}
 	f.aim()
+	if err := f.holdSpilled(); err != nil {
+		return Found{}, nil, err
+	}
 	for i := range sel.parts {
 		if i+1 < len(sel.parts) {
 			sel.parts[i+1].prefetch(v.c)
@@ -97,10 +111,8 @@ func (m *flatMemory) reset() {
 func (f *flatScan) aim() {
 	centre := f.sel.o.centre
 	f.sigmas += flatSigmas
-	at := ranked{square: float32(distance.L2Squared.Distance(f.rotated, centre)), dot: distance.Dot(f.rotated, centre)}
-	f.weights = f.termsWith(at, f.roundingFor(distance.Dot(centre, centre)))
+	f.weights = f.termsFor(centre)
 	if f.residual = f.rotated; f.v.c.Metric == distance.InnerProduct { // begin has coded it
-		f.weights.Base -= 1e-5 * f.length * float32(distance.Norm(centre)) // the rounding of at.dot
 		return
 	}
 	f.coded.Set(f.rotated, centre)
@@ -108,6 +120,16 @@ func (f *flatScan) aim() {
 	for i, x := range centre {
 		f.residual[i] = f.rotated[i] - x
 	}
+}
+
+// termsFor returns the bound coefficients for codes that are relative to a centre.
+func (f *flatScan) termsFor(centre []float32) distance.CodeTerms {
+	at := ranked{square: float32(distance.L2Squared.Distance(f.rotated, centre)), dot: distance.Dot(f.rotated, centre)}
+	t := f.termsWith(at, f.roundingFor(distance.Dot(centre, centre)))
+	if f.v.c.Metric == distance.InnerProduct {
+		t.Base -= 1e-5 * f.length * float32(distance.Norm(centre)) // the rounding of at.dot
+	}
+	return t
 }
 
 // scanPart appends to f.coarse the distance bounds, by one-bit codes, of the selected members of one chunk.
@@ -144,24 +166,29 @@ func (f *flatScan) scanPart(p *part) error {
 
 // open returns a packed run without its fine records. It is valid until the next call.
 func (f *flatScan) open(p *packed) (_ run, err error) {
-	cache, c := &f.sel.o.cache, f.v.c
-	data, size := cache.touch(&p.coarse), p.coarseBytes(c)
-	if data == nil && f.buffered != p {
-		f.Read++
-		if data, err = cache.admit(&p.coarse, size, size); data == nil && err == nil {
-			if f.buffered = p; len(f.buffer) < size {
-				f.buffer = aligned(2 * size)
-			}
-			err = cache.read(&p.coarse, 0, f.buffer[:size], p.coarse.intact)
-		}
-	}
-	if err != nil {
-		return run{}, err
-	}
+	data := f.inMemory(p)
 	if data == nil {
-		data = f.buffer[:size]
+		size := p.coarseBytes(f.v.c)
+		if f.Read++; len(f.buffer) < size {
+			f.buffer = aligned(2 * size)
+		}
+		if data, err = f.sel.o.cache.fetch(&p.coarse, f.buffer[:size]); err != nil {
+			return run{}, err
+		}
+		f.buffered, f.bufferedData = p, data
 	}
-	return p.layOver(data, c), nil
+	return p.layOver(data, f.v.c), nil
+}
+
+// inMemory returns the coarse blob of a packed run, or nil if the search would have to read it.
+func (f *flatScan) inMemory(p *packed) []byte {
+	if data := f.sel.o.cache.touch(&p.coarse); data != nil {
+		return data
+	}
+	if f.buffered == p {
+		return f.bufferedData
+	}
+	return f.held[p]
 }
 
 // scanSpan appends to f.coarse the distance bounds of the members of r at positions [from, to), and returns them.
@@ -169,7 +196,8 @@ func (f *flatScan) scanSpan(p *part, r *run, from, to int) []float32 {
 	first, at := from&^(distance.CodeGroup-1), len(f.coarse)
 	f.coarse = slices.Grow(f.coarse, inGroups(to-first))[:at+to-first]
 	bounds := f.coarse[at:]
-	f.coded.Bounds(bounds, r.codes[first*f.v.c.size/64:], r.factors[first*int(distance.Factors):], f.weights)
+	coded, terms := f.codesFor(r)
+	coded.Bounds(bounds, r.codes[first*f.v.c.size/64:], r.factors[first*int(distance.Factors):], terms)
 	for i := range from - first {
 		bounds[i] = infinite
 	}
@@ -178,7 +206,7 @@ func (f *flatScan) scanSpan(p *part, r *run, from, to int) []float32 {
 			bounds[i-first] = infinite
 		}
 	}
-	f.spans, f.Codes = append(f.spans, span{at, first, p, r == p.added}), f.Codes+to-from
+	f.spans, f.Codes = append(f.spans, span{at, first, to - first, p, r == p.added, terms.Error}), f.Codes+to-from
 	return bounds[from-first:]
 }
 
@@ -190,18 +218,22 @@ func (f *flatScan) member(position int) (*span, int) {
 
 // compareNearest compares members in the order of their bounds, until the rest cannot be hits.
 func (f *flatScan) compareNearest() error {
-	for n := 4 * f.K; ; n *= 4 {
+	first := 4 * f.K
+	if f.Slack > 0 && !f.v.c.needsFine() { // so that it has all that two rounds of reads need
+		first *= 2
+	}
+	for n := first; ; n *= 4 {
 		limit := min(f.codeLimit(), math.MaxFloat32)
 		if ahead := n / 16; ahead > 0 && ahead <= len(f.ready) { // enough to let that many be compared
 			limit = min(limit, float32(f.ready[ahead-1].bound()))
 		}
 		rest := f.take(n, limit)
-		if err := f.refineBatch(); err != nil {
+		if err := f.refineBatch(f.worthFine(n > first)); err != nil {
 			return err
 		}
 		done := 0
 		for ; done < len(f.ready) && f.ready[done].bound() <= min(rest, f.worst); done++ {
-			if err := f.compareMember(f.ready[done].row()); err != nil {
+			if err := f.compareMember(f.ready[done:]); err != nil {
 				return err
 			}
 		}
@@ -239,8 +271,9 @@ func (f *flatScan) take(n int, limit float32) (rest float64) {
 	return rest
 }
 
-// refineBatch adds the batch to the ready members, with the bounds of their fine codes.
-func (f *flatScan) refineBatch() error {
+// refineBatch adds the batch to the ready members, with the bounds of their fine codes: of all if reads is set, and otherwise
+// of those in memory.
+func (f *flatScan) refineBatch(reads bool) error {
 	fetched := 0
 	for i, b := range f.batch {
 		for ; fetched < min(i+aheadRows, len(f.batch)); fetched++ {
@@ -248,22 +281,37 @@ func (f *flatScan) refineBatch() error {
 				distance.Prefetch(&r[0], len(r))
 			}
 		}
-		r, err := f.fineRecord(f.member(b.row()))
+		var err error
+		switch s, at := f.member(b.row()); {
+		case math.IsInf(b.bound(), 1): // refineSpilled has taken it
+		case reads:
+			if r := f.cachedRecord(s, at); r != nil {
+				f.enqueue(b, r)
+			} else {
+				err = f.refineSpilled(s.part, f.batch[i:])
+			}
+		default:
+			f.enqueue(b, f.cachedRecord(s, at))
+		}
 		if i%checkRows == 0 && err == nil {
 			err = f.check()
 		}
 		if err != nil {
 			return err
 		}
-		if code := r.code(); code != nil {
-			b = boundedRow(fineBoundOf(code, r.square(), f.product(code), f.weights), b.row(), false)
-		}
-		if b.bound() <= f.worst {
-			f.ready = append(f.ready, b)
-		}
 	}
 	slices.Sort(f.ready)
 	return nil
+}
+
+// enqueue adds a member to the ready ones if it may be a hit, by its fine record or, if that is nil, by its present bound.
+func (f *flatScan) enqueue(b bounded, r fineRecord) {
+	if r != nil && r.code() != nil {
+		b = boundedRow(fineBoundOf(r.code(), r.square(), f.product(r.code()), f.weights), b.row(), true)
+	}
+	if b.bound() <= f.worst {
+		f.ready = append(f.ready, b)
+	}
 }
 
 // product returns the inner product of a record's levels with the query.
@@ -286,41 +334,29 @@ func (f *flatScan) cachedRecord(s *span, at int) fineRecord {
 	return nil
 }
 
-// fineRecord returns a member's fine record, which is valid until the next call.
-func (f *flatScan) fineRecord(s *span, at int) (fineRecord, error) {
-	if r := f.cachedRecord(s, at); r != nil {
-		return r, nil
-	}
-	cache, p, size := &f.sel.o.cache, s.part.packed, f.v.c.recordBytes()
-	f.Read++
-	if all, err := cache.admit(&p.fine, p.rows*size, size); err != nil {
-		return nil, err
-	} else if all != nil {
-		return all[at*size:][:size], nil
-	}
-	f.record = slices.Grow(f.record[:0], size)[:size]
-	return f.record, cache.read(&p.fine, at*size, f.record, recordIsIntact)
-}
+// errPresumed ends a search with Query.Presume that has met two versions of one row.
+var errPresumed = errors.New("vecindex: a presumed version has a rival")
 
-// compareMember computes the exact distance of the member at a position of f.coarse, from the version of its row
-// that the snapshot sees, and adds it to the hits if it qualifies. It skips a member that the snapshot does not
-// see, and a row that it has already compared.
-func (f *flatScan) compareMember(position int) error {
-	s, at := f.member(position)
-	m := place{s.part.added, at}
-	if !s.added {
-		sorted, err := f.open(s.part.packed)
-		if err != nil {
-			return err
-		}
-		m.run = &sorted
+// compareMember computes the exact distance of the first of the ready members near, from the version of its row that the
+// snapshot sees, and adds it to the hits if it qualifies. It skips a member that the snapshot does not see, and a row that
+// it has already compared.
+func (f *flatScan) compareMember(near []bounded) error {
+	s, m, err := f.locate(near[0].row())
+	if err != nil {
+		return err
 	}
 	if f.sel.endedBy(s.part, m, f.At) {
 		return f.check()
 	}
-	key := m.rowKey(m.at)
-	if created := m.infos[m.at].created; created > f.At || f.seen[string(key)] {
-		f.noteNewer(created)
+	created := m.infos[m.at].created
+	if presumed, seen := f.seen[string(m.rowKey(m.at))]; created > f.At || seen {
+		if f.noteNewer(created); created <= f.At && presumed != 0 && presumed != created {
+			return errPresumed
+		}
+		return nil
+	}
+	r := f.rowOf(m)
+	if r.vector.Load() == nil && f.isSpared(near[0], s, m) {
 		return nil
 	}
 	if err := f.countRow(); err != nil {
@@ -329,14 +365,24 @@ func (f *flatScan) compareMember(position int) error {
 	if f.Most > 0 && f.turns > f.Most {
 		return ErrMany
 	}
-	r := f.v.x.newestRow(key)
-	if r == nil || !r.visible(f.At) {
-		r = newRow(key)
-		r.transient = true
-		r.deleted.Store(Never)
+	if f.seen[r.key], f.one.rows[0] = 0, r; r.presumed {
+		f.seen[r.key] = created
 	}
-	f.seen[r.key], f.one.rows[0] = true, r
+	f.prefetchRows(f, near)
 	return f.consider(&f.one, 0, false)
+}
+
+// rowOf returns the row by which the search compares a member: the one in memory, or one that it is to read.
+func (f *flatScan) rowOf(m place) *row {
+	if r := f.v.x.newestRow(m.rowKey(m.at)); r != nil && r.visible(f.At) {
+		return r
+	}
+	r := newRow(m.rowKey(m.at))
+	if r.transient = true; f.Presume {
+		r.created, r.presumed = m.infos[m.at].created, true
+	}
+	r.deleted.Store(Never)
+	return r
 }
 
 // newestRow returns the newest version of a row, or nil if it is not in memory.

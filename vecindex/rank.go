@@ -29,6 +29,8 @@ type listState struct {
 	refined bool // scratch.dots has the product with its centre, and the prefilter the exact distance
 	queued  bool // it has entered the ranking's heap
 	taken   bool // the search has visited it or ruled it out
+
+	prefetched bool // see prefetchLists
 }
 
 // roughFrom is the total size of the centres (lists × dimensions) from which they outgrow the processor's caches. A

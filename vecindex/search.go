@@ -1,107 +1,14 @@
 package vecindex
 
 import (
-	"errors"
 	"math"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/heliosdb/helios/distance"
 	"github.com/heliosdb/helios/internal/threshold"
 )
-
-// Query describes a search for the K rows nearest to a vector.
-type Query struct {
-	Vector []float32
-	K      int
-	Within float64 // excludes farther rows; 0 or infinity excludes none
-	At     uint64  // the snapshot's timestamp
-	// Bound, when positive, is a distance within which the caller has K rows from elsewhere. The search
-	// proceeds as if it had found those itself, and returns only rows that are no farther.
-	Bound float64
-	// VoidAlways asks for the rows without a distance even if there are K others. VoidWithin includes them
-	// regardless of Within.
-	VoidAlways, VoidWithin bool
-	// Effort determines how many lists are visited. It is a result of [View.Effort], or Exact.
-	Effort float64
-	// Recall is the target that Effort is for. A higher one widens the error margin of the codes.
-	Recall float64
-	// Skip, when set, excludes rows of which the caller has another version.
-	Skip func(key string) bool
-	// Accept, when set, is the filter: it reports whether a row qualifies. vector is as in Hit, and may be
-	// nil.
-	Accept func(key string, vector []float32) (bool, error)
-	// AcceptHit, when set, replaces Accept for rows with a distance, and can use their payloads.
-	AcceptHit func(Hit) (bool, error)
-	// Memo, when set, caches the results of Accept.
-	Memo *Memo
-	// Narrow, when set, is called after each row that Accept rejects, until it returns a set that has the keys of
-	// all rows which Accept may pass at the snapshot. The search then skips rows outside the set, and omits them
-	// from Found.Refused.
-	Narrow func() (*KeySet, error)
-	// Refusals, when not 0, is the number of distances wanted in Found.Refused.
-	Refusals int
-	// Most, when not 0, limits the calls of Accept. Beyond it the search fails with ErrMany.
-	Most int
-	// Loads, when not 0, limits the calls of Load. Beyond it the search fails with ErrMany.
-	Loads int
-	// Load reads a row's vector as of At. It may reuse the result's memory in its next call.
-	Load func(key string) ([]float32, error)
-	// LoadHit, when set, replaces Load. Its argument has the key and the timestamp of the version.
-	LoadHit func(Hit) ([]float32, error)
-	// Check, when set, is called for each list and periodically within one. Its error ends the search.
-	Check func() error
-}
-
-// Hit is a row that was found.
-type Hit struct {
-	Key      string
-	Distance float64   // monotonic in the true distance; squared for L2
-	Vector   []float32 // nil unless it is cached; read only
-	Created  uint64    // the timestamp of the row's version; 0 if the caller must read the row at the snapshot
-
-	far          float64 // the listDistance of its list
-	uncalibrated bool    // it was written after calibration
-	row          *row
-}
-
-// Found is the result of a search: the K nearest rows, ordered by distance and then key, and any that tie
-// with the last.
-type Found struct {
-	Hits []Hit
-	// Void has the keys of rows without a distance, which sort after all others. It is filled if there are
-	// fewer than K hits, or if the query asks for it.
-	Void []string
-	// Newer is the time of a change in the view, after the snapshot, that may alter the result: a row that
-	// has come near enough, or a hit that has gone. It is 0 if a search of the newest rows would find the same.
-	Newer uint64
-	// Refused has the true distances of the Query.Refusals nearest rows that Accept has rejected, in no
-	// order. It may lack those beyond the last hit.
-	Refused []float64
-	Stats
-
-	hasRadius bool
-	radius    float64 // no row that is farther could be a hit
-}
-
-// Excludes reports whether a row with a vector is too far from the query to change what a search of
-// this view has found.
-func (v *View) Excludes(f Found, query, vector []float32) bool {
-	return f.hasRadius && len(vector) == v.c.Dims && v.c.measure(query, vector) > f.radius
-}
-
-// Stats counts the work of a search.
-type Stats struct {
-	Lists, Codes, Compared int
-	Read                   int  // lists whose rows or codes were not in memory
-	All                    bool // it went through all lists
-	// KnownPassed and KnownRefused count the rows for which the memo had the filter's result.
-	KnownPassed, KnownRefused int
-}
-
-// ErrMany reports that a search has given up, and that the caller must find the rows another way, such as a
-// sequential scan. Either the search has exceeded its limit of rows, or codes that it needs are unavailable.
-var ErrMany = errors.New("vecindex: too many rows have to be looked at")
 
 // Exact is the effort that finds what comparing all rows would. The effort thorough also visits all lists,
 // but still rules rows out by their codes, with a wide margin.
@@ -152,6 +59,8 @@ type search struct {
 	skips       bool // Skip has passed over a row
 	omits       bool // it has passed over an unpromising list
 	loadVersion Load // replaces Query.Load in a search without a snapshot of the store
+
+	prefetched map[string]bool // the keys that Query.Prefetch has got
 
 	undefined []*row // rows with a distance of NaN, found while wantsVoid was true
 }
@@ -225,6 +134,9 @@ func (v *View) begin(q Query, memory *scratch) *search {
 	default:
 		s.sigmas = sigmasFor(q.Recall)
 	}
+	if s.sigmas >= sigmasMax || q.Refusals > 0 {
+		s.Slack = 0
+	}
 	if q.Bound > 0 {
 		s.assumeHits(v.c.measured(q.Bound))
 	}
@@ -252,6 +164,7 @@ func (s *search) bound() float64 {
 func (s *search) lists() error {
 	order := s.rank()
 	s.postpones = s.Effort < thorough && s.v.exceedsCache()
+	s.backlog.forecasts = s.Slack > 0 || s.Prefetch != nil && s.v.ReadsAreSlow()
 	defer s.backlog.reset()
 	for i := 0; ; i++ {
 		next, ok := order.next(s)
@@ -282,6 +195,7 @@ func (s *search) lists() error {
 		if s.beyond(l, next) {
 			continue
 		}
+		s.prefetchLists(i-s.idle, next)
 		before, waiting := s.tally, len(s.backlog.lists)
 		if err := s.checkAndVisit(l, next); err != nil {
 			return err
@@ -544,12 +458,15 @@ func (s *search) load(r *row) (v []float32, ok bool, err error) {
 	if s.loaded++; s.Loads > 0 && s.loaded > s.Loads {
 		return nil, false, ErrMany
 	}
+	if s.Prefetch != nil && !s.prefetched[r.key] {
+		defer s.v.x.cache.budget.pace.note(time.Now())
+	}
 	if s.LoadHit != nil {
-		v, err = s.LoadHit(Hit{Key: r.key, Created: r.created})
+		v, err = s.LoadHit(Hit{Key: r.key, Created: r.created, row: r})
 	} else {
 		v, err = s.Load(r.key)
 	}
-	if err != nil || v == nil && r.created == 0 { // see SearchOrdered
+	if err != nil || v == nil && (r.created == 0 || r.presumed) { // see SearchOrdered
 		return nil, false, err
 	}
 	if len(v) != s.v.c.Dims {

@@ -2,6 +2,7 @@ package vecindex
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/heliosdb/helios/distance"
 	"github.com/heliosdb/helios/internal/threshold"
@@ -15,7 +16,11 @@ type backlog struct {
 	lists    []postponed
 	rows     []candidate
 	order    []bounded // positions in rows
-	bestCase topK      // the K least of the bounds and of the hits' distances
+	expected topK      // the K least of the hits' distances, and of the candidates' bounds or forecasts
+
+	// forecasts makes the search expect a candidate at a standard deviation beyond its estimate, and not at its bound. It then
+	// scans a few more lists than it needs, but seldom drains the backlog twice.
+	forecasts bool
 }
 
 // postponed is a list in a backlog.
@@ -25,33 +30,61 @@ type postponed struct {
 	tally
 }
 
-type candidate struct{ list, row int32 }
+type candidate struct {
+	list, row int32
+	margin    float32 // see search.spares; 0 once a fine code has bounded it
+}
 
 // backlogMax is the number of candidates at which a backlog is drained. The last list may exceed it.
-var backlogMax = threshold.Of("vecindex.backlogMax", 1<<14, 16, 256)
+var backlogMax = threshold.Of("vecindex.backlogMax", 1<<16, 16, 256)
 
 // postpone scans the codes of a list, and adds its candidates to the backlog.
 func (s *search) postpone(l *list, at ranked) {
 	b, before := &s.backlog, s.tally
 	if len(b.lists) == 0 {
-		b.bestCase.heap = append(b.bestCase.heap[:0], s.nearest.heap...)
+		b.expected = topK{append(b.expected.heap[:0], s.nearest.heap...), s.nearest.uncalibrated}
 	}
+	weight := s.terms(at).Error
 	for _, c := range s.filterByCodes(l, at) {
-		b.bestCase.add(topEntry{distance: c.bound()}, s.K)
+		margin := weight * *factorAt(l.factors, distance.FactorError, c.row())
+		if best := b.expected.heap; len(best) < s.K || c.bound() < best[0].distance {
+			s.expect(l, c, margin)
+		}
 		b.order = append(b.order, c.withRow(len(b.rows)))
-		b.rows = append(b.rows, candidate{int32(len(b.lists)), int32(c.row())})
+		b.rows = append(b.rows, candidate{int32(len(b.lists)), int32(c.row()), margin})
 	}
 	b.lists = append(b.lists, postponed{l, at, s.tally.minus(before)})
 }
 
-// mayEnd reports whether the search could stop before the list at, in the best case that every candidate in the
-// backlog is as near as its bound. The backlog must then be drained to decide.
+// expect adds a candidate of a list to backlog.expected.
+func (s *search) expect(l *list, c bounded, margin float32) {
+	b := &s.backlog
+	if !b.forecasts {
+		b.expected.add(topEntry{distance: c.bound()}, s.K)
+		return
+	}
+	forecast := c.bound() + float64(margin+margin/s.sigmas)
+	if forecast != forecast || len(b.expected.heap) == s.K && forecast >= b.expected.heap[0].distance {
+		return
+	}
+	if r := l.row(c.row()); r.visible(s.At) {
+		b.expected.add(topEntry{forecast, s.v.state.measured != 0 && r.since() > s.v.state.measured}, s.K)
+	}
+}
+
+// mayEnd reports whether the search could stop before the list at, if the candidates in the backlog are as near as it
+// expects. The backlog must then be drained to decide.
 func (s *search) mayEnd(at ranked) bool {
-	best := s.backlog.bestCase.heap
+	best, effort := s.backlog.expected.heap, s.Effort
+	if s.backlog.forecasts {
+		if effort *= s.filterFactor(); 2*s.backlog.expected.uncalibrated > s.K {
+			effort *= uncalibratedFactor
+		}
+	}
 	if s.v.c.Metric == distance.InnerProduct {
 		return len(best) == s.K && at.rank > best[0].distance
 	}
-	return len(best) == s.K && s.far > s.Effort*s.reachOf(best[0].distance)
+	return len(best) == s.K && s.far > effort*s.reachOf(best[0].distance)
 }
 
 // drain compares the backlog's candidates in the order of their bounds, until the rest cannot be hits, and
@@ -69,13 +102,17 @@ func (s *search) drain() error {
 		if err := s.refine(rest[:n]); err != nil {
 			return err
 		}
-		for _, c := range rest[:n] {
+		for i, c := range rest[:n] {
 			if c.bound() > s.worst {
 				break
 			}
 			if err := s.countRow(); err != nil {
 				return err
 			}
+			if _, r := b.at(c); r.vector.Load() == nil && s.spares(c, b.rows[c.row()].margin) {
+				continue
+			}
+			s.prefetchRows(s, rest[i:n])
 			row, before := b.rows[c.row()], s.tally
 			p := &b.lists[row.list]
 			if err := s.consider(p.list, int(row.row), c.accepted()); err != nil {
@@ -89,6 +126,15 @@ func (s *search) drain() error {
 		s.account(p.list, p.tally)
 	}
 	return nil
+}
+
+// unread implements candidates for the backlog.
+func (s *search) unread(c bounded) (_ Hit, ok bool) {
+	_, r := s.backlog.at(c)
+	if r.vector.Load() != nil || r == replacedRow || !r.visible(s.At) || s.spares(c, s.backlog.rows[c.row()].margin) {
+		return Hit{}, false
+	}
+	return Hit{Key: strings.Clone(r.key), Created: r.created}, true
 }
 
 // at returns the list and the row of a candidate.

@@ -90,16 +90,28 @@ func (s *search) roundingBound(at ranked) float32 {
 // reviews nor on estimates from codes.
 func (s *search) mayHaveQuery(l *list, at, rival ranked) bool {
 	low, high := at.square-s.roundingBound(at), at.square+s.roundingBound(at)
-	return !(low-s.roundingBound(rival) > rival.square) && float64(low) <= l.widest && (l.evicted || l.hasSquare(low, high))
+	return !(low-s.roundingBound(rival) > rival.square) && float64(low) <= l.widest && l.mayHaveSquare(low, high)
+}
+
+// mayHaveSquare is hasSquare for a list that may be evicted.
+func (l *list) mayHaveSquare(low, high float32) bool {
+	if l.compact == nil || len(l.rows) > 0 {
+		return l.evicted || l.hasSquare(low, high)
+	}
+	for i := range l.compact.rows {
+		if square := *factorAt(l.compact.factors, distance.FactorSquare, i); square == 0 || square <= high && square >= low {
+			return true
+		}
+	}
+	return false
 }
 
 // hasSquare reports whether any row's squared distance from the centre is in [low, high].
 func (l *list) hasSquare(low, high float32) bool {
-	const group = distance.CodeGroup
 	for i, r := range l.rows {
 		square := float32(0)
 		if l.codes != nil { // the factors are contiguous in memory
-			square = l.factors[(i/group*int(distance.Factors)+int(distance.FactorSquare))*group+i%group]
+			square = *factorAt(l.factors, distance.FactorSquare, i)
 		}
 		if square == 0 { // the row may lack its code
 			square = r.square

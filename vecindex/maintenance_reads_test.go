@@ -1,0 +1,82 @@
+package vecindex
+
+import (
+	"cmp"
+	"slices"
+	"testing"
+
+	"github.com/heliosdb/helios/distance"
+	"github.com/heliosdb/helios/internal/test/vectordata"
+)
+
+// TestReadsOfGrowth grows an index that caches no vector, by rows in random order and topic by topic. Maintenance gets a few
+// steps after each commit. A split and its moves read each row once, reviews read few, and the recall holds on the way.
+func TestReadsOfGrowth(t *testing.T) {
+	const rows, batch, queries = 30_000, 2000, 100
+	data := vectordata.NewEmbeddings(384, 1)
+	for _, byTopic := range []bool{false, true} {
+		vectors, topics := make([][]float32, rows), map[*float32]int{}
+		for i := range vectors {
+			var topic int
+			vectors[i], topic = data.At(i)
+			topics[&vectors[i][0]] = topic
+		}
+		if byTopic {
+			slices.SortStableFunc(vectors, func(a, b []float32) int { return cmp.Compare(topics[&a[0]], topics[&b[0]]) })
+		}
+		n := newNode(t, Shape{Metric: distance.Cosine, Dims: 384}, 130*rows)
+		n.convert()
+		reads, written := map[string]int{}, map[string]int{}
+		step := func() bool {
+			count := 0
+			w, ok, err := n.x.Work(func(key string, _ uint64) ([]float32, bool, error) { count++; return vectors[rowOf(key)], true, nil })
+			n.check(err)
+			reads[w.What], written[w.What] = reads[w.What]+count, written[w.What]+len(w.Ops)
+			n.commit(w.Ops...)
+			n.Wait()
+			return ok
+		}
+		for first := 0; first < rows; first += batch {
+			var ops []Op
+			for i := first; i < first+batch; i++ {
+				ops = append(ops, Op{Key: rowKey(i), Value: n.x.Entry(vectors[i])})
+			}
+			n.commit(ops...)
+			for i := 0; i < 8 && step(); i++ {
+			}
+			if have := first + batch; have%(rows/3) == 0 {
+				var asked [][]float32 // of the topics that have arrived
+				for i := -2; len(asked) < queries; i-- {
+					if q, topic := data.At(i); !byTopic || topic <= topics[&vectors[have-1][0]] {
+						asked = append(asked, q)
+					}
+				}
+				if recall, loads := grownRecall(n, vectors[:have], asked); recall < UsualTarget || loads > 30 {
+					t.Errorf("by topic %v: at %d rows the recall is %.3f, with %d reads", byTopic, have, recall, loads)
+				}
+			}
+		}
+		t.Logf("by topic %v: read %v, written %v", byTopic, reads, written)
+		if reads["split"]+reads["move"] > written["move"]*21/20 || reads["review"] > 4*written["review"] || n.x.Backlog() > 0 {
+			t.Errorf("by topic %v: maintenance has read too much, or left %d rows", byTopic, n.x.Backlog())
+		}
+	}
+}
+
+// grownRecall returns the recall of some searches, and the mean of the rows that they read.
+func grownRecall(n *node, rows, queries [][]float32) (recall float64, reads int) {
+	for _, vector := range queries {
+		v := n.x.View()
+		q := Query{Vector: vector, K: 10, At: n.now, Recall: UsualTarget, Load: func(key string) ([]float32, error) { reads++; return rows[rowOf(key)], nil }}
+		q.Effort, q.Slack = v.Plan(q.Recall, q.K)
+		f, err := v.Search(q)
+		n.check(err)
+		want := truth(distance.Cosine, rows, vector, q.K)
+		for _, h := range f.Hits {
+			if slices.Contains(want, rowOf(h.Key)) {
+				recall += 1 / float64(q.K*len(queries))
+			}
+		}
+	}
+	return recall, reads / len(queries)
+}
