@@ -142,7 +142,7 @@ var layers = map[string]layer{
 	"internal/shard/sequence":     {6, []string{"internal/cluster/shardproto", "internal/shard/commit", "internal/shard/record", "hlc", "sql/catalog", "storage", "types", "wal"}},
 
 	"internal/shard/logtail":    {6, []string{"internal/shard/record", "internal/shard/tablecodec", "hlc", "placement", "sql/catalog", "storage", "types", "wal"}},
-	"internal/shard/unitgrid":   {6, []string{"internal/shard/tablecodec", "sql/catalog", "storage"}},
+	"internal/shard/unitgrid":   {6, []string{"hlc", "internal/shard/tablecodec", "sql/catalog", "storage"}},
 	"internal/shard/purge":      {6, []string{"internal/shard/tablecodec", "hlc", "storage"}},
 	"internal/shard/filterterm": {5, []string{"internal/sql/ir", "types"}},
 	"internal/shard/vecstore":   {6, []string{"internal/shard/filterterm", "internal/shard/extsort", "internal/shard/tablecodec", "internal/sql/maxsim", "internal/integrity", "internal/retry", "internal/throttle", "distance", "hlc", "sql/catalog", "storage", "txn", "types", "vecindex"}},

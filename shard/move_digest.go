@@ -2,6 +2,7 @@ package shard
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -43,6 +44,10 @@ func digestUnits(ctx context.Context, s *Shard, units []placement.Unit, since, a
 	if _, leading := s.Leading(); leading {
 		s.clock.Observe(at)
 	}
+	if since != 0 {
+		d, err := digestChanges(s.store(), s.Catalog(), units, since, at)
+		return d, sqlError(err)
+	}
 	// Whatever is prepared later commits above at. An undecided transaction may be staged, and have no keys yet.
 	visible := s.Visible()
 	settled, err := s.Settled(units)
@@ -58,26 +63,27 @@ func digestUnits(ctx context.Context, s *Shard, units []placement.Unit, since, a
 	} else {
 		return storage.Digest{}, sqlError(err)
 	}
-	if since != 0 {
-		if err := checkTablesExisted(s.store(), units, since); err != nil {
-			return storage.Digest{}, sqlError(err)
-		}
-		d, err := s.store().Changes(ranges, since, at)
-		return d, sqlError(err)
-	}
-	var sum storage.Digest
-	for _, r := range ranges {
-		if err := ctx.Err(); err != nil {
-			return sum, err
-		}
-		d, err := s.store().DigestPaced(r[0], r[1], at, func(bytes int) error { return limit.Pay(ctx, bytes) })
-		if err != nil {
-			return sum, sqlError(err)
-		}
-		sum = sum.Add(d)
+	sum, err := s.store().DigestRanges(ranges, at, func(bytes int) error { return cmp.Or(ctx.Err(), limit.Pay(ctx, bytes)) })
+	if err != nil {
+		return sum, sqlError(err)
 	}
 	if sum.Intents > 0 {
 		return sum, types.Errorf("55000", "%d rows of the units are not decided yet", sum.Intents)
+	}
+	return sum, nil
+}
+
+// digestChanges returns the digest of what was committed in the units after since, up to at.
+func digestChanges(store *storage.Store, cat *catalog.Catalog, units []placement.Unit, since, at hlc.Timestamp) (sum storage.Digest, err error) {
+	if err := checkTablesExisted(store, units, since); err != nil {
+		return sum, err
+	}
+	for _, g := range tablesBySpace(cat).grids(units) {
+		d, err := g.Changes(store, since, at)
+		if err != nil {
+			return sum, err
+		}
+		sum = sum.Add(d)
 	}
 	return sum, nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/record"
+	"github.com/heliosdb/helios/internal/shard/unitgrid"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/types"
@@ -71,21 +72,19 @@ func (s *Shard) UnitBytes() (string, error) {
 		}
 	}
 	s.mu.Unlock()
-	ranges, err := occupiedRanges(s.store(), s.Catalog(), owned)
-	if err != nil {
-		return "", err
-	}
 	var b strings.Builder
-	for _, u := range owned {
-		var sum uint64
-		for _, r := range ranges[u] {
-			n, err := s.store().Size(r[0], r[1])
-			if err != nil {
-				return "", err
-			}
-			sum += n
+	for _, g := range tablesBySpace(s.Catalog()).grids(owned) {
+		sizes := map[uint32]uint64{}
+		pairs, err := g.Occupied(s.store())
+		if err == nil {
+			err = unitgrid.Sizes(pairs, s.store().Size, sizes)
 		}
-		fmt.Fprintln(&b, u.Space, u.N, sum)
+		if err != nil {
+			return "", err
+		}
+		for _, unit := range g.Units {
+			fmt.Fprintln(&b, g.space, unit, sizes[unit])
+		}
 	}
 	return b.String(), nil
 }

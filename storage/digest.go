@@ -67,12 +67,20 @@ const narrowRowBytes, wideBytesPer = 256, 8
 // DigestPaced is Digest for background work that must limit its rate. It periodically calls pace with the bytes
 // read since the last call, where a row's bytes beyond narrowRowBytes count only as a fraction. pace may sleep, or
 // end the digest by returning an error.
-func (s *Store) DigestPaced(lo, hi []byte, ts hlc.Timestamp, pace func(bytes int) error) (d Digest, err error) {
+func (s *Store) DigestPaced(lo, hi []byte, ts hlc.Timestamp, pace func(bytes int) error) (Digest, error) {
+	return s.DigestRanges([][2][]byte{{lo, hi}}, ts, pace)
+}
+
+// DigestRanges is DigestPaced for several disjoint ranges, which it reads with one iterator.
+func (s *Store) DigestRanges(ranges [][2][]byte, ts hlc.Timestamp, pace func(bytes int) error) (d Digest, err error) {
+	if len(ranges) == 0 {
+		return d, nil
+	}
 	sn := s.Snapshot(ts, func(in Intent) (hlc.Timestamp, error) {
 		switch {
 		case in.Time > ts:
 		case in.Staged:
-			n, err := s.countStaged(in.GID, lo, hi)
+			n, err := s.countStaged(in.GID, ranges[0][0], ranges[0][1])
 			d.Intents += n
 			return 0, err
 		default:
@@ -81,11 +89,21 @@ func (s *Store) DigestPaced(lo, hi []byte, ts hlc.Timestamp, pace func(bytes int
 		return 0, nil
 	})
 	defer sn.Close()
-	it := sn.Scan(lo, hi, false)
+	it := sn.Scan(ranges[0][0], ranges[0][1], false)
 	defer func() { err = errors.Join(err, it.Close()) }()
+	next := func() bool {
+		for !it.Next() {
+			if len(ranges) == 1 || it.Err() != nil {
+				return false
+			}
+			ranges = ranges[1:]
+			it.Reach(ranges[0][0], ranges[0][1])
+		}
+		return true
+	}
 	var buf []byte
 	unpaced := 0
-	for it.Next() {
+	for next() {
 		v := it.Version()
 		buf = d.version(v, buf)
 		size := len(v.Key) + len(v.Value)

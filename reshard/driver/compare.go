@@ -16,6 +16,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/reshard"
 	"github.com/heliosdb/helios/shard"
 	"github.com/heliosdb/helios/types"
@@ -34,6 +35,9 @@ type comparison struct {
 
 // fastCompare is the duration of a comparison that is short enough to repeat while writes wait.
 const fastCompare = shard.SealDeadline / 5
+
+// firstCompareBytes is about how much the first call of a comparison of all rows reads. Each call also visits all tables.
+var firstCompareBytes = threshold.Of[int64]("driver.firstCompareBytes", 2<<20, 256, 16<<10)
 
 // sealFactor is the seal's timeout in multiples of one comparison. The comparison is repeated under
 // the seal, together with a few other calls.
@@ -160,7 +164,7 @@ func (v *mover) compareRows(ctx context.Context, job *reshard.Job, m *reshard.Mo
 	}
 	defer release()
 	all := unitsOf(m)
-	for n := 1; c.units < len(all); {
+	for n := max(1, int(int64(len(all))*firstCompareBytes/max(m.Bytes, firstCompareBytes))); c.units < len(all); {
 		began := time.Now()
 		end := min(c.units+n, len(all))
 		differ, err := v.compareDigests(ctx, m, shard.FormatUnits(all[c.units:end]), 0, c.at, v.backgroundRate(ctx, job, m)*compareFactor)

@@ -9,7 +9,9 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
 )
@@ -90,11 +92,9 @@ func (g Grid) Occupied(store Store) (found []Pair, err error) {
 	}
 	inherited := len(found)
 	err = store.Skim(first.appendPrefix(nil), []byte{g.Tag + 1}, func(met []byte) []byte {
-		var padded [tablecodec.UnitPrefixBytes]byte // a key of another kind of index may be shorter
-		copy(padded[:], met)
-		at := Pair{g.Tag, catalog.StorageID(binary.BigEndian.Uint32(padded[1:])), binary.BigEndian.Uint32(padded[tablecodec.IndexPrefixBytes:])}
+		at := pairOf(met)
 		next, ok := own.ceiling(at.Table, uint64(at.Unit))
-		if ok && next == at && len(met) >= len(padded) {
+		if ok && next == at && len(met) >= tablecodec.UnitPrefixBytes {
 			found = append(found, at)
 			next, ok = own.ceiling(at.Table, uint64(at.Unit)+1)
 		}
@@ -108,6 +108,66 @@ func (g Grid) Occupied(store Store) (found []Pair, err error) {
 		slices.SortStableFunc(found, func(a, b Pair) int { return int(int64(a.Table) - int64(b.Table)) })
 	}
 	return found, err
+}
+
+// pairOf returns the pair of a key. The key of another kind of index may be too short for one, and is padded.
+func pairOf(key []byte) Pair {
+	var padded [tablecodec.UnitPrefixBytes]byte
+	copy(padded[:], key)
+	return Pair{padded[0], catalog.StorageID(binary.BigEndian.Uint32(padded[1:])), binary.BigEndian.Uint32(padded[tablecodec.IndexPrefixBytes:])}
+}
+
+// listedPairsMax is the size up to which a grid's changes are looked for in each pair. One scan over a larger grid also
+// passes the other units' keys that are still in memory.
+var listedPairsMax = threshold.Of("unitgrid.listedPairsMax", 2048, 1, 64)
+
+// Changes returns the digest of the grid's versions that were committed in (since, at]. Writers wait for it at the end of
+// a move, so its cost follows the changes and not the pairs.
+func (g Grid) Changes(store *storage.Store, since, at hlc.Timestamp) (storage.Digest, error) {
+	if len(g.Tables)*len(g.Units) <= listedPairsMax {
+		return store.Changes(Ranges(g.All()), since, at)
+	}
+	lo, hi := Pair{g.Tag, g.Tables[0], g.Units[0]}.Range()[0], Pair{g.Tag, g.Tables[len(g.Tables)-1], g.Units[len(g.Units)-1]}.Range()[1]
+	var prefix []byte
+	return store.ChangesAmong(lo, hi, func(key []byte) []byte {
+		met := pairOf(key)
+		next, ok := g.ceiling(met.Table, uint64(met.Unit))
+		if !ok {
+			return nil
+		} else if next == met && len(key) >= tablecodec.UnitPrefixBytes {
+			return key
+		}
+		prefix = next.appendPrefix(prefix[:0])
+		return prefix
+	}, since, at)
+}
+
+// sharedSizeMax is the size on disk up to which neighbouring tables are measured together.
+var sharedSizeMax = threshold.Of[uint64]("unitgrid.sharedSizeMax", 1<<20, 1<<10, 64<<10)
+
+// Sizes adds the size on disk of each pair, which must be in key order, to that of its unit. size measures a key range, at
+// a cost far above that of reading a small pair. The pairs of small neighbouring tables therefore get equal parts of their sum.
+func Sizes(pairs []Pair, size func(lo, hi []byte) (uint64, error), byUnit map[uint32]uint64) error {
+	if len(pairs) == 0 {
+		return nil
+	}
+	first, last := pairs[0], pairs[len(pairs)-1]
+	if len(pairs) == 1 || first.Table != last.Table {
+		sum, err := size(first.Range()[0], last.Range()[1])
+		if err != nil {
+			return err
+		}
+		if count := uint64(len(pairs)); count == 1 || sum <= sharedSizeMax {
+			for i, p := range pairs {
+				byUnit[p.Unit] += (sum + uint64(i)) / count
+			}
+			return nil
+		}
+	}
+	if err := Sizes(pairs[:len(pairs)/2], size, byUnit); err != nil {
+		return err
+	}
+	return Sizes(pairs[len(pairs)/2:], size, byUnit)
 }
 
 // ceiling returns the first pair at or after a position.
@@ -126,7 +186,7 @@ func (g Grid) ceiling(table catalog.StorageID, unit uint64) (_ Pair, ok bool) {
 	return Pair{g.Tag, g.Tables[t], g.Units[u]}, true
 }
 
-// Split divides the units among at most n grids.
+// Split divides the units among at most n grids. It does not divide the tables, because one may have nearly all rows.
 func (g Grid) Split(n int) (parts []Grid) {
 	for units := range slices.Chunk(g.Units, max(1, (len(g.Units)+n-1)/n)) {
 		parts = append(parts, Grid{g.Tag, g.Tables, units})

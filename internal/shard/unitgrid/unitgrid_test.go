@@ -83,6 +83,38 @@ func TestSeeksFollowTheData(t *testing.T) {
 	}
 }
 
+// TestSizesFollowTheData has one large pair among the small ones of a number of tables, and of ten times that.
+func TestSizesFollowTheData(t *testing.T) {
+	const small, large, units = 100, 1 << 30, 8
+	for _, tables := range []int{500, 5000} {
+		g := Grid{Tag: tablecodec.RowTag, Units: []uint32{0, 1, 2, 3, 4, 5, 6, 7}}
+		for i := range tables {
+			g.Tables = append(g.Tables, catalog.StorageID(i+1))
+		}
+		pairs, calls, got := g.All(), 0, map[uint32]uint64{}
+		err := Sizes(pairs, func(lo, hi []byte) (sum uint64, _ error) {
+			calls++
+			for _, p := range pairs {
+				if key := p.appendPrefix(nil); bytes.Compare(key, lo) >= 0 && bytes.Compare(key, hi) < 0 {
+					if sum += small; p.Table == 77 && p.Unit == 3 {
+						sum += large
+					}
+				}
+			}
+			return sum, nil
+		}, got)
+		for unit := range uint32(units) {
+			want := uint64(small * tables)
+			if unit == 3 {
+				want += large
+			}
+			if err != nil || got[unit] != want || calls > 50 {
+				t.Errorf("%d tables: unit %d has %d bytes after %d calls, want %d: %v", tables, unit, got[unit], calls, want, err)
+			}
+		}
+	}
+}
+
 func TestDecodeRefusesDamage(t *testing.T) {
 	for _, b := range [][]byte{nil, {'r', 0, 0}, {'r', 0, 0, 0, 1}, {'r', 0, 0, 0, 0, 1}} {
 		if g, err := Decode(b); err == nil {
