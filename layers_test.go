@@ -45,6 +45,7 @@ var layers = map[string]layer{
 	"internal/integrity":          {-0.5, []string{"types"}},
 	"internal/shard/transfer":     {0.5, []string{"internal/integrity", "wal"}},
 	"internal/admission":          {-0.5, []string{"types"}},
+	"internal/spillmap":           {0, []string{"internal/admission", "types"}},
 	"internal/keyfile":            {0, nil},
 	"internal/keysort":            {0, nil},
 	"internal/retry":              {0, nil},
@@ -130,9 +131,10 @@ var layers = map[string]layer{
 	"internal/sql/tablelock": {0, []string{"types"}},
 	"internal/shard/record":  {4, []string{"hlc", "placement", "storage", "twophase", "types", "wal"}},
 
-	"internal/sql/samplesize": {5, []string{"sql/catalog", "sql/exec", "types"}},
+	"internal/sql/workmem":    {4.5, []string{"sql/exec", "types"}},
+	"internal/sql/samplesize": {5, []string{"internal/sql/workmem", "sql/catalog", "sql/exec", "types"}},
 
-	"sql/temp": {5, []string{"internal/admission", "sql/builtin", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "types"}},
+	"sql/temp": {5, []string{"internal/admission", "internal/spillmap", "sql/builtin", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "types"}},
 
 	"internal/shard/tablecodec": {5, []string{"internal/sql/maxsim", "internal/sql/inverted", "cluster", "placement", "sql/builtin", "sql/catalog", "sql/exec", "sql/plan", "storage", "types", "vecindex"}},
 
@@ -159,7 +161,7 @@ var layers = map[string]layer{
 	}},
 
 	"session": {6, []string{
-		"internal/admission", "internal/memlimit", "internal/sql/samplesize", "internal/throttle",
+		"internal/admission", "internal/memlimit", "internal/spillmap", "internal/sql/workmem", "internal/throttle",
 		"internal/retry", "internal/retry", "internal/sql/ddllock", "internal/sql/inverted", "internal/sql/tablelock",
 		"internal/sql/notify", "internal/changes/history", "hlc", "placement", "internal/cluster/relay",
 		"internal/cluster/shardproto",
@@ -174,7 +176,7 @@ var layers = map[string]layer{
 		"internal/changes/history", "internal/shard/tablecodec", "hlc", "session", "sql", "sql/builtin", "sql/catalog", "sql/exec", "types",
 	}},
 	"shard": {7, []string{
-		"internal/shard/conform", "internal/shard/unitgrid", "internal/sql/maxsim", "internal/sql/samplesize", "internal/sql/notify", "internal/sql/recheck",
+		"internal/shard/conform", "internal/shard/unitgrid", "internal/sql/maxsim", "internal/sql/samplesize", "internal/sql/workmem", "internal/sql/notify", "internal/sql/recheck",
 		"internal/cluster/shardproto", "internal/cluster/liveness", "internal/boottime",
 		"internal/shard/catalogcache", "internal/shard/commit", "internal/shard/purge", "internal/shard/sequence", "internal/shard/txntable",
 		"internal/shard/postings", "internal/shard/filterterm", "internal/shard/extsort", "internal/shard/serial", "internal/sql/ddllock", "internal/sql/tablelock",
@@ -185,7 +187,7 @@ var layers = map[string]layer{
 		"internal/shard/logtail", "internal/shard/record", "internal/shard/tablecodec", "internal/throttle", "internal/shard/vecstore",
 	}},
 	"router": {7, []string{
-		"internal/cluster/liveness", "internal/cluster/repair", "internal/sql/ddllock", "internal/sql/samplesize", "internal/sql/tablelock",
+		"internal/cluster/liveness", "internal/cluster/repair", "internal/sql/ddllock", "internal/sql/samplesize", "internal/sql/workmem", "internal/sql/tablelock",
 		"internal/sql/notify", "internal/sql/recheck",
 		"internal/cluster/balance", "internal/cluster/relay", "internal/cluster/shardproto", "internal/cluster/staged",
 		"internal/cluster/autoplace",

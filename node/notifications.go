@@ -8,6 +8,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/changes/history"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/memlimit"
 	"github.com/heliosdb/helios/internal/sql/notify"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"
@@ -26,6 +27,7 @@ func startNotifications(ctx context.Context, w World, store consensus.Store, sou
 		}
 		return require(ctx, protocol.Identity)
 	})
+	hub.HeldMax = min(hub.HeldMax, int(memlimit.Divide(1).Listeners))
 	threads.Go(func() { hub.Run(ctx) })
 	return hub
 }

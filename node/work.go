@@ -55,11 +55,30 @@ func openWork(w World, dir string, room func(bytes int64) error) (session.Option
 		memory = workMemory()
 	}
 	shares := memlimit.Divide(max(w.sharers, 1))
-	shares.Admission.Create = func() (admission.File, error) { return create() }
+	shares.Admission.Create = func() (admission.File, error) {
+		f, err := create()
+		if err != nil || room == nil {
+			return f, err
+		}
+		return guardedFile{f, room}, nil
+	}
 	return session.Options{
 		Work:      exec.NewWorkspace(exec.WorkspaceOptions{Memory: memory, Create: create, Room: room}),
 		Admission: admission.NewGate(shares.Admission), PlanCacheBytes: int(shares.Plans),
 	}, nil
+}
+
+// guardedFile refuses the writes for which the disk lacks free space.
+type guardedFile struct {
+	exec.TempFile
+	room func(bytes int64) error
+}
+
+func (f guardedFile) Write(b []byte) (int, error) {
+	if err := f.room(int64(len(b))); err != nil {
+		return 0, err
+	}
+	return f.TempFile.Write(b)
 }
 
 // keepStatistics has a node analyse the tables that its clients change, until ctx ends.

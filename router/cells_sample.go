@@ -79,6 +79,12 @@ func (t *trainer) sample(ctx context.Context) (sample [][]float32, rows int64, e
 	}
 	t.sampled, t.rows = at, rows
 	want := trainRows(t.cellCount(m, rows), t.dims())
+	if t.memory != nil {
+		t.memory.Most = 4 * min(int64(want), rows) * int64(t.dims())
+		if err := t.memory.Grow(ctx, t.memory.Most); err != nil {
+			return nil, 0, err
+		}
+	}
 	sample, err = t.sampleShare(ctx, m, "", float64(want)/float64(rows))
 	return sample, rows, err
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/heliosdb/helios/distance"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/sql/workmem"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
@@ -42,6 +43,7 @@ type trainer struct {
 	cells  int
 	left   map[uint32]bool // cells with rows that are still to be moved; nil: not known
 	notice func(string)
+	memory *workmem.Growing // of its sample, if a statement waits for the training
 
 	lockWait   time.Duration // bounds each change of the catalog; 0 for no limit
 	listedMost int           // replaces listedPerCell in tests
@@ -84,7 +86,9 @@ const trainTries = 10
 // with the steps that are left.
 func (t *trainer) run(ctx context.Context) error {
 	var before *catalog.Relation // as the first turn found it
+	t.memory = new(workmem.Growing)
 	turn := func(ctx context.Context) error {
+		defer t.memory.Release()
 		if err := t.r.reload(ctx, 0); err != nil { // another router may have had the lock
 			return err
 		}
@@ -97,7 +101,7 @@ func (t *trainer) run(ctx context.Context) error {
 				return err
 			}
 		}
-		if t.rel.Placement.State != catalog.Moving {
+		if t.memory.Release(); t.rel.Placement.State != catalog.Moving {
 			return nil
 		}
 		return t.finishTraining(ctx)

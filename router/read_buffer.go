@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 
+	"github.com/heliosdb/helios/internal/sql/workmem"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
 )
@@ -30,14 +31,20 @@ func spoolRows(ctx context.Context, rows exec.Rows, memory exec.Memory) (exec.Ro
 // heldRows yields the batches that holdRows has buffered, and then the remaining rows.
 type heldRows struct {
 	batches [][]types.Row
+	further workmem.Overflow
 	rest    exec.Rows // nil if it has ended, and is closed
 	ended   bool
 }
 
 // holdRows buffers all rows or, with limit 0, the first batch, so that the client sees none while a shard may
 // still ask for a retry. It returns errTooBig beyond limit bytes.
-func holdRows(ctx context.Context, rows exec.Rows, limit int) (*heldRows, error) {
+func holdRows(ctx context.Context, rows exec.Rows, limit int) (_ *heldRows, err error) {
 	h := &heldRows{rest: rows}
+	defer func() {
+		if err != nil {
+			h.further.Close()
+		}
+	}()
 	size := int64(0)
 	for {
 		batch, err := rows.Next(ctx)
@@ -48,7 +55,11 @@ func holdRows(ctx context.Context, rows exec.Rows, limit int) (*heldRows, error)
 		if err != nil {
 			return nil, err
 		}
-		h.batches = append(h.batches, append([]types.Row(nil), batch...))
+		if size <= workmem.FreeBytes {
+			h.batches = append(h.batches, append([]types.Row(nil), batch...))
+		} else if err := h.further.Add(ctx, batch); err != nil {
+			return nil, err
+		}
 		if limit == 0 {
 			return h, nil
 		}
@@ -64,6 +75,9 @@ func (h *heldRows) Next(ctx context.Context) ([]types.Row, error) {
 		h.batches = h.batches[1:]
 		return batch, nil
 	}
+	if batch, err := h.further.Next(ctx); len(batch) > 0 || err != nil {
+		return batch, err
+	}
 	if h.ended {
 		return nil, io.EOF
 	}
@@ -78,7 +92,7 @@ func (h *heldRows) Next(ctx context.Context) ([]types.Row, error) {
 }
 
 func (h *heldRows) Close() error {
-	if h.rest == nil {
+	if h.further.Close(); h.rest == nil {
 		return nil
 	}
 	return h.rest.Close()

@@ -76,6 +76,9 @@ func holdRelayed(ctx context.Context, rows exec.Rows) (exec.Rows, error) {
 		return nil, relay.Refusal("returns many rows")
 	}
 	if err = errors.Join(err, closed); err != nil {
+		if held != nil {
+			held.further.Close()
+		}
 		return nil, err
 	}
 	held.rest = nil

@@ -41,6 +41,7 @@ func runTopLevel(ctx context.Context, s *Session, po *portal, limit int, w pgwir
 	var held *heldResult
 	if talks {
 		held = &heldResult{ResultWriter: w, memory: s.memory()}
+		defer held.forgetInput()
 		defer held.reset()
 		w = held
 	}
@@ -129,10 +130,11 @@ type heldResult struct {
 	rows *exec.Spool
 	raw  bool // the rows hold encoded values
 
-	input    io.Reader // the client's COPY data; nil before CopyIn
-	recorded []byte
-	overflow bool // the input has exceeded copyReplayBytes
-	began    bool // the client has the row description
+	input    io.Reader   // the client's COPY data; nil before CopyIn
+	recorded *exec.Spool // a row for each piece of input; nil before CopyIn, and after an overflow
+	size     int         // of the input so far
+	overflow bool        // the input has exceeded copyReplayBytes, or could not be recorded
+	began    bool        // the client has the row description
 }
 
 func (h *heldResult) RowDescription(columns []pgwire.Column) error {
@@ -167,22 +169,50 @@ func (h *heldResult) CopyIn(columns int, binary bool) (_ io.Reader, err error) {
 		if h.input, err = h.ResultWriter.CopyIn(columns, binary); err != nil {
 			return nil, err
 		}
+		h.recorded = exec.NewSpool(h.memory)
 	}
-	return io.MultiReader(bytes.NewReader(h.recorded), h), nil
+	return io.MultiReader(&replayedInput{pieces: h.recorded, count: h.recorded.Len()}, h), nil
 }
 
 // Read reads and records the client's COPY data.
 func (h *heldResult) Read(p []byte) (int, error) {
 	n, err := h.input.Read(p)
-	if h.overflow = h.overflow || len(h.recorded)+n > copyReplayBytes; h.overflow {
-		h.recorded = nil
-	} else {
-		if len(h.recorded)+n > cap(h.recorded) { // growing by append would copy the input five times
-			h.recorded = slices.Grow(h.recorded, min(3*len(h.recorded), copyReplayBytes-len(h.recorded)))
+	if h.size += n; n > 0 && !h.overflow {
+		if h.overflow = h.size > copyReplayBytes || h.recorded.Add(types.Row{types.Bytes(bytes.Clone(p[:n]))}) != nil; h.overflow {
+			h.forgetInput()
 		}
-		h.recorded = append(h.recorded, p[:n]...)
 	}
 	return n, err
+}
+
+func (h *heldResult) forgetInput() {
+	if h.recorded != nil {
+		_ = h.recorded.Close() // it only removes a temporary file
+		h.recorded = nil
+	}
+}
+
+// replayedInput reads the first pieces of recorded input.
+type replayedInput struct {
+	pieces      *exec.Spool
+	next, count int
+	rest        []byte
+}
+
+func (r *replayedInput) Read(p []byte) (int, error) {
+	if len(r.rest) == 0 {
+		if r.next == r.count {
+			return 0, io.EOF
+		}
+		piece, err := r.pieces.Row(r.next)
+		if err != nil {
+			return 0, err
+		}
+		r.rest, r.next = piece[0].AsBytes(), r.next+1
+	}
+	n := copy(p, r.rest)
+	r.rest = r.rest[n:]
+	return n, nil
 }
 
 // reset drops the rows of an attempt, and reports whether the statement can run again.

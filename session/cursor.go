@@ -84,7 +84,7 @@ func (s *Session) declare(ctx context.Context, x *sql.DeclareCursor, po *portal)
 		Statement: x.Query, Text: po.statement.parsed.Text, Offset: po.statement.parsed.Offset,
 	}}
 	out := &portal{
-		name: x.Name, statement: st, params: po.params, made: time.Now(),
+		name: x.Name, statement: st, params: po.params, bound: po.bound, made: time.Now(),
 		cursor: &cursor{memory: s.memory, hold: x.Hold, scroll: x.Scroll == "scroll", binary: x.Binary, created: true},
 	}
 	added := s.readRowIDs(out, x.Query)
@@ -97,8 +97,7 @@ func (s *Session) declare(ctx context.Context, x *sql.DeclareCursor, po *portal)
 			out.columns[i].Format = 1
 		}
 	}
-	s.portals.byName[x.Name] = out
-	return nil
+	return s.portals.add(out)
 }
 
 // mayLock refuses locks of rows that a cursor would keep or give again.

@@ -152,6 +152,9 @@ func (s *Session) ddl(ctx context.Context, stmt sql.Statement, po *portal) (stri
 	if stmt == nil {
 		return tag, nil
 	}
+	if err := s.host.catalogShare.admit(stmt, s.catalog); err != nil && !s.inner() {
+		return "", err
+	}
 	if forwarded, err := forwardToTrunk(ctx, s, stmt); forwarded || err != nil {
 		return command, err
 	}

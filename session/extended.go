@@ -50,8 +50,7 @@ func (s *Session) bind(name, statement string, paramFormats []int16, params [][]
 	if po.columns, err = s.columnsOf(st, resultFormats); err != nil {
 		return err
 	}
-	s.portals.byName[name] = po
-	return nil
+	return s.portals.add(po)
 }
 
 // refresh makes sure that the statement's plan is of the present catalog.

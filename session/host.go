@@ -55,7 +55,7 @@ type Options struct {
 	// PlanCacheBytes bounds the memory of cached plans (32 MiB).
 	PlanCacheBytes int
 
-	// TempBytes bounds the temporary tables of one session (256 MiB).
+	// TempBytes bounds the memory of the temporary tables of one session (256 MiB). The rest goes to the files of Admission.
 	TempBytes int64
 
 	// Work is the memory and the files that statements and cursors share; nil: there are no
@@ -110,6 +110,8 @@ type Host struct {
 	plans   *planCache
 	started time.Time
 
+	catalogShare catalogShare
+
 	statements *stmtstats.Store
 	workload   workload.Store
 	metrics    *sqlmetrics.Statements
@@ -137,6 +139,7 @@ func NewHost(o Options) *Host {
 	}
 	h := &Host{options: o, plans: newPlanCache(o.PlanCacheBytes), started: time.Now()}
 	h.statements, h.metrics, h.log = stmtstats.New(), cmp.Or(o.Metrics, sqlmetrics.NewStatements()), stmtlog.Log{Logger: o.Logger}
+	h.catalogShare.limit, h.catalogShare.work = o.Admission.Limits().Catalog, o.Work
 	h.mu.sessions = make(map[*Session]bool)
 	return h
 }
@@ -172,7 +175,7 @@ func (h *Host) Open(ctx context.Context, conn *pgwire.ConnInfo, client pgwire.Cl
 	}
 	s.info.tracker, s.restrictor.session = newTracker(s, client), s
 	s.relayer.session, s.standIn.session, s.intake.session = s, s, s
-	s.intake.claim.Context = s.info.Context
+	s.intake.claim.Context, s.intake.claim.WaitsForLock = s.info.Context, s.intake.waitsForLock
 	s.statements = statementSet{session: s, byName: make(map[string]*prepared)}
 	s.counts = h.counts(db.OID)
 	s.counts.sessions.Add(1)

@@ -3,6 +3,7 @@ package session
 import (
 	"context"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/heliosdb/helios/internal/admission"
@@ -34,6 +35,7 @@ func (i *intake) attach() {
 		e.Severity = "FATAL"
 		i.session.client.Terminate(e)
 	})
+	i.claim.Join(i.ticket)
 	conn.ChargeTo(i)
 }
 
@@ -83,10 +85,19 @@ func (i *intake) running() exec.Memory {
 
 // Release implements admission.Session.
 func (i *intake) Release() {
-	i.session.statements.park()
+	s := i.session
+	s.statements.park()
+	s.routines.park()
+	s.host.catalogShare.follow(s.asked.catalog)
 	if i.ticket != nil {
-		i.ticket.Release()
+		i.ticket.ReleaseBut(s.portals.keptBytes())
 	}
+}
+
+// waitsForLock implements admission.Claim.WaitsForLock.
+func (i *intake) waitsForLock(ctx context.Context) bool {
+	waits := func(l Lock) bool { return !l.Granted && l.PID == i.session.info.PID }
+	return slices.ContainsFunc(i.session.host.reachableLocks(ctx), func(locks []Lock) bool { return slices.ContainsFunc(locks, waits) })
 }
 
 const (

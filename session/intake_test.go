@@ -17,6 +17,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/admission"
 	"github.com/heliosdb/helios/session"
+	"github.com/heliosdb/helios/sql/exec"
 )
 
 // tight is a server with little memory for statements, and no room for plans.
@@ -197,46 +198,171 @@ func TestIdleStatementsKeepLittle(t *testing.T) {
 	}
 }
 
-func TestShareOfPreparedStatements(t *testing.T) {
+// TestPreparedStatementsBeyondTheirShare prepares ten times as many statements as fit, of each kind, and uses them.
+func TestPreparedStatementsBeyondTheirShare(t *testing.T) {
+	const statements = 4000
 	s := serveTight(t)
-	conn := s.connect()
-	var err error
-	n := 0
-	for ; err == nil; n++ {
-		_, err = conn.Exec(t.Context(), fmt.Sprintf("PREPARE q%d AS SELECT %[1]d", n))
+	conn, ctx := s.connect(), t.Context()
+	before := liveHeap()
+	for i := range statements {
+		var err error
+		switch name, text := fmt.Sprint("q", i), fmt.Sprintf("SELECT %d + $1::int AS n /* %s */", i, strings.Repeat("x", 500)); i % 3 {
+		case 0:
+			_, err = conn.Exec(ctx, "SELECT 1; PREPARE "+name+" (int) AS "+text)
+		case 1:
+			_, err = conn.PgConn().Prepare(ctx, name, text, nil)
+		default:
+			vector := "'[" + strings.Repeat("1,", 99) + "1]'::vector"
+			_, err = conn.PgConn().Prepare(ctx, name, fmt.Sprintf("SELECT %d + $1::int + (%s <-> %[2]s)::int AS n", i, vector), nil)
+		}
+		if err != nil {
+			t.Fatalf("statement %d: %v", i, err)
+		}
 	}
-	if stateOf(err) != "53200" || n < 100 {
-		t.Fatalf("after %d statements: %v", n, err)
+	if grown := liveHeap() - before; grown > 1<<20 {
+		t.Errorf("the statements keep %d bytes", grown)
 	}
-	liveHeap()
-	var got int
-	if err := conn.QueryRow(t.Context(), "EXECUTE q7", pgx.QueryExecModeExec).Scan(&got); err != nil || got != 7 {
-		t.Errorf("got %d, %v", got, err)
+	for i := 0; i < statements; i += 97 {
+		res := conn.PgConn().ExecPrepared(ctx, fmt.Sprint("q", i), [][]byte{[]byte("1")}, nil, nil).Read()
+		if res.Err != nil || string(res.Rows[0][0]) != fmt.Sprint(i+1) || res.FieldDescriptions[0].Name != "n" {
+			t.Fatalf("statement %d: %s, %v", i, res.Rows, res.Err)
+		}
 	}
-	if _, err := conn.Exec(t.Context(), "DEALLOCATE ALL"); err != nil {
-		t.Fatal(err)
+	for _, x := range [][2]string{
+		{"EXECUTE q3000 (2)", "3002"},
+		{"PREPARE q3000 AS SELECT 1", "42P05"},
+		{"EXECUTE q3000 (3); DEALLOCATE q3000; DEALLOCATE q3001; SELECT count(*) FROM pg_prepared_statements", "3998"},
+		{"EXECUTE q3000 (2)", "26000"},
+		{"DEALLOCATE q3001", "26000"},
+		{"PREPARE q3000 AS SELECT 'again'; EXECUTE q3000", "again"},
+		{"DEALLOCATE ALL; SELECT count(*) FROM pg_prepared_statements", "0"},
+	} {
+		if got := lastValue(ctx, conn, x[0]); got != x[1] {
+			t.Errorf("%s: %s, want %s", x[0], got, x[1])
+		}
 	}
 	s.await("the share is empty", func(bytes int64, _ int) bool { return bytes == 0 })
 }
 
-// TestShareOfTemporaryTables has two sessions whose tables fit only one after the other.
-func TestShareOfTemporaryTables(t *testing.T) {
+// lastValue returns the first value of the last result of a query string, or the code of its error.
+func lastValue(ctx context.Context, conn *pgx.Conn, text string) string {
+	results, err := conn.PgConn().Exec(ctx, text).ReadAll()
+	if err != nil {
+		return stateOf(err)
+	}
+	if rows := results[len(results)-1].Rows; len(rows) > 0 {
+		return string(rows[0][0])
+	}
+	return ""
+}
+
+// TestTemporaryTablesBeyondTheirShare has several sessions whose tables each exceed the share of all.
+func TestTemporaryTablesBeyondTheirShare(t *testing.T) {
 	s := serveTight(t)
-	first, second := s.connect(), s.connect()
-	const fill = "CREATE TEMP TABLE scratch (body text); INSERT INTO scratch SELECT repeat('x', 1000) FROM generate_series(1, 600)"
-	for _, x := range []struct {
-		conn       *pgx.Conn
-		text, want string
-	}{
-		{first, fill, "<nil>"},
-		{second, fill, "53200"},
-		{first, "DROP TABLE scratch", "<nil>"},
-		{second, fill, "<nil>"},
-		{second, "DISCARD TEMP", "<nil>"},
-		{first, fill, "<nil>"},
+	conns, before := []*pgx.Conn{s.connect(), s.connect(), s.connect()}, liveHeap()
+	for _, x := range [][2]string{
+		{"CREATE TEMP TABLE scratch (id int PRIMARY KEY, body text); INSERT INTO scratch SELECT i, repeat('x', 1000) FROM generate_series(1, 4000) i", ""},
+		{"BEGIN; UPDATE scratch SET body = 'y' || body; ROLLBACK; DELETE FROM scratch WHERE id > 3000", ""},
+		{"SELECT sum(length(body)) FROM scratch", "3000000"},
 	} {
-		if _, err := x.conn.Exec(t.Context(), x.text); stateOf(err) != x.want {
-			t.Fatalf("%s: %v, want %s", x.text, err, x.want)
+		for _, conn := range conns {
+			if got := lastValue(t.Context(), conn, x[0]); got != x[1] {
+				t.Fatalf("%s: %s, want %s", x[0], got, x[1])
+			}
 		}
+	}
+	if grown := liveHeap() - before; grown > 2<<20 {
+		t.Errorf("the tables keep %d bytes", grown)
+	}
+}
+
+// TestOpenPortalsAreCharged opens cursors with parameters of several sizes, until they are more than one session can have.
+func TestOpenPortalsAreCharged(t *testing.T) {
+	s := serveTight(t)
+	for _, size := range []int{10_000, 300_000} {
+		conn, opened := s.connect(), 0
+		_, err := conn.Exec(t.Context(), "BEGIN")
+		for ; err == nil && opened*size < 16<<20; opened++ {
+			if held, _ := s.gate.Usage(); opened > 10 && held < int64(opened*size) {
+				t.Fatalf("%d parameters of %d bytes are charged %d", opened, size, held)
+			}
+			_, err = conn.Exec(t.Context(), fmt.Sprintf("DECLARE c%d CURSOR FOR SELECT $1::text", opened), pgx.QueryExecModeExec, strings.Repeat("x", size))
+		}
+		if stateOf(err) != "53200" || opened*size < 2<<20 {
+			t.Errorf("after %d parameters of %d bytes: %v", opened, size, err)
+		}
+		lastValue(t.Context(), conn, "ROLLBACK")
+		s.await("all memory is returned", func(bytes int64, _ int) bool { return bytes == 0 })
+	}
+}
+
+// serveWork is a server whose running statements share 4 MB, and whose plans 256 kB.
+func serveWork(t *testing.T, catalogBytes int64) (tight, *exec.Workspace) {
+	dir, m := t.TempDir(), newMemory()
+	gate := admission.NewGate(admission.Options{Running: 8 << 20, Ceiling: 16 << 20, Kept: 1 << 20, Catalog: catalogBytes})
+	work := exec.NewWorkspace(exec.WorkspaceOptions{Memory: 4 << 20, Create: func() (exec.TempFile, error) { return os.CreateTemp(dir, "") }})
+	h := session.NewHost(session.Options{Engine: func() (session.Engine, error) { return m, nil }, Admission: gate, Work: work, PlanCacheBytes: 256 << 10})
+	return tight{t, gate, serveHost(t, h)}, work
+}
+
+func TestHeldCursorsLeaveTheShare(t *testing.T) {
+	s, work := serveWork(t, 0)
+	conn := s.connect()
+	lastValue(t.Context(), conn, "DECLARE c SCROLL CURSOR WITH HOLD FOR SELECT i, repeat('x', 1000) FROM generate_series(1, 2000) i")
+	if held, _, _ := work.Usage(); held > 0 {
+		t.Errorf("an idle session has %d bytes", held)
+	}
+	for _, at := range []string{"2000", "1", "1234"} {
+		if got := lastValue(t.Context(), conn, "FETCH ABSOLUTE "+at+" FROM c"); got != at {
+			t.Errorf("row %s is %s", at, got)
+		}
+	}
+}
+
+// TestPlansOfRoutinesAreEvicted has many sessions call a long function, again after its plans are gone.
+func TestPlansOfRoutinesAreEvicted(t *testing.T) {
+	s, _ := serveWork(t, 0)
+	conns := []*pgx.Conn{s.connect()}
+	body := strings.Repeat("n := n + length(lower('a') || n::text) / 100 + 1;", 40)
+	if got := lastValue(t.Context(), conns[0], "CREATE FUNCTION f(n int) RETURNS int LANGUAGE plpgsql AS $$BEGIN "+body+" RETURN n; END$$"); got != "" {
+		t.Fatal(got)
+	}
+	for range 40 {
+		conns = append(conns, s.connect())
+		lastValue(t.Context(), conns[len(conns)-1], "SELECT 1")
+	}
+	before := liveHeap()
+	for range 2 {
+		for _, conn := range conns {
+			if got := lastValue(t.Context(), conn, "SELECT f(2)"); got != "42" {
+				t.Fatal(got)
+			}
+		}
+		if grown := liveHeap() - before; grown > 1<<20 {
+			t.Errorf("idle sessions keep %d bytes", grown)
+		}
+	}
+}
+
+// TestCatalogIsCharged creates tables until the catalog has three times its share.
+func TestCatalogIsCharged(t *testing.T) {
+	s, work := serveWork(t, 64<<10)
+	conn, tables := s.connect(), 0
+	for tables < 1000 && lastValue(t.Context(), conn, fmt.Sprintf("CREATE TABLE t%d (id int PRIMARY KEY, body text)", tables)) == "" {
+		tables++
+	}
+	if held, _, _ := work.Usage(); tables < 30 || tables > 200 || held < 128<<10 {
+		t.Errorf("%d tables take %d bytes from running statements", tables, held)
+	}
+	const create = "CREATE TABLE last (id int)"
+	if got := lastValue(t.Context(), conn, create); got != "53200" {
+		t.Errorf("another table: %q", got)
+	}
+	for i := range tables {
+		lastValue(t.Context(), conn, fmt.Sprint("DROP TABLE t", i))
+	}
+	got := lastValue(t.Context(), conn, create)
+	if held, _, _ := work.Usage(); got != "" || held != 0 {
+		t.Errorf("without the tables: %q, and %d bytes are taken", got, held)
 	}
 }

@@ -6,10 +6,12 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/ddl"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/pgcatalog"
 	"github.com/heliosdb/helios/sql/plan"
@@ -214,6 +216,12 @@ func (t *memoryTx) DDL(_ context.Context, stmt sql.Statement, _ *exec.Env) (stri
 			e.DropRelation(rel.OID)
 		}
 		tag = "DROP TABLE"
+	case *sql.CreateRoutine:
+		change, err := ddl.Apply(t.now.cat, stmt, ddl.Env{User: "postgres", SearchPath: []string{"public"}, Alone: true, Protocol: protocol.Newest})
+		if err != nil {
+			return "", err
+		}
+		e, tag = change.Edit, "CREATE FUNCTION"
 	case *sql.Analyze:
 		return "VACUUM", nil
 	default:

@@ -8,6 +8,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/sql/notify"
 	"github.com/heliosdb/helios/pgwire"
+	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -33,6 +34,8 @@ type notifications struct {
 	channels []string         // as committed
 
 	outgoing notify.Batch
+	memory   exec.Memory // of running statements, to which outgoing is charged
+	charged  int64
 	changes  []channelChange
 	saved    []notificationMark // by savepoint level
 }
@@ -62,7 +65,18 @@ func (n *notifications) notify(ctx context.Context, channel, payload string) err
 	if err := n.allowed(ctx, "NOTIFY"); err != nil {
 		return err
 	}
-	return n.outgoing.Add(notify.Message{Channel: channel, Payload: payload})
+	before := len(n.outgoing.Messages())
+	if err := n.outgoing.Add(notify.Message{Channel: channel, Payload: payload}); err != nil {
+		return err
+	}
+	if more := n.outgoing.Bytes() - n.charged; more > 0 {
+		if err := n.memory.Reserve(more); err != nil {
+			n.outgoing.Truncate(before)
+			return err
+		}
+		n.charged += more
+	}
+	return nil
 }
 
 // listen is LISTEN.
@@ -168,7 +182,10 @@ func (n *notifications) prePrepare() error {
 }
 
 func (n *notifications) end(ctx context.Context, how ending) {
-	n.saved = n.saved[:0]
+	if n.saved = n.saved[:0]; n.charged > 0 {
+		_ = n.memory.Reserve(-n.charged) // returning memory cannot fail
+		n.charged = 0
+	}
 	if len(n.changes) > 0 {
 		if how == committed {
 			n.channels = n.wanted()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/monitor/sqltext"
 	"github.com/heliosdb/helios/internal/monitor/workload"
+	"github.com/heliosdb/helios/internal/sql/plpgsql"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
@@ -100,6 +101,9 @@ type planEntry struct {
 
 	statistics []*catalog.Statistics // of query.Relations, when it was planned
 
+	routines     *plpgsql.Cache // of one session, in an entry without a key or a query
+	routineBytes int64
+
 	element *list.Element // in the cache, whose lock guards it; nil outside
 	bytes   atomic.Int64  // that the cache has counted; 0 outside
 	used    atomic.Bool   // by a prepared statement, which does not ask the cache
@@ -149,7 +153,7 @@ const (
 )
 
 func (e *planEntry) size() int64 {
-	bytes := int64(planBase + planWeight*len(e.key.text))
+	bytes := int64(planBase+planWeight*len(e.key.text)) + e.routineBytes
 	if e.query != nil {
 		bytes += e.query.Bytes()
 	}

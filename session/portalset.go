@@ -3,6 +3,7 @@ package session
 import (
 	"context"
 
+	"github.com/heliosdb/helios/internal/admission"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/types"
 )
@@ -15,6 +16,49 @@ type portalSet struct {
 
 	finish   func(*portal, error) error           // closes a portal's query
 	complete func(context.Context, *portal) error // spools its remaining rows
+	grow     func(bytes int64) error              // waits for memory, which the session keeps until intake.Release
+}
+
+const (
+	// portalBytes is the memory of a portal without its parameters and its statement.
+	portalBytes = 2 << 10
+	// A session's first freePortals are admitted with their messages, and it keeps freePortalBytes without a charge.
+	freePortals, freePortalBytes = 8, 2 * admission.FreeBytes
+)
+
+// add lists a new portal, once its memory is granted.
+func (p *portalSet) add(po *portal) error {
+	if len(p.byName) >= freePortals {
+		if err := p.grow(po.bytes()); err != nil {
+			p.discard(po)
+			return err
+		}
+	}
+	p.byName[po.name] = po
+	return nil
+}
+
+// bytes estimates the memory of a portal with its parameters, and with a statement that only it may keep in memory.
+func (po *portal) bytes() int64 {
+	st, bytes := po.statement, int64(portalBytes+2*po.bound)
+	if st.name == "" || st.isLong() {
+		bytes += admission.ByteCost * int64(len(st.parsed.Text))
+	}
+	if st.entry != nil && st.entry.query != nil && st.entry.bytes.Load() == 0 { // the plan cache does not count it
+		bytes += st.entry.query.Bytes()
+	}
+	return bytes
+}
+
+// keptBytes returns what the session is charged for its portals between statements.
+func (p *portalSet) keptBytes() (sum int64) {
+	for _, po := range p.byName {
+		sum += po.bytes()
+	}
+	if sum <= freePortalBytes {
+		return 0
+	}
+	return sum
 }
 
 // discard ends a portal's query, if that still runs. The portal need not be in the set.
@@ -102,6 +146,9 @@ func (p *portalSet) preCommit(ctx context.Context) error {
 		po.cursor.scroll = was
 		if err == nil {
 			err = p.finish(po, nil)
+		}
+		if err == nil && po.cursor.kept != nil {
+			err = po.cursor.kept.Park()
 		}
 		if err != nil {
 			return err

@@ -333,15 +333,15 @@ func (s *Session) Parse(ctx context.Context, name, text string, declared []types
 func (s *Session) parse(name, text string, declared []types.OID) error {
 	if name == "" {
 		s.statements.remove("")
-	} else if _, ok := s.statements.byName[name]; ok {
-		return types.Errorf("42P05", "prepared statement \"%s\" already exists", name)
+	} else if err := s.statements.checkUnused(name); err != nil {
+		return err
 	}
 	if l := sqltext.LiftVectors(text, len(declared)); l != nil && s.tx.state != failed && !s.inner() {
 		if st, err := prepareLifted(s, text, l, declared); err != nil {
 			return err
 		} else if st != nil {
 			st.name, st.fixed = name, true
-			return s.statements.add(st, len(st.text))
+			return s.statements.add(st, st.text)
 		}
 	}
 	st := &prepared{name: name, text: text, declared: slices.Clone(declared), made: time.Now()}
@@ -365,7 +365,7 @@ func (s *Session) parse(name, text string, declared []types.OID) error {
 	if err := s.describe(st); err != nil {
 		return err
 	}
-	return s.statements.add(st, len(text))
+	return s.statements.add(st, text)
 }
 
 // failing is fail for a call that may have succeeded.
@@ -399,8 +399,8 @@ func (s *Session) CloseStatement(_ context.Context, name string) error {
 
 // prepare is PREPARE.
 func (s *Session) prepare(p *sql.Prepare, text string, own sql.Parsed) error {
-	if _, ok := s.statements.byName[p.Name]; ok {
-		return types.Errorf("42P05", "prepared statement \"%s\" already exists", p.Name)
+	if err := s.statements.checkUnused(p.Name); err != nil {
+		return err
 	}
 	if !isQuery(p.Statement) {
 		return types.Errorf("42601", "utility statements cannot be prepared")
@@ -419,7 +419,7 @@ func (s *Session) prepare(p *sql.Prepare, text string, own sql.Parsed) error {
 	if err := s.describe(st); err != nil {
 		return err
 	}
-	return s.statements.add(st, len(own.Text))
+	return s.statements.add(st, own.Text)
 }
 
 // executeArgs evaluates the arguments of EXECUTE; those of a statement without parameters
@@ -454,8 +454,8 @@ func (s *Session) deallocate(name string) error {
 		s.statements.clear()
 		return nil
 	}
-	if _, err := s.statements.find(name); err != nil {
-		return err
+	if found, err := s.statements.has(name); !found {
+		return cmp.Or(err, errNoStatement(name))
 	}
 	s.statements.remove(name)
 	return nil

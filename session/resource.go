@@ -56,6 +56,7 @@ func newResources(s *Session) resources {
 		},
 	}
 	s.portals = portalSet{byName: map[string]*portal{}, finish: s.finish, complete: s.complete}
+	s.portals.grow = func(bytes int64) error { return s.intake.grow(s.info.Context(), bytes) }
 	s.temp = tempSchema{
 		info: s.info, maxBytes: s.host.options.TempBytes, catalog: s.catalog, bindEnv: s.bindEnv,
 		share:   admission.Temporary{Gate: s.host.options.Admission},
@@ -64,7 +65,7 @@ func newResources(s *Session) resources {
 	s.advisory = advisoryLocks{engine: s.engine, info: s.info}
 	s.repeated = repetitions{advisory: &s.advisory, settings: settingsHolder{func() *values { return s.values }, s.setValues}}
 	s.notifications = notifications{
-		hub: s.host.options.Notifications, info: s.info, client: s.client,
+		hub: s.host.options.Notifications, info: s.info, client: s.client, memory: s.intake.running(),
 		begin: func(ctx context.Context) (Tx, error) {
 			s.portals.closeResults()
 			s.tx.only = false

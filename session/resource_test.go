@@ -200,6 +200,7 @@ func TestTempSchema(t *testing.T) {
 	info.setValues(v)
 	changes := 0
 	s := &tempSchema{info: info, maxBytes: 1 << 20, catalog: func() *catalog.Catalog { return info.Catalog(base) }, changed: func() { changes++ }}
+	s.share.Gate = defaultGate()
 	s.bindEnv = func([]types.OID) plan.Env { return plan.Env{Catalog: s.catalog(), SearchPath: info.SearchPath()} }
 	create := func(text string) {
 		t.Helper()

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"weak"
 
 	"github.com/heliosdb/helios/internal/sql/plpgsql"
 	"github.com/heliosdb/helios/sql"
@@ -27,6 +28,8 @@ type routineHost struct {
 	definers    int       // SECURITY DEFINER functions under way
 	invoker     string    // current_user outside them; empty if there is none
 	pending     cascade   // of the statement whose foreign keys are being enforced
+
+	parked weak.Pointer[planEntry] // by which the plan cache keeps the interpreter's cache in memory
 
 	writers   exec.Writers
 	variables exec.Variables
@@ -52,6 +55,32 @@ func routinesOf(s *Session) *plpgsql.Interpreter {
 }
 
 func (h *routineHost) running() bool { return h.interpreter != nil && h.interpreter.Running() }
+
+// park leaves the interpreter's bodies and plans to the plan cache, which drops them all if they are least recently used.
+func (h *routineHost) park() {
+	if h.interpreter == nil || h.running() {
+		return
+	}
+	cache, bytes := h.interpreter.Park()
+	if cache == nil {
+		return
+	}
+	e := h.parked.Value()
+	if e == nil || e.routines != cache || e.routineBytes != bytes {
+		h.forget()
+		e = &planEntry{routines: cache, routineBytes: bytes}
+		h.parked = weak.Make(e)
+	}
+	e.used.Store(true)
+	h.session.host.plans.hold(e)
+}
+
+// forget takes the interpreter's cache out of the plan cache.
+func (h *routineHost) forget() {
+	if e := h.parked.Value(); e != nil {
+		h.session.host.plans.remove(e)
+	}
+}
 
 // statementTime makes the statements of a routine share the time of the client's statement.
 func (h *routineHost) statementTime(now time.Time) time.Time {

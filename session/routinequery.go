@@ -27,6 +27,9 @@ type routineQuery struct {
 
 func (q *routineQuery) Writes() bool { return !q.statement.entry.query.ReadOnly }
 
+// Bytes implements plpgsql.Sized.
+func (q *routineQuery) Bytes() int64 { return q.statement.entry.query.Bytes() }
+
 func (q *routineQuery) Run(ctx context.Context, limit int) (*plpgsql.Result, error) {
 	s := q.host.session
 	q.host.nest()

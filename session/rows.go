@@ -55,19 +55,16 @@ func (s *Session) objectRows(relation string) []types.Row {
 		}
 		return rows
 	}
-	for name, st := range s.statements.byName {
-		if name == "" {
-			continue
-		}
+	s.statements.each(func(st *prepared) {
 		params := make([]types.Value, len(st.params))
 		for i, p := range st.params {
 			params[i] = types.Int(int64(p))
 		}
 		rows = append(rows, types.Row{
-			types.Text(name), types.Text(s.statements.textOf(st)), timestamp(st.made), types.NewArray(types.RegtypeOID, params),
+			types.Text(st.name), types.Text(s.statements.textOf(st)), timestamp(st.made), types.NewArray(types.RegtypeOID, params),
 			types.Bool(st.fromSQL), types.Int(0), types.Int(0),
 		})
-	}
+	})
 	slices.SortFunc(rows, func(a, b types.Row) int { return types.Compare(a[0], b[0]) })
 	return rows
 }

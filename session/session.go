@@ -13,7 +13,7 @@ import (
 	"github.com/heliosdb/helios/internal/monitor/sqltext"
 	"github.com/heliosdb/helios/internal/monitor/stmttrace"
 	"github.com/heliosdb/helios/internal/sql/plpgsql"
-	"github.com/heliosdb/helios/internal/sql/samplesize"
+	"github.com/heliosdb/helios/internal/sql/workmem"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -270,8 +270,9 @@ func (s *Session) Close() {
 	s.portals.closeAll()
 	s.statements.clear()
 	s.intake.Release()
+	s.routines.forget()
 	s.notifications.keep(nil)
-	s.temp.discard()
+	s.temp.close()
 	for _, f := range s.info.atClose {
 		f()
 	}
@@ -292,7 +293,7 @@ func (s *Session) enter(ctx context.Context, text string) (context.Context, func
 			s.within.cancel(nil)
 		}
 		s.within.parent = ctx
-		s.within.ctx, s.within.cancel = context.WithCancelCause(samplesize.WithMemory(stmttrace.NewContext(ctx, &s.info.trace), s.intake.running()))
+		s.within.ctx, s.within.cancel = context.WithCancelCause(workmem.NewContext(stmttrace.NewContext(ctx, &s.info.trace), s.intake.running()))
 	}
 	if s.info.Login == RouterRole && !s.info.trace.Recording() {
 		s.info.trace.Start()

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"slices"
 	"weak"
 
@@ -11,11 +12,13 @@ import (
 )
 
 // statementSet holds a session's prepared statements. An idle one is parked: only the plan cache keeps its plan and its
-// tree in memory, and a long text may move to a file. The next use makes again whatever is gone.
+// tree in memory, and a long text may move to a file. The next use makes again whatever is gone. Those that do not fit
+// their share are stored in files, and are in memory only while they are used.
 type statementSet struct {
 	session *Session
 	byName  map[string]*prepared
 	active  []*prepared // those that are not parked
+	stored  storedStatements
 }
 
 // parking is the part of a prepared statement that belongs to its statementSet.
@@ -25,6 +28,7 @@ type parking struct {
 	entry     weak.Pointer[planEntry] // while it is parked
 	text      *admission.Text         // in place of a long text, while it is parked
 	charged   int64                   // by Gate.Keep
+	stored    bool                    // it is in statementSet.stored, and leaves byName when it is parked
 }
 
 // What an idle statement takes beside its text: itself, each column and parameter, and each byte of the SQL of a tree that stays.
@@ -50,16 +54,21 @@ func (st *prepared) idleBytes(length int) int64 {
 	return int64(bytes + 4*len(st.params))
 }
 
-// add takes a new statement, whose own SQL has a length: 53200 if the share of prepared statements is full. Unnamed
-// statements and those of routers need no share, because each connection has a bounded number.
-func (set *statementSet) add(st *prepared, length int) error {
+// add takes a new statement, whose own SQL is given. Unnamed statements and those of routers need no share, because each
+// connection has a bounded number. If the share is full and there are no files, add returns 53200.
+func (set *statementSet) add(st *prepared, own string) error {
 	st.idle.dropsTree = st.sole && st.lifted == nil && (st.isLong() || st.entry != nil && st.entry.query != nil)
 	if s := set.session; st.name != "" && s.info.Login != RouterRole {
-		bytes := st.idleBytes(length)
-		if err := s.intake.Gate().Keep(bytes); err != nil {
+		gate, bytes := s.intake.Gate(), st.idleBytes(len(own))
+		err := gate.Keep(bytes)
+		if err == nil {
+			st.idle.charged = bytes
+		} else if gate.HasFiles() {
+			st.idle.stored, err = true, set.stored.put(gate, st, own)
+		}
+		if err != nil {
 			return err
 		}
-		st.idle.charged = bytes
 	}
 	set.byName[st.name], set.active = st, append(set.active, st)
 	return nil
@@ -68,6 +77,9 @@ func (set *statementSet) add(st *prepared, length int) error {
 // remove forgets a statement, if there is one of that name. Its portals keep it.
 func (set *statementSet) remove(name string) {
 	st, ok := set.byName[name]
+	if name != "" && (!ok || st.idle.stored) {
+		set.stored.remove(name)
+	}
 	if !ok {
 		return
 	}
@@ -81,27 +93,82 @@ func (set *statementSet) remove(name string) {
 }
 
 func (set *statementSet) clear() {
+	set.stored.clear()
 	for name := range set.byName {
 		set.remove(name)
 	}
 }
 
-// find returns a statement, which may be parked: 26000 if there is none.
-func (set *statementSet) find(name string) (*prepared, error) {
-	if st, ok := set.byName[name]; ok {
-		return st, nil
+// has reports whether there is a statement of a name.
+func (set *statementSet) has(name string) (bool, error) {
+	if _, ok := set.byName[name]; ok {
+		return true, nil
 	}
-	if name == "" {
-		return nil, types.Errorf("26000", "unnamed prepared statement does not exist")
-	}
-	return nil, types.Errorf("26000", "prepared statement \"%s\" does not exist", name)
+	row, err := set.stored.get(name)
+	return row != nil, err
 }
 
-// use returns a statement with its text and tree. For a long one it waits for memory.
+// checkUnused returns 42P05 if there is a statement of a name.
+func (set *statementSet) checkUnused(name string) error {
+	used, err := set.has(name)
+	if used {
+		return types.Errorf("42P05", "prepared statement \"%s\" already exists", name)
+	}
+	return err
+}
+
+func errNoStatement(name string) error {
+	if name == "" {
+		return types.Errorf("26000", "unnamed prepared statement does not exist")
+	}
+	return types.Errorf("26000", "prepared statement \"%s\" does not exist", name)
+}
+
+// load brings a stored statement into memory until it is parked: 26000 if there is none.
+func (set *statementSet) load(name string) (*prepared, error) {
+	row, err := set.stored.get(name)
+	if row == nil {
+		return nil, cmp.Or(err, errNoStatement(name))
+	}
+	s, st := set.session, storedStatement(name, row)
+	if st.isLong() {
+		if err := s.intake.grow(s.info.Context(), admission.CostOf(st.text)); err != nil {
+			return nil, err
+		}
+	}
+	var entry *planEntry
+	if st.sole {
+		entry, _ = s.cached(s.keyOf(st))
+	}
+	if err := set.restoreTree(st, entry); err != nil {
+		return nil, err
+	}
+	if p, ok := st.parsed.Statement.(*sql.Prepare); ok && st.fromSQL {
+		st.parsed = sql.Parsed{Statement: p.Statement, Text: st.text}
+	}
+	st.entry, st.idle.stored = entry, true
+	set.byName[name], set.active = st, append(set.active, st)
+	return st, nil
+}
+
+// each calls f with all named statements, which may lack their trees.
+func (set *statementSet) each(f func(*prepared)) {
+	for name, st := range set.byName {
+		if name != "" && !st.idle.stored {
+			f(st)
+		}
+	}
+	set.stored.each(f)
+}
+
+// use returns a statement with its text and tree: 26000 if there is none. For a long one it waits for memory.
 func (set *statementSet) use(name string) (*prepared, error) {
-	st, err := set.find(name)
-	if err != nil || !st.idle.parked {
-		return st, err
+	st, ok := set.byName[name]
+	if !ok {
+		return set.load(name)
+	}
+	if !st.idle.parked {
+		return st, nil
 	}
 	entry := st.idle.entry.Value()
 	if st.idle.dropsTree {
@@ -127,7 +194,7 @@ func (set *statementSet) restoreTree(st *prepared, entry *planEntry) (err error)
 			return err
 		}
 	}
-	if entry == nil && st.idle.text == nil {
+	if entry == nil && st.idle.text == nil && st.sole {
 		entry, _ = s.cached(s.keyOf(st))
 	}
 	var parsed []sql.Parsed
@@ -179,6 +246,10 @@ func (set *statementSet) park() {
 // parkOne reports false if the statement's text cannot be kept elsewhere.
 func (set *statementSet) parkOne(st *prepared) bool {
 	s := set.session
+	if st.idle.stored {
+		delete(set.byName, st.name)
+		return true
+	}
 	if st.idle.dropsTree && st.isLong() {
 		text, err := s.intake.Gate().KeepText(st.text)
 		if err != nil {

@@ -49,6 +49,14 @@ func (t *tempSchema) discard() {
 	_ = t.share.Resize(0) // returning memory cannot fail
 }
 
+// close is discard at the end of the session, when no portal can still read the tables' files.
+func (t *tempSchema) close() {
+	if t.store != nil {
+		t.store.Close()
+	}
+	t.discard()
+}
+
 // swap replaces all temporary objects and returns the previous ones; nil stands for none.
 func (t *tempSchema) swap(store *temp.Store) *temp.Store {
 	previous := t.store

@@ -16,6 +16,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/extsort"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/sql/workmem"
 	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -46,6 +47,8 @@ func buildIndex(ctx context.Context, t *Tx, tb *table, x *tablecodec.Index, bulk
 	s := t.e.Shard
 	sorter := newSorter(s, 1)
 	defer func() { err = cmp.Or(err, sorter.Close()) }()
+	memory := workmem.Growing{Most: min(int64(sortRunBytes), s.opts.TxSpillBytes)}
+	defer memory.Release()
 	var entries []tablecodec.Entry
 	var total int64
 	err = t.eachRow(ctx, tb, x.Summaries, func(unit uint32, own bool, row types.Row, _ hlc.Timestamp) (err error) {
@@ -62,7 +65,7 @@ func buildIndex(ctx context.Context, t *Tx, tb *table, x *tablecodec.Index, bulk
 				return err
 			}
 		}
-		return context.Cause(ctx)
+		return cmp.Or(context.Cause(ctx), memory.Grow(ctx, sorter.Bytes()))
 	})
 	if err != nil {
 		return err

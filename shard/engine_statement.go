@@ -13,6 +13,7 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/sql/recheck"
+	"github.com/heliosdb/helios/internal/sql/workmem"
 	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -316,7 +317,7 @@ var prefetchPool = sync.Pool{New: func() any { return new([]types.Row) }}
 func prefetch(ctx context.Context, res *exec.Result) error {
 	read := &prefetchedRows{Rows: res.Rows, first: prefetchPool.Get().(*[]types.Row)}
 	res.Rows = read
-	for size := int64(0); len(*read.first) < aheadRows && size < aheadBytes; {
+	for count, size := 0, int64(0); count < aheadRows && size < aheadBytes; {
 		batch, err := read.Rows.Next(ctx)
 		if err == io.EOF {
 			read.ended = true
@@ -325,7 +326,11 @@ func prefetch(ctx context.Context, res *exec.Result) error {
 		if err != nil {
 			return err
 		}
-		*read.first = append(*read.first, batch...)
+		if count += len(batch); size <= workmem.FreeBytes {
+			*read.first = append(*read.first, batch...)
+		} else if err := read.further.Add(ctx, batch); err != nil {
+			return err
+		}
 		for _, row := range batch {
 			size += exec.RowSize(row)
 		}
@@ -337,22 +342,27 @@ func prefetch(ctx context.Context, res *exec.Result) error {
 type prefetchedRows struct {
 	exec.Rows
 	first    *[]types.Row // nil once closed
+	further  workmem.Overflow
 	returned bool
 	ended    bool
 }
 
 func (a *prefetchedRows) Next(ctx context.Context) ([]types.Row, error) {
-	switch {
-	case !a.returned && a.first != nil && len(*a.first) > 0:
+	if !a.returned && a.first != nil && len(*a.first) > 0 {
 		a.returned = true
 		return *a.first, nil
-	case a.ended:
+	}
+	if batch, err := a.further.Next(ctx); len(batch) > 0 || err != nil {
+		return batch, err
+	}
+	if a.ended {
 		return nil, io.EOF
 	}
 	return a.Rows.Next(ctx)
 }
 
 func (a *prefetchedRows) Close() error {
+	a.further.Close()
 	if a.first != nil {
 		clear(*a.first) // keeps no row alive
 		*a.first = (*a.first)[:0]

@@ -205,9 +205,73 @@ func TestPoolWaitsEnd(t *testing.T) {
 		if err := p.Charge(&Claim{Context: func() context.Context { return ctx }}, 100); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("a cancelled wait: %v", err)
 		}
-		if err := p.Charge(&Claim{Context: t.Context}, 100); !errors.Is(err, ErrFull) || p.Held() != 1803 {
+		if err := p.Charge(&Claim{Context: t.Context}, 100); types.CodeOf(err) != "40P01" || p.Held() != 1803 {
 			t.Errorf("behind an overdrawer that never ends: %v, with %d bytes held", err, p.Held())
 		}
+	})
+}
+
+// TestPoolWaitsForWork has an overdrawer that takes nothing more for minutes, because it computes or because its client
+// has stalled.
+func TestPoolWaitsForWork(t *testing.T) {
+	for _, stalled := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			p, evicted := &Pool{Limit: 1000}, make(chan struct{})
+			overdrawer := &Claim{WaitsForLock: func(context.Context) bool { return false }}
+			ticket := NewGate(limits).NewTicket(func() { close(evicted) })
+			overdrawer.Join(ticket)
+			if err := errors.Join(p.Charge(nil, 900), p.Charge(overdrawer, 900)); err != nil {
+				t.Fatal(err)
+			}
+			if stalled {
+				ticket.AwaitClient()
+			}
+			go func() {
+				select {
+				case <-evicted:
+				case <-time.After(3 * time.Minute):
+				}
+				p.Force(overdrawer, -900)
+			}()
+			began := time.Now()
+			if err := p.Charge(&Claim{Context: t.Context}, 100); err != nil || (time.Since(began) < time.Minute) != stalled {
+				t.Errorf("stalled %v: %v after %v", stalled, err, time.Since(began))
+			}
+		})
+	}
+}
+
+// TestKeptMemory has a connection keep memory between its statements. Others run beside it up to the ceiling.
+func TestKeptMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := NewGate(limits)
+		keeper := ask(t.Context(), g, 200, time.Time{})
+		keeper.ReleaseBut(150)
+		if err := keeper.Grow(t.Context(), 151, time.Time{}); types.CodeOf(err) != "53200" {
+			t.Errorf("beyond the ceiling: %v", err)
+		}
+		beside := ask(t.Context(), g, 150, time.Time{})
+		beside.expect(t, "granted")
+		next := ask(t.Context(), g, 100, time.Time{})
+		keeper.AwaitClient()
+		if time.Sleep(time.Minute); keeper.evicted.Load() {
+			t.Error("an idle connection is ended for a statement that only has to wait its turn")
+		}
+		keeper.Resume()
+		beside.Release()
+		next.expect(t, "granted")
+		next.Release()
+		large := ask(t.Context(), g, 200, time.Time{})
+		time.Sleep(time.Minute)
+		if large.expect(t, "waiting"); keeper.evicted.Load() {
+			t.Error("a connection that is not silent is ended")
+		}
+		keeper.AwaitClient()
+		if time.Sleep(2 * evictAfter); !keeper.evicted.Load() {
+			t.Error("a silent connection keeps another out")
+		}
+		keeper.Release()
+		large.expect(t, "granted")
 	})
 }
 
@@ -262,6 +326,12 @@ func TestCost(t *testing.T) {
 		"SELECT '" + long + "', x":   3 * tokenCost,
 		"SELECT x IN (" + long + ")": 20_003 * tokenCost,
 		"VALUES (" + long + "'a')":   20_002 * valueCost,
+
+		"-- it's\nSELECT '" + long + "'":                     3 * tokenCost,
+		"/* /* it's */ ' */ SELECT x IN (" + long + ")":      20_005 * tokenCost,
+		`SELECT "it's", '` + long + "'":                      3 * tokenCost,
+		`SELECT E'it''s \' \\', '` + long + "'":              4 * tokenCost,
+		"SELECT $1, $a$ it's $$ $a $a$, $$" + long + "$$, x": 5 * tokenCost,
 	} {
 		if got := CostOf(text) - ByteCost*int64(len(text)); got != int64(want) {
 			t.Errorf("%.30s: the tokens cost %d, want %d", text, got, want)

@@ -60,7 +60,7 @@ func (b *Buffer) Fill(src io.Reader, see func([]byte)) error {
 }
 
 // Err returns why the message could not be kept, or nil.
-func (b *Buffer) Err() error { return fileError(b.err) }
+func (b *Buffer) Err() error { return FileError(b.err) }
 
 // Bytes returns the message, which then belongs to the caller.
 func (b *Buffer) Bytes() ([]byte, error) {
@@ -69,7 +69,7 @@ func (b *Buffer) Bytes() ([]byte, error) {
 	}
 	body := make([]byte, b.size)
 	_, err := io.ReadFull(io.NewSectionReader(b.file, 0, int64(b.size)), body)
-	return body, fileError(err)
+	return body, FileError(err)
 }
 
 // Close frees the buffer.
@@ -82,18 +82,28 @@ func (b *Buffer) Close() {
 	b.memory, b.file = nil, nil
 }
 
-func fileError(err error) error {
+// HasFiles reports whether the gate has a place for files.
+func (g *Gate) HasFiles() bool { return g.o.Create != nil }
+
+// CreateFile makes a temporary file. It needs HasFiles.
+func (g *Gate) CreateFile() (File, error) {
+	f, err := g.o.Create()
+	return f, FileError(err)
+}
+
+// FileError returns the client's error for that of a temporary file, which may be nil.
+func FileError(err error) error {
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, syscall.ENOSPC) || types.CodeOf(err) == "53100":
-		return types.Errorf("53100", "could not keep a large statement in a temporary file: no space left on device")
+		return types.Errorf("53100", "could not write a temporary file: no space left on device")
 	}
-	return types.Errorf("58030", "could not keep a large statement in a temporary file: %w", err)
+	return types.Errorf("58030", "could not use a temporary file: %w", err)
 }
 
 // Keep charges the memory of a prepared statement until Forget. It cannot wait, because idle sessions may never return
-// theirs, and so returns 53200 when the share is full.
+// theirs. When the share is full it returns 53200, and the caller moves the statement to a file if there are files.
 func (g *Gate) Keep(bytes int64) error {
 	if take(&g.kept, bytes, g.o.Kept) {
 		return nil
@@ -121,7 +131,7 @@ func (g *Gate) KeepText(text string) (*Text, error) {
 	if g.o.Create == nil {
 		g.kept.Add(int64(t.size))
 	} else if !take(&g.kept, int64(t.size), g.o.Kept/2) {
-		return t, fileError(t.write(text))
+		return t, FileError(t.write(text))
 	}
 	t.memory = text
 	return t, nil
@@ -150,7 +160,7 @@ func (t *Text) Load() (string, error) {
 	var text strings.Builder
 	text.Grow(t.size)
 	_, err := io.Copy(&text, io.NewSectionReader(t.file, 0, int64(t.size)))
-	return text.String(), fileError(err)
+	return text.String(), FileError(err)
 }
 
 // Close frees the text.

@@ -33,6 +33,7 @@ type Options struct {
 	Kept    int64 // of idle prepared statements
 
 	Temporary int64 // of temporary tables; 0 for no limit
+	Catalog   int64 // of the catalog, before other shares give way to it; 0 for no limit
 
 	// Create makes an empty file that is gone when it is closed. If it is nil, buffers stay in memory.
 	Create func() (File, error)
@@ -77,6 +78,9 @@ type Gate struct {
 // NewGate returns a gate with nothing charged.
 func NewGate(o Options) *Gate { return &Gate{o: o} }
 
+// Limits returns the gate's options.
+func (g *Gate) Limits() Options { return g.o }
+
 // Usage returns the bytes of running statements, buffers and idle prepared statements together, and the length of the queue.
 func (g *Gate) Usage() (bytes int64, waiting int) {
 	g.mu.Lock()
@@ -101,11 +105,13 @@ type Ticket struct {
 	evict func()
 
 	quick       int64        // the part that has skipped the queue
-	holds       bool         // held is not 0
+	holds       bool         // held is more than kept
+	claim       *Claim       // of the same connection, or nil
 	silentSince atomic.Int64 // in Unix nanoseconds; 0 unless the connection waits for its client
 
 	// The gate's lock guards the rest.
 	held      int64
+	kept      int64 // the part of held that outlasts statements; only the ticket's goroutine changes it
 	overdraws bool
 	evicted   bool
 	age       time.Time // Grow's since
@@ -123,7 +129,7 @@ func (g *Gate) NewTicket(evict func()) *Ticket { return &Ticket{gate: g, evict: 
 // which others may wait, or zero if it has none. Grow returns 53200 if the sum can never fit, and 40P01 for a deadlock.
 func (t *Ticket) Grow(ctx context.Context, bytes int64, since time.Time) error {
 	g := t.gate
-	if bytes <= g.o.Running/quickOne && take(&g.quick, bytes, g.o.Running/quickAll) {
+	if t.kept == 0 && bytes <= g.o.Running/quickOne && take(&g.quick, bytes, g.o.Running/quickAll) {
 		t.quick += bytes
 		return nil
 	}
@@ -133,7 +139,7 @@ func (t *Ticket) Grow(ctx context.Context, bytes int64, since time.Time) error {
 		return err
 	}
 	now := time.Now()
-	if t.wanted, t.queued, t.granted = bytes, now, make(chan struct{}); t.held == 0 || t.age.IsZero() {
+	if t.wanted, t.queued, t.granted = bytes, now, make(chan struct{}); t.held == t.kept || t.age.IsZero() {
 		t.age = since
 	}
 	if t.age.IsZero() && t.held > 0 { // others may wait for the memory that it has
@@ -189,9 +195,7 @@ func (t *Ticket) review(ctx context.Context) (done bool, err error) {
 	case ctx.Err() != nil:
 		err = context.Cause(ctx)
 	case !t.age.IsZero() && stuck >= deadlockAfter:
-		err = types.Errorf("40P01", "deadlock detected").
-			WithDetail("The statement waits for memory, and the statements that hold it may be waiting for this transaction.").
-			WithHint("Retry the transaction, send smaller statements, or raise --memory.")
+		err = errDeadlock()
 		g.progress.Store(now.UnixNano()) // one victim may be enough
 	}
 	if err != nil {
@@ -202,40 +206,49 @@ func (t *Ticket) review(ctx context.Context) (done bool, err error) {
 }
 
 // Release returns all that the ticket holds.
-func (t *Ticket) Release() {
+func (t *Ticket) Release() { t.ReleaseBut(0) }
+
+// ReleaseBut returns all but the bytes that outlast the statements so far, which Grow should have granted. They count
+// against the ceiling alone, and the gate ends a silent connection whose bytes keep others out.
+func (t *Ticket) ReleaseBut(kept int64) {
 	g := t.gate
 	if t.quick > 0 {
 		g.quick.Add(-t.quick)
 		t.quick = 0
 	}
-	if !t.holds {
+	if !t.holds && kept == t.kept {
 		return
 	}
-	t.holds = false
 	now := time.Now()
-	g.progress.Store(now.UnixNano())
+	if t.holds {
+		g.progress.Store(now.UnixNano())
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if !t.overdraws {
+	if t.holds && !t.overdraws {
 		g.mu.moved = now
 	}
-	t.held, t.overdraws = 0, false
-	g.mu.holders = slices.DeleteFunc(g.mu.holders, func(h *Ticket) bool { return h == t })
+	t.holds, t.held, t.kept, t.overdraws = false, kept, kept, false
+	if g.mu.holders = slices.DeleteFunc(g.mu.holders, func(h *Ticket) bool { return h == t }); kept > 0 {
+		g.mu.holders = append(g.mu.holders, t)
+	}
 	g.dispatch(now)
 }
 
 // AwaitClient notes that the connection begins to wait for its client, and Resume that the wait has ended.
 // t may be nil.
 func (t *Ticket) AwaitClient() {
-	if t != nil && t.holds {
+	if t != nil && (t.holds || t.kept > 0 || t.claim.holdsAny()) {
 		t.silentSince.Store(time.Now().UnixNano())
 	}
 }
 
 // Resume ends AwaitClient.
 func (t *Ticket) Resume() {
-	if t != nil && t.holds {
-		t.silentSince.Store(0)
+	if t == nil || t.silentSince.Load() == 0 {
+		return
+	}
+	if t.silentSince.Store(0); t.holds {
 		t.gate.progress.Store(time.Now().UnixNano())
 	}
 }
@@ -254,11 +267,11 @@ func (t *Ticket) precedes(other *Ticket) bool {
 
 // The remaining methods need the gate's lock.
 
-// held returns what all holders have, and the part of those whose clients are not silent.
+// held returns what all holders have, and the part that statements use whose clients are not silent.
 func (g *Gate) held(now time.Time) (all, active int64) {
 	for _, h := range g.mu.holders {
 		if all += h.held; h.silentFor(now) < stallAfter {
-			active += h.held
+			active += h.held - h.kept
 		}
 	}
 	return all, active
@@ -273,7 +286,7 @@ func (g *Gate) dispatch(now time.Time) {
 	all, active := g.held(now)
 	first := true
 	for _, t := range slices.Clone(g.mu.queue) {
-		withinLimit := active == t.held || active+t.wanted <= g.o.Running
+		withinLimit := active == t.held-t.kept || active+t.wanted <= g.o.Running
 		if (first || t.held > 0) && withinLimit && all+t.wanted <= g.o.Ceiling {
 			all, active, g.mu.moved = all+t.wanted, active+t.wanted, now
 			g.grant(t)
@@ -304,7 +317,7 @@ func (g *Gate) overdrawer(now time.Time, all int64) (chosen *Ticket) {
 		}
 		stalled := min(now.Sub(g.mu.moved), now.Sub(t.queued)) >= stallAfter
 		free := oldest == nil || oldest == t
-		due := free && (stalled || t.held > 0) || stalled && t.precedes(oldest)
+		due := free && (stalled || t.held > t.kept) || stalled && t.precedes(oldest)
 		if due && all+t.wanted <= limit && (chosen == nil || t.precedes(chosen)) {
 			chosen = t
 		}
@@ -312,16 +325,24 @@ func (g *Gate) overdrawer(now time.Time, all int64) (chosen *Ticket) {
 	return chosen
 }
 
-// evictFor ends the silent holder with the most memory, if the ceiling has long kept a waiter out.
+// evictFor ends the silent holder with the most memory, if the ceiling has long kept a waiter out. It spares an idle
+// holder of portals as long as the waiter would fit beside all portals.
 func (g *Gate) evictFor(t *Ticket, now time.Time, all int64) {
 	if now.Sub(t.queued) < evictAfter {
 		return
 	}
+	lasting := t.held - t.kept + t.wanted
+	for _, h := range g.mu.holders {
+		if !h.evicted {
+			lasting += h.kept
+		}
+	}
 	var victim *Ticket
 	for _, h := range g.mu.holders {
+		inTheWay := h.held > h.kept || lasting > g.o.Ceiling
 		if h.evicted {
 			all -= h.held
-		} else if h.silentFor(now) >= evictAfter && (victim == nil || h.held > victim.held) {
+		} else if inTheWay && h.silentFor(now) >= evictAfter && (victim == nil || h.held > victim.held) {
 			victim = h
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"sync/atomic"
 	"time"
+
+	"github.com/heliosdb/helios/types"
 )
 
 // Pool is memory that running statements take piece by piece, so none knows its need in advance. When it is full, one
@@ -22,9 +24,20 @@ type Pool struct {
 type Claim struct {
 	// Context returns the context of the session's running statement, which ends a wait.
 	Context func() context.Context
+	// WaitsForLock reports whether the session waits for another's lock. Other sessions call it. If it is nil, they
+	// assume that it does.
+	WaitsForLock func(context.Context) bool
 
-	held atomic.Int64
+	held    atomic.Int64
+	ticket  *Ticket // of the same connection, or nil
+	evicted atomic.Bool
 }
+
+// Join makes a claim and a ticket those of one connection, before either is used. The pool then knows when the claim's
+// client is silent, and can end the connection.
+func (c *Claim) Join(t *Ticket) { c.ticket, t.claim = t, c }
+
+func (c *Claim) holdsAny() bool { return c != nil && c.held.Load() > 0 }
 
 // ErrFull is returned by Pool.Charge for memory that cannot be had.
 var ErrFull = errors.New("the pool is full")
@@ -33,14 +46,16 @@ const (
 	// A claim never waits for its first smallClaim bytes, or Limit/smallPart if that is less.
 	smallClaim, smallPart = 256 << 10, 256
 	pollEvery             = 5 * time.Millisecond
+	// hangAfter is how long a claim waits for an overdrawer without progress, which may wait for something unlisted.
+	hangAfter = 10 * time.Minute
 )
 
 // Held returns the bytes that are charged.
 func (p *Pool) Held() int64 { return p.held.Load() }
 
 // Charge takes bytes, or returns them if negative. After an error it has taken nothing. That is ErrFull if the claim
-// alone would exceed the limit, if it is nil and the pool is full, or if the overdrawer makes no progress, as when it
-// waits for the caller's lock. Otherwise it is the cause that ended the claim's context.
+// alone would exceed the limit, or if it is nil and the pool is full. It is 40P01 if the overdrawer has long waited for a
+// lock, which may be the caller's. Otherwise it is the cause that ended the claim's context.
 func (p *Pool) Charge(c *Claim, bytes int64) error {
 	switch {
 	case bytes <= 0:
@@ -102,17 +117,41 @@ func (p *Pool) try(c *Claim, bytes int64) bool {
 func (p *Pool) await(c *Claim, bytes int64) error {
 	ctx, tick := c.Context(), time.NewTicker(pollEvery)
 	defer tick.Stop()
-	for steps, since := p.steps.Load(), time.Now(); !p.try(c, bytes); {
+	steps, since := p.steps.Load(), time.Now()
+	for reviewed := since; !p.try(c, bytes); {
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case now := <-tick.C:
-			if latest := p.steps.Load(); latest != steps {
-				steps, since = latest, now
-			} else if now.Sub(since) >= deadlockAfter {
-				return ErrFull
+		case <-tick.C:
+		}
+		if latest, now := p.steps.Load(), time.Now(); latest != steps {
+			steps, since, reviewed = latest, now, now
+		} else if now.Sub(reviewed) >= deadlockAfter {
+			if reviewed = now; p.overdrawer.Load().isStuck(ctx, now) || now.Sub(since) >= hangAfter {
+				return errDeadlock()
 			}
 		}
 	}
 	return nil
+}
+
+// isStuck reports whether an overdrawer without progress may be waiting for the caller. If it waits for its client
+// instead, isStuck ends its connection. c may be nil.
+func (c *Claim) isStuck(ctx context.Context, now time.Time) bool {
+	switch {
+	case c == nil:
+		return false
+	case c.ticket != nil && c.ticket.silentFor(now) >= evictAfter:
+		if !c.evicted.Swap(true) {
+			c.ticket.evict()
+		}
+		return false
+	}
+	return c.WaitsForLock == nil || c.WaitsForLock(ctx)
+}
+
+func errDeadlock() error {
+	return types.Errorf("40P01", "deadlock detected").
+		WithDetail("The statement waits for memory, and the statements that hold it may be waiting for this transaction.").
+		WithHint("Retry the transaction, send smaller statements, or raise --memory.")
 }

@@ -36,19 +36,23 @@ type Shares struct {
 	Vectors      int64 // the cache of the vector indexes
 	Transactions int64 // writes and locks
 	Statements   int64 // sorts, groups and joins
-	Plans        int64 // cached plans
+	Plans        int64 // cached plans, with those of routines
+	Listeners    int64 // notifications that wait for their listeners
 
-	Admission admission.Options // messages, their trees and plans, prepared statements and temporary tables
+	Admission admission.Options // messages, their trees and plans, prepared statements, temporary tables and the catalog
 }
 
 // Divide returns the shares of each of the nodes in this process. The remainder of the budget is for
-// memtables, log buffers, connections, the centres of vector indexes, and garbage.
+// memtables, log buffers, connections and garbage.
 func Divide(nodes int) Shares {
 	all, heap := Budget()/int64(nodes), min(Budget(), Configured())/int64(nodes)
 	ceiling := max(heap/2, heap*int64(nodes)/4) // nodes that share a process seldom need theirs at once
 	return Shares{
 		Blocks: all / 16, Vectors: max(heap-fixedBytes, heap/4) / 3, Transactions: heap / 8, Statements: heap / 4, Plans: heap / 32,
-		Admission: admission.Options{Running: heap / 6, Ceiling: ceiling, Buffers: heap / 32, Kept: heap / 8, Temporary: ceiling / 2},
+		Listeners: heap / 16,
+		Admission: admission.Options{
+			Running: heap / 6, Ceiling: ceiling, Buffers: heap / 32, Kept: heap / 16, Temporary: heap / 8, Catalog: ceiling / 4,
+		},
 	}
 }
 

@@ -55,7 +55,12 @@ func (h *detachedHost) Epoch() plpgsql.Epoch {
 func (h *detachedHost) NewRows() plpgsql.Rows { return NewSpool(h.memory) }
 func (h *detachedHost) Notice(*types.Error)   {}
 
-func (h *detachedHost) Reserve(bytes int64) error { return h.variables.Reserve(h.memory.Work, bytes) }
+func (h *detachedHost) Reserve(bytes int64) error {
+	if m := h.memory; m.Claim != nil && m.Work != nil && m.Work.Limit() > 0 && h.steps < 0 { // its statement can wait
+		return m.Reserve(bytes)
+	}
+	return h.variables.Reserve(h.memory.Work, bytes)
+}
 
 func (h *detachedHost) Type(name sql.TypeName, ofColumn bool) (catalog.TypeRef, error) {
 	return plan.ResolveDeclared(name, ofColumn, h.catalog, h.functions.SearchPath)

@@ -47,6 +47,25 @@ func (s *Spool) Add(rows ...types.Row) error {
 	if err := s.mem.grow(rowsSize(rows)); err != nil || !s.mem.full() {
 		return err
 	}
+	return s.moveToFile()
+}
+
+// Park moves the rows to a file, unless they are few. It is for a spool that is complete and may stay long, where it would
+// keep memory from running statements.
+func (s *Spool) Park() error {
+	if w := s.mem.l.Work; w == nil || w.o.Create == nil {
+		return nil
+	}
+	if s.cache = [4]loadedBlock{}; s.mem.held > leastWork || s.tape != nil {
+		if err := s.moveToFile(); err != nil {
+			return err
+		}
+		return s.tape.end()
+	}
+	return nil
+}
+
+func (s *Spool) moveToFile() error {
 	if s.tape == nil {
 		s.file = s.mem.l.newSpill()
 		s.tape = s.file.newTape()

@@ -64,7 +64,7 @@ func (m Memory) Reserve(bytes int64) error {
 	}
 	err := m.Work.memory.Charge(m.Claim, bytes)
 	if errors.Is(err, admission.ErrFull) {
-		return errShared(m.Work.o.Memory).WithHint("Retry when other statements have finished, or lower work_mem so that more spills to disk.")
+		return errShared(m.Work.o.Memory).WithHint("Ask for fewer rows, lower work_mem so that more spills to disk, or raise --memory.")
 	}
 	return err
 }

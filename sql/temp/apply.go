@@ -3,8 +3,6 @@ package temp
 import (
 	"context"
 
-	"github.com/RaduBerinde/btreemap"
-
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/ddl"
@@ -77,31 +75,25 @@ func (a *applier) reshape(ctx context.Context, rel *catalog.Relation, fills []dd
 		return err
 	}
 	a.now.bytes -= old.size()
-	old.rows.AscendFunc(btreemap.Min[string](), btreemap.Max[string](), func(_ string, row types.Row) bool {
-		var full types.Row
-		if full, err = convert(row); err != nil {
-			return false
+	return old.each(func(row types.Row) error {
+		full, err := convert(row)
+		if err != nil {
+			return err
 		}
 		if err = w.insert(w.filled(full)); types.CodeOf(err) == "23505" {
 			err = w.duplicated(full)
 		}
-		return err == nil
+		return err
 	})
-	return err
 }
 
 // duplicated tells which new index cannot be made because of a row.
 func (w *writer) duplicated(row types.Row) error {
-	if w.rows.Has(rowKey(w.rel, row)) {
-		return exec.DuplicatedKey(w.rel, exec.PrimaryKey(w.rel), row)
+	x, _, err := w.conflicting(nil, row)
+	if x == nil {
+		return err
 	}
-	entries, err := w.entries(row)
-	for _, e := range entries {
-		if _, found := w.holder(e); found {
-			return exec.DuplicatedKey(w.rel, w.shape.indexes[e.index], row)
-		}
-	}
-	return err
+	return exec.DuplicatedKey(w.rel, x, row)
 }
 
 func (a *applier) fill(ctx context.Context, f ddl.Fill) error {
@@ -134,9 +126,5 @@ func (a *applier) check(ctx context.Context, f ddl.Fill) error {
 	if err != nil {
 		return err
 	}
-	t.rows.AscendFunc(btreemap.Min[string](), btreemap.Max[string](), func(_ string, row types.Row) bool {
-		err = holds(row)
-		return err == nil
-	})
-	return err
+	return t.each(holds)
 }

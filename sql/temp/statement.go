@@ -1,12 +1,12 @@
 package temp
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"slices"
 
-	"github.com/RaduBerinde/btreemap"
-
+	"github.com/heliosdb/helios/internal/spillmap"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
@@ -18,13 +18,17 @@ import (
 type Statement struct {
 	store *Store
 	base  state
+	gen   uint64 // the first generation that base lacks
 	ran   bool
 }
 
 var _ exec.Local = (*Statement)(nil)
 
 // Statement begins a statement.
-func (s *Store) Statement() *Statement { return &Statement{store: s, base: s.snapshot()} }
+func (s *Store) Statement() *Statement {
+	base := s.snapshot()
+	return &Statement{store: s, base: base, gen: s.gen}
+}
 
 // Begin begins a run of the statement.
 func (st *Statement) Begin() {
@@ -103,7 +107,7 @@ func (c *scan) Next(ctx context.Context) ([]types.Row, error) {
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
-		whole := c.walk(c.ranges[0], func(key string, row types.Row) bool {
+		whole, err := c.walk(c.ranges[0], func(key string, row types.Row) bool {
 			c.last = key
 			shown := c.show(row)
 			pass, err := c.filter(shown)
@@ -116,8 +120,8 @@ func (c *scan) Next(ctx context.Context) ([]types.Row, error) {
 			}
 			return len(out) < batchRows
 		})
-		if wrong != nil {
-			return nil, wrong
+		if err = cmp.Or(wrong, err); err != nil {
+			return nil, err
 		}
 		if whole {
 			c.ranges, c.last = c.ranges[1:], ""
@@ -131,28 +135,23 @@ func (c *scan) Next(ctx context.Context) ([]types.Row, error) {
 
 // walk gives the rows of a range behind the last key to f until it wants no more; true when
 // the range came to its end.
-func (c *scan) walk(r exec.KeyRange, f func(key string, row types.Row) bool) (whole bool) {
-	from, to := btreemap.GE(string(r.Lo)), btreemap.Max[string]()
+func (c *scan) walk(r exec.KeyRange, f func(key string, row types.Row) bool) (whole bool, err error) {
+	from, keys := string(r.Lo), c.t.rows
 	if c.last != "" {
-		from = btreemap.GT(c.last)
+		from = c.last + "\x00"
 	}
-	if r.Hi != nil {
-		to = btreemap.LT(string(r.Hi))
+	if c.index >= 0 {
+		keys = c.t.indexes[c.index]
 	}
 	whole = true
-	if c.index < 0 {
-		c.t.rows.AscendFunc(from, to, func(key string, row types.Row) bool {
-			whole = f(key, row)
-			return whole
-		})
-		return whole
-	}
-	c.t.indexes[c.index].AscendFunc(from, to, func(key, rowKey string) bool {
-		_, row, _ := c.t.rows.Get(rowKey)
-		whole = f(key, row)
+	unread := keys.Ascend(from, string(r.Hi), func(key string, e spillmap.Entry) bool {
+		if c.index >= 0 {
+			e, _, err = c.t.rows.Get(key[e.Stamp:])
+		}
+		whole = err == nil && f(key, e.Row)
 		return whole
 	})
-	return whole
+	return whole, cmp.Or(err, unread)
 }
 
 // show gives the scan's columns of a row.
@@ -207,5 +206,5 @@ func (st *Statement) Delete(_ context.Context, _ *exec.Env, n *plan.Delete, chan
 // write opens a table for changes.
 func (st *Statement) write(rel *catalog.Relation) *writer {
 	st.store.touch()
-	return &writer{store: st.store, table: st.store.writable(rel.OID), before: st.base.tables[rel.OID]}
+	return &writer{store: st.store, table: st.store.writable(rel.OID), since: st.gen}
 }

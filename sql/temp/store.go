@@ -1,15 +1,14 @@
-// Package temp holds the temporary tables of one session: in its memory, with the
+// Package temp holds the temporary tables of one session: in its memory or in files, with the
 // transactions and savepoints of the session.
 package temp
 
 import (
 	"cmp"
 	"maps"
-	"strings"
-
-	"github.com/RaduBerinde/btreemap"
+	"slices"
 
 	"github.com/heliosdb/helios/internal/admission"
+	"github.com/heliosdb/helios/internal/spillmap"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
@@ -18,14 +17,16 @@ import (
 // Store is a session's temporary objects with their rows. One goroutine uses it at a time;
 // what a Statement reads may meanwhile be read by others.
 //
-// Rows and index entries lie in B-trees that are copied on write. So every point to go back
+// Rows and index entries lie in maps that are copied on write. So every point to go back
 // to (the transaction's start, a savepoint, a statement's snapshot) is a state of its own
 // that costs next to nothing: going back takes that state again.
 type Store struct {
 	// Share, if not nil, is charged with the bytes of rows and entries, as they grow and when a transaction ends.
+	// If its gate has files, what exceeds the share or the store's limit moves to them.
 	Share *admission.Temporary
 
-	limit int64 // bytes of rows and entries
+	files spillmap.Files
+	limit int64 // bytes of rows and entries in memory
 	now   state
 	gen   uint64 // tables of an older generation belong to some other state, too
 	begun *state // the state before the transaction's first change, nil outside
@@ -51,8 +52,8 @@ type savepoint struct {
 type table struct {
 	*shape
 	gen     uint64
-	rows    *btreemap.BTreeMap[string, types.Row]
-	indexes []*btreemap.BTreeMap[string, string] // to the row's key, in order of shape.indexes
+	rows    *spillmap.Map   // an entry's stamp is the generation that wrote it
+	indexes []*spillmap.Map // in order of shape.indexes; an entry's stamp is where the row's key begins in its own
 }
 
 // shape is a table's definition, compiled.
@@ -61,12 +62,10 @@ type shape struct {
 	indexes []*exec.Index // without the primary key
 }
 
-const treeDegree = 32
-
 func newTable(s *shape, gen uint64) *table {
-	t := &table{shape: s, gen: gen, rows: btreemap.New[string, types.Row](treeDegree, strings.Compare)}
+	t := &table{shape: s, gen: gen, rows: spillmap.New(exec.RowSize)}
 	for range s.indexes {
-		t.indexes = append(t.indexes, btreemap.New[string, string](treeDegree, strings.Compare))
+		t.indexes = append(t.indexes, spillmap.New(exec.RowSize))
 	}
 	return t
 }
@@ -79,7 +78,7 @@ func (t *table) clone(gen uint64) *table {
 	return c
 }
 
-// New makes an empty store that holds at most limit bytes.
+// New makes an empty store that holds at most limit bytes in memory.
 func New(objects *catalog.Temporary, limit int64) *Store {
 	return &Store{
 		limit: limit,
@@ -115,9 +114,32 @@ func (s *Store) writable(oid types.OID) *table {
 	return t
 }
 
-// grow counts memory: 53200 over the limit.
-func (s *Store) grow(bytes int64) error {
-	if s.now.bytes += bytes; s.now.bytes > s.limit {
+// fit charges the memory of the present state, and moves the largest tables to files while that is refused. Without
+// files it returns 53200 then.
+func (s *Store) fit() error {
+	err := s.charge()
+	if err == nil || s.Share == nil || !s.Share.Gate.HasFiles() {
+		return err
+	}
+	if s.files.Gate == nil {
+		s.files.Gate = s.Share.Gate
+	}
+	largest := slices.SortedFunc(maps.Keys(s.now.tables), func(a, b types.OID) int {
+		return cmp.Or(cmp.Compare(s.now.tables[b].size(), s.now.tables[a].size()), cmp.Compare(a, b))
+	})
+	for _, oid := range largest {
+		if err := s.spill(s.writable(oid)); err != nil {
+			return err
+		}
+		if err = s.charge(); err == nil {
+			break
+		}
+	}
+	return err
+}
+
+func (s *Store) charge() error {
+	if s.now.bytes > s.limit {
 		return types.Errorf("53200", "out of memory").
 			WithDetail("The temporary tables of a session can hold %d bytes.", s.limit).
 			WithHint("Use an ordinary table and drop it when done.")
@@ -125,9 +147,22 @@ func (s *Store) grow(bytes int64) error {
 	return s.Share.Resize(s.now.bytes)
 }
 
-// recharge follows a change that has not passed through grow. If a rollback has brought back more than the share has
-// free, the next write fails.
-func (s *Store) recharge() { _ = s.Share.Resize(s.now.bytes) }
+func (s *Store) spill(t *table) error {
+	before := t.size()
+	err := t.rows.Spill(&s.files)
+	for i := 0; i < len(t.indexes) && err == nil; i++ {
+		err = t.indexes[i].Spill(&s.files)
+	}
+	s.now.bytes += t.size() - before
+	return err
+}
+
+// recharge follows the end of a transaction. If a rollback has brought back more than fits, and the files fail, the next
+// write reports that.
+func (s *Store) recharge() { _ = s.fit() }
+
+// Close closes the store's files. It must not be used afterwards.
+func (s *Store) Close() { s.files.Close() }
 
 // touch remembers, before the transaction's first change, what ROLLBACK goes back to.
 func (s *Store) touch() {
@@ -210,36 +245,30 @@ func (s *Store) adopt(objects *catalog.Temporary) {
 // empty removes all rows of a table.
 func (s *Store) empty(oid types.OID) {
 	t := s.now.tables[oid]
-	if t == nil || t.rows.Len() == 0 {
+	if t == nil {
 		return
 	}
 	s.now.bytes -= t.size()
 	s.now.tables[oid] = newTable(t.shape, s.gen)
 }
 
-// size counts what a table holds, as grow does.
-func (t *table) size() (bytes int64) {
-	t.rows.AscendFunc(btreemap.Min[string](), btreemap.Max[string](), func(key string, row types.Row) bool {
-		bytes += rowBytes(key, row)
-		return true
-	})
+// size returns what a table holds in memory.
+func (t *table) size() int64 {
+	bytes := t.rows.Bytes()
 	for _, x := range t.indexes {
-		x.AscendFunc(btreemap.Min[string](), btreemap.Max[string](), func(key, _ string) bool {
-			bytes += entryBytes(key)
-			return true
-		})
+		bytes += x.Bytes()
 	}
 	return bytes
 }
 
-// nodeBytes is what a B-tree spends on a key and value beside their bytes.
-const nodeBytes = 48
-
-func rowBytes(key string, row types.Row) int64 {
-	return nodeBytes + int64(len(key)) + exec.RowSize(row)
+// each calls f with all rows, until it fails.
+func (t *table) each(f func(types.Row) error) (err error) {
+	unread := t.rows.Ascend("", "", func(_ string, e spillmap.Entry) bool {
+		err = f(e.Row)
+		return err == nil
+	})
+	return cmp.Or(err, unread)
 }
-
-func entryBytes(key string) int64 { return nodeBytes + int64(len(key)) }
 
 // nextRowID draws the hidden key of a row of a table without a primary key.
 func (s *Store) nextRowID() int64 {

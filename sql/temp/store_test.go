@@ -3,11 +3,14 @@ package temp_test
 import (
 	"context"
 	"fmt"
+	"os"
 	"slices"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
 
+	"github.com/heliosdb/helios/internal/admission"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/ddl"
@@ -37,6 +40,14 @@ type world struct {
 func newWorld(t testing.TB, limit int64) *world {
 	w := &world{t: t, cat: base(t)}
 	w.store = temp.New(catalog.NewTemporary(1, catalog.SuperuserOID), limit)
+	return w
+}
+
+// withFiles lets the store move what exceeds its limit to files.
+func (w *world) withFiles() *world {
+	dir := w.t.TempDir()
+	create := func() (admission.File, error) { return os.CreateTemp(dir, "") }
+	w.store.Share = &admission.Temporary{Gate: admission.NewGate(admission.Options{Create: create})}
 	return w
 }
 
@@ -91,7 +102,8 @@ func (w *world) must(text string) []string {
 // copy of the keys at every point.
 func TestPoints(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		w := newWorld(t, 1<<20)
+		w := newWorld(t, rapid.SampledFrom([]int64{1, 600, 1 << 20}).Draw(rt, "memory"))
+		defer w.withFiles().store.Close()
 		w.must("CREATE TEMP TABLE t (id int PRIMARY KEY, v int UNIQUE)")
 		w.store.Commit()
 		keys := map[int]bool{}
@@ -158,6 +170,41 @@ func TestPoints(t *testing.T) {
 			}
 			if got := w.must("SELECT id FROM t ORDER BY id"); !slices.Equal(got, want) {
 				rt.Fatalf("rows %v, want %v", got, want)
+			}
+		}
+	})
+}
+
+// TestFilesChangeNothing runs the same statements on tables in memory, and on tables that are mostly in files.
+func TestFilesChangeNothing(t *testing.T) {
+	statements := []string{
+		"INSERT INTO t SELECT g, g * 7 % 500, repeat('x', g % 300) FROM generate_series(@, @ + 60) g ON CONFLICT DO NOTHING RETURNING id",
+		"INSERT INTO t SELECT g, g, 'new' FROM generate_series(@, @ + 30) g ON CONFLICT (id) DO UPDATE SET s = left(t.s, 9) || 'u' RETURNING s",
+		"INSERT INTO t SELECT @ + g % 40, NULL, 'twice' FROM generate_series(1, 41) g ON CONFLICT (id) DO UPDATE SET s = 'again'",
+		"INSERT INTO other SELECT id, ARRAY[s] FROM t WHERE id < @ RETURNING id",
+		"UPDATE t SET id = id + 1000, v = NULL WHERE v BETWEEN @ AND @ + 20 RETURNING id",
+		"DELETE FROM t WHERE id > @ AND id % 3 = 0 RETURNING v",
+		"ALTER TABLE t ADD c@ int DEFAULT @", "CREATE UNIQUE INDEX ON other (id)", "ALTER TABLE t ADD CHECK (id <> @)", "TRUNCATE other",
+		"SELECT t::text FROM t WHERE v > @", "SELECT t::text FROM t", "SELECT other::text FROM other",
+	}
+	rapid.Check(t, func(rt *rapid.T) {
+		memory, files := newWorld(t, 1<<30), newWorld(t, 8<<10).withFiles()
+		defer files.store.Close()
+		texts := []string{"CREATE TEMP TABLE t (id int PRIMARY KEY, v int UNIQUE, s text)", "CREATE TEMP TABLE other (id int, a text[])"}
+		for range 12 {
+			texts = append(texts, strings.ReplaceAll(rapid.SampledFrom(statements).Draw(rt, "statement"), "@", fmt.Sprint(rapid.IntRange(0, 200).Draw(rt, "n"))))
+		}
+		for _, text := range append(texts, statements[len(statements)-2:]...) {
+			var results [2]string
+			for i, w := range []*world{memory, files} {
+				rows, err := w.run(text)
+				if results[i] = fmt.Sprint(rows, err); err != nil {
+					w.store.Rollback()
+				}
+				w.store.Commit()
+			}
+			if results[0] != results[1] {
+				rt.Fatalf("%s: %.300s in memory, %.300s in files", text, results[0], results[1])
 			}
 		}
 	})

@@ -3,8 +3,7 @@ package temp
 import (
 	"slices"
 
-	"github.com/RaduBerinde/btreemap"
-
+	"github.com/heliosdb/helios/internal/spillmap"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
@@ -15,7 +14,7 @@ import (
 type writer struct {
 	store *Store
 	*table
-	before *table // when the statement began, nil when it made the table
+	since uint64 // the first generation of the statement
 }
 
 // entry is an index entry of a row.
@@ -74,20 +73,16 @@ func (s *shape) entries(row types.Row) ([]entry, error) {
 }
 
 // holder finds the key of another row with the unique value of an entry.
-func (w *writer) holder(e entry) (rowKey string, found bool) {
+func (w *writer) holder(e entry) (rowKey string, found bool, err error) {
 	x := w.shape.indexes[e.index]
 	if !x.Unique || e.nulls && !x.NullsNotDistinct {
-		return "", false
+		return "", false, nil
 	}
-	to := btreemap.Max[string]()
-	if end := exec.PrefixEnd([]byte(e.prefix)); end != nil {
-		to = btreemap.LT(string(end))
-	}
-	w.table.indexes[e.index].AscendFunc(btreemap.GE(e.prefix), to, func(_, key string) bool {
-		rowKey, found = key, true
+	err = w.table.indexes[e.index].Ascend(e.prefix, string(exec.PrefixEnd([]byte(e.prefix))), func(key string, held spillmap.Entry) bool {
+		rowKey, found = key[held.Stamp:], true
 		return false
 	})
-	return rowKey, found
+	return rowKey, found, err
 }
 
 // insert stores a row that must not exist, with its index entries: 23505 if it does.
@@ -97,37 +92,48 @@ func (w *writer) insert(row types.Row) error {
 		return err
 	}
 	key := rowKey(w.rel, row)
-	if w.rows.Has(key) {
+	if _, found, err := w.rows.Get(key); err != nil {
+		return err
+	} else if found {
 		return exec.DuplicateKey(w.rel, exec.PrimaryKey(w.rel), row)
 	}
 	for _, e := range entries {
-		if _, found := w.holder(e); found {
+		if _, found, err := w.holder(e); err != nil {
+			return err
+		} else if found {
 			return exec.DuplicateKey(w.rel, w.shape.indexes[e.index], row)
 		}
 	}
-	bytes := rowBytes(key, row)
+	before := w.size()
 	for _, e := range entries {
-		w.table.indexes[e.index].ReplaceOrInsert(e.key, key)
-		bytes += entryBytes(e.key)
+		w.table.indexes[e.index].Put(e.key, spillmap.Entry{Row: types.Row{}, Stamp: uint64(len(e.prefix))})
 	}
-	w.rows.ReplaceOrInsert(key, row)
-	return w.store.grow(bytes)
+	w.rows.Put(key, spillmap.Entry{Row: row, Stamp: w.gen})
+	return w.resized(before)
+}
+
+// resized follows a change of the table, which had a size before.
+func (w *writer) resized(before int64) error {
+	w.store.now.bytes += w.size() - before
+	return w.store.fit()
 }
 
 // remove deletes a stored row and its index entries.
-func (w *writer) remove(key string) error {
-	_, old, _ := w.rows.Delete(key)
+func (w *writer) remove(key string, old types.Row) error {
 	entries, err := w.entries(old)
 	if err != nil {
 		return err
 	}
-	bytes := rowBytes(key, old)
+	before := w.size()
+	w.rows.Delete(key)
 	for _, e := range entries {
 		w.table.indexes[e.index].Delete(e.key)
-		bytes += entryBytes(e.key)
 	}
-	w.store.now.bytes -= bytes
-	return nil
+	if after := w.size(); after <= before { // it must not fail where memory is full
+		w.store.now.bytes += after - before
+		return nil
+	}
+	return w.resized(before)
 }
 
 // change replaces or deletes rows; false for those that are gone.
@@ -135,12 +141,11 @@ func (w *writer) change(changes []exec.Change) ([]bool, error) {
 	done := make([]bool, len(changes))
 	for i, c := range changes {
 		key := rowKey(w.rel, c.Old)
-		if !w.rows.Has(key) { // this statement has deleted it
-			continue
+		old, found, err := w.rows.Get(key)
+		if done[i] = found; found { // otherwise this statement has deleted it
+			err = w.remove(key, old.Row)
 		}
-		done[i] = true
-		err := w.remove(key)
-		if err == nil && c.New != nil {
+		if found && err == nil && c.New != nil {
 			err = w.insert(c.New)
 		}
 		if err != nil {
@@ -152,56 +157,60 @@ func (w *writer) change(changes []exec.Change) ([]bool, error) {
 
 // upsert is INSERT … ON CONFLICT for one row; nil when the existing row stays.
 func (w *writer) upsert(o *plan.OnConflict, row types.Row, conflict exec.Conflict) (types.Row, error) {
-	key, found, err := w.conflicting(o, row)
+	x, key, err := w.conflicting(o.Arbiters, row)
 	switch {
 	case err != nil:
 		return nil, err
-	case !found:
+	case x == nil:
 		return row, w.insert(row)
 	case !o.DoUpdate:
 		return nil, nil
 	}
-	_, old, _ := w.rows.Get(key)
-	next, err := conflict(old, row, w.own(key, old))
-	if err != nil || next == nil {
+	old, _, err := w.rows.Get(key)
+	if err != nil {
 		return nil, err
 	}
-	if err := w.remove(key); err != nil {
+	next, err := conflict(old.Row, row, old.Stamp >= w.since)
+	if err != nil {
 		return nil, err
 	}
-	return next, w.insert(next)
-}
-
-// own tells whether the statement has written the row of a key.
-func (w *writer) own(key string, row types.Row) bool {
-	if w.before == nil {
-		return true
+	if w.table = w.store.writable(w.rel.OID); next == nil { // conflict may have run other statements
+		return nil, nil
 	}
-	_, was, found := w.before.rows.Get(key)
-	return !found || &was[0] != &row[0]
+	done, err := w.change([]exec.Change{{Old: old.Row, New: next}})
+	if err != nil || !done[0] {
+		return nil, err
+	}
+	return next, nil
 }
 
-// conflicting finds the row that an insert would run into on one of the arbiters.
-func (w *writer) conflicting(o *plan.OnConflict, row types.Row) (key string, found bool, err error) {
+// conflicting finds the row that an insert would run into on one of the arbiters, or on any unique index if there are
+// none. x is nil if there is no such row.
+func (w *writer) conflicting(arbiters []*catalog.Index, row types.Row) (x *exec.Index, key string, err error) {
 	arbiter := func(oid types.OID) bool {
-		return len(o.Arbiters) == 0 || slices.ContainsFunc(o.Arbiters, func(x *catalog.Index) bool { return x.OID == oid })
+		return len(arbiters) == 0 || slices.ContainsFunc(arbiters, func(x *catalog.Index) bool { return x.OID == oid })
 	}
 	if arbiter(w.rel.PrimaryKey.OID) {
-		if key := rowKey(w.rel, row); w.rows.Has(key) {
-			return key, true, nil
+		key = rowKey(w.rel, row)
+		if _, found, err := w.rows.Get(key); err != nil {
+			return nil, "", err
+		} else if found {
+			return exec.PrimaryKey(w.rel), key, nil
 		}
 	}
 	entries, err := w.entries(row)
 	if err != nil {
-		return "", false, err
+		return nil, "", err
 	}
 	for _, e := range entries {
 		if !arbiter(w.shape.indexes[e.index].OID) {
 			continue
 		}
-		if key, found := w.holder(e); found {
-			return key, true, nil
+		if key, found, err := w.holder(e); err != nil {
+			return nil, "", err
+		} else if found {
+			return w.shape.indexes[e.index], key, nil
 		}
 	}
-	return "", false, nil
+	return nil, "", nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/changes/feed"
 	"github.com/heliosdb/helios/session"
+	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -84,7 +85,8 @@ func (s *Server) callChanges(ctx context.Context, c session.Caller, function str
 		return nil, err
 	}
 	defer release()
-	result := changeRows{binary: strings.Contains(function, "binary"), room: c.Memory.Limit}
+	result := changeRows{binary: strings.Contains(function, "binary"), room: c.Memory.Limit, memory: c.Memory}
+	defer result.release()
 	if !result.binary && slot.Plugin == "pgoutput" {
 		return nil, types.Errorf("0A000", "logical decoding output plugin %q produces binary output, but function %q expects textual data", slot.Plugin, function)
 	}
@@ -138,7 +140,12 @@ type changeRows struct {
 	rows   []types.Row
 	binary bool
 	room   int64 // bytes that may still be added
+
+	memory  exec.Memory // of running statements, to which the rows are charged while they are collected
+	charged int64
 }
+
+func (r *changeRows) release() { _ = r.memory.Reserve(-r.charged) } // returning memory cannot fail
 
 func (r *changeRows) add(lsn uint64, commit hlc.Timestamp, message []byte) error {
 	const rowBytes = 96
@@ -146,6 +153,10 @@ func (r *changeRows) add(lsn uint64, commit hlc.Timestamp, message []byte) error
 		return types.Errorf("53200", "the changes do not fit into the statement's memory").
 			WithHint("Pass upto_nchanges, raise work_mem, or use the replication protocol.")
 	}
+	if err := r.memory.Reserve(int64(len(message) + rowBytes)); err != nil {
+		return err
+	}
+	r.charged += int64(len(message) + rowBytes)
 	data := types.Text(string(message))
 	if r.binary {
 		data = types.Bytes(bytes.Clone(message))

@@ -58,6 +58,9 @@ func (b *Batch) Add(m Message) error {
 	return nil
 }
 
+// Bytes estimates the memory of the batch, with that of its encoding.
+func (b *Batch) Bytes() int64 { return int64(2*b.bytes + 128*len(b.messages)) }
+
 // Messages returns the notifications, which the caller must not change.
 func (b *Batch) Messages() []Message { return b.messages }
 

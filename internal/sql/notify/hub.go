@@ -25,6 +25,9 @@ type Cursor interface {
 // Hub delivers notifications to the listeners of one process. It reads only while there are any. It
 // is safe for concurrent use. Run is its goroutine, and mu also guards its listeners.
 type Hub struct {
+	// HeldMax bounds the memory of all queues. It may be lowered before Run.
+	HeldMax int
+
 	source   Source
 	allowed  func(context.Context) error
 	start    chan Cursor // from Listen to Run
@@ -48,7 +51,7 @@ type topic struct {
 
 // NewHub returns a hub. allowed refuses notifications while the cluster's protocol version lacks them.
 func NewHub(source Source, allowed func(context.Context) error) *Hub {
-	h := &Hub{source: source, allowed: allowed, start: make(chan Cursor, 1)}
+	h := &Hub{HeldMax: maxHeldBytes, source: source, allowed: allowed, start: make(chan Cursor, 1)}
 	h.mu.topics, h.mu.waiting = map[topic]map[*Listener]hlc.Timestamp{}, map[*Listener]bool{}
 	return h
 }
@@ -125,9 +128,9 @@ func (h *Hub) queue(at hlc.Timestamp, s Sent) {
 			}
 		}
 	}
-	for h.mu.held > maxHeldBytes {
+	for h.mu.held > h.HeldMax {
 		most := slices.MaxFunc(slices.Collect(maps.Keys(h.mu.waiting)), func(a, b *Listener) int { return a.held - b.held })
-		most.failLocked(errBacklog("the waiting notifications of all sessions take more than %d MiB", maxHeldBytes))
+		most.failLocked(errBacklog("the waiting notifications of all sessions take more than %d MiB", h.HeldMax))
 	}
 }
 
@@ -166,5 +169,5 @@ func (h *Hub) Usage() float64 {
 	for l := range h.mu.waiting {
 		most = max(most, l.bytes)
 	}
-	return max(float64(most)/maxQueueBytes, float64(h.mu.held)/maxHeldBytes)
+	return max(float64(most)/maxQueueBytes, float64(h.mu.held)/float64(h.HeldMax))
 }

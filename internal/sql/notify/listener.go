@@ -12,7 +12,7 @@ import (
 const (
 	// maxQueueBytes bounds what waits for a client that stays in a transaction or does not read.
 	maxQueueBytes = 64 << 20
-	// maxHeldBytes bounds the memory of all queues of a hub.
+	// maxHeldBytes is the default of Hub.HeldMax.
 	maxHeldBytes = 128 << 20
 	// The memory of a delivery, of each of its messages beyond Message.size, and of a queue's reference to it.
 	deliveryBytes, decodedBytes, referenceBytes = 64, 32, 16

@@ -113,14 +113,14 @@ func (f *frame) checkDomain(v types.Value, t catalog.TypeRef) error {
 		return nil
 	}
 	text := "SELECT $1::" + sql.Name{d.Schema, d.Name}.String()
-	q := f.in.domains[t.Domain]
+	q := f.in.cached().domains[t.Domain]
 	if q == nil || q.parsed.Text != text {
 		parsed, err := sql.Parse(text)
 		if err != nil {
 			return err
 		}
 		q = &query{parsed: parsed[0], scope: positionalScope(1)}
-		f.in.domains[t.Domain] = q
+		f.in.cached().domains[t.Domain] = q
 	}
 	_, _, err := f.with([]variable{{value: v, typ: catalog.TypeRef{Type: t.Type}}}).value(q)
 	return err

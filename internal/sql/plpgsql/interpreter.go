@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"weak"
 
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -19,8 +20,8 @@ import (
 // safe for concurrent use, but a routine may call it again through the Host.
 type Interpreter struct {
 	host     Host
-	programs map[types.OID]*program
-	domains  map[types.OID]*query
+	cache    *Cache // nil while it is parked
+	parked   weak.Pointer[Cache]
 	top      *frame // the routine that is running
 	depth    int
 	memory   account
@@ -100,7 +101,7 @@ const programsMax = 1024
 
 // New returns an interpreter over a host.
 func New(host Host) *Interpreter {
-	return &Interpreter{host: host, memory: account{host: host}, programs: map[types.OID]*program{}, domains: map[types.OID]*query{}}
+	return &Interpreter{host: host, memory: account{host: host}}
 }
 
 // Running reports whether a routine is under way.
@@ -170,7 +171,8 @@ func (in *Interpreter) Do(ctx context.Context, body string) error {
 }
 
 func (in *Interpreter) newFrame(ctx context.Context, r *catalog.Routine) (*frame, error) {
-	p := in.programs[r.OID]
+	cache := in.cached()
+	p := cache.programs[r.OID]
 	if p == nil || p.function != r.Function {
 		var err error
 		if p, err = compile(r.Function); err != nil {
@@ -179,11 +181,11 @@ func (in *Interpreter) newFrame(ctx context.Context, r *catalog.Routine) (*frame
 		if !p.prefersOwn && r.Language != "sql" {
 			p.prefers = preferences[in.setting("plpgsql.variable_conflict")]
 		}
-		if len(in.programs) >= programsMax {
-			clear(in.programs)
+		if len(cache.programs) >= programsMax {
+			clear(cache.programs)
 		}
 		if r.OID != 0 {
-			in.programs[r.OID] = p
+			cache.programs[r.OID], cache.bytes = p, 0
 		}
 	}
 	f := &frame{in: in, ctx: ctx, routine: r, program: p, vars: make([]variable, p.variables)}

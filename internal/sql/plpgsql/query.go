@@ -51,6 +51,7 @@ func (f *frame) plan(q *query) (*cachedPlan, error) {
 	}
 	q.plans = slices.DeleteFunc(q.plans, func(old *cachedPlan) bool { return old.epoch.Catalog != epoch.Catalog })
 	q.plans = append(q.plans[max(0, len(q.plans)+1-plansMax):], p)
+	f.in.cached().bytes = 0
 	return p, nil
 }
 

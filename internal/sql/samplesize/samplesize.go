@@ -6,17 +6,11 @@ import (
 	"context"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/sql/workmem"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
 )
-
-type memoryKey struct{}
-
-// WithMemory returns a context whose samples are charged to a session's memory.
-func WithMemory(ctx context.Context, m exec.Memory) context.Context {
-	return context.WithValue(ctx, memoryKey{}, m)
-}
 
 const (
 	// varyingBytes is the most that a sample keeps of a value without a fixed length, and leafRows the least that it
@@ -36,7 +30,7 @@ type Reservation struct {
 // Reserve waits for the memory of a sample of want rows, or for half of the share if that is less. The caller must
 // release the result.
 func Reserve(ctx context.Context, cat *catalog.Catalog, rel *catalog.Relation, want int) (Reservation, error) {
-	memory, _ := ctx.Value(memoryKey{}).(exec.Memory)
+	memory := workmem.From(ctx)
 	if memory.Work == nil || memory.Work.Limit() == 0 {
 		return Reservation{part: 1}, nil
 	}

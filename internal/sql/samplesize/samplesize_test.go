@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/heliosdb/helios/internal/sql/workmem"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
@@ -16,7 +17,7 @@ func TestSampleFitsItsReservation(t *testing.T) {
 	for columns, whole := range map[int]bool{1: true, 10: false, 100: false} {
 		work := exec.NewWorkspace(exec.WorkspaceOptions{Memory: limit})
 		rel := &catalog.Relation{Kind: catalog.KindTable, Columns: slices.Repeat([]catalog.Column{{Type: types.T(types.TextOID)}}, columns)}
-		r, err := Reserve(WithMemory(t.Context(), exec.Memory{Work: work}), nil, rel, want)
+		r, err := Reserve(workmem.NewContext(t.Context(), exec.Memory{Work: work}), nil, rel, want)
 		if err != nil || (r.Rows(want) == want) != whole {
 			t.Fatalf("%d columns: %d rows, %v", columns, r.Rows(want), err)
 		}

@@ -149,6 +149,7 @@ func newMix(c *cluster) *mix {
 	mustExec(c.t, conn, "INSERT INTO counter SELECT i, 0 FROM generate_series(0, 2) i")
 	mustExec(c.t, conn, `INSERT INTO item SELECT i, ARRAY(SELECT sin(i * d) FROM generate_series(1, 64) d)::real[]::vector
 		FROM generate_series(1, 5000) i`)
+	mustExec(c.t, conn, "INSERT INTO document SELECT -1, i, repeat(md5(i::text), 1500) FROM generate_series(1, 400) i")
 	return &mix{cluster: c, embedding: "[" + strings.Join(numbers, ",") + "]"}
 }
 
@@ -157,7 +158,10 @@ type job func(ctx context.Context, conn *pgx.Conn, client int) error
 
 // run deals some rounds of all jobs, shuffled, to so many clients. They stay connected until all are done.
 func (m *mix) run(clients, rounds int) effort {
-	jobs := []job{m.insertText, m.insertText, m.insertLocked, m.insertArrays, m.copyRows, m.longList, m.prepareMany, m.aggregate, m.analyze, m.build}
+	jobs := []job{
+		m.insertText, m.insertText, m.insertLocked, m.insertArrays, m.copyRows, m.longList, m.prepareMany, m.aggregate, m.analyze, m.build,
+		m.readLarge, m.keepRows,
+	}
 	deck := make(chan job, rounds*len(jobs))
 	for _, i := range rand.Perm(cap(deck)) {
 		deck <- jobs[i%len(jobs)]
@@ -270,6 +274,22 @@ func (m *mix) prepareMany(ctx context.Context, conn *pgx.Conn, _ int) error {
 func (m *mix) aggregate(ctx context.Context, conn *pgx.Conn, _ int) error {
 	_, err := conn.Exec(ctx, "SELECT cardinality(array_agg(repeat(md5(i::text), 30))) FROM generate_series(1, 30000) i")
 	return err
+}
+
+// readLarge reads a result of 19 MB, whose beginning a shard holds back.
+func (m *mix) readLarge(ctx context.Context, conn *pgx.Conn, _ int) error {
+	tag, err := conn.Exec(ctx, "SELECT body FROM document WHERE client = -1")
+	return wrote(400, tag, err)
+}
+
+// keepRows leaves 19 MB in a temporary table and in a cursor, until the client's next such job.
+func (m *mix) keepRows(ctx context.Context, conn *pgx.Conn, _ int) error {
+	tag, err := conn.Exec(ctx, `CLOSE ALL; DROP TABLE IF EXISTS scratch; CREATE TEMP TABLE scratch AS SELECT * FROM document WHERE client = -1;
+		DECLARE held CURSOR WITH HOLD FOR SELECT * FROM scratch`)
+	if err == nil {
+		tag, err = conn.Exec(ctx, "MOVE ALL FROM held")
+	}
+	return wrote(400, tag, err)
 }
 
 func (m *mix) analyze(ctx context.Context, conn *pgx.Conn, _ int) error {
