@@ -19,4 +19,5 @@ func TestBackgroundWorkIsChargedOnRouterAndShards(t *testing.T) {
 	c.exec("CALL helios.train('t')", 0)
 	c.expect(`SELECT string_agg(worker, ', ' ORDER BY worker) FROM helios.background_work WHERE class = 'job' AND batches > 0`,
 		"router requests, router requests, training")
+	c.expect(`SELECT sum(bytes) > 600 * 16 FROM helios.background_work WHERE worker = 'router requests'`, "true")
 }

@@ -104,6 +104,7 @@ func (t *Tx) log(ctx context.Context, typ wal.Type, build func(ts hlc.Timestamp)
 	if typ == wal.TypeTxn && t.changes == 1 {
 		h.Flags = txntable.CountFlags(t.changed.Count())
 	}
+	chargeBackgroundWrites(t)
 	defer t.e.latency.add(t, 0, time.Now())
 	t.c.lease.Await(ctx)
 	return t.e.txns.LogCommit(ctx, h, func(ts hlc.Timestamp) ([]byte, error) {

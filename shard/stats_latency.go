@@ -37,6 +37,14 @@ func (l *clientLatency) add(t *Tx, statements int64, began time.Time) {
 	}
 }
 
+// chargeBackgroundWrites charges the scheduler with the bytes that t is about to log, if a router has labelled it as
+// background work. Its time does not show them, because the store writes them later.
+func chargeBackgroundWrites(t *Tx) {
+	if t.last.Background {
+		routerRequests(t.e.opts.Scheduler).Charge(throttle.Cost{Bytes: t.tx.Bytes()})
+	}
+}
+
 func routerRequests(s *throttle.Scheduler) *throttle.Worker {
 	return s.Worker("router requests", throttle.Job)
 }
