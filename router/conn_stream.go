@@ -122,6 +122,8 @@ func (s *stream) readRows(once bool) error {
 	batch := make([]types.Row, 0, s.few)
 	slab := make(types.Row, min(s.few, slabRows)*len(s.columns)) // for the next rows
 	size, skipped := 0, 0
+	var ahead readAhead
+	defer ahead.end()
 	for s.rows.Next() {
 		raw := s.rows.Raw()
 		if len(slab) < len(raw) {
@@ -135,7 +137,8 @@ func (s *stream) readRows(once bool) error {
 		for _, b := range raw {
 			size += len(b)
 		}
-		if batch = append(batch, row); len(batch) == streamBatch || size >= streamBytes {
+		batch = append(batch, row)
+		if heavy := ahead.isFull(size); heavy || len(batch) == streamBatch {
 			if s.decoded >= loadRowsMin {
 				throttle.NoteBulk()
 			}
@@ -148,7 +151,7 @@ func (s *stream) readRows(once bool) error {
 			}
 			if !kept {
 				// Skip the remaining rows, or cancel the query if they are many.
-				if skipped += len(batch); (skipped > discardMax || size >= streamBytes) && !s.link.bound {
+				if skipped += len(batch); (skipped > discardMax || heavy) && !s.link.bound {
 					return errDiscarded
 				}
 			}

@@ -37,6 +37,7 @@ type Shares struct {
 	Transactions int64 // writes and locks
 	Statements   int64 // sorts, groups and joins
 	Plans        int64 // cached plans, with those of routines
+	ReadAhead    int64 // rows that a router has received and no statement has taken yet
 	Listeners    int64 // notifications that wait for their listeners
 
 	Admission admission.Options // messages, their trees and plans, prepared statements, temporary tables and the catalog
@@ -49,7 +50,7 @@ func Divide(nodes int) Shares {
 	ceiling := max(heap/2, heap*int64(nodes)/4) // nodes that share a process seldom need theirs at once
 	return Shares{
 		Blocks: all / 16, Vectors: max(heap-fixedBytes, heap/4) / 3, Transactions: heap / 8, Statements: heap / 4, Plans: heap / 32,
-		Listeners: heap / 16,
+		ReadAhead: heap / 16, Listeners: heap / 16,
 		Admission: admission.Options{
 			Running: heap / 6, Ceiling: ceiling, Buffers: heap / 32, Kept: heap / 16, Temporary: heap / 8, Catalog: ceiling / 4,
 		},

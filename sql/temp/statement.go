@@ -41,8 +41,8 @@ func (st *Statement) Begin() {
 // Undo takes back what the statement did.
 func (st *Statement) Undo() { st.store.back(st.base) }
 
-// batchRows is how many rows a scan gives at once.
-const batchRows = 512
+// A scan gives up to batchRows rows at once, and stops once they have batchBytes: rows from files take memory of their own.
+const batchRows, batchBytes = 512, 256 << 10
 
 // Scan reads a table as it was when the statement began.
 func (st *Statement) Scan(ctx context.Context, env *exec.Env, n *plan.Scan) (exec.Rows, error) {
@@ -103,6 +103,7 @@ func (t *table) indexNumber(oid types.OID) int {
 func (c *scan) Next(ctx context.Context) ([]types.Row, error) {
 	var out []types.Row
 	var wrong error
+	var size int64
 	for len(c.ranges) > 0 && len(out) == 0 {
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
@@ -116,9 +117,9 @@ func (c *scan) Next(ctx context.Context) ([]types.Row, error) {
 				return false
 			}
 			if pass {
-				out = append(out, shown)
+				out, size = append(out, shown), size+exec.RowSize(row)
 			}
-			return len(out) < batchRows
+			return len(out) < batchRows && size < batchBytes
 		})
 		if err = cmp.Or(wrong, err); err != nil {
 			return nil, err
