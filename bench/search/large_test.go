@@ -25,7 +25,8 @@ const (
 )
 
 // BenchmarkLarge grows an indexed table beyond the memory of one shard with a standby, by inserts under random keys, and
-// searches it. No query repeats. Reads are the primary's system calls, so the page cache does not hide them.
+// searches it. No query repeats. Reads are the primary's system calls, so the page cache does not hide them, and those of
+// its sockets count too.
 //
 //	go test ./bench/search -v -run - -bench Large -benchtime 1x -timeout 0 -rows 3000000 -memory 2GB
 func BenchmarkLarge(b *testing.B) {
@@ -48,7 +49,9 @@ func BenchmarkLarge(b *testing.B) {
 	t.search(true, 20) // has the order built
 	s.awaitIdle(b)
 	usual := t.report("tenant", true)
+	var started time.Time
 	for _, verb := range []string{"stop", "start"} {
+		started = time.Now()
 		for _, node := range []string{"s1b", "s1a"} {
 			cmd := exec.Command("../../scripts/cluster", verb, s.dir, node)
 			cmd.Env = append(cmd.Environ(), "HELIOS_MEMORY="+*memory)
@@ -57,7 +60,9 @@ func BenchmarkLarge(b *testing.B) {
 	}
 	t.conn = s.connect(b)
 	execute(b, t.conn, "SELECT FROM large LIMIT 1")
-	b.ReportMetric(float64(t.search(true, 20).median())/float64(usual.median()), "tenant-after-restart/usual")
+	b.ReportMetric(float64(t.search(true, 20).median())/float64(usual.median()), "tenant-at-restart/usual")
+	time.Sleep(time.Until(started.Add(30 * time.Second)))
+	b.ReportMetric(float64(t.search(true, largeChecked).median())/float64(usual.median()), "tenant-30s-later/usual")
 	b.ReportMetric(0, "ns/op")
 }
 
