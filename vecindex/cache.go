@@ -73,7 +73,8 @@ func (m *Room) evictFor(bytes int64) {
 	}
 	over += m.slack()
 	age := m.age.Add(1)
-	lists := m.lists()
+	lists, outliers := m.lists()
+	defer m.dropOutliers(outliers, bytes)
 	for _, h := range lists {
 		if over <= 0 || m.vectors.Load() == 0 {
 			break
@@ -91,7 +92,7 @@ func (m *Room) evictFor(bytes int64) {
 		if over -= used - m.Used(); over < m.slack()/2 {
 			return
 		}
-		lists = m.lists()
+		lists, _ = m.lists()
 	}
 	drop := map[*Index][]uint32{}
 	for _, h := range lists {
@@ -119,19 +120,37 @@ type evictable struct {
 	seen uint32
 }
 
-// lists returns the lists of all indexes that have rows in memory, least recently searched first. mu must be
-// held.
-func (m *Room) lists() []evictable {
-	var out []evictable
+// lists returns the lists of all indexes that have rows in memory, least recently searched first, and apart from
+// them those that are evicted last. mu must be held.
+func (m *Room) lists() (out, outliers []evictable) {
 	for _, x := range m.mu.indexes {
 		for _, l := range x.published().lists.from(0) {
-			if len(l.rows) > 0 || l.compact != nil {
+			if x.keepsLast(l) {
+				outliers = append(outliers, evictable{l, x, 0})
+			} else if len(l.rows) > 0 || l.compact != nil {
 				out = append(out, evictable{l, x, l.seen.Load()})
 			}
 		}
 	}
 	slices.SortStableFunc(out, func(a, b evictable) int { return cmp.Compare(a.seen, b.seen) })
-	return out
+	return out, outliers
+}
+
+// keepsLast reports whether a list and its vectors take precedence over all codes. That holds for a short plain list, whose
+// rows every search compares.
+func (x *Index) keepsLast(l *list) bool {
+	return l.number == Plain && l.len() > 0 && int64(l.len())*x.cache.heap.bytes <= x.cache.budget.slack()/2
+}
+
+// dropOutliers evicts plain lists until the given bytes fit. mu must be held.
+func (m *Room) dropOutliers(lists []evictable, bytes int64) {
+	for _, h := range lists {
+		if m.Used()+bytes > m.limit {
+			if h.x.cache.dropVectors(h.rows); h.changes != nil {
+				h.x.evictLists([]uint32{Plain})
+			}
+		}
+	}
 }
 
 // cacheShare accounts for what one index keeps in a Room. Searches may continue after the index is closed,

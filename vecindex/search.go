@@ -472,6 +472,9 @@ func (s *search) load(r *row) (v []float32, ok bool, err error) {
 	if len(v) != s.v.c.Dims {
 		return nil, false, ErrCorrupt
 	}
+	if r.list == Plain && !r.transient && s.v.x.keepsLast(s.v.lists.at(int(Plain))) {
+		s.v.x.cache.budget.evictFor(s.v.x.cache.heap.bytes)
+	}
 	s.v.x.cache.cacheVector(r, v)
 	return v, true, nil
 }

@@ -98,7 +98,7 @@ func restartBehind(n *node, rows [][]float32, bytesPerRow int) *slowDisk {
 		more, err = w.Step(n.x, nil) // reading a row would panic
 		n.check(err)
 	}
-	d := &slowDisk{ListStore: n, rows: rows}
+	d := &slowDisk{ListStore: n, rows: rows, read: map[string]bool{}}
 	n.x.View().disk.ListStore = d
 	return d
 }
@@ -221,5 +221,33 @@ func TestReadsOfTightTenant(t *testing.T) {
 				t.Errorf("%v, spread %v: %.3f of the stored vectors find themselves", m, spread, own.recall)
 			}
 		}
+	}
+}
+
+// TestOutliersStayCached holds that a full cache keeps the vectors of the plain list, which every search compares.
+func TestOutliersStayCached(t *testing.T) {
+	const rows, outliers = 6000, 8
+	set := embeddingSet(384, rows, 40)
+	n := storedIndex(t, distance.L2, set.Rows, 1<<30)
+	for i := range outliers {
+		far := slices.Clone(set.Rows[i])
+		far[i] += 50
+		set.Rows = append(set.Rows, far)
+		n.commit(Op{Key: rowKey(rows + i), Value: n.x.Entry(far)})
+	}
+	restartBehind(n, set.Rows, 80)
+	v, reads := n.x.View(), 0
+	for _, q := range set.Queries {
+		n.x.cache.budget.evictFor(n.x.cache.budget.limit / 4)
+		_, err := n.x.View().Search(Query{Vector: q, K: 10, At: n.now, Effort: v.Effort(UsualTarget, 10), Load: func(key string) ([]float32, error) {
+			if rowOf(key) >= rows {
+				reads++
+			}
+			return set.Rows[rowOf(key)], nil
+		}})
+		n.check(err)
+	}
+	if m := n.x.cache.budget; v.Unlisted() != outliers || reads > outliers || m.Used() > m.limit {
+		t.Errorf("searches read the %d outliers %d times, and the cache has %d of %d bytes", v.Unlisted(), reads, m.Used(), m.limit)
 	}
 }
