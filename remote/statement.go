@@ -31,6 +31,7 @@ func (p *prepared) is(s *Statement) bool {
 // be mistaken for another.
 type statementCache struct {
 	max   int
+	bytes int // of the keys
 	clock uint64
 	byKey map[string]*prepared
 	stale []string // names to be closed with the next flight
@@ -38,6 +39,9 @@ type statementCache struct {
 
 	recent [2]*prepared // found last: a flight mostly repeats a statement and its context
 }
+
+// cacheBytesMax bounds the texts of one connection's statements, which the node keeps too. A longer one stays until the next.
+const cacheBytesMax = 256 << 10
 
 func newStatementCache(most int) *statementCache {
 	return &statementCache{max: most, byKey: make(map[string]*prepared)}
@@ -70,20 +74,22 @@ func (c *statementCache) find(s *Statement) *prepared {
 
 // add makes the statement that find, called just before, did not find. The caller must send it.
 func (c *statementCache) add(s *Statement) *prepared {
-	if len(c.byKey) >= c.max {
-		c.evictOldest()
+	for len(c.byKey) >= c.max || c.bytes+len(c.key) > cacheBytesMax {
+		if !c.evictOldest() {
+			break
+		}
 	}
 	p := &prepared{key: string(c.key), name: "h" + strconv.FormatUint(c.clock, 36), used: c.clock, version: s.Version}
 	for _, param := range s.Params {
 		p.params = append(p.params, param.Type)
 	}
-	c.byKey[p.key] = p
+	c.byKey[p.key], c.bytes = p, c.bytes+len(p.key)
 	return p
 }
 
 // evictOldest drops the least recently used statement that the node has confirmed; those
-// of the running flight stay.
-func (c *statementCache) evictOldest() {
+// of the running flight stay. It reports whether there was one.
+func (c *statementCache) evictOldest() bool {
 	var oldest *prepared
 	for _, p := range c.byKey {
 		if p.ready && (oldest == nil || p.used < oldest.used) {
@@ -93,6 +99,7 @@ func (c *statementCache) evictOldest() {
 	if oldest != nil {
 		c.forget([]*prepared{oldest})
 	}
+	return oldest != nil
 }
 
 // forget drops statements; their names are closed later (closing an unknown one is no error).
@@ -100,6 +107,7 @@ func (c *statementCache) forget(statements []*prepared) {
 	for _, p := range statements {
 		if c.byKey[p.key] == p {
 			delete(c.byKey, p.key)
+			c.bytes -= len(p.key)
 			clear(c.recent[:])
 			c.stale = append(c.stale, p.name)
 		}
