@@ -241,6 +241,21 @@ func TestPoolWaitsForWork(t *testing.T) {
 	}
 }
 
+func TestStrainedProcessRunsLess(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		SetStrained(true)
+		defer SetStrained(false)
+		g := NewGate(limits)
+		first, second := ask(t.Context(), g, 40, time.Time{}), ask(t.Context(), g, 40, time.Time{})
+		first.expect(t, "granted")
+		time.Sleep(2 * stallAfter)
+		second.expect(t, "waiting")
+		SetStrained(false)
+		time.Sleep(stallAfter)
+		second.expect(t, "granted")
+	})
+}
+
 // TestKeptMemory has a connection keep memory between its statements. Others run beside it up to the ceiling.
 func TestKeptMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -286,7 +286,7 @@ func (g *Gate) dispatch(now time.Time) {
 	all, active := g.held(now)
 	first := true
 	for _, t := range slices.Clone(g.mu.queue) {
-		withinLimit := active == t.held-t.kept || active+t.wanted <= g.o.Running
+		withinLimit := active == t.held-t.kept || active+t.wanted <= UnderStrain(g.o.Running)
 		if (first || t.held > 0) && withinLimit && all+t.wanted <= g.o.Ceiling {
 			all, active, g.mu.moved = all+t.wanted, active+t.wanted, now
 			g.grant(t)
@@ -310,12 +310,16 @@ func (g *Gate) overdrawer(now time.Time, all int64) (chosen *Ticket) {
 			oldest = h
 		}
 	}
+	patience := stallAfter
+	if strained.Load() {
+		patience *= strainedPart
+	}
 	for _, t := range g.mu.queue {
 		limit := g.o.Ceiling
 		if t.age.IsZero() { // the rest is for those that others may wait for
 			limit = (g.o.Running + g.o.Ceiling) / 2
 		}
-		stalled := min(now.Sub(g.mu.moved), now.Sub(t.queued)) >= stallAfter
+		stalled := min(now.Sub(g.mu.moved), now.Sub(t.queued)) >= patience
 		free := oldest == nil || oldest == t
 		due := free && (stalled || t.held > t.kept) || stalled && t.precedes(oldest)
 		if due && all+t.wanted <= limit && (chosen == nil || t.precedes(chosen)) {

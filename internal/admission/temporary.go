@@ -25,7 +25,7 @@ func (t *Temporary) Resize(bytes int64) error {
 	g, total := t.Gate, (bytes+temporaryStep-1)/temporaryStep*temporaryStep
 	limit := g.o.Temporary
 	if g.HasFiles() {
-		limit -= total
+		limit = UnderStrain(limit) - total
 	}
 	switch more := total - t.charged; {
 	case more == 0:

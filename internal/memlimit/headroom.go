@@ -4,11 +4,13 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+
+	"github.com/heliosdb/helios/internal/admission"
 )
 
 // KeepHeadroom raises the limit of LimitHeap, after each collection from now on, as far as the live
 // heap requires. A process over its budget would otherwise collect without pause, and free nothing.
-// ballast is heap that is never touched, and so takes no memory.
+// Meanwhile the shares shrink; see admission.SetStrained. ballast is heap that is never touched, and so takes no memory.
 func KeepHeadroom(ballast int64) {
 	runtime.AddCleanup(new(*int), func(ballast int64) {
 		adjust(ballast)
@@ -30,6 +32,7 @@ func adjust(ballast int64) {
 	}
 	heap.Lock()
 	defer heap.Unlock()
+	admission.SetStrained(heap.target > 0 && needed > heap.target+ballast)
 	if limit := max(heap.target+ballast, needed); limit != heap.chosen && debug.SetMemoryLimit(-1) == heap.chosen {
 		heap.chosen = limit
 		debug.SetMemoryLimit(limit)

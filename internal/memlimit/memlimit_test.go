@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	cgroups "github.com/KimMachineGun/automemlimit/memlimit"
+
+	"github.com/heliosdb/helios/internal/admission"
 )
 
 // inCgroup makes the process seem to be in a cgroup with a limit, or without one if that is 0.
@@ -81,12 +83,12 @@ func TestHeadroom(t *testing.T) {
 	LimitHeap(0)
 	live := make([]byte, 120*mb)
 	runtime.GC()
-	if adjust(0); debug.SetMemoryLimit(-1) < 140*mb || Configured() != math.MaxInt64 {
+	if adjust(0); debug.SetMemoryLimit(-1) < 140*mb || Configured() != math.MaxInt64 || admission.UnderStrain(mb) == mb {
 		t.Errorf("with a live heap over the budget the limit is %d", debug.SetMemoryLimit(-1))
 	}
 	runtime.KeepAlive(live)
 	runtime.GC()
-	if adjust(0); debug.SetMemoryLimit(-1) != 90*mb {
+	if adjust(0); debug.SetMemoryLimit(-1) != 90*mb || admission.UnderStrain(mb) != mb {
 		t.Errorf("afterwards the limit is %d", debug.SetMemoryLimit(-1))
 	}
 }

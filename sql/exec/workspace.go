@@ -70,7 +70,9 @@ func (m Memory) Reserve(bytes int64) error {
 }
 
 // crowded tells that little is left for everyone: who can go to a file does so early.
-func (w *Workspace) crowded() bool { return w.o.Memory > 0 && w.memory.Held() > w.o.Memory/4*3 }
+func (w *Workspace) crowded() bool {
+	return w.o.Memory > 0 && w.memory.Held() > admission.UnderStrain(w.o.Memory/4*3)
+}
 
 // Memory says how much a statement, or a cursor's rows, may take.
 type Memory struct {
