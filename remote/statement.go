@@ -40,8 +40,9 @@ type statementCache struct {
 	recent [2]*prepared // found last: a flight mostly repeats a statement and its context
 }
 
-// cacheBytesMax bounds the texts of one connection's statements, which the node keeps too. A longer one stays until the next.
-const cacheBytesMax = 256 << 10
+// cacheBytesMax bounds the texts of one connection's statements, which the node keeps too. The last cacheLeast stay
+// whatever their length, so that a long statement that is repeated is planned once.
+const cacheBytesMax, cacheLeast = 256 << 10, 8
 
 func newStatementCache(most int) *statementCache {
 	return &statementCache{max: most, byKey: make(map[string]*prepared)}
@@ -74,7 +75,7 @@ func (c *statementCache) find(s *Statement) *prepared {
 
 // add makes the statement that find, called just before, did not find. The caller must send it.
 func (c *statementCache) add(s *Statement) *prepared {
-	for len(c.byKey) >= c.max || c.bytes+len(c.key) > cacheBytesMax {
+	for len(c.byKey) >= c.max || len(c.byKey) >= cacheLeast && c.bytes+len(c.key) > cacheBytesMax {
 		if !c.evictOldest() {
 			break
 		}
