@@ -275,15 +275,22 @@ func (t *Tx) execute(ctx context.Context, q *plan.Query, env *exec.Env, s source
 	if p == nil || t.tx.Writes() > 0 {
 		s.before = t.tx.Before(t.statementStart(s.m, here))
 	}
-	if p == nil && (q.PointWrite() == nil || env.Actuals != nil) { // its rows may still be read while the next statement runs
-		src := s // keeps the parameter from escaping to the heap
-		env.Source = &src
+	if p == nil {
+		src := &t.src
+		if q.PointWrite() == nil || env.Actuals != nil { // its rows may still be read while the next statement runs
+			src = new(source)
+		}
+		*src, env.Source = s, src
+		src.update = summaryUpdateOf(q, env)
+		res, err := exec.Run(ctx, q, env)
+		if !src.update.showsRow(err) {
+			return res, err
+		}
+		t.tx.Undo(here)
+		*src = s
 		return exec.Run(ctx, q, env)
 	}
-	if t.src = s; p == nil {
-		env.Source = &t.src
-		return exec.Run(ctx, q, env)
-	}
+	t.src = s
 	row, err := t.src.point(ctx, env, p)
 	if err != nil {
 		return nil, err

@@ -31,7 +31,8 @@ type source struct {
 
 	backfill bool         // plan.Update.Backfill of the statement
 	events   *eventWriter // of the batch that a statement is writing
-	holding  *holdingRun  // nil if the statement ends at a changed row
+	update   summaryUpdate
+	holding  *holdingRun // nil if the statement ends at a changed row
 	// lastUnit is the position, among several units, at which the last point read found its row. The next
 	// starts there, because a router sends keys in the order of their cells.
 	lastUnit int
@@ -138,7 +139,9 @@ func (s *source) scan(ctx context.Context, env *exec.Env, n *plan.Scan, filter f
 	if rows, err := sc.nearest(ctx, env); rows != nil || err != nil {
 		return rows, err
 	}
-	sc.prefilter = newPrefilter(sc.t, n)
+	if sc.summaries = n == s.update.scan && s.beginSummaries(sc.t); !sc.summaries {
+		sc.prefilter = newPrefilter(sc.t, n)
+	}
 	sc.rejects = sc.watchRejected(ctx, env)
 	return sc, sc.open(ctx, env)
 }
@@ -229,6 +232,7 @@ type scan struct {
 	iterKey iteratorKey
 
 	prefilter *rowDecoder   // nil unless the filter is applied to summaries
+	summaries bool          // its consumer takes row summaries, although it asks for all columns
 	watch     *filterWatch  // nil unless it is a search that an order might serve
 	rejects   *rejectedRows // nil unless the router wants to know of rejected rows
 

@@ -71,13 +71,17 @@ func (s *source) point(ctx context.Context, env *exec.Env, p *plan.Point) (types
 		scratch.key = types.AppendKey(scratch.key, v, k.Desc, k.NullsFirst)
 	}
 	t.byKey.scans.Add(1)
+	layout := t.SummariesWith(p.Attrs)
+	if p == s.update.point && s.beginSummaries(t) {
+		layout = t.SummariesWith(nil)
+	}
 	var row types.Row
 	candidates := t.unitsOf(scratch.values, units) // one, unless the key does not decide the unit
 	for n := range candidates {
 		at := (s.lastUnit + n) % len(candidates)
 		u := candidates[at]
 		tablecodec.PutUnitPrefix(scratch.key, t.Rel.StorageID(), u)
-		found, ok, err := s.view().Summaries(t.SummariesWith(p.Attrs)).Get(scratch.key)
+		found, ok, err := s.view().Summaries(layout).Get(scratch.key)
 		if err != nil {
 			return nil, err
 		}

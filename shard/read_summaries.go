@@ -28,7 +28,7 @@ func summarized(s *Shard, rec wal.Record, effect storage.Effect) storage.Effect 
 // view returns the view through which the scan reads. It yields row summaries, which omit out-of-line
 // vectors, if those have all columns that the scan decodes first.
 func (c *scan) view() txn.SummaryView {
-	if c.prefilter != nil {
+	if c.prefilter != nil || c.summaries {
 		return c.s.view().Summaries(c.t.SummariesWith(nil))
 	}
 	return c.s.view().Summaries(c.t.SummariesFor(c.rows.need))

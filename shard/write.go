@@ -363,6 +363,7 @@ func (s *source) change(ctx context.Context, rel *catalog.Relation, changes []ex
 		return nil, err
 	}
 	defer s.endEvents(s.beginEvents(t, 0))
+	defer s.update.endBatch()
 	done := make([]bool, len(changes))
 	for i, c := range changes {
 		if err := s.registerWrite(ctx, t, t.Unit(uint32(c.Slot))); err != nil {
@@ -466,7 +467,11 @@ func (s *source) replaceIn(ctx context.Context, t *table, unit uint32, key []byt
 		return err
 	}
 	if !bytes.Equal(next, key) {
-		if err := s.remove(ctx, t, key, old); err != nil {
+		row, err := s.withVectors(t, key, row)
+		if err == nil {
+			err = s.remove(ctx, t, key, old)
+		}
+		if err != nil {
 			return err
 		}
 		if err := s.insertAt(ctx, t, unit, next, row); err != nil {
@@ -507,7 +512,7 @@ func (s *source) replaceIn(ctx context.Context, t *table, unit uint32, key []byt
 	}
 	for _, e := range after { // a vector index entry gets a new version with each version of its row
 		if e.Index.IsVector() {
-			err = replaceVectorEntry(ctx, s, e, old, row)
+			err = replaceVectorEntry(ctx, s, t, key, e, old, row)
 		} else if !slices.ContainsFunc(before, func(b tablecodec.Entry) bool { return bytes.Equal(b.Key, e.Key) }) {
 			err = s.putEntry(ctx, e, row)
 		}
@@ -519,8 +524,7 @@ func (s *source) replaceIn(ctx context.Context, t *table, unit uint32, key []byt
 		former, _, err := s.view().Get(key)
 		return cmp.Or(err, s.t.tx.PutMoved(key, t.Encode(row), former.Written))
 	}
-	s.t.patches.note(s, t, old, row)
-	return s.t.tx.Put(key, t.Encode(row))
+	return s.putUpdated(t, key, old, row)
 }
 
 // Lock implements SELECT … FOR UPDATE and its weaker forms for a batch of rows. It returns the rows that it

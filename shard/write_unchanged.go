@@ -12,7 +12,7 @@ import (
 // An update that leaves a row's vectors as they are neither logs nor codes them again. See docs/internals/storage.md.
 
 // patches turns such updates into patches when their transaction is logged. Until then the transaction holds whole
-// rows. The zero value has noted none.
+// rows, unless a summaryUpdate has written them. The zero value has noted none.
 type patches struct{ tables tablecodec.Splitter }
 
 // note records that a statement updates a row of t from old to row.
@@ -41,12 +41,16 @@ func (p *patches) of(store *storage.Store, b *storage.Batch) *storage.Batch {
 
 // replaceVectorEntry writes the entry of a vector index for the new version of a row. If the vector is unchanged, it
 // renews the entry that the row has.
-func replaceVectorEntry(ctx context.Context, s *source, e tablecodec.Entry, old, row types.Row) error {
+func replaceVectorEntry(ctx context.Context, s *source, t *table, key []byte, e tablecodec.Entry, old, row types.Row) error {
 	if e.Index.KeepsVector(old, row) {
 		takes := func(entry []byte) bool { return s.e.vectors.Takes(e.Index, entry) }
 		if done, err := s.t.tx.Renew(e.Key, s.r.at, takes); done || err != nil {
 			return err
 		}
+	}
+	row, err := s.withVectors(t, key, row)
+	if err != nil {
+		return err
 	}
 	return s.putEntry(ctx, e, row)
 }

@@ -25,6 +25,7 @@ const (
 	pieceBytes     = 3 * 4
 
 	patchOverwrites = 1 // the anchor has other data that must not stay on disk, or is to leave the data space
+	patchByLength   = 2 // its writer has not read the pieces, so the anchor's length stands for their checksum
 )
 
 // patch is the encoded header of a patch. It begins like a stub, with the anchor in place of the reference.
@@ -63,17 +64,20 @@ func (p patch) piece(i int) piece {
 	return piece{int(le.Uint32(b)), int(le.Uint32(b[4:])), int(le.Uint32(b[8:]))}
 }
 
-// appendWhole appends the value that a summary and the value of its anchor make up. The checksum of the pieces
-// refuses any other anchor than the one for which the patch was made.
+// appendWhole appends the value that a summary and the value of its anchor make up. The checksum of the pieces,
+// or the anchor's length, refuses another anchor than the one for which the patch was made.
 func (p patch) appendWhole(dst, summary, anchor []byte) ([]byte, error) {
 	start, next, sum := len(dst), 0, uint32(0)
 	for i := range p.pieces() {
 		c := p.piece(i)
-		if c.at < next || c.at >= len(summary) || c.from+c.size > len(anchor) {
+		if c.at < next || c.at >= len(summary) || c.size == 0 || c.from+c.size > len(anchor) {
 			return nil, corrupt("a patch does not fit its anchor")
 		}
 		large := anchor[c.from : c.from+c.size]
 		dst, next, sum = append(append(dst, summary[next:c.at]...), large...), c.at+1, crc32.Update(sum, castagnoli, large)
+	}
+	if p[stubBytes]&patchByLength != 0 {
+		sum = uint32(len(anchor))
 	}
 	if dst = append(dst, summary[next:]...); sum != p.checksum() || len(dst)-start != int(p.stub().length) {
 		return nil, corrupt("a patch does not fit its anchor")

@@ -2,9 +2,10 @@ package storage
 
 import (
 	"bytes"
-	"encoding/binary"
 	"hash/crc32"
 	"math"
+
+	"github.com/heliosdb/helios/hlc"
 )
 
 // Extent is the bytes of a value from From to before To.
@@ -42,7 +43,7 @@ func (s *Store) Patched(b *Batch, by Splitter) (*Batch, error) {
 		}
 		// A branch may store its rows again, whole, which would end a reference without a lock.
 		if _, overlaid := s.OverlayOf(op.Key); op.Kind == OpPut && !overlaid && p.make(op.Key, op.Value) {
-			out.bytes(out.op(OpPatch), op.Key, p.value)
+			out.PutPatch(op.Key, p.value)
 		} else {
 			out.buf, out.count = append(out.buf, rest[:len(rest)-len(tail)]...), out.count+1
 		}
@@ -59,8 +60,9 @@ type patcher struct {
 	seek          []byte
 	parts, former []Extent // of the new value, and of the newest version
 	from          []int    // where the anchor has each
-	inLine        bool     // the newest version has no stub
-	value         []byte   // of the op that make has made
+	pieces        []piece
+	inLine        bool   // the newest version has no stub
+	value         []byte // of the op that make has made
 }
 
 // make sets p.value to a patch that writes value, and reports whether there is one.
@@ -99,16 +101,12 @@ func (p *patcher) make(key, value []byte) bool {
 // newest returns the newest version of key, and its header if it is a patch. ok is false if there is no row, and
 // also if the key has an intent, which may be committed and so be newer.
 func (p *patcher) newest(key []byte) (v Version, header patch, ok bool) {
-	p.seek = appendIntent(appendPrefix(p.seek[:0], spaceData, key))
-	it, prefix := p.seeker.it, p.seek[:len(p.seek)-suffixBytes]
-	if !p.seeker.find(p.seek) || !samePrefix(it.Key(), prefix) {
+	ts, stored, ok := p.newestStored(key)
+	if !ok {
 		return v, nil, false
 	}
-	ts, isVersion := suffixTime(it.Key()[len(prefix):])
-	stored, err := it.watchedIter.ValueAndErr()
-	if !isVersion || err != nil {
-		return v, nil, false
-	}
+	var err error
+	it := p.seeker.it
 	p.inLine = !hasStub(stored)
 	if header, _ = cutPatch(stored); header != nil {
 		stored, err = it.unpatch(stored)
@@ -119,6 +117,18 @@ func (p *patcher) newest(key []byte) (v Version, header patch, ok bool) {
 		v, err = decodeVersion(key, ts, stored)
 	}
 	return v, header, err == nil && !v.Tombstone
+}
+
+// newestStored is newest for the version as it is stored, with its stub.
+func (p *patcher) newestStored(key []byte) (ts hlc.Timestamp, stored []byte, ok bool) {
+	p.seek = appendIntent(appendPrefix(p.seek[:0], spaceData, key))
+	it, prefix := p.seeker.it, p.seek[:len(p.seek)-suffixBytes]
+	if !p.seeker.find(p.seek) || !samePrefix(it.Key(), prefix) {
+		return 0, nil, false
+	}
+	ts, isVersion := suffixTime(it.Key()[len(prefix):])
+	stored, err := it.watchedIter.ValueAndErr()
+	return ts, stored, isVersion && err == nil
 }
 
 // locate sets p.former and p.from. All patches of an anchor draw the same bytes, so that its remnant serves them all.
@@ -140,21 +150,16 @@ func (p *patcher) locate(newest Version, header patch) {
 }
 
 func (p *patcher) encode(s stub, overwrites bool, value []byte) {
-	le, sum := binary.LittleEndian, uint32(0)
-	for _, part := range p.parts {
-		sum = crc32.Update(sum, castagnoli, value[part.From:part.To])
+	h, shrunk := patchHead{stub: s}, 0
+	if overwrites {
+		h.flags = patchOverwrites
 	}
-	b := le.AppendUint32(le.AppendUint64(le.AppendUint64(append(p.value[:0], patchTag), uint64(s.anchor)), uint64(s.layout)), s.length)
-	if b = append(b, 0); overwrites {
-		b[stubBytes] = patchOverwrites
-	}
-	b = append(le.AppendUint32(b, sum), byte(len(p.parts)))
-	shrunk := 0
 	for i, part := range p.parts {
-		b = le.AppendUint32(le.AppendUint32(le.AppendUint32(b, uint32(part.From-shrunk)), uint32(p.from[i])), uint32(part.To-part.From))
+		h.check = crc32.Update(h.check, castagnoli, value[part.From:part.To])
+		p.pieces = append(p.pieces[:i], piece{part.From - shrunk, p.from[i], part.To - part.From})
 		shrunk += part.To - part.From - 1
 	}
-	next := 0
+	b, next := h.append(p.value[:0], p.pieces), 0
 	for _, part := range p.parts {
 		b, next = append(append(b, value[next:part.From]...), 0), part.To
 	}

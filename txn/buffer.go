@@ -9,7 +9,7 @@ import (
 )
 
 // write is a pending change of one key. Kept is the original write timestamp of a row
-// that only changed its place (a cell move), 0 otherwise.
+// that only changed its place (a cell move), keptPatch for a patch, and 0 otherwise.
 type write struct {
 	value   []byte
 	deleted bool

@@ -138,6 +138,9 @@ type ownWrites struct {
 	reverse bool
 	head    ownWrite // of files
 	more    bool     // there is a head
+
+	store  *storage.Store // has the anchors of patches
+	failed error          // of reading one
 }
 
 type ownWrite struct {
@@ -218,8 +221,8 @@ func (o *ownWrites) next() ownWrite {
 }
 
 func (o *ownWrites) err() error {
-	if o.files == nil {
-		return nil
+	if o.files == nil || o.failed != nil {
+		return o.failed
 	}
 	return o.files.Err()
 }

@@ -78,7 +78,7 @@ func (t *Tx) NewestSummary(key []byte, layout storage.Layout) (value []byte, ok 
 	if layout == 0 {
 		return t.Newest(key)
 	}
-	if w, own, err := t.buf.get(key, now); own || err != nil {
+	if w, own, err := t.ownValue(key, now); own || err != nil {
 		return w.value, !w.deleted, err
 	}
 	stored, err := t.store.Lookup()

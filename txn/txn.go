@@ -185,7 +185,7 @@ func (t *Tx) LockNew(ctx context.Context, keys []string) error {
 // Newest is the latest committed version of a key, or the transaction's own write: what
 // a uniqueness check looks at, under the key's lock. ok is false for a deleted row.
 func (t *Tx) Newest(key []byte) (value []byte, ok bool, err error) {
-	if w, own, err := t.buf.get(key, now); own || err != nil {
+	if w, own, err := t.ownValue(key, now); own || err != nil {
 		return w.value, !w.deleted, err
 	}
 	v, ok, err := t.store.Newest(key)
@@ -260,13 +260,13 @@ func (t *Tx) KeepWriteTime(key []byte, written hlc.Timestamp) error {
 	if n := len(t.savepoints); n > 0 {
 		floor = t.savepoints[n-1].undo
 	}
-	if i := t.buf.find(key); i != none && t.buf.first+int(i) >= floor { // a second change would spill the row twice
+	if i := t.buf.find(key); i != none && t.buf.first+int(i) >= floor && t.buf.log.at(int(i)).kept != keptPatch { // a second change would spill the row twice
 		if c := t.buf.log.at(int(i)); !c.deleted && written != 0 {
 			c.kept = written
 		}
 		return nil
 	}
-	w, own, err := t.buf.get(key, now)
+	w, own, err := t.ownValue(key, now)
 	if err != nil || !own || w.deleted || written == 0 {
 		return err
 	}
@@ -336,6 +336,8 @@ func (t *Tx) Written(lo, hi []byte) iter.Seq[string] {
 // add adds a write to a batch.
 func (w *write) add(b *storage.Batch, key []byte) {
 	switch {
+	case w.kept == keptPatch:
+		b.PutPatch(key, w.value)
 	case w.deleted && w.kept != 0:
 		b.DeleteMoved(key, w.kept)
 	case w.deleted:

@@ -31,7 +31,7 @@ type Row struct {
 func (v View) Get(key []byte) (r Row, ok bool, err error) {
 	v.Reads.Key(key)
 	if v.Tx != nil {
-		if w, own, err := v.Tx.buf.get(key, v.Before.at()); own || err != nil {
+		if w, own, err := v.Tx.ownValue(key, v.Before.at()); own || err != nil {
 			return Row{Key: key, Value: w.value, Written: w.kept}, !w.deleted, err
 		}
 	}
@@ -58,7 +58,7 @@ func (r *Reader) Get(key []byte) (Row, bool, error) {
 	v := &r.view
 	v.Reads.Key(key)
 	if v.Tx != nil && v.Tx.buf.len() > 0 {
-		if w, own, err := v.Tx.buf.get(key, v.Before.at()); own || err != nil {
+		if w, own, err := v.Tx.ownValue(key, v.Before.at()); own || err != nil {
 			return Row{Key: key, Value: w.value, Written: w.kept}, !w.deleted, err
 		}
 	}
@@ -92,7 +92,7 @@ func (v View) Scan(lo, hi []byte, reverse bool) *Iterator {
 	it := &Iterator{stored: v.Snapshot.Scan(lo, hi, reverse), reverse: reverse}
 	it.beginWalk(v, lo, hi)
 	if v.Tx != nil {
-		it.own = v.Tx.buf.own(lo, hi, reverse, v.Before.at())
+		it.own = v.Tx.ownValues(lo, hi, reverse, v.Before.at())
 	}
 	return it
 }
@@ -108,7 +108,7 @@ func (it *Iterator) Reach(v View, lo, hi []byte) error {
 		return nil
 	}
 	err := it.own.close()
-	it.own = v.Tx.buf.own(lo, hi, it.reverse, v.Before.at())
+	it.own = v.Tx.ownValues(lo, hi, it.reverse, v.Before.at())
 	return err
 }
 
@@ -142,8 +142,9 @@ func (it *Iterator) Next() bool {
 		switch {
 		case it.ownFirst():
 			if w := it.own.next(); !w.deleted {
-				it.row = Row{Key: []byte(w.key), Value: w.value, Written: w.kept}
-				return true
+				row, ok := it.own.row([]byte(w.key), w.write)
+				it.row = row
+				return ok
 			}
 			if it.stored.Interrupted() {
 				return false

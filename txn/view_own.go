@@ -14,15 +14,16 @@ type OwnIterator struct {
 
 // ScanOwn is Scan without the snapshot's rows. It must be closed.
 func (v View) ScanOwn(lo, hi []byte) *OwnIterator {
-	return &OwnIterator{own: v.Tx.buf.own(lo, hi, false, v.Before.at())}
+	return &OwnIterator{own: v.Tx.ownValues(lo, hi, false, v.Before.at())}
 }
 
 // Next moves to the next row.
 func (it *OwnIterator) Next() bool {
 	for !it.own.empty() {
 		if w := it.own.next(); !w.deleted {
-			it.row = Row{Key: append(it.row.Key[:0], w.key...), Value: w.value, Written: w.kept}
-			return true
+			row, ok := it.own.row(append(it.row.Key[:0], w.key...), w.write)
+			it.row = row
+			return ok
 		}
 	}
 	return false

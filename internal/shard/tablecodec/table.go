@@ -33,8 +33,9 @@ type Table struct {
 	// enforces it, as on a cluster of one shard. A row with an equal key can then be in any unit.
 	KeySpansUnits bool
 
-	referable []int          // positions of the columns that a foreign key may reference
-	layout    storage.Layout // of the summaries of its rows; 0 if they have none
+	referable       []int          // positions of the columns that a foreign key may reference
+	layout          storage.Layout // of the summaries of its rows; 0 if they have none
+	summariesPlaced bool           // see placesSummaries
 }
 
 // Compile compiles a relation and its indexes for a cluster with the given number of slots.
@@ -64,6 +65,7 @@ func Compile(ctx context.Context, cat *catalog.Catalog, rel *catalog.Relation, s
 		x.Summaries = t.SummariesForIndex(cat, x.Index)
 	}
 	t.referable, t.KeySpansUnits = rel.Referable(), keySpansUnits(rel, slots)
+	t.summariesPlaced = t.placesSummaries(cat)
 	return t, nil
 }
 

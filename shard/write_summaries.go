@@ -1,0 +1,102 @@
+package shard
+
+import (
+	"slices"
+
+	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/types"
+)
+
+// summaryUpdate is the state of an UPDATE of one table that may run on row summaries, in which the large vectors are
+// empty. It then writes patches, and reads a vector only for a row that cannot become one.
+type summaryUpdate struct {
+	node  *plan.Update // nil for any other statement
+	scan  *plan.Scan   // its source
+	point *plan.Point  // that stands for the scan, if any
+
+	used    bool // the statement has read summaries
+	patcher *storage.SummaryPatcher
+}
+
+func summaryUpdateOf(q *plan.Query, env *exec.Env) (u summaryUpdate) {
+	n, ok := q.Root.(*plan.Update)
+	if !ok || env.Nested != nil || !tablecodec.HasLargeVectors(n.Rel) {
+		return u
+	}
+	scan, ok := n.Source.(*plan.Scan)
+	if !ok || scan.Rel.OID != n.Rel.OID || n.Partitions != nil {
+		return u
+	}
+	u.node, u.scan = n, scan
+	if w := q.PointWrite(); w != nil {
+		u.point = w.Old
+	}
+	return u
+}
+
+// beginSummaries is called when the update's source is opened, and reports whether that is to read summaries.
+func (s *source) beginSummaries(t *table) bool {
+	u := &s.update
+	u.used = s.e.o.protocol() >= protocol.Patches && t.UpdatesSummaries(u.node, u.scan)
+	return u.used
+}
+
+// showsRow reports whether an error of the update may quote a row, which must then be read whole.
+func (u *summaryUpdate) showsRow(err error) bool {
+	return u.used && err != nil && slices.Contains([]string{"23502", "23514", "44000"}, types.CodeOf(err))
+}
+
+// endBatch releases what the update has opened for a batch of changes.
+func (u *summaryUpdate) endBatch() {
+	if u.patcher != nil {
+		_ = u.patcher.Close() // a row whose read has failed was written whole
+	}
+}
+
+// withVectors returns a new row of the update with the vectors that it lacks, from the old row at key.
+func (s *source) withVectors(t *table, key []byte, row types.Row) (types.Row, error) {
+	if !s.update.used || !t.IsSummary(row) {
+		return row, nil
+	}
+	stored, ok, err := s.view().Get(key)
+	if err != nil {
+		return nil, err
+	} else if !ok { // its unit has left
+		return nil, types.Errorf("40001", "could not serialize access: an updated row has moved to another shard")
+	}
+	old, err := t.Decode(stored.Value, nil)
+	if err != nil {
+		return nil, err
+	}
+	whole := slices.Clone(row)
+	for i := range t.Types {
+		if t.Omits(row, i) {
+			whole[i] = old[i]
+		}
+	}
+	return whole, nil
+}
+
+// putUpdated writes the new version of a locked row that keeps its key.
+func (s *source) putUpdated(t *table, key []byte, old, row types.Row) (err error) {
+	if u := &s.update; u.used && t.IsSummary(row) {
+		if u.patcher == nil {
+			u.patcher = s.e.store().SummaryPatcher(tablecodec.Splitter{t.Rel.StorageID(): t.Table})
+		}
+		if patch, err := u.patcher.Patch(key, t.Encode(row), s.r.at); err != nil {
+			return err
+		} else if patch != nil {
+			return s.t.tx.PutPatch(key, patch)
+		}
+		if row, err = s.withVectors(t, key, row); err != nil {
+			return err
+		}
+		old = row // which has the same vectors
+	}
+	s.t.patches.note(s, t, old, row)
+	return s.t.tx.Put(key, t.Encode(row))
+}
