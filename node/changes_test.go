@@ -27,6 +27,7 @@ func (p *pair) alone() string {
 		p.t.Fatal(err)
 	}
 	p.t.Cleanup(s.stop)
+	p.server = s
 	return s.addr
 }
 

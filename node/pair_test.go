@@ -33,6 +33,7 @@ type pair struct {
 	nodes   map[string]*member
 	ahead   map[string]*atomic.Int64 // how far expireLease has put each node's lease clock forward
 	front   *front
+	server  *standalone                                              // that alone has started
 	dial    func(ctx context.Context, addr string) (net.Conn, error) // the router's; nil: the usual
 	steps   *steps                                                   // where a router that drives a job ends; nil: nowhere
 	cells   time.Duration                                            // how often the router looks at cells; 0: as usual

@@ -60,6 +60,8 @@ func TestBulkStatementsEnd(t *testing.T) {
 			{"", "BEGIN; UPDATE t SET n = n + 1 WHERE id = 0; UPDATE t SET n = n + 1; COMMIT", bumped},
 			{"", "DO $$ BEGIN UPDATE t SET n = n + 1; END $$", bumped},
 			{"", "UPDATE t SET n = n + 1 FROM tenant WHERE tenant.id = t.tenant", bumped},
+			{"", "UPDATE t SET n = n + 1 WHERE tenant = (SELECT max(id) FROM tenant)", bumped},
+			{"", "UPDATE t SET n = n + 1 WHERE tenant IN (SELECT id FROM tenant ORDER BY id LIMIT 1)", bumped},
 			{"CREATE UNIQUE INDEX ON t (u)", "UPDATE t SET n = n + 1, u = id", bumped},
 			{"", "DELETE FROM t USING tenant WHERE tenant.id = t.tenant", "SELECT 100 - count(*) FROM t WHERE id <= 100"},
 			{"", "WITH gone AS (DELETE FROM t RETURNING id) INSERT INTO fired SELECT id FROM gone", "SELECT count(*) FROM fired WHERE id <= 100"},
@@ -217,4 +219,103 @@ func TestBulkUpdateFollowsRowBackToItsPartition(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantText(t, admin, "SELECT count(*) FROM t WHERE n = 1", "2")
+}
+
+// TestBulkStatementsApplyAWholeChoice has the run after a holding one choose other rows, of which one changes under it.
+func TestBulkStatementsApplyAWholeChoice(t *testing.T) {
+	aloneAndSharded(t, func(t *testing.T, p *pair, addr string) {
+		conn := p.connect(addr)
+		mustExec(t, conn, `CREATE TABLE t (id int PRIMARY KEY, n int DEFAULT 0, done bool); INSERT INTO t (id) SELECT generate_series(0, 59);
+			CREATE TABLE choice (id int); INSERT INTO choice VALUES (0)`)
+		for _, rest := range []string{
+			"FROM choice WHERE t.id / 4 = choice.id", "WHERE id / 4 IN (SELECT id FROM choice)",
+			"WHERE EXISTS (SELECT FROM choice WHERE choice.id = t.id / 4)", "WHERE id / 4 = (SELECT id FROM choice LIMIT 1)",
+		} {
+			mustExec(t, conn, "UPDATE t SET n = 0")
+			outrun(t, p, addr, "UPDATE t SET n = n + 1 "+rest, func(n int) (string, string) {
+				return fmt.Sprint("UPDATE choice SET id = ", n), fmt.Sprint("UPDATE t SET done = true WHERE id = ", 4*n)
+			})
+			if got := textOf(t, conn, "SELECT count(*) || ' of ' || count(DISTINCT id / 4) FROM t WHERE n = 1"); got != "4 of 1" {
+				t.Errorf("%s: has changed %s choices", rest, got)
+			}
+		}
+	})
+}
+
+// TestOtherStatementsEnd has a writer change another of a statement's rows whenever that waits. It may wait for each of
+// them, but must not start over for each.
+func TestOtherStatementsEnd(t *testing.T) {
+	aloneAndSharded(t, func(t *testing.T, p *pair, addr string) {
+		conn := p.connect(addr)
+		mustExec(t, conn, "CREATE TABLE tenant (id int PRIMARY KEY)")
+		restarts := func() int64 {
+			if p.front != nil {
+				return p.front.router.Stats().Restarts
+			}
+			return p.server.shard.Stats().Restarts
+		}
+		for _, c := range [][2]string{
+			{"", "MERGE INTO t USING generate_series(1, 40) g ON id = g WHEN MATCHED THEN UPDATE SET n = n + 1 WHEN NOT MATCHED THEN INSERT VALUES (g)"},
+			{"", "UPDATE t SET n = n + 1 WHERE id IN (SELECT id FROM t ORDER BY id LIMIT 40)"},
+			{"", "UPDATE t SET n = n + 1 WHERE tenant = (SELECT min(tenant) FROM t)"},
+			{"", "WITH gone AS (DELETE FROM tenant) UPDATE t SET n = n + 1"},
+			{"WITH (helios.strategy = 'reference')", "UPDATE t SET n = n + 1"},
+		} {
+			mustExec(t, conn, "DROP TABLE IF EXISTS t; CREATE TABLE t (id int PRIMARY KEY, tenant int DEFAULT 1, n int DEFAULT 0, done bool) "+c[0])
+			mustExec(t, conn, "INSERT INTO t (id) SELECT generate_series(1, 40)")
+			before := restarts()
+			besideRowWriters(t, p, addr, c[1], 10)
+			if got := restarts() - before; got < 1 || got > 3 {
+				t.Errorf("%s %s: %d restarts, want 1 to 3", c[0], c[1], got)
+			}
+			wantText(t, conn, "SELECT count(*) FROM t WHERE n = 1", "40")
+		}
+	})
+}
+
+// besideRowWriters runs a statement beside transactions that have each changed one row of t, and that commit one at a time,
+// once the statement waits for them.
+func besideRowWriters(t *testing.T, p *pair, addr, statement string, count int) {
+	t.Helper()
+	bulk, admin, writers := p.connect(addr), p.connect(addr), map[string]*pgx.Conn{}
+	for id := range count {
+		w := p.connect(addr)
+		mustExec(t, w, fmt.Sprint("BEGIN; UPDATE t SET done = true WHERE id = ", id+1))
+		writers[fmt.Sprint(w.PgConn().PID())] = w
+	}
+	done := make(chan error, 1)
+	go func() { _, err := bulk.Exec(t.Context(), statement); done <- err }()
+	for {
+		select {
+		case err := <-done:
+			if err != nil || len(writers) > 0 {
+				t.Fatalf("%s: %v, beside %d writers", statement, err, len(writers))
+			}
+			return
+		case <-time.After(20 * time.Millisecond):
+		}
+		blocker := textOf(t, admin, fmt.Sprintf("SELECT coalesce((pg_blocking_pids(%d))[1], 0)", bulk.PgConn().PID()))
+		if w := writers[blocker]; w != nil {
+			mustExec(t, w, "COMMIT")
+			delete(writers, blocker)
+		}
+	}
+}
+
+// TestLimitTakesAllItsRows has each run of a statement choose a new row of its own table, which changes under it.
+func TestLimitTakesAllItsRows(t *testing.T) {
+	aloneAndSharded(t, func(t *testing.T, p *pair, addr string) {
+		conn := p.connect(addr)
+		for _, rest := range []string{
+			"WHERE id IN (SELECT id FROM t ORDER BY id DESC LIMIT 3)", "WHERE id > (SELECT max(id) - 3 FROM t)",
+			"FROM (SELECT id FROM t ORDER BY id DESC LIMIT 3) last WHERE last.id = t.id",
+		} {
+			mustExec(t, conn, `DROP TABLE IF EXISTS t; CREATE TABLE t (id int PRIMARY KEY, n int DEFAULT 0, done bool);
+				INSERT INTO t (id) SELECT generate_series(1, 100)`)
+			outrun(t, p, addr, "UPDATE t SET n = n + 1 "+rest, func(n int) (string, string) {
+				return fmt.Sprintf("INSERT INTO t (id) VALUES (%d)", 101+n), fmt.Sprint("UPDATE t SET done = true WHERE id = ", 101+n)
+			})
+			wantText(t, conn, "SELECT count(*) FROM t WHERE n = 1", "3")
+		}
+	})
 }

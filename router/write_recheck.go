@@ -17,10 +17,11 @@ import (
 // holding is the state of an attempt that does not end at a changed row, but locks all its rows: see package recheck.
 // A statement's first attempt is usually optimistic and cannot keep locks, so the second holds and the third ends.
 type holding struct {
-	on    bool
-	held  heldAttempt // of the attempt before
-	whole bool        // the attempt has met a changed row, and has locked all others
-	stale recheck.Stale
+	on      bool
+	passing recheck.Passing
+	held    heldAttempt // of the attempt before
+	whole   bool        // the attempt has met a changed row, and has locked all others
+	stale   recheck.Stale
 }
 
 // heldAttempt is what a complete holding attempt passes to the next.
@@ -40,7 +41,7 @@ func (s *statement) runAttempt(ctx context.Context, earlier *attempts) (*exec.Re
 	}
 	t, h, began := s.t, &s.holding, time.Now()
 	if h.on, h.held, earlier.held = s.mayHold(earlier), earlier.held, (heldAttempt{}); h.on {
-		s.attempt.locking, t.holds = lockOrdered, true
+		s.attempt.locking, t.holds, h.passing = lockOrdered, true, recheck.PassingOf(s.q.Root)
 	}
 	res, err := s.runWatched(ctx)
 	if h.on {
@@ -66,7 +67,7 @@ func (s *statement) mayHold(earlier *attempts) bool {
 // describe adds the attempt's holding to a request's context.
 func (h *holding) describe(c *shardproto.Context, s *statement) {
 	if c.Holds = h.on && s.mode == shardproto.Pinned; c.Holds && h.held.ownership == s.m.Ownership {
-		c.HeldSince = h.held.Since(s.at)
+		c.HeldSince, c.OnlyNew = h.held.Since(s.at, h.passing), h.passing == recheck.PassNew
 	}
 }
 
@@ -119,7 +120,7 @@ func (h *holding) mayHaveMissed(q *plan.Query, res *exec.Result) bool {
 // heldAfterUndo returns what the failed attempt holds for the next. links is how many the transaction had before the
 // attempt was undone, which releases the locks of any that it drops.
 func (s *statement) heldAfterUndo(links int) heldAttempt {
-	if !s.holding.whole || len(s.t.links) != links {
+	if !s.holding.whole || s.holding.passing == recheck.PassNone || len(s.t.links) != links {
 		return heldAttempt{}
 	}
 	s.r.snapshots.add(s.t, s.at) // the marks of rows that have moved since must not be collected

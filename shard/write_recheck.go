@@ -19,9 +19,10 @@ import (
 
 // holdingRun is a run of an UPDATE or DELETE that does not end at a changed row: see package recheck.
 type holdingRun struct {
-	at    hlc.Timestamp // its snapshot
-	since hlc.Timestamp // recheck.Held.Since
-	stale recheck.Stale
+	at      hlc.Timestamp // its snapshot
+	since   hlc.Timestamp // recheck.Held.Since
+	onlyNew bool          // it passes over only rows that did not exist then
+	stale   recheck.Stale
 
 	passed hlc.Timestamp // the newest change of a row that it has passed over
 	took   bool          // it has taken a row
@@ -54,11 +55,17 @@ func (t *Tx) holdingRunOf(q *plan.Query, env *exec.Env, m *statementContext, at 
 			t.reruns.routed = holdingRun{at: at}
 		}
 		t.reruns.routed.since = t.reruns.permit(m.HeldSince, at) // the next statement may have the same snapshot
+		t.reruns.routed.onlyNew = m.OnlyNew
 		return &t.reruns.routed
 	case m.Snapshot != 0 || q.Kind == "SELECT" || q.PointWrite() != nil || t.e.o.protocol() < protocol.Rechecks:
 		return nil
 	}
-	return &holdingRun{at: at, since: t.reruns.permit(held.Since(at), at), plan: q.Root}
+	run := &holdingRun{at: at, plan: q.Root}
+	if held.At != 0 {
+		passing := recheck.PassingOf(q.Root)
+		run.since, run.onlyNew = t.reruns.permit(held.Since(at, passing), at), passing == recheck.PassNew
+	}
+	return run
 }
 
 // outdated reports whether the run has met a changed row, and so only locks from now on. h may be nil.
@@ -93,7 +100,7 @@ func (s *source) Outdated() (bool, error) { return s.holding.outdated(), nil }
 // takes handles the outcome of locking a row to change it, and reports whether the statement is to do that.
 func (s *source) takes(t *table, key []byte, locked error) (bool, error) {
 	h := s.holding
-	if h == nil || t.Rel.Hidden || !t.Placer.Spread() {
+	if h == nil || t.Rel.Hidden {
 		return locked == nil, locked
 	}
 	newer, changed := errors.AsType[*txn.NewerError](locked)
@@ -106,8 +113,8 @@ func (s *source) takes(t *table, key []byte, locked error) (bool, error) {
 	}
 	h.plan = nil
 	trail := rowTrail{s.e.store(), t.Rel, key}
-	if h.since != 0 {
-		if arrived, err := trail.arrivedAfter(h.since); err != nil || !arrived {
+	if h.since != 0 && t.Placer.Spread() { // the shards of a reference table might pass over different rows
+		if arrived, err := trail.arrivedAfter(h.since); err != nil || !arrived && !(h.onlyNew && trail.existedAt(h.since)) {
 			h.passed = max(h.passed, newer.Time)
 			return false, err
 		}
@@ -182,6 +189,14 @@ func (r rowTrail) arrivedAfter(ts hlc.Timestamp) (arrived bool, err error) {
 		return true, nil
 	}
 	return absent && r.rel.Partition != nil, versions.Err()
+}
+
+// existedAt reports whether the key may have had a row at a time.
+func (r rowTrail) existedAt(ts hlc.Timestamp) bool {
+	sn := r.store.Snapshot(ts, refusePrepared)
+	defer sn.Close()
+	_, ok, err := txn.View{Snapshot: sn}.Summaries(storage.AnyLayout).Get(r.key)
+	return ok || err != nil
 }
 
 func (r rowTrail) marked(mark uint32, after hlc.Timestamp) (bool, error) {

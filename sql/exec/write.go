@@ -397,6 +397,11 @@ func (env *Env) openMerge(n *plan.Merge) (Rows, error) {
 			if err != nil {
 				return nil, err
 			}
+			if holder, holds := env.Source.(recheck.Source); holds { // the other branches would be undone
+				if outdated, err := holder.Outdated(); outdated || err != nil {
+					return sliceRows(nil), err
+				}
+			}
 		}
 		return sliceRows(nil), nil
 	}}, nil

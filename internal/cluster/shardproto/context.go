@@ -92,6 +92,8 @@ type Context struct {
 	MovesRows bool
 	// Whole says that the statement, which Holds, selects all its rows on this shard itself.
 	Whole bool
+	// OnlyNew restricts the rows that it passes over to those which did not exist at HeldSince.
+	OnlyNew bool
 
 	// Order places the statement's changes of published tables in the change stream. It needs protocol.Events.
 	Order Order
@@ -175,6 +177,7 @@ func (c *Context) Append(b []byte, known Versions) []byte {
 	if c.Holds {
 		w.number('H', uint64(c.HeldSince))
 		w.flag('W', c.Whole)
+		w.flag('N', c.OnlyNew)
 	}
 	if c.SkipLocked != 0 {
 		w.number('l', uint64(c.SkipLocked))
@@ -340,6 +343,8 @@ func (c *Context) setNumber(key, value string) error {
 		c.Refusals = int(n)
 	case "H":
 		c.Holds, c.HeldSince = true, hlc.Timestamp(n)
+	case "N":
+		c.OnlyNew = n == 1
 	case "W":
 		c.Whole = n == 1
 	case "M":

@@ -5,7 +5,9 @@
 // Any row that changes under the next run is then one that the holding run did not select. PostgreSQL would not
 // change it either, so the next run passes it over.
 //
-// The exception is a row that an update has moved to another key or unit before the holding run could lock it. Writers
+// Where other rows decide which ones a statement selects, it passes over fewer or none: see Passing.
+//
+// Another exception is a row that an update has moved to another key or unit before the holding run could lock it. Writers
 // therefore mark where rows depart and arrive, and the next run never passes over a row that has arrived since.
 package recheck
 
@@ -18,28 +20,74 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// Applies reports whether a writing plan may hold its rows and pass over others. It must have one UPDATE or DELETE,
-// since a run ends with the first that has met a changed row. It must not lock rows for other ends, and no LIMIT may
-// choose its rows: a client that asks for the first free row must get one. Nor may a value that each run computes anew.
+// Applies reports whether a writing plan may hold its rows. It must update or delete, and lock rows for no other end.
 func Applies(root ir.Node) bool {
 	changes, others := 0, false
 	ir.EachNode(root, func(n ir.Node) bool {
 		switch n := n.(type) {
 		case *ir.Update, *ir.Delete:
-			_, source := ir.WrittenRelation(n)
-			changes, others = changes+1, others || anyInPlan(source, isComputedAnew)
-		case *ir.Merge, *ir.Lock, *ir.Limit:
+			changes++
+		case *ir.Lock:
 			others = true
 		case *ir.Insert:
 			others = others || n.OnConflict != nil
 		}
 		return true
 	})
-	return changes == 1 && !others
+	return changes > 0 && !others
+}
+
+// Passing says which changed rows a run may pass over after a holding run.
+type Passing uint8
+
+const (
+	// PassNone is for a plan in which one row of the table decides about another. Each run holds again, so only rows
+	// that no earlier run has selected can make it repeat.
+	PassNone Passing = iota
+	// PassNew is for a plan in which other tables or volatile functions choose the rows. An older row may have been chosen
+	// in the place of a held one, and to pass it over would apply that choice in part.
+	PassNew
+	// PassAll is for a plan that selects each row by its own values.
+	PassAll
+)
+
+// PassingOf returns the Passing of a plan to which Applies.
+func PassingOf(root ir.Node) Passing {
+	var changes []ir.Node
+	ir.EachNode(root, func(n ir.Node) bool {
+		switch n.(type) {
+		case *ir.Update, *ir.Delete:
+			changes = append(changes, n)
+		}
+		return true
+	})
+	// A run ends with the first change that has met a changed row. MERGE would neither update nor insert a passed row.
+	if len(changes) != 1 || hasNode[*ir.Merge](root) {
+		return PassNone
+	}
+	rel, source := ir.WrittenRelation(changes[0])
+	picks := hasNode[*ir.Limit](root) || anyInPlan(source, isComputedAnew)
+	switch {
+	case picks && (rel.Partitioned() || countScans(root, rel.OID) != 1): // a client that asks for the first free row must get one
+		return PassNone
+	case MayShift(source):
+		return PassNew
+	}
+	return PassAll
+}
+
+func countScans(root ir.Node, table types.OID) (scans int) {
+	ir.EachNode(root, func(n ir.Node) bool {
+		if s, ok := n.(*ir.Scan); ok && s.Rel.OID == table {
+			scans++
+		}
+		return true
+	})
+	return scans
 }
 
 // isComputedAnew reports whether an expression is a subquery whose one result may differ in the next run. That run would
-// select other rows than those that are held, and passing them over would leave both undone.
+// select other rows than those that are held.
 func isComputedAnew(e ir.Expr) bool {
 	switch e := e.(type) {
 	case *ir.InitValue:
@@ -105,10 +153,13 @@ type Held struct {
 	Departed bool          // as in Stale
 }
 
-// Since returns the time after which a row must not have arrived, if a run at a snapshot is to pass it over. It is 0
-// if the run may pass over nothing.
-func (h Held) Since(snapshot hlc.Timestamp) hlc.Timestamp {
-	if h.At == 0 || h.Departed {
+// Since returns the time after which a row must not have arrived, if a run at a snapshot is to pass it over. Under PassNew
+// the row must not have existed then either. It is 0 if the run may pass over nothing.
+func (h Held) Since(snapshot hlc.Timestamp, p Passing) hlc.Timestamp {
+	if p == PassNone {
+		return 0
+	}
+	if h.At == 0 || h.Departed || p == PassNew {
 		return h.At
 	}
 	return snapshot

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/sql/catalog"
 )
 
 func TestApplies(t *testing.T) {
@@ -16,8 +17,8 @@ func TestApplies(t *testing.T) {
 		{&ir.Gather{Fragment: &ir.Update{Source: scan}}, true},
 		{&ir.Insert{Source: &ir.Delete{Source: scan}}, true},
 		{&ir.Insert{Source: scan}, false},
-		{&ir.Update{Source: &ir.Delete{Source: scan}}, false},
-		{&ir.Delete{Source: &ir.Limit{Input: scan}}, false},
+		{&ir.Update{Source: &ir.Delete{Source: scan}}, true},
+		{&ir.Delete{Source: &ir.Limit{Input: scan}}, true},
 		{&ir.Delete{Source: &ir.Lock{Input: scan}}, false},
 	} {
 		if got := Applies(c.root); got != c.want {
@@ -34,6 +35,26 @@ func TestReportCountsForItsSnapshot(t *testing.T) {
 	for _, text := range []string{stale.Report(4), ""} {
 		if got := ParseReport(text, 5); got != (Stale{}) {
 			t.Errorf("%q: got %v, want none", text, got)
+		}
+	}
+}
+
+func TestPassingOf(t *testing.T) {
+	table := &catalog.Relation{OID: 1, Kind: catalog.KindTable}
+	own, other := &ir.Scan{Rel: table}, &ir.Scan{Rel: &catalog.Relation{OID: 2}}
+	for i, c := range []struct {
+		root ir.Node
+		want Passing
+	}{
+		{&ir.Delete{Rel: table, Source: own}, PassAll},
+		{&ir.Delete{Rel: table, Source: &ir.Join{Left: own, Right: other}}, PassNew},
+		{&ir.Delete{Rel: table, Source: &ir.Join{Left: own, Right: &ir.Limit{Input: other}}}, PassNew},
+		{&ir.Delete{Rel: table, Source: &ir.Join{Left: own, Right: &ir.Limit{Input: own}}}, PassNone},
+		{&ir.Update{Rel: table, Source: &ir.Delete{Rel: table, Source: own}}, PassNone},
+		{&ir.Merge{Parts: []ir.Node{&ir.Delete{Rel: table, Source: own}}}, PassNone},
+	} {
+		if got := PassingOf(c.root); got != c.want {
+			t.Errorf("plan %d: got %d, want %d", i, got, c.want)
 		}
 	}
 }

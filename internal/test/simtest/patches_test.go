@@ -22,7 +22,7 @@ const (
 
 func (p *patcher) workOnce(ctx context.Context, conn *pgconn.PgConn, rng *rand.Rand) {
 	some := fmt.Sprintf(" WHERE id %% %d = %d", pick(rng, []int{2, 8, patchedRows}), rng.IntN(2))
-	switch n := rng.IntN(12); {
+	switch n := rng.IntN(13); {
 	case !p.loaded:
 		_, err := run(ctx, conn, "CREATE TABLE IF NOT EXISTS patched (id int PRIMARY KEY, hits int, note text, embedding vector(256), model int)")
 		if err == nil {
@@ -44,6 +44,11 @@ func (p *patcher) workOnce(ctx context.Context, conn *pgconn.PgConn, rng *rand.R
 		p.w.transaction(ctx, conn, p.w.begin("update beside a vector", "keyed", "keyed"), rng, "UPDATE patched SET hits = hits + 1"+some)
 	case n == 7:
 		p.searchAtOldSnapshot(ctx, conn, rng)
+	case n == 8: // the transaction reads the rows that it holds as patches
+		wrong := fmt.Sprintf("SELECT id FROM patched WHERE embedding <> "+patchedVector, "model")
+		if rows, err := query(ctx, conn, "UPDATE patched SET note = hits"+some+"; "+wrong); err == nil && len(rows) > 0 {
+			p.w.sim.fail("updated rows have the vectors of others: %v", rows)
+		}
 	default:
 		from := pick(rng, []string{"primary", "any"})
 		rows, err := query(ctx, conn, fmt.Sprintf("SET LOCAL helios.read_from = '%s'; SELECT id FROM patched WHERE embedding <> "+patchedVector, from, "model"))
