@@ -113,6 +113,10 @@ func copyWithLists(t *testing.T, source, target *sqlShard, attempts int) {
 		}
 		return nil
 	}
+	release, err := AdoptLists(t.Context(), target.Shard, slots(), fetch) // for the orders; it adopts no list of slots
+	if release(); err != nil {
+		t.Fatal(err)
+	}
 	for range attempts {
 		release, err := target.vectors.Adopt(t.Context(), tb.Table, tb.Vectors[0], units, fetch)
 		if err != nil {

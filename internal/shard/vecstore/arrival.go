@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
-	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
@@ -26,11 +25,7 @@ const adoptRowsMin = vecindex.TrainRows / 20
 // Adopt prepares an index for cells that a move is about to copy: it opens the lists in which the
 // source keeps their rows, and holds the rows' entries for Arrivals. The index is then not reorganized until
 // release is called, because those lists are empty at first. It opens none for an index that is still being built.
-// The table also gets the source's orders.
 func (v *Indexes) Adopt(ctx context.Context, t *tablecodec.Table, x *tablecodec.Index, cells []uint32, fetch Fetch) (release func(), err error) {
-	if err := v.Orders.Follow(ctx, func(rel *catalog.Relation) bool { return rel.OID == t.Rel.OID }, fetch); err != nil {
-		return func() {}, err
-	}
 	o := v.open(x.StorageID(), x.Shape)
 	ix, err := v.await(ctx, x, o, o.loaded)
 	if err != nil || ix == nil || !ix.View().State().Ready {
