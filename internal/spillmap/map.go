@@ -134,7 +134,7 @@ func (m *Map) Spill(files *Files) error {
 	}
 	for _, r := range m.runs[kept:] {
 		if !r.shared {
-			files.close(r.file)
+			files.open.close(r.file)
 		}
 	}
 	m.recent, m.bytes, m.runs = newTree(), 0, slices.Clone(m.runs[:kept])

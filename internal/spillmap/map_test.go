@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 	"time"
+	"weak"
 
 	"pgregory.net/rapid"
 
@@ -159,5 +160,30 @@ func TestCostsGrowSlowly(t *testing.T) {
 	written, read := measure(5000)
 	if moreWritten, moreRead := measure(50_000); moreWritten > 2*written || moreRead > 3*read {
 		t.Errorf("an entry writes %d bytes and reads %d, and among ten times as many %d and %d", written, read, moreWritten, moreRead)
+	}
+}
+
+// TestDroppedOwnerIsCollected drops an owner that has its Files and its map in one struct, as DISCARD TEMP does without
+// Close, and the end of a session with it.
+func TestDroppedOwnerIsCollected(t *testing.T) {
+	for _, closes := range []bool{false, true} {
+		d := new(disk)
+		owner := &struct {
+			files Files
+			rows  *Map
+		}{Files{Gate: d.files().Gate}, New(weigh)}
+		owner.rows.Put("key", Entry{Row: types.Row{}})
+		if err := owner.rows.Spill(&owner.files); err != nil {
+			t.Fatal(err)
+		}
+		if closes {
+			owner.files.Close()
+		}
+		dropped := weak.Make(owner)
+		if runtime.GC(); dropped.Value() != nil {
+			t.Errorf("the owner stays in memory; closed: %t", closes)
+			continue
+		}
+		awaitOpen(t, d, 0)
 	}
 }

@@ -15,13 +15,19 @@ import (
 )
 
 // Files makes and closes the files of one owner's maps. Clones share runs, so a file is closed when the garbage
-// collector finds that no map has its run, or by Close.
+// collector finds that no map has its run, or by Close. One goroutine uses it at a time.
 type Files struct {
 	Gate *admission.Gate
 
+	open *openFiles // nil before the first
+}
+
+// openFiles is what the cleanups of runs refer to. It is allocated apart from the Files, because a cleanup that reached
+// their owner would keep its maps, and so its own run, in memory for ever.
+type openFiles struct {
 	mu struct {
 		sync.Mutex
-		open map[*file]bool
+		all map[*file]bool
 	}
 }
 
@@ -32,21 +38,22 @@ func (fs *Files) create() (*file, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &file{made}
-	fs.mu.Lock()
-	defer fs.mu.Unlock()
-	if fs.mu.open == nil {
-		fs.mu.open = map[*file]bool{}
+	if fs.open == nil {
+		fs.open = new(openFiles)
+		fs.open.mu.all = map[*file]bool{}
 	}
-	fs.mu.open[f] = true
+	f := &file{made}
+	fs.open.mu.Lock()
+	defer fs.open.mu.Unlock()
+	fs.open.mu.all[f] = true
 	return f, nil
 }
 
-func (fs *Files) close(f *file) {
-	fs.mu.Lock()
-	open := fs.mu.open[f]
-	delete(fs.mu.open, f)
-	fs.mu.Unlock()
+func (o *openFiles) close(f *file) {
+	o.mu.Lock()
+	open := o.mu.all[f]
+	delete(o.mu.all, f)
+	o.mu.Unlock()
 	if open {
 		_ = f.Close() // its content is no longer needed
 	}
@@ -54,10 +61,14 @@ func (fs *Files) close(f *file) {
 
 // Close closes all files. The maps that have spilled to them must not be used again, but new ones may.
 func (fs *Files) Close() {
-	fs.mu.Lock()
-	open := fs.mu.open
-	fs.mu.open = nil
-	fs.mu.Unlock()
+	o := fs.open
+	if fs.open = nil; o == nil {
+		return
+	}
+	o.mu.Lock()
+	open := o.mu.all
+	o.mu.all = nil
+	o.mu.Unlock()
 	for f := range open {
 		_ = f.Close() // its content is no longer needed
 	}
@@ -215,9 +226,9 @@ func (w *runWriter) finish(failure error) (*run, error) {
 		w.flush()
 	}
 	if err := cmp.Or(failure, w.err); err != nil || w.written == 0 {
-		w.files.close(w.run.file)
+		w.files.open.close(w.run.file)
 		return nil, err
 	}
-	runtime.AddCleanup(w.run, w.files.close, w.run.file)
+	runtime.AddCleanup(w.run, w.files.open.close, w.run.file)
 	return w.run, nil
 }
