@@ -203,6 +203,10 @@ func TestPreparedStatementsBeyondTheirShare(t *testing.T) {
 	const statements = 4000
 	s := serveTight(t)
 	conn, ctx := s.connect(), t.Context()
+	// A process keeps the parser's and the functions' tables from its first statement on.
+	if got := lastValue(ctx, conn, "PREPARE first AS SELECT 1 + 1; EXECUTE first; DEALLOCATE first; SELECT 2"); got != "2" {
+		t.Fatal(got)
+	}
 	before := liveHeap()
 	for i := range statements {
 		var err error
