@@ -106,6 +106,33 @@ func TestInterruptedTableKeepsItsPieces(t *testing.T) {
 	w.want("heliosdb", digestOfT, want)
 }
 
+// TestOriginalIsDroppedDuringRestore frees the names that the unfinished table's index and sequence have had to avoid.
+func TestOriginalIsDroppedDuringRestore(t *testing.T) {
+	manyPieces(t)
+	w := newWorld(t, nil, `CREATE TABLE t (id serial PRIMARY KEY, v text UNIQUE); CREATE INDEX by_length ON t (length(v));
+		INSERT INTO t (v) SELECT md5(i::text) FROM generate_series(1, 6000) i`)
+	w.backup()
+	want := w.exec("heliosdb", digestOfT)
+	w.exec("heliosdb", "ALTER TABLE t RENAME TO former")
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	_, err := w.r.Restore(ctx, w.url, RestoreOptions{Table: "t", Reporter: Reporter{Progress: func(p Progress) {
+		if p.Phase == "loading" && p.Rows >= 1000 {
+			cancel()
+		}
+	}}})
+	if err == nil {
+		t.Fatal("the restore was not interrupted")
+	}
+	w.exec("heliosdb", "DROP TABLE former")
+	_, err = w.r.Restore(t.Context(), w.url, RestoreOptions{Table: "t"})
+	w.must(err)
+	w.want("heliosdb", digestOfT, want)
+	w.want("heliosdb", "INSERT INTO t (v) VALUES ('new') RETURNING id > 6000", "t")
+	w.want("heliosdb", "SELECT count(*) FROM pg_index WHERE indrelid = 't'::regclass", "3")
+	w.want("heliosdb", "SELECT count(*) FROM pg_class WHERE relkind = 'S' AND relname LIKE 't\\_id%'", "1")
+}
+
 // TestComparisonResumes interrupts the comparison of tables with several kinds of keys. The ledger must have what was
 // read back, in ranges of less than a tenth.
 func TestComparisonResumes(t *testing.T) {

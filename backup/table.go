@@ -70,18 +70,22 @@ type tableDefinition struct {
 	rel     *catalog.Relation
 	foreign []catalog.Constraint // its keys to other tables, which the request lacks
 	renamed [][2]string
+	avoided []pgclient.Name // that its indexes and sequences would otherwise have
 }
 
-// defineTable returns a table's definition, under names that are free in the target.
-func (r *restorer) defineTable(ctx context.Context, conn *pgx.Conn, database, target string, rel *catalog.Relation) (tableDefinition, error) {
+// defineTable returns a table's definition, under names that are free in the target and not among avoided.
+func (r *restorer) defineTable(
+	ctx context.Context, conn *pgx.Conn, database, target string, rel *catalog.Relation, avoided []pgclient.Name,
+) (tableDefinition, error) {
 	objects, err := r.export(database)
 	if err != nil {
 		return tableDefinition{}, err
 	}
 	foreign := append(inheritedForeignKeys(r.state.cat, rel), objects.KeepTable(rel.OID)...)
 	objects.KeepUsedRoles()
-	renamed, err := renameTaken(ctx, conn, objects, rel)
-	return tableDefinition{catalogcopy.Request{Database: target, Objects: objects}, rel, foreign, renamed}, err
+	d := tableDefinition{Request: catalogcopy.Request{Database: target, Objects: objects}, rel: rel, foreign: foreign}
+	err = d.renameTaken(ctx, conn, avoided)
+	return d, err
 }
 
 // completeTable gives a loaded table the rest of its definition.
@@ -133,7 +137,7 @@ func (r *restorer) findTable(objects *catalogcopy.Objects, table string) (*catal
 // loadTable restores a table within one transaction.
 func (r *restorer) loadTable(ctx context.Context, tx pgx.Tx, database, target string, rel *catalog.Relation) error {
 	conn := tx.Conn()
-	definition, err := r.defineTable(ctx, conn, database, target, rel)
+	definition, err := r.defineTable(ctx, conn, database, target, rel, nil)
 	if err != nil {
 		return err
 	}
@@ -153,17 +157,23 @@ func (r *restorer) loadTable(ctx context.Context, tx pgx.Tx, database, target st
 	return r.completeTable(ctx, tx, definition)
 }
 
-// renameTaken avoids the names that other relations of the target have, and returns the old and the new names.
-func renameTaken(ctx context.Context, conn *pgx.Conn, objects *catalogcopy.Objects, rel *catalog.Relation) ([][2]string, error) {
+// renameTaken avoids the names that other relations of the target have, and some more. It sets d.renamed and d.avoided.
+func (d *tableDefinition) renameTaken(ctx context.Context, conn *pgx.Conn, more []pgclient.Name) error {
 	rows, _ := conn.Query(ctx, "SELECT nspname::text, relname::text FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace") // CollectRows reports the error
 	names, err := pgx.CollectRows(rows, pgx.RowToStructByPos[pgclient.Name])
-	if err != nil || slices.Contains(names, nameOf(rel)) { // which the import refuses
-		return nil, err
+	if err != nil || slices.Contains(names, nameOf(d.rel)) { // which the import refuses
+		return err
 	}
-	taken := func(schema, name string) bool {
-		return slices.Contains(names, pgclient.Name{Schema: schema, Name: name})
-	}
-	return objects.RenameTaken(rel.OID, taken), nil
+	names = append(names, more...)
+	d.renamed = d.Objects.RenameTaken(d.rel.OID, func(schema, name string) bool {
+		wanted := pgclient.Name{Schema: schema, Name: name}
+		taken := slices.Contains(names, wanted)
+		if taken && !slices.Contains(d.avoided, wanted) {
+			d.avoided = append(d.avoided, wanted)
+		}
+		return taken
+	})
+	return nil
 }
 
 // inheritedForeignKeys returns the foreign keys of a partition's ancestors of which it has no copy, in

@@ -6,6 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/heliosdb/helios/internal/changes/pgclient"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 )
@@ -68,7 +69,10 @@ func (s *stagedTable) begin(ctx context.Context, conn *pgx.Conn) error {
 		if begun || err != nil {
 			return err
 		}
-		definition, err := s.defineTable(ctx, conn, s.database, s.target, s.rel)
+		definition, err := s.defineTable(ctx, conn, s.database, s.target, s.rel, nil)
+		if err == nil {
+			err = s.recordAvoided(ctx, conn, definition.avoided)
+		}
 		if err == nil {
 			err = s.beginImport(ctx, conn, definition.Request)
 		}
@@ -77,6 +81,20 @@ func (s *stagedTable) begin(ctx context.Context, conn *pgx.Conn) error {
 		}
 		return err
 	})
+}
+
+// avoidedTable lists the names that were taken when the table was created. The last transaction avoids them too, even if
+// they are free by then, since it finds the table's indexes and sequences by their names.
+func (s *stagedTable) avoidedTable() string {
+	return s.ledger.schema + "." + s.ledger.schema + "_avoided"
+}
+
+func (s *stagedTable) recordAvoided(ctx context.Context, conn *pgx.Conn, names []pgclient.Name) error {
+	_, err := conn.Exec(ctx, "CREATE TABLE "+s.avoidedTable()+" (schema_name text, name text, PRIMARY KEY (schema_name, name))")
+	for i := 0; i < len(names) && err == nil; i++ {
+		_, err = conn.Exec(ctx, "INSERT INTO "+s.avoidedTable()+" VALUES ($1, $2)", names[i].Schema, names[i].Name)
+	}
+	return err
 }
 
 func (s *stagedTable) load(ctx context.Context, c *session) error {
@@ -101,7 +119,12 @@ func (s *stagedTable) load(ctx context.Context, c *session) error {
 // finish gives the table its place and its whole definition, and drops the ledger.
 func (s *stagedTable) finish(ctx context.Context, c *session) error {
 	return s.ledger.conclude(ctx, c, func(tx pgx.Tx) error {
-		definition, err := s.defineTable(ctx, tx.Conn(), s.database, s.target, s.rel)
+		rows, _ := tx.Query(ctx, "SELECT schema_name, name FROM "+s.avoidedTable()) // CollectRows reports the error
+		avoided, err := pgx.CollectRows(rows, pgx.RowToStructByPos[pgclient.Name])
+		if err != nil {
+			return err
+		}
+		definition, err := s.defineTable(ctx, tx.Conn(), s.database, s.target, s.rel, avoided)
 		if err != nil {
 			return err
 		}
