@@ -319,3 +319,33 @@ func TestLimitTakesAllItsRows(t *testing.T) {
 		}
 	})
 }
+
+// TestNewRowsDisplaceHeldOnes has each run of a statement choose the newest row of a group in the place of the one that
+// it holds. That row changes under it, and the statement must still change one row of each group.
+func TestNewRowsDisplaceHeldOnes(t *testing.T) {
+	aloneAndSharded(t, func(t *testing.T, p *pair, addr string) {
+		conn := p.connect(addr)
+		const update = "UPDATE t SET n = t.n + 1 "
+		for _, statement := range []string{
+			update + "WHERE id = (SELECT max(id) FROM t peer WHERE peer.g = t.g)",
+			update + "WHERE id IN (SELECT max(id) FROM t GROUP BY g)",
+			update + "WHERE id IN (SELECT DISTINCT ON (g) id FROM t ORDER BY g, id DESC)",
+			update + "WHERE NOT EXISTS (SELECT FROM t peer WHERE peer.g = t.g AND peer.id > t.id)",
+			update + "FROM (SELECT id, rank() OVER (PARTITION BY g ORDER BY id DESC) FROM t) r WHERE r.id = t.id AND rank = 1",
+			update + "WHERE id NOT IN (SELECT a.id FROM t a JOIN t b ON a.g = b.g AND a.id < b.id)",
+			update + "WHERE id >= ALL (SELECT id FROM t peer WHERE peer.g = t.g)",
+			update + "FROM t a LEFT JOIN t b ON a.g = b.g AND a.id < b.id WHERE a.id = t.id AND b.id IS NULL",
+			update + "WHERE id IN (SELECT id FROM t EXCEPT SELECT a.id FROM t a JOIN t b ON a.g = b.g AND a.id < b.id)",
+			"WITH every AS MATERIALIZED (SELECT id, g FROM t) " + update + "WHERE id IN (SELECT max(id) FROM every GROUP BY g)",
+		} {
+			mustExec(t, conn, `DROP TABLE IF EXISTS t; CREATE TABLE t (id int PRIMARY KEY, g int, n int DEFAULT 0, done bool);
+				INSERT INTO t SELECT id, id % 3 FROM generate_series(1, 30) id`)
+			outrun(t, p, addr, statement, func(n int) (string, string) {
+				return fmt.Sprintf("INSERT INTO t VALUES (%d, 0)", 101+n), fmt.Sprint("UPDATE t SET done = true WHERE id = ", 101+n)
+			})
+			if got := textOf(t, conn, "SELECT string_agg(g::text, ' ' ORDER BY g) FROM t WHERE n = 1"); got != "0 1 2" {
+				t.Errorf("%s: has changed rows of the groups %s", statement, got)
+			}
+		}
+	})
+}

@@ -70,10 +70,54 @@ func PassingOf(root ir.Node) Passing {
 	switch {
 	case picks && (rel.Partitioned() || countScans(root, rel.OID) != 1): // a client that asks for the first free row must get one
 		return PassNone
+	case mayDisplace(changes[0]):
+		return PassNone
 	case MayShift(source):
 		return PassNew
 	}
 	return PassAll
+}
+
+// mayDisplace reports whether a new row can take the place of one that a change has selected, as the newest of a group
+// does. To pass the new one over would change neither. Any partition may share rows with any partitioned table.
+func mayDisplace(change ir.Node) bool {
+	table, source := ir.WrittenRelation(change)
+	reads := func(n ir.Node) bool {
+		return anyNodeRead(n, func(n ir.Node) bool {
+			s, ok := n.(*ir.Scan)
+			return ok && (s.Rel.OID == table.OID || (table.Partitioned() || table.Partition != nil) && (s.Rel.Partitioned() || s.Rel.Partition != nil))
+		})
+	}
+	return anyNodeRead(source, func(n ir.Node) (displaces bool) {
+		switch n := n.(type) {
+		case *ir.Aggregate, *ir.WindowAgg, *ir.Limit:
+			displaces = reads(n)
+		case *ir.Distinct:
+			displaces = len(n.On) > 0 && reads(n)
+		case *ir.SetOp:
+			displaces = n.Op == "except" && reads(n.Right)
+		case *ir.Join: // a new partner ends the row that had none
+			left, right := n.Kind == ir.RightJoin || n.Kind == ir.FullJoin, n.Kind == ir.LeftJoin || n.Kind == ir.FullJoin || n.Kind == ir.AntiJoin
+			displaces = left && reads(n.Left) || right && reads(n.Right)
+		}
+		ir.EachSubPlan(n, func(s *ir.SubPlan) { displaces = displaces || reads(s.Plan) })
+		return displaces
+	})
+}
+
+// anyNodeRead reports whether is holds for a node of a plan, or of a common table expression that the plan reads.
+func anyNodeRead(root ir.Node, is func(ir.Node) bool) bool {
+	found, pending, seen := false, []ir.Node{root}, map[*ir.CTE]bool{}
+	for i := 0; i < len(pending) && !found; i++ {
+		ir.EachNode(pending[i], func(n ir.Node) bool {
+			if s, ok := n.(*ir.CTEScan); ok && !seen[s.CTE] {
+				seen[s.CTE], pending = true, append(pending, s.CTE.Plan, s.CTE.Recursive)
+			}
+			found = found || is(n)
+			return !found
+		})
+	}
+	return found
 }
 
 func countScans(root ir.Node, table types.OID) (scans int) {

@@ -50,6 +50,10 @@ func TestPassingOf(t *testing.T) {
 		{&ir.Delete{Rel: table, Source: &ir.Join{Left: own, Right: other}}, PassNew},
 		{&ir.Delete{Rel: table, Source: &ir.Join{Left: own, Right: &ir.Limit{Input: other}}}, PassNew},
 		{&ir.Delete{Rel: table, Source: &ir.Join{Left: own, Right: &ir.Limit{Input: own}}}, PassNone},
+		{&ir.Delete{Rel: table, Source: &ir.Join{Left: own, Right: own}}, PassNew},
+		{&ir.Delete{Rel: table, Source: &ir.Join{Left: own, Right: &ir.Aggregate{Input: other}}}, PassNew},
+		{&ir.Delete{Rel: table, Source: &ir.Join{Kind: ir.AntiJoin, Left: own, Right: other}}, PassNew},
+		{&ir.Delete{Rel: table, Source: &ir.Join{Kind: ir.AntiJoin, Left: own, Right: own}}, PassNone},
 		{&ir.Update{Rel: table, Source: &ir.Delete{Rel: table, Source: own}}, PassNone},
 		{&ir.Merge{Parts: []ir.Node{&ir.Delete{Rel: table, Source: own}}}, PassNone},
 	} {
