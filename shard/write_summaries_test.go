@@ -101,12 +101,23 @@ func TestFailedUpdateQuotesItsVector(t *testing.T) {
 	defer closeShard(t, s.Shard)
 	c := s.session()
 	c.run(wideTable + "; ALTER TABLE v ADD CHECK (n < 5), ALTER body SET NOT NULL")
-	for _, text := range []string{"UPDATE v SET n = id", "UPDATE v SET body = NULL WHERE id = 1"} {
+	for _, text := range []string{"UPDATE v SET n = id", "UPDATE v SET body = NULL WHERE id = 1", "UPDATE v SET n = id RETURNING id"} {
 		_, err := c.try(t.Context(), text)
 		if e, ok := errors.AsType[*types.Error](err); !ok || !strings.Contains(e.Detail, "Failing row") || strings.Contains(e.Detail, "[]") {
 			t.Errorf("%s: %#v", text, err)
 		}
 	}
+}
+
+// An update with a volatile value must not get a second chance to satisfy a constraint.
+func TestFailedVolatileUpdateStaysFailed(t *testing.T) {
+	s := openSQL(t, vfs.NewMem())
+	defer closeShard(t, s.Shard)
+	c := s.session()
+	c.run(wideTable + "; CREATE SEQUENCE tickets START 1000; ALTER TABLE v ADD CHECK (n <> 1000)")
+	c.refused("UPDATE v SET n = nextval('tickets') WHERE id < 2", "23514")
+	c.expect("SELECT count(*) FROM v WHERE n >= 1000", "0")
+	c.expect("SELECT nextval('tickets')", "1001")
 }
 
 // BenchmarkUpdateCounter measures the processor time for each row of an update that leaves a vector alone.
