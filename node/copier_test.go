@@ -157,8 +157,8 @@ func checkCopyOfPrepared(t *testing.T, older bool) {
 		}
 		return err
 	})
-	if n := source.asked.Load(); n != int64(2*ranges) {
-		t.Errorf("%d ranges were copied, want %d twice", n, ranges)
+	if n := source.asked.Load(); n != int64(2*ranges+1) {
+		t.Errorf("%d ranges were copied, want %d twice, and one for the source's orders", n, ranges)
 	}
 	at["after"] = a.shard.Visible()
 	for when, ts := range at {
