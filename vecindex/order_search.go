@@ -172,6 +172,7 @@ func (f *flatScan) open(p *packed) (_ run, err error) {
 		if f.Read++; len(f.buffer) < size {
 			f.buffer = aligned(2 * size)
 		}
+		f.buffered = nil // a failed fetch may overwrite the buffer too
 		if data, err = f.sel.o.cache.fetch(&p.coarse, f.buffer[:size]); err != nil {
 			return run{}, err
 		}
