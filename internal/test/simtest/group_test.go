@@ -70,7 +70,7 @@ func (g *group) describe() {
 	}
 }
 
-// compare waits until all nodes hold the same state at the same LSN, byte by byte. It suits a
+// compare waits until all nodes hold the same state at the same LSN, byte by byte, wherever they keep large values. It suits a
 // workload that deletes nothing, since each node removes deleted rows in its own time.
 func (g *group) compare() {
 	s := g.sim

@@ -25,6 +25,9 @@ var horizonKey = []byte("\x01horizon")
 // statistics depend on its restarts, so only the rows of a list that both have must agree.
 const derivedSpace = 6
 
+// derivedKey is written by a store once it has any such list.
+var derivedKey = []byte("\x01derived")
+
 // isListRecord reports whether a derived key is that of a list's directory record (docs/format/vectors.md).
 func isListRecord(key []byte) bool { return len(key) == 12 && key[1] == 'i' && key[6] == 'd' }
 
@@ -33,6 +36,7 @@ func isListRecord(key []byte) bool { return len(key) == 12 && key[1] == 'i' && k
 func exportState(ctx context.Context, s *shard.Shard, newest bool) (*state, error) {
 	st := &state{pairs: map[string]string{}, lists: map[string]uint64{}}
 	var last []byte
+	stored := storedRows{}
 	err := s.Export(ctx, func(at wal.LSN) error {
 		st.at = at
 		return nil
@@ -43,14 +47,25 @@ func exportState(ctx context.Context, s *shard.Shard, newest bool) (*state, erro
 			}
 			return nil
 		}
+		if key[0] == versionSpace || key[0] == outOfLineSpace {
+			stored[string(key)] = string(value)
+		}
+		if key[0] == outOfLineSpace {
+			return nil
+		}
 		prefix := key[:max(0, len(key)-int(key[len(key)-1]))] // the rest is the version
 		again := newest && len(prefix) < len(key) && bytes.Equal(prefix, last)
 		last = append(last[:0], prefix...)
-		if !again && !bytes.HasPrefix(key, horizonKey) {
+		if !again && !bytes.HasPrefix(key, horizonKey) && !bytes.HasPrefix(key, derivedKey) {
 			st.pairs[string(key)] = string(value)
 		}
 		return nil
 	}))
+	for key := range st.pairs {
+		if key[0] == versionSpace {
+			st.pairs[key] = stored.content(key)
+		}
+	}
 	return st, err
 }
 
