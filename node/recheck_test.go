@@ -1,11 +1,13 @@
 package node
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 )
 
 // outrun runs a statement beside a writer that always has one of its rows locked, and commits only once the statement
@@ -16,10 +18,22 @@ func outrun(t *testing.T, p *pair, addr, statement string, round func(n int) (co
 	const hopeless = 10
 	bulk, admin, writers := p.connect(addr), p.connect(addr), [2]*pgx.Conn{p.connect(addr), p.connect(addr)}
 	done := make(chan error, 1)
-	begin := func(n int) {
-		commits, locks := round(n)
-		mustExec(t, admin, commits)
-		mustExec(t, writers[n%2], "BEGIN; "+locks)
+	// A router may start another attempt between a round's two statements, which then has the row. The writer cannot wait
+	// for that attempt, because it waits for the other writer. So it goes on to the next round.
+	rounds := 0
+	begin := func(writer int) {
+		for {
+			commits, locks := round(rounds)
+			rounds++
+			mustExec(t, admin, commits)
+			_, err := writers[writer%2].Exec(t.Context(), "BEGIN; SET LOCAL lock_timeout = '2s'; "+locks)
+			if err == nil {
+				return
+			} else if e, ok := errors.AsType[*pgconn.PgError](err); !ok || e.Code != "55P03" || rounds > 2*hopeless {
+				t.Fatalf("%s: %v", locks, err)
+			}
+			mustExec(t, writers[writer%2], "ROLLBACK")
+		}
 	}
 	begin(0)
 	go func() { _, err := bulk.Exec(t.Context(), statement); done <- err }()
