@@ -139,11 +139,14 @@ func copyResult(t *testing.T, cluster *database, u usage, change, want string) {
 	if faults := c.must("SELECT index_name, detail FROM helios.check() WHERE result <> 'equal'"); len(faults) > 0 {
 		t.Errorf("helios.check() reports %q", faults)
 	}
-	dumped, restored := cluster.fresh(t), cluster.fresh(t)
-	dumped.restore(t, source.run(t, "", "pg_dump"))
-	copyByBackup(t, source, restored)
+	copies := map[string]*database{"the cluster": source, "the backup": cluster.fresh(t)}
+	copyByBackup(t, source, copies["the backup"])
+	if u.name != "index" { // pg_dump cannot put an index before a default that names it, also in PostgreSQL
+		copies["the dump"] = cluster.fresh(t)
+		copies["the dump"].restore(t, source.run(t, "", "pg_dump"))
+	}
 	_, want, _ = strings.Cut(want, " => ")
-	for name, d := range map[string]*database{"the cluster": source, "the dump": dumped, "the backup": restored} {
+	for name, d := range copies {
 		c := connectProber(t, d)
 		if c.must("BEGIN"); c.probe(u) != want {
 			t.Errorf("%s answers %s, want %s", name, c.probe(u), want)
