@@ -23,8 +23,8 @@ var collectStepKeys = threshold.Of("storage.collectStepKeys", 16<<10, 16, 256)
 // number of versions removed. A key gains garbage only when the horizon passes one of its versions. So Collect
 // visits only keys with a version that no earlier call has seen at or below its horizon, and reads only the blocks
 // with such versions. The first call with a horizon after Open reads everything. Versions written by
-// Batch.PutVersion, whose commit times may be old, cost only an extra pass over their key range. Calls must not
-// overlap.
+// Batch.PutVersion, whose commit times may be old, cost an extra pass over their keys or, if those are many, over their
+// key range. Calls must not overlap.
 func (s *Store) Collect(ctx context.Context, horizon hlc.Timestamp) (removed int, err error) {
 	if err := s.raiseHorizon(horizon); err != nil {
 		return 0, err
@@ -36,7 +36,10 @@ func (s *Store) Collect(ctx context.Context, horizon hlc.Timestamp) (removed int
 
 	passes := []*collection{{store: s, above: above, horizon: horizon, from: prefixOf(spaceData, nil), end: endOf(spaceData, nil)}}
 	if old.exist && old.above < above {
-		passes = append(passes, &collection{store: s, above: old.above, horizon: horizon, from: prefixOf(spaceData, old.first), end: endOf(spaceData, append(old.last, 0))})
+		passes = append(passes, &collection{
+			store: s, above: old.above, horizon: horizon, listed: old.keys(),
+			from: prefixOf(spaceData, old.first), end: endOf(spaceData, append(old.last, 0)),
+		})
 	}
 	defer func() { // also after a panic
 		s.apply.Lock()
@@ -54,43 +57,13 @@ func (s *Store) Collect(ctx context.Context, horizon hlc.Timestamp) (removed int
 	return removed, err
 }
 
-// backdated holds bounds on the keys and commit times of the versions written by Batch.PutVersion, as in the
-// backfill or reorganization of a vector index, or a move between shards. Those versions may be as old as the
-// oldest row, so by their times alone Collect would have to read the whole store. The zero value means that there
-// are none.
-type backdated struct {
-	exist       bool
-	above       hlc.Timestamp // as in Changes
-	first, last []byte        // keys
-}
-
-// note widens the bounds to include a version. It does not retain key.
-func (b *backdated) note(key []byte, ts hlc.Timestamp) {
-	if above := max(ts, 1) - 1; !b.exist || above < b.above {
-		b.above = above
-	}
-	if !b.exist || bytes.Compare(key, b.first) < 0 {
-		b.first = append(b.first[:0], key...)
-	}
-	if !b.exist || bytes.Compare(key, b.last) > 0 {
-		b.last = append(b.last[:0], key...)
-	}
-	b.exist = true
-}
-
-// mayPrecede reports whether a backdated version may be an older version of the row at physical key k.
-func (b *backdated) mayPrecede(k []byte) bool {
-	n := split(k)
-	ts, _ := suffixTime(k[n:])
-	key := userKey(k[:n])
-	return b.exist && b.above < ts && bytes.Compare(b.first, key) <= 0 && bytes.Compare(key, b.last) <= 0
-}
-
 // collection is one pass of Collect over a range of keys.
 type collection struct {
 	store          *Store
 	above, horizon hlc.Timestamp // the pass sweeps keys with a version in (above, horizon]
 	from, end      []byte        // physical keys; the next step begins at from, which is nil after the last
+	listed         [][]byte      // if not nil, the pass sweeps exactly these user keys, which each step consumes
+	gaps           int           // seeks since the last key that directly followed its predecessor
 	left           Changes       // versions above the horizon, for a later call
 	tombstones     [][]byte      // physical keys that the step removes after what they hide
 	overwritten    [][]byte      // as in sweep, for the step
@@ -128,21 +101,44 @@ func (c *collection) unfinished() Changes {
 
 // step sweeps the next keys and commits their deletions.
 func (c *collection) step(ctx context.Context) (err error) {
-	s, end := c.store, c.end
-	recent, err := s.newIter(&pebble.IterOptions{LowerBound: c.from, UpperBound: end, PointKeyFilters: committedAbove(c.above)})
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, s.closeIter(recent)) }()
+	s := c.store
 	// The filter skips blocks of intents, which a large commit leaves behind until their compaction.
-	all, err := s.newIter(&pebble.IterOptions{LowerBound: c.from, UpperBound: end, PointKeyFilters: committedAbove(0)})
+	all, err := s.newIter(&pebble.IterOptions{LowerBound: c.from, UpperBound: c.end, PointKeyFilters: committedAbove(0), UseL6Filters: true})
 	if err != nil {
 		return err
 	}
 	b := s.db.NewBatch()
 	defer func() { err = errors.Join(err, b.Close(), s.closeIter(all)) }()
 
-	c.from, c.tombstones, c.overwritten = nil, c.tombstones[:0], c.overwritten[:0]
+	c.tombstones, c.overwritten = c.tombstones[:0], c.overwritten[:0]
+	sweep := c.sweepRecent
+	if c.listed != nil {
+		sweep = c.sweepListed
+	}
+	if err := sweep(all, b); err != nil {
+		return err
+	}
+	if err := s.commitGC(ctx, b); err != nil {
+		return err
+	}
+	for some := range slices.Chunk(c.tombstones, tombstonesPerLock) {
+		if err := c.removeTombstones(some); err != nil {
+			return err
+		}
+	}
+	return s.leaveRemnants(c.overwritten)
+}
+
+// sweepRecent sweeps one step's keys that have a version in (above, horizon], in the state of the store that all reads.
+func (c *collection) sweepRecent(all *cursor, b *pebble.Batch) (err error) {
+	recent, err := all.Clone(pebble.CloneOptions{
+		IterOptions: &pebble.IterOptions{LowerBound: c.from, UpperBound: c.end, PointKeyFilters: committedAbove(c.above)},
+	})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, c.store.watch.classify(recent.Close())) }()
+	c.from = nil
 	var prefix []byte
 	swept, keys := false, 0
 	for ok := recent.First(); ok; ok = recent.Next() {
@@ -166,18 +162,37 @@ func (c *collection) step(ctx context.Context) (err error) {
 			swept = true
 		}
 	}
-	if err := recent.Error(); err != nil {
-		return err
-	}
-	if err := s.commitGC(ctx, b); err != nil {
-		return err
-	}
-	for some := range slices.Chunk(c.tombstones, tombstonesPerLock) {
-		if err := c.removeTombstones(some); err != nil {
+	return c.store.watch.classify(recent.Error())
+}
+
+// sweepListed sweeps one step's keys of c.listed.
+func (c *collection) sweepListed(all *cursor, b *pebble.Batch) error {
+	for keys := 0; len(c.listed) > 0 && keys < collectStepKeys && b.Len() < gcBatchBytes; keys++ {
+		if err := c.sweepKey(all, prefixOf(spaceData, c.listed[0]), b); err != nil {
 			return err
 		}
+		c.listed = c.listed[1:]
 	}
-	return s.leaveRemnants(c.overwritten)
+	if len(c.listed) == 0 {
+		c.from = nil
+	}
+	return nil
+}
+
+// probeEvery is how often a pass over scattered keys tests whether they have become adjacent.
+const probeEvery = 32
+
+// seek positions it at the first version of a key. For scattered keys it uses the Bloom filters, which spare a block of
+// each level. Such a seek cannot step to the next key, which is cheaper where a pass sweeps adjacent ones.
+func (c *collection) seek(it *cursor, prefix []byte) bool {
+	if it.Valid() && samePrefix(it.Key(), prefix) {
+		c.gaps = 0
+		return true
+	}
+	if c.gaps++; c.gaps%probeEvery == 1 {
+		return it.SeekGE(prefix)
+	}
+	return it.SeekPrefixGE(prefix)
 }
 
 // tombstonesPerLock is the number of tombstones removed under one hold of the apply lock, which stops the
@@ -229,8 +244,10 @@ func (c *collection) withoutHiding(tombstones [][]byte) ([][]byte, error) {
 // sweepKey adds the deletions of one key's garbage to b, except that of a last tombstone.
 func (c *collection) sweepKey(it *cursor, prefix []byte, b *pebble.Batch) error {
 	w := sweep{store: c.store, b: b, overlays: c.store.overlays.Load()}
-	ok := it.Valid() && samePrefix(it.Key(), prefix) || it.SeekGE(prefix) // the last sweep may have ended here
-	for ; ok && bytes.Equal(it.Key()[:split(it.Key())], prefix); ok = it.Next() {
+	for ok := c.seek(it, prefix); ok && bytes.Equal(it.Key()[:split(it.Key())], prefix); ok = it.Next() {
+		if ts, isVersion := suffixTime(it.Key()[len(prefix):]); isVersion && ts > c.horizon {
+			c.left.wrote(ts)
+		}
 		garbage, err := w.next(it, c.horizon)
 		if err == nil {
 			err = c.remove(b, garbage...)

@@ -193,6 +193,13 @@ func TestCollectBackdated(t *testing.T) {
 	if got := blocksRead(20, func(b *Batch) { b.PutVersion(Version{Key: []byte("entry"), Time: 10, WriteTime: 10}) }); got > whole/10 {
 		t.Errorf("a round after one backdated version read %d blocks, one over all rows %d", got, whole)
 	}
+	if got := blocksRead(30, func(b *Batch) {
+		for _, key := range []string{"row000000", "row019999"} {
+			b.PutVersion(Version{Key: []byte(key), Time: 10, WriteTime: 10})
+		}
+	}); got > whole/10 {
+		t.Errorf("a round after two distant backdated versions read %d blocks, one over all rows %d", got, whole)
+	}
 }
 
 // interleaved is a context that runs a function when it is first asked for its error. A collection
