@@ -167,6 +167,12 @@ func batchBytesFor(effects []Effect) int {
 			continue
 		}
 		size += eff.batch.Size() + beside*eff.batch.Count()
+		if eff.summarizer != nil { // a batch that outgrows its buffer is copied to one of twice the size
+			size += eff.batch.Size() / 6
+		}
+		if eff.derived != nil {
+			size += eff.derived.Size() + beside*eff.derived.Count()
+		}
 		if eff.kind == effectPrepare && !eff.batch.Staged() { // an intent has its gid, and the transaction's row lists its key
 			size += eff.batch.Count()*(9+len(eff.gid)) + min(eff.batch.Size(), 32*eff.batch.Count())
 		}
