@@ -105,7 +105,8 @@ type sampling struct {
 	most        int          // rows to read sequentially from a large unit
 	out         *catalog.Sample
 	seen        int
-	rows, bytes float64 // estimated totals of the table
+	rows, bytes float64   // estimated totals of the table
+	zeros       []float32 // stands in for omitted vectors
 }
 
 // sampleStratum samples the units of a stratum into s.out. It stops early, and extrapolates the totals, once it has
@@ -255,22 +256,42 @@ func interpolateKey(a, b []byte, share float64) []byte {
 
 // samplePiece reads consecutive rows starting at lo, and stores them at the given positions of the sample.
 func (s *sampling) samplePiece(ctx context.Context, lo, hi []byte, places []int) (n int, err error) {
-	it := s.view.Scan(lo, hi, false)
+	it := s.scan(lo, hi)
 	defer func() { err = cmp.Or(err, it.Close()) }()
 	for ; n < len(places) && it.Next(); n++ {
-		row, err := s.t.Decode(it.Row().Value, nil)
-		if err != nil {
+		if err := s.keep(it, places[n]); err != nil {
 			return n, err
 		}
-		s.out.Add(s.t.Rel, row, places[n])
 	}
 	return n, ctx.Err()
+}
+
+// scan returns the rows of a key range for keep. Statistics have only the length of a vector, so summaries suffice.
+func (s *sampling) scan(lo, hi []byte) *txn.Iterator {
+	return s.view.Summaries(cmp.Or(s.t.SummariesWith(nil), storage.AnyLayout)).Scan(lo, hi, false)
+}
+
+// keep stores the current row of a scan at a position of the sample.
+func (s *sampling) keep(it *txn.Iterator, at int) (err error) {
+	v := it.Row()
+	if !s.t.HasSummaries() { // it may have had a vector column
+		if v, err = it.Whole(); err != nil {
+			return err
+		}
+	}
+	row, err := s.t.Decode(v.Value, nil)
+	if err != nil {
+		return err
+	}
+	s.zeros = s.t.FillOmitted(row, it.WholeLen()-len(v.Value), s.zeros)
+	s.out.Add(s.t.Rel, row, at)
+	return nil
 }
 
 // read feeds up to most consecutive rows of a key range into the reservoir sample. If it stops at that limit,
 // last is the key of the last row read.
 func (s *sampling) read(ctx context.Context, lo, hi []byte, most int) (rows, bytes int, last []byte, err error) {
-	it := s.view.Summaries(storage.AnyLayout).Scan(lo, hi, false)
+	it := s.scan(lo, hi)
 	defer func() { err = cmp.Or(err, it.Close()) }()
 	for rows < most && it.Next() {
 		v := it.Row()
@@ -289,14 +310,9 @@ func (s *sampling) read(ctx context.Context, lo, hi []byte, most int) (rows, byt
 				continue
 			}
 		}
-		if v, err = it.Whole(); err != nil {
+		if err := s.keep(it, at); err != nil {
 			return rows, bytes, nil, err
 		}
-		row, err := s.t.Decode(v.Value, nil)
-		if err != nil {
-			return rows, bytes, nil, err
-		}
-		s.out.Add(s.t.Rel, row, at)
 	}
 	return rows, bytes, last, it.Err()
 }

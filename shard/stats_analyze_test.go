@@ -160,6 +160,25 @@ func checkSampleOfBranch(t *testing.T) {
 	}
 }
 
+// TestAnalyzeReadsNoVectors: ANALYZE learns the widths and NULLs of large vectors from the rows' stubs.
+func TestAnalyzeReadsNoVectors(t *testing.T) {
+	disk := &countedDisk{FS: vfs.NewMem()}
+	s := sqlOn(t, openSlots(t, disk, testSlots))
+	defer closeShard(t, s.Shard)
+	c := s.session()
+	c.run("CREATE TABLE t (id int PRIMARY KEY, a vector(768), b vector, h halfvec(600))")
+	c.run(`INSERT INTO t SELECT i, v, v[:300], CASE WHEN i % 2 = 0 THEN v[:600] END
+		FROM generate_series(1, 1000) i, LATERAL (SELECT array_agg(sin(i * j)) v FROM generate_series(1, 768) j) r`)
+	mustFlush(t, s)
+	disk.bytes.Store(0)
+	c.run("ANALYZE t")
+	if got := disk.bytes.Load(); got > 500_000 {
+		t.Errorf("ANALYZE read %d bytes for 1,000 rows", got)
+	}
+	c.expect("SELECT string_agg(concat_ws(' ', attname, null_frac, avg_width / 10), ', ' ORDER BY attname) FROM pg_stats WHERE tablename = 't'",
+		"a 0 307, b 0 120, h 0.5 240, id 0 0")
+}
+
 // TestAnalyzeRests: a table that grows steadily is analysed once a minute; one that has doubled at once.
 func TestAnalyzeRests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

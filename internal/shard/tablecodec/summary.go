@@ -124,5 +124,39 @@ func (t *Table) Omits(summary types.Row, column int) bool {
 	return isLargeVector(t.Types[column]) && !summary[column].IsNull() && len(summary[column].AsVector()) == 0
 }
 
+// FillOmitted replaces the vectors that a decoded summary lacks by parts of zeros, which it returns, grown if necessary.
+// Those without declared dimensions get equal shares of what the others leave of the omitted bytes.
+func (t *Table) FillOmitted(summary types.Row, omittedBytes int, zeros []float32) []float32 {
+	elementBytes := func(column int) int {
+		if t.Types[column].OID == types.HalfvecOID {
+			return 2
+		}
+		return 4
+	}
+	undeclared := 0
+	for i, typ := range t.Types {
+		if !t.Omits(summary, i) {
+			continue
+		}
+		if omittedBytes -= max(0, int(typ.Mod)) * elementBytes(i); typ.Mod <= 0 {
+			undeclared++
+		}
+	}
+	for i, typ := range t.Types {
+		if !t.Omits(summary, i) {
+			continue
+		}
+		dims := int(typ.Mod)
+		if dims <= 0 {
+			dims = max(1, omittedBytes/undeclared/elementBytes(i))
+		}
+		if len(zeros) < dims {
+			zeros = make([]float32, dims)
+		}
+		summary[i] = types.Vector(zeros[:dims])
+	}
+	return zeros
+}
+
 // SummariesOfKeys is SummariesFor with the columns that SameKeys compares.
 func (t *Table) SummariesOfKeys() storage.Layout { return t.SummariesWith(t.referable) }
