@@ -25,6 +25,7 @@ type tableChanges struct {
 	inserted, updated, deleted int64
 	since, added               int64 // changed, and more than before, since the table was analysed
 	analyzed                   int64 // Statistics.Analyzed of then
+	byClients                  bool  // not only for routers, which count their own changes and have the table analysed
 }
 
 // changed notes what a statement has done to a table, and to its database as a whole.
@@ -44,6 +45,7 @@ func (s *Session) changed(rel *catalog.Relation, kind string, rows int64) {
 		c = &tableChanges{}
 		h.changes.tables[rel.OID] = c
 	}
+	c.byClients = c.byClients || s.info.Login != RouterRole
 	open := s.unended.of(rel.OID, c)
 	open.since += rows
 	switch kind {
@@ -169,7 +171,7 @@ func (h *Host) outdated() map[types.OID][]sql.Name {
 		if s != nil {
 			limit += analyzeShare * s.Rows
 		}
-		if float64(c.since) > limit && (s == nil || c.since >= int64(s.Rows) || rested(s)) {
+		if c.byClients && float64(c.since) > limit && (s == nil || c.since >= int64(s.Rows) || rested(s)) {
 			out[rel.Database] = append(out[rel.Database], sql.Name{rel.Schema, rel.Name})
 		}
 	}
