@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"crypto/md5"
 	"fmt"
+	"math/rand/v2"
 	"os/exec"
 	"slices"
 	"strconv"
@@ -29,41 +30,71 @@ const (
 // its sockets count too.
 //
 //	go test ./bench/search -v -run - -bench Large -benchtime 1x -timeout 0 -rows 3000000 -memory 2GB
+//
+// With -keep, a later run with the same -rows continues the load.
 func BenchmarkLarge(b *testing.B) {
-	s := startCluster(b, "", 1)
-	b.Cleanup(func() { check(b, s.stop()) })
+	s := startCluster(b, *keep, 1)
+	if *keep == "" {
+		b.Cleanup(func() { check(b, s.stop()) })
+	}
 	t := &largeTable{B: b, server: s, data: newDataset(b), conn: s.connect(b)}
-	execute(b, t.conn, fmt.Sprintf("CREATE TABLE large (id uuid PRIMARY KEY, n bigint, tenant bigint, team bigint, body text, v vector(%d))", *dims),
-		"CREATE INDEX ON large USING hnsw (v vector_cosine_ops)", "CREATE INDEX ON large (tenant)", "CREATE INDEX ON large (team)")
-	written, before := t.counter("write_bytes:"), s.usage().total()
-	beside := t.growWhileSearching()
-	loaded := time.Now()
-	early := t.search(false, largeChecked)
-	t.awaitMaintenance()
-	b.ReportMetric(time.Since(loaded).Seconds(), "maintenance-s")
-	b.ReportMetric(float64(t.counter("write_bytes:")-written)/1e3/float64(*rows), "written-kB/row")
-	b.ReportMetric((s.usage().total()-before).Seconds()*1e3/float64(*rows), "load-cpu-ms/row")
-	b.ReportMetric(early.recall(t), "recall-after-load")
-
-	b.ReportMetric(float64(beside)/float64(t.report("all", false).median()), "beside-load/alone")
+	if kept := t.create(); kept >= *rows {
+		t.report("all", false)
+	} else {
+		beside := t.load(kept)
+		b.ReportMetric(float64(beside)/float64(t.report("all", false).median()), "beside-load/alone")
+	}
 	t.search(true, 20) // has the order built
 	s.awaitIdle(b)
-	usual := t.report("tenant", true)
+	t.restart(t.report("tenant", true).median())
+	b.ReportMetric(0, "ns/op")
+}
+
+// create creates the table, or returns the number of rows of the one that -keep has left.
+func (t *largeTable) create() (kept int) {
+	execute(t.B, t.conn,
+		fmt.Sprintf("CREATE TABLE IF NOT EXISTS large (id uuid PRIMARY KEY, n bigint, tenant bigint, team bigint, body text, v vector(%d))", *dims),
+		"CREATE INDEX IF NOT EXISTS large_v ON large USING hnsw (v vector_cosine_ops)",
+		"CREATE INDEX IF NOT EXISTS large_tenant ON large (tenant)", "CREATE INDEX IF NOT EXISTS large_team ON large (team)")
+	check(t.B, t.conn.QueryRow(t.Context(), "SELECT count(*) FROM large").Scan(&kept))
+	if kept > 0 {
+		t.queries = rand.IntN(1 << 30)
+	}
+	return kept
+}
+
+// load adds the rows from first on, reports what that costs, and returns the median time of a search beside the load.
+func (t *largeTable) load(first int) time.Duration {
+	written, before := t.counter("write_bytes:"), t.server.usage().total()
+	began := time.Now()
+	beside := t.growWhileSearching(first)
+	loaded := time.Now()
+	t.ReportMetric(float64(*rows-first)/loaded.Sub(began).Seconds(), "rows/s")
+	early := t.search(false, largeChecked)
+	t.awaitMaintenance()
+	t.ReportMetric(time.Since(loaded).Seconds(), "maintenance-s")
+	t.ReportMetric(float64(t.counter("write_bytes:")-written)/1e3/float64(*rows-first), "written-kB/row")
+	t.ReportMetric((t.server.usage().total()-before).Seconds()*1e3/float64(*rows-first), "load-cpu-ms/row")
+	t.ReportMetric(early.recall(t), "recall-after-load")
+	return beside
+}
+
+// restart stops and starts both nodes, and compares tenants' searches with their usual time.
+func (t *largeTable) restart(usual time.Duration) {
 	var started time.Time
 	for _, verb := range []string{"stop", "start"} {
 		started = time.Now()
 		for _, node := range []string{"s1b", "s1a"} {
-			cmd := exec.Command("../../scripts/cluster", verb, s.dir, node)
+			cmd := exec.Command("../../scripts/cluster", verb, t.server.dir, node)
 			cmd.Env = append(cmd.Environ(), "HELIOS_MEMORY="+*memory)
-			check(b, cmd.Run())
+			check(t.B, cmd.Run())
 		}
 	}
-	t.conn = s.connect(b)
-	execute(b, t.conn, "SELECT FROM large LIMIT 1")
-	b.ReportMetric(float64(t.search(true, 20).median())/float64(usual.median()), "tenant-at-restart/usual")
+	t.conn = t.server.connect(t.B)
+	execute(t.B, t.conn, "SELECT FROM large LIMIT 1")
+	t.ReportMetric(float64(t.search(true, 20).median())/float64(usual), "tenant-at-restart/usual")
 	time.Sleep(time.Until(started.Add(30 * time.Second)))
-	b.ReportMetric(float64(t.search(true, largeChecked).median())/float64(usual.median()), "tenant-30s-later/usual")
-	b.ReportMetric(0, "ns/op")
+	t.ReportMetric(float64(t.search(true, largeChecked).median())/float64(usual), "tenant-30s-later/usual")
 }
 
 // largeTable is the state of BenchmarkLarge.
@@ -83,11 +114,11 @@ func (t *largeTable) counter(label string) int {
 }
 
 // growWhileSearching loads the table, and returns the median time of a search during the last tenth of that.
-func (t *largeTable) growWhileSearching() time.Duration {
+func (t *largeTable) growWhileSearching(from int) time.Duration {
 	loader, late, done := t.server.connect(t.B), make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(done)
-		for first, signal := 0, late; first < *rows; first += largeBatch {
+		for first, signal := from, late; first < *rows; first += largeBatch {
 			if signal != nil && 10*(first+largeBatch) > 9**rows {
 				close(signal)
 				signal = nil
@@ -157,6 +188,7 @@ func (t *largeTable) report(name string, byTenant bool) (r searchRun) {
 	t.ReportMetric(float64(t.counter("syscr:")-reads)/largeSearches, name+"-reads")
 	t.ReportMetric(float64(t.counter("rchar:")-size)/1e6/largeSearches, name+"-MB")
 	t.ReportMetric(used.total().Seconds()*1e3/largeSearches, name+"-cpu-ms")
+	t.ReportMetric(r.median().Seconds()*1e3, name+"-ms")
 	t.ReportMetric(r.recall(t), name+"-recall")
 	return r
 }
