@@ -50,8 +50,8 @@ type partSum struct {
 
 func newPartSum() *partSum { return &partSum{sum: sha256.New()} }
 
-func (p *partSum) add(it watchedIter) error {
-	value, err := it.ValueAndErr()
+func (p *partSum) add(it *valueIter) error {
+	value, err := it.inOrder()
 	if err != nil {
 		return err
 	}
@@ -97,6 +97,7 @@ func ExportCheckpoint(opts Options, start []byte, begin func(Position) error, ha
 		return err
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
+	s.valueFiles.windowBudget = exportWindowBytes
 	var at Position
 	value, found, err := s.read(keyApplied)
 	if found {
@@ -111,8 +112,10 @@ func ExportCheckpoint(opts Options, start []byte, begin func(Position) error, ha
 	return s.exportFrom(s.db, start, has, to)
 }
 
-// exportCacheBytes is small, because an export reads each block at most twice in a row.
-const exportCacheBytes = 4 << 20
+const (
+	exportCacheBytes  = 4 << 20  // small, because an export reads each block at most twice in a row
+	exportWindowBytes = 32 << 20 // for the value files of the greatest depth
+)
 
 // unlockedFS is a file system whose locks exclude nobody.
 type unlockedFS struct{ vfs.FS }
@@ -120,10 +123,11 @@ type unlockedFS struct{ vfs.FS }
 func (unlockedFS) Lock(string) (io.Closer, error) { return io.NopCloser(nil), nil }
 
 func (s *Store) exportFrom(state pebble.Reader, start []byte, has func() (Part, error), to Taker) (err error) {
-	it, err := s.watch.open(state, nil)
+	pairs, err := s.watch.open(state, nil)
 	if err != nil {
 		return err
 	}
+	it := &valueIter{watchedIter: pairs, scan: valueScan{files: s.valueFiles}}
 	defer func() { err = errors.Join(err, it.Close()) }()
 	if has == nil {
 		has = func() (Part, error) { return Part{}, nil }
@@ -148,7 +152,7 @@ func (s *Store) exportFrom(state pebble.Reader, start []byte, has func() (Part, 
 
 // exportPart compares the pairs within the iterator's bounds with has, the receiver's size and checksum of that
 // range. It reports the result to the Taker, and sends the pairs only if they differ.
-func exportPart(it watchedIter, has Part, to Taker) error {
+func exportPart(it *valueIter, has Part, to Taker) error {
 	sum := newPartSum()
 	for ok := it.First(); ok && sum.bytes <= has.Bytes; ok = it.Next() {
 		if err := sum.add(it); err != nil {
@@ -164,7 +168,7 @@ func exportPart(it watchedIter, has Part, to Taker) error {
 		return err
 	}
 	for ok := it.First(); ok; ok = it.Next() {
-		value, err := it.ValueAndErr()
+		value, err := it.inOrder()
 		if err != nil {
 			return err
 		}
@@ -227,6 +231,8 @@ func (s *Store) parts(start []byte, give func(Part) error) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.closeIter(it)) }()
+	pairs := &valueIter{watchedIter: it.watchedIter, scan: valueScan{files: s.valueFiles}}
+	defer pairs.scan.close()
 	sum, last := newPartSum(), []byte(nil)
 	for ok := it.First(); ok; ok = it.Next() {
 		prefix := it.Key()[:split(it.Key())]
@@ -236,7 +242,7 @@ func (s *Store) parts(start []byte, give func(Part) error) (err error) {
 			}
 		}
 		last = append(last[:0], prefix...)
-		if err := sum.add(it.watchedIter); err != nil {
+		if err := sum.add(pairs); err != nil {
 			return fmt.Errorf("%w: %w", ErrCorrupt, err)
 		}
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/sstable/blob"
 	"github.com/cockroachdb/pebble/v2/sstable/block"
-	"github.com/cockroachdb/pebble/v2/sstable/colblk"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/internal/integrity"
@@ -125,10 +124,8 @@ func (f storeFiles) read(path string, pace func(bytes int) error) (err error) {
 	return table.ValidateBlockChecksums()
 }
 
-// readValueFile reads every block of a value file. Pebble exports no decoder for the file's index, whose second
-// column holds the bounds of the blocks.
+// readValueFile reads every block of a value file.
 func readValueFile(file objstorage.Readable) error {
-	const indexHeaderBytes, boundsColumn = 4, 1
 	ctx := context.Background()
 	r, err := blob.NewFileReader(ctx, file, blob.FileReaderOptions{})
 	if err != nil {
@@ -140,9 +137,8 @@ func readValueFile(file objstorage.Readable) error {
 		return err
 	}
 	defer index.Release()
-	columns := colblk.DecodeBlock(index.BlockData(), indexHeaderBytes)
-	bounds := colblk.DecodeColumn(&columns, boundsColumn, columns.Rows()+1, colblk.DataTypeUint, colblk.DecodeUnsafeUints)
-	for i := range columns.Rows() {
+	blocks, bounds := decodeValueIndex(index.BlockData())
+	for i := range blocks {
 		handle := block.Handle{Offset: bounds.At(i), Length: bounds.At(i+1) - bounds.At(i) - blockTrailerBytes}
 		values, err := r.ReadValueBlock(ctx, block.NoReadEnv, nil, handle)
 		if err != nil {

@@ -195,6 +195,9 @@ func (s *Store) Versions(e Export) *Versions {
 		o.PointKeyFilters = committedAbove(e.Above)
 	}
 	v.it, v.err = s.newIter(o)
+	if v.err == nil {
+		v.it.scans = s.valueFiles
+	}
 	if v.err == nil && e.Above < s.Horizon() {
 		v.err = fmt.Errorf("%w: a copy of what is above %v, the horizon is %v", ErrTooOld, e.Above, s.Horizon())
 	}

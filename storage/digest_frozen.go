@@ -93,6 +93,7 @@ func (f *Frozen) Rows(lo, hi []byte, limit uint64) (d Digest, next []byte, err e
 		return d, nil, err
 	}
 	defer func() { err = errors.Join(err, it.Close()) }()
+	it.scans = f.store.valueFiles
 	intent := false // the last entry was an intent, so a version of the same key may follow
 	for ok := it.First(); ok; {
 		key := it.Key()

@@ -43,7 +43,8 @@
 //   - changes: finding what was written in a window of time without reading the rest.
 //   - gc: removing versions below the garbage horizon, and whole ranges that nobody reads; compacting them away.
 //   - outofline: large values that are stored apart from their versions, behind a stub and a summary; the value
-//     files in which Pebble keeps them; and patches, which share them with an earlier version.
+//     files in which Pebble keeps them, and how scans read those; and patches, which share them with an earlier
+//     version.
 //   - derived: unversioned data that a node computes for itself.
 //   - backup: incremental base backups, which send only the parts that differ.
 //   - damage: reporting damaged files, and checking all files in the background.

@@ -1,18 +1,51 @@
 package storage
 
 import (
+	"strconv"
 	"strings"
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // readAheadFS is a file system that reads ahead in each value file that is being read in order. A scan alternates
 // among hundreds of them, and Pebble reads ahead in only five. The kernel does not either, since Pebble declares
 // its reads random.
-type readAheadFS struct{ vfs.FS }
+type readAheadFS struct {
+	vfs.FS
+	files *valueFiles
+}
+
+// valueFiles lists the value files that Pebble has open, so that the windows of scans need no descriptors of their own.
+type valueFiles struct {
+	windowBudget int64
+	windowBytes  atomic.Int64
+
+	mu struct {
+		syncutil.RWMutex
+		open map[uint64]*readAheadFile // by number
+	}
+}
+
+func newValueFiles(cacheBytes int64) *valueFiles {
+	v := &valueFiles{windowBudget: cacheBytes / windowCacheShare}
+	v.mu.open = map[uint64]*readAheadFile{}
+	return v
+}
+
+// acquire returns a file, which the caller must close, or nil if it is not open.
+func (v *valueFiles) acquire(number uint64) *readAheadFile {
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	f := v.mu.open[number]
+	if f != nil {
+		f.users.Add(1)
+	}
+	return f
+}
 
 var (
 	// aheadBytesMax is the most that is requested at once. The page cache holds about as much for each file of a scan.
@@ -32,15 +65,41 @@ func (f readAheadFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error)
 	if err != nil || !strings.HasSuffix(name, valueFileExt) {
 		return file, err
 	}
-	return &readAheadFile{File: file}, nil
+	opened := &readAheadFile{File: file, files: f.files}
+	opened.users.Store(1)
+	opened.number, _ = strconv.ParseUint(strings.TrimSuffix(f.PathBase(name), valueFileExt), 10, 64) // no file has the number 0
+	f.files.mu.Lock()
+	defer f.files.mu.Unlock()
+	if f.files.mu.open[opened.number] == nil { // Pebble opens a file again for a long run of reads
+		f.files.mu.open[opened.number] = opened
+	}
+	return opened, nil
 }
 
 // readAheadFile follows one run of reads. Concurrent readers may confuse it, which costs only time.
 type readAheadFile struct {
 	vfs.File
+	files  *valueFiles
+	number uint64
+	users  atomic.Int32 // Pebble, and the windows that are reading
+
 	start, end atomic.Int64 // of the run
 	continued  atomic.Int64 // how many reads have continued it
 	requested  atomic.Int64 // the end of what has been read ahead
+}
+
+// Close closes the file once its last user has called it.
+func (f *readAheadFile) Close() error {
+	f.files.mu.Lock()
+	last := f.users.Add(-1) == 0
+	if last && f.files.mu.open[f.number] == f {
+		delete(f.files.mu.open, f.number)
+	}
+	f.files.mu.Unlock()
+	if !last {
+		return nil
+	}
+	return f.File.Close()
 }
 
 func (f *readAheadFile) ReadAt(b []byte, offset int64) (int, error) {

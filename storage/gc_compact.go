@@ -195,7 +195,7 @@ func (s *Store) weigh(g *garbage) (uint64, error) {
 	var sampled uint64
 	for _, r := range g.sample {
 		size, err := s.sizeWith(r[0], r[1], func(lo, hi []byte) (uint64, error) { // deleted values cannot be counted
-			bytes, _, err := s.estimateValues(lo, hi)
+			bytes, _, err := s.estimateSpace(spaceValues, lo, hi)
 			return bytes, err
 		})
 		if err != nil {

@@ -94,7 +94,7 @@ func (sn *Snapshot) resolveStaged(it *cursor, o *pebble.IterOptions, lo, hi []by
 	if err != nil {
 		return false, err
 	}
-	fresh.layout = it.layout
+	fresh.layout, fresh.scans = it.layout, it.scans
 	*it, *fresh = *fresh, *it
 	return true, sn.store.closeIter(fresh)
 }

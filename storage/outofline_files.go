@@ -99,11 +99,11 @@ func (p *separation) compactionBegins(c pebble.CompactionInfo) {
 // edgeShare is how many times a range must exceed the blocks at its ends for their sizes to be left uncertain.
 const edgeShare = 10
 
-// estimateValues estimates the bytes on disk of the out-of-line values from lo to before hi, deleted ones included.
-// Pebble counts the blocks at both ends whole, and one block refers to hundreds of values. The estimate has half
+// estimateSpace estimates the bytes on disk of a key space from lo to before hi, deleted ones included. Pebble counts
+// the blocks at both ends whole, and one block may refer to hundreds of out-of-line values. The estimate has half
 // of those blocks, and so may be wrong by doubt in either direction.
-func (s *Store) estimateValues(lo, hi []byte) (bytes, doubt uint64, err error) {
-	from, to := prefixOf(spaceValues, lo), endOf(spaceValues, hi)
+func (s *Store) estimateSpace(space byte, lo, hi []byte) (bytes, doubt uint64, err error) {
+	from, to := prefixOf(space, lo), endOf(space, hi)
 	bytes, err = s.db.EstimateDiskUsage(from, to)
 	if err != nil || bytes == 0 {
 		return 0, 0, err
@@ -114,10 +114,10 @@ func (s *Store) estimateValues(lo, hi []byte) (bytes, doubt uint64, err error) {
 	return bytes - doubt, doubt, errors.Join(firstErr, lastErr)
 }
 
-// sizeOfValues is estimateValues, but it measures a range of few blocks by the lengths of its flushed values. It
-// reads no value file.
+// sizeOfValues is estimateSpace for out-of-line values, but it measures a range of few blocks by the lengths of its
+// flushed values. It reads no value file.
 func (s *Store) sizeOfValues(lo, hi []byte) (uint64, error) {
-	bytes, doubt, err := s.estimateValues(lo, hi)
+	bytes, doubt, err := s.estimateSpace(spaceValues, lo, hi)
 	if err != nil || bytes >= edgeShare*doubt {
 		return bytes, err
 	}

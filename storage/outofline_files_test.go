@@ -26,6 +26,7 @@ import (
 type diskMeter struct {
 	readCounter
 	written, requests atomic.Int64
+	calls             atomic.Int64 // reads of value files
 }
 
 type meteredFile struct {
@@ -70,7 +71,7 @@ func (f *meteredFile) Prefetch(offset, length int64) error {
 func (f *meteredFile) ReadAt(b []byte, offset int64) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if offset < f.from || offset+int64(len(b)) > f.to {
+	if f.disk.calls.Add(1); offset < f.from || offset+int64(len(b)) > f.to {
 		f.disk.requests.Add(1)
 	}
 	return f.File.ReadAt(b, offset)
@@ -228,12 +229,16 @@ func TestOtherValuesReturnToTheirTables(t *testing.T) {
 		if r.insert("texts", 200, nil); r.separated(spaceData) != 0 {
 			t.Error("a store without out-of-line values has separated rows")
 		}
-		if each := r.disk.during(func() { _, _, _ = r.Newest(r.rows[0].Key) }); each < int64(blockBytes)/2 {
-			t.Errorf("a store without out-of-line values has small blocks: a lookup has read %d bytes", each)
-		}
 		r.insert("table", 50, firstBytes{})
 		if r.insert("texts", 8000, nil); r.separated(spaceData) > 0.2 {
 			t.Errorf("%.2f of the rows are in value files", r.separated(spaceData))
+		}
+		levels, err := r.db.SSTables(pebble.WithProperties())
+		noError(t, err)
+		for _, table := range slices.Concat(levels...) {
+			if p := table.Properties; p.NumDataBlocks > 2 && p.DataSize/p.NumDataBlocks < uint64(blockBytes)/2 {
+				t.Errorf("table %d has %d bytes in %d blocks", table.FileNum, p.DataSize, p.NumDataBlocks)
+			}
 		}
 	})
 }

@@ -17,8 +17,13 @@ import (
 
 const ingestFile = "ingest.tmp"
 
-// bulkBytesMin is the size from which a record's out-of-line values are worth a table and its syncs.
-var bulkBytesMin = threshold.Of("storage.bulkBytesMin", 1<<20, 2<<10, 64<<10)
+var (
+	// bulkBytesMin is the size from which a record's out-of-line values are worth a table and its syncs.
+	bulkBytesMin = threshold.Of("storage.bulkBytesMin", 1<<20, 2<<10, 64<<10)
+	// ingestBlockBytes is the block size of ingested tables: a compromise between searches, which read single
+	// values, and scans, which have no windows into tables.
+	ingestBlockBytes = threshold.Of("storage.ingestBlockBytes", 16<<10, 512, 4<<10)
+)
 
 // ingest writes out-of-line values as a sorted table and links it into Pebble, so that they bypass memtables,
 // flushes and compactions. It reports whether it did so. It declines if the values are too small in total or their
@@ -95,7 +100,7 @@ func (s *Store) ingestTable() error {
 }
 
 func (s *Store) writeTable(values []heldValue) error {
-	w, err := s.createTable(smallBlockBytes)
+	w, err := s.createTable(ingestBlockBytes)
 	if err != nil {
 		return err
 	}

@@ -160,7 +160,7 @@ func (c *cursor) unpatch(stored []byte) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		c.anchors = &anchorIter{cursor: cursor{watchedIter: watchedIter{it, c.watch}}}
+		c.anchors = &anchorIter{cursor: cursor{watchedIter: watchedIter{it, c.watch}, scans: c.scans}}
 	}
 	a := c.anchors
 	a.prefix = append(append(a.prefix[:0], k[:split(k)]...), make([]byte, suffixBytes)...)

@@ -138,7 +138,7 @@ func (s *Store) scanRetained(it *cursor, at hlc.Timestamp, lo, hi []byte, revers
 		s.release()
 		return i
 	}
-	i.it = &cursor{watchedIter: watchedIter{clone, s.watch}, layout: it.layout}
+	i.it = &cursor{watchedIter: watchedIter{clone, s.watch}, layout: it.layout, scans: it.scans}
 	return i
 }
 

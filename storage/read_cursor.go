@@ -15,6 +15,7 @@ type cursor struct {
 	staged   stagedRuns  // from before the iterator was opened
 	layout   Layout      // of the summaries that ValueAndErr may return
 	values   *valueIter  // nil before the first use
+	scans    *valueFiles // set if the cursor moves forward through whole ranges
 	anchors  *anchorIter // nil before the first patch
 	accepted [2]Layout   // a layout, and an earlier one that it was last found to accept
 	last     stub        // of the value that ValueAndErr returned last, which a second read would invalidate
@@ -24,6 +25,28 @@ type cursor struct {
 type valueIter struct {
 	watchedIter
 	key, intent []byte // buffers
+	scan        valueScan
+}
+
+// Close releases the iterator and its windows.
+func (v *valueIter) Close() error {
+	v.scan.close()
+	return v.watchedIter.Close()
+}
+
+// SetBounds moves the cursor to another range.
+func (c *cursor) SetBounds(lower, upper []byte) {
+	c.watchedIter.SetBounds(lower, upper)
+	c.restartValues()
+}
+
+func (c *cursor) restartValues() {
+	if c.values != nil {
+		c.values.scan.restart()
+	}
+	if c.anchors != nil {
+		c.anchors.restartValues()
+	}
 }
 
 // ValueAndErr returns the current value without a stub, valid until the next call or move.
@@ -76,10 +99,16 @@ func (c *cursor) follow(s stub) ([]byte, error) {
 		return nil, err
 	}
 	v.key = s.ref.appendKey(v.key[:0], userKey(c.Key()[:split(c.Key())]))
-	if !v.SeekPrefixGE(v.key) || !bytes.Equal(v.Key(), v.key) {
+	found, near := v.find()
+	if !found {
 		return nil, cmp.Or(v.Error(), corrupt("stub without an out-of-line value"))
 	}
-	whole, err := v.ValueAndErr()
+	var whole []byte
+	if near {
+		whole, err = v.inOrder()
+	} else {
+		whole, err = v.ValueAndErr()
+	}
 	if err == nil && len(whole) <= int(s.length) {
 		err = corrupt("length of an out-of-line value")
 	}
@@ -92,7 +121,7 @@ func (c *cursor) openValues() (*valueIter, error) {
 		if err != nil {
 			return nil, err
 		}
-		c.values = &valueIter{watchedIter: watchedIter{it, c.watch}}
+		c.values = &valueIter{watchedIter: watchedIter{it, c.watch}, scan: valueScan{files: c.scans, seeks: seeksBeforeSteps}}
 	}
 	return c.values, nil
 }

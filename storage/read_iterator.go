@@ -45,6 +45,9 @@ func (sn *Snapshot) Scan(lo, hi []byte, reverse bool) *Iterator {
 	if i.it, i.err = sn.iterator(&pebble.IterOptions{LowerBound: from, UpperBound: to}); i.err != nil {
 		return i
 	}
+	if !reverse {
+		i.it.scans = sn.store.valueFiles
+	}
 	i.resolveStaged(lo, hi)
 	i.openBase(lo, hi)
 	if i.beginRange(from, to, i.base == nil); !bytes.Equal(i.dead.from, from) || !bytes.Equal(i.dead.to, to) {

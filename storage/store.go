@@ -43,6 +43,7 @@ type Store struct {
 	outOfLine  outOfLine
 	separation *separation
 	blocks     blockSizer
+	valueFiles *valueFiles
 
 	ranges   atomic.Int64 // ranges scanned by closed iterators
 	written  atomic.Int64 // keys, by Apply
@@ -170,7 +171,8 @@ func openPebble(opts Options) (*Store, storeFiles, error) {
 	defer cache.Unref()
 	s := &Store{fs: opts.FS, dir: opts.Dir, logger: opts.Logger, flushes: newFlushTracker(opts), stall: newWriteStall()}
 	s.watch = &damageWatch{opts: opts, closing: make(chan struct{}), changed: s.stall.wake}
-	s.separation, s.blocks.outOfLine = newSeparation(opts.separateBytes, &s.outOfLine.used, &s.watch.seen), &s.outOfLine.used
+	s.separation = newSeparation(opts.separateBytes, &s.outOfLine.used, &s.watch.seen)
+	s.valueFiles = newValueFiles(opts.CacheBytes)
 	options := s.pebbleOptions(opts, cache)
 	err := checkFormat(opts.Dir, options.Clone())
 	if err == nil {
@@ -193,7 +195,7 @@ func openPebble(opts Options) (*Store, storeFiles, error) {
 // Pebble's default is its oldest. Large values go to separate files, because a lookup reads the block where
 // its key would be, and must not pay for a neighbour of many megabytes.
 func (s *Store) pebbleOptions(opts Options, cache *pebble.Cache) *pebble.Options {
-	rewrites := &rewriteGuard{FS: readAheadFS{valueGuardFS{opts.FS, s.watch}}, store: s}
+	rewrites := &rewriteGuard{FS: readAheadFS{valueGuardFS{opts.FS, s.watch}, s.valueFiles}, store: s}
 	backoff := &compactionBackoff{FS: rewrites, closing: s.watch.closing}
 	o := &pebble.Options{
 		FS: markerFS{bufferedFS{backoff}}, Cache: cache, Comparer: comparer, ReadOnly: opts.readOnly, DisableTableStats: opts.readOnly,
@@ -230,36 +232,31 @@ func (s *Store) listener(backoff *compactionBackoff, rewrites *rewriteGuard) *pe
 	return &pebble.EventListener{
 		FlushBegin: func(info pebble.FlushInfo) {
 			s.flushes.began(info)
-			s.blocks.jobBegins()
 			s.separation.flushBegins()
 		},
 		FlushEnd: func(info pebble.FlushInfo) {
-			s.blocks.jobEnds()
 			s.stall.due.Store(true)
 			s.flushes.ended(info)
 		},
 		TableIngested: func(pebble.TableIngestInfo) { s.stall.due.Store(true) },
 		CompactionBegin: func(info pebble.CompactionInfo) {
-			s.blocks.jobBegins()
+			s.blocks.compactionBegins(info)
 			s.separation.compactionBegins(info)
 		},
 		CompactionEnd: func(info pebble.CompactionInfo) {
-			s.blocks.jobEnds()
+			s.blocks.compactionEnds(info)
 			backoff.ended(info.Err)
 			s.stall.wake()
 		},
-		BlobFileRewriteBegin: func(info pebble.BlobFileRewriteInfo) {
-			s.blocks.jobBegins()
-			rewrites.begins(info)
-		},
-		BlobFileRewriteEnd: func(info pebble.BlobFileRewriteInfo) {
-			s.blocks.jobEnds()
-			backoff.ended(info.Err)
-		},
+		BlobFileRewriteBegin: rewrites.begins,
+		BlobFileRewriteEnd:   func(info pebble.BlobFileRewriteInfo) { backoff.ended(info.Err) },
 		TableCreated: func(info pebble.TableCreateInfo) {
 			throttle.NoteBulk()
 			if info.Reason == "flushing" { // before the deletions become durable
 				s.saveGarbage()
+			}
+			if info.Reason != "ingesting" {
+				s.blocks.tableBegins(info.JobID)
 			}
 		},
 		DataCorruption: func(info pebble.DataCorruptionInfo) {
@@ -441,6 +438,9 @@ func (s *Store) sizeWith(lo, hi []byte, ofValues func(lo, hi []byte) (uint64, er
 		return bytes, s.watch.classify(err)
 	}
 	values, err := ofValues(lo, hi)
+	if values > 0 && err == nil { // whole blocks of stubs at both ends would outweigh a few values
+		bytes, _, err = s.estimateSpace(spaceData, lo, hi)
+	}
 	return bytes + values, s.watch.classify(err)
 }
 
