@@ -47,6 +47,7 @@ var layers = map[string]layer{
 	"internal/admission":          {-0.5, []string{"types"}},
 	"internal/spillmap":           {0, []string{"internal/admission", "types"}},
 	"internal/keyfile":            {0, nil},
+	"internal/deferral":           {0, nil},
 	"internal/keysort":            {0, nil},
 	"internal/retry":              {0, nil},
 	"internal/boottime":           {0, nil},
@@ -80,11 +81,11 @@ var layers = map[string]layer{
 	"txn":         {2, []string{"internal/monitor/stmttrace", "internal/shard/serial", "internal/sql/tablelock", "hlc", "storage", "types"}},
 	"sql/catalog": {2, []string{"internal/sql/collation", "internal/sql/pghash", "internal/sql/tsearch", "sql", "types"}},
 	"vectorpart":  {2, []string{"centroids", "cluster", "distance", "internal/keysort", "internal/throttle"}},
-	"vecindex":    {2, []string{"centroids", "distance"}},
+	"vecindex":    {2, []string{"centroids", "distance", "internal/deferral"}},
 
 	"internal/cluster/balance":    {2, []string{"cluster", "hlc"}},
 	"internal/cluster/staged":     {2, []string{"twophase"}},
-	"internal/cluster/shardproto": {2, []string{"hlc", "sql", "twophase", "types"}},
+	"internal/cluster/shardproto": {2, []string{"hlc", "internal/deferral", "sql", "twophase", "types"}},
 
 	"internal/sql/notify":      {2, []string{"hlc", "pgwire", "storage", "types"}},
 	"internal/sql/extension":   {2, []string{"sql/builtin", "types"}},
@@ -191,7 +192,7 @@ var layers = map[string]layer{
 		"internal/sql/notify", "internal/sql/recheck",
 		"internal/cluster/balance", "internal/cluster/relay", "internal/cluster/shardproto", "internal/cluster/staged",
 		"internal/cluster/autoplace",
-		"internal/retry",
+		"internal/deferral", "internal/retry",
 		"internal/changes/history", "internal/cluster/protocol", "internal/shard/tablecodec",
 		"internal/memlimit", "internal/monitor/recall", "internal/monitor/routers", "internal/monitor/sqlmetrics", "internal/throttle",
 		"session", "sql/builtin", "sql/catalog", "centroids", "cluster", "distance", "sql/ddl", "sql/exec", "hashring", "hlc",
@@ -277,6 +278,7 @@ var layers = map[string]layer{
 	"internal/test/broken":    {10, nil},
 	"internal/test/nestedsql": {0, nil},
 	"internal/test/plantest":  {5, []string{"internal/sql/binder", "internal/sql/ir", "sql", "sql/catalog", "sql/ddl"}},
+	"internal/test/slowdisk":  {0, nil},
 	"internal/test/shop":      {0, nil},
 
 	"internal/cluster/pgenv":   {0, nil},

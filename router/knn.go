@@ -37,8 +37,10 @@ type search struct {
 	bounded bool
 	bound   float64
 
-	refused *refusedRows // of a filtered search
-	quota   *quota       // of a table that is placed by hash
+	refused  *refusedRows  // of a filtered search
+	quota    *quota        // of a table that is placed by hash
+	deferred *deferredRows // likewise
+	repeats  bool          // the current pass asks shards again
 
 	// rowAges recognizes results that are newer than the table's calibration. beyond returns the targets of a
 	// second pass, and the reason for it, if the rows found are uncalibrated, or nearer or farther than
@@ -49,12 +51,13 @@ type search struct {
 }
 
 // secondPass returns the targets that a search for k rows must still ask, given the sorted rows that its first
-// pass has found. With a quota, these are the shards that may have more of the best k. With fewer than k rows,
-// they are all remaining cells. Otherwise x.beyond, if set, chooses further cells when the calibration does not
+// pass has found. With a quota or deferred rows, these are the shards that may have more of the best k. With fewer
+// than k rows, they are all remaining cells. Otherwise x.beyond, if set, chooses further cells when the calibration does not
 // hold for the rows found.
 func (x *search) secondPass(found []types.Row, keys []plan.SortKey, k int64) (out []target, err error) {
-	if x.quota != nil {
-		return x.quota.exceeded(found, keys, k), nil
+	if x.repeats = x.asksAgain(); x.repeats {
+		out, err = x.deferred.contestants(found, keys, k, false)
+		return inShardOrder(append(out, x.quota.exceeded(found, keys, k)...)), err
 	}
 	if k == 0 || int64(len(found)) >= k && x.beyond == nil {
 		return nil, nil
@@ -79,6 +82,22 @@ func (x *search) secondPass(found []types.Row, keys []plan.SortKey, k int64) (ou
 	return out, err
 }
 
+// asksAgain reports whether later passes ask shards of the first one again, and not further cells.
+func (x *search) asksAgain() bool { return x.quota != nil || x.deferred != nil }
+
+// merge returns the first k rows of two sorted lists. In a pass that repeats, it drops duplicates: sort keys
+// end with the primary key, so two rows that compare equal are the same row.
+func (x *search) merge(keys []plan.SortKey, a, b []types.Row, k int64) []types.Row {
+	if k > 0 && int64(len(a)) == k && (len(b) == 0 || exec.CompareRows(keys, a[k-1], b[0]) < 0) {
+		return a
+	}
+	rows := mergeSorted(keys, a, b)
+	if x.repeats {
+		rows = slices.CompactFunc(rows, func(x, y types.Row) bool { return exec.CompareRows(keys, x, y) == 0 })
+	}
+	return slices.Clip(rows[:min(int64(len(rows)), k)])
+}
+
 // nearTargets routes a nearest-neighbour search. It chooses the cells that are expected to hold enough of the
 // neighbours for the recall target, and every cell whose rows may be misplaced. A batched search shares its
 // round trips with others, so it does not ask the nearest shard first.
@@ -99,7 +118,7 @@ func (s *statement) nearTargets(ctx context.Context, env *exec.Env, g *plan.Gath
 			s.noteGather(g, len(all.shards), 0, 0, "")
 		}
 		x := search{near: all.list(), rest: func() []target { return nil }}
-		x.quota, err = s.quotaOf(ctx, env, g, x.near)
+		err = s.limitShards(ctx, env, g, &x, batched)
 		return x, err
 	}
 	route, x, err := s.nearCells(ctx, env, g, p)
@@ -140,15 +159,18 @@ func (s *statement) nearTargets(ctx context.Context, env *exec.Env, g *plan.Gath
 	return x, nil
 }
 
-// quotaOf returns the per-shard row quota for an approximate index search of a hash-placed table, or nil if
-// none applies.
-func (s *statement) quotaOf(ctx context.Context, env *exec.Env, g *plan.Gather, shards []target) (*quota, error) {
+// limitShards sets the quota and permits deferred rows, for an approximate index search of a hash-placed table. A
+// batched search defers none, because a shard reports once for each pipeline.
+func (s *statement) limitShards(ctx context.Context, env *exec.Env, g *plan.Gather, x *search, batched bool) error {
 	rel, index := g.Rels[0].Rel, g.KNN.Index
 	if rel.Placement.Strategy != catalog.Hash || index == nil || index.MaxSim() || !s.r.o.reached(protocol.SearchLimits) || aimOf(s.t.o.Info, g) >= 1 {
-		return nil, nil
+		return nil
 	}
 	k, err := rowsWanted(ctx, env, g.KNN)
-	return newQuota(s.m.Slots, shards, k), err
+	if x.quota = newQuota(s.m.Slots, x.near, k); !batched && s.r.o.reached(protocol.DeferredRows) {
+		x.deferred = newDeferredRows(g, len(x.near), k)
+	}
+	return err
 }
 
 // addCells adds cells of a table to found, each under the shard that owns it.

@@ -71,7 +71,7 @@ func (s *statement) searchEach(ctx context.Context, all []*gatherRows, found [][
 				}
 				gr.noteRows(rows)
 				gr.quota.note(t, rows)
-				found[i] = gr.quota.merge(gr.g.MergeKeys, found[i], rows, gr.k)
+				found[i] = gr.merge(gr.g.MergeKeys, found[i], rows, gr.k)
 				return nil
 			})
 			requests := w.shards[t.shard].requests

@@ -2,7 +2,6 @@ package router
 
 import (
 	"math"
-	"slices"
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/sql/exec"
@@ -86,28 +85,16 @@ func (q *quota) note(t target, rows []types.Row) {
 }
 
 // exceeded lifts the quota, and returns the shards that may have more of the best k rows than it let them
-// return.
+// return. q may be nil.
 func (q *quota) exceeded(found []types.Row, keys []plan.SortKey, k int64) (again []target) {
+	if q == nil {
+		return nil
+	}
 	for _, f := range q.full {
 		if int64(len(found)) < k || exec.CompareRows(keys, f.last, found[k-1]) < 0 {
 			again = append(again, f.target)
 		}
 	}
 	*q = quota{}
-	slices.SortFunc(again, func(a, b target) int { return int(a.shard) - int(b.shard) })
 	return again
-}
-
-// merge returns the first k rows of two sorted lists. After a quota was lifted it drops duplicates: sort keys
-// end with the primary key, so two rows that compare equal are the same row, which a shard has returned in both
-// passes.
-func (q *quota) merge(keys []plan.SortKey, a, b []types.Row, k int64) []types.Row {
-	if k > 0 && int64(len(a)) == k && (len(b) == 0 || exec.CompareRows(keys, a[k-1], b[0]) < 0) {
-		return a
-	}
-	rows := mergeSorted(keys, a, b)
-	if q != nil && q.rows == 0 {
-		rows = slices.CompactFunc(rows, func(x, y types.Row) bool { return exec.CompareRows(keys, x, y) == 0 })
-	}
-	return slices.Clip(rows[:min(int64(len(rows)), k)])
 }

@@ -35,6 +35,9 @@ func (gr *gatherRows) startNearest(ctx context.Context) error {
 	if _, later := gr.splitFirstPass(); err == nil && len(later) > 0 {
 		rows, err = gr.searchMore(ctx, rows, later)
 	}
+	if err == nil && gr.deferred != nil {
+		rows, err = gr.readLikeliest(ctx, rows)
+	}
 	if err != nil {
 		return err
 	}
@@ -69,13 +72,12 @@ func (gr *gatherRows) searchMore(ctx context.Context, found []types.Row, targets
 		return nil, err
 	}
 	more, err := gr.readNearest(ctx)
-	return gr.quota.merge(gr.g.MergeKeys, found, more, gr.k), err
+	return gr.merge(gr.g.MergeKeys, found, more, gr.k), err
 }
 
-// noteSecondPass records a search's second pass for EXPLAIN, unless that pass only asks shards again that had
-// filled their quota.
+// noteSecondPass records a search's second pass for EXPLAIN, unless that pass only asks shards again.
 func (gr *gatherRows) noteSecondPass(others []target, found []types.Row) {
-	if gr.quota == nil {
+	if !gr.repeats {
 		gr.s.noteSecondPass(gr.g, gr.near, others, int64(len(found)) < gr.k, gr.why)
 	}
 }
@@ -90,7 +92,7 @@ func (gr *gatherRows) readQuotas(ctx context.Context) (found []types.Row, err er
 			return nil, err
 		}
 		gr.quota.note(target{shard: x.link.shard}, rows)
-		if found = gr.quota.merge(gr.g.MergeKeys, found, rows, gr.k); len(found) > streamBatch {
+		if found = gr.merge(gr.g.MergeKeys, found, rows, gr.k); len(found) > streamBatch {
 			size := rowsBytes(found) - gr.held
 			gr.held += size
 			if err := gr.env.Grow(size); err != nil {

@@ -372,7 +372,7 @@ func (gr *gatherRows) openStream(ctx context.Context, t target, shards int) (*st
 	}
 	requests := []shardRequest{{Context: s.contextFor(l, t.cells), Statement: gr.request}}
 	requests[0].Continues, requests[0].Recall, requests[0].Bound = s.mayHaveWritten(l), gr.recall, gr.bound
-	requests[0].Refusals, requests[0].Quota = gr.refused.count(), gr.quota.count()
+	requests[0].Refusals, requests[0].Quota, requests[0].Rivals = gr.refused.count(), gr.quota.count(), gr.deferred.nextRivals()
 	if gr.write {
 		requests[0].Order, requests[0].Whole = s.steps.next(), true
 	}
@@ -410,7 +410,7 @@ func (gr *gatherRows) openStream(ctx context.Context, t target, shards int) (*st
 		link: l, rows: rows, lead: lead[0], columns: gr.columns, count: gr.count, few: few,
 		memory: gr.env.Memory, wait: byItself, cancel: cancel, answered: answered,
 	}
-	if s.explain != "" || gr.refused != nil {
+	if s.explain != "" || gr.refused != nil || gr.deferred != nil {
 		x.ended = func() { gr.noteReports(l) }
 	}
 	if !l.bound {
@@ -426,9 +426,12 @@ func (gr *gatherRows) openStream(ctx context.Context, t target, shards int) (*st
 	return x.attach(), nil
 }
 
-// noteReports collects what a shard has reported beside its rows: the rows that its filter rejected, and its
-// plan for EXPLAIN ANALYZE.
+// noteReports collects what a shard has reported beside its rows: the rows that its filter rejected, those that
+// it deferred, and its plan for EXPLAIN ANALYZE.
 func (gr *gatherRows) noteReports(l *link) {
+	if gr.deferred.nextRivals() != nil {
+		gr.deferred.record(l.shard, l.conn.Parameter(shardproto.DeferredParameter))
+	}
 	if gr.refused.record(l); gr.s.explain != "" {
 		gr.s.noteShardPlan(gr.g, l.conn.Parameter("helios.plan"))
 	}

@@ -33,7 +33,8 @@ import (
 
 // world is a cluster in memory: real shards behind real pgwire servers over pipes.
 type world struct {
-	t testing.TB
+	t       testing.TB
+	options []func(*shard.Options) // change those of each shard that starts
 
 	mu      sync.Mutex
 	current *cluster.Map
@@ -82,9 +83,9 @@ type running struct {
 	served  chan struct{}
 }
 
-func newWorld(t testing.TB, shards int) *world {
+func newWorld(t testing.TB, shards int, options ...func(*shard.Options)) *world {
 	t.Helper()
-	w := &world{t: t, nodes: map[string]*node{}}
+	w := &world{t: t, options: options, nodes: map[string]*node{}}
 	if fakeTime := time.Now().Year() == 2000; !fakeTime { // the year in which testing/synctest starts
 		w.limits.GatherSilence = 10 * time.Second // a stall of the machine must not leave a shard out of a snapshot
 	}
@@ -122,12 +123,16 @@ func (w *world) node(id cluster.ShardID) *node { return w.nodes[fmt.Sprintf("sha
 // start opens the shard and serves it.
 func (n *node) start() {
 	t, ctx := n.w.t, context.Background()
-	s, err := shard.Open(shard.Options{
+	o := shard.Options{
 		ID: n.id, Slots: n.w.current.SlotCount(), FS: n.fs, Dir: "data",
 		Wall:  func() int64 { return time.Now().UnixMilli() },
 		Lease: func() bool { return n.lapses.Add(-1) < 0 },
 		Peers: n.w, SegmentBytes: 1 << 20, CacheBytes: 4 << 20, TxSpillBytes: n.w.spill,
-	})
+	}
+	for _, change := range n.w.options {
+		change(&o)
+	}
+	s, err := shard.Open(o)
 	if err != nil {
 		t.Fatal(err)
 	}

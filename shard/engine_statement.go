@@ -234,6 +234,9 @@ func (t *Tx) admit(ctx context.Context, m statementContext, q *plan.Query, env *
 	if m.Refusals > 0 {
 		t.reportRejected(shardproto.RefusedUnknown)
 	}
+	if m.Rivals != nil { // the connection keeps the last report until another replaces it
+		t.o.Info.ParameterStatus(shardproto.DeferredParameter, "")
+	}
 	if m.GID != "" {
 		t.e.enlist(t, m.GID)
 	}

@@ -245,34 +245,7 @@ func (n *vectorSearch) search(ctx context.Context, at uint64) (exec.Rows, error)
 	if err != nil {
 		return nil, err
 	}
-	q := vecindex.Query{
-		Vector: n.query, K: n.k, Within: n.within, At: at, Recall: n.recall, AcceptHit: n.accept, LoadHit: n.load, Prefetch: n.prefetch,
-		VoidAlways: n.by.UndefinedFirst, VoidWithin: n.by.UndefinedPass, Most: max(loadsLeast, n.view.Rows()/8), Refusals: n.rejectionsWanted(),
-		Check: func() error {
-			if ctx.Err() != nil {
-				return context.Cause(ctx)
-			}
-			return nil
-		},
-	}
-	if q.Effort, q.Slack = n.view.Plan(n.recall, n.k); n.k == allRows {
-		q.Effort, q.Most = vecindex.Exact, min(q.Most, mostWithin)
-		q.Loads = q.Most
-	} else if n.name != "" && n.ordered.selection == nil {
-		q.Memo = n.memo()
-	}
-	if bound := n.s.m.Bound; bound > 0 && n.k != allRows && n.s.m.Cells[n.t.Rel.OID] != nil {
-		q.Bound = bound * (1 + 1e-6) // rows at exactly the bound may win a tie by their keys
-	}
-	if n.x.Shape.Order == vecindex.Taxicab { // it needs most rows of its lists
-		q.Loads = q.Most
-	}
-	if n.n.Filter != nil { // otherwise only the final hits are read
-		q.Accept = func(key string, _ []float32) (bool, error) { return n.accept(vecindex.Hit{Key: key}) }
-	}
-	q.Skip = func(key string) bool {
-		return !n.units.has(unitOfKey(key)) || len(own) > 0 && own[key] || n.prepared.has(key) || n.own.has(key)
-	}
+	q := n.indexQuery(ctx, at, own)
 	found, err := n.find(ctx, q, own)
 	n.s.r.snap.Met(hlc.Timestamp(found.Newer))
 	n.watch.noteRemembered(found.Stats)
@@ -300,13 +273,52 @@ func (n *vectorSearch) search(ctx context.Context, at uint64) (exec.Rows, error)
 		return nil, err
 	}
 	if notes := n.s.t.searches; notes != nil {
-		*notes = append(*notes, n.describe(found.Stats))
+		*notes = append(*notes, n.describe(found))
 	}
 	if q.Refusals > 0 {
 		n.s.t.reportRejected(shardproto.RefusedAt(found.Refused))
 	}
+	if report := found.Deferred.String(); report != "" {
+		n.s.t.o.Info.ParameterStatus(shardproto.DeferredParameter, report)
+	}
 	n.countScans(len(out))
 	return &searchRows{scan: n.scan, env: n.env, rows: out, own: n.own, prepared: n.prepared, held: n.held}, nil
+}
+
+// indexQuery returns the query for the index, at a snapshot. It skips the keys in own.
+func (n *vectorSearch) indexQuery(ctx context.Context, at uint64, own map[string]bool) vecindex.Query {
+	q := vecindex.Query{
+		Vector: n.query, K: n.k, Within: n.within, At: at, Recall: n.recall, AcceptHit: n.accept, LoadHit: n.load, Prefetch: n.prefetch,
+		VoidAlways: n.by.UndefinedFirst, VoidWithin: n.by.UndefinedPass, Most: max(loadsLeast, n.view.Rows()/8), Refusals: n.rejectionsWanted(),
+		Check: func() error {
+			if ctx.Err() != nil {
+				return context.Cause(ctx)
+			}
+			return nil
+		},
+	}
+	if q.Effort, q.Slack = n.view.Plan(n.recall, n.k); n.k == allRows {
+		q.Effort, q.Most = vecindex.Exact, min(q.Most, mostWithin)
+		q.Loads = q.Most
+	} else if n.name != "" && n.ordered.selection == nil {
+		q.Memo = n.memo()
+	}
+	if bound := n.s.m.Bound; bound > 0 && n.k != allRows && n.s.m.Cells[n.t.Rel.OID] != nil {
+		q.Bound = bound * (1 + 1e-6) // rows at exactly the bound may win a tie by their keys
+	}
+	if n.k != allRows {
+		q.Rivals = n.s.m.Rivals
+	}
+	if n.x.Shape.Order == vecindex.Taxicab { // it needs most rows of its lists
+		q.Loads = q.Most
+	}
+	if n.n.Filter != nil { // otherwise only the final hits are read
+		q.Accept = func(key string, _ []float32) (bool, error) { return n.accept(vecindex.Hit{Key: key}) }
+	}
+	q.Skip = func(key string) bool {
+		return !n.units.has(unitOfKey(key)) || len(own) > 0 && own[key] || n.prepared.has(key) || n.own.has(key)
+	}
+	return q
 }
 
 // countScans adds one scan and the given number of rows to the statistics of the vector index, or else of the table.
@@ -366,8 +378,8 @@ func (n *vectorSearch) reportInconsistency(key string) {
 }
 
 // describe returns the line that EXPLAIN ANALYZE shows for a search.
-func (n *vectorSearch) describe(st vecindex.Stats) string {
-	read := ""
+func (n *vectorSearch) describe(found vecindex.Found) string {
+	st, read := found.Stats, ""
 	if n.ordered.selection != nil {
 		if st.Read > 0 {
 			read = fmt.Sprintf(" blocks read=%d", st.Read)
@@ -385,6 +397,9 @@ func (n *vectorSearch) describe(st vecindex.Stats) string {
 	}
 	if st.Read > 0 {
 		read = fmt.Sprintf(" lists read=%d", st.Read)
+	}
+	if deferred := len(found.Deferred.Candidates); deferred > 0 {
+		read += fmt.Sprintf(" rows deferred=%d", deferred)
 	}
 	return fmt.Sprintf("Vector Index %s: lists=%d/%d codes=%d rows compared=%d rows read=%d%s, stopped: %s",
 		n.x.Name, st.Lists, n.view.Lists(), st.Codes, st.Compared, n.fetched, read, stopped)

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,54 +11,16 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/internal/shard/record"
+	"github.com/heliosdb/helios/internal/test/slowdisk"
 	"github.com/heliosdb/helios/internal/test/vectordata"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/wal"
 )
 
-// countedDisk counts and delays the reads of the store's and the orders' files.
-type countedDisk struct {
-	vfs.FS
-	reads, bytes, delay atomic.Int64
-}
-
-type countedFile struct {
-	vfs.File
-	disk *countedDisk
-}
-
-func (d *countedDisk) counted(f vfs.File, err error) (vfs.File, error) {
-	if err != nil {
-		return nil, err
-	}
-	return countedFile{f, d}, nil
-}
-
-func (d *countedDisk) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
-	if !strings.HasSuffix(name, ".sst") && !strings.HasSuffix(name, ".blob") {
-		return d.FS.Open(name, opts...)
-	}
-	return d.counted(d.FS.Open(name, opts...))
-}
-
-func (d *countedDisk) OpenReadWrite(name string, category vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
-	if !strings.Contains(name, ordersDir) {
-		return d.FS.OpenReadWrite(name, category, opts...)
-	}
-	return d.counted(d.FS.OpenReadWrite(name, category, opts...))
-}
-
-func (f countedFile) ReadAt(p []byte, offset int64) (int, error) {
-	f.disk.reads.Add(1)
-	f.disk.bytes.Add(int64(len(p)))
-	time.Sleep(time.Duration(f.disk.delay.Load()))
-	return f.File.ReadAt(p, offset)
-}
-
 // largeTable is a table v whose cache holds the one-bit codes of its lists and of its order, and little else.
 type largeTable struct {
 	*sqlShard
-	disk    *countedDisk
+	disk    *slowdisk.Disk
 	data    *vectordata.Embeddings
 	queries int
 }
@@ -70,7 +31,7 @@ func smallVectorCache(o *Options) { o.VectorCacheBytes = 260 * uncachedRows }
 
 // newLargeTable must run in fake time.
 func newLargeTable(t *testing.T) *largeTable {
-	l := &largeTable{disk: &countedDisk{FS: vfs.NewMem()}, data: vectordata.NewEmbeddings(uncachedDims, 1)}
+	l := &largeTable{disk: &slowdisk.Disk{FS: vfs.NewMem()}, data: vectordata.NewEmbeddings(uncachedDims, 1)}
 	l.sqlShard = sqlOn(t, openSlots(t, l.disk, testSlots, smallVectorCache))
 	s := l.session()
 	s.run(fmt.Sprintf("CREATE TABLE v (id int PRIMARY KEY, tenant int, note text, e vector(%d)); CREATE INDEX ON v (tenant)", uncachedDims))
@@ -107,7 +68,7 @@ func (l *largeTable) search(where string) string {
 func (l *largeTable) restart(t *testing.T) {
 	mustFlush(t, l.sqlShard)
 	closeShard(t, l.Shard)
-	l.disk.bytes.Store(0)
+	l.disk.Bytes.Store(0)
 	l.sqlShard = sqlOn(t, openSlots(t, l.disk, testSlots, smallVectorCache))
 	time.Sleep(5 * time.Second)
 }
@@ -118,7 +79,7 @@ func TestReadsOfLargeTable(t *testing.T) {
 		l := newLargeTable(t)
 		defer func() { closeShard(t, l.Shard) }()
 		readsNoVectors := func(what string) {
-			if read := l.disk.bytes.Swap(0); read > uncachedRows*uncachedDims { // a quarter of the vectors
+			if read := l.disk.Bytes.Swap(0); read > uncachedRows*uncachedDims { // a quarter of the vectors
 				t.Errorf("%s has read %d bytes", what, read)
 			}
 		}
@@ -129,7 +90,7 @@ func TestReadsOfLargeTable(t *testing.T) {
 		l.checkSearches(t, "WHERE tenant = 2", 25)
 
 		l.restart(t)
-		l.disk.bytes.Store(0)
+		l.disk.Bytes.Store(0)
 		l.session().run("SET helios.recall_target = 0.9999; " + l.search(""))
 		readsNoVectors("a search of all codes, as by a recall check,")
 		l.insert(uncachedRows, 700)
@@ -151,14 +112,14 @@ func TestReadsOfLargeTable(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		readsNoVectors("a promotion")
 
-		stored, disk := exported(t, l.Shard), &countedDisk{FS: vfs.NewMem()}
+		stored, disk := exported(t, l.Shard), &slowdisk.Disk{FS: vfs.NewMem()}
 		standby := openStandby(t, disk, smallVectorCache)
 		succeed(t, standby.Import(t.Context(), stored.at, stored.all))
 		time.Sleep(20 * time.Second)
 		succeed(t, standby.store().Flush())
 		closeShard(t, standby)
 		l.disk = disk
-		disk.bytes.Store(0)
+		disk.Bytes.Store(0)
 		standby = openStandby(t, disk, smallVectorCache)
 		defer closeShard(t, standby)
 		time.Sleep(20 * time.Second)
@@ -172,12 +133,12 @@ func TestReadsOfLargeTable(t *testing.T) {
 func (l *largeTable) checkSearches(t *testing.T, where string, most int64) {
 	const count = 60
 	s := l.session()
-	l.disk.delay.Store(int64(time.Millisecond))
+	l.disk.Delay.Store(int64(time.Millisecond))
 	for range 10 { // they notice the slow disk, and read the store's index blocks
 		s.run(l.search(where))
 	}
-	l.disk.reads.Store(0)
-	l.disk.bytes.Store(0)
+	l.disk.Reads.Store(0)
+	l.disk.Bytes.Store(0)
 	var rounds []int
 	results := map[string]string{}
 	for range count {
@@ -185,8 +146,8 @@ func (l *largeTable) checkSearches(t *testing.T, where string, most int64) {
 		results[search] = s.run(search)
 		rounds = append(rounds, int(time.Since(began)/time.Millisecond))
 	}
-	reads, bytes, found := l.disk.reads.Load()/count, l.disk.bytes.Load()/count, 0
-	l.disk.delay.Store(0)
+	reads, bytes, found := l.disk.Reads.Load()/count, l.disk.Bytes.Load()/count, 0
+	l.disk.Delay.Store(0)
 	s.run("SET helios.vector_exact = on")
 	for search, got := range results {
 		for row := range strings.SplitSeq(s.run(search), "|") {

@@ -56,6 +56,7 @@ type search struct {
 	codes       bool // the query could be rotated, so codes bound its distances
 	excludeSelf bool // skip rows whose vector equals the query
 	postpones   bool // candidates go to the backlog
+	defers      bool // candidates that Query.Rivals beat stay unread
 	skips       bool // Skip has passed over a row
 	omits       bool // it has passed over an unpromising list
 	loadVersion Load // replaces Query.Load in a search without a snapshot of the store
@@ -89,6 +90,7 @@ func (v *View) Search(q Query) (Found, error) {
 	defer scratches.Put(memory)
 	defer memory.prefilter.release()
 	s := v.begin(q, memory)
+	s.defers = s.mayDefer()
 	if s.Hits = make([]Hit, 0, fewHits/2); q.Narrow != nil {
 		s.narrow()
 	}
@@ -103,6 +105,7 @@ func (v *View) Search(q Query) (Found, error) {
 		s.All = true
 	}
 	s.sortHits()
+	s.reportDeferred()
 	s.noteDeletedHits()
 	s.hasRadius, s.radius, s.Refused = true, s.worst, s.refusedDistances()
 	prefetchPayloads(s.Hits)

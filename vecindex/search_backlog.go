@@ -50,6 +50,10 @@ func (s *search) postpone(l *list, at ranked) {
 		if best := b.expected.heap; len(best) < s.K || c.bound() < best[0].distance {
 			s.expect(l, c, margin)
 		}
+		if s.defers && s.Slack > 0 && s.isBeaten(l.row(c.row()), c, margin) { // with no slack, fine codes come first
+			s.deferRow(l.row(c.row()), c, margin)
+			continue
+		}
 		b.order = append(b.order, c.withRow(len(b.rows)))
 		b.rows = append(b.rows, candidate{int32(len(b.lists)), int32(c.row()), margin})
 	}
@@ -63,7 +67,7 @@ func (s *search) expect(l *list, c bounded, margin float32) {
 		b.expected.add(topEntry{distance: c.bound()}, s.K)
 		return
 	}
-	forecast := c.bound() + float64(margin+margin/s.sigmas)
+	forecast := s.forecast(c, margin)
 	if forecast != forecast || len(b.expected.heap) == s.K && forecast >= b.expected.heap[0].distance {
 		return
 	}
@@ -109,14 +113,15 @@ func (s *search) drain() error {
 			if err := s.countRow(); err != nil {
 				return err
 			}
-			if _, r := b.at(c); r.vector.Load() == nil && s.spares(c, b.rows[c.row()].margin) {
-				continue
-			}
-			s.prefetchRows(s, rest[i:n])
 			row, before := b.rows[c.row()], s.tally
-			p := &b.lists[row.list]
-			if err := s.consider(p.list, int(row.row), c.accepted()); err != nil {
-				return err
+			p, r := b.at(c)
+			if s.Slack == 0 && s.isBeaten(r, c, row.margin) {
+				s.deferRow(r, c, row.margin)
+			} else if r.vector.Load() != nil || !s.spares(c, row.margin) {
+				s.prefetchRows(s, rest[i:n])
+				if err := s.consider(p.list, int(row.row), c.accepted()); err != nil {
+					return err
+				}
 			}
 			p.tally = p.plus(s.tally.minus(before))
 		}
@@ -131,7 +136,8 @@ func (s *search) drain() error {
 // unread implements candidates for the backlog.
 func (s *search) unread(c bounded) (_ Hit, ok bool) {
 	_, r := s.backlog.at(c)
-	if r.vector.Load() != nil || r == replacedRow || !r.visible(s.At) || s.spares(c, s.backlog.rows[c.row()].margin) {
+	margin := s.backlog.rows[c.row()].margin
+	if r.vector.Load() != nil || r == replacedRow || !r.visible(s.At) || s.Slack == 0 && s.isBeaten(r, c, margin) || s.spares(c, margin) {
 		return Hit{}, false
 	}
 	return Hit{Key: strings.Clone(r.key), Created: r.created}, true

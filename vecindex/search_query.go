@@ -1,6 +1,10 @@
 package vecindex
 
-import "errors"
+import (
+	"errors"
+
+	"github.com/heliosdb/helios/internal/deferral"
+)
 
 // Query describes a search for the K rows nearest to a vector.
 type Query struct {
@@ -11,6 +15,9 @@ type Query struct {
 	// Bound, when positive, is a distance within which the caller has K rows from elsewhere. The search
 	// proceeds as if it had found those itself, and returns only rows that are no farther.
 	Bound float64
+	// Rivals, unless nil, lets Search leave the candidates unread that they beat, where reads are dear. The hits are then
+	// complete only as far as Found.Deferred does not contest them.
+	Rivals deferral.Rivals
 	// VoidAlways asks for the rows without a distance even if there are K others. VoidWithin includes them
 	// regardless of Within.
 	VoidAlways, VoidWithin bool
@@ -82,6 +89,8 @@ type Found struct {
 	// Refused has the true distances of the Query.Refusals nearest rows that Accept has rejected, in no
 	// order. It may lack those beyond the last hit.
 	Refused []float64
+	// Deferred has the best of the candidates that Query.Rivals have beaten.
+	Deferred deferral.Report
 	Stats
 
 	hasRadius bool

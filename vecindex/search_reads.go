@@ -1,12 +1,12 @@
 package vecindex
 
 import (
-	"math"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/heliosdb/helios/distance"
+	"github.com/heliosdb/helios/internal/deferral"
 	"github.com/heliosdb/helios/internal/optional"
 	"github.com/heliosdb/helios/internal/threshold"
 )
@@ -57,13 +57,13 @@ const hitsSampled = 32
 // whose estimates would be as high as the candidate's, and spares it if that is within Query.Slack. A nearer hit only lowers
 // that share, so no candidate needs a second look.
 func (s *search) spares(c bounded, margin float32) bool {
-	hits, estimate := s.nearest.heap, c.bound()+float64(margin)
-	if s.Slack == 0 || len(hits) < s.K || !(margin > 0 && estimate > s.worst) {
+	hits, coded := s.nearest.heap, deferral.Candidate{Bound: float32(c.bound()), Margin: margin}
+	if s.Slack == 0 || len(hits) < s.K || !(margin > 0 && coded.Estimate() > s.worst) {
 		return false
 	}
-	scale, missed, sampled := float64(s.sigmas/margin)/math.Sqrt2, 0.0, 0.0
+	missed, sampled := 0.0, 0.0
 	for i := 0; i < len(hits); i += 1 + len(hits)/hitsSampled {
-		missed, sampled = missed+math.Erfc((estimate-hits[i].distance)*scale)/2, sampled+1
+		missed, sampled = missed+s.rule().Overestimates(hits[i].distance, coded), sampled+1
 	}
 	return missed <= s.Slack*sampled
 }
@@ -74,10 +74,18 @@ var slowRead = threshold.Of("vecindex.slowRead", 200*time.Microsecond, time.Micr
 // readPace tells from recent reads whether concurrent ones pay. A read from the page cache costs less than a goroutine.
 type readPace struct {
 	slowShare atomic.Int32 // a moving average, in units of 1/paceUnit; concurrent updates may be lost
+
+	// dear says that reads have long been slow. It changes which rows a search may miss, and the pages of a result rely on a
+	// search that finds the same rows again. So it follows a longer average, and the share must fall far before it ends.
+	dear         atomic.Bool
+	lastingShare atomic.Int32
 }
 
+// lastingReads is about how many reads readPace.lastingShare covers.
+var lastingReads = threshold.Of("vecindex.lastingReads", 1024, 2, 64)
+
 const (
-	paceUnit  = 1 << 12
+	paceUnit  = 1 << 20
 	paceReads = 64 // about how many reads the average covers
 )
 
@@ -85,14 +93,25 @@ func (p *readPace) isSlow() bool { return 8*p.slowShare.Load() > paceUnit }
 
 // note records a read that began at a time and has just ended.
 func (p *readPace) note(began time.Time) {
-	was := p.slowShare.Load()
-	share := was - (was+paceReads-1)/paceReads
-	if time.Since(began) >= slowRead {
-		share += paceUnit / paceReads
+	slow := time.Since(began) >= slowRead
+	average(&p.slowShare, paceReads, slow)
+	share, dear := average(&p.lastingShare, int32(lastingReads), slow), p.dear.Load()
+	if dear && 16*share < paceUnit || !dear && 4*share > paceUnit {
+		p.dear.Store(!dear)
+	}
+}
+
+// average adds a read to the share of slow ones among about so many, and returns the new share.
+func average(of *atomic.Int32, reads int32, slow bool) int32 {
+	was := of.Load()
+	share := was - (was+reads-1)/reads
+	if slow {
+		share += paceUnit / reads
 	}
 	if share != was {
-		p.slowShare.Store(share)
+		of.Store(share)
 	}
+	return share
 }
 
 // roundMax is the most reads that a search has under way.

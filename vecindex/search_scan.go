@@ -13,6 +13,9 @@ import (
 // their bounds. The first hits rule out most others, so of many candidates it sorts only the best at first.
 func (s *search) scan(l *list, at ranked) error {
 	near := s.filterByCodes(l, at)
+	if s.defers {
+		near = s.deferBeaten(l, at, near)
+	}
 	if first := s.K + aheadRows; s.K <= foremostMax && len(near) > 2*first {
 		partialSort(near, first)
 		if err := s.compare(l, near[:first]); err != nil {

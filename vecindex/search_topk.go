@@ -56,14 +56,18 @@ var fewHits = threshold.Of("vecindex.fewHits", 64, 2, 16)
 // hit adds a row to the hits. Those beyond the K-th are dropped whenever the hits have doubled, which is
 // cheaper than keeping them sorted.
 func (s *search) hit(h Hit) {
-	s.hits++
-	s.nearest.add(topEntry{h.Distance, h.uncalibrated}, s.K)
-	if len(s.nearest.heap) == s.K {
-		s.worst = s.nearest.heap[0].distance
-	}
+	s.countHit(topEntry{h.Distance, h.uncalibrated})
 	if s.Hits = append(s.Hits, h); len(s.Hits) >= s.trimAt {
 		s.trimHits()
 		s.trimAt = max(2*len(s.Hits), fewHits)
+	}
+}
+
+// countHit adds a distance to those of the K nearest hits.
+func (s *search) countHit(p topEntry) {
+	s.hits++
+	if s.nearest.add(p, s.K); len(s.nearest.heap) == s.K {
+		s.worst = s.nearest.heap[0].distance
 	}
 }
 

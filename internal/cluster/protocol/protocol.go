@@ -101,8 +101,11 @@ const (
 	// Rechecks adds the runs of an UPDATE or DELETE that hold their rows, and the marks of rows that updates move.
 	Rechecks Version = 17
 
+	// DeferredRows adds the rivals of a search, and the report of the rows that they have beaten.
+	DeferredRows Version = 18
+
 	// Newest is the highest version that this build supports.
-	Newest = Events
+	Newest = DeferredRows
 )
 
 // Key is where the control store keeps the Cluster.

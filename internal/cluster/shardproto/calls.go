@@ -172,4 +172,5 @@ const (
 	StagingParameter   = "helios.stageable" // MayStage, unless the transaction needs two-phase commit
 	CatalogParameter   = "helios.catalog"   // its catalog's version, once it has accepted a plan of an older one
 	RefusedParameter   = "helios.refused"   // a Refused, if the statement's context has asked for it
+	DeferredParameter  = "helios.deferred"  // a deferral.Report, if the statement's context has rivals
 )

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/deferral"
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/types"
 )
@@ -79,6 +80,9 @@ type Context struct {
 	// Quota lets a search by an index return only so many of its nearest rows. It needs
 	// protocol.SearchLimits.
 	Quota int
+	// Rivals, unless nil, lets a search by an index defer the rows that they beat, and report those in
+	// DeferredParameter. It needs protocol.DeferredRows.
+	Rivals deferral.Rivals
 
 	// Background marks a request that no client waits for, which the shard charges to its scheduler. It needs
 	// protocol.BackgroundLabels.
@@ -146,6 +150,30 @@ func (c *Context) Append(b []byte, known Versions) []byte {
 	if c.Ownership != known.Ownership {
 		w.number('v', c.Ownership)
 	}
+	c.appendSnapshot(&w)
+	c.appendTransaction(&w)
+	c.appendSearch(&w)
+	if c.Order.Tx != 0 {
+		w.number('T', c.Order.Tx)
+		w.number('S', uint64(c.Order.Step))
+		if c.Order.Joint {
+			w.text = appendList(w.key('J'), c.Order.Rows)
+		}
+	}
+	if c.Schema != known.Schema {
+		w.number('s', c.Schema)
+	}
+	if len(c.Cells) > 0 {
+		w.text = c.Cells.append(w.key('c'))
+	}
+	if c.Relay != "" {
+		w.text = append(append(w.text, '\n'), c.Relay...)
+	}
+	return w.text
+}
+
+// appendSnapshot appends the fields that choose the snapshot and the node.
+func (c *Context) appendSnapshot(w *fields) {
 	if c.Replanned {
 		w.number('f', replannedMode)
 	}
@@ -165,6 +193,10 @@ func (c *Context) Append(b []byte, known Versions) []byte {
 		w.number('a', uint64(c.Floor))
 	}
 	w.flag('p', c.Balanced)
+}
+
+// appendTransaction appends the fields that say how the statement writes, locks and defines.
+func (c *Context) appendTransaction(w *fields) {
 	if c.GID != "" {
 		w.text = append(w.key('g'), c.GID...)
 	}
@@ -198,6 +230,10 @@ func (c *Context) Append(b []byte, known Versions) []byte {
 		w.number('z', uint64(c.SerialSnapshot))
 		w.flag('y', c.ChecksKeys)
 	}
+}
+
+// appendSearch appends the fields that limit a search, and ask for reports.
+func (c *Context) appendSearch(w *fields) {
 	if c.Explain != "" {
 		w.text = append(w.key('e'), c.Explain...)
 	}
@@ -213,23 +249,9 @@ func (c *Context) Append(b []byte, known Versions) []byte {
 	if c.Quota != 0 {
 		w.number('q', uint64(c.Quota))
 	}
-	if c.Order.Tx != 0 {
-		w.number('T', c.Order.Tx)
-		w.number('S', uint64(c.Order.Step))
-		if c.Order.Joint {
-			w.text = appendList(w.key('J'), c.Order.Rows)
-		}
+	if c.Rivals != nil {
+		w.text = c.Rivals.Append(w.key('R'))
 	}
-	if c.Schema != known.Schema {
-		w.number('s', c.Schema)
-	}
-	if len(c.Cells) > 0 {
-		w.text = c.Cells.append(w.key('c'))
-	}
-	if c.Relay != "" {
-		w.text = append(append(w.text, '\n'), c.Relay...)
-	}
-	return w.text
 }
 
 // CutRelay splits the text of a context into what Parse reads and Context.Relay.
@@ -284,6 +306,8 @@ func (c *Context) set(key, value string) (err error) {
 		c.Recall, err = strconv.ParseFloat(value, 64)
 	case "d":
 		c.Bound, err = strconv.ParseFloat(value, 64)
+	case "R":
+		c.Rivals, err = deferral.ParseRivals(value)
 	case "j":
 		c.Groups, err = parseNumbers[uint32](value)
 	case "J":

@@ -35,6 +35,8 @@ var contexts = map[string]Context{
 	"m=16384,16390":        {Versions: known, Uses: []types.OID{16384, 16390}},
 	"u=7":                  {Versions: known, Refusals: 7},
 	"q=4":                  {Versions: known, Quota: 4},
+	"R=":                   {Versions: known, Rivals: []float32{}},
+	"R=-0.5,1e-07":         {Versions: known, Rivals: []float32{-0.5, 1e-7}},
 	"a=0 p=1":              {Versions: known, AnyNode: true, Balanced: true},
 	"d=0.3333333333333333": {Versions: known, Bound: 1.0 / 3},
 	"T=5 S=2":              {Versions: known, Order: Order{Tx: 5, Step: 2}},
@@ -68,7 +70,7 @@ func TestContextText(t *testing.T) {
 }
 
 func TestMalformedContext(t *testing.T) {
-	for _, text := range []string{"?=1", "q=x", "vv=1", "t", "t=-1", "v=9223372036854775808", "k=yes", "o=65536", "r=x", "c=x:1", "c=1:x"} {
+	for _, text := range []string{"?=1", "q=x", "vv=1", "t", "t=-1", "v=9223372036854775808", "k=yes", "o=65536", "r=x", "R=1,x", "c=x:1", "c=1:x"} {
 		if _, err := Parse("v=1 "+text, known); types.CodeOf(err) != "22023" || !strings.Contains(err.Error(), text) {
 			t.Errorf("%q: %v", text, err)
 		}
