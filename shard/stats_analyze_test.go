@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/test/slowdisk"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
@@ -162,7 +163,7 @@ func checkSampleOfBranch(t *testing.T) {
 
 // TestAnalyzeReadsNoVectors: ANALYZE learns the widths and NULLs of large vectors from the rows' stubs.
 func TestAnalyzeReadsNoVectors(t *testing.T) {
-	disk := &countedDisk{FS: vfs.NewMem()}
+	disk := &slowdisk.Disk{FS: vfs.NewMem()}
 	s := sqlOn(t, openSlots(t, disk, testSlots))
 	defer closeShard(t, s.Shard)
 	c := s.session()
@@ -170,9 +171,9 @@ func TestAnalyzeReadsNoVectors(t *testing.T) {
 	c.run(`INSERT INTO t SELECT i, v, v[:300], CASE WHEN i % 2 = 0 THEN v[:600] END
 		FROM generate_series(1, 1000) i, LATERAL (SELECT array_agg(sin(i * j)) v FROM generate_series(1, 768) j) r`)
 	mustFlush(t, s)
-	disk.bytes.Store(0)
+	disk.Bytes.Store(0)
 	c.run("ANALYZE t")
-	if got := disk.bytes.Load(); got > 500_000 {
+	if got := disk.Bytes.Load(); got > 500_000 {
 		t.Errorf("ANALYZE read %d bytes for 1,000 rows", got)
 	}
 	c.expect("SELECT string_agg(concat_ws(' ', attname, null_frac, avg_width / 10), ', ' ORDER BY attname) FROM pg_stats WHERE tablename = 't'",
