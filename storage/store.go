@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
-	"runtime"
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -210,7 +209,7 @@ func (s *Store) pebbleOptions(opts Options, cache *pebble.Cache) *pebble.Options
 		Logger:                      pebbleLogger{opts.Logger},
 		BlockPropertyCollectors:     []func() pebble.BlockPropertyCollector{newCommitTimes},
 	}
-	compactions := max(1, runtime.GOMAXPROCS(0)/2) // Pebble adds them as its backlog grows
+	compactions := max(1, throttle.Processors()/2) // Pebble adds them as its backlog grows
 	o.CompactionConcurrencyRange = func() (lower, upper int) { return 1, compactions }
 	o.EventListener = s.listener(backoff, rewrites)
 	o.Experimental.ValueSeparationPolicy = s.separation.policy

@@ -15,28 +15,32 @@ import (
 )
 
 // watchMachine looks how the machine's processors are used, until stop is called: busy is for
-// node.World.Busy, and where other processes take half of them this one makes do with the other half
-// (docs/internals/network.md), unless GOMAXPROCS is set. Where the system tells nothing, nothing is done.
+// node.World.Busy. Unless GOMAXPROCS is set, it also chooses the process's threadState (docs/internals/network.md).
 func watchMachine() (busy func() bool, stop func()) {
 	var is atomic.Bool
 	var meter loadMeter
 	var share processorShare
 	if os.Getenv("GOMAXPROCS") == "" {
 		share.half = runtime.GOMAXPROCS(0) / 2
+		share.mayExceed = runtime.GOMAXPROCS(0) == runtime.NumCPU()
 	}
 	follow := func(l load) {
-		switch was := share.halved; {
-		case share.follow(l) == was:
+		was := share.state
+		switch now := share.follow(l); now {
 		case was:
-			runtime.SetDefaultGOMAXPROCS()
-		default:
+		case allProcessors:
+			throttle.UseSpareThreads(0)
+		case halfProcessors:
+			throttle.UseSpareThreads(0)
 			runtime.GOMAXPROCS(share.half)
+		case spareThreads:
+			throttle.UseSpareThreads(bulkGoroutines)
 		}
 	}
 	look := func(passed time.Duration) {
 		l, ok := meter.read(passed)
 		l.lone = socket.MetLone()
-		if is.Store(l.machine > busyFrom); ok {
+		if is.Store(l.machine > busyFrom); ok || share.state == spareThreads {
 			follow(l)
 		}
 	}
@@ -67,6 +71,9 @@ const (
 	loadEvery  = 100 * time.Millisecond
 	busyFrom   = 0.55 // of the machine's processor time
 	restsBelow = 0.03 // of a processor
+	// bulkGoroutines is about how many goroutines a load keeps busy: its session, the applier, a flush, a compaction, and
+	// the workers that maintain indexes, orders, statistics and garbage.
+	bulkGoroutines = 8
 )
 
 // load is how processors were used for a while.
@@ -78,33 +85,53 @@ type load struct {
 	bulk            bool          // it runs work behind which short statements would wait for Go's preemption
 }
 
-// processorShare decides whether the runtime gets half of its processors. With more of them than it
+// processorShare decides how many processors the runtime gets. With more of them than it
 // has work for, it wakes a thread for each goroutine that becomes ready: on a machine that is shared
 // that takes time from those whom the process is waiting for.
 type processorShare struct {
-	half   int // 0: never
-	halved bool
-	rest   int // loads to pass before it is halved again
+	half      int  // 0: never
+	mayExceed bool // no quota limits the process to fewer processors than the machine has
+	state     threadState
+	rest      int // loads to pass before it is halved again
+	bulk      int // loads to pass before bulk work counts as ended
 }
 
-// follow takes the next load, and tells whether to run on half.
-func (s *processorShare) follow(l load) bool {
+// threadState is how many goroutines the runtime may run at once, relative to the processors.
+type threadState uint8
+
+const (
+	allProcessors threadState = iota
+	halfProcessors
+	// spareThreads exceeds the processors. Go leaves a processor to a goroutine for 10 ms, and polls the network only
+	// when one is idle, whereas the kernel prefers a thread that wakes up to one that keeps computing.
+	spareThreads
+)
+
+// follow takes the next load, and returns the state for it.
+func (s *processorShare) follow(l load) threadState {
 	const (
 		othersFrom, othersDown = 0.35, 0.2
 		ownMost                = 0.9 // of the half
 		lateMost               = 8 * time.Millisecond
 		restLoads              = 10
+		bulkLoads              = 20
 	)
-	s.rest = max(s.rest-1, 0)
-	switch {
-	case l.bulk, l.own >= ownMost*float64(s.half), s.halved && l.late > lateMost: // it needs more
-		s.halved, s.rest = false, restLoads
-	case l.others < othersDown, l.lone:
-		s.halved = false
-	case l.others >= othersFrom && s.rest == 0:
-		s.halved = true
+	s.rest, s.bulk = max(s.rest-1, 0), max(s.bulk-1, 0)
+	if l.bulk && s.mayExceed {
+		s.bulk = bulkLoads
 	}
-	return s.halved
+	halved := s.state == halfProcessors
+	switch {
+	case s.bulk > 0:
+		s.state = spareThreads
+	case l.bulk, l.own >= ownMost*float64(s.half), halved && l.late > lateMost: // it needs more
+		s.state, s.rest = allProcessors, restLoads
+	case l.others < othersDown, l.lone, s.state == spareThreads:
+		s.state = allProcessors
+	case l.others >= othersFrom && s.rest == 0:
+		s.state = halfProcessors
+	}
+	return s.state
 }
 
 // loadMeter gives loads one after another.

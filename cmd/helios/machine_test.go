@@ -43,12 +43,35 @@ func TestProcessorShare(t *testing.T) {
 		{"its goroutines wait", load{others: 0.7, own: 1, late: 15 * time.Millisecond}, 1, false},
 	} {
 		for range step.times {
-			if got := share.follow(step.load); got != step.want {
+			if got := share.follow(step.load) == halfProcessors; got != step.want {
 				t.Fatalf("%d, %s: halved is %v", i, step.why, got)
 			}
 		}
 	}
-	if one := (processorShare{}); one.follow(shared) {
-		t.Error("a single processor, or a number that was set, is halved")
+	if one := (processorShare{}); one.follow(shared) != allProcessors || one.follow(load{bulk: true}) != allProcessors {
+		t.Error("a number of processors that was set has changed")
+	}
+}
+
+func TestSpareThreadsLastAsLongAsBulkWork(t *testing.T) {
+	shared, share := load{others: 0.5, own: 0.5}, processorShare{half: 2, mayExceed: true}
+	for i, step := range []struct {
+		load  load
+		times int
+		want  threadState
+	}{
+		{shared, 1, halfProcessors},
+		{load{bulk: true}, 1, spareThreads},
+		{shared, 15, spareThreads},
+		{load{bulk: true}, 1, spareThreads},
+		{load{}, 19, spareThreads},
+		{shared, 1, allProcessors},
+		{shared, 1, halfProcessors},
+	} {
+		for range step.times {
+			if got := share.follow(step.load); got != step.want {
+				t.Fatalf("step %d: state %d, want %d", i, got, step.want)
+			}
+		}
 	}
 }

@@ -1,7 +1,6 @@
 package throttle
 
 import (
-	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -54,7 +53,7 @@ const (
 // time; while it is not, only bytes are charged. If busy is nil, time is always charged, as suits a router,
 // whose batches run on other machines.
 func NewScheduler(busy func() bool) *Scheduler {
-	s := &Scheduler{busy: busy, scale: max(1, float64(runtime.GOMAXPROCS(0))/2), epoch: time.Now()}
+	s := &Scheduler{busy: busy, scale: max(1, float64(Processors())/2), epoch: time.Now()}
 	s.mu.windowBegan, s.mu.accrued = s.epoch, s.epoch
 	return s
 }

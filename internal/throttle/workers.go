@@ -1,7 +1,6 @@
 package throttle
 
 import (
-	"runtime"
 	"sync/atomic"
 	"time"
 )
@@ -29,7 +28,7 @@ func Workers(pieces int) int {
 	if pieces >= bulkPieces {
 		NoteBulk()
 	}
-	workers := runtime.GOMAXPROCS(0)
+	workers := Processors()
 	if time.Since(time.UnixMilli(foreground.Load())).Abs() < contentionLasts {
 		workers--
 	}
