@@ -179,11 +179,13 @@ func (v *View) mayCompact(l *list) bool {
 }
 
 // installCompact caches full, the rows just read for the list version evicted, unless the list's stored rows have changed
-// since that version.
+// since that version. Like install, it does not wait for the index's lock.
 func (x *Index) installCompact(evicted, full *list) {
 	k := x.c.compacted(full)
+	if !x.mu.TryLock() {
+		return
+	}
 	defer x.cache.budget.evictFor(0)
-	x.mu.Lock()
 	defer x.mu.Unlock()
 	now := x.published().list(evicted.number)
 	if now == nil || !now.evicted || now.compact != nil || now.changes != evicted.changes || now.written != evicted.written {

@@ -257,9 +257,12 @@ func (l *list) changesSince() (changed map[string]bool, left []*event) {
 }
 
 // install publishes full, the rows just read for the list version evicted, as the resident list, and reports
-// whether it did. It does nothing if the list has changed since that version.
+// whether it did. It does nothing if the list has changed since that version, or the index is locked: the applier holds
+// the lock for a whole record, which takes far longer than reading the list again.
 func (x *Index) install(evicted, full *list) bool {
-	x.mu.Lock()
+	if !x.mu.TryLock() {
+		return false
+	}
 	defer x.mu.Unlock()
 	if x.published().list(evicted.number) != evicted {
 		return false
