@@ -113,6 +113,15 @@ func (w *Worker) Wait(ctx context.Context) error {
 	return nil
 }
 
+// MustWait reports whether Wait would block. It serves callers that have other work to do first.
+func (w *Worker) MustWait() bool {
+	if w == nil {
+		return false
+	}
+	pause, _ := w.pauseFor(math.Inf(1))
+	return pause >= pauseMin
+}
+
 // pauseFor returns how long to sleep before asking again whether the worker has paid up to limit, and that
 // limit, cut to what it owes now.
 func (w *Worker) pauseFor(limit float64) (pause time.Duration, due float64) {

@@ -39,6 +39,8 @@ type backfill struct {
 	from    []byte        // the key at which its scans begin, without the table's prefix
 	state   hlc.Timestamp // see position
 	batches int
+
+	batchBegan time.Time
 }
 
 // BackfillBatch is the number of entries that a backfill writes per log record.
@@ -95,6 +97,7 @@ func (b *backfill) run(ctx context.Context) error {
 		return err
 	}
 	b.setPhase("building index: loading tuples")
+	b.batchBegan = time.Now()
 	err := b.eachRow(ctx, func() bool { return true }, func(v storage.Version) error { return b.add(ctx, v) })
 	if err == nil {
 		err = b.flush(ctx)
@@ -260,6 +263,9 @@ func (b *backfill) flush(ctx context.Context) error {
 	}
 	b.Done.Add(int64(len(b.ops)))
 	b.cache()
+	// Other workers leave room for a backfill, but it never waits: until it ends, each search scans the table.
+	b.v.Scheduler.Worker("vector index builds", throttle.Bulk).Charge(costOf(b.batchBegan, b.x, len(b.ops)))
+	b.batchBegan = time.Now()
 	b.ops, b.vectors, b.payloads = nil, nil, nil
 	return nil
 }

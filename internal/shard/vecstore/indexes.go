@@ -14,6 +14,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -65,6 +66,7 @@ type Indexes struct {
 	warmed       atomic.Bool // a pass of the maintenance worker has left nothing to warm
 	stillWarming bool        // belongs to the worker: its pass has left some
 	presorter    presorter   // belongs to the worker
+	pace         maintenancePace
 
 	// These belong to the applier, or to who has paused it.
 	derived storage.Batch // changes of stored lists that the store does not have yet
@@ -75,6 +77,8 @@ type Indexes struct {
 		open      map[catalog.StorageID]*openIndex
 		backfills map[catalog.StorageID]*Progress
 	}
+	// lookup is held besides mu to change mu.open. Searches read the map under it alone, because packing holds mu for long.
+	lookup sync.RWMutex
 }
 
 // Host is the shard that owns the indexes.
@@ -203,10 +207,15 @@ func (v *Indexes) await(ctx context.Context, x *tablecodec.Index, o *openIndex, 
 
 // open returns the state of an index, and starts its loader if the index is not open yet.
 func (v *Indexes) open(oid catalog.StorageID, shape vecindex.Shape) *openIndex {
+	v.lookup.RLock()
+	o := v.mu.open[oid]
+	v.lookup.RUnlock()
+	if o != nil {
+		return o
+	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	o := v.mu.open[oid]
-	if o == nil {
+	if o = v.mu.open[oid]; o == nil {
 		o = v.add(oid, shape)
 		v.startLoader(o)
 	}
@@ -220,7 +229,9 @@ func (v *Indexes) add(oid catalog.StorageID, shape vecindex.Shape) *openIndex {
 		opened: v.host.Store().Visible(), reorganizing: semaphore.NewWeighted(1),
 	}
 	o.index = vecindex.New(shape, v.Cache, func() (vecindex.Entries, error) { return v.storedEntries(oid) })
+	v.lookup.Lock()
 	v.mu.open[oid] = o
+	v.lookup.Unlock()
 	v.count.Add(1)
 	return o
 }
@@ -248,7 +259,9 @@ func (v *Indexes) Reset() error {
 }
 
 func (v *Indexes) evictLocked(o *openIndex) {
+	v.lookup.Lock()
 	delete(v.mu.open, o.oid)
+	v.lookup.Unlock()
 	v.count.Add(-1)
 	v.Orders.loseIndex(o.oid)
 	o.index.Close()

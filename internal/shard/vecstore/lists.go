@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/heliosdb/helios/distance"
 	"github.com/heliosdb/helios/internal/optional"
@@ -186,10 +187,11 @@ func (v *Indexes) packLists(ctx context.Context, t *tablecodec.Table, x *tableco
 		next = func(load vecindex.Load) (*vecindex.Packing, error) { return o.index.NextBlockPacking(codes, load) }
 	}
 	for steps := 0; !o.failed() && ctx.Err() == nil; steps++ {
-		if steps == packStepsPerPass {
+		if steps == packStepsPerPass || steps > 0 && v.pace.worker.MustWait() {
 			v.Wake()
 			break
 		}
+		began, reads := time.Now(), v.PackingReads.Load()
 		packing, err := v.nextPacking(o, t, x, next)
 		if errors.Is(err, vecindex.ErrMany) { // it was evicted meanwhile
 			return nil
@@ -204,6 +206,7 @@ func (v *Indexes) packLists(ctx context.Context, t *tablecodec.Table, x *tableco
 		if err := v.changeLists(o, packing.Store); err != nil {
 			return err
 		}
+		v.pace.charge(began, x, int(v.PackingReads.Load()-reads))
 	}
 	return nil
 }

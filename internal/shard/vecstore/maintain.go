@@ -12,6 +12,7 @@ import (
 	"github.com/heliosdb/helios/internal/optional"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/threshold"
+	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/vecindex"
@@ -25,7 +26,8 @@ func (v *Indexes) Maintain() {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	defer v.presorter.close()
-	for {
+	v.pace.worker = v.Scheduler.Worker("vector indexes", throttle.Maintenance)
+	for v.pace.endPass(v.ctx) == nil {
 		wake := v.wake
 		if cat := v.host.Catalog(); cat != nil && len(cat.VectorIndexed()) > wakeTablesMax {
 			wake = nil
@@ -153,13 +155,14 @@ func (v *Indexes) maintainIndex(ctx context.Context, t *tablecodec.Table, x *tab
 		if v.host.Serving() != nil {
 			return nil
 		}
+		began, loaded := time.Now(), 0
 		more, err := v.reorganize(ctx, t, x, o, func(load vecindex.Load) (vecindex.Work, bool, error) {
 			if o.arrivals.Load() > 0 {
 				o.backlog.rows.Store(0) // writers must not wait for a move
 				return vecindex.Work{}, false, nil
 			}
 			o.backlog.rows.Store(int64(ix.Backlog()))
-			w, ok, err := ix.Work(load)
+			w, ok, err := ix.Work(func(key string, since uint64) ([]float32, bool, error) { loaded++; return load(key, since) })
 			// The host omits the entries of rows that are being dropped, so the same step may come again.
 			repeated := len(w.Ops) > 0 && slices.EqualFunc(w.Ops, previous, sameWrite)
 			if previous = w.Ops; !ok || repeated || err != nil { // waiting would not help
@@ -169,6 +172,9 @@ func (v *Indexes) maintainIndex(ctx context.Context, t *tablecodec.Table, x *tab
 		})
 		if err != nil || !more {
 			return err
+		}
+		if v.pace.charge(began, x, loaded); v.pace.yields(ix.View().Rows(), o.backlog.rows.Load()) {
+			break
 		}
 	}
 	v.Wake() // steps may remain
