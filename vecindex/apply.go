@@ -391,6 +391,9 @@ func (c *change) meta(op Op) error {
 		return ErrCorrupt
 	}
 	l := c.mutableList(number)
+	if l.open && !open {
+		c.v.disk.noteClosed(l)
+	}
 	l.open = open
 	c.cloneCentres()
 	c.v.centres.set(i, centre)

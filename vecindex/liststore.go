@@ -49,6 +49,7 @@ type disk struct {
 
 	// Guarded by Index.mu.
 	unstored   map[string]member // rows changed after stored; the zero member if a row has no live entry
+	leaving    map[string]member // see noteClosed
 	changed    int               // as last written
 	peak       int               // of len(Index.mu.rows), since that map was made
 	key, value []byte            // buffers
@@ -240,13 +241,16 @@ func (c *change) removeMember(r *row) {
 // an evicted list and the op replaces it, it is first brought into memory.
 func (c *change) newest(op Op) (*row, error) {
 	d := c.v.disk
+	m, known := d.takeLeaving(op.Key)
 	if r := c.x.mu.rows[string(op.Key)]; r != nil {
 		return r, nil
 	}
 	if d == nil {
 		return c.forgottenDeletion(op)
 	}
-	m, known := d.unstored[string(op.Key)]
+	if !known {
+		m, known = d.unstored[string(op.Key)]
+	}
 	if !known && (c.v.evicted > 0 || op.Time <= c.v.floor) { // above floor, no deletion is forgotten
 		e, ok, err := d.Entry(op.Key, Never)
 		if err != nil || !ok {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/distance"
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // A resident list has an object and a map entry for each row, which take more memory than its code. If the lists of an
@@ -121,6 +122,42 @@ func (k *compactList) addTo(l *list, b *listBuffer, c *coder) {
 		}
 		l.add(member{binary.LittleEndian.Uint64(k.times[8*i:]), l.number, own.square}.fill(b.newRow(k.key(i))), noID, own)
 	}
+}
+
+// leavingMax bounds the size of disk.leaving.
+var leavingMax = threshold.Of("vecindex.leavingMax", 1<<15, 64, 1<<10)
+
+// noteClosed remembers the rows of a compact list that has been closed, since maintenance is about to move them all. The
+// applier would otherwise read each one's entry to learn its list. The first op on a row removes it again, so the map is
+// never outdated.
+func (d *disk) noteClosed(l *list) {
+	k := l.compact
+	if k == nil || len(d.leaving)+k.rows > leavingMax {
+		return
+	}
+	if d.leaving == nil {
+		d.leaving = make(map[string]member, k.rows)
+	}
+	gone := slices.Sorted(slices.Values(k.gone))
+	for i := range k.rows {
+		if _, left := slices.BinarySearch(gone, int32(i)); !left {
+			square := *factorAt(k.factors, distance.FactorSquare, i)
+			d.leaving[string(k.key(i))] = member{binary.LittleEndian.Uint64(k.times[8*i:]), l.number, square}
+		}
+	}
+}
+
+// takeLeaving removes a row from those of noteClosed, and returns it. d may be nil.
+func (d *disk) takeLeaving(key []byte) (m member, ok bool) {
+	if d == nil {
+		return member{}, false
+	}
+	if m, ok = d.leaving[string(key)]; ok {
+		if delete(d.leaving, string(key)); len(d.leaving) == 0 {
+			d.leaving = nil // a map never shrinks
+		}
+	}
+	return m, ok
 }
 
 // candidatesUsual is the number of rows that a buffer can build for a compact list without allocating.

@@ -26,14 +26,16 @@ func TestReadsOfGrowth(t *testing.T) {
 		}
 		n := newNode(t, Shape{Metric: distance.Cosine, Dims: 384}, 130*rows)
 		n.convert()
-		reads, written := map[string]int{}, map[string]int{}
+		reads, written, lookups := map[string]int{}, map[string]int{}, map[string]int{}
 		step := func() bool {
 			count := 0
 			w, ok, err := n.x.Work(func(key string, _ uint64) ([]float32, bool, error) { count++; return vectors[rowOf(key)], true, nil })
 			n.check(err)
 			reads[w.What], written[w.What] = reads[w.What]+count, written[w.What]+len(w.Ops)
+			lookups[w.What] -= n.lookups
 			n.commit(w.Ops...)
 			n.Wait()
+			lookups[w.What] += n.lookups
 			return ok
 		}
 		for first := 0; first < rows; first += batch {
@@ -56,7 +58,10 @@ func TestReadsOfGrowth(t *testing.T) {
 				}
 			}
 		}
-		t.Logf("by topic %v: read %v, written %v", byTopic, reads, written)
+		t.Logf("by topic %v: read %v, written %v, entries looked up %v", byTopic, reads, written, lookups)
+		if lookups["move"] > written["move"]/20 {
+			t.Errorf("by topic %v: the applier has looked up the entries of rows that leave closed lists", byTopic)
+		}
 		if reads["split"]+reads["move"] > written["move"]*21/20 || reads["review"] > 4*written["review"] || n.x.Backlog() > 0 {
 			t.Errorf("by topic %v: maintenance has read too much, or left %d rows", byTopic, n.x.Backlog())
 		}
