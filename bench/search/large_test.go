@@ -7,7 +7,6 @@ import (
 	"crypto/md5"
 	"fmt"
 	"math/rand/v2"
-	"os/exec"
 	"slices"
 	"strconv"
 	"testing"
@@ -25,9 +24,15 @@ const (
 	largeChecked    = 100 // of those, whose recall is computed
 )
 
+const (
+	largeDefinition = "CREATE TABLE IF NOT EXISTS large (id uuid PRIMARY KEY, n bigint, tenant bigint, team bigint, body text, v vector(%d))"
+	largeIndexes    = `CREATE INDEX IF NOT EXISTS large_v ON large USING hnsw (v vector_cosine_ops);
+		CREATE INDEX IF NOT EXISTS large_tenant ON large (tenant); CREATE INDEX IF NOT EXISTS large_team ON large (team)`
+)
+
 // BenchmarkLarge grows an indexed table beyond the memory of one shard with a standby, by inserts under random keys, and
 // searches it. No query repeats. Reads are the primary's system calls, so the page cache does not hide them, and those of
-// its sockets count too.
+// its sockets count too. In the end the nodes move to small machines, which need a Docker engine, and TMPDIR on a disk.
 //
 //	go test ./bench/search -v -run - -bench Large -benchtime 1x -timeout 0 -rows 3000000 -memory 2GB
 //
@@ -37,8 +42,8 @@ func BenchmarkLarge(b *testing.B) {
 	if *keep == "" {
 		b.Cleanup(func() { check(b, s.stop()) })
 	}
-	t := &largeTable{B: b, server: s, data: newDataset(b), conn: s.connect(b)}
-	if kept := t.create(); kept >= *rows {
+	t := &largeTable{B: b, server: s, data: newDataset(b), conn: s.connect(b), rows: *rows}
+	if kept := t.create(); kept >= t.rows {
 		t.report("all", false)
 	} else {
 		beside := t.load(kept)
@@ -46,16 +51,14 @@ func BenchmarkLarge(b *testing.B) {
 	}
 	t.search(true, 20) // has the order built
 	s.awaitIdle(b)
-	t.restart(t.report("tenant", true).median())
+	t.report("tenant", true)
+	t.onSmallMachine()
 	b.ReportMetric(0, "ns/op")
 }
 
 // create creates the table, or returns the number of rows of the one that -keep has left.
 func (t *largeTable) create() (kept int) {
-	execute(t.B, t.conn,
-		fmt.Sprintf("CREATE TABLE IF NOT EXISTS large (id uuid PRIMARY KEY, n bigint, tenant bigint, team bigint, body text, v vector(%d))", *dims),
-		"CREATE INDEX IF NOT EXISTS large_v ON large USING hnsw (v vector_cosine_ops)",
-		"CREATE INDEX IF NOT EXISTS large_tenant ON large (tenant)", "CREATE INDEX IF NOT EXISTS large_team ON large (team)")
+	execute(t.B, t.conn, fmt.Sprintf(largeDefinition, *dims), largeIndexes)
 	check(t.B, t.conn.QueryRow(t.Context(), "SELECT count(*) FROM large").Scan(&kept))
 	if kept > 0 {
 		t.queries = rand.IntN(1 << 30)
@@ -69,32 +72,14 @@ func (t *largeTable) load(first int) time.Duration {
 	began := time.Now()
 	beside := t.growWhileSearching(first)
 	loaded := time.Now()
-	t.ReportMetric(float64(*rows-first)/loaded.Sub(began).Seconds(), "rows/s")
+	t.ReportMetric(float64(t.rows-first)/loaded.Sub(began).Seconds(), "rows/s")
 	early := t.search(false, largeChecked)
 	t.awaitMaintenance()
 	t.ReportMetric(time.Since(loaded).Seconds(), "maintenance-s")
-	t.ReportMetric(float64(t.counter("write_bytes:")-written)/1e3/float64(*rows-first), "written-kB/row")
-	t.ReportMetric((t.server.usage().total()-before).Seconds()*1e3/float64(*rows-first), "load-cpu-ms/row")
+	t.ReportMetric(float64(t.counter("write_bytes:")-written)/1e3/float64(t.rows-first), "written-kB/row")
+	t.ReportMetric((t.server.usage().total()-before).Seconds()*1e3/float64(t.rows-first), "load-cpu-ms/row")
 	t.ReportMetric(early.recall(t), "recall-after-load")
 	return beside
-}
-
-// restart stops and starts both nodes, and compares tenants' searches with their usual time.
-func (t *largeTable) restart(usual time.Duration) {
-	var started time.Time
-	for _, verb := range []string{"stop", "start"} {
-		started = time.Now()
-		for _, node := range []string{"s1b", "s1a"} {
-			cmd := exec.Command("../../scripts/cluster", verb, t.server.dir, node)
-			cmd.Env = append(cmd.Environ(), "HELIOS_MEMORY="+*memory)
-			check(t.B, cmd.Run())
-		}
-	}
-	t.conn = t.server.connect(t.B)
-	execute(t.B, t.conn, "SELECT FROM large LIMIT 1")
-	t.ReportMetric(float64(t.search(true, 20).median())/float64(usual), "tenant-at-restart/usual")
-	time.Sleep(time.Until(started.Add(30 * time.Second)))
-	t.ReportMetric(float64(t.search(true, largeChecked).median())/float64(usual), "tenant-30s-later/usual")
 }
 
 // largeTable is the state of BenchmarkLarge.
@@ -103,10 +88,11 @@ type largeTable struct {
 	server  *server
 	data    *dataset
 	conn    *pgx.Conn
+	rows    int
 	queries int // that have been used
 }
 
-func (t *largeTable) tenants() int { return max(1, *rows/largeTenantRows) }
+func (t *largeTable) tenants() int { return max(1, t.rows/largeTenantRows) }
 
 // counter returns a number of the primary from /proc/PID/io.
 func (t *largeTable) counter(label string) int {
@@ -118,16 +104,12 @@ func (t *largeTable) growWhileSearching(from int) time.Duration {
 	loader, late, done := t.server.connect(t.B), make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(done)
-		for first, signal := from, late; first < *rows; first += largeBatch {
-			if signal != nil && 10*(first+largeBatch) > 9**rows {
+		for first, signal := from, late; first < t.rows; first += largeBatch {
+			if signal != nil && 10*(first+largeBatch) > 9*t.rows {
 				close(signal)
 				signal = nil
 			}
-			copyRows(t.B, loader, "COPY large FROM STDIN (FORMAT binary)", min(largeBatch, *rows-first), func(i int) [][]byte {
-				n, key := first+i, md5.Sum(encodeInt(first+i))
-				v, _ := t.data.row(n)
-				return [][]byte{key[:], encodeInt(n), encodeInt(n % t.tenants()), encodeInt(n % 97), bytes.Repeat(fmt.Appendf(nil, "%x", key[:10]), 10), encodeVector(v)}
-			})
+			t.copy(loader, first, min(largeBatch, t.rows-first))
 		}
 	}()
 	select {
@@ -142,6 +124,16 @@ func (t *largeTable) growWhileSearching(from int) time.Duration {
 		case <-time.After(50 * time.Millisecond):
 		}
 	}
+}
+
+// copy adds some rows in one transaction.
+func (t *largeTable) copy(conn *pgx.Conn, first, count int) {
+	copyRows(t.B, conn, "COPY large FROM STDIN (FORMAT binary)", count, func(i int) [][]byte {
+		n, key := first+i, md5.Sum(encodeInt(first+i))
+		v, _ := t.data.row(n)
+		body := bytes.Repeat(fmt.Appendf(nil, "%x", key[:10]), 10)
+		return [][]byte{key[:], encodeInt(n), encodeInt(n % t.tenants()), encodeInt(n % 97), body, encodeVector(v)}
+	})
 }
 
 // awaitMaintenance waits until the index has no backlog, and the nodes have no other work.
@@ -160,13 +152,18 @@ type searchRun struct {
 	found    [][]int
 }
 
+// statement returns the text and the arguments of the search with a number.
+func (t *largeTable) statement(byTenant bool, number int) (text string, args [][]byte) {
+	if args = [][]byte{encodeVector(t.data.query(number))}; !byTenant {
+		return "SELECT n, body FROM large ORDER BY v <=> $1 LIMIT 10", args
+	}
+	return "SELECT n, body FROM large WHERE tenant = $2 ORDER BY v <=> $1 LIMIT 10", append(args, encodeInt(number%t.tenants()))
+}
+
 func (t *largeTable) search(byTenant bool, count int) searchRun {
 	r := searchRun{first: t.queries, byTenant: byTenant}
 	for ; count > 0; count, t.queries = count-1, t.queries+1 {
-		text, args := "SELECT n, body FROM large ORDER BY v <=> $1 LIMIT 10", [][]byte{encodeVector(t.data.query(t.queries))}
-		if byTenant {
-			text, args = "SELECT n, body FROM large WHERE tenant = $2 ORDER BY v <=> $1 LIMIT 10", append(args, encodeInt(t.queries%t.tenants()))
-		}
+		text, args := t.statement(byTenant, t.queries)
 		began := time.Now()
 		result := t.conn.PgConn().ExecParams(t.Context(), text, args, nil, []int16{1}, nil).Read()
 		check(t.B, result.Err)
@@ -204,7 +201,7 @@ func (r searchRun) recall(t *largeTable) (share float64) {
 	for q := range largeChecked {
 		queries = append(queries, t.data.query(r.first+q)...)
 	}
-	for n := range *rows {
+	for n := range t.rows {
 		v, _ := t.data.row(n)
 		distance.Dots(similarities, v, queries, *dims)
 		for q, similarity := range similarities {

@@ -159,6 +159,15 @@ type containers struct {
 
 // startContainers starts a cluster without quotas, which ends with the benchmark. dir and env are as in startCluster.
 func startContainers(b *testing.B, dir string, shards int, env ...string) *containers {
+	c := newContainers(b, shards, env...)
+	c.server = startCluster(b, dir, shards, c.env...)
+	b.Cleanup(func() { check(b, c.stop()) })
+	c.findNodes(b)
+	return c
+}
+
+// newContainers makes an empty image, which is removed with the benchmark. It starts nothing.
+func newContainers(b *testing.B, shards int, env ...string) *containers {
 	if _, err := exec.LookPath("docker"); err != nil {
 		b.Skip("no Docker engine")
 	}
@@ -169,11 +178,7 @@ func startContainers(b *testing.B, dir string, shards int, env ...string) *conta
 	image := fmt.Sprintf("helios-bench-%d-%d", os.Getpid(), shards)
 	docker(b, make([]byte, 1024), "import", "-", image) // an empty archive
 	b.Cleanup(func() { docker(b, nil, "rmi", "--force", image) })
-	c := &containers{image: image, env: append(env, "HELIOS="+wrapper, "BENCH_BINARY="+binary, "BENCH_IMAGE="+image)}
-	c.server = startCluster(b, dir, shards, c.env...)
-	b.Cleanup(func() { check(b, c.stop()) })
-	c.findNodes(b)
-	return c
+	return &containers{image: image, env: append(env, "HELIOS="+wrapper, "BENCH_BINARY="+binary, "BENCH_IMAGE="+image)}
 }
 
 // findNodes records the containers and their processes. The cluster's own files name only Docker's clients.

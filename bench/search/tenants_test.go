@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-var peerRows = flag.Int("peer-rows", 100_000, "most rows of a table that Tenants also loads into the peer")
+var peerRows = flag.Int("peer-rows", 100_000, "most rows of a table that Tenants also loads into the peer, and those of LargePeer")
 
 const (
 	tenantRecall = 0.98

@@ -1,0 +1,91 @@
+//go:build linux
+
+package search
+
+import (
+	"fmt"
+	"os/exec"
+	"strings"
+	"time"
+
+	"github.com/heliosdb/helios/internal/memlimit"
+)
+
+const (
+	smallMachineClients = 16
+	smallMachineRound   = 20 * time.Second
+	restartGrace        = 30 * time.Second // from a start until searches must be about as fast as usual
+)
+
+// smallMachine returns Docker's options for a small cloud machine. Its memory, which includes the page cache, is 1.5 times
+// -memory for -rows rows, and in proportion for the table's.
+func (t *largeTable) smallMachine() (options []string, bytes int64) {
+	budget, err := memlimit.ParseSize(*memory)
+	check(t.B, err)
+	disk, bytes := deviceOf(t.B, t.server.dir), budget*3/2*int64(t.rows)/int64(*rows)
+	return []string{
+		fmt.Sprint("--memory=", bytes), fmt.Sprint("--memory-swap=", bytes),
+		"--device-read-iops=" + disk + ":3000", "--device-read-bps=" + disk + ":125mb",
+	}, bytes
+}
+
+// onSmallMachine restarts each node on a small machine with an empty page cache. It reports the rates of searches there, and
+// the time of a tenant's search after that restart and after a switchover.
+func (t *largeTable) onSmallMachine() {
+	options, _ := t.smallMachine()
+	c := newContainers(t.B, 1, "BENCH_LIMITS="+strings.Join(options, " "), "HELIOS_MEMORY="+*memory)
+	c.server = t.server
+	t.eachNode("stop", nil)
+	check(t.B, eachFile(t.server.dir, dropPages))
+	started := time.Now()
+	t.eachNode("start", c.env)
+	defer t.eachNode("stop", nil)
+	t.conn = t.server.connect(t.B)
+	execute(t.B, t.conn, "SELECT FROM large LIMIT 1")
+	t.search(true, 1)
+	t.ReportMetric(time.Since(started).Seconds(), "small-first-search-s")
+	for time.Since(started) < restartGrace-5*time.Second {
+		t.search(true, 1)
+		time.Sleep(100 * time.Millisecond)
+	}
+	restarted := t.search(true, largeChecked).median()
+	c.findNodes(t.B)
+	t.reportRates()
+	time.Sleep(time.Second) // the disk's allowance recovers
+	usual := t.search(true, largeChecked).median()
+	var standby string
+	check(t.B, t.conn.QueryRow(t.Context(), "SELECT node_id FROM helios.cluster_nodes WHERE role = 'standby'").Scan(&standby))
+	execute(t.B, t.conn, "CALL helios.switchover('"+standby+"')")
+	t.ReportMetric(float64(t.search(true, 20).median())/float64(usual), "small-switched/usual")
+	t.ReportMetric(float64(restarted)/float64(usual), "small-restarted/usual")
+	t.ReportMetric(usual.Seconds()*1e3, "small-tenant-ms")
+}
+
+// eachNode runs a command of scripts/cluster for both nodes.
+func (t *largeTable) eachNode(verb string, env []string) {
+	for _, node := range []string{"s1b", "s1a"} {
+		cmd := exec.Command("../../scripts/cluster", verb, t.server.dir, node)
+		cmd.Env = append(cmd.Environ(), env...)
+		check(t.B, cmd.Run())
+	}
+}
+
+// reportRates reports the searches a second of concurrent clients, and the disk reads for each, after a round that does not
+// count.
+func (t *largeTable) reportRates() {
+	t.server.clients = smallMachineClients
+	for i, name := range []string{"all", "tenant"} {
+		byTenant, first := i == 1, t.queries
+		text, _ := t.statement(byTenant, 0)
+		w := (&table{server: t.server, loaded: true}).prepare(t.B, text, func(n int) [][]byte {
+			_, args := t.statement(byTenant, first+n)
+			return args
+		})
+		w.runFor(t.B, smallMachineRound)
+		reads, began := t.server.diskReads(t.B), time.Now()
+		count := float64(w.runFor(t.B, smallMachineRound))
+		t.ReportMetric(count/time.Since(began).Seconds(), "small-"+name+"/s")
+		t.ReportMetric(float64(t.server.diskReads(t.B)-reads)/count, "small-"+name+"-disk-reads")
+		t.queries += w.next
+	}
+}
