@@ -52,6 +52,7 @@ type vectorSearch struct {
 	own        *ownRows      // nil unless the transaction has written many rows
 	prepared   *preparedRows // nil unless prepared transactions have written many rows
 	loaded     loadedRows
+	prefetched prefetchedHits
 	unasked    []preparedKey   // written by prepared transactions whose outcome the search has not looked up
 	versions   *storage.Lookup // nil before the first row that may be out of line
 	vector     []float32       // buffer for load

@@ -1,7 +1,9 @@
 package shard
 
 import (
+	"cmp"
 	"errors"
+	"slices"
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
@@ -36,76 +38,55 @@ func (n *vectorSearch) searchOrder(q vecindex.Query) (found vecindex.Found, unkn
 
 // verifyPresumed reports whether each presumed hit is the newest version of its row, and the one that the snapshot sees.
 func (n *vectorSearch) verifyPresumed(hits []vecindex.Hit) (visible bool, err error) {
-	var presumed []vecindex.Hit
-	for _, h := range hits {
-		if h.Presumed() {
-			presumed = append(presumed, h)
-		}
-	}
-	n.view.Prefetch(presumed, n.prefetchStub)
-	stubs, err := n.s.e.store().Lookup()
-	if err != nil {
+	presumed := slices.DeleteFunc(slices.Clone(hits), func(h vecindex.Hit) bool { return !h.Presumed() })
+	written, err := n.newestWriteTimes(presumed)
+	if err != nil || slices.Contains(written, 0) {
 		return false, err
 	}
-	defer stubs.Close() // its reads report their errors
-	stubs.Summaries(storage.AnyLayout)
+	anyPrepared := false
+	for range n.view.Prepared() {
+		anyPrepared = true
+	}
+	if !anyPrepared {
+		return true, nil
+	}
 	seen := n.s.view().Summaries(storage.AnyLayout).ScatteredReader()
 	defer seen.Close()
-	for _, h := range presumed {
-		key := n.storedKey(h)
-		newest, ok, err := stubs.At(key, hlc.Max)
-		if err != nil || !ok || newest.Tombstone || uint64(newest.Time) != h.Created {
-			return false, err
-		}
-		if row, ok, err := seen.Get(key); err != nil || !ok || row.Written != newest.WriteTime { // a prepared transaction has replaced it
+	for i, h := range presumed {
+		if row, ok, err := seen.Get(n.storedKey(h)); err != nil || !ok || row.Written != written[i] { // a prepared transaction has replaced it
 			return false, err
 		}
 	}
 	return true, nil
 }
 
-func (n *vectorSearch) storedKey(h vecindex.Hit) []byte {
-	return append(tablecodec.TablePrefix(n.t.Rel.StorageID()), h.Key...)
-}
-
-// prefetch reads a hit's row into the store's cache. It is safe for concurrent use, and leaves errors to the read that
-// follows.
-func (n *vectorSearch) prefetch(h vecindex.Hit) {
-	rows, err := n.s.e.store().Lookup()
-	if err != nil {
-		return
-	}
-	defer rows.Close()
-	if h.Created != 0 && n.t.HasSummaries() {
-		_, _, _ = rows.Committed(n.storedKey(h), hlc.Timestamp(h.Created))
-	} else {
-		_, _, _ = rows.At(n.storedKey(h), hlc.Max)
-	}
-}
-
-// prefetchStub is prefetch without an out-of-line value.
-func (n *vectorSearch) prefetchStub(h vecindex.Hit) {
-	rows, err := n.s.e.store().Lookup()
-	if err != nil {
-		return
-	}
-	defer rows.Close()
-	rows.Summaries(storage.AnyLayout)
-	_, _, _ = rows.At(n.storedKey(h), hlc.Max)
-}
-
-// prefetchHits prefetches the rows of the hits whose other columns the search has yet to read.
-func (n *vectorSearch) prefetchHits(hits []vecindex.Hit) {
-	if !n.view.ReadsAreSlow() {
-		return
-	}
-	var unread []vecindex.Hit
-	for _, h := range hits {
-		_, accepted := n.accepted[h.Key]
-		_, loaded := n.loaded.rows[h.Key]
-		if cached := h.Vector != nil && (n.covered || h.Payload() != nil); !accepted && !loaded && !cached {
-			unread = append(unread, h)
+// newestWriteTimes returns the write time of each hit that is the newest committed version of its row, and 0 for the others.
+// It reads each stub once, concurrently if reads are slow.
+func (n *vectorSearch) newestWriteTimes(hits []vecindex.Hit) ([]hlc.Timestamp, error) {
+	written, errs := make([]hlc.Timestamp, len(hits)), make([]error, len(hits))
+	read := func(from, to int) {
+		stubs, err := n.s.e.store().Lookup()
+		if err != nil {
+			errs[from] = err
+			return
+		}
+		defer stubs.Close() // its reads report their errors
+		stubs.Summaries(storage.AnyLayout)
+		for i := from; i < to; i++ {
+			newest, ok, err := stubs.At(n.storedKey(hits[i]), hlc.Max)
+			if errs[i] = err; ok && !newest.Tombstone && uint64(newest.Time) == hits[i].Created {
+				written[i] = newest.WriteTime
+			}
 		}
 	}
-	n.view.Prefetch(unread, n.prefetch)
+	if n.view.ReadsAreSlow() {
+		n.view.ReadEach(len(hits), func(i int) { read(i, i+1) })
+	} else if len(hits) > 0 {
+		read(0, len(hits))
+	}
+	return written, cmp.Or(errs...)
+}
+
+func (n *vectorSearch) storedKey(h vecindex.Hit) []byte {
+	return append(tablecodec.TablePrefix(n.t.Rel.StorageID()), h.Key...)
 }

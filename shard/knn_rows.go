@@ -29,6 +29,9 @@ func (n *vectorSearch) stored(h vecindex.Hit) (row txn.Row, ok bool, err error) 
 // the row's version, that needs no visibility check, which saves reading the stub of an out-of-line row.
 func (n *vectorSearch) fetch(h vecindex.Hit) (row txn.Row, ok bool, err error) {
 	n.fetched++
+	if row, ok = n.prefetched.take(h); ok {
+		return row, true, nil
+	}
 	key := n.storedKey(h)
 	if h.Created != 0 && n.t.HasSummaries() {
 		if n.versions == nil {

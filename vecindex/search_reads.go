@@ -144,6 +144,9 @@ func (v *View) Prefetch(hits []Hit, read func(Hit)) {
 	}
 }
 
+// ReadEach calls read with 0 to n-1, concurrently while reads are slow.
+func (v *View) ReadEach(n int, read func(i int)) { v.x.cache.budget.pace.each(n, read) }
+
 // candidates is where the candidates of a search come from: its backlog, or a flat scan.
 type candidates interface {
 	// unread returns the version that comparing a candidate would read. ok is false if that would read nothing, or the
