@@ -19,6 +19,7 @@ import (
 	"github.com/heliosdb/helios/ha"
 	"github.com/heliosdb/helios/internal/cluster/detour"
 	"github.com/heliosdb/helios/internal/cluster/liveness"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/rebuild"
 	"github.com/heliosdb/helios/internal/cluster/rowid"
 	"github.com/heliosdb/helios/internal/cluster/wallclock"
@@ -230,6 +231,7 @@ func (m *member) build() error {
 	}
 	m.copies = stream.NewTarget(m.ctx, stream.TargetOptions{
 		Cluster: o.cluster, Shard: m.shard, Logger: m.log, Dial: m.dialPrimary, Durable: m.durable, Scheduler: o.world.scheduler,
+		KeepsHorizons: func() bool { return o.world.versions.inForce() >= protocol.CopiedHorizons },
 	})
 	resources := resourceViews{world: o.world, name: o.id, peers: peers}
 	m.rowIDs = rowid.New(o.store, m.fitness.clock.Now)

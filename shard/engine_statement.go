@@ -40,6 +40,11 @@ func (t *Tx) openSnapshot(ctx context.Context, m statementContext, from *restart
 		}
 		fixed = true
 	}
+	if rows && m.fixed() && at != 0 {
+		if err := (CopiedHistory{t.e.Shard}).checkSnapshot(at); err != nil {
+			return nil, err
+		}
+	}
 	if _, leading := t.e.Leading(); !leading {
 		if rows && t.c.info.Login == RouterRole && !m.AnyNode {
 			return nil, commit.NotPrimary()

@@ -46,7 +46,7 @@ func (s *Shard) loadLocked() error {
 			span, err := parseLost(key, value)
 			lost = append(lost, span)
 			return err
-		case strings.HasPrefix(k, termMeta):
+		case strings.HasPrefix(k, termMeta), k == copiedMeta:
 			return nil // read when asked for
 		case k == versionMeta:
 			s.mu.units.version = binary.BigEndian.Uint64(value)

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/copystatus"
 	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/internal/shard/record"
@@ -38,6 +39,7 @@ type copier struct {
 
 	keys        map[string]struct{} // if not nil, collects the fetched keys; requires a single stream
 	rows, bytes atomic.Int64
+	horizon     atomic.Uint64 // the greatest that the source has sent with its rows
 	progress    progress
 	state       atomic.Value // a copystatus.State
 	cause       string       // set before the state becomes Failed
@@ -106,9 +108,27 @@ func (c *copier) attempt(ctx context.Context, streams int) error {
 	if release(); err != nil {
 		return err
 	}
+	if err := c.keepHorizon(ctx); err != nil {
+		return err
+	}
 	c.progress.add(begin.GetEnd(), c.target.o.Shard.Log().End())
 	c.state.Store(copystatus.Following)
 	return c.follow(ctx, tail, cancel)
+}
+
+// keepHorizon makes the target refuse the snapshots that the fetched versions cannot answer.
+func (c *copier) keepHorizon(ctx context.Context) error {
+	t := c.target
+	if t.o.KeepsHorizons != nil && !t.o.KeepsHorizons() {
+		return nil
+	}
+	select {
+	case t.raising <- struct{}{}:
+		defer func() { <-t.raising }()
+		return shard.CopiedHistory{Shard: t.o.Shard}.Raise(ctx, hlc.Timestamp(c.horizon.Load()))
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
 }
 
 // fetch copies pieces over parallel streams. Each stream keeps receiving while its previous
@@ -192,6 +212,9 @@ func (c *copier) fetchStream(ctx context.Context, client rpc.ReshardClient, fenc
 		x, err := decodeChunk(chunk.GetChunk())
 		if err != nil {
 			return false, err
+		}
+		for seen := c.horizon.Load(); seen < chunk.GetSnapshot(); seen = c.horizon.Load() {
+			c.horizon.CompareAndSwap(seen, chunk.GetSnapshot())
 		}
 		if c.keys != nil {
 			for _, v := range x.versions {

@@ -73,7 +73,12 @@ func (s *source) Copy(req *rpc.CopyRequest, wire grpc.ServerStreamingServer[rpc.
 	var last, value []byte
 	buf, count := *pooled, 0
 	send := func(end bool) error {
-		err := wire.Send(&rpc.CopyChunk{Fence: fence, Last: end, Chunk: rpc.NewChunk(bytes.Clone(buf), count, bytes.Clone(last))})
+		horizon, err := shard.CopiedHistory{Shard: s.shard}.Horizon()
+		if err != nil {
+			return err
+		}
+		chunk := rpc.NewChunk(bytes.Clone(buf), count, bytes.Clone(last))
+		err = wire.Send(&rpc.CopyChunk{Fence: fence, Snapshot: uint64(horizon), Last: end, Chunk: chunk})
 		buf, count = *pooled, 0
 		return err
 	}

@@ -41,6 +41,7 @@ type Target struct {
 	ctx context.Context // bounds all copies
 	o   TargetOptions
 
+	raising  chan struct{}    // has room for the one copy that logs its source's horizon
 	throttle throttle.Limiter // of fetched rows; the tail and the catalog are never limited
 
 	mu struct {
@@ -49,7 +50,7 @@ type Target struct {
 	}
 }
 
-// TargetOptions connect a Target to its node. All fields but Scheduler are required.
+// TargetOptions connect a Target to its node. All fields but Scheduler and KeepsHorizons are required.
 type TargetOptions struct {
 	Cluster string // the cluster's name, which sources check
 	Shard   *shard.Shard
@@ -61,11 +62,13 @@ type TargetOptions struct {
 	Durable func() wal.LSN
 	// Scheduler is charged with the copied bytes. It may be nil.
 	Scheduler *throttle.Scheduler
+	// KeepsHorizons reports whether all nodes can store the garbage horizon of a copy's source. Nil stands for true.
+	KeepsHorizons func() bool
 }
 
 // NewTarget returns a Target without copies. Copies that it starts end when ctx does.
 func NewTarget(ctx context.Context, o TargetOptions) *Target {
-	t := &Target{ctx: ctx, o: o}
+	t := &Target{ctx: ctx, o: o, raising: make(chan struct{}, 1)}
 	t.throttle.Worker = o.Scheduler.Worker("resharding", throttle.Job)
 	t.mu.copies = map[string]*copier{}
 	return t

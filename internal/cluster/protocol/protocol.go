@@ -100,6 +100,8 @@ const (
 	Patches Version = 17
 	// Rechecks adds the runs of an UPDATE or DELETE that hold their rows, and the marks of rows that updates move.
 	Rechecks Version = 17
+	// CopiedHorizons adds the meta row in which the target of a move keeps the garbage horizon of its source.
+	CopiedHorizons Version = 17
 
 	// DeferredRows adds the rivals of a search, and the report of the rows that they have beaten.
 	DeferredRows Version = 18
