@@ -113,7 +113,7 @@ var layers = map[string]layer{
 	"internal/cluster/autoplace": {5, []string{"cluster", "consensus", "internal/cluster/advisor", "internal/monitor/workload", "placement", "sql/catalog", "types"}},
 
 	"internal/sql/ir":        {3, []string{"internal/sql/collation", "internal/sql/inverted", "sql", "sql/builtin", "sql/catalog", "types"}},
-	"internal/sql/recheck":   {3.1, []string{"internal/sql/ir", "hlc", "types"}},
+	"internal/sql/recheck":   {3.1, []string{"internal/sql/ir", "sql/catalog", "hlc", "types"}},
 	"internal/sql/binder":    {3.1, []string{"internal/sql/collation", "internal/sql/extension", "internal/sql/ir", "sql", "sql/builtin", "sql/catalog", "types"}},
 	"internal/sql/optimizer": {3.2, []string{"internal/sql/binder", "internal/sql/inverted", "internal/sql/ir", "sql/builtin", "sql/catalog", "types"}},
 	"internal/sql/depend":    {3.2, []string{"internal/sql/binder", "internal/sql/collation", "internal/sql/extension", "internal/sql/inverted", "internal/sql/ir", "internal/sql/plpgsql", "internal/sql/tsearch", "sql", "sql/builtin", "sql/catalog", "types"}},

@@ -78,6 +78,11 @@ func TestBulkStatementsEnd(t *testing.T) {
 			{"", "UPDATE t SET n = n + 1 WHERE tenant IN (SELECT id FROM tenant ORDER BY id LIMIT 1)", bumped},
 			{"CREATE UNIQUE INDEX ON t (u)", "UPDATE t SET n = n + 1, u = id", bumped},
 			{"", "DELETE FROM t USING tenant WHERE tenant.id = t.tenant", "SELECT 100 - count(*) FROM t WHERE id <= 100"},
+			{"", "DELETE FROM t WHERE id IN (SELECT id FROM t FOR UPDATE)", "SELECT 100 - count(*) FROM t WHERE id <= 100"},
+			{"", "UPDATE t SET n = n + 1 WHERE id + 0 IN (SELECT id FROM t FOR UPDATE)", bumped},
+			{"", "SELECT id FROM t FOR UPDATE", "SELECT count(*) FROM t WHERE id <= 100"},
+			{"", "INSERT INTO fired SELECT id FROM t FOR SHARE", "SELECT count(*) FROM fired WHERE id <= 100"},
+			{"", "WITH gone AS (DELETE FROM t) SELECT 1", "SELECT 100 - count(*) FROM t WHERE id <= 100"},
 			{"", "WITH gone AS (DELETE FROM t RETURNING id) INSERT INTO fired SELECT id FROM gone", "SELECT count(*) FROM fired WHERE id <= 100"},
 			{
 				"CREATE TRIGGER note BEFORE UPDATE OF n ON t FOR EACH ROW EXECUTE FUNCTION note()", "UPDATE t SET n = n + 1",
@@ -268,21 +273,29 @@ func TestOtherStatementsEnd(t *testing.T) {
 			}
 			return p.server.shard.Stats().Restarts
 		}
+		const upsert = "INSERT INTO t (id, u) SELECT g, g FROM generate_series(1, 45) g WHERE g NOT IN (SELECT id FROM tenant) ON CONFLICT "
 		for _, c := range [][2]string{
 			{"", "MERGE INTO t USING generate_series(1, 40) g ON id = g WHEN MATCHED THEN UPDATE SET n = n + 1 WHEN NOT MATCHED THEN INSERT VALUES (g)"},
 			{"", "UPDATE t SET n = n + 1 WHERE id IN (SELECT id FROM t ORDER BY id LIMIT 40)"},
 			{"", "UPDATE t SET n = n + 1 WHERE tenant = (SELECT min(tenant) FROM t)"},
 			{"", "WITH gone AS (DELETE FROM tenant) UPDATE t SET n = n + 1"},
 			{"WITH (helios.strategy = 'reference')", "UPDATE t SET n = n + 1"},
+			{"", "UPDATE t SET n = n + 1 WHERE id IN (SELECT id FROM t ORDER BY id LIMIT 40 FOR UPDATE)"},
+			{"", "WITH old AS (SELECT id, n FROM t FOR UPDATE) UPDATE t SET n = old.n + 1 FROM old WHERE old.id = t.id"},
+			{"", upsert + "(id) DO UPDATE SET n = t.n + 1"},
+			{"", upsert + "(id) DO UPDATE SET n = t.n + (SELECT count(*) + 1 FROM tenant)"},
+			{"; CREATE UNIQUE INDEX ON t (u)", upsert + "(u) DO UPDATE SET n = t.n + 1"},
+			{"WITH (helios.strategy = 'reference')", upsert + "(id) DO UPDATE SET n = t.n + 1"},
 		} {
-			mustExec(t, conn, "DROP TABLE IF EXISTS t; CREATE TABLE t (id int PRIMARY KEY, tenant int DEFAULT 1, n int DEFAULT 0, done bool) "+c[0])
-			mustExec(t, conn, "INSERT INTO t (id) SELECT generate_series(1, 40)")
+			mustExec(t, conn, `DROP TABLE IF EXISTS t;
+				CREATE TABLE t (id int PRIMARY KEY, tenant int DEFAULT 1, n int DEFAULT 0, u int, done bool) `+c[0])
+			mustExec(t, conn, "INSERT INTO t (id, u) SELECT g, g FROM generate_series(1, 40) g")
 			before := restarts()
 			besideRowWriters(t, p, addr, c[1], 10)
 			if got := restarts() - before; got < 1 || got > 3 {
 				t.Errorf("%s %s: %d restarts, want 1 to 3", c[0], c[1], got)
 			}
-			wantText(t, conn, "SELECT count(*) FROM t WHERE n = 1", "40")
+			wantText(t, conn, "SELECT count(*) || ' ' || count(done) FROM t WHERE n = 1", "40 10")
 		}
 	})
 }
@@ -361,5 +374,63 @@ func TestNewRowsDisplaceHeldOnes(t *testing.T) {
 				t.Errorf("%s: has changed rows of the groups %s", statement, got)
 			}
 		}
+	})
+}
+
+// TestRedirectedStatementChangesOneRow has another table direct each run of a statement to a row that is newer than the
+// run before, and changes under it. The statement must change one row of each choice, as PostgreSQL does.
+func TestRedirectedStatementChangesOneRow(t *testing.T) {
+	aloneAndSharded(t, func(t *testing.T, p *pair, addr string) {
+		conn := p.connect(addr)
+		for _, statement := range []string{
+			"UPDATE t SET n = n + 1 FROM choice WHERE t.id = choice.id",
+			"UPDATE t SET n = n + 1 WHERE id IN (SELECT id FROM choice)",
+			"UPDATE t SET n = n + 1 WHERE id = (SELECT max(id) FROM choice) OR id = 0",
+			"WITH changed AS (UPDATE t SET n = n + 1 FROM choice WHERE t.id = choice.id RETURNING t.id) INSERT INTO done SELECT id FROM changed",
+		} {
+			mustExec(t, conn, `DROP TABLE IF EXISTS t, choice, done; CREATE TABLE t (id int PRIMARY KEY, n int DEFAULT 0, done bool);
+				CREATE TABLE choice (name text, id int); CREATE TABLE done (id int);
+				INSERT INTO t VALUES (0); INSERT INTO choice VALUES ('first', 0), ('latest', 0)`)
+			outrun(t, p, addr, statement, func(n int) (string, string) {
+				return fmt.Sprintf("INSERT INTO t VALUES (%d); UPDATE choice SET id = %[1]d WHERE name = 'latest'", n+1),
+					fmt.Sprint("UPDATE t SET done = true WHERE id = ", n+1)
+			})
+			if got := textOf(t, conn, "SELECT count(*) FROM t WHERE n = 1"); got != "2" {
+				t.Errorf("%s: has changed %s rows, want 2", statement, got)
+			}
+		}
+	})
+}
+
+// TestLargeStatementsEnd has more rows than a shard prefetches or keeps in its lock table. In the join, each changed row
+// ceases to qualify, which must not count as the loss of a held row.
+func TestLargeStatementsEnd(t *testing.T) {
+	aloneAndSharded(t, func(t *testing.T, p *pair, addr string) {
+		conn := p.connect(addr)
+		mustExec(t, conn, `CREATE TABLE t (id int PRIMARY KEY, tenant int DEFAULT 1, n int DEFAULT 0, done bool);
+			CREATE TABLE tenant (id int PRIMARY KEY); INSERT INTO tenant VALUES (1); INSERT INTO t (id) SELECT generate_series(1, 9000)`)
+		for i, statement := range []string{
+			"SELECT id FROM t ORDER BY id FOR UPDATE",
+			"UPDATE t SET n = n + 1 FROM tenant WHERE tenant.id = t.tenant AND done IS NULL",
+		} {
+			first := 10_000 + 100*i
+			waits := outrun(t, p, addr, statement, func(n int) (string, string) {
+				return fmt.Sprintf("INSERT INTO t (id) VALUES (%d)", first+n), fmt.Sprint("UPDATE t SET done = true WHERE id = ", first+n)
+			})
+			if waits > 4 {
+				t.Errorf("%s: %d runs have waited", statement, waits)
+			}
+		}
+		wantText(t, conn, "SELECT count(*) FROM t WHERE n = 1 AND id <= 9000", "9000")
+	})
+}
+
+// TestLockingClauseKeepsItsLimit has the first row change under a statement, which must not lock the others.
+func TestLockingClauseKeepsItsLimit(t *testing.T) {
+	aloneAndSharded(t, func(t *testing.T, p *pair, addr string) {
+		conn := p.connect(addr)
+		mustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY, done bool); INSERT INTO t SELECT generate_series(1, 40)")
+		besideRowWriters(t, p, addr, "BEGIN; SELECT FROM t ORDER BY id LIMIT 5 FOR UPDATE", 5)
+		wantText(t, conn, "SELECT count(*) FROM (SELECT FROM t FOR UPDATE SKIP LOCKED) free", "35")
 	})
 }

@@ -42,7 +42,7 @@ import (
 // be kept, as after a broken connection, the statement fails. The attempt's own locks are released, with one
 // exception: after newerVersion, an attempt that was not optimistic keeps the row locks that it took under
 // its savepoint, so that no other writer can get to those rows first again. An optimistic attempt took its
-// locks out of order, and keeping them could cause a deadlock. An UPDATE or DELETE with a pinned snapshot
+// locks out of order, and keeping them could cause a deadlock. A statement with a pinned snapshot
 // locks all its rows before it fails, so that the next attempt ends: see holding.
 //
 // No write takes effect twice (I15). If the attempt carried its own COMMIT, Tx.lostWrite first asks the shard

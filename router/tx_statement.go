@@ -181,7 +181,10 @@ func (s *statement) run(ctx context.Context) (*exec.Result, error) {
 	if !s.q.Spread() {
 		env.Log = nil // the shards enforce the foreign keys themselves
 	}
-	res, err := s.unlessOutdated(exec.Run(ctx, s.q, &env))
+	res, err := exec.Run(ctx, s.q, &env)
+	if s.q.Kind != "SELECT" {
+		res, err = s.unlessOutdated(res, err)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -192,13 +195,17 @@ func (s *statement) run(ctx context.Context) (*exec.Result, error) {
 	if s.q.Kind != "SELECT" {
 		return res, nil
 	}
-	if !s.q.ReadOnly || env.Relay != nil && env.Relay.Held {
-		if s.q.ReadOnly {
-			res.Rows, err = holdRelayed(ctx, res.Rows)
-		} else {
-			res.Rows, err = spoolRows(ctx, res.Rows, s.env.Memory)
-		}
-		if err != nil {
+	return s.secureRows(ctx, res)
+}
+
+// secureRows reads as many of a query's rows as the client must not see before the attempt is known to succeed.
+func (s *statement) secureRows(ctx context.Context, res *exec.Result) (_ *exec.Result, err error) {
+	if !s.q.ReadOnly { // it locks or writes as its rows are read
+		res.Rows, err = spoolRows(ctx, res.Rows, s.env.Memory)
+		return s.unlessOutdated(res, err)
+	}
+	if s.env.Relay != nil && s.env.Relay.Held {
+		if res.Rows, err = holdRelayed(ctx, res.Rows); err != nil {
 			return nil, err
 		}
 		return res, nil

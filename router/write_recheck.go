@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -11,7 +12,6 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/exec"
-	"github.com/heliosdb/helios/sql/plan"
 )
 
 // holding is the state of an attempt that does not end at a changed row, but locks all its rows: see package recheck.
@@ -21,7 +21,8 @@ type holding struct {
 	passing recheck.Passing
 	held    heldAttempt // of the attempt before
 	whole   bool        // the attempt has met a changed row, and has locked all others
-	stale   recheck.Stale
+	report  recheck.Report
+	unseen  bool // an upsert has met a conflicting row that is newer than the snapshot
 }
 
 // heldAttempt is what a complete holding attempt passes to the next.
@@ -58,21 +59,25 @@ func (s *statement) runAttempt(ctx context.Context, earlier *attempts) (*exec.Re
 // not, since a connection keeps only the last report.
 func (s *statement) mayHold(earlier *attempts) bool {
 	due := s.attempt.pinSnapshot && (s.q.Nests || earlier.slow || earlier.restarts > 1)
-	if !due || s.t.holds || s.q.Kind == "SELECT" || s.env.Follows != exec.FollowsNone || s.env.Relay != nil {
+	if !due || s.t.holds || s.env.Follows != exec.FollowsNone || s.env.Relay != nil {
 		return false
 	}
-	return s.t.o.Isolation == session.ReadCommitted && s.q.Direct() == nil && s.r.o.reached(protocol.Rechecks) && recheck.Applies(s.q.Root)
+	return s.t.o.Isolation == session.ReadCommitted && s.q.Direct() == nil && s.r.o.reached(protocol.Rechecks) &&
+		recheck.Applies(s.q.Root, s.q.Nests)
 }
 
 // describe adds the attempt's holding to a request's context.
 func (h *holding) describe(c *shardproto.Context, s *statement) {
-	if c.Holds = h.on && s.mode == shardproto.Pinned; c.Holds && h.held.ownership == s.m.Ownership {
+	if c.Holds = h.active(s); c.Holds && h.held.ownership == s.m.Ownership {
 		c.HeldSince, c.OnlyNew = h.held.Since(s.at, h.passing), h.passing == recheck.PassNew
 	}
 }
 
 // LocksFirst implements recheck.Source.
-func (s *statement) LocksFirst() bool { return s.holding.on && s.holding.held.At == 0 }
+func (s *statement) LocksFirst() bool {
+	h := &s.holding
+	return h.on && (h.held.At == 0 || h.passing == recheck.PassNew)
+}
 
 // Outdated implements recheck.Source. It returns the error that restarts the statement.
 func (s *statement) Outdated() (bool, error) {
@@ -80,41 +85,54 @@ func (s *statement) Outdated() (bool, error) {
 	return err != nil, err
 }
 
+// active reports whether the shards hold the attempt's rows.
+func (h *holding) active(s *statement) bool { return h.on && s.mode == shardproto.Pinned }
+
+// gatherReports reads what the shards have met so far, and reports whether the attempt must be repeated.
+func (h *holding) gatherReports(s *statement) (outdated bool, err error) {
+	if !h.active(s) {
+		return false, nil
+	}
+	if h.report = (recheck.Report{}); h.unseen {
+		h.report.Newest = s.at
+	}
+	for _, l := range s.t.links {
+		err = cmp.Or(err, l.drain())
+		h.report.Add(recheck.ParseReport(l.conn.Parameter(recheck.Parameter), s.at))
+	}
+	return h.report.Newest != 0, err
+}
+
 // endHolding returns a restart error if a shard has met a changed row, and otherwise err, with which the attempt's work
 // so far has ended.
 func (s *statement) endHolding(err error) error {
 	h := &s.holding
-	if !h.on || s.mode != shardproto.Pinned || err != nil && !recheck.MayBeSpurious(err) || !s.env.Nested.Repeatable() && err != nil {
+	if !h.active(s) || err != nil && (!recheck.MayBeSpurious(err) || !s.env.Nested.Repeatable()) {
 		return err
 	}
-	for _, l := range s.t.links {
-		if failed := l.drain(); failed != nil && err == nil {
-			return failed
-		}
-		h.stale.Add(recheck.ParseReport(l.conn.Parameter(recheck.Parameter), s.at))
+	if _, failed := h.gatherReports(s); failed != nil && err == nil {
+		return failed
 	}
-	if h.stale.Newest == 0 {
+	if err == nil && h.report.Lost(h.held.Held) {
+		h.report.Retract()
+	}
+	if h.report.Newest == 0 {
 		return err
 	}
 	h.whole = err == nil
-	return shardproto.RestartAt(h.stale.Newest)
+	return shardproto.RestartAt(h.report.Newest)
 }
 
 // unlessOutdated returns the result of the attempt's plan, or the error of endHolding.
 func (s *statement) unlessOutdated(res *exec.Result, err error) (*exec.Result, error) {
 	ended := s.endHolding(err)
-	if ended == nil && s.holding.mayHaveMissed(s.q, res) && s.env.Nested.Repeatable() {
-		ended = shardproto.RestartAt(s.at)
-	}
-	if ended != nil && err == nil {
+	switch {
+	case ended == nil:
+		return res, nil
+	case err == nil:
 		return nil, errors.Join(ended, res.Rows.Close())
 	}
-	return res, ended
-}
-
-// mayHaveMissed reports whether the attempt may have passed over all its rows, and must not: see recheck.MayShift.
-func (h *holding) mayHaveMissed(q *plan.Query, res *exec.Result) bool {
-	return h.on && h.held.At != 0 && q.Kind != "INSERT" && res.Count() == 0 && recheck.MayShift(q.Root)
+	return nil, ended
 }
 
 // heldAfterUndo returns what the failed attempt holds for the next. links is how many the transaction had before the
@@ -124,5 +142,5 @@ func (s *statement) heldAfterUndo(links int) heldAttempt {
 		return heldAttempt{}
 	}
 	s.r.snapshots.add(s.t, s.at) // the marks of rows that have moved since must not be collected
-	return heldAttempt{recheck.Held{At: s.at, Departed: s.holding.stale.Departed}, s.m.Ownership}
+	return heldAttempt{s.holding.report.Held(s.q.Root, s.at), s.m.Ownership}
 }

@@ -56,7 +56,10 @@ func (s *statement) upsert(ctx context.Context, env *exec.Env, n *plan.Insert, a
 		if todo, err = s.updateExisting(ctx, n, t, at, left, out, conflict, own, last); err != nil || len(todo) == 0 {
 			return out, err
 		}
-		if len(todo) == before {
+		if len(todo) == before && s.holding.active(s) { // it goes on to lock the rows of its other batches
+			s.holding.unseen = true
+			return out, nil
+		} else if len(todo) == before {
 			return nil, errConflictNewer()
 		}
 	}
@@ -86,7 +89,8 @@ func (s *statement) insertOrLock(ctx context.Context, n *plan.Insert, t tableSQL
 		met, err := s.insertNew(ctx, n, t, at, some, out)
 		if err == nil && n.OnConflict.DoUpdate && !s.attempt.optimistic() && len(todo) > 1 {
 			var found []exec.Change
-			if found, err = s.lockExisting(ctx, n, t, at, met, false); err == nil && slices.ContainsFunc(found, func(c exec.Change) bool { return c.Old == nil }) {
+			found, err = s.lockExisting(ctx, n, t, at, met, false)
+			if err == nil && !s.holding.active(s) && slices.ContainsFunc(found, func(c exec.Change) bool { return c.Old == nil }) {
 				err = errConflictNewer()
 			}
 		}
@@ -357,6 +361,11 @@ func (s *statement) updateExisting(ctx context.Context, n *plan.Insert, t tableS
 			return nil, err
 		}
 		atOnce = nextBatchRows(atOnce, found)
+		if outdated, err := s.holding.gatherReports(s); err != nil {
+			return nil, err
+		} else if outdated { // it only locks from now on
+			continue
+		}
 		var changes []exec.Change
 		var changed, again []int
 		written, moved := map[string]bool{}, false // in this batch
@@ -402,10 +411,9 @@ func (s *statement) updateExisting(ctx context.Context, n *plan.Insert, t tableS
 			s.staged += countRows(out)
 		}
 		for j, i := range changed {
-			if !done[j] {
-				continue
+			if done[j] {
+				out[i] = changes[j].New
 			}
-			out[i] = changes[j].New
 			if err := own.note(ctx, t, out[i]); err != nil {
 				return nil, err
 			}

@@ -23,7 +23,7 @@ func (l *largeRows) Close() error { return nil }
 func TestAheadIsBounded(t *testing.T) {
 	rows := &largeRows{}
 	res := &exec.Result{Rows: rows}
-	if err := prefetch(t.Context(), res); err != nil {
+	if err := prefetch(t.Context(), res, aheadRows, aheadBytes); err != nil {
 		t.Fatal(err)
 	}
 	if rows.given > int(aheadBytes/600_000+1) {

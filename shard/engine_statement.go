@@ -179,12 +179,12 @@ func (t *Tx) query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 			run := t.holdingRunOf(q, env, &m, r.at, held)
 			res, err = t.execute(ctx, q, env, source{e: t.e, t: t, r: r, m: m, holding: run}, mark)
 			if !m.Holds {
-				run.retractIfEmpty(q.Root, &t.reruns)
+				res, held, err = run.end(ctx, q, res, err)
 			}
 			if run.outdated() && !m.Holds {
 				// The marks of the rows that have moved since must not be collected before the next run ends.
 				defer t.e.store().Snapshot(r.at, skipIntents).Close()
-				if res, held, err = run.end(res, err); r.checkRestart() != nil { // it has missed acknowledged rows
+				if r.checkRestart() != nil { // it has missed acknowledged rows
 					held, from.floor = recheck.Held{}, max(from.floor, r.decidedAbove())
 				}
 			}
@@ -310,7 +310,7 @@ func (t *Tx) execute(ctx context.Context, q *plan.Query, env *exec.Env, s source
 // If the shard chose the snapshot, it first prefetches the result's first rows.
 func (r *readSnapshot) checkBeforeFirstRow(ctx context.Context, res *exec.Result) error {
 	if r.chosen {
-		if err := prefetch(ctx, res); err != nil {
+		if err := prefetch(ctx, res, aheadRows, aheadBytes); err != nil {
 			return err
 		}
 	}
@@ -327,12 +327,12 @@ var (
 // prefetchPool pools the slices that hold prefetched rows.
 var prefetchPool = sync.Pool{New: func() any { return new([]types.Row) }}
 
-// prefetch reads the first rows of a result into memory, and replaces res.Rows by an iterator that returns them
-// and then the rest.
-func prefetch(ctx context.Context, res *exec.Result) error {
+// prefetch reads about the given number of a result's rows or bytes, and replaces res.Rows by an iterator that returns
+// them and then the rest.
+func prefetch(ctx context.Context, res *exec.Result, rows int, bytes int64) error {
 	read := &prefetchedRows{Rows: res.Rows, first: prefetchPool.Get().(*[]types.Row)}
 	res.Rows = read
-	for count, size := 0, int64(0); count < aheadRows && size < aheadBytes; {
+	for count, size := 0, int64(0); count < rows && size < bytes; {
 		batch, err := read.Rows.Next(ctx)
 		if err == io.EOF {
 			read.ended = true

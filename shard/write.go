@@ -140,6 +140,7 @@ func (s *source) Insert(ctx context.Context, _ *exec.Env, n *plan.Insert, rows [
 	if n.OnConflict == nil && len(rows) >= manyRows && !t.KeySpansUnits {
 		return s.insertMany(ctx, t, rows)
 	}
+	defer s.sendReport()
 	out := make([]types.Row, len(rows))
 	for i, row := range rows {
 		row, err = s.e.fillHidden(ctx, n.Rel, row)
@@ -362,6 +363,7 @@ func (s *source) change(ctx context.Context, rel *catalog.Relation, changes []ex
 	}
 	defer s.endEvents(s.beginEvents(t, 0))
 	defer s.update.endBatch()
+	defer s.sendReport()
 	done := make([]bool, len(changes))
 	for i, c := range changes {
 		if err := s.registerWrite(ctx, t, t.Unit(uint32(c.Slot))); err != nil {
@@ -369,9 +371,9 @@ func (s *source) change(ctx context.Context, rel *catalog.Relation, changes []ex
 		}
 		key := tablecodec.RowKey(rel, uint32(c.Slot), c.Old)
 		exists, err := s.t.tx.LockRow(ctx, key, t.lockFor(c), txn.Block, s.t.conflictAt(s.r))
-		if taken, err := s.takes(t, key, err); err != nil {
+		if fate, err := s.fateOf(t, key, true, err); err != nil {
 			return nil, err
-		} else if !taken || !exists {
+		} else if fate != rowTaken || !exists {
 			if err := s.checkUnitStayed(t, uint32(c.Slot)); err != nil {
 				return nil, err
 			}

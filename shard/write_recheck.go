@@ -1,7 +1,9 @@
 package shard
 
 import (
+	"context"
 	"errors"
+	"math"
 	"slices"
 
 	"github.com/heliosdb/helios/hlc"
@@ -17,17 +19,17 @@ import (
 	"github.com/heliosdb/helios/txn"
 )
 
-// holdingRun is a run of an UPDATE or DELETE that does not end at a changed row: see package recheck.
+// holdingRun is a run of a statement that does not end at a changed row: see package recheck.
 type holdingRun struct {
 	at      hlc.Timestamp // its snapshot
 	since   hlc.Timestamp // recheck.Held.Since
 	onlyNew bool          // it passes over only rows that did not exist then
-	stale   recheck.Stale
+	held    recheck.Held  // by the run before, unless a router repeats the statement
 
-	passed hlc.Timestamp // the newest change of a row that it has passed over
-	took   bool          // it has taken a row
+	report recheck.Report
+	locks  bool // it has locked rows without changing them; the report counts no row again when it is changed
 
-	plan plan.Node // until a changed row makes it worth asking whether recheck applies; nil if it does
+	query *plan.Query // until a changed row makes it worth asking whether recheck applies; nil if it does
 }
 
 // reruns is what a transaction keeps for holding runs.
@@ -57,10 +59,12 @@ func (t *Tx) holdingRunOf(q *plan.Query, env *exec.Env, m *statementContext, at 
 		t.reruns.routed.since = t.reruns.permit(m.HeldSince, at) // the next statement may have the same snapshot
 		t.reruns.routed.onlyNew = m.OnlyNew
 		return &t.reruns.routed
-	case m.Snapshot != 0 || q.Kind == "SELECT" || q.PointWrite() != nil || t.e.o.protocol() < protocol.Rechecks:
+	case m.Snapshot != 0 || q.PointWrite() != nil || t.e.o.protocol() < protocol.Rechecks:
+		return nil
+	case q.Kind == "SELECT" && !recheck.Applies(q.Root, q.Nests):
 		return nil
 	}
-	run := &holdingRun{at: at, plan: q.Root}
+	run := &holdingRun{at: at, held: held, query: q}
 	if held.At != 0 {
 		passing := recheck.PassingOf(q.Root)
 		run.since, run.onlyNew = t.reruns.permit(held.Since(at, passing), at), passing == recheck.PassNew
@@ -69,63 +73,109 @@ func (t *Tx) holdingRunOf(q *plan.Query, env *exec.Env, m *statementContext, at 
 }
 
 // outdated reports whether the run has met a changed row, and so only locks from now on. h may be nil.
-func (h *holdingRun) outdated() bool { return h != nil && h.stale.Newest != 0 }
+func (h *holdingRun) outdated() bool { return h != nil && h.report.Newest != 0 }
 
-// retractIfEmpty makes a run outdated that has passed over all its rows, if recheck.MayShift. It then holds those.
-func (h *holdingRun) retractIfEmpty(root plan.Node, r *reruns) {
-	if h != nil && h.passed != 0 && !h.took && recheck.MayShift(root) {
-		h.stale.Add(recheck.Stale{Newest: h.passed, Departed: true})
-		r.newest = max(r.newest, h.passed)
+// retractIfLost makes a run outdated by recheck.Report.Lost. All its rows must be locked. h may be nil.
+func (h *holdingRun) retractIfLost() {
+	if h != nil && h.report.Lost(h.held) {
+		h.report.Retract()
 	}
 }
 
-// end returns the result of a run that the shard itself repeats. If that is outdated, it is the error that asks for
-// another, and held is set unless the run has failed midway.
-func (h *holdingRun) end(res *exec.Result, err error) (_ *exec.Result, held recheck.Held, _ error) {
+// end completes a run that the shard itself repeats, and returns its result. If the run is outdated, that is the error that
+// asks for another, and held is set unless the run has failed midway. h may be nil.
+func (h *holdingRun) end(ctx context.Context, q *plan.Query, res *exec.Result, err error) (_ *exec.Result, held recheck.Held, _ error) {
+	if h != nil && err == nil && q.Kind == "SELECT" && !res.Whole() { // it locks its rows as they are read
+		if err = prefetch(ctx, res, math.MaxInt, math.MaxInt64); err != nil {
+			res.Rows.Close() //nolint:errcheck // why it ends says more
+		}
+	}
 	if err == nil {
-		held, err = recheck.Held{At: h.at, Departed: h.stale.Departed}, res.Rows.Close()
+		h.retractIfLost()
+	}
+	if !h.outdated() {
+		return res, held, err
+	}
+	if err == nil {
+		held, err = h.report.Held(q.Root, h.at), res.Rows.Close()
 	}
 	if err != nil && !recheck.MayBeSpurious(err) {
 		return nil, held, err
 	}
-	return nil, held, &txn.NewerError{Time: h.stale.Newest}
+	return nil, held, &txn.NewerError{Time: h.report.Newest}
 }
 
 // LocksFirst implements recheck.Source. A router repeats a statement on all its shards, so their writes would be wasted.
-func (s *source) LocksFirst() bool { return s.m.Holds && s.m.HeldSince == 0 && s.m.Whole }
+func (s *source) LocksFirst() bool {
+	return s.m.Holds && s.m.Whole && (s.m.HeldSince == 0 || s.m.OnlyNew)
+}
 
 // Outdated implements recheck.Source.
-func (s *source) Outdated() (bool, error) { return s.holding.outdated(), nil }
+func (s *source) Outdated() (bool, error) {
+	s.holding.retractIfLost()
+	return s.holding.outdated(), nil
+}
 
-// takes handles the outcome of locking a row to change it, and reports whether the statement is to do that.
-func (s *source) takes(t *table, key []byte, locked error) (bool, error) {
+// rowFate is what a statement does with a row that it has locked.
+type rowFate uint8
+
+const (
+	rowTaken  rowFate = iota // it changes or returns the row
+	rowHeld                  // it will run again, and only keeps the lock
+	rowPassed                // it leaves the row out
+)
+
+// fateOf handles the outcome of locking a row. changes says that the statement is about to change it.
+func (s *source) fateOf(t *table, key []byte, changes bool, locked error) (rowFate, error) {
 	h := s.holding
 	if h == nil || t.Rel.Hidden {
-		return locked == nil, locked
+		return rowTaken, locked
 	}
-	newer, changed := errors.AsType[*txn.NewerError](locked)
-	if !changed {
-		h.took = true
-		return locked == nil && !h.outdated(), locked
+	counts := !changes || !h.locks
+	h.locks = h.locks || !changes
+	if newer, changed := errors.AsType[*txn.NewerError](locked); changed {
+		return s.fateOfChanged(t, key, newer)
 	}
-	if h.plan != nil && !recheck.Applies(h.plan) {
-		return false, locked
+	if locked == nil && counts {
+		if h.report.Unchanged++; h.onlyNew && h.since != 0 && (rowTrail{s.e.store(), t.Rel, key}).existedAt(h.since) {
+			h.report.Kept++
+		}
 	}
-	h.plan = nil
-	trail := rowTrail{s.e.store(), t.Rel, key}
+	if h.outdated() {
+		return rowHeld, locked
+	}
+	return rowTaken, locked
+}
+
+// fateOfChanged is fateOf for a row that has changed since the snapshot of a holding run.
+func (s *source) fateOfChanged(t *table, key []byte, newer *txn.NewerError) (rowFate, error) {
+	h, trail := s.holding, rowTrail{s.e.store(), t.Rel, key}
+	if h.query != nil && !recheck.Applies(h.query.Root, h.query.Nests) {
+		return rowHeld, newer
+	}
+	h.query = nil
+	if v, ok, err := trail.store.NewestTimes(key); err != nil {
+		return rowHeld, err
+	} else if ok && !v.Tombstone {
+		h.report.Changed++
+	}
 	if h.since != 0 && t.Placer.Spread() { // the shards of a reference table might pass over different rows
 		if arrived, err := trail.arrivedAfter(h.since); err != nil || !arrived && !(h.onlyNew && trail.existedAt(h.since)) {
-			h.passed = max(h.passed, newer.Time)
-			return false, err
+			h.report.Passed = max(h.report.Passed, newer.Time)
+			return rowPassed, err
 		}
 	}
 	departed, err := trail.departedAfter(h.at)
-	before := h.stale
 	s.t.reruns.newest = max(s.t.reruns.newest, newer.Time)
-	if h.stale.Add(recheck.Stale{Newest: newer.Time, Departed: departed}); s.m.Holds && h.stale != before {
-		s.t.o.Info.ParameterStatus(recheck.Parameter, h.stale.Report(h.at))
+	h.report.Add(recheck.Report{Newest: newer.Time, Departed: departed})
+	return rowHeld, err
+}
+
+// sendReport tells the router what a holding run has met so far. It must follow each batch of rows.
+func (s *source) sendReport() {
+	if h := s.holding; h != nil && s.m.Holds {
+		s.t.o.Info.ParameterStatus(recheck.Parameter, h.report.Text(h.at))
 	}
-	return false, err
 }
 
 // rowTrail tells whether rows have moved to or from a key. When in doubt, it says that they have.
@@ -193,6 +243,9 @@ func (r rowTrail) arrivedAfter(ts hlc.Timestamp) (arrived bool, err error) {
 
 // existedAt reports whether the key may have had a row at a time.
 func (r rowTrail) existedAt(ts hlc.Timestamp) bool {
+	if v, ok, err := r.store.NewestTimes(r.key); err == nil && ok && v.Time <= ts && !v.Tombstone {
+		return true
+	}
 	sn := r.store.Snapshot(ts, refusePrepared)
 	defer sn.Close()
 	_, ok, err := txn.View{Snapshot: sn}.Summaries(storage.AnyLayout).Get(r.key)

@@ -21,6 +21,7 @@ func (s *source) Lock(ctx context.Context, _ *exec.Env, n *plan.Lock, rows []typ
 	}[n.Strength]
 	wait := map[string]txn.Wait{"": txn.Block, "nowait": txn.NoWait, "skip locked": txn.Skip}[n.Wait] | txn.Pass
 	out := rows[:0:0]
+	defer s.sendReport()
 	for _, row := range rows {
 		taken := true
 		for _, target := range n.Targets {
@@ -59,11 +60,11 @@ func (s *source) lockTarget(ctx context.Context, target plan.LockTarget, row typ
 	for i, k := range target.Rel.PrimaryKey.Keys {
 		key = types.AppendKey(key, row[target.Key[i]], k.Desc, k.NullsFirst)
 	}
-	taken, err := s.takes(t, key, s.lockKey(ctx, t, key, mode, wait))
+	fate, err := s.fateOf(t, key, false, s.lockKey(ctx, t, key, mode, wait))
 	if err == nil {
 		err = s.checkUnitStayed(t, unit)
 	}
-	if err == nil && !taken {
+	if err == nil && fate == rowPassed { // a held row is returned, so that a LIMIT ends the run where it would have
 		return txn.ErrSkipped
 	}
 	return err

@@ -29,14 +29,17 @@ func (s *source) upsert(ctx context.Context, t *table, o *plan.OnConflict, row t
 		}
 		return row, s.insert(ctx, t, row)
 	}
-	if key == nil {
+	if key == nil && s.holding.outdated() && !t.Rel.Hidden { // the arbiters' values stay locked
+		return nil, nil
+	} else if key == nil {
 		return row, s.insert(ctx, t, row)
 	}
 	mode := txn.Update
 	if o.KeepsKeys(t.Rel) {
 		mode = txn.NoKeyUpdate
 	}
-	if err := s.t.tx.Lock(ctx, key, mode, txn.Block|txn.Pass, s.t.conflictAt(s.r)); err != nil {
+	locked := s.t.tx.Lock(ctx, key, mode, txn.Block|txn.Pass, s.t.conflictAt(s.r))
+	if fate, err := s.fateOf(t, key, true, locked); err != nil || fate != rowTaken {
 		return nil, err
 	}
 	own, err := s.before.Changed(key)

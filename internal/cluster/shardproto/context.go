@@ -88,8 +88,8 @@ type Context struct {
 	// protocol.BackgroundLabels.
 	Background bool
 
-	// Holds makes an UPDATE, a DELETE or their locks go on after a changed row, and report it in recheck.Parameter.
-	// With HeldSince they pass over one that has not arrived after that time. MovesRows says that the rows which the
+	// Holds makes a statement that changes or locks rows go on after a changed row, and report it in recheck.Parameter.
+	// With HeldSince it passes over one that has not arrived after that time. MovesRows says that the rows which the
 	// statement deletes or inserts are those that an update moves. They need protocol.Rechecks.
 	Holds     bool
 	HeldSince hlc.Timestamp

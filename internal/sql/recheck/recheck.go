@@ -1,40 +1,45 @@
-// Package recheck has what routers and shards share to make an UPDATE or DELETE end under READ COMMITTED.
+// Package recheck has what routers and shards share to make a statement that locks rows end under READ COMMITTED.
 //
 // A statement that meets a row which has changed since its snapshot runs again at a newer one. Beside a steady writer
 // each run would meet another such row. So a run that has met one goes on to lock all its other rows: it holds them.
 // Any row that changes under the next run is then one that the holding run did not select. PostgreSQL would not
 // change it either, so the next run passes it over.
 //
-// Where other rows decide which ones a statement selects, it passes over fewer or none: see Passing.
+// Where other rows decide which ones a statement selects, it passes over fewer or none: see Passing and Report.Lost.
 //
 // Another exception is a row that an update has moved to another key or unit before the holding run could lock it. Writers
 // therefore mark where rows depart and arrive, and the next run never passes over a row that has arrived since.
 package recheck
 
 import (
-	"fmt"
-	"strings"
+	"slices"
 
-	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 
-// Applies reports whether a writing plan may hold its rows. It must update or delete, and lock rows for no other end.
-func Applies(root ir.Node) bool {
-	changes, others := 0, false
+// Applies reports whether a plan may hold its rows. It must update, delete or lock some. nests says that it may run routines.
+//
+// A locking clause of a holding run passes outdated rows on, and an upsert skips them. No routine may see the outcome,
+// since its errors are final. Only the triggers of an UPDATE or DELETE wait until all rows are locked.
+func Applies(root ir.Node, nests bool) bool {
+	changes, locks, inserts := false, false, false
 	ir.EachNode(root, func(n ir.Node) bool {
 		switch n := n.(type) {
 		case *ir.Update, *ir.Delete:
-			changes++
+			changes = true
 		case *ir.Lock:
-			others = true
+			locks = true
 		case *ir.Insert:
-			others = others || n.OnConflict != nil
+			inserts, locks = true, locks || n.OnConflict != nil && n.OnConflict.DoUpdate
 		}
 		return true
 	})
-	return changes > 0 && !others
+	if !locks {
+		return changes
+	}
+	return !nests || !inserts && !anyInPlan(root, ir.CallsRoutine)
 }
 
 // Passing says which changed rows a run may pass over after a holding run.
@@ -53,35 +58,108 @@ const (
 
 // PassingOf returns the Passing of a plan to which Applies.
 func PassingOf(root ir.Node) Passing {
-	var changes []ir.Node
-	ir.EachNode(root, func(n ir.Node) bool {
-		switch n.(type) {
-		case *ir.Update, *ir.Delete:
-			changes = append(changes, n)
-		}
-		return true
-	})
-	// A run ends with the first change that has met a changed row. MERGE would neither update nor insert a passed row.
-	if len(changes) != 1 || hasNode[*ir.Merge](root) {
+	rel, source := selection(root)
+	if rel == nil {
 		return PassNone
 	}
-	rel, source := ir.WrittenRelation(changes[0])
-	picks := hasNode[*ir.Limit](root) || anyInPlan(source, isComputedAnew)
+	var joined map[ir.Expr]bool
+	if hasNode[*ir.Lock](root) { // its subquery stays one, and may be computed above the change
+		source, joined = root, semiJoins(root)
+	}
+	picks := hasNode[*ir.Limit](root) || anyInPlan(source, func(e ir.Expr) bool { return !joined[e] && isComputedAnew(e) })
 	switch {
 	case picks && (rel.Partitioned() || countScans(root, rel.OID) != 1): // a client that asks for the first free row must get one
 		return PassNone
-	case mayDisplace(changes[0]):
+	case mayDisplace(rel, source, joined):
 		return PassNone
-	case MayShift(source):
+	case mayShift(source):
 		return PassNew
 	}
 	return PassAll
 }
 
-// mayDisplace reports whether a new row can take the place of one that a change has selected, as the newest of a group
+// selection returns the only table whose rows a plan changes or locks, and the part of the plan that selects them. The
+// table is nil if no row may be passed over. A run ends with the first of several changes that has met a changed row. MERGE and
+// an upsert would neither update nor insert a passed row. To leave out a locked row of another table might select more rows.
+func selection(root ir.Node) (table *catalog.Relation, source ir.Node) {
+	var changes []ir.Node
+	var locked []ir.LockTarget
+	merges := false
+	ir.EachNode(root, func(n ir.Node) bool {
+		switch n := n.(type) {
+		case *ir.Update, *ir.Delete:
+			changes = append(changes, n)
+		case *ir.Lock:
+			locked = append(locked, n.Targets...)
+		case *ir.Insert:
+			merges = merges || n.OnConflict != nil
+		case *ir.Merge:
+			merges = true
+		}
+		return true
+	})
+	switch {
+	case merges || len(changes) > 1 || len(locked) > 1:
+	case len(changes) == 1:
+		table, source = ir.WrittenRelation(changes[0])
+	case len(locked) == 1:
+		table, source = locked[0].Rel, root
+	}
+	if table != nil && len(locked) == 1 && locked[0].Rel.OID != table.OID {
+		return nil, nil
+	}
+	return table, source
+}
+
+// semiJoins returns the subqueries of a plan that act as joins: a row passes only by IN or EXISTS, so that a further row of
+// the subquery takes none away. One that is computed beforehand is represented by its array.
+func semiJoins(root ir.Node) map[ir.Expr]bool {
+	found := map[ir.Expr]bool{}
+	ir.EachNode(root, func(n ir.Node) bool {
+		var cond ir.Expr
+		switch n := n.(type) {
+		case *ir.Filter:
+			cond = n.Cond
+		case *ir.Scan:
+			if cond = n.Filter; n.Access != nil {
+				for _, key := range n.Access.Prefix {
+					found[key.Array] = true
+				}
+			}
+		}
+		for _, e := range ir.Conjuncts(cond) {
+			switch e := e.(type) {
+			case *ir.AnyAll:
+				found[e.Array] = !e.All
+			case *ir.SubPlan:
+				found[e] = e.Kind == ir.AnyPlan || e.Kind == ir.ExistsPlan
+			}
+		}
+		return true
+	})
+	return found
+}
+
+// filtersByValues reports whether a plan tests other columns of its table than the primary key's. A change of a held row
+// may then be why the next run does not select it.
+func filtersByValues(root ir.Node) bool {
+	table, source := selection(root)
+	return table == nil || table.Partitioned() || anyNodeRead(source, func(n ir.Node) bool {
+		s, ok := n.(*ir.Scan)
+		if !ok || s.Rel.OID != table.OID {
+			return false
+		}
+		byOther := func(a *ir.Access) bool { return a != nil && a.Index.OID != table.PrimaryKey.OID }
+		return byOther(s.Access) || slices.ContainsFunc(s.Union, byOther) || s.Filter != nil && ir.AnyExpr(s.Filter, func(e ir.Expr) bool {
+			c, ok := e.(*ir.Column)
+			return ok && !slices.ContainsFunc(table.PrimaryKey.Keys, func(k catalog.IndexKey) bool { return int(k.Column)-1 == s.Attrs[c.Index] })
+		})
+	})
+}
+
+// mayDisplace reports whether a new row can take the place of one that source has selected, as the newest of a group
 // does. To pass the new one over would change neither. Any partition may share rows with any partitioned table.
-func mayDisplace(change ir.Node) bool {
-	table, source := ir.WrittenRelation(change)
+func mayDisplace(table *catalog.Relation, source ir.Node, joined map[ir.Expr]bool) bool {
 	reads := func(n ir.Node) bool {
 		return anyNodeRead(n, func(n ir.Node) bool {
 			s, ok := n.(*ir.Scan)
@@ -100,7 +178,7 @@ func mayDisplace(change ir.Node) bool {
 			left, right := n.Kind == ir.RightJoin || n.Kind == ir.FullJoin, n.Kind == ir.LeftJoin || n.Kind == ir.FullJoin || n.Kind == ir.AntiJoin
 			displaces = left && reads(n.Left) || right && reads(n.Right)
 		}
-		ir.EachSubPlan(n, func(s *ir.SubPlan) { displaces = displaces || reads(s.Plan) })
+		ir.EachSubPlan(n, func(s *ir.SubPlan) { displaces = displaces || !joined[s] && reads(s.Plan) })
 		return displaces
 	})
 }
@@ -143,9 +221,8 @@ func isComputedAnew(e ir.Expr) bool {
 	return false
 }
 
-// MayShift reports whether other rows decide which ones a plan selects. A run that has passed over all its rows must
-// then be repeated, since it may have selected them in the place of the held ones.
-func MayShift(root ir.Node) bool {
+// mayShift reports whether other rows decide which ones a plan selects.
+func mayShift(root ir.Node) bool {
 	return hasNode[*ir.Join](root) || anyInPlan(root, func(e ir.Expr) bool {
 		switch e.(type) {
 		case *ir.SubPlan, *ir.InitValue:
@@ -170,65 +247,4 @@ func anyInPlan(root ir.Node, is func(ir.Expr) bool) (found bool) {
 		return !found
 	})
 	return found
-}
-
-// Source is an exec.Source whose runs can hold rows.
-type Source interface {
-	// LocksFirst reports whether the run is to lock all rows before it changes any, because it expects to be repeated.
-	LocksFirst() bool
-	// Outdated is called between the two. It reports whether a row has changed, so that none is to be written.
-	Outdated() (bool, error)
-}
-
-// Stale describes the changed rows that a holding run has met. The zero value stands for none.
-type Stale struct {
-	Newest   hlc.Timestamp // of their versions; the next run must read at or above it
-	Departed bool          // one of them may be at another key now
-}
-
-// Add widens s to cover more rows.
-func (s *Stale) Add(more Stale) {
-	s.Newest, s.Departed = max(s.Newest, more.Newest), s.Departed || more.Departed
-}
-
-// Held is what a complete holding run passes to the next. The zero value stands for no such run.
-type Held struct {
-	At       hlc.Timestamp // its snapshot
-	Departed bool          // as in Stale
-}
-
-// Since returns the time after which a row must not have arrived, if a run at a snapshot is to pass it over. Under PassNew
-// the row must not have existed then either. It is 0 if the run may pass over nothing.
-func (h Held) Since(snapshot hlc.Timestamp, p Passing) hlc.Timestamp {
-	if p == PassNone {
-		return 0
-	}
-	if h.At == 0 || h.Departed || p == PassNew {
-		return h.At
-	}
-	return snapshot
-}
-
-// Parameter is where a shard reports Stale to a router.
-const Parameter = "helios.stale"
-
-// Report returns the value of Parameter for the run at a snapshot.
-func (s Stale) Report(snapshot hlc.Timestamp) string {
-	return fmt.Sprintf("%d %d %t", uint64(snapshot), uint64(s.Newest), s.Departed)
-}
-
-// ParseReport reads a value of Parameter. A connection keeps that, so one of another snapshot stands for no rows.
-func ParseReport(text string, snapshot hlc.Timestamp) Stale {
-	var at, newest uint64
-	var departed bool
-	if _, err := fmt.Sscan(text, &at, &newest, &departed); err != nil || hlc.Timestamp(at) != snapshot {
-		return Stale{}
-	}
-	return Stale{hlc.Timestamp(newest), departed}
-}
-
-// MayBeSpurious reports whether a run may have failed with err only because it has left out its changed rows.
-func MayBeSpurious(err error) bool {
-	code := types.CodeOf(err)
-	return strings.HasPrefix(code, "22") || strings.HasPrefix(code, "23")
 }

@@ -19,21 +19,26 @@ func TestApplies(t *testing.T) {
 		{&ir.Insert{Source: scan}, false},
 		{&ir.Update{Source: &ir.Delete{Source: scan}}, true},
 		{&ir.Delete{Source: &ir.Limit{Input: scan}}, true},
-		{&ir.Delete{Source: &ir.Lock{Input: scan}}, false},
+		{&ir.Delete{Source: &ir.Lock{Input: scan}}, true},
+		{&ir.Lock{Input: scan}, true},
+		{&ir.Insert{Source: scan, OnConflict: &ir.OnConflict{DoUpdate: true}}, true},
 	} {
-		if got := Applies(c.root); got != c.want {
+		if got := Applies(c.root, false); got != c.want {
 			t.Errorf("%#v: got %t", c.root, got)
 		}
+	}
+	if Applies(&ir.Insert{Source: &ir.Lock{Input: scan}}, true) {
+		t.Error("the triggers of an INSERT would see outdated rows")
 	}
 }
 
 func TestReportCountsForItsSnapshot(t *testing.T) {
-	stale := Stale{Newest: 9, Departed: true}
-	if got := ParseReport(stale.Report(5), 5); got != stale {
+	stale := Report{Newest: 9, Departed: true, Passed: 8, Unchanged: 3, Changed: 2, Kept: 1}
+	if got := ParseReport(stale.Text(5), 5); got != stale {
 		t.Errorf("got %v, want %v", got, stale)
 	}
-	for _, text := range []string{stale.Report(4), ""} {
-		if got := ParseReport(text, 5); got != (Stale{}) {
+	for _, text := range []string{stale.Text(4), ""} {
+		if got := ParseReport(text, 5); got != (Report{}) {
 			t.Errorf("%q: got %v, want none", text, got)
 		}
 	}
@@ -42,6 +47,7 @@ func TestReportCountsForItsSnapshot(t *testing.T) {
 func TestPassingOf(t *testing.T) {
 	table := &catalog.Relation{OID: 1, Kind: catalog.KindTable}
 	own, other := &ir.Scan{Rel: table}, &ir.Scan{Rel: &catalog.Relation{OID: 2}}
+	lock := func(s *ir.Scan) *ir.Lock { return &ir.Lock{Input: s, Targets: []ir.LockTarget{{Rel: s.Rel}}} }
 	for i, c := range []struct {
 		root ir.Node
 		want Passing
@@ -55,6 +61,10 @@ func TestPassingOf(t *testing.T) {
 		{&ir.Delete{Rel: table, Source: &ir.Join{Kind: ir.AntiJoin, Left: own, Right: other}}, PassNew},
 		{&ir.Delete{Rel: table, Source: &ir.Join{Kind: ir.AntiJoin, Left: own, Right: own}}, PassNone},
 		{&ir.Update{Rel: table, Source: &ir.Delete{Rel: table, Source: own}}, PassNone},
+		{lock(own), PassAll},
+		{&ir.Limit{Input: lock(own)}, PassNone},
+		{&ir.Delete{Rel: table, Source: &ir.Join{Left: own, Right: lock(own)}}, PassNew},
+		{&ir.Delete{Rel: table, Source: &ir.Join{Left: own, Right: lock(other)}}, PassNone},
 		{&ir.Merge{Parts: []ir.Node{&ir.Delete{Rel: table, Source: own}}}, PassNone},
 	} {
 		if got := PassingOf(c.root); got != c.want {

@@ -1,0 +1,97 @@
+package recheck
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/types"
+)
+
+// Source is an exec.Source whose runs can hold rows.
+type Source interface {
+	// LocksFirst reports whether the run is to lock all rows before it changes any, because it expects to be repeated.
+	LocksFirst() bool
+	// Outdated is called between the two. It reports whether a row has changed, so that none is to be written.
+	Outdated() (bool, error)
+}
+
+// Report describes the rows that a holding run has met.
+type Report struct {
+	Newest   hlc.Timestamp // of the changed ones that it holds, or 0; the next run must read at or above it
+	Departed bool          // one of those may be at another key now
+	Passed   hlc.Timestamp // the newest change of a row that it has passed over, or 0
+
+	Unchanged int64 // rows that it has locked
+	Changed   int64 // the same, without those that are gone
+	Kept      int64 // those of Unchanged that existed in the run before; counted only under PassNew
+}
+
+// Add widens r to cover the rows of another shard.
+func (r *Report) Add(more Report) {
+	r.Newest, r.Departed, r.Passed = max(r.Newest, more.Newest), r.Departed || more.Departed, max(r.Passed, more.Passed)
+	r.Unchanged, r.Changed, r.Kept = r.Unchanged+more.Unchanged, r.Changed+more.Changed, r.Kept+more.Kept
+}
+
+// Lost reports whether a run that has locked all its rows has passed one over, and has selected fewer older rows than were
+// held for it. The passed row may have taken the place of a held one, and the statement would change neither.
+func (r *Report) Lost(held Held) bool { return r.Passed != 0 && r.Kept < held.Rows }
+
+// Retract makes the run one that has met changed rows, and holds those that it has passed over.
+func (r *Report) Retract() { r.Newest, r.Departed = max(r.Newest, r.Passed), true }
+
+// Held returns what a complete run of a plan at a snapshot passes to the next.
+func (r *Report) Held(root ir.Node, snapshot hlc.Timestamp) Held {
+	h := Held{At: snapshot, Departed: r.Departed}
+	if PassingOf(root) != PassNew {
+		return h
+	}
+	if h.Rows = r.Unchanged; !filtersByValues(root) {
+		h.Rows += r.Changed
+	}
+	return h
+}
+
+// Held is what a complete holding run passes to the next. The zero value stands for no such run.
+type Held struct {
+	At       hlc.Timestamp // its snapshot
+	Departed bool          // as in Report
+	Rows     int64         // how many of its rows the next run must select, if it is to pass over others
+}
+
+// Since returns the time after which a row must not have arrived, if a run at a snapshot is to pass it over. Under PassNew
+// the row must not have existed then either. It is 0 if the run may pass over nothing.
+func (h Held) Since(snapshot hlc.Timestamp, p Passing) hlc.Timestamp {
+	if p == PassNone {
+		return 0
+	}
+	if h.At == 0 || h.Departed || p == PassNew {
+		return h.At
+	}
+	return snapshot
+}
+
+// Parameter is where a shard sends its Report to a router.
+const Parameter = "helios.stale"
+
+// Text returns the value of Parameter for the run at a snapshot.
+func (r *Report) Text(snapshot hlc.Timestamp) string {
+	return fmt.Sprintf("%d %d %t %d %d %d %d",
+		uint64(snapshot), uint64(r.Newest), r.Departed, uint64(r.Passed), r.Unchanged, r.Changed, r.Kept)
+}
+
+// ParseReport reads a value of Parameter. A connection keeps that, so one of another snapshot stands for no rows.
+func ParseReport(text string, snapshot hlc.Timestamp) (r Report) {
+	var at hlc.Timestamp
+	if _, err := fmt.Sscan(text, &at, &r.Newest, &r.Departed, &r.Passed, &r.Unchanged, &r.Changed, &r.Kept); err != nil || at != snapshot {
+		return Report{}
+	}
+	return r
+}
+
+// MayBeSpurious reports whether a run may have failed with err only because it has left out its changed rows.
+func MayBeSpurious(err error) bool {
+	code := types.CodeOf(err)
+	return strings.HasPrefix(code, "22") || strings.HasPrefix(code, "23")
+}
