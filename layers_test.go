@@ -137,7 +137,7 @@ var layers = map[string]layer{
 
 	"sql/temp": {5, []string{"internal/admission", "internal/spillmap", "sql/builtin", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "types"}},
 
-	"internal/shard/tablecodec": {5, []string{"internal/sql/maxsim", "internal/sql/inverted", "cluster", "placement", "sql/builtin", "sql/catalog", "sql/exec", "sql/plan", "storage", "types", "vecindex"}},
+	"internal/shard/tablecodec": {5, []string{"internal/sql/ir", "internal/sql/maxsim", "internal/sql/inverted", "cluster", "placement", "sql/builtin", "sql/catalog", "sql/exec", "sql/plan", "storage", "types", "vecindex"}},
 
 	"internal/shard/commit":       {5, []string{"internal/shard/record", "internal/throttle", "hlc", "types", "wal"}},
 	"internal/shard/txntable":     {6, []string{"internal/cluster/shardproto", "internal/cluster/staged", "internal/shard/commit", "internal/shard/record", "internal/shard/serial", "hlc", "storage", "twophase", "txn", "types", "wal"}},

@@ -140,6 +140,8 @@ func (s *source) Insert(ctx context.Context, _ *exec.Env, n *plan.Insert, rows [
 	if n.OnConflict == nil && len(rows) >= manyRows && !t.KeySpansUnits {
 		return s.insertMany(ctx, t, rows)
 	}
+	s.update.inBatch = true
+	defer s.update.endBatch()
 	defer s.sendReport()
 	out := make([]types.Row, len(rows))
 	for i, row := range rows {
@@ -362,6 +364,7 @@ func (s *source) change(ctx context.Context, rel *catalog.Relation, changes []ex
 		return nil, err
 	}
 	defer s.endEvents(s.beginEvents(t, 0))
+	s.update.inBatch = true
 	defer s.update.endBatch()
 	defer s.sendReport()
 	done := make([]bool, len(changes))

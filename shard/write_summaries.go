@@ -8,17 +8,21 @@ import (
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
 )
 
-// summaryUpdate is the state of an UPDATE of one table that may run on row summaries, in which the large vectors are
+// summaryUpdate is the state of an UPDATE that may run on row summaries, in which the large vectors are
 // empty. It then writes patches, and reads a vector only for a row that cannot become one.
 type summaryUpdate struct {
 	node  *plan.Update // nil for any other statement
-	scan  *plan.Scan   // its source
+	scan  *plan.Scan   // of its table
 	point *plan.Point  // that stands for the scan, if any
 
-	used    bool // the statement has read summaries
+	asked bool // its scan has been opened
+	used  bool // the statement has read summaries
+
+	inBatch bool // of changes to one table, which may have a patcher
 	patcher *storage.SummaryPatcher
 }
 
@@ -27,8 +31,8 @@ func summaryUpdateOf(q *plan.Query, env *exec.Env) (u summaryUpdate) {
 	if !ok || env.Nested != nil || !tablecodec.HasLargeVectors(n.Rel) {
 		return u
 	}
-	scan, ok := n.Source.(*plan.Scan)
-	if !ok || scan.Rel.OID != n.Rel.OID || n.Partitions != nil {
+	scan := tablecodec.TargetScan(n)
+	if scan == nil || n.Partitions != nil {
 		return u
 	}
 	u.node, u.scan = n, scan
@@ -41,7 +45,9 @@ func summaryUpdateOf(q *plan.Query, env *exec.Env) (u summaryUpdate) {
 // beginSummaries is called when the update's source is opened, and reports whether that is to read summaries.
 func (s *source) beginSummaries(t *table) bool {
 	u := &s.update
-	u.used = s.e.o.protocol() >= protocol.Patches && t.UpdatesSummaries(u.node, u.scan)
+	if !u.asked { // a join may open it for each row
+		u.asked, u.used = true, s.e.o.protocol() >= protocol.Patches && t.UpdatesSummaries(u.node, u.scan)
+	}
 	return u.used
 }
 
@@ -55,6 +61,7 @@ func (u *summaryUpdate) endBatch() {
 	if u.patcher != nil {
 		_ = u.patcher.Close() // a row whose read has failed was written whole
 	}
+	u.inBatch, u.patcher = false, nil
 }
 
 // withVectors returns a new row of the update with the vectors that it lacks, from the old row at key.
@@ -82,12 +89,16 @@ func (s *source) withVectors(t *table, key []byte, row types.Row) (types.Row, er
 }
 
 // putUpdated writes the new version of a locked row that keeps its key.
-func (s *source) putUpdated(t *table, key []byte, old, row types.Row) (err error) {
-	if u := &s.update; u.used && t.IsSummary(row) {
+func (s *source) putUpdated(t *table, key []byte, old, row types.Row) error {
+	summary, err := s.summaryToPatch(t, key, old, row)
+	if err != nil {
+		return err
+	}
+	if u := &s.update; summary != nil {
 		if u.patcher == nil {
 			u.patcher = s.e.store().SummaryPatcher(tablecodec.Splitter{t.Rel.StorageID(): t.Table})
 		}
-		if patch, err := u.patcher.Patch(key, t.Encode(row), s.r.at); err != nil {
+		if patch, err := u.patcher.Patch(key, t.Encode(summary), s.r.at); err != nil {
 			return err
 		} else if patch != nil {
 			return s.t.tx.PutPatch(key, patch)
@@ -99,4 +110,19 @@ func (s *source) putUpdated(t *table, key []byte, old, row types.Row) (err error
 	}
 	s.t.patches.note(s, t, old, row)
 	return s.t.tx.Put(key, t.Encode(row))
+}
+
+// summaryToPatch returns the summary of a new row whose vectors are those of its stored version, or nil. A statement that
+// has read that version whole has compared them, so that the commit need not read them again.
+func (s *source) summaryToPatch(t *table, key []byte, old, row types.Row) (types.Row, error) {
+	if s.update.used && t.IsSummary(row) {
+		return row, nil
+	}
+	if !s.update.inBatch || !t.HasSummaries() || s.e.o.protocol() < protocol.Patches {
+		return nil, nil
+	}
+	if own, err := s.t.tx.Before(txn.Mark{}).Changed(key); own || err != nil { // old may have other vectors than the store
+		return nil, err
+	}
+	return t.SummaryOfUpdate(old, row), nil
 }

@@ -73,6 +73,28 @@ func TestUpdateLogsNoUnchangedVector(t *testing.T) {
 	}
 }
 
+// Each statement ends with the vectors that the table began with, by way of others.
+func TestUpdatesThatReadVectors(t *testing.T) {
+	s := openSQL(t, vfs.NewMem())
+	defer closeShard(t, s.Shard)
+	c := s.session()
+	c.run(wideTable + "; CREATE TABLE spare AS SELECT id, e FROM v")
+	for _, update := range []string{
+		"BEGIN; UPDATE v SET e = e + e; UPDATE v SET e = e; COMMIT; UPDATE v SET e = v.e - spare.e FROM spare WHERE spare.id = v.id",
+		"UPDATE v SET n = vector_dims(v.e) FROM spare WHERE spare.id = v.id AND spare.e = v.e",
+		"UPDATE v SET id = -v.id FROM spare WHERE spare.id + 0 = v.id + 0; UPDATE v SET id = -id",
+		`CREATE FUNCTION flip() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN NEW.e := NEW.e - NEW.e - NEW.e; RETURN NEW; END $$;
+			CREATE TRIGGER flip BEFORE UPDATE ON v FOR EACH ROW WHEN (NEW.id % 2 = 0) EXECUTE FUNCTION flip()`,
+		"UPDATE v SET n = n + 1; UPDATE v SET n = n + 1",
+	} {
+		c.run(update)
+		s.collectNow()
+		c.expect(wideIntact, "40")
+	}
+	c.expect("SELECT count(*) FROM v WHERE n = vector_dims(e) + 2", "40")
+	s.sound()
+}
+
 func TestPatchesAwaitTheProtocol(t *testing.T) {
 	s := openSQL(t, vfs.NewMem())
 	defer closeShard(t, s.Shard)
@@ -268,6 +290,7 @@ func TestStatementsReadNoNeedlessVector(t *testing.T) {
 	c.run("UPDATE v SET n = id")
 	logBatch(t, s.Shard, &b)
 	for _, text := range []string{
+		"UPDATE v SET n = x FROM (SELECT g + 0 AS x FROM generate_series(1, 40) g) s WHERE x = n",
 		"ALTER TABLE v ADD next vector(400)", "ALTER TABLE v ADD third halfvec", "SELECT count(*) FROM v WHERE n = 3 AND next IS NULL",
 		"CREATE UNIQUE INDEX ON v (n)", "CREATE INDEX ON v (lower(body)) WHERE e IS NOT NULL", "CREATE INDEX CONCURRENTLY ON v (tail)",
 		"ALTER TABLE v ADD CHECK (n > 0)", "ALTER TABLE v ALTER e SET NOT NULL", "CREATE TABLE child (id int REFERENCES v)",

@@ -3,6 +3,7 @@ package tablecodec
 import (
 	"slices"
 
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
@@ -30,7 +31,7 @@ func (t *Table) placesSummaries(cat *catalog.Catalog) bool {
 }
 
 // UpdatesSummaries reports whether an update of the table neither reads nor sets a large vector, so that it can run on
-// summaries. scan is its source.
+// summaries. scan is its source, or the only scan of the table in that.
 func (t *Table) UpdatesSummaries(n *plan.Update, scan *plan.Scan) bool {
 	if !t.summariesPlaced || n.Triggers != nil || len(n.Watches) > 0 || n.Backfill || scan.Nearest != nil || scan.Reach != nil {
 		return false
@@ -39,8 +40,11 @@ func (t *Table) UpdatesSummaries(n *plan.Update, scan *plan.Scan) bool {
 	uses := slices.ContainsFunc(n.Set, func(a plan.Assign) bool { return isLarge(a.Attr) })
 	visit := func(e plan.Expr) bool {
 		switch e := e.(type) {
-		case *plan.Column: // the source and the new row both begin with the table's columns
-			uses = uses || e.Index >= len(scan.Attrs) || isLarge(scan.Attrs[e.Index])
+		case *plan.Column:
+			uses = uses || isLargeVector(e.Typ)
+			if n.Source == plan.Node(scan) { // the source and the new row both begin with the table's columns
+				uses = uses || e.Index >= len(scan.Attrs) || isLarge(scan.Attrs[e.Index])
+			}
 		case *plan.IsNull: // a summary shows whether a vector is NULL
 			_, ofColumn := e.Arg.(*plan.Column)
 			return !ofColumn
@@ -61,8 +65,57 @@ func (t *Table) UpdatesSummaries(n *plan.Update, scan *plan.Scan) bool {
 	for _, e := range n.Returning {
 		walk(e)
 	}
-	walk(scan.Filter)
+	ir.EachNode(n.Source, func(node ir.Node) bool {
+		_, projects := node.(*ir.Project)
+		ir.EachExpr(node, func(e ir.Expr) {
+			if _, handsOn := e.(*ir.Column); !projects || !handsOn {
+				walk(e)
+			}
+		})
+		return !uses
+	})
 	return !uses
+}
+
+// TargetScan returns the scan from which an update's source has the rows to change. It returns nil unless that is the only
+// scan of the table, and only joins, filters and projections lie above it.
+func TargetScan(n *plan.Update) (target *plan.Scan) {
+	if scan, ok := n.Source.(*plan.Scan); ok && scan.Rel.OID == n.Rel.OID {
+		return scan
+	}
+	scans := 0
+	ir.EachNode(n.Source, func(node ir.Node) bool {
+		if s, ok := node.(*ir.Scan); ok && s.Rel.OID == n.Rel.OID {
+			scans++
+		}
+		return true
+	})
+	for pending := []ir.Node{n.Source}; len(pending) > 0 && scans == 1; pending = pending[1:] {
+		switch node := pending[0].(type) {
+		case *ir.Join, *ir.Filter, *ir.Project:
+			pending = append(pending, node.Inputs()...)
+		case *ir.Scan:
+			if node.Rel.OID == n.Rel.OID {
+				return node
+			}
+		}
+	}
+	return nil
+}
+
+// SummaryOfUpdate returns the summary of a new row that keeps the old one's large vectors, or nil if it does not, or if
+// the table's updates cannot be written from summaries.
+func (t *Table) SummaryOfUpdate(old, row types.Row) types.Row {
+	if !t.summariesPlaced || !t.KeepsLargeVectors(old, row) {
+		return nil
+	}
+	summary := slices.Clone(row)
+	for i, typ := range t.Types {
+		if isLargeVector(typ) && !row[i].IsNull() {
+			summary[i] = types.Vector([]float32{})
+		}
+	}
+	return summary
 }
 
 // IsSummary reports whether a decoded row lacks the value of a large vector.
