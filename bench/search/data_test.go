@@ -61,12 +61,16 @@ type neighbour struct {
 	similarity float32
 }
 
-func newDataset(b *testing.B) *dataset {
-	e := vectordata.NewEmbeddings(*dims, *seed)
-	d := &dataset{rows: *rows, dims: *dims, row: e.At, query: func(n int) []float32 {
+// generated returns the first rows of a generator, and queries that are none of them.
+func generated(e *vectordata.Embeddings, rows, dims int) *dataset {
+	return &dataset{rows: rows, dims: dims, row: e.At, query: func(n int) []float32 {
 		v, _ := e.At(-2 - n)
 		return v
 	}}
+}
+
+func newDataset(b *testing.B) *dataset {
+	d := generated(vectordata.NewEmbeddings(*dims, *seed), *rows, *dims)
 	d.truth = sync.OnceValue(d.exactAnswers)
 	if *fvecs == "" {
 		return d

@@ -12,7 +12,8 @@ type frameworkShape struct {
 	schema, fill string
 	indexes      string
 	search       string
-	interpolated bool // the client writes all values into the statement
+	inner        string // the search that a function runs, whose plan EXPLAIN does not show
+	interpolated bool   // the client writes all values into the statement
 }
 
 const (
@@ -63,6 +64,7 @@ var frameworkShapes = []frameworkShape{{
 	indexes: `CREATE FUNCTION fw_match(q vector, k int, wanted jsonb) RETURNS TABLE (a bigint, b text, c jsonb, s float) LANGUAGE plpgsql AS
 		$$ BEGIN RETURN QUERY SELECT id, body, m, 1 - (e <=> q) FROM fw WHERE m @> wanted ORDER BY e <=> q LIMIT k; END $$`,
 	search: "SELECT * FROM fw_match({q}, {k}, {json})",
+	inner:  "SELECT id, body, m, 1 - (e <=> {q}) FROM fw WHERE m @> {json} ORDER BY e <=> {q} LIMIT {k}",
 }, {
 	name: "Open WebUI", schema: "CREATE TABLE fw (id text PRIMARY KEY, t text NOT NULL, body text, m jsonb, e VEC)", fill: "key, owner, body, meta, e",
 	indexes: ivfIndex + "CREATE INDEX ON fw (t)",

@@ -62,7 +62,7 @@ func frameworkSides(b *testing.B) []*frameworkSide {
 		if *firstSearches {
 			execute(b, side.conn, []string{"SET helios.vector_orders = off", "SET enable_indexscan = off"}[i])
 		}
-		side.loadSource(b)
+		side.loadSource(b, 1000)
 		sides = append(sides, side)
 	}
 	return sides
@@ -75,7 +75,8 @@ type frameworkSide struct {
 	data *dataset
 }
 
-func (s *frameworkSide) loadSource(b *testing.B) {
+// loadSource makes the view fw_source, whose rows have bodies of a length.
+func (s *frameworkSide) loadSource(b testing.TB, bodyBytes int) {
 	execute(b, s.conn, "CREATE EXTENSION IF NOT EXISTS vector", "DROP TABLE IF EXISTS fw_loaded CASCADE",
 		"CREATE TABLE fw_loaded (n bigint PRIMARY KEY, body text, e vector)", fmt.Sprintf(`CREATE VIEW fw_source AS
 		SELECT n, md5(n::text)::uuid AS key, owner, md5(owner)::uuid AS owner_key, body, e,
@@ -83,7 +84,7 @@ func (s *frameworkSide) loadSource(b *testing.B) {
 		FROM (SELECT *, 't' || n / %[1]d %% %d AS owner FROM fw_loaded) l`, frameworkDocRows, s.tenants()))
 	copyRows(b, s.conn, "COPY fw_loaded FROM STDIN (FORMAT binary)", s.data.rows, func(n int) [][]byte {
 		body, words := fmt.Appendf(nil, "#%d#", n), rand.NewZipf(rand.New(rand.NewPCG(1, uint64(n))), 1.2, 1, 20_000)
-		for len(body) < 1000 {
+		for len(body) < bodyBytes {
 			body = strconv.AppendUint(append(body, " w"...), words.Uint64()*7919%60_466_176, 36)
 		}
 		v, _ := s.data.row(n)
@@ -148,7 +149,18 @@ var rowMark = regexp.MustCompile(`#(\d+)#`)
 
 // search runs the nth search, and returns the rows that it has found. A statement whose text is the same for all
 // searches is prepared.
-func (s *frameworkSide) search(b *testing.B, shape frameworkShape, n int) (found []int) {
+func (s *frameworkSide) search(b testing.TB, shape frameworkShape, n int) (found []int) {
+	s.eachValue(b, shape, n, func(value []byte) {
+		if mark := rowMark.FindSubmatch(value); mark != nil {
+			n, _ := strconv.Atoi(string(mark[1]))
+			found = append(found, n)
+		}
+	})
+	return found
+}
+
+// eachValue runs the nth search, and visits the values of its result.
+func (s *frameworkSide) eachValue(b testing.TB, shape frameworkShape, n int, visit func([]byte)) {
 	text, args := s.statement(shape, n)
 	mode := pgx.QueryExecModeCacheStatement
 	if shape.interpolated {
@@ -160,14 +172,10 @@ func (s *frameworkSide) search(b *testing.B, shape frameworkShape, n int) (found
 	check(b, err)
 	for result.Next() {
 		for _, value := range result.RawValues() {
-			if mark := rowMark.FindSubmatch(value); mark != nil {
-				n, _ := strconv.Atoi(string(mark[1]))
-				found = append(found, n)
-			}
+			visit(value)
 		}
 	}
 	check(b, result.Err())
-	return found
 }
 
 // recall returns the share of the nth search's true neighbours that were found.
@@ -213,7 +221,7 @@ func (s *frameworkSide) turn(b *testing.B, shape frameworkShape, least int, cost
 }
 
 // load replaces the tables by those of a shape.
-func (s *frameworkSide) load(b *testing.B, shape frameworkShape) {
+func (s *frameworkSide) load(b testing.TB, shape frameworkShape) {
 	check(b, s.conn.DeallocateAll(b.Context()))
 	execute(b, s.conn, "DROP FUNCTION IF EXISTS fw_match", "DROP TABLE IF EXISTS fw, fw_parent", s.typed(shape.schema),
 		"INSERT INTO fw SELECT "+shape.fill+" FROM fw_source", cmp.Or(shape.indexes, "SELECT"), "ANALYZE fw")
@@ -283,8 +291,10 @@ func (r *frameworkReport) add(b *testing.B, name string, costs []shapeCost) {
 
 func (r *frameworkReport) String() string {
 	text := "| shape | Helios, ms | over the first row | recall | pgvector, ms | its recall | ratio |\n|---|--:|--:|--:|--:|--:|--:|\n" + r.rows.String()
-	if slices.Sort(r.overPeer); len(r.overPeer) > 0 {
-		text += fmt.Sprintf("\nOf %d frameworks, the median ratio is %.2g, and the worst %.2g.\n", len(r.overPeer), r.overPeer[len(r.overPeer)/2], r.overPeer[0])
+	slices.Sort(r.overPeer)
+	if n := len(r.overPeer); n > 0 {
+		median := (r.overPeer[(n-1)/2] + r.overPeer[n/2]) / 2
+		text += fmt.Sprintf("\nOf %d frameworks, the median ratio is %.2g, and the worst %.2g.\n", n, median, r.overPeer[0])
 	}
 	return text
 }

@@ -96,7 +96,7 @@ func (t *table) copyWhere(b *testing.B, conn *pgx.Conn, where string) {
 	copyRows(b, conn, "COPY "+t.name()+" FROM STDIN (FORMAT binary)"+where, t.data.rows, t.data.fields)
 }
 
-func copyRows(b *testing.B, conn *pgx.Conn, statement string, rows int, fields func(id int) [][]byte) {
+func copyRows(b testing.TB, conn *pgx.Conn, statement string, rows int, fields func(id int) [][]byte) {
 	r, w := io.Pipe()
 	defer r.Close()
 	go func() { w.CloseWithError(writeCopy(w, rows, fields)) }()

@@ -83,7 +83,7 @@ func heliosTables(b *testing.B, s *server, data *dataset) (all []*table) {
 	return all
 }
 
-func check(b *testing.B, err error) {
+func check(b testing.TB, err error) {
 	b.Helper()
 	if err != nil {
 		b.Fatal(err)

@@ -122,14 +122,14 @@ func numberIn(file, label string) (n int) {
 }
 
 // connect opens a connection that lasts as long as the benchmark.
-func (s *server) connect(b *testing.B) *pgx.Conn {
+func (s *server) connect(b testing.TB) *pgx.Conn {
 	conn, err := pgx.Connect(b.Context(), s.url)
 	check(b, err)
 	b.Cleanup(func() { conn.Close(context.Background()) })
 	return conn
 }
 
-func execute(b *testing.B, conn *pgx.Conn, statements ...string) {
+func execute(b testing.TB, conn *pgx.Conn, statements ...string) {
 	b.Helper()
 	for _, text := range statements {
 		if _, err := conn.Exec(b.Context(), text); err != nil {
