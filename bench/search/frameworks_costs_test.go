@@ -30,6 +30,24 @@ func BenchmarkFrameworkCosts(b *testing.B) {
 	}
 }
 
+// BenchmarkTenfoldFrameworks measures each shape on -rows rows and on a tenth of them, with tenants of the same size. The two
+// clusters take turns.
+func BenchmarkTenfoldFrameworks(b *testing.B) {
+	data := newDataset(b)
+	tenth := *data
+	tenth.rows /= 10
+	sides := []*frameworkSide{heliosSide(b, "frameworks", data), heliosSide(b, "tenth", &tenth)}
+	for _, shape := range frameworkShapes {
+		b.Run(shape.name, func(b *testing.B) {
+			costs := compareFramework(b, shape, sides)
+			b.ReportMetric(0, "ns/op")
+			b.ReportMetric(costs[0].millis(), "cpu-ms/search")
+			b.ReportMetric(costs[0].millis()/costs[1].millis(), "over-a-tenth")
+			b.ReportMetric(costs[0].recall, "recall")
+		})
+	}
+}
+
 // compareLiterals searches the ideal schema with the vector as a parameter, and in the text of either protocol.
 func compareLiterals(b *testing.B, s *frameworkSide) {
 	bound := frameworkShapes[0]

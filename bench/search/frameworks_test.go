@@ -28,6 +28,7 @@ var (
 const (
 	frameworkTenantRows = 200
 	frameworkDocRows    = 10
+	frameworkBodyBytes  = 1000
 	frameworkTurn       = 300 * time.Millisecond // of one side; it has at least one search
 )
 
@@ -47,25 +48,30 @@ func BenchmarkFrameworks(b *testing.B) {
 
 // frameworkSides starts Helios, and gives it and the peer the rows from which each shape is filled.
 func frameworkSides(b *testing.B) []*frameworkSide {
-	data, servers := newDataset(b), []*server{primaries(b, "frameworks")}
+	data := newDataset(b)
+	sides := []*frameworkSide{heliosSide(b, "frameworks", data)}
 	if len(peers) > 0 {
-		servers = append(servers, findPeer(b, peers))
-	}
-	var sides []*frameworkSide
-	for i, s := range servers {
-		side := &frameworkSide{server: s, conn: s.connect(b), data: data}
-		if i == 0 {
-			execute(b, side.conn, "SET helios.default_strategy = "+*frameworkStrategy, "CALL helios.set_auto_placement('pause')")
-		} else {
-			execute(b, side.conn, "SET maintenance_work_mem = '1GB'")
+		peer := findPeer(b, peers)
+		side := &frameworkSide{server: peer, conn: peer.connect(b), data: data}
+		if execute(b, side.conn, "SET maintenance_work_mem = '1GB'"); *firstSearches {
+			execute(b, side.conn, "SET enable_indexscan = off")
 		}
-		if *firstSearches {
-			execute(b, side.conn, []string{"SET helios.vector_orders = off", "SET enable_indexscan = off"}[i])
-		}
-		side.loadSource(b, 1000)
+		side.loadSource(b, frameworkBodyBytes)
 		sides = append(sides, side)
 	}
 	return sides
+}
+
+// heliosSide starts a cluster, and gives it the rows from which each shape is filled.
+func heliosSide(b *testing.B, name string, data *dataset) *frameworkSide {
+	s := primaries(b, name)
+	side := &frameworkSide{server: s, conn: s.connect(b), data: data}
+	execute(b, side.conn, "SET helios.default_strategy = "+*frameworkStrategy, "CALL helios.set_auto_placement('pause')")
+	if *firstSearches {
+		execute(b, side.conn, "SET helios.vector_orders = off")
+	}
+	side.loadSource(b, frameworkBodyBytes)
+	return side
 }
 
 // frameworkSide is Helios or the peer.
