@@ -223,6 +223,7 @@ type scan struct {
 	count     *scanCount
 	read      int64 // rows not yet added to count
 	rows      *rowDecoder
+	current   txn.Row // see hold
 	out       []types.Row
 
 	wholeKeys bool        // each range is one row's key
@@ -365,18 +366,18 @@ func (c *scan) growBatch() {
 func (c *scan) nextRows(ctx context.Context) error {
 	c.out = c.out[:0]
 	for size := 0; len(c.out) < c.batchSize && size < batchBytes; {
-		row, ok, err := c.nextStored(ctx)
-		if err != nil || !ok {
+		row, err := c.nextStored(ctx)
+		if err != nil || row == nil {
 			return err
 		}
 		if c.prefilter != nil {
-			if row, ok, err = c.prefiltered(row); err != nil {
+			if row, err = c.prefiltered(row); err != nil {
 				return err
-			} else if !ok {
+			} else if row == nil {
 				continue
 			}
 		}
-		if _, err := c.rows.decode(row); err != nil {
+		if _, err := c.rows.decode(*row); err != nil {
 			return err
 		}
 		out, err := c.filterRow(row.Key)
@@ -433,34 +434,45 @@ func (s *source) checkUnitsOwned(units *ownedSet) error {
 	return nil
 }
 
-// nextStored returns the next stored row or index entry in the scan's ranges, or false at the end.
-func (c *scan) nextStored(ctx context.Context) (txn.Row, bool, error) {
+// nextStored returns the next stored row or index entry in the scan's ranges, or nil at the end. The next call
+// overwrites it.
+func (c *scan) nextStored(ctx context.Context) (*txn.Row, error) {
 	if c.byTerms != nil {
-		return c.byTerms.next(ctx)
+		return c.hold(c.byTerms.next(ctx))
 	}
 	if c.wholeKeys {
-		return c.nextByKey(ctx)
+		return c.hold(c.nextByKey(ctx))
 	}
 	for len(c.ranges) > 0 {
 		c.steps++
 		if err := checkScan(ctx, c.steps); err != nil {
-			return txn.Row{}, false, err
+			return nil, err
 		}
 		wanted := c.ranges[0].wanted
 		for walk := c.iterator(ctx); walk.Next(); {
-			row := walk.Row()
+			row := walk.Current()
 			if c.top != nil && c.top.past(row.Key[tablecodec.UnitPrefixBytes:]) {
 				break
 			}
 			if wanted == nil || wanted(row.Key) {
-				return row, true, nil
+				prefetchNext(row.Value)
+				return row, nil
 			}
 		}
 		if err := c.nextRange(); err != nil {
-			return txn.Row{}, false, err
+			return nil, err
 		}
 	}
-	return txn.Row{}, false, nil
+	return nil, nil
+}
+
+// hold keeps a row that does not come from the scan's iterator, and returns it unless ok is false.
+func (c *scan) hold(row txn.Row, ok bool, err error) (*txn.Row, error) {
+	if !ok || err != nil {
+		return nil, err
+	}
+	c.current = row
+	return &c.current, nil
 }
 
 // iterator returns the iterator over the current range, opening it or reusing a parked one if needed. The

@@ -126,16 +126,23 @@ func entryRanges(ctx context.Context, env *exec.Env, a *plan.Access, prefixes []
 // rowRanges returns the key ranges of a primary key access path in the table's rows, one for each prefix and
 // each of its units.
 func (t *table) rowRanges(ctx context.Context, env *exec.Env, a *plan.Access, prefixes []exec.KeyPrefix, units [][]uint32) (out []keyRange, err error) {
+	out = make([]keyRange, 0, len(prefixes))
 	for i, p := range prefixes {
-		r, ok, err := exec.Bounded(ctx, env, a, append(tablecodec.UnitPrefix(t.Rel.StorageID(), 0), p.Key...))
-		if err != nil {
+		first := uint32(0)
+		if len(units[i]) == 1 { // its bounds need no translation
+			first = units[i][0]
+		}
+		key := append(make([]byte, tablecodec.UnitPrefixBytes, tablecodec.UnitPrefixBytes+len(p.Key)), p.Key...)
+		tablecodec.PutUnitPrefix(key, t.Rel.StorageID(), first)
+		switch r, ok, err := exec.Bounded(ctx, env, a, key); {
+		case err != nil:
 			return nil, err
-		}
-		if !ok {
-			continue
-		}
-		for _, u := range units[i] {
-			out = append(out, keyRange{lo: t.inUnit(r.Lo, u), hi: t.inUnit(r.Hi, u)})
+		case ok && len(units[i]) == 1:
+			out = append(out, keyRange{lo: r.Lo, hi: r.Hi})
+		case ok:
+			for _, u := range units[i] {
+				out = append(out, keyRange{lo: t.inUnit(r.Lo, u), hi: t.inUnit(r.Hi, u)})
+			}
 		}
 	}
 	return out, nil

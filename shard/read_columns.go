@@ -138,8 +138,8 @@ func (c *columnScan) readBatch(ctx context.Context, rows *storage.Values) error 
 // readBatchByLookup fills rows with the stored rows that the next index entries point to.
 func (c *columnScan) readBatchByLookup(ctx context.Context, rows *storage.Values) error {
 	for len(rows.Ends) < exec.ColumnBatch && !rows.Full() {
-		entry, ok, err := c.nextStored(ctx)
-		if err != nil || !ok {
+		entry, err := c.nextStored(ctx)
+		if err != nil || entry == nil {
 			return err
 		}
 		key, owned, err := c.lookup.rowKey(&c.scan, entry.Key)

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/distance"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/sql/plan"
@@ -106,4 +107,15 @@ func (m *rowDecoder) keep() {
 		}
 	}
 	m.buf = m.buf[len(m.attrs):]
+}
+
+// prefetchedMax is the most bytes of a row that a scan prefetches.
+var prefetchedMax = threshold.Of("shard.prefetchedMax", 2<<10, 64, 512)
+
+// prefetchNext has the processor fetch the row that follows a stored value in its block, taking it to be as long. The
+// processor's own prefetcher cannot follow a scan that steps over long columns.
+func prefetchNext(value []byte) {
+	if len(value) > 0 {
+		distance.Prefetch(&value[len(value)-1], min(len(value), prefetchedMax))
+	}
 }

@@ -88,19 +88,19 @@ func (s *source) scanPrefiltered(ctx context.Context, env *exec.Env, n *plan.Sca
 	return c, true, c.open(ctx, env)
 }
 
-// prefiltered tests the summary of the iterator's current row against the filter. If it passes, it returns a
-// form of the row that has all the scan's columns.
-func (c *scan) prefiltered(summary txn.Row) (row txn.Row, ok bool, err error) {
-	if _, err := c.prefilter.decode(summary); err != nil {
-		return row, false, err
+// prefiltered tests the summary of the iterator's current row against the filter. It returns a form of the row
+// that has all the scan's columns, or nil if the row fails.
+func (c *scan) prefiltered(summary *txn.Row) (*txn.Row, error) {
+	if _, err := c.prefilter.decode(*summary); err != nil {
+		return nil, err
 	}
-	if ok, err = c.filter(c.prefilter.project(tablecodec.UnitOfRowKey(summary.Key))); !ok || err != nil {
+	if ok, err := c.filter(c.prefilter.project(tablecodec.UnitOfRowKey(summary.Key))); !ok || err != nil {
 		c.read++
-		return row, false, err
+		return nil, err
 	}
 	if c.t.SummariesFor(c.rows.need) != 0 {
-		return summary, true, nil
+		return summary, nil
 	}
-	row, err = c.iter.Whole()
-	return row, err == nil, err
+	whole, err := c.iter.Whole()
+	return c.hold(whole, true, err)
 }

@@ -279,6 +279,10 @@ func (r *storedReader) variable(t Type, b []byte) Value {
 		return Null
 	}
 	switch t.OID {
+	case TextOID, VarcharOID, JSONOID: // the commonest, without the lookups below
+		v := Bytes(b)
+		v.kind = KindText
+		return v
 	case ByteaOID, TIDOID, InetOID, CIDROID, MACAddrOID, MACAddr8OID, TSVectorOID, TSQueryOID, HstoreOID:
 		return Bytes(b)
 	case CITextOID:

@@ -100,10 +100,13 @@ func (r *run) search(key []byte) int {
 
 // between returns the positions of a sorted run's members in a range.
 func (r *run) between(keys KeyRange) (from, to int) {
-	if keys.Hi == nil {
-		return r.search(keys.Lo), r.len()
+	if from = r.search(keys.Lo); keys.Hi == nil {
+		return from, r.len()
 	}
-	return r.search(keys.Lo), r.search(keys.Hi)
+	if from+1 < r.len() && r.key(from) < string(keys.Hi) && r.key(from+1) >= string(keys.Hi) { // as for each key of a list
+		return from, from + 1
+	}
+	return from, r.search(keys.Hi)
 }
 
 // add appends a member without its codes.
