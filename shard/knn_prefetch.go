@@ -60,6 +60,7 @@ func (n *vectorSearch) prefetch(h vecindex.Hit) {
 	defer rows.Close()
 	key := n.storedKey(h)
 	if h.Created == 0 || !n.t.HasSummaries() { // the snapshot decides, so only the caches can keep it
+		rows.ExpectScattered()
 		_, _, _ = rows.At(key, hlc.Max)
 	} else if v, ok, err := rows.Committed(key, hlc.Timestamp(h.Created)); ok && err == nil {
 		n.prefetched.add(h, txn.Row{Key: key, Value: v.Value, Written: v.WriteTime})

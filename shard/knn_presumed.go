@@ -72,6 +72,7 @@ func (n *vectorSearch) newestWriteTimes(hits []vecindex.Hit) ([]hlc.Timestamp, e
 		}
 		defer stubs.Close() // its reads report their errors
 		stubs.Summaries(storage.AnyLayout)
+		stubs.ExpectScattered()
 		for i := from; i < to; i++ {
 			newest, ok, err := stubs.At(n.storedKey(hits[i]), hlc.Max)
 			if errs[i] = err; ok && !newest.Tombstone && uint64(newest.Time) == hits[i].Created {

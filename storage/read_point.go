@@ -171,6 +171,9 @@ func (s *Store) Lookup() (*Lookup, error) {
 	return &Lookup{store: s, seeker: seeker{it: it}, decided: marked}, nil
 }
 
+// ExpectScattered is [Reader.ExpectScattered] for At.
+func (l *Lookup) ExpectScattered() { l.seeker.seeks = apartMax }
+
 // At returns a key's newest version at or below ts, which may be a tombstone. With hlc.Max it equals
 // Store.Newest. The value is valid until the next call.
 func (l *Lookup) At(key []byte, ts hlc.Timestamp) (v Version, ok bool, err error) {
