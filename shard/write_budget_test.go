@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -9,8 +10,8 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// TestTransactionMemory holds that the open transactions of a node share one bound, that a
-// small one is never refused for what others hold, and that every way to end gives back what
+// TestTransactionMemory holds that the open transactions of a node share one bound, that
+// none is refused for what others hold, and that every way to end gives back what
 // a transaction had.
 func TestTransactionMemory(t *testing.T) {
 	budget := txn.NewBudget(1 << 20)
@@ -32,8 +33,11 @@ func TestTransactionMemory(t *testing.T) {
 	if got := budget.Held(); got < 600_000 {
 		t.Errorf("600 kB of rows count for %d bytes", got)
 	}
-	other.refused(larger, "53200")
-	other.run("INSERT INTO t VALUES (5000, 'small')")
+	other.run("BEGIN; " + larger)
+	if got := budget.Held(); got > budget.Limit() {
+		t.Errorf("two transactions hold %d bytes", got)
+	}
+	other.run("ROLLBACK; INSERT INTO t VALUES (5000, 'small')")
 	c.run("COMMIT")
 	empty("COMMIT")
 	other.run(larger)
@@ -88,6 +92,42 @@ func TestOpenLoadsShareMemory(t *testing.T) {
 		if got := c.run("SELECT count(*), sum(length(x)) FROM t"); got != "12000 24000000" {
 			t.Errorf("a load reads %q of its own rows", got)
 		}
+	}
+}
+
+// TestManyOpenTransactions has one client write and lock ten times the budget in transactions that all stay open, so a
+// wait for memory would never end.
+func TestManyOpenTransactions(t *testing.T) {
+	const clients, rows, steps = 40, 500, 4
+	budget := txn.NewBudget(8 << 20)
+	s := sqlOn(t, openSlots(t, vfs.NewMem(), testSlots, func(o *Options) { o.TxMemory = budget }))
+	defer closeShard(t, s.Shard)
+	s.session().run("CREATE TABLE t (client int, id int, x text, PRIMARY KEY (client, id))")
+	var open []*sqlSession
+	for i := range clients * steps {
+		if i < clients {
+			open = append(open, s.session())
+			defer open[i].Close()
+			open[i].run("BEGIN")
+		}
+		open[i%clients].run(fmt.Sprintf("INSERT INTO t SELECT %d, %d + i, repeat('x', 1100) FROM generate_series(1, %d) i", i%clients, i*rows, rows))
+		if got, most := budget.Held(), budget.Limit()+clients*(320<<10); got > most {
+			t.Fatalf("transactions hold %d bytes, want at most %d", got, most)
+		}
+	}
+	for i, c := range open {
+		if got, want := c.run("SELECT count(*), min(client), max(client) FROM t"), fmt.Sprint(rows*steps, i, i); got != want {
+			t.Errorf("a transaction reads %q, want %q", got, want)
+		}
+	}
+	for i, c := range open {
+		c.run([]string{"COMMIT", "ROLLBACK", "ROLLBACK", "ROLLBACK"}[i%4])
+	}
+	if got, want := s.session().run("SELECT count(*), sum(length(x)) FROM t"), fmt.Sprint(clients/4*rows*steps, clients/4*rows*steps*1100); got != want {
+		t.Errorf("committed %q, want %q", got, want)
+	}
+	if got := budget.Held(); got != 0 {
+		t.Errorf("%d bytes are left", got)
 	}
 }
 

@@ -5,11 +5,12 @@ import (
 	"sync/atomic"
 
 	"github.com/heliosdb/helios/internal/threshold"
+	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"
 )
 
 // Budget bounds what the open transactions of a node hold in memory together: what they have
-// changed, and their locks. It is safe for concurrent use; a nil Budget bounds nothing.
+// changed, and their locks. As it fills, they spill earlier. It is safe for concurrent use; a nil Budget bounds nothing.
 type Budget struct {
 	limit int64
 	held  atomic.Int64
@@ -34,16 +35,31 @@ func (b *Budget) Held() int64 {
 	return b.held.Load()
 }
 
-// full tells that no transaction that holds much may take more.
+// full reports that a transaction that holds much, and cannot spill, may take no more.
 func (b *Budget) full() bool { return b != nil && b.held.Load() > b.limit }
 
 // Crowded reports that little of the budget is left, so that transactions should spill early.
 func (b *Budget) Crowded() bool { return b != nil && b.held.Load() > b.limit/4*3 }
 
+// spillLeast is what a transaction may keep in memory however much the others hold.
+var spillLeast = threshold.Of[int64]("txn.spillLeast", 128<<10, 1<<10, 8<<10)
+
+// allowance returns how much a transaction may keep in memory before it spills because of the others. In a crowded
+// budget each takes only a part of what is free, so idle ones leave room for any number of later ones.
+func (b *Budget) allowance() int64 {
+	if !b.Crowded() {
+		return math.MaxInt64
+	}
+	return max(spillLeast, (b.limit-b.held.Load())/4)
+}
+
+// affordsStore reports whether a transaction may have a store of its own for its spills.
+func (b *Budget) affordsStore() bool { return b.allowance() >= storage.SmallScratchBytes }
+
 func errFull(b *Budget) *types.Error {
 	return types.Errorf("53200", "out of memory").
-		WithDetail("The open transactions of this node have reached their shared limit of %d MB.", b.limit>>20).
-		WithHint("Try again when others have ended, commit more often, or raise the server's --transaction-memory.")
+		WithDetail("The transaction cannot spill to disk, and those of this node have reached their shared limit of %d MB.", b.limit>>20).
+		WithHint("Free disk space, commit more often, or raise the server's --transaction-memory.")
 }
 
 // budgetStep is how much is counted at once: nobody asks for less, so that small transactions

@@ -178,7 +178,7 @@ func (b *buffer) memory() int64 {
 	if b.spilled == nil {
 		return b.inLog()
 	}
-	return b.inLog() + b.spilled.files.Memory() + 8*int64(len(b.spilled.filter))
+	return b.inLog() + b.spilled.files.memory() + b.spilled.filter.bytes()
 }
 
 // rollback undoes every change from a mark on.

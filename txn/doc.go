@@ -19,6 +19,7 @@
 //   - A key is written only under its lock, or under one that covers it.
 //   - A lock stays until the transaction's record is applied, or has its place in the log (rule T10 of
 //     docs/internals/transactions.md).
+//   - No transaction waits or fails for the memory of others, as long as it can spill.
 //   - A statement reads its transaction's writes as of its own start, and so never meets its own rows.
 //
 // # Files
@@ -27,7 +28,7 @@
 //	locks          locks.go holders.go modes.go settle.go session.go
 //	many locks     run.go cover.go overflow.go locklog.go lockfiles.go lockscan.go
 //	write buffer   buffer.go keyindex.go keyorder.go parts.go
-//	large ones     budget.go spill.go sorted.go keyfilter.go
+//	large ones     budget.go spill.go sorted.go scratch.go keyfilter.go
 //
 // # Example
 //

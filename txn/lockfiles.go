@@ -2,38 +2,25 @@ package txn
 
 import (
 	"hash/maphash"
-	"sync/atomic"
 
 	"github.com/heliosdb/helios/storage"
 )
 
 // lockFiles are the older locks of an overflow. Each is a draft without a value, numbered by its mode and then by
 // its number in the overflow, so a key's last visible draft is its strongest lock.
-type lockFiles struct {
-	draftFiles
-	bloom []atomic.Uint64 // a filter over the keys, which others read during a write
-}
+type lockFiles struct{ draftFiles }
 
 // modeShift is the position of a lock's mode in the number of its draft.
 const modeShift = 48
 
 func lockOfDraft(n int) (mode Mode, number int) { return Mode(n >> modeShift), n & (1<<modeShift - 1) }
 
-func openLockFiles(open func() (*storage.Scratch, error), filterBytes int64) (*lockFiles, error) {
-	files, err := open()
-	if err != nil {
-		return nil, err
-	}
-	return &lockFiles{draftFiles{files: files}, make([]atomic.Uint64, filterBytes/8)}, nil
-}
-
 // write adds a log whose first entry has a given number. Readers see its locks once the caller has advanced end.
 func (f *lockFiles) write(log *lockLog, first int) error {
-	return f.files.Write(func(yield func(storage.Draft) bool) {
+	return f.files.write(func(yield func(storage.Draft) bool) {
 		for _, s := range log.sorted(nil, nil) {
 			key := log.key(s.at)
-			word, bits := filterBits(maphash.Bytes(keyFilterSeed, key), len(f.bloom))
-			f.bloom[word].Or(bits)
+			f.filter.add(maphash.Bytes(keyFilterSeed, key))
 			if !yield(storage.Draft{Key: key, Number: int(log.entries[s.at].mode)<<modeShift | (first + s.at), Deleted: true}) {
 				return
 			}
@@ -42,9 +29,9 @@ func (f *lockFiles) write(log *lockLog, first int) error {
 }
 
 // scan returns the strongest lock of each key from lo to before hi.
-func (f *lockFiles) scan(lo, hi []byte) *storage.Drafts {
+func (f *lockFiles) scan(lo, hi []byte) *drafts {
 	sees := f.sees(now)
-	return f.files.Scan(lo, hi, false, func(n int) bool {
+	return f.files.scan(lo, hi, false, func(n int) bool {
 		_, number := lockOfDraft(n)
 		return sees(number)
 	})
@@ -53,10 +40,7 @@ func (f *lockFiles) scan(lo, hi []byte) *storage.Drafts {
 // find returns the strongest lock of a key. f may be nil. It scans, because a point read would load the filter
 // of each file, which the small cache cannot keep.
 func (f *lockFiles) find(key string, hash uint64) (found overflowed, err error) {
-	if f == nil {
-		return found, nil
-	}
-	if word, bits := filterBits(hash, len(f.bloom)); f.bloom[word].Load()&bits != bits {
+	if f == nil || !f.filter.mayHave(hash) {
 		return found, nil
 	}
 	drafts := f.scan([]byte(key), []byte(key+"\x00"))

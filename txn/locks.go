@@ -54,6 +54,8 @@ type Locks struct {
 
 	deadlockAfter time.Duration
 	budget        *Budget
+	writeScratch  *scratchPool
+	lockScratch   *scratchPool
 	guards        serial.Guards
 	mu            struct {
 		syncutil.Mutex
@@ -96,7 +98,7 @@ const lockBytes = 150
 // NewLocks makes an empty table. A waiter looks for a deadlock after deadlockAfter. What the
 // table takes in memory counts in the budget, which may be nil.
 func NewLocks(deadlockAfter time.Duration, b *Budget) *Locks {
-	l := &Locks{deadlockAfter: deadlockAfter, budget: b}
+	l := &Locks{deadlockAfter: deadlockAfter, budget: b, writeScratch: newScratchPool(b), lockScratch: newScratchPool(b)}
 	l.mu.share.budget = b
 	l.mu.locks = map[string]*lock{}
 	l.mu.held = map[ID][]grip{}
@@ -518,7 +520,7 @@ func (l *Locks) Reset(err error) {
 	clear(l.mu.locks)
 	for _, o := range l.mu.overflows {
 		if o.files != nil {
-			l.Overflow.Discard(o.files.files)
+			o.files.files.close(l.Overflow.Discard)
 		}
 	}
 	l.mu.runs, l.mu.overflows = nil, nil

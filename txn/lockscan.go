@@ -3,8 +3,6 @@ package txn
 import (
 	"bytes"
 	"slices"
-
-	"github.com/heliosdb/helios/storage"
 )
 
 // lockScan merges a transaction's locks in the table, in its overflow's log and in its files, in key order. A
@@ -14,8 +12,8 @@ type lockScan struct {
 	table     []lockedKey
 	log       *lockLog
 	inLog     []sortedLock
-	files     *storage.Drafts // nil: none
-	inFiles   bool            // files has a current draft
+	files     *drafts // nil: none
+	inFiles   bool    // files has a current draft
 }
 
 type lockedKey struct {

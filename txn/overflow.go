@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -166,13 +167,24 @@ func (l *Locks) overflowFor(id ID, key string, mode Mode) *overflow {
 	}
 	limit := l.logBytes()
 	if l.budget.Crowded() {
-		limit /= 4
+		limit = min(limit/4, l.budget.allowance())
 	}
 	if o.stuck || 2*o.log.used() < max(limit, lockLogLeast) { // it allocates up to twice what it uses
 		return o
 	}
 	l.spill(o)
 	return l.overflowOf(id)
+}
+
+// refuses reports whether a transaction gets no further lock while the budget is full: its locks cannot spill, or
+// those that must stay in the table exceed the budget alone.
+func (l *Locks) refuses(id ID) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if o := l.overflowOf(id); l.Overflow.Admits == nil || o != nil && o.stuck {
+		return true
+	}
+	return int64(len(l.mu.held[id]))*lockBytes > l.budget.Limit()
 }
 
 func (l *Locks) beginOverflow(id ID) *overflow {
@@ -184,19 +196,21 @@ func (l *Locks) beginOverflow(id ID) *overflow {
 // spill moves an overflow's log to its files. mu is held, and is released meanwhile: others still find the locks
 // in the log, and may end the transaction.
 func (l *Locks) spill(o *overflow) {
-	files := o.files
+	files := cmp.Or(o.files, new(lockFiles))
+	files.filter.grow(min(max(lockLogLeast, l.logBytes())/2, l.budget.allowance()/4))
 	l.mu.Unlock()
 	var err error
-	if files == nil {
-		files, err = openLockFiles(l.Overflow.Open, max(lockLogLeast, l.logBytes())/2)
+	if files != o.files {
+		files.files, err = l.lockScratch.get(l.Overflow.Open)
 	}
+	opened := err == nil && files != o.files
 	if err == nil {
 		err = files.write(&o.log, o.first)
 	}
 	l.mu.Lock()
 	if o.stuck = err != nil || l.overflowOf(o.id) != o; o.stuck {
-		if files != o.files {
-			l.Overflow.Discard(files.files)
+		if opened {
+			files.files.close(l.Overflow.Discard)
 		}
 		return
 	}
@@ -212,7 +226,7 @@ func (l *Locks) spill(o *overflow) {
 func (l *Locks) recount(o *overflow) {
 	bytes := o.log.bytes()
 	if o.files != nil { // spilling must help under any budget
-		bytes += 8*int64(len(o.files.bloom)) + min(storage.SmallScratchBytes, l.budget.Limit()/16)
+		bytes += o.files.filter.bytes() + min(o.files.files.memory(), l.budget.Limit()/16)
 	}
 	if bytes != o.counted {
 		l.grow(bytes - o.counted)
@@ -270,7 +284,7 @@ func (l *Locks) endOverflow(o *overflow) {
 		l.wake(key, l.mu.locks[key])
 	}
 	if l.grow(-o.counted); o.files != nil {
-		l.Overflow.Discard(o.files.files)
+		o.files.files.close(l.Overflow.Discard)
 	}
 }
 

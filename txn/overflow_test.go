@@ -109,7 +109,7 @@ func drawLockStep(t *rapid.T) func(*Tx) string {
 func TestOverflowChangesNoAnswer(t *testing.T) {
 	overflowEarly(t)
 	rapid.Check(t, func(t *rapid.T) {
-		l, open := overflowing(nil, 0)
+		l, open := overflowing(drawBudget(t), 0)
 		plain := NewLocks(0, nil)
 		var pairs [][2]*Tx
 		for id := range ID(3) {
@@ -194,7 +194,12 @@ func TestLockMemoryIsBounded(t *testing.T) {
 		name      string
 		others    int64
 		diskFails bool
-	}{{name: "alone"}, {name: "short of memory", others: limit/4*3 + 1}, {name: "without a disk", diskFails: true}} {
+	}{
+		{name: "alone"},
+		{name: "short of memory", others: limit/4*3 + 1},
+		{name: "full", others: limit + 1},
+		{name: "without a disk", diskFails: true},
+	} {
 		t.Run(c.name, func(t *testing.T) {
 			budget := NewBudget(limit)
 			budget.held.Store(c.others)

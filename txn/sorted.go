@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
+	"hash/maphash"
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/threshold"
@@ -19,14 +20,17 @@ var sortedSpillBytes = threshold.Of[int64]("txn.sortedSpillBytes", 2<<20, 1<<10,
 // PutSorted makes the writes that each passes to put. Their keys must be locked and ascend, and take about
 // size bytes with their values. Many go straight to one sorted file. After an error some may have been made.
 func (t *Tx) PutSorted(size int64, each func(put PutFunc) error) error {
-	if t.spill == nil || size < sortedSpillBytes && (t.maxBytes == 0 || size < t.maxBytes) {
+	b, few := &t.buf, size < sortedSpillBytes && (t.maxBytes == 0 || size < t.maxBytes)
+	toFile := t.spill != nil && !few
+	if toFile {
+		if err := b.spill(t.locks.writeScratch, t.spill); err != nil {
+			return err
+		}
+	}
+	if !toFile || b.spilled.files.shared != nil { // each may take long, and would keep the other users of the store out
 		return each(func(key, value []byte, written hlc.Timestamp) error {
 			return t.PutMoved(key, bytes.Clone(value), written)
 		})
-	}
-	b := &t.buf
-	if err := b.spill(t.spill); err != nil {
-		return err
 	}
 	err := b.spilled.takeSorted(b.first, each)
 	b.first = max(b.first, b.spilled.end)
@@ -46,7 +50,7 @@ func (s *spilled) takeSorted(first int, each func(put PutFunc) error) (err error
 			s.noteKey(string(most))
 		}
 	}
-	s.failed = s.files.Write(func(yield func(storage.Draft) bool) {
+	s.failed = s.files.write(func(yield func(storage.Draft) bool) {
 		err = each(func(key, value []byte, written hlc.Timestamp) error {
 			if !yield(storage.Draft{Key: key, Value: value, Number: next, Written: written}) {
 				return errStopped
@@ -56,7 +60,7 @@ func (s *spilled) takeSorted(first int, each func(put PutFunc) error) (err error
 				least = bytes.Clone(key)
 			}
 			most = append(most[:0], key...)
-			s.filter.add(string(key))
+			s.filter.add(maphash.Bytes(keyFilterSeed, key))
 			next, size = next+1, size+int64(len(key)+len(value))
 			return nil
 		})

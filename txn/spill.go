@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"hash/maphash"
 	"math"
 	"sort"
 
@@ -13,14 +14,14 @@ type spilled struct {
 	draftFiles
 	failed error           // the write that failed: there is no other
 	kinds  map[string]keys // by the first bytes of keys: loads ask for what is behind all of a table
-	filter *keyFilter
-	count  int // of changes, those undone included
+	count  int             // of changes, those undone included
 	bytes  int64
 }
 
 // draftFiles are numbered changes in files, of which some were undone.
 type draftFiles struct {
-	files  *storage.Scratch
+	files  scratch
+	filter keyFilter
 	undone []span // ascending; a new slice at each change
 	end    int    // the number behind its last change; files of a failed write may have more
 }
@@ -70,10 +71,11 @@ func (s *spilled) find(key []byte, mark int) (storage.Draft, bool, error) {
 	if s == nil {
 		return storage.Draft{}, false, nil
 	}
-	if k, ok := s.kinds[kindOf(string(key))]; !ok || string(key) < k.least || string(key) > k.most || !s.filter.mayHave(key) {
+	k, ok := s.kinds[kindOf(string(key))]
+	if inRange := ok && k.least <= string(key) && string(key) <= k.most; !inRange || !s.filter.mayHave(maphash.Bytes(keyFilterSeed, key)) {
 		return storage.Draft{}, false, nil
 	}
-	return s.files.Find(key, s.sees(mark))
+	return s.files.find(key, s.sees(mark))
 }
 
 // take moves the changes of a buffer into files. When it fails some of them may be there, under
@@ -82,7 +84,7 @@ func (s *spilled) take(b *buffer) error {
 	if s.failed != nil {
 		return s.failed
 	}
-	err := s.files.Write(func(yield func(storage.Draft) bool) {
+	err := s.files.write(func(yield func(storage.Draft) bool) {
 		for i := range b.keys(nil, nil) {
 			for ; i != none; i = b.log.at(int(i)).before {
 				c := b.log.at(int(i))
@@ -99,7 +101,7 @@ func (s *spilled) take(b *buffer) error {
 	s.end = b.first + b.log.n
 	for i := range b.log.n {
 		key := b.log.at(i).key
-		s.filter.add(key)
+		s.filter.add(maphash.String(keyFilterSeed, key))
 		s.noteKey(key)
 	}
 	s.count += b.log.n
@@ -115,15 +117,19 @@ func (s *spilled) noteKey(key string) {
 	}
 }
 
+// writeFilterBytes is the size of the filter over a transaction's spilled writes, if memory allows.
+const writeFilterBytes = 2 << 20
+
 // spill moves what the buffer has in memory to files.
-func (b *buffer) spill(open func() (*storage.Scratch, error)) error {
+func (b *buffer) spill(pool *scratchPool, open func() (*storage.Scratch, error)) error {
 	if b.spilled == nil {
-		files, err := open()
+		files, err := pool.get(open)
 		if err != nil {
 			return err
 		}
-		b.spilled = &spilled{draftFiles: draftFiles{files: files}, kinds: map[string]keys{}, filter: new(keyFilter)}
+		b.spilled = &spilled{draftFiles: draftFiles{files: files}, kinds: map[string]keys{}}
 	}
+	b.spilled.filter.grow(min(writeFilterBytes, pool.budget.allowance()/4))
 	if err := b.spilled.take(b); err != nil {
 		return err
 	}
@@ -134,7 +140,7 @@ func (b *buffer) spill(open func() (*storage.Scratch, error)) error {
 // ownWrites are a transaction's writes in the order of a scan, the last of each key.
 type ownWrites struct {
 	memory  []ownWrite
-	files   *storage.Drafts // nil: none
+	files   *drafts // nil: none
 	reverse bool
 	head    ownWrite // of files
 	more    bool     // there is a head
@@ -162,7 +168,7 @@ func (b *buffer) own(lo, hi []byte, reverse bool, mark int) ownWrites {
 		}
 	}
 	if b.spilled != nil && b.spilled.meets(lo, hi) {
-		o.files = b.spilled.files.Scan(lo, hi, reverse, b.spilled.sees(mark))
+		o.files = b.spilled.files.scan(lo, hi, reverse, b.spilled.sees(mark))
 		o.pull()
 	}
 	return o

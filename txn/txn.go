@@ -154,9 +154,9 @@ func (t *Tx) unchanged(key []byte, at hlc.Timestamp) (exists bool, err error) {
 // locksFree is how many locks a transaction may take whatever others hold.
 var locksFree = threshold.Of("txn.locksFree", 1000, 16, 256)
 
-// holds counts locks that were asked for: 53200 when the node has no memory for many.
+// holds counts locks that were asked for: 53200 when the node has no memory for many, and they cannot spill.
 func (t *Tx) holds(locks int) error {
-	if t.locked += locks; t.locked > locksFree && t.locks.budget.full() {
+	if t.locked += locks; t.locked > locksFree && t.locks.budget.full() && t.locks.refuses(t.ID) {
 		return errFull(t.locks.budget)
 	}
 	return nil
@@ -278,27 +278,20 @@ func (t *Tx) set(key []byte, w write) error {
 	return t.fits()
 }
 
-// spillLeast is what it takes for writes to go to files because of others' memory.
-var spillLeast = threshold.Of[int64]("txn.spillLeast", storage.SmallScratchBytes, 1<<10, 8<<10)
-
 // fits holds that the writes are within what a transaction may keep in memory.
 func (t *Tx) fits() error {
 	size := t.buf.inLog()
 	large := t.maxBytes > 0 && size > t.maxBytes
-	least := spillLeast
-	if t.buf.spilled == nil { // the first spill must also save the memory of its files and their filter
-		least *= 2
-	}
 	switch {
-	case t.spill != nil && (large || size > least && t.locks.budget.Crowded()):
-		if err := t.buf.spill(t.spill); err != nil {
+	case t.spill != nil && (large || size > t.locks.budget.allowance()):
+		if err := t.buf.spill(t.locks.writeScratch, t.spill); err != nil {
 			return err
 		}
 	case large:
 		return types.Errorf("53200", "transaction holds more than %d bytes of changes", t.maxBytes).
 			WithHint("Commit more often, or use COPY in several parts.")
 	}
-	if t.share.set(t.buf.memory()); t.share.taken > 0 && t.locks.budget.full() {
+	if t.share.set(t.buf.memory()); t.spill == nil && t.share.taken > 0 && t.locks.budget.full() {
 		return errFull(t.locks.budget)
 	}
 	return nil
@@ -446,7 +439,7 @@ func (t *Tx) End() {
 // Clear forgets the writes, which are logged, and keeps the locks: the transaction is prepared.
 func (t *Tx) Clear() {
 	if t.buf.spilled != nil {
-		t.buf.spilled.files.Close()
+		t.buf.spilled.files.close((*storage.Scratch).Close)
 	}
 	t.buf = buffer{}
 	t.share.set(0)

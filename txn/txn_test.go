@@ -26,8 +26,7 @@ import (
 // in memory or some in files.
 func TestView(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		fs := vfs.NewMem()
-		s, err := storage.Open(storage.Options{FS: fs, Dir: "db"})
+		s, err := storage.Open(storage.Options{FS: vfs.NewMem(), Dir: "db"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -48,8 +47,13 @@ func TestView(t *testing.T) {
 		sn := s.Snapshot(5, nil)
 		defer sn.Close()
 		o := Options{MaxBytes: rapid.SampledFrom([]int64{1 << 20, 1, 300}).Draw(t, "memory")}
-		o.Spill = func() (*storage.Scratch, error) { return storage.OpenScratch(fs, "scratch", nil) }
-		tx := New(1, s, NewLocks(time.Second, nil), o)
+		o.Spill = func() (*storage.Scratch, error) { return storage.OpenScratch(vfs.NewMem(), "scratch", nil) }
+		budget := drawBudget(t)
+		locks := NewLocks(time.Second, budget)
+		if budget != nil {
+			defer neighbour(t, 2, locks, o.Spill).End()
+		}
+		tx := New(1, s, locks, o)
 		defer tx.End()
 		type moment struct {
 			view  View
@@ -97,6 +101,9 @@ func TestView(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+		if budget != nil {
+			defer neighbour(t, 3, locks, o.Spill).End()
+		}
 		for _, m := range append(moments, moment{View{Snapshot: sn, Tx: tx}, model}) {
 			m.view.compare(t, m.model)
 			for range 3 {
@@ -108,6 +115,27 @@ func TestView(t *testing.T) {
 			}
 		}
 	})
+}
+
+// drawBudget returns no budget, or one that others have filled, so that spills share their stores.
+func drawBudget(t *rapid.T) *Budget {
+	if !rapid.Bool().Draw(t, "full") {
+		return nil
+	}
+	b := NewBudget(1 << 30)
+	b.held.Store(2 << 30)
+	return b
+}
+
+// neighbour returns a transaction that has spilled some of the keys of TestView.
+func neighbour(t *rapid.T, id ID, locks *Locks, spill func() (*storage.Scratch, error)) *Tx {
+	tx := New(id, nil, locks, Options{MaxBytes: 1, Spill: spill})
+	for _, key := range []string{"k0", "k3", "table1-2", "table2-5"} {
+		if err := tx.Put([]byte(key), []byte("foreign")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return tx
 }
 
 // compare holds a view against what is in it.

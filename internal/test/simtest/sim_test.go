@@ -141,8 +141,8 @@ func (s *sim) draining() bool {
 	return slices.ContainsFunc(s.groups, func(g *group) bool { return g.drained.Load() })
 }
 
-// The transaction memory of nodes. The scarce one is less than the files of a spill need, so a node refuses every
-// transaction that outgrows life.inParts.
+// The transaction memory of nodes. The scarce one is less than a store for spills needs, so transactions spill early,
+// and share their stores.
 const (
 	scarceTxBytes = 48 << 10
 	ampleTxBytes  = 2 << 30
