@@ -43,13 +43,16 @@ func (t *Tx) analyze(ctx context.Context, x *sql.Analyze) error {
 // analyzeTable samples one table and stores its statistics. auto marks an ANALYZE that no client has
 // requested.
 func (t *Tx) analyzeTable(ctx context.Context, x *sql.Analyze, rel *catalog.Relation, auto bool) error {
+	if auto { // the shards charge its samples
+		backgroundJob{o: &t.r.o}.awaitShards(ctx)
+	}
 	reserved, err := samplesize.Reserve(ctx, t.Catalog(), rel, sampleRows)
 	if err != nil {
 		return err
 	}
 	defer reserved.Release()
 	samples, err := t.Catalog().SampleLeaves(rel, sampleRows, func(leaf *catalog.Relation, want int) ([]*catalog.Sample, error) {
-		return t.samples(ctx, leaf, reserved.Rows(want))
+		return t.samples(ctx, leaf, reserved.Rows(want), auto)
 	})
 	if err != nil {
 		return err
@@ -58,7 +61,7 @@ func (t *Tx) analyzeTable(ctx context.Context, x *sql.Analyze, rel *catalog.Rela
 }
 
 // samples draws about want rows of a table from its shards in parallel. It sees the transaction's own writes.
-func (t *Tx) samples(ctx context.Context, rel *catalog.Relation, want int) (out []*catalog.Sample, err error) {
+func (t *Tx) samples(ctx context.Context, rel *catalog.Relation, want int, background bool) (out []*catalog.Sample, err error) {
 	m, err := t.r.clusterMap()
 	if err != nil {
 		return nil, err
@@ -67,7 +70,7 @@ func (t *Tx) samples(ctx context.Context, rel *catalog.Relation, want int) (out 
 	if rel.Placement.Strategy == catalog.Reference {
 		ids = ids[:1]
 	}
-	w := (&statement{t: t, r: t.r, m: m, settings: t.settings()}).newBatch()
+	w := (&statement{t: t, r: t.r, m: m, settings: t.settings(), background: background}).newBatch()
 	w.reads = true
 	for _, id := range ids {
 		w.add(id, remote.Statement{SQL: shardproto.SampleTable, Result: remote.Binary, Params: []remote.Param{

@@ -35,7 +35,8 @@ type statement struct {
 	holding holding
 	trying  bool // its requests are a trial of a rowLocker
 
-	explain string // the options of EXPLAIN ANALYZE, if it explains this statement
+	explain    string // the options of EXPLAIN ANALYZE, if it explains this statement
+	background bool   // no client waits for it, although it has a session
 
 	settings   settings
 	schema     uint64      // catalog version of the plan, 0 while the transaction has its own
@@ -229,7 +230,7 @@ func (s *statement) contextFor(l *link, cells shardproto.Cells) shardproto.Conte
 	c := shardproto.Context{Versions: shardproto.Versions{Ownership: s.m.Ownership, Schema: s.schema}, Snapshot: s.at, Cells: cells}
 	c.RouterChecksKeys = s.q == nil || s.q.Spread() // the router's internal writes violate no foreign key
 	c.Balanced = l.balanced != nil
-	c.Background = (s.t.o.Info == nil || s.t.o.Info.Background()) && s.r.o.reached(protocol.BackgroundLabels)
+	c.Background = (s.background || s.t.o.Info == nil || s.t.o.Info.Background()) && s.r.o.reached(protocol.BackgroundLabels)
 	c.AnyNode, c.Floor = s.node != "" || c.Balanced, s.floor
 	c.ChecksDeferred = s.env != nil && s.env.Follows == exec.FollowsSettled
 	if s.mode != shardproto.Fixed { // a fixed snapshot needs its own catalog

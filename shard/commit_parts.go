@@ -164,7 +164,7 @@ func (t *Tx) logParts(client context.Context, gid string) (done func(), parts in
 		if err := client.Err(); err != nil {
 			return context.Cause(client)
 		}
-		pace(client, t, b.Count())
+		pace(client, t, b.Count(), int64(b.Size()))
 		b = t.patches.of(t.e.store(), b)
 		if !t.isSmallDeletion() {
 			if err := t.e.space.checkReserved(&t.reserved, int64(b.Size()), !t.grew); err != nil {

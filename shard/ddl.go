@@ -368,9 +368,10 @@ func (t *Tx) eachRow(
 	it := s.view().Summaries(layout).Scan(prefix, tablecodec.PrefixEnd(prefix), false)
 	defer it.Close()
 	unit, own, known := uint32(0), false, false
-	for read := 1; it.Next(); read++ {
-		if read%batchRows == 0 && read > wholeKeys {
-			pace(ctx, t, batchRows/readsPerKey)
+	for read, bytes := 1, 0; it.Next(); read++ {
+		if bytes += len(it.Row().Value); read%batchRows == 0 && read > wholeKeys {
+			pace(ctx, t, batchRows/readsPerKey, int64(bytes))
+			bytes = 0
 		}
 		if n := tablecodec.UnitOfRowKey(it.Row().Key); n != unit || !known {
 			unit, own, known = n, t.e.ownsUnit(tb, n), true

@@ -99,7 +99,7 @@ func bulkLoad(ctx context.Context, t *Tx, sorted *extsort.Sorter, recordBytes in
 	shared := int(sharedRecordBytes(int(progress.Total.Load()), sorted.Bytes()))
 	flush := func() error {
 		defer progress.Done.Add(int64(b.Count()))
-		pace(ctx, t, b.Count())
+		pace(ctx, t, b.Count(), int64(b.Size()))
 		if err := cmp.Or(context.Cause(ctx), t.e.space.admit(int64(b.Size()))); err != nil {
 			return err
 		}

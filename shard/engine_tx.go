@@ -44,9 +44,9 @@ type Tx struct {
 	grew       bool                              // has written rows, not only deleted some
 	reserved   reservation                       // disk space reserved for its records
 
-	smallCommits int64 // the shard's count of small commits when it began
-	partSize     int   // bytes of each part in which it is logged; 0 for one record
-	pacedKeys    int   // its writes at the last call of paceWrites
+	smallCommits int64       // the shard's count of small commits when it began
+	partSize     int         // bytes of each part in which it is logged; 0 for one record
+	paced        writeTotals // its writes at the last call of paceWrites
 
 	defining  statementContext // the context of the definition in progress
 	functions *builtin.Context // the session and time that functions in the current definition see

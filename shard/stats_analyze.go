@@ -86,7 +86,8 @@ func (t *Tx) sampleUnits(ctx context.Context, tb *table, units []uint32, want in
 	samples, flush := make([]*catalog.Sample, len(strata)), sync.OnceValue(e.store().Flush)
 	for i, x := range strata {
 		s := &sampling{t: tb, view: view, flush: flush, want: x.want, most: min(sampleSeen*x.want, sampleUnitRows), out: &catalog.Sample{}}
-		if err := s.sampleStratum(ctx, e.store(), x); err != nil {
+		err := s.sampleStratum(ctx, e.store(), x)
+		if chargeSample(t, s.bytesRead); err != nil {
 			return nil, err
 		}
 		samples[i] = s.out
@@ -105,6 +106,7 @@ type sampling struct {
 	most        int          // rows to read sequentially from a large unit
 	out         *catalog.Sample
 	seen        int
+	bytesRead   int64
 	rows, bytes float64   // estimated totals of the table
 	zeros       []float32 // stands in for omitted vectors
 }
@@ -259,6 +261,7 @@ func (s *sampling) samplePiece(ctx context.Context, lo, hi []byte, places []int)
 	it := s.scan(lo, hi)
 	defer func() { err = cmp.Or(err, it.Close()) }()
 	for ; n < len(places) && it.Next(); n++ {
+		s.bytesRead += int64(len(it.Row().Value))
 		if err := s.keep(it, places[n]); err != nil {
 			return n, err
 		}
@@ -298,6 +301,7 @@ func (s *sampling) read(ctx context.Context, lo, hi []byte, most int) (rows, byt
 		s.seen++
 		rows++
 		bytes += len(v.Key) + it.WholeLen()
+		s.bytesRead += int64(len(v.Key) + len(v.Value))
 		if s.seen%1024 == 0 && ctx.Err() != nil {
 			return rows, bytes, nil, context.Cause(ctx)
 		}

@@ -198,6 +198,10 @@ func TestAnalyzeRests(t *testing.T) {
 			cancel()
 			c.expect("SELECT reltuples FROM pg_class WHERE relname = 't'", step.want)
 		}
+		before := chargedBytes(s.Shard, "automatic analyze")
+		if c.run("ANALYZE t"); before < 10*5500 || chargedBytes(s.Shard, "automatic analyze") != before {
+			t.Errorf("the scheduler has %d bytes for 5,500 rows, or has counted a client's ANALYZE", before)
+		}
 	})
 }
 

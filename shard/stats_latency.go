@@ -32,7 +32,7 @@ func (l *clientLatency) add(t *Tx, statements int64, began time.Time) {
 	case info == nil, info.Background(), info.Login == RouterRole:
 		return
 	}
-	if t.pacedKeys <= wholeKeys { // a large transaction must not yield to itself
+	if !isLarge(t) { // a large transaction must not yield to itself
 		scheduler.Observe(statements, began, now)
 	}
 }
@@ -42,6 +42,16 @@ func (l *clientLatency) add(t *Tx, statements int64, began time.Time) {
 func chargeBackgroundWrites(t *Tx) {
 	if t.last.Background {
 		routerRequests(t.e.opts.Scheduler).Charge(throttle.Cost{Bytes: t.tx.Bytes()})
+	}
+}
+
+// chargeSample charges the scheduler with the bytes that a sample has read, unless a client has asked for it.
+func chargeSample(t *Tx, bytes int64) {
+	switch scheduler, cost := t.e.opts.Scheduler, (throttle.Cost{Bytes: bytes}); {
+	case t.last.Background:
+		routerRequests(scheduler).Charge(cost)
+	case t.o.Info != nil && isAutoAnalyze(t.o.Info):
+		scheduler.Worker("automatic analyze", throttle.Maintenance).Charge(cost)
 	}
 }
 

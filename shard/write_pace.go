@@ -12,23 +12,38 @@ import (
 // the clock, because a shard's batch also waits for the pauses of other shards.
 const keyTime = 1500 * time.Nanosecond
 
-// pace is called for each batch of keys of a large transaction. That counts as background work once a small
-// one has committed beside it; a lone loader is the only client. Nothing is paced where the machine's load is
-// unknown. The end of ctx ends the pause.
-func pace(ctx context.Context, t *Tx, keys int) {
+// pace is called for each batch of a large transaction, with its bytes of disk. That counts as background work
+// once a small one has committed beside it; a lone loader is the only client. Nothing is paced where the machine's
+// load is unknown. The end of ctx ends the pause.
+func pace(ctx context.Context, t *Tx, keys int, bytes int64) {
 	if throttle.NoteBulk(); t.e.opts.Busy != nil && sharesLog(t) {
 		worker := t.e.opts.Scheduler.Worker("large transactions", throttle.Bulk)
-		_ = worker.Pace(ctx, throttle.Cost{Time: time.Duration(keys) * keyTime})
+		_ = worker.Pace(ctx, throttle.Cost{Time: time.Duration(keys) * keyTime, Bytes: bytes})
 	}
 }
 
-// paceWrites is called before each write, and paces a large transaction for the keys since the last call.
+// paceWrites is called before each write, and paces a large transaction for its writes since the last call. Their bytes
+// count here if they go to the files of a spill, and again when they are logged.
 func paceWrites(ctx context.Context, t *Tx) {
-	keys := t.tx.Writes()
-	if keys > wholeKeys {
-		pace(ctx, t, max(keys-t.pacedKeys, 0))
+	before := t.paced
+	t.paced = writeTotals{t.tx.Writes(), t.tx.Bytes()}
+	switch keys := max(t.paced.keys-before.keys, 0); {
+	case t.tx.Spilled():
+		pace(ctx, t, keys, max(t.paced.bytes-before.bytes, 0))
+	case t.paced.keys > wholeKeys:
+		pace(ctx, t, keys, 0)
 	}
-	t.pacedKeys = keys
+}
+
+// writeTotals is how much a transaction has written.
+type writeTotals struct {
+	keys  int
+	bytes int64
+}
+
+// isLarge reports whether a transaction is one that the scheduler may pace.
+func isLarge(t *Tx) bool {
+	return t.paced.keys > wholeKeys || max(t.paced.bytes, t.tx.Bytes()) > wholeBytes
 }
 
 // readsPerKey is the number of rows that can be read in about the time it takes to write one key.

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
 // TestLargeWorkIsPaced runs on a fake clock, which only pauses advance.
@@ -44,4 +46,35 @@ func TestLargeWorkIsPaced(t *testing.T) {
 			}
 		}
 	})
+}
+
+// chargedBytes returns the bytes that a worker has reported to a shard's scheduler.
+func chargedBytes(s *Shard, worker string) int64 {
+	for _, status := range s.opts.Scheduler.Status() {
+		if status.Name == worker {
+			return status.Bytes
+		}
+	}
+	return 0
+}
+
+// TestBackgroundWorkReportsBytes writes a few wide rows, whose keys take next to no time.
+func TestBackgroundWorkReportsBytes(t *testing.T) {
+	const rows, width = 2000, 1500
+	s := sqlOn(t, openSlots(t, vfs.NewMem(), testSlots, func(o *Options) { o.Busy = func() bool { return false } }))
+	defer closeShard(t, s.Shard)
+	c := s.session()
+	c.run("CREATE TABLE small (n int); CREATE TABLE t (id int PRIMARY KEY, x text)")
+	c.run(fmt.Sprintf("BEGIN; INSERT INTO t SELECT i, repeat('x', %d) FROM generate_series(1, %d) i", width, rows))
+	s.session().run("INSERT INTO small VALUES (1)")
+	c.run("COMMIT; DELETE FROM t")
+	if got := chargedBytes(s.Shard, "large transactions"); got < rows*width {
+		t.Errorf("a large transaction has reported %d bytes", got)
+	}
+	if _, err := s.store().Collect(t.Context(), s.Visible()); err != nil {
+		t.Fatal(err)
+	}
+	if got := chargedBytes(s.Shard, "garbage collection"); got < 2*rows*16 {
+		t.Errorf("garbage collection has reported %d bytes", got)
+	}
 }

@@ -69,6 +69,7 @@ type collection struct {
 	overwritten    [][]byte      // as in sweep, for the step
 	done           bool
 	removed        int
+	diskBytes      int64 // that the step has read from files, or written
 }
 
 func (c *collection) run(ctx context.Context) error {
@@ -80,7 +81,7 @@ func (c *collection) run(ctx context.Context) error {
 		if err := c.step(ctx); err != nil {
 			return err
 		}
-		if c.store.collector.Charge(throttle.Cost{Time: time.Since(began)}); c.from == nil {
+		if c.store.collector.Charge(throttle.Cost{Time: time.Since(began), Bytes: c.diskBytes}); c.from == nil {
 			break
 		}
 		if err := c.store.collector.Wait(ctx); err != nil {
@@ -110,7 +111,7 @@ func (c *collection) step(ctx context.Context) (err error) {
 	b := s.db.NewBatch()
 	defer func() { err = errors.Join(err, b.Close(), s.closeIter(all)) }()
 
-	c.tombstones, c.overwritten = c.tombstones[:0], c.overwritten[:0]
+	c.tombstones, c.overwritten, c.diskBytes = c.tombstones[:0], c.overwritten[:0], 0
 	sweep := c.sweepRecent
 	if c.listed != nil {
 		sweep = c.sweepListed
@@ -118,6 +119,7 @@ func (c *collection) step(ctx context.Context) (err error) {
 	if err := sweep(all, b); err != nil {
 		return err
 	}
+	c.diskBytes += uncachedBytes(all.Stats()) + int64(b.Len())
 	if err := s.commitGC(ctx, b); err != nil {
 		return err
 	}
@@ -162,6 +164,7 @@ func (c *collection) sweepRecent(all *cursor, b *pebble.Batch) (err error) {
 			swept = true
 		}
 	}
+	c.diskBytes += uncachedBytes(recent.Stats())
 	return c.store.watch.classify(recent.Error())
 }
 
@@ -195,6 +198,11 @@ func (c *collection) seek(it *cursor, prefix []byte) bool {
 	return it.SeekPrefixGE(prefix)
 }
 
+// uncachedBytes returns the size of the blocks that an iterator has read from files.
+func uncachedBytes(stats pebble.IteratorStats) int64 {
+	return int64(stats.InternalStats.BlockBytes - stats.InternalStats.BlockBytesInCache)
+}
+
 // tombstonesPerLock is the number of tombstones removed under one hold of the apply lock, which stops the
 // applier.
 var tombstonesPerLock = threshold.Of("storage.tombstonesPerLock", 128, 1, 8)
@@ -215,6 +223,7 @@ func (c *collection) removeTombstones(tombstones [][]byte) (err error) {
 		return err
 	}
 	size := b.Len()
+	c.diskBytes += int64(size)
 	if err := s.commit(b); err != nil {
 		return err
 	}
