@@ -39,6 +39,10 @@ func (c *Catalog) Apply(version uint64, changes []Change) (*Catalog, error) {
 		e.copyCompiled(compiledWithFunctions)
 	}
 	next := e.Finish(version)
+	if version < c.version { // a history leads only forward
+		next.history = newHistory()
+		return next, nil
+	}
 	next.history = c.history.after(keys)
 	next.history.before = c.version
 	for _, key := range keys {

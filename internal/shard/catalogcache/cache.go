@@ -44,14 +44,6 @@ type Cache struct {
 	read   lastRead
 }
 
-// lastRead is the catalog that was last read in full. The next one shares its relations where their
-// rows have the same timestamps.
-type lastRead struct {
-	catalog *catalog.Catalog
-	written map[string]hlc.Timestamp // by key
-	applied int                      // DDL commits since
-}
-
 // New returns an empty cache. store returns the store in use, and withVirtual adds the relations that
 // code provides to a stored catalog.
 func New(mu *syncutil.Mutex, store func() *storage.Store, withVirtual func(*catalog.Catalog) *catalog.Catalog) *Cache {
@@ -166,39 +158,7 @@ func (c *Cache) readBelow(next, known hlc.Timestamp) (*catalog.Catalog, error) {
 	if err != nil || !ok || mark.Time <= known {
 		return nil, err
 	}
-	return c.readAll(sn, mark.Time)
-}
-
-// readAll reads a catalog, and decodes only the relations that differ from those of the last read.
-func (c *Cache) readAll(sn *storage.Snapshot, version hlc.Timestamp) (*catalog.Catalog, error) {
-	var rows [][2][]byte
-	before, written := c.read, map[string]hlc.Timestamp{}
-	it := sn.Scan([]byte{tablecodec.CatalogTag}, []byte{tablecodec.CatalogTag + 1}, false)
-	for it.Next() {
-		v := it.Version()
-		row := [2][]byte{slices.Clone(v.Key[1:])}
-		if at, ok := before.written[string(row[0])]; !ok || at != v.Time {
-			row[1] = slices.Clone(v.Value)
-		}
-		if catalog.IsRelation(row[0]) {
-			written[string(row[0])] = v.Time
-		}
-		rows = append(rows, row)
-	}
-	if err := it.Close(); err != nil {
-		return nil, err
-	}
-	load := catalog.Load
-	if before.catalog != nil {
-		load = before.catalog.LoadBeside
-	}
-	cat, err := load(uint64(version), pairs(rows))
-	if err != nil {
-		return nil, err
-	}
-	cat = c.withVirtual(cat)
-	c.read = lastRead{catalog: cat, written: written}
-	return cat, nil
+	return c.readOlder(sn, mark.Time)
 }
 
 // withStatistics returns a catalog with the statistics of a snapshot.
@@ -270,7 +230,7 @@ func (c *Cache) At(ts hlc.Timestamp) *catalog.Catalog {
 	if i := slices.IndexFunc(c.older, func(cat *catalog.Catalog) bool { return cat.Version() == uint64(mark.Time) }); i >= 0 {
 		return c.older[i]
 	}
-	cat, err := c.readAll(sn, mark.Time)
+	cat, err := c.readOlder(sn, mark.Time)
 	if err != nil {
 		return nil
 	}
