@@ -43,12 +43,37 @@ type rangeDeleter struct {
 	pending [][]byte // sorted keys that b had written when the cursor was opened
 	count   uint32   // b.Count() after the last range; if that changes, pending is incomplete
 	mixed   bool     // the record writes between its ranges, so all further ranges get range tombstones
+
+	// Of the current call of deleteRows.
+	ranged bool // it has added a range tombstone
+	bytes  int  // that its point deletions free
+}
+
+// deleteRows deletes a range of user keys with their out-of-line values, and counts it as garbage. The size of point
+// deletions is known, so the ledger need neither store nor measure their ranges.
+func (d *rangeDeleter) deleteRows(lo, hi []byte) error {
+	d.ranged, d.bytes = false, 0
+	err := d.delete(prefixOf(spaceData, lo), endOf(spaceData, hi))
+	if err == nil && d.store.outOfLine.overlaps(lo, hi) {
+		err = d.delete(prefixOf(spaceValues, lo), endOf(spaceValues, hi))
+	}
+	if d.ranged {
+		d.store.garbage.noteRange(lo, hi)
+	} else if d.bytes > 0 {
+		d.store.garbage.noteBytes(lo, hi, d.bytes)
+	}
+	return err
+}
+
+func (d *rangeDeleter) addTombstone(lo, hi []byte) error {
+	d.ranged = true
+	return d.b.DeleteRange(lo, hi, nil)
 }
 
 func (d *rangeDeleter) delete(lo, hi []byte) (err error) {
 	if d.it == nil {
 		if d.store.apply.tombstones.take(d.store.flushes.progress.Load()) {
-			return d.b.DeleteRange(lo, hi, nil)
+			return d.addTombstone(lo, hi)
 		}
 		if err := d.open(); err != nil {
 			return err
@@ -57,18 +82,19 @@ func (d *rangeDeleter) delete(lo, hi []byte) (err error) {
 	d.mixed = d.mixed || d.count != d.b.Count()
 	defer func() { d.count = d.b.Count() }()
 	if i, _ := slices.BinarySearchFunc(d.pending, lo, compare); d.mixed || compare(lo, hi) >= 0 || i < len(d.pending) && compare(d.pending[i], hi) < 0 {
-		return d.b.DeleteRange(lo, hi, nil)
+		return d.addTombstone(lo, hi)
 	}
 	var keys [][]byte
 	d.it.SetBounds(lo, hi)
 	for ok := d.it.First(); ok; ok = d.it.Next() {
 		if len(keys) == pointDeleteKeys {
-			return d.b.DeleteRange(lo, hi, nil)
+			return d.addTombstone(lo, hi)
 		}
-		keys = append(keys, slices.Clone(d.it.Key()))
+		value := d.it.LazyValue()
+		keys, d.bytes = append(keys, slices.Clone(d.it.Key())), d.bytes+entryBytes+value.Len()
 	}
 	if err := d.it.Error(); err != nil {
-		return cmp.Or(ignoreDamage(err), d.b.DeleteRange(lo, hi, nil))
+		return cmp.Or(ignoreDamage(err), d.addTombstone(lo, hi))
 	}
 	for _, key := range keys {
 		if err := d.b.Delete(key, nil); err != nil {

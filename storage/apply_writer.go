@@ -90,11 +90,7 @@ func (w *writer) deleteRange(ranges *rangeDeleter, lo, hi []byte) error {
 	if err := w.endBulk(); err != nil { // an ingested table would precede the whole batch
 		return err
 	}
-	w.store.garbage.noteRange(lo, hi)
-	if err := ranges.delete(prefixOf(spaceData, lo), endOf(spaceData, hi)); err != nil || !w.store.outOfLine.overlaps(lo, hi) {
-		return err
-	}
-	return ranges.delete(prefixOf(spaceValues, lo), endOf(spaceValues, hi))
+	return ranges.deleteRows(lo, hi)
 }
 
 // finish writes the held out-of-line values, as an ingested table if it can. It also raises the format

@@ -67,10 +67,13 @@ func (l *garbageLedger) region(lo, hi []byte) *garbage {
 }
 
 // noteVersions counts removed versions of a key.
-func (l *garbageLedger) noteVersions(key []byte, bytes int) {
+func (l *garbageLedger) noteVersions(key []byte, bytes int) { l.noteBytes(key, key, bytes) }
+
+// noteBytes counts removed versions of the keys from lo to hi.
+func (l *garbageLedger) noteBytes(lo, hi []byte, bytes int) {
 	l.Lock()
 	defer l.Unlock()
-	l.region(key, key).bytes += uint64(bytes)
+	l.region(lo, hi).bytes += uint64(bytes)
 }
 
 // noteRange counts a deletion of the keys from lo to before hi.
@@ -164,12 +167,15 @@ func (s *Store) compactIfWorthwhile(ctx context.Context, g *garbage) (done bool,
 	if err != nil {
 		return false, err
 	}
+	if g.kept = waste < reclaimBytesMin; g.kept {
+		return g.bytes == 0, nil // or each dropped table would stay in the ledger
+	}
 	size, err := s.Size(g.lo, end)
 	if err != nil {
 		return false, err
 	}
-	if g.kept = waste < reclaimBytesMin || waste < size/3; g.kept {
-		return g.bytes == 0 && waste < reclaimBytesMin, nil // or each dropped table would stay in the ledger
+	if g.kept = waste < size/3; g.kept {
+		return false, nil
 	}
 	for _, space := range []byte{spaceData, spaceValues} {
 		if err := s.compact(ctx, prefixOf(space, g.lo), prefixOf(space, end), true); err != nil {
