@@ -359,10 +359,10 @@ func (s *Shard) Owns(units []placement.Unit) bool {
 // Ranges returns the key ranges that hold the rows of units, one for each unit and table.
 func (s *Shard) Ranges(units []placement.Unit) [][2][]byte {
 	var out [][2][]byte
-	tables := tablesBySpace(s.Catalog())
+	tables := s.spaces.of(s.Catalog())
 	for _, u := range units {
-		for _, rel := range tables[u.Space] {
-			lo, hi := tablecodec.UnitRange(rel.StorageID(), u)
+		for _, id := range tables.in(u.Space).ids {
+			lo, hi := tablecodec.UnitRange(id, u)
 			out = append(out, [2][]byte{lo, hi})
 		}
 	}

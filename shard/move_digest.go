@@ -45,7 +45,7 @@ func digestUnits(ctx context.Context, s *Shard, units []placement.Unit, since, a
 		s.clock.Observe(at)
 	}
 	if since != 0 {
-		d, err := digestChanges(s.store(), s.Catalog(), units, since, at)
+		d, err := digestChanges(s.store(), s.spaces.of(s.Catalog()), units, since, at)
 		return d, sqlError(err)
 	}
 	// Whatever is prepared later commits above at. An undecided transaction may be staged, and have no keys yet.
@@ -57,7 +57,7 @@ func digestUnits(ctx context.Context, s *Shard, units []placement.Unit, since, a
 	var ranges [][2][]byte
 	if undecided := settled < min(at, visible); undecided {
 		ranges = s.Ranges(units)
-	} else if occupied, err := occupiedRanges(s.store(), s.Catalog(), units); err == nil {
+	} else if occupied, err := occupiedRanges(s.store(), s.spaces.of(s.Catalog()), units); err == nil {
 		ranges = slices.Concat(slices.Collect(maps.Values(occupied))...)
 		slices.SortFunc(ranges, func(a, b [2][]byte) int { return bytes.Compare(a[0], b[0]) })
 	} else {
@@ -74,11 +74,11 @@ func digestUnits(ctx context.Context, s *Shard, units []placement.Unit, since, a
 }
 
 // digestChanges returns the digest of what was committed in the units after since, up to at.
-func digestChanges(store *storage.Store, cat *catalog.Catalog, units []placement.Unit, since, at hlc.Timestamp) (sum storage.Digest, err error) {
+func digestChanges(store *storage.Store, tables spaceTables, units []placement.Unit, since, at hlc.Timestamp) (sum storage.Digest, err error) {
 	if err := checkTablesExisted(store, units, since); err != nil {
 		return sum, err
 	}
-	for _, g := range tablesBySpace(cat).grids(units) {
+	for _, g := range tables.grids(units) {
 		d, err := g.Changes(store, since, at)
 		if err != nil {
 			return sum, err

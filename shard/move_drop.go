@@ -39,29 +39,20 @@ func dropUnitsCall(s *Shard) func(context.Context, *conn, []types.Value) (types.
 
 func (d *unitDrop) run(ctx context.Context) error {
 	cat := d.s.Catalog()
-	tables := tablesBySpace(cat)
+	tables := d.s.spaces.of(cat)
 	for _, g := range tables.grids(d.units) {
-		byStorage := make(map[catalog.StorageID]*catalog.Relation, len(g.Tables))
-		var vectorIndexes []catalog.StorageID
-		for _, rel := range tables[g.space] {
-			byStorage[rel.StorageID()] = rel
-			d.common = d.common || rel.Placement.Strategy == catalog.Reference
-			for _, x := range rel.Indexes {
-				if x.IsVector() {
-					vectorIndexes = append(vectorIndexes, x.StorageID())
-				}
-			}
-		}
+		list := tables.in(g.space)
+		d.common = d.common || list.common
 		rows, err := g.Occupied(d.s.store())
 		if err != nil {
 			return err
 		}
 		for _, p := range rows {
-			if err := d.drop(ctx, cat, byStorage[p.Table], placement.Unit{Space: g.space, N: p.Unit}); err != nil {
+			if err := d.drop(ctx, cat, list.relations[p.Table], placement.Unit{Space: g.space, N: p.Unit}); err != nil {
 				return err
 			}
 		}
-		if err := d.dropVectorGrid(ctx, unitgrid.New(tablecodec.IndexTag, vectorIndexes, g.Units)); err != nil {
+		if err := d.dropVectorGrid(ctx, unitgrid.New(tablecodec.IndexTag, slices.Clone(list.vectors), g.Units)); err != nil {
 			return err
 		}
 	}

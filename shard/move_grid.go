@@ -1,8 +1,10 @@
 package shard
 
 import (
+	"cmp"
 	"maps"
 	"slices"
+	"sync/atomic"
 
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/shard/unitgrid"
@@ -13,7 +15,33 @@ import (
 
 // spaceTables lists tables by the placement.Unit.Space in which their rows are stored. A reference table has its
 // own space with the single unit 0.
-type spaceTables map[uint32][]*catalog.Relation
+type spaceTables map[uint32]*spaceList
+
+// spaceList is the tables of one space.
+type spaceList struct {
+	ids       []catalog.StorageID // ascending
+	relations map[catalog.StorageID]*catalog.Relation
+	vectors   []catalog.StorageID // of their vector indexes, ascending
+	common    bool                // every shard has their rows
+}
+
+// spaceCache keeps the spaceTables of one catalog, because each step of each move needs them.
+type spaceCache struct{ last atomic.Pointer[catalogSpaces] }
+
+type catalogSpaces struct {
+	catalog *catalog.Catalog
+	tables  spaceTables
+}
+
+// of returns the tables of a catalog. The caller must not change them.
+func (c *spaceCache) of(cat *catalog.Catalog) spaceTables {
+	last := c.last.Load()
+	if last == nil || last.catalog != cat {
+		last = &catalogSpaces{cat, tablesBySpace(cat)}
+		c.last.Store(last)
+	}
+	return last.tables
+}
 
 func tablesBySpace(cat *catalog.Catalog) spaceTables {
 	out := spaceTables{}
@@ -26,10 +54,29 @@ func tablesBySpace(cat *catalog.Catalog) spaceTables {
 		case catalog.Range, catalog.Geo, catalog.Vector, catalog.Reference:
 			space = rel.Space()
 		}
-		out[space] = append(out[space], rel)
+		if out[space] == nil {
+			out[space] = &spaceList{relations: map[catalog.StorageID]*catalog.Relation{}}
+		}
+		out[space].add(rel)
+	}
+	for _, list := range out {
+		list.ids = slices.Sorted(maps.Keys(list.relations))
+		slices.Sort(list.vectors)
 	}
 	return out
 }
+
+func (l *spaceList) add(rel *catalog.Relation) {
+	l.relations[rel.StorageID()], l.common = rel, l.common || rel.Placement.Strategy == catalog.Reference
+	for _, x := range rel.Indexes {
+		if x.IsVector() {
+			l.vectors = append(l.vectors, x.StorageID())
+		}
+	}
+}
+
+// in returns the tables of a space, which may be none.
+func (t spaceTables) in(space uint32) *spaceList { return cmp.Or(t[space], &spaceList{}) }
 
 // spaceGrid is the grid of the rows of one space.
 type spaceGrid struct {
@@ -44,19 +91,15 @@ func (t spaceTables) grids(units []placement.Unit) (out []spaceGrid) {
 		numbers[u.Space] = append(numbers[u.Space], u.N)
 	}
 	for _, space := range slices.Sorted(maps.Keys(numbers)) {
-		ids := make([]catalog.StorageID, len(t[space]))
-		for i, rel := range t[space] {
-			ids[i] = rel.StorageID()
-		}
-		out = append(out, spaceGrid{unitgrid.New(tablecodec.RowTag, ids, numbers[space]), space})
+		out = append(out, spaceGrid{unitgrid.New(tablecodec.RowTag, slices.Clone(t.in(space).ids), numbers[space]), space})
 	}
 	return out
 }
 
 // occupiedRanges returns those of Shard.Ranges that may hold data, by unit.
-func occupiedRanges(store *storage.Store, cat *catalog.Catalog, units []placement.Unit) (map[placement.Unit][][2][]byte, error) {
+func occupiedRanges(store *storage.Store, tables spaceTables, units []placement.Unit) (map[placement.Unit][][2][]byte, error) {
 	out := map[placement.Unit][][2][]byte{}
-	for _, g := range tablesBySpace(cat).grids(units) {
+	for _, g := range tables.grids(units) {
 		pairs, err := g.Occupied(store)
 		if err != nil {
 			return nil, err
@@ -78,13 +121,15 @@ func (m MoveGrids) ToCopy(units []placement.Unit) (out []unitgrid.Grid, events [
 	if events, err = eventRanges(m.Shard, units); err != nil {
 		return nil, nil, err
 	}
-	tables := tablesBySpace(m.Shard.Catalog())
+	grids := m.Shard.spaces.of(m.Shard.Catalog()).grids(units)
 	former, err := formerTables(m.Shard)
-	for _, rel := range former {
-		tables[spaceOf(rel)] = append(tables[spaceOf(rel)], rel)
-	}
-	for _, g := range tables.grids(units) {
-		out = append(out, g.Grid)
+	for _, g := range grids {
+		for _, rel := range former {
+			if spaceOf(rel) == g.space {
+				g.Tables = append(g.Tables, rel.StorageID())
+			}
+		}
+		out = append(out, unitgrid.New(g.Tag, g.Tables, g.Units))
 	}
 	return out, events, err
 }

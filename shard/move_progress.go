@@ -73,7 +73,7 @@ func (s *Shard) UnitBytes() (string, error) {
 	}
 	s.mu.Unlock()
 	var b strings.Builder
-	for _, g := range tablesBySpace(s.Catalog()).grids(owned) {
+	for _, g := range s.spaces.of(s.Catalog()).grids(owned) {
 		sizes := map[uint32]uint64{}
 		pairs, err := g.Occupied(s.store())
 		if err == nil {

@@ -87,6 +87,7 @@ type Shard struct {
 	upkeep  syncutil.RWMutex // shared by maintenance, exclusive to replace the store; taken before mu
 	tables  sync.Map         // *catalog.Relation → *table; cleared when the catalog changes
 	scans   sync.Map         // types.OID of a table or index → *scanCount
+	spaces  spaceCache
 	counted atomic.Pointer[unitCounter]
 
 	mu struct {

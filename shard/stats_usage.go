@@ -127,7 +127,7 @@ func unitSizes(ctx context.Context, s *Shard) (string, error) {
 		}
 	}
 	s.mu.Unlock()
-	ranges, err := occupiedRanges(s.store(), s.Catalog(), owned)
+	ranges, err := occupiedRanges(s.store(), s.spaces.of(s.Catalog()), owned)
 	if err != nil {
 		return "", err
 	}
