@@ -194,6 +194,31 @@ func TestPoolFinishesWhatFitsAlone(t *testing.T) {
 	})
 }
 
+// TestStrainedPoolRunsLess has an overdrawer that works for a while, and then stands still.
+func TestStrainedPoolRunsLess(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		SetStrained(true)
+		defer SetStrained(false)
+		p, first, began := &Pool{Limit: 1000}, &Claim{}, time.Now()
+		if err := p.Charge(first, 300); err != nil {
+			t.Fatal(err)
+		}
+		go func() {
+			for range 30 {
+				time.Sleep(time.Second)
+				if err := p.Charge(first, 1); err != nil {
+					t.Error(err)
+				}
+			}
+		}()
+		second := &Claim{Context: t.Context}
+		err := errors.Join(p.Charge(second, 300), p.Charge(second, 300))
+		if waited := time.Since(began); err != nil || waited < 30*time.Second || waited > 35*time.Second {
+			t.Errorf("got %v after %v", err, waited)
+		}
+	})
+}
+
 func TestPoolWaitsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := &Pool{Limit: 1000}

@@ -11,13 +11,15 @@ import (
 
 // Pool is memory that running statements take piece by piece, so none knows its need in advance. When it is full, one
 // claim at a time may overdraw until it alone has the whole limit, and the others wait for that. A statement that fits
-// alone therefore ends, and all together take at most twice the limit. It is safe for concurrent use.
+// alone therefore ends, and all together take at most twice the limit. In a strained process it is full
+// earlier, but only for claims that wait behind progress. It is safe for concurrent use.
 type Pool struct {
 	Limit int64 // 0 for none
 
 	held       atomic.Int64
 	overdrawer atomic.Pointer[Claim]
 	steps      atomic.Int64 // of overdrawers; waiters tell progress by it
+	stepped    atomic.Int64 // the time of the last step, in Unix nanoseconds
 }
 
 // Claim is what one session has of a Pool, over all its nested statements and cursors.
@@ -60,7 +62,7 @@ func (p *Pool) Charge(c *Claim, bytes int64) error {
 	switch {
 	case bytes <= 0:
 		p.giveBack(c, -bytes)
-	case p.try(c, bytes):
+	case c == nil && p.try(nil, bytes, p.Limit), c != nil && p.try(c, bytes, p.level()):
 	case c == nil || c.held.Load()+bytes > p.Limit:
 		return ErrFull
 	default:
@@ -87,14 +89,24 @@ func (p *Pool) giveBack(c *Claim, bytes int64) {
 	if c != nil {
 		c.held.Add(-bytes)
 	}
-	if o := p.overdrawer.Load(); o != nil && (all <= p.Limit || o.held.Load() <= p.small()) {
+	if o := p.overdrawer.Load(); o != nil && (all <= UnderStrain(p.Limit) || o.held.Load() <= p.small()) {
 		p.overdrawer.CompareAndSwap(o, nil)
 	}
 }
 
-// try takes bytes if that needs no wait.
-func (p *Pool) try(c *Claim, bytes int64) bool {
-	fits := p.held.Add(bytes) <= p.Limit || p.Limit == 0
+// level returns the bytes above which claims must overdraw or wait. Strain lowers it only while the overdrawer makes
+// progress, and so causes no deadlock.
+func (p *Pool) level() int64 {
+	low := UnderStrain(p.Limit)
+	if low < p.Limit && p.overdrawer.Load() != nil && time.Since(time.Unix(0, p.stepped.Load())) >= strainedPart*stallAfter {
+		return p.Limit
+	}
+	return low
+}
+
+// try takes bytes if that needs no wait. The pool counts as full above a level.
+func (p *Pool) try(c *Claim, bytes, full int64) bool {
+	fits := p.held.Add(bytes) <= full || p.Limit == 0
 	if c == nil {
 		if !fits {
 			p.held.Add(-bytes)
@@ -107,6 +119,7 @@ func (p *Pool) try(c *Claim, bytes int64) bool {
 	}
 	if own <= p.Limit && (p.overdrawer.Load() == c || p.overdrawer.CompareAndSwap(nil, c)) {
 		p.steps.Add(1)
+		p.stepped.Store(time.Now().UnixNano())
 		return true
 	}
 	p.held.Add(-bytes)
@@ -118,7 +131,7 @@ func (p *Pool) await(c *Claim, bytes int64) error {
 	ctx, tick := c.Context(), time.NewTicker(pollEvery)
 	defer tick.Stop()
 	steps, since := p.steps.Load(), time.Now()
-	for reviewed := since; !p.try(c, bytes); {
+	for reviewed := since; !p.try(c, bytes, p.level()); {
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)

@@ -49,8 +49,8 @@ func cgroup() int64 {
 // heap is Go's memory limit as this package has set it, 0 for none.
 var heap struct {
 	sync.Mutex
-	target int64 // by the budget
-	chosen int64 // in force
+	budget, outside int64 // as LimitHeap has found them
+	chosen          int64 // in force
 }
 
 // LimitHeap sets Go's soft memory limit, so that the collector runs before the kernel kills the process.
@@ -61,12 +61,14 @@ func LimitHeap(outside int64) {
 	if all == 0 || os.Getenv("GOMEMLIMIT") != "" || Configured() != math.MaxInt64 {
 		return
 	}
-	limit := max(all-outside, all/9*5)
+	limit := heapLimit(all, outside)
 	heap.Lock()
 	defer heap.Unlock()
-	heap.target, heap.chosen = limit, limit
+	heap.budget, heap.outside, heap.chosen = all, outside, limit
 	debug.SetMemoryLimit(limit)
 }
+
+func heapLimit(budget, outside int64) int64 { return max(budget-outside, budget/9*5) }
 
 // Configured returns the Go memory limit that the user has set, math.MaxInt64 for none.
 func Configured() int64 {

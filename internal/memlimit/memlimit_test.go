@@ -78,17 +78,35 @@ func TestBudget(t *testing.T) {
 
 func TestHeadroom(t *testing.T) {
 	const mb = 1 << 20
-	inCgroup(t, 100*mb)
+	inCgroup(t, 1000*mb)
 	t.Setenv("GOMEMLIMIT", "")
-	LimitHeap(0)
+	LimitHeap(100 * mb)
+	for _, step := range []struct {
+		usage
+		limit    int64
+		strained bool
+	}{
+		{usage{live: 1000 * mb, overhead: 20 * mb}, 1120 * mb, true},
+		{usage{live: 600 * mb}, 800 * mb, true},
+		{usage{live: 500 * mb, outside: 250 * mb}, 650 * mb, true},
+		{usage{live: 500 * mb, outside: 50 * mb}, 800 * mb, false},
+	} {
+		adjust(step.usage, 32*mb)
+		if got := debug.SetMemoryLimit(-1) - 32*mb; got != step.limit || Configured() != math.MaxInt64 {
+			t.Errorf("%+v: the limit is %d", step, got)
+		}
+		if got := admission.UnderStrain(mb) < mb; got != step.strained {
+			t.Errorf("%+v: strained is %t", step, got)
+		}
+	}
+}
+
+func TestMeasure(t *testing.T) {
+	const mb = 1 << 20
 	live := make([]byte, 120*mb)
 	runtime.GC()
-	if adjust(0); debug.SetMemoryLimit(-1) < 140*mb || Configured() != math.MaxInt64 || admission.UnderStrain(mb) == mb {
-		t.Errorf("with a live heap over the budget the limit is %d", debug.SetMemoryLimit(-1))
+	if u := measure(20 * mb); u.live < 100*mb || u.live > 110*mb || u.overhead <= 0 || u.overhead > 50*mb {
+		t.Errorf("120 MB, of which 20 are ballast, measure as %+v", u)
 	}
 	runtime.KeepAlive(live)
-	runtime.GC()
-	if adjust(0); debug.SetMemoryLimit(-1) != 90*mb || admission.UnderStrain(mb) != mb {
-		t.Errorf("afterwards the limit is %d", debug.SetMemoryLimit(-1))
-	}
 }
