@@ -202,7 +202,7 @@ func (f *front) open(ctx context.Context) error {
 	f.threads.Go(func() { rowIDs.Run(f.ctx) })
 	o := router.Options{
 		Map: f.current.Load, Refresh: f.refresh, Shards: f.data.shards, Incarnation: incarnation, NextRowID: rowIDs.Next,
-		AssignUnits: f.assigner(maps), Exclusive: f.exclusive, Password: newVerifier, Procedures: map[string]router.Procedure{}, Signature: admin.Signature, Functions: setFunctions(append(procedures.Functions(), views.CentroidsFunction())),
+		AssignUnits: f.assigner(maps), Exclusive: f.exclusive, Password: newVerifier, Procedures: routerProcedures(procedures), Signature: admin.Signature, Functions: setFunctions(append(procedures.Functions(), views.CentroidsFunction())),
 		Relations: admin.Relations(), Virtual: f.changes.views(linkView{links: f.o.world.links, peers: f.peers}.before(resources.before(views.Rows))), Logger: f.log, Reads: reads, RequireProtocol: requireProtocol(f.o.store),
 		Protocol: f.o.world.versions.inForce, CutQuiet: f.wires.cutQuiet, Scheduler: f.o.world.scheduler,
 		Limits: router.Limits{FanoutMax: f.o.limits.MaxFanout, Hold: f.o.hold},
@@ -216,12 +216,6 @@ func (f *front) open(ctx context.Context) error {
 	}
 	if f.fleet != nil {
 		o.Led = f.fleet.led
-	}
-	for _, name := range procedures.Names() {
-		o.Procedures[name] = func(ctx context.Context, info *session.Info, args []session.Arg) (*exec.Result, error) {
-			_, err := procedures.Call(ctx, info, name, args)
-			return nil, err
-		}
 	}
 	if f.router, err = router.New(ctx, o); err != nil {
 		return f.refusedAs(ctx, err)
@@ -240,6 +234,18 @@ func (f *front) open(ctx context.Context) error {
 		return err
 	}
 	return f.openHTTP(views, o.Metrics)
+}
+
+// routerProcedures returns the procedures in the form in which a router calls them.
+func routerProcedures(procedures *admin.Procedures) map[string]router.Procedure {
+	byName := map[string]router.Procedure{}
+	for _, name := range procedures.Names() {
+		byName[name] = func(ctx context.Context, info *session.Info, args []session.Arg) (*exec.Result, error) {
+			_, err := procedures.Call(ctx, info, name, args)
+			return nil, err
+		}
+	}
+	return byName
 }
 
 // clusterViews returns the views, without the fields that need the router.

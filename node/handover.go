@@ -64,7 +64,7 @@ func (m *member) switchover(ctx context.Context, target string) error {
 		}
 	} else if n, ok := nodeOf(m.current.Load(), target); !ok {
 		return noNode(ctx, m.o.store, target)
-	} else if err := m.answersSQL(ctx, n); err != nil && m.published(target) {
+	} else if err := m.forward.answersSQL(ctx, n); err != nil && m.published(target) {
 		return types.Errorf("55000", "%s does not accept connections at %s, so clients could not reach it as primary", target, n.SQL).
 			WithHint("Check that node, or name another standby: %v.", err)
 	} else if m.published(target) {
@@ -81,10 +81,10 @@ func (m *member) switchover(ctx context.Context, target string) error {
 }
 
 // answersSQL asks a node that is to be primary for a sign of life where clients will come.
-func (m *member) answersSQL(ctx context.Context, n cluster.Node) error {
+func (f *forwarder) answersSQL(ctx context.Context, n cluster.Node) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, answerLimit, fmt.Errorf("no answer within %v", answerLimit))
 	defer cancel()
-	err := m.forward.there(ctx, n.SQL)
+	err := f.there(ctx, n.SQL)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -101,7 +101,7 @@ func (m *member) successor(ctx context.Context, fit func(id string) bool) string
 		return cmp.Or(-compareBool(a.SyncMode == ha.Sync, b.SyncMode == ha.Sync), cmp.Compare(a.LagBytes, b.LagBytes))
 	})
 	for _, s := range standbys {
-		if n, ok := nodeOf(m.current.Load(), s.NodeID); ok && m.answersSQL(ctx, n) == nil && fit(n.ID) {
+		if n, ok := nodeOf(m.current.Load(), s.NodeID); ok && m.forward.answersSQL(ctx, n) == nil && fit(n.ID) {
 			return s.NodeID
 		}
 	}

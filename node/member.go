@@ -261,13 +261,19 @@ func (m *member) build() error {
 		Store: o.store, Problem: m.fitness.problem, Files: m.files,
 	}
 	close(m.built)
+	m.buildNative()
+	return m.buildSQL()
+}
+
+// buildNative makes the server of the port on which the cluster's own processes call.
+func (m *member) buildNative() {
+	o := m.o
 	m.grpc = newGRPCServer(o.world, m.membersOnly()...)
 	m.ha.Register(m.grpc)
 	rebuild.Register(m.grpc, o.cluster, witness{m})
 	diagnostics.Register(m.grpc, m.diagnostics)
 	detour.Register(m.grpc, o.world.links.dialer, m.routers.abandon)
 	rpc.RegisterReshardServer(m.grpc, stream.NewSource(o.cluster, m.shard, m.retained))
-	return m.buildSQL()
 }
 
 func (m *member) askClosed() {

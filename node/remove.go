@@ -35,7 +35,7 @@ func (m *member) remove(ctx context.Context, id string) error {
 		return tellPrimary(ctx, m.forward, shard, "remove_node", id)
 	case id == m.o.id:
 		return types.Errorf("55000", "%s is the primary of shard %d", id, shard).WithHint("Run a switchover first.")
-	case m.reaches(ctx, n):
+	case reaches(ctx, m.o, m.ha, n):
 		return types.Errorf("55000", "%s is still running", id).WithHint("Stop it first. A removed node rejoins the shard if it is started again.")
 	}
 	doc := consensus.Nodes(m.o.store).At(id)
@@ -50,15 +50,15 @@ func (m *member) remove(ctx context.Context, id string) error {
 	return err
 }
 
-// reaches reports whether a node of this shard answers, or goes on following this one. The stream of
+// reaches reports whether a node of this shard answers, or goes on following its primary. The stream of
 // a node that has just stopped ends a moment later.
-func (m *member) reaches(ctx context.Context, n cluster.Node) bool {
+func reaches(ctx context.Context, o memberOptions, primary *ha.Node, n cluster.Node) bool {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	if n.Native != "" && runs(ctx, m.o, n.ID, n.Native) {
+	if n.Native != "" && runs(ctx, o, n.ID, n.Native) {
 		return true
 	}
-	for slices.ContainsFunc(m.ha.Standbys(), func(s ha.StandbyStatus) bool { return s.NodeID == n.ID && s.State != "disconnected" }) {
+	for slices.ContainsFunc(primary.Standbys(), func(s ha.StandbyStatus) bool { return s.NodeID == n.ID && s.State != "disconnected" }) {
 		if retry.Sleep(ctx, 20*time.Millisecond) != nil {
 			return true
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"os"
 	"slices"
@@ -108,18 +109,8 @@ func Router(ctx context.Context, o RouterOptions) error {
 	if err != nil {
 		return err
 	}
-	o.Features = cmp.Or(o.Features, strings.Join(file.Features, ","))
-	world, err := o.world(log)
-	if err = cmp.Or(err, checkMapFeatures(world.features, first)); err != nil {
-		return err
-	}
-	if world.Host, err = o.takeAdvertisedHost(); err != nil {
-		return err
-	}
-	if world.region, err = o.Region.config(world, file.Cluster, o.SecretFile); err != nil {
-		return err
-	}
-	if world, err = world.withDefaultStrategy(file.DefaultStrategy); err != nil {
+	world, err := o.worldOf(log, file, first)
+	if err != nil {
 		return err
 	}
 	if o.Check {
@@ -170,6 +161,23 @@ func Router(ctx context.Context, o RouterOptions) error {
 	logMemoryBudget(log)
 	fmt.Fprintf(o.Out, "helios %s: router is ready on %s\n", o.Version, f.addr)
 	return waitFor(ctx, f.failed)
+}
+
+// worldOf returns the world that the flags and the cluster file describe, and completes the flags from the file. first is
+// the map with which the router would found the cluster.
+func (o *RouterOptions) worldOf(log *slog.Logger, file *cluster.File, first *cluster.Map) (World, error) {
+	o.Features = cmp.Or(o.Features, strings.Join(file.Features, ","))
+	world, err := o.world(log)
+	if err = cmp.Or(err, checkMapFeatures(world.features, first)); err != nil {
+		return World{}, err
+	}
+	if world.Host, err = o.takeAdvertisedHost(); err != nil {
+		return World{}, err
+	}
+	if world.region, err = o.Region.config(world, file.Cluster, o.SecretFile); err != nil {
+		return World{}, err
+	}
+	return world.withDefaultStrategy(file.DefaultStrategy)
 }
 
 // founded refuses a cluster that nobody has founded yet.

@@ -340,16 +340,21 @@ func (o ServerOptions) member(ctx context.Context, w World) error {
 		}
 		return err
 	}
+	return o.runMember(ctx, m, answered)
+}
+
+// runMember runs a shard node until ctx ends or it fails. It calls answered once the node has started, or has failed to.
+func (o ServerOptions) runMember(ctx context.Context, m memberOptions, answered func()) error {
 	n, err := startMember(ctx, m)
 	answered()
 	if err != nil {
 		return err
 	}
-	defer stopSoon(n.stop, w.Logger)
+	defer stopSoon(n.stop, m.world.Logger)
 	defer n.door.onHangup()()
 	n.threads.Go(func() {
 		if n.answering() {
-			logMemoryBudget(w.Logger)
+			logMemoryBudget(m.world.Logger)
 			fmt.Fprintf(o.Out, "helios %s: node %s of shard %d is ready on %s\n", o.Version, o.NodeID, m.shard, n.sqlAddr)
 			o.checkPassword(n)
 		}

@@ -216,6 +216,11 @@ func (t *Tx) retry(ctx context.Context, s *statement, err error, a *attempts) er
 	if ctx.Err() != nil {
 		return cancelled(ctx)
 	}
+	return t.renew(ctx, s, v, err, a)
+}
+
+// renew is the part of retry for an attempt that met something outdated or unavailable, as v says.
+func (t *Tx) renew(ctx context.Context, s *statement, v verdict, err error, a *attempts) error {
 	links := len(t.links)
 	if s.env.Nested.Repeatable() && !s.undo(ctx, v == newerVersion && !s.attempt.optimistic()) {
 		return clientError(err)

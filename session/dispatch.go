@@ -137,11 +137,6 @@ func (s *Session) ddl(ctx context.Context, stmt sql.Statement, po *portal) (stri
 	if err != nil {
 		return "", err
 	}
-	if _, ok := stmt.(*sql.Checkpoint); ok {
-		if cat := s.catalog(); !cat.Acts(s.roleOID(cat), catalog.CheckpointOID) {
-			return "", types.Errorf("42501", "must be superuser or have privileges of pg_checkpoint to do CHECKPOINT")
-		}
-	}
 	if err := (tableUsers{s}).notInUse(ctx, stmt); err != nil {
 		return "", err
 	}
@@ -188,6 +183,11 @@ func (s *Session) ddl(ctx context.Context, stmt sql.Statement, po *portal) (stri
 
 // prepareDDL does what a definition needs to know of sessions and settings.
 func (s *Session) prepareDDL(ctx context.Context, stmt sql.Statement) (sql.Statement, error) {
+	if _, ok := stmt.(*sql.Checkpoint); ok {
+		if cat := s.catalog(); !cat.Acts(s.roleOID(cat), catalog.CheckpointOID) {
+			return nil, types.Errorf("42501", "must be superuser or have privileges of pg_checkpoint to do CHECKPOINT")
+		}
+	}
 	if s.inner() { // a router has done it
 		return stmt, nil
 	}

@@ -90,18 +90,7 @@ func (f *functions) Call(ctx context.Context, function string, args []types.Valu
 		id, err := f.session.transactionID(ctx, f.Catalog)
 		return []types.Row{{id}}, true, err
 	case "inet_client_addr", "inet_client_port", "inet_server_addr", "inet_server_port":
-		end := f.session.info.Remote
-		if strings.Contains(function, "server") {
-			end = f.session.info.Local
-		}
-		address, port := remoteOf(end)
-		switch {
-		case strings.HasSuffix(function, "addr"):
-			return []types.Row{{address}}, true, nil
-		case address.IsNull():
-			return []types.Row{{types.Null}}, true, nil
-		}
-		return []types.Row{{port}}, true, nil
+		return []types.Row{{endpointPart(f.session.info, function)}}, true, nil
 	case "pg_blocking_pids":
 		pids, err := f.session.blocking(ctx, uint32(args[0].AsInt()))
 		return []types.Row{{pids}}, true, err
@@ -126,6 +115,19 @@ func (f *functions) Call(ctx context.Context, function string, args []types.Valu
 		}
 	}
 	return f.Catalog.Call(ctx, function, args)
+}
+
+// endpointPart returns the value of inet_client_addr, inet_client_port, inet_server_addr or inet_server_port.
+func endpointPart(info *Info, function string) types.Value {
+	end := info.Remote
+	if strings.Contains(function, "server") {
+		end = info.Local
+	}
+	address, port := remoteOf(end)
+	if strings.HasSuffix(function, "addr") || address.IsNull() {
+		return address
+	}
+	return port
 }
 
 // transactionID is the number of the running transaction, drawn when it is first asked for.
