@@ -97,6 +97,20 @@ func TestLockHolderPasses(t *testing.T) {
 	})
 }
 
+// TestYoungerLockHolderPasses has the oldest transaction use the reserve, and then wait for the lock of a younger one.
+func TestYoungerLockHolderPasses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, began := NewGate(limits), time.Now()
+		ask(t.Context(), g, 100, time.Time{}).expect(t, "granted")
+		oldest := ask(t.Context(), g, 50, began)
+		time.Sleep(2 * stallAfter)
+		oldest.expect(t, "granted")
+		younger := ask(t.Context(), g, 50, time.Now())
+		time.Sleep(2 * deadlockAfter)
+		younger.expect(t, "granted")
+	})
+}
+
 func TestSilentClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := NewGate(limits)

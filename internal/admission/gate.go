@@ -9,9 +9,9 @@
 //
 // A statement keeps its memory while it waits for a lock, or for another process. Whoever it waits for may be in the
 // queue, and no process sees the whole cycle. The gate therefore has a reserve above its limit. When the queue stands
-// still, the waiter with the oldest transaction overdraws, unless an older one is doing so. If even that brings no
-// progress, waiters that may hold locks fail with 40P01, which releases those. The others cannot be part of a cycle,
-// and wait on.
+// still, the waiter with the oldest transaction overdraws, unless an older one is doing so. That one may need a younger
+// one's lock, so without progress the others that may hold locks follow, one by one. Once the reserve is used up, they
+// fail with 40P01, which releases their locks. Waiters without locks cannot be part of a cycle, and wait on.
 package admission
 
 import (
@@ -54,6 +54,8 @@ const (
 	evictAfter = 5 * time.Second
 	// deadlockAfter is how long a waiter that may hold locks waits while no holder makes progress.
 	deadlockAfter = 20 * time.Second
+	// rescueAfter is how long such a waiter waits before it overdraws out of turn.
+	rescueAfter = 15 * time.Second
 	// A request of up to Running/quickOne bytes skips the queue, while all such take up to Running/quickAll.
 	quickOne, quickAll = 32, 4
 )
@@ -188,13 +190,12 @@ func (t *Ticket) review(ctx context.Context) (done bool, err error) {
 	g, now := t.gate, time.Now()
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	stuck := min(now.Sub(t.queued), now.Sub(time.Unix(0, g.progress.Load())))
 	switch {
 	case t.wanted == 0:
 		return true, nil
 	case ctx.Err() != nil:
 		err = context.Cause(ctx)
-	case !t.age.IsZero() && stuck >= deadlockAfter:
+	case !t.age.IsZero() && t.stuckFor(now) >= deadlockAfter:
 		err = errDeadlock()
 		g.progress.Store(now.UnixNano()) // one victim may be enough
 	}
@@ -260,6 +261,11 @@ func (t *Ticket) silentFor(now time.Time) time.Duration {
 	return 0
 }
 
+// stuckFor returns how long a queued ticket has waited without any holder's progress. It needs the gate's lock.
+func (t *Ticket) stuckFor(now time.Time) time.Duration {
+	return min(now.Sub(t.queued), now.Sub(time.Unix(0, t.gate.progress.Load())))
+}
+
 // precedes orders tickets by the age of their locks. One without locks comes last.
 func (t *Ticket) precedes(other *Ticket) bool {
 	return !t.age.IsZero() && (other.age.IsZero() || t.age.Before(other.age))
@@ -295,7 +301,9 @@ func (g *Gate) dispatch(now time.Time) {
 		}
 	}
 	if t := g.overdrawer(now, all); t != nil {
-		t.overdraws = true
+		if t.overdraws = true; t.stuckFor(now) >= rescueAfter {
+			g.progress.Store(now.UnixNano()) // one may be enough
+		}
 		g.grant(t)
 	} else if len(g.mu.queue) > 0 {
 		g.evictFor(g.mu.queue[0], now, all)
@@ -321,7 +329,8 @@ func (g *Gate) overdrawer(now time.Time, all int64) (chosen *Ticket) {
 		}
 		stalled := min(now.Sub(g.mu.moved), now.Sub(t.queued)) >= patience
 		free := oldest == nil || oldest == t
-		due := free && (stalled || t.held > t.kept) || stalled && t.precedes(oldest)
+		inTurn := free && (stalled || t.held > t.kept) || stalled && t.precedes(oldest)
+		due := inTurn || !t.age.IsZero() && t.stuckFor(now) >= rescueAfter
 		if due && all+t.wanted <= limit && (chosen == nil || t.precedes(chosen)) {
 			chosen = t
 		}
