@@ -161,3 +161,32 @@ func TestVersionIsHiddenUntilPrepared(t *testing.T) {
 	}
 	wantVersion(t, c.Newest(), 1)
 }
+
+// TestOlderVersionsAreDerived counts what a start allocates for each version before the newest, among few and many objects.
+func TestOlderVersionsAreDerived(t *testing.T) {
+	perVersion := func(objects int) float64 {
+		h, _ := start(t)
+		edit := catalog.NewEdit(h.newest)
+		for i := range objects {
+			edit.PutRole(&catalog.Role{OID: edit.NextOID(), Name: fmt.Sprint("other", i)})
+		}
+		rows, err := edit.Rows()
+		must(t, err)
+		h.newest = edit.Finish(uint64(h.at) + 10)
+		h.write(rows)
+		load := func() float64 {
+			return testing.AllocsPerRun(1, func() {
+				h.load(New(&syncutil.Mutex{}, func() *storage.Store { return h.store }, func(c *catalog.Catalog) *catalog.Catalog { return c }), Write{})
+			})
+		}
+		h.addRole()
+		before := load()
+		for range 10 {
+			h.addRole()
+		}
+		return (load() - before) / 10
+	}
+	if few, many := perVersion(50), perVersion(500); many > 2*few {
+		t.Errorf("a version takes %.0f allocations among 50 objects, and %.0f among 500", few, many)
+	}
+}
