@@ -236,12 +236,13 @@ func (s *frameworkSide) load(b testing.TB, shape frameworkShape) {
 	}
 }
 
-// warmUp searches until Helios, the first side, has finished what the first searches set off.
+// warmUp searches until Helios, the first side, has finished what the first searches set off. Then it searches each tenant,
+// since a text that names its tenant is planned at its first use.
 func warmUp(b *testing.B, shape frameworkShape, sides []*frameworkSide) {
-	for range 2 {
+	for round := range 2 {
 		sides[0].awaitIdle(b)
 		for _, s := range sides {
-			s.turn(b, shape, 12, &shapeCost{results: map[int][]int{}})
+			s.turn(b, shape, max(12, round*s.tenants()), &shapeCost{results: map[int][]int{}})
 		}
 	}
 }
