@@ -300,7 +300,7 @@ func (s *Session) finish(po *portal, err error) error {
 	err = errors.Join(err, po.rows.close())
 	po.rows = nil
 	if q := po.statement.entry; err == nil && q != nil && q.query != nil && q.query.Target != nil && po.result != nil {
-		s.changed(q.query.Target, q.query.Kind, po.result.Count())
+		po.result.EachWrite(q.query, s.changed)
 	}
 	if s.tx.tx != nil {
 		s.tx.tx.EndStatement(err)

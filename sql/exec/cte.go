@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
@@ -36,11 +37,12 @@ func (env *Env) openWith(n *plan.With) (Rows, error) {
 		sub.ctes.rows[c] = nil
 	}
 	for _, c := range n.CTEs {
-		if writes(c.Plan) {
+		if rel, kind := writtenBy(c.Plan); rel != nil {
 			affected := env.run.affected
 			if _, err := sub.cteRows(env.run.ctx, c); err != nil {
 				return nil, err
 			}
+			env.run.with.note(n, tableWrite{rel, kind, env.run.affected - affected})
 			env.run.affected = affected // the tag counts the body's rows only
 		}
 	}
@@ -71,15 +73,58 @@ func (f *workFrame) close(run *run) error { return errors.Join(f.end(run), f.row
 
 // writes tells whether the node itself is a writing statement.
 func writes(n plan.Node) bool {
+	rel, _ := writtenBy(n)
+	return rel != nil
+}
+
+// writtenBy returns the relation and the kind of a writing statement, or nil for another node.
+func writtenBy(n plan.Node) (_ *catalog.Relation, kind string) {
 	switch n := n.(type) {
-	case *plan.Insert, *plan.Update, *plan.Delete:
-		return true
+	case *plan.Insert:
+		return n.Rel, "INSERT"
+	case *plan.Update:
+		return n.Rel, "UPDATE"
+	case *plan.Delete:
+		return n.Rel, "DELETE"
 	case *plan.With:
-		return writes(n.Body)
+		return writtenBy(n.Body)
 	case *plan.Gather:
-		return !n.Relayed && writes(n.Fragment)
+		if !n.Relayed {
+			return writtenBy(n.Fragment)
+		}
 	}
-	return false
+	return nil, ""
+}
+
+// withWrites is what the writing expressions of a statement have done, which its tag leaves out.
+type withWrites struct {
+	all  []tableWrite
+	body plan.Node
+}
+
+type tableWrite struct {
+	rel  *catalog.Relation
+	kind string
+	rows int64
+}
+
+func (w *withWrites) note(n *plan.With, write tableWrite) {
+	w.all, w.body = append(w.all, write), n.Body
+}
+
+// EachWrite calls f with the rows that each writing part of the statement q has changed. Like Count, it is final after Rows
+// came to its end.
+func (r *Result) EachWrite(q *plan.Query, f func(rel *catalog.Relation, kind string, rows int64)) {
+	rel, kind := q.Target, q.Kind
+	if r.with != nil && len(r.with.all) > 0 { // Target is then that of the first expression
+		for _, w := range r.with.all {
+			f(w.rel, w.kind, w.rows)
+		}
+		rel, kind = writtenBy(r.with.body)
+	}
+	if rel != nil {
+		f(rel, kind, r.Count())
+	}
 }
 
 // cteRows gives the rows of an expression, computing them at first use.

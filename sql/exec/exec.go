@@ -167,6 +167,7 @@ type run struct {
 	framed   bool            // see plan.Query
 	rowByRow bool            // see plan.Query
 	affected int64
+	with     withWrites
 	changed  *changedRows
 }
 
@@ -179,6 +180,7 @@ type Result struct {
 	kind   string
 	rows   int64
 	writes *int64
+	with   *withWrites // may be nil
 }
 
 // Whole tells that nothing is left to be read from where the rows are.
@@ -231,7 +233,7 @@ func Run(ctx context.Context, q *plan.Query, env *Env) (*Result, error) {
 	if err != nil {
 		return nil, errors.Join(err, e.run.ledger.close())
 	}
-	res := &Result{Columns: q.Columns, kind: q.Kind}
+	res := &Result{Columns: q.Columns, kind: q.Kind, with: &e.run.with}
 	res.Rows = &countedRows{Rows: rows, count: &res.rows, ledger: e.run.ledger}
 	if q.Kind != "SELECT" {
 		res.writes = &e.run.affected
