@@ -187,7 +187,7 @@ func (v *Indexes) packLists(ctx context.Context, t *tablecodec.Table, x *tableco
 		next = func(load vecindex.Load) (*vecindex.Packing, error) { return o.index.NextBlockPacking(codes, load) }
 	}
 	for steps := 0; !o.failed() && ctx.Err() == nil; steps++ {
-		if steps == packStepsPerPass || steps > 0 && v.pace.worker.MustWait() {
+		if steps == packStepsPerPass || (steps > 0 || v.pace.rests) && v.pace.worker.MustWait() {
 			v.Wake()
 			break
 		}

@@ -23,7 +23,7 @@ import (
 // their cache, and stores and packs the lists of those that have grown large. On the primary it also starts backfills
 // and reorganizes lists, in small steps that take no locks.
 func (v *Indexes) Maintain() {
-	tick := time.NewTicker(time.Second)
+	tick := time.NewTicker(passEvery)
 	defer tick.Stop()
 	defer v.presorter.close()
 	v.pace.worker = v.Scheduler.Worker("vector indexes", throttle.Maintenance)
@@ -39,7 +39,9 @@ func (v *Indexes) Maintain() {
 			return
 		}
 		err := optional.Step(v.logger, "vector index maintenance", func() error { return v.maintainAll(v.ctx) })
-		v.presorter.endPass()
+		if v.presorter.endPass(); v.pace.rests {
+			v.Wake() // for the steps that it has left out
+		}
 		if err != nil && v.ctx.Err() == nil && v.host.Serving() == nil {
 			v.logger.Warn("vector index maintenance failed", "err", err)
 		}
@@ -161,7 +163,9 @@ func (v *Indexes) maintainIndex(ctx context.Context, t *tablecodec.Table, x *tab
 				o.backlog.rows.Store(0) // writers must not wait for a move
 				return vecindex.Work{}, false, nil
 			}
-			o.backlog.rows.Store(int64(ix.Backlog()))
+			if o.backlog.rows.Store(int64(ix.Backlog())); v.pace.skips(ix.View().Rows(), o.backlog.rows.Load()) {
+				return vecindex.Work{}, false, nil
+			}
 			w, ok, err := ix.Work(func(key string, since uint64) ([]float32, bool, error) { loaded++; return load(key, since) })
 			// The host omits the entries of rows that are being dropped, so the same step may come again.
 			repeated := len(w.Ops) > 0 && slices.EqualFunc(w.Ops, previous, sameWrite)
