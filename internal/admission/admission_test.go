@@ -233,6 +233,22 @@ func TestStrainedPoolRunsLess(t *testing.T) {
 	})
 }
 
+// TestStrainCausesNoDeadlock has a claim overdraw only because of strain, and then wait for the lock of one that needs
+// more than the rest of the pool.
+func TestStrainCausesNoDeadlock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		SetStrained(true)
+		defer SetStrained(false)
+		p, holder := &Pool{Limit: 1000}, &Claim{Context: t.Context}
+		if err := errors.Join(p.Charge(&Claim{}, 300), p.Charge(holder, 400), p.Charge(holder, 400), p.Charge(holder, 200)); err != nil {
+			t.Fatal(err)
+		}
+		if err := p.Charge(&Claim{Context: t.Context}, 800); types.CodeOf(err) != "40P01" {
+			t.Errorf("a second claim beyond the limit got %v, and the pool holds %d", err, p.Held())
+		}
+	})
+}
+
 func TestPoolWaitsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := &Pool{Limit: 1000}

@@ -106,7 +106,8 @@ func (p *Pool) level() int64 {
 
 // try takes bytes if that needs no wait. The pool counts as full above a level.
 func (p *Pool) try(c *Claim, bytes, full int64) bool {
-	fits := p.held.Add(bytes) <= full || p.Limit == 0
+	all := p.held.Add(bytes)
+	fits := all <= full || p.Limit == 0
 	if c == nil {
 		if !fits {
 			p.held.Add(-bytes)
@@ -117,7 +118,9 @@ func (p *Pool) try(c *Claim, bytes, full int64) bool {
 	if fits || own <= p.small() {
 		return true
 	}
-	if own <= p.Limit && (p.overdrawer.Load() == c || p.overdrawer.CompareAndSwap(nil, c)) {
+	// An overdrawer within the limit is one only by strain. Once it stands still, the first claim beyond the limit replaces it.
+	o, replaces := p.overdrawer.Load(), full == p.Limit && all-bytes <= p.Limit
+	if own <= p.Limit && (o == c || (o == nil || replaces) && p.overdrawer.CompareAndSwap(o, c)) {
 		p.steps.Add(1)
 		p.stepped.Store(time.Now().UnixNano())
 		return true
