@@ -41,9 +41,10 @@ type writeTotals struct {
 	bytes int64
 }
 
-// isLarge reports whether a transaction is one that the scheduler may pace.
+// isLarge reports whether a transaction is one that the scheduler may pace. It does not read the writes of one that is
+// over, because after a cancelled commit the applier clears them at any time.
 func isLarge(t *Tx) bool {
-	return t.paced.keys > wholeKeys || max(t.paced.bytes, t.tx.Bytes()) > wholeBytes
+	return t.paced.keys > wholeKeys || t.paced.bytes > wholeBytes || !t.over && t.tx.Bytes() > wholeBytes
 }
 
 // readsPerKey is the number of rows that can be read in about the time it takes to write one key.
