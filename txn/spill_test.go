@@ -1,8 +1,12 @@
 package txn
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
+	"math"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -79,5 +83,47 @@ func TestSpillFails(t *testing.T) {
 	want := append(slices.Repeat([]string{"table-a"}, many), "table-c")
 	if !slices.Equal(got, want) || err != nil {
 		t.Errorf("committed %v, %v", got, err)
+	}
+}
+
+// TestSharedStoreOutlivesFailure fills the disk at each write of one transaction's spill in turn. Another user of the
+// same store must keep its changes, spill more, and remove the files when it ends.
+func TestSharedStoreOutlivesFailure(t *testing.T) {
+	for failed, fit := true, int64(0); failed; fit++ {
+		var room atomic.Int64
+		room.Store(math.MaxInt64)
+		disk := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if op.Kind.ReadOrWrite() == errorfs.OpIsWrite && room.Add(-1) < 0 {
+				return syscall.ENOSPC
+			}
+			return nil
+		}))
+		budget := NewBudget(1 << 30)
+		budget.held.Store(2 << 30)
+		locks := NewLocks(time.Second, budget)
+		o := Options{MaxBytes: 1, Spill: func() (*storage.Scratch, error) { return storage.OpenSmallScratch(disk, "scratch", nil) }}
+		stays, fails := New(1, nil, locks, o), New(2, nil, locks, o)
+		put := func(tx *Tx, key string) error { return tx.Put([]byte(key), bytes.Repeat([]byte(key), 2000)) }
+		if err := put(stays, "a"); err != nil {
+			t.Fatal(err)
+		}
+		room.Store(fit)
+		failed = put(fails, "b") != nil
+		room.Store(math.MaxInt64)
+		fails.End()
+		var got string
+		err := errors.Join(put(stays, "c"), stays.Parts(nil, nil, 1, func(b *storage.Batch) error {
+			for op := range b.Ops() {
+				got += string(op.Value)
+			}
+			return nil
+		}))
+		if err != nil || got != strings.Repeat("a", 2000)+strings.Repeat("c", 2000) {
+			t.Errorf("after %d writes: %d bytes, %v", fit, len(got), err)
+		}
+		stays.End()
+		if left, _ := disk.List(""); len(left) > 0 || budget.Held() != 2<<30 {
+			t.Errorf("after %d writes: files %v are left, and %d bytes", fit, left, budget.Held()-2<<30)
+		}
 	}
 }
