@@ -434,3 +434,33 @@ func TestLockingClauseKeepsItsLimit(t *testing.T) {
 		wantText(t, conn, "SELECT count(*) FROM (SELECT FROM t FOR UPDATE SKIP LOCKED) free", "35")
 	})
 }
+
+// TestOutdatedRunsLeaveNoTrace has rows change under statements that lock the wrong job, or fail, in a run that passes
+// outdated rows on or leaves them out.
+func TestOutdatedRunsLeaveNoTrace(t *testing.T) {
+	aloneAndSharded(t, func(t *testing.T, p *pair, addr string) {
+		conn := p.connect(addr)
+		mustExec(t, conn, `CREATE TABLE t (id int PRIMARY KEY, n int, done bool); CREATE TABLE log (n int);
+			CREATE VIEW checked AS SELECT n FROM log WHERE n = 5 WITH CHECK OPTION; CREATE ROLE worker; GRANT ALL ON t, log TO worker;
+			ALTER TABLE log ENABLE ROW LEVEL SECURITY; CREATE POLICY whole ON log USING (n = 5)`)
+		const (
+			upsert = "WITH up AS (INSERT INTO t SELECT generate_series(1, 5) ON CONFLICT (id) DO UPDATE SET n = 1 RETURNING id) "
+			logged = "SELECT sum(n)::int FROM log"
+		)
+		for _, c := range [][3]string{
+			{
+				"SELECT pg_advisory_lock(id) FROM (SELECT id FROM t WHERE done IS NULL ORDER BY id LIMIT 1 FOR UPDATE) job",
+				"SELECT string_agg(g::text, ' ') FROM generate_series(1, 6) g WHERE NOT pg_try_advisory_xact_lock(g)", "6",
+			},
+			{"INSERT INTO log SELECT (SELECT id FROM t WHERE done IS NULL FOR UPDATE)", logged, "6"},
+			{upsert + "SELECT 1 / (count(*) / 5) FROM up", "SELECT sum(n)::int FROM t", "5"},
+			{upsert + ", note AS (INSERT INTO log SELECT 1 / (count(*) / 5) FROM up) SELECT 1", logged, "1"},
+			{upsert + "INSERT INTO checked SELECT count(*) FROM up", logged, "5"},
+			{"SET ROLE worker; " + upsert + "INSERT INTO log SELECT count(*) FROM up", logged, "5"},
+		} {
+			mustExec(t, conn, "DELETE FROM log; DELETE FROM t; INSERT INTO t SELECT generate_series(1, 6)")
+			besideRowWriters(t, p, addr, c[0], 5)
+			wantText(t, conn, c[1], c[2])
+		}
+	})
+}

@@ -183,7 +183,7 @@ func (s *statement) run(ctx context.Context) (*exec.Result, error) {
 		env.Log = nil // the shards enforce the foreign keys themselves
 	}
 	res, err := exec.Run(ctx, s.q, &env)
-	if s.q.Kind != "SELECT" {
+	if s.q.Kind != "SELECT" || err != nil { // a query runs its writing CTEs at once
 		res, err = s.unlessOutdated(res, err)
 	}
 	if err != nil {

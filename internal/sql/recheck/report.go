@@ -90,8 +90,9 @@ func ParseReport(text string, snapshot hlc.Timestamp) (r Report) {
 	return r
 }
 
-// MayBeSpurious reports whether a run may have failed with err only because it has left out its changed rows.
+// MayBeSpurious reports whether a run may have failed with err only because it has left out its changed rows, or passed
+// them on: a subquery has too many rows, or a value violates a type, a constraint, a view's check option or a policy.
 func MayBeSpurious(err error) bool {
 	code := types.CodeOf(err)
-	return strings.HasPrefix(code, "22") || strings.HasPrefix(code, "23")
+	return code == "21000" || strings.HasPrefix(code, "22") || strings.HasPrefix(code, "23") || code == "44000" || code == "42501"
 }
