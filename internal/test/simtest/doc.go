@@ -7,7 +7,9 @@
 // An even seed draws up to three shards and two routers. Its clients commit across shards, compete
 // for the keys of a global index, load tables that have vector indexes and change their placement, run DDL, and move slots or
 // add and remove shards. In both, one client reads from standbys through a router, and checks how stale
-// its reads are. Another updates rows whose large vectors stay as they are. With every fourth seed, one more changes and searches a vector index that exceeds the cache.
+// its reads are. Another updates rows whose large vectors stay as they are. A third locks, upserts and scans
+// all rows of such a table beside a writer. With every fourth seed, one more changes and searches a vector index that
+// exceeds the cache.
 //
 // Routers do their background work only with every sixteenth seed, from 6 on. They then train a table,
 // adjust its cells, copy its boundary rows and change placements, while faults strike and a client

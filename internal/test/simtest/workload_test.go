@@ -287,6 +287,7 @@ func (w *workload) start() (stop func()) {
 		add(router, 3*time.Second, w.waitThroughMove)
 	}
 	add(router, time.Second, (&patcher{w: w}).workOnce)
+	add(router, time.Second, (&tallier{w: w}).workOnce)
 	return func() {
 		cancel()
 		all.Wait()
