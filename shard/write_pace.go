@@ -28,7 +28,7 @@ func paceWrites(ctx context.Context, t *Tx) {
 	before := t.paced
 	t.paced = writeTotals{t.tx.Writes(), t.tx.Bytes()}
 	switch keys := max(t.paced.keys-before.keys, 0); {
-	case t.tx.Spilled():
+	case t.tx.Spilled() && isLarge(t): // a small one may spill because of others
 		pace(ctx, t, keys, max(t.paced.bytes-before.bytes, 0))
 	case t.paced.keys > wholeKeys:
 		pace(ctx, t, keys, 0)
