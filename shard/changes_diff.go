@@ -21,7 +21,7 @@ type diffCursor struct {
 }
 
 func openDiff(ctx context.Context, e *Engine, r history.Request) (history.Cursor, error) {
-	c := &diffCursor{e: e, r: r, keys: keySorter{spill: e.spill}}
+	c := &diffCursor{e: e, r: r, keys: newKeySorter(e.spill, e.opts.TxMemory)}
 	if err := c.collect(ctx); err != nil {
 		c.Close()
 		return nil, historyError(err)

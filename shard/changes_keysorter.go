@@ -6,24 +6,42 @@ import (
 
 	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/txn"
 )
 
 // keySorter collects keys and returns the distinct ones in order. It spills to files once they exceed
-// keySorterBytes.
+// keySorterBytes, and earlier if the memory of transactions, to which it is charged, is short.
 type keySorter struct {
-	spill func() (*storage.Scratch, error)
-	keys  [][]byte
-	bytes int
-	files *storage.Scratch // nil while all keys are in memory
-	scan  *storage.Drafts  // over files; nil at its end
+	spill  func() (*storage.Scratch, error)
+	charge txn.Charge
+	keys   [][]byte
+	bytes  int
+	files  *storage.Scratch // nil while all keys are in memory
+	scan   *storage.Drafts  // over files; nil at its end
 }
 
 var keySorterBytes = threshold.Of("shard.keySorterBytes", 16<<20, 128, 4<<10)
 
+// keySorterShrink is by how much a sorter's runs shrink at most, since each becomes a file.
+const keySorterShrink = 16
+
+func newKeySorter(spill func() (*storage.Scratch, error), memory *txn.Budget) keySorter {
+	return keySorter{spill: spill, charge: memory.NewCharge()}
+}
+
+// recharge reports the sorter's memory, and returns how many bytes of keys it may keep.
+func (s *keySorter) recharge() int {
+	held := int64(s.bytes)
+	if s.files != nil {
+		held += s.files.Memory()
+	}
+	return max(keySorterBytes/keySorterShrink, int(min(s.charge.Set(held), int64(keySorterBytes))))
+}
+
 func (s *keySorter) add(key []byte) error {
 	const overhead = 32
 	s.keys = append(s.keys, bytes.Clone(key))
-	if s.bytes += len(key) + overhead; s.bytes < keySorterBytes {
+	if s.bytes += len(key) + overhead; s.bytes < s.recharge() {
 		return nil
 	}
 	return s.flush()
@@ -38,6 +56,7 @@ func (s *keySorter) flush() (err error) {
 	slices.SortFunc(s.keys, bytes.Compare)
 	keys := slices.CompactFunc(s.keys, bytes.Equal)
 	s.keys, s.bytes = nil, 0
+	s.recharge()
 	return s.files.Write(func(yield func(storage.Draft) bool) {
 		for _, key := range keys {
 			if !yield(storage.Draft{Key: key}) {
@@ -92,5 +111,6 @@ func (s *keySorter) close() {
 	if s.files != nil {
 		s.files.Close()
 	}
+	s.charge.Set(0)
 	*s = keySorter{}
 }

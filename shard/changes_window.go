@@ -64,7 +64,7 @@ func openCursor(ctx context.Context, e *Engine, r history.Request) (history.Curs
 	if r.Table != 0 {
 		return &storedRows{e: e, r: r}, nil
 	}
-	w := &window{e: e, store: e.store(), r: r, keys: keySorter{spill: e.spill}, emptied: map[types.OID]bool{}}
+	w := &window{e: e, store: e.store(), r: r, keys: newKeySorter(e.spill, e.opts.TxMemory), emptied: map[types.OID]bool{}}
 	if err := w.open(ctx); err != nil {
 		w.Close()
 		return nil, historyError(err)

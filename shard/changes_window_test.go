@@ -17,6 +17,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/twophase"
+	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/wal"
 )
@@ -160,6 +161,30 @@ func TestKeySorterSpills(t *testing.T) {
 	}
 	if err != nil || sorter.current() != nil || sorter.files == nil {
 		t.Errorf("error %v, key %.3s after the last, spilled %v", err, sorter.current(), sorter.files != nil)
+	}
+}
+
+// TestKeySortersShareMemory fills the sorters of change streams that together would take twice the transactions' memory.
+func TestKeySortersShareMemory(t *testing.T) {
+	s := openShard(t, vfs.NewMem())
+	defer closeShard(t, s)
+	memory, sorters := txn.NewBudget(int64(4*keySorterBytes)), make([]keySorter, 8)
+	kept := 0
+	for i := range sorters {
+		sorters[i] = newKeySorter(s.spill, memory)
+		for n := range 60 {
+			succeed(t, sorters[i].add(fmt.Appendf(nil, "%03d%s", n, make([]byte, keySorterBytes/64))))
+		}
+		kept += sorters[i].bytes
+	}
+	if int64(kept) > memory.Limit() || memory.Held() < int64(kept) {
+		t.Errorf("the sorters keep %d bytes of keys, and are charged %d of %d", kept, memory.Held(), memory.Limit())
+	}
+	for i := range sorters {
+		sorters[i].close()
+	}
+	if memory.Held() != 0 {
+		t.Errorf("closed sorters are charged %d bytes", memory.Held())
 	}
 }
 

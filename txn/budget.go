@@ -79,3 +79,15 @@ func (s *share) set(bytes int64) {
 		s.taken = now
 	}
 }
+
+// Charge is memory of a Budget whose holder is no transaction, but can spill as one does. Its owner guards it.
+type Charge struct{ share share }
+
+// NewCharge returns an empty charge.
+func (b *Budget) NewCharge() Charge { return Charge{share{budget: b}} }
+
+// Set says how many bytes the holder has now, and returns how many it may keep unspilled. 0 releases the charge.
+func (c *Charge) Set(bytes int64) (allowance int64) {
+	c.share.set(bytes)
+	return c.share.budget.allowance()
+}
