@@ -73,8 +73,8 @@ func (s *Shard) FinishOwn(ctx context.Context, e Ending) (twophase.GID, twophase
 		return gid, twophase.Outcome{}, err
 	}
 	// The decision is durable. If this node steps down before it has applied it, the next primary
-	// does; 57P03 would tell the client that nothing took effect.
-	if err := s.ResolvePrepared(ctx, gid.String(), o); types.CodeOf(err) != "57P03" {
+	// does; 57P03 would tell the client that nothing took effect. So would 42704, after recovery has applied it first.
+	if err := s.ResolvePrepared(ctx, gid.String(), o); types.CodeOf(err) != "57P03" && types.CodeOf(err) != "42704" {
 		return gid, o, err
 	}
 	return gid, o, nil

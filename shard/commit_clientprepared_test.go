@@ -2,6 +2,8 @@ package shard
 
 import (
 	"fmt"
+	"runtime"
+	"sync"
 	"testing"
 	"testing/synctest"
 
@@ -85,4 +87,28 @@ func TestReadBesideCommitPrepared(t *testing.T) {
 			t.Errorf("the snapshot had %q, and has %q", before, after)
 		}
 	})
+}
+
+// TestCommitPreparedBesideRecovery lets the shard's recovery resolve a client's transaction as soon as COMMIT PREPARED has
+// decided it. The client must hear of its commit all the same.
+func TestCommitPreparedBesideRecovery(t *testing.T) {
+	db := openSQL(t, vfs.NewMem())
+	defer closeShard(t, db.Shard)
+	s := db.session()
+	s.run("CREATE TABLE t (n int); INSERT INTO t VALUES (0)")
+	var recovery sync.WaitGroup
+	defer recovery.Wait()
+	for range 300 {
+		s.run("BEGIN; UPDATE t SET n = n + 1; PREPARE TRANSACTION 'p'")
+		gid, _ := db.txns.Named("p")
+		recovery.Go(func() {
+			for _, undecided := db.txns.Named("p"); undecided; _, undecided = db.txns.Named("p") {
+				runtime.Gosched()
+			}
+			_ = db.txns.ResolveByCoordinator(t.Context(), gid.String()) // the client may have been first
+		})
+		s.run("COMMIT PREPARED 'p'")
+		recovery.Wait()
+	}
+	s.expect("SELECT n FROM t", "300")
 }
