@@ -207,6 +207,7 @@ func (w *diskWorld) checkDeferring(c *client, op string) {
 	old := w.connect(c.r)
 	old.must("BEGIN ISOLATION LEVEL REPEATABLE READ")
 	before := nearest(old, "", 100, "10")
+	w.delay(0) // fake time would stand still if an applier slept under its mutex; the shards go on deferring for a while
 	c.must(fmt.Sprintf("BEGIN; DELETE FROM v WHERE id IN (%s); INSERT INTO v VALUES (-1, %s, '')", strings.Join(before, ","), w.vector(100)))
 	for _, step := range []string{"COMMIT", "SELECT 1"} {
 		got := nearest(c, "", 100, "10")
@@ -219,6 +220,7 @@ func (w *diskWorld) checkDeferring(c *client, op string) {
 		t.Errorf("a snapshot that found %v now finds %v", before, got)
 	}
 	old.must("COMMIT")
+	w.delay(time.Millisecond)
 	if plan := c.must("EXPLAIN ANALYZE " + w.search("SELECT id FROM v ORDER BY e "+op+" %s LIMIT 10")); !strings.Contains(plan, "rows deferred=") {
 		t.Errorf("no shard defers rows:\n%s", plan)
 	}
