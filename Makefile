@@ -130,10 +130,10 @@ thresholds:
 	HELIOS_THRESHOLDS=$(HELIOS_SAMPLE) $(UNITS) -run '^($(DRAWN))$$' ./internal/test/difftest ./node
 
 # The race detector watches packages that start goroutines, and with them all that they call.
-# The corpus of SQL asks for answers, which it only delays. The test of large arguments starts a
+# The corpus of SQL and the counts of bench/search ask for answers, which it only delays. The test of large arguments starts a
 # watchdog, but its bounds on time and memory are those of a build without the detector.
 STARTS := (^|\s)go \S+\(|\.Go\(
-CONCURRENT = $(shell grep -rlE '$(STARTS)' --include '*.go' --exclude large_test.go --exclude-dir difftest --exclude-dir clients --exclude-dir e2e --exclude-dir install --exclude-dir helm . | xargs dirname | sort -u)
+CONCURRENT = $(shell grep -rlE '$(STARTS)' --include '*.go' --exclude large_test.go --exclude-dir difftest --exclude-dir search --exclude-dir clients --exclude-dir e2e --exclude-dir install --exclude-dir helm . | xargs dirname | sort -u)
 # It makes these packages too slow for a default run, so only every 16th of their tests runs with it.
 # CI has the detector in every third sample. Since 3 and 16 are coprime, 48 consecutive samples cover all,
 # and 144 those of .ci/long-tests.
