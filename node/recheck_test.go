@@ -267,12 +267,6 @@ func TestOtherStatementsEnd(t *testing.T) {
 	aloneAndSharded(t, func(t *testing.T, p *pair, addr string) {
 		conn := p.connect(addr)
 		mustExec(t, conn, "CREATE TABLE tenant (id int PRIMARY KEY)")
-		restarts := func() int64 {
-			if p.front != nil {
-				return p.front.router.Stats().Restarts
-			}
-			return p.server.shard.Stats().Restarts
-		}
 		const upsert = "INSERT INTO t (id, u) SELECT g, g FROM generate_series(1, 45) g WHERE g NOT IN (SELECT id FROM tenant) ON CONFLICT "
 		for _, c := range [][2]string{
 			{"", "MERGE INTO t USING generate_series(1, 40) g ON id = g WHEN MATCHED THEN UPDATE SET n = n + 1 WHEN NOT MATCHED THEN INSERT VALUES (g)"},
@@ -290,9 +284,9 @@ func TestOtherStatementsEnd(t *testing.T) {
 			mustExec(t, conn, `DROP TABLE IF EXISTS t;
 				CREATE TABLE t (id int PRIMARY KEY, tenant int DEFAULT 1, n int DEFAULT 0, u int, done bool) `+c[0])
 			mustExec(t, conn, "INSERT INTO t (id, u) SELECT g, g FROM generate_series(1, 40) g")
-			before := restarts()
+			before := restartsOf(p)
 			besideRowWriters(t, p, addr, c[1], 10)
-			if got := restarts() - before; got < 1 || got > 3 {
+			if got := restartsOf(p) - before; got < 1 || got > 3 {
 				t.Errorf("%s %s: %d restarts, want 1 to 3", c[0], c[1], got)
 			}
 			wantText(t, conn, "SELECT count(*) || ' ' || count(done) FROM t WHERE n = 1", "40 10")
@@ -463,4 +457,36 @@ func TestOutdatedRunsLeaveNoTrace(t *testing.T) {
 			wantText(t, conn, c[1], c[2])
 		}
 	})
+}
+
+// TestOlderRowsHideNoDisplacedOne has another table redirect each run of a statement to a new row, which changes under it.
+// That table also selects one more of the older rows for each run, or the same one once more.
+func TestOlderRowsHideNoDisplacedOne(t *testing.T) {
+	aloneAndSharded(t, func(t *testing.T, p *pair, addr string) {
+		conn := p.connect(addr)
+		const update, updated = "UPDATE t SET n = n + 1 FROM choice WHERE t.id = choice.id", "SELECT count(*) FROM t WHERE id < 100 AND n = 1"
+		for _, c := range []struct{ statement, older, check string }{
+			{update, "(SELECT 100 + count(*) FROM choice)", updated},
+			{update + " AND n = 0", "(SELECT 100 + count(*) FROM choice)", updated},
+			{"INSERT INTO done SELECT id FROM t JOIN choice USING (id) FOR UPDATE OF t", "100", "SELECT count(*) FROM done WHERE id < 100"},
+		} {
+			mustExec(t, conn, `DROP TABLE IF EXISTS t, choice, done; CREATE TABLE t (id int PRIMARY KEY, n int DEFAULT 0, done bool);
+				CREATE TABLE choice (name text, id int); CREATE TABLE done (id int);
+				INSERT INTO t SELECT generate_series(100, 130); INSERT INTO choice VALUES ('latest', 0)`)
+			outrun(t, p, addr, c.statement, func(n int) (string, string) {
+				const redirect = "INSERT INTO t VALUES (%d); UPDATE choice SET id = %[1]d WHERE name = 'latest'; INSERT INTO choice VALUES ('', %s)"
+				return fmt.Sprintf(redirect, n, c.older), fmt.Sprint("UPDATE t SET done = true WHERE id = ", n)
+			})
+			if got := textOf(t, conn, c.check); got != "1" {
+				t.Errorf("%s: has taken %s of the latest rows, want 1", c.statement, got)
+			}
+		}
+	})
+}
+
+func restartsOf(p *pair) int64 {
+	if p.front != nil {
+		return p.front.router.Stats().Restarts
+	}
+	return p.server.shard.Stats().Restarts
 }

@@ -134,12 +134,10 @@ func (s *source) fateOf(t *table, key []byte, changes bool, locked error) (rowFa
 	counts := !changes || !h.locks
 	h.locks = h.locks || !changes
 	if newer, changed := errors.AsType[*txn.NewerError](locked); changed {
-		return s.fateOfChanged(t, key, newer)
+		return s.fateOfChanged(t, key, counts, newer)
 	}
 	if locked == nil && counts {
-		if h.report.Unchanged++; h.onlyNew && h.since != 0 && (rowTrail{s.e.store(), t.Rel, key}).existedAt(h.since) {
-			h.report.Kept++
-		}
+		h.countUnchanged(rowTrail{s.e.store(), t.Rel, key})
 	}
 	if h.outdated() {
 		return rowHeld, locked
@@ -147,8 +145,23 @@ func (s *source) fateOf(t *table, key []byte, changes bool, locked error) (rowFa
 	return rowTaken, locked
 }
 
-// fateOfChanged is fateOf for a row that has changed since the snapshot of a holding run.
-func (s *source) fateOfChanged(t *table, key []byte, newer *txn.NewerError) (rowFate, error) {
+// countUnchanged adds a locked row that has not changed since the run's snapshot to its report.
+func (h *holdingRun) countUnchanged(row rowTrail) {
+	r, digest := &h.report, recheck.Digest(row.key)
+	r.Unchanged, r.Keys.Unchanged = r.Unchanged+1, r.Keys.Unchanged+digest
+	if !h.onlyNew || h.since == 0 {
+		return
+	}
+	if v, ok, err := row.store.NewestTimes(row.key); err == nil && (!ok || v.Time <= h.since) { // also one of the transaction's own
+		r.Kept, r.Keys.Stable = r.Kept+1, r.Keys.Stable+digest
+	} else if row.existedAt(h.since) {
+		r.Kept, r.Keys.Revised = r.Kept+1, r.Keys.Revised+digest
+	}
+}
+
+// fateOfChanged is fateOf for a row that has changed since the snapshot of a holding run. counts says that the report
+// lacks it.
+func (s *source) fateOfChanged(t *table, key []byte, counts bool, newer *txn.NewerError) (rowFate, error) {
 	h, trail := s.holding, rowTrail{s.e.store(), t.Rel, key}
 	if h.query != nil && !recheck.Applies(h.query.Root, h.query.Nests) {
 		return rowHeld, newer
@@ -156,8 +169,8 @@ func (s *source) fateOfChanged(t *table, key []byte, newer *txn.NewerError) (row
 	h.query = nil
 	if v, ok, err := trail.store.NewestTimes(key); err != nil {
 		return rowHeld, err
-	} else if ok && !v.Tombstone {
-		h.report.Changed++
+	} else if ok && !v.Tombstone && counts {
+		h.report.Add(recheck.Report{Changed: 1, Keys: recheck.Digests{Changed: recheck.Digest(key)}})
 	}
 	if h.since != 0 && t.Placer.Spread() { // the shards of a reference table might pass over different rows
 		if arrived, err := trail.arrivedAfter(h.since); err != nil || !arrived && !(h.onlyNew && trail.existedAt(h.since)) {

@@ -34,6 +34,10 @@ func TestApplies(t *testing.T) {
 
 func TestReportCountsForItsSnapshot(t *testing.T) {
 	stale := Report{Newest: 9, Departed: true, Passed: 8, Unchanged: 3, Changed: 2, Kept: 1}
+	if got := ParseReport("5 9 true 8 3 2 1", 5); got != stale {
+		t.Errorf("without digests: got %v, want %v", got, stale)
+	}
+	stale.Keys = Digests{1 << 63, 2, 3, 4}
 	if got := ParseReport(stale.Text(5), 5); got != stale {
 		t.Errorf("got %v, want %v", got, stale)
 	}

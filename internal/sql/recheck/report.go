@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
@@ -26,17 +28,37 @@ type Report struct {
 	Unchanged int64 // rows that it has locked
 	Changed   int64 // the same, without those that are gone
 	Kept      int64 // those of Unchanged that existed in the run before; counted only under PassNew
+
+	Keys Digests
 }
+
+// Digests tell sets of rows apart, which counts do not. Each is the sum of the Digest of some rows.
+type Digests struct {
+	Unchanged, Changed uint64 // of the rows that Report counts under these names
+	Stable, Revised    uint64 // of its kept rows without, and with, a change since the snapshot of the run before
+}
+
+// Digest returns the contribution of the row at a key to Digests.
+func Digest(key []byte) uint64 { return xxhash.Sum64(key) }
 
 // Add widens r to cover the rows of another shard.
 func (r *Report) Add(more Report) {
 	r.Newest, r.Departed, r.Passed = max(r.Newest, more.Newest), r.Departed || more.Departed, max(r.Passed, more.Passed)
 	r.Unchanged, r.Changed, r.Kept = r.Unchanged+more.Unchanged, r.Changed+more.Changed, r.Kept+more.Kept
+	a, b := r.Keys, more.Keys
+	r.Keys = Digests{a.Unchanged + b.Unchanged, a.Changed + b.Changed, a.Stable + b.Stable, a.Revised + b.Revised}
 }
 
-// Lost reports whether a run that has locked all its rows has passed one over, and has selected fewer older rows than were
+// Lost reports whether a run that has locked all its rows has passed one over, and has selected other older rows than were
 // held for it. The passed row may have taken the place of a held one, and the statement would change neither.
-func (r *Report) Lost(held Held) bool { return r.Passed != 0 && r.Kept < held.Rows }
+// A shard has no Held for the run of a router, which judges the reports of all.
+func (r *Report) Lost(held Held) bool {
+	kept := r.Keys.Stable
+	if held.WithChanged {
+		kept += r.Keys.Revised
+	}
+	return r.Passed != 0 && held.At != 0 && (r.Kept < held.Rows || kept != held.Keys)
+}
 
 // Retract makes the run one that has met changed rows, and holds those that it has passed over.
 func (r *Report) Retract() { r.Newest, r.Departed = max(r.Newest, r.Passed), true }
@@ -47,8 +69,8 @@ func (r *Report) Held(root ir.Node, snapshot hlc.Timestamp) Held {
 	if PassingOf(root) != PassNew {
 		return h
 	}
-	if h.Rows = r.Unchanged; !filtersByValues(root) {
-		h.Rows += r.Changed
+	if h.Rows, h.Keys = r.Unchanged, r.Keys.Unchanged; !filtersByValues(root) {
+		h.Rows, h.Keys, h.WithChanged = h.Rows+r.Changed, h.Keys+r.Keys.Changed, true
 	}
 	return h
 }
@@ -58,6 +80,9 @@ type Held struct {
 	At       hlc.Timestamp // its snapshot
 	Departed bool          // as in Report
 	Rows     int64         // how many of its rows the next run must select, if it is to pass over others
+
+	Keys        uint64 // the digest of those rows
+	WithChanged bool   // they include the changed ones
 }
 
 // Since returns the time after which a row must not have arrived, if a run at a snapshot is to pass it over. Under PassNew
@@ -77,14 +102,17 @@ const Parameter = "helios.stale"
 
 // Text returns the value of Parameter for the run at a snapshot.
 func (r *Report) Text(snapshot hlc.Timestamp) string {
-	return fmt.Sprintf("%d %d %t %d %d %d %d",
-		uint64(snapshot), uint64(r.Newest), r.Departed, uint64(r.Passed), r.Unchanged, r.Changed, r.Kept)
+	return fmt.Sprintf("%d %d %t %d %d %d %d %d %d %d %d", uint64(snapshot), uint64(r.Newest), r.Departed, uint64(r.Passed),
+		r.Unchanged, r.Changed, r.Kept, r.Keys.Unchanged, r.Keys.Changed, r.Keys.Stable, r.Keys.Revised)
 }
 
 // ParseReport reads a value of Parameter. A connection keeps that, so one of another snapshot stands for no rows.
 func ParseReport(text string, snapshot hlc.Timestamp) (r Report) {
 	var at hlc.Timestamp
-	if _, err := fmt.Sscan(text, &at, &r.Newest, &r.Departed, &r.Passed, &r.Unchanged, &r.Changed, &r.Kept); err != nil || at != snapshot {
+	const required = 7 // older shards send no digests
+	n, _ := fmt.Sscan(text, &at, &r.Newest, &r.Departed, &r.Passed, &r.Unchanged, &r.Changed, &r.Kept,
+		&r.Keys.Unchanged, &r.Keys.Changed, &r.Keys.Stable, &r.Keys.Revised)
+	if n < required || at != snapshot {
 		return Report{}
 	}
 	return r
