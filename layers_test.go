@@ -164,7 +164,7 @@ var layers = map[string]layer{
 	"session": {6, []string{
 		"internal/admission", "internal/memlimit", "internal/spillmap", "internal/sql/workmem", "internal/throttle",
 		"internal/retry", "internal/retry", "internal/sql/ddllock", "internal/sql/inverted", "internal/sql/tablelock",
-		"internal/sql/notify", "internal/changes/history", "hlc", "placement", "internal/cluster/relay",
+		"internal/sql/notify", "internal/sql/recheck", "internal/changes/history", "hlc", "placement", "internal/cluster/relay",
 		"internal/cluster/shardproto",
 		"internal/sql/catalogcopy",
 		"internal/sql/plpgsql",

@@ -339,6 +339,22 @@ func (l *link) exec(ctx context.Context, text string) error {
 	return l.noteError(err)
 }
 
+// rollbackTo rolls the shard's part of the transaction back to a savepoint. A shard whose part has failed takes no context,
+// and so releases the locks in any case.
+func (l *link) rollbackTo(ctx context.Context, savepoint string, keepLocks bool) error {
+	if err := l.drain(); err != nil {
+		return err
+	}
+	if keepLocks && l.conn.TxStatus() != 'E' {
+		known := l.remoteSession().Versions
+		set, _ := setContext(nil, &shardproto.Context{Versions: known, KeepsLocks: true}, known)
+		if _, err := l.conn.Run(ctx, set); err != nil {
+			return l.noteError(err)
+		}
+	}
+	return l.exec(ctx, "ROLLBACK TO SAVEPOINT "+savepoint)
+}
+
 func isPlain(text string) bool { return text == "COMMIT" || text == "ROLLBACK" || text == "BEGIN" }
 
 // rollback rolls back the shard's part of the transaction, and releases the link. If the shard cannot be

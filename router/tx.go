@@ -8,6 +8,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/sql/recheck"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -181,7 +182,7 @@ func (t *Tx) RollbackTo(ctx context.Context, name string) error {
 			return nil
 		}
 		l.queued, l.saved = nil, i+1
-		err := l.exec(ctx, "ROLLBACK TO SAVEPOINT "+savepointName(i))
+		err := l.rollbackTo(ctx, savepointName(i), recheck.KeepsLocks(ctx))
 		l.remoteSession().settings = settings{} // the rollback also undoes SET
 		return err
 	})

@@ -10,6 +10,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/internal/sql/recheck"
 	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/exec"
@@ -27,7 +28,7 @@ import (
 //	a standby fails     choose another node                    standbyTries, then only primaries
 //	deadlock (40P01)    roll the transaction back              victimTries, if it has done nothing else
 //	optimistic, 55P03   undo; lock in order from now on        once
-//	newerVersion        undo; pin a newer snapshot             restartTries
+//	newerVersion        undo; pin a newer snapshot             recheck.RunsMax
 //	staleMap            undo; refresh the map; back off        both mapTries and Limits.Hold
 //	staleSchema         undo; reload the catalog               the session's, which plans again; unknownTries
 //	                                                           for a name that a shard does not know
@@ -52,7 +53,7 @@ import (
 // A REPEATABLE READ transaction takes a new snapshot only while no statement has succeeded at the old one.
 // After that, newerVersion at that snapshot is a serialization failure. If routines have run during an
 // attempt that writes or is volatile, only the session can undo their effects, so run asks it to plan the
-// statement again. If a routine has failed, its error is final.
+// statement again; after newerVersion, that too keeps the locks. If a routine has failed, its error is final.
 func (t *Tx) run(ctx context.Context, d *plan.Query, env *exec.Env) (*exec.Result, error) {
 	t.r.stats.statements.Add(1)
 	if t.o.Info != nil { // a client's statement
@@ -67,6 +68,7 @@ func (t *Tx) run(ctx context.Context, d *plan.Query, env *exec.Env) (*exec.Resul
 		t.open.finish(ctx)
 	}
 	tries := attempts{wait: newPrimaryWait(t.r.o.Limits.Hold), whole: t.o.Alone && len(t.links) == 0, backoff: statementBackoff()}
+	tries.resume(env.Nested)
 	replanned, drawn := t.refused.take(d), t.s.draws.mark()
 	for {
 		s := &t.first
@@ -117,7 +119,7 @@ func (t *Tx) run(ctx context.Context, d *plan.Query, env *exec.Env) (*exec.Resul
 			}
 		}
 		if !env.Nested.Repeatable() && (d.Volatile || !d.ReadOnly) { // the session undoes what its routines did
-			return nil, session.Replan(clientError(err))
+			return nil, session.Replan(tries.causeOfReplan(s, err))
 		}
 	}
 }
@@ -140,9 +142,8 @@ type attempts struct {
 
 const (
 	mapTries     = 5
-	restartTries = 10_000 // each attempt keeps the locks on the rows that the one before met
-	unknownTries = 8      // for a name that the router knows and a shard does not
-	victimTries  = 10     // each costs the seconds until a deadlock is found
+	unknownTries = 8  // for a name that the router knows and a shard does not
+	victimTries  = 10 // each costs the seconds until a deadlock is found
 )
 
 // errTooBig means that a result exceeds Limits.BufferBytes, so the statement must run again at a pinned
@@ -241,10 +242,10 @@ func (t *Tx) renew(ctx context.Context, s *statement, v verdict, err error, a *a
 	case newerVersion:
 		t.r.stats.restarts.Add(1)
 		t.r.observe(shardproto.TimestampOf(err))
-		if a.restarts++; a.restarts > restartTries || !again {
+		if a.restarts++; a.restarts > recheck.RunsMax || !again {
 			return clientError(err)
 		}
-		if s.env.Nested.Repeatable() {
+		if s.env.Nested.Repeatable() || s.rerunsWithLocks(err) {
 			a.held = s.heldAfterUndo(links)
 		}
 		a.pin, a.ordered = true, a.ordered || s.attempt.optimistic() // only an attempt that is not optimistic keeps its locks for the next

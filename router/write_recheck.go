@@ -62,8 +62,31 @@ func (s *statement) mayHold(earlier *attempts) bool {
 	if !due || s.t.holds || s.env.Follows != exec.FollowsNone || s.env.Relay != nil {
 		return false
 	}
+	if s.q.Nests && earlier.restarts == 0 && recheck.RunsRoutinesMeanwhile(s.q.Root) { // their statements may hold instead
+		return false
+	}
 	return s.t.o.Isolation == session.ReadCommitted && s.q.Direct() == nil && s.r.o.reached(protocol.Rechecks) &&
-		recheck.Applies(s.q.Root, s.q.Nests)
+		recheck.Applies(s.q.Root)
+}
+
+// rerunsWithLocks reports whether an attempt that has failed with err keeps its locks when the session undoes its routines.
+func (s *statement) rerunsWithLocks(err error) bool {
+	return classify(err) == newerVersion && s.r.o.reached(protocol.KeptLocks)
+}
+
+// causeOfReplan returns the reason for the session to repeat an attempt that has failed with err.
+func (a *attempts) causeOfReplan(s *statement, err error) error {
+	if !s.rerunsWithLocks(err) {
+		return clientError(err)
+	}
+	return &recheck.Rerun{Cause: clientError(err), Held: a.held.Held, Ownership: a.held.ownership, Restarts: a.restarts}
+}
+
+// resume continues the attempts of a statement that the session repeats. n may be nil.
+func (a *attempts) resume(n *exec.Nesting) {
+	if n != nil && n.Earlier != nil {
+		a.held, a.restarts = heldAttempt{n.Earlier.Held, n.Earlier.Ownership}, n.Earlier.Restarts
+	}
 }
 
 // describe adds the attempt's holding to a request's context.
@@ -107,7 +130,7 @@ func (h *holding) gatherReports(s *statement) (outdated bool, err error) {
 // so far has ended.
 func (s *statement) endHolding(err error) error {
 	h := &s.holding
-	if !h.active(s) || err != nil && (!recheck.MayBeSpurious(err) || !s.env.Nested.Repeatable()) {
+	if !h.active(s) || err != nil && !recheck.MayBeSpurious(err) {
 		return err
 	}
 	if _, failed := h.gatherReports(s); failed != nil && err == nil {
@@ -119,7 +142,9 @@ func (s *statement) endHolding(err error) error {
 	if h.report.Newest == 0 {
 		return err
 	}
-	h.whole = err == nil
+	if h.whole = err == nil; s.env.Nested != nil {
+		s.env.Nested.Failed = false // a routine may have failed on an outdated row
+	}
 	return shardproto.RestartAt(h.report.Newest)
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/internal/cluster/relay"
+	"github.com/heliosdb/helios/internal/sql/recheck"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
@@ -135,7 +136,10 @@ func (s *Session) open(ctx context.Context, po *portal) (err error) {
 func (s *Session) replanning(ctx context.Context, run func() error) error {
 	begin := s.repeated.enter()
 	defer s.repeated.leave(ctx)
-	for try := 0; ; try++ {
+	outer := s.repeated.rerun // of a statement that calls this one before it runs
+	defer func() { s.repeated.rerun = outer }()
+	s.repeated.rerun = nil
+	for plans, runs := 0, 0; ; runs++ {
 		err := run()
 		if err == nil {
 			return nil
@@ -144,8 +148,12 @@ func (s *Session) replanning(ctx context.Context, run func() error) error {
 		if !errors.As(err, &old) {
 			return err
 		}
-		if try == replans {
-			return errReplans(old.cause)
+		if s.repeated.rerun, _ = errors.AsType[*recheck.Rerun](old.cause); s.repeated.rerun == nil {
+			if plans++; plans > replans {
+				return errReplans(old.cause)
+			}
+		} else if runs >= recheck.RunsMax {
+			return s.repeated.rerun.Cause
 		}
 		if s.repeated.abandon(begin); old.anew {
 			tx := s.tx.tx

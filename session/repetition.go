@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/sql/recheck"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -16,6 +17,8 @@ type repetitions struct {
 	settings settingsHolder
 	depth    int  // statements that may still run again, one inside the other
 	exposed  bool // a drawn value may outlive its attempt, so none is handed on until the outermost one ends
+
+	rerun *recheck.Rerun // for the run that is about to begin
 
 	draws   []draw   // of the attempts under way
 	notices []notice // likewise

@@ -11,6 +11,7 @@ import (
 	"weak"
 
 	"github.com/heliosdb/helios/internal/sql/plpgsql"
+	"github.com/heliosdb/helios/internal/sql/recheck"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -358,7 +359,7 @@ func runNesting(ctx context.Context, s *Session, q *plan.Query, before []*plan.T
 	if !q.Nests {
 		return run()
 	}
-	env.Nested = &exec.Nesting{}
+	env.Nested, s.repeated.rerun = &exec.Nesting{Earlier: s.repeated.rerun}, nil
 	if env.Routines == nil || len(q.Relations) == 0 || q.ReadOnly && !q.Volatile {
 		return run()
 	}
@@ -373,6 +374,9 @@ func runNesting(ctx context.Context, s *Session, q *plan.Query, before []*plan.T
 	case err == nil:
 		return sub.release(ctx)
 	case WantsReplan(err):
+		if _, changed := errors.AsType[*recheck.Rerun](err); changed {
+			ctx = recheck.KeepingLocks(ctx)
+		}
 		return cmp.Or(sub.rollback(ctx), err)
 	}
 	sub.abandon()

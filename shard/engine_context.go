@@ -92,6 +92,14 @@ func (c *conn) takeContext() statementContext {
 	return m
 }
 
+// takeKeepsLocks returns and clears the only part of a router's context that concerns ROLLBACK TO.
+func (c *conn) takeKeepsLocks() (keeps bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	keeps, c.mu.next.KeepsLocks = c.mu.next.KeepsLocks, false
+	return keeps
+}
+
 // nextSnapshot returns the snapshot that the router has set for the next statement, 0 for none.
 func (c *conn) nextSnapshot() hlc.Timestamp {
 	c.mu.Lock()

@@ -156,75 +156,120 @@ func (t *Tx) query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 	if m.reads != nil {
 		readDefinitions(m.reads, q.Relations)
 	}
-	mark, first := t.tx.Mark(), t.fixed == 0
-	from := restartState{reads: readSetOf(q)}
-	var held recheck.Held
+	runs := statementRuns{t: t, q: q, env: env, m: m, rows: rows, mark: t.tx.Mark(), first: t.fixed == 0}
+	if runs.from.reads = readSetOf(q); env.Nested != nil && env.Nested.Earlier != nil {
+		runs.held, runs.from.floor = env.Nested.Earlier.Held, env.Nested.Earlier.Floor
+	}
 	for {
 		if !env.Nested.Repeatable() { // the session undoes what its routines did
-			return nil, session.Replan(types.Errorf("40001", "could not serialize access due to concurrent update"))
+			return nil, session.Replan(&recheck.Rerun{Cause: errConcurrentUpdate(), Held: runs.held, Floor: runs.from.floor})
 		}
 		defining := t.e.catalogs.Pending.Prepared() // it may be resolved just above the snapshot
-		r, err := t.openSnapshot(ctx, m, &from, rows)
+		r, err := t.openSnapshot(ctx, m, &runs.from, rows)
 		if err != nil {
 			return nil, err
 		}
-		if rows && (defining || r.mayMissDefinitions()) {
-			err = r.resolveDefinitions(q, env.Params, m.Schema)
+		res, outdated, err := runs.execute(ctx, r, defining)
+		if outdated { // the marks of the rows that have moved since must not be collected before the next run ends
+			defer t.e.store().Snapshot(r.at, skipIntents).Close()
 		}
 		if err == nil {
-			err = t.checkSchema(q, env.Params, m, r)
-		}
-		var res *exec.Result
-		if err == nil {
-			run := t.holdingRunOf(q, env, &m, r.at, held)
-			res, err = t.execute(ctx, q, env, source{e: t.e, t: t, r: r, m: m, holding: run}, mark)
-			if !m.Holds {
-				res, held, err = run.end(ctx, q, res, err)
-			}
-			if run.outdated() && !m.Holds {
-				// The marks of the rows that have moved since must not be collected before the next run ends.
-				defer t.e.store().Snapshot(r.at, skipIntents).Close()
-				if r.checkRestart() != nil { // it has missed acknowledged rows
-					held, from.floor = recheck.Held{}, max(from.floor, r.decidedAbove())
-				}
-			}
-		}
-		if err == nil && res.Whole() {
-			err = r.checkRestart()
-		} else if err == nil {
-			if err = r.checkBeforeFirstRow(ctx, res); err == nil {
-				res.Rows = t.readRows(q, m, r, t.explained(res.Rows, q, env, m.Explain), mark)
+			if err = runs.deliver(ctx, r, res); err == nil {
 				return res, nil
 			}
-			res.Rows.Close() //nolint:errcheck // why it ends says more
 		}
-		if r.close(); err == nil {
-			return res, nil
+		r.close()
+		if err := runs.prepareNext(r, err); err != nil {
+			return nil, err
 		}
-		if session.WantsReplan(err) {
-			t.tx.Undo(mark)
-		}
-		if decided := r.decidedAbove(); decided > 0 && m.Snapshot == 0 && (first || m.newest) && types.CodeOf(err) == shardproto.Restart {
-			if from.floor = max(from.floor, decided); first {
-				t.e.fixSnapshot(t, 0)
-			}
-			t.tx.Undo(mark)
-			continue
-		}
-		var newer *txn.NewerError
-		if !errors.As(err, &newer) {
-			return nil, sqlError(err)
-		}
-		switch {
-		case t.repeatable(m) || m.fixed():
-			return nil, types.Errorf("40001", "could not serialize access due to concurrent update")
-		case m.Snapshot != 0:
-			return nil, shardproto.RestartAt(newer.Time)
-		}
-		from.floor = max(from.floor, newer.Time) // after an early release it is not visible yet
-		t.e.counters.restarts.Add(1)
-		t.tx.Undo(mark)
 	}
+}
+
+func errConcurrentUpdate() error {
+	return types.Errorf("40001", "could not serialize access due to concurrent update")
+}
+
+// statementRuns is what Tx.query keeps from one run of a statement to the next.
+type statementRuns struct {
+	t     *Tx
+	q     *plan.Query
+	env   *exec.Env
+	m     statementContext
+	rows  bool     // it touches stored rows
+	mark  txn.Mark // where its writes begin
+	first bool     // the transaction had no snapshot before it
+
+	from restartState
+	held recheck.Held
+}
+
+// execute checks the plan against the catalog of a snapshot, and runs it. defining says that a definition was prepared
+// before the snapshot was opened. outdated reports a holding run that the shard itself is to repeat.
+func (s *statementRuns) execute(ctx context.Context, r *readSnapshot, defining bool) (res *exec.Result, outdated bool, err error) {
+	t, q, env := s.t, s.q, s.env
+	if s.rows && (defining || r.mayMissDefinitions()) {
+		err = r.resolveDefinitions(q, env.Params, s.m.Schema)
+	}
+	if err == nil {
+		err = t.checkSchema(q, env.Params, s.m, r)
+	}
+	if err != nil {
+		return nil, false, err
+	}
+	run := t.holdingRunOf(q, env, &s.m, r.at, s.held)
+	if res, err = t.execute(ctx, q, env, source{e: t.e, t: t, r: r, m: s.m, holding: run}, s.mark); s.m.Holds {
+		return res, false, err
+	}
+	res, s.held, err = run.end(ctx, q, res, err)
+	if run.outdated() && r.checkRestart() != nil { // it has missed acknowledged rows
+		s.held, s.from.floor = recheck.Held{}, max(s.from.floor, r.decidedAbove())
+	}
+	return res, run.outdated(), err
+}
+
+// deliver makes a result ready for its reader, unless the snapshot was too old. If it succeeds, the snapshot is closed, or
+// will be with the rows.
+func (s *statementRuns) deliver(ctx context.Context, r *readSnapshot, res *exec.Result) (err error) {
+	if res.Whole() {
+		if err = r.checkRestart(); err == nil {
+			r.close()
+		}
+		return err
+	}
+	if err := r.checkBeforeFirstRow(ctx, res); err != nil {
+		res.Rows.Close() //nolint:errcheck // why it ends says more
+		return err
+	}
+	res.Rows = s.t.readRows(s.q, s.m, r, s.t.explained(res.Rows, s.q, s.env, s.m.Explain), s.mark)
+	return nil
+}
+
+// prepareNext undoes a run that has failed with err, if another may succeed. Otherwise it returns the statement's error.
+func (s *statementRuns) prepareNext(r *readSnapshot, err error) error {
+	t, m := s.t, &s.m
+	if session.WantsReplan(err) {
+		t.tx.Undo(s.mark)
+	}
+	if decided := r.decidedAbove(); decided > 0 && m.Snapshot == 0 && (s.first || m.newest) && types.CodeOf(err) == shardproto.Restart {
+		if s.from.floor = max(s.from.floor, decided); s.first {
+			t.e.fixSnapshot(t, 0)
+		}
+		t.tx.Undo(s.mark)
+		return nil
+	}
+	newer, changed := errors.AsType[*txn.NewerError](err)
+	switch {
+	case !changed:
+		return sqlError(err)
+	case t.repeatable(*m) || m.fixed():
+		return errConcurrentUpdate()
+	case m.Snapshot != 0:
+		return shardproto.RestartAt(newer.Time)
+	}
+	s.from.floor = max(s.from.floor, newer.Time) // after an early release it is not visible yet
+	t.e.counters.restarts.Add(1)
+	t.tx.Undo(s.mark)
+	return nil
 }
 
 // admit applies a statement's context, and waits until the shard can run the statement. rows is true if it
@@ -420,7 +465,7 @@ func (r *readRows) Next(ctx context.Context) ([]types.Row, error) {
 		if r.router && !r.fixed {
 			return nil, r.undoForRetry(shardproto.RestartAt(newer.Time))
 		}
-		return nil, types.Errorf("40001", "could not serialize access due to concurrent update")
+		return nil, errConcurrentUpdate()
 	}
 	return rows, sqlError(err)
 }

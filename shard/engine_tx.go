@@ -11,6 +11,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/txntable"
 	"github.com/heliosdb/helios/internal/shard/vecstore"
+	"github.com/heliosdb/helios/internal/sql/recheck"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -228,12 +229,13 @@ func (t *Tx) findSaved(name string) int {
 	return 0
 }
 
-// RollbackTo undoes the transaction's work since a savepoint. Rolling back to a router's statement mark,
-// before a statement is retried, keeps the locks: each attempt then holds more of its rows, so the retries
-// end.
-func (t *Tx) RollbackTo(_ context.Context, name string) error {
+// RollbackTo undoes the transaction's work since a savepoint. Rolling back before a statement is retried, to a
+// router's statement mark or for a recheck.Rerun, keeps the locks: each attempt then holds more of its rows, so the
+// retries end.
+func (t *Tx) RollbackTo(ctx context.Context, name string) error {
 	back := t.tx.RollbackTo
-	if name == twophase.StatementMark && t.c.info.Login == RouterRole && !t.last.ShortLockWait { // an optimistic attempt releases its locks
+	retried := name == twophase.StatementMark && t.c.info.Login == RouterRole && !t.last.ShortLockWait // unless it was optimistic
+	if t.c.takeKeepsLocks() || retried || recheck.KeepsLocks(ctx) {
 		back = t.tx.UndoTo
 	}
 	if !back(name) {

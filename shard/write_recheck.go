@@ -61,7 +61,7 @@ func (t *Tx) holdingRunOf(q *plan.Query, env *exec.Env, m *statementContext, at 
 		return &t.reruns.routed
 	case m.Snapshot != 0 || q.PointWrite() != nil || t.e.o.protocol() < protocol.Rechecks:
 		return nil
-	case q.Kind == "SELECT" && !recheck.Applies(q.Root, q.Nests):
+	case q.Kind == "SELECT" && !recheck.Applies(q.Root):
 		return nil
 	}
 	run := &holdingRun{at: at, held: held, query: q}
@@ -163,7 +163,7 @@ func (h *holdingRun) countUnchanged(row rowTrail) {
 // lacks it.
 func (s *source) fateOfChanged(t *table, key []byte, counts bool, newer *txn.NewerError) (rowFate, error) {
 	h, trail := s.holding, rowTrail{s.e.store(), t.Rel, key}
-	if h.query != nil && !recheck.Applies(h.query.Root, h.query.Nests) {
+	if h.query != nil && !recheck.Applies(h.query.Root) {
 		return rowHeld, newer
 	}
 	h.query = nil

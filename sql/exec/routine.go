@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/heliosdb/helios/internal/sql/plpgsql"
+	"github.com/heliosdb/helios/internal/sql/recheck"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
@@ -18,6 +19,8 @@ type Nesting struct {
 	Ran bool
 	// Failed reports that the run's error came from a routine: running again would not help.
 	Failed bool
+	// Earlier is what the run before has passed to this one through the session, or nil.
+	Earlier *recheck.Rerun
 }
 
 // Repeatable reports whether the engine may run the statement again by itself. n may be nil.

@@ -106,8 +106,11 @@ const (
 	// DeferredRows adds the rivals of a search, and the report of the rows that they have beaten.
 	DeferredRows Version = 18
 
+	// KeptLocks adds the rollback to a savepoint that keeps the locks.
+	KeptLocks Version = 19
+
 	// Newest is the highest version that this build supports.
-	Newest = DeferredRows
+	Newest = KeptLocks
 )
 
 // Key is where the control store keeps the Cluster.

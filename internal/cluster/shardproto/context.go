@@ -98,6 +98,8 @@ type Context struct {
 	Whole bool
 	// OnlyNew restricts the rows that it passes over to those which did not exist at HeldSince.
 	OnlyNew bool
+	// KeepsLocks precedes a ROLLBACK TO after which a statement runs again. It needs protocol.KeptLocks.
+	KeepsLocks bool
 
 	// Order places the statement's changes of published tables in the change stream. It needs protocol.Events.
 	Order Order
@@ -206,6 +208,7 @@ func (c *Context) appendTransaction(w *fields) {
 	w.flag('h', c.ShortLockWait)
 	w.flag('B', c.Background)
 	w.flag('M', c.MovesRows)
+	w.flag('K', c.KeepsLocks)
 	if c.Holds {
 		w.number('H', uint64(c.HeldSince))
 		w.flag('W', c.Whole)
@@ -371,6 +374,8 @@ func (c *Context) setNumber(key, value string) error {
 		c.OnlyNew = n == 1
 	case "W":
 		c.Whole = n == 1
+	case "K":
+		c.KeepsLocks = n == 1
 	case "M":
 		c.MovesRows = n == 1
 	case "T":

@@ -19,27 +19,30 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// Applies reports whether a plan may hold its rows. It must update, delete or lock some. nests says that it may run routines.
-//
-// A locking clause of a holding run passes outdated rows on, and an upsert skips them. No routine may see the outcome,
-// since its errors are final. Only the triggers of an UPDATE or DELETE wait until all rows are locked.
-func Applies(root ir.Node, nests bool) bool {
-	changes, locks, inserts := false, false, false
+// Applies reports whether a plan may hold its rows. It must update, delete or lock some.
+func Applies(root ir.Node) bool {
+	return hasNode[*ir.Update](root) || hasNode[*ir.Delete](root) || locksAsItGoes(root)
+}
+
+// RunsRoutinesMeanwhile reports whether a plan may call routines while it locks its rows, so that they see outdated ones or
+// lack some. Only the triggers of an UPDATE or DELETE wait until all rows are locked.
+func RunsRoutinesMeanwhile(root ir.Node) bool {
+	return locksAsItGoes(root) && (hasNode[*ir.Insert](root) || anyInPlan(root, ir.CallsRoutine))
+}
+
+// locksAsItGoes reports whether a plan has a locking clause, which passes the outdated rows of a holding run on, or an
+// upsert, which skips them.
+func locksAsItGoes(root ir.Node) (found bool) {
 	ir.EachNode(root, func(n ir.Node) bool {
 		switch n := n.(type) {
-		case *ir.Update, *ir.Delete:
-			changes = true
 		case *ir.Lock:
-			locks = true
+			found = true
 		case *ir.Insert:
-			inserts, locks = true, locks || n.OnConflict != nil && n.OnConflict.DoUpdate
+			found = found || n.OnConflict != nil && n.OnConflict.DoUpdate
 		}
-		return true
+		return !found
 	})
-	if !locks {
-		return changes
-	}
-	return !nests || !inserts && !anyInPlan(root, ir.CallsRoutine)
+	return found
 }
 
 // Passing says which changed rows a run may pass over after a holding run.

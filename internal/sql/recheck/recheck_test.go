@@ -23,12 +23,12 @@ func TestApplies(t *testing.T) {
 		{&ir.Lock{Input: scan}, true},
 		{&ir.Insert{Source: scan, OnConflict: &ir.OnConflict{DoUpdate: true}}, true},
 	} {
-		if got := Applies(c.root, false); got != c.want {
+		if got := Applies(c.root); got != c.want {
 			t.Errorf("%#v: got %t", c.root, got)
 		}
 	}
-	if Applies(&ir.Insert{Source: &ir.Lock{Input: scan}}, true) {
-		t.Error("the triggers of an INSERT would see outdated rows")
+	if !RunsRoutinesMeanwhile(&ir.Insert{Source: &ir.Lock{Input: scan}}) || RunsRoutinesMeanwhile(&ir.Delete{Source: &ir.Lock{Input: scan}}) {
+		t.Error("the triggers of an INSERT see outdated rows, and those of a DELETE do not")
 	}
 }
 

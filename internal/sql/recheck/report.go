@@ -2,6 +2,7 @@ package recheck
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
@@ -119,8 +120,12 @@ func ParseReport(text string, snapshot hlc.Timestamp) (r Report) {
 }
 
 // MayBeSpurious reports whether a run may have failed with err only because it has left out its changed rows, or passed
-// them on: a subquery has too many rows, or a value violates a type, a constraint, a view's check option or a policy.
+// them on. A routine may raise any error, so that holds unless err is about a connection, the transaction, a resource or
+// the system, or asks a router to try again.
 func MayBeSpurious(err error) bool {
 	code := types.CodeOf(err)
-	return code == "21000" || strings.HasPrefix(code, "22") || strings.HasPrefix(code, "23") || code == "44000" || code == "42501"
+	return !slices.ContainsFunc(operational, func(prefix string) bool { return strings.HasPrefix(code, prefix) })
 }
+
+// operational has the beginnings of the SQLSTATEs that no row causes.
+var operational = []string{"08", "25", "40", "53", "55P03", "57", "58", "72", "XX", "ZH"}
