@@ -41,6 +41,7 @@ func (c *changeBatch) handOverEntries(ctx context.Context) error {
 // lockHeirs locks and returns the rows, on any shard, that have a key whose entry the batch has removed.
 func (c *changeBatch) lockHeirs(ctx context.Context, k *globalIndex) (heirs []placed, err error) {
 	rel, w := c.t.rel, c.s.newBatch()
+	w.every = true
 	selects, columns := wholeRow(rel)
 	for i, x := range c.changes {
 		if lost, err := c.losesKey(k, i); err != nil {

@@ -484,10 +484,15 @@ func (w *world) connect(r *router.Router) *client {
 // connectShard gives a session at a shard itself.
 func (w *world) connectShard(id cluster.ShardID) *client {
 	w.t.Helper()
+	return w.connectShardAs(id, "helios")
+}
+
+func (w *world) connectShardAs(id cluster.ShardID, user string) *client {
+	w.t.Helper()
 	c := &client{t: w.t, pid: w.pids.Add(1)}
 	engine := shard.NewEngine(w.node(id).now().shard, shard.EngineOptions{})
 	host := session.NewHost(session.Options{Engine: func() (session.Engine, error) { return engine, nil }})
-	s, err := host.Open(context.Background(), &pgwire.ConnInfo{PID: c.pid, User: "helios", Database: "heliosdb"}, c)
+	s, err := host.Open(context.Background(), &pgwire.ConnInfo{PID: c.pid, User: user, Database: "heliosdb"}, c)
 	if err != nil {
 		w.t.Fatal(err)
 	}

@@ -32,6 +32,7 @@ type writeBatch struct {
 	refusals int     // Context.Refusals of such a search
 
 	moves bool             // the rows that it deletes or inserts are those that an update moves
+	every bool             // it must not pass over a changed row, even in an attempt that holds its rows
 	joint shardproto.Order // of all its requests, if they write one batch of rows; otherwise each gets its own
 
 	step      step // the step to which the next requests belong
@@ -259,7 +260,7 @@ func (w *writeBatch) send(ctx context.Context, l *link, x *shardBatch) ([]answer
 		quota, order := x.requests[i].Quota, x.requests[i].Order
 		x.requests[i].Context = w.s.contextFor(l, x.cells[i])
 		x.requests[i].Quota, x.requests[i].Order = quota, order
-		x.requests[i].MovesRows = w.moves
+		x.requests[i].MovesRows, x.requests[i].Holds = w.moves, x.requests[i].Holds && !w.every
 		x.requests[i].Recall, x.requests[i].Refusals = w.recall, w.refusals
 		x.requests[i].Continues = w.reads && w.s.q != nil && w.s.mayHaveWritten(l)
 	}
