@@ -6,7 +6,6 @@ import (
 
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/types"
 )
 
 // After a shard has lost commits, several rows can share a key of a global unique index, which stores only one
@@ -56,16 +55,11 @@ func (c *changeBatch) lockHeirs(ctx context.Context, k *globalIndex) (heirs []pl
 		st.SQL += " FOR SHARE"
 		for _, id := range serving(c.s.m) {
 			w.add(id, st, nil, firstRow(func(raw [][]byte) error {
-				values, err := decode(columns, raw)
+				row, slot, err := decodeWholeRow(rel, columns, raw)
 				if err != nil {
 					return err
 				}
-				heir := placed{row: make(types.Row, len(rel.Columns)), unit: placement.Unit{Space: c.old[i].unit.Space}}
-				for v, attr := range visibleAttrs(rel) {
-					heir.row[attr] = values[v]
-				}
-				heir.unit.N = uint32(values[len(values)-1].AsInt())
-				heirs = append(heirs, heir)
+				heirs = append(heirs, placed{row: row, unit: placement.Unit{Space: c.old[i].unit.Space, N: uint32(slot)}})
 				return nil
 			}))
 		}

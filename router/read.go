@@ -370,15 +370,7 @@ func (gr *gatherRows) openStream(ctx context.Context, t target, shards int) (*st
 	if few == 0 {
 		ctx, cancel = context.WithCancel(ctx)
 	}
-	requests := []shardRequest{{Context: s.contextFor(l, t.cells), Statement: gr.request}}
-	requests[0].Continues, requests[0].Recall, requests[0].Bound = s.mayHaveWritten(l), gr.recall, gr.bound
-	requests[0].Refusals, requests[0].Quota, requests[0].Rivals = gr.refused.count(), gr.quota.count(), gr.deferred.nextRivals()
-	if gr.write {
-		requests[0].Order, requests[0].Whole = s.steps.next(), true
-	}
-	if gr.g.SkipLocked != 0 && s.r.o.reached(protocol.Identity) {
-		requests[0].SkipLocked = gr.g.SkipLocked
-	}
+	requests := []shardRequest{gr.requestFor(l, t)}
 	if s.commit == commitTwoPhasePipelined && t.shard != s.t.order[0] {
 		requests = append(requests, shardRequest{Context: shardproto.Context{Versions: shardproto.Versions{Ownership: s.m.Ownership}}, Statement: prepareRequest(s.t.fullGID()), bare: true})
 	}
@@ -424,6 +416,21 @@ func (gr *gatherRows) openStream(ctx context.Context, t target, shards int) (*st
 		}
 	}
 	return x.attach(), nil
+}
+
+// requestFor returns the fragment with its context for one of a Gather's shards.
+func (gr *gatherRows) requestFor(l *link, t target) shardRequest {
+	s := gr.s
+	r := shardRequest{Context: s.contextFor(l, t.cells), Statement: gr.request}
+	r.Continues, r.Recall, r.Bound = s.mayHaveWritten(l), gr.recall, gr.bound
+	r.Refusals, r.Quota, r.Rivals = gr.refused.count(), gr.quota.count(), gr.deferred.nextRivals()
+	if gr.write {
+		r.Order, r.Whole = s.steps.next(), true
+	}
+	if gr.g.SkipLocked != 0 && s.r.o.reached(protocol.Identity) {
+		r.SkipLocked = gr.g.SkipLocked
+	}
+	return r
 }
 
 // noteReports collects what a shard has reported beside its rows: the rows that its filter rejected, those that

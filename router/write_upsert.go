@@ -366,43 +366,17 @@ func (s *statement) updateExisting(ctx context.Context, n *plan.Insert, t tableS
 		} else if outdated { // it only locks from now on
 			continue
 		}
-		var changes []exec.Change
-		var changed, again []int
-		written, moved := map[string]bool{}, false // in this batch
-		for j, i := range now {
-			if moved { // an update has changed a key, so the remaining conflicts may differ
-				again = append(again, i)
-				continue
-			}
-			if found[j].Old == nil {
-				todo = append(todo, i)
-				continue
-			}
-			key := t.keyOf(found[j].Old)
-			if written[key] { // it may be gone, or no longer conflict
-				again = append(again, i)
-				continue
-			}
-			mine, err := own.Has([]byte(key))
-			if err != nil {
-				return nil, err
-			}
-			next, err := conflict(found[j].Old, at[i].row, mine)
-			if err != nil {
-				return nil, err
-			}
-			if next != nil {
-				found[j].New, written[key] = next, true
-				changes, changed = append(changes, found[j]), append(changed, i)
-				moved = t.keyOf(next) != key
-			}
+		d, err := decideConflicts(t, at, now, found, conflict, own)
+		if err != nil {
+			return nil, err
 		}
-		c, err := newChangeBatch(ctx, s, n.Rel, changes, n.OnConflict.Set)
+		todo = append(todo, d.gone...)
+		c, err := newChangeBatch(ctx, s, n.Rel, d.changes, n.OnConflict.Set)
 		if err != nil {
 			return nil, err
 		}
 		c.sure = !s.q.Nests // the rows are locked, and nothing has run since that could delete them
-		c.whole = last && len(left)+len(again)+len(todo) == 0 && c.mayCommit(countRows(out) == 0 && c.keepsKeys(n.OnConflict.Watches))
+		c.whole = last && len(left)+len(d.again)+len(todo) == 0 && c.mayCommit(countRows(out) == 0 && c.keepsKeys(n.OnConflict.Watches))
 		done, err := c.apply(ctx)
 		if err != nil {
 			return nil, err
@@ -410,17 +384,61 @@ func (s *statement) updateExisting(ctx context.Context, n *plan.Insert, t tableS
 		if s.staged > 0 {
 			s.staged += countRows(out)
 		}
-		for j, i := range changed {
+		for j, i := range d.changed {
 			if done[j] {
-				out[i] = changes[j].New
+				out[i] = d.changes[j].New
 			}
 			if err := own.note(ctx, t, out[i]); err != nil {
 				return nil, err
 			}
 		}
-		left = append(again, left...)
+		left = append(d.again, left...)
 	}
 	return todo, nil
+}
+
+// conflictDecisions says what becomes of a batch of proposed rows, by their positions.
+type conflictDecisions struct {
+	changes []exec.Change
+	changed []int // those that cause the changes
+	again   []int // those whose conflicting row must be read again after the changes
+	gone    []int // those whose conflicting row no longer exists
+}
+
+// decideConflicts applies DO UPDATE to the proposed rows at some positions, and the existing rows found for them.
+func decideConflicts(
+	t tableSQL, at []placed, positions []int, found []exec.Change, conflict exec.Conflict, own *ownRows,
+) (d conflictDecisions, _ error) {
+	written, moved := map[string]bool{}, false
+	for j, i := range positions {
+		if moved { // an update has changed a key, so the remaining conflicts may differ
+			d.again = append(d.again, i)
+			continue
+		}
+		if found[j].Old == nil {
+			d.gone = append(d.gone, i)
+			continue
+		}
+		key := t.keyOf(found[j].Old)
+		if written[key] { // it may be gone, or no longer conflict
+			d.again = append(d.again, i)
+			continue
+		}
+		mine, err := own.Has([]byte(key))
+		if err != nil {
+			return d, err
+		}
+		next, err := conflict(found[j].Old, at[i].row, mine)
+		if err != nil {
+			return d, err
+		}
+		if next != nil {
+			found[j].New, written[key] = next, true
+			d.changes, d.changed = append(d.changes, found[j]), append(d.changed, i)
+			moved = t.keyOf(next) != key
+		}
+	}
+	return d, nil
 }
 
 func countRows(rows []types.Row) (n int64) {
@@ -477,21 +495,11 @@ func (s *statement) lockExisting(ctx context.Context, n *plan.Insert, t tableSQL
 				cells = shardproto.Cells{n.Rel.OID: {unit.N}}
 			}
 		}
-		keep := func(raw [][]byte) error {
-			if !read {
-				found[j].Old = types.Row{}
-				return nil
+		keep := func(raw [][]byte) (err error) {
+			if found[j].Old = (types.Row{}); read {
+				found[j].Old, found[j].Slot, err = decodeWholeRow(n.Rel, columns, raw)
 			}
-			values, err := decode(columns, raw)
-			if err != nil {
-				return err
-			}
-			row := make(types.Row, len(n.Rel.Columns))
-			for v, c := range visibleAttrs(n.Rel) {
-				row[c] = values[v]
-			}
-			found[j] = exec.Change{Old: row, Slot: int32(values[len(values)-1].AsInt())}
-			return nil
+			return err
 		}
 		if arbiter.Where == "" && join.take(shard, cells, keyRequest{row: at[i].row, found: keep}) {
 			continue
@@ -523,6 +531,19 @@ func wholeRow(rel *catalog.Relation) (selects string, cols []plan.Col) {
 		selects, cols = selects+column(c.Name)+", ", append(cols, plan.Col{Name: c.Name, Type: c.Type})
 	}
 	return selects + "t.helios_slot", append(cols, plan.Col{Name: "helios_slot", Type: types.T(types.Int4OID)})
+}
+
+// decodeWholeRow returns the row and the slot that a shard has sent for the select list of wholeRow.
+func decodeWholeRow(rel *catalog.Relation, columns []plan.Col, raw [][]byte) (row types.Row, slot int32, err error) {
+	values, err := decode(columns, raw)
+	if err != nil {
+		return nil, 0, err
+	}
+	row = make(types.Row, len(rel.Columns))
+	for v, attr := range visibleAttrs(rel) {
+		row[attr] = values[v]
+	}
+	return row, int32(values[len(values)-1].AsInt()), nil
 }
 
 // selectBy returns a query that finds the stored row with the same key as row in the unique index x. selects is
