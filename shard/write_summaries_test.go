@@ -13,6 +13,11 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
+const (
+	touchFunction = "CREATE FUNCTION touch() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN NEW.at := now(); RETURN NEW; END $$"
+	touchTrigger  = "CREATE TRIGGER touch BEFORE UPDATE ON v FOR EACH ROW EXECUTE FUNCTION touch()"
+)
+
 // The updates work while no vector can be read.
 func TestUpdateReadsNoVector(t *testing.T) {
 	s := openSQL(t, vfs.NewMem())
@@ -45,6 +50,34 @@ func TestUpdateReadsNoVector(t *testing.T) {
 	} {
 		c.refused(text, "XX001")
 	}
+	c.run(`CREATE TABLE log (n int); CREATE TABLE parent (id int PRIMARY KEY); ALTER TABLE v ADD parent int;
+		ALTER TABLE v ADD FOREIGN KEY (parent) REFERENCES parent NOT VALID`)
+	for _, x := range []struct {
+		timing, when, body string
+		reads              bool
+	}{
+		{"BEFORE", "true", "NEW.tail := OLD.body || NEW.n; RETURN NEW", false},
+		{"BEFORE", "OLD.n <> NEW.n AND NEW.e IS NOT NULL", "IF NEW.id = 1 THEN RETURN OLD; END IF; RETURN NULL", false},
+		{"AFTER", "true", "INSERT INTO log VALUES (NEW.n); RETURN NULL", false},
+		{"BEFORE", "vector_dims(NEW.e) > 0", "RETURN NEW", true},
+		{"BEFORE", "OLD IS DISTINCT FROM NEW", "RETURN NEW", true},
+		{"BEFORE", "true", `NEW.n := vector_dims("old".E); RETURN NEW`, true},
+		{"BEFORE", "true", `NEW.n := vector_dims(U&"\006Eew".e); RETURN NEW`, true},
+		{"BEFORE", "true", "NEW.tail := NEW::text; RETURN NEW", true},
+		{"BEFORE", "true", "NEW.tail := row_to_json(NEW.*); RETURN NEW", true},
+		{"BEFORE", "true", "DECLARE r ALIAS FOR new; BEGIN r.n := vector_dims(r.e); END; RETURN NEW", true},
+		{"BEFORE", "true", "DECLARE r v; BEGIN r.id := NEW.id; RETURN r; END", true},
+		{"AFTER", "true", "INSERT INTO log VALUES (vector_dims(NEW.e)); RETURN NULL", true},
+		{"AFTER", "true", "EXECUTE 'INSERT INTO log SELECT vector_dims(($1).e)' USING NEW; RETURN NULL", true},
+	} {
+		c.run(fmt.Sprintf(`CREATE OR REPLACE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN %s; END $$;
+			CREATE OR REPLACE TRIGGER f %s UPDATE ON v FOR EACH ROW WHEN (%s) EXECUTE FUNCTION f()`, x.body, x.timing, x.when))
+		for _, update := range []string{"UPDATE v SET n = n + 1", "UPDATE v SET n = n + 1 WHERE id = 2"} {
+			if _, err := c.try(t.Context(), update); (types.CodeOf(err) == "XX001") != x.reads || err != nil && !x.reads {
+				t.Errorf("%+v, %s: %v", x, update, err)
+			}
+		}
+	}
 }
 
 // Each update runs on a table whose vectors are out of line, and on a twin whose vectors are arrays.
@@ -68,6 +101,10 @@ func TestUpdatesOfSummariesKeepVectors(t *testing.T) {
 				"UPDATE @ SET body = 'short'", "ALTER TABLE @ DROP second", "UPDATE @ SET n = n + 1",
 				"ALTER TABLE @ ADD third vector(256) DEFAULT array_fill(1, '{256}')::vector", "UPDATE @ SET n = n + 1", "UPDATE @ SET n = n + 1",
 				"UPDATE @ SET n = n + 1|ALTER TABLE @ ALTER n TYPE bigint",
+				`CREATE FUNCTION shift() RETURNS trigger LANGUAGE plpgsql AS $$
+					BEGIN NEW.tail := OLD.n; NEW.id := NEW.id + 10000 * (NEW.id % 2); RETURN NEW; END $$`,
+				"CREATE TRIGGER shift BEFORE UPDATE ON @ FOR EACH ROW WHEN (NEW.id > 1) EXECUTE FUNCTION shift()",
+				"UPDATE @ SET n = n + 1", "UPDATE @ SET n = n + 1|UPDATE @ SET n = n + 1 WHERE id = 2",
 			} {
 				compare := func() {
 					t.Helper()
@@ -135,19 +172,28 @@ func BenchmarkUpdateCounter(b *testing.B) {
 			s.run("CREATE INDEX near ON v USING hnsw (e vector_l2_ops)")
 			db.ready("near")
 		}
-		for _, each := range []int{rows, 1} {
-			b.Run(fmt.Sprintf("table=%s/rows=%d", table, each), func(b *testing.B) {
-				s.run("CHECKPOINT")
-				before := processorTime(b)
-				for i := 0; b.Loop(); i++ {
-					if each == rows {
-						s.run("UPDATE v SET n = n + 1")
-					} else {
-						s.run(fmt.Sprint("UPDATE v SET n = n + 1 WHERE id = ", 1+i*7919%rows))
+		s.run("CREATE TABLE step AS SELECT id, 1 AS by FROM v; ANALYZE; " + touchFunction)
+		for _, c := range []struct{ name, prepare, update string }{
+			{"alone", "", "UPDATE v SET n = n + 1 WHERE true"},
+			{"join", "", "UPDATE v SET n = n + by FROM step WHERE step.id = v.id"},
+			{"resent", "", "UPDATE v SET n = n + 1, e = e WHERE true"},
+			{"trigger", "ALTER TABLE v ADD at timestamptz; " + touchTrigger, "UPDATE v SET n = n + 1 WHERE true"},
+		} {
+			s.run("SELECT; " + c.prepare)
+			for _, each := range []int{rows, 1} {
+				b.Run(fmt.Sprintf("table=%s/update=%s/rows=%d", table, c.name, each), func(b *testing.B) {
+					s.run("CHECKPOINT")
+					before := processorTime(b)
+					for i := 0; b.Loop(); i++ {
+						if each == rows {
+							s.run(c.update)
+						} else {
+							s.run(fmt.Sprint(c.update, " AND v.id = ", 1+i*7919%rows))
+						}
 					}
-				}
-				b.ReportMetric(float64(processorTime(b)-before)/float64(b.N*each), "cpu-ns/row")
-			})
+					b.ReportMetric(float64(processorTime(b)-before)/float64(b.N*each), "cpu-ns/row")
+				})
+			}
 		}
 		closeShard(b, db.Shard)
 	}

@@ -70,6 +70,7 @@ func bindTrigger(b *binder, rel *catalog.Relation, def *catalog.Trigger) (t ir.T
 	cat := b.env.Catalog
 	if f, ok := cat.FunctionByOID(def.Function); ok {
 		t.Routine = &catalog.Routine{Function: f, Catalog: cat, Returns: f.Result, Contained: cat.SelfContained(f)}
+		t.Ignores = ignoredColumns(f, rel)
 	} else if builtin.FuncByOID(def.Function) == nil { // of a temporary table
 		return t, types.Errorf("42883", "the function of trigger %q was dropped", def.Name)
 	}
@@ -101,8 +102,8 @@ func bindWhen(b *binder, e sql.Expr, rel *catalog.Relation) (ir.Expr, error) {
 	return b.fold(x), err
 }
 
-// updateTriggers returns the triggers of an UPDATE and its assignments. A BEFORE trigger may change
-// any column, so the assignments then cover all.
+// updateTriggers returns the triggers of an UPDATE and its assignments. Those also cover
+// the columns that a BEFORE trigger may change, and then all generated ones.
 func updateTriggers(b *binder, rel *catalog.Relation, set []ir.Assign) (*ir.Triggers, []ir.Assign, error) {
 	t, err := bindTriggers(b, rel, catalog.TriggerUpdate, set)
 	if t == nil || len(t.BeforeRow) == 0 {
@@ -110,7 +111,8 @@ func updateTriggers(b *binder, rel *catalog.Relation, set []ir.Assign) (*ir.Trig
 	}
 	var kept []ir.Assign
 	for i, c := range rel.Columns {
-		if !c.Dropped && !c.Hidden && !slices.ContainsFunc(set, func(a ir.Assign) bool { return a.Attr == i }) {
+		changes := c.Generated != 0 || slices.ContainsFunc(t.BeforeRow, func(x ir.Trigger) bool { return x.MayUse(i) })
+		if changes && !c.Dropped && !c.Hidden && !slices.ContainsFunc(set, func(a ir.Assign) bool { return a.Attr == i }) {
 			kept = append(kept, ir.Assign{Attr: i, Expr: &ir.Column{Index: i, Typ: c.Type, Name: c.Name}})
 		}
 	}
