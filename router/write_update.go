@@ -27,6 +27,9 @@ func (s *statement) Update(ctx context.Context, env *exec.Env, n *plan.Update, c
 	if err != nil {
 		return nil, err
 	}
+	if n.Partial && slices.Contains(c.moves, true) {
+		return nil, types.Errorf("XX000", "a row of %q is not in the slot of its shard key", n.Rel.Name)
+	}
 	c.planSingleRoundTrip(n, n.Returning, n.Watches, env.OnlyBatch)
 	done, err := c.apply(ctx)
 	if err != nil || s.oneWriter(n) {

@@ -57,7 +57,7 @@ func TestUpdateReadsNoVector(t *testing.T) {
 		reads              bool
 	}{
 		{"BEFORE", "true", "NEW.tail := OLD.body || NEW.n; RETURN NEW", false},
-		{"BEFORE", "OLD.n <> NEW.n AND NEW.e IS NOT NULL", "IF NEW.id = 1 THEN RETURN OLD; END IF; RETURN NULL", false},
+		{"BEFORE", "OLD.n <> NEW.n", "IF NEW.id = 1 THEN RETURN OLD; END IF; RETURN NULL", false},
 		{"AFTER", "true", "INSERT INTO log VALUES (NEW.n); RETURN NULL", false},
 		{"BEFORE", "vector_dims(NEW.e) > 0", "RETURN NEW", true},
 		{"BEFORE", "OLD IS DISTINCT FROM NEW", "RETURN NEW", true},

@@ -33,11 +33,14 @@ func (t *Table) placesSummaries(cat *catalog.Catalog) bool {
 // UpdatesSummaries reports whether an update of the table neither reads nor sets a large vector, so that it can run on
 // summaries. scan is its source, or the only scan of the table in that.
 func (t *Table) UpdatesSummaries(n *plan.Update, scan *plan.Scan) bool {
-	if !t.summariesPlaced || !t.summariesServe(n.Triggers) || len(n.Watches) > 0 || n.Backfill || scan.Nearest != nil || scan.Reach != nil {
+	if !t.summariesPlaced || len(n.Watches) > 0 || n.Backfill || scan.Nearest != nil || scan.Reach != nil {
 		return false
 	}
 	isLarge := func(attr int) bool { return attr >= 0 && isLargeVector(t.Types[attr]) }
 	uses := slices.ContainsFunc(n.Set, func(a plan.Assign) bool { return isLarge(a.Attr) })
+	for attr := range t.Types {
+		uses = uses || isLarge(attr) && n.Triggers.MayUse(attr)
+	}
 	visit := func(e plan.Expr) bool {
 		switch e := e.(type) {
 		case *plan.Column:
@@ -74,36 +77,6 @@ func (t *Table) UpdatesSummaries(n *plan.Update, scan *plan.Scan) bool {
 		})
 		return !uses
 	})
-	return !uses
-}
-
-// summariesServe reports whether the triggers of an update, which may be nil, use no large vector.
-func (t *Table) summariesServe(triggers *ir.Triggers) bool {
-	if triggers == nil {
-		return true
-	}
-	uses := triggers.Transitions
-	visit := func(e plan.Expr) bool { // over the new row, or the old and the new one
-		switch e := e.(type) {
-		case *plan.Column:
-			uses = uses || isLargeVector(t.Types[e.Index%len(t.Types)])
-		case *plan.IsNull:
-			_, ofColumn := e.Arg.(*plan.Column)
-			return !ofColumn
-		}
-		return !uses
-	}
-	for _, a := range triggers.Generated {
-		plan.Walk(a.Expr, visit)
-	}
-	for _, trigger := range slices.Concat(triggers.BeforeRow, triggers.AfterRow) {
-		for attr, typ := range t.Types {
-			uses = uses || isLargeVector(typ) && trigger.MayUse(attr)
-		}
-		if trigger.Cond != nil {
-			plan.Walk(trigger.Cond, visit)
-		}
-	}
 	return !uses
 }
 

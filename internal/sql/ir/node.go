@@ -73,6 +73,8 @@ type (
 		// Bulk reports that the consumer reads many rows of a large table.
 		Bulk    bool
 		Columns []Col
+		// Unread are those of Attrs for which a router may ask a shard for NULL, because nothing uses their values.
+		Unread []int
 	}
 	// FuncScan calls functions in FROM; several run side by side (ROWS FROM). Each
 	// function gives Widths[i] columns; Ordinality adds a bigint column.
@@ -438,6 +440,7 @@ type (
 		Returning []Expr
 		Columns   []Col
 		Backfill  bool // it fills new columns, and its rows keep their write times
+		Partial   bool // its rows may lack columns, by Scan.Unread, and so must stay in their places
 
 		Partitions *Partitions // of a partitioned Rel
 	}

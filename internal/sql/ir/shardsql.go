@@ -258,6 +258,8 @@ func (d *deparser) scan(n *Scan) *query {
 	for i, attr := range n.Attrs {
 		if attr >= 0 && n.Rel.Columns[attr].Dropped { // its value is NULL for ever
 			q.cols[i] = &sql.Cast{Arg: &sql.Literal{Kind: 'n', At: -1}, Type: d.typeName(types.T(types.TextOID)), At: -1}
+		} else if slices.Contains(n.Unread, attr) {
+			q.cols[i] = &sql.Cast{Arg: &sql.Literal{Kind: 'n', At: -1}, Type: d.typeName(types.T(n.Rel.Columns[attr].Type.OID)), At: -1}
 		}
 	}
 	if n.Filter != nil {

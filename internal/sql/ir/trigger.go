@@ -37,6 +37,23 @@ type Triggers struct {
 	Nests bool
 }
 
+// MayUse reports whether row triggers, their conditions or transition tables may read or set the column at a position. t may
+// be nil.
+func (t *Triggers) MayUse(attr int) bool {
+	if t == nil {
+		return false
+	}
+	reads := func(e Expr) bool { // over the new row, or the old and the new one
+		return AnyExpr(e, func(x Expr) bool {
+			c, ok := x.(*Column)
+			return ok && c.Index%len(t.Rel.Columns) == attr
+		})
+	}
+	uses := func(x Trigger) bool { return x.MayUse(attr) || reads(x.Cond) }
+	return t.Transitions || slices.ContainsFunc(t.BeforeRow, uses) || slices.ContainsFunc(t.AfterRow, uses) ||
+		slices.ContainsFunc(t.Generated, func(a Assign) bool { return reads(a.Expr) })
+}
+
 // Queued reports whether the session has something to fire before or after the statement.
 func (t *Triggers) Queued() bool {
 	return len(t.BeforeStatement)+len(t.AfterStatement)+len(t.AfterRow) > 0

@@ -260,6 +260,11 @@ func (d *distributor) change(n ir.Node) part {
 	p := d.part(source)
 	scan, ok := p.node.(*ir.Scan)
 	if !ok || !p.remote() || scan.Rel != rel || d.spread[rel] || !pushableChange(n) || changers(d.root, rel) > 1 {
+		if u, updates := n.(*ir.Update); updates {
+			if u = withoutVectors(u); u.Partial {
+				return d.over(d.part(u.Source), u, false)
+			}
+		}
 		return d.over(p, n, false)
 	}
 	fragment := ir.WithInputs(n, func(ir.Node) ir.Node { return scan })
