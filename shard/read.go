@@ -139,7 +139,7 @@ func (s *source) scan(ctx context.Context, env *exec.Env, n *plan.Scan, filter f
 	if rows, err := sc.nearest(ctx, env); rows != nil || err != nil {
 		return rows, err
 	}
-	if sc.summaries = n == s.update.scan && s.beginSummaries(sc.t); !sc.summaries {
+	if sc.summaries = s.update.selectsBy(n) && s.beginSummaries(sc.t); !sc.summaries {
 		sc.prefilter = newPrefilter(sc.t, n)
 	}
 	sc.rejects = sc.watchRejected(ctx, env)

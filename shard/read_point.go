@@ -72,7 +72,7 @@ func (s *source) point(ctx context.Context, env *exec.Env, p *plan.Point) (types
 	}
 	t.byKey.scans.Add(1)
 	layout := t.SummariesWith(p.Attrs)
-	if p == s.update.point && s.beginSummaries(t) {
+	if (p == s.update.point || s.update.selectsBy(p.Scan)) && s.beginSummaries(t) {
 		layout = t.SummariesWith(nil)
 	}
 	var row types.Row

@@ -15,9 +15,10 @@ import (
 // summaryUpdate is the state of an UPDATE that may run on row summaries, in which the large vectors are
 // empty. It then writes patches, and reads a vector only for a row that cannot become one.
 type summaryUpdate struct {
-	node  *plan.Update // nil for any other statement
-	scan  *plan.Scan   // of its table
-	point *plan.Point  // that stands for the scan, if any
+	node   *plan.Update // nil for any other statement
+	scan   *plan.Scan   // of its table
+	point  *plan.Point  // that stands for the scan, if any
+	probes []*plan.Scan // likewise, in joins
 
 	asked bool // its scan has been opened
 	used  bool // the statement has read summaries
@@ -35,11 +36,16 @@ func summaryUpdateOf(q *plan.Query, env *exec.Env) (u summaryUpdate) {
 	if scan == nil || n.Partitions != nil {
 		return u
 	}
-	u.node, u.scan = n, scan
+	u.node, u.scan, u.probes = n, scan, tablecodec.TargetProbes(n)
 	if w := q.PointWrite(); w != nil {
 		u.point = w.Old
 	}
 	return u
+}
+
+// selectsBy reports whether a scan, which may be nil, yields the rows that the update changes.
+func (u *summaryUpdate) selectsBy(n *plan.Scan) bool {
+	return n != nil && (n == u.scan || slices.Contains(u.probes, n))
 }
 
 // beginSummaries is called when the update's source is opened, and reports whether that is to read summaries.

@@ -44,6 +44,10 @@ func TestUpdateReadsNoVector(t *testing.T) {
 		c.run(text)
 	}
 	c.expect("SELECT sum(n), count(tail) FROM v", "861 1")
+	c.run("SET enable_hashjoin = off; SET enable_mergejoin = off")
+	c.run("UPDATE v SET tail = 'by key' FROM unnest('{1,2}'::int[]) i WHERE id = i")
+	c.run("UPDATE v SET tail = 'by index' FROM unnest('{7,8}'::int[]) i WHERE n = i")
+	c.expect("SELECT count(*) FROM v WHERE tail LIKE 'by %'", "4")
 	for _, text := range []string{
 		"UPDATE v SET n = vector_dims(e)", "UPDATE v SET n = 1 RETURNING e", "UPDATE v SET n = 1 WHERE vector_dims(e) > 0", "UPDATE v SET body = v::text",
 		"UPDATE v SET n = (SELECT vector_dims(v.e) FROM generate_series(1, 1))", "UPDATE v SET id = id + 100",
@@ -94,6 +98,7 @@ func TestUpdatesOfSummariesKeepVectors(t *testing.T) {
 			s.ready("near")
 			for _, steps := range []string{
 				"UPDATE @ SET n = n + 1", "UPDATE @ SET n = n + 1, body = repeat('x', 10 * id)", "UPDATE @ SET body = NULL WHERE id = 7",
+				"UPDATE @ SET n = i FROM unnest('{1,2}'::int[]) i WHERE id = i|UPDATE @ SET id = -i FROM unnest('{6}'::int[]) i WHERE id = i",
 				"UPDATE @ SET e = NULL WHERE id = 3|UPDATE @ SET n = n + 1|UPDATE @ SET n = n + 1, tail = 'again'",
 				"UPDATE @ SET n = n + 1|SAVEPOINT a|UPDATE @ SET n = 100|ROLLBACK TO a|DELETE FROM @ WHERE id = 9",
 				"UPDATE @ SET id = id + 100 WHERE id % 5 = 0", "UPDATE @ SET n = n + 1|UPDATE @ SET id = id + 1000 WHERE id = 11",

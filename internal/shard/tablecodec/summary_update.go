@@ -106,6 +106,29 @@ func TargetScan(n *plan.Update) (target *plan.Scan) {
 	return nil
 }
 
+// TargetProbes returns the scans by which the joins above an update's TargetScan may look up its rows instead.
+func TargetProbes(n *plan.Update) (probes []*plan.Scan) {
+	var visit func(node ir.Node, inProbe bool)
+	visit = func(node ir.Node, inProbe bool) {
+		switch node := node.(type) {
+		case *ir.Join:
+			visit(node.Left, inProbe)
+			visit(node.Right, inProbe)
+			visit(node.Probe, true)
+		case *ir.Filter:
+			visit(node.Input, inProbe)
+		case *ir.Project:
+			visit(node.Input, inProbe)
+		case *ir.Scan:
+			if inProbe && node.Rel.OID == n.Rel.OID {
+				probes = append(probes, node)
+			}
+		}
+	}
+	visit(n.Source, false)
+	return probes
+}
+
 // SummaryOfUpdate returns the summary of a new row that keeps the old one's large vectors, or nil if it does not, or if
 // the table's updates cannot be written from summaries.
 func (t *Table) SummaryOfUpdate(old, row types.Row) types.Row {

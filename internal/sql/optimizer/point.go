@@ -16,6 +16,8 @@ type Point struct {
 	Key []ir.Expr
 	// Attrs are the positions in Rel.Columns of the output columns, or AttrSlot.
 	Attrs []int
+	// Scan is the node that it stands for.
+	Scan *ir.Scan
 }
 
 // PointProbe returns how a join finds a left row's partner by its primary key, or nil if its Probe
@@ -37,7 +39,10 @@ func FilteredPointProbe(n *ir.Join) (p *Point, filter ir.Expr) {
 		return slices.ContainsFunc(scan.Access.Prefix, func(k ir.KeyCond) bool { return ir.KeySource(k) == c })
 	})
 	byKey.Filter = ir.Conjoin(keys)
-	return PointOf(&byKey), ir.Conjoin(rest)
+	if p = PointOf(&byKey); p != nil {
+		p.Scan = scan
+	}
+	return p, ir.Conjoin(rest)
 }
 
 // PointOf returns how to read the one row of a plan by its primary key, or nil if the plan needs
@@ -51,7 +56,7 @@ func PointOf(root ir.Node) *Point {
 	if !ok || scan.Rel.Local() || scan.Nearest != nil || slices.Contains(scan.Attrs, ir.AttrTableOID) || slices.Contains(scan.Attrs, ir.AttrWritten) {
 		return nil
 	}
-	p := &Point{Rel: scan.Rel, Attrs: scan.Attrs}
+	p := &Point{Rel: scan.Rel, Attrs: scan.Attrs, Scan: scan}
 	if p.Key = wholeKey(scan); p.Key == nil {
 		return nil
 	}
