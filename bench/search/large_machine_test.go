@@ -53,17 +53,23 @@ func (t *largeTable) onSmallMachine() {
 	t.reportRates()
 	time.Sleep(time.Second) // the disk's allowance recovers
 	usual := t.search(true, largeChecked).median()
-	var standby string
-	check(t.B, t.conn.QueryRow(t.Context(), "SELECT node_id FROM helios.cluster_nodes WHERE role = 'standby'").Scan(&standby))
-	execute(t.B, t.conn, "CALL helios.switchover('"+standby+"')")
-	t.ReportMetric(float64(t.search(true, 20).median())/float64(usual), "small-switched/usual")
+	if *standby {
+		var node string
+		check(t.B, t.conn.QueryRow(t.Context(), "SELECT node_id FROM helios.cluster_nodes WHERE role = 'standby'").Scan(&node))
+		execute(t.B, t.conn, "CALL helios.switchover('"+node+"')")
+		t.ReportMetric(float64(t.search(true, 20).median())/float64(usual), "small-switched/usual")
+	}
 	t.ReportMetric(float64(restarted)/float64(usual), "small-restarted/usual")
 	t.ReportMetric(usual.Seconds()*1e3, "small-tenant-ms")
 }
 
-// eachNode runs a command of scripts/cluster for both nodes.
+// eachNode runs a command of scripts/cluster for the shard's nodes.
 func (t *largeTable) eachNode(verb string, env []string) {
-	for _, node := range []string{"s1b", "s1a"} {
+	nodes := []string{"s1b", "s1a"}
+	if !*standby {
+		nodes = nodes[1:]
+	}
+	for _, node := range nodes {
 		cmd := exec.Command("../../scripts/cluster", verb, t.server.dir, node)
 		cmd.Env = append(cmd.Environ(), env...)
 		check(t.B, cmd.Run())

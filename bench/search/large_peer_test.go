@@ -36,7 +36,7 @@ func BenchmarkLargePeer(b *testing.B) {
 	execute(b, t.conn, "SET maintenance_work_mem = '4GB'", "SET max_parallel_maintenance_workers = 0", largeIndexes, "VACUUM ANALYZE large")
 	for effort := 20; ; effort += effort / 4 {
 		execute(b, t.conn, fmt.Sprint("SET hnsw.ef_search = ", effort))
-		if recall := t.search(false, largeChecked).recall(t); recall >= 0.95 {
+		if recall := t.recalls(t.search(false, largeChecked))[0]; recall >= 0.95 {
 			b.ReportMetric(recall, "all-recall")
 			b.ReportMetric(float64(effort), "ef_search")
 			execute(b, t.conn, "ALTER DATABASE postgres SET hnsw.ef_search FROM CURRENT",
@@ -48,7 +48,7 @@ func BenchmarkLargePeer(b *testing.B) {
 	check(b, eachFile(p.dir, dropPages))
 	options, bytes := t.smallMachine()
 	t.conn = p.start(b, options, bytes/4)
-	b.ReportMetric(t.search(true, largeChecked).recall(t), "tenant-recall")
+	b.ReportMetric(t.recalls(t.search(true, largeChecked))[0], "tenant-recall")
 	t.reportRates()
 	b.ReportMetric(0, "ns/op")
 }

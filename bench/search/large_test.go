@@ -3,8 +3,7 @@
 package search
 
 import (
-	"bytes"
-	"crypto/md5"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -17,8 +16,9 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
+var standby = flag.Bool("standby", true, "give the shard of Large a standby")
+
 const (
-	largeBatch      = 2000 // rows of a transaction
 	largeTenantRows = 3000
 	largeSearches   = 300 // of one measurement
 	largeChecked    = 100 // of those, whose recall is computed
@@ -30,20 +30,28 @@ const (
 		CREATE INDEX IF NOT EXISTS large_tenant ON large (tenant); CREATE INDEX IF NOT EXISTS large_team ON large (team)`
 )
 
-// BenchmarkLarge grows an indexed table beyond the memory of one shard with a standby, by inserts under random keys, and
-// searches it. No query repeats. Reads are the primary's system calls, so the page cache does not hide them, and those of
-// its sockets count too. In the end the nodes move to small machines, which need a Docker engine, and TMPDIR on a disk.
+// BenchmarkLarge grows an indexed table beyond the memory of one shard, by inserts under random keys, and searches it. No
+// query repeats. Reads are the primary's system calls, so the page cache does not hide them, and those of its sockets count
+// too. In the end the nodes move to small machines, which need a Docker engine, and TMPDIR on a disk.
 //
-//	go test ./bench/search -v -run - -bench Large -benchtime 1x -timeout 0 -rows 3000000 -memory 2GB
+//	go test ./bench/search -v -run - -bench 'Large$' -benchtime 1x -timeout 0 -rows 3000000 -memory 2GB
 //
 // With -keep, a later run with the same -rows continues the load.
 func BenchmarkLarge(b *testing.B) {
-	s := startCluster(b, *keep, 1)
+	dir := *keep
+	if dir == "" {
+		dir = b.TempDir()
+	}
+	if !*standby {
+		dirOfPrimaries(b, dir, 1)
+	}
+	s := startCluster(b, dir, 1)
 	if *keep == "" {
 		b.Cleanup(func() { check(b, s.stop()) })
 	}
 	t := &largeTable{B: b, server: s, data: newDataset(b), conn: s.connect(b), rows: *rows}
 	if kept := t.create(); kept >= t.rows {
+		s.awaitIdle(b)
 		t.report("all", false)
 	} else {
 		beside := t.load(kept)
@@ -52,6 +60,7 @@ func BenchmarkLarge(b *testing.B) {
 	t.search(true, 20) // has the order built
 	s.awaitIdle(b)
 	t.report("tenant", true)
+	t.reportRecalls()
 	t.onSmallMachine()
 	b.ReportMetric(0, "ns/op")
 }
@@ -66,22 +75,6 @@ func (t *largeTable) create() (kept int) {
 	return kept
 }
 
-// load adds the rows from first on, reports what that costs, and returns the median time of a search beside the load.
-func (t *largeTable) load(first int) time.Duration {
-	written, before := t.counter("write_bytes:"), t.server.usage().total()
-	began := time.Now()
-	beside := t.growWhileSearching(first)
-	loaded := time.Now()
-	t.ReportMetric(float64(t.rows-first)/loaded.Sub(began).Seconds(), "rows/s")
-	early := t.search(false, largeChecked)
-	t.awaitMaintenance()
-	t.ReportMetric(time.Since(loaded).Seconds(), "maintenance-s")
-	t.ReportMetric(float64(t.counter("write_bytes:")-written)/1e3/float64(t.rows-first), "written-kB/row")
-	t.ReportMetric((t.server.usage().total()-before).Seconds()*1e3/float64(t.rows-first), "load-cpu-ms/row")
-	t.ReportMetric(early.recall(t), "recall-after-load")
-	return beside
-}
-
 // largeTable is the state of BenchmarkLarge.
 type largeTable struct {
 	*testing.B
@@ -89,7 +82,8 @@ type largeTable struct {
 	data    *dataset
 	conn    *pgx.Conn
 	rows    int
-	queries int // that have been used
+	queries int         // that have been used
+	checked []searchRun // whose recall reportRecalls is to compute
 }
 
 func (t *largeTable) tenants() int { return max(1, t.rows/largeTenantRows) }
@@ -99,54 +93,11 @@ func (t *largeTable) counter(label string) int {
 	return numberIn(fmt.Sprintf("/proc/%d/io", t.server.processes()["s1a"]), label)
 }
 
-// growWhileSearching loads the table, and returns the median time of a search during the last tenth of that.
-func (t *largeTable) growWhileSearching(from int) time.Duration {
-	loader, late, done := t.server.connect(t.B), make(chan struct{}), make(chan struct{})
-	go func() {
-		defer close(done)
-		for first, signal := from, late; first < t.rows; first += largeBatch {
-			if signal != nil && 10*(first+largeBatch) > 9*t.rows {
-				close(signal)
-				signal = nil
-			}
-			t.copy(loader, first, min(largeBatch, t.rows-first))
-		}
-	}()
-	select {
-	case <-late:
-	case <-done: // the load has failed
-	}
-	for all := (searchRun{}); ; {
-		all.times = append(all.times, t.search(false, 1).times...)
-		select {
-		case <-done:
-			return all.median()
-		case <-time.After(50 * time.Millisecond):
-		}
-	}
-}
-
-// copy adds some rows in one transaction.
-func (t *largeTable) copy(conn *pgx.Conn, first, count int) {
-	copyRows(t.B, conn, "COPY large FROM STDIN (FORMAT binary)", count, func(i int) [][]byte {
-		n, key := first+i, md5.Sum(encodeInt(first+i))
-		v, _ := t.data.row(n)
-		body := bytes.Repeat(fmt.Appendf(nil, "%x", key[:10]), 10)
-		return [][]byte{key[:], encodeInt(n), encodeInt(n % t.tenants()), encodeInt(n % 97), body, encodeVector(v)}
-	})
-}
-
-// awaitMaintenance waits until the index has no backlog, and the nodes have no other work.
-func (t *largeTable) awaitMaintenance() {
-	for backlog := 1; backlog > 0; time.Sleep(time.Second) {
-		check(t.B, t.conn.QueryRow(t.Context(), "SELECT coalesce(sum(backlog_rows), 1) FROM helios.vector_indexes").Scan(&backlog))
-	}
-	t.server.awaitIdle(t.B)
-}
-
 // searchRun is the results of consecutive searches.
 type searchRun struct {
+	name     string
 	first    int // the number of the first query
+	rows     int // of the table at that time
 	byTenant bool
 	times    []time.Duration
 	found    [][]int
@@ -161,7 +112,7 @@ func (t *largeTable) statement(byTenant bool, number int) (text string, args [][
 }
 
 func (t *largeTable) search(byTenant bool, count int) searchRun {
-	r := searchRun{first: t.queries, byTenant: byTenant}
+	r := searchRun{first: t.queries, rows: t.rows, byTenant: byTenant}
 	for ; count > 0; count, t.queries = count-1, t.queries+1 {
 		text, args := t.statement(byTenant, t.queries)
 		began := time.Now()
@@ -186,7 +137,8 @@ func (t *largeTable) report(name string, byTenant bool) (r searchRun) {
 	t.ReportMetric(float64(t.counter("rchar:")-size)/1e6/largeSearches, name+"-MB")
 	t.ReportMetric(used.total().Seconds()*1e3/largeSearches, name+"-cpu-ms")
 	t.ReportMetric(r.median().Seconds()*1e3, name+"-ms")
-	t.ReportMetric(r.recall(t), name+"-recall")
+	r.name = name
+	t.checked = append(t.checked, r)
 	return r
 }
 
@@ -194,26 +146,48 @@ func (r searchRun) median() time.Duration {
 	return slices.Sorted(slices.Values(r.times))[len(r.times)/2]
 }
 
-// recall compares the first largeChecked searches with all rows, in one pass.
-func (r searchRun) recall(t *largeTable) (share float64) {
-	var queries []float32
-	best, similarities := make([][]neighbour, largeChecked), make([]float32, largeChecked)
-	for q := range largeChecked {
-		queries = append(queries, t.data.query(r.first+q)...)
+// reportRecalls reports the recall of each run in t.checked.
+func (t *largeTable) reportRecalls() {
+	for i, share := range t.recalls(t.checked...) {
+		t.ReportMetric(share, t.checked[i].name+"-recall")
 	}
+}
+
+// recalls compares the first largeChecked searches of each run with all rows, in one pass.
+func (t *largeTable) recalls(runs ...searchRun) (shares []float64) {
+	queries, best := make([][]float32, len(runs)), make([][largeChecked][]neighbour, len(runs))
+	for i, r := range runs {
+		for q := range largeChecked {
+			queries[i] = append(queries[i], t.data.query(r.first+q)...)
+		}
+	}
+	similarities := make([]float32, largeChecked)
 	for n := range t.rows {
 		v, _ := t.data.row(n)
-		distance.Dots(similarities, v, queries, *dims)
-		for q, similarity := range similarities {
-			if !r.byTenant || n%t.tenants() == (r.first+q)%t.tenants() {
-				best[q] = withNeighbour(best[q], neighbour{n, similarity})
+		for i, r := range runs {
+			if n >= r.rows {
+				continue
+			}
+			distance.Dots(similarities, v, queries[i], *dims)
+			for q, similarity := range similarities {
+				if !r.byTenant || n%t.tenants() == (r.first+q)%t.tenants() {
+					best[i][q] = withNeighbour(best[i][q], neighbour{n, similarity})
+				}
 			}
 		}
 	}
-	for q, wanted := range best {
+	for i, r := range runs {
+		shares = append(shares, r.shareOf(best[i][:]))
+	}
+	return shares
+}
+
+// shareOf returns the share of the nearest rows, by query, that the searches have found.
+func (r searchRun) shareOf(nearest [][]neighbour) (share float64) {
+	for q, wanted := range nearest {
 		for _, x := range wanted {
 			if slices.Contains(r.found[q], x.id) {
-				share += 1 / float64(len(wanted)*largeChecked)
+				share += 1 / float64(len(wanted)*len(nearest))
 			}
 		}
 	}
