@@ -148,7 +148,7 @@ var layers = map[string]layer{
 	"internal/shard/unitgrid":   {6, []string{"hlc", "internal/shard/tablecodec", "sql/catalog", "storage"}},
 	"internal/shard/purge":      {6, []string{"internal/shard/tablecodec", "hlc", "storage"}},
 	"internal/shard/filterterm": {5, []string{"internal/sql/ir", "types"}},
-	"internal/shard/vecstore":   {6, []string{"internal/shard/filterterm", "internal/shard/extsort", "internal/shard/tablecodec", "internal/sql/maxsim", "internal/integrity", "internal/retry", "internal/throttle", "distance", "hlc", "sql/catalog", "storage", "txn", "types", "vecindex"}},
+	"internal/shard/vecstore":   {6, []string{"internal/shard/filterterm", "internal/shard/extsort", "internal/shard/tablecodec", "internal/sql/maxsim", "internal/integrity", "internal/memlimit", "internal/retry", "internal/throttle", "distance", "hlc", "sql/catalog", "storage", "txn", "types", "vecindex"}},
 
 	"internal/cluster/detour":     {1, []string{"internal/retry"}},
 	"internal/cluster/liveness":   {2, []string{"internal/retry", "cluster", "types"}},

@@ -16,7 +16,8 @@ import (
 //
 // A Room's lock is taken before the locks of its indexes.
 type Room struct {
-	limit      int64
+	limit      int64 // without the loan
+	loan       loan
 	codes      atomic.Int64
 	centres    atomic.Int64 // never evicted
 	vectors    atomic.Int64
@@ -39,7 +40,7 @@ type Room struct {
 // NewRoom returns a cache with a budget of the given bytes.
 func NewRoom(bytes int64) *Room { return &Room{limit: bytes} }
 
-// Limit returns the budget in bytes.
+// Limit returns the budget in bytes, without what Borrow has added.
 func (m *Room) Limit() int64 { return m.limit }
 
 // Used returns the bytes in use, including reservations.
@@ -50,7 +51,7 @@ func (m *Room) Used() int64 {
 // Reserve takes up to the given bytes out of the budget for other work, until release is called. It evicts
 // vectors and fine codes for that, but no stored codes.
 func (m *Room) Reserve(bytes int64) (release func()) {
-	bytes = max(0, min(bytes, m.limit-m.slack()-(m.Used()-m.vectors.Load()-m.fine.Load())))
+	bytes = max(0, min(bytes, m.capacity()-m.slack()-(m.Used()-m.vectors.Load()-m.fine.Load())))
 	m.reserved.Add(bytes)
 	m.evictFor(0)
 	return func() { m.reserved.Add(-bytes) }
@@ -62,12 +63,12 @@ func (m *Room) slack() int64 { return m.limit / 16 }
 // evictFor makes space for the given bytes. If they exceed the free budget, it evicts the least needed data until
 // they fit with the slack to spare, or nothing is left to evict. The caller must not hold an index's lock.
 func (m *Room) evictFor(bytes int64) {
-	if m.Used()+bytes <= m.limit {
+	if m.Used()+bytes <= m.capacity() {
 		return
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	over := m.Used() + bytes - m.limit
+	over := m.Used() + bytes - m.capacity()
 	if over <= 0 { // another goroutine has evicted enough
 		return
 	}
@@ -145,7 +146,7 @@ func (x *Index) keepsLast(l *list) bool {
 // dropOutliers evicts plain lists until the given bytes fit. mu must be held.
 func (m *Room) dropOutliers(lists []evictable, bytes int64) {
 	for _, h := range lists {
-		if m.Used()+bytes > m.limit {
+		if m.Used()+bytes > m.capacity() {
 			if h.x.cache.dropVectors(h.rows); h.changes != nil {
 				h.x.evictLists([]uint32{Plain})
 			}
@@ -178,7 +179,7 @@ func (p *cacheShare) cacheVector(r *row, v []float32) {
 		return
 	}
 	size := p.heap.bytes
-	if p.budget.Used()+size > p.budget.limit {
+	if p.budget.Used()+size > p.budget.capacity() {
 		if p.budget.vectors.Load() > p.budget.slack() && p.budget.refused.Add(size) > refusedPerAdmitted*p.budget.slack() { // codes are not evicted for vectors
 			p.budget.refused.Store(0)
 			p.budget.evictFor(size)
@@ -193,7 +194,7 @@ func (p *cacheShare) attach(r *row, v []float32) {
 	size := p.heap.bytes
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.mu.closed || r.gone || r.vector.Load() != nil || p.budget.Used()+size > p.budget.limit {
+	if p.mu.closed || r.gone || r.vector.Load() != nil || p.budget.Used()+size > p.budget.capacity() {
 		return
 	}
 	r.vector.Store(&v[0])
@@ -237,7 +238,7 @@ func (p *cacheShare) isClosed() bool {
 // reading them is most of a search's cost.
 func (v *View) exceedsCache() bool {
 	p := v.x.cache
-	all, free := int64(v.rows)*p.heap.bytes, p.budget.limit-p.budget.Used()
+	all, free := int64(v.rows)*p.heap.bytes, p.budget.capacity()-p.budget.Used()
 	if all <= free {
 		return false
 	}

@@ -43,14 +43,14 @@ func prefetchPayloads(hits []Hit) {
 // it evicts nothing. It calls encode only if the row's vector is cached and the cache has space for another vector.
 func (v *View) KeepPayload(h Hit, encode func() []byte) {
 	p, r := v.x.cache, h.row
-	if r == nil || r.transient || r.vector.Load() == nil || p.budget.Used()+p.heap.bytes > p.budget.limit {
+	if r == nil || r.transient || r.vector.Load() == nil || p.budget.Used()+p.heap.bytes > p.budget.capacity() {
 		return
 	}
 	payload := encode()
 	size := payloadBytes(&payload)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if payload == nil || p.mu.closed || r.gone || r.vector.Load() == nil || p.budget.Used()+size > p.budget.limit {
+	if payload == nil || p.mu.closed || r.gone || r.vector.Load() == nil || p.budget.Used()+size > p.budget.capacity() {
 		return
 	}
 	if r.payload.CompareAndSwap(nil, &payload) {

@@ -87,7 +87,7 @@ func (w *Warming) readCodes(v *View) (more bool, err error) {
 }
 
 // spare returns how many bytes warming may still take.
-func (m *Room) spare() int64 { return m.limit - 2*m.slack() - m.Used() }
+func (m *Room) spare() int64 { return m.capacity() - 2*m.slack() - m.Used() }
 
 // enqueue adds the uncached rows of the next lists to the queue. Once the queue has the rows of all lists, or as
 // many as the cache or warmQueueMax allows, it sorts the queue and sets w.sorted. It returns earlier, with the

@@ -96,7 +96,7 @@ func (v *View) admits(l *list, compact bool) bool {
 		each -= rowBytes + 16 - compactRowBytes
 	}
 	bytes := int64(l.len()) * int64(each)
-	if m.Used()-m.vectors.Load()-m.fine.Load()+bytes <= m.limit-m.slack() || v.x.keepsLast(l) {
+	if m.Used()-m.vectors.Load()-m.fine.Load()+bytes <= m.capacity()-m.slack() || v.x.keepsLast(l) {
 		return true
 	}
 	return bytes <= m.limit/4 && v.disk.refused.Add(1)%(refused+1) == 0

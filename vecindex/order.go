@@ -236,6 +236,7 @@ func (o *Ordered) Tidy(horizon uint64) error {
 			}
 		}
 	}
+	o.reportCodes()
 	if err := o.trim(); err != nil {
 		return err
 	}

@@ -29,7 +29,7 @@ type blob struct {
 	gone bool          // its chunk was replaced; guarded by orderCache.mu
 }
 
-// orderCache accounts for what one Ordered keeps in a Room. All of a Room's orders may take half of it, and
+// orderCache accounts for what one Ordered keeps in a Room. All of a Room's orders may take Room.orderShare, and
 // displace lists and vectors for that.
 type orderCache struct {
 	budget  *Room
@@ -44,6 +44,7 @@ type orderCache struct {
 	mu struct {
 		sync.Mutex
 		closed bool
+		wanted int64 // its part of loan.orderCodes
 	}
 }
 
@@ -61,9 +62,9 @@ func (p *orderCache) countLocked(bytes int64) {
 }
 
 // excess returns how many bytes the Ordered must evict or, if negative, how many more it may cache. It must evict
-// only while all orders together exceed half of the Room, and it exceeds its own equal share of that half.
+// only while all orders together exceed their share of the Room, and it exceeds its own equal part of that.
 func (p *orderCache) excess() int64 {
-	share := p.budget.limit / 2
+	share := p.budget.orderShare()
 	return min(p.budget.ordered.Load()-share, p.bytes.Load()-share/max(p.budget.orders.Load(), 1))
 }
 
@@ -239,6 +240,7 @@ func (o *Ordered) Close() {
 	if !p.mu.closed {
 		p.countLocked(-p.bytes.Load())
 		p.budget.orders.Add(-1)
+		p.budget.loan.orderCodes.Add(-p.mu.wanted)
 		p.mu.closed = true
 	}
 }

@@ -68,7 +68,8 @@ func adjust(u usage, ballast int64) {
 		return
 	}
 	target, needed := heapLimit(heap.budget, max(heap.outside, u.outside)), u.live+u.live/garbagePart+u.overhead
-	admission.SetStrained(needed > target/4*strainQuarters)
+	borrowed := reviewLoans((target/8*lentEighths - needed) / (garbagePart + 1) * garbagePart)
+	admission.SetStrained(needed-borrowed-borrowed/garbagePart > target/4*strainQuarters) // loans give way first
 	if limit := max(target, needed) + ballast; limit != heap.chosen && debug.SetMemoryLimit(-1) == heap.chosen {
 		heap.chosen = limit
 		debug.SetMemoryLimit(limit)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/memlimit"
 	"github.com/heliosdb/helios/internal/optional"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/threshold"
@@ -26,6 +27,8 @@ func (v *Indexes) Maintain() {
 	tick := time.NewTicker(passEvery)
 	defer tick.Stop()
 	defer v.presorter.close()
+	loan := memlimit.Lend(v.Cache)
+	defer loan.Close()
 	v.pace.worker = v.Scheduler.Worker("vector indexes", throttle.Maintenance)
 	for v.pace.endPass(v.ctx) == nil {
 		wake := v.wake
@@ -38,6 +41,7 @@ func (v *Indexes) Maintain() {
 		case <-v.ctx.Done():
 			return
 		}
+		loan.Renew()
 		err := optional.Step(v.logger, "vector index maintenance", func() error { return v.maintainAll(v.ctx) })
 		if v.presorter.endPass(); v.pace.rests {
 			v.Wake() // for the steps that it has left out
