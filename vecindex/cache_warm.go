@@ -34,6 +34,8 @@ var (
 	warmRows = threshold.Of("vecindex.warmRows", 2048, 8, 128)
 	// warmQueueMax bounds the rows that are sorted together.
 	warmQueueMax = threshold.Of("vecindex.warmQueueMax", 1<<19, 64, 1<<10)
+	// compactedAtOnce bounds the lists that a step compacts, for which the applier waits.
+	compactedAtOnce = threshold.Of("vecindex.compactedAtOnce", 64, 1, 8)
 )
 
 // Step advances the current pass, or begins one, by caching a batch of rows. It reports whether the pass has more
@@ -63,19 +65,20 @@ func (w *Warming) Step(x *Index, load LoadRow) (more bool, err error) {
 }
 
 // readCodes is Step for an index whose fine codes exceed the cache. It reads the next stored lists in their
-// order, and no row.
+// order, and no row. It also compacts the resident lists that are not to stay so.
 func (w *Warming) readCodes(v *View) (more bool, err error) {
 	m, buffer, read := v.x.cache.budget, new(listBuffer), 0
 	at, _ := v.position(w.next)
 	w.queue, w.sorted = nil, false
+	var resident []uint32
+	defer func() { v.x.compactLists(resident) }()
 	for _, l := range v.lists.from(at) {
-		if w.next = l.number; read >= 8*warmRows {
+		if w.next = l.number; read >= 8*warmRows || len(resident) >= compactedAtOnce {
 			return true, nil
 		}
-		if m.spare()+m.vectors.Load() <= 0 {
-			break
-		}
-		if l.isMissing() {
+		if l.coded() && v.mayCompact(l) {
+			resident = append(resident, l.number)
+		} else if l.isMissing() && m.spare()+m.vectors.Load() > 0 {
 			if _, _, err := v.residentIn(l, buffer); err != nil {
 				return false, err
 			}

@@ -48,6 +48,9 @@ func (m *Memo) bytes() int64 { return int64(memoBytes + len(m.name) + 8*len(m.wo
 // Memo returns the memo of a condition, which it creates if necessary, or nil if that does not fit in the
 // cache. name must identify everything that the condition depends on, other than the row.
 func (v *View) Memo(name string) *Memo {
+	if !v.x.hasMemos.Load() {
+		v.x.hasMemos.Store(true)
+	}
 	return v.x.cache.budget.memo(memoKey{v.x, v.era, name}, int(v.next))
 }
 

@@ -26,6 +26,7 @@ type Index struct {
 	cache     *cacheShare
 	view      atomic.Pointer[View]
 	coalescer coalescer
+	hasMemos  atomic.Bool // a search has asked for a Memo since the index was opened
 
 	placing      bool           // lists were trained for the plain list's rows, which must now move; only Work uses it
 	unsplittable map[uint32]int // by list, its size when training could not split it; only Work uses it

@@ -207,12 +207,21 @@ func copyCodes[T any](buffer, from []T, rows, more, n int) []T {
 // rowsFit reports whether the cache has space for all lists of the index as resident ones, with extra bytes for each row.
 func (v *View) rowsFit(extra int) bool {
 	m, each := v.x.cache.budget, rowBytes+v.c.size/8+16+v.c.packedFineBytes()+extra
-	return int64(v.rows)*int64(each) <= m.limit-m.slack()-m.ordered.Load()-m.centres.Load()
+	return int64(v.rows)*int64(each) <= m.limit-m.slack()-min(m.ordered.Load(), m.limit/2)-m.centres.Load()
 }
 
 // mayCompact reports whether a list has a compact form, and the cache prefers that.
 func (v *View) mayCompact(l *list) bool {
-	return l.number >= FirstList && l.changes != nil && l.size() > 0 && !v.rowsFit(0)
+	return l.number >= FirstList && l.changes != nil && l.size() > 0 && v.prefersCompact()
+}
+
+// prefersCompact reports whether the objects of rows do not fit, or would cache too little to pay for the garbage
+// collector's visits to them: under half of the fine codes, and no results of filters.
+func (v *View) prefersCompact() bool {
+	if v.x.hasMemos.Load() {
+		return !v.rowsFit(0)
+	}
+	return !v.rowsFit((v.c.fineBytes() - v.c.packedFineBytes()) / 2)
 }
 
 // installCompact caches full, the rows just read for the list version evicted, unless the list's stored rows have changed
@@ -235,6 +244,9 @@ func (x *Index) installCompact(evicted, full *list) {
 
 // compactLists replaces resident lists by their compact forms.
 func (x *Index) compactLists(numbers []uint32) {
+	if len(numbers) == 0 {
+		return
+	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	c := x.change()
