@@ -191,28 +191,43 @@ func (s vectorHost) LogOps(ctx context.Context, t *tablecodec.Table, x *tablecod
 func (s vectorHost) stillCurrent(t *tablecodec.Table, ops []vecindex.Op) (current []vecindex.Op, checked hlc.Timestamp, err error) {
 	s.PauseApply()() // wait for the applier, which updates the index before the store
 	checked = s.Visible()
-	rows, err := s.store().Lookup()
+	outdated, errs := make([]bool, len(ops)), make([]error, len(ops))
+	s.vectors.Cache.ReadRanges(len(ops), func(from, to int) { errs[from] = markOutdated(s.store(), t, ops[from:to], outdated[from:to]) })
+	for i, op := range ops {
+		if errs[i] != nil {
+			return nil, 0, errs[i]
+		}
+		if !outdated[i] {
+			current = append(current, op)
+		}
+	}
+	return current, checked, nil
+}
+
+// markOutdated sets outdated for each op that stillCurrent omits.
+func markOutdated(store *storage.Store, t *tablecodec.Table, ops []vecindex.Op, outdated []bool) error {
+	rows, err := store.Lookup()
 	if err != nil {
-		return nil, 0, err
+		return err
 	}
 	defer rows.Close() // its reads report their errors
 	rows.Summaries(storage.AnyLayout)
+	if len(ops) == 1 {
+		rows.ExpectScattered()
+	}
 	key := tablecodec.TablePrefix(t.Rel.StorageID())
 	prefix := len(key)
-	for _, op := range ops {
+	for i, op := range ops {
 		if op.Time != 0 && !vecindex.IsMeta(op.Key) {
 			key = append(key[:prefix], op.Key...)
 			v, ok, err := rows.At(key, hlc.Max)
 			if err != nil {
-				return nil, 0, err
+				return err
 			}
-			if !ok || uint64(v.Time) > op.Time {
-				continue
-			}
+			outdated[i] = !ok || uint64(v.Time) > op.Time
 		}
-		current = append(current, op)
 	}
-	return current, checked, nil
+	return nil
 }
 
 // errOutdated aborts a record whose rows were read too long ago.

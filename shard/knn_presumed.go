@@ -80,11 +80,7 @@ func (n *vectorSearch) newestWriteTimes(hits []vecindex.Hit) ([]hlc.Timestamp, e
 			}
 		}
 	}
-	if n.view.ReadsAreSlow() {
-		n.view.ReadEach(len(hits), func(i int) { read(i, i+1) })
-	} else if len(hits) > 0 {
-		read(0, len(hits))
-	}
+	n.s.e.vectors.Cache.ReadRanges(len(hits), read)
 	return written, cmp.Or(errs...)
 }
 

@@ -36,9 +36,10 @@ type Index struct {
 
 		reach map[uint32]float32 // by new list: the squared distance of the farthest centre whose rows it checks
 	}
-	turns     turns
-	quiet     struct{ changed, looks int } // View.changed, and how many calls of Work have found it unchanged
-	validated writeMark                    // when the efforts were last validated; only Work uses it
+	turns      turns
+	prefetcher prefetcher
+	quiet      struct{ changed, looks int } // View.changed, and how many calls of Work have found it unchanged
+	validated  writeMark                    // when the efforts were last validated; only Work uses it
 
 	mu struct {
 		sync.Mutex

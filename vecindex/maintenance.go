@@ -157,9 +157,12 @@ func (v *View) vectors(l *list, wanted int, load Load) ([][]float32, error) {
 		return nil, err
 	}
 	var out [][]float32
-	n := min(len(l.rows), wanted, trainLists*sampled)
-	for i := range n {
-		x, ok, err := v.vector(l.rows[i*len(l.rows)/n], load)
+	sample := make([]*row, min(len(l.rows), wanted, trainLists*sampled))
+	for i := range sample {
+		sample[i] = l.rows[i*len(l.rows)/len(sample)]
+	}
+	for r := range v.prefetching(sample) {
+		x, ok, err := v.vector(r, load)
 		if err != nil {
 			return nil, err
 		}
@@ -336,7 +339,7 @@ func (v *View) appendMoves(ops []Op, l *list, load Load) ([]Op, error) {
 		return nil, err
 	}
 	most := len(ops) + min(max(moveRows, l.size()/moveShare), moveMost)
-	for _, r := range l.rows {
+	for r := range v.prefetching(l.rows) {
 		if len(ops) == most {
 			break
 		}

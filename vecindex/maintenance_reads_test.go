@@ -3,7 +3,10 @@ package vecindex
 import (
 	"cmp"
 	"slices"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/heliosdb/helios/distance"
 	"github.com/heliosdb/helios/internal/test/vectordata"
@@ -66,6 +69,58 @@ func TestReadsOfGrowth(t *testing.T) {
 			t.Errorf("by topic %v: maintenance has read too much, or left %d rows", byTopic, n.x.Backlog())
 		}
 	}
+}
+
+// TestGrowthOnSlowDisk splits and reviews lists while each read takes a millisecond of fake time. Reading ahead makes the
+// same steps with the same reads in far fewer rounds, also if some of its reads fail.
+func TestGrowthOnSlowDisk(t *testing.T) {
+	const rows, batch = 12_000, 2000
+	vectors := embeddingSet(384, rows, 0).Rows
+	grow := func(readAhead bool) (ops []Op, reads int64, waited time.Duration) {
+		var count atomic.Int64
+		var load, concurrent Load = func(key string, _ uint64) ([]float32, bool, error) {
+			count.Add(1)
+			time.Sleep(time.Millisecond)
+			return vectors[rowOf(key)], true, nil
+		}, nil
+		if readAhead {
+			concurrent = func(key string, since uint64) ([]float32, bool, error) {
+				if rowOf(key)%100 == 0 {
+					return nil, false, ErrCorrupt
+				}
+				return load(key, since)
+			}
+		}
+		n := newNode(t, Shape{Metric: distance.Cosine, Dims: 384}, 130*rows)
+		n.convert()
+		for first := 0; first < rows; first += batch {
+			var added []Op
+			for i := first; i < first+batch; i++ {
+				added = append(added, Op{Key: rowKey(i), Value: n.x.Entry(vectors[i])})
+			}
+			for n.commit(added...); ; {
+				began, before := time.Now(), count.Load()
+				w, ok, err := n.x.WorkPrefetching(load, concurrent)
+				if n.check(err); !ok {
+					break
+				}
+				if n.commit(w.Ops...); w.What != "measure" && w.What != "" {
+					ops, reads, waited = append(ops, w.Ops...), reads+count.Load()-before, waited+time.Since(began)
+				}
+			}
+		}
+		return ops, reads, waited
+	}
+	synctest.Test(t, func(t *testing.T) {
+		want, serialReads, serial := grow(false)
+		got, reads, waited := grow(true)
+		if !slices.EqualFunc(got, want, func(a, b Op) bool { return string(a.Key) == string(b.Key) && string(a.Value) == string(b.Value) }) {
+			t.Errorf("reading ahead has changed the steps: %d ops instead of %d", len(got), len(want))
+		}
+		if t.Logf("%d reads in %v, or %d in %v", serialReads, serial, reads, waited); reads > serialReads*21/20 || waited > serial/8 {
+			t.Error("reading ahead saves too little time, or reads too much")
+		}
+	})
 }
 
 // grownRecall returns the recall of some searches, and the mean of the rows that they read.

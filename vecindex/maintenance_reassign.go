@@ -78,6 +78,7 @@ type reviewer struct {
 	places                []int32
 	coded                 distance.CodeQuery
 	unsorted, candidates  []moveCandidate
+	rows                  []*row // of the candidates
 }
 
 // moveCandidate packs a row's position in its list, in the high half, with the position of a new list that
@@ -99,11 +100,14 @@ func (r *reviewer) reassignRows(l *list) (ops []Op, err error) {
 	for _, s := range r.candidates {
 		distance.Prefetch(l.rows[s.row()], 1)
 	}
+	r.rows = r.rows[:0]
 	for _, s := range r.candidates {
+		r.rows = append(r.rows, l.rows[s.row()])
 		distance.Prefetch(l.rows[s.row()].vector.Load(), 4*r.v.c.Dims)
 	}
-	for rest := r.candidates; len(rest) > 0; {
-		n, row := 1, l.rows[rest[0].row()]
+	rest := r.candidates
+	for row := range r.v.prefetching(slices.Compact(r.rows)) {
+		n := 1
 		for n < len(rest) && rest[n].row() == rest[0].row() {
 			n++
 		}

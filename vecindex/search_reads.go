@@ -144,8 +144,17 @@ func (v *View) Prefetch(hits []Hit, read func(Hit)) {
 	}
 }
 
-// ReadEach calls read with 0 to n-1, concurrently while reads are slow.
-func (v *View) ReadEach(n int, read func(i int)) { v.x.cache.budget.pace.each(n, read) }
+// ReadRanges calls read for parts of the range from 0 to before n: concurrently for single numbers while reads are slow, and
+// then once for the rest.
+func (m *Room) ReadRanges(n int, read func(from, to int)) {
+	first := 0
+	for ; first < n && m.pace.isSlow(); first += roundMax {
+		m.pace.each(min(roundMax, n-first), func(i int) { read(first+i, first+i+1) })
+	}
+	if first < n {
+		read(first, n)
+	}
+}
 
 // candidates is where the candidates of a search come from: its backlog, or a flat scan.
 type candidates interface {

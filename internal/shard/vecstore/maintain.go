@@ -6,16 +6,15 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
-	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/memlimit"
 	"github.com/heliosdb/helios/internal/optional"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/vecindex"
 )
 
@@ -161,7 +160,7 @@ func (v *Indexes) maintainIndex(ctx context.Context, t *tablecodec.Table, x *tab
 		if v.host.Serving() != nil {
 			return nil
 		}
-		began, loaded := time.Now(), 0
+		began, loaded := time.Now(), new(atomic.Int64)
 		more, err := v.reorganize(ctx, t, x, o, func(load vecindex.Load) (vecindex.Work, bool, error) {
 			if o.arrivals.Load() > 0 {
 				o.backlog.rows.Store(0) // writers must not wait for a move
@@ -170,7 +169,7 @@ func (v *Indexes) maintainIndex(ctx context.Context, t *tablecodec.Table, x *tab
 			if o.backlog.rows.Store(int64(ix.Backlog())); v.pace.skips(ix.View().Rows(), o.backlog.rows.Load()) {
 				return vecindex.Work{}, false, nil
 			}
-			w, ok, err := ix.Work(func(key string, since uint64) ([]float32, bool, error) { loaded++; return load(key, since) })
+			w, ok, err := ix.WorkPrefetching(counting(load, loaded), counting(v.loadAlone(t, x), loaded))
 			// The host omits the entries of rows that are being dropped, so the same step may come again.
 			repeated := len(w.Ops) > 0 && slices.EqualFunc(w.Ops, previous, sameWrite)
 			if previous = w.Ops; !ok || repeated || err != nil { // waiting would not help
@@ -181,7 +180,7 @@ func (v *Indexes) maintainIndex(ctx context.Context, t *tablecodec.Table, x *tab
 		if err != nil || !more {
 			return err
 		}
-		if v.pace.charge(began, x, loaded); v.pace.yields(ix.View().Rows(), o.backlog.rows.Load()) {
+		if v.pace.charge(began, x, int(loaded.Load())); v.pace.yields(ix.View().Rows(), o.backlog.rows.Load()) {
 			break
 		}
 	}
@@ -206,50 +205,4 @@ func (v *Indexes) reorganize(ctx context.Context, t *tablecodec.Table, x *tablec
 		return false, err
 	}
 	return true, v.host.LogOps(ctx, t, x, w.Ops, since)
-}
-
-// vectorReader reads the vectors of one step with few iterators. It is not safe for concurrent use.
-type vectorReader struct {
-	host     Host
-	t        *tablecodec.Table
-	x        *tablecodec.Index
-	versions *storage.Lookup // nil before the first row
-	reads    int             // with versions
-}
-
-// lookupReads is after how many rows a vectorReader releases the files and memtables that it pins.
-var lookupReads = threshold.Of("vecstore.lookupReads", 1024, 2, 64)
-
-// load implements vecindex.Load. The index asks only for versions that nothing has superseded.
-func (r *vectorReader) load(key string, at uint64) (vector []float32, ok bool, err error) {
-	if r.reads++; r.versions != nil && r.reads < lookupReads {
-		if vector, ok, err = vectorAt(r.versions, r.t, r.x, nil, key, at); ok || err != nil {
-			return vector, ok, err
-		}
-	}
-	r.close()
-	// The applier updates the index before the store. Wait for it, or a list of new rows
-	// would yield an empty sample and count as impossible to train.
-	r.host.PauseApply()()
-	if r.versions, err = r.host.Store().Lookup(); err != nil {
-		return nil, false, err
-	}
-	return vectorAt(r.versions, r.t, r.x, nil, key, at)
-}
-
-func (r *vectorReader) close() {
-	if r.versions != nil {
-		r.versions.Close() // its reads have reported their errors
-	}
-	r.versions, r.reads = nil, 0
-}
-
-// vectorAt reads the vector of a row's version of commit time at, into a buffer that may be nil.
-func vectorAt(versions *storage.Lookup, t *tablecodec.Table, x *tablecodec.Index, buf []float32, key string, at uint64) ([]float32, bool, error) {
-	v, ok, err := versions.Committed(append(tablecodec.TablePrefix(t.Rel.StorageID()), key...), hlc.Timestamp(at))
-	if err != nil || !ok {
-		return nil, false, err
-	}
-	vector, _, err := t.StoredVector(x, buf, v.Value)
-	return vector, vector != nil, err
 }
