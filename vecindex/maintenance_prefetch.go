@@ -56,7 +56,10 @@ func (v *View) prefetchVectors(rows []*row) {
 	}
 	rows = slices.DeleteFunc(slices.Clone(rows), func(r *row) bool { return !cold(r, false) || v.x.turns.sampled[r.key].since == r.created })
 	vectors := make([][]float32, len(rows))
-	v.x.cache.budget.pace.each(len(rows), func(i int) {
+	v.x.cache.budget.ReadRanges(len(rows), func(i, to int) {
+		if to > i+1 { // reads have become fast
+			return
+		}
 		if vector, ok, err := p.load(rows[i].key, rows[i].created); ok && err == nil {
 			vectors[i] = vector
 		}

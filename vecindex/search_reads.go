@@ -144,12 +144,16 @@ func (v *View) Prefetch(hits []Hit, read func(Hit)) {
 	}
 }
 
+// rangeRound is the most reads that ReadRanges has under way. On a busy machine all reads seem slow, and more threads would
+// take the processors from other work.
+var rangeRound = threshold.Of("vecindex.rangeRound", 10, 2, 4)
+
 // ReadRanges calls read for parts of the range from 0 to before n: concurrently for single numbers while reads are slow, and
 // then once for the rest.
 func (m *Room) ReadRanges(n int, read func(from, to int)) {
 	first := 0
-	for ; first < n && m.pace.isSlow(); first += roundMax {
-		m.pace.each(min(roundMax, n-first), func(i int) { read(first+i, first+i+1) })
+	for ; first < n && m.pace.isSlow(); first += rangeRound {
+		m.pace.each(min(rangeRound, n-first), func(i int) { read(first+i, first+i+1) })
 	}
 	if first < n {
 		read(first, n)
