@@ -128,6 +128,10 @@ func (c *change) publish() {
 		if l.written == l.batch {
 			c.v.disk.saveList(l)
 		}
+		if l.len() == 0 && l.number >= FirstList && c.v.list(l.number) == l && !c.v.hasCentre(l) {
+			at, _ := c.v.position(l.number)
+			c.remove(at)
+		}
 	}
 	c.v.rows -= c.rows
 	if c.centres {
@@ -314,7 +318,7 @@ func (l *list) drop(gone func(*row) bool, words int) {
 
 // mutableList returns the change's private copy of a list, which it makes on first use. If no list has the number,
 // as for an entry written while its list was being removed, it creates a list without a centre, which every search
-// scans.
+// scans, and which publish removes once it is empty.
 func (c *change) mutableList(number uint32) *list {
 	at, ok := c.v.position(number)
 	if !ok {

@@ -51,7 +51,7 @@ func (x *Index) forgetMoved(rows []*row, numbers map[uint32]bool) {
 }
 
 // dropDeleted rebuilds some of the lists in numbers without their rows deleted at or below horizon, and
-// removes them from numbers. The last call also removes empty lists without a centre.
+// removes them from numbers.
 func (x *Index) dropDeleted(numbers map[uint32]bool, horizon uint64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -78,11 +78,6 @@ func (x *Index) dropDeleted(numbers map[uint32]bool, horizon uint64) {
 			x.cache.free(r)
 			return true
 		}, c.v.c.size/64)
-	}
-	for at := c.v.lists.len() - 1; at >= int(FirstList) && len(numbers) == 0; at-- {
-		if l := c.v.lists.at(at); l.len() == 0 && !c.v.hasCentre(l) {
-			c.remove(at)
-		}
 	}
 	c.publish()
 }

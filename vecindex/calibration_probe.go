@@ -232,7 +232,7 @@ func (s *listOrder) of(hits []Hit, borders bool) []float64 {
 	}
 	out := make([]float64, len(hits))
 	for i, h := range hits {
-		if h.far == 0 { // from the plain list
+		if h.far == 0 || !s.v.hasCentre(s.v.lists.at(int(h.far))) { // from a list that every search visits
 			continue
 		}
 		turn := s.rankAt(int(h.far))
@@ -243,12 +243,13 @@ func (s *listOrder) of(hits []Hit, borders bool) []float64 {
 	return out
 }
 
-// rankAt returns how many lists a search visits before the one at a position.
+// rankAt returns how many lists that count a search visits before the one at a position.
 func (s *listOrder) rankAt(place int) int {
 	for s.ranks[place] == 0 {
-		next, _ := s.order.next(s.search)
-		s.lists = append(s.lists, next)
-		s.ranks[next.at] = int32(len(s.lists))
+		if next, _ := s.order.next(s.search); next.counts(s.v.lists.at(next.at)) || next.at == place {
+			s.lists = append(s.lists, next)
+			s.ranks[next.at] = int32(len(s.lists))
+		}
 	}
 	return int(s.ranks[place]) - 1
 }

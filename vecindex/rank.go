@@ -17,6 +17,10 @@ type ranked struct {
 	bound  bool    // rank is only a lower bound, and nothing else but at is set
 }
 
+// counts reports whether the ranked list l counts towards the effort of a search. Lists that are empty or lack a centre come and
+// go with splits, and would make a search stop earlier than its calibration expects.
+func (at ranked) counts(l *list) bool { return l.len() > 0 && at.rank > -math.MaxFloat32 }
+
 // ranking yields the lists in the order of their ranks, and sorts no more than are asked for. A search needs
 // a few dozen of thousands, so the heap has only those that may be within a limit, which grows.
 type ranking struct {

@@ -39,7 +39,7 @@ type search struct {
 	asked   int     // rows that Accept was asked about
 	loaded  int     // rows that Load was asked for
 	turns   int     // rows that were looked at one by one
-	idle    int     // lists that do not count towards the effort, since their rows are filtered out or deleted
+	idle    int     // lists that do not count towards the effort, since their rows are filtered out or deleted; see also ranked.counts
 	worst   float64 // distance of the K-th hit, infinity before there is one
 	far     float64 // the listDistance of the current list
 	widest  float32 // the greatest spread of a list; by inner product only
@@ -175,7 +175,7 @@ func (s *search) lists() error {
 			return s.exhausted()
 		}
 		l := s.v.lists.at(next.at)
-		if s.v.c.Metric == distance.InnerProduct && l.dead > l.len()/2 { // mostly deleted, so it does not count towards the effort
+		if mostlyDeleted := s.v.c.Metric == distance.InnerProduct && l.dead > l.len()/2; mostlyDeleted || !next.counts(l) {
 			s.idle++
 		}
 		if l.len() == 0 {
