@@ -24,6 +24,10 @@ type valueFiles struct {
 	windowBudget int64
 	windowBytes  atomic.Int64
 
+	bypassFrom int64        // the openBytes from which lookups bypass the block cache
+	openBytes  atomic.Int64 // the size of the files in mu.open
+	indexBytes atomic.Int64 // of their readAheadFile.index
+
 	mu struct {
 		syncutil.RWMutex
 		open map[uint64]*readAheadFile // by number
@@ -31,7 +35,7 @@ type valueFiles struct {
 }
 
 func newValueFiles(cacheBytes int64) *valueFiles {
-	v := &valueFiles{windowBudget: cacheBytes / windowCacheShare}
+	v := &valueFiles{windowBudget: cacheBytes / windowCacheShare, bypassFrom: (cacheBytes >> 20) * bypassBytes}
 	v.mu.open = map[uint64]*readAheadFile{}
 	return v
 }
@@ -68,10 +72,14 @@ func (f readAheadFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error)
 	opened := &readAheadFile{File: file, files: f.files}
 	opened.users.Store(1)
 	opened.number, _ = strconv.ParseUint(strings.TrimSuffix(f.PathBase(name), valueFileExt), 10, 64) // no file has the number 0
+	if info, err := file.Stat(); err == nil {                                                        // the size is only a hint
+		opened.size = info.Size()
+	}
 	f.files.mu.Lock()
 	defer f.files.mu.Unlock()
 	if f.files.mu.open[opened.number] == nil { // Pebble opens a file again for a long run of reads
 		f.files.mu.open[opened.number] = opened
+		f.files.openBytes.Add(opened.size)
 	}
 	return opened, nil
 }
@@ -81,7 +89,9 @@ type readAheadFile struct {
 	vfs.File
 	files  *valueFiles
 	number uint64
-	users  atomic.Int32 // Pebble, and the windows that are reading
+	size   int64
+	users  atomic.Int32               // Pebble, and the windows and lookups that are reading
+	index  atomic.Pointer[valueIndex] // see keptIndex
 
 	start, end atomic.Int64 // of the run
 	continued  atomic.Int64 // how many reads have continued it
@@ -94,6 +104,10 @@ func (f *readAheadFile) Close() error {
 	last := f.users.Add(-1) == 0
 	if last && f.files.mu.open[f.number] == f {
 		delete(f.files.mu.open, f.number)
+		f.files.openBytes.Add(-f.size)
+		if index := f.index.Load(); index != nil {
+			f.files.indexBytes.Add(-int64(len(index.bytes)))
+		}
 	}
 	f.files.mu.Unlock()
 	if !last {

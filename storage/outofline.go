@@ -136,7 +136,7 @@ func (l *Lookup) direct(key []byte, ts hlc.Timestamp) (v Version, ok bool, err e
 		if !l.store.outOfLine.committedAt(valueRef(binary.BigEndian.Uint64(it.Key()[len(it.key):])), ts) {
 			continue
 		}
-		stored, err := it.ValueAndErr()
+		stored, err := it.scattered(l.store.valueFiles)
 		if err == nil {
 			v, err = decodeVersion(key, ts, stored)
 		}

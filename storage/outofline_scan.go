@@ -2,12 +2,10 @@ package storage
 
 import (
 	"bytes"
-	"encoding/binary"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable/blob"
-	"github.com/cockroachdb/pebble/v2/sstable/block"
 	"github.com/cockroachdb/pebble/v2/sstable/colblk"
 
 	"github.com/heliosdb/helios/internal/threshold"
@@ -76,15 +74,13 @@ func (v *valueIter) inOrder() ([]byte, error) {
 
 // value returns a value that is in a value file, or nil if Pebble is to read it.
 func (n *valueScan) value(lazy pebble.LazyValue) []byte {
-	if lazy.Fetcher == nil {
-		return nil
-	} else if _, inFile := lazy.Fetcher.Fetcher.(*blob.ValueFetcher); !inFile {
+	number, inFile := valueFileOf(lazy)
+	if !inFile {
 		return nil
 	}
 	if n.read++; n.read == windowIdle {
 		n.dropIdle()
 	}
-	number := uint64(lazy.Fetcher.BlobFileID)
 	w := n.windows[number]
 	if w == nil {
 		if w = (&valueWindow{files: n.files, number: number}); n.windows == nil {
@@ -129,9 +125,7 @@ type valueWindow struct {
 	asked  int
 	idle   bool
 
-	index  []byte // nil until the window is open
-	blocks int
-	bounds colblk.UnsafeUints // of the blocks, in index
+	index *valueIndex // nil until the window is open
 
 	from   int64
 	held   []byte // the file's bytes from that offset on
@@ -140,13 +134,6 @@ type valueWindow struct {
 	values colblk.RawBytes // in block
 }
 
-// The layout of a value file: where its footer has the offset and the length of the index, and what that consists of.
-const (
-	valueFooterIndexAt = 4
-	valueIndexHead     = 4 // the number of blocks that a rewrite has merged
-	valueIndexBounds   = 1 // the column
-)
-
 // open reads the file's index, and reports whether the window can be used.
 func (w *valueWindow) open() bool {
 	f := w.files.acquire(w.number)
@@ -154,35 +141,16 @@ func (w *valueWindow) open() bool {
 		return false
 	}
 	defer f.Close() //nolint:errcheck // it was only read
-	footer, le := make([]byte, valueFooterBytes), binary.LittleEndian
-	info, err := f.Stat()
-	if err != nil || w.files.windowBytes.Load() >= w.files.windowBudget {
+	if w.files.windowBytes.Load() >= w.files.windowBudget {
 		return false
 	}
-	if _, err := f.File.ReadAt(footer, info.Size()-valueFooterBytes); err != nil || !matches(footer[4:], footer) {
-		return false
+	if w.index = readValueIndex(f.File); w.index != nil {
+		w.files.windowBytes.Add(w.size())
 	}
-	stored := make([]byte, le.Uint64(footer[valueFooterIndexAt+8:])+blockTrailerBytes)
-	if _, err := f.File.ReadAt(stored, int64(le.Uint64(footer[valueFooterIndexAt:]))); err != nil {
-		return false
-	}
-	index := appendBlock(nil, stored)
-	if len(index) < valueIndexHead || le.Uint32(index) != 0 {
-		return false
-	}
-	w.index = index
-	w.blocks, w.bounds = decodeValueIndex(index)
-	w.files.windowBytes.Add(w.size())
-	return true
+	return w.index != nil
 }
 
-// decodeValueIndex returns the number of a value file's blocks, and their bounds. Pebble exports no decoder for it.
-func decodeValueIndex(index []byte) (blocks int, bounds colblk.UnsafeUints) {
-	columns := colblk.DecodeBlock(index, valueIndexHead)
-	return columns.Rows(), colblk.DecodeColumn(&columns, valueIndexBounds, columns.Rows()+1, colblk.DataTypeUint, colblk.DecodeUnsafeUints)
-}
-
-func (w *valueWindow) size() int64 { return int64(len(w.index)+smallBlockBytes) + windowBytes }
+func (w *valueWindow) size() int64 { return int64(len(w.index.bytes)+smallBlockBytes) + windowBytes }
 
 func (w *valueWindow) close() {
 	if w.index != nil {
@@ -206,10 +174,10 @@ func (w *valueWindow) value(h blob.HandleSuffix) []byte {
 
 // stored returns a block with its trailer, or nil. The window doubles as long as the scan reads on where it ends.
 func (w *valueWindow) stored(id int) []byte {
-	if id >= w.blocks {
+	if id >= w.index.blocks {
 		return nil
 	}
-	from, to, end := int64(w.bounds.At(id)), int64(w.bounds.At(id+1)), w.from+int64(len(w.held))
+	from, to, end := int64(w.index.bounds.At(id)), int64(w.index.bounds.At(id+1)), w.from+int64(len(w.held))
 	if w.from <= from && to <= end {
 		return w.held[from-w.from : to-w.from]
 	}
@@ -223,35 +191,15 @@ func (w *valueWindow) stored(id int) []byte {
 	}
 	last := id + 1
 	if size := min(2*int64(len(w.held))+to-from, windowBytes); end <= from && from <= end+aheadGapBytes {
-		for last < w.blocks && int64(w.bounds.At(last+1))-from <= size {
+		for last < w.index.blocks && int64(w.index.bounds.At(last+1))-from <= size {
 			last++
 		}
 	}
-	size := int(int64(w.bounds.At(last)) - from)
+	size := int(int64(w.index.bounds.At(last)) - from)
 	w.from, w.held = from, slices.Grow(w.held[:0], size)[:size]
 	if _, err := f.ReadAt(w.held, from); err != nil {
 		w.held = w.held[:0]
 		return nil
 	}
 	return w.held[:to-from]
-}
-
-// appendBlock appends the content of a stored block to an empty buffer. It appends nothing if the block is damaged.
-func appendBlock(dst, stored []byte) []byte {
-	n := len(stored) - blockTrailerBytes
-	if n <= 0 || !matches(stored[:n+1], stored[n+1:]) {
-		return dst
-	}
-	kind := block.CompressionIndicator(stored[n])
-	if kind == block.NoCompressionIndicator {
-		return append(dst, stored[:n]...)
-	}
-	size, err := block.DecompressedLen(kind, stored[:n])
-	if err != nil {
-		return dst
-	}
-	if dst = slices.Grow(dst, size); block.DecompressInto(kind, stored[:n], dst[:size]) != nil {
-		return dst
-	}
-	return dst[:size]
 }

@@ -98,6 +98,8 @@ type valueRef uint64
 func committedRef(ts hlc.Timestamp) valueRef { return ^valueRef(ts) }
 func preparedRef(ts hlc.Timestamp) valueRef  { return valueRef(ts) }
 
+func (r valueRef) isPrepared() bool { return r>>63 == 0 }
+
 // appendKey appends the physical key of an out-of-line value.
 func (r valueRef) appendKey(dst, key []byte) []byte {
 	return append(binary.BigEndian.AppendUint64(appendPrefix(dst, spaceValues, key), uint64(r)), suffixBytes)

@@ -26,11 +26,15 @@ type valueIter struct {
 	watchedIter
 	key, intent []byte // buffers
 	scan        valueScan
+	point       *pointBuffer // nil before the first use
 }
 
 // Close releases the iterator and its windows.
 func (v *valueIter) Close() error {
-	v.scan.close()
+	if v.scan.close(); v.point != nil {
+		pointBuffers.Put(v.point)
+		v.point = nil
+	}
 	return v.watchedIter.Close()
 }
 
