@@ -67,6 +67,7 @@ type Indexes struct {
 	stillWarming bool        // belongs to the worker: its pass has left some
 	presorter    presorter   // belongs to the worker
 	pace         maintenancePace
+	warmsStore   atomic.Bool // a goroutine of warmStore is running
 
 	// These belong to the applier, or to who has paused it.
 	derived storage.Batch // changes of stored lists that the store does not have yet
@@ -155,7 +156,8 @@ type openIndex struct {
 	warming  vecindex.Warming // belongs to the maintenance worker
 	counting rowCount         // likewise; of the table, during the backfill
 
-	presortAfter time.Time // likewise; until then packing reads rows one by one
+	storeWarming storeWarming // likewise; the last one
+	presortAfter time.Time    // likewise; until then packing reads rows one by one
 
 	backlog backlog
 

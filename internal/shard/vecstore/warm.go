@@ -29,6 +29,9 @@ func (v *Indexes) warm(ctx context.Context, t *tablecodec.Table, x *tablecodec.I
 			return err
 		}
 	}
+	if !building {
+		v.warmStore(ctx, t, x, o)
+	}
 	if o.warming.Fine != building {
 		o.warming = vecindex.Warming{Fine: building}
 	}
