@@ -16,8 +16,7 @@ import (
 var (
 	// separateBytes is the length from which values of the other key spaces are stored in value files.
 	separateBytes = threshold.Of("storage.separateBytes", 32<<10, 1<<10, 8<<10)
-	// valueDepth limits the depth of out-of-line values. Each flush adds at most one, and a scan must be able to keep
-	// that many files open.
+	// valueDepth limits the depth of out-of-line values in a store with a small cache; see valueDepthFor.
 	valueDepth = threshold.Of("storage.valueDepth", openFilesMin/2, 2, 32)
 	// convertBytes is the size from which a compaction moves a table's own out-of-line values to value files. Such
 	// a table was ingested, or written by an earlier release. A smaller one is likely to hold only deletions.
@@ -30,19 +29,33 @@ const (
 	separateGarbage = 0.2 // share of garbage in all value files at which Pebble rewrites the emptiest
 )
 
+const (
+	// depthCacheBytes is the size of a block cache beside which the windows of a scan can serve valueDepth files.
+	depthCacheBytes = 42 << 20
+	// depthFactorMax bounds the memory of the references from tables to value files, of which each table has its depth.
+	depthFactorMax = 3
+)
+
+// valueDepthFor returns the limit of the depth of out-of-line values. Each flush adds at most one, and the values are
+// written again at the limit. A scan must be able to keep that many files open, each with a window.
+func valueDepthFor(cacheBytes int64, openFiles int) int {
+	return min(valueDepth*int(min(max(cacheBytes/depthCacheBytes, 1), depthFactorMax)), openFiles/2)
+}
+
 // separation chooses Pebble's policy of value separation for each flush and compaction. Pebble asks for the policy
 // without naming the job, right after it has announced that job, so the last announcement decides. If two jobs begin
 // at once, one may get the other's policy. That changes only where values are stored, until their next compaction.
 type separation struct {
 	otherBytes int          // separateBytes, but for tests
+	valueDepth int          // see valueDepthFor
 	outOfLine  *atomic.Bool // the store has such values
 	damaged    *atomic.Bool // some file of the store is
 	reclaiming atomic.Int32 // manual compactions that are running
 	last       atomic.Pointer[pebble.ValueSeparationPolicy]
 }
 
-func newSeparation(otherBytes int, outOfLine, damaged *atomic.Bool) *separation {
-	p := &separation{otherBytes: otherBytes, outOfLine: outOfLine, damaged: damaged}
+func newSeparation(otherBytes, valueDepth int, outOfLine, damaged *atomic.Bool) *separation {
+	p := &separation{otherBytes: otherBytes, valueDepth: valueDepth, outOfLine: outOfLine, damaged: damaged}
 	p.set(otherBytes, separateDepth)
 	return p
 }
@@ -86,7 +99,7 @@ func (p *separation) compactionBegins(c pebble.CompactionInfo) {
 	}
 	bytes, depth := p.otherBytes, separateDepth
 	if hasValues {
-		bytes, depth = min(OutOfLineBytesMin, bytes), valueDepth
+		bytes, depth = min(OutOfLineBytesMin, bytes), p.valueDepth
 	}
 	// The first compaction of the other key spaces takes back the shorter values that a flush has separated.
 	takesBack := !hasValues && p.outOfLine.Load() && len(c.Input) > 0 && c.Input[0].Level == 0

@@ -178,6 +178,21 @@ func (r *randomTable) wantDisk(times float64) {
 	}
 }
 
+func TestValueDepthFor(t *testing.T) {
+	for _, test := range []struct {
+		cacheMB     int64
+		files, want int
+	}{{16, 1000, valueDepth}, {64, 8000, valueDepth}, {128, 16_000, 3 * valueDepth}, {1024, 100_000, 3 * valueDepth}, {1024, 2 * valueDepth, valueDepth}} {
+		if got := valueDepthFor(test.cacheMB<<20, test.files); got != test.want {
+			t.Errorf("%+v: the depth is %d", test, got)
+		}
+	}
+	each := int64(smallBlockBytes) + windowBytes + 4<<10
+	if windows := depthCacheBytes / windowCacheShare / each; windows < int64(valueDepth) {
+		t.Errorf("a scan has %d windows for %d files", windows, valueDepth)
+	}
+}
+
 func TestRandomInsertsWriteValuesOnce(t *testing.T) {
 	withRandomTable(t, func(t *testing.T, r *randomTable) {
 		const step = 8000

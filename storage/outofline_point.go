@@ -71,9 +71,9 @@ func (b *pointBuffer) read(files *valueFiles, lazy pebble.LazyValue) []byte {
 }
 
 // keptIndex returns the index of a file that the caller has acquired. It returns nil if that cannot be read, or if the
-// indexes of the store's files have used up their memory, which equals that of the windows.
+// indexes of the store's files have used up their memory, which is half of that of the windows.
 func (f *readAheadFile) keptIndex() *valueIndex {
-	if index := f.index.Load(); index != nil || f.files.indexBytes.Load() >= f.files.windowBudget {
+	if index := f.index.Load(); index != nil || f.files.indexBytes.Load() >= f.files.windowBudget/2 {
 		return index
 	}
 	index := readValueIndex(f.File)

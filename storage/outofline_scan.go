@@ -28,7 +28,7 @@ var (
 )
 
 // windowCacheShare is the size of the block cache over the memory that all windows of a store may take.
-const windowCacheShare = 4
+const windowCacheShare = 2
 
 // valueScan is the state of a valueIter whose cursor moves forward through whole ranges.
 type valueScan struct {

@@ -170,7 +170,8 @@ func openPebble(opts Options) (*Store, storeFiles, error) {
 	defer cache.Unref()
 	s := &Store{fs: opts.FS, dir: opts.Dir, logger: opts.Logger, flushes: newFlushTracker(opts), stall: newWriteStall()}
 	s.watch = &damageWatch{opts: opts, closing: make(chan struct{}), changed: s.stall.wake}
-	s.separation = newSeparation(opts.separateBytes, &s.outOfLine.used, &s.watch.seen)
+	depth := valueDepthFor(opts.CacheBytes, openFiles(opts.CacheBytes, descriptorLimit()))
+	s.separation = newSeparation(opts.separateBytes, depth, &s.outOfLine.used, &s.watch.seen)
 	s.valueFiles = newValueFiles(opts.CacheBytes)
 	options := s.pebbleOptions(opts, cache)
 	err := checkFormat(opts.Dir, options.Clone())
