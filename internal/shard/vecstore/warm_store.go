@@ -7,16 +7,20 @@ import (
 	"github.com/heliosdb/helios/internal/optional"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/threshold"
-	"github.com/heliosdb/helios/storage"
 )
 
-// storeWarmEvery is how often a standby warms the store again for an index, while writes replace the store's files.
-var storeWarmEvery = threshold.Of("vecstore.storeWarmEvery", 10*time.Minute, 5*time.Second, time.Minute)
+var (
+	// storeWarmEvery is how often a standby warms the store again for an index, while writes replace the store's files.
+	storeWarmEvery = threshold.Of("vecstore.storeWarmEvery", 10*time.Minute, 5*time.Second, time.Minute)
+	// storeWarmLogBytes is the least log after which a warming is outdated. A needless one would take the disk from the first
+	// searches of a new primary.
+	storeWarmLogBytes = threshold.Of[uint64]("vecstore.storeWarmLogBytes", 64<<20, 1<<10, 64<<10)
+)
 
 // storeWarming describes a warming of the store for an index. The zero value stands for none.
 type storeWarming struct {
 	at      time.Time
-	applied storage.Position
+	applied uint64 // LSN
 	standby bool
 }
 
@@ -26,7 +30,7 @@ func (w storeWarming) isDueAfter(last storeWarming) bool {
 	switch {
 	case last.at.IsZero():
 		return true
-	case w.applied == last.applied:
+	case w.applied < last.applied+storeWarmLogBytes:
 		return false
 	case w.standby:
 		return w.at.Sub(last.at) >= storeWarmEvery
@@ -41,7 +45,7 @@ func (v *Indexes) warmStore(ctx context.Context, t *tablecodec.Table, x *tableco
 		return
 	}
 	store := v.host.Store()
-	now := storeWarming{time.Now(), store.Applied(), v.host.Serving() != nil}
+	now := storeWarming{time.Now(), uint64(store.Applied().LSN), v.host.Serving() != nil}
 	if !now.isDueAfter(o.storeWarming) || !v.warmsStore.CompareAndSwap(false, true) {
 		return
 	}

@@ -3,12 +3,10 @@ package vecstore
 import (
 	"testing"
 	"time"
-
-	"github.com/heliosdb/helios/storage"
 )
 
 func TestStoreWarmingIsDue(t *testing.T) {
-	began, written := time.Unix(1, 0), storage.Position{LSN: 1}
+	began, written := time.Unix(1, 0), storeWarmLogBytes
 	soon, late := began.Add(time.Second), began.Add(storeWarmEvery)
 	for name, test := range map[string]struct {
 		last, now storeWarming
@@ -19,6 +17,7 @@ func TestStoreWarmingIsDue(t *testing.T) {
 		"a standby, soon":           {storeWarming{at: began, standby: true}, storeWarming{soon, written, true}, false},
 		"a standby, later":          {storeWarming{at: began, standby: true}, storeWarming{late, written, true}, true},
 		"a standby, without writes": {storeWarming{at: began, standby: true}, storeWarming{at: late, standby: true}, false},
+		"promoted after few writes": {storeWarming{at: began, standby: true}, storeWarming{soon, written - 1, false}, false},
 		"after a promotion":         {storeWarming{at: began, standby: true}, storeWarming{soon, written, false}, true},
 	} {
 		if due := test.now.isDueAfter(test.last); due != test.due {
