@@ -339,13 +339,12 @@ func (l *link) exec(ctx context.Context, text string) error {
 	return l.noteError(err)
 }
 
-// rollbackTo rolls the shard's part of the transaction back to a savepoint. A shard whose part has failed takes no context,
-// and so releases the locks in any case.
+// rollbackTo rolls the shard's part of the transaction back to a savepoint. A shard takes the context even if its part has failed.
 func (l *link) rollbackTo(ctx context.Context, savepoint string, keepLocks bool) error {
 	if err := l.drain(); err != nil {
 		return err
 	}
-	if keepLocks && l.conn.TxStatus() != 'E' {
+	if keepLocks {
 		known := l.remoteSession().Versions
 		set, _ := setContext(nil, &shardproto.Context{Versions: known, KeepsLocks: true}, known)
 		if _, err := l.conn.Run(ctx, set); err != nil {

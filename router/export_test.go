@@ -41,6 +41,13 @@ func (r *Router) SnapshotLacksShard(pid uint32) bool {
 	return false
 }
 
+// OpenSnapshots returns how many snapshots the router has shards keep.
+func (r *Router) OpenSnapshots() int {
+	r.snapshots.mu.Lock()
+	defer r.snapshots.mu.Unlock()
+	return len(r.snapshots.open)
+}
+
 // SetExclusive sets Options.Exclusive.
 func (r *Router) SetExclusive(f func(context.Context, string, func(context.Context) error) error) {
 	r.o.Exclusive = f

@@ -63,6 +63,7 @@ type Tx struct {
 	at         hlc.Timestamp // the commit timestamp
 	running    *statement
 	holds      bool      // an attempt that holds its rows is running
+	hasHeld    bool      // such an attempt has left its snapshot open for the next, which may never begin
 	explain    *analysis // the innermost EXPLAIN ANALYZE under way
 	replans    int
 	refused    refusals
@@ -284,7 +285,7 @@ func (t *Tx) end() {
 	t.order, t.running = nil, nil
 	t.s.draws.rewind(0)
 	t.s.setLockName("", false)
-	if t.fixed != 0 {
+	if t.fixed != 0 || t.hasHeld {
 		t.r.snapshots.remove(t)
 	}
 }

@@ -166,6 +166,7 @@ func (s *statement) heldAfterUndo(links int) heldAttempt {
 	if !s.holding.whole || s.holding.passing == recheck.PassNone || len(s.t.links) != links {
 		return heldAttempt{}
 	}
+	s.t.hasHeld = true
 	s.r.snapshots.add(s.t, s.at) // the marks of rows that have moved since must not be collected
 	return heldAttempt{s.holding.report.Held(s.q.Root, s.at), s.m.Ownership}
 }

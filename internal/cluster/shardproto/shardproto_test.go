@@ -43,6 +43,7 @@ var contexts = map[string]Context{
 	"T=5 S=2 J=0,3":        {Versions: known, Order: Order{Tx: 5, Step: 2, Joint: true, Rows: []uint32{0, 3}}},
 	"M=1 H=0 W=1":          {Versions: known, MovesRows: true, Holds: true, Whole: true},
 	"H=90":                 {Versions: known, Holds: true, HeldSince: 90},
+	"K=1":                  {Versions: known, KeepsLocks: true},
 	"c=16384:":             {Versions: known, Cells: Cells{16384: {}}},
 	"v=1 f=3 t=2 f=1 o=3 n=4 a=5 g=hx:1:2 b=1 k=1 w=1 h=1 e=timing r=0.95 d=1.5 s=6 c=16384:0,7": {
 		Versions: Versions{1, 6}, Replanned: true, Snapshot: 2, Mode: Fixed, Silent: []uint16{3}, Above: 4, AnyNode: true, Floor: 5,
