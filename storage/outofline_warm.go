@@ -18,7 +18,7 @@ import (
 var warmStepKeys = threshold.Of("storage.warmStepKeys", 16<<10, 16, 256)
 
 // inPlaceBytesMax is by how much the values that WarmValues finds in tables may exceed the references.
-const inPlaceBytesMax = 1 << 20
+var inPlaceBytesMax = threshold.Of[int64]("storage.inPlaceBytesMax", 1<<20, 4<<10, 64<<10)
 
 // WarmValues prepares Lookup.Committed to read the out-of-line values of the keys from lo to before hi with one read each.
 // Otherwise the first lookups after a start also read a reference, the index of a value file, and a stub. It reads the

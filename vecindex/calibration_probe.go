@@ -246,10 +246,13 @@ func (s *listOrder) of(hits []Hit, borders bool) []float64 {
 // rankAt returns how many lists that count a search visits before the one at a position.
 func (s *listOrder) rankAt(place int) int {
 	for s.ranks[place] == 0 {
-		if next, _ := s.order.next(s.search); next.counts(s.v.lists.at(next.at)) || next.at == place {
+		next, _ := s.order.next(s.search)
+		if len(s.lists) == 0 || s.lists[len(s.lists)-1].counts(s.v.lists.at(s.lists[len(s.lists)-1].at)) {
 			s.lists = append(s.lists, next)
-			s.ranks[next.at] = int32(len(s.lists))
+		} else { // it takes the rank of a list that does not count
+			s.lists[len(s.lists)-1] = next
 		}
+		s.ranks[next.at] = int32(len(s.lists))
 	}
 	return int(s.ranks[place]) - 1
 }
