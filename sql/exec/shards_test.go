@@ -237,7 +237,7 @@ func (c *cluster) Update(ctx context.Context, env *exec.Env, n *plan.Update, cha
 		from, to := c.home(n.Rel, ch.Old), c.home(n.Rel, ch.New)
 		if slices.Equal(from, to) {
 			for _, s := range from {
-				ok, err := c.shards[s].Update(ctx, env, n, changes[i:i+1])
+				ok, err := c.shards[s].Update(ctx, env, n, []exec.Change{c.shards[s].completed(n, ch)})
 				if err != nil {
 					return nil, err
 				}
@@ -256,6 +256,19 @@ func (c *cluster) Update(ctx context.Context, env *exec.Env, n *plan.Update, cha
 		done[i] = ok[0]
 	}
 	return done, nil
+}
+
+// completed returns a change with the whole new row. Of a partial update, a router sends only the assigned columns.
+func (d *database) completed(n *plan.Update, ch exec.Change) exec.Change {
+	t := d.tables[n.Rel.OID]
+	if at := t.find(ch.Old); n.Partial && at >= 0 {
+		row := slices.Clone(t.rows[at])
+		for _, a := range n.Set {
+			row[a.Attr] = ch.New[a.Attr]
+		}
+		ch.New = row
+	}
+	return ch
 }
 
 func (c *cluster) Delete(ctx context.Context, env *exec.Env, n *plan.Delete, changes []exec.Change) ([]bool, error) {
