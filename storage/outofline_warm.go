@@ -25,7 +25,8 @@ var inPlaceBytesMax = threshold.Of[int64]("storage.inPlaceBytesMax", 1<<20, 4<<1
 // references in order, which leaves them in the caches, and one value of each value file and each prepare. It stops after
 // about limit bytes of references, and where tables hold their values, as after a bulk load. worker paces it.
 func (s *Store) WarmValues(ctx context.Context, lo, hi []byte, limit int64, worker *throttle.Worker) error {
-	w := valueWarming{store: s, from: prefixOf(spaceValues, lo), end: endOf(spaceValues, hi), files: map[uint64]bool{}, refs: map[valueRef]bool{}}
+	w := valueWarming{store: s, from: prefixOf(spaceValues, lo), end: endOf(spaceValues, hi)}
+	w.files, w.refs = map[uint64]bool{}, map[valueRef]bool{}
 	for w.from != nil && w.referenceBytes < limit && s.HasOutOfLine() {
 		began := time.Now()
 		read, err := w.step()

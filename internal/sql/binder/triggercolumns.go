@@ -10,7 +10,7 @@ import (
 
 // ignoredColumns returns ir.Trigger.Ignores for a function. PL/pgSQL reaches its rows only by the names NEW and OLD, so the
 // tokens of the body suffice. Each such name must select a column or be returned, and nothing else but NULL may be returned.
-func ignoredColumns(f *catalog.Function, rel *catalog.Relation) []bool {
+func ignoredColumns(f *catalog.Function, rel *catalog.Relation) *[]bool {
 	tokens, err := sql.Scan(f.Source)
 	if err != nil || f.Language != "plpgsql" {
 		return nil
@@ -39,5 +39,5 @@ func ignoredColumns(f *catalog.Function, rel *catalog.Relation) []bool {
 			ignored[c.Num-1] = false
 		}
 	}
-	return ignored
+	return &ignored
 }

@@ -14,12 +14,12 @@ type Trigger struct {
 	// Cond is WHEN over the old row followed by the new one; nil for always.
 	Cond Expr
 	// Ignores marks, by position, the columns of the old and new rows that the function can neither read nor set. It is nil
-	// if that is unknown.
-	Ignores []bool
+	// if that is unknown. It is a pointer so that a Trigger is comparable.
+	Ignores *[]bool
 }
 
 // MayUse reports whether the trigger's function may read or set the column at a position.
-func (t Trigger) MayUse(attr int) bool { return t.Ignores == nil || !t.Ignores[attr] }
+func (t Trigger) MayUse(attr int) bool { return t.Ignores == nil || !(*t.Ignores)[attr] }
 
 // Triggers are the triggers of one relation for one event, each list in order of name.
 type Triggers struct {
