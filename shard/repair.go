@@ -62,18 +62,6 @@ func summarizeCatalog(cat *catalog.Catalog) (shardproto.CatalogSummary, error) {
 	return summary, err
 }
 
-// canonicalRow encodes a row so that equal rows are equal bytes, whichever columns were added or
-// dropped since they were written.
-func canonicalRow(t *tablecodec.Table, row types.Row) []byte {
-	row = slices.Clone(row)
-	for i := range row {
-		if t.Rel.Columns[i].Dropped {
-			row[i] = types.Null
-		}
-	}
-	return t.Encode(row)
-}
-
 // replaceRows implements helios.replace_rows(table, from, to, rows). It makes a range of a reference table's
 // primary keys hold exactly the given rows, and returns how many rows it wrote or deleted. An empty to is the end
 // of the table. The caller has locked the table. The old rows that it overwrites or deletes are saved in a
@@ -135,7 +123,7 @@ func eraseUnwanted(ctx context.Context, t *Tx, tb *table, keys [2][]byte, wanted
 			return 0, err
 		}
 		want, kept := wanted[string(key)]
-		if kept && bytes.Equal(canonicalRow(tb.Table, have), canonicalRow(tb.Table, want)) {
+		if kept && bytes.Equal(tb.Encode(have), tb.Encode(want)) {
 			delete(wanted, string(key))
 			continue
 		}

@@ -194,7 +194,7 @@ func (c *tableCheck) checkRows(ctx context.Context) error {
 			return err
 		}
 		if !c.t.Placer.Spread() {
-			c.found.Sum += exec.SumRow(canonicalRow(c.t.Table, row))
+			c.found.Sum += exec.SumRow(c.t.Encode(row))
 		}
 		if err := c.checkRow(unit, row); err != nil {
 			return err

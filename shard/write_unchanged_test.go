@@ -316,3 +316,39 @@ func logBatch(t *testing.T, s *Shard, b *storage.Batch) {
 		t.Fatal(err)
 	}
 }
+
+// Each write of a row frees its dropped values. Only the first update logs the remaining vector again.
+func TestWritesOmitDroppedColumns(t *testing.T) {
+	for _, write := range []string{
+		"UPDATE v SET n = n + 1", "UPDATE v SET e = e::text::vector", "UPDATE v SET id = id + 100; UPDATE v SET id = id - 100",
+		"INSERT INTO v SELECT * FROM v ON CONFLICT (id) DO UPDATE SET n = 1", "ALTER TABLE v ALTER n TYPE bigint",
+	} {
+		s := openSQL(t, vfs.NewMem())
+		c := s.session()
+		c.run(wideTable + "; CREATE INDEX near ON v USING hnsw (e vector_l2_ops); ALTER TABLE v ADD former vector(1000)")
+		s.ready("near")
+		c.run("UPDATE v SET former = array_fill(id, '{1000}')::vector")
+		c.run("UPDATE v SET n = 1")
+		c.run("ALTER TABLE v DROP former, DROP body")
+		c.run(write)
+		before := s.log.End()
+		if c.run("UPDATE v SET n = n + 1"); s.log.End()-before > 40*600 {
+			t.Errorf("after %s, an update has logged %d bytes", write, s.log.End()-before)
+		}
+		s.collectNow()
+		rel, _ := s.Catalog().Relation("public", "v")
+		prefix := tablecodec.TablePrefix(rel.StorageID())
+		err := EachToCopy(s.Shard, prefix, tablecodec.PrefixEnd(prefix), func(v storage.Version) error {
+			if len(v.Value) > 1300 || strings.Contains(string(v.Value), "first") {
+				return fmt.Errorf("a row has %d bytes", len(v.Value))
+			}
+			return nil
+		})
+		if err != nil {
+			t.Errorf("after %s, %v", write, err)
+		}
+		c.expect(wideIntact, "40")
+		s.sound()
+		closeShard(t, s.Shard)
+	}
+}

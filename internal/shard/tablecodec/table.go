@@ -34,6 +34,7 @@ type Table struct {
 	KeySpansUnits bool
 
 	referable       []int          // positions of the columns that a foreign key may reference
+	dropped         []int          // positions of the dropped columns
 	layout          storage.Layout // of the summaries of its rows; 0 if they have none
 	summariesPlaced bool           // see placesSummaries
 }
@@ -129,8 +130,10 @@ func (t *Table) addBTree(ctx context.Context, cat *catalog.Catalog, x *catalog.I
 // no indexes.
 func CompileColumns(ctx context.Context, cat *catalog.Catalog, rel *catalog.Relation) (*Table, error) {
 	t := &Table{Rel: rel}
-	for _, c := range rel.Columns {
-		t.Types = append(t.Types, c.Type)
+	for i, c := range rel.Columns {
+		if t.Types = append(t.Types, c.Type); c.Dropped {
+			t.dropped = append(t.dropped, i)
+		}
 	}
 	t.layout = readerLayout(t.Types)
 	var err error
@@ -181,8 +184,19 @@ func (t *Table) Unit(n uint32) placement.Unit {
 	return u
 }
 
-// Encode returns the stored form of a row.
-func (t *Table) Encode(row types.Row) []byte { return types.AppendRow(nil, t.Types, row) }
+// Encode returns the stored form of a row. It has NULL for dropped columns, so that a write frees their space, and equal
+// rows are equal bytes.
+func (t *Table) Encode(row types.Row) []byte {
+	if slices.ContainsFunc(t.dropped, func(i int) bool { return i < len(row) && !row[i].IsNull() }) {
+		row = slices.Clone(row)
+		for _, i := range t.dropped {
+			if i < len(row) {
+				row[i] = types.Null
+			}
+		}
+	}
+	return types.AppendRow(nil, t.Types, row)
+}
 
 // Decode decodes the columns of a stored row that need marks, or all if need is nil. The row points
 // into a copy of value, so the caller may reuse value.
