@@ -257,14 +257,18 @@ func (n *vectorSearch) search(ctx context.Context, at uint64) (exec.Rows, error)
 		n.reportInconsistency("")
 		return nil, nil
 	}
-	if err = cmp.Or(err, n.own.leaveOut(found, own)); err != nil {
+	var sieve *vecindex.Sieve
+	if n.own != nil || n.prepared != nil {
+		sieve = n.view.Sieve(q, found)
+	}
+	if err = cmp.Or(err, n.own.leaveOut(sieve, own)); err != nil {
 		return nil, err
 	}
 	if err := n.dropDistant(found, own); err != nil {
 		return nil, err
 	}
 	if n.prepared != nil {
-		n.prepared.found, n.prepared.handled = found, own
+		n.prepared.sieve, n.prepared.handled = sieve, own
 	}
 	out, err := n.rowsOf(ctx, found, own)
 	if errors.Is(err, errInconsistentIndex) {
@@ -406,8 +410,8 @@ func (n *vectorSearch) describe(found vecindex.Found) string {
 		n.x.Name, st.Lists, n.view.Lists(), st.Codes, st.Compared, n.fetched, read, stopped)
 }
 
-// mostUncertain bounds the uncommitted rows that a search holds because the index cannot answer for them. If
-// prepared transactions or its own have written more, the search streams those rows (see preparedRows and ownRows).
+// mostUncertain bounds the transaction's own rows that a search holds because the index cannot answer for them. If
+// there are more, the search streams them (see ownRows).
 var mostUncertain = threshold.Of("shard.mostUncertain", 4000, 4, 128)
 
 // uncertainKeys returns the keys of the rows for which only the store can answer: those written by prepared
@@ -421,20 +425,13 @@ func (n *vectorSearch) uncertainKeys() (map[string]bool, error) {
 		}
 		if len(n.unasked)+len(keys) <= unaskedMax {
 			for _, key := range keys {
-				n.unasked = append(n.unasked, preparedKey{gid, key})
+				n.unasked, own[key] = append(n.unasked, preparedKey{gid, key}), true
 			}
 		} else if hidden, err := n.s.r.snap.Hides(gid, append(tablecodec.TablePrefix(n.t.Rel.StorageID()), keys[0]...)); err != nil {
 			return nil, err
-		} else if hidden {
-			continue
-		}
-		if len(own)+len(keys) > mostUncertain {
+		} else if !hidden {
 			n.prepared = cmp.Or(n.prepared, &preparedRows{n: n})
 			n.prepared.parts = append(n.prepared.parts, keys)
-			continue
-		}
-		for _, key := range keys {
-			own[key] = true
 		}
 	}
 	if n.s.t.tx.Writes() == 0 {

@@ -30,19 +30,24 @@ type filterSweep struct {
 func (n *vectorSearch) sweepFilter(ctx context.Context, q vecindex.Query) error {
 	wasted := min(n.fetched, n.rejected)
 	return n.view.Sweep(q.Memo, q.At, wasted, func(from string, rows int) (string, func(string) (bool, bool), error) {
-		var attrs []int
-		plan.Walk(n.n.Filter, func(e plan.Expr) bool {
-			if column, ok := e.(*plan.Column); ok {
-				attrs = append(attrs, n.n.Attrs[column.Index])
-			}
-			return true
-		})
 		s := &filterSweep{
-			scan: n.scan, decoder: newRowDecoder(n.t, n.n.Attrs, n.t.ColumnsOf(nil, attrs)), skip: q.Skip, from: from, notRejected: map[string]bool{},
+			scan: n.scan, decoder: newRowDecoder(n.t, n.n.Attrs, filterColumns(n.scan)), skip: q.Skip, from: from, notRejected: map[string]bool{},
 		}
 		err := cmp.Or(s.run(ctx, rows), n.s.r.checkRestart(), n.s.checkUnitsOwned(n.units)) // a row that has vanished would count as rejected
 		return s.before, s.verdict, err
 	})
+}
+
+// filterColumns marks the table columns that a scan's filter reads.
+func filterColumns(c *scan) []bool {
+	var attrs []int
+	plan.Walk(c.n.Filter, func(e plan.Expr) bool {
+		if column, ok := e.(*plan.Column); ok {
+			attrs = append(attrs, c.n.Attrs[column.Index])
+		}
+		return true
+	})
+	return c.t.ColumnsOf(nil, attrs)
 }
 
 // run evaluates the filter on up to the given number of rows, starting at s.from, and sets s.before if it

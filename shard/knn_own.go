@@ -15,7 +15,7 @@ import (
 // index, so the search skips their stored versions, and returns them after its hits unless they are too far away.
 type ownRows struct {
 	n      *vectorSearch
-	found  vecindex.Found
+	sieve  *vecindex.Sieve
 	writes *txn.OwnIterator // nil before the first batch
 	err    error            // the first error of any call of ownRows.has
 	key    []byte
@@ -34,14 +34,14 @@ func (o *ownRows) has(key string) bool {
 	return own
 }
 
-// leaveOut is called when the index search has finished. It stores found, with which o.next compares rows, and
+// leaveOut is called when the index search has finished. It stores the sieve, by which o.next tests rows, and
 // removes the transaction's own rows from uncertain, because o.next returns them. It returns the first error of any
 // call of o.has. o may be nil.
-func (o *ownRows) leaveOut(found vecindex.Found, uncertain map[string]bool) error {
+func (o *ownRows) leaveOut(sieve *vecindex.Sieve, uncertain map[string]bool) error {
 	if o == nil {
 		return nil
 	}
-	o.found = found
+	o.sieve = sieve
 	maps.DeleteFunc(uncertain, func(key string, _ bool) bool { return o.has(key) })
 	return o.err
 }
@@ -59,7 +59,7 @@ func (o *ownRows) next(ctx context.Context) (rows []types.Row, _ error) {
 			return nil, err
 		}
 		stored := o.writes.Row()
-		if row, ok, err := n.streamedRow(o.found, stored, tablecodec.UnitOfRowKey(stored.Key)); err != nil {
+		if row, ok, err := n.streamedRow(o.sieve, stored, tablecodec.UnitOfRowKey(stored.Key)); err != nil {
 			return nil, err
 		} else if ok {
 			rows, size = append(rows, row), size+len(stored.Value)
@@ -69,20 +69,23 @@ func (o *ownRows) next(ctx context.Context) (rows []types.Row, _ error) {
 }
 
 // streamedRow decodes a row that the index could not answer for. ok is false unless it passes the filter, and may be
-// nearer than what the index search has found.
-func (n *vectorSearch) streamedRow(found vecindex.Found, stored txn.Row, unit uint32) (row types.Row, ok bool, err error) {
+// nearer than what the search has found so far.
+func (n *vectorSearch) streamedRow(sieve *vecindex.Sieve, stored txn.Row, unit uint32) (row types.Row, ok bool, err error) {
 	if n.decoder.need = n.need; n.vector == nil {
 		n.vector = make([]float32, n.x.Shape.Dims)
 	}
 	vector, _, _ := n.t.StoredVector(n.x, n.vector, stored.Value) // decoding the row reports a failure
-	if !n.units.has(unit) || n.view.Excludes(found, n.query, vector) {
+	if !n.units.has(unit) {
 		return nil, false, nil
 	}
-	if _, err := n.decoder.decode(stored); err != nil {
-		return nil, false, err
-	}
-	row = n.decoder.project(unit)
-	if ok, err = n.filter(row); ok && err == nil {
+	ok, err = sieve.Admit(vector, func() (bool, error) {
+		if _, err := n.decoder.decode(stored); err != nil {
+			return false, err
+		}
+		row = n.decoder.project(unit)
+		return n.filter(row)
+	})
+	if ok && err == nil {
 		n.decoder.keep()
 	}
 	return row, ok, err

@@ -1,27 +1,39 @@
 package shard
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/vecindex"
 )
 
-// preparedRows streams the rows that prepared transactions have written, when they are too many to hold. That is so
-// while a large commit is resolved part by part. As with ownRows, the search skips their keys in the index, and returns
-// the versions that its snapshot sees after its hits. So its work follows the size of the commit, and not of the table.
+// sievedMax is the number of prepared rows that a search orders by their codes at a time.
+var sievedMax = threshold.Of("shard.sievedMax", 1<<15, 2, 512)
+
+// preparedRows streams the rows of prepared transactions that a search may see, as while a large commit is resolved part
+// by part. As with ownRows, the search skips their keys in the index, and returns the versions that its snapshot sees after
+// its hits. It reads each row's entry, but a vector only if the entry's code and the filter cannot rule the row out.
 type preparedRows struct {
 	n       *vectorSearch
 	parts   [][]string      // the keys of each transaction or part, ascending; they belong to the index's view
-	found   vecindex.Found  // the result of the index search
+	sieve   *vecindex.Sieve // continues the index search
 	handled map[string]bool // keys that the search has read by itself
 
-	part, at int         // of the next key
-	reader   *txn.Reader // nil before the first batch
-	steps    uint
+	part, at            int      // of the next key
+	sieved              []string // the keys of the sieve's numbers
+	steps               uint
+	considered, fetched int // rows, for EXPLAIN ANALYZE
+
+	rows, entries *txn.Reader // nil before the first batch
+	summaries     *txn.Reader // nil also unless the filter can be tested on a row's summary
+	forFilter     *rowDecoder // decodes those
+	key           []byte
 }
 
 // has reports whether a key, which lacks the table's prefix, is among the rows. A nil p has none.
@@ -37,7 +49,7 @@ func inAny(parts [][]string, key string) bool {
 	})
 }
 
-// nextKey returns the next key that the search has to read, and each only once. ok is false at the end.
+// nextKey returns the next key that the search has to consider, and each only once. ok is false at the end.
 func (p *preparedRows) nextKey() (key string, ok bool) {
 	for ; p.part < len(p.parts); p.part, p.at = p.part+1, 0 {
 		for keys := p.parts[p.part]; p.at < len(keys); {
@@ -50,46 +62,123 @@ func (p *preparedRows) nextKey() (key string, ok bool) {
 	return "", false
 }
 
+// open creates the readers. Entries are no part of a serializable transaction's read set.
+func (p *preparedRows) open() {
+	n := p.n
+	p.rows, p.entries = n.s.view().ScatteredReader(), txn.View{Snapshot: n.s.r.snap}.Reader()
+	if n.n.Filter == nil {
+		return
+	}
+	need := filterColumns(n.scan)
+	if layout := n.t.SummariesFor(need); layout != 0 {
+		p.summaries, p.forFilter = n.s.view().Summaries(layout).ScatteredReader(), newRowDecoder(n.t, n.n.Attrs, need)
+	}
+}
+
 // next returns the next rows that pass the filter and may be among the nearest, or none at the end.
 func (p *preparedRows) next(ctx context.Context) (rows []types.Row, _ error) {
-	n := p.n
-	if p.reader == nil {
-		p.reader = n.s.view().ScatteredReader()
+	if p.rows == nil {
+		p.open()
 	}
-	prefix := tablecodec.TablePrefix(n.t.Rel.StorageID())
 	for size := 0; len(rows) < batchRows && size < batchBytes; {
-		key, ok := p.nextKey()
+		number, ok := p.sieve.Next()
 		if !ok {
-			break
+			if err := p.refill(ctx); err != nil {
+				return nil, sqlError(err)
+			} else if len(p.sieved) == 0 {
+				break
+			}
+			continue
 		}
-		p.steps++
-		if err := checkScan(ctx, p.steps); err != nil {
-			return nil, err
-		}
-		stored, ok, err := p.reader.Get(append(slices.Clip(prefix), key...))
-		var row types.Row
-		if ok && err == nil {
-			row, ok, err = n.streamedRow(p.found, stored, unitOfKey(key))
-		}
-		if err != nil {
+		row, bytes, err := p.read(p.sieved[number])
+		if err = cmp.Or(err, p.step(ctx)); err != nil {
 			return nil, sqlError(err)
 		}
-		if ok {
-			rows, size = append(rows, row), size+len(stored.Value)
+		if row != nil {
+			rows, size = append(rows, row), size+bytes
 		}
 	}
-	if n.own != nil {
-		return rows, n.own.err
+	if p.n.own != nil {
+		return rows, p.n.own.err
 	}
 	return rows, nil
 }
 
+func (p *preparedRows) step(ctx context.Context) error {
+	p.steps++
+	return checkScan(ctx, p.steps)
+}
+
+// refill adds the next keys to the empty sieve, with the entries that the snapshot sees.
+func (p *preparedRows) refill(ctx context.Context) error {
+	key := tablecodec.IndexPrefix(p.n.x.StorageID())
+	for p.sieved = p.sieved[:0]; len(p.sieved) < sievedMax; {
+		next, ok := p.nextKey()
+		if !ok {
+			break
+		}
+		var entry []byte
+		if !p.n.x.IsUnindexed() {
+			key = append(key[:tablecodec.IndexPrefixBytes], next...)
+			stored, ok, err := p.entries.Get(key)
+			if err = cmp.Or(err, p.step(ctx)); err != nil {
+				return err
+			} else if ok {
+				entry = stored.Value
+			}
+		}
+		p.sieve.Add(len(p.sieved), entry)
+		p.sieved, p.considered = append(p.sieved, next), p.considered+1
+	}
+	return nil
+}
+
+// read returns a row with its stored size, or nil unless it exists, passes the filter and may be among the nearest.
+func (p *preparedRows) read(key string) (row types.Row, bytes int, err error) {
+	n, unit := p.n, unitOfKey(key)
+	p.key = append(append(p.key[:0], tablecodec.TablePrefix(n.t.Rel.StorageID())...), key...)
+	if rejected, err := p.rejectsSummary(unit); rejected || err != nil {
+		return nil, 0, err
+	}
+	p.fetched++
+	stored, ok, err := p.rows.Get(p.key)
+	if !ok || err != nil {
+		return nil, 0, err
+	}
+	if row, ok, err = n.streamedRow(p.sieve, stored, unit); !ok {
+		row = nil
+	}
+	return row, len(stored.Value), err
+}
+
+// rejectsSummary reports whether the summary of the row at p.key shows that it is missing or fails the filter.
+func (p *preparedRows) rejectsSummary(unit uint32) (bool, error) {
+	if p.summaries == nil {
+		return false, nil
+	}
+	summary, ok, err := p.summaries.Get(p.key)
+	if !ok || err != nil {
+		return true, err
+	}
+	if _, err := p.forFilter.decode(summary); err != nil {
+		return false, err
+	}
+	pass, failed := p.n.filter(p.forFilter.project(unit))
+	return !pass && failed == nil, nil // an error counts only if the row is near enough
+}
+
 // close ends the stream. p may be nil.
 func (p *preparedRows) close() error {
-	if p == nil || p.reader == nil {
+	if p == nil || p.rows == nil {
 		return nil
 	}
-	reader := p.reader
-	p.reader, p.part = nil, len(p.parts)
-	return reader.Close()
+	if notes := p.n.s.t.searches; notes != nil {
+		*notes = append(*notes, fmt.Sprintf("Prepared rows: %d, of which read=%d", p.considered, p.fetched))
+	}
+	err := cmp.Or(p.rows.Close(), p.entries.Close())
+	if p.summaries != nil {
+		err = cmp.Or(err, p.summaries.Close())
+	}
+	*p = preparedRows{n: p.n, sieve: p.sieve}
+	return err
 }

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/heliosdb/helios/internal/test/vectordata"
 )
 
 // TestSearchBesideLargeCommit searches while a transaction of more rows than a search holds is decided, and not yet
@@ -40,4 +42,37 @@ func TestSearchBesideLargeCommit(t *testing.T) {
 	s.same(searches...)
 	s.run("BEGIN; INSERT INTO v SELECT g, g % 20, " + scattered + " FROM generate_series(7001, 11500) g")
 	s.same(searches...)
+}
+
+// Beside a commit that has written every row, a search reads the vectors of few.
+func TestSearchBesideLargeCommitReadsFewVectors(t *testing.T) {
+	db := openSQL(t, vfs.NewMem())
+	defer closeShard(t, db.Shard)
+	s := db.session()
+	s.run("CREATE TABLE v (id int PRIMARY KEY, tenant int, n int, e vector(256))")
+	data, vectors := vectordata.NewEmbeddings(256, 1), make([]string, 2001)
+	for i := range vectors {
+		vector, _ := data.At(i)
+		vectors[i] = "'" + strings.ReplaceAll(fmt.Sprint(vector), " ", ",") + "'::vector"
+	}
+	s.run("INSERT INTO v SELECT i, i % 100, 0, e FROM unnest(ARRAY[" + strings.Join(vectors[1:], ",") + "]) WITH ORDINALITY u(e, i)")
+	s.run("CREATE INDEX near ON v USING hnsw (e vector_l2_ops)")
+	db.ready("near")
+	for i, change := range []string{"UPDATE v SET n = n + 1", "UPDATE v SET e = w.e, tenant = w.tenant FROM v w WHERE w.id = 2001 - v.id"} {
+		gid := fmt.Sprintf("hx:1:%d:1", i+1)
+		db.sessionOf(RouterRole).run("BEGIN; " + change + "; PREPARE TRANSACTION '" + gid + "'")
+		logCommitted(t, db.Shard, gid)
+		for _, search := range []string{
+			"SELECT id, n FROM v ORDER BY e <-> $ LIMIT 5", "SELECT id, n FROM v WHERE tenant + 0 = 3 ORDER BY e <-> $ LIMIT 30",
+		} {
+			search = strings.Replace(search, "$", vectors[0], 1)
+			_, counts, _ := strings.Cut(s.run("EXPLAIN ANALYZE "+search), "Prepared rows: ")
+			var all, read int
+			if _, err := fmt.Sscanf(counts, "%d, of which read=%d", &all, &read); err != nil || all != 2000 || read > 400 {
+				t.Errorf("%s; %.60s: %q, %v", change, search, counts, err)
+			}
+			s.same(search)
+		}
+		db.sessionOf(RouterRole).run("COMMIT PREPARED '" + gid + "'")
+	}
 }
