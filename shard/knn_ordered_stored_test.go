@@ -3,6 +3,7 @@ package shard
 import (
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -276,4 +277,56 @@ func TestEndedOrderIsWithdrawn(t *testing.T) {
 			t.Errorf("it has left %q, %v and %d pairs", db.orders(), db.orderFiles(), derivedPairs(t, db.Shard, 'o'))
 		}
 	})
+}
+
+// Updates that keep a row's vector and tenant add no code to a tenant's search, behind an old snapshot or after a crash.
+// Each snapshot gets its own columns.
+func TestOrderKeepsMembersOfUpdatedRows(t *testing.T) {
+	for _, x := range []struct{ dims, indexes string }{
+		{"300", "CREATE INDEX ON v (tenant); CREATE INDEX near ON v USING hnsw (e vector_l2_ops); ANALYZE v"}, {"300", ""}, {"8", ""},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			fs, vector := syncedRoot(t), strings.Replace(wideVector, "300", x.dims, 1)
+			db := openWithCache(t, fs)
+			defer func() { closeShard(t, db.Shard) }()
+			s, old := db.session(), db.session()
+			s.run("CREATE TABLE v (id int PRIMARY KEY, tenant int, n int, e vector(" + x.dims + "), other vector(300));" +
+				"INSERT INTO v SELECT id, id % 8, 0, " + vector + " FROM generate_series(1, 1200) id; " + x.indexes)
+			if x.indexes != "" {
+				db.ready("near")
+			}
+			search := "SELECT id, n FROM v WHERE tenant = 3 ORDER BY e <-> array_fill(0.1, '{" + x.dims + "}')::vector, id LIMIT 5"
+			codes := func(s *sqlSession) string {
+				time.Sleep(3 * time.Second)
+				s.same(search)
+				return regexp.MustCompile(`in the order of .*: codes=\d+`).FindString(s.run("EXPLAIN ANALYZE " + search))
+			}
+			s.awaitOrdered(search)
+			old.run("BEGIN ISOLATION LEVEL REPEATABLE READ")
+			want := codes(old)
+			for _, update := range []string{"n = n + 1", "n = n + 1, e = e::text::vector", "n = id WHERE id % 3 = 0"} {
+				s.run("UPDATE v SET " + update)
+				if got, before := codes(s), codes(old); got != want || before != want {
+					t.Errorf("%v, %s: %q, and %q at the old snapshot; want %q", x, update, got, before, want)
+				}
+			}
+			old.run("COMMIT")
+			mustFlush(t, db)
+			crash := crashed(fs)
+			closeShard(t, db.Shard)
+			db = openWithCache(t, crash)
+			if s = db.session(); codes(s) != want {
+				t.Errorf("%v, after a crash: %q, want %q", x, codes(s), want)
+			}
+			for _, update := range []string{"tenant = 3 WHERE id % 16 = 1", "e = e * e WHERE id % 2 = 1", "n = 0", "tenant = 11 - tenant"} {
+				s.run("UPDATE v SET " + update)
+				codes(s)
+			}
+			if x.dims == "300" { // a patch can also move a vector to another column
+				s.run("UPDATE v SET other = e, e = NULL WHERE id % 3 = 0")
+				s.run("UPDATE v SET e = other, other = NULL WHERE id % 3 = 0")
+				codes(s)
+			}
+		})
+	}
 }

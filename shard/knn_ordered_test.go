@@ -200,7 +200,8 @@ func TestOrderAgainstScan(t *testing.T) {
 			"DELETE FROM v" + where, "UPDATE v SET tenant = (tenant + id) % 20" + where, "UPDATE v SET e = e * '[1,-1,2,1,1,-2,1,1]'" + where,
 			fmt.Sprintf(`INSERT INTO v SELECT id, id %% 7, CASE WHEN id %% 30 > 0 THEN %s END FROM generate_series(%d, %d) id, LATERAL (SELECT id + %f AS g) x
 				ON CONFLICT (id) DO UPDATE SET e = excluded.e, tenant = excluded.tenant`, scattered, first, first+150, random.Float64()),
-		}[random.IntN(4)]
+			"UPDATE v SET tenant = tenant + id % 5 / 4 WHERE id % 4 > 0",
+		}[random.IntN(5)]
 	}
 	search := func() string {
 		return fmt.Sprintf("SELECT id FROM v WHERE tenant IN (%d, %d) ORDER BY e <=> '[%f,1,0,%f,0,0,1,0]', id LIMIT %d",

@@ -107,6 +107,16 @@ func (s *Store) Anchor(key []byte, anchor hlc.Timestamp) (value []byte, ok bool,
 	return bytes.Clone(value), ok, cmp.Or(err, s.closeIter(it))
 }
 
+// IsPatch reports whether a key has a version at ts that is a patch. A failed read counts as none.
+func (l *Lookup) IsPatch(key []byte, ts hlc.Timestamp) bool {
+	l.seek = appendTime(appendPrefix(l.seek[:0], spaceData, key), ts)
+	if !l.seeker.find(l.seek) || !bytes.Equal(l.seeker.it.Key(), l.seek) {
+		return false
+	}
+	s, _, err := l.seeker.it.stub()
+	return err == nil && s.anchor != 0
+}
+
 // setPatch adds a patch as a version.
 func (w *writer) setPatch(key []byte, ts hlc.Timestamp, p patch, summary []byte) error {
 	w.store.outOfLine.notePatch()

@@ -44,6 +44,9 @@ type chunk struct {
 	ends      map[memberID]uint64 // when members were replaced or deleted
 	endsBytes int64
 	dueAt     uint64 // the horizon from which packing drops many members; 0 if none does
+
+	renewals      map[string][]renewal // by key; ends name members by their times after these
+	renewalsBytes int64
 }
 
 // memberID names a member.
@@ -205,7 +208,7 @@ func (c *chunk) len() int {
 }
 
 // unpackedBytes returns the memory of a chunk that only packing frees.
-func (c *chunk) unpackedBytes() int64 { return c.recent.bytes() + c.endsBytes }
+func (c *chunk) unpackedBytes() int64 { return c.recent.bytes() + c.endsBytes + c.renewalsBytes }
 
 // Size returns the number of members, including stale ones, and their bytes in memory.
 func (o *Ordered) Size() (members int, bytes int64) {
@@ -344,7 +347,7 @@ func (p place) compare(o place) int {
 // survivors returns the distinct members of a chunk that a snapshot above the horizon may see, in key order.
 func (c *chunk) survivors(packed *run, horizon uint64) []place {
 	all := make([]place, 0, c.len())
-	for _, r := range []*run{packed, &c.recent} {
+	for _, r := range []*run{c.renewed(packed), c.renewed(&c.recent)} {
 		for i := range r.len() {
 			p := place{r, i}
 			if at, ended := c.ends[p.id()]; !ended || at > horizon {
@@ -353,7 +356,15 @@ func (c *chunk) survivors(packed *run, horizon uint64) []place {
 		}
 	}
 	slices.SortFunc(all, place.compare)
-	return slices.CompactFunc(all, func(a, b place) bool { return a.compare(b) == 0 })
+	distinct := all[:0]
+	for _, p := range all {
+		if last := len(distinct) - 1; last < 0 || distinct[last].compare(p) != 0 {
+			distinct = append(distinct, p)
+		} else if p.infos[p.at].shared {
+			distinct[last] = p
+		}
+	}
+	return distinct
 }
 
 // divide distributes members, the sorted survivors of c, over new packed chunks of about chunkRows each, and

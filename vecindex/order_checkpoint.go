@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"io"
+	"slices"
 )
 
 // A checkpoint of an Ordered is a stream that names the blobs of its packed runs in the Spill, and contains everything
@@ -57,7 +58,7 @@ func (p *orderCache) store(b *blob) error {
 	return nil
 }
 
-// Save puts all packed runs into the Spill, and writes a checkpoint. That has every Add and End which returned before
+// Save puts all packed runs into the Spill, and writes a checkpoint. That has every Add, End and Renew which returned before
 // the call, and perhaps later ones. It stays valid while the Spill keeps what it has when Save returns. Only the
 // goroutine that calls Tidy may call Save.
 func (o *Ordered) Save(to io.Writer) error {
@@ -87,6 +88,10 @@ func (o *Ordered) saveChunk(w checkpointWriter, c *chunk) {
 	for v, at := range c.ends {
 		ends[v] = at
 	}
+	renewals := make(map[string][]renewal, len(c.renewals))
+	for key, all := range c.renewals {
+		renewals[key] = slices.Clone(all)
+	}
 	o.mu.RUnlock()
 	w.text(c.from)
 	if w.shape(c.packed); c.packed != nil {
@@ -107,6 +112,14 @@ func (o *Ordered) saveChunk(w checkpointWriter, c *chunk) {
 	for v, at := range ends {
 		w.text(v.key)
 		w.numbers(v.created, at)
+	}
+	w.numbers(uint64(len(renewals)))
+	for key, all := range renewals {
+		w.text(key)
+		w.numbers(uint64(len(all)))
+		for _, r := range all {
+			w.numbers(r.from, r.to)
+		}
 	}
 }
 
@@ -150,6 +163,11 @@ func (o *Ordered) loadChunk(r *checkpointReader) *chunk {
 	}
 	for n := r.number(); n > 0 && r.err == nil; n-- {
 		c.end(memberID{key: r.text(), created: r.number()}, r.number())
+	}
+	for keys := r.number(); keys > 0 && r.err == nil; keys-- {
+		for key, n := r.text(), r.number(); n > 0 && r.err == nil; n-- {
+			c.addRenewal(key, renewal{r.number(), r.number()})
+		}
 	}
 	return c
 }

@@ -115,10 +115,14 @@ func (f *flatScan) unread(c bounded) (_ Hit, ok bool) {
 		return Hit{}, false
 	}
 	s, m, err := f.locate(c.row())
-	if err != nil || m.infos[m.at].created > f.At || f.isSpared(c, s, m) || f.sel.endedBy(s.part, m, f.At) {
+	if err != nil || f.isSpared(c, s, m) {
 		return Hit{}, false
 	}
-	r := f.rowOf(m)
+	info, ended := f.sel.infoAt(s.part, m, f.At)
+	if ended || info.follows(f.At) {
+		return Hit{}, false
+	}
+	r := f.rowOf(m, info.created)
 	return Hit{Key: r.key, Created: r.created}, r.vector.Load() == nil
 }
 

@@ -26,7 +26,11 @@ type memberInfo struct {
 	end     uint32 // of its key in run.keys
 	rowKey  uint32 // the length of the row's key, with which that ends
 	kind    memberKind
+	shared  bool // it also stands for earlier versions of its row
 }
+
+// follows reports whether all versions for which a member stands are newer than a snapshot.
+func (m memberInfo) follows(at uint64) bool { return m.created > at && !m.shared }
 
 // memberKind says whether a member has a distance from a query.
 type memberKind uint8

@@ -346,17 +346,20 @@ func (f *flatScan) compareMember(near []bounded) error {
 	if err != nil {
 		return err
 	}
-	if f.sel.endedBy(s.part, m, f.At) {
+	info, ended := f.sel.infoAt(s.part, m, f.At)
+	if ended {
 		return f.check()
 	}
-	created := m.infos[m.at].created
-	if presumed, seen := f.seen[string(m.rowKey(m.at))]; created > f.At || seen {
-		if f.noteNewer(created); created <= f.At && presumed != 0 && presumed != created {
+	if f.noteNewer(info.created); info.follows(f.At) {
+		return nil
+	}
+	if presumed, seen := f.seen[string(m.rowKey(m.at))]; seen {
+		if presumed != 0 && presumed != info.created {
 			return errPresumed
 		}
 		return nil
 	}
-	r := f.rowOf(m)
+	r := f.rowOf(m, info.created)
 	if r.vector.Load() == nil && f.isSpared(near[0], s, m) {
 		return nil
 	}
@@ -367,20 +370,20 @@ func (f *flatScan) compareMember(near []bounded) error {
 		return ErrMany
 	}
 	if f.seen[r.key], f.one.rows[0] = 0, r; r.presumed {
-		f.seen[r.key] = created
+		f.seen[r.key] = info.created
 	}
 	f.prefetchRows(f, near)
 	return f.consider(&f.one, 0, false)
 }
 
 // rowOf returns the row by which the search compares a member: the one in memory, or one that it is to read.
-func (f *flatScan) rowOf(m place) *row {
+func (f *flatScan) rowOf(m place, created uint64) *row {
 	if r := f.v.x.newestRow(m.rowKey(m.at)); r != nil && r.visible(f.At) {
 		return r
 	}
 	r := newRow(m.rowKey(m.at))
-	if r.transient = true; f.Presume {
-		r.created, r.presumed = m.infos[m.at].created, true
+	if r.transient = true; f.Presume && created <= f.At {
+		r.created, r.presumed = created, true
 	}
 	r.deleted.Store(Never)
 	return r
@@ -402,7 +405,10 @@ func (f *flatScan) keysFrom(least memberKind) (keys []string, _ error) {
 	var hits map[string]bool
 	add := func(p *part, r *run) {
 		for at, info := range r.infos {
-			if info.kind < least || !p.has(r.key(at)) || f.sel.endedBy(p, place{r, at}, f.At) {
+			if info.kind < least || !p.has(r.key(at)) {
+				continue
+			}
+			if _, ended := f.sel.infoAt(p, place{r, at}, f.At); ended {
 				continue
 			}
 			if hits == nil {

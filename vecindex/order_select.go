@@ -30,7 +30,7 @@ type part struct {
 	ranges  []KeyRange // the ranges that overlap the chunk
 	covered bool       // one range contains the whole chunk
 	added   *run       // chunk.recent at the time; nil if that was empty
-	hasEnds bool
+	amended bool       // the chunk had ends or renewals
 }
 
 // Select returns the members whose keys are in any of the ranges. It may reorder and overwrite the slice ranges.
@@ -49,7 +49,7 @@ func (o *Ordered) Select(ranges []KeyRange) *Selection {
 				continue
 			}
 			covered := string(r.Lo) <= c.from && (r.Hi == nil || at+1 < len(chunks) && chunks[at+1].from <= string(r.Hi))
-			p := part{chunk: c, ranges: ranges[i : i+1], covered: covered, hasEnds: len(c.ends) > 0}
+			p := part{chunk: c, ranges: ranges[i : i+1], covered: covered, amended: len(c.ends)+len(c.renewals) > 0}
 			if c.recent.len() > 0 {
 				p.added = new(c.recent)
 			}
@@ -97,13 +97,14 @@ func (p *part) prefetch(c *coder) {
 	}
 }
 
-// endedBy reports whether a member of a part is known to be replaced or deleted at a snapshot.
-func (sel *Selection) endedBy(p *part, m place, at uint64) bool {
-	if !p.hasEnds {
-		return false
+// infoAt returns the current info of a member of a part, and whether it is known to be replaced or deleted at a snapshot.
+func (sel *Selection) infoAt(p *part, m place, at uint64) (info memberInfo, ended bool) {
+	if !p.amended {
+		return m.infos[m.at], false
 	}
 	sel.o.mu.RLock()
 	defer sel.o.mu.RUnlock()
-	end, ok := p.ends[m.id()]
-	return ok && end <= at
+	info = p.current(m)
+	end, ok := p.ends[memberID{m.key(m.at), info.created}]
+	return info, ok && end <= at
 }

@@ -88,7 +88,7 @@ func TestOrderedCounts(t *testing.T) {
 	}
 }
 
-// TestOrderedVersions changes the tenants and vectors of rows, and compares searches of random ranges at old and
+// TestOrderedVersions changes the tenants and vectors of rows or renews them, and compares searches of random ranges at old and
 // new snapshots with a model. Packing drops the members that no snapshot sees.
 func TestOrderedVersions(t *testing.T) {
 	type state struct {
@@ -102,7 +102,7 @@ func TestOrderedVersions(t *testing.T) {
 	o := x.View().NewOrdered(new(memorySpill))
 	o.cache.budget = NewRoom(256 << 10)
 	clear(x.mu.rows) // so that the search reads every row from the model
-	history := [][]state{nil, make([]state, rows)}
+	history, renewed := [][]state{nil, make([]state, rows)}, 0
 	for i := range rows {
 		history[1][i] = state{i % tenants, 1, set.Rows[i]}
 		o.Add(tenantMember(i%tenants, i, 1, set.Rows[i]))
@@ -110,6 +110,13 @@ func TestOrderedVersions(t *testing.T) {
 	for now := uint64(2); now < 60; now++ {
 		next := slices.Clone(history[now-1])
 		for _, i := range random.Perm(rows)[:100] {
+			if old := next[i]; old.tenant >= 0 && random.IntN(2) == 0 {
+				if key := tenantMember(old.tenant, i, 0, nil).Key; o.Has(key, old.created) {
+					o.Renew(key, old.created, now)
+					next[i].created, renewed = now, renewed+1
+					continue
+				}
+			}
 			if old := next[i]; old.tenant >= 0 && i%10 > 0 { // some ends are never learned
 				o.End(tenantMember(old.tenant, i, 0, nil).Key, old.created, now)
 			}
@@ -143,8 +150,8 @@ func TestOrderedVersions(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if members, _ := o.Size(); members > 2*rows {
-		t.Errorf("%d members for %d rows", members, rows)
+	if members, _ := o.Size(); members > 2*rows || renewed < rows/2 {
+		t.Errorf("%d members for %d rows, after %d renewals", members, rows, renewed)
 	}
 }
 

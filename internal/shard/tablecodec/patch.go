@@ -82,6 +82,28 @@ func (x *Index) KeepsVector(old, row types.Row) bool {
 	return err == nil && is && sameBits(before, after)
 }
 
+// KeepsStoredVector is KeepsVector for two stored versions of a row, which may be summaries. patched says that the second
+// is a patch, and so has the large vectors of the first. If it cannot tell, it returns false.
+func (t *Table) KeepsStoredVector(x *Index, former, value []byte, patched bool) bool {
+	old, failed := t.DecodeInPlace(former, nil)
+	row, err := t.DecodeInPlace(value, nil)
+	if failed != nil || err != nil {
+		return false
+	}
+	switch column := int(x.Keys[0].Column) - 1; {
+	case x.Reads == nil: // an expression or a predicate may use any column
+		return !t.IsSummary(old) && !t.IsSummary(row) && x.KeepsVector(old, row)
+	case !t.Omits(old, column) && !t.Omits(row, column):
+		return x.KeepsVector(old, row)
+	}
+	for i, typ := range t.Types {
+		if isLargeVector(typ) && old[i].IsNull() != row[i].IsNull() { // a patch may give a vector to another column
+			return false
+		}
+	}
+	return patched
+}
+
 // sameBits tells 0 from -0, unlike a comparison of the numbers.
 func sameBits(a, b []float32) bool {
 	raw := func(v []float32) []byte { return unsafe.Slice((*byte)(unsafe.Pointer(unsafe.SliceData(v))), 4*len(v)) }

@@ -57,11 +57,14 @@ func (r *order) code(v storage.Version, b *memberBuffers, f func(key, coded []by
 // endBytes is the size of a coded end, which no member's codes have: the times of the version and of its end.
 const endBytes = 16
 
-// enter adds a coded member to the order, or records a coded end.
+// enter adds a coded member to the order, or records a coded end or renewal.
 func (r *order) enter(key, coded []byte) {
-	if len(coded) == endBytes {
+	switch len(coded) {
+	case endBytes:
 		r.codes.End(key, binary.BigEndian.Uint64(coded), binary.BigEndian.Uint64(coded[8:]))
-	} else {
+	case renewalBytes:
+		r.codes.Renew(key, binary.BigEndian.Uint64(coded), binary.BigEndian.Uint64(coded[8:]))
+	default:
 		r.codes.AddCoded(key, coded)
 	}
 }

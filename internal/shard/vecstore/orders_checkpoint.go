@@ -55,7 +55,7 @@ func encodePosition(p storage.Position) []byte {
 }
 
 // checkpointVersion is the format of headers, files, journals and notes. A node builds an order of another version anew.
-const checkpointVersion = 1
+const checkpointVersion = 2
 
 // orderHeader describes an order's checkpoint.
 type orderHeader struct {
@@ -94,7 +94,7 @@ type orderJournal struct {
 	notes    uint64 // it covers those below
 }
 
-// add appends a member's codes, or an end of endBytes.
+// add appends a member's codes, an end of endBytes, or a renewal of renewalBytes.
 func (j *orderJournal) add(key, coded []byte) {
 	if j.active {
 		j.pending = append(binary.AppendUvarint(binary.AppendUvarint(j.pending, uint64(len(key))), uint64(len(coded))), key...)

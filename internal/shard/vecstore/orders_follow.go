@@ -269,7 +269,7 @@ func (r *order) resolve(n int, settled map[note]bool) (left []note, err error) {
 	return slices.DeleteFunc(left, func(n note) bool { return settled[n] }), err
 }
 
-// read makes members of the noted versions, and ends the members that they replace. It returns the notes whose
+// read makes members of the noted versions, and ends or renews the members that they replace. It returns the notes whose
 // versions the store does not have.
 func (r *order) read(notes []note) (missing []note, err error) {
 	if len(notes) == 0 {
@@ -286,10 +286,16 @@ func (r *order) read(notes []note) (missing []note, err error) {
 	}
 	defer formers.Close()
 	formers.Summaries(r.layout.t.SummariesFor(r.layout.need))
-	slices.SortFunc(notes, func(a, b note) int { return strings.Compare(a.key, b.key) })
+	slices.SortFunc(notes, func(a, b note) int { return cmp.Or(strings.Compare(a.key, b.key), cmp.Compare(a.time, b.time)) })
 	key, buf := tablecodec.TablePrefix(r.layout.t.Rel.StorageID()), r.newBuffers()
 	for _, n := range notes {
 		key = append(key[:tablecodec.IndexPrefixBytes], n.key...)
+		former, replaces, _ := formers.At(key, n.time-1) // without it, the former member only stays longer
+		if replaces = replaces && !former.Tombstone; replaces {
+			if former.Key, former.Value = key, slices.Clone(former.Value); r.renew(formers, former, n.time) {
+				continue
+			}
+		}
 		v, ok, err := rows.At(key, n.time)
 		if err == nil && (!ok || v.Time != n.time) {
 			missing = append(missing, n)
@@ -301,8 +307,8 @@ func (r *order) read(notes []note) (missing []note, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if v, ok, _ = formers.At(key, n.time-1); ok && !v.Tombstone { // without it, the former member only stays longer
-			r.end(v, n.time)
+		if replaces {
+			r.end(former, n.time)
 		}
 	}
 	return missing, nil
