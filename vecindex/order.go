@@ -47,6 +47,7 @@ type chunk struct {
 
 	renewals      map[string][]renewal // by key; ends name members by their times after these
 	renewalsBytes int64
+	newestPacked  uint64 // the greatest time in packed, or 0 before Ordered.mayHold has read that; guarded by Ordered.write
 }
 
 // memberID names a member.

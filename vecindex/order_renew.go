@@ -19,13 +19,9 @@ func (o *Ordered) Has(key []byte, created uint64) bool {
 	o.mu.RLock()
 	c := o.mu.chunks[o.position(key)]
 	o.mu.RUnlock()
-	var sorted run
-	if c.packed != nil {
-		data, err := o.cache.contents(&c.packed.coarse, c.packed.coarseBytes(o.c))
-		if err != nil {
-			return false
-		}
-		sorted = c.packed.layOver(data, o.c)
+	sorted, ok := o.sorted(c)
+	if !ok {
+		return false
 	}
 	o.mu.RLock()
 	defer o.mu.RUnlock()
@@ -45,30 +41,59 @@ func (o *Ordered) Has(key []byte, created uint64) bool {
 	return false
 }
 
+// sorted returns a chunk's packed run without its fine records. ok is false if it cannot be read.
+func (o *Ordered) sorted(c *chunk) (_ run, ok bool) {
+	if c.packed == nil {
+		return run{}, true
+	}
+	data, err := o.cache.contents(&c.packed.coarse, c.packed.coarseBytes(o.c))
+	if err != nil {
+		return run{}, false
+	}
+	return c.packed.layOver(data, o.c), true
+}
+
 // Renew stands for the End of a member that Has has found, and the Add of its row's next version, which must have the same
 // vector and key. It may be repeated.
 func (o *Ordered) Renew(key []byte, created, next uint64) {
 	o.write.Lock()
 	defer o.write.Unlock()
+	c := o.mu.chunks[o.position(key)]
+	all, before := c.renewals[string(key)], c.renewalsBytes
+	// Extending the renewals that lead to the version keeps those of a counter few. After a repetition, a run may also have
+	// a member with that very time, which needs its own.
+	adds := !slices.ContainsFunc(all, func(r renewal) bool { return r.to == created }) || o.mayHold(c, key, created)
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	c := o.mu.chunks[o.position(key)]
-	before := c.renewalsBytes
-	c.renew(string(key), renewal{created, next})
+	for i := range all {
+		if all[i].to == created {
+			all[i].to = next
+		}
+	}
+	if adds {
+		c.addRenewal(string(key), renewal{created, next})
+	}
 	o.cache.count(c.renewalsBytes - before)
 }
 
-// renew extends the renewals that lead to r.from, or else adds r.
-func (c *chunk) renew(key string, r renewal) {
-	all, extended := c.renewals[key], false
-	for i := range all {
-		if all[i].to == r.from {
-			all[i].to, extended = r.to, true
+// mayHold reports whether a run of a chunk may have a member with a time, before any renewal. It reads the packed run only
+// once, so that replaying a journal stays cheap. o.write must be held.
+func (o *Ordered) mayHold(c *chunk, key []byte, created uint64) bool {
+	if c.newestPacked == 0 {
+		sorted, ok := o.sorted(c)
+		if !ok {
+			return true
+		}
+		for _, info := range sorted.infos {
+			c.newestPacked = max(c.newestPacked, info.created)
 		}
 	}
-	if !extended {
-		c.addRenewal(key, r)
+	for i, info := range c.recent.infos {
+		if info.created == created && c.recent.key(i) == string(key) {
+			return true
+		}
 	}
+	return created <= c.newestPacked
 }
 
 func (c *chunk) addRenewal(key string, r renewal) {
