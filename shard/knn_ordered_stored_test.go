@@ -330,3 +330,24 @@ func TestOrderKeepsMembersOfUpdatedRows(t *testing.T) {
 		})
 	}
 }
+
+// A member gets no end if its version is collected before the next one's note is resolved. It must do no harm once its row
+// has no vector.
+func TestOrderWithStaleMemberOfRowWithoutVector(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		db := openWithCache(t, syncedRoot(t))
+		defer closeShard(t, db.Shard)
+		s := db.session()
+		s.run("CREATE TABLE v (id int PRIMARY KEY, tenant int, e vector(8)); INSERT INTO v SELECT g, g % 20, " + scattered +
+			" FROM generate_series(1, 2000) g; CREATE INDEX ON v (tenant); CREATE INDEX near ON v USING hnsw (e vector_l2_ops); ANALYZE v")
+		db.ready("near")
+		search := "SELECT id FROM v WHERE tenant = 3 ORDER BY e <-> '[1,0,1,0,1,0,1,0]', id LIMIT 5"
+		s.awaitOrdered(search)
+		s.run("UPDATE v SET e = NULL WHERE id IN (" + search + ")")
+		db.collectNow()
+		s.same(search)
+		if !s.servedAtOnce(search) {
+			t.Error("no order serves the search")
+		}
+	})
+}

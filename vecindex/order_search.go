@@ -376,9 +376,10 @@ func (f *flatScan) compareMember(near []bounded) error {
 	return f.consider(&f.one, 0, false)
 }
 
-// rowOf returns the row by which the search compares a member: the one in memory, or one that it is to read.
+// rowOf returns the row by which the search compares a member: the one in memory, or one that it is to read. A stale
+// member's row may have no vector by now, which only a read at the snapshot tolerates.
 func (f *flatScan) rowOf(m place, created uint64) *row {
-	if r := f.v.x.newestRow(m.rowKey(m.at)); r != nil && r.visible(f.At) {
+	if r := f.v.x.newestRow(m.rowKey(m.at)); r != nil && r.visible(f.At) && r.list != Void {
 		return r
 	}
 	r := newRow(m.rowKey(m.at))
