@@ -32,7 +32,7 @@ func (b *blockSearcher) searchOnce(ctx context.Context, conn *pgconn.PgConn, rng
 	first := rng.IntN(blockRows)
 	switch n := rng.IntN(15); {
 	case !b.loaded:
-		_, err := run(ctx, conn, "CREATE TABLE IF NOT EXISTS blocked (id int PRIMARY KEY, kind int, embedding vector(4)) WITH (helios.strategy = 'single')")
+		_, err := run(ctx, conn, "CREATE TABLE IF NOT EXISTS blocked (id int PRIMARY KEY, kind int, embedding vector(4), hits int DEFAULT 0) WITH (helios.strategy = 'single')")
 		if err == nil {
 			_, err = run(ctx, conn, upsertBlocked(0, blockRows, 0))
 		}

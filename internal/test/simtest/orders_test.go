@@ -10,20 +10,23 @@ import (
 )
 
 // searchKinds searches the rows of a few kinds often enough that a node builds an order, by the B-tree or by row
-// keys, while another session changes kinds and vectors. What an order returns must equal a scan of the snapshot.
+// keys, while another session changes kinds, counters and vectors. What an order returns must equal a scan of the snapshot.
 func (b *blockSearcher) searchKinds(ctx context.Context, conn *pgconn.PgConn, rng *rand.Rand) {
 	kind, from := rng.IntN(blockKinds), pick(rng, []string{"primary", "primary", "any", "balanced"})
-	where := fmt.Sprintf(pick(rng, []string{"kind = %d", "kind IN (%d, 1) AND id %% 3 > 0", "kind = %d OR id < 9"}), kind)
+	where := fmt.Sprintf(pick(rng, []string{"kind = %d", "kind IN (%d, 1) AND (id + hits) %% 3 > 0", "kind = %d OR id < 9"}), kind)
 	defer b.w.beside(ctx, rng, func(ctx context.Context, conn *pgconn.PgConn, rng *rand.Rand) {
 		first := rng.IntN(blockRows)
 		_, _ = run(ctx, conn, fmt.Sprintf("UPDATE blocked SET kind = (kind + 1) %% %d WHERE id BETWEEN %d AND %[2]d + 50", blockKinds, first))
+		for range 2 {
+			_, _ = run(ctx, conn, fmt.Sprintf("UPDATE blocked SET hits = hits + 1 WHERE kind = %d AND id %% 4 > 0", kind))
+		}
 		b.w.transaction(ctx, conn, b.w.begin("change of vectors", "keyed", "keyed"), rng, upsertBlocked(first, 4, rng.IntN(1000)))
 	})()
 	if _, err := run(ctx, conn, "SET helios.read_from = '"+from+"'"); err != nil {
 		return
 	}
 	for range 5 {
-		search := fmt.Sprintf("SELECT id, kind, embedding FROM blocked WHERE %s ORDER BY embedding <-> '[%.2f,0,%.2f,0]', id LIMIT %d",
+		search := fmt.Sprintf("SELECT id, kind, hits, embedding FROM blocked WHERE %s ORDER BY embedding <-> '[%.2f,0,%.2f,0]', id LIMIT %d",
 			where, rng.NormFloat64(), rng.NormFloat64(), pick(rng, []int{3, 20, 200}))
 		if b.compareOrdered(ctx, conn, search) != nil {
 			return

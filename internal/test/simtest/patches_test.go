@@ -22,7 +22,7 @@ const (
 
 func (p *patcher) workOnce(ctx context.Context, conn *pgconn.PgConn, rng *rand.Rand) {
 	some := fmt.Sprintf(" WHERE id %% %d = %d", pick(rng, []int{2, 8, patchedRows}), rng.IntN(2))
-	switch n := rng.IntN(13); {
+	switch n := rng.IntN(14); {
 	case !p.loaded:
 		_, err := run(ctx, conn, "CREATE TABLE IF NOT EXISTS patched (id int PRIMARY KEY, hits int, note text, embedding vector(256), model int)")
 		if err == nil {
@@ -49,6 +49,11 @@ func (p *patcher) workOnce(ctx context.Context, conn *pgconn.PgConn, rng *rand.R
 		if rows, err := query(ctx, conn, "UPDATE patched SET note = hits"+some+"; "+wrong); err == nil && len(rows) > 0 {
 			p.w.sim.fail("updated rows have the vectors of others: %v", rows)
 		}
+	case n == 9: // later writes drop a vector that their anchors have
+		_, _ = run(ctx, conn, "ALTER TABLE patched ADD IF NOT EXISTS former vector(256)")
+		_, _ = run(ctx, conn, "UPDATE patched SET former = array_fill(-1, '{256}')::vector"+some)
+		_, _ = run(ctx, conn, "UPDATE patched SET hits = hits + 1"+some)
+		_, _ = run(ctx, conn, "ALTER TABLE patched DROP IF EXISTS former")
 	default:
 		from := pick(rng, []string{"primary", "any"})
 		rows, err := query(ctx, conn, fmt.Sprintf("SET LOCAL helios.read_from = '%s'; SELECT id FROM patched WHERE embedding <> "+patchedVector, from, "model"))
