@@ -361,9 +361,12 @@ func TestNewRowsDisplaceHeldOnes(t *testing.T) {
 		} {
 			mustExec(t, conn, `DROP TABLE IF EXISTS t; CREATE TABLE t (id int PRIMARY KEY, g int, n int DEFAULT 0, done bool);
 				INSERT INTO t SELECT id, id % 3 FROM generate_series(1, 30) id`)
-			outrun(t, p, addr, statement, func(n int) (string, string) {
+			waits := outrun(t, p, addr, statement, func(n int) (string, string) {
 				return fmt.Sprintf("INSERT INTO t VALUES (%d, 0)", 101+n), fmt.Sprint("UPDATE t SET done = true WHERE id = ", 101+n)
 			})
+			if waits > rankingWaitsMax(p) {
+				t.Errorf("%s: %d runs have waited", statement, waits)
+			}
 			if got := textOf(t, conn, "SELECT string_agg(g::text, ' ' ORDER BY g) FROM t WHERE n = 1"); got != "0 1 2" {
 				t.Errorf("%s: has changed rows of the groups %s", statement, got)
 			}
@@ -385,10 +388,13 @@ func TestRedirectedStatementChangesOneRow(t *testing.T) {
 			mustExec(t, conn, `DROP TABLE IF EXISTS t, choice, done; CREATE TABLE t (id int PRIMARY KEY, n int DEFAULT 0, done bool);
 				CREATE TABLE choice (name text, id int); CREATE TABLE done (id int);
 				INSERT INTO t VALUES (0); INSERT INTO choice VALUES ('first', 0), ('latest', 0)`)
-			outrun(t, p, addr, statement, func(n int) (string, string) {
+			waits := outrun(t, p, addr, statement, func(n int) (string, string) {
 				return fmt.Sprintf("INSERT INTO t VALUES (%d); UPDATE choice SET id = %[1]d WHERE name = 'latest'", n+1),
 					fmt.Sprint("UPDATE t SET done = true WHERE id = ", n+1)
 			})
+			if waits > rankingWaitsMax(p) {
+				t.Errorf("%s: %d runs have waited", statement, waits)
+			}
 			if got := textOf(t, conn, "SELECT count(*) FROM t WHERE n = 1"); got != "2" {
 				t.Errorf("%s: has changed %s rows, want 2", statement, got)
 			}

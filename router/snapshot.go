@@ -41,6 +41,14 @@ func (c covered) modeFor(id cluster.ShardID, complete shardproto.SnapshotMode) (
 	return shardproto.Fresh, nil
 }
 
+// isComplete reports whether the snapshot covers each shard of a map, with the decisions of all coordinator shards.
+func (c covered) isComplete(m *cluster.Map) bool {
+	return c == nil || !slices.ContainsFunc(serving(m), func(id cluster.ShardID) bool {
+		silent, reported := c[id]
+		return !reported || len(silent) > 0
+	})
+}
+
 // gathers batches the requests for snapshots: one gather runs at a time, and all callers that arrive before
 // the next one starts share its result.
 type gathers struct {

@@ -45,7 +45,10 @@ func (s *statement) chooseSnapshot(ctx context.Context) error {
 	if s.at = max(s.r.Heard(), s.t.s.lastCommit()); s.at != 0 && !s.attempt.pinSnapshot && !(changes && skipsLocked(s.q.Root)) && !(several && searchesInPages(s.q.Root)) {
 		return nil
 	}
-	var err error
+	kept, err := s.holding.keepSnapshot(ctx, s)
+	if kept || err != nil {
+		return err
+	}
 	if s.at, s.covered, err = s.r.snapshot(ctx); err != nil {
 		return err
 	}

@@ -6,10 +6,12 @@ import (
 	"errors"
 	"time"
 
+	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/sql/recheck"
 	"github.com/heliosdb/helios/internal/threshold"
+	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/exec"
 )
@@ -99,7 +101,7 @@ func (h *holding) describe(c *shardproto.Context, s *statement) {
 // LocksFirst implements recheck.Source.
 func (s *statement) LocksFirst() bool {
 	h := &s.holding
-	return h.on && (h.held.At == 0 || h.passing == recheck.PassNew)
+	return h.on && (h.held.At == 0 || h.passing != recheck.PassAll)
 }
 
 // Outdated implements recheck.Source. It returns the error that restarts the statement.
@@ -163,10 +165,38 @@ func (s *statement) unlessOutdated(res *exec.Result, err error) (*exec.Result, e
 // heldAfterUndo returns what the failed attempt holds for the next. links is how many the transaction had before the
 // attempt was undone, which releases the locks of any that it drops.
 func (s *statement) heldAfterUndo(links int) heldAttempt {
-	if !s.holding.whole || s.holding.passing == recheck.PassNone || len(s.t.links) != links {
+	if !s.holding.whole || len(s.t.links) != links {
 		return heldAttempt{}
 	}
 	s.t.hasHeld = true
 	s.r.snapshots.add(s.t, s.at) // the marks of rows that have moved since must not be collected
-	return heldAttempt{s.holding.report.Held(s.q.Root, s.at), s.m.Ownership}
+	held := s.holding.report.Held(s.q.Root, s.at, s.holding.held.Held)
+	held.Stays = held.Stays && s.covered.isComplete(s.m) && s.r.o.reached(protocol.KeptSnapshots)
+	return heldAttempt{held, s.m.Ownership}
+}
+
+// keepSnapshot gives the attempt the snapshot of the one before, if that is due and all shards have refreshed their changed
+// rows. It reports whether it did.
+func (h *holding) keepSnapshot(ctx context.Context, s *statement) (kept bool, err error) {
+	if h.held.Stays = h.held.Stays && h.on && h.held.ownership == s.m.Ownership; !h.held.Stays {
+		return false, nil
+	}
+	for _, id := range s.t.order {
+		if h.held.Stays, err = s.t.links[id].refreshHeld(ctx, h.held.At); !h.held.Stays {
+			return false, err
+		}
+	}
+	s.at, s.mode = h.held.At, shardproto.Pinned
+	return true, nil
+}
+
+// refreshHeld has the shard prepare another run at a snapshot, and reports whether it could. After a statement's
+// savepoint it cannot, since the statement would take the refreshed rows for ones that it has changed.
+func (l *link) refreshHeld(ctx context.Context, at hlc.Timestamp) (bool, error) {
+	if err := l.drain(); err != nil || l.marked {
+		return false, err
+	}
+	tag, err := l.conn.Run(ctx, remote.Statement{SQL: shardproto.RefreshHeld, Params: []remote.Param{bigParam(int64(at))}})
+	l.observe()
+	return err == nil && tag == "SELECT 1", l.noteError(err)
 }

@@ -31,6 +31,7 @@ func transitionFunctions(e *Engine) []*builtin.Func {
 		txFunction("walk_rows", list, []types.OID{oid, types.Int8OID, raw, types.Int8OID, types.BoolOID, types.BoolOID}, walkRows),
 		txFunction("walk_rows", list, []types.OID{oid, types.Int8OID, raw, types.Int8OID, types.BoolOID, types.BoolOID, types.BoolOID}, walkRows),
 		txFunction("keep_write_times", types.VoidOID, []types.OID{oid, list}, keepWriteTimes),
+		txFunction("refresh_held", types.BoolOID, []types.OID{types.Int8OID}, refreshHeld),
 		txFunction("rehome_rows", list, []types.OID{oid, list, types.BoolOID}, rehomeRows),
 		txFunction("receive_rows", types.VoidOID, []types.OID{oid, list}, receiveRows),
 		function("cell_for", types.Int4OID, []types.OID{oid, types.VectorOID}, func(ctx context.Context, _ *conn, a []types.Value) (types.Value, error) {

@@ -165,7 +165,7 @@ func (t *Tx) query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 			return nil, session.Replan(&recheck.Rerun{Cause: errConcurrentUpdate(), Held: runs.held, Floor: runs.from.floor})
 		}
 		defining := t.e.catalogs.Pending.Prepared() // it may be resolved just above the snapshot
-		r, err := t.openSnapshot(ctx, m, &runs.from, rows)
+		r, err := runs.open(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -203,6 +203,14 @@ type statementRuns struct {
 	held recheck.Held
 }
 
+// open opens the snapshot of the next run.
+func (s *statementRuns) open(ctx context.Context) (*readSnapshot, error) {
+	if r := s.openKept(ctx); r != nil {
+		return r, nil
+	}
+	return s.t.openSnapshot(ctx, s.m, &s.from, s.rows)
+}
+
 // execute checks the plan against the catalog of a snapshot, and runs it. defining says that a definition was prepared
 // before the snapshot was opened. outdated reports a holding run that the shard itself is to repeat.
 func (s *statementRuns) execute(ctx context.Context, r *readSnapshot, defining bool) (res *exec.Result, outdated bool, err error) {
@@ -220,7 +228,9 @@ func (s *statementRuns) execute(ctx context.Context, r *readSnapshot, defining b
 	if res, err = t.execute(ctx, q, env, source{e: t.e, t: t, r: r, m: s.m, holding: run}, s.mark); s.m.Holds {
 		return res, false, err
 	}
-	res, s.held, err = run.end(ctx, q, res, err)
+	if res, s.held, err = run.end(ctx, q, res, err); run.outdated() {
+		t.reruns.last = run
+	}
 	if run.outdated() && r.checkRestart() != nil { // it has missed acknowledged rows
 		s.held, s.from.floor = recheck.Held{}, max(s.from.floor, r.decidedAbove())
 	}

@@ -23,6 +23,7 @@ var answeredByAnyNode = map[string]string{
 	"catalog_at":      "a shard refuses a plan of an outdated catalog (T22)",
 	"map_version":     "a lower bound",
 	"owns":            "false until the node leads, and the caller waits for true",
+	"refresh_held":    "only a primary takes the run that follows",
 	"scans":           "this node's own statistics",
 }
 

@@ -26,6 +26,9 @@ type holdingRun struct {
 	onlyNew bool          // it passes over only rows that did not exist then
 	held    recheck.Held  // by the run before, unless a router repeats the statement
 
+	changed changedRows // with those of earlier runs at the snapshot
+	stays   bool        // those have been refreshed for it
+
 	report recheck.Report
 	locks  bool // it has locked rows without changing them; the report counts no row again when it is changed
 
@@ -36,6 +39,9 @@ type holdingRun struct {
 type reruns struct {
 	routed holdingRun    // the last that a router has asked for, which may span several requests
 	newest hlc.Timestamp // of all changed rows that it has held
+
+	last      *holdingRun              // the last outdated one that the shard itself is to repeat
+	refreshed map[string]hlc.Timestamp // the write times of the rows that it has refreshed, by key
 }
 
 // permit returns since, or 0 for a run at a snapshot that lacks the last change of a held row: it would pass that over.
@@ -65,7 +71,9 @@ func (t *Tx) holdingRunOf(q *plan.Query, env *exec.Env, m *statementContext, at 
 		return nil
 	}
 	run := &holdingRun{at: at, held: held, query: q}
-	if held.At != 0 {
+	if held.Stays {
+		run.changed, run.stays = t.reruns.last.changed, true
+	} else if held.At != 0 {
 		passing := recheck.PassingOf(q.Root)
 		run.since, run.onlyNew = t.reruns.permit(held.Since(at, passing), at), passing == recheck.PassNew
 	}
@@ -97,7 +105,7 @@ func (h *holdingRun) end(ctx context.Context, q *plan.Query, res *exec.Result, e
 		return res, held, err
 	}
 	if err == nil {
-		held, err = h.report.Held(q.Root, h.at), res.Rows.Close()
+		held, err = h.report.Held(q.Root, h.at, h.held), res.Rows.Close()
 	}
 	if err != nil && !recheck.MayBeSpurious(err) {
 		return nil, held, err
@@ -128,6 +136,9 @@ const (
 // fateOf handles the outcome of locking a row. changes says that the statement is about to change it.
 func (s *source) fateOf(t *table, key []byte, changes bool, locked error) (rowFate, error) {
 	h := s.holding
+	if locked == nil && s.t.reruns.refreshed != nil {
+		locked = s.t.reruns.conflictOfRefreshed(h, key, s.r.at)
+	}
 	if h == nil || t.Rel.Hidden {
 		return rowTaken, locked
 	}
@@ -167,6 +178,7 @@ func (s *source) fateOfChanged(t *table, key []byte, counts bool, newer *txn.New
 		return rowHeld, newer
 	}
 	h.query = nil
+	h.changed.add(t, key)
 	if v, ok, err := trail.store.NewestTimes(key); err != nil {
 		return rowHeld, err
 	} else if ok && !v.Tombstone && counts {

@@ -109,8 +109,11 @@ const (
 	// KeptLocks adds the rollback to a savepoint that keeps the locks.
 	KeptLocks Version = 19
 
+	// KeptSnapshots adds helios.refresh_held, after which a statement runs again at its snapshot.
+	KeptSnapshots Version = 20
+
 	// Newest is the highest version that this build supports.
-	Newest = KeptLocks
+	Newest = KeptSnapshots
 )
 
 // Key is where the control store keeps the Cluster.

@@ -89,6 +89,10 @@ const (
 	SequenceState  = "SELECT helios.sequence_state($1::oid, $2::int)"
 )
 
+// RefreshHeld precedes a run that stays at the snapshot of the one before: see recheck.Held.Stays. It returns a row if that
+// run may follow.
+const RefreshHeld = "SELECT WHERE helios.refresh_held($1)"
+
 // Placement and boundary replicas.
 const (
 	SetPlacement   = "SELECT helios.set_placement($1, $2, $3, $4, $5)"

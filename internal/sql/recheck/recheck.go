@@ -5,7 +5,8 @@
 // Any row that changes under the next run is then one that the holding run did not select. PostgreSQL would not
 // change it either, so the next run passes it over.
 //
-// Where other rows decide which ones a statement selects, it passes over fewer or none: see Passing and Report.Lost.
+// Where other rows decide which ones a statement selects, it passes over fewer or none: see Passing and Report.Lost. New rows
+// could then make it run again for ever, so it soon stays at one snapshot: see Held.Stays.
 //
 // Another exception is a row that an update has moved to another key or unit before the holding run could lock it. Writers
 // therefore mark where rows depart and arrive, and the next run never passes over a row that has arrived since.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -64,10 +65,19 @@ func (r *Report) Lost(held Held) bool {
 // Retract makes the run one that has met changed rows, and holds those that it has passed over.
 func (r *Report) Retract() { r.Newest, r.Departed = max(r.Newest, r.Passed), true }
 
-// Held returns what a complete run of a plan at a snapshot passes to the next.
-func (r *Report) Held(root ir.Node, snapshot hlc.Timestamp) Held {
-	h := Held{At: snapshot, Departed: r.Departed}
-	if PassingOf(root) != PassNew {
+var (
+	// freshRuns is the number of holding runs after which a statement stays at a snapshot. Until then it takes newer ones,
+	// which have all of each commit, and cost no writes.
+	freshRuns = threshold.Of("recheck.freshRuns", 2, 1, 2)
+	// runsPerSnapshot bounds the runs at one snapshot. As that ages, more of the rows that a run may newly select have changed.
+	runsPerSnapshot = threshold.Of("recheck.runsPerSnapshot", 8, 2, 8)
+)
+
+// Held returns what a complete run of a plan at a snapshot passes to the next. earlier is what it has got itself.
+func (r *Report) Held(root ir.Node, snapshot hlc.Timestamp, earlier Held) Held {
+	h, passing := Held{At: snapshot, Departed: r.Departed, Runs: earlier.Runs + 1}, PassingOf(root)
+	h.Stays = h.Runs >= freshRuns && h.Runs%runsPerSnapshot != 0 && passing != PassAll && !locksAsItGoes(root) && !hasNode[*ir.Merge](root)
+	if passing != PassNew {
 		return h
 	}
 	if h.Rows, h.Keys = r.Unchanged, r.Keys.Unchanged; !filtersByValues(root) {
@@ -84,12 +94,17 @@ type Held struct {
 
 	Keys        uint64 // the digest of those rows
 	WithChanged bool   // they include the changed ones
+
+	Runs int // complete holding runs so far
+	// Stays asks for the next run to read at At too, apart from the newest versions of the changed rows that are held. The
+	// engine clears it if it cannot do that.
+	Stays bool
 }
 
 // Since returns the time after which a row must not have arrived, if a run at a snapshot is to pass it over. Under PassNew
 // the row must not have existed then either. It is 0 if the run may pass over nothing.
 func (h Held) Since(snapshot hlc.Timestamp, p Passing) hlc.Timestamp {
-	if p == PassNone {
+	if p == PassNone || h.Stays {
 		return 0
 	}
 	if h.At == 0 || h.Departed || p == PassNew {

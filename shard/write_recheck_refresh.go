@@ -1,0 +1,211 @@
+package shard
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/sql/recheck"
+	"github.com/heliosdb/helios/internal/threshold"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/txn"
+	"github.com/heliosdb/helios/types"
+)
+
+// A run that stays at the snapshot of the run before (recheck.Held.Stays) must see the newest versions of the changed rows
+// which that run holds. So the transaction first refreshes them: it writes those versions again, with their write times and
+// index entries. Every access path then finds them among its own writes, and streams and merges take them for moves.
+
+// changedRowsMax bounds the changed rows that a statement remembers. With more, it takes a newer snapshot.
+var changedRowsMax = threshold.Of("shard.changedRowsMax", 100_000, 2, 64)
+
+// changedRows has the rows that the runs of a statement at one snapshot have found changed, by key.
+type changedRows struct {
+	tables  map[string]*table
+	tooMany bool
+}
+
+func (c *changedRows) add(t *table, key []byte) {
+	if c.tooMany = c.tooMany || len(c.tables) >= changedRowsMax; c.tooMany {
+		return
+	}
+	if c.tables == nil {
+		c.tables = map[string]*table{}
+	}
+	c.tables[string(key)] = t
+}
+
+// conflictOfRefreshed returns the conflict that a refresh hides from a run at a snapshot, unless it was made for that run.
+// A statement may meet a row that was refreshed for a statement of one of its routines. h may be nil.
+func (r *reruns) conflictOfRefreshed(h *holdingRun, key []byte, at hlc.Timestamp) error {
+	if written := r.refreshed[string(key)]; written > at && (h == nil || !h.stays || h.changed.tables[string(key)] == nil) {
+		return &txn.NewerError{Time: written}
+	}
+	return nil
+}
+
+// errNotRefreshed means that a row cannot be refreshed by itself.
+var errNotRefreshed = errors.New("a changed row needs a newer snapshot")
+
+// refresh refreshes the changed rows for a run at a snapshot. If it reports false, it has written nothing, and the statement
+// is to take a newer snapshot, at which a lasting error occurs again.
+func (c *changedRows) refresh(ctx context.Context, s *source) bool {
+	if c.tooMany {
+		return false
+	}
+	mark := s.t.tx.Mark()
+	for _, key := range slices.Sorted(maps.Keys(c.tables)) {
+		if (rowRefresh{s, c.tables[key], []byte(key)}).run(ctx) != nil {
+			s.t.tx.Undo(mark)
+			return false
+		}
+	}
+	return true
+}
+
+// rowRefresh is the refresh of one row, for the snapshot of s.
+type rowRefresh struct {
+	s   *source
+	t   *table
+	key []byte
+}
+
+func (r rowRefresh) run(ctx context.Context) error {
+	tx, unit := r.s.t.tx, tablecodec.UnitOfRowKey(r.key)
+	if own, err := r.s.view().Owns(r.key); own || err != nil { // since an earlier run
+		return err
+	}
+	if !r.t.Placer.Spread() || r.t.Rel.Placement.Strategy == catalog.Vector { // other shards may have copies of the row
+		return errNotRefreshed
+	}
+	if _, err := r.s.beginWrite(ctx, r.t.Rel); err != nil {
+		return err
+	}
+	if err := cmp.Or(r.s.t.admitWrite(), r.s.registerWrite(ctx, r.t, r.t.Unit(unit))); err != nil {
+		return err
+	}
+	if err := tx.Lock(ctx, r.key, txn.NoKeyUpdate, txn.Block, 0); err != nil { // a run keeps no lock of a row that is gone
+		return err
+	}
+	newest, ok, err := r.s.e.store().Newest(r.key)
+	if err != nil || !ok || r.mayHaveMoved(newest.Tombstone) {
+		return cmp.Or(err, errNotRefreshed)
+	}
+	old, existed, err := r.s.view().Get(r.key)
+	if err != nil || !existed {
+		return cmp.Or(err, errNotRefreshed)
+	}
+	if newest.Tombstone {
+		err = cmp.Or(r.replaceEntries(ctx, old.Value, nil), tx.DeleteMoved(r.key, newest.WriteTime))
+	} else {
+		err = cmp.Or(r.replaceEntries(ctx, old.Value, newest.Value), tx.PutMoved(r.key, newest.Value, newest.WriteTime))
+	}
+	if r.s.t.reruns.refreshed == nil {
+		r.s.t.reruns.refreshed = map[string]hlc.Timestamp{}
+	}
+	r.s.t.reruns.refreshed[string(r.key)] = newest.WriteTime
+	return err
+}
+
+// mayHaveMoved reports whether the row that the snapshot sees may be at another key now, where the run would miss it.
+func (r rowRefresh) mayHaveMoved(gone bool) bool {
+	trail, at := rowTrail{r.s.e.store(), r.t.Rel, r.key}, r.s.r.at
+	departed, failed := trail.marked(departure, at)
+	arrived, err := trail.arrivedAfter(at)
+	return departed || arrived || gone && r.t.Rel.Partition != nil || failed != nil || err != nil
+}
+
+// replaceEntries replaces the index entries of a stored row by those of another, which is nil if the row is gone.
+func (r rowRefresh) replaceEntries(ctx context.Context, former, value []byte) error {
+	_, before, err := r.decode(former)
+	if err != nil {
+		return err
+	}
+	row, after, err := r.decode(value)
+	if err != nil {
+		return err
+	}
+	removed, added := entriesWithout(before, after), entriesWithout(after, before)
+	isGlobal := func(e tablecodec.Entry) bool { return e.Index.Global != 0 }
+	if value != nil && (slices.ContainsFunc(removed, isGlobal) || slices.ContainsFunc(added, isGlobal)) { // its router would miss the new value
+		return errNotRefreshed
+	}
+	for _, e := range slices.Concat(removed, added) { // removing an entry also locks its unique value
+		if err := r.s.removeEntry(ctx, e); err != nil {
+			return err
+		}
+	}
+	for _, e := range after {
+		if e.Index.IsVector() { // it has a version for each of its row
+			added = append(added, e)
+		}
+	}
+	for _, e := range added {
+		if err := r.s.putEntry(ctx, e, row); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// decode returns a stored row with its index entries, or nothing for nil.
+func (r rowRefresh) decode(value []byte) (row types.Row, entries []tablecodec.Entry, err error) {
+	if value == nil {
+		return nil, nil, nil
+	}
+	if row, err = r.t.Decode(value, nil); err == nil {
+		entries, err = r.t.Entries(tablecodec.UnitOfRowKey(r.key), row)
+	}
+	return row, entries, err
+}
+
+// entriesWithout returns those of some entries whose keys the others lack.
+func entriesWithout(entries, others []tablecodec.Entry) []tablecodec.Entry {
+	byKey := func(a, b tablecodec.Entry) int { return bytes.Compare(a.Key, b.Key) }
+	others = slices.SortedFunc(slices.Values(others), byKey)
+	return slices.DeleteFunc(slices.Clone(entries), func(e tablecodec.Entry) bool {
+		_, found := slices.BinarySearchFunc(others, e, byKey)
+		return found
+	})
+}
+
+// refreshHeld implements helios.refresh_held(snapshot). It prepares a router's next run at the snapshot of its last one,
+// and reports whether that may follow.
+func refreshHeld(ctx context.Context, t *Tx, a []types.Value) (types.Value, error) {
+	at, run := hlc.Timestamp(a[0].AsInt()), &t.reruns.routed
+	t.o.Info.ParameterStatus(recheck.Parameter, "")
+	if run.at != at {
+		return types.Bool(true), nil
+	}
+	*run = holdingRun{at: at, changed: run.changed}
+	r, err := t.e.openPrimarySnapshot(ctx, at, &restartState{}, true)
+	if err == nil {
+		run.stays = run.changed.refresh(ctx, &source{e: t.e, t: t, r: r})
+		r.close()
+	}
+	return types.Bool(run.stays), nil
+}
+
+// openKept returns the snapshot of the last run, if the next is to stay at it and its rows could be refreshed. Otherwise it
+// returns nil. A statement that continues one of a router would take the refreshed rows for ones that it has changed.
+func (s *statementRuns) openKept(ctx context.Context) *readSnapshot {
+	t, last, stays := s.t, s.t.reruns.last, s.held.Stays
+	if s.held.Stays = false; !stays || last == nil || last.at != s.held.At || s.m.Continues {
+		return nil
+	}
+	r, err := t.e.openPrimarySnapshot(ctx, last.at, &restartState{reads: s.from.reads}, true)
+	if err != nil {
+		return nil
+	}
+	if !last.changed.refresh(ctx, &source{e: t.e, t: t, r: r}) {
+		r.close()
+		return nil
+	}
+	s.held.Stays, s.mark = true, t.tx.Mark()
+	return r
+}
