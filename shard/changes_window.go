@@ -367,10 +367,13 @@ func (w *window) appendRow(chunk []byte, it history.Item, versions *storage.Revi
 	if former && it.New != nil { // written before a TRUNCATE
 		return chunk, nil
 	}
+	mayBeBackfilled := w.before != nil && rel.PrimaryKey.Hidden // each of its rows then counts: see unfilledColumns
 	if rewritten, emptied := w.emptied[table]; emptied {
 		if it.Old = nil; rewritten && !versions.Moved() {
 			it.Old = []byte{}
 		}
+	} else if versions.Moved() && bytes.Equal(it.Old, it.New) && !mayBeBackfilled { // only refreshed: see rowRefresh
+		return chunk, nil
 	}
 	if it.Old != nil || it.New != nil {
 		chunk = history.AppendItem(chunk, it)
