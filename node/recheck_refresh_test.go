@@ -2,7 +2,13 @@ package node
 
 import (
 	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
 )
 
 // rankingWaitsMax is how many runs of a statement may meet a changed row if its choice depends on other rows: two that hold
@@ -74,4 +80,141 @@ func TestOuterStatementMeetsRefreshedRow(t *testing.T) {
 		})
 		wantText(t, conn, "SELECT count(*) FROM t WHERE n = 1 AND off", "1")
 	})
+}
+
+// newestOfGroups is the condition of a statement that each new row makes run again.
+const newestOfGroups = " WHERE NOT off AND id IN (SELECT max(id) FROM t WHERE NOT off GROUP BY g)"
+
+// changeNewRow returns rounds for outrun that each insert a row into a new group of t, and then change it.
+func changeNewRow(write string) func(int) (string, string) {
+	return func(n int) (string, string) {
+		return fmt.Sprintf("INSERT INTO t (id, g) VALUES (%d, %d)", 101+n, 3+n), fmt.Sprint(write, " WHERE id = ", 101+n)
+	}
+}
+
+// TestRefreshedRowIsNoChange has a statement leave the rows that it has refreshed. No consumer of changes may see them again.
+func TestRefreshedRowIsNoChange(t *testing.T) {
+	aloneAndSharded(t, func(t *testing.T, p *pair, addr string) {
+		conn := p.connect(addr)
+		mustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY, g int, n int DEFAULT 0, off bool DEFAULT false); CREATE PUBLICATION p FOR TABLE t")
+		mustExec(t, conn, "SELECT pg_create_logical_replication_slot('s', 'test_decoding')")
+		f := follow(t, p.connect(addr), "all")
+		for _, write := range []string{"UPDATE t SET off = true", "DELETE FROM t", "UPDATE t SET n = 10"} {
+			mustExec(t, conn, "DELETE FROM t")
+			mustExec(t, conn, "INSERT INTO t (id, g) SELECT id, id % 3 FROM generate_series(1, 30) id")
+			outrun(t, p, addr, "UPDATE t SET n = n + 1"+newestOfGroups, changeNewRow(write))
+			for change := range strings.SplitSeq(f.read(nil), "; ") {
+				if words := strings.Fields(change); words[0] == "update" && words[2] == words[3] {
+					t.Errorf("beside %s, the stream has %s", write, change)
+				}
+			}
+			f.compare(conn, "t", "id, g, n, off")
+			wantText(t, conn, `SELECT count(*) - count(DISTINCT data) FROM pg_logical_slot_get_changes('s', NULL, NULL)
+				WHERE data LIKE '%UPDATE%'`, "0")
+		}
+	})
+}
+
+// TestKeptSnapshotCascades deletes parents at a kept snapshot. Their children are newer than that.
+func TestKeptSnapshotCascades(t *testing.T) {
+	aloneAndSharded(t, func(t *testing.T, p *pair, addr string) {
+		conn := p.connect(addr)
+		mustExec(t, conn, `CREATE TABLE t (id int PRIMARY KEY, g int, n int DEFAULT 0, off bool DEFAULT false); CREATE INDEX ON t (n);
+			CREATE TABLE child (id serial PRIMARY KEY, parent int REFERENCES t ON DELETE CASCADE); CREATE INDEX ON child (parent)`)
+		for _, set := range []string{"n = 1", "off = true"} {
+			mustExec(t, conn, "DELETE FROM t; INSERT INTO t (id, g) SELECT id, id % 3 FROM generate_series(1, 30) id")
+			waits := outrun(t, p, addr, "DELETE FROM t"+newestOfGroups, func(n int) (string, string) {
+				commits, locks := changeNewRow("UPDATE t SET " + set)(n)
+				return commits, fmt.Sprintf("%s; INSERT INTO child (parent) VALUES (%d)", locks, 101+n)
+			})
+			if waits > rankingWaitsMax(p) {
+				t.Errorf("%s: %d runs have waited", set, waits)
+			}
+			wantText(t, conn, "SELECT count(*) FROM t WHERE id <= 30 OR id <= 102 AND NOT off", "27")
+			wantText(t, conn, "SELECT count(*) FROM child FULL JOIN t ON parent = t.id WHERE t.id IS NULL OR t.id > 100 AND parent IS NULL", "0")
+			wantText(t, conn, "SELECT concat(array_agg(c)) FROM helios.check() c WHERE result NOT IN ('equal', 'not compared')", "")
+		}
+	})
+}
+
+// TestKeptSnapshotInBranch refreshes inherited rows of a branch, and merges it.
+func TestKeptSnapshotInBranch(t *testing.T) {
+	aloneAndSharded(t, func(t *testing.T, p *pair, addr string) {
+		conn := inDatabase(t, p.connect(addr), "heliosdb")
+		mustExec(t, conn, `CREATE TABLE t (id int PRIMARY KEY, g int, n int DEFAULT 0, off bool DEFAULT true); CREATE INDEX ON t (off, n);
+			INSERT INTO t (id, g) SELECT id, id FROM generate_series(1, 30) id`)
+		dev := createBranch(t, conn, "dev")
+		writes := []string{"UPDATE t SET off = true, n = 5", "DELETE FROM t", "UPDATE t SET n = 10"}
+		connect := func() *pgx.Conn { return inDatabase(t, conn, "dev") }
+		waits := outrunOn(t, connect, "UPDATE t SET n = n + 1"+newestOfGroups, func(n int) (string, string) {
+			return fmt.Sprint("UPDATE t SET off = false WHERE id = ", n+1), fmt.Sprint(writes[(n+2)%3], " WHERE id = ", n+1)
+		})
+		if waits > rankingWaitsMax(p) {
+			t.Errorf("%d runs have waited", waits)
+		}
+		wantText(t, dev, "SELECT string_agg(n::text, ' ' ORDER BY id) FROM t WHERE id <= 2", "11 5")
+		wantText(t, dev, "SELECT concat(array_agg(c)) FROM helios.check() c WHERE result NOT IN ('equal', 'not compared')", "")
+		want := textOf(t, dev, allRows("t"))
+		mustExec(t, conn, "CALL helios.merge_branch('dev')")
+		wantText(t, conn, allRows("t"), want)
+	})
+}
+
+// TestDeclinedRefreshKeepsNoLock requires that a statement locks no key that a row has left: the row's holder may move it back.
+func TestDeclinedRefreshKeepsNoLock(t *testing.T) {
+	aloneAndSharded(t, func(t *testing.T, p *pair, addr string) {
+		conn := p.connect(addr)
+		mustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY, g int, n int DEFAULT 0, off bool DEFAULT false)")
+		mustExec(t, conn, "INSERT INTO t (id, g) SELECT id, id % 3 FROM generate_series(1, 30) id")
+		outrun(t, p, addr, "BEGIN; UPDATE t SET n = n + 1"+newestOfGroups, changeNewRow("UPDATE t SET id = id * 100"))
+		mustExec(t, conn, "SET lock_timeout = '2s'")
+		mustExec(t, conn, "INSERT INTO t (id) SELECT id / 100 FROM t WHERE id > 10000")
+	})
+}
+
+// TestRefreshAwaitsNoUniqueValue has open transactions take the unique values that the changed rows had. The statement
+// changes no such value, so to wait for one could only cause a deadlock.
+func TestRefreshAwaitsNoUniqueValue(t *testing.T) {
+	aloneAndSharded(t, func(t *testing.T, p *pair, addr string) {
+		conn := p.connect(addr)
+		mustExec(t, conn, `CREATE TABLE t (id int, g int, n int DEFAULT 0, u int DEFAULT 0, off bool DEFAULT false,
+			PRIMARY KEY (g, id), UNIQUE (g, u)) WITH (helios.shard_key = 'g')`)
+		mustExec(t, conn, "INSERT INTO t (id, g, u) SELECT id, id % 3, id FROM generate_series(1, 30) id")
+		var takers sync.WaitGroup
+		defer takers.Wait()
+		outrun(t, p, addr, "SET statement_timeout = '20s'; UPDATE t SET n = n + 1"+newestOfGroups, func(n int) (string, string) {
+			if n > 0 {
+				taker, ended := p.connect(addr), new(atomic.Bool)
+				waits := fmt.Sprintf("SELECT cardinality(pg_blocking_pids(%d))", taker.PgConn().PID())
+				takers.Go(func() {
+					defer ended.Store(true)
+					taker.Exec(t.Context(), fmt.Sprintf("BEGIN; INSERT INTO t (id, g) VALUES (0, %d)", 2+n)) //nolint:errcheck // outrun may skip a round
+				})
+				for !ended.Load() && textOf(t, conn, waits) == "0" {
+					time.Sleep(5 * time.Millisecond)
+				}
+			}
+			return changeNewRow("UPDATE t SET u = 1")(n)
+		})
+		wantText(t, conn, "SELECT count(*) FROM t WHERE n = 1 AND id <= 30", "3")
+	})
+}
+
+// TestKeptSnapshotWhilePlacementChanges has writers change the future shard key of rows that a statement then deletes.
+func TestKeptSnapshotWhilePlacementChanges(t *testing.T) {
+	t.Parallel()
+	p := newPair(t)
+	p.sharded(3)
+	addr := p.front.addr
+	conn := p.connect(addr)
+	mustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY, g int, k int NOT NULL DEFAULT 0, off bool DEFAULT false)")
+	mustExec(t, conn, "INSERT INTO t (id, g) SELECT id, id % 3 FROM generate_series(1, 30) id")
+	mustExec(t, conn, "CALL helios.alter_placement('t', $$shard_key = 'k'$$, wait => false, rows_per_second => 1)")
+	awaitText(t, conn, "SELECT count(*) FROM helios.placement_changes c WHERE c::text LIKE '%copying%'", "1")
+	outrun(t, p, addr, "DELETE FROM t"+newestOfGroups, changeNewRow("UPDATE t SET k = id"))
+	want := textOf(t, conn, allRows("t"))
+	mustExec(t, conn, "CALL helios.placement_resume('t', 1000)")
+	awaitText(t, conn, "SELECT count(*) FROM helios.placement_changes", "0")
+	wantText(t, conn, "SELECT reloptions::text LIKE '%shard_key=k%' FROM pg_class WHERE relname = 't'", "true")
+	wantText(t, conn, allRows("t"), want)
 }

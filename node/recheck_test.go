@@ -15,8 +15,14 @@ import (
 // outrun returns how often the statement has waited, which is at most once in each run.
 func outrun(t *testing.T, p *pair, addr, statement string, round func(n int) (commits, locks string)) (waits int) {
 	t.Helper()
+	return outrunOn(t, func() *pgx.Conn { return p.connect(addr) }, statement, round)
+}
+
+// outrunOn is outrun with the sessions that connect opens.
+func outrunOn(t *testing.T, connect func() *pgx.Conn, statement string, round func(n int) (commits, locks string)) (waits int) {
+	t.Helper()
 	const hopeless = 10
-	bulk, admin, writers := p.connect(addr), p.connect(addr), [2]*pgx.Conn{p.connect(addr), p.connect(addr)}
+	bulk, admin, writers := connect(), connect(), [2]*pgx.Conn{connect(), connect()}
 	done := make(chan error, 1)
 	// A router may start another attempt between a round's two statements, which then has the row. The writer cannot wait
 	// for that attempt, because it waits for the other writer. So it goes on to the next round.

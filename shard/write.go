@@ -440,18 +440,21 @@ func (s *source) remove(ctx context.Context, t *table, key []byte, old types.Row
 }
 
 func (s *source) removeEntry(ctx context.Context, e tablecodec.Entry) error {
-	var err error
-	switch {
-	case !e.Distinct():
-	case e.Index.Deferrable:
-		err = s.t.tx.Lock(ctx, e.ValueLock(), txn.Share, txn.Block, 0)
-	default:
-		err = s.lockValue(ctx, e)
-	}
-	if err != nil {
+	if err := s.lockEntry(ctx, e, txn.Block); err != nil {
 		return err
 	}
 	return s.t.tx.Delete(e.Key)
+}
+
+// lockEntry locks the unique value of an entry, if it has one, for a write that needs no check of that value.
+func (s *source) lockEntry(ctx context.Context, e tablecodec.Entry, wait txn.Wait) error {
+	switch {
+	case !e.Distinct():
+		return nil
+	case e.Index.Deferrable:
+		return s.t.tx.Lock(ctx, e.ValueLock(), txn.Share, wait, 0)
+	}
+	return s.t.tx.Lock(ctx, e.ValueLock(), txn.Update, wait, 0)
 }
 
 // replace replaces a locked row, updating its index entries, and returns the new row's unit. A row whose unit

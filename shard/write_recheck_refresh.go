@@ -19,7 +19,9 @@ import (
 
 // A run that stays at the snapshot of the run before (recheck.Held.Stays) must see the newest versions of the changed rows
 // which that run holds. So the transaction first refreshes them: it writes those versions again, with their write times and
-// index entries. Every access path then finds them among its own writes, and streams and merges take them for moves.
+// index entries. Every access path then finds them among its own writes, and streams and merges omit them.
+//
+// A refresh waits for no lock. The statement may not need it, so a wait could cause a deadlock that its client cannot avoid.
 
 // changedRowsMax bounds the changed rows that a statement remembers. With more, it takes a newer snapshot.
 var changedRowsMax = threshold.Of("shard.changedRowsMax", 100_000, 2, 64)
@@ -52,16 +54,17 @@ func (r *reruns) conflictOfRefreshed(h *holdingRun, key []byte, at hlc.Timestamp
 // errNotRefreshed means that a row cannot be refreshed by itself.
 var errNotRefreshed = errors.New("a changed row needs a newer snapshot")
 
-// refresh refreshes the changed rows for a run at a snapshot. If it reports false, it has written nothing, and the statement
-// is to take a newer snapshot, at which a lasting error occurs again.
+// refresh refreshes the changed rows for a run at a snapshot. If it reports false, it has written and locked nothing, and
+// the statement is to take a newer snapshot, at which a lasting error occurs again.
 func (c *changedRows) refresh(ctx context.Context, s *source) bool {
 	if c.tooMany {
 		return false
 	}
-	mark := s.t.tx.Mark()
+	mark, locks := s.t.tx.Mark(), s.t.tx.LockMark()
 	for _, key := range slices.Sorted(maps.Keys(c.tables)) {
 		if (rowRefresh{s, c.tables[key], []byte(key)}).run(ctx) != nil {
 			s.t.tx.Undo(mark)
+			s.t.tx.Unlock(locks) // a row may come back to the key that it has left
 			return false
 		}
 	}
@@ -86,10 +89,11 @@ func (r rowRefresh) run(ctx context.Context) error {
 	if _, err := r.s.beginWrite(ctx, r.t.Rel); err != nil {
 		return err
 	}
-	if err := cmp.Or(r.s.t.admitWrite(), r.s.registerWrite(ctx, r.t, r.t.Unit(unit))); err != nil {
+	// Tx.admitWrite would cost a DELETE its right to run on a nearly full disk.
+	if err := cmp.Or(r.s.t.admitDelete(), r.s.registerWrite(ctx, r.t, r.t.Unit(unit))); err != nil {
 		return err
 	}
-	if err := tx.Lock(ctx, r.key, txn.NoKeyUpdate, txn.Block, 0); err != nil { // a run keeps no lock of a row that is gone
+	if err := tx.Lock(ctx, r.key, txn.NoKeyUpdate, txn.Skip|txn.Pass, 0); err != nil { // a run keeps no lock of a row that is gone
 		return err
 	}
 	newest, ok, err := r.s.e.store().Newest(r.key)
@@ -135,8 +139,13 @@ func (r rowRefresh) replaceEntries(ctx context.Context, former, value []byte) er
 	if value != nil && (slices.ContainsFunc(removed, isGlobal) || slices.ContainsFunc(added, isGlobal)) { // its router would miss the new value
 		return errNotRefreshed
 	}
-	for _, e := range slices.Concat(removed, added) { // removing an entry also locks its unique value
-		if err := r.s.removeEntry(ctx, e); err != nil {
+	for _, e := range slices.Concat(removed, added) {
+		if err := r.s.lockEntry(ctx, e, txn.Skip); err != nil {
+			return err
+		}
+	}
+	for _, e := range removed {
+		if err := r.s.t.tx.Delete(e.Key); err != nil {
 			return err
 		}
 	}
@@ -164,13 +173,13 @@ func (r rowRefresh) decode(value []byte) (row types.Row, entries []tablecodec.En
 	return row, entries, err
 }
 
-// entriesWithout returns those of some entries whose keys the others lack.
+// entriesWithout returns those of some entries that the others lack, or have with another value.
 func entriesWithout(entries, others []tablecodec.Entry) []tablecodec.Entry {
 	byKey := func(a, b tablecodec.Entry) int { return bytes.Compare(a.Key, b.Key) }
 	others = slices.SortedFunc(slices.Values(others), byKey)
 	return slices.DeleteFunc(slices.Clone(entries), func(e tablecodec.Entry) bool {
-		_, found := slices.BinarySearchFunc(others, e, byKey)
-		return found
+		i, found := slices.BinarySearchFunc(others, e, byKey)
+		return found && bytes.Equal(others[i].Value, e.Value)
 	})
 }
 
