@@ -9,17 +9,20 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// tallier locks or upserts all rows of a table while a writer changes some, so that its statements hold their rows and run
+// tallier locks, updates or upserts all rows of a table while a writer changes some, so that its statements hold their rows and run
 // again. All rows have the same round at any time. They have large vectors and few shard keys, so a scan meets runs of
 // out-of-line values.
 type tallier struct {
 	w      *workload
 	loaded bool
+	ranks  bool // its last change of the rounds was rankedTallies
 }
 
 const (
 	talliedRows   = 36
 	talliedVector = "array_fill(id, '{300}')::vector"
+	// rankedTallies chooses all rows by an aggregate, so it may stay at its snapshot.
+	rankedTallies = "UPDATE tallies SET round = round + 1 WHERE id IN (SELECT max(id) FROM tallies GROUP BY id, hits)"
 )
 
 func (t *tallier) workOnce(ctx context.Context, conn *pgconn.PgConn, rng *rand.Rand) {
@@ -34,9 +37,12 @@ func (t *tallier) workOnce(ctx context.Context, conn *pgconn.PgConn, rng *rand.R
 	case n < 2:
 		defer t.w.beside(ctx, rng, hitTallies)()
 		time.Sleep(between(rng, 10*time.Millisecond, 50*time.Millisecond))
-		tag, err := run(ctx, conn, upsertTallies("DO UPDATE SET round = tallies.round + 1"))
-		if err == nil && tag != fmt.Sprint("INSERT 0 ", talliedRows) {
-			t.w.sim.fail("an upsert of %d rows was answered %q", talliedRows, tag)
+		text, want := upsertTallies("DO UPDATE SET round = tallies.round + 1"), fmt.Sprint("INSERT 0 ", talliedRows)
+		if t.ranks = !t.ranks; t.ranks {
+			text, want = rankedTallies, fmt.Sprint("UPDATE ", talliedRows)
+		}
+		if tag, err := run(ctx, conn, text); err == nil && tag != want {
+			t.w.sim.fail("a change of all tallies was answered %q, not %q", tag, want)
 		}
 	case n < 4:
 		defer t.w.beside(ctx, rng, hitTallies)()
