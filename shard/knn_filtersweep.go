@@ -31,7 +31,8 @@ func (n *vectorSearch) sweepFilter(ctx context.Context, q vecindex.Query) error 
 	wasted := min(n.fetched, n.rejected)
 	return n.view.Sweep(q.Memo, q.At, wasted, func(from string, rows int) (string, func(string) (bool, bool), error) {
 		s := &filterSweep{
-			scan: n.scan, decoder: newRowDecoder(n.t, n.n.Attrs, filterColumns(n.scan)), skip: q.Skip, from: from, notRejected: map[string]bool{},
+			scan: n.scan, decoder: newRowDecoder(n.t, n.n.Attrs, filterColumns(n.scan)),
+			skip: q.Skip, from: from, notRejected: map[string]bool{},
 		}
 		err := cmp.Or(s.run(ctx, rows), n.s.r.checkRestart(), n.s.checkUnitsOwned(n.units)) // a row that has vanished would count as rejected
 		return s.before, s.verdict, err

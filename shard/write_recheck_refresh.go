@@ -136,10 +136,11 @@ func (r rowRefresh) replaceEntries(ctx context.Context, former, value []byte) er
 	}
 	removed, added := entriesWithout(before, after), entriesWithout(after, before)
 	isGlobal := func(e tablecodec.Entry) bool { return e.Index.Global != 0 }
-	if value != nil && (slices.ContainsFunc(removed, isGlobal) || slices.ContainsFunc(added, isGlobal)) { // its router would miss the new value
+	differing := slices.Concat(removed, added)
+	if value != nil && slices.ContainsFunc(differing, isGlobal) { // its router would miss the new value
 		return errNotRefreshed
 	}
-	for _, e := range slices.Concat(removed, added) {
+	for _, e := range differing {
 		if err := r.s.lockEntry(ctx, e, txn.Skip); err != nil {
 			return err
 		}

@@ -46,6 +46,13 @@ func locksAsItGoes(root ir.Node) (found bool) {
 	return found
 }
 
+// mayStay reports whether a plan may run again at its snapshot. A locking clause must not write, and MERGE and upserts need the
+// rows that were inserted since. A BEFORE STATEMENT trigger would have written at a newer snapshot than the run reads at.
+func mayStay(root ir.Node) bool {
+	firesBefore := func(t *ir.Triggers) bool { return len(t.BeforeStatement) > 0 }
+	return !locksAsItGoes(root) && !hasNode[*ir.Merge](root) && !slices.ContainsFunc(ir.QueuedTriggers(root), firesBefore)
+}
+
 // Passing says which changed rows a run may pass over after a holding run.
 type Passing uint8
 

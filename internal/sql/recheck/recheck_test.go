@@ -76,3 +76,27 @@ func TestPassingOf(t *testing.T) {
 		}
 	}
 }
+
+func TestStaysAfterFreshRuns(t *testing.T) {
+	table := &catalog.Relation{OID: 1, Kind: catalog.KindTable}
+	own := &ir.Scan{Rel: table}
+	ranked := &ir.Join{Left: own, Right: &ir.Aggregate{Input: own}}
+	for i, c := range []struct {
+		root  ir.Node
+		stays bool
+	}{
+		{&ir.Delete{Rel: table, Source: ranked}, true},
+		{&ir.Delete{Rel: table, Source: own}, false},
+		{&ir.Delete{Rel: table, Source: &ir.Lock{Input: ranked}}, false},
+		{&ir.Delete{Rel: table, Source: ranked, Triggers: &ir.Triggers{BeforeStatement: []ir.Trigger{{}}}}, false},
+		{&ir.Merge{Parts: []ir.Node{&ir.Delete{Rel: table, Source: ranked}}}, false},
+	} {
+		var held Held
+		for run := 1; run <= runsPerSnapshot; run++ {
+			held = new(Report).Held(c.root, 5, held)
+			if want := c.stays && run >= freshRuns && run < runsPerSnapshot; held.Stays != want || want && held.Since(5, PassNew) != 0 {
+				t.Errorf("plan %d, run %d: %+v", i, run, held)
+			}
+		}
+	}
+}

@@ -76,7 +76,7 @@ var (
 // Held returns what a complete run of a plan at a snapshot passes to the next. earlier is what it has got itself.
 func (r *Report) Held(root ir.Node, snapshot hlc.Timestamp, earlier Held) Held {
 	h, passing := Held{At: snapshot, Departed: r.Departed, Runs: earlier.Runs + 1}, PassingOf(root)
-	h.Stays = h.Runs >= freshRuns && h.Runs%runsPerSnapshot != 0 && passing != PassAll && !locksAsItGoes(root) && !hasNode[*ir.Merge](root)
+	h.Stays = h.Runs >= freshRuns && h.Runs%runsPerSnapshot != 0 && passing != PassAll && mayStay(root)
 	if passing != PassNew {
 		return h
 	}
