@@ -216,6 +216,33 @@ func TestCheckpointOfFormerDefinition(t *testing.T) {
 	})
 }
 
+// An order outlives the drop of a column that it does not use, as that of a former embedding, and ends with one that it does.
+func TestOrderOutlivesDroppedColumn(t *testing.T) {
+	for _, used := range []string{"tenant", "e"} {
+		synctest.Test(t, func(t *testing.T) {
+			fs := syncedRoot(t)
+			db := storedOrder(t, fs, "")
+			defer func() { closeShard(t, db.Shard) }()
+			file := fmt.Sprint(db.orderFiles())
+			db.session().run("ALTER TABLE v DROP m; UPDATE v SET tenant = 3 WHERE id % 90 = 1")
+			for range 2 {
+				if time.Sleep(3 * time.Second); !db.session().servedAtOnce(tenantSearch) || fmt.Sprint(db.orderFiles()) != file {
+					t.Fatalf("the order in %s has not served; there is %q in %v", file, db.orders(), db.orderFiles())
+				}
+				db.session().same(tenantSearch)
+				mustFlush(t, db)
+				crash := crashed(fs)
+				closeShard(t, db.Shard)
+				fs, db = crash, openWithCache(t, crash)
+			}
+			db.session().run("ALTER TABLE v DROP " + used)
+			if time.Sleep(time.Minute); len(db.orderFiles()) > 0 {
+				t.Errorf("without %s, there is %q", used, db.orders())
+			}
+		})
+	}
+}
+
 // TestStandbyKeepsAnnouncedOrders gives a standby the data of a primary. It builds the order of that without a search.
 func TestStandbyKeepsAnnouncedOrders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

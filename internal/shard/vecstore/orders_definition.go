@@ -70,7 +70,7 @@ func (d orderDefinition) layout(ctx context.Context, host Host, cat *catalog.Cat
 func (l *orderLayout) fingerprint(columns int) []byte {
 	h, rel := sha256.New(), l.t.Rel
 	for _, c := range rel.Columns[:min(columns, len(rel.Columns))] {
-		fmt.Fprintf(h, "%v %v %q %v;", c.Type, c.Collation, c.Missing, c.Dropped)
+		fmt.Fprintf(h, "%v %v %q;", c.Type, c.Collation, c.Missing)
 	}
 	indexes := []*catalog.Index{rel.PrimaryKey, l.x.Index}
 	if l.Tree != nil {

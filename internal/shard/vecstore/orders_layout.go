@@ -167,16 +167,22 @@ func (r *order) fits(rel *catalog.Relation) bool {
 		return y != nil && y.Where == x.Where && slices.EqualFunc(y.Keys, x.Keys, sameKey)
 	}
 	same := func(a, b catalog.Column) bool {
-		return a.Type == b.Type && a.Collation == b.Collation && a.Missing == b.Missing && a.Dropped == b.Dropped
+		return a.Type == b.Type && a.Collation == b.Collation && a.Missing == b.Missing
 	}
 	n := len(own.Columns)
 	sameRows := rel.StorageID() == own.StorageID() && len(rel.Columns) >= n && slices.EqualFunc(rel.Columns[:n], own.Columns, same) &&
 		slices.EqualFunc(rel.PrimaryKey.Keys, own.PrimaryKey.Keys, sameKey)
-	if r.layout.replaceable || !sameRows || !has(r.layout.x) || !has(r.layout.Tree) {
+	if r.layout.replaceable || !sameRows || r.layout.namesDropped(rel) || !has(r.layout.x) || !has(r.layout.Tree) {
 		return false
 	}
 	r.fitted.Store(rel)
 	return true
+}
+
+// namesDropped reports whether a later definition has dropped a column that the order uses without an index.
+func (l *orderLayout) namesDropped(rel *catalog.Relation) bool {
+	return l.x.IsUnindexed() && rel.Columns[l.x.Keys[0].Column-1].Dropped ||
+		slices.ContainsFunc(l.Fields, func(f filterterm.Field) bool { return rel.Columns[f.Column].Dropped })
 }
 
 // storedIndex returns the index of a table that has a storage id, or nil.
