@@ -15,7 +15,6 @@ import (
 	"github.com/heliosdb/helios/internal/monitor/recall"
 	"github.com/heliosdb/helios/internal/test/sample"
 	"github.com/heliosdb/helios/internal/test/vectordata"
-	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/router"
 	"github.com/heliosdb/helios/session"
@@ -264,7 +263,7 @@ func TestChecksShareScans(t *testing.T) {
 	each := scans() - before
 	ctx, stop := context.WithCancel(t.Context())
 	var running sync.WaitGroup
-	running.Go(func() { s.monitor.Run(ctx, throttle.NewScheduler(nil)) })
+	running.Go(func() { s.monitor.Run(ctx, nil) }) // without pauses, which a busy machine makes minutes long
 	defer running.Wait()
 	defer stop()
 	for began := time.Now(); len(s.monitor.Statuses()) == 0 || s.monitor.Statuses()[0].Checked < 40; time.Sleep(10 * time.Millisecond) {
