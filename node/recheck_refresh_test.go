@@ -115,6 +115,34 @@ func TestRefreshedRowIsNoChange(t *testing.T) {
 	})
 }
 
+// TestRefreshedRowIsNoChangeBesideDDL refreshes rows of a table without a key, in a transaction that also runs DDL.
+func TestRefreshedRowIsNoChangeBesideDDL(t *testing.T) {
+	aloneAndSharded(t, func(t *testing.T, p *pair, addr string) {
+		conn := p.connect(addr)
+		mustExec(t, conn, "CREATE TABLE t (id int, g int, n int DEFAULT 0, off bool DEFAULT false)")
+		f := follow(t, p.connect(addr), "all")
+		for _, ddl := range []string{"CREATE TABLE other (id int)", "ALTER TABLE other ADD r float8 DEFAULT random()", "COMMENT ON TABLE t IS 'a'"} {
+			mustExec(t, conn, "DELETE FROM t")
+			mustExec(t, conn, "INSERT INTO t (id, g) SELECT id, id % 3 FROM generate_series(1, 30) id")
+			update := "BEGIN; UPDATE t SET n = n + 1" + newestOfGroups + "; " + ddl + "; COMMIT"
+			if waits := outrun(t, p, addr, update, changeNewRow("UPDATE t SET off = true")); waits > rankingWaitsMax(p) {
+				t.Errorf("%s: %d runs have waited", ddl, waits)
+			}
+			for change := range strings.SplitSeq(f.read(nil), "; ") {
+				if words := strings.Fields(change); words[0] == "update" && words[2] == words[3] {
+					t.Errorf("beside %s, the stream has %s", ddl, change)
+				}
+			}
+			f.compare(conn, "t", "id, g, n, off")
+		}
+		// A backfill also writes moved versions, which equal their predecessors where it fills in NULL.
+		mustExec(t, conn, "ALTER TABLE t ADD r float8 DEFAULT nullif(floor(random()), 0)")
+		if got, want := fmt.Sprint(strings.Count(f.read(nil), "update t ")), textOf(t, conn, "SELECT count(*) FROM t"); got != want {
+			t.Errorf("the stream has %s updates for a backfill of %s rows", got, want)
+		}
+	})
+}
+
 // TestKeptSnapshotCascades deletes parents at a kept snapshot. Their children are newer than that.
 func TestKeptSnapshotCascades(t *testing.T) {
 	aloneAndSharded(t, func(t *testing.T, p *pair, addr string) {

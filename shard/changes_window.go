@@ -42,6 +42,7 @@ type window struct {
 	before    *catalog.Catalog   // the catalog just before, if the commit changed it
 	pending   []catalog.Change   // its catalog rows, until all are read
 	emptied   map[types.OID]bool // the tables that it emptied; true for those that it rewrote
+	backfills []types.OID        // its history.Definition.Backfilled
 	dropped   [][]byte           // for each range that it dropped, the row key at which to continue
 	inherited [][]byte           // the same for each table of a branch that it created
 	key       []byte             // buffer
@@ -295,7 +296,7 @@ func (w *window) fill(ctx context.Context) (chunk []byte, more bool, err error) 
 			return chunk, false, nil
 		default:
 			if it.Time() != w.at {
-				w.at, w.before = it.Time(), nil
+				w.at, w.before, w.backfills = it.Time(), nil, nil
 				clear(w.emptied)
 			}
 			if chunk, err = w.appendVersion(chunk, it, versions); err == nil {
@@ -333,6 +334,7 @@ func (w *window) appendVersion(chunk []byte, it history.Item, versions *storage.
 		if err != nil {
 			return nil, err
 		}
+		w.backfills = append(w.backfills, d.Backfilled...)
 		for _, table := range d.Emptied {
 			w.emptied[table] = w.emptied[table] || slices.Contains(d.Rewritten, table)
 		}
@@ -367,12 +369,12 @@ func (w *window) appendRow(chunk []byte, it history.Item, versions *storage.Revi
 	if former && it.New != nil { // written before a TRUNCATE
 		return chunk, nil
 	}
-	mayBeBackfilled := w.before != nil && rel.PrimaryKey.Hidden // each of its rows then counts: see unfilledColumns
+	backfilled := slices.Contains(w.backfills, table) // each of its rows then counts: see unfilledColumns
 	if rewritten, emptied := w.emptied[table]; emptied {
 		if it.Old = nil; rewritten && !versions.Moved() {
 			it.Old = []byte{}
 		}
-	} else if versions.Moved() && bytes.Equal(it.Old, it.New) && !mayBeBackfilled { // only refreshed: see rowRefresh
+	} else if versions.Moved() && bytes.Equal(it.Old, it.New) && !backfilled { // only refreshed: see rowRefresh
 		return chunk, nil
 	}
 	if it.Old != nil || it.New != nil {
