@@ -1,6 +1,8 @@
 package node
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -9,6 +11,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 )
 
 // rankingWaitsMax is how many runs of a statement may meet a changed row if its choice depends on other rows: two that hold
@@ -139,6 +142,31 @@ func TestRefreshedRowIsNoChangeBesideDDL(t *testing.T) {
 		mustExec(t, conn, "ALTER TABLE t ADD r float8 DEFAULT nullif(floor(random()), 0)")
 		if got, want := fmt.Sprint(strings.Count(f.read(nil), "update t ")), textOf(t, conn, "SELECT count(*) FROM t"); got != want {
 			t.Errorf("the stream has %s updates for a backfill of %s rows", got, want)
+		}
+	})
+}
+
+// TestRefreshedRowFailsSerializableReader records a documented limit: validation cannot tell a refreshed row from a changed one.
+func TestRefreshedRowFailsSerializableReader(t *testing.T) {
+	aloneAndSharded(t, func(t *testing.T, p *pair, addr string) {
+		conn, reader := p.connect(addr), p.connect(addr)
+		mustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY, g int, n int DEFAULT 0, off bool DEFAULT false); CREATE TABLE log (n int)")
+		mustExec(t, conn, "INSERT INTO t (id, g) SELECT id, id % 3 FROM generate_series(1, 30) id")
+		var bulk *pgx.Conn
+		connect := func() *pgx.Conn {
+			c := p.connect(addr)
+			bulk = cmp.Or(bulk, c) // outrunOn runs the statement in its first session
+			return c
+		}
+		waits := outrunOn(t, connect, "BEGIN; UPDATE t SET n = n + 1"+newestOfGroups, changeNewRow("UPDATE t SET off = true"))
+		mustExec(t, reader, "BEGIN ISOLATION LEVEL SERIALIZABLE; INSERT INTO log VALUES (1)")
+		read := fmt.Sprint("SELECT t::text FROM t WHERE id = ", 100+waits)
+		before := textOf(t, reader, read)
+		mustExec(t, bulk, "COMMIT")
+		wantText(t, conn, read, before)
+		_, err := reader.Exec(t.Context(), "COMMIT")
+		if e, ok := errors.AsType[*pgconn.PgError](err); !ok || e.Code != "40001" {
+			t.Errorf("got %v, want 40001", err)
 		}
 	})
 }
