@@ -27,6 +27,7 @@ type Ordered struct {
 	centre  []float32
 	sampled int // the weight of the vectors that Sample has got
 	cache   orderCache
+	digests digestCache
 
 	write sync.Mutex // serializes changes of the chunks; taken before mu
 	mu    struct {
@@ -47,7 +48,6 @@ type chunk struct {
 
 	renewals      map[string][]renewal // by key; ends name members by their times after these
 	renewalsBytes int64
-	newestPacked  uint64 // the greatest time in packed, or 0 before Ordered.mayHold has read that; guarded by Ordered.write
 }
 
 // memberID names a member.
@@ -229,6 +229,7 @@ func (o *Ordered) Tidy(horizon uint64) error {
 		return err
 	}
 	o.cache.deleteRetired()
+	o.digests.dropIfIdle(&o.cache)
 	defer o.cache.budget.evictFor(0)
 	for i, p := range o.packings(horizon) {
 		if err := o.pack(p.chunk, p.horizon); err != nil {

@@ -19,7 +19,7 @@ func (o *Ordered) Has(key []byte, created uint64) bool {
 	o.mu.RLock()
 	c := o.mu.chunks[o.position(key)]
 	o.mu.RUnlock()
-	sorted, ok := o.sorted(c)
+	members, ok := o.membersOf(c.packed)
 	if !ok {
 		return false
 	}
@@ -28,41 +28,47 @@ func (o *Ordered) Has(key []byte, created uint64) bool {
 	if _, ended := c.ends[memberID{string(key), created}]; ended {
 		return false
 	}
-	for i := sorted.search(key); i < sorted.len() && sorted.key(i) == string(key); i++ {
-		if c.current(place{&sorted, i}).created == created {
-			return true
-		}
+	renewals := c.renewals[string(key)]
+	leadsToVersion := func(from uint64) bool {
+		return afterRenewals(memberInfo{created: from}, renewals).created == created && (members.has(key, from) || c.hasRecent(key, from))
 	}
-	for i := range c.recent.len() {
-		if c.recent.key(i) == string(key) && c.current(place{&c.recent, i}).created == created {
+	return leadsToVersion(created) || slices.ContainsFunc(renewals, func(r renewal) bool { return leadsToVersion(r.from) })
+}
+
+// hasRecent reports whether a chunk's recent run has a member with a time, before any renewal.
+func (c *chunk) hasRecent(key []byte, created uint64) bool {
+	for i, info := range c.recent.infos {
+		if info.created == created && c.recent.key(i) == string(key) {
 			return true
 		}
 	}
 	return false
 }
 
-// sorted returns a chunk's packed run without its fine records. ok is false if it cannot be read.
-func (o *Ordered) sorted(c *chunk) (_ run, ok bool) {
-	if c.packed == nil {
-		return run{}, true
-	}
-	data, err := o.cache.contents(&c.packed.coarse, c.packed.coarseBytes(o.c))
+// sorted returns a packed run without its fine records, and sets packed.newest. ok is false if it cannot be read.
+func (o *Ordered) sorted(p *packed) (_ run, ok bool) {
+	data, err := o.cache.contents(&p.coarse, p.coarseBytes(o.c))
 	if err != nil {
 		return run{}, false
 	}
-	return c.packed.layOver(data, o.c), true
+	r := p.layOver(data, o.c)
+	if p.newest.Load() == 0 {
+		p.newest.Store(r.newest())
+	}
+	return r, true
 }
 
 // Renew stands for the End of a member that Has has found, and the Add of its row's next version, which must have the same
 // vector and key. It may be repeated.
 func (o *Ordered) Renew(key []byte, created, next uint64) {
+	o.readNewest(key, created)
 	o.write.Lock()
 	defer o.write.Unlock()
 	c := o.mu.chunks[o.position(key)]
 	all, before := c.renewals[string(key)], c.renewalsBytes
 	// Extending the renewals that lead to the version keeps those of a counter few. After a repetition, a run may also have
 	// a member with that very time, which needs its own.
-	adds := !slices.ContainsFunc(all, func(r renewal) bool { return r.to == created }) || o.mayHold(c, key, created)
+	adds := !c.wasRenewedTo(key, created) || c.mayHold(key, created)
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for i := range all {
@@ -76,24 +82,31 @@ func (o *Ordered) Renew(key []byte, created, next uint64) {
 	o.cache.count(c.renewalsBytes - before)
 }
 
-// mayHold reports whether a run of a chunk may have a member with a time, before any renewal. It reads the packed run only
-// once, so that replaying a journal stays cheap. o.write must be held.
-func (o *Ordered) mayHold(c *chunk, key []byte, created uint64) bool {
-	if c.newestPacked == 0 {
-		sorted, ok := o.sorted(c)
-		if !ok {
+// readNewest sets packed.newest if Renew will need it for a version. It holds no lock while it reads the Spill, and reads a
+// run only once, so that replaying a journal stays cheap.
+func (o *Ordered) readNewest(key []byte, created uint64) {
+	o.mu.RLock()
+	c := o.mu.chunks[o.position(key)]
+	needed := c.packed != nil && c.packed.newest.Load() == 0 && c.wasRenewedTo(key, created)
+	o.mu.RUnlock()
+	if needed {
+		o.sorted(c.packed) // after a failure mayHold errs on the safe side
+	}
+}
+
+// wasRenewedTo reports whether one of a chunk's renewals leads to a version.
+func (c *chunk) wasRenewedTo(key []byte, created uint64) bool {
+	return slices.ContainsFunc(c.renewals[string(key)], func(r renewal) bool { return r.to == created })
+}
+
+// mayHold reports whether a run of a chunk may have a member with a time, before any renewal.
+func (c *chunk) mayHold(key []byte, created uint64) bool {
+	if c.packed != nil {
+		if newest := c.packed.newest.Load(); newest == 0 || created <= newest {
 			return true
 		}
-		for _, info := range sorted.infos {
-			c.newestPacked = max(c.newestPacked, info.created)
-		}
 	}
-	for i, info := range c.recent.infos {
-		if info.created == created && c.recent.key(i) == string(key) {
-			return true
-		}
-	}
-	return created <= c.newestPacked
+	return c.hasRecent(key, created)
 }
 
 func (c *chunk) addRenewal(key string, r renewal) {
@@ -106,9 +119,14 @@ func (c *chunk) addRenewal(key string, r renewal) {
 
 // current returns the info of one of the chunk's members, after its renewals.
 func (c *chunk) current(m place) memberInfo {
-	info := m.infos[m.at]
-	for _, r := range c.renewals[m.key(m.at)] {
-		if r.from == m.infos[m.at].created {
+	return afterRenewals(m.infos[m.at], c.renewals[m.key(m.at)])
+}
+
+// afterRenewals applies the renewals of a member's key to its info.
+func afterRenewals(info memberInfo, renewals []renewal) memberInfo {
+	from := info.created
+	for _, r := range renewals {
+		if r.from == from {
 			info.created, info.shared = max(info.created, r.to), true
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"hash/crc32"
 	"math"
 	"sort"
+	"sync/atomic"
 	"unsafe"
 
 	"github.com/heliosdb/helios/distance"
@@ -42,6 +43,14 @@ const (
 )
 
 func (r *run) len() int { return len(r.infos) }
+
+// newest returns the greatest time of the members.
+func (r *run) newest() (created uint64) {
+	for _, info := range r.infos {
+		created = max(created, info.created)
+	}
+	return created
+}
 
 func (r *run) bytes() int64 {
 	return int64(8*cap(r.codes) + 4*cap(r.factors) + int(unsafe.Sizeof(memberInfo{}))*cap(r.infos) + cap(r.keys) + cap(r.fine))
@@ -134,6 +143,8 @@ type packed struct {
 	worst          memberKind // the greatest among its members
 	centred        bool       // it has its own centre
 	coarse, fine   blob
+
+	newest atomic.Uint64 // the greatest time of its members; 0 after a restore, until Ordered.sorted has read them
 }
 
 // newPacked returns a packed run of sorted members, or nil if there are none.
@@ -157,6 +168,7 @@ func newPacked(members []place, c *coder, centred bool) *packed {
 		r.keys, r.infos[i] = append(r.keys, m.key(m.at)...), m.infos[m.at]
 		r.infos[i].end = uint32(len(r.keys))
 	}
+	p.newest.Store(r.newest())
 	p.coarse.data.Store(&coarse)
 	p.fine.data.Store(&fine)
 	return p
