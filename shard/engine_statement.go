@@ -205,8 +205,8 @@ type statementRuns struct {
 
 // open opens the snapshot of the next run.
 func (s *statementRuns) open(ctx context.Context) (*readSnapshot, error) {
-	if r := s.openKept(ctx); r != nil {
-		return r, nil
+	if r, err := s.openKept(ctx); r != nil || err != nil {
+		return r, err
 	}
 	return s.t.openSnapshot(ctx, s.m, &s.from, s.rows)
 }

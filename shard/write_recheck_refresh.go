@@ -9,9 +9,11 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/sql/recheck"
 	"github.com/heliosdb/helios/internal/threshold"
+	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
@@ -54,21 +56,42 @@ func (r *reruns) conflictOfRefreshed(h *holdingRun, key []byte, at hlc.Timestamp
 // errNotRefreshed means that a row cannot be refreshed by itself.
 var errNotRefreshed = errors.New("a changed row needs a newer snapshot")
 
+// unlessDeclined returns the error of a refresh, or nil if the statement should take a newer snapshot instead. That is so
+// if the cause may be gone there, or if a run handles it by planning or routing the statement again.
+func unlessDeclined(err error) error {
+	err = sqlError(err)
+	_, lossy := errors.AsType[*lossyError](err)
+	switch code := types.CodeOf(err); {
+	case errors.Is(err, errNotRefreshed), errors.Is(err, txn.ErrSkipped):
+	case code == "72000", lossy: // the kept snapshot is too old
+	case code == "53100", code == "53200": // the statement may fit without the refreshed rows
+	case recheck.MayBeSpurious(err): // as from an index expression on an outdated row
+	case session.WantsReplan(err), shardproto.AsksRetry(err):
+	default:
+		return err
+	}
+	return nil
+}
+
 // refresh refreshes the changed rows for a run at a snapshot. If it reports false, it has written and locked nothing, and
-// the statement is to take a newer snapshot, at which a lasting error occurs again.
-func (c *changedRows) refresh(ctx context.Context, s *source) bool {
+// the statement is to take a newer snapshot, unless there is an error.
+func (c *changedRows) refresh(ctx context.Context, s *source) (bool, error) {
 	if c.tooMany {
-		return false
+		return false, nil
 	}
 	mark, locks := s.t.tx.Mark(), s.t.tx.LockMark()
 	for _, key := range slices.Sorted(maps.Keys(c.tables)) {
-		if (rowRefresh{s, c.tables[key], []byte(key)}).run(ctx) != nil {
+		err := context.Cause(ctx) // a refresh waits for nothing that would notice a cancellation
+		if err == nil {
+			err = rowRefresh{s, c.tables[key], []byte(key)}.run(ctx)
+		}
+		if err != nil {
 			s.t.tx.Undo(mark)
 			s.t.tx.Unlock(locks) // a row may come back to the key that it has left
-			return false
+			return false, unlessDeclined(err)
 		}
 	}
-	return true
+	return true, nil
 }
 
 // rowRefresh is the refresh of one row, for the snapshot of s.
@@ -97,8 +120,11 @@ func (r rowRefresh) run(ctx context.Context) error {
 		return err
 	}
 	newest, ok, err := r.s.e.store().Newest(r.key)
-	if err != nil || !ok || r.mayHaveMoved(newest.Tombstone) {
+	if err != nil || !ok {
 		return cmp.Or(err, errNotRefreshed)
+	}
+	if err := r.checkInPlace(newest.Tombstone); err != nil {
+		return err
 	}
 	old, existed, err := r.s.view().Get(r.key)
 	if err != nil || !existed {
@@ -116,12 +142,19 @@ func (r rowRefresh) run(ctx context.Context) error {
 	return err
 }
 
-// mayHaveMoved reports whether the row that the snapshot sees may be at another key now, where the run would miss it.
-func (r rowRefresh) mayHaveMoved(gone bool) bool {
+// checkInPlace returns errNotRefreshed if the row that the snapshot sees may be at another key now, where the run would
+// miss it.
+func (r rowRefresh) checkInPlace(gone bool) error {
 	trail, at := rowTrail{r.s.e.store(), r.t.Rel, r.key}, r.s.r.at
 	departed, failed := trail.marked(departure, at)
 	arrived, err := trail.arrivedAfter(at)
-	return departed || arrived || gone && r.t.Rel.Partition != nil || failed != nil || err != nil
+	if err = cmp.Or(failed, err); err != nil {
+		return err
+	}
+	if departed || arrived || gone && r.t.Rel.Partition != nil {
+		return errNotRefreshed
+	}
+	return nil
 }
 
 // replaceEntries replaces the index entries of a stored row by those of another, which is nil if the row is gone.
@@ -194,28 +227,29 @@ func refreshHeld(ctx context.Context, t *Tx, a []types.Value) (types.Value, erro
 	}
 	*run = holdingRun{at: at, changed: run.changed}
 	r, err := t.e.openPrimarySnapshot(ctx, at, &restartState{}, true)
-	if err == nil {
-		run.stays = run.changed.refresh(ctx, &source{e: t.e, t: t, r: r})
-		r.close()
+	if err != nil {
+		return types.Bool(false), unlessDeclined(err)
 	}
-	return types.Bool(run.stays), nil
+	defer r.close()
+	run.stays, err = run.changed.refresh(ctx, &source{e: t.e, t: t, r: r})
+	return types.Bool(run.stays), err
 }
 
 // openKept returns the snapshot of the last run, if the next is to stay at it and its rows could be refreshed. Otherwise it
 // returns nil. A statement that continues one of a router would take the refreshed rows for ones that it has changed.
-func (s *statementRuns) openKept(ctx context.Context) *readSnapshot {
+func (s *statementRuns) openKept(ctx context.Context) (*readSnapshot, error) {
 	t, last, stays := s.t, s.t.reruns.last, s.held.Stays
 	if s.held.Stays = false; !stays || last == nil || last.at != s.held.At || s.m.Continues {
-		return nil
+		return nil, nil
 	}
 	r, err := t.e.openPrimarySnapshot(ctx, last.at, &restartState{reads: s.from.reads}, true)
 	if err != nil {
-		return nil
+		return nil, unlessDeclined(err)
 	}
-	if !last.changed.refresh(ctx, &source{e: t.e, t: t, r: r}) {
+	if refreshed, err := last.changed.refresh(ctx, &source{e: t.e, t: t, r: r}); !refreshed {
 		r.close()
-		return nil
+		return nil, err
 	}
 	s.held.Stays, s.mark = true, t.tx.Mark()
-	return r
+	return r, nil
 }

@@ -1,0 +1,111 @@
+package shard
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/session"
+	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/txn"
+	"github.com/heliosdb/helios/types"
+)
+
+// lastBegun is an Engine that remembers its last transaction.
+type lastBegun struct {
+	session.Engine
+	tx *Tx
+}
+
+func (e *lastBegun) Begin(ctx context.Context, o session.TxOptions) (session.Tx, error) {
+	tx, err := e.Engine.Begin(ctx, o)
+	e.tx, _ = tx.(*Tx)
+	return tx, err
+}
+
+// outdatedRun is an open transaction in which a router's holding run has found all rows of table t changed.
+type outdatedRun struct {
+	client, other *sqlSession
+	tx            *Tx
+	at            hlc.Timestamp
+	keyBytes      int64
+}
+
+func newOutdatedRun(t *testing.T, budget *txn.Budget, rows string) *outdatedRun {
+	t.Helper()
+	s := openSlots(t, vfs.NewMem(), testSlots, func(o *Options) { o.TxMemory = budget })
+	t.Cleanup(func() { closeShard(t, s) })
+	e := &lastBegun{Engine: NewEngine(s, EngineOptions{Alone: true})}
+	db := &sqlShard{s, t, session.NewHost(session.Options{Engine: func() (session.Engine, error) { return e, nil }})}
+	r := &outdatedRun{client: db.session(), other: db.session()}
+	r.other.run("CREATE TABLE t (id text PRIMARY KEY, n int)")
+	r.other.run("INSERT INTO t SELECT repeat('x', 200) || i, 0 FROM generate_series(1, " + rows + ") i")
+	r.at = s.store().Visible()
+	before := s.store().Snapshot(r.at, skipIntents)
+	t.Cleanup(before.Close)
+	r.other.run("UPDATE t SET n = 1")
+	r.client.run("BEGIN; LOCK TABLE t IN ROW EXCLUSIVE MODE")
+	r.tx = e.tx
+	t.Cleanup(func() { r.client.run("ROLLBACK") })
+
+	rel, _ := r.tx.Catalog().Relation("public", "t")
+	table, err := r.tx.e.table(t.Context(), r.tx.Catalog(), rel)
+	if err != nil {
+		t.Fatal(err)
+	}
+	src, prefix := &source{e: r.tx.e, t: r.tx, holding: r.beginRun(r.at)}, tablecodec.TablePrefix(rel.StorageID())
+	it := before.Scan(prefix, tablecodec.PrefixEnd(prefix), false)
+	defer it.Close()
+	for it.Next() {
+		key := slices.Clone(it.Version().Key)
+		if _, err := src.fateOf(table, key, true, &txn.NewerError{Time: s.store().Visible()}); err != nil {
+			t.Fatal(err)
+		}
+		r.keyBytes += int64(len(key))
+	}
+	return r
+}
+
+// beginRun begins a router's holding run at a snapshot.
+func (r *outdatedRun) beginRun(at hlc.Timestamp) *holdingRun {
+	m := &statementContext{}
+	m.Holds = true
+	return r.tx.holdingRunOf(&plan.Query{}, &exec.Env{}, m, at, r.tx.reruns.routed.held)
+}
+
+func (r *outdatedRun) refresh(ctx context.Context) (stays bool, err error) {
+	v, err := refreshHeld(ctx, r.tx, []types.Value{types.Int(int64(r.at))})
+	return err == nil && v.AsBool(), err
+}
+
+// TestRefreshReportsFailures requires that a refresh declines only where a newer snapshot helps.
+func TestRefreshReportsFailures(t *testing.T) {
+	r := newOutdatedRun(t, nil, "2")
+	r.tx.ended.Store(true) // as Drain does
+	if stays, err := r.refresh(t.Context()); types.CodeOf(err) != "57P03" {
+		t.Errorf("on a primary that steps down: got %v, %v, want 57P03", stays, err)
+	}
+	r.tx.ended.Store(false)
+	cancelled, cancel := context.WithCancel(t.Context())
+	cancel()
+	if stays, err := r.refresh(cancelled); !errors.Is(err, context.Canceled) {
+		t.Errorf("when cancelled: got %v, %v", stays, err)
+	}
+	if writes := r.tx.tx.Writes(); writes != 0 {
+		t.Fatalf("failed refreshes leave %d writes", writes)
+	}
+	r.other.run("BEGIN; UPDATE t SET n = 2 WHERE id LIKE '%2'")
+	if stays, err := r.refresh(t.Context()); stays || err != nil || r.tx.tx.Writes() != 0 {
+		t.Errorf("beside a lock: got %v, %v and %d writes, want it to decline", stays, err, r.tx.tx.Writes())
+	}
+	r.other.run("ROLLBACK")
+	if stays, err := r.refresh(t.Context()); !stays || err != nil {
+		t.Errorf("got %v, %v, want it to succeed", stays, err)
+	}
+}
