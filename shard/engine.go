@@ -289,6 +289,7 @@ func (e *Engine) enlist(t *Tx, gid string) {
 
 func (e *Engine) unregisterTx(t *Tx) {
 	t.dropExchange()
+	t.reruns.release()
 	e.uncountTx(t, false)
 	resetStaging(t)
 	if t.gid == "" && t.fixed == 0 {

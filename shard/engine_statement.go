@@ -228,9 +228,8 @@ func (s *statementRuns) execute(ctx context.Context, r *readSnapshot, defining b
 	if res, err = t.execute(ctx, q, env, source{e: t.e, t: t, r: r, m: s.m, holding: run}, s.mark); s.m.Holds {
 		return res, false, err
 	}
-	if res, s.held, err = run.end(ctx, q, res, err); run.outdated() {
-		t.reruns.last = run
-	}
+	res, s.held, err = run.end(ctx, q, res, err)
+	t.reruns.endRun(run)
 	if run.outdated() && r.checkRestart() != nil { // it has missed acknowledged rows
 		s.held, s.from.floor = recheck.Held{}, max(s.from.floor, r.decidedAbove())
 	}

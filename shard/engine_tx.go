@@ -120,7 +120,7 @@ func (e *Engine) begin(o session.TxOptions) *Tx {
 		e.locks.Join(id, owner)
 	}
 	t.c.mu.Unlock()
-	t.tx = &t.own
+	t.tx, t.reruns.memory.charge = &t.own, e.opts.TxMemory.NewCharge()
 	t.own.Begin(id, e.store(), e.locks, txn.Options{LockTimeout: o.Info.LockTimeout(), MaxBytes: e.opts.TxSpillBytes, Spill: e.spill})
 	return t
 }

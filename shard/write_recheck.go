@@ -42,6 +42,32 @@ type reruns struct {
 
 	last      *holdingRun              // the last outdated one that the shard itself is to repeat
 	refreshed map[string]hlc.Timestamp // the write times of the rows that it has refreshed, by key
+	memory    keyMemory                // of those keys, and of the changed rows of all runs
+}
+
+// takeChanged drops the last run, and returns its changed rows. The caller must forget them, or pass them to a run.
+func (r *reruns) takeChanged() (changed changedRows) {
+	if r.last != nil {
+		changed, r.last = r.last.changed, nil
+	}
+	return changed
+}
+
+// endRun makes a run of the shard itself the last one if it is outdated, and otherwise forgets its changed rows. h may be nil.
+func (r *reruns) endRun(h *holdingRun) {
+	if h.outdated() {
+		earlier := r.takeChanged() // of a statement in one of its routines
+		earlier.forget(&r.memory)
+		r.last = h
+	} else if h != nil {
+		h.changed.forget(&r.memory)
+	}
+}
+
+// release gives back all memory at the end of the transaction. It may be repeated.
+func (r *reruns) release() {
+	r.memory.add(-r.memory.bytes)
+	r.routed.changed, r.last, r.refreshed = changedRows{}, nil, nil
 }
 
 // permit returns since, or 0 for a run at a snapshot that lacks the last change of a held row: it would pass that over.
@@ -60,6 +86,7 @@ func (t *Tx) holdingRunOf(q *plan.Query, env *exec.Env, m *statementContext, at 
 		return nil
 	case m.Holds:
 		if t.reruns.routed.at != at {
+			t.reruns.routed.changed.forget(&t.reruns.memory)
 			t.reruns.routed = holdingRun{at: at}
 		}
 		t.reruns.routed.since = t.reruns.permit(m.HeldSince, at) // the next statement may have the same snapshot
@@ -70,10 +97,11 @@ func (t *Tx) holdingRunOf(q *plan.Query, env *exec.Env, m *statementContext, at 
 	case q.Kind == "SELECT" && !recheck.Applies(q.Root):
 		return nil
 	}
-	run := &holdingRun{at: at, held: held, query: q}
+	run := &holdingRun{at: at, held: held, query: q, changed: t.reruns.takeChanged(), stays: held.Stays}
 	if held.Stays {
-		run.changed, run.stays = t.reruns.last.changed, true
-	} else if held.At != 0 {
+		return run
+	}
+	if run.changed.forget(&t.reruns.memory); held.At != 0 {
 		passing := recheck.PassingOf(q.Root)
 		run.since, run.onlyNew = t.reruns.permit(held.Since(at, passing), at), passing == recheck.PassNew
 	}
@@ -178,7 +206,7 @@ func (s *source) fateOfChanged(t *table, key []byte, counts bool, newer *txn.New
 		return rowHeld, newer
 	}
 	h.query = nil
-	h.changed.add(t, key)
+	h.changed.add(&s.t.reruns.memory, t, key)
 	if v, ok, err := trail.store.NewestTimes(key); err != nil {
 		return rowHeld, err
 	} else if ok && !v.Tombstone && counts {

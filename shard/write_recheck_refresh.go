@@ -28,20 +28,59 @@ import (
 // changedRowsMax bounds the changed rows that a statement remembers. With more, it takes a newer snapshot.
 var changedRowsMax = threshold.Of("shard.changedRowsMax", 100_000, 2, 64)
 
+// keptKeyBytes approximates the memory of an entry of changedRows.tables or reruns.refreshed without its key.
+const keptKeyBytes = 64
+
+// keyMemory charges the keys of changed and refreshed rows to the memory of transactions.
+type keyMemory struct {
+	charge txn.Charge
+	bytes  int64
+}
+
+// add charges more bytes, or fewer if they are negative, and reports whether the budget allows for the total.
+func (m *keyMemory) add(bytes int64) bool {
+	m.bytes += bytes
+	return m.charge.Set(m.bytes) >= m.bytes
+}
+
 // changedRows has the rows that the runs of a statement at one snapshot have found changed, by key.
 type changedRows struct {
 	tables  map[string]*table
+	bytes   int64 // its part of a keyMemory
 	tooMany bool
 }
 
-func (c *changedRows) add(t *table, key []byte) {
-	if c.tooMany = c.tooMany || len(c.tables) >= changedRowsMax; c.tooMany {
+// add remembers a row. The keys cannot spill, so it stops where the budget would make other holders do so.
+func (c *changedRows) add(m *keyMemory, t *table, key []byte) {
+	if c.tooMany || c.tables[string(key)] != nil {
+		return
+	}
+	if c.tooMany = len(c.tables) >= changedRowsMax; c.tooMany {
 		return
 	}
 	if c.tables == nil {
 		c.tables = map[string]*table{}
 	}
-	c.tables[string(key)] = t
+	size := int64(keptKeyBytes + len(key))
+	c.tables[string(key)], c.bytes = t, c.bytes+size
+	c.tooMany = !m.add(size)
+}
+
+// forget drops the rows, and gives their memory back.
+func (c *changedRows) forget(m *keyMemory) {
+	m.add(-c.bytes)
+	*c = changedRows{}
+}
+
+// noteRefreshed records the write time of a refreshed row, until the transaction ends.
+func (r *reruns) noteRefreshed(key []byte, written hlc.Timestamp) {
+	if r.refreshed == nil {
+		r.refreshed = map[string]hlc.Timestamp{}
+	}
+	if _, known := r.refreshed[string(key)]; !known {
+		r.memory.add(int64(keptKeyBytes + len(key))) // beyond the allowance, changedRows.add prevents the next refresh
+	}
+	r.refreshed[string(key)] = written
 }
 
 // conflictOfRefreshed returns the conflict that a refresh hides from a run at a snapshot, unless it was made for that run.
@@ -135,10 +174,7 @@ func (r rowRefresh) run(ctx context.Context) error {
 	} else {
 		err = cmp.Or(r.replaceEntries(ctx, old.Value, newest.Value), tx.PutMoved(r.key, newest.Value, newest.WriteTime))
 	}
-	if r.s.t.reruns.refreshed == nil {
-		r.s.t.reruns.refreshed = map[string]hlc.Timestamp{}
-	}
-	r.s.t.reruns.refreshed[string(r.key)] = newest.WriteTime
+	r.s.t.reruns.noteRefreshed(r.key, newest.WriteTime)
 	return err
 }
 

@@ -29,6 +29,12 @@ func (e *lastBegun) Begin(ctx context.Context, o session.TxOptions) (session.Tx,
 	return tx, err
 }
 
+// watchedSQL is sqlOn with access to the transactions.
+func watchedSQL(t *testing.T, s *Shard) (*sqlShard, *lastBegun) {
+	e := &lastBegun{Engine: NewEngine(s, EngineOptions{Alone: true})}
+	return &sqlShard{s, t, session.NewHost(session.Options{Engine: func() (session.Engine, error) { return e, nil }})}, e
+}
+
 // outdatedRun is an open transaction in which a router's holding run has found all rows of table t changed.
 type outdatedRun struct {
 	client, other *sqlSession
@@ -41,8 +47,7 @@ func newOutdatedRun(t *testing.T, budget *txn.Budget, rows string) *outdatedRun 
 	t.Helper()
 	s := openSlots(t, vfs.NewMem(), testSlots, func(o *Options) { o.TxMemory = budget })
 	t.Cleanup(func() { closeShard(t, s) })
-	e := &lastBegun{Engine: NewEngine(s, EngineOptions{Alone: true})}
-	db := &sqlShard{s, t, session.NewHost(session.Options{Engine: func() (session.Engine, error) { return e, nil }})}
+	db, e := watchedSQL(t, s)
 	r := &outdatedRun{client: db.session(), other: db.session()}
 	r.other.run("CREATE TABLE t (id text PRIMARY KEY, n int)")
 	r.other.run("INSERT INTO t SELECT repeat('x', 200) || i, 0 FROM generate_series(1, " + rows + ") i")
@@ -107,5 +112,64 @@ func TestRefreshReportsFailures(t *testing.T) {
 	r.other.run("ROLLBACK")
 	if stays, err := r.refresh(t.Context()); !stays || err != nil {
 		t.Errorf("got %v, %v, want it to succeed", stays, err)
+	}
+}
+
+// TestRefreshChargesKeys requires that the keys of changed and refreshed rows count as memory of transactions while they are kept.
+func TestRefreshChargesKeys(t *testing.T) {
+	for _, end := range []string{"COMMIT", "ROLLBACK"} {
+		budget := txn.NewBudget(64 << 20)
+		r := newOutdatedRun(t, budget, "2000")
+		changed := budget.Held()
+		if changed < r.keyBytes {
+			t.Errorf("%d bytes of changed keys count for %d", r.keyBytes, changed)
+		}
+		mark, locks := r.tx.tx.Mark(), r.tx.tx.LockMark()
+		if stays, err := r.refresh(t.Context()); !stays || err != nil {
+			t.Fatalf("got %v, %v", stays, err)
+		}
+		r.tx.tx.Undo(mark)
+		r.tx.tx.Unlock(locks)
+		both := budget.Held()
+		r.beginRun(r.at + 1)
+		if refreshed := budget.Held(); refreshed < r.keyBytes || both-refreshed < r.keyBytes {
+			t.Errorf("%d bytes of refreshed keys count for %d, and for %d with the changed ones", r.keyBytes, refreshed, both)
+		}
+		if r.client.run(end); budget.Held() != 0 {
+			t.Errorf("after %s transactions hold %d bytes", end, budget.Held())
+		}
+	}
+}
+
+// TestRepeatedStatementReturnsKeys requires that a statement which the shard itself repeats keeps no changed key when it ends.
+func TestRepeatedStatementReturnsKeys(t *testing.T) {
+	s := openShard(t, vfs.NewMem())
+	defer closeShard(t, s)
+	db, e := watchedSQL(t, s)
+	client, other := db.session(), db.session()
+	other.run("CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t SELECT i, 0 FROM generate_series(1, 10) i")
+	other.run("BEGIN; UPDATE t SET n = 1")
+	client.run("BEGIN; SELECT FROM t")
+	tx := e.tx
+	done := client.start(db, "UPDATE t SET n = n + 1")
+	other.run("COMMIT")
+	if err := <-done; err != nil {
+		t.Fatal(err)
+	}
+	if r := &tx.reruns; r.newest == 0 || r.memory.bytes != 0 {
+		t.Errorf("after changed rows up to %v, keys count for %d bytes", r.newest, r.memory.bytes)
+	}
+	client.run("COMMIT")
+}
+
+// TestRefreshDeclinesWithoutMemory requires that changed keys, which cannot spill, stay within the budget.
+func TestRefreshDeclinesWithoutMemory(t *testing.T) {
+	budget := txn.NewBudget(1 << 20)
+	r := newOutdatedRun(t, budget, "6000")
+	if held := budget.Held(); held > budget.Limit() {
+		t.Errorf("transactions hold %d bytes", held)
+	}
+	if stays, err := r.refresh(t.Context()); stays || err != nil {
+		t.Errorf("with %d bytes of keys: got %v, %v, want it to decline", r.keyBytes, stays, err)
 	}
 }
