@@ -50,6 +50,8 @@ func (t *largeTable) onSmallMachine() {
 	}
 	restarted := t.search(true, largeChecked).median()
 	c.findNodes(t.B)
+	t.awaitQuietDisks()
+	t.ReportMetric(time.Since(started).Seconds(), "small-warm-s")
 	t.reportRates()
 	time.Sleep(time.Second) // the disk's allowance recovers
 	usual := t.search(true, largeChecked).median()
@@ -61,6 +63,19 @@ func (t *largeTable) onSmallMachine() {
 	}
 	t.ReportMetric(float64(restarted)/float64(usual), "small-restarted/usual")
 	t.ReportMetric(usual.Seconds()*1e3, "small-tenant-ms")
+}
+
+// awaitQuietDisks waits until the nodes have filled their caches, whose reads would count as those of searches.
+func (t *largeTable) awaitQuietDisks() {
+	const period, few = 3 * time.Second, 30
+	for before := t.server.diskReads(t.B); ; {
+		time.Sleep(period)
+		after := t.server.diskReads(t.B)
+		if after-before < few {
+			return
+		}
+		before = after
+	}
 }
 
 // eachNode runs a command of scripts/cluster for the shard's nodes.
