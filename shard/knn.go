@@ -40,7 +40,7 @@ type vectorSearch struct {
 	need       []bool               // the table columns that the scan returns
 	accepted   map[string]types.Row // rows that passed the filter, by key without the table's prefix
 	env        *exec.Env
-	held       int64 // bytes of accepted that are charged to the statement's memory
+	held       int64 // bytes of accepted, matches and the sieve that are charged to the statement's memory
 
 	decoder    *rowDecoder
 	needOthers []bool           // need, without the indexed vector
@@ -50,7 +50,8 @@ type vectorSearch struct {
 	orders     []vecstore.Order // those that serve the snapshot
 	ordered    orderedSearch
 	own        *ownRows      // nil unless the transaction has written many rows
-	prepared   *preparedRows // nil unless prepared transactions have written many rows
+	prepared   *preparedRows // nil unless prepared transactions have written many rows, or the order is far behind
+	matches    matchList     // empty unless the same holds
 	loaded     loadedRows
 	prefetched prefetchedHits
 	unasked    []preparedKey   // written by prepared transactions whose outcome the search has not looked up
@@ -89,6 +90,7 @@ func (c *scan) nearest(ctx context.Context, env *exec.Env) (exec.Rows, error) {
 	}
 	n.watchFilter(ctx)
 	if ok, err := choose(ctx); !ok || err != nil {
+		env.Grow(-n.held) // releasing memory never fails
 		return nil, err
 	}
 	n.recordReads()
@@ -246,6 +248,9 @@ func (n *vectorSearch) search(ctx context.Context, at uint64) (exec.Rows, error)
 	if err != nil {
 		return nil, err
 	}
+	if err := n.prepared.narrow(ctx); err != nil {
+		return nil, err
+	}
 	q := n.indexQuery(ctx, at, own)
 	found, err := n.find(ctx, q, own)
 	n.s.r.snap.Met(hlc.Timestamp(found.Newer))
@@ -268,7 +273,7 @@ func (n *vectorSearch) search(ctx context.Context, at uint64) (exec.Rows, error)
 		return nil, err
 	}
 	if n.prepared != nil {
-		n.prepared.sieve, n.prepared.handled = sieve, own
+		n.prepared.begin(sieve, own)
 	}
 	out, err := n.rowsOf(ctx, found, own)
 	if errors.Is(err, errInconsistentIndex) {

@@ -129,7 +129,11 @@ func (n *vectorSearch) selectBy(ctx context.Context, env *exec.Env, paths []*pla
 	if !ok || err != nil {
 		return err
 	}
-	if selection := n.orders[at].Select(ranges, n.s.r.snap.Time()); selection != nil && selection.Rows <= n.flatRowsMax() {
+	selection, err := n.selectFrom(ctx, n.orders[at], ranges)
+	if err != nil {
+		return err
+	}
+	if selection != nil && selection.Rows <= n.flatRowsMax() {
 		o.selection, o.matches = selection, selection.Rows
 		if !byRanges { // Rows counts only whole chunks
 			o.matches = len(ranges)
@@ -204,7 +208,14 @@ func (n *vectorSearch) find(ctx context.Context, q vecindex.Query, uncertain map
 	for _, key := range o.selection.Uncertain {
 		uncertain[key] = true
 	}
+	if noted := o.selection.Noted; len(noted) > 0 {
+		n.prepared = cmp.Or(n.prepared, &preparedRows{n: n})
+		n.prepared.parts, n.prepared.noted = append(n.prepared.parts, noted), n.prepared.noted+1
+	}
 	flat := q
+	if n.matches.complete { // spares the reads of members that a bulk commit has deleted or moved
+		flat.Skip = func(key string) bool { return n.matches.excludes(key) || q.Skip(key) }
+	}
 	flat.Loads, flat.Most = 0, 0
 	if most := flatLookupsMin + 16*n.k; o.selection.Rows > 8*most { // coarse codes, or a selective second condition
 		flat.Most = most

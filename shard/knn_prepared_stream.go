@@ -18,15 +18,18 @@ var sievedMax = threshold.Of("shard.sievedMax", 1<<15, 2, 512)
 
 // preparedRows streams the rows of prepared transactions that a search may see, as while a large commit is resolved part
 // by part. As with ownRows, the search skips their keys in the index, and returns the versions that its snapshot sees after
-// its hits. It reads each row's entry, but a vector only if the entry's code and the filter cannot rule the row out.
+// its hits. It reads the entry of each row that other indexes do not rule out, but a vector only if the entry's code and the
+// filter cannot rule the row out either. The matches that an order has yet to code are streamed in the same way.
 type preparedRows struct {
 	n       *vectorSearch
 	parts   [][]string      // the keys of each transaction or part, ascending; they belong to the index's view
+	noted   int             // how many of the last parts are those of an order
 	sieve   *vecindex.Sieve // continues the index search
 	handled map[string]bool // keys that the search has read by itself
 
 	part, at            int      // of the next key
 	sieved              []string // the keys of the sieve's numbers
+	batch               int      // the most that it holds
 	steps               uint
 	considered, fetched int // rows, for EXPLAIN ANALYZE
 
@@ -51,15 +54,52 @@ func inAny(parts [][]string, key string) bool {
 
 // nextKey returns the next key that the search has to consider, and each only once. ok is false at the end.
 func (p *preparedRows) nextKey() (key string, ok bool) {
+	if matches := p.n.matches; matches.complete {
+		for p.at < len(matches.keys) {
+			if key, p.at = matches.keys[p.at], p.at+1; p.has(key) && p.isUnhandled(key) {
+				return key, true
+			}
+		}
+		return "", false
+	}
 	for ; p.part < len(p.parts); p.part, p.at = p.part+1, 0 {
 		for keys := p.parts[p.part]; p.at < len(keys); {
 			key, p.at = keys[p.at], p.at+1
-			if p.n.units.has(unitOfKey(key)) && !p.handled[key] && !inAny(p.parts[:p.part], key) && !p.n.own.has(key) {
+			if !inAny(p.parts[:p.part], key) && p.isUnhandled(key) {
 				return key, true
 			}
 		}
 	}
 	return "", false
+}
+
+// isUnhandled reports whether a row is in the statement's units, and no other part of the search answers for it.
+func (p *preparedRows) isUnhandled(key string) bool {
+	return p.n.units.has(unitOfKey(key)) && !p.handled[key] && !p.n.own.has(key)
+}
+
+// narrow lists the filter's matches if they are fewer than the rows, so that the stream omits the others. p may be nil.
+func (p *preparedRows) narrow(ctx context.Context) error {
+	if p == nil {
+		return nil
+	}
+	_, err := p.n.matches.list(ctx, p.n, p.count())
+	return err
+}
+
+func (p *preparedRows) count() (rows int) {
+	for _, keys := range p.parts {
+		rows += len(keys)
+	}
+	return rows
+}
+
+// begin lets the stream continue a search of the index. Short of memory, it sieves few rows at a time, and so reads more.
+func (p *preparedRows) begin(sieve *vecindex.Sieve, handled map[string]bool) {
+	p.sieve, p.handled, p.batch = sieve, handled, min(sievedMax, p.count())
+	if !p.n.reserve(int64(p.batch) * listedKeyBytes) {
+		p.batch = min(p.batch, batchRows)
+	}
 }
 
 // open creates the readers. Entries are no part of a serializable transaction's read set.
@@ -112,7 +152,7 @@ func (p *preparedRows) step(ctx context.Context) error {
 // refill adds the next keys to the empty sieve, with the entries that the snapshot sees.
 func (p *preparedRows) refill(ctx context.Context) error {
 	key := tablecodec.IndexPrefix(p.n.x.StorageID())
-	for p.sieved = p.sieved[:0]; len(p.sieved) < sievedMax; {
+	for p.sieved = p.sieved[:0]; len(p.sieved) < p.batch; {
 		next, ok := p.nextKey()
 		if !ok {
 			break
@@ -173,7 +213,11 @@ func (p *preparedRows) close() error {
 		return nil
 	}
 	if notes := p.n.s.t.searches; notes != nil {
-		*notes = append(*notes, fmt.Sprintf("Prepared rows: %d, of which read=%d", p.considered, p.fetched))
+		kind := "Prepared rows"
+		if p.noted == len(p.parts) {
+			kind = "Rows that the order lacks"
+		}
+		*notes = append(*notes, fmt.Sprintf("%s: %d, of which read=%d", kind, p.considered, p.fetched))
 	}
 	err := cmp.Or(p.rows.Close(), p.entries.Close())
 	if p.summaries != nil {

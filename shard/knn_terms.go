@@ -53,10 +53,11 @@ func (n *vectorSearch) selectByTerms(ctx context.Context) error {
 			return err
 		}
 	}
-	if selection := best.order.Select(best.ranges, n.s.r.snap.Time()); selection != nil {
+	selection, err := n.selectFrom(ctx, best.order, best.ranges)
+	if selection != nil {
 		n.ordered = orderedSearch{fields: best.order.Fields, served: best.served, selection: selection, matches: selection.Rows}
 	}
-	return nil
+	return err
 }
 
 // unsampledRows is the number of rows that a filter rejects before the search asks which of its terms do.

@@ -40,7 +40,9 @@ func (n *vectorSearch) chooseUnindexed(ctx context.Context) (ok bool, err error)
 		}
 		n.demandOrder()
 	} else if n.ordered.selection == nil {
-		n.selectWhole()
+		if err := n.selectWhole(ctx); err != nil {
+			return false, err
+		}
 	}
 	if n.ordered.selection == nil {
 		return false, nil
@@ -60,15 +62,19 @@ func (n *vectorSearch) spansTable() bool {
 
 // selectWhole selects all members of an order, if the last scan of this shape has shown that the filter passes many
 // rows. Under another filter the search would read most rows, one by one.
-func (n *vectorSearch) selectWhole() {
+func (n *vectorSearch) selectWhole(ctx context.Context) error {
 	at := slices.IndexFunc(n.orders, hasAllRows)
 	if at < 0 || !n.spansTable() || !n.s.e.vectors.Orders.IsBroad(n.t.Table, n.x, n.by.Shape) {
-		return
+		return nil
 	}
 	order := n.orders[at]
-	if ranges, _ := order.Ranges(nil); n.k <= max(order.Estimate(ranges), flatRowsMin)/rowsPerLookup {
-		n.ordered = orderedSearch{fields: order.Fields, selection: order.Select(ranges, n.s.r.snap.Time())}
+	ranges, _ := order.Ranges(nil)
+	if n.k > max(order.Estimate(ranges), flatRowsMin)/rowsPerLookup {
+		return nil
 	}
+	selection, err := n.selectFrom(ctx, order, ranges)
+	n.ordered = orderedSearch{fields: order.Fields, selection: selection}
+	return err
 }
 
 // noteScan records the outcome of a sequential scan for selectWhole, and returns the rows that an order would have

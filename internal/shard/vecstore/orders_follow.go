@@ -20,10 +20,11 @@ import (
 // goroutine reads and codes them, or the next search if it comes first.
 
 var (
-	// notesPerBatch is the number of notes that wakes an order's goroutine, and that it resolves at a time.
-	notesPerBatch = threshold.Of("vecstore.notesPerBatch", 64, 2, 16)
-	// notesAwaited is the most notes that a search resolves. With more it does without the order.
-	notesAwaited = threshold.Of("vecstore.notesAwaited", 2048, 16, 256)
+	// notesPerBatch is the number of notes that wakes an order's goroutine, and that it resolves at a time. Where tests
+	// draw it above notesAwaited, searches meet an order that is far behind.
+	notesPerBatch = threshold.Of("vecstore.notesPerBatch", 64, 2, 512)
+	// notesAwaited is the most notes that a search resolves. For more, see orders_backlog.go.
+	notesAwaited = threshold.Of("vecstore.notesAwaited", 2048, 2, 128)
 	// heldKeysMax is the number of prepared rows at which the order of a column without an index is given up.
 	heldKeysMax = threshold.Of("vecstore.heldKeysMax", 1<<20, 1<<10, 1<<14)
 )
@@ -204,7 +205,7 @@ func (r *order) catchUp(upTo hlc.Timestamp) (uncertain []string, ok bool) {
 			}
 		}
 	}
-	return uncertain, !r.notes.lost.Load()
+	return uncertain, true
 }
 
 // drain resolves as many notes as there are now, in batches between which searches get their turn.
@@ -262,7 +263,7 @@ func (r *order) resolve(n int, settled map[note]bool) (left []note, err error) {
 		if !complete {
 			r.lose(cmp.Or(err, errOrderObsolete))
 		}
-		r.notes.done(len(notes), left)
+		r.notes.done(notes, left)
 	}()
 	left, err = r.read(notes)
 	complete = err == nil

@@ -30,6 +30,8 @@ type noteQueue struct {
 	lost  atomic.Bool  // the order lacks a version, and serves no more searches
 	wake  chan struct{}
 
+	stalledAt atomic.Uint64 // the last note at which a search gave up waiting
+
 	unstored []byte // the notes of the records that are being applied; the applier owns it
 
 	resolving syncutil.Mutex // held from take until done
@@ -38,6 +40,7 @@ type noteQueue struct {
 		notes  []note
 		seq    uint64 // of the last note
 		unread uint64 // only the store has the notes from this one on; 0 if there are none such
+		noteProgress
 	}
 }
 
@@ -51,6 +54,7 @@ func (q *noteQueue) add(key string, ts hlc.Timestamp) {
 	if q.mu.unread == 0 {
 		q.mu.notes = append(q.mu.notes, note{q.mu.seq, key, ts})
 	}
+	q.mu.addHash(key)
 	q.unstored = append(binary.AppendUvarint(binary.AppendUvarint(q.unstored, q.mu.seq), uint64(len(key))), key...)
 	q.unstored = binary.LittleEndian.AppendUint64(q.unstored, uint64(ts))
 	q.count.Add(1)
@@ -67,12 +71,17 @@ func (q *noteQueue) store(derived *storage.Batch) {
 // calls it.
 func (q *noteQueue) applied() {
 	if len(q.unstored) > 0 && q.count.Load() >= int64(notesPerBatch) {
-		select {
-		case q.wake <- struct{}{}:
-		default:
-		}
+		q.signal()
 	}
 	q.unstored = nil
+}
+
+// signal wakes the order's goroutine.
+func (q *noteQueue) signal() {
+	select {
+	case q.wake <- struct{}{}:
+	default:
+	}
 }
 
 var errEnoughNotes = errors.New("enough notes")
@@ -104,7 +113,7 @@ func (q *noteQueue) stored(store *storage.Store, from uint64, most int) (notes [
 
 // resume continues after a restart, with the notes from a number on unresolved. The applier must not be running.
 func (q *noteQueue) resume(store *storage.Store, from uint64) error {
-	q.mu.seq = from - 1
+	q.mu.seq, q.mu.resolved, q.mu.tried = from-1, from-1, from-1
 	err := store.EachDerived(q.id.dataKey(notesKind, from), q.id.dataKey(notesKind+1, 0), func(key, _ []byte) error {
 		q.mu.seq, q.mu.unread = binary.BigEndian.Uint64(key[len(key)-8:]), from
 		return nil
@@ -144,7 +153,7 @@ func (q *noteQueue) refill(store *storage.Store) error {
 	return nil
 }
 
-// firstUnresolved returns a number below which all notes are resolved. resolving must be held.
+// firstUnresolved returns a number below which all notes are resolved, and frees their hashes. resolving must be held.
 func (q *noteQueue) firstUnresolved() uint64 {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -155,6 +164,7 @@ func (q *noteQueue) firstUnresolved() uint64 {
 	for _, n := range q.mu.notes {
 		first = min(first, n.seq)
 	}
+	q.mu.resolve(first-1, q.mu.seq)
 	return first
 }
 
@@ -188,9 +198,14 @@ func (q *noteQueue) putFirst(notes []note) {
 }
 
 // done ends the resolution of some notes, and puts back those that are left.
-func (q *noteQueue) done(taken int, left []note) {
+func (q *noteQueue) done(taken, left []note) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	for _, n := range taken {
+		q.mu.tried = max(q.mu.tried, n.seq)
+	}
 	q.mu.notes = append(q.mu.notes, left...)
-	q.count.Add(int64(len(left) - taken))
+	if q.count.Add(int64(len(left)-len(taken))) == 0 {
+		q.mu.resolve(q.mu.seq, q.mu.seq)
+	}
 }

@@ -48,7 +48,7 @@ func TestNotesBeyondMemory(t *testing.T) {
 				t.Fatalf("note %d is %+v", taken, n)
 			}
 		}
-		q.done(len(notes), nil)
+		q.done(notes, nil)
 	}
 	if q.hasUnread() {
 		t.Error("the empty queue has unread notes")

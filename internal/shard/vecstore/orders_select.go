@@ -67,11 +67,16 @@ func (o Order) Estimate(ranges []vecindex.KeyRange) int {
 	return o.r.codes.Select(slices.Clone(ranges)).Rows
 }
 
+// Rows estimates the rows of the table, as the order's members and the versions that it has yet to read.
+func (o Order) Rows() int { return o.r.members() + int(o.r.notes.count.Load()) }
+
 // Selection is the members of an order among which one search looks.
 type Selection struct {
 	*vecindex.Selection
 	// Uncertain has the keys of rows that the order may lack, without the table's prefix. The search must read them.
 	Uncertain []string
+	// Noted is like Uncertain, but ascending, and may be long. Only SelectAmong sets it.
+	Noted []string
 	// Unlisted stands in for the view of a vector index, if the column has none.
 	Unlisted *vecindex.View
 }
@@ -79,12 +84,38 @@ type Selection struct {
 // Select returns the members in some ranges, or nil if the order is too far behind the snapshot at. They lack the rows
 // of prepared transactions, which the view of the vector index lists: the caller must have taken that view before.
 func (o Order) Select(ranges []vecindex.KeyRange, at hlc.Timestamp) *Selection {
+	return o.selectIf(ranges, func(sel *Selection) (ok bool) {
+		sel.Uncertain, ok = o.r.catchUp(max(at, o.r.store.Visible()))
+		return ok
+	})
+}
+
+// SelectAmong is Select for an order that is far behind. matches must have, ascending, the keys of all rows that pass the
+// search's filter at its snapshot. It returns nil if the order cannot tell which of them it lacks.
+func (o Order) SelectAmong(ranges []vecindex.KeyRange, matches []string) *Selection {
+	return o.selectIf(ranges, func(sel *Selection) (ok bool) {
+		sel.Noted, ok = o.r.notes.noted(matches)
+		return ok
+	})
+}
+
+// AwaitSelect is Select after a wait for the order to catch up. It returns nil at once if the order is more than a number of
+// row versions behind, and later if the order stalls or the context ends.
+func (o Order) AwaitSelect(ctx context.Context, ranges []vecindex.KeyRange, behindMax int) *Selection {
+	return o.selectIf(ranges, func(sel *Selection) (ok bool) {
+		sel.Uncertain, ok = o.r.notes.await(ctx, behindMax)
+		return ok
+	})
+}
+
+// selectIf returns the members in some ranges, if listMissing can list the rows that they may lack. A version passes from
+// a prepared transaction to a note, and from there to a member, so reading them in that order misses none.
+func (o Order) selectIf(ranges []vecindex.KeyRange, listMissing func(*Selection) bool) *Selection {
 	r, sel := o.r, new(Selection)
 	if r.searches.Add(1); r.unlisted != nil {
 		sel.Unlisted = r.unlisted.View()
 	}
-	var ok bool
-	if sel.Uncertain, ok = r.catchUp(max(at, r.store.Visible())); !ok {
+	if !listMissing(sel) || r.notes.lost.Load() {
 		return nil
 	}
 	sel.Selection = r.codes.Select(ranges)

@@ -9,11 +9,11 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// searchKinds searches the rows of a few kinds often enough that a node builds an order, by the B-tree or by row
-// keys, while another session changes kinds, counters and vectors. What an order returns must equal a scan of the snapshot.
+// searchKinds searches the rows of a few kinds often enough that a node builds an order, by the B-tree, by row keys or
+// by a field, while another session changes kinds, counters and vectors. What an order returns must equal a scan of the snapshot.
 func (b *blockSearcher) searchKinds(ctx context.Context, conn *pgconn.PgConn, rng *rand.Rand) {
 	kind, from := rng.IntN(blockKinds), pick(rng, []string{"primary", "primary", "any", "balanced"})
-	where := fmt.Sprintf(pick(rng, []string{"kind = %d", "kind IN (%d, 1) AND (id + hits) %% 3 > 0", "kind = %d OR id < 9"}), kind)
+	where := fmt.Sprintf(pick(rng, []string{"kind = %d", "kind IN (%d, 1) AND (id + hits) %% 3 > 0", "kind = %d OR id < 9", "hits = %d %% 3"}), kind)
 	defer b.w.beside(ctx, rng, func(ctx context.Context, conn *pgconn.PgConn, rng *rand.Rand) {
 		first := rng.IntN(blockRows)
 		_, _ = run(ctx, conn, fmt.Sprintf("UPDATE blocked SET kind = (kind + 1) %% %d WHERE id BETWEEN %d AND %[2]d + 50", blockKinds, first))
@@ -26,6 +26,9 @@ func (b *blockSearcher) searchKinds(ctx context.Context, conn *pgconn.PgConn, rn
 		return
 	}
 	for range 5 {
+		if rng.IntN(3) == 0 { // the order may not have these rows yet
+			_, _ = run(ctx, conn, upsertBlocked(rng.IntN(blockRows), 4<<rng.IntN(5), rng.IntN(1000)))
+		}
 		search := fmt.Sprintf("SELECT id, kind, hits, embedding FROM blocked WHERE %s ORDER BY embedding <-> '[%.2f,0,%.2f,0]', id LIMIT %d",
 			where, rng.NormFloat64(), rng.NormFloat64(), pick(rng, []int{3, 20, 200}))
 		if b.compareOrdered(ctx, conn, search) != nil {
