@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-var baseline = flag.String("baseline", "", "another binary of Helios, with which MoveCost compares this one")
+var baseline = flag.String("baseline", "", "another binary of Helios, with which MoveCost and LargeCost compare this one")
 
 // BenchmarkDoubling doubles clusters that have -rows indexed rows on each shard, without a named rate limit. Each
 // node runs in a container with -cpus cores, as in Observed. The ratio is to the time of the smallest cluster.
