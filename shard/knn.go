@@ -43,11 +43,12 @@ type vectorSearch struct {
 	held       int64 // bytes of accepted, matches and the sieve that are charged to the statement's memory
 
 	decoder    *rowDecoder
-	needOthers []bool           // need, without the indexed vector
-	covered    bool             // the primary key contains all of those columns
-	fetched    int              // rows read from the store
-	rejected   int              // rows rejected by the filter
-	orders     []vecstore.Order // those that serve the snapshot
+	needOthers []bool                  // need, without the indexed vector
+	covered    bool                    // the primary key contains all of those columns
+	fetched    int                     // rows read from the store
+	rejected   int                     // rows rejected by the filter
+	orders     []vecstore.Order        // those that serve the snapshot
+	unordered  []vecstore.PreparedRows // what they lack
 	ordered    orderedSearch
 	own        *ownRows      // nil unless the transaction has written many rows
 	prepared   *preparedRows // nil unless prepared transactions have written many rows, or the order is far behind
@@ -424,7 +425,8 @@ var mostUncertain = threshold.Of("shard.mostUncertain", 4000, 4, 128)
 // dropDistant excludes some. Where they are many, it sets n.prepared or n.own instead of listing them.
 func (n *vectorSearch) uncertainKeys() (map[string]bool, error) {
 	own := map[string]bool{}
-	for gid, keys := range n.view.Prepared() {
+	for part := range n.preparedParts {
+		gid, keys := part.GID, part.Keys
 		if !slices.ContainsFunc(keys, func(key string) bool { return n.units.has(unitOfKey(key)) }) {
 			continue // its coordinator shard need not be available
 		}
@@ -432,7 +434,7 @@ func (n *vectorSearch) uncertainKeys() (map[string]bool, error) {
 			for _, key := range keys {
 				n.unasked, own[key] = append(n.unasked, preparedKey{gid, key}), true
 			}
-		} else if hidden, err := n.s.r.snap.Hides(gid, append(tablecodec.TablePrefix(n.t.Rel.StorageID()), keys[0]...)); err != nil {
+		} else if hidden, err := n.s.r.snap.Hides(gid, append(part.prefix, keys[0]...)); err != nil {
 			return nil, err
 		} else if !hidden {
 			n.prepared = cmp.Or(n.prepared, &preparedRows{n: n})

@@ -1,7 +1,10 @@
 package shard
 
 import (
+	"slices"
+
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/vecstore"
 	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/vecindex"
@@ -14,6 +17,33 @@ var unaskedMax = threshold.Of("shard.unaskedMax", 16, 1, 4)
 
 // preparedKey is a row's key, without the table's prefix, that a prepared transaction has written.
 type preparedKey struct{ gid, key string }
+
+// preparedPart has keys that a prepared transaction, or one part of it, has written.
+type preparedPart struct {
+	vecstore.PreparedRows
+	prefix []byte // of its intents, which may be those of the rows or of their entries
+}
+
+// preparedParts yields the prepared rows that the vector index lacks, and then those that the search's order does.
+func (n *vectorSearch) preparedParts(yield func(preparedPart) bool) {
+	var listed map[string][]string
+	for gid, keys := range n.view.Prepared() {
+		if listed == nil {
+			listed = map[string][]string{}
+		}
+		if listed[gid] = keys; !yield(preparedPart{vecstore.PreparedRows{GID: gid, Keys: keys}, tablecodec.IndexPrefix(n.x.StorageID())}) {
+			return
+		}
+	}
+	if n.ordered.selection == nil {
+		return
+	}
+	for _, rows := range n.unordered {
+		if !slices.Equal(rows.Keys, listed[rows.GID]) && !yield(preparedPart{rows, tablecodec.TablePrefix(n.t.Rel.StorageID())}) {
+			return
+		}
+	}
+}
 
 // dropDistant removes from uncertain the keys of n.unasked whose rows are too far away to be in the result,
 // whether or not their prepared transaction commits.

@@ -44,7 +44,7 @@ func (n *vectorSearch) verifyPresumed(hits []vecindex.Hit) (visible bool, err er
 		return false, err
 	}
 	anyPrepared := false
-	for range n.view.Prepared() {
+	for range n.preparedParts {
 		anyPrepared = true
 	}
 	if !anyPrepared {

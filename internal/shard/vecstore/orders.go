@@ -44,7 +44,7 @@ var (
 type Orders struct {
 	v        *Indexes
 	all      atomic.Pointer[ordersByTable] // replaced under mu
-	prepared map[string]bool               // the transactions that have written to tables with orders; the applier owns it
+	prepared preparedByTable
 
 	announced announcements
 
@@ -104,7 +104,7 @@ type order struct {
 func (r *order) built() bool { return r.floor.Load() != 0 }
 
 func newOrders(v *Indexes) *Orders {
-	o := &Orders{v: v, prepared: map[string]bool{}}
+	o := &Orders{v: v}
 	o.all.Store(&ordersByTable{})
 	o.mu.demand, o.mu.ended = map[subject]*demand{}, map[string]time.Time{}
 	return o
@@ -158,7 +158,7 @@ func (o *Orders) reset() {
 	for r := range o.byTable().all {
 		r.lose(errCheckpoint)
 	}
-	clear(o.prepared)
+	o.prepared.tables.Store(nil)
 	o.announced.current.Store(false)
 }
 

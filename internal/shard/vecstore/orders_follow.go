@@ -13,6 +13,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/internal/threshold"
+	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
 )
 
@@ -25,8 +26,6 @@ var (
 	notesPerBatch = threshold.Of("vecstore.notesPerBatch", 64, 2, 512)
 	// notesAwaited is the most notes that a search resolves. For more, see orders_backlog.go.
 	notesAwaited = threshold.Of("vecstore.notesAwaited", 2048, 2, 128)
-	// heldKeysMax is the number of prepared rows at which the order of a column without an index is given up.
-	heldKeysMax = threshold.Of("vecstore.heldKeysMax", 1<<20, 1<<10, 1<<14)
 )
 
 // ofRow returns the orders of the table that a key belongs to, if it is a row's key or the start of a range of such.
@@ -65,27 +64,25 @@ func (o *Orders) commit(b *storage.Batch, ts hlc.Timestamp) {
 	}
 }
 
-// prepare remembers that a prepared transaction writes to tables with orders. Only the applier calls it.
+// prepare remembers the rows that a prepared transaction writes to tables with orders. Only the applier calls it.
 func (o *Orders) prepare(gid string, b *storage.Batch) {
-	tables, held := o.byTable(), map[*order][][]byte{}
+	tables := o.byTable()
 	if len(tables) == 0 {
 		return
 	}
+	written := map[catalog.StorageID][]string{}
 	for op := range b.Ops() {
-		for _, r := range tables.ofRow(op.Key) {
-			if o.prepared[gid] = true; r.unlisted != nil && writesVersion(op) { // a vector index lists these keys itself
-				held[r] = append(held[r], op.Key[tablecodec.IndexPrefixBytes:])
-			}
+		if len(tables.ofRow(op.Key)) > 0 && writesVersion(op) {
+			table := tablecodec.TableOfRowKey(op.Key)
+			written[table] = append(written[table], string(op.Key[tablecodec.IndexPrefixBytes:]))
 		}
 	}
-	for r, keys := range held {
-		r.unlisted.Hold(gid, keys)
-		count := 0
-		for _, keys := range r.unlisted.View().Prepared() {
-			count += len(keys)
-		}
-		if count > heldKeysMax {
-			r.lose(errOrderObsolete)
+	for table, keys := range written {
+		count := o.prepared.hold(table, gid, keys)
+		for _, r := range tables[table] {
+			if count > heldKeysMax && r.unlisted != nil {
+				r.lose(errOrderObsolete)
+			}
 		}
 	}
 }
@@ -93,10 +90,10 @@ func (o *Orders) prepare(gid string, b *storage.Batch) {
 // resolve notes the rows of a prepared transaction that commits at ts, or forgets it if ts is 0. Only the applier
 // calls it, while the store still has the transaction.
 func (o *Orders) resolve(gid string, ts hlc.Timestamp) {
-	if !o.prepared[gid] {
+	if !o.prepared.has(gid) {
 		return
 	}
-	delete(o.prepared, gid)
+	defer o.prepared.release(gid) // after the notes, so that a search finds each key in one of the two
 	tables := o.byTable()
 	p, _, err := o.v.host.Store().PreparedAs(gid)
 	for i := 0; i < len(p.Keys) && ts != 0; i++ {
@@ -105,8 +102,6 @@ func (o *Orders) resolve(gid string, ts hlc.Timestamp) {
 	for r := range tables.all {
 		if err != nil {
 			r.lose(err)
-		} else if r.unlisted != nil { // after the notes, so that a search finds each key in one of the two
-			r.unlisted.Release(gid)
 		}
 	}
 }

@@ -131,14 +131,14 @@ func (o *Orders) resumeLocked(cat *catalog.Catalog, id orderID, h *orderHeader) 
 func (o *Orders) notePrepared(r *order) error {
 	own := ordersByTable{r.layout.subject.table: {r}}
 	return r.store.Prepared(func(p storage.Prepared) error {
-		var keys [][]byte
+		var keys []string
 		for _, key := range p.Keys {
 			if len(own.ofRow(key)) > 0 {
-				o.prepared[p.GID], keys = true, append(keys, key[tablecodec.IndexPrefixBytes:])
+				keys = append(keys, string(key[tablecodec.IndexPrefixBytes:]))
 			}
 		}
-		if r.unlisted != nil {
-			r.unlisted.Hold(p.GID, keys)
+		if len(keys) > 0 {
+			o.prepared.hold(r.layout.subject.table, p.GID, keys)
 		}
 		return nil
 	})

@@ -82,7 +82,7 @@ type Selection struct {
 }
 
 // Select returns the members in some ranges, or nil if the order is too far behind the snapshot at. They lack the rows
-// of prepared transactions, which the view of the vector index lists: the caller must have taken that view before.
+// of prepared transactions, for which the caller must have asked Orders.Prepared before.
 func (o Order) Select(ranges []vecindex.KeyRange, at hlc.Timestamp) *Selection {
 	return o.selectIf(ranges, func(sel *Selection) (ok bool) {
 		sel.Uncertain, ok = o.r.catchUp(max(at, o.r.store.Visible()))
