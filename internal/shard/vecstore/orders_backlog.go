@@ -20,8 +20,13 @@ var (
 	orderStall = threshold.Of("vecstore.orderStall", 2*time.Second, 10*time.Millisecond, 100*time.Millisecond)
 )
 
-// awaitPeriod is how often a waiting search looks at an order's progress.
-const awaitPeriod = 2 * time.Millisecond
+const (
+	// awaitPeriod is how often a waiting search looks at an order's progress.
+	awaitPeriod = 2 * time.Millisecond
+	// scannedRowTime is a generous time for each row that a search would read without the order. A search waits no longer
+	// than those rows take, plus orderStall.
+	scannedRowTime = 50 * time.Microsecond
+)
 
 // noteProgress is the progress of a noteQueue, by the numbers of notes. The queue's mutex guards it.
 type noteProgress struct {
@@ -82,15 +87,16 @@ func (q *noteQueue) progress() (last, tried uint64) {
 }
 
 // await waits until the order's goroutine has tried to resolve all present notes, and returns the keys of those that
-// remain. ok is false if the notes are more than most, the goroutine stalls, many remain, or the context ends. After a stall,
-// no search waits until the goroutine has advanced.
+// remain. ok is false if the notes are more than most or take longer than a scan of as many rows, if the goroutine stalls,
+// many remain, or the context ends. After a stall, no search waits until the goroutine has advanced.
 func (q *noteQueue) await(ctx context.Context, most int) (left []string, ok bool) {
 	last, tried := q.progress()
 	if last-tried > uint64(most) || q.stalledAt.Load() == tried+1 {
 		return nil, false
 	}
+	deadline := time.Now().Add(orderStall + time.Duration(most)*scannedRowTime)
 	for advanced := time.Now(); tried < last; {
-		if q.signal(); retry.Sleep(ctx, awaitPeriod) != nil || q.lost.Load() {
+		if q.signal(); time.Now().After(deadline) || retry.Sleep(ctx, awaitPeriod) != nil || q.lost.Load() {
 			return nil, false
 		}
 		if _, now := q.progress(); now > tried {

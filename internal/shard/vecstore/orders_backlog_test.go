@@ -69,8 +69,12 @@ func TestAwaitNotes(t *testing.T) {
 				q.add("later", 2)
 				q.done(q.take(1), nil)
 			}
+			q.done(q.take(len(q.mu.notes)), first)
 		}()
-		if left, ok := q.await(t.Context(), 10); !ok || !slices.Equal(left, []string{"row0"}) {
+		if _, slow := q.await(t.Context(), 10); slow {
+			t.Error("a search has waited far longer than a scan of ten rows takes")
+		}
+		if left, ok := q.await(t.Context(), 1_000_000); !ok || !slices.Equal(left, []string{"row0"}) {
 			t.Errorf("%v remain, %t", left, ok)
 		}
 	})
