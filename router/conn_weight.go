@@ -33,7 +33,7 @@ func (s *sessionState) weighed(ctx context.Context) context.Context { return &we
 func (s *statement) weight() (n int64) {
 	n = s.t.copying
 	if s.t.o.Info != nil {
-		n += int64(len(s.t.o.Info.Activity().Query))
+		n += int64(s.t.o.Info.Activity().QueryBytes)
 	}
 	if s.env != nil {
 		n += exec.RowSize(s.env.Params)

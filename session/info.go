@@ -99,7 +99,8 @@ func (i *Info) plannedWith() *catalog.Catalog {
 // Activity is what a session is doing, the changing part of its row in pg_stat_activity.
 type Activity struct {
 	State       string // "active", "idle", "idle in transaction", "idle in transaction (aborted)"
-	Query       string // the text that runs or ran last
+	Query       string // the text that runs or ran last, or the beginning of a long one
+	QueryBytes  int    // of the whole text
 	TxStart     time.Time
 	QueryStart  time.Time
 	StateChange time.Time
@@ -245,7 +246,7 @@ func (i *Info) active(text string, objects func(relation string) []types.Row) {
 		a.State, a.StateChange = "active", now
 	}
 	if text != "" {
-		a.Query, a.QueryStart = abridged(text), now
+		a.Query, a.QueryBytes, a.QueryStart = abridged(text), len(text), now
 	}
 }
 
