@@ -69,8 +69,8 @@ func (n *vectorSearch) selectOrdered(ctx context.Context, env *exec.Env) error {
 	if !n.mayUseOrders() {
 		return nil
 	}
-	n.unordered = n.s.e.vectors.Orders.Prepared(n.t.Table)
 	n.orders = n.s.e.vectors.Orders.Serving(ctx, n.t.Table, n.x, n.s.r.snap.Time())
+	n.unordered = n.s.e.vectors.Orders.Prepared(n.t.Table)
 	if err := n.selectByPaths(ctx, env); err != nil {
 		return err
 	}

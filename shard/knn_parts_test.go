@@ -5,34 +5,63 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/storage"
 )
+
+// commitInParts prepares some statements in small parts, and decides to commit them. It returns the parts and their time.
+func (db *sqlShard) commitInParts(t *testing.T, statements string) (parts []string, committed hlc.Timestamp) {
+	const gid = "hx:1:1:1"
+	db.session().run("CREATE TABLE small (id int PRIMARY KEY)")
+	writer := db.sessionOf(RouterRole)
+	writer.run("BEGIN; " + statements)
+	db.session().run("INSERT INTO small VALUES (1)")
+	writer.run("PREPARE TRANSACTION '" + gid + "'")
+	logCommitted(t, db.Shard, gid)
+	succeed(t, db.store().Prepared(func(p storage.Prepared) error {
+		if p.GID != gid {
+			parts = append(parts, p.GID)
+		}
+		return nil
+	}))
+	if len(parts) < 6 {
+		t.Fatalf("the parts are %v", parts)
+	}
+	return parts, db.store().Visible()
+}
+
+// An index that is maintained after each resolved part of a load gets its lists, although it has entries before their rows.
+func TestMaintenanceBetweenResolvedParts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		db := openSQL(t, vfs.NewMem())
+		defer closeShard(t, db.Shard)
+		db.session().run("CREATE TABLE v (id int PRIMARY KEY, e vector(8)); CREATE INDEX near ON v USING hnsw (e vector_l2_ops)")
+		db.ready("near")
+		parts, committed := db.commitInParts(t, "INSERT INTO v SELECT g, "+scattered+" FROM generate_series(1, 8000) g")
+		for _, part := range parts {
+			succeed(t, db.pipeline.LogResolution(t.Context(), part, committed))
+			db.vectors.Wake()
+			time.Sleep(20 * time.Millisecond)
+		}
+		time.Sleep(time.Minute)
+		if status := db.VectorIndexes()[0]; status.Lists < 20 {
+			t.Errorf("the index is %+v", status)
+		}
+	})
+}
 
 // A commit in parts is resolved in key order, so its index entries become versions before its rows do. A search through an
 // order sees all of it after each part, also after a restart.
 func TestSearchBetweenResolvedParts(t *testing.T) {
-	const gid = "hx:1:1:1"
 	synctest.Test(t, func(t *testing.T) {
 		l := newLargeTable(t)
 		defer func() { closeShard(t, l.Shard) }()
-		l.session().run("CREATE TABLE small (id int PRIMARY KEY)")
-		writer := l.sessionOf(RouterRole)
-		writer.run(fmt.Sprintf(`BEGIN; UPDATE v SET note = 'changed' WHERE id < 6000; DELETE FROM v WHERE id >= 11000;
+		parts, committed := l.commitInParts(t, fmt.Sprintf(`UPDATE v SET note = 'changed' WHERE id < 6000; DELETE FROM v WHERE id >= 11000;
 			INSERT INTO v VALUES (%d, 2, 'new', %s)`, uncachedRows, l.literal(-100)))
-		l.session().run("INSERT INTO small VALUES (1)") // so that the parts are small
-		writer.run("PREPARE TRANSACTION '" + gid + "'")
-		logCommitted(t, l.Shard, gid)
-		committed, parts := l.store().Visible(), []string(nil)
-		succeed(t, l.store().Prepared(func(p storage.Prepared) error {
-			if p.GID != gid {
-				parts = append(parts, p.GID)
-			}
-			return nil
-		}))
-		if len(parts) < 6 {
-			t.Fatalf("the parts are %v", parts)
-		}
 		search := "SELECT id, note FROM v WHERE tenant = 2 ORDER BY e <=> " + l.literal(-100) + " LIMIT 20"
 		for i, part := range parts {
 			succeed(t, l.pipeline.LogResolution(t.Context(), part, committed))

@@ -114,11 +114,27 @@ func (l *Lookup) Committed(key []byte, ts hlc.Timestamp) (v Version, ok bool, er
 		return v, ok && !v.Tombstone, err
 	}
 	l.seeker.seeks, l.seeker.from = apartMax, l.seeker.from[:0]
-	if v, ok, err = l.At(key, ts); !ok || v.Tombstone || v.Time != ts {
+	if v, ok, err = l.At(key, ts); err == nil && (!ok || v.Time != ts) {
+		return l.unresolved(key, ts)
+	} else if err != nil || v.Tombstone {
 		return Version{}, false, err
 	}
 	l.store.outOfLine.noteCommit(l.seeker.it.last, ts)
 	return v, true, nil
+}
+
+// unresolved is Committed for a version that is still an intent, as while a large commit is resolved part by part. The
+// intent of any later writer was prepared after ts.
+func (l *Lookup) unresolved(key []byte, ts hlc.Timestamp) (v Version, ok bool, err error) {
+	if !l.seeker.it.mayHaveIntent(key) {
+		return Version{}, false, nil
+	}
+	l.seeker.from = l.seeker.from[:0] // the iterator moves
+	in, ok, err := l.seeker.it.intentAt(key)
+	if !ok || in.Time > ts || in.Tombstone {
+		return Version{}, false, err
+	}
+	return in.At(ts), true, nil
 }
 
 // direct looks for the version committed at ts among the first few out-of-line values of key, without reading
