@@ -43,10 +43,11 @@ func TestLargeTransaction(t *testing.T) {
 	}
 	c.run("COMMIT")
 	other.expect("SELECT count(*), sum(n) FROM t", "900 3500")
-	other.run("UPDATE t SET n = 1") // nothing is locked
-	if files, err := fs.List(fs.PathJoin("data", spillDir)); err != nil || len(files) > 0 {
-		t.Errorf("files are left: %v %v", files, err)
-	}
+	other.run("UPDATE t SET n = 1")                         // nothing is locked
+	eventually(t, "the removal of the files", func() bool { // a commit may be answered before its transaction has ended
+		files, err := fs.List(fs.PathJoin("data", spillDir))
+		return err == nil && len(files) == 0
+	})
 	closeShard(t, s.Shard)
 	s = openSpilling(t, crashed(fs))
 	s.session().expect("SELECT count(*), sum(n) FROM t", "900 900")
