@@ -107,7 +107,7 @@ func (f *functions) Call(ctx context.Context, function string, args []types.Valu
 		}
 		return []types.Row{{types.Int(int64(depth))}}, true, nil
 	case "current_query":
-		return []types.Row{{types.Text(f.session.info.Activity().Query)}}, true, nil
+		return []types.Row{{types.Text(f.session.info.currentQuery())}}, true, nil
 	}
 	if slots := f.session.host.options.Slots; slots != nil {
 		if rows, ok, err := slots.Call(ctx, callerOf(f.session), function, args); ok {

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"net"
@@ -56,6 +57,7 @@ type Info struct {
 		sync.Mutex
 		settings *values
 		activity Activity
+		query    string                            // the whole of activity.Query while a call runs it; otherwise empty
 		objects  func(relation string) []types.Row // the session's own objects; nil between calls
 
 		temp           *catalog.Temporary // nil for none
@@ -247,7 +249,15 @@ func (i *Info) active(text string, objects func(relation string) []types.Row) {
 	}
 	if text != "" {
 		a.Query, a.QueryBytes, a.QueryStart = abridged(text), len(text), now
+		i.mu.query = text
 	}
+}
+
+// currentQuery returns the whole text that the session runs. In a call without one, as Sync, it returns the last text shown.
+func (i *Info) currentQuery() string {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return cmp.Or(i.mu.query, i.mu.activity.Query)
 }
 
 // shownBytes bounds the text that views show of a statement, and that an idle session keeps of it.
@@ -265,7 +275,7 @@ func abridged(text string) string {
 func (i *Info) resting(state string) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.mu.objects = nil
+	i.mu.objects, i.mu.query = nil, ""
 	if a := &i.mu.activity; a.State != state {
 		a.State, a.StateChange = state, time.Now()
 	}

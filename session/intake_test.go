@@ -370,3 +370,15 @@ func TestCatalogIsCharged(t *testing.T) {
 		t.Errorf("without the tables: %q, and %d bytes are taken", got, held)
 	}
 }
+
+// TestCurrentQueryIsWhole calls current_query in a statement whose text pg_stat_activity cuts.
+func TestCurrentQueryIsWhole(t *testing.T) {
+	conn := serveTight(t).connect()
+	text := "SELECT length(current_query()) /*" + strings.Repeat("x", 100_000) + "*/"
+	for _, mode := range []pgx.QueryExecMode{pgx.QueryExecModeSimpleProtocol, pgx.QueryExecModeCacheStatement, pgx.QueryExecModeCacheStatement} {
+		var got int
+		if err := conn.QueryRow(t.Context(), text, mode).Scan(&got); err != nil || got != len(text) {
+			t.Errorf("%v: %d bytes, %v; want %d", mode, got, err, len(text))
+		}
+	}
+}
