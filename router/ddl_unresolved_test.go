@@ -82,6 +82,34 @@ func TestDefinitionAboveOptimisticSnapshot(t *testing.T) {
 	})
 }
 
+// TestNameAboveOptimisticSnapshot is TestDefinitionAboveOptimisticSnapshot for what no fragment names: views, roles, and
+// names that now mean another object.
+func TestNameAboveOptimisticSnapshot(t *testing.T) {
+	for _, x := range []struct{ name, definition, query, want string }{
+		{"replaced view", "CREATE OR REPLACE VIEW v AS SELECT id, 2 AS n FROM t", "SELECT sum(n) FROM v", "42\n"},
+		{"write by a view", "CREATE OR REPLACE VIEW v AS SELECT id, 2 AS n FROM t", "UPDATE flags SET n = 1 WHERE 1 IN (SELECT n FROM v); SELECT max(n) FROM flags", "0\n"},
+		{"dropped view", "DROP VIEW v", "SELECT sum(n) FROM v", "42P01"},
+		{"privilege on a view", "REVOKE SELECT ON v FROM readers", "SELECT sum(n) FROM v", "42501"},
+		{"membership", "REVOKE readers FROM app", "SELECT count(*) FROM t", "42501"},
+		{"hidden table", "CREATE VIEW app.t AS SELECT 1; GRANT SELECT ON app.t TO app", "SELECT count(*) = 1 FROM t", "t\n"},
+	} {
+		t.Run(x.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				u := newUnresolved(t)
+				u.writer.must(`CREATE VIEW v AS SELECT id, 1 AS n FROM t; CREATE ROLE readers; CREATE ROLE app IN ROLE readers;
+					CREATE SCHEMA app AUTHORIZATION app; GRANT ALL ON t, v, flags TO readers`)
+				time.Sleep(2500 * time.Millisecond) // the reader's router loads that catalog, and next polls after the query
+				u.reader.must("SET ROLE app")
+				u.reader.must("SELECT sum(n) FROM v")
+				u.writer.must(x.definition)
+				if got := u.reader.run(x.query); !strings.Contains(got, x.want) {
+					t.Errorf("%s: got %q, want %q", x.query, got, x.want)
+				}
+			})
+		})
+	}
+}
+
 // unresolved is two shards, and three clients with a router each.
 type unresolved struct {
 	w                     *world

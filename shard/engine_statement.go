@@ -216,7 +216,7 @@ func (s *statementRuns) open(ctx context.Context) (*readSnapshot, error) {
 func (s *statementRuns) execute(ctx context.Context, r *readSnapshot, defining bool) (res *exec.Result, outdated bool, err error) {
 	t, q, env := s.t, s.q, s.env
 	if s.rows && (defining || r.mayMissDefinitions()) {
-		err = r.resolveDefinitions(q, env.Params, s.m.Schema)
+		err = r.resolveDefinitions(q, env.Params, &s.m, t.o.Info.DatabaseOID)
 	}
 	if err == nil {
 		err = t.checkSchema(q, env.Params, s.m, r)

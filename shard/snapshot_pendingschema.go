@@ -30,9 +30,9 @@ func (r *readSnapshot) mayMissDefinitions() bool {
 // resolveDefinitions reads the catalog rows that a plan uses, as the first reads of the snapshot. It thus meets the
 // intents of prepared DDL as it would those of rows (T8). It waits until such DDL is applied if it has committed at
 // or below the snapshot, and returns a restart error if the statement must see a commit above it. Statements on
-// other tables do not wait for the DDL's coordinator shard, unless planned, the router's catalog version or 0, is
-// newer than the shard's catalog.
-func (r *readSnapshot) resolveDefinitions(q *plan.Query, params []types.Value, planned uint64) error {
+// other tables do not wait for the DDL's coordinator shard, unless the router's catalog is newer than the shard's,
+// or other DDL may have outdated the plan.
+func (r *readSnapshot) resolveDefinitions(q *plan.Query, params []types.Value, m *statementContext, database types.OID) error {
 	cat := r.s.Catalog()
 	keys := usedRows(q, params, cat)
 	for _, rel := range q.Relations { // a new partition rewrites its parent, which no fragment names
@@ -43,7 +43,7 @@ func (r *readSnapshot) resolveDefinitions(q *plan.Query, params []types.Value, p
 	for i, key := range keys {
 		keys[i] = append([]byte{tablecodec.CatalogTag}, key...)
 	}
-	if planned > cat.Version() {
+	if m.Schema > cat.Version() || r.mayOutdatePlan(m, database) {
 		keys = append(keys, catalogcache.MarkKey)
 	}
 	for _, key := range keys {
@@ -65,6 +65,19 @@ func (r *readSnapshot) resolveDefinitions(q *plan.Query, params []types.Value, p
 		}
 	}
 	return nil
+}
+
+// mayOutdatePlan reports whether DDL that has committed above the snapshot may concern a router's first plan. A fragment
+// names no view or role, nor an object that now hides one of its own. So only the catalog's mark restarts such a statement.
+func (r *readSnapshot) mayOutdatePlan(m *statementContext, database types.OID) bool {
+	if r.fixed || m.Schema == 0 || m.Replanned {
+		return false
+	}
+	if r.s.catalogs.Pending.Applying(hlc.Max) { // before the cache is read, which has that DDL afterwards
+		return true
+	}
+	cat := r.s.Catalog()
+	return cat.Version() > max(uint64(r.at), m.Schema) && (m.Uses == nil || !cat.Spares(m.Schema, database, m.Uses))
 }
 
 // awaitResolution waits until a committed transaction's resolution is applied here. A primary logs the
