@@ -124,9 +124,10 @@ func (l *Lookup) Committed(key []byte, ts hlc.Timestamp) (v Version, ok bool, er
 }
 
 // unresolved is Committed for a version that is still an intent, as while a large commit is resolved part by part. The
-// intent of any later writer was prepared after ts.
+// intent of any later writer was prepared after ts. That of an earlier writer, which may have aborted, can be there only
+// if the Lookup predates the commit at ts.
 func (l *Lookup) unresolved(key []byte, ts hlc.Timestamp) (v Version, ok bool, err error) {
-	if !l.seeker.it.mayHaveIntent(key) {
+	if ts > l.visible || !l.seeker.it.mayHaveIntent(key) {
 		return Version{}, false, nil
 	}
 	l.seeker.from = l.seeker.from[:0] // the iterator moves

@@ -83,6 +83,49 @@ func compareCommitted(rt *rapid.T, s *Store, all []Version) {
 	}
 }
 
+// Committed returns an intent only if that belongs to the commit which its caller names.
+func TestCommittedAmongIntents(t *testing.T) {
+	s := openTest(t, vfs.NewMem())
+	defer closeTest(t, s)
+	var lsn wal.LSN
+	apply := func(e Effect) { lsn++; mustApply(t, s, lsn, e.Summarized(firstBytes{})) }
+	put := func(key, text string) *Batch {
+		return batchOf(func(b *Batch) { b.Put([]byte(key), fmt.Appendf(nil, "%-3000s", text)) })
+	}
+	lookup := func() *Lookup {
+		l, err := s.Lookup()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return l
+	}
+	expect := func(l *Lookup, key string, ts hlc.Timestamp, want string) {
+		t.Helper()
+		v, ok, err := l.Committed([]byte(key), ts)
+		if got := string(bytes.TrimSpace(v.Value)); err != nil || got != want || ok != (want != "") || ok && (v.Time != ts || len(v.Value) != 3000) {
+			t.Errorf("Committed(%s, %d) = %q of %d, %t, %v; want %q", key, ts, got, v.Time, ok, err, want)
+		}
+	}
+	apply(Commit(1, put("deleted", "first")))
+	apply(Prepare("aborted", 2, put("row", "aborted")))
+	early := lookup()
+	defer early.Close()
+	apply(Resolve("aborted", 0, nil))
+	apply(Prepare("entries", 3, put("entry", "second")))
+	apply(Prepare("rows", 4, put("row", "second")))
+	apply(Prepare("deletions", 5, batchOf(func(b *Batch) { b.Delete([]byte("deleted")) })))
+	apply(Resolve("entries", 6, nil))
+	apply(Prepare("later", 7, put("other", "undecided")))
+	between := lookup()
+	defer between.Close()
+
+	expect(early, "row", 6, "")
+	expect(between, "row", 6, "second")
+	expect(between, "deleted", 1, "first")
+	expect(between, "deleted", 6, "")
+	expect(between, "other", 6, "")
+}
+
 // Nodes may differ in what they store out of line, and must still compare as equal.
 func TestDigestsIgnoreWhereValuesAre(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {

@@ -158,17 +158,18 @@ type Lookup struct {
 	store   *Store
 	seeker  seeker
 	seek    []byte
-	decided decided // from before the iterator was opened
+	decided decided       // from before the iterator was opened
+	visible hlc.Timestamp // likewise
 }
 
 // Lookup returns a Lookup over the current state of the store.
 func (s *Store) Lookup() (*Lookup, error) {
-	marked := s.marked()
+	marked, visible := s.marked(), s.Visible()
 	it, err := s.newIter(pointRead)
 	if err != nil {
 		return nil, err
 	}
-	return &Lookup{store: s, seeker: seeker{it: it}, decided: marked}, nil
+	return &Lookup{store: s, seeker: seeker{it: it}, decided: marked, visible: visible}, nil
 }
 
 // ExpectScattered is [Reader.ExpectScattered] for At.
