@@ -70,8 +70,7 @@ func (g *group) describe() {
 	}
 }
 
-// compare waits until all nodes hold the same state at the same LSN, byte by byte, wherever they keep large values. It suits a
-// workload that deletes nothing, since each node removes deleted rows in its own time.
+// compare waits until all nodes hold the same state at the same LSN, byte by byte, wherever they keep large values.
 func (g *group) compare() {
 	s := g.sim
 	_ = s.within(time.Minute, "the nodes to become equal", func(ctx context.Context) error {

@@ -10,13 +10,20 @@ import (
 const (
 	versionSpace, outOfLineSpace = 4, 5
 	stubMark, patchMark          = 4, 8
-	movedFlag                    = 2
+	tombstoneFlag, movedFlag     = 1, 2
 
 	suffixBytes     = 9
 	stubHeaderBytes = 21
 	piecesAt        = 26 // in a patch, the number of pieces
 	pieceBytes      = 12
+
+	intentSuffix = "\x00\x00\x00\x00\x00\x00\x00\x00\x09"
 )
+
+// isDeletion reports whether a stored pair is a version that deletes its key.
+func isDeletion(key, value []byte) bool {
+	return key[0] == versionSpace && !strings.HasSuffix(string(key), intentSuffix) && len(value) > 0 && value[0]&tombstoneFlag != 0
+}
 
 // storedRows is the pairs of a store's versions and out-of-line values. Each node decides for itself which values it
 // stores out of line, and when an anchor becomes a remnant, so replicas are compared by content.
@@ -44,7 +51,7 @@ func (r storedRows) content(key string) string {
 
 // parts returns the header and the whole value of a version or intent that is no patch.
 func (r storedRows) parts(key string) (header, value string) {
-	stored, isIntent := r[key], strings.HasSuffix(key, strings.Repeat("\x00", 8)+"\x09")
+	stored, isIntent := r[key], strings.HasSuffix(key, intentSuffix)
 	if !strings.HasPrefix(stored, string(rune(stubMark))) {
 		return cutHeader(stored, isIntent)
 	}

@@ -31,7 +31,7 @@ var derivedKey = []byte("\x01derived")
 // isListRecord reports whether a derived key is that of a list's directory record (docs/format/vectors.md).
 func isListRecord(key []byte) bool { return len(key) == 12 && key[1] == 'i' && key[6] == 'd' }
 
-// exportState takes a node's state; of each key only the newest version if others may
+// exportState takes a node's state; of each key only the newest version, and no deletion, if others may
 // have been removed as garbage, which each node does in its own time.
 func exportState(ctx context.Context, s *shard.Shard, newest bool) (*state, error) {
 	st := &state{pairs: map[string]string{}, lists: map[string]uint64{}}
@@ -56,7 +56,8 @@ func exportState(ctx context.Context, s *shard.Shard, newest bool) (*state, erro
 		prefix := key[:max(0, len(key)-int(key[len(key)-1]))] // the rest is the version
 		again := newest && len(prefix) < len(key) && bytes.Equal(prefix, last)
 		last = append(last[:0], prefix...)
-		if !again && !bytes.HasPrefix(key, horizonKey) && !bytes.HasPrefix(key, derivedKey) {
+		garbage := again || newest && isDeletion(key, value)
+		if !garbage && !bytes.HasPrefix(key, horizonKey) && !bytes.HasPrefix(key, derivedKey) {
 			st.pairs[string(key)] = string(value)
 		}
 		return nil
