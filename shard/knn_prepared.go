@@ -35,7 +35,7 @@ func (n *vectorSearch) preparedParts(yield func(preparedPart) bool) {
 			return
 		}
 	}
-	if n.ordered.selection == nil {
+	if n.ordered.selection == nil || seeded("an order lists its prepared rows") {
 		return
 	}
 	for _, rows := range n.unordered {

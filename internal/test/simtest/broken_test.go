@@ -26,6 +26,7 @@ func TestFindsBrokenBuild(t *testing.T) {
 		{"a write that was given up is refused", "FAILURE: late: ", (*sim).delaysRequests},
 		{"T13 only a serving primary says not prepared", "FAILURE: (torn|lost): ", sharded},
 		{"collection keeps an anchor", "FAILURE: .*dangling reference", func(*sim) bool { return true }},
+		{"an order lists its prepared rows", "FAILURE: torn: a search", (*sim).searchesAmidParts},
 		{"a key outside the data space may have no suffix", "FAILURE: .*panic: .*index out of range", func(s *sim) bool { return !s.hasLargeVectors() }},
 	} {
 		t.Run(bug.rule, func(t *testing.T) {

@@ -50,7 +50,8 @@ func (w *workload) check() {
 		s.groups[0].compare()
 		_ = w.atRouter(2*time.Minute, "a repair of the healthy cluster", w.checkRepair)
 	}
-	_ = w.atRouter(time.Minute, "a balanced read on a standby", w.checkBalance)
+	// A standby must first be warm, and with the smallest thresholds it warms eight rows a second.
+	_ = w.atRouter(3*time.Minute, "a balanced read on a standby", w.checkBalance)
 	_ = w.atRouter(20*time.Second, "the last read", w.checkWrites)
 }
 

@@ -3,7 +3,8 @@
 // torn, invented and doubled writes, for duplicate unique keys, and for processes that panic or stop.
 //
 // An odd seed draws one shard and a router, with clients at the router, the primary or a standby.
-// Some odd seeds add a proxy, or a standby that follows another.
+// Some odd seeds add a proxy, or a standby that follows another. Unless the mode is async, a client searches
+// through an order between the resolved parts of a large commit, and must see all of that or none.
 // An even seed draws up to three shards and two routers. Its clients commit across shards, compete
 // for the keys of a global index, load tables that have vector indexes and change their placement, run DDL, and move slots or
 // add and remove shards. In both, one client reads from standbys through a router, and checks how stale

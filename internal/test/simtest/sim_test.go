@@ -177,6 +177,9 @@ func (s *sim) run() {
 			time.Sleep(quiet)
 			s.replaceCascadingDisk()
 		}
+		if s.searchesAmidParts() {
+			w.parted.begin(stream(s.seed, 79))
+		}
 		if s.lacksMemory() {
 			s.restartWith(scarceTxBytes)
 		}

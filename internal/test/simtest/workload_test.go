@@ -54,6 +54,7 @@ type workload struct {
 	definer  definer
 	notifier notifier
 	outbox   outbox
+	parted   partSearcher
 	running  context.Context // ends when the clients are to stop
 	mu       struct {
 		sync.Mutex
@@ -70,7 +71,7 @@ func newWorkload(s *sim) *workload {
 	w := &workload{sim: s, host: s.net.Host("client"), tables: []string{"keyed", "loose"}}
 	w.loader, w.tended.loader = loader{w: w, prefix: "vectors"}, loader{w: w, prefix: "tended"}
 	w.branch.w, w.definer.w, w.notifier.w, w.mu.turns = w, w, w, map[string]bool{}
-	w.outbox.w = w
+	w.outbox.w, w.parted.w = w, w
 	if s.shape.sharded() {
 		w.tables = append(w.tables, "claims")
 	}
@@ -289,6 +290,9 @@ func (w *workload) start() (stop func()) {
 	if s.hasLargeVectors() {
 		add(router, time.Second, (&patcher{w: w}).workOnce)
 		add(router, time.Second, (&tallier{w: w}).workOnce)
+	}
+	if s.searchesAmidParts() {
+		add(router, 3*time.Second, w.parted.workOnce)
 	}
 	return func() {
 		cancel()
