@@ -73,3 +73,15 @@ func TestApply(t *testing.T) {
 		}
 	}
 }
+
+// TestLostReservation has another transaction take the reserved numbers, as it can after a restart of the shard that held them.
+func TestLostReservation(t *testing.T) {
+	cat, _, err := catalog.Bootstrap("db", "helios", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := &racing{t: t, stmt: parse(t, "CREATE TABLE a ()"), other: "CREATE TABLE b ()", newest: cat.In(catalog.DatabaseOID), reserved: cat.NextOID()}
+	if _, _, err := Apply(t.Context(), r, r.newest, r.stmt); types.CodeOf(err) != "40001" {
+		t.Errorf("got %v, want 40001", err)
+	}
+}
