@@ -149,7 +149,7 @@ func locate(n *balance.Node, conn *remote.Conn) {
 	n.Locate(func() balance.Distance {
 		peer, ok := conn.RemoteAddr().(*net.TCPAddr)
 		if !ok {
-			return balance.Elsewhere
+			return balance.Detoured
 		}
 		return balance.DistanceOf(peer.AddrPort().Addr(), ownNetworks())
 	})

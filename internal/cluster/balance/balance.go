@@ -39,8 +39,9 @@ func (n Need) metBy(r *Round) bool { return r != nil && r.Number > n.After && !r
 // Nodes is what a router knows of the nodes of all shards. The zero value knows none. Only Node.Leave and
 // Node.Locate may be called concurrently with other methods.
 type Nodes struct {
-	latest *Round
-	shards map[cluster.ShardID]*shard
+	latest   *Round
+	gathered int // rounds
+	shards   map[cluster.ShardID]*shard
 }
 
 type shard struct {
@@ -107,6 +108,7 @@ func (all *Nodes) Gathered(m *cluster.Map, r *Round) (probes []Probe) {
 	if r != nil {
 		all.latest = r
 	}
+	all.gathered++
 	known := all.shards
 	all.shards = make(map[cluster.ShardID]*shard, len(m.Shards))
 	for _, mapped := range m.Shards {
@@ -121,6 +123,9 @@ func (all *Nodes) Gathered(m *cluster.Map, r *Round) (probes []Probe) {
 		if s.follow(mapped); r != nil {
 			_, answered := r.Covered[mapped.ID]
 			s.silent = !answered
+		}
+		if all.gathered%detouredRounds == 0 {
+			s.forgetDetours()
 		}
 		for _, n := range s.standbys {
 			p := Probe{n, r}

@@ -110,3 +110,34 @@ func TestNearNodes(t *testing.T) {
 	expect(far, 6, "4 4 4")
 	expect(host, 1, "11 0 1")
 }
+
+// TestDetouredNode locates a standby through a detour. It gets few reads while that lasts, and its share afterwards.
+func TestDetouredNode(t *testing.T) {
+	m := &cluster.Map{Shards: []cluster.Shard{{
+		ID: 1, State: cluster.Active, Primary: "a", Nodes: []cluster.Node{{ID: "a", SQL: "a"}, {ID: "b", SQL: "b"}},
+	}}}
+	var all Nodes
+	var rounds uint64
+	standbyReads := func(distance Distance) (reads int) {
+		for range 4 * detouredRounds {
+			rounds++
+			for _, p := range all.Gathered(m, &Round{Number: rounds, At: 1, Covered: map[cluster.ShardID][]cluster.ShardID{1: nil}}) {
+				p.Done(Confirmed)
+			}
+			n := all.Pick(1, 1)
+			if n.Leave(); n.Primary {
+				n.Locate(func() Distance { return SameSubnet })
+			} else {
+				n.Locate(func() Distance { return distance })
+				reads++
+			}
+		}
+		return reads
+	}
+	if reads := standbyReads(Detoured); reads > 5 {
+		t.Errorf("%d reads take the detour", reads)
+	}
+	if reads := standbyReads(SameSubnet); reads < detouredRounds {
+		t.Errorf("%d reads after the detour", reads)
+	}
+}

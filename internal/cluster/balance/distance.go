@@ -12,7 +12,11 @@ const (
 	SameHost
 	SameSubnet
 	Elsewhere
+	Detoured // reached through another process, which says nothing of its distance once that detour has ended
 )
+
+// detouredRounds is the number of rounds after which the next read locates a Detoured node again.
+const detouredRounds = 32
 
 // DistanceOf returns the distance of an address from a host whose interfaces have these addresses and masks.
 func DistanceOf(node netip.Addr, own []netip.Prefix) Distance {
@@ -35,6 +39,14 @@ func DistanceOf(node netip.Addr, own []netip.Prefix) Distance {
 func (n *Node) Locate(distance func() Distance) {
 	if n != nil && n.distance.Load() == int32(Unknown) {
 		n.distance.Store(int32(distance()))
+	}
+}
+
+// forgetDetours makes the distance of each Detoured node unknown.
+func (s *shard) forgetDetours() {
+	s.primary.distance.CompareAndSwap(int32(Detoured), int32(Unknown))
+	for _, n := range s.standbys {
+		n.distance.CompareAndSwap(int32(Detoured), int32(Unknown))
 	}
 }
 
