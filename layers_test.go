@@ -44,6 +44,7 @@ var layers = map[string]layer{
 	"internal/optional":           {-1, nil},
 	"internal/integrity":          {-0.5, []string{"types"}},
 	"internal/shard/transfer":     {0.5, []string{"internal/integrity", "wal"}},
+	"internal/standin":            {-0.5, []string{"types"}},
 	"internal/admission":          {-0.5, []string{"types"}},
 	"internal/spillmap":           {0, []string{"internal/admission", "types"}},
 	"internal/keyfile":            {0, nil},
@@ -79,7 +80,7 @@ var layers = map[string]layer{
 	"internal/sql/pghash": {0, []string{"types"}},
 
 	"txn":         {2, []string{"internal/monitor/stmttrace", "internal/shard/serial", "internal/sql/tablelock", "hlc", "storage", "types"}},
-	"sql/catalog": {2, []string{"internal/sql/collation", "internal/sql/pghash", "internal/sql/tsearch", "sql", "types"}},
+	"sql/catalog": {2, []string{"internal/standin", "internal/sql/collation", "internal/sql/pghash", "internal/sql/tsearch", "sql", "types"}},
 	"vectorpart":  {2, []string{"centroids", "cluster", "distance", "internal/keysort", "internal/throttle"}},
 	"vecindex":    {2, []string{"centroids", "distance", "internal/deferral"}},
 
@@ -137,7 +138,7 @@ var layers = map[string]layer{
 
 	"sql/temp": {5, []string{"internal/admission", "internal/spillmap", "sql/builtin", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "types"}},
 
-	"internal/shard/tablecodec": {5, []string{"internal/sql/ir", "internal/sql/maxsim", "internal/sql/inverted", "cluster", "placement", "sql/builtin", "sql/catalog", "sql/exec", "sql/plan", "storage", "types", "vecindex"}},
+	"internal/shard/tablecodec": {5, []string{"internal/standin", "internal/sql/ir", "internal/sql/maxsim", "internal/sql/inverted", "cluster", "placement", "sql/builtin", "sql/catalog", "sql/exec", "sql/plan", "storage", "types", "vecindex"}},
 
 	"internal/shard/commit":       {5, []string{"internal/shard/record", "internal/throttle", "hlc", "types", "wal"}},
 	"internal/shard/txntable":     {6, []string{"internal/cluster/shardproto", "internal/cluster/staged", "internal/shard/commit", "internal/shard/record", "internal/shard/serial", "hlc", "storage", "twophase", "txn", "types", "wal"}},
@@ -154,7 +155,7 @@ var layers = map[string]layer{
 	"internal/cluster/liveness":   {2, []string{"internal/retry", "cluster", "types"}},
 	"internal/cluster/rowid":      {2, []string{"internal/retry", "consensus", "types"}},
 	"internal/cluster/wallclock":  {2, []string{"internal/retry"}},
-	"internal/shard/conform":      {6, []string{"internal/cluster/shardproto", "internal/shard/tablecodec", "sql", "sql/builtin", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "types"}},
+	"internal/shard/conform":      {6, []string{"internal/standin", "internal/cluster/shardproto", "internal/shard/tablecodec", "sql", "sql/builtin", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "types"}},
 	"internal/cluster/redundancy": {6.5, []string{"cluster", "consensus", "ha", "types"}},
 	"internal/cluster/repair": {6.5, []string{
 		"internal/changes/pgclient", "internal/cluster/copystatus", "internal/cluster/protocol", "internal/cluster/shardproto", "internal/retry",
@@ -192,7 +193,7 @@ var layers = map[string]layer{
 		"internal/sql/notify", "internal/sql/recheck",
 		"internal/cluster/balance", "internal/cluster/relay", "internal/cluster/shardproto", "internal/cluster/staged",
 		"internal/cluster/autoplace",
-		"internal/deferral", "internal/retry",
+		"internal/deferral", "internal/retry", "internal/standin",
 		"internal/changes/history", "internal/cluster/protocol", "internal/shard/tablecodec",
 		"internal/memlimit", "internal/monitor/recall", "internal/monitor/routers", "internal/monitor/sqlmetrics", "internal/throttle",
 		"session", "sql/builtin", "sql/catalog", "centroids", "cluster", "distance", "sql/ddl", "sql/exec", "hashring", "hlc",

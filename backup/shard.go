@@ -74,10 +74,14 @@ func shardTables(ctx context.Context, s *state) (tables []shardTable, err error)
 		if err != nil {
 			return nil, err
 		}
-		tables = append(tables, shardTable{rel, s.table(rel.OID), codec.Missing, &shardproto.RestoredTable{
+		description := &shardproto.RestoredTable{
 			Table: rel.OID, At: uint64(s.at), Types: codec.Types, Missing: types.AppendRow(nil, codec.Types, codec.Missing),
 			History: &shardproto.TableHistory{Emptied: rel.LastEmptied(), Converted: rel.Rewrites.Columns, Heirs: heirsOf(s.cat, rel.OID)},
-		}})
+		}
+		for _, t := range codec.Types {
+			description.UserTypes.Add(t)
+		}
+		tables = append(tables, shardTable{rel, s.table(rel.OID), codec.Missing, description})
 	}
 	slices.SortFunc(tables, func(a, b shardTable) int { return cmp.Compare(a.old.OID, b.old.OID) })
 	return tables, nil

@@ -7,6 +7,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/standin"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -97,7 +98,7 @@ var rowListType = types.T(types.ArrayOf(types.ByteaOID))
 func columnTypes(rel *catalog.Relation) []types.Type {
 	columns := make([]types.Type, len(rel.Columns))
 	for i, c := range rel.Columns {
-		columns[i] = c.Type
+		columns[i] = standin.Type(c.Type, c.Dropped)
 	}
 	return columns
 }

@@ -57,6 +57,7 @@ func (r *restoring) run(ctx context.Context, rows []byte) ([]shardproto.Damage, 
 	case r.from.Mark != nil:
 		return nil, nil
 	}
+	r.from.UserTypes.Register()
 	// The rows have today's definition, and must not show in a branch that was made before.
 	r.at = max(hlc.Timestamp(r.from.At), hlc.Timestamp(r.cat.Version()).Next())
 	if exists {

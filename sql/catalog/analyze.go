@@ -9,6 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/heliosdb/helios/internal/standin"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -140,7 +141,7 @@ func (s *Sample) Encode(rel *Relation) []byte {
 func columnTypes(rel *Relation) []types.Type {
 	out := make([]types.Type, len(rel.Columns))
 	for i, c := range rel.Columns {
-		out[i] = c.Type
+		out[i] = standin.Type(c.Type, c.Dropped)
 	}
 	return out
 }

@@ -39,12 +39,13 @@ type Damage struct {
 // RestoredTable is the first argument of RestoreRows, as JSON. It describes the second: rows of a table
 // as a backup has them, or the position of a sequence.
 type RestoredTable struct {
-	Table   types.OID     `json:"table"`
-	At      uint64        `json:"at"`                // the backup's timestamp
-	Types   []types.Type  `json:"types,omitempty"`   // of all columns, the dropped ones too
-	Missing []byte        `json:"missing,omitempty"` // a stored row: the values of columns that a row is too old to have
-	Mark    *Mark         `json:"mark,omitempty"`
-	History *TableHistory `json:"history,omitempty"` // release 0.4.0 neither sends nor reads it
+	Table     types.OID     `json:"table"`
+	At        uint64        `json:"at"`                // the backup's timestamp
+	Types     []types.Type  `json:"types,omitempty"`   // of all columns, the dropped ones too
+	Missing   []byte        `json:"missing,omitempty"` // a stored row: the values of columns that a row is too old to have
+	Mark      *Mark         `json:"mark,omitempty"`
+	History   *TableHistory `json:"history,omitempty"`  // release 0.4.0 neither sends nor reads it
+	UserTypes UserTypes     `json:"userTypes,omitzero"` // likewise up to release 0.5.0
 }
 
 // TableHistory is what the backup's catalog says of a table's past, for comparison with today's.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/standin"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -65,7 +66,7 @@ func New(ctx context.Context, cat *catalog.Catalog, old []types.Type, to *tablec
 	}
 	for i := range c.old {
 		now := &to.Rel.Columns[i]
-		if ddl.SameStored(old[i], now.Type) {
+		if ddl.SameStored(old[i], now.Type) || old[i] == standin.Type(now.Type, now.Dropped) {
 			continue
 		}
 		if c.retypes = true; !now.Dropped {

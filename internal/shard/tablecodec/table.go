@@ -9,6 +9,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/standin"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -23,7 +24,7 @@ import (
 type Table struct {
 	Rel      *catalog.Relation
 	Placer   *placement.Placer
-	Types    []types.Type // of the columns
+	Types    []types.Type // of the columns; a dropped one may have a stand-in
 	Missing  types.Row    // the values of columns in rows that were written before the column was added
 	Indexes  []*Index     // all indexes that have entries: secondary ones, and an ordered primary key
 	Vectors  []*Index     // the vector indexes among them
@@ -135,7 +136,10 @@ func CompileColumns(ctx context.Context, cat *catalog.Catalog, rel *catalog.Rela
 			t.dropped = append(t.dropped, i)
 		}
 	}
-	t.layout = readerLayout(t.Types)
+	t.layout = readerLayout(t.Types) // of the catalog's types, which are the same in all processes
+	for _, i := range t.dropped {
+		t.Types[i] = standin.Type(t.Types[i], true)
+	}
 	var err error
 	t.Missing, err = exec.MissingValues(ctx, rel, IndexEnv(cat, rel))
 	return t, err

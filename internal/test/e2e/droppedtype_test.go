@@ -1,0 +1,54 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"fmt"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/heliosdb/helios/backup"
+)
+
+// TestValuesOfDroppedTypes works on rows whose dropped columns still have values of dropped types. It needs new processes,
+// because a process knows every type that it has ever read in a catalog.
+func TestValuesOfDroppedTypes(t *testing.T) {
+	t.Parallel()
+	c := start(t, "HELIOS_SHARDS=2")
+	run := func(text string) string { return psql(t, c.url, text, "-qAt", "-v", "ON_ERROR_STOP=1") }
+	a := startArchiver(t, c.url, c.repository())
+	run(`CREATE TYPE mood AS ENUM ('low'); CREATE TYPE pair AS (m mood, n int); CREATE TYPE span AS RANGE (subtype = float8);
+		CREATE TABLE kept (id int PRIMARY KEY, m mood, ms mood[], p pair, ps pair[], s span, n int, v vector(300));
+		INSERT INTO kept SELECT i, 'low', '{low}', '(low,1)', '{"(low,1)"}', '[1,2]', i, array_fill(i, '{300}')::vector FROM generate_series(1, 200) i;
+		CREATE TABLE restored (LIKE kept INCLUDING ALL); INSERT INTO restored TABLE kept; ANALYZE;
+		CREATE TABLE early (LIKE kept INCLUDING ALL); INSERT INTO early TABLE kept; ALTER TABLE early DROP m, DROP p`)
+	a.await(backup.PointAt(time.Now()))
+	a.end(syscall.SIGTERM)
+	var later strings.Builder // moves the types out of the catalogs that a start reads
+	for i := range 50 {
+		fmt.Fprintf(&later, "CREATE TABLE later%d ();\n", i)
+	}
+	run("ALTER TABLE restored ALTER m TYPE text, ALTER p TYPE text")
+	run("DROP TYPE pair, span CASCADE; DROP TYPE mood CASCADE;" + later.String() + "CHECKPOINT")
+	c.script("down", c.dir)
+	c.script("up", c.dir)
+	c.awaitStandbys()
+
+	c.follow(restoreShard, 1, 0)
+	c.follow(restoreShard, 2, 0)
+	mustRun(t, "check", "--url", c.url)
+	got := run(`SET client_min_messages = warning;
+		UPDATE kept SET n = n + 1 WHERE id = 1; UPDATE kept SET n = n + 1 WHERE id <= 10; UPDATE kept SET id = -id WHERE id BETWEEN 11 AND 20;
+		DELETE FROM kept WHERE id = 21; DELETE FROM kept WHERE id BETWEEN 22 AND 30;
+		INSERT INTO kept (id) VALUES (31) ON CONFLICT (id) DO UPDATE SET n = kept.n + 100;
+		CREATE INDEX ON kept (n); CREATE INDEX ON kept ((n + 1)); CREATE INDEX ON kept USING hnsw (v vector_l2_ops); ANALYZE;
+		SELECT id FROM kept ORDER BY v <-> array_fill(50, '{300}')::vector LIMIT 1;
+		ALTER TABLE kept SET (helios.shard_key = 'n'); ALTER TABLE restored ALTER n TYPE bigint;
+		SELECT count(*), sum(n) FROM kept; SELECT count(*), sum(n), m, p FROM restored GROUP BY m, p`)
+	if want := "50\n190|19956\n200|20100|low|(low,1)\n"; got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
+	}
+	mustRun(t, "check", "--url", c.url)
+}
