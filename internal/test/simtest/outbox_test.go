@@ -88,7 +88,9 @@ func (o *outbox) check(ctx context.Context, conn *pgconn.PgConn) error {
 		return err
 	}
 	events, err := readOutbox(ctx, conn)
-	if err != nil {
+	if o.w.sim.excusesLostSlot(err) {
+		return nil
+	} else if err != nil {
 		return err
 	}
 	for _, x := range o.sent {

@@ -21,6 +21,17 @@ const createSlot = `SET helios.max_pin_age = '20d'; SELECT pg_create_logical_rep
 
 var decodedInsert = regexp.MustCompile(`^table public\.keyed: INSERT: id\[bigint\]:(\d+)`)
 
+// excusesLostSlot reports whether an error is the loss of a slot to a change of placement, which no slot survives in a
+// cluster that is held below protocol.Identity.
+func (s *sim) excusesLostSlot(err error) bool {
+	refusal, refused := errors.AsType[*pgconn.PgError](err)
+	if !refused || !strings.Contains(refusal.Detail, "placement strategy") || s.firstProtocol() >= protocol.Identity {
+		return false
+	}
+	s.trace("the slot is lost: %v", err)
+	return true
+}
+
 // checkSlot requires that the slot has one insert for each row of keyed, wherever the row has moved since.
 func (w *workload) checkSlot(ctx context.Context, conn *pgconn.PgConn) error {
 	rows, err := readIDs(ctx, conn, "keyed")
@@ -28,9 +39,7 @@ func (w *workload) checkSlot(ctx context.Context, conn *pgconn.PgConn) error {
 		return err
 	}
 	changes, err := query(ctx, conn, "SELECT data FROM pg_logical_slot_peek_changes('lagging', NULL, NULL)")
-	refusal, refused := errors.AsType[*pgconn.PgError](err)
-	if refused && strings.Contains(refusal.Detail, "placement strategy") && w.sim.firstProtocol() < protocol.Identity {
-		w.sim.trace("the slot is lost: %v", err)
+	if w.sim.excusesLostSlot(err) {
 		return nil
 	} else if err != nil {
 		return err
