@@ -43,7 +43,7 @@ func Apply(ctx context.Context, tx Transaction, cat *catalog.Catalog, stmt sql.S
 		var needed catalog.Footprint
 		if err == nil {
 			needed, err = footprint(stmt, change, reads)
-		} else if held.OIDs > 0 && cat.Given(first) { // the shard that held the locks has restarted or failed over
+		} else if types.CodeOf(err) == "XX000" && held.OIDs > 0 && cat.Given(first) { // the shard that held the locks has restarted or failed over
 			err = types.Errorf("40001", "could not serialize access: another transaction has taken the object numbers of this definition")
 		}
 		missing, lacks := without(needed, held)

@@ -80,8 +80,10 @@ func TestLostReservation(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &racing{t: t, stmt: parse(t, "CREATE TABLE a ()"), other: "CREATE TABLE b ()", newest: cat.In(catalog.DatabaseOID), reserved: cat.NextOID()}
-	if _, _, err := Apply(t.Context(), r, r.newest, r.stmt); types.CodeOf(err) != "40001" {
-		t.Errorf("got %v, want 40001", err)
+	for other, want := range map[string]string{"CREATE TABLE b ()": "40001", "CREATE TABLE a ()": "42P07"} {
+		r := &racing{t: t, stmt: parse(t, "CREATE TABLE a ()"), other: other, newest: cat.In(catalog.DatabaseOID), reserved: cat.NextOID()}
+		if _, _, err := Apply(t.Context(), r, r.newest, r.stmt); types.CodeOf(err) != want {
+			t.Errorf("after %s: got %v, want %s", other, err, want)
+		}
 	}
 }
