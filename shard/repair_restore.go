@@ -134,6 +134,11 @@ func (r *restoring) changesOf(rel *catalog.Relation, bound types.OID) rowChanges
 func (r *restoring) inheritedChanges(parent, heir *catalog.Relation) rowChanges {
 	c := r.changesOf(parent, heir.OID)
 	c.types = typesInBranch(c.types, parent, r.cat.BranchOf(heir).Tables[heir.OID])
+	for i, own := range c.types {
+		if types.Lookup(own.OID) == nil { // the branch has dropped its copy
+			c.types[i] = r.from.Types[i]
+		}
+	}
 	c.emptied = c.emptied || heir.LastEmptied() != 0
 	c.converted = slices.AppendSeq(c.converted, maps.Keys(heir.Rewrites.Columns))
 	return c

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"slices"
 	"strings"
 
 	"github.com/heliosdb/helios/conflict"
@@ -66,18 +67,42 @@ func (m *Manager) open(ctx context.Context, database types.OID) (s *snapshot, er
 			return nil, err
 		}
 		if inherited, ok := s.Tables[rel.OID]; ok {
-			origin, err := inherited.Relation()
-			if err != nil {
-				return nil, err
-			}
-			origin.Database = rel.Database
-			if t.origin, err = rowsync.NewTable(ctx, s.cat, origin); err != nil {
+			if t.origin, err = s.originOf(ctx, rel, inherited); err != nil {
 				return nil, err
 			}
 		}
 		s.tables = append(s.tables, t)
 	}
 	return s, nil
+}
+
+// originOf returns the definition by which to read the inherited rows of a table. Where the branch has dropped its copy of a
+// column's type, the parent's stands in, which has the same stored form. If the parent's table has changed too, the column
+// counts as dropped.
+func (s *snapshot) originOf(ctx context.Context, rel *catalog.Relation, inherited catalog.BranchTable) (*rowsync.Table, error) {
+	base, hasBase := s.cat.ByOID(inherited.Base)
+	inherited.Columns = slices.Clone(inherited.Columns)
+	for i, c := range inherited.Columns {
+		switch {
+		case !s.lacksTypeOf(c):
+		case hasBase && base.Fingerprint() == inherited.BaseFingerprint:
+			inherited.Columns[i].Type, inherited.Columns[i].Missing = base.Columns[i].Type, base.Columns[i].Missing
+		default:
+			inherited.Columns[i] = catalog.Column{Num: c.Num, Name: c.Name, Type: c.Type, Dropped: true}
+		}
+	}
+	origin, err := inherited.Relation()
+	if err != nil {
+		return nil, err
+	}
+	origin.Database = rel.Database
+	return rowsync.NewTable(ctx, s.cat, origin)
+}
+
+func (s *snapshot) lacksTypeOf(c catalog.Column) bool {
+	_, isEnum := s.cat.EnumByOID(c.Type.OID &^ 1)
+	_, isComposite := s.cat.CompositeByOID(c.Type.OID)
+	return !c.Dropped && types.IsUserDefined(c.Type.OID) && !isEnum && !isComposite
 }
 
 // A chunk of differences ends at either bound.

@@ -12,8 +12,20 @@ import (
 	"github.com/heliosdb/helios/backup"
 )
 
-// TestValuesOfDroppedTypes works on rows whose dropped columns still have values of dropped types. It needs new processes,
-// because a process knows every type that it has ever read in a catalog.
+// forgetDroppedTypes restarts the cluster, because a process knows every type that it has ever read in a catalog. More DDL
+// first moves the dropped ones out of the catalogs that a start reads.
+func (c *cluster) forgetDroppedTypes() {
+	var later strings.Builder
+	for i := range 50 {
+		fmt.Fprintf(&later, "CREATE TABLE later%d ();\n", i)
+	}
+	psql(c.t, c.url, later.String()+"CHECKPOINT", "-v", "ON_ERROR_STOP=1")
+	c.script("down", c.dir)
+	c.script("up", c.dir)
+	c.awaitStandbys()
+}
+
+// TestValuesOfDroppedTypes works on rows whose dropped columns still have values of dropped types.
 func TestValuesOfDroppedTypes(t *testing.T) {
 	t.Parallel()
 	c := start(t, "HELIOS_SHARDS=2")
@@ -26,15 +38,11 @@ func TestValuesOfDroppedTypes(t *testing.T) {
 		CREATE TABLE early (LIKE kept INCLUDING ALL); INSERT INTO early TABLE kept; ALTER TABLE early DROP m, DROP p`)
 	a.await(backup.PointAt(time.Now()))
 	a.end(syscall.SIGTERM)
-	var later strings.Builder // moves the types out of the catalogs that a start reads
-	for i := range 50 {
-		fmt.Fprintf(&later, "CREATE TABLE later%d ();\n", i)
-	}
 	run("ALTER TABLE restored ALTER m TYPE text, ALTER p TYPE text")
-	run("DROP TYPE pair, span CASCADE; DROP TYPE mood CASCADE;" + later.String() + "CHECKPOINT")
-	c.script("down", c.dir)
-	c.script("up", c.dir)
-	c.awaitStandbys()
+	run("CALL helios.create_branch('later')")
+	psql(t, inDatabase(c.url, "later"), "DROP TYPE pair, mood CASCADE", "-v", "ON_ERROR_STOP=1")
+	run("DROP TYPE pair, span CASCADE; DROP TYPE mood CASCADE")
+	c.forgetDroppedTypes()
 
 	c.follow(restoreShard, 1, 0)
 	c.follow(restoreShard, 2, 0)
@@ -47,8 +55,31 @@ func TestValuesOfDroppedTypes(t *testing.T) {
 		SELECT id FROM kept ORDER BY v <-> array_fill(50, '{300}')::vector LIMIT 1;
 		ALTER TABLE kept SET (helios.shard_key = 'n'); ALTER TABLE restored ALTER n TYPE bigint;
 		SELECT count(*), sum(n) FROM kept; SELECT count(*), sum(n), m, p FROM restored GROUP BY m, p`)
-	if want := "50\n190|19956\n200|20100|low|(low,1)\n"; got != want {
+	got += psql(t, inDatabase(c.url, "later"), "UPDATE kept SET n = 1; SELECT sum(n) FROM kept", "-qAt")
+	if want := "50\n190|19956\n200|20100|low|(low,1)\n200\n"; got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
 	mustRun(t, "check", "--url", c.url)
+}
+
+// TestBranchThatDroppedTypes compares and merges a branch that has dropped the types of its inherited rows.
+func TestBranchThatDroppedTypes(t *testing.T) {
+	t.Parallel()
+	c := start(t, "HELIOS_SHARDS=1")
+	run := func(database, text string) string {
+		return psql(t, inDatabase(c.url, database), text, "-qAt", "-v", "ON_ERROR_STOP=1")
+	}
+	run("heliosdb", `CREATE TYPE mood AS ENUM ('low'); CREATE TYPE pair AS (m mood, n int);
+		CREATE TABLE t (id int PRIMARY KEY, m mood, p pair, n int); INSERT INTO t VALUES (1, 'low', '(low,1)', 1), (2, 'low', '(low,1)', 2);
+		ALTER TABLE t ADD added mood DEFAULT 'low'`)
+	for _, branch := range []string{"merged", "late"} {
+		run("heliosdb", "CALL helios.create_branch('"+branch+"')")
+		run(branch, "ALTER TABLE t ALTER m TYPE text; DROP TYPE pair, mood CASCADE; UPDATE t SET n = 7 WHERE id = 1")
+	}
+	c.forgetDroppedTypes()
+	const diff = "SELECT old ->> 'm', old ->> 'added', old ->> 'n', new ->> 'n' FROM helios.diff('%s') WHERE operation = 'update' AND key ->> 'id' = '1';"
+	got := run("heliosdb", fmt.Sprintf("SET client_min_messages = warning;"+diff+"CALL helios.merge_branch('merged'); SELECT * FROM t ORDER BY id;"+diff, "merged", "late"))
+	if want := "low|low|1|7\n1|low|7\n2|low|2\n||1|7\n"; got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
+	}
 }
