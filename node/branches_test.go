@@ -257,6 +257,7 @@ func TestS41BranchPush(t *testing.T) {
 	wantPush("CREATE TYPE mood AS ENUM ('a'); CREATE TABLE moods (m mood)", 0)
 	mustExec(t, dev, "ALTER TYPE mood ADD VALUE 'b'")
 	wantPush("INSERT INTO moods VALUES ('b')", 1)
+	wantPush("ALTER TABLE t ALTER id TYPE bigint USING id + 1000; UPDATE t SET n = 5 WHERE id = 1003", 1) // which helios.diff refuses
 
 	following, ended := push, make(chan struct{})
 	following.Follow = true

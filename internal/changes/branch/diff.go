@@ -2,6 +2,7 @@ package branch
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
@@ -30,7 +31,8 @@ type snapshot struct {
 // table is a table or materialized view of a branch.
 type table struct {
 	*rowsync.Table
-	origin *rowsync.Table // at the branch point; nil if the branch has created it
+	origin     *rowsync.Table // at the branch point; nil if the branch has created it
+	unreadable string         // a column of origin whose type is unknown, if there is one
 
 	// each sets these if the branch has given inherited rows other keys, and if it has deleted a row
 	// under a key that the parent never had. With both, an inherited row may be gone without a trace.
@@ -67,42 +69,13 @@ func (m *Manager) open(ctx context.Context, database types.OID) (s *snapshot, er
 			return nil, err
 		}
 		if inherited, ok := s.Tables[rel.OID]; ok {
-			if t.origin, err = s.originOf(ctx, rel, inherited); err != nil {
+			if err := t.inherit(ctx, s.cat, inherited); err != nil {
 				return nil, err
 			}
 		}
 		s.tables = append(s.tables, t)
 	}
 	return s, nil
-}
-
-// originOf returns the definition by which to read the inherited rows of a table. Where the branch has dropped its copy of a
-// column's type, the parent's stands in, which has the same stored form. If the parent's table has changed too, the column
-// counts as dropped.
-func (s *snapshot) originOf(ctx context.Context, rel *catalog.Relation, inherited catalog.BranchTable) (*rowsync.Table, error) {
-	base, hasBase := s.cat.ByOID(inherited.Base)
-	inherited.Columns = slices.Clone(inherited.Columns)
-	for i, c := range inherited.Columns {
-		switch {
-		case !s.lacksTypeOf(c):
-		case hasBase && base.Fingerprint() == inherited.BaseFingerprint:
-			inherited.Columns[i].Type, inherited.Columns[i].Missing = base.Columns[i].Type, base.Columns[i].Missing
-		default:
-			inherited.Columns[i] = catalog.Column{Num: c.Num, Name: c.Name, Type: c.Type, Dropped: true}
-		}
-	}
-	origin, err := inherited.Relation()
-	if err != nil {
-		return nil, err
-	}
-	origin.Database = rel.Database
-	return rowsync.NewTable(ctx, s.cat, origin)
-}
-
-func (s *snapshot) lacksTypeOf(c catalog.Column) bool {
-	_, isEnum := s.cat.EnumByOID(c.Type.OID &^ 1)
-	_, isComposite := s.cat.CompositeByOID(c.Type.OID)
-	return !c.Dropped && types.IsUserDefined(c.Type.OID) && !isEnum && !isComposite
 }
 
 // A chunk of differences ends at either bound.
@@ -129,7 +102,7 @@ func (s *snapshot) each(ctx context.Context, t *table, f func([]difference) erro
 			return nil // the replay of the definition does the same in the parent
 		}
 		if d.new, err = t.Decode(stored.New); err == nil && stored.Old != nil {
-			d.old, err = t.origin.Decode(stored.Old)
+			d.old, err = t.decodeInherited(stored.Old)
 		}
 		if err != nil || d.old == nil && d.new == nil {
 			return err
@@ -177,7 +150,12 @@ func (m *Manager) diff(ctx context.Context, info *session.Info, args []types.Val
 		}
 	}
 	for _, t := range s.tables {
-		if err := s.each(ctx, t, func(chunk []difference) error { return t.emit(chunk, emit) }); err != nil {
+		inserted := false
+		err := s.each(ctx, t, func(chunk []difference) error {
+			inserted = inserted || slices.ContainsFunc(chunk, func(d difference) bool { return d.old == nil })
+			return t.emit(chunk, emit)
+		})
+		if err = cmp.Or(err, t.checkTraceable(inserted)); err != nil {
 			return err
 		}
 	}

@@ -78,8 +78,12 @@ func TestBranchThatDroppedTypes(t *testing.T) {
 	}
 	c.forgetDroppedTypes()
 	const diff = "SELECT old ->> 'm', old ->> 'added', old ->> 'n', new ->> 'n' FROM helios.diff('%s') WHERE operation = 'update' AND key ->> 'id' = '1';"
-	got := run("heliosdb", fmt.Sprintf("SET client_min_messages = warning;"+diff+"CALL helios.merge_branch('merged'); SELECT * FROM t ORDER BY id;"+diff, "merged", "late"))
-	if want := "low|low|1|7\n1|low|7\n2|low|2\n||1|7\n"; got != want {
+	got := run("heliosdb", fmt.Sprintf("SET client_min_messages = warning;"+diff+"CALL helios.merge_branch('merged'); SELECT * FROM t ORDER BY id", "merged"))
+	if want := "low|low|1|7\n1|low|7\n2|low|2\n"; got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
+	}
+	// The merge has dropped the parent's types too, so no definition is left by which to read the other branch's old rows.
+	if got := psql(t, c.url, fmt.Sprintf(diff, "late"), "-qAt", "-v", "VERBOSITY=sqlstate"); !strings.Contains(got, "0A000") {
+		t.Errorf("the diff without any type: %s", got)
 	}
 }
