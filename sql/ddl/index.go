@@ -174,8 +174,8 @@ func (a *applier) predicate(e sql.Expr, table *catalog.Relation) (string, error)
 		return "", err
 	}
 	_, bound, err := a.expression(e, table, types.T(types.BoolOID), "index predicate")
-	if err == nil && volatile(bound) {
-		err = types.Errorf("42P17", "functions in index predicate must be marked IMMUTABLE")
+	if err == nil {
+		err = requireImmutable(bound, "functions in index predicate must be marked IMMUTABLE")
 	}
 	return text, err
 }
@@ -210,8 +210,8 @@ func (d collationDefiner) uncollatedKey(table *catalog.Relation, k *sql.IndexKey
 	if err != nil {
 		return out, types.Type{}, err
 	}
-	if volatile(bound) {
-		return out, types.Type{}, types.Errorf("42P17", "functions in index expression must be marked IMMUTABLE")
+	if err := requireImmutable(bound, "functions in index expression must be marked IMMUTABLE"); err != nil {
+		return out, types.Type{}, err
 	}
 	out.Expr = text
 	return out, bound.Type(), checkStored(keyWord("", k.Expr), bound.Type())

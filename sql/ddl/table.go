@@ -247,8 +247,10 @@ func (b *builder) checkExpressions() error {
 		if err != nil {
 			return err
 		}
-		if c.Generated != 0 && volatile(bound) {
-			return types.Errorf("42P17", "generation expression is not immutable")
+		if c.Generated != 0 {
+			if err := requireImmutable(bound, "generation expression is not immutable"); err != nil {
+				return err
+			}
 		}
 		c.Default = text
 	}
