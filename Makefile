@@ -99,12 +99,12 @@ UNITS = GOGC=300 $(SUM) pkgname -- $(LINKER) -vet off -count 1 -timeout $(TIMEOU
 
 # The packages that "quick" leaves out, the slowest first. They take long to compile or to run, need a
 # PostgreSQL server, or build another module. A new package is part of "quick".
-SLOW := ./router ./node ./internal/test/difftest ./internal/test/simtest ./shard ./vecindex ./vectorpart \
+SLOW := ./router ./node ./internal/test/difftest ./internal/test/simtest ./shard ./internal/vector/vecindex ./vectorpart \
         ./logical ./backup ./cmd/helios ./consensus ./bench/... \
-        ./internal/sql/binder ./internal/sql/optimizer ./sql/builtin ./region ./internal/importer ./internal/exporter ./reshard/stream ./reshard/driver \
+        ./internal/sql/binder ./internal/sql/optimizer ./internal/sql/builtin ./region ./internal/files/importer ./internal/files/exporter ./internal/reshard/stream ./internal/reshard/driver \
         ./internal/changes/migrate ./internal/changes/pgclient ./internal/changes/tablediff
 # Those of them that only compute, or run in fake time.
-CLOCKLESS := ./internal/test/simtest ./vecindex ./vectorpart ./internal/sql/binder ./internal/sql/optimizer
+CLOCKLESS := ./internal/test/simtest ./internal/vector/vecindex ./vectorpart ./internal/sql/binder ./internal/sql/optimizer
 # The test of package node that "quick" does run: a commit, a search and a failover on three shards.
 QUICK_CLUSTER := TestThreeShards
 
@@ -123,7 +123,7 @@ slow-packages:
 clockless:
 	$(UNITS) $(call skip) $(CLOCKLESS)
 
-# The corpus and the histories run with small thresholds, drawn from the sample (internal/threshold), as the
+# The corpus and the histories run with small thresholds, drawn from the sample (internal/base/threshold), as the
 # simulation does by itself. Only a long run repeats them with those of the release.
 DRAWN := TestCorpus|TestHistories
 thresholds:
@@ -137,9 +137,9 @@ CONCURRENT = $(shell grep -rlE '$(STARTS)' --include '*.go' --exclude large_test
 # It makes these packages too slow for a default run, so only every 16th of their tests runs with it.
 # CI has the detector in every third sample. Since 3 and 16 are coprime, 48 consecutive samples cover all,
 # and 144 those of .ci/long-tests.
-SAMPLED := ./node ./router ./shard ./vecindex ./vectorpart ./internal/test/simtest \
-           ./bench ./centroids ./cmd/helios ./consensus ./ha ./reshard/driver ./sql ./storage ./wal ./backup ./logical \
-           ./internal/exporter ./internal/importer
+SAMPLED := ./node ./router ./shard ./internal/vector/vecindex ./vectorpart ./internal/test/simtest \
+           ./bench ./centroids ./cmd/helios ./consensus ./ha ./internal/reshard/driver ./internal/sql ./internal/shard/storage ./wal ./backup ./logical \
+           ./internal/files/exporter ./internal/files/importer
 RACED    = $(shell grep -ho -e '^func Test\w*' -e '^func Example\w*' $(SAMPLED:%=%/*_test.go) | cut -c 6- | LC_ALL=C sort -u | \
              awk '(NR + $(HELIOS_SAMPLE)) % $(if $(HELIOS_LONG),1,16) == 0' | paste -sd '|')
 
@@ -170,7 +170,7 @@ compile-bugs:
 
 # The statements of the data path that those generated tests reach. COVERAGE keeps the merged profile.
 # It lists the functions that none of them entered; HELIOS_LONG=1 runs enough seeds for that list to be short.
-COVERED  := $(addprefix ./,storage txn wal ha shard router reshard/... vecindex internal/shard/...)
+COVERED  := $(addprefix ./,wal ha shard router reshard internal/reshard/... internal/shard/... internal/vector/...)
 COVERAGE ?= bin/coverage.out
 coverage:
 	@mkdir -p bin
@@ -192,7 +192,7 @@ bugs-clockless:
 
 # The transaction and replication paths, with random pauses around their locks.
 test-pauses:
-	$(UNITS) -tags lockpause ./internal/syncutil ./internal/shard/... ./txn ./wal ./storage ./ha ./shard ./router ./reshard/... ./node
+	$(UNITS) -tags lockpause ./internal/base/syncutil ./internal/shard/... ./internal/vector/vecstore ./wal ./ha ./shard ./router ./reshard ./internal/reshard/... ./node
 
 e2e: build-plain
 	HELIOS=$(CURDIR)/bin/helios $(SUM) standard-verbose -- -vet off -tags e2e -count 1 -timeout $(TIMEOUT) -parallel 3 $(call skip) ./internal/test/e2e

@@ -194,7 +194,7 @@ func anchors(text string) []string {
 
 // TestOverviewsNameFiles requires every file that a package's overview lists to exist.
 func TestOverviewsNameFiles(t *testing.T) {
-	for _, overview := range pages(t, "*/doc.go", "sql/*/doc.go", "internal/sql/*/doc.go") {
+	for _, overview := range pages(t, "*/doc.go", "internal/sql/doc.go", "internal/sql/*/doc.go", "internal/shard/*/doc.go", "internal/vector/*/doc.go") {
 		for _, name := range regexp.MustCompile(`[ (\t](\w+\.go)\b`).FindAllStringSubmatch(readPage(t, overview), -1) {
 			if _, err := os.Stat(filepath.Join(filepath.Dir(overview), name[1])); err != nil {
 				t.Errorf("%s names %s: %v", overview, name[1], err)

@@ -23,7 +23,7 @@ func TestOnlyTheSchedulerPaces(t *testing.T) {
 		if err != nil || !entry.IsDir() {
 			return err
 		}
-		if slices.Contains([]string{".git", "bench", "internal/test", "internal/throttle"}, dir) || entry.Name() == "testdata" {
+		if slices.Contains([]string{".git", "bench", "internal/test", "internal/resource/throttle"}, dir) || entry.Name() == "testdata" {
 			return fs.SkipDir
 		}
 		p := parsePackage(t, dir)

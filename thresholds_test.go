@@ -18,11 +18,14 @@ import (
 )
 
 // dataPath lists the folders whose sizes, counts and ages belong in package threshold.
-var dataPath = []string{"storage", "txn", "wal", "ha", "shard", "router", "reshard", "vecindex", "internal/shard"}
+var dataPath = []string{
+	"wal", "ha", "shard", "router", "reshard", "internal/reshard", "internal/shard",
+	"internal/vector/vecindex", "internal/vector/vecstore", "internal/vector/filterterm",
+}
 
 // fixedNumbers lists the numbers that the data path compares with and that are not thresholds, each
 // under its reason.
-const fixedNumbers = "internal/threshold/testdata/fixed.txt"
+const fixedNumbers = "internal/base/threshold/testdata/fixed.txt"
 
 // TestThresholds refuses a bare number that may select a code path which no test reaches.
 func TestThresholds(t *testing.T) {

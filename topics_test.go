@@ -15,7 +15,7 @@ var topicItem = regexp.MustCompile(`(?m)^//   - ([a-z]+): \S`)
 // TestTopics requires each file of the large packages to be named TOPIC.go or TOPIC_what.go, after a topic
 // that the package's overview explains.
 func TestTopics(t *testing.T) {
-	for _, pkg := range []string{"router", "shard", "storage", "vecindex"} {
+	for _, pkg := range []string{"router", "shard", "internal/shard/storage", "internal/vector/vecindex"} {
 		t.Run(pkg, func(t *testing.T) {
 			topics := explainedTopics(t, pkg)
 			files, err := filepath.Glob(filepath.Join(pkg, "*.go"))
@@ -24,7 +24,7 @@ func TestTopics(t *testing.T) {
 			}
 			for _, file := range files {
 				name := strings.TrimSuffix(filepath.Base(file), ".go")
-				if topic, _, _ := strings.Cut(name, "_"); needsTopic(pkg, name) && !topics[topic] {
+				if topic, _, _ := strings.Cut(name, "_"); needsTopic(filepath.Base(pkg), name) && !topics[topic] {
 					t.Errorf("%s: %s/doc.go does not explain the topic %q under # Topics", file, pkg, topic)
 				}
 			}

@@ -19,7 +19,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/heliosdb/helios/internal/objstore"
+	"github.com/heliosdb/helios/internal/files/objstore"
 	"github.com/heliosdb/helios/internal/test/alone"
 )
 

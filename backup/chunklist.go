@@ -8,7 +8,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/heliosdb/helios/internal/threshold"
+	"github.com/heliosdb/helios/internal/base/threshold"
 )
 
 var (

@@ -11,7 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/heliosdb/helios/internal/changes/tablediff"
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -7,7 +7,7 @@ import (
 	"io/fs"
 	"testing"
 
-	"github.com/heliosdb/helios/internal/objstore"
+	"github.com/heliosdb/helios/internal/files/objstore"
 )
 
 // memoryStore serves the reads of a fuzz target.

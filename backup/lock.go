@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/internal/base/retry"
 )
 
 // A backup reuses chunks that a prune would delete, so the two exclude each other. Each writes its

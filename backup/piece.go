@@ -5,7 +5,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/heliosdb/helios/internal/threshold"
+	"github.com/heliosdb/helios/internal/base/threshold"
 )
 
 // piece is the unit in which a restore loads a table, and records its progress: some chunks of the snapshot, or

@@ -16,7 +16,7 @@ import (
 	"hash/crc32"
 	"io/fs"
 
-	"github.com/heliosdb/helios/internal/objstore"
+	"github.com/heliosdb/helios/internal/files/objstore"
 )
 
 // Repository is a place for backups. It is safe for concurrent use, also by several processes.

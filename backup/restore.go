@@ -10,8 +10,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalogcopy"
-	"github.com/heliosdb/helios/sql"
 )
 
 // RestoreOptions select what to restore. The zero value is everything, at the latest point.

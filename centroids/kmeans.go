@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/distance"
-	"github.com/heliosdb/helios/internal/optional"
-	"github.com/heliosdb/helios/internal/throttle"
+	"github.com/heliosdb/helios/internal/base/optional"
+	"github.com/heliosdb/helios/internal/resource/throttle"
 )
 
 // points holds training vectors in one array, each padded to whole registers.

@@ -26,7 +26,7 @@ import (
 	"sync"
 
 	"github.com/heliosdb/helios/distance"
-	"github.com/heliosdb/helios/internal/keysort"
+	"github.com/heliosdb/helios/internal/vector/keysort"
 )
 
 // Limits of a set.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/internal/base/retry"
 )
 
 // Lock lets one process at a time do some work, such as driving reshard jobs.

@@ -9,8 +9,8 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
-	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // etcd takes 128 operations and 1.5 MiB in one transaction. The limits leave room for keys, and

@@ -10,7 +10,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/internal/base/retry"
 )
 
 const (

@@ -7,11 +7,11 @@ import (
 	"os"
 	"time"
 
-	"github.com/heliosdb/helios/internal/integrity"
-	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/internal/base/retry"
+	"github.com/heliosdb/helios/internal/base/threshold"
+	"github.com/heliosdb/helios/internal/net/rpc"
+	"github.com/heliosdb/helios/internal/shard/integrity"
 	"github.com/heliosdb/helios/internal/shard/transfer"
-	"github.com/heliosdb/helios/internal/threshold"
-	"github.com/heliosdb/helios/rpc"
 	"github.com/heliosdb/helios/wal"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/heliosdb/helios/rpc"
+	"github.com/heliosdb/helios/internal/net/rpc"
 	"github.com/heliosdb/helios/wal"
 )
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"iter"
 
-	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/base/syncutil"
 	"github.com/heliosdb/helios/wal"
 )
 

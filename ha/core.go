@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/heliosdb/helios/internal/threshold"
+	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/wal"
 )
 

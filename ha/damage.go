@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/heliosdb/helios/internal/retry"
-	"github.com/heliosdb/helios/rpc"
+	"github.com/heliosdb/helios/internal/base/retry"
+	"github.com/heliosdb/helios/internal/net/rpc"
 	"github.com/heliosdb/helios/wal"
 )
 

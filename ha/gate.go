@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/base/syncutil"
 	"github.com/heliosdb/helios/wal"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/heliosdb/helios/internal/integrity"
+	"github.com/heliosdb/helios/internal/shard/integrity"
 	"github.com/heliosdb/helios/wal"
 )
 

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
-	"github.com/heliosdb/helios/rpc"
+	"github.com/heliosdb/helios/internal/net/rpc"
 )
 
 // limitedSink counts the pairs of a copy, and refuses long messages as gRPC does.

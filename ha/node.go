@@ -15,9 +15,9 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/internal/boottime"
-	"github.com/heliosdb/helios/internal/integrity"
-	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/base/boottime"
+	"github.com/heliosdb/helios/internal/base/syncutil"
+	"github.com/heliosdb/helios/internal/shard/integrity"
 	"github.com/heliosdb/helios/wal"
 )
 

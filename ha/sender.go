@@ -13,10 +13,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/heliosdb/helios/internal/retry"
-	"github.com/heliosdb/helios/internal/syncutil"
-	"github.com/heliosdb/helios/internal/threshold"
-	"github.com/heliosdb/helios/rpc"
+	"github.com/heliosdb/helios/internal/base/retry"
+	"github.com/heliosdb/helios/internal/base/syncutil"
+	"github.com/heliosdb/helios/internal/base/threshold"
+	"github.com/heliosdb/helios/internal/net/rpc"
 	"github.com/heliosdb/helios/wal"
 )
 

@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/threshold"
+	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/wal"
 )
 

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/heliosdb/helios/internal/threshold"
-	"github.com/heliosdb/helios/rpc"
+	"github.com/heliosdb/helios/internal/base/threshold"
+	"github.com/heliosdb/helios/internal/net/rpc"
 	"github.com/heliosdb/helios/wal"
 )
 

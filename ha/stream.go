@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/base/syncutil"
 )
 
 // stream is this node's end of a replication stream. The core's messages collect here, and the stream's own

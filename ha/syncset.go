@@ -3,7 +3,7 @@ package ha
 import (
 	"slices"
 
-	"github.com/heliosdb/helios/internal/threshold"
+	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/wal"
 )
 

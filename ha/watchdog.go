@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/internal/base/retry"
 	"github.com/heliosdb/helios/wal"
 )
 

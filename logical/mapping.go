@@ -8,7 +8,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/changes/pgclient"
 	"github.com/heliosdb/helios/internal/changes/schemacopy"
-	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/internal/sql"
 )
 
 // TableFilter selects the tables of a Pipeline. The zero value selects all.

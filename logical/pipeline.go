@@ -17,7 +17,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/changes/applier"
 	"github.com/heliosdb/helios/internal/changes/pgclient"
-	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/internal/sql"
 )
 
 // Pipeline copies tables and then applies their changes, each exactly once. From Helios it also

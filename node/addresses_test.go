@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/heliosdb/helios/consensus"
-	"github.com/heliosdb/helios/rpc"
+	"github.com/heliosdb/helios/internal/net/rpc"
 	"github.com/heliosdb/helios/shard"
 )
 

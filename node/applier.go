@@ -8,9 +8,9 @@ import (
 
 	"github.com/heliosdb/helios/ha"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/shard/transfer"
 	"github.com/heliosdb/helios/shard"
-	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/wal"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/consensus"
-	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/internal/base/retry"
 )
 
 // arrival is how a process that starts comes to its cluster: by the observers, under a name.

@@ -10,11 +10,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/heliosdb/helios/auth"
-	"github.com/heliosdb/helios/internal/keyfile"
+	"github.com/heliosdb/helios/internal/net/auth"
+	"github.com/heliosdb/helios/internal/net/keyfile"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/shard"
-	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 

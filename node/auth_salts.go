@@ -3,7 +3,7 @@ package node
 import (
 	"sync/atomic"
 
-	"github.com/heliosdb/helios/auth"
+	"github.com/heliosdb/helios/internal/net/auth"
 )
 
 // saltSecrets derives the secret for mock salts once for all nodes of a process, such as the demo's.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/heliosdb/helios/auth"
+	"github.com/heliosdb/helios/internal/net/auth"
 )
 
 func TestSaltCacheKeepsClustersApart(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/pgwire"
-	"github.com/heliosdb/helios/sql/catalog"
 )
 
 // TestThrottledLogin: whoever failed often waits, but the right password still gets him in within

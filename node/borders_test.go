@@ -12,8 +12,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/heliosdb/helios/admin"
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/admin"
 )
 
 // TestCopiesOverMoveAndFailover: while a shard is added and while a primary is lost, searches give

@@ -14,9 +14,9 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/net/auth"
 )
 
 // TestCancelAtAnotherRouter: a cancel request that a balancer takes to another router than its

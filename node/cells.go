@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/consensus"
-	"github.com/heliosdb/helios/internal/optional"
-	"github.com/heliosdb/helios/internal/retry"
-	"github.com/heliosdb/helios/reshard/driver"
+	"github.com/heliosdb/helios/internal/base/optional"
+	"github.com/heliosdb/helios/internal/base/retry"
+	"github.com/heliosdb/helios/internal/reshard/driver"
 	"github.com/heliosdb/helios/types"
 )
 

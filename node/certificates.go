@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/heliosdb/helios/auth"
+	"github.com/heliosdb/helios/internal/net/auth"
 )
 
 // renewEvery is how often a running process looks at the certificates that it has generated.

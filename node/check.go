@@ -8,12 +8,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heliosdb/helios/admin"
+	"github.com/heliosdb/helios/internal/admin"
 	"github.com/heliosdb/helios/internal/cluster/repair"
+	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/pgcatalog"
 	"github.com/heliosdb/helios/router"
-	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/sql/exec"
-	"github.com/heliosdb/helios/sql/pgcatalog"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -3,9 +3,9 @@ package node
 import (
 	"testing"
 
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/catalogcopy"
 	"github.com/heliosdb/helios/internal/test/plantest"
-	"github.com/heliosdb/helios/sql/catalog"
 )
 
 // TestCheckAlone: a server that is a database of its own compares its indexes with their rows, too.

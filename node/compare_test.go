@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/placement"
+	"github.com/heliosdb/helios/internal/cluster/placement"
+	"github.com/heliosdb/helios/internal/reshard/driver"
+	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/reshard"
-	"github.com/heliosdb/helios/reshard/driver"
 	"github.com/heliosdb/helios/shard"
-	"github.com/heliosdb/helios/storage"
 )
 
 // moving starts two shards, each of one node, and names a move of all slots of the first.

@@ -5,9 +5,9 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/heliosdb/helios/auth"
+	"github.com/heliosdb/helios/internal/base/retry"
 	"github.com/heliosdb/helios/internal/monitor/console"
-	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/internal/net/auth"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/shard"
 	"github.com/heliosdb/helios/types"

@@ -11,9 +11,9 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/copystatus"
-	"github.com/heliosdb/helios/placement"
-	"github.com/heliosdb/helios/reshard/stream"
-	"github.com/heliosdb/helios/rpc"
+	"github.com/heliosdb/helios/internal/cluster/placement"
+	"github.com/heliosdb/helios/internal/net/rpc"
+	"github.com/heliosdb/helios/internal/reshard/stream"
 	"github.com/heliosdb/helios/shard"
 	"github.com/heliosdb/helios/wal"
 )

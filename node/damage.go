@@ -11,9 +11,9 @@ import (
 
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/ha"
-	"github.com/heliosdb/helios/internal/integrity"
-	"github.com/heliosdb/helios/internal/retry"
-	"github.com/heliosdb/helios/internal/throttle"
+	"github.com/heliosdb/helios/internal/base/retry"
+	"github.com/heliosdb/helios/internal/resource/throttle"
+	"github.com/heliosdb/helios/internal/shard/integrity"
 )
 
 // defaultFileCheck is the time within which a node reads all its files.

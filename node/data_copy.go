@@ -6,7 +6,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/heliosdb/helios/internal/integrity"
+	"github.com/heliosdb/helios/internal/shard/integrity"
 )
 
 // nodeCopy holds the content of DATA/NODE with a checksum, for which NODE has no room that earlier releases accept.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/reshard"
-	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -22,13 +22,13 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/ha"
 	"github.com/heliosdb/helios/internal/cluster/pgenv"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
-	"github.com/heliosdb/helios/internal/memlimit"
 	"github.com/heliosdb/helios/internal/monitor/console"
+	"github.com/heliosdb/helios/internal/net/auth"
+	"github.com/heliosdb/helios/internal/resource/memlimit"
 )
 
 // DemoOptions are the flags of "helios demo".

@@ -8,14 +8,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/heliosdb/helios/admin"
-	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/admin"
 	"github.com/heliosdb/helios/internal/monitor/console"
 	"github.com/heliosdb/helios/internal/monitor/diagnostics"
-	"github.com/heliosdb/helios/sql/builtin"
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/net/auth"
+	"github.com/heliosdb/helios/internal/sql/builtin"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -18,9 +18,9 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/internal/monitor/recall"
 	"github.com/heliosdb/helios/internal/monitor/sqlmetrics"
+	"github.com/heliosdb/helios/internal/net/auth"
 	"github.com/heliosdb/helios/session"
 )
 

@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/heliosdb/helios/admin"
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/internal/admin"
+	"github.com/heliosdb/helios/internal/base/retry"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/types"
 )

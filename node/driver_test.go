@@ -9,10 +9,10 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/heliosdb/helios/admin"
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/admin"
+	"github.com/heliosdb/helios/internal/reshard/driver"
 	"github.com/heliosdb/helios/reshard"
-	"github.com/heliosdb/helios/reshard/driver"
 )
 
 // steps are the states of a reshard job, each told once when it has been stored.

@@ -6,7 +6,7 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 
-	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/exec"
 )
 
 // encryptedFile is a spill file under AES-CTR, with a key that exists only in memory. A router, or a

@@ -8,10 +8,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/heliosdb/helios/admin"
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/admin"
+	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/remote"
-	"github.com/heliosdb/helios/sql"
 )
 
 // fleet watches the nodes of a proxy's shard and finds connections for reads. A node that

@@ -16,9 +16,9 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/heliosdb/helios/admin"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/ha"
+	"github.com/heliosdb/helios/internal/admin"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/types"
 )

@@ -8,9 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/net/auth"
 )
 
 // unusedListener is for a process that never comes as far as to accept a connection.

@@ -9,15 +9,15 @@ import (
 	"strings"
 	"time"
 
-	"github.com/heliosdb/helios/admin"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/ha"
-	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/internal/admin"
+	"github.com/heliosdb/helios/internal/base/retry"
+	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/shard"
-	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/heliosdb/helios/admin"
+	"github.com/heliosdb/helios/internal/admin"
 )
 
 // invertedQueries read the table doc through each kind of inverted index.

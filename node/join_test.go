@@ -16,10 +16,10 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/cluster/copystatus"
-	"github.com/heliosdb/helios/placement"
+	"github.com/heliosdb/helios/internal/cluster/placement"
+	"github.com/heliosdb/helios/internal/net/rpc"
+	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/reshard"
-	"github.com/heliosdb/helios/rpc"
-	"github.com/heliosdb/helios/storage"
 )
 
 // joinShard makes one shard join. The job counts as planned, so the driver does nothing else.

@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/shard"
-	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 

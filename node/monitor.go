@@ -9,7 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/heliosdb/helios/admin"
+	"github.com/heliosdb/helios/internal/admin"
 	"github.com/heliosdb/helios/internal/cluster/feature"
 	"github.com/heliosdb/helios/internal/monitor/sqlmetrics"
 	"github.com/heliosdb/helios/pgwire"

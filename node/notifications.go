@@ -8,7 +8,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/changes/history"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
-	"github.com/heliosdb/helios/internal/memlimit"
+	"github.com/heliosdb/helios/internal/resource/memlimit"
 	"github.com/heliosdb/helios/internal/sql/notify"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"

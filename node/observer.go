@@ -11,12 +11,12 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/heliosdb/helios/admin"
-	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/admin"
 	"github.com/heliosdb/helios/internal/cluster/detour"
 	"github.com/heliosdb/helios/internal/monitor/diagnostics"
+	"github.com/heliosdb/helios/internal/net/auth"
 	"google.golang.org/grpc"
 )
 

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/net/auth"
 )
 
 // TestThreeObservers: observers that are told of one another are one store, which goes on

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/consensus"
-	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/internal/base/retry"
 )
 
 // observerCheck is how long one observer may take to name the others.

@@ -7,9 +7,9 @@ import (
 	"os"
 	"time"
 
-	"github.com/heliosdb/helios/auth"
-	"github.com/heliosdb/helios/internal/retry"
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/base/retry"
+	"github.com/heliosdb/helios/internal/net/auth"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/wal"
 )
 

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/base/retry"
+	"github.com/heliosdb/helios/internal/cluster/placement"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
-	"github.com/heliosdb/helios/internal/retry"
-	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/router"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"

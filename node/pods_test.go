@@ -10,8 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/net/auth"
 )
 
 // TestRoutersOnOnePortExcludeEachOther covers routers in containers, which all listen on the same

@@ -15,8 +15,8 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/base/retry"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
-	"github.com/heliosdb/helios/internal/retry"
 )
 
 // versionGate announces the protocol version of a process, and keeps the process out of a cluster

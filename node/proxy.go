@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/internal/memlimit"
-	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/internal/base/retry"
+	"github.com/heliosdb/helios/internal/net/auth"
+	"github.com/heliosdb/helios/internal/resource/memlimit"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/types"
 )

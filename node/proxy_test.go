@@ -16,9 +16,9 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/ha"
+	"github.com/heliosdb/helios/internal/net/auth"
 	"github.com/heliosdb/helios/types"
 )
 

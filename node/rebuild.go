@@ -9,14 +9,14 @@ import (
 	"os"
 	"time"
 
-	"github.com/heliosdb/helios/admin"
-	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/ha"
+	"github.com/heliosdb/helios/internal/admin"
+	"github.com/heliosdb/helios/internal/cluster/placement"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/rebuild"
-	"github.com/heliosdb/helios/placement"
+	"github.com/heliosdb/helios/internal/net/auth"
 	"github.com/heliosdb/helios/shard"
 	"github.com/heliosdb/helios/types"
 )

@@ -13,16 +13,16 @@ import (
 	"sync"
 	"time"
 
-	"github.com/heliosdb/helios/admin"
-	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/conflict"
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/admin"
+	"github.com/heliosdb/helios/internal/base/retry"
 	"github.com/heliosdb/helios/internal/changes/branch"
 	"github.com/heliosdb/helios/internal/changes/regionsync"
 	"github.com/heliosdb/helios/internal/cluster/feature"
-	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/internal/net/auth"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/session"
-	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 

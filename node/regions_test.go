@@ -16,14 +16,14 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/conflict"
+	"github.com/heliosdb/helios/internal/base/retry"
 	"github.com/heliosdb/helios/internal/changes/regionsync"
 	"github.com/heliosdb/helios/internal/cluster/feature"
-	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/internal/net/auth"
+	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/region"
-	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"
 )
 

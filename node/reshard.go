@@ -11,17 +11,17 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/heliosdb/helios/admin"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/ha"
+	"github.com/heliosdb/helios/internal/admin"
+	"github.com/heliosdb/helios/internal/net/rpc"
+	"github.com/heliosdb/helios/internal/reshard/driver"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/reshard"
-	"github.com/heliosdb/helios/reshard/driver"
 	"github.com/heliosdb/helios/router"
-	"github.com/heliosdb/helios/rpc"
 	"github.com/heliosdb/helios/session"
-	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/wal"
 )
 

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/changes/feed"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/shard"
-	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/session"
-	"github.com/heliosdb/helios/sql/plan"
 )
 
 // writingPair is a pair with a table t, and a session on its standby through which a write has

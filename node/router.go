@@ -11,10 +11,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
-	"github.com/heliosdb/helios/internal/memlimit"
+	"github.com/heliosdb/helios/internal/net/auth"
+	"github.com/heliosdb/helios/internal/resource/memlimit"
 )
 
 // RouterOptions are the flags of "helios router".

@@ -7,9 +7,9 @@ import (
 	"os"
 	"slices"
 
-	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/net/auth"
 )
 
 // ErrFileDiffers is what Router returns with Check for a valid file that differs from the running cluster.

@@ -8,12 +8,12 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/base/retry"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/monitor/routers"
-	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/router"
 	"github.com/heliosdb/helios/shard"
-	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/types"
 )
 

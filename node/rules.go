@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"os"
 
-	"github.com/heliosdb/helios/auth"
+	"github.com/heliosdb/helios/internal/net/auth"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/shard"
 	"github.com/heliosdb/helios/types"

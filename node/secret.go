@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/rpc"
+	"github.com/heliosdb/helios/internal/net/rpc"
 	"github.com/heliosdb/helios/types"
 )
 

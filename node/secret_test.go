@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/net/auth"
 )
 
 // ownSecret gives a node a cluster secret of its own.

@@ -16,13 +16,13 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/ha"
 	"github.com/heliosdb/helios/hashring"
 	"github.com/heliosdb/helios/internal/cluster/feature"
-	"github.com/heliosdb/helios/internal/memlimit"
+	"github.com/heliosdb/helios/internal/net/auth"
+	"github.com/heliosdb/helios/internal/resource/memlimit"
 )
 
 // Common are the flags that all processes of a cluster have.

@@ -11,11 +11,11 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/heliosdb/helios/admin"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/admin"
+	"github.com/heliosdb/helios/internal/reshard/driver"
 	"github.com/heliosdb/helios/reshard"
-	"github.com/heliosdb/helios/reshard/driver"
 	"github.com/heliosdb/helios/types"
 )
 

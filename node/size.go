@@ -3,7 +3,7 @@ package node
 import (
 	"fmt"
 
-	"github.com/heliosdb/helios/internal/memlimit"
+	"github.com/heliosdb/helios/internal/resource/memlimit"
 )
 
 // size reads the value of a flag such as 512MB.

@@ -10,16 +10,16 @@ import (
 	"sync"
 	"time"
 
-	"github.com/heliosdb/helios/admin"
+	"github.com/heliosdb/helios/internal/admin"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
-	"github.com/heliosdb/helios/internal/integrity"
 	"github.com/heliosdb/helios/internal/monitor/console"
+	"github.com/heliosdb/helios/internal/shard/integrity"
+	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/shard"
-	"github.com/heliosdb/helios/sql"
-	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/sql/exec"
 )
 
 // standalone is a shard that is a cluster of its own: one node, no replication.

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/net/auth"
 )
 
 func TestProofKeeper(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/internal/changes/subscription"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/pgwire"
-	"github.com/heliosdb/helios/sql/catalog"
 )
 
 // subscriber is a process's part in subscriptions.

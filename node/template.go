@@ -10,9 +10,9 @@ import (
 	"github.com/heliosdb/helios/internal/changes/dbcopy"
 	"github.com/heliosdb/helios/internal/changes/pgclient"
 	"github.com/heliosdb/helios/internal/cluster/pgenv"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/catalogcopy"
 	"github.com/heliosdb/helios/shard"
-	"github.com/heliosdb/helios/sql/catalog"
 )
 
 // ownConfig returns the configuration of a superuser's connection to this process, through memory. The session

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/catalogcopy"
-	"github.com/heliosdb/helios/sql/catalog"
 )
 
 const templateObjects = `CREATE EXTENSION vector; CREATE SCHEMA shop; SET ROLE tester;

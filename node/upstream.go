@@ -12,7 +12,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
-	"github.com/heliosdb/helios/rpc"
+	"github.com/heliosdb/helios/internal/net/rpc"
 )
 
 // onlyOne refuses a name that another running node of the shard has: two would take the log's

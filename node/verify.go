@@ -12,14 +12,14 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/heliosdb/helios/admin"
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/internal/admin"
+	"github.com/heliosdb/helios/internal/base/retry"
+	"github.com/heliosdb/helios/internal/shard/storage"
+	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/shard"
-	"github.com/heliosdb/helios/sql"
-	"github.com/heliosdb/helios/sql/builtin"
-	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/wal"
 )

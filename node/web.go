@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/heliosdb/helios/admin"
+	"github.com/heliosdb/helios/internal/admin"
 )
 
 // web is the HTTP port of a process: who is healthy, and for trusted callers more. It speaks TLS

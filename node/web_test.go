@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/heliosdb/helios/auth"
+	"github.com/heliosdb/helios/internal/net/auth"
 	"github.com/heliosdb/helios/internal/test/ports"
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/internal/retry"
-	"github.com/heliosdb/helios/mux"
+	"github.com/heliosdb/helios/internal/base/retry"
+	"github.com/heliosdb/helios/internal/net/mux"
 	"github.com/heliosdb/helios/remote"
 )
 

@@ -13,11 +13,11 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/heliosdb/helios/internal/admission"
-	"github.com/heliosdb/helios/internal/memlimit"
+	"github.com/heliosdb/helios/internal/resource/admission"
+	"github.com/heliosdb/helios/internal/resource/memlimit"
+	"github.com/heliosdb/helios/internal/shard/txn"
+	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/session"
-	"github.com/heliosdb/helios/sql/exec"
-	"github.com/heliosdb/helios/txn"
 )
 
 // openWork returns the options that bound the memory of a node's sessions: the shares of their statements,

@@ -10,14 +10,14 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/internal/cluster/feature"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/monitor/diagnostics"
-	"github.com/heliosdb/helios/internal/throttle"
-	"github.com/heliosdb/helios/socket"
-	"github.com/heliosdb/helios/txn"
+	"github.com/heliosdb/helios/internal/net/auth"
+	"github.com/heliosdb/helios/internal/net/socket"
+	"github.com/heliosdb/helios/internal/resource/throttle"
+	"github.com/heliosdb/helios/internal/shard/txn"
 )
 
 // World is what a node touches outside of its own memory. The zero World is the real

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/heliosdb/helios/auth"
+	"github.com/heliosdb/helios/internal/net/auth"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 )

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/heliosdb/helios/internal/admission"
+	"github.com/heliosdb/helios/internal/resource/admission"
 	"github.com/heliosdb/helios/types"
 	"github.com/jackc/pgproto3/v2"
 )

@@ -9,7 +9,7 @@ import (
 
 	"github.com/jackc/pgproto3/v2"
 
-	"github.com/heliosdb/helios/internal/admission"
+	"github.com/heliosdb/helios/internal/resource/admission"
 	"github.com/heliosdb/helios/types"
 )
 

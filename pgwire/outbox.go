@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"io"
 
-	"github.com/heliosdb/helios/internal/admission"
+	"github.com/heliosdb/helios/internal/resource/admission"
 	"github.com/heliosdb/helios/types"
 	"github.com/jackc/pgproto3/v2"
 )

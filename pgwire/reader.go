@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/heliosdb/helios/internal/admission"
+	"github.com/heliosdb/helios/internal/resource/admission"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/heliosdb/helios/mux"
+	"github.com/heliosdb/helios/internal/net/mux"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -3,7 +3,7 @@ package remote
 import (
 	"net"
 
-	"github.com/heliosdb/helios/mux"
+	"github.com/heliosdb/helios/internal/net/mux"
 )
 
 // After an orderly close, the kernel goes on sending what is unacknowledged, for minutes. A write that was given

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/internal/base/retry"
 	"github.com/heliosdb/helios/types"
 )
 

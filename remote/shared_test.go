@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/heliosdb/helios/mux"
+	"github.com/heliosdb/helios/internal/net/mux"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/heliosdb/helios/auth"
+	"github.com/heliosdb/helios/internal/net/auth"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/types"
 )

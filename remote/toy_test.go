@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/heliosdb/helios/auth"
+	"github.com/heliosdb/helios/internal/net/auth"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/types"
 )

@@ -7,7 +7,7 @@ import (
 	"io"
 	"net"
 
-	"github.com/heliosdb/helios/mux"
+	"github.com/heliosdb/helios/internal/net/mux"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -7,11 +7,11 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
-	"github.com/heliosdb/helios/internal/threshold"
-	"github.com/heliosdb/helios/internal/throttle"
-	"github.com/heliosdb/helios/sql"
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/resource/throttle"
+	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -11,10 +11,10 @@ import (
 	"testing"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/placement"
+	"github.com/heliosdb/helios/internal/cluster/placement"
+	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/router"
-	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/sql/exec"
 )
 
 // bordered is a trained table v whose border rows have their copies.

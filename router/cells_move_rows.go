@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/exec"
 )
 
 // relocate deletes locked rows and inserts them in the cells where they belong, for a cluster whose protocol

@@ -8,7 +8,7 @@ import (
 
 	"github.com/heliosdb/helios/centroids"
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/vectorpart"
 )

@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/heliosdb/helios/centroids"
-	"github.com/heliosdb/helios/placement"
+	"github.com/heliosdb/helios/internal/cluster/placement"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/router"
-	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/vectorpart"
 )
 

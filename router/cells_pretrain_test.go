@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/heliosdb/helios/distance"
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 )
 
 // newCopying returns an empty table v, and a client whose COPY has more rows than training holds back.

@@ -3,7 +3,7 @@ package router_test
 import (
 	"testing"
 
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 )
 
 // TestCellsWithoutStatistics: a table gets its cells though the router that has counted its new

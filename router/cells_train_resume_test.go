@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/router"
-	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/centroids"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/router"
-	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/vectorpart"
 )

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/vectorpart"
 )

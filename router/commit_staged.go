@@ -8,8 +8,8 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
-	"github.com/heliosdb/helios/sql/exec"
-	"github.com/heliosdb/helios/twophase"
+	"github.com/heliosdb/helios/internal/cluster/twophase"
+	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -4,8 +4,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/heliosdb/helios/internal/memlimit"
-	"github.com/heliosdb/helios/internal/threshold"
+	"github.com/heliosdb/helios/internal/base/threshold"
+	"github.com/heliosdb/helios/internal/resource/memlimit"
 )
 
 // readAhead is one stream's part of the memory for rows that shards have sent and no statement has taken yet. The streams

@@ -3,8 +3,8 @@ package router
 import (
 	"context"
 
+	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/remote"
-	"github.com/heliosdb/helios/sql/exec"
 )
 
 // weighed is a context that carries a weight: the bytes of memory that the session's running write statement

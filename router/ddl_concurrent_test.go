@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 )
 
 // defineSchema makes a schema for one case, and puts two sessions in it.

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/placement"
+	"github.com/heliosdb/helios/internal/cluster/placement"
+	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/router"
-	"github.com/heliosdb/helios/storage"
 )
 
 // copySlot has shard 1 copy a slot from shard 2, as a move does before the owner changes.

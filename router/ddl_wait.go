@@ -5,10 +5,10 @@ import (
 	"context"
 	"time"
 
-	"github.com/heliosdb/helios/internal/retry"
-	"github.com/heliosdb/helios/sql"
-	"github.com/heliosdb/helios/sql/ddl"
-	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/internal/base/retry"
+	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/ddl"
+	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/heliosdb/helios/placement"
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/cluster/placement"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 )
 
 // After a shard has lost commits, several rows can share a key of a global unique index, which stores only one

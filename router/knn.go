@@ -7,14 +7,14 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/cluster/placement"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	recallmonitor "github.com/heliosdb/helios/internal/monitor/recall"
-	"github.com/heliosdb/helios/placement"
+	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/session"
-	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/sql/exec"
-	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/vectorpart"
 )

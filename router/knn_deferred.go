@@ -7,9 +7,9 @@ import (
 	"sync"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/internal/deferral"
-	"github.com/heliosdb/helios/internal/threshold"
-	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/internal/base/threshold"
+	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/vector/deferral"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -4,7 +4,7 @@ import (
 	"sort"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/placement"
+	"github.com/heliosdb/helios/internal/cluster/placement"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/vectorpart"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 

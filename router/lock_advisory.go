@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/base/syncutil"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
-	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/cluster/twophase"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
-	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/types"
 )
 

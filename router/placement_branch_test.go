@@ -7,8 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/heliosdb/helios/internal/cluster/placement"
 	"github.com/heliosdb/helios/internal/sql/catalogcopy"
-	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/shard"
 	"github.com/heliosdb/helios/types"
 )

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/sql/ddl"
+	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/ddl"
 	"github.com/heliosdb/helios/types"
 )
 

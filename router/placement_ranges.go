@@ -4,11 +4,11 @@ import (
 	"context"
 	"time"
 
-	"github.com/heliosdb/helios/placement"
+	"github.com/heliosdb/helios/internal/cluster/placement"
+	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/ddl"
 	"github.com/heliosdb/helios/session"
-	"github.com/heliosdb/helios/sql"
-	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/sql/ddl"
 	"github.com/heliosdb/helios/types"
 )
 

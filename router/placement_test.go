@@ -10,11 +10,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/router"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/shard"
-	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 

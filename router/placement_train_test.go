@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/router"
-	"github.com/heliosdb/helios/sql/catalog"
 )
 
 // TestRowsMoveOnceToTheirCells counts the rows that are not in their final cells after a change to vector placement.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/types"
 )
 

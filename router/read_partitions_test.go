@@ -6,11 +6,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/heliosdb/helios/internal/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/router"
 	"github.com/heliosdb/helios/session"
-	"github.com/heliosdb/helios/sql/exec"
-	"github.com/heliosdb/helios/sql/plan"
 )
 
 // planWatcher is a router whose transactions report the plans that they run.

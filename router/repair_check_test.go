@@ -8,8 +8,8 @@ import (
 
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/repair"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/router"
-	"github.com/heliosdb/helios/sql/catalog"
 )
 
 // TestCheckBesideConversion replaces the global indexes of one table, and drops another, after a check has

@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/threshold"
-	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/sql/ddl"
-	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/internal/base/threshold"
+	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/ddl"
+	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
-	"github.com/heliosdb/helios/internal/throttle"
+	"github.com/heliosdb/helios/internal/resource/throttle"
 	"github.com/heliosdb/helios/remote"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/exec"
 )
 
 // TestMoreThanMemory holds that a router keeps in files what it has to hold and work_mem has no

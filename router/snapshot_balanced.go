@@ -13,8 +13,8 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/balance"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/remote"
-	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -9,10 +9,10 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/base/retry"
+	"github.com/heliosdb/helios/internal/base/syncutil"
 	"github.com/heliosdb/helios/internal/cluster/balance"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
-	"github.com/heliosdb/helios/internal/retry"
-	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/types"
 )

@@ -8,8 +8,8 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/base/syncutil"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
-	"github.com/heliosdb/helios/internal/syncutil"
 )
 
 // snapshots registers the fixed snapshots of open transactions, so that shards keep the row versions that the

@@ -6,8 +6,8 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/base/syncutil"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
-	"github.com/heliosdb/helios/internal/syncutil"
 )
 
 // viewRequests serializes the requests for snapshot views, one at a time for each primary. Callers wait only

@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/base/retry"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
-	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/internal/resource/throttle"
+	"github.com/heliosdb/helios/internal/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/internal/sql/recheck"
-	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/session"
-	"github.com/heliosdb/helios/sql/exec"
-	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 

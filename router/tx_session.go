@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/base/syncutil"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"

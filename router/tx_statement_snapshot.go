@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/session"
-	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/sql/exec"
-	"github.com/heliosdb/helios/sql/plan"
 )
 
 // chooseSnapshot sets the statement's snapshot and its mode, to the cheapest kind that is correct for the

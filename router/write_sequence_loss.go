@@ -5,8 +5,8 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/syncutil"
-	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/internal/base/syncutil"
+	"github.com/heliosdb/helios/internal/sql/exec"
 )
 
 // errLostDraw is the cause of the error 40001 that drawLog.validate returns.

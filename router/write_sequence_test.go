@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 )
 
 // TestSequenceAfterFailover: a new primary may have lost the mark of a block that the router

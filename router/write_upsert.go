@@ -7,13 +7,13 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
-	"github.com/heliosdb/helios/internal/threshold"
+	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/remote"
-	"github.com/heliosdb/helios/sql"
-	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/sql/exec"
-	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 

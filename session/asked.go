@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/heliosdb/helios/placement"
-	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/internal/cluster/placement"
+	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/types"
 )
 

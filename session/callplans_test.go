@@ -3,9 +3,9 @@ package session
 import (
 	"testing"
 
+	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/internal/test/plantest"
-	"github.com/heliosdb/helios/sql"
-	"github.com/heliosdb/helios/sql/plan"
 )
 
 // TestCallsOutliveTheirCatalog keeps only the plans that no definition can change.

@@ -4,9 +4,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/heliosdb/helios/sql"
-	"github.com/heliosdb/helios/sql/builtin"
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/builtin"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 

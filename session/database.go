@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/catalogcopy"
 	"github.com/heliosdb/helios/pgwire"
-	"github.com/heliosdb/helios/sql"
-	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/pgwire"
-	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -5,8 +5,8 @@ import (
 	"context"
 	"strings"
 
-	"github.com/heliosdb/helios/sql/builtin"
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/builtin"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 

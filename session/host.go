@@ -15,7 +15,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/heliosdb/helios/internal/admission"
 	"github.com/heliosdb/helios/internal/cluster/relay"
 	"github.com/heliosdb/helios/internal/monitor/recall"
 	"github.com/heliosdb/helios/internal/monitor/routers"
@@ -23,12 +22,13 @@ import (
 	"github.com/heliosdb/helios/internal/monitor/stmtlog"
 	"github.com/heliosdb/helios/internal/monitor/stmtstats"
 	"github.com/heliosdb/helios/internal/monitor/workload"
+	"github.com/heliosdb/helios/internal/resource/admission"
+	"github.com/heliosdb/helios/internal/resource/throttle"
 	"github.com/heliosdb/helios/internal/sql/catalogcopy"
+	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/internal/sql/notify"
 	"github.com/heliosdb/helios/internal/sql/tablelock"
-	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/pgwire"
-	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -1,8 +1,8 @@
 package session
 
 import (
-	"github.com/heliosdb/helios/sql"
-	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 

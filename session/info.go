@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/internal/monitor/stmttrace"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/tablelock"
-	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 

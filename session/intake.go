@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/heliosdb/helios/internal/admission"
-	"github.com/heliosdb/helios/internal/memlimit"
-	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/internal/resource/admission"
+	"github.com/heliosdb/helios/internal/resource/memlimit"
+	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/types"
 )
 

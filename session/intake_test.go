@@ -15,9 +15,9 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/heliosdb/helios/internal/admission"
+	"github.com/heliosdb/helios/internal/resource/admission"
+	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/session"
-	"github.com/heliosdb/helios/sql/exec"
 )
 
 // tight is a server with little memory for statements, and no room for plans.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/pgwire"
-	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/types"
 )
 

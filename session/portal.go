@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/internal/cluster/relay"
+	"github.com/heliosdb/helios/internal/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/internal/sql/recheck"
 	"github.com/heliosdb/helios/pgwire"
-	"github.com/heliosdb/helios/sql/exec"
-	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -3,8 +3,8 @@ package session
 import (
 	"context"
 
-	"github.com/heliosdb/helios/internal/admission"
-	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/internal/resource/admission"
+	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -4,7 +4,7 @@ import (
 	"math"
 	"strconv"
 
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 )
 
 // Recall is the share of the true nearest neighbours that a search aims to find, by a vector

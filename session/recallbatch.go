@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/monitor/recall"
-	"github.com/heliosdb/helios/sql"
-	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 

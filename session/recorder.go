@@ -5,10 +5,10 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/monitor/workload"
+	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/builtin"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/plpgsql"
-	"github.com/heliosdb/helios/sql"
-	"github.com/heliosdb/helios/sql/builtin"
-	"github.com/heliosdb/helios/sql/catalog"
 )
 
 // workloadRecorder gives statements to the host's workload.Store. The process that a client is connected to

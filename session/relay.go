@@ -7,10 +7,10 @@ import (
 	"sync/atomic"
 
 	"github.com/heliosdb/helios/internal/cluster/relay"
+	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/internal/sql/tablelock"
-	"github.com/heliosdb/helios/sql"
-	"github.com/heliosdb/helios/sql/exec"
-	"github.com/heliosdb/helios/sql/plan"
 )
 
 // relayer is the client's side of relayed statements, on a router. See package relay.

@@ -3,7 +3,7 @@ package session
 import (
 	"context"
 
-	"github.com/heliosdb/helios/internal/admission"
+	"github.com/heliosdb/helios/internal/resource/admission"
 )
 
 // resource is state that a session keeps beside the engine's transaction, and that commits and rolls

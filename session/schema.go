@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/pgwire"
-	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/types"
 )
 

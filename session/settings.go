@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/internal/monitor/stmtlog"
-	"github.com/heliosdb/helios/sql"
-	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"weak"
 
-	"github.com/heliosdb/helios/internal/admission"
-	"github.com/heliosdb/helios/sql"
-	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/internal/resource/admission"
+	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 

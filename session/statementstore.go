@@ -3,10 +3,10 @@ package session
 import (
 	"time"
 
-	"github.com/heliosdb/helios/internal/admission"
-	"github.com/heliosdb/helios/internal/spillmap"
+	"github.com/heliosdb/helios/internal/resource/admission"
+	"github.com/heliosdb/helios/internal/resource/spillmap"
+	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/pgwire"
-	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
 )
 

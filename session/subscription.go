@@ -3,8 +3,8 @@ package session
 import (
 	"context"
 
-	"github.com/heliosdb/helios/sql"
-	"github.com/heliosdb/helios/sql/ddl"
+	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/ddl"
 	"github.com/heliosdb/helios/types"
 )
 

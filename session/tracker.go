@@ -12,8 +12,8 @@ import (
 	"github.com/heliosdb/helios/internal/monitor/stmtlog"
 	"github.com/heliosdb/helios/internal/monitor/stmtstats"
 	"github.com/heliosdb/helios/internal/monitor/stmttrace"
+	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/pgwire"
-	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/types"
 )
 

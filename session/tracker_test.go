@@ -3,7 +3,7 @@ package session
 import (
 	"testing"
 
-	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/internal/sql"
 )
 
 // trackedStatement returns a tracker and a portal whose statement it has counted once.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/types"
 )
 

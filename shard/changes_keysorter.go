@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/threshold"
-	"github.com/heliosdb/helios/storage"
-	"github.com/heliosdb/helios/txn"
+	"github.com/heliosdb/helios/internal/base/threshold"
+	"github.com/heliosdb/helios/internal/shard/storage"
+	"github.com/heliosdb/helios/internal/shard/txn"
 )
 
 // keySorter collects keys and returns the distinct ones in order. It spills to files once they exceed

@@ -8,9 +8,9 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/commit"
+	"github.com/heliosdb/helios/internal/shard/storage"
+	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/notify"
-	"github.com/heliosdb/helios/sql/builtin"
-	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"
 )
 

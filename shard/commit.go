@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/placement"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/serial"
 	"github.com/heliosdb/helios/internal/shard/txntable"
-	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/wal"
 )

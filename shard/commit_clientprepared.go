@@ -6,9 +6,9 @@ import (
 
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/cluster/twophase"
 	"github.com/heliosdb/helios/internal/shard/txntable"
 	"github.com/heliosdb/helios/session"
-	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -4,14 +4,14 @@ import (
 	"context"
 
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
-	"github.com/heliosdb/helios/sql/plan"
-	"github.com/heliosdb/helios/txn"
+	"github.com/heliosdb/helios/internal/shard/txn"
+	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
 // claimDeferrable takes a shared lock on a value of a deferrable unique key that the transaction gives to a
 // row, and remembers it. Others may give the same value to their rows; the conflict is resolved when the key
-// is checked (txn/settle.go).
+// is checked (internal/shard/txn/settle.go).
 func (t *Tx) claimDeferrable(ctx context.Context, e tablecodec.Entry) error {
 	key := e.ValueLock()
 	if err := t.tx.Lock(ctx, key, txn.KeyShare, txn.Block, 0); err != nil {

@@ -1,7 +1,7 @@
 package shard
 
 import (
-	"github.com/heliosdb/helios/internal/threshold"
+	"github.com/heliosdb/helios/internal/base/threshold"
 )
 
 // One record holds up the log and the applier until all of it is stored. A large transaction is

@@ -11,10 +11,10 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/cluster/twophase"
+	"github.com/heliosdb/helios/internal/shard/storage"
+	"github.com/heliosdb/helios/internal/shard/txn"
 	"github.com/heliosdb/helios/session"
-	"github.com/heliosdb/helios/storage"
-	"github.com/heliosdb/helios/twophase"
-	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/wal"
 )

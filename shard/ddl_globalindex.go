@@ -4,19 +4,19 @@ import (
 	"context"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/txn"
+	"github.com/heliosdb/helios/internal/sql/builtin"
+	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/ddl"
+	"github.com/heliosdb/helios/internal/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/session"
-	"github.com/heliosdb/helios/sql/builtin"
-	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/sql/ddl"
-	"github.com/heliosdb/helios/sql/exec"
-	"github.com/heliosdb/helios/sql/plan"
-	"github.com/heliosdb/helios/storage"
-	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
 )
 
-// A shard that is the whole cluster needs no global unique indexes (sql/ddl/global.go). Before a second shard
+// A shard that is the whole cluster needs no global unique indexes (internal/sql/ddl/global.go). Before a second shard
 // joins, their hidden tables are created empty. From then on routers maintain them, and the node's direct
 // clients can no longer write the indexed tables. Each is then backfilled online (ddl_backfill.go), and
 // finally put into use.

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/heliosdb/helios/placement"
-	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/internal/cluster/placement"
+	"github.com/heliosdb/helios/internal/shard/storage"
 )
 
 // TestDropWritesNoTombstones counts keys: a DROP adds a few whatever the table holds, older snapshots

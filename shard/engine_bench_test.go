@@ -12,9 +12,9 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/heliosdb/helios/internal/shard/vecstore"
-	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/vecindex"
+	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/vector/vecindex"
+	"github.com/heliosdb/helios/internal/vector/vecstore"
 )
 
 // BenchmarkRead measures prepared reads of a table of 200,000 rows inside of the process, from

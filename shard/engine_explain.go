@@ -4,8 +4,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/heliosdb/helios/sql/exec"
-	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/plan"
 )
 
 // PlanParameter is the parameter status in which a shard sends a router the result of EXPLAIN ANALYZE: the

@@ -5,7 +5,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/shard/postings"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 

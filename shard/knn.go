@@ -11,16 +11,16 @@ import (
 
 	"github.com/heliosdb/helios/distance"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
-	"github.com/heliosdb/helios/internal/shard/vecstore"
-	"github.com/heliosdb/helios/internal/threshold"
-	"github.com/heliosdb/helios/sql/exec"
-	"github.com/heliosdb/helios/sql/plan"
-	"github.com/heliosdb/helios/storage"
-	"github.com/heliosdb/helios/txn"
+	"github.com/heliosdb/helios/internal/shard/txn"
+	"github.com/heliosdb/helios/internal/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/vector/vecindex"
+	"github.com/heliosdb/helios/internal/vector/vecstore"
 	"github.com/heliosdb/helios/types"
-	"github.com/heliosdb/helios/vecindex"
 )
 
 // vectorSearch is the state of one search through a vector index, either for the k nearest rows or for all rows

@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/shard/vecstore"
-	"github.com/heliosdb/helios/vecindex"
+	"github.com/heliosdb/helios/internal/vector/vecindex"
+	"github.com/heliosdb/helios/internal/vector/vecstore"
 )
 
 // A bulk commit is first a prepared transaction, and then a backlog of each order. A search must not pay for all its rows,

@@ -7,9 +7,9 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/heliosdb/helios/internal/integrity"
+	"github.com/heliosdb/helios/internal/shard/integrity"
+	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/test/simworld"
-	"github.com/heliosdb/helios/storage"
 )
 
 // TestDamagedListsAreRebuilt flips a bit in a file of derived data, which a start needs or only a later read.

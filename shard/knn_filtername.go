@@ -3,7 +3,7 @@ package shard
 import (
 	"encoding/binary"
 
-	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 

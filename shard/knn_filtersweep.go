@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
-	"github.com/heliosdb/helios/internal/threshold"
-	"github.com/heliosdb/helios/sql/plan"
-	"github.com/heliosdb/helios/vecindex"
+	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/vector/vecindex"
 )
 
 // sweepPassingMax is the number of rows not rejected by the filter at which a filterSweep stops, because it keeps

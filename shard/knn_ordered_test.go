@@ -12,8 +12,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/internal/shard/record"
+	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
-	"github.com/heliosdb/helios/storage"
 )
 
 // awaitOrdered repeats a search until an order serves it, and returns its plan.

@@ -5,8 +5,8 @@ import (
 	"sync"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/txn"
-	"github.com/heliosdb/helios/vecindex"
+	"github.com/heliosdb/helios/internal/shard/txn"
+	"github.com/heliosdb/helios/internal/vector/vecindex"
 )
 
 // prefetchedHits holds the out-of-line rows that a search has read concurrently, until it compares them. The store's cache

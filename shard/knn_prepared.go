@@ -3,11 +3,11 @@ package shard
 import (
 	"slices"
 
+	"github.com/heliosdb/helios/internal/base/threshold"
+	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
-	"github.com/heliosdb/helios/internal/shard/vecstore"
-	"github.com/heliosdb/helios/internal/threshold"
-	"github.com/heliosdb/helios/storage"
-	"github.com/heliosdb/helios/vecindex"
+	"github.com/heliosdb/helios/internal/vector/vecindex"
+	"github.com/heliosdb/helios/internal/vector/vecstore"
 )
 
 // unaskedMax is the number of rows written by prepared transactions up to which a search first computes their

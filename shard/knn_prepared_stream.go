@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
-	"github.com/heliosdb/helios/internal/threshold"
-	"github.com/heliosdb/helios/txn"
+	"github.com/heliosdb/helios/internal/shard/txn"
+	"github.com/heliosdb/helios/internal/vector/vecindex"
 	"github.com/heliosdb/helios/types"
-	"github.com/heliosdb/helios/vecindex"
 )
 
 // sievedMax is the number of prepared rows that a search orders by their codes at a time.

@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
-	"github.com/heliosdb/helios/storage"
-	"github.com/heliosdb/helios/vecindex"
+	"github.com/heliosdb/helios/internal/vector/vecindex"
 )
 
 // An order may have members that the snapshot does not see, and looking a row up at a snapshot takes two reads: its stub,

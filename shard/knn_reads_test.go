@@ -11,9 +11,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/internal/shard/record"
+	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/test/slowdisk"
 	"github.com/heliosdb/helios/internal/test/vectordata"
-	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/wal"
 )
 

@@ -4,10 +4,10 @@ import (
 	"sync"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/shard/vecstore"
-	"github.com/heliosdb/helios/internal/threshold"
-	"github.com/heliosdb/helios/txn"
-	"github.com/heliosdb/helios/vecindex"
+	"github.com/heliosdb/helios/internal/base/threshold"
+	"github.com/heliosdb/helios/internal/shard/txn"
+	"github.com/heliosdb/helios/internal/vector/vecindex"
+	"github.com/heliosdb/helios/internal/vector/vecstore"
 )
 
 // stored returns the row of a hit, valid until the next call, and caches it in the index. If the

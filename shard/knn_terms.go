@@ -4,13 +4,13 @@ import (
 	"context"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/shard/filterterm"
-	"github.com/heliosdb/helios/internal/shard/vecstore"
-	"github.com/heliosdb/helios/internal/threshold"
-	"github.com/heliosdb/helios/sql/exec"
-	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/internal/base/threshold"
+	"github.com/heliosdb/helios/internal/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/vector/filterterm"
+	"github.com/heliosdb/helios/internal/vector/vecindex"
+	"github.com/heliosdb/helios/internal/vector/vecstore"
 	"github.com/heliosdb/helios/types"
-	"github.com/heliosdb/helios/vecindex"
 )
 
 // A filter that no index serves may still say that a column, or a path in a JSON column, has certain values: it has

@@ -13,10 +13,10 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/heliosdb/helios/internal/shard/record"
-	"github.com/heliosdb/helios/internal/shard/vecstore"
+	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/vector/vecindex"
+	"github.com/heliosdb/helios/internal/vector/vecstore"
 	"github.com/heliosdb/helios/session"
-	"github.com/heliosdb/helios/sql"
-	"github.com/heliosdb/helios/vecindex"
 )
 
 // ready waits until an index is filled, and statements that begin now use it.

@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
-	"github.com/heliosdb/helios/internal/shard/vecstore"
-	"github.com/heliosdb/helios/internal/threshold"
+	"github.com/heliosdb/helios/internal/vector/vecstore"
 	"github.com/heliosdb/helios/types"
 )
 

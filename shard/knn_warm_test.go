@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/heliosdb/helios/vecindex"
+	"github.com/heliosdb/helios/internal/vector/vecindex"
 )
 
 // TestStandbyWarmsDuringBackfill gives a standby an index that is not ready yet. It caches the rows' fine

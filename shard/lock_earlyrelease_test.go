@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/twophase"
-	"github.com/heliosdb/helios/txn"
+	"github.com/heliosdb/helios/internal/cluster/twophase"
+	"github.com/heliosdb/helios/internal/shard/txn"
 )
 
 const releasedRow = "r0000unitkey"

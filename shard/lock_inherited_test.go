@@ -14,9 +14,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/internal/shard/record"
+	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
-	"github.com/heliosdb/helios/storage"
-	"github.com/heliosdb/helios/vecindex"
+	"github.com/heliosdb/helios/internal/vector/vecindex"
 )
 
 // TestPrepareOverInheritedPart begins a term with the first part of a large transaction, which has index

@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/txn"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/tablelock"
-	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
 )
 

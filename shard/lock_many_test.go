@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/heliosdb/helios/storage"
-	"github.com/heliosdb/helios/txn"
+	"github.com/heliosdb/helios/internal/shard/storage"
+	"github.com/heliosdb/helios/internal/shard/txn"
 )
 
 // TestBatchLeavesQueueAlone holds that a batch whose locks have spilled blocks exactly its own rows and values:

@@ -7,10 +7,10 @@ import (
 	"math"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
-	"github.com/heliosdb/helios/internal/threshold"
-	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/txn"
+	"github.com/heliosdb/helios/internal/shard/txn"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 

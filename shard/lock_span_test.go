@@ -6,7 +6,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/heliosdb/helios/txn"
+	"github.com/heliosdb/helios/internal/shard/txn"
 )
 
 func TestSpansConflictIfTheyOverlap(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
-	"github.com/heliosdb/helios/txn"
+	"github.com/heliosdb/helios/internal/shard/txn"
 	"github.com/heliosdb/helios/types"
 )
 

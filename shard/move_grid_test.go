@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/heliosdb/helios/placement"
-	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/internal/cluster/placement"
+	"github.com/heliosdb/helios/internal/shard/storage"
 )
 
 // TestMovesIgnoreEmptyTables counts the key ranges that a move reads, at a number of empty tables and at ten times that.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/internal/shard/storage"
 )
 
 // takeCatalog has a shard take the catalog of another one, as one that joins does.

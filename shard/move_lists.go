@@ -3,9 +3,9 @@ package shard
 import (
 	"context"
 
-	"github.com/heliosdb/helios/placement"
-	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/internal/cluster/placement"
+	"github.com/heliosdb/helios/internal/shard/storage"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 )
 
 // AdoptLists prepares the vector indexes of a move's target for the cells among units, by copying the lists

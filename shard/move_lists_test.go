@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/heliosdb/helios/internal/shard/record"
-	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/internal/shard/storage"
 )
 
 // TestRowsArriveInTheirLists copies a table between two shards. The target's index needs no

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/heliosdb/helios/internal/cluster/placement"
 	"github.com/heliosdb/helios/internal/shard/record"
-	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/wal"
 )
 

@@ -7,9 +7,9 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/placement"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/record"
-	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/types"
 )
 

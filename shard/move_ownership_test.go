@@ -3,8 +3,8 @@ package shard
 import (
 	"testing"
 
+	"github.com/heliosdb/helios/internal/cluster/placement"
 	"github.com/heliosdb/helios/internal/shard/record"
-	"github.com/heliosdb/helios/placement"
 )
 
 func TestOwnedSet(t *testing.T) {

@@ -3,9 +3,9 @@ package shard
 import (
 	"context"
 
+	"github.com/heliosdb/helios/internal/cluster/placement"
 	"github.com/heliosdb/helios/internal/shard/logtail"
-	"github.com/heliosdb/helios/placement"
-	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/wal"
 )
 

@@ -4,9 +4,9 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/distance"
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/threshold"
-	"github.com/heliosdb/helios/sql/plan"
-	"github.com/heliosdb/helios/txn"
+	"github.com/heliosdb/helios/internal/base/threshold"
+	"github.com/heliosdb/helios/internal/shard/txn"
+	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -5,9 +5,9 @@ import (
 	"context"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/threshold"
-	"github.com/heliosdb/helios/sql/exec"
-	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/internal/base/threshold"
+	"github.com/heliosdb/helios/internal/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/plan"
 )
 
 // intersectFrom is the number of matches of an inverted index below which their rows are simply read.

@@ -9,11 +9,11 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/postings"
+	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
-	"github.com/heliosdb/helios/sql/exec"
-	"github.com/heliosdb/helios/sql/plan"
-	"github.com/heliosdb/helios/storage"
-	"github.com/heliosdb/helios/txn"
+	"github.com/heliosdb/helios/internal/shard/txn"
+	"github.com/heliosdb/helios/internal/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 

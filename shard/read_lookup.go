@@ -6,9 +6,9 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/heliosdb/helios/internal/threshold"
-	"github.com/heliosdb/helios/storage"
-	"github.com/heliosdb/helios/txn"
+	"github.com/heliosdb/helios/internal/base/threshold"
+	"github.com/heliosdb/helios/internal/shard/storage"
+	"github.com/heliosdb/helios/internal/shard/txn"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -5,9 +5,9 @@ import (
 	"container/heap"
 	"context"
 
-	"github.com/heliosdb/helios/internal/threshold"
-	"github.com/heliosdb/helios/sql/exec"
-	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/internal/base/threshold"
+	"github.com/heliosdb/helios/internal/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/plan"
 )
 
 // topMost is the largest LIMIT for which a scan in primary key order tracks the first rows, to stop early in

@@ -11,10 +11,10 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/catalogcache"
+	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
-	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/sql/exec"
-	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/wal"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -8,15 +8,15 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/base/threshold"
+	"github.com/heliosdb/helios/internal/cluster/twophase"
 	"github.com/heliosdb/helios/internal/shard/catalogcache"
 	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/sequence"
+	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/shard/txntable"
-	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/session"
-	"github.com/heliosdb/helios/storage"
-	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/wal"
 )

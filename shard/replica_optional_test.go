@@ -3,7 +3,7 @@ package shard
 import (
 	"testing"
 
-	"github.com/heliosdb/helios/internal/optional"
+	"github.com/heliosdb/helios/internal/base/optional"
 )
 
 // TestOptionalSteps has each optional step panic, on a shard with stored lists, loads and a restart.

@@ -15,9 +15,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/twophase"
+	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/shard/txntable"
-	"github.com/heliosdb/helios/storage"
-	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/types"
 )
 

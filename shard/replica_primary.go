@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/shard/commit"
-	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/wal"
 )
 

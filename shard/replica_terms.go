@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 
 	"github.com/heliosdb/helios/internal/shard/record"
+	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
-	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/wal"
 )
 

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/cluster/placement"
 	"github.com/heliosdb/helios/internal/shard/record"
-	"github.com/heliosdb/helios/placement"
 )
 
 // standbyFollowsMap moves a slot to a shard and away again, while its standby hears of maps and records in

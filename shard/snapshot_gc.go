@@ -4,10 +4,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/heliosdb/helios/internal/optional"
+	"github.com/heliosdb/helios/internal/base/optional"
+	"github.com/heliosdb/helios/internal/base/syncutil"
+	"github.com/heliosdb/helios/internal/resource/throttle"
 	"github.com/heliosdb/helios/internal/shard/purge"
-	"github.com/heliosdb/helios/internal/syncutil"
-	"github.com/heliosdb/helios/internal/throttle"
 )
 
 // collector is the state of garbage collection and row counting. Both read only what was written

@@ -10,7 +10,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
-	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/internal/shard/storage"
 )
 
 // countPairs counts what a store holds, old versions included.

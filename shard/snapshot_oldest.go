@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/twophase"
+	"github.com/heliosdb/helios/internal/cluster/twophase"
 )
 
 // OldestSnapshot is the oldest timestamp for which a node keeps row versions. The zero value means that it has none.

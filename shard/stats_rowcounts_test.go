@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/heliosdb/helios/placement"
+	"github.com/heliosdb/helios/internal/cluster/placement"
 )
 
 // TestUnitRows holds that units which are new are counted for the first who asks, others

@@ -6,10 +6,10 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
-	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/storage"
-	"github.com/heliosdb/helios/txn"
+	"github.com/heliosdb/helios/internal/shard/txn"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 )
 
 // stratum is a set of units that a sample treats as alike.

@@ -7,10 +7,10 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/heliosdb/helios/internal/base/syncutil"
+	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/shard/commit"
-	"github.com/heliosdb/helios/internal/syncutil"
-	"github.com/heliosdb/helios/internal/threshold"
-	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/heliosdb/helios/internal/threshold"
-	"github.com/heliosdb/helios/internal/throttle"
+	"github.com/heliosdb/helios/internal/base/threshold"
+	"github.com/heliosdb/helios/internal/resource/throttle"
 )
 
 // keyTime is the processor time that a large transaction is charged for a key. The charge follows the keys, not

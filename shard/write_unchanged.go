@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
-	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/centroids"
-	"github.com/heliosdb/helios/internal/keysort"
+	"github.com/heliosdb/helios/internal/vector/keysort"
 )
 
 const (

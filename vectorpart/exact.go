@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/distance"
-	"github.com/heliosdb/helios/internal/optional"
-	"github.com/heliosdb/helios/internal/throttle"
+	"github.com/heliosdb/helios/internal/base/optional"
+	"github.com/heliosdb/helios/internal/resource/throttle"
 )
 
 // exact finds true nearest neighbours within a sample, by brute force.

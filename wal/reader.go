@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/base/syncutil"
 )
 
 // Reader reads the log from an LSN on, from memory where it can and from segment files otherwise. It is for

@@ -3,7 +3,7 @@ package wal
 import (
 	"sort"
 
-	"github.com/heliosdb/helios/internal/threshold"
+	"github.com/heliosdb/helios/internal/base/threshold"
 )
 
 // chunkBytes is how much of the log one chunk of memory holds; a larger record gets

@@ -7,7 +7,7 @@ import (
 	"hash/crc32"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/integrity"
+	"github.com/heliosdb/helios/internal/shard/integrity"
 )
 
 // logFiles is the integrity.Source of a log: its state file, and the flushed records of its segments.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/heliosdb/helios/internal/threshold"
+	"github.com/heliosdb/helios/internal/base/threshold"
 )
 
 // runWriter is the writer goroutine. It makes one group after another durable, until the log closes or fails.

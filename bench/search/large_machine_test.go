@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/heliosdb/helios/internal/memlimit"
+	"github.com/heliosdb/helios/internal/resource/memlimit"
 )
 
 const (

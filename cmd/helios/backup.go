@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/heliosdb/helios/backup"
-	"github.com/heliosdb/helios/internal/keyfile"
+	"github.com/heliosdb/helios/internal/net/keyfile"
 )
 
 // repository holds the flags that name a backup repository.

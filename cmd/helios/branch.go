@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/heliosdb/helios/internal/changes/branchpush"
+	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/logical"
-	"github.com/heliosdb/helios/sql"
 )
 
 const branchList = "SELECT branch, parent, branched_at::text, schema_changes FROM helios.branches ORDER BY branch"

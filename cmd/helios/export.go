@@ -11,8 +11,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/spf13/cobra"
 
-	"github.com/heliosdb/helios/internal/datafile"
-	"github.com/heliosdb/helios/internal/exporter"
+	"github.com/heliosdb/helios/internal/files/datafile"
+	"github.com/heliosdb/helios/internal/files/exporter"
 )
 
 func exportCommand() *cobra.Command {

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/heliosdb/helios/internal/importer"
+	"github.com/heliosdb/helios/internal/files/importer"
 )
 
 func importCommand() *cobra.Command {

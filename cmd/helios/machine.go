@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/heliosdb/helios/internal/throttle"
-	"github.com/heliosdb/helios/socket"
+	"github.com/heliosdb/helios/internal/net/socket"
+	"github.com/heliosdb/helios/internal/resource/throttle"
 )
 
 // watchMachine looks how the machine's processors are used, until stop is called: busy is for

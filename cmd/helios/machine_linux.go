@@ -5,7 +5,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/heliosdb/helios/internal/memlimit"
+	"github.com/heliosdb/helios/internal/resource/memlimit"
 )
 
 // ownTime is the processor time of this process.

@@ -19,7 +19,7 @@ import (
 
 	"github.com/heliosdb/helios/backup"
 	"github.com/heliosdb/helios/internal/changes/migrate"
-	"github.com/heliosdb/helios/internal/memlimit"
+	"github.com/heliosdb/helios/internal/resource/memlimit"
 	"github.com/heliosdb/helios/node"
 )
 

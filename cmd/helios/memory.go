@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/heliosdb/helios/internal/memlimit"
+	"github.com/heliosdb/helios/internal/resource/memlimit"
 )
 
 // memoryFlag adds --memory. The budget belongs to the process, so it is not among a node's options.

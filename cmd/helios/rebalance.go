@@ -9,8 +9,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/spf13/cobra"
 
+	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/reshard"
-	"github.com/heliosdb/helios/sql"
 )
 
 // jobFlags are the flags of the commands that start a job.

@@ -15,16 +15,16 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/heliosdb/helios/admin"
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/admin"
 	"github.com/heliosdb/helios/internal/changes/feed"
 	"github.com/heliosdb/helios/internal/changes/regionsync"
 	"github.com/heliosdb/helios/internal/changes/subscription"
 	"github.com/heliosdb/helios/internal/cluster/detour"
 	"github.com/heliosdb/helios/internal/monitor/recall"
 	"github.com/heliosdb/helios/internal/monitor/sqlmetrics"
-	"github.com/heliosdb/helios/sql"
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/spf13/cobra"
 
-	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/internal/sql"
 )
 
 func repairCommand() *cobra.Command {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
-	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/jackc/pglogrepl"
 
 	"github.com/heliosdb/helios/internal/changes/pgclient"
-	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -3,7 +3,7 @@ package branch
 import (
 	"slices"
 
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 

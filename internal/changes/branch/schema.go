@@ -8,8 +8,8 @@ import (
 	"github.com/heliosdb/helios/conflict"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/changes/feed"
-	"github.com/heliosdb/helios/sql"
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/internal/sql"
 )
 
 // raiseSequences moves each of the parent's sequences past the values that it, or the branch's own

@@ -19,8 +19,8 @@ import (
 	"github.com/heliosdb/helios/internal/changes/pgclient"
 	"github.com/heliosdb/helios/internal/changes/schemacopy"
 	"github.com/heliosdb/helios/internal/cluster/feature"
+	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/logical"
-	"github.com/heliosdb/helios/sql"
 )
 
 // Push makes a destination's tables equal to a branch's.

@@ -17,11 +17,11 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/heliosdb/helios/internal/base/retry"
 	"github.com/heliosdb/helios/internal/changes/pgclient"
-	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/catalogcopy"
-	"github.com/heliosdb/helios/sql"
-	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 

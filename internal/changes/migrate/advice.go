@@ -7,8 +7,8 @@ import (
 	"github.com/heliosdb/helios/internal/changes/pgclient"
 	"github.com/heliosdb/helios/internal/changes/schemacopy"
 	"github.com/heliosdb/helios/internal/cluster/advisor"
-	"github.com/heliosdb/helios/sql"
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 )
 
 // Advise returns better placements than the default ones for the source's tables, as findings of the

@@ -12,7 +12,7 @@ import (
 	"github.com/heliosdb/helios/internal/changes/pgclient"
 	"github.com/heliosdb/helios/internal/changes/schemacopy"
 	"github.com/heliosdb/helios/internal/changes/tablediff"
-	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/internal/sql"
 )
 
 func product(conn *pgclient.Conn) string {

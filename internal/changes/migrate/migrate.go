@@ -12,11 +12,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/heliosdb/helios/internal/base/retry"
 	"github.com/heliosdb/helios/internal/changes/applier"
 	"github.com/heliosdb/helios/internal/changes/pgclient"
-	"github.com/heliosdb/helios/internal/conninfo"
-	"github.com/heliosdb/helios/internal/retry"
-	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/internal/net/conninfo"
+	"github.com/heliosdb/helios/internal/sql"
 )
 
 // Names of the subscriptions in Helios and, for the way back, in PostgreSQL. The publication of

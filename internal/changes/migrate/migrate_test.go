@@ -8,9 +8,9 @@ import (
 
 	"github.com/heliosdb/helios/internal/changes/pgclient"
 	"github.com/heliosdb/helios/internal/changes/schemacopy"
+	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/test/alone"
 	"github.com/heliosdb/helios/internal/test/postgres"
-	"github.com/heliosdb/helios/sql"
 )
 
 // TestSchemaChangesOnBothWays changes names and columns behind the replication's back.

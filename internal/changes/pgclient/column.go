@@ -5,7 +5,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/internal/sql"
 )
 
 // AddColumn returns the SQL that gives another server a column of c's table, under the name as.

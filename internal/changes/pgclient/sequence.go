@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/internal/sql"
 )
 
 // Sequences lists the users' sequences.

@@ -15,12 +15,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/conflict"
+	"github.com/heliosdb/helios/internal/base/retry"
 	"github.com/heliosdb/helios/internal/changes/feed"
-	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/internal/net/auth"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/session"
-	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/heliosdb/helios/conflict"
 	"github.com/heliosdb/helios/internal/changes/history"
 	"github.com/heliosdb/helios/internal/changes/rowsync"
-	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/heliosdb/helios/conflict"
 	"github.com/heliosdb/helios/internal/changes/rowsync"
-	"github.com/heliosdb/helios/sql/ddl"
+	"github.com/heliosdb/helios/internal/sql/ddl"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/conflict"
+	"github.com/heliosdb/helios/internal/base/retry"
 	"github.com/heliosdb/helios/internal/changes/history"
-	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/types"
 )
 

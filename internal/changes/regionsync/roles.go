@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/changes/history"
-	"github.com/heliosdb/helios/sql"
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 

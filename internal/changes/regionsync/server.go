@@ -15,7 +15,7 @@ import (
 	"github.com/heliosdb/helios/internal/changes/history"
 	"github.com/heliosdb/helios/internal/changes/rowsync"
 	"github.com/heliosdb/helios/internal/changes/tablediff"
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 

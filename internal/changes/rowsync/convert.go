@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/conflict"
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 

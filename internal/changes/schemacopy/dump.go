@@ -14,9 +14,9 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/heliosdb/helios/internal/changes/pgclient"
-	"github.com/heliosdb/helios/internal/conninfo"
-	"github.com/heliosdb/helios/sql"
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/net/conninfo"
+	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 )
 
 // Dump returns a database's schema. It runs the pg_dump on the PATH with further arguments.

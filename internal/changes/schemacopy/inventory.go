@@ -7,7 +7,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/changes/history"
 	"github.com/heliosdb/helios/internal/changes/pgclient"
-	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/internal/sql"
 )
 
 // objectID identifies a table or view, or with a number one of a table's columns, under any name.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/changes/history"
 	"github.com/heliosdb/helios/internal/changes/pgclient"
-	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/internal/sql"
 )
 
 // postponed is the work of a Replay that waits for the rows. It names relations by their OIDs at the

@@ -8,7 +8,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/changes/history"
 	"github.com/heliosdb/helios/internal/changes/pgclient"
-	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/internal/sql"
 )
 
 // Replay runs a source's definitions in their order, in the destination's open transaction.

@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/changes/pgclient"
+	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/portable"
-	"github.com/heliosdb/helios/sql"
-	"github.com/heliosdb/helios/sql/catalog"
 )
 
 // nameOf completes a name. Dumps qualify all names, and the change stream those outside public.

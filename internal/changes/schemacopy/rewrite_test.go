@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/heliosdb/helios/internal/changes/pgclient"
-	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/internal/sql"
 )
 
 // TestRewritePlacementOptions: a placement option is the same with and without its prefix.

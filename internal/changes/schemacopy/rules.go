@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/changes/pgclient"
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 )
 
 // Rules select tables and map columns, by their names at the source. The zero value copies

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/changes/pgclient"
-	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/internal/sql"
 )
 
 // Statement is one definition of a schema.

@@ -9,9 +9,9 @@ import (
 
 	"github.com/heliosdb/helios/internal/changes/applier"
 	"github.com/heliosdb/helios/internal/changes/pgclient"
+	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/ddl"
 	"github.com/heliosdb/helios/session"
-	"github.com/heliosdb/helios/sql"
-	"github.com/heliosdb/helios/sql/ddl"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -16,7 +16,7 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/changes/pgclient"
-	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/internal/sql"
 )
 
 // Side is one copy of a table. The lists of two sides correspond by position. The caller keeps the

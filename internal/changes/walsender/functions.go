@@ -8,8 +8,8 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/changes/feed"
+	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/session"
-	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
 )
 

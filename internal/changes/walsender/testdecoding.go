@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/changes/feed"
-	"github.com/heliosdb/helios/sql"
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 

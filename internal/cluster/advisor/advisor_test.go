@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/heliosdb/helios/internal/monitor/workload"
-	"github.com/heliosdb/helios/sql"
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 

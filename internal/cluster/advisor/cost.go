@@ -4,10 +4,10 @@ import (
 	"math"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/optimizer"
-	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/plan"
 )
 
 // cost is the predicted work of some calls. It follows the table of costs in docs/internals/transactions.md.

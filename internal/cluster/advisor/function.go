@@ -1,7 +1,7 @@
 package advisor
 
 import (
-	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/types"
 )
 

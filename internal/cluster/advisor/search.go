@@ -7,7 +7,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 )
 
 // Another key replaces the primary key only if it saves keyShare of what the table's statements cost. A table that

@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 )
 
 // skewMax is how many times its share of the rows a shard may be predicted to get.

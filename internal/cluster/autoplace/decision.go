@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/internal/cluster/advisor"
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/cluster/advisor"
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 

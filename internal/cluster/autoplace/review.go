@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/cluster/advisor"
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 

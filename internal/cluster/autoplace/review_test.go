@@ -5,7 +5,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/cluster/advisor"
 	"github.com/heliosdb/helios/internal/monitor/workload"
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 )
 
 // reads sets the recent calls of the reads of table a by its columns x and y.

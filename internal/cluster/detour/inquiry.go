@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/internal/base/retry"
 )
 
 // inquiry finds out which route of a suspect link works. It runs until the link is direct and works, until the peer

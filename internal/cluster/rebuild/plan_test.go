@@ -7,8 +7,8 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/ha"
+	"github.com/heliosdb/helios/internal/cluster/placement"
 	"github.com/heliosdb/helios/internal/shard/record"
-	"github.com/heliosdb/helios/placement"
 )
 
 // restarted returns two pairs that have lost all memory. Shard 1 owns slot 0, and shard 2 slot 1 and

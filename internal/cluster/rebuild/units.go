@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/cluster/placement"
 	"github.com/heliosdb/helios/internal/shard/record"
-	"github.com/heliosdb/helios/placement"
 )
 
 // claim is the evidence about one unit at the highest epoch that anybody knows of.

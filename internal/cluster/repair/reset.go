@@ -13,11 +13,11 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/ha"
+	"github.com/heliosdb/helios/internal/base/retry"
 	"github.com/heliosdb/helios/internal/cluster/copystatus"
+	"github.com/heliosdb/helios/internal/cluster/placement"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
-	"github.com/heliosdb/helios/internal/retry"
-	"github.com/heliosdb/helios/placement"
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 

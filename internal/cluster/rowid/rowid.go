@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/consensus"
-	"github.com/heliosdb/helios/internal/retry"
-	"github.com/heliosdb/helios/internal/syncutil"
-	"github.com/heliosdb/helios/internal/threshold"
+	"github.com/heliosdb/helios/internal/base/retry"
+	"github.com/heliosdb/helios/internal/base/syncutil"
+	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/sql"
-	"github.com/heliosdb/helios/twophase"
+	"github.com/heliosdb/helios/internal/cluster/twophase"
+	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/types"
 )
 

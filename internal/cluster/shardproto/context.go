@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/deferral"
-	"github.com/heliosdb/helios/twophase"
+	"github.com/heliosdb/helios/internal/cluster/twophase"
+	"github.com/heliosdb/helios/internal/vector/deferral"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/twophase"
+	"github.com/heliosdb/helios/internal/cluster/twophase"
 	"github.com/heliosdb/helios/types"
 )
 

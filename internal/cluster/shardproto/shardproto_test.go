@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/heliosdb/helios/twophase"
+	"github.com/heliosdb/helios/internal/cluster/twophase"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/heliosdb/helios/twophase"
+	"github.com/heliosdb/helios/internal/cluster/twophase"
 )
 
 // Coordinator is the router's side of one staged commit. It takes the events and returns the effects

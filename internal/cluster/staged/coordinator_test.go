@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/twophase"
+	"github.com/heliosdb/helios/internal/cluster/twophase"
 )
 
 // TestCoordinator pins the effects of each ending. Package txntable simulates them against real members.

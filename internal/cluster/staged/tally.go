@@ -4,7 +4,7 @@
 // decision, so whoever needs it counts the members' votes.
 package staged
 
-import "github.com/heliosdb/helios/twophase"
+import "github.com/heliosdb/helios/internal/cluster/twophase"
 
 // A Tally derives a transaction's outcome from the votes of its members. A vote is the member's
 // outcome if it knows one, twophase.Staged with its prepare timestamp, or twophase.Undecided if it has

@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/heliosdb/helios/internal/throttle"
+	"github.com/heliosdb/helios/internal/resource/throttle"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/heliosdb/helios/internal/throttle"
+	"github.com/heliosdb/helios/internal/resource/throttle"
 	"github.com/heliosdb/helios/types"
 )
 

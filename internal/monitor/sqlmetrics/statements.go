@@ -11,8 +11,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/sqlstate"
-	"github.com/heliosdb/helios/sql"
 )
 
 // Statements counts the statements of a process's clients. It is safe for concurrent use.

@@ -3,7 +3,7 @@ package stmtlog
 import (
 	"testing"
 
-	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/internal/sql"
 )
 
 func TestLevelOf(t *testing.T) {

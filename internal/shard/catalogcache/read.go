@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
-	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 )
 
 // lastRead is the catalog for which all rows were last read. The next one shares its objects where their

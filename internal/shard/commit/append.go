@@ -5,9 +5,9 @@ import (
 	"errors"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/base/threshold"
+	"github.com/heliosdb/helios/internal/resource/throttle"
 	"github.com/heliosdb/helios/internal/shard/record"
-	"github.com/heliosdb/helios/internal/threshold"
-	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/wal"
 )

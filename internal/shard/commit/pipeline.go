@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/base/syncutil"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/wal"
 )

@@ -10,7 +10,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/threshold"
+	"github.com/heliosdb/helios/internal/base/threshold"
 )
 
 // Sorter collects pairs and returns them in key order. One goroutine uses it.

@@ -6,13 +6,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/heliosdb/helios/internal/base/syncutil"
+	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/txn"
 	"github.com/heliosdb/helios/internal/sql/inverted"
+	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/internal/sql/tsearch"
-	"github.com/heliosdb/helios/internal/syncutil"
-	"github.com/heliosdb/helios/internal/threshold"
-	"github.com/heliosdb/helios/sql/plan"
-	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/base/threshold"
+	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
-	"github.com/heliosdb/helios/internal/threshold"
-	"github.com/heliosdb/helios/storage"
-	"github.com/heliosdb/helios/txn"
+	"github.com/heliosdb/helios/internal/shard/txn"
 )
 
 // cursor enumerates rows in ascending order. A row is its unit and encoded primary key.

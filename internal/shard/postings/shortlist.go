@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/threshold"
+	"github.com/heliosdb/helios/internal/base/threshold"
 )
 
 // shortlist ranks in two passes. The first assumes that every candidate passes the scan's filter,

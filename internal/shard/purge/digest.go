@@ -3,8 +3,8 @@ package purge
 import (
 	"bytes"
 
+	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
-	"github.com/heliosdb/helios/storage"
 )
 
 // Live is a frozen store without the markers, the prefixes that they retire, and events. Nodes remove those at

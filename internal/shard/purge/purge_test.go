@@ -13,7 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/internal/shard/storage"
 )
 
 var before, dropped, after = Prefix{'r', 0, 0, 0, 1}, Prefix{'r', 0, 0, 0, 2}, Prefix{'r', 0, 0, 0, 3}

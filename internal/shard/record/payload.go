@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/placement"
-	"github.com/heliosdb/helios/twophase"
+	"github.com/heliosdb/helios/internal/cluster/placement"
+	"github.com/heliosdb/helios/internal/cluster/twophase"
 )
 
 // Decision is the payload that the coordinator shard logs to decide a distributed transaction.

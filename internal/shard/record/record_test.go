@@ -5,9 +5,9 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/heliosdb/helios/placement"
-	"github.com/heliosdb/helios/storage"
-	"github.com/heliosdb/helios/twophase"
+	"github.com/heliosdb/helios/internal/cluster/placement"
+	"github.com/heliosdb/helios/internal/cluster/twophase"
+	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/wal"
 )
 

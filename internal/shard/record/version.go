@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/types"
 )
 

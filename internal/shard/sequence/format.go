@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/shard/record"
-	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/types"
 )
 

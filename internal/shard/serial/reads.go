@@ -1,8 +1,8 @@
 package serial
 
 import (
-	"github.com/heliosdb/helios/internal/syncutil"
-	"github.com/heliosdb/helios/internal/threshold"
+	"github.com/heliosdb/helios/internal/base/syncutil"
+	"github.com/heliosdb/helios/internal/base/threshold"
 )
 
 // readBytesMax is the memory above which a Reads trades precision for space.

@@ -3,8 +3,8 @@ package tablecodec
 import (
 	"encoding/binary"
 
-	"github.com/heliosdb/helios/placement"
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/cluster/placement"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 )
 
 // EventPrefix begins the key of an event of the change stream, which a shard's store removes at the garbage horizon:

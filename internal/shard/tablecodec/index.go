@@ -6,13 +6,13 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/shard/storage"
+	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/internal/sql/inverted"
 	"github.com/heliosdb/helios/internal/sql/maxsim"
-	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/sql/exec"
-	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/internal/vector/vecindex"
 	"github.com/heliosdb/helios/types"
-	"github.com/heliosdb/helios/vecindex"
 )
 
 // Index is a compiled secondary index.

@@ -3,7 +3,7 @@ package tablecodec
 import (
 	"testing"
 
-	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -9,13 +9,13 @@ import (
 	"context"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/standin"
-	"github.com/heliosdb/helios/placement"
-	"github.com/heliosdb/helios/sql/builtin"
-	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/sql/exec"
-	"github.com/heliosdb/helios/sql/plan"
-	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/internal/cluster/placement"
+	"github.com/heliosdb/helios/internal/shard/storage"
+	"github.com/heliosdb/helios/internal/sql/builtin"
+	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/standin"
 	"github.com/heliosdb/helios/types"
 )
 

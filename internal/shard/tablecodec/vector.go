@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/sql/exec"
-	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/vector/vecindex"
 	"github.com/heliosdb/helios/types"
-	"github.com/heliosdb/helios/vecindex"
 )
 
 // compileVectorIndex compiles a vector index. It returns nil for an index that exists only in the

@@ -9,7 +9,7 @@ package transfer
 import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/heliosdb/helios/internal/integrity"
+	"github.com/heliosdb/helios/internal/shard/integrity"
 	"github.com/heliosdb/helios/wal"
 )
 

@@ -4,9 +4,9 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/cluster/twophase"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/serial"
-	"github.com/heliosdb/helios/twophase"
 )
 
 // InDoubt is an immutable list of the preparations whose clients may already have been acknowledged

@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/cluster/twophase"
 	"github.com/heliosdb/helios/internal/shard/record"
-	"github.com/heliosdb/helios/storage"
-	"github.com/heliosdb/helios/twophase"
+	"github.com/heliosdb/helios/internal/shard/storage"
 )
 
 // AwaitInheritedParts returns when no part from an earlier term has an intent on a key that a batch writes.

@@ -3,9 +3,9 @@ package txntable
 import (
 	"testing"
 
+	"github.com/heliosdb/helios/internal/cluster/twophase"
 	"github.com/heliosdb/helios/internal/shard/record"
-	"github.com/heliosdb/helios/storage"
-	"github.com/heliosdb/helios/twophase"
+	"github.com/heliosdb/helios/internal/shard/storage"
 )
 
 // TestReplaceable: a part that may still commit never loses its intents.

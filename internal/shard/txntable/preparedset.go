@@ -3,9 +3,9 @@ package txntable
 import (
 	"slices"
 
+	"github.com/heliosdb/helios/internal/cluster/twophase"
 	"github.com/heliosdb/helios/internal/shard/record"
-	"github.com/heliosdb/helios/twophase"
-	"github.com/heliosdb/helios/txn"
+	"github.com/heliosdb/helios/internal/shard/txn"
 )
 
 // preparedSet holds the prepared transactions and parts, with an index for each question that a commit

@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/twophase"
 	"github.com/heliosdb/helios/internal/shard/serial"
-	"github.com/heliosdb/helios/storage"
-	"github.com/heliosdb/helios/twophase"
+	"github.com/heliosdb/helios/internal/shard/storage"
 )
 
 // prepareForClients applies so many clients' transactions, each with one row of a table.

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/cluster/twophase"
 	"github.com/heliosdb/helios/internal/shard/record"
-	"github.com/heliosdb/helios/internal/threshold"
-	"github.com/heliosdb/helios/storage"
-	"github.com/heliosdb/helios/twophase"
+	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/wal"
 )
 

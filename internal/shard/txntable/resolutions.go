@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/threshold"
-	"github.com/heliosdb/helios/twophase"
+	"github.com/heliosdb/helios/internal/base/threshold"
+	"github.com/heliosdb/helios/internal/cluster/twophase"
 )
 
 // resolutions keeps the outcomes of transactions that were prepared here, for two kinds of readers.

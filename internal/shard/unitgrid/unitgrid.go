@@ -10,10 +10,10 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/base/threshold"
+	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
-	"github.com/heliosdb/helios/internal/threshold"
-	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 )
 
 // Grid is all pairs of some tables, or vector indexes, and some units of one space. Both lists ascend strictly.

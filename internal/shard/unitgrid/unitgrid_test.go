@@ -8,9 +8,9 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
-	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 )
 
 // model is a store of sorted keys that counts its seeks.

@@ -3,8 +3,8 @@ package binder
 import (
 	"slices"
 
+	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/ir"
-	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/types"
 )
 

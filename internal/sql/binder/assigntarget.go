@@ -3,10 +3,10 @@ package binder
 import (
 	"slices"
 
+	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/builtin"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ir"
-	"github.com/heliosdb/helios/sql"
-	"github.com/heliosdb/helios/sql/builtin"
-	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/internal/sql/builtin"
 )
 
 // effectless lists the volatile built-in functions that neither use a privilege nor change anything.

@@ -1,8 +1,8 @@
 package binder
 
 import (
+	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/ir"
-	"github.com/heliosdb/helios/sql"
 )
 
 // These limits refuse a statement whose plan would multiply what its text says once.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/internal/sql"
 )
 
 // TestRecursiveTerm has PostgreSQL's answers to where a recursive term reads its own query f.

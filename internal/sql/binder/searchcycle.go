@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/ir"
-	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -3,7 +3,7 @@ package binder
 import (
 	"unicode/utf8"
 
-	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heliosdb/helios/sql"
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 )
 
 // ignoredColumns returns ir.Trigger.Ignores for a function. PL/pgSQL reaches its rows only by the names NEW and OLD, so the

@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -1,8 +1,8 @@
 package ddllock
 
 import (
+	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/tablelock"
-	"github.com/heliosdb/helios/sql"
 )
 
 // TableMode returns the mode in which PostgreSQL locks the tables that a definition changes, and

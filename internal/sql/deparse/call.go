@@ -3,7 +3,7 @@ package deparse
 import (
 	"strings"
 
-	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/types"
 )
 

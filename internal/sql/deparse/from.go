@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heliosdb/helios/sql"
-	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/plan"
 )
 
 func (p *Printer) fromItem(item sql.TableExpr) *doc {

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/depend"
 	"github.com/heliosdb/helios/internal/test/plantest"
-	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -6,9 +6,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/optimizer"
-	"github.com/heliosdb/helios/sql"
 )
 
 // about tells, in the formats for programs, what kind of a node it is.

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/internal/monitor/stmttrace"
+	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/optimizer"
-	"github.com/heliosdb/helios/sql"
-	"github.com/heliosdb/helios/sql/catalog"
 )
 
 // Explanation is what EXPLAIN shows of a plan, in PostgreSQL's words and keys.

@@ -9,7 +9,7 @@ package extension
 import (
 	"slices"
 
-	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -20,7 +20,7 @@ const (
 	Statements = "pg_stat_statements"
 )
 
-// The OIDs of the extensions' members, as sql/builtin/data assigns them.
+// The OIDs of the extensions' members, as internal/sql/builtin/data assigns them.
 const (
 	firstUUID       types.OID = 16300
 	lastUUID        types.OID = 16309

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/internal/sql/builtin"
 )
 
 func TestOwners(t *testing.T) {

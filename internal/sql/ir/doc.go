@@ -1,7 +1,7 @@
 // Package ir is the planner's intermediate representation: a typed relational algebra, with the
 // traversals and predicates that all phases need.
 //
-// The binder produces it from a syntax tree, the optimizer transforms it, sql/exec runs it and explain
+// The binder produces it from a syntax tree, the optimizer transforms it, internal/sql/exec runs it and explain
 // prints it. Logical and physical plans are one tree. The optimizer records its choices in fields, such
 // as Scan.Access and Join.Probe, and adds a few operators of its own. This package makes no choice and
 // knows no cost model.
@@ -40,11 +40,11 @@
 //     place, so a plan that is optimized twice is first copied by [WithOwnCTEs].
 //   - Every expression has its final type. All names are resolved and all casts are explicit.
 //   - An access path is implied by its scan's filter, so a source may ignore it.
-//   - sql/plan exports the nodes and expressions by alias, so their exported fields and methods are
+//   - internal/sql/plan exports the nodes and expressions by alias, so their exported fields and methods are
 //     public API. What only the planner needs is a function, or is in notes.go.
 //
 // A new operator needs Cols and Inputs, its cases in walknode.go, an estimate in the optimizer, a title
-// in explain and an implementation in sql/exec. If shards may run it, it also needs a case in
+// in explain and an implementation in internal/sql/exec. If shards may run it, it also needs a case in
 // shardsql.go.
 //
 // # Example

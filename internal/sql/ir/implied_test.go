@@ -3,10 +3,10 @@ package ir_test
 import (
 	"testing"
 
+	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/binder"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ir"
-	"github.com/heliosdb/helios/sql"
-	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 

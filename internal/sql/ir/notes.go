@@ -1,8 +1,8 @@
 package ir
 
-import "github.com/heliosdb/helios/sql"
+import "github.com/heliosdb/helios/internal/sql"
 
-// Package sql/plan exports the node types, so their exported fields and methods are public API. What
+// Package internal/sql/plan exports the node types, so their exported fields and methods are public API. What
 // only the planner's phases tell one another is in unexported fields, behind the functions of this file.
 // A copy of a node has a copy of its notes.
 

@@ -3,7 +3,7 @@ package ir
 import (
 	"slices"
 
-	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heliosdb/helios/sql"
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 )
 
 // ShardUpsert is an ON CONFLICT DO UPDATE that the shard of each proposed row can run by itself: the

@@ -3,7 +3,7 @@ package ir
 import (
 	"slices"
 
-	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 )
 
 // Trigger is a trigger that a change fires.

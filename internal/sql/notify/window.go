@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/syncutil"
-	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/internal/base/syncutil"
+	"github.com/heliosdb/helios/internal/shard/storage"
 )
 
 // Key is the storage key whose versions are a shard's batches, so garbage collection expires them.

@@ -3,8 +3,8 @@ package optimizer
 import (
 	"math"
 
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ir"
-	"github.com/heliosdb/helios/sql/catalog"
 )
 
 // scanAccess gives a scan the index by which it costs least, none where it is cheaper to

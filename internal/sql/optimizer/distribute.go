@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ir"
-	"github.com/heliosdb/helios/sql/catalog"
 )
 
 // DistributeOptions are what distribution needs to know of a statement besides its plan.

@@ -65,14 +65,14 @@
 // A join is a hash join unless an index lookup (lookup.go) or a merge (mergepath.go) is cheaper. A new
 // join method goes beside those: a file with a function that prices it, as tryLookup does, called from
 // region.join, or from pipelineFrom if it depends on order. It records its choice in the type joined,
-// from which joinBuilder.node sets a field of ir.Join. sql/exec then runs it, and explain names it.
+// from which joinBuilder.node sets a field of ir.Join. internal/sql/exec then runs it, and explain names it.
 // A method that depends on order sets a note instead, which proveMerge turns into the field once the
 // order is proven.
 //
 // Some choices wait for run time. A join changes from lookups to hashing when its outer rows are many.
 // An index scan whose array or range is unknown compares its cost for the actual values with that of
 // another index or of reading the table (breakeven.go). specialize.go and pagesize.go find the
-// parameters for whose values sql/plan keeps separate plans.
+// parameters for whose values internal/sql/plan keeps separate plans.
 //
 // # Plans that stop early
 //
@@ -116,7 +116,7 @@
 //   - Only leakproof conditions cross a security barrier, and no rewrite moves a volatile condition.
 //   - Every rewrite spends from an ir.Budget for each node, so timeouts and cancel requests end
 //     planning. None may visit a subquery twice per level of nesting; TestNestingIsPolynomial in
-//     sql/plan checks that.
+//     internal/sql/plan checks that.
 //
 // # Example
 //

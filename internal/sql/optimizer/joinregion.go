@@ -4,8 +4,8 @@ import (
 	"math/bits"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/ir"
-	"github.com/heliosdb/helios/sql/builtin"
 )
 
 // region is a tree of joins whose order the search may change. Its leaves are the tables and subqueries

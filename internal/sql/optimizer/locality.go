@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql/binder"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ir"
-	"github.com/heliosdb/helios/sql/catalog"
 )
 
 // SpreadWrites are the written relations whose writes need a router: a key that must be

@@ -3,8 +3,8 @@ package optimizer
 import (
 	"slices"
 
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ir"
-	"github.com/heliosdb/helios/sql/catalog"
 )
 
 // distanceOps are the operators of a nearest-neighbour search.

@@ -3,8 +3,8 @@ package optimizer
 import (
 	"slices"
 
+	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/ir"
-	"github.com/heliosdb/helios/sql/builtin"
 )
 
 // notExists rewrites the condition x NOT IN (query) over input with NOT EXISTS, which becomes an anti join.

@@ -5,8 +5,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/ir"
-	"github.com/heliosdb/helios/sql/builtin"
 )
 
 // offsetMin is the least OFFSET for which finding the keys of a page first is considered.

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql/binder"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ir"
-	"github.com/heliosdb/helios/sql/catalog"
 )
 
 // search chooses how a normalized plan runs. It works from the root down: each operator turns the

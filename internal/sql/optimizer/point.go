@@ -3,8 +3,8 @@ package optimizer
 import (
 	"slices"
 
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ir"
-	"github.com/heliosdb/helios/sql/catalog"
 )
 
 // Point is a query of at most one row, found by the whole of its primary key: such a query

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/inverted"
 	"github.com/heliosdb/helios/internal/sql/ir"
-	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/types"
 )
 

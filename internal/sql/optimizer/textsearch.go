@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/ir"
-	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -3,8 +3,8 @@ package recheck
 import (
 	"testing"
 
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ir"
-	"github.com/heliosdb/helios/sql/catalog"
 )
 
 func TestApplies(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/sql/ir"
-	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -6,9 +6,9 @@ import (
 	"context"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/internal/sql/workmem"
-	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -7,8 +7,8 @@ import (
 	"io"
 	"math"
 
-	"github.com/heliosdb/helios/internal/threshold"
-	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/internal/base/threshold"
+	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/types"
 )
 

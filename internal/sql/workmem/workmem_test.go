@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -1,6 +1,6 @@
 #!/bin/sh
 # A day with psql, as far as it does more than to send what is typed: psql_day.sh URL core|vector.
-# What \d and its family print is held against PostgreSQL in sql/pgcatalog.
+# What \d and its family print is held against PostgreSQL in internal/sql/pgcatalog.
 day() { psql -X "$url" 2>&1; }
 url=$1
 

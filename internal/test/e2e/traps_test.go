@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/heliosdb/helios/admin"
+	"github.com/heliosdb/helios/internal/admin"
 	"github.com/heliosdb/helios/internal/test/postgres"
 )
 

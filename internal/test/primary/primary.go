@@ -10,9 +10,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/base/syncutil"
 	"github.com/heliosdb/helios/internal/shard/commit"
-	"github.com/heliosdb/helios/internal/syncutil"
-	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/wal"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/heliosdb/helios/internal/threshold"
+	"github.com/heliosdb/helios/internal/base/threshold"
 )
 
 // Long reports whether matrices run whole.

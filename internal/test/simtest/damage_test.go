@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/ha"
-	"github.com/heliosdb/helios/internal/integrity"
+	"github.com/heliosdb/helios/internal/shard/integrity"
 	"github.com/heliosdb/helios/internal/test/simworld"
 )
 

@@ -45,7 +45,7 @@
 // changes, so a long interval costs only the timers of the processes that run.
 //
 // One run is one testing/synctest bubble in a process of its own, which draws the values of
-// internal/threshold from the seed unless HELIOS_THRESHOLDS is set. The seed fixes the faults and
+// internal/base/threshold from the seed unless HELIOS_THRESHOLDS is set. The seed fixes the faults and
 // the network's delays, not the order in which goroutines run, so a run that failed is likely, not
 // certain, to fail again:
 //

@@ -13,11 +13,11 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/consensus"
-	"github.com/heliosdb/helios/internal/integrity"
-	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/internal/base/retry"
+	"github.com/heliosdb/helios/internal/shard/integrity"
+	"github.com/heliosdb/helios/internal/shard/txn"
 	"github.com/heliosdb/helios/internal/test/simworld"
 	"github.com/heliosdb/helios/node"
-	"github.com/heliosdb/helios/txn"
 )
 
 // machine is a computer that runs one node of a shard: its disk outlives its lives.

@@ -13,7 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/heliosdb/helios/ha"
-	"github.com/heliosdb/helios/vecindex"
+	"github.com/heliosdb/helios/internal/vector/vecindex"
 )
 
 // partSearcher searches a table while a commit in parts changes the kinds and vectors of all its rows. Each part waits for

@@ -14,8 +14,8 @@ import (
 
 	"github.com/xdg-go/scram"
 
-	"github.com/heliosdb/helios/auth"
-	"github.com/heliosdb/helios/internal/threshold"
+	"github.com/heliosdb/helios/internal/base/threshold"
+	"github.com/heliosdb/helios/internal/net/auth"
 )
 
 // childSeed is the environment variable that tells a child process its seed.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/base/retry"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
-	"github.com/heliosdb/helios/internal/retry"
 )
 
 // upgrades reports whether the cluster begins at an older protocol version, which rises during the run.

@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/internal/base/retry"
 )
 
 // Network connects processes by streams that take time. What was written before a

@@ -1,0 +1,24 @@
+package ddl
+
+import (
+	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/types"
+)
+
+// requireImmutable refuses an expression whose values cannot be stored, with PostgreSQL's message for its place. PostgreSQL
+// accepts a cast to a domain with constraints. Here the domain's later constraints would make old rows fail in every write.
+func requireImmutable(e plan.Expr, message string) error {
+	checksDomain := false
+	plan.Walk(e, func(e plan.Expr) bool {
+		call, ok := e.(*plan.Call)
+		checksDomain = checksDomain || ok && call.Fn.Name == "helios.domain_value"
+		return !checksDomain
+	})
+	switch {
+	case checksDomain:
+		return notYet("a cast to a domain with constraints in an index or a generated column", "Cast to the domain's base type.")
+	case volatile(e):
+		return types.Errorf("42P17", "%s", message)
+	}
+	return nil
+}

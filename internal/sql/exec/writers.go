@@ -1,0 +1,106 @@
+package exec
+
+import (
+	"encoding/binary"
+	"maps"
+	"slices"
+
+	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/types"
+)
+
+// Writers tracks a session's UPDATE and DELETE statements while their triggers and functions run. Each has
+// read its rows already, so it would overwrite what nested statements do to them.
+type Writers struct {
+	active  []*writer
+	changes int // made by nested statements so far
+}
+
+// Tables returns the tables of the tracked statements. ws may be nil.
+func (ws *Writers) Tables() (tables []types.OID) {
+	for i := 0; ws != nil && i < len(ws.active); i++ {
+		if oid := ws.active[i].table.OID; !slices.Contains(tables, oid) {
+			tables = append(tables, oid)
+		}
+	}
+	return tables
+}
+
+// Mark returns the point to which Undo goes back.
+func (ws *Writers) Mark() int { return ws.changes }
+
+// Undo forgets the changes since a mark, which have been rolled back.
+func (ws *Writers) Undo(mark int) {
+	if ws.changes == mark {
+		return
+	}
+	for _, w := range ws.active {
+		maps.DeleteFunc(w.overtaken, func(_ string, number int) bool { return number > mark })
+	}
+}
+
+// enter tracks a statement until leave is called, if its triggers may run others.
+func (ws *Writers) enter(w *writer) (leave func()) {
+	if ws == nil || !w.single || w.table.Kind != catalog.KindTable {
+		return func() {}
+	}
+	w.overtaken, w.depth = map[string]int{}, len(ws.active)
+	ws.active = append(ws.active, w)
+	return func() { ws.active = slices.Delete(ws.active, w.depth, len(ws.active)) }
+}
+
+// changed reports a row that w has changed to the statements around it.
+func (ws *Writers) changed(w *writer, old types.Row) error {
+	if ws == nil {
+		return nil
+	}
+	around := ws.active
+	if w.overtaken != nil {
+		around = around[:w.depth]
+	}
+	inTree := func(r *catalog.Relation) bool { return r.Partitioned() || r.Partition != nil }
+	for _, outer := range around {
+		if outer.table.OID != w.table.OID && !(inTree(outer.table) && inTree(w.table)) {
+			continue
+		}
+		key, err := w.keyOf(old)
+		if err != nil {
+			return err
+		}
+		if outer.overtaken[key] == 0 {
+			ws.changes++
+			outer.overtaken[key] = ws.changes
+		}
+	}
+	return nil
+}
+
+// keyOf identifies a row by the table that stores it, whichever ancestor a statement names.
+func (w *writer) keyOf(row types.Row) (string, error) {
+	table := w.table
+	if w.leaves != nil {
+		leaf, err := w.leaves.route(row)
+		if err != nil {
+			return "", err
+		}
+		table, row = leaf.Rel, toLeaf(leaf, row)
+	}
+	key := binary.BigEndian.AppendUint32(nil, uint32(table.OID))
+	for _, i := range plan.KeyPositions(table) {
+		key = types.AppendKey(key, row[i], false, false)
+	}
+	return string(key), nil
+}
+
+// checkUnchanged refuses to write a row that a trigger's statement has changed.
+func (w *writer) checkUnchanged(row types.Row) error {
+	if len(w.overtaken) == 0 {
+		return nil
+	}
+	if key, err := w.keyOf(row); err != nil || w.overtaken[key] == 0 {
+		return err
+	}
+	return types.Errorf("27000", "tuple to be %s was already modified by an operation triggered by the current command", w.action).
+		WithHint("Consider using an AFTER trigger instead of a BEFORE trigger to propagate changes to other rows.")
+}
