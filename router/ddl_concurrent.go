@@ -33,14 +33,10 @@ func (d definer) Apply(cat *catalog.Catalog) (ddl.Change, error) {
 		d.groups = append(d.groups, uint32(number))
 		return number
 	}
-	change, err := ddl.Apply(cat, d.stmt, ddl.Env{
+	return ddl.Apply(cat, d.stmt, ddl.Env{
 		User: t.o.Info.User(), SearchPath: t.o.Info.SearchPath(), Password: t.r.o.Password, Protocol: d.version,
 		Bind: plan.Env{Functions: t.r.Functions(), Builtin: d.env.Builtin}, PlaceGroup: placeGroup,
 	})
-	if err == nil {
-		err = requireProtocol(d.ctx, t.r, change.Protocol)
-	}
-	return change, err
 }
 
 // Lock locks a statement's footprint, the catalog entries that it depends on or changes, on the lowest shard.

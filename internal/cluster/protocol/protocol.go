@@ -112,8 +112,10 @@ const (
 	// KeptSnapshots adds helios.refresh_held, after which a statement runs again at its snapshot.
 	KeptSnapshots Version = 20
 
+	// Oldest is the version of the previous release, and the lowest with which this build shares a cluster.
+	Oldest Version = 20
 	// Newest is the highest version that this build supports.
-	Newest = KeptSnapshots
+	Newest Version = 21
 )
 
 // Key is where the control store keeps the Cluster.

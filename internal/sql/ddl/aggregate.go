@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
@@ -63,7 +62,6 @@ func (all attributes) support(name string, env plan.Env, declared ...types.OID) 
 type aggregateDefiner struct{ *applier }
 
 func (d aggregateDefiner) create(s *sql.Define) error {
-	d.needs(protocol.Serializable)
 	schema, name, err := d.cat().ResolveNew(d.env.SearchPath, s.Name)
 	if err != nil {
 		return err

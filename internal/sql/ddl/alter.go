@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/depend"
@@ -41,7 +40,7 @@ func (a *applier) alter(s *sql.AlterTable) error {
 	if err != nil || r == nil {
 		return err
 	}
-	if a.env.Protocol >= protocol.Serializable && len(s.Cmds) > 1 { // every shard must apply the same order
+	if len(s.Cmds) > 1 {
 		sorted := *s
 		sorted.Cmds = inPasses(r, s.Cmds)
 		s = &sorted
@@ -380,7 +379,6 @@ func (b *builder) dropNotNull(col *catalog.Column) error {
 	}
 	for _, x := range b.rel.AllIndexes() {
 		if x.Global != 0 && x.NullsNotDistinct && slices.ContainsFunc(x.Keys, func(k catalog.IndexKey) bool { return k.Column == col.Num }) {
-			b.needs(protocol.Identity)
 			keys := b.renewed(&catalog.Relation{OID: x.Global})
 			for i := range keys.Placement.KeyColumns {
 				keys.Columns[i].NotNull = false

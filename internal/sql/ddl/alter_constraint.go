@@ -137,7 +137,6 @@ func (b *builder) tableOptions(c *sql.AlterCmd) error {
 		return slices.ContainsFunc(said, func(n sql.Option) bool { return n.Name == o.Name && n.Namespace == o.Namespace })
 	})
 	if options = handOver(options, said, c.Kind == "set options"); c.Kind == "set options" {
-		manager{b}.declare(said)
 		options = append(withoutFormerStrategy(options, b.rel.Placement.StrategyOption(), said), said...)
 	}
 	before, err := catalog.ParsePlacement(b.rel.Options)
@@ -172,13 +171,11 @@ func (b *builder) replace(o catalog.PlacementOptions) error {
 	old := b.rel.Clone()
 	b.dropKeyTables(b.rel)
 	// A shadow's storage is new, and the rows that a branch has inherited are tied to theirs.
-	if b.env.keepsIdentity() && !b.rel.Hidden && !b.rel.Temp && b.cat().BaseOf(b.rel) == 0 {
+	if !b.rel.Hidden && !b.rel.Temp && b.cat().BaseOf(b.rel) == 0 {
 		renewStorage(b.edit, b.rel)
 	}
 	if b.rel.PrimaryKey.Hidden {
-		if b.env.keepsIdentity() {
-			b.hiddenKey = b.rel.PrimaryKey
-		}
+		b.hiddenKey = b.rel.PrimaryKey
 		b.rel.PrimaryKey = nil
 	}
 	if err := b.place(o); err != nil {

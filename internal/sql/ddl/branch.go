@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/catalogcopy"
@@ -38,11 +37,8 @@ func (im *importer) fork() error {
 	d.Closed, d.Branch = false, &catalog.Branch{
 		Parent: parent.OID, At: im.At, Tables: map[types.OID]catalog.BranchTable{}, Indexes: map[types.OID]types.OID{}, Sequences: map[types.OID]types.OID{},
 	}
-	if im.env.keepsIdentity() {
-		d.Branch.NextOID = im.before.NextOID()
-	}
+	d.Branch.NextOID = im.before.NextOID()
 	if im.Fingerprints {
-		im.needs(protocol.BulkIndex)
 		d.Branch.Replaceable = im.before.ReplaceableFingerprints()
 	}
 	im.edit.Within(d.OID, func() {
@@ -116,7 +112,7 @@ func (im *importer) retireBranch() error {
 		return types.Errorf("42809", "database %q is not a branch", d.Name)
 	}
 	im.dropRelationsOf(d.OID)
-	defaultsOf(im.edit, im.env).clear(d.OID)
+	defaults{im.edit}.clear(d.OID)
 	im.edit.ClearDatabase(d.OID)
 	d.Closed, d.Publications, d.TextSearch, d.Collations, d.Branch = true, nil, nil, nil, &catalog.Branch{Parent: d.Branch.Parent}
 	im.edit.PutDatabase(d)

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/collation"
@@ -22,11 +21,7 @@ func (d collationDefiner) declared(name sql.Name, t types.Type) (string, error) 
 	if len(name) == 0 {
 		return "", nil
 	}
-	bare, err := plan.FindCollation(name, t, d.bind())
-	if order, _ := d.cat().OrderOf(bare); !order.Bytewise() {
-		d.needs(protocol.Serializable)
-	}
-	return bare, err
+	return plan.FindCollation(name, t, d.bind())
 }
 
 // ofColumn is declared for a column, which otherwise has the collation of its domain, if any.
@@ -42,7 +37,6 @@ func (d collationDefiner) all() []catalog.Collation {
 }
 
 func (d collationDefiner) store(all []catalog.Collation) {
-	d.needs(protocol.Serializable)
 	database := d.cat().Database()
 	database.Collations = all
 	d.edit.PutDatabase(database)
@@ -69,7 +63,7 @@ func (d collationDefiner) create(s *sql.Define) error {
 	} else {
 		c, err = describedCollation(all)
 		if other, _ := d.cat().OrderOf(name); other != c.Order { // else it shares the version of its namesake
-			c.Order = collationVersions(d).newest(c.Order)
+			c.Order = newestOrder(c.Order)
 		}
 	}
 	if err != nil {
@@ -114,7 +108,7 @@ func (d collationDefiner) copiedOrder(p collation.Predefined) collation.Order {
 	if d.cat().PredefinedOrder(p) == p.Order {
 		return p.Order
 	}
-	return collationVersions(d).newest(p.Order)
+	return newestOrder(p.Order)
 }
 
 func describedCollation(all attributes) (c catalog.Collation, err error) {
@@ -175,8 +169,7 @@ func (d collationDefiner) localeOf(l catalog.Locale, options []sql.Option) (_ ca
 	if l.Order, err = collation.Parse(cmp.Or(l.ICU, l.Collate, "C")); err != nil || l.Order.Bytewise() {
 		return catalog.Locale{}, err
 	}
-	d.needs(protocol.Serializable)
-	l.Order = collationVersions(d).newest(l.Order)
+	l.Order = newestOrder(l.Order)
 	return l, nil
 }
 

@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/collation"
@@ -15,13 +14,11 @@ import (
 // that have an earlier one.
 type collationVersions struct{ *applier }
 
-// newest returns the order for a new collation or database. Until all processes know the corrections,
-// that is version 1.
-func (v collationVersions) newest(order collation.Order) collation.Order {
-	if v.env.Protocol < protocol.CollationVersions || !order.Outdated() {
+// newestOrder returns the order for a new collation or database.
+func newestOrder(order collation.Order) collation.Order {
+	if !order.Outdated() {
 		return order
 	}
-	v.needs(protocol.CollationVersions)
 	return order.Corrected()
 }
 
@@ -30,7 +27,6 @@ func (v collationVersions) markCorrected(tags ...string) {
 	database := v.cat().Database()
 	for _, tag := range tags {
 		if !slices.Contains(database.Corrected, tag) {
-			v.needs(protocol.CollationVersions)
 			database.Corrected = append(slices.Clip(database.Corrected), tag)
 			v.edit.PutDatabase(database)
 		}
@@ -40,7 +36,7 @@ func (v collationVersions) markCorrected(tags ...string) {
 // markFirstUses gives version 2 to the predefined collations that the statement is the first to use. An
 // import keeps the versions of its source instead.
 func (v collationVersions) markFirstUses(stmt sql.Statement) {
-	if _, imports := stmt.(*sql.ImportCatalog); imports || v.env.Protocol < protocol.CollationVersions {
+	if _, imports := stmt.(*sql.ImportCatalog); imports {
 		return
 	}
 	changed, domains := v.edit.Relations(), v.edit.Domains()
@@ -121,7 +117,6 @@ func (v collationVersions) announce(order collation.Order) (changes bool) {
 		v.notice("00000", "version has not changed")
 		return false
 	}
-	v.needs(protocol.CollationVersions)
 	v.notice("00000", "changing version from 1 to 2")
 	return true
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/depend"
@@ -36,7 +35,6 @@ func (a *applier) createComposite(s *sql.CreateComposite) error {
 
 // compositeOID draws the OID of a composite type, other than those in drawn.
 func (a *applier) compositeOID(r *catalog.Relation, seed string, drawn map[types.OID]bool) types.OID {
-	a.needs(protocol.Replication)
 	return r.Composite().NewOID(fmt.Sprint(seed, a.edit.NextOID()), func(oid types.OID) bool {
 		_, taken := a.cat().CompositeByOID(oid)
 		return taken || drawn[oid]
@@ -164,7 +162,7 @@ func (a *applier) releaseAttributes(r *catalog.Relation, cmds []sql.AlterCmd) er
 			continue
 		}
 		target := []depend.Object{depend.ColumnOf(r.OID, column.Num)}
-		closure := depend.New(a.bind()).Closure(target, nil)
+		closure := depend.New(a.bind()).Closure(target)
 		if len(closure.Cascades) == 0 {
 			continue
 		} else if !c.Cascade {
@@ -174,7 +172,7 @@ func (a *applier) releaseAttributes(r *catalog.Relation, cmds []sql.AlterCmd) er
 		for _, e := range closure.Cascades {
 			users, a.cascades = append(users, e.From), append(a.cascades, depend.Describe(a.cat(), a.env.SearchPath, e.From))
 		}
-		if err := cmp.Or(a.version().require(protocol.Dependencies, "dropping an attribute in use"), a.dropObjects(true, users...)); err != nil {
+		if err := a.dropObjects(true, users...); err != nil {
 			return err
 		}
 	}

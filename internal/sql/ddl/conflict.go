@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
@@ -23,7 +22,6 @@ func (a *applier) checkConflictOptions() error {
 		if o.Strategy == "" || rel.Hidden {
 			continue
 		}
-		a.needs(protocol.Replication)
 		number := func(t types.OID) bool {
 			return slices.Contains([]types.OID{types.Int2OID, types.Int4OID, types.Int8OID, types.NumericOID, types.Float4OID, types.Float8OID}, t)
 		}

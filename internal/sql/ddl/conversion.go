@@ -16,9 +16,9 @@ import (
 const regionConversions = 16
 
 // recordConversions adds the conversions among fills to the tables of a branch or a region.
-func recordConversions(before *catalog.Catalog, edit *catalog.Edit, env Env, fills []Fill) error {
+func recordConversions(before *catalog.Catalog, edit *catalog.Edit, fills []Fill) error {
 	d := edit.Catalog().Database()
-	if !env.keepsIdentity() || d.Branch == nil && d.Region == nil {
+	if d.Branch == nil && d.Region == nil {
 		return nil
 	}
 	for _, f := range fills {

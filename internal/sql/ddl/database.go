@@ -108,7 +108,7 @@ func (a *applier) copyTemplate(from *catalog.Catalog, to types.OID) error {
 			a.edit.PutExtension(&next)
 		}
 	})
-	defaultsOf(a.edit, a.env).copy(from, to, schemas)
+	defaults{a.edit}.copy(from, to, schemas)
 	return nil
 }
 
@@ -225,7 +225,7 @@ func (a *applier) dropDatabase(name string, ifExists bool) error {
 		return err
 	}
 	a.dropRelationsOf(d.OID)
-	defaultsOf(a.edit, a.env).clear(d.OID)
+	defaults{a.edit}.clear(d.OID)
 	a.edit.DropDatabase(d.OID)
 	for _, r := range a.cat().Roles() {
 		if kept := without(r.Settings, func(s catalog.Setting) bool { return s.Database == d.OID }); len(kept) < len(r.Settings) {

@@ -24,8 +24,7 @@ type Env struct {
 	// salt is random, so where several places apply one statement one of them puts the
 	// verifier into it for the others. nil refuses passwords.
 	Password func(password string) (verifier string, err error)
-	// Protocol is a version that the cluster has reached. Below protocol.Identity a statement has
-	// the effect that it has in older releases, which may apply it on other shards.
+	// Protocol is the version under which all who apply the statement do so; 0 is the newest. Ask Reached.
 	Protocol protocol.Version
 	// PlaceGroup returns the Placement.SlotOf of a group that the statement founds in a catalog. If it is
 	// nil or returns 0, the proposed number is taken.
@@ -34,8 +33,9 @@ type Env struct {
 	managedKey keyRelease
 }
 
-// keepsIdentity reports whether the catalog fields and the behaviour of protocol.Identity are permitted.
-func (e Env) keepsIdentity() bool { return e.Protocol >= protocol.Identity }
+// Reached reports whether all who apply the statement support a protocol version. Below it, the statement must
+// be refused, or have the effect that it has in the previous release.
+func (e Env) Reached(v protocol.Version) bool { return e.Protocol == 0 || e.Protocol >= v }
 
 // Change is the outcome of a statement.
 type Change struct {
@@ -56,8 +56,6 @@ type Change struct {
 	Tag     string         // command tag; of CREATE TABLE AS "SELECT", the count to follow
 	// SetsPolicy reports that a table gets a range policy, which only routers can apply.
 	SetsPolicy bool
-	// Protocol is the version that the cluster must have reached before the change is stored; 0 for any.
-	Protocol protocol.Version
 }
 
 // FillKind says what a Fill asks for.
@@ -146,7 +144,7 @@ func applyAfter(shadows []types.OID, cat *catalog.Catalog, stmt sql.Statement, e
 	if err != nil {
 		return Change{}, err
 	}
-	defaultsOf(a.edit, env).migrate(stmt)
+	defaults{a.edit}.migrate(stmt)
 	if err := (partitioner{a}).guard(stmt); err != nil {
 		return Change{}, err
 	}
@@ -160,7 +158,7 @@ func applyAfter(shadows []types.OID, cat *catalog.Catalog, stmt sql.Statement, e
 		}
 	}
 	for _, pass := range storagePasses {
-		if err := pass(cat, a.edit, env, a.change.Fills); err != nil {
+		if err := pass(cat, a.edit, a.change.Fills); err != nil {
 			return Change{}, err
 		}
 	}
@@ -565,6 +563,3 @@ func relationTaken(cat *catalog.Catalog, schema string, also ...string) func(str
 		return ok || slices.Contains(also, name)
 	}
 }
-
-// needs records that the change writes a format of that protocol version.
-func (a *applier) needs(v protocol.Version) { a.change.Protocol = max(a.change.Protocol, v) }

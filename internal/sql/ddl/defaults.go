@@ -8,14 +8,8 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// defaults edits the default privileges of roles. Below protocol.Identity those without a schema
-// apply to all databases, as they do on the shards of older releases.
-type defaults struct {
-	edit   *catalog.Edit
-	scoped bool
-}
-
-func defaultsOf(edit *catalog.Edit, env Env) defaults { return defaults{edit, env.keepsIdentity()} }
+// defaults edits the default privileges of roles.
+type defaults struct{ edit *catalog.Edit }
 
 // replace gives each role the entries that change returns for each of its own.
 func (x defaults) replace(change func(*catalog.Role, catalog.Default) []catalog.Default) {
@@ -41,9 +35,6 @@ func (x defaults) migrate(stmt sql.Statement) {
 	default:
 		return
 	}
-	if !x.scoped {
-		return
-	}
 	cat := x.edit.Catalog()
 	x.replace(func(_ *catalog.Role, d catalog.Default) (out []catalog.Default) {
 		for _, db := range cat.Databases() {
@@ -61,7 +52,7 @@ func (x defaults) migrate(stmt sql.Statement) {
 
 // database returns the value of Default.Database for a new entry.
 func (x defaults) database(schema types.OID) types.OID {
-	if !x.scoped || schema != 0 {
+	if schema != 0 {
 		return 0
 	}
 	return x.edit.Catalog().Database().OID
@@ -69,9 +60,6 @@ func (x defaults) database(schema types.OID) types.OID {
 
 // clear drops the entries of a database that is about to be dropped or emptied.
 func (x defaults) clear(database types.OID) {
-	if !x.scoped {
-		return
-	}
 	in := x.edit.Catalog().In(database)
 	x.replace(func(_ *catalog.Role, d catalog.Default) []catalog.Default {
 		if !d.Unscoped() && in.HasDefault(d) {
@@ -84,9 +72,6 @@ func (x defaults) clear(database types.OID) {
 // copy gives a new database the entries of its template, except unreviewed ones. schemas maps the
 // template's to those of the database.
 func (x defaults) copy(template *catalog.Catalog, to types.OID, schemas map[types.OID]types.OID) {
-	if !x.scoped {
-		return
-	}
 	x.replace(func(_ *catalog.Role, d catalog.Default) []catalog.Default {
 		own := catalog.Default{Kind: d.Kind, ACL: d.ACL, Schema: schemas[d.Schema]}
 		if !template.HasDefault(d) || d.Unreviewed || d.Schema != 0 && own.Schema == 0 {
@@ -103,12 +88,12 @@ func (x defaults) copy(template *catalog.Catalog, to types.OID, schemas map[type
 func (x defaults) disown(role types.OID) {
 	x.replace(func(r *catalog.Role, d catalog.Default) []catalog.Default {
 		switch {
-		case x.scoped && !x.edit.Catalog().HasDefault(d):
+		case !x.edit.Catalog().HasDefault(d):
 		case r.OID == role:
 			return nil
 		default:
 			d.ACL = catalog.Access{Kind: catalog.ColumnObject, Owner: r.OID, ACL: d.ACL}.Forgotten(role)
-			if x.scoped && slices.Equal(catalog.SortACL(d.ACL), noDefault(d, r.OID)) {
+			if slices.Equal(catalog.SortACL(d.ACL), noDefault(d, r.OID)) {
 				return nil
 			}
 		}
@@ -128,9 +113,7 @@ func noDefault(d catalog.Default, role types.OID) []catalog.Grant {
 func (x defaults) adopt(roles []*catalog.Role, database types.OID) {
 	for _, r := range roles {
 		for i, d := range r.Defaults {
-			if !x.scoped {
-				r.Defaults[i].Database, r.Defaults[i].Unreviewed = 0, false
-			} else if d.Unscoped() {
+			if d.Unscoped() {
 				r.Defaults[i].Database, r.Defaults[i].Unreviewed = database, true
 			}
 		}

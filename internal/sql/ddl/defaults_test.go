@@ -3,14 +3,13 @@ package ddl
 import (
 	"testing"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/catalogcopy"
 )
 
-// define applies statements in a database, as a cluster of that protocol version does.
-func (s *session) define(version protocol.Version, database, text string) {
+// define applies statements in a database.
+func (s *session) define(database, text string) {
 	s.t.Helper()
 	parsed, err := sql.Parse(text)
 	if err != nil {
@@ -18,7 +17,7 @@ func (s *session) define(version protocol.Version, database, text string) {
 	}
 	for _, p := range parsed {
 		d, _ := s.cat.FindDatabase(database)
-		change, err := Apply(s.cat.In(d.OID), p.Statement, Env{User: "helios", SearchPath: []string{"public"}, Protocol: version})
+		change, err := Apply(s.cat.In(d.OID), p.Statement, Env{User: "helios", SearchPath: []string{"public"}})
 		if err != nil {
 			s.t.Fatalf("%s: %v", p.Text, err)
 		}
@@ -48,9 +47,16 @@ func (s *session) wantDefault(database string, reads, unreviewed bool) {
 func TestUnscopedDefaultsMigrate(t *testing.T) {
 	const grant = "ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO reader"
 	s := newSession(t)
-	s.define(0, "heliosdb", "CREATE ROLE reader; CREATE DATABASE meant; CREATE DATABASE other; CREATE DATABASE gone")
-	s.define(0, "gone", "ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT INSERT ON TABLES TO reader")
-	s.define(0, "meant", grant+"; DROP DATABASE gone")
+	s.define("heliosdb", "CREATE ROLE reader; CREATE DATABASE meant; CREATE DATABASE other; CREATE DATABASE gone")
+	gone, _ := s.cat.FindDatabase("gone")
+	public, _ := s.cat.In(gone.OID).Schema("public")
+	s.define("meant", grant+"; DROP DATABASE gone")
+	// Release 0.1.0 has stored entries without their database, and has left those of dropped schemas.
+	edit := catalog.NewEdit(s.cat)
+	defaults{edit}.replace(func(_ *catalog.Role, d catalog.Default) []catalog.Default {
+		return []catalog.Default{{Kind: d.Kind, ACL: d.ACL, Schema: public.OID}, {Kind: d.Kind, ACL: d.ACL}}
+	})
+	s.take(edit)
 	s.wantDefault("other", true, true)
 	meant, _ := s.cat.FindDatabase("meant")
 	old, err := catalogcopy.Export(s.cat, meant.OID)
@@ -58,12 +64,12 @@ func TestUnscopedDefaultsMigrate(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	s.define(protocol.Identity, "heliosdb", "CREATE DATABASE later")
+	s.define("heliosdb", "CREATE DATABASE later")
 	s.wantDefault("later", false, false)
 	s.wantDefault("meant", true, true)
 	s.wantDefault("other", true, true)
-	s.define(protocol.Identity, "meant", grant)
-	s.define(protocol.Identity, "other", "ALTER DEFAULT PRIVILEGES REVOKE SELECT ON TABLES FROM reader")
+	s.define("meant", grant)
+	s.define("other", "ALTER DEFAULT PRIVILEGES REVOKE SELECT ON TABLES FROM reader")
 	s.wantDefault("meant", true, false)
 	s.wantDefault("other", false, false)
 	s.wantDefault("heliosdb", true, true)
@@ -75,14 +81,14 @@ func TestUnscopedDefaultsMigrate(t *testing.T) {
 	for name, objects := range map[string]*catalogcopy.Objects{"from_old": old, "from_new": now} {
 		objects.KeepUsedRoles()
 		for _, stage := range []catalogcopy.Stage{catalogcopy.Begin, catalogcopy.Finish} {
-			s.define(protocol.Identity, "heliosdb", catalogcopy.Request{Stage: stage, Database: name, Objects: objects, ID: name}.Statement())
+			s.define("heliosdb", catalogcopy.Request{Stage: stage, Database: name, Objects: objects, ID: name}.Statement())
 		}
 		s.wantDefault(name, true, objects == old)
 		s.wantDefault("other", false, false)
 	}
 
-	s.define(protocol.Identity, "template1", grant+"; CREATE DATABASE copied; DROP OWNED BY reader")
+	s.define("template1", grant+"; CREATE DATABASE copied; DROP OWNED BY reader")
 	s.wantDefault("copied", true, false)
-	s.define(protocol.Identity, "heliosdb", `DROP OWNED BY reader; DROP DATABASE meant; DROP DATABASE postgres; DROP DATABASE copied;
+	s.define("heliosdb", `DROP OWNED BY reader; DROP DATABASE meant; DROP DATABASE postgres; DROP DATABASE copied;
 		DROP DATABASE from_old; DROP DATABASE from_new; DROP ROLE reader`)
 }

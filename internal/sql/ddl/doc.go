@@ -18,7 +18,7 @@
 //
 // # Files
 //
-//   - Entry: ddl.go, passes.go. Dependents: drop.go, remove.go, rename.go, follow.go, version.go.
+//   - Entry: ddl.go, passes.go. Dependents: drop.go, remove.go, rename.go, follow.go.
 //   - Stored texts: text.go, view.go, routine_body.go, overload.go, relabel.go.
 //   - Tables: table.go, column.go, key.go, primary.go, foreign.go, exclusion.go, index*.go, sortindex.go,
 //     alter*.go, retype.go, truncate.go, partition*.go, trigger.go, policy.go, sequence.go.
@@ -34,8 +34,8 @@
 //   - A stored text names each object with its schema, so it means the same under every search path.
 //   - A statement leaves every text valid that was valid. A text that an earlier release has left invalid
 //     blocks no statement, and can be dropped.
-//   - What older releases would apply differently is refused, or done their way, until [Env].Protocol says
-//     that the cluster has none of them.
+//   - What the previous release would apply differently is refused, or done its way, until [Env.Reached] says
+//     that the cluster has left it.
 //
 // # Adding a kind of object
 //
@@ -45,8 +45,8 @@
 //     in edgeList.declare, and the scope of its SQL in Bound.bind. If others can refer to it, say where to
 //     look for them in Graph.candidates.
 //  3. Here, write its statements in a file and a type of their own, and add them to [Is], apply and
-//     [FixedTag]. Pass an expression through applier.expression before you store it. Call needs with a new
-//     protocol version.
+//     [FixedTag]. Pass an expression through applier.expression before you store it. Refuse the statement
+//     below a new protocol version.
 //  4. Find it in dropTarget, and take it out of the catalog in remover.remove. Wrap a change of its name in
 //     renaming.
 //  5. Give it its class in internal/sql/pgcatalog's objectClasses, add it to catalogcopy.Objects, and add it to the

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/depend"
@@ -39,15 +38,12 @@ func (a *applier) createDomain(s *sql.CreateDomain) error {
 	if info := types.Lookup(t.OID); info == nil || info.Kind == 'p' {
 		return place(types.Errorf("42804", "%q is not a valid base type for a domain", t.OID.Name()), s.Type.At)
 	}
-	a.needsType(t)
 	d := &catalog.Domain{OID: a.edit.NextOID(), Schema: schema, Name: name, Owner: a.user.OID, Type: t, Dims: s.Type.Dims}
 	if base != nil {
 		d.Base, d.Default, d.Dims = base.OID, base.Default, base.Dims
 	}
 	if d.Collation, err = (collationDefiner{a}).ofColumn(s.Collation, t, base); err != nil {
 		return err
-	} else if d.Collation != "" || base != nil {
-		a.needs(protocol.Serializable)
 	}
 	said := make(map[string]bool)
 	for i := range s.Constraints {

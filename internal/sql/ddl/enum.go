@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/depend"
@@ -159,8 +158,7 @@ func (a *applier) droppedType(name sql.Name, s *sql.Drop) (target depend.Object,
 		if _, ok := a.cat().Domain(a.env.SearchPath, name); !ok {
 			return target, a.missing("type", name.String(), s.IfExists, "42704")
 		}
-		target, err = a.droppedDomain(name, s)
-		return target, cmp.Or(err, a.version().require(protocol.Dependencies, "DROP TYPE of a domain"))
+		return a.droppedDomain(name, s)
 	}
 	e, err := a.enum(name)
 	if err != nil {

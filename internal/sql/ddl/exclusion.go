@@ -3,7 +3,6 @@ package ddl
 import (
 	"slices"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
@@ -30,7 +29,6 @@ func (b *builder) addExclusion(k sql.Constraint) error {
 	case method == "hash" && len(k.Exclusion.Keys) > 1:
 		return types.Errorf("0A000", "access method %q does not support multicolumn indexes", method)
 	}
-	b.needs(protocol.Serializable)
 	taken := relationTaken(b.cat(), b.rel.Schema, append(b.names, b.rel.Name)...)
 	name := types.TruncateName(k.Name)
 	switch {
@@ -150,12 +148,11 @@ func (e excluder) addLockTable() error {
 	return e.edit.AddRelation(locks)
 }
 
-// addSpans lets the table of locks take spans once all processes know them, and reports that it did.
+// addSpans lets the table of locks take spans, and reports that it did.
 func (e excluder) addSpans(locks *catalog.Relation) bool {
-	if len(locks.Columns) > 1 || e.env.Protocol < protocol.RangeIndexes {
+	if len(locks.Columns) > 1 {
 		return false
 	}
-	e.needs(protocol.RangeIndexes)
 	bigint := types.T(types.Int8OID)
 	locks.Columns = append(locks.Columns, catalog.Column{Num: 2, Name: "low", Type: bigint}, catalog.Column{Num: 3, Name: "high", Type: bigint})
 	return true

@@ -3,7 +3,6 @@ package ddl
 import (
 	"slices"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/depend"
@@ -48,12 +47,6 @@ func (a *applier) createExtension(s *sql.CreateExtension) error {
 	d := a.cat().Database()
 	if !a.cat().May(a.user.OID, d.Access(), "C") {
 		return types.Errorf("42501", "permission denied to create extension %q", s.Name)
-	}
-	if extension.IsContrib(s.Name) {
-		a.needs(protocol.Extensible)
-	}
-	if isLateExtension(s.Name) {
-		a.needs(protocol.Serializable)
 	}
 	if s.Name == earthExtension {
 		if err := (earthDefiner{a}).create(s, x.Schema); err != nil {

@@ -3,7 +3,6 @@ package ddl
 import (
 	"cmp"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/depend"
@@ -17,13 +16,13 @@ func (a *applier) follow(users *depend.Users, change func() error) error {
 	}
 	revisions, err := users.Follow(a.edit)
 	for _, r := range revisions {
-		if err = cmp.Or(err, a.version().checkRevision(r)); err != nil {
+		if err != nil {
 			break
 		}
 		if d, ok := a.cat().DomainByOID(r.Owner.OID); ok {
 			err = a.renewDomain(d, Fill{})
 		}
-		if table, ok := a.cat().ByOID(r.Owner.OID); ok && table.Partitioned() && a.version().reached(protocol.Dependencies) {
+		if table, ok := a.cat().ByOID(r.Owner.OID); ok && table.Partitioned() {
 			a.partitions.followed(a.before, table, r.TextID)
 		}
 	}
@@ -37,7 +36,7 @@ func (a *applier) renaming(change func() error, definitions ...depend.Object) er
 
 // reshaping is follow for a change of the columns of a relation, which its partitions then get too.
 func (a *applier) reshaping(r *catalog.Relation, renamed string, change func() error) error {
-	how := depend.ColumnChange{Renamed: renamed, AliasViews: renamed != "" && !a.version().reached(protocol.Dependencies)}
+	how := depend.ColumnChange{Renamed: renamed}
 	users := depend.New(a.bind()).ColumnUsers(how, append([]*catalog.Relation{r}, a.cat().Descendants(r)...)...)
 	return a.follow(users, func() error {
 		if err := change(); err != nil {
@@ -57,13 +56,11 @@ func (a *applier) checkTexts(stmt sql.Statement) error {
 	env := a.bind()
 	env.Catalog = a.before
 	before := depend.New(env)
-	if a.version().reached(protocol.Dependencies) {
-		for _, t := range before.NewTexts(a.edit) {
-			g := depend.New(a.bind())
-			if qualified, changed := g.Qualify(t, a.env.SearchPath); changed || g.Err() != nil {
-				if err := cmp.Or(g.Err(), depend.Store(a.edit, qualified)); err != nil {
-					return err
-				}
+	for _, t := range before.NewTexts(a.edit) {
+		g := depend.New(a.bind())
+		if qualified, changed := g.Qualify(t, a.env.SearchPath); changed || g.Err() != nil {
+			if err := cmp.Or(g.Err(), depend.Store(a.edit, qualified)); err != nil {
+				return err
 			}
 		}
 	}
@@ -78,15 +75,6 @@ func (a *applier) checkTexts(stmt sql.Statement) error {
 // described names a relation as the user can: with its schema only if the search path does not lead to it.
 func (a *applier) described(r *catalog.Relation) string {
 	return depend.Describe(a.cat(), a.env.SearchPath, depend.OfRelation(r))
-}
-
-// version returns the protocol version of all who apply the statement. Only its session applies a
-// definition of temporary objects.
-func (a *applier) version() version {
-	if a.cat().IsTemp(catalog.TempSchema) {
-		return version{protocol.Newest, a.cat()}
-	}
-	return version{a.env.Protocol, a.cat()}
 }
 
 // storeText stores a rewritten text. The tables that have a domain then compile its rules again.

@@ -3,7 +3,6 @@ package ddl
 import (
 	"slices"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/plan"
@@ -135,9 +134,6 @@ func (b *builder) renewKeys(col *catalog.Column) error {
 }
 
 func (b *builder) addKeyTable(x *catalog.Index) error {
-	if x.NullsNotDistinct && slices.ContainsFunc(x.Keys, func(k catalog.IndexKey) bool { return k.Column == 0 || !b.rel.Columns[k.Column-1].NotNull }) {
-		b.needs(protocol.Identity)
-	}
 	keys := &catalog.Relation{
 		OID: b.edit.NextOID(), Schema: "helios", Name: "key_" + itoa(int(x.StorageID())), Kind: catalog.KindTable,
 		Owner: b.rel.Owner, Parent: b.rel.OID, Hidden: true, Placement: catalog.Placement{Strategy: catalog.Hash},
@@ -145,7 +141,7 @@ func (b *builder) addKeyTable(x *catalog.Index) error {
 	keys.PrimaryKey = &catalog.Index{
 		OID: b.edit.NextOID(), Name: keys.Name + "_pkey", Unique: true, Primary: true, Hidden: true, Method: "btree",
 	}
-	if b.rel.Placement.Strategy == catalog.Geo && b.env.Protocol >= protocol.Repair {
+	if b.rel.Placement.Strategy == catalog.Geo {
 		keys.DigestKey = b.cat().NewDigestKey(keys.OID)
 		addDigestColumns(keys, x)
 	} else if err := b.addValueColumns(keys, x); err != nil {
@@ -182,7 +178,7 @@ func (b *builder) addValueColumns(keys *catalog.Relation, x *catalog.Index) erro
 		}
 		columns[i] = k.Column
 		num := addKeyColumn(keys, "helios_key"+itoa(i+1), t)
-		keys.Columns[num-1].NotNull = !x.NullsNotDistinct || !b.env.keepsIdentity()
+		keys.Columns[num-1].NotNull = !x.NullsNotDistinct
 		keys.PrimaryKey.Keys = append(keys.PrimaryKey.Keys, catalog.IndexKey{Column: num})
 		keys.Placement.KeyColumns = append(keys.Placement.KeyColumns, num)
 	}

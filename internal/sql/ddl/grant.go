@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -328,9 +327,6 @@ func (a *applier) defaultPrivileges(s *sql.DefaultPrivileges) error {
 	if !known || kind == catalog.DatabaseObject {
 		return notYet("ALTER DEFAULT PRIVILEGES … ON "+strings.ToUpper(s.Grant.Kind)+"S", "Tables, sequences and schemas have default privileges.")
 	}
-	if kind == catalog.FunctionObject {
-		a.needs(protocol.Extensible)
-	}
 	if kind == catalog.SchemaObject && len(s.Schemas) > 0 {
 		return types.Errorf("0LP01", "cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS")
 	}
@@ -376,7 +372,7 @@ func (a *applier) defaultPrivileges(s *sql.DefaultPrivileges) error {
 // changeDefault changes one list of defaults; one that says nothing special is dropped. It counts as
 // reviewed afterwards.
 func (a *applier) changeDefault(s *sql.Grant, r *catalog.Role, schema types.OID, kind catalog.ObjectKind, letters string) error {
-	d := catalog.Default{Database: defaultsOf(a.edit, a.env).database(schema), Schema: schema, Kind: kind}
+	d := catalog.Default{Database: defaults{a.edit}.database(schema), Schema: schema, Kind: kind}
 	d.ACL = noDefault(d, r.OID)
 	at := findDefault(r.Defaults, d)
 	if at >= 0 {

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/cluster/placement"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -24,12 +23,12 @@ func (g grouper) setting(name string) string {
 }
 
 // withDefaults completes a table's options by those of its partitioned table or, without one, by the
-// session's settings. Below protocol.Groups the settings have no effect, since other processes ignore them.
+// session's settings.
 func (g grouper) withDefaults(o catalog.PlacementOptions) catalog.PlacementOptions {
 	switch {
 	case g.partitionOf != nil && g.partitionOf.Placement.Auto && (!o.Given || o.Strategy == catalog.Auto):
 		o.Strategy, o.GroupBy = catalog.Auto, cmp.Or(o.GroupBy, g.partitionOf.Placement.Group)
-	case g.partitionOf == nil && !o.Given && g.env.Protocol >= protocol.Groups && g.setting(placement.DefaultStrategySetting) == string(catalog.Auto):
+	case g.partitionOf == nil && !o.Given && g.setting(placement.DefaultStrategySetting) == string(catalog.Auto):
 		o.Strategy = catalog.Auto
 	}
 	if o.Strategy == catalog.Auto {
@@ -72,7 +71,6 @@ func (g grouper) waivesColocation(with sql.Name) bool {
 		if err != nil || !other.Placement.Auto && !other.Managed() {
 			return false
 		}
-		g.needs(protocol.ManagedPlacement)
 		g.notice("00000", "helios.colocate_with has no effect, because Helios chooses the placement of table %q", other.Name)
 	}
 	g.rel.Options = slices.DeleteFunc(slices.Clone(g.rel.Options), func(o sql.Option) bool { return o.Name == "colocate_with" })
@@ -97,7 +95,6 @@ func (g grouper) staysInSlot(o catalog.PlacementOptions) bool {
 
 // join gives a placement the slot of a group, which it founds if there is none.
 func (g grouper) join(p catalog.Placement, scope catalog.GroupScope, schema string) catalog.Placement {
-	g.needs(protocol.Groups)
 	p.Group = scope
 	if member := g.cat().GroupMember(scope, schema); member != nil {
 		p.SlotOf, p.OneSlot = member.Placement.SlotOf, member.Placement.OneSlot
@@ -119,7 +116,6 @@ func (g grouper) colocateWith(p catalog.Placement, other *catalog.Relation) (cat
 	case other.Partitioned() && q.Auto:
 		p = g.join(p, q.Group, other.Schema)
 	case q.Strategy == catalog.Single:
-		g.needs(protocol.Groups)
 		p.SlotOf, p.OneSlot, p.Group = cmp.Or(q.SlotOf, types.OID(other.StorageID())), q.OneSlot, q.Group
 	default:
 		return p, types.Errorf("22023", "cannot colocate %q with %q, whose strategy is neither single nor auto", g.rel.Name, other.Name)

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 )
@@ -26,7 +25,7 @@ func TestDefinitionIgnoresCatalogSize(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, p := range parsed {
-				change, err := Apply(nodes[0], p.Statement, Env{User: "helios", SearchPath: []string{"public"}, Protocol: protocol.Newest})
+				change, err := Apply(nodes[0], p.Statement, Env{User: "helios", SearchPath: []string{"public"}})
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/catalogcopy"
@@ -31,7 +30,7 @@ func (a *applier) importCatalog(s *sql.ImportCatalog) (err error) {
 		return types.Errorf("22023", "invalid catalog import: %w", err)
 	}
 	if im.Stage == catalogcopy.Identify {
-		if a.needs(protocol.Identity); a.cat().SystemID() == "" {
+		if a.cat().SystemID() == "" {
 			a.edit.SetSystemID(im.ID)
 		}
 		return nil
@@ -39,13 +38,11 @@ func (a *applier) importCatalog(s *sql.ImportCatalog) (err error) {
 	if stage := map[catalogcopy.Stage]func() error{
 		catalogcopy.Fork: im.fork, catalogcopy.Retire: im.retireBranch, catalogcopy.DefineRegion: im.defineRegion,
 	}[im.Stage]; stage != nil {
-		a.needs(protocol.Replication)
 		return stage()
 	}
 	if im.Stage != catalogcopy.Begin && im.Stage != catalogcopy.Finish || im.Objects == nil || im.Database == "" || im.Database != types.TruncateName(im.Database) {
 		return types.Errorf("22023", "invalid catalog import: it needs a stage, objects and a database name of at most 63 bytes")
 	}
-	a.needs(protocol.Migration)
 	defer a.ofCatalog()()
 	d, err := a.database(im.Database)
 	switch {
@@ -84,13 +81,10 @@ func (im *importer) claimDatabase() (catalog.Database, error) {
 				WithHint("Drop it, or restore it under another name with --database and --as.")
 		}
 		im.dropRelationsOf(d.OID)
-		defaultsOf(im.edit, im.env).clear(d.OID)
+		defaults{im.edit}.clear(d.OID)
 		im.edit.ClearDatabase(d.OID)
 	}
 	d.Closed, d.Importing, d.TextSearch, d.Collations, d.Corrected, d.Locale = true, im.ID, nil, nil, nil, im.Objects.Database.Locale
-	if !d.Locale.Order.Bytewise() {
-		im.needs(protocol.Serializable)
-	}
 	im.edit.PutDatabase(d)
 	return d, nil
 }
@@ -264,7 +258,7 @@ func (im *importer) finish() error {
 // renumber gives each object the OID of its namesake in the target, or else a new one.
 func (im *importer) renumber() {
 	o, cat := im.Objects, im.cat()
-	defaultsOf(im.edit, im.env).adopt(o.Roles, o.Database.OID)
+	defaults{im.edit}.adopt(o.Roles, o.Database.OID)
 	for _, r := range o.Roles {
 		if have, ok := cat.Role(r.Name); ok {
 			im.known[r.OID] = have.OID

@@ -45,10 +45,6 @@ func (a *applier) createIndex(s *sql.CreateIndex) error {
 	online := s.Concurrently && !table.Temp
 	b := &builder{applier: a, rel: next}
 	global := x.Method == "btree" && !b.covered(next, x)
-	if online && global && !a.env.keepsIdentity() {
-		online = false
-		a.notice("00000", "writers wait while unique index %q is built: rows with equal keys can be on different shards", name)
-	}
 	switch {
 	case !x.Backfilled():
 		if _, ok := x.Nearest(); ok && (x.Keys[0].Column == 0 || x.Where != "") { // which may fail for a row
@@ -147,7 +143,7 @@ func (a *applier) newIndex(table *catalog.Relation, name string, s *sql.CreateIn
 	if method == "btree" {
 		// PostgreSQL refuses any other hash index, so that stays a B-tree in dumps too.
 		plain := len(x.Keys) == 1 && !x.Unique && x.Include == nil && !x.Keys[0].Desc && !x.Keys[0].NullsFirst && x.Keys[0].OpClass == ""
-		x.Hash = s.Method == "hash" && plain && a.env.keepsIdentity()
+		x.Hash = s.Method == "hash" && plain
 		return x, checkIndexOptions(s.Options, btreeOptions)
 	}
 	if inverted.IsMethod(method) {

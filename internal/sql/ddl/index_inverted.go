@@ -1,17 +1,9 @@
 package ddl
 
 import (
-	"cmp"
-	"slices"
-	"strings"
-
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
-	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
-	"github.com/heliosdb/helios/internal/sql/extension"
 	"github.com/heliosdb/helios/internal/sql/inverted"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -56,9 +48,6 @@ func (a *applier) checkInvertedIndex(s *sql.CreateIndex, table *catalog.Relation
 	case len(s.Keys) > 1 && s.Method == "spgist":
 		return types.Errorf("0A000", "access method %q does not support multicolumn indexes", s.Method)
 	}
-	if a.needs(protocol.Extensible); isLateExtension(s.Method) {
-		a.needs(protocol.Serializable)
-	}
 	x.Inverted = s.Method == "gin"
 	for i, k := range x.Keys {
 		x.Inverted = x.Inverted || inverted.KindOf(x.Method, k.OpClass, keyTypes[i].OID, false) > inverted.Scalar
@@ -74,9 +63,9 @@ func (a *applier) checkInvertedIndex(s *sql.CreateIndex, table *catalog.Relation
 	return checkIndexOptions(s.Options, invertedOptions[s.Method])
 }
 
-// invertRanges gives an index terms for its ranges once all processes know them, and reports that it did.
+// invertRanges gives an index terms for its ranges, and reports that it did.
 func (b *builder) invertRanges(x *catalog.Index) (bool, error) {
-	if x.Ranges || !inverted.IsMethod(x.Method) || b.env.Protocol < protocol.RangeIndexes {
+	if x.Ranges || !inverted.IsMethod(x.Method) {
 		return false, nil
 	}
 	for _, k := range x.Keys {
@@ -85,7 +74,6 @@ func (b *builder) invertRanges(x *catalog.Index) (bool, error) {
 			return false, err
 		}
 		if inverted.KindOf(x.Method, k.OpClass, t.OID, true) == inverted.Range {
-			b.needs(protocol.RangeIndexes)
 			x.Inverted, x.Ranges = true, true
 		}
 	}
@@ -96,61 +84,6 @@ func (b *builder) invertRanges(x *catalog.Index) (bool, error) {
 func (a *applier) invertSparse(x *catalog.Index) {
 	class := sqlName(x.Keys[0].OpClass)
 	if class != nil && vectorClasses[x.Method][class[len(class)-1]] == types.SparsevecOID {
-		a.needs(protocol.Extensible)
 		x.Inverted = true
 	}
-}
-
-// needsType requires the protocol version in which all processes know a type.
-func (a *applier) needsType(t types.Type) {
-	search := []types.OID{types.TSVectorOID, types.TSQueryOID, types.RegconfigOID, types.RegdictionaryOID, types.CITextOID, types.HstoreOID}
-	if slices.Contains(search, cmp.Or(types.ElemOf(t.OID), t.OID)) {
-		a.needs(protocol.Extensible)
-	}
-	if oid := cmp.Or(types.ElemOf(t.OID), t.OID); types.IsGeometric(oid) || types.RangeOf(oid) != 0 || isLateExtension(extension.Of(oid)) {
-		a.needs(protocol.Serializable)
-	}
-}
-
-// isLateExtension reports whether an extension came with protocol.Serializable.
-func isLateExtension(name string) bool {
-	return name == "ltree" || name == "cube" || name == earthExtension || name == "bloom"
-}
-
-// needsFunction requires the protocol version in which all processes have a function.
-func (a *applier) needsFunction(fn *builtin.Func) {
-	switch {
-	case slices.Contains([]string{"ts_stat", "ts_rewrite", "populate_record"}, fn.Name):
-		a.needs(protocol.Replication)
-	case fn.Name == "vector_maxsim_distance":
-		a.needs(protocol.Identity)
-	case isLateExtension(extension.Of(fn.OID)):
-		a.needs(protocol.Serializable)
-	case extension.IsContrib(extension.Of(fn.OID)):
-		a.needs(protocol.Extensible)
-	}
-	for _, oid := range append([]types.OID{fn.Ret}, fn.Args...) {
-		a.needsType(types.T(oid))
-	}
-}
-
-// needsFor requires the protocol version in which all processes can evaluate a stored expression.
-func (a *applier) needsFor(e plan.Expr) {
-	plan.Walk(e, func(e plan.Expr) bool {
-		if call, ok := e.(*plan.Call); ok {
-			a.needsFunction(call.Fn)
-		}
-		if c, ok := e.(*plan.Const); ok && namesCJK(c) {
-			a.needs(protocol.Identity)
-		}
-		a.needsType(e.Type())
-		return true
-	})
-}
-
-// namesCJK reports whether a constant is the configuration cjk or its dictionary, which an older node could not compile.
-func namesCJK(c *plan.Const) bool {
-	t := c.Typ.OID
-	return (t == types.RegconfigOID || t == types.RegdictionaryOID) && !c.Value.IsNull() &&
-		strings.HasPrefix(types.ToText(c.Typ, c.Value), "cjk")
 }

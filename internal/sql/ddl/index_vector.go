@@ -3,7 +3,6 @@ package ddl
 import (
 	"slices"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -88,9 +87,6 @@ func (a *applier) checkVectorIndex(s *sql.CreateIndex, table *catalog.Relation, 
 		a.matchMetric(table, x)
 		a.notice("00000", "index %q is built online as a Helios vector index; until it is ready, searches scan all rows", x.Name)
 		return nil
-	}
-	if x.MaxSim() {
-		a.needs(protocol.Identity)
 	}
 	a.invertSparse(x)
 	return nil

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -93,8 +92,6 @@ func (b *builder) mayDefer(k keyDecl) error {
 		return nil
 	case b.rel.Temp:
 		return notYet("a deferrable key of a temporary table", "Declare it without DEFERRABLE.")
-	case k.NullsNotDistinct:
-		b.needs(protocol.Serializable)
 	}
 	return nil
 }
@@ -178,7 +175,7 @@ func (b *builder) addRowID(before []int16) {
 	if !ok {
 		b.rel.Columns = append(b.rel.Columns, catalog.Column{
 			Num: int16(len(b.rel.Columns) + 1), Name: rowIDName, Type: types.T(types.Int8OID), NotNull: true, Hidden: true,
-			Unnumbered: b.env.Protocol >= protocol.Serializable,
+			Unnumbered: true,
 		})
 		row = &b.rel.Columns[len(b.rel.Columns)-1]
 	}

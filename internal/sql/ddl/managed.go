@@ -3,7 +3,6 @@ package ddl
 import (
 	"slices"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -21,13 +20,6 @@ var placing = []string{"strategy", "shard_key", "colocate_with", "metric", "num_
 func isManagedOption(o sql.Option) bool { return o.Namespace == "helios" && o.Name == "managed" }
 
 func isPlacing(o sql.Option) bool { return o.Namespace == "helios" && slices.Contains(placing, o.Name) }
-
-// declare makes a statement that sets helios.managed wait for the protocol version that has it.
-func (m manager) declare(options []sql.Option) {
-	if slices.ContainsFunc(options, isManagedOption) {
-		m.needs(protocol.ManagedPlacement)
-	}
-}
 
 // handOver returns what remains of a table's other options when a statement sets or resets those in said.
 // Whoever names a placement without helios.managed takes the table over. A strategy beside helios.managed is

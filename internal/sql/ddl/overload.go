@@ -3,7 +3,6 @@ package ddl
 import (
 	"slices"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/depend"
@@ -48,18 +47,11 @@ func (p pinner) holdAll(f *catalog.Function, chosen func(types.OID) bool) error 
 	return g.Err()
 }
 
-// hold pins those of some bound calls that would resolve differently. Older releases do not, so a
-// router refuses the statement until they are gone, and a shard leaves the text as they do.
+// hold pins those of some bound calls that would resolve differently.
 func (p pinner) hold(b *depend.Bound, calls []*sql.FuncCall) (changed bool, err error) {
 	for _, call := range calls {
-		was := *call
-		was.Args = slices.Clone(call.Args)
 		pinned, err := b.Meanings.Hold(call, p.next)
 		if !pinned {
-			continue
-		}
-		if p.needs(protocol.Identity); !p.env.keepsIdentity() {
-			*call = was
 			continue
 		}
 		if changed = true; err != nil {

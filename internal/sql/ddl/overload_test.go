@@ -3,8 +3,6 @@ package ddl
 import (
 	"testing"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
-	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalogcopy"
 )
 
@@ -23,33 +21,15 @@ func (s *session) wantKey(database, table, want string) {
 	}
 }
 
-// TestOverloadDuringUpgrade checks that a shard leaves the text as older releases do, and that a router
-// learns that it must refuse.
-func TestOverloadDuringUpgrade(t *testing.T) {
-	s := newSession(t)
-	s.define(0, "heliosdb", wideFunction+indexedTable)
-	for text, want := range map[string]protocol.Version{
-		narrowFunction: protocol.Identity, "CREATE FUNCTION f(text) RETURNS int RETURN 3": protocol.Extensible,
-	} {
-		stmt, _ := sql.ParseOne(text)
-		change, err := Apply(s.cat, stmt, Env{User: "helios", SearchPath: []string{"public"}})
-		if err != nil || change.Protocol != want || len(change.Edit.Relations()) > 0 {
-			t.Errorf("%s: protocol %d, error %v; want %d and no changed relation", text, change.Protocol, err, want)
-		}
-	}
-	s.define(protocol.Identity, "heliosdb", narrowFunction)
-	s.wantKey("heliosdb", "t", "public.f(n::bigint)")
-}
-
 // TestRestoredTableKeepsItsOverload restores a table beside a closer overload, and beside a table that
 // the restored overload would take over.
 func TestRestoredTableKeepsItsOverload(t *testing.T) {
 	s := newSession(t)
-	s.define(protocol.Identity, "heliosdb", "CREATE DATABASE narrow; CREATE DATABASE narrow_copy; CREATE DATABASE wide")
-	s.define(protocol.Identity, "heliosdb", wideFunction+indexedTable)
-	s.define(protocol.Identity, "narrow", narrowFunction+indexedTable)
-	s.define(protocol.Identity, "narrow_copy", narrowFunction)
-	s.define(protocol.Identity, "wide", wideFunction+indexedTable+"ALTER TABLE t RENAME TO u; ALTER INDEX t_f_idx RENAME TO u_f_idx")
+	s.define("heliosdb", "CREATE DATABASE narrow; CREATE DATABASE narrow_copy; CREATE DATABASE wide")
+	s.define("heliosdb", wideFunction+indexedTable)
+	s.define("narrow", narrowFunction+indexedTable)
+	s.define("narrow_copy", narrowFunction)
+	s.define("wide", wideFunction+indexedTable+"ALTER TABLE t RENAME TO u; ALTER INDEX t_f_idx RENAME TO u_f_idx")
 	for from, to := range map[string]string{"heliosdb": "narrow_copy", "narrow": "wide"} {
 		d, _ := s.cat.FindDatabase(from)
 		table, _ := s.cat.In(d.OID).Relation("public", "t")
@@ -59,7 +39,7 @@ func TestRestoredTableKeepsItsOverload(t *testing.T) {
 		}
 		objects.KeepTable(table.OID)
 		for _, stage := range []catalogcopy.Stage{catalogcopy.Begin, catalogcopy.Finish} {
-			s.define(protocol.Identity, "heliosdb", catalogcopy.Request{Stage: stage, Database: to, Objects: objects}.Statement())
+			s.define("heliosdb", catalogcopy.Request{Stage: stage, Database: to, Objects: objects}.Statement())
 		}
 	}
 	s.wantKey("narrow_copy", "t", "public.f(n::bigint)")

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/depend"
@@ -139,7 +138,7 @@ func (a *applier) dropOwned(s *sql.DropOwned) error {
 		if err := cmp.Or(a.forgetGrants(r.OID), policies{a}.forgetRole(r.OID)); err != nil {
 			return err
 		}
-		defaultsOf(a.edit, a.env).disown(r.OID)
+		defaults{a.edit}.disown(r.OID)
 	}
 	owned := func(oid types.OID) bool {
 		return slices.ContainsFunc(roles, func(r *catalog.Role) bool { return r.OID == oid })
@@ -149,11 +148,11 @@ func (a *applier) dropOwned(s *sql.DropOwned) error {
 			return err
 		}
 	}
-	return a.dropObjects(s.Cascade, objectsOwned(a.cat(), owned, a.version())...)
+	return a.dropObjects(s.Cascade, objectsOwned(a.cat(), owned)...)
 }
 
-// objectsOwned returns what DROP OWNED drops. Older releases leave types.
-func objectsOwned(cat *catalog.Catalog, owned func(types.OID) bool, v version) (found []depend.Object) {
+// objectsOwned returns what DROP OWNED drops.
+func objectsOwned(cat *catalog.Catalog, owned func(types.OID) bool) (found []depend.Object) {
 	add := func(kind depend.Kind, oid, owner types.OID) {
 		if owned(owner) {
 			found = append(found, depend.Of(kind, oid))
@@ -175,9 +174,6 @@ func objectsOwned(cat *catalog.Catalog, owned func(types.OID) bool, v version) (
 		if !s.System {
 			add(depend.Schema, s.OID, s.Owner)
 		}
-	}
-	if !v.reached(protocol.Dependencies) {
-		return found
 	}
 	for _, e := range cat.Enums() {
 		add(depend.Enum, e.OID, e.Owner)

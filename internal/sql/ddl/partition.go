@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/depend"
@@ -45,7 +44,6 @@ func (d partitioner) partitionBy(rel *catalog.Relation, by *sql.PartitionBy) err
 	if rel.Temp {
 		return notYet("a temporary partitioned table", "Use an ordinary table.")
 	}
-	d.needs(protocol.Identity)
 	p := &catalog.Partitioning{Strategy: catalog.PartitionStrategy(by.Strategy[0])}
 	switch {
 	case len(by.Keys) > indexKeysMax:
@@ -215,7 +213,6 @@ func constraintNamed(r *catalog.Relation, name string) *catalog.Constraint {
 // attach makes a table a partition. The rows of a table that is not new, and those of the default
 // partition, are checked against their new bounds.
 func (d partitioner) attach(parent, child *catalog.Relation, written *sql.Partition, created bool) error {
-	d.needs(protocol.Identity)
 	bound, err := d.bound(parent, child.Name, written)
 	if err != nil {
 		return err

@@ -36,6 +36,6 @@ func ofEdit(step func(*applier) error) pass {
 }
 
 // storagePasses run after the passes. They record in the catalog what the fills do to stored rows.
-var storagePasses = []func(before *catalog.Catalog, edit *catalog.Edit, env Env, fills []Fill) error{
+var storagePasses = []func(before *catalog.Catalog, edit *catalog.Edit, fills []Fill) error{
 	recordConversions, renewCounters, renewEmptied, recordRewrites,
 }

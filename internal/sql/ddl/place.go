@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -22,7 +21,6 @@ func (b *builder) place(o catalog.PlacementOptions) error {
 		}
 		return nil
 	}
-	manager{b}.declare(b.rel.Options)
 	p, err := b.placement(grouper{b}.withDefaults(o))
 	if err != nil {
 		return err
@@ -69,7 +67,7 @@ func (b *builder) hideKey() {
 	switch {
 	case b.hiddenKey != nil:
 		b.rel.PrimaryKey = b.hiddenKey
-	case b.rel.Region.ID != 0 && b.env.Protocol >= protocol.Serializable:
+	case b.rel.Region.ID != 0:
 		b.addRowID(nil) // regions may place the table differently, and must identify its rows alike
 	case p.Strategy == catalog.Hash, p.Strategy == catalog.Range:
 		b.addRowID(p.KeyColumns)
@@ -316,9 +314,6 @@ func (b *builder) vectorPlacement(p catalog.Placement, key []int16, o catalog.Pl
 	}
 	if !types.IsVector(c.Type.OID) {
 		return p, types.Errorf("22023", "strategy \"vector\" needs a vector column, %q is of type %s", c.Name, types.FormatType(c.Type))
-	}
-	if c.Type.Mod < 1 {
-		b.needs(protocol.Migration)
 	}
 	p.VectorColumn = c.Num
 	p.NumCentroids, p.Metric, p.State = o.NumCentroids, b.chooseMetric(c.Num, o.Metric), catalog.Untrained

@@ -1,7 +1,6 @@
 package ddl
 
 import (
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 )
@@ -14,7 +13,6 @@ func placesByVector(rel *catalog.Relation, col *catalog.Column) bool {
 // untrain discards the cells of a table whose placing column is converted, as for another embedding
 // model. The conversion puts all rows into the untrained cells.
 func untrain(b *builder) (err error) {
-	b.needs(protocol.Identity)
 	old := b.rel.Placement
 	fresh := catalog.Placement{Strategy: old.Strategy, Chosen: old.Chosen, Copies: old.Copies}
 	b.rel.Placement, err = b.vectorPlacement(fresh, []int16{old.VectorColumn}, catalog.PlacementOptions{NumCentroids: old.NumCentroids, Metric: old.Metric})
@@ -23,7 +21,6 @@ func untrain(b *builder) (err error) {
 
 // unplaceByVector gives a table that loses its placing column the default placement.
 func unplaceByVector(b *builder) error {
-	b.needs(protocol.Identity)
 	reset := &sql.AlterCmd{Kind: "reset options"}
 	for _, o := range b.rel.Options {
 		if o.Namespace == "helios" {

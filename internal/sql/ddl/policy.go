@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/plan"
@@ -18,9 +17,6 @@ func (d policies) apply(s *sql.Policy) error {
 	r, err := d.relation(s.Table, s.IfExists, catalog.KindTable)
 	if err != nil || r == nil {
 		return err
-	}
-	if !r.Temp {
-		d.needs(protocol.Identity)
 	}
 	next, name := r.Clone(), types.TruncateName(s.Name)
 	p, exists := next.Policy(name)
@@ -78,10 +74,8 @@ func (d policies) toggle(r *catalog.Relation, command string) error {
 	next := r.Clone()
 	switch verb, _, _ := strings.Cut(command, " "); verb {
 	case "enable", "disable":
-		d.needs(protocol.Replication)
 		next.RowSecurity = verb == "enable"
 	default:
-		d.needs(protocol.Identity)
 		next.ForceRowSecurity = verb == "force"
 	}
 	return d.edit.ReplaceRelation(next)

@@ -3,7 +3,6 @@ package ddl
 import (
 	"slices"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -47,7 +46,7 @@ func (b *builder) alterAddPrimaryKey(k keyDecl) error {
 	b.fillNotNull(before)
 	for i, c := range before {
 		if c.Hidden && !b.rel.Partitioned() { // there it carries the row ids of leaves without the key
-			last := i == len(before)-1 && b.env.Protocol >= protocol.Serializable // no other column changes its attnum
+			last := i == len(before)-1 // no other column changes its attnum
 			b.rel.Columns[i] = catalog.Column{Num: c.Num, Name: droppedName(c.Num), Type: c.Type, Dropped: true, Unnumbered: c.Unnumbered || last}
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/plan"
@@ -62,7 +61,7 @@ func (a *applier) publication(s *sql.Publication) error {
 		}
 	}
 	if p.ByName {
-		if a.needs(protocol.Identity); p.Follow == "" || p.AllTables || len(p.Schemas) > 0 {
+		if p.Follow == "" || p.AllTables || len(p.Schemas) > 0 {
 			return types.Errorf("22023", "publication parameter \"omit\" needs the follow parameter and a list of tables")
 		}
 		for r := range a.before.Relations() {
@@ -103,7 +102,6 @@ func (a *applier) ownPublication(name string) (catalog.Publication, error) {
 
 // putPublication adds or replaces a publication; nil removes it.
 func (a *applier) putPublication(oid types.OID, p *catalog.Publication) {
-	a.needs(protocol.Extensible)
 	db := a.cat().Database()
 	db.Publications = replaced(db.Publications, func(x catalog.Publication) bool { return x.OID == oid }, p)
 	a.edit.PutDatabase(db)
@@ -327,9 +325,7 @@ func (a *applier) unpublishSchema(schema types.OID) {
 // replicaIdentity is ALTER TABLE … REPLICA IDENTITY on a copy of the table.
 func (a *applier) replicaIdentity(rel *catalog.Relation, c *sql.AlterCmd) error {
 	kinds := map[string]byte{"full": catalog.IdentityFull, "nothing": catalog.IdentityNothing, "using index": catalog.IdentityIndex}
-	if rel.ReplicaIdentity = kinds[strings.TrimPrefix(c.Kind, sql.ReplicaIdentity)]; rel.ReplicaIdentity != 0 {
-		a.needs(protocol.Extensible)
-	}
+	rel.ReplicaIdentity = kinds[strings.TrimPrefix(c.Kind, sql.ReplicaIdentity)]
 	for _, x := range rel.AllIndexes() {
 		x.ReplicaIdentity = x.Name == c.Name && !x.Hidden
 	}

@@ -3,14 +3,12 @@ package ddl
 import (
 	"slices"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 )
 
 // rememberMembers stores the names of a following publication's tables, and of the columns that
 // their lists leave out.
 func (a *applier) rememberMembers(p *catalog.Publication) {
-	a.needs(protocol.Replication)
 	p.Named = nil
 	for r := range a.cat().Relations() {
 		if i := membership(r, *p); i >= 0 {

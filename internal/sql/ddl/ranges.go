@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/cluster/placement"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -129,7 +128,6 @@ func (a *applier) checkPolicies() error {
 		old, existed := a.before.ByOID(rel.OID)
 		if !existed || old.RangePolicy() != policy {
 			a.change.SetsPolicy = true
-			a.needs(protocol.Elastic)
 		}
 	}
 	return nil

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/plan"
@@ -17,7 +16,6 @@ import (
 type rangeDefiner struct{ *applier }
 
 func (d rangeDefiner) create(s *sql.Define) error {
-	d.needs(protocol.Serializable)
 	schema, name, err := d.cat().ResolveNew(d.env.SearchPath, s.Name)
 	if err != nil {
 		return err

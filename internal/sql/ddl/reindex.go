@@ -1,7 +1,6 @@
 package ddl
 
 import (
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -44,12 +43,12 @@ func (a *applier) reindex(s *sql.Reindex) error {
 			}
 			a.fill(Fill{Kind: DropIndex, Table: t.OID, Index: x.OID})
 			a.fill(Fill{Kind: FillIndex, Table: t.OID, Index: x.OID})
-			if x.Filling && x.Global != 0 || rebuildsGlobal(a.env, t, x) { // a concurrent build may have left it incomplete
+			if x.Filling && x.Global != 0 || rebuildsGlobal(t, x) { // a concurrent build may have left it incomplete
 				a.change.Fills = append(a.change.Fills, refill(t, x)...)
 			}
 			x.Filling, x.GlobalDamaged = false, false
 		}
-		if key := t.PrimaryKey; (only == nil || only[key.OID]) && rebuildsGlobal(a.env, t, key) {
+		if key := t.PrimaryKey; (only == nil || only[key.OID]) && rebuildsGlobal(t, key) {
 			if s.Concurrently {
 				a.change.Online = append(a.change.Online, key.OID)
 			} else {
@@ -65,8 +64,8 @@ func (a *applier) reindex(s *sql.Reindex) error {
 }
 
 // rebuildsGlobal reports whether REINDEX writes the global index of x anew.
-func rebuildsGlobal(env Env, t *catalog.Relation, x *catalog.Index) bool {
-	return x.Gathered() && !t.Hidden && env.Protocol >= protocol.Repair
+func rebuildsGlobal(t *catalog.Relation, x *catalog.Index) bool {
+	return x.Gathered() && !t.Hidden
 }
 
 // refill returns the work of writing a global index anew. The table's lock comes first, as for writers.

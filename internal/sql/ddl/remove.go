@@ -14,15 +14,12 @@ import (
 // dropObjects drops some objects and, with cascade, all that depends on them: else 2BP01.
 func (a *applier) dropObjects(cascade bool, targets ...depend.Object) error {
 	g := depend.New(a.bind())
-	closure := g.Closure(targets, nil)
+	closure := g.Closure(targets)
 	if err := g.Err(); err != nil {
 		return err
 	}
 	if len(closure.Cascades) > 0 && !cascade {
 		return dependencyError(a.cat(), a.env.SearchPath, targets, closure)
-	}
-	if err := a.version().checkDrop(g, targets, closure); err != nil {
-		return err
 	}
 	for _, e := range closure.Cascades {
 		a.cascades = append(a.cascades, depend.Describe(a.cat(), a.env.SearchPath, e.From))
@@ -158,7 +155,7 @@ func (d remover) remove(o removal) error {
 		d.edit.DropExtension(o.name[1])
 	case depend.Collation:
 		definer := collationDefiner{d.applier}
-		if len(depend.New(d.bind()).Closure([]depend.Object{o.Object}, nil).Objects) > 1 { // its last namesake has gone just now
+		if len(depend.New(d.bind()).Closure([]depend.Object{o.Object}).Objects) > 1 { // its last namesake has gone just now
 			return d.dropObjects(d.cascade, o.Object)
 		}
 		definer.store(slices.DeleteFunc(definer.all(), func(c catalog.Collation) bool { return c.OID == o.OID }))

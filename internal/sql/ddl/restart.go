@@ -10,9 +10,9 @@ import (
 // renewCounters gives each sequence that a statement restarts a new storage id, under which its
 // position is kept from then on. The former position stays, so a rollback returns to it, and what
 // routers have cached of it is not used after the commit.
-func renewCounters(before *catalog.Catalog, edit *catalog.Edit, env Env, fills []Fill) error {
+func renewCounters(before *catalog.Catalog, edit *catalog.Edit, fills []Fill) error {
 	for _, f := range fills {
-		if f.Kind != SetSequence || !env.keepsIdentity() {
+		if f.Kind != SetSequence {
 			continue
 		}
 		_, existed := before.ByOID(f.Table)

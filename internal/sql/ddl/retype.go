@@ -41,7 +41,7 @@ func (b *builder) alterType(col *catalog.Column, c *sql.AlterCmd) error {
 		return err
 	}
 	// With another type a call may mean another overload, so indexes and checks are computed again.
-	overloads := to.OID != col.Type.OID && (b.env.keepsIdentity() || b.rel.Temp) && callsWith(b.rel, col)
+	overloads := to.OID != col.Type.OID && callsWith(b.rel, col)
 	if free && SameStored(col.Type, to) && !overloads {
 		col.Type = to
 		return nil
@@ -50,7 +50,6 @@ func (b *builder) alterType(col *catalog.Column, c *sql.AlterCmd) error {
 		return err
 	}
 	class := b.rel.KeyClass()
-	b.needsType(to)
 	col.Type, col.Missing = to, ""
 	if err := b.placeAgain(col, class); err != nil {
 		return err

@@ -3,7 +3,6 @@ package ddl
 import (
 	"maps"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -11,10 +10,7 @@ import (
 // recordRewrites marks the tables whose rows a statement replaces in a way that their definitions would not show:
 // by a conversion, whose column may keep its type, or by a TRUNCATE that keeps the storage id. The restore of a
 // shard compares these marks with those in the backup.
-func recordRewrites(before *catalog.Catalog, edit *catalog.Edit, env Env, fills []Fill) error {
-	if env.Protocol < protocol.RewriteMarks {
-		return nil
-	}
+func recordRewrites(before *catalog.Catalog, edit *catalog.Edit, fills []Fill) error {
 	for _, f := range fills {
 		old, existed := before.ByOID(f.Table)
 		rel, exists := edit.Catalog().ByOID(f.Table)

@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
@@ -63,7 +62,6 @@ func errDefinition(format string, args ...any) *types.Error {
 }
 
 func (a *applier) createRoutine(s *sql.CreateRoutine) error {
-	a.needs(protocol.Extensible)
 	schema, name, err := a.cat().ResolveNew(a.env.SearchPath, s.Name)
 	if len(s.Name) > 1 && s.Name[len(s.Name)-2] == catalog.TempSchema {
 		return notYet("a temporary "+s.Kind, "Create it in an ordinary schema and drop it afterwards, or use DO.")

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
@@ -186,7 +185,7 @@ func (a *applier) qualifyCallsIn(e sql.Expr, rel *catalog.Relation) {
 // it creates the routine.
 func (a *applier) qualifyConstants(stmt sql.Statement) (err error) {
 	sql.Inspect(stmt, func(n any) bool {
-		if a.env.Protocol >= protocol.Repair && err == nil {
+		if err == nil {
 			qualifyRegclass(n, func(lit *sql.Literal) *sql.Literal { return a.qualifyText(lit, &err) })
 		}
 		if types.CodeOf(err) == "42602" { // a number stays as it is, and the binder reads it

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -94,7 +93,7 @@ func (a *applier) addShadow(rel, shadow *catalog.Relation, step Step, place func
 	next := rel.Clone()
 	next.Placement.Shadow = shadow.OID
 	if placed, _ := a.cat().ByOID(shadow.OID); placed.Placement.Strategy == catalog.Vector {
-		next.Placement.ShadowIdle = step.Protocol >= protocol.TrainedCopies && MetricChosen(placed) && !a.cat().OneShard()
+		next.Placement.ShadowIdle = MetricChosen(placed) && !a.cat().OneShard()
 	}
 	return a.edit.ReplaceRelation(next)
 }
@@ -157,14 +156,7 @@ func (a *applier) finishChange(shadow *catalog.Relation) error {
 		}
 	}
 	next, former := source.Clone(), shadow.Clone()
-	if a.env.keepsIdentity() {
-		exchangeStorage(next, former)
-	} else {
-		former = source.Clone()
-		if err := takeOver(a.edit, next, shadow, a.referrers(source)); err != nil {
-			return err
-		}
-	}
+	exchangeStorage(next, former)
 	if s := a.cat().Statistics(source.OID); s != nil { // without what describes the former placement
 		a.edit.PutStatistics(&catalog.Statistics{Table: next.OID, Rows: s.Rows, Bytes: s.Bytes, Auto: s.Auto, Columns: s.Columns, Analyzed: s.Analyzed})
 	}
@@ -188,32 +180,6 @@ func adoptKeyTables(edit *catalog.Edit, rel *catalog.Relation) error {
 	return nil
 }
 
-// takeOver is the switch below protocol.Identity, where keys begin with OIDs: it gives a copy of a
-// table's definition the shadow's OIDs and placement, and has the referrers follow.
-func takeOver(edit *catalog.Edit, next, shadow *catalog.Relation, referrers []types.OID) error {
-	renumbered := map[types.OID]types.OID{next.OID: shadow.OID}
-	next.OID, next.Storage, next.Options, next.Placement = shadow.OID, 0, shadow.Options, shadow.Placement
-	if next.PrimaryKey.Hidden { // it includes the shard key
-		next.PrimaryKey = shadow.Clone().PrimaryKey
-		next.PrimaryKey.Name = hiddenName(next)
-	}
-	for i, x := range next.AllIndexes() {
-		twin := shadow.AllIndexes()[i]
-		renumbered[x.OID] = twin.OID
-		x.OID, x.Storage, x.Global, x.GlobalFilling = twin.OID, 0, twin.Global, false
-	}
-	renumber(next, renumbered)
-	for _, oid := range referrers {
-		other, _ := edit.Catalog().ByOID(oid)
-		other = other.Clone()
-		renumber(other, renumbered)
-		if err := edit.ReplaceRelation(other); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // referrers returns the other relations that hold the OID of a table or of its indexes, ascending.
 func (a *applier) referrers(rel *catalog.Relation) []types.OID {
 	var oids []types.OID
@@ -228,19 +194,4 @@ func (a *applier) referrers(rel *catalog.Relation) []types.OID {
 	}
 	slices.Sort(oids)
 	return slices.DeleteFunc(slices.Compact(oids), func(oid types.OID) bool { return oid == 0 || oid == rel.OID })
-}
-
-// renumber replaces the OIDs by which a relation refers to tables and indexes.
-func renumber(r *catalog.Relation, to map[types.OID]types.OID) {
-	replace := func(oid *types.OID) { *oid = cmp.Or(to[*oid], *oid) }
-	for i := range r.Constraints {
-		replace(&r.Constraints[i].Index)
-		replace(&r.Constraints[i].RefTable)
-	}
-	for i := range r.Referenced {
-		replace(&r.Referenced[i].Table)
-	}
-	if r.Sequence != nil {
-		replace(&r.Sequence.OwnerTable)
-	}
 }

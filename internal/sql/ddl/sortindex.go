@@ -1,11 +1,9 @@
 package ddl
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
@@ -61,7 +59,7 @@ func (s sortIndexer) settle() error {
 			continue
 		}
 		more, err := s.companions(x)
-		if err = cmp.Or(err, s.checkUnique(x)); err != nil {
+		if err != nil {
 			return err
 		}
 		wanted = append(wanted, more...)
@@ -93,7 +91,6 @@ func sameCompanion(a, b *catalog.Index) bool {
 
 // add builds a companion as its index is built: with the table, online, or now.
 func (s sortIndexer) add(x *catalog.Index) error {
-	s.needs(protocol.Serializable)
 	x.OID = s.edit.NextOID()
 	x.Name = "helios_sorted_" + itoa(int(x.OID))
 	online := slices.Contains(s.change.Online, s.rel.Declared(x).OID)
@@ -171,39 +168,6 @@ func (s sortIndexer) companions(x *catalog.Index) (out []*catalog.Index, err err
 		})
 	}
 	return out, nil
-}
-
-// checkUnique refuses a unique index whose expressions compare by language, until all shards know
-// helios.stored. Routers quote those expressions in fragments, which shards otherwise bind bytewise.
-func (s sortIndexer) checkUnique(x *catalog.Index) error {
-	texts := []string{x.Where}
-	for _, k := range x.Keys {
-		texts = append(texts, k.Expr)
-	}
-	env := s.bindKept()
-	env.Role = 0
-	for _, text := range texts {
-		if !x.Unique || text == "" {
-			continue
-		}
-		e, err := sql.ParseExpr(text)
-		if err != nil {
-			return err
-		}
-		bound, err := plan.BindExpr(e, s.rel, types.Type{}, env)
-		plan.Walk(bound, func(x plan.Expr) bool {
-			if call, ok := x.(*plan.Call); ok && call.Fn.Name == builtin.SortKey {
-				if s.needs(protocol.StoredExpressions); s.env.Protocol < protocol.StoredExpressions {
-					err = notYet("a unique index whose expressions compare text by language", "Upgrade all processes of the cluster.")
-				}
-			}
-			return err == nil
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 func errNondeterministic(what string) error {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -36,10 +35,7 @@ func hasOwnUnits(rel *catalog.Relation) bool {
 // renewEmptied gives new storage ids to the tables and indexes that a statement empties: TRUNCATE,
 // REFRESH, REINDEX and a change of the primary key. Shards then retire the old ids instead of deleting
 // each key.
-func renewEmptied(before *catalog.Catalog, edit *catalog.Edit, env Env, fills []Fill) error {
-	if !env.keepsIdentity() {
-		return nil
-	}
+func renewEmptied(before *catalog.Catalog, edit *catalog.Edit, fills []Fill) error {
 	for i, f := range fills {
 		if f.Kind != FillEmpty && f.Kind != DropIndex && f.Kind != FillReplace {
 			continue
@@ -54,12 +50,12 @@ func renewEmptied(before *catalog.Catalog, edit *catalog.Edit, env Env, fills []
 		switch {
 		case f.Kind == DropIndex && rebuilt:
 			x.Storage = catalog.StorageID(edit.NextOID())
-		case f.Kind == DropIndex, env.Protocol < protocol.Serializable && (f.Kind == FillReplace || hasOwnUnits(rel)):
+		case f.Kind == DropIndex:
 			continue
 		case f.Kind == FillReplace && (rel.Hidden || rel.Partitioned() || usesStoredRows(fills, f.Table)):
 			continue
 		default:
-			if renewInPlace(edit, next); f.Kind == FillEmpty && env.Protocol >= protocol.Repair {
+			if renewInPlace(edit, next); f.Kind == FillEmpty {
 				next.Emptied = next.Storage
 			}
 			fills[i].Retires = f.Kind == FillReplace
@@ -92,7 +88,7 @@ func needsTombstones(cat *catalog.Catalog, rel *catalog.Relation) bool {
 // the shard key and has more columns needs none: its usual ranges lie in one slot.
 func wantsOrder(env Env, rel *catalog.Relation) bool {
 	p := rel.Placement
-	if !env.keepsIdentity() || env.Alone || rel.Temp || p.Strategy != catalog.Hash || p.OneSlot || rel.PrimaryKey.Hidden {
+	if env.Alone || rel.Temp || p.Strategy != catalog.Hash || p.OneSlot || rel.PrimaryKey.Hidden {
 		return false
 	}
 	key, _ := rel.PrimaryKey.Columns()

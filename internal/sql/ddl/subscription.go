@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -47,7 +46,7 @@ func (a *applier) subscription(s *sql.Subscription) error {
 
 // putSubscription adds or replaces a subscription; nil removes it.
 func (a *applier) putSubscription(oid types.OID, s *catalog.Subscription) {
-	if a.needs(protocol.Replication); s != nil {
+	if s != nil {
 		s.Revision++
 	}
 	db := a.cat().Database()

@@ -378,7 +378,6 @@ func (b *builder) newColumn(name string, t types.Type) error {
 	if err := checkStored(name, t); err != nil {
 		return err
 	}
-	b.needsType(t)
 	b.rel.Columns = append(b.rel.Columns, catalog.Column{Num: int16(len(b.rel.Columns) + 1), Name: name, Type: t})
 	return nil
 }

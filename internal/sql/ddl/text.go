@@ -60,7 +60,6 @@ func (a *applier) expression(e sql.Expr, rel *catalog.Relation, want types.Type,
 	if err != nil {
 		return "", nil, err
 	}
-	a.needsFor(bound)
 	return sql.PrintExpr(applied(text, a.dropExtensionSchema)), bound, nil
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/depend"
 	"github.com/heliosdb/helios/internal/sql/tsearch"
@@ -22,7 +21,6 @@ func regTypeOf(kind string) types.OID {
 }
 
 func (s searchDefiner) store(all *tsearch.Definitions) {
-	s.needs(protocol.Identity)
 	d := s.cat().Database()
 	d.TextSearch = all
 	s.edit.PutDatabase(d)

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
@@ -13,21 +12,13 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// builtinTriggers are PostgreSQL's own trigger functions that Helios has, with the protocol
-// version in which all processes do.
-var builtinTriggers = map[string]protocol.Version{
-	"suppress_redundant_updates_trigger": protocol.Extensible,
-	"tsvector_update_trigger":            protocol.Replication,
-	"tsvector_update_trigger_column":     protocol.Replication,
-}
+// builtinTriggers are PostgreSQL's own trigger functions that Helios has.
+var builtinTriggers = []string{"suppress_redundant_updates_trigger", "tsvector_update_trigger", "tsvector_update_trigger_column"}
 
 func (a *applier) createTrigger(s *sql.CreateTrigger) error {
 	r, err := a.resolve(s.Table)
 	if err != nil {
 		return err
-	}
-	if !r.Temp {
-		a.needs(protocol.Extensible)
 	}
 	t := catalog.Trigger{
 		Name: types.TruncateName(s.Name), Type: triggerType(s), Enabled: 'O', Args: s.Args, OldTable: s.OldTable, NewTable: s.NewTable,
@@ -134,7 +125,7 @@ func checkTriggerClauses(r *catalog.Relation, t catalog.TriggerType, s *sql.Crea
 func (a *applier) triggerFunction(name sql.Name) (types.OID, error) {
 	if bare := name[len(name)-1]; len(name) == 1 || name[0] == "pg_catalog" {
 		if own := builtin.FuncsByName(bare); len(own) > 0 && own[0].Ret == types.TriggerOID {
-			if a.needs(builtinTriggers[bare]); builtinTriggers[bare] == 0 {
+			if !slices.Contains(builtinTriggers, bare) {
 				return 0, notYet("the trigger function "+bare, "Use a generated column, or a function in PL/pgSQL.")
 			}
 			return own[0].OID, nil
@@ -264,7 +255,6 @@ func (a *applier) switchTriggers(r *catalog.Relation, c *sql.AlterCmd) error {
 			return types.Errorf("42501", "permission denied: only a superuser can switch the foreign keys of table %q", r.Name)
 		}
 		if next.DisabledKeys = nil; state == 'D' {
-			a.needs(protocol.Replication)
 			next.DisabledKeys = keys
 		}
 	}

@@ -159,9 +159,6 @@ func (a *applier) spellOut(q *sql.Select) error {
 		return err
 	}
 	qualifyCalls(q, env.Meanings)
-	for _, fn := range env.Meanings.Calls {
-		a.needsFunction(fn)
-	}
 	depend.SpellOut(q, env.Meanings)
 	return nil
 }

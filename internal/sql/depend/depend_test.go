@@ -39,7 +39,7 @@ func TestClosure(t *testing.T) {
 		depend.ColumnOf(photo.OID, 3):                         "", // its check and its index go silently
 	} {
 		var got []string
-		closure := depend.New(env).Closure([]depend.Object{target}, nil)
+		closure := depend.New(env).Closure([]depend.Object{target})
 		for _, e := range closure.Cascades {
 			got = append(got, depend.Describe(env.Catalog, path, e.From))
 			if slices.Index(closure.Objects, e.From) > slices.Index(closure.Objects, e.To) {
@@ -90,7 +90,7 @@ func TestInvalidTexts(t *testing.T) {
 	if faults := g.Faults(g.Definitions()...); len(faults) != 1 || faults[0].Owner != fault.Owner || types.CodeOf(faults[0].Err) != "42704" {
 		t.Errorf("the faults are %+v, want that of the index", faults)
 	}
-	if !g.Closure([]depend.Object{depend.ColumnOf(photo.OID, 3)}, nil).Has(fault.Owner) {
+	if !g.Closure([]depend.Object{depend.ColumnOf(photo.OID, 3)}).Has(fault.Owner) {
 		t.Error("the invalid index would outlive its column")
 	}
 	edit = catalog.NewEdit(env.Catalog)

@@ -50,17 +50,6 @@ func (g *Graph) bindNear(definitions []Object) (found []*Bound) {
 	return found
 }
 
-// Readers returns the views and policies that name a column's relation and need the privilege to read the
-// column. Earlier releases take them all for its dependents.
-func (g *Graph) Readers(column Object) (found []Object) {
-	for _, b := range g.bindNear([]Object{column.Definition()}) {
-		if b.reads != nil && b.reads(column.OID, column.Column) {
-			found = append(found, b.Owner)
-		}
-	}
-	return found
-}
-
 // textCandidates is candidates without some whose texts cannot have a reference.
 func (g *Graph) textCandidates(o Object) []Object {
 	switch name := Name(g.cat, o); {
@@ -75,8 +64,6 @@ func (g *Graph) textCandidates(o Object) []Object {
 // ColumnChange says what happens to the columns of a relation.
 type ColumnChange struct {
 	Renamed string // the column that gets another name; empty if columns are added or dropped
-	// AliasViews has the views that read it keep the old name in an alias, as earlier releases do.
-	AliasViews bool
 }
 
 // ColumnUsers returns the texts that may mean something else when the columns of some relations change.
@@ -98,11 +85,6 @@ func (g *Graph) ColumnUsers(change ColumnChange, relations ...*catalog.Relation)
 		}
 		switch {
 		case b.Err != nil:
-		case change.AliasViews && b.Kind == catalog.QueryText:
-			if read := u.renamedIn(b); len(read) > 0 {
-				spellings = append(spellings, g.Bind(g.aliased(b.Text, read)))
-				b.Trees = nil // the stored spelling is not to be tried
-			}
 		case change.Renamed != "":
 			add(g.aliased(add(g.spelledOut(b.Text)), u.relations))
 		default:
@@ -113,24 +95,9 @@ func (g *Graph) ColumnUsers(change ColumnChange, relations ...*catalog.Relation)
 	return u
 }
 
-// renamedIn returns the relations of which a view needs the privilege to read the renamed column.
-func (u *Users) renamedIn(view *Bound) map[types.OID]*catalog.Relation {
-	read := map[types.OID]*catalog.Relation{}
-	for oid, r := range u.relations {
-		if c, ok := r.Column(u.change.Renamed); ok && view.reads(oid, c.Num) {
-			read[oid] = r
-		}
-	}
-	return read
-}
-
 // Revision is a text that has been rewritten.
 type Revision struct {
 	Text
-	Renamed []Reference // those that have got another name
-	// Respelled reports other changes than of these names, and than of the lists behind a view's aliases.
-	Respelled bool
-	Pinned    bool // a call has got casts; see binder.Meanings.Hold
 
 	meaning []columnMeaning // that it must have
 }
@@ -181,7 +148,7 @@ func (u *Users) Follow(edit *catalog.Edit) (stored []Revision, err error) {
 
 // revisions rewrites each spelling of a text, and leaves out those that cannot be rewritten.
 func (u *Users) revisions(cat *catalog.Catalog, spellings []*Bound) (revisions []Revision, err error) {
-	for i, b := range spellings {
+	for _, b := range spellings {
 		if b.Trees == nil {
 			continue
 		}
@@ -189,7 +156,7 @@ func (u *Users) revisions(cat *catalog.Catalog, spellings []*Bound) (revisions [
 		if err != nil {
 			return nil, err
 		}
-		if r.Respelled = r.Respelled || i > 0 && spellings[0].Trees != nil; ok || b.Err != nil {
+		if ok || b.Err != nil {
 			revisions = append(revisions, r)
 		}
 	}
@@ -207,6 +174,7 @@ func (u *Users) nameNow(cat *catalog.Catalog, ref Reference) sql.Name {
 // rewrite writes the new names into the trees of a text. ok is false if it has a name that it cannot change.
 func (u *Users) rewrite(cat *catalog.Catalog, b *Bound) (r Revision, ok bool, err error) {
 	results, aliases, unchanged := resultNames(b), functionAliases(b), b.Printed()
+	var renamed []Reference
 	ok = true
 	for _, ref := range b.References {
 		now := ref.name
@@ -221,29 +189,27 @@ func (u *Users) rewrite(cat *catalog.Catalog, b *Bound) (r Revision, ok bool, er
 		}
 		if ref.write != nil {
 			ref.write(slices.Clone(now), cat)
-			r.Renamed = append(r.Renamed, ref)
+			renamed = append(renamed, ref)
 		} else if ref.use != nil && ref.use.fixed && !ref.use.open {
 			ok = false
 		}
 	}
 	for target, name := range results {
 		if sql.TargetName(target.Expr) != name {
-			target.Alias, r.Respelled = name, true
+			target.Alias = name
 		}
 	}
 	for item, name := range aliases {
 		if sql.TargetName(item.Funcs[0]) != name {
-			item.Alias, r.Respelled = &sql.Alias{Name: name}, true
+			item.Alias = &sql.Alias{Name: name}
 		}
 	}
-	r.Respelled = u.adjustAliases(cat, b) && b.Kind != catalog.QueryText || r.Respelled
-	for _, ref := range r.Renamed {
+	u.adjustAliases(cat, b)
+	for _, ref := range renamed {
 		if ref.call != nil {
-			pinned, err := b.Meanings.Hold(ref.call, cat)
-			if err != nil {
+			if _, err := b.Meanings.Hold(ref.call, cat); err != nil {
 				return r, false, Overloaded(err, Describe(cat, nil, b.Owner))
 			}
-			r.Pinned = r.Pinned || pinned
 		}
 	}
 	if r.Text = b.Printed(); r.equal(unchanged) { // an earlier release may have printed it differently
@@ -258,8 +224,8 @@ func Overloaded(err error, user string) error {
 }
 
 // adjustAliases takes dropped columns out of the lists behind the aliases of tables, and gives a new column
-// another name there if the list has its own. It reports whether a list has changed.
-func (u *Users) adjustAliases(cat *catalog.Catalog, b *Bound) (changed bool) {
+// another name there if the list has its own.
+func (u *Users) adjustAliases(cat *catalog.Catalog, b *Bound) {
 	for _, t := range nodesOf[*sql.Table](b.Trees) {
 		before := b.Meanings.Trace.Tables[t]
 		if before == nil || u.relations[before.OID] == nil || len(aliasColumns(t)) == 0 {
@@ -280,9 +246,7 @@ func (u *Users) adjustAliases(cat *catalog.Catalog, b *Bound) (changed bool) {
 			}
 			t.Alias.Columns = append(t.Alias.Columns, name)
 		}
-		changed = true
 	}
-	return changed
 }
 
 // columnMeaning is what a name of a column must resolve to before and after a change.

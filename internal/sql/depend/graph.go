@@ -224,9 +224,8 @@ func (c *Closure) Has(o Object) bool { _, ok := c.causes[o]; return ok }
 // Cause returns the edge by which an object is removed, or the zero Edge for a target.
 func (c *Closure) Cause(o Object) Edge { return c.causes[o] }
 
-// Closure returns what cannot stay without some objects. It follows only the edges that follows accepts;
-// nil accepts all.
-func (g *Graph) Closure(targets []Object, follows func(Edge) bool) *Closure {
+// Closure returns what cannot stay without some objects.
+func (g *Graph) Closure(targets []Object) *Closure {
 	c := &Closure{causes: map[Object]Edge{}}
 	for _, o := range targets {
 		c.causes[o] = Edge{}
@@ -242,7 +241,7 @@ func (g *Graph) Closure(targets []Object, follows func(Edge) bool) *Closure {
 		// An extension's members are compiled in, so what uses them outlives the extension's schema.
 		keepsUsers := o.Kind == Extension && c.causes[o].To.Kind == Schema
 		for _, e := range g.Dependents(o) {
-			if keepsUsers && e.Mode == Normal || follows != nil && !follows(e) {
+			if keepsUsers && e.Mode == Normal {
 				continue
 			}
 			if r, ok := g.cat.ByOID(e.From.OID); ok && e.From.Kind == Column && r.View != "" && e.Mode == Normal {

@@ -108,10 +108,6 @@ type Bound struct {
 	Meanings   *binder.Meanings
 	References []Reference // in the order of the text
 	Err        error       // why it does not bind
-
-	// reads reports whether a view or policy needs the privilege to read a column, as it does for a whole
-	// row. It is nil for other texts.
-	reads func(relation types.OID, column int16) bool
 }
 
 // Bind binds a text, without regard to privileges.
@@ -169,9 +165,7 @@ func (b *Bound) bind(env binder.Env) (err error) {
 	case catalog.TriggerText:
 		_, err = binder.BindWhen(e, b.relation, env)
 	case catalog.PolicyText:
-		var uses binder.PolicyUses
-		uses, err = binder.BindPolicy(e, b.relation, catalog.PolicyRow, env)
-		b.reads = uses.Reads
+		_, err = binder.BindPolicy(e, b.relation, catalog.PolicyRow, env)
 	case catalog.DomainDefaultText:
 		_, err = binder.BindExpr(e, nil, b.domain.Type, env)
 	case catalog.DomainCheckText:
@@ -194,13 +188,9 @@ func (b *Bound) bindStatements(env binder.Env) (first error) {
 			env.Variables, env.Fires = plpgsql.Arguments(env.Catalog, b.routine), true
 		}
 		budget := ir.SharedBudget(env.Builtin)
-		s, err := binder.Bind(stmt, env, budget)
+		_, err := binder.Bind(stmt, env, budget)
 		budget.Release()
-		if first = cmp.Or(first, err); b.Kind == catalog.QueryText {
-			b.reads = func(relation types.OID, column int16) bool {
-				return binder.NeedsColumn(s.Permissions, relation, column)
-			}
-		}
+		first = cmp.Or(first, err)
 	}
 	return first
 }
