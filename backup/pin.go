@@ -8,7 +8,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/heliosdb/helios/internal/base/retry"
-	"github.com/heliosdb/helios/internal/changes/pgclient"
 )
 
 const (
@@ -23,8 +22,6 @@ const (
 type snapshotPin struct {
 	name string
 	at   Point
-	// renewed is false on a server up to release 0.5.0, where the pin ends with the connection that created it.
-	renewed bool
 
 	stop    context.CancelFunc
 	renewer sync.WaitGroup
@@ -38,13 +35,9 @@ func pinPresent(ctx context.Context, c *session) (*snapshotPin, error) {
 		if err := conn.QueryRow(ctx, "SELECT helios.create_pin($1, 'point', true)", p.name).Scan(&p.at); err != nil {
 			return err
 		}
-		err := p.renew(ctx, conn)
-		if p.renewed = err == nil; pgclient.HasCode(err, "42883") {
-			return nil
-		}
-		return err
+		return p.renew(ctx, conn)
 	})
-	if err != nil || !p.renewed {
+	if err != nil {
 		return p, err
 	}
 	ctx, p.stop = context.WithCancel(ctx)
@@ -64,9 +57,6 @@ func (p *snapshotPin) renew(ctx context.Context, conn *pgx.Conn) error {
 }
 
 func (p *snapshotPin) release(ctx context.Context, c *session) {
-	if !p.renewed {
-		return
-	}
 	p.stop()
 	p.renewer.Wait()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pinRelease)

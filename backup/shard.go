@@ -143,7 +143,7 @@ func callRestore(ctx context.Context, conn *pgx.Conn, request repair.RestoreRequ
 	return term, err
 }
 
-// readScope returns a scope that selects everything if the router is of release 0.5.0 or older.
+// readScope asks the router which parts of the backup the shard may need.
 func (r *shardRestorer) readScope(ctx context.Context) (scope shardScope, err error) {
 	request, err := json.Marshal(r.request)
 	if err != nil {
@@ -153,9 +153,6 @@ func (r *shardRestorer) readScope(ctx context.Context) (scope shardScope, err er
 	err = r.main.do(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		return conn.QueryRow(ctx, "SELECT * FROM helios.restore_scope($1)", string(request)).Scan(&answer)
 	})
-	if pgclient.HasCode(err, "42883") {
-		return scope, nil
-	}
 	if err == nil {
 		err = json.Unmarshal([]byte(answer), &scope.RestoreScope)
 	}

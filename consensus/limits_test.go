@@ -8,7 +8,6 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 )
 
 // TestWrittenMapIsReadable draws changes around the limits of a transaction, some of them invalid. Each is either
@@ -16,7 +15,7 @@ import (
 func TestWrittenMapIsReadable(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		store := NewFake().Client("test")
-		m := foundMap(t, store, protocol.PagedMap)
+		m := foundMap(t, store)
 		want, err := putCells(t, m, 1, cells(rapid.IntRange(1, 3*txnWritesMax).Draw(rt, "pages"), 1<<pageBits, 1))
 		if err != nil {
 			rt.Fatal(err)

@@ -10,7 +10,6 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/base/threshold"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 )
 
 // etcd takes 128 operations and 1.5 MiB in one transaction. The limits leave room for keys, and
@@ -27,35 +26,20 @@ var pagesPerWrite = threshold.Of("consensus.pagesPerWrite", 100, 1, 8)
 // was changed.
 var ErrTooLarge = errors.New("the change of the cluster map is too large for the control store")
 
-// write replaces revision old of the map; it returns ErrConflict if that is not the newest. The map
-// is paged from the first write after the cluster has reached protocol.PagedMap.
+// write replaces revision old of the map; it returns ErrConflict if that is not the newest.
 func (m Map) write(ctx context.Context, old storedMap, next *cluster.Map) error {
-	paged := old.paged
-	if !paged {
-		now, _, err := At[protocol.Cluster](m.store, protocol.Key).Load(ctx)
-		if err != nil {
-			return err
-		}
-		paged = now.Version >= protocol.PagedMap
-	}
 	if old.m == nil {
 		old.m = &cluster.Map{}
 	}
 	if err := validateChange(old.m, next); err != nil {
 		return err
 	}
-	prepare := wholeWrite
-	if paged {
-		prepare = pagedWrite
-	}
-	stored, pages, err := prepare(old.m, next)
+	stored, pages, err := pagedWrite(old.m, next)
 	if err != nil {
 		return err
 	}
-	if paged {
-		if err := m.storeBacklog(ctx, old); err != nil {
-			return err
-		}
+	if err := m.storeBacklog(ctx, old); err != nil {
+		return err
 	}
 	if stored.head.Rev, err = m.store.Swap(ctx, append(pages, serialWrite(next), Put(mapKey, stored.head.Value, old.head.Rev))...); err != nil {
 		return err
@@ -78,23 +62,6 @@ func validateChange(old, next *cluster.Map) error {
 		}
 	}
 	return changed.Validate()
-}
-
-// wholeWrite encodes a map as one document.
-func wholeWrite(old, next *cluster.Map) (storedMap, []Write, error) {
-	value, err := marshal(next, documentFormat)
-	if err == nil && len(value) > writeBytesMax && countCells(next) > countCells(old) {
-		err = fmt.Errorf("%w: below protocol version %d the whole map must fit into %d kB, and with %d cells and ranges it takes %d kB",
-			ErrTooLarge, protocol.PagedMap, writeBytesMax>>10, countCells(next), len(value)>>10)
-	}
-	return storedMap{m: next, head: Item{Key: mapKey, Value: value}}, nil, err
-}
-
-func countCells(m *cluster.Map) (n int) {
-	for _, set := range m.CellSets {
-		n += len(set.Cells)
-	}
-	return n
 }
 
 // pagedWrite encodes the head of a map, and returns the writes of pages that go with it.
@@ -137,19 +104,17 @@ func (c pageChanges) take(n int) []Write {
 // pages from it. So a writer may fail between any two batches.
 func (m Map) storeBacklog(ctx context.Context, old storedMap) error {
 	backlog := maps.Clone(old.pending)
-	if !old.paged {
-		found, err := m.list(ctx) // an earlier attempt may have left pages
-		if err != nil {
-			return err
-		}
-		backlog = pageChanges{}
-		for table, set := range old.m.CellSets {
-			backlog.compare(table, found.pages[table], encodePages(set))
-			delete(found.pages, table)
-		}
-		for table, pages := range found.pages {
-			backlog.compare(table, pages, nil)
-		}
+	found, err := m.list(ctx) // an earlier attempt may have left pages
+	if err != nil {
+		return err
+	}
+	backlog = pageChanges{}
+	for table, set := range old.m.CellSets {
+		backlog.compare(table, found.pages[table], encodePages(set))
+		delete(found.pages, table)
+	}
+	for table, pages := range found.pages {
+		backlog.compare(table, pages, nil)
 	}
 	for batch := range slices.Chunk(backlog.take(len(backlog)), pagesPerWrite) {
 		if _, err := m.store.Swap(ctx, append(batch, Check(mapKey, old.head.Rev))...); err != nil {

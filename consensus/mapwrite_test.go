@@ -12,7 +12,6 @@ import (
 	"testing/synctest"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 )
 
 // cells returns n cells of shard 1 whose numbers are a stride apart.
@@ -24,9 +23,8 @@ func cells(n, stride int, epoch uint32) cluster.CellSet {
 	return set
 }
 
-func foundMap(t *testing.T, store Store, version protocol.Version) Map {
+func foundMap(t *testing.T, store Store) Map {
 	t.Helper()
-	setVersion(t, store, version)
 	first, err := cluster.New("test", []cluster.Shard{{ID: 1}, {ID: 2}}, []cluster.ShardID{1, 2})
 	if err != nil {
 		t.Fatal(err)
@@ -38,14 +36,6 @@ func foundMap(t *testing.T, store Store, version protocol.Version) Map {
 	return m
 }
 
-func setVersion(t *testing.T, store Store, version protocol.Version) {
-	t.Helper()
-	_, err := At[protocol.Cluster](store, protocol.Key).Update(t.Context(), func(c *protocol.Cluster) error { c.Version = version; return nil })
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func putCells(t *testing.T, m Map, table uint32, set cluster.CellSet) (*cluster.Map, error) {
 	return m.Edit(t.Context(), func(now *cluster.Map) (*cluster.Map, error) { return now.WithCells(table, set) })
 }
@@ -54,8 +44,7 @@ func sameMap(a, b *cluster.Map) bool {
 	return a != nil && b != nil && a.Version == b.Version && a.Ownership == b.Ownership && maps.EqualFunc(a.CellSets, b.CellSets, cluster.CellSet.Equal)
 }
 
-// TestLargeMap fills a real etcd. Below protocol.PagedMap the map stays one document that an older
-// build reads, and refuses to outgrow etcd; from that version on it holds many times as much.
+// TestLargeMap fills a real etcd. The map holds many times as much as one document could.
 func TestLargeMap(t *testing.T) {
 	store, err := OpenEmbedded(t.Context(), Options{Name: "o1", Cluster: "test", Dir: t.TempDir(), Listen: "127.0.0.1:0", ListenPeers: "127.0.0.1:0"})
 	if err != nil {
@@ -66,18 +55,7 @@ func TestLargeMap(t *testing.T) {
 		item, err := store.Get(t.Context(), mapKey)
 		return errors.Join(err, json.Unmarshal(item.Value, new(cluster.Map)))
 	}
-	m := foundMap(t, store, protocol.Announced)
-	if _, err := putCells(t, m, 1, cells(60_000, 1, 1)); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := putCells(t, m, 2, cells(60_000, 1, 1)); !errors.Is(err, ErrTooLarge) {
-		t.Fatalf("a map beyond one document: %v, want ErrTooLarge", err)
-	}
-	if err := readAsReleased(); err != nil {
-		t.Fatal(err)
-	}
-
-	setVersion(t, store, protocol.PagedMap)
+	m := foundMap(t, store)
 	var want *cluster.Map
 	for table := range uint32(7) {
 		if want, err = putCells(t, m, 2+table, cells(60_000, 1, 1)); err != nil {
@@ -151,13 +129,27 @@ func randomEdit(r *rand.Rand, now *cluster.Map) (*cluster.Map, error) {
 	})
 }
 
+// storeWholeMap stores a map with cells as one document, as release 0.1.0 does.
+func storeWholeMap(t *testing.T, store Store) *cluster.Map {
+	m, err := cluster.New("test", []cluster.Shard{{ID: 1}, {ID: 2}}, []cluster.ShardID{1, 2})
+	for table := uint32(3); table < 200 && err == nil; table++ {
+		m, err = m.WithCells(table, cells(2, 1, 1))
+	}
+	value, failure := marshal(m, documentFormat)
+	if err != nil || failure != nil {
+		t.Fatal(err, failure)
+	}
+	mustSwap(t, store, Put(mapKey, value, 0))
+	return m
+}
+
 // TestPagedMapIsAtomic lets two writers fail at any step, across the conversion to pages too.
 // Readers and watchers must see whole versions alone.
 func TestPagedMapIsAtomic(t *testing.T) {
 	for seed := range uint64(10) {
 		synctest.Test(t, func(t *testing.T) {
 			r, store := rand.New(rand.NewPCG(seed, 0)), NewFake().Client("a")
-			want, _, _ := foundMap(t, store, protocol.Announced).Load(t.Context())
+			want := storeWholeMap(t, store)
 			writers := []Map{ClusterMap(&flakyStore{Store: store, rand: r}), ClusterMap(&flakyStore{Store: store, rand: r})}
 			ctx, stop := context.WithCancel(t.Context())
 			var watching sync.WaitGroup
@@ -167,9 +159,6 @@ func TestPagedMapIsAtomic(t *testing.T) {
 			watching.Go(func() { _ = ClusterMap(store).Watch(ctx, func(m *cluster.Map) { watched <- m }) }) // ends with ctx
 			<-watched
 			for step := range 30 {
-				if step == 8 {
-					setVersion(t, store, protocol.PagedMap)
-				}
 				var tried *cluster.Map
 				_, failure := writers[r.IntN(2)].Edit(ctx, func(now *cluster.Map) (_ *cluster.Map, err error) {
 					tried, err = randomEdit(r, now)
@@ -195,7 +184,7 @@ func TestPagedMapIsAtomic(t *testing.T) {
 // TestMapEditCost: adding a table moves the same bytes however many tables the map has.
 func TestMapEditCost(t *testing.T) {
 	store := &flakyStore{Store: NewFake().Client("a")}
-	m := foundMap(t, store, protocol.PagedMap)
+	m := foundMap(t, store)
 	var cost []int
 	for table := range uint32(500) {
 		store.bytes = 0
@@ -214,7 +203,7 @@ func TestDamagedPagesAreRefused(t *testing.T) {
 		"map/7/0": "\x02\x00", "map/7/1": "\x01", "map/8/0": "\x01\x00\x05\x01", "map/9/0": "\x01\x00\x05\xff\xff\x7f\x01\x00", "map/x": "\x01\x00",
 	} {
 		store := NewFake().Client("a")
-		foundMap(t, store, protocol.PagedMap)
+		foundMap(t, store)
 		mustSwap(t, store, Put(key, []byte(value), 0))
 		_, _, loadErr := ClusterMap(store).Load(t.Context())
 		for _, err := range []error{loadErr, ClusterMap(store).Watch(t.Context(), func(*cluster.Map) { t.Fatal("a map was delivered") })} {

@@ -10,7 +10,6 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/changes/feed"
 	"github.com/heliosdb/helios/internal/cluster/advisor"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/monitor/routers"
 	"github.com/heliosdb/helios/internal/monitor/stmtstats"
 	"github.com/heliosdb/helios/internal/monitor/workload"
@@ -82,7 +81,7 @@ func (a *adviser) advisor(ctx context.Context, info *session.Info) (*advisor.Adv
 		return nil, err
 	}
 	defer local.Close()
-	in := advisor.Input{Catalog: local.Catalog(), Reserve: a.work.Reserve, CountsChanges: a.countsChanges()}
+	in := advisor.Input{Catalog: local.Catalog(), Reserve: a.work.Reserve, CountsChanges: true}
 	if in.Statements, err = a.statements(ctx, info.DatabaseOID); err != nil {
 		return nil, err
 	}
@@ -90,11 +89,6 @@ func (a *adviser) advisor(ctx context.Context, info *session.Info) (*advisor.Adv
 		in.Shards = len(activeShards(a.router.current.Load()))
 	}
 	return advisor.New(ctx, in)
-}
-
-// countsChanges reports whether all processes count the values that updates change.
-func (a *adviser) countsChanges() bool {
-	return a.router == nil || a.router.o.world.versions.inForce() >= protocol.PlacementEvidence
 }
 
 func activeShards(m *cluster.Map) (ids []cluster.ShardID) {
@@ -111,7 +105,7 @@ func activeShards(m *cluster.Map) (ids []cluster.ShardID) {
 func (a *adviser) statements(ctx context.Context, database types.OID) ([]workload.Statement, error) {
 	own, _ := a.host().Answer(workloadRequest(database))
 	all, f := own.Workload, a.router
-	if f == nil || f.o.world.versions.inForce() < protocol.ManagedPlacement {
+	if f == nil {
 		return all, nil
 	}
 	replies, _ := f.group.Ask(ctx, workloadRequest(database))

@@ -9,11 +9,9 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/internal/base/optional"
 	"github.com/heliosdb/helios/internal/base/retry"
 	"github.com/heliosdb/helios/internal/cluster/autoplace"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/monitor/workload"
 	"github.com/heliosdb/helios/internal/reshard/driver"
 	"github.com/heliosdb/helios/internal/sql/catalog"
@@ -33,20 +31,12 @@ type groupKeeper struct{ f *front }
 func (g groupKeeper) run(ctx context.Context) {
 	keeper := &autoplace.Keeper{Cluster: g, Store: g.f.o.store, Every: cmp.Or(g.f.o.cells, groupsEvery), Reserve: g.f.changes.adviser.work.Reserve}
 	for retry.Sleep(ctx, keeper.Every) == nil {
-		if g.f.o.world.versions.inForce() < protocol.Groups {
-			continue
-		}
 		round, cancel := context.WithTimeout(ctx, groupRoundLimit)
 		err := optional.Step(g.f.log, "automatic placement", func() error { return keeper.Round(round, time.Now().UTC()) })
 		if cancel(); err != nil && ctx.Err() == nil {
 			g.f.log.Info("automatic placement", "err", err)
 		}
 	}
-}
-
-// store returns the control store for the operator's policy, once the cluster may have one.
-func (g groupKeeper) store(ctx context.Context) (consensus.Store, error) {
-	return g.f.o.store, requireProtocol(g.f.o.store)(ctx, protocol.Groups)
 }
 
 func (g groupKeeper) Catalog(ctx context.Context) (_ *catalog.Catalog, err error) {
@@ -85,16 +75,7 @@ func (g groupKeeper) Statements(ctx context.Context, database types.OID) ([]work
 	return g.f.changes.adviser.statements(ctx, database)
 }
 
-func (g groupKeeper) Manages() bool {
-	return g.f.o.world.versions.inForce() >= protocol.ManagedPlacement
-}
-
-func (g groupKeeper) HasEvidence() bool { return g.f.changes.adviser.countsChanges() }
-
 func (g groupKeeper) FreeBytes(ctx context.Context, id cluster.ShardID) int64 {
-	if !g.HasEvidence() {
-		return 0
-	}
 	text, _ := g.f.peers.one(ctx, id, "SELECT helios.free_bytes()") // a failure gives 0
 	free, _ := strconv.ParseInt(text, 10, 64)
 	return free

@@ -5,17 +5,14 @@ import (
 	"log/slog"
 	"sync"
 
-	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/internal/changes/branch"
 	"github.com/heliosdb/helios/internal/changes/feed"
 	"github.com/heliosdb/helios/internal/changes/history"
 	"github.com/heliosdb/helios/internal/changes/walsender"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/session"
-	"github.com/heliosdb/helios/shard"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -50,9 +47,9 @@ func (c *changes) views(others feed.Views) feed.Views {
 }
 
 // open serves a history; alone is true on a standalone server.
-func (c *changes) open(source history.Source, newest func() *catalog.Catalog, cluster string, alone bool, version func() protocol.Version, log *slog.Logger) {
+func (c *changes) open(source history.Source, newest func() *catalog.Catalog, cluster string, alone bool, log *slog.Logger) {
 	c.pins = feed.NewPins(feed.PinsOptions{Source: source, Catalog: newest, Alone: alone, Logger: log})
-	c.sender = walsender.New(c.pins, cluster, version)
+	c.sender = walsender.New(c.pins, cluster)
 	c.subscriber = newSubscriber(newest, log)
 }
 
@@ -70,13 +67,6 @@ func (c *changes) host(ctx context.Context, w World, d *door, threads *sync.Wait
 	}
 	c.branches = branch.Manager{Host: openHost(ctx, w, d, threads, o), Pins: c.pins}
 	return c.branches.Host
-}
-
-// memberHistory is the history that a shard node offers its own clients, if it is the primary of
-// the only shard.
-func memberHistory(e *shard.Engine, store consensus.Store) history.Source {
-	require := requireProtocol(store)
-	return shard.NewHistory(e, func(ctx context.Context) error { return require(ctx, protocol.Extensible) })
 }
 
 // sessions returns pgwire.Options.NewSession for a host.

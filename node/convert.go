@@ -11,7 +11,6 @@ import (
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/internal/admin"
 	"github.com/heliosdb/helios/internal/cluster/placement"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/session"
@@ -78,7 +77,6 @@ func reslot(ctx context.Context, world World, data string, slots int) (term uint
 	db, err := shard.Open(shard.Options{
 		ID: 1, Slots: slots, FS: world.FS, Dir: data, Logger: world.Logger, Wall: world.Wall, Busy: world.Busy, CacheBytes: world.CacheBytes,
 		SegmentBytes: world.SegmentBytes, FreeBytesMin: world.FreeBytesMin, Fatal: fail, Relations: admin.Relations(),
-		OutOfLine: world.versions.outOfLineAlone, StoredLists: world.versions.storedListsAlone, ListBlocks: world.versions.listBlocksAlone,
 	})
 	if err != nil {
 		return 0, 0, err
@@ -102,7 +100,7 @@ func reslot(ctx context.Context, world World, data string, slots int) (term uint
 	defer s.Close()
 	// The checkpoint lets the primary read the catalog before it has applied its log.
 	statements := []string{"SELECT helios.reslot()", "CHECKPOINT"}
-	if slots > 1 && world.versions.supported >= protocol.Rehash {
+	if slots > 1 {
 		statements = slices.Insert(statements, 0, "SELECT helios.defer_reslot()")
 	}
 	for _, statement := range statements {

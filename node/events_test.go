@@ -10,8 +10,6 @@ import (
 
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
-
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 )
 
 // readEvents takes the changes of the slot s, as a line for each message of pgoutput. It smooths the two differences
@@ -247,17 +245,4 @@ func TestEventsOfLargeTransaction(t *testing.T) {
 			t.Errorf("got %d lines, which begin %q, want %q", len(got), got[:min(5, len(got))], want[:5])
 		}
 	})
-}
-
-// TestEventsWaitForProtocol holds a server at the version before events, whose releases must be able to read its store.
-func TestEventsWaitForProtocol(t *testing.T) {
-	t.Parallel()
-	p := newPair(t)
-	p.options.world.versions = &versionGate{supported: protocol.Events - 1}
-	conn := p.connect(p.alone())
-	mustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY); CREATE PUBLICATION p FOR TABLE t")
-	mustExec(t, conn, "SELECT pg_create_logical_replication_slot('s', 'pgoutput')")
-	mustExec(t, conn, "INSERT INTO t VALUES (3), (2), (1); DELETE FROM t WHERE id = 3")
-	wantEvents(t, conn, "I t 1; I t 2; C")
-	wantCode(t, conn, "SELECT pg_logical_emit_message(true, 'm', '')", "55000")
 }

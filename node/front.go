@@ -203,7 +203,7 @@ func (f *front) open(ctx context.Context) error {
 	o := router.Options{
 		Map: f.current.Load, Refresh: f.refresh, Shards: f.data.shards, Incarnation: incarnation, NextRowID: rowIDs.Next,
 		AssignUnits: f.assigner(maps), Exclusive: f.exclusive, Password: newVerifier, Procedures: routerProcedures(procedures), Signature: admin.Signature, Functions: setFunctions(append(procedures.Functions(), views.CentroidsFunction())),
-		Relations: admin.Relations(), Virtual: f.changes.views(linkView{links: f.o.world.links, peers: f.peers}.before(resources.before(views.Rows))), Logger: f.log, Reads: reads, RequireProtocol: requireProtocol(f.o.store),
+		Relations: admin.Relations(), Virtual: f.changes.views(linkView{links: f.o.world.links, peers: f.peers}.before(resources.before(views.Rows))), Logger: f.log, Reads: reads,
 		Protocol: f.o.world.versions.inForce, CutQuiet: f.wires.cutQuiet, Scheduler: f.o.world.scheduler,
 		Limits: router.Limits{FanoutMax: f.o.limits.MaxFanout, Hold: f.o.hold},
 	}
@@ -220,7 +220,7 @@ func (f *front) open(ctx context.Context) error {
 	if f.router, err = router.New(ctx, o); err != nil {
 		return f.refusedAs(ctx, err)
 	}
-	f.changes.open(router.NewHistory(f.router), f.router.Catalog, m.ClusterID, false, f.o.world.versions.inForce, f.log)
+	f.changes.open(router.NewHistory(f.router), f.router.Catalog, m.ClusterID, false, f.log)
 	views.Catalog, views.Cells = f.router.Catalog, f.router.CellStats
 	views.Traffic = func() admin.Traffic { return admin.Traffic(f.router.Stats()) }
 	if f.fleet != nil {
@@ -295,7 +295,7 @@ func (f *front) openSQL() error {
 		return err
 	}
 	source := router.NewNotificationSource(router.NewHistory(f.router))
-	sessions.Notifications = startNotifications(f.ctx, f.o.world, f.o.store, source, &f.threads)
+	sessions.Notifications = startNotifications(f.ctx, source, &f.threads)
 	sessions.Routers, sessions.Engine = f.group, func() (session.Engine, error) { return f.router, nil }
 	sessions.LargestShare = func() float64 { return f.current.Load().LargestShare() }
 	f.host = f.changes.host(f.ctx, f.o.world, f.door, &f.threads, sessions)
@@ -404,7 +404,7 @@ func storeCells(ctx context.Context, maps consensus.Map, table uint32, set clust
 	m, err := maps.Edit(ctx, func(now *cluster.Map) (*cluster.Map, error) { return now.WithCells(table, set) })
 	if errors.Is(err, consensus.ErrTooLarge) {
 		return nil, types.Errorf("54000", "the table has too many cells or ranges: %w", err).
-			WithHint("Use fewer ranges or centroids. If helios.protocol_versions shows an old version, finish the upgrade.")
+			WithHint("Use fewer ranges or centroids.")
 	}
 	if errors.Is(err, cluster.ErrStale) {
 		return nil, types.Errorf("40001", "could not place the table, because its rows moved to another shard meanwhile").WithHint("Run the transaction again.")
@@ -454,7 +454,7 @@ func (f *front) procedures() *admin.Procedures {
 		Switchover: f.switchover, Failover: f.failover, Remove: f.remove, Verify: f.verify, Check: f.check,
 		Observers: newObserverAdmin(f.o.world, f.o.store, f.o.observers, f.current.Load), Drill: drill{f.peers, f.current.Load}.run,
 		Reshard: jobs.Start, Abort: jobs.Abort, Plan: jobs.Plan, Mover: moverOf(f, jobs),
-		Placements: f.placements, AutoPlacement: groupKeeper{f}.store, Repairer: repairHost{f}.repairer,
+		Placements: f.placements, AutoPlacement: f.o.store, Repairer: repairHost{f}.repairer,
 		Train: func(ctx context.Context, info *session.Info, table string, cells int) error {
 			return f.router.Train(ctx, info, table, cells)
 		},

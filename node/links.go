@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -27,8 +26,6 @@ import (
 type links struct {
 	dialer    *detour.Dialer
 	networked bool // loopback addresses of other processes lead nowhere
-	supported protocol.Version
-	inForce   atomic.Int64 // the cluster's protocol version; 0 before it was read
 
 	mu struct {
 		sync.Mutex
@@ -46,19 +43,14 @@ func (w World) withDetours(configured ...detour.Member) (_ World, stop func()) {
 		return w, func() {}
 	}
 	w = w.withDefaults()
-	l := &links{networked: w.Trust != nil, supported: w.versions.supported}
-	l.dialer = detour.NewDialer(detour.Options{Direct: w.Dial, Credentials: dialOptions(w), Enabled: l.enabled, Log: w.Logger})
+	l := &links{networked: w.Trust != nil}
+	l.dialer = detour.NewDialer(detour.Options{Direct: w.Dial, Credentials: dialOptions(w), Log: w.Logger})
 	l.mu.nodes = map[string]consensus.Node{}
 	l.change(func() { l.mu.configured = configured })
-	w.links, w.Dial = l, l.dialer.Dial
+	if w.links = l; !w.NoDetours {
+		w.Dial = l.dialer.Dial
+	}
 	return w, l.dialer.Close
-}
-
-// enabled reports whether this process asks for detours and carries them. One that has not reached
-// the control store yet may need one for that; members that are too old refuse it.
-func (l *links) enabled() bool {
-	inForce := protocol.Version(l.inForce.Load())
-	return l.supported >= protocol.Detours && (inForce == 0 || inForce >= protocol.Detours)
 }
 
 // silenceOf returns how long a link may be silent under a lease's duration. A primary then has its
@@ -138,7 +130,6 @@ func (l *links) follow(ctx context.Context, store consensus.Store, self detour.M
 		routers := slices.DeleteFunc(slices.Sorted(maps.Keys(now.Processes)), func(name string) bool {
 			return now.Processes[name].Kind != protocol.Router
 		})
-		l.inForce.Store(int64(now.Version))
 		l.change(func() { l.mu.routers = routers })
 	})
 }

@@ -77,7 +77,7 @@ func sendHeartbeats(ctx context.Context, h *liveness.Heartbeats, to *forwarder, 
 	h.Run(ctx, shards, func(ctx context.Context, id cluster.ShardID) bool {
 		_, err := to.one(ctx, id, liveness.Query, name)
 		_, refused := errors.AsType[*pgconn.PgError](err)
-		return err == nil || refused || types.CodeOf(err) == "42883" // a node of an earlier release lacks the function
+		return err == nil || refused
 	})
 }
 

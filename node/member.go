@@ -20,7 +20,6 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/detour"
 	"github.com/heliosdb/helios/internal/cluster/liveness"
 	"github.com/heliosdb/helios/internal/cluster/placement"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/rebuild"
 	"github.com/heliosdb/helios/internal/cluster/rowid"
 	"github.com/heliosdb/helios/internal/cluster/wallclock"
@@ -213,9 +212,6 @@ func (m *member) build() error {
 		Wall: m.fitness.clock.Now, Busy: o.world.Busy, Scheduler: o.world.scheduler,
 		CacheBytes: o.world.CacheBytes, SegmentBytes: o.world.SegmentBytes, FreeBytesMin: o.world.FreeBytesMin, TxMemory: txMemory(o.world), TxSpillBytes: o.world.TxSpillBytes,
 		VectorCacheBytes: vectorMemory(o.world),
-		OutOfLine:        o.world.versions.outOfLine,
-		StoredLists:      o.world.versions.storedLists,
-		ListBlocks:       o.world.versions.listBlocks,
 		Lease:            func() bool { return m.ha != nil && m.ha.LeaseValid() },
 		AskClosed:        m.askClosed,
 		OnFlush:          bell.Flushed,
@@ -231,16 +227,15 @@ func (m *member) build() error {
 	}
 	m.copies = stream.NewTarget(m.ctx, stream.TargetOptions{
 		Cluster: o.cluster, Shard: m.shard, Logger: m.log, Dial: m.dialPrimary, Durable: m.durable, Scheduler: o.world.scheduler,
-		KeepsHorizons: func() bool { return o.world.versions.inForce() >= protocol.CopiedHorizons },
 	})
 	resources := resourceViews{world: o.world, name: o.id, peers: peers}
 	m.rowIDs = rowid.New(o.store, m.fitness.clock.Now)
 	m.engine = shard.NewEngine(m.shard, shard.EngineOptions{
 		Views: m.changes.views(linkView{o.world.links, peers, func() ha.Status { return m.ha.Status() }}.before(resources.before(m.viewRows))), Functions: append(m.functions(), m.changes.functions()...), Password: newVerifier, Call: callOf(m.changes.withProcedures(World{}, m.procedures())), Signature: admin.Signature,
-		BulkIndexes: o.world.versions.bulkIndexes, Protocol: o.world.versions.inForce, Async: m.async, Now: o.world.Now,
+		Protocol: o.world.versions.inForce, Async: m.async, Now: o.world.Now,
 		Shards: m.current.shards, CatchUp: readBarrier{o.shard, m.shard, m.users, o.hold}.await, NextRowID: m.rowIDs.Next,
 	})
-	m.changes.open(memberHistory(m.engine, o.store), m.shard.Catalog, o.cluster, false, o.world.versions.inForce, m.log)
+	m.changes.open(shard.NewHistory(m.engine), m.shard.Catalog, o.cluster, false, m.log)
 	m.ha, err = ha.NewNode(ha.Options{
 		Cluster: o.cluster, Shard: o.shard, Address: m.nativeAddr, Locate: registeredAddress(o.store), PrimaryHint: o.primary,
 		Rules: ha.Rules{Node: o.id, Mode: o.mode, Class: o.class, Upstream: o.upstream, Auto: o.auto, Bootstrap: o.first, Inherited: m.dir.id.StandaloneTerm, Profile: o.profile, Drain: o.drain, Count: o.count, Decrees: o.decrees},
@@ -290,7 +285,7 @@ func (m *member) buildSQL() error {
 	if err != nil {
 		return err
 	}
-	sessions.Notifications = startNotifications(m.ctx, m.o.world, m.o.store, shard.NewNotificationSource(m.engine), &m.threads)
+	sessions.Notifications = startNotifications(m.ctx, shard.NewNotificationSource(m.engine), &m.threads)
 	sessions.Engine, sessions.Standby = m.engineNow, func() bool {
 		_, leading := m.shard.Leading()
 		return !leading

@@ -4,29 +4,16 @@ import (
 	"context"
 	"sync"
 
-	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/changes/history"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/resource/memlimit"
 	"github.com/heliosdb/helios/internal/sql/notify"
 	"github.com/heliosdb/helios/session"
-	"github.com/heliosdb/helios/types"
 )
 
-// startNotifications runs the hub of a process until ctx ends. store is nil on a standalone server,
-// which only its own --max-protocol holds back.
-func startNotifications(ctx context.Context, w World, store consensus.Store, source notify.Source, threads *sync.WaitGroup) *notify.Hub {
-	require := requireProtocol(store)
-	hub := notify.NewHub(source, func(ctx context.Context) error {
-		switch {
-		case store == nil && w.versions.supported < protocol.Identity:
-			return types.Errorf("55000", "notifications need protocol version %d", protocol.Identity).WithHint("Start the server without --max-protocol.")
-		case store == nil || w.versions.inForce() >= protocol.Identity:
-			return nil
-		}
-		return require(ctx, protocol.Identity)
-	})
+// startNotifications runs the hub of a process until ctx ends.
+func startNotifications(ctx context.Context, source notify.Source, threads *sync.WaitGroup) *notify.Hub {
+	hub := notify.NewHub(source)
 	hub.HeldMax = min(hub.HeldMax, int(memlimit.Divide(1).Listeners))
 	threads.Go(func() { hub.Run(ctx) })
 	return hub

@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 )
 
 // nextPayloads waits for n notifications.
@@ -301,15 +299,4 @@ func TestNotificationsThroughProxy(t *testing.T) {
 	p.published("s1a", "s1b")
 	listener, _ := p.proxied(time.Minute)
 	testNotifications(t, listener, p.connect(p.front.addr))
-}
-
-func TestNotificationsNeedTheirProtocol(t *testing.T) {
-	t.Parallel()
-	p := newPair(t)
-	p.options.world.versions = &versionGate{supported: protocol.Identity - 1}
-	for _, conn := range []*pgx.Conn{p.connect(p.alone()), p.sharded(1)} {
-		wantCode(t, conn, "LISTEN c", "55000")
-		wantCode(t, conn, "SELECT pg_notify('c', '')", "55000")
-		mustExec(t, conn, "UNLISTEN *")
-	}
 }

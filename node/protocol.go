@@ -36,8 +36,8 @@ func (c Common) versionGate() (*versionGate, error) {
 	if limit == 0 {
 		limit = protocol.Newest
 	}
-	if limit < protocol.Announced || limit > protocol.Newest {
-		return nil, fmt.Errorf("--max-protocol %d: this build supports versions %d to %d", limit, protocol.Announced, protocol.Newest)
+	if limit < protocol.Oldest || limit > protocol.Newest {
+		return nil, fmt.Errorf("--max-protocol %d: this build supports versions %d to %d", limit, protocol.Oldest, protocol.Newest)
 	}
 	return &versionGate{supported: limit, release: c.Version}, nil
 }
@@ -123,7 +123,7 @@ const (
 
 // GetRequestMetadata is called by gRPC for each call.
 func (g *versionGate) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
-	return map[string]string{supportedHeader: strconv.Itoa(int(g.supported)), clusterHeader: strconv.FormatInt(g.cluster.Load(), 10)}, nil
+	return map[string]string{supportedHeader: strconv.Itoa(int(g.supported)), clusterHeader: strconv.Itoa(int(g.inForce()))}, nil
 }
 
 // RequireTransportSecurity is asked by gRPC.
@@ -137,7 +137,7 @@ func (g *versionGate) admitCaller(ctx context.Context) error {
 				return protocol.Version(n)
 			}
 		}
-		return protocol.Unannounced
+		return 0
 	}
 	needed, caller := max(g.inForce(), header(clusterHeader)), header(supportedHeader)
 	if min(caller, g.supported) >= needed {
@@ -166,25 +166,7 @@ func (g *versionGate) serverOptions() []grpc.ServerOption {
 	}
 }
 
-func (g *versionGate) inForce() protocol.Version { return protocol.Version(g.cluster.Load()) }
-
-func (g *versionGate) bulkIndexes() bool {
-	return g.inForce() >= protocol.BulkIndex
+// inForce returns a version that the cluster has reached.
+func (g *versionGate) inForce() protocol.Version {
+	return max(protocol.Version(g.cluster.Load()), protocol.Oldest)
 }
-
-func (g *versionGate) outOfLine() bool {
-	return g.inForce() >= protocol.OutOfLine
-}
-
-// outOfLineAlone is outOfLine for a standalone server, which only its own --max-protocol holds back.
-func (g *versionGate) outOfLineAlone() bool { return g.supported >= protocol.OutOfLine }
-
-func (g *versionGate) storedLists() bool { return g.inForce() >= protocol.Serializable }
-
-// storedListsAlone is storedLists for a standalone server.
-func (g *versionGate) storedListsAlone() bool { return g.supported >= protocol.Serializable }
-
-func (g *versionGate) listBlocks() bool { return g.inForce() >= protocol.ListBlocks }
-
-// listBlocksAlone is listBlocks for a standalone server.
-func (g *versionGate) listBlocksAlone() bool { return g.supported >= protocol.ListBlocks }

@@ -54,7 +54,7 @@ func TestOldNodeIsRefused(t *testing.T) {
 
 	old := p.options
 	old.id, old.data, old.store = "s1b", t.TempDir(), p.store.Client("s1b")
-	old.world.versions = &versionGate{supported: protocol.Announced}
+	old.world.versions = &versionGate{supported: protocol.Oldest}
 	_, err := startMember(t.Context(), old)
 	if _, tooOld := errors.AsType[*protocol.TooOldError](err); !tooOld {
 		t.Fatalf("an old node starts: %v", err)

@@ -96,9 +96,6 @@ func (s *standalone) open(ctx context.Context, o standaloneOptions) error {
 		Wall: o.world.Wall, Busy: o.world.Busy, Scheduler: o.world.scheduler,
 		CacheBytes: o.world.CacheBytes, SegmentBytes: o.world.SegmentBytes, FreeBytesMin: o.world.FreeBytesMin, TxMemory: txMemory(o.world), TxSpillBytes: o.world.TxSpillBytes,
 		VectorCacheBytes: vectorMemory(o.world),
-		OutOfLine:        o.world.versions.outOfLineAlone,
-		StoredLists:      o.world.versions.storedListsAlone,
-		ListBlocks:       o.world.versions.listBlocksAlone,
 		Fatal:            s.fail, Relations: admin.Relations(), Integrity: s.files,
 	})
 	if err != nil {
@@ -118,12 +115,12 @@ func (s *standalone) open(ctx context.Context, o standaloneOptions) error {
 	views.Files = s.files
 	debug := diagnostician{name: o.id, self: newDiagnostics(o.world)}
 	engine := s.engine(o.world, views, debug)
-	s.changes.open(shard.NewHistory(engine, func(context.Context) error { return nil }), s.shard.Catalog, o.cluster, true, func() protocol.Version { return o.world.versions.supported }, s.log)
+	s.changes.open(shard.NewHistory(engine), s.shard.Catalog, o.cluster, true, s.log)
 	sessions, err := openWork(o.world, o.data, s.shard.Room)
 	if err != nil {
 		return err
 	}
-	sessions.Notifications = startNotifications(ctx, o.world, nil, shard.NewNotificationSource(engine), &s.threads)
+	sessions.Notifications = startNotifications(ctx, shard.NewNotificationSource(engine), &s.threads)
 	sessions.Engine = func() (session.Engine, error) { return engine, nil }
 	host := s.changes.host(ctx, o.world, s.door, &s.threads, sessions)
 	keeper, err := newGatekeeper(s.secret, s.door, func() *catalog.Catalog { return s.shard.Catalog() })

@@ -10,7 +10,6 @@ import (
 
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/internal/changes/subscription"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/pgwire"
 )
@@ -27,7 +26,6 @@ func newSubscriber(newest func() *catalog.Catalog, log *slog.Logger) *subscriber
 	return &subscriber{listener: listener, Manager: subscription.Manager{
 		Catalog: newest, Dial: listener.DialContext, Logger: log, Health: &subscription.Health{Catalog: newest},
 		Eligible:  func() bool { return true },
-		Allowed:   func(context.Context) error { return nil },
 		Exclusive: func(ctx context.Context, work func(context.Context) error) error { return work(ctx) },
 	}}
 }
@@ -37,8 +35,6 @@ func inProcess(remote net.Addr) bool { return remote != nil && remote.Network() 
 
 // join has the process compete with the cluster's others under a unique name.
 func (s *subscriber) join(store consensus.Store, holder string) {
-	require := requireProtocol(store)
-	s.Allowed = func(ctx context.Context) error { return require(ctx, protocol.Replication) }
 	s.Exclusive = func(ctx context.Context, work func(context.Context) error) error {
 		return consensus.NewLock(store, "subscriptions", holder, jobTTL).Run(ctx, work)
 	}

@@ -56,7 +56,9 @@ type World struct {
 	FreeBytesMin int64 // of the disk, see shard.Options
 	SlotBytes    int64 // of the log, kept for nodes that are behind; 0: the default
 	CacheBytes   int64
-	Quiet        bool        // nothing analyses tables by itself
+	Quiet        bool // nothing analyses tables by itself
+	// NoDetours leaves a cut link cut, for tests.
+	NoDetours    bool
 	WorkBytes    int64       // for sorts, groups and joins of all statements; 0: a quarter of the memory budget
 	TxBytes      int64       // for changes and locks of all open transactions; 0: an eighth of it
 	TxMemory     *txn.Budget // replaces TxBytes, for a caller that watches the budget

@@ -9,27 +9,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/cluster/placement"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/sql/catalog"
-	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/types"
-)
-
-// These size the batches of a row-by-row move. One transaction asks for as many rows as fit in batchBytes, but
-// for at least moveBatch and at most moveBatchMax. Its number of round trips does not depend on the number of
-// rows.
-var (
-	moveBatch    = threshold.Of("router.moveBatch", 256, 4, 32)
-	moveBatchMax = threshold.Of("router.moveBatchMax", 2048, 32, 128)
-	batchBytes   = threshold.Of("router.batchBytes", 1<<20, 1<<10, 32<<10)
 )
 
 // source is a set of cells on one shard from which a training moves rows. With strays, the cells stay in use,
@@ -55,25 +40,14 @@ func (t *trainer) movePass(ctx context.Context) (moved int, left int64, err erro
 		return 0, 0, err
 	}
 	var cells []source
-	byShard := map[cluster.ShardID][]source{}
 	for _, from := range sources {
 		for _, cell := range from.cells {
-			one := source{shard: from.shard, cells: []uint32{cell}, strays: from.strays}
-			cells, byShard[from.shard] = append(cells, one), append(byShard[from.shard], one)
+			cells = append(cells, source{shard: from.shard, cells: []uint32{cell}, strays: from.strays})
 		}
 	}
 	pass := &movingRows{job: newBackgroundJob(&t.r.o, "training")}
-	var g errgroup.Group // without a context: one worker's error does not cancel the others
-	if t.r.o.reached(protocol.Staged) {
-		mover := runMover{*t, pass}
-		g.Go(func() error { return mover.moveAll(ctx, cells) })
-	} else {
-		for _, own := range byShard {
-			mover := *t // each worker updates its own rel
-			g.Go(func() error { return mover.emptyAll(ctx, own, pass) })
-		}
-	}
-	err = t.awaitMovers(&g, pass)
+	mover := runMover{*t, pass}
+	err = t.awaitMovers(pass, func() error { return mover.moveAll(ctx, cells) })
 	moved = int(pass.moved.Load())
 	if rel, ok := t.r.Catalog().ByOID(t.rel.OID); ok { // it may have been renamed meanwhile
 		t.rel = rel
@@ -96,10 +70,10 @@ type movingRows struct {
 
 const progressEvery = 10 * time.Second
 
-// awaitMovers waits for the workers of a pass, and reports their progress meanwhile.
-func (t *trainer) awaitMovers(g *errgroup.Group, pass *movingRows) error {
+// awaitMovers runs move, which waits for the workers of a pass, and reports their progress meanwhile.
+func (t *trainer) awaitMovers(pass *movingRows, move func() error) error {
 	done := make(chan error)
-	go func() { done <- g.Wait() }()
+	go func() { done <- move() }()
 	for {
 		select {
 		case err := <-done:
@@ -108,44 +82,6 @@ func (t *trainer) awaitMovers(g *errgroup.Group, pass *movingRows) error {
 			t.notice(fmt.Sprintf("moving rows to their cells: %d so far", pass.moved.Load()))
 		}
 	}
-}
-
-// emptyAll moves the rows of one shard's sources row by row, for a protocol version without sorted runs.
-func (t *trainer) emptyAll(ctx context.Context, sources []source, pass *movingRows) error {
-	for _, from := range sources {
-		if err := t.empty(ctx, from, pass); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// empty moves a source's rows in batches until it finds no unlocked one. It leaves the rest to the next pass
-// after a conflict or a transient error.
-func (t *trainer) empty(ctx context.Context, from source, pass *movingRows) (err error) {
-	for rows := moveBatch; ; {
-		var n, bytes int
-		err = pass.job.step(ctx, func() (err error) {
-			n, bytes, err = t.moveSome(ctx, &from, rows)
-			return err
-		})
-		pass.moved.Add(int64(n))
-		rows = nextBatch(n, bytes)
-		switch {
-		case types.CodeOf(err) == "40001" || types.CodeOf(err) == "40P01" || isTransient(err) || classify(err) == staleMap:
-			return nil // the next pass tries again, with the newest map
-		case err != nil || n == 0:
-			return err
-		}
-	}
-}
-
-// nextBatch returns the size of the next batch to move, given the rows and bytes of the last one.
-func nextBatch(rows, bytes int) int {
-	if rows == 0 {
-		return moveBatch
-	}
-	return min(max(batchBytes/max(1, bytes/rows), moveBatch), moveBatchMax)
 }
 
 // sources lists, by shard, the cells that may hold misplaced vectors: the untrained cells, the cells of former
@@ -196,22 +132,6 @@ func (t *trainer) remainingWhere(from source) (where string, params []remote.Par
 	return t.misplacedWhere(from) + " AND " + column(key.Name) + " >= $1", []remote.Param{param(key.Type, from.resume)}
 }
 
-// lockQuery returns the query that locks and reads at most the given number of a source's misplaced rows, and
-// the types of its result columns. Each row is followed by its cell and its write time, which is NULL unless
-// dated is set. The query skips locked rows.
-func (t *trainer) lockQuery(from source, most int, dated bool) (remote.Statement, []types.Type) {
-	text := "SELECT "
-	var columns []types.Type
-	for _, i := range visibleAttrs(t.rel) {
-		text += column(t.rel.Columns[i].Name) + ", "
-		columns = append(columns, t.rel.Columns[i].Type)
-	}
-	where, params := t.remainingWhere(from)
-	text += "t.helios_slot, " + writeTimeOf(t.rel, dated) + " FROM " + sqlOf(t.rel).name + " AS t" + where
-	text += " LIMIT " + strconv.Itoa(most) + " FOR UPDATE SKIP LOCKED"
-	return remote.Statement{SQL: text, Params: params, Result: remote.Binary}, append(columns, types.T(types.Int4OID), types.T(types.Int8OID))
-}
-
 func (t *trainer) vector() string {
 	return column(t.rel.Columns[t.rel.Placement.VectorColumn-1].Name)
 }
@@ -220,9 +140,7 @@ func (t *trainer) vector() string {
 // if work has moved rows, and rolls back otherwise.
 func (t *trainer) inMove(ctx context.Context, work func(context.Context, *statement) (moved bool, err error)) error {
 	tx := t.r.internal(t.rel.Database)
-	if t.r.o.reached(protocol.Serializable) {
-		tx.serial = &serialTx{mover: true}
-	}
+	tx.serial = &serialTx{mover: true}
 	m, err := t.r.clusterMap()
 	if err != nil {
 		return err
@@ -245,61 +163,6 @@ func (t *trainer) inMove(ctx context.Context, work func(context.Context, *statem
 		return errors.Join(err, tx.Rollback(ctx))
 	}
 	return tx.Commit(ctx)
-}
-
-// moveSome moves up to most rows of a source in one transaction, and returns their number and size.
-func (t *trainer) moveSome(ctx context.Context, from *source, most int) (rows, bytes int, err error) {
-	var changes []exec.Change
-	before := t.rel
-	err = t.inMove(ctx, func(ctx context.Context, s *statement) (_ bool, err error) {
-		if t.rel != before { // its primary key may have changed
-			from.resume = types.Null
-		}
-		var written []hlc.Timestamp
-		if changes, written, bytes, err = t.lockSome(ctx, s, *from, most); err != nil || len(changes) == 0 {
-			return false, err
-		}
-		return true, relocate(ctx, s, t.rel, changes, written)
-	})
-	if err != nil || len(changes) == 0 {
-		return 0, 0, err
-	}
-	from.resume = changes[len(changes)-1].Old[t.rel.PrimaryKey.Keys[0].Column-1]
-	return len(changes), bytes, nil
-}
-
-// lockSome locks and reads at most the given number of a source's misplaced rows. It returns them as changes,
-// with their write times and their total size.
-func (t *trainer) lockSome(ctx context.Context, s *statement, from source, most int) (changes []exec.Change, written []hlc.Timestamp, bytes int, err error) {
-	st, columns := t.lockQuery(from, most, t.r.o.identityProtocol(ctx) != 0)
-	attrs := visibleAttrs(t.rel)
-	w := s.newBatch()
-	w.add(from.shard, st, shardproto.Cells{t.rel.OID: slices.Clone(from.cells)}, func(a answer) error {
-		for _, raw := range a.rows {
-			row := make(types.Row, len(t.rel.Columns))
-			var system [2]int64 // cell and write time
-			for i, b := range raw {
-				if b == nil {
-					continue
-				}
-				bytes += len(b)
-				v, err := types.ParseBinary(columns[i], b)
-				if err != nil {
-					return err
-				}
-				if i < len(attrs) {
-					row[attrs[i]] = v
-				} else {
-					system[i-len(attrs)] = v.AsInt()
-				}
-			}
-			changes = append(changes, exec.Change{Old: row, New: row, Slot: int32(system[0])})
-			written = append(written, hlc.Timestamp(system[1]))
-		}
-		return nil
-	})
-	err = w.run(ctx, false)
-	return changes, written, bytes, err
 }
 
 // countLeft counts the rows that are still in the wrong cell, and records their cells in t.left. Later passes

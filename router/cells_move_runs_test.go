@@ -11,7 +11,6 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/base/retry"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/twophase"
 )
 
@@ -159,25 +158,6 @@ func TestMoveInRounds(t *testing.T) {
 	}
 	if got := c.must("SELECT count(*), min(u) FROM t"); got != "91 | -2007\n" {
 		t.Error(got)
-	}
-	w.sound(r)
-}
-
-// TestMoveBeforeSortedRuns trains with the protocol version of a cluster whose shards may lack helios.rehome_rows.
-func TestMoveBeforeSortedRuns(t *testing.T) {
-	w := newWorld(t, 2)
-	r := w.newRouter(1)
-	r.SetProtocol(protocol.Staged - 1)
-	c := w.connect(r)
-	queries, want := movable(w, c)
-	w.afterRoundTrip(0, func() { t.Error("the router called helios.rehome_rows") })
-	for _, cells := range []int{2, 3} {
-		if err := r.Train(t.Context(), c.s.Info(), "t", cells); err != nil {
-			t.Fatal(err)
-		}
-		if got := c.must(queries); got != want {
-			t.Errorf("with %d cells:\n%s\nwant:\n%s", cells, got, want)
-		}
 	}
 	w.sound(r)
 }

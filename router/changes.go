@@ -11,7 +11,6 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/changes/history"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/remote"
@@ -197,9 +196,6 @@ func (w *remoteWindow) Close() {
 // Pins returns the history pins as stored on the lowest shard, which decides every change to them. If there are
 // any, State.Floor, below which row versions are gone, is the greatest of all shards.
 func (h clusterHistory) Pins(ctx context.Context) (state history.State, err error) {
-	if err := requireProtocol(ctx, h.r, protocol.Extensible); types.CodeOf(err) == "55000" {
-		return state, nil // none can exist, and shards may lack the function
-	}
 	ask := func(id cluster.ShardID) (history.State, error) {
 		text, err := h.r.queryValue(ctx, primaryOf(id), shardproto.PinState)
 		if err != nil {
@@ -227,9 +223,6 @@ func (h clusterHistory) Pins(ctx context.Context) (state history.State, err erro
 }
 
 func (h clusterHistory) UpdatePin(ctx context.Context, name string, exclusive bool, edit history.Edit) error {
-	if err := requireProtocol(ctx, h.r, protocol.Extensible); err != nil {
-		return err
-	}
 	return h.repeat(ctx, func(m *cluster.Map) error {
 		tx := h.r.internal(0)
 		err := writePin(ctx, &statement{t: tx, r: h.r, m: m, settings: tx.settings()}, name, exclusive, edit)

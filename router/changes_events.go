@@ -9,7 +9,6 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/changes/history"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/remote"
@@ -38,9 +37,9 @@ func (e *eventSteps) nextJoint() shardproto.Order {
 	return o
 }
 
-// steps returns the transaction's eventSteps, or nil while the cluster's protocol version has no events.
+// steps returns the transaction's eventSteps.
 func (t *Tx) steps() *eventSteps {
-	if t.events == nil && t.r.o.reached(protocol.Events) {
+	if t.events == nil {
 		t.events = &eventSteps{tx: rand.Uint64N(1<<62) + 1}
 	}
 	return t.events
@@ -98,15 +97,12 @@ func (w *writeBatch) addRows(id cluster.ShardID, x *shardRows, requests []rowsRe
 
 // WriteMessage implements history.MessageWriter.
 func (t *Tx) WriteMessage(ctx context.Context, m history.Message) (hlc.Timestamp, error) {
-	if t.steps() == nil {
-		return 0, history.ErrNoMessages(int(protocol.Events))
-	}
 	t.open.finish(ctx)
 	event := remote.Param{Type: types.ByteaOID, Format: remote.Binary, Value: m.Event()}
 	err := clusterHistory{t.r}.repeat(ctx, func(m *cluster.Map) error {
 		slot := t.messageSlot(m)
 		id := m.Slots[slot].Shard
-		w, linked := (&statement{t: t, r: t.r, m: m, settings: t.settings(), steps: t.events}).newBatch(), t.links[id] != nil
+		w, linked := (&statement{t: t, r: t.r, m: m, settings: t.settings(), steps: t.steps()}).newBatch(), t.links[id] != nil
 		w.add(id, remote.Statement{SQL: shardproto.WriteMessage, Params: []remote.Param{unsignedParam(uint64(slot)), event}}, nil, nil)
 		err := w.run(ctx, true)
 		switch l := t.links[id]; {

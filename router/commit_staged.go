@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/cluster/twophase"
 	"github.com/heliosdb/helios/internal/sql/exec"
@@ -20,7 +19,7 @@ import (
 const stagedSetting = "helios.staged_commit"
 
 // stagedGID returns the GID for a parallel commit over the transaction's links. It returns false if the
-// transaction has fewer than two links or has DDL, or if a shard, the protocol version or stagedSetting rules a
+// transaction has fewer than two links or has DDL, or if a shard or stagedSetting rules a
 // parallel commit out. It also returns false for a serializable transaction, which fails more concurrent
 // transactions while prepared than while committing, and for the router's internal work, which has no client to
 // gain from a shorter wait.
@@ -29,7 +28,7 @@ func (t *Tx) stagedGID() (twophase.GID, bool) {
 		return twophase.GID{}, false
 	}
 	members, ok := twophase.MembersOf(t.order)
-	if !ok || t.o.Info == nil || t.ddl || t.serial != nil || !t.r.o.reached(protocol.Staged) {
+	if !ok || t.o.Info == nil || t.ddl || t.serial != nil {
 		return twophase.GID{}, false
 	}
 	for _, l := range t.links {

@@ -3,8 +3,6 @@ package router
 import (
 	"slices"
 	"time"
-
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 )
 
 // forwardedSettings names the session settings that are sent to shards, so that they compute as the router
@@ -48,15 +46,13 @@ func (t *Tx) settings() settings {
 		own[slices.Index(forwardedSettings[:], "lock_timeout")] = "0"     // withShortLockTimeout may have left it short
 		return own
 	}
-	now, orders := t.o.Info.Settings(), t.r.o.reached(protocol.FilterOrders)
-	if known := t.s.settings.Load(); known != nil && known.of == now && known.orders == orders {
+	now := t.o.Info.Settings()
+	if known := t.s.settings.Load(); known != nil && known.of == now {
 		return known.settings
 	}
-	read := &cachedSettings{of: now, orders: orders, staleness: stalenessOf(t.o.Info.Raw)}
+	read := &cachedSettings{of: now, staleness: stalenessOf(t.o.Info.Raw)}
 	for i, name := range forwardedSettings {
-		if orders || name != "helios.vector_orders" {
-			read.settings[i], _ = t.o.Info.Raw(name)
-		}
+		read.settings[i], _ = t.o.Info.Raw(name)
 	}
 	if read.settings[0] == "" {
 		read.settings[0] = "UTC"
@@ -69,7 +65,6 @@ func (t *Tx) settings() settings {
 // the version of the settings from which they were derived.
 type cachedSettings struct {
 	of        any
-	orders    bool          // all shards know helios.vector_orders
 	staleness time.Duration // that balanced reads permit; 0 if reads are not balanced
 	settings
 }

@@ -26,10 +26,6 @@ import (
 // errStaleCatalog means that another transaction has changed the catalog since the router loaded it.
 var errStaleCatalog = types.Errorf(shardproto.StaleSchema, "the catalog has changed")
 
-// errOvertaken is errStaleCatalog for a DDL statement that found the newer catalog once it held the catalog
-// lock.
-var errOvertaken = types.Errorf(shardproto.StaleSchema, "the catalog has changed before it was locked")
-
 func isStaleCatalog(err error) bool { return types.CodeOf(err) == shardproto.StaleSchema }
 
 // definition is the state of one DDL statement while it runs.
@@ -41,7 +37,7 @@ type definition struct {
 	change     ddl.Change
 	text       string
 	wait       time.Duration         // timeout for each lock; 0 for none
-	locked     uint64                // the catalog's version when its lock was taken
+	locked     uint64                // the catalog's version when the footprint was locked
 	version    protocol.Version      // ddl.Env.Protocol, on the router and on all shards
 	groups     []uint32              // shardproto.Context.Groups
 	optimistic *optimisticDefinition // nil if it runs its steps in order
@@ -66,9 +62,6 @@ func (t *Tx) define(ctx context.Context, stmt sql.Statement, env *exec.Env, wait
 		d.optimistic, d.s.defining, d.s.attempt.locking, env.Builtin = nil, nil, lockOrdered, session.Renewed(env.Builtin)
 		tag, err = d.run(ctx, stmt)
 	}
-	if errors.Is(err, errOvertaken) {
-		tag, err = d.rerun(ctx, stmt)
-	}
 	if err = deadlocked(ctx, err); err == nil && d.change.Rest != nil {
 		t.EndStatement(nil)
 		return t.define(ctx, d.change.Rest, env, t.o.Info.LockTimeout())
@@ -84,32 +77,15 @@ func (d *definition) run(ctx context.Context, stmt sql.Statement) (string, error
 	if err != nil {
 		return "", err
 	}
-	d.version = t.r.o.identityProtocol(ctx)
-	if t.draft == nil {
-		t.concurrent = t.r.o.reached(protocol.Serializable)
-	}
-	if apply := (definer{d, ctx, stmt}); t.concurrent {
-		defer d.releaseShards(context.WithoutCancel(ctx)) // no effect once the statement has succeeded
-		d.before, d.change, err = ddllock.Apply(ctx, apply, d.before, stmt)
-		d.s.defining = d
-	} else {
-		d.change, err = apply.Apply(d.before)
-	}
+	d.version, t.concurrent = t.r.o.protocol(), true
+	defer d.releaseShards(context.WithoutCancel(ctx)) // no effect once the statement has succeeded
+	d.before, d.change, err = ddllock.Apply(ctx, definer{d, ctx, stmt}, d.before, stmt)
+	d.s.defining = d
 	if err != nil {
 		return "", err
 	}
 	d.text = sql.Print(ddl.Effective(stmt))
 	rows, err := d.change.Edit.Rows()
-	if err == nil && len(rows) == 0 && t.draft == nil && len(t.order) == 0 && !t.concurrent {
-		// Another router may just have created what IF EXISTS did not find.
-		changed, err := t.r.refreshCatalog(ctx)
-		if err != nil {
-			return "", err
-		}
-		if changed {
-			return "", errStaleCatalog
-		}
-	}
 	if err != nil || len(rows) == 0 && len(d.change.Fills) == 0 && d.change.Then == nil {
 		if env.Log != nil {
 			env.Log.Online = d.change.Online
@@ -119,9 +95,6 @@ func (d *definition) run(ctx context.Context, stmt sql.Statement) (string, error
 	}
 	after := d.change.Edit.Draft(rows).WithVirtual(t.r.catalogs.relations)
 	if err := d.send(ctx, after); err != nil {
-		if !errors.Is(err, errOvertaken) {
-			d.releaseShards(context.WithoutCancel(ctx))
-		}
 		return "", err
 	}
 	d.sendNotices()
@@ -129,17 +102,6 @@ func (d *definition) run(ctx context.Context, stmt sql.Statement) (string, error
 		env.Log.Added, env.Log.Online = append(env.Log.Added, d.change.Keys...), d.change.Online
 	}
 	return d.runFollowUp(ctx)
-}
-
-// rerun reloads the catalog and runs the statement again. The catalog lock stays held meanwhile, so that no
-// other DDL can overtake it again.
-func (d *definition) rerun(ctx context.Context, stmt sql.Statement) (string, error) {
-	defer d.releaseShards(context.WithoutCancel(ctx)) // no effect once the statement has succeeded
-	if err := d.t.r.reload(ctx, d.locked); err != nil {
-		return "", err
-	}
-	d.before, d.env.Builtin = d.t.Catalog(), session.Renewed(d.env.Builtin)
-	return d.run(ctx, stmt)
 }
 
 // sendNotices sends the statement's notices to the client. It is called only after the last attempt, so that
@@ -154,9 +116,6 @@ func (d *definition) sendNotices() {
 // global indexes. Rows that a new primary key or a type conversion relocates are read out before, and
 // inserted again afterwards.
 func (d *definition) send(ctx context.Context, after *catalog.Catalog) error {
-	if err := d.lock(ctx); err != nil {
-		return err
-	}
 	if err := d.assignUnits(ctx); err != nil {
 		return err
 	}
@@ -217,22 +176,20 @@ func (d *definition) send(ctx context.Context, after *catalog.Catalog) error {
 }
 
 // statements returns the requests that run a DDL text on a shard with the session's role and settings.
-func (d *definition) statements(ctx context.Context, text string) []remote.Statement {
+func (d *definition) statements(text string) []remote.Statement {
 	var more []string
-	if d.mayBulkLoad(ctx) {
+	if d.mayBulkLoad() {
 		more = append(more, session.BulkIndexSetting, "on")
 	}
-	if d.version != 0 {
-		more = append(more, session.ProtocolSetting, strconv.Itoa(int(d.version)))
-	}
+	more = append(more, session.ProtocolSetting, strconv.Itoa(int(d.version)))
 	// The transaction's later statements may be those of another role.
 	return append(d.preamble(text, more...), setLocal("lock_timeout", milliseconds(d.t.o.Info.LockTimeout()), "role", "none"))
 }
 
-// onShards runs a SQL text on every shard inside the transaction: first on the lowest, which has the catalog
-// lock, then on the others in parallel.
+// onShards runs a SQL text on every shard inside the transaction: first on the lowest, which has the
+// footprint's locks, then on the others in parallel.
 func (d *definition) onShards(ctx context.Context, text string) error {
-	statements := d.statements(ctx, text)
+	statements := d.statements(text)
 	for _, part := range [][]cluster.ShardID{serving(d.s.m)[:1], serving(d.s.m)[1:]} {
 		w := d.s.newBatch()
 		for _, id := range part {
@@ -248,58 +205,17 @@ func (d *definition) onShards(ctx context.Context, text string) error {
 }
 
 // mayBulkLoad reports whether shards may log a new index's entries ahead of the commit. A REPEATABLE READ
-// snapshot would not see them. It waits at most a second for the control store to confirm the protocol
-// version.
-func (d *definition) mayBulkLoad(ctx context.Context) bool {
-	if d.t.Repeats() || !slices.ContainsFunc(d.change.Fills, func(f ddl.Fill) bool { return f.Kind == ddl.FillIndex }) {
-		return false
-	}
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	return requireProtocol(ctx, d.t.r, protocol.BulkIndex) == nil
+// snapshot would not see them.
+func (d *definition) mayBulkLoad() bool {
+	return !d.t.Repeats() && slices.ContainsFunc(d.change.Fills, func(f ddl.Fill) bool { return f.Kind == ddl.FillIndex })
 }
 
-// reached reports whether the cluster's protocol version, as last read, is at least v.
-func (o *Options) reached(v protocol.Version) bool { return o.Protocol == nil || o.Protocol() >= v }
-
-// identityProtocol returns the cluster's protocol version if that is at least protocol.Identity, and otherwise
-// 0. It waits at most a second for the control store and then returns 0, which is safe because every cluster
-// accepts the behaviour of earlier versions.
-func (o *Options) identityProtocol(ctx context.Context) protocol.Version {
-	if o.Protocol != nil && o.Protocol() >= protocol.Repair { // a version never falls
-		return o.Protocol()
-	}
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	if o.RequireProtocol != nil && o.RequireProtocol(ctx, protocol.Identity) != nil {
-		return 0
-	}
+// protocol returns the cluster's protocol version, as last read.
+func (o *Options) protocol() protocol.Version {
 	if o.Protocol == nil {
 		return protocol.Newest
 	}
-	return max(o.Protocol(), protocol.Identity)
-}
-
-// lock takes the catalog lock on the lowest shard. It returns errOvertaken if the catalog has changed since the
-// router planned the statement. While the lock is held, no other DDL can change the catalog. For concurrent
-// DDL, which locks only the catalog entries that it uses, it does nothing.
-func (d *definition) lock(ctx context.Context) error {
-	id, err := lowestOf(d.s.m)
-	if err != nil || d.t.concurrent { // concurrent DDL has locked its footprint instead
-		return err
-	}
-	w := d.s.newBatch()
-	for _, st := range d.preamble(shardproto.LockCatalog) {
-		w.add(id, st, nil, nil)
-	}
-	w.add(id, remote.Statement{SQL: shardproto.CatalogVersion}, nil, func(a answer) error {
-		version, err := shardproto.ParseTimestamp(string(a.rows[0][0]))
-		if d.locked = uint64(version); err == nil && d.t.draft == nil && d.locked != d.before.Version() {
-			return errOvertaken
-		}
-		return err
-	})
-	return w.run(ctx, false)
+	return o.Protocol()
 }
 
 // preamble returns requests that set the session's role, search path, lock timeout and the other values that
@@ -366,7 +282,7 @@ func (d *definition) runFollowUp(ctx context.Context) (string, error) {
 // between, they do not check the updated rows against constraints that are NOT VALID.
 func (d *definition) announceBackfill(ctx context.Context, begins bool) error {
 	update, ok := d.change.Then.(*sql.Update)
-	if !ok || d.version < protocol.Identity {
+	if !ok {
 		return nil
 	}
 	table := ""

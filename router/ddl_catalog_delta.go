@@ -53,8 +53,7 @@ func (r *catalogReader) read(ctx context.Context, c *remote.Conn) (cat *catalog.
 	return cat, nil
 }
 
-// changes asks a node for the catalog rows that have changed since one of the known revisions. A node too old
-// to support that yields an empty delta.
+// changes asks a node for the catalog rows that have changed since one of the known revisions.
 func (r *catalogReader) changes(ctx context.Context, c *remote.Conn) (delta catalog.Delta, err error) {
 	revisions := make([]catalog.Revision, len(r.known))
 	for i, k := range r.known {
@@ -65,9 +64,6 @@ func (r *catalogReader) changes(ctx context.Context, c *remote.Conn) (delta cata
 		return delta, err
 	}
 	rows, err := queryOn(ctx, c, remote.Statement{SQL: shardproto.CatalogChanges, Params: []remote.Param{textParam(string(list))}})
-	if types.CodeOf(err) == "42883" { // a node of release b9ead5c
-		return delta, nil
-	}
 	if err != nil || len(rows) == 0 {
 		return delta, err
 	}

@@ -1,20 +1,21 @@
 package router_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/collation"
 	"github.com/heliosdb/helios/pgwire"
 )
 
-// TestCollationsKeepTheirVersionUntilRefreshed defines collations below the protocol version that
-// corrects them, and reads them through their indexes afterwards.
+// TestCollationsKeepTheirVersionUntilRefreshed gives collations version 1, as releases up to 0.3.0
+// have stored them, and reads them through their indexes afterwards.
 func TestCollationsKeepTheirVersionUntilRefreshed(t *testing.T) {
 	const first, second = "Ærlig Ål Oslo Øst Zorn", "Oslo Zorn Ærlig Øst Ål"
 	w := newWorld(t, 2)
 	early := w.newRouter(1)
-	early.SetProtocol(protocol.CollationVersions - 1)
 	old := w.connect(early)
 	define := func(c *client, table, collation string) {
 		c.must(strings.NewReplacer("#", table, "@", collation).Replace(`CREATE TABLE # (id int PRIMARY KEY, s text COLLATE @ UNIQUE);
@@ -23,6 +24,27 @@ func TestCollationsKeepTheirVersionUntilRefreshed(t *testing.T) {
 	}
 	old.must("CREATE COLLATION own (provider = icu, locale = 'no', deterministic = false)")
 	old.must("CREATE DATABASE early LOCALE 'nb_NO.UTF-8'")
+	old.must(`CREATE TABLE first_use (s text COLLATE "nb_NO")`)
+	uncorrected := func(locale string) collation.Order {
+		order, err := collation.Parse(locale)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return order
+	}
+	err := early.EditCatalog(t.Context(), func(edit *catalog.Edit) {
+		own := edit.Catalog().Database()
+		own.Corrected, own.Collations = nil, slices.Clone(own.Collations)
+		own.Collations[0].Order.Tag = uncorrected("no").Tag
+		edit.PutDatabase(own)
+		found, _ := edit.Catalog().FindDatabase("early")
+		other := *found
+		other.Locale.Order = uncorrected("nb_NO.UTF-8")
+		edit.PutDatabase(other)
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
 	define(old, "a", "own")
 	define(old, "b", `"nb_NO"`)
 

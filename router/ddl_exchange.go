@@ -6,7 +6,6 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/cluster/placement"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ddl"
@@ -20,7 +19,7 @@ import (
 func (d *definition) exchanges(f ddl.Fill, after *catalog.Catalog) bool {
 	old, existed := d.before.ByOID(f.Table)
 	rel, exists := after.ByOID(f.Table)
-	if !existed || !exists || !f.Retires || len(f.Convert) > 0 || d.version < protocol.Staged {
+	if !existed || !exists || !f.Retires || len(f.Convert) > 0 {
 		return false
 	}
 	key, _ := rel.PrimaryKey.Columns()

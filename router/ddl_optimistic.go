@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ddl"
@@ -38,7 +37,7 @@ const optimisticDefinitionWait = 10 * time.Millisecond
 // requires that the statement is the first of its transaction to use a shard, and that a failed attempt would
 // waste little work and leave no effect that a rollback cannot undo.
 func (d definer) Defer(before *catalog.Catalog, change ddl.Change, f catalog.Footprint) bool {
-	if d.s.attempt.ordered() || len(d.t.order) > 0 || d.t.draft != nil || f.All || !d.t.r.o.reached(protocol.Groups) {
+	if d.s.attempt.ordered() || len(d.t.order) > 0 || d.t.draft != nil || f.All {
 		return false
 	}
 	for _, fill := range change.Fills {
@@ -68,7 +67,7 @@ func (h *optimisticDefinition) send(ctx context.Context, after *catalog.Catalog)
 		d.s.attempt.setOptimistic(false)
 		d.wait = wait
 	}()
-	w, statements := d.s.newBatch(), d.statements(ctx, d.text)
+	w, statements := d.s.newBatch(), d.statements(d.text)
 	for i, id := range serving(d.s.m) {
 		lock, err := h.lock(i == 0)
 		if err != nil {

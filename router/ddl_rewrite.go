@@ -26,7 +26,7 @@ var (
 )
 
 // takeOut locks the tables whose rows the statement relocates, and spools their rows into moved, unless the
-// shards can exchange them directly.
+// shards can exchange them directly. The shards delete them as part of the DDL.
 func (d *definition) takeOut(ctx context.Context, after *catalog.Catalog, moved map[types.OID]*exec.Spool) error {
 	for _, f := range d.change.Fills {
 		if !f.TakesOut() {
@@ -52,16 +52,6 @@ func (d *definition) takeOut(ctx context.Context, after *catalog.Catalog, moved 
 		if err := d.readAll(ctx, rel, rows.Add); err != nil {
 			return err
 		}
-		if rows.Len() == 0 || d.version != 0 { // from protocol.Identity on, the shards delete them as part of the DDL
-			continue
-		}
-		empty := "TRUNCATE " + name
-		if len(rel.Referenced) > 0 { // the rows come back, so their children may stay
-			empty = "DELETE FROM " + name
-		}
-		if err := d.t.onAll(ctx, empty, true); err != nil {
-			return err
-		}
 	}
 	return nil
 }
@@ -76,7 +66,7 @@ func (d *definition) readAll(ctx context.Context, rel *catalog.Relation, keep fu
 		names = append(names, column(rel.Columns[i].Name))
 		columns = append(columns, plan.Col{Type: rel.Columns[i].Type})
 	}
-	names, columns = append(names, "t.helios_slot", writeTimeOf(rel, d.version != 0)), append(columns, plan.Col{Type: types.T(types.Int4OID)}, plan.Col{Type: types.T(types.Int8OID)})
+	names, columns = append(names, "t.helios_slot", writeTimeOf(rel)), append(columns, plan.Col{Type: types.T(types.Int4OID)}, plan.Col{Type: types.T(types.Int8OID)})
 	st := remote.Statement{SQL: "SELECT " + strings.Join(names, ", ") + " FROM " + t.name + " AS t", Result: remote.Binary}
 	shards := serving(d.s.m)
 	if rel.Placement.Strategy == catalog.Reference {

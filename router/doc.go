@@ -26,7 +26,7 @@
 // needs a commitKind with its cases in chooseCommit and Tx.commit, a step function for Tx.newDriver to start,
 // and a form of twophase.GID by which shards recognize it. What shards must remember and recover of it belongs
 // in internal/shard/txntable. A pipelined form also adds its requests in write.go and read.go. A protocol
-// version keeps it off during a rolling upgrade, as protocol.Staged does in commit_staged.go.
+// version keeps it off during a rolling upgrade.
 //
 // # Invariants
 //

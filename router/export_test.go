@@ -202,6 +202,32 @@ func (r *Router) FinishTraining(ctx context.Context, info *session.Info, table s
 // SetProtocol sets the cluster's protocol version for a router that is not in use yet.
 func (r *Router) SetProtocol(v protocol.Version) { r.o.Protocol = func() protocol.Version { return v } }
 
+// EditCatalog changes the catalog of all shards without DDL, to what an earlier release has stored.
+func (r *Router) EditCatalog(ctx context.Context, change func(*catalog.Edit)) error {
+	if _, err := r.refreshCatalog(ctx); err != nil {
+		return err
+	}
+	edit := catalog.NewEdit(r.Catalog())
+	change(edit)
+	rows, err := edit.Finish(r.Catalog().Version()).Rows()
+	if err != nil {
+		return err
+	}
+	text, err := json.Marshal(catalog.Stored{Version: r.Catalog().Version(), Rows: rows})
+	if err != nil {
+		return err
+	}
+	err = repairs{p: NewPlacements(r)}.transaction(ctx, 0, func(ctx context.Context, s *statement) error {
+		s.t.ddl = true
+		params := []remote.Param{textParam(string(text)), bigParam(int64(s.m.Ownership))}
+		return lockOnAll(ctx, s, remote.Statement{SQL: shardproto.AdoptCatalog, Params: params})
+	})
+	if err == nil {
+		_, err = r.refreshCatalog(ctx)
+	}
+	return err
+}
+
 // Kill ends the router's background work at once.
 func (r *Router) Kill() { r.cancel() }
 

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/internal/sql/plan"
@@ -35,7 +34,7 @@ func buildGlobalIndex(ctx context.Context, p *Placements, info *session.Info, in
 		}
 		rel, _ := cat.ByOID(entry.Parent)
 		x, _ := rel.IndexByOID(index)
-		if x.Gathered() && !x.Filling && p.r.o.reached(protocol.Repair) {
+		if x.Gathered() && !x.Filling {
 			return rebuildGlobalIndex(ctx, p, rel, x)
 		} else if !x.Filling || x.Global == 0 {
 			return nil
@@ -54,7 +53,7 @@ func buildGlobalIndex(ctx context.Context, p *Placements, info *session.Info, in
 			}
 			progress.Scanned(w.rows)
 		}
-		counts, err := p.countBoth(ctx, rel.OID, p.r.o.whereIndexed(rel, x), x.Global)
+		counts, err := p.countBoth(ctx, rel.OID, whereIndexed(rel, x), x.Global)
 		switch filled = err != nil; {
 		case err == nil && counts[0] == counts[1]:
 			return nil
@@ -71,18 +70,18 @@ func errIndexDropped() error {
 }
 
 // whereIndexed returns the WHERE clause of the rows that have an entry in a global index.
-func (o *Options) whereIndexed(rel *catalog.Relation, x *catalog.Index) string {
+func whereIndexed(rel *catalog.Relation, x *catalog.Index) string {
 	var keys []string
 	for _, k := range x.Keys {
 		if k.Column == 0 {
-			keys = append(keys, o.quoteStored(k.Expr))
+			keys = append(keys, quoteStored(k.Expr))
 		} else {
 			keys = append(keys, column(rel.Columns[k.Column-1].Name))
 		}
 	}
 	text := " WHERE pg_catalog.num_nulls(" + strings.Join(keys, ", ") + ") = 0"
 	if x.Where != "" {
-		text += " AND " + o.quoteStored(x.Where)
+		text += " AND " + quoteStored(x.Where)
 	}
 	return text
 }

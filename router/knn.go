@@ -8,7 +8,6 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/cluster/placement"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	recallmonitor "github.com/heliosdb/helios/internal/monitor/recall"
 	"github.com/heliosdb/helios/internal/sql/catalog"
@@ -163,11 +162,11 @@ func (s *statement) nearTargets(ctx context.Context, env *exec.Env, g *plan.Gath
 // batched search defers none, because a shard reports once for each pipeline.
 func (s *statement) limitShards(ctx context.Context, env *exec.Env, g *plan.Gather, x *search, batched bool) error {
 	rel, index := g.Rels[0].Rel, g.KNN.Index
-	if rel.Placement.Strategy != catalog.Hash || index == nil || index.MaxSim() || !s.r.o.reached(protocol.SearchLimits) || aimOf(s.t.o.Info, g) >= 1 {
+	if rel.Placement.Strategy != catalog.Hash || index == nil || index.MaxSim() || aimOf(s.t.o.Info, g) >= 1 {
 		return nil
 	}
 	k, err := rowsWanted(ctx, env, g.KNN)
-	if x.quota = newQuota(s.m.Slots, x.near, k); !batched && s.r.o.reached(protocol.DeferredRows) {
+	if x.quota = newQuota(s.m.Slots, x.near, k); !batched {
 		x.deferred = newDeferredRows(g, len(x.near), k)
 	}
 	return err
@@ -219,7 +218,7 @@ func (s *statement) nearCells(ctx context.Context, env *exec.Env, g *plan.Gather
 	// A shard's index spans all its cells, so searching more cells costs little, while a second search costs
 	// much.
 	x.whole = g.KNN.Filtered && g.KNN.Index != nil && rel.Placement.State == catalog.Trained
-	x.bounded = g.KNN.Index != nil && g.KNN.Op != "<#>" && len(g.Rels) == 1 && s.r.o.reached(protocol.OutOfLine)
+	x.bounded = g.KNN.Index != nil && g.KNN.Op != "<#>" && len(g.Rels) == 1
 	part = part.Holding(s.vectorsOf(rel))
 	route, err := firstRoute(part, g.KNN, q.AsVector(), int(min(max(k, 1), routedMax)), recall, s.mayReadReplicas(g, p))
 	if err != nil {
@@ -282,7 +281,7 @@ func (gr *gatherRows) monitor(ctx context.Context) {
 // planSecondPass sets up x to decide, after the first pass along route, whether and where to search further.
 func (s *statement) planSecondPass(x *search, g *plan.Gather, part *vectorpart.Partitioner, route vectorpart.Route, q []float32) {
 	rel := g.Rels[0].Rel
-	if route.Refusals > 0 && s.r.o.reached(protocol.SearchLimits) {
+	if route.Refusals > 0 {
 		x.refused = &refusedRows{wanted: route.Refusals}
 	}
 	if g.Dated {

@@ -7,15 +7,13 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 )
 
 // TestDeferredRowsAtEdges compares searches whose shards defer rows with exact ones, where estimates say little.
 func TestDeferredRowsAtEdges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newDiskWorld(t, 3, "vector_cosine_ops")
-		c, _ := w.measure(protocol.Newest, time.Millisecond, "SELECT id, note FROM v ORDER BY e <=> %s LIMIT 10")
+		c, _ := w.measure(time.Millisecond, "SELECT id, note FROM v ORDER BY e <=> %s LIMIT 10")
 		compare := func(what, where string, n, k int) {
 			search := fmt.Sprintf("SELECT id FROM v %s ORDER BY e <=> %s LIMIT %d", where, w.vector(n), k)
 			time.Sleep(3 * time.Second)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/distance"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/test/slowdisk"
 	"github.com/heliosdb/helios/internal/test/vectordata"
 	"github.com/heliosdb/helios/shard"
@@ -86,11 +85,10 @@ func (w *diskWorld) nearestRows(n int) []int {
 type diskCost struct{ reads, trips, recall float64 }
 
 // measure runs searches in a new session, after enough for the shards to notice how slow their disks are.
-func (w *diskWorld) measure(version protocol.Version, delay time.Duration, format string, settings ...string) (*client, diskCost) {
+func (w *diskWorld) measure(delay time.Duration, format string, settings ...string) (*client, diskCost) {
 	const count = 60
 	w.delay(delay)
 	r := w.newRouter(uint32(w.queries + 2))
-	r.SetProtocol(version)
 	c := w.connect(r)
 	for _, setting := range settings {
 		c.must("SET " + setting)
@@ -118,7 +116,7 @@ func (w *diskWorld) measure(version protocol.Version, delay time.Duration, forma
 		}
 	}
 	cost := diskCost{float64(reads()) / count, float64(r.Stats().RoundTrips-trips) / count, float64(found) / (10 * count)}
-	w.t.Logf("%d shards, version %d, reads of %v, %s: %+v", len(w.disks), version, delay, format, cost)
+	w.t.Logf("%d shards, reads of %v, %s: %+v", len(w.disks), delay, format, cost)
 	return c, cost
 }
 
@@ -130,17 +128,16 @@ func TestReadsOfHashedSearch(t *testing.T) {
 	const search = "SELECT id, note FROM v ORDER BY e <=> %s LIMIT 10"
 	var one diskCost
 	synctest.Test(t, func(t *testing.T) {
-		_, one = newDiskWorld(t, 1, "vector_cosine_ops").measure(protocol.Newest, time.Millisecond, search)
+		_, one = newDiskWorld(t, 1, "vector_cosine_ops").measure(time.Millisecond, search)
 	})
 	synctest.Test(t, func(t *testing.T) {
 		w := newDiskWorld(t, 8, "vector_cosine_ops")
-		_, fast := w.measure(protocol.Newest, 0, search)
-		_, former := w.measure(protocol.DeferredRows-1, time.Millisecond, search)
-		if fast.trips > former.trips+0.2 || former.recall < 0.95 {
-			t.Errorf("fast disks cost %+v, and an earlier protocol %+v", fast, former)
+		_, fast := w.measure(0, search)
+		if fast.trips > 1.5 || fast.recall < 0.95 { // they defer no rows
+			t.Errorf("fast disks cost %+v", fast)
 		}
-		c, eight := w.measure(protocol.Newest, time.Millisecond, search)
-		if eight.reads > 2*one.reads || eight.reads < 10 || eight.trips > former.trips+2 || eight.recall < 0.95 {
+		c, eight := w.measure(time.Millisecond, search)
+		if eight.reads > 2*one.reads || eight.reads < 10 || eight.trips > fast.trips+2 || eight.recall < 0.95 {
 			t.Errorf("eight shards cost %+v, and one %+v", eight, one)
 		}
 		w.checkDeferring(c, "<=>")
@@ -153,10 +150,10 @@ func TestDeferredRowsByMetric(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newDiskWorld(t, 3, class)
 			search := "SELECT id, note FROM v ORDER BY e " + op + " %s LIMIT 10"
-			_, former := w.measure(protocol.DeferredRows-1, time.Millisecond, search)
-			c, cost := w.measure(protocol.Newest, time.Millisecond, search)
-			if cost.reads > 0.8*former.reads || cost.recall < 0.95 {
-				t.Errorf("%s costs %+v, and without deferrals %+v", op, cost, former)
+			_, fast := w.measure(0, search)
+			c, cost := w.measure(time.Millisecond, search)
+			if cost.reads > 0.8*fast.reads || cost.recall < 0.95 {
+				t.Errorf("%s costs %+v, and without deferrals %+v", op, cost, fast)
 			}
 			w.checkDeferring(c, op)
 		})
@@ -170,12 +167,12 @@ func TestDeferredRowsWithoutSlack(t *testing.T) {
 		const search = "SELECT id, note FROM v ORDER BY e <=> %s LIMIT 10"
 		for _, target := range []float64{0.995, 0.9999} {
 			setting := fmt.Sprint("helios.recall_target = ", target)
-			_, former := w.measure(protocol.DeferredRows-1, time.Millisecond, search, setting)
-			if _, cost := w.measure(protocol.Newest, time.Millisecond, search, setting); cost.reads > 0.8*former.reads || cost.recall < target {
-				t.Errorf("a target of %v costs %+v, and without deferrals %+v", target, cost, former)
+			_, fast := w.measure(0, search, setting)
+			if _, cost := w.measure(time.Millisecond, search, setting); cost.reads > 0.8*fast.reads || cost.recall < target {
+				t.Errorf("a target of %v costs %+v, and without deferrals %+v", target, cost, fast)
 			}
 		}
-		if _, exact := w.measure(protocol.Newest, time.Millisecond, search, "helios.vector_exact = on"); exact.recall < 1 || exact.trips > 1.5 {
+		if _, exact := w.measure(time.Millisecond, search, "helios.vector_exact = on"); exact.recall < 1 || exact.trips > 1.5 {
 			t.Errorf("exact searches cost %+v", exact)
 		}
 	})

@@ -7,12 +7,11 @@ import (
 	"testing"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/test/vectordata"
 )
 
-// TestQuotaOfHashedSearch counts the work of searches on eight shards, with a quota and, as below protocol
-// version 14, without.
+// TestQuotaOfHashedSearch counts the work of searches on eight shards, which without a quota
+// would each send all rows that a search wants.
 func TestQuotaOfHashedSearch(t *testing.T) {
 	if raced {
 		t.Skip("it counts recall, which the race detector only slows")
@@ -21,9 +20,7 @@ func TestQuotaOfHashedSearch(t *testing.T) {
 	data := vectordata.Workload{Seed: 4, Dims: 32, Copies: 1, Queries: vectordata.LikeRows}.Generate(shards*1500, queries)
 	w := newWorld(t, shards)
 	w.counts = true
-	former := w.newRouter(2)
-	former.SetProtocol(protocol.Staged)
-	c, whole := w.connect(w.newRouter(1)), w.connect(former)
+	c := w.connect(w.newRouter(1))
 	c.must("CREATE TABLE v (id int PRIMARY KEY, e vector(32))")
 	c.load("v", data.Rows, func(int) string { return "" })
 	c.must("CREATE INDEX ON v USING hnsw (e vector_l2_ops)")
@@ -37,7 +34,8 @@ func TestQuotaOfHashedSearch(t *testing.T) {
 		}
 		return sum
 	}
-	got, all, recall := measure(c), measure(whole), c.recallOf(search, data.Queries)
+	all := work{read: shards * queries * 10, sent: shards * queries * 10, trips: queries}
+	got, recall := measure(c), c.recallOf(search, data.Queries)
 	if t.Log(got, all, recall); recall < 0.95 || 10*got.read > 6*all.read || 10*got.sent > 6*all.sent || 4*got.trips > 5*all.trips {
 		t.Errorf("recall %.3f for %+v, and %+v without a quota", recall, got, all)
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/sql/tablelock"
 	"github.com/heliosdb/helios/remote"
@@ -15,9 +14,6 @@ import (
 // LOCK TABLE. The action tablelock.Pass only waits at the gate, and leaves the transaction as it was. Gate
 // implements session.Gatekeeper.
 func (t *Tx) Gate(ctx context.Context, table types.OID, mode tablelock.Mode, action tablelock.Action) error {
-	if !t.r.o.reached(protocol.Serializable) {
-		return nil
-	}
 	m, err := t.r.clusterMap()
 	if err != nil {
 		return err

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/internal/cluster/placement"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/builtin"
@@ -70,9 +69,6 @@ func parseOptions(options string) ([]sql.Option, error) {
 
 // resolve refreshes the catalog, and finds an ordinary table by name, which the session's user must own.
 func (p *Placements) resolve(ctx context.Context, info *session.Info, table string) (*catalog.Relation, error) {
-	if err := requireProtocol(ctx, p.r, protocol.Elastic); err != nil {
-		return nil, err
-	}
 	if _, err := p.r.refreshCatalog(ctx); err != nil {
 		return nil, clientError(err)
 	}
@@ -81,14 +77,6 @@ func (p *Placements) resolve(ctx context.Context, info *session.Info, table stri
 		return nil, types.Errorf("42809", "%q is not a table", rel.Name)
 	}
 	return rel, err
-}
-
-// requireProtocol returns an error while the cluster's protocol version is below needed; 0 needs none.
-func requireProtocol(ctx context.Context, r *Router, needed protocol.Version) error {
-	if r.o.RequireProtocol == nil || needed == 0 {
-		return nil
-	}
-	return r.o.RequireProtocol(ctx, needed)
 }
 
 // change begins an online change of a table's placement to the options in step. Depending on o it only
@@ -305,7 +293,7 @@ func (p *Placements) applyIn(ctx context.Context, tx *Tx, build func(*catalog.Ca
 	}
 	d := &definition{s: &statement{t: tx, r: p.r, settings: tx.settings()}, t: tx, before: p.r.Catalog()}
 	step := build(d.before)
-	step.Protocol = p.r.o.identityProtocol(ctx)
+	step.Protocol = p.r.o.protocol()
 	text, err := json.Marshal(step)
 	if err != nil {
 		return nil, err

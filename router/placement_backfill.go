@@ -46,7 +46,7 @@ func (p *Placements) drive(ctx context.Context, shadow types.OID, progress func(
 		if state == nil {
 			return nil
 		}
-		w := &walk{p: p, table: state.Source, shadow: shadow, at: state.Cursor, rows: state.Rows, dated: p.r.o.identityProtocol(ctx) != 0}
+		w := &walk{p: p, table: state.Source, shadow: shadow, at: state.Cursor, rows: state.Rows, dated: true}
 		err := w.copyAll(ctx, progress)
 		if err == nil && w.done && state.Automatic { // a standby may have failed during the copy
 			err = p.keepsCopies(ctx, w.table)

@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ddl"
 	"github.com/heliosdb/helios/internal/sql/exec"
@@ -80,7 +79,7 @@ func (t *trainer) firstCells(ctx context.Context, sample [][]float32) (catalog.P
 // has spooled into moved. It returns the definitions of the trained tables, with their cells, and skips tables
 // with too few vectors. Like assignUnits, it changes the cluster map before the DDL is written.
 func (d *definition) trainMoved(ctx context.Context, after *catalog.Catalog, moved map[types.OID]*exec.Spool) (trained []*catalog.Relation, err error) {
-	if len(moved) == 0 || d.version < protocol.TrainedCopies || after.OneShard() {
+	if len(moved) == 0 || after.OneShard() {
 		return nil, nil
 	}
 	for _, f := range d.change.Fills {

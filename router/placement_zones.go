@@ -12,7 +12,6 @@ import (
 	"github.com/heliosdb/helios/internal/base/syncutil"
 	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/cluster/placement"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ddl"
 	"github.com/heliosdb/helios/internal/sql/exec"
@@ -122,7 +121,7 @@ func zoneUpkeep(p *Placements, rel *catalog.Relation) func(context.Context) erro
 	plain := func(x *catalog.Index) bool { keys, ok := cat.ByOID(x.Global); return ok && keys.DigestKey == nil }
 	filling := func(x *catalog.Index) bool { return x.Filling || x.GlobalFilling }
 	convertible := rel.Placement.Shadow == 0 && !rel.Partitioned() && !rel.Materialized() && cat.BaseOf(rel) == 0 && !slices.ContainsFunc(rel.AllIndexes(), filling)
-	if !convertible || !p.r.o.reached(protocol.Repair) || !slices.ContainsFunc(rel.AllIndexes(), plain) {
+	if !convertible || !slices.ContainsFunc(rel.AllIndexes(), plain) {
 		return nil
 	}
 	return func(ctx context.Context) error {

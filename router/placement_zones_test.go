@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/router"
 )
 
@@ -56,18 +56,38 @@ func TestDigestKeys(t *testing.T) {
 	}
 }
 
-// TestZonedTableIsConverted defines a table below the protocol version that has digests.
+// createWithoutDigests creates a zoned table t whose global indexes hold values, as those of releases up to 0.3.0 do.
+func createWithoutDigests(t *testing.T, c *client, r *router.Router, zones string) {
+	const columns = "(id int PRIMARY KEY, country text, email text UNIQUE)"
+	c.must("CREATE TABLE t " + columns + zones + "; CREATE TABLE model " + columns + " WITH (helios.shard_key = 'country')")
+	err := r.EditCatalog(t.Context(), func(edit *catalog.Edit) {
+		zoned, _ := edit.Catalog().Relation("public", "t")
+		model, _ := edit.Catalog().Relation("public", "model")
+		for i, x := range zoned.AllIndexes() {
+			digests, _ := edit.Catalog().ByOID(x.Global)
+			values, _ := edit.Catalog().ByOID(model.AllIndexes()[i].Global)
+			next := digests.Clone()
+			next.DigestKey, next.Columns, next.PrimaryKey.Keys, next.Placement = nil, values.Columns, values.PrimaryKey.Keys, values.Placement
+			if err := edit.ReplaceRelation(next); err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.must("DROP TABLE model")
+	c.must("INSERT INTO t SELECT i, 'de', 'e' || i FROM generate_series(1, 50) i")
+	if n := indexesWithValues(r); n != 2 {
+		t.Fatalf("%d global indexes hold values", n)
+	}
+}
+
 func TestZonedTableIsConverted(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2)
 	early := w.newRouter(1)
-	early.SetProtocol(protocol.Repair - 1)
-	old := w.connect(early)
-	old.must("CREATE TABLE t (id int PRIMARY KEY, country text, email text UNIQUE)" + byZone)
-	old.must("INSERT INTO t SELECT i, 'de', 'e' || i FROM generate_series(1, 50) i")
-	if err := router.NewPlacements(early).Upkeep(t.Context()); err != nil || indexesWithValues(early) != 2 {
-		t.Fatalf("before the upgrade, %d global indexes hold values: %v", indexesWithValues(early), err)
-	}
+	createWithoutDigests(t, w.connect(early), early, byZone)
 	r := w.newRouter(2)
 	c := w.connect(r)
 	for round := range 6 {
@@ -100,10 +120,8 @@ func TestStrictZonesAllowConversion(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2)
 	early, strict := w.newRouter(1), w.newRouter(2)
-	early.SetProtocol(protocol.Repair - 1)
 	strict.SetStrictZones()
-	w.connect(early).must("CREATE TABLE t (id int PRIMARY KEY, country text, email text UNIQUE)" + strings.Replace(byZone, "eu", "asia", 1) +
-		"; INSERT INTO t SELECT i, 'de', 'e' || i FROM generate_series(1, 50) i")
+	createWithoutDigests(t, w.connect(early), early, strings.Replace(byZone, "eu", "asia", 1))
 	c := w.connect(strict)
 	c.expectCode("INSERT INTO t VALUES (99, 'de', 'new')", "23514")
 	for range 6 {

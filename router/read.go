@@ -12,7 +12,6 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/base/threshold"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/internal/sql/plan"
@@ -427,7 +426,7 @@ func (gr *gatherRows) requestFor(l *link, t target) shardRequest {
 	if gr.write {
 		r.Order, r.Whole = s.steps.next(), true
 	}
-	if gr.g.SkipLocked != 0 && s.r.o.reached(protocol.Identity) {
+	if gr.g.SkipLocked != 0 {
 		r.SkipLocked = gr.g.SkipLocked
 	}
 	return r

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/repair"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/router"
@@ -18,12 +17,10 @@ func TestCheckBesideConversion(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2)
 	early := w.newRouter(1)
-	early.SetProtocol(protocol.Repair - 1)
 	old := w.connect(early)
 	old.must("CREATE TABLE a (id int PRIMARY KEY)")
+	createWithoutDigests(t, old, early, byZone)
 	old.must("CREATE TABLE dropped (id int PRIMARY KEY, email text UNIQUE)")
-	old.must("CREATE TABLE t (id int PRIMARY KEY, country text, email text UNIQUE)" + byZone)
-	old.must("INSERT INTO t SELECT i, 'de', 'e' || i FROM generate_series(1, 50) i")
 	checker, r := w.newRouter(2), w.newRouter(3)
 	var checked []string
 	err := checker.Check(t.Context(), func(rel *catalog.Relation, found router.TableChecks) {

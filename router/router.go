@@ -102,9 +102,6 @@ type Options struct {
 
 	// Protocol returns the cluster's protocol version as last read, without waiting; nil: the newest.
 	Protocol func() protocol.Version
-	// RequireProtocol returns an error while the cluster's protocol version is below the needed one,
-	// so that no process receives a format that it cannot read. nil permits everything.
-	RequireProtocol func(ctx context.Context, needed protocol.Version) error
 
 	// Password computes the verifier to store for a clear-text password: see ddl.Env.Password.
 	Password func(password string) (verifier string, err error)

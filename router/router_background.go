@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/resource/throttle"
 	"github.com/heliosdb/helios/remote"
@@ -45,7 +44,7 @@ const shardTurnTimeout = 2 * time.Second
 // awaitShards waits until every shard admits more background requests.
 func (j backgroundJob) awaitShards(ctx context.Context) {
 	m := j.o.Map()
-	if m == nil || !j.o.reached(protocol.BackgroundLabels) {
+	if m == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, shardTurnTimeout)

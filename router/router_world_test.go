@@ -19,7 +19,6 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/twophase"
 	"github.com/heliosdb/helios/internal/monitor/routers"
 	"github.com/heliosdb/helios/internal/sql/exec"
@@ -146,7 +145,7 @@ func (n *node) start() {
 	if err := s.Adopt(ctx, n.w.mapNow()); err != nil {
 		t.Fatal(err)
 	}
-	engine := shard.NewEngine(s, shard.EngineOptions{Protocol: func() protocol.Version { return protocol.Newest }})
+	engine := shard.NewEngine(s, shard.EngineOptions{})
 	host := session.NewHost(session.Options{Engine: func() (session.Engine, error) { return engine, nil }})
 	run.server, err = pgwire.New(pgwire.Options{
 		Auth: letIn{}, Log: slog.New(slog.DiscardHandler),

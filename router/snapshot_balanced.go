@@ -11,7 +11,6 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/balance"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/remote"
@@ -57,7 +56,7 @@ func (s *statement) mayBalance() bool {
 	if needsPrimary || boundToShards || relaysRoutines {
 		return false
 	}
-	return s.r.o.OneShard == nil && s.r.o.reached(protocol.BalancedReads)
+	return s.r.o.OneShard == nil
 }
 
 // balance sets s.balanced and a snapshot that standbys can serve, if the session asks for balanced reads and

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/base/threshold"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
@@ -55,9 +54,9 @@ var usesMax = threshold.Of("router.usesMax", 256, 1, 4)
 // dependencies returns the OIDs of the relations and other catalog objects that a statement uses, by which
 // shards can tell that newer DDL does not concern it. It returns nil, so that any newer catalog makes a shard
 // refuse the statement, if the statement reads a virtual relation, uses more than usesMax relations, or is a
-// single request that a refusal leaves without effect, or if the protocol version is too old.
-func (o *Options) dependencies(q *plan.Query) (used []types.OID) {
-	if q.Brief() && !q.Volatile && !q.Nests && !q.Watched || len(q.Relations) > usesMax || !o.reached(protocol.UsedRelations) {
+// single request that a refusal leaves without effect.
+func dependencies(q *plan.Query) (used []types.OID) {
+	if q.Brief() && !q.Volatile && !q.Nests && !q.Watched || len(q.Relations) > usesMax {
 		return nil
 	}
 	used = append(make([]types.OID, 0, len(q.Dependencies)+2*len(q.Relations)), q.Dependencies...)

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/internal/sql/plan"
@@ -36,11 +35,6 @@ func (t *Tx) beginSerial(ctx context.Context, q *plan.Query) error {
 	if t.serial == nil {
 		if t.o.ReadOnly || t.o.Alone && q.ReadOnly {
 			return nil
-		}
-		if !t.r.o.reached(protocol.Serializable) {
-			if err := requireProtocol(ctx, t.r, protocol.Serializable); err != nil {
-				return err
-			}
 		}
 		// Validation must see all reads, so nothing prepares with its statement.
 		t.serial, t.preparesAtCommit = &serialTx{wrote: len(t.links) > 0}, true

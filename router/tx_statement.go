@@ -9,7 +9,6 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/base/syncutil"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/cluster/twophase"
 	"github.com/heliosdb/helios/internal/sql/exec"
@@ -150,7 +149,7 @@ func (s *statement) run(ctx context.Context) (*exec.Result, error) {
 	s.settings, s.claimsBefore = s.t.settings(), s.r.claims.answered.Load()
 	if s.t.draft == nil && !(s.t.snapshotCatalog != nil && s.env.Follows >= exec.FollowsNewest) {
 		s.schema = s.q.CatalogVersion // except for reads of the newest rows by the snapshot's catalog
-		s.uses = s.r.o.dependencies(s.q)
+		s.uses = dependencies(s.q)
 	}
 	// A statement whose foreign keys the router checks afterwards must not commit by itself.
 	s.alone = s.t.o.Alone && len(s.t.links) == 0
@@ -230,7 +229,7 @@ func (s *statement) contextFor(l *link, cells shardproto.Cells) shardproto.Conte
 	c := shardproto.Context{Versions: shardproto.Versions{Ownership: s.m.Ownership, Schema: s.schema}, Snapshot: s.at, Cells: cells}
 	c.RouterChecksKeys = s.q == nil || s.q.Spread() // the router's internal writes violate no foreign key
 	c.Balanced = l.balanced != nil
-	c.Background = (s.background || s.t.o.Info == nil || s.t.o.Info.Background()) && s.r.o.reached(protocol.BackgroundLabels)
+	c.Background = s.background || s.t.o.Info == nil || s.t.o.Info.Background()
 	c.AnyNode, c.Floor = s.node != "" || c.Balanced, s.floor
 	c.ChecksDeferred = s.env != nil && s.env.Follows == exec.FollowsSettled
 	if s.mode != shardproto.Fixed { // a fixed snapshot needs its own catalog

@@ -8,7 +8,6 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/base/threshold"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/internal/sql/recheck"
@@ -67,13 +66,13 @@ func (s *statement) mayHold(earlier *attempts) bool {
 	if s.q.Nests && earlier.restarts == 0 && recheck.RunsRoutinesMeanwhile(s.q.Root) { // their statements may hold instead
 		return false
 	}
-	return s.t.o.Isolation == session.ReadCommitted && s.q.Direct() == nil && s.r.o.reached(protocol.Rechecks) &&
+	return s.t.o.Isolation == session.ReadCommitted && s.q.Direct() == nil &&
 		recheck.Applies(s.q.Root)
 }
 
 // rerunsWithLocks reports whether an attempt that has failed with err keeps its locks when the session undoes its routines.
 func (s *statement) rerunsWithLocks(err error) bool {
-	return classify(err) == newerVersion && s.r.o.reached(protocol.KeptLocks)
+	return classify(err) == newerVersion
 }
 
 // causeOfReplan returns the reason for the session to repeat an attempt that has failed with err.
@@ -171,7 +170,7 @@ func (s *statement) heldAfterUndo(links int) heldAttempt {
 	s.t.hasHeld = true
 	s.r.snapshots.add(s.t, s.at) // the marks of rows that have moved since must not be collected
 	held := s.holding.report.Held(s.q.Root, s.at, s.holding.held.Held)
-	held.Stays = held.Stays && s.covered.isComplete(s.m) && s.r.o.reached(protocol.KeptSnapshots)
+	held.Stays = held.Stays && s.covered.isComplete(s.m)
 	return heldAttempt{held, s.m.Ownership}
 }
 

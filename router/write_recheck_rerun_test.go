@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/router"
 )
 
@@ -20,10 +19,9 @@ type rerunWorld struct {
 	writers           []*client
 }
 
-func newRerunWorld(t *testing.T, version protocol.Version) *rerunWorld {
+func newRerunWorld(t *testing.T) *rerunWorld {
 	w := newWorld(t, 2)
 	r := w.newRouter(1)
-	r.SetProtocol(version)
 	x := &rerunWorld{t, r, w.connect(r), w.connect(r), w.connect(r), []*client{w.connect(r), w.connect(r)}}
 	x.admin.must(`CREATE TABLE t (id int PRIMARY KEY, n int DEFAULT 0, done bool); INSERT INTO t SELECT generate_series(1, 40);
 		CREATE TABLE gate (id int PRIMARY KEY, shut bool); INSERT INTO gate VALUES (1); CREATE TABLE log (id int);
@@ -74,17 +72,15 @@ func (x *rerunWorld) run(statement, ending string) (free, outcome string) {
 
 const updateWithRoutine = "UPDATE t SET n = n + 1 WHERE known(id)"
 
-// TestKeptLocksNeedTheirProtocol has a router ask for locks to be kept only once all shards understand that.
-func TestKeptLocksNeedTheirProtocol(t *testing.T) {
+// TestRerunKeepsItsLocks holds that no row is free between the runs of a statement.
+func TestRerunKeepsItsLocks(t *testing.T) {
 	t.Parallel()
-	for version, want := range map[protocol.Version]string{protocol.KeptLocks - 1: "40", protocol.KeptLocks: "0"} {
-		x := newRerunWorld(t, version)
-		if free, outcome := x.run(updateWithRoutine, "COMMIT"); free != want || outcome != "UPDATE 40\n" {
-			t.Errorf("version %d: %s rows were free, want %s; %s", version, free, want, outcome)
-		}
-		if got := x.admin.must("SELECT count(*), count(done) FROM t WHERE n = 1"); got != "40 | 2\n" {
-			t.Errorf("version %d: %s", version, got)
-		}
+	x := newRerunWorld(t)
+	if free, outcome := x.run(updateWithRoutine, "COMMIT"); free != "0" || outcome != "UPDATE 40\n" {
+		t.Errorf("%s rows were free; %s", free, outcome)
+	}
+	if got := x.admin.must("SELECT count(*), count(done) FROM t WHERE n = 1"); got != "40 | 2\n" {
+		t.Error(got)
 	}
 }
 
@@ -92,7 +88,7 @@ func TestKeptLocksNeedTheirProtocol(t *testing.T) {
 // a steady writer would make each run outdated, and the client would not get the error.
 func TestFailedShardKeepsItsLocks(t *testing.T) {
 	t.Parallel()
-	x := newRerunWorld(t, protocol.Newest)
+	x := newRerunWorld(t)
 	x.admin.must(`CREATE TABLE once (id int PRIMARY KEY); INSERT INTO once VALUES (1);
 		CREATE FUNCTION collide(bigint) RETURNS int LANGUAGE plpgsql AS $$ BEGIN INSERT INTO once VALUES (1); RETURN 1; END $$`)
 	free, outcome := x.run("INSERT INTO log SELECT collide(count(*)) FROM (SELECT FROM t FOR UPDATE) locked", "COMMIT")
@@ -104,7 +100,7 @@ func TestFailedShardKeepsItsLocks(t *testing.T) {
 // TestAbandonedRerunHoldsNoSnapshot has the session fail between a holding run and the next.
 func TestAbandonedRerunHoldsNoSnapshot(t *testing.T) {
 	t.Parallel()
-	x := newRerunWorld(t, protocol.Newest)
+	x := newRerunWorld(t)
 	if _, outcome := x.run(updateWithRoutine, "UPDATE gate SET shut = true; COMMIT"); !strings.Contains(outcome, "shut") {
 		t.Fatal(outcome)
 	}

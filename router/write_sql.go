@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/base/threshold"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
@@ -20,12 +19,7 @@ func column(name string) string { return "t." + sql.QuoteIdent(name) }
 
 // quoteStored wraps an expression from the catalog for use in a fragment, so that shards evaluate it with its
 // stored collations.
-func (o *Options) quoteStored(text string) string {
-	if o.reached(protocol.StoredExpressions) {
-		return "helios.stored(" + text + ")"
-	}
-	return "(" + text + ")"
-}
+func quoteStored(text string) string { return "helios.stored(" + text + ")" }
 
 // tableSQL builds the SQL statements that the router sends to shards for one table.
 type tableSQL struct {

@@ -17,9 +17,9 @@ import (
 // giving the insert that time. Merges and conflict rules thus do not take the move for a write.
 
 // writeTimeOf returns the expression for the write time of a row of the table t. It is NULL for the
-// transaction's own writes, and for all rows unless dated is set.
-func writeTimeOf(rel *catalog.Relation, dated bool) string {
-	if _, taken := rel.Column("helios_written"); taken || !dated {
+// transaction's own writes.
+func writeTimeOf(rel *catalog.Relation) string {
+	if _, taken := rel.Column("helios_written"); taken {
 		return "NULL::bigint"
 	}
 	return "t.helios_written"

@@ -9,7 +9,6 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/cluster/placement"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
@@ -96,7 +95,7 @@ func (c *changeBatch) apply(ctx context.Context) ([]bool, error) {
 		c.s.autocommit = true
 	}
 	s, rel, w := c.s, c.t.rel, c.s.newLockingBatch()
-	joint, moves := s.steps.nextJoint(), slices.Contains(c.moves, true) && s.r.o.reached(protocol.Rechecks)
+	joint, moves := s.steps.nextJoint(), slices.Contains(c.moves, true)
 	w.joint, w.moves = joint, moves
 	c.addOld(w)
 	if c.sure { // the dependent writes need not wait for the reply

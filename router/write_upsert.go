@@ -556,7 +556,7 @@ func (s *statement) selectBy(ctx context.Context, t tableSQL, x *catalog.Index, 
 		return st, err
 	}
 	for i, k := range x.Keys {
-		text := s.r.o.quoteStored(k.Expr)
+		text := quoteStored(k.Expr)
 		if k.Column != 0 {
 			text = column(t.rel.Columns[k.Column-1].Name)
 		}
@@ -572,7 +572,7 @@ func (s *statement) selectBy(ctx context.Context, t tableSQL, x *catalog.Index, 
 		conds = append(conds, text+" = $"+strconv.Itoa(len(st.Params)))
 	}
 	if x.Where != "" {
-		conds = append(conds, s.r.o.quoteStored(x.Where))
+		conds = append(conds, quoteStored(x.Where))
 	}
 	st.SQL = "SELECT " + selects + " FROM " + t.name + " AS t WHERE " + strings.Join(conds, " AND ")
 	return st, nil

@@ -99,9 +99,9 @@ func (s *Session) runSession(ctx context.Context, po *portal, w pgwire.ResultWri
 		tag = "UNLISTEN"
 		s.notifications.unlisten(x.Channel)
 	case *sql.Listen:
-		tag, err = "LISTEN", s.notifications.listen(ctx, x.Channel)
+		tag, err = "LISTEN", s.notifications.listen(x.Channel)
 	case *sql.Notify:
-		tag, err = "NOTIFY", s.notifications.notify(ctx, x.Channel, x.Payload)
+		tag, err = "NOTIFY", s.notifications.notify(x.Channel, x.Payload)
 	case *sql.Discard:
 		tag, err = "DISCARD "+strings.ToUpper(x.What), s.discardState(ctx, x.What)
 	default:

@@ -70,7 +70,7 @@ func (f *functions) Call(ctx context.Context, function string, args []types.Valu
 		done, err := f.signal(function, uint32(args[0].AsInt()))
 		return []types.Row{{types.Bool(done)}}, true, err
 	case "pg_notify", "pg_listening_channels", "pg_notification_queue_usage":
-		rows, err := f.session.notifications.call(ctx, function, args)
+		rows, err := f.session.notifications.call(function, args)
 		return rows, true, err
 	case "pg_logical_emit_message":
 		lsn, err := f.emitMessage(ctx, args)

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
@@ -217,7 +216,7 @@ func (t *memoryTx) DDL(_ context.Context, stmt sql.Statement, _ *exec.Env) (stri
 		}
 		tag = "DROP TABLE"
 	case *sql.CreateRoutine:
-		change, err := ddl.Apply(t.now.cat, stmt, ddl.Env{User: "postgres", SearchPath: []string{"public"}, Alone: true, Protocol: protocol.Newest})
+		change, err := ddl.Apply(t.now.cat, stmt, ddl.Env{User: "postgres", SearchPath: []string{"public"}, Alone: true})
 		if err != nil {
 			return "", err
 		}

@@ -53,16 +53,16 @@ func errNoNotifications(command string) error {
 	return types.Errorf("0A000", "%s is not supported in this session", command).WithHint("Connect with a PostgreSQL client.")
 }
 
-func (n *notifications) allowed(ctx context.Context, command string) error {
+func (n *notifications) allowed(command string) error {
 	if n.hub == nil || n.info.Login == RouterRole {
 		return errNoNotifications(command)
 	}
-	return n.hub.Allowed(ctx)
+	return nil
 }
 
 // notify is NOTIFY and pg_notify.
-func (n *notifications) notify(ctx context.Context, channel, payload string) error {
-	if err := n.allowed(ctx, "NOTIFY"); err != nil {
+func (n *notifications) notify(channel, payload string) error {
+	if err := n.allowed("NOTIFY"); err != nil {
 		return err
 	}
 	before := len(n.outgoing.Messages())
@@ -80,14 +80,14 @@ func (n *notifications) notify(ctx context.Context, channel, payload string) err
 }
 
 // listen is LISTEN.
-func (n *notifications) listen(ctx context.Context, channel string) error {
+func (n *notifications) listen(channel string) error {
 	if _, ok := n.client.(pgwire.NotificationReceiver); !ok {
 		return errNoNotifications("LISTEN")
 	}
 	if n.info.host.standby() {
 		return types.Errorf("25006", "cannot execute LISTEN during recovery").WithHint("Connect to the primary, a proxy or a router.")
 	}
-	if err := n.allowed(ctx, "LISTEN"); err != nil {
+	if err := n.allowed("LISTEN"); err != nil {
 		return err
 	}
 	n.changes = append(n.changes, channelChange{channel, true})
@@ -102,7 +102,7 @@ func (n *notifications) unlisten(channel string) {
 }
 
 // call runs pg_notify, pg_listening_channels or pg_notification_queue_usage.
-func (n *notifications) call(ctx context.Context, function string, args []types.Value) (rows []types.Row, err error) {
+func (n *notifications) call(function string, args []types.Value) (rows []types.Row, err error) {
 	switch function {
 	case "pg_notify":
 		var texts [2]string // NULL counts as empty
@@ -111,7 +111,7 @@ func (n *notifications) call(ctx context.Context, function string, args []types.
 				texts[i] = v.AsText()
 			}
 		}
-		return []types.Row{{types.Text("")}}, n.notify(ctx, texts[0], texts[1])
+		return []types.Row{{types.Text("")}}, n.notify(texts[0], texts[1])
 	case "pg_listening_channels":
 		for _, channel := range n.channels {
 			rows = append(rows, types.Row{types.Text(channel)})

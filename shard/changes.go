@@ -17,16 +17,10 @@ import (
 )
 
 // NewHistory returns the change stream and pins of a shard that is the whole cluster: a standalone server, or the
-// primary of a one-shard cluster. mayWrite is called before each change of a pin, and must return an error while
-// the cluster's protocol version does not support pins.
-func NewHistory(e *Engine, mayWrite func(context.Context) error) history.Source {
-	return localHistory{e, mayWrite}
-}
+// primary of a one-shard cluster.
+func NewHistory(e *Engine) history.Source { return localHistory{e} }
 
-type localHistory struct {
-	e        *Engine
-	mayWrite func(context.Context) error
-}
+type localHistory struct{ e *Engine }
 
 func (h localHistory) check() error {
 	if h.e.o.Shards != nil && h.e.o.Shards() > 1 {
@@ -76,9 +70,6 @@ func (h localHistory) Pins(context.Context) (state history.State, err error) {
 
 func (h localHistory) UpdatePin(ctx context.Context, name string, exclusive bool, edit history.Edit) error {
 	if err := h.check(); err != nil {
-		return err
-	}
-	if err := h.mayWrite(ctx); err != nil {
 		return err
 	}
 	s, id, term := h.e.Shard, txn.ID(h.e.txids.Add(1)), h.e.pipeline.Term()

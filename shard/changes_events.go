@@ -9,7 +9,6 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/changes/history"
 	"github.com/heliosdb/helios/internal/cluster/placement"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/shard/txn"
@@ -35,10 +34,9 @@ func (c *eventClock) follow(m *statementContext) {
 	}
 }
 
-// ordersEvents reports whether the transaction's writes now get events. A direct client's always do, once all
-// processes can read them.
+// ordersEvents reports whether the transaction's writes now get events. A direct client's always do.
 func (t *Tx) ordersEvents() bool {
-	if t.events.tx == 0 && t.o.Info.Login != RouterRole && t.e.o.protocol() >= protocol.Events {
+	if t.events.tx == 0 && t.o.Info.Login != RouterRole {
 		t.events.tx = rand.Uint64() | 1
 	}
 	return t.events.tx != 0
@@ -152,7 +150,7 @@ func (w *eventWriter) position(op byte) uint32 {
 // WriteMessage implements history.MessageWriter. A read-only transaction may write one, as in PostgreSQL.
 func (t *Tx) WriteMessage(ctx context.Context, m history.Message) (hlc.Timestamp, error) {
 	if !t.ordersEvents() {
-		return 0, history.ErrNoMessages(int(protocol.Events))
+		return 0, errNeedsRouter("pg_logical_emit_message")
 	}
 	t.e.mu.Lock()
 	slots := t.e.mu.units.of(0).list

@@ -6,7 +6,6 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/changes/history"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/shard/catalogcache"
 	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
@@ -98,7 +97,7 @@ func logDefinition(t *Tx, stmt sql.Statement, path []string, before *catalog.Cat
 		if rewrites || f.Kind == ddl.FillEmpty {
 			d.Emptied = append(d.Emptied, f.Table)
 		}
-		if rewrites && t.defining.version >= protocol.Identity {
+		if rewrites {
 			d.Rewritten = append(d.Rewritten, f.Table)
 		}
 	}

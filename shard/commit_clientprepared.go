@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/cluster/twophase"
 	"github.com/heliosdb/helios/internal/shard/txntable"
@@ -27,10 +26,6 @@ func (t *Tx) gidFor(ctx context.Context, name string) (string, error) {
 	}
 	if !t.e.seesWholeCluster(info) {
 		return "", errNeedsRouter("PREPARE TRANSACTION")
-	}
-	if t.serial != nil && t.e.o.protocol() < protocol.Serializable {
-		return "", types.Errorf("55000", "a serializable transaction cannot be prepared below protocol version %d", protocol.Serializable).
-			WithHint("Upgrade all nodes and routers.")
 	}
 	gid, err := t.e.txns.LocalGID(ctx)
 	gid.Database, gid.Role, gid.Name = uint32(info.DatabaseOID), uint32(t.e.Catalog().RoleOID(info.User())), name

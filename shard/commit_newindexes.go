@@ -1,7 +1,6 @@
 package shard
 
 import (
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/sql/catalog"
@@ -14,7 +13,7 @@ import (
 type newIndexes map[catalog.StorageID]bool
 
 func newIndexesOf(t *Tx) newIndexes {
-	if t.draft == nil || t.defining.version < protocol.Identity {
+	if t.draft == nil {
 		return nil
 	}
 	own, committed := newIndexes{}, t.e.Catalog()

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/sql/catalog"
@@ -22,14 +21,13 @@ var afterRows = []byte{tablecodec.RowTag + 1}
 // partPacker chooses which parts of a large transaction are packed into one value instead of written as
 // intents.
 type partPacker struct {
-	permitted bool
 	// vectors are the storage ids of tables with a vector index or large vectors, and of their indexes.
 	// A vector index follows intents, and an intent's out-of-line value is written only once anyway.
 	vectors map[catalog.StorageID]bool
 }
 
-func newPartPacker(version protocol.Version, cat *catalog.Catalog) partPacker {
-	s := partPacker{permitted: version >= protocol.Serializable, vectors: map[catalog.StorageID]bool{}}
+func newPartPacker(cat *catalog.Catalog) partPacker {
+	s := partPacker{vectors: map[catalog.StorageID]bool{}}
 	for rel := range cat.Relations() {
 		if !slices.ContainsFunc(rel.Indexes, (*catalog.Index).IsVector) && !tablecodec.HasLargeVectors(rel) {
 			continue
@@ -42,12 +40,9 @@ func newPartPacker(version protocol.Version, cat *catalog.Catalog) partPacker {
 	return s
 }
 
-// canPack reports whether a part can be packed: the protocol version permits it, and the part has at least one
+// canPack reports whether a part can be packed: it has at least one
 // write, but none in s.vectors or at or after afterRows.
 func (s partPacker) canPack(part *storage.Batch) (writes bool) {
-	if !s.permitted {
-		return false
-	}
 	for op := range part.Ops() {
 		if op.Kind == storage.OpLock {
 			continue

@@ -5,7 +5,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
@@ -67,11 +66,8 @@ func TestWhatIsStaged(t *testing.T) {
 		}
 		var part storage.Batch
 		part.Put(tablecodec.UnitPrefix(rel.StorageID(), 0), nil)
-		if got := newPartPacker(protocol.Serializable, s.Catalog()).canPack(&part); got != (rel.Name == "plain") {
+		if got := newPartPacker(s.Catalog()).canPack(&part); got != (rel.Name == "plain") {
 			t.Errorf("%s is staged: %t", rel.Name, got)
-		}
-		if newPartPacker(protocol.Identity, s.Catalog()).canPack(&part) {
-			t.Errorf("%s is staged for nodes that cannot apply it", rel.Name)
 		}
 	}
 }

@@ -159,7 +159,7 @@ func (t *Tx) logParts(client context.Context, gid string) (done func(), parts in
 	if err != nil {
 		return done, 0, err
 	}
-	own, packer := newIndexesOf(t), newPartPacker(t.e.o.protocol(), cmp.Or(t.draft, t.e.Catalog().In(t.o.Info.DatabaseOID)))
+	own, packer := newIndexesOf(t), newPartPacker(cmp.Or(t.draft, t.e.Catalog().In(t.o.Info.DatabaseOID)))
 	logPart := func(b *storage.Batch) error {
 		if err := client.Err(); err != nil {
 			return context.Cause(client)

@@ -1,14 +1,11 @@
 package shard
 
-import (
-	"github.com/heliosdb/helios/internal/cluster/protocol"
-	"github.com/heliosdb/helios/internal/cluster/shardproto"
-)
+import "github.com/heliosdb/helios/internal/cluster/shardproto"
 
 // mayStage reports whether the shard can take part in staged (one-round) commits (T29). An asynchronous one
 // cannot: a PREPARE record that it lost would undo the acknowledged rows of the other participants.
 func (o *EngineOptions) mayStage() bool {
-	return o.protocol() >= protocol.Staged && (o.Async == nil || !o.Async())
+	return o.Async == nil || !o.Async()
 }
 
 // reportStaging reports to the router whether a transaction can still commit in one round, if that has

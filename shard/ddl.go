@@ -229,7 +229,7 @@ func (t *Tx) applyFill(ctx context.Context, before, after *catalog.Catalog, f dd
 			return err
 		}
 	}
-	if retired := retiredPrefixes(before, after, f, t.defining.version); retired != nil {
+	if retired := retiredPrefixes(before, after, f); retired != nil {
 		return retire(t.tx, retired)
 	}
 	if rel, ok := before.ByOID(f.Table); ok && f.Kind == ddl.DropTable && before.BaseOf(rel) != 0 {

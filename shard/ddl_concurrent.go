@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/catalogcache"
 	"github.com/heliosdb/helios/internal/shard/txn"
@@ -25,7 +24,7 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// From protocol.Serializable on, definitions (DDL statements) run concurrently: they share the catalog lock, and
+// Definitions (DDL statements) run concurrently: they share the catalog lock, and
 // lock their footprints (catalog.Footprint) on the lowest-numbered shard (T22). An OID is reserved by locking it on
 // every shard. Every definition changes the OID counter and the catalog mark, the key whose timestamp is the
 // catalog's version. These two are therefore written only when the transaction finalizes its definitions, just
@@ -55,7 +54,7 @@ func (d definer) run(ctx context.Context) (before *catalog.Catalog, change ddl.C
 	switch {
 	case m.Base != 0:
 		return d.repeat(ctx, m)
-	case t.o.Info.Login != RouterRole && m.version >= protocol.Serializable && (t.draft == nil || t.concurrent):
+	case t.o.Info.Login != RouterRole && (t.draft == nil || t.concurrent):
 		t.concurrent = true
 		if before, err = d.Newest(ctx); err != nil {
 			return nil, change, err

@@ -86,12 +86,12 @@ func buildIndex(ctx context.Context, t *Tx, tb *table, x *tablecodec.Index, bulk
 }
 
 // mayBulkLoad reports whether the current definition may bulk load its indexes: later statements of
-// the transaction must take new snapshots, and every node that could take over must drop orphans.
+// the transaction must take new snapshots.
 func mayBulkLoad(t *Tx) bool {
 	if t.o.Info.Login == RouterRole { // only the router knows the isolation level
 		return t.defining.bulk
 	}
-	return t.o.Isolation != session.RepeatableRead && (t.e.o.Alone || t.e.o.BulkIndexes != nil && t.e.o.BulkIndexes())
+	return t.o.Isolation != session.RepeatableRead
 }
 
 func bulkLoad(ctx context.Context, t *Tx, sorted *extsort.Sorter, recordBytes int, progress *Building) error {

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/shard/purge"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/shard/txn"
@@ -15,12 +14,8 @@ import (
 )
 
 // retiredPrefixes returns the key prefixes that a step of a definition abandons permanently, and whose keys
-// therefore need no tombstones. It returns none if the storage stays in use, or if a node of the cluster
-// might not know the markers of package purge.
-func retiredPrefixes(before, after *catalog.Catalog, f ddl.Fill, version protocol.Version) [][]byte {
-	if version < protocol.Identity {
-		return nil
-	}
+// therefore need no tombstones. It returns none if the storage stays in use.
+func retiredPrefixes(before, after *catalog.Catalog, f ddl.Fill) [][]byte {
 	switch f.Kind {
 	case ddl.DropTable, ddl.FillEmpty:
 		if rel, ok := before.ByOID(f.Table); ok && after.Released(rel.StorageID()) && (f.Kind == ddl.FillEmpty || after.Dropped(rel.OID)) {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/sql/catalog"
@@ -27,7 +26,7 @@ func rewriteRows(ctx context.Context, t *Tx, before, after *catalog.Catalog, f d
 	if !ok {
 		return nil
 	}
-	if f.TakesOut() && t.o.Info.Login == RouterRole && t.defining.version >= protocol.Identity {
+	if f.TakesOut() && t.o.Info.Login == RouterRole {
 		return removeForReinsert(ctx, t, before, after, f)
 	}
 	rel, _ := after.ByOID(f.Table)

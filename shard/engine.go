@@ -57,10 +57,7 @@ type EngineOptions struct {
 	// Alone means that the shard is the whole cluster: it owns every unit, and clients may change the schema
 	// directly.
 	Alone bool
-	// BulkIndexes reports whether the cluster's protocol version permits bulk loads of indexes; nil: only if
-	// Alone.
-	BulkIndexes func() bool
-	// Protocol returns the cluster's protocol version; nil: the newest if Alone, and otherwise none.
+	// Protocol returns the cluster's protocol version; nil: the newest.
 	Protocol func() protocol.Version
 	// Async reports whether a failover may lose commits that the shard has acknowledged; nil: it may not.
 	Async func() bool
@@ -84,16 +81,12 @@ type EngineOptions struct {
 	Signature func(name string) []session.Arg // the parameters of a procedure of Call, by qualified name; nil: unknown
 }
 
-// protocol returns the cluster's protocol version, or 0 if it is unknown. For a standalone shard without the
-// Protocol option it returns the newest.
+// protocol returns the cluster's protocol version, as last read.
 func (o *EngineOptions) protocol() protocol.Version {
-	switch {
-	case o.Protocol != nil:
-		return o.Protocol()
-	case o.Alone:
+	if o.Protocol == nil {
 		return protocol.Newest
 	}
-	return 0
+	return o.Protocol()
 }
 
 // NewEngine returns an Engine that serves sessions from s.

@@ -72,8 +72,6 @@ func (s vectorHost) Go(f func())           { s.threads.Go(f) }
 
 func (s vectorHost) MayStoreLists() bool { return s.opts.StoredLists == nil || s.opts.StoredLists() }
 
-func (s vectorHost) MayStoreBlocks() bool { return s.opts.ListBlocks == nil || s.opts.ListBlocks() }
-
 func (s vectorHost) NewSorter() *extsort.Sorter { return newSorter(s.Shard, 1) }
 
 // ordersDir has a file for each order of vector codes.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/shard/txn"
 	"github.com/heliosdb/helios/internal/sql"
@@ -30,22 +29,6 @@ func relationLock(tag byte, table types.OID) []byte {
 	return binary.BigEndian.AppendUint32([]byte{tag}, uint32(table))
 }
 
-// hasModes reports whether the protocol version allows PostgreSQL's table lock modes, that is, whether every
-// node can read them in a PREPARE record.
-func (t *Tx) hasModes() bool { return t.e.o.protocol() >= protocol.Serializable }
-
-// tableMode converts a PostgreSQL table lock mode into the mode of the lock on the table's storage. Older
-// protocol versions have only shared and exclusive.
-func (t *Tx) tableMode(m tablelock.Mode) txn.Mode {
-	switch {
-	case t.hasModes():
-		return txn.OfTable(m)
-	case m <= tablelock.RowExclusive:
-		return txn.KeyShare
-	}
-	return txn.Update
-}
-
 // Lock implements LOCK TABLE. words is the SQL name of the mode.
 func (t *Tx) Lock(ctx context.Context, rel *catalog.Relation, words string, noWait bool) error {
 	if m := t.c.takeContext(); m.GID != "" {
@@ -60,13 +43,11 @@ func (t *Tx) Lock(ctx context.Context, rel *catalog.Relation, words string, noWa
 	if noWait {
 		wait = txn.NoWait
 	}
-	if t.hasModes() {
-		if err := t.lock(ctx, relationLock(declaredTag, rel.OID), txn.OfTable(mode), wait, 0); err != nil {
-			return t.failoverError(err, alone)
-		}
+	if err := t.lock(ctx, relationLock(declaredTag, rel.OID), txn.OfTable(mode), wait, 0); err != nil {
+		return t.failoverError(err, alone)
 	}
 	for {
-		if err := t.lock(ctx, tablecodec.TableLock(rel.StorageID()), t.tableMode(mode), wait, 0); err != nil {
+		if err := t.lock(ctx, tablecodec.TableLock(rel.StorageID()), txn.OfTable(mode), wait, 0); err != nil {
 			return t.failoverError(err, alone)
 		}
 		switch now, exists := t.e.Catalog().ByOID(rel.OID); {
@@ -85,9 +66,6 @@ func (t *Tx) Lock(ctx context.Context, rel *catalog.Relation, words string, noWa
 // Gate implements session.Gatekeeper. Depending on action, it holds the table's gate lock for a LOCK TABLE
 // that blocks statements, or only waits until a new statement may pass it.
 func (t *Tx) Gate(ctx context.Context, table types.OID, mode tablelock.Mode, action tablelock.Action) error {
-	if !t.hasModes() {
-		return nil
-	}
 	key, alone := relationLock(gateTag, table), !t.tx.Dirty()
 	switch t.tx.SetLockTimeout(t.o.Info.LockTimeout()); action {
 	case tablelock.Hold:
@@ -117,7 +95,7 @@ func gateFunction() *builtin.Func {
 // declareLocks takes a definition's locks, in PostgreSQL's mode, on the relations that it changes.
 func (t *Tx) declareLocks(ctx context.Context, stmt sql.Statement, before *catalog.Catalog, edit *catalog.Edit) error {
 	mode, locks := ddllock.TableMode(stmt)
-	if !locks || !t.hasModes() {
+	if !locks {
 		return nil
 	}
 	t.defining.mode = mode

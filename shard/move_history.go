@@ -33,8 +33,7 @@ func (c CopiedHistory) Horizon() (hlc.Timestamp, error) {
 	return max(copied, c.Shard.store().Horizon()), err
 }
 
-// Raise logs the Horizon of a source, unless the shard has a greater one. The caller must make one call at a time, and only
-// under protocol.CopiedHorizons.
+// Raise logs the Horizon of a source, unless the shard has a greater one. The caller must make one call at a time.
 func (c CopiedHistory) Raise(ctx context.Context, horizon hlc.Timestamp) error {
 	if copied, err := c.stored(); err != nil || copied >= horizon {
 		return err

@@ -11,15 +11,13 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// summarized returns effect, the store's change for rec, configured to store rows with large vectors out of line if
-// the protocol version permits. Each such row then also has a summary: the row without those vectors. A store that
-// already has such rows needs no permission, because a node does not know the protocol version while it replays its
-// log at startup.
+// summarized returns effect, the store's change for rec, configured to store rows with large vectors out of line.
+// Each such row then also has a summary: the row without those vectors.
 func summarized(s *Shard, rec wal.Record, effect storage.Effect) storage.Effect {
 	if len(rec.Payload) < storage.OutOfLineBytesMin && rec.Type != wal.TypeResolve {
 		return effect
 	}
-	if cat := s.Catalog(); cat != nil && (s.opts.OutOfLine == nil || s.opts.OutOfLine() || s.store().HasOutOfLine()) {
+	if cat := s.Catalog(); cat != nil && (s.opts.OutOfLine == nil || s.opts.OutOfLine()) {
 		return effect.Summarized(tablecodec.Summarizer{Catalog: cat})
 	}
 	return effect

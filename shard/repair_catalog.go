@@ -12,7 +12,6 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/catalogcache"
 	"github.com/heliosdb/helios/internal/shard/conform"
@@ -48,7 +47,6 @@ func adoptCatalog(ctx context.Context, t *Tx, a []types.Value) (types.Value, err
 		return types.Null, err
 	}
 	t.defining = routedBy(uint64(a[1].AsInt()))
-	t.defining.version = protocol.Newest
 	if err := cmp.Or(t.e.syncOwnership(ctx, t.defining), t.putCatalogRows(ctx, changes)); err != nil {
 		return types.Null, err
 	}

@@ -133,13 +133,10 @@ type Options struct {
 	TxSpillBytes int64
 	// VectorCacheBytes bounds the cache that the vector indexes share; 1 GiB if 0.
 	VectorCacheBytes int64
-	// OutOfLine reports whether the protocol version permits rows stored out of line; nil: it does.
+	// OutOfLine lets tests keep all rows inline by returning false.
 	OutOfLine func() bool
-	// StoredLists reports whether the protocol version permits stored lists of vector indexes; nil: it does.
+	// StoredLists lets tests keep the lists of vector indexes in memory by returning false.
 	StoredLists func() bool
-	// ListBlocks reports whether the protocol version permits storing those lists in the layout in which they
-	// are scanned; nil: it does.
-	ListBlocks func() bool
 	// Busy reports whether the machine is short of processor time; see wal.Options.Busy. If it is nil, large
 	// transactions never pause for small ones.
 	Busy func() bool

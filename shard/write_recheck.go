@@ -9,7 +9,6 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/changes/history"
 	"github.com/heliosdb/helios/internal/cluster/placement"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/shard/txn"
@@ -92,7 +91,7 @@ func (t *Tx) holdingRunOf(q *plan.Query, env *exec.Env, m *statementContext, at 
 		t.reruns.routed.since = t.reruns.permit(m.HeldSince, at) // the next statement may have the same snapshot
 		t.reruns.routed.onlyNew = m.OnlyNew
 		return &t.reruns.routed
-	case m.Snapshot != 0 || q.PointWrite() != nil || t.e.o.protocol() < protocol.Rechecks:
+	case m.Snapshot != 0 || q.PointWrite() != nil:
 		return nil
 	case q.Kind == "SELECT" && !recheck.Applies(q.Root):
 		return nil
@@ -251,7 +250,7 @@ func markKey(rel *catalog.Relation, rowKey []byte, mark uint32) []byte {
 
 // mark records that an update takes a locked row from a key, or brings it there.
 func (s *source) mark(t *table, key []byte, mark uint32) error {
-	if t.Rel.Hidden || !s.m.MovesRows && s.e.o.protocol() < protocol.Rechecks {
+	if t.Rel.Hidden {
 		return nil
 	}
 	return s.t.tx.Put(markKey(t.Rel, key, mark), []byte{history.EventUpdate})

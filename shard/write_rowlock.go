@@ -42,7 +42,7 @@ func (s *source) Lock(ctx context.Context, _ *exec.Env, n *plan.Lock, rows []typ
 }
 
 func (s *source) lockTarget(ctx context.Context, target plan.LockTarget, row types.Row, mode txn.Mode, wait txn.Wait) error {
-	t, err := s.beginWriteIn(ctx, target.Rel, s.t.tableMode(tablelock.RowShare))
+	t, err := s.beginWriteIn(ctx, target.Rel, txn.OfTable(tablelock.RowShare))
 	if err != nil {
 		return err
 	}

@@ -3,7 +3,6 @@ package shard
 import (
 	"slices"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/shard/txn"
@@ -52,7 +51,7 @@ func (u *summaryUpdate) selectsBy(n *plan.Scan) bool {
 func (s *source) beginSummaries(t *table) bool {
 	u := &s.update
 	if !u.asked { // a join may open it for each row
-		u.asked, u.used = true, s.e.o.protocol() >= protocol.Patches && t.UpdatesSummaries(u.node, u.scan)
+		u.asked, u.used = true, t.UpdatesSummaries(u.node, u.scan)
 	}
 	return u.used
 }
@@ -124,7 +123,7 @@ func (s *source) summaryToPatch(t *table, key []byte, old, row types.Row) (types
 	if s.update.used && t.IsSummary(row) {
 		return row, nil
 	}
-	if !s.update.inBatch || !t.HasSummaries() || s.e.o.protocol() < protocol.Patches {
+	if !s.update.inBatch || !t.HasSummaries() {
 		return nil, nil
 	}
 	if own, err := s.t.tx.Before(txn.Mark{}).Changed(key); own || err != nil { // old may have other vectors than the store

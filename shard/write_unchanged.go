@@ -3,7 +3,6 @@ package shard
 import (
 	"context"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/types"
@@ -18,7 +17,7 @@ type patches struct{ tables tablecodec.Splitter }
 // note records that a statement updates a row of t from old to row.
 func (p *patches) note(s *source, t *table, old, row types.Row) {
 	// A shard that joins may be sent a reference table's rows again, whole, which would end a reference without a lock.
-	if p.tables[t.Rel.StorageID()] == t.Table || !t.Placer.Spread() || !t.KeepsLargeVectors(old, row) || s.e.o.protocol() < protocol.Patches {
+	if p.tables[t.Rel.StorageID()] == t.Table || !t.Placer.Spread() || !t.KeepsLargeVectors(old, row) {
 		return
 	}
 	if p.tables == nil {

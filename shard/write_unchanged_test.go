@@ -15,11 +15,9 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/base/threshold"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
-	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/wal"
 )
@@ -93,19 +91,6 @@ func TestUpdatesThatReadVectors(t *testing.T) {
 	}
 	c.expect("SELECT count(*) FROM v WHERE n = vector_dims(e) + 2", "40")
 	s.sound()
-}
-
-func TestPatchesAwaitTheProtocol(t *testing.T) {
-	s := openSQL(t, vfs.NewMem())
-	defer closeShard(t, s.Shard)
-	e := NewEngine(s.Shard, EngineOptions{Alone: true, Protocol: func() protocol.Version { return protocol.Patches - 1 }})
-	s.host = session.NewHost(session.Options{Engine: func() (session.Engine, error) { return e, nil }})
-	c := s.session()
-	c.run(wideTable)
-	before := s.log.End()
-	if c.run("UPDATE v SET n = 1"); s.log.End()-before < 40*1200 {
-		t.Errorf("only %d bytes were logged", s.log.End()-before)
-	}
 }
 
 // anchorsStay is the case of the rule that collection keeps the vectors to which a row refers.

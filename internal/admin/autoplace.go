@@ -27,7 +27,7 @@ func autoPlacementProcedure() procedure {
 			if !args[0].IsNull() && !slices.Contains([]autoplace.Mode{autoplace.On, autoplace.Propose, autoplace.Pause}, autoplace.Mode(args[0].AsText())) {
 				return nil, types.Errorf("22023", "invalid mode of automatic placement: %q", args[0].AsText()).WithHint("Give 'on', 'propose' or 'pause'.")
 			}
-			doc, err := p.autoPolicy(ctx)
+			doc, err := p.autoPolicy()
 			if err != nil {
 				return nil, err
 			}
@@ -47,12 +47,11 @@ func autoPlacementProcedure() procedure {
 	}
 }
 
-func (p *Procedures) autoPolicy(ctx context.Context) (doc consensus.Doc[autoplace.Policy], err error) {
+func (p *Procedures) autoPolicy() (doc consensus.Doc[autoplace.Policy], err error) {
 	if p.AutoPlacement == nil {
 		return doc, oneShard("automatic placement")
 	}
-	store, err := p.AutoPlacement(ctx)
-	return autoplace.PolicyIn(store), err
+	return autoplace.PolicyIn(p.AutoPlacement), nil
 }
 
 // autoPlacementFunction is helios.auto_placement(): the policy in force.
@@ -61,7 +60,7 @@ func (p *Procedures) autoPlacementFunction() Function {
 		Name:    "helios.auto_placement",
 		Columns: columns("mode text, table_bytes bigint, group_bytes bigint, busy_accesses_per_minute bigint, rows_per_second bigint"),
 		Rows: func(ctx context.Context, _ []types.Value) ([]types.Row, error) {
-			doc, err := p.autoPolicy(ctx)
+			doc, err := p.autoPolicy()
 			if err != nil {
 				return nil, err
 			}

@@ -185,9 +185,6 @@ func (v *ClusterViews) ask(ctx context.Context, def *view, n nodeInfo) answer {
 		where = " WHERE node_id = " + sql.QuoteLiteral(n.id) + " OR state = '" + copying + "'"
 	}
 	rows, err := v.Ask(ctx, n.sql, def.query(where))
-	if spansDatabases[def.name] && types.CodeOf(err) == "42703" { // a node of release 0.5.0
-		rows, err = v.Ask(ctx, n.sql, def.query(where, databaseColumn, "backlog_rows"))
-	}
 	if err != nil {
 		return answer{err: err}
 	}

@@ -38,8 +38,8 @@ type Procedures struct {
 	Train func(ctx context.Context, info *session.Info, table string, cells int) error
 	// Placements returns what changes the placement and the ranges of tables.
 	Placements func() *router.Placements
-	// AutoPlacement returns the control store, in which the policy of automatic placement is kept.
-	AutoPlacement func(ctx context.Context) (consensus.Store, error)
+	// AutoPlacement is the control store, in which the policy of automatic placement is kept.
+	AutoPlacement consensus.Store
 	// Observers changes the control store's members.
 	Observers Observers
 	// Drill switches the shard of a standby, or every shard if it is "", over and back.

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql/catalog"
@@ -201,15 +200,12 @@ func columns(list string) []catalog.Column {
 	return out
 }
 
-// query asks another node for the rows of a view, columns by name. It reads NULL for the columns that the
-// node lacks.
-func (v *view) query(where string, lacking ...string) string {
+// query asks another node for the rows of a view, columns by name.
+func (v *view) query(where string) string {
 	cols := v.cols()
 	names := make([]string, len(cols))
 	for i, c := range cols {
-		if names[i] = c.Name; slices.Contains(lacking, c.Name) {
-			names[i] = "NULL::text"
-		}
+		names[i] = c.Name
 	}
 	from := "pg_catalog." + v.name
 	if v.alias != 0 {

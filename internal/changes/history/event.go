@@ -132,12 +132,6 @@ type MessageWriter interface {
 	WriteMessage(ctx context.Context, m Message) (hlc.Timestamp, error)
 }
 
-// ErrNoMessages is the error of WriteMessage below the protocol version that it needs.
-func ErrNoMessages(needed int) error {
-	return types.Errorf("55000", "pg_logical_emit_message needs protocol version %d", needed).
-		WithHint("Finish the upgrade. helios.protocol_versions shows the processes that hold it back.")
-}
-
 // CommitLSN returns the position that PostgreSQL's clients see for the commit at a timestamp.
 func CommitLSN(ts hlc.Timestamp) uint64 { return 4 * uint64(ts) }
 

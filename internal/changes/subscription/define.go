@@ -28,9 +28,6 @@ func (m *Manager) Define(ctx context.Context, info *session.Info, stmt *sql.Subs
 		if _, err := publisher(d.s); err != nil {
 			return err
 		}
-		if err := m.Allowed(ctx); err != nil {
-			return err
-		}
 	}
 	var err error
 	switch {

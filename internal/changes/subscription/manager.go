@@ -38,8 +38,6 @@ type Manager struct {
 	Eligible func() bool
 	// Exclusive runs work while no other process of the cluster does.
 	Exclusive func(ctx context.Context, work func(context.Context) error) error
-	// Allowed fails until all processes of the cluster know subscriptions.
-	Allowed func(context.Context) error
 	// Work holds the transactions that a publisher streams before they commit.
 	Work   *exec.Workspace
 	Logger *slog.Logger

@@ -8,7 +8,6 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/changes/feed"
 	"github.com/heliosdb/helios/internal/changes/history"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"
@@ -94,12 +93,9 @@ func (d *decoder) place(c *feed.Commit) {
 	}
 }
 
-// advance moves a slot, with the positions of its last rows once all processes can read those.
+// advance moves a slot, with the positions of its last rows.
 func (s *Server) advance(ctx context.Context, info *session.Info, slot string, d *decoder, to hlc.Timestamp) (hlc.Timestamp, error) {
 	rows := d.positions.behind(to)
-	if s.version() < protocol.Identity {
-		rows = history.RowLSNs{}
-	}
 	return s.pins.AdvanceSlot(ctx, info, slot, to, rows)
 }
 

@@ -15,7 +15,6 @@ import (
 	"github.com/heliosdb/helios/internal/base/retry"
 	"github.com/heliosdb/helios/internal/changes/feed"
 	"github.com/heliosdb/helios/internal/changes/history"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/session"
@@ -26,12 +25,11 @@ import (
 type Server struct {
 	pins    *feed.Pins
 	cluster string
-	version func() protocol.Version // that the cluster has reached
 }
 
 // New returns a Server. The cluster's name determines the system identifier.
-func New(pins *feed.Pins, cluster string, version func() protocol.Version) *Server {
-	return &Server{pins, cluster, version}
+func New(pins *feed.Pins, cluster string) *Server {
+	return &Server{pins, cluster}
 }
 
 // mayReplicate refuses a role that is neither a superuser nor has REPLICATION.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
@@ -86,7 +85,7 @@ func (p *planner) functions() *builtin.Context {
 
 func (p *planner) definer() ddl.Env {
 	first, _ := p.base.RoleByOID(catalog.SuperuserOID)
-	return ddl.Env{User: first.Name, Protocol: protocol.Newest, Bind: plan.Env{Builtin: p.functions()}}
+	return ddl.Env{User: first.Name, Bind: plan.Env{Builtin: p.functions()}}
 }
 
 // placed returns the definitions that stored tables would have with other options.

@@ -9,7 +9,6 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/heliosdb/helios/internal/cluster/placement"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/monitor/workload"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/builtin"
@@ -76,7 +75,7 @@ func define(definitions []sql.Statement, strategy catalog.Strategy) (*catalog.Ca
 	for _, stmt := range definitions {
 		for ddl.Is(stmt) {
 			functions := &builtin.Context{Settings: settings, Labels: cat}
-			change, err := ddl.Apply(cat, stmt, ddl.Env{User: superuser, SearchPath: []string{"public"}, Protocol: protocol.Newest, Bind: plan.Env{Builtin: functions}})
+			change, err := ddl.Apply(cat, stmt, ddl.Env{User: superuser, SearchPath: []string{"public"}, Bind: plan.Env{Builtin: functions}})
 			if stmt = nil; err == nil {
 				if cat = change.Edit.Finish(cat.Version() + 1); change.Rest != nil {
 					stmt = change.Rest

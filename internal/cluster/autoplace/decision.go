@@ -35,7 +35,7 @@ type Decision struct {
 	Options  string    `json:"options"`
 	Reason   string    `json:"reason"`
 	Bytes    int64     `json:"bytes,omitempty"` // the table's size, if the decision rests on that
-	// Again says that Helios has placed the table before. It needs protocol.ManagedPlacement, as Candidates do.
+	// Again says that Helios has placed the table before.
 	Again      bool                `json:"again,omitempty"`
 	Candidates []advisor.Candidate `json:"candidates,omitempty"`
 

@@ -40,9 +40,6 @@ func (d Decision) isHeld() bool { return d.Options == "" && d.State == Waiting }
 
 // hold shows in the log why a table that is due has no placement yet.
 func (r *round) hold(c *candidate, why string) {
-	if !r.Cluster.HasEvidence() { // an older router would take the entry for a change to begin
-		return
-	}
 	if i := slices.IndexFunc(r.heldBefore, func(d Decision) bool { return d.isHeld() && d.Table == c.rel.OID && d.Error == why }); i >= 0 {
 		r.held.Decisions = append(r.held.Decisions, r.heldBefore[i])
 		return

@@ -27,10 +27,6 @@ type Cluster interface {
 	Load(ctx context.Context) (Load, error)
 	// Statements returns what all processes have recorded of a database.
 	Statements(ctx context.Context, database types.OID) ([]workload.Statement, error)
-	// Manages reports whether the cluster has reached protocol.ManagedPlacement.
-	Manages() bool
-	// HasEvidence reports whether it has reached protocol.PlacementEvidence.
-	HasEvidence() bool
 	// FreeBytes returns the disk space that a shard's primary may still fill, or 0 if that is not known.
 	FreeBytes(ctx context.Context, id cluster.ShardID) int64
 	// Begin starts an automatic placement change, and does not wait for it.
@@ -189,7 +185,7 @@ func (r *round) advisorOf(ctx context.Context, database types.OID) (*advisor.Adv
 	}
 	a, err := advisor.New(ctx, advisor.Input{
 		Catalog: in, Statements: statements, Shards: r.shards, ReferenceBytes: max(r.policy.TableBytes/referenceShare, 1), Reserve: r.Reserve,
-		CountsChanges: r.Cluster.HasEvidence(),
+		CountsChanges: true,
 	})
 	r.advisors[database] = a // also after an error, to show that planning has begun
 	return a, err
@@ -242,9 +238,7 @@ func (r *round) record(cause *catalog.Relation, reason string, bytes int64, move
 		if rel.OID == cause.OID {
 			d.Reason, d.Bytes = strings.TrimSpace(reason+" "+m.Reason), bytes
 		}
-		if r.Cluster.Manages() {
-			d.Candidates = m.Candidates
-		}
+		d.Candidates = m.Candidates
 		if r.policy.Mode == Propose {
 			d.State = Proposed
 		}
@@ -296,10 +290,7 @@ func (r *round) begin(ctx context.Context, d *Decision) error {
 	if len(left) == 0 { // the next round ends the decision
 		return nil
 	}
-	next, options := left[0].OID, d.Options
-	if d.Again || r.Cluster.Manages() {
-		options += ", managed = true"
-	}
+	next, options := left[0].OID, d.Options+", managed = true"
 	switch err := r.Cluster.Begin(ctx, next, options, r.policy.RowsPerSecond); {
 	case err == nil:
 		d.enter(Copying, r.now)

@@ -9,7 +9,6 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/monitor/workload"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
@@ -24,7 +23,6 @@ type fake struct {
 	shards     int
 	load       Load
 	resharding bool
-	old        bool // below protocol.ManagedPlacement
 	statements []workload.Statement
 	free       int64 // of each shard's disk
 	refusal    error
@@ -55,7 +53,7 @@ func (f *fake) define(text string) {
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	change, err := ddl.Apply(f.cat, stmt, ddl.Env{User: "root", SearchPath: []string{"public"}, Protocol: protocol.Newest})
+	change, err := ddl.Apply(f.cat, stmt, ddl.Env{User: "root", SearchPath: []string{"public"}})
 	if err != nil {
 		f.t.Fatalf("%s: %v", text, err)
 	}
@@ -91,9 +89,6 @@ func (f *fake) Map() *cluster.Map {
 	return m
 }
 
-func (f *fake) Manages() bool     { return !f.old }
-func (f *fake) HasEvidence() bool { return !f.old }
-
 func (f *fake) FreeBytes(context.Context, cluster.ShardID) int64 { return f.free }
 
 func (f *fake) Statements(context.Context, types.OID) ([]workload.Statement, error) {
@@ -111,7 +106,6 @@ func (f *fake) Begin(_ context.Context, table types.OID, options string, _ int64
 		return err
 	}
 	step := func(s ddl.Step) error {
-		s.Protocol = protocol.Newest
 		change, err := ddl.ApplyStep(f.cat, s, ddl.Env{})
 		if err == nil {
 			f.cat = change.Edit.Finish(f.cat.Version() + 1)

@@ -144,15 +144,3 @@ func TestPartitionsFollowTheirTable(t *testing.T) {
 		f.placed(name, byX)
 	}
 }
-
-// TestEarlierProtocol writes nothing that a router of the release before cannot read.
-func TestEarlierProtocol(t *testing.T) {
-	f := newFake(t, 2000)
-	f.old = true
-	f.reads(1e6, 0)
-	f.after(2, "a done")
-	log, _, _ := LogIn(f.keeper.Store).Load(t.Context())
-	if d := log.Decisions[0]; d.Options != byX || d.Candidates != nil || d.Again || f.table("a").Managed() {
-		t.Errorf("the decision is %+v, and the table has %v", d, f.table("a").Options)
-	}
-}

@@ -45,9 +45,6 @@ func (c *carrier) register(server grpc.ServiceRegistrar) {
 }
 
 func (c *carrier) serve(asker grpc.ServerStream) error {
-	if !c.dialer.o.Enabled() {
-		return status.Error(codes.Unimplemented, "the cluster's protocol version has no detours")
-	}
 	defer c.streams.Add(-1)
 	if c.streams.Add(1) > c.limit {
 		return status.Errorf(codes.ResourceExhausted, "this process carries %d connections already", c.limit)

@@ -33,7 +33,6 @@ type process struct {
 	host    *simworld.Host
 	carrier *carrier
 	dials   atomic.Int64
-	old     atomic.Bool // it neither asks nor carries
 	frozen  atomic.Bool // its SQL port accepts connections, and answers nothing
 	rejects sync.Map    // the addresses that a firewall refuses it
 
@@ -89,7 +88,7 @@ func (m *mesh) start(member Member) *process {
 			return p.host.Dial(ctx, addr)
 		},
 		Credentials: []grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())},
-		Enabled:     func() bool { return !p.old.Load() }, Log: slog.New(slog.DiscardHandler),
+		Log:         slog.New(slog.DiscardHandler),
 	})
 	p.carrier = &carrier{dialer: p.Dialer, limit: streamsMax, abandoned: func(sources []string) {
 		p.mu.Lock()
@@ -272,10 +271,8 @@ func TestSilenceAloneGivesNothingUp(t *testing.T) {
 		fault   func(m *mesh)
 		outages string
 	}{
-		"frozen":      {func(*mesh) {}, ""},
-		"cut off":     {func(m *mesh) { m.cut(true, "ab", "cb") }, "b via "},
-		"old carrier": {func(m *mesh) { m.cut(true, "ab"); m.all["c"].old.Store(true) }, "b via "},
-		"old asker":   {func(m *mesh) { m.cut(true, "ab"); m.all["a"].old.Store(true) }, ""},
+		"frozen":  {func(*mesh) {}, ""},
+		"cut off": {func(m *mesh) { m.cut(true, "ab", "cb") }, "b via "},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inMesh(t, "abc", func(m *mesh) {

@@ -20,9 +20,7 @@ type Options struct {
 	Direct func(ctx context.Context, addr string) (net.Conn, error)
 	// Credentials are what calls to other members show.
 	Credentials []grpc.DialOption
-	// Enabled reports whether this process may ask for detours, and carry them, now.
-	Enabled func() bool
-	Log     *slog.Logger
+	Log         *slog.Logger
 }
 
 // DefaultSilence is the silence of a Dialer until SetSilence is called.
@@ -192,7 +190,7 @@ const surveyEvery = 30 * time.Second
 // look starts an inquiry for each link that has become suspect, and forgets those that nobody uses. A wary dialer
 // surveys its links to all nodes, so that their detours are ready when a commit needs them.
 func (d *Dialer) look() {
-	members, now, enabled, wary := d.members.Load(), time.Now(), d.o.Enabled(), d.wary()
+	members, now, wary := d.members.Load(), time.Now(), d.wary()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if wary && now.Sub(d.surveyed) > surveyEvery {
@@ -208,7 +206,7 @@ func (d *Dialer) look() {
 		_, member := members.byAddr[addr]
 		switch {
 		case l.examined:
-		case (l.suspect() || wary && l.doubtful()) && member && enabled:
+		case (l.suspect() || wary && l.doubtful()) && member:
 			l.examined = true
 			d.threads.Go((&inquiry{Dialer: d, link: l}).run)
 		case l.unused(now):

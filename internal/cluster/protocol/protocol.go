@@ -17,106 +17,17 @@ import (
 // Version numbers the formats and messages that the processes of a cluster share.
 type Version int
 
+// Each feature of this release that the previous one cannot read has a constant of its own, equal to Newest.
+// The next release deletes them with their checks.
 const (
-	// Unannounced is the version of release b9ead5c, whose processes announce nothing.
-	Unannounced Version = 1
-	// Announced adds announcements and format numbers in the control store. A build cannot be
-	// limited to less.
-	Announced Version = 2
-	// PagedMap stores the owners of cells and ranges in pages beside the cluster map.
-	PagedMap Version = 3
-	// Elastic adds the removal of shards, weights, rebalancing, and the pausing and throttling of jobs.
-	Elastic Version = 4
-	// Extensible adds pins and the change stream, functions, triggers, inverted indexes and the
-	// types of text search and extensions.
-	Extensible Version = 5
-	// Migration adds catalog imports, and placement by a vector column without dimensions.
-	Migration Version = 6
-	// Replication adds subscriptions, branches and regions.
-	Replication Version = 7
-	// BulkIndex adds index entries that are logged before their definition commits, and the
-	// fingerprints of a branch's functions and views.
-	BulkIndex Version = 8
-	// Rehash adds tables that stay in one slot when a standalone server is converted, and the
-	// placement step that spreads them.
-	Rehash Version = 9
-	// OutOfLine adds store format 3, which a base backup passes from node to node, and the distance
-	// bound of a vector search.
-	OutOfLine Version = 10
-	// Identity adds catalog fields and change stream marks that keep the identity of tables, rows,
-	// functions and privileges apart from their names and storage.
-	Identity Version = 11
-	// Serializable adds serializable transactions, the modes of table locks, collations, and the
-	// catalog fields of aggregates, exclusion constraints and further types.
-	Serializable Version = 12
-	// Staged adds the staged commit: its GIDs, and the votes of its members.
-	Staged Version = 13
-	// CollationVersions adds version 2 of the collations whose order was wrong, and their refresh.
-	CollationVersions Version = 14
-	// SearchLimits adds the quota of a search, and the report of the rows that its filter has rejected.
-	SearchLimits Version = 14
-	// BalancedReads adds reads from standbys at a snapshot that they have confirmed.
-	BalancedReads Version = 14
-	// ListBlocks adds the blocks in which vector lists are stored.
-	ListBlocks Version = 14
-	// RangeIndexes adds indexes of ranges, and locks of their spans.
-	RangeIndexes Version = 14
-	// StoredExpressions adds helios.stored, and unique indexes that compare by language.
-	StoredExpressions Version = 14
-	// UsedRelations adds the list of the relations that a statement uses.
-	UsedRelations Version = 14
-	// Groups adds automatic placement: groups of tables, relayed statements, and changes that yield to DDL.
-	Groups Version = 14
-	// Repair adds the calls of repairs and of a shard's restore, the rebuilding of global indexes by
-	// REINDEX, and the digests in the global indexes of tables that are placed by zone.
-	Repair Version = 14
-
-	// ParallelMoves adds reshard jobs whose moves run side by side, at rates that follow the shards' clients.
-	ParallelMoves Version = 15
-	// RewriteMarks adds the catalog field by which a restore finds that a table was converted or truncated.
-	RewriteMarks Version = 15
-	// ManagedPlacement adds the option helios.managed, the candidates of placement decisions, and the
-	// requests for recorded statements.
-	ManagedPlacement Version = 15
-	// TrainedCopies adds idle shadows, and cells that are stored by the transaction that places a table by vector.
-	TrainedCopies Version = 15
-	// Detours adds the connections that a third process carries around a cut link.
-	Detours Version = 15
-	// BackgroundLabels adds the label of background requests to the statement context, and helios.await_turn.
-	BackgroundLabels Version = 16
-	// FilterOrders adds the setting helios.vector_orders, which routers forward to shards.
-	FilterOrders Version = 16
-
-	// PlacementEvidence adds the counts of changed values to recorded statements, and placement decisions that wait
-	// for statements.
-	PlacementEvidence Version = 16
-
-	// Dependencies has DROP and RENAME follow the catalog's dependency graph.
-	Dependencies Version = 16
-
-	// Events adds the events by which a replication slot delivers each change in order, and logical messages.
-	Events Version = 17
-	// Patches adds the updates that refer to their unchanged vectors, in the log and in store format 4.
-	Patches Version = 17
-	// Rechecks adds the runs of an UPDATE or DELETE that hold their rows, and the marks of rows that updates move.
-	Rechecks Version = 17
-	// CopiedHorizons adds the meta row in which the target of a move keeps the garbage horizon of its source.
-	CopiedHorizons Version = 17
-
-	// DeferredRows adds the rivals of a search, and the report of the rows that they have beaten.
-	DeferredRows Version = 18
-
-	// KeptLocks adds the rollback to a savepoint that keeps the locks.
-	KeptLocks Version = 19
-
-	// KeptSnapshots adds helios.refresh_held, after which a statement runs again at its snapshot.
-	KeptSnapshots Version = 20
-
 	// Oldest is the version of the previous release, and the lowest with which this build shares a cluster.
 	Oldest Version = 20
 	// Newest is the highest version that this build supports.
 	Newest Version = 21
 )
+
+// unannounced stands for the version of a node that has only registered, or is of release 0.1.0.
+const unannounced Version = 1
 
 // Key is where the control store keeps the Cluster.
 const Key = "protocol"
@@ -166,7 +77,7 @@ func (c Cluster) Admit(supported Version) error {
 }
 
 // Announce returns the cluster after a process has announced itself at time now. nodes are the IDs
-// of all registered nodes: one without an announcement counts as Unannounced, and a node that is
+// of all registered nodes: one without an announcement holds the version, and a node that is
 // not among them no longer counts.
 func (c Cluster) Announce(name string, p Process, nodes []string, now time.Time) (Cluster, error) {
 	if err := c.Admit(p.Protocol); err != nil {
@@ -174,7 +85,7 @@ func (c Cluster) Announce(name string, p Process, nodes []string, now time.Time)
 	}
 	all := make(map[string]Process, len(c.Processes)+1)
 	for _, id := range nodes {
-		all[id] = Process{Kind: Node, Protocol: Unannounced}
+		all[id] = Process{Kind: Node, Protocol: unannounced}
 	}
 	for other, known := range c.Processes {
 		if known.Kind == Router && now.Sub(known.Renewed) < RouterExpiry || known.Kind == Node && slices.Contains(nodes, other) {
@@ -189,7 +100,7 @@ func (c Cluster) Announce(name string, p Process, nodes []string, now time.Time)
 	for _, other := range all {
 		lowest = min(lowest, other.Protocol)
 	}
-	return Cluster{Version: max(c.Version, lowest), Processes: all}, nil
+	return Cluster{Version: max(c.Version, lowest, Oldest), Processes: all}, nil
 }
 
 // Equal reports whether two states have the same version and announcements.

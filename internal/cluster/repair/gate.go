@@ -154,11 +154,5 @@ func (g *Gate) read(ctx context.Context, m *cluster.Map, step Step) (passed bool
 			serving = append(serving, l)
 		}
 	}
-	if status.passed(step, serving) {
-		return true, nil
-	}
-	if err = requireProtocol(ctx, g.store); err != nil && types.CodeOf(err) == "55000" {
-		return true, nil
-	}
-	return false, err
+	return status.passed(step, serving), nil
 }

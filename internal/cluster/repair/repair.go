@@ -12,7 +12,6 @@ import (
 	"github.com/heliosdb/helios/internal/base/optional"
 	"github.com/heliosdb/helios/internal/base/retry"
 	"github.com/heliosdb/helios/internal/changes/pgclient"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -36,13 +35,12 @@ type Shards interface {
 
 // Options connect a Repairer to its router.
 type Options struct {
-	Store    consensus.Store
-	Logger   *slog.Logger
-	Map      func() *cluster.Map
-	Catalog  func() *catalog.Catalog
-	Protocol func() protocol.Version // as last read
-	Shards   Shards
-	Nodes    Nodes
+	Store   consensus.Store
+	Logger  *slog.Logger
+	Map     func() *cluster.Map
+	Catalog func() *catalog.Catalog
+	Shards  Shards
+	Nodes   Nodes
 
 	// Connect opens a session of this router in a database. A role's session has no way to other
 	// privileges than that role's. The role "" is a superuser, whose session refuses user code.
@@ -166,10 +164,10 @@ func (r *Repairer) Plan(ctx context.Context) ([]Finding, error) {
 	return withoutEqual(found), err
 }
 
-// Check compares what spans shards, apart from the indexes. It reports what is equal, too, and nothing
-// below protocol version 14. diverged says that the shards' catalogs differ, so that no table was compared.
+// Check compares what spans shards, apart from the indexes. It reports what is equal, too.
+// diverged says that the shards' catalogs differ, so that no table was compared.
 func (r *Repairer) Check(ctx context.Context) (found []Finding, diverged bool, err error) {
-	if len(r.o.Map().Shards) < 2 || r.o.Protocol() < protocol.Repair {
+	if len(r.o.Map().Shards) < 2 {
 		return nil, false, nil
 	}
 	found, err = r.compare(ctx, []Step{Catalog, References, Constraints, Sequences})
@@ -290,14 +288,5 @@ func (r *Repairer) ready(ctx context.Context) error {
 			return types.Errorf("55000", "shard %d is being restored", s.ID).WithHint("Complete helios restore --shard %d.", s.ID)
 		}
 	}
-	return requireProtocol(ctx, r.o.Store)
-}
-
-func requireProtocol(ctx context.Context, store consensus.Store) error {
-	now, _, err := consensus.At[protocol.Cluster](store, protocol.Key).Load(ctx)
-	if err == nil && now.Version < protocol.Repair {
-		return types.Errorf("55000", "a repair needs protocol version %d, and the cluster uses version %d", protocol.Repair, now.Version).
-			WithHint("Finish the upgrade. helios.protocol_versions shows the processes that hold it back.")
-	}
-	return err
+	return nil
 }

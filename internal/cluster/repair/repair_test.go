@@ -13,7 +13,6 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/ha"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -69,8 +68,6 @@ func newFixture(t *testing.T) *fixture {
 	f := &fixture{t: t, store: consensus.NewFake().Client("router"), steps: map[Step]func() ([]Finding, error){}}
 	f.m = &cluster.Map{Shards: []cluster.Shard{{ID: 1, State: cluster.Active, Primary: "s1a", Term: 1}, {ID: 2, State: cluster.Active, Primary: "s2a", Term: 1}}}
 	cat, _, err := catalog.Bootstrap("db", "helios", "")
-	f.must(err)
-	_, err = consensus.At[protocol.Cluster](f.store, protocol.Key).Update(t.Context(), func(c *protocol.Cluster) error { c.Version = protocol.Repair; return nil })
 	f.must(err)
 	f.Repairer = New(Options{
 		Store: f.store, Logger: slog.New(slog.DiscardHandler), Shards: f,

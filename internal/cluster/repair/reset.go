@@ -137,9 +137,6 @@ func (r *Repairer) close(ctx context.Context, id cluster.ShardID, at uint64) (te
 	case len(m.Shards) == 1:
 		return 0, types.Errorf("0A000", "the only shard of a cluster cannot be replaced").WithHint("Start a new cluster, and restore the whole backup.")
 	}
-	if err := requireProtocol(ctx, r.o.Store); err != nil {
-		return 0, err
-	}
 	successor, err := r.emptyNode(ctx, s)
 	for limit := time.Now().Add(startWait); err != nil && !errors.Is(err, errHasData) && time.Now().Before(limit) && retry.Sleep(ctx, 200*time.Millisecond) == nil; {
 		s, _ = r.o.Map().Shard(id)

@@ -15,13 +15,11 @@ import (
 
 // Statements and snapshots.
 const (
-	SetContext   = "SELECT helios.ctx($1)"
-	Snapshot     = "SELECT helios.snapshot($1)"
-	HoldSnapshot = "SELECT helios.hold_snapshot($1, $2)"
-	WaitWriters  = "SELECT helios.wait_writers($1)"
-	// AwaitSnapshot needs protocol.BalancedReads.
-	AwaitSnapshot = "SELECT helios.await_snapshot($1, $2)"
-	// ReadDefinition needs protocol.Serializable.
+	SetContext     = "SELECT helios.ctx($1)"
+	Snapshot       = "SELECT helios.snapshot($1)"
+	HoldSnapshot   = "SELECT helios.hold_snapshot($1, $2)"
+	WaitWriters    = "SELECT helios.wait_writers($1)"
+	AwaitSnapshot  = "SELECT helios.await_snapshot($1, $2)"
 	ReadDefinition = "SELECT helios.read_definition($1)"
 )
 
@@ -63,7 +61,7 @@ const (
 	AdvisoryCheck  = "SELECT helios.advisory_check()"
 )
 
-// AwaitTurn returns once a shard's scheduler admits more background requests. It needs protocol.BackgroundLabels.
+// AwaitTurn returns once a shard's scheduler admits more background requests.
 const AwaitTurn = "SELECT helios.await_turn()"
 
 // The catalog and definitions.
@@ -115,12 +113,11 @@ const (
 
 // The change stream.
 const (
-	PinState   = "SELECT helios.pin_state()"
-	LockPin    = "SELECT helios.lock_pin($1)"
-	WritePin   = "SELECT helios.write_pin($1, $2)"
-	OpenWindow = "SELECT helios.open_window($1)"
-	ReadWindow = "SELECT helios.read_window()"
-	// WriteMessage needs protocol.Events.
+	PinState     = "SELECT helios.pin_state()"
+	LockPin      = "SELECT helios.lock_pin($1)"
+	WritePin     = "SELECT helios.write_pin($1, $2)"
+	OpenWindow   = "SELECT helios.open_window($1)"
+	ReadWindow   = "SELECT helios.read_window()"
 	WriteMessage = "SELECT helios.write_message($1, $2)"
 )
 

@@ -31,8 +31,7 @@ type Context struct {
 	// AnyNode lets a standby answer, with a snapshot at or above Floor.
 	AnyNode bool
 	Floor   hlc.Timestamp
-	// Balanced makes a standby refuse unless it has applied the ownership version (T31). It needs
-	// protocol.BalancedReads.
+	// Balanced makes a standby refuse unless it has applied the ownership version (T31).
 	Balanced bool
 	// Above is a timestamp that the shard's later commits must exceed (T1).
 	Above hlc.Timestamp
@@ -43,7 +42,7 @@ type Context struct {
 	// Replanned permits DDL after Schema, which is then concurrent with the statement (T22).
 	Replanned bool
 	// Uses lists the catalog.Dependencies of the client's statement. It permits DDL after Schema that does not
-	// concern them (T22), and needs protocol.UsedRelations.
+	// concern them (T22).
 	Uses []types.OID
 	// Continues marks a later part of a statement that may have written on this shard. The part
 	// reads the rows as they were before the statement.
@@ -55,42 +54,39 @@ type Context struct {
 	// ShortLockWait bounds lock waits, because the transaction may be prepared on other shards already.
 	ShortLockWait bool
 	// SkipLocked is a table whose rows the shard may leave out while other transactions hold them FOR
-	// SHARE or more strongly, or 0. It needs protocol.Identity.
+	// SHARE or more strongly, or 0.
 	SkipLocked types.OID
 	// Serializable makes the shard record the statement's reads, and validate them against
-	// SerialSnapshot at the commit (T27). It needs protocol.Serializable.
+	// SerialSnapshot at the commit (T27).
 	Serializable   bool
 	SerialSnapshot hlc.Timestamp
 	// ChecksKeys marks a statement of a serializable transaction whose reads count only if it fails.
 	ChecksKeys bool
 	// Base is the catalog version on which the transaction's own definitions build, and FirstOID the
-	// first number that a definition draws (T22). They need protocol.Serializable.
+	// first number that a definition draws (T22).
 	Base     uint64
 	FirstOID types.OID
-	// Groups are the numbers that place the groups which a definition founds, in their order. They need
-	// protocol.Groups.
+	// Groups are the numbers that place the groups which a definition founds, in their order.
 	Groups []uint32
 
 	Explain string  // options of EXPLAIN ANALYZE; "" for a plain run
 	Recall  float64 // target of vector index searches; 0 for helios.recall_target
 	Bound   float64 // distance within which the router has enough rows; 0 for none
 	// Refusals asks a filtered search to report so many of the nearest rows that it has rejected, in
-	// RefusedParameter. It needs protocol.SearchLimits.
+	// RefusedParameter.
 	Refusals int
-	// Quota lets a search by an index return only so many of its nearest rows. It needs
-	// protocol.SearchLimits.
+	// Quota lets a search by an index return only so many of its nearest rows.
 	Quota int
 	// Rivals, unless nil, lets a search by an index defer the rows that they beat, and report those in
-	// DeferredParameter. It needs protocol.DeferredRows.
+	// DeferredParameter.
 	Rivals deferral.Rivals
 
-	// Background marks a request that no client waits for, which the shard charges to its scheduler. It needs
-	// protocol.BackgroundLabels.
+	// Background marks a request that no client waits for, which the shard charges to its scheduler.
 	Background bool
 
 	// Holds makes a statement that changes or locks rows go on after a changed row, and report it in recheck.Parameter.
 	// With HeldSince it passes over one that has not arrived after that time. MovesRows says that the rows which the
-	// statement deletes or inserts are those that an update moves. They need protocol.Rechecks.
+	// statement deletes or inserts are those that an update moves.
 	Holds     bool
 	HeldSince hlc.Timestamp
 	MovesRows bool
@@ -98,13 +94,13 @@ type Context struct {
 	Whole bool
 	// OnlyNew restricts the rows that it passes over to those which did not exist at HeldSince.
 	OnlyNew bool
-	// KeepsLocks precedes a ROLLBACK TO after which a statement runs again. It needs protocol.KeptLocks.
+	// KeepsLocks precedes a ROLLBACK TO after which a statement runs again.
 	KeepsLocks bool
 
-	// Order places the statement's changes of published tables in the change stream. It needs protocol.Events.
+	// Order places the statement's changes of published tables in the change stream.
 	Order Order
 
-	// Relay is the request with which the statement runs as its client's, or "". It needs protocol.Groups.
+	// Relay is the request with which the statement runs as its client's, or "".
 	// The shard's session takes it off with CutRelay, so Parse does not know it.
 	Relay string
 }

@@ -22,9 +22,6 @@ func (d *Driver) Balancer(ctx context.Context) (reshard.Balancer, error) {
 
 // SetBalancer stores the settings of the automatic balancer. A job that it has started continues.
 func (d *Driver) SetBalancer(ctx context.Context, b reshard.Balancer) error {
-	if err := d.requireElastic(ctx); err != nil {
-		return err
-	}
 	_, err := balancerDoc(d.o.Store).Update(ctx, func(stored *reshard.Balancer) error {
 		*stored = b
 		return nil

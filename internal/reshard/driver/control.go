@@ -9,7 +9,6 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/base/retry"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/reshard"
 )
 
@@ -42,9 +41,6 @@ func (v *mover) applyControls(ctx context.Context, job *reshard.Job, m *reshard.
 		}
 		return errPaused
 	}
-	if ok, _ := v.elastic(ctx); !ok { // the target may not have the function
-		return nil
-	}
 	limit := int64(head.Limit.MBPerSecond()) * 1e6
 	if v.blocking {
 		limit = 0
@@ -73,9 +69,6 @@ func (v *mover) backgroundRate(ctx context.Context, job *reshard.Job, m *reshard
 	}
 	if err != nil || v.blocking || rate == 0 {
 		return 0
-	}
-	if ok, _ := v.reached(ctx, protocol.Extensible); !ok {
-		return 0 // a shard may not accept the argument
 	}
 	least := int64(reshard.DefaultRate) * 1e6
 	return max(rate, least)

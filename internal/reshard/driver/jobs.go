@@ -83,9 +83,6 @@ func (d *Driver) Abort(ctx context.Context) error {
 
 // SetPaused pauses or resumes the unfinished job, and does not wait for its driver.
 func (d *Driver) SetPaused(ctx context.Context, paused bool) error {
-	if err := d.requireElastic(ctx); err != nil {
-		return err
-	}
 	return d.updateControls(ctx, func(j *jobHead) {
 		switch {
 		case !j.Parallel: // a driver of an earlier release refuses fields that it does not know
@@ -100,9 +97,6 @@ func (d *Driver) SetPaused(ctx context.Context, paused bool) error {
 
 // SetLimit changes the rate limit of the unfinished job, including the copy that is running.
 func (d *Driver) SetLimit(ctx context.Context, limit reshard.Rate) error {
-	if err := d.requireElastic(ctx); err != nil {
-		return err
-	}
 	return d.updateControls(ctx, func(j *jobHead) { j.Limit = limit })
 }
 

@@ -208,9 +208,6 @@ func (j *joiner) admit(ctx context.Context, yielded uint64) error {
 // map, checks that the locks are still held, and returns that map's version. A non-zero yielded is the version that
 // the map must have before. Prepare clears the mark of a failed attempt.
 func (j *joiner) fence(ctx context.Context, conn *remote.Conn, yielded uint64) (uint64, error) {
-	if ok, err := j.elastic(ctx); err != nil || !ok { // older processes cannot read the mark
-		return yielded, err
-	}
 	m, err := j.editShardsAt(ctx, yielded, func(s *cluster.Shard) { s.Yielding = s.Yielding || s.ID == j.to })
 	if err != nil {
 		return 0, err

@@ -7,7 +7,6 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/reshard"
 	"github.com/heliosdb/helios/types"
 )
@@ -16,12 +15,9 @@ import (
 // and state. A smaller number of shards removes those with the highest numbers; a larger one adds the
 // lowest unused numbers.
 func (d *Driver) resolve(ctx context.Context, r reshard.Request) (reshard.Job, *cluster.Map, error) {
-	job := reshard.Job{Goal: r.Goal, Streams: r.Streams, Limit: r.Limit}
+	job := reshard.Job{Goal: r.Goal, Streams: r.Streams, Limit: r.Limit, Parallel: true}
 	m, _, err := consensus.ClusterMap(d.o.Store).Load(ctx)
 	if err != nil {
-		return job, nil, err
-	}
-	if job.Parallel, err = d.reached(ctx, protocol.ParallelMoves); err != nil {
 		return job, nil, err
 	}
 	for i, s := range m.Shards {
@@ -46,9 +42,6 @@ func (d *Driver) resolve(ctx context.Context, r reshard.Request) (reshard.Job, *
 	addsLowest := len(job.Shards) > 0 && slices.Min(job.Shards) < m.Lowest().ID
 	if job.Goal.IsZero() && job.Limit == 0 && !addsLowest {
 		return job, m, nil
-	}
-	if err := d.requireElastic(ctx); err != nil {
-		return job, nil, err
 	}
 	if err := d.o.Renew(ctx); err != nil {
 		return job, nil, err
@@ -133,20 +126,4 @@ func checkGoal(m *cluster.Map, goal reshard.Goal, zones reshard.Zones) error {
 		}
 	}
 	return nil
-}
-
-// reached reports whether every process of the cluster supports a protocol version.
-func (d *Driver) reached(ctx context.Context, version protocol.Version) (bool, error) {
-	now, _, err := consensus.At[protocol.Cluster](d.o.Store, protocol.Key).Load(ctx)
-	return now.Version >= version, err
-}
-
-func (d *Driver) elastic(ctx context.Context) (bool, error) { return d.reached(ctx, protocol.Elastic) }
-
-func (d *Driver) requireElastic(ctx context.Context) error {
-	if ok, err := d.elastic(ctx); ok || err != nil {
-		return err
-	}
-	return types.Errorf("55000", "this operation needs protocol version %d", protocol.Elastic).
-		WithHint("Upgrade the processes for which helios.protocol_versions shows less.")
 }

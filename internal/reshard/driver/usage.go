@@ -15,9 +15,6 @@ import (
 
 // Measure returns the cost of each unit: the bytes of its rows, or its accesses in the last minute.
 func (d *Driver) Measure(ctx context.Context, by reshard.Measure) (reshard.Weights, error) {
-	if err := d.requireElastic(ctx); err != nil {
-		return nil, err
-	}
 	return d.measure(ctx, by)
 }
 
@@ -62,9 +59,6 @@ func (d *Driver) eachLine(ctx context.Context, query string, parse func(line str
 
 // HotKeys returns the shard keys with the most accesses in the last minute, at most limit.
 func (d *Driver) HotKeys(ctx context.Context, limit int) ([]reshard.KeyUsage, error) {
-	if err := d.requireElastic(ctx); err != nil {
-		return nil, err
-	}
 	counts := map[reshard.KeyUsage]int64{}
 	err := d.eachLine(ctx, "SELECT helios.accesses()", func(line string) error {
 		var k reshard.KeyUsage

@@ -97,10 +97,7 @@ func (c *copier) attempt(ctx context.Context, streams int) error {
 	if err != nil {
 		return err
 	}
-	pieces, err := piecesOfGrids(grids, streams, tail)
-	if err != nil {
-		return err
-	}
+	pieces := piecesOfGrids(grids, streams)
 	release, err := shard.AdoptLists(ctx, c.target.o.Shard, c.units, rangeReader{client, fence}.read)
 	if err == nil {
 		err = c.fetch(ctx, client, fence, append(pieces, piecesOfRanges(events)...), streams)
@@ -119,9 +116,6 @@ func (c *copier) attempt(ctx context.Context, streams int) error {
 // keepHorizon makes the target refuse the snapshots that the fetched versions cannot answer.
 func (c *copier) keepHorizon(ctx context.Context) error {
 	t := c.target
-	if t.o.KeepsHorizons != nil && !t.o.KeepsHorizons() {
-		return nil
-	}
 	select {
 	case t.raising <- struct{}{}:
 		defer func() { <-t.raising }()

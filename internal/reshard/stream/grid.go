@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
@@ -15,12 +14,10 @@ import (
 )
 
 // One Copy call can ask for a grid of tables and units in the place of a key range. The source then sends those
-// pairs that have rows. A source that can do so says it in the header of its tail, so the two nodes agree for each
-// connection, whatever their releases.
-const (
-	gridsOffered = "helios-grids"    // header of a tail
-	gridWanted   = "helios-grid-bin" // metadata of a Copy call: unitgrid.Grid.Encode
-)
+// pairs that have rows.
+//
+// gridWanted is the metadata of such a call: unitgrid.Grid.Encode.
+const gridWanted = "helios-grid-bin"
 
 // piece is what one Copy call fetches: a key range, or a grid if that is not nil.
 type piece struct {
@@ -36,11 +33,10 @@ func piecesOfRanges(ranges [][2][]byte) []piece {
 	return out
 }
 
-// piecesOfGrids divides grids among parallel streams, in the form that the source of a tail understands.
-func piecesOfGrids(grids []unitgrid.Grid, streams int, tail grpc.ClientStream) (out []piece, err error) {
-	header, err := tail.Header()
+// piecesOfGrids divides grids among parallel streams.
+func piecesOfGrids(grids []unitgrid.Grid, streams int) (out []piece) {
 	for _, g := range grids {
-		if onePair := len(g.Tables)*len(g.Units) <= 1; onePair || len(header.Get(gridsOffered)) == 0 { // a key range says it all
+		if len(g.Tables)*len(g.Units) <= 1 { // a key range says it all
 			out = append(out, piecesOfRanges(unitgrid.Ranges(g.All()))...)
 			continue
 		}
@@ -48,7 +44,7 @@ func piecesOfGrids(grids []unitgrid.Grid, streams int, tail grpc.ClientStream) (
 			out = append(out, piece{grid: part.Encode()})
 		}
 	}
-	return out, err
+	return out
 }
 
 // context returns the context of the piece's Copy call.
@@ -58,9 +54,6 @@ func (p piece) context(ctx context.Context) context.Context {
 	}
 	return metadata.AppendToOutgoingContext(ctx, gridWanted, string(p.grid))
 }
-
-// offerGrids sets the header of a tail. If that fails, the target asks for key ranges.
-func offerGrids(ctx context.Context) { _ = grpc.SetHeader(ctx, metadata.Pairs(gridsOffered, "1")) }
 
 // requestedRanges returns the key ranges that a Copy call has yet to send, in ascending order.
 func requestedRanges(ctx context.Context, s *shard.Shard, req *rpc.CopyRequest) ([][2][]byte, error) {

@@ -109,7 +109,6 @@ func (s *source) Tail(req *rpc.TailRequest, wire grpc.ServerStreamingServer[rpc.
 	if err != nil {
 		return err
 	}
-	offerGrids(wire.Context())
 	name := readerName(wire.Context())
 	defer s.retention.Open(name, s.shard.Applied())()
 	tail, err := shard.NewTail(s.shard, unitsOf(req.GetMoving()))

@@ -50,7 +50,7 @@ type Target struct {
 	}
 }
 
-// TargetOptions connect a Target to its node. All fields but Scheduler and KeepsHorizons are required.
+// TargetOptions connect a Target to its node. All fields but Scheduler are required.
 type TargetOptions struct {
 	Cluster string // the cluster's name, which sources check
 	Shard   *shard.Shard
@@ -62,8 +62,6 @@ type TargetOptions struct {
 	Durable func() wal.LSN
 	// Scheduler is charged with the copied bytes. It may be nil.
 	Scheduler *throttle.Scheduler
-	// KeepsHorizons reports whether all nodes can store the garbage horizon of a copy's source. Nil stands for true.
-	KeepsHorizons func() bool
 }
 
 // NewTarget returns a Target without copies. Copies that it starts end when ctx does.

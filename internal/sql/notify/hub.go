@@ -29,7 +29,6 @@ type Hub struct {
 	HeldMax int
 
 	source   Source
-	allowed  func(context.Context) error
 	start    chan Cursor // from Listen to Run
 	advanced Signal      // position has changed
 
@@ -49,15 +48,12 @@ type topic struct {
 	channel  string
 }
 
-// NewHub returns a hub. allowed refuses notifications while the cluster's protocol version lacks them.
-func NewHub(source Source, allowed func(context.Context) error) *Hub {
-	h := &Hub{HeldMax: maxHeldBytes, source: source, allowed: allowed, start: make(chan Cursor, 1)}
+// NewHub returns a hub.
+func NewHub(source Source) *Hub {
+	h := &Hub{HeldMax: maxHeldBytes, source: source, start: make(chan Cursor, 1)}
 	h.mu.topics, h.mu.waiting = map[topic]map[*Listener]hlc.Timestamp{}, map[*Listener]bool{}
 	return h
 }
-
-// Allowed returns an error if sessions may not listen or notify yet.
-func (h *Hub) Allowed(ctx context.Context) error { return h.allowed(ctx) }
 
 // Run delivers notifications until ctx ends.
 func (h *Hub) Run(ctx context.Context) {

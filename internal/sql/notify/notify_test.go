@@ -108,7 +108,7 @@ type script struct {
 
 func newScript(t *testing.T) *script {
 	s := &script{windows: make(chan Window)}
-	s.Hub = NewHub(func(context.Context) (Cursor, hlc.Timestamp, error) { return s, s.now, nil }, nil)
+	s.Hub = NewHub(func(context.Context) (Cursor, hlc.Timestamp, error) { return s, s.now, nil })
 	var running sync.WaitGroup
 	running.Go(func() { s.Run(t.Context()) })
 	t.Cleanup(running.Wait)

@@ -13,25 +13,17 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
-	"github.com/heliosdb/helios/internal/net/auth"
-	"github.com/heliosdb/helios/internal/test/sample"
 )
 
 // TestRollingUpgrade takes a cluster from the protocol version of the last release to the newest, one
 // process at a time, while clients move money, define tables and change their placement. No
-// acknowledged write may be lost, and new formats may appear only after the last process has been
-// upgraded. Three runs in five start from an earlier release, or from the oldest version that can be
-// upgraded in this way.
+// acknowledged write may be lost, and the version may rise only after the last process has been upgraded.
 //
 // The old binary is this one under --max-protocol, or the one of the last release that HELIOS_OLD names.
 func TestRollingUpgrade(t *testing.T) {
-	old, newest := protocol.ParallelMoves, protocol.Newest
-	if os.Getenv("HELIOS_OLD") == "" {
-		old = []protocol.Version{protocol.Announced, old, protocol.OutOfLine, old, protocol.Staged}[sample.Number(t)%5]
-	}
-	u := &upgrade{cluster: &cluster{t: t, dir: t.TempDir(), port: freePorts(t, 60)}, online: old >= protocol.Elastic}
+	old, newest := protocol.Oldest, protocol.Newest
+	u := &upgrade{cluster: &cluster{t: t, dir: t.TempDir(), port: freePorts(t, 60)}}
 	guard(t, u.dir)
 	t.Cleanup(u.end)
 	t.Setenv("HELIOS_SHARDS", "2")
@@ -61,17 +53,10 @@ func TestRollingUpgrade(t *testing.T) {
 		}
 		u.restart(shard + "a")
 	}
-	u.expect(fmt.Sprintf("cluster %d: router %[1]d, node %d, node %[2]d, node %[2]d, node %[2]d", old, newest), old >= protocol.PagedMap)
-	if old < protocol.Identity {
-		u.expectStorageIDs(0)
-	}
-	if !u.online {
-		oneError(t, "needs protocol version", "placement", "plan", "ledger", "strategy = 'single'", "--url", u.url)
-	}
+	u.expect(fmt.Sprintf("cluster %d: router %[1]d, node %d, node %[2]d, node %[2]d, node %[2]d", old, newest))
 	u.restart("router")
-	u.expect(fmt.Sprintf("cluster %d: router %[1]d, node %[1]d, node %[1]d, node %[1]d, node %[1]d", newest), true)
+	u.expect(fmt.Sprintf("cluster %d: router %[1]d, node %[1]d, node %[1]d, node %[1]d, node %[1]d", newest))
 	u.changeTables()
-	u.expectStorageIDs(1)
 
 	u.load.stop()
 	u.load.check("connection", "40001", "40003", "57P01", "57P03", "08006")
@@ -85,9 +70,6 @@ func TestRollingUpgrade(t *testing.T) {
 	u.sound()
 	t.Logf("transactions=%d %s", u.load.done.Load(), u.load.failures())
 
-	if old == newest {
-		return
-	}
 	_, errs, code := command(t, "router", "--config", filepath.Join(u.dir, "cluster.yaml"), "--cluster-secret-file", filepath.Join(u.dir, "secret"),
 		"--listen", "127.0.0.1:0", "--max-protocol", fmt.Sprint(old))
 	if want := fmt.Sprintf("the cluster uses protocol version %d, but this process supports only up to %d", newest, old); code != 1 || !strings.Contains(errs, want) {
@@ -99,8 +81,7 @@ func TestRollingUpgrade(t *testing.T) {
 type upgrade struct {
 	*cluster
 	load   *load
-	online bool // placement changes are permitted
-	tables int  // range-placed ones made so far: each changes the map
+	tables int // range-placed ones made so far: each changes the map
 }
 
 // restart replaces one process, waits until the cluster is whole and the load goes on, and
@@ -125,15 +106,6 @@ func (u *upgrade) restart(name string) {
 	u.changeTables()
 }
 
-// expectStorageIDs requires that some tables have storage apart from their OIDs, or for 0 that none has.
-func (u *upgrade) expectStorageIDs(least int) {
-	u.t.Helper()
-	n := value[int](u.t, connect(u.t, u.url), "SELECT count(*) FROM pg_class WHERE relname LIKE 'ranged%' AND relkind = 'r' AND relfilenode <> oid")
-	if n < least || least == 0 && n > 0 {
-		u.t.Errorf("%d tables have a storage id of their own", n)
-	}
-}
-
 // changeTables adds a table, and places it again in a transaction and online.
 func (u *upgrade) changeTables() {
 	u.t.Helper()
@@ -143,9 +115,7 @@ func (u *upgrade) changeTables() {
 	mustExec(u.t, conn, "INSERT INTO "+table+" SELECT generate_series(1, 30)")
 	mustExec(u.t, conn, "ALTER TABLE "+table+" SET (helios.split_at = '5, 15, 25')")
 	mustExec(u.t, conn, "ALTER TABLE "+table+" ADD r float8 DEFAULT random()")
-	if u.online {
-		mustExec(u.t, conn, "CALL helios.alter_placement('"+table+"', $$split_at = '12'$$)")
-	}
+	mustExec(u.t, conn, "CALL helios.alter_placement('"+table+"', $$split_at = '12'$$)")
 	u.tables++
 	u.loadAndPurge(conn)
 }
@@ -164,28 +134,12 @@ func (u *upgrade) loadAndPurge(conn *pgx.Conn) {
 	mustExec(u.t, conn, fmt.Sprintf("INSERT INTO loaded SELECT generate_series(1, %d)", rows))
 }
 
-// expect compares helios.protocol_versions, and whether the control store has pages of the map.
-func (u *upgrade) expect(versions string, paged bool) {
+// expect compares helios.protocol_versions.
+func (u *upgrade) expect(versions string) {
 	u.t.Helper()
 	got := value[string](u.t, connect(u.t, u.url),
 		"SELECT 'cluster ' || max(cluster_protocol) || ': ' || string_agg(kind || ' ' || protocol, ', ' ORDER BY name) FROM helios.protocol_versions")
 	if got != versions {
 		u.t.Errorf("got %s, want %s", got, versions)
-	}
-	secret, err := os.ReadFile(filepath.Join(u.dir, "secret"))
-	if err != nil {
-		u.t.Fatal(err)
-	}
-	proof, err := auth.Proof(string(secret))
-	if err != nil {
-		u.t.Fatal(err)
-	}
-	store, err := consensus.Credentials{Token: proof}.Dial([]string{fmt.Sprint("127.0.0.1:", u.port)}, "helios")
-	if err != nil {
-		u.t.Fatal(err)
-	}
-	defer store.Close()
-	if pages, err := store.List(u.t.Context(), "map/"); err != nil || len(pages) > 0 != paged {
-		u.t.Errorf("the map has %d pages, %v; want paged = %v", len(pages), err, paged)
 	}
 }

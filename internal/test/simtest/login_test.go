@@ -29,7 +29,7 @@ func (c *scenario) login(addr, role, password string) error {
 // TestPasswordAtCutRouter changes a password while a router misses more and more of the nodes. Any node that it
 // still reaches tells it of the change. The cluster has no detours, by which that node would lead to the others.
 func TestPasswordAtCutRouter(t *testing.T) {
-	playShape(t, shape{shards: 2, nodes: 2, routers: 2, mode: ha.SemiSync, older: true}, func(c *scenario) {
+	playShape(t, shape{shards: 2, nodes: 2, routers: 2, mode: ha.SemiSync, direct: true}, func(c *scenario) {
 		other := &scenario{sim: c.sim, w: c.w, conn: c.session(1)}
 		defer other.close()
 		c.run("CREATE ROLE app LOGIN PASSWORD 'first'")

@@ -20,7 +20,7 @@ type outbox struct {
 	sent []*write
 }
 
-// hasOutbox reports whether the run has an outbox. Below protocol.Events its transactions fail at their first message.
+// hasOutbox reports whether the run has an outbox.
 func (s *sim) hasOutbox() bool {
 	return s.shape.sharded() && slices.Contains([]uint64{2, 12, 14}, s.seed%16)
 }
@@ -88,9 +88,7 @@ func (o *outbox) check(ctx context.Context, conn *pgconn.PgConn) error {
 		return err
 	}
 	events, err := readOutbox(ctx, conn)
-	if o.w.sim.excusesLostSlot(err) {
-		return nil
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
 	for _, x := range o.sent {

@@ -264,7 +264,7 @@ func TestFailoverToLaggingStandby(t *testing.T) {
 		for _, allowLoss := range []bool{false, true} {
 			t.Run(fmt.Sprintf("manual %t, allow loss %t", manual, allowLoss), func(t *testing.T) {
 				// Without detours, a cut link keeps the commit from the standby.
-				playShape(t, shape{shards: 1, nodes: 3, routers: 1, mode: ha.SemiSync, patient: true, older: true, manual: manual}, func(c *scenario) {
+				playShape(t, shape{shards: 1, nodes: 3, routers: 1, mode: ha.SemiSync, patient: true, direct: true, manual: manual}, func(c *scenario) {
 					c.run("CREATE TABLE t (id int PRIMARY KEY)")
 					operator, done := newScenario(c.sim), make(chan error, 1)
 					defer operator.close()

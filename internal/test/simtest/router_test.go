@@ -36,7 +36,7 @@ func (r *router) start() {
 	s, h := r.sim, r.sim.net.Host(r.name)
 	config := node.FrontConfig{
 		Parts: s.parts, ID: r.name, Listen: r.addr, Store: s.store.connect(r.name), First: s.founding(), Proxy: r.proxy,
-		World: node.World{Quiet: !s.tends() && !s.shape.upkeep, Listen: h.Listen, Dial: h.Dial, Logger: s.log},
+		World: node.World{Quiet: !s.tends() && !s.shape.upkeep, NoDetours: s.shape.direct, Listen: h.Listen, Dial: h.Dial, Logger: s.log},
 	}
 	ctx, end := context.WithCancel(context.Background())
 	r.mu.host, r.mu.end = h, end

@@ -15,7 +15,7 @@ type shape struct {
 	proxy   bool // one more router is a proxy
 	cascade bool // the third node follows the second
 	upkeep  bool // the routers do their background work, whatever the seed
-	older   bool // the cluster stays at the protocol version of release 0.4.0, which has no detours
+	direct  bool // no connection takes a detour
 	patient bool // the nodes have the default HA profile, not the fast one
 	manual  bool // only an operator promotes a standby
 	damages bool // files get damaged, so the nodes check them often

@@ -2,14 +2,10 @@ package simtest
 
 import (
 	"context"
-	"errors"
 	"regexp"
 	"strconv"
-	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
-
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 )
 
 // decodes reports whether a replication slot lags behind the whole run.
@@ -21,17 +17,6 @@ const createSlot = `SET helios.max_pin_age = '20d'; SELECT pg_create_logical_rep
 
 var decodedInsert = regexp.MustCompile(`^table public\.keyed: INSERT: id\[bigint\]:(\d+)`)
 
-// excusesLostSlot reports whether an error is the loss of a slot to a change of placement, which no slot survives in a
-// cluster that is held below protocol.Identity.
-func (s *sim) excusesLostSlot(err error) bool {
-	refusal, refused := errors.AsType[*pgconn.PgError](err)
-	if !refused || !strings.Contains(refusal.Detail, "placement strategy") || s.firstProtocol() >= protocol.Identity {
-		return false
-	}
-	s.trace("the slot is lost: %v", err)
-	return true
-}
-
 // checkSlot requires that the slot has one insert for each row of keyed, wherever the row has moved since.
 func (w *workload) checkSlot(ctx context.Context, conn *pgconn.PgConn) error {
 	rows, err := readIDs(ctx, conn, "keyed")
@@ -39,9 +24,7 @@ func (w *workload) checkSlot(ctx context.Context, conn *pgconn.PgConn) error {
 		return err
 	}
 	changes, err := query(ctx, conn, "SELECT data FROM pg_logical_slot_peek_changes('lagging', NULL, NULL)")
-	if w.sim.excusesLostSlot(err) {
-		return nil
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
 	inserts := map[int64]int{}

@@ -10,25 +10,17 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 )
 
-// upgrades reports whether the cluster begins at an older protocol version, which rises during the run.
+// upgrades reports whether the cluster begins at the previous release's protocol version, which rises during the run.
 func (s *sim) upgrades() bool { return s.shape.sharded() && s.seed%16 == 14 }
-
-// firstProtocol is that older version.
-func (s *sim) firstProtocol() protocol.Version {
-	if s.shape.older {
-		return protocol.Repair
-	}
-	return pick(stream(s.seed, 81), []protocol.Version{protocol.OutOfLine, protocol.Identity, protocol.Serializable, protocol.Staged, protocol.Repair})
-}
 
 // holdProtocol announces a router of an earlier release, so that all processes keep to the formats and
 // messages of its version. After upgrade the router announces the newest version, and the others follow
 // at their own next announcements.
 func (s *sim) holdProtocol() (upgrade func()) {
-	if !s.upgrades() && !s.shape.older {
+	if !s.upgrades() {
 		return func() {}
 	}
-	version := s.firstProtocol()
+	const version = protocol.Oldest
 	s.announce(version)
 	s.trace("the cluster is held at protocol %d", version)
 	ctx, stop := context.WithCancel(context.Background())

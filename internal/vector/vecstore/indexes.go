@@ -92,10 +92,8 @@ type Host interface {
 	Table(ctx context.Context, cat *catalog.Catalog, rel *catalog.Relation) (*tablecodec.Table, error)
 	// Serving returns an error unless the node is the primary and holds its lease.
 	Serving() error
-	// MayStoreLists reports whether the protocol version permits derived data in the store.
+	// MayStoreLists reports whether the store may take derived data.
 	MayStoreLists() bool
-	// MayStoreBlocks reports whether it permits packs in the layout of their scan.
-	MayStoreBlocks() bool
 	// PauseApply stops the applier between two records until resume is called.
 	PauseApply() (resume func())
 	// LogOps logs changes to an index and waits until they are applied. The caller computed them

@@ -175,17 +175,14 @@ func (v *Indexes) packLists(ctx context.Context, t *tablecodec.Table, x *tableco
 	if !due || !o.index.View().State().Ready || o.failed() {
 		return nil
 	}
-	next := o.index.NextPacking
-	if v.host.MayStoreBlocks() {
-		codes, scanning, err := v.presorter.prepare(v.host, o, t, x)
-		if scanning {
-			v.Wake()
-		}
-		if scanning || err != nil {
-			return err
-		}
-		next = func(load vecindex.Load) (*vecindex.Packing, error) { return o.index.NextBlockPacking(codes, load) }
+	codes, scanning, err := v.presorter.prepare(v.host, o, t, x)
+	if scanning {
+		v.Wake()
 	}
+	if scanning || err != nil {
+		return err
+	}
+	next := func(load vecindex.Load) (*vecindex.Packing, error) { return o.index.NextBlockPacking(codes, load) }
 	for steps := 0; !o.failed() && ctx.Err() == nil; steps++ {
 		if steps == packStepsPerPass || (steps > 0 || v.pace.rests) && v.pace.worker.MustWait() {
 			v.Wake()
