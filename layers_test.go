@@ -65,7 +65,7 @@ var layers = map[string]layer{
 	"internal/sql/sqlstate":    {0, nil},
 	"internal/sql/tsearch":     {0, []string{"internal/sql/trigram", "types"}},
 	"internal/sql/inverted":    {1, []string{"internal/sql/ltree", "internal/sql/trigram", "internal/sql/tsearch", "types"}},
-	"internal/shard/postings":  {6, []string{"internal/sql/inverted", "internal/shard/tablecodec", "internal/sql/tsearch", "internal/sql/catalog", "internal/sql/exec", "internal/sql/plan", "internal/shard/storage", "internal/shard/txn", "types"}},
+	"internal/shard/postings":  {6, []string{"internal/sql/inverted", "internal/shard/tablecodec", "internal/sql/tsearch", "internal/sql/catalog", "internal/sql/exec", "internal/shard/storage", "internal/shard/txn", "types", "internal/sql/ir"}},
 
 	"internal/sql":              {1, []string{"internal/sql/quote", "types"}},
 	"internal/sql/builtin":      {1, []string{"internal/sql/collation", "internal/sql/geometry", "internal/sql/ltree", "internal/sql/maxsim", "internal/sql/quote", "internal/sql/pgcrypto", "internal/sql/trigram", "internal/sql/tsearch", "distance", "types"}},
@@ -123,10 +123,10 @@ var layers = map[string]layer{
 
 	"internal/cluster/relay": {3.5, []string{"internal/cluster/shardproto", "internal/sql/ir", "internal/sql/tablelock", "internal/sql/catalog", "internal/sql/plan", "types"}},
 
-	"internal/sql/exec":      {4, []string{"internal/resource/admission", "internal/cluster/relay", "internal/sql/plpgsql", "internal/sql/recheck", "internal/sql", "internal/sql/builtin", "internal/sql/catalog", "internal/sql/plan", "types"}},
-	"internal/sql/ddl":       {4, []string{"internal/sql/depend", "internal/sql/collation", "internal/sql/pghash", "internal/sql/tsearch", "internal/sql/catalogcopy", "internal/sql/plpgsql", "internal/sql/builtin", "internal/sql/inverted", "internal/sql/extension", "internal/sql/portable", "internal/cluster/protocol", "internal/cluster/placement", "internal/sql/catalog", "internal/sql/plan", "internal/sql", "types"}},
-	"internal/sql/deparse":   {4, []string{"internal/sql/builtin", "internal/sql/plan", "internal/sql", "types"}},
-	"internal/sql/pgcatalog": {5, []string{"internal/sql/depend", "internal/sql/collation", "internal/sql/ir", "internal/sql/deparse", "internal/net/conninfo", "internal/sql/plpgsql", "internal/sql/inverted", "internal/sql/tsearch", "internal/sql/extension", "internal/sql/portable", "internal/sql/builtin", "internal/sql/catalog", "internal/sql/plan", "internal/sql", "types"}},
+	"internal/sql/exec":      {4, []string{"internal/resource/admission", "internal/cluster/relay", "internal/sql/plpgsql", "internal/sql/recheck", "internal/sql", "internal/sql/builtin", "internal/sql/catalog", "internal/sql/plan", "types", "internal/sql/binder", "internal/sql/ir", "internal/sql/optimizer"}},
+	"internal/sql/ddl":       {4, []string{"internal/sql/depend", "internal/sql/collation", "internal/sql/pghash", "internal/sql/tsearch", "internal/sql/catalogcopy", "internal/sql/plpgsql", "internal/sql/builtin", "internal/sql/inverted", "internal/sql/extension", "internal/sql/portable", "internal/cluster/protocol", "internal/cluster/placement", "internal/sql/catalog", "internal/sql/plan", "internal/sql", "types", "internal/sql/binder", "internal/sql/ir"}},
+	"internal/sql/deparse":   {4, []string{"internal/sql/builtin", "internal/sql", "types", "internal/sql/binder", "internal/sql/ir"}},
+	"internal/sql/pgcatalog": {5, []string{"internal/sql/depend", "internal/sql/collation", "internal/sql/ir", "internal/sql/deparse", "internal/net/conninfo", "internal/sql/plpgsql", "internal/sql/inverted", "internal/sql/tsearch", "internal/sql/extension", "internal/sql/portable", "internal/sql/builtin", "internal/sql/catalog", "internal/sql/plan", "internal/sql", "types", "internal/sql/binder"}},
 
 	"internal/shard/serial":  {1, []string{"hlc", "types"}},
 	"internal/sql/ddllock":   {5, []string{"internal/sql/tablelock", "internal/sql", "internal/sql/catalog", "internal/sql/ddl", "types"}},
@@ -136,9 +136,9 @@ var layers = map[string]layer{
 	"internal/sql/workmem":    {4.5, []string{"internal/sql/exec", "types"}},
 	"internal/sql/samplesize": {5, []string{"internal/sql/workmem", "internal/sql/catalog", "internal/sql/exec", "types"}},
 
-	"internal/sql/temp": {5, []string{"internal/resource/admission", "internal/resource/spillmap", "internal/sql/builtin", "internal/sql/catalog", "internal/sql/ddl", "internal/sql/exec", "internal/sql/plan", "types"}},
+	"internal/sql/temp": {5, []string{"internal/resource/admission", "internal/resource/spillmap", "internal/sql/builtin", "internal/sql/catalog", "internal/sql/ddl", "internal/sql/exec", "types", "internal/sql/binder", "internal/sql/ir"}},
 
-	"internal/shard/tablecodec": {5, []string{"internal/sql/standin", "internal/sql/ir", "internal/sql/maxsim", "internal/sql/inverted", "cluster", "internal/cluster/placement", "internal/sql/builtin", "internal/sql/catalog", "internal/sql/exec", "internal/sql/plan", "internal/shard/storage", "types", "internal/vector/vecindex"}},
+	"internal/shard/tablecodec": {5, []string{"internal/sql/standin", "internal/sql/ir", "internal/sql/maxsim", "internal/sql/inverted", "cluster", "internal/cluster/placement", "internal/sql/builtin", "internal/sql/catalog", "internal/sql/exec", "internal/shard/storage", "types", "internal/vector/vecindex", "internal/sql/binder", "internal/sql/optimizer"}},
 
 	"internal/shard/commit":       {5, []string{"internal/shard/record", "internal/resource/throttle", "hlc", "types", "wal"}},
 	"internal/shard/txntable":     {6, []string{"internal/cluster/shardproto", "internal/cluster/staged", "internal/shard/commit", "internal/shard/record", "internal/shard/serial", "hlc", "internal/shard/storage", "internal/cluster/twophase", "internal/shard/txn", "types", "wal"}},
@@ -155,7 +155,7 @@ var layers = map[string]layer{
 	"internal/cluster/liveness":   {2, []string{"internal/base/retry", "cluster", "types"}},
 	"internal/cluster/rowid":      {2, []string{"internal/base/retry", "consensus", "types"}},
 	"internal/cluster/wallclock":  {2, []string{"internal/base/retry"}},
-	"internal/shard/conform":      {6, []string{"internal/sql/standin", "internal/cluster/shardproto", "internal/shard/tablecodec", "internal/sql", "internal/sql/builtin", "internal/sql/catalog", "internal/sql/ddl", "internal/sql/exec", "internal/sql/plan", "types"}},
+	"internal/shard/conform":      {6, []string{"internal/sql/standin", "internal/cluster/shardproto", "internal/shard/tablecodec", "internal/sql", "internal/sql/builtin", "internal/sql/catalog", "internal/sql/ddl", "internal/sql/exec", "types", "internal/sql/binder"}},
 	"internal/cluster/redundancy": {6.5, []string{"cluster", "consensus", "ha", "types"}},
 	"internal/cluster/repair": {6.5, []string{
 		"internal/changes/pgclient", "internal/cluster/copystatus", "internal/cluster/protocol", "internal/cluster/shardproto", "internal/base/retry",
@@ -226,7 +226,7 @@ var layers = map[string]layer{
 	"internal/changes/applier":    {5, []string{"internal/base/retry", "internal/changes/history", "internal/changes/pgclient", "internal/changes/schemacopy", "internal/changes/tablediff", "internal/sql", "internal/sql/exec", "types"}},
 	"logical":                     {6, []string{"internal/changes/applier", "internal/changes/pgclient", "internal/changes/schemacopy", "internal/sql"}},
 
-	"internal/cluster/advisor":      {4.5, []string{"internal/cluster/protocol", "internal/cluster/relay", "internal/monitor/workload", "internal/sql/ir", "internal/sql/optimizer", "internal/cluster/placement", "internal/sql", "internal/sql/builtin", "internal/sql/catalog", "internal/sql/ddl", "internal/sql/plan", "types"}},
+	"internal/cluster/advisor":      {4.5, []string{"internal/cluster/protocol", "internal/cluster/relay", "internal/monitor/workload", "internal/sql/ir", "internal/sql/optimizer", "internal/cluster/placement", "internal/sql", "internal/sql/builtin", "internal/sql/catalog", "internal/sql/ddl", "internal/sql/plan", "types", "internal/sql/binder"}},
 	"internal/changes/migrate":      {6, []string{"internal/cluster/advisor", "internal/base/retry", "internal/changes/applier", "internal/net/conninfo", "internal/changes/pgclient", "internal/changes/schemacopy", "internal/changes/tablediff", "internal/sql", "internal/sql/builtin", "internal/sql/catalog"}},
 	"internal/changes/subscription": {7, []string{"internal/base/retry", "internal/changes/applier", "internal/changes/pgclient", "internal/cluster/pgenv", "session", "internal/sql", "internal/sql/catalog", "internal/sql/ddl", "internal/sql/exec", "types"}},
 

@@ -5,11 +5,11 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/admin"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/depend"
 	"github.com/heliosdb/helios/internal/sql/pgcatalog"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -19,7 +19,7 @@ func checkDefinitions(ctx context.Context, whole *catalog.Catalog, process pgcat
 	for _, d := range whole.Databases() {
 		cat := whole.In(d.OID)
 		names := &builtin.Context{Ctx: ctx, Catalog: pgcatalog.New(cat, process).Lookup(checkSession{}, nil)}
-		g := depend.New(plan.Env{Catalog: cat, Functions: process.Functions(), Builtin: names})
+		g := depend.New(binder.Env{Catalog: cat, Functions: process.Functions(), Builtin: names})
 		for _, fault := range g.Faults(g.Definitions()...) {
 			out = append(out, admin.Checked{
 				Database: d.Name, Table: strings.Join(depend.Name(cat, fault.Owner.Definition()), "."), Index: depend.Describe(cat, nil, fault.Owner),

@@ -10,6 +10,7 @@ import (
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/explain"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/shard"
@@ -541,7 +542,7 @@ func (t *routedTx) Prepare(ctx context.Context, name string) error {
 }
 
 // Explain explains the plan of where the statement would run.
-func (t *routedTx) Explain(ctx context.Context, q *plan.Query, env *exec.Env, out *plan.Explanation) error {
+func (t *routedTx) Explain(ctx context.Context, q *plan.Query, env *exec.Env, out *explain.Explanation) error {
 	begin := t.primary
 	if t.here(q) {
 		begin = t.reader

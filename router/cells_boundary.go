@@ -10,7 +10,7 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/types"
 )
@@ -32,7 +32,7 @@ func termsOf(m *cluster.Map) (sum uint64) {
 // replicas must be complete, which they are taken to be once the maintenance worker has scanned the table since
 // its last ANALYZE (run when a tenth of the rows has changed). A search that has a filter, locks or changes
 // what it finds, or reads a row's slot, needs the original rows.
-func (s *statement) mayReadReplicas(g *plan.Gather, p *placement.Placer) bool {
+func (s *statement) mayReadReplicas(g *ir.Gather, p *placement.Placer) bool {
 	rel, b := g.Rels[0].Rel, p.Borders()
 	if b == nil || g.KNN.Filtered || g.KNN.Within != nil || rel.Placement.BordersTerms != termsOf(s.m) {
 		return false
@@ -44,11 +44,11 @@ func (s *statement) mayReadReplicas(g *plan.Gather, p *placement.Placer) bool {
 		return false
 	}
 	plain, scans := true, 0
-	plan.EachNode(g.Fragment, func(n plan.Node) bool {
-		if scan, ok := n.(*plan.Scan); ok {
+	ir.EachNode(g.Fragment, func(n ir.Node) bool {
+		if scan, ok := n.(*ir.Scan); ok {
 			scans++
 			for _, a := range scan.Attrs {
-				plain = plain && a != plan.AttrSlot
+				plain = plain && a != ir.AttrSlot
 			}
 		}
 		return true

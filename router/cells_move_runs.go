@@ -19,7 +19,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/types"
 )
@@ -123,11 +123,11 @@ func (v runMover) perCell() int { return cmp.Or(v.listedMost, listedPerCell) }
 // rows to rows. last is the first primary key column of the last listed row, at which the next listing resumes.
 func (v runMover) appendListed(rows []strayRow, cell uint32, a answer) (_ []strayRow, last types.Value, err error) {
 	keys, row := v.rel.PrimaryKey.Keys, make(types.Row, len(v.rel.Columns))
-	var columns []plan.Col
+	var columns []ir.Col
 	for _, k := range keys {
-		columns = append(columns, plan.Col{Type: v.rel.Columns[k.Column-1].Type})
+		columns = append(columns, ir.Col{Type: v.rel.Columns[k.Column-1].Type})
 	}
-	columns = append(columns, plan.Col{Type: types.T(types.Int4OID)})
+	columns = append(columns, ir.Col{Type: types.T(types.Int4OID)})
 	for _, raw := range a.rows {
 		values, err := decode(columns, raw)
 		if err != nil {

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/vectorpart"
 )
@@ -84,7 +84,7 @@ func (k *CellKeeper) maintainCalibration(ctx context.Context, table types.OID, c
 	cat := k.r.Catalog()
 	rel, ok := cat.ByOID(table)
 	known := cat.Statistics(table)
-	if !ok || known == nil || rel.Placement.State != catalog.Trained || cat.OneShard() || !plan.HasWritten(rel) {
+	if !ok || known == nil || rel.Placement.State != catalog.Trained || cat.OneShard() || !binder.HasWritten(rel) {
 		return nil
 	}
 	last := k.validations[table]

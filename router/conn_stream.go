@@ -9,7 +9,7 @@ import (
 	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/resource/throttle"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/types"
 )
@@ -21,7 +21,7 @@ type stream struct {
 	link    *link
 	rows    *remote.Rows
 	lead    int
-	columns []plan.Col
+	columns []ir.Col
 	memory  exec.Memory // for what is read ahead once the connection is needed
 	count   bool        // the result is the number of rows written, taken from the tag
 	wait    bool        // the statement commits by itself, so a reader that cancels still waits for the outcome
@@ -173,7 +173,7 @@ func (s *stream) readRows(once bool) error {
 }
 
 // decode parses a shard's binary values into a new row.
-func decode(columns []plan.Col, raw [][]byte) (types.Row, error) {
+func decode(columns []ir.Col, raw [][]byte) (types.Row, error) {
 	row := make(types.Row, len(raw))
 	if err := decodeInto(row, columns, raw); err != nil {
 		return nil, err
@@ -182,7 +182,7 @@ func decode(columns []plan.Col, raw [][]byte) (types.Row, error) {
 }
 
 // decodeInto decodes binary values into row, which must be all NULL.
-func decodeInto(row types.Row, columns []plan.Col, raw [][]byte) (err error) {
+func decodeInto(row types.Row, columns []ir.Col, raw [][]byte) (err error) {
 	if len(raw) != len(columns) {
 		return types.Errorf("08P01", "a shard returned %d columns instead of %d", len(raw), len(columns))
 	}

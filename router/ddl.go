@@ -13,6 +13,7 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ddl"
 	"github.com/heliosdb/helios/internal/sql/ddllock"
@@ -254,7 +255,7 @@ func (d *definition) runFollowUp(ctx context.Context) (string, error) {
 	}
 	d.t.EndStatement(nil) // a retry of the DML must not undo the DDL
 	d.env.Builtin = session.Renewed(d.env.Builtin)
-	q, err := plan.Bind(d.change.Then, plan.Env{
+	q, err := plan.Bind(d.change.Then, binder.Env{
 		Catalog: d.t.Catalog(), SearchPath: d.t.o.Info.SearchPath(), Functions: d.t.r.Functions(), Builtin: d.env.Builtin, Backfill: true,
 	})
 	if err != nil {

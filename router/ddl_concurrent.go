@@ -9,9 +9,9 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/autoplace"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ddl"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"
@@ -35,7 +35,7 @@ func (d definer) Apply(cat *catalog.Catalog) (ddl.Change, error) {
 	}
 	return ddl.Apply(cat, d.stmt, ddl.Env{
 		User: t.o.Info.User(), SearchPath: t.o.Info.SearchPath(), Password: t.r.o.Password, Protocol: d.version,
-		Bind: plan.Env{Functions: t.r.Functions(), Builtin: d.env.Builtin}, PlaceGroup: placeGroup,
+		Bind: binder.Env{Functions: t.r.Functions(), Builtin: d.env.Builtin}, PlaceGroup: placeGroup,
 	})
 }
 

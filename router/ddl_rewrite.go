@@ -8,10 +8,11 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ddl"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/types"
 )
@@ -61,12 +62,12 @@ func (d *definition) takeOut(ctx context.Context, after *catalog.Catalog, moved 
 func (d *definition) readAll(ctx context.Context, rel *catalog.Relation, keep func(...types.Row) error) error {
 	t := sqlOf(rel)
 	var names []string
-	var columns []plan.Col
+	var columns []ir.Col
 	for _, i := range visibleAttrs(rel) {
 		names = append(names, column(rel.Columns[i].Name))
-		columns = append(columns, plan.Col{Type: rel.Columns[i].Type})
+		columns = append(columns, ir.Col{Type: rel.Columns[i].Type})
 	}
-	names, columns = append(names, "t.helios_slot", writeTimeOf(rel)), append(columns, plan.Col{Type: types.T(types.Int4OID)}, plan.Col{Type: types.T(types.Int8OID)})
+	names, columns = append(names, "t.helios_slot", writeTimeOf(rel)), append(columns, ir.Col{Type: types.T(types.Int4OID)}, ir.Col{Type: types.T(types.Int8OID)})
 	st := remote.Statement{SQL: "SELECT " + strings.Join(names, ", ") + " FROM " + t.name + " AS t", Result: remote.Binary}
 	shards := serving(d.s.m)
 	if rel.Placement.Strategy == catalog.Reference {
@@ -200,7 +201,7 @@ func (d *definition) putBack(ctx context.Context, f ddl.Fill, taken *exec.Spool)
 	if !ok || taken.Len() == 0 {
 		return nil
 	}
-	convert, err := exec.NewConverter(ctx, before, rel, f.Convert, plan.Env{
+	convert, err := exec.NewConverter(ctx, before, rel, f.Convert, binder.Env{
 		Catalog: d.before, SearchPath: []string{"public"}, Functions: d.t.r.Functions(), Builtin: d.env.Builtin,
 	})
 	if err != nil {
@@ -216,7 +217,7 @@ func (d *definition) putBack(ctx context.Context, f ddl.Fill, taken *exec.Spool)
 				return err
 			}
 		}
-		if rows, err = d.s.Insert(ctx, &env, &plan.Insert{Rel: rel}, rows, nil); err != nil {
+		if rows, err = d.s.Insert(ctx, &env, &ir.Insert{Rel: rel}, rows, nil); err != nil {
 			return err
 		}
 		return d.s.keepWriteTimes(ctx, rel, rows, written)

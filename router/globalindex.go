@@ -10,9 +10,10 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/cluster/placement"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/types"
 )
@@ -69,7 +70,7 @@ func (s *statement) globalIndex(ctx context.Context, rel *catalog.Relation, x *c
 
 // compileIndex compiles an index's expressions and predicate, so that the router can compute a row's keys.
 func (s *statement) compileIndex(ctx context.Context, rel *catalog.Relation, x *catalog.Index) (*exec.Index, error) {
-	return exec.CompileIndex(ctx, rel, x, plan.Env{Catalog: s.t.Catalog(), SearchPath: []string{"public"}})
+	return exec.CompileIndex(ctx, rel, x, binder.Env{Catalog: s.t.Catalog(), SearchPath: []string{"public"}})
 }
 
 // entryOf builds the global index entry of a row that is stored in the given slot or cell. The entry is empty
@@ -312,12 +313,12 @@ func parseCell(raw []byte) (uint32, error) {
 
 // cellTargets adds to found the cells of the rows that a fragment reads by primary key, which it looks up in
 // the global index. done is false if the fragment does not read that way.
-func (s *statement) cellTargets(ctx context.Context, env *exec.Env, g *plan.Gather, rel *catalog.Relation, found *targetSet) (done bool, err error) {
+func (s *statement) cellTargets(ctx context.Context, env *exec.Env, g *ir.Gather, rel *catalog.Relation, found *targetSet) (done bool, err error) {
 	conds := primaryKeyConds(g, rel)
 	if conds == nil || !rel.PrimaryKey.Locates() {
 		return false, nil
 	}
-	keys, fixed, err := keyValues(ctx, env, plan.Route{Rel: rel, Keys: conds})
+	keys, fixed, err := keyValues(ctx, env, ir.Route{Rel: rel, Keys: conds})
 	if err != nil || !fixed || len(keys) > lookupsMax {
 		return false, err
 	}
@@ -347,11 +348,11 @@ var lookupsMax = threshold.Of("router.lookupsMax", 256, 2, 16)
 
 // primaryKeyConds returns the conditions by which a fragment's only scan of rel fixes the whole primary key,
 // or nil.
-func primaryKeyConds(g *plan.Gather, rel *catalog.Relation) []plan.KeyCond {
-	var conds []plan.KeyCond
+func primaryKeyConds(g *ir.Gather, rel *catalog.Relation) []ir.KeyCond {
+	var conds []ir.KeyCond
 	scans := 0
-	plan.EachNode(g.Fragment, func(n plan.Node) bool {
-		scan, ok := n.(*plan.Scan)
+	ir.EachNode(g.Fragment, func(n ir.Node) bool {
+		scan, ok := n.(*ir.Scan)
 		if !ok || scan.Rel.OID != rel.OID {
 			return true
 		}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"
@@ -120,9 +120,9 @@ func enterRows(ctx context.Context, s *statement, k *globalIndex, at []placed, d
 		return err
 	}
 	var names []string
-	var columns []plan.Col
+	var columns []ir.Col
 	for _, c := range k.tableSQL.rel.Columns {
-		names, columns = append(names, column(c.Name)), append(columns, plan.Col{Type: c.Type})
+		names, columns = append(names, column(c.Name)), append(columns, ir.Col{Type: c.Type})
 	}
 	w := s.newBatch()
 	for _, i := range slices.Concat(todo, repeated) {

@@ -7,7 +7,7 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/placement"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 )
 
 // uniqueLookupShards is the least number of shards at which a lookup in a global unique index, followed by a
@@ -18,13 +18,13 @@ var uniqueLookupShards = threshold.Of("router.uniqueLookupShards", 3, 2, 2)
 type uniqueLookup struct {
 	s      *statement
 	rel    *catalog.Relation
-	access *plan.Access
+	access *ir.Access
 }
 
 // uniqueLookupOf returns the lookup for a Gather that selects one row by the key of a global unique index. It
 // returns false for any other Gather, in a statement that writes, in a proxy, and below uniqueLookupShards
 // shards.
-func uniqueLookupOf(s *statement, g *plan.Gather) (uniqueLookup, bool) {
+func uniqueLookupOf(s *statement, g *ir.Gather) (uniqueLookup, bool) {
 	if len(g.Rels) != 1 || g.Rels[0].Unique == nil || s.q == nil || !s.q.ReadOnly || s.r.o.Reads != nil || len(s.m.Shards) < uniqueLookupShards {
 		return uniqueLookup{}, false
 	}
@@ -34,7 +34,7 @@ func uniqueLookupOf(s *statement, g *plan.Gather) (uniqueLookup, bool) {
 // targets returns the shard and slot of the row at the statement's snapshot, or any shard if there is none.
 func (u uniqueLookup) targets(ctx context.Context, env *exec.Env) ([]target, error) {
 	s := u.s
-	keys, _, err := keyValues(ctx, env, plan.Route{Keys: u.access.Prefix})
+	keys, _, err := keyValues(ctx, env, ir.Route{Keys: u.access.Prefix})
 	if err != nil {
 		return nil, err
 	}
@@ -53,6 +53,6 @@ func (u uniqueLookup) targets(ctx context.Context, env *exec.Env) ([]target, err
 
 // mayAskMoreShards reports whether a Gather may need other shards after its first ones: it depends on an
 // outer row, looks up a global index, or is a search that may make a second pass.
-func mayAskMoreShards(g *plan.Gather) bool {
-	return plan.ReadsOuter(g) || len(g.Rels) == 1 && g.Rels[0].Unique != nil || g.KNN != nil && g.Rels[0].Rel.Placement.Strategy == catalog.Vector
+func mayAskMoreShards(g *ir.Gather) bool {
+	return ir.ReadsOuter(g) || len(g.Rels) == 1 && g.Rels[0].Unique != nil || g.KNN != nil && g.Rels[0].Rel.Placement.Strategy == catalog.Vector
 }

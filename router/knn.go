@@ -12,7 +12,7 @@ import (
 	recallmonitor "github.com/heliosdb/helios/internal/monitor/recall"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/vectorpart"
@@ -53,7 +53,7 @@ type search struct {
 // pass has found. With a quota or deferred rows, these are the shards that may have more of the best k. With fewer
 // than k rows, they are all remaining cells. Otherwise x.beyond, if set, chooses further cells when the calibration does not
 // hold for the rows found.
-func (x *search) secondPass(found []types.Row, keys []plan.SortKey, k int64) (out []target, err error) {
+func (x *search) secondPass(found []types.Row, keys []ir.SortKey, k int64) (out []target, err error) {
 	if x.repeats = x.asksAgain(); x.repeats {
 		out, err = x.deferred.contestants(found, keys, k, false)
 		return inShardOrder(append(out, x.quota.exceeded(found, keys, k)...)), err
@@ -64,7 +64,7 @@ func (x *search) secondPass(found []types.Row, keys []plan.SortKey, k int64) (ou
 	if int64(len(found)) < k {
 		return x.rest(), nil
 	}
-	last := found[k-1][keys[0].Expr.(*plan.Column).Index]
+	last := found[k-1][keys[0].Expr.(*ir.Column).Index]
 	if last.IsNull() || last.Kind() != types.KindFloat {
 		x.why = "the last result has a NULL distance"
 		return x.rest(), nil
@@ -86,7 +86,7 @@ func (x *search) asksAgain() bool { return x.quota != nil || x.deferred != nil }
 
 // merge returns the first k rows of two sorted lists. In a pass that repeats, it drops duplicates: sort keys
 // end with the primary key, so two rows that compare equal are the same row.
-func (x *search) merge(keys []plan.SortKey, a, b []types.Row, k int64) []types.Row {
+func (x *search) merge(keys []ir.SortKey, a, b []types.Row, k int64) []types.Row {
 	if k > 0 && int64(len(a)) == k && (len(b) == 0 || exec.CompareRows(keys, a[k-1], b[0]) < 0) {
 		return a
 	}
@@ -100,7 +100,7 @@ func (x *search) merge(keys []plan.SortKey, a, b []types.Row, k int64) []types.R
 // nearTargets routes a nearest-neighbour search. It chooses the cells that are expected to hold enough of the
 // neighbours for the recall target, and every cell whose rows may be misplaced. A batched search shares its
 // round trips with others, so it does not ask the nearest shard first.
-func (s *statement) nearTargets(ctx context.Context, env *exec.Env, g *plan.Gather, batched bool) (search, error) {
+func (s *statement) nearTargets(ctx context.Context, env *exec.Env, g *ir.Gather, batched bool) (search, error) {
 	rel := g.Rels[0].Rel
 	p, err := s.r.placer(s.m, rel)
 	if err != nil {
@@ -160,7 +160,7 @@ func (s *statement) nearTargets(ctx context.Context, env *exec.Env, g *plan.Gath
 
 // limitShards sets the quota and permits deferred rows, for an approximate index search of a hash-placed table. A
 // batched search defers none, because a shard reports once for each pipeline.
-func (s *statement) limitShards(ctx context.Context, env *exec.Env, g *plan.Gather, x *search, batched bool) error {
+func (s *statement) limitShards(ctx context.Context, env *exec.Env, g *ir.Gather, x *search, batched bool) error {
 	rel, index := g.Rels[0].Rel, g.KNN.Index
 	if rel.Placement.Strategy != catalog.Hash || index == nil || index.MaxSim() || aimOf(s.t.o.Info, g) >= 1 {
 		return nil
@@ -186,7 +186,7 @@ func (s *statement) addCells(rel *catalog.Relation, cells []uint32, found *targe
 
 // nearCells returns the partitioner's route for a search of a trained table, or all cells if it cannot be
 // routed, and the search's initial state.
-func (s *statement) nearCells(ctx context.Context, env *exec.Env, g *plan.Gather, p *placement.Placer) (vectorpart.Route, search, error) {
+func (s *statement) nearCells(ctx context.Context, env *exec.Env, g *ir.Gather, p *placement.Placer) (vectorpart.Route, search, error) {
 	rel, x := g.Rels[0].Rel, search{}
 	part, err := s.r.partitioner(s.m, rel, p)
 	if err != nil {
@@ -230,7 +230,7 @@ func (s *statement) nearCells(ctx context.Context, env *exec.Env, g *plan.Gather
 
 // whyAllCells returns the reason why a search for k rows near q must ask all cells, or "" if it can be
 // routed. target is the user's recall target, and aim the possibly higher recall that the search plans for.
-func whyAllCells(g *plan.Gather, part *vectorpart.Partitioner, q types.Value, k int64, aim, target float64) string {
+func whyAllCells(g *ir.Gather, part *vectorpart.Partitioner, q types.Value, k int64, aim, target float64) string {
 	placed := g.Rels[0].Rel.Placement
 	switch op := metricOperators[placed.Metric]; {
 	case g.KNN.Column != placed.VectorColumn:
@@ -255,7 +255,7 @@ func whyAllCells(g *plan.Gather, part *vectorpart.Partitioner, q types.Value, k 
 
 // aimOf returns the recall that a Gather's search plans for: the session's target, or more if the recall
 // monitor has raised it.
-func aimOf(info *session.Info, g *plan.Gather) float64 {
+func aimOf(info *session.Info, g *ir.Gather) float64 {
 	if scans := g.Searches(); len(scans) == 1 {
 		return info.SearchAim(scans[0])
 	}
@@ -279,7 +279,7 @@ func (gr *gatherRows) monitor(ctx context.Context) {
 }
 
 // planSecondPass sets up x to decide, after the first pass along route, whether and where to search further.
-func (s *statement) planSecondPass(x *search, g *plan.Gather, part *vectorpart.Partitioner, route vectorpart.Route, q []float32) {
+func (s *statement) planSecondPass(x *search, g *ir.Gather, part *vectorpart.Partitioner, route vectorpart.Route, q []float32) {
 	rel := g.Rels[0].Rel
 	if route.Refusals > 0 {
 		x.refused = &refusedRows{wanted: route.Refusals}
@@ -303,7 +303,7 @@ const routedMax = 1 << 20
 
 // firstRoute chooses the cells of a search's first pass, allowing for its filter and over-fetch. replicas
 // permits boundary replicas.
-func firstRoute(part *vectorpart.Partitioner, by *plan.KNN, q []float32, k int, recall float64, replicas bool) (vectorpart.Route, error) {
+func firstRoute(part *vectorpart.Partitioner, by *ir.KNN, q []float32, k int, recall float64, replicas bool) (vectorpart.Route, error) {
 	recall = 1 - (1-recall)/max(by.OverFetch, 1) // the rows that are missed may be the only ones that count
 	if by.Filtered {
 		return part.RouteFiltered(q, k, by.Share, recall)

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -13,7 +13,7 @@ var _ exec.NearestSource = (*statement)(nil)
 // NearestEach runs a nearest-neighbour search once for each environment, such as for each outer row of a
 // LATERAL join. Each search goes to the shards of its cells, and each shard gets all its searches of a pass
 // in one round trip.
-func (s *statement) NearestEach(ctx context.Context, envs []*exec.Env, g *plan.Gather) (found [][]types.Row, err error) {
+func (s *statement) NearestEach(ctx context.Context, envs []*exec.Env, g *ir.Gather) (found [][]types.Row, err error) {
 	err = s.byNewestMap(ctx, func(s *statement) (err error) {
 		found, err = s.nearestEach(ctx, envs, g)
 		return err
@@ -21,7 +21,7 @@ func (s *statement) NearestEach(ctx context.Context, envs []*exec.Env, g *plan.G
 	return found, err
 }
 
-func (s *statement) nearestEach(ctx context.Context, envs []*exec.Env, g *plan.Gather) ([][]types.Row, error) {
+func (s *statement) nearestEach(ctx context.Context, envs []*exec.Env, g *ir.Gather) ([][]types.Row, error) {
 	all := make([]*gatherRows, len(envs))
 	for i, env := range envs {
 		all[i] = &gatherRows{s: s, env: env, g: g, batched: true}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/base/threshold"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/vector/deferral"
 	"github.com/heliosdb/helios/types"
 )
@@ -34,7 +34,7 @@ var deferredMax = threshold.Of[int64]("router.deferredMax", 4096, 8, 64)
 
 // newDeferredRows returns the state for the first pass of a Gather's search for k rows on some shards, or nil if estimates
 // would not tell which rows win.
-func newDeferredRows(g *plan.Gather, shards int, k int64) *deferredRows {
+func newDeferredRows(g *ir.Gather, shards int, k int64) *deferredRows {
 	by := g.KNN
 	if shards < 2 || k > deferredMax || len(g.Rels) != 1 || by.Filtered || by.Within != nil || !by.ByDistance() ||
 		by.Op != "<->" && by.Op != "<=>" && by.Op != "<#>" {
@@ -67,7 +67,7 @@ func (d *deferredRows) record(id cluster.ShardID, report string) {
 // contestants sets the rivals for the next pass to the best k of the rows found and, with estimates, of the deferred
 // candidates. It returns the shards that contest them. If there are fewer than k, those are all that have deferred a row,
 // and they may not defer again. d may be nil.
-func (d *deferredRows) contestants(found []types.Row, keys []plan.SortKey, k int64, estimates bool) (again []target, err error) {
+func (d *deferredRows) contestants(found []types.Row, keys []ir.SortKey, k int64, estimates bool) (again []target, err error) {
 	if d == nil {
 		return nil, nil
 	}
@@ -76,7 +76,7 @@ func (d *deferredRows) contestants(found []types.Row, keys []plan.SortKey, k int
 	if len(d.mu.reports) == 0 && estimates {
 		return nil, nil
 	}
-	distances, reports := d.distances(found, keys[0].Expr.(*plan.Column).Index), map[cluster.ShardID]deferral.Report{}
+	distances, reports := d.distances(found, keys[0].Expr.(*ir.Column).Index), map[cluster.ShardID]deferral.Report{}
 	for id, text := range d.mu.reports {
 		if reports[id], err = deferral.ParseReport(text); err != nil {
 			return nil, err

@@ -5,7 +5,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -86,7 +86,7 @@ func (q *quota) note(t target, rows []types.Row) {
 
 // exceeded lifts the quota, and returns the shards that may have more of the best k rows than it let them
 // return. q may be nil.
-func (q *quota) exceeded(found []types.Row, keys []plan.SortKey, k int64) (again []target) {
+func (q *quota) exceeded(found []types.Row, keys []ir.SortKey, k int64) (again []target) {
 	if q == nil {
 		return nil
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -63,7 +63,7 @@ func (gr *gatherRows) startNearest(ctx context.Context) error {
 func (gr *gatherRows) searchMore(ctx context.Context, found []types.Row, targets []target) ([]types.Row, error) {
 	gr.closeStreams()
 	if gr.bound = 0; gr.bounded && gr.k > 0 && int64(len(found)) >= gr.k {
-		last := found[gr.k-1][gr.g.MergeKeys[0].Expr.(*plan.Column).Index]
+		last := found[gr.k-1][gr.g.MergeKeys[0].Expr.(*ir.Column).Index]
 		if last.Kind() == types.KindFloat && last.AsFloat() < math.MaxFloat32 {
 			gr.bound = last.AsFloat()
 		}

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/heliosdb/helios/internal/base/syncutil"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -35,11 +35,11 @@ type claim struct {
 
 // claimable reports whether a Lock may use claims: it is SKIP LOCKED under a LIMIT, and exclusive, so no two
 // such Locks get the same row.
-func claimable(n *plan.Lock) bool {
+func claimable(n *ir.Lock) bool {
 	return n.Wait == "skip locked" && (n.Strength == "update" || n.Strength == "no key update") && n.Refills != nil
 }
 
-func claimKey(n *plan.Lock, row types.Row) string {
+func claimKey(n *ir.Lock, row types.Row) string {
 	var key []byte
 	for _, at := range n.Targets[0].Key {
 		key = types.AppendKey(key, row[at], false, false)
@@ -50,7 +50,7 @@ func claimKey(n *plan.Lock, row types.Row) string {
 // take claims for owner those of the rows that no other session has claimed, and returns them as free. It
 // ignores claims that the shards answered before the statement began, when the counter c.answered had the value
 // since. The caller must pass own to confirm. own is nil if no row is free.
-func (c *claims) take(owner *sessionState, n *plan.Lock, rows []types.Row, since uint64) (free []types.Row, own *claim) {
+func (c *claims) take(owner *sessionState, n *ir.Lock, rows []types.Row, since uint64) (free []types.Row, own *claim) {
 	own = &claim{owner: owner, table: n.Targets[0].Rel.OID, keys: make(map[string]struct{}, len(rows))}
 	keys := make([]string, len(rows))
 	for i, row := range rows {
@@ -77,7 +77,7 @@ func (c *claims) take(owner *sessionState, n *plan.Lock, rows []types.Row, since
 }
 
 // confirm reduces a claim to the rows that the shards have actually locked, and marks it as answered.
-func (c *claims) confirm(own *claim, n *plan.Lock, locked []types.Row) {
+func (c *claims) confirm(own *claim, n *ir.Lock, locked []types.Row) {
 	keys := own.keys // others only read it
 	if len(locked) < len(keys) {
 		keys = make(map[string]struct{}, len(locked))

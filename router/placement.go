@@ -11,10 +11,10 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/placement"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ddl"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"
@@ -232,7 +232,7 @@ func (p *Placements) simulate(cat *catalog.Catalog, step ddl.Step, settings *typ
 	if settings != nil {
 		*functions.IO() = *settings
 	}
-	return ddl.ApplyStep(cat, step, ddl.Env{Bind: plan.Env{Functions: p.r.Functions(), Builtin: functions}})
+	return ddl.ApplyStep(cat, step, ddl.Env{Bind: binder.Env{Functions: p.r.Functions(), Builtin: functions}})
 }
 
 // A placement step waits for a table's lock only for stepLockWait, because new writers queue behind it. Then

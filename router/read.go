@@ -14,7 +14,7 @@ import (
 	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/types"
 )
@@ -22,7 +22,7 @@ import (
 // Gather returns the rows of a plan fragment from the shards that it concerns. Unless it is eager, nothing is
 // computed or sent before the first row is requested. So a Gather that nobody reads cannot fail, and several
 // Gathers over one connection are read one after the other.
-func (s *statement) Gather(ctx context.Context, env *exec.Env, g *plan.Gather) (exec.Rows, error) {
+func (s *statement) Gather(ctx context.Context, env *exec.Env, g *ir.Gather) (exec.Rows, error) {
 	gr := &gatherRows{s: s, env: env, g: g, columns: g.Columns}
 	if g.Relayed {
 		gr.write = !s.q.ReadOnly
@@ -30,7 +30,7 @@ func (s *statement) Gather(ctx context.Context, env *exec.Env, g *plan.Gather) (
 		gr.write, gr.count = writes(g.Fragment)
 	}
 	if gr.count {
-		gr.columns = []plan.Col{{Type: types.T(types.Int8OID)}}
+		gr.columns = []ir.Col{{Type: types.T(types.Int8OID)}}
 	}
 	if g.Eager && s.q != nil && s.q.ReadOnly && s.at != 0 && !s.streaming && !s.linked() { // each stream then has its own connection
 		gr.early = &earlySend{gr.send(ctx)}
@@ -42,7 +42,7 @@ func (s *statement) Gather(ctx context.Context, env *exec.Env, g *plan.Gather) (
 type earlySend struct{ err error }
 
 // rowsWanted evaluates the LIMIT of a nearest-neighbour search. NULL yields math.MaxInt64.
-func rowsWanted(ctx context.Context, env *exec.Env, n *plan.KNN) (int64, error) {
+func rowsWanted(ctx context.Context, env *exec.Env, n *ir.KNN) (int64, error) {
 	k, err := exec.EvalConst(ctx, n.K, env)
 	if err != nil || k.IsNull() {
 		return math.MaxInt64, err
@@ -51,14 +51,14 @@ func rowsWanted(ctx context.Context, env *exec.Env, n *plan.KNN) (int64, error) 
 }
 
 // fragment returns the SQL of a Gather's fragment with its parameters evaluated.
-func (s *statement) fragment(ctx context.Context, env *exec.Env, g *plan.Gather) (remote.Statement, error) {
+func (s *statement) fragment(ctx context.Context, env *exec.Env, g *ir.Gather) (remote.Statement, error) {
 	text, args := g.SQL()
 	params, err := paramsOf(ctx, env, args)
 	return remote.Statement{SQL: text, Params: params, Result: remote.Binary}, err
 }
 
 // paramsOf evaluates expressions into binary parameters for a shard.
-func paramsOf(ctx context.Context, env *exec.Env, args []plan.Expr) (params []remote.Param, err error) {
+func paramsOf(ctx context.Context, env *exec.Env, args []ir.Expr) (params []remote.Param, err error) {
 	for _, arg := range args {
 		v, err := exec.EvalConst(ctx, arg, env)
 		if err != nil {
@@ -90,14 +90,14 @@ func paramIn(buf []byte, t types.Type, v types.Value) (remote.Param, []byte) {
 }
 
 // writes reports whether a fragment writes or locks rows, and whether its result is only a row count.
-func writes(n plan.Node) (write, count bool) {
-	plan.EachNode(n, func(n plan.Node) bool {
+func writes(n ir.Node) (write, count bool) {
+	ir.EachNode(n, func(n ir.Node) bool {
 		switch n := n.(type) {
-		case *plan.Update:
+		case *ir.Update:
 			write, count = true, len(n.Returning) == 0
-		case *plan.Delete:
+		case *ir.Delete:
 			write, count = true, len(n.Returning) == 0
-		case *plan.Lock:
+		case *ir.Lock:
 			write = true
 		}
 		return true
@@ -106,9 +106,9 @@ func writes(n plan.Node) (write, count bool) {
 }
 
 // locksRows reports whether a fragment has a locking clause.
-func locksRows(n plan.Node) (found bool) {
-	plan.EachNode(n, func(n plan.Node) bool {
-		_, is := n.(*plan.Lock)
+func locksRows(n ir.Node) (found bool) {
+	ir.EachNode(n, func(n ir.Node) bool {
+		_, is := n.(*ir.Lock)
 		found = found || is
 		return !found
 	})
@@ -119,9 +119,9 @@ func locksRows(n plan.Node) (found bool) {
 type gatherRows struct {
 	s            *statement
 	env          *exec.Env
-	g            *plan.Gather
+	g            *ir.Gather
 	request      remote.Statement
-	columns      []plan.Col
+	columns      []ir.Col
 	write, count bool
 	search             // the shards to ask; a Gather that is not a nearest-neighbour search uses only near
 	k            int64 // rows wanted of a nearest-neighbour search
@@ -445,12 +445,12 @@ func (gr *gatherRows) noteReports(l *link) {
 
 // wholeStatement reports whether a Gather is the root of the plan, so that nothing in the router can fail
 // after the shard has committed it.
-func wholeStatement(root plan.Node, g *plan.Gather) bool { return root == plan.Node(g) }
+func wholeStatement(root ir.Node, g *ir.Gather) bool { return root == ir.Node(g) }
 
 // endsStatement reports whether a Gather is the last thing that a plan runs: its root, apart from InitPlans
 // before it, such as the locking subquery of a job queue.
-func endsStatement(root plan.Node, g *plan.Gather) bool {
-	if init, ok := root.(*plan.InitPlans); ok {
+func endsStatement(root ir.Node, g *ir.Gather) bool {
+	if init, ok := root.(*ir.InitPlans); ok {
 		root = init.Body
 	}
 	return wholeStatement(root, g)
@@ -513,11 +513,11 @@ func (s *stream) each(ctx context.Context, keep func(...types.Row) error) error 
 }
 
 // noteGather records for EXPLAIN how many shards and cells a Gather asks, and why.
-func (s *statement) noteGather(g *plan.Gather, shards, cells, cellsAll int, reason string) {
+func (s *statement) noteGather(g *ir.Gather, shards, cells, cellsAll int, reason string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.mu.touched.gathers == nil {
-		s.mu.touched.gathers = map[*plan.Gather]*gatherStats{}
+		s.mu.touched.gathers = map[*ir.Gather]*gatherStats{}
 	}
 	s.mu.touched.gathers[g] = &gatherStats{
 		shards: shards, shardsAll: len(serving(s.m)), cells: cells, cellsAll: cellsAll, reason: reason,
@@ -526,7 +526,7 @@ func (s *statement) noteGather(g *plan.Gather, shards, cells, cellsAll int, reas
 
 // noteSecondPass adds a search's second pass, over others, to its EXPLAIN counts. short says that the first
 // pass found too few rows.
-func (s *statement) noteSecondPass(g *plan.Gather, near, others []target, short bool, why string) {
+func (s *statement) noteSecondPass(g *ir.Gather, near, others []target, short bool, why string) {
 	var all targetSet
 	for _, t := range slices.Concat(near, others) {
 		all.add(t.shard)

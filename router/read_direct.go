@@ -6,6 +6,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
@@ -106,7 +107,7 @@ func (s *statement) directParam(buf []byte, t types.Type, v types.Value) []byte 
 
 // sendDirect sends the direct request to a shard, and returns its row, if any, and the row count of its
 // command tag.
-func (s *statement) sendDirect(ctx context.Context, id cluster.ShardID, columns []plan.Col) (row types.Row, n int64, err error) {
+func (s *statement) sendDirect(ctx context.Context, id cluster.ShardID, columns []ir.Col) (row types.Row, n int64, err error) {
 	s.r.stats.roundTrips.Add(1)
 	what := readsOnly
 	if !s.q.ReadOnly {
@@ -159,7 +160,7 @@ func (s *statement) directShard(d *plan.Direct) (id cluster.ShardID, ok bool, er
 
 // queryRow sends a pipeline with one request, and returns its result row, if any, and the row count of its
 // command tag.
-func (l *link) queryRow(ctx context.Context, s *statement, requests []shardRequest, columns []plan.Col) (row types.Row, n int64, err error) {
+func (l *link) queryRow(ctx context.Context, s *statement, requests []shardRequest, columns []ir.Col) (row types.Row, n int64, err error) {
 	rows, lead, err := l.send(ctx, s.settings, len(s.t.savepoints), requests)
 	if err != nil {
 		return nil, 0, err

@@ -7,12 +7,14 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/explain"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/plan"
 )
 
 // Explain implements EXPLAIN. It sets the distributed plan in out, and annotates each Gather with how many of
 // the shards and cells it asks.
-func (t *Tx) Explain(ctx context.Context, q *plan.Query, env *exec.Env, out *plan.Explanation) (err error) {
+func (t *Tx) Explain(ctx context.Context, q *plan.Query, env *exec.Env, out *explain.Explanation) (err error) {
 	d := q
 	if env.Relay == nil {
 		if d, err = q.DistributedIn(ctx, t.Catalog()); err != nil {
@@ -28,13 +30,13 @@ func (t *Tx) Explain(ctx context.Context, q *plan.Query, env *exec.Env, out *pla
 		return err
 	}
 	s := &statement{t: t, r: t.r, q: d, env: env, m: m, settings: t.settings(), at: t.r.Heard()}
-	out.Gather = func(g *plan.Gather) string { return s.describe(ctx, g) }
+	out.Gather = func(g *ir.Gather) string { return s.describe(ctx, g) }
 	return nil
 }
 
 // describe returns EXPLAIN's annotation of a Gather that has not run: the shards and cells that it would ask,
 // or a placeholder if the choice depends on values not known yet.
-func (s *statement) describe(ctx context.Context, g *plan.Gather) string {
+func (s *statement) describe(ctx context.Context, g *ir.Gather) string {
 	if _, args := g.SQL(); readsOuter(args) {
 		return "shards=by row"
 	}
@@ -81,7 +83,7 @@ func (a *analysis) adopt(s *statement) (options string) {
 
 // explainRun implements EXPLAIN ANALYZE: it runs the query, discards its rows, and reports what each Gather
 // asked and its slowest shard's plan.
-func (t *Tx) explainRun(ctx context.Context, q *plan.Query, env *exec.Env, out *plan.Explanation) error {
+func (t *Tx) explainRun(ctx context.Context, q *plan.Query, env *exec.Env, out *explain.Explanation) error {
 	outer, run := t.explain, &analysis{options: out.Encode(), env: env}
 	t.explain = run
 	defer func() { t.explain = outer }()
@@ -93,19 +95,19 @@ func (t *Tx) explainRun(ctx context.Context, q *plan.Query, env *exec.Env, out *
 		return err
 	}
 	s := run.statement
-	asked := func(g *plan.Gather) *gatherStats {
+	asked := func(g *ir.Gather) *gatherStats {
 		if g.Each != nil && s.mu.touched.gathers[g.Each.Gather] != nil {
 			return s.mu.touched.gathers[g.Each.Gather]
 		}
 		return s.mu.touched.gathers[g]
 	}
-	out.Gather = func(g *plan.Gather) string {
+	out.Gather = func(g *ir.Gather) string {
 		if st := asked(g); st != nil {
 			return st.String()
 		}
 		return ""
 	}
-	out.Inside = func(g *plan.Gather) string {
+	out.Inside = func(g *ir.Gather) string {
 		if st := asked(g); st != nil {
 			return st.plan
 		}
@@ -116,7 +118,7 @@ func (t *Tx) explainRun(ctx context.Context, q *plan.Query, env *exec.Env, out *
 
 // noteShardPlan records the plan that a shard reports for a Gather under EXPLAIN ANALYZE, if that shard is
 // the slowest so far.
-func (s *statement) noteShardPlan(g *plan.Gather, text string) {
+func (s *statement) noteShardPlan(g *ir.Gather, text string) {
 	took, inner, ok := strings.Cut(text, " ")
 	n, err := strconv.ParseInt(took, 10, 64)
 	if !ok || err != nil {

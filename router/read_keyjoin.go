@@ -11,7 +11,7 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/types"
 )
@@ -88,7 +88,7 @@ func (j *keyJoin) addTo(w *writeBatch) {
 		slices.SortStableFunc(requests, func(a, b keyRequest) int { return cmp.Compare(a.cell, b.cell) })
 		w.add(id, j.set(requests), j.cellsOf(requests...), func(a answer) error {
 			for _, row := range a.rows {
-				n, err := decode([]plan.Col{{Type: types.T(types.Int8OID)}}, row[:1])
+				n, err := decode([]ir.Col{{Type: types.T(types.Int8OID)}}, row[:1])
 				if err != nil || n[0].AsInt() < 1 || n[0].AsInt() > int64(len(requests)) {
 					return types.Errorf("08P01", "shard %d returned a row that was not requested", id)
 				}
@@ -129,7 +129,7 @@ func (j *keyJoin) addUnordered(w *writeBatch, id cluster.ShardID, requests []key
 		Params: []remote.Param{param(types.T(types.ArrayOf(c.Type.OID)), types.NewArray(c.Type.OID, values))}, Result: remote.Binary,
 	}, nil, func(a answer) error {
 		for _, row := range a.rows {
-			key, err := decode([]plan.Col{{Type: c.Type}}, row[:1])
+			key, err := decode([]ir.Col{{Type: c.Type}}, row[:1])
 			if err != nil {
 				return err
 			}

@@ -6,7 +6,7 @@ import (
 	"io"
 
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -30,7 +30,7 @@ func (c *concat) next(ctx context.Context) ([]types.Row, error) {
 // merge yields the rows of sorted streams in order, by a k-way merge over a heap. Rows with equal keys come
 // in the order of the streams.
 type merge struct {
-	keys    []plan.SortKey
+	keys    []ir.SortKey
 	heads   []mergeHead
 	pending []mergeHead // streams whose next batch must be read before the merge goes on
 	// limit, if not 0, is the LIMIT of each stream. The merge ends as soon as it has consumed that many rows of
@@ -45,7 +45,7 @@ type mergeHead struct {
 	read   int64
 }
 
-func newMerge(g *plan.Gather, streams []*stream) *merge {
+func newMerge(g *ir.Gather, streams []*stream) *merge {
 	m := &merge{keys: g.MergeKeys, limit: g.Page}
 	for i, s := range streams {
 		m.pending = append(m.pending, mergeHead{source: i, stream: s})
@@ -116,7 +116,7 @@ func (m *merge) next(ctx context.Context) ([]types.Row, error) {
 }
 
 // mergeSorted merges two sorted lists.
-func mergeSorted(keys []plan.SortKey, a, b []types.Row) []types.Row {
+func mergeSorted(keys []ir.SortKey, a, b []types.Row) []types.Row {
 	out := make([]types.Row, 0, len(a)+len(b))
 	for len(a) > 0 && len(b) > 0 {
 		if exec.CompareRows(keys, a[0], b[0]) <= 0 {

@@ -11,7 +11,7 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/vectorpart"
 )
@@ -23,7 +23,7 @@ type target struct {
 }
 
 // targets returns the shards, and where known the cells, on which a Gather's fragment must run.
-func (s *statement) targets(ctx context.Context, env *exec.Env, g *plan.Gather) ([]target, error) {
+func (s *statement) targets(ctx context.Context, env *exec.Env, g *ir.Gather) ([]target, error) {
 	if s.known != nil {
 		known := s.known
 		s.known = nil
@@ -126,7 +126,7 @@ func (t *targetSet) list() []target {
 }
 
 // routeTargets adds to found the shards that may hold a relation's rows, given the conditions of its route.
-func (s *statement) routeTargets(ctx context.Context, env *exec.Env, g *plan.Gather, route plan.Route, found *targetSet) error {
+func (s *statement) routeTargets(ctx context.Context, env *exec.Env, g *ir.Gather, route ir.Route, found *targetSet) error {
 	p, err := s.r.placer(s.m, route.Rel)
 	if err != nil {
 		return err
@@ -168,9 +168,9 @@ func (s *statement) routeTargets(ctx context.Context, env *exec.Env, g *plan.Gat
 }
 
 // rangeTargets adds to found the shards of a range-placed relation's rows between the route's bounds.
-func (s *statement) rangeTargets(ctx context.Context, env *exec.Env, p *placement.Placer, route plan.Route, found *targetSet) error {
+func (s *statement) rangeTargets(ctx context.Context, env *exec.Env, p *placement.Placer, route ir.Route, found *targetSet) error {
 	var ends [2]*types.Value
-	for i, b := range []*plan.Bound{route.Low, route.High} {
+	for i, b := range []*ir.Bound{route.Low, route.High} {
 		if b == nil {
 			continue
 		}
@@ -188,7 +188,7 @@ func (s *statement) rangeTargets(ctx context.Context, env *exec.Env, p *placemen
 
 // zoneTargets adds to found the shards of a geo-placed relation's rows, narrowed by the route's primary keys
 // or zones if it has any.
-func (s *statement) zoneTargets(ctx context.Context, env *exec.Env, p *placement.Placer, route plan.Route, found *targetSet) error {
+func (s *statement) zoneTargets(ctx context.Context, env *exec.Env, p *placement.Placer, route ir.Route, found *targetSet) error {
 	keys, fixed, err := keyValues(ctx, env, route)
 	if err != nil {
 		return err
@@ -202,7 +202,7 @@ func (s *statement) zoneTargets(ctx context.Context, env *exec.Env, p *placement
 			}
 		}
 	case route.Zone != nil:
-		zones, _, err := exec.KeyCombinations(ctx, env, []plan.KeyCond{*route.Zone}, math.MaxInt)
+		zones, _, err := exec.KeyCombinations(ctx, env, []ir.KeyCond{*route.Zone}, math.MaxInt)
 		if err != nil {
 			return err
 		}
@@ -242,7 +242,7 @@ var combinationsMax = threshold.Of("router.combinationsMax", 4096, 2, 32)
 
 // keyValues evaluates the combinations of key values that a route selects, omitting NULLs, which match
 // nothing. fixed is false if the route does not fix the key.
-func keyValues(ctx context.Context, env *exec.Env, route plan.Route) (keys [][]types.Value, fixed bool, err error) {
+func keyValues(ctx context.Context, env *exec.Env, route ir.Route) (keys [][]types.Value, fixed bool, err error) {
 	if len(route.Keys) == 0 {
 		return nil, false, nil
 	}

@@ -7,14 +7,14 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"
 )
 
 // Scan reads a virtual relation, such as one of pg_catalog, on the router. Stored tables are read through
 // Gather.
-func (s *statement) Scan(ctx context.Context, env *exec.Env, n *plan.Scan) (exec.Rows, error) {
+func (s *statement) Scan(ctx context.Context, env *exec.Env, n *ir.Scan) (exec.Rows, error) {
 	if !n.Rel.Virtual {
 		return nil, types.Errorf("XX000", "a router was asked to scan %q", n.Rel.Name)
 	}
@@ -31,9 +31,9 @@ func (s *statement) Scan(ctx context.Context, env *exec.Env, n *plan.Scan) (exec
 		shown := make(types.Row, len(n.Attrs))
 		for i, a := range n.Attrs {
 			switch a {
-			case plan.AttrTableOID:
+			case ir.AttrTableOID:
 				shown[i] = types.Int(int64(n.Rel.OID))
-			case plan.AttrSlot:
+			case ir.AttrSlot:
 				shown[i] = types.Null
 			default:
 				shown[i] = row[a]
@@ -50,7 +50,7 @@ func (s *statement) Scan(ctx context.Context, env *exec.Env, n *plan.Scan) (exec
 	return exec.SliceRows(out), nil
 }
 
-func (s *statement) virtualRows(ctx context.Context, n *plan.Scan, params []types.Value) ([]types.Row, error) {
+func (s *statement) virtualRows(ctx context.Context, n *ir.Scan, params []types.Value) ([]types.Row, error) {
 	rel, info := n.Rel, s.t.o.Info
 	if s.r.o.Virtual != nil {
 		if rows, ok, err := s.r.o.Virtual(ctx, info, rel); ok || err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/cluster/twophase"
 	"github.com/heliosdb/helios/internal/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
@@ -79,7 +80,7 @@ type statement struct {
 
 // fanout records what each Gather of a statement has asked, for EXPLAIN.
 type fanout struct {
-	gathers map[*plan.Gather]*gatherStats
+	gathers map[*ir.Gather]*gatherStats
 }
 
 // gatherStats counts the shards and cells that one Gather has asked, and how many exist, for EXPLAIN.

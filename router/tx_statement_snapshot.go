@@ -7,7 +7,7 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/session"
 )
 
@@ -58,11 +58,11 @@ func (s *statement) chooseSnapshot(ctx context.Context) error {
 
 // searchesInPages reports whether a plan is a cursor over a vector index. It needs a snapshot that cannot
 // restart: holding its rows back for a restart would run past the last page, and so read the whole table.
-func searchesInPages(root plan.Node) (found bool) {
-	plan.EachNode(root, func(n plan.Node) bool {
-		pages, ok := n.(*plan.Pages)
+func searchesInPages(root ir.Node) (found bool) {
+	ir.EachNode(root, func(n ir.Node) bool {
+		pages, ok := n.(*ir.Pages)
 		found = found || ok && pages.Approximate
-		_, limited := n.(*plan.Limit) // it ends the pages below it
+		_, limited := n.(*ir.Limit) // it ends the pages below it
 		return !found && !limited
 	})
 	return found
@@ -70,7 +70,7 @@ func searchesInPages(root plan.Node) (found bool) {
 
 // chooseFixed makes the statement read at its REPEATABLE READ transaction's snapshot, which it takes if this
 // is the first statement.
-func (s *statement) chooseFixed(ctx context.Context, gather *plan.Gather, several bool) (err error) {
+func (s *statement) chooseFixed(ctx context.Context, gather *ir.Gather, several bool) (err error) {
 	t := s.t
 	if t.fixed == 0 {
 		if scope, _ := t.o.Info.Setting("helios.tx_scope"); scope == "single" && gather != nil && !several && !mayAskMoreShards(gather) {
@@ -93,7 +93,7 @@ func (s *statement) chooseFixed(ctx context.Context, gather *plan.Gather, severa
 // chooseSingle takes a REPEATABLE READ snapshot from the only shard that the first statement needs, and confines the
 // transaction to that shard. It does nothing if the statement needs several shards, or if the shard has prepared
 // transactions that other shards decide, which may have been acknowledged above what is visible there.
-func (s *statement) chooseSingle(ctx context.Context, g *plan.Gather) error {
+func (s *statement) chooseSingle(ctx context.Context, g *ir.Gather) error {
 	targets, err := s.targets(ctx, s.env, g)
 	if err != nil || len(targets) != 1 {
 		return err
@@ -108,20 +108,20 @@ func (s *statement) chooseSingle(ctx context.Context, g *plan.Gather) error {
 // shape summarizes how a plan uses shards. gather is its last Gather, or nil. several says that it may read
 // shards more than once, as with several Gathers, a recursion or InitPlans. changes says that the router
 // itself changes or locks rows.
-func shape(root plan.Node) (gather *plan.Gather, several, changes bool) {
-	plan.EachNode(root, func(n plan.Node) bool {
+func shape(root ir.Node) (gather *ir.Gather, several, changes bool) {
+	ir.EachNode(root, func(n ir.Node) bool {
 		switch n := n.(type) {
-		case *plan.Gather:
+		case *ir.Gather:
 			several = several || gather != nil
 			gather = n
 			return false
-		case *plan.Update, *plan.Delete, *plan.Lock:
+		case *ir.Update, *ir.Delete, *ir.Lock:
 			changes = true
-		case *plan.With:
-			several = several || slices.ContainsFunc(n.CTEs, func(c *plan.CTE) bool { return c.Recursive != nil && asksShards(c.Recursive) })
-		case *plan.InitPlans: // they are read first, and may decide which shards are asked next
+		case *ir.With:
+			several = several || slices.ContainsFunc(n.CTEs, func(c *ir.CTE) bool { return c.Recursive != nil && asksShards(c.Recursive) })
+		case *ir.InitPlans: // they are read first, and may decide which shards are asked next
 			several = true
-		case *plan.Insert:
+		case *ir.Insert:
 			changes = changes || n.OnConflict != nil && n.OnConflict.DoUpdate
 		}
 		return true
@@ -131,19 +131,19 @@ func shape(root plan.Node) (gather *plan.Gather, several, changes bool) {
 
 // skipsLocked reports whether the router runs a SKIP LOCKED. Such a statement expects concurrent
 // writers of its rows, which would restart it unless its snapshot is gathered.
-func skipsLocked(root plan.Node) (found bool) {
-	plan.EachNode(root, func(n plan.Node) bool {
-		lock, ok := n.(*plan.Lock)
+func skipsLocked(root ir.Node) (found bool) {
+	ir.EachNode(root, func(n ir.Node) bool {
+		lock, ok := n.(*ir.Lock)
 		found = found || ok && lock.Wait == "skip locked"
 		return !found
 	})
 	return found
 }
 
-func asksShards(n plan.Node) bool {
+func asksShards(n ir.Node) bool {
 	found := false
-	plan.EachNode(n, func(n plan.Node) bool {
-		_, is := n.(*plan.Gather)
+	ir.EachNode(n, func(n ir.Node) bool {
+		_, is := n.(*ir.Gather)
 		found = found || is
 		return !found
 	})
@@ -152,7 +152,7 @@ func asksShards(n plan.Node) bool {
 
 // oneShard reports whether a statement's only Gather needs at most one shard, which may then choose the
 // snapshot itself. It caches the targets in s.known.
-func (s *statement) oneShard(ctx context.Context, g *plan.Gather) (bool, error) {
+func (s *statement) oneShard(ctx context.Context, g *ir.Gather) (bool, error) {
 	if _, args := g.SQL(); readsOuter(args) || g.Everywhere || g.KNN != nil || readsVectorPlaced(g) {
 		return false, nil
 	}
@@ -172,15 +172,15 @@ func (s *statement) oneShard(ctx context.Context, g *plan.Gather) (bool, error) 
 
 // readsVectorPlaced reports whether a Gather reads a vector-placed table. It may then look a cell up first,
 // which needs the same snapshot.
-func readsVectorPlaced(g *plan.Gather) bool {
-	return slices.ContainsFunc(g.Rels, func(r plan.Route) bool { return r.Rel.Placement.Strategy == catalog.Vector })
+func readsVectorPlaced(g *ir.Gather) bool {
+	return slices.ContainsFunc(g.Rels, func(r ir.Route) bool { return r.Rel.Placement.Strategy == catalog.Vector })
 }
 
-func readsOuter(list []plan.Expr) bool {
+func readsOuter(list []ir.Expr) bool {
 	found := false
 	for _, e := range list {
-		plan.Walk(e, func(x plan.Expr) bool {
-			_, outer := x.(*plan.Outer)
+		ir.Walk(e, func(x ir.Expr) bool {
+			_, outer := x.(*ir.Outer)
 			found = found || outer
 			return true
 		})

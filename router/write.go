@@ -13,7 +13,7 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/twophase"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/types"
 )
@@ -350,7 +350,7 @@ func (s *statement) place(rel *catalog.Relation, rows []types.Row) ([]placed, er
 // Insert writes a batch of new rows to their shards, and their entries to the table's global unique indexes,
 // which detect duplicates of keys without the shard key. It also handles ON CONFLICT, and returns the rows as
 // written.
-func (s *statement) Insert(ctx context.Context, env *exec.Env, n *plan.Insert, rows []types.Row, conflict exec.Conflict) ([]types.Row, error) {
+func (s *statement) Insert(ctx context.Context, env *exec.Env, n *ir.Insert, rows []types.Row, conflict exec.Conflict) ([]types.Row, error) {
 	rows, err := s.r.fillRowIDs(ctx, n.Rel, rows)
 	if err != nil {
 		return nil, err
@@ -390,7 +390,7 @@ func (s *statement) Insert(ctx context.Context, env *exec.Env, n *plan.Insert, r
 
 // insertAll writes rows and their global index entries, normally in one round trip. If they are the whole
 // statement, that may also carry the foreign key checks and the commit.
-func (s *statement) insertAll(ctx context.Context, env *exec.Env, n *plan.Insert, keys []*globalIndex, at []placed) error {
+func (s *statement) insertAll(ctx context.Context, env *exec.Env, n *ir.Insert, keys []*globalIndex, at []placed) error {
 	w := s.newBatch()
 	if err := s.addKeys(w, keys, at); err != nil {
 		return err
@@ -437,13 +437,13 @@ func (s *statement) insertInOrder(ctx context.Context, rel *catalog.Relation, ke
 
 // oneWriter reports whether n is the root of the plan, and so the statement's only node that writes. It is
 // always true for the router's internal statements, which have no plan.
-func (s *statement) oneWriter(n plan.Node) bool { return s.q == nil || s.q.Root == n }
+func (s *statement) oneWriter(n ir.Node) bool { return s.q == nil || s.q.Root == n }
 
 // oneBatch reports whether an INSERT is the root of its plan, passes all its rows to a single call of
 // statement.Insert, and computes nothing afterwards that could fail. only says that the executor has found the
 // current batch to be the only one.
-func oneBatch(n *plan.Insert, root plan.Node, only bool) bool {
-	if root != plan.Node(n) || n.Triggers != nil && n.Triggers.Nests {
+func oneBatch(n *ir.Insert, root ir.Node, only bool) bool {
+	if root != ir.Node(n) || n.Triggers != nil && n.Triggers.Nests {
 		return false
 	}
 	return onlyColumns(n.Returning) && (only || exec.OneBatch(n.Source))

@@ -10,9 +10,10 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"
@@ -37,7 +38,7 @@ type cascade struct {
 
 // keyStep is the check or action of one foreign key for some of its values.
 type keyStep struct {
-	*plan.ForeignKey
+	*ir.ForeignKey
 	kind stepKind
 	keys []types.Row
 }
@@ -107,7 +108,7 @@ func (c *cascade) firstSteps(entries []*exec.KeyEntry) (steps []keyStep, ok bool
 		step := keyStep{ForeignKey: e.ForeignKey}
 		for _, change := range e.Changes {
 			key, kind, known := change.New, lockParents, true
-			if e.Side == plan.ParentSide {
+			if e.Side == ir.ParentSide {
 				key = change.Old
 				kind, known = stepAfter(e.ForeignKey, change.New == nil)
 			}
@@ -126,7 +127,7 @@ func (c *cascade) firstSteps(entries []*exec.KeyEntry) (steps []keyStep, ok bool
 
 // stepAfter returns the step that a foreign key requires when a parent row is deleted or its key changes, and
 // whether a cascade supports it.
-func stepAfter(k *plan.ForeignKey, deleted bool) (stepKind, bool) {
+func stepAfter(k *ir.ForeignKey, deleted bool) (stepKind, bool) {
 	action := k.OnUpdate
 	if deleted {
 		action = k.OnDelete
@@ -170,7 +171,7 @@ func (c *cascade) supports(step keyStep, seen map[types.OID]bool) bool {
 	}
 	seen[child.OID] = true
 	return !slices.ContainsFunc(child.Referenced, func(ref catalog.ForeignRef) bool {
-		k, ok := plan.NewForeignKey(c.cat, ref)
+		k, ok := binder.NewForeignKey(c.cat, ref)
 		if !ok {
 			return true
 		}
@@ -304,7 +305,7 @@ func (c *cascade) request(step keyStep, table string) (head, tail string, done f
 
 // expect registers parent keys that must be found, and returns a reply handler that ticks off those that a
 // shard has locked.
-func (c *cascade) expect(keys []types.Row, columns []plan.Col) func(answer) error {
+func (c *cascade) expect(keys []types.Row, columns []ir.Col) func(answer) error {
 	missing := make(map[string]bool, len(keys))
 	for _, key := range keys {
 		missing[string(exec.KeyID(key))] = true
@@ -331,8 +332,8 @@ func attrsOf(columns []int16) []int {
 }
 
 // selectList returns the SQL select list and the types of a table's columns at the given positions.
-func selectList(rel *catalog.Relation, attrs []int) (string, []plan.Col) {
-	names, columns := make([]string, len(attrs)), make([]plan.Col, len(attrs))
+func selectList(rel *catalog.Relation, attrs []int) (string, []ir.Col) {
+	names, columns := make([]string, len(attrs)), make([]ir.Col, len(attrs))
 	for i, attr := range attrs {
 		names[i], columns[i].Type = column(rel.Columns[attr].Name), rel.Columns[attr].Type
 	}
@@ -354,14 +355,14 @@ func (c *cascade) keyAttrs(rel *catalog.Relation) []int {
 		columns = slices.Concat(columns, key, primary)
 	}
 	for _, ref := range rel.Referenced {
-		k, _ := plan.NewForeignKey(c.cat, ref) // supports has found it
+		k, _ := binder.NewForeignKey(c.cat, ref) // supports has found it
 		columns = append(columns, k.RefColumns...)
 	}
 	slices.Sort(columns)
 	return attrsOf(slices.Compact(columns))
 }
 
-func (d *deletedRows) keep(a answer, attrs []int, columns []plan.Col) error {
+func (d *deletedRows) keep(a answer, attrs []int, columns []ir.Col) error {
 	if len(a.rows) > cascadeMax {
 		return errOneByOne
 	}
@@ -420,7 +421,7 @@ func (c *cascade) nextLevel(ctx context.Context) (steps []keyStep, err error) {
 			}
 		}
 		for _, ref := range d.rel.Referenced {
-			k, _ := plan.NewForeignKey(c.cat, ref) // supports has found it
+			k, _ := binder.NewForeignKey(c.cat, ref) // supports has found it
 			kind, _ := stepAfter(k, true)
 			if keys := d.keysOf(k.RefColumns); len(keys) > 0 {
 				steps = append(steps, keyStep{k, kind, keys})

@@ -7,6 +7,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/internal/sql/plan"
@@ -63,12 +64,12 @@ func (c *copySink) bind() error {
 	if err := session.CheckCopyTriggers(c.opened, rel); err != nil {
 		return err
 	}
-	q, err := plan.CopyInto(rel, c.cols, c.where, plan.Env{
+	q, err := plan.CopyInto(rel, c.cols, c.where, binder.Env{
 		Catalog: c.t.Catalog(), SearchPath: c.env.Builtin.SearchPath, Functions: c.t.r.Functions(), Builtin: c.env.Builtin,
 	})
 	if err == nil {
 		cat := c.t.Catalog()
-		err = plan.Permitted(cat, cat.RoleOID(c.env.Builtin.User), q.Permissions)
+		err = binder.Permitted(cat, cat.RoleOID(c.env.Builtin.User), q.Permissions)
 	}
 	if err != nil {
 		return err

@@ -8,7 +8,7 @@ import (
 	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"
@@ -83,7 +83,7 @@ var parentsMax = threshold.Of("router.parentsMax", 32, 2, 8)
 
 // addParents adds a step that checks and locks the parent of each foreign key value of an INSERT's rows,
 // which must be all that the statement writes. It adds none, and returns false, unless it can check them all.
-func (w *writeBatch) addParents(env *exec.Env, n *plan.Insert, at []placed) bool {
+func (w *writeBatch) addParents(env *exec.Env, n *ir.Insert, at []placed) bool {
 	s := w.s
 	checksAtOnce := env.Log != nil && !env.Log.Keep && len(n.Watches) > 0
 	if !checksAtOnce || len(at) > parentsMax || w.copies {
@@ -117,7 +117,7 @@ func (w *writeBatch) addParents(env *exec.Env, n *plan.Insert, at []placed) bool
 
 // parentShard returns a shard that has the parent row of a foreign key value. ok is false if the value alone
 // does not determine one, or the key is deferrable.
-func (w *writeBatch) parentShard(k *plan.ForeignKey, key types.Row) (id cluster.ShardID, ok bool) {
+func (w *writeBatch) parentShard(k *ir.ForeignKey, key types.Row) (id cluster.ShardID, ok bool) {
 	if k.Kind != 'f' || k.Deferrable {
 		return id, false
 	}
@@ -158,7 +158,7 @@ func lockParent(key *exec.MissingParent) remote.Statement {
 // them, and perhaps with the commit, if n is the statement's only writing node. Each change will find its row:
 // a shard restarts the statement if another transaction has changed it. only says that n produces no other
 // batch. If the batch qualifies, this sets c.sure, and perhaps c.whole.
-func (c *changeBatch) planSingleRoundTrip(n plan.Node, returning []plan.Expr, watches []*plan.Watch, only bool) {
+func (c *changeBatch) planSingleRoundTrip(n ir.Node, returning []ir.Expr, watches []*ir.Watch, only bool) {
 	s := c.s
 	if !s.attempt.mayBeOptimistic() || s.q.Root != n || s.q.Watched && !s.q.Spread() || !c.placer.Spread() || c.placer.Borders() != nil {
 		return
@@ -188,10 +188,10 @@ func (c *changeBatch) mayCommit(unchecked bool) bool {
 
 // keepsKeys reports whether the batch has only updates that leave the values of some foreign keys as they are. An ORM
 // sets every column, whether or not it changes.
-func (c *changeBatch) keepsKeys(watches []*plan.Watch) bool {
+func (c *changeBatch) keepsKeys(watches []*ir.Watch) bool {
 	for _, w := range watches {
 		columns := w.Columns
-		if w.Side == plan.ParentSide {
+		if w.Side == ir.ParentSide {
 			columns = w.RefColumns
 		}
 		plain := w.Kind == 'f' && w.Match != "full" && c.t.rel.Partition == nil
@@ -210,6 +210,6 @@ func keeps(x exec.Change, columns []int16) bool {
 }
 
 // onlyColumns reports whether a RETURNING list computes nothing, and so cannot fail.
-func onlyColumns(returning []plan.Expr) bool {
-	return !slices.ContainsFunc(returning, func(e plan.Expr) bool { _, is := e.(*plan.Column); return !is })
+func onlyColumns(returning []ir.Expr) bool {
+	return !slices.ContainsFunc(returning, func(e ir.Expr) bool { _, is := e.(*ir.Column); return !is })
 }

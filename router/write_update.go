@@ -13,7 +13,7 @@ import (
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"
@@ -21,7 +21,7 @@ import (
 
 // Update applies a batch of updates to rows that the router has read, and reports which of them found their
 // row.
-func (s *statement) Update(ctx context.Context, env *exec.Env, n *plan.Update, changes []exec.Change) ([]bool, error) {
+func (s *statement) Update(ctx context.Context, env *exec.Env, n *ir.Update, changes []exec.Change) ([]bool, error) {
 	c, err := newChangeBatch(ctx, s, n.Rel, changes, n.Set)
 	if err != nil {
 		return nil, err
@@ -44,7 +44,7 @@ func (s *statement) Update(ctx context.Context, env *exec.Env, n *plan.Update, c
 }
 
 // Delete deletes a batch of rows that the router has read, and reports which of them it found.
-func (s *statement) Delete(ctx context.Context, env *exec.Env, n *plan.Delete, changes []exec.Change) ([]bool, error) {
+func (s *statement) Delete(ctx context.Context, env *exec.Env, n *ir.Delete, changes []exec.Change) ([]bool, error) {
 	c, err := newChangeBatch(ctx, s, n.Rel, changes, nil)
 	if err != nil {
 		return nil, err
@@ -72,7 +72,7 @@ type changeBatch struct {
 }
 
 // newChangeBatch returns the batch for some changes, with the old and new places of their rows computed.
-func newChangeBatch(ctx context.Context, s *statement, rel *catalog.Relation, changes []exec.Change, set []plan.Assign) (*changeBatch, error) {
+func newChangeBatch(ctx context.Context, s *statement, rel *catalog.Relation, changes []exec.Change, set []ir.Assign) (*changeBatch, error) {
 	c := &changeBatch{s: s, t: sqlOf(rel), changes: changes, moves: make([]bool, len(changes)), done: make([]bool, len(changes))}
 	var err error
 	if c.placer, err = s.r.placer(s.m, rel); err != nil {
@@ -255,7 +255,7 @@ func (c *changeBatch) finishChanges(ctx context.Context, w *writeBatch) error {
 
 // Lock locks on their shards the table rows from which a batch of result rows comes. It returns the result
 // rows for which it got all locks.
-func (s *statement) Lock(ctx context.Context, _ *exec.Env, n *plan.Lock, rows []types.Row) (locked []types.Row, err error) {
+func (s *statement) Lock(ctx context.Context, _ *exec.Env, n *ir.Lock, rows []types.Row) (locked []types.Row, err error) {
 	if claimable(n) && s.t.o.Isolation == session.ReadCommitted { // a fixed snapshot fails on a changed row
 		var own *claim
 		if rows, own = s.r.claims.take(s.t.s, n, rows, s.claimsBefore); own == nil {
@@ -269,7 +269,7 @@ func (s *statement) Lock(ctx context.Context, _ *exec.Env, n *plan.Lock, rows []
 // lockOnShards sends the lock requests of statement.Lock, and returns the rows for which it got all locks.
 // Requests that may wait for each other visit the shards in ascending order, unless the attempt is optimistic.
 // Otherwise two statements could each come first on some shard, and deadlock.
-func (s *statement) lockOnShards(ctx context.Context, n *plan.Lock, rows []types.Row) ([]types.Row, error) {
+func (s *statement) lockOnShards(ctx context.Context, n *ir.Lock, rows []types.Row) ([]types.Row, error) {
 	missing := make([]int, len(rows)) // targets of each row that are not locked
 	w := s.newBatch()
 	w.inTurn = n.Wait == "" && n.Strength != "key share" // key share locks do not block each other
@@ -308,7 +308,7 @@ func (s *statement) lockOnShards(ctx context.Context, n *plan.Lock, rows []types
 	return out, nil
 }
 
-func (s *statement) addLock(w *writeBatch, join *keyJoin, n *plan.Lock, target plan.LockTarget, p *placement.Placer, row types.Row, locked func()) error {
+func (s *statement) addLock(w *writeBatch, join *keyJoin, n *ir.Lock, target ir.LockTarget, p *placement.Placer, row types.Row, locked func()) error {
 	whole := make(types.Row, len(target.Rel.Columns))
 	for i, k := range target.Rel.PrimaryKey.Keys {
 		whole[k.Column-1] = row[target.Key[i]]

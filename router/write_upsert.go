@@ -12,7 +12,8 @@ import (
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/optimizer"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/types"
 )
@@ -20,7 +21,7 @@ import (
 // upsert runs a batch of INSERT … ON CONFLICT. It inserts the rows without a conflict. For the others, DO
 // UPDATE locks and changes the existing row, and DO NOTHING skips it. It returns the written row for each
 // proposed one, or nil.
-func (s *statement) upsert(ctx context.Context, env *exec.Env, n *plan.Insert, at []placed, conflict exec.Conflict) ([]types.Row, error) {
+func (s *statement) upsert(ctx context.Context, env *exec.Env, n *ir.Insert, at []placed, conflict exec.Conflict) ([]types.Row, error) {
 	if pushed, err := newShardUpsert(ctx, s, env, n, at); err != nil {
 		return nil, err
 	} else if pushed != nil {
@@ -38,7 +39,7 @@ func (s *statement) upsert(ctx context.Context, env *exec.Env, n *plan.Insert, a
 		}
 	}
 	own := s.ownRows(env, n.Rel)
-	last := oneBatch(n, s.q.Root, env.OnlyBatch && len(s.t.links) == 0) && !slices.ContainsFunc(n.Checks, func(c plan.Check) bool { return c.View })
+	last := oneBatch(n, s.q.Root, env.OnlyBatch && len(s.t.links) == 0) && !slices.ContainsFunc(n.Checks, func(c ir.Check) bool { return c.View })
 	for {
 		left, err := s.insertOrLock(ctx, n, t, at, todo, out)
 		if err != nil {
@@ -74,7 +75,7 @@ func errConflictNewer() error {
 // insertOrLock runs insertNew under a rowLocker, so that locks are taken in the order of the rows, and returns
 // the positions that conflict. DO UPDATE can then lock the conflicting rows without risking a deadlock: they
 // are locked already, or the attempt is optimistic, or there is only one.
-func (s *statement) insertOrLock(ctx context.Context, n *plan.Insert, t tableSQL, at []placed, todo []int, out []types.Row) (left []int, err error) {
+func (s *statement) insertOrLock(ctx context.Context, n *ir.Insert, t tableSQL, at []placed, todo []int, out []types.Row) (left []int, err error) {
 	err = rowLocker{s, func(from, to int) error {
 		some := todo[from:to]
 		for _, i := range some {
@@ -113,7 +114,7 @@ func (s *statement) ownRows(env *exec.Env, rel *catalog.Relation) *ownRows {
 	if known {
 		return own
 	}
-	if plan.Upserts(s.q.Root, rel) {
+	if optimizer.Upserts(s.q.Root, rel) {
 		own = &ownRows{env.NewKeySet()}
 	}
 	if s.own == nil {
@@ -135,7 +136,7 @@ func (o *ownRows) note(ctx context.Context, t tableSQL, row types.Row) error {
 // insertNew inserts the rows at positions todo that have no conflict, stores them in out, and returns the
 // other positions. Shards identify inserted rows by their keys, so rows that share a key are sent in separate
 // rounds.
-func (s *statement) insertNew(ctx context.Context, n *plan.Insert, t tableSQL, at []placed, todo []int, out []types.Row) (left []int, err error) {
+func (s *statement) insertNew(ctx context.Context, n *ir.Insert, t tableSQL, at []placed, todo []int, out []types.Row) (left []int, err error) {
 	keys, err := s.globalIndexes(ctx, n.Rel)
 	if err != nil {
 		return nil, err
@@ -188,7 +189,7 @@ func (s *statement) keyIDs(t tableSQL, keys []*globalIndex, p placed) ([]string,
 // insertDistinct is one round of insertNew, for rows with distinct keys. It inserts their entries in the
 // arbiter global indexes, then the rows, then their other entries. It removes the entries of a row that turns
 // out to conflict.
-func (s *statement) insertDistinct(ctx context.Context, n *plan.Insert, t tableSQL, keys []*globalIndex, at []placed, todo []int, out []types.Row) error {
+func (s *statement) insertDistinct(ctx context.Context, n *ir.Insert, t tableSQL, keys []*globalIndex, at []placed, todo []int, out []types.Row) error {
 	entered := map[*globalIndex][]int{}
 	chosen := todo
 	var others []*globalIndex
@@ -249,7 +250,7 @@ func (s *statement) insertDistinct(ctx context.Context, n *plan.Insert, t tableS
 
 // addNewRows adds INSERT … ON CONFLICT DO NOTHING for the rows at positions todo to w. inserted gets the
 // primary keys of the rows that were inserted.
-func (s *statement) addNewRows(w *writeBatch, n *plan.Insert, t tableSQL, at []placed, todo []int, inserted func(map[string]bool)) {
+func (s *statement) addNewRows(w *writeBatch, n *ir.Insert, t tableSQL, at []placed, todo []int, inserted func(map[string]bool)) {
 	byShard := batchRows{}
 	first := map[cluster.ShardID]bool{}
 	for _, i := range todo {
@@ -273,7 +274,7 @@ func (s *statement) addNewRows(w *writeBatch, n *plan.Insert, t tableSQL, at []p
 
 // arbiterText returns the conflict target for the shards' INSERT. The arbiter indexes have the same columns,
 // and it joins all their predicates, so that shards infer the same indexes.
-func arbiterText(n *plan.Insert) string {
+func arbiterText(n *ir.Insert) string {
 	if len(n.OnConflict.Arbiters) == 0 {
 		return ""
 	}
@@ -300,7 +301,7 @@ func arbiterText(n *plan.Insert) string {
 // arbiterOf returns the index by which DO UPDATE finds the existing row. An index without a predicate finds
 // all rows that others on its columns do. Several partial indexes could each find another row, so they fail
 // with 0A000.
-func arbiterOf(o *plan.OnConflict) (*catalog.Index, error) {
+func arbiterOf(o *ir.OnConflict) (*catalog.Index, error) {
 	for _, x := range o.Arbiters {
 		if x.Where == "" {
 			return x, nil
@@ -351,7 +352,7 @@ func nextBatchRows(atOnce int, found []exec.Change) int {
 // updateExisting locks the rows that conflict with those at positions left, and applies DO UPDATE. It returns
 // the positions to insert after all, because their conflicting row is gone. last says that the statement ends
 // with these rows.
-func (s *statement) updateExisting(ctx context.Context, n *plan.Insert, t tableSQL, at []placed, left []int, out []types.Row, conflict exec.Conflict, own *ownRows, last bool) (todo []int, err error) {
+func (s *statement) updateExisting(ctx context.Context, n *ir.Insert, t tableSQL, at []placed, left []int, out []types.Row, conflict exec.Conflict, own *ownRows, last bool) (todo []int, err error) {
 	atOnce := firstBatchRows(s.t.Catalog().Statistics(n.Rel.OID))
 	for len(left) > 0 {
 		now := left[:min(atOnce, len(left))]
@@ -453,7 +454,7 @@ func countRows(rows []types.Row) (n int64) {
 // lockExisting locks the existing rows that conflict with the proposed rows at the positions inserts, and
 // returns one Change for each position. Change.Old is nil if the existing row is gone. Otherwise it holds that
 // row if read is set, and is empty but not nil if not.
-func (s *statement) lockExisting(ctx context.Context, n *plan.Insert, t tableSQL, at []placed, inserts []int, read bool) ([]exec.Change, error) {
+func (s *statement) lockExisting(ctx context.Context, n *ir.Insert, t tableSQL, at []placed, inserts []int, read bool) ([]exec.Change, error) {
 	arbiter, err := arbiterOf(n.OnConflict)
 	if err != nil {
 		return nil, err
@@ -517,7 +518,7 @@ func (s *statement) lockExisting(ctx context.Context, n *plan.Insert, t tableSQL
 
 // lockText returns the locking clause that DO UPDATE needs, as in PostgreSQL: an update that leaves the keys
 // alone does not block foreign key checks.
-func lockText(n *plan.Insert) string {
+func lockText(n *ir.Insert) string {
 	if n.OnConflict.KeepsKeys(n.Rel) {
 		return " FOR NO KEY UPDATE"
 	}
@@ -525,16 +526,16 @@ func lockText(n *plan.Insert) string {
 }
 
 // wholeRow returns the select list of a table's columns and a row's slot, and their types.
-func wholeRow(rel *catalog.Relation) (selects string, cols []plan.Col) {
+func wholeRow(rel *catalog.Relation) (selects string, cols []ir.Col) {
 	for _, i := range visibleAttrs(rel) {
 		c := rel.Columns[i]
-		selects, cols = selects+column(c.Name)+", ", append(cols, plan.Col{Name: c.Name, Type: c.Type})
+		selects, cols = selects+column(c.Name)+", ", append(cols, ir.Col{Name: c.Name, Type: c.Type})
 	}
-	return selects + "t.helios_slot", append(cols, plan.Col{Name: "helios_slot", Type: types.T(types.Int4OID)})
+	return selects + "t.helios_slot", append(cols, ir.Col{Name: "helios_slot", Type: types.T(types.Int4OID)})
 }
 
 // decodeWholeRow returns the row and the slot that a shard has sent for the select list of wholeRow.
-func decodeWholeRow(rel *catalog.Relation, columns []plan.Col, raw [][]byte) (row types.Row, slot int32, err error) {
+func decodeWholeRow(rel *catalog.Relation, columns []ir.Col, raw [][]byte) (row types.Row, slot int32, err error) {
 	values, err := decode(columns, raw)
 	if err != nil {
 		return nil, 0, err

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/types"
 )
@@ -14,9 +14,9 @@ import (
 // shard gets several statements and cannot tell that two of them change one row, so the router sends only
 // batches in which that cannot happen.
 type shardUpsert struct {
-	*plan.ShardUpsert
+	*ir.ShardUpsert
 	s     *statement
-	n     *plan.Insert
+	n     *ir.Insert
 	t     tableSQL
 	at    []placed
 	args  []remote.Param
@@ -26,7 +26,7 @@ type shardUpsert struct {
 
 // newShardUpsert prepares a batch of an upsert for execution on the shards. It returns nil if the router must
 // resolve the batch's conflicts itself.
-func newShardUpsert(ctx context.Context, s *statement, env *exec.Env, n *plan.Insert, at []placed) (*shardUpsert, error) {
+func newShardUpsert(ctx context.Context, s *statement, env *exec.Env, n *ir.Insert, at []placed) (*shardUpsert, error) {
 	if n.ShardUpsert() == nil {
 		return nil, nil
 	}
@@ -114,7 +114,7 @@ func (u *shardUpsert) send(ctx context.Context, from, to int, out []types.Row) e
 
 // keepReturned puts the rows of a shard's answer at the positions of their proposed rows.
 func (u *shardUpsert) keepReturned(a answer, out []types.Row) error {
-	columns := make([]plan.Col, len(u.Returned))
+	columns := make([]ir.Col, len(u.Returned))
 	for i, attr := range u.Returned {
 		columns[i].Type = u.n.Rel.Columns[attr].Type
 	}
@@ -138,7 +138,7 @@ func (u *shardUpsert) keepReturned(a answer, out []types.Row) error {
 
 // upsertsValues reports whether a plan is a shard upsert that reads no table. Each shard then changes the
 // newest versions of its rows, as READ COMMITTED asks, and the statement needs no snapshot.
-func upsertsValues(root plan.Node) bool {
-	n, ok := root.(*plan.Insert)
+func upsertsValues(root ir.Node) bool {
+	n, ok := root.(*ir.Insert)
 	return ok && n.ShardUpsert() != nil && !asksShards(n)
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/pgwire"
@@ -60,7 +61,7 @@ func (s *Session) call(ctx context.Context, x *sql.Call, po *portal, w pgwire.Re
 	}
 	args := make([]Arg, len(x.Func.Args))
 	for i, a := range x.Func.Args {
-		e, err := plan.BindArgument(a, "CALL argument", types.Type{}, s.bindEnv(po.statement.params))
+		e, err := binder.BindArgument(a, "CALL argument", types.Type{}, s.bindEnv(po.statement.params))
 		if err != nil {
 			return "", positioned(err, po.statement.parsed, po.statement.text)
 		}

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/internal/test/plantest"
 )
@@ -23,7 +24,7 @@ func TestCallsOutliveTheirCatalog(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		query, err := plan.Bind(parsed[0].Statement, plan.Env{Catalog: cat, SearchPath: []string{"public"}})
+		query, err := plan.Bind(parsed[0].Statement, binder.Env{Catalog: cat, SearchPath: []string{"public"}})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -9,8 +9,8 @@ import (
 
 	"github.com/heliosdb/helios/internal/resource/throttle"
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/types"
 )
@@ -230,7 +230,7 @@ func (silent) CopyIn(int, bool) (io.Reader, error)       { return nil, io.EOF }
 func (silent) CopyOut(int, bool) (io.WriteCloser, error) { return nil, io.EOF }
 
 // withPartitions returns an ANALYZE or VACUUM that names the partitions of its tables too.
-func withPartitions(env plan.Env, x *sql.Analyze) *sql.Analyze {
+func withPartitions(env binder.Env, x *sql.Analyze) *sql.Analyze {
 	out := *x
 	out.Tables, out.Only = nil, nil
 	for i, name := range x.Tables {

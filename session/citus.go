@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/types"
 )
@@ -102,7 +102,7 @@ func citusArguments(ctx context.Context, s *Session, call *sql.FuncCall, po *por
 			return nil, mismatch
 		}
 		given[i] = true
-		e, err := plan.BindArgument(&sql.Cast{Arg: arg, Type: sql.TypeName{Name: sql.Name{"text"}}}, "function argument", types.Type{}, s.bindEnv(po.statement.params))
+		e, err := binder.BindArgument(&sql.Cast{Arg: arg, Type: sql.TypeName{Name: sql.Name{"text"}}}, "function argument", types.Type{}, s.bindEnv(po.statement.params))
 		if err != nil {
 			return nil, err
 		}

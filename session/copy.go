@@ -7,10 +7,10 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/types"
 )
@@ -396,7 +396,7 @@ func (l *copyLoad) compileDomains(ctx context.Context) error {
 		}
 		value := &sql.ColumnRef{Parts: sql.Name{"value"}, At: -1}
 		cast := &sql.Cast{Arg: value, Type: sql.TypeName{Name: sql.Name{d.Schema, d.Name}, At: -1}}
-		e, err := plan.BindExpr(cast, d.Row(), d.Type, l.session.bindEnv(nil))
+		e, err := binder.BindExpr(cast, d.Row(), d.Type, l.session.bindEnv(nil))
 		if err != nil {
 			return err
 		}

@@ -11,7 +11,7 @@ import (
 // copyFormat is how COPY writes rows: the options of one statement, checked.
 type copyFormat struct {
 	csv, binary  bool
-	moved        bool // a router's alone: see plan.Env.Moved
+	moved        bool // a router's alone: see binder.Env.Moved
 	delimiter    byte
 	null         string
 	header       bool

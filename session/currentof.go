@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -26,7 +26,7 @@ func (s *Session) readRowIDs(po *portal, q *sql.Select) int {
 	if err != nil {
 		return 0 // the query's own error is to be told
 	}
-	if cat := s.catalog(); plan.Permitted(cat, s.roleOID(cat), planned.Permissions) != nil {
+	if cat := s.catalog(); binder.Permitted(cat, s.roleOID(cat), planned.Permissions) != nil {
 		return 0 // who may not read all of a row may not read its ctid
 	}
 	po.statement = &st
@@ -46,7 +46,7 @@ func (s *Session) withRowIDs(q *sql.Select) *sql.Select {
 	add = func(item sql.TableExpr) {
 		switch t := item.(type) {
 		case *sql.Derived:
-			if t.Alias != nil && plan.NotSimple(t.Query) == "" {
+			if t.Alias != nil && binder.NotSimple(t.Query) == "" {
 				lock(t.Alias.Name)
 			}
 		case *sql.Join:
@@ -58,8 +58,8 @@ func (s *Session) withRowIDs(q *sql.Select) *sql.Select {
 				return
 			}
 			rel, err := s.relation(s.catalog(), t.Name)
-			if err == nil && (rel.Kind == catalog.KindTable || rel.Kind == catalog.KindView && !rel.Virtual && plan.NotSimple(rel.ViewQuery()) == "") {
-				lock(plan.RowIDOf(t).Parts[0])
+			if err == nil && (rel.Kind == catalog.KindTable || rel.Kind == catalog.KindView && !rel.Virtual && binder.NotSimple(rel.ViewQuery()) == "") {
+				lock(binder.RowIDOf(t).Parts[0])
 			}
 		}
 	}
@@ -113,7 +113,7 @@ func atRow(stmt sql.Statement, id types.Value) sql.Statement {
 		value = &sql.Literal{Kind: 's', Text: types.ToText(types.T(types.TIDOID), id), At: -1}
 	}
 	tid := sql.TypeName{Name: sql.Name{"pg_catalog", "tid"}, At: -1}
-	*where = &sql.Op{Name: "=", Left: plan.RowIDOf(table), Right: &sql.Cast{Arg: value, Type: tid, At: -1}, At: -1}
+	*where = &sql.Op{Name: "=", Left: binder.RowIDOf(table), Right: &sql.Cast{Arg: value, Type: tid, At: -1}, At: -1}
 	return out
 }
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/types"
 )
@@ -37,7 +37,7 @@ type cursor struct {
 
 // selectList is the part of a cursor's query that runs when a row is fetched; see plan.Query.OnFetch.
 type selectList struct {
-	exprs []plan.Expr
+	exprs []ir.Expr
 	env   func() *exec.Env
 
 	ctx      context.Context // of the FETCH for which exprs are compiled

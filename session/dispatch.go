@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/catalogcopy"
 	"github.com/heliosdb/helios/internal/sql/ddl"
@@ -446,11 +447,11 @@ func (s *Session) lock(ctx context.Context, x *sql.LockTable) error {
 }
 
 // named gives a table, or a view and all that its query names, with the roles that need them.
-func (s *Session) named(rel *catalog.Relation) ([]*plan.Permission, error) {
+func (s *Session) named(rel *catalog.Relation) ([]*binder.Permission, error) {
 	if rel.Kind == catalog.KindTable {
-		needs := []*plan.Permission{{Rel: rel}}
+		needs := []*binder.Permission{{Rel: rel}}
 		for _, partition := range s.catalog().Descendants(rel) { // the privilege on rel covers them
-			needs = append(needs, &plan.Permission{Rel: partition, As: catalog.SuperuserOID})
+			needs = append(needs, &binder.Permission{Rel: partition, As: catalog.SuperuserOID})
 		}
 		return needs, nil
 	}
@@ -462,7 +463,7 @@ func (s *Session) named(rel *catalog.Relation) ([]*plan.Permission, error) {
 }
 
 // mayLock holds that a role may take a lock of a mode: 42501.
-func (s *Session) mayLock(p *plan.Permission, mode string) error {
+func (s *Session) mayLock(p *binder.Permission, mode string) error {
 	letters := "wdD"
 	switch mode {
 	case "access share":
@@ -472,7 +473,7 @@ func (s *Session) mayLock(p *plan.Permission, mode string) error {
 	}
 	cat := s.catalog()
 	if !cat.May(cmp.Or(p.As, s.roleOID(cat)), cat.Access(p.Rel), letters) {
-		return plan.Denied(p.Rel)
+		return binder.Denied(p.Rel)
 	}
 	return nil
 }

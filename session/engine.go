@@ -8,6 +8,7 @@ import (
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/explain"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
@@ -204,7 +205,7 @@ type Tx interface {
 
 	// Explain tells how a plan runs here: it sets out.Root and out.Gather. With out.Analyze it
 	// runs the plan to its end first; env takes what the nodes do.
-	Explain(ctx context.Context, q *plan.Query, env *exec.Env, out *plan.Explanation) error
+	Explain(ctx context.Context, q *plan.Query, env *exec.Env, out *explain.Explanation) error
 }
 
 // RowSink takes the rows of COPY FROM. Rows must not be changed after Write; Write keeps
@@ -224,7 +225,7 @@ type RowSink interface {
 const BulkIndexSetting = "helios.bulk_index"
 
 // BackfillSetting names the table whose new columns the next UPDATEs of a router fill, or is empty.
-// The shard binds them with plan.Env.Backfill.
+// The shard binds them with binder.Env.Backfill.
 const BackfillSetting = "helios.backfill"
 
 // ProtocolSetting follows AskedSetting, and gives the next definition its ddl.Env.Protocol. The

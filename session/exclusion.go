@@ -9,10 +9,11 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/internal/sql/inverted"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -29,7 +30,7 @@ const exclusionBatch = 16
 // exclusion checks one constraint. A row of it is the values of its keys, then its ctid.
 type exclusion struct {
 	session *Session
-	key     *plan.ForeignKey
+	key     *ir.ForeignKey
 	index   *catalog.Index
 	texts   []string // of the keys
 	equal   []int    // the keys that are compared by equality
@@ -40,13 +41,13 @@ type exclusion struct {
 type excluder struct{ session *Session }
 
 // with calls f as the table's owner, who chose the functions of the keys.
-func (c excluder) with(ctx context.Context, k *plan.ForeignKey, f func(*exclusion) error) error {
+func (c excluder) with(ctx context.Context, k *ir.ForeignKey, f func(*exclusion) error) error {
 	s := c.session
 	x, ok := k.Child.IndexByOID(k.Index)
 	if !ok {
 		return types.Errorf("XX000", "constraint %q has no index", k.Name)
 	}
-	keyTypes, err := plan.ExclusionTypes(k.Child, x, s.bindEnv(nil))
+	keyTypes, err := binder.ExclusionTypes(k.Child, x, s.bindEnv(nil))
 	if err != nil {
 		return err
 	}
@@ -71,8 +72,8 @@ func (c excluder) with(ctx context.Context, k *plan.ForeignKey, f func(*exclusio
 	return f(e)
 }
 
-// verify returns 23P01 if one of the rows that a plan.Watch has noted conflicts with another.
-func (c excluder) verify(ctx context.Context, k *plan.ForeignKey, noted []types.Row) error {
+// verify returns 23P01 if one of the rows that a ir.Watch has noted conflicts with another.
+func (c excluder) verify(ctx context.Context, k *ir.ForeignKey, noted []types.Row) error {
 	readable := c.session.mayRead(c.session.catalog(), k.Child, nil)
 	return c.with(ctx, k, func(e *exclusion) error {
 		rows := make([]types.Row, len(noted))
@@ -92,7 +93,7 @@ func (c excluder) verify(ctx context.Context, k *plan.ForeignKey, noted []types.
 }
 
 // validate returns 23P01 if any two rows of the table, which is locked, conflict.
-func (c excluder) validate(ctx context.Context, k *plan.ForeignKey) error {
+func (c excluder) validate(ctx context.Context, k *ir.ForeignKey) error {
 	readable := c.session.mayRead(c.session.catalog(), k.Child, nil)
 	return c.with(ctx, k, func(e *exclusion) error {
 		pair, err := e.anyPair(ctx, nil)
@@ -108,7 +109,7 @@ func (c excluder) validate(ctx context.Context, k *plan.ForeignKey) error {
 }
 
 // Conflicts implements exec.Exclusions.
-func (c excluder) Conflicts(ctx context.Context, k *plan.ForeignKey, key types.Row) (found bool, err error) {
+func (c excluder) Conflicts(ctx context.Context, k *ir.ForeignKey, key types.Row) (found bool, err error) {
 	c.session.routines.nest()
 	err = c.with(ctx, k, func(e *exclusion) error {
 		pair, err := e.check(ctx, []types.Row{append(slices.Clone(key[:len(e.texts)]), types.Null)})

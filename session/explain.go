@@ -8,7 +8,8 @@ import (
 
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/explain"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/types"
 )
@@ -27,7 +28,7 @@ func (s *Session) explain(ctx context.Context, x *sql.Explain, po *portal, w pgw
 	if inner, err = s.atCursor(inner); err != nil {
 		return "", err
 	}
-	var out *plan.Explanation
+	var out *explain.Explanation
 	relays := s.relayer.tries(inner)
 	traced := options.Analyze && options.Summary && s.info.tracker != nil
 	if traced {
@@ -63,7 +64,7 @@ func (s *Session) explain(ctx context.Context, x *sql.Explain, po *portal, w pgw
 
 // explainOnce plans a query, on which work began at start, and has the engine explain it. relays
 // is as in a portal.
-func (s *Session) explainOnce(ctx context.Context, inner *prepared, params []types.Value, options plan.ExplainOptions, start time.Time, relays *int) (*plan.Explanation, error) {
+func (s *Session) explainOnce(ctx context.Context, inner *prepared, params []types.Value, options explain.ExplainOptions, start time.Time, relays *int) (*explain.Explanation, error) {
 	q, err := s.planned(inner)
 	if err == nil {
 		err = s.permitted(inner)
@@ -96,16 +97,16 @@ func (s *Session) explainOnce(ctx context.Context, inner *prepared, params []typ
 	if q, err = exec.Pruned(ctx, q, env); err != nil {
 		return nil, err
 	}
-	out := &plan.Explanation{ExplainOptions: options, Catalog: s.catalog(), Planning: time.Since(start)}
+	out := &explain.Explanation{ExplainOptions: options, Catalog: s.catalog(), Planning: time.Since(start)}
 	if options.Analyze {
-		out.Actuals = make(plan.Actuals)
+		out.Actuals = make(ir.Actuals)
 		env.Actuals, env.Attempts = out.Actuals, &engineAttempts{of: &s.repeated}
 	}
 	if options.Settings {
 		out.Changed = s.changedPlanning()
 	}
 	start = time.Now()
-	var triggers []*plan.Triggers
+	var triggers []*ir.Triggers
 	if options.Analyze {
 		triggers = q.Triggers
 	}
@@ -160,8 +161,8 @@ func explainColumns(x *sql.Explain) []pgwire.Column {
 }
 
 // explainOptions reads the options as PostgreSQL does: a later one wins.
-func explainOptions(options []sql.Option) (plan.ExplainOptions, error) {
-	out := plan.ExplainOptions{Costs: true, Format: "text"}
+func explainOptions(options []sql.Option) (explain.ExplainOptions, error) {
+	out := explain.ExplainOptions{Costs: true, Format: "text"}
 	given, wal := map[string]bool{}, false
 	flags := map[string]*bool{
 		"analyze": &out.Analyze, "verbose": &out.Verbose, "costs": &out.Costs, "settings": &out.Settings,

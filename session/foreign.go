@@ -3,9 +3,10 @@ package session
 import (
 	"context"
 
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -19,8 +20,8 @@ import (
 
 // keyWork is the changes of one foreign key's side that are still to be looked after.
 type keyWork struct {
-	key     *plan.ForeignKey
-	side    plan.Side
+	key     *ir.ForeignKey
+	side    ir.Side
 	changes []exec.KeyChange
 }
 
@@ -28,7 +29,7 @@ type keyWork struct {
 // another key now, since they have actions of their own.
 func workOf(log *exec.KeyLog) (out []keyWork) {
 	for _, e := range log.Entries {
-		if e.Side == plan.ChildSide {
+		if e.Side == ir.ChildSide {
 			if len(e.Changes) > 0 {
 				out = append(out, keyWork{e.ForeignKey, e.Side, e.Changes})
 			}
@@ -96,7 +97,7 @@ func (s *Session) lookAfter(ctx context.Context, queue []keyWork) error {
 func (w *keyWork) action() string {
 	action := w.key.OnUpdate
 	switch {
-	case w.side == plan.ChildSide:
+	case w.side == ir.ChildSide:
 		return ""
 	case w.changes[0].New == nil:
 		action = w.key.OnDelete
@@ -111,7 +112,7 @@ func (w *keyWork) action() string {
 func (w *keyWork) keys() []types.Row {
 	out := make([]types.Row, len(w.changes))
 	for i, c := range w.changes {
-		if out[i] = c.Old; w.side == plan.ChildSide {
+		if out[i] = c.Old; w.side == ir.ChildSide {
 			out[i] = c.New
 		}
 	}
@@ -128,13 +129,13 @@ func (s *Session) verifyKeys(ctx context.Context, w keyWork) error {
 	if w.key.Unique() {
 		return eachGroup(ctx, w.key, keys, func(g keyGroup) error { return s.verifyUnique(ctx, w.key, g, exec.DuplicateKey) })
 	}
-	if w.side == plan.ParentSide {
+	if w.side == ir.ParentSide {
 		found, err := s.pointing(ctx, w.key, keys)
 		if err != nil || found == nil {
 			return err
 		}
 		if w.action() == "restrict" {
-			return s.violation(w.key, plan.ParentSide, found)
+			return s.violation(w.key, ir.ParentSide, found)
 		}
 	}
 	missing, err := s.missing(ctx, w.key, keys, exec.FollowsSame)
@@ -154,7 +155,7 @@ func (s *Session) verifyKeys(ctx context.Context, w keyWork) error {
 }
 
 // violation is 23503 as PostgreSQL words it, with the key for those who may read it.
-func (s *Session) violation(k *plan.ForeignKey, side plan.Side, key types.Row) error {
+func (s *Session) violation(k *ir.ForeignKey, side ir.Side, key types.Row) error {
 	what := func(rel *catalog.Relation, columns []int16) string {
 		if !s.mayRead(s.catalog(), rel, columns) {
 			return "Key"
@@ -163,7 +164,7 @@ func (s *Session) violation(k *plan.ForeignKey, side plan.Side, key types.Row) e
 	}
 	e := types.Errorf("23503", "insert or update on table %q violates foreign key constraint %q", k.Child.Name, k.Name).
 		WithDetail("%s is not present in table %q.", what(k.Child, k.Columns), k.Parent.Name)
-	if side == plan.ParentSide {
+	if side == ir.ParentSide {
 		e = types.Errorf("23503", "update or delete on table %q violates foreign key constraint %q on table %q", k.Parent.Name, k.Name, k.Child.Name).
 			WithDetail("%s is still referenced from table %q.", what(k.Parent, k.RefColumns), k.Child.Name)
 	}
@@ -239,7 +240,7 @@ func (s *Session) nothingUnseen(ctx context.Context, w keyWork) error {
 }
 
 // missing gives those of the keys that no row of the parent has, in their order.
-func (s *Session) missing(ctx context.Context, k *plan.ForeignKey, keys []types.Row, follows exec.Follows) ([]types.Row, error) {
+func (s *Session) missing(ctx context.Context, k *ir.ForeignKey, keys []types.Row, follows exec.Follows) ([]types.Row, error) {
 	there := make(map[string]struct{}, len(keys))
 	err := eachGroup(ctx, k, keys, func(g keyGroup) error {
 		rows, err := s.keyStatement(ctx, presentText(k, g), g.of(k), follows, nil)
@@ -262,7 +263,7 @@ func (s *Session) missing(ctx context.Context, k *plan.ForeignKey, keys []types.
 
 // pointing gives the first of the keys that a row of the child has, nil if none does. It
 // sees the newest rows: whoever has written them has had the parent's row locked.
-func (s *Session) pointing(ctx context.Context, k *plan.ForeignKey, keys []types.Row) (found types.Row, err error) {
+func (s *Session) pointing(ctx context.Context, k *ir.ForeignKey, keys []types.Row) (found types.Row, err error) {
 	err = eachGroup(ctx, k, keys, func(g keyGroup) error {
 		if found != nil {
 			return nil
@@ -279,7 +280,7 @@ func (s *Session) pointing(ctx context.Context, k *plan.ForeignKey, keys []types
 // renewKey takes a key as the transaction's definitions have left it since the rows were written;
 // false when it is gone.
 func (s *Session) renewKey(w *keyWork) (there bool) {
-	w.key, there = plan.NewForeignKey(s.catalog(), catalog.ForeignRef{Table: w.key.Child.OID, Constraint: w.key.OID})
+	w.key, there = binder.NewForeignKey(s.catalog(), catalog.ForeignRef{Table: w.key.Child.OID, Constraint: w.key.OID})
 	return there
 }
 
@@ -288,7 +289,7 @@ func (s *Session) renewKey(w *keyWork) (there bool) {
 // unique key then: what waits for the end may have values of a type that its columns no longer are.
 func (s *Session) validateKeys(ctx context.Context, refs []catalog.ForeignRef) error {
 	for _, ref := range refs {
-		k, ok := plan.NewForeignKey(s.catalog(), ref)
+		k, ok := binder.NewForeignKey(s.catalog(), ref)
 		if !ok {
 			continue // dropped by the same statement
 		}
@@ -319,7 +320,7 @@ func (s *Session) validateKeys(ctx context.Context, refs []catalog.ForeignRef) e
 			return err
 		}
 		if len(missing) > 0 {
-			return s.violation(k, plan.ChildSide, missing[0])
+			return s.violation(k, ir.ChildSide, missing[0])
 		}
 	}
 	return nil

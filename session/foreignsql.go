@@ -8,7 +8,7 @@ import (
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -23,11 +23,11 @@ type keyGroup struct {
 	exchange bool
 	stored   bool // the statement quotes expressions of the catalog
 	// key is the foreign key whose tables the statement names, or nil.
-	key *plan.ForeignKey
+	key *ir.ForeignKey
 }
 
 // of returns the group for a statement about a foreign key.
-func (g keyGroup) of(k *plan.ForeignKey) keyGroup {
+func (g keyGroup) of(k *ir.ForeignKey) keyGroup {
 	g.key = k
 	return g
 }
@@ -47,7 +47,7 @@ func (g keyGroup) checkNames(cat *catalog.Catalog) error {
 }
 
 // with adds parameters of a foreign key's types.
-func (g keyGroup) with(k *plan.ForeignKey, key types.Row) keyGroup {
+func (g keyGroup) with(k *ir.ForeignKey, key types.Row) keyGroup {
 	g.params = append(g.params, key...)
 	for _, t := range k.Types {
 		g.typs = append(g.typs, t.OID)
@@ -59,7 +59,7 @@ func (g keyGroup) with(k *plan.ForeignKey, key types.Row) keyGroup {
 const keyBatch = 4096
 
 // eachGroup calls f for keys in groups.
-func eachGroup(ctx context.Context, k *plan.ForeignKey, keys []types.Row, f func(keyGroup) error) error {
+func eachGroup(ctx context.Context, k *ir.ForeignKey, keys []types.Row, f func(keyGroup) error) error {
 	var order []string
 	groups := make(map[string][]types.Row)
 	for _, key := range keys {
@@ -92,7 +92,7 @@ func eachGroup(ctx context.Context, k *plan.ForeignKey, keys []types.Row, f func
 	return nil
 }
 
-func groupOf(k *plan.ForeignKey, keys []types.Row) keyGroup {
+func groupOf(k *ir.ForeignKey, keys []types.Row) keyGroup {
 	g := keyGroup{width: len(k.Types)}.with(k, keys[0])
 	if len(keys) == 1 {
 		return g
@@ -131,7 +131,7 @@ func tableText(rel *catalog.Relation) string {
 }
 
 // keyList selects a key in the foreign key's types.
-func keyList(k *plan.ForeignKey, rel *catalog.Relation, columns []int16) string {
+func keyList(k *ir.ForeignKey, rel *catalog.Relation, columns []int16) string {
 	var list []string
 	for i, num := range columns {
 		list = append(list, typedColumn(rel, num, k.Types[i]))
@@ -148,21 +148,21 @@ func typedColumn(rel *catalog.Relation, num int16, t types.Type) string {
 }
 
 // presentText reads and locks the rows of the parent that have one of the keys.
-func presentText(k *plan.ForeignKey, g keyGroup) string {
+func presentText(k *ir.ForeignKey, g keyGroup) string {
 	return "SELECT " + keyList(k, k.Parent, k.RefColumns) + " FROM " + tableText(k.Parent) +
 		" WHERE " + g.where(k.Parent, k.RefColumns) + " FOR KEY SHARE"
 }
 
 // pointingText reads a row of the child that has one of the keys, and waits for whoever is
 // about to change it.
-func pointingText(k *plan.ForeignKey, g keyGroup) string {
+func pointingText(k *ir.ForeignKey, g keyGroup) string {
 	return "SELECT " + keyList(k, k.Child, k.Columns) + " FROM " + tableText(k.Child) +
 		" WHERE " + g.where(k.Child, k.Columns) + " LIMIT 1 FOR KEY SHARE"
 }
 
 // actionText changes the rows of the child that have one of the keys. The new key of a
 // cascading update follows the old one in the parameters.
-func actionText(k *plan.ForeignKey, g keyGroup, action string, deleted bool) string {
+func actionText(k *ir.ForeignKey, g keyGroup, action string, deleted bool) string {
 	where := " WHERE " + g.where(k.Child, k.Columns)
 	if action == "cascade" && deleted {
 		return "DELETE FROM " + tableText(k.Child) + where
@@ -187,7 +187,7 @@ func actionText(k *plan.ForeignKey, g keyGroup, action string, deleted bool) str
 
 // followGroup is keys that rows of the parent have changed. The rows that point to them follow in
 // one statement: one key's new value may be another's old one.
-func followGroup(k *plan.ForeignKey, changes []exec.KeyChange) keyGroup {
+func followGroup(k *ir.ForeignKey, changes []exec.KeyChange) keyGroup {
 	if len(changes) == 1 {
 		return groupOf(k, []types.Row{changes[0].Old}).with(k, changes[0].New)
 	}
@@ -208,7 +208,7 @@ func followGroup(k *plan.ForeignKey, changes []exec.KeyChange) keyGroup {
 
 // followText gives the rows of the child the new keys of an exchange. It calls unnest in a select
 // list, because in FROM that spreads a composite key over columns.
-func followText(k *plan.ForeignKey) string {
+func followText(k *ir.ForeignKey) string {
 	var params, names, set, where []string
 	for i := range 2 * len(k.Columns) {
 		params, names = append(params, "unnest($"+strconv.Itoa(i+1)+")"), append(names, "k"+strconv.Itoa(i+1))
@@ -223,7 +223,7 @@ func followText(k *plan.ForeignKey) string {
 
 // orphanText finds a key of the child that points to no row, by one anti-join. It locks no row: a new
 // foreign key has locked both tables, and writers already check one that existed before.
-func orphanText(k *plan.ForeignKey) string {
+func orphanText(k *ir.ForeignKey) string {
 	var present, equal []string
 	for i, num := range k.Columns {
 		present = append(present, columnText(k.Child, num)+" IS NOT NULL")
@@ -234,7 +234,7 @@ func orphanText(k *plan.ForeignKey) string {
 }
 
 // mixedText finds a row of the child whose key is NULL in part.
-func mixedText(k *plan.ForeignKey) string {
+func mixedText(k *ir.ForeignKey) string {
 	var some, all []string
 	for _, num := range k.Columns {
 		some = append(some, columnText(k.Child, num)+" IS NULL")

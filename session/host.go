@@ -44,7 +44,7 @@ type Options struct {
 	// Standby tells whether the node is a standby now; nil: it never is.
 	Standby func() bool
 
-	// LargestShare is plan.Env.LargestShare.
+	// LargestShare is binder.Env.LargestShare.
 	LargestShare func() float64
 
 	// Rules gives the rows of pg_hba_file_rules, and Reload reads certificates and rules anew;

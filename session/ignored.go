@@ -2,12 +2,13 @@ package session
 
 import (
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
 // ignore answers a statement without effect with a notice, after checking the names in it.
-func ignore(x *sql.Ignored, env plan.Env, info *Info) (tag string, err error) {
+func ignore(x *sql.Ignored, env binder.Env, info *Info) (tag string, err error) {
 	if x.Names != nil {
 		if _, err := plan.Bind(x.Names, env); err != nil {
 			return "", err

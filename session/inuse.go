@@ -6,9 +6,10 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ddllock"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/tablelock"
 	"github.com/heliosdb/helios/types"
 )
@@ -42,7 +43,7 @@ func (u tableUsers) awaitReaders(ctx context.Context, tx Tx, stmt sql.Statement)
 	const words = "access exclusive"
 	_, tables := u.redefined(stmt)
 	for _, rel := range tables {
-		if rel.Kind != catalog.KindTable || rel.Virtual || rel.Temp || s.mayLock(&plan.Permission{Rel: rel}, words) != nil {
+		if rel.Kind != catalog.KindTable || rel.Virtual || rel.Temp || s.mayLock(&binder.Permission{Rel: rel}, words) != nil {
 			continue // the definition reports what is wrong
 		}
 		if err := s.tables.lock(ctx, tx, rel, words, false); err != nil {
@@ -200,7 +201,7 @@ func (po *portal) reading() []*catalog.Relation {
 
 // written is the table whose rows the work is about.
 func (w *keyWork) written() *catalog.Relation {
-	if w.side == plan.ParentSide {
+	if w.side == ir.ParentSide {
 		return w.key.Parent
 	}
 	return w.key.Child

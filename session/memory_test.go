@@ -7,10 +7,13 @@ import (
 	"sync"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ddl"
 	"github.com/heliosdb/helios/internal/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/explain"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/pgcatalog"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/session"
@@ -183,7 +186,7 @@ func (t *memoryTx) DDL(_ context.Context, stmt sql.Statement, _ *exec.Env) (stri
 	case *sql.CreateTable:
 		rel := &catalog.Relation{OID: e.NextOID(), Schema: "public", Name: x.Name[len(x.Name)-1], Kind: catalog.KindTable, Owner: 10}
 		for i, c := range x.Columns {
-			typ, err := plan.ResolveType(c.Type, nil, nil)
+			typ, err := binder.ResolveType(c.Type, nil, nil)
 			if err != nil {
 				return "", err
 			}
@@ -330,7 +333,7 @@ func (t *memoryTx) Prepare(_ context.Context, gid string) error {
 	return nil
 }
 
-func (t *memoryTx) Explain(ctx context.Context, q *plan.Query, env *exec.Env, out *plan.Explanation) error {
+func (t *memoryTx) Explain(ctx context.Context, q *plan.Query, env *exec.Env, out *explain.Explanation) error {
 	out.Root = q.Root
 	if !out.Analyze {
 		return nil
@@ -345,7 +348,7 @@ func (t *memoryTx) Explain(ctx context.Context, q *plan.Query, env *exec.Env, ou
 // memorySource reads and writes the rows of a transaction.
 type memorySource struct{ t *memoryTx }
 
-func (s *memorySource) Scan(ctx context.Context, env *exec.Env, n *plan.Scan) (exec.Rows, error) {
+func (s *memorySource) Scan(ctx context.Context, env *exec.Env, n *ir.Scan) (exec.Rows, error) {
 	var all []types.Row
 	if n.Rel.Virtual {
 		rows, err := s.t.m.view(s.t.now.cat).Rows(n.Rel, s.t.info)
@@ -372,9 +375,9 @@ func (s *memorySource) Scan(ctx context.Context, env *exec.Env, n *plan.Scan) (e
 		r := make(types.Row, len(n.Attrs))
 		for i, at := range n.Attrs {
 			switch at {
-			case plan.AttrTableOID:
+			case ir.AttrTableOID:
 				r[i] = types.Int(int64(n.Rel.OID))
-			case plan.AttrSlot:
+			case ir.AttrSlot:
 				r[i] = types.Int(0)
 			default:
 				r[i] = row[at]
@@ -391,11 +394,11 @@ func (s *memorySource) Scan(ctx context.Context, env *exec.Env, n *plan.Scan) (e
 	return exec.SliceRows(out), nil
 }
 
-func (s *memorySource) Gather(context.Context, *exec.Env, *plan.Gather) (exec.Rows, error) {
+func (s *memorySource) Gather(context.Context, *exec.Env, *ir.Gather) (exec.Rows, error) {
 	return nil, types.Errorf("XX000", "no shards here")
 }
 
-func (s *memorySource) Insert(_ context.Context, _ *exec.Env, n *plan.Insert, rows []types.Row, _ exec.Conflict) ([]types.Row, error) {
+func (s *memorySource) Insert(_ context.Context, _ *exec.Env, n *ir.Insert, rows []types.Row, _ exec.Conflict) ([]types.Row, error) {
 	for _, r := range rows {
 		if err := s.t.insert(n.Rel, r); err != nil {
 			return nil, err
@@ -424,14 +427,14 @@ func (s *memorySource) replace(rel *catalog.Relation, changes []exec.Change) []b
 	return done
 }
 
-func (s *memorySource) Update(_ context.Context, _ *exec.Env, n *plan.Update, changes []exec.Change) ([]bool, error) {
+func (s *memorySource) Update(_ context.Context, _ *exec.Env, n *ir.Update, changes []exec.Change) ([]bool, error) {
 	return s.replace(n.Rel, changes), nil
 }
 
-func (s *memorySource) Delete(_ context.Context, _ *exec.Env, n *plan.Delete, changes []exec.Change) ([]bool, error) {
+func (s *memorySource) Delete(_ context.Context, _ *exec.Env, n *ir.Delete, changes []exec.Change) ([]bool, error) {
 	return s.replace(n.Rel, changes), nil
 }
 
-func (s *memorySource) Lock(_ context.Context, _ *exec.Env, _ *plan.Lock, rows []types.Row) ([]types.Row, error) {
+func (s *memorySource) Lock(_ context.Context, _ *exec.Env, _ *ir.Lock, rows []types.Row) ([]types.Row, error) {
 	return rows, nil
 }

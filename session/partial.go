@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/types"
 )
@@ -53,7 +53,7 @@ func isScript(conn *pgwire.ConnInfo) bool {
 
 // admit returns 0A000 if a statement uses a distributed table for a policy, or for a view or
 // function of a role whose privileges the client lacks.
-func (v partialView) admit(cat *catalog.Catalog, permissions []*plan.Permission) error {
+func (v partialView) admit(cat *catalog.Catalog, permissions []*binder.Permission) error {
 	client := cat.RoleOID(cmp.Or(v.routines.invoker, v.info.User()))
 	foreign := func(owner types.OID) bool { return owner != 0 && !cat.Acts(client, owner) }
 	inFunction := false
@@ -62,7 +62,7 @@ func (v partialView) admit(cat *catalog.Catalog, permissions []*plan.Permission)
 			inFunction = inFunction || foreign(f.Owner)
 		}
 	}
-	guarded := slices.ContainsFunc(permissions, func(p *plan.Permission) bool {
+	guarded := slices.ContainsFunc(permissions, func(p *binder.Permission) bool {
 		return p.Secured() || p.Rel.Kind == catalog.KindView && !p.Rel.Virtual && foreign(p.Rel.Owner)
 	})
 	for _, p := range permissions {

@@ -5,8 +5,9 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -55,8 +56,8 @@ func (b boundSettler) bound(ctx context.Context, table sql.Name, p sql.Partition
 
 func (b boundSettler) value(ctx context.Context, e sql.Expr, t types.Type) (sql.Expr, error) {
 	s := b.session
-	x, err := plan.BindArgument(e, "partition bound", t, s.bindEnv(nil))
-	if _, constant := x.(*plan.Const); constant || err != nil {
+	x, err := binder.BindArgument(e, "partition bound", t, s.bindEnv(nil))
+	if _, constant := x.(*ir.Const); constant || err != nil {
 		return e, nil //nolint:nilerr // MINVALUE, or the definition reports it
 	}
 	s.tx.only = false // a function may run statements

@@ -12,6 +12,7 @@ import (
 	"github.com/heliosdb/helios/internal/monitor/sqltext"
 	"github.com/heliosdb/helios/internal/monitor/workload"
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/internal/sql/plpgsql"
@@ -55,7 +56,7 @@ func (s *Session) planPlace() string {
 		if style, _ := s.values.get("DateStyle"); style != "ISO, MDY" {
 			s.place += "\x00" + style
 		}
-		if avoid := s.values.often().avoid; avoid != (plan.Avoid{}) {
+		if avoid := s.values.often().avoid; avoid != (binder.Avoid{}) {
 			s.place += fmt.Sprint("\x00", avoid)
 		}
 		if s.values.often().replica {

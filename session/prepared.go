@@ -14,6 +14,7 @@ import (
 	"github.com/heliosdb/helios/internal/monitor/sqltext"
 	"github.com/heliosdb/helios/internal/monitor/workload"
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
@@ -269,10 +270,10 @@ func unconfirmed(unbound, renewal error) error {
 }
 
 // bindEnv is what statements are bound in.
-func (s *Session) bindEnv(declared []types.OID) plan.Env {
+func (s *Session) bindEnv(declared []types.OID) binder.Env {
 	cat := s.catalog()
 	role := s.roleOID(cat)
-	env := plan.Env{
+	env := binder.Env{
 		Catalog: cat, SearchPath: cat.UsablePath(role, s.info.SearchPath()), Role: role, ParamTypes: declared,
 		Functions: s.engine.Functions(), Builtin: s.builtinContext(), Spread: s.spread(), Fills: s.inner(), Checked: s.inner(),
 		Avoid: s.values.often().avoid, Replica: s.values.often().replica, Fires: !s.inner(), Changing: s.routines.writers.Tables(),
@@ -290,7 +291,7 @@ func (s *Session) bindEnv(declared []types.OID) plan.Env {
 	return env
 }
 
-// InOrderer is an Engine that reads tables in the order of indexes: see plan.InOrderer.
+// InOrderer is an Engine that reads tables in the order of indexes: see binder.InOrderer.
 type InOrderer interface {
 	InOrder(rel *catalog.Relation, x *catalog.Index) (parts int)
 }
@@ -410,7 +411,7 @@ func (s *Session) prepare(p *sql.Prepare, text string, own sql.Parsed) error {
 		fromSQL: true, made: time.Now(),
 	}
 	for _, t := range p.Types {
-		resolved, err := plan.ResolveType(t, s.catalog(), s.info.SearchPath())
+		resolved, err := binder.ResolveType(t, s.catalog(), s.info.SearchPath())
 		if err != nil {
 			return err
 		}
@@ -434,7 +435,7 @@ func (s *Session) executeArgs(ctx context.Context, x *sql.Execute, st *prepared)
 	}
 	out := make([]types.Value, len(x.Args))
 	for i, arg := range x.Args {
-		e, err := plan.BindArgument(arg, "EXECUTE parameter", types.T(st.params[i]), s.bindEnv(nil))
+		e, err := binder.BindArgument(arg, "EXECUTE parameter", types.T(st.params[i]), s.bindEnv(nil))
 		if types.CodeOf(err) == "42846" {
 			return nil, types.Errorf("42804", "parameter $%d cannot be coerced to the expected type %s", i+1, types.FormatType(types.T(st.params[i]))).
 				WithHint("You will need to rewrite or cast the expression.").At(int(arg.Pos()) + 1)

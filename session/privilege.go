@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -30,11 +30,11 @@ func (s *Session) permitted(st *prepared) error {
 		return nil
 	}
 	cat := s.catalog()
-	if err := plan.Permitted(cat, s.roleOID(cat), s.restrictor.required(e.query.Permissions)); err != nil {
+	if err := binder.Permitted(cat, s.roleOID(cat), s.restrictor.required(e.query.Permissions)); err != nil {
 		return err
 	}
 	if !s.inner() { // a router has checked its client's statement, and its own moves change no row
-		if err := plan.Replicable(cat, e.query.Permissions); err != nil {
+		if err := binder.Replicable(cat, e.query.Permissions); err != nil {
 			return err
 		}
 	}
@@ -46,7 +46,7 @@ func (s *Session) permitted(st *prepared) error {
 // a relation: 42501.
 func (s *Session) mayRelation(cat *catalog.Catalog, rel *catalog.Relation, letters string) error {
 	if !cat.May(s.roleOID(cat), cat.Access(rel), letters) {
-		return plan.Denied(rel)
+		return binder.Denied(rel)
 	}
 	return nil
 }
@@ -111,7 +111,7 @@ func (s *Session) mayCopyInto(cat *catalog.Catalog, rel *catalog.Relation, colum
 		return nil
 	}
 	role := s.roleOID(cat)
-	if err := plan.CheckRowSecurity(cat, role, rel); err != nil {
+	if err := binder.CheckRowSecurity(cat, role, rel); err != nil {
 		if s.restrictor.appliesPolicies() {
 			return types.Errorf("0A000", "COPY FROM not supported with row-level security").WithHint("Use INSERT statements instead.")
 		}
@@ -122,7 +122,7 @@ func (s *Session) mayCopyInto(cat *catalog.Catalog, rel *catalog.Relation, colum
 	}
 	for _, c := range columns {
 		if !cat.MayColumn(role, rel, c, "a") {
-			return plan.Denied(rel)
+			return binder.Denied(rel)
 		}
 	}
 	return nil

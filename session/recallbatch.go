@@ -11,7 +11,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/monitor/recall"
 	"github.com/heliosdb/helios/internal/sql"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -25,7 +25,7 @@ type recallBatch struct {
 
 // batchFor returns the batch of a search. ok is false unless that orders all rows by a distance from a column. A
 // filter leaves the exact search only its matches to compare, and those differ from search to search.
-func (r searcher) batchFor(scan *plan.Scan) (_ recallBatch, ok bool) {
+func (r searcher) batchFor(scan *ir.Scan) (_ recallBatch, ok bool) {
 	by := scan.Nearest
 	if scan.Filter != nil || by.Column == 0 || by.Key.Type().OID != by.Query.Type().OID || !slices.Contains([]string{"<->", "<=>", "<#>"}, by.Op) {
 		return recallBatch{}, false

@@ -9,13 +9,13 @@ import (
 	"github.com/heliosdb/helios/internal/monitor/recall"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
 // SearchAim returns the recall that an approximate search must plan for: that of [Info.Recall], or more
 // if the table's searches of that shape have been falling short of it.
-func (i *Info) SearchAim(scan *plan.Scan) float64 {
+func (i *Info) SearchAim(scan *ir.Scan) float64 {
 	return i.recallMonitor().Aim(recallKey(scan.Rel, i.Recall(scan.Nearest.Index), scan.Nearest.Shape))
 }
 
@@ -43,7 +43,7 @@ func (i *Info) Background() bool { return i != nil && i.own }
 const sampledRowsMax = 10_000
 
 // SampleSearch offers an approximate search, which is about to run in env, to the recall monitor.
-func (i *Info) SampleSearch(ctx context.Context, env *exec.Env, scan *plan.Scan) {
+func (i *Info) SampleSearch(ctx context.Context, env *exec.Env, scan *ir.Scan) {
 	monitor := i.recallMonitor()
 	if monitor == nil || i.own {
 		return
@@ -72,7 +72,7 @@ func searchesOf(i *Info) searcher {
 }
 
 // sample returns the zero Sample if the search cannot be repeated.
-func (r searcher) sample(ctx context.Context, env *exec.Env, scan *plan.Scan) recall.Sample {
+func (r searcher) sample(ctx context.Context, env *exec.Env, scan *ir.Scan) recall.Sample {
 	if x := scan.Nearest.Index; x != nil && !x.MaxSim() {
 		r.byCodes = true
 	}

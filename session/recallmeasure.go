@@ -10,6 +10,7 @@ import (
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
@@ -100,8 +101,8 @@ func (r searcher) aim(ctx context.Context, text string, target float64) (float64
 	if err != nil {
 		return 0, err
 	}
-	plan.EachNode(q.Root, func(n plan.Node) bool {
-		if scan, ok := n.(*plan.Scan); ok && scan.Approximate() {
+	ir.EachNode(q.Root, func(n ir.Node) bool {
+		if scan, ok := n.(*ir.Scan); ok && scan.Approximate() {
 			target = max(target, l.s.info.SearchAim(scan))
 		}
 		return true

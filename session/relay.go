@@ -9,6 +9,7 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/relay"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/internal/sql/tablelock"
 )
@@ -165,7 +166,7 @@ func (r *relayer) described(c *relay.Call, st *prepared) (*plan.Query, error) {
 	if err != nil {
 		return nil, err
 	}
-	whole, gather := *c.Plan, *c.Plan.Root.(*plan.Gather)
+	whole, gather := *c.Plan, *c.Plan.Root.(*ir.Gather)
 	whole.Root, gather.Fragment = &gather, local.Root
 	return &whole, nil
 }

@@ -10,9 +10,10 @@ import (
 	"testing"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -126,8 +127,8 @@ func TestDeferredQueue(t *testing.T) {
 	r := &recorder{}
 	q := &deferredQueue{verify: func(_ context.Context, w keyWork) error { return r.note("key %d: %d", w.key.OID, len(w.changes)) }}
 	queue := func(oid types.OID) {
-		key := &plan.ForeignKey{Constraint: &catalog.Constraint{OID: oid, Deferrable: true, InitiallyDeferred: true}}
-		q.keys = append(q.keys, keyWork{key, plan.ChildSide, make([]exec.KeyChange, 1)})
+		key := &ir.ForeignKey{Constraint: &catalog.Constraint{OID: oid, Deferrable: true, InitiallyDeferred: true}}
+		q.keys = append(q.keys, keyWork{key, ir.ChildSide, make([]exec.KeyChange, 1)})
 	}
 	queue(1)
 	queue(2)
@@ -201,7 +202,7 @@ func TestTempSchema(t *testing.T) {
 	changes := 0
 	s := &tempSchema{info: info, maxBytes: 1 << 20, catalog: func() *catalog.Catalog { return info.Catalog(base) }, changed: func() { changes++ }}
 	s.share.Gate = defaultGate()
-	s.bindEnv = func([]types.OID) plan.Env { return plan.Env{Catalog: s.catalog(), SearchPath: info.SearchPath()} }
+	s.bindEnv = func([]types.OID) binder.Env { return binder.Env{Catalog: s.catalog(), SearchPath: info.SearchPath()} }
 	create := func(text string) {
 		t.Helper()
 		parsed, err := sql.Parse("CREATE TEMP TABLE " + text)

@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/types"
 )
@@ -246,11 +246,11 @@ func (r *restrictor) appliesPolicies() bool {
 }
 
 // required returns the permissions that are not waived.
-func (r *restrictor) required(all []*plan.Permission) []*plan.Permission {
+func (r *restrictor) required(all []*binder.Permission) []*binder.Permission {
 	if !r.waives() {
 		return all
 	}
-	return slices.DeleteFunc(slices.Clone(all), func(p *plan.Permission) bool { return p.As == 0 && r.waivesFor(p.Rel) })
+	return slices.DeleteFunc(slices.Clone(all), func(p *binder.Permission) bool { return p.As == 0 && r.waivesFor(p.Rel) })
 }
 
 // refuse returns 42501 inside a restricted operation.

@@ -11,9 +11,11 @@ import (
 	"weak"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/internal/sql/plpgsql"
 	"github.com/heliosdb/helios/internal/sql/recheck"
@@ -140,7 +142,7 @@ func (h *routineHost) Interrupted(ctx context.Context) error {
 }
 
 func (h *routineHost) Type(name sql.TypeName, ofColumn bool) (catalog.TypeRef, error) {
-	return plan.ResolveDeclared(name, ofColumn, h.session.catalog(), h.session.info.SearchPath())
+	return binder.ResolveDeclared(name, ofColumn, h.session.catalog(), h.session.info.SearchPath())
 }
 
 func (h *routineHost) Prepare(_ context.Context, stmt sql.Parsed, vars *plpgsql.Bindings) (plpgsql.Query, error) {
@@ -355,7 +357,7 @@ func prepareNesting(ctx context.Context, s *Session, q *plan.Query) error {
 // runNesting calls run, which executes q with env, after the BEFORE STATEMENT triggers in before.
 // If q may run other statements and has to be retried, a savepoint undoes all of them, so that
 // functions and triggers take effect exactly once.
-func runNesting(ctx context.Context, s *Session, q *plan.Query, before []*plan.Triggers, env *exec.Env, run func() error) error {
+func runNesting(ctx context.Context, s *Session, q *plan.Query, before []*ir.Triggers, env *exec.Env, run func() error) error {
 	if !q.Nests {
 		return run()
 	}
@@ -391,7 +393,7 @@ func runPlan(ctx context.Context, s *Session, q *plan.Query, env *exec.Env) (res
 	if !q.Nests {
 		res, err = s.tx.tx.Query(ctx, q, env)
 		if missing, ok := errors.AsType[*exec.MissingParent](err); ok {
-			err = s.violation(missing.ForeignKey, plan.ChildSide, missing.Key)
+			err = s.violation(missing.ForeignKey, ir.ChildSide, missing.Key)
 		}
 		return res, err
 	}

@@ -10,10 +10,10 @@ import (
 
 	"github.com/heliosdb/helios/internal/monitor/workload"
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/internal/sql/plpgsql"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/types"
@@ -136,14 +136,14 @@ func doBlock(ctx context.Context, s *Session, x *sql.Do) error {
 }
 
 // bindProcedure binds a CALL of a user's procedure; it returns nil for the engine's procedures.
-func bindProcedure(s *Session, x *sql.Call, st *prepared) (*plan.ProcedureCall, error) {
+func bindProcedure(s *Session, x *sql.Call, st *prepared) (*binder.ProcedureCall, error) {
 	if name := x.Func.Name; s.inner() || len(name) > 1 && name[len(name)-2] == "helios" {
 		return nil, nil
 	}
-	bind := func() (*plan.ProcedureCall, error) {
+	bind := func() (*binder.ProcedureCall, error) {
 		env := s.bindEnv(st.declared)
 		st.bindIn(&env)
-		return plan.BindCall(x.Func, env)
+		return binder.BindCall(x.Func, env)
 	}
 	version := s.catalog().Version()
 	call, err := bind()
@@ -160,7 +160,7 @@ func bindProcedure(s *Session, x *sql.Call, st *prepared) (*plan.ProcedureCall, 
 }
 
 // procedureColumns describes the row of a procedure's outputs; nil if it has none.
-func procedureColumns(call *plan.ProcedureCall) (out []pgwire.Column) {
+func procedureColumns(call *binder.ProcedureCall) (out []pgwire.Column) {
 	for _, c := range call.Routine.Columns {
 		out = append(out, pgwire.Column{Name: c.Name, Type: c.Type})
 	}
@@ -168,7 +168,7 @@ func procedureColumns(call *plan.ProcedureCall) (out []pgwire.Column) {
 }
 
 // callProcedure runs a user's procedure and sends the row of its outputs.
-func callProcedure(ctx context.Context, s *Session, x *sql.Call, call *plan.ProcedureCall, po *portal, w pgwire.ResultWriter) (err error) {
+func callProcedure(ctx context.Context, s *Session, x *sql.Call, call *binder.ProcedureCall, po *portal, w pgwire.ResultWriter) (err error) {
 	s.tx.only = false
 	env := s.execEnv(po.statement.values(po.params))
 	args := make([]types.Value, len(call.Args))
@@ -215,7 +215,7 @@ func outputArguments(f *sql.FuncCall, r *catalog.Routine) (out []int) {
 }
 
 // bindIn makes the variables of a routine's statement known to the binder.
-func (st *prepared) bindIn(env *plan.Env) {
+func (st *prepared) bindIn(env *binder.Env) {
 	if st.lifted != nil {
 		env.FirstLiteral = st.lifted.first
 	}

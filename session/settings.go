@@ -10,7 +10,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/monitor/stmtlog"
 	"github.com/heliosdb/helios/internal/sql"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -101,7 +101,7 @@ type knownValues struct {
 	idleTimeout       time.Duration // outside and inside of a transaction
 	idleTxTimeout     time.Duration
 	workMem, fileMax  int64 // bytes; fileMax 0 for no limit
-	avoid             plan.Avoid
+	avoid             binder.Avoid
 	keyOrder          bool // helios.order_by_primary_key
 	replica           bool // session_replication_role is replica
 	rowSecurity       bool
@@ -137,7 +137,7 @@ func (v *values) often() *knownValues {
 		*limit = time.Duration(v.number(name)) * time.Millisecond
 	}
 	k.workMem, k.fileMax = v.number("work_mem")<<10, max(v.number("temp_file_limit"), 0)<<10
-	k.avoid = plan.Avoid{
+	k.avoid = binder.Avoid{
 		SeqScan: !v.on("enable_seqscan"), IndexScan: !v.on("enable_indexscan"), BitmapScan: !v.on("enable_bitmapscan"),
 		NestLoop: !v.on("enable_nestloop"), HashJoin: !v.on("enable_hashjoin"), MergeJoin: !v.on("enable_mergejoin"),
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
@@ -85,16 +86,16 @@ func (s *Session) followTemp(ctx context.Context, stmt sql.Statement, po *portal
 // transaction may.
 func WritesOnlyTemp(q *plan.Query) bool {
 	found, only := false, true
-	plan.EachNode(q.Root, func(n plan.Node) bool {
+	ir.EachNode(q.Root, func(n ir.Node) bool {
 		var rel *catalog.Relation
 		switch n := n.(type) {
-		case *plan.Insert:
+		case *ir.Insert:
 			rel = n.Rel
-		case *plan.Update:
+		case *ir.Update:
 			rel = n.Rel
-		case *plan.Delete:
+		case *ir.Delete:
 			rel = n.Rel
-		case *plan.Lock:
+		case *ir.Lock:
 			only = false
 		}
 		if rel != nil {

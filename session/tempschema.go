@@ -7,6 +7,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/resource/admission"
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ddl"
 	"github.com/heliosdb/helios/internal/sql/exec"
@@ -24,7 +25,7 @@ type tempSchema struct {
 	maxBytes int64
 	share    admission.Temporary
 	catalog  func() *catalog.Catalog
-	bindEnv  func(declared []types.OID) plan.Env
+	bindEnv  func(declared []types.OID) binder.Env
 	changed  func() // invalidates the session's plans
 }
 
@@ -143,7 +144,7 @@ func (t *tempSchema) apply(ctx context.Context, stmt sql.Statement, notice func(
 	env := t.bindEnv(nil)
 	change, err := ddl.Apply(before, stmt, ddl.Env{
 		User: t.info.User(), SearchPath: env.SearchPath, Alone: true,
-		Bind: plan.Env{Functions: env.Functions, Builtin: env.Builtin},
+		Bind: binder.Env{Functions: env.Functions, Builtin: env.Builtin},
 	})
 	if err != nil {
 		return change, err
@@ -219,7 +220,7 @@ func typesIn(cat *catalog.Catalog, schemas []sql.Name) (out []sql.Name) {
 func (t *tempSchema) columnsOfType(name sql.Name) iter.Seq2[*catalog.Relation, string] {
 	cat, path, tables := t.catalog(), t.info.SearchPath(), t.store.Objects().Relations()
 	d, isDomain := cat.Domain(path, name)
-	typ, _ := plan.ResolveType(sql.TypeName{Name: name}, cat, path) // no column has a type that does not exist
+	typ, _ := binder.ResolveType(sql.TypeName{Name: name}, cat, path) // no column has a type that does not exist
 	return func(yield func(*catalog.Relation, string) bool) {
 		for _, r := range tables {
 			for _, c := range r.Visible() {

@@ -5,9 +5,10 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/plpgsql"
 	"github.com/heliosdb/helios/types"
 )
@@ -18,8 +19,8 @@ import (
 
 // firing is a call of a trigger that waits for the end of its statement or transaction.
 type firing struct {
-	trigger  *plan.Trigger
-	of       *plan.Triggers
+	trigger  *ir.Trigger
+	of       *ir.Triggers
 	old, new types.Row
 	tables   *transitionTables // nil if no trigger reads them
 }
@@ -33,22 +34,22 @@ type transitionTables struct {
 // cascade holds the triggers of a statement while its foreign keys are enforced. The keys' actions count as
 // parts of the statement: a statement trigger fires once for all of them, and they share transition tables.
 type cascade struct {
-	begun  []*plan.Triggers // their BEFORE STATEMENT triggers have fired
+	begun  []*ir.Triggers // their BEFORE STATEMENT triggers have fired
 	after  []firing
 	tables []*transitionTables
 }
 
 // unbegun returns those of an action's triggers whose table has not had their event yet.
-func (c *cascade) unbegun(list []*plan.Triggers) []*plan.Triggers {
-	return slices.DeleteFunc(slices.Clone(list), func(t *plan.Triggers) bool {
-		return slices.ContainsFunc(c.begun, func(other *plan.Triggers) bool { return sameEvent(t, other) })
+func (c *cascade) unbegun(list []*ir.Triggers) []*ir.Triggers {
+	return slices.DeleteFunc(slices.Clone(list), func(t *ir.Triggers) bool {
+		return slices.ContainsFunc(c.begun, func(other *ir.Triggers) bool { return sameEvent(t, other) })
 	})
 }
 
-func sameEvent(a, b *plan.Triggers) bool { return a.Rel.OID == b.Rel.OID && a.Event == b.Event }
+func sameEvent(a, b *ir.Triggers) bool { return a.Rel.OID == b.Rel.OID && a.Event == b.Event }
 
 // add takes the triggers of an action that has run.
-func (c *cascade) add(list []*plan.Triggers, log *exec.KeyLog) {
+func (c *cascade) add(list []*ir.Triggers, log *exec.KeyLog) {
 	if len(list)+len(log.Events) == 0 {
 		return
 	}
@@ -83,7 +84,7 @@ func (c *cascade) share(f firing) *transitionTables {
 var statementOrder = []catalog.TriggerType{catalog.TriggerInsert, catalog.TriggerUpdate, catalog.TriggerDelete, catalog.TriggerTruncate}
 
 // statementFirings lists the statement triggers that pick selects, each once per event.
-func statementFirings(list []*plan.Triggers, events []catalog.TriggerType, pick func(*plan.Triggers) []plan.Trigger) (out []firing) {
+func statementFirings(list []*ir.Triggers, events []catalog.TriggerType, pick func(*ir.Triggers) []ir.Trigger) (out []firing) {
 	for _, event := range events {
 		for _, of := range list {
 			for i, triggers := 0, pick(of); of.Event == event && i < len(triggers); i++ {
@@ -97,13 +98,13 @@ func statementFirings(list []*plan.Triggers, events []catalog.TriggerType, pick 
 }
 
 // fireBefore fires BEFORE STATEMENT triggers.
-func fireBefore(ctx context.Context, s *Session, list []*plan.Triggers) error {
-	return fireAll(ctx, s, statementFirings(list, statementOrder, func(t *plan.Triggers) []plan.Trigger { return t.BeforeStatement }))
+func fireBefore(ctx context.Context, s *Session, list []*ir.Triggers) error {
+	return fireAll(ctx, s, statementFirings(list, statementOrder, func(t *ir.Triggers) []ir.Trigger { return t.BeforeStatement }))
 }
 
 // afterFirings lists the AFTER triggers of a statement that has run: those of its rows, then its own.
 // The log also has the events of partitions, whose triggers are not in list.
-func afterFirings(list []*plan.Triggers, log *exec.KeyLog) (out []firing) {
+func afterFirings(list []*ir.Triggers, log *exec.KeyLog) (out []firing) {
 	if log == nil || len(list)+len(log.Events) == 0 {
 		return nil
 	}
@@ -112,7 +113,7 @@ func afterFirings(list []*plan.Triggers, log *exec.KeyLog) (out []firing) {
 	}
 	events := slices.Clone(statementOrder)
 	slices.Reverse(events)
-	out = append(out, statementFirings(list, events, func(t *plan.Triggers) []plan.Trigger { return t.AfterStatement })...)
+	out = append(out, statementFirings(list, events, func(t *ir.Triggers) []ir.Trigger { return t.AfterStatement })...)
 	made := map[*exec.Transition]*transitionTables{}
 	for i, f := range out {
 		if !f.of.Transitions {
@@ -129,7 +130,7 @@ func afterFirings(list []*plan.Triggers, log *exec.KeyLog) (out []firing) {
 
 // afterStatement enforces the foreign keys that a statement concerns, and then fires its AFTER
 // triggers and those of the keys' actions.
-func afterStatement(ctx context.Context, s *Session, list []*plan.Triggers, log *exec.KeyLog) error {
+func afterStatement(ctx context.Context, s *Session, list []*ir.Triggers, log *exec.KeyLog) error {
 	if log != nil {
 		for w, rows := range log.Routed {
 			s.changed(w.Leaf, w.Kind, rows)
@@ -198,13 +199,13 @@ func (f firing) fire(ctx context.Context, h *routineHost) error {
 
 // truncate is TRUNCATE between its triggers.
 func truncate(ctx context.Context, s *Session, x *sql.Truncate, po *portal) (string, error) {
-	var list []*plan.Triggers
+	var list []*ir.Triggers
 	_, tables := tableUsers{s}.redefined(x)
 	for _, rel := range tables {
 		if len(rel.Triggers) == 0 {
 			continue
 		}
-		t, err := plan.TruncateTriggers(rel, s.bindEnv(nil))
+		t, err := binder.TruncateTriggers(rel, s.bindEnv(nil))
 		if err != nil {
 			return "", err
 		}

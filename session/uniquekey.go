@@ -7,14 +7,14 @@ import (
 
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
 // verifyUnique holds a deferrable unique key: no two rows have one of the group's keys, or any
 // key if the group is empty. It waits for those who have written one of the keys before, so that
 // the newest rows say what is so. fault words the error, 23505.
-func (s *Session) verifyUnique(ctx context.Context, k *plan.ForeignKey, g keyGroup, fault func(*catalog.Relation, *exec.Index, types.Row) *types.Error) error {
+func (s *Session) verifyUnique(ctx context.Context, k *ir.ForeignKey, g keyGroup, fault func(*catalog.Relation, *exec.Index, types.Row) *types.Error) error {
 	x, ok := k.Child.IndexByOID(k.Index)
 	if !ok {
 		return types.Errorf("XX000", "constraint %q has no index", k.Name)
@@ -23,7 +23,7 @@ func (s *Session) verifyUnique(ctx context.Context, k *plan.ForeignKey, g keyGro
 	keys, global := s.catalog().ByOID(x.Global)
 	if global = global && x.Gathered() && s.spread(); global && keys.DigestKey != nil {
 		// The digests' shards know whom to wait for, and the table has the values.
-		digests := &plan.ForeignKey{Types: []types.Type{types.T(types.ByteaOID)}}
+		digests := &ir.ForeignKey{Types: []types.Type{types.T(types.ByteaOID)}}
 		of := digestGroup(digests, keys.DigestKey, g)
 		if _, err := s.keyStatement(ctx, repeatedText(digests, keys, []int16{1}, of), of, exec.FollowsSettled, nil); err != nil {
 			return err
@@ -53,7 +53,7 @@ func (s *Session) verifyUnique(ctx context.Context, k *plan.ForeignKey, g keyGro
 }
 
 // digestGroup returns the digests of a group's keys, as keys of k.
-func digestGroup(k *plan.ForeignKey, secret []byte, g keyGroup) keyGroup {
+func digestGroup(k *ir.ForeignKey, secret []byte, g keyGroup) keyGroup {
 	if g.width == 0 {
 		return g
 	}
@@ -71,7 +71,7 @@ func digestGroup(k *plan.ForeignKey, secret []byte, g keyGroup) keyGroup {
 }
 
 // repeatedText finds a key of the group, or any if that is empty, which several rows have.
-func repeatedText(k *plan.ForeignKey, rel *catalog.Relation, columns []int16, g keyGroup) string {
+func repeatedText(k *ir.ForeignKey, rel *catalog.Relation, columns []int16, g keyGroup) string {
 	where := g.where(rel, columns)
 	if g.width == 0 && k.NullsEqual {
 		where = "true"

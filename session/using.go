@@ -4,8 +4,9 @@ import (
 	"context"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -41,8 +42,8 @@ func (s *Session) settleUsing(ctx context.Context, x *sql.AlterTable) (*sql.Alte
 
 // settled evaluates an expression without columns; one that is another with each row stays.
 func (s *Session) settled(ctx context.Context, e sql.Expr) (sql.Expr, error) {
-	x, err := plan.BindExpr(e, nil, types.Type{}, s.bindEnv(nil))
-	if call, ok := x.(*plan.Call); err != nil || ok && call.Fn.Volatility == 'v' {
+	x, err := binder.BindExpr(e, nil, types.Type{}, s.bindEnv(nil))
+	if call, ok := x.(*ir.Call); err != nil || ok && call.Fn.Volatility == 'v' {
 		return e, err
 	}
 	v, err := exec.EvalConst(ctx, x, s.execEnv(nil))

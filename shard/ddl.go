@@ -14,6 +14,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/shard/txn"
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ddl"
@@ -111,7 +112,7 @@ func (t *Tx) runFollowUp(ctx context.Context, stmt sql.Statement, env *exec.Env)
 		return 0, nil
 	}
 	env.Builtin = session.Renewed(env.Builtin)
-	q, err := plan.Bind(stmt, plan.Env{
+	q, err := plan.Bind(stmt, binder.Env{
 		Catalog: t.Catalog(), SearchPath: env.Builtin.SearchPath, Functions: t.e.Functions(), Builtin: env.Builtin, Backfill: true,
 	})
 	if err != nil {
@@ -484,7 +485,7 @@ func (t *Tx) checkRows(ctx context.Context, before, after *catalog.Catalog, f dd
 		return err
 	}
 	return session.AsOwner(t.functions, f.Author(after), func(b *builtin.Context) error {
-		env := plan.Env{Catalog: after, SearchPath: []string{"public"}, Builtin: b}
+		env := binder.Env{Catalog: after, SearchPath: []string{"public"}, Builtin: b}
 		holds, err := exec.NewRule(ctx, old, rel, f.Column, f.Constraint, env)
 		if err != nil {
 			return err

@@ -14,12 +14,12 @@ import (
 	"github.com/heliosdb/helios/internal/shard/catalogcache"
 	"github.com/heliosdb/helios/internal/shard/txn"
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ddl"
 	"github.com/heliosdb/helios/internal/sql/ddllock"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"
 )
@@ -102,7 +102,7 @@ func (d definer) Apply(cat *catalog.Catalog) (ddl.Change, error) {
 	}
 	return ddl.Apply(cat, d.stmt, ddl.Env{
 		User: t.o.Info.User(), SearchPath: d.env.Builtin.SearchPath, Password: t.e.o.Password, Alone: t.e.o.Alone, Protocol: t.defining.version,
-		Bind: plan.Env{Functions: t.e.Functions(), Builtin: d.env.Builtin}, PlaceGroup: placeGroup,
+		Bind: binder.Env{Functions: t.e.Functions(), Builtin: d.env.Builtin}, PlaceGroup: placeGroup,
 	})
 }
 

@@ -7,11 +7,11 @@ import (
 	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/shard/txn"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ddl"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"
 )
@@ -32,7 +32,7 @@ func (t *Tx) createGlobalIndexes(ctx context.Context) error {
 		return nil
 	}
 	change, err := ddl.SpreadKeys(before, ddl.Env{
-		Protocol: t.e.o.protocol(), User: t.o.Info.User(), SearchPath: []string{"public"}, Bind: plan.Env{Functions: t.e.Functions(), Builtin: &builtin.Context{}},
+		Protocol: t.e.o.protocol(), User: t.o.Info.User(), SearchPath: []string{"public"}, Bind: binder.Env{Functions: t.e.Functions(), Builtin: &builtin.Context{}},
 	})
 	if err != nil {
 		return err

@@ -10,10 +10,10 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/shard/txn"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ddl"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -55,7 +55,7 @@ func placementStep(ctx context.Context, t *Tx, a []types.Value) (types.Value, er
 		return types.Null, err
 	}
 	before := t.Catalog()
-	change, err := ddl.ApplyStep(before, step, ddl.Env{Bind: plan.Env{Functions: t.e.Functions(), Builtin: &builtin.Context{}}})
+	change, err := ddl.ApplyStep(before, step, ddl.Env{Bind: binder.Env{Functions: t.e.Functions(), Builtin: &builtin.Context{}}})
 	if err != nil {
 		return types.Null, err
 	}

@@ -9,10 +9,10 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ddl"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -43,7 +43,7 @@ func rewriteRows(ctx context.Context, t *Tx, before, after *catalog.Catalog, f d
 		return err
 	}
 	defer s.r.close()
-	convert, err := exec.NewConverter(ctx, old, rel, f.Convert, plan.Env{Catalog: before, SearchPath: []string{"public"}, Builtin: t.functions})
+	convert, err := exec.NewConverter(ctx, old, rel, f.Convert, binder.Env{Catalog: before, SearchPath: []string{"public"}, Builtin: t.functions})
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/internal/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/explain"
 	"github.com/heliosdb/helios/internal/sql/plan"
 )
 
@@ -38,8 +39,8 @@ func (r *explainedRows) Close() error {
 	err := r.Rows.Close()
 	if !r.reported {
 		r.reported, r.t.searches = true, nil
-		x := &plan.Explanation{
-			Root: r.q.Root, Catalog: r.t.Catalog(), Actuals: r.env.Actuals, ExplainOptions: plan.DecodeExplainOptions(r.options),
+		x := &explain.Explanation{
+			Root: r.q.Root, Catalog: r.t.Catalog(), Actuals: r.env.Actuals, ExplainOptions: explain.DecodeOptions(r.options),
 			Searches: *r.searches,
 		}
 		took := strconv.FormatInt(time.Since(r.since).Microseconds(), 10)

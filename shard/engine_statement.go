@@ -17,6 +17,8 @@ import (
 	"github.com/heliosdb/helios/internal/shard/txn"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/explain"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/internal/sql/recheck"
 	"github.com/heliosdb/helios/internal/sql/workmem"
@@ -288,7 +290,7 @@ func (t *Tx) admit(ctx context.Context, m statementContext, q *plan.Query, env *
 		t.tx.SetLockTimeout(optimisticLockWait)
 	}
 	if m.Explain != "" {
-		env.Actuals, t.searches = make(plan.Actuals), new([]string)
+		env.Actuals, t.searches = make(ir.Actuals), new([]string)
 	}
 	if m.Refusals > 0 {
 		t.reportRejected(shardproto.RefusedUnknown)
@@ -493,7 +495,7 @@ func (r *readRows) Close() error {
 }
 
 // Explain fills in the explanation of a plan. For EXPLAIN ANALYZE it runs the plan and discards the rows.
-func (t *Tx) Explain(ctx context.Context, q *plan.Query, env *exec.Env, out *plan.Explanation) error {
+func (t *Tx) Explain(ctx context.Context, q *plan.Query, env *exec.Env, out *explain.Explanation) error {
 	out.Root = q.Root
 	if !out.Analyze {
 		return nil

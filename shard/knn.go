@@ -17,7 +17,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/shard/txn"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/vector/vecindex"
 	"github.com/heliosdb/helios/internal/vector/vecstore"
 	"github.com/heliosdb/helios/types"
@@ -27,7 +27,7 @@ import (
 // within a distance. For a column without an index, x is a stand-in, and only an order can serve (knn_unindexed.go).
 type vectorSearch struct {
 	*scan
-	by         *plan.KNN
+	by         *ir.KNN
 	x          *tablecodec.Index
 	view       *vecindex.View
 	query      []float32
@@ -227,7 +227,7 @@ func (n *vectorSearch) evalParams(ctx context.Context, env *exec.Env) (bool, err
 
 // evalFinite evaluates a constant expression, which may be nil; ok is true only if the result is a finite
 // number. It ignores errors, which evaluating the rows will report.
-func evalFinite(ctx context.Context, e plan.Expr, env *exec.Env) (x float64, ok bool) {
+func evalFinite(ctx context.Context, e ir.Expr, env *exec.Env) (x float64, ok bool) {
 	if e == nil {
 		return 0, false
 	}

@@ -3,51 +3,51 @@ package shard
 import (
 	"encoding/binary"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
 // filterName returns a canonical name for a scan's filter: filters with the same name accept the same row
 // versions. ok is false if the filter depends on more than the row, or contains an unsupported kind of
 // expression.
-func filterName(n *plan.Scan, params []types.Value) (name string, ok bool) {
+func filterName(n *ir.Scan, params []types.Value) (name string, ok bool) {
 	c := filterNamer{n: n, params: params}
 	ok = n.Filter != nil && c.add(n.Filter)
 	return string(c.text), ok
 }
 
 type filterNamer struct {
-	n      *plan.Scan
+	n      *ir.Scan
 	params []types.Value
 	text   []byte
 }
 
-func (c *filterNamer) add(e plan.Expr) bool {
+func (c *filterNamer) add(e ir.Expr) bool {
 	switch e := e.(type) {
-	case *plan.Const:
+	case *ir.Const:
 		return c.value(e.Typ, e.Value)
-	case *plan.Param:
+	case *ir.Param:
 		return e.N <= len(c.params) && c.value(e.Typ, c.params[e.N-1])
-	case *plan.Column:
+	case *ir.Column:
 		c.number('c', c.n.Attrs[e.Index])
 		return c.n.Attrs[e.Index] >= 0
-	case *plan.Call:
+	case *ir.Call:
 		c.number('f', int(e.Fn.OID))
 		return e.Fn.OID != 0 && e.Fn.Volatility == 'i' && c.all(e.Args)
-	case *plan.And:
+	case *ir.And:
 		c.number('&', 0)
 		return c.all(e.Args)
-	case *plan.Or:
+	case *ir.Or:
 		c.number('|', 0)
 		return c.all(e.Args)
-	case *plan.Not:
+	case *ir.Not:
 		c.number('!', 0)
 		return c.add(e.Arg)
 	}
 	return false
 }
 
-func (c *filterNamer) all(args []plan.Expr) bool {
+func (c *filterNamer) all(args []ir.Expr) bool {
 	c.number('(', len(args))
 	for _, a := range args {
 		if !c.add(a) {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/vector/vecindex"
 )
 
@@ -42,8 +42,8 @@ func (n *vectorSearch) sweepFilter(ctx context.Context, q vecindex.Query) error 
 // filterColumns marks the table columns that a scan's filter reads.
 func filterColumns(c *scan) []bool {
 	var attrs []int
-	plan.Walk(c.n.Filter, func(e plan.Expr) bool {
-		if column, ok := e.(*plan.Column); ok {
+	ir.Walk(c.n.Filter, func(e ir.Expr) bool {
+		if column, ok := e.(*ir.Column); ok {
 			attrs = append(attrs, c.n.Attrs[column.Index])
 		}
 		return true

@@ -11,8 +11,8 @@ import (
 	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/maxsim"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -137,7 +137,7 @@ func (s *setSearch) evalParams(ctx context.Context) (bool, error) {
 	info.SampleSearch(ctx, s.env, s.n)
 	paths, m := s.n.Union, matchCounter{left: fewSets}
 	if s.n.Access != nil {
-		paths = []*plan.Access{s.n.Access}
+		paths = []*ir.Access{s.n.Access}
 	}
 	for _, a := range paths {
 		if err := m.add(ctx, s.env, s.scan, a); err != nil || m.left == 0 {

@@ -10,7 +10,7 @@ import (
 	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/vector/filterterm"
 	"github.com/heliosdb/helios/internal/vector/vecindex"
 	"github.com/heliosdb/helios/internal/vector/vecstore"
@@ -24,7 +24,7 @@ import (
 // it, or the vector index may have no further order, the search collects the matches' row keys, and looks each up
 // in the order of row keys. An order by fields needs no access path: see selectByTerms.
 type orderedSearch struct {
-	paths     []*plan.Access
+	paths     []*ir.Access
 	by        *tablecodec.Index   // nil unless it is the order of a B-tree
 	fields    []filterterm.Field  // nil unless it is an order by fields
 	served    []filterterm.Field  // those of them by which the search selects
@@ -91,7 +91,7 @@ func (n *vectorSearch) selectByPaths(ctx context.Context, env *exec.Env) error {
 	if btree := n.by.Matches; btree != nil && btree != paths[0] {
 		fewTerms, err := n.matchesFewer(ctx, trialPerHit*n.k)
 		if !fewTerms && err == nil {
-			err = n.selectBy(ctx, env, []*plan.Access{btree})
+			err = n.selectBy(ctx, env, []*ir.Access{btree})
 		}
 		if n.ordered.onTrial = n.ordered.selection != nil; n.ordered.onTrial || n.ordered.wanted || err != nil {
 			return err
@@ -102,7 +102,7 @@ func (n *vectorSearch) selectByPaths(ctx context.Context, env *exec.Env) error {
 
 // selectBy resets n.ordered for the given access paths, which together must find all matches of the filter. It sets
 // n.ordered.selection if a suitable order exists and the matches are at most flatRowsMax.
-func (n *vectorSearch) selectBy(ctx context.Context, env *exec.Env, paths []*plan.Access) error {
+func (n *vectorSearch) selectBy(ctx context.Context, env *exec.Env, paths []*ir.Access) error {
 	o := &n.ordered
 	*o = orderedSearch{paths: paths}
 	byRanges := len(o.paths) == 1 && !o.paths[0].Inverted()

@@ -7,7 +7,7 @@ import (
 	"github.com/heliosdb/helios/distance"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -39,7 +39,7 @@ func (c *scan) watchRejected(ctx context.Context, env *exec.Env) *rejectedRows {
 	if c.s.m.Refusals == 0 || by == nil || c.n.Access != nil || c.prefilter != nil {
 		return nil
 	}
-	column, isColumn := by.Key.(*plan.Column)
+	column, isColumn := by.Key.(*ir.Column)
 	metric, routed := routedMetrics[by.Op]
 	q, err := exec.EvalConst(ctx, by.Query, env)
 	if !isColumn || !routed || err != nil || q.Kind() != types.KindVector {

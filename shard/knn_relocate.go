@@ -13,7 +13,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/shard/txn"
 	"github.com/heliosdb/helios/internal/sql/catalog"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -260,7 +260,7 @@ func receiveRows(ctx context.Context, t *Tx, a []types.Value) (types.Value, erro
 			return types.Null, err
 		}
 	}
-	if _, err := s.Insert(ctx, nil, &plan.Insert{Rel: tb.Rel}, rows, nil); err != nil {
+	if _, err := s.Insert(ctx, nil, &ir.Insert{Rel: tb.Rel}, rows, nil); err != nil {
 		return types.Null, err
 	}
 	for i, m := range moves {

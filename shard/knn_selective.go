@@ -8,7 +8,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/vector/vecindex"
 )
 
@@ -35,19 +35,19 @@ func (n *vectorSearch) matchesFewer(ctx context.Context, limit int) (bool, error
 }
 
 // filterPaths returns access paths that together find all rows which pass a scan's filter, if it has any.
-func filterPaths(n *plan.Scan) []*plan.Access {
+func filterPaths(n *ir.Scan) []*ir.Access {
 	if n.Access != nil {
-		return []*plan.Access{n.Access}
+		return []*ir.Access{n.Access}
 	}
 	return n.Union
 }
 
-// matchPaths returns the scan's filterPaths. If there are none, it returns the path plan.KNN.Matches, if any, which
+// matchPaths returns the scan's filterPaths. If there are none, it returns the path ir.KNN.Matches, if any, which
 // finds the filter's matches but which the planner found too costly for reading their rows.
-func (n *vectorSearch) matchPaths() []*plan.Access {
+func (n *vectorSearch) matchPaths() []*ir.Access {
 	paths := filterPaths(n.n)
 	if len(paths) == 0 && n.by.Matches != nil {
-		return []*plan.Access{n.by.Matches}
+		return []*ir.Access{n.by.Matches}
 	}
 	return paths
 }
@@ -74,7 +74,7 @@ type matchCounter struct {
 var matchesMax = threshold.Of("shard.matchesMax", 1<<16, 8, 256)
 
 // addAll counts the rows of each path. It sets m.left to 0 if they are too many, or if a path cannot be used.
-func (m *matchCounter) addAll(ctx context.Context, env *exec.Env, c *scan, paths []*plan.Access) error {
+func (m *matchCounter) addAll(ctx context.Context, env *exec.Env, c *scan, paths []*ir.Access) error {
 	for _, a := range paths {
 		if requireEntries(c.s, c.t, a.Index, c.units) != nil {
 			m.left = 0
@@ -89,7 +89,7 @@ func (m *matchCounter) addAll(ctx context.Context, env *exec.Env, c *scan, paths
 	return nil
 }
 
-func (m *matchCounter) add(ctx context.Context, env *exec.Env, c *scan, a *plan.Access) error {
+func (m *matchCounter) add(ctx context.Context, env *exec.Env, c *scan, a *ir.Access) error {
 	if a.Inverted() {
 		found, err := countCandidates(ctx, env, c, a, m.left, m.visit)
 		m.left, m.found = m.left-found, m.found+found

@@ -6,7 +6,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/vector/filterterm"
 	"github.com/heliosdb/helios/internal/vector/vecindex"
 	"github.com/heliosdb/helios/internal/vector/vecstore"
@@ -83,7 +83,7 @@ func (n *vectorSearch) watchFilter(ctx context.Context) {
 	}
 	w, test := &filterWatch{n: n}, n.filter
 	w.terms = func() []filterterm.Term {
-		terms := filterterm.Of(n.n, func(e plan.Expr) (types.Value, error) { return exec.EvalConst(ctx, e, n.env) })
+		terms := filterterm.Of(n.n, func(e ir.Expr) (types.Value, error) { return exec.EvalConst(ctx, e, n.env) })
 		w.terms = func() []filterterm.Term { return terms }
 		return terms
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/txn"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -29,7 +29,7 @@ type source struct {
 	// before marks the start of the statement, so that its reads do not see its own writes. It is nil in DDL.
 	before *txn.Before
 
-	backfill bool         // plan.Update.Backfill of the statement
+	backfill bool         // ir.Update.Backfill of the statement
 	events   *eventWriter // of the batch that a statement is writing
 	update   summaryUpdate
 	holding  *holdingRun // nil if the statement ends at a changed row
@@ -43,12 +43,12 @@ func (s *source) view() txn.View {
 }
 
 // Gather always fails: only a router's plans gather rows from shards.
-func (s *source) Gather(context.Context, *exec.Env, *plan.Gather) (exec.Rows, error) {
+func (s *source) Gather(context.Context, *exec.Env, *ir.Gather) (exec.Rows, error) {
 	return nil, types.Errorf("XX000", "a shard was asked to gather")
 }
 
 // Scan opens a scan of a stored or virtual table.
-func (s *source) Scan(ctx context.Context, env *exec.Env, n *plan.Scan) (exec.Rows, error) {
+func (s *source) Scan(ctx context.Context, env *exec.Env, n *ir.Scan) (exec.Rows, error) {
 	cond := n.Filter
 	if n.Exact() { // the index has answered it
 		cond = nil
@@ -77,7 +77,7 @@ func (s *source) Scan(ctx context.Context, env *exec.Env, n *plan.Scan) (exec.Ro
 }
 
 // union scans a stored table through several access paths, whose results together are the rows wanted.
-func (s *source) union(ctx context.Context, env *exec.Env, n *plan.Scan, filter func(types.Row) (bool, error)) (exec.Rows, error) {
+func (s *source) union(ctx context.Context, env *exec.Env, n *ir.Scan, filter func(types.Row) (bool, error)) (exec.Rows, error) {
 	sc, err := s.prepare(ctx, n, filter)
 	if err != nil {
 		return nil, err
@@ -117,7 +117,7 @@ func (s *source) union(ctx context.Context, env *exec.Env, n *plan.Scan, filter 
 // ScanLeading is Scan for only the first width columns of n.Attrs; the others must be needed only by the scan's
 // filter. It returns false unless an index or row summaries (rows without their out-of-line vectors) can answer
 // that filter.
-func (s *source) ScanLeading(ctx context.Context, env *exec.Env, n *plan.Scan, width int) (exec.Rows, bool, error) {
+func (s *source) ScanLeading(ctx context.Context, env *exec.Env, n *ir.Scan, width int) (exec.Rows, bool, error) {
 	if n.Rel.Virtual {
 		return nil, false, nil
 	}
@@ -131,7 +131,7 @@ func (s *source) ScanLeading(ctx context.Context, env *exec.Env, n *plan.Scan, w
 }
 
 // scan opens a scan of a stored table: through a vector index, through one access path, or sequentially.
-func (s *source) scan(ctx context.Context, env *exec.Env, n *plan.Scan, filter func(types.Row) (bool, error)) (exec.Rows, error) {
+func (s *source) scan(ctx context.Context, env *exec.Env, n *ir.Scan, filter func(types.Row) (bool, error)) (exec.Rows, error) {
 	sc, err := s.prepare(ctx, n, filter)
 	if err != nil {
 		return nil, err
@@ -147,7 +147,7 @@ func (s *source) scan(ctx context.Context, env *exec.Env, n *plan.Scan, filter f
 }
 
 // prepare returns an unopened scan of a stored table, with the units that it will read.
-func (s *source) prepare(ctx context.Context, n *plan.Scan, filter func(types.Row) (bool, error)) (*scan, error) {
+func (s *source) prepare(ctx context.Context, n *ir.Scan, filter func(types.Row) (bool, error)) (*scan, error) {
 	t, err := s.e.table(ctx, s.t.Catalog(), n.Rel)
 	if err != nil {
 		return nil, err
@@ -212,7 +212,7 @@ type unitSet map[placement.Unit]struct{}
 type scan struct {
 	s      *source
 	t      *table
-	n      *plan.Scan
+	n      *ir.Scan
 	filter func(types.Row) (bool, error)
 	units  *ownedSet
 

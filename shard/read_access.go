@@ -9,13 +9,13 @@ import (
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/shard/txn"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
 // openAccess sets up the scan to read the key ranges of an access path, in the path's direction and up to its
 // limit.
-func (c *scan) openAccess(ctx context.Context, env *exec.Env, a *plan.Access) (err error) {
+func (c *scan) openAccess(ctx context.Context, env *exec.Env, a *ir.Access) (err error) {
 	if a.First != nil && a.Index.OID == c.t.Rel.PrimaryKey.OID {
 		if c.top, err = newTopRows(ctx, env, a); err != nil {
 			return err
@@ -33,7 +33,7 @@ func (c *scan) openAccess(ctx context.Context, env *exec.Env, a *plan.Access) (e
 
 // accessRanges converts an access path into key ranges. They cover entries of the index by, or table rows if
 // by is nil. Each value of an IN list yields one range; NULL matches nothing.
-func (c *scan) accessRanges(ctx context.Context, env *exec.Env, a *plan.Access) (ranges []keyRange, by *tablecodec.Index, err error) {
+func (c *scan) accessRanges(ctx context.Context, env *exec.Env, a *ir.Access) (ranges []keyRange, by *tablecodec.Index, err error) {
 	prefixes, err := exec.KeyPrefixes(ctx, env, a)
 	if err != nil {
 		return nil, nil, err
@@ -106,7 +106,7 @@ func (c *scan) fewerEntries(ctx context.Context, ranges []keyRange, limit int) b
 }
 
 // entryRanges returns the key ranges of an access path in its index's entries, one for each prefix.
-func entryRanges(ctx context.Context, env *exec.Env, a *plan.Access, prefixes []exec.KeyPrefix) (out []keyRange, err error) {
+func entryRanges(ctx context.Context, env *exec.Env, a *ir.Access, prefixes []exec.KeyPrefix) (out []keyRange, err error) {
 	for _, p := range prefixes {
 		r, ok, err := exec.Bounded(ctx, env, a, append(tablecodec.IndexPrefix(a.Index.StorageID()), p.Key...))
 		if err != nil {
@@ -125,7 +125,7 @@ func entryRanges(ctx context.Context, env *exec.Env, a *plan.Access, prefixes []
 
 // rowRanges returns the key ranges of a primary key access path in the table's rows, one for each prefix and
 // each of its units.
-func (t *table) rowRanges(ctx context.Context, env *exec.Env, a *plan.Access, prefixes []exec.KeyPrefix, units [][]uint32) (out []keyRange, err error) {
+func (t *table) rowRanges(ctx context.Context, env *exec.Env, a *ir.Access, prefixes []exec.KeyPrefix, units [][]uint32) (out []keyRange, err error) {
 	out = make([]keyRange, 0, len(prefixes))
 	for i, p := range prefixes {
 		first := uint32(0)

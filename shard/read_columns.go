@@ -8,7 +8,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -16,7 +16,7 @@ var _ exec.ColumnSource = (*source)(nil)
 
 // ScanColumns opens a scan that decodes stored rows directly into column batches. It returns false if the
 // scan cannot run that way.
-func (s *source) ScanColumns(ctx context.Context, env *exec.Env, n *plan.Scan) (exec.Columns, bool, error) {
+func (s *source) ScanColumns(ctx context.Context, env *exec.Env, n *ir.Scan) (exec.Columns, bool, error) {
 	if len(n.Union) > 0 || n.Access.Inverted() || n.IndexOnly() && (n.Access.Index != n.Rel.PrimaryKey || n.Rel.Placement.Ordered) {
 		return nil, false, nil
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/shard/txn"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -73,11 +73,11 @@ func (m *rowDecoder) project(unit uint32) types.Row {
 	out := m.buf[:len(m.attrs):len(m.attrs)]
 	for i, a := range m.attrs {
 		switch a {
-		case plan.AttrTableOID:
+		case ir.AttrTableOID:
 			out[i] = types.Int(int64(m.t.Rel.OID))
-		case plan.AttrSlot:
+		case ir.AttrSlot:
 			out[i] = types.Int(int64(unit))
-		case plan.AttrWritten:
+		case ir.AttrWritten:
 			out[i] = m.writtenIn(unit)
 		default:
 			out[i] = m.full[a]

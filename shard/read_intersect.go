@@ -7,7 +7,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 )
 
 // intersectFrom is the number of matches of an inverted index below which their rows are simply read.
@@ -24,7 +24,7 @@ func intersectedKeys(ctx context.Context, env *exec.Env, c *scan) ([][]byte, err
 	if within == nil {
 		return nil, nil
 	}
-	terms, most := &plan.Access{Index: c.n.Access.Index, Terms: c.n.Access.Terms}, matchesMax
+	terms, most := &ir.Access{Index: c.n.Access.Index, Terms: c.n.Access.Terms}, matchesMax
 	if c.n.Access.Ranking != nil { // it reads few rows of a large tenant anyway
 		most /= 4
 	}
@@ -34,7 +34,7 @@ func intersectedKeys(ctx context.Context, env *exec.Env, c *scan) ([][]byte, err
 		}
 		keys, entries := [][]byte{}, min(limit*entriesPerRow, most)
 		m := matchCounter{left: entries, visit: func(key []byte) { keys = append(keys, bytes.Clone(key)) }}
-		if err := m.addAll(ctx, env, c, []*plan.Access{within}); err != nil {
+		if err := m.addAll(ctx, env, c, []*ir.Access{within}); err != nil {
 			return nil, err
 		}
 		if m.left > 0 {

@@ -13,7 +13,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/shard/txn"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -63,7 +63,7 @@ func (v *invertedScan) close() error {
 
 // countCandidates counts the candidate rows of an access path through inverted indexes, up to limit. It passes
 // their keys to visit, unless that is nil.
-func countCandidates(ctx context.Context, env *exec.Env, c *scan, a *plan.Access, limit int, visit func(key []byte)) (n int, err error) {
+func countCandidates(ctx context.Context, env *exec.Env, c *scan, a *ir.Access, limit int, visit func(key []byte)) (n int, err error) {
 	one := *c.n
 	one.Access = a
 	candidates, err := postings.Open(ctx, env, c.s.view(), &one, c.units.has, nil)
@@ -83,7 +83,7 @@ func countCandidates(ctx context.Context, env *exec.Env, c *scan, a *plan.Access
 }
 
 // CountTerms answers bm25_statistics from the postings of the units that the statement reads.
-func (s *source) CountTerms(ctx context.Context, n *plan.Scan, query types.Value) (types.Value, bool, error) {
+func (s *source) CountTerms(ctx context.Context, n *ir.Scan, query types.Value) (types.Value, bool, error) {
 	c, err := s.prepare(ctx, n, nil)
 	if err != nil {
 		return types.Null, false, err

@@ -6,14 +6,15 @@ import (
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/shard/txn"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/optimizer"
 	"github.com/heliosdb/helios/types"
 )
 
 var _ exec.PointSource = (*source)(nil)
 
 // Point reads by primary key the row that a statement is about to change. It returns nil if there is none.
-func (s *source) Point(ctx context.Context, env *exec.Env, p *plan.Point) (types.Row, error) {
+func (s *source) Point(ctx context.Context, env *exec.Env, p *optimizer.Point) (types.Row, error) {
 	row, err := s.point(ctx, env, p)
 	if err != nil {
 		return nil, sqlError(err)
@@ -24,7 +25,7 @@ func (s *source) Point(ctx context.Context, env *exec.Env, p *plan.Point) (types
 // LockUnseen locks the key of a global unique index entry that a statement wants to change but its snapshot
 // lacks, and fails if the entry has appeared since. A backfill or a repair adds entries without writing their
 // rows, so a conflict on the row would neither reveal nor prevent that.
-func (s *source) LockUnseen(ctx context.Context, env *exec.Env, p *plan.Point) error {
+func (s *source) LockUnseen(ctx context.Context, env *exec.Env, p *optimizer.Point) error {
 	if !p.Rel.Hidden || p.Rel.Parent == 0 || p.Rel.Transition != nil {
 		return nil
 	}
@@ -50,7 +51,7 @@ func (s *source) LockUnseen(ctx context.Context, env *exec.Env, p *plan.Point) e
 }
 
 // point reads one row by its primary key, without plan operators. It returns nil if there is none.
-func (s *source) point(ctx context.Context, env *exec.Env, p *plan.Point) (types.Row, error) {
+func (s *source) point(ctx context.Context, env *exec.Env, p *optimizer.Point) (types.Row, error) {
 	t, err := s.e.table(ctx, s.t.Catalog(), p.Rel)
 	if err != nil {
 		return nil, err
@@ -116,7 +117,7 @@ func (t *table) pick(value []byte, unit uint32, attrs []int, s *scratch) (types.
 	full, need := s.full[:len(t.Types)], s.need[:len(t.Types)]
 	clear(need)
 	for _, a := range attrs {
-		if a != plan.AttrSlot {
+		if a != ir.AttrSlot {
 			need[a] = true
 		}
 	}
@@ -127,7 +128,7 @@ func (t *table) pick(value []byte, unit uint32, attrs []int, s *scratch) (types.
 	out := make(types.Row, len(attrs))
 	for i, a := range attrs {
 		switch {
-		case a == plan.AttrSlot:
+		case a == ir.AttrSlot:
 			out[i] = types.Int(int64(unit))
 		case a < stored:
 			out[i] = full[a]

@@ -7,7 +7,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/shard/txn"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/wal"
 )
 
@@ -35,17 +35,17 @@ func (c *scan) view() txn.SummaryView {
 // newPrefilter returns a decoder of the columns of a sequential scan's filter, if row summaries can answer
 // the filter but lack another column of the scan. The scan then reads large vectors only for the rows that
 // pass. Otherwise it returns nil.
-func newPrefilter(t *table, n *plan.Scan) *rowDecoder {
+func newPrefilter(t *table, n *ir.Scan) *rowDecoder {
 	if n.Filter == nil || n.Access != nil || !t.HasSummaries() || t.SummariesWith(n.Attrs) != 0 {
 		return nil
 	}
 	var values, nulls []int // a summary shows whether a vector is NULL
-	plan.Walk(n.Filter, func(e plan.Expr) bool {
+	ir.Walk(n.Filter, func(e ir.Expr) bool {
 		switch e := e.(type) {
-		case *plan.Column:
+		case *ir.Column:
 			values = append(values, n.Attrs[e.Index])
-		case *plan.IsNull:
-			if column, ok := e.Arg.(*plan.Column); ok {
+		case *ir.IsNull:
+			if column, ok := e.Arg.(*ir.Column); ok {
 				nulls = append(nulls, n.Attrs[column.Index])
 				return false
 			}
@@ -62,7 +62,7 @@ func newPrefilter(t *table, n *plan.Scan) *rowDecoder {
 
 // scanPrefiltered opens a sequential scan that applies its filter to row summaries, and returns only the
 // first width columns. ok is false if summaries cannot answer the filter, or would save nothing.
-func (s *source) scanPrefiltered(ctx context.Context, env *exec.Env, n *plan.Scan, width int) (_ exec.Rows, ok bool, err error) {
+func (s *source) scanPrefiltered(ctx context.Context, env *exec.Env, n *ir.Scan, width int) (_ exec.Rows, ok bool, err error) {
 	if n.Access != nil || len(n.Union) > 0 || n.Nearest != nil || n.Reach != nil {
 		return nil, false, nil
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 )
 
 // topMost is the largest LIMIT for which a scan in primary key order tracks the first rows, to stop early in
@@ -24,7 +24,7 @@ type topRows struct {
 
 // newTopRows returns the tracker for an access path's limit, or nil if the limit is NULL, negative or too
 // large.
-func newTopRows(ctx context.Context, env *exec.Env, a *plan.Access) (*topRows, error) {
+func newTopRows(ctx context.Context, env *exec.Env, a *ir.Access) (*topRows, error) {
 	v, err := exec.EvalConst(ctx, a.First, env)
 	if err != nil || v.IsNull() || v.AsInt() < 0 || v.AsInt() > topMost {
 		return nil, err

@@ -12,7 +12,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"
 )
@@ -40,7 +40,7 @@ var ownRelations = sync.OnceValue(func() []*catalog.Relation {
 })
 
 // virtual scans a virtual relation, whose rows are computed and not stored.
-func (e *Engine) virtual(ctx context.Context, t *Tx, n *plan.Scan, params []types.Value, filter func(types.Row) (bool, error)) (exec.Rows, error) {
+func (e *Engine) virtual(ctx context.Context, t *Tx, n *ir.Scan, params []types.Value, filter func(types.Row) (bool, error)) (exec.Rows, error) {
 	rows, err := e.virtualRows(ctx, t, n, params)
 	if err != nil {
 		return nil, err
@@ -50,9 +50,9 @@ func (e *Engine) virtual(ctx context.Context, t *Tx, n *plan.Scan, params []type
 		shown := make(types.Row, len(n.Attrs))
 		for i, a := range n.Attrs {
 			switch a {
-			case plan.AttrTableOID:
+			case ir.AttrTableOID:
 				shown[i] = types.Int(int64(n.Rel.OID))
-			case plan.AttrSlot:
+			case ir.AttrSlot:
 				shown[i] = types.Int(0)
 			default:
 				shown[i] = row[a]
@@ -69,7 +69,7 @@ func (e *Engine) virtual(ctx context.Context, t *Tx, n *plan.Scan, params []type
 	return exec.SliceRows(out), nil
 }
 
-func (e *Engine) virtualRows(ctx context.Context, t *Tx, n *plan.Scan, params []types.Value) ([]types.Row, error) {
+func (e *Engine) virtualRows(ctx context.Context, t *Tx, n *ir.Scan, params []types.Value) ([]types.Row, error) {
 	rel := n.Rel
 	if rel.OID == catalogRowsOID {
 		if !e.trusted(t.o.Info) {

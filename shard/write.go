@@ -14,7 +14,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/txn"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"
 )
@@ -125,7 +125,7 @@ func (t *Tx) registerUnit(ctx context.Context, u placement.Unit) error {
 
 // Insert writes new rows, handling ON CONFLICT, and returns them as stored, with nil for those that were
 // skipped.
-func (s *source) Insert(ctx context.Context, _ *exec.Env, n *plan.Insert, rows []types.Row, conflict exec.Conflict) ([]types.Row, error) {
+func (s *source) Insert(ctx context.Context, _ *exec.Env, n *ir.Insert, rows []types.Row, conflict exec.Conflict) ([]types.Row, error) {
 	t, err := s.beginWrite(ctx, n.Rel)
 	if err != nil {
 		return nil, err
@@ -337,13 +337,13 @@ func (s *source) isLiveEntry(t *table, x *tablecodec.Index, key []byte) (bool, e
 }
 
 // Update replaces rows, and reports for each change whether it was made.
-func (s *source) Update(ctx context.Context, _ *exec.Env, n *plan.Update, changes []exec.Change) ([]bool, error) {
+func (s *source) Update(ctx context.Context, _ *exec.Env, n *ir.Update, changes []exec.Change) ([]bool, error) {
 	s.backfill = n.Backfill
 	return s.change(ctx, n.Rel, changes)
 }
 
 // Delete deletes rows, and reports for each whether it was deleted.
-func (s *source) Delete(ctx context.Context, _ *exec.Env, n *plan.Delete, changes []exec.Change) ([]bool, error) {
+func (s *source) Delete(ctx context.Context, _ *exec.Env, n *ir.Delete, changes []exec.Change) ([]bool, error) {
 	return s.change(ctx, n.Rel, changes)
 }
 

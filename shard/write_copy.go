@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/internal/sql/plan"
@@ -31,7 +32,7 @@ func (t *Tx) CopyIn(_ context.Context, rel *catalog.Relation, cols []int16, wher
 }
 
 func (c *copyIn) plan() (err error) {
-	c.q, err = plan.CopyInto(c.rel, c.cols, c.where, plan.Env{
+	c.q, err = plan.CopyInto(c.rel, c.cols, c.where, binder.Env{
 		Catalog: c.t.Catalog(), SearchPath: c.env.Builtin.SearchPath, Functions: c.t.e.Functions(), Builtin: c.env.Builtin,
 		Moved: c.env.Moved, Checked: c.t.o.Info.Login == RouterRole, Fills: c.t.o.Info.Login == RouterRole,
 	})

@@ -8,14 +8,14 @@ import (
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/shard/txn"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/tablelock"
 	"github.com/heliosdb/helios/types"
 )
 
 // Lock implements SELECT … FOR UPDATE and its weaker forms for a batch of rows. It returns the rows that it
 // locked, omitting those that SKIP LOCKED skips.
-func (s *source) Lock(ctx context.Context, _ *exec.Env, n *plan.Lock, rows []types.Row) ([]types.Row, error) {
+func (s *source) Lock(ctx context.Context, _ *exec.Env, n *ir.Lock, rows []types.Row) ([]types.Row, error) {
 	mode := map[string]txn.Mode{
 		"update": txn.Update, "no key update": txn.NoKeyUpdate, "share": txn.Share, "key share": txn.KeyShare,
 	}[n.Strength]
@@ -41,7 +41,7 @@ func (s *source) Lock(ctx context.Context, _ *exec.Env, n *plan.Lock, rows []typ
 	return out, nil
 }
 
-func (s *source) lockTarget(ctx context.Context, target plan.LockTarget, row types.Row, mode txn.Mode, wait txn.Wait) error {
+func (s *source) lockTarget(ctx context.Context, target ir.LockTarget, row types.Row, mode txn.Mode, wait txn.Wait) error {
 	t, err := s.beginWriteIn(ctx, target.Rel, txn.OfTable(tablelock.RowShare))
 	if err != nil {
 		return err

@@ -7,6 +7,8 @@ import (
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/shard/txn"
 	"github.com/heliosdb/helios/internal/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/optimizer"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
@@ -14,10 +16,10 @@ import (
 // summaryUpdate is the state of an UPDATE that may run on row summaries, in which the large vectors are
 // empty. It then writes patches, and reads a vector only for a row that cannot become one.
 type summaryUpdate struct {
-	node   *plan.Update // nil for any other statement
-	scan   *plan.Scan   // of its table
-	point  *plan.Point  // that stands for the scan, if any
-	probes []*plan.Scan // likewise, in joins
+	node   *ir.Update       // nil for any other statement
+	scan   *ir.Scan         // of its table
+	point  *optimizer.Point // that stands for the scan, if any
+	probes []*ir.Scan       // likewise, in joins
 
 	asked bool // its scan has been opened
 	used  bool // the statement has read summaries
@@ -27,7 +29,7 @@ type summaryUpdate struct {
 }
 
 func summaryUpdateOf(q *plan.Query, env *exec.Env) (u summaryUpdate) {
-	n, ok := q.Root.(*plan.Update)
+	n, ok := q.Root.(*ir.Update)
 	if !ok || env.Nested != nil || !tablecodec.HasLargeVectors(n.Rel) {
 		return u
 	}
@@ -43,7 +45,7 @@ func summaryUpdateOf(q *plan.Query, env *exec.Env) (u summaryUpdate) {
 }
 
 // selectsBy reports whether a scan, which may be nil, yields the rows that the update changes.
-func (u *summaryUpdate) selectsBy(n *plan.Scan) bool {
+func (u *summaryUpdate) selectsBy(n *ir.Scan) bool {
 	return n != nil && (n == u.scan || slices.Contains(u.probes, n))
 }
 

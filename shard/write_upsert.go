@@ -9,13 +9,13 @@ import (
 	"github.com/heliosdb/helios/internal/shard/txn"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
 // upsert runs INSERT … ON CONFLICT for one row. It returns the row as written, or nil if the existing row
 // stays unchanged.
-func (s *source) upsert(ctx context.Context, t *table, o *plan.OnConflict, row types.Row, conflict exec.Conflict) (types.Row, error) {
+func (s *source) upsert(ctx context.Context, t *table, o *ir.OnConflict, row types.Row, conflict exec.Conflict) (types.Row, error) {
 	key, err := s.lockArbiters(ctx, t, o, row)
 	if err != nil {
 		return nil, err
@@ -78,7 +78,7 @@ func (s *source) checkConflictVisible(key []byte) error {
 // lockArbiters returns the key of the row with which an insert would conflict on one of the arbiter indexes,
 // or nil. Without a conflict, the arbiters' values stay locked for the insert. With one they are released,
 // except in a reference table.
-func (s *source) lockArbiters(ctx context.Context, t *table, o *plan.OnConflict, row types.Row) ([]byte, error) {
+func (s *source) lockArbiters(ctx context.Context, t *table, o *ir.OnConflict, row types.Row) ([]byte, error) {
 	unit, err := s.place(ctx, t, row)
 	if err != nil {
 		return nil, err
@@ -93,7 +93,7 @@ func (s *source) lockArbiters(ctx context.Context, t *table, o *plan.OnConflict,
 
 // findConflict checks the primary key and each unique index that is an arbiter, and returns the key of the
 // first conflicting row, or nil.
-func (s *source) findConflict(ctx context.Context, t *table, o *plan.OnConflict, unit uint32, row types.Row) ([]byte, error) {
+func (s *source) findConflict(ctx context.Context, t *table, o *ir.OnConflict, unit uint32, row types.Row) ([]byte, error) {
 	arbiter := func(oid types.OID) bool {
 		return len(o.Arbiters) == 0 || slices.ContainsFunc(o.Arbiters, func(x *catalog.Index) bool { return x.OID == oid })
 	}
@@ -136,7 +136,7 @@ func (s *source) findConflict(ctx context.Context, t *table, o *plan.OnConflict,
 // The statement meets a row of a reference table on each shard in turn, and the row must still exist on the last.
 // So for such a table an existing holder always gets a shared lock, which keeps the row without blocking other
 // upserts of it.
-func (s *source) findStableHolder(ctx context.Context, t *table, o *plan.OnConflict, key []byte, look func(storage.Resolver) ([]byte, error)) ([]byte, error) {
+func (s *source) findStableHolder(ctx context.Context, t *table, o *ir.OnConflict, key []byte, look func(storage.Resolver) ([]byte, error)) ([]byte, error) {
 	tx := s.t.tx
 	found, err := look(skipIntents)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ddl"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -61,7 +61,7 @@ func (t *Table) goRule(name string, f conflict.Func) conflict.Func {
 
 // sqlRule evaluates a SET list. Columns that it does not assign keep the later row's values.
 func (t *Table) sqlRule(ctx context.Context, cat *catalog.Catalog, rule string) conflict.Func {
-	bind := sync.OnceValues(func() (map[int]plan.Expr, error) { return ddl.BindResolve(cat, t.Rel, rule) })
+	bind := sync.OnceValues(func() (map[int]ir.Expr, error) { return ddl.BindResolve(cat, t.Rel, rule) })
 	return func(base, earlier, later conflict.Row) (conflict.Row, error) {
 		assignments, err := bind()
 		if err != nil {

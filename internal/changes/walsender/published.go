@@ -7,9 +7,9 @@ import (
 
 	"github.com/heliosdb/helios/internal/changes/feed"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -75,7 +75,7 @@ func compileFilter(ctx context.Context, cat *catalog.Catalog, rel *catalog.Relat
 	}
 	env := tablecodec.IndexEnv(cat, rel)
 	env.Kept = true
-	condition, err := plan.BindExpr(member.Filter(), rel, types.T(types.BoolOID), env)
+	condition, err := binder.BindExpr(member.Filter(), rel, types.T(types.BoolOID), env)
 	if err != nil {
 		return nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/optimizer"
@@ -342,7 +343,7 @@ func eachAction(cat *catalog.Catalog, k *ir.ForeignKey, level int, visit func(k 
 		return
 	}
 	for _, ref := range k.Child.Referenced {
-		if next, ok := plan.NewForeignKey(cat, ref); ok {
+		if next, ok := binder.NewForeignKey(cat, ref); ok {
 			eachAction(cat, next, level+1, visit)
 		}
 	}

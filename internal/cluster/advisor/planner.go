@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ddl"
@@ -85,7 +86,7 @@ func (p *planner) functions() *builtin.Context {
 
 func (p *planner) definer() ddl.Env {
 	first, _ := p.base.RoleByOID(catalog.SuperuserOID)
-	return ddl.Env{User: first.Name, Bind: plan.Env{Builtin: p.functions()}}
+	return ddl.Env{User: first.Name, Bind: binder.Env{Builtin: p.functions()}}
 }
 
 // placed returns the definitions that stored tables would have with other options.
@@ -129,7 +130,7 @@ func (p *planner) bind(s *statement, cat *catalog.Catalog) (q *plan.Query, err e
 	if !isQuery(tree) {
 		return nil, errors.New("the statement has no plan")
 	}
-	env := plan.Env{
+	env := binder.Env{
 		Catalog: cat, SearchPath: cat.UsablePath(s.Role, strings.Split(s.Path, "\x00")), Role: s.Role, ParamTypes: s.Params,
 		Policies: true, Spread: true, Fires: true, Builtin: p.functions(),
 	}

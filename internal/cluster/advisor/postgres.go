@@ -11,10 +11,10 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/placement"
 	"github.com/heliosdb/helios/internal/monitor/workload"
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ddl"
-	"github.com/heliosdb/helios/internal/sql/plan"
 )
 
 const (
@@ -75,7 +75,7 @@ func define(definitions []sql.Statement, strategy catalog.Strategy) (*catalog.Ca
 	for _, stmt := range definitions {
 		for ddl.Is(stmt) {
 			functions := &builtin.Context{Settings: settings, Labels: cat}
-			change, err := ddl.Apply(cat, stmt, ddl.Env{User: superuser, SearchPath: []string{"public"}, Bind: plan.Env{Builtin: functions}})
+			change, err := ddl.Apply(cat, stmt, ddl.Env{User: superuser, SearchPath: []string{"public"}, Bind: binder.Env{Builtin: functions}})
 			if stmt = nil; err == nil {
 				if cat = change.Edit.Finish(cat.Version() + 1); change.Rest != nil {
 					stmt = change.Rest

@@ -7,7 +7,7 @@ import (
 )
 
 // Variables are the names of a routine that one of its statements uses, with their types. They implement
-// plan.Variables, so the statement can be planned without its routine.
+// binder.Variables, so the statement can be planned without its routine.
 type Variables struct {
 	Names      map[string]Variable `json:",omitzero"`
 	Tables     map[string]Variable `json:",omitzero"` // transition tables

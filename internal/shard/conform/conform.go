@@ -15,11 +15,11 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ddl"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/internal/sql/standin"
 	"github.com/heliosdb/helios/types"
 )
@@ -87,10 +87,10 @@ func placedBy(rel *catalog.Relation, id *catalog.Column) bool {
 	return true
 }
 
-func compile(ctx context.Context, env plan.Env, at int, from, to types.Type) func(types.Row) (types.Value, error) {
+func compile(ctx context.Context, env binder.Env, at int, from, to types.Type) func(types.Row) (types.Value, error) {
 	const name = "value"
 	one := &catalog.Relation{Kind: catalog.KindTable, Columns: []catalog.Column{{Num: 1, Name: name, Type: from}}}
-	if e, err := plan.BindExpr(&sql.ColumnRef{Parts: sql.Name{name}}, one, to, env); err == nil {
+	if e, err := binder.BindExpr(&sql.ColumnRef{Parts: sql.Name{name}}, one, to, env); err == nil {
 		if f, err := exec.CompileExpr(ctx, e, &exec.Env{Builtin: &builtin.Context{Labels: env.Catalog}}); err == nil {
 			return func(row types.Row) (types.Value, error) { return f(row[at : at+1]) }
 		}

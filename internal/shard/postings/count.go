@@ -11,7 +11,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/shard/txn"
 	"github.com/heliosdb/helios/internal/sql/inverted"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/tsearch"
 	"github.com/heliosdb/helios/types"
 )
@@ -43,7 +43,7 @@ var countsMax = threshold.Of("postings.countsMax", 4096, 2, 32)
 
 // Statistics returns the result of bm25_statistics over the rows of some units, which must be in
 // ascending order. ok is false if the index cannot answer for the query.
-func (c *Counter) Statistics(ctx context.Context, view txn.View, key plan.TermKey, query types.Value, units []uint32) (_ types.Value, ok bool, err error) {
+func (c *Counter) Statistics(ctx context.Context, view txn.View, key ir.TermKey, query types.Value, units []uint32) (_ types.Value, ok bool, err error) {
 	if query.IsNull() {
 		return types.Null, true, nil
 	}
@@ -67,7 +67,7 @@ func (c *Counter) Statistics(ctx context.Context, view txn.View, key plan.TermKe
 var prefixRowsMax = threshold.Of("postings.prefixRowsMax", 1<<19, 1, 64)
 
 // count counts the rows that have a term; rows is negative if a prefix has too many.
-func (c *Counter) count(r *Reader, key plan.TermKey, term *types.TSQuery, units []uint32) (n count) {
+func (c *Counter) count(r *Reader, key ir.TermKey, term *types.TSQuery, units []uint32) (n count) {
 	q := inverted.Query{Op: inverted.OpRange, Term: term.Word, End: term.Word + "\x00"}
 	var seen map[string]struct{}
 	if term.Prefix {

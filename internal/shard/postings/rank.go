@@ -8,7 +8,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/sql/inverted"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/tsearch"
 	"github.com/heliosdb/helios/types"
 )
@@ -51,9 +51,9 @@ func (b *best) accept() {
 var rankedRowsMax = threshold.Of[int64]("postings.rankedRowsMax", 1<<20, 2, 32)
 
 // ranked returns the cursor of a ranking, or nil if postings cannot compute its scores.
-func (r *Reader) ranked(rank *plan.Ranking) cursor {
+func (r *Reader) ranked(rank *ir.Ranking) cursor {
 	var values []types.Value
-	for _, e := range append([]plan.Expr{rank.K, rank.Query}, rank.Args...) {
+	for _, e := range append([]ir.Expr{rank.K, rank.Query}, rank.Args...) {
 		v, ok := r.value(e)
 		if !ok || v.IsNull() {
 			return nil
@@ -91,7 +91,7 @@ type textRanking struct {
 	target     []byte
 }
 
-func (r *Reader) textRanking(rank *plan.Ranking, b *best, query types.Value, args []types.Value) cursor {
+func (r *Reader) textRanking(rank *ir.Ranking, b *best, query types.Value, args []types.Value) cursor {
 	q := tsearch.Prepare(query.AsTSQuery())
 	indexable := tsearch.Indexable(q.Root)
 	if indexable == nil || q.Prefixes || len(q.Terms) > termsMax/2 {
@@ -179,7 +179,7 @@ func (t *textRanking) bm25(scorer *tsearch.BM25, row []byte) (score float64) {
 
 // byPositions returns a function that applies ts_rank or ts_rank_cd to a vector of just the query's
 // lexemes. It returns nil for a normalization that needs the others.
-func (t *textRanking) byPositions(rank *plan.Ranking, q *tsearch.Query, query types.Value, args []types.Value) func([]byte) float64 {
+func (t *textRanking) byPositions(rank *ir.Ranking, q *tsearch.Query, query types.Value, args []types.Value) func([]byte) float64 {
 	at := slices.Index(rank.Func.Args, types.TSVectorOID)
 	if len(args) > at && tsearch.UsesLength(int(args[at].AsInt())) {
 		return nil

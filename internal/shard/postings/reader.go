@@ -17,7 +17,7 @@ import (
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/internal/sql/inverted"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -46,7 +46,7 @@ type Reader struct {
 // Open returns the reader for an access path by inverted indexes, or nil if the values of its
 // conditions exclude no row, so that the table must be scanned. owns selects the units to read. within, unless
 // nil, has the sorted keys of the only rows that can pass the scan's filter, without the table's prefix.
-func Open(ctx context.Context, env *exec.Env, view txn.View, n *plan.Scan, owns func(unit uint32) bool, within [][]byte) (*Reader, error) {
+func Open(ctx context.Context, env *exec.Env, view txn.View, n *ir.Scan, owns func(unit uint32) bool, within [][]byte) (*Reader, error) {
 	r := &Reader{ctx: ctx, env: env, view: view, owns: owns, table: n.Rel.StorageID(), within: within}
 	if rank := n.Access.Ranking; rank != nil {
 		r.rows = r.ranked(rank)
@@ -146,12 +146,12 @@ func (r *Reader) each(lo, hi []byte, f func(row, payload []byte) bool) bool {
 
 // value evaluates an operand; ok is false if that fails. The scan's filter then reports the error,
 // provided that there is a row to evaluate it for.
-func (r *Reader) value(e plan.Expr) (v types.Value, ok bool) {
+func (r *Reader) value(e ir.Expr) (v types.Value, ok bool) {
 	v, err := exec.EvalConst(r.ctx, e, r.env)
 	return v, err == nil
 }
 
-func (r *Reader) term(key plan.TermKey, term string) *termCursor {
+func (r *Reader) term(key ir.TermKey, term string) *termCursor {
 	c := &termCursor{r: r, prefix: tablecodec.TermPrefix(key.Index.StorageID(), key.Number, term)}
 	r.view.Reads.Prefix(c.prefix) // all of it: the cursor skips postings, or finds them in memory
 	c.list, r.terms = r.cached(c.prefix), append(r.terms, c)
@@ -177,7 +177,7 @@ var (
 )
 
 // condition returns the cursor for a tree of conditions, or nil for all rows.
-func (r *Reader) condition(c *plan.TermCond) cursor {
+func (r *Reader) condition(c *ir.TermCond) cursor {
 	if c.Args == nil {
 		return r.query(c.Key, r.termsOf(c), unlimited)
 	}
@@ -211,14 +211,14 @@ func limitBeside(cursors []cursor) int {
 
 // termsBeside is termsOf for one of several conditions that must all hold. If the others fix the rest of
 // its index's keys, a range is searched among the rows with those values alone.
-func (r *Reader) termsBeside(c *plan.TermCond, all []*plan.TermCond) inverted.Query {
+func (r *Reader) termsBeside(c *ir.TermCond, all []*ir.TermCond) inverted.Query {
 	if c.Key.Kind != inverted.Range || len(c.Key.Index.Keys) == 1 {
 		return r.termsOf(c)
 	}
 	var values []types.Value
 	for number := range c.Key.Index.Keys {
-		fixed := plan.TermKey{Index: c.Key.Index, Number: number, Kind: inverted.Scalar}
-		if i := slices.IndexFunc(all, func(other *plan.TermCond) bool { return other.Key == fixed && other.Op == "=" }); i >= 0 {
+		fixed := ir.TermKey{Index: c.Key.Index, Number: number, Kind: inverted.Scalar}
+		if i := slices.IndexFunc(all, func(other *ir.TermCond) bool { return other.Key == fixed && other.Op == "=" }); i >= 0 {
 			if v, ok := r.value(all[i].Value); ok {
 				values = append(values, v)
 			}
@@ -231,7 +231,7 @@ func (r *Reader) termsBeside(c *plan.TermCond, all []*plan.TermCond) inverted.Qu
 	return inverted.RangeQuery(inverted.Scope(values), c.Op, v)
 }
 
-func (r *Reader) termsOf(c *plan.TermCond) inverted.Query {
+func (r *Reader) termsOf(c *ir.TermCond) inverted.Query {
 	v, ok := r.value(c.Value)
 	if !ok {
 		return inverted.All
@@ -246,7 +246,7 @@ func (r *Reader) termsOf(c *plan.TermCond) inverted.Query {
 }
 
 // query returns the cursor for a query on one key, or nil for all rows.
-func (r *Reader) query(key plan.TermKey, q inverted.Query, limit int) cursor {
+func (r *Reader) query(key ir.TermKey, q inverted.Query, limit int) cursor {
 	switch crowded := len(r.terms)+max(1, len(q.Args)) > termsMax; {
 	case q.Op == inverted.OpAll:
 		return nil
@@ -266,7 +266,7 @@ func (r *Reader) query(key plan.TermKey, q inverted.Query, limit int) cursor {
 
 // collect returns the rows that have any term of a query. It gives up, and returns nil, after limit
 // postings or when the statement has no memory left.
-func (r *Reader) collect(key plan.TermKey, q inverted.Query, limit int) cursor {
+func (r *Reader) collect(key ir.TermKey, q inverted.Query, limit int) cursor {
 	const chunkBytes, sliceBytes = 32 << 10, 24
 	var rows list
 	var chunk []byte
@@ -293,7 +293,7 @@ func (r *Reader) collect(key plan.TermKey, q inverted.Query, limit int) cursor {
 	return &rows
 }
 
-func (r *Reader) eachOf(key plan.TermKey, q inverted.Query, f func(row, payload []byte) bool) bool {
+func (r *Reader) eachOf(key ir.TermKey, q inverted.Query, f func(row, payload []byte) bool) bool {
 	switch q.Op {
 	case inverted.OpTerm:
 		q.End = q.Term + "\x00"
@@ -307,7 +307,7 @@ func (r *Reader) eachOf(key plan.TermKey, q inverted.Query, f func(row, payload 
 }
 
 // eachInRanges is each for ascending ranges of terms. One iterator seeks only those that can have postings.
-func (r *Reader) eachInRanges(key plan.TermKey, ranges []inverted.Query, f func(row, payload []byte) bool) bool {
+func (r *Reader) eachInRanges(key ir.TermKey, ranges []inverted.Query, f func(row, payload []byte) bool) bool {
 	bound := func(term string) []byte { return tablecodec.TermBound(key.Index.StorageID(), key.Number, term) }
 	from, to, end := bound(ranges[0].Term), bound(ranges[0].End), bound(ranges[len(ranges)-1].End)
 	it := r.view.Scan(from, end, false)

@@ -5,7 +5,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/sql/inverted"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -14,7 +14,7 @@ import (
 // unless none of them can be near enough. Its score is the negated distance.
 type sparseRanking struct {
 	r     *Reader
-	rank  *plan.Ranking
+	rank  *ir.Ranking
 	best  *best
 	query *types.Sparse
 	norms inverted.SparseEntry
@@ -28,7 +28,7 @@ type sparseRanking struct {
 // dimensionsMax bounds the iterators of a search.
 var dimensionsMax = threshold.Of("postings.dimensionsMax", 1024, 2, 16)
 
-func (r *Reader) sparseRanking(rank *plan.Ranking, b *best, query *types.Sparse) cursor {
+func (r *Reader) sparseRanking(rank *ir.Ranking, b *best, query *types.Sparse) cursor {
 	if len(query.Indexes) > dimensionsMax || int(query.Dims) != rank.Dims {
 		return nil
 	}

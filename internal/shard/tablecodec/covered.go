@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql/catalog"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -25,7 +25,7 @@ func (x *Index) WithoutVector(need []bool) []bool {
 func (t *Table) KeyCovers(need []bool) bool {
 	left := slices.Clone(need)
 	for _, k := range t.Rel.PrimaryKey.Keys {
-		if !plan.KeyPreserves(t.Types[k.Column-1]) {
+		if !ir.KeyPreserves(t.Types[k.Column-1]) {
 			return false
 		}
 		left[k.Column-1] = false

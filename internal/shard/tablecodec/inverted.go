@@ -7,10 +7,11 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/internal/sql/inverted"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/optimizer"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -20,7 +21,7 @@ import (
 //
 // So the postings of a term are adjacent, and are in the order of their rows.
 
-func compileInvertedIndex(ctx context.Context, rel *catalog.Relation, x *catalog.Index, env plan.Env) (*Index, error) {
+func compileInvertedIndex(ctx context.Context, rel *catalog.Relation, x *catalog.Index, env binder.Env) (*Index, error) {
 	c, err := exec.CompileIndex(ctx, rel, x, env)
 	if err != nil {
 		return nil, err
@@ -29,7 +30,7 @@ func compileInvertedIndex(ctx context.Context, rel *catalog.Relation, x *catalog
 	for i, k := range x.Keys {
 		out.kinds = append(out.kinds, inverted.KindOf(x.Method, k.OpClass, c.Types[i].OID, x.Ranges))
 	}
-	out.Reads, err = plan.IndexColumns(rel, x, env.Catalog)
+	out.Reads, err = optimizer.IndexColumns(rel, x, env.Catalog)
 	return out, err
 }
 

@@ -2,8 +2,9 @@ package tablecodec
 
 import (
 	"github.com/heliosdb/helios/internal/shard/storage"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -20,23 +21,23 @@ func (t *Table) SummariesForIndex(cat *catalog.Catalog, x *catalog.Index) storag
 	for i := range x.Keys {
 		if k := &x.Keys[i]; k.Column != 0 {
 			attrs = append(attrs, int(k.Column)-1)
-		} else if t.summariesAnswer(plan.BindExpr(k.ParsedExpr(), t.Rel, types.Type{}, env)) == 0 {
+		} else if t.summariesAnswer(binder.BindExpr(k.ParsedExpr(), t.Rel, types.Type{}, env)) == 0 {
 			return 0
 		}
 	}
-	if x.WhereExpr() != nil && t.summariesAnswer(plan.BindExpr(x.WhereExpr(), t.Rel, types.T(types.BoolOID), env)) == 0 {
+	if x.WhereExpr() != nil && t.summariesAnswer(binder.BindExpr(x.WhereExpr(), t.Rel, types.T(types.BoolOID), env)) == 0 {
 		return 0
 	}
 	return t.SummariesWith(attrs)
 }
 
 // SummariesForRule is SummariesFor with the columns that exec.NewRule tests, given the same column and constraint.
-func (t *Table) SummariesForRule(column int16, constraint string, env plan.Env) storage.Layout {
+func (t *Table) SummariesForRule(column int16, constraint string, env binder.Env) storage.Layout {
 	switch {
 	case t.layout == 0:
 		return 0
 	case constraint == "" && column == 0:
-		return t.summariesAnswer(plan.BindPartitionConstraint(t.Rel, env))
+		return t.summariesAnswer(binder.BindPartitionConstraint(t.Rel, env))
 	case constraint == "": // NOT NULL
 		return t.SummariesWith(nil)
 	case column != 0:
@@ -45,26 +46,26 @@ func (t *Table) SummariesForRule(column int16, constraint string, env plan.Env) 
 	env.Kept = true
 	for i := range t.Rel.Constraints {
 		if c := &t.Rel.Constraints[i]; c.Name == constraint {
-			return t.summariesAnswer(plan.BindExpr(c.CheckExpr(), t.Rel, types.T(types.BoolOID), env))
+			return t.summariesAnswer(binder.BindExpr(c.CheckExpr(), t.Rel, types.T(types.BoolOID), env))
 		}
 	}
 	return 0
 }
 
 // summariesAnswer is SummariesFor with the columns of an expression over a row, which may have failed to bind.
-func (t *Table) summariesAnswer(e plan.Expr, err error) storage.Layout {
+func (t *Table) summariesAnswer(e ir.Expr, err error) storage.Layout {
 	if err != nil {
 		return 0
 	}
 	var attrs []int
-	plan.Walk(e, func(e plan.Expr) bool {
+	ir.Walk(e, func(e ir.Expr) bool {
 		switch e := e.(type) {
-		case *plan.Column:
+		case *ir.Column:
 			if e.Index < len(t.Types) {
 				attrs = append(attrs, e.Index)
 			}
-		case *plan.IsNull: // a summary shows whether a vector is NULL
-			_, ofColumn := e.Arg.(*plan.Column)
+		case *ir.IsNull: // a summary shows whether a vector is NULL
+			_, ofColumn := e.Arg.(*ir.Column)
 			return !ofColumn
 		}
 		return true

@@ -3,9 +3,9 @@ package tablecodec
 import (
 	"slices"
 
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ir"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -23,7 +23,7 @@ func (t *Table) placesSummaries(cat *catalog.Catalog) bool {
 		if x.Unbound || x.Summaries == 0 && !ofColumn {
 			return false
 		}
-		if where := x.WhereExpr(); where != nil && t.summariesAnswer(plan.BindExpr(where, t.Rel, types.T(types.BoolOID), IndexEnv(cat, t.Rel))) == 0 {
+		if where := x.WhereExpr(); where != nil && t.summariesAnswer(binder.BindExpr(where, t.Rel, types.T(types.BoolOID), IndexEnv(cat, t.Rel))) == 0 {
 			return false
 		}
 	}
@@ -32,31 +32,31 @@ func (t *Table) placesSummaries(cat *catalog.Catalog) bool {
 
 // UpdatesSummaries reports whether an update of the table neither reads nor sets a large vector, so that it can run on
 // summaries. scan is its source, or the only scan of the table in that.
-func (t *Table) UpdatesSummaries(n *plan.Update, scan *plan.Scan) bool {
+func (t *Table) UpdatesSummaries(n *ir.Update, scan *ir.Scan) bool {
 	if !t.summariesPlaced || len(n.Watches) > 0 || n.Backfill || scan.Nearest != nil || scan.Reach != nil {
 		return false
 	}
 	isLarge := func(attr int) bool { return attr >= 0 && isLargeVector(t.Types[attr]) }
-	uses := slices.ContainsFunc(n.Set, func(a plan.Assign) bool { return isLarge(a.Attr) })
+	uses := slices.ContainsFunc(n.Set, func(a ir.Assign) bool { return isLarge(a.Attr) })
 	for attr := range t.Types {
 		uses = uses || isLarge(attr) && n.Triggers.MayUse(attr)
 	}
-	visit := func(e plan.Expr) bool {
+	visit := func(e ir.Expr) bool {
 		switch e := e.(type) {
-		case *plan.Column:
+		case *ir.Column:
 			uses = uses || isLargeVector(e.Typ)
-			if n.Source == plan.Node(scan) { // the source and the new row both begin with the table's columns
+			if n.Source == ir.Node(scan) { // the source and the new row both begin with the table's columns
 				uses = uses || e.Index >= len(scan.Attrs) || isLarge(scan.Attrs[e.Index])
 			}
-		case *plan.IsNull: // a summary shows whether a vector is NULL
-			_, ofColumn := e.Arg.(*plan.Column)
+		case *ir.IsNull: // a summary shows whether a vector is NULL
+			_, ofColumn := e.Arg.(*ir.Column)
 			return !ofColumn
 		}
 		return !uses
 	}
-	walk := func(e plan.Expr) {
+	walk := func(e ir.Expr) {
 		if e != nil {
-			plan.Walk(e, visit)
+			ir.Walk(e, visit)
 		}
 	}
 	for _, a := range n.Set {
@@ -82,8 +82,8 @@ func (t *Table) UpdatesSummaries(n *plan.Update, scan *plan.Scan) bool {
 
 // TargetScan returns the scan from which an update's source has the rows to change. It returns nil unless that is the only
 // scan of the table, and only joins, filters and projections lie above it.
-func TargetScan(n *plan.Update) (target *plan.Scan) {
-	if scan, ok := n.Source.(*plan.Scan); ok && scan.Rel.OID == n.Rel.OID {
+func TargetScan(n *ir.Update) (target *ir.Scan) {
+	if scan, ok := n.Source.(*ir.Scan); ok && scan.Rel.OID == n.Rel.OID {
 		return scan
 	}
 	scans := 0
@@ -107,7 +107,7 @@ func TargetScan(n *plan.Update) (target *plan.Scan) {
 }
 
 // TargetProbes returns the scans by which the joins above an update's TargetScan may look up its rows instead.
-func TargetProbes(n *plan.Update) (probes []*plan.Scan) {
+func TargetProbes(n *ir.Update) (probes []*ir.Scan) {
 	var visit func(node ir.Node, inProbe bool)
 	visit = func(node ir.Node, inProbe bool) {
 		switch node := node.(type) {

@@ -11,10 +11,10 @@ import (
 
 	"github.com/heliosdb/helios/internal/cluster/placement"
 	"github.com/heliosdb/helios/internal/shard/storage"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/internal/sql/standin"
 	"github.com/heliosdb/helios/types"
 )
@@ -147,8 +147,8 @@ func CompileColumns(ctx context.Context, cat *catalog.Catalog, rel *catalog.Rela
 
 // IndexEnv returns the environment in which a relation's index expressions are compiled. It takes
 // nothing from a session, so that every writer computes the same entries.
-func IndexEnv(cat *catalog.Catalog, rel *catalog.Relation) plan.Env {
-	return plan.Env{Catalog: cat.In(rel.Database), SearchPath: []string{"public"}, Builtin: &builtin.Context{}}
+func IndexEnv(cat *catalog.Catalog, rel *catalog.Relation) binder.Env {
+	return binder.Env{Catalog: cat.In(rel.Database), SearchPath: []string{"public"}, Builtin: &builtin.Context{}}
 }
 
 // keySpansUnits computes Table.KeySpansUnits.

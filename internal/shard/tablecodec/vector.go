@@ -5,16 +5,16 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/internal/vector/vecindex"
 	"github.com/heliosdb/helios/types"
 )
 
 // compileVectorIndex compiles a vector index. It returns nil for an index that exists only in the
 // catalog and has no entries.
-func compileVectorIndex(ctx context.Context, rel *catalog.Relation, x *catalog.Index, env plan.Env) (*Index, error) {
+func compileVectorIndex(ctx context.Context, rel *catalog.Relation, x *catalog.Index, env binder.Env) (*Index, error) {
 	op, ok := x.Nearest()
 	if !ok || x.Unbuilt {
 		return nil, nil

@@ -7,9 +7,10 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -44,14 +45,14 @@ func (all attributes) flag(name string, to *bool) error {
 }
 
 // support finds the function that an attribute names, for arguments of the declared types.
-func (all attributes) support(name string, env plan.Env, declared ...types.OID) (ref catalog.FuncRef, fn *builtin.Func, result types.OID, err error) {
+func (all attributes) support(name string, env binder.Env, declared ...types.OID) (ref catalog.FuncRef, fn *builtin.Func, result types.OID, err error) {
 	if !all.has(name) {
 		return ref, nil, 0, nil
 	}
-	if fn, result, err = plan.FindSupport(all[name].Object(), declared, env); err != nil {
+	if fn, result, err = binder.FindSupport(all[name].Object(), declared, env); err != nil {
 		return ref, nil, 0, err
 	}
-	if ref.User = fn.OID; plan.RoutineOf(fn) == nil {
+	if ref.User = fn.OID; ir.RoutineOf(fn) == nil {
 		ref = catalog.FuncRef{Builtin: uint32(fn.OID)}
 	}
 	return ref, fn, result, nil
@@ -149,8 +150,8 @@ func (d aggregateDefiner) setSupport(f *catalog.Function, all attributes) error 
 	case fn == nil:
 	case fn.Strict && a.FinalExtra:
 		return errDefinition("final function with extra arguments must not be declared STRICT")
-	case plan.RoutineOf(fn) != nil && result == fn.Ret:
-		f.Result = plan.RoutineOf(fn).Result
+	case ir.RoutineOf(fn) != nil && result == fn.Ret:
+		f.Result = ir.RoutineOf(fn).Result
 	default:
 		f.Result = catalog.TypeRef{Type: types.T(result)}
 	}

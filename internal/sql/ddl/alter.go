@@ -5,9 +5,10 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/depend"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -339,11 +340,11 @@ func (b *builder) constant(col *catalog.Column) (text string, ok bool) {
 	if err != nil {
 		return "", false
 	}
-	bound, err := plan.BindExpr(b.numbered(e), nil, col.Type, b.bindKept())
+	bound, err := binder.BindExpr(b.numbered(e), nil, col.Type, b.bindKept())
 	if err != nil {
 		return "", false
 	}
-	c, ok := bound.(*plan.Const)
+	c, ok := bound.(*ir.Const)
 	if !ok || c.Value.IsNull() {
 		return "", ok
 	}

@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/collation"
 	"github.com/heliosdb/helios/internal/sql/depend"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -21,7 +21,7 @@ func (d collationDefiner) declared(name sql.Name, t types.Type) (string, error) 
 	if len(name) == 0 {
 		return "", nil
 	}
-	return plan.FindCollation(name, t, d.bind())
+	return binder.FindCollation(name, t, d.bind())
 }
 
 // ofColumn is declared for a column, which otherwise has the collation of its domain, if any.

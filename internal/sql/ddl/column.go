@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -56,10 +56,10 @@ func (b *builder) addColumn(d *sql.ColumnDef) error {
 
 // columnType finds the type that is named for a column; of a domain, what it is over.
 func (b *builder) columnType(name sql.TypeName) (types.Type, *catalog.Domain, error) {
-	if d := plan.FindDomain(name, b.cat(), b.env.SearchPath); d != nil && name.Dims == 0 {
+	if d := binder.FindDomain(name, b.cat(), b.env.SearchPath); d != nil && name.Dims == 0 {
 		return d.Type, d, b.checkStoredFields(d.Type)
 	}
-	t, err := plan.ResolveType(name, b.cat(), b.env.SearchPath)
+	t, err := binder.ResolveType(name, b.cat(), b.env.SearchPath)
 	return t, nil, place(cmp.Or(err, b.checkStoredFields(t)), name.At)
 }
 
@@ -202,7 +202,7 @@ func (b *builder) like(name sql.Name, including []string) error {
 		return types.Errorf("42809", "relation %q is invalid in LIKE clause", from.Name)
 	}
 	if !b.cat().May(b.user.OID, b.cat().Access(from), "r") {
-		return plan.Denied(from)
+		return binder.Denied(from)
 	}
 	with := func(what string) bool { return slices.Contains(including, what) || slices.Contains(including, "all") }
 	for _, c := range from.Visible() {

@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/depend"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -66,7 +66,7 @@ func (a *applier) setAttributeType(r *catalog.Relation, c *catalog.Column, name 
 			return notYet("a collation for an attribute of a composite type", "Declare a domain with the collation, and use that.")
 		}
 	}
-	t, err := plan.ResolveDeclared(name, false, a.cat(), a.env.SearchPath)
+	t, err := binder.ResolveDeclared(name, false, a.cat(), a.env.SearchPath)
 	switch {
 	case err != nil:
 		return place(err, name.At)

@@ -6,9 +6,10 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -62,7 +63,7 @@ func mergeable(rel *catalog.Relation, option string, names []string, kind string
 // BindResolve binds the SET list of helios.resolve. It returns an expression for each assigned column
 // position, over the concatenation of the rows base, earlier and later. It returns nil for a rule
 // that is empty or names a Go function.
-func BindResolve(cat *catalog.Catalog, rel *catalog.Relation, rule string) (map[int]plan.Expr, error) {
+func BindResolve(cat *catalog.Catalog, rel *catalog.Relation, rule string) (map[int]ir.Expr, error) {
 	if rule == "" || strings.HasPrefix(rule, "go:") {
 		return nil, nil
 	}
@@ -79,7 +80,7 @@ func BindResolve(cat *catalog.Catalog, rel *catalog.Relation, rule string) (map[
 			sides.Columns = append(sides.Columns, catalog.Column{Num: int16(len(sides.Columns) + 1), Name: side + c.Name, Type: c.Type, Dropped: c.Dropped})
 		}
 	}
-	out := map[int]plan.Expr{}
+	out := map[int]ir.Expr{}
 	for _, set := range update.Set {
 		if len(set.Columns) != 1 || set.Places != nil {
 			return nil, malformed
@@ -87,7 +88,7 @@ func BindResolve(cat *catalog.Catalog, rel *catalog.Relation, rule string) (map[
 		if err := mergeable(rel, "resolve", set.Columns, "", nil); err != nil {
 			return nil, err
 		}
-		if plan.HasQuery(set.Value) {
+		if binder.HasQuery(set.Value) {
 			return nil, notYet("a subquery in helios.resolve", "Use only the columns of base, earlier and later.")
 		}
 		c, _ := rel.Column(set.Columns[0])
@@ -97,7 +98,7 @@ func BindResolve(cat *catalog.Catalog, rel *catalog.Relation, rule string) (map[
 			}
 			return e
 		})
-		e, err := plan.BindExpr(value, sides, c.Type, plan.Env{Catalog: cat.In(rel.Database), SearchPath: []string{"public"}, Builtin: &builtin.Context{}})
+		e, err := binder.BindExpr(value, sides, c.Type, binder.Env{Catalog: cat.In(rel.Database), SearchPath: []string{"public"}, Builtin: &builtin.Context{}})
 		if err != nil {
 			return nil, types.Errorf(types.CodeOf(err), "helios.resolve: %s", types.AsError(err).Message)
 		}

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -48,7 +48,7 @@ func recordConversions(before *catalog.Catalog, edit *catalog.Edit, fills []Fill
 	return nil
 }
 
-func convertedColumn(cat *catalog.Catalog, old *catalog.Relation, x plan.Conversion, to types.Type) catalog.ConvertedColumn {
+func convertedColumn(cat *catalog.Catalog, old *catalog.Relation, x binder.Conversion, to types.Type) catalog.ConvertedColumn {
 	typeText := func(t types.Type) string {
 		switch {
 		case types.IsUserDefined(t.OID):

@@ -5,8 +5,8 @@ import (
 
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -16,7 +16,7 @@ type Env struct {
 	SearchPath []string // "$user" replaced
 	// Bind is what else the binding of expressions and views needs; Apply sets its
 	// catalog and search path.
-	Bind plan.Env
+	Bind binder.Env
 	// Alone tells that the cluster is one shard for good, which can enforce keys that do
 	// not hold the shard key.
 	Alone bool
@@ -86,7 +86,7 @@ type Fill struct {
 	Column     int16
 	Constraint string
 	Value      int64
-	Convert    []plan.Conversion
+	Convert    []binder.Conversion
 	Moves      bool // converted rows may belong elsewhere, or all shards would not convert them alike
 	Online     bool // writers go on meanwhile
 	Retires    bool // a FillReplace leaves the old rows behind in their storage, without tombstones
@@ -358,7 +358,7 @@ func (a *applier) warning(code, format string, args ...any) {
 }
 
 // bind is the environment in which expressions are bound.
-func (a *applier) bind() plan.Env {
+func (a *applier) bind() binder.Env {
 	env := a.env.Bind
 	env.Catalog, env.SearchPath, env.Role, env.Defines = a.cat(), a.env.SearchPath, a.user.OID, true
 	env.Kept = a.kept
@@ -380,7 +380,7 @@ func (a *applier) ofCatalog() (done func()) {
 }
 
 // bindKept is bind for a text that the catalog has.
-func (a *applier) bindKept() plan.Env {
+func (a *applier) bindKept() binder.Env {
 	env := a.bind()
 	env.Kept = true
 	return env

@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/depend"
 	"github.com/heliosdb/helios/internal/sql/extension"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -26,8 +26,8 @@ func (a *applier) createDomain(s *sql.CreateDomain) error {
 	if err := freeTypeName(a.cat(), schema, name); err != nil {
 		return err
 	}
-	base := plan.FindDomain(s.Type, a.cat(), a.env.SearchPath)
-	t, err := plan.ResolveType(s.Type, a.cat(), a.env.SearchPath)
+	base := binder.FindDomain(s.Type, a.cat(), a.env.SearchPath)
+	t, err := binder.ResolveType(s.Type, a.cat(), a.env.SearchPath)
 	if base != nil && s.Type.Dims == 0 && len(s.Type.Mods) == 0 {
 		t = base.Type
 	} else if err != nil {

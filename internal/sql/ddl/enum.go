@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/depend"
 	"github.com/heliosdb/helios/internal/sql/extension"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -209,7 +209,7 @@ func (a *applier) alterTypeOf(s *sql.AlterTable) error {
 
 // qualifyType writes the full name of an enumerated type, a domain or a row type.
 func (a *applier) qualifyType(t sql.TypeName) sql.TypeName {
-	if d := plan.FindDomain(t, a.cat(), a.env.SearchPath); d != nil {
+	if d := binder.FindDomain(t, a.cat(), a.env.SearchPath); d != nil {
 		t.Name = sql.Name{d.Schema, d.Name}
 	} else if e, ok := a.cat().Enum(a.env.SearchPath, t.Name); ok && !extension.HidesType(t.Name[len(t.Name)-1]) {
 		t.Name = sql.Name{e.Schema, e.Name}

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -28,7 +28,7 @@ func (b *builder) addForeign(k sql.Constraint) (*catalog.Constraint, error) {
 		return nil, err
 	}
 	if !b.mayReference(parent, c.RefColumns) {
-		return nil, plan.Denied(parent)
+		return nil, binder.Denied(parent)
 	}
 	for _, name := range k.SetColumns {
 		num, err := foreignColumns(b.rel, []string{name})
@@ -158,7 +158,7 @@ func (b *builder) references(c *catalog.Constraint, parent *catalog.Relation, na
 func (b *builder) checkForeign(c *catalog.Constraint, parent *catalog.Relation) error {
 	for i, num := range c.Columns {
 		from, to := b.rel.Columns[num-1], parent.Columns[c.RefColumns[i]-1]
-		if _, ok := plan.KeyType(from.Type, to.Type); !ok {
+		if _, ok := binder.KeyType(from.Type, to.Type); !ok {
 			return types.Errorf("42804", "foreign key constraint %q cannot be implemented", c.Name).
 				WithDetail("Key columns %q and %q are of incompatible types: %s and %s.",
 					from.Name, to.Name, types.FormatType(from.Type), types.FormatType(to.Type))

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -213,7 +213,7 @@ func (b *builder) keyType(k catalog.IndexKey) (types.Type, error) {
 	if err != nil {
 		return types.Type{}, err
 	}
-	bound, err := plan.BindExpr(e, b.rel, types.Type{}, b.bindKept())
+	bound, err := binder.BindExpr(e, b.rel, types.Type{}, b.bindKept())
 	if err != nil {
 		return types.Type{}, err
 	}

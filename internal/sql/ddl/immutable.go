@@ -1,16 +1,16 @@
 package ddl
 
 import (
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
 // requireImmutable refuses an expression whose values cannot be stored, with PostgreSQL's message for its place. PostgreSQL
 // accepts a cast to a domain with constraints. Here the domain's later constraints would make old rows fail in every write.
-func requireImmutable(e plan.Expr, message string) error {
+func requireImmutable(e ir.Expr, message string) error {
 	checksDomain := false
-	plan.Walk(e, func(e plan.Expr) bool {
-		call, ok := e.(*plan.Call)
+	ir.Walk(e, func(e ir.Expr) bool {
+		call, ok := e.(*ir.Call)
 		checksDomain = checksDomain || ok && call.Fn.Name == "helios.domain_value"
 		return !checksDomain
 	})

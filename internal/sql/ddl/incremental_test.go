@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/depend"
-	"github.com/heliosdb/helios/internal/sql/plan"
 )
 
 // compareIncremental runs after every definition of these tests. The catalog that Apply makes of
@@ -35,8 +35,8 @@ func (s *session) compareIncremental(before, edited *catalog.Catalog, rows []cat
 		for r := range cat.Relations() {
 			name := sql.Name{r.Schema, r.Name}
 			for other := range cat.Relations() {
-				for _, e := range depend.New(plan.Env{Catalog: cat}).Edges(depend.OfRelation(other)) {
-					if e.To == depend.OfRelation(r) && !slices.Contains(depend.New(plan.Env{Catalog: cat}).Dependents(e.To), e) {
+				for _, e := range depend.New(binder.Env{Catalog: cat}).Edges(depend.OfRelation(other)) {
+					if e.To == depend.OfRelation(r) && !slices.Contains(depend.New(binder.Env{Catalog: cat}).Dependents(e.To), e) {
 						s.t.Fatalf("%s refers to %s, but the index does not say so", other.Name, name)
 					}
 				}

@@ -10,7 +10,7 @@ import (
 )
 
 // pinner keeps the calls in stored texts bound to their functions when a name gets other overloads.
-// It rewrites those that would resolve differently (see plan.Meanings.Hold).
+// It rewrites those that would resolve differently (see binder.Meanings.Hold).
 type pinner struct {
 	*applier
 	meant *catalog.Catalog // in which the texts mean what they should

@@ -9,8 +9,8 @@ import (
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/depend"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/pghash"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -344,7 +344,7 @@ func (d partitioner) boundValue(e sql.Expr, t types.Type) (types.Value, error) {
 	if err != nil {
 		return types.Null, err
 	}
-	c, ok := x.(*plan.Const)
+	c, ok := x.(*ir.Const)
 	if !ok {
 		return types.Null, notYet("a partition bound that is not an immutable expression", "Compute the value first, and write it as a constant.")
 	}

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -140,7 +140,7 @@ func (d policies) text(e sql.Expr, r *catalog.Relation) (string, error) {
 	if refused != nil {
 		return "", refused
 	}
-	if _, err := plan.BindPolicy(e, r, r.Name, d.bind()); err != nil {
+	if _, err := binder.BindPolicy(e, r, r.Name, d.bind()); err != nil {
 		return "", err
 	}
 	q := &sql.Select{From: []sql.TableExpr{&sql.Table{Name: sql.Name{r.Schema, r.Name}, At: -1}}, Where: sql.Clone(e), At: -1}
@@ -150,7 +150,7 @@ func (d policies) text(e sql.Expr, r *catalog.Relation) (string, error) {
 	if err := d.spellOut(q); err != nil {
 		return "", err
 	}
-	uses, err := plan.BindPolicy(q.Where, r, r.Name, d.bind())
+	uses, err := binder.BindPolicy(q.Where, r, r.Name, d.bind())
 	for ref, own := range uses.Own {
 		switch last := len(ref.Parts) - 1; {
 		case !own:

@@ -6,7 +6,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -272,8 +272,8 @@ func (a *applier) rowFilter(r *catalog.Relation, where sql.Expr) (string, error)
 		return "", err
 	}
 	simple := true
-	plan.Walk(bound, func(e plan.Expr) bool {
-		call, ok := e.(*plan.Call)
+	ir.Walk(bound, func(e ir.Expr) bool {
+		call, ok := e.(*ir.Call)
 		simple = simple && (!ok || call.Fn.OID < types.FirstUserOID)
 		return simple
 	})

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -52,7 +52,7 @@ func (d rangeDefiner) subtype(all attributes) (types.OID, error) {
 	if !all.has("subtype") {
 		return 0, types.Errorf("42601", "type attribute \"subtype\" is required")
 	}
-	t, err := plan.ResolveType(all["subtype"].AsType(), d.cat(), d.env.SearchPath)
+	t, err := binder.ResolveType(all["subtype"].AsType(), d.cat(), d.env.SearchPath)
 	if err == nil {
 		err = checkOrdered(t)
 	}

@@ -6,9 +6,10 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/depend"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -53,9 +54,9 @@ func (l relabeller) mayName(text string) bool {
 	return text != "" && strings.Contains(dropQuoting.Replace(text), dropQuoting.Replace(l.from))
 }
 
-func (l relabeller) bindBefore() plan.Env {
+func (l relabeller) bindBefore() binder.Env {
 	env := l.bindKept()
-	env.Catalog, env.Role, env.Meanings = l.before, 0, &plan.Meanings{}
+	env.Catalog, env.Role, env.Meanings = l.before, 0, &binder.Meanings{}
 	return env
 }
 
@@ -109,9 +110,9 @@ func (l relabeller) castsLabel(e sql.Expr, r *catalog.Relation) (found bool) {
 	if e == nil {
 		return false
 	}
-	if bound, err := plan.BindExpr(e, r, types.Type{}, l.bindBefore()); err == nil {
-		plan.Walk(bound, func(e plan.Expr) bool {
-			c, ok := e.(*plan.Cast)
+	if bound, err := binder.BindExpr(e, r, types.Type{}, l.bindBefore()); err == nil {
+		ir.Walk(bound, func(e ir.Expr) bool {
+			c, ok := e.(*ir.Cast)
 			found = found || ok && l.inType(c.Typ) != l.inType(c.Arg.Type())
 			return !found
 		})

@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/depend"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -129,7 +129,7 @@ func (b *builder) convert(col *catalog.Column, to types.Type, domain *catalog.Do
 		return err
 	}
 	f := &b.change.Fills[i]
-	f.Convert = append(f.Convert, plan.Conversion{Column: col.Num, Expr: kept})
+	f.Convert = append(f.Convert, binder.Conversion{Column: col.Num, Expr: kept})
 	f.Moves = f.Moves || random(bound) || placesByVector(b.rel, col) || b.placesRows(col) && !sameValues(col.Type, to, using)
 	if col.NotNull {
 		b.fill(Fill{Kind: FillNotNull, Table: b.rel.OID, Column: col.Num})

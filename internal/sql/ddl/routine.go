@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -151,7 +151,7 @@ var parameterModes = map[string]byte{
 
 // declaredType resolves the type of a parameter or a result, which keeps no modifier.
 func (a *applier) declaredType(p sql.Parameter) (catalog.TypeRef, error) {
-	t, err := plan.ResolveDeclared(p.Type, p.OfColumn, a.cat(), a.env.SearchPath)
+	t, err := binder.ResolveDeclared(p.Type, p.OfColumn, a.cat(), a.env.SearchPath)
 	if t.Domain == 0 {
 		t.Type.Mod = -1
 	}

@@ -5,8 +5,10 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/internal/sql/plpgsql"
 	"github.com/heliosdb/helios/types"
@@ -81,7 +83,7 @@ func (a *applier) bindBody(f *catalog.Function, body []sql.Statement) error {
 			continue
 		}
 		env := a.bind()
-		env.Variables, env.Meanings, env.Fires = plpgsql.Arguments(a.cat(), f), &plan.Meanings{}, true
+		env.Variables, env.Meanings, env.Fires = plpgsql.Arguments(a.cat(), f), &binder.Meanings{}, true
 		if i := slices.IndexFunc(f.Settings, func(s catalog.Setting) bool { return s.Name == "search_path" }); i >= 0 && f.Standard == "" {
 			env.SearchPath = f.Settings[i].Names()
 		}
@@ -157,7 +159,7 @@ func (a *applier) checkResult(f *catalog.Function, last *plan.Query) error {
 // qualifyCalls writes the schema into each call that has resolved to a user's function, so that a
 // stored text means the same under any search path.
 // It leaves out what m says of the trees of the catalog, such as the queries of views, which all sessions share.
-func qualifyCalls[T any](tree T, m *plan.Meanings) {
+func qualifyCalls[T any](tree T, m *binder.Meanings) {
 	sql.Inspect(tree, func(n any) bool {
 		switch n := n.(type) {
 		case *sql.Literal:
@@ -166,7 +168,7 @@ func qualifyCalls[T any](tree T, m *plan.Meanings) {
 			}
 		case *sql.FuncCall:
 			if fn := m.Calls[n]; fn != nil && fn.Routine != nil {
-				n.Name = sql.Name{plan.RoutineOf(fn).Schema, fn.Name}
+				n.Name = sql.Name{ir.RoutineOf(fn).Schema, fn.Name}
 			}
 		}
 		return true
@@ -176,8 +178,8 @@ func qualifyCalls[T any](tree T, m *plan.Meanings) {
 // qualifyCallsIn applies qualifyCalls to an expression over the columns of rel, which may be nil.
 func (a *applier) qualifyCallsIn(e sql.Expr, rel *catalog.Relation) {
 	env := a.bind()
-	env.Meanings = &plan.Meanings{}
-	_, _ = plan.BindExpr(e, rel, types.Type{}, env) // the caller binds it again and reports errors
+	env.Meanings = &binder.Meanings{}
+	_, _ = binder.BindExpr(e, rel, types.Type{}, env) // the caller binds it again and reports errors
 	qualifyCalls(e, env.Meanings)
 }
 

@@ -5,10 +5,10 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/collation"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -122,7 +122,7 @@ func (s sortIndexer) orderOf(k catalog.IndexKey) (order collation.Order, text st
 	}
 	env := s.bindKept()
 	env.Role = 0
-	t, order, err := plan.OrderOf(collated, s.rel, env)
+	t, order, err := binder.OrderOf(collated, s.rel, env)
 	if t.OID == types.CITextOID {
 		e = &sql.FuncCall{Name: sql.Name{"lower"}, Args: []sql.Expr{e}}
 	}
@@ -183,7 +183,7 @@ func (s sortIndexer) checkBytewise() error {
 		}
 	}
 	for _, ref := range s.rel.Referenced {
-		if k, ok := plan.NewForeignKey(s.cat(), ref); ok {
+		if k, ok := binder.NewForeignKey(s.cat(), ref); ok {
 			columns = slices.Concat(columns, k.RefColumns)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
@@ -289,7 +290,7 @@ func (a *applier) condition(e sql.Expr, rel *catalog.Relation, what, argument st
 
 // volatile tells whether a bound expression calls a function that is not immutable, or has a cast
 // that reads or prints by DateStyle.
-func volatile(e plan.Expr) (found bool) {
+func volatile(e ir.Expr) (found bool) {
 	dated := func(t types.Type) bool {
 		oid := cmp.Or(types.RangeElem(cmp.Or(types.RangeOf(t.OID), t.OID)), types.ElemOf(t.OID), t.OID)
 		return oid == types.DateOID || oid == types.TimestampOID || oid == types.TimestampTZOID
@@ -297,11 +298,11 @@ func volatile(e plan.Expr) (found bool) {
 	text := func(t types.Type) bool {
 		return t.OID == types.TextOID || t.OID == types.VarcharOID || t.OID == types.BPCharOID || t.OID == types.NameOID
 	}
-	plan.Walk(e, func(e plan.Expr) bool {
+	ir.Walk(e, func(e ir.Expr) bool {
 		switch e := e.(type) {
-		case *plan.Call:
+		case *ir.Call:
 			found = found || !e.Immutable()
-		case *plan.Cast:
+		case *ir.Cast:
 			from, to := e.Arg.Type(), e.Typ
 			found = found || dated(from) && text(to) || text(from) && dated(to)
 		}
@@ -311,9 +312,9 @@ func volatile(e plan.Expr) (found bool) {
 }
 
 // random tells whether a bound expression calls a volatile function.
-func random(e plan.Expr) (found bool) {
-	plan.Walk(e, func(e plan.Expr) bool {
-		if c, ok := e.(*plan.Call); ok && c.Fn.Volatility == 'v' {
+func random(e ir.Expr) (found bool) {
+	ir.Walk(e, func(e ir.Expr) bool {
+		if c, ok := e.(*ir.Call); ok && c.Fn.Volatility == 'v' {
 			found = true
 		}
 		return !found

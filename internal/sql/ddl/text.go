@@ -7,8 +7,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -26,7 +27,7 @@ func validUTF8(s string) string {
 // names without their table's, relations it names by text qualified, so that it means
 // the same under any search path. rel nil allows no columns. what names the place in
 // messages, such as "DEFAULT expression".
-func (a *applier) expression(e sql.Expr, rel *catalog.Relation, want types.Type, what string) (string, plan.Expr, error) {
+func (a *applier) expression(e sql.Expr, rel *catalog.Relation, want types.Type, what string) (string, ir.Expr, error) {
 	if err := refuse(e, rel, what); err != nil {
 		return "", nil, err
 	}
@@ -56,7 +57,7 @@ func (a *applier) expression(e sql.Expr, rel *catalog.Relation, want types.Type,
 		return "", nil, place(failed, sql.At(e.Pos()))
 	}
 	a.qualifyCallsIn(text, rel)
-	bound, err := plan.BindExpr(a.numbered(text), rel, want, a.bind())
+	bound, err := binder.BindExpr(a.numbered(text), rel, want, a.bind())
 	if err != nil {
 		return "", nil, err
 	}

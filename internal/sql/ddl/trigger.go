@@ -6,9 +6,10 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -28,7 +29,7 @@ func (a *applier) createTrigger(s *sql.CreateTrigger) error {
 		return err
 	}
 	if r.Virtual || r.Hidden || !a.cat().May(a.user.OID, a.cat().Access(r), "t") {
-		return plan.Denied(r)
+		return binder.Denied(r)
 	}
 	if t.Function, err = a.triggerFunction(s.Function); err != nil {
 		return err
@@ -161,17 +162,17 @@ func (a *applier) setTriggerWhen(t *catalog.Trigger, r *catalog.Relation, when s
 	if when == nil {
 		return nil
 	}
-	if plan.HasQuery(when) {
+	if binder.HasQuery(when) {
 		return types.Errorf("0A000", "cannot use subquery in trigger WHEN condition")
 	}
 	when, env := sql.Clone(when), a.bind()
-	env.Meanings = &plan.Meanings{}
-	bound, err := plan.BindWhen(when, r, env)
+	env.Meanings = &binder.Meanings{}
+	bound, err := binder.BindWhen(when, r, env)
 	if err != nil {
 		return err
 	}
-	plan.Walk(bound, func(e plan.Expr) bool {
-		c, ok := e.(*plan.Column)
+	ir.Walk(bound, func(e ir.Expr) bool {
+		c, ok := e.(*ir.Column)
 		switch {
 		case !ok:
 		case !t.Type.Has(catalog.TriggerRow):

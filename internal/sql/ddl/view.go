@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/depend"
 	"github.com/heliosdb/helios/internal/sql/plan"
@@ -71,12 +72,12 @@ func checkViewOptions(options []sql.Option, q *sql.Select, reset bool) error {
 			return types.Errorf("22023", "invalid value for enum option \"check_option\": %s", value).
 				WithDetail("Valid values are \"local\" and \"cascaded\".")
 		}
-		why := plan.NotSimple(q)
+		why := binder.NotSimple(q)
 		if why == "" && !slices.ContainsFunc(q.Targets, isColumn) {
 			why = "Views that have no updatable columns are not automatically updatable."
 		}
-		if why == "" && q.Where != nil && plan.HasQuery(q.Where) {
-			why = plan.QueryUnchecked
+		if why == "" && q.Where != nil && binder.HasQuery(q.Where) {
+			why = binder.QueryUnchecked
 		}
 		if why != "" {
 			return types.Errorf("0A000", "WITH CHECK OPTION is supported only on automatically updatable views").WithHint("%s", why)
@@ -154,7 +155,7 @@ func (a *applier) defineView(v *catalog.Relation, s *sql.CreateView) error {
 // more columns.
 func (a *applier) spellOut(q *sql.Select) error {
 	env := a.bind()
-	env.Meanings, env.Describes = &plan.Meanings{}, true
+	env.Meanings, env.Describes = &binder.Meanings{}, true
 	if _, err := plan.Bind(q, env); err != nil {
 		return err
 	}

@@ -6,8 +6,9 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -94,9 +95,9 @@ func (p *Printer) castTo(operand *doc, c class, name string) *doc {
 
 // cast prints a cast as written, unless it changes nothing.
 func (p *Printer) cast(e *sql.Cast) *doc {
-	to, err := plan.ResolveType(e.Type, p.Env.Catalog, p.Env.SearchPath)
+	to, err := binder.ResolveType(e.Type, p.Env.Catalog, p.Env.SearchPath)
 	if err != nil {
-		if lit, ok := untyped(e.Arg); ok && plan.FindDomain(e.Type, p.Env.Catalog, p.Env.SearchPath) == nil {
+		if lit, ok := untyped(e.Arg); ok && binder.FindDomain(e.Type, p.Env.Catalog, p.Env.SearchPath) == nil {
 			return p.literal(lit).text("::" + p.Names.StoredType(e.Type))
 		}
 		return p.castTo(p.quietArg(e, e.Arg), classRelabel, p.Names.StoredType(e.Type))
@@ -125,10 +126,10 @@ func (p *Printer) explicit(e sql.Expr, to types.Type) *doc {
 }
 
 // isCastToName reports whether e is a cast to a domain or a row type.
-func isCastToName(e sql.Expr, env plan.Env) bool {
+func isCastToName(e sql.Expr, env binder.Env) bool {
 	c, ok := e.(*sql.Cast)
 	if ok {
-		_, err := plan.ResolveType(c.Type, env.Catalog, env.SearchPath)
+		_, err := binder.ResolveType(c.Type, env.Catalog, env.SearchPath)
 		return err != nil
 	}
 	return false
@@ -170,7 +171,7 @@ func (p *Printer) literal(e *sql.Literal) *doc {
 	case 'n':
 		return newDoc(classAtom, "NULL")
 	}
-	if c, ok := p.Env.Meanings.Bound(e).(*plan.Const); ok {
+	if c, ok := p.Env.Meanings.Bound(e).(*ir.Const); ok {
 		return p.value(types.ToText(c.Typ, c.Value), c.Typ)
 	}
 	return newDoc(classOther, sql.PrintExpr(e))

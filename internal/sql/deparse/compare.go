@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -110,7 +110,7 @@ func (p *Printer) in(e *sql.In) *doc {
 	return d
 }
 
-func (p *Printer) listArray(l *plan.ListArray) *doc {
+func (p *Printer) listArray(l *binder.ListArray) *doc {
 	parts := make([]*doc, len(l.Items))
 	for i, item := range l.Items {
 		parts[i] = p.coerced(item, types.ElemOf(l.Array))

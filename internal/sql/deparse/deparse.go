@@ -10,7 +10,7 @@ package deparse
 
 import (
 	"github.com/heliosdb/helios/internal/sql"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -32,7 +32,7 @@ type Names interface {
 
 // Printer prints one bound tree.
 type Printer struct {
-	Env    plan.Env // in which the tree was bound, with its Meanings
+	Env    binder.Env // in which the tree was bound, with its Meanings
 	Names  Names
 	Output *types.Settings // how the reader's session prints values
 	Pretty bool            // omit parentheses that precedence makes needless

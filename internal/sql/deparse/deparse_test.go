@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/plan"
@@ -31,7 +32,7 @@ func printed(t *testing.T, text string, pretty bool) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	env := plan.Env{Catalog: cat, Builtin: &builtin.Context{}, Meanings: &plan.Meanings{}}
+	env := binder.Env{Catalog: cat, Builtin: &builtin.Context{}, Meanings: &binder.Meanings{}}
 	env.Meanings.RecordOperands()
 	if _, err := plan.Bind(stmt, env); err != nil {
 		t.Fatalf("%s: %v", text, err)

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/binder"
 )
 
 func (p *Printer) fromItem(item sql.TableExpr) *doc {
@@ -102,7 +102,7 @@ func (p *Printer) functions(d *doc, t *sql.FuncTable) {
 }
 
 func (p *Printer) typeName(name sql.TypeName) string {
-	if t, err := plan.ResolveType(name, p.Env.Catalog, p.Env.SearchPath); err == nil {
+	if t, err := binder.ResolveType(name, p.Env.Catalog, p.Env.SearchPath); err == nil {
 		return p.Names.Type(t)
 	}
 	return p.Names.StoredType(name)

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -16,8 +16,8 @@ func TestAbbreviatedSortIsStable(t *testing.T) {
 		{types.Null, types.Int(math.MinInt64), types.Int(-1), types.Int(0), types.Int(math.MaxInt64)},
 		{types.Null, types.Text(""), types.Text("a"), types.Text("12345678b"), types.Text("12345678a"), types.Text("é")},
 	} {
-		for _, key := range []plan.SortKey{{}, {Desc: true}, {NullsFirst: true}, {Desc: true, NullsFirst: true}} {
-			s := &sorter{exprs: make([]evaluator, 2), order: []plan.SortKey{key, {}}}
+		for _, key := range []ir.SortKey{{}, {Desc: true}, {NullsFirst: true}, {Desc: true, NullsFirst: true}} {
+			s := &sorter{exprs: make([]evaluator, 2), order: []ir.SortKey{key, {}}}
 			got := make([]keyed, abbreviatedFrom)
 			for i := range got {
 				got[i] = keyed{keys: types.Row{values[r.IntN(len(values))], types.Int(r.Int64N(9))}, seq: i}

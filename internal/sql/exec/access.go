@@ -3,20 +3,20 @@ package exec
 import (
 	"slices"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
 // chooseAccess returns a scan with the access path that suits the values of this run: another or none if
 // that is cheaper, and one by fewer columns if their values have too many combinations.
-func (env *Env) chooseAccess(n *plan.Scan) (_ *plan.Scan, err error) {
+func (env *Env) chooseAccess(n *ir.Scan) (_ *ir.Scan, err error) {
 	a := n.Access
 	if a == nil {
 		return n, nil
 	}
 	pays := true
 	if a.Breakeven != nil {
-		if pays, err = a.Pays(func(e plan.Expr) (types.Value, error) { return EvalConst(env.run.ctx, e, env) }); err != nil {
+		if pays, err = a.Pays(func(e ir.Expr) (types.Value, error) { return EvalConst(env.run.ctx, e, env) }); err != nil {
 			return nil, err
 		}
 	}
@@ -41,8 +41,8 @@ const combinationsMax = 1 << 16
 
 // fewCombinations cuts an access path off before the list that takes it over combinationsMax. The scan's
 // filter tests the remaining columns.
-func (env *Env) fewCombinations(a *plan.Access) (*plan.Access, error) {
-	isList := func(k plan.KeyCond) bool { return k.Array != nil || len(k.Values) > 1 }
+func (env *Env) fewCombinations(a *ir.Access) (*ir.Access, error) {
+	isList := func(k ir.KeyCond) bool { return k.Array != nil || len(k.Values) > 1 }
 	first := slices.IndexFunc(a.Prefix, isList)
 	if first < 0 || !slices.ContainsFunc(a.Prefix[first+1:], isList) {
 		return a, nil
@@ -65,7 +65,7 @@ func (env *Env) fewCombinations(a *plan.Access) (*plan.Access, error) {
 }
 
 // shut reports whether the Gate of a scan lets no row pass in this run.
-func (env *Env) shut(n *plan.Scan) (bool, error) {
+func (env *Env) shut(n *ir.Scan) (bool, error) {
 	if n.Gate == nil {
 		return false, nil
 	}

@@ -4,32 +4,32 @@ import (
 	"context"
 	"time"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
 // actual is where a node notes what it does, nil when nobody asks.
-func (env *Env) actual(n plan.Node) *plan.Actual {
+func (env *Env) actual(n ir.Node) *ir.Actual {
 	if env.Actuals == nil {
 		return nil
 	}
 	a := env.Actuals[n]
 	if a == nil {
-		a = &plan.Actual{}
+		a = &ir.Actual{}
 		env.Actuals[n] = a
 	}
 	return a
 }
 
 // Removed notes rows that did not pass the filter of a scan.
-func (env *Env) Removed(n plan.Node, rows int64) {
+func (env *Env) Removed(n ir.Node, rows int64) {
 	if a := env.actual(n); a != nil {
 		a.Removed += rows
 	}
 }
 
 // timed notes the time of a node and the rows it gives.
-func (env *Env) timed(n plan.Node, open func() (Rows, error)) (Rows, error) {
+func (env *Env) timed(n ir.Node, open func() (Rows, error)) (Rows, error) {
 	a := env.actual(n)
 	start := time.Now()
 	rows, err := open()
@@ -42,7 +42,7 @@ func (env *Env) timed(n plan.Node, open func() (Rows, error)) (Rows, error) {
 
 type timedRows struct {
 	Rows
-	a     *plan.Actual
+	a     *ir.Actual
 	spent time.Duration
 	begun bool
 }
@@ -64,7 +64,7 @@ func (r *timedRows) Next(ctx context.Context) ([]types.Row, error) {
 // timedVectors is timedRows over columns.
 type timedVectors struct {
 	vectors
-	a     *plan.Actual
+	a     *ir.Actual
 	spent time.Duration
 	begun bool
 }

@@ -5,13 +5,13 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql/builtin"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
 // aggregator is one compiled aggregate of an Aggregate or WindowAgg.
 type aggregator struct {
-	call   plan.AggCall
+	call   ir.AggCall
 	args   []evaluator
 	typs   []types.Type
 	room   types.Row // see argumentRoom
@@ -28,7 +28,7 @@ type aggregator struct {
 var keeping = []string{"array_agg", "string_agg", "json_agg", "jsonb_agg", "json_object_agg", "jsonb_object_agg"}
 
 // argumentRoom returns a row that can take the arguments of every call, or nil if the aggregate may keep it.
-func argumentRoom(a plan.AggCall) types.Row {
+func argumentRoom(a ir.AggCall) types.Row {
 	if a.Distinct || len(a.OrderBy) > 0 || a.Agg.New == nil || !slices.Contains([]string{"count", "sum", "avg", "min", "max"}, a.Agg.Name) {
 		return nil
 	}
@@ -36,11 +36,11 @@ func argumentRoom(a plan.AggCall) types.Row {
 }
 
 // aggregator compiles an aggregate whose groups lie in mem.
-func (env *Env) aggregator(a plan.AggCall, mem *account) (*aggregator, error) {
+func (env *Env) aggregator(a ir.AggCall, mem *account) (*aggregator, error) {
 	if a.Grouping != nil {
 		return &aggregator{call: a}, nil
 	}
-	user := plan.UserAggregateOf(a.Agg)
+	user := ir.UserAggregateOf(a.Agg)
 	if a.Agg.New == nil && user == nil {
 		return nil, types.Errorf("0A000", "aggregate %s is not supported", a.Agg.Name)
 	}

@@ -5,12 +5,12 @@ import (
 	"sync/atomic"
 
 	"github.com/heliosdb/helios/internal/sql/builtin"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
 // compileAnyAll is left op ANY (array) or ALL (array) in three-valued logic.
-func (env *Env) compileAnyAll(e *plan.AnyAll) (evaluator, error) {
+func (env *Env) compileAnyAll(e *ir.AnyAll) (evaluator, error) {
 	left, err := env.compile(e.Left)
 	if err != nil {
 		return nil, err
@@ -24,7 +24,7 @@ func (env *Env) compileAnyAll(e *plan.AnyAll) (evaluator, error) {
 		return nil, types.Errorf("0A000", "operator %s is not supported for these types", e.Op)
 	}
 	each := compareEach(fn, all, env.run.serial && scalarOperators[e.Op], left, array)
-	if _, framed := e.Array.(*plan.Outer); !env.run.once && (framed || plan.OneValue(e.Array)) && comparesKeys(e) {
+	if _, framed := e.Array.(*ir.Outer); !env.run.once && (framed || ir.OneValue(e.Array)) && comparesKeys(e) {
 		return inSet(all, framed, left, array, each), nil
 	}
 	return each, nil
@@ -68,7 +68,7 @@ func compareEach(fn *builtin.Func, all, reuse bool, left, array evaluator) evalu
 
 // comparesKeys tells whether equal elements have equal keys: = ANY or <> ALL of two
 // values of one type, or of two integer types.
-func comparesKeys(e *plan.AnyAll) bool {
+func comparesKeys(e *ir.AnyAll) bool {
 	op := e.Op == "=" && !e.All || e.Op == "<>" && e.All
 	integer := func(t types.OID) bool { return t == types.Int2OID || t == types.Int4OID || t == types.Int8OID }
 	elem, left := types.ElemOf(e.Array.Type().OID), e.Left.Type().OID
@@ -152,7 +152,7 @@ func inSet(not, framed bool, left, array, each evaluator) evaluator {
 	}
 }
 
-func (env *Env) compileArray(e *plan.ArrayExpr) (evaluator, error) {
+func (env *Env) compileArray(e *ir.ArrayExpr) (evaluator, error) {
 	elems, err := env.compileAll(e.Elems)
 	if err != nil {
 		return nil, err
@@ -216,7 +216,7 @@ func mismatch() error {
 	return types.Errorf("2202E", "multidimensional arrays must have array expressions with matching dimensions")
 }
 
-func (env *Env) compileRow(e *plan.Row) (evaluator, error) {
+func (env *Env) compileRow(e *ir.Row) (evaluator, error) {
 	fields, err := env.compileAll(e.Fields)
 	if err != nil {
 		return nil, err
@@ -275,7 +275,7 @@ func nesting(values []types.Value) (depth int) {
 	return depth
 }
 
-func (env *Env) compileField(e *plan.Field) (evaluator, error) {
+func (env *Env) compileField(e *ir.Field) (evaluator, error) {
 	arg, err := env.compile(e.Arg)
 	if err != nil {
 		return nil, err
@@ -294,7 +294,7 @@ func (env *Env) compileField(e *plan.Field) (evaluator, error) {
 	}, nil
 }
 
-func (env *Env) compileSubscript(e *plan.Subscript) (evaluator, error) {
+func (env *Env) compileSubscript(e *ir.Subscript) (evaluator, error) {
 	arg, err := env.compile(e.Arg)
 	if err != nil {
 		return nil, err
@@ -305,7 +305,7 @@ func (env *Env) compileSubscript(e *plan.Subscript) (evaluator, error) {
 	for i, x := range e.Index {
 		slice = slice || x.Slice
 		for _, b := range []struct {
-			from plan.Expr
+			from ir.Expr
 			to   *evaluator
 		}{{x.Low, &index[i].low}, {x.High, &index[i].high}} {
 			if b.from != nil {

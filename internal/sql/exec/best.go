@@ -1,7 +1,7 @@
 package exec
 
 import (
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -10,7 +10,7 @@ import (
 type best struct{ types.Value }
 
 // bestSign is 1 for max, -1 for min and 0 for other aggregates.
-func bestSign(a plan.AggCall) int {
+func bestSign(a ir.AggCall) int {
 	switch {
 	case !a.Agg.SkipsNull:
 	case a.Agg.Name == "min":

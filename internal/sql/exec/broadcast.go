@@ -3,7 +3,7 @@ package exec
 import (
 	"context"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -11,7 +11,7 @@ import (
 const broadcastBytesMax = 32 << 20
 
 // openBroadcast reads the sides and runs the body with them, or runs the fallback if they are too large.
-func (env *Env) openBroadcast(n *plan.Broadcast) Rows {
+func (env *Env) openBroadcast(n *ir.Broadcast) Rows {
 	mem := &account{l: env.run.ledger}
 	free := func() error {
 		mem.close()
@@ -36,7 +36,7 @@ func (env *Env) openBroadcast(n *plan.Broadcast) Rows {
 
 // arraysOf returns an array for each column of a plan, or nil if it has more than limit rows or they do
 // not fit in memory.
-func (env *Env) arraysOf(ctx context.Context, n plan.Node, limit int, mem *account) (types.Row, error) {
+func (env *Env) arraysOf(ctx context.Context, n ir.Node, limit int, mem *account) (types.Row, error) {
 	rows, err := env.open(n)
 	if err != nil {
 		return nil, err
@@ -66,6 +66,6 @@ func (env *Env) arraysOf(ctx context.Context, n plan.Node, limit int, mem *accou
 	return arrays, rows.Close()
 }
 
-func compileShipped(e *plan.Shipped) evaluator {
+func compileShipped(e *ir.Shipped) evaluator {
 	return func(env *Env, _ types.Row) (types.Value, error) { return env.shipped[e.Side][e.Column], nil }
 }

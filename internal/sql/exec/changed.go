@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql/catalog"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -15,7 +15,7 @@ type changeCounter interface {
 }
 
 // countChanges reports the columns of SET whose values differ between the old and the new rows.
-func (env *Env) countChanges(rel *catalog.Relation, set []plan.Assign, changes []Change) {
+func (env *Env) countChanges(rel *catalog.Relation, set []ir.Assign, changes []Change) {
 	if env.Changes == nil || rel.Local() || rel.Hidden {
 		return
 	}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"hash/maphash"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -12,7 +12,7 @@ import (
 // then every call takes its column.
 type columnAggregate struct {
 	env    *Env
-	n      *plan.Aggregate
+	n      *ir.Aggregate
 	by     []vectorExpr
 	calls  []*columnCall
 	filter []vectorFilter // of the calls, nil for none
@@ -34,7 +34,7 @@ type columnAggregate struct {
 }
 
 // openColumnAggregate starts an Aggregate over columns; nil if its input gives none.
-func (env *Env) openColumnAggregate(n *plan.Aggregate) (Rows, error) {
+func (env *Env) openColumnAggregate(n *ir.Aggregate) (Rows, error) {
 	if !vectorAggregates(n) {
 		return nil, nil
 	}
@@ -58,7 +58,7 @@ func (env *Env) openColumnAggregate(n *plan.Aggregate) (Rows, error) {
 		h.calls, h.filter = append(h.calls, c), append(h.filter, filter)
 	}
 	in, err := env.openVectors(n.Input)
-	if _, partial := n.Input.(*plan.Gather); partial && len(n.Group) > 0 { // its groups are more compact
+	if _, partial := n.Input.(*ir.Gather); partial && len(n.Group) > 0 { // its groups are more compact
 		in = &rowVectors{env: env, n: n.Input}
 	}
 	if in == nil || err != nil {

@@ -6,13 +6,13 @@ import (
 	"github.com/cockroachdb/apd/v3"
 
 	"github.com/heliosdb/helios/internal/sql/builtin"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
 // columnCall is one aggregate call with its groups.
 type columnCall struct {
-	call   plan.AggCall
+	call   ir.AggCall
 	typs   []types.Type
 	arg    vectorExpr // nil for count(*)
 	kind   callKind
@@ -48,7 +48,7 @@ type callGroup struct {
 	best     best
 }
 
-func (env *Env) columnCall(a plan.AggCall, mem *account) (*columnCall, error) {
+func (env *Env) columnCall(a ir.AggCall, mem *account) (*columnCall, error) {
 	c := &columnCall{call: a, kind: callValues, sign: bestSign(a), mem: mem, room: argumentRoom(a), keeps: slices.Contains(keeping, a.Agg.Name)}
 	for _, x := range a.Args {
 		c.typs = append(c.typs, x.Type())

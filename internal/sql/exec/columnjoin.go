@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -13,7 +13,7 @@ import (
 // side is read whole; rows with equal keys are chained in its order.
 type columnJoin struct {
 	env         *Env
-	n           *plan.Join
+	n           *ir.Join
 	left, right vectors
 	leftKeys    joinKeys
 	rightKeys   joinKeys
@@ -43,9 +43,9 @@ type columnJoin struct {
 }
 
 // openColumnJoin starts a join over columns; nil if it is of another kind.
-func (env *Env) openColumnJoin(n *plan.Join) (vectors, error) {
-	if n.Kind == plan.FullJoin || n.Kind != plan.InnerJoin && n.Cond != nil || n.Lateral || len(n.Order) > 0 || n.First > 0 || len(n.Keys) == 0 ||
-		slices.ContainsFunc(n.Keys, func(k plan.JoinKey) bool { return !sameNumbers(k.Left.Type(), k.Right.Type()) }) {
+func (env *Env) openColumnJoin(n *ir.Join) (vectors, error) {
+	if n.Kind == ir.FullJoin || n.Kind != ir.InnerJoin && n.Cond != nil || n.Lateral || len(n.Order) > 0 || n.First > 0 || len(n.Keys) == 0 ||
+		slices.ContainsFunc(n.Keys, func(k ir.JoinKey) bool { return !sameNumbers(k.Left.Type(), k.Right.Type()) }) {
 		return nil, nil
 	}
 	if env.rejoin(n) != nil { // the join of rows keeps its table for the next run
@@ -82,7 +82,7 @@ type joinKeys struct {
 	columns []*types.Column
 }
 
-func (k *joinKeys) add(env *Env, e plan.Expr) error {
+func (k *joinKeys) add(env *Env, e ir.Expr) error {
 	f, err := env.vectorExpr(e)
 	k.exprs, k.columns = append(k.exprs, f), append(k.columns, nil)
 	return err
@@ -109,7 +109,7 @@ func (k *joinKeys) code(row int32) (code int64, null bool) {
 // rowVectors returns the rows of any plan as columns. It opens the plan at the first call.
 type rowVectors struct {
 	env   *Env
-	n     plan.Node
+	n     ir.Node
 	rows  Rows
 	batch Batch
 	all   []int32
@@ -138,7 +138,7 @@ func (v *rowVectors) Close() error {
 }
 
 // set replaces the rows of a batch.
-func (b *Batch) set(cols []plan.Col, rows []types.Row) {
+func (b *Batch) set(cols []ir.Col, rows []types.Row) {
 	if b.N = len(rows); b.Cols == nil {
 		b.Cols = make([]types.Column, len(cols))
 	}
@@ -272,12 +272,12 @@ func (j *columnJoin) next(ctx context.Context) (*Batch, []int32, error) {
 			return nil, nil, err
 		}
 	}
-	if j.n.Kind == plan.SemiJoin || j.n.Kind == plan.AntiJoin {
+	if j.n.Kind == ir.SemiJoin || j.n.Kind == ir.AntiJoin {
 		return j.nextDecided(ctx)
 	}
 	for {
 		err := j.fill(ctx)
-		if isEOF(err) && j.n.Kind == plan.RightJoin {
+		if isEOF(err) && j.n.Kind == ir.RightJoin {
 			err = j.fillUnmatched()
 		}
 		if err != nil {

@@ -3,7 +3,7 @@ package exec
 import (
 	"context"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -13,13 +13,13 @@ import (
 func (j *columnJoin) seal() {
 	j.index.seal()
 	switch j.n.Kind {
-	case plan.LeftJoin:
+	case ir.LeftJoin:
 		var nulls Batch
 		nulls.set(j.n.Right.Cols(), []types.Row{make(types.Row, len(j.inner.Cols))})
 		for c := range nulls.Cols {
 			j.inner.Cols[c].Append(&nulls.Cols[c], []int32{0}, j.inner.N)
 		}
-	case plan.RightJoin:
+	case ir.RightJoin:
 		j.matched = make([]bool, j.inner.N)
 	}
 	if a := j.env.actual(j.n); a != nil {
@@ -45,7 +45,7 @@ func (j *columnJoin) nextDecided(ctx context.Context) (*Batch, []int32, error) {
 		}
 		for _, i := range j.rows {
 			code, null := j.leftKeys.code(i)
-			if found := !null && j.match(i, j.index.first(code), code) != noRow; found == (j.n.Kind == plan.SemiJoin) {
+			if found := !null && j.match(i, j.index.first(code), code) != noRow; found == (j.n.Kind == ir.SemiJoin) {
 				j.sel = append(j.sel, i)
 			}
 		}
@@ -111,7 +111,7 @@ func (j *columnJoin) pair() {
 		if at == noRow && !null {
 			at = j.match(i, j.index.first(code), code)
 		}
-		if at == noRow && j.n.Kind == plan.LeftJoin {
+		if at == noRow && j.n.Kind == ir.LeftJoin {
 			lefts, rights = append(lefts, i), append(rights, int32(j.inner.N))
 		}
 		for ; at != noRow && len(lefts) < ColumnBatch; at = j.match(i, j.index.after(at, code), code) {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -46,7 +46,7 @@ type StagedColumns interface {
 // ColumnSource is a Source that can give the rows of a scan as columns. It does not look at
 // the scan's Filter. ok is false for a scan that it can only give as rows.
 type ColumnSource interface {
-	ScanColumns(ctx context.Context, env *Env, s *plan.Scan) (c Columns, ok bool, err error)
+	ScanColumns(ctx context.Context, env *Env, s *ir.Scan) (c Columns, ok bool, err error)
 }
 
 // vectors is an operator over columns: a batch and the rows of it that count, ascending.
@@ -57,18 +57,18 @@ type vectors interface {
 }
 
 // openVectors starts a plan node as an operator over columns; nil if it is none.
-func (env *Env) openVectors(n plan.Node) (v vectors, err error) {
+func (env *Env) openVectors(n ir.Node) (v vectors, err error) {
 	if env.Tap != nil && env.Tap.Node == n {
 		return nil, nil
 	}
 	switch n := n.(type) {
-	case *plan.Filter:
+	case *ir.Filter:
 		v, err = env.openColumnFilter(n)
-	case *plan.Scan:
+	case *ir.Scan:
 		v, err = env.openColumnScan(n)
-	case *plan.Join:
+	case *ir.Join:
 		v, err = env.openColumnJoin(n)
-	case *plan.Project:
+	case *ir.Project:
 		v, err = env.openColumnList(n)
 	}
 	if v == nil || err != nil || env.Actuals == nil {
@@ -89,13 +89,13 @@ func counting(s []int32, n int) []int32 {
 type vectorFilter func(b *Batch, sel, out []int32) ([]int32, error)
 
 // vectorFilter compiles a condition; nil for none.
-func (env *Env) vectorFilter(cond plan.Expr) (vectorFilter, error) {
+func (env *Env) vectorFilter(cond ir.Expr) (vectorFilter, error) {
 	switch e := cond.(type) {
 	case nil:
 		return nil, nil
-	case *plan.And:
+	case *ir.And:
 		return env.vectorAnd(e.Args)
-	case *plan.Call:
+	case *ir.Call:
 		if f, err := env.compareColumn(e); f != nil || err != nil {
 			return f, err
 		}
@@ -119,7 +119,7 @@ func (env *Env) vectorFilter(cond plan.Expr) (vectorFilter, error) {
 }
 
 // vectorAnd tests conditions in turn, each on what the ones before have left.
-func (env *Env) vectorAnd(list []plan.Expr) (vectorFilter, error) {
+func (env *Env) vectorAnd(list []ir.Expr) (vectorFilter, error) {
 	filters := make([]vectorFilter, len(list))
 	for i, e := range list {
 		var err error
@@ -150,14 +150,14 @@ func (env *Env) vectorAnd(list []plan.Expr) (vectorFilter, error) {
 
 // compareColumn is the kernel of a comparison of a column with a constant or parameter, nil
 // if it is another.
-func (env *Env) compareColumn(e *plan.Call) (vectorFilter, error) {
+func (env *Env) compareColumn(e *ir.Call) (vectorFilter, error) {
 	if len(e.Args) != 2 {
 		return nil, nil
 	}
-	column, ok := e.Args[0].(*plan.Column)
+	column, ok := e.Args[0].(*ir.Column)
 	op, other := e.Op, e.Args[1]
 	if !ok {
-		if column, ok = e.Args[1].(*plan.Column); !ok {
+		if column, ok = e.Args[1].(*ir.Column); !ok {
 			return nil, nil
 		}
 		op, other = mirrored[e.Op], e.Args[0]
@@ -168,7 +168,7 @@ func (env *Env) compareColumn(e *plan.Call) (vectorFilter, error) {
 		return nil, nil
 	}
 	switch other.(type) {
-	case *plan.Const, *plan.Param:
+	case *ir.Const, *ir.Param:
 	default:
 		return nil, nil
 	}
@@ -261,15 +261,15 @@ func compareFloats(at int, op string, c float64) vectorFilter {
 }
 
 // vectorRow evaluates an expression for one row of a batch by its closure.
-func (env *Env) vectorRow(e plan.Expr) (func(b *Batch, i int) (types.Value, error), error) {
+func (env *Env) vectorRow(e ir.Expr) (func(b *Batch, i int) (types.Value, error), error) {
 	f, err := env.compile(e)
 	if err != nil {
 		return nil, err
 	}
 	var reads []int
 	width := 0
-	plan.Walk(e, func(x plan.Expr) bool {
-		if c, ok := x.(*plan.Column); ok {
+	ir.Walk(e, func(x ir.Expr) bool {
+		if c, ok := x.(*ir.Column); ok {
 			reads = append(reads, c.Index)
 			width = max(width, c.Index+1)
 		}
@@ -287,8 +287,8 @@ func (env *Env) vectorRow(e plan.Expr) (func(b *Batch, i int) (types.Value, erro
 // vectorExpr computes a column of values for the rows of sel.
 type vectorExpr func(b *Batch, sel []int32) (*types.Column, error)
 
-func (env *Env) vectorExpr(e plan.Expr) (vectorExpr, error) {
-	if c, ok := e.(*plan.Column); ok {
+func (env *Env) vectorExpr(e ir.Expr) (vectorExpr, error) {
+	if c, ok := e.(*ir.Column); ok {
 		return func(b *Batch, _ []int32) (*types.Column, error) { return &b.Cols[c.Index], nil }, nil
 	}
 	value, err := env.vectorRow(e)
@@ -311,7 +311,7 @@ func (env *Env) vectorExpr(e plan.Expr) (vectorExpr, error) {
 }
 
 // vectorAggregates tells whether an Aggregate's calls can be fed from columns.
-func vectorAggregates(n *plan.Aggregate) bool {
+func vectorAggregates(n *ir.Aggregate) bool {
 	if n.Sets != nil {
 		return false
 	}

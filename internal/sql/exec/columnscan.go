@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -16,11 +16,11 @@ type columnScan struct {
 	early, late vectorFilter
 	batch       Batch
 	all         []int32
-	sel         [2][]int32   // that pass each filter
-	a           *plan.Actual // nil when nobody asks
+	sel         [2][]int32 // that pass each filter
+	a           *ir.Actual // nil when nobody asks
 }
 
-func (env *Env) openColumnScan(n *plan.Scan) (_ vectors, err error) {
+func (env *Env) openColumnScan(n *ir.Scan) (_ vectors, err error) {
 	source, ok := env.Source.(ColumnSource)
 	if !ok || n.Nearest != nil || n.Reach != nil || n.Rel.Local() {
 		return nil, nil
@@ -44,8 +44,8 @@ func (env *Env) openColumnScan(n *plan.Scan) (_ vectors, err error) {
 	}
 	if c.staged, ok = c.in.(StagedColumns); ok {
 		var first []int
-		plan.Walk(early, func(e plan.Expr) bool {
-			if column, ok := e.(*plan.Column); ok {
+		ir.Walk(early, func(e ir.Expr) bool {
+			if column, ok := e.(*ir.Column); ok {
 				first = append(first, column.Index)
 			}
 			return true
@@ -112,13 +112,13 @@ type columnFilter struct {
 }
 
 // openColumnFilter returns nil for a condition with subqueries, which rows prefetch, or with side effects.
-func (env *Env) openColumnFilter(n *plan.Filter) (_ vectors, err error) {
+func (env *Env) openColumnFilter(n *ir.Filter) (_ vectors, err error) {
 	plain := true
-	plan.Walk(n.Cond, func(e plan.Expr) bool {
+	ir.Walk(n.Cond, func(e ir.Expr) bool {
 		switch e := e.(type) {
-		case *plan.SubPlan:
+		case *ir.SubPlan:
 			plain = false
-		case *plan.Call:
+		case *ir.Call:
 			plain = plain && e.Fn.Volatility != 'v'
 		}
 		return plain
@@ -155,10 +155,10 @@ type columnList struct {
 	out   Batch
 }
 
-func (env *Env) openColumnList(n *plan.Project) (_ vectors, err error) {
+func (env *Env) openColumnList(n *ir.Project) (_ vectors, err error) {
 	for _, e := range n.Exprs {
 		switch e.(type) {
-		case *plan.Column, *plan.Const:
+		case *ir.Column, *ir.Const:
 		default:
 			return nil, nil
 		}
@@ -194,7 +194,7 @@ func (l *columnList) next(ctx context.Context) (*Batch, []int32, error) {
 
 // openBulk returns the first columns of a large scan as rows, which it reads as columns. It returns nil
 // for any other scan.
-func (env *Env) openBulk(n *plan.Scan, width int) (Rows, error) {
+func (env *Env) openBulk(n *ir.Scan, width int) (Rows, error) {
 	if !n.Bulk || n.Access != nil {
 		return nil, nil
 	}

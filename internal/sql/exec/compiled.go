@@ -3,13 +3,13 @@ package exec
 import (
 	"errors"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 )
 
 // compiledKey is what a compiled expression depends on besides itself: it may remember results
 // of sub-plans that read common table expressions, those of these frames.
 type compiledKey struct {
-	e    plan.Expr
+	e    ir.Expr
 	ctes *cteFrame
 	work *workFrame
 }
@@ -59,7 +59,7 @@ func (k compiledKey) scope() *scope {
 }
 
 // keyOf finds the frames that an expression depends on.
-func (env *Env) keyOf(e plan.Expr) compiledKey {
+func (env *Env) keyOf(e ir.Expr) compiledKey {
 	k := compiledKey{e: e}
 	if env.ctes == nil && env.work == nil {
 		return k
@@ -68,7 +68,7 @@ func (env *Env) keyOf(e plan.Expr) compiledKey {
 	if !ok {
 		reads = readsOf(e)
 		if env.run.reads == nil {
-			env.run.reads = make(map[plan.Expr][]*plan.CTE)
+			env.run.reads = make(map[ir.Expr][]*ir.CTE)
 		}
 		env.run.reads[e] = reads
 	}
@@ -88,14 +88,14 @@ func (env *Env) keyOf(e plan.Expr) compiledKey {
 }
 
 // readsOf gives the common table expressions that sub-plans of an expression read.
-func readsOf(e plan.Expr) (out []*plan.CTE) {
-	plan.Walk(e, func(x plan.Expr) bool {
-		if s, ok := x.(*plan.SubPlan); ok {
-			plan.EachNode(s.Plan, func(n plan.Node) bool {
+func readsOf(e ir.Expr) (out []*ir.CTE) {
+	ir.Walk(e, func(x ir.Expr) bool {
+		if s, ok := x.(*ir.SubPlan); ok {
+			ir.EachNode(s.Plan, func(n ir.Node) bool {
 				switch n := n.(type) {
-				case *plan.CTEScan:
+				case *ir.CTEScan:
 					out = append(out, n.CTE)
-				case *plan.WorkScan:
+				case *ir.WorkScan:
 					out = append(out, n.CTE)
 				}
 				return true

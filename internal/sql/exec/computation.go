@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/heliosdb/helios/internal/sql/builtin"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/internal/sql/plpgsql"
 	"github.com/heliosdb/helios/types"
@@ -30,7 +31,7 @@ type expression struct {
 // extension is an expression that appends to a variable. It implements plpgsql.Extension.
 type extension struct {
 	*expression
-	call    *plan.Call
+	call    *ir.Call
 	operand *expression
 }
 
@@ -43,34 +44,34 @@ func NewComputation(q *plan.Query, vars *plpgsql.Bindings, env func(context.Cont
 		return &c, nil
 	}
 	e, err := c.compile(value)
-	if call, ok := value.(*plan.Call); ok && err == nil && extendsParam(call) {
+	if call, ok := value.(*ir.Call); ok && err == nil && extendsParam(call) {
 		operand, err := c.compile(call.Args[1])
 		return &extension{e, call, operand}, err
 	}
 	return e, err
 }
 
-func (c Computation) compile(value plan.Expr) (*expression, error) {
+func (c Computation) compile(value ir.Expr) (*expression, error) {
 	once := new(Env).start(context.Background())
 	once.run.once = true // the parameters differ from one evaluation to the next
 	eval, err := once.compile(value)
 	return &expression{c, once.run, eval, borrows(value)}, err
 }
 
-func extendsParam(call *plan.Call) bool {
+func extendsParam(call *ir.Call) bool {
 	if call.Fn.Routine != nil || call.Fn.Name != "array_append" && call.Fn.Name != "array_cat" {
 		return false
 	}
-	_, param := call.Args[0].(*plan.Param)
+	_, param := call.Args[0].(*ir.Param)
 	return param
 }
 
 // borrows reports whether no array parameter can outlive an evaluation, in the result or in the
 // arguments of a user's function.
-func borrows(value plan.Expr) bool {
+func borrows(value ir.Expr) bool {
 	ok := !carriesArray(value)
-	plan.Walk(value, func(e plan.Expr) bool {
-		if call, is := e.(*plan.Call); is && call.Fn.Routine != nil {
+	ir.Walk(value, func(e ir.Expr) bool {
+		if call, is := e.(*ir.Call); is && call.Fn.Routine != nil {
 			for _, arg := range call.Args {
 				ok = ok && !carriesArray(arg)
 			}
@@ -81,15 +82,15 @@ func borrows(value plan.Expr) bool {
 }
 
 // carriesArray reports whether the value of an expression may share the storage of an array parameter.
-func carriesArray(value plan.Expr) (found bool) {
-	plan.Walk(value, func(e plan.Expr) bool {
+func carriesArray(value ir.Expr) (found bool) {
+	ir.Walk(value, func(e ir.Expr) bool {
 		oid := e.Type().OID
-		if s, ok := e.(*plan.Subscript); ok && !types.IsArray(oid) { // an element is immutable
-			if _, param := s.Arg.(*plan.Param); param {
+		if s, ok := e.(*ir.Subscript); ok && !types.IsArray(oid) { // an element is immutable
+			if _, param := s.Arg.(*ir.Param); param {
 				return false
 			}
 		}
-		_, param := e.(*plan.Param)
+		_, param := e.(*ir.Param)
 		found = found || param && types.IsArray(oid)
 		return types.IsArray(oid) || types.IsRow(oid)
 	})
@@ -138,7 +139,7 @@ func (e *expression) Value(ctx context.Context) (types.Value, types.Type, error)
 }
 
 func (e *extension) Extends() (param int, fn *builtin.Func) {
-	return e.call.Args[0].(*plan.Param).N, e.call.Fn
+	return e.call.Args[0].(*ir.Param).N, e.call.Fn
 }
 
 func (e *extension) Operand(ctx context.Context) (types.Value, error) {

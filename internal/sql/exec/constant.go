@@ -3,18 +3,18 @@ package exec
 import (
 	"sync/atomic"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
 // compileParts compiles an expression of several parts. One that has the same value for
 // every row is computed when it is first asked for and remembered: not before, since a
 // branch that no row takes must not fail, and not twice. Its own parts need no such care.
-func (env *Env) compileParts(e plan.Expr) (evaluator, error) {
-	if _, ok := e.(*plan.Param); ok {
+func (env *Env) compileParts(e ir.Expr) (evaluator, error) {
+	if _, ok := e.(*ir.Param); ok {
 		return env.compileNew(e)
 	}
-	if env.run.once || longChain(e) || !plan.OneValue(e) {
+	if env.run.once || longChain(e) || !ir.OneValue(e) {
 		return env.compileNew(e)
 	}
 	env.run.once = true
@@ -28,10 +28,10 @@ func (env *Env) compileParts(e plan.Expr) (evaluator, error) {
 
 // longChain reports whether e ends a long chain of operators, such as a + b + c + …. Asking at each
 // of its links whether all below has one value would take quadratic time.
-func longChain(e plan.Expr) bool {
+func longChain(e ir.Expr) bool {
 	const links = 64
 	for range links {
-		call, ok := e.(*plan.Call)
+		call, ok := e.(*ir.Call)
 		if !ok || len(call.Args) == 0 {
 			return false
 		}
@@ -58,7 +58,7 @@ func remember(f evaluator) evaluator {
 
 // compileOnce compiles expressions that are evaluated a single time: nothing is worth
 // remembering.
-func (env *Env) compileOnce(list []plan.Expr) ([]evaluator, error) {
+func (env *Env) compileOnce(list []ir.Expr) ([]evaluator, error) {
 	before := env.run.once
 	env.run.once = true
 	defer func() { env.run.once = before }()

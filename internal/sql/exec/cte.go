@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
@@ -13,25 +14,25 @@ import (
 type cteFrame struct {
 	scope
 	up         *cteFrame
-	env        *Env                 // of the With
-	rows       map[*plan.CTE]*Spool // nil for one that nobody has read yet, and for recursive and lazy ones
-	recursions map[*plan.CTE]*recursion
-	lazy       map[*plan.CTE]*lazyCTE
+	env        *Env               // of the With
+	rows       map[*ir.CTE]*Spool // nil for one that nobody has read yet, and for recursive and lazy ones
+	recursions map[*ir.CTE]*recursion
+	lazy       map[*ir.CTE]*lazyCTE
 }
 
 // workFrame is the table that a recursive expression's WorkScans read.
 type workFrame struct {
 	scope
 	up   *workFrame
-	cte  *plan.CTE
+	cte  *ir.CTE
 	rows *Spool
 }
 
 // openWith makes the expressions available to the body. Writing ones run at once and
 // whole, the others when they are first read.
-func (env *Env) openWith(n *plan.With) (Rows, error) {
+func (env *Env) openWith(n *ir.With) (Rows, error) {
 	sub := *env
-	sub.ctes = &cteFrame{scope: env.within(), up: env.ctes, rows: make(map[*plan.CTE]*Spool)}
+	sub.ctes = &cteFrame{scope: env.within(), up: env.ctes, rows: make(map[*ir.CTE]*Spool)}
 	sub.ctes.env = &sub
 	for _, c := range n.CTEs {
 		sub.ctes.rows[c] = nil
@@ -72,23 +73,23 @@ func (f *cteFrame) close() error {
 func (f *workFrame) close(run *run) error { return errors.Join(f.end(run), f.rows.Close()) }
 
 // writes tells whether the node itself is a writing statement.
-func writes(n plan.Node) bool {
+func writes(n ir.Node) bool {
 	rel, _ := writtenBy(n)
 	return rel != nil
 }
 
 // writtenBy returns the relation and the kind of a writing statement, or nil for another node.
-func writtenBy(n plan.Node) (_ *catalog.Relation, kind string) {
+func writtenBy(n ir.Node) (_ *catalog.Relation, kind string) {
 	switch n := n.(type) {
-	case *plan.Insert:
+	case *ir.Insert:
 		return n.Rel, "INSERT"
-	case *plan.Update:
+	case *ir.Update:
 		return n.Rel, "UPDATE"
-	case *plan.Delete:
+	case *ir.Delete:
 		return n.Rel, "DELETE"
-	case *plan.With:
+	case *ir.With:
 		return writtenBy(n.Body)
-	case *plan.Gather:
+	case *ir.Gather:
 		if !n.Relayed {
 			return writtenBy(n.Fragment)
 		}
@@ -99,7 +100,7 @@ func writtenBy(n plan.Node) (_ *catalog.Relation, kind string) {
 // withWrites is what the writing expressions of a statement have done, which its tag leaves out.
 type withWrites struct {
 	all  []tableWrite
-	body plan.Node
+	body ir.Node
 }
 
 type tableWrite struct {
@@ -108,7 +109,7 @@ type tableWrite struct {
 	rows int64
 }
 
-func (w *withWrites) note(n *plan.With, write tableWrite) {
+func (w *withWrites) note(n *ir.With, write tableWrite) {
 	w.all, w.body = append(w.all, write), n.Body
 }
 
@@ -128,7 +129,7 @@ func (r *Result) EachWrite(q *plan.Query, f func(rel *catalog.Relation, kind str
 }
 
 // cteRows gives the rows of an expression, computing them at first use.
-func (env *Env) cteRows(ctx context.Context, c *plan.CTE) (*Spool, error) {
+func (env *Env) cteRows(ctx context.Context, c *ir.CTE) (*Spool, error) {
 	for f := env.ctes; f != nil; f = f.up {
 		rows, ok := f.rows[c]
 		if !ok {
@@ -147,7 +148,7 @@ func (env *Env) cteRows(ctx context.Context, c *plan.CTE) (*Spool, error) {
 	return nil, types.Errorf("XX000", "WITH query %q is out of reach", c.Name)
 }
 
-func (env *Env) openCTE(n *plan.CTEScan) (Rows, error) {
+func (env *Env) openCTE(n *ir.CTEScan) (Rows, error) {
 	return &deferred{start: func(ctx context.Context) (Rows, error) {
 		if n.CTE.Recursive != nil {
 			r, err := env.recursion(n.CTE)
@@ -172,7 +173,7 @@ func (env *Env) openCTE(n *plan.CTEScan) (Rows, error) {
 }
 
 // computeCTE runs an expression that is not recursive.
-func (env *Env) computeCTE(ctx context.Context, c *plan.CTE) (all *Spool, err error) {
+func (env *Env) computeCTE(ctx context.Context, c *ir.CTE) (all *Spool, err error) {
 	all = env.run.ledger.newSpool()
 	in, err := env.open(c.Plan)
 	if err != nil {
@@ -181,7 +182,7 @@ func (env *Env) computeCTE(ctx context.Context, c *plan.CTE) (all *Spool, err er
 	return all, all.fill(ctx, in)
 }
 
-func (env *Env) openWork(n *plan.WorkScan) (Rows, error) {
+func (env *Env) openWork(n *ir.WorkScan) (Rows, error) {
 	for f := env.work; f != nil; f = f.up {
 		if f.cte == n.CTE {
 			return f.rows.Read(), nil
@@ -192,14 +193,14 @@ func (env *Env) openWork(n *plan.WorkScan) (Rows, error) {
 
 // openGather asks shards. Inside a sub-plan, where the same rows would be asked for
 // again and again, they are kept.
-func (env *Env) openGather(n *plan.Gather) (Rows, error) {
+func (env *Env) openGather(n *ir.Gather) (Rows, error) {
 	if writes(n) {
 		return env.openWritingGather(n)
 	}
 	if rows, ok := env.found[n]; ok {
 		return rows(), nil
 	}
-	if env.frame == nil || plan.ReadsOuter(n) {
+	if env.frame == nil || ir.ReadsOuter(n) {
 		return env.Source.Gather(env.run.ctx, env, n)
 	}
 	return &deferred{start: func(ctx context.Context) (Rows, error) {
@@ -214,7 +215,7 @@ func (env *Env) openGather(n *plan.Gather) (Rows, error) {
 				return nil, err
 			}
 			if env.run.cached == nil {
-				env.run.cached = make(map[plan.Node]*Spool)
+				env.run.cached = make(map[ir.Node]*Spool)
 			}
 			env.run.cached[n] = rows
 		}
@@ -224,7 +225,7 @@ func (env *Env) openGather(n *plan.Gather) (Rows, error) {
 
 // openWritingGather counts what shards wrote: the rows of RETURNING, or the numbers
 // that they answer without it.
-func (env *Env) openWritingGather(n *plan.Gather) (Rows, error) {
+func (env *Env) openWritingGather(n *ir.Gather) (Rows, error) {
 	in, err := env.Source.Gather(env.run.ctx, env, n)
 	if err != nil {
 		return nil, err

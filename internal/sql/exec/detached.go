@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/plan"
@@ -63,7 +64,7 @@ func (h *detachedHost) Reserve(bytes int64) error {
 }
 
 func (h *detachedHost) Type(name sql.TypeName, ofColumn bool) (catalog.TypeRef, error) {
-	return plan.ResolveDeclared(name, ofColumn, h.catalog, h.functions.SearchPath)
+	return binder.ResolveDeclared(name, ofColumn, h.catalog, h.functions.SearchPath)
 }
 
 func errDetached() error {
@@ -75,7 +76,7 @@ func (h *detachedHost) Prepare(_ context.Context, stmt sql.Parsed, vars *plpgsql
 	if _, ok := stmt.Statement.(*sql.Select); !ok {
 		return nil, errDetached()
 	}
-	q, err := plan.Bind(stmt.Statement, plan.Env{Catalog: h.catalog, SearchPath: h.functions.SearchPath, Builtin: &h.functions, Variables: vars})
+	q, err := plan.Bind(stmt.Statement, binder.Env{Catalog: h.catalog, SearchPath: h.functions.SearchPath, Builtin: &h.functions, Variables: vars})
 	if err != nil {
 		return nil, err
 	}

@@ -3,7 +3,7 @@ package exec
 import (
 	"context"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -11,7 +11,7 @@ import (
 type Exclusions interface {
 	// Conflicts reports whether a row conflicts with a key. If none does, none will until the
 	// transaction ends.
-	Conflicts(ctx context.Context, constraint *plan.ForeignKey, key types.Row) (bool, error)
+	Conflicts(ctx context.Context, constraint *ir.ForeignKey, key types.Row) (bool, error)
 }
 
 // excluded reports whether ON CONFLICT skips a row because of an exclusion constraint.

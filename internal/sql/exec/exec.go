@@ -10,6 +10,7 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/relay"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/internal/sql/plpgsql"
 	"github.com/heliosdb/helios/types"
@@ -33,10 +34,10 @@ type Source interface {
 	// Gather runs a fragment on shards (routers only). Rows come merged by
 	// g.MergeKeys when there are any. A writing fragment without RETURNING gives one
 	// row per shard: a bigint, the rows written.
-	Gather(ctx context.Context, env *Env, g *plan.Gather) (Rows, error)
+	Gather(ctx context.Context, env *Env, g *ir.Gather) (Rows, error)
 	// Lock locks the rows that a batch carries and gives those to pass on: all, but for
 	// SKIP LOCKED.
-	Lock(ctx context.Context, env *Env, n *plan.Lock, rows []types.Row) ([]types.Row, error)
+	Lock(ctx context.Context, env *Env, n *ir.Lock, rows []types.Row) ([]types.Row, error)
 }
 
 // Local gives and takes the rows of temporary tables, for one statement.
@@ -52,17 +53,17 @@ type Local interface {
 type Tables interface {
 	// Scan reads a table at the statement's snapshot. The rows have the scan's columns
 	// and satisfy its Filter (CompileFilter makes the test).
-	Scan(ctx context.Context, env *Env, s *plan.Scan) (Rows, error)
+	Scan(ctx context.Context, env *Env, s *ir.Scan) (Rows, error)
 	// Insert writes new rows (of the whole relation, checked). The result has one entry
 	// per row: the row as stored, or nil when ON CONFLICT left it out. conflict is not
 	// nil for DO UPDATE: it is called for each row that runs into another.
-	Insert(ctx context.Context, env *Env, n *plan.Insert, rows []types.Row, conflict Conflict) ([]types.Row, error)
+	Insert(ctx context.Context, env *Env, n *ir.Insert, rows []types.Row, conflict Conflict) ([]types.Row, error)
 	// Update replaces rows, locking them first. A row changed by another since the
 	// snapshot restarts the statement or fails, as the isolation level says. The result
 	// has one entry per change: whether the row was still there.
-	Update(ctx context.Context, env *Env, n *plan.Update, changes []Change) ([]bool, error)
+	Update(ctx context.Context, env *Env, n *ir.Update, changes []Change) ([]bool, error)
 	// Delete deletes rows; New is nil in the changes. Otherwise as Update.
-	Delete(ctx context.Context, env *Env, n *plan.Delete, changes []Change) ([]bool, error)
+	Delete(ctx context.Context, env *Env, n *ir.Delete, changes []Change) ([]bool, error)
 }
 
 // Conflict decides what ON CONFLICT DO UPDATE stores; nil leaves the existing row. own says
@@ -85,7 +86,7 @@ type Env struct {
 	// Memory says what sorts, groups, joins and results of sub-plans may hold.
 	Memory Memory
 	// Actuals takes what each node of the plan does; nil when nobody asks.
-	Actuals plan.Actuals
+	Actuals ir.Actuals
 	// Changes counts the values that updates change; it may be nil.
 	Changes changeCounter
 	// Log takes the keys that the statement changes; nil when nobody asks.
@@ -106,7 +107,7 @@ type Env struct {
 	Relay *relay.Call
 	// Follows says that the statement belongs to one that has just run.
 	Follows Follows
-	// Moved is plan.Env.Moved of a COPY, or of rows that a router puts back.
+	// Moved is binder.Env.Moved of a COPY, or of rows that a router puts back.
 	Moved bool
 	// OnlyBatch tells Source.Insert that the statement has no other rows, where OneBatch cannot know that.
 	// It tells Source.Update and Source.Delete the same of their node.
@@ -121,7 +122,7 @@ type Env struct {
 	ahead     *ahead    // nil where nobody knows
 	ctes      *cteFrame
 	work      *workFrame
-	shipped   []types.Row // the sides of the enclosing plan.Broadcast, as arrays
+	shipped   []types.Row // the sides of the enclosing ir.Broadcast, as arrays
 	segment   *substitution
 	tentative *pagedRows // the Pages that a join with a Quota may give up to
 	shared    shared     // nil outside of a CASE or SET with such values
@@ -135,7 +136,7 @@ type Attempts interface {
 
 // Tap replaces the rows of a node, when it is opened, by what Wrap returns for them.
 type Tap struct {
-	Node plan.Node
+	Node ir.Node
 	Wrap func(Rows) Rows
 }
 
@@ -157,15 +158,15 @@ type run struct {
 	own      ledger
 	ledger   *ledger // own, or that of the statement
 	compiled map[compiledKey]evaluator
-	reads    map[plan.Expr][]*plan.CTE // by their sub-plans
-	cached   map[plan.Node]*Spool
-	rejoins  map[*plan.Join]*rejoin
-	virtual  map[*plan.Scan]virtualIndex
-	inits    []*plan.SubPlan // of the plan's InitPlans
-	once     bool            // what is being compiled is evaluated once
-	serial   bool            // one goroutine evaluates what is compiled; the expressions of an index have many
-	framed   bool            // see plan.Query
-	rowByRow bool            // see plan.Query
+	reads    map[ir.Expr][]*ir.CTE // by their sub-plans
+	cached   map[ir.Node]*Spool
+	rejoins  map[*ir.Join]*rejoin
+	virtual  map[*ir.Scan]virtualIndex
+	inits    []*ir.SubPlan // of the plan's InitPlans
+	once     bool          // what is being compiled is evaluated once
+	serial   bool          // one goroutine evaluates what is compiled; the expressions of an index have many
+	framed   bool          // see plan.Query
+	rowByRow bool          // see plan.Query
 	affected int64
 	with     withWrites
 	changed  *changedRows
@@ -293,15 +294,15 @@ type noRows struct{}
 func (noRows) Next(context.Context) ([]types.Row, error) { return nil, io.EOF }
 func (noRows) Close() error                              { return nil }
 
-// KeyValue is the value of an expression of plan.Point.Key: a constant or a parameter.
-func (env *Env) KeyValue(e plan.Expr) (types.Value, error) {
-	if c, ok := e.(*plan.Const); ok {
+// KeyValue is the value of an expression of optimizer.Point.Key: a constant or a parameter.
+func (env *Env) KeyValue(e ir.Expr) (types.Value, error) {
+	if c, ok := e.(*ir.Const); ok {
 		return c.Value, nil
 	}
-	if o, ok := e.(*plan.Outer); ok {
+	if o, ok := e.(*ir.Outer); ok {
 		return env.frame[o.Index], nil
 	}
-	n := e.(*plan.Param).N
+	n := e.(*ir.Param).N
 	if n > len(env.Params) {
 		return types.Null, types.Errorf("42P02", "there is no parameter $%d", n)
 	}
@@ -366,9 +367,9 @@ func (r *countedRows) Next(ctx context.Context) ([]types.Row, error) {
 
 // EvalConst evaluates an expression that reads no row: constants, parameters and what
 // is made of them, such as the bounds of an Access or the key of a Route.
-func EvalConst(ctx context.Context, e plan.Expr, env *Env) (types.Value, error) {
+func EvalConst(ctx context.Context, e ir.Expr, env *Env) (types.Value, error) {
 	switch e.(type) {
-	case *plan.Const, *plan.Param:
+	case *ir.Const, *ir.Param:
 		return env.KeyValue(e)
 	}
 	if env.run == nil {
@@ -383,7 +384,7 @@ func EvalConst(ctx context.Context, e plan.Expr, env *Env) (types.Value, error) 
 
 // CompileFilter makes the test of a condition over rows: true only when it is true
 // (not NULL). A nil condition lets every row pass.
-func CompileFilter(ctx context.Context, cond plan.Expr, env *Env) (func(types.Row) (bool, error), error) {
+func CompileFilter(ctx context.Context, cond ir.Expr, env *Env) (func(types.Row) (bool, error), error) {
 	if env.run == nil {
 		env = env.start(ctx)
 	}
@@ -401,7 +402,7 @@ func CompileFilter(ctx context.Context, cond plan.Expr, env *Env) (func(types.Ro
 }
 
 // CompileExpr makes the evaluation of an expression over rows.
-func CompileExpr(ctx context.Context, e plan.Expr, env *Env) (func(types.Row) (types.Value, error), error) {
+func CompileExpr(ctx context.Context, e ir.Expr, env *Env) (func(types.Row) (types.Value, error), error) {
 	if env.run == nil {
 		env = env.start(ctx)
 	}

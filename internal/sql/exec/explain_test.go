@@ -7,6 +7,8 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/explain"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/plan"
 )
 
@@ -37,13 +39,13 @@ func TestPlans(t *testing.T) {
 					return errorText(err)
 				}
 			}
-			return strings.Join(plan.Explain(q.Root, describe), "\n") + "\n"
+			return strings.Join(explain.Plan(q.Root, describe), "\n") + "\n"
 		})
 	})
 }
 
 // describe prints where a Gather's routes lead.
-func describe(g *plan.Gather) string {
+func describe(g *ir.Gather) string {
 	if g.One {
 		return "any shard"
 	}

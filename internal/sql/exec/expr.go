@@ -3,8 +3,9 @@ package exec
 import (
 	"slices"
 
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -12,7 +13,7 @@ import (
 // be kept.
 type evaluator func(env *Env, row types.Row) (types.Value, error)
 
-func (env *Env) compileAll(list []plan.Expr) ([]evaluator, error) {
+func (env *Env) compileAll(list []ir.Expr) ([]evaluator, error) {
 	out := make([]evaluator, len(list))
 	for i, e := range list {
 		f, err := env.compile(e)
@@ -25,14 +26,14 @@ func (env *Env) compileAll(list []plan.Expr) ([]evaluator, error) {
 }
 
 // compile makes the closure of an expression, once in a run or in each frame that it depends on.
-func (env *Env) compile(e plan.Expr) (evaluator, error) {
+func (env *Env) compile(e ir.Expr) (evaluator, error) {
 	switch e := e.(type) { // the commonest, of which there is nothing to keep
-	case *plan.Column:
+	case *ir.Column:
 		if e.Index < len(columnEvaluators) {
 			return columnEvaluators[e.Index], nil
 		}
 		return evalColumn(e.Index), nil
-	case *plan.Const:
+	case *ir.Const:
 		v := e.Value
 		return func(*Env, types.Row) (types.Value, error) { return v, nil }, nil
 	}
@@ -65,9 +66,9 @@ func evalColumn(i int) evaluator {
 	return func(_ *Env, row types.Row) (types.Value, error) { return row[i], nil }
 }
 
-func (env *Env) compileNew(e plan.Expr) (evaluator, error) {
+func (env *Env) compileNew(e ir.Expr) (evaluator, error) {
 	switch e := e.(type) {
-	case *plan.Param:
+	case *ir.Param:
 		n := e.N - 1
 		return func(env *Env, _ types.Row) (types.Value, error) {
 			if n >= len(env.Params) {
@@ -75,63 +76,63 @@ func (env *Env) compileNew(e plan.Expr) (evaluator, error) {
 			}
 			return env.Params[n], nil
 		}, nil
-	case *plan.Outer:
+	case *ir.Outer:
 		i := e.Index
 		return func(env *Env, _ types.Row) (types.Value, error) { return env.frame[i], nil }, nil
-	case *plan.Call:
+	case *ir.Call:
 		return env.compileCall(e)
-	case *plan.And:
+	case *ir.And:
 		return env.compileLogic(e.Args, false)
-	case *plan.Or:
+	case *ir.Or:
 		return env.compileLogic(e.Args, true)
-	case *plan.Not:
+	case *ir.Not:
 		return env.compileNot(e)
-	case *plan.IsNull:
+	case *ir.IsNull:
 		return env.compileIsNull(e)
-	case *plan.BoolTest:
+	case *ir.BoolTest:
 		return env.compileBoolTest(e)
-	case *plan.AnyAll:
+	case *ir.AnyAll:
 		return env.compileAnyAll(e)
-	case *plan.Cast:
+	case *ir.Cast:
 		return env.compileCast(e)
-	case *plan.SubPlan:
+	case *ir.SubPlan:
 		return env.compileSubPlan(e)
-	case *plan.InitValue:
+	case *ir.InitValue:
 		return env.compileInitValue(e)
 	}
 	return env.compileMore(e)
 }
 
-func (env *Env) compileMore(e plan.Expr) (evaluator, error) {
+func (env *Env) compileMore(e ir.Expr) (evaluator, error) {
 	switch e := e.(type) {
-	case *plan.IsDistinct:
+	case *ir.IsDistinct:
 		return env.compileIsDistinct(e)
-	case *plan.Case:
+	case *ir.Case:
 		return env.compileCase(e)
-	case *plan.Once:
+	case *ir.Once:
 		return env.compileShared(e)
-	case *plan.Coalesce:
+	case *ir.Coalesce:
 		return env.compileCoalesce(e)
-	case *plan.MinMax:
+	case *ir.MinMax:
 		return env.compileMinMax(e)
-	case *plan.NullIf:
+	case *ir.NullIf:
 		return env.compileNullIf(e)
-	case *plan.ArrayExpr:
+	case *ir.ArrayExpr:
 		return env.compileArray(e)
-	case *plan.Row:
+	case *ir.Row:
 		return env.compileRow(e)
-	case *plan.Subscript:
+	case *ir.Subscript:
 		return env.compileSubscript(e)
-	case *plan.Field:
+	case *ir.Field:
 		return env.compileField(e)
-	case *plan.Shipped:
+	case *ir.Shipped:
 		return compileShipped(e), nil
 	}
 	return nil, types.Errorf("XX000", "no evaluation for expression %T", e)
 }
 
 // compileCall calls a function, without arguments on NULL when it is strict.
-func (env *Env) compileCall(e *plan.Call) (evaluator, error) {
+func (env *Env) compileCall(e *ir.Call) (evaluator, error) {
 	if e.Fn.SRF {
 		return nil, types.Errorf("0A000", "set-valued function %s called in context that cannot accept a set", e.Fn.Name)
 	}
@@ -250,7 +251,7 @@ func compareIntegers(op string, left, right evaluator) evaluator {
 }
 
 // compileLogic is AND (decided by false) or OR (decided by true) in three-valued logic.
-func (env *Env) compileLogic(list []plan.Expr, decides bool) (evaluator, error) {
+func (env *Env) compileLogic(list []ir.Expr, decides bool) (evaluator, error) {
 	args, err := env.compileAll(list)
 	if err != nil {
 		return nil, err
@@ -272,7 +273,7 @@ func (env *Env) compileLogic(list []plan.Expr, decides bool) (evaluator, error) 
 	}, nil
 }
 
-func (env *Env) compileNot(e *plan.Not) (evaluator, error) {
+func (env *Env) compileNot(e *ir.Not) (evaluator, error) {
 	arg, err := env.compile(e.Arg)
 	if err != nil {
 		return nil, err
@@ -288,7 +289,7 @@ func (env *Env) compileNot(e *plan.Not) (evaluator, error) {
 
 // compileIsNull tests for NULL; a row value is null when all its fields are, and not
 // null when none is.
-func (env *Env) compileIsNull(e *plan.IsNull) (evaluator, error) {
+func (env *Env) compileIsNull(e *ir.IsNull) (evaluator, error) {
 	arg, err := env.compile(e.Arg)
 	if err != nil {
 		return nil, err
@@ -311,7 +312,7 @@ func (env *Env) compileIsNull(e *plan.IsNull) (evaluator, error) {
 	}, nil
 }
 
-func (env *Env) compileBoolTest(e *plan.BoolTest) (evaluator, error) {
+func (env *Env) compileBoolTest(e *ir.BoolTest) (evaluator, error) {
 	arg, err := env.compile(e.Arg)
 	if err != nil {
 		return nil, err
@@ -335,8 +336,8 @@ func (env *Env) compileBoolTest(e *plan.BoolTest) (evaluator, error) {
 	}, nil
 }
 
-func (env *Env) compileIsDistinct(e *plan.IsDistinct) (evaluator, error) {
-	list, err := env.compileAll([]plan.Expr{e.Left, e.Right})
+func (env *Env) compileIsDistinct(e *ir.IsDistinct) (evaluator, error) {
+	list, err := env.compileAll([]ir.Expr{e.Left, e.Right})
 	if err != nil {
 		return nil, err
 	}
@@ -361,10 +362,10 @@ func (env *Env) compileIsDistinct(e *plan.IsDistinct) (evaluator, error) {
 	}, nil
 }
 
-func (env *Env) compileCase(e *plan.Case) (evaluator, error) {
+func (env *Env) compileCase(e *ir.Case) (evaluator, error) {
 	var conds, results []evaluator
 	for _, w := range e.Whens {
-		both, err := env.compileAll([]plan.Expr{w.Cond, w.Result})
+		both, err := env.compileAll([]ir.Expr{w.Cond, w.Result})
 		if err != nil {
 			return nil, err
 		}
@@ -377,7 +378,7 @@ func (env *Env) compileCase(e *plan.Case) (evaluator, error) {
 			return nil, err
 		}
 	}
-	shares := slices.ContainsFunc(e.Whens, func(w plan.When) bool { return shares(w.Cond) })
+	shares := slices.ContainsFunc(e.Whens, func(w ir.When) bool { return shares(w.Cond) })
 	return func(env *Env, row types.Row) (types.Value, error) {
 		if shares {
 			env = env.sharing()
@@ -398,7 +399,7 @@ func (env *Env) compileCase(e *plan.Case) (evaluator, error) {
 	}, nil
 }
 
-func (env *Env) compileCoalesce(e *plan.Coalesce) (evaluator, error) {
+func (env *Env) compileCoalesce(e *ir.Coalesce) (evaluator, error) {
 	args, err := env.compileAll(e.Args)
 	if err != nil {
 		return nil, err
@@ -413,7 +414,7 @@ func (env *Env) compileCoalesce(e *plan.Coalesce) (evaluator, error) {
 	}, nil
 }
 
-func (env *Env) compileMinMax(e *plan.MinMax) (evaluator, error) {
+func (env *Env) compileMinMax(e *ir.MinMax) (evaluator, error) {
 	args, err := env.compileAll(e.Args)
 	if err != nil {
 		return nil, err
@@ -437,8 +438,8 @@ func (env *Env) compileMinMax(e *plan.MinMax) (evaluator, error) {
 	}, nil
 }
 
-func (env *Env) compileNullIf(e *plan.NullIf) (evaluator, error) {
-	list, err := env.compileAll([]plan.Expr{e.Left, e.Right})
+func (env *Env) compileNullIf(e *ir.NullIf) (evaluator, error) {
+	list, err := env.compileAll([]ir.Expr{e.Left, e.Right})
 	if err != nil {
 		return nil, err
 	}
@@ -461,12 +462,12 @@ func (env *Env) compileNullIf(e *plan.NullIf) (evaluator, error) {
 }
 
 // compileCast converts to the type, then applies its modifier.
-func (env *Env) compileCast(e *plan.Cast) (evaluator, error) {
+func (env *Env) compileCast(e *ir.Cast) (evaluator, error) {
 	arg, err := env.compile(e.Arg)
 	if err != nil {
 		return nil, err
 	}
-	convert, err := plan.Converter(e)
+	convert, err := binder.Converter(e)
 	if err != nil {
 		return nil, err
 	}

@@ -4,26 +4,26 @@ import (
 	"context"
 	"errors"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
 // foresight asks for what a plan will need of shards, for several of the frames that it is to run
 // in at once.
 type foresight struct {
-	gathers []*plan.Gather // of the plan, those that read its frame
-	most    int            // frames to ask for next
-	kept    []*Spool       // what was found for the last ones
+	gathers []*ir.Gather // of the plan, those that read its frame
+	most    int          // frames to ask for next
+	kept    []*Spool     // what was found for the last ones
 }
 
 // found gives what was asked for ahead in a frame.
-type found map[*plan.Gather]func() Rows
+type found map[*ir.Gather]func() Rows
 
 // NearestSource is a Source for which it is quicker to be asked several times at once.
 type NearestSource interface {
 	// NearestEach runs a Gather that is a nearest-neighbour search once in each of several
 	// environments, and gives the rows of each.
-	NearestEach(ctx context.Context, envs []*Env, g *plan.Gather) ([][]types.Row, error)
+	NearestEach(ctx context.Context, envs []*Env, g *ir.Gather) ([][]types.Row, error)
 }
 
 // Bounds of what is asked for ahead.
@@ -36,7 +36,7 @@ const (
 
 // foresight gives that of a plan, nil if it needs nothing that can be asked for ahead. certain says that
 // the statement comes to each frame: a nearest-neighbour search may fail.
-func (env *Env) foresight(n plan.Node, certain bool) *foresight {
+func (env *Env) foresight(n ir.Node, certain bool) *foresight {
 	if !env.run.framed {
 		return nil
 	}
@@ -61,11 +61,11 @@ func (env *Env) foresight(n plan.Node, certain bool) *foresight {
 }
 
 // readingFrame finds the Gathers of a plan that read the frame that it runs in.
-func readingFrame(n plan.Node) (out []*plan.Gather) {
-	if g, ok := n.(*plan.Gather); ok && (g.KNN != nil || g.Each != nil) && plan.ReadsOuter(g) {
-		return []*plan.Gather{g}
+func readingFrame(n ir.Node) (out []*ir.Gather) {
+	if g, ok := n.(*ir.Gather); ok && (g.KNN != nil || g.Each != nil) && ir.ReadsOuter(g) {
+		return []*ir.Gather{g}
 	}
-	if j, ok := n.(*plan.Join); ok && j.Lateral { // its right side has another frame
+	if j, ok := n.(*ir.Join); ok && j.Lateral { // its right side has another frame
 		return readingFrame(j.Left)
 	}
 	for _, in := range n.Inputs() {
@@ -120,7 +120,7 @@ func (f *foresight) ask(ctx context.Context, env *Env, frames []*Env) error {
 }
 
 // each asks one question for all frames. Equal ones are one to the shards.
-func (f *foresight) each(ctx context.Context, env *Env, frames []*Env, g *plan.Gather) error {
+func (f *foresight) each(ctx context.Context, env *Env, frames []*Env, g *ir.Gather) error {
 	values, err := env.compileAll(g.Each.Values)
 	if err != nil {
 		return err
@@ -239,8 +239,8 @@ func (env *Env) coming(rows []types.Row) {
 
 // together gives the rows that come from shards in whole batches, so that more of them are known
 // ahead.
-func (env *Env) together(n plan.Node, rows Rows) Rows {
-	if _, ok := n.(*plan.Gather); !ok || !env.run.framed {
+func (env *Env) together(n ir.Node, rows Rows) Rows {
+	if _, ok := n.(*ir.Gather); !ok || !env.run.framed {
 		return rows
 	}
 	return &wholeBatches{Rows: rows}

@@ -2,7 +2,7 @@ package exec
 
 import (
 	"github.com/heliosdb/helios/internal/sql/builtin"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -13,13 +13,13 @@ type span struct{ start, end int }
 type framer struct {
 	w          *windower
 	in         *window
-	frame      plan.Frame
+	frame      ir.Frame
 	start, end types.Value // the offsets
 	last       span        // of the row before; ends only move forward
 }
 
 // framer evaluates the offsets of a frame.
-func (w *windower) framer(in *window, f plan.Frame) (*framer, error) {
+func (w *windower) framer(in *window, f ir.Frame) (*framer, error) {
 	fr := &framer{w: w, in: in, frame: f}
 	var err error
 	if fr.start, err = w.offset(f, f.Start, "starting"); err != nil {
@@ -29,7 +29,7 @@ func (w *windower) framer(in *window, f plan.Frame) (*framer, error) {
 	return fr, err
 }
 
-func (w *windower) offset(f plan.Frame, b plan.FrameBound, which string) (types.Value, error) {
+func (w *windower) offset(f ir.Frame, b ir.FrameBound, which string) (types.Value, error) {
 	if b.Offset == nil {
 		return types.Null, nil
 	}
@@ -39,7 +39,7 @@ func (w *windower) offset(f plan.Frame, b plan.FrameBound, which string) (types.
 		return types.Null, err
 	case v.IsNull():
 		return types.Null, types.Errorf("22004", "frame %s offset must not be null", which)
-	case f.Mode != plan.FrameRange && v.AsInt() < 0:
+	case f.Mode != ir.FrameRange && v.AsInt() < 0:
 		return types.Null, types.Errorf("22013", "frame %s offset must not be negative", which)
 	}
 	return v, nil
@@ -63,16 +63,16 @@ func (f *framer) of(i int) (span, error) {
 }
 
 // bound is the first row of the frame of row i, or (after) the row behind its last.
-func (f *framer) bound(i int, b plan.FrameBound, offset types.Value, after bool) (int, error) {
+func (f *framer) bound(i int, b ir.FrameBound, offset types.Value, after bool) (int, error) {
 	n := f.in.n
 	switch b.Kind {
-	case plan.UnboundedPreceding:
+	case ir.UnboundedPreceding:
 		return 0, nil
-	case plan.UnboundedFollowing:
+	case ir.UnboundedFollowing:
 		return n, nil
-	case plan.CurrentRow:
+	case ir.CurrentRow:
 		run := f.in.peers(i)
-		if f.frame.Mode == plan.FrameRows {
+		if f.frame.Mode == ir.FrameRows {
 			run = span{i, i + 1}
 		}
 		if after {
@@ -80,15 +80,15 @@ func (f *framer) bound(i int, b plan.FrameBound, offset types.Value, after bool)
 		}
 		return run.start, nil
 	}
-	back := b.Kind == plan.OffsetPreceding
+	back := b.Kind == ir.OffsetPreceding
 	switch f.frame.Mode {
-	case plan.FrameRows:
+	case ir.FrameRows:
 		at := moved(i, offset.AsInt(), back, n)
 		if after && at < n {
 			at++
 		}
 		return max(at, 0), nil
-	case plan.FrameGroups:
+	case ir.FrameGroups:
 		at := moved(f.in.group(i), offset.AsInt(), back, len(f.in.starts))
 		switch {
 		case at < 0:

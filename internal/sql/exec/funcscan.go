@@ -4,13 +4,14 @@ import (
 	"context"
 	"iter"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/binder"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
 // setFunc is a compiled set-returning call; a plain call gives one row.
 type setFunc struct {
-	call    *plan.Call
+	call    *ir.Call
 	args    []evaluator
 	scalar  evaluator // instead of call
 	width   int       // columns wanted; 1 takes several as one record
@@ -20,8 +21,8 @@ type setFunc struct {
 	routine *invoker // of a user's function
 }
 
-func (env *Env) setFunc(e plan.Expr, width int) (*setFunc, error) {
-	call, ok := e.(*plan.Call)
+func (env *Env) setFunc(e ir.Expr, width int) (*setFunc, error) {
+	call, ok := e.(*ir.Call)
 	if !ok || !call.Fn.SRF {
 		f, err := env.compile(e)
 		return &setFunc{scalar: f, width: width}, err
@@ -32,10 +33,10 @@ func (env *Env) setFunc(e plan.Expr, width int) (*setFunc, error) {
 	}
 	args, err := env.compileAll(call.Args)
 	s := &setFunc{call: call, args: args, width: width}
-	if r := plan.RoutineOf(call.Fn); r != nil {
+	if r := ir.RoutineOf(call.Fn); r != nil {
 		s.routine = &invoker{routine: r}
 	}
-	for _, c := range plan.OutColumns(call) {
+	for _, c := range binder.OutColumns(call) {
 		s.typs, s.names = append(s.typs, c.Type), append(s.names, c.Name)
 	}
 	return s, err
@@ -139,7 +140,7 @@ func (s *sideBySide) close() {
 	}
 }
 
-func (env *Env) openFuncScan(n *plan.FuncScan) (Rows, error) {
+func (env *Env) openFuncScan(n *ir.FuncScan) (Rows, error) {
 	funcs := make([]*setFunc, len(n.Funcs))
 	for i, f := range n.Funcs {
 		var err error
@@ -178,7 +179,7 @@ func (s *stopping) Close() error {
 	return s.Rows.Close()
 }
 
-func (env *Env) openProjectSet(n *plan.ProjectSet) (Rows, error) {
+func (env *Env) openProjectSet(n *ir.ProjectSet) (Rows, error) {
 	funcs := make([]*setFunc, len(n.Funcs))
 	for i, f := range n.Funcs {
 		var err error

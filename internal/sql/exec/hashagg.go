@@ -5,7 +5,7 @@ import (
 	"hash/maphash"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -21,7 +21,7 @@ type group struct {
 // when these groups have been given.
 type hashAggregate struct {
 	env    *Env
-	n      *plan.Aggregate
+	n      *ir.Aggregate
 	by     []evaluator
 	aggs   []*aggregator
 	sets   [][]bool
@@ -38,7 +38,7 @@ type hashAggregate struct {
 	rest  *parted // rows of groups that have no room: each with the number of its set behind
 }
 
-func (env *Env) openAggregate(n *plan.Aggregate) (Rows, error) {
+func (env *Env) openAggregate(n *ir.Aggregate) (Rows, error) {
 	if rows, err := env.openColumnAggregate(n); rows != nil || err != nil {
 		return rows, err
 	}
@@ -62,16 +62,16 @@ func (env *Env) openAggregate(n *plan.Aggregate) (Rows, error) {
 }
 
 // openAggregated opens the input of an aggregate. A scan need not return any column to count(*).
-func (env *Env) openAggregated(n *plan.Aggregate) (Rows, error) {
-	if _, scan := n.Input.(*plan.Scan); scan && len(n.Group) == 0 && len(n.Aggs) == 1 {
+func (env *Env) openAggregated(n *ir.Aggregate) (Rows, error) {
+	if _, scan := n.Input.(*ir.Scan); scan && len(n.Group) == 0 && len(n.Aggs) == 1 {
 		if a := n.Aggs[0]; len(a.Args) == 0 && len(a.OrderBy) == 0 && a.Filter == nil {
-			return env.openLeading(&plan.Project{Input: n.Input})
+			return env.openLeading(&ir.Project{Input: n.Input})
 		}
 	}
 	return env.open(n.Input)
 }
 
-func (env *Env) hashAggregate(n *plan.Aggregate) (*hashAggregate, error) {
+func (env *Env) hashAggregate(n *ir.Aggregate) (*hashAggregate, error) {
 	h := &hashAggregate{
 		env: env, n: n, sets: groupingSets(n), groups: make(map[string]*group), mem: account{l: env.run.ledger},
 	}
@@ -97,7 +97,7 @@ func (h *hashAggregate) close() error {
 }
 
 // groupingSets tells for each grouping set which group expressions are in it.
-func groupingSets(n *plan.Aggregate) [][]bool {
+func groupingSets(n *ir.Aggregate) [][]bool {
 	if n.Sets == nil {
 		return [][]bool{slices.Repeat([]bool{true}, len(n.Group))}
 	}
@@ -286,7 +286,7 @@ func (h *hashAggregate) parts(rest *parted) []Rows {
 }
 
 // regroup groups the rows of a tape, which have the number of their grouping set behind.
-func (env *Env) regroup(n *plan.Aggregate, t *tape, depth int) Rows {
+func (env *Env) regroup(n *ir.Aggregate, t *tape, depth int) Rows {
 	var h *hashAggregate
 	return &deferred{
 		start: func(ctx context.Context) (rows Rows, err error) {

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"hash/maphash"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -185,7 +185,7 @@ func (j *joiner) stream(b *built, left Rows, free func() error) Rows {
 // unmatched gives some of the right rows without a partner, where the join shows them; at
 // is how far it has come.
 func (j *joiner) unmatched(b *built, at *int, emit func(types.Row)) (done bool) {
-	if j.n.Kind != plan.RightJoin && j.n.Kind != plan.FullJoin {
+	if j.n.Kind != ir.RightJoin && j.n.Kind != ir.FullJoin {
 		return true
 	}
 	for end := min(*at+batchSize, len(b.all)); *at < end; *at++ {
@@ -313,7 +313,7 @@ func (p *piecewise) step(ctx context.Context, emit func(types.Row)) (bool, error
 		return true, err
 	}
 	if p.at++; !p.found[p.at-1] {
-		if p.j.n.Kind == plan.AntiJoin {
+		if p.j.n.Kind == ir.AntiJoin {
 			emit(l)
 		} else {
 			emit(p.j.pair(l, nil))
@@ -328,7 +328,7 @@ func (p *piecewise) meet(l types.Row, at int, emit func(types.Row)) error {
 		return nil
 	}
 	found, err := p.b.join(p.j, l, emit)
-	if p.found[at] = p.found[at] || found; found && p.j.n.Kind == plan.SemiJoin {
+	if p.found[at] = p.found[at] || found; found && p.j.n.Kind == ir.SemiJoin {
 		emit(l)
 	}
 	return err

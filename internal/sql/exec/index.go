@@ -6,9 +6,9 @@ import (
 	"crypto/sha256"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -23,7 +23,7 @@ type Index struct {
 }
 
 // CompileIndex compiles an index of a relation.
-func CompileIndex(ctx context.Context, rel *catalog.Relation, x *catalog.Index, env plan.Env) (*Index, error) {
+func CompileIndex(ctx context.Context, rel *catalog.Relation, x *catalog.Index, env binder.Env) (*Index, error) {
 	ctx = context.WithoutCancel(ctx) // the result is cached beyond the statement, and its functions watch the context
 	out := &Index{Index: x}
 	for i := range x.Keys {
@@ -34,7 +34,7 @@ func CompileIndex(ctx context.Context, rel *catalog.Relation, x *catalog.Index, 
 			out.Values = append(out.Values, func(row types.Row) (types.Value, error) { return row[at], nil })
 			continue
 		}
-		e, err := plan.BindExpr(k.ParsedExpr(), rel, types.Type{}, env)
+		e, err := binder.BindExpr(k.ParsedExpr(), rel, types.Type{}, env)
 		if err != nil {
 			return nil, err
 		}
@@ -45,7 +45,7 @@ func CompileIndex(ctx context.Context, rel *catalog.Relation, x *catalog.Index, 
 		out.Types, out.Values = append(out.Types, e.Type()), append(out.Values, f)
 	}
 	if x.WhereExpr() != nil {
-		cond, err := plan.BindExpr(x.WhereExpr(), rel, types.T(types.BoolOID), env)
+		cond, err := binder.BindExpr(x.WhereExpr(), rel, types.T(types.BoolOID), env)
 		if err != nil {
 			return nil, err
 		}
@@ -114,13 +114,13 @@ func KeyDigest(secret []byte, values types.Row) types.Value {
 }
 
 // MissingValues are the values that rows older than a column have in it.
-func MissingValues(ctx context.Context, rel *catalog.Relation, env plan.Env) (types.Row, error) {
+func MissingValues(ctx context.Context, rel *catalog.Relation, env binder.Env) (types.Row, error) {
 	out := make(types.Row, len(rel.Columns))
 	for i, c := range rel.Columns {
 		if c.MissingExpr() == nil {
 			continue
 		}
-		x, err := plan.BindExpr(c.MissingExpr(), nil, c.Type, env)
+		x, err := binder.BindExpr(c.MissingExpr(), nil, c.Type, env)
 		if err != nil {
 			return nil, err
 		}
@@ -133,14 +133,14 @@ func MissingValues(ctx context.Context, rel *catalog.Relation, env plan.Env) (ty
 
 // NewConverter makes a row of a table's new definition out of one of the old: columns that came
 // since have their missing values, and those whose type has changed are computed over the old row.
-func NewConverter(ctx context.Context, old, rel *catalog.Relation, changed []plan.Conversion, env plan.Env) (func(types.Row) (types.Row, error), error) {
+func NewConverter(ctx context.Context, old, rel *catalog.Relation, changed []binder.Conversion, env binder.Env) (func(types.Row) (types.Row, error), error) {
 	missing, err := MissingValues(ctx, rel, env)
 	if err != nil {
 		return nil, err
 	}
 	values := make([]func(types.Row) (types.Value, error), len(changed))
 	for i, c := range changed {
-		x, err := plan.BindExpr(c.Expr, old, rel.Columns[c.Column-1].Type, env)
+		x, err := binder.BindExpr(c.Expr, old, rel.Columns[c.Column-1].Type, env)
 		if err != nil {
 			return nil, err
 		}
@@ -220,12 +220,12 @@ func DuplicatedKey(rel *catalog.Relation, x *Index, row types.Row) *types.Error 
 }
 
 // newDomainRule is NewRule for a check of a column's domain.
-func newDomainRule(ctx context.Context, table *catalog.Relation, c *catalog.Column, check string, env plan.Env) (func(types.Row) error, error) {
+func newDomainRule(ctx context.Context, table *catalog.Relation, c *catalog.Column, check string, env binder.Env) (func(types.Row) error, error) {
 	d, ok := env.Catalog.DomainWithCheck(c.Domain, check)
 	if !ok {
 		return nil, types.Errorf("XX001", "the domain of column %q is missing", c.Name)
 	}
-	x, err := plan.CheckDomain(d, check, env)
+	x, err := binder.CheckDomain(d, check, env)
 	if err != nil {
 		return nil, err
 	}
@@ -245,7 +245,7 @@ func newDomainRule(ctx context.Context, table *catalog.Relation, c *catalog.Colu
 // not ""; of the column's domain, if there is a column, too) puts to the rows there are: 23502 or
 // 23514 for one that breaks it. With neither it is the partition constraint. Messages have the table under the name it had when the statement
 // began.
-func NewRule(ctx context.Context, table, rel *catalog.Relation, column int16, constraint string, env plan.Env) (func(types.Row) error, error) {
+func NewRule(ctx context.Context, table, rel *catalog.Relation, column int16, constraint string, env binder.Env) (func(types.Row) error, error) {
 	if constraint == "" && column == 0 {
 		return newPartitionRule(ctx, table, rel, env)
 	}
@@ -269,7 +269,7 @@ func NewRule(ctx context.Context, table, rel *catalog.Relation, column int16, co
 			continue
 		}
 		env.Kept = true
-		x, err := plan.BindExpr(c.CheckExpr(), rel, types.T(types.BoolOID), env)
+		x, err := binder.BindExpr(c.CheckExpr(), rel, types.T(types.BoolOID), env)
 		if err != nil {
 			return nil, err
 		}

@@ -6,11 +6,11 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
-func (env *Env) openInsert(n *plan.Insert) (Rows, error) {
+func (env *Env) openInsert(n *ir.Insert) (Rows, error) {
 	into, err := env.inserter(n)
 	if err != nil {
 		return nil, err
@@ -42,7 +42,7 @@ func (env *Env) openInsert(n *plan.Insert) (Rows, error) {
 				if err := into.count(ctx, row); err != nil {
 					return err
 				}
-				return out.add(plan.SystemRow(n.Rel, row, old != nil))
+				return out.add(ir.SystemRow(n.Rel, row, old != nil))
 			})
 		})
 		return out.rows.Batches(), err
@@ -52,7 +52,7 @@ func (env *Env) openInsert(n *plan.Insert) (Rows, error) {
 // inserter writes new rows into one table.
 type inserter struct {
 	env      *Env
-	node     *plan.Insert
+	node     *ir.Insert
 	check    checker
 	inserted checker // CHECK OPTION, which does not apply to the proposed rows that ON CONFLICT discards
 	conflict Conflict
@@ -62,14 +62,14 @@ type inserter struct {
 	leaves   *leafWriters // of a partitioned table
 }
 
-func (env *Env) inserter(n *plan.Insert) (w *inserter, err error) {
+func (env *Env) inserter(n *ir.Insert) (w *inserter, err error) {
 	w = &inserter{env: env, node: n}
 	if w.leaves, err = env.leafWriters(n, n.Rel, n.Partitions); err != nil {
 		return nil, err
 	}
-	if n.OnConflict != nil && slices.ContainsFunc(n.Checks, func(c plan.Check) bool { return c.View }) {
-		if w.inserted, err = env.checkerOf(n.Rel, n.Checks, func(c plan.Check) bool { return c.View }); err == nil {
-			w.check, err = env.checkerOf(n.Rel, n.Checks, func(c plan.Check) bool { return !c.View })
+	if n.OnConflict != nil && slices.ContainsFunc(n.Checks, func(c ir.Check) bool { return c.View }) {
+		if w.inserted, err = env.checkerOf(n.Rel, n.Checks, func(c ir.Check) bool { return c.View }); err == nil {
+			w.check, err = env.checkerOf(n.Rel, n.Checks, func(c ir.Check) bool { return !c.View })
 		}
 	} else {
 		w.check, err = env.checker(n.Rel, n.Checks)
@@ -186,7 +186,7 @@ var errUpsertMoves = types.Errorf("0A000", "invalid ON UPDATE specification").
 	WithDetail("The result tuple would appear in a different partition than the original tuple.")
 
 // conflict makes the decision of ON CONFLICT DO UPDATE; nil for the other forms.
-func (env *Env) conflict(n *plan.Insert) (Conflict, *updates, error) {
+func (env *Env) conflict(n *ir.Insert) (Conflict, *updates, error) {
 	o := n.OnConflict
 	if o == nil || !o.DoUpdate {
 		return nil, nil, nil
@@ -205,7 +205,7 @@ func (env *Env) conflict(n *plan.Insert) (Conflict, *updates, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	bounds, err := env.checkerOf(n.Rel, o.Checks, func(c plan.Check) bool { return c.Partition })
+	bounds, err := env.checkerOf(n.Rel, o.Checks, func(c ir.Check) bool { return c.Partition })
 	if err != nil {
 		return nil, nil, err
 	}
@@ -217,7 +217,7 @@ func (env *Env) conflict(n *plan.Insert) (Conflict, *updates, error) {
 	if done.watch, err = env.watcher(o.Watches, triggers); err != nil {
 		return nil, nil, err
 	}
-	width, noted := len(n.Rel.Columns), len(n.Watches) > 0 || len(o.Watches) > 0 || n.ReadsXmax() || plan.TriggersOf(n) != nil || n.Rel.Partition != nil
+	width, noted := len(n.Rel.Columns), len(n.Watches) > 0 || len(o.Watches) > 0 || n.ReadsXmax() || ir.TriggersOf(n) != nil || n.Rel.Partition != nil
 	return func(existing, proposed types.Row, own bool) (types.Row, error) {
 		if own {
 			return nil, types.Errorf("21000", "ON CONFLICT DO UPDATE command cannot affect row a second time").

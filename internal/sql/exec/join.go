@@ -4,14 +4,14 @@ import (
 	"context"
 	"math"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
 // joiner is what the three ways to join share.
 type joiner struct {
 	env         *Env
-	n           *plan.Join
+	n           *ir.Join
 	cond        evaluator // over left ++ right, nil for none
 	leftWidth   int
 	rightWidth  int
@@ -23,7 +23,7 @@ type joiner struct {
 	shared      *rejoin // nil unless earlier runs of the join may help
 }
 
-func (env *Env) joiner(n *plan.Join) (*joiner, error) {
+func (env *Env) joiner(n *ir.Join) (*joiner, error) {
 	j := &joiner{env: env, n: n, leftWidth: len(n.Left.Cols()), rightWidth: len(n.Right.Cols()), ahead: account{l: env.run.ledger}}
 	j.buffer = make(types.Row, j.leftWidth+j.rightWidth)
 	var err error
@@ -46,7 +46,7 @@ func (env *Env) joiner(n *plan.Join) (*joiner, error) {
 	return j, nil
 }
 
-func (env *Env) openJoin(n *plan.Join) (Rows, error) {
+func (env *Env) openJoin(n *ir.Join) (Rows, error) {
 	j, err := env.joiner(n)
 	if err != nil {
 		return nil, err
@@ -148,7 +148,7 @@ func (s *seeker) begin(ctx context.Context) (Rows, error) {
 	return s.hashRight(ctx, &chain{inputs: []Rows{read, s.from}}, nil)
 }
 
-// lookups returns the number of left rows that count against plan.Join.Probes.
+// lookups returns the number of left rows that count against ir.Join.Probes.
 func (s *seeker) lookups() int {
 	switch {
 	case s.shared == nil || s.n.Probes == math.MaxInt32:
@@ -173,7 +173,7 @@ func (s *seeker) look(ctx context.Context, left []types.Row) (Rows, error) {
 
 // lookUp joins left rows with what the join's Probe finds for them.
 func (j *joiner) lookUp(ctx context.Context, left []types.Row) (Rows, error) {
-	if _, remote := j.n.Probe.(*plan.Gather); remote || j.n.Batched {
+	if _, remote := j.n.Probe.(*ir.Gather); remote || j.n.Batched {
 		return j.partners(ctx, left)
 	}
 	if rows := j.byPrimaryKey(left); rows != nil {
@@ -271,19 +271,19 @@ func (j *joiner) probe(l types.Row, candidates []types.Row, emit func(types.Row)
 }
 
 // decidedByOne reports whether the first match of a left row is enough.
-func (j *joiner) decidedByOne() bool { return j.n.Kind == plan.SemiJoin || j.n.Kind == plan.AntiJoin }
+func (j *joiner) decidedByOne() bool { return j.n.Kind == ir.SemiJoin || j.n.Kind == ir.AntiJoin }
 
 // keepsUnmatched reports whether a left row without a match appears in the result.
 func (j *joiner) keepsUnmatched() bool {
-	return j.n.Kind == plan.LeftJoin || j.n.Kind == plan.FullJoin || j.n.Kind == plan.AntiJoin
+	return j.n.Kind == ir.LeftJoin || j.n.Kind == ir.FullJoin || j.n.Kind == ir.AntiJoin
 }
 
 // finish emits what the join returns for a left row apart from its pairs.
 func (j *joiner) finish(l types.Row, found bool, emit func(types.Row)) {
 	switch {
-	case j.n.Kind == plan.SemiJoin && found, j.n.Kind == plan.AntiJoin && !found:
+	case j.n.Kind == ir.SemiJoin && found, j.n.Kind == ir.AntiJoin && !found:
 		emit(l)
-	case !found && (j.n.Kind == plan.LeftJoin || j.n.Kind == plan.FullJoin):
+	case !found && (j.n.Kind == ir.LeftJoin || j.n.Kind == ir.FullJoin):
 		emit(j.pair(l, nil))
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql/catalog"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -23,7 +23,7 @@ type KeyRange struct{ Lo, Hi []byte }
 
 // KeyPrefixes enumerates the combinations of an access path's equalities, in order of their
 // keys. Values of an IN list give one each; NULLs match nothing.
-func KeyPrefixes(ctx context.Context, env *Env, a *plan.Access) ([]KeyPrefix, error) {
+func KeyPrefixes(ctx context.Context, env *Env, a *ir.Access) ([]KeyPrefix, error) {
 	keys, _, err := KeyCombinations(ctx, env, a.Prefix, math.MaxInt)
 	if err != nil {
 		return nil, err
@@ -44,7 +44,7 @@ func KeyPrefixes(ctx context.Context, env *Env, a *plan.Access) ([]KeyPrefix, er
 // KeyCombinations returns the combinations of values that some key conditions allow, in no order and
 // perhaps repeated. Conditions from one list of rows give one for each row. ok is false if there would
 // be more than most.
-func KeyCombinations(ctx context.Context, env *Env, conds []plan.KeyCond, most int) (keys [][]types.Value, ok bool, err error) {
+func KeyCombinations(ctx context.Context, env *Env, conds []ir.KeyCond, most int) (keys [][]types.Value, ok bool, err error) {
 	keys = [][]types.Value{make([]types.Value, len(conds))}
 	for i := range conds {
 		columns := listColumns(conds, i)
@@ -79,7 +79,7 @@ func KeyCombinations(ctx context.Context, env *Env, conds []plan.KeyCond, most i
 
 // listColumns returns the positions of the conditions that come from the same list of rows as the i-th,
 // or nil if that is the only one.
-func listColumns(conds []plan.KeyCond, i int) (columns []int) {
+func listColumns(conds []ir.KeyCond, i int) (columns []int) {
 	for j := 0; conds[i].List != nil && j < len(conds); j++ {
 		if conds[j].List == conds[i].List {
 			columns = append(columns, j)
@@ -92,7 +92,7 @@ func listColumns(conds []plan.KeyCond, i int) (columns []int) {
 }
 
 // listRows evaluates some columns of a list of rows, row after row. It leaves out rows with a NULL.
-func listRows(ctx context.Context, env *Env, conds []plan.KeyCond, columns []int) (out []types.Value, err error) {
+func listRows(ctx context.Context, env *Env, conds []ir.KeyCond, columns []int) (out []types.Value, err error) {
 	for row := range conds[columns[0]].Picks {
 		start := len(out)
 		for _, column := range columns {
@@ -111,7 +111,7 @@ func listRows(ctx context.Context, env *Env, conds []plan.KeyCond, columns []int
 }
 
 // condValues evaluates the values that a key column may have; an equality never matches NULL.
-func condValues(ctx context.Context, env *Env, cond plan.KeyCond) ([]types.Value, error) {
+func condValues(ctx context.Context, env *Env, cond ir.KeyCond) ([]types.Value, error) {
 	if cond.Null {
 		return []types.Value{types.Null}, nil
 	}
@@ -143,7 +143,7 @@ func condValues(ctx context.Context, env *Env, cond plan.KeyCond) ([]types.Value
 // Bounded applies an access path's range on the column after the prefix; ok is false when
 // a bound is NULL or nothing can lie in it. The order of a descending key column turns the
 // ends around.
-func Bounded(ctx context.Context, env *Env, a *plan.Access, prefix []byte) (r KeyRange, ok bool, err error) {
+func Bounded(ctx context.Context, env *Env, a *ir.Access, prefix []byte) (r KeyRange, ok bool, err error) {
 	r = KeyRange{Lo: prefix, Hi: PrefixEnd(prefix)}
 	if a.Like != nil {
 		if a, err = withPattern(ctx, env, a); a == nil || err != nil {
@@ -154,7 +154,7 @@ func Bounded(ctx context.Context, env *Env, a *plan.Access, prefix []byte) (r Ke
 		return r, true, nil
 	}
 	k := a.Index.Keys[len(a.Prefix)]
-	for _, b := range []*plan.Bound{a.Low, a.High} {
+	for _, b := range []*ir.Bound{a.Low, a.High} {
 		if b == nil {
 			continue
 		}
@@ -176,18 +176,18 @@ func Bounded(ctx context.Context, env *Env, a *plan.Access, prefix []byte) (r Ke
 }
 
 // withPattern gives an access path with the range of its pattern, nil for a pattern that is NULL.
-func withPattern(ctx context.Context, env *Env, a *plan.Access) (*plan.Access, error) {
+func withPattern(ctx context.Context, env *Env, a *ir.Access) (*ir.Access, error) {
 	v, err := EvalConst(ctx, a.Like.Args[1], env)
 	if err != nil || v.IsNull() {
 		return nil, err
 	}
 	c := *a
-	low, high := plan.LikeRange(v.AsText())
-	bound := func(text string, inclusive bool) *plan.Bound {
+	low, high := ir.LikeRange(v.AsText())
+	bound := func(text string, inclusive bool) *ir.Bound {
 		if text == "" {
 			return nil
 		}
-		return &plan.Bound{Value: &plan.Const{Value: types.Text(text), Typ: types.T(types.TextOID)}, Inclusive: inclusive}
+		return &ir.Bound{Value: &ir.Const{Value: types.Text(text), Typ: types.T(types.TextOID)}, Inclusive: inclusive}
 	}
 	c.Like, c.Low, c.High = nil, bound(low, true), bound(high, false)
 	return &c, nil
@@ -195,7 +195,7 @@ func withPattern(ctx context.Context, env *Env, a *plan.Access) (*plan.Access, e
 
 // Narrows tells whether an access path leaves rows out: a pattern that begins with a wildcard
 // does not.
-func Narrows(ctx context.Context, env *Env, a *plan.Access) (bool, error) {
+func Narrows(ctx context.Context, env *Env, a *ir.Access) (bool, error) {
 	if a.Like == nil || len(a.Prefix) > 0 {
 		return true, nil
 	}

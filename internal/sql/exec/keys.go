@@ -1,7 +1,7 @@
 package exec
 
 import (
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -16,7 +16,7 @@ type KeyLog struct {
 	// Keep says that the statement runs in several parts, as COPY does.
 	Keep bool
 	// Added are foreign keys that a definition has made, which the rows there are must keep.
-	Added []plan.ForeignRef
+	Added []ir.ForeignRef
 	// Online are indexes that a definition leaves to be filled once it is committed, while
 	// others write.
 	Online []types.OID
@@ -29,8 +29,8 @@ type KeyLog struct {
 
 // KeyEntry is what happened to the keys of one foreign key.
 type KeyEntry struct {
-	*plan.ForeignKey
-	Side    plan.Side
+	*ir.ForeignKey
+	Side    ir.Side
 	Changes []KeyChange
 
 	seen map[string]struct{}
@@ -42,7 +42,7 @@ type KeyChange struct{ Old, New types.Row }
 
 type watchKey struct {
 	constraint types.OID
-	side       plan.Side
+	side       ir.Side
 }
 
 // reset forgets what a run that is repeated has done.
@@ -53,7 +53,7 @@ func (l *KeyLog) reset() {
 }
 
 // entry finds the collection of a foreign key's side, in the order in which they are asked for.
-func (l *KeyLog) entry(w *plan.Watch) *KeyEntry {
+func (l *KeyLog) entry(w *ir.Watch) *KeyEntry {
 	key := watchKey{w.OID, w.Side}
 	e := l.byWatch[key]
 	if e == nil {
@@ -75,14 +75,14 @@ type watcher struct {
 }
 
 type watchedKey struct {
-	*plan.Watch
+	*ir.Watch
 	entry *KeyEntry
 	exprs []evaluator
 }
 
 // watcher makes the notes for a writing node; nil when there is nothing to note, or nobody
 // who reads it.
-func (env *Env) watcher(list []*plan.Watch, triggers *rowTriggers) (*watcher, error) {
+func (env *Env) watcher(list []*ir.Watch, triggers *rowTriggers) (*watcher, error) {
 	if env.Log == nil || len(list) == 0 && triggers == nil {
 		return nil, nil
 	}
@@ -99,7 +99,7 @@ func (env *Env) watcher(list []*plan.Watch, triggers *rowTriggers) (*watcher, er
 }
 
 // NewKeys returns the entries that some rows of an INSERT will add to the log.
-func (env *Env) NewKeys(n *plan.Insert, rows []types.Row) ([]*KeyEntry, error) {
+func (env *Env) NewKeys(n *ir.Insert, rows []types.Row) ([]*KeyEntry, error) {
 	ahead := *env
 	ahead.Log = &KeyLog{}
 	w, err := ahead.watcher(n.Watches, nil)
@@ -112,7 +112,7 @@ func (env *Env) NewKeys(n *plan.Insert, rows []types.Row) ([]*KeyEntry, error) {
 // MissingParent is the error of a source that checks a foreign key together with its write. The session
 // words it, because only the session knows whether the user may see the key.
 type MissingParent struct {
-	*plan.ForeignKey
+	*ir.ForeignKey
 	Key types.Row
 }
 
@@ -147,7 +147,7 @@ func (k *watchedKey) changed(env *Env, old, fresh types.Row) error {
 	}
 	c := KeyChange{Old: before, New: after}
 	gone := before
-	if k.Side == plan.ChildSide {
+	if k.Side == ir.ChildSide {
 		if gone = after; gone == nil {
 			return nil
 		}
@@ -159,7 +159,7 @@ func (k *watchedKey) changed(env *Env, old, fresh types.Row) error {
 		return nil
 	}
 	id := string(KeyID(gone))
-	if _, twice := k.entry.seen[id]; twice && k.Side == plan.ChildSide {
+	if _, twice := k.entry.seen[id]; twice && k.Side == ir.ChildSide {
 		return nil
 	}
 	k.entry.seen[id] = struct{}{}
@@ -189,7 +189,7 @@ func (k *watchedKey) counts(key types.Row) (bool, error) {
 }
 
 // MixedNulls is 23503 for a key that is NULL in part, which MATCH FULL does not allow.
-func MixedNulls(k *plan.ForeignKey) error {
+func MixedNulls(k *ir.ForeignKey) error {
 	e := types.Errorf("23503", "insert or update on table %q violates foreign key constraint %q", k.Child.Name, k.Name).
 		WithDetail("MATCH FULL does not allow mixing of null and nonnull key values.")
 	e.Schema, e.Table, e.Constraint = k.Child.Schema, k.Child.Name, k.Name

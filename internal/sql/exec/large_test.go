@@ -9,7 +9,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -29,12 +29,12 @@ func (w *weighing) weigh(rows []types.Row) {
 	w.calls++
 }
 
-func (w *weighing) Insert(ctx context.Context, env *exec.Env, n *plan.Insert, rows []types.Row, c exec.Conflict) ([]types.Row, error) {
+func (w *weighing) Insert(ctx context.Context, env *exec.Env, n *ir.Insert, rows []types.Row, c exec.Conflict) ([]types.Row, error) {
 	w.weigh(rows)
 	return w.database.Insert(ctx, env, n, rows, c)
 }
 
-func (w *weighing) Update(ctx context.Context, env *exec.Env, n *plan.Update, changes []exec.Change) ([]bool, error) {
+func (w *weighing) Update(ctx context.Context, env *exec.Env, n *ir.Update, changes []exec.Change) ([]bool, error) {
 	rows := make([]types.Row, len(changes))
 	for i, c := range changes {
 		rows[i] = c.New

@@ -3,7 +3,7 @@ package exec
 import (
 	"context"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -17,7 +17,7 @@ func (j *joiner) lateral(left Rows) (Rows, error) {
 }
 
 // repeat runs a plan for each left row, with args over it as the frame.
-func (j *joiner) repeat(left Rows, right plan.Node, args []evaluator) Rows {
+func (j *joiner) repeat(left Rows, right ir.Node, args []evaluator) Rows {
 	f := &frames{env: j.env, args: args, left: cursor{rows: left}, sight: j.env.foresight(right, true)}
 	pause := func() bool { return j.n.First > 0 && len(f.ready) == 0 && len(f.left.batch) == 0 }
 	f.paced = j.n.First > 0
@@ -30,9 +30,9 @@ func (j *joiner) repeat(left Rows, right plan.Node, args []evaluator) Rows {
 		if err != nil {
 			return false, err
 		}
-		if j.n.Kind == plan.SemiJoin || j.n.Kind == plan.AntiJoin {
+		if j.n.Kind == ir.SemiJoin || j.n.Kind == ir.AntiJoin {
 			found, err := j.anyMatch(ctx, l.row, rows)
-			if err == nil && found == (j.n.Kind == plan.SemiJoin) {
+			if err == nil && found == (j.n.Kind == ir.SemiJoin) {
 				emit(l.row)
 			}
 			return false, closing(err, rows)

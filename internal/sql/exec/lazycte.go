@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -16,7 +16,7 @@ type lazyCTE struct {
 }
 
 // lazyCTE returns the only computation of an expression.
-func (env *Env) lazyCTE(c *plan.CTE) (*lazyCTE, error) {
+func (env *Env) lazyCTE(c *ir.CTE) (*lazyCTE, error) {
 	for f := env.ctes; f != nil; f = f.up {
 		if _, ok := f.rows[c]; !ok {
 			continue
@@ -29,7 +29,7 @@ func (env *Env) lazyCTE(c *plan.CTE) (*lazyCTE, error) {
 			return nil, err
 		}
 		if f.lazy == nil {
-			f.lazy = make(map[*plan.CTE]*lazyCTE)
+			f.lazy = make(map[*ir.CTE]*lazyCTE)
 		}
 		f.lazy[c] = &lazyCTE{in: in, all: env.run.ledger.newSpool()}
 		return f.lazy[c], nil

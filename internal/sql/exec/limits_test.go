@@ -8,7 +8,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -227,7 +227,7 @@ type counting struct {
 	given int
 }
 
-func (c *counting) Scan(ctx context.Context, env *exec.Env, s *plan.Scan) (exec.Rows, error) {
+func (c *counting) Scan(ctx context.Context, env *exec.Env, s *ir.Scan) (exec.Rows, error) {
 	found, err := c.database.Scan(ctx, env, s)
 	if err != nil {
 		return nil, err

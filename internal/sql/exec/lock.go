@@ -4,7 +4,7 @@ import (
 	"context"
 	"io"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -15,17 +15,17 @@ const lockBatchMax = 1024
 // wanted, so that it needs few round trips and locks no row beyond the limit.
 type firstLocked struct {
 	env     *Env
-	n       *plan.Lock
+	n       *ir.Lock
 	wanted  int64 // rows still to return; negative for all
 	in      cursor
 	read    int64 // rows of in
-	refills []plan.Refill
+	refills []ir.Refill
 	seen    map[string]struct{} // keys of the candidates of all inputs but the last
 	last    types.Row           // candidate
 	key     []byte
 }
 
-func (env *Env) openFirstLocked(n *plan.Lock, wanted int64) (Rows, error) {
+func (env *Env) openFirstLocked(n *ir.Lock, wanted int64) (Rows, error) {
 	in, err := env.open(n.Input)
 	if err != nil {
 		return nil, err

@@ -8,7 +8,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -18,20 +18,20 @@ type breaking struct{ *database }
 
 var errClosed = types.Errorf("08006", "connection lost: %w", io.EOF)
 
-func (b breaking) Scan(ctx context.Context, env *exec.Env, s *plan.Scan) (exec.Rows, error) {
+func (b breaking) Scan(ctx context.Context, env *exec.Env, s *ir.Scan) (exec.Rows, error) {
 	rows, err := b.database.Scan(ctx, env, s)
 	return &broken{Rows: rows}, err
 }
 
-func (b breaking) Insert(context.Context, *exec.Env, *plan.Insert, []types.Row, exec.Conflict) ([]types.Row, error) {
+func (b breaking) Insert(context.Context, *exec.Env, *ir.Insert, []types.Row, exec.Conflict) ([]types.Row, error) {
 	return nil, errClosed
 }
 
-func (b breaking) Update(context.Context, *exec.Env, *plan.Update, []exec.Change) ([]bool, error) {
+func (b breaking) Update(context.Context, *exec.Env, *ir.Update, []exec.Change) ([]bool, error) {
 	return nil, errClosed
 }
 
-func (b breaking) Delete(context.Context, *exec.Env, *plan.Delete, []exec.Change) ([]bool, error) {
+func (b breaking) Delete(context.Context, *exec.Env, *ir.Delete, []exec.Change) ([]bool, error) {
 	return nil, errClosed
 }
 

@@ -8,9 +8,11 @@ import (
 	"testing"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
@@ -76,8 +78,8 @@ func (d *database) viewColumns(q *sql.Select) []catalog.Column {
 	return cols
 }
 
-func (d *database) env() plan.Env {
-	return plan.Env{Catalog: d.catalog, SearchPath: []string{"public"}, Builtin: &builtin.Context{User: "postgres", Database: "test"}}
+func (d *database) env() binder.Env {
+	return binder.Env{Catalog: d.catalog, SearchPath: []string{"public"}, Builtin: &builtin.Context{User: "postgres", Database: "test"}}
 }
 
 // relationOf makes the catalog entry of CREATE TABLE: columns, defaults, keys, checks,
@@ -85,7 +87,7 @@ func (d *database) env() plan.Env {
 func relationOf(edit *catalog.Edit, s *sql.CreateTable) (*catalog.Relation, error) {
 	rel := &catalog.Relation{OID: edit.NextOID(), Schema: "public", Name: s.Name[len(s.Name)-1], Kind: catalog.KindTable}
 	for i, def := range s.Columns {
-		typ, err := plan.ResolveType(def.Type, nil, nil)
+		typ, err := binder.ResolveType(def.Type, nil, nil)
 		if err != nil {
 			return nil, err
 		}
@@ -166,7 +168,7 @@ func place(rel *catalog.Relation, options []sql.Option) {
 	}
 }
 
-func (d *database) Scan(ctx context.Context, env *exec.Env, s *plan.Scan) (exec.Rows, error) {
+func (d *database) Scan(ctx context.Context, env *exec.Env, s *ir.Scan) (exec.Rows, error) {
 	keep, err := exec.CompileFilter(ctx, s.Filter, env)
 	if err != nil {
 		return nil, err
@@ -176,9 +178,9 @@ func (d *database) Scan(ctx context.Context, env *exec.Env, s *plan.Scan) (exec.
 		r := make(types.Row, len(s.Attrs))
 		for i, attr := range s.Attrs {
 			switch attr {
-			case plan.AttrTableOID:
+			case ir.AttrTableOID:
 				r[i] = types.Int(int64(s.Rel.OID))
-			case plan.AttrSlot:
+			case ir.AttrSlot:
 				r[i] = types.Int(7)
 			default:
 				r[i] = row[attr]
@@ -195,7 +197,7 @@ func (d *database) Scan(ctx context.Context, env *exec.Env, s *plan.Scan) (exec.
 	return exec.SliceRows(out), nil
 }
 
-func (d *database) Gather(context.Context, *exec.Env, *plan.Gather) (exec.Rows, error) {
+func (d *database) Gather(context.Context, *exec.Env, *ir.Gather) (exec.Rows, error) {
 	return nil, types.Errorf("XX000", "no shards here")
 }
 
@@ -230,7 +232,7 @@ func (t *table) duplicate(x *catalog.Index, row types.Row) error {
 		WithDetail("Key (%s)=(%s) already exists.", strings.Join(names, ", "), strings.Join(values, ", "))
 }
 
-func (d *database) Insert(_ context.Context, _ *exec.Env, n *plan.Insert, rows []types.Row, conflict exec.Conflict) ([]types.Row, error) {
+func (d *database) Insert(_ context.Context, _ *exec.Env, n *ir.Insert, rows []types.Row, conflict exec.Conflict) ([]types.Row, error) {
 	t := d.tables[n.Rel.OID]
 	out := make([]types.Row, len(rows))
 	for i, row := range rows {
@@ -270,11 +272,11 @@ func (d *database) Insert(_ context.Context, _ *exec.Env, n *plan.Insert, rows [
 // find gives the place of a row by its primary key, -1 if it is gone.
 func (t *table) find(row types.Row) int {
 	return slices.IndexFunc(t.rows, func(r types.Row) bool {
-		return !slices.ContainsFunc(plan.KeyPositions(t.rel), func(i int) bool { return !types.Equal(r[i], row[i]) })
+		return !slices.ContainsFunc(ir.KeyPositions(t.rel), func(i int) bool { return !types.Equal(r[i], row[i]) })
 	})
 }
 
-func (d *database) Update(_ context.Context, _ *exec.Env, n *plan.Update, changes []exec.Change) ([]bool, error) {
+func (d *database) Update(_ context.Context, _ *exec.Env, n *ir.Update, changes []exec.Change) ([]bool, error) {
 	t := d.tables[n.Rel.OID]
 	done := make([]bool, len(changes))
 	for i, c := range changes {
@@ -290,7 +292,7 @@ func (d *database) Update(_ context.Context, _ *exec.Env, n *plan.Update, change
 	return done, nil
 }
 
-func (d *database) Delete(_ context.Context, _ *exec.Env, n *plan.Delete, changes []exec.Change) ([]bool, error) {
+func (d *database) Delete(_ context.Context, _ *exec.Env, n *ir.Delete, changes []exec.Change) ([]bool, error) {
 	t := d.tables[n.Rel.OID]
 	done := make([]bool, len(changes))
 	for i, c := range changes {
@@ -301,12 +303,12 @@ func (d *database) Delete(_ context.Context, _ *exec.Env, n *plan.Delete, change
 	return done, nil
 }
 
-func (d *database) Lock(_ context.Context, _ *exec.Env, n *plan.Lock, rows []types.Row) ([]types.Row, error) {
+func (d *database) Lock(_ context.Context, _ *exec.Env, n *ir.Lock, rows []types.Row) ([]types.Row, error) {
 	for _, target := range n.Targets {
 		t := d.tables[target.Rel.OID]
 		for _, row := range rows {
 			whole := make(types.Row, len(t.rel.Columns))
-			for i, at := range plan.KeyPositions(t.rel) {
+			for i, at := range ir.KeyPositions(t.rel) {
 				whole[at] = row[target.Key[i]]
 			}
 			if t.find(whole) < 0 {

@@ -3,12 +3,12 @@ package exec
 import (
 	"context"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
 // open starts a plan node in this environment.
-func (env *Env) open(n plan.Node) (Rows, error) {
+func (env *Env) open(n ir.Node) (Rows, error) {
 	if env.Actuals != nil {
 		return env.timed(n, func() (Rows, error) { return env.openNode(n) })
 	}
@@ -19,80 +19,80 @@ func (env *Env) open(n plan.Node) (Rows, error) {
 	return rows, err
 }
 
-func (env *Env) openNode(n plan.Node) (Rows, error) {
+func (env *Env) openNode(n ir.Node) (Rows, error) {
 	if in := presortedInput(n); in != nil {
 		return env.openSegmented(n, in)
 	}
 	return env.openOperator(n)
 }
 
-func (env *Env) openOperator(n plan.Node) (Rows, error) {
+func (env *Env) openOperator(n ir.Node) (Rows, error) {
 	switch n := n.(type) {
-	case *plan.Values:
+	case *ir.Values:
 		return env.openValues(n)
-	case *plan.Scan:
+	case *ir.Scan:
 		return env.openScan(n)
-	case *plan.Gather:
+	case *ir.Gather:
 		return env.openGather(n)
-	case *plan.FuncScan:
+	case *ir.FuncScan:
 		return env.openFuncScan(n)
-	case *plan.With:
+	case *ir.With:
 		return env.openWith(n)
-	case *plan.InitPlans:
+	case *ir.InitPlans:
 		env.run.inits = n.Plans
 		return env.open(n.Body)
-	case *plan.CTEScan:
+	case *ir.CTEScan:
 		return env.openCTE(n)
-	case *plan.WorkScan:
+	case *ir.WorkScan:
 		return env.openWork(n)
-	case *plan.Filter:
+	case *ir.Filter:
 		return env.openFilter(n)
-	case *plan.Project:
+	case *ir.Project:
 		return env.openProject(n)
-	case *plan.ProjectSet:
+	case *ir.ProjectSet:
 		return env.openProjectSet(n)
-	case *plan.Sort:
+	case *ir.Sort:
 		return env.openSort(n)
-	case *plan.Widen:
+	case *ir.Widen:
 		return env.openWiden(n)
-	case *plan.Pages:
+	case *ir.Pages:
 		return env.openPages(n), nil
-	case *plan.Broadcast:
+	case *ir.Broadcast:
 		return env.openBroadcast(n), nil
-	case *plan.Presorted:
+	case *ir.Presorted:
 		return env.openPresorted(n)
-	case *plan.Limit:
+	case *ir.Limit:
 		return env.openLimit(n)
-	case *plan.Aggregate:
+	case *ir.Aggregate:
 		return env.openCounting(n)
-	case *plan.Distinct:
+	case *ir.Distinct:
 		return env.openDistinct(n)
-	case *plan.WindowAgg:
+	case *ir.WindowAgg:
 		return env.openWindow(n)
-	case *plan.Join:
+	case *ir.Join:
 		return env.openJoin(n)
-	case *plan.SetOp:
+	case *ir.SetOp:
 		return env.openSetOp(n)
 	}
 	return env.openWrite(n)
 }
 
 // openWrite starts the nodes that write or lock.
-func (env *Env) openWrite(n plan.Node) (Rows, error) {
+func (env *Env) openWrite(n ir.Node) (Rows, error) {
 	switch n := n.(type) {
-	case *plan.Lock:
+	case *ir.Lock:
 		return env.openLock(n, false)
-	case *plan.Insert:
+	case *ir.Insert:
 		return env.openInsert(n)
-	case *plan.Update, *plan.Delete:
+	case *ir.Update, *ir.Delete:
 		return env.openChange(n)
-	case *plan.Merge:
+	case *ir.Merge:
 		return env.openMerge(n)
 	}
 	return nil, types.Errorf("XX000", "no operator for plan node %T", n)
 }
 
-func (env *Env) openValues(n *plan.Values) (Rows, error) {
+func (env *Env) openValues(n *ir.Values) (Rows, error) {
 	if n.Given != nil {
 		return sliceRows(n.Given), nil
 	}
@@ -140,10 +140,10 @@ func (env *Env) openValues(n *plan.Values) (Rows, error) {
 }
 
 // constants gives a row of constants alone; nil for another.
-func constants(list []plan.Expr) types.Row {
+func constants(list []ir.Expr) types.Row {
 	row := make(types.Row, len(list))
 	for i, e := range list {
-		c, ok := e.(*plan.Const)
+		c, ok := e.(*ir.Const)
 		if !ok {
 			return nil
 		}
@@ -171,7 +171,7 @@ func evalInto(out types.Row, env *Env, list []evaluator, in types.Row) (err erro
 	return nil
 }
 
-func (env *Env) openFilter(n *plan.Filter) (Rows, error) {
+func (env *Env) openFilter(n *ir.Filter) (Rows, error) {
 	cond, err := env.compile(n.Cond)
 	if err != nil {
 		return nil, err
@@ -199,7 +199,7 @@ func (env *Env) openFilter(n *plan.Filter) (Rows, error) {
 }
 
 // openLimit passes Count rows after Offset, and the ties of the last.
-func (env *Env) openLimit(n *plan.Limit) (Rows, error) {
+func (env *Env) openLimit(n *ir.Limit) (Rows, error) {
 	skip, err := env.rowCount(n.Offset, "OFFSET", "2201X", 0)
 	if err != nil {
 		return nil, err
@@ -225,8 +225,8 @@ func (env *Env) openLimit(n *plan.Limit) (Rows, error) {
 }
 
 // openLimited opens the input of a LIMIT: no row beyond the limit is locked.
-func (env *Env) openLimited(n plan.Node, skip, count int64) (Rows, error) {
-	lock, ok := n.(*plan.Lock)
+func (env *Env) openLimited(n ir.Node, skip, count int64) (Rows, error) {
+	lock, ok := n.(*ir.Lock)
 	switch {
 	case !ok:
 		return env.open(n)
@@ -239,7 +239,7 @@ func (env *Env) openLimited(n plan.Node, skip, count int64) (Rows, error) {
 }
 
 // rowCount evaluates an argument of LIMIT or OFFSET; NULL and absence mean none.
-func (env *Env) rowCount(e plan.Expr, what, code string, none int64) (int64, error) {
+func (env *Env) rowCount(e ir.Expr, what, code string, none int64) (int64, error) {
 	if e == nil {
 		return none, nil
 	}

@@ -3,19 +3,19 @@ package exec
 import (
 	"context"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
 // generated reports whether a plan's rows come from set-returning functions, such as unnest, and
 // from no table.
-func generated(n plan.Node) bool {
+func generated(n ir.Node) bool {
 	switch n := n.(type) {
-	case *plan.Project:
+	case *ir.Project:
 		return generated(n.Input)
-	case *plan.ProjectSet:
+	case *ir.ProjectSet:
 		return OneBatch(n.Input) || generated(n.Input)
-	case *plan.FuncScan:
+	case *ir.FuncScan:
 		return true
 	}
 	return false

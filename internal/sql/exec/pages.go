@@ -4,15 +4,15 @@ import (
 	"context"
 	"errors"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
-// pagedRows runs the pages of a plan.Pages in turn. Each page starts again from the first row. Rows
+// pagedRows runs the pages of a ir.Pages in turn. Each page starts again from the first row. Rows
 // before the last key that was returned are skipped, and so are those of its peers that were returned.
 type pagedRows struct {
 	env   *Env
-	n     *plan.Pages
+	n     *ir.Pages
 	typs  []types.Type
 	page  int
 	in    cursor // its rows are nil between two pages
@@ -29,10 +29,10 @@ type pagedRows struct {
 	out     []types.Row
 }
 
-// errOverQuota passes from a join that has read its plan.Join.Quota to the Pages above it.
+// errOverQuota passes from a join that has read its ir.Join.Quota to the Pages above it.
 var errOverQuota = errors.New("a join has exceeded its quota")
 
-func (env *Env) openPages(n *plan.Pages) Rows {
+func (env *Env) openPages(n *ir.Pages) Rows {
 	p := &pagedRows{env: env, n: n, mem: account{l: env.run.ledger}}
 	for _, c := range n.Cols() {
 		p.typs = append(p.typs, c.Type)
@@ -146,7 +146,7 @@ func (p *pagedRows) Close() error {
 }
 
 // openMergeAppend merges the sorted inputs of a UNION ALL. A chain of unions shares one heap.
-func (env *Env) openMergeAppend(n *plan.SetOp) (Rows, error) {
+func (env *Env) openMergeAppend(n *ir.SetOp) (Rows, error) {
 	by, err := env.sorter(n.Order)
 	if err != nil {
 		return nil, err
@@ -165,8 +165,8 @@ func (env *Env) openMergeAppend(n *plan.SetOp) (Rows, error) {
 	return m, nil
 }
 
-func (env *Env) mergeInputs(n *plan.SetOp, keys int, out []plan.Node) []plan.Node {
-	if left, ok := n.Left.(*plan.SetOp); ok && len(left.Order) >= keys && env.Actuals == nil {
+func (env *Env) mergeInputs(n *ir.SetOp, keys int, out []ir.Node) []ir.Node {
+	if left, ok := n.Left.(*ir.SetOp); ok && len(left.Order) >= keys && env.Actuals == nil {
 		return append(env.mergeInputs(left, keys, out), n.Right)
 	}
 	return append(out, n.Left, n.Right)

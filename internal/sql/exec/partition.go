@@ -5,7 +5,9 @@ import (
 	"context"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
@@ -13,12 +15,12 @@ import (
 // tupleRouter finds the leaves of a partitioned table's rows.
 type tupleRouter struct {
 	env        *Env
-	partitions *plan.Partitions
-	keys       map[*plan.Expr][]evaluator // by the address of a level's key
+	partitions *ir.Partitions
+	keys       map[*ir.Expr][]evaluator // by the address of a level's key
 }
 
-func (r *tupleRouter) route(row types.Row) (*plan.Leaf, error) {
-	return r.partitions.Route(func(key []plan.Expr) (_ []types.Value, err error) {
+func (r *tupleRouter) route(row types.Row) (*ir.Leaf, error) {
+	return r.partitions.Route(func(key []ir.Expr) (_ []types.Value, err error) {
 		compiled := r.keys[&key[0]]
 		if compiled == nil {
 			if compiled, err = r.env.compileAll(key); err != nil {
@@ -31,7 +33,7 @@ func (r *tupleRouter) route(row types.Row) (*plan.Leaf, error) {
 }
 
 // toLeaf returns a row of the partitioned table in the layout of a leaf.
-func toLeaf(leaf *plan.Leaf, row types.Row) types.Row {
+func toLeaf(leaf *ir.Leaf, row types.Row) types.Row {
 	if row == nil {
 		return nil
 	}
@@ -45,7 +47,7 @@ func toLeaf(leaf *plan.Leaf, row types.Row) types.Row {
 }
 
 // fromLeaf is the inverse of toLeaf.
-func fromLeaf(leaf *plan.Leaf, row types.Row) types.Row {
+func fromLeaf(leaf *ir.Leaf, row types.Row) types.Row {
 	if row == nil {
 		return nil
 	}
@@ -60,7 +62,7 @@ func fromLeaf(leaf *plan.Leaf, row types.Row) types.Row {
 
 // leafGroup is the positions of a batch's rows that belong to one leaf.
 type leafGroup struct {
-	leaf      *plan.Leaf
+	leaf      *ir.Leaf
 	positions []int
 }
 
@@ -84,14 +86,14 @@ func (r *tupleRouter) group(n int, row func(int) types.Row) (groups []leafGroup,
 // leafWriters holds what one writing node on a partitioned table has prepared for its leaves.
 type leafWriters struct {
 	tupleRouter
-	node      plan.Node
+	node      ir.Node
 	inserters map[types.OID]*inserter
 	deleters  map[types.OID]*writer
 	updaters  map[types.OID]*leafUpdater
 }
 
 // leafWriters returns nil for a table that is not partitioned.
-func (env *Env) leafWriters(n plan.Node, rel *catalog.Relation, p *plan.Partitions) (*leafWriters, error) {
+func (env *Env) leafWriters(n ir.Node, rel *catalog.Relation, p *ir.Partitions) (*leafWriters, error) {
 	switch {
 	case !rel.Partitioned():
 		return nil, nil
@@ -99,7 +101,7 @@ func (env *Env) leafWriters(n plan.Node, rel *catalog.Relation, p *plan.Partitio
 		return nil, types.Errorf("XX000", "a router has sent rows for partitioned table %q", rel.Name)
 	}
 	return &leafWriters{
-		tupleRouter: tupleRouter{env, p, map[*plan.Expr][]evaluator{}}, node: n,
+		tupleRouter: tupleRouter{env, p, map[*ir.Expr][]evaluator{}}, node: n,
 		inserters: map[types.OID]*inserter{}, deleters: map[types.OID]*writer{}, updaters: map[types.OID]*leafUpdater{},
 	}, nil
 }
@@ -112,7 +114,7 @@ type LeafWrite struct {
 }
 
 // count notes a written row for the leaf's statistics.
-func (l *leafWriters) count(leaf *plan.Leaf, kind string) {
+func (l *leafWriters) count(leaf *ir.Leaf, kind string) {
 	if log := l.env.Log; log != nil {
 		log.countRouted(LeafWrite{leaf.Rel, kind}, 1)
 	}
@@ -146,7 +148,7 @@ func (l *leafWriters) insert(ctx context.Context, rows []types.Row) ([]inserted,
 				return nil, err
 			}
 			w, err := l.env.inserter(n)
-			if _, moves := l.node.(*plan.Update); err == nil && w.triggers != nil {
+			if _, moves := l.node.(*ir.Update); err == nil && w.triggers != nil {
 				w.triggers.moved = moves
 			}
 			return w, err
@@ -170,7 +172,7 @@ func (l *leafWriters) insert(ctx context.Context, rows []types.Row) ([]inserted,
 }
 
 // once returns a leaf's entry of a map, and prepares it on first use.
-func once[T any](prepared map[types.OID]*T, leaf *plan.Leaf, prepare func() (*T, error)) (x *T, err error) {
+func once[T any](prepared map[types.OID]*T, leaf *ir.Leaf, prepare func() (*T, error)) (x *T, err error) {
 	if x = prepared[leaf.Rel.OID]; x == nil {
 		x, err = prepare()
 		prepared[leaf.Rel.OID] = x
@@ -195,7 +197,7 @@ func (w *inserter) insertRouted(ctx context.Context, batch []types.Row, out *ret
 		if err := w.changed(s.old, s.row); err != nil {
 			return err
 		}
-		row := plan.SystemRow(w.node.Rel, s.row, s.old != nil)
+		row := ir.SystemRow(w.node.Rel, s.row, s.old != nil)
 		row[len(s.row)+1] = types.Int(int64(s.leaf.OID))
 		if err := out.add(row); err != nil {
 			return err
@@ -204,7 +206,7 @@ func (w *inserter) insertRouted(ctx context.Context, batch []types.Row, out *ret
 	return nil
 }
 
-func (l *leafWriters) deleter(leaf *plan.Leaf) (*writer, error) {
+func (l *leafWriters) deleter(leaf *ir.Leaf) (*writer, error) {
 	return once(l.deleters, leaf, func() (*writer, error) {
 		n, err := leaf.Delete(l.node)
 		if err != nil {
@@ -216,7 +218,7 @@ func (l *leafWriters) deleter(leaf *plan.Leaf) (*writer, error) {
 }
 
 // beforeDelete fires the BEFORE DELETE triggers of a row's leaf.
-func (l *leafWriters) beforeDelete(leaf *plan.Leaf, row types.Row) error {
+func (l *leafWriters) beforeDelete(leaf *ir.Leaf, row types.Row) error {
 	w, err := l.deleter(leaf)
 	if err == nil {
 		_, err = w.change(toLeaf(leaf, row), nil)
@@ -225,7 +227,7 @@ func (l *leafWriters) beforeDelete(leaf *plan.Leaf, row types.Row) error {
 }
 
 // apply carries out changes of the partitioned table's rows by the writers of their leaves.
-func (l *leafWriters) apply(ctx context.Context, changes []Change, writerOf func(*plan.Leaf) (*writer, error)) ([]bool, error) {
+func (l *leafWriters) apply(ctx context.Context, changes []Change, writerOf func(*ir.Leaf) (*writer, error)) ([]bool, error) {
 	groups, err := l.group(len(changes), func(i int) types.Row { return changes[i].Old })
 	if err != nil {
 		return nil, err
@@ -262,7 +264,7 @@ func (l *leafWriters) apply(ctx context.Context, changes []Change, writerOf func
 }
 
 // routedDeleter is deleter for a partitioned table.
-func (env *Env) routedDeleter(n *plan.Delete) (w writer, err error) {
+func (env *Env) routedDeleter(n *ir.Delete) (w writer, err error) {
 	if w, err = env.deleter(n); err != nil {
 		return w, err
 	}
@@ -286,9 +288,9 @@ type leafUpdater struct {
 	check    checker
 }
 
-func (l *leafWriters) updater(leaf *plan.Leaf) (*leafUpdater, error) {
+func (l *leafWriters) updater(leaf *ir.Leaf) (*leafUpdater, error) {
 	return once(l.updaters, leaf, func() (*leafUpdater, error) {
-		n, err := leaf.Update(l.node.(*plan.Update))
+		n, err := leaf.Update(l.node.(*ir.Update))
 		if err != nil {
 			return nil, err
 		}
@@ -306,13 +308,13 @@ func (l *leafWriters) updater(leaf *plan.Leaf) (*leafUpdater, error) {
 
 // routedUpdater is updater for a partitioned table. A row whose new key belongs to another leaf is
 // deleted and inserted, and fires the row triggers of both events as in PostgreSQL.
-func (env *Env) routedUpdater(n *plan.Update) (w writer, err error) {
+func (env *Env) routedUpdater(n *ir.Update) (w writer, err error) {
 	unchecked := *n
 	unchecked.Checks = nil // the leaf that stores the row makes them, after its triggers
 	if w, err = env.updater(&unchecked); err != nil {
 		return w, err
 	}
-	bounds, err := env.checkerOf(n.Rel, n.Checks, func(c plan.Check) bool { return c.Partition })
+	bounds, err := env.checkerOf(n.Rel, n.Checks, func(c ir.Check) bool { return c.Partition })
 	if err != nil {
 		return w, err
 	}
@@ -334,13 +336,13 @@ func (env *Env) routedUpdater(n *plan.Update) (w writer, err error) {
 
 // mergeTransitions returns update for MERGE, and takes the transition tables over from watch. As in
 // PostgreSQL 15, a row that moves is in those of DELETE and INSERT.
-func (l *leafWriters) mergeTransitions(n *plan.Update, watch *watcher) func(context.Context, []Change) ([]bool, error) {
+func (l *leafWriters) mergeTransitions(n *ir.Update, watch *watcher) func(context.Context, []Change) ([]bool, error) {
 	var updated *rowTriggers
 	if watch != nil {
 		updated, watch.triggers = watch.triggers, nil
 	}
 	of := func(event catalog.TriggerType) *rowTriggers {
-		return &rowTriggers{Triggers: &plan.Triggers{Rel: n.Rel, Event: event, Transitions: true}, env: l.env}
+		return &rowTriggers{Triggers: &ir.Triggers{Rel: n.Rel, Event: event, Transitions: true}, env: l.env}
 	}
 	deleted, inserted := of(catalog.TriggerDelete), of(catalog.TriggerInsert)
 	note := func(c Change) error {
@@ -415,7 +417,7 @@ func (l *leafWriters) update(ctx context.Context, changes []Change) ([]bool, err
 	if err != nil {
 		return nil, err
 	}
-	stayed, err := l.apply(ctx, staying, func(leaf *plan.Leaf) (*writer, error) {
+	stayed, err := l.apply(ctx, staying, func(leaf *ir.Leaf) (*writer, error) {
 		u, err := l.updater(leaf)
 		if err != nil {
 			return nil, err
@@ -470,13 +472,13 @@ func (l *leafWriters) withoutRowID(row types.Row) types.Row {
 
 // lock is Source.Lock, and takes the locks of a partitioned table's rows in their leaves. It returns
 // the rows that are locked, in their order.
-func (env *Env) lock(ctx context.Context, n *plan.Lock, rows []types.Row) (_ []types.Row, err error) {
+func (env *Env) lock(ctx context.Context, n *ir.Lock, rows []types.Row) (_ []types.Row, err error) {
 	if !n.LocksPartitions() {
 		return env.Source.Lock(ctx, env, n, rows)
 	}
 	for _, t := range n.Targets {
 		one := *n
-		if one.Targets = []plan.LockTarget{t}; t.Partitions == nil {
+		if one.Targets = []ir.LockTarget{t}; t.Partitions == nil {
 			rows, err = env.Source.Lock(ctx, env, &one, rows)
 		} else {
 			rows, err = env.lockInLeaves(ctx, one, rows)
@@ -488,10 +490,10 @@ func (env *Env) lock(ctx context.Context, n *plan.Lock, rows []types.Row) (_ []t
 	return rows, err
 }
 
-func (env *Env) lockInLeaves(ctx context.Context, n plan.Lock, rows []types.Row) ([]types.Row, error) {
+func (env *Env) lockInLeaves(ctx context.Context, n ir.Lock, rows []types.Row) ([]types.Row, error) {
 	t := n.Targets[0]
 	attrs, sparse := t.Partitions.IdentityAttrs(), make(types.Row, len(t.Rel.Columns))
-	groups, err := (&tupleRouter{env, t.Partitions, map[*plan.Expr][]evaluator{}}).group(len(rows), func(i int) types.Row {
+	groups, err := (&tupleRouter{env, t.Partitions, map[*ir.Expr][]evaluator{}}).group(len(rows), func(i int) types.Row {
 		for j, attr := range attrs {
 			sparse[attr] = rows[i][t.Key[j]]
 		}
@@ -502,8 +504,8 @@ func (env *Env) lockInLeaves(ctx context.Context, n plan.Lock, rows []types.Row)
 	}
 	locked := map[*types.Value]bool{}
 	for _, g := range groups {
-		target := plan.LockTarget{Rel: g.leaf.Rel, Slot: t.Slot}
-		for _, at := range plan.KeyPositions(g.leaf.Rel) {
+		target := ir.LockTarget{Rel: g.leaf.Rel, Slot: t.Slot}
+		for _, at := range ir.KeyPositions(g.leaf.Rel) {
 			target.Key = append(target.Key, t.Key[slices.Index(attrs, slices.Index(g.leaf.Attrs, at))])
 		}
 		batch := make([]types.Row, len(g.positions))
@@ -511,7 +513,7 @@ func (env *Env) lockInLeaves(ctx context.Context, n plan.Lock, rows []types.Row)
 			batch[i] = rows[at]
 		}
 		own := n
-		own.Targets = []plan.LockTarget{target}
+		own.Targets = []ir.LockTarget{target}
 		if batch, err = env.Source.Lock(ctx, env, &own, batch); err != nil {
 			return nil, err
 		}
@@ -523,8 +525,8 @@ func (env *Env) lockInLeaves(ctx context.Context, n plan.Lock, rows []types.Row)
 }
 
 // newPartitionRule is NewRule for the partition constraint of rel, which was table before the statement.
-func newPartitionRule(ctx context.Context, table, rel *catalog.Relation, env plan.Env) (func(types.Row) error, error) {
-	cond, err := plan.BindPartitionConstraint(rel, env)
+func newPartitionRule(ctx context.Context, table, rel *catalog.Relation, env binder.Env) (func(types.Row) error, error) {
+	cond, err := binder.BindPartitionConstraint(rel, env)
 	if err != nil {
 		return nil, err
 	}
@@ -548,5 +550,5 @@ func Pruned(ctx context.Context, q *plan.Query, env *Env) (*plan.Query, error) {
 	if !q.Prunes() {
 		return q, nil
 	}
-	return q.Pruned(env.Builtin, func(e plan.Expr) (types.Value, error) { return EvalConst(ctx, e, env) })
+	return q.Pruned(env.Builtin, func(e ir.Expr) (types.Value, error) { return EvalConst(ctx, e, env) })
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 
+	"github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/optimizer"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
@@ -11,11 +13,11 @@ import (
 // PointSource is a Source that finds a row by its primary key without a scan.
 type PointSource interface {
 	// Point gives the row at the statement's snapshot, nil if there is none.
-	Point(ctx context.Context, env *Env, p *plan.Point) (types.Row, error)
+	Point(ctx context.Context, env *Env, p *optimizer.Point) (types.Row, error)
 }
 
 // pointWrite tells how to run a statement without operators, nil if they are needed.
-func (env *Env) pointWrite(q *plan.Query) *plan.PointWrite {
+func (env *Env) pointWrite(q *plan.Query) *optimizer.PointWrite {
 	w := q.PointWrite()
 	if w == nil || env.Actuals != nil {
 		return nil
@@ -27,7 +29,7 @@ func (env *Env) pointWrite(q *plan.Query) *plan.PointWrite {
 }
 
 // runPoint runs a statement that writes one row at most.
-func (env *Env) runPoint(ctx context.Context, q *plan.Query, w *plan.PointWrite) (*Result, error) {
+func (env *Env) runPoint(ctx context.Context, q *plan.Query, w *optimizer.PointWrite) (*Result, error) {
 	env.run.once = true
 	err := interrupted(ctx)
 	if err == nil && w.Old == nil {
@@ -41,8 +43,8 @@ func (env *Env) runPoint(ctx context.Context, q *plan.Query, w *plan.PointWrite)
 	return Changed(q, env.run.affected), nil
 }
 
-func (env *Env) insertPoint(ctx context.Context, w *plan.PointWrite) (err error) {
-	n := w.Node.(*plan.Insert)
+func (env *Env) insertPoint(ctx context.Context, w *optimizer.PointWrite) (err error) {
+	n := w.Node.(*ir.Insert)
 	var row types.Row
 	for _, exprs := range w.New {
 		if row, err = env.evalOnce(exprs, row); err != nil {
@@ -72,13 +74,13 @@ func (env *Env) insertPoint(ctx context.Context, w *plan.PointWrite) (err error)
 
 // evalOnce evaluates expressions over a row. The large values that they make count until the
 // statement ends.
-func (env *Env) evalOnce(exprs []plan.Expr, in types.Row) (out types.Row, err error) {
+func (env *Env) evalOnce(exprs []ir.Expr, in types.Row) (out types.Row, err error) {
 	out = make(types.Row, len(exprs))
 	for i, e := range exprs {
 		switch e := e.(type) {
-		case *plan.Column:
+		case *ir.Column:
 			out[i] = in[e.Index]
-		case *plan.Const, *plan.Param:
+		case *ir.Const, *ir.Param:
 			out[i], err = env.KeyValue(e)
 		default:
 			out[i], err = env.compute(e, in)
@@ -90,7 +92,7 @@ func (env *Env) evalOnce(exprs []plan.Expr, in types.Row) (out types.Row, err er
 	return out, nil
 }
 
-func (env *Env) compute(e plan.Expr, in types.Row) (types.Value, error) {
+func (env *Env) compute(e ir.Expr, in types.Row) (types.Value, error) {
 	v, err := env.evaluate(e, in)
 	if size := types.Footprint(v); err == nil && size > largeValue {
 		err = env.run.ledger.pass(size)
@@ -100,9 +102,9 @@ func (env *Env) compute(e plan.Expr, in types.Row) (types.Value, error) {
 
 // evaluate compiles an expression and runs it, but for the commonest: a parameter that is fitted to its
 // column, as to the length of a varchar or a vector.
-func (env *Env) evaluate(e plan.Expr, in types.Row) (types.Value, error) {
-	if c, ok := e.(*plan.Cast); ok && c.Typ.Mod >= 0 {
-		if p, ok := c.Arg.(*plan.Param); ok && p.Type().OID == c.Typ.OID {
+func (env *Env) evaluate(e ir.Expr, in types.Row) (types.Value, error) {
+	if c, ok := e.(*ir.Cast); ok && c.Typ.Mod >= 0 {
+		if p, ok := c.Arg.(*ir.Param); ok && p.Type().OID == c.Typ.OID {
 			v, err := env.KeyValue(p)
 			if err != nil || v.IsNull() {
 				return types.Null, err
@@ -119,10 +121,10 @@ func (env *Env) evaluate(e plan.Expr, in types.Row) (types.Value, error) {
 
 // unseenLocker is a PointSource that may have to lock the key of a row which a write has not found.
 type unseenLocker interface {
-	LockUnseen(ctx context.Context, env *Env, p *plan.Point) error
+	LockUnseen(ctx context.Context, env *Env, p *optimizer.Point) error
 }
 
-func (env *Env) changePoint(ctx context.Context, p *plan.PointWrite) error {
+func (env *Env) changePoint(ctx context.Context, p *optimizer.PointWrite) error {
 	row, err := env.Source.(PointSource).Point(ctx, env, p.Old)
 	if locker, ok := env.Source.(unseenLocker); ok && err == nil && row == nil {
 		return locker.LockUnseen(ctx, env, p.Old)

@@ -3,7 +3,7 @@ package exec
 import (
 	"context"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/optimizer"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -14,7 +14,7 @@ func (j *joiner) byPrimaryKey(left []types.Row) Rows {
 	if !ok || j.env.Actuals != nil {
 		return nil
 	}
-	p, cond := plan.FilteredPointProbe(j.n)
+	p, cond := optimizer.FilteredPointProbe(j.n)
 	if p == nil {
 		return nil
 	}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -16,19 +16,19 @@ import (
 const segmentMax = 1024
 
 // presortedInput returns the input of a blocking operator if its order can be used, or nil.
-func presortedInput(n plan.Node) *plan.Presorted {
-	var in plan.Node
+func presortedInput(n ir.Node) *ir.Presorted {
+	var in ir.Node
 	switch n := n.(type) {
-	case *plan.Sort:
+	case *ir.Sort:
 		in = n.Input
-	case *plan.Aggregate:
+	case *ir.Aggregate:
 		in = n.Input
-	case *plan.Distinct:
+	case *ir.Distinct:
 		in = n.Input
-	case *plan.WindowAgg:
+	case *ir.WindowAgg:
 		in = n.Input
 	}
-	if p, ok := in.(*plan.Presorted); ok && len(p.Keys) > 0 {
+	if p, ok := in.(*ir.Presorted); ok && len(p.Keys) > 0 {
 		return p
 	}
 	return nil
@@ -36,11 +36,11 @@ func presortedInput(n plan.Node) *plan.Presorted {
 
 // substitution stands in for the rows of a Presorted while its consumer is opened for a segment.
 type substitution struct {
-	node *plan.Presorted
+	node *ir.Presorted
 	rows Rows
 }
 
-func (env *Env) openPresorted(n *plan.Presorted) (Rows, error) {
+func (env *Env) openPresorted(n *ir.Presorted) (Rows, error) {
 	if s := env.segment; s != nil && s.node == n {
 		return s.rows, nil
 	}
@@ -50,8 +50,8 @@ func (env *Env) openPresorted(n *plan.Presorted) (Rows, error) {
 // segmented runs an operator on each segment of its input.
 type segmented struct {
 	env   *Env
-	n     plan.Node
-	input *plan.Presorted
+	n     ir.Node
+	input *ir.Presorted
 	in    segments
 	rows  Rows // of the operator over the current segment
 
@@ -63,8 +63,8 @@ type segmented struct {
 	given int // rows that have been returned
 }
 
-func (env *Env) openSegmented(n plan.Node, input *plan.Presorted) (Rows, error) {
-	if sort, ok := n.(*plan.Sort); ok && len(sort.Keys) == len(input.Keys) {
+func (env *Env) openSegmented(n ir.Node, input *ir.Presorted) (Rows, error) {
+	if sort, ok := n.(*ir.Sort); ok && len(sort.Keys) == len(input.Keys) {
 		return env.open(input)
 	}
 	by, err := env.sorter(input.Keys)
@@ -77,7 +77,7 @@ func (env *Env) openSegmented(n plan.Node, input *plan.Presorted) (Rows, error) 
 	}
 	s := &segmented{env: env, n: n, input: input}
 	s.in = segments{env: env, by: by, in: cursor{rows: rows}, least: 1}
-	if w, ok := n.(*plan.WindowAgg); ok && len(input.Keys) > len(w.Partition) {
+	if w, ok := n.(*ir.WindowAgg); ok && len(input.Keys) > len(w.Partition) {
 		s.ahead, _ = w.LooksAhead()
 		s.seen, s.in.least, s.in.fixed = env.run.ledger.newSpool(), max(input.First, 1), true
 	}
@@ -228,7 +228,7 @@ func (s *segments) endAtHand() error {
 func (s *segments) Close() error { return nil }
 
 // sorted returns the rows of a stream in the order of keys.
-func (env *Env) sorted(in Rows, keys []plan.SortKey) (Rows, error) {
+func (env *Env) sorted(in Rows, keys []ir.SortKey) (Rows, error) {
 	by, err := env.sorter(keys)
 	if err != nil {
 		return nil, closing(err, in)
@@ -259,14 +259,14 @@ type paced struct {
 }
 
 // inSteps reports whether a plan returns its rows page by page, or as a paced join does.
-func inSteps(n plan.Node) bool {
+func inSteps(n ir.Node) bool {
 	switch n := n.(type) {
-	case *plan.Project, *plan.Filter:
+	case *ir.Project, *ir.Filter:
 		return inSteps(n.Inputs()[0])
-	case *plan.Join:
+	case *ir.Join:
 		return n.First > 0
 	}
-	_, paged := n.(*plan.Pages)
+	_, paged := n.(*ir.Pages)
 	return paged
 }
 

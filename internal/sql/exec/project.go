@@ -5,11 +5,11 @@ import (
 	"math"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
-func (env *Env) openProject(n *plan.Project) (Rows, error) {
+func (env *Env) openProject(n *ir.Project) (Rows, error) {
 	if leading(n.Exprs) {
 		return env.openLeading(n)
 	}
@@ -97,10 +97,10 @@ func (p *projection) Close() error {
 }
 
 // makesLarge tells which expressions may make values that need much memory; nil for none.
-func makesLarge(exprs []plan.Expr) (large []bool) {
+func makesLarge(exprs []ir.Expr) (large []bool) {
 	for i, e := range exprs {
 		switch e.(type) {
-		case *plan.Column, *plan.Const, *plan.Param, *plan.Outer:
+		case *ir.Column, *ir.Const, *ir.Param, *ir.Outer:
 			continue
 		}
 		if types.ColumnKind(e.Type()) == types.KindRecord { // not of a fixed size
@@ -115,12 +115,12 @@ func makesLarge(exprs []plan.Expr) (large []bool) {
 
 // OneBatch tells whether a plan gives all its rows in one batch, however large they are: a
 // few VALUES. An INSERT of them is one call of its Source.
-func OneBatch(n plan.Node) bool {
+func OneBatch(n ir.Node) bool {
 	for {
 		switch x := n.(type) {
-		case *plan.Values:
+		case *ir.Values:
 			return len(x.Rows)+len(x.Given) <= batchSize/2
-		case *plan.Project:
+		case *ir.Project:
 			n = x.Input
 		default:
 			return false
@@ -129,9 +129,9 @@ func OneBatch(n plan.Node) bool {
 }
 
 // leading tells whether expressions are the first columns of a row, in their order.
-func leading(exprs []plan.Expr) bool {
+func leading(exprs []ir.Expr) bool {
 	for i, e := range exprs {
-		if c, ok := e.(*plan.Column); !ok || c.Index != i {
+		if c, ok := e.(*ir.Column); !ok || c.Index != i {
 			return false
 		}
 	}
@@ -141,18 +141,18 @@ func leading(exprs []plan.Expr) bool {
 // LeadingSource is a Source that can give the first columns of a table's scan alone.
 type LeadingSource interface {
 	// ScanLeading is Scan for rows of width columns; ok is false if the others are needed, too.
-	ScanLeading(ctx context.Context, env *Env, s *plan.Scan, width int) (rows Rows, ok bool, err error)
+	ScanLeading(ctx context.Context, env *Env, s *ir.Scan, width int) (rows Rows, ok bool, err error)
 }
 
 // openLeading is openProject for the first columns: rows are cut, not copied.
-func (env *Env) openLeading(n *plan.Project) (Rows, error) {
+func (env *Env) openLeading(n *ir.Project) (Rows, error) {
 	width := len(n.Exprs)
-	if p, ok := n.Input.(*plan.Project); ok && env.Actuals == nil && leading(p.Exprs) { // it has kept what was sorted by
+	if p, ok := n.Input.(*ir.Project); ok && env.Actuals == nil && leading(p.Exprs) { // it has kept what was sorted by
 		cut := *p
 		cut.Exprs = p.Exprs[:width]
 		return env.openLeading(&cut)
 	}
-	if s, ok := n.Input.(*plan.Scan); ok && env.Actuals == nil {
+	if s, ok := n.Input.(*ir.Scan); ok && env.Actuals == nil {
 		s, err := env.chooseAccess(s)
 		if err != nil {
 			return nil, err

@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/heliosdb/helios/internal/sql"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/explain"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -75,7 +75,7 @@ func planText(r runner, stmt sql.Statement) string {
 	if err != nil {
 		return err.Error()
 	}
-	return strings.Join(plan.Explain(q.Root, describe), "\n")
+	return strings.Join(explain.Plan(q.Root, describe), "\n")
 }
 
 // maybeNull writes a small number or NULL.

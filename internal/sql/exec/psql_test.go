@@ -9,9 +9,11 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
@@ -24,7 +26,7 @@ func TestPsqlQueries(t *testing.T) {
 		t.Fatal(err)
 	}
 	c = c.WithVirtual(systemCatalogs(t))
-	env := plan.Env{Catalog: c, SearchPath: []string{"public"}}
+	env := binder.Env{Catalog: c, SearchPath: []string{"public"}}
 	datadriven.RunTest(t, "testdata/psql/queries", func(t *testing.T, td *datadriven.TestData) string {
 		stmt, err := sql.ParseOne(td.Input)
 		if err != nil {
@@ -52,7 +54,7 @@ func TestPsqlQueries(t *testing.T) {
 // emptyTables is a Source whose tables have no rows.
 type emptyTables struct{ exec.Source }
 
-func (emptyTables) Scan(ctx context.Context, env *exec.Env, s *plan.Scan) (exec.Rows, error) {
+func (emptyTables) Scan(ctx context.Context, env *exec.Env, s *ir.Scan) (exec.Rows, error) {
 	if _, err := exec.CompileFilter(ctx, s.Filter, env); err != nil {
 		return nil, err
 	}

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"io"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -13,14 +13,14 @@ import (
 // far as somebody reads: with a LIMIT it may have no end.
 type recursion struct {
 	env  *Env
-	c    *plan.CTE
+	c    *ir.CTE
 	in   Rows    // of the round to come; nil: there is none
 	seen *KeySet // without ALL, so that no row comes twice
 	all  *Spool
 }
 
 // recursion gives the only computation of an expression.
-func (env *Env) recursion(c *plan.CTE) (*recursion, error) {
+func (env *Env) recursion(c *ir.CTE) (*recursion, error) {
 	for f := env.ctes; f != nil; f = f.up {
 		if _, ok := f.rows[c]; !ok {
 			continue
@@ -35,7 +35,7 @@ func (env *Env) recursion(c *plan.CTE) (*recursion, error) {
 		l := env.run.ledger
 		r := &recursion{env: f.env, c: c, in: in, seen: l.newKeySet(), all: l.newSpool()}
 		if f.recursions == nil {
-			f.recursions = make(map[*plan.CTE]*recursion)
+			f.recursions = make(map[*ir.CTE]*recursion)
 		}
 		f.recursions[c] = r
 		return r, nil

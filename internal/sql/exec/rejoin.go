@@ -3,7 +3,7 @@ package exec
 import (
 	"context"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 )
 
 // rejoin is the state of a join that runs many times in a statement, in a subquery or a recursion, and
@@ -18,17 +18,17 @@ type rejoin struct {
 const roundTripRows = 100
 
 // rejoin returns the state that the runs of a join share, or nil.
-func (env *Env) rejoin(n *plan.Join) *rejoin {
+func (env *Env) rejoin(n *ir.Join) *rejoin {
 	if env.frame == nil && env.work == nil {
 		return nil
 	}
 	r, ok := env.run.rejoins[n]
 	if !ok {
-		if n.Kind != plan.RightJoin && n.Kind != plan.FullJoin && !n.Lateral && invariant(n) {
+		if n.Kind != ir.RightJoin && n.Kind != ir.FullJoin && !n.Lateral && invariant(n) {
 			r = &rejoin{}
 		}
 		if env.run.rejoins == nil {
-			env.run.rejoins = make(map[*plan.Join]*rejoin)
+			env.run.rejoins = make(map[*ir.Join]*rejoin)
 		}
 		env.run.rejoins[n] = r
 	}
@@ -39,17 +39,17 @@ func (env *Env) rejoin(n *plan.Join) *rejoin {
 }
 
 // invariant reports whether the right side of a join and its keys are the same in every run.
-func invariant(n *plan.Join) bool {
-	keys := &plan.Project{Input: n.Right}
+func invariant(n *ir.Join) bool {
+	keys := &ir.Project{Input: n.Right}
 	for _, k := range n.Keys {
 		keys.Exprs = append(keys.Exprs, k.Right)
 	}
-	ok := !plan.ReadsOuter(keys) && plan.Repeatable(keys)
-	plan.EachNode(keys, func(n plan.Node) bool {
+	ok := !ir.ReadsOuter(keys) && ir.Repeatable(keys)
+	ir.EachNode(keys, func(n ir.Node) bool {
 		switch n := n.(type) {
-		case *plan.CTEScan, *plan.WorkScan:
+		case *ir.CTEScan, *ir.WorkScan:
 			ok = false
-		case *plan.Scan:
+		case *ir.Scan:
 			ok = ok && !n.Rel.Local()
 		}
 		return ok

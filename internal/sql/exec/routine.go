@@ -5,8 +5,9 @@ import (
 	"io"
 	"sync"
 
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/plpgsql"
 	"github.com/heliosdb/helios/internal/sql/recheck"
 	"github.com/heliosdb/helios/types"
@@ -48,14 +49,14 @@ func unrepeatable(call evaluator) evaluator {
 }
 
 // rowByRow reports whether a node must pass on or write each row before it computes the next.
-func (env *Env) rowByRow(n plan.Node) bool {
-	return env.run.rowByRow || env.Nested != nil && plan.SeesEarlierRows(n)
+func (env *Env) rowByRow(n ir.Node) bool {
+	return env.run.rowByRow || env.Nested != nil && binder.SeesEarlierRows(n)
 }
 
 // lazyValues is VALUES that computes a row only when it is asked for.
 type lazyValues struct {
 	env  *Env
-	rows [][]plan.Expr
+	rows [][]ir.Expr
 }
 
 func (v *lazyValues) Next(context.Context) ([]types.Row, error) {
@@ -91,9 +92,9 @@ func (v *invoker) with(env *Env, call func(context.Context, *plpgsql.Interpreter
 }
 
 // compileRoutine calls a user's function.
-func (env *Env) compileRoutine(e *plan.Call) (evaluator, error) {
+func (env *Env) compileRoutine(e *ir.Call) (evaluator, error) {
 	args, err := env.compileAll(e.Args)
-	v := &invoker{routine: plan.RoutineOf(e.Fn)}
+	v := &invoker{routine: ir.RoutineOf(e.Fn)}
 	return func(env *Env, row types.Row) (result types.Value, err error) {
 		values, err := evalRow(env, args, row)
 		if err != nil {

@@ -6,11 +6,11 @@ import (
 	"testing"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ddl"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -35,7 +35,7 @@ func callOnce(t *testing.T, definition, text string) (types.Value, error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	bound, err := plan.BindExpr(e, nil, types.Type{}, plan.Env{Catalog: change.Edit.Finish(1), SearchPath: path})
+	bound, err := binder.BindExpr(e, nil, types.Type{}, binder.Env{Catalog: change.Edit.Finish(1), SearchPath: path})
 	if err != nil {
 		t.Fatal(err)
 	}

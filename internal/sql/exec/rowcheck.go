@@ -6,7 +6,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -14,11 +14,11 @@ import (
 type checker struct {
 	env    *Env
 	rel    *catalog.Relation
-	checks []plan.Check
+	checks []ir.Check
 	tests  []evaluator // of those that have an expression, in order
 }
 
-func (env *Env) checker(rel *catalog.Relation, checks []plan.Check) (checker, error) {
+func (env *Env) checker(rel *catalog.Relation, checks []ir.Check) (checker, error) {
 	c := checker{env: env, rel: rel, checks: checks}
 	for i := range checks {
 		if e := checks[i].Expr; e != nil {
@@ -33,8 +33,8 @@ func (env *Env) checker(rel *catalog.Relation, checks []plan.Check) (checker, er
 }
 
 // checkerOf is checker for those of the checks that are chosen.
-func (env *Env) checkerOf(rel *catalog.Relation, checks []plan.Check, chosen func(plan.Check) bool) (checker, error) {
-	return env.checker(rel, slices.DeleteFunc(slices.Clone(checks), func(c plan.Check) bool { return !chosen(c) }))
+func (env *Env) checkerOf(rel *catalog.Relation, checks []ir.Check, chosen func(ir.Check) bool) (checker, error) {
+	return env.checker(rel, slices.DeleteFunc(slices.Clone(checks), func(c ir.Check) bool { return !chosen(c) }))
 }
 
 // movedBy returns refusal in the place of a violated partition constraint, for a write that cannot move its row.
@@ -101,7 +101,7 @@ func (c *checker) check(row types.Row) error {
 const maxDescribed = 64
 
 func (c *checker) describe(row types.Row) string {
-	cols, shown := plan.RowOf(c.rel)
+	cols, shown := ir.RowOf(c.rel)
 	var parts []string
 	for i, v := range row {
 		if !shown[i] {

@@ -4,12 +4,12 @@ import (
 	"context"
 	"hash/maphash"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
 // openDistinct keeps the first of equal rows.
-func (env *Env) openDistinct(n *plan.Distinct) (Rows, error) {
+func (env *Env) openDistinct(n *ir.Distinct) (Rows, error) {
 	on, err := env.compileAll(n.On)
 	if err != nil {
 		return nil, err
@@ -54,7 +54,7 @@ const seenBytes = 64
 // new ones go to a file, divided by their keys, and each part follows at the end.
 type distinctRows struct {
 	env   *Env
-	n     plan.Node
+	n     ir.Node
 	in    Rows
 	depth int // how often the rows have been divided
 	mem   account
@@ -66,7 +66,7 @@ type distinctRows struct {
 	parts *chain // after the input
 }
 
-func (env *Env) distinct(n plan.Node, in Rows, depth int) *distinctRows {
+func (env *Env) distinct(n ir.Node, in Rows, depth int) *distinctRows {
 	return &distinctRows{env: env, n: n, in: in, depth: depth, mem: account{l: env.run.ledger}, seen: make(map[string]struct{})}
 }
 
@@ -152,7 +152,7 @@ func (d *distinctRows) Close() error {
 }
 
 // openSetOp runs UNION, INTERSECT and EXCEPT.
-func (env *Env) openSetOp(n *plan.SetOp) (Rows, error) {
+func (env *Env) openSetOp(n *ir.SetOp) (Rows, error) {
 	if len(n.Order) > 0 {
 		return env.openMergeAppend(n)
 	}
@@ -179,7 +179,7 @@ func (env *Env) openSetOp(n *plan.SetOp) (Rows, error) {
 // keys, and the parts of both sides are compared at the end.
 type subtraction struct {
 	env    *Env
-	n      *plan.SetOp
+	n      *ir.SetOp
 	depth  int
 	mem    account
 	counts map[string]int // how often the right side has a row still; gone for one that was decided
@@ -192,7 +192,7 @@ type subtraction struct {
 // gone marks a key whose rows are decided: without ALL each is given once.
 const gone = -1 << 62
 
-func (env *Env) subtract(n *plan.SetOp, left, right Rows, depth int) Rows {
+func (env *Env) subtract(n *ir.SetOp, left, right Rows, depth int) Rows {
 	s := &subtraction{env: env, n: n, depth: depth, mem: account{l: env.run.ledger}, counts: make(map[string]int)}
 	return &deferred{inputs: []Rows{left, right}, also: s.close, start: func(ctx context.Context) (Rows, error) {
 		if err := eachBatch(ctx, right, s.count); err != nil {

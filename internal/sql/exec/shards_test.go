@@ -9,6 +9,7 @@ import (
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
@@ -69,7 +70,7 @@ func (c *cluster) all() []int {
 }
 
 // asked gives the shards to which a Gather's routes lead.
-func (c *cluster) asked(ctx context.Context, env *exec.Env, g *plan.Gather) []int {
+func (c *cluster) asked(ctx context.Context, env *exec.Env, g *ir.Gather) []int {
 	if g.One {
 		return []int{len(c.shards) - 1}
 	}
@@ -107,8 +108,8 @@ func (c *cluster) asked(ctx context.Context, env *exec.Env, g *plan.Gather) []in
 	return out
 }
 
-func (c *cluster) keyValues(ctx context.Context, env *exec.Env, k plan.KeyCond) []types.Value {
-	eval := func(e plan.Expr) types.Value {
+func (c *cluster) keyValues(ctx context.Context, env *exec.Env, k ir.KeyCond) []types.Value {
+	eval := func(e ir.Expr) types.Value {
 		v, err := exec.EvalConst(ctx, e, env)
 		if err != nil {
 			c.t.Fatalf("key value: %v", err)
@@ -128,11 +129,11 @@ func (c *cluster) keyValues(ctx context.Context, env *exec.Env, k plan.KeyCond) 
 	return out
 }
 
-func (c *cluster) Scan(_ context.Context, _ *exec.Env, s *plan.Scan) (exec.Rows, error) {
+func (c *cluster) Scan(_ context.Context, _ *exec.Env, s *ir.Scan) (exec.Rows, error) {
 	return nil, types.Errorf("XX000", "the router has no rows of %s", s.Rel.Name)
 }
 
-func (c *cluster) Gather(ctx context.Context, env *exec.Env, g *plan.Gather) (exec.Rows, error) {
+func (c *cluster) Gather(ctx context.Context, env *exec.Env, g *ir.Gather) (exec.Rows, error) {
 	text, args := g.SQL()
 	c.sent = append(c.sent, text)
 	params := make([]types.Value, len(args))
@@ -193,8 +194,8 @@ func (c *cluster) send(ctx context.Context, env *exec.Env, i int, text string, p
 	return rows, err
 }
 
-func (c *cluster) Insert(ctx context.Context, env *exec.Env, n *plan.Insert, rows []types.Row, _ exec.Conflict) ([]types.Row, error) {
-	text, args, err := plan.InsertSQL(n, 1)
+func (c *cluster) Insert(ctx context.Context, env *exec.Env, n *ir.Insert, rows []types.Row, _ exec.Conflict) ([]types.Row, error) {
+	text, args, err := ir.InsertSQL(n, 1)
 	if err != nil {
 		return nil, err
 	}
@@ -207,7 +208,7 @@ func (c *cluster) Insert(ctx context.Context, env *exec.Env, n *plan.Insert, row
 		}
 		var params []types.Value
 		var typs []types.OID
-		for _, attr := range plan.InsertColumns(n.Rel) {
+		for _, attr := range ir.InsertColumns(n.Rel) {
 			params, typs = append(params, row[attr]), append(typs, n.Rel.Columns[attr].Type.OID)
 		}
 		for _, a := range args {
@@ -231,7 +232,7 @@ func (c *cluster) Insert(ctx context.Context, env *exec.Env, n *plan.Insert, row
 }
 
 // change applies one change on the shards of a row.
-func (c *cluster) Update(ctx context.Context, env *exec.Env, n *plan.Update, changes []exec.Change) ([]bool, error) {
+func (c *cluster) Update(ctx context.Context, env *exec.Env, n *ir.Update, changes []exec.Change) ([]bool, error) {
 	done := make([]bool, len(changes))
 	for i, ch := range changes {
 		from, to := c.home(n.Rel, ch.Old), c.home(n.Rel, ch.New)
@@ -246,10 +247,10 @@ func (c *cluster) Update(ctx context.Context, env *exec.Env, n *plan.Update, cha
 			continue
 		}
 		// A row that moves is written at its new place first: that may fail.
-		if _, err := c.shards[to[0]].Insert(ctx, env, &plan.Insert{Rel: n.Rel}, []types.Row{ch.New}, nil); err != nil {
+		if _, err := c.shards[to[0]].Insert(ctx, env, &ir.Insert{Rel: n.Rel}, []types.Row{ch.New}, nil); err != nil {
 			return nil, err
 		}
-		ok, err := c.shards[from[0]].Delete(ctx, env, &plan.Delete{Rel: n.Rel}, changes[i:i+1])
+		ok, err := c.shards[from[0]].Delete(ctx, env, &ir.Delete{Rel: n.Rel}, changes[i:i+1])
 		if err != nil {
 			return nil, err
 		}
@@ -259,7 +260,7 @@ func (c *cluster) Update(ctx context.Context, env *exec.Env, n *plan.Update, cha
 }
 
 // completed returns a change with the whole new row. Of a partial update, a router sends only the assigned columns.
-func (d *database) completed(n *plan.Update, ch exec.Change) exec.Change {
+func (d *database) completed(n *ir.Update, ch exec.Change) exec.Change {
 	t := d.tables[n.Rel.OID]
 	if at := t.find(ch.Old); n.Partial && at >= 0 {
 		row := slices.Clone(t.rows[at])
@@ -271,7 +272,7 @@ func (d *database) completed(n *plan.Update, ch exec.Change) exec.Change {
 	return ch
 }
 
-func (c *cluster) Delete(ctx context.Context, env *exec.Env, n *plan.Delete, changes []exec.Change) ([]bool, error) {
+func (c *cluster) Delete(ctx context.Context, env *exec.Env, n *ir.Delete, changes []exec.Change) ([]bool, error) {
 	done := make([]bool, len(changes))
 	for i, ch := range changes {
 		for _, s := range c.home(n.Rel, ch.Old) {
@@ -285,6 +286,6 @@ func (c *cluster) Delete(ctx context.Context, env *exec.Env, n *plan.Delete, cha
 	return done, nil
 }
 
-func (c *cluster) Lock(_ context.Context, _ *exec.Env, _ *plan.Lock, rows []types.Row) ([]types.Row, error) {
+func (c *cluster) Lock(_ context.Context, _ *exec.Env, _ *ir.Lock, rows []types.Row) ([]types.Row, error) {
 	return rows, nil
 }

@@ -1,11 +1,11 @@
 package exec
 
 import (
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
-// shared has the values of plan.Once, by index, while a CASE is evaluated or a row is set.
+// shared has the values of ir.Once, by index, while a CASE is evaluated or a row is set.
 type shared map[int]types.Value
 
 // sharing gives an environment for one evaluation of a CASE or of SET.
@@ -16,13 +16,13 @@ func (env *Env) sharing() *Env {
 }
 
 // shares tells whether an expression reads a value that it shares with others of its CASE or SET.
-func shares(e plan.Expr) bool {
+func shares(e ir.Expr) bool {
 	found := false
-	plan.Walk(e, func(x plan.Expr) bool {
+	ir.Walk(e, func(x ir.Expr) bool {
 		switch x.(type) {
-		case *plan.Once:
+		case *ir.Once:
 			found = true
-		case *plan.Case: // shares among its own
+		case *ir.Case: // shares among its own
 			return false
 		}
 		return !found
@@ -30,7 +30,7 @@ func shares(e plan.Expr) bool {
 	return found
 }
 
-func (env *Env) compileShared(e *plan.Once) (evaluator, error) {
+func (env *Env) compileShared(e *ir.Once) (evaluator, error) {
 	arg, err := env.compile(e.Arg)
 	if err != nil {
 		return nil, err

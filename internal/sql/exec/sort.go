@@ -6,21 +6,21 @@ import (
 	"context"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
 // sorter compares rows by sort keys.
 type sorter struct {
 	exprs []evaluator
-	order []plan.SortKey
+	order []ir.SortKey
 	plain bool // all keys are columns of the row
 }
 
-func (env *Env) sorter(keys []plan.SortKey) (*sorter, error) {
+func (env *Env) sorter(keys []ir.SortKey) (*sorter, error) {
 	s := &sorter{order: keys, plain: true}
 	for _, k := range keys {
-		_, column := k.Expr.(*plan.Column)
+		_, column := k.Expr.(*ir.Column)
 		s.plain = s.plain && column
 		f, err := env.compile(k.Expr)
 		if err != nil {
@@ -94,9 +94,9 @@ func compareKey(a, b types.Value, desc, nullsFirst bool) int {
 
 // CompareRows orders two rows by keys that are columns of theirs: the merge order of a
 // Gather.
-func CompareRows(keys []plan.SortKey, a, b types.Row) int {
+func CompareRows(keys []ir.SortKey, a, b types.Row) int {
 	for _, k := range keys {
-		i := k.Expr.(*plan.Column).Index
+		i := k.Expr.(*ir.Column).Index
 		if c := compareKey(a[i], b[i], k.Desc, k.NullsFirst); c != 0 {
 			return c
 		}
@@ -113,7 +113,7 @@ type keyed struct {
 // size estimates the bytes that it takes.
 func (k keyed) size() int64 { return rowSize(k.row) + rowSize(k.keys) + 32 }
 
-func (env *Env) openSort(n *plan.Sort) (Rows, error) {
+func (env *Env) openSort(n *ir.Sort) (Rows, error) {
 	s, err := env.sorter(n.Keys)
 	if err != nil {
 		return nil, err
@@ -139,7 +139,7 @@ func (env *Env) openSort(n *plan.Sort) (Rows, error) {
 }
 
 // sortRows gives all rows in order.
-func (env *Env) sortRows(ctx context.Context, n *plan.Sort, all *sorting, in *cursor) (Rows, error) {
+func (env *Env) sortRows(ctx context.Context, n *ir.Sort, all *sorting, in *cursor) (Rows, error) {
 	if err := all.fill(ctx, in); err != nil {
 		return nil, err
 	}
@@ -178,7 +178,7 @@ func (h *topHeap) Pop() any {
 // topRows keeps the first bound rows of the order. When there is no room for so many it
 // leaves those it has, in the order in which they came, to all, and gives nil: the rest of
 // the input is to be sorted with them.
-func (env *Env) topRows(ctx context.Context, n *plan.Sort, all *sorting, in *cursor, bound int) (Rows, error) {
+func (env *Env) topRows(ctx context.Context, n *ir.Sort, all *sorting, in *cursor, bound int) (Rows, error) {
 	h := &topHeap{s: all.by}
 	keys := make(types.Row, len(h.s.exprs)) // copied only for a row that is kept
 	for seq := 0; ; seq++ {
@@ -227,7 +227,7 @@ type peerGroups struct {
 	last types.Row
 }
 
-func (env *Env) peers(keys []plan.SortKey) (*peerGroups, error) {
+func (env *Env) peers(keys []ir.SortKey) (*peerGroups, error) {
 	by, err := env.sorter(keys)
 	return &peerGroups{env: env, by: by}, err
 }

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"sort"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -148,7 +148,7 @@ func (s *Spool) Read() Rows {
 // Sorted gives all rows in ascending order of a column, and equal ones as they were added.
 func (s *Spool) Sorted(ctx context.Context, column int) (Rows, error) {
 	key := func(_ *Env, row types.Row) (types.Value, error) { return row[column], nil }
-	all := &sorting{by: &sorter{exprs: []evaluator{key}, order: []plan.SortKey{{}}, plain: true}, mem: account{l: s.mem.l}}
+	all := &sorting{by: &sorter{exprs: []evaluator{key}, order: []ir.SortKey{{}}, plain: true}, mem: account{l: s.mem.l}}
 	var sorted keyedRows
 	err := all.fill(ctx, &cursor{rows: s.Read()})
 	if err == nil {

@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/heliosdb/helios/internal/sql/builtin"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -37,7 +37,7 @@ const maxRemembered = 1024
 
 // compileSubPlan runs the plan for each row, or once when it needs nothing of the row;
 // results are remembered by the values handed in.
-func (env *Env) compileSubPlan(e *plan.SubPlan) (evaluator, error) {
+func (env *Env) compileSubPlan(e *ir.SubPlan) (evaluator, error) {
 	args, err := env.compileAll(e.Args)
 	if err != nil {
 		return nil, err
@@ -47,7 +47,7 @@ func (env *Env) compileSubPlan(e *plan.SubPlan) (evaluator, error) {
 		return nil, err
 	}
 	s := &subPlan{
-		e: e, args: args, left: left, pure: plan.Repeatable(e.Plan) || len(e.Args) == 0 && !plan.ReadsOuter(e.Plan),
+		e: e, args: args, left: left, pure: ir.Repeatable(e.Plan) || len(e.Args) == 0 && !ir.ReadsOuter(e.Plan),
 		known: make(map[string]*subRows), mem: account{l: env.run.ledger},
 	}
 	for _, a := range e.Args {
@@ -64,7 +64,7 @@ func (env *Env) compileSubPlan(e *plan.SubPlan) (evaluator, error) {
 
 // compileInitValue gives the value of a sub-plan that runs once, at its first use; all
 // places that use it share it.
-func (env *Env) compileInitValue(e *plan.InitValue) (evaluator, error) {
+func (env *Env) compileInitValue(e *ir.InitValue) (evaluator, error) {
 	if e.Index >= len(env.run.inits) { // EXPLAIN asks for it outside a run
 		return nil, types.Errorf("55000", "the value of InitPlan %d is not known before the statement runs", e.Index+1)
 	}
@@ -78,7 +78,7 @@ func (env *Env) compileInitValue(e *plan.InitValue) (evaluator, error) {
 }
 
 type subPlan struct {
-	e          *plan.SubPlan
+	e          *ir.SubPlan
 	args, left []evaluator
 	types      []types.Type // of args
 	known      map[string]*subRows
@@ -105,9 +105,9 @@ func (s *subPlan) eval(env *Env, row types.Row) (types.Value, error) {
 // value makes the value of the expression from the rows of the plan.
 func (s *subPlan) value(env *Env, row types.Row, sub *subRows) (types.Value, error) {
 	switch s.e.Kind {
-	case plan.ExistsPlan:
+	case ir.ExistsPlan:
 		return types.Bool(len(sub.rows) > 0), nil
-	case plan.ScalarPlan:
+	case ir.ScalarPlan:
 		switch len(sub.rows) {
 		case 0:
 			return types.Null, nil
@@ -115,7 +115,7 @@ func (s *subPlan) value(env *Env, row types.Row, sub *subRows) (types.Value, err
 			return sub.rows[0][0], nil
 		}
 		return types.Null, types.Errorf("21000", "more than one row returned by a subquery used as an expression")
-	case plan.ArrayPlan:
+	case ir.ArrayPlan:
 		values := make([]types.Value, len(sub.rows))
 		for i, r := range sub.rows {
 			values[i] = r[0]
@@ -157,11 +157,11 @@ func (s *subPlan) run(env *Env, row types.Row) (*subRows, error) {
 	}
 	sub := &subRows{}
 	switch s.e.Kind {
-	case plan.ExistsPlan:
+	case ir.ExistsPlan:
 		err = s.read(env.run.ctx, sub, rows, 1)
-	case plan.ScalarPlan:
+	case ir.ScalarPlan:
 		err = s.read(env.run.ctx, sub, rows, 2)
-	case plan.ArrayPlan:
+	case ir.ArrayPlan:
 		err = s.read(env.run.ctx, sub, rows, -1)
 	default:
 		sub.list = env.run.ledger.newSpool()
@@ -280,7 +280,7 @@ func (s *subPlan) forget() error {
 
 // quantify is left op ANY/ALL (rows) in three-valued logic.
 func (s *subPlan) quantify(env *Env, l types.Row, sub *subRows) (types.Value, error) {
-	all := s.e.Kind == plan.AllPlan
+	all := s.e.Kind == ir.AllPlan
 	if sub.list.Len() == 0 {
 		return types.Bool(all), nil
 	}
@@ -319,7 +319,7 @@ func (s *subPlan) quantify(env *Env, l types.Row, sub *subRows) (types.Value, er
 // hashes tells whether the rows equal to l decide: for = ANY and <> ALL over values of equal
 // types.
 func (s *subPlan) hashes(l types.Row) bool {
-	all := s.e.Kind == plan.AllPlan
+	all := s.e.Kind == ir.AllPlan
 	if !(s.e.Op == "=" && !all || s.e.Op == "<>" && all) {
 		return false
 	}
@@ -362,7 +362,7 @@ func hasNull(r types.Row) bool {
 
 // compareRow compares a row with one of the sub-plan: = when all fields are, <> when
 // any is.
-func compareRow(ctx *builtin.Context, e *plan.SubPlan, l, r types.Row) (types.Value, error) {
+func compareRow(ctx *builtin.Context, e *ir.SubPlan, l, r types.Row) (types.Value, error) {
 	decides := e.Op == "<>" && len(l) > 1 // one true decides, else one false
 	result := types.Bool(!decides)
 	for i, fn := range e.Fns {

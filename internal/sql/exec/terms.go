@@ -3,7 +3,7 @@ package exec
 import (
 	"context"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -11,12 +11,12 @@ import (
 type TermCounter interface {
 	// CountTerms returns the aggregate over a scan whose access path has Counts. ok is false if
 	// the rows must be read instead.
-	CountTerms(ctx context.Context, n *plan.Scan, query types.Value) (statistics types.Value, ok bool, err error)
+	CountTerms(ctx context.Context, n *ir.Scan, query types.Value) (statistics types.Value, ok bool, err error)
 }
 
 // openCounting starts an aggregate, which the source may answer from an index.
-func (env *Env) openCounting(n *plan.Aggregate) (Rows, error) {
-	scan, ok := n.Input.(*plan.Scan)
+func (env *Env) openCounting(n *ir.Aggregate) (Rows, error) {
+	scan, ok := n.Input.(*ir.Scan)
 	counter, counts := env.Source.(TermCounter)
 	if !ok || !counts || scan.Access == nil || scan.Access.Counts == nil {
 		return env.openAggregate(n)

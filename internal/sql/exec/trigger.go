@@ -9,7 +9,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/plpgsql"
 	"github.com/heliosdb/helios/internal/sql/recheck"
 	"github.com/heliosdb/helios/types"
@@ -17,8 +17,8 @@ import (
 
 // RowEvent is a firing of an AFTER ROW trigger that waits for the end of its statement.
 type RowEvent struct {
-	Trigger  *plan.Trigger
-	Of       *plan.Triggers
+	Trigger  *ir.Trigger
+	Of       *ir.Triggers
 	Old, New types.Row
 }
 
@@ -30,7 +30,7 @@ type Transition struct {
 }
 
 // TransitionOf returns the changed rows for some triggers, none at first.
-func (l *KeyLog) TransitionOf(t *plan.Triggers) *Transition {
+func (l *KeyLog) TransitionOf(t *ir.Triggers) *Transition {
 	return l.transition(t.Rel.OID, t.Event)
 }
 
@@ -61,7 +61,7 @@ var errSkipped = errors.New("a trigger skipped the row")
 
 // rowTriggers fires the row triggers of a writing node.
 type rowTriggers struct {
-	*plan.Triggers
+	*ir.Triggers
 	env       *Env
 	generated *assigner
 	// domains and bounds are the checks that a new row must pass before its triggers, and after each that a
@@ -72,17 +72,17 @@ type rowTriggers struct {
 }
 
 // rowTriggers returns nil for a node without triggers. checks are those of the node's new rows.
-func (env *Env) rowTriggers(t *plan.Triggers, checks []plan.Check) (r *rowTriggers, err error) {
+func (env *Env) rowTriggers(t *ir.Triggers, checks []ir.Check) (r *rowTriggers, err error) {
 	if t == nil {
 		return nil, nil
 	}
 	if r = (&rowTriggers{Triggers: t, env: env}); len(t.BeforeRow) == 0 {
 		return r, nil
 	}
-	if r.domains, err = env.checkerOf(t.Rel, checks, func(c plan.Check) bool { return c.Early }); err != nil {
+	if r.domains, err = env.checkerOf(t.Rel, checks, func(c ir.Check) bool { return c.Early }); err != nil {
 		return nil, err
 	}
-	if r.bounds, err = env.checkerOf(t.Rel, checks, func(c plan.Check) bool { return c.Partition && t.Event == catalog.TriggerInsert }); err != nil {
+	if r.bounds, err = env.checkerOf(t.Rel, checks, func(c ir.Check) bool { return c.Partition && t.Event == catalog.TriggerInsert }); err != nil {
 		return nil, err
 	}
 	r.generated, err = env.assigner(t.Generated)
@@ -93,7 +93,7 @@ func (env *Env) rowTriggers(t *plan.Triggers, checks []plan.Check) (r *rowTrigge
 // they may read the table.
 func (r *rowTriggers) oneAtATime() bool { return r != nil && r.Nests && len(r.BeforeRow) > 0 }
 
-func (r *rowTriggers) applies(t *plan.Trigger, old, fresh types.Row) (bool, error) {
+func (r *rowTriggers) applies(t *ir.Trigger, old, fresh types.Row) (bool, error) {
 	if t.Cond == nil {
 		return true, nil
 	}
@@ -202,7 +202,7 @@ func (r *rowTriggers) after(old, fresh types.Row) error {
 }
 
 // Fire runs the function of a trigger; see plpgsql.Interpreter.Fire.
-func Fire(env *Env, t *plan.Trigger, firing *plpgsql.Firing) (types.Row, error) {
+func Fire(env *Env, t *ir.Trigger, firing *plpgsql.Firing) (types.Row, error) {
 	if t.Routine == nil {
 		return fireBuiltin(env, firing)
 	}
@@ -280,24 +280,24 @@ func (w *writer) lockFirst(ctx context.Context, env *Env, rows []types.Row) ([]t
 	if env.Nested == nil && !(holds && holder.LocksFirst()) || w.table.Kind != catalog.KindTable || w.table.Temp || len(rows) == 0 {
 		return rows, nil
 	}
-	target := plan.LockTarget{Rel: w.table, Key: w.keyPositions(), Slot: w.rel}
+	target := ir.LockTarget{Rel: w.table, Key: w.keyPositions(), Slot: w.rel}
 	if w.leaves != nil {
 		target.Partitions = w.leaves.partitions
 	}
-	return env.lock(ctx, &plan.Lock{Strength: w.strength, Targets: []plan.LockTarget{target}}, rows)
+	return env.lock(ctx, &ir.Lock{Strength: w.strength, Targets: []ir.LockTarget{target}}, rows)
 }
 
 // viewTables accepts the changes of a view, which its INSTEAD OF triggers have carried out.
 type viewTables struct{ Tables }
 
-func (viewTables) Insert(_ context.Context, _ *Env, _ *plan.Insert, rows []types.Row, _ Conflict) ([]types.Row, error) {
+func (viewTables) Insert(_ context.Context, _ *Env, _ *ir.Insert, rows []types.Row, _ Conflict) ([]types.Row, error) {
 	return rows, nil
 }
 
-func (viewTables) Update(_ context.Context, _ *Env, _ *plan.Update, changes []Change) ([]bool, error) {
+func (viewTables) Update(_ context.Context, _ *Env, _ *ir.Update, changes []Change) ([]bool, error) {
 	return slices.Repeat([]bool{true}, len(changes)), nil
 }
 
-func (viewTables) Delete(_ context.Context, _ *Env, _ *plan.Delete, changes []Change) ([]bool, error) {
+func (viewTables) Delete(_ context.Context, _ *Env, _ *ir.Delete, changes []Change) ([]bool, error) {
 	return slices.Repeat([]bool{true}, len(changes)), nil
 }

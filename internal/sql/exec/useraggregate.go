@@ -1,13 +1,13 @@
 package exec
 
 import (
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
 // userFold runs the support functions of a user's aggregate.
 type userFold struct {
-	*plan.UserAggregate
+	*ir.UserAggregate
 	step, final evaluator
 }
 
@@ -17,7 +17,7 @@ type folded struct {
 	begun bool // it has taken a row
 }
 
-func newUserFold(env *Env, u *plan.UserAggregate) (f *userFold, err error) {
+func newUserFold(env *Env, u *ir.UserAggregate) (f *userFold, err error) {
 	f = &userFold{UserAggregate: u}
 	if f.step, err = env.compile(u.Step); err == nil && u.Final != nil {
 		f.final, err = env.compile(u.Final)

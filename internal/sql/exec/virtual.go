@@ -3,7 +3,7 @@ package exec
 import (
 	"context"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -13,14 +13,14 @@ type virtualIndex map[int64][]types.Row
 // openScan opens a scan. A correlated subquery that looks a system catalog up by an OID reads
 // the catalog once and hashes it, because catalogs have no indexes and pg_dump runs such a
 // subquery for every index of the database.
-func (env *Env) openScan(n *plan.Scan) (Rows, error) {
+func (env *Env) openScan(n *ir.Scan) (Rows, error) {
 	if shut, err := env.shut(n); err != nil {
 		return nil, err
 	} else if shut {
 		return sliceRows(nil), nil
 	}
-	var column *plan.Column
-	var outer *plan.Outer
+	var column *ir.Column
+	var outer *ir.Outer
 	if n.Rel.Virtual && env.frame != nil {
 		column, outer = outerOID(n.Filter)
 	}
@@ -49,7 +49,7 @@ func (env *Env) openScan(n *plan.Scan) (Rows, error) {
 	return SliceRows(out), nil
 }
 
-func (env *Env) openTable(n *plan.Scan) (Rows, error) {
+func (env *Env) openTable(n *ir.Scan) (Rows, error) {
 	n, err := env.chooseAccess(n)
 	if err != nil {
 		return nil, err
@@ -61,7 +61,7 @@ func (env *Env) openTable(n *plan.Scan) (Rows, error) {
 }
 
 // virtualIndex returns the statement's hash table for a scan, building it on first use.
-func (env *Env) virtualIndex(ctx context.Context, n *plan.Scan, column int) (virtualIndex, error) {
+func (env *Env) virtualIndex(ctx context.Context, n *ir.Scan, column int) (virtualIndex, error) {
 	if index, ok := env.run.virtual[n]; ok {
 		return index, nil
 	}
@@ -82,28 +82,28 @@ func (env *Env) virtualIndex(ctx context.Context, n *plan.Scan, column int) (vir
 		}
 	}
 	if env.run.virtual == nil {
-		env.run.virtual = make(map[*plan.Scan]virtualIndex)
+		env.run.virtual = make(map[*ir.Scan]virtualIndex)
 	}
 	env.run.virtual[n] = index
 	return index, nil
 }
 
 // outerOID finds a conjunct that equates an OID column with an OID of the outer row.
-func outerOID(filter plan.Expr) (*plan.Column, *plan.Outer) {
+func outerOID(filter ir.Expr) (*ir.Column, *ir.Outer) {
 	switch e := filter.(type) {
-	case *plan.And:
+	case *ir.And:
 		for _, arg := range e.Args {
 			if column, outer := outerOID(arg); column != nil {
 				return column, outer
 			}
 		}
-	case *plan.Call:
+	case *ir.Call:
 		if e.Op != "=" || e.Args[0].Type().OID != types.OIDOID || e.Args[1].Type().OID != types.OIDOID {
 			break
 		}
 		for i, arg := range e.Args {
-			column, isColumn := arg.(*plan.Column)
-			if outer, isOuter := e.Args[1-i].(*plan.Outer); isColumn && isOuter {
+			column, isColumn := arg.(*ir.Column)
+			if outer, isOuter := e.Args[1-i].(*ir.Outer); isColumn && isOuter {
 				return column, outer
 			}
 		}

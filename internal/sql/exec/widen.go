@@ -3,16 +3,17 @@ package exec
 import (
 	"context"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/optimizer"
 )
 
 // openWiden runs the tries in turn until one has the rows that are wanted, at last the plan over all.
-func (env *Env) openWiden(n *plan.Widen) (Rows, error) {
+func (env *Env) openWiden(n *ir.Widen) (Rows, error) {
 	bound, err := env.rowCount(n.Bound, "LIMIT", "2201W", -1)
 	if err != nil {
 		return nil, err
 	}
-	if bound < 1 || bound > plan.WidenedMost {
+	if bound < 1 || bound > optimizer.WidenedMost {
 		return env.open(n.All)
 	}
 	// The first try is opened at once, so that it can run beside the statement's other searches.
@@ -42,8 +43,8 @@ func (env *Env) openWiden(n *plan.Widen) (Rows, error) {
 
 // settled keeps the wanted rows of a try, and tells whether another one follows that is behind them
 // by the first key. No row that the try lacks can be among them then.
-func (env *Env) settled(ctx context.Context, rows *cursor, n *plan.Widen, bound int64, first *Spool) (bool, error) {
-	byKey, err := env.peers([]plan.SortKey{n.Key})
+func (env *Env) settled(ctx context.Context, rows *cursor, n *ir.Widen, bound int64, first *Spool) (bool, error) {
+	byKey, err := env.peers([]ir.SortKey{n.Key})
 	if err != nil {
 		return false, err
 	}

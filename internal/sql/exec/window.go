@@ -5,7 +5,7 @@ import (
 	"errors"
 	"sort"
 
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -13,7 +13,7 @@ import (
 // order. One partition is kept at a time, in a file where it has no room.
 type windower struct {
 	env   *Env
-	n     *plan.WindowAgg
+	n     *ir.WindowAgg
 	sort  *sorter
 	parts int // how many sort keys are the partition's
 	funcs []windowFunc
@@ -28,7 +28,7 @@ type windower struct {
 }
 
 type windowFunc struct {
-	call plan.WindowCall
+	call ir.WindowCall
 	agg  *aggregator
 	args []evaluator
 }
@@ -40,11 +40,11 @@ type windowRun interface {
 
 // openWindow orders all rows by partition and order, and adds the results of the window
 // functions. Rows come out in that order.
-func (env *Env) openWindow(n *plan.WindowAgg) (Rows, error) {
+func (env *Env) openWindow(n *ir.WindowAgg) (Rows, error) {
 	w := &windower{env: env, n: n, parts: len(n.Partition), mem: account{l: env.run.ledger}}
-	keys := make([]plan.SortKey, 0, len(n.Partition)+len(n.Order))
+	keys := make([]ir.SortKey, 0, len(n.Partition)+len(n.Order))
 	for _, p := range n.Partition {
-		keys = append(keys, plan.SortKey{Expr: p})
+		keys = append(keys, ir.SortKey{Expr: p})
 	}
 	var err error
 	if w.sort, err = env.sorter(append(keys, n.Order...)); err != nil {
@@ -53,7 +53,7 @@ func (env *Env) openWindow(n *plan.WindowAgg) (Rows, error) {
 	for _, f := range n.Funcs {
 		wf := windowFunc{call: f}
 		if f.Agg != nil {
-			wf.agg, err = env.aggregator(plan.AggCall{Agg: f.Agg, Args: f.Args, Star: f.Star, Filter: f.Filter, Typ: f.Typ}, &w.mem)
+			wf.agg, err = env.aggregator(ir.AggCall{Agg: f.Agg, Args: f.Args, Star: f.Star, Filter: f.Filter, Typ: f.Typ}, &w.mem)
 		} else {
 			wf.args, err = env.compileAll(f.Args)
 		}

@@ -6,19 +6,19 @@ import (
 	"errors"
 
 	"github.com/heliosdb/helios/internal/sql/catalog"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/recheck"
 	"github.com/heliosdb/helios/types"
 )
 
 // assigner computes a new row from SET.
 type assigner struct {
-	set    []plan.Assign
+	set    []ir.Assign
 	exprs  []evaluator
 	shares bool // several columns read one row
 }
 
-func (env *Env) assigner(set []plan.Assign) (*assigner, error) {
+func (env *Env) assigner(set []ir.Assign) (*assigner, error) {
 	a := &assigner{set: set}
 	for _, s := range set {
 		f, err := env.compile(s.Expr)
@@ -60,7 +60,7 @@ type returner struct {
 	rows  *Spool
 }
 
-func newReturner(env *Env, exprs []evaluator, list []plan.Expr) *returner {
+func newReturner(env *Env, exprs []evaluator, list []ir.Expr) *returner {
 	return &returner{env: env, exprs: exprs, on: len(list) > 0, rows: env.run.ledger.newSpool()}
 }
 
@@ -76,21 +76,21 @@ func (r *returner) add(row types.Row) error {
 }
 
 // writer prepares an Update or a Delete.
-func (env *Env) writer(n plan.Node) (writer, error) {
-	if n, ok := n.(*plan.Update); ok {
+func (env *Env) writer(n ir.Node) (writer, error) {
+	if n, ok := n.(*ir.Update); ok {
 		if n.Rel.Partitioned() {
 			return env.routedUpdater(n)
 		}
 		return env.updater(n)
 	}
-	d := n.(*plan.Delete)
+	d := n.(*ir.Delete)
 	if d.Rel.Partitioned() {
 		return env.routedDeleter(d)
 	}
 	return env.deleter(d)
 }
 
-func (env *Env) updater(n *plan.Update) (w writer, err error) {
+func (env *Env) updater(n *ir.Update) (w writer, err error) {
 	check, err := env.checker(n.Rel, n.Checks)
 	if err != nil {
 		return w, err
@@ -125,7 +125,7 @@ func (env *Env) updater(n *plan.Update) (w writer, err error) {
 	return writer{action: "updated", strength: "no key update", single: triggers.oneAtATime() || env.rowByRow(n), table: n.Rel, rel: width, source: n.Source, returning: n.Returning, set: n.Set, change: change, apply: apply, watch: watch, merges: n.Once}, nil
 }
 
-func (env *Env) deleter(n *plan.Delete) (w writer, err error) {
+func (env *Env) deleter(n *ir.Delete) (w writer, err error) {
 	triggers, err := env.rowTriggers(n.Triggers, nil)
 	if err != nil {
 		return w, err
@@ -147,9 +147,9 @@ func (env *Env) deleter(n *plan.Delete) (w writer, err error) {
 type writer struct {
 	table     *catalog.Relation
 	rel       int // its columns
-	source    plan.Node
-	returning []plan.Expr
-	set       []plan.Assign                                            // of an update
+	source    ir.Node
+	returning []ir.Expr
+	set       []ir.Assign                                              // of an update
 	change    func(row types.Row, rest []types.Row) (types.Row, error) // rest come after it
 	apply     func(context.Context, []Change) ([]bool, error)
 	watch     *watcher
@@ -166,7 +166,7 @@ type writer struct {
 
 // openChange reads all source rows first, so that the statement never meets its own
 // changes, then writes them. A row that a join found several times is changed once.
-func (env *Env) openChange(n plan.Node) (Rows, error) {
+func (env *Env) openChange(n ir.Node) (Rows, error) {
 	w, err := env.writer(n)
 	if err != nil {
 		return nil, err
@@ -214,20 +214,20 @@ type changedRows struct {
 	seen map[types.OID]*KeySet
 }
 
-func newChangedRows(root plan.Node) *changedRows {
-	if _, remote := root.(*plan.Gather); remote { // the shards look after their rows
+func newChangedRows(root ir.Node) *changedRows {
+	if _, remote := root.(*ir.Gather); remote { // the shards look after their rows
 		return nil
 	}
 	writers, upserts := 0, 0
-	plan.EachNode(root, func(n plan.Node) bool {
+	ir.EachNode(root, func(n ir.Node) bool {
 		switch n := n.(type) {
-		case *plan.Insert:
+		case *ir.Insert:
 			if n.OnConflict != nil && n.OnConflict.DoUpdate {
 				upserts = 1 // they notice one another by themselves
 			}
-		case *plan.Update, *plan.Delete:
+		case *ir.Update, *ir.Delete:
 			writers++
-		case *plan.Merge:
+		case *ir.Merge:
 			writers += 2 // its one branch may meet a row again
 		}
 		return true
@@ -274,8 +274,8 @@ func (c *changedRows) fresh(ctx context.Context, env *Env, w writer, rows []type
 // once drops rows whose target row came before: only a join gives some twice.
 func (w *writer) once(env *Env) func(context.Context, []types.Row) ([]types.Row, error) {
 	joins := false
-	plan.EachNode(w.source, func(n plan.Node) bool {
-		_, join := n.(*plan.Join)
+	ir.EachNode(w.source, func(n ir.Node) bool {
+		_, join := n.(*ir.Join)
 		joins = joins || join
 		return !joins
 	})
@@ -291,7 +291,7 @@ func (w *writer) keyPositions() []int {
 	if w.leaves != nil {
 		return w.leaves.partitions.IdentityAttrs()
 	}
-	return plan.KeyPositions(w.table)
+	return ir.KeyPositions(w.table)
 }
 
 func (w *writer) unseen(ctx context.Context, rows []types.Row, seen *KeySet) ([]types.Row, error) {
@@ -387,7 +387,7 @@ func (env *Env) applyChanges(ctx context.Context, w writer, batch []types.Row, c
 }
 
 // openMerge runs the branches of MERGE; the rows of all count.
-func (env *Env) openMerge(n *plan.Merge) (Rows, error) {
+func (env *Env) openMerge(n *ir.Merge) (Rows, error) {
 	return &deferred{start: func(ctx context.Context) (Rows, error) {
 		for _, part := range n.Parts {
 			rows, err := env.open(part)
@@ -427,7 +427,7 @@ func eachBatch(ctx context.Context, rows Rows, f func([]types.Row) error) error 
 }
 
 // openLock locks the rows that pass, in batches or one by one.
-func (env *Env) openLock(n *plan.Lock, single bool) (Rows, error) {
+func (env *Env) openLock(n *ir.Lock, single bool) (Rows, error) {
 	in, err := env.open(n.Input)
 	if err != nil {
 		return nil, err

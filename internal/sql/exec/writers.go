@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql/catalog"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -87,7 +87,7 @@ func (w *writer) keyOf(row types.Row) (string, error) {
 		table, row = leaf.Rel, toLeaf(leaf, row)
 	}
 	key := binary.BigEndian.AppendUint32(nil, uint32(table.OID))
-	for _, i := range plan.KeyPositions(table) {
+	for _, i := range ir.KeyPositions(table) {
 		key = types.AppendKey(key, row[i], false, false)
 	}
 	return string(key), nil

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/internal/sql/plan"
@@ -70,7 +71,7 @@ func TestCorrelatedLookupReadsCatalogOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	q, err := plan.Bind(stmt, plan.Env{Catalog: view.cat})
+	q, err := plan.Bind(stmt, binder.Env{Catalog: view.cat})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,17 +5,17 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/extension"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
 // exclusionOperators is pg_constraint.conexclop.
 func (v *View) exclusionOperators(r *catalog.Relation, x *catalog.Index) []types.OID {
 	out := make([]types.OID, len(x.Keys))
-	keyTypes, _ := plan.ExclusionTypes(r, x, v.bindEnv()) // DDL has bound them
+	keyTypes, _ := binder.ExclusionTypes(r, x, v.bindEnv()) // DDL has bound them
 	for i, t := range keyTypes {
 		if o := builtin.OperatorOn(x.Excludes[i], t.OID); o != nil {
 			out[i] = o.OID

@@ -4,10 +4,12 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/extension"
 	"github.com/heliosdb/helios/internal/sql/inverted"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
@@ -74,10 +76,10 @@ func (v *View) extensionsOfColumns() map[string]bool {
 }
 
 // bindEnv is the environment in which a text of the catalog is bound to learn what it refers to.
-func (v *View) bindEnv() plan.Env {
-	return plan.Env{
+func (v *View) bindEnv() binder.Env {
+	return binder.Env{
 		Catalog: v.cat, SearchPath: nobody{}.SearchPath(), Functions: v.node.Functions(), Defines: true, Kept: true,
-		Builtin: &builtin.Context{Catalog: v.Lookup(nobody{}, nil)}, Meanings: &plan.Meanings{},
+		Builtin: &builtin.Context{Catalog: v.Lookup(nobody{}, nil)}, Meanings: &binder.Meanings{},
 	}
 }
 
@@ -104,18 +106,18 @@ func (v *View) qualifying(path []string) *qualifying {
 // expr notes the extensions that an expression over the columns of rel uses. rel may be nil.
 func (q *qualifying) expr(text string, rel *catalog.Relation) {
 	if e, err := sql.ParseExpr(text); err == nil {
-		q.rewrite(e, q.view.bindEnv(), func(env plan.Env) { _, _ = plan.BindExpr(e, rel, types.Type{}, env) })
+		q.rewrite(e, q.view.bindEnv(), func(env binder.Env) { _, _ = binder.BindExpr(e, rel, types.Type{}, env) })
 	}
 }
 
 // query notes the extensions that a view's query uses.
 func (q *qualifying) query(query *sql.Select) {
 	query = sql.Clone(query)
-	q.rewrite(query, q.view.bindEnv(), func(env plan.Env) { _, _ = plan.Bind(query, env) })
+	q.rewrite(query, q.view.bindEnv(), func(env binder.Env) { _, _ = plan.Bind(query, env) })
 }
 
 // rewrite binds a tree and qualifies its names. After an error, the calls resolved so far are still right.
-func (q *qualifying) rewrite(tree any, env plan.Env, bind func(plan.Env)) {
+func (q *qualifying) rewrite(tree any, env binder.Env, bind func(binder.Env)) {
 	bind(env)
 	q.calls = env.Meanings.Calls
 	sql.Inspect(tree, q.visit)
@@ -128,7 +130,7 @@ func (q *qualifying) visit(node any) bool {
 			n.Name = q.name(n.Name, extension.OfType(n.Name[len(n.Name)-1]))
 		}
 	case *sql.FuncCall:
-		if r := plan.RoutineOf(q.calls[n]); r != nil {
+		if r := ir.RoutineOf(q.calls[n]); r != nil {
 			if slices.Contains(q.path, r.Schema) {
 				n.Name = sql.Name{r.Name}
 			}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ir"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -44,7 +43,7 @@ var owners = map[string]ownerColumns{
 
 // RowsFor is Rows for a scan, which it may reduce to those that the filter can pass. It computes the rows of the
 // relations that the filter names alone, because migrations ask for them between definitions, when no rows are kept.
-func (v *View) RowsFor(n *plan.Scan, params []types.Value, s Session) ([]types.Row, error) {
+func (v *View) RowsFor(n *ir.Scan, params []types.Value, s Session) ([]types.Row, error) {
 	columns, ok := owners[n.Rel.Schema+"."+n.Rel.Name]
 	if !ok || v.forDump || dumps(s) {
 		return v.Rows(n.Rel, s)
@@ -109,7 +108,7 @@ func (v *View) narrowed(relations []*catalog.Relation) *View {
 
 // scanFilter finds what the filter of a scan equates columns with.
 type scanFilter struct {
-	scan    *plan.Scan
+	scan    *ir.Scan
 	params  []types.Value
 	session Session
 }

@@ -6,7 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/internal/test/plantest"
 	"github.com/heliosdb/helios/types"
@@ -15,11 +17,11 @@ import (
 // madeFor returns the rows that a view makes for a scan with a condition, before the filter.
 func madeFor(t *testing.T, v *View, relation, condition string, params ...types.Value) []types.Row {
 	t.Helper()
-	q, err := plan.Bind(plantest.Parse(t, "SELECT * FROM "+relation+" WHERE "+condition), plan.Env{Catalog: v.cat})
+	q, err := plan.Bind(plantest.Parse(t, "SELECT * FROM "+relation+" WHERE "+condition), binder.Env{Catalog: v.cat})
 	if err != nil {
 		t.Fatal(err)
 	}
-	rows, err := v.RowsFor(plantest.Nodes[*plan.Scan](q.Root)[0], params, asker{"postgres"})
+	rows, err := v.RowsFor(plantest.Nodes[*ir.Scan](q.Root)[0], params, asker{"postgres"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -97,7 +97,7 @@ func policyText(stored sql.Expr, r *catalog.Relation) string {
 			alias.Name = other
 		}
 	}
-	flat := !plan.HasQuery(e)
+	flat := !binder.HasQuery(e)
 	for _, ref := range refs {
 		switch {
 		case len(ref.Parts) == 0:

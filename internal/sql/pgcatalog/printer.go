@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/deparse"
 	"github.com/heliosdb/helios/internal/sql/extension"
@@ -41,7 +42,7 @@ func (v *View) printer(s Session, pretty bool) printer {
 }
 
 // bound binds a tree and returns its printer.
-func (p printer) bound(tree any, bind func(plan.Env)) *deparse.Printer {
+func (p printer) bound(tree any, bind func(binder.Env)) *deparse.Printer {
 	env, q := p.view.bindEnv(), p.view.qualifying(p.path)
 	env.Meanings.RecordOperands()
 	q.rewrite(tree, env, bind)
@@ -58,7 +59,7 @@ func (p printer) over(text string, rel *catalog.Relation, print func(*deparse.Pr
 	}
 	parts := make([]string, len(row.Fields))
 	for i, e := range row.Fields {
-		parts[i] = print(p.bound(e, func(env plan.Env) { _, _ = plan.BindExpr(e, rel, types.Type{}, env) }), e)
+		parts[i] = print(p.bound(e, func(env binder.Env) { _, _ = binder.BindExpr(e, rel, types.Type{}, env) }), e)
 	}
 	return strings.Join(parts, ", ")
 }
@@ -83,7 +84,7 @@ func (p printer) domainCheck(text string, d *catalog.Domain) string {
 // condition prints the WHEN of a trigger.
 func (p printer) condition(t *catalog.Trigger, rel *catalog.Relation) string {
 	e := sql.Clone(t.WhenExpr())
-	dp := p.bound(e, func(env plan.Env) { _, _ = plan.BindWhen(e, rel, env) })
+	dp := p.bound(e, func(env binder.Env) { _, _ = binder.BindWhen(e, rel, env) })
 	dp.Row = deparse.Qualified
 	return dp.Expr(e)
 }
@@ -91,7 +92,7 @@ func (p printer) condition(t *catalog.Trigger, rel *catalog.Relation) string {
 // viewDef prints a view's query as pg_get_viewdef does.
 func (p printer) viewDef(r *catalog.Relation) string {
 	q := sql.Clone(withNames(r.ViewQuery(), r.Visible()))
-	return p.bound(q, func(env plan.Env) { _, _ = plan.Bind(q, env) }).Query(q) + ";"
+	return p.bound(q, func(env binder.Env) { _, _ = plan.Bind(q, env) }).Query(q) + ";"
 }
 
 // printedDefaults keeps the defaults as they were printed for the latest kind of reader, because each

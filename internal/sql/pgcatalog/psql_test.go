@@ -11,8 +11,10 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
@@ -28,7 +30,7 @@ func query(v *View, s asker, text string) (string, error) {
 		Catalog:  v.Lookup(s, sized{}),
 		Settings: func(name string) (string, bool) { return "", name == "search_path" },
 	}
-	q, err := plan.Bind(stmt, plan.Env{Catalog: v.cat, SearchPath: s.SearchPath(), Builtin: functions})
+	q, err := plan.Bind(stmt, binder.Env{Catalog: v.cat, SearchPath: s.SearchPath(), Builtin: functions})
 	if err != nil {
 		return "", err
 	}
@@ -75,7 +77,7 @@ type tables struct {
 	session Session
 }
 
-func (t *tables) Scan(ctx context.Context, env *exec.Env, n *plan.Scan) (exec.Rows, error) {
+func (t *tables) Scan(ctx context.Context, env *exec.Env, n *ir.Scan) (exec.Rows, error) {
 	rows, err := t.view.Rows(n.Rel, t.session)
 	if err != nil {
 		return nil, err
@@ -88,7 +90,7 @@ func (t *tables) Scan(ctx context.Context, env *exec.Env, n *plan.Scan) (exec.Ro
 	for _, full := range rows {
 		row := make(types.Row, len(n.Attrs))
 		for i, at := range n.Attrs {
-			if at == plan.AttrTableOID {
+			if at == ir.AttrTableOID {
 				row[i] = types.Int(int64(n.Rel.OID))
 			} else {
 				row[i] = full[at]

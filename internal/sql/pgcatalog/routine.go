@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/deparse"
@@ -144,7 +145,7 @@ func (v *View) standardBody(f *catalog.Function, path []string) string {
 	}
 	text := ""
 	for _, p := range parsed {
-		dp := v.printer(onPath{path: path}, false).bound(p.Statement, func(env plan.Env) {
+		dp := v.printer(onPath{path: path}, false).bound(p.Statement, func(env binder.Env) {
 			env.Variables = plpgsql.Arguments(v.cat, f)
 			_, _ = plan.Bind(p.Statement, env)
 		})

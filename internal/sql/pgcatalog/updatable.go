@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
-	"github.com/heliosdb/helios/internal/sql/plan"
 )
 
 // The bits of pg_relation_is_updatable.
@@ -24,7 +24,7 @@ func (v *View) writes(r *catalog.Relation, wanted func(at int) bool, triggers bo
 			can |= insteadOf(r)
 		}
 		q := r.ViewQuery()
-		if q == nil || plan.NotSimple(q) != "" {
+		if q == nil || binder.NotSimple(q) != "" {
 			return can
 		}
 		from := q.From[0].(*sql.Table)

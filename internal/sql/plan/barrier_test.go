@@ -5,8 +5,11 @@ import (
 	"testing"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ddl"
+	"github.com/heliosdb/helios/internal/sql/explain"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/plan"
 )
 
@@ -43,16 +46,16 @@ func TestBarrierKeepsShortPaths(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		q, err := plan.Bind(stmt, plan.Env{Catalog: cat, SearchPath: path})
+		q, err := plan.Bind(stmt, binder.Env{Catalog: cat, SearchPath: path})
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := strings.Join(plan.Explain(q.Root, nil), "\n")
+		got := strings.Join(explain.Plan(q.Root, nil), "\n")
 		if q, err = q.Distributed(); err != nil {
 			t.Fatal(err)
 		}
-		plan.EachNode(q.Root, func(n plan.Node) bool {
-			if g, ok := n.(*plan.Gather); ok {
+		ir.EachNode(q.Root, func(n ir.Node) bool {
+			if g, ok := n.(*ir.Gather); ok {
 				fragment, _ := g.SQL()
 				got += "\n" + fragment
 			}

@@ -8,6 +8,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
@@ -70,7 +71,7 @@ func testCatalog(t testing.TB) *catalog.Catalog {
 // TestBind binds statements and prints their columns (with the table column they come
 // from), parameter types and routes, or the error with its position.
 func TestBind(t *testing.T) {
-	env := plan.Env{Catalog: testCatalog(t), SearchPath: []string{"public"}}
+	env := binder.Env{Catalog: testCatalog(t), SearchPath: []string{"public"}}
 	datadriven.RunTest(t, "testdata/bind", func(t *testing.T, td *datadriven.TestData) string {
 		stmt, err := sql.ParseOne(td.Input)
 		if err != nil {
@@ -111,7 +112,7 @@ func describeError(err error) string {
 
 // TestBindDeep holds the limits of nesting: an error, never a crash.
 func TestBindDeep(t *testing.T) {
-	env := plan.Env{Catalog: testCatalog(t), SearchPath: []string{"public"}}
+	env := binder.Env{Catalog: testCatalog(t), SearchPath: []string{"public"}}
 	var x sql.Expr = &sql.Literal{Kind: 'i', Text: "1", At: -1}
 	for range 100_000 {
 		x = &sql.Op{Name: "+", Left: x, Right: x, At: -1}
@@ -133,7 +134,7 @@ func TestBindDeep(t *testing.T) {
 
 // BenchmarkBind measures the path of a point query.
 func BenchmarkBind(b *testing.B) {
-	env := plan.Env{Catalog: testCatalog(b), SearchPath: []string{"public"}, ParamTypes: []types.OID{types.Int4OID}}
+	env := binder.Env{Catalog: testCatalog(b), SearchPath: []string{"public"}, ParamTypes: []types.OID{types.Int4OID}}
 	stmt, err := sql.ParseOne("SELECT n, s FROM t WHERE id = $1")
 	if err != nil {
 		b.Fatal(err)

@@ -4,13 +4,14 @@ import (
 	"testing"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/plan"
 )
 
 // TestDirect tells which statements a router sends on without operators: those that one
 // shard runs whole and answers in a word.
 func TestDirect(t *testing.T) {
-	env := plan.Env{Catalog: testCatalog(t), SearchPath: []string{"public"}}
+	env := binder.Env{Catalog: testCatalog(t), SearchPath: []string{"public"}}
 	for text, want := range map[string]bool{
 		"SELECT n FROM t WHERE id = $1":                        true,
 		"SELECT s, id FROM t WHERE id = 7":                     true,

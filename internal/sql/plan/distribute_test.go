@@ -6,13 +6,16 @@ import (
 	"testing"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/explain"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/plan"
 )
 
 // TestDistributeKeepsQuery: a shard can run a query after a plan for a router was made of it.
 func TestDistributeKeepsQuery(t *testing.T) {
-	env := plan.Env{Catalog: testCatalog(t), SearchPath: []string{"public"}}
+	env := binder.Env{Catalog: testCatalog(t), SearchPath: []string{"public"}}
 	for _, text := range []string{
 		"WITH x AS (UPDATE t SET n = 1 WHERE id = 1 RETURNING id) SELECT * FROM x",
 		"WITH x AS MATERIALIZED (SELECT id FROM t), y AS MATERIALIZED (SELECT id FROM x) SELECT * FROM x, y, t",
@@ -27,26 +30,26 @@ func TestDistributeKeepsQuery(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", text, err)
 		}
-		before := plan.Explain(q.Root, nil)
+		before := explain.Plan(q.Root, nil)
 		d, err := q.Distributed()
 		if err != nil {
 			t.Fatalf("%s: %v", text, err)
 		}
-		if after := plan.Explain(q.Root, nil); !slices.Equal(before, after) {
+		if after := explain.Plan(q.Root, nil); !slices.Equal(before, after) {
 			t.Errorf("%s: was\n%q, is\n%q", text, before, after)
 		}
-		own := map[*plan.CTE]bool{}
-		plan.EachNode(d.Root, func(n plan.Node) bool {
+		own := map[*ir.CTE]bool{}
+		ir.EachNode(d.Root, func(n ir.Node) bool {
 			switch n := n.(type) {
-			case *plan.With:
+			case *ir.With:
 				for _, c := range n.CTEs {
 					own[c] = true
 				}
-			case *plan.CTEScan:
+			case *ir.CTEScan:
 				if !own[n.CTE] {
 					t.Errorf("%s: the router's plan reads the query's %s", text, n.CTE.Name)
 				}
-			case *plan.WorkScan:
+			case *ir.WorkScan:
 				if !own[n.CTE] {
 					t.Errorf("%s: the router's plan reads the query's %s", text, n.CTE.Name)
 				}
@@ -64,17 +67,17 @@ func TestDistributeRestoresSort(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	q, err := plan.Bind(stmt, plan.Env{Catalog: testCatalog(t), SearchPath: []string{"public"}, InOrder: inOrder})
+	q, err := plan.Bind(stmt, binder.Env{Catalog: testCatalog(t), SearchPath: []string{"public"}, InOrder: inOrder})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if local := strings.Join(plan.Explain(q.Root, nil), "\n"); strings.Contains(local, "Sort") {
+	if local := strings.Join(explain.Plan(q.Root, nil), "\n"); strings.Contains(local, "Sort") {
 		t.Fatalf("the shard's plan sorts:\n%s", local)
 	}
 	if q, err = q.Distributed(); err != nil {
 		t.Fatal(err)
 	}
-	if sent := strings.Join(plan.Explain(q.Root, nil), "\n"); !strings.Contains(sent, "ORDER BY") {
+	if sent := strings.Join(explain.Plan(q.Root, nil), "\n"); !strings.Contains(sent, "ORDER BY") {
 		t.Errorf("the forwarded query has no order:\n%s", sent)
 	}
 }

@@ -9,8 +9,6 @@
 //	optimizer  rewrites, costs, path search with join methods, distribution
 //	explain    plan to the text of EXPLAIN
 //
-// The forward_*.go files give their public types and functions a name here.
-//
 // # The life of a statement
 //
 //  1. [Bind] calls binder.Bind and optimizer.Optimize, and derives the flags of the Query (query.go).

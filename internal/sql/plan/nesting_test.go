@@ -7,14 +7,16 @@ import (
 	"testing"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
+	"github.com/heliosdb/helios/internal/sql/explain"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/internal/test/nestedsql"
 	"github.com/heliosdb/helios/types"
 )
 
 // planForRouter binds, rewrites and distributes a statement under a context.
-func planForRouter(ctx context.Context, env plan.Env, stmt sql.Statement) (*plan.Query, error) {
+func planForRouter(ctx context.Context, env binder.Env, stmt sql.Statement) (*plan.Query, error) {
 	env.Builtin, env.Spread = &builtin.Context{Ctx: ctx}, true
 	q, err := plan.Bind(stmt, env)
 	if err != nil {
@@ -25,7 +27,7 @@ func planForRouter(ctx context.Context, env plan.Env, stmt sql.Statement) (*plan
 
 // TestNestingIsPolynomial counts allocations: twice the depth may take at most cubic work.
 func TestNestingIsPolynomial(t *testing.T) {
-	env := plan.Env{Catalog: testCatalog(t), SearchPath: []string{"public"}}
+	env := binder.Env{Catalog: testCatalog(t), SearchPath: []string{"public"}}
 	for _, shape := range nestedsql.Shapes {
 		var work [2]float64
 		for i, depth := range []int{7, 14} {
@@ -38,7 +40,7 @@ func TestNestingIsPolynomial(t *testing.T) {
 				if err != nil {
 					t.Fatal(shape.Name, err)
 				}
-				plan.Explain(q.Root, nil)
+				explain.Plan(q.Root, nil)
 			})
 		}
 		if work[1] > 8*work[0] {
@@ -62,7 +64,7 @@ func (c expiring) Err() error {
 
 // TestPlanningIsCancellable cancels at points all over binding, rewriting and distribution.
 func TestPlanningIsCancellable(t *testing.T) {
-	env := plan.Env{Catalog: testCatalog(t), SearchPath: []string{"public"}}
+	env := binder.Env{Catalog: testCatalog(t), SearchPath: []string{"public"}}
 	for _, shape := range nestedsql.Shapes {
 		stmt, err := sql.ParseOne(shape.Query(3))
 		if err != nil {
@@ -83,7 +85,7 @@ func TestPlanningIsCancellable(t *testing.T) {
 
 // TestManyJoinsAreBounded plans 10 and 20 tables: twice as many take polynomial work, and can be cancelled.
 func TestManyJoinsAreBounded(t *testing.T) {
-	env := plan.Env{Catalog: testCatalog(t), SearchPath: []string{"public"}}
+	env := binder.Env{Catalog: testCatalog(t), SearchPath: []string{"public"}}
 	for _, join := range []string{" JOIN t t%[1]d ON t%[1]d.id = t%[2]d.id", " JOIN t t%[1]d ON t%[1]d.id = t0.id + %[2]d", " LEFT JOIN t t%[1]d ON t%[1]d.id > t%[2]d.id"} {
 		var work [2]float64
 		for i, tables := range []int{10, 20} {
@@ -110,7 +112,7 @@ func TestManyJoinsAreBounded(t *testing.T) {
 // TestCancelledDistributionIsNotKept lets a second session use a query whose first one was cancelled.
 func TestCancelledDistributionIsNotKept(t *testing.T) {
 	stmt, _ := sql.ParseOne("SELECT id FROM t")
-	q, err := plan.Bind(stmt, plan.Env{Catalog: testCatalog(t), SearchPath: []string{"public"}})
+	q, err := plan.Bind(stmt, binder.Env{Catalog: testCatalog(t), SearchPath: []string{"public"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -119,7 +121,7 @@ func TestCancelledDistributionIsNotKept(t *testing.T) {
 	if _, err := q.DistributedContext(ctx); types.CodeOf(err) != "57014" {
 		t.Errorf("cancelled: %v", err)
 	}
-	if d, err := q.Distributed(); err != nil || !strings.Contains(plan.Explain(d.Root, nil)[0], "Gather") {
+	if d, err := q.Distributed(); err != nil || !strings.Contains(explain.Plan(d.Root, nil)[0], "Gather") {
 		t.Errorf("afterwards: %v", err)
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/heliosdb/helios/internal/sql/explain"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/internal/test/plantest"
 	"github.com/heliosdb/helios/types"
@@ -18,9 +20,9 @@ func TestVariants(t *testing.T) {
 		t.Fatalf("the statement has no variants: %v", err)
 	}
 	// pruned returns the plan for a day and an outcome of the switch, and requires it to read one leaf.
-	pruned := func(day int64, isNull bool, switchErr error, leaf string) (*plan.Query, *plan.Scan) {
+	pruned := func(day int64, isNull bool, switchErr error, leaf string) (*plan.Query, *ir.Scan) {
 		t.Helper()
-		q, err := generic.Pruned(nil, func(e plan.Expr) (types.Value, error) {
+		q, err := generic.Pruned(nil, func(e ir.Expr) (types.Value, error) {
 			if e.Type().OID == types.BoolOID {
 				return types.Bool(isNull), switchErr
 			}
@@ -29,15 +31,15 @@ func TestVariants(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		scans := plantest.Nodes[*plan.Scan](q.Root)
+		scans := plantest.Nodes[*ir.Scan](q.Root)
 		if len(scans) != 1 || scans[0].Rel.Name != leaf {
-			t.Fatalf("day %d: want a scan of %s: %q", day, leaf, plan.Explain(q.Root, nil))
+			t.Fatalf("day %d: want a scan of %s: %q", day, leaf, explain.Plan(q.Root, nil))
 		}
 		return q, scans[0]
 	}
 	all, scan := pruned(1, true, nil, "early")
-	if _, both := scan.Filter.(*plan.And); both {
-		t.Errorf("the condition that the switch excludes is left: %q", plan.Explain(all.Root, nil))
+	if _, both := scan.Filter.(*ir.And); both {
+		t.Errorf("the condition that the switch excludes is left: %q", explain.Plan(all.Root, nil))
 	}
 	some, _ := pruned(1, false, nil, "early")
 	late, _ := pruned(11, true, nil, "late")
@@ -48,7 +50,7 @@ func TestVariants(t *testing.T) {
 	if again, _ := pruned(2, true, nil, "early"); again != all {
 		t.Error("the plan for the same outcome and leaf was not kept")
 	}
-	if len(plantest.Nodes[*plan.Scan](generic.Root)) != 2 {
+	if len(plantest.Nodes[*ir.Scan](generic.Root)) != 2 {
 		t.Error("the generic plan has changed")
 	}
 }

@@ -165,7 +165,7 @@ func (s *scope) resolve(name sql.Name) (d *declaration, field string) {
 	return nil, ""
 }
 
-// Bindings maps the variables that one statement uses to its parameters. It implements plan.Variables.
+// Bindings maps the variables that one statement uses to its parameters. It implements binder.Variables.
 type Bindings struct {
 	frame  *frame // that runs the statement
 	scope  *scope

@@ -3,11 +3,11 @@ package temp
 import (
 	"context"
 
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ddl"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -17,7 +17,7 @@ func (s *Store) Apply(ctx context.Context, before *catalog.Catalog, change ddl.C
 	s.touch()
 	s.snapshot()
 	after := change.Edit.Catalog()
-	a := &applier{Store: s, before: before, env: plan.Env{Catalog: after, SearchPath: []string{"public"}, Builtin: &builtin.Context{}}}
+	a := &applier{Store: s, before: before, env: binder.Env{Catalog: after, SearchPath: []string{"public"}, Builtin: &builtin.Context{}}}
 	objects := after.Temporary()
 	s.adopt(objects)
 	for _, r := range objects.Relations() {
@@ -38,7 +38,7 @@ func (s *Store) Apply(ctx context.Context, before *catalog.Catalog, change ddl.C
 type applier struct {
 	*Store
 	before *catalog.Catalog
-	env    plan.Env
+	env    binder.Env
 }
 
 // reshape gives a table its new definition: rows get the columns that were added, and
@@ -64,7 +64,7 @@ func (a *applier) reshape(ctx context.Context, rel *catalog.Relation, fills []dd
 	if old == nil {
 		return nil
 	}
-	var changed []plan.Conversion
+	var changed []binder.Conversion
 	for _, f := range fills {
 		if f.Table == rel.OID {
 			changed = append(changed, f.Convert...)

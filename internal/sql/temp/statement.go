@@ -9,7 +9,7 @@ import (
 	"github.com/heliosdb/helios/internal/resource/spillmap"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -45,7 +45,7 @@ func (st *Statement) Undo() { st.store.back(st.base) }
 const batchRows, batchBytes = 512, 256 << 10
 
 // Scan reads a table as it was when the statement began.
-func (st *Statement) Scan(ctx context.Context, env *exec.Env, n *plan.Scan) (exec.Rows, error) {
+func (st *Statement) Scan(ctx context.Context, env *exec.Env, n *ir.Scan) (exec.Rows, error) {
 	filter, err := exec.CompileFilter(ctx, n.Filter, env)
 	if err != nil {
 		return nil, err
@@ -64,7 +64,7 @@ func (st *Statement) Scan(ctx context.Context, env *exec.Env, n *plan.Scan) (exe
 // scan is a Scan under way: ranges of keys, each walked in turn from behind the last key.
 type scan struct {
 	t      *table
-	n      *plan.Scan
+	n      *ir.Scan
 	filter func(types.Row) (bool, error)
 	index  int // in the table's indexes, -1 for the rows themselves
 	ranges []exec.KeyRange
@@ -72,7 +72,7 @@ type scan struct {
 }
 
 // narrow turns an access path into key ranges.
-func (c *scan) narrow(ctx context.Context, env *exec.Env, a *plan.Access) error {
+func (c *scan) narrow(ctx context.Context, env *exec.Env, a *ir.Access) error {
 	if a.Index.OID != c.t.rel.PrimaryKey.OID {
 		if c.index = c.t.indexNumber(a.Index.OID); c.index < 0 {
 			return nil // made since the plan, or of another kind: its filter holds all the same
@@ -160,7 +160,7 @@ func (c *scan) show(row types.Row) types.Row {
 	out := make(types.Row, len(c.n.Attrs))
 	for i, a := range c.n.Attrs {
 		switch {
-		case a == plan.AttrTableOID:
+		case a == ir.AttrTableOID:
 			out[i] = types.Int(int64(c.t.rel.OID))
 		case a >= 0:
 			out[i] = row[a]
@@ -176,7 +176,7 @@ func (c *scan) Close() error {
 }
 
 // Insert writes new rows.
-func (st *Statement) Insert(_ context.Context, _ *exec.Env, n *plan.Insert, rows []types.Row, conflict exec.Conflict) ([]types.Row, error) {
+func (st *Statement) Insert(_ context.Context, _ *exec.Env, n *ir.Insert, rows []types.Row, conflict exec.Conflict) ([]types.Row, error) {
 	w := st.write(n.Rel)
 	out := make([]types.Row, len(rows))
 	for i, row := range rows {
@@ -195,12 +195,12 @@ func (st *Statement) Insert(_ context.Context, _ *exec.Env, n *plan.Insert, rows
 }
 
 // Update replaces rows.
-func (st *Statement) Update(_ context.Context, _ *exec.Env, n *plan.Update, changes []exec.Change) ([]bool, error) {
+func (st *Statement) Update(_ context.Context, _ *exec.Env, n *ir.Update, changes []exec.Change) ([]bool, error) {
 	return st.write(n.Rel).change(changes)
 }
 
 // Delete deletes rows.
-func (st *Statement) Delete(_ context.Context, _ *exec.Env, n *plan.Delete, changes []exec.Change) ([]bool, error) {
+func (st *Statement) Delete(_ context.Context, _ *exec.Env, n *ir.Delete, changes []exec.Change) ([]bool, error) {
 	return st.write(n.Rel).change(changes)
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/resource/admission"
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ddl"
 	"github.com/heliosdb/helios/internal/sql/exec"
@@ -68,7 +69,7 @@ func (w *world) run(text string) (out []string, err error) {
 		}
 		return nil, err
 	}
-	q, err := plan.Bind(parsed[0].Statement, plan.Env{Catalog: before, SearchPath: path})
+	q, err := plan.Bind(parsed[0].Statement, binder.Env{Catalog: before, SearchPath: path})
 	if err != nil {
 		return nil, err
 	}
@@ -218,7 +219,7 @@ func TestRunAgain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	q, err := plan.Bind(parsed[0].Statement, plan.Env{Catalog: w.catalog(), SearchPath: []string{"public"}})
+	q, err := plan.Bind(parsed[0].Statement, binder.Env{Catalog: w.catalog(), SearchPath: []string{"public"}})
 	if err != nil {
 		t.Fatal(err)
 	}

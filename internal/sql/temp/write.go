@@ -6,7 +6,7 @@ import (
 	"github.com/heliosdb/helios/internal/resource/spillmap"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -156,7 +156,7 @@ func (w *writer) change(changes []exec.Change) ([]bool, error) {
 }
 
 // upsert is INSERT … ON CONFLICT for one row; nil when the existing row stays.
-func (w *writer) upsert(o *plan.OnConflict, row types.Row, conflict exec.Conflict) (types.Row, error) {
+func (w *writer) upsert(o *ir.OnConflict, row types.Row, conflict exec.Conflict) (types.Row, error) {
 	x, key, err := w.conflicting(o.Arbiters, row)
 	switch {
 	case err != nil:

@@ -10,11 +10,11 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/internal/sql/ir"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -28,14 +28,14 @@ var table = &catalog.Relation{Name: "t", Columns: []catalog.Column{
 	{Num: 6, Name: "b", Type: types.T(types.BoolOID)},
 }}
 
-type analyzer struct{ env plan.Env }
+type analyzer struct{ env binder.Env }
 
 func newAnalyzer(t *testing.T) analyzer {
 	cat, _, err := catalog.Bootstrap("db", "admin", "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	return analyzer{plan.Env{Catalog: cat, SearchPath: []string{"public"}, Builtin: &builtin.Context{}}}
+	return analyzer{binder.Env{Catalog: cat, SearchPath: []string{"public"}, Builtin: &builtin.Context{}}}
 }
 
 // analyze returns the terms of a filter over table, and its test.
@@ -44,7 +44,7 @@ func (a analyzer) analyze(text string) ([]Term, func(types.Row) (bool, error), e
 	if err != nil {
 		return nil, nil, err
 	}
-	filter, err := plan.BindExpr(parsed, table, ir.BoolType, a.env)
+	filter, err := binder.BindExpr(parsed, table, ir.BoolType, a.env)
 	if err != nil {
 		return nil, nil, err
 	}
