@@ -137,6 +137,9 @@ func tryFront(ctx context.Context, o frontOptions) (f *front, err error) {
 		return f, err
 	}
 	f.door.trust = o.world.Trust
+	if err := (fullStop{o.world, o.store}).raise(ctx); err != nil {
+		return f, err
+	}
 	l, err := f.door.listen(o.world, o.listen)
 	if err != nil {
 		return f, err

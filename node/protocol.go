@@ -42,12 +42,17 @@ func (c Common) versionGate() (*versionGate, error) {
 	return &versionGate{supported: limit, release: c.Version}, nil
 }
 
-// check refuses a process that is too old before it registers or opens its data. It passes if the
-// control store does not answer: announce decides then.
-func (g *versionGate) check(ctx context.Context, store consensus.Store) error {
-	ctx, cancel := context.WithTimeout(ctx, storeAnswer)
+// check refuses a process that is too old or too new for the cluster, before it registers or opens its store. It
+// passes if the control store does not answer: join decides then.
+func (g *versionGate) check(ctx context.Context, upgrade fullStop) error {
+	limited, cancel := context.WithTimeout(ctx, storeAnswer)
 	defer cancel()
-	now, _, _ := consensus.At[protocol.Cluster](store, protocol.Key).Load(ctx)
+	now, _, err := consensus.At[protocol.Cluster](upgrade.store, protocol.Key).Load(limited)
+	if err == nil && now.Version < protocol.Oldest {
+		if refusal, ok := errors.AsType[*olderProcessError](upgrade.raise(ctx)); ok {
+			return refusal
+		}
+	}
 	return now.Admit(g.supported)
 }
 
@@ -115,7 +120,8 @@ func shardNodes(ctx context.Context, store consensus.Store) (ids []string, err e
 }
 
 // Every gRPC call carries the version that its caller supports and the cluster's version as the
-// caller knows it. This covers a node that started while the control store was away.
+// caller knows it. This covers a node that started while the control store was away. The answer to a unary
+// call carries the version that the called node supports.
 const (
 	supportedHeader = "helios-protocol"
 	clusterHeader   = "helios-cluster-protocol"
@@ -152,6 +158,7 @@ func (g *versionGate) admitCaller(ctx context.Context) error {
 func (g *versionGate) serverOptions() []grpc.ServerOption {
 	return []grpc.ServerOption{
 		grpc.ChainUnaryInterceptor(func(ctx context.Context, in any, _ *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
+			_ = grpc.SetHeader(ctx, metadata.Pairs(supportedHeader, strconv.Itoa(int(g.supported)))) // fails only if the call has ended
 			if err := g.admitCaller(ctx); err != nil {
 				return nil, err
 			}

@@ -3,11 +3,17 @@ package node
 import (
 	"errors"
 	"io"
+	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
+	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 )
 
@@ -70,5 +76,61 @@ func TestOldNodeIsRefused(t *testing.T) {
 	caller.world.versions = old.world.versions
 	if _, err := greet(t.Context(), caller, primary.nativeAddr); err == nil || !strings.Contains(err.Error(), "upgrade the older one") {
 		t.Errorf("an old node is answered: %v", err)
+	}
+}
+
+// TestFullStopUpgrade starts a node in a cluster of an older release: it is refused while a process of that
+// release runs, and raises the version once none does.
+func TestFullStopUpgrade(t *testing.T) {
+	t.Parallel()
+	p := newPair(t)
+	upgraded := p.start("s1a", first)
+	listen := func() net.Listener {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = l.Close() }) // it may be closed already
+		return l
+	}
+	oldRouter, oldListener := listen(), listen()
+	oldNode := grpc.NewServer(grpc.UnknownServiceHandler(func(any, grpc.ServerStream) error {
+		return status.Error(codes.FailedPrecondition, "upgrade the older one")
+	}))
+	go oldNode.Serve(oldListener) //nolint:errcheck // Stop ends it
+	defer oldNode.Stop()
+
+	store := consensus.NewFake().Client("s1b")
+	doc := consensus.At[protocol.Cluster](store, protocol.Key)
+	before := protocol.Cluster{Version: 15, Processes: map[string]protocol.Process{
+		oldRouter.Addr().String(): {Kind: protocol.Router, Protocol: 15, Renewed: time.Now().UTC()},
+	}}
+	for id, addr := range map[string]string{"s1a": upgraded.nativeAddr, "s1c": oldListener.Addr().String()} {
+		before.Processes[id] = protocol.Process{Kind: protocol.Node, Protocol: 15}
+		if _, err := consensus.Register(t.Context(), store, consensus.Node{ID: id, Shard: 1, Native: addr}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	_, _, err := doc.Swap(t.Context(), before, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	o := p.options
+	o.id, o.data, o.store = "s1b", t.TempDir(), store
+	_, err = startMember(t.Context(), o)
+	if want := "(node s1c, router " + oldRouter.Addr().String() + ")"; err == nil || !strings.Contains(err.Error(), want) {
+		t.Fatalf("got %v, want a refusal that names %s", err, want)
+	}
+	nodes, _ := shardNodes(t.Context(), store)
+	if now, _, err := doc.Load(t.Context()); err != nil || !now.Equal(before) || len(nodes) != 2 {
+		t.Fatalf("the refusal has left %+v and the nodes %v: %v", now, nodes, err)
+	}
+
+	oldNode.Stop()
+	if err := errors.Join(oldRouter.Close(), fullStop{upgraded.o.world, store}.raise(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	if now, _, err := doc.Load(t.Context()); err != nil || now.Version != protocol.Oldest {
+		t.Errorf("after the full stop the cluster has %+v, %v", now, err)
 	}
 }

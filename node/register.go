@@ -35,7 +35,7 @@ func (m *member) admitted(ctx context.Context) error {
 
 // alone holds that nodes of the cluster share its secret and protocol version, and none has its name.
 func (m *member) alone(ctx context.Context) error {
-	if err := m.o.world.versions.check(ctx, m.o.store); err != nil {
+	if err := m.o.world.versions.check(ctx, fullStop{m.o.world, m.o.store}); err != nil {
 		return err
 	}
 	if err := sameSecret(ctx, m.o); err != nil {
@@ -85,6 +85,9 @@ func (m *member) joinLater() {
 
 // join registers the node, and has the cluster map say where it is.
 func (m *member) join(ctx context.Context) error {
+	if err := (fullStop{m.o.world, m.o.store}).raise(ctx); err != nil {
+		return err
+	}
 	if err := m.register(ctx); err != nil {
 		return err
 	}

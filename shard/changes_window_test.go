@@ -23,7 +23,7 @@ import (
 )
 
 func historyFor(s *Shard) history.Source {
-	return NewHistory(NewEngine(s, EngineOptions{Alone: true}), func(context.Context) error { return nil })
+	return NewHistory(NewEngine(s, EngineOptions{Alone: true}))
 }
 
 // readChanges returns all chunks of the window from after to the present, and the number of items.

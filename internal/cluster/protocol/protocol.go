@@ -4,7 +4,7 @@
 // Each process announces the highest version that it supports. The cluster's version rises to the
 // lowest announcement and never falls. Code that writes a new format first checks the cluster's
 // version, and a process below that version is refused. docs/format/README.md lists what each
-// version permits.
+// version permits. A cluster below Oldest is upgraded by a full stop.
 package protocol
 
 import (
@@ -25,6 +25,9 @@ const (
 	// Newest is the highest version that this build supports.
 	Newest Version = 21
 )
+
+// OldestRelease is the release whose version is Oldest.
+const OldestRelease = "0.6.0"
 
 // unannounced stands for the version of a node that has only registered, or is of release 0.1.0.
 const unannounced Version = 1

@@ -190,7 +190,7 @@ func (m *machine) live(l *life) {
 		Parts: m.sim.parts, ID: m.name, Shard: m.group.id, SQL: m.sql, Native: m.native, Data: "data",
 		Store: l.store, First: m.first, Mode: m.sim.shape.mode, Upstream: m.upstream, Manual: m.sim.shape.manual,
 		World: node.World{
-			Quiet: true, NoDetours: s.shape.direct, FileCheck: checkEvery,
+			Quiet: true, NoDetours: m.sim.shape.direct, FileCheck: checkEvery,
 			FS: l.disk, Listen: l.host.Listen, Dial: l.host.Dial, Logger: m.sim.log,
 			Now:          func() time.Duration { return time.Since(started) + m.skew },
 			Wall:         func() int64 { return time.Now().UnixMilli() + m.wall.Load() },
