@@ -10,6 +10,8 @@ import (
 	"regexp"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/heliosdb/helios/internal/shard/integrity"
 )
 
 // identity is what DATA/NODE says. It never changes after the first start, but for Slots.
@@ -124,27 +126,13 @@ func (d *dataDir) store(id identity) error {
 	if err := d.keepCopy(b); err != nil {
 		return err
 	}
-	return replaceFile(d.fs, d.sub("NODE"), b)
+	return integrity.ReplaceFile(d.fs, d.sub("NODE"), b)
 }
 
-// replaceFile writes a file, whole or not at all, so that it stays through a power loss.
-func replaceFile(f vfs.FS, name string, text []byte) error {
-	file, err := f.Create(name+".new", vfs.WriteCategoryUnspecified)
-	if err != nil {
-		return err
-	}
-	_, err = file.Write(text)
-	if err := errors.Join(err, file.Sync(), file.Close()); err != nil {
-		return err
-	}
-	if err := f.Rename(name+".new", name); err != nil {
-		return err
-	}
-	return syncDir(f, f.PathDir(name))
+// writeFile is integrity.ReplaceFile for what only its owner may read.
+func writeFile(path string, text []byte) error {
+	return integrity.ReplaceFile(private{vfs.Default}, path, text)
 }
-
-// writeFile is replaceFile for what only its owner may read.
-func writeFile(path string, text []byte) error { return replaceFile(private{vfs.Default}, path, text) }
 
 // private is a file system of files that only their owner may read.
 type private struct{ vfs.FS }

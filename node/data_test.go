@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/heliosdb/helios/internal/shard/integrity"
 )
 
 // TestDataSurvivesPowerLoss holds that a directory that was opened once is there, and
@@ -38,7 +40,7 @@ func TestFilesSurvivePowerLoss(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"first", "second"} {
-		if err := replaceFile(disk, "data/secret", []byte(want)); err != nil {
+		if err := integrity.ReplaceFile(disk, "data/secret", []byte(want)); err != nil {
 			t.Fatal(err)
 		}
 		f, err := disk.CrashClone(vfs.CrashCloneCfg{}).Open("data/secret")

@@ -15,6 +15,7 @@ import (
 
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/shard/integrity"
 )
 
 // TestNodeFileFormats: a directory of b9ead5c is taken over; one that holds anything newer than this
@@ -33,7 +34,7 @@ func TestNodeFileFormats(t *testing.T) {
 		`{"format":2,`: "damaged",
 	} {
 		disk := vfs.NewMem()
-		if err := errors.Join(makeDir(disk, "data"), replaceFile(disk, "data/NODE", []byte(stored))); err != nil {
+		if err := errors.Join(makeDir(disk, "data"), integrity.ReplaceFile(disk, "data/NODE", []byte(stored))); err != nil {
 			t.Fatal(err)
 		}
 		_, openErr := openData(disk, "data", identity{Kind: "node", Node: "a", Cluster: "test", Shard: 1})

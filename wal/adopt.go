@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/heliosdb/helios/internal/shard/integrity"
 )
 
 // Adopt is Reset, after which the log has the records of the closed log in dir, which must begin at base. It shares
@@ -41,7 +43,7 @@ func (l *Log) finishAdoption(dir string, other state) error {
 			}
 		}
 	}
-	if err := syncDir(fs, l.opts.Dir); err != nil {
+	if err := integrity.SyncDir(fs, l.opts.Dir); err != nil {
 		return err
 	}
 	if err := l.saveState(other); err != nil {

@@ -14,6 +14,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"pgregory.net/rapid"
+
+	"github.com/heliosdb/helios/internal/shard/integrity"
 )
 
 // smallLog returns the files of a log of ten records in one segment, as a crash leaves
@@ -70,7 +72,7 @@ func edit(t *testing.T, files *vfs.MemFS, f func(b []byte) []byte) *vfs.MemFS {
 	if _, err := w.Write(f(b)); err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(w.Sync(), w.Close(), syncDir(fs, "wal")); err != nil {
+	if err := errors.Join(w.Sync(), w.Close(), integrity.SyncDir(fs, "wal")); err != nil {
 		t.Fatal(err)
 	}
 	return fs

@@ -7,6 +7,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"github.com/heliosdb/helios/internal/shard/integrity"
 )
 
 func isNotExist(err error) bool { return errors.Is(err, os.ErrNotExist) }
@@ -39,7 +41,7 @@ func (l *Log) load() error {
 	if err := fs.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	if err := syncDir(fs, fs.PathDir(dir)); err != nil {
+	if err := integrity.SyncDir(fs, fs.PathDir(dir)); err != nil {
 		return err
 	}
 	s, found, err := readState(fs, dir)

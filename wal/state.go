@@ -9,6 +9,8 @@ import (
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/heliosdb/helios/internal/shard/integrity"
 )
 
 const (
@@ -108,30 +110,7 @@ func readState(fs vfs.FS, dir string) (s state, ok bool, err error) {
 
 // writeState replaces the state file and returns when that is durable.
 func writeState(fs vfs.FS, dir string, s state) error {
-	path := fs.PathJoin(dir, stateFile)
-	f, err := fs.Create(path+".tmp", category)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(s.encode())
-	if err == nil {
-		err = f.Sync()
-	}
-	if err := errors.Join(err, f.Close()); err != nil {
-		return err
-	}
-	if err := fs.Rename(path+".tmp", path); err != nil {
-		return err
-	}
-	return syncDir(fs, dir)
-}
-
-func syncDir(fs vfs.FS, dir string) error {
-	d, err := fs.OpenDir(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
+	return integrity.ReplaceFile(fs, fs.PathJoin(dir, stateFile), s.encode())
 }
 
 // termsBelow returns the terms that began below lsn.

@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/internal/base/threshold"
+	"github.com/heliosdb/helios/internal/shard/integrity"
 )
 
 // runWriter is the writer goroutine. It makes one group after another durable, until the log closes or fails.
@@ -259,7 +260,7 @@ func (l *Log) initSegment(s *segment, p point, spare, path string) error {
 	if err := l.opts.FS.Rename(l.opts.FS.PathJoin(l.opts.Dir, spare), path); err != nil {
 		return err
 	}
-	return syncDir(l.opts.FS, l.opts.Dir)
+	return integrity.SyncDir(l.opts.FS, l.opts.Dir)
 }
 
 const (

@@ -43,11 +43,16 @@ func ReadNote[T any](fs vfs.FS, path string) (value T, err error) {
 
 // WriteLine durably and atomically replaces a file by a line, and a second line with its CRC-32C in hexadecimal.
 func WriteLine(fs vfs.FS, path string, line []byte) error {
+	return ReplaceFile(fs, path, append(bytes.Clone(line), checksumLine(line)...))
+}
+
+// ReplaceFile durably and atomically replaces the content of a file.
+func ReplaceFile(fs vfs.FS, path string, content []byte) error {
 	f, err := fs.Create(path+".tmp", vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return err
 	}
-	if _, err = f.Write(append(bytes.Clone(line), checksumLine(line)...)); err == nil {
+	if _, err = f.Write(content); err == nil {
 		err = f.Sync()
 	}
 	if err := errors.Join(err, f.Close()); err != nil {
