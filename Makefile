@@ -9,7 +9,7 @@ LDFLAGS := -X main.version=$(VERSION)
 PGO     ?= cmd/helios/cpu.pgo
 BUILD   := $(if $(filter off,$(PGO)),,-pgo $(PGO))
 
-.PHONY: demo build build-plain static dist test-install test-compose test-tutorial test-regions test-containers test-chart test-helm test-alerts test-console test test-long test-pauses rest summary quick-packages quick-cluster slow-packages clockless processes foreground background race race-whole race-sampled race-clockless compile-race compile-bugs bugs bugs-clocked bugs-clockless quick lint format bench ratio performance profile e2e e2e-race clients acceptance thresholds coverage
+.PHONY: demo build build-plain static dist test-install test-compose test-tutorial test-regions test-containers test-chart test-helm test-alerts test-console test test-long test-pauses rest summary quick-packages quick-cluster slow-packages clockless processes foreground background race race-whole race-sampled race-clockless race-changed compile-race compile-race-changed compile-bugs bugs bugs-clocked bugs-clockless quick lint format bench ratio performance profile e2e e2e-race clients acceptance thresholds coverage
 MAKEFLAGS += --keep-going
 
 demo: build-plain
@@ -41,7 +41,7 @@ dist: static
 # Builds do not depend on the checkout's path, so a fresh clone finds them in Go's cache.
 export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
 # Which part of each long matrix runs: see internal/test/sample.
-export HELIOS_SAMPLE ?= $(shell git rev-list --count HEAD 2>/dev/null || echo 0)
+export HELIOS_SAMPLE ?= $(shell .ci/sample)
 # The sample also seeds the property tests, so that a failure repeats. 0 picks a random seed.
 export RAPID_SEED ?= $(if $(HELIOS_LONG),0,1$(HELIOS_SAMPLE)000000)
 # Debian's psql is a Perl wrapper, whose start costs more than most statements of the tests. They use
@@ -88,7 +88,7 @@ foreground:
 
 # CLOCKLESS comes last: it can use every processor if it outlasts the foreground.
 background:
-	@MAKEFLAGS= nice -n 19 $(SUBMAKE) GO='$(GO)' lint $(AHEAD) clockless
+	@MAKEFLAGS= nice -n 19 $(SUBMAKE) GO='$(GO)' CHANGED='$(CHANGED)' lint $(AHEAD) clockless
 
 # Many tests wait for disks and timers, so more packages run at once than there are processors.
 # "lint" runs vet, and a larger heap spares the linker and the tests most of their garbage collection.
@@ -161,7 +161,15 @@ race-sampled:
 race-clockless:
 	$(call raceSample,$(filter $(CLOCKLESS),$(SAMPLED)))
 
-# These two only compile what "race" and "bugs" need, for AHEAD.
+# The packages CHANGED, which .ci/raced names: the same sample of the slow ones, and all tests of the others.
+race-changed:
+	$(if $(filter $(SAMPLED),$(CHANGED)),$(call raceSample,$(filter $(SAMPLED),$(CHANGED))))
+	$(if $(filter-out $(SAMPLED),$(CHANGED)),$(UNITS) -race $(filter-out $(SAMPLED),$(CHANGED)))
+
+# These only compile what "race", "race-changed" and "bugs" need, for AHEAD.
+compile-race-changed:
+	@$(GO) list -export -test -race $(CHANGED) > /dev/null
+
 compile-race:
 	@$(GO) list -export -test -race $(sort $(SAMPLED) $(CONCURRENT)) > /dev/null
 

@@ -1,6 +1,6 @@
 // Package sample chooses the part of a long test matrix that a run covers. HELIOS_SAMPLE numbers
-// the part; make sets it to the number of commits, so one commit always runs the same tests and
-// consecutive commits cover them all. HELIOS_LONG=1 selects everything.
+// the part; make sets it to the number of commits that change Go files, so one commit always runs the
+// same tests and consecutive ones cover them all. HELIOS_LONG=1 selects everything.
 package sample
 
 import (
