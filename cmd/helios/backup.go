@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -341,55 +340,6 @@ type restoredJSON struct {
 	Databases []string `json:"databases"`
 	Tables    int      `json:"tables"`
 	Rows      int64    `json:"rows"`
-}
-
-// progressPrinter draws a bar on a terminal. Notices go to standard error, so that scripts can
-// parse the result.
-type progressPrinter struct {
-	noticePrinter
-	errs   io.Writer
-	phase  string
-	redraw time.Time
-}
-
-func newProgressPrinter(cmd *cobra.Command, asJSON bool) *progressPrinter {
-	out := cmd.OutOrStdout()
-	return &progressPrinter{noticePrinter: noticePrinter{out: out, quiet: asJSON, bar: !asJSON && isTerminal(out)}, errs: cmd.ErrOrStderr()}
-}
-
-func (p *progressPrinter) reporter() backup.Reporter {
-	return backup.Reporter{Progress: p.draw, Notice: p.notice}
-}
-
-func (p *progressPrinter) draw(at backup.Progress) {
-	if !p.bar || at.Phase == p.phase && at.Done != at.Total && time.Now().Before(p.redraw) {
-		return
-	}
-	p.drawn, p.phase, p.redraw = true, at.Phase, time.Now().Add(100*time.Millisecond)
-	text := at.Phase
-	if at.Rows > 0 {
-		text += fmt.Sprintf(": %d rows", at.Rows)
-	}
-	fmt.Fprintf(p.out, "\r%s %s\x1b[K", progressBar(min(at.Done, at.Total), at.Total), text)
-}
-
-func (p *progressPrinter) notice(text string) {
-	p.endBar()
-	if p.quiet {
-		json.NewEncoder(p.errs).Encode(map[string]string{"notice": text}) //nolint:errcheck // as with Fprintln
-		return
-	}
-	fmt.Fprintln(p.errs, "helios:", text)
-}
-
-// result prints a line for people, or value as JSON.
-func (p *progressPrinter) result(value any, format string, args ...any) {
-	p.endBar()
-	if p.quiet {
-		json.NewEncoder(p.out).Encode(value) //nolint:errcheck // as with Fprintf
-		return
-	}
-	fmt.Fprintf(p.out, format+"\n", args...)
 }
 
 // size formats a number of bytes in binary units.

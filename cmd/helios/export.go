@@ -61,7 +61,7 @@ files back with their types.`,
 // exportPrinter shows an export's progress: a bar on a terminal, and otherwise a line now and then.
 type exportPrinter struct {
 	*progressPrinter
-	start, last time.Time
+	start time.Time
 }
 
 func (p *exportPrinter) progress(rows, expected int64) {
@@ -70,11 +70,5 @@ func (p *exportPrinter) progress(rows, expected int64) {
 	if rows > 0 && rows < expected {
 		text += fmt.Sprintf(", about %v left", time.Duration(float64(elapsed)*float64(expected-rows)/float64(rows)).Round(time.Second))
 	}
-	if p.bar {
-		p.drawn = true
-		fmt.Fprintf(p.out, "\r%s %s\x1b[K", progressBar(min(rows, expected), expected), text)
-	} else if min(elapsed, time.Since(p.last)) >= importLineInterval {
-		p.last = time.Now()
-		p.notice(text)
-	}
+	p.advance(rows, expected, text)
 }

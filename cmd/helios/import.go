@@ -75,7 +75,7 @@ func importFlags(f *pflag.FlagSet, o *importer.Options) {
 	f.BoolVar(&o.Restart, "restart", false, "load all rows of the files, also those that an earlier run has loaded")
 	f.BoolVar(&o.NoResume, "no-resume", false, "keep no progress table, for a role that cannot create one")
 	f.StringVar((*string)(&o.Read.Format), "format", "", "parquet, npy, fvecs, jsonl or csv (default by signature and extension)")
-	f.StringVar(&o.Read.Encoding, "encoding", "", "encoding of text files, such as windows-1251 (default detected)")
+	f.StringVar(&o.Read.Encoding, "encoding", "", "encoding of text files, such as windows-1251 (default UTF-8, or as a byte order mark says)")
 	f.StringVar(&o.Read.Delimiter, "delimiter", "", "CSV delimiter: a character, tab, or none for one value on each line (default detected)")
 	f.BoolVar(&o.Read.NoQuotes, "no-quotes", false, "treat quotation marks in CSV as ordinary characters")
 	f.IntVar(&o.Read.HeaderLine, "header-line", 0, "line of the CSV header, from 1 (default detected)")
@@ -88,7 +88,7 @@ func importFlags(f *pflag.FlagSet, o *importer.Options) {
 // importPrinter shows an import's progress: a bar on a terminal, and otherwise a line now and then.
 type importPrinter struct {
 	*progressPrinter
-	start, next time.Time
+	start time.Time
 }
 
 func (p *importPrinter) plan(im *importer.Import) {
@@ -110,16 +110,11 @@ func (p *importPrinter) plan(im *importer.Import) {
 	}{im.CreateTable, im.CreateIndex, im.Columns}, "%s", strings.Join(lines, "\n"))
 }
 
-// importLineInterval is the time between lines of progress where no bar can be drawn.
-const importLineInterval = 5 * time.Second
-
 func (p *importPrinter) run(ctx context.Context, im *importer.Import, o importer.Options) error {
 	if im.CreateTable != "" && !p.quiet {
 		fmt.Fprintln(p.out, im.CreateTable+";")
 	}
-	if p.start = time.Now(); !p.bar {
-		p.next = p.start.Add(importLineInterval)
-	}
+	p.start = time.Now()
 	r, err := im.Run(ctx)
 	if err != nil {
 		if r.Loaded > 0 && !o.NoResume {
@@ -145,17 +140,7 @@ func (p *importPrinter) run(ctx context.Context, im *importer.Import, o importer
 }
 
 func (p *importPrinter) progress(at importer.Progress) {
-	now := time.Now()
-	if now.Before(p.next) && (!p.bar || at.Done < at.Total) {
-		return
-	}
-	if text := importStatus(at, now.Sub(p.start)); p.bar {
-		p.drawn, p.next = true, now.Add(100*time.Millisecond)
-		fmt.Fprintf(p.out, "\r%s %s\x1b[K", progressBar(min(at.Done, at.Total), at.Total), text)
-	} else {
-		p.next = now.Add(importLineInterval)
-		p.notice(text)
-	}
+	p.advance(at.Done, at.Total, importStatus(at, time.Since(p.start)))
 }
 
 func importStatus(at importer.Progress, elapsed time.Duration) string {

@@ -88,7 +88,7 @@ func (t tableCall) command() *cobra.Command {
 
 func (t tableCall) run(cmd *cobra.Command, c *client, params []any) error {
 	ctx, out := cmd.Context(), cmd.OutOrStdout()
-	notices := noticePrinter{out: out, quiet: c.json, bar: isTerminal(out)}
+	notices := noticePrinter{progressPrinter: newProgressPrinter(cmd, c.json)}
 	conn, err := c.dial(ctx, notices.print) // the arguments name tables
 	if err != nil {
 		return err
@@ -146,11 +146,9 @@ func (t tableCall) showTable(ctx context.Context, c *client, conn *pgx.Conn, out
 
 // noticePrinter prints a procedure's notices. On a terminal it draws those of progress as a bar.
 type noticePrinter struct {
-	out        io.Writer
-	quiet, bar bool
-	rows       int64 // the table's estimate; 0 or less if there is none
-	drawn      bool
-	all        [][]any
+	*progressPrinter
+	rows int64 // the table's estimate; 0 or less if there is none
+	all  [][]any
 }
 
 func (p *noticePrinter) print(text string) {
@@ -160,17 +158,9 @@ func (p *noticePrinter) print(text string) {
 	}
 	var copied int64
 	if _, err := fmt.Sscanf(text, "%d rows copied", &copied); err == nil && p.bar {
-		p.drawn = true
-		fmt.Fprintf(p.out, "\r%s %s\x1b[K", progressBar(min(copied, p.rows), p.rows), text)
+		p.drawBar(copied, p.rows, text)
 		return
 	}
 	p.endBar()
 	fmt.Fprintln(p.out, text)
-}
-
-func (p *noticePrinter) endBar() {
-	if p.drawn {
-		p.drawn = false
-		fmt.Fprintln(p.out)
-	}
 }

@@ -22,7 +22,7 @@ type jobFlags struct {
 
 const (
 	limitFlag  = "max-mb-per-second"
-	limitUsage = "rate limit of all copies together, or 0 for none; if it is not given, each shard's rate follows its clients, and only a cluster below protocol version 15 uses the default"
+	limitUsage = "rate limit of all copies together, or 0 for none; if it is not given, each shard's rate follows its clients, and the default has no effect"
 )
 
 // limitArgument returns the argument that passes limitFlag to a procedure, with its comma, or "" if it is not set.

@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -133,15 +131,16 @@ func (c *client) wait(ctx context.Context, conn *pgx.Conn, out io.Writer) error 
 // follow shows the newest job until it ends, and gives its state and error: a bar on a
 // terminal, a line for each change elsewhere, the last state as JSON with --json.
 func (c *client) follow(ctx context.Context, conn *pgx.Conn, out io.Writer) (state, failure string, err error) {
-	bar := !c.json && isTerminal(out)
+	p := progressTo(out, out, c.json)
+	defer p.endBar()
 	var last string
 	for {
 		var movesDone, movesAll, rows, bytes int64
 		var paused bool
-		var rate *float64 // these are nil at a router of an earlier release
+		var rate *float64 // these are nil while they are unknown
 		var left *int64
 		err = conn.QueryRow(ctx, `SELECT state, coalesce(error, ''), moves_done, moves_total, rows_copied, bytes_copied, paused,
-				(to_jsonb(j) ->> 'mb_per_second')::float8, (to_jsonb(j) ->> 'seconds_left')::bigint
+				mb_per_second::float8, seconds_left::bigint
 			FROM helios.reshard_jobs j ORDER BY id DESC LIMIT 1`, pgx.QueryExecModeSimpleProtocol).
 			Scan(&state, &failure, &movesDone, &movesAll, &rows, &bytes, &paused, &rate, &left)
 		if errors.Is(err, pgx.ErrNoRows) {
@@ -156,16 +155,13 @@ func (c *client) follow(ctx context.Context, conn *pgx.Conn, out io.Writer) (sta
 			line += ", retrying: " + failure
 		}
 		switch {
-		case bar:
-			fmt.Fprintf(out, "\r%s %s\x1b[K", progressBar(movesDone, movesAll), line+pace(rate, left))
+		case p.bar:
+			p.drawBar(movesDone, movesAll, line+pace(rate, left))
 		case !c.json && line != last:
 			fmt.Fprintln(out, line+pace(rate, left))
 		}
 		last = line
 		if state == "done" || state == "aborted" {
-			if bar {
-				fmt.Fprintln(out)
-			}
 			if c.json {
 				err = c.table(ctx, conn, out, lastJob)
 			}
@@ -185,22 +181,4 @@ func pace(mbPerSecond *float64, secondsLeft *int64) string {
 		return ""
 	}
 	return fmt.Sprintf(", %.1f MB/s, about %v left", *mbPerSecond, time.Duration(*secondsLeft)*time.Second)
-}
-
-func progressBar(done, all int64) string {
-	const width = 30
-	n := 0
-	if all > 0 {
-		n = int(done * width / all)
-	}
-	return "[" + strings.Repeat("#", n) + strings.Repeat(".", width-n) + "]"
-}
-
-func isTerminal(out io.Writer) bool {
-	f, ok := out.(*os.File)
-	if !ok {
-		return false
-	}
-	info, err := f.Stat()
-	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }
