@@ -16,7 +16,10 @@ type csvField struct {
 	quoted bool
 }
 
-func (f csvField) blank() bool { return strings.TrimSpace(f.text) == "" }
+func (f csvField) blank() bool { return isBlank(f.text) }
+
+// isBlank knows only the white space of ASCII: any other may be a word of a vocabulary.
+func isBlank(text string) bool { return strings.Trim(text, " \t\r\n") == "" }
 
 // csvRow is a record of CSV before it is matched with the header.
 type csvRow struct {

@@ -50,6 +50,9 @@ func (r *Reader) startCSV(in text, head []byte, o Options) error {
 		}
 		d.padded = len(d.fields) > 1 && !slices.ContainsFunc(d.fields[1:], func(f csvField) bool { return !f.quoted && !strings.HasPrefix(f.text, " ") }) &&
 			!strings.HasPrefix(d.fields[0].text, " ") && bytes.Contains(d.raw, []byte(d.delimiter+" "))
+		if fault := in.fault(d.raw); fault != nil {
+			return atLine(l.header.line, errors.New(fault.Message))
+		}
 		d.header, d.afterCR = slices.Clone(d.fields), bytes.HasSuffix(d.raw, []byte("\r"))
 	}
 	for i, name := range l.names(o) {
@@ -233,6 +236,8 @@ func headerByShape(rows []csvRow) int {
 	for i, row := range rows[:min(len(rows), titleRowsMax)] {
 		names := !slices.ContainsFunc(row.fields, func(f csvField) bool { return len(f.text) > nameBytesMax || dataLike.MatchString(f.text) })
 		switch {
+		case i+1 < len(rows) && numbersItsColumns(row, rows[i+1]):
+			return i
 		case names && (counts[i] >= full || counts[i] == full-1 && row.fields[0].blank()): // pandas and R do not name the index
 			return i
 		case counts[i] >= full:

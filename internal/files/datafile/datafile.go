@@ -44,7 +44,8 @@ type Options struct {
 	HeaderLine int      // the line of CSV's header, from 1
 	Names      []string // the columns of CSV; the file has no header unless HeaderLine is set
 	Null       []string // unquoted CSV fields that mean NULL, besides the empty one
-	Vector     string   // the name of the only column of NumPy and fvecs files
+	Vector     string   // the name of the vectors in files that give them none
+	Vectors    VectorRole
 	Exact      bool     // NumPy's elements are not rounded to 32-bit floats
 	Positional bool     // a record's position matters, so blank rows of CSV are records too
 	Keys       []string // keys of JSON that are known to follow the first records
@@ -53,6 +54,16 @@ type Options struct {
 	// as keys that its first records lack.
 	Expected []string
 }
+
+// VectorRole says what a file contributes to a pair of files.
+type VectorRole uint8
+
+// The roles of files.
+const (
+	Unpaired    VectorRole = iota
+	NoVectors              // its numbers are ordinary columns
+	OnlyVectors            // the other arrays of an archive are left out
+)
 
 // Column describes a column of a file.
 type Column struct {
@@ -101,6 +112,8 @@ type Reader struct {
 
 	// Delimiter is that of a CSV file.
 	Delimiter string
+	// OnlyVectors is set for text that has nothing but a vector on each line.
+	OnlyVectors bool
 	// Rejects is set for a file of rejected rows.
 	Rejects bool
 
@@ -112,6 +125,9 @@ type Reader struct {
 
 // recordBytesMax bounds a record of a text file, and so what an unclosed quote can consume.
 const recordBytesMax = 64 << 20
+
+// exportedRecordBytesMax bounds it in an export, where a row may have several values of the greatest size.
+const exportedRecordBytesMax = 1 << 30
 
 // Open reads a file's header. ctx also governs the reader's later requests to S3.
 func Open(ctx context.Context, f File, o Options) (*Reader, error) {
@@ -155,6 +171,9 @@ func (r *Reader) start(o Options) (err error) {
 		err = r.startText(o)
 	default:
 		err = fmt.Errorf("unknown format %q: --format takes parquet, npy, fvecs, jsonl or csv", r.Format)
+	}
+	if err == nil && r.File.Manifest == nil && o.Vectors == Unpaired {
+		r.joinDimensions(o)
 	}
 	return err
 }

@@ -44,7 +44,7 @@ func (o object) ReadAt(p []byte, offset int64) (n int, err error) {
 	return n, err
 }
 
-// Buffer sizes. headBytes is also how much of a text file decides its encoding and layout.
+// Buffer sizes. headBytes is also how much of a text file decides its layout.
 const (
 	headBytes    = 1 << 20
 	requestBytes = 8 << 20 // of one sequential request to S3

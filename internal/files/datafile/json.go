@@ -242,6 +242,9 @@ func (d *jsonDecoder) parse(object []byte) ([]Value, *Fault) {
 			d.rejects = true
 			continue
 		}
+		if isBlank(name.Text) { // a data frame's index, named as in CSV
+			name.Text = "column_1"
+		}
 		i, ok := d.column(name.Text)
 		if !ok {
 			unknown = append(unknown, name.Text)

@@ -127,6 +127,9 @@ func listLocal(_ context.Context, name string) (files []File, folder bool, err e
 	case !info.IsDir():
 		return nil, false, fmt.Errorf("%s is not a regular file: an import reads its input more than once", name)
 	}
+	if err := refuseLakeAbove(name); err != nil {
+		return nil, true, err
+	}
 	files, err = walkLocal(name, []os.FileInfo{info})
 	return files, true, err
 }
@@ -134,7 +137,7 @@ func listLocal(_ context.Context, name string) (files []File, folder bool, err e
 // walkLocal follows symbolic links, except those to the folders that it is in.
 func walkLocal(folder string, parents []os.FileInfo) (files []File, err error) {
 	entries, err := os.ReadDir(folder)
-	if err != nil {
+	if err = cmp.Or(err, refuseLakeAt(folder)); err != nil {
 		return nil, err
 	}
 	for _, e := range entries {
@@ -191,6 +194,9 @@ func listBucket(ctx context.Context, location string) (files []File, folder bool
 		return nil, false, fmt.Errorf("%s: no such object, and no object under that prefix", location)
 	}
 	for _, o := range objects {
+		if err := refuseLake(location, o.Name); err != nil && folder {
+			return nil, false, err
+		}
 		if name := root + "/" + o.Name; !slices.ContainsFunc(strings.Split(strings.TrimPrefix(o.Name, prefix), "/"), hidden) {
 			files = append(files, File{Name: name, Location: name, Size: o.Size, Modified: o.Modified, store: store, object: o})
 		}

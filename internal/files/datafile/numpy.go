@@ -1,7 +1,6 @@
 package datafile
 
 import (
-	"archive/zip"
 	"bufio"
 	"cmp"
 	"encoding/binary"
@@ -11,7 +10,6 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 )
 
 const (
@@ -29,9 +27,17 @@ var (
 )
 
 func (r *Reader) startNumPy(o Options) error {
-	if err := r.input.unzip(o.Vector); err != nil {
+	others, err := r.input.unzip(o.Vector)
+	if err != nil {
 		return err
 	}
+	if err := r.startArray(o); err != nil || o.Vectors == OnlyVectors {
+		return err
+	}
+	return r.addArrays(others)
+}
+
+func (r *Reader) startArray(o Options) error {
 	header, err := numPyHeader(r.input.stream)
 	if err != nil {
 		return err
@@ -92,38 +98,6 @@ func numPyHeader(in *bufio.Reader) (string, error) {
 	header := string(head[start : start+length])
 	_, err = in.Discard(start + length)
 	return header, err
-}
-
-// unzip replaces the stream of an .npz archive by that of its only array, or of the one with a name.
-func (in *input) unzip(name string) error {
-	if head, err := peek(in.stream, len(zipSignature)); err != nil || string(head) != zipSignature {
-		return err
-	}
-	data, err := in.random()
-	if err != nil {
-		return err
-	}
-	archive, err := zip.NewReader(data, data.Size())
-	if err != nil {
-		return errCompression(err)
-	}
-	var names []string
-	for _, member := range archive.File {
-		names = append(names, strings.TrimSuffix(member.Name, ".npy"))
-	}
-	chosen := 0
-	if len(names) != 1 {
-		if chosen = slices.Index(names, name); chosen < 0 {
-			return fmt.Errorf("the archive has the arrays %q: pass --vector-column with the one to load", names)
-		}
-	}
-	member, err := archive.File[chosen].Open()
-	if err != nil {
-		return errCompression(err)
-	}
-	in.closers = append(in.closers, func() { _ = member.Close() }) // it was only read
-	in.stream, in.compressed = bufio.NewReaderSize(&decompressed{from: member}, headBytes), true
-	return nil
 }
 
 // transposedBytes is how much of an array in Fortran order is rearranged at a time.

@@ -3,24 +3,24 @@ package datafile
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding"
-	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/htmlindex"
 	"golang.org/x/text/encoding/ianaindex"
 	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/encoding/unicode/utf32"
+	"golang.org/x/text/transform"
 )
 
 // text is a text file, converted to UTF-8.
 type text struct {
 	*bufio.Reader
-	converted bool // from another encoding, whose decoder replaces invalid input by U+FFFD
+	converted   bool // from another encoding, whose decoder replaces invalid input by U+FFFD
+	recordBytes int  // the longest record; 0 for recordBytesMax
 }
 
 func (r *Reader) startText(o Options) error {
@@ -28,19 +28,18 @@ func (r *Reader) startText(o Options) error {
 	if err != nil {
 		return err
 	}
-	from, markBytes, err := r.chooseEncoding(head, o.Encoding)
+	in, err := decodeText(r.input.stream, head, o.Encoding)
 	if err != nil {
 		return err
 	}
-	in := text{Reader: r.input.stream}
-	if _, err := in.Discard(markBytes); err != nil {
-		return err
-	}
-	if from != unicode.UTF8 {
-		in = text{bufio.NewReaderSize(from.NewDecoder().Reader(in), headBytes), true}
+	if r.File.Manifest != nil {
+		in.recordBytes = exportedRecordBytesMax
 	}
 	if head, err = peek(in.Reader, headBytes); err != nil {
 		return err
+	}
+	if bytes.Count(head, []byte{0}) > 1+len(head)/100 {
+		return errors.New("line 1 is not UTF-8 text: pass --encoding, such as utf-16le, or --format if the file is not text")
 	}
 	start := bytes.TrimSpace(head)
 	if len(start) == 0 && r.File.Manifest == nil {
@@ -54,49 +53,31 @@ func (r *Reader) startText(o Options) error {
 	if r.Format == JSON {
 		return r.startJSON(in, start, o)
 	}
+	if d := findNumberLines(head, o); d != nil {
+		r.startNumberLines(d, in, o)
+		return nil
+	}
+	if isHeaderless(head, r.File.Name, o) {
+		o = r.readList(head, o)
+	}
 	return r.startCSV(in, head, o)
 }
 
-var byteOrderMarks = []struct {
-	mark     string
-	encoding encoding.Encoding
-}{
-	{"\xef\xbb\xbf", unicode.UTF8},
-	{"\xff\xfe\x00\x00", utf32.UTF32(utf32.LittleEndian, utf32.IgnoreBOM)},
-	{"\x00\x00\xfe\xff", utf32.UTF32(utf32.BigEndian, utf32.IgnoreBOM)},
-	{"\xff\xfe", unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)},
-	{"\xfe\xff", unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM)},
-}
-
-// chooseEncoding goes by a byte order mark, then by the user's choice, and then by the file's first bytes.
-func (r *Reader) chooseEncoding(head []byte, name string) (e encoding.Encoding, markBytes int, err error) {
-	for _, m := range byteOrderMarks {
-		if bytes.HasPrefix(head, []byte(m.mark)) {
-			return m.encoding, len(m.mark), nil
-		}
+// decodeText converts a stream from the encoding of its byte order mark, or else from the named one. UTF-8 passes
+// unchanged, so that text.fault can report invalid bytes with their line.
+func decodeText(stream *bufio.Reader, head []byte, name string) (text, error) {
+	from, err := encodingByName(cmp.Or(name, "utf-8"))
+	if err != nil {
+		return text{}, err
 	}
-	switch {
-	case name != "":
-		e, err = encodingByName(name)
-		return e, 0, err
-	case len(head) >= 4 && head[0] != 0 && head[1] == 0 && head[2] != 0 && head[3] == 0:
-		return unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM), 0, nil
-	case len(head) >= 4 && head[0] == 0 && head[1] != 0 && head[2] == 0 && head[3] != 0:
-		return unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM), 0, nil
-	case bytes.Count(head, []byte{0}) > 1+len(head)/100:
-		return nil, 0, errors.New("the file is not text, and has neither the signature nor the extension of another format: pass --format")
+	var fallback transform.Transformer = transform.Nop
+	if from != unicode.UTF8 {
+		fallback = from.NewDecoder()
 	}
-	invalid := firstInvalid(head)
-	if invalid < 0 {
-		return unicode.UTF8, 0, nil
-	}
-	line := 1 + bytes.Count(head[:invalid], []byte("\n"))
-	if !looksWestern(head) {
-		return nil, 0, fmt.Errorf("line %d is not UTF-8: pass --encoding with the file's encoding, such as windows-1250, windows-1251 or shift_jis", line)
-	}
-	around, _ := charmap.Windows1252.NewDecoder().Bytes(head[max(0, invalid-12):min(len(head), invalid+12)]) // it decodes every byte
-	r.Notes = append(r.Notes, fmt.Sprintf("not UTF-8, so read as windows-1252, which gives %q in line %d; pass --encoding if that is wrong", around, line))
-	return charmap.Windows1252, 0, nil
+	return text{
+		Reader:    bufio.NewReaderSize(transform.NewReader(stream, unicode.BOMOverride(fallback)), headBytes),
+		converted: from != unicode.UTF8 || len(head) > 0 && head[0] >= 0xfe, // the mark of UTF-16
+	}, nil
 }
 
 func encodingByName(name string) (encoding.Encoding, error) {
@@ -109,55 +90,17 @@ func encodingByName(name string) (encoding.Encoding, error) {
 	return nil, fmt.Errorf("unknown encoding %q: --encoding takes names such as utf-8, utf-16le, windows-1252 and shift_jis", name)
 }
 
-// firstInvalid returns the offset of the first byte that is not UTF-8. It returns -1 if there is none,
-// or if most of the characters beyond ASCII are valid: the file then is UTF-8 with some bad records.
-func firstInvalid(head []byte) int {
-	first, valid, invalid := -1, 0, 0
-	for i := 0; i < len(head) && (len(head) < headBytes || utf8.FullRune(head[i:])); {
-		c, size := utf8.DecodeRune(head[i:])
-		if size > 1 {
-			valid++
-		} else if c == utf8.RuneError {
-			if invalid++; first < 0 {
-				first = i
-			}
-		}
-		i += size
-	}
-	if valid >= invalid {
-		return -1
-	}
-	return first
-}
-
-// looksWestern reports whether windows-1252 turns the bytes beyond ASCII into the scattered letters and
-// punctuation of Western European text. Other scripts give runs of them, or rare signs within words.
-func looksWestern(head []byte) bool {
-	run := 0
-	for _, b := range head {
-		if b < utf8.RuneSelf {
-			run = 0
-			continue
-		}
-		c := charmap.Windows1252.DecodeByte(b)
-		if run++; run > 3 || b < 0xc0 && !strings.ContainsRune("€„…‘’“”•–—™œŒ\u00a0¡£§©ª«®°±²´µ·º»½¿", c) {
-			return false
-		}
-	}
-	return true
-}
-
 // fault returns a Fault if a record has bytes that are invalid in the file's encoding.
 func (t text) fault(record []byte) *Fault {
 	if utf8.Valid(record) && !(t.converted && bytes.ContainsRune(record, utf8.RuneError)) {
 		return nil
 	}
-	return &Fault{Message: "invalid bytes for the encoding in which the file is read: pass --encoding with the right one", Text: string(record)}
+	return &Fault{Message: "the line is not valid UTF-8, or not in the given encoding: pass --encoding with the file's, such as windows-1252", Text: string(record)}
 }
 
 // line appends the next line with its end, which is LF, CR LF or CR. It returns io.EOF only if no byte is left.
 func (t text) line(dst []byte) ([]byte, error) {
-	for start := len(dst); len(dst) <= recordBytesMax; {
+	for start := len(dst); len(dst) <= cmp.Or(t.recordBytes, recordBytesMax); {
 		if _, err := t.Peek(1); err == io.EOF && len(dst) > start {
 			return dst, nil
 		} else if err != nil {

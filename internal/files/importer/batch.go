@@ -24,6 +24,9 @@ type batch struct {
 	records []datafile.Record
 	bytes   int64        // its share of the files' size
 	kept    map[int]bool // the records that are in the file of rejects
+
+	// With --on-conflict, a batch is loaded once after is closed, and then closes loaded. Otherwise both are nil.
+	after, loaded chan struct{}
 }
 
 // receipt is what the progress table holds of a batch.

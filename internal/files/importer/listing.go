@@ -54,7 +54,7 @@ func listSources(ctx context.Context, o *Options) ([]*source, error) {
 				empty = append(empty, f.Name)
 			case err != nil:
 				return nil, err
-			case format.OnlyVectors():
+			case format.OnlyVectors() || len(files)+len(locations) > 2 && hasOnlyNumbers(ctx, f, format, o):
 				vectors = append(vectors, s)
 			default:
 				tables = append(tables, s)
@@ -73,6 +73,19 @@ func listSources(ctx context.Context, o *Options) ([]*source, error) {
 		return append(tables, vectors...), nil
 	}
 	return tables, pair(tables, vectors)
+}
+
+// hasOnlyNumbers reports whether a file is text with nothing but a vector on each line. The survey reports its errors.
+func hasOnlyNumbers(ctx context.Context, f datafile.File, format datafile.Format, o *Options) bool {
+	if format != datafile.CSV && format != "" {
+		return false
+	}
+	r, err := datafile.Open(ctx, f, datafile.Options{Vector: o.Read.Vector})
+	if err != nil {
+		return false
+	}
+	defer r.Close()
+	return r.OnlyVectors
 }
 
 func partitionsOf(f datafile.File, location string) (all []partition) {

@@ -16,6 +16,9 @@ type load struct {
 	ledger  *ledger // nil if no progress is kept
 	rejects *rejectFile
 
+	// last is batch.loaded of the batch that was cut last. Only the reader uses it.
+	last chan struct{}
+
 	// turn is held exclusively by a batch that has deadlocked with another, which has some of its keys.
 	turn sync.RWMutex
 	mu   struct {
@@ -91,7 +94,10 @@ func (l *load) read(ctx context.Context, s *source, firstNumber int64, batches c
 			l.count(Result{Skipped: b.Count}, b.bytes)
 			continue
 		}
-		b.mapping = m
+		if b.mapping = m; m.merge != nil { // any two batches may share a key, whose rows must be applied in order
+			b.after, b.loaded = l.last, make(chan struct{})
+			l.last = b.loaded
+		}
 		select {
 		case batches <- b:
 		case <-ctx.Done():

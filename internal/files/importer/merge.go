@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/jackc/pgx/v5/pgconn"
+
 	"github.com/heliosdb/helios/internal/changes/pgclient"
 	"github.com/heliosdb/helios/internal/files/datafile"
 	"github.com/heliosdb/helios/internal/sql"
@@ -118,6 +120,33 @@ func (m *mapping) shapeOf(r datafile.Record) shape {
 	return shape(lacking)
 }
 
+// keyOf returns a record's conflict key without the usual differences of spelling, or "" if it has none.
+func (m *mapping) keyOf(r datafile.Record) (key string) {
+	if m.merge == nil || r.Fault != nil {
+		return ""
+	}
+	for _, f := range m.fields {
+		if !slices.Contains(m.merge.key, f.column) {
+			continue
+		} else if r.Values[f.from].Kind == datafile.Null {
+			return ""
+		}
+		key += strings.ToLower(strings.TrimLeft(strings.TrimSpace(r.Values[f.from].Text), "+0")) + "\x00"
+	}
+	return key
+}
+
+// refuseRepeats fails as an upsert does if the stage has a key twice, in spellings that keyOf tells apart. An UPDATE
+// would take either row. The caller then loads the rows in halves.
+func (g *merge) refuseRepeats(ctx context.Context, c *pgclient.Conn) error {
+	tag, err := c.Exec(ctx, fmt.Sprintf("SELECT 1 FROM %s WHERE %s GROUP BY %s HAVING count(*) > 1 LIMIT 1",
+		stage, spellColumns(g.key, "%s IS NOT NULL", " AND "), listColumns(g.key)))
+	if err == nil && tag.RowsAffected() > 0 {
+		return &pgconn.PgError{Code: "21000", Message: "two rows have the same key"}
+	}
+	return err
+}
+
 // statements returns those for staged rows of one shape.
 func (g *merge) statements(m *mapping, s shape) []string {
 	var given []*column
@@ -146,6 +175,11 @@ func (g *merge) statements(m *mapping, s shape) []string {
 
 // run empties the stage, whose rows have one shape, into the table. It returns how many it has inserted or updated.
 func (g *merge) run(ctx context.Context, c *pgclient.Conn, m *mapping, s shape) (rows int64, err error) {
+	if g.action == update && (g.partial || s != "") {
+		if err := g.refuseRepeats(ctx, c); err != nil {
+			return 0, err
+		}
+	}
 	for _, statement := range g.statements(m, s) {
 		tag, err := c.Exec(ctx, statement)
 		if err != nil {

@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -85,4 +86,26 @@ func TestUpdateLeavesAbsentKeys(t *testing.T) {
 	expect(t, run(t, Options{Table: "sparse", OnConflict: update}, write(t, "corrected.jsonl", corrected)), "Loaded:2")
 	expect(t, query(t, "SELECT * FROM sparse ORDER BY id"),
 		"1|one|note|10 / 2|title||20 / 3|three|note|3 / 4|title|four|4 / 5|title|note|50 / 6|six|new|")
+}
+
+// TestRepeatedKeysApplyInOrder repeats keys across batches, within one, in other shapes and in other spellings.
+func TestRepeatedKeysApplyInOrder(t *testing.T) {
+	query(t, "CREATE TABLE ordered (id numeric PRIMARY KEY, a int, b int); INSERT INTO ordered VALUES (1), (2)")
+	lines := "id,a\n"
+	for n := range 60 {
+		lines += fmt.Sprintf("%d,%d\n", 1+n%2, n)
+	}
+	for _, c := range []struct {
+		action, data, rows string
+		batchRows          int
+	}{
+		{update, lines, "1|58| / 2|59|", 1},
+		{update, "id,a\n1,1\n2,1\n1,2\n2.0,2\n", "1|2| / 2|2|", 0},
+		{update, `{"id":1,"a":3}` + "\n" + `{"id":2,"a":4,"b":4}` + "\n" + `{"id":2,"a":5}`, "1|3| / 2|5|4", 0},
+		{skip, "id,a\n3,1\n3,2\n3,3\n3,4\n", "3|1|", 1},
+	} {
+		o := Options{Table: "ordered", OnConflict: c.action, batchRows: c.batchRows}
+		expect(t, run(t, o, write(t, "f.txt", c.data)), "Rejected:0")
+		expect(t, query(t, "SELECT * FROM ordered ORDER BY id"), c.rows)
+	}
 }

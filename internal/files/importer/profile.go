@@ -34,6 +34,8 @@ type profile struct {
 	// settled is set once the first rows have shown the type, if bad rows are kept. A value that the
 	// type refuses is then such a row, and no reason to make the column text.
 	settled bool
+	// vector is set for the column that --vector-column names, whose lists need no brackets.
+	vector bool
 }
 
 func (p *profile) add(v datafile.Value, line int64) {
@@ -56,7 +58,7 @@ func (p *profile) add(v datafile.Value, line int64) {
 		}
 	case datafile.String: // its format could have made it a number
 		p.numberType(at)
-		if suggested = p.dateType(at); suggested == "" && strings.HasPrefix(at.text, "[") {
+		if suggested = p.dateType(at); suggested == "" && (strings.HasPrefix(at.text, "[") || p.vector) {
 			suggested, p.lists.quoted = p.lists.add(at, false), true
 		}
 		suggested = cmp.Or(suggested, "text")
@@ -99,7 +101,7 @@ func (p *profile) fieldType(at sighting) string {
 		return "boolean"
 	case slices.Contains([]string{"nan", "inf", "-inf", "infinity", "-infinity"}, lower):
 		return "double precision"
-	case at.text[0] == '[' || at.text[0] == '{':
+	case at.text[0] == '[' || at.text[0] == '{' || p.vector && bareNumbers.MatchString(at.text):
 		return cmp.Or(p.lists.add(at, false), "text")
 	}
 	return cmp.Or(p.dateType(at), p.numberType(at), "text")

@@ -79,6 +79,9 @@ func (s *source) open(ctx context.Context, o *Options, firstNumber int64) (r *ro
 		read.Vector = cmp.Or(read.Vector, m.Vector)
 	}
 	read.Positional, read.Keys = r.numbered || s.vectors != nil, s.lateKeys
+	if s.vectors != nil {
+		read.Vectors = datafile.NoVectors
+	}
 	if r.main, err = datafile.Open(ctx, s.file, read); err != nil {
 		return nil, err
 	}
@@ -90,7 +93,8 @@ func (s *source) open(ctx context.Context, o *Options, firstNumber int64) (r *ro
 		}
 	}
 	if s.vectors != nil {
-		if r.vectors, err = datafile.Open(ctx, *s.vectors, datafile.Options{Vector: read.Vector, Exact: o.Read.Exact}); err != nil {
+		paired := datafile.Options{Vector: read.Vector, Vectors: datafile.OnlyVectors, Exact: o.Read.Exact}
+		if r.vectors, err = datafile.Open(ctx, *s.vectors, paired); err != nil {
 			r.main.Close()
 			return nil, err
 		}
@@ -114,6 +118,8 @@ func (r *rows) next() (datafile.Record, error) {
 			return record, fmt.Errorf("%s has fewer rows than %s", r.vectors.File.Name, r.main.File.Name)
 		} else if err != nil {
 			return record, err
+		} else if paired.Fault != nil {
+			return record, fmt.Errorf("%s, line %d: %s", r.vectors.File.Name, paired.Line, paired.Fault.Message)
 		}
 		record.Values = append(record.Values, paired.Values...)
 	}

@@ -137,9 +137,14 @@ var (
 // numPyScalar matches a number as NumPy 2 prints it in a list.
 var numPyScalar = regexp.MustCompile(`np\.(?:float|u?int)\d+\(([^()]*)\)`)
 
-// readVector converts a list in the notation of PostgreSQL's arrays, Python's tuples or NumPy to that
-// of a vector. It returns other text as it is.
+var bareNumbers = regexp.MustCompile(`^[-+.\d][-+.\deE]*(?:(?: *\| *| +)[-+.\d][-+.\deE]*)+$`)
+
+// readVector converts a list in the notation of PostgreSQL's arrays, Python's tuples or NumPy, or bare numbers
+// between spaces or bars, to that of a vector. It returns other text as it is.
 func readVector(text string) string {
+	if bareNumbers.MatchString(text) {
+		return "[" + strings.Join(strings.Fields(strings.ReplaceAll(text, "|", " ")), ",") + "]"
+	}
 	if len(text) < 2 || !slices.Contains([]string{"[]", "{}", "()"}, text[:1]+text[len(text)-1:]) {
 		return text
 	}

@@ -64,7 +64,7 @@ func (s *source) survey(ctx context.Context, r *rows, o *Options, sources int) e
 	s.format, s.delimiter, s.rejects, s.columns, s.profiles = r.main.Format, r.main.Delimiter, r.main.Rejects, r.columns, map[string]*profile{}
 	s.ownColumns = len(r.main.Columns)
 	for _, c := range s.columns {
-		s.profiles[c.Name] = &profile{}
+		s.profiles[c.Name] = &profile{vector: o.Read.Vector != "" && datafile.Key(c.Name) == datafile.Key(o.Read.Vector)}
 	}
 	if r.vectors != nil {
 		s.vectorColumn = r.vectors.Columns[0].Name

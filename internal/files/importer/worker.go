@@ -23,11 +23,11 @@ type worker struct {
 	conn *pgclient.Conn // nil until it is needed
 
 	// The current batch.
-	data    []byte  // its valid rows in COPY's format
-	starts  []int   // of each row in data, and of the end
-	records []int   // of each row in the batch
-	shapes  []shape // of each record of the batch
-	doubt   Result  // what it did in an attempt whose commit may have succeeded
+	data    []byte     // its valid rows in COPY's format
+	starts  []int      // of each row in data, and of the end
+	records []int      // of each row in the batch
+	groups  []rowGroup // of each record of the batch
+	doubt   Result     // what it did in an attempt whose commit may have succeeded
 }
 
 func (w *worker) run(ctx context.Context, batches <-chan *batch) error {
@@ -38,9 +38,19 @@ func (w *worker) run(ctx context.Context, batches <-chan *batch) error {
 		if err != nil {
 			return err
 		}
+		if b.after != nil {
+			select {
+			case <-b.after:
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		}
 		result, err := w.persist(ctx, b, bad)
 		if err != nil {
 			return err
+		}
+		if b.loaded != nil {
+			close(b.loaded)
 		}
 		w.count(result, b.bytes)
 		for _, record := range b.records {
@@ -75,21 +85,35 @@ func (w *worker) encode(b *batch) (bad []badRow, err error) {
 	return bad, nil
 }
 
-// order sets the shapes of a batch's records, and returns their numbers in the order in which they are loaded. Each
-// run of one shape takes statements of its own, so it brings equal shapes together unless rows depend on earlier ones.
+// rowGroup identifies the records of a batch that the same statements can load.
+type rowGroup struct {
+	round int // how many earlier records of the batch have the same key
+	shape shape
+}
+
+// order sets the groups of a batch's records, and returns their numbers in the order in which they are loaded. Each
+// run of one group takes statements of its own, so it brings equal groups together unless rows depend on earlier
+// ones. The records of one key keep their order.
 func (w *worker) order(b *batch) []int {
 	numbers := make([]int, len(b.records))
-	first := map[shape]int{}
-	w.shapes = w.shapes[:0]
+	first, rounds := map[shape]int{}, map[string]int{}
+	w.groups = w.groups[:0]
 	for i, record := range b.records {
-		s := b.shapeOf(record)
-		if _, seen := first[s]; !seen {
-			first[s] = i
+		g := rowGroup{shape: b.shapeOf(record)}
+		if _, seen := first[g.shape]; !seen {
+			first[g.shape] = i
 		}
-		numbers[i], w.shapes = i, append(w.shapes, s)
+		if key := b.keyOf(record); key != "" {
+			g.round = rounds[key]
+			rounds[key]++
+		}
+		numbers[i], w.groups = i, append(w.groups, g)
 	}
-	if len(first) > 1 && !w.table.selfReference {
-		slices.SortStableFunc(numbers, func(i, j int) int { return first[w.shapes[i]] - first[w.shapes[j]] })
+	if b.merge != nil && !w.table.selfReference {
+		slices.SortStableFunc(numbers, func(i, j int) int {
+			x, y := w.groups[i], w.groups[j]
+			return cmp.Or(x.round-y.round, first[x.shape]-first[y.shape])
+		})
 	}
 	return numbers
 }
@@ -194,7 +218,7 @@ const (
 // copyRows sends the encoded rows from one number up to another, and returns how many the table took.
 func (w *worker) copyRows(ctx context.Context, b *batch, from, to int) (loaded int64, err error) {
 	for end := from; from < to && err == nil; from = end {
-		for end < to && w.shapes[w.records[end]] == w.shapes[w.records[from]] {
+		for end < to && w.groups[w.records[end]] == w.groups[w.records[from]] {
 			end++
 		}
 		var n int64
@@ -204,7 +228,7 @@ func (w *worker) copyRows(ctx context.Context, b *batch, from, to int) (loaded i
 	return loaded, err
 }
 
-// copyRun is copyRows for rows of one shape.
+// copyRun is copyRows for rows of one group.
 func (w *worker) copyRun(ctx context.Context, b *batch, from, to int) (int64, error) {
 	var data io.Reader = bytes.NewReader(w.data[w.starts[from]:w.starts[to]])
 	if b.binary {
@@ -212,7 +236,7 @@ func (w *worker) copyRun(ctx context.Context, b *batch, from, to int) (int64, er
 	}
 	tag, err := w.conn.PgConn().CopyFrom(ctx, data, b.copy)
 	if err == nil && b.merge != nil {
-		return b.merge.run(ctx, w.conn, b.mapping, w.shapes[w.records[from]])
+		return b.merge.run(ctx, w.conn, b.mapping, w.groups[w.records[from]].shape)
 	}
 	return tag.RowsAffected(), err
 }
