@@ -100,6 +100,9 @@ func (s *Session) readParams(room []types.Value, portalName string, st *prepared
 			out[i], err = readRenewed(s, types.T(st.params[i]), raw, format, err)
 			functions = s.inputContext()
 		}
+		if err == nil && len(raw) > valueBytesMax && !s.inner() && !s.values.often().replica { // those pass on what is stored
+			err = checkValueSize(st.params[i], out[i], len(raw))
+		}
 		if err != nil {
 			return nil, paramError(err, portalName, i, format)
 		}
