@@ -43,11 +43,14 @@ const (
 	Commit   Op = "commit" // the commit is complete
 )
 
+// Relation is the definition of a table or sequence: its schema, name and columns.
+type Relation = catalog.Relation
+
 // Event is one step of a commit.
 type Event struct {
 	Op       Op
-	Time     hlc.Timestamp     // of the commit
-	Relation *catalog.Relation // as of the commit; nil for DDL and Commit
+	Time     hlc.Timestamp // of the commit
+	Relation *Relation     // as of the commit; nil for DDL and Commit
 
 	// Old and New have a value for each of Relation.Columns. Old is nil for Insert, New for Delete.
 	Old, New types.Row
