@@ -171,7 +171,7 @@ var layers = map[string]layer{
 		"internal/sql/plpgsql",
 		"internal/monitor/recall",
 		"internal/monitor/routers", "internal/monitor/sqlmetrics", "internal/monitor/sqltext", "internal/monitor/stmtlog", "internal/monitor/stmtstats", "internal/monitor/stmttrace", "internal/monitor/workload",
-		"pgwire", "internal/sql/builtin", "internal/sql/catalog", "internal/sql/ddl", "internal/sql/exec", "internal/sql/plan", "internal/sql/temp", "internal/sql", "types",
+		"pgwire", "internal/sql/builtin", "internal/sql/catalog", "internal/sql/ddl", "internal/sql/exec", "internal/sql/plan", "internal/sql/binder", "internal/sql/explain", "internal/sql/ir", "internal/sql/temp", "internal/sql", "types",
 	}},
 	"change": {6, []string{"internal/changes/history", "internal/shard/tablecodec", "hlc", "internal/sql/catalog", "types"}},
 	"internal/changes/feed": {7, []string{
@@ -185,7 +185,7 @@ var layers = map[string]layer{
 		"internal/changes/history", "internal/cluster/protocol",
 		"session", "internal/sql/builtin", "internal/sql/catalog", "cluster", "distance", "internal/sql/ddl", "internal/sql/exec", "hashring", "hlc",
 		"internal/shard/integrity", "internal/shard/transfer",
-		"internal/cluster/placement", "internal/sql/pgcatalog", "internal/sql/plan", "internal/sql", "internal/shard/storage", "internal/cluster/twophase", "internal/shard/txn", "types", "internal/vector/vecindex", "vectorpart", "wal",
+		"internal/cluster/placement", "internal/sql/pgcatalog", "internal/sql/plan", "internal/sql/binder", "internal/sql/explain", "internal/sql/ir", "internal/sql/optimizer", "internal/sql", "internal/shard/storage", "internal/cluster/twophase", "internal/shard/txn", "types", "internal/vector/vecindex", "vectorpart", "wal",
 		"internal/shard/logtail", "internal/shard/record", "internal/shard/tablecodec", "internal/resource/throttle", "internal/vector/vecstore",
 	}},
 	"router": {7, []string{
@@ -197,12 +197,12 @@ var layers = map[string]layer{
 		"internal/changes/history", "internal/cluster/protocol", "internal/shard/tablecodec",
 		"internal/resource/memlimit", "internal/monitor/recall", "internal/monitor/routers", "internal/monitor/sqlmetrics", "internal/resource/throttle",
 		"session", "internal/sql/builtin", "internal/sql/catalog", "centroids", "cluster", "distance", "internal/sql/ddl", "internal/sql/exec", "hashring", "hlc",
-		"internal/cluster/placement", "internal/sql/pgcatalog", "internal/sql/plan", "remote", "internal/sql", "internal/cluster/twophase", "types", "vectorpart",
+		"internal/cluster/placement", "internal/sql/pgcatalog", "internal/sql/plan", "internal/sql/binder", "internal/sql/explain", "internal/sql/ir", "internal/sql/optimizer", "remote", "internal/sql", "internal/cluster/twophase", "types", "vectorpart",
 	}},
 
 	"internal/changes/walsender": {8, []string{
 		"internal/base/retry",
-		"internal/changes/feed", "internal/changes/history", "internal/cluster/protocol", "internal/shard/tablecodec", "hlc", "pgwire", "session", "internal/sql", "internal/sql/catalog", "internal/sql/exec", "internal/sql/plan", "types",
+		"internal/changes/feed", "internal/changes/history", "internal/cluster/protocol", "internal/shard/tablecodec", "hlc", "pgwire", "session", "internal/sql", "internal/sql/catalog", "internal/sql/exec", "internal/sql/plan", "internal/sql/binder", "types",
 	}},
 	"internal/reshard/driver": {8, []string{
 		"internal/cluster/redundancy", "internal/cluster/shardproto",
@@ -243,7 +243,7 @@ var layers = map[string]layer{
 	"conflict": {1, []string{"hlc", "types"}},
 	"region":   {2, []string{"conflict"}},
 	"internal/changes/rowsync": {7, []string{
-		"conflict", "internal/changes/history", "internal/shard/tablecodec", "session", "internal/sql", "internal/sql/catalog", "internal/sql/ddl", "internal/sql/exec", "internal/sql/plan", "types",
+		"conflict", "internal/changes/history", "internal/shard/tablecodec", "session", "internal/sql", "internal/sql/catalog", "internal/sql/ddl", "internal/sql/exec", "internal/sql/plan", "internal/sql/ir", "types",
 	}},
 	"internal/changes/branch": {8, []string{
 		"conflict", "hlc", "internal/sql/catalogcopy", "internal/changes/feed", "internal/changes/history", "internal/changes/rowsync", "session", "internal/sql", "internal/sql/builtin", "internal/sql/catalog", "types",

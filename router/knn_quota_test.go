@@ -34,7 +34,7 @@ func TestQuotaOfHashedSearch(t *testing.T) {
 		}
 		return sum
 	}
-	all := work{read: shards * queries * 10, sent: shards * queries * 10, trips: queries}
+	all := work{read: shards * queries * 10, sent: shards * queries * (10 + 1), trips: queries} // a request has a row of its own
 	got, recall := measure(c), c.recallOf(search, data.Queries)
 	if t.Log(got, all, recall); recall < 0.95 || 10*got.read > 6*all.read || 10*got.sent > 6*all.sent || 4*got.trips > 5*all.trips {
 		t.Errorf("recall %.3f for %+v, and %+v without a quota", recall, got, all)
