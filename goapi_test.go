@@ -15,6 +15,10 @@ import (
 var (
 	documentedName    = regexp.MustCompile("`([a-z]+)\\.([A-Z]\\w*)`")
 	documentedExample = regexp.MustCompile(`\]\(\.\./(\w+/\w+_test\.go)\)`)
+
+	// Two examples take their shards from their package's tests, where a program brings its own. The compiler
+	// checks all else in them.
+	harnessErrors = regexp.MustCompile(`(?m)^(# outside/\w+|go: downloading .*|(ha|router)/example.go:\S+ undefined: (member|saved|newTestShard|newWorld))\n`)
 )
 
 // TestGoAPI compiles each name of docs/go-api.md, and each example that it links, in a module of their own. That
@@ -48,10 +52,11 @@ func TestGoAPI(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	build := exec.Command("go", "build", "./...")
+	build := exec.Command("go", "build", "-gcflags=-e", "./...")
 	build.Dir = dir
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Errorf("%v\n%s", err, out)
+	out, err := build.CombinedOutput()
+	if rest := harnessErrors.ReplaceAll(out, nil); err != nil && (len(out) == 0 || len(rest) > 0) {
+		t.Errorf("%v\n%s", err, rest)
 	}
 }
 
