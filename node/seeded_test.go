@@ -13,4 +13,5 @@ func TestFindsSeededBugs(t *testing.T) {
 	broken.Found(t, rules)
 	broken.Found(t, historyRules)
 	broken.Found(t, restoreRules)
+	broken.Found(t, ownershipRules)
 }

@@ -50,6 +50,8 @@ type remoteTx struct {
 	marked bool // that savepoint exists
 	try    bool // try and tried are mark and marked for the savepoint of a rowLocker's trial
 	tried  bool
+	base   bool // base and based are the same for the savepoint of a lockOrder
+	based  bool
 	queued []string // statements to send at the start of the next pipeline
 }
 
@@ -73,7 +75,6 @@ type remoteSession struct {
 	shardproto.Versions
 	settings settings
 	lost     session.Lost // the commits that the shard's failovers have lost
-	catalog  string       // the last shardproto.CatalogParameter
 
 	statements []remote.Statement // reused buffer for the next pipeline
 	lead       []int
@@ -147,6 +148,10 @@ func (l *link) buildPipeline(set settings, savepoints int, requests []shardReque
 	if l.bound {
 		for ; l.saved < savepoints; l.saved++ {
 			add("SAVEPOINT " + savepointName(l.saved))
+		}
+		if l.base { // it ends with the transaction
+			add("SAVEPOINT " + orderSavepoint)
+			l.base, l.based = false, true
 		}
 		if l.mark {
 			add("SAVEPOINT " + twophase.StatementMark)
@@ -241,15 +246,10 @@ func (l *link) finish(rows *remote.Rows) error {
 }
 
 // observe returns the timestamp that the shard last reported on this connection, or 0, and raises the router's
-// greatest known timestamp to it. If the shard has reported another catalog version, it marks the cached
-// catalog as outdated.
+// greatest known timestamp to it.
 func (l *link) observe() hlc.Timestamp {
 	if l.conn == nil {
 		return 0
-	}
-	if text := l.conn.Parameter(shardproto.CatalogParameter); text != "" && text != l.remoteSession().catalog {
-		l.remoteSession().catalog = text
-		l.r.catalogs.outdated.Store(true)
 	}
 	ts, err := shardproto.ParseTimestamp(l.conn.Parameter(shardproto.TimestampParameter))
 	if err != nil {

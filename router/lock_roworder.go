@@ -2,13 +2,16 @@ package router
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
-// rowLocker locks the rows of an upsert across shards without causing deadlocks that PostgreSQL would not
-// have. PostgreSQL locks them in the order of the source, so transactions that sort their keys never
+// rowLocker locks the rows of an upsert or a sorted query across shards without causing deadlocks that PostgreSQL
+// would not have. PostgreSQL locks them in the order of the source, so transactions that sort their keys never
 // deadlock. Shard order cannot give that, because every batch and statement begins at the first shard again.
 // A rowLocker keeps the property that matters: it waits for a row only while it holds no later one (T25).
 //
@@ -26,10 +29,10 @@ const (
 	trialGrowth    = 2
 )
 
-// run locks n rows in trials of adaptive size. An optimistic attempt is itself a trial of the whole
+// run locks n rows in trials of adaptive size. An optimistic or yielding attempt is itself a trial of the whole
 // statement, so it locks all rows at once.
 func (r rowLocker) run(ctx context.Context, n int) error {
-	if n == 1 || r.s.t.o.Info == nil || r.s.attempt.tryOptimistic() {
+	if n == 1 || r.s.t.o.Info == nil || r.s.yields || r.s.attempt.tryOptimistic() {
 		return r.lock(0, n)
 	}
 	for from, size := 0, n; from < n; {
@@ -73,5 +76,84 @@ func (r rowLocker) try(ctx context.Context, from, to int) (done bool, err error)
 		}
 		l.remoteSession().settings = settings{} // the rollback also undoes SET
 		return l.exec(ctx, "ROLLBACK TO SAVEPOINT "+trialSavepoint)
+	})
+}
+
+// waitsInOrder reports whether a locking clause may wait, and gets sorted rows.
+func waitsInOrder(n *ir.Lock) (sorted bool) {
+	if n.Wait != "" || n.Input == nil {
+		return false
+	}
+	ir.EachNode(n.Input, func(n ir.Node) bool {
+		gather, remote := n.(*ir.Gather)
+		_, sorts := n.(*ir.Sort)
+		sorted = sorted || sorts || remote && len(gather.MergeKeys) > 0
+		return !sorted && !remote
+	})
+	return sorted
+}
+
+// lockOrder keeps a rowLocker's property over the attempts of a statement. A holding attempt cannot hold a row that
+// has moved or is newer than its snapshot, but it goes on to lock the later ones. The next attempt would wait for that
+// row while it holds these. So it yields instead: if a lock is not free, it releases all that the holding attempts have
+// locked, and the attempt after it waits in order.
+type lockOrder struct {
+	upserts bool
+	before  []*link // the transaction's links before the first holding attempt; nil if there is no order to keep
+	broken  bool    // the statement may hold rows that are later than one that it lacks
+}
+
+const orderSavepoint = "helios_order"
+
+// begin prepares a holding attempt, and reports whether it yields. The statements of routines and the session's reruns
+// have savepoints of their own, so a statement with those keeps the order only within an attempt.
+func (o *lockOrder) begin(s *statement) (yields bool) {
+	if o.before != nil {
+		return o.broken
+	}
+	sorted := false
+	ir.EachNode(s.q.Root, func(n ir.Node) bool {
+		switch n := n.(type) {
+		case *ir.Lock:
+			sorted = sorted || waitsInOrder(n)
+		case *ir.Insert:
+			o.upserts = o.upserts || n.OnConflict != nil && n.OnConflict.DoUpdate
+		}
+		return true
+	})
+	links := slices.AppendSeq([]*link{}, maps.Values(s.t.links))
+	nested := s.env.Nested != nil || slices.ContainsFunc(links, func(l *link) bool { return l.marked })
+	if nested || !sorted && !o.upserts {
+		return false
+	}
+	for _, l := range links {
+		l.base, l.based = true, false
+	}
+	o.before = links
+	return false
+}
+
+// noteRestart records that an attempt has met a changed row, and keeps its locks. An upsert also lacks a row that was
+// deleted, since it will insert that.
+func (o *lockOrder) noteRestart(s *statement) {
+	lacksRow := o.upserts || s.holding.Report.Departed
+	o.broken = o.broken || o.before != nil && lacksRow
+}
+
+// release undoes an attempt that has yielded, and releases the locks of all holding attempts.
+func (o *lockOrder) release(ctx context.Context, t *Tx) error {
+	o.broken = false
+	for _, id := range slices.Clone(t.order) {
+		if l := t.links[id]; !slices.Contains(o.before, l) {
+			t.unbind(ctx, l)
+		}
+	}
+	return t.each(func(l *link) error {
+		if l.mark = false; !l.based {
+			return nil
+		}
+		l.marked, l.queued = false, nil         // they concern the statement's savepoint, which is a later one
+		l.remoteSession().settings = settings{} // the rollback also undoes SET
+		return clientError(l.exec(ctx, "ROLLBACK TO SAVEPOINT "+orderSavepoint))
 	})
 }

@@ -28,6 +28,7 @@ import (
 //	a standby fails     choose another node                    standbyTries, then only primaries
 //	deadlock (40P01)    roll the transaction back              victimTries, if it has done nothing else
 //	optimistic, 55P03   undo; lock in order from now on        once
+//	yielding, 55P03     undo; release the rows that are held   none: each follows a newerVersion
 //	newerVersion        undo; pin a newer snapshot             recheck.RunsMax
 //	staleMap            undo; refresh the map; back off        both mapTries and Limits.Hold
 //	staleSchema         undo; reload the catalog               the session's, which plans again; unknownTries
@@ -136,7 +137,8 @@ type attempts struct {
 	standbys int         // retries after a standby's failure
 	whole    bool        // the statement is all that the transaction has done, not a check or action after another
 	held     heldAttempt // by the last attempt
-	slow     bool        // that has lasted slowAttempt
+	order    lockOrder
+	slow     bool // that has lasted slowAttempt
 	backoff  retry.Backoff
 }
 
@@ -211,6 +213,10 @@ func (t *Tx) retry(ctx context.Context, s *statement, err error, a *attempts) er
 		a.ordered = true
 		return nil
 	}
+	if s.yields && types.CodeOf(err) == "55P03" && ctx.Err() == nil {
+		t.r.stats.yields.Add(1)
+		return a.order.release(ctx, t)
+	}
 	if v == final {
 		return err
 	}
@@ -248,6 +254,7 @@ func (t *Tx) renew(ctx context.Context, s *statement, v verdict, err error, a *a
 		if s.env.Nested.Repeatable() || s.rerunsWithLocks(err) {
 			a.held = s.heldAfterUndo(links)
 		}
+		a.order.noteRestart(s)
 		a.pin, a.ordered = true, a.ordered || s.attempt.optimistic() // only an attempt that is not optimistic keeps its locks for the next
 		return nil
 	default:

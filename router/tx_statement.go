@@ -34,6 +34,9 @@ type statement struct {
 	attempt attemptState
 	holding holding
 	trying  bool // its requests are a trial of a rowLocker
+	yields  bool // it waits only briefly for locks: see lockOrder
+
+	changesPartition bool // the rows that it deletes or inserts just now move between partitions
 
 	explain    string // the options of EXPLAIN ANALYZE, if it explains this statement
 	background bool   // no client waits for it, although it has a session

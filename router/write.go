@@ -260,7 +260,7 @@ func (w *writeBatch) send(ctx context.Context, l *link, x *shardBatch) ([]answer
 		quota, order := x.requests[i].Quota, x.requests[i].Order
 		x.requests[i].Context = w.s.contextFor(l, x.cells[i])
 		x.requests[i].Quota, x.requests[i].Order = quota, order
-		x.requests[i].MovesRows, x.requests[i].Holds = w.moves, x.requests[i].Holds && !w.every
+		x.requests[i].MovesRows, x.requests[i].Holds = w.moves || w.s.changesPartition, x.requests[i].Holds && !w.every
 		x.requests[i].Recall, x.requests[i].Refusals = w.recall, w.refusals
 		x.requests[i].Continues = w.reads && w.s.q != nil && w.s.mayHaveWritten(l)
 	}
@@ -268,8 +268,8 @@ func (w *writeBatch) send(ctx context.Context, l *link, x *shardBatch) ([]answer
 	if w.byKey {
 		set = set.byKey()
 	}
-	if w.s.trying {
-		set, l.try = set.withShortLockTimeout(), !l.tried
+	if w.s.trying || w.s.yields {
+		set, l.try = set.withShortLockTimeout(), w.s.trying && !l.tried
 	}
 	rows, lead, err := l.send(ctx, set, len(w.s.t.savepoints), x.requests)
 	if err != nil {
@@ -351,6 +351,8 @@ func (s *statement) place(rel *catalog.Relation, rows []types.Row) ([]placed, er
 // which detect duplicates of keys without the shard key. It also handles ON CONFLICT, and returns the rows as
 // written.
 func (s *statement) Insert(ctx context.Context, env *exec.Env, n *ir.Insert, rows []types.Row, conflict exec.Conflict) ([]types.Row, error) {
+	s.changesPartition = env.ChangesPartition
+	defer func() { s.changesPartition = false }()
 	rows, err := s.r.fillRowIDs(ctx, n.Rel, rows)
 	if err != nil {
 		return nil, err

@@ -18,12 +18,12 @@ import (
 // holding is the state of an attempt that does not end at a changed row, but locks all its rows: see package recheck.
 // A statement's first attempt is usually optimistic and cannot keep locks, so the second holds and the third ends.
 type holding struct {
-	on      bool
-	passing recheck.Passing
-	held    heldAttempt // of the attempt before
-	whole   bool        // the attempt has met a changed row, and has locked all others
-	report  recheck.Report
-	unseen  bool // an upsert has met a conflicting row that is newer than the snapshot
+	recheck.Run // with the sum of the shards' reports, as of gatherReports
+
+	on        bool
+	passing   recheck.Passing
+	ownership uint64 // of the cluster map under which Earlier holds its rows
+	unseen    bool   // an upsert has met a conflicting row that is newer than the snapshot
 }
 
 // heldAttempt is what a complete holding attempt passes to the next.
@@ -42,14 +42,17 @@ func (s *statement) runAttempt(ctx context.Context, earlier *attempts) (*exec.Re
 		return s.runWatched(ctx)
 	}
 	t, h, began := s.t, &s.holding, time.Now()
-	if h.on, h.held, earlier.held = s.mayHold(earlier), earlier.held, (heldAttempt{}); h.on {
+	h.on, h.Earlier, h.ownership = s.mayHold(earlier), earlier.held.Held, earlier.held.ownership
+	earlier.held = heldAttempt{}
+	if h.on {
 		s.attempt.locking, t.holds, h.passing = lockOrdered, true, recheck.PassingOf(s.q.Root)
+		s.yields = earlier.order.begin(s)
 	}
 	res, err := s.runWatched(ctx)
 	if h.on {
 		t.holds = false
 	}
-	if h.held.At != 0 {
+	if h.Earlier.At != 0 {
 		t.r.snapshots.remove(t)
 	}
 	earlier.slow = err != nil && time.Since(began) >= slowAttempt
@@ -66,8 +69,7 @@ func (s *statement) mayHold(earlier *attempts) bool {
 	if s.q.Nests && earlier.restarts == 0 && recheck.RunsRoutinesMeanwhile(s.q.Root) { // their statements may hold instead
 		return false
 	}
-	return s.t.o.Isolation == session.ReadCommitted && s.q.Direct() == nil &&
-		recheck.Applies(s.q.Root)
+	return s.t.o.Isolation == session.ReadCommitted && s.q.Direct() == nil && recheck.Applies(s.q.Root)
 }
 
 // rerunsWithLocks reports whether an attempt that has failed with err keeps its locks when the session undoes its routines.
@@ -92,15 +94,16 @@ func (a *attempts) resume(n *exec.Nesting) {
 
 // describe adds the attempt's holding to a request's context.
 func (h *holding) describe(c *shardproto.Context, s *statement) {
-	if c.Holds = h.active(s); c.Holds && h.held.ownership == s.m.Ownership {
-		c.HeldSince, c.OnlyNew = h.held.Since(s.at, h.passing), h.passing == recheck.PassNew
+	if c.Holds = h.active(s); c.Holds && h.ownership == s.m.Ownership {
+		rule := h.Earlier.Rule(s.at, h.passing)
+		c.HeldSince, c.OnlyNew = rule.Since, rule.OnlyNew
 	}
 }
 
 // LocksFirst implements recheck.Source.
 func (s *statement) LocksFirst() bool {
 	h := &s.holding
-	return h.on && (h.held.At == 0 || h.passing != recheck.PassAll)
+	return h.on && (h.Earlier.At == 0 || h.passing != recheck.PassAll)
 }
 
 // Outdated implements recheck.Source. It returns the error that restarts the statement.
@@ -117,14 +120,14 @@ func (h *holding) gatherReports(s *statement) (outdated bool, err error) {
 	if !h.active(s) {
 		return false, nil
 	}
-	if h.report = (recheck.Report{}); h.unseen {
-		h.report.Newest = s.at
+	if h.At, h.Report = s.at, (recheck.Report{}); h.unseen {
+		h.Report.Newest = s.at
 	}
 	for _, l := range s.t.links {
 		err = cmp.Or(err, l.drain())
-		h.report.Add(recheck.ParseReport(l.conn.Parameter(recheck.Parameter), s.at))
+		h.Report.Add(recheck.ParseReport(l.conn.Parameter(recheck.Parameter), s.at))
 	}
-	return h.report.Newest != 0, err
+	return h.Outdated(), err
 }
 
 // endHolding returns a restart error if a shard has met a changed row, and otherwise err, with which the attempt's work
@@ -137,16 +140,13 @@ func (s *statement) endHolding(err error) error {
 	if _, failed := h.gatherReports(s); failed != nil && err == nil {
 		return failed
 	}
-	if err == nil && h.report.Lost(h.held.Held) {
-		h.report.Retract()
-	}
-	if h.report.Newest == 0 {
+	if !h.End(err) {
 		return err
 	}
-	if h.whole = err == nil; s.env.Nested != nil {
+	if s.env.Nested != nil {
 		s.env.Nested.Failed = false // a routine may have failed on an outdated row
 	}
-	return shardproto.RestartAt(h.report.Newest)
+	return shardproto.RestartAt(h.Report.Newest)
 }
 
 // unlessOutdated returns the result of the attempt's plan, or the error of endHolding.
@@ -164,12 +164,12 @@ func (s *statement) unlessOutdated(res *exec.Result, err error) (*exec.Result, e
 // heldAfterUndo returns what the failed attempt holds for the next. links is how many the transaction had before the
 // attempt was undone, which releases the locks of any that it drops.
 func (s *statement) heldAfterUndo(links int) heldAttempt {
-	if !s.holding.whole || len(s.t.links) != links {
+	held := s.holding.Next(recheck.ShapeOf(s.q.Root))
+	if held.At == 0 || len(s.t.links) != links {
 		return heldAttempt{}
 	}
 	s.t.hasHeld = true
 	s.r.snapshots.add(s.t, s.at) // the marks of rows that have moved since must not be collected
-	held := s.holding.report.Held(s.q.Root, s.at, s.holding.held.Held)
 	held.Stays = held.Stays && s.covered.isComplete(s.m)
 	return heldAttempt{held, s.m.Ownership}
 }
@@ -177,15 +177,15 @@ func (s *statement) heldAfterUndo(links int) heldAttempt {
 // keepSnapshot gives the attempt the snapshot of the one before, if that is due and all shards have refreshed their changed
 // rows. It reports whether it did.
 func (h *holding) keepSnapshot(ctx context.Context, s *statement) (kept bool, err error) {
-	if h.held.Stays = h.held.Stays && h.on && h.held.ownership == s.m.Ownership; !h.held.Stays {
+	if h.Earlier.Stays = h.Earlier.Stays && h.on && h.ownership == s.m.Ownership; !h.Earlier.Stays {
 		return false, nil
 	}
 	for _, id := range s.t.order {
-		if h.held.Stays, err = s.t.links[id].refreshHeld(ctx, h.held.At); !h.held.Stays {
+		if h.Earlier.Stays, err = s.t.links[id].refreshHeld(ctx, h.Earlier.At); !h.Earlier.Stays {
 			return false, err
 		}
 	}
-	s.at, s.mode = h.held.At, shardproto.Pinned
+	s.at, s.mode = h.Earlier.At, shardproto.Pinned
 	return true, nil
 }
 

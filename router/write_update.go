@@ -45,6 +45,8 @@ func (s *statement) Update(ctx context.Context, env *exec.Env, n *ir.Update, cha
 
 // Delete deletes a batch of rows that the router has read, and reports which of them it found.
 func (s *statement) Delete(ctx context.Context, env *exec.Env, n *ir.Delete, changes []exec.Change) ([]bool, error) {
+	s.changesPartition = env.ChangesPartition
+	defer func() { s.changesPartition = false }()
 	c, err := newChangeBatch(ctx, s, n.Rel, changes, nil)
 	if err != nil {
 		return nil, err
@@ -263,7 +265,15 @@ func (s *statement) Lock(ctx context.Context, _ *exec.Env, n *ir.Lock, rows []ty
 		}
 		defer func() { s.r.claims.confirm(own, n, locked) }()
 	}
-	return s.lockOnShards(ctx, n, rows)
+	if !waitsInOrder(n) {
+		return s.lockOnShards(ctx, n, rows)
+	}
+	err = rowLocker{s, func(from, to int) error {
+		some, err := s.lockOnShards(ctx, n, rows[from:to])
+		locked = append(locked, some...)
+		return err
+	}}.run(ctx, len(rows))
+	return locked, err
 }
 
 // lockOnShards sends the lock requests of statement.Lock, and returns the rows for which it got all locks.

@@ -29,10 +29,13 @@ type source struct {
 	// before marks the start of the statement, so that its reads do not see its own writes. It is nil in DDL.
 	before *txn.Before
 
-	backfill bool         // ir.Update.Backfill of the statement
-	events   *eventWriter // of the batch that a statement is writing
-	update   summaryUpdate
-	holding  *holdingRun // nil if the statement ends at a changed row
+	backfill bool // ir.Update.Backfill of the statement
+
+	changesPartition bool // exec.Env.ChangesPartition of the last insertion or deletion
+
+	events  *eventWriter // of the batch that a statement is writing
+	update  summaryUpdate
+	holding *holdingRun // nil if the statement ends at a changed row
 	// lastUnit is the position, among several units, at which the last point read found its row. The next
 	// starts there, because a router sends keys in the order of their cells.
 	lastUnit int

@@ -15,6 +15,7 @@ import (
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/recheck"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"
 )
@@ -125,7 +126,8 @@ func (t *Tx) registerUnit(ctx context.Context, u placement.Unit) error {
 
 // Insert writes new rows, handling ON CONFLICT, and returns them as stored, with nil for those that were
 // skipped.
-func (s *source) Insert(ctx context.Context, _ *exec.Env, n *ir.Insert, rows []types.Row, conflict exec.Conflict) ([]types.Row, error) {
+func (s *source) Insert(ctx context.Context, env *exec.Env, n *ir.Insert, rows []types.Row, conflict exec.Conflict) ([]types.Row, error) {
+	s.changesPartition = env != nil && env.ChangesPartition
 	t, err := s.beginWrite(ctx, n.Rel)
 	if err != nil {
 		return nil, err
@@ -343,7 +345,8 @@ func (s *source) Update(ctx context.Context, _ *exec.Env, n *ir.Update, changes 
 }
 
 // Delete deletes rows, and reports for each whether it was deleted.
-func (s *source) Delete(ctx context.Context, _ *exec.Env, n *ir.Delete, changes []exec.Change) ([]bool, error) {
+func (s *source) Delete(ctx context.Context, env *exec.Env, n *ir.Delete, changes []exec.Change) ([]bool, error) {
+	s.changesPartition = env != nil && env.ChangesPartition
 	return s.change(ctx, n.Rel, changes)
 }
 
@@ -376,7 +379,7 @@ func (s *source) change(ctx context.Context, rel *catalog.Relation, changes []ex
 		exists, err := s.t.tx.LockRow(ctx, key, t.lockFor(c), txn.Block, s.t.conflictAt(s.r))
 		if fate, err := s.fateOf(t, key, true, err); err != nil {
 			return nil, err
-		} else if fate != rowTaken || !exists {
+		} else if fate != recheck.Take || !exists {
 			if err := s.checkUnitStayed(t, uint32(c.Slot)); err != nil {
 				return nil, err
 			}

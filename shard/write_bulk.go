@@ -49,7 +49,7 @@ func (s *source) insertMany(ctx context.Context, t *table, rows []types.Row) (ou
 		if err := s.t.tx.PutNew(n.keys[i], n.encode(t, row)); err != nil {
 			return nil, err
 		}
-		if s.events == nil && !s.m.MovesRows {
+		if s.events == nil && !s.movesRows() {
 			continue
 		}
 		key := []byte(n.keys[i])

@@ -258,10 +258,10 @@ func entriesWithout(entries, others []tablecodec.Entry) []tablecodec.Entry {
 func refreshHeld(ctx context.Context, t *Tx, a []types.Value) (types.Value, error) {
 	at, run := hlc.Timestamp(a[0].AsInt()), &t.reruns.routed
 	t.o.Info.ParameterStatus(recheck.Parameter, "")
-	if run.at != at {
+	if run.At != at {
 		return types.Bool(true), nil
 	}
-	*run = holdingRun{at: at, changed: run.changed}
+	*run = holdingRun{Run: recheck.Run{At: at}, changed: run.changed}
 	r, err := t.e.openPrimarySnapshot(ctx, at, &restartState{}, true)
 	if err != nil {
 		return types.Bool(false), unlessDeclined(err)
@@ -275,10 +275,10 @@ func refreshHeld(ctx context.Context, t *Tx, a []types.Value) (types.Value, erro
 // returns nil. A statement that continues one of a router would take the refreshed rows for ones that it has changed.
 func (s *statementRuns) openKept(ctx context.Context) (*readSnapshot, error) {
 	t, last, stays := s.t, s.t.reruns.last, s.held.Stays
-	if s.held.Stays = false; !stays || last == nil || last.at != s.held.At || s.m.Continues {
+	if s.held.Stays = false; !stays || last == nil || last.At != s.held.At || s.m.Continues {
 		return nil, nil
 	}
-	r, err := t.e.openPrimarySnapshot(ctx, last.at, &restartState{reads: s.from.reads}, true)
+	r, err := t.e.openPrimarySnapshot(ctx, last.At, &restartState{reads: s.from.reads}, true)
 	if err != nil {
 		return nil, unlessDeclined(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/txn"
 	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/recheck"
 	"github.com/heliosdb/helios/internal/sql/tablelock"
 	"github.com/heliosdb/helios/types"
 )
@@ -64,7 +65,7 @@ func (s *source) lockTarget(ctx context.Context, target ir.LockTarget, row types
 	if err == nil {
 		err = s.checkUnitStayed(t, unit)
 	}
-	if err == nil && fate == rowPassed { // a held row is returned, so that a LIMIT ends the run where it would have
+	if err == nil && fate == recheck.Pass { // a held row is returned, so that a LIMIT ends the run where it would have
 		return txn.ErrSkipped
 	}
 	return err

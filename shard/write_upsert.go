@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"bytes"
 	"context"
 	"slices"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/recheck"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -39,7 +41,7 @@ func (s *source) upsert(ctx context.Context, t *table, o *ir.OnConflict, row typ
 		mode = txn.NoKeyUpdate
 	}
 	locked := s.t.tx.Lock(ctx, key, mode, txn.Block|txn.Pass, s.t.conflictAt(s.r))
-	if fate, err := s.fateOf(t, key, true, locked); err != nil || fate != rowTaken {
+	if fate, err := s.fateOf(t, key, true, locked); err != nil || fate != recheck.Take {
 		return nil, err
 	}
 	own, err := s.before.Changed(key)
@@ -129,21 +131,29 @@ func (s *source) findConflict(ctx context.Context, t *table, o *ir.OnConflict, u
 
 // findStableHolder returns the key of the row or index entry that holds a primary key or unique value, or nil. look
 // searches for that holder, and key is the value's lock, which is taken only if the answer could change. An
-// existing holder that nobody is changing is returned without the lock, so that nobody waits for it. So is any
-// holder for DO UPDATE, which locks the row next, before its values, as all writers do. If there is no holder,
-// findStableHolder looks again under the exclusive lock.
+// existing holder that nobody is changing is returned without the lock, so that nobody waits for it. So is a row
+// that DO UPDATE locks next by that very key. If there is no holder, findStableHolder looks again under the
+// exclusive lock.
+//
+// The lock is tested before the search. A transaction that is acknowledged keeps its lock until searches find its
+// writes, so in the other order it could end between the two, and the holder that it has removed would count.
 //
 // The statement meets a row of a reference table on each shard in turn, and the row must still exist on the last.
 // So for such a table an existing holder always gets a shared lock, which keeps the row without blocking other
 // upserts of it.
 func (s *source) findStableHolder(ctx context.Context, t *table, o *ir.OnConflict, key []byte, look func(storage.Resolver) ([]byte, error)) ([]byte, error) {
 	tx := s.t.tx
+	changing := s.e.locks.HeldByOther(tx.ID, string(key), txn.KeyShare)
 	found, err := look(skipIntents)
 	if err != nil {
 		return nil, err
 	}
+	if changing && seeded("a lock is tested before its row is read") {
+		changing = s.e.locks.HeldByOther(tx.ID, string(key), txn.KeyShare)
+	}
 	if found != nil {
-		if t.Placer.Spread() && (o.DoUpdate || !s.e.locks.HeldByOther(tx.ID, string(key), txn.KeyShare)) {
+		lockedNext := o.DoUpdate && bytes.Equal(found, key)
+		if t.Placer.Spread() && (lockedNext || !changing) {
 			return found, nil
 		}
 		before := tx.LockMark()

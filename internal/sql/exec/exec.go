@@ -109,6 +109,8 @@ type Env struct {
 	Follows Follows
 	// Moved is binder.Env.Moved of a COPY, or of rows that a router puts back.
 	Moved bool
+	// ChangesPartition tells Source.Delete and Source.Insert that an update moves their rows between partitions.
+	ChangesPartition bool
 	// OnlyBatch tells Source.Insert that the statement has no other rows, where OneBatch cannot know that.
 	// It tells Source.Update and Source.Delete the same of their node.
 	OnlyBatch bool

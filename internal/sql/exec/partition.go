@@ -413,7 +413,9 @@ func (l *leafWriters) update(ctx context.Context, changes []Change) ([]bool, err
 			staying = append(staying, c)
 		}
 	}
+	l.env.ChangesPartition = true
 	left, err := l.apply(ctx, leaving, l.deleter)
+	l.env.ChangesPartition = false
 	if err != nil {
 		return nil, err
 	}
@@ -441,7 +443,9 @@ func (l *leafWriters) update(ctx context.Context, changes []Change) ([]bool, err
 		}
 		left = left[1:]
 	}
+	l.env.ChangesPartition = true
 	stored, err := l.insert(ctx, arriving)
+	l.env.ChangesPartition = false
 	for i, s := range stored {
 		c := &changes[positions[i]]
 		done[positions[i]], c.New = true, s.row

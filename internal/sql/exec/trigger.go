@@ -276,8 +276,7 @@ func updateTSVector(env *Env, e *plpgsql.Firing, byColumn bool) (_ types.Row, er
 // of them. A concurrent change then restarts the statement while the routines have done nothing. A
 // run that holds its rows may ask for the same.
 func (w *writer) lockFirst(ctx context.Context, env *Env, rows []types.Row) ([]types.Row, error) {
-	holder, holds := env.Source.(recheck.Source)
-	if env.Nested == nil && !(holds && holder.LocksFirst()) || w.table.Kind != catalog.KindTable || w.table.Temp || len(rows) == 0 {
+	if !w.locksFirst(env) || len(rows) == 0 {
 		return rows, nil
 	}
 	target := ir.LockTarget{Rel: w.table, Key: w.keyPositions(), Slot: w.rel}
@@ -285,6 +284,12 @@ func (w *writer) lockFirst(ctx context.Context, env *Env, rows []types.Row) ([]t
 		target.Partitions = w.leaves.partitions
 	}
 	return env.lock(ctx, &ir.Lock{Strength: w.strength, Targets: []ir.LockTarget{target}}, rows)
+}
+
+func (w *writer) locksFirst(env *Env) bool {
+	holder, holds := env.Source.(recheck.Source)
+	wanted := env.Nested != nil || holds && holder.LocksFirst()
+	return wanted && w.table.Kind == catalog.KindTable && !w.table.Temp
 }
 
 // viewTables accepts the changes of a view, which its INSTEAD OF triggers have carried out.

@@ -197,7 +197,9 @@ func (env *Env) openChange(n ir.Node) (Rows, error) {
 		if err := closing(err, in); err != nil {
 			return nil, errors.Join(err, rows.Close())
 		}
-		if holder, holds := env.Source.(recheck.Source); holds {
+		// Rows that are not locked yet must reach the source even in an outdated run, which has to hold all that it selects.
+		locked := w.locksFirst(env) || seeded("an outdated run locks all its rows")
+		if holder, holds := env.Source.(recheck.Source); holds && locked {
 			if outdated, err := holder.Outdated(); outdated || err != nil {
 				return sliceRows(nil), errors.Join(err, rows.Close())
 			}

@@ -5,7 +5,7 @@
 // Any row that changes under the next run is then one that the holding run did not select. PostgreSQL would not
 // change it either, so the next run passes it over.
 //
-// Where other rows decide which ones a statement selects, it passes over fewer or none: see Passing and Report.Lost. New rows
+// Where other rows decide which ones a statement selects, it passes over fewer or none: see Passing and Run.End. New rows
 // could then make it run again for ever, so it soon stays at one snapshot: see Held.Stays.
 //
 // Another exception is a row that an update has moved to another key or unit before the holding run could lock it. Writers
@@ -52,6 +52,16 @@ func mayStay(root ir.Node) bool {
 	firesBefore := func(t *ir.Triggers) bool { return len(t.BeforeStatement) > 0 }
 	return !locksAsItGoes(root) && !hasNode[*ir.Merge](root) && !slices.ContainsFunc(ir.QueuedTriggers(root), firesBefore)
 }
+
+// Shape is what the runs of a statement need to know of its plan.
+type Shape struct {
+	Passing         Passing
+	MayStay         bool // it may run again at its snapshot
+	FiltersByValues bool // it tests other columns of its table than the primary key's
+}
+
+// ShapeOf returns the Shape of a plan to which Applies.
+func ShapeOf(root ir.Node) Shape { return Shape{PassingOf(root), mayStay(root), filtersByValues(root)} }
 
 // Passing says which changed rows a run may pass over after a holding run.
 type Passing uint8

@@ -34,14 +34,11 @@ func TestApplies(t *testing.T) {
 
 func TestReportCountsForItsSnapshot(t *testing.T) {
 	stale := Report{Newest: 9, Departed: true, Passed: 8, Unchanged: 3, Changed: 2, Kept: 1}
-	if got := ParseReport("5 9 true 8 3 2 1", 5); got != stale {
-		t.Errorf("without digests: got %v, want %v", got, stale)
-	}
 	stale.Keys = Digests{1 << 63, 2, 3, 4}
 	if got := ParseReport(stale.Text(5), 5); got != stale {
 		t.Errorf("got %v, want %v", got, stale)
 	}
-	for _, text := range []string{stale.Text(4), ""} {
+	for _, text := range []string{stale.Text(4), "", "5 9 true"} {
 		if got := ParseReport(text, 5); got != (Report{}) {
 			t.Errorf("%q: got %v, want none", text, got)
 		}
@@ -93,8 +90,8 @@ func TestStaysAfterFreshRuns(t *testing.T) {
 	} {
 		var held Held
 		for run := 1; run <= runsPerSnapshot; run++ {
-			held = new(Report).Held(c.root, 5, held)
-			if want := c.stays && run >= freshRuns && run < runsPerSnapshot; held.Stays != want || want && held.Since(5, PassNew) != 0 {
+			held = (&Run{At: 5, Earlier: held, complete: true}).Next(ShapeOf(c.root))
+			if want := c.stays && run >= freshRuns && run < runsPerSnapshot; held.Stays != want || want && held.Rule(5, PassNew) != (Rule{}) {
 				t.Errorf("plan %d, run %d: %+v", i, run, held)
 			}
 		}
