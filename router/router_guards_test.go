@@ -58,7 +58,8 @@ func TestOneShardOfSeveralWarns(t *testing.T) {
 	}
 }
 
-// TestOneShardOfSeveralFailsClosed refuses what would decide on a role's access from a part of a table.
+// TestOneShardOfSeveralFailsClosed refuses a part of a table, unless the client asks for that. Even then it refuses what
+// would decide on a role's access from that part.
 func TestOneShardOfSeveralFailsClosed(t *testing.T) {
 	w := newWorld(t, 2)
 	w.connect(w.newRouter(1)).must(`CREATE ROLE app LOGIN; GRANT CREATE ON SCHEMA public TO app;
@@ -82,6 +83,16 @@ func TestOneShardOfSeveralFailsClosed(t *testing.T) {
 	admin.must(`SET ROLE app; CREATE VIEW own AS SELECT * FROM withdrawn;
 		CREATE FUNCTION own() RETURNS bigint LANGUAGE sql AS 'SELECT count(*) FROM withdrawn'`)
 	app, super := w.open(w.partialEngine(2), &pgwire.ConnInfo{User: "app"}), w.open(w.partialEngine(2), &pgwire.ConnInfo{User: "helios"})
+	for _, c := range []*client{app, super} {
+		for _, text := range []string{
+			"SELECT count(*) FROM withdrawn", "COPY withdrawn TO STDOUT", "DELETE FROM withdrawn", "TABLE own", "SELECT own()",
+			"DO 'BEGIN PERFORM FROM withdrawn; END'", "BEGIN; DECLARE c CURSOR FOR TABLE withdrawn; FETCH c",
+		} {
+			c.expectCode(text, "0A000")
+			c.run("ROLLBACK")
+		}
+		c.must("TABLE listed; TABLE pg_tables; SET helios.shard_local = on")
+	}
 	for text, code := range map[string]string{
 		"TABLE by_query": "0A000", "TABLE by_function": "0A000", "TABLE by_inlined": "0A000", "COPY by_query TO STDOUT": "0A000",
 		"UPDATE by_query SET id = id WHERE false": "0A000", "DELETE FROM by_query WHERE false": "0A000",

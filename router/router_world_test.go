@@ -491,7 +491,8 @@ func (w *world) connectShardAs(id cluster.ShardID, user string) *client {
 	c := &client{t: w.t, pid: w.pids.Add(1)}
 	engine := shard.NewEngine(w.node(id).now().shard, shard.EngineOptions{})
 	host := session.NewHost(session.Options{Engine: func() (session.Engine, error) { return engine, nil }})
-	s, err := host.Open(context.Background(), &pgwire.ConnInfo{PID: c.pid, User: user, Database: "heliosdb"}, c)
+	local := []pgwire.Parameter{{Name: "helios.shard_local", Value: "on"}}
+	s, err := host.Open(context.Background(), &pgwire.ConnInfo{PID: c.pid, User: user, Database: "heliosdb", Settings: local}, c)
 	if err != nil {
 		w.t.Fatal(err)
 	}

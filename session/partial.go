@@ -10,14 +10,18 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
+// shardLocalSetting lets a client of one shard of several use that shard's rows.
+const shardLocalSetting = "helios.shard_local"
+
 // PartialEngine is an Engine that may hold only a part of each table's rows.
 type PartialEngine interface {
 	// Partial reports whether a session sees one shard of several.
 	Partial(info *Info) bool
 }
 
-// partialView guards a client's session on one shard of several. A policy, view or function that
-// decides what a role may see or do would decide from that shard's rows alone, and so fail open.
+// partialView guards a client's session on one shard of several. It refuses distributed tables, unless the client has
+// asked for this shard's rows. Even then, a policy, view or function that decides what a role may see or do would decide
+// from those rows alone, and so fail open.
 type partialView struct {
 	engine   PartialEngine // nil unless a client is connected to a shard
 	info     *Info
@@ -38,7 +42,7 @@ func (v partialView) applies() bool { return v.engine != nil && v.engine.Partial
 // operators inspect a node, and they parse its output.
 func (v partialView) warn(conn *pgwire.ConnInfo, role *catalog.Role) {
 	if v.applies() && !(role.Superuser && isScript(conn)) {
-		notice := types.Errorf("01000", "this node holds one shard of several, and queries see only its rows").
+		notice := types.Errorf("01000", "this node holds one shard of several, and has only its rows").
 			WithHint("Connect to a router to see whole tables.")
 		notice.Severity = "WARNING"
 		v.info.Notice(notice)
@@ -51,7 +55,7 @@ func isScript(conn *pgwire.ConnInfo) bool {
 		!slices.ContainsFunc(conn.Settings, func(p pgwire.Parameter) bool { return p.Name == "client_encoding" })
 }
 
-// admit returns 0A000 if a statement uses a distributed table for a policy, or for a view or
+// admit returns 0A000 if a statement uses a distributed table without shardLocalSetting, or for a policy, or for a view or
 // function of a role whose privileges the client lacks.
 func (v partialView) admit(cat *catalog.Catalog, permissions []*binder.Permission) error {
 	client := cat.RoleOID(cmp.Or(v.routines.invoker, v.info.User()))
@@ -67,6 +71,10 @@ func (v partialView) admit(cat *catalog.Catalog, permissions []*binder.Permissio
 	})
 	for _, p := range permissions {
 		distributed := p.Rel.Kind == catalog.KindTable && !p.Rel.Local() && p.Rel.Placement.Strategy != catalog.Reference
+		if local, _ := v.info.Setting(shardLocalSetting); distributed && local != "on" {
+			return types.Errorf("0A000", "table %q is distributed, and this node holds one shard of several", p.Rel.Name).
+				WithHint("Connect to a router. SET %s = on uses only the rows of this shard.", shardLocalSetting)
+		}
 		if distributed && (inFunction || guarded && p.Indirect) {
 			return types.Errorf("0A000", "a policy, or another role's view or function, cannot use table %q on one shard of several", p.Rel.Name).
 				WithHint("Connect to a router.")

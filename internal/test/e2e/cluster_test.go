@@ -202,13 +202,17 @@ func reserve(t testing.TB, port int) bool {
 	return err == nil && l.Close() == nil
 }
 
-// nodeURL is where a node of a shard answers SQL itself: nodeURL(1, "a").
+// nodeURL is where a node of a shard answers SQL itself: nodeURL(1, "a"). Its sessions see that shard's rows.
 func (c *cluster) nodeURL(shard int, letter string) string {
 	port := c.port + 10*shard
 	if letter == "b" {
 		port += 5
 	}
-	return strings.Replace(c.url, fmt.Sprint(":", c.port+9, "/"), fmt.Sprint(":", port, "/"), 1)
+	url, separator := strings.Replace(c.url, fmt.Sprint(":", c.port+9, "/"), fmt.Sprint(":", port, "/"), 1), "?"
+	if strings.Contains(url, "?") {
+		separator = "&"
+	}
+	return url + separator + "options=-chelios.shard_local%3Don"
 }
 
 // connect opens a connection to an address; the test ends it.

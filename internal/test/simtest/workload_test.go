@@ -90,7 +90,7 @@ func (w *workload) connect(ctx context.Context, addr string) (*pgconn.PgConn, er
 }
 
 func (w *workload) connectTo(ctx context.Context, addr, database string) (*pgconn.PgConn, error) {
-	c, err := pgconn.ParseConfig("postgres://helios@" + addr + "/" + database + "?sslmode=disable")
+	c, err := pgconn.ParseConfig("postgres://helios@" + addr + "/" + database + "?sslmode=disable&helios.shard_local=on")
 	if err != nil {
 		return nil, err
 	}
