@@ -143,7 +143,7 @@ var layers = map[string]layer{
 	"internal/shard/commit":       {5, []string{"internal/shard/record", "internal/resource/throttle", "hlc", "types", "wal"}},
 	"internal/shard/txntable":     {6, []string{"internal/cluster/shardproto", "internal/cluster/staged", "internal/shard/commit", "internal/shard/record", "internal/shard/serial", "hlc", "internal/shard/storage", "internal/cluster/twophase", "internal/shard/txn", "types", "wal"}},
 	"internal/shard/catalogcache": {6, []string{"internal/shard/tablecodec", "hlc", "internal/sql/catalog", "internal/shard/storage", "types"}},
-	"internal/shard/sequence":     {6, []string{"internal/cluster/shardproto", "internal/shard/commit", "internal/shard/record", "hlc", "internal/sql/catalog", "internal/shard/storage", "types", "wal"}},
+	"internal/shard/sequence":     {6, []string{"internal/base/retry", "internal/cluster/shardproto", "internal/shard/commit", "internal/shard/record", "hlc", "internal/sql/catalog", "internal/shard/storage", "types", "wal"}},
 
 	"internal/shard/logtail":     {6, []string{"internal/shard/record", "internal/shard/tablecodec", "hlc", "internal/cluster/placement", "internal/sql/catalog", "internal/shard/storage", "types", "wal"}},
 	"internal/shard/unitgrid":    {6, []string{"hlc", "internal/shard/tablecodec", "internal/sql/catalog", "internal/shard/storage"}},

@@ -90,7 +90,7 @@ func (m *member) makeForwarding(ctx context.Context) (*router.Router, error) {
 			return c != nil && len(c.Shards) > 1
 		},
 		Relations: m.shard.Relations(), Limits: router.Limits{Hold: m.o.hold}, Password: newVerifier,
-		AssignUnits: m.assign,
+		AssignUnits: m.assign, Protocol: m.o.world.versions.inForce,
 	})
 	if err != nil {
 		return nil, err

@@ -26,7 +26,7 @@ type catalogs struct {
 	current   atomic.Pointer[catalogView]
 	relations []*catalog.Relation // the virtual relations
 	lost      atomic.Uint64       // a version that a failover has lost, so an older one may replace it
-	outdated  atomic.Bool         // a shard has reported a newer catalog since the last refresh
+	check     catalogCheck
 
 	loading   chan struct{} // a semaphore of one, held during a reload
 	surveying chan struct{} // the same for a survey's load, which must not queue behind a reload that hangs
@@ -103,7 +103,6 @@ func (r *Router) Renew(ctx context.Context, info *session.Info) (changed bool, e
 
 func (r *Router) refreshCatalog(ctx context.Context) (bool, error) {
 	before := r.Catalog().Version()
-	defer r.catalogs.outdated.CompareAndSwap(r.catalogs.outdated.Load(), false)
 	newest, err := r.newestVersion(ctx)
 	switch {
 	case err != nil:

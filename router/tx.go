@@ -127,6 +127,9 @@ func (t *Tx) Query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 	if env.Relay != nil {
 		return relayer{env.Relay, &sequences{r: t.r, cat: t.Catalog(), s: t.s}}.run(ctx, t, q, env)
 	}
+	if err := t.r.catalogs.check.run(ctx, t, q); err != nil {
+		return nil, err
+	}
 	d, err := q.DistributedIn(ctx, t.Catalog())
 	if err != nil {
 		return nil, err

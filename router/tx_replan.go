@@ -93,19 +93,13 @@ func (t *Tx) mayLagSnapshot(refusal error) bool {
 
 // checkPruning checks the catalog version of a statement that has asked no shard, since no shard has checked
 // it. If the statement reads a partitioned table and a newer catalog exists, it closes res and returns the
-// error that asks the session for a new plan: another router may have added a partition. It does the same for a
-// query of pg_catalog once a shard has reported a newer catalog, so that a client never sees rows without their
-// definitions.
+// error that asks the session for a new plan: another router may have added a partition.
 func (s *statement) checkPruning(ctx context.Context, res *exec.Result) error {
 	s.mu.Lock()
 	asked := s.mu.asked
 	s.mu.Unlock()
 	t := s.t
-	behind := t.r.catalogs.outdated.Load()
-	doubtful := func(rel *catalog.Relation) bool {
-		return rel.Partitioned() || behind && rel.Virtual && rel.Schema != "helios"
-	}
-	if asked || t.snapshotCatalog != nil || t.draft != nil || s.q.Volatile || !slices.ContainsFunc(s.q.Relations, doubtful) {
+	if asked || t.snapshotCatalog != nil || t.draft != nil || s.q.Volatile || !slices.ContainsFunc(s.q.Relations, (*catalog.Relation).Partitioned) {
 		return nil
 	}
 	_, err := t.r.refreshCatalog(ctx)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"strconv"
 	"sync/atomic"
+	"time"
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/base/syncutil"
@@ -19,6 +20,9 @@ type sessionState struct {
 
 	advisory advisoryLink // used by the session's goroutine alone
 	reads    readHistory  // likewise
+
+	catalogChecked time.Time // when the last statement with a catalogCheck began; likewise
+
 	names    lockNames
 	draws    drawLog
 	settings atomic.Pointer[cachedSettings]

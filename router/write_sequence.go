@@ -40,6 +40,7 @@ type sequenceBlock struct {
 	from   blockIssuer
 	of     catalog.Sequence // the definition when the block was reserved
 	pace   blockPace
+	lease  blockLease
 }
 
 // blockIssuer identifies the primary, by shard and term, that issues a sequence's blocks.
@@ -151,7 +152,7 @@ func (b *sequenceBlocks) reset(seq types.OID, value int64, called, fresh bool) {
 	x := b.of(seq)
 	x.turn <- struct{}{}
 	defer x.leave()
-	x.next, x.left, x.called, x.fresh = value, 0, called, fresh
+	x.next, x.left, x.called, x.fresh, x.lease = value, 0, called, fresh, blockLease{}
 }
 
 // markCommitted lets all sessions use the rest of a block, once the transaction that created its sequence has
@@ -207,8 +208,16 @@ func (r *Router) nextval(ctx context.Context, rel *catalog.Relation, from blockI
 		return 0, cmp.Or(err, errNewIssuer)
 	}
 	now := rel.Sequence
-	if committed, ok := r.Catalog().Counter(rel.OID); ok { // the shard counts by the committed definition
+	committed, ok := r.Catalog().Counter(rel.OID)
+	if ok { // the shard counts by the committed definition
 		now = committed.Sequence
+	}
+	if ok && (!b.lease.valid() || b.from != from) {
+		if set, err := b.lease.renew(ctx, r, rel.OID, leaseTerm); err != nil {
+			return 0, err
+		} else if set {
+			b.left = 0
+		}
 	}
 	if b.left > 0 && !now.CountsAs(&b.of) {
 		if err := r.giveBack(ctx, rel.OID, b); err != nil {
@@ -300,6 +309,9 @@ func (r *Router) refillUncommitted(ctx context.Context, rel *catalog.Relation, b
 	if err := r.setSequence(ctx, rel.OID, start+(want-1)*q.Increment, true); err != nil {
 		return err
 	}
+	if _, err := b.lease.renew(ctx, r, rel.OID, 0); err != nil { // for its epoch, so that the block outlasts the commit
+		return err
+	}
 	b.next, b.left, b.step, b.called, b.fresh = start, want, q.Increment, false, true
 	return nil
 }
@@ -352,7 +364,9 @@ func (r *Router) sequenceState(ctx context.Context, rel *catalog.Relation) (valu
 // querySequence runs a query on the shard that currently stores a sequence, and retries across moves and
 // failovers for up to Limits.Hold. $1 is the sequence, $2 the cluster's number of slots, and args follow.
 func (r *Router) querySequence(ctx context.Context, seq types.OID, query string, args ...string) (answer string, err error) {
-	r.stats.roundTrips.Add(1)
+	if query != shardproto.SequenceLease { // those follow the clock, and not the statements
+		r.stats.roundTrips.Add(1)
+	}
 	limit := time.Now().Add(r.o.Limits.Hold)
 	for backoff := statementBackoff(); ; {
 		m, err := r.clusterMap()
@@ -371,7 +385,7 @@ func (r *Router) querySequence(ctx context.Context, seq types.OID, query string,
 		if types.CodeOf(err) == "40003" { // the primary stepped down before it knew the outcome; another block is as good
 			v = lostAnswer
 		}
-		if err == nil || v == final || v == lostAnswer && query != shardproto.SequenceBlock {
+		if err == nil || v == final || v == lostAnswer && query != shardproto.SequenceBlock && query != shardproto.SequenceLease {
 			return answer, clientError(err)
 		}
 		if time.Now().After(limit) || remote.Held(err) {
@@ -484,8 +498,8 @@ func (q *sequences) Lastval() (int64, error) {
 	return v, nil
 }
 
-// Setval makes the sequence continue after value, or with it if called is false. Other routers first use up
-// the blocks that they have.
+// Setval makes the sequence continue after value, or with it if called is false. It returns once other routers
+// have stopped using their blocks.
 func (q *sequences) Setval(seq types.OID, value int64, called bool) error {
 	rel, err := q.relation(seq)
 	if err != nil {
@@ -500,6 +514,9 @@ func (q *sequences) Setval(seq types.OID, value int64, called bool) error {
 	}
 	if err := q.onCounter(seq, func(ctx context.Context, counter *catalog.Relation) error {
 		rel = counter
+		if err := endLease(ctx, q.r, rel.OID); err != nil {
+			return err
+		}
 		return q.r.setSequence(ctx, rel.OID, value, called)
 	}); err != nil {
 		return err

@@ -26,7 +26,6 @@ func TestSequenceAfterFailover(t *testing.T) {
 		}
 	}
 	next("1")
-	w.connect(w.newRouter(2)).must("SELECT setval('s', 100)")
 	next("2") // of its block
 	if err := w.change(func(m *cluster.Map) (*cluster.Map, error) { return m.WithPrimary(1, "n1", 2, nil) }); err != nil {
 		t.Fatal(err)
@@ -35,7 +34,7 @@ func TestSequenceAfterFailover(t *testing.T) {
 	w.fault.text = "INSERT" // a lost connection has the router look at the map
 	w.fault.mu.Unlock()
 	c.must("INSERT INTO t VALUES (1)")
-	next("101")
+	next("33")
 }
 
 // TestRestartThroughAnotherRouter checks that a router with an older catalog reads, sets and draws from

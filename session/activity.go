@@ -73,7 +73,7 @@ func (h *Host) describeSessions(pid uint32) (list []routers.Session) {
 		s := routers.Session{
 			PID: i.PID, DatabaseOID: i.DatabaseOID, Database: i.Database, User: i.SessionUser(), State: a.State, Query: sqltext.RedactSubscription(a.Query),
 			Started: i.Started, TxStart: a.TxStart, QueryStart: a.QueryStart, StateChange: a.StateChange, Copy: i.copying.Load().report(),
-			IndexBuild: i.indexing.Load().report(),
+			IndexBuild: i.indexing.Load().report(), Internal: i.own || i.copier,
 		}
 		if onRouter {
 			s.Query = sqltext.Truncate(s.Query, peerQueryBytes)

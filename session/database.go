@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/heliosdb/helios/internal/monitor/routers"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/catalogcopy"
@@ -201,7 +202,7 @@ func storedSettings(cat *catalog.Catalog, x *sql.AlterSettings, user string) []c
 const leavingWait = 500 * time.Millisecond
 
 // needsDatabase refuses to drop, rename or copy a database that others use: 55006. WITH
-// (FORCE) ends their sessions. Only sessions of this node are known here.
+// (FORCE) ends their sessions. A router knows those of all routers, and a node its own.
 func (s *Session) needsDatabase(ctx context.Context, stmt sql.Statement) error {
 	name, what, force := "", "database", false
 	switch x := stmt.(type) {
@@ -221,15 +222,20 @@ func (s *Session) needsDatabase(ctx context.Context, stmt sql.Statement) error {
 	if name == "" || !ok || d.OID == s.info.DatabaseOID || what == "database" && !cat.Acts(s.roleOID(cat), d.Owner) {
 		return nil
 	}
-	users := s.host.usersOf(d.OID, s.info)
-	if force {
-		for _, i := range users {
-			s.host.Terminate(i.PID)
-		}
-	}
-	for end := time.Now().Add(leavingWait); len(users) > 0; users = s.host.usersOf(d.OID, s.info) {
-		if time.Now().After(end) {
-			return inUse(what, name, len(users))
+	users := databaseUsers{s.info, d.OID}
+	_, drops := stmt.(*sql.Drop)
+	for end := time.Now().Add(leavingWait); ; {
+		count, silent := users.count(ctx, force)
+		switch {
+		case count > 0 && time.Now().After(end):
+			return inUse(what, name, count)
+		case count > 0:
+		case len(silent) > 0 && drops && !force:
+			return types.Errorf("55006", "database %q may be in use through router %s, which does not answer", name, silent[0]).
+				WithHint("Try again, or use WITH (FORCE).")
+		default:
+			s.info.warnSilent(silent)
+			return nil
 		}
 		select {
 		case <-ctx.Done():
@@ -237,7 +243,34 @@ func (s *Session) needsDatabase(ctx context.Context, stmt sql.Statement) error {
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
-	return nil
+}
+
+// databaseUsers finds the sessions in a database, apart from the one that asks.
+type databaseUsers struct {
+	asks     *Info
+	database types.OID
+}
+
+// count returns their number, and the routers that do not answer. With terminate it also asks the sessions to end.
+func (u databaseUsers) count(ctx context.Context, terminate bool) (n int, silent []string) {
+	host := u.asks.host
+	for _, i := range host.usersOf(u.database, u.asks) {
+		if n++; terminate {
+			host.Terminate(i.PID)
+		}
+	}
+	replies, silent := host.options.Routers.Ask(ctx, routers.Request{Op: routers.Sessions})
+	for _, reply := range replies {
+		for _, other := range reply.Sessions {
+			if other.DatabaseOID != u.database || other.Internal {
+				continue
+			}
+			if n++; terminate {
+				host.options.Routers.AskOnly(ctx, routers.Request{Op: routers.Terminate, PID: other.PID}, reply.From)
+			}
+		}
+	}
+	return n, silent
 }
 
 func inUse(what, name string, n int) error {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strconv"
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
@@ -122,7 +121,6 @@ func (t *Tx) checkRouterSchema(q *plan.Query, params []types.Value, m statementC
 		keys = append(keys, relativeRows(q.Relations, cat)...)
 	}
 	if changed, err := rowsChanged(t.e.store(), keys, m.Schema, at); !changed {
-		t.o.Info.ParameterStatus(shardproto.CatalogParameter, strconv.FormatUint(cat.Version(), 10))
 		return err
 	}
 	return stale

@@ -192,6 +192,11 @@ func (e *Engine) sequenceFunctions() []*builtin.Func {
 			}
 			return types.Text(""), e.SetSequence(ctx, types.OID(a[0].AsInt()), m.Value, m.Called, int(a[2].AsInt()))
 		}),
+		primaryQuery("sequence_lease", big, []types.OID{oid, big, big, types.Int4OID}, func(_ context.Context, _ *conn, a []types.Value) (types.Value, error) {
+			term := time.Duration(a[2].AsInt()) * time.Millisecond
+			epoch, err := e.sequences.Lease(types.OID(a[0].AsInt()), uint32(a[1].AsInt()), term, int(a[3].AsInt()))
+			return types.Int(epoch), err
+		}),
 		function("sequence_return", types.VoidOID, []types.OID{oid, big, big, types.Int4OID}, func(ctx context.Context, _ *conn, a []types.Value) (types.Value, error) {
 			return types.Text(""), e.ReturnSequence(ctx, types.OID(a[0].AsInt()), a[1].AsInt(), a[2].AsInt(), int(a[3].AsInt()))
 		}),

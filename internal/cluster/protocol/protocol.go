@@ -24,6 +24,9 @@ const (
 	Oldest Version = 20
 	// Newest is the highest version that this build supports.
 	Newest Version = 21
+
+	// SequenceLeases adds helios.sequence_lease, by which setval reaches the blocks of other routers.
+	SequenceLeases Version = 21
 )
 
 // OldestRelease is the release whose version is Oldest.

@@ -82,6 +82,7 @@ const (
 // Sequences. The first parameter is the sequence and the second the number of slots in every call.
 const (
 	SequenceBlock  = "SELECT helios.sequence_block($1::oid, $3::bigint, $2::int)"
+	SequenceLease  = "SELECT helios.sequence_lease($1::oid, $3::bigint, $4::bigint, $2::int)"
 	SequenceReturn = "SELECT helios.sequence_return($1::oid, $3::bigint, $4::bigint, $2::int)"
 	SequenceSet    = "SELECT helios.sequence_set($1::oid, $3::text, $2::int)"
 	SequenceState  = "SELECT helios.sequence_state($1::oid, $2::int)"
@@ -171,7 +172,6 @@ const (
 	TimestampParameter = "helios.ts"        // of its last commit or prepare; its next one is above
 	LostParameter      = "helios.lost"      // the history that lossy failovers have discarded
 	StagingParameter   = "helios.stageable" // MayStage, unless the transaction needs two-phase commit
-	CatalogParameter   = "helios.catalog"   // its catalog's version, once it has accepted a plan of an older one
 	RefusedParameter   = "helios.refused"   // a Refused, if the statement's context has asked for it
 	DeferredParameter  = "helios.deferred"  // a deferral.Report, if the statement's context has rivals
 )

@@ -60,6 +60,7 @@ type Session struct {
 	Started, TxStart, QueryStart, StateChange time.Time
 	Copy                                      *Copy       `json:",omitempty"`
 	IndexBuild                                *IndexBuild `json:",omitempty"`
+	Internal                                  bool        `json:",omitzero"` // it belongs to Helios's own work
 }
 
 // IndexBuild is the progress of the global index that a session builds.

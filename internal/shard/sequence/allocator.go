@@ -34,6 +34,7 @@ type Allocator struct {
 	mu       *syncutil.Mutex
 	pipeline *commit.Pipeline
 	owns     func(seq types.OID, slots int) error
+	leases   leases
 
 	// Guarded by mu. A primary changes a mark when it appends the record, because it may draw again
 	// before that is applied.
@@ -106,11 +107,6 @@ func (a *Allocator) nextBlockLocked(rel *catalog.Relation, n int64) (first, coun
 	}
 	first, count, err = rel.SequenceBlock(m.Value, m.Called, n)
 	return first, count, Mark{Value: first + (count-1)*rel.Sequence.Increment, Called: true}, err
-}
-
-// Set moves a sequence to a mark.
-func (a *Allocator) Set(ctx context.Context, seq types.OID, m Mark, slots int) error {
-	return a.change(ctx, seq, slots, func() (Mark, error) { return m, nil })
 }
 
 // Return takes back the values after last of a block that ends at end, unless another block was
@@ -190,6 +186,7 @@ func (a *Allocator) Adopt(ctx context.Context, text string) error {
 		_, err := a.pipeline.Log(ctx, wal.TypeSeqMark, func(hlc.Timestamp) (payload []byte, _ error) {
 			for _, e := range some {
 				payload = a.putLocked(payload, e.seq, e.Mark)
+				a.leases.revoke(e.seq) // it may have been here before, and have been set elsewhere since
 			}
 			return payload, nil
 		})

@@ -317,6 +317,7 @@ func (c *Catalog) Enum(searchPath []string, name sql.Name) (*Enum, bool) {
 		return nil, false
 	}
 	named := c.enums.named(c.number, bare)
+	c.dependencies.found(len(named))
 	find := func(schema string) *Enum {
 		c.lookUp(schema, bare)
 		for _, e := range named {

@@ -17,6 +17,21 @@ import (
 // anyObject is the dependency of a plan on all definitions of its database.
 const anyObject types.OID = 0
 
+// userDefined is among the dependencies of a plan that has looked up the name of a user's routine or type.
+const userDefined types.OID = 1
+
+// ReadsDefinitions reports whether a plan with these dependencies reads definitions other than those of its relations.
+func ReadsDefinitions(dependencies []types.OID) bool {
+	return len(dependencies) > 0 && dependencies[0] <= userDefined
+}
+
+// found records that a lookup of a name has found so many of the user's routines or types.
+func (d *Dependencies) found(objects int) {
+	if objects > 0 {
+		d.add(userDefined)
+	}
+}
+
 // nameDigest ignores the schema, because the search path decides which schema's object a name means.
 func nameDigest(name string) types.OID { return types.OID(crc32.ChecksumIEEE([]byte(name))) }
 

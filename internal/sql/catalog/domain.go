@@ -51,6 +51,7 @@ func (c *Catalog) Domain(searchPath []string, name sql.Name) (*Domain, bool) {
 		searchPath = []string{schema}
 	}
 	named := c.domains.named(c.number, bare)
+	c.dependencies.found(len(named))
 	for _, s := range searchPath {
 		c.lookUp(s, bare)
 		for _, d := range named {

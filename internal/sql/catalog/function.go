@@ -137,7 +137,9 @@ func (c *Catalog) FunctionsNamed(name string) []*Function {
 		c.reads.add(functionLock(c.number, name), false)
 	}
 	c.dependencies.addName(name)
-	return c.functions.named(c.number, name)
+	named := c.functions.named(c.number, name)
+	c.dependencies.found(len(named))
+	return named
 }
 
 // Overloads returns the routines that a name can mean under a search path, in the order of the path.

@@ -1,0 +1,52 @@
+package router
+
+import (
+	"context"
+	"strconv"
+	"time"
+
+	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/types"
+)
+
+// blockLease is the router's right to hand out the values of its block without asking the sequence's shard. A setval
+// through another router waits until it has expired, and the next renewal then drops the block.
+type blockLease struct {
+	epoch  string // in which the block was reserved
+	expiry time.Time
+}
+
+// leaseTerm is the longest that setval waits for another router, and how often a router asks about a sequence in use.
+const leaseTerm = time.Second
+
+func (l *blockLease) valid() bool { return time.Now().Before(l.expiry) }
+
+// renew takes a lease for a term, which may be 0, and reports whether the sequence has been set since the last one.
+func (l *blockLease) renew(ctx context.Context, r *Router, seq types.OID, term time.Duration) (set bool, err error) {
+	if r.o.protocol() < protocol.SequenceLeases {
+		return false, nil
+	}
+	asked, holder := time.Now(), strconv.FormatUint(uint64(r.o.Incarnation), 10)
+	epoch, err := r.querySequence(ctx, seq, shardproto.SequenceLease, holder, strconv.FormatInt(term.Milliseconds(), 10))
+	if err != nil {
+		l.expiry = time.Time{}
+		return false, err
+	}
+	set = epoch != l.epoch
+	l.epoch, l.expiry = epoch, asked.Add(term)
+	return set, nil
+}
+
+// endLease ends the router's lease on the block of a sequence, so that its own setval does not wait for that.
+func endLease(ctx context.Context, r *Router, seq types.OID) error {
+	b, err := r.lockBlock(ctx, seq)
+	if err != nil {
+		return err
+	}
+	defer b.leave()
+	if b.lease.valid() {
+		_, err = b.lease.renew(ctx, r, seq, 0)
+	}
+	return err
+}
