@@ -45,7 +45,11 @@ func (c *collector) round(s *Shard, exact bool) {
 	}
 	step("drop the entries of an abandoned index", func() error { return collectOrphans(s) })
 	step("vacuum indexes", func() error { return (&vacuumRound{s: s}).run(s.ctx) })
-	step("compact deleted data", func() error { return s.store().CompactGarbage(s.ctx) })
+	compact := s.store().CompactGarbage
+	if s.space.scarce() {
+		compact = s.store().ReclaimGarbage
+	}
+	step("compact deleted data", func() error { return compact(s.ctx) })
 	s.releaseLog()
 }
 

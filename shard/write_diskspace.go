@@ -68,6 +68,15 @@ func (s *diskSpace) admitWrite(bytes int64, removal bool) error {
 	return s.ifAvailable(writtenTwice*bytes, removal, func(n int64) { s.mu.taken += n })
 }
 
+// scarce reports whether writes are refused for lack of space, or soon will be.
+func (s *diskSpace) scarce() bool {
+	if s.min < 0 || s.lockCurrent() != nil {
+		return false
+	}
+	defer s.mu.Unlock()
+	return s.checkFree(s.mu.floor/spaceShare, false) != nil
+}
+
 // ifAvailable returns 53100 unless need bytes of disk space are available. Otherwise it calls count with
 // them, with mu held.
 func (s *diskSpace) ifAvailable(need int64, removal bool, count func(int64)) error {

@@ -18,6 +18,10 @@ const (
 	rangesSampled = 32
 	// entryBytes is about the size of a deletion together with a small entry that it hides.
 	entryBytes = 64
+	// trickleShare is the part of a region's garbage by which it may grow in a round and still count as stable.
+	trickleShare = 32
+	// A key range is compacted if its garbage is 1/wasteShare of it, or 1/scarceWasteShare while the disk is full.
+	wasteShare, scarceWasteShare = 3, 20
 	// compactTime bounds a call of CompactGarbage, so that its caller's other work does not wait for a large table.
 	compactTime = 10 * time.Second
 )
@@ -41,9 +45,12 @@ type garbage struct {
 	bytes  uint64      // of single versions, before compression
 	ranges uint64      // the number of deleted ranges
 	sample [][2][]byte // the first of them
-	fresh  bool        // it has grown since the last call of CompactGarbage
+	seen   uint64      // its amount at the last call of CompactGarbage
 	kept   bool        // it was found too little to compact, and has not grown since
 }
+
+// amount orders states of one region's garbage.
+func (g *garbage) amount() uint64 { return g.bytes + g.ranges*entryBytes }
 
 // region returns the entry for the keys from lo to hi, widened to include them. The ledger must be locked.
 func (l *garbageLedger) region(lo, hi []byte) *garbage {
@@ -62,7 +69,7 @@ func (l *garbageLedger) region(lo, hi []byte) *garbage {
 	if bytes.Compare(hi, g.hi) > 0 {
 		g.hi = append(g.hi[:0], hi...)
 	}
-	g.fresh, g.kept, l.dirty = true, false, true
+	g.kept, l.dirty = false, true
 	return g
 }
 
@@ -97,19 +104,19 @@ func (l *garbageLedger) notePurge(lo, hi []byte) {
 	l.noteRange(lo, hi)
 }
 
-// takeStable removes and returns, in key order, the regions whose garbage has not grown since the previous call,
-// except those already found too small to compact. A region whose garbage keeps growing is being written, so Pebble
-// compacts it anyway.
-func (l *garbageLedger) takeStable() (stable []*garbage) {
+// takeStable removes and returns, in key order, the regions whose garbage has hardly grown since the previous call. A
+// region whose garbage grows faster is being written, so Pebble compacts it anyway. Unless all is set, it leaves those
+// that were already found too small to compact.
+func (l *garbageLedger) takeStable(all bool) (stable []*garbage) {
 	l.Lock()
 	defer l.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(l.regions)) {
 		g := l.regions[name]
-		if !g.fresh && !g.kept {
+		growth := g.amount() - g.seen
+		if g.seen = g.amount(); growth <= g.seen/trickleShare && (all || !g.kept) {
 			stable, l.taken = append(stable, g), append(l.taken, *g)
 			delete(l.regions, name)
 		}
-		g.fresh = false
 	}
 	return stable
 }
@@ -128,24 +135,30 @@ func (l *garbageLedger) putBack(g *garbage) {
 	_, grown := l.regions[string(g.lo[:min(len(g.lo), regionBytes)])]
 	now := l.region(g.lo, g.hi)
 	now.bytes, now.ranges, now.sample = now.bytes+g.bytes, now.ranges+g.ranges, g.sample
-	now.fresh, now.kept = grown, g.kept && !grown
+	now.seen, now.kept = g.amount(), g.kept && !grown
 }
 
-// CompactGarbage compacts, in each table or index, the key range that holds deleted data, if that data has not
+// CompactGarbage compacts, in each table or index, the key range that holds deleted data, if that data has hardly
 // grown since the last call and is estimated at a third or more of the range's size. It thus rewrites at most about
 // twice as much as it frees. It stops after compactTime, and leaves the rest to the next call. Calls must not
 // overlap.
-func (s *Store) CompactGarbage(ctx context.Context) (err error) {
+func (s *Store) CompactGarbage(ctx context.Context) error { return s.compactGarbage(ctx, false) }
+
+// ReclaimGarbage is CompactGarbage for a disk that is nearly full. It compacts for a twentieth of garbage, and one table
+// file at a time, so that it needs little space itself.
+func (s *Store) ReclaimGarbage(ctx context.Context) error { return s.compactGarbage(ctx, true) }
+
+func (s *Store) compactGarbage(ctx context.Context, scarce bool) (err error) {
 	if err := s.acquireCurrent(); err != nil {
 		return err
 	}
 	defer s.release()
 	limited, cancel := context.WithTimeout(ctx, compactTime)
 	defer cancel()
-	for _, g := range s.garbage.takeStable() {
+	for _, g := range s.garbage.takeStable(scarce) {
 		done := false
 		if err == nil {
-			done, err = s.compactIfWorthwhile(limited, g)
+			done, err = s.compactIfWorthwhile(limited, g, scarce)
 		}
 		if !done {
 			s.garbage.putBack(g)
@@ -161,7 +174,7 @@ func (s *Store) CompactGarbage(ctx context.Context) (err error) {
 
 // compactIfWorthwhile compacts a region's key range if it has enough garbage, and otherwise sets g.kept. It reports
 // whether the ledger can forget the region.
-func (s *Store) compactIfWorthwhile(ctx context.Context, g *garbage) (done bool, err error) {
+func (s *Store) compactIfWorthwhile(ctx context.Context, g *garbage, scarce bool) (done bool, err error) {
 	end := append(bytes.Clone(g.hi), 0)
 	waste, err := s.weigh(g)
 	if err != nil {
@@ -174,15 +187,37 @@ func (s *Store) compactIfWorthwhile(ctx context.Context, g *garbage) (done bool,
 	if err != nil {
 		return false, err
 	}
-	if g.kept = waste < size/3; g.kept {
+	least := size / wasteShare
+	if scarce {
+		least = size / scarceWasteShare
+	}
+	if g.kept = waste < least; g.kept {
 		return false, nil
 	}
 	for _, space := range []byte{spaceData, spaceValues} {
-		if err := s.compact(ctx, prefixOf(space, g.lo), prefixOf(space, end), true); err != nil {
-			return false, err
+		bounds := [][]byte{prefixOf(space, g.lo), prefixOf(space, end)}
+		if scarce {
+			bounds = s.splitAtTables(bounds[0], bounds[1])
+		}
+		for i := range len(bounds) - 1 {
+			if err := s.compact(ctx, bounds[i], bounds[i+1], !scarce); err != nil {
+				return false, err
+			}
 		}
 	}
 	return true, nil
+}
+
+// splitAtTables returns two physical keys, and between them the last key of each table in the lowest level.
+func (s *Store) splitAtTables(lo, hi []byte) [][]byte {
+	levels, _ := s.db.SSTables() // only its options can make it fail
+	bounds := [][]byte{lo}
+	for _, t := range levels[len(levels)-1] {
+		if key := t.Largest.UserKey; compare(key, bounds[len(bounds)-1]) > 0 && compare(key, hi) < 0 {
+			bounds = append(bounds, key)
+		}
+	}
+	return append(bounds, hi)
 }
 
 // compact compacts a range of physical keys. It does nothing in a damaged store, where it would wait behind

@@ -195,7 +195,7 @@ func openPebble(opts Options) (*Store, storeFiles, error) {
 // Pebble's default is its oldest. Large values go to separate files, because a lookup reads the block where
 // its key would be, and must not pay for a neighbour of many megabytes.
 func (s *Store) pebbleOptions(opts Options, cache *pebble.Cache) *pebble.Options {
-	rewrites := &rewriteGuard{FS: readAheadFS{valueGuardFS{opts.FS, s.watch}, s.valueFiles}, store: s}
+	rewrites := &rewriteGuard{FS: readAheadFS{valueGuardFS{sectorGuardFS{opts.FS, s.watch}, s.watch}, s.valueFiles}, store: s}
 	backoff := &compactionBackoff{FS: rewrites, closing: s.watch.closing}
 	o := &pebble.Options{
 		FS: markerFS{bufferedFS{backoff}}, Cache: cache, Comparer: comparer, ReadOnly: opts.readOnly, DisableTableStats: opts.readOnly,

@@ -69,13 +69,24 @@ func TestEarlyCompactions(t *testing.T) {
 	}
 }
 
-// TestCompactGarbage deletes a share of a table's rows, spread over all its keys, in a store that is then idle.
+// TestCompactGarbage deletes a share of a table's rows, spread over all its keys, in a store that is then idle, or has a
+// trickle of deletions.
 func TestCompactGarbage(t *testing.T) {
 	const rows = 20_000
 	for _, c := range []struct {
 		every   int
 		shrinks bool
-	}{{1, true}, {2, true}, {50, false}} {
+
+		trickle, full bool
+	}{
+		{every: 1, shrinks: true},
+		{every: 2, shrinks: true},
+		{every: 2, shrinks: true, trickle: true},
+		{every: 8},
+		{every: 8, shrinks: true, full: true},
+		{every: 50},
+		{every: 200, full: true},
+	} {
 		s, err := Open(Options{FS: vfs.NewMem(), Dir: "store", noCompactions: true})
 		if err != nil {
 			t.Fatal(err)
@@ -98,10 +109,15 @@ func TestCompactGarbage(t *testing.T) {
 			t.Fatal(err)
 		}
 		for round, want := range []bool{false, c.shrinks} { // the first round finds the garbage still growing
-			if err := s.CompactGarbage(t.Context()); err != nil {
-				t.Fatal(err)
+			if c.trickle {
+				at := 3 + round
+				mustApply(t, s, wal.LSN(at), Commit(hlc.Timestamp(at), batchOf(func(b *Batch) { b.Delete(key(1 + 2*round)) })))
+				_, err := s.Collect(t.Context(), hlc.Timestamp(at))
+				noError(t, err)
 			}
-			if size, err := s.Size(nil, nil); err != nil || (size < before*2/3) != want || (s.Stats().CompactionsCount > 0) != want {
+			noError(t, s.compactGarbage(t.Context(), c.full))
+			most := before - before/uint64(c.every)*2/3
+			if size, err := s.Size(nil, nil); err != nil || (size < most) != want || (s.Stats().CompactionsCount > 0) != want {
 				t.Errorf("one in %d, round %d: %d of %d bytes are left (%v)", c.every, round, size, before, err)
 			}
 		}
