@@ -15,6 +15,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/base/retry"
 	"github.com/heliosdb/helios/internal/net/mux"
+	"github.com/heliosdb/helios/internal/resource/memlimit"
 	"github.com/heliosdb/helios/remote"
 )
 
@@ -41,6 +42,7 @@ func (w *wires) connect(ctx context.Context, addr string) (net.Conn, error) {
 
 // share is remote.Options.DialShared.
 func (w *wires) share(ctx context.Context, addr string) (net.Conn, error) {
+	mux.LimitWindows(memlimit.Divide(1).ReadAhead)
 	return w.by(ctx, w.dialer.Dial, addr)
 }
 

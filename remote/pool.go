@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/heliosdb/helios/internal/net/mux"
 	"github.com/heliosdb/helios/types"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -321,6 +322,10 @@ func (p *Pool) put(conn *Conn) {
 		p.discard(conn)
 		return
 	}
+	if mux.WindowsScarce() && conn.hasGrownWindow() { // an idle connection cannot give that back
+		p.discard(conn)
+		return
+	}
 	conn.idleSince = time.Now()
 	conn.Notices()
 	p.mu.Lock()
@@ -419,4 +424,9 @@ func (p *Pool) Status() PoolStatus {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return PoolStatus{p.key.addr, p.key.database, p.mu.open, len(p.mu.idle)}
+}
+
+func (c *Conn) hasGrownWindow() bool {
+	stream, ok := innermost(c.pg.Conn()).(*mux.Stream)
+	return ok && stream.Grown()
 }

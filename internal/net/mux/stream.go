@@ -20,6 +20,7 @@ type Stream struct {
 	in     bytes.Buffer // has come and was not read
 	window int          // of what comes
 	owed   int          // bytes read that the peer has not heard of
+	run    int          // bytes read since the last Write
 	credit int          // bytes that may be sent
 	hungUp bool         // the peer has closed it
 	closed bool
@@ -74,8 +75,12 @@ func (s *Stream) give(b []byte) int {
 		largeBuffers.Put(new(s.in))
 		s.in = bytes.Buffer{}
 	}
+	s.run += n
 	if s.owed += n; s.owed >= s.window/4 {
-		more := min(s.window, windowMax-s.window)
+		more := 0
+		if s.busy() {
+			more = s.grow()
+		}
 		s.c.say(frameCredit, s.id, s.owed+more, nil)
 		s.window, s.owed = s.window+more, 0
 	}
@@ -86,6 +91,7 @@ func (s *Stream) Write(b []byte) (n int, err error) {
 	c := s.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	s.run = 0
 	for {
 		switch {
 		case s.closed:
@@ -117,6 +123,7 @@ func (s *Stream) Close() error {
 		return s.failure("close", net.ErrClosed)
 	}
 	s.closed, s.in = true, bytes.Buffer{}
+	s.releaseWindow()
 	s.reading.stop()
 	s.writing.stop()
 	s.c.remove(s)
