@@ -142,6 +142,17 @@ func TestShardHandsBackWhatNeedsTheRouter(t *testing.T) {
 	c.gives("SELECT n FROM counter", "0\n")
 }
 
+func TestTemporaryTablesStopOnlyTheirStatements(t *testing.T) {
+	_, r, c := groupedShop(t)
+	const query = "SELECT sum((SELECT count(*) FROM posts p WHERE p.author > u.id)) FROM users u"
+	c.must("BEGIN; CREATE TEMP TABLE gone (id int) ON COMMIT DROP; COMMIT")
+	cost(t, r, "after a temporary table", 1, func() { c.gives(query, "190\n") })
+	c.must("CREATE TEMP TABLE comments (id int); CREATE TEMP SEQUENCE tickets START 700")
+	cost(t, r, "beside a temporary table", 1, func() { c.gives(query, "190\n") })
+	c.gives("SELECT (SELECT count(*) FROM comments), (SELECT count(*) FROM posts p WHERE p.author > u.id) FROM users u WHERE id = 1", "0|19\n")
+	c.gives("SELECT nextval('tickets'), (SELECT count(*) FROM posts p WHERE p.author > u.id) FROM users u WHERE id = 1", "700|19\n")
+}
+
 func TestRelayedStatementBorrowsSequenceValues(t *testing.T) {
 	w, r, c := groupedShop(t)
 	c.must(`CREATE FUNCTION note(n int) RETURNS void LANGUAGE plpgsql AS $$

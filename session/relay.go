@@ -41,7 +41,7 @@ func (r *relayer) tries(st *prepared) int {
 		return 0
 	}
 	known := s.values.often()
-	if table, _ := currentOf(st.parsed.Statement); table != nil || s.tx.ddl || s.temp.store != nil || s.restrictor.active() ||
+	if table, _ := currentOf(st.parsed.Statement); table != nil || s.tx.ddl || s.restrictor.active() ||
 		known.runAsOwner || known.replica || s.deferred.modes.all != "" || len(s.deferred.modes.each) > 0 {
 		return 0
 	}
@@ -51,6 +51,9 @@ func (r *relayer) tries(st *prepared) int {
 // statement returns the relayed form of a statement that has just been planned, or nil.
 func (r *relayer) statement(ctx context.Context, st *prepared) (*relay.Statement, error) {
 	s, entry := r.session, st.entry
+	if s.temp.mayConcern(entry.query) {
+		return nil, nil
+	}
 	known := entry.relayed.statement.Load()
 	if known == nil {
 		made, err := relay.Prepare(ctx, entry.query, s.catalog(), func() string {

@@ -44,6 +44,18 @@ func (t *tempSchema) open() error {
 	return nil
 }
 
+// mayConcern reports whether a statement may use a temporary object: by its own names, or in the routines and triggers that
+// it runs, which look theirs up later.
+func (t *tempSchema) mayConcern(q *plan.Query) bool {
+	if t.store == nil {
+		return false
+	}
+	late := q.Nests || len(q.Triggers) > 0 || q.Watched || catalog.ReadsDefinitions(q.Dependencies)
+	return slices.ContainsFunc(t.store.Objects().Relations(), func(rel *catalog.Relation) bool {
+		return late || slices.Contains(q.Dependencies, rel.OID) || slices.Contains(q.Relations, rel)
+	})
+}
+
 // discard drops all temporary objects.
 func (t *tempSchema) discard() {
 	t.swap(nil)
