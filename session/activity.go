@@ -10,6 +10,7 @@ import (
 	"github.com/heliosdb/helios/internal/monitor/routers"
 	"github.com/heliosdb/helios/internal/monitor/sqltext"
 	"github.com/heliosdb/helios/internal/monitor/stmtstats"
+	"github.com/heliosdb/helios/internal/resource/admission"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -73,7 +74,7 @@ func (h *Host) describeSessions(pid uint32) (list []routers.Session) {
 		s := routers.Session{
 			PID: i.PID, DatabaseOID: i.DatabaseOID, Database: i.Database, User: i.SessionUser(), State: a.State, Query: sqltext.RedactSubscription(a.Query),
 			Started: i.Started, TxStart: a.TxStart, QueryStart: a.QueryStart, StateChange: a.StateChange, Copy: i.copying.Load().report(),
-			IndexBuild: i.indexing.Load().report(), Internal: i.own || i.copier,
+			IndexBuild: i.indexing.Load().report(), Internal: i.own || i.copier, WaitEvent: waitEvent(i),
 		}
 		if onRouter {
 			s.Query = sqltext.Truncate(s.Query, peerQueryBytes)
@@ -85,6 +86,20 @@ func (h *Host) describeSessions(pid uint32) (list []routers.Session) {
 		list = append(list, s)
 	}
 	return list
+}
+
+// waitEvent returns the type and the name of a session's wait for memory or for its client, or empty texts.
+func waitEvent(i *Info) [2]string {
+	switch i.ticket.Load().Waits() {
+	case admission.ForMemory:
+		return [2]string{"IPC", "Memory"}
+	case admission.ForClient:
+		if copying := i.copying.Load().report(); copying != nil && copying.From {
+			return [2]string{"Client", "ClientRead"}
+		}
+		return [2]string{"Client", "ClientWrite"}
+	}
+	return [2]string{}
 }
 
 // activityRows are the rows of pg_stat_activity.
@@ -101,6 +116,9 @@ func (h *Host) activityRows(asks *Info) []types.Row {
 	rows := make([]types.Row, len(sessions))
 	for n, s := range sessions {
 		wait := waits[s.PID]
+		if s.WaitEvent[0] != "" {
+			wait = [2]types.Value{types.Text(s.WaitEvent[0]), types.Text(s.WaitEvent[1])}
+		}
 		if strings.HasPrefix(s.State, "idle") {
 			wait = [2]types.Value{types.Text("Client"), types.Text("ClientRead")}
 		}

@@ -243,7 +243,8 @@ func (s *Session) copyFrom(ctx context.Context, x *sql.Copy, format *copyFormat,
 	in, err := w.CopyIn(len(columns), format.binary)
 	if err == nil {
 		progress := s.info.copying.Load()
-		err = load.run(ctx, &chargedCopy{Reader: progressReader{in, progress}, ctx: ctx, intake: &s.intake, progress: progress})
+		load.input = &chargedCopy{Reader: progressReader{in, progress}, ctx: ctx, intake: &s.intake, progress: progress}
+		err = load.run(ctx, load.input)
 	}
 	var n int64
 	if err == nil {
@@ -265,6 +266,7 @@ type copyLoad struct {
 	names     []string
 	format    *copyFormat
 	functions *builtin.Context
+	input     *chargedCopy
 	sink      RowSink
 	notNull   []bool
 	nulled    []bool
@@ -427,7 +429,9 @@ func (l *copyLoad) add(ctx context.Context, row types.Row, line int) error {
 	l.session.info.copying.Load().tuples.Add(1)
 	l.batch = append(l.batch, row)
 	l.bytes += int(exec.RowSize(row))
-	if len(l.batch) < copyBatchRows && l.bytes < copyBatchBytes {
+	if l.input.slow() {
+		defer l.input.release()
+	} else if len(l.batch) < copyBatchRows && l.bytes < copyBatchBytes {
 		return nil
 	}
 	return l.flush(ctx)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/internal/monitor/stmttrace"
+	"github.com/heliosdb/helios/internal/resource/admission"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/tablelock"
 	"github.com/heliosdb/helios/types"
@@ -45,8 +46,9 @@ type Info struct {
 	// trace records a client's statement if the log or EXPLAIN asks for it, and each request of a router.
 	trace stmttrace.Trace
 
-	copying  atomic.Pointer[copyProgress]  // nil unless a COPY runs
-	indexing atomic.Pointer[IndexProgress] // nil unless a global index is being built
+	ticket   atomic.Pointer[admission.Ticket] // nil unless the client is a connection
+	copying  atomic.Pointer[copyProgress]     // nil unless a COPY runs
+	indexing atomic.Pointer[IndexProgress]    // nil unless a global index is being built
 
 	tables tablelock.Holder
 

@@ -36,6 +36,7 @@ func (i *intake) attach() {
 		i.session.client.Terminate(e)
 	})
 	i.claim.Join(i.ticket)
+	i.session.info.ticket.Store(i.ticket)
 	conn.ChargeTo(i)
 }
 
@@ -105,6 +106,8 @@ const (
 	copyFreeBytes = 128 << 10
 	// copyCost is the memory of a COPY with rows of usual width: its batch, and the one that the engine is writing.
 	copyCost = 3 * copyBatchBytes
+	// copyPatience is how long in all a COPY waits for its client before it writes the rows that it has, and returns that memory.
+	copyPatience = 250 * time.Millisecond
 )
 
 // chargedCopy is the input of COPY FROM. It charges the memory of the batches, and of a row that exceeds them, before
@@ -117,6 +120,9 @@ type chargedCopy struct {
 
 	rows, rowStart int64 // progress.tuples and progress.bytes when the last complete row was noticed
 	charged        int64
+
+	free   int64         // progress.bytes at the last release
+	waited time.Duration // for the client, since then
 }
 
 func (c *chargedCopy) Read(b []byte) (int, error) {
@@ -124,7 +130,7 @@ func (c *chargedCopy) Read(b []byte) (int, error) {
 	if rows := c.progress.tuples.Load(); rows != c.rows {
 		c.rows, c.rowStart = rows, read
 	}
-	if need := max(copyCost, admission.ByteCost*(read-c.rowStart)); read > copyFreeBytes && need > c.charged {
+	if need := max(copyCost, admission.ByteCost*(read-c.rowStart)); read-c.free > copyFreeBytes && need > c.charged {
 		if c.charged > 0 {
 			need += copyBatchBytes // so that a long row asks seldom
 		}
@@ -133,5 +139,19 @@ func (c *chargedCopy) Read(b []byte) (int, error) {
 		}
 		c.charged = need
 	}
-	return c.Reader.Read(b)
+	began := time.Now()
+	n, err := c.Reader.Read(b)
+	c.waited += time.Since(began)
+	return n, err
+}
+
+// slow reports whether the client is too slow for the COPY to keep its memory until a batch is full. c may be nil.
+func (c *chargedCopy) slow() bool { return c != nil && c.waited >= copyPatience }
+
+// release returns the memory once all rows that were read are written. It is charged again when more input has come.
+func (c *chargedCopy) release() {
+	if c.intake.ticket != nil {
+		c.intake.ticket.Shrink(c.charged)
+	}
+	c.charged, c.free, c.waited = 0, c.progress.bytes.Load(), 0
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"runtime"
@@ -380,5 +381,43 @@ func TestCurrentQueryIsWhole(t *testing.T) {
 		if err := conn.QueryRow(t.Context(), text, mode).Scan(&got); err != nil || got != len(text) {
 			t.Errorf("%v: %d bytes, %v; want %d", mode, got, err, len(text))
 		}
+	}
+}
+
+// TestSlowCopyReturnsItsMemory has a client send enough to be charged, and then one line at a time.
+func TestSlowCopyReturnsItsMemory(t *testing.T) {
+	m, gate := newMemory(), admission.NewGate(admission.Options{Running: 16 << 20, Ceiling: 32 << 20, Buffers: 1 << 20, Kept: 1 << 20})
+	s := tight{t, gate, serveHost(t, session.NewHost(session.Options{Engine: func() (session.Engine, error) { return m, nil }, Admission: gate}))}
+	conn, admin := s.connect(), s.connect()
+	if _, err := admin.Exec(t.Context(), "CREATE TABLE t (id int PRIMARY KEY, line text)"); err != nil {
+		t.Fatal(err)
+	}
+	in, out := io.Pipe()
+	done := make(chan pgconn.CommandTag, 1)
+	go func() {
+		tag, err := conn.PgConn().CopyFrom(t.Context(), in, "COPY t FROM STDIN")
+		in.CloseWithError(err)
+		done <- tag
+	}()
+	lines := 0
+	sendUntil := func(charged bool, width int) {
+		s.await(fmt.Sprint("charged is ", charged), func(bytes int64, _ int) bool {
+			lines++
+			if _, err := fmt.Fprintf(out, "%d\t%s\n", lines, strings.Repeat("x", width)); err != nil {
+				t.Fatal(err)
+			}
+			return bytes >= 8<<20 == charged
+		})
+	}
+	sendUntil(true, 20_000)
+	sendUntil(false, 1)
+	s.await("the COPY waits for its client", func(int64, int) (waits bool) {
+		const query = "SELECT wait_event = 'ClientRead' IS TRUE FROM pg_stat_activity WHERE query LIKE 'COPY%'"
+		return admin.QueryRow(t.Context(), query).Scan(&waits) == nil && waits
+	})
+	sendUntil(true, 20_000)
+	out.Close()
+	if tag := <-done; tag.RowsAffected() != int64(lines) {
+		t.Errorf("%q for %d lines", tag, lines)
 	}
 }

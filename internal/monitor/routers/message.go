@@ -60,6 +60,7 @@ type Session struct {
 	Started, TxStart, QueryStart, StateChange time.Time
 	Copy                                      *Copy       `json:",omitempty"`
 	IndexBuild                                *IndexBuild `json:",omitempty"`
+	WaitEvent                                 [2]string   `json:",omitzero"` // its type and name, unless it is for a lock
 	Internal                                  bool        `json:",omitzero"` // it belongs to Helios's own work
 }
 

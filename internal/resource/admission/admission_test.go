@@ -85,8 +85,8 @@ func TestLockHolderPasses(t *testing.T) {
 		}
 		outside := ask(t.Context(), g, 50, time.Time{})
 		time.Sleep(deadlockAfter / 2)
-		if held, _ := g.Usage(); held != 150 {
-			t.Fatalf("%d bytes are held, want the limit and one overdraft", held)
+		if held, _ := g.Usage(); held != 200 {
+			t.Fatalf("%d bytes are held, want the limit and half of the reserve", held)
 		}
 		holder := ask(t.Context(), g, 50, began)
 		time.Sleep(2 * stallAfter)
@@ -407,4 +407,28 @@ func TestCost(t *testing.T) {
 			t.Errorf("%.30s: the tokens cost %d, want %d", text, got, want)
 		}
 	}
+}
+
+// TestBlockedStatementsStopNoOthers has two statements keep their memory, as they do while they wait for a lock.
+func TestBlockedStatementsStopNoOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := NewGate(limits)
+		first, second := ask(t.Context(), g, 70, time.Now()), ask(t.Context(), g, 70, time.Now())
+		time.Sleep(2 * stallAfter)
+		second.expect(t, "granted")
+		load, large := ask(t.Context(), g, 40, time.Time{}), ask(t.Context(), g, 90, time.Time{})
+		if load.Waits() != ForMemory {
+			t.Errorf("a queued request waits for %d", load.Waits())
+		}
+		time.Sleep(2 * bypassAfter)
+		load.expect(t, "granted")
+		large.expect(t, "waiting")
+		load.Shrink(40)
+		first.Shrink(70)
+		second.Shrink(60)
+		large.expect(t, "granted")
+		if bytes, _ := g.Usage(); bytes != 100 || large.Waits() != Running {
+			t.Errorf("%d bytes are charged, and the last request waits for %d", bytes, large.Waits())
+		}
+	})
 }

@@ -12,6 +12,7 @@
 // still, the waiter with the oldest transaction overdraws, unless an older one is doing so. That one may need a younger
 // one's lock, so without progress the others that may hold locks follow, one by one. Once the reserve is used up, they
 // fail with 40P01, which releases their locks. Waiters without locks cannot be part of a cycle, and wait on.
+// The lower half of the reserve is for any waiter, so that statements which are blocked do not stop all others.
 package admission
 
 import (
@@ -54,6 +55,8 @@ const (
 	evictAfter = 5 * time.Second
 	// deadlockAfter is how long a waiter that may hold locks waits while no holder makes progress.
 	deadlockAfter = 20 * time.Second
+	// bypassAfter is how long a queue stands still before a further waiter overdraws. The others may be waiting for locks.
+	bypassAfter = 2 * stallAfter
 	// rescueAfter is how long such a waiter waits before it overdraws out of turn.
 	rescueAfter = 15 * time.Second
 	// A request of up to Running/quickOne bytes skips the queue, while all such take up to Running/quickAll.
@@ -74,6 +77,7 @@ type Gate struct {
 		holders []*Ticket
 		queue   []*Ticket
 		moved   time.Time // when memory within the limit was last granted or returned
+		drawn   time.Time // when a waiter last overdrew
 	}
 }
 
@@ -110,6 +114,7 @@ type Ticket struct {
 	holds       bool         // held is more than kept
 	claim       *Claim       // of the same connection, or nil
 	silentSince atomic.Int64 // in Unix nanoseconds; 0 unless the connection waits for its client
+	waits       atomic.Int32 // a Wait
 
 	// The gate's lock guards the rest.
 	held      int64
@@ -170,6 +175,7 @@ func take(counter *atomic.Int64, bytes, limit int64) bool {
 }
 
 func (t *Ticket) wait(ctx context.Context) error {
+	defer t.noteWait(ForMemory)()
 	tick := time.NewTicker(stallAfter / 4)
 	defer tick.Stop()
 	for {
@@ -206,6 +212,26 @@ func (t *Ticket) review(ctx context.Context) (done bool, err error) {
 	return t.wanted == 0, err
 }
 
+// Shrink returns bytes that Grow has granted, while the statement goes on.
+func (t *Ticket) Shrink(bytes int64) {
+	g, quick := t.gate, min(bytes, t.quick)
+	g.quick.Add(-quick)
+	if t.quick -= quick; bytes == quick {
+		return
+	}
+	now := time.Now()
+	g.progress.Store(now.UnixNano())
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if t.held -= min(bytes-quick, t.held-t.kept); t.held == t.kept {
+		t.holds, t.overdraws = false, false
+	}
+	if t.held == 0 {
+		g.mu.holders = slices.DeleteFunc(g.mu.holders, func(h *Ticket) bool { return h == t })
+	}
+	g.dispatch(now)
+}
+
 // Release returns all that the ticket holds.
 func (t *Ticket) Release() { t.ReleaseBut(0) }
 
@@ -239,14 +265,20 @@ func (t *Ticket) ReleaseBut(kept int64) {
 // AwaitClient notes that the connection begins to wait for its client, and Resume that the wait has ended.
 // t may be nil.
 func (t *Ticket) AwaitClient() {
-	if t != nil && (t.holds || t.kept > 0 || t.claim.holdsAny()) {
+	if t == nil {
+		return
+	}
+	if t.waits.Store(int32(ForClient)); t.holds || t.kept > 0 || t.claim.holdsAny() {
 		t.silentSince.Store(time.Now().UnixNano())
 	}
 }
 
 // Resume ends AwaitClient.
 func (t *Ticket) Resume() {
-	if t == nil || t.silentSince.Load() == 0 {
+	if t == nil {
+		return
+	}
+	if t.waits.Store(int32(Running)); t.silentSince.Load() == 0 {
 		return
 	}
 	if t.silentSince.Store(0); t.holds {
@@ -301,6 +333,7 @@ func (g *Gate) dispatch(now time.Time) {
 		}
 	}
 	if t := g.overdrawer(now, all); t != nil {
+		g.mu.drawn = now
 		if t.overdraws = true; t.stuckFor(now) >= rescueAfter {
 			g.progress.Store(now.UnixNano()) // one may be enough
 		}
@@ -318,19 +351,22 @@ func (g *Gate) overdrawer(now time.Time, all int64) (chosen *Ticket) {
 			oldest = h
 		}
 	}
+	common := (g.o.Running + g.o.Ceiling) / 2 // the rest is for those that others may wait for
 	patience := stallAfter
 	if strained.Load() {
 		patience *= strainedPart
 	}
 	for _, t := range g.mu.queue {
 		limit := g.o.Ceiling
-		if t.age.IsZero() { // the rest is for those that others may wait for
-			limit = (g.o.Running + g.o.Ceiling) / 2
+		if t.age.IsZero() {
+			limit = common
 		}
-		stalled := min(now.Sub(g.mu.moved), now.Sub(t.queued)) >= patience
+		still := min(now.Sub(g.mu.moved), now.Sub(t.queued))
+		stalled := still >= patience
+		bypasses := !strained.Load() && min(still, now.Sub(g.mu.drawn)) >= bypassAfter && all+t.wanted <= common
 		free := oldest == nil || oldest == t
 		inTurn := free && (stalled || t.held > t.kept) || stalled && t.precedes(oldest)
-		due := inTurn || !t.age.IsZero() && t.stuckFor(now) >= rescueAfter
+		due := inTurn || bypasses || !t.age.IsZero() && t.stuckFor(now) >= rescueAfter
 		if due && all+t.wanted <= limit && (chosen == nil || t.precedes(chosen)) {
 			chosen = t
 		}

@@ -131,6 +131,7 @@ func (p *Pool) try(c *Claim, bytes, full int64) bool {
 }
 
 func (p *Pool) await(c *Claim, bytes int64) error {
+	defer c.ticket.noteWait(ForMemory)()
 	ctx, tick := c.Context(), time.NewTicker(pollEvery)
 	defer tick.Stop()
 	steps, since := p.steps.Load(), time.Now()
