@@ -40,6 +40,7 @@ type search struct {
 	loaded  int     // rows that Load was asked for
 	turns   int     // rows that were looked at one by one
 	idle    int     // lists that do not count towards the effort, since their rows are filtered out or deleted; see also ranked.counts
+	barred  int     // rows that the filter has rejected in lists where it passed none
 	worst   float64 // distance of the K-th hit, infinity before there is one
 	far     float64 // the listDistance of the current list
 	widest  float32 // the greatest spread of a list; by inner product only
@@ -228,6 +229,7 @@ func (s *search) account(l *list, t tally) {
 	}
 	if t.passed <= 0 && t.refused > l.len()/4 {
 		s.idle++
+		s.barred += t.refused
 	}
 }
 

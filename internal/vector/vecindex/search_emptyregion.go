@@ -26,8 +26,12 @@ func (s *search) noteHits(l *list) { s.dense = max(s.dense, sparse*l.squares/flo
 // shrink with its last hit.
 func (s *search) inEmptyRegion() bool {
 	return s.Effort > 0 && s.codes && s.v.c.Metric != distance.InnerProduct &&
-		(s.euclidean() > s.dense*s.filterFactor() || s.lacksContrast())
+		(s.euclidean() > s.dense*s.filterFactor() || s.lacksContrast() || s.excludesNeighbours())
 }
+
+// excludesNeighbours reports whether the filter has rejected whole lists near the query, and passed most rows of the
+// others. It then empties the query's region instead of thinning out all rows, however near the hits are.
+func (s *search) excludesNeighbours() bool { return s.barred > s.K && s.refused-s.barred < s.passed }
 
 // flat is the threshold of lacksContrast for the product of two ratios: the last hit's squared distance over the
 // mean squared distance of rows from their centre, and over the query's mean squared distance from all centres.
@@ -65,9 +69,14 @@ func (s *search) remaining(next ranked, order *ranking) error {
 
 // mayHoldNearer estimates whether a row of a list can be nearer than the last hit. In many dimensions a row's
 // offset from its centre is almost orthogonal to the query's. The estimate assumes that their cosine is at most
-// four standard deviations, 4/√d, where d is capped at 64 because rows seldom span more dimensions.
+// four standard deviations, 4/√d, where d is capped at 64 because rows seldom span more dimensions. If a
+// filter excludes the neighbours, all hits are among the few rows that lean furthest towards the query, so d is capped at 50.
 func (s *search) mayHoldNearer(l *list, at ranked) bool {
-	cosine, radius := min(1, 4/math.Sqrt(float64(min(s.v.c.Dims, 64)))), math.Sqrt(l.widest)
+	spanned := 64
+	if s.excludesNeighbours() {
+		spanned = 50
+	}
+	cosine, radius := min(1, 4/math.Sqrt(float64(min(s.v.c.Dims, spanned)))), math.Sqrt(l.widest)
 	away := math.Sqrt(float64(at.square))
 	offset := min(radius, cosine*away) // of the row that comes nearest
 	return away*away+offset*offset-2*cosine*away*offset <= s.euclidean()

@@ -108,3 +108,46 @@ func TestRecallWithoutOwnTopic(t *testing.T) {
 		}
 	}
 }
+
+// TestRecallWithoutOwnWideTopic has topics of several lists, whose rows are nearly as far from each other as from the
+// nearest rows of other topics. So the hits do not show that the query's own topic is missing.
+func TestRecallWithoutOwnWideTopic(t *testing.T) {
+	const n, queries, topics, dims, k = 20_000, 100, 40, 96, 10
+	random := rand.New(rand.NewPCG(3, 4))
+	draw := func(count, width int, sigma float64) [][]float32 {
+		out := make([][]float32, count)
+		for i := range out {
+			for range width {
+				out[i] = append(out[i], float32(sigma*random.NormFloat64()))
+			}
+		}
+		return out
+	}
+	centres, axes, along, all := draw(topics, dims, 1), draw(16, dims, 1), draw(n+queries, 16, 0.25), draw(n+queries, dims, 0.14)
+	for i, row := range all {
+		for d := range row {
+			row[d] += centres[i%topics][d]
+			for a, axis := range axes {
+				row[d] += along[i][a] * axis[d]
+			}
+		}
+	}
+	x := built(t, distance.L2, all[:n])
+	found, codes := 0, 0
+	for i, vector := range all[n:] {
+		q := Query{Vector: vector, K: k, At: 5, Effort: Exact, Recall: UsualTarget, Load: loader(all)}
+		q.Accept = func(key string, _ []float32) (bool, error) { return rowOf(key)%topics != i%topics, nil }
+		exact, exactErr := x.View().Search(q)
+		q.Effort = x.View().Effort(UsualTarget, k)
+		got, err := x.View().Search(q)
+		if err != nil || exactErr != nil {
+			t.Fatal(err, exactErr)
+		}
+		found += len(slices.DeleteFunc(got.Hits, func(h Hit) bool { return h.Distance > exact.Hits[k-1].Distance }))
+		codes += got.Codes
+	}
+	recall := float64(found) / (queries * k)
+	if recall < UsualTarget || codes/queries > n*2/3 {
+		t.Errorf("recall %.3f, with %d codes a search", recall, codes/queries)
+	}
+}
