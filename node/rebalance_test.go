@@ -115,6 +115,24 @@ func TestHotTenant(t *testing.T) {
 	wantText(t, conn, "SELECT count(*) FROM orders", "2100")
 }
 
+// TestHotKeysCountEveryRead has one tenant search, and one scan by another index than the primary key.
+func TestHotKeysCountEveryRead(t *testing.T) {
+	t.Parallel()
+	conn := newPair(t).sharded(2)
+	mustExec(t, conn, `CREATE EXTENSION vector;
+		CREATE TABLE passage (id int PRIMARY KEY, org varchar(9), e vector(2)) WITH (helios.shard_key = 'org');
+		CREATE INDEX ON passage (org); CREATE INDEX ON passage USING hnsw (e vector_l2_ops)`)
+	mustExec(t, conn, "INSERT INTO passage SELECT i, 'org' || i % 10, ARRAY[i, 1] FROM generate_series(1, 50) i")
+	for range 600 {
+		mustExec(t, conn, "SELECT id FROM passage WHERE org = 'org3' ORDER BY e <-> '[1,2]' LIMIT 2")
+		if _, err := conn.Exec(t.Context(), "SELECT count(*) FROM passage WHERE org = $1", "org4"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const hot = "SELECT string_agg(key, ' ' ORDER BY key) FROM helios.hot_keys() WHERE table_name = 'passage' AND accesses_per_minute > 160"
+	wantText(t, conn, hot, "org3 org4")
+}
+
 func TestRefusedOperations(t *testing.T) {
 	t.Parallel()
 	p := newPair(t)

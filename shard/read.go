@@ -139,6 +139,9 @@ func (s *source) scan(ctx context.Context, env *exec.Env, n *ir.Scan, filter fun
 	if err != nil {
 		return nil, err
 	}
+	if sampled() {
+		sc.t.accesses.addScan(ctx, env, sc.t, n)
+	}
 	if rows, err := sc.nearest(ctx, env); rows != nil || err != nil {
 		return rows, err
 	}

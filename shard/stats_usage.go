@@ -15,11 +15,14 @@ import (
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/sql/builtin"
+	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
-// A shard samples accesses to measure the load on its units and shard keys. An access is a lookup by
-// shard key, an inserted or updated row, a scan of a single table, or a cell that a statement names.
+// A shard samples accesses to measure the load on its units and shard keys. An access is a lookup, scan
+// or search that fixes the shard key, an inserted or updated row, a scan of a single table, or a cell that a statement names.
 const (
 	accessSampling = 16 // one access in this many is recorded
 	accessWindow   = time.Minute
@@ -66,6 +69,35 @@ func (l *accessLog) addRow(t *table, u placement.Unit, row types.Row) {
 		key = append(key, row[n-1])
 	}
 	l.add(t, u, key)
+}
+
+// addScan records an access to the shard key that a scan's filter fixes, if any. A scan of the primary key records its own.
+func (l *accessLog) addScan(ctx context.Context, env *exec.Env, t *table, n *ir.Scan) {
+	columns := t.Rel.Placement.KeyColumns
+	byPrimaryKey := n.Access != nil && n.Access.Index.OID == t.Rel.PrimaryKey.OID
+	if byPrimaryKey || n.Filter == nil || len(columns) == 0 || t.Rel.Placement.Strategy == catalog.Single || !t.Placer.Spread() {
+		return
+	}
+	equal, key := ir.KeyTermsOf(n, nil).Equal, make([]types.Value, len(columns))
+	for i, num := range columns {
+		values := equal[num].Values
+		if len(values) != 1 || ir.AnyExpr(values[0], hasCost) {
+			return
+		}
+		var err error
+		if key[i], err = exec.EvalConst(ctx, values[0], env); err != nil || key[i].IsNull() { // the scan meets the error too
+			return
+		}
+	}
+	if u, ok := t.Placer.Key(key); ok {
+		l.add(t, u, key)
+	}
+}
+
+// hasCost reports whether it would be dear, or have effects, to evaluate an expression once more.
+func hasCost(e ir.Expr) bool {
+	_, subquery := e.(*ir.SubPlan)
+	return subquery || ir.CallsRoutine(e) || ir.IsVolatile(e)
 }
 
 // add records an access. key holds the values of the table's shard key, or is nil.
