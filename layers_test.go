@@ -205,7 +205,7 @@ var layers = map[string]layer{
 		"internal/changes/feed", "internal/changes/history", "internal/cluster/protocol", "internal/shard/tablecodec", "hlc", "pgwire", "session", "internal/sql", "internal/sql/catalog", "internal/sql/exec", "internal/sql/plan", "internal/sql/binder", "types",
 	}},
 	"internal/reshard/driver": {8, []string{
-		"internal/cluster/redundancy", "internal/cluster/shardproto",
+		"internal/cluster/autoplace", "internal/cluster/redundancy", "internal/cluster/shardproto",
 		"internal/base/retry",
 		"internal/cluster/copystatus", "internal/cluster/feature", "internal/cluster/protocol", "internal/resource/throttle", "cluster", "consensus", "ha", "hlc", "internal/cluster/placement", "remote", "reshard", "shard", "internal/sql", "internal/sql/catalog", "types",
 	}},

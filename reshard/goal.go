@@ -109,6 +109,8 @@ type Survey struct {
 	Rows  Weights // row counts of the ranges and cells; slots have none
 	Cost  Weights // by Goal.By, of all units
 	Zones Zones
+	// Groups has the bytes of the slots that hold whole tables, and so are unlike the others.
+	Groups Weights
 	// Neighbours has the nearest other cells of each cell of a vector-placed table, nearest first.
 	Neighbours map[Unit][]uint32
 }

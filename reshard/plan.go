@@ -43,7 +43,7 @@ func plan(m *cluster.Map, shards []hashring.Shard, survey Survey) ([]Move, error
 		return nil, fmt.Errorf("slots: %w", err)
 	}
 	moves := map[[2]cluster.ShardID][]Unit{}
-	for _, s := range paired(slots) {
+	for _, s := range placeGroups(old, paired(slots), shards, survey.Groups) {
 		pair := [2]cluster.ShardID{s.From, s.To}
 		moves[pair] = append(moves[pair], Unit{N: uint32(s.Slot)})
 	}

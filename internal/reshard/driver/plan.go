@@ -7,6 +7,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/cluster/autoplace"
 	"github.com/heliosdb/helios/internal/cluster/placement"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
@@ -90,7 +91,7 @@ func (d *Driver) plan(ctx context.Context, m *cluster.Map, job *reshard.Job) (mo
 	if err := d.o.Renew(ctx); err != nil {
 		return nil, err
 	}
-	survey := reshard.Survey{Zones: d.zones(m)}
+	survey := reshard.Survey{Zones: d.zones(m), Groups: groupSizes(d.o.Catalog(), m)}
 	switch {
 	case goal.By != "":
 		survey.Cost, err = d.measure(ctx, goal.By)
@@ -145,6 +146,15 @@ func (d *Driver) weights(ctx context.Context) (reshard.Weights, error) {
 		}
 	}
 	return out, nil
+}
+
+// groupSizes returns the bytes of the slots that hold groups, by the tables' statistics. A group without any counts too.
+func groupSizes(cat *catalog.Catalog, m *cluster.Map) reshard.Weights {
+	out := reshard.Weights{}
+	for _, g := range autoplace.Groups(cat, m) {
+		out[reshard.Unit{N: g.Slot}] += max(1, g.Bytes)
+	}
+	return out
 }
 
 // zones returns the zone of each unit of the tables that are placed by zone.
