@@ -83,9 +83,57 @@ func SwitchesOf(root ir.Node) (found []ir.Expr) {
 // SkewedParameters returns the parameters that a plan equates with an indexed column of few values, some of
 // which are much rarer than others.
 func SkewedParameters(cat *catalog.Catalog, root ir.Node) (found []ir.Expr) {
+	eachEquatedParameter(cat, root, func(p *ir.Param, stats *catalog.ColumnStatistics, rows float64) {
+		most := slices.Max(stats.Frequencies)
+		if stats.Distincts(rows) <= fewValues && (most > 0.9 || most > 10*slices.Min(stats.Frequencies)) {
+			found = append(found, p)
+		}
+	})
+	return found
+}
+
+// Dominant is a parameter that a plan equates with an indexed column of many values, and the values that have far more
+// rows than the average, as the largest tenants do. Each gets a plan of its own, and all others share one.
+type Dominant struct {
+	Param  *ir.Param
+	Values []types.Value
+}
+
+// A value is dominant if it has dominantShare of the rows, and dominantFactor times as many as the average value.
+const dominantShare, dominantFactor = 0.02, 10
+
+// DominantParameters returns the parameters of a plan that can have dominant values.
+func DominantParameters(cat *catalog.Catalog, root ir.Node) (found []Dominant) {
+	eachEquatedParameter(cat, root, func(p *ir.Param, stats *catalog.ColumnStatistics, rows float64) {
+		distinct, d := stats.Distincts(rows), Dominant{Param: p}
+		common, _ := stats.Values()
+		for i, v := range common[:min(len(common), len(stats.Frequencies), fewValues)] {
+			if share := stats.Frequencies[i]; distinct > fewValues && share >= max(dominantShare, dominantFactor/distinct) {
+				d.Values = append(d.Values, v)
+			}
+		}
+		if len(d.Values) > 0 && len(found) < switchesMax {
+			found = append(found, d)
+		}
+	})
+	return found
+}
+
+// Holds reports whether a value of the parameter is dominant.
+func (d Dominant) Holds(v types.Value) bool {
+	return slices.ContainsFunc(d.Values, func(x types.Value) bool { return x.Kind() == v.Kind() && types.Compare(x, v) == 0 })
+}
+
+// eachEquatedParameter visits the parameters that a plan equates with an indexed column that has common values, in a
+// table that is not small.
+func eachEquatedParameter(cat *catalog.Catalog, root ir.Node, visit func(p *ir.Param, stats *catalog.ColumnStatistics, rows float64)) {
 	ir.EachNode(root, func(n ir.Node) bool {
 		s, ok := n.(*ir.Scan)
-		if !ok || cat.Statistics(s.Rel.OID) == nil || s.Access != nil && ir.UniqueAccess(s.Access) {
+		if !ok || s.Access != nil && ir.UniqueAccess(s.Access) {
+			return true
+		}
+		table := cat.Statistics(s.Rel.OID)
+		if table == nil || table.Rows < framedFrom {
 			return true
 		}
 		for _, cond := range ir.Conjuncts(s.Filter) {
@@ -97,26 +145,21 @@ func SkewedParameters(cat *catalog.Catalog, root ir.Node) (found []ir.Expr) {
 			if !ok || s.Attrs[column] < 0 {
 				continue
 			}
-			if p, ok := ir.Unrelabel(value).(*ir.Param); ok && skewed(cat, s.Rel, &s.Rel.Columns[s.Attrs[column]]) {
-				found = append(found, p)
+			col := &s.Rel.Columns[s.Attrs[column]]
+			p, isParam := ir.Unrelabel(value).(*ir.Param)
+			if stats := table.Column(col); isParam && stats != nil && len(stats.Frequencies) > 0 && mayUseIndex(s.Rel, col) {
+				visit(p, stats, table.Rows)
 			}
 		}
 		return true
 	})
-	return found
 }
 
-func skewed(cat *catalog.Catalog, rel *catalog.Relation, col *catalog.Column) bool {
-	table := cat.Statistics(rel.OID)
-	stats := table.Column(col)
-	if stats == nil || len(stats.Frequencies) == 0 || table.Rows < framedFrom || stats.Distincts(table.Rows) > fewValues {
-		return false
-	}
-	indexed := slices.ContainsFunc(rel.Indexes, func(x *catalog.Index) bool {
+// mayUseIndex reports whether a column leads an index, or the table has a partial one.
+func mayUseIndex(rel *catalog.Relation, col *catalog.Column) bool {
+	return slices.ContainsFunc(rel.Indexes, func(x *catalog.Index) bool {
 		return x.Where != "" && ir.UsableIndex(x) || len(x.Keys) > 0 && x.Keys[0].Column == col.Num
 	})
-	most := slices.Max(stats.Frequencies)
-	return indexed && (most > 0.9 || most > 10*slices.Min(stats.Frequencies))
 }
 
 // Outcomes are the values of deciding expressions, by their Key.

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"encoding/binary"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -22,6 +23,7 @@ type variants struct {
 	bound   Query   // before optimization
 
 	deciding []ir.Expr // switches and skewed parameters
+	dominant []optimizer.Dominant
 	sizes    []ir.Expr // arguments of LIMIT and OFFSET
 	guards   []optimizer.IndexGuard
 	scans    []*ir.Scan // of partitioned tables, if values at execution prune them further
@@ -65,15 +67,17 @@ func (p *planner) planGeneric(q *Query) error {
 	if err := p.planAllLeaves(q); err != nil || q.brief {
 		return err
 	}
-	if len(sizes) > 0 && optimizer.SearchesNearest(q.Root) {
-		sizes = nil
+	dominant := optimizer.DominantParameters(p.env.Catalog, q.Root)
+	if len(sizes)+len(dominant) > 0 && optimizer.SearchesNearest(q.Root) { // a search chooses its method as it runs
+		sizes, dominant = nil, nil
 	}
 	guards := optimizer.IndexGuardsOf(p.env.Catalog, bound.Root, bound.Relations)
-	if deciding = append(deciding, optimizer.SkewedParameters(p.env.Catalog, q.Root)...); len(deciding)+len(sizes)+len(guards) > 0 {
+	deciding = append(deciding, optimizer.SkewedParameters(p.env.Catalog, q.Root)...)
+	if len(deciding)+len(sizes)+len(guards)+len(dominant) > 0 {
 		if q.variants == nil {
 			q.variants = p.newVariants(bound)
 		}
-		q.variants.deciding, q.variants.sizes, q.variants.guards = deciding, sizes, guards
+		q.variants.deciding, q.variants.sizes, q.variants.guards, q.variants.dominant = deciding, sizes, guards, dominant
 	}
 	return nil
 }
@@ -129,12 +133,13 @@ func (q *Query) Bytes() int64 {
 // that parameters and stable functions select. eval computes those, and functions is the session's. The result may be q,
 // unless that is a sketch.
 func (q *Query) Pruned(functions *builtin.Context, eval func(ir.Expr) (types.Value, error)) (*Query, error) {
-	if v := q.variants; v != nil && len(v.deciding)+len(v.sizes)+len(v.guards) > 0 {
+	if v := q.variants; v != nil && len(v.deciding)+len(v.sizes)+len(v.guards)+len(v.dominant) > 0 {
 		key, values, ok := v.outcomes(eval)
+		key, dominant := v.dominantValues(key, eval)
 		key, guards := v.guardsThatHold(key, eval)
-		if ok && len(values)+len(guards) > 0 {
+		if ok && len(values)+len(guards)+len(dominant) > 0 {
 			var err error
-			if q, err = v.forOutcomes(key, values, guards, functions); err != nil {
+			if q, err = v.forOutcomes(key, values, dominant, guards, functions); err != nil {
 				return nil, err
 			}
 		}
@@ -171,6 +176,28 @@ func (v *variants) outcomes(eval func(ir.Expr) (types.Value, error)) (key []byte
 	return key, values, true
 }
 
+// dominantValues returns the parameters of one execution that have dominant values, and appends those to the key of its plan.
+func (v *variants) dominantValues(key []byte, eval func(ir.Expr) (types.Value, error)) (_ []byte, given optimizer.Outcomes) {
+	for _, d := range v.dominant {
+		typ := []types.Type{d.Param.Type()}
+		value, err := eval(d.Param)
+		if err != nil || !d.Holds(value) {
+			key = append(key, 0)
+			continue
+		}
+		stored, kept := types.AppendRow(nil, typ, types.Row{value}), make(types.Row, 1) // the value may point into the client's message
+		if _, err := types.DecodeRow(kept, stored, typ, nil); err != nil {
+			key = append(key, 0)
+			continue
+		}
+		if key = append(append(key, 1), stored...); given == nil {
+			given = optimizer.Outcomes{}
+		}
+		given[ir.Key(d.Param)] = &ir.Const{Value: kept[0], Typ: typ[0]}
+	}
+	return key, given
+}
+
 // guardsThatHold returns the index guards of one execution, and appends their numbers to the key of its plan.
 func (v *variants) guardsThatHold(key []byte, eval func(ir.Expr) (types.Value, error)) (_ []byte, guards []optimizer.IndexGuard) {
 	for i, g := range v.guards {
@@ -181,10 +208,13 @@ func (v *variants) guardsThatHold(key []byte, eval func(ir.Expr) (types.Value, e
 	return key, guards
 }
 
-// forOutcomes returns the plan for what outcomes and guardsThatHold have computed.
-func (v *variants) forOutcomes(key []byte, values []types.Value, guards []optimizer.IndexGuard, functions *builtin.Context) (*Query, error) {
+// forOutcomes returns the plan for what outcomes, dominantValues and guardsThatHold have computed.
+func (v *variants) forOutcomes(
+	key []byte, values []types.Value, dominant optimizer.Outcomes, guards []optimizer.IndexGuard, functions *builtin.Context,
+) (*Query, error) {
 	return v.plan(key, outcomesWeight, functions, func(p *planner, q *Query) error {
 		given := optimizer.Outcomes{}
+		maps.Copy(given, dominant)
 		for i, e := range v.deciding { // the value may point into the client's message
 			kept, typ := make(types.Row, 1), []types.Type{e.Type()}
 			if _, err := types.DecodeRow(kept, types.AppendRow(nil, typ, values[i:i+1]), typ, nil); err != nil {
