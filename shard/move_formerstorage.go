@@ -6,10 +6,8 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/cluster/placement"
 	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
-	"github.com/heliosdb/helios/internal/shard/unitgrid"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -60,16 +58,6 @@ func formerTables(s *Shard) (out []*catalog.Relation, err error) {
 		return formerTables(s)
 	}
 	return out, err
-}
-
-// RangesToCopy returns the key ranges that a move of units must copy: those of Shard.Ranges, and
-// those of events and former storage.
-func RangesToCopy(s *Shard, units []placement.Unit) ([][2][]byte, error) {
-	grids, ranges, err := MoveGrids{s}.ToCopy(units)
-	for _, g := range grids {
-		ranges = append(ranges, unitgrid.Ranges(g.All())...)
-	}
-	return ranges, err
 }
 
 // tableStoredUnder returns the table whose rows are stored under a storage id, and the catalog that defines it.

@@ -17,7 +17,7 @@ func TestPostingsOfCopiedRows(t *testing.T) {
 			defer closeShard(t, s.Shard)
 			a := s.session()
 			a.run("CREATE TABLE t (id int PRIMARY KEY, tags int[])")
-			if _, err := s.store().GC(t.Context(), nil, nil, s.Visible(), nil); err != nil {
+			if _, err := s.store().Collect(t.Context(), s.Visible()); err != nil {
 				t.Fatal(err)
 			}
 			for _, text := range []string{

@@ -57,7 +57,7 @@ func TestBehindHorizon(t *testing.T) {
 	c.run("CREATE TABLE t (id int PRIMARY KEY)")
 	before := s.Visible()
 	c.run("INSERT INTO t VALUES (1)")
-	if _, err := s.store().GC(t.Context(), nil, nil, s.Visible(), nil); err != nil {
+	if _, err := s.store().Collect(t.Context(), s.Visible()); err != nil {
 		t.Fatal(err)
 	}
 	for mode, code := range map[string]string{"": "ZH002", " f=2": "ZH002", " f=1": "72000"} {

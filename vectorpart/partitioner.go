@@ -218,29 +218,6 @@ func (p *Partitioner) gather(predicted []cellMass, threshold float64) int {
 	return n
 }
 
-// MayHold returns a test of whether a cell may have a row within distance of q, by the metric of the set: its
-// centroid must be within that distance plus its radius. Radii come from the training sample, and a cell
-// counts with at least the set's spread.
-//
-// Deprecated: radii are only samples, so a cell may hold a nearer row all the same. Searches use Route.
-func (p *Partitioner) MayHold(q []float32, distance float64) (func(cell uint32) bool, error) {
-	reach := euclidean(p.set.Metric, distance)
-	out := map[uint32]bool{} // true for cells that are out of reach
-	for at := p; at != nil; at = at.former {
-		near, err := at.set.Ranked(q, len(at.set.Cells))
-		if err != nil {
-			return nil, err
-		}
-		for _, n := range near {
-			if _, ok := out[n.Cell]; !ok {
-				c, _ := at.set.Cell(n.Cell)
-				out[n.Cell] = n.Distance-max(c.Radius, at.set.Spread) > reach*(1+1e-6)
-			}
-		}
-	}
-	return func(cell uint32) bool { return !out[cell] }, nil
-}
-
 // finish fills in the route's Shards from its Cells.
 func (p *Partitioner) finish(r Route) Route {
 	for _, cell := range r.Cells {

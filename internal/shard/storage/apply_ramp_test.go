@@ -66,7 +66,7 @@ func TestReopenWithNewerVersions(t *testing.T) {
 		worst(t, func(s *Store, look func()) {
 			removed := 0
 			for lo := range rows / 1000 {
-				n, err := s.GC(context.Background(), id(1000*lo), id(1000*lo+1000), s.Visible(), nil)
+				n, err := s.sweepAll(context.Background(), id(1000*lo), id(1000*lo+1000), s.Visible(), nil)
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -54,24 +54,19 @@ func (d *Digest) add(hi, lo uint64) {
 // each row's key, commit time and value, so it does not depend on their order or on other versions that a
 // node keeps.
 func (s *Store) Digest(lo, hi []byte, ts hlc.Timestamp) (Digest, error) {
-	return s.DigestPaced(lo, hi, ts, func(int) error { return nil })
+	return s.DigestRanges([][2][]byte{{lo, hi}}, ts, func(int) error { return nil })
 }
 
-// paceBytes is how much DigestPaced reads between two calls of pace.
+// paceBytes is how much DigestRanges reads between two calls of pace.
 var paceBytes = threshold.Of("storage.paceBytes", 64<<10, 256, 4<<10)
 
 // Most of the work for a narrow row is finding it. So bytes beyond narrowRowBytes, such as those of a vector,
 // count only as one in wideBytesPer for pacing.
 const narrowRowBytes, wideBytesPer = 256, 8
 
-// DigestPaced is Digest for background work that must limit its rate. It periodically calls pace with the bytes
-// read since the last call, where a row's bytes beyond narrowRowBytes count only as a fraction. pace may sleep, or
-// end the digest by returning an error.
-func (s *Store) DigestPaced(lo, hi []byte, ts hlc.Timestamp, pace func(bytes int) error) (Digest, error) {
-	return s.DigestRanges([][2][]byte{{lo, hi}}, ts, pace)
-}
-
-// DigestRanges is DigestPaced for several disjoint ranges, which it reads with one iterator.
+// DigestRanges is Digest for several disjoint ranges, which it reads with one iterator. It periodically calls pace with
+// the bytes read since the last call, where a row's bytes beyond narrowRowBytes count only as a fraction. pace may sleep,
+// or end the digest by returning an error.
 func (s *Store) DigestRanges(ranges [][2][]byte, ts hlc.Timestamp, pace func(bytes int) error) (d Digest, err error) {
 	if len(ranges) == 0 {
 		return d, nil

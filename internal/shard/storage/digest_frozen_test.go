@@ -18,7 +18,7 @@ func TestFrozen(t *testing.T) {
 	defer closeTest(t, b)
 	ts := fill(t, a, 300)
 	fill(t, b, 300)
-	if removed, err := b.GC(t.Context(), nil, nil, ts, nil); err != nil || removed == 0 {
+	if removed, err := b.Collect(t.Context(), ts); err != nil || removed == 0 {
 		t.Fatalf("GC removed %d, %v", removed, err)
 	}
 	sum := func(s *Store, limit uint64) (all, rest Digest) {

@@ -51,7 +51,7 @@ func TestDigestsOfReplicas(t *testing.T) {
 	if err := b.Flush(); err != nil {
 		t.Fatal(err)
 	}
-	if removed, err := b.GC(t.Context(), nil, nil, ts-10, nil); err != nil || removed == 0 {
+	if removed, err := b.Collect(t.Context(), ts-10); err != nil || removed == 0 {
 		t.Fatalf("GC removed %d, %v", removed, err)
 	}
 	for at := ts - 10; at <= ts; at++ {
@@ -94,7 +94,7 @@ func TestDigestOfChanges(t *testing.T) {
 	if err := b.Flush(); err != nil {
 		t.Fatal(err)
 	}
-	if removed, err := b.GC(t.Context(), nil, nil, ts-40, nil); err != nil || removed == 0 {
+	if removed, err := b.Collect(t.Context(), ts-40); err != nil || removed == 0 {
 		t.Fatalf("GC removed %d, %v", removed, err)
 	}
 	if err := b.Flush(); err != nil {
@@ -365,7 +365,7 @@ func TestDigestPacesWideRowsLess(t *testing.T) {
 		b.Put([]byte("b"), make([]byte, 3455))
 	})))
 	paced := 0
-	d, err := s.DigestPaced(nil, nil, 5, func(bytes int) error { paced += bytes; return nil })
+	d, err := s.DigestRanges([][2][]byte{{nil, nil}}, 5, func(bytes int) error { paced += bytes; return nil })
 	if err != nil || d.Bytes != 3556 || paced != 100+256+400 {
 		t.Errorf("%d bytes are paced as %d: %v", d.Bytes, paced, err)
 	}

@@ -38,7 +38,7 @@ func TestCollectLeavesNoGarbage(t *testing.T) {
 			}
 			horizon = hlc.Timestamp(rapid.Uint64Range(uint64(horizon), uint64(max(horizon, h.clock))).Draw(rt, "horizon"))
 			got, err := s.Collect(t.Context(), horizon)
-			want, fullErr := full.GC(t.Context(), nil, nil, horizon, nil)
+			want, fullErr := full.sweepAll(t.Context(), nil, nil, horizon, nil)
 			if err != nil || fullErr != nil || got != want {
 				rt.Fatalf("Collect removed %d (%v), GC %d (%v)", got, err, want, fullErr)
 			}
@@ -166,7 +166,7 @@ func TestCollectBackdated(t *testing.T) {
 			if rapid.Bool().Draw(rt, "collect") {
 				horizon = hlc.Timestamp(rapid.Uint64Range(uint64(horizon), uint64(now)).Draw(rt, "horizon"))
 				got, err := s.Collect(t.Context(), horizon)
-				if want, fullErr := full.GC(t.Context(), nil, nil, horizon, nil); err != nil || fullErr != nil || got != want {
+				if want, fullErr := full.sweepAll(t.Context(), nil, nil, horizon, nil); err != nil || fullErr != nil || got != want {
 					rt.Fatalf("Collect removed %d (%v), GC %d (%v)", got, err, want, fullErr)
 				}
 			}

@@ -13,7 +13,7 @@ import (
 
 // Purge removes all versions of the keys from lo to before hi with one range deletion, and reports whether it wrote
 // that deletion. It skips a range that has no keys and takes little disk space. A range without keys can still take
-// much space, for garbage that an idle store would never compact. Like GC, Purge needs no log record, so the caller
+// much space, for garbage that an idle store would never compact. Like Collect, Purge needs no log record, so the caller
 // must know that no snapshot at or above the horizon, and no overlay, reads these keys.
 func (s *Store) Purge(lo, hi []byte) (found bool, err error) {
 	s.apply.Lock()

@@ -122,7 +122,7 @@ func TestPatchesAnswerAlike(t *testing.T) {
 				horizon := now - hlc.Timestamp(rapid.IntRange(0, min(int(now)-1, 9)).Draw(rt, "lag")) // it may be below an earlier one
 				_, err := with.Collect(t.Context(), horizon)
 				if step == 0 && err == nil {
-					_, err = with.GC(t.Context(), nil, nil, horizon, nil)
+					_, err = with.Collect(t.Context(), horizon)
 				}
 				if err != nil {
 					rt.Fatal(err)
@@ -269,7 +269,7 @@ func TestPatchResolvedDuringASweepKeepsItsAnchor(t *testing.T) {
 	prepared := s.clock
 	s.apply(Prepare("g", prepared, s.logged(batchOf(func(b *Batch) { b.Put([]byte("k"), bracketedRow("a", 1, 1)) }))))
 	s.put("k", bracketedRow("a", 2, 1))
-	_, err := s.GC(t.Context(), nil, nil, s.clock, func(key []byte, _ int) {
+	_, err := s.sweepAll(t.Context(), nil, nil, s.clock, func(key []byte, _ int) {
 		if string(key) == "a" {
 			s.apply(Resolve("g", prepared, nil))
 		}

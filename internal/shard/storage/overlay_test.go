@@ -51,7 +51,7 @@ func TestOverlayIsACopy(t *testing.T) {
 		}
 		s.UpdateOverlays(nil, []OverlayPrefix{OverlayPrefix([]byte(own))})
 		gc()
-		if left, err := s.GC(t.Context(), nil, nil, now, nil); left != 0 || err != nil {
+		if left, err := s.Collect(t.Context(), now); left != 0 || err != nil {
 			rt.Fatalf("%d versions stay behind: %v", left, err)
 		}
 	})

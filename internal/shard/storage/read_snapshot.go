@@ -92,7 +92,7 @@ func (sn *Snapshot) Close() {
 }
 
 // OldestSnapshot returns the least timestamp of an open snapshot; ok is false if none is open. The store does not
-// protect open snapshots by itself: the caller of GC or Collect uses this to choose a horizon that spares them.
+// protect open snapshots by itself: the caller of Collect uses this to choose a horizon that spares them.
 func (s *Store) OldestSnapshot() (ts hlc.Timestamp, ok bool) {
 	s.open.Lock()
 	defer s.open.Unlock()

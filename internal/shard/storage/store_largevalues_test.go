@@ -173,7 +173,7 @@ func TestLargeValuesSurvive(t *testing.T) {
 			case 1:
 				err = s.db.Compact(context.Background(), prefixOf(0, nil), endOf(spaceData, nil), false)
 			case 2:
-				_, err = s.GC(context.Background(), nil, nil, hlc.Timestamp(max(lsn-keys, 1)), nil)
+				_, err = s.Collect(context.Background(), hlc.Timestamp(max(lsn-keys, 1)))
 			}
 			if err != nil {
 				t.Fatal(err)

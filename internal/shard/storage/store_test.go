@@ -262,7 +262,7 @@ func TestRecoveredPrefix(t *testing.T) {
 					rt.Fatal(err)
 				}
 			case 1:
-				if _, err := s.GC(t.Context(), nil, nil, 1, nil); err != nil {
+				if _, err := s.Collect(t.Context(), 1); err != nil {
 					rt.Fatal(err)
 				}
 			}
@@ -320,7 +320,7 @@ func TestGCKeepsWhatCanBeRead(t *testing.T) {
 			m.apply(rt, r)
 		}
 		horizon := hlc.Timestamp(rapid.Uint64Range(1, uint64(h.clock)).Draw(rt, "horizon"))
-		if _, err := s.GC(t.Context(), nil, nil, horizon, nil); err != nil {
+		if _, err := s.Collect(t.Context(), horizon); err != nil {
 			rt.Fatal(err)
 		}
 		checkNoOrphans(rt, s)
@@ -380,7 +380,7 @@ func TestGCStopsWithItsContext(t *testing.T) {
 	mustApply(t, s, 2, Commit(6, batchOf(func(b *Batch) { b.Put([]byte("k"), nil) })))
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := s.GC(ctx, nil, nil, 7, nil); !errors.Is(err, context.Canceled) {
+	if _, err := s.Collect(ctx, 7); !errors.Is(err, context.Canceled) {
 		t.Errorf("GC = %v, want Canceled", err)
 	}
 	if got := len(export(t, s, Export{Above: 7})) + len(export(t, s, Export{Above: 7, Base: true})); got != 1 {

@@ -231,7 +231,7 @@ func (s *script) look(t *testing.T, d *datadriven.TestData) string {
 			live = func(key []byte, bytes int) { fmt.Fprintf(&out, "%s has %d bytes\n", key, bytes) }
 		}
 		var removed int
-		removed, err = s.store.GC(t.Context(), nil, nil, timeArg(t, d, "horizon"), live)
+		removed, err = s.store.sweepAll(t.Context(), nil, nil, timeArg(t, d, "horizon"), live)
 		fmt.Fprintf(&out, "removed %d\n", removed)
 	case "digest":
 		var dig Digest

@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql"
@@ -104,16 +103,6 @@ func (r *Relation) Trigger(name string) (*Trigger, bool) {
 		return nil, false
 	}
 	return &r.Triggers[i], true
-}
-
-// Calling returns the database's relations whose SQL texts call a qualified function name, or
-// whose triggers run the function, in order of OID.
-func (c *Catalog) Calling(f *Function) []*Relation {
-	found := slices.Concat(
-		c.find(searchKey{property: calls, database: c.number, text: sql.Name{f.Schema, f.Name}.String()}),
-		c.find(searchKey{property: calls, database: c.number, number: uint32(f.OID)}))
-	slices.SortFunc(found, func(a, b *Relation) int { return cmp.Compare(a.OID, b.OID) })
-	return slices.Compact(found)
 }
 
 // CallsFunctions reports whether one of the relation's SQL texts calls a user's function.

@@ -125,14 +125,9 @@ type rowVersion struct {
 	list    uint32
 }
 
-// NextPacking chooses the next batch of lists to pack and computes their missing fine codes, or returns nil if no
-// list is due. It may read many vectors with load, but blocks no other work. The owner calls it on every node once
-// StoreLists is done.
-func (x *Index) NextPacking(load Load) (*Packing, error) { return x.nextPacking(load, false, nil) }
-
-// NextBlockPacking is like NextPacking, but the batch is written as blocks, and lists whose pack is not a block are
-// due too. It takes fine codes from presorted, which may be nil, and reads vectors only for the codes still
-// missing.
+// NextBlockPacking chooses the next batch of lists to write as blocks, or returns nil if no list is due. Lists
+// whose pack is not a block are due too. It takes fine codes from presorted, which may be nil, and reads vectors with
+// load for the rest, but blocks no other work. The owner calls it on every node once StoreLists is done.
 func (x *Index) NextBlockPacking(presorted PresortedCodes, load Load) (*Packing, error) {
 	return x.nextPacking(load, true, presorted)
 }

@@ -92,9 +92,7 @@ func (v *View) Search(q Query) (Found, error) {
 	defer memory.prefilter.release()
 	s := v.begin(q, memory)
 	s.defers = s.mayDefer()
-	if s.Hits = make([]Hit, 0, fewHits/2); q.Narrow != nil {
-		s.narrow()
-	}
+	s.Hits = make([]Hit, 0, fewHits/2)
 	if err := s.plain(v.lists.at(int(Plain))); err != nil {
 		return Found{}, err
 	}

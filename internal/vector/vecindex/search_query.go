@@ -40,10 +40,6 @@ type Query struct {
 	AcceptHit func(Hit) (bool, error)
 	// Memo, when set, caches the results of Accept.
 	Memo *Memo
-	// Narrow, when set, is called after each row that Accept rejects, until it returns a set that has the keys of
-	// all rows which Accept may pass at the snapshot. The search then skips rows outside the set, and omits them
-	// from Found.Refused.
-	Narrow func() (*KeySet, error)
 	// Refusals, when not 0, is the number of distances wanted in Found.Refused.
 	Refusals int
 	// Most, when not 0, limits the calls of Accept. Beyond it the search fails with ErrMany.
