@@ -22,6 +22,8 @@ func TestPlainText(t *testing.T) {
 		"projector.tsv": {"0.5\t1.5\n2\t3\n", "e vector| [0.5,1.5]| [2,3]|", wanted},
 		"ids.csv":       {"7,0.5,1\n8,2,3\n", `id|e vector| "7"|[0.5,1]| "8"|[2,3]|`, wanted},
 		"frame.csv":     {",0,1,title\n0,0.5,1,a\n1,,,b\n", `column_1|e vector|title| "0"|[0.5,1]|"a"| "1"|null|"b"|`, wanted},
+		"shuffled.csv":  {"dim_0,dim_1,a,dim_3,dim_2\n0,1,x,3,2\n", `e vector|a| [0,1,2,3]|"x"|`, wanted},
+		"holed.csv":     {"dim_0,dim_1,dim_3\n0,1,3\n", "dim_0|dim_1|dim_3|", wanted},
 		"gap.csv":       {"emb_1,emb_2\n0.5,\n", "line 2: element 2 of the vector is not a number", wanted},
 		"known.csv":     {"dim0,dim1\n0.5,1\n", `dim0|dim1| "0.5"|"1"|`, Options{Vector: "e", Expected: []string{"dim0"}}},
 		"lines.csv":     {"line1,line2\na,b\n", `line1|line2| "a"|"b"|`, wanted},
