@@ -104,17 +104,19 @@ func (c pageChanges) take(n int) []Write {
 // pages from it. So a writer may fail between any two batches.
 func (m Map) storeBacklog(ctx context.Context, old storedMap) error {
 	backlog := maps.Clone(old.pending)
-	found, err := m.list(ctx) // an earlier attempt may have left pages
-	if err != nil {
-		return err
-	}
-	backlog = pageChanges{}
-	for table, set := range old.m.CellSets {
-		backlog.compare(table, found.pages[table], encodePages(set))
-		delete(found.pages, table)
-	}
-	for table, pages := range found.pages {
-		backlog.compare(table, pages, nil)
+	if !old.paged {
+		found, err := m.list(ctx) // an earlier attempt may have left pages
+		if err != nil {
+			return err
+		}
+		backlog = pageChanges{}
+		for table, set := range old.m.CellSets {
+			backlog.compare(table, found.pages[table], encodePages(set))
+			delete(found.pages, table)
+		}
+		for table, pages := range found.pages {
+			backlog.compare(table, pages, nil)
+		}
 	}
 	for batch := range slices.Chunk(backlog.take(len(backlog)), pagesPerWrite) {
 		if _, err := m.store.Swap(ctx, append(batch, Check(mapKey, old.head.Rev))...); err != nil {
