@@ -53,6 +53,11 @@ func (s *statement) upsert(ctx context.Context, env *exec.Env, n *ir.Insert, at 
 		if conflict == nil || len(left) == 0 {
 			return out, nil
 		}
+		if len(todo) > 1 { // insertOrLock has locked in order all that can be held, and a second look might wait out of order
+			if outdated, err := s.holding.gatherReports(s); outdated || err != nil {
+				return out, err
+			}
+		}
 		before := len(todo)
 		if todo, err = s.updateExisting(ctx, n, t, at, left, out, conflict, own, last); err != nil || len(todo) == 0 {
 			return out, err
@@ -91,7 +96,10 @@ func (s *statement) insertOrLock(ctx context.Context, n *ir.Insert, t tableSQL, 
 		if err == nil && n.OnConflict.DoUpdate && !s.attempt.optimistic() && len(todo) > 1 {
 			var found []exec.Change
 			found, err = s.lockExisting(ctx, n, t, at, met, false)
-			if err == nil && !s.holding.active(s) && slices.ContainsFunc(found, func(c exec.Change) bool { return c.Old == nil }) {
+			unseen := err == nil && slices.ContainsFunc(found, func(c exec.Change) bool { return c.Old == nil })
+			if unseen && s.holding.active(s) {
+				s.holding.unseen = true
+			} else if unseen {
 				err = errConflictNewer()
 			}
 		}
