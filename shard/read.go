@@ -127,6 +127,11 @@ func (s *source) ScanLeading(ctx context.Context, env *exec.Env, n *ir.Scan, wid
 	if !n.Exact() {
 		return s.scanPrefiltered(ctx, env, n, width)
 	}
+	if sampled() { // the scan below has no filter to show its key
+		if t, err := s.e.table(ctx, s.t.Catalog(), n.Rel); err == nil {
+			t.accesses.addScan(ctx, env, t, n)
+		}
+	}
 	short := *n
 	short.Attrs, short.Filter = n.Attrs[:width], nil
 	rows, err := s.Scan(ctx, env, &short)

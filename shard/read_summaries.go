@@ -82,7 +82,9 @@ func (s *source) scanPrefiltered(ctx context.Context, env *exec.Env, n *ir.Scan,
 	if err != nil {
 		return nil, false, err
 	}
-	c.prefilter = prefilter
+	if c.prefilter = prefilter; sampled() {
+		t.accesses.addScan(ctx, env, t, n)
+	}
 	return c, true, c.open(ctx, env)
 }
 
