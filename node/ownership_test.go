@@ -44,10 +44,26 @@ var ownedTables = []ownedTable{
 		INSERT INTO t (id, v) SELECT -g, ARRAY[sin(g), cos(g)] FROM generate_series(1, 1200) g; CALL helios.train('t'); DELETE FROM t`, "id"},
 }
 
-// ownershipRules has the seeded bugs that TestOwnedRows must find, each with the table in which it shows soonest.
-var ownershipRules = map[string]ownedTable{
-	"a lock is tested before its row is read": ownedTables[0],
-	"an outdated run locks all its rows":      ownedTables[1],
+// ownedLoad is a run of TestOwnedRows. A narrow one repeats few forms, and so reaches the rare races between them.
+type ownedLoad struct {
+	table        ownedTable
+	owners, rows int // rows of each
+	others       int
+	only         ownedWrite
+}
+
+type ownedWrite uint8
+
+const (
+	anyWrite     ownedWrite = iota
+	reinsertFew             // six rows are deleted, and inserted by ON CONFLICT DO NOTHING
+	incrementAll            // by a plain UPDATE, while others only move rows
+)
+
+// ownershipRules has the seeded bugs that TestOwnedRows must find, each with the load in which it shows soonest.
+var ownershipRules = map[string]ownedLoad{
+	"a lock is tested before its row is read": {table: ownedTables[0], owners: 12, rows: 6, only: reinsertFew},
+	"an outdated run locks all its rows":      {table: ownedTables[1], owners: 1, rows: 150, others: 4, only: incrementAll},
 }
 
 // TestOwnedRows has each of several clients write rows of its own in every way, so that it knows what they must be. Others
@@ -59,18 +75,16 @@ func TestOwnedRows(t *testing.T) {
 		rounds = 500
 	}
 	for i, table := range ownedTables {
-		if i < len(ownershipRules) || sample.Has(t, i, 4) {
-			t.Run(table.name, func(t *testing.T) { writeOwnedRows(t, table, rounds) })
+		if sample.Has(t, i, 3) {
+			t.Run(table.name, func(t *testing.T) { writeOwnedRows(t, ownedLoad{table: table, owners: 3, rows: 40, others: 3}, rounds) })
 		}
+	}
+	for rule, load := range ownershipRules {
+		t.Run(rule, func(t *testing.T) { writeOwnedRows(t, load, rounds) })
 	}
 }
 
-const (
-	owners    = 3
-	ownedRows = 40
-)
-
-func writeOwnedRows(t *testing.T, table ownedTable, rounds int) {
+func writeOwnedRows(t *testing.T, load ownedLoad, rounds int) {
 	p := newPair(t)
 	p.dial = func(ctx context.Context, addr string) (net.Conn, error) {
 		conn, err := dial(ctx, addr)
@@ -80,18 +94,22 @@ func writeOwnedRows(t *testing.T, table ownedTable, rounds int) {
 		return delayedConn{conn}, nil
 	}
 	admin := p.sharded(2)
-	for text := range strings.SplitSeq("CREATE EXTENSION vector;"+table.definition, ";") {
+	for text := range strings.SplitSeq("CREATE EXTENSION vector;"+load.table.definition, ";") {
 		mustExec(t, admin, text)
 	}
-	mustExec(t, admin, fmt.Sprintf("INSERT INTO t (id, owner, lane) SELECT g, g / %d, g FROM generate_series(0, %d) g", ownedRows, owners*ownedRows-1))
+	mustExec(t, admin, fmt.Sprintf("INSERT INTO t (id, owner, lane) SELECT g, g / %d, g FROM generate_series(0, %d) g", load.rows, load.owners*load.rows-1))
 	var writers, others sync.WaitGroup
 	stop := make(chan struct{})
-	for i := range 3 {
-		conn, random := p.connect(p.front.addr), rand.New(rand.NewPCG(sample.Number(t), uint64(100+i)))
-		others.Go(func() { disturb(t, conn, random, stop) })
+	client := func(number int) *owner {
+		random := rand.New(rand.NewPCG(sample.Number(t), uint64(number)))
+		return &owner{t: t, conn: p.connect(p.front.addr), random: random, number: number, load: load}
 	}
-	for i := range owners {
-		o := &owner{t: t, conn: p.connect(p.front.addr), random: rand.New(rand.NewPCG(sample.Number(t), uint64(i))), number: i, table: table}
+	for i := range load.others {
+		o := client(load.owners + i)
+		others.Go(func() { o.disturb(stop) })
+	}
+	for i := range load.owners {
+		o := client(i)
 		writers.Go(func() { o.run(rounds) })
 	}
 	writers.Wait()
@@ -111,52 +129,57 @@ func (c delayedConn) Write(b []byte) (int, error) {
 
 func mayBeRetried(err error) bool { return codeOf(err) == "40001" || codeOf(err) == "40P01" }
 
-// disturb moves, locks and updates rows without changing what their owners know.
-func disturb(t *testing.T, conn *pgx.Conn, random *rand.Rand, stop <-chan struct{}) {
-	for {
-		select {
-		case <-stop:
-			return
-		case <-time.After(time.Millisecond):
-		}
-		rows := fmt.Sprint("id = ", random.IntN(owners*ownedRows))
-		if random.IntN(4) == 0 {
-			rows = fmt.Sprint("owner = ", random.IntN(owners))
-		}
-		const move = "UPDATE t SET lane = lane + 1, v = v * '[-1,-1]' WHERE "
-		text := []string{move, move, move, "UPDATE t SET seen = true WHERE ", "SELECT FROM t WHERE "}[random.IntN(5)] + rows
-		if strings.HasPrefix(text, "SELECT") {
-			text += []string{" FOR UPDATE", " FOR SHARE", " ORDER BY id FOR KEY SHARE"}[random.IntN(3)]
-		}
-		if _, err := conn.Exec(t.Context(), text, pgx.QueryExecModeSimpleProtocol); err != nil && !mayBeRetried(err) {
-			t.Errorf("%s: %v", text, err)
-			return
-		}
-	}
-}
-
 // owner is a client that alone inserts and deletes its rows, and changes their n.
 type owner struct {
 	t      *testing.T
 	conn   *pgx.Conn
 	random *rand.Rand
 	number int
-	table  ownedTable
+	load   ownedLoad
 	rows   map[int]int // n by id
+}
+
+// disturb has a client without rows move, lock and update those of others, without changing what they know. The first
+// such client takes all rows of an owner, and the others one row.
+func (o *owner) disturb(stop <-chan struct{}) {
+	const move = "UPDATE t SET lane = lane + 1, v = v * '[-1,-1]' WHERE %s"
+	statements := []string{
+		move, move, move, move, move, "UPDATE t SET seen = true WHERE %s", "UPDATE t SET seen = false WHERE %s",
+		"SELECT FROM t WHERE %s FOR UPDATE", "SELECT FROM t WHERE %s FOR SHARE", "SELECT FROM t WHERE %s ORDER BY id FOR KEY SHARE",
+	}
+	if o.load.only == incrementAll {
+		statements = statements[:1]
+	}
+	for {
+		select {
+		case <-stop:
+			return
+		case <-time.After(2 * time.Millisecond):
+		}
+		rows := fmt.Sprint("id = ", o.random.IntN(o.load.owners*o.load.rows))
+		if o.number == o.load.owners {
+			rows = fmt.Sprint("owner = ", o.random.IntN(o.load.owners))
+		}
+		text := fmt.Sprintf(statements[o.random.IntN(len(statements))], rows)
+		if _, err := o.conn.Exec(o.t.Context(), text, pgx.QueryExecModeSimpleProtocol); err != nil && !mayBeRetried(err) {
+			o.t.Errorf("%s: %v", text, err)
+			return
+		}
+	}
 }
 
 func (o *owner) run(rounds int) {
 	o.rows = map[int]int{}
-	for i := range ownedRows {
-		o.rows[o.number*ownedRows+i] = 0
+	for i := range o.load.rows {
+		o.rows[o.number*o.load.rows+i] = 0
 	}
 	for range rounds {
 		ids := slices.Sorted(maps.Keys(o.rows))
-		if o.random.IntN(3) == 0 {
+		if o.load.only == anyWrite && o.random.IntN(3) == 0 {
 			o.random.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
 			ids = ids[:1+o.random.IntN(8)]
 		}
-		if o.random.IntN(3) == 0 {
+		if o.load.only == reinsertFew || o.load.only == anyWrite && o.random.IntN(3) == 0 {
 			o.replace(ids)
 		} else {
 			o.increment(ids)
@@ -171,7 +194,7 @@ func (o *owner) run(rounds int) {
 // stands for an array of the ids, and OWNER for the owner's number. The statement follows the one in before at once.
 func (o *owner) exec(ids []int, before string, statements ...string) {
 	array := "ARRAY" + strings.ReplaceAll(fmt.Sprint(ids), " ", ",")
-	names := strings.NewReplacer("IDS", array, "OWNER", fmt.Sprint(o.number), "ARBITER", o.table.arbiter)
+	names := strings.NewReplacer("IDS", array, "OWNER", fmt.Sprint(o.number), "ARBITER", o.load.table.arbiter)
 	texts := []string{names.Replace(statements[o.random.IntN(len(statements))])}
 	if before != "" {
 		texts = slices.Insert(texts, 0, "BEGIN", names.Replace(before), "COMMIT")
@@ -210,10 +233,12 @@ func (o *owner) increment(ids []int) {
 		"WITH changed AS (UPDATE t SET n = n + 1 WHERE id = ANY (IDS) RETURNING id) SELECT id FROM changed",
 		"MERGE INTO t USING unnest(IDS) g ON id = g WHEN MATCHED THEN UPDATE SET n = n + 1",
 	}
-	if o.table.arbiter != "" {
+	if o.load.table.arbiter != "" {
 		statements = append(statements, "INSERT INTO t (id, owner) SELECT unnest(IDS), OWNER ON CONFLICT (ARBITER) DO UPDATE SET n = t.n + 1")
 	}
-	if o.random.IntN(8) == 0 {
+	if o.load.only == incrementAll {
+		statements = []string{"UPDATE t SET n = n + 1"}
+	} else if o.random.IntN(8) == 0 {
 		o.exec(ids, "", "SELECT id FROM t WHERE id = ANY (IDS) FOR UPDATE", "SELECT id FROM t WHERE id = ANY (IDS) ORDER BY id FOR SHARE")
 	}
 	o.exec(ids, "", statements...)
@@ -233,8 +258,11 @@ func (o *owner) replace(ids []int) {
 		insert, insert + " ON CONFLICT DO NOTHING", insert + " ON CONFLICT DO NOTHING", insert + " ON CONFLICT DO NOTHING RETURNING id",
 		"MERGE INTO t USING unnest(IDS) g ON id = g WHEN NOT MATCHED THEN INSERT (id, owner) VALUES (g, OWNER)",
 	}
-	if o.table.arbiter != "" {
+	if o.load.table.arbiter != "" {
 		statements = append(statements, insert+" ON CONFLICT (ARBITER) DO UPDATE SET n = -1")
+	}
+	if o.load.only == reinsertFew {
+		statements = statements[1:2]
 	}
 	o.exec(ids, deletion, statements...)
 	for _, id := range ids {

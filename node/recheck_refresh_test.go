@@ -52,13 +52,17 @@ func TestKeptSnapshotLosesNoWrite(t *testing.T) {
 				CREATE INDEX ON t (state); CREATE INDEX ON t (n, state); CREATE INDEX ON t USING gin (tags);
 				CREATE INDEX ON t USING hnsw (e vector_l2_ops); `+c.prepare)
 			mustExec(t, conn, "INSERT INTO t (id, g) SELECT id, id % 3 FROM generate_series(1, 30) id")
+			rounds := 0
 			waits := outrun(t, p, addr, update, func(n int) (string, string) {
+				rounds++
 				return fmt.Sprintf("INSERT INTO t (id, g) VALUES (%d, %d)", 101+n, 3+n), fmt.Sprint(c.write, " WHERE id = ", 101+n)
 			})
 			if c.ends && waits > rankingWaitsMax(p) {
 				t.Errorf("%s: %d runs have waited", c.write, waits)
 			}
-			wantText(t, conn, "SELECT count(*) FROM t WHERE id > 100 AND NOT ("+c.written+") AND id < 101 + "+fmt.Sprint(waits), "0")
+			// Each wait is for one writer, and one more may have begun. The writers of the other rounds have given up.
+			writers := min(waits+1, hopeless)
+			wantText(t, conn, "SELECT count(*) FROM t WHERE id > 100 AND ("+c.written+") IS NOT TRUE", fmt.Sprint(rounds-writers))
 			wantText(t, conn, "SELECT count(*) FROM t WHERE n = 1 AND id <= 30", "3")
 			wantText(t, conn, "SELECT count(*) FROM t WHERE n <> 1 AND state <> 'off' AND g BETWEEN 3 AND 4", "0")
 			if c.prepare == trigger {

@@ -10,6 +10,9 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
+// hopeless is the number of waits after which outrun takes no further lock.
+const hopeless = 10
+
 // outrun runs a statement beside a writer that always has one of its rows locked, and commits only once the statement
 // waits for it. Before that, it runs the next round's two statements: one that commits, and one that takes the next lock.
 // outrun returns how often the statement has waited, which is at most once in each run.
@@ -21,7 +24,6 @@ func outrun(t *testing.T, p *pair, addr, statement string, round func(n int) (co
 // outrunOn is outrun with the sessions that connect opens.
 func outrunOn(t *testing.T, connect func() *pgx.Conn, statement string, round func(n int) (commits, locks string)) (waits int) {
 	t.Helper()
-	const hopeless = 10
 	bulk, admin, writers := connect(), connect(), [2]*pgx.Conn{connect(), connect()}
 	done := make(chan error, 1)
 	// A router may start another attempt between a round's two statements, which then has the row. The writer cannot wait

@@ -136,8 +136,8 @@ func TestRules(t *testing.T) {
 		t.Run(rule, func(t *testing.T) { findByHistories(t, historyRules[rule]) })
 	} else if _, ok := restoreRules[rule]; ok {
 		t.Run(rule, TestRestoredShardEqualsItsTwin)
-	} else if table, ok := ownershipRules[rule]; ok {
-		t.Run(rule, func(t *testing.T) { writeOwnedRows(t, table, 100_000) })
+	} else if load, ok := ownershipRules[rule]; ok {
+		t.Run(rule, func(t *testing.T) { writeOwnedRows(t, load, 100_000) })
 	}
 	for rule, write := range rules {
 		t.Run(rule, func(t *testing.T) {
