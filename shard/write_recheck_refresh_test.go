@@ -81,7 +81,7 @@ func newOutdatedRun(t *testing.T, budget *txn.Budget, rows string) *outdatedRun 
 func (r *outdatedRun) beginRun(at hlc.Timestamp) *holdingRun {
 	m := &statementContext{}
 	m.Holds = true
-	return r.tx.holdingRunOf(&plan.Query{}, &exec.Env{}, m, at, r.tx.reruns.routed.held)
+	return r.tx.holdingRunOf(&plan.Query{}, &exec.Env{}, m, at, r.tx.reruns.routed.Earlier)
 }
 
 func (r *outdatedRun) refresh(ctx context.Context) (stays bool, err error) {
