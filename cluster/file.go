@@ -27,7 +27,8 @@ type File struct {
 	Features  []string // enabled feature flags; nil for all
 
 	DefaultStrategy string // the default of helios.default_strategy; empty for hash
-	StrictZones     bool   // refuse a row that would be stored outside its zone
+	StrictZones     bool   // refuse a row that would be stored outside its zone, even if no shard has a zone
+	LooseZones      bool   // "strict_zones: false": store it, even if shards have zones
 
 	source source
 }
@@ -157,7 +158,7 @@ func (p *parser) file(root *yaml.Node, f *File) {
 		"tls":       func(n *yaml.Node, key string) { p.tls(n, key, &f.TLS) },
 
 		"default_strategy": func(n *yaml.Node, key string) { f.DefaultStrategy = p.strategy(n, key) },
-		"strict_zones":     func(n *yaml.Node, key string) { f.StrictZones = p.flag(n, key) },
+		"strict_zones":     func(n *yaml.Node, key string) { f.StrictZones = p.flag(n, key); f.LooseZones = !f.StrictZones },
 	}, "cluster")
 	if root.Kind == yaml.MappingNode && find(root, "observers") == nil && find(root, "shards") == nil {
 		p.fail(root.Line, "", "the file lists neither observers nor shards")

@@ -58,6 +58,7 @@ type frontOptions struct {
 	hold        time.Duration // how long a statement waits for a primary (30 s)
 	cells       time.Duration // how often the keeper of cells looks at the tables (cellsEvery)
 	strictZones bool          // router.Options.StrictZones
+	looseZones  bool          // router.Options.LooseZones
 	proxy       bool          // the cluster is one shard, and all its nodes answer reads
 	// addShards starts the pairs of further shards where this process can (the demo); nil
 	// elsewhere: they must have been started.
@@ -211,6 +212,7 @@ func (f *front) open(ctx context.Context) error {
 		Limits: router.Limits{FanoutMax: f.o.limits.MaxFanout, Hold: f.o.hold},
 	}
 	f.group, o.Repairs, o.Heartbeats, o.StrictZones = f.routerGroup(), repair.NewGate(f.o.store), &f.beats, f.o.strictZones
+	o.LooseZones = f.o.looseZones
 	o.Routers, o.Metrics, o.Functions = f.group, sqlmetrics.NewRouter(f.pools), append(append(o.Functions, f.routerRequest(), wallClockFunction(f.o.world)), f.changes.functions()...)
 	f.diagnostics = newDiagnostics(f.o.world)
 	o.Functions = append(o.Functions, routerDiagnostics(f)...)

@@ -147,7 +147,7 @@ func Router(ctx context.Context, o RouterOptions) error {
 	}
 	f, err := startFront(ctx, frontOptions{
 		world: world, id: "router", listen: file.Listen, http: file.HTTP, store: store, observers: file.Observers,
-		secret: secret, first: first, limits: file.Limits, strictZones: file.StrictZones, door: o.door(file),
+		secret: secret, first: first, limits: file.Limits, strictZones: file.StrictZones, looseZones: file.LooseZones, door: o.door(file),
 	})
 	answered()
 	if err != nil {

@@ -12,6 +12,9 @@ func TestZonesOfNewShards(t *testing.T) {
 	p := newPair(t)
 	p.start("s1a", first)
 	conn := p.route()
+	mustExec(t, conn, `CREATE TABLE t (id int, country text, PRIMARY KEY (id, country))
+		WITH (helios.strategy = 'geo', helios.zone_column = 'country', helios.zones = 'eu = de; us = us')`)
+	mustExec(t, conn, "INSERT INTO t SELECT g, CASE WHEN g % 10 = 0 THEN 'us' ELSE 'de' END FROM generate_series(1, 1000) g")
 	_, err := consensus.ClusterMap(p.store.Client("test")).Edit(t.Context(), func(m *cluster.Map) (*cluster.Map, error) {
 		s, _ := m.Shard(1)
 		s.Zone = "eu"
@@ -20,9 +23,8 @@ func TestZonesOfNewShards(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	mustExec(t, conn, `CREATE TABLE t (id int, country text, PRIMARY KEY (id, country))
-		WITH (helios.strategy = 'geo', helios.zone_column = 'country', helios.zones = 'eu = de; us = us')`)
-	mustExec(t, conn, "INSERT INTO t SELECT g, CASE WHEN g % 10 = 0 THEN 'us' ELSE 'de' END FROM generate_series(1, 1000) g")
+	awaitText(t, conn, "SELECT zone FROM helios.shards", "eu")
+	wantCode(t, conn, "INSERT INTO t VALUES (0, 'us')", "23514")
 	p.start("s2a", first, func(o *memberOptions) { o.shard, o.zone = 2, "us" })
 
 	moves, err := p.front.procedures().Plan(t.Context(), 2)

@@ -38,8 +38,8 @@ type digestedKey struct {
 // digestsKept bounds residency.keys. It exceeds the keys that one round trip writes.
 var digestsKept = threshold.Of("router.digestsKept", 1<<14, 64, 256)
 
-// checkZone checks that a row's unit is on a shard in the row's zone. If not, it fails under
-// Options.StrictZones, and otherwise warns once for each statement.
+// checkZone checks that a row's unit is on a shard in the row's zone. If not, it fails or warns once for
+// each statement: see Options.StrictZones.
 func checkZone(s *statement, rel *catalog.Relation, u placement.Unit, owner cluster.ShardID) error {
 	zone := rel.Placement.Zones[placement.ZoneOf(u.N)].Name
 	if shard, _ := s.m.Shard(owner); shard.Zone == zone || keepsZones(s.t.Catalog(), rel) {
@@ -49,7 +49,8 @@ func checkZone(s *statement, rel *catalog.Relation, u placement.Unit, owner clus
 	if slices.ContainsFunc(s.m.Shards, func(x cluster.Shard) bool { return x.Zone == zone }) {
 		hint = "Run helios reshard, which moves the zone's rows to its shards."
 	}
-	if s.r.o.StrictZones {
+	zoned := slices.ContainsFunc(s.m.Shards, func(x cluster.Shard) bool { return x.Zone != "" })
+	if s.r.o.StrictZones || zoned && !s.r.o.LooseZones {
 		return types.Errorf("23514", "a row of table %q belongs to zone %q, and would be stored outside it", rel.Name, zone).WithHint("%s", hint)
 	}
 	s.zones.mu.Lock()

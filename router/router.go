@@ -127,8 +127,9 @@ type Options struct {
 
 	// Heartbeats reports the shards that have stopped responding. It may be nil.
 	Heartbeats *liveness.Heartbeats
-	// StrictZones refuses a row that would be stored outside its zone. Otherwise the client gets a warning.
-	StrictZones bool
+	// StrictZones refuses a row that would be stored outside its zone, and LooseZones stores it with a warning.
+	// With neither, it is refused if any shard has a zone.
+	StrictZones, LooseZones bool
 
 	// Metrics counts searches and distributed commits, both two-phase and parallel. It may be nil.
 	Metrics *sqlmetrics.Router
