@@ -175,6 +175,7 @@ var layers = map[string]layer{
 	}},
 	"change": {6, []string{"internal/changes/history", "internal/shard/tablecodec", "hlc", "internal/sql/catalog", "types"}},
 	"internal/changes/feed": {7, []string{
+		"internal/net/conninfo",
 		"internal/changes/history", "internal/shard/tablecodec", "hlc", "session", "internal/sql", "internal/sql/builtin", "internal/sql/catalog", "internal/sql/exec", "types",
 	}},
 	"shard": {7, []string{
@@ -201,6 +202,7 @@ var layers = map[string]layer{
 	}},
 
 	"internal/changes/walsender": {8, []string{
+		"internal/sql/pgcatalog",
 		"internal/base/retry",
 		"internal/changes/feed", "internal/changes/history", "internal/cluster/protocol", "internal/shard/tablecodec", "hlc", "pgwire", "session", "internal/sql", "internal/sql/catalog", "internal/sql/exec", "internal/sql/plan", "internal/sql/binder", "types",
 	}},
@@ -222,7 +224,7 @@ var layers = map[string]layer{
 	"internal/changes/dbcopy":     {6, []string{"internal/changes/pgclient", "internal/base/retry", "internal/sql/catalogcopy", "internal/sql", "internal/sql/catalog", "types"}},
 	"internal/changes/pgclient":   {3, []string{"internal/base/retry", "internal/sql", "internal/sql/catalog"}},
 	"internal/changes/tablediff":  {4, []string{"internal/changes/pgclient", "internal/sql"}},
-	"internal/changes/schemacopy": {4, []string{"internal/net/conninfo", "internal/changes/history", "internal/changes/pgclient", "internal/sql/portable", "internal/sql", "internal/sql/catalog"}},
+	"internal/changes/schemacopy": {4, []string{"internal/net/conninfo", "internal/changes/history", "internal/changes/pgclient", "internal/sql/portable", "internal/sql", "internal/sql/catalog", "types"}},
 	"internal/changes/applier":    {5, []string{"internal/base/retry", "internal/changes/history", "internal/changes/pgclient", "internal/changes/schemacopy", "internal/changes/tablediff", "internal/sql", "internal/sql/exec", "types"}},
 	"logical":                     {6, []string{"internal/changes/applier", "internal/changes/pgclient", "internal/changes/schemacopy", "internal/sql"}},
 
@@ -243,17 +245,20 @@ var layers = map[string]layer{
 	"conflict": {1, []string{"hlc", "types"}},
 	"region":   {2, []string{"conflict"}},
 	"internal/changes/rowsync": {7, []string{
+		"internal/sql/pgcatalog",
 		"conflict", "internal/changes/history", "internal/shard/tablecodec", "session", "internal/sql", "internal/sql/catalog", "internal/sql/ddl", "internal/sql/exec", "internal/sql/plan", "internal/sql/ir", "types",
 	}},
 	"internal/changes/branch": {8, []string{
 		"conflict", "hlc", "internal/sql/catalogcopy", "internal/changes/feed", "internal/changes/history", "internal/changes/rowsync", "session", "internal/sql", "internal/sql/builtin", "internal/sql/catalog", "types",
 	}},
 	"internal/changes/regionsync": {8, []string{
+		"internal/changes/schemacopy",
 		"internal/changes/tablediff", "internal/base/retry",
 		"internal/net/auth", "conflict", "hlc", "internal/sql/catalogcopy", "internal/changes/feed", "internal/changes/history", "internal/changes/rowsync", "session", "internal/sql", "internal/sql/catalog", "internal/sql/ddl", "types",
 	}},
 	"internal/changes/branchpush": {9, []string{
 		"internal/changes/applier", "internal/cluster/feature", "internal/changes/history", "internal/changes/pgclient", "internal/changes/schemacopy", "logical", "internal/sql",
+		"internal/changes/tablediff",
 	}},
 
 	"cmd/helios":              {10, below},

@@ -87,5 +87,6 @@ func TestConnectorGetsNoRewrite(t *testing.T) {
 	wantText(t, conn, fmt.Sprintf(kinds, "messages"), "Ifalse")
 	wantText(t, conn, fmt.Sprintf(kinds, "helios_definitions"), "TIIItrue")
 	mustExec(t, conn, "SET search_path = pg_catalog; SET row_security = off; SET check_function_bodies = off")
-	wantText(t, conn, fmt.Sprintf(kinds, "messages"), "TIIItrue")
+	mustExec(t, conn, "SELECT pg_logical_emit_message(true, 'outbox', '')")
+	wantText(t, conn, fmt.Sprintf(kinds, "messages"), "Itrue")
 }

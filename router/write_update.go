@@ -71,6 +71,7 @@ type changeBatch struct {
 	sure    bool // every change will find its row, or fail
 	singly  bool // each change needs its own statement
 	whole   bool // the changes are all that an autocommit statement does
+	numbers keyChanges
 }
 
 // newChangeBatch returns the batch for some changes, with the old and new places of their rows computed.
@@ -99,6 +100,9 @@ func (c *changeBatch) apply(ctx context.Context) ([]bool, error) {
 	s, rel, w := c.s, c.t.rel, c.s.newLockingBatch()
 	joint, moves := s.steps.nextJoint(), slices.Contains(c.moves, true)
 	w.joint, w.moves = joint, moves
+	if c.numbers = numberKeyChanges(c); c.numbers != nil {
+		c.singly = true
+	}
 	c.addOld(w)
 	if c.sure { // the dependent writes need not wait for the reply
 		w.nextStep(nil)
@@ -187,6 +191,7 @@ func (c *changeBatch) addRow(w *writeBatch, id cluster.ShardID, i int) {
 		}
 	}
 	w.add(id, st, c.cellsOf(i), done)
+	c.numbers.numberLast(w, id, i)
 }
 
 func (c *changeBatch) deletion(row types.Row) remote.Statement {
@@ -216,6 +221,7 @@ func (c *changeBatch) updating(x exec.Change) remote.Statement {
 // replicas. It adds these requests to w, and runs w.
 func (c *changeBatch) finishChanges(ctx context.Context, w *writeBatch) error {
 	var fresh []placed
+	var moved []int // the change of each
 	relocated, kept := make([]changeBatch, len(c.keys)), make([]bool, len(c.keys))
 	for n, k := range c.keys {
 		kept[n] = k.survives(c.set)
@@ -226,7 +232,7 @@ func (c *changeBatch) finishChanges(ctx context.Context, w *writeBatch) error {
 		}
 		if c.moves[i] {
 			if c.changes[i].Slot = int32(c.fresh[i].unit.N); !c.carried {
-				fresh = append(fresh, c.fresh[i])
+				fresh, moved = append(fresh, c.fresh[i]), append(moved, i)
 			}
 		}
 		for n, k := range c.keys {
@@ -241,7 +247,7 @@ func (c *changeBatch) finishChanges(ctx context.Context, w *writeBatch) error {
 	for n := range relocated {
 		relocated[n].addOld(w)
 	}
-	c.s.addInserts(w, c.t.rel, fresh, true)
+	c.numbers.numberInserts(w, moved, func() { c.s.addInserts(w, c.t.rel, fresh, true) })
 	if err := c.dropReplicas(ctx, w); err != nil {
 		return err
 	}

@@ -41,12 +41,12 @@ type receiver struct {
 	running sync.WaitGroup
 }
 
-func (a *Applier) receive(ctx context.Context, state *State, messages bool) (*receiver, error) {
+func (a *Applier) receive(ctx context.Context, state *State, definitions bool) (*receiver, error) {
 	conn, err := coalescing(a.Source).Replicate(ctx)
 	if err != nil {
 		return nil, err
 	}
-	options := a.pluginOptions(conn, messages)
+	options := a.pluginOptions(conn, definitions)
 	err = pglogrepl.StartReplication(ctx, conn, pgx.Identifier{a.Slot}.Sanitize(), state.LSN, pglogrepl.StartReplicationOptions{PluginArgs: options})
 	if err != nil {
 		pgclient.Disconnect(conn)
@@ -67,12 +67,12 @@ func (a *Applier) receive(ctx context.Context, state *State, messages bool) (*re
 
 // pluginOptions returns the options of pgoutput. Like PostgreSQL, it leaves out binary values and
 // streaming if the source is older than version 14.
-func (a *Applier) pluginOptions(conn *pgconn.PgConn, messages bool) []string {
+func (a *Applier) pluginOptions(conn *pgconn.PgConn, definitions bool) []string {
 	major := pgclient.Major(conn)
 	// The replication grammar has no E'' strings.
 	options := []string{"publication_names '" + strings.ReplaceAll(pgclient.List(a.Publications), "'", "''") + "'"}
-	if messages {
-		options = append(options, "messages 'true'")
+	if definitions {
+		options = append(options, "helios_definitions 'true'")
 	}
 	if a.Binary != nil && major >= 14 {
 		options = append(options, "binary 'true'")

@@ -72,7 +72,7 @@ const (
 )
 
 // read takes the items at the commit's timestamp from m.
-func (c *Commit) read(ctx context.Context, m *merger, o Options) error {
+func (c *Commit) read(ctx context.Context, source history.Source, m *merger, o Options) error {
 	var emptied, truncated []types.OID
 	for it, ok := m.current(); ok && it.Time() == c.Time && it.Kind() <= history.KindCatalog; it, ok = m.current() {
 		if it.Kind() == history.KindCatalog {
@@ -107,12 +107,14 @@ func (c *Commit) read(ctx context.Context, m *merger, o Options) error {
 	})
 	c.Rewritten = slices.DeleteFunc(slices.Clone(c.Truncated), func(oid types.OID) bool { return slices.Contains(truncated, oid) })
 	c.ordered = o.Ordered && !(o.Replays && len(c.Definitions) > 0)
-	return c.readRows(ctx, m, o)
+	return c.readRows(ctx, source, m, o)
 }
 
 // readRows spools the commit's rows and messages. A row's events follow its versions.
-func (c *Commit) readRows(ctx context.Context, m *merger, o Options) error {
+func (c *Commit) readRows(ctx context.Context, source history.Source, m *merger, o Options) error {
 	converted := slices.Clone(c.Rewritten)
+	join, joins := rewriteJoin{commit: c, source: source}, o.Ordered && !o.Replays
+	defer join.close()
 	for it, ok := m.current(); ok && it.Time() == c.Time; it, ok = m.current() {
 		e, isEvent := it.Event()
 		if isEvent && e.Op == history.EventMessage {
@@ -132,14 +134,21 @@ func (c *Commit) readRows(ctx context.Context, m *merger, o Options) error {
 			return err
 		}
 		ordered, err := c.readEvents(ctx, m, net)
-		if err == nil && changed && !ordered {
+		switch {
+		case err != nil, !changed, ordered:
+		case joins && slices.Contains(converted, net.Table.Rel.OID):
+			err = join.addNew(net)
+		default:
 			err = c.add(net)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return nil
+	if !joins {
+		return nil
+	}
+	return join.finish(ctx, converted)
 }
 
 // readVersions takes one row's net change from m. A row that changed its unit comes as two adjacent items; changed is

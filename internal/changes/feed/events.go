@@ -96,6 +96,7 @@ func (c *Commit) eachOrdered(ctx context.Context, maySplit func(*catalog.Relatio
 		return err
 	}
 	step := jointUpdates{Commit: Commit{Catalog: c.Catalog, tables: c.tables, memory: c.memory}, maySplit: maySplit, emit: f}
+	keys := keyChanges{emit: step.take}
 	defer func() {
 		step.close()
 		err = errors.Join(err, rows.Close())
@@ -103,15 +104,48 @@ func (c *Commit) eachOrdered(ctx context.Context, maySplit func(*catalog.Relatio
 	for {
 		batch, err := rows.Next(ctx)
 		if err == io.EOF {
+			if err := keys.flush(ctx); err != nil {
+				return err
+			}
 			return step.flush(ctx)
 		}
 		for i := 0; i < len(batch) && err == nil; i++ {
-			err = step.take(ctx, history.DecodeOrder(batch[i][spooledOrder].AsBytes()), c.changeOf(batch[i], Op(batch[i][spooledOp].AsInt())))
+			err = keys.take(ctx, history.DecodeOrder(batch[i][spooledOrder].AsBytes()), c.changeOf(batch[i], Op(batch[i][spooledOp].AsInt())))
 		}
 		if err != nil {
 			return err
 		}
 	}
+}
+
+// keyChanges passes changes on, but rejoins the delete and the insert as which a shard stores an update of a primary key.
+type keyChanges struct {
+	emit    func(context.Context, history.Order, Change) error
+	deleted Change // held back if its Op is set
+	order   history.Order
+}
+
+func (k *keyChanges) take(ctx context.Context, o history.Order, ch Change) error {
+	if k.deleted.Op == Delete && ch.Op == Insert && ch.Table == k.deleted.Table && k.order.SameRow(o) {
+		ch.Op, ch.Old, k.deleted = Update, k.deleted.Old, Change{}
+	}
+	if err := k.flush(ctx); err != nil {
+		return err
+	}
+	if ch.Op != Delete {
+		return k.emit(ctx, o, ch)
+	}
+	ch.Key, ch.Old = bytes.Clone(ch.Key), bytes.Clone(ch.Old) // they outlive their batch
+	k.deleted, k.order = ch, o
+	return nil
+}
+
+func (k *keyChanges) flush(ctx context.Context) error {
+	held := k.deleted
+	if k.deleted = (Change{}); held.Op == 0 {
+		return nil
+	}
+	return k.emit(ctx, k.order, held)
 }
 
 // jointUpdates passes changes on, but holds back the updates of a joint step until it has them all.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/changes/history"
+	"github.com/heliosdb/helios/internal/net/conninfo"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/session"
@@ -105,10 +106,10 @@ func (d declarer) set(name string, columns []builtin.Column, eval func(c call, e
 
 // SetFunction declares another set-returning function of schema helios that only superusers may call.
 func SetFunction(name string, args []types.OID, columns []builtin.Column,
-	eval func(ctx context.Context, info *session.Info, args []types.Value, emit func(...types.Value) error) error,
+	eval func(ctx context.Context, info *session.Info, args []types.Value, emit func(...types.Value) error) error, defaults ...types.Value,
 ) *builtin.Func {
 	d := declarer{pins: func() *Pins { return nil }}
-	return d.set(name, columns, func(c call, emit func(...types.Value) error) error { return eval(c.ctx, c.Info, c.args, emit) }, args)
+	return d.set(name, columns, func(c call, emit func(...types.Value) error) error { return eval(c.ctx, c.Info, c.args, emit) }, args, defaults...)
 }
 
 // CheckCaller refuses to create or drop a pin in a transaction that holds the catalog lock, for
@@ -202,7 +203,7 @@ func emitCommit(ctx context.Context, c *Commit, emit func(...types.Value) error)
 		return err
 	}
 	for _, r := range c.CatalogRows {
-		err = row("catalog", 0, r.Key, nil, catalog.WithoutSubscriptions(r.Key, r.Value), null)
+		err = row("catalog", 0, r.Key, nil, withoutPasswords(r), null)
 	}
 	for _, d := range c.Definitions {
 		err = row("ddl", 0, nil, nil, nil, types.Text(string(history.Encode(d))))
@@ -235,7 +236,7 @@ func pinCatalog(c call, emit func(...types.Value) error) error {
 	rows, err := cat.Rows()
 	for _, r := range rows {
 		if err == nil && r.Key[0] != catalog.StatisticsKey {
-			err = emit(types.Bytes(r.Key), types.Bytes(catalog.WithoutSubscriptions(r.Key, r.Value)))
+			err = emit(types.Bytes(r.Key), types.Bytes(withoutPasswords(r)))
 		}
 	}
 	return err
@@ -266,4 +267,9 @@ func sequencePositions(c call, emit func(...types.Value) error) error {
 		}
 	}
 	return err
+}
+
+// withoutPasswords returns the value of a catalog row for backups and other readers outside the cluster.
+func withoutPasswords(r catalog.Change) []byte {
+	return catalog.Redacted(r.Key, r.Value, conninfo.WithoutPassword)
 }

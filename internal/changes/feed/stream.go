@@ -33,7 +33,8 @@ type Options struct {
 	Sequences bool        // report the marks of sequences
 	Memory    exec.Memory // bounds one commit in memory; the rest of it goes to files
 
-	// Ordered gives each change of a published table in the order of the statements, and messages.
+	// Ordered gives each change of a published table in the order of the statements, and messages. A change of a
+	// primary key is then an update. Unless Replays is set, so is a write of a row that the commit also rewrites.
 	Ordered bool
 	// Replays makes an exception for commits with definitions. The reader runs those before the rows, and a row that
 	// the transaction has replaced since may violate them.
@@ -110,7 +111,7 @@ func (s *Stream) readWindow(ctx context.Context, until hlc.Timestamp, emit func(
 // returns the other marks.
 func (s *Stream) deliver(ctx context.Context, c *Commit, m *merger, marks []Mark, emit func(*Commit) error) (later []Mark, err error) {
 	defer c.close()
-	if err := c.read(ctx, m, s.o); err != nil {
+	if err := c.read(ctx, s.source, m, s.o); err != nil {
 		return nil, err
 	}
 	for _, mark := range marks {

@@ -56,6 +56,14 @@ func (o Order) Joint(with Order) bool {
 	return o.Call == 0 && with.Call == 0 && o.Tx == with.Tx && o.Step == with.Step
 }
 
+// SameRow reports whether a delete at o and an insert at next are the halves of one update. A batch of deletes inserts
+// nothing, so it is enough that they are neighbours in one call, or have one row's positions in a joint step.
+func (o Order) SameRow(next Order) bool {
+	numbered := o.Position >= JointRows && (o.Position-JointRows)%2 == 0
+	o.Position++
+	return o == next && (o.Call != 0 || numbered)
+}
+
 // What an event says has happened. It is the first byte of the event's value. After EventUpdate or EventDelete
 // follows the stored row that it replaced, if the transaction itself had written that.
 const (

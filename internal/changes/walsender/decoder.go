@@ -27,18 +27,7 @@ type output struct {
 	database types.OID
 	newest   *catalog.Catalog
 	settings *types.Settings
-	// ownApplier says that the client is an applier of Helios, which asks for definitions by the option "messages".
-	ownApplier bool
-}
-
-// isOwnApplier recognizes the appliers of all releases by the settings with which pgclient connects. They cannot
-// name themselves by an option, because an older source refuses any that it does not know.
-func isOwnApplier(info *session.Info) bool {
-	has := func(name, value string) bool {
-		got, _ := info.Setting(name)
-		return got == value
-	}
-	return has("search_path", "pg_catalog") && has("row_security", "off") && has("check_function_bodies", "off")
+	slot     string
 }
 
 var plugins = map[string]func(output, []option) (plugin, error){
@@ -59,7 +48,7 @@ type decoder struct {
 func (s *Server) newDecoder(c session.Caller, slot history.Pin, after hlc.Timestamp, options []option, send func(uint64, hlc.Timestamp, []byte) error) (d *decoder, err error) {
 	d = &decoder{after: after}
 	d.positions.mu.last, d.settings = slot.Rows, *c.Settings
-	out := output{send, &d.positions, slot.Database, s.pins.Catalog().In(slot.Database), &d.settings, isOwnApplier(c.Info)}
+	out := output{send, &d.positions, slot.Database, s.pins.Catalog().In(slot.Database), &d.settings, slot.Name}
 	if d.plugin, err = plugins[slot.Plugin](out, options); err != nil {
 		return nil, err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/heliosdb/helios/internal/changes/feed"
 	"github.com/heliosdb/helios/internal/changes/history"
 	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/pgcatalog"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -27,6 +28,7 @@ type pgoutput struct {
 	messages     bool // the client wants those of pg_logical_emit_message
 
 	cat    *catalog.Catalog // for which tables were worked out
+	names  *pgcatalog.References
 	tables map[types.OID]*publishedTable
 	// described has the table whose columns the subscriber has last got for an OID. The partitions that
 	// are sent as one table can differ in their order.
@@ -52,11 +54,9 @@ func newPgoutput(out output, options []option) (plugin, error) {
 		case "binary":
 			p.binary, err = o.boolean()
 		case "messages":
-			on, err = o.boolean()
-			p.definitions, p.messages = p.definitions || on && out.ownApplier, on && !out.ownApplier
+			p.messages, err = o.boolean()
 		case "helios_definitions":
-			on, err = o.boolean()
-			p.definitions = p.definitions || on
+			p.definitions, err = o.boolean()
 		case "streaming": // permits sending transactions in progress, and does not require it
 			_, err = o.boolean()
 		case "two_phase":
@@ -74,11 +74,21 @@ func newPgoutput(out output, options []option) (plugin, error) {
 		return nil, types.Errorf("22023", "pgoutput needs the options proto_version and publication_names")
 	}
 	for _, name := range p.publications {
-		if _, ok := out.newest.Publication(name); !ok {
+		publication, ok := out.newest.Publication(name)
+		if !ok {
 			return nil, types.Errorf("42704", "publication %q does not exist", name)
+		}
+		if p.messages && isPipeline(out.slot, publication) {
+			p.definitions = true
 		}
 	}
 	return p, nil
+}
+
+// isPipeline reports whether a slot and a publication are the pair that a pipeline creates. A pipeline of release 0.6.0
+// asks for definitions by the option "messages", and would take any role's message for one.
+func isPipeline(slot string, p catalog.Publication) bool {
+	return p.Name == slot && strings.HasPrefix(slot, "helios_") && p.Follow != ""
 }
 
 // splitNames parses a list of identifiers with commas between them.
@@ -112,6 +122,7 @@ func (p *pgoutput) replays() bool { return p.definitions }
 func (p *pgoutput) commit(ctx context.Context, c *feed.Commit) error {
 	if cat := c.Catalog.In(p.database); p.cat == nil || len(c.CatalogRows) > 0 || cat.Version() != p.cat.Version() {
 		p.cat, p.tables, p.described = cat, map[types.OID]*publishedTable{}, map[types.OID]*publishedTable{}
+		p.names = pgcatalog.NewReferences(cat)
 	}
 	p.open = false
 	if err := p.sendMessages(c); err != nil {
@@ -251,10 +262,13 @@ func (p *pgoutput) marksOf(c *feed.Commit) []feed.Mark {
 }
 
 // replacedTables returns the backfilled tables that are sent as a truncation and inserts, with the
-// ancestors as which they are published. A subscriber finds their rows by all old values, and would find
-// none if it has computed the new columns itself. A publication that omits an operation keeps its
+// ancestors as which they are published. Only a client that replays definitions gets that, to save
+// it a scan for each row; the table of any other may hold rows from elsewhere. A publication that omits an operation keeps its
 // updates, because its subscriber may hold rows that the table lacks.
 func (p *pgoutput) replacedTables(ctx context.Context, c *feed.Commit) (oids []types.OID, _ error) {
+	if !p.definitions {
+		return nil, nil
+	}
 	incomplete := func(rel *catalog.Relation) bool {
 		return !rel.Partitioned() && (!slices.Contains(c.Backfilled, rel.OID) || slices.Contains(c.Truncated, rel.OID))
 	}
@@ -386,7 +400,7 @@ func (p *pgoutput) appendTuple(b []byte, t *publishedTable, row types.Row) []byt
 		case p.binary:
 			b = types.AppendBinary(append(b, 'b', 0, 0, 0, 0), col.Type, v)
 		default:
-			b = types.AppendText(append(b, 't', 0, 0, 0, 0), col.Type, v, p.settings)
+			b = p.names.AppendText(append(b, 't', 0, 0, 0, 0), col.Type, v, p.settings)
 		}
 		binary.BigEndian.PutUint32(b[at+1:], uint32(len(b)-at-5))
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/heliosdb/helios/internal/changes/feed"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/pgcatalog"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -17,8 +18,9 @@ type testDecoding struct {
 	output
 	xids, timestamps, skipEmpty bool
 
-	open bool // BEGIN was sent for the current commit
-	buf  []byte
+	open  bool // BEGIN was sent for the current commit
+	names *pgcatalog.References
+	buf   []byte
 }
 
 func newTestDecoding(out output, options []option) (plugin, error) {
@@ -43,7 +45,7 @@ func newTestDecoding(out output, options []option) (plugin, error) {
 func (p *testDecoding) replays() bool { return false }
 
 func (p *testDecoding) commit(ctx context.Context, c *feed.Commit) error {
-	p.open = false
+	p.open, p.names = false, pgcatalog.NewReferences(c.Catalog.In(p.database))
 	if len(c.Definitions) > 0 && !p.skipEmpty { // PostgreSQL shows DDL as an empty transaction
 		if err := p.begin(c); err != nil {
 			return err
@@ -139,7 +141,7 @@ func (p *testDecoding) appendValue(b []byte, c *catalog.Column, row types.Row) [
 	if v.IsNull() {
 		return append(b, "null"...)
 	}
-	text := string(types.AppendText(nil, c.Type, v, p.settings))
+	text := string(p.names.AppendText(nil, c.Type, v, p.settings))
 	switch c.Type.OID {
 	case types.Int2OID, types.Int4OID, types.Int8OID, types.OIDOID, types.Float4OID, types.Float8OID, types.NumericOID:
 		return append(b, text...)

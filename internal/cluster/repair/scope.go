@@ -76,7 +76,7 @@ func (r *Repairer) Scope(ctx context.Context, q RestoreRequest) (RestoreScope, e
 	rows, err := cat.Rows()
 	rows = slices.DeleteFunc(rows, func(row catalog.Change) bool { return row.Key[0] == catalog.StatisticsKey })
 	for i, row := range rows {
-		rows[i].Value = catalog.WithoutSubscriptions(row.Key, row.Value)
+		rows[i].Value = catalog.Redacted(row.Key, row.Value, func(string) string { return "" })
 	}
 	scope.Catalog = &catalog.Stored{Version: cat.Version(), Rows: rows}
 	return scope, err

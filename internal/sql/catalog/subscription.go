@@ -38,14 +38,16 @@ func (c *Catalog) Subscription(name string) (Subscription, bool) {
 	return Subscription{}, false
 }
 
-// WithoutSubscriptions returns the value of a catalog row for backups and other readers outside the
-// cluster, which must not get the passwords of subscriptions.
-func WithoutSubscriptions(key, value []byte) []byte {
+// Redacted returns the value of a catalog row for backups and other readers outside the cluster, which
+// must not get the passwords of subscriptions. redact removes the password from a connection string.
+func Redacted(key, value []byte, redact func(conninfo string) string) []byte {
 	var r row
 	if key[0] != databaseRow || json.Unmarshal(value, &r) != nil || r.Database == nil || r.Database.Subscriptions == nil {
 		return value
 	}
-	r.Database.Subscriptions = nil
+	for i, s := range r.Database.Subscriptions {
+		r.Database.Subscriptions[i].Conninfo = redact(s.Conninfo)
+	}
 	value, _ = json.Marshal(r) // it came from JSON
 	return value
 }
