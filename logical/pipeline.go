@@ -36,6 +36,9 @@ type Pipeline struct {
 	// Overwrite allows destination tables that have rows. The first copy makes them equal to the
 	// source's, and sends only the rows that differ.
 	Overwrite bool
+	// TrustSourceRoles permits definitions through which code of the source's ordinary roles runs as the
+	// destination's superuser, such as a check that calls their function. Otherwise those stop the pipeline.
+	TrustSourceRoles bool
 	// Skip is the LSN of a source transaction to leave out, as an error has named it.
 	Skip string
 	// Notice, if set, is told of progress and of errors that are retried. Calls do not overlap.
@@ -116,7 +119,7 @@ func (p Pipeline) Start(ctx context.Context) (*Running, error) {
 	}
 	a := &applier.Applier{
 		Source: l.source, Destination: l.destination, Name: l.store.Name, Slot: slot, Publications: []string{slot},
-		FollowSchema: true, Overwrite: p.Overwrite, Skip: skip, Snapshot: snapshot, Notice: l.Notice,
+		FollowSchema: true, TrustRoles: p.TrustSourceRoles, Overwrite: p.Overwrite, Skip: skip, Snapshot: snapshot, Notice: l.Notice,
 		Health: p.Health, SkipAdvice: "--skip %s", RestartAdvice: restartAdvice,
 	}
 	ctx, cancel := context.WithCancel(ctx)

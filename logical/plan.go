@@ -15,6 +15,7 @@ import (
 // plan is a pipeline's filter and mapping, checked against both databases.
 type plan struct {
 	*link
+	major    int // the source's version of PostgreSQL
 	rules    schemacopy.Rules
 	tables   []*pgclient.Table // of the source
 	existing []pgclient.Name   // those that the destination has
@@ -22,7 +23,7 @@ type plan struct {
 
 // plan changes nothing on either side.
 func (l *link) plan(ctx context.Context) (p *plan, err error) {
-	p = &plan{link: l}
+	p = &plan{link: l, major: pgclient.Major(l.from.PgConn())}
 	p.rules.Tables, err = l.Tables.resolve()
 	names := p.rules.Tables
 	if err == nil && names == nil {
@@ -72,6 +73,9 @@ func (p *plan) checkTarget(ctx context.Context, t *pgclient.Table) error {
 			return fmt.Errorf("table %s of the destination has no column %s", t, sql.QuoteIdent(name))
 		}
 	}
+	if err := schemacopy.CheckRowSecurity(ctx, p.from, p.to, t.Name); err != nil {
+		return err
+	}
 	filled, err := p.to.HasRows(ctx, t.Name)
 	if filled && !p.Overwrite {
 		return fmt.Errorf("table %s: %w", t, ErrNotEmpty)
@@ -84,7 +88,11 @@ func (p *plan) schema(ctx context.Context, snapshot string) ([]schemacopy.Statem
 	if len(p.existing) == len(p.tables) && p.tables != nil {
 		return nil, nil
 	}
-	return p.rules.Dump(ctx, p.source, snapshot, p.existing, p.to.Helios)
+	trust, err := schemacopy.ReadTrust(ctx, p.source, p.TrustSourceRoles)
+	if err != nil {
+		return nil, fmt.Errorf("source: %w", err)
+	}
+	return p.rules.Dump(ctx, p.source, trust, snapshot, p.existing, p.to.Helios)
 }
 
 func (p *plan) names() (names []pgclient.Name) {
@@ -97,10 +105,23 @@ func (p *plan) names() (names []pgclient.Name) {
 // publication returns the statement that publishes the tables. It refuses tables whose UPDATE and
 // DELETE would then fail at the source.
 func (p *plan) publication(name string) (string, error) {
+	var generated string
+	if !p.from.Helios {
+		var err error
+		if generated, err = pgclient.GeneratedOption(p.major, p.tables...); err != nil {
+			return "", err
+		}
+	}
 	var members []string
 	for _, t := range p.tables {
-		columns, _ := p.rules.Map(t.Name, t.Stored())
-		switch partial := len(columns) < len(t.Stored()); {
+		sent := t.Stored()
+		for _, c := range t.Columns { // an excluded one must not be sent under the option
+			if generated != "" && c.Generated && (slices.Contains(t.Identity, c.Name) || p.rules.Column(t.Name, c.Name) == "") {
+				sent = append(sent, c.Name)
+			}
+		}
+		columns, _ := p.rules.Map(t.Name, sent)
+		switch partial := len(columns) < len(sent); {
 		case t.Unlogged:
 			return "", fmt.Errorf("table %s is unlogged, so the source does not publish its changes", t)
 		case len(t.Identity) == 0 && !t.FullIdentity:
@@ -118,6 +139,8 @@ func (p *plan) publication(name string) (string, error) {
 		text += " FOR TABLE " + strings.Join(members, ", ")
 	}
 	switch {
+	case generated != "":
+		return text + " WITH (publish_via_partition_root, " + generated + ")", nil
 	case !p.from.Helios:
 		return text + " WITH (publish_via_partition_root)", nil
 	case p.rules.Tables == nil:

@@ -29,6 +29,7 @@ func testDiffIsExact(t *testing.T, p *pair, addr string) {
 		{"converted key", convertKey, "", "", "", "(1,1,a) (2,2,a)"},
 		{"update under a converted key", convertKey + update, "", "0A000", "", ""},
 		{"deletion under a converted key", convertKey + remove, "", "0A000", "", ""},
+		{"update under exchanged keys", "ALTER TABLE t ALTER id TYPE int USING 3 - id;" + update, "", "0A000", "", ""},
 		{"update under another key", "ALTER TABLE t DROP CONSTRAINT t_pkey, ADD PRIMARY KEY (n, id);" + update, "", "0A000", "", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -254,6 +255,18 @@ func TestS41BranchPush(t *testing.T) {
 		t.Errorf("a push that drops the destination's own table: %v", err)
 	}
 	mustExec(t, target, "DROP TABLE s.own")
+	for _, write := range []string{"INSERT INTO t VALUES (500, 0, 0)", "UPDATE t SET n = 9 WHERE id = 3", "DELETE FROM t WHERE id = 4"} {
+		mustExec(t, target, write)
+		written := textOf(t, target, allRows("t"))
+		if _, err := push.Run(t.Context()); !errors.Is(err, branchpush.ErrChanged) {
+			t.Errorf("a push after %s: %v", write, err)
+		}
+		wantText(t, target, allRows("t"), written)
+		forced := push
+		forced.Overwrite = true
+		_, err := forced.Run(t.Context())
+		check(t, err)
+	}
 	wantPush("CREATE TYPE mood AS ENUM ('a'); CREATE TABLE moods (m mood)", 0)
 	mustExec(t, dev, "ALTER TYPE mood ADD VALUE 'b'")
 	wantPush("INSERT INTO moods VALUES ('b')", 1)
@@ -274,6 +287,11 @@ func TestS41BranchPush(t *testing.T) {
 	}
 	stop()
 	<-ended
+	mustExec(t, target, "INSERT INTO t VALUES (1, 0, 0)")
+	if _, err := push.Run(t.Context()); !errors.Is(err, branchpush.ErrChanged) {
+		t.Errorf("a push after a write beside the stream: %v", err)
+	}
+	mustExec(t, target, "DELETE FROM t WHERE id = 1")
 	wantPush("ALTER TABLE t DROP m", 0)
 	wantText(t, conn, "SELECT count(*) FROM pg_replication_slots", "0")
 

@@ -211,7 +211,7 @@ func followByMigration(r *historyRun) *historyFollower {
 	m, err := migrate.Open(r.t.Context(), from, r.url, func(string) {})
 	r.must(err)
 	r.t.Cleanup(m.Close)
-	_, err = m.Start(r.t.Context(), false)
+	_, err = m.Start(r.t.Context(), migrate.Options{})
 	r.must(err)
 	_, err = m.AwaitCopy(r.t.Context(), func(migrate.Status) {})
 	r.must(err)

@@ -24,7 +24,10 @@ func forwardToTrunk(ctx context.Context, s *Session, stmt sql.Statement) (forwar
 		region := s.catalog().Database().Region
 		return region == nil || region.Trunk
 	}
-	if s.inner() || s.info.appliesRegion() || s.info.DatabaseOID != catalog.DatabaseOID || !ddl.SharedByRegions(stmt) {
+	if s.inner() || s.info.appliesRegion() || s.info.DatabaseOID != catalog.DatabaseOID {
+		return false, nil
+	}
+	if !ddl.SharedByRegions(stmt, s.catalog().Database().Name) {
 		return false, nil
 	}
 	if alter, ok := stmt.(*sql.AlterRole); ok && namesFirstSuperuser(s, alter.Name) {
@@ -59,11 +62,30 @@ func forwardToTrunk(ctx context.Context, s *Session, stmt sql.Statement) (forwar
 	if err := s.mayWrite(commandOf(stmt)); err != nil {
 		return true, err
 	}
+	if alter, ok := stmt.(*sql.AlterSettings); ok {
+		stmt = withSplitPath(alter)
+	}
 	settings := ReplaySettings(s.info, s.inputContext())
 	for _, name := range []string{"check_function_bodies", "lock_timeout"} {
 		settings[name], _ = s.info.Setting(name)
 	}
 	return true, s.host.options.Trunk.Define(ctx, sql.Print(ddl.Effective(stmt)), s.info.User(), s.info.SearchPath(), settings)
+}
+
+// withSplitPath undoes the joining of a search path by Session.checkedSettings, which the trunk repeats.
+func withSplitPath(alter *sql.AlterSettings) *sql.AlterSettings {
+	if alter.Set.Name != "search_path" || len(alter.Set.Values) != 1 {
+		return alter
+	}
+	names := catalog.Setting{Value: alter.Set.Values[0].(*sql.Literal).Text}.Names()
+	if names == nil {
+		names = []string{""}
+	}
+	split := &sql.AlterSettings{Role: alter.Role, Database: alter.Database, Set: &sql.Set{Name: alter.Set.Name}}
+	for _, name := range names {
+		split.Set.Values = append(split.Set.Values, &sql.Literal{Kind: 's', Text: name, At: -1})
+	}
+	return split
 }
 
 // appliesRegion reports whether the session is the one that applies the changes of other regions.

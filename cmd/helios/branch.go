@@ -66,7 +66,7 @@ func pushCommand() *cobra.Command {
 		p.Branch, p.Source, p.Notice = in.args[0], in.url, printer.notice
 		p.Health = health.set
 		done, err := p.Run(ctx)
-		if errors.Is(err, logical.ErrNotEmpty) {
+		if errors.Is(err, logical.ErrNotEmpty) || errors.Is(err, branchpush.ErrChanged) {
 			err = fmt.Errorf("%w; --overwrite replaces its rows", err)
 		}
 		if err == nil && !p.Follow {
@@ -88,7 +88,8 @@ func pushCommand() *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&p.Destination, "to", "", "URL of the Helios or PostgreSQL database to write (required)")
 	f.BoolVar(&p.Follow, "follow", false, "go on sending the branch's changes until interrupted")
-	f.BoolVar(&p.Overwrite, "overwrite", false, "replace the rows of tables that no earlier push of this branch has filled")
+	f.BoolVar(&p.Overwrite, "overwrite", false, "replace rows at the destination that no push of this branch has written")
+	trustRolesFlag(cmd, &p.TrustRoles)
 	_ = cmd.MarkFlagRequired("to") // the flag exists
 	return cmd
 }

@@ -88,14 +88,15 @@ func (m migration) printStatus(s migrate.Status) {
 	m.result(s, "%s", text)
 }
 
-func skipUnsupportedFlag(cmd *cobra.Command, into *bool) {
-	cmd.Flags().BoolVar(into, "skip-unsupported", false, "leave out the definitions that Helios refuses, other than tables")
+func migrateLossFlags(cmd *cobra.Command, o *migrate.Options) {
+	cmd.Flags().BoolVar(&o.SkipUnsupported, "skip-unsupported", false, "leave out the definitions that Helios refuses, other than tables and restrictions of access")
+	cmd.Flags().BoolVar(&o.IgnoreCollation, "ignore-collation", false, "accept a target database that orders text differently")
 }
 
 func migrateCheckCommand() *cobra.Command {
-	var skip bool
+	var o migrate.Options
 	cmd := migrateStep("check", "List what would not work, and change nothing; the exit code is 3 for an obstacle", func(ctx context.Context, m migration) error {
-		findings, err := m.Check(ctx, skip)
+		findings, err := m.Check(ctx, o)
 		if err == nil {
 			var advice []migrate.Finding
 			advice, err = m.Advise(ctx)
@@ -113,14 +114,15 @@ func migrateCheckCommand() *cobra.Command {
 		}
 		return m.finish(err, "checked", "the database can be migrated")
 	})
-	skipUnsupportedFlag(cmd, &skip)
+	migrateLossFlags(cmd, &o)
 	return cmd
 }
 
 func migrateStartCommand() *cobra.Command {
-	var skip, detach bool
+	var o migrate.Options
+	var detach bool
 	cmd := migrateStep("start", "Create the roles and the schema, copy the rows, and have Helios follow the changes", func(ctx context.Context, m migration) error {
-		findings, err := m.Start(ctx, skip)
+		findings, err := m.Start(ctx, o)
 		for _, f := range findings {
 			m.notice(f.Severity + ": " + f.Object + ": " + f.Problem)
 		}
@@ -136,7 +138,7 @@ func migrateStartCommand() *cobra.Command {
 		}
 		return err
 	})
-	skipUnsupportedFlag(cmd, &skip)
+	migrateLossFlags(cmd, &o)
 	cmd.Flags().BoolVar(&detach, "no-wait", false, "return before the tables are copied")
 	return cmd
 }
@@ -170,7 +172,7 @@ func writersTimeoutFlag(cmd *cobra.Command, into *time.Duration) {
 func migrateCutoverCommand() *cobra.Command {
 	var o migrate.CutoverOptions
 	var reverse bool
-	cmd := migrateStep("cutover", "Wait for the source's writers to stop, copy the sequences, and end the migration", func(ctx context.Context, m migration) error {
+	cmd := migrateStep("cutover", "Wait for the source's writers to stop, make it read-only, copy the sequences, and end the migration", func(ctx context.Context, m migration) error {
 		phase, text := "done", "Helios has every commit: point the application at it"
 		if reverse || o.ReverseURL != "" {
 			o.ReverseURL, phase, text = cmp.Or(o.ReverseURL, m.url), "reversed", text+"; PostgreSQL now follows Helios"
@@ -178,6 +180,9 @@ func migrateCutoverCommand() *cobra.Command {
 		return m.finish(m.Cutover(ctx, o), phase, text)
 	})
 	writersTimeoutFlag(cmd, &o.Timeout)
+	trustRolesFlag(cmd, &o.TrustRoles)
+	cmd.Flags().BoolVar(&o.KeepWritable, "keep-writable", false, "let PostgreSQL take writes afterwards, which never reach Helios")
+	cmd.Flags().BoolVar(&o.IgnoreAccessChanges, "ignore-access-changes", false, "accept that roles, privileges, policies or settings have changed since the start")
 	cmd.Flags().BoolVar(&reverse, "reverse", false, "have PostgreSQL follow Helios afterwards, as the way back")
 	cmd.Flags().StringVar(&o.ReverseURL, "reverse-url", "", "URL at which PostgreSQL reaches Helios; implies --reverse (default --url)")
 	return cmd

@@ -119,8 +119,13 @@ source retains changes for the pipeline until "helios pipeline drop".`,
 	f.StringArrayVar(&rename, "rename", nil, "`TABLE.COLUMN=NAME` gives a column another name at the destination; repeatable")
 	f.StringArrayVar(&exclude, "exclude", nil, "`TABLE.COLUMN` that never leaves the source; repeatable")
 	f.BoolVar(&p.Overwrite, "overwrite", false, "replace the rows of destination tables that are not empty")
+	trustRolesFlag(cmd, &p.TrustSourceRoles)
 	f.StringVar(&p.Skip, "skip", "", "`LSN` of a source transaction to leave out")
 	return cmd
+}
+
+func trustRolesFlag(cmd *cobra.Command, into *bool) {
+	cmd.Flags().BoolVar(into, "trust-source-roles", false, "let code of the source's ordinary roles run as the destination's superuser")
 }
 
 func pipelineStatusCommand() *cobra.Command {

@@ -1,8 +1,8 @@
 // Package applier applies a pgoutput stream exactly once. Source and destination are each
 // PostgreSQL or Helios. Subscriptions, pipelines and migrations all run it.
 //
-// It copies tables at a snapshot, builds their indexes, and then applies many source transactions
-// in each transaction of its own, together with its position.
+// It copies tables at a snapshot, and then applies many source transactions in each transaction of
+// its own, together with its position. Meanwhile it builds the tables' indexes.
 package applier
 
 import (
@@ -11,11 +11,11 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"sync"
 	"time"
 
 	"github.com/heliosdb/helios/internal/base/retry"
 	"github.com/heliosdb/helios/internal/changes/pgclient"
-	"github.com/heliosdb/helios/internal/changes/schemacopy"
 	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/types"
 )
@@ -30,6 +30,8 @@ type Applier struct {
 	// FollowSchema applies the DDL and sequences of a Helios source, and the changes of tables
 	// that the Store does not list.
 	FollowSchema bool
+	// TrustRoles lets that DDL hold code of the source's ordinary roles: see schemacopy.Trust.
+	TrustRoles bool
 	// Overwrite makes the first copy replace the rows that a table has, and not add to them.
 	Overwrite bool
 	// Binary, if set, asks the source for binary values. It returns the base type of a column of the
@@ -54,6 +56,9 @@ type Applier struct {
 	failed   pgclient.LSN // the transaction that last failed; those before it commit without it
 	joining  bool         // the next attempt needs a snapshot to copy tables from
 	reported string       // the last error, until the position moves
+
+	built    <-chan struct{} // closed when the stored statements have run; nil unless they are running
+	noticing sync.Mutex
 }
 
 // Error is a source transaction that the destination refuses.
@@ -175,7 +180,7 @@ func (a *Applier) attempt(ctx context.Context) error {
 		case state.LSN < state.consistentAt(): // foreign keys may not hold yet
 			err = a.stream(ctx, store, state, state.consistentAt())
 		default:
-			err = a.finishSchema(ctx, store)
+			err = a.finishSchema(ctx, store, state)
 		}
 		if a.releaseSnapshot(); err != nil {
 			return err
@@ -190,23 +195,11 @@ func (a *Applier) releaseSnapshot() {
 	}
 }
 
-// finishSchema runs each stored statement in the transaction that deletes it.
-func (a *Applier) finishSchema(ctx context.Context, store Store) error {
-	type stored struct {
-		Number   int
-		Text     string
-		Optional bool
-	}
-	list, err := pgclient.Rows[stored](ctx, store.Conn, "SELECT number, statement, optional FROM helios_replication.statements WHERE stream = $1 ORDER BY 1", a.Name)
-	for i := 0; i < len(list) && err == nil; i++ {
-		err = store.Conn.Transaction(ctx, func() error {
-			if err := store.change(ctx, "DELETE FROM helios_replication.statements WHERE stream = $1 AND number = $2", list[i].Number); err != nil {
-				return err
-			}
-			return schemacopy.Statement{Text: list[i].Text, Optional: list[i].Optional}.Run(ctx, store.Conn, a.Notice)
-		})
-	}
-	return err
+// notify calls Notice from any goroutine.
+func (a *Applier) notify(text string) {
+	a.noticing.Lock()
+	defer a.noticing.Unlock()
+	a.Notice(text)
 }
 
 var errGap = errors.New("the changes between are lost")

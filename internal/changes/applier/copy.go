@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/jackc/pgx/v5"
 	"golang.org/x/sync/errgroup"
@@ -41,7 +40,6 @@ func (a *Applier) copyTables(ctx context.Context, state *State) (err error) {
 		return fmt.Errorf("source: %w", err)
 	}
 	var g errgroup.Group // one table's failure does not undo the work on others
-	var noticing sync.Mutex
 	g.SetLimit(copyWorkers)
 	for _, name := range state.Uncopied() {
 		g.Go(func() error {
@@ -49,9 +47,7 @@ func (a *Applier) copyTables(ctx context.Context, state *State) (err error) {
 			if err != nil {
 				return fmt.Errorf("%w %s: %w", errCopy, name, err)
 			}
-			noticing.Lock()
-			defer noticing.Unlock()
-			a.Notice(fmt.Sprintf("copied %d rows of %s", rows, name))
+			a.notify(fmt.Sprintf("copied %d rows of %s", rows, name))
 			return nil
 		})
 	}
@@ -126,7 +122,7 @@ func (c TableCopy) Run(ctx context.Context) (deleted, copied int64, err error) {
 // generated column, although it may list one as published.
 func copiedColumns(t *pgclient.Table, published []string, major int) (names []string) {
 	for _, c := range t.Columns {
-		if listed := slices.Contains(published, c.Name); !c.Generated && (listed || published == nil) || listed && major >= 18 {
+		if listed := slices.Contains(published, c.Name); !c.Generated && (listed || published == nil) || listed && pgclient.SendsGenerated(major) {
 			names = append(names, c.Name)
 		}
 	}
@@ -142,7 +138,12 @@ func (c TableCopy) Sides(ctx context.Context) (source, target tablediff.Side, er
 	if target.Table, err = describeTarget(ctx, c.To, c.Table); err != nil {
 		return source, target, err
 	}
-	source.Columns, target.Columns = c.Rules.Map(c.Table, copiedColumns(source.Table, c.columns, pgclient.Major(c.From.PgConn())))
+	sent := slices.DeleteFunc(copiedColumns(source.Table, c.columns, pgclient.Major(c.From.PgConn())), func(name string) bool {
+		theirs, _ := source.Table.Column(name)
+		ours, _ := target.Table.Column(c.Rules.Column(c.Table, name))
+		return theirs.Generated && ours.Generated
+	})
+	source.Columns, target.Columns = c.Rules.Map(c.Table, sent)
 	source.Key, target.Key = c.Rules.Map(c.Table, source.Table.Key)
 	for i, name := range target.Columns {
 		if _, ok := target.Table.Column(name); !ok {

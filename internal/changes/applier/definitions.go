@@ -61,7 +61,15 @@ func (s *session) beginChange(ctx context.Context) error {
 	if err := s.isolate(ctx); err != nil {
 		return err
 	}
-	s.change, s.touched = &schemaChange{Replay: schemacopy.Replay{Conn: s.store.Conn, Rules: &s.state.Rules, Notice: s.Notice}}, true
+	if err := s.awaitSchema(ctx); err != nil {
+		return err
+	}
+	trust, err := schemacopy.ReadTrust(ctx, s.Source, s.TrustRoles)
+	if err != nil {
+		return fmt.Errorf("source: %w", err)
+	}
+	replay := schemacopy.Replay{Conn: s.store.Conn, Rules: &s.state.Rules, Notice: s.notify, Trust: trust}
+	s.change, s.touched = &schemaChange{Replay: replay}, true
 	return s.flush(ctx)
 }
 
@@ -144,7 +152,7 @@ func (s *session) copyJoined(ctx context.Context) error {
 		return fmt.Errorf("source: %w", err)
 	}
 	defer from.Close()
-	load := Load{From: from, To: s.store.Conn, Rules: &s.state.Rules, Overwrite: s.Overwrite, Notice: s.Notice}
+	load := Load{From: from, To: s.store.Conn, Rules: &s.state.Rules, Overwrite: s.Overwrite, TrustRoles: s.TrustRoles, Notice: s.notify}
 	load.Tables, err = pgclient.Rows[pgclient.Name](ctx, from,
 		"SELECT nspname::text, relname::text FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE c.oid::int8 = ANY ($1::int8[]) ORDER BY 1, 2", s.joined)
 	if err == nil {
@@ -160,6 +168,6 @@ func (s *session) copyJoined(ctx context.Context) error {
 	if s.joined = nil; err != nil {
 		return err
 	}
-	s.Notice(fmt.Sprintf("copied %d rows of the tables that have joined: %v", rows, load.Tables))
+	s.notify(fmt.Sprintf("copied %d rows of the tables that have joined: %v", rows, load.Tables))
 	return s.store.SetRules(ctx, load.Rules)
 }

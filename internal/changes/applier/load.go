@@ -22,6 +22,8 @@ type Load struct {
 	Overwrite bool // replace the rows that a table has
 	Notice    func(string)
 
+	TrustRoles bool // see schemacopy.Trust
+
 	Schema []schemacopy.Statement // what the destination lacks
 }
 
@@ -33,7 +35,11 @@ func (l *Load) ReadSchema(ctx context.Context, source pgclient.Server, snapshot 
 	if err = cmp.Or(err, existingErr); err != nil || !slices.ContainsFunc(l.Tables, absent) && len(all) > 0 {
 		return err
 	}
-	l.Schema, err = l.Rules.Dump(ctx, source, snapshot, slices.DeleteFunc(all, absent), l.To.Helios)
+	trust, err := schemacopy.ReadTrust(ctx, source, l.TrustRoles)
+	if err != nil {
+		return err
+	}
+	l.Schema, err = l.Rules.Dump(ctx, source, trust, snapshot, slices.DeleteFunc(all, absent), l.To.Helios)
 	if err != nil { // pg_dump reports only text, so ask the source whether the snapshot's loss is the cause
 		conn, lost := source.ConnectAt(ctx, snapshot)
 		if lost != nil {
@@ -65,6 +71,9 @@ func (l *Load) Run(ctx context.Context) (deleted, copied int64, err error) {
 func (l *Load) copy(ctx context.Context, table pgclient.Name) (deleted, copied int64, err error) {
 	if filled, err := l.To.HasRows(ctx, table); err != nil || filled && !l.Overwrite {
 		return 0, 0, cmp.Or(err, ErrNotEmpty)
+	}
+	if err := schemacopy.CheckRowSecurity(ctx, l.From, l.To, table); err != nil {
+		return 0, 0, err
 	}
 	return TableCopy{From: l.From, To: l.To, Table: table, Rules: l.Rules, Overwrite: l.Overwrite}.Run(ctx)
 }

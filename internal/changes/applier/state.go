@@ -217,10 +217,10 @@ func (s Store) SetTables(ctx context.Context, tables []pgclient.Name, copyRows b
 // those for the applier, which runs them after the copy.
 func (s Store) Define(ctx context.Context, schema []schemacopy.Statement, notice func(string)) (err error) {
 	for i, stmt := range schema {
-		if stmt.Late {
-			err = s.Conn.Run(ctx, "INSERT INTO helios_replication.statements VALUES ($1, $2, $3, $4)", s.Name, i, stmt.Text, stmt.Optional)
-		} else {
+		if !stmt.Late {
 			err = stmt.Run(ctx, s.Conn, notice)
+		} else if err = stmt.Admit(ctx, s.Conn); err == nil {
+			err = s.Conn.Run(ctx, "INSERT INTO helios_replication.statements VALUES ($1, $2, $3, $4)", s.Name, i, stmt.Text, stmt.Optional)
 		}
 		if err != nil {
 			return err

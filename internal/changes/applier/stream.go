@@ -26,6 +26,7 @@ type session struct {
 	in        *receiver
 	until     pgclient.LSN
 	relations map[uint32]*relation
+	generated bool // the source may send generated columns
 
 	current  pgclient.LSN                        // of the source transaction in progress; 0 between two
 	touched  bool                                // it has changed something
@@ -53,12 +54,13 @@ func (a *Applier) stream(ctx context.Context, store Store, state *State, until p
 	if err != nil {
 		return err
 	}
-	in, err := a.receive(ctx, state, a.FollowSchema && helios) // on PostgreSQL any user could emit a message that looks like DDL
+	in, err := a.receive(ctx, state, a.FollowSchema && helios)
 	if err != nil {
 		return fmt.Errorf("source: %w", err)
 	}
 	defer in.close()
 	s := &session{Applier: a, store: store, state: state, in: in, until: until, reached: state.LSN, relations: map[uint32]*relation{}}
+	s.generated = pgclient.SendsGenerated(pgclient.Major(in.conn))
 	s.marks = map[pgclient.Name]pgclient.Position{}
 	if a.joining {
 		if s.joinAt, err = a.Source.Snapshot(ctx); err != nil {
@@ -163,7 +165,7 @@ func (s *session) end(ctx context.Context, m *pglogrepl.CommitMessage) error {
 		return err
 	}
 	if s.current == s.Skip {
-		s.Notice(fmt.Sprint("skipped the transaction at LSN ", s.current))
+		s.notify(fmt.Sprint("skipped the transaction at LSN ", s.current))
 	}
 	if s.current = 0; s.touched {
 		s.commits++
@@ -255,7 +257,7 @@ func (s *session) flush(ctx context.Context) error {
 	}
 	missed, err := s.batch.write(ctx, s.store.Conn)
 	if len(missed) > 0 {
-		s.Notice(fmt.Sprintf("skipped %d updates or deletes of rows that the destination lacks, first in %s", len(missed), missed[0]))
+		s.notify(fmt.Sprintf("skipped %d updates or deletes of rows that the destination lacks, first in %s", len(missed), missed[0]))
 	}
 	return err
 }

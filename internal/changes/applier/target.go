@@ -39,7 +39,7 @@ func (s *session) newRelation(m *pglogrepl.RelationMessage) *relation {
 // target is the destination's table for a relation.
 type target struct {
 	table   *pgclient.Table
-	columns []pgclient.Column // that the stream fills
+	columns []pgclient.Column // that the stream fills; a Generated one only finds rows
 	sources []int             // of each column, its position in the source's tuples
 	binary  []types.Type      // of each column, the type of its binary values; nil if they are text
 	width   int               // of those tuples
@@ -81,6 +81,10 @@ func (s *session) newTarget(ctx context.Context, r *relation) (*target, error) {
 			continue
 		} else if !ok {
 			return nil, missingColumn(name, s.addColumn(ctx, r, c, name))
+		}
+		finds := c.Flags&1 != 0 && r.ReplicaIdentity != 'f' || slices.Contains(table.Key, name)
+		if column.Generated = column.Generated && s.generated; column.Generated && !finds {
+			continue // the destination computes it
 		}
 		if c.Flags&1 != 0 {
 			t.key = append(t.key, len(t.columns))

@@ -31,6 +31,16 @@ func (w writer) names() (names []string) {
 	return names
 }
 
+// filled returns the positions and names of the columns that an insert gives values.
+func (w writer) filled() (positions []int, names []string) {
+	for i, c := range w.columns {
+		if !c.Generated {
+			positions, names = append(positions, i), append(names, c.Name)
+		}
+	}
+	return positions, names
+}
+
 // exec returns errNoRow if the statement changes fewer rows than wanted.
 func (w writer) exec(ctx context.Context, text string, params [][]byte, want int) (*pgconn.Result, error) {
 	result := w.conn.PgConn().ExecParams(ctx, text, params, nil, nil, nil).Read()
@@ -79,7 +89,7 @@ func (w writer) update(ctx context.Context, rows []row) error {
 	for i, c := range w.columns {
 		if slices.Contains(w.key, i) || c.Always { // UPDATE cannot assign such an identity column
 			matched = append(matched, i)
-		} else if !rows[0].absent(i) {
+		} else if !rows[0].absent(i) && !c.Generated {
 			assigned, set = append(assigned, i), append(set, fmt.Sprintf("%s = v.c%d::%s", w.name(i), i, c.Type))
 		}
 	}
@@ -142,9 +152,11 @@ func (w writer) insert(ctx context.Context, rows []row) error {
 		return nil
 	}
 	var text []byte
+	positions, names := w.filled()
 	for _, r := range rows {
-		for i, value := range r {
-			if i > 0 {
+		for n, i := range positions {
+			value := r[i]
+			if n > 0 {
 				text = append(text, '\t')
 			}
 			if r.absent(i) { // an update has moved the row into a row filter
@@ -156,7 +168,7 @@ func (w writer) insert(ctx context.Context, rows []row) error {
 		}
 		text = append(text, '\n')
 	}
-	_, err := w.conn.PgConn().CopyFrom(ctx, bytes.NewReader(text), pgclient.CopyInto(w.table.Name, w.names()))
+	_, err := w.conn.PgConn().CopyFrom(ctx, bytes.NewReader(text), pgclient.CopyInto(w.table.Name, names))
 	return err
 }
 
@@ -173,7 +185,7 @@ func (w writer) one(ctx context.Context, c change) error {
 	var set []string
 	identity := false
 	for i, column := range w.columns {
-		if c.after.absent(i) || slices.Contains(w.key, i) && !c.alters(i) {
+		if c.after.absent(i) || column.Generated || slices.Contains(w.key, i) && !c.alters(i) {
 			continue
 		}
 		params = append(params, c.after[i].Data)

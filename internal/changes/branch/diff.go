@@ -119,13 +119,20 @@ func (s *snapshot) each(ctx context.Context, t *table, f func([]difference) erro
 	return f(chunk)
 }
 
-// DiffFunction returns helios.diff(branch). m is asked at each call, because an engine needs its
+// DiffFunction returns helios.diff(branch, rows). m is asked at each call, because an engine needs its
 // functions before the manager's parts exist.
 func DiffFunction(m *Manager) *builtin.Func {
 	text, object := types.TextOID, types.JSONBOID
-	return feed.SetFunction("diff", []types.OID{text}, []builtin.Column{
+	return feed.SetFunction("diff", []types.OID{text, types.BoolOID}, []builtin.Column{
 		{Name: "table_name", Type: text}, {Name: "operation", Type: text}, {Name: "key", Type: object}, {Name: "old", Type: object}, {Name: "new", Type: object},
-	}, m.diff)
+	}, m.diff, types.Bool(true))
+}
+
+// definitionKey is the column "key" of a definition in helios.diff: what a replay needs besides its text.
+type definitionKey struct {
+	SearchPath []string          `json:"search_path"`
+	Role       string            `json:"role"`
+	Settings   map[string]string `json:"settings,omitempty"`
 }
 
 func (m *Manager) diff(ctx context.Context, info *session.Info, args []types.Value, emit func(...types.Value) error) error {
@@ -144,19 +151,26 @@ func (m *Manager) diff(ctx context.Context, info *session.Info, args []types.Val
 	}
 	for _, definition := range s.Definitions {
 		statement, _ := json.Marshal(definition.Statement) // a string
-		path, _ := json.Marshal(map[string][]string{"search_path": definition.SearchPath})
+		path, _ := json.Marshal(definitionKey{definition.SearchPath, definition.Role, definition.Settings})
 		if err := emitObjects(emit, types.Null, "ddl", new(string(path)), nil, new(string(statement))); err != nil {
 			return err
 		}
 	}
+	if !args[1].AsBool() {
+		return nil
+	}
 	for _, t := range s.tables {
-		inserted := false
+		inserted, written := false, false
 		err := s.each(ctx, t, func(chunk []difference) error {
+			written = written || slices.ContainsFunc(chunk, func(d difference) bool { return !d.moved })
 			inserted = inserted || slices.ContainsFunc(chunk, func(d difference) bool { return d.old == nil })
 			return t.emit(chunk, emit)
 		})
 		if err = cmp.Or(err, t.checkTraceable(inserted)); err != nil {
 			return err
+		}
+		if written && t.hasOtherKeys(s.Tables[t.Rel.OID]) {
+			return t.errRekeyed()
 		}
 	}
 	return nil

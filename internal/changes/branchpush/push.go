@@ -29,7 +29,8 @@ type Push struct {
 	Source      string // a superuser's URL of any database of the branch's cluster
 	Destination string
 	Follow      bool // go on until the context ends
-	Overwrite   bool // also if this is the first push
+	Overwrite   bool // replace rows that no push of the branch has written
+	TrustRoles  bool // as logical.Pipeline.TrustSourceRoles
 	Notice      func(string)
 	Health      func(error) // as of a logical.Pipeline
 }
@@ -65,19 +66,17 @@ func (p Push) Run(ctx context.Context) (done logical.Copied, err error) {
 	}
 	pipeline := logical.Pipeline{
 		Source: withDatabase(p.Source, p.Branch), Destination: p.Destination, Overwrite: true, Notice: p.Notice, Health: p.Health,
-		Name: fmt.Sprintf("branch_%x", xxhash.Sum64String(p.Branch)),
+		Name: fmt.Sprintf("branch_%x", xxhash.Sum64String(p.Branch)), TrustSourceRoles: p.TrustRoles,
 	}
 	_, err = applier.Store{Conn: to, Name: "pipeline_" + pipeline.Name}.Load(ctx)
 	if followed := err == nil; followed && pushed != nil && pushed.BranchedAt == version.BranchedAt {
 		if p.Follow {
 			return done, pipeline.Run(ctx)
 		}
-		if err := catchUp(ctx, pipeline); err != nil {
+		if err := p.endFollowing(ctx, pipeline, to, pushed, version); err != nil {
 			return done, err
 		}
-		pushed.schemaVersion = version
-	}
-	if err == nil {
+	} else if followed {
 		if err := pipeline.Drop(ctx); err != nil {
 			return done, err
 		}
@@ -125,6 +124,40 @@ func (p Push) version(ctx context.Context, from *pgclient.Conn) (v schemaVersion
 	return found[0], nil
 }
 
+// endFollowing drops the pipeline of an earlier --follow, and records what it has brought as pushed. It leaves the
+// pipeline in place if the destination then differs from the branch, and that may not be overwritten.
+func (p Push) endFollowing(ctx context.Context, pipeline logical.Pipeline, to *pgclient.Conn, pushed *record, version schemaVersion) error {
+	branch, err := connect(ctx, pipeline.Source, pgclient.Server.Connect)
+	if err != nil {
+		return err
+	}
+	defer branch.Close()
+	const attempts = 3 // the branch may be written meanwhile
+	for attempt := 1; ; attempt++ {
+		if err := catchUp(ctx, pipeline); err != nil {
+			return err
+		}
+		tables, err := branch.Tables(ctx)
+		if err == nil {
+			pushed.Digests, err = readDigests(ctx, to, tables)
+		}
+		if err == nil && !p.Overwrite {
+			err = digests{}.checkUnchanged(ctx, branch, pushed.Digests, tables)
+		}
+		if err == nil {
+			break
+		}
+		if !errors.Is(err, ErrChanged) || attempt == attempts {
+			return err
+		}
+	}
+	pushed.schemaVersion = version
+	if err := p.store(ctx, to, *pushed); err != nil {
+		return err
+	}
+	return pipeline.Drop(ctx)
+}
+
 // catchUp applies what the stream of an earlier --follow still holds, definitions included.
 func catchUp(ctx context.Context, pipeline logical.Pipeline) error {
 	running, err := pipeline.Start(ctx)
@@ -164,6 +197,10 @@ func (p Push) copy(ctx context.Context, from, to *pgclient.Conn, pushed *record,
 	if err = cmp.Or(err, objectsErr); err != nil {
 		return done, err
 	}
+	trust, err := schemacopy.ReadTrust(ctx, source, p.TrustRoles)
+	if err != nil {
+		return done, err
+	}
 	if !to.Helios {
 		if definitions, err = p.commitLabels(ctx, to, definitions); err != nil {
 			return done, fmt.Errorf("destination: %w", err)
@@ -171,14 +208,15 @@ func (p Push) copy(ctx context.Context, from, to *pgclient.Conn, pushed *record,
 	}
 	done.Tables = len(tables)
 	err = to.Transaction(ctx, func() error {
-		replay := schemacopy.Replay{Conn: to, Rules: new(schemacopy.Rules), Notice: p.Notice, MayDrop: pushed.had()}
-		load := applier.Load{From: branch, To: to, Tables: tables, Rules: replay.Rules, Overwrite: p.Overwrite || pushed != nil, Notice: p.Notice}
-		for _, d := range definitions {
-			if err := replay.Add(d); err != nil {
+		if pushed != nil && !p.Overwrite {
+			if err := pushed.guard(ctx, branch, to, tables); err != nil {
 				return err
 			}
 		}
-		if err := replay.Apply(ctx); err != nil {
+		replay := schemacopy.Replay{Conn: to, Rules: new(schemacopy.Rules), Notice: p.Notice, MayDrop: pushed.had(), Trust: trust}
+		load := applier.Load{From: branch, To: to, Tables: tables, Rules: replay.Rules, Notice: p.Notice}
+		load.Overwrite, load.TrustRoles = p.Overwrite || pushed != nil, p.TrustRoles
+		if err := define(ctx, &replay, definitions); err != nil {
 			return fmt.Errorf("destination: %w", err)
 		}
 		if err := load.ReadSchema(ctx, source, snapshot); err != nil {
@@ -190,12 +228,23 @@ func (p Push) copy(ctx context.Context, from, to *pgclient.Conn, pushed *record,
 		if err := replay.Finish(ctx, func(t pgclient.Name) bool { return slices.Contains(tables, t) }); err != nil {
 			return fmt.Errorf("destination: %w", err)
 		}
-		if err := pgclient.CopySequences(ctx, branch, to); err != nil { // Finish may have created some
+		err := pgclient.CopySequences(ctx, branch, to) // Finish may have created some
+		left, leftErr := readDigests(ctx, to, tables)
+		if err = cmp.Or(err, leftErr); err != nil {
 			return err
 		}
-		return p.store(ctx, to, record{version, slices.Collect(maps.Values(objects))})
+		return p.store(ctx, to, record{version, slices.Collect(maps.Values(objects)), left})
 	})
 	return done, err
+}
+
+func define(ctx context.Context, replay *schemacopy.Replay, definitions []history.Definition) error {
+	for _, d := range definitions {
+		if err := replay.Add(d); err != nil {
+			return err
+		}
+	}
+	return replay.Apply(ctx)
 }
 
 // commitLabels runs ALTER TYPE … ADD VALUE ahead of the push, because PostgreSQL lets no transaction use
@@ -254,10 +303,13 @@ func (p Push) definitions(ctx context.Context, from *pgclient.Conn, pushed *reco
 	type logged struct {
 		Text       string
 		SearchPath []string
+		Role       string
+		Settings   map[string]string
 	}
-	rows, err := pgclient.Rows[logged](ctx, from, "SELECT new #>> '{}', key -> 'search_path' FROM helios.diff($1) OFFSET $2::int LIMIT $3::int", p.Branch, after, version.Changes-after)
+	rows, err := pgclient.Rows[logged](ctx, from, `SELECT new #>> '{}', key -> 'search_path', key ->> 'role', key -> 'settings'
+		FROM helios.diff($1, false) OFFSET $2::int LIMIT $3::int`, p.Branch, after, version.Changes-after)
 	for _, d := range rows {
-		list = append(list, history.Definition{Statement: d.Text, SearchPath: d.SearchPath})
+		list = append(list, history.Definition{Statement: d.Text, SearchPath: d.SearchPath, Role: d.Role, Settings: d.Settings})
 	}
 	return list, err
 }
@@ -266,6 +318,7 @@ func (p Push) definitions(ctx context.Context, from *pgclient.Conn, pushed *reco
 type record struct {
 	schemaVersion
 	Objects []history.Object // of the branch; nil after a push by an earlier version
+	Digests digests          // of the destination's tables as the push left them; likewise
 }
 
 // had returns what the branch's definitions may drop, or nil for everything.
@@ -278,7 +331,8 @@ func (r *record) had() func(history.Object) bool {
 
 // load returns nil if the branch was never pushed.
 func (p Push) load(ctx context.Context, to *pgclient.Conn) (*record, error) {
-	found, err := pgclient.Rows[record](ctx, to, "SELECT branched_at, schema_changes, to_jsonb(b) -> 'objects' FROM "+records+" b WHERE branch = $1", p.Branch)
+	found, err := pgclient.Rows[record](ctx, to,
+		"SELECT branched_at, schema_changes, to_jsonb(b) -> 'objects', to_jsonb(b) -> 'digests' FROM "+records+" b WHERE branch = $1", p.Branch)
 	if len(found) > 0 {
 		return &found[0], err
 	} else if pgclient.HasCode(err, "42P01", "3F000") {
@@ -289,13 +343,16 @@ func (p Push) load(ctx context.Context, to *pgclient.Conn) (*record, error) {
 
 func (p Push) store(ctx context.Context, to *pgclient.Conn, r record) error {
 	objects, err := json.Marshal(append([]history.Object{}, r.Objects...))
-	if err == nil {
+	sums, sumsErr := json.Marshal(r.Digests)
+	if err = cmp.Or(err, sumsErr); err == nil {
 		err = to.Run(ctx, "CREATE SCHEMA IF NOT EXISTS helios_push; CREATE TABLE IF NOT EXISTS "+records+
-			" (branch text PRIMARY KEY, branched_at text NOT NULL, schema_changes integer NOT NULL); ALTER TABLE "+records+" ADD IF NOT EXISTS objects jsonb")
+			" (branch text PRIMARY KEY, branched_at text NOT NULL, schema_changes integer NOT NULL); "+
+			"ALTER TABLE "+records+" ADD IF NOT EXISTS objects jsonb, ADD IF NOT EXISTS digests jsonb")
 	}
 	if err != nil {
 		return err
 	}
-	return to.Run(ctx, "INSERT INTO "+records+" VALUES ($1, $2, $3, $4::jsonb) ON CONFLICT (branch) DO UPDATE SET branched_at = $2, schema_changes = $3, objects = $4::jsonb",
-		p.Branch, r.BranchedAt, r.Changes, string(objects))
+	return to.Run(ctx, "INSERT INTO "+records+` VALUES ($1, $2, $3, $4::jsonb, $5::jsonb) ON CONFLICT (branch)
+		DO UPDATE SET branched_at = $2, schema_changes = $3, objects = $4::jsonb, digests = $5::jsonb`,
+		p.Branch, r.BranchedAt, r.Changes, string(objects), string(sums))
 }

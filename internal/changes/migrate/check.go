@@ -26,10 +26,18 @@ type Finding struct {
 // ErrObstacles reports that some findings are errors.
 var ErrObstacles = errors.New("the database cannot be migrated as it is; nothing was changed")
 
+// Options name the losses that a migration may have.
+type Options struct {
+	// SkipUnsupported leaves out the definitions that Helios refuses, other than tables and what restricts access.
+	SkipUnsupported bool
+	// IgnoreCollation accepts a target database that orders text differently.
+	IgnoreCollation bool
+}
+
 // Check returns the findings, and ErrObstacles if any is an error. It changes nothing: it tries the
 // source's schema on Helios in a transaction that it rolls back.
-func (m *Migration) Check(ctx context.Context, skipUnsupported bool) ([]Finding, error) {
-	c := checker{Migration: m, skipUnsupported: skipUnsupported}
+func (m *Migration) Check(ctx context.Context, o Options) ([]Finding, error) {
+	c := checker{Migration: m, Options: o}
 	err := c.run(ctx)
 	return c.findings, err
 }
@@ -37,11 +45,12 @@ func (m *Migration) Check(ctx context.Context, skipUnsupported bool) ([]Finding,
 // checker is one Check.
 type checker struct {
 	*Migration
-	skipUnsupported bool
+	Options
 
 	findings []Finding
 	accepted []schemacopy.Statement // that Helios has run
 	digest   string                 // of the source's schema
+	rules    string                 // its accessDigest
 }
 
 // sourceFindings are the findings that the source's catalog alone shows.
@@ -64,10 +73,6 @@ UNION ALL SELECT 'error', 'table ' || oid::regclass, 'it has no replica identity
 	FROM rel WHERE relkind = 'r' AND relreplident <> 'f' AND NOT EXISTS (SELECT FROM pg_index WHERE indrelid = rel.oid AND indimmediate
 		AND CASE relreplident WHEN 'd' THEN indisprimary WHEN 'i' THEN indisreplident END)
 UNION ALL SELECT 'warning', 'materialized view ' || oid::regclass, 'it is filled once, after the copy: refresh it after the cutover' FROM rel WHERE relkind = 'm'
-UNION ALL SELECT 'warning', 'collation ' || datcollate, 'create the target database with this locale, or it orders text by bytes; libc orders punctuation differently' FROM db WHERE datcollate !~ '^(C|POSIX)(\.|$)'
-UNION ALL SELECT 'warning', 'setting ' || split_part(unnest(setconfig), '=', 1), 'ALTER ROLE and ALTER DATABASE ... SET are not copied'
-	FROM pg_db_role_setting, db WHERE setdatabase IN (0, db.oid)
-UNION ALL SELECT 'warning', 'database ' || datname, 'its own privileges, such as CONNECT, are not copied' FROM db WHERE datacl IS NOT NULL
 UNION ALL SELECT 'warning', 'publication ' || pubname, 'it is not copied' FROM pg_publication
 UNION ALL SELECT 'warning', 'subscription ' || subname, 'it is not copied' FROM pg_subscription, db WHERE subdbid = db.oid`
 
@@ -85,8 +90,15 @@ func (c *checker) run(ctx context.Context) (err error) {
 	} else {
 		pgclient.Disconnect(conn)
 	}
+	if err := cmp.Or(c.checkOrder(ctx), c.checkNamesakes(ctx), c.checkGenerated(ctx), c.checkCode(ctx)); err != nil {
+		return err
+	}
+	if c.rules, err = accessDigest(ctx, c.from); err != nil {
+		return fmt.Errorf("source: %w", err)
+	}
 	roles, err := c.roles(ctx)
-	if err != nil {
+	access, accessErr := c.access(ctx)
+	if err = cmp.Or(err, accessErr); err != nil {
 		return err
 	}
 	schema, err := schemacopy.Dump(ctx, c.source)
@@ -97,7 +109,7 @@ func (c *checker) run(ctx context.Context) (err error) {
 	if err := c.to.Run(ctx, "BEGIN"); err != nil {
 		return err
 	}
-	if err := cmp.Or(c.try(ctx, append(roles, schema...)), c.tryBodies(ctx), c.to.Run(ctx, "ROLLBACK")); err != nil {
+	if err := cmp.Or(c.try(ctx, slices.Concat(roles, access, schema)), c.tryBodies(ctx), c.to.Run(ctx, "ROLLBACK")); err != nil {
 		return fmt.Errorf("target: %w", err)
 	}
 	slices.SortStableFunc(c.findings, func(a, b Finding) int { return cmp.Compare(a.Severity, b.Severity) })
@@ -144,18 +156,49 @@ func (c *checker) try(ctx context.Context, schema []schemacopy.Statement) error 
 		switch err := s.Run(ctx, c.to, c.notice); {
 		case err == nil:
 			c.accepted = append(c.accepted, s)
+		case s.Tree == nil && pgclient.Code(err) == "42601" && strings.HasPrefix(s.Text, "CREATE TABLE"):
+			c.add("error", object, fmt.Errorf("its definition uses syntax of a later PostgreSQL than Helios follows: %s", messageOf(err)))
 		case pgclient.Transient(err):
 			return cmp.Or(errors.Unwrap(err), err) // without the statement, which may hold a verifier
 		case strings.HasPrefix(s.Text, "CREATE TABLE"):
 			failed = append(failed, table)
 			c.add("error", object, err)
-		case c.skipUnsupported:
+		case c.SkipUnsupported && (!schemacopy.Restricts(s.Tree) || lacksObject(s, err)):
 			c.add("warning", "skipped: "+object, err)
 		default:
 			c.add("error", object, err)
 		}
 	}
 	return nil
+}
+
+// lacksObject reports whether an owner or a REVOKE has failed because its object was left out.
+func lacksObject(s schemacopy.Statement, err error) bool {
+	_, policy := s.Tree.(*sql.Policy)
+	return !policy && pgclient.HasCode(err, "42P01", "42704", "42883", "3F000")
+}
+
+// checkGenerated reports the tables whose generated columns stand in the way of a publication.
+func (c *checker) checkGenerated(ctx context.Context) error {
+	tables, err := tablesWithGenerated(ctx, c.from)
+	for _, t := range tables {
+		if _, err := pgclient.GeneratedOption(pgclient.Major(c.from.PgConn()), t); err != nil {
+			c.add("error", "table "+t.String(), err)
+		} else if i := slices.IndexFunc(t.Columns, func(c pgclient.Column) bool { return c.Virtual }); i >= 0 {
+			c.add("error", "table "+t.String(), fmt.Errorf("its column %s is virtual, which Helios lacks: make it STORED", t.Columns[i].Name))
+		}
+	}
+	return err
+}
+
+// checkCode warns of the code for which cutover --reverse will refuse.
+func (c *checker) checkCode(ctx context.Context) error {
+	err := c.checkReverseCode(ctx)
+	if errors.Is(err, schemacopy.ErrUntrusted) {
+		c.add("warning", "code of ordinary roles", fmt.Errorf("%s%v", wayBackPrefix, err))
+		return nil
+	}
+	return err
 }
 
 // removeMaintain takes the privilege of PostgreSQL 17 out of a GRANT or REVOKE, and reports whether
@@ -177,7 +220,7 @@ func removeMaintain(s *schemacopy.Statement) (found, remains bool) {
 // tryBodies has Helios check the bodies of routines, now that everything they may use exists.
 func (c *checker) tryBodies(ctx context.Context) error {
 	unsupported := "error"
-	if c.skipUnsupported {
+	if c.SkipUnsupported {
 		unsupported = "warning"
 	}
 	for _, s := range c.accepted {

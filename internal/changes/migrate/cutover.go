@@ -21,10 +21,16 @@ type CutoverOptions struct {
 	Timeout time.Duration
 	// ReverseURL, if set, is the URL under which PostgreSQL then follows Helios.
 	ReverseURL string
+	// KeepWritable lets PostgreSQL take writes afterwards, which Helios does not get.
+	KeepWritable bool
+	// IgnoreAccessChanges accepts that PostgreSQL's access rules have changed since the start.
+	IgnoreAccessChanges bool
+	// TrustRoles lets the way back run code of ordinary roles as PostgreSQL's superuser.
+	TrustRoles bool
 }
 
-// Cutover waits until the source's writers have stopped and Helios has their last commit. It then
-// copies the sequences and ends the migration. If it fails before that, the migration goes on.
+// Cutover waits until the source's writers have stopped, closes its tables to writes, and waits for the
+// last commit. It then copies the sequences and ends the migration. If it fails before that, the migration goes on.
 func (m *Migration) Cutover(ctx context.Context, o CutoverOptions) error {
 	if err := m.lock(ctx); err != nil {
 		return err
@@ -52,21 +58,42 @@ func (m *Migration) Cutover(ctx context.Context, o CutoverOptions) error {
 			m.notice(f.Severity + ": " + f.Object + ": " + f.Problem)
 		}
 	}
-	if err == nil {
-		err = m.drain(ctx, o.Timeout)
-	}
-	if err == nil && o.ReverseURL != "" {
-		err = m.turnAround(ctx, o.ReverseURL, reverse+strings.TrimPrefix(state.Slot, forward))
+	if err == nil && o.ReverseURL != "" && !o.TrustRoles {
+		err = m.checkReverseCode(ctx)
 	}
 	if err != nil {
 		return err
 	}
+	if err = m.drain(ctx, o); err == nil && o.ReverseURL != "" {
+		err = m.turnAround(ctx, o.ReverseURL, reverse+strings.TrimPrefix(state.Slot, forward))
+	}
+	if err != nil {
+		return errors.Join(err, reopen(ctx, m.source))
+	}
 	return m.dropForward(ctx, state.Slot)
 }
 
+// reopen lets a database take writes again after a failed cutover or rollback, whose session may have ended.
+func reopen(ctx context.Context, server pgclient.Server) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
+	defer cancel()
+	conn, err := server.Connect(ctx)
+	if err == nil {
+		defer conn.Close()
+		err = conn.Run(ctx, schemacopy.LiftFence)
+	}
+	if err != nil {
+		return fmt.Errorf("the database may refuse writes until you run %s there: %w", schemacopy.LiftFence, err)
+	}
+	return nil
+}
+
 // drain brings the last commits and the sequences to Helios.
-func (m *Migration) drain(ctx context.Context, timeout time.Duration) error {
+func (m *Migration) drain(ctx context.Context, o CutoverOptions) error {
 	state, err := m.streaming(ctx)
+	if err == nil && !o.IgnoreAccessChanges {
+		err = checkAccess(ctx, m.from, state.Config)
+	}
 	if err != nil {
 		return err
 	}
@@ -78,7 +105,7 @@ func (m *Migration) drain(ctx context.Context, timeout time.Duration) error {
 		m.notice("the source's schema has changed since the start, and DDL is not replicated: make the same changes in Helios")
 	}
 	m.notice("waiting for the writers of PostgreSQL to stop")
-	err = awaitQuiet(ctx, m.from, timeout, func(ctx context.Context, mark pgclient.LSN) (uint64, error) {
+	err = awaitQuiet(ctx, m.from, o.Timeout, !o.KeepWritable, func(ctx context.Context, mark pgclient.LSN) (uint64, error) {
 		state, err := m.await(ctx, mark, ctx.Err)
 		if err != nil {
 			return 0, err
@@ -87,6 +114,9 @@ func (m *Migration) drain(ctx context.Context, timeout time.Duration) error {
 	})
 	if err == nil {
 		_, err = m.streaming(ctx) // the last writer may have run DDL
+	}
+	if err == nil && !o.IgnoreAccessChanges {
+		err = checkAccess(ctx, m.from, state.Config)
 	}
 	tables, tablesErr := m.from.Tables(ctx)
 	if err = cmp.Or(err, tablesErr); err == nil {
@@ -104,8 +134,10 @@ const openWriters = `SELECT count(*) FROM pg_locks l JOIN pg_class c ON c.oid = 
 
 // awaitQuiet returns when a publisher has had no write for quietTime, and its subscriber has all
 // earlier ones. applied waits for the subscriber to pass a marker, and returns a number that
-// changes with each transaction that it applies.
-func awaitQuiet(ctx context.Context, publisher *pgclient.Conn, timeout time.Duration, applied func(context.Context, pgclient.LSN) (uint64, error)) error {
+// changes with each transaction that it applies. With fence, the publisher then refuses writes.
+func awaitQuiet(ctx context.Context, publisher *pgclient.Conn, timeout time.Duration, fence bool,
+	applied func(context.Context, pgclient.LSN) (uint64, error),
+) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout,
 		fmt.Errorf("the writers have not stopped, or their changes have not arrived, within %v; replication goes on", timeout))
 	defer cancel()
@@ -124,6 +156,20 @@ func awaitQuiet(ctx context.Context, publisher *pgclient.Conn, timeout time.Dura
 		}
 		return marked.Sub(since) >= quietTime, err
 	})
+	if err != nil || !fence {
+		return cmp.Or(context.Cause(ctx), err)
+	}
+	successor := "Helios"
+	if publisher.Helios {
+		successor = "PostgreSQL"
+	}
+	var mark pgclient.LSN
+	if err = schemacopy.Fence(ctx, publisher, successor); err == nil {
+		mark, err = publisher.Mark(ctx)
+	}
+	if err == nil {
+		_, err = applied(ctx, mark)
+	}
 	return cmp.Or(context.Cause(ctx), err)
 }
 
@@ -180,8 +226,11 @@ func (m *Migration) Rollback(ctx context.Context, timeout time.Duration) error {
 	if err == nil {
 		err = m.copySequences(ctx, m.to, m.from, tables)
 	}
+	if err == nil {
+		err = m.from.Run(ctx, schemacopy.LiftFence)
+	}
 	if err != nil {
-		return err
+		return errors.Join(err, reopen(ctx, m.target))
 	}
 	return m.dropReverse(ctx, back)
 }
@@ -197,7 +246,7 @@ func (m *Migration) drainReverse(ctx context.Context, slot string, timeout time.
 	}
 	m.notice("waiting for the writers of Helios to stop")
 	last := first
-	err = awaitQuiet(ctx, m.to, timeout, func(ctx context.Context, mark pgclient.LSN) (uint64, error) {
+	err = awaitQuiet(ctx, m.to, timeout, true, func(ctx context.Context, mark pgclient.LSN) (uint64, error) {
 		err := pgclient.Poll(ctx, func() (bool, error) {
 			w, err := findWorker(ctx, m.from, slot)
 			if err != nil {

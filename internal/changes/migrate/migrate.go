@@ -15,6 +15,7 @@ import (
 	"github.com/heliosdb/helios/internal/base/retry"
 	"github.com/heliosdb/helios/internal/changes/applier"
 	"github.com/heliosdb/helios/internal/changes/pgclient"
+	"github.com/heliosdb/helios/internal/changes/schemacopy"
 	"github.com/heliosdb/helios/internal/net/conninfo"
 	"github.com/heliosdb/helios/internal/sql"
 )
@@ -84,7 +85,7 @@ var errNotStarted = errors.New("no migration into this database is running")
 // sourceID tells apart the databases of all PostgreSQL servers.
 const sourceID = "SELECT system_identifier || '/' || oid FROM pg_control_system(), pg_database WHERE datname = current_database()"
 
-// state reads the migration's state, whose Config is the sourceID and the digest of the schema.
+// state reads the migration's state, whose Config is the sourceID, the accessDigest and the digest of the schema.
 func (m *Migration) state(ctx context.Context) (*applier.State, error) {
 	state, err := m.store.Load(ctx)
 	if errors.Is(err, applier.ErrNoStream) {
@@ -121,6 +122,34 @@ func unpublish(ctx context.Context, conn *pgclient.Conn, slot string) error {
 	return conn.Run(ctx, "DROP PUBLICATION IF EXISTS "+sql.QuoteIdent(slot))
 }
 
+// tablesWithGenerated describes PostgreSQL's tables that have generated columns.
+func tablesWithGenerated(ctx context.Context, conn *pgclient.Conn) (tables []*pgclient.Table, _ error) {
+	names, err := pgclient.Rows[pgclient.Name](ctx, conn, `SELECT nspname::text, relname::text FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+		WHERE relkind = 'r' AND c.oid IN (SELECT attrelid FROM pg_attribute WHERE attgenerated <> '') AND `+pgclient.UserSchema+" ORDER BY 1, 2", false)
+	for _, name := range names {
+		t, err := conn.Describe(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		tables = append(tables, t)
+	}
+	return tables, err
+}
+
+// publication returns the statement that publishes tables on a server of some version. generated describes those of
+// them that have generated columns.
+func publication(name string, tables []pgclient.Name, major int, generated []*pgclient.Table) (string, error) {
+	text, separator := "CREATE PUBLICATION "+sql.QuoteIdent(name), " FOR TABLE ONLY "
+	for _, t := range tables {
+		text, separator = text+separator+t.String(), ", ONLY "
+	}
+	option, err := pgclient.GeneratedOption(major, generated...)
+	if option != "" {
+		text += " WITH (" + option + ")"
+	}
+	return text, err
+}
+
 // subscribe has subscriber follow the source's tables at publisher, which it reaches as server. It
 // first removes what an interrupted attempt has left.
 func (m *Migration) subscribe(ctx context.Context, subscriber, publisher *pgclient.Conn, server pgclient.Server, name, slot, option string) error {
@@ -128,11 +157,17 @@ func (m *Migration) subscribe(ctx context.Context, subscriber, publisher *pgclie
 	if err = cmp.Or(err, unpublish(ctx, publisher, slot)); err != nil {
 		return err
 	}
-	text, separator := "CREATE PUBLICATION "+sql.QuoteIdent(slot), " FOR TABLE ONLY "
-	for _, t := range tables {
-		text, separator = text+separator+t.String(), ", ONLY "
+	var generated []*pgclient.Table
+	if !publisher.Helios {
+		if generated, err = tablesWithGenerated(ctx, publisher); err != nil {
+			return err
+		}
 	}
-	if err := publisher.Run(ctx, text); err != nil {
+	text, err := publication(slot, tables, pgclient.Major(publisher.PgConn()), generated)
+	if err == nil {
+		err = publisher.Run(ctx, text)
+	}
+	if err != nil {
 		return err
 	}
 	if publisher.Helios {
@@ -147,14 +182,13 @@ func (m *Migration) subscribe(ctx context.Context, subscriber, publisher *pgclie
 
 // Start creates the roles and the schema, and has Helios copy and follow the source. It changes
 // nothing if Check finds an obstacle, and then returns ErrObstacles with the findings.
-// skipUnsupported leaves out the definitions that Helios refuses, other than tables.
-func (m *Migration) Start(ctx context.Context, skipUnsupported bool) (findings []Finding, err error) {
+func (m *Migration) Start(ctx context.Context, o Options) (findings []Finding, err error) {
 	if err := m.lock(ctx); err != nil {
 		return nil, err
 	}
 	state, err := m.state(ctx)
 	if errors.Is(err, errNotStarted) {
-		if findings, err = m.define(ctx, skipUnsupported); err == nil {
+		if findings, err = m.define(ctx, o); err == nil {
 			state, err = m.state(ctx)
 		}
 	}
@@ -171,8 +205,8 @@ func (m *Migration) Start(ctx context.Context, skipUnsupported bool) (findings [
 }
 
 // define creates the schema and the migration's state in one transaction.
-func (m *Migration) define(ctx context.Context, skipUnsupported bool) ([]Finding, error) {
-	c := checker{Migration: m, skipUnsupported: skipUnsupported}
+func (m *Migration) define(ctx context.Context, o Options) ([]Finding, error) {
+	c := checker{Migration: m, Options: o}
 	if err := c.run(ctx); err != nil {
 		return c.findings, err
 	}
@@ -181,7 +215,7 @@ func (m *Migration) define(ctx context.Context, skipUnsupported bool) ([]Finding
 		return c.findings, err
 	}
 	return c.findings, m.to.Transaction(ctx, func() error {
-		if err := m.store.Create(ctx, pgclient.UniqueName(forward), id+" "+c.digest); err != nil {
+		if err := m.store.Create(ctx, pgclient.UniqueName(forward), id+" "+c.rules+" "+c.digest); err != nil {
 			return err
 		}
 		if err := m.store.Define(ctx, c.accepted, m.notice); err != nil {
@@ -287,13 +321,22 @@ func (m *Migration) Abort(ctx context.Context) error {
 	}
 	back, err := findLink(ctx, m.from, reverse)
 	if err == nil && back != nil {
-		err = m.dropReverse(ctx, back)
+		if err = m.dropReverse(ctx, back); err == nil {
+			err = m.to.Run(ctx, schemacopy.LiftFence) // of an interrupted rollback
+		}
 	}
 	if err != nil {
 		return err
 	}
 	switch state, err := m.state(ctx); {
 	case err == nil:
+		if l, err := findLink(ctx, m.to, forward); err != nil {
+			return err
+		} else if back == nil && l != nil && l.Slot != "" { // a cutover may have been interrupted
+			if err := m.from.Run(ctx, schemacopy.LiftFence); err != nil {
+				return err
+			}
+		}
 		return m.dropForward(ctx, state.Slot)
 	case back != nil && errors.Is(err, errNotStarted):
 		return nil

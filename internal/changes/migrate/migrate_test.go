@@ -39,7 +39,7 @@ func TestSchemaChangesOnBothWays(t *testing.T) {
 		CREATE TABLE a (id int PRIMARY KEY); CREATE TABLE b (id int PRIMARY KEY); INSERT INTO a VALUES (1);
 		CREATE TABLE hooks (payload json[]); ALTER TABLE hooks REPLICA IDENTITY FULL;
 		CREATE ROLE u; CREATE ROLE v; GRANT SELECT ON t TO u WITH GRANT OPTION; SET ROLE u; GRANT SELECT ON t TO v; RESET ROLE; RESET search_path`), "")
-	findings, err := m.Start(ctx, false)
+	findings, err := m.Start(ctx, Options{})
 	if want(err, ""); !strings.Contains(fmt.Sprint(findings), "table public.hooks "+wayBackPrefix) {
 		t.Errorf("got findings %v, want one about the table without a key", findings)
 	}

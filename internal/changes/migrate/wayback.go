@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/heliosdb/helios/internal/changes/pgclient"
+	"github.com/heliosdb/helios/internal/changes/schemacopy"
 )
 
 const wayBackPrefix = "it can break the way back of cutover --reverse: "
@@ -45,4 +46,13 @@ func wayBackFindings(ctx context.Context, pg *pgclient.Conn) (findings []Finding
 		findings = append(findings, Finding{"warning", o.Object, wayBackPrefix + o.Problem})
 	}
 	return findings, err
+}
+
+// checkReverseCode returns schemacopy.ErrUntrusted if the way back would run an ordinary role's code as PostgreSQL's
+// superuser. From version 16 on, PostgreSQL applies changes as each table's owner.
+func (m *Migration) checkReverseCode(ctx context.Context) error {
+	if pgclient.Major(m.from.PgConn()) >= 16 {
+		return nil
+	}
+	return schemacopy.CheckWrites(ctx, m.source, m.from)
 }

@@ -27,8 +27,7 @@ type Server struct {
 }
 
 // settings make both ends print and parse values alike, whatever ALTER ROLE and ALTER DATABASE
-// have set. The search path keeps other users' objects out of the session's queries. A Helios source
-// recognizes its own appliers by search_path, row_security and check_function_bodies, so those must stay.
+// have set. The search path keeps other users' objects out of the session's queries.
 var settings = map[string]string{
 	"client_encoding": "UTF8", "datestyle": "ISO, MDY", "intervalstyle": "postgres", "timezone": "UTC",
 	"extra_float_digits": "3", "bytea_output": "hex", "standard_conforming_strings": "on",

@@ -53,6 +53,7 @@ type Column struct {
 	Declared  string // with its modifier
 	Equals    string // the type's equality operator
 	Generated bool
+	Virtual   bool // generated, and not stored
 	Always    bool // GENERATED ALWAYS AS IDENTITY
 	NotNull   bool
 }
@@ -119,7 +120,8 @@ func (c *Conn) Describe(ctx context.Context, name Name) (*Table, error) {
 			WHERE y.oid = atttypid AND oprname = '=' AND oprleft = y.oid AND oprright = y.oid), '=')`
 	}
 	t.Columns, err = Rows[Column](ctx, c, `SELECT attname::text, format_type(atttypid, -1), format_type(atttypid, atttypmod), `+equals+`,
-		attgenerated <> '', attidentity = 'a', attnotnull FROM pg_attribute WHERE attrelid = $1::oid AND attnum > 0 AND NOT attisdropped ORDER BY attnum`, r.OID)
+		attgenerated <> '', attgenerated = 'v', attidentity = 'a', attnotnull
+		FROM pg_attribute WHERE attrelid = $1::oid AND attnum > 0 AND NOT attisdropped ORDER BY attnum`, r.OID)
 	if err != nil {
 		return nil, err
 	}

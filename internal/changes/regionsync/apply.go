@@ -180,7 +180,9 @@ func (t *txn) claimTables(ctx context.Context, ids ...uint64) error {
 
 // replay runs a definition. With evict it removes the unmerged local rows if they are in its way.
 func (t *txn) replay(ctx context.Context, d history.Definition, evict bool) error {
-	if d.Role == "" {
+	if d.Role == "" && d.Database != 0 {
+		return t.replayAccess(ctx, d.Statement)
+	} else if d.Role == "" {
 		return t.replayRole(ctx, d.Statement)
 	}
 	err := t.db.Replay(ctx, d)

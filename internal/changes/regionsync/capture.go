@@ -69,7 +69,8 @@ func (r *capturing) commit(ctx context.Context, c *feed.Commit) error {
 	}
 	defines := len(c.CatalogRows)+len(c.Truncated)+len(c.Definitions) > 0
 	if defines {
-		r.dirty = true // a snapshot waits for this
+		clear(r.tables) // they name objects by the former catalog
+		r.dirty = true  // a snapshot waits for this
 		if err := r.flush(ctx); err != nil {
 			return err
 		}
@@ -115,7 +116,7 @@ func (r *capturing) definitions(ctx context.Context, c *feed.Commit) error {
 		return err
 	}
 	altered, dropped := roleStatements(c.Before, c.Catalog)
-	e.Definitions = slices.Concat(altered, e.Definitions, views, dropped)
+	e.Definitions = slices.Concat(altered, accessStatements(c.Before, c.Catalog), e.Definitions, views, dropped)
 	r.entry = e
 	return nil
 }

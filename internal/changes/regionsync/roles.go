@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/changes/history"
+	"github.com/heliosdb/helios/internal/changes/schemacopy"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -81,4 +82,43 @@ func (t *txn) replayRole(ctx context.Context, statement string) error {
 		return t.db.Exec(ctx, "ALTER"+strings.TrimPrefix(statement, "DROP")+" NOLOGIN")
 	}
 	return err
+}
+
+// accessStatements returns what turns the database's privileges and the settings of its sessions in one catalog into
+// those of another. They have no author, and unlike roleStatements a Database.
+func accessStatements(before, after *catalog.Catalog) (list []history.Definition) {
+	if before == after {
+		return nil
+	}
+	for _, s := range schemacopy.AccessOf(after).Statements(after.Database().Name, schemacopy.AccessOf(before)) {
+		list = append(list, history.Definition{Database: catalog.DatabaseOID, Statement: s.Text})
+	}
+	return list
+}
+
+// replayAccess runs one of accessStatements, under this region's name for the database.
+func (t *txn) replayAccess(ctx context.Context, statement string) error {
+	stmt, err := sql.ParseOne(statement)
+	if err != nil {
+		return err
+	}
+	if name := sql.DatabaseOf(stmt); name != nil && *name != t.db.Catalog().Database().Name {
+		*name = t.db.Catalog().Database().Name
+		statement = sql.Print(stmt)
+	}
+	return t.replayRole(ctx, statement)
+}
+
+// copyAccess gives the database the rules of a snapshot, if that has them.
+func (t *txn) copyAccess(ctx context.Context, want *schemacopy.Access) error {
+	if want == nil {
+		return nil
+	}
+	cat := t.db.Catalog()
+	for _, s := range want.Statements(cat.Database().Name, schemacopy.AccessOf(cat)) {
+		if err := t.replayRole(ctx, s.Text); err != nil {
+			return err
+		}
+	}
+	return nil
 }

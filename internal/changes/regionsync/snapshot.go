@@ -13,6 +13,7 @@ import (
 	"github.com/heliosdb/helios/internal/changes/feed"
 	"github.com/heliosdb/helios/internal/changes/history"
 	"github.com/heliosdb/helios/internal/changes/rowsync"
+	"github.com/heliosdb/helios/internal/changes/schemacopy"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/catalogcopy"
@@ -34,6 +35,7 @@ type snapshotHeader struct {
 	Group     group                `json:"group"`
 	Region    catalog.Region       `json:"region"`
 	Roles     []history.Definition `json:"roles"`
+	Access    *schemacopy.Access   `json:"access,omitempty"`
 	Objects   *catalogcopy.Objects `json:"objects"`
 	Sequences map[types.OID]int64  `json:"sequences"`
 }
@@ -72,6 +74,7 @@ func (a *Agent) writeSnapshot(ctx context.Context, s *session.Local, st state, s
 	}
 	h := &snapshotHeader{Group: st.Group, Region: *cat.Database().Region, Objects: objects, Sequences: map[types.OID]int64{}}
 	h.Roles, _ = roleStatements(nil, cat)
+	h.Access = new(schemacopy.AccessOf(cat))
 	marks, err := feed.Marks(ctx, a.o.Pins.Source())
 	if err != nil {
 		return err
@@ -217,6 +220,9 @@ func (t *txn) finishCopy(ctx context.Context, h *snapshotHeader) error {
 		return err
 	}
 	if err := t.define(ctx, h.Region); err != nil {
+		return err
+	}
+	if err := t.copyAccess(ctx, h.Access); err != nil {
 		return err
 	}
 	for _, theirs := range h.Objects.Relations {

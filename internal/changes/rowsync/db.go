@@ -13,6 +13,7 @@ import (
 	"github.com/heliosdb/helios/internal/changes/history"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/pgcatalog"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"
 )
@@ -65,6 +66,9 @@ func (t *Table) Select() string {
 		if list[i] = "NULL"; !c.Dropped {
 			list[i] = t.column(c.Num)
 		}
+		if pgcatalog.IsReference(c.Type) { // a Local would print the OID
+			list[i] += "::pg_catalog.text"
+		}
 	}
 	return "SELECT " + strings.Join(list, ", ") + " FROM " + t.Name
 }
@@ -107,7 +111,7 @@ func (t *Table) canHold(columns []int16, values conflict.Row) bool {
 		if v == nil {
 			continue
 		}
-		if _, err := types.ParseText(t.baseType(columns[i]), *v, nil); err != nil {
+		if _, err := t.names.ParseText(t.baseType(columns[i]), *v); err != nil {
 			return false
 		}
 	}
@@ -152,6 +156,9 @@ func (db *DB) Delete(ctx context.Context, t *Table, rows []conflict.Row) error {
 // Insert inserts rows. Its statements have few distinct lengths, so that their plans stay cached.
 func (db *DB) Insert(ctx context.Context, t *Table, rows []conflict.Row) error {
 	const maxRows, maxParameters = 256, 4096
+	if err := t.checkReferences(rows); err != nil {
+		return err
+	}
 	var columns []int16
 	var names []string
 	for _, c := range t.Rel.Columns {

@@ -73,7 +73,7 @@ func (t *Table) sqlRule(ctx context.Context, cat *catalog.Catalog, rule string) 
 			if text == nil {
 				continue
 			}
-			if input[i], err = types.ParseText(t.Rel.Columns[i%width].Type, *text, nil); err != nil {
+			if input[i], err = t.names.ParseText(t.Rel.Columns[i%width].Type, *text); err != nil {
 				return nil, err
 			}
 		}
@@ -87,7 +87,7 @@ func (t *Table) sqlRule(ctx context.Context, cat *catalog.Catalog, rule string) 
 				return nil, err
 			}
 			if out[at] = nil; !v.IsNull() {
-				out[at] = new(types.ToText(t.Rel.Columns[at].Type, v))
+				out[at] = new(t.print(t.Rel.Columns[at].Type, v))
 			}
 		}
 		return out, nil

@@ -13,23 +13,25 @@ import (
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/pgcatalog"
 	"github.com/heliosdb/helios/types"
 )
 
 // Table converts and identifies the rows of a relation. A row has a value for each column number,
-// NULL for dropped columns.
+// NULL for dropped columns. Values of regclass and its kin are names.
 type Table struct {
 	Rel   *catalog.Relation
 	Name  string // qualified and quoted
 	key   []int16
 	codec *tablecodec.Table
+	names *pgcatalog.References
 }
 
 // NewTable prepares a relation of a catalog.
 func NewTable(ctx context.Context, cat *catalog.Catalog, rel *catalog.Relation) (*Table, error) {
 	codec, err := tablecodec.CompileColumns(ctx, cat, rel)
 	key, _ := rel.PrimaryKey.Columns()
-	return &Table{Rel: rel, Name: Name(rel), key: key, codec: codec}, err
+	return &Table{Rel: rel, Name: Name(rel), key: key, codec: codec, names: pgcatalog.NewReferences(cat.In(rel.Database))}, err
 }
 
 // Name returns the qualified and quoted name of a relation.
@@ -50,10 +52,35 @@ func (t *Table) text(values types.Row) conflict.Row {
 	row := make(conflict.Row, len(values))
 	for i, v := range values {
 		if c := &t.Rel.Columns[i]; !v.IsNull() && !c.Dropped {
-			row[i] = new(types.ToText(c.Type, v))
+			row[i] = new(t.print(c.Type, v))
 		}
 	}
 	return row
+}
+
+func (t *Table) print(typ types.Type, v types.Value) string {
+	if pgcatalog.IsReference(typ) {
+		return string(t.names.AppendText(nil, typ, v, nil))
+	}
+	return types.ToText(typ, v)
+}
+
+// checkReferences refuses a row that names an object which the database lacks, as a violation.
+func (t *Table) checkReferences(rows []conflict.Row) error {
+	for i, c := range t.Rel.Columns {
+		if c.Dropped || !pgcatalog.IsReference(c.Type) {
+			continue
+		}
+		for _, row := range rows {
+			if row[i] == nil {
+				continue
+			}
+			if _, err := t.names.ParseText(c.Type, *row[i]); err != nil {
+				return types.Errorf("22023", "invalid value of column %q: %s", c.Name, types.AsError(err).Message)
+			}
+		}
+	}
+	return nil
 }
 
 // Fit converts a row of another definition of the table. Columns that it lacks are taken from like

@@ -24,7 +24,8 @@ func Dump(ctx context.Context, source pgclient.Server, args ...string) (all []St
 	for _, section := range []string{"pre-data", "post-data"} {
 		cmd := exec.CommandContext(ctx, "pg_dump", append([]string{
 			"--section=" + section, "--no-password", "--no-publications", "--no-subscriptions", "--no-tablespaces", "--no-blobs", "--encoding=UTF8",
-			"--exclude-schema=" + catalog.ReplicationSchema, "--dbname=" + conninfo.WithoutPassword(source.Config.ConnString()),
+			"--exclude-schema=" + catalog.ReplicationSchema, "--exclude-schema=" + fenceSchema,
+			"--dbname=" + conninfo.WithoutPassword(source.Config.ConnString()),
 		}, args...)...)
 		var complaint bytes.Buffer
 		cmd.Env, cmd.Stderr = append(os.Environ(), "PGPASSWORD="+source.Config.Password), &complaint // other users can read arguments
@@ -99,8 +100,15 @@ func split(script string, postData bool) (list []Statement, err error) {
 			continue
 		case *sql.Select:
 			continue
+		case *sql.CreateTrigger:
+			if isFence(x) {
+				continue
+			}
+		case *sql.Policy: // no row may be readable before it
+			s.Late = false
 		case *sql.AlterTable: // Helios stores rows by their primary key, so adding it later would rewrite them
-			s.Late = postData && !slices.ContainsFunc(x.Cmds, func(c sql.AlterCmd) bool { return c.Constraint != nil && c.Constraint.Kind == "primary key" })
+			keys := slices.ContainsFunc(x.Cmds, func(c sql.AlterCmd) bool { return c.Constraint != nil && c.Constraint.Kind == "primary key" })
+			s.Late = postData && !keys && (x.Kind != "table" || !Restricts(x))
 		}
 		list = append(list, s)
 	}
@@ -110,8 +118,10 @@ func split(script string, postData bool) (list []Statement, err error) {
 // Dump returns the definitions at a snapshot of the source under the rules, without owners and privileges,
 // and without those of the omitted tables. With a table filter, other objects remain only if the tables
 // need them.
-func (r *Rules) Dump(ctx context.Context, source pgclient.Server, snapshot string, omitted []pgclient.Name, forHelios bool) ([]Statement, error) {
-	dump, err := Dump(ctx, source, "--no-owner", "--no-acl", "--snapshot="+snapshot)
+func (r *Rules) Dump(ctx context.Context, source pgclient.Server, trust *Trust, snapshot string, omitted []pgclient.Name, forHelios bool) (
+	[]Statement, error,
+) {
+	dump, err := trust.dump(ctx, source, "--snapshot="+snapshot)
 	return r.choose(dump, omitted, forHelios), err
 }
 
@@ -125,6 +135,8 @@ func (r *Rules) choose(dump []Statement, omitted []pgclient.Name, forHelios bool
 			return true
 		}
 		original := sql.Clone(s.Tree)
+		s.trust.confineView(s.Tree, s.Author)
+		s.loss = r.closedPolicy(s.Tree)
 		if ok = r.Rewrite(s.Tree, forHelios); ok && !sql.Equal(original, s.Tree) {
 			s.Text = sql.Print(s.Tree)
 		}

@@ -1,7 +1,6 @@
 package schemacopy
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -22,6 +21,7 @@ type Replay struct {
 	Conn   *pgclient.Conn
 	Rules  *Rules // which follow the definitions' renames
 	Notice func(string)
+	Trust  *Trust
 	// Incomplete says that the destination lacks tables which will be created and copied later.
 	Incomplete bool
 	// MayDrop, if set, reports whether an object is the source's to drop, by its name before Apply.
@@ -45,6 +45,8 @@ func (r *Replay) Add(d history.Definition) error {
 	if err != nil {
 		return err
 	}
+	r.Trust.confineView(tree, d.Role)
+	loss := r.Rules.closedPolicy(tree)
 	if tree = r.Rules.hideRenamed(tree); !r.Rules.Rewrite(tree, r.Conn.Helios) {
 		return nil
 	}
@@ -52,6 +54,7 @@ func (r *Replay) Add(d history.Definition) error {
 		table.IfNotExists = table.Materialized && table.IfNotExists
 	}
 	s := step{Statement: Statement{Text: sql.Print(tree), Tree: tree, SearchPath: d.SearchPath, Settings: d.Settings, Unowned: true}}
+	s.Author, s.trust, s.loss = d.Role, r.Trust, loss
 	for _, c := range d.Defaults {
 		if c.Column = r.Rules.Column(pgclient.Name{Schema: c.Schema, Name: c.Table}, c.Column); c.Column != "" {
 			s.values = append(s.values, c)
@@ -144,7 +147,10 @@ func (r *Replay) run(ctx context.Context, s step, notice func(string)) error {
 			empty := *x
 			empty.NoData, s.Optional = true, lacking
 			s.Text = sql.Print(&empty)
-			return cmp.Or(s.Run(ctx, r.Conn, notice), r.refreshLater(ctx, s, false, true, notice))
+			if err := s.Run(ctx, r.Conn, notice); err != nil {
+				return err
+			}
+			return r.refreshLater(ctx, s, false, true, notice)
 		}
 	case *sql.Drop:
 		if r.Incomplete {
@@ -156,7 +162,7 @@ func (r *Replay) run(ctx context.Context, s step, notice func(string)) error {
 	for _, c := range s.values {
 		s.Text += fmt.Sprintf("; UPDATE %s SET %s = %s", pgclient.Name{Schema: c.Schema, Name: c.Table}, sql.QuoteIdent(c.Column), c.Value)
 	}
-	s.Optional = lacking && !shapesRows(s.Tree)
+	s.Optional = lacking && !shapesRows(s.Tree) && !Restricts(s.Tree)
 	err := s.Run(ctx, r.Conn, notice)
 	if _, creates := s.Tree.(*sql.CreateTable); creates && r.Incomplete && missing(err) { // it is copied with what it needs
 		return nil
@@ -199,6 +205,8 @@ func (r *Replay) find(ctx context.Context, s step) (*relation, error) {
 	case *sql.Rename:
 		name = x.Name
 	case *sql.CreateIndex:
+		name = x.Table
+	case *sql.Policy:
 		name = x.Table
 	case *sql.CreateTable:
 		name = x.Name

@@ -79,7 +79,7 @@ func (r *Rules) Rewrite(stmt sql.Statement, forHelios bool) bool {
 	case *sql.CreateTrigger:
 		return all(s.Columns, w.column) && w.expr(s.When)
 	case *sql.Policy:
-		return w.expr(s.Using) && w.expr(s.Check)
+		w.policy(s)
 	case *sql.CreateSequence:
 		s.Options = keep(s.Options, w.option)
 	case *sql.AlterTable:

@@ -28,10 +28,26 @@ type Statement struct {
 	Optional bool
 	// Unowned statements come without the owner of their object, which the session's user then is.
 	Unowned bool
+	// Author is the source's role that wrote an unowned statement, or owns its object.
+	Author string
+
+	trust *Trust
+	loss  string // what the rules have taken from it, for a notice
+}
+
+// Admit refuses a statement whose code the destination must not run. Run calls it too.
+func (s Statement) Admit(ctx context.Context, conn *pgclient.Conn) error {
+	return s.trust.check(ctx, conn, s)
 }
 
 // Run executes the statement in the open transaction. notice is told if an optional one is skipped.
 func (s Statement) Run(ctx context.Context, conn *pgclient.Conn, notice func(string)) error {
+	if err := s.Admit(ctx, conn); err != nil {
+		return err
+	}
+	if s.loss != "" {
+		notice(s.loss)
+	}
 	run := func() error { return conn.Run(ctx, s.script()) }
 	err := conn.Attempt(ctx, func() error {
 		if s.Unowned && mayBeDefiner.MatchString(s.Text) {

@@ -148,6 +148,15 @@ func (s Side) digests(ctx context.Context, prefixes []string, group string) ([]d
 		group, s.rowText(s.Columns), s.Table.Only(), where))
 }
 
+// Digest summarizes all rows, in one scan. Equal tables have equal digests on any server.
+func (s Side) Digest(ctx context.Context) (string, error) {
+	found, err := s.digests(ctx, []string{""}, "''::text")
+	if len(found) == 0 {
+		return "", err
+	}
+	return fmt.Sprint(found[0].Rows, " ", found[0].Sum), err
+}
+
 func (s Side) key() string {
 	if len(s.Key) == 0 {
 		return s.rowText(s.Columns)

@@ -34,6 +34,9 @@ func (im *importer) fork() error {
 	}
 	im.edit.PutDatabase(d)
 	im.known[parent.OID] = d.OID
+	for _, object := range im.Objects.TextSearch.All() { // inherited values of regconfig and regdictionary hold these
+		im.known[object.OID] = object.OID
+	}
 	d.Closed, d.Branch = false, &catalog.Branch{
 		Parent: parent.OID, At: im.At, Tables: map[types.OID]catalog.BranchTable{}, Indexes: map[types.OID]types.OID{}, Sequences: map[types.OID]types.OID{},
 	}

@@ -100,15 +100,19 @@ func (a *applier) rewrites(old, rel *catalog.Relation) bool {
 }
 
 // SharedByRegions reports whether a statement changes what all regions have in common, so that the
-// trunk must run it.
-func SharedByRegions(stmt sql.Statement) bool {
+// trunk must run it. database is the one that they replicate.
+func SharedByRegions(stmt sql.Statement, database string) bool {
+	if name := sql.DatabaseOf(stmt); name != nil {
+		return *name == database
+	}
 	switch s := stmt.(type) {
-	case *sql.Truncate, *sql.CreateRole, *sql.AlterRole:
+	case *sql.Truncate, *sql.CreateRole, *sql.AlterRole, *sql.AlterSettings:
 		return true
 	case *sql.Drop:
 		return s.Kind == "role" || Replayable(s)
 	case *sql.Grant:
-		return s.Kind == "role" || Replayable(s)
+		named := slices.ContainsFunc(s.Objects, func(n sql.Name) bool { return n[0] == database })
+		return s.Kind == "role" || s.Kind == "database" && named || Replayable(s)
 	case *sql.Rename:
 		return s.Kind == "role" || Replayable(s)
 	}

@@ -76,7 +76,14 @@ func TestBranchThatDroppedTypes(t *testing.T) {
 		run("heliosdb", "CALL helios.create_branch('"+branch+"')")
 		run(branch, "ALTER TABLE t ALTER m TYPE text; DROP TYPE pair, mood CASCADE; UPDATE t SET n = 7 WHERE id = 1")
 	}
+	run("heliosdb", "CREATE DATABASE altered")
+	run("altered", `CREATE TYPE kind AS ENUM ('old'); CREATE TABLE t (id int PRIMARY KEY, m kind, n int); INSERT INTO t VALUES (1, 'old', 1);
+		CALL helios.create_branch('beside'); ALTER TABLE t ADD own int`)
+	run("beside", "DROP TYPE kind CASCADE; UPDATE t SET n = 2")
 	c.forgetDroppedTypes()
+	if got := run("altered", "SELECT old ->> 'm' FROM helios.diff('beside') WHERE operation = 'update'"); got != "old\n" {
+		t.Errorf("the diff beside a parent that has added a column: %s", got)
+	}
 	const diff = "SELECT old ->> 'm', old ->> 'added', old ->> 'n', new ->> 'n' FROM helios.diff('%s') WHERE operation = 'update' AND key ->> 'id' = '1';"
 	got := run("heliosdb", fmt.Sprintf("SET client_min_messages = warning;"+diff+"CALL helios.merge_branch('merged'); SELECT * FROM t ORDER BY id", "merged"))
 	if want := "low|low|1|7\n1|low|7\n2|low|2\n"; got != want {
