@@ -37,6 +37,9 @@ const (
 // imports returns the import of one database, or those of all if name is "".
 func (r *restorer) imports(name, as string) (all []*databaseImport, err error) {
 	add := func(source string, request catalogcopy.Request, err error) {
+		if err == nil {
+			r.pauseRetention(request)
+		}
 		request.ID = fmt.Sprintf("%s/%d/%s", r.state.r.id, uint64(r.state.at), source)
 		l := newLedger(request.ID, r.state.plan())
 		all = append(all, &databaseImport{restorer: r, request: request, ledger: l, whole: name == "", err: err})
@@ -46,6 +49,7 @@ func (r *restorer) imports(name, as string) (all []*databaseImport, err error) {
 		if err != nil {
 			return nil, err
 		}
+		r.addSubscriptions(objects, as)
 		objects.KeepUsedRoles()
 		add(name, catalogcopy.Request{Database: cmp.Or(as, name), Objects: objects}, nil)
 		return all, nil
@@ -56,8 +60,11 @@ func (r *restorer) imports(name, as string) (all []*databaseImport, err error) {
 			continue
 		}
 		objects, err := catalogcopy.Export(r.state.cat, d.OID)
+		if err == nil {
+			r.addSubscriptions(objects, "")
+		}
 		builtin := slices.Contains([]types.OID{catalog.Template0OID, catalog.Template1OID, catalog.PostgresOID}, d.OID)
-		if err != nil || !builtin || !catalogcopy.Empty(r.state.cat.In(d.OID)) || len(objects.Extensions)+len(d.Settings) > 0 {
+		if err != nil || !builtin || !catalogcopy.Empty(r.state.cat.In(d.OID)) || len(objects.Extensions)+len(d.Settings)+len(d.ACL)+len(d.Subscriptions) > 0 {
 			add(d.Name, catalogcopy.Request{Database: d.Name, Objects: objects, MergeRoles: true}, err)
 		}
 	}

@@ -2,7 +2,9 @@ package backup
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/jackc/pgx/v5"
 
@@ -16,13 +18,16 @@ import (
 
 // referenceType returns the type of the references that a column holds, alone or in an array.
 func referenceType(t types.Type) (types.OID, bool) {
-	all := []types.OID{types.RegclassOID, types.RegtypeOID, types.RegroleOID, types.RegnamespaceOID, types.RegprocOID, types.RegprocedureOID}
+	all := []types.OID{
+		types.RegclassOID, types.RegtypeOID, types.RegroleOID, types.RegnamespaceOID, types.RegprocOID, types.RegprocedureOID,
+		types.RegconfigOID, types.RegdictionaryOID, types.RegcollationOID,
+	}
 	i := slices.IndexFunc(all, func(oid types.OID) bool { return t.OID == oid || t.OID == types.ArrayOf(oid) })
 	return all[max(i, 0)], i >= 0
 }
 
-// namesOf returns the names of the objects that a type of reference can point to, and the function
-// that resolves them. Overloaded functions have no name of their own.
+// namesOf returns the names of the objects that a type of reference can point to, and the expression
+// that resolves one, which it calls "name".
 func namesOf(cat *catalog.Catalog, kind types.OID) (names map[types.OID]string, resolver string) {
 	names = map[types.OID]string{}
 	switch kind {
@@ -30,7 +35,7 @@ func namesOf(cat *catalog.Catalog, kind types.OID) (names map[types.OID]string, 
 		for r := range cat.Relations() {
 			names[r.OID] = qualified(r.Schema, r.Name)
 		}
-		return names, "to_regclass"
+		return names, "pg_catalog.to_regclass(name)"
 	case types.RegtypeOID:
 		for r := range cat.Relations() {
 			names[r.RowType] = qualified(r.Schema, r.Name)
@@ -42,22 +47,47 @@ func namesOf(cat *catalog.Catalog, kind types.OID) (names map[types.OID]string, 
 			names[d.OID] = qualified(d.Schema, d.Name)
 		}
 		delete(names, 0)
-		return names, "to_regtype"
+		return names, "pg_catalog.to_regtype(name)"
 	case types.RegroleOID:
 		for _, r := range cat.Roles() {
 			names[r.OID] = sql.QuoteIdent(r.Name)
 		}
-		return names, "to_regrole"
+		return names, "pg_catalog.to_regrole(name)"
 	case types.RegnamespaceOID:
 		for _, s := range cat.Schemas() {
 			names[s.OID] = sql.QuoteIdent(s.Name)
 		}
-		return names, "to_regnamespace"
+		return names, "pg_catalog.to_regnamespace(name)"
+	case types.RegconfigOID, types.RegdictionaryOID:
+		for _, d := range cat.TextSearch().All() {
+			if d.RegType() == kind {
+				names[d.OID] = strings.Join(cat.TextSearchName(d), ".")
+			}
+		}
+		if kind == types.RegconfigOID {
+			return names, lookUp("pg_ts_config", "cfg")
+		}
+		return names, lookUp("pg_ts_dict", "dict")
+	case types.RegcollationOID:
+		for _, c := range cat.Database().Collations {
+			for _, s := range cat.Schemas() {
+				if s.OID == c.Schema {
+					names[c.OID] = s.Name + "." + c.Name
+				}
+			}
+		}
+		return names, lookUp("pg_collation", "coll")
 	}
 	for _, f := range cat.Functions() {
-		names[f.OID] = qualified(f.Schema, f.Name)
+		names[f.OID] = cat.Signature(f, nil)
 	}
-	return names, "to_regproc"
+	return names, "pg_catalog.to_regprocedure(name)"
+}
+
+// lookUp returns a resolver that reads a system catalog, whose columns have a prefix.
+func lookUp(table, prefix string) string {
+	return fmt.Sprintf("(SELECT o.oid FROM pg_catalog.%s o JOIN pg_catalog.pg_namespace n ON n.oid = %snamespace WHERE nspname || '.' || %[2]sname = name)",
+		table, prefix)
 }
 
 // resolveReferences maps the source's OIDs of a type of reference to the target's, or to 0 for an
@@ -69,7 +99,7 @@ func resolveReferences(ctx context.Context, conn *pgx.Conn, cat *catalog.Catalog
 	for oid, name := range names {
 		oids, texts = append(oids, int64(oid)), append(texts, name)
 	}
-	rows, _ := conn.Query(ctx, "SELECT source, coalesce(pg_catalog."+resolver+"(name)::oid::bigint, 0) FROM unnest($1::bigint[], $2::text[]) u(source, name)",
+	rows, _ := conn.Query(ctx, "SELECT source, coalesce("+resolver+"::oid::bigint, 0) FROM unnest($1::bigint[], $2::text[]) u(source, name)",
 		oids, texts) // ForEachRow reports the error
 	renumbered := map[int64]int64{}
 	var from, to int64

@@ -21,6 +21,8 @@ type RestoreOptions struct {
 	As       string // the database's name in the target
 	Table    string // only this table, as SQL names it; the default schema is public
 	Shard    uint16 // only the rows of this shard, which has lost its disks, into the cluster of the backup
+	// KeepRetention restores helios.retention, which then drops the rows that have expired.
+	KeepRetention bool
 	Reporter
 }
 
@@ -58,13 +60,16 @@ func (r *Repository) Restore(ctx context.Context, url string, o RestoreOptions) 
 		return Restored{}, err
 	}
 	defer state.close()
-	job := &restorer{server: s, state: state, main: main, result: Restored{At: state.at}}
+	job := &restorer{server: s, state: state, main: main, result: Restored{At: state.at}, keepRetention: o.KeepRetention}
 	if o.Shard != 0 {
 		err = job.restoreShard(ctx, o)
 	} else if o.Table != "" {
 		err = job.restoreTable(ctx, cmp.Or(o.Database, s.config.Database), o.As, o.Table)
 	} else {
 		err = job.restoreDatabases(ctx, o.Database, o.As)
+	}
+	for i := 0; i < len(job.reminders) && err == nil; i++ {
+		job.notice("%s", job.reminders[i])
 	}
 	return job.result, err
 }
@@ -75,6 +80,16 @@ type restorer struct {
 	state  *state
 	main   *session // in the URL's database
 	result Restored
+
+	keepRetention bool
+	reminders     []string
+}
+
+// remind adds a notice for the end of the restore, once.
+func (r *restorer) remind(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(r.reminders, text) {
+		r.reminders = append(r.reminders, text)
+	}
 }
 
 func (r *restorer) export(name string) (*catalogcopy.Objects, error) {

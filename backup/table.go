@@ -84,6 +84,7 @@ func (r *restorer) defineTable(
 	foreign := append(inheritedForeignKeys(r.state.cat, rel), objects.KeepTable(rel.OID)...)
 	objects.KeepUsedRoles()
 	d := tableDefinition{Request: catalogcopy.Request{Database: target, Objects: objects}, rel: rel, foreign: foreign}
+	r.pauseRetention(d.Request)
 	err = d.renameTaken(ctx, conn, avoided)
 	return d, err
 }

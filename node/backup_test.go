@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 
@@ -164,5 +165,30 @@ func TestShardRestoreFollowsItsSize(t *testing.T) {
 	wantText(t, r.conn, failedChecks, "")
 	if left, err := consensus.Under[struct{}](p.store.Client("test"), "restores/").List(t.Context()); err != nil || len(left) > 0 {
 		t.Errorf("the control store still has the progress: %v, %v", left, err)
+	}
+}
+
+// TestRestorePausesWhatChangesRows restores a table's retention and a subscription switched off, and says so.
+func TestRestorePausesWhatChangesRows(t *testing.T) {
+	t.Parallel()
+	conn := newPair(t).sharded(1)
+	mustExec(t, conn, "CREATE TABLE audit (at timestamptz PRIMARY KEY) WITH (helios.strategy = 'range', helios.shard_key = 'at', helios.retention = '1 day')")
+	mustExec(t, conn, "CREATE SUBSCRIPTION s CONNECTION 'host=publisher.invalid password=SECRET' PUBLICATION p WITH (connect = false)")
+	repository, err := backup.Open(t.Context(), t.TempDir(), backup.Options{Create: true})
+	check(t, err)
+	_, err = repository.Backup(t.Context(), urlOf(conn), backup.BackupOptions{})
+	check(t, err)
+	var notices string
+	for name, o := range map[string]backup.RestoreOptions{"whole": {}, "single": {Table: "audit"}, "kept": {KeepRetention: true}} {
+		o.Database, o.As, o.Notice = "heliosdb", name, func(text string) { notices += text + "\n" }
+		_, err = repository.Restore(t.Context(), urlOf(conn), o)
+		check(t, err)
+		wantText(t, inDatabase(t, conn, name), "SELECT string_agg(oid::text, '') IS NOT NULL FROM pg_class WHERE relname = 'audit' AND reloptions::text ~ 'retention'",
+			fmt.Sprint(o.KeepRetention))
+	}
+	wantText(t, conn, `SELECT concat_ws(' ', subenabled::text, subslotname, (subconninfo ~ 'publisher')::text, (subconninfo ~ 'SECRET')::text)
+		FROM pg_subscription JOIN pg_database d ON d.oid = subdbid WHERE datname = 'whole'`, "false true false")
+	if strings.Count(notices, "SET (helios.retention = '1 day')") != 2 || strings.Count(notices, "subscription s is disabled") != 2 {
+		t.Errorf("got the notices:\n%s", notices)
 	}
 }

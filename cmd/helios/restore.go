@@ -75,6 +75,7 @@ that shard's nodes run with empty data directories.`,
 	cmd.Flags().StringVar(&o.As, "as", "", "name of the target database (default its name in the backup)")
 	cmd.Flags().StringVar(&o.Table, "table", "", "restore only this table, as TABLE or SCHEMA.TABLE")
 	cmd.Flags().Uint16Var(&o.Shard, "shard", 0, "restore only this shard, whose disks are lost, into its own cluster")
+	cmd.Flags().BoolVar(&o.KeepRetention, "keep-retention", false, "restore helios.retention, which at once drops the rows that have expired")
 	for _, other := range []string{"database", "as", "table"} {
 		cmd.MarkFlagsMutuallyExclusive("shard", other)
 	}
