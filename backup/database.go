@@ -64,7 +64,8 @@ func (r *restorer) imports(name, as string) (all []*databaseImport, err error) {
 			r.addSubscriptions(objects, "")
 		}
 		builtin := slices.Contains([]types.OID{catalog.Template0OID, catalog.Template1OID, catalog.PostgresOID}, d.OID)
-		if err != nil || !builtin || !catalogcopy.Empty(r.state.cat.In(d.OID)) || len(objects.Extensions)+len(d.Settings)+len(d.ACL)+len(d.Subscriptions) > 0 {
+		altered := len(d.Settings)+len(d.ACL)+len(d.Subscriptions) > 0
+		if err != nil || !builtin || !catalogcopy.Empty(r.state.cat.In(d.OID)) || len(objects.Extensions) > 0 || altered {
 			add(d.Name, catalogcopy.Request{Database: d.Name, Objects: objects, MergeRoles: true}, err)
 		}
 	}

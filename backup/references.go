@@ -86,8 +86,8 @@ func namesOf(cat *catalog.Catalog, kind types.OID) (names map[types.OID]string, 
 
 // lookUp returns a resolver that reads a system catalog, whose columns have a prefix.
 func lookUp(table, prefix string) string {
-	return fmt.Sprintf("(SELECT o.oid FROM pg_catalog.%s o JOIN pg_catalog.pg_namespace n ON n.oid = %snamespace WHERE nspname || '.' || %[2]sname = name)",
-		table, prefix)
+	return fmt.Sprintf(`(SELECT o.oid FROM pg_catalog.%s o JOIN pg_catalog.pg_namespace n ON n.oid = %snamespace
+		WHERE nspname || '.' || %[2]sname = name)`, table, prefix)
 }
 
 // resolveReferences maps the source's OIDs of a type of reference to the target's, or to 0 for an

@@ -206,7 +206,7 @@ func TestEventsAndMessages(t *testing.T) {
 				"INSERT INTO t VALUES (3, 0); UPDATE t SET n = 1 WHERE id = 3; TRUNCATE t; INSERT INTO t VALUES (5, 0), (4, 0); DELETE FROM t WHERE id = 5",
 				"T t; I t 5,0; I t 4,0; D t 5,; C",
 			},
-			{"UPDATE t SET n = 1; UPDATE t SET n = 2; ALTER TABLE t ALTER n TYPE text", "T t; I t 4,2; C"},
+			{"UPDATE t SET n = 1; UPDATE t SET n = 2; ALTER TABLE t ALTER n TYPE text", "U t 4,2; C"},
 			{"SET LOCAL ROLE plain; SET TRANSACTION READ ONLY; SELECT pg_logical_emit_message(true, 'm', id::text) FROM t", `M true m "4"; C`},
 			{"SELECT pg_logical_emit_message(true, NULL, '')", ""},
 		} {

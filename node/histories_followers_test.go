@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -169,6 +170,7 @@ func subscribed(r *historyRun, conn *pgx.Conn) (f *historyFollower, catchUp func
 	}
 	f.define = func(schema string) func(bool) {
 		catchUp()
+		schema = volatileDefault.ReplaceAllString(schema, "ADD $1 int, ALTER $1 SET $2")
 		_, err := conn.Exec(r.t.Context(), "BEGIN; "+schema) // its locks keep later rows out
 		return func(commit bool) {
 			if !commit {
@@ -187,6 +189,9 @@ func subscribed(r *historyRun, conn *pgx.Conn) (f *historyFollower, catchUp func
 	}
 	return f, catchUp
 }
+
+// volatileDefault matches a new column whose values a subscriber must not compute, because they arrive as updates.
+var volatileDefault = regexp.MustCompile(`ADD (\w+) int (DEFAULT \(random)`)
 
 func followBySubscriber(r *historyRun) *historyFollower {
 	conn := r.newPostgresDatabase()
@@ -224,6 +229,7 @@ func followByMigration(r *historyRun) *historyFollower {
 			return
 		}
 		r.compare("PostgreSQL after the rollback", conn, true)
+		mustExec(r.t, r.conn, "DROP SCHEMA helios_cutover CASCADE") // other followers still write
 	}
 	return f
 }

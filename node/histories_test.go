@@ -114,8 +114,8 @@ func TestDeleteBesidePartitionBackfill(t *testing.T) {
 	})
 }
 
-// TestWriteBesideBackfillWithoutKey is a shrunk history. The subscriber computes the default itself, so
-// it would find no row by the old values of the transaction's writes.
+// TestWriteBesideBackfillWithoutKey is a shrunk history. Followers find rows by the old values of the
+// transaction's writes, which lack the new column.
 func TestWriteBesideBackfillWithoutKey(t *testing.T) {
 	t.Parallel()
 	const add = "ALTER TABLE t ADD c int DEFAULT (random() * 0 + 6)::int"

@@ -89,7 +89,8 @@ func (m migration) printStatus(s migrate.Status) {
 }
 
 func migrateLossFlags(cmd *cobra.Command, o *migrate.Options) {
-	cmd.Flags().BoolVar(&o.SkipUnsupported, "skip-unsupported", false, "leave out the definitions that Helios refuses, other than tables and restrictions of access")
+	cmd.Flags().BoolVar(&o.SkipUnsupported, "skip-unsupported", false,
+		"leave out the definitions that Helios refuses, other than tables and restrictions of access")
 	cmd.Flags().BoolVar(&o.IgnoreCollation, "ignore-collation", false, "accept a target database that orders text differently")
 }
 
@@ -172,7 +173,8 @@ func writersTimeoutFlag(cmd *cobra.Command, into *time.Duration) {
 func migrateCutoverCommand() *cobra.Command {
 	var o migrate.CutoverOptions
 	var reverse bool
-	cmd := migrateStep("cutover", "Wait for the source's writers to stop, make it read-only, copy the sequences, and end the migration", func(ctx context.Context, m migration) error {
+	const short = "Wait for the source's writers to stop, make it read-only, copy the sequences, and end the migration"
+	cmd := migrateStep("cutover", short, func(ctx context.Context, m migration) error {
 		phase, text := "done", "Helios has every commit: point the application at it"
 		if reverse || o.ReverseURL != "" {
 			o.ReverseURL, phase, text = cmp.Or(o.ReverseURL, m.url), "reversed", text+"; PostgreSQL now follows Helios"
@@ -182,7 +184,8 @@ func migrateCutoverCommand() *cobra.Command {
 	writersTimeoutFlag(cmd, &o.Timeout)
 	trustRolesFlag(cmd, &o.TrustRoles)
 	cmd.Flags().BoolVar(&o.KeepWritable, "keep-writable", false, "let PostgreSQL take writes afterwards, which never reach Helios")
-	cmd.Flags().BoolVar(&o.IgnoreAccessChanges, "ignore-access-changes", false, "accept that roles, privileges, policies or settings have changed since the start")
+	cmd.Flags().BoolVar(&o.IgnoreAccessChanges, "ignore-access-changes", false,
+		"accept that roles, privileges, policies or settings have changed since the start")
 	cmd.Flags().BoolVar(&reverse, "reverse", false, "have PostgreSQL follow Helios afterwards, as the way back")
 	cmd.Flags().StringVar(&o.ReverseURL, "reverse-url", "", "URL at which PostgreSQL reaches Helios; implies --reverse (default --url)")
 	return cmd

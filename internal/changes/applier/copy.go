@@ -122,7 +122,8 @@ func (c TableCopy) Run(ctx context.Context) (deleted, copied int64, err error) {
 // generated column, although it may list one as published.
 func copiedColumns(t *pgclient.Table, published []string, major int) (names []string) {
 	for _, c := range t.Columns {
-		if listed := slices.Contains(published, c.Name); !c.Generated && (listed || published == nil) || listed && pgclient.SendsGenerated(major) {
+		listed := slices.Contains(published, c.Name)
+		if !c.Generated && (listed || published == nil) || listed && pgclient.SendsGenerated(major) {
 			names = append(names, c.Name)
 		}
 	}

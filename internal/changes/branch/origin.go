@@ -79,6 +79,6 @@ func (t *table) hasOtherKeys(inherited catalog.BranchTable) bool {
 }
 
 func (t *table) errRekeyed() error {
-	return types.Errorf("0A000", "comparing table %q is not supported, because the branch has changed its primary key and written rows", t.Rel.Name).
-		WithHint("Change the key in the parent, and create a new branch.")
+	return types.Errorf("0A000", "comparing table %q is not supported, because the branch has changed its primary key and written rows",
+		t.Rel.Name).WithHint("Change the key in the parent, and create a new branch.")
 }

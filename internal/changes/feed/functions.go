@@ -109,7 +109,8 @@ func SetFunction(name string, args []types.OID, columns []builtin.Column,
 	eval func(ctx context.Context, info *session.Info, args []types.Value, emit func(...types.Value) error) error, defaults ...types.Value,
 ) *builtin.Func {
 	d := declarer{pins: func() *Pins { return nil }}
-	return d.set(name, columns, func(c call, emit func(...types.Value) error) error { return eval(c.ctx, c.Info, c.args, emit) }, args, defaults...)
+	run := func(c call, emit func(...types.Value) error) error { return eval(c.ctx, c.Info, c.args, emit) }
+	return d.set(name, columns, run, args, defaults...)
 }
 
 // CheckCaller refuses to create or drop a pin in a transaction that holds the catalog lock, for

@@ -165,7 +165,8 @@ func (j *rewriteJoin) emit(ctx context.Context, p rowPair) error {
 func sameKey(before, after *catalog.Relation) bool {
 	was, _ := before.PrimaryKey.Columns()
 	is, _ := after.PrimaryKey.Columns()
-	return slices.Equal(was, is) && !slices.ContainsFunc(is, func(num int16) bool { return before.Rewrites.Columns[num] != after.Rewrites.Columns[num] })
+	converted := func(num int16) bool { return before.Rewrites.Columns[num] != after.Rewrites.Columns[num] }
+	return slices.Equal(was, is) && !slices.ContainsFunc(is, converted)
 }
 
 // convert gives a former row the table's present types, by way of text as a subscriber would. A value that does not

@@ -124,8 +124,9 @@ func unpublish(ctx context.Context, conn *pgclient.Conn, slot string) error {
 
 // tablesWithGenerated describes PostgreSQL's tables that have generated columns.
 func tablesWithGenerated(ctx context.Context, conn *pgclient.Conn) (tables []*pgclient.Table, _ error) {
-	names, err := pgclient.Rows[pgclient.Name](ctx, conn, `SELECT nspname::text, relname::text FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
-		WHERE relkind = 'r' AND c.oid IN (SELECT attrelid FROM pg_attribute WHERE attgenerated <> '') AND `+pgclient.UserSchema+" ORDER BY 1, 2", false)
+	names, err := pgclient.Rows[pgclient.Name](ctx, conn, `SELECT nspname::text, relname::text
+		FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE relkind = 'r'
+		AND c.oid IN (SELECT attrelid FROM pg_attribute WHERE attgenerated <> '') AND `+pgclient.UserSchema+" ORDER BY 1, 2", false)
 	for _, name := range names {
 		t, err := conn.Describe(ctx, name)
 		if err != nil {

@@ -22,7 +22,8 @@ var accentedWords = []string{"ä", "å", "ç", "é", "ña", "ö"}
 // checkOrder reports a target that orders text differently than the source.
 func (c *checker) checkOrder(ctx context.Context) error {
 	var provider, locale, encoding string
-	err := c.from.QueryRow(ctx, `SELECT coalesce(j ->> 'datlocprovider', 'c'), coalesce(j ->> 'datlocale', j ->> 'daticulocale', j ->> 'datcollate'),
+	err := c.from.QueryRow(ctx, `SELECT coalesce(j ->> 'datlocprovider', 'c'),
+		coalesce(j ->> 'datlocale', j ->> 'daticulocale', j ->> 'datcollate'),
 		current_setting('server_encoding') FROM (SELECT to_jsonb(d) FROM pg_database d WHERE datname = current_database()) d (j)`).
 		Scan(&provider, &locale, &encoding)
 	if err != nil {
@@ -46,8 +47,8 @@ func (c *checker) checkOrder(ctx context.Context) error {
 	case theirs != ours && c.IgnoreCollation:
 		c.add("warning", object, errors.New("the target database orders text differently"))
 	case theirs != ours:
-		c.add("error", object, fmt.Errorf("the target database orders text differently: create it with CREATE DATABASE … TEMPLATE template0 %s, "+
-			"or pass --ignore-collation", clause))
+		c.add("error", object, fmt.Errorf("the target database orders text differently: "+
+			"create it with CREATE DATABASE … TEMPLATE template0 %s, or pass --ignore-collation", clause))
 	case provider == "c" && !bytewise:
 		c.add("warning", object, errors.New("libc orders punctuation differently than Helios"))
 	}

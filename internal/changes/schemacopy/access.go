@@ -75,7 +75,8 @@ func AccessOf(cat *catalog.Catalog) Access {
 	privileges := map[rune]string{'C': "CREATE", 'T': "TEMPORARY", 'c': "CONNECT"}
 	for _, g := range d.Access().List() {
 		for _, letter := range g.Privileges {
-			a.Grants = append(a.Grants, DatabaseGrant{name(g.Grantee), name(g.Grantor), privileges[letter], strings.ContainsRune(g.WithGrant, letter)})
+			grantable := strings.ContainsRune(g.WithGrant, letter)
+			a.Grants = append(a.Grants, DatabaseGrant{name(g.Grantee), name(g.Grantor), privileges[letter], grantable})
 		}
 	}
 	for _, s := range d.Settings {

@@ -31,7 +31,8 @@ END$$`
 		}
 		script := LiftFence + "; CREATE SCHEMA " + fenceSchema + "; " + fmt.Sprintf(function, fenceSchema, successor)
 		for _, t := range tables {
-			script += fmt.Sprintf("; CREATE TRIGGER %s BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON %s EXECUTE FUNCTION %[1]s.refuse()", fenceSchema, t)
+			script += fmt.Sprintf("; CREATE TRIGGER %s BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON %s EXECUTE FUNCTION %[1]s.refuse()",
+				fenceSchema, t)
 		}
 		return conn.Run(ctx, script)
 	})

@@ -183,7 +183,8 @@ func codeOfText(text string) (c code) {
 
 // unsafeFunctions finds the destination's functions of some names whose effect may depend on the caller's
 // privileges: all but those of the server and its extensions that compute a value from their arguments.
-const unsafeFunctions = `SELECT proname::text FROM pg_proc p JOIN pg_namespace n ON n.oid = pronamespace JOIN pg_language l ON l.oid = prolang
+const unsafeFunctions = `SELECT proname::text FROM pg_proc p JOIN pg_namespace n ON n.oid = pronamespace
+	JOIN pg_language l ON l.oid = prolang
 	WHERE proname::text = ANY ($1::text[]) AND NOT (nspname = 'helios' AND proname = 'digest') AND NOT (
 		(nspname = 'pg_catalog' OR lanname IN ('internal', 'c') OR p.oid IN (` + extensionRoutines + `)) AND (provolatile = 'i'
 			OR provolatile = 's' AND nspname = 'pg_catalog' AND proname !~ '^pg_|_to_xml|^current_setting$'

@@ -81,7 +81,7 @@ var migrationSteps = []string{
 // cutoverSteps do the same to the end.
 var cutoverSteps = []string{
 	"helios migrate start --from $POSTGRES", "helios migrate status --from $POSTGRES", "helios migrate verify --from $POSTGRES",
-	"helios migrate cutover --reverse --from $POSTGRES", "helios migrate rollback --from $POSTGRES",
+	"helios migrate cutover --reverse --trust-source-roles --from $POSTGRES", "helios migrate rollback --from $POSTGRES",
 }
 
 // regionSteps run after two regions have changed the same rows.
