@@ -22,9 +22,9 @@ func (m Metric) Sparse(aIndexes []int32, a []float32, bIndexes []int32, b []floa
 	return math.NaN()
 }
 
-func dotTerm(x, y float32) float32 { return x * y }
+func dotTerm(x, y float32) float32 { return float32(x * y) } // rounded: no fused add
 
-func squareTerm(x, y float32) float32 { return (x - y) * (x - y) }
+func squareTerm(x, y float32) float32 { return float32((x - y) * (x - y)) }
 
 func absTerm(x, y float32) float32 { return abs(x - y) }
 

@@ -14,17 +14,23 @@ import (
 )
 
 // checkDefinitions lists the stored expressions of all databases that cannot be bound, which a DROP or
-// RENAME of an earlier release could leave.
+// RENAME of an earlier release could leave, and those whose value depended on their reader.
 func checkDefinitions(ctx context.Context, whole *catalog.Catalog, process pgcatalog.Node) (out []admin.Checked, err error) {
 	for _, d := range whole.Databases() {
 		cat := whole.In(d.OID)
 		names := &builtin.Context{Ctx: ctx, Catalog: pgcatalog.New(cat, process).Lookup(checkSession{}, nil)}
 		g := depend.New(binder.Env{Catalog: cat, Functions: process.Functions(), Builtin: names})
-		for _, fault := range g.Faults(g.Definitions()...) {
+		report := func(owner depend.Object, detail string) {
 			out = append(out, admin.Checked{
-				Database: d.Name, Table: strings.Join(depend.Name(cat, fault.Owner.Definition()), "."), Index: depend.Describe(cat, nil, fault.Owner),
-				Result: admin.Different, Detail: "its definition is invalid: " + types.AsError(fault.Err).Message + "; drop or replace it",
+				Database: d.Name, Table: strings.Join(depend.Name(cat, owner.Definition()), "."), Index: depend.Describe(cat, nil, owner),
+				Result: admin.Different, Detail: detail,
 			})
+		}
+		for _, fault := range g.Faults(g.Definitions()...) {
+			report(fault.Owner, "its definition is invalid: "+types.AsError(fault.Err).Message+"; drop or replace it")
+		}
+		for _, doubt := range g.Doubts(g.Definitions()...) {
+			report(doubt.Owner, doubt.Advice)
 		}
 		if err := g.Err(); err != nil {
 			return nil, err

@@ -56,6 +56,9 @@ func (s *Session) planPlace() string {
 		if style, _ := s.values.get("DateStyle"); style != "ISO, MDY" {
 			s.place += "\x00" + style
 		}
+		if io := s.Settings(); io.ByteaEscape || io.FloatDigits != 0 {
+			s.place += fmt.Sprint("\x00", io.ByteaEscape, io.FloatDigits)
+		}
 		if avoid := s.values.often().avoid; avoid != (binder.Avoid{}) {
 			s.place += fmt.Sprint("\x00", avoid)
 		}

@@ -20,6 +20,12 @@ type Version int
 // Each feature of this release that the previous one cannot read has a constant of its own, equal to Newest.
 // The next release deletes them with their checks.
 const (
+	// FixedConstants stores the dates, times and intervals of a definition as its session has read them.
+	FixedConstants Version = 21
+
+	// FixedRounding adds the field fixedRounding of an index.
+	FixedRounding Version = 21
+
 	// Oldest is the version of the previous release, and the lowest with which this build shares a cluster.
 	Oldest Version = 20
 	// Newest is the highest version that this build supports.

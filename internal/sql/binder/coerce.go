@@ -89,6 +89,7 @@ func (k *block) coerceUnknown(x ir.Expr, to types.Type, context byte) (ir.Expr, 
 			return nil, errorAt(err, k.literalAt(x))
 		}
 		k.b.env.Meanings.literal(k.b.literals[x], v, to)
+		k.b.env.Meanings.dated(k.b.literals[x], literalType(to))
 		k.b.env.Meanings.searchObject(k.b.literals[x], v, to, k.b.env.Catalog)
 		if to.Mod >= 0 {
 			return foldCast(k.b.env.Builtin, &ir.Cast{Arg: &ir.Const{Value: v, Typ: types.T(to.OID)}, Typ: to, Explicit: context == 'e'}), nil
@@ -145,22 +146,12 @@ func (k *block) readLiteral(text string, to types.Type) (types.Value, error) {
 	return types.Int(int64(rel.OID)), nil
 }
 
-// readDated reads a literal in which there may be dates.
+// readDated reads a literal in which there may be dates. Those of the catalog mean the same in every session.
 func (b *binder) readDated(t types.Type, text string) (types.Value, error) {
-	ctx := b.env.Builtin
-	if !b.env.Kept && !b.env.Defines || ctx.IO().DateStyle.Order == types.OrderMDY {
-		return ctx.Input(t, text)
+	if b.env.Kept && builtin.InputInfluence(t.OID)&builtin.BySettings != 0 {
+		return b.env.Builtin.Standard().Input(t, text)
 	}
-	kept, wrong := ctx.InputKept(t, text)
-	if b.env.Kept {
-		return kept, wrong
-	}
-	v, err := ctx.Input(t, text)
-	if err == nil && (wrong != nil || types.Compare(v, kept) != 0) {
-		return types.Null, types.Errorf("0A000", "a definition cannot store %s, which other sessions would interpret differently", sql.QuoteLiteral(text)).
-			WithHint("Write dates as YYYY-MM-DD.")
-	}
-	return v, err
+	return b.env.Builtin.Input(t, text)
 }
 
 // ofCatalog has texts of the catalog bound until its result is called.

@@ -83,7 +83,10 @@ func (k *block) generated(rel *catalog.Relation, c *catalog.Column) (ir.Expr, er
 	if err != nil {
 		return nil, err
 	}
-	return in.assign(x, c.Type, c.Name)
+	if x, err = in.assign(x, c.Type, c.Name); err != nil {
+		return nil, err
+	}
+	return underStandardSettings(x), nil
 }
 
 // defaultFor is the default of a column: its sequence, its expression, or NULL.
@@ -125,6 +128,9 @@ func (k *block) nextval(rel *catalog.Relation, c *catalog.Column) (ir.Expr, erro
 
 // checks binds NOT NULL and CHECK of a relation over its row; set is an UPDATE's.
 func (k *block) checks(rel *catalog.Relation, set []ir.Assign) ([]ir.Check, error) {
+	if err := mayMaintainIndexes(k.b.env, rel, set); err != nil {
+		return nil, err
+	}
 	if rel.Partitioned() { // its leaves have them
 		return withPartitionCheck(k.b, rel, nil)
 	}

@@ -33,7 +33,8 @@
 //   - Writes: insert.go, dml.go, merge.go, conflict.go, assigntarget.go, updatable.go,
 //     partitionwrite.go. What they must check or fire: foreign.go, exclusion.go, trigger.go,
 //     publication.go.
-//   - Security: permission.go collects privileges; policy.go applies row-level security.
+//   - Security: permission.go collects privileges; policy.go applies row-level security. stored.go has
+//     what writes owe to the expressions of indexes and generated columns.
 //
 // # Invariants
 //

@@ -79,14 +79,19 @@ type Env struct {
 	// Builtin serves the folding of constants and input of literals (time zone and the
 	// like), and its Ctx cancels planning; nil means defaults.
 	Builtin *builtin.Context
-	// Kept tells that the statement, or the expression, is a text of the catalog, which sessions of
-	// every DateStyle read: '01/02/2024' is the second of January.
+	// Kept tells that the statement, or the expression, is a text of the catalog, whose constants
+	// are read under the standard settings: '01/02/2024' is the second of January, in UTC.
 	Kept bool
 }
 
 // Avoid is what the enable_… settings switch off: to read whole tables, to use an index or
 // several of them, to look up the partners of a join by an index, or not to.
-type Avoid struct{ SeqScan, IndexScan, BitmapScan, NestLoop, HashJoin, MergeJoin bool }
+type Avoid struct {
+	SeqScan, IndexScan, BitmapScan, NestLoop, HashJoin, MergeJoin bool
+	// Influenced excludes the indexes whose expressions depend on these settings. The optimizer sets it to those in
+	// which the session differs from the standard ones, under which entries are computed.
+	Influenced builtin.Influence
+}
 
 // InOrderer tells in how many parts reading a table by an index gives its rows, each in the
 // order of the index's keys: 1 is in their order as a whole.

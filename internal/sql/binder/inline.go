@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
@@ -162,7 +163,7 @@ func covers(volatility byte, e ir.Expr) bool {
 		case *ir.Call:
 			return volatility == 'i' && !x.Immutable() || volatility == 's' && x.Fn.Volatility == 'v'
 		case *ir.Cast:
-			return volatility == 'i' && !stableCast(x.Arg.Type().OID, x.Typ.OID)
+			return volatility == 'i' && (!stableCast(x.Arg.Type().OID, x.Typ.OID) || ir.OwnInfluence(x)&builtin.Mutable != 0)
 		}
 		return false
 	})

@@ -17,6 +17,7 @@ type Meanings struct {
 	Stars    map[*sql.ColumnRef][]sql.Name // the columns of a star, if each has a name that finds it
 	Calls    map[sql.Expr]*builtin.Func    // the function that a call, an operator or a comparison resolves to
 	Literals map[*sql.Literal]*ir.Const    // the value of a string that is read as a user-defined type
+	Dated    map[*sql.Literal]types.Type   // the type of a string that is read as a date, a time or an interval, or has one
 	// SearchObjects has the user's text search configuration or dictionary that a string names.
 	SearchObjects map[*sql.Literal]SearchObject
 	// Trace takes what the dependency graph needs besides; nil when nobody asks.

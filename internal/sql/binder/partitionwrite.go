@@ -23,6 +23,7 @@ func partitionsOf(b *binder, rel *catalog.Relation) *ir.Partitions {
 	}
 	e := b.env
 	env := Env{Catalog: e.Catalog, SearchPath: e.SearchPath, Fires: e.Fires, Replica: e.Replica, Backfill: e.Backfill, Functions: e.Functions}
+	env.Role, env.AnySchema, env.Defines = e.Role, true, e.Defines // for EXECUTE on what the leaves' checks and indexes call
 	return ir.NewPartitions(rel, e.Catalog, &partitionBinder{rel, env})
 }
 
@@ -39,7 +40,7 @@ func partitionKey(b *binder, parent, rel *catalog.Relation) (key []ir.Expr, err 
 		} else if x, err = k.expr(part.ParsedExpr()); err != nil {
 			return nil, err
 		}
-		key = append(key, b.fold(x))
+		key = append(key, b.fold(underStandardSettings(x)))
 	}
 	return key, nil
 }

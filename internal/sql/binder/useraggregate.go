@@ -101,7 +101,7 @@ func (k aggregateBinder) instantiate(def *catalog.Function, args []ir.Expr, decl
 	notes := ir.AggregateNotesOf(u)
 	notes.Name = sql.Name{def.Schema, def.Name}
 	if a.Initial != nil {
-		if u.Initial, err = k.b.env.Builtin.InputKept(state.Typ, *a.Initial); err != nil {
+		if u.Initial, err = k.b.env.Builtin.Standard().Input(state.Typ, *a.Initial); err != nil {
 			return nil, err
 		}
 	}

@@ -343,14 +343,6 @@ func (c *Context) inputNames(elem types.OID, s string) (types.Value, error) {
 	return types.ArrayValue(&a), err
 }
 
-// InputKept is Input for a text that the catalog keeps: its dates are ISO, MDY.
-func (c *Context) InputKept(t types.Type, s string) (types.Value, error) {
-	kept, io := *c, *c.IO()
-	io.DateStyle = types.DateStyle{}
-	kept.io = &io
-	return kept.Input(t, s)
-}
-
 func notFound(class, name string) error {
 	switch class {
 	case ClassRelation:

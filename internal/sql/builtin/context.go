@@ -3,6 +3,7 @@ package builtin
 import (
 	"context"
 	"math/rand/v2"
+	"strconv"
 	"time"
 
 	"github.com/heliosdb/helios/types"
@@ -54,6 +55,10 @@ func (c *Context) IO() *types.Settings {
 			}
 			if style, ok := c.Settings("DateStyle"); ok {
 				c.io.DateStyle = types.ParseDateStyle(style)
+			}
+			extra, _ := c.Settings("extra_float_digits")
+			if digits, err := strconv.Atoi(extra); err == nil && digits <= 0 {
+				c.io.FloatDigits = max(1, 15+digits)
 			}
 		}
 	}

@@ -3,6 +3,7 @@ package builtin
 import (
 	"math"
 
+	"github.com/heliosdb/helios/internal/sql/fixedmath"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -68,14 +69,15 @@ func mathFuncs() map[string]evalFunc {
 		"ceil(float8)": float1(math.Ceil), "ceiling(float8)": float1(math.Ceil), "floor(float8)": float1(math.Floor),
 		"round(float8)": float1(math.RoundToEven), "dround": float1(math.RoundToEven),
 		"trunc(float8)": float1(math.Trunc), "dtrunc": float1(math.Trunc),
-		"sign(float8)": float1(signOf), "cbrt": float1(math.Cbrt), "dcbrt": float1(math.Cbrt),
+		"sign(float8)": float1(signOf), "cbrt": float1(fixedmath.Cbrt), "dcbrt": float1(fixedmath.Cbrt),
 		"degrees": float1(func(x float64) float64 { return x / (math.Pi / 180) }),
 		"radians": float1(func(x float64) float64 { return x * (math.Pi / 180) }),
 		"pi":      constant(types.Float(math.Pi)),
-		"atan":    float1(math.Atan), "sinh": unbounded1(math.Sinh), "tanh": float1(math.Tanh), "asinh": float1(math.Asinh), "cosh": unbounded1(math.Cosh),
-		"sin": finite1(math.Sin), "cos": finite1(math.Cos), "tan": finite1(math.Tan),
-		"cot":  finite1(func(x float64) float64 { return 1 / math.Tan(x) }),
-		"asin": within1(math.Asin), "acos": within1(math.Acos), "atanh": within1(math.Atanh),
+		"atan":    float1(fixedmath.Atan), "sinh": unbounded1(fixedmath.Sinh), "tanh": float1(fixedmath.Tanh),
+		"asinh": float1(math.Asinh), "cosh": unbounded1(fixedmath.Cosh),
+		"sin": finite1(fixedmath.Sin), "cos": finite1(fixedmath.Cos), "tan": finite1(fixedmath.Tan),
+		"cot":  finite1(func(x float64) float64 { return 1 / fixedmath.Tan(x) }),
+		"asin": within1(fixedmath.Asin), "acos": within1(fixedmath.Acos), "atanh": within1(math.Atanh),
 		"acosh": onFloat(func(x float64) (types.Value, error) {
 			if x < 1 {
 				return types.Null, errInput
@@ -87,15 +89,15 @@ func mathFuncs() map[string]evalFunc {
 		"cotd":  finite1(func(x float64) float64 { return sinDegrees(x+90)/sinDegrees(x) + 0 }),
 		"asind": within1(asinDegrees),
 		"acosd": within1(acosDegrees),
-		"atand": float1(func(x float64) float64 { return math.Atan(x) * 180 / math.Pi }),
-		"atan2": onFloats(func(y, x float64) (types.Value, error) { return types.Float(math.Atan2(y, x)), nil }),
+		"atand": float1(func(x float64) float64 { return fixedmath.Atan(x) * 180 / math.Pi }),
+		"atan2": onFloats(func(y, x float64) (types.Value, error) { return types.Float(fixedmath.Atan2(y, x)), nil }),
 		"atan2d": onFloats(func(y, x float64) (types.Value, error) {
-			return types.Float(math.Atan2(y, x) * 180 / math.Pi), nil
+			return types.Float(fixedmath.Atan2(y, x) * 180 / math.Pi), nil
 		}),
 		"sqrt(float8)": onFloat(sqrtFloat), "dsqrt": onFloat(sqrtFloat),
 		"exp(float8)": onFloat(expFloat), "dexp": onFloat(expFloat),
-		"ln(float8)": logFloat(math.Log), "dlog1": logFloat(math.Log),
-		"log(float8)": logFloat(math.Log10), "log10(float8)": logFloat(math.Log10), "dlog10": logFloat(math.Log10),
+		"ln(float8)": logFloat(fixedmath.Log), "dlog1": logFloat(fixedmath.Log),
+		"log(float8)": logFloat(fixedmath.Log10), "log10(float8)": logFloat(fixedmath.Log10), "dlog10": logFloat(fixedmath.Log10),
 		"power(float8,float8)": onFloats(powFloat), "pow(float8,float8)": onFloats(powFloat), "dpow": onFloats(powFloat),
 		"random": func(ctx *Context, _ []types.Value) (types.Value, error) { return types.Float(randomFloat(ctx)), nil },
 		"width_bucket(float8,float8,float8,int4)": widthBucketFloat,
@@ -110,9 +112,9 @@ func asinDegrees(x float64) float64 {
 		return -asinDegrees(-x)
 	}
 	if x <= 0.5 {
-		return math.Asin(x) / math.Asin(0.5) * 30
+		return float64(fixedmath.Asin(x) / fixedmath.Asin(0.5) * 30)
 	}
-	return 90 - math.Acos(x)/math.Acos(0.5)*60
+	return 90 - float64(fixedmath.Acos(x)/fixedmath.Acos(0.5)*60)
 }
 
 func acosDegrees(x float64) float64 {
@@ -120,9 +122,9 @@ func acosDegrees(x float64) float64 {
 		return 90 + asinDegrees(-x)
 	}
 	if x <= 0.5 {
-		return 90 - math.Asin(x)/math.Asin(0.5)*30
+		return 90 - float64(fixedmath.Asin(x)/fixedmath.Asin(0.5)*30)
 	}
-	return math.Acos(x) / math.Acos(0.5) * 60
+	return fixedmath.Acos(x) / fixedmath.Acos(0.5) * 60
 }
 
 func float1(f func(float64) float64) evalFunc {
@@ -185,7 +187,7 @@ func sinDegrees(x float64) float64 {
 	case 90:
 		return sign
 	}
-	return sign * math.Sin(x*math.Pi/180)
+	return sign * fixedmath.Sin(x*math.Pi/180)
 }
 
 func sqrtFloat(x float64) (types.Value, error) {
@@ -196,7 +198,7 @@ func sqrtFloat(x float64) (types.Value, error) {
 }
 
 func expFloat(x float64) (types.Value, error) {
-	return checkFloat(math.Exp(x), isInf(x), isInf(x))
+	return checkFloat(fixedmath.Exp(x), isInf(x), isInf(x))
 }
 
 func logFloat(f func(float64) float64) evalFunc {
@@ -206,9 +208,6 @@ func logFloat(f func(float64) float64) evalFunc {
 		}
 		if x < 0 {
 			return types.Null, errLogNegative
-		}
-		if x < 0x1p-1022 { // Go's logarithm takes subnormal numbers for larger ones on amd64
-			return types.Float(f(x*0x1p64) - f(0x1p64)), nil
 		}
 		return types.Float(f(x)), nil
 	})
@@ -228,7 +227,7 @@ func powFloat(x, y float64) (types.Value, error) {
 	case x < 0 && !math.IsNaN(y) && y != math.Floor(y):
 		return types.Null, errMinusToPoint
 	}
-	return checkFloat(math.Pow(x, y), isInf(x) || isInf(y), x == 0 || isInf(x) || isInf(y))
+	return checkFloat(fixedmath.Pow(x, y), isInf(x) || isInf(y), x == 0 || isInf(x) || isInf(y))
 }
 
 func randomFloat(ctx *Context) float64 {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/cockroachdb/apd/v3"
 
+	"github.com/heliosdb/helios/internal/sql/fixedmath"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -235,7 +236,7 @@ func powSpecial(x, y, one *apd.Decimal) (*apd.Decimal, error) {
 	case isInfinite(y) && x.Form == apd.Finite && x.IsZero() && y.Negative:
 		return nil, errZeroToMinus
 	}
-	f := math.Pow(types.NumericFloat(x), types.NumericFloat(y))
+	f := fixedmath.Pow(types.NumericFloat(x), types.NumericFloat(y))
 	switch {
 	case math.IsNaN(f):
 		return numericNaN, nil

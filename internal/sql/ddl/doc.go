@@ -19,7 +19,7 @@
 // # Files
 //
 //   - Entry: ddl.go, passes.go. Dependents: drop.go, remove.go, rename.go, follow.go.
-//   - Stored texts: text.go, view.go, routine_body.go, overload.go, relabel.go.
+//   - Stored texts: text.go, view.go, routine_body.go, overload.go, relabel.go, readers.go.
 //   - Tables: table.go, column.go, key.go, primary.go, foreign.go, exclusion.go, index*.go, sortindex.go,
 //     alter*.go, retype.go, truncate.go, partition*.go, trigger.go, policy.go, sequence.go.
 //   - Placement: place*.go, group.go, managed.go, global.go, ranges.go. Online changes: step.go, shadow.go,
@@ -31,7 +31,8 @@
 //
 // # Invariants
 //
-//   - A stored text names each object with its schema, so it means the same under every search path.
+//   - A stored text names each object with its schema, so it means the same under every search path. Its
+//     dates, times and intervals are written so that they mean the same under all settings.
 //   - A statement leaves every text valid that was valid. A text that an earlier release has left invalid
 //     blocks no statement, and can be dropped.
 //   - What the previous release would apply differently is refused, or done its way, until [Env.Reached] says

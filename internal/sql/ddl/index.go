@@ -140,6 +140,9 @@ func (a *applier) newIndex(table *catalog.Relation, name string, s *sql.CreateIn
 			return nil, err
 		}
 	}
+	if err := (storedValues{a}).admitIndex(table, x); err != nil {
+		return nil, err
+	}
 	if method == "btree" {
 		// PostgreSQL refuses any other hash index, so that stays a B-tree in dumps too.
 		plain := len(x.Keys) == 1 && !x.Unique && x.Include == nil && !x.Keys[0].Desc && !x.Keys[0].NullsFirst && x.Keys[0].OpClass == ""
@@ -171,7 +174,7 @@ func (a *applier) predicate(e sql.Expr, table *catalog.Relation) (string, error)
 	}
 	_, bound, err := a.expression(e, table, types.T(types.BoolOID), "index predicate")
 	if err == nil {
-		err = requireImmutable(bound, "functions in index predicate must be marked IMMUTABLE")
+		err = storedValues{a}.requireImmutable(bound, "functions in index predicate must be marked IMMUTABLE")
 	}
 	return text, err
 }
@@ -206,7 +209,7 @@ func (d collationDefiner) uncollatedKey(table *catalog.Relation, k *sql.IndexKey
 	if err != nil {
 		return out, types.Type{}, err
 	}
-	if err := requireImmutable(bound, "functions in index expression must be marked IMMUTABLE"); err != nil {
+	if err := (storedValues{d.applier}).requireImmutable(bound, "functions in index expression must be marked IMMUTABLE"); err != nil {
 		return out, types.Type{}, err
 	}
 	out.Expr = text

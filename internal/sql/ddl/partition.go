@@ -59,6 +59,9 @@ func (d partitioner) partitionBy(rel *catalog.Relation, by *sql.PartitionBy) err
 		if err = cmp.Or(err, checkBtreeKey(t, key)); err != nil {
 			return err
 		}
+		if err := (storedValues{d.applier}).admitIndex(rel, &catalog.Index{Method: "btree", Keys: []catalog.IndexKey{key}}); err != nil {
+			return err
+		}
 		wholeRow := func(name string) bool { _, isColumn := rel.Column(name); return !isColumn && name == rel.Name }
 		generated := func(num int16) bool { return num != 0 && rel.Columns[num-1].Generated != 0 }
 		switch {
@@ -340,7 +343,7 @@ func (d partitioner) rangeBound(by *catalog.Partitioning, clause string, list []
 // boundValue computes one value of a bound. Shards and followers compute it again, so it must be immutable:
 // the session has replaced the others by their values.
 func (d partitioner) boundValue(e sql.Expr, t types.Type) (types.Value, error) {
-	_, x, err := d.expression(e, nil, t, "partition bound expression")
+	_, x, err := d.expression(e, nil, t, boundExpression)
 	if err != nil {
 		return types.Null, err
 	}

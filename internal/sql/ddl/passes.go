@@ -15,7 +15,9 @@ var passes = []pass{
 	func(a *applier, stmt sql.Statement) error { return partitioner{a}.syncAll(stmt) },
 	func(a *applier, _ sql.Statement) error { return pinner{applier: a}.pinTemporary() },
 	func(a *applier, stmt sql.Statement) error { collationVersions{a}.markFirstUses(stmt); return nil },
+	func(a *applier, _ sql.Statement) error { return storedValues{a}.fixRetyped() },
 	(*applier).checkTexts,
+	func(a *applier, stmt sql.Statement) error { return storedValues{a}.checkExecute(stmt) },
 	// What other features require of it.
 	ofEdit((*applier).protectChanges),
 	ofEdit((*applier).checkPolicies),

@@ -41,6 +41,7 @@ func (a *applier) reindex(s *sql.Reindex) error {
 				a.change.Online = append(a.change.Online, x.OID)
 				continue
 			}
+			storedValues{a}.markRounding(next, x)
 			a.fill(Fill{Kind: DropIndex, Table: t.OID, Index: x.OID})
 			a.fill(Fill{Kind: FillIndex, Table: t.OID, Index: x.OID})
 			if x.Filling && x.Global != 0 || rebuildsGlobal(t, x) { // a concurrent build may have left it incomplete

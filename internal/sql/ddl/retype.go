@@ -104,13 +104,13 @@ func (b *builder) convert(col *catalog.Column, to types.Type, domain *catalog.Do
 	if e == nil {
 		e = &sql.ColumnRef{Parts: sql.Name{col.Name}, At: -1}
 	}
-	text, bound, err := b.expression(e, old, types.Type{}, "transform expression")
+	text, bound, err := b.expression(e, old, types.Type{}, transformExpression)
 	if err == nil {
-		_, _, err = b.expression(e, old, to, "transform expression")
+		_, _, err = b.expression(e, old, to, transformExpression)
 	}
 	if err == nil && domain != nil {
 		as := sql.TypeName{Name: sql.Name{domain.Schema, domain.Name}}
-		text, _, err = b.expression(&sql.Cast{Arg: e, Type: as}, old, to, "transform expression")
+		text, _, err = b.expression(&sql.Cast{Arg: e, Type: as}, old, to, transformExpression)
 	}
 	if types.CodeOf(err) == "42846" {
 		return noConversion(col, to, domain, using != nil)

@@ -1,6 +1,7 @@
 package ddl
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -94,7 +95,7 @@ func (a *applier) bindBody(f *catalog.Function, body []sql.Statement) error {
 		if f.Standard != "" {
 			qualifyCalls(stmt, env.Meanings)
 			a.qualifyNames(stmt)
-			if err := a.qualifyConstants(stmt); err != nil {
+			if err := cmp.Or(a.qualifyConstants(stmt), storedValues{a}.fixConstants(stmt, env.Meanings)); err != nil {
 				return err
 			}
 		}
@@ -175,12 +176,14 @@ func qualifyCalls[T any](tree T, m *binder.Meanings) {
 	})
 }
 
-// qualifyCallsIn applies qualifyCalls to an expression over the columns of rel, which may be nil.
-func (a *applier) qualifyCallsIn(e sql.Expr, rel *catalog.Relation) {
+// qualifyCallsIn applies qualifyCalls to an expression over the columns of rel, which may be nil. It returns what the
+// expression's names and strings mean.
+func (a *applier) qualifyCallsIn(e sql.Expr, rel *catalog.Relation, want types.Type) *binder.Meanings {
 	env := a.bind()
 	env.Meanings = &binder.Meanings{}
-	_, _ = binder.BindExpr(e, rel, types.Type{}, env) // the caller binds it again and reports errors
+	_, _ = binder.BindExpr(e, rel, want, env) // the caller binds it again and reports errors
 	qualifyCalls(e, env.Meanings)
+	return env.Meanings
 }
 
 // qualifyConstants resolves the relations that a standard body names in strings, as PostgreSQL does when

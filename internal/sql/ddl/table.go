@@ -1,10 +1,10 @@
 package ddl
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/plan"
@@ -249,7 +249,7 @@ func (b *builder) checkExpressions() error {
 			return err
 		}
 		if c.Generated != 0 {
-			if err := requireImmutable(bound, "generation expression is not immutable"); err != nil {
+			if err := (storedValues{b.applier}).requireImmutable(bound, "generation expression is not immutable"); err != nil {
 				return err
 			}
 		}
@@ -288,27 +288,17 @@ func (a *applier) condition(e sql.Expr, rel *catalog.Relation, what, argument st
 	return text, nil
 }
 
-// volatile tells whether a bound expression calls a function that is not immutable, or has a cast
-// that reads or prints by DateStyle.
-func volatile(e ir.Expr) (found bool) {
-	dated := func(t types.Type) bool {
-		oid := cmp.Or(types.RangeElem(cmp.Or(types.RangeOf(t.OID), t.OID)), types.ElemOf(t.OID), t.OID)
-		return oid == types.DateOID || oid == types.TimestampOID || oid == types.TimestampTZOID
-	}
-	text := func(t types.Type) bool {
-		return t.OID == types.TextOID || t.OID == types.VarcharOID || t.OID == types.BPCharOID || t.OID == types.NameOID
-	}
-	ir.Walk(e, func(e ir.Expr) bool {
-		switch e := e.(type) {
-		case *ir.Call:
-			found = found || !e.Immutable()
-		case *ir.Cast:
-			from, to := e.Arg.Type(), e.Typ
-			found = found || dated(from) && text(to) || text(from) && dated(to)
-		}
-		return !found
+// volatile reports whether a bound expression has a call or a cast that is not immutable.
+func volatile(e ir.Expr) bool {
+	certain, _ := ir.Influences(e)
+	return certain&builtin.Mutable != 0 || callsMutable(e)
+}
+
+func callsMutable(e ir.Expr) bool {
+	return ir.AnyExpr(e, func(x ir.Expr) bool {
+		call, ok := x.(*ir.Call)
+		return ok && !call.Immutable()
 	})
-	return found
 }
 
 // random tells whether a bound expression calls a volatile function.

@@ -56,7 +56,12 @@ func (a *applier) expression(e sql.Expr, rel *catalog.Relation, want types.Type,
 	if failed != nil {
 		return "", nil, place(failed, sql.At(e.Pos()))
 	}
-	a.qualifyCallsIn(text, rel)
+	meanings := a.qualifyCallsIn(text, rel, want)
+	if what != transformExpression && what != boundExpression { // these are computed at once, and not stored
+		if err := (storedValues{a}).fixConstants(text, meanings); err != nil {
+			return "", nil, err
+		}
+	}
 	bound, err := binder.BindExpr(a.numbered(text), rel, want, a.bind())
 	if err != nil {
 		return "", nil, err
@@ -112,7 +117,11 @@ func refuseColumn(name string, rel *catalog.Relation, what string) error {
 	return nil
 }
 
-const generationExpression = "column generation expression"
+const (
+	generationExpression = "column generation expression"
+	transformExpression  = "transform expression"
+	boundExpression      = "partition bound expression"
+)
 
 var regclass = sql.TypeName{Name: sql.Name{"regclass"}, At: -1}
 

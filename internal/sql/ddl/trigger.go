@@ -187,6 +187,7 @@ func (a *applier) setTriggerWhen(t *catalog.Trigger, r *catalog.Relation, when s
 		return err == nil
 	})
 	qualifyCalls(when, env.Meanings)
+	err = cmp.Or(err, storedValues{a}.fixConstants(when, env.Meanings))
 	t.When = sql.PrintExpr(applied(when, func(n any) {
 		if cast, ok := n.(*sql.Cast); ok {
 			cast.Type = a.qualifyType(cast.Type)

@@ -161,7 +161,7 @@ func (a *applier) spellOut(q *sql.Select) error {
 	}
 	qualifyCalls(q, env.Meanings)
 	depend.SpellOut(q, env.Meanings)
-	return nil
+	return storedValues{a}.fixConstants(q, env.Meanings)
 }
 
 // replaceView is CREATE OR REPLACE VIEW: columns may only be added at the end.

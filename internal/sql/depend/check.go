@@ -51,7 +51,7 @@ func (g *Graph) Qualify(t Text, path []string) (qualified Text, changed bool) {
 
 // NewTexts returns the texts that an edit of the graph's catalog has added or changed.
 func (g *Graph) NewTexts(edit *catalog.Edit) (texts []Text) {
-	for _, o := range changedIn(edit.Catalog(), edit.Changed()) {
+	for _, o := range ChangedIn(edit.Catalog(), edit.Changed()) {
 		old := Texts(g.cat, o)
 		for _, t := range Texts(edit.Catalog(), o) {
 			if !slices.ContainsFunc(old, func(was Text) bool { return was.TextID == t.TextID && was.SQL == t.SQL }) {
@@ -62,8 +62,8 @@ func (g *Graph) NewTexts(edit *catalog.Edit) (texts []Text) {
 	return texts
 }
 
-// changedIn returns the definitions with these OIDs that are in the database of a catalog.
-func changedIn(cat *catalog.Catalog, oids []types.OID) (found []Object) {
+// ChangedIn returns the definitions with these OIDs that are in the database of a catalog.
+func ChangedIn(cat *catalog.Catalog, oids []types.OID) (found []Object) {
 	here := func(database types.OID) bool { return cat.In(database).Database().OID == cat.Database().OID }
 	for _, oid := range oids {
 		if r, ok := cat.ByOID(oid); ok && here(r.Database) {
@@ -85,7 +85,7 @@ func changedIn(cat *catalog.Catalog, oids []types.OID) (found []Object) {
 func (g *Graph) Broken(edit *catalog.Edit, path []string) (Fault, bool) {
 	after := g.on(edit.Catalog())
 	suspects, seen := g.NewTexts(edit), map[Object]bool{}
-	for _, o := range changedIn(g.cat, edit.Changed()) {
+	for _, o := range ChangedIn(g.cat, edit.Changed()) {
 		if !changesInterface(g.cat, after.cat, o) {
 			continue
 		}
@@ -103,7 +103,7 @@ func (g *Graph) Broken(edit *catalog.Edit, path []string) (Fault, bool) {
 		if b.Err == nil || b.failsWhenRun() {
 			continue
 		}
-		if was, existed := t.in(g.cat); existed && g.Bind(was).Err != nil {
+		if was, existed := t.In(g.cat); existed && g.Bind(was).Err != nil {
 			continue
 		}
 		if after.bindUnder(t, path).Err != nil {

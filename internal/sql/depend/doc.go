@@ -25,7 +25,8 @@
 //   - edges.go: what each kind refers to by OID. graph.go: the opposite direction, and closures.
 //   - text.go: the scope in which each kind of text is bound. references.go, columns.go and constants.go:
 //     what its names refer to.
-//   - follow.go and spell.go: rewriting. check.go: texts that do not bind.
+//   - follow.go and spell.go: rewriting. check.go: texts that do not bind. readers.go: texts whose value
+//     would depend on their reader.
 //
 // # Invariants
 //

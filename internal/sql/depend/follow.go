@@ -113,7 +113,7 @@ func (u *Users) Follow(edit *catalog.Edit) (stored []Revision, err error) {
 	var pending []choice
 	for _, spellings := range u.texts {
 		c := choice{original: spellings[0]}
-		if now, ok := c.original.in(cat); !ok || now.SQL != c.original.SQL { // the change has removed or replaced it
+		if now, ok := c.original.In(cat); !ok || now.SQL != c.original.SQL { // the change has removed or replaced it
 			continue
 		}
 		if c.revisions, err = u.revisions(cat, spellings); err != nil {
@@ -130,7 +130,7 @@ func (u *Users) Follow(edit *catalog.Edit) (stored []Revision, err error) {
 		before = len(pending)
 		pending = slices.DeleteFunc(pending, func(c choice) bool {
 			r, ok := find(c.revisions, func(r Revision) bool { return c.original.Err != nil || u.holds(cat, r, c.original) })
-			if now, _ := r.in(cat); ok && !now.equal(r.Text) {
+			if now, _ := r.In(cat); ok && !now.equal(r.Text) {
 				err = cmp.Or(err, Store(edit, r.Text))
 			}
 			if ok && !r.equal(c.original.Text) {
@@ -269,7 +269,7 @@ func (u *Users) holds(cat *catalog.Catalog, r Revision, original *Bound) bool {
 	if u.relations == nil && r.equal(original.Text) {
 		return true // Broken looks at it
 	}
-	t, _ := r.in(cat)
+	t, _ := r.In(cat)
 	t.SQL, t.known = r.SQL, r.known
 	b := u.graph.on(cat).Bind(t)
 	if b.Err != nil || u.relations == nil {

@@ -65,8 +65,8 @@ func Texts(cat *catalog.Catalog, definition Object) (texts []Text) {
 	return texts
 }
 
-// in returns the text as another catalog has it.
-func (t Text) in(cat *catalog.Catalog) (Text, bool) {
+// In returns the text as another catalog has it.
+func (t Text) In(cat *catalog.Catalog) (Text, bool) {
 	return find(Texts(cat, t.Owner.Definition()), func(o Text) bool { return o.TextID == t.TextID })
 }
 
@@ -108,6 +108,8 @@ type Bound struct {
 	Meanings   *binder.Meanings
 	References []Reference // in the order of the text
 	Err        error       // why it does not bind
+
+	value ir.Expr // of a generated column, an index or a partition key
 }
 
 // Bind binds a text, without regard to privileges.
@@ -161,7 +163,7 @@ func (b *Bound) bind(env binder.Env) (err error) {
 	case catalog.DefaultText, catalog.MissingText:
 		_, err = binder.BindExpr(e, nil, b.relation.Columns[b.Position-1].Type, env)
 	case catalog.GeneratedText:
-		_, err = binder.BindExpr(e, b.relation, b.relation.Columns[b.Position-1].Type, env)
+		b.value, err = binder.BindExpr(e, b.relation, b.relation.Columns[b.Position-1].Type, env)
 	case catalog.TriggerText:
 		_, err = binder.BindWhen(e, b.relation, env)
 	case catalog.PolicyText:
@@ -177,7 +179,7 @@ func (b *Bound) bind(env binder.Env) (err error) {
 		}
 		_, err = binder.BindExpr(e, nil, want, env)
 	default:
-		_, err = binder.BindExpr(e, b.relation, types.Type{}, env)
+		b.value, err = binder.BindExpr(e, b.relation, types.Type{}, env)
 	}
 	return err
 }
@@ -231,7 +233,7 @@ func (t Text) equal(other Text) bool {
 
 // Store puts a text into its definition, unless the edit has removed it from there.
 func Store(edit *catalog.Edit, t Text) error {
-	now, ok := t.in(edit.Catalog())
+	now, ok := t.In(edit.Catalog())
 	if !ok {
 		return nil
 	}

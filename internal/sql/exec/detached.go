@@ -25,7 +25,8 @@ type detachedHost struct {
 	functions   builtin.Context
 	memory      Memory
 	variables   Variables
-	steps       int // left for this call; negative if a statement's context bounds it
+	author      types.OID // whose privileges the running routine's statements need; 0 if its caller has checked them
+	steps       int       // left for this call; negative if a statement's context bounds it
 }
 
 // detachedSteps bounds the iterations and calls of a routine that no statement can cancel.
@@ -76,7 +77,16 @@ func (h *detachedHost) Prepare(_ context.Context, stmt sql.Parsed, vars *plpgsql
 	if _, ok := stmt.Statement.(*sql.Select); !ok {
 		return nil, errDetached()
 	}
-	q, err := plan.Bind(stmt.Statement, binder.Env{Catalog: h.catalog, SearchPath: h.functions.SearchPath, Builtin: &h.functions, Variables: vars})
+	env := binder.Env{Catalog: h.catalog, SearchPath: h.functions.SearchPath, Builtin: &h.functions, Variables: vars}
+	if h.author != 0 {
+		described := env
+		described.Meanings, described.Describes = &binder.Meanings{}, true
+		_, _ = plan.Bind(stmt.Statement, described) // the next call reports errors
+		if err := described.Meanings.MayExecute(h.catalog, h.author); err != nil {
+			return nil, err
+		}
+	}
+	q, err := plan.Bind(stmt.Statement, env)
 	if err != nil {
 		return nil, err
 	}
@@ -92,6 +102,11 @@ func (h *detachedHost) Prepare(_ context.Context, stmt sql.Parsed, vars *plpgsql
 // role, and can change nothing: indexes, generated columns and partition keys are also computed by
 // background work, ANALYZE and restores, whose sessions are a superuser's.
 func (h *detachedHost) Authorize(f *catalog.Function, run func() error) error {
+	outer := h.author
+	defer func() { h.author = outer }()
+	if h.author = 0; !f.Computes { // the catalog does not list its calls, which may be dynamic
+		h.author = f.Owner
+	}
 	if f.Volatility == 'v' || h.interpreter.Running() && h.functions.SetSetting == nil {
 		return run()
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql/binder"
+	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
@@ -27,12 +28,29 @@ func (e *estimator) indexes(rel *catalog.Relation) []boundIndex {
 		if !ir.UsableIndex(x) {
 			continue
 		}
-		if b, err := e.bind(rel, x); err == nil { // else it is of no use to this plan
+		if b, ok := e.readable(rel, x); ok {
 			out = append(out, b)
 		}
 	}
 	e.bound[rel] = out
 	return out
+}
+
+// readable binds an index if its entries have the values that this session computes for its expressions.
+func (e *estimator) readable(rel *catalog.Relation, x *catalog.Index) (boundIndex, bool) {
+	b, err := e.bind(rel, x)
+	differs := func(expr ir.Expr, by builtin.Influence) bool {
+		certain, suspected := ir.Influences(expr)
+		return (certain|suspected)&by != 0
+	}
+	keys := e.avoid.Influenced
+	if x.Method == "btree" {
+		keys |= ir.Rounding(x)
+	}
+	if err != nil || differs(b.where, e.avoid.Influenced) {
+		return b, false
+	}
+	return b, !slices.ContainsFunc(b.keys, func(key ir.Expr) bool { return differs(key, keys) })
 }
 
 var errNoCatalog = errors.New("the expressions of an index need a catalog")

@@ -41,8 +41,8 @@ func termKeysOf(e *estimator, s *ir.Scan) termKeys {
 		if !x.Inverted || x.Filling {
 			continue
 		}
-		b, err := e.bind(s.Rel, x)
-		if err != nil {
+		b, ok := e.readable(s.Rel, x)
+		if !ok {
 			continue
 		}
 		if _, ok := b.covers(s); !ok {

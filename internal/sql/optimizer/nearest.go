@@ -150,8 +150,8 @@ func (e *estimator) vectorIndex(scan *ir.Scan, key ir.Expr, op string) (found *c
 		if !ok || x.Unbuilt || by != op || found != nil && x.Where == "" {
 			continue
 		}
-		b, err := e.bind(scan.Rel, x)
-		if err != nil {
+		b, ok := e.readable(scan.Rel, x)
+		if !ok {
 			continue
 		}
 		own, ok := b.keys[0], true

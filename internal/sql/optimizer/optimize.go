@@ -15,6 +15,7 @@ type Options struct {
 // Optimize rewrites a bound plan and chooses its paths. It changes the plan's common table
 // expressions in place. Unless env.Spread is set, it also returns what a router needs to choose again.
 func Optimize(root ir.Node, env *binder.Env, w *ir.Budget, o Options) (ir.Node, *Normalized, error) {
+	env.Avoid.Influenced = env.Builtin.Deviations()
 	root = newRewriter(env, w, o).normalize(root)
 	options := searchOptions{spread: env.Spread, inOrder: env.InOrder, avoid: env.Avoid, cursor: env.Cursor, sizes: o.Sizes, share: env.LargestShare}
 	chosen := choosePaths(root, env.Catalog, w, options)

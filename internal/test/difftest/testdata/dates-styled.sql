@@ -33,7 +33,6 @@ SET DateStyle = 'mine';
 SHOW DateStyle;
 -- What the catalog keeps means the same in every style.
 SET DateStyle = 'ISO, DMY';
---@ differs: the catalog keeps definitions as they are written, not as they were read
 CREATE INDEX ON d (id) WHERE d >= '01/02/2024';
 CREATE INDEX ON d (id) WHERE d >= '2024-02-01';
 CREATE TABLE kept (id int PRIMARY KEY, d date DEFAULT '1 Feb 2024' CHECK (d > '2020-12-31'));

@@ -1,0 +1,120 @@
+package depend_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/sql/binder"
+	"github.com/heliosdb/helios/internal/sql/builtin"
+	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/ddl"
+	"github.com/heliosdb/helios/internal/sql/depend"
+	"github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/plan"
+	"github.com/heliosdb/helios/internal/test/plantest"
+	"github.com/heliosdb/helios/types"
+)
+
+var tokyo = time.FixedZone("JST", 9*3600)
+
+// earlierVisits returns an environment with texts as release 0.6.0 stored them.
+func earlierVisits(t *testing.T) binder.Env {
+	env := plantest.Env(t, `CREATE TABLE visit (id int PRIMARY KEY, at timestamptz CHECK (at > '2020-01-01'), x float8, v vector(2),
+			day date GENERATED ALWAYS AS (NULL) STORED, sound timestamptz DEFAULT '2020-01-01');
+		CREATE INDEX by_day ON visit ((id + 1)); CREATE INDEX by_exp ON visit ((id + 2)); CREATE INDEX by_distance ON visit ((id + 3));
+		CREATE INDEX by_ln ON visit (ln(x))`)
+	visit := relation(t, env.Catalog, "visit").Clone()
+	visit.Columns[4].Default = "at::date"
+	for i, text := range []string{"at::date", "exp(x)", "v <-> '[1,2]'"} {
+		visit.Indexes[i].Keys[0].Expr = text
+	}
+	for i, c := range visit.Constraints {
+		if c.Kind == 'c' {
+			visit.Constraints[i].Expr = "at > '2020-01-01'"
+		}
+	}
+	edit := catalog.NewEdit(env.Catalog)
+	if err := edit.ReplaceRelation(visit); err != nil {
+		t.Fatal(err)
+	}
+	env.Catalog = edit.Finish(env.Catalog.Version() + 1)
+	return env
+}
+
+func doubted(env binder.Env) string {
+	var names []string
+	g := depend.New(env)
+	for _, d := range g.Doubts(g.Definitions()...) {
+		names = append(names, depend.Describe(env.Catalog, path, d.Owner))
+	}
+	return strings.Join(names, "; ")
+}
+
+func applied(t *testing.T, env binder.Env, text string) binder.Env {
+	change, err := ddl.Apply(env.Catalog, plantest.Parse(t, text), ddl.Env{User: "postgres", SearchPath: path})
+	if err != nil {
+		t.Fatalf("%s: %v", text, err)
+	}
+	env.Catalog = change.Edit.Finish(env.Catalog.Version() + 1)
+	return env
+}
+
+func TestDoubts(t *testing.T) {
+	env := earlierVisits(t)
+	want := "column day of table visit; constraint visit_at_check on table visit; index by_day; index by_exp; index by_distance"
+	if got := doubted(env); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+	env = applied(t, applied(t, env, "REINDEX TABLE visit"), "ALTER TABLE visit RENAME id TO number")
+	if got, want := doubted(env), strings.Replace(want, "index by_exp; ", "", 1); got != want {
+		t.Errorf("after REINDEX: got %s, want %s", got, want)
+	}
+}
+
+func TestEarlierIndexesServeOnlyReadersWhoAgree(t *testing.T) {
+	env := earlierVisits(t)
+	for _, c := range []struct {
+		where string
+		zone  *time.Location
+		used  bool
+	}{
+		{"at::date = '2020-02-02'", time.UTC, true},
+		{"at::date = '2020-02-02'", tokyo, false},
+		{"exp(x) = 2", time.UTC, false},
+		{"ln(x) = 2", tokyo, true},
+		{"v <-> '[1,2]' = 2", time.UTC, false},
+	} {
+		env.Builtin, env.Avoid.SeqScan = &builtin.Context{Location: c.zone}, true
+		q, err := plan.Bind(plantest.Parse(t, "SELECT * FROM visit WHERE "+c.where), env)
+		if err != nil {
+			t.Fatal(err)
+		}
+		access := plantest.Nodes[*ir.Scan](q.Root)[0].Access
+		if used := access != nil && !access.Index.Primary; used != c.used {
+			t.Errorf("%s in %s: an index is used: %t, want %t", c.where, c.zone, used, c.used)
+		}
+	}
+}
+
+func TestEarlierConstantsAreReadInUTC(t *testing.T) {
+	env := earlierVisits(t)
+	env.Builtin = &builtin.Context{Location: tokyo}
+	insert := plantest.Nodes[*ir.Insert](plantest.Bind(t, env, "INSERT INTO visit (id) VALUES (1)").Root)[0]
+	limit := insert.Checks[len(insert.Checks)-1].Expr.(*ir.Call).Args[1].(*ir.Const)
+	if got, want := types.ToText(limit.Typ, limit.Value), "2020-01-01 00:00:00+00"; got != want {
+		t.Errorf("the check compares with %s, want %s", got, want)
+	}
+}
+
+func TestConstantsDuringAnUpgrade(t *testing.T) {
+	cat, create := plantest.Env(t, "").Catalog, plantest.Parse(t, "CREATE TABLE t (at timestamptz DEFAULT '2020-01-01')")
+	for zone, want := range map[*time.Location]bool{time.UTC: false, tokyo: true} {
+		bind := binder.Env{Builtin: &builtin.Context{Location: zone}}
+		_, err := ddl.Apply(cat, create, ddl.Env{User: "postgres", SearchPath: path, Protocol: protocol.Oldest, Bind: bind})
+		if refused := err != nil && types.CodeOf(err) == "55000"; refused != want || !want && err != nil {
+			t.Errorf("in %s: %v", zone, err)
+		}
+	}
+}
