@@ -27,6 +27,9 @@ func (s *statement) directPlan() *plan.Direct {
 	if s.t.o.Isolation == session.RepeatableRead || s.env.Follows != exec.FollowsNone || s.explain != "" || s.t.scope != cluster.None {
 		return nil
 	}
+	if s.sharesSnapshot() {
+		return nil
+	}
 	return s.q.Direct()
 }
 

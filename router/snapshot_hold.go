@@ -2,6 +2,8 @@ package router
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -16,8 +18,9 @@ import (
 // oldest needs. The router reports the oldest to the shards every holdEvery, once it is older than holdAfter.
 // Shards drop the hold when the router falls silent (T21).
 type snapshots struct {
-	mu   syncutil.Mutex
-	open map[*Tx]hlc.Timestamp
+	mu     syncutil.Mutex
+	open   map[*Tx]hlc.Timestamp
+	shared map[*sharedSnapshot]hlc.Timestamp
 
 	reported time.Time // of the last report; only the finisher's goroutine uses it
 	held     bool      // the last report named a snapshot
@@ -47,7 +50,7 @@ func (s *snapshots) remove(t *Tx) {
 func (s *snapshots) oldest(now hlc.Timestamp) (at hlc.Timestamp) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, ts := range s.open {
+	for _, ts := range slices.AppendSeq(slices.Collect(maps.Values(s.open)), maps.Values(s.shared)) {
 		age := time.Duration(now.Millis()-ts.Millis()) * time.Millisecond
 		if age > holdAfter && age < shardproto.SnapshotKept && (at == 0 || ts < at) {
 			at = ts

@@ -236,6 +236,7 @@ func (t *Tx) renew(ctx context.Context, s *statement, v verdict, err error, a *a
 		return t.replanAtSnapshot(ctx, err)
 	}
 	again := t.dropSnapshot() || s.mode != shardproto.Fixed // a check of keys reads what is newest
+	again = again && !(s.env.Inherits && s.sharesSnapshot())
 	switch v {
 	case staleMap:
 		if err := t.remap(ctx, s, err, a); err != nil {
@@ -275,7 +276,7 @@ func (t *Tx) renew(ctx context.Context, s *statement, v verdict, err error, a *a
 // the catalog as of the transaction's snapshot, instead of the newest. That is so once the snapshot stays,
 // because a statement has succeeded at it or newer catalogs have failed twice.
 func (t *Tx) needsSnapshotCatalog(s *statement, refusal error) bool {
-	if s.mode != shardproto.Fixed || t.draft != nil {
+	if s.mode != shardproto.Fixed || t.draft != nil || s.sharesSnapshot() {
 		return false
 	}
 	mayHelp := s.q.ReadOnly || isStaleCatalog(refusal) && t.mayLagSnapshot(refusal)

@@ -236,7 +236,7 @@ func (s *statement) contextFor(l *link, cells shardproto.Cells) shardproto.Conte
 	c.Background = s.background || s.t.o.Info == nil || s.t.o.Info.Background()
 	c.AnyNode, c.Floor = s.node != "" || c.Balanced, s.floor
 	c.ChecksDeferred = s.env != nil && s.env.Follows == exec.FollowsSettled
-	if s.mode != shardproto.Fixed { // a fixed snapshot needs its own catalog
+	if s.mode != shardproto.Fixed || s.env != nil && s.sharesSnapshot() { // a transaction's snapshot needs its own catalog
 		c.Replanned, c.Uses = s.replanned, s.uses
 	}
 	c.Explain, c.ShortLockWait = s.explain, s.attempt.optimistic() && (!l.bound || s.mayHaveWritten(l)) // else a refusal could not be undone

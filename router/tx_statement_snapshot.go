@@ -14,6 +14,12 @@ import (
 // chooseSnapshot sets the statement's snapshot and its mode, to the cheapest kind that is correct for the
 // plan and the isolation level.
 func (s *statement) chooseSnapshot(ctx context.Context) error {
+	if s.sharesSnapshot() {
+		if caller, ok := s.env.Snapshot.Taken().(*sharedSnapshot); ok && s.env.Inherits {
+			return caller.lend(ctx, s)
+		}
+		return takeShared(ctx, s)
+	}
 	if s.balanced != nil {
 		return nil
 	}

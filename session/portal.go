@@ -55,6 +55,8 @@ type rowReader struct {
 	within bool // ctx ends with that of the call
 	batch  []types.Row
 	busy   bool // it is reading: a function of its query is under way
+
+	snapshot *exec.Snapshot // that the query shares with its routines, or nil
 }
 
 func newRowReader(ctx context.Context, rows exec.Rows) *rowReader {
@@ -114,6 +116,7 @@ func (r *rowReader) close() error {
 	}
 	err := r.rows.Close()
 	r.cancel(nil)
+	r.snapshot.Store(nil)
 	return err
 }
 
@@ -207,7 +210,7 @@ func (s *Session) openOnce(ctx context.Context, po *portal) error {
 	if s.tx.ran = true; relayed != nil {
 		return po.start(ctx, s, relayed.Plan, relayed)
 	}
-	if reads, exprs := q.OnFetch(); reads != nil && po.cursor != nil {
+	if reads, exprs := q.OnFetch(); reads != nil && po.cursor != nil && q.StableCalls == 0 {
 		po.columns, po.cursor.list = queryColumns(q), &selectList{exprs: exprs, env: func() *exec.Env { return s.execEnv(po.params) }}
 		q = reads
 	}
@@ -224,6 +227,7 @@ func (po *portal) start(ctx context.Context, s *Session, q *plan.Query, relayed 
 	stop := reader.link(ctx)
 	defer stop()
 	env := s.execEnv(po.params)
+	reader.snapshot = s.routines.shareSnapshot(q, env)
 	if q.Watched {
 		env.Log = &exec.KeyLog{}
 	}
@@ -237,6 +241,9 @@ func (po *portal) start(ctx context.Context, s *Session, q *plan.Query, relayed 
 	if err != nil {
 		if env.Local != nil {
 			env.Local.Undo()
+		}
+		if !env.Inherits {
+			env.Snapshot.Store(nil)
 		}
 		tx.EndStatement(err)
 		reader.cancel(nil)
@@ -267,7 +274,11 @@ func (s *Session) openBrief(ctx context.Context, tx Tx, q *plan.Query, po *porta
 	if q.Volatile {
 		po.env.Attempts = &engineAttempts{of: &s.repeated}
 	}
+	defer s.routines.shareSnapshot(q, &po.env).Store(nil)
 	if po.result, err = tx.Query(ctx, q, &po.env); err != nil {
+		if !po.env.Inherits {
+			po.env.Snapshot.Store(nil)
+		}
 		tx.EndStatement(err)
 		return err
 	}

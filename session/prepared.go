@@ -309,7 +309,7 @@ func (s *Session) execEnv(params []types.Value) *exec.Env {
 	return &exec.Env{
 		Params: params, Builtin: s.builtinContext(), Local: s.temp.tables(),
 		Memory: s.memory(), Routines: routinesOf(s), Writers: &s.routines.writers, Exclusions: excluder{s}.ofStatement(),
-		InRoutine: s.routines.running(), Changes: &s.host.workload,
+		InRoutine: s.routines.running(), Callers: &s.routines.callers, Changes: &s.host.workload,
 	}
 }
 

@@ -35,6 +35,7 @@ type routineHost struct {
 	parked weak.Pointer[planEntry] // by which the plan cache keeps the interpreter's cache in memory
 
 	writers   exec.Writers
+	callers   exec.Callers
 	variables exec.Variables
 
 	cached struct { // what Context returned last, and for which
@@ -131,7 +132,7 @@ func (h *routineHost) env(ctx context.Context) exec.Env {
 		own.Ctx = ctx
 		functions, h.cached.context = &own, &own
 	}
-	return exec.Env{Builtin: functions, Memory: h.session.memory(), Routines: h.interpreter}
+	return exec.Env{Builtin: functions, Memory: h.session.memory(), Routines: h.interpreter, Callers: &h.callers}
 }
 
 func (h *routineHost) Interrupted(ctx context.Context) error {
@@ -162,10 +163,21 @@ func (h *routineHost) Prepare(_ context.Context, stmt sql.Parsed, vars *plpgsql.
 	if err != nil {
 		return nil, err
 	}
-	if len(q.Relations) == 0 {
+	if len(q.Relations) == 0 && q.StableCalls < 2 { // several calls need the snapshot of a statement
 		return exec.NewComputation(q, vars, h.env)
 	}
 	return &routineQuery{h, st}, nil
+}
+
+// shareSnapshot gives a statement the snapshot of the STABLE routine that runs it, or else a place for its own if it
+// calls such routines. It returns the latter, which the caller must end, or nil.
+func (h *routineHost) shareSnapshot(q *plan.Query, env *exec.Env) (own *exec.Snapshot) {
+	if env.Snapshot = h.callers.Current(); env.Snapshot == nil && q.StableCalls > 0 {
+		env.Snapshot = &exec.Snapshot{}
+		return env.Snapshot
+	}
+	env.Inherits = env.Snapshot.Taken() != nil
+	return nil
 }
 
 // nest prepares the transaction for a statement inside another one. The outer statement gives up

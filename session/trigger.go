@@ -193,8 +193,20 @@ func (f firing) fire(ctx context.Context, h *routineHost) error {
 		}
 		call.OldTable, call.NewTable = t.old, t.new
 	}
-	_, err := exec.Fire(&env, f.trigger, call)
+	_, err := exec.Fire(&env, withCurrentBody(f.trigger, h.Catalog()), call)
 	return err
+}
+
+// withCurrentBody returns a trigger with its function as the catalog has it now, which may have replaced it since the
+// statement was planned.
+func withCurrentBody(t *ir.Trigger, cat *catalog.Catalog) *ir.Trigger {
+	f, ok := cat.FunctionByOID(t.Function)
+	if !ok || t.Routine == nil || f == t.Routine.Function {
+		return t
+	}
+	current := *t
+	current.Routine = &catalog.Routine{Function: f, Catalog: cat, Returns: f.Result, Contained: cat.SelfContained(f)}
+	return &current
 }
 
 // truncate is TRUNCATE between its triggers.

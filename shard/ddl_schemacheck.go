@@ -46,7 +46,11 @@ func (t *Tx) checkSchema(q *plan.Query, params []types.Value, m statementContext
 			if m.Schema != 0 {
 				return types.Errorf(shardproto.StaleSchema, "stale schema: %q differs between the snapshot and the plan", rel.Name)
 			}
-			return session.Replan(types.Errorf("40001", "could not serialize access due to a concurrent schema change"))
+			changed := types.Errorf("40001", "could not serialize access due to a concurrent schema change")
+			if r.shared != nil && q.CatalogVersion > cat.Version() { // no plan gets another snapshot
+				return changed
+			}
+			return session.Replan(changed)
 		}
 	}
 	return nil

@@ -152,6 +152,8 @@ const optimisticLockWait = 10 * time.Millisecond
 // again above that change, keeping its locks, unless the snapshot belongs to the transaction or the router.
 func (t *Tx) query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Result, error) {
 	m, rows := t.contextOf(q, env), slices.ContainsFunc(q.Relations, stored)
+	shares := env.Snapshot != nil && !env.Inherits // its routines may read any table
+	rows = rows || shares
 	if err := t.admit(ctx, m, q, env, rows); err != nil {
 		return nil, err
 	}
@@ -162,6 +164,9 @@ func (t *Tx) query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 	if runs.from.reads = readSetOf(q); env.Nested != nil && env.Nested.Earlier != nil {
 		runs.held, runs.from.floor = env.Nested.Earlier.Held, env.Nested.Earlier.Floor
 	}
+	if shares {
+		runs.from.reads = nil
+	}
 	for {
 		if !env.Nested.Repeatable() { // the session undoes what its routines did
 			return nil, session.Replan(&recheck.Rerun{Cause: errConcurrentUpdate(), Held: runs.held, Floor: runs.from.floor})
@@ -170,6 +175,9 @@ func (t *Tx) query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 		r, err := runs.open(ctx)
 		if err != nil {
 			return nil, err
+		}
+		if shares {
+			env.Snapshot.Store(share(r, t.statementStart(m, runs.mark)))
 		}
 		res, outdated, err := runs.execute(ctx, r, defining)
 		if outdated { // the marks of the rows that have moved since must not be collected before the next run ends
@@ -207,6 +215,9 @@ type statementRuns struct {
 
 // open opens the snapshot of the next run.
 func (s *statementRuns) open(ctx context.Context) (*readSnapshot, error) {
+	if caller, ok := s.env.Snapshot.Taken().(*sharedSnapshot); ok && s.env.Inherits {
+		return caller.open(ctx)
+	}
 	if r, err := s.openKept(ctx); r != nil || err != nil {
 		return r, err
 	}
@@ -336,7 +347,9 @@ func (t *Tx) execute(ctx context.Context, q *plan.Query, env *exec.Env, s source
 	if env.Actuals != nil { // a point query has no operators for EXPLAIN ANALYZE to measure
 		p = nil
 	}
-	if p == nil || t.tx.Writes() > 0 {
+	if s.r.shared != nil {
+		s.before = t.tx.Before(s.r.shared.start)
+	} else if p == nil || t.tx.Writes() > 0 {
 		s.before = t.tx.Before(t.statementStart(s.m, here))
 	}
 	if p == nil {

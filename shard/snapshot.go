@@ -38,6 +38,8 @@ type readSnapshot struct {
 	ctx     context.Context // for outcome lookups
 
 	parked iteratorCache
+	shared *sharedSnapshot // of the statement whose routine reads; nil for a statement's own snapshot
+	closed bool
 
 	mu struct {
 		syncutil.Mutex
@@ -229,6 +231,13 @@ func (r *readSnapshot) open() (*readSnapshot, error) {
 // later snapshot. That is so if it passed over a commit above its snapshot that may have been acknowledged
 // before the statement began.
 func (r *readSnapshot) checkRestart() error {
+	if r.shared != nil {
+		return r.shared.passOn(r.neededRestart())
+	}
+	return r.neededRestart()
+}
+
+func (r *readSnapshot) neededRestart() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if n := r.snap.Newer(); n > 0 { // the newer versions may belong to transactions that were resolved meanwhile
@@ -260,6 +269,10 @@ func (r *readSnapshot) decidedAbove() hlc.Timestamp {
 
 // close closes the snapshot and its parked iterators.
 func (r *readSnapshot) close() {
+	if r.shared != nil && !r.closed {
+		_ = r.checkRestart() // for a query that was not read to its end
+	}
+	r.closed = true
 	_ = r.parked.close() // their scans have already reported any error
 	r.snap.Close()
 }

@@ -70,7 +70,9 @@ func bindTrigger(b *binder, rel *catalog.Relation, def *catalog.Trigger) (t ir.T
 	cat := b.env.Catalog
 	if f, ok := cat.FunctionByOID(def.Function); ok {
 		t.Routine = &catalog.Routine{Function: f, Catalog: cat, Returns: f.Result, Contained: cat.SelfContained(f)}
-		t.Ignores = ignoredColumns(f, rel)
+		if !def.Deferrable { // else the function may be replaced before it runs
+			t.Ignores = ignoredColumns(f, rel)
+		}
 	} else if builtin.FuncByOID(def.Function) == nil { // of a temporary table
 		return t, types.Errorf("42883", "the function of trigger %q was dropped", def.Name)
 	}

@@ -97,6 +97,12 @@ type Env struct {
 	Writers *Writers
 	// Nested is set for a statement whose functions or triggers may run others.
 	Nested *Nesting
+	// Callers is shared by the statements of a session; it may be nil.
+	Callers *Callers
+	// Snapshot is nil unless the statement shares its snapshot with routines. With Inherits, the statement reads
+	// with the one that is stored there. Otherwise the engine stores the statement's own.
+	Snapshot *Snapshot
+	Inherits bool
 	// InRoutine reports that a function, procedure or trigger runs the statement.
 	InRoutine bool
 	// Attempts is told of each run of the statement; it may be nil.

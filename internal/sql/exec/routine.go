@@ -81,6 +81,9 @@ type invoker struct {
 
 func (v *invoker) with(env *Env, call func(context.Context, *plpgsql.Interpreter) error) error {
 	if env.Routines != nil {
+		if env.Callers != nil && !v.routine.Contained {
+			defer env.Callers.enter(v.routine, env)()
+		}
 		return env.Nested.note(v.routine, call(env.Builtin.Ctx, env.Routines))
 	}
 	h, _ := v.detached.Get().(*detachedHost)

@@ -2,6 +2,7 @@ package ir
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/types"
@@ -213,3 +214,27 @@ func NestsStatements(root Node) (found bool) {
 
 // IsUnionAll reports whether n is UNION ALL.
 func IsUnionAll(n *SetOp) bool { return n.Op == "union" && n.All }
+
+// MayLock reports whether an expression may take an advisory lock, by itself or in a volatile routine.
+func MayLock(e Expr) bool {
+	return AnyExpr(e, func(x Expr) bool {
+		c, ok := x.(*Call)
+		return ok && c.Fn.Volatility == 'v' && (c.Fn.Routine != nil || strings.Contains(c.Fn.Name, "_advisory_"))
+	})
+}
+
+// StableCalls counts the calls in a plan of routines that read with the snapshot of the calling statement.
+func StableCalls(root Node) (count int) {
+	EachNode(root, func(n Node) bool {
+		EachExpr(n, func(e Expr) {
+			Walk(e, func(x Expr) bool {
+				if c, ok := x.(*Call); ok && c.Fn != nil && c.Fn.Routine != nil && c.Fn.Volatility != 'v' && !c.Fn.Routine.SelfContained() {
+					count++
+				}
+				return true
+			})
+		})
+		return true
+	})
+	return count
+}

@@ -31,6 +31,8 @@ type Query struct {
 	RowByRow bool           // each row passes through all nodes before the next is computed
 	Triggers []*ir.Triggers // those that the session fires before and after it
 	Framed   bool           // of a distributed query: shards are asked for what belongs to single rows
+	// StableCalls counts its calls of STABLE and IMMUTABLE routines that may read tables, with its snapshot.
+	StableCalls int
 	// StoredEffect names a built-in function with side effects that a stored expression calls; "" if none does.
 	StoredEffect string
 	// Target is the relation that the statement writes to, nil for none.
@@ -170,6 +172,9 @@ func (p *planner) complete(q *Query, partitions *optimizer.PartitionExpansion) (
 		q.Relations = slices.Concat(q.Relations, partitions.Leaves)
 	}
 	q.Triggers, q.Nests = ir.QueuedTriggers(q.Root), ir.NestsStatements(q.Root)
+	if q.Nests {
+		q.StableCalls = ir.StableCalls(q.Root)
+	}
 	q.RowByRow = q.Volatile && ir.ReadsOwnDraws(q.Root)
 	q.Watched = q.Watched || len(q.Triggers) > 0
 	q.spread, q.catalog = optimizer.SpreadWrites(p.env, q.Root), namingCatalog(q, p.env.Catalog)
