@@ -184,7 +184,13 @@ func (q *sequences) nextval(ctx context.Context, rel *catalog.Relation) (int64, 
 		if err != nil {
 			return 0, err
 		}
-		v, err := q.r.nextval(ctx, rel, from)
+		var v int64
+		draw := func() (int64, error) { return q.r.nextval(ctx, rel, from) }
+		if committed, ok := q.r.Catalog().Counter(rel.OID); ok && q.cat.Edited() && !rel.Sequence.CountsAs(committed.Sequence) {
+			v, err = alteredSequence{q.r, rel, committed.Sequence}.next(ctx, draw)
+		} else {
+			v, err = draw()
+		}
 		if err == nil && q.s.info != nil { // a client's transaction
 			q.s.draws.add(from)
 		}

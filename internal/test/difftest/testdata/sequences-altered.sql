@@ -18,7 +18,6 @@ ALTER SEQUENCE s CYCLE MINVALUE 27 START 30;
 SELECT nextval('s'), nextval('s'), nextval('s'), nextval('s');
 BEGIN;
 ALTER SEQUENCE s INCREMENT BY -5;
---@ differs cluster: shards count by the committed definition
 SELECT nextval('s');
 ROLLBACK;
 CREATE TABLE counted (id serial, x int);
