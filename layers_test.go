@@ -61,6 +61,7 @@ var layers = map[string]layer{
 	"internal/sql/ltree":       {0, []string{"types"}},
 	"internal/sql/collation":   {0, []string{"types"}},
 	"internal/sql/fixedmath":   {0, nil},
+	"internal/sql/fuzzy":       {0, nil},
 	"internal/sql/geometry":    {0, []string{"types"}},
 	"internal/sql/trigram":     {-1, nil},
 	"internal/sql/sqlstate":    {0, nil},
@@ -69,7 +70,7 @@ var layers = map[string]layer{
 	"internal/shard/postings":  {6, []string{"internal/sql/inverted", "internal/shard/tablecodec", "internal/sql/tsearch", "internal/sql/catalog", "internal/sql/exec", "internal/shard/storage", "internal/shard/txn", "types", "internal/sql/ir"}},
 
 	"internal/sql":              {1, []string{"internal/sql/quote", "types"}},
-	"internal/sql/builtin":      {1, []string{"internal/sql/collation", "internal/sql/fixedmath", "internal/sql/geometry", "internal/sql/ltree", "internal/sql/maxsim", "internal/sql/quote", "internal/sql/pgcrypto", "internal/sql/trigram", "internal/sql/tsearch", "distance", "types"}},
+	"internal/sql/builtin":      {1, []string{"internal/sql/collation", "internal/sql/fixedmath", "internal/sql/fuzzy", "internal/sql/geometry", "internal/sql/ltree", "internal/sql/maxsim", "internal/sql/quote", "internal/sql/pgcrypto", "internal/sql/trigram", "internal/sql/tsearch", "distance", "types"}},
 	"internal/shard/storage":    {1, []string{"hlc", "internal/shard/integrity", "internal/resource/throttle", "wal"}},
 	"centroids":                 {1, []string{"distance", "internal/vector/keysort", "internal/resource/throttle"}},
 	"internal/cluster/twophase": {1, []string{"hlc"}},

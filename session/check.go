@@ -154,6 +154,7 @@ var specialChecks = map[string]func(*setting, string) (string, error){
 	"search_path":                 checkSearchPath,
 	"standard_conforming_strings": onlyNow,
 	"transform_null_equals":       onlyNow,
+	"transaction_timeout":         onlyZero,
 	"array_nulls":                 onlyNow,
 
 	"default_with_oids":             onlyNow,
@@ -182,6 +183,15 @@ func onlyNow(s *setting, value string) (string, error) {
 		return "", types.Errorf("0A000", "parameter \"%s\" can only be \"%s\"", s.name, s.boot)
 	}
 	return checked, err
+}
+
+// onlyZero accepts transaction_timeout as the dump tools of PostgreSQL 17 and later set it.
+func onlyZero(s *setting, value string) (string, error) {
+	if amount, err := strconv.ParseFloat(strings.TrimRight(strings.TrimSpace(value), " dhimnsu"), 64); err != nil || amount != 0 {
+		return "", types.Errorf("0A000", "parameter \"%s\" can only be \"0\"", s.name).
+			WithHint("Use statement_timeout and idle_in_transaction_session_timeout.")
+	}
+	return "0", nil
 }
 
 func onlyC(s *setting, value string) (string, error) {

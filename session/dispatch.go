@@ -401,7 +401,7 @@ func (s *Session) execute(ctx context.Context, x *sql.Execute, po *portal, limit
 
 // lock is LOCK TABLE.
 func (s *Session) lock(ctx context.Context, x *sql.LockTable) error {
-	if s.tx.state != inBlock && !s.routines.running() {
+	if s.tx.state != inBlock && !s.tx.several && !s.routines.running() {
 		return errNeedsBlock("LOCK TABLE")
 	}
 	if x.Mode != "access share" && x.Mode != "row share" && x.Mode != "row exclusive" {

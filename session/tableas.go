@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
@@ -41,7 +42,7 @@ func (s *Session) createTableAs(ctx context.Context, x *sql.CreateTable, po *por
 	table := *x
 	if !x.Materialized {
 		table.Query, table.NoData = nil, false
-		if table.Columns, err = columnsFor(env.Catalog, x.Columns, q); err != nil {
+		if table.Columns, err = columnsFor(env, x, q); err != nil {
 			return "", err
 		}
 	}
@@ -128,7 +129,8 @@ func (s *Session) drain(ctx context.Context, po *portal) error {
 
 // columnsFor makes the columns of CREATE TABLE AS: the query's types under its names or
 // those that were given.
-func columnsFor(cat *catalog.Catalog, names []sql.ColumnDef, q *plan.Query) ([]sql.ColumnDef, error) {
+func columnsFor(env binder.Env, x *sql.CreateTable, q *plan.Query) ([]sql.ColumnDef, error) {
+	cat, names := env.Catalog, x.Columns
 	if len(names) > len(q.Columns) {
 		return nil, types.Errorf("42601", "too many column names were specified")
 	}
@@ -141,6 +143,9 @@ func columnsFor(cat *catalog.Catalog, names []sql.ColumnDef, q *plan.Query) ([]s
 		t, err := typeNameOf(cat, c.Type)
 		if err != nil {
 			return nil, err
+		}
+		if d := binder.ResultDomain(x.Query, c.Name, c.Table, c.Num, env); d != nil && d.Type.OID == c.Type.OID {
+			t = sql.TypeName{Name: sql.Name{d.Schema, d.Name}, At: -1}
 		}
 		out[i] = sql.ColumnDef{Name: name, Type: t, At: -1}
 		if c.Collation != "" {

@@ -345,6 +345,7 @@ type Locking struct {
 	Strength string
 	Of       []string
 	Wait     string
+	Outer    bool // the binder has passed it in from a query around this one
 }
 
 // Select is SELECT, VALUES, TABLE or a set operation of two of them.

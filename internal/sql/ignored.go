@@ -1,6 +1,10 @@
 package sql
 
-import pg "github.com/pganalyze/pg_query_go/v6"
+import (
+	"strings"
+
+	pg "github.com/pganalyze/pg_query_go/v6"
+)
 
 // Ignored is a statement that only tunes PostgreSQL's estimates or its upkeep of indexes, so that no
 // result depends on it. Migrations contain such statements; Helios answers them with a notice.
@@ -15,7 +19,14 @@ func (*Ignored) statement() {}
 
 const noExtendedStatistics = "Helios keeps no extended statistics"
 
-// ignored converts the statements about statistics objects, and returns nil for any other.
+// absentKinds are the objects that users cannot create, so that DROP … IF EXISTS does nothing, each with a name of its form.
+var absentKinds = map[pg.ObjectType]string{
+	pg.ObjectType_OBJECT_EVENT_TRIGGER: "x", pg.ObjectType_OBJECT_RULE: "x ON t", pg.ObjectType_OBJECT_FOREIGN_TABLE: "x",
+	pg.ObjectType_OBJECT_FOREIGN_SERVER: "x", pg.ObjectType_OBJECT_FDW: "x", pg.ObjectType_OBJECT_CONVERSION: "x",
+	pg.ObjectType_OBJECT_CAST: "(x AS y)", pg.ObjectType_OBJECT_OPERATOR: "+ (x, y)", pg.ObjectType_OBJECT_TRANSFORM: "FOR x LANGUAGE y",
+}
+
+// ignored converts the statements about statistics objects and absent kinds of objects, and returns nil for any other.
 func (c *converter) ignored(n *pg.Node) Statement {
 	const object = pg.ObjectType_OBJECT_STATISTIC_EXT
 	switch {
@@ -23,6 +34,10 @@ func (c *converter) ignored(n *pg.Node) Statement {
 		return c.createStatistics(n.GetCreateStatsStmt())
 	case n.GetDropStmt().GetRemoveType() == object:
 		return &Ignored{Tag: "DROP STATISTICS", Reason: noExtendedStatistics, Text: "DROP STATISTICS s"}
+	case n.GetDropStmt().GetMissingOk() && absentKinds[n.GetDropStmt().RemoveType] != "":
+		kind := n.GetDropStmt().RemoveType
+		tag := "DROP " + strings.Replace(strings.Replace(objectWords(kind), "FDW", "FOREIGN DATA WRAPPER", 1), "FOREIGN SERVER", "SERVER", 1)
+		return &Ignored{Tag: tag, Reason: "users cannot create such objects in Helios", Text: tag + " IF EXISTS " + absentKinds[kind]}
 	case n.GetCommentStmt().GetObjtype() == object:
 		return &Ignored{Tag: "COMMENT", Reason: noExtendedStatistics, Text: "COMMENT ON STATISTICS s IS NULL"}
 	case n.GetAlterStatsStmt() != nil, n.GetRenameStmt().GetRenameType() == object,

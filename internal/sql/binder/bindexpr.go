@@ -514,7 +514,7 @@ func (k *block) anyAll(e *sql.AnyAll) (ir.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return k.arrayOperator(e.Op, e.Schema, e.All, left, array)
+	return k.arrayOperator(e.Op, e.Schema, e.All, padder{k}.subject(e.Op, left, array), array)
 }
 
 func (k *block) collate(e *sql.Collate) (ir.Expr, error) {

@@ -101,6 +101,12 @@ func (k *block) funcCall(f *sql.FuncCall) (ir.Expr, error) {
 	if !system {
 		return nil, noFunction(f.Name, args)
 	}
+	if name == "pg_typeof" && len(f.Args) == 1 {
+		if domain := (domainFinder{k}).of(f.Args[0]); domain != 0 {
+			return &ir.Const{Value: types.Int(int64(domain)), Typ: types.T(types.RegtypeOID)}, nil
+		}
+	}
+	padder{k}.arguments(name, args)
 	call, err := builtin.ResolveCall(name, ir.TypeOIDs(args), builtin.Notation{Names: f.ArgNames, Variadic: f.Variadic})
 	if err != nil {
 		if x := attributeCall(collator{k}, f.Name, args); x != nil {
@@ -324,6 +330,7 @@ func (k *block) operator(name, schema string, l, r ir.Expr) (ir.Expr, error) {
 	if name == "!=" {
 		name = "<>"
 	}
+	l = padder{k}.subject(name, l, r)
 	op, call, err := k.b.resolveOperator(name, schema, l.Type().OID, r.Type().OID)
 	if err != nil {
 		return nil, err

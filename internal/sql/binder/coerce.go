@@ -58,7 +58,11 @@ func (k *block) coerce(x ir.Expr, to types.Type, context byte) (ir.Expr, error) 
 	}
 	if row, ok := x.(*ir.Row); ok && from.OID == types.RecordOID && types.CompositeOf(to.OID) != nil {
 		row, err := coerceFields(k, row, types.CompositeOf(to.OID), context)
-		return &ir.Cast{Arg: row, Typ: to, Explicit: context == 'e'}, err
+		if err != nil {
+			return nil, err
+		}
+		checked, err := domainFinder{k}.checkedComposite(row, to.OID)
+		return &ir.Cast{Arg: checked, Typ: to, Explicit: context == 'e'}, err
 	}
 	switch {
 	case to.OID == types.RecordOID && types.IsComposite(from.OID):
@@ -286,6 +290,9 @@ func (k *block) cast(e *sql.Cast) (ir.Expr, error) {
 		return nil, err
 	}
 	out, err := k.explicit(arg, typ)
+	if _, built := arg.(*ir.Row); err == nil && !built && arg.Type().OID != typ.OID {
+		out, err = domainFinder{k}.checkedComposite(out, typ.OID)
+	}
 	if types.CodeOf(err) == "42846" && e.At >= 0 { // there is no such cast, whatever the value
 		return nil, errorAt(err, e.At)
 	}

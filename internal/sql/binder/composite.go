@@ -76,7 +76,11 @@ func castToRow(k *block, e *sql.Cast) (ir.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return asRow(k, arg, rel.Composite(), e.Type.Dims > 0)
+	row, err := asRow(k, arg, rel.Composite(), e.Type.Dims > 0)
+	if _, built := row.(*ir.Row); err != nil || !built {
+		return row, err
+	}
+	return domainFinder{k}.checkedRow(row, rel)
 }
 
 // mayBeRow reports whether an expression is NULL or a row, which a cast can give a table's row type

@@ -24,12 +24,13 @@
 //     meaning.go, operands.go, overload.go and trace.go record what names meant, for definitions that
 //     are stored as text.
 //   - Queries: select.go, from.go, fromfunc.go, tablesample.go, setop.go, group.go, grouping.go,
-//     window.go, windowframe.go, lock.go, postpone.go, keyorder.go. WITH: with.go, recursion.go,
+//     window.go, windowframe.go, lock.go, locklift.go, postpone.go, keyorder.go. WITH: with.go, recursion.go,
 //     searchcycle.go.
 //   - Expressions: bindexpr.go, conditional.go, array.go, field.go, subquery.go, rowquery.go,
 //     extended.go. fold.go is constant folding, which the optimizer uses too.
 //   - Calls: call.go, routine.go, inline.go, useraggregate.go, extension.go, queryfuncs.go.
-//   - Types: coerce.go, cast.go, regname.go, composite.go, domain.go. Collations: collation.go, collated*.go.
+//   - Types: coerce.go, cast.go, regname.go, composite.go, domain.go, domainof.go, padding.go.
+//     Collations: collation.go, collated*.go.
 //   - Writes: insert.go, dml.go, merge.go, conflict.go, assigntarget.go, updatable.go,
 //     partitionwrite.go. What they must check or fire: foreign.go, exclusion.go, trigger.go,
 //     publication.go.

@@ -33,7 +33,12 @@ func (k *block) castToDomain(e *sql.Cast, d *catalog.Domain) (ir.Expr, error) {
 	if err != nil {
 		return nil, errorAt(err, sql.At(e.Arg.Pos()))
 	}
-	checks, err := k.domainChecks(d)
+	return domainFinder{k}.checked(value, d)
+}
+
+// checked lets only those values of a domain's base type pass that the domain allows.
+func (f domainFinder) checked(value ir.Expr, d *catalog.Domain) (ir.Expr, error) {
+	checks, err := f.k.domainChecks(d)
 	if err != nil {
 		return nil, err
 	}

@@ -18,7 +18,7 @@ func (b *binder) noteCall(fn *builtin.Func) {
 		return
 	}
 	b.volatile = true
-	generator := strings.HasPrefix(fn.Name, "gen_random_") || strings.HasPrefix(fn.Name, "uuid_generate_")
+	generator := strings.HasPrefix(fn.Name, "gen_random_") || strings.HasPrefix(fn.Name, "uuid")
 	harmless := generator || slices.Contains(effectless, fn.Name)
 	if stored := b.env.Kept || len(b.inlining) > 0; stored && fn.Routine == nil && !harmless {
 		b.storedEffect = fn.Name

@@ -25,7 +25,7 @@ func (k *block) locking(q *sql.Select, targets []target, grouped bool) ([]*ir.Lo
 		case len(k.sets) > 0:
 			return nil, nil, types.Errorf("0A000", "%s is not allowed with set-returning functions in the target list", what)
 		}
-		lock := &ir.Lock{Strength: l.Strength, Wait: l.Wait}
+		lock := &ir.Lock{Strength: l.Strength, Wait: l.Wait, Outer: l.Outer}
 		tables, err := k.lockTables(l, what)
 		if err != nil {
 			return nil, nil, err
@@ -122,7 +122,7 @@ func (k *block) locksInside(name string) []sql.Locking {
 	var out []sql.Locking
 	for _, l := range k.locks {
 		if len(l.Of) == 0 || slices.Contains(l.Of, name) {
-			out = append(out, sql.Locking{Strength: l.Strength, Wait: l.Wait})
+			out = append(out, sql.Locking{Strength: l.Strength, Wait: l.Wait, Outer: true})
 		}
 	}
 	return out

@@ -55,3 +55,21 @@ func waits(e ir.Expr) bool {
 	}
 	return isPlaceholder(e) || ir.IsVolatile(e) && !ir.HasSubPlan(e)
 }
+
+// withSkippedRows splits a limit if postponed entries are volatile, since PostgreSQL computes them for the rows that
+// OFFSET skips, too. first passes those rows on, and last, which may be nil, skips them.
+func withSkippedRows(l *ir.Limit, late map[int]ir.Expr) (first, last *ir.Limit) {
+	if l == nil || l.Offset == nil || ir.IsFence(l) || ir.Immovable(l.Offset) {
+		return l, nil
+	}
+	for _, e := range late {
+		if !ir.IsVolatile(e) {
+			continue
+		}
+		if l.Count != nil {
+			first = &ir.Limit{Count: ir.LimitBound(l), Ties: l.Ties}
+		}
+		return first, &ir.Limit{Offset: l.Offset}
+	}
+	return l, nil
+}

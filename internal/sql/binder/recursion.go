@@ -131,3 +131,19 @@ func (r *selfReferences) hides(w *sql.With) bool {
 	}
 	return false
 }
+
+// clauseOfRecursion names a clause that the UNION of a recursive query has but must not have, or returns "".
+func clauseOfRecursion(q *sql.Select) string {
+	switch {
+	case q.SetOp == "":
+	case len(q.OrderBy) > 0:
+		return "ORDER BY"
+	case q.Offset != nil:
+		return "OFFSET"
+	case q.Limit != nil:
+		return "LIMIT"
+	case len(q.Locking)+len(q.Left.Locking)+len(q.Right.Locking) > 0:
+		return "FOR UPDATE/SHARE"
+	}
+	return ""
+}

@@ -60,6 +60,7 @@ func candidates(k *block, name sql.Name, routines []*catalog.Function, args []ir
 		for _, fn := range builtin.FuncsByName(bare) {
 			switch {
 			case !fn.Supported():
+			case builtin.IsLater(bare) && len(routines) > 0: // the user's keeps its calls; funcCall tries this one next
 			case extension.Of(fn.OID) != "":
 				members = append(members, fn)
 			case len(name) == 1, name[0] == "pg_catalog":
@@ -120,7 +121,10 @@ func bindRoutine(k *block, f *sql.FuncCall, routines []*catalog.Function, proced
 	}
 	how := builtin.Notation{Names: f.ArgNames, Variadic: f.Variadic}
 	call, err := builtin.ResolveAmong(candidates(k, f.Name, routines, args), strings.Join(f.Name, "."), ir.TypeOIDs(args), how)
-	if err != nil {
+	if types.CodeOf(err) == "42883" && builtin.IsLater(f.Name.String()) && !procedure {
+		k.sets = k.sets[:sets]
+		return nil, nil
+	} else if err != nil {
 		return nil, err
 	}
 	r := ir.RoutineOf(call.Func)

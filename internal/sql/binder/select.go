@@ -99,6 +99,10 @@ func (k *block) selectBlock(q *sql.Select) (ir.Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	if rowForRow := !grouped && !q.Distinct && len(on)+len(k.windows)+len(k.sets) == 0; rowForRow {
+		lifter := lockLifter{outer: len(q.Locking) > 0, written: q.Limit != nil && len(q.OrderBy) == 0}
+		node, locks, targets = lifter.liftInto(node, locks, targets)
+	}
 	if grouped {
 		if having, err = (collator{k}).group(by, having, targets); err != nil {
 			return nil, err
@@ -193,6 +197,7 @@ func (k *block) finish(q *sql.Select, p *ir.Project, shown int, keys []ir.SortKe
 		l.Input = node
 		node = l
 	}
+	limit, offset := withSkippedRows(limit, late)
 	node = ir.LimitOver(limit, node)
 	if len(node.Cols()) > shown || len(late) > 0 {
 		trim := ir.PassThrough(node)
@@ -202,7 +207,7 @@ func (k *block) finish(q *sql.Select, p *ir.Project, shown int, keys []ir.SortKe
 		}
 		node = trim
 	}
-	return node, nil
+	return ir.LimitOver(offset, node), nil
 }
 
 // sortedOn adds what DISTINCT ON compares to the order, so that equal rows are neighbours.

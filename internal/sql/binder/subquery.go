@@ -261,6 +261,9 @@ func (k *block) aggCall(f *sql.FuncCall) (ir.AggCall, error) {
 	if err != nil {
 		return a, err
 	}
+	if name, system := bareName(f.Name); system && !f.Distinct {
+		padder{k}.arguments(name, args)
+	}
 	// PostgreSQL infers the types of parameters from WITHIN GROUP, then FILTER, then ORDER BY.
 	if f.Within {
 		err = k.orderedSet(f, args, &a)

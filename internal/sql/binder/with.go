@@ -124,7 +124,10 @@ func cteColumns(c sql.CTE, cols []ir.Col) ([]ir.Col, error) {
 
 // recursiveCTE binds first UNION [ALL] next, where next reads the expression itself.
 func (k *block) recursiveCTE(cte *ir.CTE, c sql.CTE, q *sql.Select) error {
-	if q.SetOp != "union" || q.With != nil || len(q.OrderBy) > 0 || q.Limit != nil || q.Offset != nil {
+	if clause := clauseOfRecursion(q); clause != "" && q.SetOp == "union" {
+		return types.Errorf("0A000", "%s in a recursive query is not implemented", clause)
+	}
+	if q.SetOp != "union" || q.With != nil {
 		return types.Errorf("42P19", "recursive query %q does not have the form non-recursive-term UNION [ALL] recursive-term", c.Name)
 	}
 	if mentions(q.Left, c.Name) {

@@ -62,6 +62,9 @@ func catalogFuncs() map[string]evalFunc {
 	} {
 		m[name] = definition(name)
 	}
+	for _, name := range []string{"pg_identify_object_as_address", "pg_get_object_address"} {
+		m[name] = catalogRecord(name)
+	}
 	for _, name := range []string{
 		"pg_relation_size", "pg_table_size", "pg_indexes_size", "pg_total_relation_size", "pg_database_size", "pg_tablespace_size",
 	} {
@@ -300,6 +303,21 @@ func catalogCall(name string) evalFunc {
 			return types.Null, err
 		}
 		return rows[0][0], nil
+	}
+}
+
+// catalogRecord is catalogCall for a function with several outputs.
+func catalogRecord(name string) evalFunc {
+	return func(ctx *Context, a []types.Value) (types.Value, error) {
+		rows, err := callCatalog(ctx, name, a)
+		if err != nil {
+			return types.Null, err
+		}
+		var row types.Composite
+		for _, c := range FuncsByName(name)[0].Columns {
+			row.Names, row.Types = append(row.Names, c.Name), append(row.Types, types.T(c.Type))
+		}
+		return row.Value(rows[0]), nil
 	}
 }
 

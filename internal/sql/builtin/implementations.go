@@ -25,7 +25,7 @@ func implementations() (map[string]evalFunc, map[string]evalSetFunc, map[string]
 		boolFuncs(), intFuncs(), floatFuncs(), mathFuncs(), numericFuncs(), textFuncs(), padFuncs(), likeFuncs(), regexpFuncs(), byteaFuncs(), bitFuncs(),
 		dateFuncs(), intervalFuncs(), timeFieldFuncs(), toCharFuncs(), jsonFuncs(), jsonBuildFuncs(), jsonEditFuncs(), jsonPathFuncs(),
 		arrayFuncs(), vectorFuncs(), systemFuncs(), catalogFuncs(), sequenceFuncs(), miscFuncs(), enumFuncs(), overlapsFuncs(), uuidFuncs(), rowIDFuncs(), hashFuncs(), inetFuncs(), normalizeFuncs(), rangeFuncs(), multirangeFuncs(), macaddrFuncs(),
-		searchFuncs(), ltreeFuncs(), cubeFuncs(),
+		searchFuncs(), ltreeFuncs(), cubeFuncs(), fuzzyFuncs(),
 	} {
 		maps.Copy(evals, group)
 	}

@@ -14,20 +14,26 @@ type expression struct {
 	survey
 	re      *regexp.Regexp
 	least   int   // how many characters it matches at least
+	mixed   bool  // Go, which matches as Perl does, may find another match
 	cost    int   // of searching one character
 	groups  []int // which group of the pattern each of re is, where they are not in order
 	program func() *program
 	loose   func() *regexp.Regexp // matches wherever this one does
 }
 
-// newExpression compiles a pattern of RE2. Without a quantifier that prefers less PostgreSQL
-// takes the longest of all matches that begin first; with one Helios matches as Perl does.
+// newExpression compiles a pattern of RE2. Of all matches that begin first PostgreSQL takes the longest, or the
+// shortest if the first quantifier prefers less.
 func newExpression(pattern string, looks ...look) (*expression, error) {
 	tree, err := syntax.Parse(pattern, syntax.Perl)
 	if err != nil {
 		return nil, err
 	}
 	x := &expression{survey: survey{lazy: prefersLess(tree)}}
+	whole, choices := greedy, 0
+	if x.lazy {
+		whole, choices = greedOf(pattern)
+	}
+	x.mixed = choices > 1
 	if x.least = x.take(tree).least; x.changed {
 		pattern = tree.String()
 		if groups := groupsOf(tree, []int{0}); !slices.IsSorted(groups) {
@@ -46,7 +52,7 @@ func newExpression(pattern string, looks ...look) (*expression, error) {
 		if err != nil {
 			panic(err) // it was compiled before
 		}
-		return &program{Prog: code, longest: !x.lazy, groups: 2 * (x.re.NumSubexp() + 1), looks: looks}
+		return &program{Prog: code, longest: whole != frugal, groups: 2 * (x.re.NumSubexp() + 1), looks: looks}
 	})
 	return x, nil
 }
@@ -55,6 +61,9 @@ func newExpression(pattern string, looks ...look) (*expression, error) {
 func (x *expression) byWords(s string) bool {
 	return x.words && (x.sided || strings.ContainsFunc(s, func(r rune) bool { return r >= utf8.RuneSelf }))
 }
+
+// byProgram reports whether Go would place a match otherwise than PostgreSQL.
+func (x *expression) byProgram(s string) bool { return x.mixed || x.byWords(s) }
 
 func (x *expression) matches(s string) bool {
 	if x.byWords(s) {
@@ -65,7 +74,7 @@ func (x *expression) matches(s string) bool {
 
 // find gives the place of the first match and those of its groups, nil if there is none.
 func (x *expression) find(s string) []int {
-	if x.byWords(s) {
+	if x.byProgram(s) {
 		return x.program().search(s).find(0, false)
 	}
 	return x.inOrder(x.re.FindStringSubmatchIndex(s))
@@ -87,7 +96,7 @@ func (x *expression) inOrder(at []int) []int {
 // Unlike Go's own search it has an empty match that stands right behind another, as PostgreSQL
 // does: b* matches "abc" four times.
 func (x *expression) findAll(s string, limit int) [][]int {
-	if x.byWords(s) {
+	if x.byProgram(s) {
 		return x.program().search(s).findAll(0, limit)
 	}
 	found := x.re.FindAllStringSubmatchIndex(s, limit)

@@ -70,7 +70,7 @@ func (x *expression) findIn(ctx *Context, s string) (at []int, err error) {
 	switch {
 	case !x.costly(s):
 		return x.find(s), nil
-	case x.byWords(s):
+	case x.byProgram(s):
 		at = x.program().searchIn(ctx, s).find(0, false)
 	default:
 		at = x.inOrder(x.re.FindReaderSubmatchIndex(watch(ctx, s)))

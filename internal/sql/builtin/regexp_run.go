@@ -20,7 +20,7 @@ const (
 
 type program struct {
 	*syntax.Prog
-	longest bool
+	longest bool // else it finds the shortest of the matches that begin first
 	groups  int
 	looks   []look
 }
@@ -167,7 +167,7 @@ func (r *search) find(from int, fixed bool) []int {
 // step takes the places over the next character and gives the best match so far.
 func (p *program) step(now, then *wordThreads, b, after gap, found []int) []int {
 	for _, t := range now.all {
-		if found != nil && found[0] < t.groups[0] {
+		if found != nil && (found[0] < t.groups[0] || !p.longest && found[0] == t.groups[0]) {
 			continue
 		}
 		inst := &p.Inst[t.pc]
@@ -180,9 +180,6 @@ func (p *program) step(now, then *wordThreads, b, after gap, found []int) []int 
 		if found == nil || !p.longest || found[1] < b.at {
 			found = slices.Clone(t.groups)
 			found[1] = b.at
-		}
-		if !p.longest {
-			break
 		}
 	}
 	return found

@@ -7,11 +7,12 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"hash"
+	"sync/atomic"
 
 	"github.com/heliosdb/helios/types"
 )
 
-// uuidFuncs are gen_random_uuid and the functions of uuid-ossp.
+// uuidFuncs are gen_random_uuid, uuidv4, uuidv7 and the functions of uuid-ossp.
 func uuidFuncs() map[string]evalFunc {
 	space := func(digits string) evalFunc {
 		b, err := hex.DecodeString(digits)
@@ -21,7 +22,7 @@ func uuidFuncs() map[string]evalFunc {
 		return constant(types.Bytes(b))
 	}
 	return map[string]evalFunc{
-		"gen_random_uuid": randomUUID, "uuid_generate_v4": randomUUID,
+		"gen_random_uuid": randomUUID, "uuid_generate_v4": randomUUID, "uuidv4": randomUUID, "uuidv7": orderedUUID,
 		"uuid_generate_v1": timeUUID, "uuid_generate_v1mc": timeUUID,
 		"uuid_generate_v3": namedUUID(md5.New, 3), "uuid_generate_v5": namedUUID(sha1.New, 5),
 		"uuid_nil":     space("00000000000000000000000000000000"),
@@ -63,6 +64,43 @@ func timeUUID(ctx *Context, _ []types.Value) (types.Value, error) {
 	b[10] |= 1 // no card has such an address
 	return marked(b, 1), nil
 }
+
+// uuidTicks is the number of steps into which a UUID of version 7 divides a millisecond.
+const uuidTicks = 1 << 12
+
+// lastUUIDTick is the time of the process's latest UUID of version 7, in those steps since 1970.
+var lastUUIDTick atomic.Int64
+
+// orderedUUID is uuidv7 of PostgreSQL 18: the time, perhaps shifted by an interval, and random bits. Those of one process ascend.
+func orderedUUID(ctx *Context, a []types.Value) (types.Value, error) {
+	now := ctx.clock()
+	tick := now.UnixMilli()*uuidTicks + int64(now.Nanosecond()%1e6)*uuidTicks/1e6
+	for {
+		last := lastUUIDTick.Load()
+		if tick = max(tick, last+1); lastUUIDTick.CompareAndSwap(last, tick) {
+			break
+		}
+	}
+	millis := tick / uuidTicks
+	if len(a) > 0 {
+		const unixTo2000 = 946_684_800_000
+		shifted, err := FuncsByName("timestamptz_pl_interval")[0].Eval(ctx, []types.Value{types.Int((millis - unixTo2000) * 1000), a[0]})
+		if err != nil {
+			return types.Null, err
+		}
+		if millis = shifted.AsInt()/1000 + unixTo2000; millis < 0 || millis >= 1<<48 {
+			return types.Null, types.Errorf("22008", "timestamp out of range for UUID version 7")
+		}
+	}
+	b := binary.BigEndian.AppendUint64(make([]byte, 0, 16), uint64(millis)<<16|uint64(tick%uuidTicks))[:16]
+	if _, err := rand.Read(b[8:]); err != nil {
+		return types.Null, err
+	}
+	return marked(b, 7), nil
+}
+
+// IsLater reports whether PostgreSQL 15 lacks a function of this name, so that users may have written their own.
+func IsLater(name string) bool { return name == "uuidv4" || name == "uuidv7" }
 
 // namedUUID hashes a name in a name space.
 func namedUUID(algorithm func() hash.Hash, version byte) evalFunc {

@@ -79,6 +79,7 @@ var AvailableExtensions = []AvailableExtension{
 	{"citext", "1.6", "data type for case-insensitive character strings"},
 	{"cube", "1.5", "data type for multidimensional cubes"},
 	{"earthdistance", "1.1", "calculate great-circle distances on the surface of the Earth"},
+	{"fuzzystrmatch", "1.1", "determine similarities and distance between strings"},
 	{"hstore", "1.8", "data type for storing sets of (key, value) pairs"},
 	{"ltree", "1.2", "data type for hierarchical tree-like structures"},
 	{"pg_stat_statements", "1.10", "track planning and execution statistics of all SQL statements executed"},

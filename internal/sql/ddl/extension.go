@@ -1,6 +1,7 @@
 package ddl
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql"
@@ -9,6 +10,18 @@ import (
 	"github.com/heliosdb/helios/internal/sql/extension"
 	"github.com/heliosdb/helios/types"
 )
+
+const (
+	useVectorIndex = "Use the extension vector and CREATE INDEX … USING hnsw: Helios's vector index is stored on disk."
+	useTextSearch  = "Use a GIN index on a tsvector, and rank with the built-in function bm25."
+)
+
+// alternatives says what to use in place of other products' extensions and index methods.
+var alternatives = map[string]string{
+	"pg_search": useTextSearch, "pg_textsearch": useTextSearch, "vchord_bm25": useTextSearch, "bm25": useTextSearch,
+	"vectorscale": useVectorIndex, "pg_diskann": useVectorIndex, "diskann": useVectorIndex,
+	"vchord": useVectorIndex, "vchordrq": useVectorIndex, "vchordg": useVectorIndex,
+}
 
 // createExtension accepts the extensions whose types and functions are always there.
 func (a *applier) createExtension(s *sql.CreateExtension) error {
@@ -25,7 +38,8 @@ func (a *applier) createExtension(s *sql.CreateExtension) error {
 	}
 	known, ok := catalog.FindExtension(s.Name)
 	if !ok {
-		return types.Errorf("0A000", "extension %q is not available", s.Name).WithHint("pg_available_extensions lists the available extensions.")
+		return types.Errorf("0A000", "extension %q is not available", s.Name).
+			WithHint("%s", cmp.Or(alternatives[s.Name], "pg_available_extensions lists the available extensions."))
 	}
 	x := &catalog.Extension{Name: s.Name, Version: known.Version, Schema: "public"}
 	if first, _, err := a.cat().ResolveNew(a.env.SearchPath, sql.Name{s.Name}); err == nil && !a.cat().IsTemp(first) {

@@ -105,6 +105,8 @@ func (a *applier) newIndex(table *catalog.Relation, name string, s *sql.CreateIn
 	switch {
 	case inverted.IsMethod(s.Method):
 		method = s.Method
+	case !ok && alternatives[s.Method] != "":
+		return nil, notYet("access method "+strconv.Quote(s.Method), alternatives[s.Method])
 	case !ok:
 		return nil, types.Errorf("42704", "access method %q does not exist", s.Method)
 	case s.Method == "hash":

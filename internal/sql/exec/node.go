@@ -180,9 +180,12 @@ func (env *Env) openFilter(n *ir.Filter) (Rows, error) {
 	if err != nil {
 		return nil, err
 	}
+	if in = env.together(n.Input, in); ir.MayLock(n.Cond) { // a LIMIT above may need no further row
+		in = &oneByOne{cursor: cursor{rows: in}}
+	}
 	var out []types.Row
 	over := env.foreseeing()
-	return &pipe{input: env.together(n.Input, in), each: func(_ context.Context, batch []types.Row) ([]types.Row, error) {
+	return &pipe{input: in, each: func(_ context.Context, batch []types.Row) ([]types.Row, error) {
 		out = out[:0]
 		for i, row := range batch {
 			over.coming(batch[i+1:])

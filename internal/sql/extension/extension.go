@@ -46,7 +46,8 @@ var contrib = []struct {
 	{15700, "cube"},
 	{15800, "earthdistance"},
 	{15900, "bloom"},
-	{15910, ""},
+	{15910, "fuzzystrmatch"},
+	{15930, ""},
 }
 
 // IsContrib reports whether an extension is in the list contrib. The members of those must not change

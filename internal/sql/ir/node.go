@@ -239,6 +239,7 @@ type (
 		Strength string // "update", "no key update", "share", "key share"
 		Wait     string // "", "nowait", "skip locked"
 		Targets  []LockTarget
+		Outer    bool // its clause is that of a query around the one that reads the tables; only the binder asks
 		// Refills continue an Input that a router has bounded, and Order is how they are all sorted.
 		Refills []Refill
 		Order   []SortKey

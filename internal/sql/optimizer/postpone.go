@@ -18,6 +18,9 @@ func postponeCostly(w *ir.Budget, n ir.Node) ir.Node {
 	if !ok || ir.IsFence(l) {
 		return n
 	}
+	if later := postponeLocking(l.Input); later != nil && l.Count != nil {
+		return ir.LimitOver(l, later)
+	}
 	in, keys := l.Input, []ir.SortKey(nil)
 	sort, sorted := in.(*ir.Sort)
 	if sorted {
@@ -40,6 +43,43 @@ func postponeCostly(w *ir.Budget, n ir.Node) ir.Node {
 	}
 	above.Input = ir.LimitOver(l, in)
 	return above
+}
+
+// postponeLocking moves the conditions that may take advisory locks from below the sort of a limit's input to above it.
+// They then lock the first rows, until the limit is reached, instead of all. It returns nil if there are none.
+func postponeLocking(n ir.Node) ir.Node {
+	switch n := n.(type) {
+	case *ir.Lock, *ir.Project:
+		if in := postponeLocking(n.Inputs()[0]); in != nil {
+			return ir.WithInputs(n, func(ir.Node) ir.Node { return in })
+		}
+	case *ir.Sort:
+		if in, conds := takeLocking(n.Input); conds != nil {
+			return leadingColumns(filtered(&ir.Sort{Input: in, Keys: n.Keys}, conds), len(n.Cols()))
+		}
+	}
+	return nil
+}
+
+// takeLocking returns a plan without its conditions that may lock, and those over its rows. These rows have the columns
+// of n, and then those that only the conditions read.
+func takeLocking(n ir.Node) (ir.Node, []ir.Expr) {
+	switch n := n.(type) {
+	case *ir.Filter:
+		in, below := takeLocking(n.Input)
+		locking, others := ir.SplitConds(ir.Conjuncts(n.Cond), ir.MayLock)
+		if len(below)+len(locking) > 0 {
+			return filtered(in, others), append(below, locking...)
+		}
+	case *ir.Project:
+		in, conds := takeLocking(n.Input)
+		if conds == nil || slices.ContainsFunc(n.Exprs, ir.IsVolatile) {
+			break
+		}
+		p := &ir.Project{Input: in, Exprs: slices.Clone(n.Exprs), Columns: slices.Clone(n.Columns)}
+		return p, ir.RemapAll(conds, func(column int) int { return exposeColumn(p, column) })
+	}
+	return n, nil
 }
 
 func costly(e ir.Expr) bool {

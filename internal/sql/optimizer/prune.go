@@ -102,12 +102,26 @@ func prune(w *ir.Budget, n ir.Node, need columnSet) (ir.Node, mapping) {
 		if ir.IsUnionAll(n) && len(need) < len(n.Columns) {
 			return pruneAppend(w, n, need)
 		}
+	case *ir.With:
+		return pruneWith(w, n, need)
 	case *ir.Lock:
 		return pruneLock(w, n, need)
 	case *ir.Update, *ir.Delete:
 		return pruneChange(w, n)
 	}
 	return ir.WithInputs(n, whole), identity(n)
+}
+
+// pruneWith keeps all columns of the common table expressions, which several scans may read.
+func pruneWith(w *ir.Budget, n *ir.With, need columnSet) (out ir.Node, m mapping) {
+	out = ir.WithInputs(n, func(in ir.Node) ir.Node {
+		if in != n.Body {
+			return pruneRoot(w, in)
+		}
+		in, m = prune(w, in, need)
+		return in
+	})
+	return out, m
 }
 
 func pruneScan(n *ir.Scan, need columnSet) (ir.Node, mapping) {

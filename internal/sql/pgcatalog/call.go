@@ -27,6 +27,12 @@ func (l *lookup) Call(_ context.Context, function string, args []types.Value) ([
 			rows = append(rows, types.Row{types.Text(x.Name), types.Text(x.Version), types.Text(x.Comment)})
 		}
 		return rows, true, nil
+	case "pg_identify_object_as_address":
+		a, err := addresses{l}.of(object{types.OID(args[0].AsInt()), types.OID(args[1].AsInt()), int16(args[2].AsInt())})
+		return []types.Row{a.row()}, true, err
+	case "pg_get_object_address":
+		row, err := addresses{l}.resolve(args)
+		return []types.Row{row}, true, err
 	case "txid_current":
 		return one(types.Int(l.NextID()))
 	case "pg_promote": // standbys answer themselves

@@ -23,8 +23,8 @@ func (l *lookup) Definition(function string, args []types.Value) (string, bool, 
 	switch function {
 	case "pg_get_expr":
 		rel, _ := l.view.cat.ByOID(types.OID(args[1].AsInt()))
-		if rel != nil && rel.Partition != nil && args[0].AsText() == l.view.partitionBound(rel) {
-			return args[0].AsText(), true, nil
+		if rel != nil && rel.Partition != nil && args[0].AsText() == l.view.partitionBound(rel, nil) {
+			return l.view.partitionBound(rel, p.output), true, nil
 		}
 		return p.expr(args[0].AsText(), rel), true, nil
 	case "pg_get_partkeydef", "pg_get_partition_constraintdef":

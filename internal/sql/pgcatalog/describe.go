@@ -60,12 +60,18 @@ func typeList(list []types.OID) string {
 	return strings.Join(names, ",")
 }
 
-func (l *lookup) relationWords(r *catalog.Relation) string {
-	word := map[byte]string{catalog.KindTable: "table", catalog.KindIndex: "index", catalog.KindSequence: "sequence", catalog.KindView: "view"}[r.Kind]
+func relationWord(r *catalog.Relation) string {
 	if r.Materialized() {
-		word = "materialized view"
+		return "materialized view"
 	}
-	return word + " " + l.view.relationName(r.Schema, r.Name, l.session.SearchPath())
+	return map[byte]string{
+		catalog.KindTable: "table", catalog.KindIndex: "index", catalog.KindSequence: "sequence", catalog.KindView: "view",
+		catalog.KindComposite: "composite type",
+	}[r.Kind]
+}
+
+func (l *lookup) relationWords(r *catalog.Relation) string {
+	return relationWord(r) + " " + l.view.relationName(r.Schema, r.Name, l.session.SearchPath())
 }
 
 func (l *lookup) describeRelation(oid types.OID, sub int16) (string, bool) {

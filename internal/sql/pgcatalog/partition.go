@@ -19,7 +19,7 @@ func (v *View) withPartitioning(f fields, r *catalog.Relation) fields {
 		}
 	}
 	if r.Partition != nil {
-		f["relispartition"], f["relpartbound"] = true, v.partitionBound(r)
+		f["relispartition"], f["relpartbound"] = true, v.partitionBound(r, nil)
 	}
 	return f
 }
@@ -32,10 +32,10 @@ func indexKind(table *catalog.Relation) byte {
 	return catalog.KindIndex
 }
 
-// partitionBound prints FOR VALUES. Times are in UTC.
-func (v *View) partitionBound(r *catalog.Relation) string {
+// partitionBound prints FOR VALUES. With nil settings, times are in UTC.
+func (v *View) partitionBound(r *catalog.Relation, output *types.Settings) string {
 	p, by := r.Partition, v.cat.Ancestors(r)[0].Partitioning
-	values := func(b catalog.Bound) string { return strings.Join(v.boundValues(by, b), ", ") }
+	values := func(b catalog.Bound) string { return strings.Join(v.boundValues(by, b, output), ", ") }
 	switch {
 	case p.Default:
 		return "DEFAULT"
@@ -52,7 +52,7 @@ func (v *View) partitionBound(r *catalog.Relation) string {
 }
 
 // boundValues prints the columns of a bound as constants.
-func (v *View) boundValues(by *catalog.Partitioning, b catalog.Bound) (out []string) {
+func (v *View) boundValues(by *catalog.Partitioning, b catalog.Bound, output *types.Settings) (out []string) {
 	for _, t := range by.Types {
 		if b[0] != catalog.BoundValue {
 			out, b = append(out, map[byte]string{catalog.BoundMin: "MINVALUE", catalog.BoundMax: "MAXVALUE"}[b[0]]), b[1:]
@@ -66,7 +66,7 @@ func (v *View) boundValues(by *catalog.Partitioning, b catalog.Bound) (out []str
 			out = append(out, "NULL")
 			continue
 		}
-		switch text := string(types.AppendText(nil, t, types.Relabel(t, value, v.cat), nil)); {
+		switch text := string(types.AppendText(nil, t, types.Relabel(t, value, v.cat), output)); {
 		case t.OID == types.BoolOID:
 			out = append(out, fmt.Sprint(value.AsBool()))
 		case text[:min(1, len(text))] != "-" && (t.OID == types.Int4OID || t.OID == types.NumericOID && strings.Contains(text, ".")):

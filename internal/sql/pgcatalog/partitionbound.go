@@ -62,7 +62,7 @@ func (p boundPrinter) terms(parent, r *catalog.Relation) (terms []string) {
 }
 
 func (p boundPrinter) constants(by *catalog.Partitioning, b catalog.Bound) []string {
-	values := p.view.boundValues(by, b)
+	values := p.view.boundValues(by, b, nil)
 	for i, v := range values {
 		if v[0] == '\'' {
 			values[i] += "::" + p.view.typeText(catalog.TypeRef{Type: by.Types[i]}, p.path)

@@ -62,7 +62,6 @@ INSERT INTO c VALUES ('abcd', 'a', 'x');
 INSERT INTO c VALUES ('a', 'abcd', 'x');
 INSERT INTO c VALUES ('a', 'ab  x', 'x');
 SELECT a, b, t, length(a), length(b), a || '|' FROM c;
---@ differs: char(n) is kept without its padding
 SELECT octet_length(a), pg_column_size(a) FROM c;
 SELECT * FROM c WHERE a = 'a';
 SELECT * FROM c WHERE a LIKE 'a%';
@@ -116,7 +115,6 @@ SELECT upper($1), length($2), $3 LIKE 'x%', position($4 in $5), substring($6 fro
 
 SELECT 'é' ~ '^[[:alpha:]]$', 'É' ~ '^[[:upper:]]$', 'é' ~ '^[\w]$', 'é' ~ '^[^[:alpha:]]$', '٣' ~ '^\d$', '—' ~ '^[[:punct:]]$', 'a' ~ '^[[:xdigit:]]$';
 SELECT substring('foobar' from 'foo|foobar'), substring('foobar' from 'o+'), substring('foobar' from 'o+?'), substring('xyaaz' from 'a*'), regexp_match('abcd', '(a|ab)(c|bcd)'), regexp_replace('foobarfoo', 'foo|foobar', 'X');
---@ differs: a regular expression with non-greedy quantifiers matches as in Perl
 SELECT regexp_match('abc123', '([a-z]+?)([0-9]+)');
 SELECT regexp_match('aaa', 'a{1,2}?'), regexp_match('<b>x</b>', '<.+?>'), regexp_match('<b>x</b>', '<.+>');
 SELECT (('{1,2,3}'::int[])[2:3])[1], (ARRAY[[1,2],[3,4]])[2][1], ('{a,b,c}'::text[])[:2], (('{}'::int[])[1:2])[1];

@@ -1,0 +1,63 @@
+package binder
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/heliosdb/helios/internal/sql/builtin"
+	"github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/types"
+)
+
+// padder restores the trailing blanks of character(n), which values do not store, for the functions that see them in PostgreSQL.
+type padder struct{ k *block }
+
+var (
+	paddedFuncs = strings.Fields(`octet_length pg_column_size concat concat_ws format to_json to_jsonb json_build_array
+		jsonb_build_array json_build_object jsonb_build_object json_agg jsonb_agg json_object_agg jsonb_object_agg`)
+	patternOperators = strings.Fields("~~ !~~ ~~* !~~* ~ !~ ~* !~*")
+)
+
+// padded returns a value of character(n) as a text of n characters, and any other unchanged.
+func (p padder) padded(x ir.Expr) ir.Expr {
+	t := x.Type()
+	if t.OID != types.BPCharOID || t.Mod < 4 || p.k.b.env.Meanings.recording() != nil { // a printed definition shows no padding
+		return x
+	}
+	if choice, ok := x.(*ir.Coalesce); ok { // a literal among its values has no length of its own
+		args, _ := ir.MapList(choice.Args, func(arg ir.Expr) ir.Expr {
+			if c, literal := arg.(*ir.Const); literal {
+				return &ir.Const{Value: c.Value, Typ: types.T(types.TextOID)}
+			}
+			return &ir.Cast{Arg: p.padded(arg), Typ: types.T(types.TextOID)}
+		})
+		return collator{p.k}.noteCopy(&ir.Coalesce{Args: args, Typ: types.T(types.TextOID)}, collator{p.k}.of(x))
+	}
+	text, length := types.T(types.TextOID), &ir.Const{Value: types.Int(int64(t.Mod - 4)), Typ: types.T(types.Int4OID)}
+	rpad, _ := builtin.Resolve("rpad", []types.OID{types.TextOID, types.Int4OID})
+	call := &ir.Call{Fn: rpad.Func, Args: []ir.Expr{&ir.Cast{Arg: x, Typ: text}, length}, Typ: text}
+	return collator{p.k}.noteCopy(call, collator{p.k}.of(x))
+}
+
+// arguments pads the arguments of a built-in function in place, if it sees the blanks.
+func (p padder) arguments(function string, args []ir.Expr) {
+	for i, x := range args {
+		isTextParameter := i == 0 && (function == "format" || function == "concat_ws")
+		if x.Type().OID == types.BPCharOID && !isTextParameter && slices.Contains(paddedFuncs, function) {
+			args[i] = p.padded(x)
+		}
+	}
+}
+
+// subject pads the left operand of a pattern match. A constant pattern that cannot notice keeps the column's index.
+func (p padder) subject(operator string, x, pattern ir.Expr) ir.Expr {
+	if x.Type().OID != types.BPCharOID || !slices.Contains(patternOperators, operator) {
+		return x
+	}
+	if c, ok := pattern.(*ir.Const); ok && strings.Contains(operator, "~~") && c.Value.Kind() == types.KindText {
+		if text := c.Value.AsText(); strings.HasSuffix(text, "%") && !strings.ContainsAny(text, " _\\") {
+			return x
+		}
+	}
+	return p.padded(x)
+}
