@@ -70,3 +70,23 @@ func TestDropDatabaseSeesEveryRouter(t *testing.T) {
 	wantCode(t, first, "DROP DATABASE shop", "55006")
 	mustExec(t, first, "DROP DATABASE shop WITH (FORCE)")
 }
+
+// TestRoutineKeepsItsCallersSnapshot has a routine of a transaction's first statement learn of DDL through another router.
+func TestRoutineKeepsItsCallersSnapshot(t *testing.T) {
+	t.Parallel()
+	c := startTwoRouters(t)
+	first, second := c.connect(c.a.addr), c.connect(c.b.addr)
+	mustExec(t, second, `CREATE FUNCTION later(i int) RETURNS int LANGUAGE plpgsql AS $$ BEGIN
+		PERFORM pg_advisory_xact_lock(1); PERFORM FROM pg_namespace; RETURN (SELECT v FROM t WHERE id = i); END $$`)
+	mustExec(t, first, "SELECT pg_advisory_lock(1)")
+	got := make(chan string, 1)
+	go func() {
+		got <- selected(second, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT sum(later(id) - v) FROM t WHERE id < 9")
+	}()
+	awaitText(t, first, "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND NOT granted", "1")
+	mustExec(t, first, "UPDATE t SET v = 1; CREATE TABLE unrelated (id int)")
+	mustExec(t, first, "SELECT pg_advisory_unlock(1)")
+	if sum := <-got; sum != "0" {
+		t.Errorf("the routine's rows differ from its caller's by %q", sum)
+	}
+}

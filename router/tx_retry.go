@@ -80,7 +80,12 @@ func (t *Tx) run(ctx context.Context, d *plan.Query, env *exec.Env) (*exec.Resul
 		t.running, s.replanned, s.explain = s, replanned, t.explain.adopt(s)
 		s.attempt = chooseAttempt(s.attemptFacts(&tries))
 		cat := t.Catalog()
+		outer := t.enclosing
+		if d.Nests && len(d.Relations) > 0 {
+			t.enclosing++
+		}
 		res, err := s.runAttempt(ctx, &tries)
+		t.enclosing = outer
 		if err == nil {
 			if err := s.checkPruning(ctx, res); err != nil {
 				return nil, err
@@ -306,12 +311,12 @@ func (t *Tx) releaseAll(ctx context.Context) {
 	t.dropSnapshot()
 }
 
-// dropSnapshot discards the transaction's fixed snapshot unless a statement has succeeded at it, and reports
-// whether the next attempt takes a new one. A retry needs a new snapshot because the newer row or catalog
+// dropSnapshot discards the transaction's fixed snapshot unless a statement has succeeded at it or is still reading
+// at it. It reports whether the next attempt takes a new one. A retry needs a new snapshot because the newer row or catalog
 // version that the last attempt met may have been acknowledged before the transaction began, on a shard that
 // the snapshot does not cover.
 func (t *Tx) dropSnapshot() bool {
-	if t.fixed != 0 && !t.shown {
+	if t.fixed != 0 && !t.shown && t.enclosing == 0 {
 		t.r.snapshots.remove(t)
 		t.fixed, t.covered, t.scope, t.snapshotCatalog = 0, nil, cluster.None, nil
 	}

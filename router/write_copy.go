@@ -90,7 +90,17 @@ func (c *copySink) Write(ctx context.Context, rows []types.Row) error {
 	}
 	c.pending = append(c.pending, rows...)
 	c.bytes += rowsBytes(rows)
-	for len(c.pending) >= c.batch || c.bytes >= copyHeld {
+	return c.sendWhile(ctx, func() bool { return len(c.pending) >= c.batch || c.bytes >= copyHeld })
+}
+
+// Flush implements session.BufferedSink.
+func (c *copySink) Flush(ctx context.Context) error {
+	return c.sendWhile(ctx, func() bool { return len(c.pending) > 0 })
+}
+
+// sendWhile sends batches of the pending rows as long as one is due. More rows may follow.
+func (c *copySink) sendWhile(ctx context.Context, due func() bool) error {
+	for due() {
 		c.t.o.Alone = false // the next line may be bad
 		n := min(c.batch, len(c.pending))
 		if err := c.flush(ctx, n); err != nil { // the session would blame the lines that it has just read

@@ -219,7 +219,7 @@ func (r *Router) nextval(ctx context.Context, rel *catalog.Relation, from blockI
 		now = committed.Sequence
 	}
 	if ok && (!b.lease.valid() || b.from != from) {
-		if set, err := b.lease.renew(ctx, r, rel.OID, leaseTerm); err != nil {
+		if set, err := b.lease.renew(ctx, r, rel.OID, shardproto.SequenceLeaseTerm); err != nil {
 			return 0, err
 		} else if set {
 			b.left = 0

@@ -17,9 +17,6 @@ type blockLease struct {
 	expiry time.Time
 }
 
-// leaseTerm is the longest that setval waits for another router, and how often a router asks about a sequence in use.
-const leaseTerm = time.Second
-
 func (l *blockLease) valid() bool { return time.Now().Before(l.expiry) }
 
 // renew takes a lease for a term, which may be 0, and reports whether the sequence has been set since the last one.
@@ -45,8 +42,12 @@ func endLease(ctx context.Context, r *Router, seq types.OID) error {
 		return err
 	}
 	defer b.leave()
-	if b.lease.valid() {
-		_, err = b.lease.renew(ctx, r, seq, 0)
+	if !b.lease.valid() {
+		return nil
+	}
+	set, err := b.lease.renew(ctx, r, seq, 0)
+	if set {
+		b.left = 0
 	}
 	return err
 }

@@ -430,11 +430,22 @@ func (l *copyLoad) add(ctx context.Context, row types.Row, line int) error {
 	l.batch = append(l.batch, row)
 	l.bytes += int(exec.RowSize(row))
 	if l.input.slow() {
-		defer l.input.release()
-	} else if len(l.batch) < copyBatchRows && l.bytes < copyBatchBytes {
+		return l.pause(ctx)
+	}
+	if len(l.batch) < copyBatchRows && l.bytes < copyBatchBytes {
 		return nil
 	}
 	return l.flush(ctx)
+}
+
+// pause stores all rows so far, and returns their memory.
+func (l *copyLoad) pause(ctx context.Context) error {
+	defer l.input.release()
+	err := l.flush(ctx)
+	if sink, buffers := l.sink.(BufferedSink); buffers && err == nil {
+		err = sink.Flush(ctx)
+	}
+	return err
 }
 
 func (l *copyLoad) flush(ctx context.Context) error {

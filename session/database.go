@@ -224,8 +224,11 @@ func (s *Session) needsDatabase(ctx context.Context, stmt sql.Statement) error {
 	}
 	users := databaseUsers{s.info, d.OID}
 	_, drops := stmt.(*sql.Drop)
-	for end := time.Now().Add(leavingWait); ; {
+	for end := (time.Time{}); ; {
 		count, silent := users.count(ctx, force)
+		if end.IsZero() { // only now, since a silent router delays the first count
+			end = time.Now().Add(leavingWait)
+		}
 		switch {
 		case count > 0 && time.Now().After(end):
 			return inUse(what, name, count)

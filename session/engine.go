@@ -208,6 +208,12 @@ type Tx interface {
 	Explain(ctx context.Context, q *plan.Query, env *exec.Env, out *explain.Explanation) error
 }
 
+// BufferedSink is a RowSink that holds rows back until it has a batch.
+type BufferedSink interface {
+	// Flush stores those rows, so that they take no memory while a slow client sends the next.
+	Flush(ctx context.Context) error
+}
+
 // RowSink takes the rows of COPY FROM. Rows must not be changed after Write; Write keeps
 // none of the slices themselves beyond the call unless it copies them.
 type RowSink interface {

@@ -175,3 +175,6 @@ const (
 	RefusedParameter   = "helios.refused"   // a Refused, if the statement's context has asked for it
 	DeferredParameter  = "helios.deferred"  // a deferral.Report, if the statement's context has rivals
 )
+
+// SequenceLeaseTerm is the longest that setval waits for another router, and how often a router asks about a sequence in use.
+const SequenceLeaseTerm = time.Second

@@ -186,7 +186,7 @@ func (a *Allocator) Adopt(ctx context.Context, text string) error {
 		_, err := a.pipeline.Log(ctx, wal.TypeSeqMark, func(hlc.Timestamp) (payload []byte, _ error) {
 			for _, e := range some {
 				payload = a.putLocked(payload, e.seq, e.Mark)
-				a.leases.revoke(e.seq) // it may have been here before, and have been set elsewhere since
+				a.leases.adopt(e.seq)
 			}
 			return payload, nil
 		})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/base/retry"
 	"github.com/heliosdb/helios/internal/base/syncutil"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -59,6 +60,13 @@ func (l *leases) revoke(seq types.OID) (left time.Duration) {
 		left = max(left, time.Until(at))
 	}
 	return left
+}
+
+// adopt begins an epoch for a sequence that has moved here, and may have been set elsewhere since it was last here. It
+// stands in for the leases of the former owner, under the holder 0, which no router is.
+func (l *leases) adopt(seq types.OID) {
+	l.revoke(seq)
+	l.grant(seq, 0, shardproto.SequenceLeaseTerm)
 }
 
 // Lease lets a router use its block of a sequence for a term, if that was reserved in the epoch that is returned. A term
