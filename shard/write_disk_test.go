@@ -10,7 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 )
 
-// TestUnreadableDisk holds that a statement whose rows the disk does not give is told so, by 58030,
+// TestUnreadableDisk holds that a statement whose rows the disk does not give is told of the damage,
 // and that the next one gets them when the disk does.
 func TestUnreadableDisk(t *testing.T) {
 	var failing atomic.Bool
@@ -29,8 +29,8 @@ func TestUnreadableDisk(t *testing.T) {
 	defer closeShard(t, s.Shard)
 	c = s.session()
 	failing.Store(true)
-	c.refused("SELECT count(x) FROM t", "58030")
-	c.refused("SELECT x FROM t WHERE id = 1000", "58030")
+	c.refused("SELECT count(x) FROM t", "XX001")
+	c.refused("SELECT x FROM t WHERE id = 1000", "XX001")
 	failing.Store(false)
 	c.expect("SELECT count(x) FROM t", "2000")
 }
