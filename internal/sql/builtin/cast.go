@@ -309,7 +309,7 @@ func (c *Context) Input(t types.Type, s string) (types.Value, error) {
 	}
 	class, ok := regClass(t.OID)
 	if !ok {
-		if _, named := regClass(types.ElemOf(t.OID)); named {
+		if _, named := regClass(types.ElemOf(t.OID)); named || namesSearchObject(types.ElemOf(t.OID)) {
 			return c.inputNames(types.ElemOf(t.OID), s)
 		}
 		return reserving(c, inputMemory(t.OID, s), func() (types.Value, error) { return types.ParseText(t, s, c.IO()) })
