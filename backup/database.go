@@ -64,7 +64,7 @@ func (r *restorer) imports(name, as string) (all []*databaseImport, err error) {
 			r.addSubscriptions(objects, "")
 		}
 		builtin := slices.Contains([]types.OID{catalog.Template0OID, catalog.Template1OID, catalog.PostgresOID}, d.OID)
-		altered := len(d.Settings)+len(d.ACL)+len(d.Subscriptions) > 0
+		altered := len(d.Settings)+len(d.Subscriptions) > 0 || !slices.Equal(d.ACL, catalog.InitialDatabaseACL(d.OID))
 		if err != nil || !builtin || !catalogcopy.Empty(r.state.cat.In(d.OID)) || len(objects.Extensions) > 0 || altered {
 			add(d.Name, catalogcopy.Request{Database: d.Name, Objects: objects, MergeRoles: true}, err)
 		}

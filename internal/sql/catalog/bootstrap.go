@@ -53,9 +53,7 @@ func Bootstrap(database, superuser, password string) (*Catalog, []Change, error)
 			continue
 		}
 		d.Owner = SuperuserOID
-		if d.Template {
-			d.ACL = []Grant{{0, d.Owner, "c", ""}, {d.Owner, d.Owner, "CTc", ""}}
-		}
+		d.ACL = InitialDatabaseACL(d.OID)
 		e.PutDatabase(d)
 		e.Within(d.OID, func() {
 			e.PutSchema(&Schema{OID: 16391 + d.OID, Name: public.Name, Comment: public.Comment, Owner: public.Owner, ACL: public.ACL})
@@ -66,4 +64,12 @@ func Bootstrap(database, superuser, password string) (*Catalog, []Change, error)
 		return nil, nil, err
 	}
 	return e.Finish(0), rows, nil
+}
+
+// InitialDatabaseACL returns the privileges with which a database begins. Only the two templates have others than the default.
+func InitialDatabaseACL(database types.OID) []Grant {
+	if database != Template0OID && database != Template1OID {
+		return nil
+	}
+	return []Grant{{0, SuperuserOID, "c", ""}, {SuperuserOID, SuperuserOID, "CTc", ""}}
 }
