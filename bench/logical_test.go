@@ -211,7 +211,7 @@ func BenchmarkMigrationPause(b *testing.B) {
 		run(b, poolOf(b, from), "ALTER TABLE pgbench_history REPLICA IDENTITY FULL")
 		m, err := migrate.Open(b.Context(), from, to, func(string) {})
 		must(b, err)
-		_, err = m.Start(b.Context(), false)
+		_, err = m.Start(b.Context(), migrate.Options{})
 		must(b, err)
 		_, err = m.AwaitCopy(b.Context(), func(migrate.Status) {})
 		must(b, err)

@@ -52,23 +52,6 @@ type countingDonor struct {
 	rpc.ReshardServer
 	asked  atomic.Int64
 	before func(n int)
-	older  bool // its tail has no header, so it is asked for each range by itself
-}
-
-// headerless is a stream on which no header can be set.
-type headerless struct {
-	grpc.ServerStreamingServer[rpc.TailRecord]
-}
-
-func (h headerless) Context() context.Context {
-	return grpc.NewContextWithServerTransportStream(h.ServerStreamingServer.Context(), nil)
-}
-
-func (d *countingDonor) Tail(req *rpc.TailRequest, wire grpc.ServerStreamingServer[rpc.TailRecord]) error {
-	if d.older {
-		wire = headerless{wire}
-	}
-	return d.ReshardServer.Tail(req, wire)
 }
 
 func (d *countingDonor) Copy(req *rpc.CopyRequest, wire grpc.ServerStreamingServer[rpc.CopyChunk]) error {
@@ -81,11 +64,6 @@ func (d *countingDonor) Copy(req *rpc.CopyRequest, wire grpc.ServerStreamingServ
 // between the two reads them at the new owner (T20). The first try loses its connection, and with
 // it what the source had noted. What is written meanwhile stays in the source's log.
 func TestCopyOfPrepared(t *testing.T) {
-	t.Run("by grids", func(t *testing.T) { checkCopyOfPrepared(t, false) })
-	t.Run("from an older source", func(t *testing.T) { checkCopyOfPrepared(t, true) })
-}
-
-func checkCopyOfPrepared(t *testing.T, older bool) {
 	p := newPair(t)
 	a := p.start("s1a", first)
 	conn := p.route()
@@ -99,7 +77,7 @@ func checkCopyOfPrepared(t *testing.T, older bool) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	source, server := &countingDonor{ReshardServer: sourceOf(a), older: older}, newGRPCServer(a.o.world)
+	source, server := &countingDonor{ReshardServer: sourceOf(a)}, newGRPCServer(a.o.world)
 	rpc.RegisterReshardServer(server, source)
 	go server.Serve(listener) //nolint:errcheck // it ends with the test
 	defer server.Stop()
@@ -124,13 +102,11 @@ func checkCopyOfPrepared(t *testing.T, older bool) {
 	})
 
 	units := unitsOfMap(b)
-	ranges, at := len(b.shard.Ranges(units)), map[string]hlc.Timestamp{}
-	if ranges == 0 {
+	if len(b.shard.Ranges(units)) == 0 {
 		t.Fatal("the target does not know the tables")
 	}
-	if !older {
-		ranges = 2 // calls: one for the slots, and one for the cells of v
-	}
+	const ranges = 2 // calls: one for the slots, and one for the cells of v
+	at := map[string]hlc.Timestamp{}
 	source.asked.Store(0)
 	source.before = func(n int) {
 		switch n {

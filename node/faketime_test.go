@@ -114,12 +114,13 @@ func listenAt(addr string) (net.Listener, error) {
 // dialNetwork is dial for clients that name a network.
 func dialNetwork(ctx context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) }
 
-// connectURL is pgx.Connect over the test's network.
+// connectURL is pgx.Connect over the test's network. On one shard of several, the session sees that shard's rows.
 func connectURL(ctx context.Context, url string) (*pgx.Conn, error) {
 	config, err := pgx.ParseConfig(url)
 	if err != nil {
 		return nil, err
 	}
 	config.DialFunc = dialNetwork
+	config.RuntimeParams["helios.shard_local"] = "on"
 	return pgx.ConnectConfig(ctx, config)
 }

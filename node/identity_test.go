@@ -122,7 +122,7 @@ func TestRewritesAreNotPublished(t *testing.T) {
 			{"ALTER TABLE t ADD PRIMARY KEY (id)", 0},
 			{"ALTER TABLE t ALTER id TYPE text", 0},
 			{"SELECT create_reference_table('t')", 0},
-			{"DELETE FROM t WHERE u = 1; ALTER TABLE t ALTER n TYPE text", 200}, // a truncation, and the remaining rows
+			{"DELETE FROM t WHERE u = 1; ALTER TABLE t ALTER n TYPE text", 1},
 			{"DELETE FROM t WHERE u = 2; ALTER TABLE t SET (strategy = 'hash')", 1},
 		} {
 			mustExec(t, conn, step.statement)

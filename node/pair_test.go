@@ -195,11 +195,11 @@ func (p *pair) route() *pgx.Conn {
 	return p.connect(p.front.addr)
 }
 
-// connect opens a session on a node, which may be starting still. On one shard of several it sees that shard's rows.
+// connect opens a session on a node, which may be starting still.
 func (p *pair) connect(addr string) (conn *pgx.Conn) {
 	p.t.Helper()
 	eventually(p.t, "a session at "+addr, func() (err error) {
-		conn, err = connectURL(p.t.Context(), fmt.Sprintf("postgres://helios:%s@%s/heliosdb?helios.shard_local=on", "a%20password%20for%20tests", addr))
+		conn, err = connectURL(p.t.Context(), fmt.Sprintf("postgres://helios:%s@%s/heliosdb", "a%20password%20for%20tests", addr))
 		return err
 	})
 	p.t.Cleanup(func() { conn.Close(context.Background()) }) //nolint:errcheck // its node may be gone

@@ -234,6 +234,9 @@ func (r *Router) Kill() { r.cancel() }
 // SetStrictZones sets Options.StrictZones for a router that is not in use yet.
 func (r *Router) SetStrictZones() { r.o.StrictZones = true }
 
+// SetLooseZones sets Options.LooseZones.
+func (r *Router) SetLooseZones() { r.o.LooseZones = true }
+
 // TrainFrom sets the row count from which tables are trained, until restore is called. The test must not be parallel.
 func TrainFrom(rows int) (restore func()) {
 	before := trainedFrom

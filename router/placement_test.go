@@ -232,7 +232,7 @@ func TestPlacementChangeAborts(t *testing.T) {
 	}
 	o.fails("XX001", o.Upkeep(ctx))
 	o.gives("SELECT count(*), (SELECT reloptions IS NULL FROM pg_class WHERE relname = 't') FROM t", "2|t\n")
-	o.ok(o.Alter(ctx, o.info, "t", "zone_column = 'c', zones = 'de, us'", waiting))
+	o.ok(o.Alter(ctx, o.info, "t", "zone_column = 'c', zones = 'eu = de; us = us'", waiting))
 	o.gives("SELECT id FROM t WHERE c = 'us'", "2\n")
 	o.must("ANALYZE")
 	o.must("DROP TABLE t; DROP TYPE land")

@@ -120,6 +120,7 @@ func TestStrictZonesAllowConversion(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2)
 	early, strict := w.newRouter(1), w.newRouter(2)
+	early.SetLooseZones()
 	strict.SetStrictZones()
 	createWithoutDigests(t, w.connect(early), early, strings.Replace(byZone, "eu", "asia", 1))
 	c := w.connect(strict)
@@ -148,6 +149,6 @@ func TestSecondShardGetsDigests(t *testing.T) {
 	if n := indexesWithValues(r); n > 0 || r.Catalog().OneShard() {
 		t.Errorf("%d global indexes hold values", n)
 	}
-	c.expectCode("INSERT INTO t VALUES (99, 'us', 'e2')", "23505")
+	c.expectCode("INSERT INTO t VALUES (99, 'de', 'e2')", "23505")
 	w.sound(r)
 }

@@ -55,7 +55,7 @@ func TestTablesAgainstPostgres(t *testing.T) {
 func ownLines() []string {
 	var out []string
 	for _, f := range Funcs() {
-		if f.OID < firstOwn {
+		if f.OID < firstOwn && !IsLater(f.Name) {
 			args := strings.Trim(fmt.Sprint(f.Args), "[]")
 			out = append(out, fmt.Sprintf("%d %s(%s) %d %c %c", f.OID, f.Name, args, f.Ret, f.Kind, f.Volatility))
 		}

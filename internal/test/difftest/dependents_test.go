@@ -141,7 +141,10 @@ func copyResult(t *testing.T, cluster *database, u usage, change, want string) {
 	}
 	copies := map[string]*database{"the cluster": source, "the backup": cluster.fresh(t)}
 	copyByBackup(t, source, copies["the backup"])
-	if u.name != "index" { // pg_dump cannot put an index before a default that names it, also in PostgreSQL
+	// Also in PostgreSQL, pg_dump cannot put an index before a default that names it, and it restores the
+	// constructor of a moved or renamed range type under another name than its callers use.
+	constructs := u.name == "range" && strings.Contains(u.text, "lib.x(")
+	if u.name != "index" && !constructs {
 		copies["the dump"] = cluster.fresh(t)
 		copies["the dump"].restore(t, source.run(t, "", "pg_dump"))
 	}
