@@ -253,7 +253,7 @@ func (m *Map) Follows(old *Map) error {
 				ErrStale, was.ID, was.Primary, was.Term, now.Primary, now.Term)
 		}
 	}
-	for _, zone := range sortedKeys(old.Zones) {
+	for _, zone := range slices.Sorted(maps.Keys(old.Zones)) {
 		if now, ok := m.Zones[zone]; ok {
 			if err := now.follows(old.Zones[zone], "zone", zone); err != nil {
 				return err
@@ -297,7 +297,7 @@ func (s CellSet) follows(was CellSet, table uint32) error {
 // rangesFollow compares each range with the one that held its first key: a
 // range that was split hands its epoch down to both.
 func (m *Map) rangesFollow(old *Map) error {
-	for _, table := range sortedKeys(old.Ranges) {
+	for _, table := range slices.Sorted(maps.Keys(old.Ranges)) {
 		for _, r := range m.Ranges[table] {
 			if before, ok := old.Range(table, r.From); ok {
 				if err := r.Owner.follows(before.Owner, "range", fmt.Sprintf("%x", r.From)); err != nil {

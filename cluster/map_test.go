@@ -67,8 +67,8 @@ func TestEncode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if changes := Diff(m, back); len(changes) > 0 {
-		t.Errorf("decoding changed %v", changes)
+	if again, err := back.Encode(); err != nil || string(again) != sampleText {
+		t.Errorf("decoding made it %s, %v", again, err)
 	}
 }
 
@@ -259,33 +259,6 @@ func TestOwners(t *testing.T) {
 	}
 }
 
-func TestDiff(t *testing.T) {
-	m := sample(t)
-	next, err := m.Edit(func(next *Map) error {
-		next.Slots[2] = Owner{2, 2, Owned, 0}
-		next.Shards[1].State = Draining
-		delete(next.Zones, "eu")
-		next.Zones["us"] = Owner{2, 1, Owned, 0}
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	want := `version: 6 → 7
-shard 2: active weight 100 → draining weight 100
-slot 2: shard 1 epoch 1 moving to 2 → shard 2 epoch 2
-zone us: none → shard 2 epoch 1
-zone eu: shard 1 epoch 1 → none
-`
-	var got strings.Builder
-	for _, c := range Diff(m, next) {
-		fmt.Fprintln(&got, c)
-	}
-	if got.String() != want {
-		t.Errorf("got\n%swant\n%s", got.String(), want)
-	}
-}
-
 // TestSize: the largest slot table fits the control store, which refuses more
 // than 1.5 MiB.
 func TestSize(t *testing.T) {
@@ -357,8 +330,11 @@ func FuzzDecode(f *testing.F) {
 			t.Fatal(err)
 		}
 		back, err := Decode(again)
-		if err != nil || len(Diff(m, back)) > 0 {
+		if err != nil {
 			t.Fatalf("%s does not come back: %v", again, err)
+		}
+		if last, err := back.Encode(); err != nil || string(last) != string(again) {
+			t.Fatalf("%s comes back as %s, %v", again, last, err)
 		}
 	})
 }

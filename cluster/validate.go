@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"regexp"
 	"slices"
@@ -40,7 +41,7 @@ func (m *Map) Validate() error {
 			return err
 		}
 	}
-	for _, zone := range sortedKeys(m.Zones) {
+	for _, zone := range slices.Sorted(maps.Keys(m.Zones)) {
 		if zone == "" {
 			return fmt.Errorf("%w: a zone without a name", ErrInvalid)
 		}
@@ -182,7 +183,7 @@ func (m *Map) validateOwner(o Owner, kind string, name any) error {
 }
 
 func (m *Map) validateCells() error {
-	for _, table := range sortedKeys(m.CellSets) {
+	for _, table := range slices.Sorted(maps.Keys(m.CellSets)) {
 		if err := m.validateCellSet(table, m.CellSets[table]); err != nil {
 			return err
 		}
@@ -204,7 +205,7 @@ func (m *Map) validateCellSet(table uint32, set CellSet) error {
 }
 
 func (m *Map) validateRanges() error {
-	for _, table := range sortedKeys(m.Ranges) {
+	for _, table := range slices.Sorted(maps.Keys(m.Ranges)) {
 		ranges := m.Ranges[table]
 		for i, r := range ranges {
 			switch {

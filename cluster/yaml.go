@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -30,7 +31,7 @@ func (p *parser) mapping(n *yaml.Node, path string, known fields, required ...st
 		case twice:
 			p.fail(key.Line, full, "duplicate key, first given at line %d", line)
 		case !ok:
-			p.fail(key.Line, full, "unknown key (known: %s)", strings.Join(sortedKeys(known), ", "))
+			p.fail(key.Line, full, "unknown key (known: %s)", strings.Join(slices.Sorted(maps.Keys(known)), ", "))
 		default:
 			seen[key.Value] = key.Line
 			p.lines[full] = key.Line

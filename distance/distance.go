@@ -171,10 +171,6 @@ func CrossDots(dst, queries, rows []float32, dims int) {
 // them. It reads nothing: p may be nil, and the bytes need not be there.
 func Prefetch[T any](p *T, bytes int) { prefetch(unsafe.Pointer(p), bytes) }
 
-// Padded is dims rounded up to the stride at which kernels are fastest, a
-// multiple of 32 floats. Zeros in the padding change no distance.
-func Padded(dims int) int { return (dims + 31) &^ 31 }
-
 // cosine is pgvector's: the norms multiplied in float64, the similarity kept in
 // [-1, 1], 0/0 = NaN for a zero vector.
 func cosine(ab, aa, bb float32) float64 {

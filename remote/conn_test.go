@@ -309,7 +309,7 @@ func TestLost(t *testing.T) {
 			t.Errorf("got %v, broken %v", err, conn.Broken())
 		}
 		_, err = conn.Run(t.Context(), stmt("rows 1"))
-		if !NotSent(err) || Lost(err) {
+		if !NotSent(err) {
 			t.Errorf("got %v", err)
 		}
 	})
@@ -319,7 +319,7 @@ func TestLost(t *testing.T) {
 			conn.wire.net.Close()
 		}()
 		_, err := conn.Run(t.Context(), stmt("deaf"))
-		if !Lost(err) || NotSent(err) {
+		if types.CodeOf(err) != "08006" || NotSent(err) {
 			t.Errorf("got %v", err)
 		}
 		shard.stop()

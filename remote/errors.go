@@ -51,9 +51,6 @@ func Held(err error) bool {
 	return errors.As(err, &h)
 }
 
-// Lost tells whether the connection broke after something was sent: whether it was done is unknown.
-func Lost(err error) bool { return types.CodeOf(err) == "08006" && !NotSent(err) }
-
 // ended says that a context ended.
 func ended(ctx context.Context) *types.Error {
 	return types.Errorf("57014", "canceling statement: %w", context.Cause(ctx))

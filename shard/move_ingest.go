@@ -9,7 +9,6 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/commit"
-	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/shard/txn"
@@ -314,10 +313,3 @@ func (s *Shard) tableAt(ctx context.Context, t *table, ts hlc.Timestamp) (*table
 	}
 	return t, nil
 }
-
-// AppendVersion appends the wire form of a row version, without its key: commit time u64, write
-// time u64, tombstone u8, value.
-func AppendVersion(b []byte, v storage.Version) []byte { return record.AppendVersion(b, v) }
-
-// DecodeVersion is the inverse of AppendVersion. The version points into key and b.
-func DecodeVersion(key, b []byte) (storage.Version, error) { return record.DecodeVersion(key, b) }

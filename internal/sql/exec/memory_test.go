@@ -233,14 +233,28 @@ func (t *table) duplicate(x *catalog.Index, row types.Row) error {
 }
 
 func (d *database) Insert(_ context.Context, _ *exec.Env, n *ir.Insert, rows []types.Row, conflict exec.Conflict) ([]types.Row, error) {
+	return d.store(n, d.withRowIDs(n, rows), conflict)
+}
+
+// withRowIDs returns the rows with new IDs, if their table has no key of its own.
+func (d *database) withRowIDs(n *ir.Insert, rows []types.Row) []types.Row {
+	id, ok := n.Rel.RowID()
+	if !ok {
+		return rows
+	}
+	out := make([]types.Row, len(rows))
+	for i, row := range rows {
+		d.next++
+		out[i] = slices.Clone(row)
+		out[i][id.Num-1] = types.Int(d.next)
+	}
+	return out
+}
+
+func (d *database) store(n *ir.Insert, rows []types.Row, conflict exec.Conflict) ([]types.Row, error) {
 	t := d.tables[n.Rel.OID]
 	out := make([]types.Row, len(rows))
 	for i, row := range rows {
-		if id, ok := n.Rel.RowID(); ok {
-			row = slices.Clone(row)
-			d.next++
-			row[id.Num-1] = types.Int(d.next)
-		}
 		if n.OnConflict != nil {
 			arbiters := n.OnConflict.Arbiters
 			if arbiters == nil {

@@ -194,38 +194,15 @@ func (c *cluster) send(ctx context.Context, env *exec.Env, i int, text string, p
 	return rows, err
 }
 
-func (c *cluster) Insert(ctx context.Context, env *exec.Env, n *ir.Insert, rows []types.Row, _ exec.Conflict) ([]types.Row, error) {
-	text, args, err := ir.InsertSQL(n, 1)
-	if err != nil {
-		return nil, err
-	}
+func (c *cluster) Insert(_ context.Context, _ *exec.Env, n *ir.Insert, rows []types.Row, conflict exec.Conflict) ([]types.Row, error) {
 	out := make([]types.Row, len(rows))
-	for r, row := range rows {
-		if id, ok := n.Rel.RowID(); ok {
-			row = slices.Clone(row)
-			c.shards[0].next++
-			row[id.Num-1] = types.Int(c.shards[0].next)
-		}
-		var params []types.Value
-		var typs []types.OID
-		for _, attr := range ir.InsertColumns(n.Rel) {
-			params, typs = append(params, row[attr]), append(typs, n.Rel.Columns[attr].Type.OID)
-		}
-		for _, a := range args {
-			v, err := exec.EvalConst(ctx, a, env)
-			if err != nil {
-				return nil, err
-			}
-			params, typs = append(params, v), append(typs, a.Type().OID)
-		}
+	for r, row := range c.shards[0].withRowIDs(n, rows) {
 		for _, i := range c.home(n.Rel, row) {
-			stored, err := c.send(ctx, env, i, text, params, typs)
+			stored, err := c.shards[i].store(n, []types.Row{row}, conflict)
 			if err != nil {
 				return nil, err
 			}
-			if len(stored) > 0 {
-				out[r] = stored[0]
-			}
+			out[r] = stored[0]
 		}
 	}
 	return out, nil
