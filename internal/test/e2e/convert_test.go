@@ -71,7 +71,7 @@ func TestConvertStandalone(t *testing.T) {
 	}
 	matches := func(n int, script, step string) {
 		t.Helper()
-		if got, want := withoutZoneWarning(run(n, script)), string(readFile(t, filepath.Join(scripts, step))); got != want {
+		if got, want := additions.Replace(run(n, script)), string(readFile(t, filepath.Join(scripts, step))); got != want {
 			t.Fatalf("%s at port +%d:\n%s", step, n, firstDifference(got, want))
 		}
 	}

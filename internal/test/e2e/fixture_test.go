@@ -64,7 +64,7 @@ func TestFixtures(t *testing.T) {
 				unpack(t, readFile(t, archive), dir)
 				unpack(t, readFile(t, strings.TrimSuffix(archive, ".tar.gz")+"-answers.tar.gz"), want)
 				exercise(t, deploy(t, dir), want, func(step, got string) {
-					if want := withoutZoneWarning(string(readFile(t, filepath.Join(want, step)))); withoutZoneWarning(got) != want {
+					if want := additions.Replace(string(readFile(t, filepath.Join(want, step)))); additions.Replace(got) != want {
 						t.Errorf("%s differs from the release's:\n%s", step, firstDifference(got, want))
 					}
 				})
@@ -73,11 +73,12 @@ func TestFixtures(t *testing.T) {
 	}
 }
 
-// withoutZoneWarning removes the warnings that a router gives when write.sql writes rows of a zone that has
-// no shard. The first releases were silent there.
-func withoutZoneWarning(output string) string {
-	return strings.ReplaceAll(output, "WARNING:  01000\n", "")
-}
+// additions removes what some releases did not print: the warning for rows of a zone that has no shard,
+// and the role and settings of a schema change in helios.diff.
+var additions = strings.NewReplacer(
+	"WARNING:  01000\n", "",
+	`"role": "helios", "settings": {"TimeZone": "UTC", "DateStyle": "ISO, MDY", "IntervalStyle": "postgres"}, `, "",
+)
 
 // exercise starts a deployment, runs read.sql and write.sql of the folder scripts, and passes
 // each output to answered. A reshard that was under way must finish.
