@@ -45,3 +45,20 @@ func TestSubscriberKeepsItsOwn(t *testing.T) {
 		})
 	}
 }
+
+// TestSubscriberGetsNewKey: rows that had no value for a new primary key are not doubled.
+func TestSubscriberGetsNewKey(t *testing.T) {
+	t.Parallel()
+	p := newPair(t)
+	conn, pg := p.connect(p.alone()), startPostgres(t)
+	mustExec(t, conn, `CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1), (2); CREATE PUBLICATION p FOR TABLE t`)
+	mustExec(t, pg, "CREATE TABLE t (id int, n int, uid int); ALTER TABLE t REPLICA IDENTITY FULL")
+	mustExec(t, pg, "CREATE SUBSCRIPTION s CONNECTION $$"+urlOf(conn)+"$$ PUBLICATION p")
+	awaitText(t, pg, "SELECT count(*) FROM pg_subscription_rel WHERE srsubstate = 'r'", "1")
+	const rows = "SELECT string_agg(concat_ws(',', id, n, uid), ' ' ORDER BY id) FROM t"
+	mustExec(t, conn, `ALTER TABLE t ADD uid int; UPDATE t SET uid = id + 10;
+		ALTER TABLE t DROP CONSTRAINT t_pkey; ALTER TABLE t ADD PRIMARY KEY (uid)`)
+	awaitText(t, pg, rows, "1,11 2,12")
+	mustExec(t, conn, "UPDATE t SET n = id + 20; ALTER TABLE t DROP CONSTRAINT t_pkey, ADD PRIMARY KEY (n)")
+	awaitText(t, pg, rows, "1,21,11 2,22,12")
+}

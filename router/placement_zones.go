@@ -40,9 +40,12 @@ var digestsKept = threshold.Of("router.digestsKept", 1<<14, 64, 256)
 
 // checkZone checks that a row's unit is on a shard in the row's zone. If not, it fails or warns once for
 // each statement: see Options.StrictZones.
-func checkZone(s *statement, rel *catalog.Relation, u placement.Unit, owner cluster.ShardID) error {
-	zone := rel.Placement.Zones[placement.ZoneOf(u.N)].Name
-	if shard, _ := s.m.Shard(owner); shard.Zone == zone || keepsZones(s.t.Catalog(), rel) {
+func checkZone(s *statement, rel *catalog.Relation, at placed) error {
+	if rel.Placement.Strategy != catalog.Geo {
+		return nil
+	}
+	zone := rel.Placement.Zones[placement.ZoneOf(at.unit.N)].Name
+	if shard, _ := s.m.Shard(at.shards[0]); shard.Zone == zone || keepsZones(s.t.Catalog(), rel) {
 		return nil
 	}
 	hint := "Add a shard with --zone " + zone + ", and run helios reshard."

@@ -314,12 +314,21 @@ type placed struct {
 	existing *placement.Unit // where an upsert last saw the row that this one conflicts with; nil for unknown
 }
 
-// place computes the unit and the shards of each row. For a reference table these are all serving shards.
+// place is placeAnywhere for rows that are about to be stored, whose zones it checks.
 func (s *statement) place(rel *catalog.Relation, rows []types.Row) ([]placed, error) {
 	p, err := s.r.placer(s.m, rel)
 	if err != nil {
 		return nil, err
 	}
+	out, err := placeAnywhere(s, p, rows)
+	for i := 0; i < len(out) && err == nil; i++ {
+		err = checkZone(s, rel, out[i])
+	}
+	return out, err
+}
+
+// placeAnywhere computes the unit and the shards of each row. For a reference table these are all serving shards.
+func placeAnywhere(s *statement, p *placement.Placer, rows []types.Row) (_ []placed, err error) {
 	out := make([]placed, len(rows))
 	var all []cluster.ShardID
 	if !p.Spread() {
@@ -338,11 +347,7 @@ func (s *statement) place(rel *catalog.Relation, rows []types.Row) ([]placed, er
 		if err != nil {
 			return nil, err
 		}
-		if out[i].shards = []cluster.ShardID{id}; rel.Placement.Strategy == catalog.Geo {
-			if err := checkZone(s, rel, out[i].unit, id); err != nil {
-				return nil, err
-			}
-		}
+		out[i].shards = []cluster.ShardID{id}
 	}
 	return out, nil
 }

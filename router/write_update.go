@@ -131,7 +131,10 @@ func (c *changeBatch) locate() error {
 		if x.New == nil {
 			continue
 		}
-		at, err := c.s.place(rel, []types.Row{x.New})
+		at, err := placeAnywhere(c.s, c.placer, []types.Row{x.New})
+		if err == nil && at[0].unit != c.old[i].unit {
+			err = checkZone(c.s, rel, at[0])
+		}
 		if err != nil {
 			return err
 		}
@@ -146,7 +149,7 @@ func (c *changeBatch) locate() error {
 // If slot is negative, or the table is a reference table, it computes the place from the row's values.
 func (s *statement) whereIs(p *placement.Placer, rel *catalog.Relation, row types.Row, slot int32) (placed, error) {
 	if !p.Spread() || slot < 0 {
-		at, err := s.place(rel, []types.Row{row})
+		at, err := placeAnywhere(s, p, []types.Row{row})
 		if err != nil {
 			return placed{}, err
 		}

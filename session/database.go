@@ -134,9 +134,11 @@ func (s *Session) startSettings(db *catalog.Database, role *catalog.Role) {
 }
 
 // checkedSettings checks the value of ALTER ROLE or DATABASE … SET, and writes it as one
-// constant.
+// constant. A region stores the trunk's settings unchecked: a value may depend on its author's
+// search path, or name what has been dropped since.
 func (s *Session) checkedSettings(x *sql.AlterSettings) (*sql.AlterSettings, error) {
-	if x.Set.Name != "all" {
+	checks := !s.info.appliesRegion()
+	if checks && x.Set.Name != "all" {
 		if err := s.mayChange(x.Set.Name); err != nil {
 			return nil, err
 		}
@@ -145,7 +147,7 @@ func (s *Session) checkedSettings(x *sql.AlterSettings) (*sql.AlterSettings, err
 		return x, nil
 	}
 	value, err := settingText(x.Set)
-	if err == nil {
+	if checks && err == nil {
 		_, err = s.checkSetting(x.Set.Name, value)
 	}
 	if err != nil {

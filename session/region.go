@@ -18,7 +18,8 @@ type Trunk interface {
 	Define(ctx context.Context, statement, role string, searchPath []string, settings map[string]string) error
 }
 
-// forwardToTrunk runs a definition in the trunk, if the session's database is another region.
+// forwardToTrunk runs a definition in the trunk, if the session's database is another region. forwarded says that
+// nothing is left to do here.
 func forwardToTrunk(ctx context.Context, s *Session, stmt sql.Statement) (forwarded bool, err error) {
 	here := func() bool {
 		region := s.catalog().Database().Region
@@ -69,7 +70,22 @@ func forwardToTrunk(ctx context.Context, s *Session, stmt sql.Statement) (forwar
 	for _, name := range []string{"check_function_bodies", "lock_timeout"} {
 		settings[name], _ = s.info.Setting(name)
 	}
-	return true, s.host.options.Trunk.Define(ctx, sql.Print(ddl.Effective(stmt)), s.info.User(), s.info.SearchPath(), settings)
+	before := s.catalog().Version()
+	err = s.host.options.Trunk.Define(ctx, sql.Print(ddl.Effective(stmt)), s.info.User(), s.info.SearchPath(), settings)
+	return err != nil || !alsoRunsHere(stmt, s.catalog().Version() != before), err
+}
+
+// alsoRunsHere reports whether a region must repeat a statement that the trunk has run. The trunk's log has only what
+// changes the trunk's database privileges and settings, and a region may have others from release 0.6.0. changed says
+// that the log has changed the region's catalog meanwhile.
+func alsoRunsHere(stmt sql.Statement, changed bool) bool {
+	switch x := stmt.(type) {
+	case *sql.AlterSettings:
+		return !changed || x.Set.Reset || len(x.Set.Values) == 0
+	case *sql.Grant:
+		return x.Kind == "database" && (!changed || x.Revoke)
+	}
+	return !changed && sql.DatabaseOf(stmt) != nil
 }
 
 // withSplitPath undoes the joining of a search path by Session.checkedSettings, which the trunk repeats.

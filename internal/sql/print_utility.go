@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -114,7 +115,17 @@ func settingName(name string) string {
 	if name == "all" {
 		return "ALL"
 	}
-	return Name(strings.Split(name, ".")).String()
+	return QuoteSetting(name)
+}
+
+// QuoteSetting quotes the name of a setting by its parts, since an identifier's length is limited. A name with an
+// empty part can only be written as one identifier.
+func QuoteSetting(name string) string {
+	parts := strings.Split(name, ".")
+	if slices.Contains(parts, "") {
+		return QuoteIdent(name)
+	}
+	return Name(parts).String()
 }
 
 func (p *Printer) set(s *Set) {

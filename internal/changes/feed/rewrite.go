@@ -88,6 +88,10 @@ func (j *rewriteJoin) finish(ctx context.Context, rewritten []types.OID) (err er
 		if slices.Contains(c.Rewritten, oid) {
 			continue
 		}
+		if !keyIdentifiesFormer(c, oid) {
+			j.former[oid] = nil // the truncation stays, and all rows are inserts
+			continue
+		}
 		c.Truncated = slices.DeleteFunc(c.Truncated, func(other types.OID) bool { return other == oid })
 		if err := j.addFormer(ctx, oid); err != nil {
 			return err
@@ -117,6 +121,20 @@ func (j *rewriteJoin) finish(ctx context.Context, rewritten []types.OID) (err er
 			return err
 		}
 	}
+}
+
+// keyIdentifiesFormer reports whether each row that a table had before a commit has values for its present primary key.
+func keyIdentifiesFormer(c *Commit, oid types.OID) bool {
+	before, existed := c.Before.ByOID(oid)
+	after, exists := c.Catalog.ByOID(oid)
+	if !existed || !exists {
+		return true
+	}
+	was, _ := before.PrimaryKey.Columns()
+	is, _ := after.PrimaryKey.Columns()
+	return !slices.ContainsFunc(is, func(num int16) bool {
+		return int(num) > len(before.Columns) || !before.Columns[num-1].NotNull && !slices.Contains(was, num)
+	})
 }
 
 // rowPair is the rows of one key before and after the commit; either may be nil.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/internal/changes/pgclient"
+	"github.com/heliosdb/helios/internal/changes/schemacopy"
 	"github.com/heliosdb/helios/internal/test/alone"
 	"github.com/heliosdb/helios/internal/test/postgres"
 )
@@ -71,6 +72,36 @@ func TestLossesNeedTheirFlags(t *testing.T) {
 	want(other.from.Run(ctx, "INSERT INTO public.t VALUES (5)"), ok)
 	rows, err := pgclient.Values[int](ctx, other.from, "SELECT id FROM public.t ORDER BY 1")
 	want(fmt.Sprint(rows, err), "[1 3 5] "+ok)
+}
+
+// TestRepeatedCutoverKeepsFence repeats a cutover that has ended right after dropping its subscription.
+func TestRepeatedCutoverKeepsFence(t *testing.T) {
+	url, stop := alone.Start()
+	defer stop()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	ctx := t.Context()
+	m, err := Open(ctx, postgres.Start(t), url, func(string) {})
+	must(err)
+	defer m.Close()
+	must(m.from.Run(ctx, "CREATE TABLE public.t (id int PRIMARY KEY)"))
+	_, err = m.Start(ctx, Options{IgnoreCollation: true})
+	must(err)
+	_, err = m.AwaitCopy(ctx, func(Status) {})
+	must(err)
+	must(schemacopy.Fence(ctx, m.from, "Helios"))
+	must(m.to.Run(ctx, "ALTER SUBSCRIPTION "+forward+" DISABLE; ALTER SUBSCRIPTION "+forward+" SET (slot_name = NONE)"))
+	must(m.to.Run(ctx, "DROP SUBSCRIPTION "+forward))
+	if err := m.Cutover(ctx, CutoverOptions{Timeout: time.Minute}); err == nil {
+		t.Error("a cutover without replication succeeds")
+	}
+	if err := m.from.Run(ctx, "INSERT INTO public.t VALUES (1)"); pgclient.Code(err) != "25006" {
+		t.Errorf("a write to the source: got %v, want 25006", err)
+	}
 }
 
 func TestPublicationOfGeneratedColumns(t *testing.T) {

@@ -67,6 +67,9 @@ func (m *Migration) Cutover(ctx context.Context, o CutoverOptions) error {
 	if err = m.drain(ctx, o); err == nil && o.ReverseURL != "" {
 		err = m.turnAround(ctx, o.ReverseURL, reverse+strings.TrimPrefix(state.Slot, forward))
 	}
+	if err != nil && l == nil { // an earlier cutover may have ended replication, so its fence stays
+		return err
+	}
 	if err != nil {
 		return errors.Join(err, reopen(ctx, m.source))
 	}

@@ -60,6 +60,7 @@ func (p *peers) stream(ctx context.Context, address string, r request, f func(re
 	if err != nil {
 		return unreachable(address, err)
 	}
+	post.Header.Set(accessHeader, "1")
 	response, err := p.client.Do(post)
 	if err != nil {
 		return unreachable(address, errors.Unwrap(err))

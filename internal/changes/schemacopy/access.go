@@ -127,12 +127,12 @@ func (a Access) Statements(database string, before Access) (list []Statement) {
 	}
 	for _, s := range before.Settings {
 		if !slices.ContainsFunc(a.Settings, func(kept Setting) bool { return kept.Scope == s.Scope && kept.Name == s.Name }) {
-			add("", s.alter(database), "RESET", s.quotedName())
+			add("", s.alter(database), "RESET", sql.QuoteSetting(s.Name))
 		}
 	}
 	for _, s := range a.Settings {
 		if !slices.Contains(before.Settings, s) {
-			add("", s.alter(database), "SET", s.quotedName(), "=", s.literals())
+			add("", s.alter(database), "SET", sql.QuoteSetting(s.Name), "=", s.literals())
 		}
 	}
 	return list
@@ -169,8 +169,6 @@ func (s Scope) alter(database string) string {
 	}
 	return "ALTER ROLE " + sql.QuoteIdent(s.Role)
 }
-
-func (s Setting) quotedName() string { return sql.Name(strings.Split(s.Name, ".")).String() }
 
 // literals returns the value as SET takes it. SET quotes each element of a list of names itself.
 func (s Setting) literals() string {

@@ -38,7 +38,17 @@ END$$`
 	})
 }
 
+// isFence reports whether a statement is one of Fence.
 func isFence(stmt sql.Statement) bool {
-	trigger, ok := stmt.(*sql.CreateTrigger)
-	return ok && len(trigger.Function) == 2 && trigger.Function[0] == fenceSchema
+	switch s := stmt.(type) {
+	case *sql.CreateTrigger:
+		return len(s.Function) == 2 && s.Function[0] == fenceSchema
+	case *sql.CreateRoutine:
+		return len(s.Name) == 2 && s.Name[0] == fenceSchema
+	case *sql.CreateSchema:
+		return s.Name == fenceSchema
+	case *sql.Drop:
+		return s.Kind == "schema" && len(s.Names) == 1 && s.Names[0][0] == fenceSchema
+	}
+	return false
 }

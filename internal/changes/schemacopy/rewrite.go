@@ -47,7 +47,7 @@ func TableOf(stmt sql.Statement) (table pgclient.Name, ok bool) {
 // and for PostgreSQL the placement. If the statement renames something, the rules follow it.
 func (r *Rules) Rewrite(stmt sql.Statement, forHelios bool) bool {
 	table, ok := TableOf(stmt)
-	if ok && !r.Includes(table) {
+	if isFence(stmt) || ok && !r.Includes(table) {
 		return false
 	} else if !ok { // no column rule applies to a view, a type or a sequence
 		table = pgclient.Name{}

@@ -32,3 +32,22 @@ func TestRewritePlacementOptions(t *testing.T) {
 		}
 	}
 }
+
+func TestRewriteSkipsFence(t *testing.T) {
+	for text, want := range map[string]bool{
+		LiftFence:                      false,
+		"CREATE SCHEMA helios_cutover": false,
+		"CREATE FUNCTION helios_cutover.refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN END'":          false,
+		"CREATE TRIGGER helios_cutover BEFORE INSERT ON public.t EXECUTE FUNCTION helios_cutover.refuse()": false,
+		"DROP TABLE helios_cutover": true,
+		"CREATE SCHEMA other":       true,
+	} {
+		stmt, err := sql.ParseOne(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := new(Rules).Rewrite(stmt, true); got != want {
+			t.Errorf("%s: replayed is %t", text, got)
+		}
+	}
+}

@@ -76,7 +76,7 @@ func reservedRole(r *catalog.Role) bool {
 
 func checkRoleName(name string) error {
 	switch {
-	case name == "public" || name == "none":
+	case slices.Contains([]string{"public", "none", "current_user", "current_role", "session_user"}, name):
 		return types.Errorf("42939", "role name %q is reserved", name)
 	case strings.HasPrefix(name, "pg_"):
 		return types.Errorf("42939", "role name %q is reserved", name).
