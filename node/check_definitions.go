@@ -20,17 +20,21 @@ func checkDefinitions(ctx context.Context, whole *catalog.Catalog, process pgcat
 		cat := whole.In(d.OID)
 		names := &builtin.Context{Ctx: ctx, Catalog: pgcatalog.New(cat, process).Lookup(checkSession{}, nil)}
 		g := depend.New(binder.Env{Catalog: cat, Functions: process.Functions(), Builtin: names})
-		report := func(owner depend.Object, detail string) {
+		report := func(owner depend.Object, result, detail string) {
 			out = append(out, admin.Checked{
 				Database: d.Name, Table: strings.Join(depend.Name(cat, owner.Definition()), "."), Index: depend.Describe(cat, nil, owner),
-				Result: admin.Different, Detail: detail,
+				Result: result, Detail: detail,
 			})
 		}
 		for _, fault := range g.Faults(g.Definitions()...) {
-			report(fault.Owner, "its definition is invalid: "+types.AsError(fault.Err).Message+"; drop or replace it")
+			report(fault.Owner, admin.Different, "its definition is invalid: "+types.AsError(fault.Err).Message+"; drop or replace it")
 		}
 		for _, doubt := range g.Doubts(g.Definitions()...) {
-			report(doubt.Owner, doubt.Advice)
+			result := admin.Different
+			if doubt.Mild {
+				result = admin.Noted
+			}
+			report(doubt.Owner, result, doubt.Advice)
 		}
 		if err := g.Err(); err != nil {
 			return nil, err

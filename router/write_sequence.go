@@ -1,7 +1,6 @@
 package router
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -187,7 +186,7 @@ func (q *sequences) nextval(ctx context.Context, rel *catalog.Relation) (int64, 
 		var v int64
 		draw := func() (int64, error) { return q.r.nextval(ctx, rel, from) }
 		if committed, ok := q.r.Catalog().Counter(rel.OID); ok && q.cat.Edited() && !rel.Sequence.CountsAs(committed.Sequence) {
-			v, err = alteredSequence{q.r, rel, committed.Sequence}.next(ctx, draw)
+			v, err = alteredSequence{q.r, rel, committed.Sequence, from}.next(ctx, draw)
 		} else {
 			v, err = draw()
 		}
@@ -202,35 +201,21 @@ func (q *sequences) nextval(ctx context.Context, rel *catalog.Relation) (int64, 
 
 // nextval returns a value that the given primary has issued, or errNewIssuer.
 func (r *Router) nextval(ctx context.Context, rel *catalog.Relation, from blockIssuer) (int64, error) {
-	if err := r.o.Repairs.AwaitSequences(ctx, r.o.Map()); err != nil {
-		return 0, err
-	}
-	b, err := r.lockBlock(ctx, rel.OID)
+	b, err := lockCurrentBlock(ctx, r, rel.OID, from)
 	if err != nil {
 		return 0, err
 	}
 	defer b.leave()
-	if now, err := r.issuer(rel.OID); err != nil || now != from { // the caller must first await the new term's repair
-		return 0, cmp.Or(err, errNewIssuer)
-	}
 	now := rel.Sequence
-	committed, ok := r.Catalog().Counter(rel.OID)
-	if ok { // the shard counts by the committed definition
+	if committed, ok := r.Catalog().Counter(rel.OID); ok { // the shard counts by the committed definition
 		now = committed.Sequence
-	}
-	if ok && (!b.lease.valid() || b.from != from) {
-		if set, err := b.lease.renew(ctx, r, rel.OID, shardproto.SequenceLeaseTerm); err != nil {
-			return 0, err
-		} else if set {
-			b.left = 0
-		}
 	}
 	if b.left > 0 && !now.CountsAs(&b.of) {
 		if err := r.giveBack(ctx, rel.OID, b); err != nil {
 			return 0, err
 		}
 	}
-	if b.left == 0 || !b.fresh && b.from != from {
+	if b.left == 0 {
 		if err := r.refill(ctx, rel, b); err != nil {
 			return 0, err
 		}

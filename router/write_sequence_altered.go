@@ -15,6 +15,7 @@ type alteredSequence struct {
 	r         *Router
 	own       *catalog.Relation
 	committed *catalog.Sequence
+	from      blockIssuer
 }
 
 // next returns the next value by the transaction's definition. draw returns one by the committed definition.
@@ -40,7 +41,7 @@ func (a alteredSequence) step(ctx context.Context) (int64, error) {
 	if step < 0 != (old < 0) {
 		return 0, a.unsupported()
 	}
-	b, err := a.r.lockBlock(ctx, seq)
+	b, err := lockCurrentBlock(ctx, a.r, seq, a.from)
 	if err != nil {
 		return 0, err
 	}
@@ -62,6 +63,9 @@ func (a alteredSequence) step(ctx context.Context) (int64, error) {
 	answer, err := a.r.querySequence(ctx, seq, shardproto.SequenceBlock, strconv.FormatInt(count, 10))
 	if err != nil {
 		return 0, err
+	}
+	if now, err := a.r.issuer(seq); err == nil && now != a.from { // the new primary may not know of the block
+		return 0, errNewIssuer
 	}
 	block, ok := shardproto.ParseBlock(answer)
 	if !ok || block.Count < count || block.Step != old || mark.Called && block.First < mark.Value != (old < 0) { // it ends or cycles

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"context"
 	"strconv"
 	"time"
@@ -50,4 +51,31 @@ func endLease(ctx context.Context, r *Router, seq types.OID) error {
 		b.left = 0
 	}
 	return err
+}
+
+// lockCurrentBlock is lockBlock for a caller that draws from the given primary, or returns errNewIssuer. It empties a
+// block that another primary has issued, or that a setval has outdated.
+func lockCurrentBlock(ctx context.Context, r *Router, seq types.OID, from blockIssuer) (*sequenceBlock, error) {
+	if err := r.o.Repairs.AwaitSequences(ctx, r.o.Map()); err != nil {
+		return nil, err
+	}
+	b, err := r.lockBlock(ctx, seq)
+	if err != nil {
+		return nil, err
+	}
+	if now, err := r.issuer(seq); err != nil || now != from { // the caller must first await the new term's repair
+		b.leave()
+		return nil, cmp.Or(err, errNewIssuer)
+	}
+	set := false
+	if _, committed := r.Catalog().Counter(seq); committed && (!b.lease.valid() || b.from != from) {
+		if set, err = b.lease.renew(ctx, r, seq, shardproto.SequenceLeaseTerm); err != nil {
+			b.leave()
+			return nil, err
+		}
+	}
+	if set || !b.fresh && b.from != from {
+		b.left = 0
+	}
+	return b, nil
 }

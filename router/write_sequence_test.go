@@ -199,3 +199,18 @@ func TestBlockOfFailedCommit(t *testing.T) {
 		t.Errorf("the first value and the number of rows: %s", got)
 	}
 }
+
+// TestAlteredSequenceAfterSetval checks that a block which another router's setval has outdated is not given back.
+func TestAlteredSequenceAfterSetval(t *testing.T) {
+	w := newWorld(t, 1)
+	c := w.connect(w.newRouter(1))
+	c.must("CREATE SEQUENCE s")
+	c.must("SELECT nextval('s')")
+	w.connect(w.newRouter(2)).must("SELECT setval('s', 32)") // the end of the first router's block
+	c.must("BEGIN")
+	c.must("ALTER SEQUENCE s INCREMENT 5")
+	if got := c.must("SELECT nextval('s')"); got != "37\n" {
+		t.Errorf("nextval gives %s, want 37", got)
+	}
+	c.must("COMMIT")
+}

@@ -116,7 +116,8 @@ func (r *rowReader) close() error {
 	}
 	err := r.rows.Close()
 	r.cancel(nil)
-	r.snapshot.Store(nil)
+	r.snapshot.Release()
+	r.snapshot = nil
 	return err
 }
 
@@ -245,6 +246,8 @@ func (po *portal) start(ctx context.Context, s *Session, q *plan.Query, relayed 
 		if !env.Inherits {
 			env.Snapshot.Store(nil)
 		}
+		reader.snapshot.Release()
+		reader.snapshot = nil
 		tx.EndStatement(err)
 		reader.cancel(nil)
 		return err
@@ -274,7 +277,7 @@ func (s *Session) openBrief(ctx context.Context, tx Tx, q *plan.Query, po *porta
 	if q.Volatile {
 		po.env.Attempts = &engineAttempts{of: &s.repeated}
 	}
-	defer s.routines.shareSnapshot(q, &po.env).Store(nil)
+	defer s.routines.shareSnapshot(q, &po.env).Release()
 	if po.result, err = tx.Query(ctx, q, &po.env); err != nil {
 		if !po.env.Inherits {
 			po.env.Snapshot.Store(nil)

@@ -170,14 +170,13 @@ func (h *routineHost) Prepare(_ context.Context, stmt sql.Parsed, vars *plpgsql.
 }
 
 // shareSnapshot gives a statement the snapshot of the STABLE routine that runs it, or else a place for its own if it
-// calls such routines. It returns the latter, which the caller must end, or nil.
-func (h *routineHost) shareSnapshot(q *plan.Query, env *exec.Env) (own *exec.Snapshot) {
+// calls such routines. It returns that, or nil. The caller must release it.
+func (h *routineHost) shareSnapshot(q *plan.Query, env *exec.Env) (held *exec.Snapshot) {
 	if env.Snapshot = h.callers.Current(); env.Snapshot == nil && q.StableCalls > 0 {
 		env.Snapshot = &exec.Snapshot{}
-		return env.Snapshot
 	}
 	env.Inherits = env.Snapshot.Taken() != nil
-	return nil
+	return env.Snapshot.Hold()
 }
 
 // nest prepares the transaction for a statement inside another one. The outer statement gives up

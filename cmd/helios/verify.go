@@ -94,8 +94,8 @@ func verdict(rows [][]any, things, others string) error {
 	switch {
 	case count["different"] > 0:
 		return fmt.Errorf("%d of %d %s %w from %s", count["different"], len(rows), things, errDiffers, others)
-	case count["equal"] < len(rows):
-		return fmt.Errorf("%d of %d %s could not be compared", len(rows)-count["equal"], len(rows), things)
+	case count["equal"]+count["noted"] < len(rows):
+		return fmt.Errorf("%d of %d %s could not be compared", len(rows)-count["equal"]-count["noted"], len(rows), things)
 	}
 	return nil
 }

@@ -23,6 +23,7 @@ const (
 	Equal       = "equal"
 	Different   = "different"
 	NotCompared = "not compared" // the standby did not answer to the end
+	Noted       = "noted"        // a definition that deserves a look, and is no fault
 )
 
 // verifyFunction is helios.verify().

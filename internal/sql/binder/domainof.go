@@ -59,6 +59,7 @@ func (f domainFinder) checkedRow(row ir.Expr, rel *catalog.Relation) (ir.Expr, e
 		return row, nil
 	}
 	var checks []ir.Expr
+	var positions []int
 	for i, c := range rel.Visible() {
 		d, ok := f.k.b.env.Catalog.DomainByOID(c.Domain)
 		if !ok {
@@ -72,11 +73,14 @@ func (f domainFinder) checkedRow(row ir.Expr, rel *catalog.Relation) (ir.Expr, e
 		case isBuilt:
 			built.Fields[i] = checked
 		case checked != field:
-			checks = append(checks, checked)
+			checks, positions = append(checks, checked), append(positions, i)
 		}
 	}
 	if checks == nil {
 		return row, nil
+	}
+	if ir.IsVolatile(row) || hasSRF(row) {
+		return checkedOnce(row, checks, positions), nil
 	}
 	// The first function is strict, so the fields of a NULL are not checked.
 	present := &builtin.Func{Name: "helios.present", Kind: 'f', Volatility: 'i', Strict: true, Ret: types.BoolOID}
@@ -88,6 +92,22 @@ func (f domainFinder) checkedRow(row ir.Expr, rel *catalog.Relation) (ir.Expr, e
 		Result: &ir.Call{Fn: first, Args: slices.Insert(checks, 0, row), Typ: row.Type()},
 	}
 	return &ir.Case{Whens: []ir.When{when}, Else: ir.NullOf(row.Type()), Typ: row.Type()}, nil
+}
+
+// checkedOnce applies the checks of some fields to one evaluation of a row. Each is a call that tests for NULL, since
+// checked refuses other rules for a volatile value.
+func checkedOnce(row ir.Expr, checks []ir.Expr, positions []int) ir.Expr {
+	fn := &builtin.Func{Name: "helios.checked_row", Kind: 'f', Volatility: 'v', Strict: true, Ret: row.Type().OID}
+	fn.Eval = func(ctx *builtin.Context, args []types.Value) (types.Value, error) {
+		fields := args[0].AsRecord()
+		for i, at := range positions {
+			if _, err := checks[i].(*ir.Call).Fn.Eval(ctx, fields[at:at+1]); err != nil {
+				return types.Null, err
+			}
+		}
+		return args[0], nil
+	}
+	return &ir.Call{Fn: fn, Args: []ir.Expr{row}, Typ: row.Type()}
 }
 
 // checkedComposite is checkedRow for a value that has just got a composite type. It returns any other unchanged.

@@ -61,6 +61,7 @@ func candidates(k *block, name sql.Name, routines []*catalog.Function, args []ir
 			switch {
 			case !fn.Supported():
 			case builtin.IsLater(bare) && len(routines) > 0: // the user's keeps its calls; funcCall tries this one next
+			case len(routines) > 0 && yieldsToUsers(k.b.env.Catalog, fn):
 			case extension.Of(fn.OID) != "":
 				members = append(members, fn)
 			case len(name) == 1, name[0] == "pg_catalog":
@@ -69,6 +70,14 @@ func candidates(k *block, name sql.Name, routines []*catalog.Function, args []ir
 		}
 	}
 	return slices.Concat(own, users, members)
+}
+
+// yieldsToUsers reports whether fn belongs to fuzzystrmatch, and that is not installed. Stored calls of users' functions
+// with its names are older than the extension.
+func yieldsToUsers(cat *catalog.Catalog, fn *builtin.Func) bool {
+	const name = "fuzzystrmatch"
+	_, installed := cat.Extension(name)
+	return !installed && extension.Of(fn.OID) == name
 }
 
 // rowsMatched counts the arguments that have the field names of their parameter's row type.

@@ -128,7 +128,7 @@ type Index struct {
 	Hash   bool `json:"hash,omitempty"`   // a B-tree that was declared USING hash
 	Ranges bool `json:"ranges,omitempty"` // an inverted index whose keys of range types have terms
 
-	FixedRounding bool `json:"fixedRounding,omitempty"` // it calls functions of package fixedmath, which have computed all its entries
+	FixedRounding bool `json:"fixedRounding,omitempty"` // no entry has the rounding, padding or greed of release 0.6.0
 
 	Excludes []string `json:"excludes,omitempty"` // of an exclusion constraint: the operator of each key
 	Sorts    string   `json:"sorts,omitempty"`    // of a hidden B-tree of sort keys: the name of the index whose keys it orders by language

@@ -79,13 +79,23 @@ func (s storedValues) rounding(table *catalog.Relation, x *catalog.Index) (found
 		if k.Expr == "" || x.Method != "btree" {
 			continue
 		}
-		if e, err := sql.ParseExpr(k.Expr); err == nil {
-			bound, _ := binder.BindExpr(e, table, types.Type{}, s.bindKept()) // nil for an index that is invalid
-			certain, suspected := ir.Influences(bound)
-			found |= certain | suspected
-		}
+		found |= s.influences(table, k.Expr)
 	}
 	return found
+}
+
+// influences returns what a key or the predicate of an index may depend on. text is empty if there is no expression.
+func (s storedValues) influences(table *catalog.Relation, text string) builtin.Influence {
+	if text == "" {
+		return 0
+	}
+	e, err := sql.ParseExpr(text)
+	if err != nil {
+		return 0
+	}
+	bound, _ := binder.BindExpr(e, table, types.Type{}, s.bindKept()) // nil for an index that is invalid
+	certain, suspected := ir.Influences(bound)
+	return certain | suspected
 }
 
 // admitIndex refuses a new index whose entries another processor would not find.
@@ -98,9 +108,14 @@ func (s storedValues) admitIndex(table *catalog.Relation, x *catalog.Index) erro
 	return nil
 }
 
-// markRounding records that all entries of an index are about to be computed with fixed rounding, if that concerns it.
+// markRounding records that all entries of an index are about to be computed by the current rules, if that concerns it.
 func (s storedValues) markRounding(table *catalog.Relation, x *catalog.Index) {
-	x.FixedRounding = s.env.Reached(protocol.FixedRounding) && s.rounding(table, x)&builtin.ByRelease != 0
+	all := s.influences(table, x.Where)
+	for _, k := range x.Keys {
+		all |= s.influences(table, k.Expr)
+	}
+	concerned := all&builtin.ByTextRules != 0 || s.rounding(table, x)&builtin.ByRelease != 0
+	x.FixedRounding = s.env.Reached(protocol.FixedRounding) && concerned
 }
 
 // checkExecute checks EXECUTE on the routines that the statement has shards run over existing rows, which they do without a role.

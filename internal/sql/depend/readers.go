@@ -46,6 +46,7 @@ func (g *Graph) OpenConstant(b *Bound) *sql.Literal {
 type Doubt struct {
 	Text
 	Advice string
+	Mild   bool // it may be sound, and then stays listed
 }
 
 // Doubts returns the texts of some definitions that a user must look at.
@@ -58,14 +59,27 @@ func (g *Graph) Doubts(definitions ...Object) (doubts []Doubt) {
 			}
 			if lit := g.OpenConstant(b); lit != nil {
 				const advice = "its constant %s is read in UTC, with IntervalStyle postgres and at the time of use; define it again"
-				doubts = append(doubts, Doubt{t, fmt.Sprintf(advice, sql.QuoteLiteral(lit.Text))})
+				doubts = append(doubts, Doubt{Text: t, Advice: fmt.Sprintf(advice, sql.QuoteLiteral(lit.Text))})
 			}
 			if advice := b.valueAdvice(); advice != "" {
-				doubts = append(doubts, Doubt{t, advice})
+				doubts = append(doubts, Doubt{Text: t, Advice: advice})
+			} else if b.followsTextRules() {
+				const note = "it sees the padding of char(n) or the greed of a pattern; compare it with rows from release 0.6.0 or earlier"
+				doubts = append(doubts, Doubt{Text: t, Advice: note, Mild: true})
 			}
 		}
 	}
 	return doubts
+}
+
+// followsTextRules reports whether a check, a generated column or a partition key may have had other values for older rows.
+func (b *Bound) followsTextRules() bool {
+	switch b.Kind {
+	case catalog.CheckText, catalog.DomainCheckText, catalog.GeneratedText, catalog.PartitionKeyText:
+		certain, suspected := ir.Influences(b.value)
+		return (certain|suspected)&builtin.ByTextRules != 0
+	}
+	return false
 }
 
 // valueAdvice says what to do about an expression whose values are stored, or returns "" if it is sound.
@@ -87,6 +101,9 @@ func (b *Bound) valueAdvice() string {
 			return "its values depend on the processor, so no query uses it; drop it, and index a generated column instead"
 		case exact && rounding != 0:
 			return "its values have the rounding of an earlier release, so no query uses it; run REINDEX without CONCURRENTLY"
+		case (certain|suspected)&ir.Outdated(x) != 0:
+			return "its entries follow an earlier release's padding of char(n) or greed of patterns, so no query uses it; " +
+				"run REINDEX without CONCURRENTLY, or create it again"
 		}
 	}
 	return ""

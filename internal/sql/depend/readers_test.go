@@ -118,3 +118,40 @@ func TestConstantsDuringAnUpgrade(t *testing.T) {
 		}
 	}
 }
+
+func TestEarlierTextRules(t *testing.T) {
+	env := plantest.Env(t, `CREATE TABLE code (id int, c char(5) CHECK (c NOT LIKE 'X'), s text);
+		CREATE INDEX partial ON code (id) WHERE c NOT LIKE 'AB'; CREATE INDEX padded ON code (octet_length(c));
+		CREATE INDEX frugal ON code (substring(s, 'a.*?b+')); CREATE INDEX greedy ON code (substring(s, 'a.*b+'))`)
+	expect := func(when, doubts string, used bool) {
+		t.Helper()
+		if got := doubted(env); got != doubts {
+			t.Errorf("%s: got %s, want %s", when, got, doubts)
+		}
+		env.Avoid.SeqScan = true
+		for _, where := range []string{"id = 1 AND c NOT LIKE 'AB'", "octet_length(c) = 5", "substring(s, 'a.*?b+') = 'ab'"} {
+			q, err := plan.Bind(plantest.Parse(t, "SELECT * FROM code WHERE "+where), env)
+			if err != nil {
+				t.Fatal(err)
+			}
+			access := plantest.Nodes[*ir.Scan](q.Root)[0].Access
+			if got := access != nil && !access.Index.Primary; got != used {
+				t.Errorf("%s, %s: an index is used: %t, want %t", when, where, got, used)
+			}
+		}
+	}
+	const check = "constraint code_c_check on table code"
+	expect("new", check, true)
+	code := relation(t, env.Catalog, "code").Clone()
+	for _, x := range code.Indexes {
+		x.FixedRounding = false
+	}
+	edit := catalog.NewEdit(env.Catalog)
+	if err := edit.ReplaceRelation(code); err != nil {
+		t.Fatal(err)
+	}
+	env.Catalog = edit.Finish(env.Catalog.Version() + 1)
+	expect("of release 0.6.0", check+"; index partial; index padded; index frugal", false)
+	env = applied(t, env, "REINDEX TABLE code")
+	expect("after REINDEX", check, true)
+}

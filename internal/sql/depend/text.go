@@ -109,7 +109,7 @@ type Bound struct {
 	References []Reference // in the order of the text
 	Err        error       // why it does not bind
 
-	value ir.Expr // of a generated column, an index or a partition key
+	value ir.Expr // of a check, a generated column, an index or a partition key
 }
 
 // Bind binds a text, without regard to privileges.
@@ -171,7 +171,7 @@ func (b *Bound) bind(env binder.Env) (err error) {
 	case catalog.DomainDefaultText:
 		_, err = binder.BindExpr(e, nil, b.domain.Type, env)
 	case catalog.DomainCheckText:
-		_, err = binder.BindExpr(e, b.domain.Row(), types.Type{}, env)
+		b.value, err = binder.BindExpr(e, b.domain.Row(), types.Type{}, env)
 	case catalog.ParameterText:
 		want := b.routine.Params[b.Position].Type
 		if builtin.IsPolymorphic(want.OID) {

@@ -4,7 +4,10 @@ import "github.com/heliosdb/helios/internal/sql/catalog"
 
 // Snapshot is the snapshot of a statement that calls STABLE or IMMUTABLE routines, whose queries read with it too.
 // The engine stores it at the start of each run of the statement.
-type Snapshot struct{ taken Taken }
+type Snapshot struct {
+	taken   Taken
+	holders int
+}
 
 // Taken is an engine's form of a Snapshot.
 type Taken interface {
@@ -31,6 +34,24 @@ func (s *Snapshot) Store(t Taken) {
 	s.taken = t
 }
 
+// Hold keeps the snapshot until a matching Release, and returns s. s may be nil.
+func (s *Snapshot) Hold() *Snapshot {
+	if s != nil {
+		s.holders++
+	}
+	return s
+}
+
+// Release ends the snapshot if nobody else holds it, as a cursor does that outlasts its routine. s may be nil.
+func (s *Snapshot) Release() {
+	if s == nil {
+		return
+	}
+	if s.holders--; s.holders == 0 {
+		s.Store(nil)
+	}
+}
+
 // Callers knows with which snapshot the queries of a session's running routine read.
 type Callers struct{ current *Snapshot }
 
@@ -47,9 +68,9 @@ func (c *Callers) enter(r *catalog.Routine, env *Env) (leave func()) {
 	case env.Snapshot != nil:
 		c.current = env.Snapshot
 	case outer == nil:
-		own := &Snapshot{}
+		own := new(Snapshot).Hold()
 		c.current = own
-		return func() { own.Store(nil); c.current = nil }
+		return func() { own.Release(); c.current = nil }
 	}
 	return func() { c.current = outer }
 }

@@ -1,11 +1,13 @@
 package ir
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/types"
 )
 
 // OwnInfluence returns what one cast or call of a built-in function depends on, apart from its arguments.
@@ -22,10 +24,37 @@ func OwnInfluence(e Expr) builtin.Influence {
 		return builtin.CastInfluence(e.Arg.Type().OID, e.Typ.OID)
 	case *Call:
 		if e.Fn.Routine == nil {
+			if pads(e) || mayMixGreed(e) {
+				return builtin.ByTextRules
+			}
 			return e.Fn.Influence(TypeOIDs(e.Args))
 		}
 	}
 	return 0
+}
+
+// pads reports whether a call restores the trailing blanks of a character(n).
+func pads(c *Call) bool {
+	if c.Fn.Name != "rpad" || len(c.Args) != 2 {
+		return false
+	}
+	cast, ok := c.Args[0].(*Cast)
+	return ok && cast.Arg.Type().OID == types.BPCharOID
+}
+
+var frugalQuantifier = regexp.MustCompile(`[*+?}]\?`)
+
+// mayMixGreed reports whether a call depends on the extent of a match, by a pattern that may have a non-greedy quantifier.
+func mayMixGreed(c *Call) bool {
+	places := c.Fn.Name == "substring" || strings.HasPrefix(c.Fn.Name, "regexp_") && c.Fn.Name != "regexp_like"
+	if !places || len(c.Args) < 2 || !IsStringType(c.Args[1].Type().OID) {
+		return false
+	}
+	pattern, known := Unrelabel(c.Args[1]).(*Const)
+	if !known || c.Fn.Name == "substring" && len(c.Args) == 3 { // SIMILAR makes its own quantifiers
+		return true
+	}
+	return pattern.Value.Kind() == types.KindText && frugalQuantifier.MatchString(pattern.Value.AsText())
 }
 
 // Influences returns what an immutable expression depends on apart from its row. It is certain for casts and built-in
@@ -56,6 +85,9 @@ func routineInfluence(call *Call) builtin.Influence {
 	}
 	for _, f := range r.Catalog.Called(r.Function) {
 		found |= builtin.SourceInfluence(f.Source, TypeOIDs(call.Args))
+		if frugalQuantifier.MatchString(f.Source) {
+			found |= builtin.ByTextRules
+		}
 	}
 	return found
 }
@@ -66,4 +98,12 @@ func Rounding(x *catalog.Index) builtin.Influence {
 		return builtin.ByProcessor
 	}
 	return builtin.ByProcessor | builtin.ByRelease
+}
+
+// Outdated returns what an earlier release may have computed otherwise in the keys or the predicate of any index.
+func Outdated(x *catalog.Index) builtin.Influence {
+	if x.FixedRounding {
+		return 0
+	}
+	return builtin.ByTextRules
 }

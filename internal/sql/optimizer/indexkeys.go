@@ -43,11 +43,12 @@ func (e *estimator) readable(rel *catalog.Relation, x *catalog.Index) (boundInde
 		certain, suspected := ir.Influences(expr)
 		return (certain|suspected)&by != 0
 	}
-	keys := e.avoid.Influenced
+	where := e.avoid.Influenced | ir.Outdated(x)
+	keys := where
 	if x.Method == "btree" {
 		keys |= ir.Rounding(x)
 	}
-	if err != nil || differs(b.where, e.avoid.Influenced) {
+	if err != nil || differs(b.where, where) {
 		return b, false
 	}
 	return b, !slices.ContainsFunc(b.keys, func(key ir.Expr) bool { return differs(key, keys) })

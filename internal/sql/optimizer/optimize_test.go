@@ -10,6 +10,7 @@ import (
 	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/optimizer"
 	"github.com/heliosdb/helios/internal/test/plantest"
+	"github.com/heliosdb/helios/types"
 )
 
 func optimize(t *testing.T, env binder.Env, text string, partitions *optimizer.PartitionExpansion) (ir.Node, *optimizer.Normalized) {
@@ -89,6 +90,36 @@ func TestPartitionExpansion(t *testing.T) {
 		}
 		if !slices.Equal(leaves, want.leaves) || x.Varies != want.varies {
 			t.Errorf("%s: reads %v, varies %t; want %+v", cond, leaves, x.Varies, want)
+		}
+	}
+}
+
+func TestOnlyLocksMoveAboveASort(t *testing.T) {
+	env := plantest.Env(t, `CREATE TABLE t (id int, txt text);
+		CREATE FUNCTION is_number(s text) RETURNS bool LANGUAGE plpgsql AS $$ BEGIN RETURN s ~ '^[0-9]+$'; END $$;
+		CREATE FUNCTION claim(n int) RETURNS bool LANGUAGE plpgsql AS $$ BEGIN RETURN pg_try_advisory_lock(n); END $$`)
+	for query, want := range map[string]bool{
+		"SELECT txt::int FROM t WHERE is_number(txt)":           false,
+		"SELECT txt FROM t WHERE is_number(txt)":                false,
+		"SELECT txt::int FROM t WHERE claim(id)":                false,
+		"SELECT txt FROM t WHERE claim(id)":                     true,
+		"SELECT txt::int FROM t WHERE pg_try_advisory_lock(id)": true,
+	} {
+		root, _ := optimize(t, env, query+" ORDER BY id LIMIT 10", nil)
+		above := func(f *ir.Filter) bool { return len(plantest.Nodes[*ir.Sort](f)) > 0 }
+		if moved := slices.ContainsFunc(plantest.Nodes[*ir.Filter](root), above); moved != want {
+			t.Errorf("%s: the condition is above the sort: %t, want %t\n%s", query, moved, want, printed(root))
+		}
+	}
+}
+
+func TestUsersFunctionBesideFuzzystrmatch(t *testing.T) {
+	env := plantest.Env(t, `CREATE TABLE t (txt text);
+		CREATE FUNCTION soundex(s varchar) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN 1; END'`)
+	for _, name := range []string{"soundex", "public.soundex"} {
+		root, _ := optimize(t, env, "SELECT "+name+"(txt) FROM t", nil)
+		if got := root.Cols()[0].Type.OID; got != types.Int4OID {
+			t.Errorf("%s returns %s, want the integer of the user's function", name, got.Name())
 		}
 	}
 }

@@ -2,6 +2,7 @@ package optimizer
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
@@ -67,19 +68,45 @@ func takeLocking(n ir.Node) (ir.Node, []ir.Expr) {
 	switch n := n.(type) {
 	case *ir.Filter:
 		in, below := takeLocking(n.Input)
-		locking, others := ir.SplitConds(ir.Conjuncts(n.Cond), ir.MayLock)
+		locking, others := ir.SplitConds(ir.Conjuncts(n.Cond), namesLock)
 		if len(below)+len(locking) > 0 {
 			return filtered(in, others), append(below, locking...)
 		}
 	case *ir.Project:
 		in, conds := takeLocking(n.Input)
-		if conds == nil || slices.ContainsFunc(n.Exprs, ir.IsVolatile) {
+		if conds == nil || slices.ContainsFunc(n.Exprs, ir.IsVolatile) || guards(conds, n.Exprs) {
 			break
 		}
 		p := &ir.Project{Input: in, Exprs: slices.Clone(n.Exprs), Columns: slices.Clone(n.Columns)}
 		return p, ir.RemapAll(conds, func(column int) int { return exposeColumn(p, column) })
 	}
 	return n, nil
+}
+
+// namesLock reports whether a condition calls an advisory lock function, or a volatile routine whose body names one.
+func namesLock(cond ir.Expr) bool {
+	return ir.AnyExpr(cond, func(x ir.Expr) bool {
+		c, ok := x.(*ir.Call)
+		if !ok || c.Fn.Volatility != 'v' {
+			return false
+		}
+		if r := ir.RoutineOf(c.Fn); r != nil {
+			return strings.Contains(strings.ToLower(r.Source), "_advisory_")
+		}
+		return isLockCall(c)
+	})
+}
+
+func isLockCall(e ir.Expr) bool {
+	c, ok := e.(*ir.Call)
+	return ok && c.Fn.Routine == nil && strings.Contains(c.Fn.Name, "_advisory_")
+}
+
+// guards reports whether conditions may keep rows from expressions that would fail on them. A bare call of a lock
+// function says nothing about a row's values.
+func guards(conds, exprs []ir.Expr) bool {
+	return slices.ContainsFunc(conds, func(e ir.Expr) bool { return !isLockCall(e) }) &&
+		slices.ContainsFunc(exprs, func(e ir.Expr) bool { return !ir.CannotFail(e) })
 }
 
 func costly(e ir.Expr) bool {
