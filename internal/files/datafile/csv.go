@@ -162,8 +162,8 @@ func (d *csvDecoder) next() (Record, error) {
 		return Record{}, err
 	}
 	raw := bytes.TrimRight(d.raw, "\r\n")
-	if fault := d.in.fault(raw); fault != nil {
-		return Record{Line: row.line, Fault: fault}, nil
+	if fault, err := d.in.fault(raw, row.line); fault != nil || err != nil {
+		return Record{Line: row.line, Fault: fault}, err
 	}
 	if problem := d.check(row); problem != "" {
 		return Record{Line: row.line, Fault: &Fault{Message: problem, Text: string(raw)}}, nil

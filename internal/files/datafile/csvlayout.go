@@ -50,7 +50,9 @@ func (r *Reader) startCSV(in text, head []byte, o Options) error {
 		}
 		d.padded = len(d.fields) > 1 && !slices.ContainsFunc(d.fields[1:], func(f csvField) bool { return !f.quoted && !strings.HasPrefix(f.text, " ") }) &&
 			!strings.HasPrefix(d.fields[0].text, " ") && bytes.Contains(d.raw, []byte(d.delimiter+" "))
-		if fault := in.fault(d.raw); fault != nil {
+		if fault, err := in.fault(d.raw, l.header.line); err != nil {
+			return err
+		} else if fault != nil {
 			return atLine(l.header.line, errors.New(fault.Message))
 		}
 		d.header, d.afterCR = slices.Clone(d.fields), bytes.HasSuffix(d.raw, []byte("\r"))

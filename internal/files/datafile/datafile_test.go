@@ -342,3 +342,18 @@ func TestS3(t *testing.T) {
 		}
 	}
 }
+
+// A row that is set aside loses its invalid bytes, and a later run with the right encoding skips it.
+func TestOnlyANamedEncodingRejectsRows(t *testing.T) {
+	for name, data := range map[string]string{
+		"f.csv":   "id,name\n1,caf\xe9\n2,later\n",
+		"f.jsonl": "{\"name\":\"caf\xe9\"}\n{\"name\":\"later\"}\n",
+	} {
+		if got := dumpData(t, name, data, Options{}); !strings.Contains(got, "pass --encoding") || strings.Contains(got, "later") {
+			t.Errorf("%s without an encoding: got\n%s", name, got)
+		}
+		if got := dumpData(t, name, data, Options{Encoding: "utf-8"}); !strings.Contains(got, "not valid") || !strings.Contains(got, "later") {
+			t.Errorf("%s as UTF-8: got\n%s", name, got)
+		}
+	}
+}

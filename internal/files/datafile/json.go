@@ -123,7 +123,10 @@ func (d *jsonDecoder) read() (record Record, err error) {
 		return record, atLine(record.Line, err)
 	}
 	object := bytes.TrimSuffix(bytes.TrimSpace(d.raw), []byte(","))
-	if record.Fault = d.in.fault(object); record.Fault == nil {
+	if record.Fault, err = d.in.fault(object, record.Line); err != nil {
+		return record, err
+	}
+	if record.Fault == nil {
 		record.Values, record.Fault = d.parse(object)
 	}
 	if record.Fault != nil {

@@ -135,8 +135,8 @@ func (d *numberLines) next() (record Record, err error) {
 	}
 	d.records++
 	record.Line = d.line
-	if record.Fault = d.in.fault(d.raw); record.Fault != nil {
-		return record, nil
+	if record.Fault, err = d.in.fault(d.raw, record.Line); record.Fault != nil || err != nil {
+		return record, err
 	}
 	if record.Values, err = d.parse(string(d.raw)); err != nil {
 		record.Fault = &Fault{Message: err.Error(), Text: strings.TrimRight(string(d.raw), "\r\n")}

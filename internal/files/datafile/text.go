@@ -20,6 +20,7 @@ import (
 type text struct {
 	*bufio.Reader
 	converted   bool // from another encoding, whose decoder replaces invalid input by U+FFFD
+	named       bool // the user has named the encoding
 	recordBytes int  // the longest record; 0 for recordBytesMax
 }
 
@@ -77,6 +78,7 @@ func decodeText(stream *bufio.Reader, head []byte, name string) (text, error) {
 	return text{
 		Reader:    bufio.NewReaderSize(transform.NewReader(stream, unicode.BOMOverride(fallback)), headBytes),
 		converted: from != unicode.UTF8 || len(head) > 0 && head[0] >= 0xfe, // the mark of UTF-16
+		named:     name != "",
 	}, nil
 }
 
@@ -90,12 +92,16 @@ func encodingByName(name string) (encoding.Encoding, error) {
 	return nil, fmt.Errorf("unknown encoding %q: --encoding takes names such as utf-8, utf-16le, windows-1252 and shift_jis", name)
 }
 
-// fault returns a Fault if a record has bytes that are invalid in the file's encoding.
-func (t text) fault(record []byte) *Fault {
-	if utf8.Valid(record) && !(t.converted && bytes.ContainsRune(record, utf8.RuneError)) {
-		return nil
+// fault returns a Fault if a record has bytes that are invalid in the named encoding. If none is named, it returns
+// an error: the whole file is probably in another, and setting such rows aside would lose their text.
+func (t text) fault(record []byte, line int64) (*Fault, error) {
+	switch {
+	case utf8.Valid(record) && !(t.converted && bytes.ContainsRune(record, utf8.RuneError)):
+		return nil, nil
+	case t.named:
+		return &Fault{Message: "the line is not valid in the encoding that --encoding names", Text: string(record)}, nil
 	}
-	return &Fault{Message: "the line is not valid UTF-8, or not in the given encoding: pass --encoding with the file's, such as windows-1252", Text: string(record)}
+	return nil, atLine(line, errors.New("the line is not valid UTF-8: pass --encoding with the file's encoding, such as windows-1252"))
 }
 
 // line appends the next line with its end, which is LF, CR LF or CR. It returns io.EOF only if no byte is left.
