@@ -37,7 +37,8 @@ func (c Common) versionGate() (*versionGate, error) {
 		limit = protocol.Newest
 	}
 	if limit < protocol.Oldest || limit > protocol.Newest {
-		return nil, fmt.Errorf("--max-protocol %d: this build supports versions %d to %d", limit, protocol.Oldest, protocol.Newest)
+		return nil, fmt.Errorf("--max-protocol %d: this build supports versions %d to %d; "+
+			"a cluster below these upgrades by a full stop, or through the previous release", limit, protocol.Oldest, protocol.Newest)
 	}
 	return &versionGate{supported: limit, release: c.Version}, nil
 }
