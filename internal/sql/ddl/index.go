@@ -211,7 +211,7 @@ func (d collationDefiner) uncollatedKey(table *catalog.Relation, k *sql.IndexKey
 	if err != nil {
 		return out, types.Type{}, err
 	}
-	if err := (storedValues{d.applier}).requireImmutable(bound, "functions in index expression must be marked IMMUTABLE"); err != nil {
+	if err := storedValues(d).requireImmutable(bound, "functions in index expression must be marked IMMUTABLE"); err != nil {
 		return out, types.Type{}, err
 	}
 	out.Expr = text
