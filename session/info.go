@@ -14,6 +14,7 @@ import (
 	"github.com/heliosdb/helios/internal/monitor/stmttrace"
 	"github.com/heliosdb/helios/internal/resource/admission"
 	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/depend"
 	"github.com/heliosdb/helios/internal/sql/tablelock"
 	"github.com/heliosdb/helios/types"
 )
@@ -62,9 +63,9 @@ type Info struct {
 		query    string                            // the whole of activity.Query while a call runs it; otherwise empty
 		objects  func(relation string) []types.Row // the session's own objects; nil between calls
 
-		temp           *catalog.Temporary // nil for none
-		base, combined *catalog.Catalog   // what Catalog gave last, and for which
-		planWith       *catalog.Catalog   // nil: the engine's newest
+		temp           *depend.Temporary // nil for none
+		base, combined *catalog.Catalog  // what Catalog gave last, and for which
+		planWith       *catalog.Catalog  // nil: the engine's newest
 
 		under context.Context // see Context; nil before the first statement
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/heliosdb/helios/internal/resource/admission"
+	"github.com/heliosdb/helios/internal/sql/builtin"
 )
 
 // resource is state that a session keeps beside the engine's transaction, and that commits and rolls
@@ -59,8 +60,9 @@ func newResources(s *Session) resources {
 	s.portals.grow = func(bytes int64) error { return s.intake.grow(s.info.Context(), bytes) }
 	s.temp = tempSchema{
 		info: s.info, maxBytes: s.host.options.TempBytes, catalog: s.catalog, bindEnv: s.bindEnv,
-		share:   admission.Temporary{Gate: s.host.options.Admission},
-		changed: func() { s.temp.version, s.place = s.host.tempPlans.Add(1), "" },
+		share:     admission.Temporary{Gate: s.host.options.Admission},
+		functions: func() []*builtin.Func { return s.engine.Functions() },
+		changed:   func() { s.temp.version, s.place = s.host.tempPlans.Add(1), "" },
 	}
 	s.advisory = advisoryLocks{engine: s.engine, info: s.info}
 	s.repeated = repetitions{advisory: &s.advisory, settings: settingsHolder{func() *values { return s.values }, s.setValues}}

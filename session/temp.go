@@ -1,12 +1,12 @@
 package session
 
 import (
-	"cmp"
 	"context"
 
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/depend"
 	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
@@ -26,41 +26,58 @@ func (i *Info) Catalog(base *catalog.Catalog) *catalog.Catalog {
 		return base
 	}
 	if i.mu.base != base || i.mu.combined == nil {
-		i.mu.base, i.mu.combined = base, base.WithTemporary(i.mu.temp)
+		i.mu.base, i.mu.combined = base, i.mu.temp.In(base)
 	}
 	return i.mu.combined
 }
 
-func (i *Info) setTemporary(objects *catalog.Temporary) {
+// permanentCatalog returns the catalog to which Catalog has last added temporary objects.
+func (i *Info) permanentCatalog() *catalog.Catalog {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if i.mu.temp != objects {
-		i.mu.temp, i.mu.base, i.mu.combined = objects, nil, nil
+	return i.mu.base
+}
+
+func (i *Info) setTemporary(objects *depend.Temporary) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.mu.temp, i.mu.combined = objects, nil
+	if objects == nil {
+		i.mu.base = nil
 	}
 }
 
 // tempDDL runs a definition as far as it is about temporary objects; rest is what is left of
 // it for the engine, nil for nothing.
 func (s *Session) tempDDL(ctx context.Context, stmt sql.Statement, po *portal) (tag string, rest sql.Statement, err error) {
-	looked, err := s.temp.leaveTypes(ctx, stmt)
-	s.tx.ran = s.tx.ran || looked
-	if err := cmp.Or(err, relabelTemp(ctx, s, stmt)); err != nil {
+	if err := relabelTemp(ctx, s, stmt); err != nil {
 		return "", nil, err
 	}
 	own, rest, err := s.temp.split(stmt)
-	if err != nil || own == nil {
-		return commandOf(stmt), rest, err
+	tag = commandOf(stmt)
+	if err == nil && own != nil {
+		tag, err = defineTemp(ctx, s, own, po)
 	}
+	if err != nil || rest == nil {
+		return tag, nil, err
+	}
+	changed, err := s.temp.giveUp(ctx, rest)
+	s.tx.ran = s.tx.ran || changed
+	return tag, rest, err
+}
+
+// defineTemp runs a definition that is about temporary objects alone.
+func defineTemp(ctx context.Context, s *Session, stmt sql.Statement, po *portal) (tag string, err error) {
 	if err := s.restrictor.refuse("create or change a temporary object"); err != nil {
-		return "", nil, err
+		return "", err
 	}
 	if err := s.temp.open(); err != nil {
-		return "", nil, err
+		return "", err
 	}
 	s.tx.ran = true
-	change, err := s.temp.apply(ctx, own, s.info.Notice)
+	change, err := s.temp.apply(ctx, stmt, s.info.Notice)
 	if err != nil {
-		return "", nil, err
+		return "", err
 	}
 	if change.Then != nil {
 		err = s.followTemp(ctx, change.Then, po)
@@ -68,7 +85,7 @@ func (s *Session) tempDDL(ctx context.Context, stmt sql.Statement, po *portal) (
 	if err == nil && change.Rest != nil {
 		_, _, err = s.tempDDL(ctx, change.Rest, po)
 	}
-	return change.Tag, rest, err
+	return change.Tag, err
 }
 
 // followTemp runs the statement that a definition brings with it.

@@ -2,14 +2,15 @@ package session
 
 import (
 	"context"
-	"iter"
 	"slices"
 
 	"github.com/heliosdb/helios/internal/resource/admission"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/binder"
+	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ddl"
+	"github.com/heliosdb/helios/internal/sql/depend"
 	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/internal/sql/temp"
@@ -21,12 +22,13 @@ type tempSchema struct {
 	store   *temp.Store // nil until the first object is created
 	version uint64      // separates the cached plans of different sets of objects
 
-	info     *Info
-	maxBytes int64
-	share    admission.Temporary
-	catalog  func() *catalog.Catalog
-	bindEnv  func(declared []types.OID) binder.Env
-	changed  func() // invalidates the session's plans
+	info      *Info
+	maxBytes  int64
+	share     admission.Temporary
+	catalog   func() *catalog.Catalog
+	bindEnv   func(declared []types.OID) binder.Env
+	functions func() []*builtin.Func
+	changed   func() // invalidates the session's plans
 }
 
 // open creates the schema, if the session has none yet.
@@ -52,7 +54,8 @@ func (t *tempSchema) mayConcern(q *plan.Query) bool {
 	}
 	late := q.Nests || len(q.Triggers) > 0 || q.Watched || catalog.ReadsDefinitions(q.Dependencies)
 	return slices.ContainsFunc(t.store.Objects().Relations(), func(rel *catalog.Relation) bool {
-		return late || slices.Contains(q.Dependencies, rel.OID) || slices.Contains(q.Relations, rel)
+		same := func(r *catalog.Relation) bool { return r.OID == rel.OID }
+		return late || slices.Contains(q.Dependencies, rel.OID) || slices.ContainsFunc(q.Relations, same)
 	})
 }
 
@@ -85,7 +88,7 @@ func (t *tempSchema) publish() {
 	if t.store == nil {
 		t.info.setTemporary(nil)
 	} else {
-		t.info.setTemporary(t.store.Objects())
+		t.info.setTemporary(depend.NewTemporary(t.store.Objects(), t.store.DefinedIn(), t.functions()))
 	}
 	t.changed()
 }
@@ -153,20 +156,29 @@ func (t *tempSchema) rollbackTo(_ context.Context, sp savepointID) error {
 // apply applies a definition to the temporary objects.
 func (t *tempSchema) apply(ctx context.Context, stmt sql.Statement, notice func(*types.Error)) (ddl.Change, error) {
 	before := t.catalog()
-	env := t.bindEnv(nil)
-	change, err := ddl.Apply(before, stmt, ddl.Env{
-		User: t.info.User(), SearchPath: env.SearchPath, Alone: true,
-		Bind: binder.Env{Functions: env.Functions, Builtin: env.Builtin},
-	})
+	change, err := ddl.Apply(before, stmt, t.ddlEnv())
 	if err != nil {
 		return change, err
 	}
+	return change, t.adopt(ctx, before, change, notice)
+}
+
+func (t *tempSchema) ddlEnv() ddl.Env {
+	env := t.bindEnv(nil)
+	return ddl.Env{
+		User: t.info.User(), SearchPath: env.SearchPath, Alone: true,
+		Bind: binder.Env{Functions: env.Functions, Builtin: env.Builtin},
+	}
+}
+
+// adopt makes the temporary objects of a change the session's.
+func (t *tempSchema) adopt(ctx context.Context, before *catalog.Catalog, change ddl.Change, notice func(*types.Error)) error {
 	for _, n := range change.Notices {
 		notice(n)
 	}
-	err = t.store.Apply(ctx, before, change)
+	err := t.store.Apply(ctx, before, change)
 	t.publish()
-	return change, err
+	return err
 }
 
 // tables gives the temporary tables to a statement, nil when there are none.
@@ -177,72 +189,17 @@ func (t *tempSchema) tables() exec.Local {
 	return t.store.Statement()
 }
 
-// leaveTypes has the temporary tables lose the columns of types that a statement drops: 2BP01
-// without CASCADE. looked is false if the statement cannot concern them.
-func (t *tempSchema) leaveTypes(ctx context.Context, stmt sql.Statement) (looked bool, err error) {
-	x, ok := stmt.(*sql.Drop)
-	if !ok || t.store == nil {
+// giveUp has the temporary relations give up what a statement drops of the permanent objects: 2BP01 without CASCADE.
+func (t *tempSchema) giveUp(ctx context.Context, stmt sql.Statement) (changed bool, err error) {
+	if t.store == nil || len(t.store.Objects().Relations()) == 0 {
 		return false, nil
 	}
-	names := x.Names
-	switch {
-	case x.Kind == "schema" && x.Cascade:
-		names = typesIn(t.catalog(), names)
-	case x.Kind != "type" && x.Kind != "domain":
-		return false, nil
+	before := t.catalog()
+	change, err := ddl.ApplyToTemporary(t.info.permanentCatalog(), before, stmt, t.ddlEnv())
+	if change == nil {
+		return false, err
 	}
-	for _, name := range names {
-		bare := name[len(name)-1]
-		for table, column := range t.columnsOfType(name) {
-			what := "column " + column + " of table " + table.Name
-			if !x.Cascade {
-				return true, types.Errorf("2BP01", "cannot drop type %s because other objects depend on it", bare).
-					WithDetail("%s depends on type %s", what, bare).WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
-			}
-			drop := &sql.AlterTable{Kind: "table", Name: sql.Name{table.Schema, table.Name}, Cmds: []sql.AlterCmd{{Kind: "drop column", Name: column, Cascade: true}}}
-			if _, err := t.apply(ctx, drop, t.info.Notice); err != nil {
-				return true, err
-			}
-			n := types.Errorf("00000", "drop cascades to %s", what)
-			n.Severity = "NOTICE"
-			t.info.Notice(n)
-		}
-	}
-	return true, nil
-}
-
-// typesIn names the types of schemas.
-func typesIn(cat *catalog.Catalog, schemas []sql.Name) (out []sql.Name) {
-	for _, schema := range schemas {
-		for _, d := range cat.Domains() {
-			if d.Schema == schema[0] {
-				out = append(out, sql.Name{d.Schema, d.Name})
-			}
-		}
-		for _, e := range cat.Enums() {
-			if e.Schema == schema[0] {
-				out = append(out, sql.Name{e.Schema, e.Name})
-			}
-		}
-	}
-	return out
-}
-
-// columnsOfType gives the columns of temporary tables that have a type, by its name.
-func (t *tempSchema) columnsOfType(name sql.Name) iter.Seq2[*catalog.Relation, string] {
-	cat, path, tables := t.catalog(), t.info.SearchPath(), t.store.Objects().Relations()
-	d, isDomain := cat.Domain(path, name)
-	typ, _ := binder.ResolveType(sql.TypeName{Name: name}, cat, path) // no column has a type that does not exist
-	return func(yield func(*catalog.Relation, string) bool) {
-		for _, r := range tables {
-			for _, c := range r.Visible() {
-				has := isDomain && c.Domain == d.OID || types.IsUserDefined(typ.OID) && c.Type.OID&^1 == typ.OID
-				if has && r.Kind == catalog.KindTable && !yield(r, c.Name) {
-					return
-				}
-			}
-		}
-	}
+	return true, t.adopt(ctx, before, *change, t.info.Notice)
 }
 
 // split parts a definition into what it says of temporary objects and of others; either

@@ -56,6 +56,8 @@ type Change struct {
 	Tag     string         // command tag; of CREATE TABLE AS "SELECT", the count to follow
 	// SetsPolicy reports that a table gets a range policy, which only routers can apply.
 	SetsPolicy bool
+
+	temporaryCascades []string // what CASCADE drops of temporary relations, as in "view v"
 }
 
 // FillKind says what a Fill asks for.

@@ -22,7 +22,11 @@ func (a *applier) dropObjects(cascade bool, targets ...depend.Object) error {
 		return dependencyError(a.cat(), a.env.SearchPath, targets, closure)
 	}
 	for _, e := range closure.Cascades {
-		a.cascades = append(a.cascades, depend.Describe(a.cat(), a.env.SearchPath, e.From))
+		what := depend.Describe(a.cat(), a.env.SearchPath, e.From)
+		a.cascades = append(a.cascades, what)
+		if r, ok := a.cat().ByOID(e.From.OID); ok && r.Temp {
+			a.change.temporaryCascades = append(a.change.temporaryCascades, what)
+		}
 	}
 	a.partitions.cascade = a.partitions.cascade || cascade
 	steps, narrowed := removals(a.cat(), closure)

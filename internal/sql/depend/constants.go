@@ -82,7 +82,13 @@ func (c *collector) literal(lit *sql.Literal) {
 		return
 	}
 	ref := Reference{To: named.to, Form: InString}
-	ref.write = func(_ sql.Name, cat *catalog.Catalog) { lit.Text = named.print(Name(cat, named.to), cat) }
+	ref.write = func(now sql.Name, cat *catalog.Catalog) {
+		if cat == nil {
+			lit.Text = now.String()
+			return
+		}
+		lit.Text = named.print(Name(cat, named.to), cat)
+	}
 	if lit.Text != named.print(Name(c.cat, named.to), c.cat) {
 		ref.Form = Unsettled
 	} else if c.casts[lit] == types.RegclassOID {

@@ -27,6 +27,7 @@
 //     what its names refer to.
 //   - follow.go and spell.go: rewriting. check.go: texts that do not bind. readers.go: texts whose value
 //     would depend on their reader.
+//   - temporary.go: rewriting the texts of temporary relations after the change, in their own session.
 //
 // # Invariants
 //

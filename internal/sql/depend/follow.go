@@ -74,25 +74,50 @@ func (g *Graph) ColumnUsers(change ColumnChange, relations ...*catalog.Relation)
 		u.relations[r.OID], definitions = r, append(definitions, Of(Relation, r.OID))
 	}
 	for _, b := range g.bindNear(definitions) {
-		spellings := []*Bound{b}
-		add := func(t Text) Text {
-			if !t.equal(spellings[len(spellings)-1].Text) {
-				if next := g.Bind(t); next.Err == nil {
-					spellings = append(spellings, next)
-				}
-			}
-			return spellings[len(spellings)-1].Text
-		}
-		switch {
-		case b.Err != nil:
-		case change.Renamed != "":
-			add(g.aliased(add(g.spelledOut(b.Text)), u.relations))
-		default:
-			add(g.spelledOut(b.Text))
-		}
-		u.texts = append(u.texts, spellings)
+		u.texts = append(u.texts, u.spellings(b))
 	}
 	return u
+}
+
+// spellings returns a text, followed by the more explicit forms of it that may survive the change of columns.
+func (u *Users) spellings(b *Bound) []*Bound {
+	g, spellings := u.graph, []*Bound{b}
+	add := func(t Text) Text {
+		if !t.equal(spellings[len(spellings)-1].Text) {
+			if next := g.Bind(t); next.Err == nil {
+				spellings = append(spellings, next)
+			}
+		}
+		return spellings[len(spellings)-1].Text
+	}
+	switch {
+	case b.Err != nil:
+	case u.change.Renamed != "" && !u.usesWholeRow(b): // its fields would keep their old names
+		add(g.aliased(add(g.spelledOut(b.Text)), u.relations))
+	default:
+		add(g.spelledOut(b.Text))
+	}
+	return spellings
+}
+
+// usesWholeRow reports whether a text uses a whole row of one of the relations whose columns change.
+func (u *Users) usesWholeRow(b *Bound) bool {
+	for table, r := range b.Meanings.Trace.Tables {
+		if r == nil || u.relations[r.OID] == nil {
+			continue
+		}
+		item := r.Name
+		if table.Alias != nil {
+			item = table.Alias.Name
+		}
+		isRow := func(ref Reference) bool {
+			return ref.use != nil && ref.use.Whole && cmp.Or(ref.use.Of, ref.use.Name) == item
+		}
+		if slices.ContainsFunc(b.References, isRow) {
+			return true
+		}
+	}
+	return false
 }
 
 // Revision is a text that has been rewritten.

@@ -36,7 +36,8 @@ type Reference struct {
 	Type, Function types.OID // as in Edge
 
 	name sql.Name // that To had when the text was bound
-	// write puts a new name into the tree. It is nil if the text has none to change.
+	// write puts a new name into the tree. It is nil if the text has none to change. cat is nil for
+	// a name that no object has.
 	write func(now sql.Name, cat *catalog.Catalog)
 	call  *sql.FuncCall
 	use   *columnUse // nil unless it is a column or a variable

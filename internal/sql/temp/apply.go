@@ -20,6 +20,7 @@ func (s *Store) Apply(ctx context.Context, before *catalog.Catalog, change ddl.C
 	a := &applier{Store: s, before: before, env: binder.Env{Catalog: after, SearchPath: []string{"public"}, Builtin: &builtin.Context{}}}
 	objects := after.Temporary()
 	s.adopt(objects)
+	s.now.definedIn = after
 	for _, r := range objects.Relations() {
 		if r.Kind == catalog.KindTable {
 			if err := a.reshape(ctx, r, change.Fills); err != nil {

@@ -39,8 +39,14 @@ type state struct {
 	// sequences is replaced, never changed. The positions change in place, so ROLLBACK undoes only RESTART.
 	sequences map[types.OID]*sequence
 	objects   *catalog.Temporary
+	definedIn *catalog.Catalog // in which the texts of objects mean what they should
 	tables    map[types.OID]*table
 	bytes     int64
+}
+
+func (s state) clone() state {
+	s.tables = maps.Clone(s.tables)
+	return s
 }
 
 type savepoint struct {
@@ -89,19 +95,22 @@ func New(objects *catalog.Temporary, limit int64) *Store {
 // Objects are the temporary objects as they are now.
 func (s *Store) Objects() *catalog.Temporary { return s.now.objects }
 
+// DefinedIn returns the catalog in which the objects were last defined, or nil if there has been none.
+func (s *Store) DefinedIn() *catalog.Catalog { return s.now.definedIn }
+
 // Changed tells whether the running transaction has touched temporary objects.
 func (s *Store) Changed() bool { return s.begun != nil }
 
 // snapshot gives the present state; what is written from now on is not in it.
 func (s *Store) snapshot() state {
 	s.gen++
-	return state{objects: s.now.objects, tables: maps.Clone(s.now.tables), bytes: s.now.bytes, sequences: s.now.sequences}
+	return s.now.clone()
 }
 
 // back takes an earlier state again, which stays as it is.
 func (s *Store) back(to state) {
 	s.gen++
-	s.now = state{objects: to.objects, tables: maps.Clone(to.tables), bytes: to.bytes, sequences: to.sequences}
+	s.now = to.clone()
 }
 
 // writable gives a table that may be changed: it belongs to the present state alone.
