@@ -62,6 +62,7 @@ type Tx struct {
 	concurrent bool          // its DDL runs beside that of others, and needs finalizeDDL
 	at         hlc.Timestamp // the commit timestamp
 	running    *statement
+	commands   commandCounter
 	enclosing  int       // attempts that read tables and are running routines
 	holds      bool      // an attempt that holds its rows is running
 	hasHeld    bool      // such an attempt has left its snapshot open for the next, which may never begin

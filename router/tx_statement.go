@@ -9,6 +9,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/base/syncutil"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/cluster/twophase"
 	"github.com/heliosdb/helios/internal/sql/exec"
@@ -48,6 +49,7 @@ type statement struct {
 	at         hlc.Timestamp
 	mode       shardproto.SnapshotMode
 	covered    covered
+	command    uint32     // see commandCounter.begin
 	committed  *link      // the link of a write that carries its own commit, once sent
 	alone      bool       // nothing but this statement is in its transaction
 	autocommit bool       // the same, and no checks of foreign keys follow it
@@ -164,6 +166,9 @@ func (s *statement) run(ctx context.Context) (*exec.Result, error) {
 	if s.mayPublish() {
 		s.steps = s.t.steps()
 	}
+	if s.r.o.protocol() >= protocol.CommandNumbers {
+		s.command = s.t.commands.begin(s.q, s.env, s.t.o.Alone)
+	}
 	s.balance(ctx)
 	if d := s.directPlan(); d != nil {
 		if s.readsAnywhere() {
@@ -247,6 +252,7 @@ func (s *statement) contextFor(l *link, cells shardproto.Cells) shardproto.Conte
 		s.t.serial.describe(&c, s)
 	}
 	s.holding.describe(&c, s)
+	s.t.commands.describe(&c, s)
 	c.Mode, c.Silent = s.covered.modeFor(l.shard, s.mode)
 	if s.q == nil || !s.q.ReadOnly {
 		c.Above = max(s.r.ahead(), l.lacks(s.t.s.lastCommit()))

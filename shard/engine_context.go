@@ -113,6 +113,7 @@ func (c *conn) nextSnapshot() hlc.Timestamp {
 func (t *Tx) contextOf(q *plan.Query, env *exec.Env) statementContext {
 	m := t.c.takeContext()
 	if env.Follows == exec.FollowsNone {
+		t.commands.note(m.Command, t.tx.Mark())
 		if m.Serializable || t.o.Serializable && !t.o.ReadOnly && !(t.o.Alone && q.ReadOnly) {
 			m.reads = t.beginSerial(&m)
 		}

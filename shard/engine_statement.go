@@ -331,8 +331,12 @@ func (t *Tx) admit(ctx context.Context, m statementContext, q *plan.Query, env *
 
 // statementStart returns the point in the transaction's writes at which the client's statement began. That is the
 // mark here, unless m says that the router's statement continues an earlier one for the same client statement. It
-// is then the router's savepoint twophase.StatementMark, or the start of the transaction.
+// is then the router's savepoint twophase.StatementMark, or the start of the transaction. A router may also name the
+// statement by its number.
 func (t *Tx) statementStart(m statementContext, here txn.Mark) txn.Mark {
+	if m.AsOf != 0 {
+		return t.commands.startOf(m.AsOf, here)
+	}
 	if !m.Continues {
 		return here
 	}

@@ -59,6 +59,7 @@ type Tx struct {
 	logged   loggedDefinitions
 	events   eventClock
 	reruns   reruns
+	commands commandMarks
 	notifies bool // it has written notify.Key
 
 	shrunk int64 // bytes of its writes when a deletion last checked the disk space

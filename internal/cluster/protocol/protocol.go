@@ -33,6 +33,9 @@ const (
 
 	// SequenceLeases adds helios.sequence_lease, by which setval reaches the blocks of other routers.
 	SequenceLeases Version = 21
+
+	// CommandNumbers adds the keys C and A of the statement context.
+	CommandNumbers Version = 21
 )
 
 // OldestRelease is the release whose version is Oldest.

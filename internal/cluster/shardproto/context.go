@@ -47,6 +47,9 @@ type Context struct {
 	// Continues marks a later part of a statement that may have written on this shard. The part
 	// reads the rows as they were before the statement.
 	Continues bool
+	// Command is the number of the transaction's newest numbered statement, or 0. With AsOf, the request reads
+	// without the transaction's writes since the statement of that number began.
+	Command, AsOf uint32
 	// RouterChecksKeys tells the shard to leave foreign keys to the router.
 	RouterChecksKeys bool
 	// ChecksDeferred marks the check of a deferrable unique key, which waits for rival writers.
@@ -199,6 +202,12 @@ func (c *Context) appendTransaction(w *fields) {
 		w.text = append(w.key('g'), c.GID...)
 	}
 	w.flag('b', c.Continues)
+	if c.Command != 0 {
+		w.number('C', uint64(c.Command))
+	}
+	if c.AsOf != 0 {
+		w.number('A', uint64(c.AsOf))
+	}
 	w.flag('k', c.RouterChecksKeys)
 	w.flag('w', c.ChecksDeferred)
 	w.flag('h', c.ShortLockWait)
@@ -342,6 +351,10 @@ func (c *Context) setNumber(key, value string) error {
 		}
 	case "b":
 		c.Continues = n == 1
+	case "C":
+		c.Command = uint32(n)
+	case "A":
+		c.AsOf = uint32(n)
 	case "k":
 		c.RouterChecksKeys = n == 1
 	case "w":

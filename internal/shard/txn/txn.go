@@ -412,6 +412,9 @@ func (t *Tx) find(name string) int {
 // Mark is a point in a transaction's writes.
 type Mark struct{ undo int }
 
+// After reports whether m lies behind more writes than another mark.
+func (m Mark) After(other Mark) bool { return m.undo > other.undo }
+
 // Mark notes the writes so far, for Undo.
 func (t *Tx) Mark() Mark { return Mark{undo: t.buf.mark()} }
 

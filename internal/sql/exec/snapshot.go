@@ -5,6 +5,9 @@ import "github.com/heliosdb/helios/internal/sql/catalog"
 // Snapshot is the snapshot of a statement that calls STABLE or IMMUTABLE routines, whose queries read with it too.
 // The engine stores it at the start of each run of the statement.
 type Snapshot struct {
+	// Command is a router's number for the statement, or 0. The queries do not see what is written from it on.
+	Command uint32
+
 	taken   Taken
 	holders int
 }
