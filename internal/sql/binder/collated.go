@@ -277,7 +277,7 @@ func (c collator) sorted(p *ir.Project, keys []ir.SortKey, on []ir.Expr) (_ *ir.
 // else nil.
 func (c collator) distinct(n ir.Node) (ir.Node, error) {
 	cols := n.Cols()
-	if !slices.ContainsFunc(cols, func(col ir.Col) bool { return col.Collation != "" && c.named(col.Collation).order.Nondeterministic }) {
+	if !c.hasNondeterministic(cols) {
 		return nil, nil
 	}
 	p, on := ir.PassThrough(n), make([]ir.Expr, len(cols))
@@ -288,6 +288,10 @@ func (c collator) distinct(n ir.Node) (ir.Node, error) {
 		}
 	}
 	return firstColumns(&ir.Distinct{Input: &ir.Sort{Input: p, Keys: sortedOn(nil, on)}, On: on}, len(cols)), nil
+}
+
+func (c collator) hasNondeterministic(cols []ir.Col) bool {
+	return slices.ContainsFunc(cols, func(col ir.Col) bool { return col.Collation != "" && c.named(col.Collation).order.Nondeterministic })
 }
 
 // firstColumns drops the columns of a plan after the first count.

@@ -144,6 +144,9 @@ func (k *block) recursiveCTE(cte *ir.CTE, c sql.CTE, q *sql.Select) error {
 	if cte.Columns, err = cteColumns(c, first.Cols()); err != nil {
 		return err
 	}
+	if !q.SetAll && (collator{k}).hasNondeterministic(cte.Columns) {
+		return errNondeterministic("a recursive UNION")
+	}
 	for i := range cte.Columns {
 		cte.Columns[i].Table, cte.Columns[i].Num = 0, 0
 	}
