@@ -27,6 +27,7 @@ type deparser struct {
 	numbers map[string]int // of args, by key
 	aliases int
 	frame   *frameValues // what is read of the frame stands in columns; nil: it is sent along
+	outer   []sql.Expr   // the arguments of the subquery that is being written
 	err     error
 }
 
@@ -116,6 +117,9 @@ func (d *deparser) node(n Node) *query {
 		return d.scan(n)
 	case *Filter:
 		q := d.upTo(n.Input, stageGrouped)
+		if q.stage == stageGrouped && HasSubPlan(n.Cond) { // its FROM could not have an aggregate
+			q = d.wrap(q)
+		}
 		cond := d.expr(n.Cond, q.cols)
 		if q.stage == stageGrouped {
 			q.sel.Having = both(q.sel.Having, cond)
@@ -148,6 +152,8 @@ func (d *deparser) node(n Node) *query {
 		return d.distinct(n)
 	case *ShippedRows:
 		return d.shipped(n)
+	case *FuncScan:
+		return d.funcScan(n)
 	case *Values:
 		if len(n.Rows) == 1 {
 			return &query{sel: &sql.Select{}, cols: d.exprs(n.Rows[0], nil)}

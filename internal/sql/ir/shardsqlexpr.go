@@ -32,6 +32,9 @@ func (d *deparser) expr(e Expr, cols []sql.Expr) sql.Expr {
 	case *Param, *Outer, *InitValue:
 		return d.known(e)
 	case *Column:
+		if e.Index < 0 { // see withOuterColumns
+			return d.outer[-1-e.Index]
+		}
 		return cols[e.Index]
 	case *Call:
 		return d.call(e, cols)
@@ -74,6 +77,8 @@ func (d *deparser) rareExpr(e Expr, cols []sql.Expr) sql.Expr {
 			return d.known(e)
 		}
 		return &sql.Field{Arg: d.expr(e.Arg, cols), Name: e.Name, At: -1}
+	case *SubPlan:
+		return d.subquery(e, cols)
 	case *Once: // what is left of it can be computed again
 		return d.expr(e.Arg, cols)
 	case *Coalesce:

@@ -117,6 +117,11 @@ func (p part) takes(list ...ir.Expr) bool {
 	return !ir.ReadsOuter(p.node) || !slices.ContainsFunc(list, func(e ir.Expr) bool { return e != nil && !ir.CannotFail(e) })
 }
 
+// tests is takes for a condition.
+func (p part) tests(cond ir.Expr) bool {
+	return p.takes(cond) || p.remote() && !ir.ReadsOuter(p.node) && ir.PushableCondition(cond)
+}
+
 // groups tells whether shards can compute an aggregate over a part, as takes does.
 func (p part) groups(n *ir.Aggregate) bool {
 	if !p.remote() || !pushableAggregate(n) {

@@ -353,7 +353,7 @@ func (d *distributor) pages(n *ir.Pages) part {
 
 func (d *distributor) filter(n *ir.Filter) part {
 	p := d.part(n.Input)
-	down, up := ir.SplitConds(ir.Conjuncts(n.Cond), func(e ir.Expr) bool { return p.takes(e) })
+	down, up := ir.SplitConds(ir.Conjuncts(n.Cond), p.tests)
 	if len(down) > 0 {
 		p = p.with(filtered(p.node, down))
 	}

@@ -294,7 +294,7 @@ func (s *search) filter(n *ir.Filter, want demand) path {
 		below = below.unordered()
 	}
 	over := func(p path) path {
-		if ir.NeedsRouter(n.Cond) {
+		if !ir.PushableCondition(ir.WithoutOuter(n.Cond)) {
 			p = s.pull(p, below)
 		}
 		p.total += p.rows * s.rowCost(n.Cond)
