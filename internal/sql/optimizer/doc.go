@@ -23,7 +23,8 @@
 //  3. Uncorrelated subqueries become init plans or short lists (initplan.go, notin.go). So does a
 //     subquery of at most one row that bounds the other side of a join, such as the cursor of a page
 //     (singlerow.go). Text searches and bounds on ranks take the form that an index serves
-//     (textsearch.go). A subquery that filters a vector search becomes a list (searchlists.go).
+//     (textsearch.go). A subquery that filters a vector search becomes a list (searchlists.go), and a
+//     query vector that cannot be an init plan becomes a join (searchquery.go).
 //  4. Conditions move out of OR (conditions.go, negation.go), and subqueries are decorrelated into
 //     joins (unnest.go, decorrelate.go).
 //  5. Costly outputs move above their LIMIT (postpone.go). Predicate pushdown (pushdown.go) also

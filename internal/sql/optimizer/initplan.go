@@ -39,8 +39,11 @@ func (l *lifter) lift(n ir.Node) ir.Node {
 	case *ir.Filter, *ir.Project, *ir.Sort, *ir.Limit, *ir.Aggregate, *ir.Join, *ir.Update, *ir.Delete:
 		if ReadsTable(n) {
 			l.rows = make(map[int]ir.Expr)
-			return ir.WithExprs(n, l.expr)
+			n = ir.WithExprs(n, l.expr)
 		}
+	}
+	if p, ok := n.(*ir.Project); ok && l.joins {
+		return l.joinQueryVectors(p)
 	}
 	return n
 }

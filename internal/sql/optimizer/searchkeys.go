@@ -72,7 +72,7 @@ func (r *rewriter) listJoinKeys(root ir.Node) ir.Node {
 		if !ok || sorts[s] == nil || r.spread && joinsOnShards(s.Input) {
 			return ir.WithInputs(n, rewrite)
 		}
-		return ir.WithInputs(s, func(in ir.Node) ir.Node { return l.withJoinKeys(in, s.Keys[0].Expr) })
+		return ir.WithInputs(s, func(in ir.Node) ir.Node { return l.withJoinKeys(rewrite(in), s.Keys[0].Expr) })
 	}
 	root = rewrite(root)
 	r.initPlans = l.plans
