@@ -1,6 +1,7 @@
 package router_test
 
 import (
+	"fmt"
 	"regexp"
 	"strings"
 	"testing"
@@ -146,4 +147,50 @@ func TestSearchOwnOrPublic(t *testing.T) {
 		}
 		expectExact(t, c, search)
 	}
+}
+
+// TestSearchShapesKeepTheirIndex holds for several spellings of a search that it handles few of a table's rows.
+func TestSearchShapesKeepTheirIndex(t *testing.T) {
+	w := newWorld(t, 2)
+	c, idle := w.connect(w.newRouter(1)), w.connect(w.newRouter(2))
+	c.must(`CREATE TABLE page (id int PRIMARY KEY, changed int); INSERT INTO page SELECT g, g FROM generate_series(0, 999) g;
+		CREATE TABLE chunk (id int PRIMARY KEY, page int, about jsonb, e vector(3));
+		INSERT INTO chunk SELECT g, g / 5,
+			(SELECT jsonb_build_object('readers', jsonb_agg('g' || (g * 31 + r * 167) % 2000)) FROM generate_series(1, 20) r),
+			ARRAY[g * 7919 % 1009, g * 6101 % 997, g * 5381 % 991]::vector FROM generate_series(0, 4999) g;
+		CREATE INDEX ON page (changed); CREATE INDEX ON chunk (page); ANALYZE; SET helios.recall_target = 0.9999`)
+	c.must("CREATE INDEX ON chunk USING hnsw (e vector_l2_ops)")
+	const plain = "SELECT id FROM chunk ORDER BY e <-> '[300,200,100]' LIMIT 5"
+	idle.must(plain)
+	awaitPlan(t, w.connectShard(1), plain, "lists=")
+	awaitPlan(t, w.connectShard(2), plain, "lists=")
+	if plan := idle.must("EXPLAIN ANALYZE " + plain); strings.Contains(plan, "not used") {
+		t.Errorf("a router's snapshot from before the index leads to a scan:\n%s", plan)
+	}
+	for group := range 40 { // a filter that repeats is remembered instead
+		c.must(fmt.Sprintf("SELECT id FROM chunk WHERE about -> 'readers' ? 'g%d' ORDER BY e <-> '[300,200,100]' LIMIT 5", group))
+	}
+	for search, pattern := range map[string]string{
+		"SELECT id FROM chunk WHERE about -> 'readers' ?| '{g7,g57}' ORDER BY e <-> '[300,200,100]' LIMIT 5": `in the order of .* codes=\d?\d `,
+
+		`WITH seed AS (SELECT e FROM chunk WHERE id = 77 LIMIT 1)
+		SELECT id FROM (SELECT id, e FROM chunk ORDER BY e <-> (SELECT e FROM seed) LIMIT 20) wide
+		ORDER BY e <=> (SELECT e FROM seed), id LIMIT 5`: "lists=",
+
+		`WITH liked AS (SELECT id, e FROM chunk WHERE id IN (3, 4))
+		SELECT id, (SELECT count(*) FROM liked) FROM chunk ORDER BY e <-> (SELECT avg(e) FROM liked) LIMIT 5`: "lists=",
+
+		`WITH hit AS (SELECT c.id, c.page, 1 - (e <-> '[300,200,100]') AS score FROM chunk c JOIN page p ON p.id = c.page
+			WHERE p.changed > 950 ORDER BY e <-> '[300,200,100]' LIMIT 20)
+		SELECT * FROM (SELECT DISTINCT ON (page) * FROM hit ORDER BY page, score DESC) best ORDER BY score DESC LIMIT 5`: `= ANY \(\(InitPlan`,
+	} {
+		awaitPlan(t, c, search, pattern)
+		expectExact(t, c, search)
+	}
+	const member = `SELECT id FROM chunk WHERE EXISTS (SELECT FROM jsonb_array_elements_text(about -> 'readers') r WHERE r = 'g7')
+		ORDER BY e <-> '[300,200,100]' LIMIT 5`
+	if plan := c.must("EXPLAIN " + member); strings.Count(plan, "Shard Query") != 1 || !strings.Contains(plan, "WHERE EXISTS") {
+		t.Errorf("the shards do not test the members of a list:\n%s", plan)
+	}
+	expectExact(t, c, member)
 }

@@ -135,6 +135,9 @@ func (n *vectorSearch) chooseInIndex(ctx context.Context) (ok bool, err error) {
 // chooses how to search the index, by setting n.ordered.selection if an order serves (see orderedSearch).
 func (n *vectorSearch) reasonToScan(ctx context.Context, env *exec.Env, at uint64) (why string, err error) {
 	serves := n.view.Serves(at)
+	if r := n.s.r; !serves && !r.fixed && n.view.Serves(uint64(r.seen)) { // an idle router's snapshot may precede the index
+		return "", shardproto.RestartAt(r.seen)
+	}
 	if serves {
 		if err := n.selectOrdered(ctx, env); err != nil {
 			return "", err

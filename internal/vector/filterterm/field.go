@@ -50,7 +50,7 @@ const (
 )
 
 // ValuesMax is the most keys that a row has.
-var ValuesMax = threshold.Of("filterterm.ValuesMax", 8, 1, 4)
+var ValuesMax = threshold.Of("filterterm.ValuesMax", 64, 1, 4)
 
 // Term says that a field has one of some values.
 type Term struct {

@@ -82,5 +82,8 @@ func (l *orderLayout) fingerprint(columns int) []byte {
 			fmt.Fprintf(h, "%v %q %v %v %v %v;", k.Column, k.Expr, k.OpClass, k.Collation, k.Desc, k.NullsFirst)
 		}
 	}
+	if len(l.Fields) > 0 {
+		fmt.Fprint(h, filterterm.ValuesMax)
+	}
 	return h.Sum(nil)
 }
