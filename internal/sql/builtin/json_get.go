@@ -78,31 +78,27 @@ func (d document) element(i int64) (document, bool) {
 	return d.with(d.Elems[i]), true
 }
 
-// path follows keys and indexes. Of duplicate keys in json, the last one counts that has the rest of the path.
+// path follows keys and indexes.
 func (d document) path(steps []types.Value) (document, bool) {
-	if len(steps) == 0 {
-		return d, true
-	}
-	if steps[0].IsNull() {
-		return document{}, false
-	}
-	step, rest := steps[0].AsText(), steps[1:]
-	if d.Kind == types.JSONArray {
-		i, err := strconv.ParseInt(strings.TrimSpace(step), 10, 32)
-		if next, ok := d.element(i); ok && err == nil {
-			return next.path(rest)
+	ok := true
+	for _, step := range steps {
+		if step.IsNull() {
+			return document{}, false
 		}
-		return document{}, false
-	}
-	for i, key := range slices.Backward(d.Keys) {
-		if key != step {
-			continue
+		if d.Kind == types.JSONArray {
+			i, err := strconv.ParseInt(strings.TrimSpace(step.AsText()), 10, 32)
+			if err != nil {
+				return document{}, false
+			}
+			d, ok = d.element(i)
+		} else {
+			d, ok = d.field(step.AsText())
 		}
-		if found, ok := d.with(d.Elems[i]).path(rest); ok {
-			return found, true
+		if !ok {
+			return document{}, false
 		}
 	}
-	return document{}, false
+	return d, true
 }
 
 func jsonFuncs() map[string]evalFunc {
@@ -131,8 +127,8 @@ func jsonFuncs() map[string]evalFunc {
 	hasElement := jsonHas(func(has func(types.Value) bool, keys types.Value) bool { return has(keys) })
 	m["jsonb_exists"] = func(ctx *Context, a []types.Value) (types.Value, error) {
 		if r := (rawJSON{a[0].AsText(), true}); r.isObject() {
-			_, count := r.member(a[1].AsText())
-			return types.Bool(count > 0), nil
+			_, ok := r.member(a[1].AsText())
+			return types.Bool(ok), nil
 		}
 		return hasElement(ctx, a)
 	}

@@ -54,19 +54,19 @@ func hasOnlyTextEscapes(s string) bool {
 
 func (r rawJSON) isObject() bool { return strings.HasPrefix(r.text, "{") }
 
-// member returns the last value of an object's key, and how many it has. Only json can have several.
-func (r rawJSON) member(key string) (found rawJSON, count int) {
+// member returns the value of an object's key. Of duplicate keys, which only json has, the last one counts.
+func (r rawJSON) member(key string) (found rawJSON, ok bool) {
 	if !r.isObject() {
-		return found, 0
+		return found, false
 	}
 	for name, value, rest := cutMember(r.text[1:]); name != ""; name, value, rest = cutMember(rest) {
 		if len(name) >= len(key)+2 && jsonStringOf(name) == key {
-			if found, count = (rawJSON{value, r.binary}), count+1; r.binary {
+			if found, ok = (rawJSON{value, r.binary}), true; r.binary {
 				break
 			}
 		}
 	}
-	return found, count
+	return found, ok
 }
 
 // value returns r as json or jsonb. It is a copy, so that it does not keep the whole document in memory.
@@ -176,7 +176,7 @@ func jsonMember(show func(rawJSON) types.Value) evalFunc {
 		if err != nil {
 			return types.Null, err
 		}
-		if found, count := r.member(a[1].AsText()); count > 0 {
+		if found, ok := r.member(a[1].AsText()); ok {
 			return show(found), nil
 		}
 		return types.Null, nil
@@ -193,16 +193,11 @@ func jsonAtPath(showRaw func(rawJSON) types.Value, show func(document) types.Val
 		if err != nil {
 			return types.Null, err
 		}
-		steps := a[1].AsArray().Elems
+		steps, ok := a[1].AsArray().Elems, true
 		for n := 0; len(steps) > 0 && n < scannedStepsMax && r.isObject() && !steps[0].IsNull(); n, steps = n+1, steps[1:] {
-			next, count := r.member(steps[0].AsText())
-			if count == 0 {
+			if r, ok = r.member(steps[0].AsText()); !ok {
 				return types.Null, nil
 			}
-			if count > 1 { // an earlier one may have the rest of the path
-				break
-			}
-			r = next
 		}
 		if len(steps) == 0 {
 			return showRaw(r), nil
@@ -211,8 +206,7 @@ func jsonAtPath(showRaw func(rawJSON) types.Value, show func(document) types.Val
 		if err != nil {
 			return types.Null, err
 		}
-		d, ok := d.path(steps)
-		if !ok {
+		if d, ok = d.path(steps); !ok {
 			return types.Null, nil
 		}
 		return show(d), nil

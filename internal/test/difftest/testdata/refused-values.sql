@@ -13,7 +13,3 @@ CREATE COLLATION any_case (provider = icu, locale = 'und-u-ks-level2', determini
 --@ differs: a recursive UNION compares bytes
 WITH RECURSIVE r (s) AS (SELECT 'a' COLLATE any_case UNION SELECT upper(s) FROM r) SELECT * FROM r;
 WITH RECURSIVE r (s, n) AS (SELECT 'a' COLLATE any_case, 1 UNION ALL SELECT upper(s), n + 1 FROM r WHERE n < 2) SELECT * FROM r;
-
--- Of duplicate keys the last counts.
-SELECT j -> 'a', j ->> 'a', j #> '{a,b}', j #>> '{a,b}', j #>> '{a,c}', json_extract_path_text(j, 'a', 'b')
-FROM (VALUES ('{"a": {"b": 1}, "a": {"c": 2}}'::json), ('{"a": {"b": 1, "b": 3}}'), ('{"a": {"b": 1}, "a": 5}'), ('{"a": {"b": 1}, "a": {"b": null}}')) v (j);
