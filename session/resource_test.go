@@ -11,6 +11,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/binder"
+	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/internal/sql/ir"
@@ -201,7 +202,7 @@ func TestTempSchema(t *testing.T) {
 	info.setValues(v)
 	changes := 0
 	s := &tempSchema{info: info, maxBytes: 1 << 20, catalog: func() *catalog.Catalog { return info.Catalog(base) }, changed: func() { changes++ }}
-	s.share.Gate = defaultGate()
+	s.share.Gate, s.functions = defaultGate(), func() []*builtin.Func { return nil }
 	s.bindEnv = func([]types.OID) binder.Env { return binder.Env{Catalog: s.catalog(), SearchPath: info.SearchPath()} }
 	create := func(text string) {
 		t.Helper()

@@ -45,7 +45,7 @@ var contexts = map[string]Context{
 	"H=90":                 {Versions: known, Holds: true, HeldSince: 90},
 	"K=1":                  {Versions: known, KeepsLocks: true},
 	"c=16384:":             {Versions: known, Cells: Cells{16384: {}}},
-	"C=3 A=2":              {Command: 3, AsOf: 2},
+	"C=3 A=2":              {Versions: Versions{7, 9}, Command: 3, AsOf: 2},
 	"v=1 f=3 t=2 f=1 o=3 n=4 a=5 g=hx:1:2 b=1 k=1 w=1 h=1 e=timing r=0.95 d=1.5 s=6 c=16384:0,7": {
 		Versions: Versions{1, 6}, Replanned: true, Snapshot: 2, Mode: Fixed, Silent: []uint16{3}, Above: 4, AnyNode: true, Floor: 5,
 		GID: "hx:1:2", Continues: true, RouterChecksKeys: true, ChecksDeferred: true, ShortLockWait: true,

@@ -74,6 +74,9 @@ var pairExpansions = []string{"json_each", "json_each_text", "jsonb_each", "json
 // withOuterColumns returns the plan of a subquery with Column -1-i in the place of its argument i. Unlike an Outer, that
 // is not taken for a value which the router knows.
 func withOuterColumns(n Node) Node {
+	if _, with := n.(*With); with { // WithInputs would change it in place, and expandsValues refuses it
+		return n
+	}
 	return WithExprs(WithInputs(n, withOuterColumns), func(e Expr) Expr {
 		return Map(e, func(x Expr) (Expr, bool) {
 			o, ok := x.(*Outer)
