@@ -150,6 +150,28 @@ func testOwnObjects(t *testing.T, from, to database) {
 	to.hasSchemaOf(from)
 }
 
+// testRewrites stops at a rewrite of the source's table that would erase what only the destination has.
+func testRewrites(t *testing.T, from, to database) {
+	from.run("CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 1), (2, 2), (3, 3)")
+	p := Pipeline{Source: from.url, Destination: to.url}
+	r := start(t, p)
+	from.run("DELETE FROM t WHERE id = 3; ALTER TABLE t ALTER n TYPE bigint USING n * 10")
+	must(t, errors.Join(catchUp(t, r), r.Stop()))
+	to.equals(from, "t")
+
+	to.run("INSERT INTO t VALUES (9, 9); ALTER TABLE t ADD note text")
+	from.run("ALTER TABLE t ALTER n TYPE text")
+	fails(t, catchUp(t, start(t, p)), "1 of 3 rows that only the destination has")
+	to.want("SELECT count(*) FROM t", "3")
+	to.run("DELETE FROM t WHERE id = 9")
+	fails(t, catchUp(t, start(t, p)), "a column, note,")
+	p.Overwrite = true
+	r = start(t, p)
+	must(t, errors.Join(catchUp(t, r), r.Stop()))
+	to.run("ALTER TABLE t DROP note")
+	to.equals(from, "t")
+}
+
 // testPrivileges keeps the destination's superuser from running other roles' SQL.
 func testPrivileges(t *testing.T, from, to database) {
 	const definer = "() RETURNS name SECURITY DEFINER LANGUAGE sql AS 'SELECT current_user'"

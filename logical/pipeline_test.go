@@ -50,6 +50,8 @@ func TestPipeline(t *testing.T) {
 		{"refusals", pg, helios, testRefusals},
 		{"overwrite/in", pg, helios, testOverwrite},
 		{"overwrite/out", helios, pg, testOverwrite},
+		{"rewrites/out", helios, pg, testRewrites},
+		{"rewrites/within", helios, helios, testRewrites},
 	} {
 		if kind, _, _ := strings.Cut(c.name, "/"); slices.Contains([]string{"crashes", "joining", "own", "privileges"}, kind) && !sample.Has(t, i, 2) {
 			continue

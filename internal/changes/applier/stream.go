@@ -214,6 +214,9 @@ func (s *session) truncate(ctx context.Context, m *pglogrepl.TruncateMessage) er
 	var tables []string
 	for _, id := range m.RelationIDs {
 		if r := s.relations[id]; r != nil && s.applies(r) {
+			if err := checkReplaced(ctx, s, r); err != nil {
+				return err
+			}
 			t, err := describeTarget(ctx, s.store.Conn, r.name)
 			if err != nil {
 				return err

@@ -28,11 +28,14 @@ type Commit struct {
 	// Rewritten are those of Truncated whose rows were only converted or given another key. Their
 	// truncation and inserts are no changes for a consumer that has its own table definitions.
 	Rewritten []types.OID
+	// Converted are those, and the ones that the commit has also written.
+	Converted []types.OID
 	// Backfilled are tables without a primary key that got new columns. Each of their rows has a change.
 	Backfilled []types.OID
 	Marks      []Mark // that changed
 
 	tables map[types.OID]*tablecodec.Table // compiled for Catalog
+	source history.Source
 	memory exec.Memory
 	spools [classes]*exec.Spool
 
@@ -106,13 +109,14 @@ func (c *Commit) read(ctx context.Context, source history.Source, m *merger, o O
 		return !ok || rel.Hidden
 	})
 	c.Rewritten = slices.DeleteFunc(slices.Clone(c.Truncated), func(oid types.OID) bool { return slices.Contains(truncated, oid) })
+	c.Converted, c.source = slices.Clone(c.Rewritten), source
 	c.ordered = o.Ordered && !(o.Replays && len(c.Definitions) > 0)
 	return c.readRows(ctx, source, m, o)
 }
 
 // readRows spools the commit's rows and messages. A row's events follow its versions.
 func (c *Commit) readRows(ctx context.Context, source history.Source, m *merger, o Options) error {
-	converted := slices.Clone(c.Rewritten)
+	converted := c.Converted
 	join, joins := rewriteJoin{commit: c, source: source}, o.Ordered && !o.Replays
 	defer join.close()
 	for it, ok := m.current(); ok && it.Time() == c.Time; it, ok = m.current() {

@@ -213,3 +213,15 @@ func (j *rewriteJoin) convert(from, to *tablecodec.Table, stored []byte) ([]byte
 	}
 	return to.Encode(row), nil
 }
+
+// RowsBefore counts the rows that a table had before the commit.
+func (c *Commit) RowsBefore(ctx context.Context, oid types.OID) (rows int64, err error) {
+	if rel, existed := c.Before.ByOID(oid); !existed || rel.Partitioned() {
+		return 0, nil
+	}
+	err = StoredRows(ctx, c.source, c.Time-1, oid, nil, math.MaxUint32, func(uint32, []byte, []byte) bool {
+		rows++
+		return true
+	})
+	return rows, err
+}

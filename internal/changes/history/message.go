@@ -27,6 +27,14 @@ type SchemaMessage struct {
 	Unlogged []Object `json:"unlogged,omitempty"`
 	// Joined are the tables that were not published before the commit, by their names after it.
 	Joined []Table `json:"joined,omitempty"`
+	// Replaced are the tables that are sent as a truncation and inserts, although nobody has truncated them.
+	Replaced []ReplacedTable `json:"replaced,omitempty"`
+}
+
+// ReplacedTable is a table of Relation messages, with the number of its rows before the commit.
+type ReplacedTable struct {
+	OID  uint32 `json:"oid"`
+	Rows int64  `json:"rows"`
 }
 
 // Object is a table, a view, or a column of a table.

@@ -125,10 +125,10 @@ func (p *pgoutput) commit(ctx context.Context, c *feed.Commit) error {
 		p.names = pgcatalog.NewReferences(cat)
 	}
 	p.open = false
-	if err := p.sendMessages(c); err != nil {
-		return err
-	}
 	replaced, err := p.replacedTables(ctx, c)
+	if err == nil {
+		err = p.sendMessages(ctx, c, replaced)
+	}
 	if err == nil {
 		err = p.truncate(ctx, c, slices.Concat(c.Truncated, replaced))
 	}
@@ -209,13 +209,16 @@ func (p *pgoutput) sendEmitted(c *feed.Commit, lsn uint64, prefix string, conten
 	return p.writeMessage(c, lsn, prefix, content)
 }
 
-// sendMessages sends definitions and the marks of sequences as transactional messages.
-func (p *pgoutput) sendMessages(c *feed.Commit) error {
+// sendMessages sends definitions and the marks of sequences as transactional messages. replaced is the result of replacedTables.
+func (p *pgoutput) sendMessages(ctx context.Context, c *feed.Commit, replaced []types.OID) (err error) {
 	if !p.definitions {
 		return nil
 	}
 	message := func(prefix string, content []byte) error { return p.writeMessage(c, p.at.first, prefix, content) }
 	if summary := summarize(c, p.database, p.publications); summary != nil {
+		if summary.Replaced, err = p.countReplaced(ctx, c, slices.Concat(c.Converted, replaced)); err != nil {
+			return err
+		}
 		content, _ := json.Marshal(summary) // it holds only strings and numbers
 		if err := message(history.SchemaPrefix, content); err != nil {
 			return err

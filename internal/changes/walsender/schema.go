@@ -1,6 +1,7 @@
 package walsender
 
 import (
+	"context"
 	"encoding/binary"
 	"slices"
 
@@ -33,6 +34,30 @@ func summarize(c *feed.Commit, database types.OID, publications []string) *histo
 		return nil
 	}
 	return &s.SchemaMessage
+}
+
+// countReplaced returns the published tables that have the rows of some rewritten ones, with their former sizes.
+func (p *pgoutput) countReplaced(ctx context.Context, c *feed.Commit, rewritten []types.OID) (tables []history.ReplacedTable, _ error) {
+	for _, oid := range slices.Compact(slices.Sorted(slices.Values(rewritten))) {
+		rel, _ := p.cat.ByOID(oid)
+		t, err := p.table(ctx, rel)
+		if err != nil {
+			return nil, err
+		}
+		if t == nil {
+			continue
+		}
+		rows, err := c.RowsBefore(ctx, oid)
+		if err != nil {
+			return nil, err
+		}
+		at := slices.IndexFunc(tables, func(r history.ReplacedTable) bool { return r.OID == uint32(t.as.OID) })
+		if at < 0 {
+			at, tables = len(tables), append(tables, history.ReplacedTable{OID: uint32(t.as.OID)})
+		}
+		tables[at].Rows += rows
+	}
+	return tables, nil
 }
 
 type summary struct {
