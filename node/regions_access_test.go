@@ -49,3 +49,18 @@ func TestRegionChangesItsOwnRules(t *testing.T) {
 		wantText(t, r.conn, storedSettingsQuery, "app.shared=1")
 	}
 }
+
+// TestRegionsFollowRenamedRules: rules reach all regions although their role has got another name.
+func TestRegionsFollowRenamedRules(t *testing.T) {
+	t.Parallel()
+	g := newRegions(t, false)
+	a, b := g.start("a", 0, 0), g.start("b", 0, 0)
+	g.settle()
+	define(t, a.conn, "CREATE ROLE me", "GRANT CREATE ON DATABASE heliosdb TO me", "ALTER ROLE me SET app.old = 1")
+	g.settle()
+	mustExec(t, a.conn, "ALTER ROLE me RENAME TO you; REVOKE CREATE ON DATABASE heliosdb FROM you; ALTER ROLE you RESET app.old")
+	mustExec(t, a.conn, "ALTER ROLE you SET app.kept = 1")
+	g.settle()
+	wantText(t, b.conn, "SELECT has_database_privilege('you', 'heliosdb', 'create')", "false")
+	wantText(t, b.conn, storedSettingsQuery, "app.kept=1")
+}

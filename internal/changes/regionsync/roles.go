@@ -90,7 +90,7 @@ func accessStatements(before, after *catalog.Catalog) (list []history.Definition
 	if before == after {
 		return nil
 	}
-	for _, s := range schemacopy.AccessOf(after).Statements(after.Database().Name, schemacopy.AccessOf(before)) {
+	for _, s := range schemacopy.AccessOf(after).Statements(after.Database().Name, schemacopy.AccessAsNamedIn(before, after)) {
 		list = append(list, history.Definition{Database: catalog.DatabaseOID, Statement: s.Text})
 	}
 	return list
@@ -98,15 +98,19 @@ func accessStatements(before, after *catalog.Catalog) (list []history.Definition
 
 // replayAccess runs one of accessStatements, under this region's name for the database.
 func (t *txn) replayAccess(ctx context.Context, statement string) error {
-	stmt, err := sql.ParseOne(statement)
-	if err != nil {
-		return err
+	return t.replayRole(ctx, withDatabaseName(statement, t.db.Catalog().Database().Name))
+}
+
+// withDatabaseName returns another region's statement about the shared database with this region's name for that. It
+// returns other statements unchanged.
+func withDatabaseName(statement, own string) string {
+	stmt, _ := sql.ParseOne(statement) // running it reports an error
+	name := sql.DatabaseOf(stmt)
+	if name == nil || *name == own {
+		return statement
 	}
-	if name := sql.DatabaseOf(stmt); name != nil && *name != t.db.Catalog().Database().Name {
-		*name = t.db.Catalog().Database().Name
-		statement = sql.Print(stmt)
-	}
-	return t.replayRole(ctx, statement)
+	*name = own
+	return sql.Print(stmt)
 }
 
 // copyAccess gives the database the rules of a snapshot, if that has them.

@@ -204,7 +204,7 @@ func (a *Agent) runDefinition(ctx context.Context, d history.Definition) error {
 	if err := s.Exec(ctx, rowsync.Settings(d)); err != nil {
 		return err
 	}
-	if err := s.Exec(ctx, d.Statement); err != nil {
+	if err := s.Exec(ctx, withDatabaseName(d.Statement, s.Catalog().Database().Name)); err != nil {
 		return err
 	}
 	return a.capture(ctx)

@@ -63,10 +63,15 @@ func ReadAccess(ctx context.Context, conn *pgclient.Conn) (a Access, err error) 
 }
 
 // AccessOf is ReadAccess for a catalog's database.
-func AccessOf(cat *catalog.Catalog) Access {
+func AccessOf(cat *catalog.Catalog) Access { return AccessAsNamedIn(cat, cat) }
+
+// AccessAsNamedIn is AccessOf, with the names that the roles have in a later catalog.
+func AccessAsNamedIn(cat, later *catalog.Catalog) Access {
 	name := func(role types.OID) string {
-		if r, ok := cat.RoleByOID(role); ok {
-			return r.Name
+		for _, c := range []*catalog.Catalog{later, cat} {
+			if r, ok := c.RoleByOID(role); ok {
+				return r.Name
+			}
 		}
 		return ""
 	}
@@ -85,7 +90,7 @@ func AccessOf(cat *catalog.Catalog) Access {
 	for _, r := range cat.Roles() {
 		for _, s := range r.Settings {
 			if s.Database == 0 || s.Database == d.OID {
-				a.Settings = append(a.Settings, Setting{Scope{r.Name, s.Database != 0}, s.Name, s.Value})
+				a.Settings = append(a.Settings, Setting{Scope{name(r.OID), s.Database != 0}, s.Name, s.Value})
 			}
 		}
 	}
