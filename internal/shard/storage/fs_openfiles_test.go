@@ -12,6 +12,7 @@ func TestOpenFiles(t *testing.T) {
 		{128 << 20, 20_000, 10_000},
 		{128 << 20, 1<<64 - 1, 16 << 10},
 		{1 << 20, 20_000, openFilesMin},
+		{128 << 20, 1024, 512},
 	} {
 		if got := openFiles(c.cacheBytes, c.descriptors); got != c.want {
 			t.Errorf("%+v: %d files", c, got)
