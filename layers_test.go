@@ -81,7 +81,7 @@ var layers = map[string]layer{
 
 	"internal/sql/pghash": {0, []string{"types"}},
 
-	"internal/shard/txn":       {2, []string{"internal/monitor/stmttrace", "internal/shard/serial", "internal/sql/tablelock", "hlc", "internal/shard/storage", "types"}},
+	"internal/shard/txn":       {2, []string{"internal/resource/admission", "internal/monitor/stmttrace", "internal/shard/serial", "internal/sql/tablelock", "hlc", "internal/shard/storage", "types"}},
 	"internal/sql/catalog":     {2, []string{"internal/sql/standin", "internal/sql/collation", "internal/sql/pghash", "internal/sql/tsearch", "internal/sql", "types"}},
 	"vectorpart":               {2, []string{"centroids", "cluster", "distance", "internal/vector/keysort", "internal/resource/throttle"}},
 	"internal/vector/vecindex": {2, []string{"centroids", "distance", "internal/vector/deferral"}},
@@ -142,7 +142,7 @@ var layers = map[string]layer{
 
 	"internal/shard/tablecodec": {5, []string{"internal/sql/standin", "internal/sql/ir", "internal/sql/maxsim", "internal/sql/inverted", "cluster", "internal/cluster/placement", "internal/sql/builtin", "internal/sql/catalog", "internal/sql/exec", "internal/shard/storage", "types", "internal/vector/vecindex", "internal/sql/binder", "internal/sql/optimizer"}},
 
-	"internal/shard/commit":       {5, []string{"internal/shard/record", "internal/resource/throttle", "hlc", "types", "wal"}},
+	"internal/shard/commit":       {5, []string{"internal/resource/admission", "internal/shard/record", "internal/resource/throttle", "hlc", "types", "wal"}},
 	"internal/shard/txntable":     {6, []string{"internal/cluster/shardproto", "internal/cluster/staged", "internal/shard/commit", "internal/shard/record", "internal/shard/serial", "hlc", "internal/shard/storage", "internal/cluster/twophase", "internal/shard/txn", "types", "wal"}},
 	"internal/shard/catalogcache": {6, []string{"internal/shard/tablecodec", "hlc", "internal/sql/catalog", "internal/shard/storage", "types"}},
 	"internal/shard/sequence":     {6, []string{"internal/base/retry", "internal/cluster/shardproto", "internal/shard/commit", "internal/shard/record", "hlc", "internal/sql/catalog", "internal/shard/storage", "types", "wal"}},
@@ -182,7 +182,7 @@ var layers = map[string]layer{
 	}},
 	"shard": {7, []string{
 		"internal/shard/conform", "internal/shard/unitgrid", "internal/sql/maxsim", "internal/sql/samplesize", "internal/sql/workmem", "internal/sql/notify", "internal/sql/recheck",
-		"internal/cluster/shardproto", "internal/cluster/liveness", "internal/base/boottime",
+		"internal/cluster/shardproto", "internal/cluster/liveness", "internal/base/boottime", "internal/resource/admission",
 		"internal/shard/catalogcache", "internal/shard/commit", "internal/shard/purge", "internal/shard/sequence", "internal/shard/txntable",
 		"internal/shard/postings", "internal/vector/filterterm", "internal/shard/extsort", "internal/shard/serial", "internal/sql/ddllock", "internal/sql/tablelock",
 		"internal/changes/history", "internal/cluster/protocol",

@@ -13,6 +13,7 @@ import (
 var scaledTimes = map[string]string{
 	"internal/shard/postings/count.go":   "how long a cached count is reused",
 	"internal/cluster/detour/inquiry.go": "the timeout of a probe",
+	"cmd/helios/machine_arrivals.go":     "how often statements give way to new requests",
 	"cmd/helios/export.go":               "the estimate of the time left",
 }
 

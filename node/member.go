@@ -232,7 +232,7 @@ func (m *member) build() error {
 	m.rowIDs = rowid.New(o.store, m.fitness.clock.Now)
 	m.engine = shard.NewEngine(m.shard, shard.EngineOptions{
 		Views: m.changes.views(linkView{o.world.links, peers, func() ha.Status { return m.ha.Status() }}.before(resources.before(m.viewRows))), Functions: append(m.functions(), m.changes.functions()...), Password: newVerifier, Call: callOf(m.changes.withProcedures(World{}, m.procedures())), Signature: admin.Signature,
-		Protocol: o.world.versions.inForce, Async: m.async, Now: o.world.Now,
+		Protocol: o.world.versions.inForce, Async: m.async, Now: o.world.Now, Turns: o.world.Turns,
 		Shards: m.current.shards, CatchUp: readBarrier{o.shard, m.shard, m.users, o.hold}.await, NextRowID: m.rowIDs.Next,
 	})
 	m.changes.open(shard.NewHistory(m.engine), m.shard.Catalog, o.cluster, false, m.log)

@@ -22,6 +22,7 @@ import (
 	"github.com/heliosdb/helios/hashring"
 	"github.com/heliosdb/helios/internal/cluster/feature"
 	"github.com/heliosdb/helios/internal/net/auth"
+	"github.com/heliosdb/helios/internal/resource/admission"
 	"github.com/heliosdb/helios/internal/resource/memlimit"
 )
 
@@ -84,13 +85,14 @@ type ServerOptions struct {
 	Weight         int    // of a new shard: its share of the data; 0 is 100
 	Database       string
 	PasswordFile   string
-	FreeSpaceMin   string        // size such as 512MB; empty for the default, 0 for none
-	CacheSize      string        // size; empty for the default
-	TxMemory       string        // the same
-	SlotSize       string        // the same
-	FileCheck      time.Duration // World.FileCheck
-	Busy           func() bool   // World.Busy
-	MaxConnections int           // of SQL clients; 0: 500
+	FreeSpaceMin   string           // size such as 512MB; empty for the default, 0 for none
+	CacheSize      string           // size; empty for the default
+	TxMemory       string           // the same
+	SlotSize       string           // the same
+	FileCheck      time.Duration    // World.FileCheck
+	Turns          *admission.Turns // World.Turns
+	Busy           func() bool      // World.Busy
+	MaxConnections int              // of SQL clients; 0: 500
 
 	ConvertStandalone bool // make the directory of a standalone server that of this primary
 
@@ -115,6 +117,7 @@ func Server(ctx context.Context, o ServerOptions) error {
 	if o.Mode == "standalone" && o.Region.Name != "" {
 		return errors.New("--ha-region needs --ha-mode multi-primary")
 	}
+	world.Turns = o.Turns
 	if world.Busy, world.FileCheck = o.Busy, o.FileCheck; o.FileCheck != 0 && o.FileCheck < time.Second {
 		return fmt.Errorf("--file-check-interval %v: must be at least 1s", o.FileCheck)
 	}

@@ -161,8 +161,8 @@ func (s *standalone) engine(w World, views *admin.NodeViews, debug diagnostician
 	}
 	resources := resourceViews{world: w, name: views.ID}
 	return shard.NewEngine(s.shard, shard.EngineOptions{
-		Protocol: func() protocol.Version { return w.versions.supported },
-		Alone:    true, Views: s.changes.views(resources.before(views.Rows)), Password: newVerifier, Signature: admin.Signature,
+		Protocol: func() protocol.Version { return w.versions.supported }, Turns: w.Turns,
+		Alone: true, Views: s.changes.views(resources.before(views.Rows)), Password: newVerifier, Signature: admin.Signature,
 		Call: callOf(s.changes.withProcedures(w, procedures)), Functions: append(append(setFunctions(procedures.Functions()), debug.function()), s.changes.functions()...),
 	})
 }

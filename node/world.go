@@ -16,6 +16,7 @@ import (
 	"github.com/heliosdb/helios/internal/monitor/diagnostics"
 	"github.com/heliosdb/helios/internal/net/auth"
 	"github.com/heliosdb/helios/internal/net/socket"
+	"github.com/heliosdb/helios/internal/resource/admission"
 	"github.com/heliosdb/helios/internal/resource/throttle"
 	"github.com/heliosdb/helios/internal/shard/txn"
 )
@@ -29,6 +30,7 @@ type World struct {
 	Store  func(ctx context.Context, name string) (consensus.Store, error) // nil: etcd at the observers
 	Now    func() time.Duration                                            // for leases; nil: CLOCK_BOOTTIME
 	Wall   func() int64                                                    // time of day in ms; nil: the machine's
+	Turns  *admission.Turns                                                // of tenants on saturated processors; nil: nobody waits
 	Busy   func() bool                                                     // the processors are; nil: never
 	Logger *slog.Logger
 

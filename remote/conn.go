@@ -55,6 +55,7 @@ type Conn struct {
 	claim      claim
 	pg         *pgconn.PgConn // has logged in, and sends cancel requests
 	wire       wire
+	kept       bool  // a caller of Pool.GetKept has it
 	shared     bool  // it is of Options.DialShared
 	route      route // nil if the dialler has only one
 	status     byte
@@ -263,7 +264,7 @@ func (c *Conn) lost(ctx context.Context, end writeEnd) *types.Error {
 	if late := c.wire.settle(); late.err != nil {
 		end = late
 	}
-	e := types.Errorf("08006", "connection to %s lost: %w", c.Addr(), end.err)
+	e := types.Errorf("08006", "connection to %s lost: %w", c.Addr(), broke{end.err})
 	if ctx.Err() != nil {
 		e = ended(ctx)
 	}

@@ -32,6 +32,20 @@ func NotSent(err error) bool {
 	return errors.As(err, &u)
 }
 
+// broke marks the cause of an error that reports a lost connection.
+type broke struct{ error }
+
+func (b broke) Unwrap() error { return b.error }
+
+// Disconnected reports whether err is this package's 08006 or 08001: the connection to a node broke, or could not be made.
+func Disconnected(err error) bool {
+	if code := types.CodeOf(err); code != "08006" && code != "08001" {
+		return false
+	}
+	var b broke
+	return errors.As(err, &b) || NotSent(err)
+}
+
 // held marks the cause of an error that came after all the waiting that a Shards does.
 type held struct{ error }
 

@@ -43,6 +43,7 @@ type Pool struct {
 		idle     []*Conn // newest last
 		open     int
 		trimming bool      // a timer is set to close surplus idle connections
+		kept     int       // of the connections in use, those of GetKept
 		crowd    int       // so many Gets more prefer shared connections
 		silent   time.Time // when the node last left somebody without an answer; zero since it gave one
 	}
@@ -114,7 +115,7 @@ func (p *Pool) GetMore(ctx context.Context) (*Conn, error) {
 const keptTimes = 4
 
 // GetKept is Get for a caller that keeps the connection while it waits for others, such as a
-// session that waits for an advisory lock. These connections are counted apart, so that the
+// session that waits for an advisory lock or a turn. These connections are counted apart, so that the
 // others always get on; with all in use it gives up after a while with 53300, as GetMore does.
 func (p *Pool) GetKept(ctx context.Context) (*Conn, error) {
 	if err := p.refuseClosed(); err != nil {
@@ -156,22 +157,37 @@ var errPoolFull = errors.New("the pool is full")
 
 // getWith gets a connection for a slot that was taken.
 func (p *Pool) getWith(ctx context.Context, slots *semaphore.Weighted) (*Conn, error) {
-	conn, err := p.get(ctx)
+	conn, err := p.get(ctx, slots == p.kept)
 	if err != nil {
 		slots.Release(1)
 		return nil, err
 	}
+	p.markKept(conn, slots == p.kept)
 	conn.claim.begin(slots)
 	return conn, nil
 }
 
-// get runs with a slot taken.
-func (p *Pool) get(ctx context.Context) (*Conn, error) {
+// markKept notes whether a connection is in use by a caller of GetKept.
+func (p *Pool) markKept(conn *Conn, kept bool) {
+	if conn.kept == kept {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if conn.kept = kept; kept {
+		p.mu.kept++
+	} else {
+		p.mu.kept--
+	}
+}
+
+// get runs with a slot taken. kept says that it is one of GetKept.
+func (p *Pool) get(ctx context.Context, kept bool) (*Conn, error) {
 	for {
 		if err := p.refuseClosed(); err != nil {
 			return nil, err
 		}
-		conn, shared := p.takeIdle()
+		conn, shared := p.takeIdle(kept)
 		if conn == nil {
 			return p.open(ctx, shared)
 		}
@@ -250,15 +266,21 @@ func (p *Pool) refuseClosed() error {
 const crowdFrom, crowdFor = 5, 64
 
 // takeIdle gives the newest idle connection of the kind that is preferred, nil if there is none.
-func (p *Pool) takeIdle() (conn *Conn, shared bool) {
+// The connections of GetKept are a crowd of their own, so that the messages of others do not wait to travel with theirs.
+func (p *Pool) takeIdle(kept bool) (conn *Conn, shared bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.mu.crowd = max(p.mu.crowd-1, 0); p.mu.open-len(p.mu.idle) >= crowdFrom && p.client.opts.DialShared != nil {
-		p.mu.crowd = crowdFor
+	mayShare, others := p.client.opts.DialShared != nil, p.mu.open-p.mu.kept
+	if kept {
+		shared = mayShare && p.mu.kept >= crowdFrom
+	} else {
+		if p.mu.crowd = max(p.mu.crowd-1, 0); mayShare && others-len(p.mu.idle) >= crowdFrom {
+			p.mu.crowd = crowdFor
+		}
+		shared = p.mu.crowd > 0
 	}
-	shared = p.mu.crowd > 0
 	for i, conn := range slices.Backward(p.mu.idle) {
-		if conn.shared == shared || p.mu.open >= p.client.opts.ConnsMax {
+		if conn.shared == shared || others >= p.client.opts.ConnsMax {
 			p.mu.idle = slices.Delete(p.mu.idle, i, i+1)
 			return conn, shared
 		}
@@ -311,6 +333,7 @@ func (p *Pool) open(ctx context.Context, shared bool) (*Conn, error) {
 // put takes a connection back.
 func (p *Pool) put(conn *Conn) {
 	defer p.overflow.free(conn.claim.end())
+	p.markKept(conn, false)
 	if conn.Broken() {
 		p.discard(conn)
 		p.dropIdle()
@@ -390,6 +413,7 @@ func (p *Pool) dropIdle() {
 
 // discard closes a connection in the background; wait waits for it.
 func (p *Pool) discard(conn *Conn) {
+	p.markKept(conn, false)
 	p.mu.Lock()
 	p.mu.open--
 	p.mu.Unlock()

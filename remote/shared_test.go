@@ -78,3 +78,29 @@ func TestSharedConnectionsEndAlone(t *testing.T) {
 		}
 	})
 }
+
+func TestKeptConnectionsAreACrowdOfTheirOwn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork()
+		n.start(t, "a:1")
+		dialer := &mux.Dialer{Connect: n.dial}
+		t.Cleanup(dialer.Wait)
+		pool := newTestClient(t, n, func(o *Options) { o.DialShared = dialer.Dial }).Pool("a:1", "db")
+		var kept []*Conn
+		for i := range crowdFrom + 2 {
+			conn, err := pool.GetKept(t.Context())
+			if err != nil || conn.shared != (i >= crowdFrom) {
+				t.Fatalf("kept connection %d: %+v, %v", i, conn, err)
+			}
+			kept = append(kept, conn)
+		}
+		other := get(t, pool)
+		if other.shared {
+			t.Error("a lone connection is shared with the kept ones")
+		}
+		kept[0].Discard()
+		if releaseAll(append(kept[1:], other)); pool.mu.kept != 0 {
+			t.Errorf("%d connections still count as kept", pool.mu.kept)
+		}
+	})
+}

@@ -34,6 +34,7 @@ type link struct {
 
 	discard bool           // the connection must not be used again
 	alone   *atomic.Uint64 // sessionState.alone, while the link carries a write that commits by itself
+	turns   *sessionTurns  // of the session whose statement has taken the link; may be nil
 	held    *atomic.Int32  // Tx.held, which counts this link; may be nil
 	stream  *stream        // rows that are still being read from it
 
@@ -384,12 +385,12 @@ func (l *link) release() {
 	if l.alone != nil {
 		l.alone.Store(0)
 	}
-	switch {
-	case l.conn == nil:
+	if l.conn == nil {
 		return
-	case l.discard:
+	}
+	if l.turns.end(l); l.discard {
 		l.conn.Discard()
-	default:
+	} else {
 		l.conn.Release()
 	}
 	l.conn = nil

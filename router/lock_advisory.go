@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
@@ -28,6 +29,8 @@ type advisoryLink struct {
 	link *link // nil while no lock is held
 	name string
 	held map[session.AdvisoryKey]bool
+
+	holds atomic.Bool // held is not empty; any goroutine may read it
 }
 
 // AdvisoryLock takes an advisory lock for a session. Without wait, ok is false if another session holds it. A
@@ -145,6 +148,7 @@ func (l *advisoryLink) lost() error {
 
 // releaseIfIdle returns the connection to its pool if the session holds no advisory lock.
 func (l *advisoryLink) releaseIfIdle() {
+	l.holds.Store(len(l.held) > 0)
 	if len(l.held) == 0 && l.link != nil {
 		l.link.release()
 		l.link = nil

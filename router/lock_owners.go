@@ -16,6 +16,7 @@ func LockOwners(r *Router) routers.Owners {
 		s.names.Lock()
 		defer s.names.Unlock()
 		o.Names[s.names.session], o.Names[s.names.transaction], o.Backends[s.alone.Load()] = info.PID, info.PID, info.PID
+		o.Backends[s.turns.backend.Load()] = info.PID
 		for _, backend := range s.names.backends {
 			o.Backends[backend] = info.PID
 		}

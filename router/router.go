@@ -240,7 +240,11 @@ func (r *Router) Functions() []*builtin.Func { return r.o.Functions }
 // Call runs the procedure of Options.Procedures with the given name, or fails with 42883.
 func (r *Router) Call(ctx context.Context, info *session.Info, name sql.Name, args []session.Arg) (*exec.Result, error) {
 	if p, ok := r.o.Procedures[procedureName(name)]; ok {
-		return p(ctx, info, args)
+		res, err := p(ctx, info, args)
+		if remote.Disconnected(err) { // no transaction undoes its earlier steps
+			return nil, unknownOutcome(err)
+		}
+		return res, err
 	}
 	return nil, types.Errorf("42883", "procedure %s does not exist", name.String())
 }

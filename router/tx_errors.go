@@ -88,6 +88,15 @@ func clientError(err error) error {
 	return err
 }
 
+// ForClient implements session.ErrorTranslator. It is the last resort for a lost connection that no caller of
+// clientError has seen. The transaction has had no effect, because commits report an unknown outcome themselves.
+func (r *Router) ForClient(err error) error {
+	if remote.Disconnected(err) {
+		return clientError(err)
+	}
+	return err
+}
+
 func serialization(cause error, why string) error {
 	e := types.Errorf("40001", "could not serialize access: %s while the statement ran", why).
 		WithHint("Run the transaction again.")

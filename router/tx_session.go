@@ -25,6 +25,7 @@ type sessionState struct {
 
 	names    lockNames
 	draws    drawLog
+	turns    sessionTurns
 	settings atomic.Pointer[cachedSettings]
 	reusable atomic.Pointer[reusableContext]
 	writes   atomic.Pointer[statement]  // the running statement that changes rows, or nil

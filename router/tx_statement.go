@@ -239,6 +239,7 @@ func (s *statement) contextFor(l *link, cells shardproto.Cells) shardproto.Conte
 	c.RouterChecksKeys = s.q == nil || s.q.Spread() // the router's internal writes violate no foreign key
 	c.Balanced = l.balanced != nil
 	c.Background = s.background || s.t.o.Info == nil || s.t.o.Info.Background()
+	c.HoldsLocks = s.holdsLocksBeside(l)
 	c.AnyNode, c.Floor = s.node != "" || c.Balanced, s.floor
 	c.ChecksDeferred = s.env != nil && s.env.Follows == exec.FollowsSettled
 	if s.mode != shardproto.Fixed || s.env != nil && s.sharesSnapshot() { // a transaction's snapshot needs its own catalog
@@ -354,6 +355,8 @@ func (s *statement) connect(ctx context.Context, id cluster.ShardID) (l *link, e
 	connect := s.r.connect
 	if s.node != "" {
 		connect = s.connectNode
+	} else if s.t.s.turns.queued.Load() {
+		connect = s.connectQueued
 	}
 	held := s.t.held.Add(1)
 	if held > linksPerShard && s.m != nil && int(held) > linksPerShard*len(s.m.Shards) {
@@ -372,6 +375,7 @@ func (s *statement) connect(ctx context.Context, id cluster.ShardID) (l *link, e
 		return nil, err
 	}
 	l.r, l.held = s.r, &s.t.held
+	s.t.s.turns.begin(l)
 	return l, nil
 }
 

@@ -88,11 +88,15 @@ func (h *Host) describeSessions(pid uint32) (list []routers.Session) {
 	return list
 }
 
-// waitEvent returns the type and the name of a session's wait for memory or for its client, or empty texts.
+var turnEvent = [2]string{"IPC", "TenantTurn"}
+
+// waitEvent returns the type and the name of a session's wait for memory, a turn or its client, or empty texts.
 func waitEvent(i *Info) [2]string {
 	switch i.ticket.Load().Waits() {
 	case admission.ForMemory:
 		return [2]string{"IPC", "Memory"}
+	case admission.ForTurn:
+		return turnEvent
 	case admission.ForClient:
 		if copying := i.copying.Load().report(); copying != nil && copying.From {
 			return [2]string{"Client", "ClientRead"}
@@ -152,8 +156,12 @@ func (h *Host) waits(asks *Info, sessions []routers.Session) map[uint32][2]types
 	}
 	out := make(map[uint32][2]types.Value)
 	for _, l := range slices.Concat(h.reachableLocks(context.Background())...) {
-		if !l.Granted && l.PID != 0 {
+		switch {
+		case l.Granted || l.PID == 0:
+		case l.awaited():
 			out[l.PID] = [2]types.Value{types.Text("Lock"), types.Text(l.kind())}
+		default:
+			out[l.PID] = [2]types.Value{types.Text(turnEvent[0]), types.Text(turnEvent[1])}
 		}
 	}
 	return out

@@ -95,6 +95,12 @@ type Reporter interface {
 	Report(info *Info) [][2]string
 }
 
+// ErrorTranslator is an Engine with errors of its own that a client must not get.
+type ErrorTranslator interface {
+	// ForClient returns the error that a client gets in place of one that ends its statement.
+	ForClient(err error) error
+}
+
 // Rebaser is a Renewer's Tx whose own definitions can move onto the engine's catalog.
 type Rebaser interface {
 	Rebase() error

@@ -71,6 +71,12 @@ type Info struct {
 	}
 }
 
+// Ticket returns the ticket with which the session takes turns, or nil if its client is no connection.
+func (i *Info) Ticket() *admission.Ticket { return i.ticket.Load() }
+
+// Inner reports whether the session runs the requests of a router or node, and not a statement that they have relayed.
+func (i *Info) Inner() bool { return i.Login == RouterRole && !i.relayed.Load() }
+
 // Context is that of the statement under way, for functions that ask other nodes.
 func (i *Info) Context() context.Context {
 	i.mu.Lock()

@@ -9,6 +9,7 @@ import (
 	"github.com/heliosdb/helios/internal/resource/admission"
 	"github.com/heliosdb/helios/internal/resource/memlimit"
 	"github.com/heliosdb/helios/internal/sql/exec"
+	"github.com/heliosdb/helios/internal/sql/workmem"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -84,6 +85,11 @@ func (i *intake) running() exec.Memory {
 	return exec.Memory{Work: i.session.host.options.Work, Claim: &i.claim}
 }
 
+// attachTo returns a context in which the session's statements find their memory and their turn.
+func (i *intake) attachTo(ctx context.Context) context.Context {
+	return workmem.NewContext(admission.NewContext(ctx, i.ticket), i.running())
+}
+
 // Release implements admission.Session.
 func (i *intake) Release() {
 	s := i.session
@@ -97,7 +103,7 @@ func (i *intake) Release() {
 
 // waitsForLock implements admission.Claim.WaitsForLock.
 func (i *intake) waitsForLock(ctx context.Context) bool {
-	waits := func(l Lock) bool { return !l.Granted && l.PID == i.session.info.PID }
+	waits := func(l Lock) bool { return l.awaited() && l.PID == i.session.info.PID }
 	return slices.ContainsFunc(i.session.host.reachableLocks(ctx), func(locks []Lock) bool { return slices.ContainsFunc(locks, waits) })
 }
 

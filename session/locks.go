@@ -22,6 +22,12 @@ type Lock struct {
 	Since       time.Time // of a wait
 }
 
+// TurnMode is the Mode of an entry that is no lock: a shard reports with it that a statement waits for its tenant's turn.
+const TurnMode = "Turn"
+
+// awaited reports whether the entry is a wait for a lock.
+func (l *Lock) awaited() bool { return !l.Granted && l.Mode != TurnMode }
+
 // LockLister is an Engine that tells the locks of each of its shards.
 type LockLister interface {
 	Locks(ctx context.Context) ([][]Lock, error)
@@ -136,6 +142,7 @@ func distinctLocks(shards [][]Lock) (out []Lock) {
 	for _, l := range slices.Concat(shards...) {
 		id := identity{l.PID, l.Relation, l.Mode}
 		switch i, seen := places[id]; {
+		case l.Mode == TurnMode:
 		case l.PID == 0 || l.Advisory != nil || l.Relation == 0 && l.Granted:
 			out = append(out, l)
 		case !seen:

@@ -40,7 +40,7 @@ func (h *Host) LogLockWaits(ctx context.Context) {
 		for _, locks := range h.reachableLocks(ctx) {
 			for i, l := range locks {
 				info, w := slow[l.PID], lockWait{l.PID, l.Since.UnixMilli()}
-				if l.Granted || info == nil || logged[w] != nil || time.Since(l.Since) < info.deadlockTimeout() {
+				if !l.awaited() || info == nil || logged[w] != nil || time.Since(l.Since) < info.deadlockTimeout() {
 					continue
 				}
 				logged[w] = info

@@ -53,7 +53,11 @@ func (s *Session) mayRelation(cat *catalog.Catalog, rel *catalog.Relation, lette
 
 // mayRead tells whether the current role may read some columns of a relation.
 func (s *Session) mayRead(cat *catalog.Catalog, rel *catalog.Relation, columns []int16) bool {
-	role := s.roleOID(cat)
+	return MayRead(cat, s.roleOID(cat), rel, columns)
+}
+
+// MayRead reports whether a role may select some columns of every row of a table.
+func MayRead(cat *catalog.Catalog, role types.OID, rel *catalog.Relation, columns []int16) bool {
 	if cat.RowSecurityApplies(role, rel) {
 		return false
 	}

@@ -16,7 +16,6 @@ import (
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/plpgsql"
-	"github.com/heliosdb/helios/internal/sql/workmem"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/types"
 )
@@ -222,6 +221,9 @@ const cleanupTimeout = 10 * time.Second
 func (s *Session) fail(ctx context.Context, err error) error {
 	s.standIn.end()
 	if err = s.discreet(s.cause(ctx, err)); s.info.Login != RouterRole {
+		if engine, ok := s.engine.(ErrorTranslator); ok {
+			err = engine.ForClient(err)
+		}
 		err = plpgsql.Unmask(err)
 	}
 	s.info.tracker.failed(err)
@@ -293,7 +295,7 @@ func (s *Session) enter(ctx context.Context, text string) (context.Context, func
 			s.within.cancel(nil)
 		}
 		s.within.parent = ctx
-		s.within.ctx, s.within.cancel = context.WithCancelCause(workmem.NewContext(stmttrace.NewContext(ctx, &s.info.trace), s.intake.running()))
+		s.within.ctx, s.within.cancel = context.WithCancelCause(s.intake.attachTo(stmttrace.NewContext(ctx, &s.info.trace)))
 	}
 	if s.info.Login == RouterRole && !s.info.trace.Recording() {
 		s.info.trace.Start()
@@ -310,6 +312,7 @@ func (s *Session) leave() {
 	s.mu.Lock()
 	s.mu.cancel = nil
 	s.mu.Unlock()
+	s.intake.ticket.EndTurn() // of a portal that stays open
 	s.rest()
 }
 

@@ -114,6 +114,7 @@ type knownValues struct {
 	logMinDuration                time.Duration // negative: off
 	logLockWaits                  bool
 	trackStatements, trackUtility bool
+	tool                          bool // application_name is that of one of Helios's own clients
 }
 
 // often gives the settings that are asked for often.
@@ -150,6 +151,8 @@ func (v *values) often() *knownValues {
 	level, _ := v.get("log_statement")
 	k.logStatement, k.logLockWaits = stmtlog.ParseLevel(level), v.on("log_lock_waits")
 	k.logMinDuration = time.Duration(v.number("log_min_duration_statement")) * time.Millisecond
+	application, _ := v.get("application_name")
+	k.tool = strings.HasPrefix(application, toolPrefix)
 	track, _ := v.get("pg_stat_statements.track")
 	k.trackStatements, k.trackUtility = track != "none", v.on("pg_stat_statements.track_utility")
 	v.known.Store(k)

@@ -13,6 +13,7 @@ import (
 	"github.com/heliosdb/helios/internal/monitor/stmtstats"
 	"github.com/heliosdb/helios/internal/monitor/stmttrace"
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/types"
 )
@@ -123,7 +124,7 @@ func (t *tracker) end(sqlstate string) {
 	if shards > 0 { // on a node, the shard reports
 		s.host.options.Scheduler.Observe(1, t.began, now)
 	}
-	if sqlstate == "" && settings.counts(st.parsed.Statement) {
+	if sqlstate == "" && settings.counts(st.parsed.Statement) && !(settings.tool && st.polls()) {
 		f := st.fingerprint()
 		s.host.statements.Record(stmtstats.Key{User: t.userOID, Database: s.info.DatabaseOID, Query: f.ID}, f.Text,
 			stmtstats.Execution{Elapsed: elapsed, Earlier: t.earlier, Rows: t.rows, Shards: shards})
@@ -155,6 +156,19 @@ func (k *knownValues) counts(stmt sql.Statement) bool {
 		return false
 	}
 	return k.trackStatements && (k.trackUtility || isQuery(stmt))
+}
+
+// toolPrefix begins the application_name of Helios's own commands and workers.
+const toolPrefix = "helios "
+
+// polls reports whether a statement of such a client only asks about the server or prepares its session. It uses no
+// table or routine of a user, so a client that takes such a name cannot hide its work.
+func (st *prepared) polls() bool {
+	if st.entry == nil || st.entry.query == nil {
+		return plain(st.parsed.Statement)
+	}
+	ofUser := func(rel *catalog.Relation) bool { return !rel.Virtual && !strings.HasPrefix(rel.Schema, "helios") }
+	return !st.entry.query.Nests && !slices.ContainsFunc(st.entry.query.Relations, ofUser)
 }
 
 // fingerprint normalizes the statement once. The plan cache shares the result among sessions.

@@ -40,6 +40,7 @@
 //     for. Garbage collection removes the versions that no snapshot needs.
 //   - engine: sessions, transactions and statements. It has the context that a router sends with a
 //     statement, the statement's retry loop, sequences, and the SQL functions that routers call.
+//   - tenant: the shard key for which a client's statement works, its fair turn, and the sample of each key's load.
 //   - read: table scans, point reads, lookups through B-trees and inverted indexes, and virtual relations.
 //   - write: INSERT, UPDATE, DELETE, COPY and row locks, with unique checks, the pacing of large writes, and
 //     the floor of free disk space.

@@ -16,6 +16,7 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/liveness"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/resource/admission"
 	"github.com/heliosdb/helios/internal/shard/catalogcache"
 	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/txn"
@@ -61,6 +62,8 @@ type EngineOptions struct {
 	Protocol func() protocol.Version
 	// Async reports whether a failover may lose commits that the shard has acknowledged; nil: it may not.
 	Async func() bool
+	// Turns shares the processors among tenants while they are saturated; nil: statements never wait for a turn.
+	Turns *admission.Turns
 	// Now is the clock of the sessions' commit leases; nil: CLOCK_BOOTTIME.
 	Now func() time.Duration
 	// NextRowID returns a hidden row ID or transaction ID that is unique in the cluster. If it is nil, as in a
@@ -119,6 +122,7 @@ type conn struct {
 	lost     session.Lost    // the shard's lost spans when the session began
 	lease    *liveness.Lease // nil unless the session's router renews one
 	ticket   liveness.Ticket // of the renewals that arrive on this session
+	tenants  tenantSession
 
 	mu struct {
 		syncutil.Mutex

@@ -160,7 +160,17 @@ func (t *Tx) query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 	if m.reads != nil {
 		readDefinitions(m.reads, q.Relations)
 	}
-	runs := statementRuns{t: t, q: q, env: env, m: m, rows: rows, mark: t.tx.Mark(), first: t.fixed == 0}
+	run := func() (*exec.Result, error) { return t.runAdmitted(ctx, &m, q, env, rows, shares) }
+	if !slices.ContainsFunc(q.Relations, stored) { // the statements of its routines have their own tenants
+		return run()
+	}
+	return runForTenant(ctx, t, &m, q, env, run)
+}
+
+// runAdmitted is the loop of Tx.query. rows says that the statement touches stored rows, and shares that its routines
+// read at its snapshot.
+func (t *Tx) runAdmitted(ctx context.Context, m *statementContext, q *plan.Query, env *exec.Env, rows, shares bool) (*exec.Result, error) {
+	runs := statementRuns{t: t, q: q, env: env, m: *m, rows: rows, mark: t.tx.Mark(), first: t.fixed == 0}
 	if runs.from.reads = readSetOf(q); env.Nested != nil && env.Nested.Earlier != nil {
 		runs.held, runs.from.floor = env.Nested.Earlier.Held, env.Nested.Earlier.Floor
 	}
@@ -177,7 +187,7 @@ func (t *Tx) query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 			return nil, err
 		}
 		if shares {
-			env.Snapshot.Store(share(r, t.statementStart(m, runs.mark)))
+			env.Snapshot.Store(share(r, t.statementStart(*m, runs.mark)))
 		}
 		res, outdated, err := runs.execute(ctx, r, defining)
 		if outdated { // the marks of the rows that have moved since must not be collected before the next run ends

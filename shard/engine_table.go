@@ -6,6 +6,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/postings"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -14,6 +15,8 @@ import (
 type table struct {
 	*tablecodec.Table
 	byKey *scanCount // counts reads by primary key; nil if the table has none
+
+	tenantColumns []int16 // plan.TenantColumns
 
 	accesses *accessLog
 	terms    postings.Counter
@@ -39,7 +42,7 @@ func (s *Shard) table(ctx context.Context, cat *catalog.Catalog, rel *catalog.Re
 	if err != nil {
 		return nil, err
 	}
-	t := &table{Table: compiled, accesses: &s.counters.accesses}
+	t := &table{Table: compiled, tenantColumns: plan.TenantColumns(rel), accesses: &s.counters.accesses}
 	if rel.PrimaryKey != nil {
 		t.byKey = s.scanCounter(rel.PrimaryKey.OID)
 	}

@@ -213,7 +213,7 @@ func (e *Engine) advisoryFunctions() []*builtin.Func {
 		primaryQuery("locks", text, nil, func(context.Context, *conn, []types.Value) (types.Value, error) {
 			var b strings.Builder
 			name := e.lockNames()
-			for _, l := range e.lockList() {
+			for _, l := range append(e.lockList(), turnWaits(e)...) {
 				b.WriteString(l.Text(name(txn.ID(l.Owner))))
 			}
 			return types.Text(b.String()), nil

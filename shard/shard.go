@@ -180,10 +180,11 @@ type Peers interface {
 	Resolve(ctx context.Context, shard cluster.ShardID, gid twophase.GID, o twophase.Outcome) error
 }
 
-// counters holds the shard's statistics of statement restarts and sampled accesses.
+// counters holds the shard's statistics of statement restarts, and of sampled accesses and statements.
 type counters struct {
 	restarts atomic.Int64
 	accesses accessLog
+	tenants  tenantLog
 }
 
 var txSpillBytes = threshold.Of[int64]("shard.txSpillBytes", 256<<20, 32<<10, 512<<10)

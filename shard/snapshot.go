@@ -9,6 +9,7 @@ import (
 	"github.com/heliosdb/helios/internal/base/syncutil"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/cluster/twophase"
+	"github.com/heliosdb/helios/internal/resource/admission"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/shard/txntable"
@@ -114,6 +115,7 @@ func (r *readSnapshot) outcome(ctx context.Context, p txntable.Preparation) (o t
 	}
 	o, known := r.mu.outcomes[asked]
 	if !known {
+		admission.EndTurn(ctx) // another shard may have to answer
 		if o, err = r.s.txns.Lookup(ctx, p, r.at); err != nil {
 			return o, err
 		}

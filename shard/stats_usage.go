@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/heliosdb/helios/internal/base/syncutil"
 	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/cluster/placement"
 	"github.com/heliosdb/helios/internal/shard/record"
@@ -43,19 +42,8 @@ type accessed struct {
 	key   string
 }
 
-type accessSample struct {
-	accessed
-	at time.Time
-}
-
-// accessLog is a ring of the newest samples. The zero value is empty.
-type accessLog struct {
-	mu struct {
-		syncutil.Mutex
-		ring []accessSample
-		next int // the oldest sample, once the ring is full
-	}
-}
+// accessLog holds the newest samples. The zero value is empty.
+type accessLog struct{ ring sampleRing[accessed] }
 
 // addRow records an access to the shard key of a row.
 func (l *accessLog) addRow(t *table, u placement.Unit, row types.Row) {
@@ -105,41 +93,39 @@ func (l *accessLog) add(t *table, u placement.Unit, key []types.Value) {
 	var buf [64]byte
 	text := buf[:0]
 	for i, v := range key {
-		if i > 0 {
-			text = append(text, ", "...)
-		}
-		if !v.IsNull() {
-			text = types.AppendText(text, t.Rel.Columns[t.Rel.Placement.KeyColumns[i]-1].Type, v, nil)
-		}
+		text = appendKeyText(text, i, t.Rel.Columns[t.Rel.Placement.KeyColumns[i]-1].Type, v)
 	}
-	sample := accessSample{accessed{u, t.Rel.OID, string(text[:min(len(text), accessKeyBytes)])}, time.Now()}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if len(l.mu.ring) < accessesKept {
-		l.mu.ring = append(l.mu.ring, sample)
-		return
-	}
-	l.mu.ring[l.mu.next] = sample
-	l.mu.next = (l.mu.next + 1) % accessesKept
+	l.ring.add(accessed{u, t.Rel.OID, keyText(text)}, time.Now())
 }
 
-// perMinute estimates the accesses of the last minute. If the ring covers less, it extrapolates.
-func (l *accessLog) perMinute(now time.Time) map[accessed]int64 {
-	l.mu.Lock()
-	ring, oldest := slices.Clone(l.mu.ring), l.mu.next
-	l.mu.Unlock()
-	span := accessWindow
-	if len(ring) == accessesKept {
-		span = max(time.Millisecond, min(span, now.Sub(ring[oldest].at)))
+// appendKeyText appends the value of a shard key's column number i, counted from 0.
+func appendKeyText(text []byte, i int, typ types.Type, v types.Value) []byte {
+	if i > 0 {
+		text = append(text, ", "...)
 	}
+	if v.IsNull() {
+		return text
+	}
+	return types.AppendText(text, typ, v, nil)
+}
+
+// keyText returns the text of a shard key as samples keep it.
+func keyText(text []byte) string {
+	if len(text) <= accessKeyBytes {
+		return string(text)
+	}
+	return strings.ToValidUTF8(string(text[:accessKeyBytes]), "")
+}
+
+// perMinute estimates the accesses of the last minute.
+func (l *accessLog) perMinute(now time.Time) map[accessed]int64 {
+	samples, perMinute := l.ring.recent(now)
 	counts := map[accessed]int64{}
-	for _, s := range ring {
-		if now.Sub(s.at) <= accessWindow {
-			counts[s.accessed] += accessSampling
-		}
+	for _, a := range samples {
+		counts[a] += accessSampling
 	}
 	for a, n := range counts {
-		counts[a] = int64(float64(n) * float64(time.Minute) / float64(span))
+		counts[a] = int64(float64(n) * perMinute)
 	}
 	return counts
 }

@@ -32,7 +32,7 @@ func TestAccessLog(t *testing.T) {
 		t.Errorf("old samples count as %v", got)
 	}
 	add(2 * accessesKept)
-	oldest := log.mu.ring[log.mu.next].at
+	oldest := log.ring.mu.times[log.ring.mu.next]
 	if got, want := log.perMinute(oldest.Add(accessWindow / 2))[key], int64(2*accessesKept*accessSampling); got != want {
 		t.Errorf("a ring that covers half a minute counts as %d, want %d", got, want)
 	}

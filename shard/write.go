@@ -89,6 +89,7 @@ func (s *source) place(ctx context.Context, t *table, row types.Row) (uint32, er
 	if sampled() && t.Placer.Spread() {
 		t.accesses.addRow(t, u, row)
 	}
+	s.t.c.tenants.noteWrite(t, row)
 	return u.N, s.registerWrite(ctx, t, u)
 }
 
@@ -390,7 +391,9 @@ func (s *source) change(ctx context.Context, rel *catalog.Relation, changes []ex
 		} else if changed { // this statement has already changed the row
 			continue
 		}
-		done[i] = true
+		if done[i] = true; c.New == nil { // source.place notes the others
+			s.t.c.tenants.noteWrite(t, c.Old)
+		}
 		if c.New != nil {
 			var unit uint32
 			unit, err = s.replace(ctx, t, key, c.Old, c.New)

@@ -11,4 +11,8 @@
 // BenchmarkTenants and BenchmarkTenantWrites start clusters of their own, without standbys:
 //
 //	go test ./bench/search -v -bench 'Tenants$' -benchtime 10x -timeout 0 -rows 1000000 -shards 1 -memory 4GB -keep DIR
+//
+// So does BenchmarkFlood, in which one tenant floods a shard beside a quiet one:
+//
+//	go test ./bench/search -run '^$' -bench Flood -benchtime 10x -timeout 0 -rows 20000
 package search

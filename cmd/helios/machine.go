@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"io/fs"
 	"os"
 	"runtime"
 	"strconv"
@@ -11,14 +12,51 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/internal/net/socket"
+	"github.com/heliosdb/helios/internal/resource/admission"
 	"github.com/heliosdb/helios/internal/resource/throttle"
 )
 
-// watchMachine looks how the machine's processors are used, until stop is called: busy is for
-// node.World.Busy. Unless GOMAXPROCS is set, it also chooses the process's threadState (docs/internals/network.md).
-func watchMachine() (busy func() bool, stop func()) {
-	var is atomic.Bool
-	var meter loadMeter
+// pressure is how short the process is of processor time. It is safe for concurrent use.
+type pressure struct {
+	busy  atomic.Bool  // node.World.Busy
+	slots atomic.Int64 // admission.TurnOptions.Slots
+
+	queuedTurns atomic.Int64 // that began after a wait
+}
+
+// follow takes the next load.
+func (p *pressure) follow(l load) {
+	p.busy.Store(l.used > busyFrom)
+	slots := 0
+	if l.used >= saturatedFrom || l.used >= saturatedDown && p.slots.Load() > 0 {
+		slots = throttle.Processors()
+	}
+	p.slots.Store(int64(slots))
+}
+
+// turns returns the turns of tenants under this pressure.
+func (p *pressure) turns() *admission.Turns {
+	slots, requests := func() int { return int(p.slots.Load()) }, new(arrivals)
+	return admission.NewTurns(admission.TurnOptions{Slots: slots, GiveWay: func(waited bool) {
+		if waited {
+			p.queuedTurns.Add(1)
+		}
+		requests.admit(slots(), waited)
+	}})
+}
+
+// hadLongTurns reports whether statements have queued since the last call, and were so long that another tenant's should
+// not wait for their end. Spare threads then let it start at once; with short statements they cost too much.
+func (p *pressure) hadLongTurns(l load, passed time.Duration) bool {
+	turns := p.queuedTurns.Swap(0)
+	return turns > 0 && l.own*float64(passed)/float64(turns) >= float64(longTurn)
+}
+
+// watchMachine looks how the processors are used, until stop is called. Unless GOMAXPROCS is set, it also chooses the
+// process's threadState (docs/internals/network.md).
+func watchMachine() (_ *pressure, stop func()) {
+	var current pressure
+	meter := loadMeter{root: os.DirFS("/"), processors: runtime.GOMAXPROCS(0)}
 	var share processorShare
 	if os.Getenv("GOMAXPROCS") == "" {
 		share.half = runtime.GOMAXPROCS(0) / 2
@@ -38,9 +76,9 @@ func watchMachine() (busy func() bool, stop func()) {
 		}
 	}
 	look := func(passed time.Duration) {
-		l, ok := meter.read(passed)
-		l.lone = socket.MetLone()
-		if is.Store(l.machine > busyFrom); ok || share.state == spareThreads {
+		l, ok := meter.read(passed, ownTime())
+		l.lone, l.bulk = socket.MetLone(), current.hadLongTurns(l, passed)
+		if current.follow(l); ok || share.state == spareThreads {
 			follow(l)
 		}
 	}
@@ -61,7 +99,7 @@ func watchMachine() (busy func() bool, stop func()) {
 			}
 		}
 	})
-	return is.Load, func() {
+	return &current, func() {
 		close(quit)
 		thread.Wait()
 	}
@@ -69,8 +107,12 @@ func watchMachine() (busy func() bool, stop func()) {
 
 const (
 	loadEvery  = 100 * time.Millisecond
-	busyFrom   = 0.55 // of the machine's processor time
-	restsBelow = 0.03 // of a processor
+	longTurn   = time.Millisecond
+	quotaEvery = 10 * time.Second // a container's quota can change
+	busyFrom   = 0.55             // of load.used
+	// Turns begin at saturatedFrom, and end below saturatedDown: the statements that have them then wait for something else.
+	saturatedFrom, saturatedDown = 0.85, 0.75
+	restsBelow                   = 0.03 // of a processor
 	// bulkGoroutines is about how many goroutines a load keeps busy: its session, the applier, a flush, a compaction, and
 	// the workers that maintain indexes, orders, statistics and garbage.
 	bulkGoroutines = 8
@@ -78,11 +120,12 @@ const (
 
 // load is how processors were used for a while.
 type load struct {
-	machine, others float64       // share of all the machine's time that was work, and that of other processes
-	own             float64       // processors that this process kept busy
-	late            time.Duration // who slept meanwhile woke up so much too late
-	lone            bool          // one client has had the process to itself
-	bulk            bool          // it runs work behind which short statements would wait for Go's preemption
+	used   float64       // share of the processor time available to the process that was work, its own or others'
+	others float64       // share of all the machine's time that other processes have used
+	own    float64       // processors that this process kept busy
+	late   time.Duration // who slept meanwhile woke up so much too late
+	lone   bool          // one client has had the process to itself
+	bulk   bool          // it runs work behind which short statements would wait for Go's preemption
 }
 
 // processorShare decides how many processors the runtime gets. With more of them than it
@@ -136,34 +179,66 @@ func (s *processorShare) follow(l load) threadState {
 
 // loadMeter gives loads one after another.
 type loadMeter struct {
-	own     time.Duration  // processor time of the process
-	machine processorTimes // zero while the process rests: on large machines they are dear to read
+	root       fs.FS
+	processors int // that the runtime may use
+
+	quota    cpuQuota
+	quotaAge time.Duration // 0: it is to be read
+	last     usage
 }
 
-// read gives the load of the time that has passed since the last call; false if it is not known.
-func (m *loadMeter) read(passed time.Duration) (l load, ok bool) {
-	was := *m
-	*m = loadMeter{own: ownTime()}
-	if l.own = float64(m.own-was.own) / float64(passed); l.own < restsBelow {
+// usage is the processor time used so far. While the process rests only own is set: on large machines the others are dear to read.
+type usage struct {
+	own, container time.Duration
+	machine        processorTimes
+}
+
+// read gives the load of the time that has passed since the last call; false if it is not known. own is ownTime.
+func (m *loadMeter) read(passed, own time.Duration) (l load, ok bool) {
+	was := m.last
+	m.last = usage{own: own}
+	if l.own = float64(own-was.own) / float64(passed); l.own < restsBelow {
 		return l, false
 	}
-	m.machine = readProcessorTimes()
-	all := float64(m.machine.all - was.machine.all)
+	l.used = max(l.own/float64(m.processors), m.readQuotaShare(passed, was.container, l.own))
+	m.last.machine = readProcessorTimes(m.root)
+	all := float64(m.last.machine.all - was.machine.all)
 	if was.machine.all == 0 || all <= 0 {
 		return l, false
 	}
 	const tick = 10 * time.Millisecond // USER_HZ
-	l.machine = float64(m.machine.working-was.machine.working) / all
-	l.others = l.machine - float64(m.own-was.own)/float64(tick)/all
+	machine := float64(m.last.machine.working-was.machine.working) / all
+	if m.quota.processors == 0 || machine >= saturatedFrom { // a host with time to spare lets a container have its quota
+		l.used = max(l.used, machine)
+	}
+	l.others = machine - float64(own-was.own)/float64(tick)/all
 	l.late = passed - loadEvery
 	return l, true
+}
+
+// readQuotaShare returns the share of the container's quota that was used, or 0 if it has none. before is the last
+// usage.container, and own is load.own.
+func (m *loadMeter) readQuotaShare(passed, before time.Duration, own float64) float64 {
+	if m.quotaAge == 0 {
+		m.quota, before = findQuota(m.root), 0
+	}
+	if m.quotaAge += passed; m.quotaAge >= quotaEvery {
+		m.quotaAge = 0
+	}
+	if m.quota.processors == 0 {
+		return 0
+	}
+	if m.last.container = m.quota.used(); before > 0 {
+		own = max(own, float64(m.last.container-before)/float64(passed))
+	}
+	return own / m.quota.processors
 }
 
 // processorTimes are the ticks of all processors since the machine started.
 type processorTimes struct{ working, all int64 }
 
-func readProcessorTimes() processorTimes {
-	f, err := os.Open("/proc/stat")
+func readProcessorTimes(root fs.FS) processorTimes {
+	f, err := root.Open("proc/stat")
 	if err != nil {
 		return processorTimes{}
 	}

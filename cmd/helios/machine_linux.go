@@ -15,6 +15,11 @@ func ownTime() time.Duration {
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
+// yieldProcessor lets another thread that waits for this processor run first.
+func yieldProcessor() {
+	syscall.RawSyscall(syscall.SYS_SCHED_YIELD, 0, 0, 0) //nolint:errcheck // it cannot fail
+}
+
 // Bounds of the heap that gets huge pages: at most hugeBytes, and at least a share of the budget.
 const (
 	hugeBytes = 1 << 30

@@ -8,3 +8,5 @@ import "time"
 func ownTime() time.Duration { return 0 }
 
 func adviseHugePages() {}
+
+func yieldProcessor() {}

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"fmt"
 	"testing"
+	"testing/fstest"
 	"time"
 )
 
@@ -73,5 +75,79 @@ func TestSpareThreadsLastAsLongAsBulkWork(t *testing.T) {
 				t.Fatalf("step %d: state %d, want %d", i, got, step.want)
 			}
 		}
+	}
+}
+
+func TestQuotaIsTheTightestOfAllAncestors(t *testing.T) {
+	for name, c := range map[string]struct {
+		files      map[string]string
+		processors float64
+	}{
+		"no cgroups":   {},
+		"v2, no limit": {files: map[string]string{"proc/self/cgroup": "0::/a\n", "sys/fs/cgroup/a/cpu.max": "max 100000\n"}},
+		"v2": {processors: 0.5, files: map[string]string{
+			"proc/self/cgroup": "0::/a/b\n", "sys/fs/cgroup/a/b/cpu.max": "200000 100000\n",
+			"sys/fs/cgroup/a/cpu.max": "50000 100000\n", "sys/fs/cgroup/a/cpu.stat": "usage_usec 3000000\nuser_usec 1\n",
+		}},
+		"v1, no limit": {files: map[string]string{
+			"proc/self/cgroup": "2:cpu:/\n", "sys/fs/cgroup/cpu/cpu.cfs_quota_us": "-1\n", "sys/fs/cgroup/cpu/cpu.cfs_period_us": "100000\n",
+		}},
+		"v1, mounted at its own group": {processors: 3, files: map[string]string{
+			"proc/self/cgroup": "3:cpuset:/\n2:cpu,cpuacct:/docker/1f\n0::/\n", "sys/fs/cgroup/cpuacct/cpuacct.usage": "3000000000\n",
+			"sys/fs/cgroup/cpu/cpu.cfs_quota_us": "300000\n", "sys/fs/cgroup/cpu/cpu.cfs_period_us": "100000\n",
+		}},
+	} {
+		root := fstest.MapFS{}
+		for file, text := range c.files {
+			root[file] = &fstest.MapFile{Data: []byte(text)}
+		}
+		if q := findQuota(root); q.processors != c.processors || q.processors > 0 && q.used() != 3*time.Second {
+			t.Errorf("%s: a quota of %v processors", name, q.processors)
+		}
+	}
+}
+
+// TestPressureFollowsTheQuota has a process on a host of 100 processors. All amounts are in processors.
+func TestPressureFollowsTheQuota(t *testing.T) {
+	for _, c := range []struct {
+		quota, own, container, host int
+		busy, saturated             bool
+	}{
+		{own: 2, host: 2},
+		{own: 2, host: 70, busy: true},
+		{quota: 2, own: 2, container: 2, host: 2, busy: true, saturated: true},
+		{quota: 10, own: 1, container: 7, host: 7, busy: true},
+		{quota: 10, own: 1, container: 1, host: 70},
+		{quota: 10, own: 1, container: 1, host: 99, busy: true, saturated: true},
+		{own: 16, host: 16, busy: true, saturated: true},
+	} {
+		root := fstest.MapFS{
+			"proc/self/cgroup":      {Data: []byte("0::/\n")},
+			"sys/fs/cgroup/cpu.max": {Data: fmt.Appendf(nil, "%d 1", c.quota)},
+		}
+		meter := loadMeter{root: root, processors: 16}
+		var p pressure
+		for second := 1; second <= 3; second++ {
+			root["proc/stat"] = &fstest.MapFile{Data: fmt.Appendf(nil, "cpu %d 0 0 %d 0 0 0 0 0\n", 100*second*c.host, 100*second*(100-c.host))}
+			root["sys/fs/cgroup/cpu.stat"] = &fstest.MapFile{Data: fmt.Appendf(nil, "usage_usec %d\n", 1e6*second*c.container)}
+			l, _ := meter.read(time.Second, time.Duration(second*c.own)*time.Second)
+			p.follow(l)
+		}
+		if p.busy.Load() != c.busy || p.turns().Saturated() != c.saturated {
+			t.Errorf("%+v: busy is %t, with %d slots", c, p.busy.Load(), p.slots.Load())
+		}
+	}
+}
+
+func TestAwaitPollLeavesItsPipeEmpty(t *testing.T) {
+	for range 100 {
+		awaitPoll()
+	}
+	var got [2]byte
+	if _, err := pollPipe.w.Write([]byte{1}); err != nil {
+		t.Fatal(err)
+	}
+	if n, err := pollPipe.r.Read(got[:]); n != 1 || got[0] != 1 || err != nil {
+		t.Errorf("read %v: %v", got[:n], err)
 	}
 }

@@ -67,9 +67,9 @@ func serverCommand() *cobra.Command {
 				return err
 			}
 			o.Out = cmd.OutOrStdout()
-			busy, unwatch := watchMachine()
+			processors, unwatch := watchMachine()
 			defer unwatch()
-			o.Busy = busy
+			o.Busy, o.Turns = processors.busy.Load, processors.turns()
 			adviseHugePages()
 			return node.Server(cmd.Context(), o)
 		},

@@ -72,6 +72,7 @@ func (v *ClusterViews) Rows(ctx context.Context, info *session.Info, rel *catalo
 		rows = info.RecallRows(v.Catalog())
 	case def.name == tables && info != nil && v.Catalog != nil:
 		rows = tableRows(v.Catalog().In(info.DatabaseOID))
+	case def.name == tenantLoad && v.Catalog == nil: // nobody's privileges are known
 	case isRepairView(def.name) && v.Catalog != nil:
 		rows, err = repairRows(ctx, def.name, v.Store, m, v.Catalog(), info)
 	case def.name == createIndex && info != nil:
@@ -97,7 +98,7 @@ func (v *ClusterViews) rows(ctx context.Context, def *view) ([]types.Row, error)
 	case protocolVersions:
 		return protocolRows(ctx, v.Store)
 	case replicationStatus, replicationStandbys, replicationPrimary, replicationMetrics, clusterNodes, walStats, failoverHistory,
-		lostWrites, vectorIndexes, vectorOrders, createIndex, replicationSlots, baseCopies, disks, oldestSnapshots:
+		lostWrites, vectorIndexes, vectorOrders, createIndex, replicationSlots, baseCopies, disks, oldestSnapshots, tenantLoad:
 	default:
 		var cat *catalog.Catalog
 		if v.Catalog != nil {

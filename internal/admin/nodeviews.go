@@ -124,6 +124,8 @@ func (v *NodeViews) rows(ctx context.Context, name string) ([]types.Row, error) 
 		return lostRows(v.ID, v.Shard, writes)
 	case vectorIndexes:
 		return v.vectorRows(), nil
+	case tenantLoad:
+		return tenantLoadRows(v), nil
 	case vectorOrders:
 		return vectorOrderRows(v), nil
 	case createIndex:

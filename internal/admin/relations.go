@@ -129,6 +129,8 @@ var views = []view{
 	{16434, 16474, backgroundWork, `process text, worker text, class text, batches bigint, bytes bigint, running_ms bigint,
 		waiting_ms bigint`},
 	{16449, 16489, unreviewedDefaults, `database text, owner text, objects text, grantees text[]`},
+	{16450, 16490, tenantLoad, `node_id text, shard integer, database text, table_name text, table_oid oid, key text,
+		statements bigint, time_ms double precision, rows bigint, queued_ms double precision`},
 	{16427, 16467, repairs, `shard integer, term bigint, state text, step text, error text`},
 	{16426, 16466, repairConflicts, `database_name text, table_name text, object_name text, rows bigint, detail text, inspect text,
 		found_at timestamptz`},

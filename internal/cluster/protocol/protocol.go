@@ -26,6 +26,9 @@ const (
 	// FixedRounding adds the field fixedRounding of an index.
 	FixedRounding Version = 21
 
+	// FairTurns adds the key L of a statement context, and waits for turns to the answer of helios.locks().
+	FairTurns Version = 21
+
 	// Oldest is the version of the previous release, and the lowest with which this build shares a cluster.
 	Oldest Version = 20
 	// Newest is the highest version that this build supports.

@@ -19,6 +19,9 @@ import (
 // ContextSetting is the setting that carries a Context. Routers set it with SetContext.
 const ContextSetting = "helios.ctx"
 
+// QueuedParameter is "on" if the connection's last statement for a client has waited for its tenant's turn.
+const QueuedParameter = "helios.queued"
+
 // Context is the statement context: what a router tells a shard before one statement.
 type Context struct {
 	Versions
@@ -86,6 +89,8 @@ type Context struct {
 
 	// Background marks a request that no client waits for, which the shard charges to its scheduler.
 	Background bool
+	// HoldsLocks says that the client holds locks over other connections, so the statement must not wait for a turn.
+	HoldsLocks bool
 
 	// Holds makes a statement that changes or locks rows go on after a changed row, and report it in recheck.Parameter.
 	// With HeldSince it passes over one that has not arrived after that time. MovesRows says that the rows which the
@@ -212,6 +217,7 @@ func (c *Context) appendTransaction(w *fields) {
 	w.flag('w', c.ChecksDeferred)
 	w.flag('h', c.ShortLockWait)
 	w.flag('B', c.Background)
+	w.flag('L', c.HoldsLocks)
 	w.flag('M', c.MovesRows)
 	w.flag('K', c.KeepsLocks)
 	if c.Holds {
@@ -363,6 +369,8 @@ func (c *Context) setNumber(key, value string) error {
 		c.ShortLockWait = n == 1
 	case "B":
 		c.Background = n == 1
+	case "L":
+		c.HoldsLocks = n == 1
 	case "z":
 		c.Serializable, c.SerialSnapshot = true, hlc.Timestamp(n)
 	case "x":

@@ -43,6 +43,7 @@ var contexts = map[string]Context{
 	"T=5 S=2 J=0,3":        {Versions: known, Order: Order{Tx: 5, Step: 2, Joint: true, Rows: []uint32{0, 3}}},
 	"M=1 H=0 W=1":          {Versions: known, MovesRows: true, Holds: true, Whole: true},
 	"H=90":                 {Versions: known, Holds: true, HeldSince: 90},
+	"L=1":                  {Versions: known, HoldsLocks: true},
 	"K=1":                  {Versions: known, KeepsLocks: true},
 	"c=16384:":             {Versions: known, Cells: Cells{16384: {}}},
 	"C=3 A=2":              {Versions: Versions{7, 9}, Command: 3, AsOf: 2},

@@ -39,13 +39,17 @@ func clusterPage(s *sqlSession, _ *http.Request) panels {
 	}
 }
 
-// statementsPage lists the slowest statements, by mean time or with ?order=total by total time.
+// statementsPage lists the heaviest tenants, and the slowest statements, by mean time or with ?order=total by total time.
 func statementsPage(s *sqlSession, r *http.Request) panels {
 	order := "mean_exec_time"
 	if r.URL.Query().Get("order") == "total" {
 		order = "total_exec_time"
 	}
-	return panels{"statements": s.query(`SELECT query, pg_get_userbyid(userid) AS role, calls, mean_exec_time, max_exec_time, total_exec_time, rows, mean_shards
+	tenants := s.query(`SELECT database, coalesce(key, table_name) AS tenant, key IS NOT NULL AS keyed,
+			string_agg(DISTINCT table_name, ', ') AS tables, string_agg(DISTINCT shard::text, ', ') AS shards,
+			sum(statements)::bigint AS statements, sum(time_ms) AS time_ms, sum(rows)::bigint AS rows, sum(queued_ms) AS queued_ms
+		FROM helios.tenant_load GROUP BY 1, 2, 3 ORDER BY time_ms DESC LIMIT 10`)
+	return panels{"tenants": tenants, "statements": s.query(`SELECT query, pg_get_userbyid(userid) AS role, calls, mean_exec_time, max_exec_time, total_exec_time, rows, mean_shards
 		FROM pg_stat_statements ORDER BY ` + order + ` DESC LIMIT 10`)}
 }
 

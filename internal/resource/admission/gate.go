@@ -1,5 +1,5 @@
 // Package admission bounds the memory that clients' messages, and the syntax trees and plans made of them, take
-// in one process.
+// in one process. It also shares saturated processors among tenants: see [Turns].
 //
 // A large message first arrives in a [Buffer], which is a file unless memory is free, so a client that stalls while
 // it sends holds nothing that others need. Its connection then charges the estimated [Cost] to its [Ticket], and
@@ -115,6 +115,9 @@ type Ticket struct {
 	claim       *Claim       // of the same connection, or nil
 	silentSince atomic.Int64 // in Unix nanoseconds; 0 unless the connection waits for its client
 	waits       atomic.Int32 // a Wait
+
+	turns atomic.Pointer[Turns] // nil unless the connection has a turn
+	seat  seat                  // guarded by the lock of the Turns
 
 	// The gate's lock guards the rest.
 	held      int64
@@ -268,6 +271,7 @@ func (t *Ticket) AwaitClient() {
 	if t == nil {
 		return
 	}
+	t.EndTurn()
 	if t.waits.Store(int32(ForClient)); t.holds || t.kept > 0 || t.claim.holdsAny() {
 		t.silentSince.Store(time.Now().UnixNano())
 	}

@@ -8,6 +8,7 @@ const (
 	Running Wait = iota
 	ForClient
 	ForMemory
+	ForTurn
 )
 
 // Waits returns what the connection is waiting for. Any goroutine may call it, and t may be nil.
@@ -23,6 +24,7 @@ func (t *Ticket) noteWait(w Wait) (end func()) {
 	if t == nil {
 		return func() {}
 	}
+	t.EndTurn()
 	t.waits.Store(int32(w))
 	return func() { t.waits.Store(int32(Running)) }
 }

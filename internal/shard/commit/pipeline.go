@@ -15,6 +15,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/base/syncutil"
+	"github.com/heliosdb/helios/internal/resource/admission"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/wal"
 )
@@ -155,6 +156,7 @@ func (p *Pipeline) Wait(ctx context.Context, cond func() (bool, error)) error {
 		}
 		changed := p.changed
 		p.o.Mu.Unlock()
+		admission.EndTurn(ctx)
 		select {
 		case <-changed:
 		case <-ctx.Done():

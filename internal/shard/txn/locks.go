@@ -8,6 +8,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/base/syncutil"
 	"github.com/heliosdb/helios/internal/monitor/stmttrace"
+	"github.com/heliosdb/helios/internal/resource/admission"
 	"github.com/heliosdb/helios/internal/shard/serial"
 	"github.com/heliosdb/helios/types"
 )
@@ -174,6 +175,7 @@ func (l *Locks) grantOrEnqueue(r request) (*waiter, error) {
 // await waits for the grant; it looks for a cycle once, after deadlockAfter.
 func (l *Locks) await(ctx context.Context, w *waiter, timeout time.Duration) error {
 	defer stmttrace.From(ctx).WaitedForLock(time.Now())
+	admission.EndTurn(ctx)
 	if l.OnWait != nil {
 		l.OnWait()
 	}

@@ -52,7 +52,7 @@ func WithRows(q *Query, rows []types.Row) *Query {
 	next := *q
 	insert := *q.Root.(*ir.Insert)
 	insert.Source = putRows(insert.Source, rows)
-	next.Root, next.ParamTypes, next.distributed = &insert, nil, nil
+	next.Root, next.ParamTypes, next.distributed, next.subject = &insert, nil, nil, nil
 	return &next
 }
 

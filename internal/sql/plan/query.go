@@ -62,9 +62,10 @@ type Query struct {
 	sketch bool  // see Sketch
 	bytes  int64 // see Bytes; without the variants
 
-	sizes       optimizer.SizeClasses  // of a specialized query
-	variants    *variants              // see Pruned; nil if one plan serves all executions
-	distributed *atomic.Pointer[Query] // the result of Distribute, once it has succeeded
+	sizes       optimizer.SizeClasses    // of a specialized query
+	variants    *variants                // see Pruned; nil if one plan serves all executions
+	distributed *atomic.Pointer[Query]   // the result of Distribute, once it has succeeded
+	subject     *atomic.Pointer[Subject] // likewise of Subject
 }
 
 // ResultColumn is a column of RowDescription.
@@ -182,7 +183,7 @@ func (p *planner) complete(q *Query, partitions *optimizer.PartitionExpansion) (
 		q.point, q.write = findPoint(q), findPointWrite(q)
 	}
 	q.brief = q.point != nil || q.write != nil
-	q.distributed = new(atomic.Pointer[Query])
+	q.distributed, q.subject = new(atomic.Pointer[Query]), new(atomic.Pointer[Subject])
 	return nil
 }
 

@@ -154,7 +154,12 @@ export function drawCluster(data, before) {
   drawMoves(data.jobs.rows[0], data.moves.rows);
 }
 
-export function drawStatements({statements}) {
+export function drawStatements({statements, tenants}) {
+  byId('tenants').replaceChildren(table([
+    ['Shard key', t => t.keyed ? t.tenant : '–'], ['Database', t => t.database], ['Tables', t => t.tables], ['Shards', t => t.shards],
+    ['Statements', t => count(t.statements)], ['Time', t => duration(t.time_ms)], ['Rows', t => count(t.rows)],
+    ['Waited for turns', t => duration(t.queued_ms)],
+  ], tenants.rows));
   if (document.activeElement.matches('#statements code') && document.hasFocus()) return; // the user is reading one
   byId('statements').replaceChildren(table([
     ['Statement', s => html('code', {tabindex: 0}, s.query)], ['Role', s => s.role], ['Calls', s => count(s.calls)],
