@@ -185,7 +185,7 @@ var layers = map[string]layer{
 		"internal/cluster/shardproto", "internal/cluster/liveness", "internal/base/boottime", "internal/resource/admission",
 		"internal/shard/catalogcache", "internal/shard/commit", "internal/shard/purge", "internal/shard/sequence", "internal/shard/txntable",
 		"internal/shard/postings", "internal/vector/filterterm", "internal/shard/extsort", "internal/shard/serial", "internal/sql/ddllock", "internal/sql/tablelock",
-		"internal/changes/history", "internal/cluster/protocol",
+		"internal/changes/history", "internal/cluster/protocol", "internal/cluster/relay",
 		"session", "internal/sql/builtin", "internal/sql/catalog", "cluster", "distance", "internal/sql/ddl", "internal/sql/exec", "hashring", "hlc",
 		"internal/shard/integrity", "internal/shard/transfer",
 		"internal/cluster/placement", "internal/sql/pgcatalog", "internal/sql/plan", "internal/sql/binder", "internal/sql/explain", "internal/sql/ir", "internal/sql/optimizer", "internal/sql", "internal/shard/storage", "internal/cluster/twophase", "internal/shard/txn", "types", "internal/vector/vecindex", "vectorpart", "wal",

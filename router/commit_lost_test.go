@@ -190,11 +190,21 @@ func TestAdvisoryLockAfterLostConnection(t *testing.T) {
 func TestLostAnswerOfLastWrite(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)
-	c := w.connect(w.newRouter(1))
-	for table, deliver := range map[string]bool{"unsent": false, "unanswered": true} {
+	split, relayed := w.connect(w.newSplittingRouter(1)), w.connect(w.newRouter(2))
+	for _, x := range []struct {
+		c           *client
+		table, last string
+		deliver     bool
+	}{
+		{split, "unsent", "UPDATE public.", false},
+		{split, "unanswered", "UPDATE public.", true},
+		{relayed, "unsent_whole", "*/ INSERT INTO ", false},
+		{relayed, "unanswered_whole", "*/ INSERT INTO ", true},
+	} {
+		c, table, deliver := x.c, x.table, x.deliver
 		c.must(fmt.Sprintf("CREATE TABLE %s (id int PRIMARY KEY, n int); INSERT INTO %[1]s VALUES (1, 0)", table))
 		w.fault.mu.Lock()
-		w.fault.text, w.fault.deliver = "UPDATE public."+table, deliver
+		w.fault.text, w.fault.deliver = x.last+table, deliver
 		w.fault.mu.Unlock()
 		c.gives("INSERT INTO "+table+" AS t VALUES (1, 0) ON CONFLICT (id) DO UPDATE SET n = t.n + 1 + floor(random())", "INSERT 0 1\n")
 		if c.gives("SELECT n FROM "+table, "1\n"); w.fault.text != "" {

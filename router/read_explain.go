@@ -20,6 +20,8 @@ func (t *Tx) Explain(ctx context.Context, q *plan.Query, env *exec.Env, out *exp
 		if d, err = q.DistributedIn(ctx, t.Catalog()); err != nil {
 			return err
 		}
+	} else if err := t.r.aim(ctx, env.Relay, env); err != nil {
+		return err
 	}
 	out.Root = d.Root
 	if out.Analyze {

@@ -30,6 +30,8 @@ func (s *statement) targets(ctx context.Context, env *exec.Env, g *ir.Gather) ([
 		return known, nil
 	}
 	switch {
+	case g.Relayed:
+		return s.relayTarget(ctx)
 	case g.Everywhere:
 		return s.everywhere(), nil
 	case g.One || len(g.Rels) == 0:

@@ -16,7 +16,7 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// relayer runs a statement that is sent unchanged to the one shard of a colocation group: see package relay.
+// relayer runs a statement that is sent unchanged to the one shard that can answer it: see package relay.
 // Its plan is one Gather, so snapshots, retries and commits are those of any fragment for one shard.
 type relayer struct {
 	*relay.Call
@@ -34,12 +34,14 @@ const (
 var loanMax = threshold.Of("router.loanMax", 512, 8, 64)
 
 func (r relayer) run(ctx context.Context, t *Tx, q *plan.Query, env *exec.Env) (*exec.Result, error) {
+	if err := t.r.aim(ctx, r.Call, env); err != nil {
+		return nil, err
+	}
 	drawn := t.s.draws.mark()
 	for try := 1; ; try++ {
 		if err := r.lend(); err != nil { // such as the end of a sequence, which the statement may never reach
 			r.closeLoans(ctx, nil)
-			r.Heard, r.Report.Transient = true, true
-			return nil, relay.Refusal("cannot get its sequence values in advance")
+			return nil, r.HandBack("cannot get its sequence values in advance")
 		}
 		res, err := t.run(ctx, q, env)
 		if errors.Is(err, errLostDraw) && try < loanTries { // the statement has had no effect
@@ -56,8 +58,11 @@ func (r relayer) run(ctx context.Context, t *Tx, q *plan.Query, env *exec.Env) (
 		if err == nil {
 			return r.result(q, res), nil
 		}
+		if slot, elsewhere := relay.SlotOf(err); elsewhere && t.running.undo(ctx, false) && r.Redirect(slot) {
+			continue // undo has left the wrong shard out of the transaction
+		}
 		seq := r.Report.Lacks
-		if !relay.IsRefusal(err) || seq == 0 || r.Wanted[seq] >= loanMax || try == loanTries {
+		if !relay.IsRefusal(err) || seq == 0 || r.Wanted[seq] >= loanMax || try >= loanTries {
 			return nil, withoutPosition(err)
 		}
 		r.Wanted[seq] = max(1, min(r.Wanted[seq]*loanGrowth, loanMax))

@@ -25,7 +25,7 @@ func TestDefinitionDuringStatement(t *testing.T) {
 	other.must(`CREATE TYPE e AS ENUM ('a', 'c', 'TestDefinitionDuringStatement'); CREATE TABLE t (id int PRIMARY KEY, m e, x int, y int);
 		CREATE FUNCTION f0() RETURNS int RETURN 1;
 		CREATE FUNCTION slow() RETURNS int LANGUAGE plpgsql AS $$ BEGIN RAISE NOTICE 'running at %', clock_timestamp(); RETURN 1; END $$`)
-	r := w.newRouter(2)
+	r := w.newSplittingRouter(2)
 	c := &interrupter{client: &client{t: t, r: r}}
 	host := session.NewHost(session.Options{Engine: func() (session.Engine, error) { return r, nil }})
 	var err error

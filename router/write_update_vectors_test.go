@@ -10,7 +10,7 @@ import (
 func TestUpdateAtRouterLeavesVectors(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 3)
-	c := w.connect(w.newRouter(1))
+	c := w.connect(w.newSplittingRouter(1))
 	const columns = " (id int PRIMARY KEY, n int CHECK (n < 1000), tag int UNIQUE, note text, e "
 	c.must("CREATE TABLE v" + columns + "vector(2) NOT NULL); CREATE TABLE twin" + columns + `real[] NOT NULL);
 		INSERT INTO v SELECT i, 0, i, '', ARRAY[i, -i] FROM generate_series(1, 60) i; INSERT INTO twin SELECT id, n, tag, note, e::real[] FROM v;

@@ -77,7 +77,7 @@ func (s *Session) explainOnce(ctx context.Context, inner *prepared, params []typ
 			return nil, err
 		}
 	}
-	relayed, err := s.relayer.begin(ctx, inner, relays)
+	relayed, err := s.relayer.begin(ctx, inner, inner.values(params), relays)
 	if relayed != nil {
 		q, err = s.relayer.described(relayed, inner)
 	}

@@ -101,7 +101,6 @@ type planEntry struct {
 	draft  weak.Pointer[catalog.Catalog] // the transaction's own catalog that it was made of, whose version tells nothing
 
 	permitted atomic.Bool // key's user may run it
-	relayed   relayedPlan
 
 	statistics []*catalog.Statistics // of query.Relations, when it was planned
 

@@ -178,7 +178,7 @@ func (s *Session) openOnce(ctx context.Context, po *portal) error {
 		return err
 	}
 	po.params = po.statement.values(po.params)
-	relayed, err := s.relayer.begin(ctx, po.statement, &po.relays)
+	relayed, err := s.relayer.begin(ctx, po.statement, po.params, &po.relays)
 	if relayed == nil && err == nil {
 		err = prepareNesting(ctx, s, q)
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"maps"
-	"sync/atomic"
 
 	"github.com/heliosdb/helios/internal/cluster/relay"
 	"github.com/heliosdb/helios/internal/sql"
@@ -12,12 +11,14 @@ import (
 	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/internal/sql/tablelock"
+	"github.com/heliosdb/helios/types"
 )
 
 // relayer is the client's side of relayed statements, on a router. See package relay.
 type relayer struct {
 	session *Session
-	encoded struct { // relay.Request.Settings, and of which
+	slot    relay.Slot // of the last statement that a shard has answered
+	encoded struct {   // relay.Request.Settings, and of which
 		values *values
 		text   string
 	}
@@ -26,12 +27,6 @@ type relayer struct {
 // relayTries is how often a statement is relayed before it takes its usual plan. The second try is for a
 // router whose catalog was old.
 const relayTries = 2
-
-// relayedPlan caches what a plan means to relaying.
-type relayedPlan struct {
-	statement atomic.Pointer[*relay.Statement] // on a router; it points to nil if the plan is not relayed
-	scope     atomic.Pointer[relay.Scope]      // on a shard
-}
 
 // tries returns how many attempts of a statement may be relayed: none unless the client has sent it, and
 // the session has no state that a shard cannot stand in for.
@@ -48,47 +43,52 @@ func (r *relayer) tries(st *prepared) int {
 	return relayTries
 }
 
-// statement returns the relayed form of a statement that has just been planned, or nil.
-func (r *relayer) statement(ctx context.Context, st *prepared) (*relay.Statement, error) {
-	s, entry := r.session, st.entry
-	if s.temp.mayConcern(entry.query) {
+// statement returns the relayed form of an execution of a statement that has just been planned, or nil.
+func (r *relayer) statement(ctx context.Context, st *prepared, params []types.Value) (_ *relay.Statement, err error) {
+	s, generic := r.session, st.entry.query
+	if s.temp.mayConcern(generic) || len(params) < len(generic.ParamTypes) {
 		return nil, nil
 	}
-	known := entry.relayed.statement.Load()
-	if known == nil {
-		made, err := relay.Prepare(ctx, entry.query, s.catalog(), func() string {
+	q := generic
+	if q.Prunes() {
+		if q, err = exec.Pruned(ctx, q, s.execEnv(params)); err != nil {
+			return nil, err
+		}
+	}
+	known, err := plan.Memo(q, func() (*relay.Statement, error) {
+		made, err := relay.Prepare(ctx, generic, q, s.catalog(), func() string {
 			if st.fromSQL { // its Text is the whole query string
 				return sql.Print(st.parsed.Statement)
 			}
 			return st.parsed.Text
 		})
-		if err != nil {
-			return nil, err
-		}
 		if made != nil {
 			made.Once = namesMoment(made.Text)
 		}
-		known = &made
-		entry.relayed.statement.Store(known)
+		return made, err
+	})
+	if known == nil || known.Routines && s.values.often().isolation != ReadCommitted {
+		return nil, err
 	}
-	if *known == nil || (*known).Routines && s.values.often().isolation != ReadCommitted {
-		return nil, nil
-	}
-	return *known, nil
+	return known, nil
 }
 
 // begin decides whether to relay this attempt of a statement, and returns nil if not. tries counts the
 // attempts that may still be relayed.
-func (r *relayer) begin(ctx context.Context, st *prepared, tries *int) (*relay.Call, error) {
+func (r *relayer) begin(ctx context.Context, st *prepared, params []types.Value, tries *int) (*relay.Call, error) {
 	if *tries == 0 {
 		return nil, nil
 	}
-	statement, err := r.statement(ctx, st)
+	statement, err := r.statement(ctx, st, params)
 	if statement == nil {
 		return nil, err
 	}
 	s := r.session
-	c := &relay.Call{Statement: statement, Key: relay.Key{Query: st.fingerprint().ID, Home: statement.Home}, Alone: s.tx.state == implicit && s.tx.only}
+	key := relay.Key{Query: st.fingerprint().ID, Table: statement.Table()}
+	c := &relay.Call{Statement: statement, Key: key, Alone: s.tx.state == implicit && s.tx.only, Slot: r.slot}
+	if s.tx.writes {
+		c.Slot = relay.AnySlot
+	}
 	if !s.host.relays.Advise(c) {
 		*tries = 0
 		return nil, nil
@@ -128,6 +128,7 @@ func (r *relayer) run(c *relay.Call, env *exec.Env, tries *int, query func() err
 // adopt makes the effects of a statement on the shard's session those of the client's.
 func (r *relayer) adopt(c *relay.Call) {
 	s := r.session
+	r.slot = c.Slot
 	for _, n := range c.Notices {
 		if s.repeated.isNew(n) {
 			s.info.Notice(n)

@@ -50,6 +50,9 @@ const (
 	relayedNoticesMax = 100 // a router's connection keeps no more
 )
 
+// Relayed reports whether a router's session runs a client's statement just now.
+func (i *Info) Relayed() bool { return i.relayed.Load() }
+
 // begin takes on a client's session.
 func (r *standIn) begin(text string) (err error) {
 	s := r.session
@@ -192,23 +195,16 @@ func (r *standIn) escapes(err error) bool {
 	return r.active && (r.refusal != nil || shardproto.AsksRetry(err) || types.CodeOf(err) == "57P03")
 }
 
-// admit refuses a plan that needs more than the group. Every statement of a relayed one passes it:
-// those of routines and triggers, and the session's own for foreign keys.
+// admit refuses a plan that no shard can run alone. Every statement of a relayed one passes it: those of routines
+// and triggers, and the session's own for foreign keys. The engine then checks that it has the plan's rows.
 func (r *standIn) admit(st *prepared) error {
 	if !r.active {
 		return nil
 	}
 	s, q := r.session, st.entry.query
-	scope := st.entry.relayed.scope.Load()
-	if scope == nil {
-		scope = new(relay.ScopeOf(q, s.catalog()))
-		st.entry.relayed.scope.Store(scope)
-	}
-	switch {
+	switch scope := relay.ScopeOf(q, s.catalog()); {
 	case scope.Beyond != "":
 		return r.refuse(scope.Beyond)
-	case scope.Member != nil && scope.Member.Home() != r.request.Home:
-		return r.refuse("uses another group")
 	case scope.LocksReference && !st.own:
 		return r.refuse("locks rows of a reference table")
 	case r.request.ReadOnly && !q.ReadOnly:

@@ -24,6 +24,8 @@ type statementContext struct {
 	version protocol.Version // the protocol version under which a definition is applied
 	newest  bool             // the statement reads the newest rows, whatever the transaction's snapshot
 	reads   *serial.Reads    // where it records its reads; nil unless the transaction is serializable
+
+	confined *confinement // nil unless the statement is relayed
 }
 
 // routedBy returns a statement context with only an ownership version, for a SQL function that gets the
@@ -74,6 +76,13 @@ func (c *conn) plannedSchema() uint64 {
 		return 0
 	}
 	return c.mu.next.Schema
+}
+
+// plannedOwnership returns the version of the map with which the router has sent its last statement.
+func (c *conn) plannedOwnership() uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.mu.next.Ownership
 }
 
 // takeContext returns and clears the statement context that the router sent. The versions remain.

@@ -157,6 +157,10 @@ func (t *Tx) query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 	if err := t.admit(ctx, m, q, env, rows); err != nil {
 		return nil, err
 	}
+	var err error
+	if m.confined, err = t.confine(ctx, q, env); err != nil {
+		return nil, err
+	}
 	if m.reads != nil {
 		readDefinitions(m.reads, q.Relations)
 	}

@@ -199,6 +199,9 @@ func (s *source) units(ctx context.Context, t *table) (set *ownedSet, err error)
 				return false, err
 			}
 		}
+		if err := s.m.confined.checkReads(s.e); err != nil {
+			return false, err
+		}
 		set = visibleUnits(t, s.e.mu.units.of(space), only, restricted)
 		if len(set.readsOff) > 0 && s.e.pipeline.LeadingLocked() {
 			return false, nil

@@ -102,6 +102,9 @@ func (s *source) registerWrite(ctx context.Context, t *table, u placement.Unit) 
 		}
 		return s.t.noteWriteToAllShards(s.m.Ownership)
 	}
+	if err := s.m.confined.checkWrite(s.e, u.N); err != nil {
+		return err
+	}
 	return s.t.registerUnit(ctx, u)
 }
 
@@ -136,7 +139,7 @@ func (s *source) Insert(ctx context.Context, env *exec.Env, n *ir.Insert, rows [
 	if len(rows) == 1 && isSpanLock(n.Rel, rows[0]) {
 		return rows, s.lockSpan(ctx, t, rows[0])
 	}
-	if err := s.t.admitWrite(); err != nil {
+	if err := cmp.Or(s.m.confined.checkRowKey(t), s.t.admitWrite()); err != nil {
 		return nil, err
 	}
 	defer s.endEvents(s.beginEvents(t, len(rows)))
@@ -430,6 +433,9 @@ func (t *table) lockFor(c exec.Change) txn.Mode {
 
 // remove deletes a locked row and its index entries.
 func (s *source) remove(ctx context.Context, t *table, key []byte, old types.Row) error {
+	if err := s.m.confined.checkRowKey(t); err != nil {
+		return err
+	}
 	if err := s.lockPrimaryKey(ctx, t, key); err != nil {
 		return err
 	}
@@ -497,7 +503,7 @@ func (s *source) replaceIn(ctx context.Context, t *table, unit uint32, key []byt
 	}
 	after, err := t.SingleEntries(unit, row)
 	if err == nil {
-		err = replacePostings(s.t.tx, t, unit, old, row)
+		err = cmp.Or(s.m.confined.checkEntries(before, after), replacePostings(s.t.tx, t, unit, old, row))
 	}
 	if err != nil {
 		return err

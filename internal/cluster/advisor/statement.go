@@ -27,8 +27,44 @@ type statement struct {
 type planned struct {
 	usual   cost // of one call that is not relayed
 	writes  bool
-	relayed types.OID // the group to which a router would relay it, or 0
-	scope   relay.Scope
+	relayed bool // a router would relay it
+	site    site
+}
+
+// site is where the rows of a statement are, if they are sure to be on one shard. The zero value is any shard.
+type site struct {
+	several    bool
+	home       types.OID // of a group
+	colocation uint32    // of the tables in which it uses one value of the shard key
+}
+
+// and returns the site of two statements together. It assumes that those of one call use the same value.
+func (s site) and(other site) site {
+	switch {
+	case s == site{}:
+		return other
+	case other != site{} && other != s:
+		return site{several: true}
+	}
+	return s
+}
+
+func siteOf(q *plan.Query, cat *catalog.Catalog) (s site) {
+	scope, needs := relay.ScopeOf(q, cat), q.Confinement()
+	if scope.Beyond != "" || scope.LocksReference || scope.Hashed && (needs.Unbounded || needs.Scatters) {
+		return site{several: true}
+	}
+	for _, rel := range scope.Singles {
+		s = s.and(site{home: rel.Home()})
+	}
+	routes := slices.DeleteFunc(slices.Concat(needs.Reads, needs.Writes), func(r ir.Route) bool { return r.Keys == nil })
+	for _, r := range routes {
+		if !ir.PinnedRoute(r) || ir.RouteSignature(r) != ir.RouteSignature(routes[0]) {
+			return site{several: true}
+		}
+		s = s.and(site{colocation: r.Rel.Placement.ColocationGroup()})
+	}
+	return s
 }
 
 // call is a client's statement with those that its routines and triggers run. All are relayed, or none.
@@ -205,7 +241,7 @@ func (a *Advisor) planned(s *statement, l layout) planned {
 	p, ok := s.known[string(key)]
 	if !ok {
 		if err := types.Guarded(func() error { return a.plan(s, l, &p) }); err != nil {
-			p = planned{usual: cost{trips: unplannedTrips, requests: unplannedTrips}}
+			p = planned{usual: cost{trips: unplannedTrips, requests: unplannedTrips}, site: site{several: true}}
 		}
 		s.known[string(key)] = p
 	}
@@ -227,11 +263,9 @@ func (a *Advisor) plan(s *statement, l layout, into *planned) error {
 	if err != nil {
 		return err
 	}
-	relayed, err := relay.Prepare(a.ctx, q, cat, func() string { return "" })
-	*into = planned{usual: costOfPlan(distributed, cat, max(a.shards, assumedShards), !s.InBlock), writes: !q.ReadOnly, scope: relay.ScopeOf(q, cat)}
-	if relayed != nil {
-		into.relayed = relayed.Home
-	}
+	relayed, err := relay.Prepare(a.ctx, q, q, cat, func() string { return "" })
+	*into = planned{usual: costOfPlan(distributed, cat, max(a.shards, assumedShards), !s.InBlock), writes: !q.ReadOnly}
+	into.relayed, into.site = relayed != nil, siteOf(q, cat)
 	return err
 }
 
@@ -245,15 +279,15 @@ func (a *Advisor) costOf(calls []*call, l layout) (sum cost) {
 
 func (a *Advisor) costOfCall(c *call, l layout) cost {
 	var usual, relayed cost
-	var home types.OID
+	var at site
 	whole, writes, oneShard := len(c.sent) > 0, false, true
 	for _, s := range c.sent {
-		home = a.planned(s, l).relayed
-		whole = whole && home != 0
+		p := a.planned(s, l)
+		whole, at = whole && p.relayed, at.and(p.site)
 	}
 	for _, s := range c.nested {
 		p := a.planned(s, l)
-		whole = whole && p.scope.Beyond == "" && !p.scope.LocksReference && (p.scope.Member == nil || p.scope.Member.Home() == home)
+		at = at.and(p.site)
 		writes, oneShard = writes || p.writes, oneShard && p.usual.oneShard > 0
 		if len(c.sent) > 0 { // it is a part of their calls
 			p.usual.calls, p.usual.oneShard = 0, 0
@@ -271,7 +305,7 @@ func (a *Advisor) costOfCall(c *call, l layout) cost {
 		usual.add(p.usual, s.Calls)
 		relayed.add(cost{calls: 1, oneShard: 1, trips: 1, requests: 1}, s.Calls)
 	}
-	if whole {
+	if whole && !at.several {
 		return relayed
 	}
 	return usual

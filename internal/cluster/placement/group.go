@@ -23,7 +23,12 @@ func GroupNumber(database types.OID, schema string) types.OID {
 // SingleUnit returns the slot of the single tables that a number places: their Placement.SlotOf or,
 // without one, their storage id.
 func SingleUnit(number types.OID, slots int) Unit {
+	return UnitOfKey(types.Int(int64(number)), types.T(types.OIDOID), slots)
+}
+
+// UnitOfKey returns the slot of the rows that are hashed by one column, and have this value there.
+func UnitOfKey(v types.Value, t types.Type, slots int) Unit {
 	var room [16]byte
-	key := types.AppendCanonical(room[:0], types.Int(int64(number)), types.T(types.OIDOID))
+	key := types.AppendCanonical(room[:0], v, t)
 	return Unit{N: uint32(hashring.Slot(hashring.Hash(key), slots))}
 }

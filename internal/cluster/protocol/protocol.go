@@ -29,6 +29,9 @@ const (
 	// FairTurns adds the key L of a statement context, and waits for turns to the answer of helios.locks().
 	FairTurns Version = 21
 
+	// RelayedTenants lets a router relay statements that use more than one group, such as those of a tenant.
+	RelayedTenants Version = 21
+
 	// Oldest is the version of the previous release, and the lowest with which this build shares a cluster.
 	Oldest Version = 20
 	// Newest is the highest version that this build supports.

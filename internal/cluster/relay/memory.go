@@ -9,8 +9,8 @@ import (
 
 // Key identifies statements that differ only in their constants, and so need the same of a shard.
 type Key struct {
-	Query int64 // as in pg_stat_statements
-	Home  types.OID
+	Query int64     // as in pg_stat_statements
+	Table types.OID // Statement.Table
 }
 
 // Memory is what a router has learned from the statements that it relayed. It only saves round trips:
@@ -22,6 +22,7 @@ type Memory struct {
 
 type lesson struct {
 	wanted map[types.OID]int // nil until the statement has succeeded
+	chosen int               // guess.chosen of the last success
 	// A shard can run the deferred checks only of a statement that is all of its transaction.
 	alone, inBlock refusals
 }
@@ -45,8 +46,8 @@ const (
 	skipMax    = 4096
 )
 
-// Advise reports whether a call should be made, and sets how many sequence values it wants. It advises
-// against some calls after one that was refused.
+// Advise reports whether a call should be made, and sets how many sequence values it wants and what it guesses.
+// It advises against some calls after one that was refused.
 func (m *Memory) Advise(c *Call) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -56,7 +57,7 @@ func (m *Memory) Advise(c *Call) bool {
 		return false
 	}
 	if l != nil && l.wanted != nil {
-		wanted = l.wanted
+		wanted, c.guess.chosen = l.wanted, l.chosen
 	}
 	c.Wanted = maps.Clone(wanted)
 	return true
@@ -68,7 +69,7 @@ func (m *Memory) Learn(c *Call, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	l := m.lessons[c.Key]
-	if !refused && (err != nil || l == nil && len(c.Wanted) == 0) {
+	if !refused && (err != nil || l == nil && len(c.Wanted) == 0 && c.guess.chosen == 0) {
 		return
 	}
 	if l == nil {
@@ -90,5 +91,5 @@ func (m *Memory) Learn(c *Call, err error) {
 			wanted[seq] = n
 		}
 	}
-	l.wanted, *l.refusals(c) = wanted, refusals{}
+	l.wanted, l.chosen, *l.refusals(c) = wanted, c.guess.chosen, refusals{}
 }

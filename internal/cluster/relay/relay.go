@@ -1,24 +1,31 @@
-// Package relay sends a client's statement whole to the shard of a group, instead of splitting it into
+// Package relay sends a client's statement whole to the one shard that can answer it, instead of splitting it into
 // fragments. The shard runs it as a standalone server would, with its CTEs, triggers, functions, policies
 // and cascades, so it takes one round trip.
 //
-// A router's connection is a superuser's, and a shard has only a part of the cluster's state. Three rules
+// A router's connection is a superuser's, and a shard has only a part of the cluster's state. These rules
 // make up for that:
 //
 //   - The shard's session takes on the client's role and settings from a [Request], for one statement.
-//   - It refuses at run time whatever needs more than the group: [Scope] says what a plan needs. It then
+//   - It refuses at run time whatever no shard can do alone: [Scope] says what a plan needs. It then
 //     undoes the statement, and the router runs it by its usual plan. No exception handler sees a refusal.
+//   - It refuses a plan unless it owns the slots of all rows that the plan depends on, by plan.Query.Confinement.
+//     It also refuses to write a row of another slot, or one whose entry in a global index would change.
 //   - What the router's session must learn comes back in a [Report].
+//
+// The router chooses the shard by the confinement of its own plan. For a statement that only calls functions it
+// guesses, and the shard corrects it with [Elsewhere]. Nothing but the number of round trips depends on that choice.
 //
 // Sequences stay with the router, which holds blocks of their values. It lends some with the request, and
 // takes back those that were not used, so a session's values ascend whichever way its statements go.
 // [Memory] learns how many a statement needs, and which statements are refused.
 //
-// session/relay.go has the client's side and session/relayed.go the shard's; router/tx_relay.go lends and sends.
+// session/relay.go has the client's side. session/relayed.go and shard/engine_relayed.go have the shard's.
+// router/tx_relay_target.go chooses the shard, and router/tx_relay.go lends and sends.
 package relay
 
 import (
 	"encoding/json"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -33,7 +40,7 @@ const ReportParameter = "helios.relayed"
 // Request is what a shard needs of the client's session.
 type Request struct {
 	ID       uint64    `json:"id"`   // the Report repeats it
-	Home     types.OID `json:"home"` // catalog.Relation.Home of the group
+	Home     types.OID `json:"home"` // Statement.Home, which only a shard of protocol 20 checks
 	PID      uint32    `json:"pid"`
 	TxnStart int64     `json:"txn"` // microseconds since 1970, like Now
 	Now      int64     `json:"now"`
@@ -151,6 +158,26 @@ func Refusal(why string) *types.Error {
 // IsRefusal reports whether err is a Refusal.
 func IsRefusal(err error) bool { return err != nil && types.CodeOf(err) == shardproto.NotRelayed }
 
+// Slot is a hash slot, or AnySlot.
+type Slot int32
+
+// AnySlot leaves the choice of the shard to the router, which prefers one that the transaction has written on.
+const AnySlot Slot = -1
+
+const whyElsewhere = "needs a slot of another shard"
+
+// Elsewhere returns the Refusal of a statement that needs a slot which the shard does not own.
+func Elsewhere(slot Slot) *types.Error { return Refusal(whyElsewhere).WithDetail("%d", slot) }
+
+// SlotOf returns the slot that an error of Elsewhere names; ok is false for any other.
+func SlotOf(err error) (_ Slot, ok bool) {
+	if !IsRefusal(err) || !strings.HasSuffix(types.AsError(err).Message, whyElsewhere) {
+		return 0, false
+	}
+	n, err := strconv.ParseUint(types.AsError(err).Detail, 10, 31)
+	return Slot(n), err == nil
+}
+
 // Call is one execution of a relayed statement on the router. The session fills the first fields, and
 // the router the others.
 type Call struct {
@@ -160,9 +187,46 @@ type Call struct {
 	Request Request
 	// Wanted is how many values of each sequence to lend. The router raises it when the shard lacks some.
 	Wanted map[types.OID]int
+	// Slot is that of the shard to ask. It begins as the slot of the session's last statement.
+	Slot Slot
+
+	guess guess
 
 	Heard   bool // the shard has answered the last attempt, perhaps with an error
 	Rows    int64
 	Report  Report
 	Notices []*types.Error
+}
+
+// HandBack returns the Refusal of a router that does not send the statement, for a reason that may pass.
+func (c *Call) HandBack(why string) error {
+	c.Heard, c.Report.Transient = true, true
+	return Refusal(why)
+}
+
+// guess is how a Call without routes has found its slot.
+type guess struct {
+	candidates []Slot
+	chosen     int  // the position of the candidate that is tried; beyond them, Call.Slot stays as it began
+	open       bool // a shard may still correct it
+}
+
+// Guess sets c.Slot to the candidate that was right the last time, or else to the first.
+func (c *Call) Guess(candidates []Slot) {
+	c.guess.candidates, c.guess.open = candidates, true
+	if c.guess.chosen < len(candidates) {
+		c.Slot = candidates[c.guess.chosen]
+	}
+}
+
+// Redirect corrects a guess by the slot that a shard has missed, and reports whether the statement is to be sent there.
+func (c *Call) Redirect(slot Slot) bool {
+	if !c.guess.open {
+		return false
+	}
+	if c.guess.chosen = slices.Index(c.guess.candidates, slot); c.guess.chosen < 0 {
+		c.guess.chosen = len(c.guess.candidates)
+	}
+	c.Slot, c.guess.open = slot, false
+	return true
 }

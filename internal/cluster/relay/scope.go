@@ -11,9 +11,11 @@ import (
 
 // Scope is what a plan needs of the cluster, without the statements that its routines run.
 type Scope struct {
-	// Member is a table of the only group that it uses; nil if it uses none.
-	Member *catalog.Relation
-	// Beyond says why the group's shard cannot run it alone, as in "it …"; "" if it can.
+	// Singles has one table of each group that it uses, and each other single table.
+	Singles []*catalog.Relation
+	// Hashed and Reference say that it uses such tables.
+	Hashed, Reference bool
+	// Beyond says why no shard can run it alone, whatever rows it needs, as in "it …"; "" if one may.
 	Beyond string
 	// LocksReference says that it locks rows of a reference table. Each shard may do so for the foreign
 	// keys of its own rows, but a client's lock must hold on all.
@@ -21,7 +23,12 @@ type Scope struct {
 }
 
 // ScopeOf examines a plan that was made with a catalog.
-func ScopeOf(q *plan.Query, cat *catalog.Catalog) Scope {
+func ScopeOf(q *plan.Query, cat *catalog.Catalog) *Scope {
+	scope, _ := plan.Memo(q, func() (*Scope, error) { return scopeOf(q, cat), nil })
+	return scope
+}
+
+func scopeOf(q *plan.Query, cat *catalog.Catalog) *Scope {
 	s := scoper{cat: cat}
 	if q.OfServer {
 		s.Beyond = "asks about the client's server"
@@ -47,7 +54,7 @@ func ScopeOf(q *plan.Query, cat *catalog.Catalog) Scope {
 		}
 		return s.Beyond == ""
 	})
-	return s.Scope
+	return &s.Scope
 }
 
 type scoper struct {
@@ -72,14 +79,17 @@ func (s *scoper) use(rel *catalog.Relation, writes bool) {
 		case r.Local() || r.Kind != catalog.KindTable:
 			s.Beyond = "uses a relation that the router provides"
 		case p.Strategy == catalog.Reference && !writes:
-		case p.Strategy != catalog.Single || p.Group == "" || s.Member != nil && s.Member.Home() != r.Home():
-			s.Beyond = "uses a table outside the group"
+			s.Reference = true
+		case p.Strategy != catalog.Single && !ir.HashPlaced(r):
+			s.Beyond = "writes a reference table, or uses a table that is not in slots"
 		case writes && p.Shadow != 0:
 			s.Beyond = "writes a table whose placement is being changed"
 		case writes && r.HasExclusions():
 			s.Beyond = "checks an exclusion constraint, whose locks are spread"
-		case s.Member == nil:
-			s.Member = r
+		case p.Strategy == catalog.Hash:
+			s.Hashed = true
+		case !slices.ContainsFunc(s.Singles, func(other *catalog.Relation) bool { return other.Home() == r.Home() }):
+			s.Singles = append(s.Singles, r)
 		}
 	}
 }

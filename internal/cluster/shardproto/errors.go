@@ -17,7 +17,7 @@ const (
 	Restart = "ZH002"
 	// StaleSchema means that the plan was made with another catalog: the router plans again.
 	StaleSchema = "ZH003"
-	// NotRelayed means that a relayed statement needs more than its group: the router runs it itself.
+	// NotRelayed means that a relayed statement needs more than one shard: the router runs it itself.
 	NotRelayed = "ZH004"
 )
 

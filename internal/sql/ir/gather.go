@@ -65,10 +65,10 @@ func PrintGather(g *Gather, cat *catalog.Catalog) (err error) {
 	return err
 }
 
-// Relayed returns the Gather that sends the text of a statement with parameters of these types to the
-// shard of a single table. root is a plan of the statement.
-func Relayed(root Node, table *catalog.Relation, text string, params []types.OID) *Gather {
-	g := &Gather{Fragment: root, Rels: []Route{{Rel: table}}, Columns: root.Cols(), Relayed: true, text: text}
+// Relayed returns the Gather that sends the text of a statement with parameters of these types to one
+// shard, which the router chooses. root is a plan of the statement.
+func Relayed(root Node, text string, params []types.OID) *Gather {
+	g := &Gather{Fragment: root, Columns: root.Cols(), Relayed: true, text: text}
 	for i, oid := range params {
 		g.args = append(g.args, &Param{N: i + 1, Typ: types.T(oid)})
 	}

@@ -108,6 +108,9 @@
 // Correlated subqueries are sent for many outer rows at once (correlated.go). locality.go decides
 // whether shards or the router enforce a write's keys.
 //
+// [Confine] proves from which values of the shard keys a plan takes all its rows (confine.go, origins.go). If one
+// shard has those, it runs the whole statement, and the plan is not distributed.
+//
 // # Invariants
 //
 //   - The search never removes a sort. It arranges for order to arrive, and ordering.go proves what

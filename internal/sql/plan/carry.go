@@ -3,6 +3,7 @@ package plan
 import (
 	"cmp"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/heliosdb/helios/internal/sql/catalog"
@@ -53,7 +54,7 @@ func (q *Query) stamped(cat *catalog.Catalog, variantBytes *atomic.Int64) *Query
 		out.onFetch = &onFetch{q.onFetch.reads.stamped(cat, variantBytes), q.onFetch.exprs}
 	}
 	if q.distributed != nil {
-		out.distributed = new(atomic.Pointer[Query])
+		out.distributed, out.memos = new(atomic.Pointer[Query]), new(sync.Map)
 		if d := q.distributed.Load(); d != nil {
 			spread := *d
 			spread.CatalogVersion, spread.catalog = out.CatalogVersion, out.catalog
@@ -70,7 +71,7 @@ func (q *Query) stamped(cat *catalog.Catalog, variantBytes *atomic.Int64) *Query
 func (v *variants) stamped(cat *catalog.Catalog, bytes *atomic.Int64) *variants {
 	out := &variants{
 		planner: v.planner, bound: *v.bound.stamped(cat, bytes),
-		deciding: v.deciding, sizes: v.sizes, guards: v.guards, scans: v.scans,
+		deciding: v.deciding, dominant: v.dominant, sizes: v.sizes, guards: v.guards, scans: v.scans,
 	}
 	out.planner.env.Catalog, out.planner.variantBytes = cat, bytes
 	v.mu.Lock()

@@ -41,7 +41,7 @@ func filterCopy(q *Query, rel *catalog.Relation, where sql.Expr, env binder.Env)
 	}
 	next, insert := *q, *q.Root.(*ir.Insert)
 	insert.Source = &ir.Filter{Input: insert.Source, Cond: cond}
-	next.Root = &insert
+	next.Root, next.memos = &insert, nil
 	next.Nests = ir.NestsStatements(next.Root)
 	return &next, nil
 }
@@ -52,7 +52,7 @@ func WithRows(q *Query, rows []types.Row) *Query {
 	next := *q
 	insert := *q.Root.(*ir.Insert)
 	insert.Source = putRows(insert.Source, rows)
-	next.Root, next.ParamTypes, next.distributed, next.subject = &insert, nil, nil, nil
+	next.Root, next.ParamTypes, next.distributed, next.subject, next.memos = &insert, nil, nil, nil, nil
 	return &next
 }
 

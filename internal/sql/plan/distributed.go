@@ -13,7 +13,7 @@ func Distribute(q *Query) (*Query, error) { return distribute(context.Background
 
 func distribute(ctx context.Context, q *Query, cat *catalog.Catalog) (_ *Query, err error) {
 	out := *q
-	out.distributed, out.normal = nil, nil
+	out.distributed, out.memos, out.normal = nil, nil, nil
 	o := optimizer.DistributeOptions{Normalized: q.normal, Statistics: cat, TypeNames: q.catalog, Spread: q.spread}
 	if out.Root, out.Framed, err = optimizer.Distribute(ctx, q.Root, o); err != nil {
 		return nil, err

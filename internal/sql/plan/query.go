@@ -2,6 +2,7 @@ package plan
 
 import (
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/heliosdb/helios/internal/sql"
@@ -66,6 +67,7 @@ type Query struct {
 	variants    *variants                // see Pruned; nil if one plan serves all executions
 	distributed *atomic.Pointer[Query]   // the result of Distribute, once it has succeeded
 	subject     *atomic.Pointer[Subject] // likewise of Subject
+	memos       *sync.Map                // see Memo
 }
 
 // ResultColumn is a column of RowDescription.
@@ -183,7 +185,7 @@ func (p *planner) complete(q *Query, partitions *optimizer.PartitionExpansion) (
 		q.point, q.write = findPoint(q), findPointWrite(q)
 	}
 	q.brief = q.point != nil || q.write != nil
-	q.distributed, q.subject = new(atomic.Pointer[Query]), new(atomic.Pointer[Subject])
+	q.distributed, q.subject, q.memos = new(atomic.Pointer[Query]), new(atomic.Pointer[Subject]), new(sync.Map)
 	return nil
 }
 
