@@ -197,7 +197,7 @@ func (env *Env) openGather(n *ir.Gather) (Rows, error) {
 	if writes(n) {
 		return env.openWritingGather(n)
 	}
-	if rows, ok := env.found[n]; ok {
+	if rows, ok := env.found.rows[n]; ok {
 		return rows(), nil
 	}
 	if env.frame == nil || ir.ReadsOuter(n) {

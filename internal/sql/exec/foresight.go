@@ -12,12 +12,17 @@ import (
 // in at once.
 type foresight struct {
 	gathers []*ir.Gather // of the plan, those that read its frame
+	joins   []*ir.Join   // those whose left rows follow from the gathers
 	most    int          // frames to ask for next
 	kept    []*Spool     // what was found for the last ones
+	held    account      // of the partners that were found for them
 }
 
 // found gives what was asked for ahead in a frame.
-type found map[*ir.Gather]func() Rows
+type found struct {
+	rows     map[*ir.Gather]func() Rows
+	partners map[*ir.Join]partnersAhead
+}
 
 // NearestSource is a Source for which it is quicker to be asked several times at once.
 type NearestSource interface {
@@ -44,7 +49,7 @@ func (env *Env) foresight(n ir.Node, certain bool) *foresight {
 	if certain {
 		_, searches = env.Source.(NearestSource)
 	}
-	f := &foresight{most: framesFirst / 4}
+	f := &foresight{most: framesFirst / 4, held: account{l: env.run.ledger}}
 	for _, g := range readingFrame(n) {
 		switch {
 		case g.KNN != nil && searches:
@@ -57,6 +62,7 @@ func (env *Env) foresight(n ir.Node, certain bool) *foresight {
 	if len(f.gathers) == 0 {
 		return nil
 	}
+	f.joins, _ = foreseeableJoins(n, f.gathers)
 	return f
 }
 
@@ -99,7 +105,9 @@ func (f *foresight) ask(ctx context.Context, env *Env, frames []*Env) error {
 		return err
 	}
 	for _, in := range frames {
-		in.found = make(found, len(f.gathers))
+		if in.found = (found{rows: make(map[*ir.Gather]func() Rows, len(f.gathers))}); len(f.joins) > 0 {
+			in.found.partners = map[*ir.Join]partnersAhead{}
+		}
 	}
 	for _, g := range f.gathers {
 		if g.KNN == nil {
@@ -113,7 +121,12 @@ func (f *foresight) ask(ctx context.Context, env *Env, frames []*Env) error {
 			return err
 		}
 		for i, in := range frames {
-			in.found[g] = func() Rows { return sliceRows(rows[i]) }
+			in.found.rows[g] = func() Rows { return sliceRows(rows[i]) }
+		}
+	}
+	for _, n := range f.joins {
+		if err := f.partners(ctx, env, frames, n); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -158,7 +171,7 @@ func (f *foresight) each(ctx context.Context, env *Env, frames []*Env, g *ir.Gat
 	}
 	for i, in := range frames {
 		if n := numbers[i]; n > 0 {
-			in.found[g] = func() Rows { return &frameRows{spool, ends[n-1], ends[n]} }
+			in.found.rows[g] = func() Rows { return &frameRows{spool, ends[n-1], ends[n]} }
 		}
 	}
 	return nil
@@ -186,6 +199,7 @@ func (f *foresight) close() error {
 		err = errors.Join(err, s.Close())
 	}
 	f.kept = nil
+	f.held.close()
 	return err
 }
 

@@ -151,7 +151,7 @@ func (s *seeker) begin(ctx context.Context) (Rows, error) {
 // lookups returns the number of left rows that count against ir.Join.Probes.
 func (s *seeker) lookups() int {
 	switch {
-	case s.shared == nil || s.n.Probes == math.MaxInt32:
+	case s.shared == nil || s.n.Probes == math.MaxInt32 || s.env.found.partners[s.n] != nil:
 		return s.read
 	case s.shared.table != nil:
 		return math.MaxInt
@@ -162,6 +162,10 @@ func (s *seeker) lookups() int {
 // look joins a few left rows by the index.
 func (s *seeker) look(ctx context.Context, left []types.Row) (Rows, error) {
 	j := s.joiner
+	if right, ok := j.foreseen(left); ok { // their lookups have been counted
+		s.read -= len(left)
+		return j.hash(ctx, sliceRows(left), sliceRows(right), 0)
+	}
 	if j.shared != nil && len(left) > 0 {
 		s.read -= len(left)
 		if j.shared.lookups += len(left); j.env.run.framed {

@@ -184,7 +184,7 @@ func (s *subPlan) foresee(env, in *Env, key string) error {
 		in.found = known
 		return nil
 	}
-	s.ready = map[string]found{key: nil}
+	s.ready = map[string]found{key: {}}
 	frames, keys := []*Env{in}, []string{key}
 	most, size := s.sight.room(env.run.ctx, in), len(key)
 	for i := 0; env.ahead != nil && i < len(env.ahead.rows) && len(frames) < most && size < batchBytes; i++ {
@@ -196,7 +196,7 @@ func (s *subPlan) foresee(env, in *Env, key string) error {
 		if _, twice := s.ready[next]; twice || s.known[next] != nil {
 			continue
 		}
-		s.ready[next] = nil
+		s.ready[next] = found{}
 		size += len(next)
 		frames, keys = append(frames, env.inFrame(frame)), append(keys, next)
 	}

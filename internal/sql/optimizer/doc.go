@@ -30,7 +30,7 @@
 //  5. Costly outputs move above their LIMIT (postpone.go). Predicate pushdown (pushdown.go) also
 //     carries a constant, list or closed range on one join key to the other (constants.go). A vector
 //     search gets the keys of a join that restricts it (searchkeys.go), and its conditions enter the
-//     materialized expression that it reads.
+//     materialized expression that it reads. Joins of system catalogs follow rules of their own (catalogjoin.go).
 //  6. Security barriers are lowered (barrier.go).
 //  7. Partition pruning (partitionscan.go).
 //  8. Column pruning and join removal (prune.go).

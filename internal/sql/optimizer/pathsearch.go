@@ -400,7 +400,7 @@ func (s *search) limit(n *ir.Limit, want demand) path {
 
 // lock passes on how many rows are wanted, but no bound: it may skip rows.
 func (s *search) lock(n *ir.Lock, want demand) path {
-	if s.spread && ir.Lockable(n.Input) && len(n.Targets) == 1 { // see limitedLock
+	if s.spread && ir.Lockable(n.Input) && len(n.Targets) == 1 && !filtersInRouter(n.Input) { // see limitedLock
 		want = allRows
 	}
 	p := s.best(n.Input, want.unordered())
@@ -409,6 +409,19 @@ func (s *search) lock(n *ir.Lock, want demand) path {
 	}
 	p.node = ir.WithInputs(n, func(ir.Node) ir.Node { return p.node })
 	return p
+}
+
+// filtersInRouter reports whether a lockable plan has a condition that shards cannot test.
+func filtersInRouter(n ir.Node) bool {
+	switch n := n.(type) {
+	case *ir.Scan:
+		return ir.NeedsRouter(n.Filter)
+	case *ir.Filter:
+		if ir.NeedsRouter(n.Cond) {
+			return true
+		}
+	}
+	return filtersInRouter(n.Inputs()[0])
 }
 
 func (s *search) projectSet(n *ir.ProjectSet, want demand) path {

@@ -9,7 +9,7 @@ import (
 )
 
 // postponeCostly moves subqueries and calls of routines from a select list to above its sort and limit,
-// so that they run only for the rows that are returned.
+// so that they run only for the rows that are returned. In a correlated query it does so with all that is computed.
 func postponeCostly(w *ir.Budget, n ir.Node) ir.Node {
 	if !w.Spend() {
 		return n
@@ -28,22 +28,41 @@ func postponeCostly(w *ir.Budget, n ir.Node) ir.Node {
 		in, keys = sort.Input, sort.Keys
 	}
 	p, ok := in.(*ir.Project)
-	if !ok || !slices.ContainsFunc(p.Exprs, costly) {
+	if !ok {
 		return n
 	}
-	below := &ir.Project{Input: p.Input, Exprs: slices.Clone(p.Exprs), Columns: slices.Clone(p.Columns)}
-	above, keyed := ir.PassThrough(p), make(columnSet).addKeys(keys)
-	for i, e := range p.Exprs {
-		if costly(e) && !keyed[i] {
-			above.Exprs[i] = ir.Remap(e, func(column int) int { return exposeColumn(below, column) })
-			below.Exprs[i] = &ir.Const{Value: types.Null, Typ: e.Type()}
-		}
+	keyed, framed := make(columnSet).addKeys(keys), ir.ReadsOuter(p)
+	below, later := withoutPostponed(p, func(at int) bool { return !keyed[at] && (costly(p.Exprs[at]) || framed && holdsLimitBack(p.Exprs[at])) })
+	if below == nil {
+		return n
 	}
 	if in = below; sorted {
 		in = &ir.Sort{Input: below, Keys: keys, Bound: sort.Bound}
 	}
-	above.Input = ir.LimitOver(l, in)
-	return above
+	return &ir.Project{Input: ir.LimitOver(l, in), Exprs: later, Columns: p.Columns}
+}
+
+// withoutPostponed returns a projection with NULL for the outputs that postponed selects, and with the further columns that
+// these read. later computes the row of p from it. below is nil if none is selected.
+func withoutPostponed(p *ir.Project, postponed func(at int) bool) (below *ir.Project, later []ir.Expr) {
+	for at, e := range p.Exprs {
+		if !postponed(at) {
+			continue
+		}
+		if below == nil {
+			below, later = &ir.Project{Input: p.Input, Exprs: slices.Clone(p.Exprs), Columns: slices.Clone(p.Columns)}, columnsFrom(p)
+		}
+		later[at] = ir.Remap(e, func(column int) int { return exposeColumn(below, column) })
+		below.Exprs[at] = &ir.Const{Value: types.Null, Typ: e.Type()}
+	}
+	return below, later
+}
+
+// holdsLimitBack reports whether an output of a correlated query would keep its sort and limit from the shards, which
+// compute nothing for a frame that could fail: see part.takes. One over a vector stays, because it is smaller than that.
+func holdsLimitBack(e ir.Expr) bool {
+	readsVector := ir.AnyExpr(e, func(x ir.Expr) bool { return types.IsVector(x.Type().OID) })
+	return (ir.HasOuter(e) || !ir.CannotFail(e)) && !ir.Immovable(e) && !readsVector
 }
 
 // postponeLocking moves the conditions that may take advisory locks from below the sort of a limit's input to above it.

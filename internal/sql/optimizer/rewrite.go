@@ -22,6 +22,7 @@ var passes = []pass{
 	{apply: (*rewriter).liftSubqueries},
 	{apply: (*rewriter).unnestSubqueries, lifted: true},
 	{apply: (*rewriter).pushConditions, lifted: true},
+	{apply: (*rewriter).joinCatalogs, lifted: true},
 	{apply: (*rewriter).listJoinKeys},
 	{apply: (*rewriter).filterSearchedCTEs},
 	{apply: (*rewriter).removeBarriers, lifted: true},

@@ -28,6 +28,9 @@ func (u unnester) unnest(n ir.Node) ir.Node {
 		if out := plainJoin(n); out != nil {
 			return out
 		}
+		if out := u.joinAfterLateral(n); out != nil {
+			return out
+		}
 		if out := constantsAbove(n); out != nil {
 			return out
 		}
@@ -52,6 +55,37 @@ func (u unnester) unnest(n ir.Node) ir.Node {
 	default:
 		return n
 	}
+}
+
+// joinAfterLateral takes a table that does not depend on the left row out of the join on the right side of a LATERAL:
+// t, p JOIN LATERAL (VALUES (t.a)) v ON … becomes t, LATERAL (VALUES (t.a)) v JOIN p ON …. The table is then read once, or
+// by an index. It returns nil for any other join.
+func (u unnester) joinAfterLateral(n *ir.Join) ir.Node {
+	inner, ok := n.Right.(*ir.Join)
+	if !ok || !n.Lateral || n.Kind != ir.InnerJoin || keepsOrder(n.Left) || !ir.Repeatable(inner) || !u.budget.Spend() ||
+		slices.ContainsFunc(n.Args, func(e ir.Expr) bool { return !infallible(e) }) || slices.ContainsFunc(inner.Args, ir.ReadsColumn) {
+		return nil
+	}
+	width, args, row := len(n.Left.Cols()), n.Args, columnsFrom(n)
+	if inner.Lateral { // only to hand the frame on
+		if ir.ReadsOuter(inner.Left) || inner.Kind != ir.InnerJoin {
+			return nil
+		}
+		args, _ = ir.MapList(inner.Args, func(e ir.Expr) ir.Expr { return withArgs(e, n.Args) })
+	}
+	if inner.Lateral || inner.Kind == ir.InnerJoin && !ir.ReadsOuter(inner.Left) {
+		var restore *ir.Project
+		inner, restore = withSidesSwapped(inner)
+		copy(row[width:], ir.RemapAll(restore.Exprs, func(at int) int { return width + at }))
+	}
+	if inner.Kind != ir.InnerJoin && inner.Kind != ir.LeftJoin || ir.ReadsOuter(inner.Right) || !ReadsTable(&ir.Filter{Input: inner.Right}) {
+		return nil
+	}
+	first := &ir.Join{Lateral: true, Left: n.Left, Right: inner.Left, Args: args, Columns: slices.Concat(n.Left.Cols(), inner.Left.Cols())}
+	out := &ir.Join{Kind: inner.Kind, Left: cmp.Or[ir.Node](u.joinAfterLateral(first), first), Right: inner.Right}
+	out.Cond = withArgs(ir.ShiftColumns(ir.Conjoin(joinConditions(inner)), width), n.Args)
+	out.Columns = slices.Concat(first.Columns, inner.Right.Cols())
+	return filtered(&ir.Project{Input: out, Exprs: row, Columns: n.Columns}, ir.Conjuncts(n.Cond))
 }
 
 // unnestOne returns the join that stands for a condition over input, or nil.
