@@ -192,7 +192,7 @@ func TestShardHandsBackWhatLeavesTheTenant(t *testing.T) {
 		{"DELETE FROM task WHERE org = 1 AND id = 99 RETURNING id", "99"},
 		{fmt.Sprintf("INSERT INTO task VALUES (99, %d) RETURNING org", org), strconv.Itoa(org)},
 	} {
-		w.connect(c.r).gives(fmt.Sprintf("SELECT 'is', answer('%s')", x.query), "is|"+x.want+"\n") // a new session has not learned to give up
+		w.connect(c.r).gives(fmt.Sprintf("SELECT 'is', answer('%s')", x.query), "is|"+x.want+"\n")
 	}
 }
 

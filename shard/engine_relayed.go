@@ -101,7 +101,8 @@ func (c *confinement) checkEntries(before, after []tablecodec.Entry) error {
 // lacksGlobalEntry reports whether one of others is of a global index, and is not among entries.
 func lacksGlobalEntry(entries, others []tablecodec.Entry) bool {
 	return slices.ContainsFunc(others, func(other tablecodec.Entry) bool {
-		return other.Index.Global != 0 && !slices.ContainsFunc(entries, func(e tablecodec.Entry) bool { return bytes.Equal(e.Key, other.Key) })
+		same := func(e tablecodec.Entry) bool { return bytes.Equal(e.Key, other.Key) }
+		return other.Index.Global != 0 && !slices.ContainsFunc(entries, same)
 	})
 }
 

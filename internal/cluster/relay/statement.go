@@ -55,7 +55,8 @@ func (st *Statement) Table() types.OID {
 // execution. text gives the statement's SQL.
 func Prepare(ctx context.Context, generic, q *plan.Query, cat *catalog.Catalog, text func() string) (*Statement, error) {
 	opaque := func(oid types.OID) bool { return !transferable(oid) }
-	if slices.ContainsFunc(q.ParamTypes, opaque) || slices.ContainsFunc(q.Columns, func(c plan.ResultColumn) bool { return opaque(c.Type.OID) }) {
+	opaqueColumn := func(c plan.ResultColumn) bool { return opaque(c.Type.OID) }
+	if slices.ContainsFunc(q.ParamTypes, opaque) || slices.ContainsFunc(q.Columns, opaqueColumn) {
 		return nil, nil
 	}
 	if one, err := isOneRequest(ctx, q, cat); one || err != nil {

@@ -46,8 +46,8 @@ func readsCatalog(n ir.Node) (found bool) {
 // in a statement. The join would read it whole for each outer row. It returns nil for any other join.
 func catalogLookup(j *ir.Join) ir.Node {
 	if j.Kind == ir.InnerJoin && ir.ReadsOuter(j.Right) && !ir.ReadsOuter(j.Left) {
-		swapped, restore := withSidesSwapped(j)
-		if restore.Input = catalogLookup(swapped); restore.Input != nil {
+		restore := turned(j)
+		if restore.Input = catalogLookup(restore.Input.(*ir.Join)); restore.Input != nil {
 			return restore
 		}
 		return nil
@@ -68,17 +68,6 @@ func catalogLookup(j *ir.Join) ir.Node {
 	found := pushScan(scan, []ir.Expr{&ir.Call{Fn: key.Eq, Op: "=", Args: []ir.Expr{key.Right, oid}, Typ: ir.BoolType}})
 	others := ir.Conjoin(slices.Delete(joinConditions(j), at, at+1))
 	return &ir.Join{Kind: j.Kind, Lateral: true, Left: j.Left, Right: found, Args: []ir.Expr{key.Left}, Cond: others, Columns: j.Columns}
-}
-
-// withSidesSwapped returns an inner join the other way round, and a projection over that which gives the rows of j.
-func withSidesSwapped(j *ir.Join) (*ir.Join, *ir.Project) {
-	left, right := len(j.Left.Cols()), len(j.Right.Cols())
-	moved := func(at int) int { return (at + right) % (left + right) }
-	out := &ir.Join{Left: j.Right, Right: j.Left, Cond: ir.Remap(j.Cond, moved), Columns: slices.Concat(j.Columns[left:], j.Columns[:left])}
-	for _, k := range j.Keys {
-		out.Keys = append(out.Keys, ir.JoinKey{Left: k.Right, Right: k.Left, Eq: k.Eq})
-	}
-	return out, &ir.Project{Input: out, Exprs: ir.RemapAll(columnsFrom(j), moved), Columns: j.Columns}
 }
 
 // subqueriesAfterJoin moves the subqueries in the select list of a query on catalogs above an inner join with it, unless

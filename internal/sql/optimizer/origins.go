@@ -454,7 +454,8 @@ func (p *prover) ofWritten(n ir.Node, f *frameOrigins) origins {
 		row = p.ofOutput(source, f)
 	}
 	return row.mapped(func(at int, o origin) (int, origin) {
-		if at == len(rel.Columns) || at < len(rel.Columns) && (rel.Columns[at].Hidden || rel.Columns[at].Generated != 0) { // the writer sets them
+		slot := len(rel.Columns)
+		if at == slot || at < slot && (rel.Columns[at].Hidden || rel.Columns[at].Generated != 0) { // the writer sets them
 			return at, origin{}
 		}
 		return at, o

@@ -74,8 +74,8 @@ func (u unnester) joinAfterLateral(n *ir.Join) ir.Node {
 		args, _ = ir.MapList(inner.Args, func(e ir.Expr) ir.Expr { return withArgs(e, n.Args) })
 	}
 	if inner.Lateral || inner.Kind == ir.InnerJoin && !ir.ReadsOuter(inner.Left) {
-		var restore *ir.Project
-		inner, restore = withSidesSwapped(inner)
+		restore := turned(inner)
+		inner = restore.Input.(*ir.Join)
 		copy(row[width:], ir.RemapAll(restore.Exprs, func(at int) int { return width + at }))
 	}
 	if inner.Kind != ir.InnerJoin && inner.Kind != ir.LeftJoin || ir.ReadsOuter(inner.Right) || !ReadsTable(&ir.Filter{Input: inner.Right}) {
