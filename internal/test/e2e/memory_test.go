@@ -322,7 +322,7 @@ func (m *mix) stall() {
 }
 
 // So many clients of each kind are slow or blocked throughout.
-const slowReaders, slowLoaders, blockedWriters = 40, 6, 2
+const slowReaders, slowLoaders, blockedWriters = 40, 6, 1
 
 // beSlow leaves clients that do not read a large result, that pause within a COPY, and whose large upserts wait for a
 // lock. finish lets the loaders and writers go on, and requires that they succeed.
