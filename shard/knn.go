@@ -430,14 +430,14 @@ func (n *vectorSearch) uncertainKeys() (map[string]bool, error) {
 	own := map[string]bool{}
 	for part := range n.preparedParts {
 		gid, keys := part.GID, part.Keys
-		if !slices.ContainsFunc(keys, func(key string) bool { return n.units.has(unitOfKey(key)) }) {
+		if !keys.IsSpan() && !slices.ContainsFunc(keys.Listed, func(key string) bool { return n.units.has(unitOfKey(key)) }) {
 			continue // its coordinator shard need not be available
 		}
-		if len(n.unasked)+len(keys) <= unaskedMax {
-			for _, key := range keys {
+		if !keys.IsSpan() && len(n.unasked)+keys.Count <= unaskedMax {
+			for _, key := range keys.Listed {
 				n.unasked, own[key] = append(n.unasked, preparedKey{gid, key}), true
 			}
-		} else if hidden, err := n.s.r.snap.Hides(gid, append(part.prefix, keys[0]...)); err != nil {
+		} else if hidden, err := n.s.r.snap.Hides(gid, append(part.prefix, keys.First...)); err != nil {
 			return nil, err
 		} else if !hidden {
 			n.prepared = cmp.Or(n.prepared, &preparedRows{n: n})

@@ -211,7 +211,7 @@ func (n *vectorSearch) find(ctx context.Context, q vecindex.Query, uncertain map
 	}
 	if noted := o.selection.Noted; len(noted) > 0 {
 		n.prepared = cmp.Or(n.prepared, &preparedRows{n: n})
-		n.prepared.parts, n.prepared.noted = append(n.prepared.parts, noted), n.prepared.noted+1
+		n.prepared.parts, n.prepared.noted = append(n.prepared.parts, vecindex.SortedKeys(noted)), n.prepared.noted+1
 	}
 	flat := q
 	if n.matches.complete { // spares the reads of members that a bulk commit has deleted or moved

@@ -77,3 +77,35 @@ func TestSearchBetweenResolvedParts(t *testing.T) {
 		}
 	})
 }
+
+// The keys of a load that exceed their share of memory are not kept, and searches find its rows all the same.
+func TestKeysOfLoadAreBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const cacheBytes = 1 << 20
+		db := sqlOn(t, openSlots(t, vfs.NewMem(), testSlots, func(o *Options) { o.VectorCacheBytes = cacheBytes }))
+		defer closeShard(t, db.Shard)
+		s := db.session()
+		s.run(`CREATE TABLE v (k text PRIMARY KEY, e vector(2)); INSERT INTO v SELECT md5(g::text), ARRAY[g, 1]::vector FROM generate_series(1, 300) g;
+			CREATE INDEX near ON v USING hnsw (e vector_l2_ops)`)
+		db.ready("near")
+		parts, committed := db.commitInParts(t, `DELETE FROM v WHERE k = md5('1'); UPDATE v SET e = '[0,0.25]' WHERE k = md5('200');
+			INSERT INTO v SELECT repeat(md5(g::text), 4), ARRAY[-g, 0]::vector FROM generate_series(1, 8000) g`)
+		rel, err := db.Catalog().Resolve([]string{"public"}, []string{"v"})
+		succeed(t, err)
+		table, err := vectorHost{db.Shard}.Table(t.Context(), db.Catalog(), rel)
+		succeed(t, err)
+		index, err := db.vectors.Index(t.Context(), table.Vectors[0])
+		succeed(t, err)
+		held := 0
+		for _, keys := range index.View().Prepared() {
+			held += len(strings.Join(keys.Listed, ""))
+		}
+		if held > cacheBytes/4 {
+			t.Errorf("the index holds %d bytes of prepared keys", held)
+		}
+		for _, part := range parts {
+			succeed(t, db.pipeline.LogResolution(t.Context(), part, committed))
+			s.expect("SELECT e FROM v ORDER BY e <-> '[0,0]' LIMIT 4", "[0,0.25]|[-1,0]|[-2,0]|[2,1]")
+		}
+	})
+}

@@ -26,10 +26,10 @@ type preparedPart struct {
 
 // preparedParts yields the prepared rows that the vector index lacks, and then those that the search's order does.
 func (n *vectorSearch) preparedParts(yield func(preparedPart) bool) {
-	var listed map[string][]string
+	var listed map[string]vecindex.KeySet
 	for gid, keys := range n.view.Prepared() {
 		if listed == nil {
-			listed = map[string][]string{}
+			listed = map[string]vecindex.KeySet{}
 		}
 		if listed[gid] = keys; !yield(preparedPart{vecstore.PreparedRows{GID: gid, Keys: keys}, tablecodec.IndexPrefix(n.x.StorageID())}) {
 			return
@@ -39,10 +39,14 @@ func (n *vectorSearch) preparedParts(yield func(preparedPart) bool) {
 		return
 	}
 	for _, rows := range n.unordered {
-		if !slices.Equal(rows.Keys, listed[rows.GID]) && !yield(preparedPart{rows, tablecodec.TablePrefix(n.t.Rel.StorageID())}) {
+		if !isSameSet(rows.Keys, listed[rows.GID]) && !yield(preparedPart{rows, tablecodec.TablePrefix(n.t.Rel.StorageID())}) {
 			return
 		}
 	}
+}
+
+func isSameSet(a, b vecindex.KeySet) bool {
+	return a.First == b.First && a.Last == b.Last && slices.Equal(a.Listed, b.Listed)
 }
 
 // dropDistant removes from uncertain the keys of n.unasked whose rows are too far away to be in the result,

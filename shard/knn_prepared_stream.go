@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/base/threshold"
+	"github.com/heliosdb/helios/internal/shard/storage"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/shard/txn"
 	"github.com/heliosdb/helios/internal/vector/vecindex"
@@ -16,20 +17,25 @@ import (
 // sievedMax is the number of prepared rows that a search orders by their codes at a time.
 var sievedMax = threshold.Of("shard.sievedMax", 1<<15, 2, 512)
 
+// sievedBytesMax bounds their keys, which are copies if they come from the store.
+const sievedBytesMax = 2 << 20
+
 // preparedRows streams the rows of prepared transactions that a search may see, as while a large commit is resolved part
 // by part. As with ownRows, the search skips their keys in the index, and returns the versions that its snapshot sees after
 // its hits. It reads the entry of each row that other indexes do not rule out, but a vector only if the entry's code and the
 // filter cannot rule the row out either. The matches that an order has yet to code are streamed in the same way.
 type preparedRows struct {
 	n       *vectorSearch
-	parts   [][]string      // the keys of each transaction or part, ascending; they belong to the index's view
-	noted   int             // how many of the last parts are those of an order
-	sieve   *vecindex.Sieve // continues the index search
-	handled map[string]bool // keys that the search has read by itself
+	parts   []vecindex.KeySet // of each transaction or part; they belong to the index's view
+	noted   int               // how many of the last parts are those of an order
+	sieve   *vecindex.Sieve   // continues the index search
+	handled map[string]bool   // keys that the search has read by itself
 
-	part, at            int      // of the next key
-	sieved              []string // the keys of the sieve's numbers
-	batch               int      // the most that it holds
+	part, at            int               // of the next key
+	span                *storage.Iterator // over the current part, if that is a span
+	err                 error             // of reading a span
+	sieved              []string          // the keys of the sieve's numbers
+	batch               int               // the most that it holds
 	steps               uint
 	considered, fetched int // rows, for EXPLAIN ANALYZE
 
@@ -42,14 +48,8 @@ type preparedRows struct {
 // has reports whether a key, which lacks the table's prefix, is among the rows. A nil p has none.
 func (p *preparedRows) has(key string) bool { return p != nil && inAny(p.parts, key) }
 
-func inAny(parts [][]string, key string) bool {
-	return slices.ContainsFunc(parts, func(keys []string) bool {
-		if key < keys[0] || key > keys[len(keys)-1] {
-			return false
-		}
-		_, found := slices.BinarySearch(keys, key)
-		return found
-	})
+func inAny(parts []vecindex.KeySet, key string) bool {
+	return slices.ContainsFunc(parts, func(keys vecindex.KeySet) bool { return keys.Has(key) })
 }
 
 // nextKey returns the next key that the search has to consider, and each only once. ok is false at the end.
@@ -62,14 +62,36 @@ func (p *preparedRows) nextKey() (key string, ok bool) {
 		}
 		return "", false
 	}
-	for ; p.part < len(p.parts); p.part, p.at = p.part+1, 0 {
-		for keys := p.parts[p.part]; p.at < len(keys); {
-			key, p.at = keys[p.at], p.at+1
-			if !inAny(p.parts[:p.part], key) && p.isUnhandled(key) {
-				return key, true
-			}
+	for p.part < len(p.parts) && p.err == nil {
+		if key, ok = p.nextOfPart(); !ok {
+			p.part, p.at = p.part+1, 0
+		} else if !inAny(p.parts[:p.part], key) && p.isUnhandled(key) {
+			return key, true
 		}
 	}
+	return "", false
+}
+
+// nextOfPart returns the next key of the current part. Those of a span are the ones that the snapshot sees in the store.
+func (p *preparedRows) nextOfPart() (key string, ok bool) {
+	keys := p.parts[p.part]
+	if !keys.IsSpan() {
+		if p.at++; p.at > len(keys.Listed) {
+			return "", false
+		}
+		return keys.Listed[p.at-1], true
+	}
+	if p.span == nil {
+		prefix := tablecodec.IndexPrefix(p.n.x.StorageID())
+		if p.n.x.IsUnindexed() {
+			prefix = tablecodec.TablePrefix(p.n.t.Rel.StorageID())
+		}
+		p.span = p.n.s.r.snap.Scan(slices.Concat(prefix, []byte(keys.First)), slices.Concat(prefix, []byte(keys.Last), []byte{0}), false)
+	}
+	if p.span.Next() {
+		return string(p.span.Version().Key[tablecodec.IndexPrefixBytes:]), true
+	}
+	p.err, p.span = cmp.Or(p.span.Err(), p.span.Close()), nil
 	return "", false
 }
 
@@ -89,7 +111,7 @@ func (p *preparedRows) narrow(ctx context.Context) error {
 
 func (p *preparedRows) count() (rows int) {
 	for _, keys := range p.parts {
-		rows += len(keys)
+		rows += keys.Count
 	}
 	return rows
 }
@@ -152,11 +174,13 @@ func (p *preparedRows) step(ctx context.Context) error {
 // refill adds the next keys to the empty sieve, with the entries that the snapshot sees.
 func (p *preparedRows) refill(ctx context.Context) error {
 	key := tablecodec.IndexPrefix(p.n.x.StorageID())
-	for p.sieved = p.sieved[:0]; len(p.sieved) < p.batch; {
+	bytes := 0
+	for p.sieved = p.sieved[:0]; len(p.sieved) < p.batch && bytes < sievedBytesMax; {
 		next, ok := p.nextKey()
 		if !ok {
-			break
+			return p.err
 		}
+		bytes += len(next)
 		var entry []byte
 		if !p.n.x.IsUnindexed() {
 			key = append(key[:tablecodec.IndexPrefixBytes], next...)
@@ -220,6 +244,9 @@ func (p *preparedRows) close() error {
 		*notes = append(*notes, fmt.Sprintf("%s: %d, of which read=%d", kind, p.considered, p.fetched))
 	}
 	err := cmp.Or(p.rows.Close(), p.entries.Close())
+	if p.span != nil {
+		err = cmp.Or(err, p.span.Close())
+	}
 	if p.summaries != nil {
 		err = cmp.Or(err, p.summaries.Close())
 	}

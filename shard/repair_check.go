@@ -291,13 +291,11 @@ func (c *tableCheck) checkVectorEntries(ctx context.Context, x *tablecodec.Index
 	it := c.s.r.snap.Scan(prefix, binary.BigEndian.AppendUint32(slices.Clone(prefix), vecindex.Meta), false)
 	c.s.e.applying.Unlock()
 	defer it.Close()
-	undecided := map[string]bool{}
-	for key := range view.Undecided() {
-		undecided[key] = true
-	}
+	superseded := map[string]bool{}
 	for key := range view.Superseded(uint64(c.s.r.at)) {
-		undecided[key] = true
+		superseded[key] = true
 	}
+	settled := func(key []byte) bool { return !superseded[string(key)] && !view.IsUndecided(string(key)) }
 	var entries int64
 	var sum uint64
 	for it.Next() {
@@ -309,7 +307,7 @@ func (c *tableCheck) checkVectorEntries(ctx context.Context, x *tablecodec.Index
 		if entries++; entries%1024 == 0 && ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if !undecided[string(key)] {
+		if settled(key) {
 			sum += sumEntry(vecindex.Op{Key: key, Value: v.Value, Time: uint64(v.Time)})
 		}
 	}
@@ -319,7 +317,7 @@ func (c *tableCheck) checkVectorEntries(ctx context.Context, x *tablecodec.Index
 	found.Extra = entries - (found.Rows - found.Missing)
 	if at := uint64(c.s.r.at); view.Serves(at) {
 		all, err := view.Each(at, func(op vecindex.Op) {
-			if c.units.has(binary.BigEndian.Uint32(op.Key)) && !undecided[string(op.Key)] {
+			if c.units.has(binary.BigEndian.Uint32(op.Key)) && settled(op.Key) {
 				sum -= sumEntry(op)
 			}
 		})

@@ -123,7 +123,9 @@ func (c *change) publish() {
 		c.mutableList(number).drop(func(r *row) bool { return r.moved }, c.v.c.size/64)
 	}
 	for _, l := range c.owned {
-		c.bytes += l.bytes()
+		if c.bytes += l.bytes(); len(l.rows) > 0 {
+			c.x.longKeyBytes.Store(int32(l.longKeyBytes()))
+		}
 		c.v.rows += l.size()
 		if l.written == l.batch {
 			c.v.disk.saveList(l)
@@ -439,43 +441,6 @@ func readCentre(value []byte, size int) (centre []float32, open, ok bool) {
 		}
 	}
 	return centre, value[0] == 'o', true
-}
-
-// undecided lists the keys of the entries that a prepared transaction has written.
-type undecided struct {
-	gid  string
-	keys []string
-}
-
-// Hold records that a prepared transaction has undecided versions of some entries. Until Release, views list
-// them, so that callers read those rows from the store.
-func (x *Index) Hold(gid string, keys [][]byte) {
-	u := undecided{gid: gid}
-	for _, k := range keys {
-		if !IsMeta(k) {
-			u.keys = append(u.keys, string(k))
-		}
-	}
-	if len(u.keys) == 0 {
-		return
-	}
-	slices.Sort(u.keys)
-	u.keys = slices.Compact(u.keys)
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	c := x.change()
-	c.v.undecided = append(slices.Clip(c.v.undecided), u)
-	c.publish()
-}
-
-// Release forgets the keys that Hold has recorded for gid. Call it after the transaction's outcome is
-// applied.
-func (x *Index) Release(gid string) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	c := x.change()
-	c.v.undecided = slices.DeleteFunc(slices.Clone(c.v.undecided), func(u undecided) bool { return u.gid == gid })
-	c.publish()
 }
 
 // Keep caches the vectors of entries that were just applied, as far as the cache has free space.

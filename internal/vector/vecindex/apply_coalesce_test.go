@@ -27,7 +27,7 @@ func TestCommitsShareViews(t *testing.T) {
 	if views := x.mu.batch; views > uint64(rows/10) || !x.coalescer.nonEmpty.Load() {
 		t.Errorf("%d views for %d rows", views, rows)
 	}
-	x.Hold("g", [][]byte{rowKey(rows)}) // no change overtakes them
+	x.Hold("g", KeysOf([]string{string(rowKey(rows))})) // no change overtakes them
 	if v := x.published(); v.Rows() != rows || v.Newest() != uint64(rows) {
 		t.Fatalf("%d rows up to %d, want %d", v.Rows(), v.Newest(), rows)
 	}

@@ -140,7 +140,8 @@ func (m *Room) lists() (out, outliers []evictable) {
 // keepsLast reports whether a list and its vectors take precedence over all codes. That holds for a short plain list, whose
 // rows every search compares.
 func (x *Index) keepsLast(l *list) bool {
-	return l.number == Plain && l.len() > 0 && int64(l.len())*x.cache.heap.bytes <= x.cache.budget.slack()/2
+	each := x.cache.heap.bytes + int64(x.longKeyBytes.Load())
+	return l.number == Plain && l.len() > 0 && int64(l.len())*each <= x.cache.budget.slack()/2
 }
 
 // dropOutliers evicts plain lists until the given bytes fit. mu must be held.

@@ -78,7 +78,7 @@ func (w *Warming) readCodes(v *View) (more bool, err error) {
 		}
 		if l.coded() && v.mayCompact(l) {
 			resident = append(resident, l.number)
-		} else if l.isMissing() && m.spare()+m.vectors.Load() > 0 {
+		} else if l.isMissing() && !v.isTooLong(l) && m.spare()+m.vectors.Load() > 0 {
 			if _, _, err := v.residentIn(l, buffer); err != nil {
 				return false, err
 			}
@@ -107,6 +107,9 @@ func (w *Warming) enqueue(v *View) (err error) {
 		if len(w.queue) >= warmQueueMax || int64(len(w.queue))*each >= p.budget.spare() {
 			w.next = l.number
 			break
+		}
+		if v.isTooLong(l) {
+			continue
 		}
 		if read >= 8*warmRows { // entries are far cheaper to read than rows
 			w.next = l.number

@@ -43,8 +43,20 @@ func (l *list) bytes() int64 {
 	if l.changes == nil || l.evicted {
 		return l.codeBytes()
 	}
-	return l.codeBytes() + int64(rowBytes*len(l.rows))
+	return l.codeBytes() + int64((rowBytes+l.longKeyBytes())*len(l.rows))
 }
+
+// longKeyBytes estimates, from a few rows, by how much the list's mean key exceeds what rowBytes includes.
+func (l *list) longKeyBytes() (bytes int) {
+	const sampled = 4
+	for i := 0; i < sampled && len(l.rows) > 0; i++ {
+		bytes += max(0, len(l.rows[i*len(l.rows)/sampled].key)-shortKeyBytes)
+	}
+	return bytes / sampled
+}
+
+// rowSize is rowBytes for the keys that the index has seen last.
+func (x *Index) rowSize() int { return rowBytes + int(x.longKeyBytes.Load()) }
 
 // coded returns a list with its codes, and reports whether they had to be read from the store.
 func (v *View) coded(l *list) (full *list, read bool, err error) {

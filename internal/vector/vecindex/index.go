@@ -2,7 +2,6 @@ package vecindex
 
 import (
 	"errors"
-	"iter"
 	"math"
 	"slices"
 	"sync"
@@ -21,6 +20,8 @@ const Never = math.MaxUint64
 // Index is the in-memory state of one vector index on one shard. Searches use immutable views, so they do not
 // block writers, which run one at a time.
 type Index struct {
+	longKeyBytes atomic.Int32 // of the list that was changed last
+
 	c         *coder
 	entries   func() (Entries, error)
 	cache     *cacheShare
@@ -215,32 +216,6 @@ func (v *View) Bytes() int64 {
 }
 
 func (v *View) centreBytes() int64 { return int64(4*len(v.exact)+len(v.rough)) + v.level.bytes() }
-
-// Undecided yields the keys that prepared transactions have written. The caller must read those rows from the
-// store.
-func (v *View) Undecided() iter.Seq[string] {
-	return func(yield func(string) bool) {
-		for _, u := range v.undecided {
-			for _, key := range u.keys {
-				if !yield(key) {
-					return
-				}
-			}
-		}
-	}
-}
-
-// Prepared yields each prepared transaction with its undecided keys, of which it has at least one. They are
-// ascending, and must not be modified.
-func (v *View) Prepared() iter.Seq2[string, []string] {
-	return func(yield func(string, []string) bool) {
-		for _, u := range v.undecided {
-			if !yield(u.gid, u.keys) {
-				return
-			}
-		}
-	}
-}
 
 // Entry returns the value of a new row's entry. It names the nearest open list, or Plain if the vector is an
 // outlier to all lists. A nil vector is NULL.

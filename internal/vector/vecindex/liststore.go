@@ -69,7 +69,7 @@ func listPrefix(dst []byte, tag byte, number uint32) []byte {
 // WorthStoring reports whether the index is large enough for a ListStore. A smaller one is read in
 // milliseconds, and is cheaper to write without.
 func (x *Index) WorthStoring() bool {
-	return int64(x.published().rows)*rowBytes > min(x.cache.budget.limit/8, storedBytesMin)
+	return int64(x.published().rows*x.rowSize()) > min(x.cache.budget.limit/8, storedBytesMin)
 }
 
 // storedBytesMin is the memory use of an index's rows above which WorthStoring is true, however large the cache.

@@ -206,7 +206,7 @@ func copyCodes[T any](buffer, from []T, rows, more, n int) []T {
 
 // rowsFit reports whether the cache has space for all lists of the index as resident ones, with extra bytes for each row.
 func (v *View) rowsFit(extra int) bool {
-	m, each := v.x.cache.budget, rowBytes+v.c.size/8+16+v.c.packedFineBytes()+extra
+	m, each := v.x.cache.budget, v.x.rowSize()+v.c.size/8+16+v.c.packedFineBytes()+extra
 	return int64(v.rows)*int64(each) <= m.limit-m.slack()-min(m.ordered.Load(), m.limit/2)-m.centres.Load()
 }
 

@@ -48,6 +48,11 @@ func (r storedRow) created() uint64 { return binary.LittleEndian.Uint64(r.value)
 
 // eachStored calls f with the stored rows of a list, which are valid until it returns.
 func (v *View) eachStored(number uint32, f func(storedRow) error) error {
+	return v.eachStoredBeside(number, number >= FirstList, f)
+}
+
+// eachStoredBeside is eachStored for a caller that may know the list to have no pack, and so spares the memory of its keys.
+func (v *View) eachStoredBeside(number uint32, pack bool, f func(storedRow) error) error {
 	valueBytes := 8 + len(appendEntry(nil, number, code{bits: make([]uint64, v.c.size/64)}))
 	var delta [][]byte
 	var keys []byte // backs delta
@@ -58,8 +63,10 @@ func (v *View) eachStored(number uint32, f func(storedRow) error) error {
 		if bytes.Equal(key, blockKey) {
 			return v.unblock(number, value, delta, f)
 		}
-		keys = append(keys, key...)
-		delta = append(delta, keys[len(keys)-len(key):])
+		if pack {
+			keys = appendToChunk(keys, key)
+			delta = append(delta, keys[len(keys)-len(key):])
+		}
 		switch len(value) {
 		case 0:
 			return nil
@@ -72,6 +79,15 @@ func (v *View) eachStored(number uint32, f func(storedRow) error) error {
 		return ErrMany
 	}
 	return err
+}
+
+// appendToChunk appends a key to a buffer whose earlier keys are referred to by slices. It leaves a full buffer to those,
+// where append would copy it and they would keep both.
+func appendToChunk(chunk, key []byte) []byte {
+	if len(chunk)+len(key) > cap(chunk) {
+		chunk = make([]byte, 0, max(len(key), min(2*cap(chunk), 1<<20), 512))
+	}
+	return append(chunk, key...)
 }
 
 // unpack calls f with the rows of a pack, except those whose keys are in except. Both are sorted by key.
@@ -134,8 +150,28 @@ func (x *Index) NextBlockPacking(presorted PresortedCodes, load Load) (*Packing,
 
 func (x *Index) nextPacking(load Load, blocks bool, presorted PresortedCodes) (*Packing, error) {
 	v := x.published()
+	return x.packingOf(v, v.dueForPacking(blocks), load, blocks, presorted)
+}
+
+// NextErasingPacking is NextBlockPacking for the lists from a number on whose packs may hold rows that have left.
+func (x *Index) NextErasingPacking(from uint32, load Load) (*Packing, error) {
+	v := x.published()
+	changed := func(yield func(*list) bool) {
+		for _, l := range v.lists.from(int(FirstList)) {
+			if l.number >= from && l.packed && l.delta > 0 && !yield(l) {
+				return
+			}
+		}
+	}
+	return x.packingOf(v, changed, load, true, nil)
+}
+
+// End returns the number after that of the batch's last list.
+func (p *Packing) End() uint32 { return p.lists[len(p.lists)-1] + 1 }
+
+func (x *Index) packingOf(v *View, due iter.Seq[*list], load Load, blocks bool, presorted PresortedCodes) (*Packing, error) {
 	p, rows := &Packing{x: x, blocks: blocks, fine: map[rowVersion][]byte{}}, 0
-	for l := range v.dueForPacking(blocks) {
+	for l := range due {
 		if p.lists, rows = append(p.lists, l.number), rows+l.size(); rows >= storeRows {
 			break
 		}
@@ -149,7 +185,7 @@ func (x *Index) nextPacking(load Load, blocks bool, presorted PresortedCodes) (*
 // dueForPacking yields the lists that are to be packed, ascending.
 func (v *View) dueForPacking(blocks bool) iter.Seq[*list] {
 	return func(yield func(*list) bool) {
-		if v.disk == nil || int64(v.rows)*int64(rowBytes+v.c.size/8+v.c.packedFineBytes()) <= v.x.cache.budget.limit/2 {
+		if v.disk == nil || int64(v.rows)*int64(v.x.rowSize()+v.c.size/8+v.c.packedFineBytes()) <= v.x.cache.budget.limit/2 {
 			return
 		}
 		longest := splitRatio * listRowsFor(v.rows)

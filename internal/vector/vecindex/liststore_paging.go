@@ -31,8 +31,8 @@ func (l *list) record(key string, left member, batch uint64) {
 	e.next.Store(l.changes)
 }
 
-// rowBytes is about what a row of a resident list takes beside its code.
-const rowBytes = 150
+// rowBytes is about what a row of a resident list takes beside its code, with a key of up to shortKeyBytes.
+const rowBytes, shortKeyBytes = 150, 32
 
 // noID is the id of a row for which memos record nothing.
 const noID = math.MaxUint32
@@ -88,7 +88,7 @@ const refusedPerPacked = 127
 // admits reports whether a list that is about to be read is to stay in the cache, in compact form or resident. As with
 // vectors, a full cache admits only a few: a list that is read often still gets in.
 func (v *View) admits(l *list, compact bool) bool {
-	m, each, refused := v.x.cache.budget, rowBytes+v.c.size/8+16, uint32(refusedPerAdmitted)
+	m, each, refused := v.x.cache.budget, v.x.rowSize()+v.c.size/8+16, uint32(refusedPerAdmitted)
 	if l.packed {
 		each, refused = each+v.c.packedFineBytes(), refusedPerPacked
 	}
@@ -193,7 +193,7 @@ func (b *listBuffer) newRow(key []byte) *row {
 	if b == nil || len(b.arena) == cap(b.arena) || len(key) == 0 {
 		return newRow(key)
 	}
-	b.arena, b.keys = b.arena[:len(b.arena)+1], append(b.keys, key...)
+	b.arena, b.keys = b.arena[:len(b.arena)+1], appendToChunk(b.keys, key)
 	r := &b.arena[len(b.arena)-1]
 	r.key = unsafe.String(&b.keys[len(b.keys)-len(key)], len(key))
 	return r
@@ -344,7 +344,7 @@ var deletedBytesMin = threshold.Of[int64]("vecindex.deletedBytesMin", 16<<20, 4<
 // fill the memory. Searches at older snapshots must then do without the index. It returns horizon unchanged for an
 // index without a ListStore.
 func (x *Index) affordableHorizon(horizon uint64, deletedRows []*row) uint64 {
-	most := int(max(x.cache.budget.limit/4, deletedBytesMin) / rowBytes)
+	most := int(max(x.cache.budget.limit/4, deletedBytesMin)) / x.rowSize()
 	if x.published().disk == nil || len(deletedRows) <= most {
 		return horizon
 	}

@@ -152,15 +152,26 @@ func (v *View) mergeCandidate() *list {
 // vectors returns an evenly spaced sample of a list's vectors, for training. It examines the wanted number of
 // rows, but no more than trainLists*sampled.
 func (v *View) vectors(l *list, wanted int, load Load) ([][]float32, error) {
-	l, _, err := v.resident(l)
+	if wanted = min(wanted, trainLists*sampled); l.evicted {
+		wanted = min(wanted, v.heldRowsMax())
+	}
+	var sample []*row
+	seen := 0
+	err := v.eachBatch(l, func(rows []*row, all int) error {
+		for size := min(wanted, all); len(sample) < size; {
+			at := len(sample)*all/size - seen
+			if at >= len(rows) {
+				break
+			}
+			sample = append(sample, rows[at])
+		}
+		seen += len(rows)
+		return nil
+	})
 	if err != nil {
 		return nil, err
 	}
 	var out [][]float32
-	sample := make([]*row, min(len(l.rows), wanted, trainLists*sampled))
-	for i := range sample {
-		sample[i] = l.rows[i*len(l.rows)/len(sample)]
-	}
 	for r := range v.prefetching(sample) {
 		x, ok, err := v.vector(r, load)
 		if err != nil {
@@ -334,26 +345,25 @@ func (v *View) move(plain bool, load Load) (Work, bool, error) {
 
 // appendMoves appends new entries that move the rows of l, up to a step's limit, to their nearest open lists.
 func (v *View) appendMoves(ops []Op, l *list, load Load) ([]Op, error) {
-	l, _, err := v.resident(l)
-	if err != nil {
-		return nil, err
-	}
 	most := len(ops) + min(max(moveRows, l.size()/moveShare), moveMost)
-	for r := range v.prefetching(l.rows) {
-		if len(ops) == most {
-			break
+	err := v.eachBatch(l, func(rows []*row, _ int) error {
+		for r := range v.prefetching(rows) {
+			if len(ops) == most {
+				return errEnough
+			}
+			x, ok, err := v.vector(r, load)
+			if err != nil {
+				return err
+			}
+			if !ok {
+				continue
+			}
+			value := v.place(x)
+			if list, _ := binary.Uvarint(value); uint32(list) != l.number {
+				ops = append(ops, Op{Key: []byte(r.key), Value: value, Time: r.created})
+			}
 		}
-		x, ok, err := v.vector(r, load)
-		if err != nil {
-			return nil, err
-		}
-		if !ok {
-			continue
-		}
-		value := v.place(x)
-		if list, _ := binary.Uvarint(value); uint32(list) != l.number {
-			ops = append(ops, Op{Key: []byte(r.key), Value: value, Time: r.created})
-		}
-	}
-	return ops, nil
+		return nil
+	})
+	return ops, err
 }

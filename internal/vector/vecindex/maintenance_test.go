@@ -119,24 +119,24 @@ func TestLoadMoves(t *testing.T) {
 // TestHoldIsSmall: what one transaction has prepared is not gone through again for the next.
 func TestHoldIsSmall(t *testing.T) {
 	x := New(Shape{Metric: distance.L2, Dims: 2}, NewRoom(0), nil)
-	var many [][]byte
+	var many []string
 	for i := range 10_000 {
-		many = append(many, rowKey(i))
+		many = append(many, string(rowKey(i)))
 	}
-	x.Hold("many", many)
+	x.Hold("many", KeysOf(many))
 	few := testing.AllocsPerRun(20, func() {
-		x.Hold("one", [][]byte{rowKey(7)})
+		x.Hold("one", KeysOf([]string{string(rowKey(7))}))
 		x.Release("one")
 	})
 	if few > 50 {
 		t.Errorf("to hold one row beside %d takes %v allocations", len(many), few)
 	}
-	if held := slices.Collect(x.View().Undecided()); len(held) != len(many) {
-		t.Errorf("%d rows are held, want %d", len(held), len(many))
+	if at := slices.IndexFunc(many, func(key string) bool { return !x.View().IsUndecided(key) }); at >= 0 {
+		t.Errorf("%q is not held", many[at])
 	}
 	x.Release("many")
-	for key := range x.View().Undecided() {
-		t.Errorf("%q is held", key)
+	for gid := range x.View().Prepared() {
+		t.Errorf("%q is held", gid)
 	}
 }
 

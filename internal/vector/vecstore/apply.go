@@ -37,10 +37,11 @@ func (v *Indexes) Prepare(gid string, b *storage.Batch) {
 	v.Orders.prepare(gid, b)
 	defer clear(v.scratch[:])
 	for _, o := range v.groupByIndex(nil, b, 0) {
-		for _, op := range o.ops {
-			o.prepared[gid] = append(o.prepared[gid], slices.Clone(op.Key))
+		keys := make([][]byte, len(o.ops))
+		for i, op := range o.ops {
+			keys[i] = op.Key
 		}
-		v.update(o.openIndex, func() error { o.index.Hold(gid, o.prepared[gid]); return nil })
+		v.update(o.openIndex, func() error { v.hold(o.openIndex, gid, keys); return nil })
 	}
 }
 
@@ -49,34 +50,59 @@ func (v *Indexes) Prepare(gid string, b *storage.Batch) {
 func (v *Indexes) Resolve(gid string, ts hlc.Timestamp) error {
 	v.Sets.noteTime(ts)
 	v.Orders.resolve(gid, ts)
+	v.listed.release(gid)
 	if v.count.Load() == 0 {
 		return nil
 	}
 	v.mu.Lock()
 	var affected []*openIndex
 	for _, o := range v.mu.open {
-		if len(o.prepared[gid]) > 0 {
+		if o.prepared[gid] {
 			affected = append(affected, o)
 		}
 	}
 	v.mu.Unlock()
-	store := v.host.Store()
+	var p storage.Prepared
+	if len(affected) > 0 && ts != 0 {
+		var err error
+		if p, _, err = v.host.Store().PreparedAs(gid); err != nil {
+			return err
+		}
+	}
 	for _, o := range affected {
-		var ops []vecindex.Op
-		for _, k := range o.prepared[gid] {
-			in, ok, err := store.IntentAt(append(tablecodec.IndexPrefix(o.oid), k...))
-			if err != nil {
-				return err
-			}
-			if ok && ts != 0 {
-				ops = append(ops, vecindex.Op{Key: k, Value: in.Value, Time: uint64(ts), Delete: in.Tombstone, Moved: in.At(ts).WriteTime != ts})
-			}
+		ops, err := o.committedOps(v.host.Store(), p, ts)
+		if err != nil {
+			return err
 		}
 		v.apply(o, ops)
 		v.update(o, func() error { o.index.Release(gid); return nil })
 		delete(o.prepared, gid)
 	}
 	return nil
+}
+
+// committedOps returns the changes of the index by a prepared transaction that commits at ts.
+func (o *openIndex) committedOps(store *storage.Store, p storage.Prepared, ts hlc.Timestamp) (ops []vecindex.Op, _ error) {
+	for _, k := range o.entryKeys(p) {
+		in, ok, err := store.IntentAt(append(tablecodec.IndexPrefix(o.oid), k...))
+		if err != nil {
+			return nil, err
+		}
+		if ok {
+			ops = append(ops, vecindex.Op{Key: k, Value: in.Value, Time: uint64(ts), Delete: in.Tombstone, Moved: in.At(ts).WriteTime != ts})
+		}
+	}
+	return ops, nil
+}
+
+// entryKeys returns the keys of the index's entries that a prepared transaction has written, without their prefix.
+func (o *openIndex) entryKeys(p storage.Prepared) (keys [][]byte) {
+	for _, k := range p.Keys {
+		if oid, ok := tablecodec.IndexOfKey(k); ok && oid == o.oid {
+			keys = append(keys, k[tablecodec.IndexPrefixBytes:])
+		}
+	}
+	return keys
 }
 
 // indexOps are the changes that one batch makes to one index. They point into the batch.

@@ -63,6 +63,8 @@ type Indexes struct {
 	turn    chan struct{}  // holds one token; a backfill runs only while it has the token
 	scratch [4]vecindex.Op // the applier's buffer, which saves small records an allocation
 
+	listed listedKeys
+
 	warmed       atomic.Bool // a pass of the maintenance worker has left nothing to warm
 	stillWarming bool        // belongs to the worker: its pass has left some
 	presorter    presorter   // belongs to the worker
@@ -145,8 +147,8 @@ type openIndex struct {
 
 	// The applier owns these fields. The loader uses them only while the applier is paused.
 	loading  bool
-	queue    [][]vecindex.Op     // changes applied since the loader took its snapshot
-	prepared map[string][][]byte // entry keys of prepared transactions, by GID
+	queue    [][]vecindex.Op // changes applied since the loader took its snapshot
+	prepared map[string]bool // the GIDs of the prepared transactions that have written entries
 
 	lists *listStore // nil while all rows are in memory; set under mu with the applier paused
 
@@ -225,7 +227,7 @@ func (v *Indexes) open(oid catalog.StorageID, shape vecindex.Shape) *openIndex {
 // add registers an empty index that is still to be loaded; mu must be held.
 func (v *Indexes) add(oid catalog.StorageID, shape vecindex.Shape) *openIndex {
 	o := &openIndex{
-		oid: oid, centroids: make(chan struct{}), loaded: make(chan struct{}), loading: true, prepared: map[string][][]byte{},
+		oid: oid, centroids: make(chan struct{}), loaded: make(chan struct{}), loading: true, prepared: map[string]bool{},
 		opened: v.host.Store().Visible(), reorganizing: semaphore.NewWeighted(1),
 	}
 	o.index = vecindex.New(shape, v.Cache, func() (vecindex.Entries, error) { return v.storedEntries(oid) })
@@ -250,6 +252,7 @@ func (v *Indexes) Evict(oid catalog.StorageID) {
 func (v *Indexes) Reset() error {
 	v.Sets.evict(func(*setIndex) bool { return true })
 	v.Orders.reset()
+	v.listed.reset()
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for _, o := range v.mu.open {

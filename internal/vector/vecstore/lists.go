@@ -253,7 +253,7 @@ func (v *Indexes) loadDirectory(o *openIndex) error {
 	store := o.lists.store
 	sn := store.Snapshot(store.Visible(), skipIntents)
 	defer sn.Close()
-	if err := errors.Join(o.index.OpenLists(o.lists), o.loadPrepared(store)); err != nil {
+	if err := errors.Join(o.index.OpenLists(o.lists), v.loadPrepared(o, store)); err != nil {
 		return err
 	}
 	o.index.Since(uint64(sn.Time()))

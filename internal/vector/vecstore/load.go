@@ -3,7 +3,6 @@ package vecstore
 import (
 	"context"
 	"encoding/binary"
-	"slices"
 	"sync"
 
 	"github.com/heliosdb/helios/hlc"
@@ -42,7 +41,7 @@ func (v *Indexes) load(o *openIndex, haveCentroids func()) error {
 	sn := store.Snapshot(at, skipIntents)
 	defer sn.Close()
 	o.queue = nil
-	err := o.loadPrepared(store)
+	err := v.loadPrepared(o, store)
 	resume()
 	if err != nil {
 		return err
@@ -111,14 +110,9 @@ func (o *openIndex) loadRange(ctx context.Context, sn *storage.Snapshot, lo, hi 
 
 // loadPrepared registers the entries that prepared transactions have written. The applier must be
 // paused.
-func (o *openIndex) loadPrepared(store *storage.Store) error {
+func (v *Indexes) loadPrepared(o *openIndex, store *storage.Store) error {
 	return store.Prepared(func(p storage.Prepared) error {
-		for _, k := range p.Keys {
-			if oid, ok := tablecodec.IndexOfKey(k); ok && oid == o.oid {
-				o.prepared[p.GID] = append(o.prepared[p.GID], slices.Clone(k[tablecodec.IndexPrefixBytes:]))
-			}
-		}
-		o.index.Hold(p.GID, o.prepared[p.GID])
+		v.hold(o, p.GID, o.entryKeys(p))
 		return nil
 	})
 }

@@ -78,7 +78,7 @@ func (o *Orders) prepare(gid string, b *storage.Batch) {
 		}
 	}
 	for table, keys := range written {
-		count := o.prepared.hold(table, gid, keys)
+		count := o.prepared.hold(table, gid, o.v.setOf(gid, keys))
 		for _, r := range tables[table] {
 			if count > heldKeysMax && r.unlisted != nil {
 				r.lose(errOrderObsolete)

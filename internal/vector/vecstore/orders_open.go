@@ -138,7 +138,7 @@ func (o *Orders) notePrepared(r *order) error {
 			}
 		}
 		if len(keys) > 0 {
-			o.prepared.hold(r.layout.subject.table, p.GID, keys)
+			o.prepared.hold(r.layout.subject.table, p.GID, o.v.setOf(p.GID, keys))
 		}
 		return nil
 	})

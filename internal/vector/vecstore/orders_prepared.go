@@ -8,6 +8,7 @@ import (
 	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/vector/vecindex"
 )
 
 // An order learns of a prepared row when that is resolved, so its searches must read such rows from the store. A vector
@@ -16,10 +17,10 @@ import (
 // heldKeysMax is the number of prepared rows at which the order of a column without an index is given up.
 var heldKeysMax = threshold.Of("vecstore.heldKeysMax", 1<<20, 1<<10, 1<<14)
 
-// PreparedRows has the keys that a prepared transaction, or one part of it, writes to a table.
+// PreparedRows includes the keys that a prepared transaction, or one part of it, writes to a table.
 type PreparedRows struct {
 	GID  string
-	Keys []string // ascending, without the table's prefix; at least one
+	Keys vecindex.KeySet // without the table's prefix
 }
 
 // preparedByTable has the prepared rows of tables that had an order then. Only the applier changes it, by copies.
@@ -49,15 +50,14 @@ func (p *preparedByTable) has(gid string) bool {
 	return false
 }
 
-// hold adds a transaction's keys of a table, which it sorts, and returns the number of the table's prepared rows.
-func (p *preparedByTable) hold(table catalog.StorageID, gid string, keys []string) (count int) {
+// hold adds a transaction's keys of a table, and returns the number of the table's prepared rows.
+func (p *preparedByTable) hold(table catalog.StorageID, gid string, keys vecindex.KeySet) (count int) {
 	next := map[catalog.StorageID][]PreparedRows{}
 	maps.Copy(next, p.load())
-	slices.Sort(keys)
-	next[table] = append(without(next[table], gid), PreparedRows{gid, slices.Compact(keys)})
+	next[table] = append(without(next[table], gid), PreparedRows{gid, keys})
 	p.tables.Store(&next)
 	for _, rows := range next[table] {
-		count += len(rows.Keys)
+		count += rows.Keys.Count
 	}
 	return count
 }
