@@ -328,6 +328,9 @@ func (t *Tx) maintenance(ctx context.Context, stmt sql.Statement) (string, error
 		if tag = "ANALYZE"; a.Vacuum {
 			tag = "VACUUM"
 		}
+		if ddl.Erases(a) {
+			return tag, clientError(vacuumFull(ctx, t, a))
+		}
 		if a.Samples() {
 			return tag, clientError(t.analyze(ctx, a))
 		}

@@ -154,6 +154,11 @@ func (s *Session) ddl(ctx context.Context, stmt sql.Statement, po *portal) (stri
 	if forwarded, err := forwardToTrunk(ctx, s, stmt); forwarded || err != nil {
 		return command, err
 	}
+	if x, ok := stmt.(*sql.Analyze); ok && ddl.Erases(x) && !s.inner() {
+		if stmt, err = analyzeBeforeErasing(ctx, s, x); err != nil {
+			return "", err
+		}
+	}
 	if (online(stmt) || copiesObjects(s.catalog(), stmt)) && !s.inner() {
 		tag, err := s.defineOnline(ctx, stmt)
 		return tag, positioned(err, po.statement.parsed, po.statement.text)

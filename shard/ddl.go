@@ -553,14 +553,18 @@ func (e *Engine) strays(ctx context.Context, _ *conn, args []types.Value) (types
 }
 
 // maintain runs ANALYZE, VACUUM and CHECKPOINT; ok is false for other statements. Old versions are collected
-// in the background, so VACUUM alone does nothing. CHECKPOINT flushes the store.
+// in the background, so VACUUM without FULL does nothing. CHECKPOINT flushes the store.
 func (t *Tx) maintain(ctx context.Context, stmt sql.Statement, path []string) (tag string, ok bool, err error) {
 	switch x := stmt.(type) {
 	case *sql.Analyze:
 		if tag = "ANALYZE"; x.Vacuum {
 			tag = "VACUUM"
 		}
-		if x.Samples() && !isRouter(t.o.Info) { // a router samples all shards itself
+		switch {
+		case isRouter(t.o.Info): // it samples all shards itself, and calls helios.erase
+		case ddl.Erases(x):
+			err = vacuumFull(ctx, t, x, path)
+		case x.Samples():
 			err = t.analyze(ctx, x, path)
 		}
 		return tag, true, err

@@ -107,6 +107,7 @@ func (e *Engine) statementFunctions() []*builtin.Func {
 			return types.Text(""), nil
 		}),
 		gateFunction(),
+		eraseFunction(e.Shard),
 		awaitSnapshotFunction(),
 		function("hold_snapshot", types.VoidOID, []types.OID{text, big}, func(_ context.Context, _ *conn, a []types.Value) (types.Value, error) {
 			e.HoldForRouter(a[0].AsText(), hlc.Timestamp(max(0, a[1].AsInt())))

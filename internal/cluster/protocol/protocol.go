@@ -32,6 +32,9 @@ const (
 	// RelayedTenants lets a router relay statements that use more than one group, such as those of a tenant.
 	RelayedTenants Version = 21
 
+	// Erasure adds helios.erase, by which VACUUM FULL reaches every node.
+	Erasure Version = 21
+
 	// Oldest is the version of the previous release, and the lowest with which this build shares a cluster.
 	Oldest Version = 20
 	// Newest is the highest version that this build supports.

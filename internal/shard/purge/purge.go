@@ -61,7 +61,7 @@ func (p *Purger) Run(ctx context.Context, store *storage.Store, version uint64, 
 	p.version, p.pending = version, true
 	horizon := store.Horizon()
 	pending := hlc.Timestamp(version) > store.Visible() // the definition's markers cannot be read yet
-	markers, err := readMarkers(store)
+	markers, err := Retired(store)
 	if err != nil {
 		return err
 	}
@@ -116,8 +116,8 @@ func reclaim(ctx context.Context, store *storage.Store, prefixes []Prefix) error
 	return nil
 }
 
-// readMarkers returns the commit time of each retired prefix.
-func readMarkers(store *storage.Store) (markers map[Prefix]hlc.Timestamp, err error) {
+// Retired returns the commit time of each retired prefix.
+func Retired(store *storage.Store) (markers map[Prefix]hlc.Timestamp, err error) {
 	snapshot := store.Snapshot(store.Visible(), func(storage.Intent) (hlc.Timestamp, error) { return 0, nil })
 	defer snapshot.Close()
 	it := snapshot.Scan(markersLo, markersHi, false)

@@ -41,7 +41,8 @@
 //   - overlay: copy-on-write clones of a table's keys, for branches.
 //   - cache: ranges known to be deleted or empty, and the posting lists of inverted indexes.
 //   - changes: finding what was written in a window of time without reading the rest.
-//   - gc: removing versions below the garbage horizon, and whole ranges that nobody reads; compacting them away.
+//   - gc: removing versions below the garbage horizon, and whole ranges that nobody reads; compacting them away,
+//     and erasing them from the files on request.
 //   - outofline: large values that are stored apart from their versions, behind a stub and a summary; the value
 //     files in which Pebble keeps them, and how scans read those; and patches, which share them with an earlier
 //     version.

@@ -2,6 +2,7 @@ package ddl
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/heliosdb/helios/internal/sql"
@@ -63,6 +64,22 @@ func Analyzed(cat *catalog.Catalog, x *sql.Analyze, user string, path []string, 
 		}
 	}
 	return out, nil
+}
+
+// Erases reports whether a statement is VACUUM FULL.
+func Erases(x *sql.Analyze) bool {
+	return x.Vacuum && slices.ContainsFunc(x.Options, func(o sql.Option) bool {
+		return o.Name == "full" && (o.Value == nil || slices.Contains([]string{"true", "on", "1"}, strings.ToLower(*o.Value)))
+	})
+}
+
+// Erased is Analyzed for VACUUM FULL, which needs only the tables' OIDs.
+func Erased(cat *catalog.Catalog, x *sql.Analyze, user string, path []string, notice func(*types.Error)) (oids []types.OID, _ error) {
+	tables, err := Analyzed(cat, x, user, path, notice)
+	for _, rel := range tables {
+		oids = append(oids, rel.OID)
+	}
+	return oids, err
 }
 
 // StatisticsOf makes the statistics of a table out of samples of all shards. Columns that the
