@@ -71,7 +71,7 @@ var layers = map[string]layer{
 
 	"internal/sql":              {1, []string{"internal/sql/quote", "types"}},
 	"internal/sql/builtin":      {1, []string{"internal/sql/collation", "internal/sql/fixedmath", "internal/sql/fuzzy", "internal/sql/geometry", "internal/sql/ltree", "internal/sql/maxsim", "internal/sql/quote", "internal/sql/pgcrypto", "internal/sql/trigram", "internal/sql/tsearch", "distance", "types"}},
-	"internal/shard/storage":    {1, []string{"hlc", "internal/shard/integrity", "internal/resource/throttle", "wal"}},
+	"internal/shard/storage":    {1, []string{"hlc", "internal/base/retry", "internal/shard/integrity", "internal/resource/throttle", "wal"}},
 	"centroids":                 {1, []string{"distance", "internal/vector/keysort", "internal/resource/throttle"}},
 	"internal/cluster/twophase": {1, []string{"hlc"}},
 	"pgwire":                    {1, []string{"internal/resource/admission", "internal/base/retry", "internal/net/mux", "types"}},
@@ -182,7 +182,7 @@ var layers = map[string]layer{
 	}},
 	"shard": {7, []string{
 		"internal/shard/conform", "internal/shard/unitgrid", "internal/sql/maxsim", "internal/sql/samplesize", "internal/sql/workmem", "internal/sql/notify", "internal/sql/recheck",
-		"internal/cluster/shardproto", "internal/cluster/liveness", "internal/base/boottime", "internal/resource/admission",
+		"internal/cluster/shardproto", "internal/cluster/liveness", "internal/base/boottime", "internal/resource/admission", "internal/base/retry",
 		"internal/shard/catalogcache", "internal/shard/commit", "internal/shard/purge", "internal/shard/sequence", "internal/shard/txntable",
 		"internal/shard/postings", "internal/vector/filterterm", "internal/shard/extsort", "internal/shard/serial", "internal/sql/ddllock", "internal/sql/tablelock",
 		"internal/changes/history", "internal/cluster/protocol", "internal/cluster/relay",
@@ -236,12 +236,13 @@ var layers = map[string]layer{
 
 	"internal/files/objstore": {1, []string{"internal/base/retry"}},
 	"internal/files/datafile": {2, []string{"internal/files/objstore", "types"}},
-	"internal/files/exporter": {4, []string{"internal/changes/pgclient", "internal/files/datafile", "internal/files/objstore", "internal/sql", "types"}},
+	"internal/files/tenancy":  {4, []string{"internal/changes/pgclient", "internal/sql"}},
+	"internal/files/exporter": {5, []string{"internal/files/tenancy", "internal/changes/pgclient", "internal/files/datafile", "internal/files/objstore", "internal/sql", "types"}},
 	"internal/files/importer": {4, []string{"internal/changes/pgclient", "internal/files/datafile", "internal/base/retry", "internal/sql", "types"}},
 	"backup": {8, []string{
 		"internal/cluster/repair", "internal/cluster/shardproto", "internal/changes/tablediff", "internal/base/retry",
 		"internal/sql/catalogcopy", "internal/cluster/feature", "internal/changes/feed", "internal/changes/history", "internal/changes/pgclient", "internal/files/objstore", "internal/shard/tablecodec", "hlc", "internal/sql", "internal/sql/catalog", "types",
-		"internal/cluster/placement", "internal/sql/exec",
+		"internal/cluster/placement", "internal/sql/exec", "internal/files/tenancy",
 	}},
 
 	"conflict": {1, []string{"hlc", "types"}},

@@ -58,6 +58,17 @@ func qualified(schema, name string) string {
 }
 
 func newTableFormat(ctx context.Context, conn *pgx.Conn, cat *catalog.Catalog, rel *catalog.Relation) (*tableFormat, error) {
+	var names []string
+	for _, c := range rel.Visible() {
+		names = append(names, c.Name)
+	}
+	return newTableFormatOf(ctx, conn, cat, rel, names)
+}
+
+// newTableFormatOf is newTableFormat for some of the table's columns, in the order of their names.
+func newTableFormatOf(
+	ctx context.Context, conn *pgx.Conn, cat *catalog.Catalog, rel *catalog.Relation, names []string,
+) (*tableFormat, error) {
 	codec, err := tablecodec.CompileColumns(ctx, cat, rel)
 	if err != nil {
 		return nil, err
@@ -66,7 +77,8 @@ func newTableFormat(ctx context.Context, conn *pgx.Conn, cat *catalog.Catalog, r
 	for _, t := range codec.Types {
 		l.types = append(l.types, storedType(t))
 	}
-	for _, c := range rel.Visible() {
+	for _, name := range names {
+		c, _ := rel.Column(name)
 		column := loadColumn{Column: c}
 		if e, ok := cat.EnumByOID(c.Type.OID &^ 1); ok {
 			column.labels = map[int64]string{}
@@ -146,14 +158,19 @@ func (l *tableFormat) readBack(ctx context.Context, conn *pgx.Conn, condition st
 	if condition != "" {
 		source = "(SELECT * FROM " + l.name + " t WHERE " + condition + ")"
 	}
+	if d, err = readDigest(ctx, conn, source); err != nil {
+		return d, fmt.Errorf("read table %s back: %w", l.name, err)
+	}
+	return d, nil
+}
+
+// readDigest returns the digest of a table, or of a query in brackets.
+func readDigest(ctx context.Context, conn *pgx.Conn, source string) (d tablediff.Checksum, err error) {
 	err = pgclient.CopyOut(ctx, conn.PgConn(), "COPY "+source+" TO STDOUT (FORMAT binary)", func(in io.Reader) (err error) {
 		d, err = digestOf(bufio.NewReaderSize(in, 64<<10))
 		return err
 	})
-	if err != nil {
-		return d, fmt.Errorf("read table %s back: %w", l.name, err)
-	}
-	return d, nil
+	return d, err
 }
 
 // digestOf reads the output of a binary COPY.

@@ -11,16 +11,18 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/catalogcopy"
 )
 
 // RestoreOptions select what to restore. The zero value is everything, at the latest point.
 type RestoreOptions struct {
-	Until    Point  // 0 is the latest
-	Database string // only this database; with Table, the default is the URL's
-	As       string // the database's name in the target
-	Table    string // only this table, as SQL names it; the default schema is public
-	Shard    uint16 // only the rows of this shard, which has lost its disks, into the cluster of the backup
+	Until    Point   // 0 is the latest
+	Database string  // only this database; with Table, the default is the URL's
+	As       string  // the database's name in the target
+	Table    string  // only this table, as SQL names it; the default schema is public
+	Shard    uint16  // only the rows of this shard, which has lost its disks, into the cluster of the backup
+	Tenant   *Tenant // only the rows of this tenant, in place of those that it has; Database is as with Table
 	// KeepRetention restores helios.retention, which then drops the rows that have expired.
 	KeepRetention bool
 	Reporter
@@ -39,12 +41,19 @@ type Restored struct {
 // A target database must be empty or absent. It refuses connections until all its rows have been read
 // back and compared. Restore continues through failovers and lost connections. After a failure, the
 // databases that it concerns stay closed, and the same call continues where this one has stopped. A
-// single table appears at once, in a database that does not have it. A single shard
+// single table appears at once, in a database that does not have it, and a tenant's rows are replaced at once. A single shard
 // serves again when Restore returns, and the routers then reconcile it with the others; Restored
 // counts the rows that this call has sent to it.
 func (r *Repository) Restore(ctx context.Context, url string, o RestoreOptions) (Restored, error) {
-	if o.As != "" && o.Database == "" && o.Table == "" {
+	if o.As != "" && o.Database == "" && o.Table == "" && o.Tenant == nil {
 		return Restored{}, errors.New("a new name needs the database or table to restore")
+	}
+	var filter rowFilter
+	if o.Tenant != nil {
+		if o.Table != "" || o.Shard != 0 {
+			return Restored{}, errors.New("a tenant cannot be restored together with a table or a shard")
+		}
+		filter = func(*catalog.Relation, []byte) rowUse { return ignoreRow } // the catalog says which rows to read
 	}
 	s, err := newServer(url, catalogcopy.LoaderName, o.Reporter)
 	if err != nil {
@@ -55,7 +64,7 @@ func (r *Repository) Restore(ctx context.Context, url string, o RestoreOptions) 
 		return Restored{}, err
 	}
 	defer main.close()
-	state, err := r.readState(ctx, o.Until, s.reporter)
+	state, err := r.readState(ctx, o.Until, s.reporter, filter)
 	if err != nil {
 		return Restored{}, err
 	}
@@ -63,6 +72,8 @@ func (r *Repository) Restore(ctx context.Context, url string, o RestoreOptions) 
 	job := &restorer{server: s, state: state, main: main, result: Restored{At: state.at}, keepRetention: o.KeepRetention}
 	if o.Shard != 0 {
 		err = job.restoreShard(ctx, o)
+	} else if o.Tenant != nil {
+		err = job.restoreTenant(ctx, cmp.Or(o.Database, s.config.Database), o.As, o.Tenant)
 	} else if o.Table != "" {
 		err = job.restoreTable(ctx, cmp.Or(o.Database, s.config.Database), o.As, o.Table)
 	} else {

@@ -37,6 +37,7 @@ type manifest struct {
 	WholeLists chunkID  `json:"contents,omitzero"`
 	Contents   chunkID  `json:"pagedContents,omitzero"`
 	Packs      []string `json:"packs"`
+	Slots      int      `json:"slots,omitempty"` // of the cluster; 0 if unknown
 
 	name string
 }
@@ -173,7 +174,7 @@ func (s *snapshotReader) read(ctx context.Context, r *Repository) (m manifest, e
 	if err != nil {
 		return m, err
 	}
-	m.Format, m.At, m.Cluster = snapshotFormat, s.pin.at, cat.SystemID()
+	m.Format, m.At, m.Cluster, m.Slots = snapshotFormat, s.pin.at, cat.SystemID(), int(slots)
 	if c.Tables, err = s.readTables(ctx, cat, slots); err != nil {
 		return m, err
 	}

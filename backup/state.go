@@ -19,6 +19,7 @@ type state struct {
 	index    *chunkIndex
 	snapshot string // the name of its manifest
 	at       Point
+	slots    int // of the cluster at the snapshot; 0 if unknown
 	cat      *catalog.Catalog
 	marks    map[types.OID]mark
 	tables   map[types.OID]*tableState
@@ -39,8 +40,19 @@ type tableState struct {
 	byRowID      bool // the overlay has its rows under their row IDs alone; see keyByRowID
 }
 
-// readState reads the catalog and folds the archive. The caller closes the state.
-func (r *Repository) readState(ctx context.Context, until Point, report *reporter) (*state, error) {
+// rowFilter says what a state needs of an archived version of a row. row is empty for a deletion.
+type rowFilter func(rel *catalog.Relation, row []byte) rowUse
+
+type rowUse int
+
+const (
+	keepRow   rowUse = iota
+	hideRow          // the state takes it for a deletion
+	ignoreRow        // the state's rows of that table are of no use
+)
+
+// readState reads the catalog and folds the archive, through a filter unless that is nil. The caller closes the state.
+func (r *Repository) readState(ctx context.Context, until Point, report *reporter, filter rowFilter) (*state, error) {
 	t, err := r.readTimeline(ctx)
 	if err != nil {
 		return nil, err
@@ -49,7 +61,7 @@ func (r *Repository) readState(ctx context.Context, until Point, report *reporte
 	if err != nil {
 		return nil, err
 	}
-	s := &state{r: r, snapshot: m.name, at: at}
+	s := &state{r: r, snapshot: m.name, at: at, slots: m.Slots}
 	if err := s.readSnapshot(ctx, m); err != nil {
 		s.close()
 		return nil, err
@@ -57,7 +69,7 @@ func (r *Repository) readState(ctx context.Context, until Point, report *reporte
 	if len(chain) > 0 {
 		report.begin("reading the archive", int64(len(chain)))
 	}
-	f := folder{state: s, after: m.At}
+	f := folder{state: s, after: m.At, filter: filter}
 	for _, segment := range chain {
 		if err := f.fold(ctx, segment); err != nil {
 			s.close()
@@ -129,6 +141,7 @@ func prefixEnd(prefix []byte) []byte {
 // folder applies archived events to a state.
 type folder struct {
 	*state
+	filter     rowFilter        // may be nil
 	after      Point            // the state has all commits up to it
 	overshoots bool             // the current segment ends after the state's point
 	pending    []catalog.Change // of the commit at pendingAt
@@ -251,6 +264,15 @@ func (f *folder) applyRow(e event) (err error) {
 	rel, ok := f.cat.ByOID(e.relation)
 	if !ok {
 		return fmt.Errorf("the archive has a row of table %d at %s, but not its definition", e.relation, e.at)
+	}
+	if f.filter != nil {
+		switch f.filter(rel, e.value) {
+		case ignoreRow:
+			return nil
+		case hideRow:
+			e.value = nil
+		case keepRow:
+		}
 	}
 	if f.overlay == nil {
 		if f.overlay, err = openScratch(overlayBufferBytes); err != nil {

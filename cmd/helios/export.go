@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -19,34 +20,44 @@ func exportCommand() *cobra.Command {
 	var c client
 	var o exporter.Options
 	var partMB int
+	var tenant tenantFlags
 	cmd := &cobra.Command{
 		Use:   "export FOLDER",
-		Short: "Write a table or a query to Parquet, JSON Lines or NumPy files",
+		Short: "Write a table, a query or a tenant to Parquet, JSON Lines or NumPy files",
 		Long: `Write one snapshot of a table or a query to Parquet, JSON Lines or NumPy files.
 
 FOLDER is a new or empty folder, or such an s3:// URL. "helios import FOLDER --create" reads the
-files back with their types.`,
+files back with their types. With --tenant, each of the tenant's tables gets a subfolder.`,
 		Example: `  helios export out/passages --table passages
   helios export s3://exports/recent --query "SELECT * FROM passages WHERE id > 1000" --format jsonl
-  helios export out/matrix --table passages --format npy`,
+  helios export out/matrix --table passages --format npy
+  helios export out/tenant7 --tenant 7`,
 	}
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if len(args) != 1 {
 			return errors.New("name one folder or s3:// URL to write to")
+		}
+		if o.Tenant, err = tenant.choice(cmd); err != nil {
+			return err
 		}
 		p := &exportPrinter{progressPrinter: newProgressPrinter(cmd, c.json), start: time.Now()}
 		defer p.endBar()
 		o.Destination, o.PartBytes, o.Progress = args[0], min(partMB, exporter.PartBytesMax>>20+1)<<20, p.progress
+		o.Notice = p.notice
 		o.Connect = func(ctx context.Context) (*pgx.Conn, error) { return c.dial(ctx, nil) }
 		adviseHugePages()
 		r, err := exporter.Run(cmd.Context(), o)
 		if err != nil {
 			return inFull(err)
 		}
+		if r.Tables != nil && !c.json {
+			p.result(nil, "tables: %s", strings.Join(r.Tables, ", "))
+		}
 		p.result(r, "exported %s rows to %s of %s in %v", humanize.Comma(r.Rows), english.Plural(r.Files, "file", ""), humanize.Bytes(uint64(r.Bytes)), time.Since(p.start).Round(10*time.Millisecond))
 		return nil
 	}
 	c.flags(cmd)
+	tenant.add(cmd, "export")
 	f := cmd.Flags()
 	f.StringVar(&o.Table, "table", "", "table or view to export, as NAME or SCHEMA.NAME")
 	f.StringVar(&o.Query, "query", "", "query to export, instead of a table")

@@ -5,7 +5,7 @@
 // number of connections. A file that no reader accepts marks the folder until the manifest has been written.
 //
 // source.go opens the snapshot and divides the table. column.go chooses how each type is fetched and written.
-// parquet.go, jsonl.go and numpy.go encode parts.
+// parquet.go, jsonl.go and numpy.go encode parts. tenant.go exports all tables of one tenant.
 package exporter
 
 import (
@@ -24,14 +24,16 @@ import (
 	"github.com/heliosdb/helios/internal/changes/pgclient"
 	"github.com/heliosdb/helios/internal/files/datafile"
 	"github.com/heliosdb/helios/internal/files/objstore"
+	"github.com/heliosdb/helios/internal/files/tenancy"
 )
 
 // Options describe an export. The messages of its errors name the flags of "helios export".
 type Options struct {
 	Connect     func(context.Context) (*pgx.Conn, error)
-	Destination string // a folder or an s3:// URL, which must be empty
-	Table       string // with SQL's case rules
-	Query       string // instead of Table
+	Destination string          // a folder or an s3:// URL, which must be empty
+	Table       string          // with SQL's case rules
+	Query       string          // instead of Table
+	Tenant      *tenancy.Choice // instead of both
 	Format      datafile.Format
 	Vector      string   // the column for .npy files; "" for the only vector column
 	AsText      []string // columns to write in their text form
@@ -40,6 +42,8 @@ type Options struct {
 
 	// Progress is told the rows so far, and an estimate of all or 0. Calls do not overlap.
 	Progress func(rows, expected int64)
+	// Notice is told which tables the export of a tenant leaves out.
+	Notice func(string)
 }
 
 // PartBytesMax keeps a part within what one page count of Parquet and one request to S3 can hold.
@@ -50,12 +54,16 @@ type Result struct {
 	Rows  int64 `json:"rows"`
 	Files int   `json:"files"`
 	Bytes int64 `json:"bytes"`
+
+	Tables []string `json:"tables,omitempty"` // of a tenant
 }
 
 func (o *Options) check() error {
 	switch {
-	case (o.Table == "") == (o.Query == ""):
-		return errors.New("pass either --table NAME or --query SQL")
+	case o.Tenant == nil && (o.Table == "") == (o.Query == ""), o.Tenant != nil && o.Table+o.Query != "":
+		return errors.New("pass either --table NAME or --query SQL, or else --tenant VALUE")
+	case o.Tenant != nil && o.Format == datafile.NumPy:
+		return errors.New("--tenant needs --format parquet or jsonl")
 	case !slices.Contains([]datafile.Format{datafile.Parquet, datafile.JSON, datafile.NumPy}, o.Format):
 		return fmt.Errorf("--format %q: give parquet, jsonl or npy", o.Format)
 	case o.Jobs < 1:
@@ -97,6 +105,9 @@ func Run(ctx context.Context, o Options) (Result, error) {
 	if err := o.check(); err != nil {
 		return Result{}, err
 	}
+	if o.Tenant != nil {
+		return runTenant(ctx, o)
+	}
 	e := &export{Options: o}
 	var err error
 	if e.store, err = objstore.Open(o.Destination); err != nil {
@@ -110,27 +121,42 @@ func Run(ctx context.Context, o Options) (Result, error) {
 	if e.columns, err = describe(ctx, src.readers[0].conn, src.readers[0].query, &o); err != nil {
 		return Result{}, err
 	}
-	e.expected, e.mu.manifest = src.expected, manifestOf(e.columns)
-	marker := datafile.UnfinishedName + "." + string(o.Format)
-	if err := e.claim(ctx, marker); err != nil {
+	e.expected = src.expected
+	if err := e.claim(ctx); err != nil {
 		return Result{}, err
 	}
+	if err := e.write(ctx, src.readers); err != nil {
+		return Result{}, e.unfinished(err)
+	}
+	return e.result(), nil
+}
+
+// write fills a destination that has been claimed, and marks it as finished.
+func (e *export) write(ctx context.Context, readers []reader) error {
+	e.mu.manifest = manifestOf(e.columns)
 	g, running := errgroup.WithContext(ctx)
-	for i, r := range src.readers {
+	for i, r := range readers {
 		g.Go(func() error { return e.copyRange(running, i, r) })
 	}
-	if err = g.Wait(); err == nil {
-		err = e.complete(ctx, marker)
+	if err := g.Wait(); err != nil {
+		return err
 	}
-	if err != nil {
-		return Result{}, fmt.Errorf("%w; %s holds an unfinished export, which you may delete", err, o.Destination)
-	}
+	return e.complete(ctx)
+}
+
+func (e *export) unfinished(err error) error {
+	return fmt.Errorf("%w; %s holds an unfinished export, which you may delete", err, e.Destination)
+}
+
+func (e *export) result() Result {
 	result := Result{Rows: e.mu.manifest.Rows, Files: len(e.mu.manifest.Parts)}
 	for _, size := range e.mu.manifest.Parts {
 		result.Bytes += size
 	}
-	return result, nil
+	return result
 }
+
+func (e *export) marker() string { return datafile.UnfinishedName + "." + string(e.Format) }
 
 func manifestOf(columns []*column) datafile.Manifest {
 	m := datafile.Manifest{Format: datafile.ManifestFormat, Parts: map[string]int64{}}
@@ -144,12 +170,12 @@ func manifestOf(columns []*column) datafile.Manifest {
 }
 
 // claim marks an empty destination as unfinished. It never overwrites: old parts would pass for new ones.
-func (e *export) claim(ctx context.Context, marker string) error {
+func (e *export) claim(ctx context.Context) error {
 	existing, err := e.store.List(ctx, "")
 	if err == nil && len(existing) > 0 {
 		return fmt.Errorf("%s is not empty (it has %s): name a new folder, or delete its files", e.Destination, existing[0].Name)
 	} else if err == nil || errors.Is(err, fs.ErrNotExist) {
-		err = e.store.Create(ctx, marker, []byte("The export to this folder is still running, or has failed.\n"))
+		err = e.store.Create(ctx, e.marker(), []byte("The export to this folder is still running, or has failed.\n"))
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", e.Destination, err)
@@ -157,7 +183,7 @@ func (e *export) claim(ctx context.Context, marker string) error {
 	return nil
 }
 
-func (e *export) complete(ctx context.Context, marker string) error {
+func (e *export) complete(ctx context.Context) error {
 	text, err := json.MarshalIndent(e.mu.manifest, "", "  ")
 	if err == nil {
 		err = e.store.Create(ctx, datafile.ManifestName, append(text, '\n'))
@@ -165,7 +191,7 @@ func (e *export) complete(ctx context.Context, marker string) error {
 	if err != nil {
 		return err
 	}
-	return e.store.Delete(ctx, marker)
+	return e.store.Delete(ctx, e.marker())
 }
 
 // newEncoders returns an encoder for each file of a part. With .npy, the other columns go to a Parquet file.
