@@ -69,7 +69,7 @@ func (a *arrivals) admit(slots int, queued bool) {
 // yields may take one part in longYieldShare of the time, averaged over longYieldWindow.
 const (
 	longYield       = time.Millisecond
-	longYieldShare  = 8
+	longYieldShare  = 2
 	longYieldWindow = 200 * time.Millisecond
 )
 
