@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"io/fs"
@@ -71,33 +72,75 @@ func TestReferenceGenerated(t *testing.T) {
 	}
 }
 
-// commandTables documents cmd's visible subcommands, each with a table of its flags.
-func commandTables(cmd *cobra.Command) string {
+// flagRow is a flag's row in a table of the reference.
+type flagRow struct{ name, text string }
+
+const flagHeader = "\n| flag | default | meaning |\n|---|---|---|\n"
+
+// sharedFrom is the number of commands from which a flag is described once.
+const sharedFrom = 4
+
+// commandTables documents the visible commands below root, each with a table of its flags.
+func commandTables(root *cobra.Command) string {
+	commands, uses := visibleCommands(root), map[flagRow]int{}
+	var shared []flagRow
+	for _, cmd := range commands {
+		for _, row := range flagRows(cmd) {
+			isTaken := slices.ContainsFunc(shared, func(r flagRow) bool { return r.name == row.name })
+			if uses[row]++; uses[row] == sharedFrom && !isTaken {
+				shared = append(shared, row)
+			}
+		}
+	}
 	var b strings.Builder
-	for _, sub := range cmd.Commands() {
-		if sub.Hidden {
-			continue
-		}
-		fmt.Fprintf(&b, "\n### %s\n\n%s.\n", strings.TrimSuffix(sub.UseLine(), " [flags]"), sub.Short)
-		header := "\n| flag | default | meaning |\n|---|---|---|\n"
-		row := func(f *pflag.Flag) {
-			if f.Hidden || commonFlag(f) {
-				return
+	b.WriteString("\n### Shared flags\n" + flagHeader)
+	for _, row := range shared {
+		b.WriteString(row.text)
+	}
+	for _, cmd := range commands {
+		fmt.Fprintf(&b, "\n### %s\n\n%s.", strings.TrimSuffix(cmd.UseLine(), " [flags]"), cmd.Short)
+		var names []string
+		table := ""
+		for _, row := range flagRows(cmd) {
+			if slices.Contains(shared, row) {
+				names = append(names, "`--"+row.name+"`")
+			} else {
+				table = cmp.Or(table, flagHeader) + row.text
 			}
-			argument, usage := pflag.UnquoteUsage(f)
-			value := "`" + f.DefValue + "`"
-			if slices.Contains([]string{"", "0", "0s", "false", "[]"}, f.DefValue) {
-				value = ""
-			}
-			usage = strings.NewReplacer("|", `\|`, "\n", " ").Replace(usage)
-			fmt.Fprintf(&b, "%s| `%s` | %s | %s |\n", header, strings.TrimSpace("--"+f.Name+" "+argument), value, usage)
-			header = ""
 		}
-		sub.LocalFlags().VisitAll(row)
-		sub.InheritedFlags().VisitAll(row)
-		b.WriteString(commandTables(sub))
+		if names != nil {
+			fmt.Fprintf(&b, " [Shared flags](#shared-flags): %s.", strings.Join(names, ", "))
+		}
+		b.WriteString("\n" + table)
 	}
 	return b.String()
+}
+
+func visibleCommands(cmd *cobra.Command) (all []*cobra.Command) {
+	for _, sub := range cmd.Commands() {
+		if !sub.Hidden {
+			all = append(append(all, sub), visibleCommands(sub)...)
+		}
+	}
+	return all
+}
+
+func flagRows(cmd *cobra.Command) (rows []flagRow) {
+	add := func(f *pflag.Flag) {
+		if f.Hidden || commonFlag(f) {
+			return
+		}
+		argument, usage := pflag.UnquoteUsage(f)
+		value := "`" + f.DefValue + "`"
+		if slices.Contains([]string{"", "0", "0s", "false", "[]"}, f.DefValue) || strings.Contains(usage, "the default has no effect") {
+			value = ""
+		}
+		usage = strings.NewReplacer("|", `\|`, "\n", " ").Replace(usage)
+		rows = append(rows, flagRow{f.Name, fmt.Sprintf("| `%s` | %s | %s |\n", strings.TrimSpace("--"+f.Name+" "+argument), value, usage)})
+	}
+	cmd.LocalFlags().VisitAll(add)
+	cmd.InheritedFlags().VisitAll(add)
+	return rows
 }
 
 // commonFlag reports whether a flag is --url or --json with the meaning that the page states once.

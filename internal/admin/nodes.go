@@ -141,7 +141,9 @@ func describeSelf(n *nodeInfo, r reading) {
 	n.sql, n.native, n.http = either(r.sql, n.sql), either(r.native, n.native), either(r.http, n.http)
 	n.positions = &positions{uint64(s.CurrentLSN), uint64(s.Flush), uint64(s.Apply)}
 	n.leader, n.published, n.uptime = r.role != "standby", r.published(r.id), &r.uptime
-	n.state = r.state()
+	if n.state = r.state(); s.Degraded {
+		n.mode = "degraded"
+	}
 	if p := r.primary; p != nil && (p.State == "streaming" || p.LagBytes > 0) { // else it cannot know
 		n.lag = &lag{p.LagBytes, p.Lag}
 	}
