@@ -151,6 +151,11 @@ var layers = map[string]layer{
 	"internal/shard/unitgrid":    {6, []string{"hlc", "internal/shard/tablecodec", "internal/sql/catalog", "internal/shard/storage"}},
 	"internal/shard/purge":       {6, []string{"internal/shard/tablecodec", "hlc", "internal/shard/storage"}},
 	"internal/vector/filterterm": {5, []string{"internal/sql/ir", "types"}},
+	"internal/vector/search": {6.5, []string{
+		"distance", "hlc", "internal/cluster/shardproto", "internal/resource/throttle", "internal/shard/storage", "internal/shard/tablecodec",
+		"internal/shard/txn", "internal/sql/catalog", "internal/sql/exec", "internal/sql/ir", "internal/sql/maxsim", "internal/vector/filterterm",
+		"internal/vector/vecindex", "internal/vector/vecstore", "types",
+	}},
 	"internal/vector/vecstore":   {6, []string{"internal/vector/filterterm", "internal/shard/extsort", "internal/shard/tablecodec", "internal/sql/maxsim", "internal/shard/integrity", "internal/resource/memlimit", "internal/base/retry", "internal/resource/throttle", "distance", "hlc", "internal/sql/catalog", "internal/shard/storage", "internal/shard/txn", "types", "internal/vector/vecindex"}},
 
 	"internal/cluster/detour":     {1, []string{"internal/base/retry"}},
@@ -184,7 +189,7 @@ var layers = map[string]layer{
 		"internal/shard/conform", "internal/shard/unitgrid", "internal/sql/maxsim", "internal/sql/samplesize", "internal/sql/workmem", "internal/sql/notify", "internal/sql/recheck",
 		"internal/cluster/shardproto", "internal/cluster/liveness", "internal/base/boottime", "internal/resource/admission", "internal/base/retry",
 		"internal/shard/catalogcache", "internal/shard/commit", "internal/shard/purge", "internal/shard/sequence", "internal/shard/txntable",
-		"internal/shard/postings", "internal/vector/filterterm", "internal/shard/extsort", "internal/shard/serial", "internal/sql/ddllock", "internal/sql/tablelock",
+		"internal/shard/postings", "internal/vector/search", "internal/shard/extsort", "internal/shard/serial", "internal/sql/ddllock", "internal/sql/tablelock",
 		"internal/changes/history", "internal/cluster/protocol", "internal/cluster/relay",
 		"session", "internal/sql/builtin", "internal/sql/catalog", "cluster", "distance", "internal/sql/ddl", "internal/sql/exec", "hashring", "hlc",
 		"internal/shard/integrity", "internal/shard/transfer",

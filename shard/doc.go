@@ -48,8 +48,8 @@
 //     new primary reacquires the locks of prepared transactions.
 //   - ddl: the catalog and its changes, with their work on stored rows: index builds, online backfills,
 //     rewrites, placement changes and branches.
-//   - knn: nearest-neighbour search through vector and MaxSim indexes, with filters. It also writes those
-//     indexes' entries, keeps boundary replicas, and relocates rows between cells.
+//   - knn: what internal/vector/search needs of a scan. It also writes the entries of vector indexes, keeps
+//     boundary replicas, and relocates rows between cells.
 //   - move: which units the shard owns, and its steps as the source or target of a move: copy, tail, seal,
 //     cutover and drop. It also covers a shard that joins or leaves the cluster.
 //   - changes: the change stream and its pins, branch diffs, and LISTEN/NOTIFY.

@@ -196,7 +196,7 @@ func TestPresumedMembers(t *testing.T) {
 		var newest, former []storage.Version
 		var last string
 		for _, v := range l.versions() {
-			if unitOfKey(string(v.Key[5:])) > leaving[len(leaving)-1].N {
+			if tablecodec.UnitOfRowKey(v.Key) > leaving[len(leaving)-1].N {
 				continue
 			}
 			if string(v.Key) == last {

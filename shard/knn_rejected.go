@@ -59,12 +59,3 @@ func (r *rejectedRows) add(row types.Row) {
 		r.nearest = r.nearest[:min(len(r.nearest), r.wanted)]
 	}
 }
-
-// rejectionsWanted returns how many rejected rows an index search must report. It is 0 if the search cannot
-// see them all, as with a partial index.
-func (n *vectorSearch) rejectionsWanted() int {
-	if n.ordered.selection != nil || n.x.Where != "" || n.k == allRows {
-		return 0
-	}
-	return n.s.m.Refusals
-}

@@ -15,6 +15,7 @@ import (
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/vector/search"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -248,7 +249,7 @@ type scan struct {
 
 	prefilter *rowDecoder   // nil unless the filter is applied to summaries
 	summaries bool          // its consumer takes row summaries, although it asks for all columns
-	watch     *filterWatch  // nil unless it is a search that an order might serve
+	watch     *search.Watch // nil unless it is a search that an order might serve
 	rejects   *rejectedRows // nil unless the router wants to know of rejected rows
 
 	byTerms *invertedScan // the scan through inverted indexes, used instead of ranges
@@ -527,7 +528,7 @@ func (c *scan) nextRange() error {
 
 // Close releases the scan's iterators, readers and buffers.
 func (c *scan) Close() error {
-	c.watch.report()
+	c.watch.Report()
 	c.ranges, c.watch = nil, nil
 	err := cmp.Or(c.closeLookup(), c.byTerms.close())
 	c.byTerms = nil

@@ -8,6 +8,7 @@ import (
 	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/sql/exec"
 	"github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/vector/search"
 )
 
 // intersectFrom is the number of matches of an inverted index below which their rows are simply read.
@@ -24,20 +25,26 @@ func intersectedKeys(ctx context.Context, env *exec.Env, c *scan) ([][]byte, err
 	if within == nil {
 		return nil, nil
 	}
-	terms, most := &ir.Access{Index: c.n.Access.Index, Terms: c.n.Access.Terms}, matchesMax
+	terms := matchCursor{c: c, env: env, paths: []*ir.Access{{Index: c.n.Access.Index, Terms: c.n.Access.Terms}}}
+	defer terms.Close()
+	tree := matchCursor{c: c, env: env, paths: []*ir.Access{within}}
+	defer tree.Close()
+	most := search.MatchesMax
 	if c.n.Access.Ranking != nil { // it reads few rows of a large tenant anyway
 		most /= 4
 	}
+	keys, matches := [][]byte{}, 0
+	collect := func(key []byte) { keys = append(keys, bytes.Clone(key)) }
 	for limit := intersectFrom; ; limit *= 4 {
-		if matches, err := countCandidates(ctx, env, c, terms, limit, nil); matches < limit || err != nil {
+		more, err := terms.Advance(ctx, limit-matches, nil)
+		if matches += more; matches < limit || err != nil {
 			return nil, err
 		}
-		keys, entries := [][]byte{}, min(limit*entriesPerRow, most)
-		m := matchCounter{left: entries, visit: func(key []byte) { keys = append(keys, bytes.Clone(key)) }}
-		if err := m.addAll(ctx, env, c, []*ir.Access{within}); err != nil {
+		entries := min(limit*entriesPerRow, most)
+		wanted := entries - len(keys)
+		if found, err := tree.Advance(ctx, wanted, collect); err != nil {
 			return nil, err
-		}
-		if m.left > 0 {
+		} else if found < wanted {
 			slices.SortFunc(keys, bytes.Compare)
 			return keys, nil
 		}

@@ -61,27 +61,6 @@ func (v *invertedScan) close() error {
 	return cmp.Or(v.candidates.Close(), v.rows.Close())
 }
 
-// countCandidates counts the candidate rows of an access path through inverted indexes, up to limit. It passes
-// their keys to visit, unless that is nil.
-func countCandidates(ctx context.Context, env *exec.Env, c *scan, a *ir.Access, limit int, visit func(key []byte)) (n int, err error) {
-	one := *c.n
-	one.Access = a
-	candidates, err := postings.Open(ctx, env, c.s.view(), &one, c.units.has, nil)
-	if candidates == nil {
-		return limit, sqlError(err)
-	}
-	for ; n < limit; n++ {
-		var key []byte
-		if key, err = candidates.Next(ctx); key == nil {
-			break
-		}
-		if visit != nil {
-			visit(key[tablecodec.IndexPrefixBytes:])
-		}
-	}
-	return n, sqlError(cmp.Or(err, candidates.Close()))
-}
-
 // CountTerms answers bm25_statistics from the postings of the units that the statement reads.
 func (s *source) CountTerms(ctx context.Context, n *ir.Scan, query types.Value) (types.Value, bool, error) {
 	c, err := s.prepare(ctx, n, nil)

@@ -1,4 +1,4 @@
-package shard
+package search
 
 import (
 	"cmp"
@@ -25,14 +25,15 @@ type listedSets struct {
 // listSets returns up to most candidates from the lists of a MaxSim index, or nil if it has no lists that can
 // serve the search.
 func listSets(s *setSearch, estimator maxsim.Estimator, most int) (setCandidates, error) {
-	snap, tx := s.s.r.snap, s.s.t.tx
-	lists, ok := s.s.e.vectors.Sets.Lists(s.x, snap.Time())
+	view := s.Source.View()
+	snap, tx := view.Snapshot, view.Tx
+	lists, ok := s.Vectors.Sets.Lists(s.x, snap.Time())
 	if !ok || tx.Spilled() {
 		return nil, nil
 	}
 	l, prefix := &listedSets{s: s, left: most}, tablecodec.IndexPrefix(s.x.StorageID())
-	if s.n.Nearest.UndefinedFirst { // empty sketches come first
-		it := s.s.view().Scan(prefix, tablecodec.PrefixEnd(prefix), false)
+	if s.by.UndefinedFirst { // empty sketches come first
+		it := s.Source.View().Scan(prefix, tablecodec.PrefixEnd(prefix), false)
 		defer it.Close()
 		if !it.Next() {
 			return nil, it.Err()
@@ -53,7 +54,7 @@ func listSets(s *setSearch, estimator maxsim.Estimator, most int) (setCandidates
 	}
 	slices.SortFunc(l.own, func(a, b maxsim.Candidate) int { return cmp.Compare(a.Estimate, b.Estimate) })
 	snap.Met(lists.Newest)
-	if reads := s.s.m.reads; reads != nil {
+	if reads := view.Reads; reads != nil {
 		reads.Range(prefix, tablecodec.PrefixEnd(prefix))
 	}
 	l.lists = lists.Search(estimator, s.k, s.recall)
@@ -74,10 +75,10 @@ func (l *listedSets) next() (setCandidate, bool, error) {
 		if err != nil {
 			return setCandidate{}, false, err
 		}
-		if !l.s.units.has(binary.BigEndian.Uint32(key)) {
+		if !l.s.Source.Owns(binary.BigEndian.Uint32(key)) {
 			continue
 		}
-		if _, visible, err := l.s.s.view().Get(c.Key); visible || err != nil {
+		if _, visible, err := l.s.Source.View().Get(c.Key); visible || err != nil {
 			return setCandidate{string(key), c.Estimate}, visible, err
 		}
 	}

@@ -1,4 +1,4 @@
-package shard
+package search
 
 import (
 	"encoding/binary"

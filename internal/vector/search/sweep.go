@@ -1,4 +1,4 @@
-package shard
+package search
 
 import (
 	"cmp"
@@ -12,12 +12,12 @@ import (
 
 // sweepPassingMax is the number of rows not rejected by the filter at which a filterSweep stops, because it keeps
 // their keys in memory.
-var sweepPassingMax = threshold.Of("shard.sweepPassingMax", 1<<15, 8, 256)
+var sweepPassingMax = threshold.Of("search.sweepPassingMax", 1<<15, 8, 256)
 
 // filterSweep evaluates a search's filter for a range of rows, to fill the index's cache of filter results.
 type filterSweep struct {
-	*scan
-	decoder *rowDecoder           // decodes the filter's columns
+	*search
+	need []bool // the filter's columns
 	skip    func(key string) bool // rows for which the index does not answer
 
 	from, before string          // the key range covered; "" means no bound
@@ -27,40 +27,37 @@ type filterSweep struct {
 // sweepFilter runs after a search of the lists, and reports to the index how many rows the search read only for the
 // filter to reject them. Once searches have wasted enough such reads, it evaluates the filter on a part of the
 // table, and stores the results in the index's cache for that filter.
-func (n *vectorSearch) sweepFilter(ctx context.Context, q vecindex.Query) error {
-	wasted := min(n.fetched, n.rejected)
-	return n.view.Sweep(q.Memo, q.At, wasted, func(from string, rows int) (string, func(string) (bool, bool), error) {
-		s := &filterSweep{
-			scan: n.scan, decoder: newRowDecoder(n.t, n.n.Attrs, filterColumns(n.scan)),
-			skip: q.Skip, from: from, notRejected: map[string]bool{},
-		}
-		err := cmp.Or(s.run(ctx, rows), n.s.r.checkRestart(), n.s.checkUnitsOwned(n.units)) // a row that has vanished would count as rejected
+func sweepFilter(ctx context.Context, n *search, q vecindex.Query) error {
+	wasted := min(n.reader.versions.fetched, n.reader.rejected)
+	return n.index.Sweep(q.Memo, q.At, wasted, func(from string, rows int) (string, func(string) (bool, bool), error) {
+		s := &filterSweep{search: n, need: filterColumns(n), skip: q.Skip, from: from, notRejected: map[string]bool{}}
+		err := cmp.Or(s.evaluate(ctx, rows), n.Source.Check()) // a row that has vanished would count as rejected
 		return s.before, s.verdict, err
 	})
 }
 
 // filterColumns marks the table columns that a scan's filter reads.
-func filterColumns(c *scan) []bool {
+func filterColumns(s *search) []bool {
 	var attrs []int
-	ir.Walk(c.n.Filter, func(e ir.Expr) bool {
+	ir.Walk(s.Scan.Filter, func(e ir.Expr) bool {
 		if column, ok := e.(*ir.Column); ok {
-			attrs = append(attrs, c.n.Attrs[column.Index])
+			attrs = append(attrs, s.Scan.Attrs[column.Index])
 		}
 		return true
 	})
-	return c.t.ColumnsOf(nil, attrs)
+	return s.Table.ColumnsOf(nil, attrs)
 }
 
-// run evaluates the filter on up to the given number of rows, starting at s.from, and sets s.before if it
+// evaluate tests the filter on up to the given number of rows, starting at s.from, and sets s.before if it
 // stops early.
-func (s *filterSweep) run(ctx context.Context, rows int) error {
-	prefix := tablecodec.TablePrefix(s.t.Rel.StorageID())
-	for _, r := range s.unitRanges() {
-		lo := max(string(r.lo), string(prefix)+s.from)
-		if lo >= string(r.hi) {
+func (s *filterSweep) evaluate(ctx context.Context, rows int) error {
+	prefix, decoder := s.storedKey(""), s.Source.NewDecoder(s.need)
+	for _, r := range s.Source.Spans() {
+		lo := max(string(r.Lo), string(prefix)+s.from)
+		if lo >= string(r.Hi) {
 			continue
 		}
-		it := s.s.view().Summaries(s.t.SummariesFor(s.decoder.need)).Scan([]byte(lo), r.hi, false)
+		it := s.Source.View().Summaries(s.Table.SummariesFor(s.need)).Scan([]byte(lo), r.Hi, false)
 		it.Heed(ctx)
 		var err error
 		for ; err == nil && s.before == "" && it.Next(); rows-- {
@@ -68,11 +65,11 @@ func (s *filterSweep) run(ctx context.Context, rows int) error {
 			key := row.Key[len(prefix):]
 			if rows <= 0 || len(s.notRejected) == sweepPassingMax {
 				s.before = string(key)
-			} else if r.wanted != nil && !r.wanted(row.Key) {
+			} else if !s.Source.Owns(tablecodec.UnitOfRowKey(row.Key)) {
 				continue
-			} else if _, err = s.decoder.decode(row); err == nil {
+			} else if _, err = decoder.Decode(row, s.need); err == nil {
 				// An error of the filter is left for the search that reaches the row to report.
-				if pass, failed := s.filter(s.decoder.project(tablecodec.UnitOfRowKey(row.Key))); pass || failed != nil {
+				if pass, failed := s.test(decoder.Project(tablecodec.UnitOfRowKey(row.Key))); pass || failed != nil {
 					s.notRejected[string(key)] = failed == nil
 				}
 			}

@@ -1,4 +1,4 @@
-package shard
+package search
 
 import (
 	"cmp"
@@ -8,11 +8,10 @@ import (
 	"math"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/base/threshold"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/maxsim"
+	"github.com/heliosdb/helios/internal/vector/vecindex"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -22,27 +21,12 @@ const (
 	setCandidatesMin, setCandidatesPerRow = 8192, 32
 )
 
-var (
-	// setRowsMax is the LIMIT above which a MaxSim search compares all rows from the start.
-	setRowsMax = threshold.Of[int64]("shard.setRowsMax", 10_000, 8, 256)
-	// fewSets is the number of filter matches, found through another index, below which a MaxSim search
-	// compares just those rows.
-	fewSets = threshold.Of("shard.fewSets", 1000, 4, 64)
-)
-
 // setSearch is a search through a MaxSim index, whose rows each hold a set of vectors. An index entry has a sketch,
 // a compact summary of that set. The search reads rows in the order of the distances estimated from their sketches,
 // until the remaining rows are unlikely to be in the result.
 type setSearch struct {
-	*scan
-	env    *exec.Env
-	x      *tablecodec.Index
-	query  [][]float32
-	k      int
-	recall float64
-
+	*search
 	compared int // rows whose exact distance was computed
-	held     int64
 }
 
 // setCandidates yields the rows that a MaxSim search may compare, best estimate first.
@@ -82,82 +66,37 @@ type setCandidate struct {
 	estimate float32
 }
 
-// searchSets answers a scan for the nearest rows by a MaxSim index. It returns nil if the scan has to
-// read all rows instead.
-func searchSets(ctx context.Context, env *exec.Env, c *scan) (exec.Rows, error) {
-	s := &setSearch{scan: c, env: env, x: c.t.Index(c.n.Nearest.Index.OID)}
-	if ok, err := s.evalParams(ctx); !ok || err != nil {
-		return nil, err
-	}
-	if err := requireEntries(c.s, c.t, s.x.Index, c.units); err != nil {
-		return nil, err
+// searchSketches makes an attempt by a MaxSim index.
+func searchSketches(ctx context.Context, shared *search) (res Result, err error) {
+	s := &setSearch{search: shared}
+	if err := s.Source.RequireEntries(s.x.Index); err != nil {
+		return res, err
 	}
 	candidates, err := s.candidates(ctx)
 	if err != nil {
-		return nil, sqlError(err)
+		return res, err
 	}
 	rows, err := s.rerank(ctx, candidates)
 	if rows == nil {
-		env.Grow(-s.held) // releasing memory never fails
-		s.note("Index %s not used, exact scan of the matching rows: the index search reached too many candidates", s.x.Name)
-		return nil, sqlError(err)
+		return res, cmp.Or(err, vecindex.ErrMany)
 	}
-	s.note("Vector Index %s: %s rows compared=%d", s.x.Name, candidates, s.compared)
-	count := c.s.e.scanCounter(s.x.OID)
-	count.scans.Add(1)
-	count.rows.Add(int64(len(rows)))
-	return &searchRows{scan: c, env: env, rows: rows, held: s.held}, nil
-}
-
-func (s *setSearch) note(format string, args ...any) {
-	if notes := s.s.t.searches; notes != nil {
-		*notes = append(*notes, fmt.Sprintf(format, args...))
+	if s.Notes != nil {
+		s.note(fmt.Sprintf("Vector Index %s: %s rows compared=%d", s.x.Name, candidates, s.compared))
 	}
-}
-
-// evalParams evaluates the search's parameters: k, the query vectors and the recall target. It returns false if
-// the index cannot serve them, or if the filter matches few rows.
-func (s *setSearch) evalParams(ctx context.Context) (bool, error) {
-	by, info := s.n.Nearest, s.s.t.o.Info
-	k, err := exec.EvalConst(ctx, by.K, s.env)
-	if err != nil || s.x == nil || k.IsNull() || k.AsInt() < 1 || k.AsInt() > setRowsMax {
-		return false, err
-	}
-	q, err := exec.EvalConst(ctx, by.Query, s.env)
-	if _, finite := evalFinite(ctx, by.Score, s.env); err != nil || q.IsNull() || by.Score != nil && !finite {
-		return false, err
-	}
-	s.k, s.query, s.recall = int(k.AsInt()), maxsim.Vectors(q), info.SearchAim(s.n)
-	if s.s.m.Recall != 0 && s.recall < 1 {
-		s.recall = s.s.m.Recall
-	}
-	if s.recall >= 1 || !maxsim.Fit(s.query, s.x.Sketcher.Dims()) {
-		return false, nil
-	}
-	info.SampleSearch(ctx, s.env, s.n)
-	paths, m := s.n.Union, matchCounter{left: fewSets}
-	if s.n.Access != nil {
-		paths = []*ir.Access{s.n.Access}
-	}
-	for _, a := range paths {
-		if err := m.add(ctx, s.env, s.scan, a); err != nil || m.left == 0 {
-			return err == nil, sqlError(err)
-		}
-	}
-	return len(paths) == 0, nil
+	return Result{Rows: &Rows{rows: rows, memory: &s.memory}, Index: s.x.OID, Count: len(rows)}, nil
 }
 
 // candidates returns the search's candidates: from the index's lists if they can serve it, and otherwise from
 // a scan of all its entries.
 func (s *setSearch) candidates(ctx context.Context) (setCandidates, error) {
-	estimator, most := s.x.Sketcher.Estimator(s.query), setCandidatesMin+setCandidatesPerRow*s.k
+	estimator, most := s.x.Sketcher.Estimator(s.set), setCandidatesMin+setCandidatesPerRow*s.k
 	if listed, err := listSets(s, estimator, most); listed != nil || err != nil {
 		return listed, err
 	}
 	scanned := new(scannedSets)
 	var err error
 	scanned.rows, scanned.all, err = s.estimate(ctx, estimator, most, &scanned.sketches)
-	s.s.e.vectors.Sets.Scanned(s.t.Table, s.x, scanned.sketches)
+	s.Vectors.Sets.Scanned(s.Table, s.x, scanned.sketches)
 	return scanned, err
 }
 
@@ -176,7 +115,7 @@ func (s *setSearch) estimate(ctx context.Context, estimator maxsim.Estimator, mo
 		}
 	}
 	prefix := tablecodec.IndexPrefix(s.x.StorageID())
-	it := s.s.view().Scan(prefix, tablecodec.PrefixEnd(prefix), false)
+	it := s.Source.View().Scan(prefix, tablecodec.PrefixEnd(prefix), false)
 	defer it.Close()
 	for it.Next() {
 		if *sketches++; *sketches%256 == 0 && ctx.Err() != nil {
@@ -187,13 +126,13 @@ func (s *setSearch) estimate(ctx context.Context, estimator maxsim.Estimator, mo
 			return nil, false, err
 		}
 		estimate := estimator.Distance(sketch)
-		if len(sketch) == 0 && s.n.Nearest.UndefinedFirst || estimate-estimate != 0 { // or the estimate has overflowed
+		if len(sketch) == 0 && s.by.UndefinedFirst || estimate-estimate != 0 { // or the estimate has overflowed
 			return nil, false, nil
 		}
 		if len(sketch) == 0 || estimate > worst {
 			continue
 		}
-		if s.units.has(binary.BigEndian.Uint32(key)) {
+		if s.Source.Owns(binary.BigEndian.Uint32(key)) {
 			if out = append(out, setCandidate{string(key), estimate}); len(out) == 2*most {
 				trim()
 			}
@@ -206,14 +145,15 @@ func (s *setSearch) estimate(ctx context.Context, estimator maxsim.Estimator, mo
 // rerank computes the exact distances of candidates until the rest are unlikely to matter, and returns rows
 // that include the k nearest. It returns nil if the candidates do not suffice.
 func (s *setSearch) rerank(ctx context.Context, candidates setCandidates) (rows []types.Row, err error) {
-	array, err := exec.CompileExpr(ctx, s.n.Nearest.Key, s.env)
+	array, err := exec.CompileExpr(ctx, s.by.Key, s.Env)
 	if err != nil {
 		return nil, err
 	}
-	reader := s.s.view().ScatteredReader()
+	reader := s.Source.View().ScatteredReader()
 	defer reader.Close()
-	decoder := newRowDecoder(s.t, s.n.Attrs, s.t.ColumnsOf(nil, s.n.Attrs))
-	query, ranking, seen := maxsim.NewQuery(s.query), maxsim.NewReranking(s.k, s.recall), map[string]bool{}
+	need := s.Table.ColumnsOf(nil, s.Scan.Attrs)
+	decoder := s.Source.NewDecoder(need)
+	query, ranking, seen := maxsim.NewQuery(s.set), maxsim.NewReranking(s.k, s.recall), map[string]bool{}
 	for {
 		c, ok, err := candidates.next()
 		if err != nil {
@@ -225,7 +165,7 @@ func (s *setSearch) rerank(ctx context.Context, candidates setCandidates) (rows 
 		if ranking.Done(c.estimate) {
 			return rows, nil
 		}
-		stored, ok, err := reader.Get(append(tablecodec.TablePrefix(s.t.Rel.StorageID()), c.key...))
+		stored, ok, err := reader.Get(s.storedKey(c.key))
 		if err = cmp.Or(err, context.Cause(ctx)); err != nil {
 			return nil, err
 		}
@@ -234,10 +174,10 @@ func (s *setSearch) rerank(ctx context.Context, candidates setCandidates) (rows 
 			continue
 		}
 		seen[c.key] = true
-		if _, err := decoder.decode(stored); err != nil {
+		if _, err := decoder.Decode(stored, need); err != nil {
 			return nil, err
 		}
-		row := decoder.project(unitOfKey(c.key))
+		row := decoder.Project(unitOfKey(c.key))
 		document, err := s.document(row, array)
 		if err != nil {
 			return nil, err
@@ -247,10 +187,9 @@ func (s *setSearch) rerank(ctx context.Context, candidates setCandidates) (rows 
 			continue
 		}
 		if s.compared++; ranking.Add(c.estimate, query.Distance(document)) {
-			decoder.keep()
-			rows, s.held = append(rows, row), s.held+exec.RowSize(row)
-			if s.env.Grow(exec.RowSize(row)) != nil { // a scan needs less memory
-				return nil, nil
+			decoder.Keep()
+			if rows = append(rows, row); !s.memory.reserve(exec.RowSize(row)) {
+				return nil, errMemory
 			}
 		}
 	}
@@ -262,7 +201,7 @@ func (s *setSearch) rerank(ctx context.Context, candidates setCandidates) (rows 
 
 // document returns the vectors of a row, or nil if it has none or the filter rejects it.
 func (s *setSearch) document(row types.Row, array func(types.Row) (types.Value, error)) ([][]float32, error) {
-	if pass, err := s.filter(row); !pass || err != nil {
+	if pass, err := s.test(row); !pass || err != nil {
 		return nil, err
 	}
 	v, err := array(row)
