@@ -76,7 +76,9 @@ func (r reason) String() string {
 }
 
 // rulesOut reports whether a method is not worth trying after an attempt has given up for this reason.
-func (r reason) rulesOut(m method) bool { return r > manyCandidates || r == manyCandidates && m == byOrder }
+func (r reason) rulesOut(m method) bool {
+	return r > manyCandidates || r == manyCandidates && m == byOrder
+}
 
 type indexKind uint8
 

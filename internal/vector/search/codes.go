@@ -77,12 +77,10 @@ func recordReads(s *search) {
 
 // indexQuery returns the query for the lists or an order. It skips the rows of an overlay.
 func indexQuery(ctx context.Context, s *search, o *overlay) vecindex.Query {
-	r := s.reader
 	q := vecindex.Query{
 		Vector: s.query, K: s.k, Within: s.within, At: uint64(s.Source.View().Snapshot.Time()), Recall: s.recall,
 		VoidAlways: s.by.UndefinedFirst, VoidWithin: s.by.UndefinedPass, Most: max(loadsMin, s.index.Rows()/8),
-		Skip: o.skips, AcceptHit: r.accept, LoadHit: r.load, Prefetch: r.versions.prefetch,
-		Check: func() error { return interruption(ctx) },
+		Rows: &tableRows{reader: s.reader, overlay: o, ctx: ctx},
 	}
 	if q.Effort, q.Slack = s.index.Plan(s.recall, s.k); s.k == allRows {
 		q.Effort, q.Most = vecindex.Exact, min(q.Most, withinMax)
@@ -95,11 +93,23 @@ func indexQuery(ctx context.Context, s *search, o *overlay) vecindex.Query {
 	if s.k == allRows || s.x.Shape.Order == vecindex.Taxicab { // it needs most rows of its lists
 		q.Loads = q.Most
 	}
-	if s.Scan.Filter != nil { // otherwise only the final hits are read
-		q.Accept = func(key string, _ []float32) (bool, error) { return r.accept(vecindex.Hit{Key: key}) }
-	}
 	return q
 }
+
+// tableRows implements vecindex.Rows.
+type tableRows struct {
+	reader  *reader
+	overlay *overlay
+	ctx     context.Context
+}
+
+func (t *tableRows) Skip(key string) bool                   { return t.overlay.skips(key) }
+func (t *tableRows) Filters() bool                          { return t.reader.s.Scan.Filter != nil }
+func (t *tableRows) Accept(h vecindex.Hit) (bool, error)    { return t.reader.accept(h) }
+func (t *tableRows) Load(h vecindex.Hit) ([]float32, error) { return t.reader.load(h) }
+func (t *tableRows) Prefetches() bool                       { return true }
+func (t *tableRows) Prefetch(h vecindex.Hit)                { t.reader.versions.prefetch(h) }
+func (t *tableRows) Check() error                           { return interruption(t.ctx) }
 
 // searchLists runs a query on the lists, with the index's memo of the filter's results.
 func searchLists(ctx context.Context, s *search, q vecindex.Query) (vecindex.Found, error) {

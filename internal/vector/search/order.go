@@ -145,8 +145,8 @@ func lookupsMax(s *search, a attempt) int {
 // and its out-of-line value. Where reads are dear, a search therefore presumes that members are visible, reads their values
 // alone, and verifies only its hits by their stubs. If one fails, it forgets what it has read and searches again.
 func searchOrder(s *search, a attempt, q vecindex.Query, o *overlay) (vecindex.Found, error) {
-	if skip := q.Skip; s.matches.listed != nil { // spares the reads of members that a bulk commit has deleted or moved
-		q.Skip = func(key string) bool { return s.matches.excludes(key) || skip(key) }
+	if s.matches.listed != nil {
+		q.Rows = amongMatches{q.Rows, &s.matches}
 	}
 	q.Loads, q.Most, q.Slack = 0, lookupsMax(s, a), s.index.OrderedSlack(s.recall)
 	q.Presume = s.Table.HasSummaries() && s.index.ReadsRows()
@@ -166,3 +166,12 @@ func searchOrder(s *search, a attempt, q vecindex.Query, o *overlay) (vecindex.F
 	o.addKeys(unknown)
 	return found, err
 }
+
+// amongMatches skips the rows that are not listed as matches. That spares the reads of members which a bulk commit has
+// deleted or moved.
+type amongMatches struct {
+	vecindex.Rows
+	matches *counter
+}
+
+func (m amongMatches) Skip(key string) bool { return m.matches.excludes(key) || m.Rows.Skip(key) }

@@ -17,8 +17,8 @@ var sweepPassingMax = threshold.Of("search.sweepPassingMax", 1<<15, 8, 256)
 // filterSweep evaluates a search's filter for a range of rows, to fill the index's cache of filter results.
 type filterSweep struct {
 	*search
-	need []bool // the filter's columns
-	skip    func(key string) bool // rows for which the index does not answer
+	need []bool                // the filter's columns
+	skip func(key string) bool // rows for which the index does not answer
 
 	from, before string          // the key range covered; "" means no bound
 	notRejected  map[string]bool // true for rows that pass, false for those on which the filter raised an error
@@ -30,7 +30,7 @@ type filterSweep struct {
 func sweepFilter(ctx context.Context, n *search, q vecindex.Query) error {
 	wasted := min(n.reader.versions.fetched, n.reader.rejected)
 	return n.index.Sweep(q.Memo, q.At, wasted, func(from string, rows int) (string, func(string) (bool, bool), error) {
-		s := &filterSweep{search: n, need: filterColumns(n), skip: q.Skip, from: from, notRejected: map[string]bool{}}
+		s := &filterSweep{search: n, need: filterColumns(n), skip: q.Rows.Skip, from: from, notRejected: map[string]bool{}}
 		err := cmp.Or(s.evaluate(ctx, rows), n.Source.Check()) // a row that has vanished would count as rejected
 		return s.before, s.verdict, err
 	})

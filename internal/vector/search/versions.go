@@ -196,4 +196,3 @@ func (p *prefetchedRows) take(h vecindex.Hit) (row txn.Row, ok bool) {
 	p.mu.bytes -= len(row.Value)
 	return row, ok
 }
-

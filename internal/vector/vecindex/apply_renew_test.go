@@ -9,7 +9,8 @@ import (
 // hitsOf returns the rows that a snapshot sees, with their vectors cached. They must all have the given vector.
 func (n *node) hitsOf(vector []float32, at uint64) []Hit {
 	found, err := n.x.View().Search(Query{
-		Vector: vector, K: 10, At: at, Effort: Exact, Load: func(string) ([]float32, error) { return vector, nil },
+		Vector: vector, K: 10, At: at, Effort: Exact,
+		Rows: &testRows{load: func(string) ([]float32, error) { return vector, nil }},
 	})
 	n.check(err)
 	return found.Hits

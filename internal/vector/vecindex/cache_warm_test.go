@@ -29,10 +29,10 @@ func TestWarming(t *testing.T) {
 	search := func() (read, payloads int) {
 		for _, q := range set.Queries {
 			v := n.x.View()
-			f, err := v.Search(Query{Vector: q, K: 10, At: n.now, Effort: v.Effort(0.95, 10), Load: func(key string) ([]float32, error) {
+			f, err := v.Search(Query{Vector: q, K: 10, At: n.now, Effort: v.Effort(0.95, 10), Rows: &testRows{load: func(key string) ([]float32, error) {
 				read++
 				return loader(set.Rows)(key)
-			}})
+			}}})
 			n.check(err)
 			for _, h := range f.Hits {
 				if string(h.Payload()) == h.Key {

@@ -30,7 +30,7 @@ func TestFineCodes(t *testing.T) {
 		searchAll := func(x *Index) (spare int, hits map[[2]int]bool) {
 			hits = map[[2]int]bool{}
 			for i, vector := range rows[n:] {
-				f, err := x.View().Search(Query{Vector: vector, K: k, At: 5, Effort: x.View().Effort(0.95, k), Load: loader(rows)})
+				f, err := x.View().Search(Query{Vector: vector, K: k, At: 5, Effort: x.View().Effort(0.95, k), Rows: rowsOf(rows)})
 				if err != nil {
 					t.Fatal(err)
 				}

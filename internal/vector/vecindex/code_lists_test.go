@@ -60,7 +60,7 @@ func TestCodesOnDemand(t *testing.T) {
 	set := vectordata.Images(6000, 50)
 	x, entries := inRoom(t, NewRoom(1<<30), set.Rows)
 	search := func(q []float32) Found {
-		f, err := x.View().Search(Query{Vector: q, K: 10, At: 5, Effort: x.View().Effort(0.95, 10), Load: loader(set.Rows)})
+		f, err := x.View().Search(Query{Vector: q, K: 10, At: 5, Effort: x.View().Effort(0.95, 10), Rows: rowsOf(set.Rows)})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -89,7 +89,7 @@ func TestCodesOnDemand(t *testing.T) {
 		if again := search(q); again.Read != 0 {
 			t.Fatalf("%d lists were read again", again.Read)
 		}
-		if _, err := x.View().Search(Query{Vector: q, K: 10, At: 5, Effort: Exact, Load: loader(set.Rows)}); err != nil {
+		if _, err := x.View().Search(Query{Vector: q, K: 10, At: 5, Effort: Exact, Rows: rowsOf(set.Rows)}); err != nil {
 			t.Fatal(err)
 		}
 		entries.read = 0
@@ -107,7 +107,7 @@ func TestRoomIsShared(t *testing.T) {
 	busy, _ := inRoom(t, room, set.Rows)
 	search := func(x *Index) (read int) {
 		for _, q := range set.Queries {
-			f, err := x.View().Search(Query{Vector: q, K: 10, At: 5, Effort: x.View().Effort(0.95, 10), Load: loader(set.Rows)})
+			f, err := x.View().Search(Query{Vector: q, K: 10, At: 5, Effort: x.View().Effort(0.95, 10), Rows: rowsOf(set.Rows)})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -147,7 +147,7 @@ func TestCodesWhileWritten(t *testing.T) {
 		searches.Go(func() {
 			for n := worker; written.Load() < before+after; n += 7 {
 				row := n * 31 % int(written.Load())
-				f, err := x.View().Search(Query{Vector: set.Rows[row], K: 1, At: 5, Effort: Exact, Load: loader(set.Rows)})
+				f, err := x.View().Search(Query{Vector: set.Rows[row], K: 1, At: 5, Effort: Exact, Rows: rowsOf(set.Rows)})
 				if err != nil || len(f.Hits) == 0 || f.Hits[0].Distance != 0 {
 					t.Errorf("row %d of %d is not found: %v %v", row, written.Load(), f.Hits, err)
 					return

@@ -29,12 +29,7 @@ func (s *search) evaluate(h Hit, id uint32) (ok bool, err error) {
 	if s.asked++; s.Most > 0 && s.asked > s.Most {
 		return false, ErrMany
 	}
-	if s.AcceptHit != nil {
-		ok, err = s.AcceptHit(h)
-	} else {
-		ok, err = s.Accept(h.Key, h.Vector)
-	}
-	if err != nil {
+	if ok, err = s.Rows.Accept(h); err != nil {
 		return false, err
 	}
 	if s.Memo.set(id, ok); ok {

@@ -73,8 +73,11 @@ func TestNumbersComeBack(t *testing.T) {
 		t.Helper()
 		for range 2 { // as found out, and as remembered
 			f, err := m.view.Search(Query{
-				Vector: []float32{0, 1}, K: rows, At: uint64(m.at), Effort: Exact, Load: loader(vectors), Memo: m.view.Memo("thirds"),
-				Accept: func(key string, _ []float32) (bool, error) { return holds(rowOf(key), m.at), nil },
+				Vector: []float32{0, 1}, K: rows, At: uint64(m.at), Effort: Exact, Memo: m.view.Memo("thirds"),
+				Rows: &testRows{
+					load:   loader(vectors),
+					accept: func(key string, _ []float32) (bool, error) { return holds(rowOf(key), m.at), nil },
+				},
 			})
 			if err != nil {
 				t.Fatal(err)

@@ -29,7 +29,7 @@ func BenchmarkSearch(b *testing.B) {
 				before := cpu()
 				for b.Loop() {
 					q := n % len(queries)
-					f, err := x.View().Search(Query{Vector: queries[q], K: 10, At: 1, Effort: effort, Load: loader(s.Rows)})
+					f, err := x.View().Search(Query{Vector: queries[q], K: 10, At: 1, Effort: effort, Rows: rowsOf(s.Rows)})
 					if err != nil {
 						b.Fatal(err)
 					}

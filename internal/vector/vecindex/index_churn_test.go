@@ -100,7 +100,7 @@ func (e exam) take(tb testing.TB, x *Index, effort, recall float64) (o outcome) 
 	tb.Helper()
 	n := float64(len(e.queries))
 	for i, q := range e.queries {
-		f, err := x.View().Search(Query{Vector: q, K: e.k, At: 5, Effort: effort, Recall: recall, Load: loader(e.rows)})
+		f, err := x.View().Search(Query{Vector: q, K: e.k, At: 5, Effort: effort, Recall: recall, Rows: rowsOf(e.rows)})
 		if err != nil {
 			tb.Fatal(err)
 		}
@@ -146,8 +146,11 @@ func conditions(t *testing.T, s vectordata.Set) {
 		memo, found, lists := x.View().Memo(string(rune(every))), 0, 0
 		for _, q := range s.Queries {
 			f, err := x.View().Search(Query{
-				Vector: q, K: 10, At: 5, Effort: x.View().Effort(0.95, 10), Load: loader(s.Rows), Memo: memo,
-				Accept: func(key string, _ []float32) (bool, error) { return rowOf(key)%every == 0, nil },
+				Vector: q, K: 10, At: 5, Effort: x.View().Effort(0.95, 10), Memo: memo,
+				Rows: &testRows{
+					load:   loader(s.Rows),
+					accept: func(key string, _ []float32) (bool, error) { return rowOf(key)%every == 0, nil },
+				},
 			})
 			if err != nil {
 				t.Fatal(err)
@@ -208,7 +211,7 @@ func TestShift(t *testing.T) {
 		found := func(upto int) float64 {
 			hits, asked := 0, 0
 			for i := n; i < upto; i += 3 {
-				f, err := x.View().Search(Query{Vector: rows[i], K: 3, At: 5, Effort: x.View().Effort(0.95, 3), Load: loader(rows)})
+				f, err := x.View().Search(Query{Vector: rows[i], K: 3, At: 5, Effort: x.View().Effort(0.95, 3), Rows: rowsOf(rows)})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -252,8 +255,11 @@ func TestNearRefused(t *testing.T) {
 				}
 			}
 			f, err := x.View().Search(Query{
-				Vector: rows[q], K: 10, At: 5, Effort: x.View().Effort(0.95, 10), Load: loader(rows),
-				Accept: func(key string, _ []float32) (bool, error) { return rowOf(key)%40 != q%40, nil },
+				Vector: rows[q], K: 10, At: 5, Effort: x.View().Effort(0.95, 10),
+				Rows: &testRows{
+					load:   loader(rows),
+					accept: func(key string, _ []float32) (bool, error) { return rowOf(key)%40 != q%40, nil },
+				},
 			})
 			if err != nil {
 				t.Fatal(err)

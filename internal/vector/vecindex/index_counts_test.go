@@ -46,7 +46,7 @@ func countSearches(b *testing.B, v *View, vector func(int) []float32) {
 	search := func(n int, recall float64) Found {
 		f, err := v.Search(Query{
 			Vector: vector(-2 - n), K: 10, At: 1, Effort: v.Effort(recall, 10), Recall: recall,
-			Load: func(key string) ([]float32, error) { return vector(rowOf(key)), nil },
+			Rows: &testRows{load: func(key string) ([]float32, error) { return vector(rowOf(key)), nil }},
 		})
 		if err != nil {
 			b.Fatal(err)

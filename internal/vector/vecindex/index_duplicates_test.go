@@ -35,7 +35,7 @@ func TestCopies(t *testing.T) {
 			found := 0
 			for range queries {
 				q := vector()
-				f, err := x.View().Search(Query{Vector: q, K: k, At: 5, Effort: x.View().Effort(0.95, k), Load: loader(rows)})
+				f, err := x.View().Search(Query{Vector: q, K: k, At: 5, Effort: x.View().Effort(0.95, k), Rows: rowsOf(rows)})
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -236,7 +236,7 @@ func TestModel(t *testing.T) {
 			newest := m.want(q, k, m.now)
 			got, err := m.x.View().Search(Query{
 				Vector: q, K: k, At: at, Effort: Exact,
-				Load: func(key string) ([]float32, error) { return m.seen(rowOf(key), at), nil },
+				Rows: &testRows{load: func(key string) ([]float32, error) { return m.seen(rowOf(key), at), nil }},
 			})
 			if err != nil {
 				t.Fatal(err)

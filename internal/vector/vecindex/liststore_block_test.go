@@ -21,7 +21,7 @@ func TestBlocksBuildFewRows(t *testing.T) {
 		n.scanned = 0
 		for _, q := range data.Queries {
 			v, memory := n.x.View(), new(scratch)
-			s := v.begin(Query{Vector: q, K: 10, At: n.now, Effort: v.Effort(0.95, 10), Load: loader(data.Rows)}, memory)
+			s := v.begin(Query{Vector: q, K: 10, At: n.now, Effort: v.Effort(0.95, 10), Rows: rowsOf(data.Rows)}, memory)
 			n.check(s.lists())
 			s.sortHits()
 			for _, b := range memory.buffers.all {
@@ -92,7 +92,7 @@ func TestBlocksAreStable(t *testing.T) {
 		n.Set(k, value)
 	}
 	n.restart()
-	f, err := n.x.View().Search(Query{Vector: rows[0], K: 4, At: n.now, Effort: 100, Load: loader(rows)})
+	f, err := n.x.View().Search(Query{Vector: rows[0], K: 4, At: n.now, Effort: 100, Rows: rowsOf(rows)})
 	if got := show(f.Hits); err != nil || got != "1:5 2:20 " || len(f.Void) != 1 {
 		t.Errorf("found %s and %d rows without a vector: %v", got, len(f.Void), err)
 	}

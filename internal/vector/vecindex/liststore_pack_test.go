@@ -26,7 +26,7 @@ func TestPacksSpareReads(t *testing.T) {
 		n.scanned = 0
 		for _, q := range data.Queries {
 			v := n.x.View()
-			f, err := v.Search(Query{Vector: q, K: 10, At: n.now, Effort: v.Effort(0.95, 10), Load: loader(data.Rows)})
+			f, err := v.Search(Query{Vector: q, K: 10, At: n.now, Effort: v.Effort(0.95, 10), Rows: rowsOf(data.Rows)})
 			n.check(err)
 			answers, sum.Lists, sum.Compared = append(answers, show(f.Hits)), sum.Lists+f.Lists, sum.Compared+f.Compared
 		}
@@ -94,7 +94,7 @@ func TestStoredListsAreStable(t *testing.T) {
 		n.Set(k, v)
 	}
 	n.restart()
-	f, err := n.x.View().Search(Query{Vector: rows[0], K: 4, At: n.now, Effort: 100, Load: loader(rows)})
+	f, err := n.x.View().Search(Query{Vector: rows[0], K: 4, At: n.now, Effort: 100, Rows: rowsOf(rows)})
 	if got := show(f.Hits); err != nil || got != "1:5 2:20 " || len(f.Void) != 1 {
 		t.Errorf("found %s and %d rows without a vector: %v", got, len(f.Void), err)
 	}

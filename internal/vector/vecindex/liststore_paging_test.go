@@ -338,7 +338,7 @@ func (h *history) search(v *View, at uint64) {
 	}
 	got, err := v.Search(Query{
 		Vector: q, K: k, At: at, Effort: effort,
-		Load: func(key string) ([]float32, error) { return h.seen(rowOf(key), at), nil },
+		Rows: &testRows{load: func(key string) ([]float32, error) { return h.seen(rowOf(key), at), nil }},
 	})
 	h.check(err)
 	for _, hit := range got.Hits {
@@ -451,7 +451,7 @@ func TestStoredListsAreReadOnDemand(t *testing.T) {
 	n := storedIndex(t, distance.L2, set.Rows, 1<<30)
 	search := func(q []float32) Found {
 		v := n.x.View()
-		f, err := v.Search(Query{Vector: q, K: 10, At: n.now, Effort: v.Effort(0.95, 10), Load: loader(set.Rows)})
+		f, err := v.Search(Query{Vector: q, K: 10, At: n.now, Effort: v.Effort(0.95, 10), Rows: rowsOf(set.Rows)})
 		n.check(err)
 		return f
 	}
@@ -498,7 +498,7 @@ func TestClosedIndexReadsNoLists(t *testing.T) {
 	rows := normal(1200, 4)
 	n := storedIndex(t, distance.L2, rows, 0)
 	n.x.Close()
-	if _, err := n.x.View().Search(Query{Vector: rows[0], K: 1, At: n.now, Effort: Exact, Load: loader(rows)}); !errors.Is(err, ErrMany) {
+	if _, err := n.x.View().Search(Query{Vector: rows[0], K: 1, At: n.now, Effort: Exact, Rows: rowsOf(rows)}); !errors.Is(err, ErrMany) {
 		t.Errorf("got %v, want ErrMany", err)
 	}
 }

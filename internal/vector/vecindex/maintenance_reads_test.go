@@ -127,7 +127,7 @@ func TestGrowthOnSlowDisk(t *testing.T) {
 func grownRecall(n *node, rows, queries [][]float32) (recall float64, reads int) {
 	for _, vector := range queries {
 		v := n.x.View()
-		q := Query{Vector: vector, K: 10, At: n.now, Recall: UsualTarget, Load: func(key string) ([]float32, error) { reads++; return rows[rowOf(key)], nil }}
+		q := Query{Vector: vector, K: 10, At: n.now, Recall: UsualTarget, Rows: &testRows{load: func(key string) ([]float32, error) { reads++; return rows[rowOf(key)], nil }}}
 		q.Effort, q.Slack = v.Plan(q.Recall, q.K)
 		f, err := v.Search(q)
 		n.check(err)

@@ -64,7 +64,7 @@ func TestNoWorkStarves(t *testing.T) {
 		v, found := x.View(), 0
 		for q := 0; q < all; q += all / 100 {
 			query := append([]float32{rows[q][0] + 0.01}, rows[q][1:]...)
-			f, err := v.Search(Query{Vector: query, K: 10, At: Never - 1, Effort: v.Effort(0.95, 10), Recall: 0.95, Load: loader(rows)})
+			f, err := v.Search(Query{Vector: query, K: 10, At: Never - 1, Effort: v.Effort(0.95, 10), Recall: 0.95, Rows: rowsOf(rows)})
 			if err != nil {
 				t.Fatal(err)
 			}

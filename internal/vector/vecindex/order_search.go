@@ -57,7 +57,7 @@ const flatSigmas = 0.5
 // SearchOrdered is like Search, but scans the members of a selection instead of lists, and ignores q.Effort. The
 // view must serve the snapshot q.At.
 //
-// For a row that the index does not have in memory, q.LoadHit gets a Created of 0, unless q.Presume is set. It must then
+// For a row that the index does not have in memory, Rows.Load gets a Created of 0, unless q.Presume is set. It must then
 // read the row at the snapshot, and return nil if there is none or it has no vector.
 //
 // If the result needs rows without a distance (see

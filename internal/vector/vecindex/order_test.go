@@ -66,7 +66,7 @@ func TestOrderedCounts(t *testing.T) {
 						own, ids = append(own, vector), append(ids, i)
 					}
 				}
-				f, _, err := v.SearchOrdered(Query{Vector: q, K: 10, At: 1, Recall: 0.98, Load: loader(rows)}, o.Select([]KeyRange{tenantRange(n % 6)}))
+				f, _, err := v.SearchOrdered(Query{Vector: q, K: 10, At: 1, Recall: 0.98, Rows: rowsOf(rows)}, o.Select([]KeyRange{tenantRange(n % 6)}))
 				if err != nil || f.Lists != 0 || f.Codes != len(own) || len(f.Hits) != 10 {
 					t.Fatalf("%v: %d hits, %+v for %d rows: %v", m, len(f.Hits), f.Stats, len(own), err)
 				}
@@ -131,8 +131,10 @@ func TestOrderedVersions(t *testing.T) {
 		matches := func(key string) bool { return slices.Contains([]int{a, b}, history[at][rowOf(key)].tenant) }
 		f, _, err := x.View().SearchOrdered(Query{
 			Vector: set.Queries[0], K: 20, At: at, Recall: 0.999999,
-			Load:   func(key string) ([]float32, error) { return history[at][rowOf(key)].vector, nil },
-			Accept: func(key string, _ []float32) (bool, error) { return matches(key), nil },
+			Rows: &testRows{
+				load:   func(key string) ([]float32, error) { return history[at][rowOf(key)].vector, nil },
+				accept: func(key string, _ []float32) (bool, error) { return matches(key), nil },
+			},
 		}, selection)
 		var got, want []float64
 		for i, s := range history[at] {
@@ -168,7 +170,7 @@ func TestOrderedUnderPin(t *testing.T) {
 		o.Add(tenantMember(0, i, 1, vector))
 	}
 	search := func(at uint64) error {
-		_, _, err := v.SearchOrdered(Query{Vector: set.Queries[0], K: 1, At: at, Load: loader(set.Rows)}, o.Select([]KeyRange{tenantRange(0)}))
+		_, _, err := v.SearchOrdered(Query{Vector: set.Queries[0], K: 1, At: at, Rows: rowsOf(set.Rows)}, o.Select([]KeyRange{tenantRange(0)}))
 		return err
 	}
 	if err := cmp.Or(o.Tidy(0), search(1)); err != nil {
@@ -205,7 +207,7 @@ func TestOrderedDamage(t *testing.T) {
 				data.([]byte)[at]++
 			}
 		}
-		_, _, err := v.SearchOrdered(Query{Vector: set.Queries[0], K: 1, At: 1, Load: loader(set.Rows)}, o.Select([]KeyRange{tenantRange(0)}))
+		_, _, err := v.SearchOrdered(Query{Vector: set.Queries[0], K: 1, At: 1, Rows: rowsOf(set.Rows)}, o.Select([]KeyRange{tenantRange(0)}))
 		if tidied := o.Tidy(0); !errors.Is(err, ErrMany) || !errors.Is(tidied, ErrCorrupt) {
 			t.Errorf("fine codes %v: the search gets %v, and Tidy %v", fine, err, tidied)
 		}
@@ -239,7 +241,7 @@ func TestOrderedManyTenants(t *testing.T) {
 		}
 		for tenant := range sizes {
 			q, _ := data.At(-2 - tenant)
-			f, _, err := blind.SearchOrdered(Query{Vector: q, K: 10, At: 1, Recall: 0.98, Load: loader(rows)}, o.Select([]KeyRange{tenantRange(1 + 4000*tenant)}))
+			f, _, err := blind.SearchOrdered(Query{Vector: q, K: 10, At: 1, Recall: 0.98, Rows: rowsOf(rows)}, o.Select([]KeyRange{tenantRange(1 + 4000*tenant)}))
 			if stats = append(stats, f.Stats); err != nil || o.cache.budget.Used() > cacheBytes/2 {
 				t.Fatalf("%d bytes used: %v", o.cache.budget.Used(), err)
 			}

@@ -28,7 +28,7 @@ func TestUnlistedOrderIsExact(t *testing.T) {
 			t.Fatal(err)
 		}
 		for n, q := range set.Queries {
-			f, unknown, err := v.SearchOrdered(Query{Vector: q, K: 10, At: 1, Recall: 0.01, Load: loader(rows)}, o.Select([]KeyRange{{}}))
+			f, unknown, err := v.SearchOrdered(Query{Vector: q, K: 10, At: 1, Recall: 0.01, Rows: rowsOf(rows)}, o.Select([]KeyRange{{}}))
 			if err != nil || len(unknown) != 1 || rowOf(unknown[0]) != len(rows) || f.Compared > 40 {
 				t.Fatalf("%v: %+v, unknown %q: %v", m, f.Stats, unknown, err)
 			}

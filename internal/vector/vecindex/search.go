@@ -60,9 +60,11 @@ type search struct {
 	defers      bool // candidates that Query.Rivals beat stay unread
 	skips       bool // Skip has passed over a row
 	omits       bool // it has passed over an unpromising list
-	loadVersion Load // replaces Query.Load in a search without a snapshot of the store
+	loadVersion Load // replaces Rows.Load in a search without a snapshot of the store
 
-	prefetched map[string]bool // the keys that Query.Prefetch has got
+	filters, prefetches bool // of Query.Rows
+
+	prefetched map[string]bool // the keys that Rows.Prefetch has got
 
 	undefined []*row // rows with a distance of NaN, found while wantsVoid was true
 }
@@ -127,6 +129,9 @@ func (v *View) Search(q Query) (Found, error) {
 // begin initializes a search, which has visited no list yet.
 func (v *View) begin(q Query, memory *scratch) *search {
 	s := &search{v: v, Query: q, scratch: memory, rotated: make([]float32, v.c.size)}
+	if q.Rows != nil {
+		s.filters, s.prefetches = q.Rows.Filters(), q.Rows.Prefetches()
+	}
 	s.worst = s.bound()
 	switch {
 	case q.Effort == Exact: // more than any error can be
@@ -166,7 +171,7 @@ func (s *search) bound() float64 {
 func (s *search) lists() error {
 	order := s.rank()
 	s.postpones = s.Effort < thorough && s.v.exceedsCache()
-	s.backlog.forecasts = s.Slack > 0 || s.Prefetch != nil && s.v.ReadsAreSlow()
+	s.backlog.forecasts = s.Slack > 0 || s.prefetches && s.v.ReadsAreSlow()
 	defer s.backlog.reset()
 	for i := 0; ; i++ {
 		next, ok := order.next(s)
@@ -242,7 +247,7 @@ func (s *search) finish(next ranked, order *ranking) error {
 	return s.searchBoundaries()
 }
 
-// checkAndVisit calls Query.Check, and then counts and visits a list.
+// checkAndVisit calls Rows.Check, and then counts and visits a list.
 func (s *search) checkAndVisit(l *list, at ranked) error {
 	if err := s.check(); err != nil {
 		return err
@@ -251,18 +256,18 @@ func (s *search) checkAndVisit(l *list, at ranked) error {
 	return s.visit(l, at)
 }
 
-// check calls Query.Check, if it is set.
+// check calls Rows.Check.
 func (s *search) check() error {
-	if s.Check == nil {
+	if s.Rows == nil { // a probe of the calibration
 		return nil
 	}
-	return s.Check()
+	return s.Rows.Check()
 }
 
-// checkRows is the number of rows examined between two calls of Query.Check.
+// checkRows is the number of rows examined between two calls of Rows.Check.
 var checkRows = threshold.Of("vecindex.checkRows", 256, 2, 32)
 
-// countRow counts an examined row, and periodically calls Query.Check.
+// countRow counts an examined row, and periodically calls Rows.Check.
 func (s *search) countRow() error {
 	if s.turns++; s.turns%checkRows != 0 {
 		return nil
@@ -443,7 +448,7 @@ func (s *search) consider(l *list, i int, accepted bool) error {
 	}
 	kept, _ := r.cachedVector(s.v.c.Dims)
 	h := Hit{r.key, d, kept, r.created, s.far, s.v.state.measured != 0 && since > s.v.state.measured, r}
-	if !accepted && s.Accept != nil {
+	if !accepted && s.filters {
 		if ok, err := s.evaluate(h, s.memoID(l, i)); !ok || err != nil {
 			return err
 		}
@@ -461,14 +466,10 @@ func (s *search) load(r *row) (v []float32, ok bool, err error) {
 	if s.loaded++; s.Loads > 0 && s.loaded > s.Loads {
 		return nil, false, ErrMany
 	}
-	if s.Prefetch != nil && !s.prefetched[r.key] {
+	if s.prefetches && !s.prefetched[r.key] {
 		defer s.v.x.cache.budget.pace.note(time.Now())
 	}
-	if s.LoadHit != nil {
-		v, err = s.LoadHit(Hit{Key: r.key, Created: r.created, row: r})
-	} else {
-		v, err = s.Load(r.key)
-	}
+	v, err = s.Rows.Load(Hit{Key: r.key, Created: r.created, row: r})
 	if err != nil || v == nil && (r.created == 0 || r.presumed) { // see SearchOrdered
 		return nil, false, err
 	}
@@ -482,9 +483,9 @@ func (s *search) load(r *row) (v []float32, ok bool, err error) {
 	return v, true, nil
 }
 
-// skip reports whether Query.Skip excludes a row.
+// skip reports whether Rows.Skip excludes a row.
 func (s *search) skip(r *row) bool {
-	if s.Skip == nil || !s.Skip(r.key) {
+	if s.Rows == nil || !s.Rows.Skip(r.key) {
 		return false
 	}
 	s.skips = true
@@ -512,8 +513,8 @@ func (s *search) void(rows []*row) error {
 		if !s.sees(r) || s.skip(r) {
 			continue
 		}
-		if s.Accept != nil {
-			if ok, err := s.Accept(r.key, nil); err != nil {
+		if s.filters {
+			if ok, err := s.Rows.Accept(Hit{Key: r.key}); err != nil {
 				return err
 			} else if !ok {
 				continue

@@ -27,7 +27,7 @@ func TestSearchBeyondCache(t *testing.T) {
 			var compared, found [2]int
 			for _, vector := range rows[n:] {
 				search := func(x *Index, effort float64) Found {
-					f, err := x.View().Search(Query{Vector: vector, K: 10, At: 5, Effort: effort, Accept: accept, Load: loader(rows)})
+					f, err := x.View().Search(Query{Vector: vector, K: 10, At: 5, Effort: effort, Rows: &testRows{accept: accept, load: loader(rows)}})
 					if err != nil || len(f.Hits) < 10 {
 						t.Fatalf("%v, %s: %d hits, %v", m, name, len(f.Hits), err)
 					}

@@ -18,7 +18,7 @@ func TestBound(t *testing.T) {
 		x := New(Shape{Metric: m, Dims: dims}, NewRoom(1<<30), nil)
 		built(t, m, rows[:n], func(ops []Op) { write(t, x, ops, nil) })
 		search := func(vector []float32, bound float64) Found {
-			f, err := x.View().Search(Query{Vector: vector, K: k, Bound: bound, At: 5, Effort: x.View().Effort(0.99, k), Load: loader(rows)})
+			f, err := x.View().Search(Query{Vector: vector, K: k, Bound: bound, At: 5, Effort: x.View().Effort(0.99, k), Rows: rowsOf(rows)})
 			if err != nil {
 				t.Fatal(err)
 			}

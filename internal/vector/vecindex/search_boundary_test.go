@@ -103,7 +103,7 @@ func TestOwnVector(t *testing.T) {
 		look := func(after string) {
 			missed := 0
 			for i := 0; i < len(g.rows); i += 3 {
-				f, err := g.x.View().Search(Query{Vector: g.rows[i], K: 1, At: 5, Load: loader(g.rows)})
+				f, err := g.x.View().Search(Query{Vector: g.rows[i], K: 1, At: 5, Rows: rowsOf(g.rows)})
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -87,12 +87,12 @@ func TestRecallWithoutOwnTopic(t *testing.T) {
 			how, k := []string{"filtered", "gone"}[c%2], []int{1, 4, 10}[c/2]
 			found := 0
 			for i, vector := range all[n:] {
-				q := Query{Vector: vector, K: k, At: 5, Effort: Exact, Recall: UsualTarget, Load: loader(all)}
+				q := Query{Vector: vector, K: k, At: 5, Effort: Exact, Recall: UsualTarget, Rows: rowsOf(all)}
 				own := func(key string) bool { return rowOf(key)%topics == i%topics }
 				if how == "gone" {
-					q.Skip = own
+					q.Rows.(*testRows).skip = own
 				} else {
-					q.Accept = func(key string, _ []float32) (bool, error) { return !own(key), nil }
+					q.Rows.(*testRows).accept = func(key string, _ []float32) (bool, error) { return !own(key), nil }
 				}
 				exact, exactErr := x.View().Search(q)
 				q.Effort = x.View().Effort(UsualTarget, k)
@@ -135,8 +135,8 @@ func TestRecallWithoutOwnWideTopic(t *testing.T) {
 	x := built(t, distance.L2, all[:n])
 	found, codes := 0, 0
 	for i, vector := range all[n:] {
-		q := Query{Vector: vector, K: k, At: 5, Effort: Exact, Recall: UsualTarget, Load: loader(all)}
-		q.Accept = func(key string, _ []float32) (bool, error) { return rowOf(key)%topics != i%topics, nil }
+		q := Query{Vector: vector, K: k, At: 5, Effort: Exact, Recall: UsualTarget, Rows: rowsOf(all)}
+		q.Rows.(*testRows).accept = func(key string, _ []float32) (bool, error) { return rowOf(key)%topics != i%topics, nil }
 		exact, exactErr := x.View().Search(q)
 		q.Effort = x.View().Effort(UsualTarget, k)
 		got, err := x.View().Search(q)

@@ -31,30 +31,33 @@ type Query struct {
 	// Presume lets SearchOrdered take a member for the version that the snapshot sees, unless it knows better. The caller must
 	// verify the hits that are [Hit.Presumed], and search again without Presume if one is not visible.
 	Presume bool
-	// Skip, when set, excludes rows of which the caller has another version.
-	Skip func(key string) bool
-	// Accept, when set, is the filter: it reports whether a row qualifies. vector is as in Hit, and may be
-	// nil.
-	Accept func(key string, vector []float32) (bool, error)
-	// AcceptHit, when set, replaces Accept for rows with a distance, and can use their payloads.
-	AcceptHit func(Hit) (bool, error)
-	// Memo, when set, caches the results of Accept.
+	// Memo, when set, caches the results of Rows.Accept.
 	Memo *Memo
 	// Refusals, when not 0, is the number of distances wanted in Found.Refused.
 	Refusals int
-	// Most, when not 0, limits the calls of Accept. Beyond it the search fails with ErrMany.
-	Most int
-	// Loads, when not 0, limits the calls of Load. Beyond it the search fails with ErrMany.
-	Loads int
-	// Load reads a row's vector as of At. It may reuse the result's memory in its next call.
-	Load func(key string) ([]float32, error)
-	// LoadHit, when set, replaces Load. Its argument has the key and the timestamp of the version.
-	LoadHit func(Hit) ([]float32, error)
-	// Prefetch, when set, makes a later LoadHit of a row fast. While reads are slow, the search calls it concurrently for the
-	// rows that it expects to load.
-	Prefetch func(Hit)
-	// Check, when set, is called for each list and periodically within one. Its error ends the search.
-	Check func() error
+	// Most and Loads, when not 0, limit the calls of Rows.Accept and Rows.Load. Beyond them the search fails with ErrMany.
+	Most, Loads int
+	Rows        Rows
+}
+
+// Rows is the table, as the caller of a search sees it.
+type Rows interface {
+	// Skip reports whether to exclude a row, as one of which the caller has another version.
+	Skip(key string) bool
+	// Filters reports whether the search is to call Accept.
+	Filters() bool
+	// Accept reports whether a row qualifies. The hit of a row without a distance has only its key.
+	Accept(Hit) (bool, error)
+	// Load reads the vector of a hit, which has the key and the timestamp of the version. It may reuse the result's memory
+	// in its next call.
+	Load(Hit) ([]float32, error)
+	// Prefetches reports whether the search is to call Prefetch.
+	Prefetches() bool
+	// Prefetch makes a later Load of a row fast. While reads are slow, the search calls it concurrently for the rows that
+	// it expects to load.
+	Prefetch(Hit)
+	// Check is called for each list and periodically within one. Its error ends the search.
+	Check() error
 }
 
 // Hit is a row that was found.
@@ -82,7 +85,7 @@ type Found struct {
 	// Newer is the time of a change in the view, after the snapshot, that may alter the result: a row that
 	// has come near enough, or a hit that has gone. It is 0 if a search of the newest rows would find the same.
 	Newer uint64
-	// Refused has the true distances of the Query.Refusals nearest rows that Accept has rejected, in no
+	// Refused has the true distances of the Query.Refusals nearest rows that Rows.Accept has rejected, in no
 	// order. It may lack those beyond the last hit.
 	Refused []float64
 	// Deferred has the best of the candidates that Query.Rivals have beaten.

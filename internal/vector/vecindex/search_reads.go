@@ -137,7 +137,7 @@ func (p *readPace) each(n int, read func(i int)) {
 // ReadsAreSlow reports whether many recent reads of searches have waited for a disk.
 func (v *View) ReadsAreSlow() bool { return v.x.cache.budget.pace.isSlow() }
 
-// Prefetch calls read for the hits concurrently if reads are slow, and otherwise does nothing. See Query.Prefetch.
+// Prefetch calls read for the hits concurrently if reads are slow, and otherwise does nothing. See Rows.Prefetch.
 func (v *View) Prefetch(hits []Hit, read func(Hit)) {
 	if pace := &v.x.cache.budget.pace; len(hits) > 1 && pace.isSlow() {
 		pace.each(len(hits), func(i int) { read(hits[i]) })
@@ -170,7 +170,7 @@ type candidates interface {
 // prefetchRows reads in one round the rows that the search is likely to load next, if reads are slow and it is about to load
 // the first of near, its sorted candidates. The first round is to fill the hits. The second has all that still qualify.
 func (s *search) prefetchRows(from candidates, near []bounded) {
-	if s.Prefetch == nil || !s.v.ReadsAreSlow() {
+	if !s.prefetches || !s.v.ReadsAreSlow() {
 		return
 	}
 	if h, ok := from.unread(near[0]); !ok || s.prefetched[h.Key] {
@@ -191,11 +191,11 @@ func (s *search) prefetchRows(from candidates, near []bounded) {
 		if c.bound() > s.worst || len(round) == wanted {
 			break
 		}
-		if h, ok := from.unread(c); ok && !s.prefetched[h.Key] && (s.Skip == nil || !s.Skip(h.Key)) {
+		if h, ok := from.unread(c); ok && !s.prefetched[h.Key] && !s.Rows.Skip(h.Key) {
 			s.prefetched[h.Key], round = true, append(round, h)
 		}
 	}
-	s.v.Prefetch(round, s.Prefetch)
+	s.v.Prefetch(round, s.Rows.Prefetch)
 }
 
 // isMissing reports whether a visit of a list reads the store.
@@ -209,7 +209,7 @@ const firstReach = 1.4
 // that counts towards its effort, is missing. The store's cache keeps them for their visits.
 func (s *search) prefetchLists(i int, next ranked) {
 	pace, state := &s.v.x.cache.budget.pace, &s.states[next.at-int(FirstList)]
-	if s.Prefetch == nil || state.prefetched || !s.v.lists.at(next.at).isMissing() || !pace.isSlow() {
+	if !s.prefetches || state.prefetched || !s.v.lists.at(next.at).isMissing() || !pace.isSlow() {
 		return
 	}
 	reach := min(s.reach(), firstReach*float64(next.square))

@@ -55,12 +55,14 @@ func (d *slowDisk) measure(tb testing.TB, queries [][]float32, find func(int, Qu
 		began := time.Now()
 		f, want, err := find(i, Query{
 			Vector: vector, K: 10, At: Never - 1, Recall: UsualTarget,
-			Load: func(key string) ([]float32, error) { d.await(key); return d.rows[rowOf(key)], nil },
-			Prefetch: func(h Hit) {
-				d.await(h.Key)
-				d.mu.Lock()
-				defer d.mu.Unlock()
-				c.prefetches += each
+			Rows: &testRows{
+				load: func(key string) ([]float32, error) { d.await(key); return d.rows[rowOf(key)], nil },
+				prefetch: func(h Hit) {
+					d.await(h.Key)
+					d.mu.Lock()
+					defer d.mu.Unlock()
+					c.prefetches += each
+				},
 			},
 		})
 		if err != nil {
@@ -239,12 +241,12 @@ func TestOutliersStayCached(t *testing.T) {
 	v, reads := n.x.View(), 0
 	for _, q := range set.Queries {
 		n.x.cache.budget.evictFor(n.x.cache.budget.limit / 4)
-		_, err := n.x.View().Search(Query{Vector: q, K: 10, At: n.now, Effort: v.Effort(UsualTarget, 10), Load: func(key string) ([]float32, error) {
+		_, err := n.x.View().Search(Query{Vector: q, K: 10, At: n.now, Effort: v.Effort(UsualTarget, 10), Rows: &testRows{load: func(key string) ([]float32, error) {
 			if rowOf(key) >= rows {
 				reads++
 			}
 			return set.Rows[rowOf(key)], nil
-		}})
+		}}})
 		n.check(err)
 	}
 	if m := n.x.cache.budget; v.Unlisted() != outliers || reads > outliers || m.Used() > m.limit {

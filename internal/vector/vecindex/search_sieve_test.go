@@ -33,9 +33,12 @@ func TestSieve(t *testing.T) {
 // sieveNearest checks one search for even rows, and returns how many rows the sieve has named.
 func sieveNearest(t *testing.T, v *View, rows [][]float32, entries [][]byte, vector []float32, every int) (read int) {
 	q := Query{
-		Vector: vector, K: 10, At: Never - 1, Effort: thorough, Load: loader(rows),
-		Skip:   func(key string) bool { return rowOf(key)%every == 0 },
-		Accept: func(key string, _ []float32) (bool, error) { return rowOf(key)%2 == 0, nil },
+		Vector: vector, K: 10, At: Never - 1, Effort: thorough,
+		Rows: &testRows{
+			load:   loader(rows),
+			skip:   func(key string) bool { return rowOf(key)%every == 0 },
+			accept: func(key string, _ []float32) (bool, error) { return rowOf(key)%2 == 0, nil },
+		},
 	}
 	found, err := v.Search(q)
 	if err != nil {
