@@ -41,6 +41,9 @@ type search struct {
 	deferred *deferredRows // likewise
 	repeats  bool          // the current pass asks shards again
 
+	stage       stage
+	unexplained bool // EXPLAIN shows another search of its batch
+
 	// rowAges recognizes results that are newer than the table's calibration. beyond returns the targets of a
 	// second pass, and the reason for it, if the rows found are uncalibrated, or nearer or farther than
 	// predicted. After boundary replicas were read, that pass replaces the first.

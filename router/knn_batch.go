@@ -29,29 +29,27 @@ func (s *statement) nearestEach(ctx context.Context, envs []*exec.Env, g *ir.Gat
 			return nil, err
 		}
 	}
-	found := make([][]types.Row, len(envs))
-	err := s.searchEach(ctx, all, found, func(i int) []target { return all[i].near })
-	if err != nil {
-		return nil, err
-	}
-	others := make([][]target, len(envs))
+	found, targets := make([][]types.Row, len(envs)), make([][]target, len(envs))
 	for i, gr := range all {
-		if others[i], err = gr.secondPassTargets(found[i]); err != nil {
+		targets[i], gr.unexplained = gr.near, i < len(all)-1
+	}
+	for more := true; more; {
+		err := s.searchEach(ctx, all, found, targets)
+		more = false
+		for i := 0; i < len(all) && err == nil; i++ {
+			targets[i], found[i], err = all[i].nextPass(found[i])
+			more = more || len(targets[i]) > 0
+		}
+		if err != nil {
 			return nil, err
 		}
-		if i == len(all)-1 && len(others[i]) > 0 { // EXPLAIN shows the route of the last search
-			gr.noteSecondPass(others[i], found[i])
-		}
-		if gr.copies && len(others[i]) > 0 {
-			found[i] = nil
-		}
 	}
-	return found, s.searchEach(ctx, all, found, func(i int) []target { return others[i] })
+	return found, nil
 }
 
-// searchEach runs one pass of a batch of searches. It sends search i to targets(i), and merges the results
+// searchEach runs one pass of a batch of searches. It sends search i to targets[i], and merges the results
 // into found[i].
-func (s *statement) searchEach(ctx context.Context, all []*gatherRows, found [][]types.Row, targets func(i int) []target) error {
+func (s *statement) searchEach(ctx context.Context, all []*gatherRows, found [][]types.Row, targets [][]target) error {
 	w := s.newBatch()
 	w.reads = true
 	for i, gr := range all {
@@ -60,7 +58,7 @@ func (s *statement) searchEach(ctx context.Context, all []*gatherRows, found [][
 		}
 		w.answered, w.refusals = gr.noteReports, gr.refused.count()
 		w.recall = max(w.recall, gr.recall) // 0 for a search that finds nothing
-		for _, t := range targets(i) {
+		for _, t := range targets[i] {
 			w.add(t.shard, gr.request, t.cells, func(a answer) error {
 				rows := make([]types.Row, len(a.rows))
 				for j, raw := range a.rows {

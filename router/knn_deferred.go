@@ -1,7 +1,6 @@
 package router
 
 import (
-	"context"
 	"math"
 	"slices"
 	"sync"
@@ -118,16 +117,4 @@ func (d *deferredRows) distances(rows []types.Row, column int) (out []float64) {
 func inShardOrder(targets []target) []target {
 	slices.SortFunc(targets, func(a, b target) int { return int(a.shard) - int(b.shard) })
 	return slices.CompactFunc(targets, func(a, b target) bool { return a.shard == b.shard })
-}
-
-// readLikeliest has the shards read the deferred candidates that are likely to win, and returns the best k of those and of
-// the rows found by the first pass. If no shard has deferred any, it ends the search's deferrals.
-func (gr *gatherRows) readLikeliest(ctx context.Context, found []types.Row) ([]types.Row, error) {
-	targets, err := gr.deferred.contestants(found, gr.g.MergeKeys, gr.k, true)
-	if len(targets) == 0 || err != nil {
-		gr.deferred = nil
-		return found, err
-	}
-	gr.repeats = true
-	return gr.searchMore(ctx, found, targets)
 }

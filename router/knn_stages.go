@@ -28,34 +28,54 @@ func (x *search) leadWith(id cluster.ShardID) {
 	}
 }
 
-// startNearest runs a nearest-neighbour search to its end: the rest of the first pass and, if other cells may
-// have nearer rows, a second pass. It sets gr.source to the best k rows.
+// stage is the last pass that a search has run.
+type stage uint8
+
+const (
+	askedLead      stage = iota // the first pass, or its lead
+	askedLater                  // the rest of the first pass
+	askedLikeliest              // the shards whose deferred candidates are likely to win
+	askedAll
+)
+
+// nextPass is the step function of a search. Given the best rows so far, it returns the targets of the next pass with the rows
+// that this is to add to, or no targets at the end.
+func (gr *gatherRows) nextPass(found []types.Row) (targets []target, kept []types.Row, err error) {
+	for len(targets) == 0 && err == nil && gr.stage < askedAll {
+		switch gr.stage++; gr.stage {
+		case askedLater:
+			if !gr.batched {
+				_, targets = gr.splitFirstPass()
+			}
+		case askedLikeliest:
+			targets, err = gr.deferred.contestants(found, gr.g.MergeKeys, gr.k, true)
+			if gr.repeats = len(targets) > 0; !gr.repeats {
+				gr.deferred = nil
+			}
+		case askedAll:
+			if targets, err = gr.secondPassTargets(found); len(targets) > 0 && !gr.repeats && !gr.unexplained {
+				gr.s.noteSecondPass(gr.g, gr.near, targets, int64(len(found)) < gr.k, gr.why)
+			}
+			if len(targets) > 0 && gr.copies { // the pass finds the originals of the replicas
+				found = nil
+			}
+		}
+	}
+	return targets, found, err
+}
+
+// startNearest runs a nearest-neighbour search, whose first streams are open, to its end. It sets gr.source to the best k rows.
 func (gr *gatherRows) startNearest(ctx context.Context) error {
 	rows, err := gr.readNearest(ctx)
-	if _, later := gr.splitFirstPass(); err == nil && len(later) > 0 {
-		rows, err = gr.searchMore(ctx, rows, later)
-	}
-	if err == nil && gr.deferred != nil {
-		rows, err = gr.readLikeliest(ctx, rows)
-	}
-	if err != nil {
-		return err
-	}
-	others, err := gr.secondPassTargets(rows)
-	if err != nil {
-		return err
-	}
-	if len(others) > 0 {
-		gr.noteSecondPass(others, rows)
-		if gr.copies {
-			rows = nil
+	for err == nil {
+		var targets []target
+		if targets, rows, err = gr.nextPass(rows); len(targets) == 0 || err != nil {
+			break
 		}
-		if rows, err = gr.searchMore(ctx, rows, others); err != nil {
-			return err
-		}
+		rows, err = gr.searchMore(ctx, rows, targets)
 	}
 	gr.source = &sliceSource{rows: rows}
-	return nil
+	return err
 }
 
 // searchMore searches further targets, and returns the best k of their rows and of those in found. If the
@@ -73,13 +93,6 @@ func (gr *gatherRows) searchMore(ctx context.Context, found []types.Row, targets
 	}
 	more, err := gr.readNearest(ctx)
 	return gr.merge(gr.g.MergeKeys, found, more, gr.k), err
-}
-
-// noteSecondPass records a search's second pass for EXPLAIN, unless that pass only asks shards again.
-func (gr *gatherRows) noteSecondPass(others []target, found []types.Row) {
-	if !gr.repeats {
-		gr.s.noteSecondPass(gr.g, gr.near, others, int64(len(found)) < gr.k, gr.why)
-	}
 }
 
 // readQuotas reads the first pass of a search with a quota. It returns the best k rows, and notes the shards
