@@ -156,7 +156,7 @@ var layers = map[string]layer{
 		"internal/shard/txn", "internal/sql/catalog", "internal/sql/exec", "internal/sql/ir", "internal/sql/maxsim", "internal/vector/filterterm",
 		"internal/vector/vecindex", "internal/vector/vecstore", "types",
 	}},
-	"internal/vector/vecstore":   {6, []string{"internal/vector/filterterm", "internal/shard/extsort", "internal/shard/tablecodec", "internal/sql/maxsim", "internal/shard/integrity", "internal/resource/memlimit", "internal/base/retry", "internal/resource/throttle", "distance", "hlc", "internal/sql/catalog", "internal/shard/storage", "internal/shard/txn", "types", "internal/vector/vecindex"}},
+	"internal/vector/vecstore": {6, []string{"internal/vector/filterterm", "internal/shard/extsort", "internal/shard/tablecodec", "internal/sql/maxsim", "internal/shard/integrity", "internal/resource/memlimit", "internal/base/retry", "internal/resource/throttle", "distance", "hlc", "internal/sql/catalog", "internal/shard/storage", "internal/shard/txn", "types", "internal/vector/vecindex"}},
 
 	"internal/cluster/detour":     {1, []string{"internal/base/retry"}},
 	"internal/cluster/liveness":   {2, []string{"internal/base/retry", "cluster", "types"}},

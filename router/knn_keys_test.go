@@ -167,6 +167,12 @@ func TestSearchShapesKeepTheirIndex(t *testing.T) {
 	if plan := idle.must("EXPLAIN ANALYZE " + plain); strings.Contains(plan, "not used") {
 		t.Errorf("a router's snapshot from before the index leads to a scan:\n%s", plan)
 	}
+	work := regexp.MustCompile(`(?s) codes=(\d+).*Searches of all \d requests: \d+ lists, (\d+) codes`)
+	if plan := c.must("EXPLAIN ANALYZE " + plain); !work.MatchString(plan) {
+		t.Errorf("the plan lacks the work of all shards:\n%s", plan)
+	} else if n := work.FindStringSubmatch(plan); n[1] == n[2] {
+		t.Errorf("the sum of the codes is that of one shard:\n%s", plan)
+	}
 	for group := range 40 { // a filter that repeats is remembered instead
 		c.must(fmt.Sprintf("SELECT id FROM chunk WHERE about -> 'readers' ? 'g%d' ORDER BY e <-> '[300,200,100]' LIMIT 5", group))
 	}

@@ -97,6 +97,7 @@ func (t *Tx) explainRun(ctx context.Context, q *plan.Query, env *exec.Env, out *
 		return err
 	}
 	s := run.statement
+	out.Searches = s.mu.touched.searches.lines()
 	asked := func(g *ir.Gather) *gatherStats {
 		if g.Each != nil && s.mu.touched.gathers[g.Each.Gather] != nil {
 			return s.mu.touched.gathers[g.Each.Gather]
@@ -128,6 +129,7 @@ func (s *statement) noteShardPlan(g *ir.Gather, text string) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.mu.touched.searches.add(inner)
 	if st := s.mu.touched.gathers[g]; st != nil && n >= st.took {
 		st.plan, st.took = inner, n
 	}

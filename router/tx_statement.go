@@ -85,7 +85,8 @@ type statement struct {
 
 // fanout records what each Gather of a statement has asked, for EXPLAIN.
 type fanout struct {
-	gathers map[*ir.Gather]*gatherStats
+	gathers  map[*ir.Gather]*gatherStats
+	searches searchWork
 }
 
 // gatherStats counts the shards and cells that one Gather has asked, and how many exist, for EXPLAIN.
