@@ -12,6 +12,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/storage"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/test/slowdisk"
 	"github.com/heliosdb/helios/internal/test/vectordata"
 	"github.com/heliosdb/helios/wal"

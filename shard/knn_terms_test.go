@@ -90,7 +90,7 @@ func TestRepeatedFilterGetsOrder(t *testing.T) {
 	s.run(tenants + "; CREATE INDEX near ON v USING hnsw (e vector_cosine_ops)")
 	db.ready("near")
 	const search = "SELECT id FROM v WHERE m ->> 't' = 't7'" + nearOnes + "0"
-	for range 2 * rememberedPerRead {
+	for range 512 { // 256 remembered rows count as one that is read
 		s.run(search)
 	}
 	s.expectOrder(search, "(m ->> 't')", 50)
