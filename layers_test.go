@@ -174,7 +174,7 @@ var layers = map[string]layer{
 		"internal/base/retry", "internal/base/retry", "internal/sql/ddllock", "internal/sql/inverted", "internal/sql/tablelock",
 		"internal/sql/notify", "internal/sql/recheck", "internal/changes/history", "hlc", "internal/cluster/placement", "internal/cluster/relay",
 		"internal/cluster/shardproto",
-		"internal/sql/catalogcopy",
+		"internal/sql/catalogcopy", "internal/sql/depend",
 		"internal/sql/plpgsql",
 		"internal/monitor/recall",
 		"internal/monitor/routers", "internal/monitor/sqlmetrics", "internal/monitor/sqltext", "internal/monitor/stmtlog", "internal/monitor/stmtstats", "internal/monitor/stmttrace", "internal/monitor/workload",

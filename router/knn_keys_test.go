@@ -158,7 +158,8 @@ func TestSearchShapesKeepTheirIndex(t *testing.T) {
 		INSERT INTO chunk SELECT g, g / 5,
 			(SELECT jsonb_build_object('readers', jsonb_agg('g' || (g * 31 + r * 167) % 2000)) FROM generate_series(1, 20) r),
 			ARRAY[g * 7919 % 1009, g * 6101 % 997, g * 5381 % 991]::vector FROM generate_series(0, 4999) g;
-		CREATE INDEX ON page (changed); CREATE INDEX ON chunk (page); ANALYZE; SET helios.recall_target = 0.9999`)
+		CREATE INDEX ON page (changed); CREATE INDEX ON chunk (page); SET helios.recall_target = 0.9999`)
+	c.must("ANALYZE")
 	c.must("CREATE INDEX ON chunk USING hnsw (e vector_l2_ops)")
 	const plain = "SELECT id FROM chunk ORDER BY e <-> '[300,200,100]' LIMIT 5"
 	idle.must(plain)
