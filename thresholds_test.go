@@ -20,7 +20,7 @@ import (
 // dataPath lists the folders whose sizes, counts and ages belong in package threshold.
 var dataPath = []string{
 	"wal", "ha", "shard", "router", "reshard", "internal/reshard", "internal/shard",
-	"internal/vector/vecindex", "internal/vector/vecstore", "internal/vector/filterterm",
+	"internal/vector/search", "internal/vector/vecindex", "internal/vector/vecstore", "internal/vector/filterterm",
 }
 
 // fixedNumbers lists the numbers that the data path compares with and that are not thresholds, each
