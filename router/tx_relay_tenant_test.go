@@ -144,6 +144,24 @@ func TestTenantStatementsTakeOneRoundTrip(t *testing.T) {
 	}
 }
 
+// On one shard, the tenants of the others have a count of 0.
+func TestRelayRaisesNoErrorForOtherTenants(t *testing.T) {
+	_, _, c := tenants(t, protocol.Newest)
+	c.must("CREATE TABLE budget (org int PRIMARY KEY, amount int) WITH (strategy = 'reference')")
+	c.must("INSERT INTO budget SELECT o, 100 FROM generate_series(1, 6) o")
+	c.must("ANALYZE budget")
+	for _, shares := range []string{
+		"SELECT b.org, amount / count(n.id) AS share FROM budget b LEFT JOIN note n ON n.org = b.org GROUP BY b.org",
+		"SELECT org, amount / (SELECT count(*) FROM note WHERE org = b.org) AS share FROM budget b OFFSET 0",
+		"SELECT org, (SELECT amount / count(*) FROM note WHERE org = b.org) AS share FROM budget b OFFSET 0",
+		"SELECT org, 12 AS share FROM budget b WHERE amount / (SELECT count(*) FROM note WHERE org = b.org) > 0 OFFSET 0",
+		"SELECT org, share FROM budget b, LATERAL (SELECT amount / count(*) AS share FROM note WHERE org = b.org) s OFFSET 0",
+	} {
+		text := "WITH p AS MATERIALIZED (SELECT * FROM project WHERE org = 2) SELECT count(*), max(share) FROM p JOIN (%s) x ON p.org = x.org"
+		c.gives(fmt.Sprintf(text, shares), "4|12\n")
+	}
+}
+
 func TestFunctionFindsItsTenant(t *testing.T) {
 	w, r, c := tenants(t, protocol.Newest)
 	stranger := strangerTo(w, c, 1)

@@ -42,7 +42,7 @@ type confiner struct {
 }
 
 func (c *confiner) visit(n ir.Node, demanded origins, f *frameOrigins) {
-	if demanded != nil && hasEffects(n) {
+	if demanded != nil && (hasEffects(n) || failsOverPart(n)) {
 		demanded = nil
 	}
 	switch n := n.(type) {
@@ -64,7 +64,7 @@ func (c *confiner) visit(n ir.Node, demanded origins, f *frameOrigins) {
 	case *ir.Filter, *ir.Project, *ir.ProjectSet, *ir.Sort, *ir.Presorted, *ir.Limit, *ir.Aggregate, *ir.Distinct, *ir.WindowAgg:
 		input := n.Inputs()[0]
 		below := demandedOfInput(n, demanded)
-		if filter, ok := n.(*ir.Filter); ok {
+		if filter, ok := n.(*ir.Filter); ok && !failsOverPart(n) {
 			below = below.and(c.implied(ir.Conjuncts(filter.Cond), c.ofOutput(input, f).and(below), f))
 		}
 		c.visit(input, below, f)
@@ -145,7 +145,11 @@ func (c *confiner) scan(n *ir.Scan, demanded origins, f *frameOrigins) {
 		demanded = nil
 	}
 	row := demanded.and(c.implied(ir.Conjuncts(n.Filter), demanded, f))
-	ir.EachSubPlan(n, func(s *ir.SubPlan) { c.subPlan(s, row, f) })
+	tested := row
+	if failsOverPart(n) {
+		tested = nil
+	}
+	ir.EachSubPlan(n, func(s *ir.SubPlan) { c.subPlan(s, tested, f) })
 	if !ir.IsSharded(n.Rel) {
 		return
 	}
@@ -172,10 +176,14 @@ func (c *confiner) join(n *ir.Join, demanded origins, f *frameOrigins) {
 	pair := c.ofPair(n, f).and(left).and(right.shifted(width))
 	matching := c.implied(conds, pair, f)
 	matchingLeft, matchingRight := matching.split(width)
-	if !keepsLeft && !hasEffects(n) {
+	fails := failsOverPart(n)
+	if fails {
+		matching = nil
+	}
+	if !keepsLeft && !hasEffects(n) && !fails {
 		left = left.and(matchingLeft)
 	}
-	if !keepsRight {
+	if !keepsRight && (!fails || !mayBeDistorted(n.Right)) {
 		right = right.and(matchingRight)
 	}
 	c.visit(n.Left, left, f)
