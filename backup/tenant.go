@@ -107,10 +107,14 @@ func (t *tenantRestore) match(ctx context.Context, conn *pgx.Conn, o *Tenant) er
 	if err != nil {
 		return err
 	}
+	lineage, err := readLineage(ctx, target, cat)
+	if err != nil {
+		return err
+	}
 	t.tables = nil
 	notices := slices.Clone(t.set.LeftOut)
 	for _, table := range t.set.Tables {
-		m := tableMatch{conn: target, cat: cat, set: t.set, at: t.state.at, vanished: vanished}
+		m := tableMatch{conn: target, cat: cat, set: t.set, at: t.state.at, vanished: vanished, lineage: lineage}
 		matched, err := m.run(ctx, table)
 		if err != nil {
 			return fmt.Errorf("table %s: %w", table, err)

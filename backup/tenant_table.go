@@ -38,6 +38,7 @@ type tableMatch struct {
 	set      *tenancy.Set
 	at       Point
 	vanished []pgclient.Name
+	lineage  lineage
 	notices  []string
 }
 
@@ -53,7 +54,14 @@ func (m *tableMatch) run(ctx context.Context, table tenancy.Table) (*tenantTable
 		return nil, err
 	}
 	old, err := m.cat.Resolve(nil, sql.Name{table.Schema, table.Name.Name})
-	if err != nil || !isUserTable(old) && !old.Partitioned() {
+	var former []*catalog.Relation
+	if err == nil && (isUserTable(old) || old.Partitioned()) {
+		former = append(m.cat.Descendants(old), old)
+	}
+	if err := m.lineage.check(table.Name, former); err != nil {
+		return nil, err
+	}
+	if former == nil {
 		if len(m.vanished) > 0 {
 			return nil, fmt.Errorf("the backup lacks it at %s, and it may be the former %s: %s", m.at, m.vanished[0], restoreBeside)
 		}
@@ -66,7 +74,7 @@ func (m *tableMatch) run(ctx context.Context, table tenancy.Table) (*tenantTable
 	if !slices.Contains(t.loaded, table.Column) {
 		return nil, fmt.Errorf("the backup lacks its column %q: %s", table.Column, restoreBeside)
 	}
-	for _, rel := range append(m.cat.Descendants(old), old) {
+	for _, rel := range former {
 		if rel.Partitioned() {
 			continue
 		}

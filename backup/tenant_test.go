@@ -97,6 +97,15 @@ func TestRestoreTenantRefuses(t *testing.T) {
 			"ALTER TABLE note RENAME TO memo; CREATE VIEW note AS TABLE memo",
 			"DROP VIEW note; ALTER TABLE memo RENAME TO note", "the former public.note",
 		},
+		{
+			"ALTER TABLE note RENAME TO memo; CREATE TABLE note (LIKE memo) WITH (helios.shard_key = 'firm')",
+			"DROP TABLE note; ALTER TABLE memo RENAME TO note", "the former public.note",
+		},
+		{
+			"ALTER TABLE note DETACH PARTITION note_old",
+			"ALTER TABLE note ATTACH PARTITION note_old FOR VALUES FROM (0) TO (10)", "public.note_old has been attached or detached",
+		},
+		{"CREATE TABLE letter (sender text, n int) WITH (helios.shard_key = 'sender')", "DROP TABLE letter", "may mean different things"},
 		{"ALTER TYPE mood RENAME VALUE 'ok' TO 'fine'", "ALTER TYPE mood RENAME VALUE 'fine' TO 'ok'", "invalid input value for enum"},
 		{
 			"CREATE TRIGGER loud BEFORE INSERT ON note_old FOR EACH ROW EXECUTE FUNCTION refuse(); ALTER TABLE note_old ENABLE ALWAYS TRIGGER loud",
@@ -115,6 +124,15 @@ func TestRestoreTenantRefuses(t *testing.T) {
 	}
 	_, err := w.restoreTenant(Tenant{Value: "nobody", Exclude: []string{"person"}}, 0)
 	w.fails(err, "no row of tenant 'nobody'")
+}
+
+func TestRestoreTenantRefusesAnAttachedTable(t *testing.T) {
+	w := newWorld(t, nil, firms)
+	w.exec("heliosdb", "ALTER TABLE note DETACH PARTITION note_old")
+	w.backup()
+	w.exec("heliosdb", "ALTER TABLE note ATTACH PARTITION note_old FOR VALUES FROM (0) TO (10)")
+	_, err := w.restoreTenant(Tenant{Value: "other"}, 0)
+	w.fails(err, "public.note_old has been attached or detached")
 }
 
 func TestRestoreTenantAfterSchemaChanges(t *testing.T) {

@@ -117,7 +117,43 @@ func (d *database) members(candidates, named []*root) (members []*root, _ error)
 	if i := slices.IndexFunc(members, func(r *root) bool { return !r.isColocated(members[0]) }); i >= 0 && len(named) == 0 {
 		return nil, fmt.Errorf("%s and %s are not colocated: name a table of the tenant with --colocated-with", members[0].name, members[i].name)
 	}
-	return members, nil
+	return members, d.checkOneMeaning(members, named)
+}
+
+// checkOneMeaning refuses tables whose shard keys have nothing in common but their type, unless each kind is named.
+func (d *database) checkOneMeaning(members, named []*root) error {
+	kinds := slices.DeleteFunc(d.kinds(members), func(kind []*root) bool {
+		return !slices.ContainsFunc(kind, func(r *root) bool { return !r.incidental })
+	})
+	for i, kind := range kinds {
+		if len(kinds) == 1 || slices.ContainsFunc(kind, func(r *root) bool { return slices.Contains(named, r) }) {
+			continue
+		}
+		a, b := kind[0], kinds[(i+1)%len(kinds)][0]
+		return fmt.Errorf("the shard keys of %s (%s) and %s (%s) may mean different things: "+
+			"name each table whose key is the tenant with --colocated-with, and --exclude the others", a.name, a.key, b.name, b.key)
+	}
+	return nil
+}
+
+// kinds divides tables into sets whose shard keys share a name or are linked by foreign keys. The name of a whole primary key,
+// such as id, says nothing.
+func (d *database) kinds(tables []*root) (kinds [][]*root) {
+	for rest := slices.Clone(tables); len(rest) > 0; {
+		kind := []*root{rest[0]}
+		rest = rest[1:]
+		for i := 0; i < len(kind); i++ {
+			rest = slices.DeleteFunc(rest, func(r *root) bool {
+				alike := r.key == kind[i].key && (!r.wholeKey || !kind[i].wholeKey) || d.connects(kind[i], r)
+				if alike {
+					kind = append(kind, r)
+				}
+				return alike
+			})
+		}
+		kinds = append(kinds, kind)
+	}
+	return kinds
 }
 
 // connects reports whether a foreign key equates the shard keys of two tables.
