@@ -50,12 +50,37 @@ func expandsValues(n Node) bool {
 		return !slices.ContainsFunc(n.Exprs, func(e Expr) bool { return !PushableCondition(e) }) && expandsValues(n.Input)
 	case *Aggregate:
 		plain := func(a AggCall) bool {
-			return a.Agg != nil && UserAggregateOf(a.Agg) == nil && len(a.OrderBy) == 0 && Pushable(a.Args...) && Pushable(a.Filter)
+			builtIn := a.Agg != nil && UserAggregateOf(a.Agg) == nil
+			return builtIn && len(a.OrderBy) == 0 && Pushable(a.Args...) && Pushable(a.Filter) && !readsOnlyOuterColumns(a, n.Input)
 		}
 		allPlain := !slices.ContainsFunc(n.Aggs, func(a AggCall) bool { return !plain(a) })
 		return len(n.Group) == 0 && n.Sets == nil && allPlain && expandsValues(n.Input)
 	}
 	return false
+}
+
+// readsOnlyOuterColumns reports whether an aggregate, written as SQL, would belong to the outer query. The text has the
+// expressions of projections in the place of their columns.
+func readsOnlyOuterColumns(a AggCall, input Node) bool {
+	outer, inner := false, false
+	var follow func(e Expr, input Node)
+	follow = func(e Expr, input Node) {
+		if filter, ok := input.(*Filter); ok {
+			follow(e, filter.Input)
+			return
+		}
+		for index := range ColumnsOf(e) {
+			if project, ok := input.(*Project); ok && index >= 0 {
+				follow(project.Exprs[index], project.Input)
+			} else {
+				outer, inner = outer || index < 0, inner || index >= 0
+			}
+		}
+	}
+	for _, e := range append(slices.Clone(a.Args), a.Filter) {
+		follow(e, input)
+	}
+	return outer && !inner
 }
 
 func isConstant(e Expr) bool {

@@ -31,3 +31,5 @@ SELECT id FROM doc WHERE (SELECT t FROM unnest(tags) t) = 'x';
 SELECT id FROM doc WHERE EXISTS (SELECT FROM unnest(tags) t WHERE t = 'x') FOR UPDATE;
 UPDATE doc SET owner = 'd' WHERE EXISTS (SELECT FROM unnest(tags) t WHERE t = 'z') RETURNING id;
 DELETE FROM doc WHERE EXISTS (SELECT FROM unnest(tags) t WHERE t IS NULL) RETURNING id;
+SELECT id FROM doc WHERE (SELECT sum(x) FROM (SELECT doc.id AS x FROM unnest(tags)) s) > 2;
+SELECT id FROM doc WHERE (SELECT sum(v) FROM unnest(tags) t, LATERAL (SELECT id AS v) s) > 2;
