@@ -85,3 +85,25 @@ ALTER TABLE t ALTER n DROP DEFAULT;
 INSERT INTO t (m) VALUES (1) RETURNING *;
 DROP VIEW v;
 DROP TABLE t, later;
+-- A domain's new rule holds for the rows of temporary tables.
+CREATE DOMAIN amount AS int;
+CREATE TEMP TABLE amounts (v amount);
+INSERT INTO amounts VALUES (-1), (NULL);
+ALTER DOMAIN amount ADD CONSTRAINT positive CHECK (VALUE > 0);
+ALTER DOMAIN amount SET NOT NULL;
+INSERT INTO amounts VALUES (-2);
+DELETE FROM amounts;
+ALTER DOMAIN amount ADD CONSTRAINT positive CHECK (VALUE > 0);
+INSERT INTO amounts VALUES (-3);
+ALTER DOMAIN amount DROP CONSTRAINT positive;
+INSERT INTO amounts VALUES (-4) RETURNING *;
+DROP TABLE amounts;
+CREATE TYPE pair AS (x int, y int);
+CREATE TEMP TABLE pairs (p pair);
+--@ differs: a column uses the type
+ALTER TYPE pair RENAME ATTRIBUTE x TO z;
+--@ differs: a column uses the type
+ALTER TYPE pair ADD ATTRIBUTE w int;
+--@ differs: a column uses the type
+ALTER TYPE pair DROP ATTRIBUTE y;
+DROP TABLE pairs;
