@@ -32,10 +32,27 @@ func Restricts(stmt sql.Statement) bool {
 // policy maps a policy's conditions. One that reads an excluded column admits no row.
 func (w rewriter) policy(p *sql.Policy) {
 	for _, condition := range []*sql.Expr{&p.Using, &p.Check} {
-		if !w.expr(*condition) {
+		if w.readsExcluded(*condition) || !w.expr(*condition) {
 			*condition = &sql.Literal{Kind: 'b', Text: "false"}
 		}
 	}
+}
+
+// readsExcluded reports whether a condition names an excluded column of its own table, or of one in its subqueries.
+func (w rewriter) readsExcluded(condition sql.Expr) bool {
+	tables, columns := []pgclient.Name{w.table}, []string(nil)
+	sql.Inspect(condition, func(node any) bool {
+		if table, ok := node.(*sql.Table); ok {
+			tables = append(tables, nameOf(table.Name))
+		}
+		if ref, ok := node.(*sql.ColumnRef); ok && len(ref.Parts) > 0 {
+			columns = append(columns, ref.Parts[len(ref.Parts)-1])
+		}
+		return true
+	})
+	return slices.ContainsFunc(tables, func(table pgclient.Name) bool {
+		return slices.ContainsFunc(columns, func(column string) bool { return w.Column(table, column) == "" })
+	})
 }
 
 // closedPolicy returns the notice for a policy that Rewrite will close, or "".
@@ -45,7 +62,7 @@ func (r *Rules) closedPolicy(stmt sql.Statement) string {
 		return ""
 	}
 	w := rewriter{Rules: r, table: nameOf(p.Table)}
-	if p = sql.Clone(p); w.expr(p.Using) && w.expr(p.Check) {
+	if !w.readsExcluded(p.Using) && !w.readsExcluded(p.Check) {
 		return ""
 	}
 	return fmt.Sprintf("policy %s of %s reads an excluded column, so it admits no row at the destination", sql.QuoteIdent(p.Name), w.table)

@@ -1,6 +1,7 @@
 package schemacopy
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/heliosdb/helios/internal/changes/pgclient"
@@ -30,6 +31,18 @@ func TestRewritePlacementOptions(t *testing.T) {
 				t.Errorf("%s, for Helios %t: got %q, want %q", c.source, forHelios, got, want)
 			}
 		}
+	}
+}
+
+func TestPolicyOnAnotherTablesExcludedColumn(t *testing.T) {
+	stmt, err := sql.ParseOne("CREATE POLICY p ON app.t AS RESTRICTIVE USING (EXISTS (SELECT FROM app.doc d WHERE NOT d.secret AND d.id = t.id))")
+	if err != nil {
+		t.Fatal(err)
+	}
+	rules := Rules{Columns: []ColumnRule{{Table: pgclient.Name{Schema: "app", Name: "doc"}, From: "secret"}}}
+	notice := rules.closedPolicy(stmt)
+	if replayed := rules.Rewrite(stmt, true); !replayed || notice == "" || !strings.HasSuffix(sql.Print(stmt), "USING (false)") {
+		t.Errorf("got %s, with the notice %q", sql.Print(stmt), notice)
 	}
 }
 
