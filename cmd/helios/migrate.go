@@ -185,7 +185,7 @@ func migrateCutoverCommand() *cobra.Command {
 	trustRolesFlag(cmd, &o.TrustRoles)
 	cmd.Flags().BoolVar(&o.KeepWritable, "keep-writable", false, "let PostgreSQL take writes afterwards, which never reach Helios")
 	cmd.Flags().BoolVar(&o.IgnoreAccessChanges, "ignore-access-changes", false,
-		"accept that roles, privileges, policies or settings have changed since the start")
+		"accept that roles, privileges, policies, views, functions or settings have changed since the start")
 	cmd.Flags().BoolVar(&reverse, "reverse", false, "have PostgreSQL follow Helios afterwards, as the way back")
 	cmd.Flags().StringVar(&o.ReverseURL, "reverse-url", "", "URL at which PostgreSQL reaches Helios; implies --reverse (default --url)")
 	return cmd

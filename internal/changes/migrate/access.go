@@ -52,20 +52,32 @@ func (c *checker) checkNamesakes(ctx context.Context) error {
 }
 
 // accessRules digests who may do what with the roles and objects whose OIDs are at most $1. New ones do not count,
-// because their owner has to create them in Helios anyway.
+// because their owner has to create them in Helios anyway. Views and functions count with their definitions, which may hide
+// rows. %s stands for the roleView.
 const accessRules = `SELECT md5(coalesce(string_agg(rule, ' ' ORDER BY rule COLLATE "C"), '')) FROM (
 		SELECT oid, ROW(oid, relowner, relacl, relrowsecurity, relforcerowsecurity)::text FROM pg_class
 			WHERE relkind IN ('r', 'p', 'v', 'm', 'S') AND relpersistence <> 't'
 		UNION ALL SELECT attrelid, ROW(attrelid, attnum, attacl)::text FROM pg_attribute WHERE attacl IS NOT NULL
 		UNION ALL SELECT polrelid, ROW(polrelid, polcmd, polpermissive, polroles, polqual, polwithcheck)::text FROM pg_policy
-		UNION ALL SELECT oid, ROW(oid, proowner, proacl, prosecdef)::text FROM pg_proc WHERE oid >= 16384
+		UNION ALL SELECT c.oid, ROW(c.oid, reloptions, md5(ev_action::text))::text FROM pg_class c JOIN pg_rewrite ON ev_class = c.oid
+			WHERE c.oid >= 16384 AND relpersistence <> 't'
+		UNION ALL SELECT oid, ROW(oid, proowner, proacl, prosecdef, proconfig, md5(prosrc), md5(to_jsonb(p) ->> 'prosqlbody'))::text
+			FROM pg_proc p WHERE oid >= 16384
 		UNION ALL SELECT oid, ROW(oid, nspowner, nspacl)::text FROM pg_namespace WHERE nspname !~ '^pg_|^helios_cutover$'
-		UNION ALL SELECT oid, ROW(oid, rolsuper, rolinherit, rolcreaterole, rolcanlogin, rolbypassrls, rolvaliduntil)::text FROM pg_roles
+		UNION ALL SELECT oid, ROW(oid, rolsuper, rolinherit, rolcreaterole, rolcanlogin, rolbypassrls, rolvaliduntil, rolpassword)::text FROM %s
 		UNION ALL SELECT member, ROW(roleid, member, admin_option)::text FROM pg_auth_members
 		UNION ALL SELECT setrole, ROW(setdatabase, setrole, setconfig)::text FROM pg_db_role_setting
 			WHERE setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))
 		UNION ALL SELECT 0::oid, ROW(datdba, datacl)::text FROM pg_database WHERE datname = current_database()
 	) r (object, rule) WHERE object::int8 <= $1::int8`
+
+// roleView returns the relation that has the roles, with their verifiers if the session may read them.
+func roleView(source *pgclient.Conn) string {
+	if source.PgConn().ParameterStatus("is_superuser") == "on" {
+		return "pg_authid"
+	}
+	return "pg_roles"
+}
 
 // accessDigest returns the newest OID of the source, a colon, and the digest of its rules.
 func accessDigest(ctx context.Context, source *pgclient.Conn) (string, error) {
@@ -74,12 +86,12 @@ func accessDigest(ctx context.Context, source *pgclient.Conn) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	digest, err := pgclient.Value[string](ctx, source, accessRules, newest)
+	digest, err := pgclient.Value[string](ctx, source, fmt.Sprintf(accessRules, roleView(source)), newest)
 	return fmt.Sprint(newest, ":", digest), err
 }
 
-var errAccessChanged = errors.New("roles, owners, privileges, policies or settings of PostgreSQL have changed since the start, " +
-	"and are not replicated: make the same changes in Helios, and pass --ignore-access-changes")
+var errAccessChanged = errors.New("roles, passwords, owners, privileges, policies, views, functions or settings of PostgreSQL " +
+	"have changed since the start, and are not replicated: make the same changes in Helios, and pass --ignore-access-changes")
 
 // checkAccess compares the source's rules with the accessDigest in a migration's Config, if that has one.
 func checkAccess(ctx context.Context, source *pgclient.Conn, config string) error {
@@ -92,7 +104,7 @@ func checkAccess(ctx context.Context, source *pgclient.Conn, config string) erro
 	if err != nil {
 		return err
 	}
-	if now, err := pgclient.Value[string](ctx, source, accessRules, newest); err != nil || now != then {
+	if now, err := pgclient.Value[string](ctx, source, fmt.Sprintf(accessRules, roleView(source)), newest); err != nil || now != then {
 		return cmp.Or(err, errAccessChanged)
 	}
 	return nil

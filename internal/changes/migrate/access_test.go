@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -72,6 +73,41 @@ func TestLossesNeedTheirFlags(t *testing.T) {
 	want(other.from.Run(ctx, "INSERT INTO public.t VALUES (5)"), ok)
 	rows, err := pgclient.Values[int](ctx, other.from, "SELECT id FROM public.t ORDER BY 1")
 	want(fmt.Sprint(rows, err), "[1 3 5] "+ok)
+}
+
+func TestAccessDigestNoticesTighterRules(t *testing.T) {
+	ctx := t.Context()
+	server, err := pgclient.Parse(postgres.Start(t), "test")
+	if err != nil {
+		t.Fatal(err)
+	}
+	source, err := server.Connect(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer source.Close()
+	err = source.Run(ctx, `CREATE ROLE bob PASSWORD 'old'; CREATE TABLE public.s (id int, secret bool);
+		CREATE VIEW public.v AS SELECT id FROM public.s; CREATE FUNCTION public.parsed(bool) RETURNS bool RETURN true;
+		CREATE FUNCTION public.quoted(bool) RETURNS bool LANGUAGE sql AS 'SELECT true'`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for change, want := range map[string]error{
+		"INSERT INTO public.s VALUES (1); ANALYZE public.s; CREATE VIEW public.w AS SELECT 1":         nil,
+		"CREATE OR REPLACE VIEW public.v AS SELECT id FROM public.s WHERE NOT secret":                 errAccessChanged,
+		"ALTER VIEW public.v SET (security_barrier)":                                                  errAccessChanged,
+		"CREATE OR REPLACE FUNCTION public.parsed(bool) RETURNS bool RETURN NOT $1":                   errAccessChanged,
+		"CREATE OR REPLACE FUNCTION public.quoted(bool) RETURNS bool LANGUAGE sql AS 'SELECT NOT $1'": errAccessChanged,
+		"ALTER ROLE bob PASSWORD 'new'":                                                               errAccessChanged,
+	} {
+		digest, err := accessDigest(ctx, source)
+		if err = errors.Join(err, source.Run(ctx, change)); err != nil {
+			t.Fatal(err)
+		}
+		if got := checkAccess(ctx, source, "id "+digest+" schema"); !errors.Is(got, want) {
+			t.Errorf("after %s: got %v, want %v", change, got, want)
+		}
+	}
 }
 
 // TestRepeatedCutoverKeepsFence repeats a cutover that has ended right after dropping its subscription.

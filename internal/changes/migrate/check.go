@@ -254,10 +254,6 @@ func (c *checker) roles(ctx context.Context) (statements []schemacopy.Statement,
 	if err != nil {
 		return nil, err
 	}
-	view := "pg_roles" // which shows no verifiers
-	if c.from.PgConn().ParameterStatus("is_superuser") == "on" {
-		view = "pg_authid"
-	}
 	type role struct {
 		Name, Create string
 		LosesLogin   bool
@@ -268,7 +264,7 @@ func (c *checker) roles(ctx context.Context) (statements []schemacopy.Statement,
 		CASE WHEN rolbypassrls THEN 'BYPASSRLS' END, 'CONNECTION LIMIT ' || rolconnlimit, 'VALID UNTIL ' || quote_literal(rolvaliduntil),
 		CASE WHEN rolpassword LIKE 'SCRAM-%' THEN 'PASSWORD ' || quote_literal(rolpassword) END),
 		rolcanlogin AND coalesce(rolpassword, '') NOT LIKE 'SCRAM-%'
-		FROM `+view+` WHERE rolname !~ '^pg_' AND rolname <> ALL ($1::text[]) ORDER BY 1`, existing)
+		FROM `+roleView(c.from)+` WHERE rolname !~ '^pg_' AND rolname <> ALL ($1::text[]) ORDER BY 1`, existing)
 	if err != nil {
 		return nil, fmt.Errorf("source: %w", err)
 	}
