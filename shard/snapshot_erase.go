@@ -257,7 +257,7 @@ func (e *erasure) awaitHorizon(ctx context.Context, needed hlc.Timestamp) error 
 
 func snapshotKeeper(o OldestSnapshot) shardproto.Keeper {
 	if strings.HasPrefix(o.Holder, "slot ") {
-		return shardproto.Keeper{Name: o.Holder, Remedy: "Let its reader catch up or drop it"}
+		return shardproto.Keeper{Name: o.Holder, Remedy: "Let its reader catch up or drop it (a backup's with helios.drop_pin)"}
 	}
 	name := fmt.Sprintf("the snapshot of %s, taken %v ago,", o.Holder, o.Age.Round(time.Second))
 	return shardproto.Keeper{Name: name, Remedy: "End that transaction"}
