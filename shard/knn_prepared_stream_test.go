@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -44,8 +45,13 @@ func TestSearchBesideLargeCommit(t *testing.T) {
 	s.same(searches...)
 }
 
-// Beside a commit that has written every row, a search reads the vectors of few.
+// Beside a commit that has written every row, a search reads the vectors of few. The clock stands still, so the shard
+// does not resolve the commit by itself.
 func TestSearchBesideLargeCommitReadsFewVectors(t *testing.T) {
+	synctest.Test(t, searchBesideLargeCommitReadsFewVectors)
+}
+
+func searchBesideLargeCommitReadsFewVectors(t *testing.T) {
 	db := openSQL(t, vfs.NewMem())
 	defer closeShard(t, db.Shard)
 	s := db.session()
