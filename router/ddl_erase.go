@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"slices"
 
 	"golang.org/x/sync/errgroup"
@@ -33,12 +34,12 @@ func vacuumFull(ctx context.Context, t *Tx, x *sql.Analyze) error {
 	if err != nil {
 		return err
 	}
-	ids := serving(m)
+	ids, e := serving(m), eraser{t.r.o.Shards, t.r.clusterMap, t.r.log}
 	warnings := make([][]*types.Error, len(ids))
 	g, ctx := errgroup.WithContext(ctx)
 	for i, id := range ids {
 		g.Go(func() (err error) {
-			warnings[i], err = eraseOnShard(ctx, t.r, id, shardproto.Erasure{Tables: tables, Deleted: t.r.Heard()})
+			warnings[i], err = e.onShard(ctx, id, shardproto.Erasure{Tables: tables, Deleted: t.r.Heard()})
 			return err
 		})
 	}
@@ -51,11 +52,18 @@ func vacuumFull(ctx context.Context, t *Tx, x *sql.Analyze) error {
 	return nil
 }
 
-// eraseOnShard asks a shard's primary, and then its other nodes one by one, since their garbage horizons follow its own.
-func eraseOnShard(ctx context.Context, r *Router, id cluster.ShardID, request shardproto.Erasure) (warnings []*types.Error, _ error) {
+// eraser sends the requests of a VACUUM FULL.
+type eraser struct {
+	shards     *remote.Shards
+	clusterMap func() (*cluster.Map, error)
+	log        *slog.Logger
+}
+
+// onShard asks a shard's primary, and then its other nodes one by one, since their garbage horizons follow its own.
+func (e eraser) onShard(ctx context.Context, id cluster.ShardID, request shardproto.Erasure) (warnings []*types.Error, _ error) {
 	var done shardproto.Erased
 	var primary string
-	err := r.o.Shards.Do(ctx, id, remote.Primary, func(c *remote.Conn) (err error) {
+	err := e.shards.Do(ctx, id, remote.Primary, func(c *remote.Conn) (err error) {
 		primary = c.Addr()
 		done, err = eraseOn(ctx, c, request)
 		return err
@@ -66,7 +74,7 @@ func eraseOnShard(ctx context.Context, r *Router, id cluster.ShardID, request sh
 	for _, k := range done.Keepers {
 		warnings = append(warnings, k.Warning(fmt.Sprint("the files of shard ", id)))
 	}
-	m, err := r.clusterMap()
+	m, err := e.clusterMap()
 	if err != nil {
 		return nil, err
 	}
@@ -79,23 +87,23 @@ func eraseOnShard(ctx context.Context, r *Router, id cluster.ShardID, request sh
 		if n.SQL == primary {
 			continue
 		}
-		for _, k := range eraseOnStandby(ctx, r, n, request) {
+		for _, k := range e.onStandby(ctx, n, request) {
 			warnings = append(warnings, k.Warning("the files of node "+n.ID))
 		}
 	}
 	return warnings, context.Cause(ctx)
 }
 
-// eraseOnStandby returns what keeps deleted rows on a node, which may be its failure.
-func eraseOnStandby(ctx context.Context, r *Router, n cluster.Node, request shardproto.Erasure) []shardproto.Keeper {
+// onStandby returns what keeps deleted rows on a node, which may be its failure.
+func (e eraser) onStandby(ctx context.Context, n cluster.Node, request shardproto.Erasure) []shardproto.Keeper {
 	var done shardproto.Erased
-	c, err := r.o.Shards.At(ctx, n.SQL)
+	c, err := e.shards.At(ctx, n.SQL)
 	if err == nil {
 		defer c.Release()
 		done, err = eraseOn(ctx, c, request)
 	}
 	if err != nil {
-		r.log.Warn("VACUUM FULL failed on a standby", "node", n.ID, "err", err)
+		e.log.Warn("VACUUM FULL failed on a standby", "node", n.ID, "err", err)
 		name := fmt.Sprintf("its failure to answer (SQLSTATE %s)", types.CodeOf(err))
 		return []shardproto.Keeper{{Name: name, Remedy: "Bring the node back or remove it"}}
 	}

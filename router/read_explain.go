@@ -20,7 +20,7 @@ func (t *Tx) Explain(ctx context.Context, q *plan.Query, env *exec.Env, out *exp
 		if d, err = q.DistributedIn(ctx, t.Catalog()); err != nil {
 			return err
 		}
-	} else if err := t.r.aim(ctx, env.Relay, env); err != nil {
+	} else if err := t.aimer().aim(ctx, env.Relay, env); err != nil {
 		return err
 	}
 	out.Root = d.Root

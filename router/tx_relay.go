@@ -34,7 +34,7 @@ const (
 var loanMax = threshold.Of("router.loanMax", 512, 8, 64)
 
 func (r relayer) run(ctx context.Context, t *Tx, q *plan.Query, env *exec.Env) (*exec.Result, error) {
-	if err := t.r.aim(ctx, r.Call, env); err != nil {
+	if err := t.aimer().aim(ctx, r.Call, env); err != nil {
 		return nil, err
 	}
 	drawn := t.s.draws.mark()

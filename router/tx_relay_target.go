@@ -12,33 +12,45 @@ import (
 	"github.com/heliosdb/helios/internal/sql/ir"
 )
 
+// relayAimer chooses the shards of relayed statements.
+type relayAimer struct {
+	clusterMap func() (*cluster.Map, error)
+	placer     func(*cluster.Map, *catalog.Relation) (*placement.Placer, error)
+	groupsOnly bool // the shards take no statement of a tenant
+}
+
+func (t *Tx) aimer() relayAimer {
+	r := t.r
+	groupsOnly := r.o.protocol() < protocol.RelayedTenants || r.o.OneShard != nil && r.o.OneShard()
+	return relayAimer{r.clusterMap, r.placer, groupsOnly}
+}
+
 // aim chooses the slot whose shard gets a relayed statement. If its values lead to several shards, the router hands it
 // back itself, at no round trip. The choice only saves round trips: the shard verifies it.
-func (r *Router) aim(ctx context.Context, c *relay.Call, env *exec.Env) error {
-	m, err := r.clusterMap()
+func (a relayAimer) aim(ctx context.Context, c *relay.Call, env *exec.Env) error {
+	m, err := a.clusterMap()
 	if err != nil {
 		return err
 	}
-	groupsOnly := r.o.protocol() < protocol.RelayedTenants || r.o.OneShard != nil && r.o.OneShard()
 	switch {
-	case groupsOnly && c.Home == 0:
+	case a.groupsOnly && c.Home == 0:
 		return c.HandBack("is not a group's")
 	case len(c.Routes) > 0:
-		return r.aimByRoutes(ctx, m, c, env)
+		return a.aimByRoutes(ctx, m, c, env)
 	case !c.Routines: // it reads only reference tables
 		c.Slot = relay.AnySlot
 		return nil
 	}
 	var candidates []relay.Slot
 	if c.Beside != nil {
-		p, err := r.placer(m, c.Beside)
+		p, err := a.placer(m, c.Beside)
 		if err != nil {
 			return err
 		}
 		u, _ := p.Key(nil)
 		candidates = append(candidates, relay.Slot(u.N))
 	}
-	if groupsOnly {
+	if a.groupsOnly {
 		c.Slot = candidates[0]
 		return nil
 	}
@@ -58,10 +70,10 @@ func slotOfArgument(ctx context.Context, m *cluster.Map, arg ir.Expr, env *exec.
 	return relay.Slot(placement.UnitOfKey(v, arg.Type(), len(m.Slots)).N)
 }
 
-func (r *Router) aimByRoutes(ctx context.Context, m *cluster.Map, c *relay.Call, env *exec.Env) error {
+func (a relayAimer) aimByRoutes(ctx context.Context, m *cluster.Map, c *relay.Call, env *exec.Env) error {
 	shard, slot := cluster.None, relay.AnySlot // without a key other than NULL, any shard finds no rows
 	for _, route := range c.Routes {
-		p, err := r.placer(m, route.Rel)
+		p, err := a.placer(m, route.Rel)
 		if err != nil {
 			return err
 		}

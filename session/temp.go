@@ -55,37 +55,35 @@ func (s *Session) tempDDL(ctx context.Context, stmt sql.Statement, po *portal) (
 	}
 	own, rest, err := s.temp.split(stmt)
 	tag = commandOf(stmt)
-	if err == nil && own != nil {
-		tag, err = defineTemp(ctx, s, own, po)
+	if err != nil {
+		return "", nil, err
 	}
-	if err != nil || rest == nil {
-		return tag, nil, err
+	if own != nil {
+		if err := s.restrictor.refuse("create or change a temporary object"); err != nil {
+			return "", nil, err
+		}
+		if err := s.temp.open(); err != nil {
+			return "", nil, err
+		}
+		s.tx.ran = true
+		change, err := s.temp.apply(ctx, own, s.info.Notice)
+		if err == nil && change.Then != nil {
+			err = s.followTemp(ctx, change.Then, po)
+		}
+		if err == nil && change.Rest != nil {
+			_, _, err = s.tempDDL(ctx, change.Rest, po)
+		}
+		if err != nil {
+			return "", nil, err
+		}
+		tag = change.Tag
+	}
+	if rest == nil {
+		return tag, nil, nil
 	}
 	changed, err := s.temp.giveUp(ctx, rest)
 	s.tx.ran = s.tx.ran || changed
 	return tag, rest, err
-}
-
-// defineTemp runs a definition that is about temporary objects alone.
-func defineTemp(ctx context.Context, s *Session, stmt sql.Statement, po *portal) (tag string, err error) {
-	if err := s.restrictor.refuse("create or change a temporary object"); err != nil {
-		return "", err
-	}
-	if err := s.temp.open(); err != nil {
-		return "", err
-	}
-	s.tx.ran = true
-	change, err := s.temp.apply(ctx, stmt, s.info.Notice)
-	if err != nil {
-		return "", err
-	}
-	if change.Then != nil {
-		err = s.followTemp(ctx, change.Then, po)
-	}
-	if err == nil && change.Rest != nil {
-		_, _, err = s.tempDDL(ctx, change.Rest, po)
-	}
-	return change.Tag, err
 }
 
 // followTemp runs the statement that a definition brings with it.
