@@ -81,7 +81,7 @@ func TestTenantJobs(t *testing.T) {
 	other := value[string](t, conn, rows+"0")
 	for i, line := range commands[1:] {
 		out := runs(line)
-		if !strings.Contains(out, "public.chunk 11 10 public.memo 1 1") || (value[string](t, conn, rows+"1") == saved) != (i == 1) {
+		if !strings.Contains(out, "public.chunk 11 10 public.snippet 1 1") || (value[string](t, conn, rows+"1") == saved) != (i == 1) {
 			t.Errorf("%s: %s", line, out)
 		}
 	}
