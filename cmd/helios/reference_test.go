@@ -52,7 +52,7 @@ func TestReferenceGenerated(t *testing.T) {
 	t.Setenv("HELIOS_DATA_DIR", "")
 	page := readText(t, referencePage)
 	for name, want := range map[string]string{
-		"commands": commandTables(command()), "settings": postgresSettings(t), "columns": columnTable(), "metrics": metricTables(t),
+		"commands": commandLists(command()), "settings": postgresSettings(t), "columns": columnLists(), "metrics": metricLists(t),
 	} {
 		begin := "<!-- generated: " + name + " -->\n"
 		before, rest, found := strings.Cut(page, begin)
@@ -72,46 +72,62 @@ func TestReferenceGenerated(t *testing.T) {
 	}
 }
 
-// flagRow is a flag's row in a table of the reference.
+// flagRow is a flag's line in the reference.
 type flagRow struct{ name, text string }
 
-const flagHeader = "\n| flag | default | meaning |\n|---|---|---|\n"
-
-// sharedFrom is the number of commands from which a flag is described once.
-const sharedFrom = 4
-
-// commandTables documents the visible commands below root, each with a table of its flags.
-func commandTables(root *cobra.Command) string {
-	commands, uses := visibleCommands(root), map[flagRow]int{}
-	var shared []flagRow
+// sharedFlags returns the flags that several commands have with the same meaning, by name. Of two
+// meanings of one name, it takes the more common.
+func sharedFlags(commands []*cobra.Command) (shared []flagRow) {
+	uses := map[flagRow]int{}
 	for _, cmd := range commands {
 		for _, row := range flagRows(cmd) {
-			isTaken := slices.ContainsFunc(shared, func(r flagRow) bool { return r.name == row.name })
-			if uses[row]++; uses[row] == sharedFrom && !isTaken {
+			if uses[row]++; uses[row] == 2 {
 				shared = append(shared, row)
 			}
 		}
 	}
+	slices.SortStableFunc(shared, func(a, b flagRow) int { return cmp.Or(cmp.Compare(a.name, b.name), uses[b]-uses[a]) })
+	return slices.CompactFunc(shared, func(a, b flagRow) bool { return a.name == b.name })
+}
+
+// commandLists documents the visible commands below root: a section for each command of root, with
+// its flags and its subcommands.
+func commandLists(root *cobra.Command) string {
+	commands := visibleCommands(root)
+	shared := sharedFlags(commands)
 	var b strings.Builder
-	b.WriteString("\n### Shared flags\n" + flagHeader)
-	for _, row := range shared {
-		b.WriteString(row.text)
-	}
 	for _, cmd := range commands {
-		fmt.Fprintf(&b, "\n### %s\n\n%s.", strings.TrimSuffix(cmd.UseLine(), " [flags]"), cmd.Short)
+		use, indent := strings.TrimSuffix(cmd.UseLine(), " [flags]"), ""
+		if cmd.Parent() == root {
+			fmt.Fprintf(&b, "\n### %s\n\n%s.", use, cmd.Short)
+		} else {
+			fmt.Fprintf(&b, "- `%s`: %s.", strings.TrimPrefix(use, "helios "), cmd.Short)
+			indent = "  "
+		}
 		var names []string
-		table := ""
+		list := ""
 		for _, row := range flagRows(cmd) {
 			if slices.Contains(shared, row) {
 				names = append(names, "`--"+row.name+"`")
 			} else {
-				table = cmp.Or(table, flagHeader) + row.text
+				list += indent + row.text
 			}
 		}
 		if names != nil {
 			fmt.Fprintf(&b, " [Shared flags](#shared-flags): %s.", strings.Join(names, ", "))
 		}
-		b.WriteString("\n" + table)
+		b.WriteString("\n")
+		if cmd.Parent() == root && list != "" {
+			b.WriteString("\n")
+		}
+		b.WriteString(list)
+		if cmd.Parent() == root && visibleCommands(cmd) != nil {
+			b.WriteString("\nSubcommands:\n\n")
+		}
+	}
+	b.WriteString("\n### Shared flags\n\n")
+	for _, row := range shared {
+		b.WriteString(row.text)
 	}
 	return b.String()
 }
@@ -131,12 +147,11 @@ func flagRows(cmd *cobra.Command) (rows []flagRow) {
 			return
 		}
 		argument, usage := pflag.UnquoteUsage(f)
-		value := "`" + f.DefValue + "`"
-		if slices.Contains([]string{"", "0", "0s", "false", "[]"}, f.DefValue) || strings.Contains(usage, "the default has no effect") {
-			value = ""
+		if !slices.Contains([]string{"", "0", "0s", "false", "[]"}, f.DefValue) && !strings.Contains(usage, "the default has no effect") {
+			usage += " (default `" + f.DefValue + "`)"
 		}
-		usage = strings.NewReplacer("|", `\|`, "\n", " ").Replace(usage)
-		rows = append(rows, flagRow{f.Name, fmt.Sprintf("| `%s` | %s | %s |\n", strings.TrimSpace("--"+f.Name+" "+argument), value, usage)})
+		usage = strings.NewReplacer("\n", " ", ", and the default has no effect", "").Replace(usage)
+		rows = append(rows, flagRow{f.Name, fmt.Sprintf("- `%s`: %s\n", strings.TrimSpace("--"+f.Name+" "+argument), usage)})
 	}
 	cmd.LocalFlags().VisitAll(add)
 	cmd.InheritedFlags().VisitAll(add)
@@ -184,30 +199,41 @@ func userViews() []*catalog.Relation {
 	return slices.DeleteFunc(slices.Clone(admin.Relations()), func(rel *catalog.Relation) bool { return strings.HasPrefix(rel.Name, "helios_") })
 }
 
-func columnTable() string {
-	var b strings.Builder
-	b.WriteString("\n| view or function | columns |\n|---|---|\n")
-	row := func(name string, columns []catalog.Column) {
-		list := make([]string, len(columns))
+// columnLists lists the columns of each view and function, once for those that have the same.
+func columnLists() string {
+	short := strings.NewReplacer(" text[]", " text[]", " text", "", "timestamp with time zone", "timestamptz", "double precision", "float8")
+	var lists []string
+	names := map[string][]string{}
+	add := func(name string, columns []catalog.Column) {
+		each := make([]string, len(columns))
 		for i, c := range columns {
-			list[i] = "`" + c.Name + "` " + c.Type.OID.Name()
+			each[i] = "`" + c.Name + "`" + short.Replace(" "+c.Type.OID.Name())
 		}
-		fmt.Fprintf(&b, "| `%s` | %s |\n", name, strings.Join(list, ", "))
+		list := strings.Join(each, ", ")
+		if names[list] == nil {
+			lists = append(lists, list)
+		}
+		names[list] = append(names[list], "**"+name+"**")
 	}
 	for _, rel := range userViews() {
-		row(rel.Name, rel.Columns)
+		add(rel.Name, rel.Columns)
 	}
 	for _, fn := range userFunctions() {
-		row(strings.TrimPrefix(fn.Name, "helios.")+"()", fn.Columns)
+		add(strings.TrimPrefix(fn.Name, "helios.")+"()", fn.Columns)
 	}
-	return b.String()
+	var b strings.Builder
+	for _, list := range lists {
+		fmt.Fprintf(&b, "\n- %s: %s", strings.Join(names[list], ", "), list)
+	}
+	return b.String() + "\n"
 }
 
-func metricTables(t *testing.T) string {
+// metricLists lists the metrics by process, without the labels that all of a node's own have.
+func metricLists(t *testing.T) string {
 	described := regexp.MustCompile(`fqName: "(\w+)", help: "(.*?)", .*variableLabels: \{(.*)\}\}$`)
 	var b strings.Builder
-	table := func(title string, collectors ...prometheus.Collector) {
-		fmt.Fprintf(&b, "\n| metric of %s | labels | meaning |\n|---|---|---|\n", title)
+	list := func(title, common string, collectors ...prometheus.Collector) {
+		fmt.Fprintf(&b, "\n### Metrics of %s\n\n", title)
 		descs := make(chan *prometheus.Desc, 1000)
 		for _, c := range collectors {
 			c.Describe(descs)
@@ -218,13 +244,20 @@ func metricTables(t *testing.T) string {
 			if m == nil {
 				t.Fatalf("cannot read %s", d)
 			}
-			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", m[1], strings.ReplaceAll(m[3], ",", ", "), m[2])
+			labels, found := strings.CutPrefix(m[3], common)
+			if !found {
+				t.Errorf("%s lacks the labels %s", m[1], common)
+			}
+			if labels = strings.TrimPrefix(labels, ","); labels != "" {
+				labels = "{" + labels + "}"
+			}
+			fmt.Fprintf(&b, "- `%s%s`: %s\n", m[1], labels, m[2])
 		}
 	}
-	table("a node", new(admin.NodeViews))
-	table("a router or proxy", new(admin.ClusterViews), sqlmetrics.NewRouter(nil))
-	table("a router, proxy or standalone server", new(feed.Pins), new(regionsync.Agent))
-	table("a node, router or proxy", sqlmetrics.NewStatements(), sqlmetrics.Connections(nil), sqlmetrics.Certificates(nil),
+	list("a node", "node,shard", new(admin.NodeViews))
+	list("a router or proxy", "", new(admin.ClusterViews), sqlmetrics.NewRouter(nil))
+	list("a router, proxy or standalone server", "", new(feed.Pins), new(regionsync.Agent))
+	list("a node, router or proxy", "", sqlmetrics.NewStatements(), sqlmetrics.Connections(nil), sqlmetrics.Certificates(nil),
 		new(subscription.Health), recall.NewMonitor(), new(detour.Dialer))
 	return b.String()
 }
