@@ -61,8 +61,8 @@ func TestDeadlockOverShards(t *testing.T) {
 	}
 }
 
-// TestWideUpdates changes all rows over several shards from several routers at once, which
-// lock them in different orders: a deadlock's victim runs again, since it is all of its transaction.
+// TestWideUpdates changes all rows over several shards from several routers at once. The statements queue, and none
+// waits for the detection of a deadlock.
 func TestWideUpdates(t *testing.T) {
 	w := newWorld(t, 3)
 	setup := w.connect(w.newRouter(1))
@@ -72,9 +72,15 @@ func TestWideUpdates(t *testing.T) {
 	var mu sync.Mutex
 	done := 0
 	for k := range 3 {
-		c := w.connect(w.newRouter(uint32(k + 2)))
+		r := w.newRouter(uint32(k + 2))
+		c := w.connect(r)
 		wg.Go(func() {
-			for range 4 {
+			defer func() {
+				if n := r.Stats().Deadlocks; n > 0 {
+					t.Errorf("%d statements ran again after a deadlock", n)
+				}
+			}()
+			for range 20 {
 				out := c.run("UPDATE t SET n = n + 1")
 				mu.Lock()
 				if strings.Contains(out, "ERROR") {

@@ -257,9 +257,10 @@ var inlineSearchShards = threshold.Of("router.inlineSearchShards", 64, 1, 2)
 func (gr *gatherRows) openStreams(ctx context.Context, targets []target) error {
 	s := gr.s
 	s.r.stats.roundTrips.Add(1)
-	inTurn := gr.write && len(targets) > 1 && (!s.autocommit || locksRows(gr.g.Fragment))
-	last := gr.write && !inTurn && len(targets) > 1 && endsStatement(s.q.Root, gr.g) && reachesAll(targets, s.t.order)
-	optimistic := inTurn && !gr.g.Everywhere && s.attempt.tryOptimistic()
+	mayDeadlock := gr.write && len(targets) > 1
+	inTurn := mayDeadlock && (!s.autocommit || s.attempt.ordered() || locksRows(gr.g.Fragment))
+	last := mayDeadlock && !inTurn && endsStatement(s.q.Root, gr.g) && reachesAll(targets, s.t.order)
+	optimistic := mayDeadlock && !gr.g.Everywhere && s.attempt.tryOptimistic()
 	if kind := chooseCommit(s.commitFacts(len(targets), last)); kind == commitTwoPhasePipelined {
 		s.commit = kind
 		for _, t := range targets { // in order: the first is the coordinator shard
