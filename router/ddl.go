@@ -13,12 +13,10 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/sql"
-	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/ddl"
 	"github.com/heliosdb/helios/internal/sql/ddllock"
 	"github.com/heliosdb/helios/internal/sql/exec"
-	"github.com/heliosdb/helios/internal/sql/plan"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"
@@ -246,56 +244,6 @@ func setLocal(pairs ...string) (st remote.Statement) {
 func milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
 
 func lockTimeout(d time.Duration) remote.Statement { return setLocal("lock_timeout", milliseconds(d)) }
-
-// runFollowUp runs the DML that a DDL statement implies, if any: the INSERT of CREATE TABLE AS, or the UPDATE
-// that fills a new column. It returns the command tag.
-func (d *definition) runFollowUp(ctx context.Context) (string, error) {
-	if d.change.Then == nil {
-		return d.change.Tag, nil
-	}
-	d.t.EndStatement(nil) // a retry of the DML must not undo the DDL
-	d.env.Builtin = session.Renewed(d.env.Builtin)
-	q, err := plan.Bind(d.change.Then, binder.Env{
-		Catalog: d.t.Catalog(), SearchPath: d.t.o.Info.SearchPath(), Functions: d.t.r.Functions(), Builtin: d.env.Builtin, Backfill: true,
-	})
-	if err != nil {
-		return "", err
-	}
-	then := *d.env
-	then.Follows = exec.FollowsNewest // all existing rows, as the DDL saw them
-	if err := d.announceBackfill(ctx, true); err != nil {
-		return "", err
-	}
-	res, err := d.t.Query(ctx, q, &then)
-	if err != nil {
-		return "", clientError(err)
-	}
-	if d.change.Tag == "SELECT" {
-		return fmt.Sprintf("SELECT %d", res.Count()), res.Rows.Close()
-	}
-	if err := res.Rows.Close(); err != nil {
-		return "", err
-	}
-	return d.change.Tag, d.announceBackfill(ctx, false)
-}
-
-// announceBackfill tells the shards that the UPDATE that fills a table's new columns begins or has ended. In
-// between, they do not check the updated rows against constraints that are NOT VALID.
-func (d *definition) announceBackfill(ctx context.Context, begins bool) error {
-	update, ok := d.change.Then.(*sql.Update)
-	if !ok {
-		return nil
-	}
-	table := ""
-	if begins {
-		table = update.Table.Name.String()
-	}
-	w := d.s.newBatch()
-	for _, id := range serving(d.s.m) {
-		w.add(id, setLocal(session.BackfillSetting, table), nil, nil)
-	}
-	return w.run(ctx, false)
-}
 
 // onAll runs a SQL text on every shard inside the transaction. With inOrder it visits one shard after the
 // other, so that two callers that take locks cannot deadlock.

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/heliosdb/helios/internal/sql/catalog"
@@ -178,4 +179,29 @@ func TestConcurrentDefinitions(t *testing.T) {
 	if got := c.must("SELECT count(*) FROM t0_0, t1_0; SELECT count(*) FROM pg_tables WHERE schemaname = 'public'"); !strings.HasSuffix(got, "\n36\n") {
 		t.Errorf("the tables are %q", got)
 	}
+}
+
+// TestFollowUpBesideDefinitions fills new columns and tables while another session defines unrelated objects.
+func TestFollowUpBesideDefinitions(t *testing.T) {
+	onEachEngine(t, func(t *testing.T, connect func() *client) {
+		a, b := connect(), connect()
+		a.must("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 20)")
+		var done atomic.Bool
+		var other sync.WaitGroup
+		other.Go(func() {
+			for !done.Load() {
+				b.expectCode("CREATE TABLE unrelated ()", "")
+				b.expectCode("DROP TABLE unrelated", "")
+			}
+		})
+		defer other.Wait()
+		defer done.Store(true)
+		for i := range 15 {
+			a.must(fmt.Sprintf("ALTER TABLE t ADD c%d text DEFAULT gen_random_uuid()", i))
+			a.must(fmt.Sprintf("CREATE TABLE copy%d AS SELECT * FROM t", i))
+			if got := a.must(fmt.Sprintf("SELECT count(*), count(DISTINCT c%d) FROM copy%[1]d", i)); got != "20 | 20\n" {
+				t.Errorf("copy %d has rows and values %s", i, got)
+			}
+		}
+	})
 }
