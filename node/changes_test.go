@@ -136,7 +136,7 @@ func TestChangeStream(t *testing.T) {
 			{"UPDATE t SET n = 1 WHERE id = 2; INSERT INTO t VALUES (0, 'z', 0); DELETE FROM t WHERE id = 3", "delete t 3,c,0; update t 2,b,0 2,b,1; insert t 0,z,0"},
 			{"INSERT INTO t VALUES (9, 'x', 0); DELETE FROM t WHERE id = 9; ANALYZE t", ""},
 			{"UPDATE t SET u = 'y' WHERE id = 0", "update t 0,z,0 0,y,0"},
-			{"UPDATE t SET u = NULL WHERE id = 1; UPDATE t SET u = 'a' WHERE id = 2; UPDATE t SET u = 'b' WHERE id = 1", "delete t 1,a,0; delete t 2,b,1; insert t 1,b,0; insert t 2,a,1"},
+			{"UPDATE t SET u = NULL WHERE id = 1; UPDATE t SET u = 'a' WHERE id = 2; UPDATE t SET u = 'b' WHERE id = 1", "delete t 1,a,0; update t 2,b,1 2,a,1; insert t 1,b,0"},
 			{"BEGIN; DELETE FROM t; PREPARE TRANSACTION 'open'", ""},
 			{"ROLLBACK PREPARED 'open'", ""},
 			{"BEGIN; SAVEPOINT s; TRUNCATE t; ROLLBACK TO s; DELETE FROM t WHERE id = 0; COMMIT", "delete t 0,y,0"},
@@ -317,7 +317,7 @@ func TestUpdatesOfUniqueKeys(t *testing.T) {
 		for _, step := range [][2]string{
 			{"UPDATE t SET u = -u", "update t 1,1 1,-1; update t 2,2 2,-2; update t 3,3 3,-3"},
 			{vacate + "UPDATE t SET u = id + 1", "update t 3,-3 3,4; update t 2,-2 2,3; update t 1,-1 1,2"},
-			{vacate + "UPDATE t SET u = 4 - id", "delete t 1,2; delete t 2,3; update t 3,4 3,1; insert t 1,3; insert t 2,2"},
+			{vacate + "UPDATE t SET u = 4 - id", "delete t 1,2; update t 2,3 2,2; update t 3,4 3,1; insert t 1,3"},
 		} {
 			mustExec(t, conn, step[0])
 			if got := f.read(nil); got != step[1] {

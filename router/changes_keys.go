@@ -13,8 +13,9 @@ import (
 // nothing.
 type keyChanges []uint32
 
-// numberKeyChanges returns numbers in whose order a subscriber can apply the updates: a row that gives up a key comes
-// before the one that takes it. It returns nil if they are not needed, or if it knows no such order.
+// numberKeyChanges returns numbers by which a row that gives up a key comes before the one that takes it. The change
+// stream orders the updates by their other unique values itself. It returns nil if numbers are not needed, or if no
+// order is known in which a subscriber can apply the updates.
 func numberKeyChanges(c *changeBatch) keyChanges {
 	rel := c.t.rel
 	if c.s.steps == nil || c.set == nil || c.carried || !history.HasEvents(c.s.t.Catalog(), rel) {
@@ -25,7 +26,7 @@ func numberKeyChanges(c *changeBatch) keyChanges {
 		holder[c.t.keyOf(x.Old)] = i
 		changed = changed || c.t.keyOf(x.Old) != c.t.keyOf(x.New)
 	}
-	if !changed || len(c.changes) > 1 && setsOtherUniqueValues(rel, c.set) {
+	if !changed || len(c.changes) > 1 && setsExcludedValues(rel, c.set) {
 		return nil
 	}
 	numbers, numbered, next := make(keyChanges, len(c.changes)), make([]bool, len(c.changes)), uint32(0)
@@ -45,15 +46,12 @@ func numberKeyChanges(c *changeBatch) keyChanges {
 	return numbers
 }
 
-// setsOtherUniqueValues reports whether an update of some columns may pass a unique value other than the primary key
-// from one row to another.
-func setsOtherUniqueValues(rel *catalog.Relation, set []int) bool {
-	primary, _ := rel.PrimaryKey.Columns()
+// setsExcludedValues reports whether an update of some columns may change a row's entry in an exclusion constraint.
+func setsExcludedValues(rel *catalog.Relation, set []int) bool {
 	return slices.ContainsFunc(rel.Indexes, func(x *catalog.Index) bool {
 		columns, plain := x.Columns()
 		reads := !plain || x.Where != "" || slices.ContainsFunc(set, func(attr int) bool { return slices.Contains(columns, int16(attr+1)) })
-		coversKey := plain && !slices.ContainsFunc(primary, func(num int16) bool { return !slices.Contains(columns, num) })
-		return x.Unique && reads && !coversKey || x.Excludes != nil
+		return x.Excludes != nil && reads
 	})
 }
 

@@ -221,7 +221,7 @@ func (w *window) appendEvent(chunk, sorted []byte, versions *storage.Revisions) 
 }
 
 // sendsEvents reports whether the shard sends the current commit's events whose keys have a head. Those of rows that
-// the commit has truncated or rewritten are left out, since the rows in them may have other types.
+// the commit has truncated are left out.
 func (w *window) sendsEvents(head []byte) bool {
 	u, id, _ := tablecodec.ParseEventHead(head)
 	if id == 0 {
@@ -229,7 +229,18 @@ func (w *window) sendsEvents(head []byte) bool {
 		return owned
 	}
 	rel, ok := w.cat.ByStorage(id)
-	return ok && !w.emptied[rel.OID] && w.includes(rel) && reportsUnit(w.owned, w.r.Common, rel, u.N)
+	former := !ok && w.before != nil
+	if former {
+		rel, ok = w.before.ByStorage(id)
+	}
+	if !ok || w.cat.Dropped(rel.OID) {
+		return false
+	}
+	rewritten, emptied := w.emptied[rel.OID]
+	if truncated := former && emptied && !rewritten; truncated || (former || rewritten) && !w.r.RewriteEvents {
+		return false
+	}
+	return w.includes(rel) && reportsUnit(w.owned, w.r.Common, rel, u.N)
 }
 
 // eventRanges returns the key ranges of the units' events, or none if no slot can need them.

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"io"
 	"slices"
 
 	"github.com/heliosdb/helios/hlc"
@@ -39,8 +38,7 @@ type Commit struct {
 	memory exec.Memory
 	spools [classes]*exec.Spool
 
-	ordered    bool // it has each change of a row that has events
-	splittable int  // those of its ordered updates that may become a delete and an insert
+	splittable int // those of its ordered updates that may become a delete and an insert
 }
 
 // Op is what happened to a row.
@@ -62,6 +60,16 @@ type Change struct {
 	Key       []byte // the encoded primary key
 	Old, New  []byte // nil before an insert, and after a delete
 	Rewritten bool   // the insert only puts back a row that a rewrite of the table has converted
+
+	oldKey []byte // of an update that was stored as a delete and an insert, otherwise nil
+}
+
+// formerKey returns the primary key of Old.
+func (ch Change) formerKey() []byte {
+	if ch.oldKey != nil {
+		return ch.oldKey
+	}
+	return ch.Key
 }
 
 // Classes of changes, which are spooled apart.
@@ -76,7 +84,7 @@ const (
 
 // read takes the items at the commit's timestamp from m.
 func (c *Commit) read(ctx context.Context, source history.Source, m *merger, o Options) error {
-	var emptied, truncated []types.OID
+	var emptied, truncated, rewritten []types.OID
 	for it, ok := m.current(); ok && it.Time() == c.Time && it.Kind() <= history.KindCatalog; it, ok = m.current() {
 		if it.Kind() == history.KindCatalog {
 			c.CatalogRows = append(c.CatalogRows, catalog.Change{Key: it.Body(), Value: it.New})
@@ -84,7 +92,7 @@ func (c *Commit) read(ctx context.Context, source history.Source, m *merger, o O
 			return err
 		} else if o.Database == 0 || d.Database == o.Database {
 			truncated = append(truncated, slices.DeleteFunc(slices.Clone(d.Emptied), func(oid types.OID) bool { return slices.Contains(d.Rewritten, oid) })...)
-			c.Backfilled = append(c.Backfilled, d.Backfilled...)
+			c.Backfilled, rewritten = append(c.Backfilled, d.Backfilled...), append(rewritten, d.Rewritten...)
 			if emptied = append(emptied, d.Emptied...); d.Statement != "" {
 				d.Relocated, d.Rewritten, d.Backfilled = nil, nil, nil
 				c.Definitions = append(c.Definitions, d)
@@ -110,14 +118,15 @@ func (c *Commit) read(ctx context.Context, source history.Source, m *merger, o O
 	})
 	c.Rewritten = slices.DeleteFunc(slices.Clone(c.Truncated), func(oid types.OID) bool { return slices.Contains(truncated, oid) })
 	c.Converted, c.source = slices.Clone(c.Rewritten), source
-	c.ordered = o.Ordered && !(o.Replays && len(c.Definitions) > 0)
-	return c.readRows(ctx, source, m, o)
+	return c.readRows(ctx, source, m, o, rewritten)
 }
 
-// readRows spools the commit's rows and messages. A row's events follow its versions.
-func (c *Commit) readRows(ctx context.Context, source history.Source, m *merger, o Options) error {
-	converted := c.Converted
-	join, joins := rewriteJoin{commit: c, source: source}, o.Ordered && !o.Replays
+// readRows spools the commit's rows and messages. A row's events follow its versions. rewritten are the tables that any
+// of the commit's definitions has rewritten, whose events are of use only in a rewriteJoin.
+func (c *Commit) readRows(ctx context.Context, source history.Source, m *merger, o Options, rewritten []types.OID) error {
+	folds := newFolding(c, o.Replays && len(c.Definitions) > 0)
+	defer folds.close()
+	join, joins := rewriteJoin{commit: c, folds: folds, source: source}, o.Ordered && !o.Replays
 	defer join.close()
 	for it, ok := m.current(); ok && it.Time() == c.Time; it, ok = m.current() {
 		e, isEvent := it.Event()
@@ -132,27 +141,28 @@ func (c *Commit) readRows(ctx context.Context, source history.Source, m *merger,
 		if isEvent { // the row exists neither before nor after the commit
 			net.Table, err = c.Table(ctx, e.Table)
 		} else {
-			net, changed, err = c.readVersions(ctx, m, converted)
+			net, changed, err = c.readVersions(ctx, m, c.Converted)
 		}
 		if err != nil {
 			return err
 		}
-		ordered, err := c.readEvents(ctx, m, net)
-		switch {
-		case err != nil, !changed, ordered:
-		case joins && slices.Contains(converted, net.Table.Rel.OID):
-			err = join.addNew(net)
-		default:
-			err = c.add(net)
+		oid := net.Table.Rel.OID
+		if joins && slices.Contains(c.Converted, oid) {
+			err = join.read(ctx, m, net, changed)
+		} else {
+			row := rowChain{folds: folds, net: net, changed: changed}
+			err = row.read(ctx, m, o.Ordered && !slices.Contains(rewritten, oid))
 		}
 		if err != nil {
 			return err
 		}
 	}
-	if !joins {
-		return nil
+	if joins {
+		if err := join.finish(ctx, c.Converted); err != nil {
+			return err
+		}
 	}
-	return join.finish(ctx, converted)
+	return folds.finish(ctx)
 }
 
 // readVersions takes one row's net change from m. A row that changed its unit comes as two adjacent items; changed is
@@ -274,7 +284,9 @@ func (c *Commit) spool(class int, ch Change, more ...types.Value) error {
 	if ch.Table != nil {
 		table = ch.Table.Rel.OID
 	}
-	row := types.Row{types.Int(int64(table)), types.Bytes(ch.Key), bytesOrNull(ch.Old), bytesOrNull(ch.New), types.Bool(ch.Rewritten)}
+	row := types.Row{
+		types.Int(int64(table)), types.Bytes(ch.Key), bytesOrNull(ch.Old), bytesOrNull(ch.New), types.Bool(ch.Rewritten), bytesOrNull(ch.oldKey),
+	}
 	return c.spools[class].Add(append(row, more...))
 }
 
@@ -302,8 +314,8 @@ func (c *Commit) Len() int {
 }
 
 // Changes calls f with the net deletes, then updates, then inserts, and last with the changes that have an
-// order: see Options.Ordered. That is the same at every reading. Applied one by one, they violate no unique index: updates for which no order ensures that,
-// such as a swap of two values, are each split into a delete and an insert.
+// order: see Options.Ordered. That is the same at every reading. Applied one by one, they violate no unique index. Where
+// no order ensures that, as in a swap of two values, one update of the cycle is split into a delete and an insert.
 func (c *Commit) Changes(ctx context.Context, f func(Change) error) error {
 	return c.ChangesSplitting(ctx, func(*catalog.Relation) bool { return true }, f)
 }
@@ -317,7 +329,17 @@ func (c *Commit) ChangesSplitting(ctx context.Context, maySplit func(*catalog.Re
 	if err := c.each(ctx, order, maySplit, f); err != nil {
 		return err
 	}
-	return c.eachOrdered(ctx, maySplit, f)
+	step := jointUpdates{Commit: c.empty(), maySplit: maySplit, emit: f}
+	defer step.close()
+	if err := c.eachOrdered(ctx, step.take); err != nil {
+		return err
+	}
+	return step.flush(ctx)
+}
+
+// empty returns a Commit without changes that can hold some of c's.
+func (c *Commit) empty() Commit {
+	return Commit{Catalog: c.Catalog, tables: c.tables, memory: c.memory}
 }
 
 // NetChanges is Changes for a consumer that writes rows as a set, without Options.Ordered: every update stays one.
@@ -364,21 +386,11 @@ func (c *Commit) eachOf(ctx context.Context, class int, op Op, f func(int, Chang
 	if c.spools[class] == nil {
 		return nil
 	}
-	for rows, i := c.spools[class].Read(), 0; ; {
-		batch, err := rows.Next(ctx)
-		if err == io.EOF {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		for _, row := range batch {
-			if err := f(i, c.changeOf(row, op)); err != nil {
-				return err
-			}
-			i++
-		}
-	}
+	i := -1
+	return eachSpooled(ctx, c.spools[class].Read(), func(row types.Row) error {
+		i++
+		return f(i, c.changeOf(row, op))
+	})
 }
 
 func (c *Commit) changeOf(spooled types.Row, op Op) Change {
@@ -388,6 +400,13 @@ func (c *Commit) changeOf(spooled types.Row, op Op) Change {
 	}
 	if op != Delete {
 		ch.New = spooled[3].AsBytes()
+	}
+	switch oldKey := spooled[5]; {
+	case oldKey.IsNull():
+	case op == Delete:
+		ch.Key = oldKey.AsBytes()
+	case op == Update:
+		ch.oldKey = oldKey.AsBytes()
 	}
 	return ch
 }

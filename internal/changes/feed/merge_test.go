@@ -66,29 +66,40 @@ func TestMergerAgainstSort(t *testing.T) {
 }
 
 // TestRekeysAgainstUniqueIndex applies updates of a unique column in the order that valueGraph gives them. None may
-// violate the index, and each that it leaves out must be unable to follow.
+// violate the index, and it must leave out one of each cycle, and no other.
 func TestRekeysAgainstUniqueIndex(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		values := []uint64{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}
 		rows := rapid.IntRange(1, len(values)).Draw(t, "rows")
 		before, after := values[:rows], rapid.Permutation(values).Draw(t, "after")[:rows]
-		g, holder := valueGraph{taker: map[uint64]int32{}}, map[uint64]int32{}
+		g, holder := valueGraph{taker: map[uniqueValue]int32{}}, map[uint64]int32{}
 		for row := range int32(rows) {
-			g.freed, g.taker[after[row]], holder[before[row]] = append(g.freed, before[row:row+1]), row, row
+			g.freed = append(g.freed, []uniqueValue{{hash: before[row]}})
+			g.taker[uniqueValue{hash: after[row]}], holder[before[row]] = row, row
 		}
-		blocked := func(row int32) bool { other, taken := holder[after[row]]; return taken && other != row }
-		order := g.sort()
+		order := sortUpdates(g.givers(true))
+		for row := range int32(rows) {
+			if order.has(int(row)) != slices.Contains(order.sorted, row) {
+				t.Fatalf("row %d is listed by half; the order is %+v", row, order)
+			}
+			if order.has(int(row)) {
+				continue
+			}
+			next := after[row] // a row's number is its former value
+			for next < uint64(rows) && order.has(int(next)) {
+				next = after[next]
+			}
+			if next != uint64(row) || after[row] == before[row] {
+				t.Fatalf("row %d breaks no cycle; the order is %+v", row, order)
+			}
+			delete(holder, before[row])
+		}
 		for _, row := range order.sorted {
-			if blocked(row) {
+			if other, taken := holder[after[row]]; taken && other != row {
 				t.Fatalf("row %d takes a value that is in use", row)
 			}
 			delete(holder, before[row])
 			holder[after[row]] = row
-		}
-		for row := range int32(rows) {
-			if listed := slices.Contains(order.sorted, row); order.has(int(row)) != listed || !listed && !blocked(row) {
-				t.Fatalf("row %d is listed: %v; the order is %+v", row, listed, order)
-			}
 		}
 	})
 }

@@ -2,6 +2,8 @@ package feed
 
 import (
 	"context"
+	"encoding/binary"
+	"slices"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -13,10 +15,10 @@ import (
 const maxOrderedUpdates = 1_000_000
 
 // rekeyOrder says how a consumer with the same unique indexes can apply the updates that change their
-// keys. Updates are named by their positions in the spool. Their own order is not known.
+// keys. Updates are named by their positions in the spool, whose order it keeps where it can.
 type rekeyOrder struct {
 	sorted []int32 // each comes after those that give up its new values
-	listed []bool  // whether a position is in sorted; the others are part of a cycle, or wait for one
+	listed []bool  // whether a position is in sorted; each of the others breaks a cycle
 }
 
 func (o rekeyOrder) has(i int) bool { return i < len(o.listed) && o.listed[i] }
@@ -29,7 +31,7 @@ func (c *Commit) orderRekeys(ctx context.Context) (rekeyOrder, error) {
 	case n == 0, n > maxOrderedUpdates:
 		return rekeyOrder{}, nil
 	}
-	g := valueGraph{taker: map[uint64]int32{}}
+	g := valueGraph{taker: map[uniqueValue]int32{}}
 	indexed := map[types.OID]*tablecodec.Table{}
 	err := c.eachOf(ctx, rekeys, Update, func(i int, ch Change) (err error) {
 		rel := ch.Table.Rel
@@ -42,62 +44,95 @@ func (c *Commit) orderRekeys(ctx context.Context) (rekeyOrder, error) {
 		if err != nil {
 			return err
 		}
+		freed, err := uniqueValues(indexed[rel.OID], ch.Old)
+		if ch.oldKey != nil {
+			taken, freed = append(taken, keyValue(rel.OID, ch.Key)), append(freed, keyValue(rel.OID, ch.oldKey))
+		}
 		for _, value := range taken {
 			g.taker[value] = int32(i)
 		}
-		freed, err := uniqueValues(indexed[rel.OID], ch.Old)
 		g.freed = append(g.freed, freed)
 		return err
 	})
-	return g.sort(), err
+	order := sortUpdates(g.givers(true))
+	if len(order.sorted) < len(g.freed) { // as in PostgreSQL, the values of a deferrable index may form a cycle
+		order = sortUpdates(g.givers(false))
+	}
+	return order, err
 }
 
-// uniqueValues returns a hash of each value that a row holds in a unique index.
-func uniqueValues(t *tablecodec.Table, stored []byte) (values []uint64, err error) {
+// uniqueValue stands for a value in a unique index.
+type uniqueValue struct {
+	hash       uint64
+	deferrable bool
+}
+
+// uniqueValues returns each value that a row holds in a unique index.
+func uniqueValues(t *tablecodec.Table, stored []byte) (values []uniqueValue, err error) {
+	if len(t.Indexes) == 0 {
+		return nil, nil
+	}
 	row, err := t.Decode(stored, nil)
 	if err != nil {
 		return nil, err
 	}
 	for _, e := range t.EntriesOfCopy(0, row) { // an old row may fail an index that is younger than it
 		if e.Distinct() {
-			values = append(values, xxhash.Sum64(e.Prefix))
+			values = append(values, uniqueValue{xxhash.Sum64(e.Prefix), e.Index.Deferrable})
 		}
 	}
 	return values, nil
 }
 
+// keyValue returns the value that stands for a table's encoded primary key.
+func keyValue(table types.OID, key []byte) uniqueValue {
+	return uniqueValue{hash: xxhash.Sum64(append(binary.BigEndian.AppendUint32(nil, uint32(table)), key...))}
+}
+
 // valueGraph has an edge from the update that gives up a unique value to the one that takes it.
 type valueGraph struct {
-	freed [][]uint64 // by update
-	taker map[uint64]int32
+	freed [][]uniqueValue // by update
+	taker map[uniqueValue]int32
 }
 
-func (g valueGraph) eachSuccessor(i int32, f func(int32)) {
-	for _, value := range g.freed[i] {
-		if next, ok := g.taker[value]; ok && next != i {
-			f(next)
-		}
-	}
-}
-
-// sort is Kahn's algorithm.
-func (g valueGraph) sort() rekeyOrder {
-	o, waits := rekeyOrder{listed: make([]bool, len(g.freed))}, make([]int32, len(g.freed))
-	for i := range int32(len(waits)) {
-		g.eachSuccessor(i, func(next int32) { waits[next]++ })
-	}
-	for i, n := range waits {
-		if n == 0 {
-			o.sorted = append(o.sorted, int32(i))
-		}
-	}
-	for done := 0; done < len(o.sorted); done++ {
-		o.listed[o.sorted[done]] = true
-		g.eachSuccessor(o.sorted[done], func(next int32) {
-			if waits[next]--; waits[next] == 0 {
-				o.sorted = append(o.sorted, next)
+// givers returns for each update the others that give up its new values, with or without those of deferrable indexes.
+func (g valueGraph) givers(deferrable bool) [][]int32 {
+	givers := make([][]int32, len(g.freed))
+	for i := range int32(len(g.freed)) {
+		for _, value := range g.freed[i] {
+			if next, ok := g.taker[value]; ok && next != i && (deferrable || !value.deferrable) {
+				givers[next] = append(givers[next], i)
 			}
-		})
+		}
+	}
+	return givers
+}
+
+// sortUpdates lists each update after its givers, by a depth-first search that uses them up. It leaves out a giver that
+// is on the search's path, since that closes a cycle.
+func sortUpdates(givers [][]int32) rekeyOrder {
+	o := rekeyOrder{listed: slices.Repeat([]bool{true}, len(givers))}
+	seen, finished := make([]bool, len(givers)), make([]bool, len(givers))
+	var path []int32
+	visit := func(i int32) {
+		if !seen[i] {
+			path, seen[i] = append(path, i), true
+		} else if !finished[i] {
+			o.listed[i] = false
+		}
+	}
+	for first := range int32(len(givers)) {
+		for visit(first); len(path) > 0; {
+			i := path[len(path)-1]
+			if waiting := givers[i]; len(waiting) > 0 {
+				givers[i] = waiting[1:]
+				visit(waiting[0])
+				continue
+			}
+			if path, finished[i] = path[:len(path)-1], true; o.listed[i] {
+				o.sorted = append(o.sorted, i)
+			}
+		}
 	}
 	return o
 }

@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"io"
 	"math"
 	"slices"
 
@@ -21,16 +20,18 @@ import (
 // table definitions. A window has only the new rows of such a table, so it joins them with those before the commit.
 type rewriteJoin struct {
 	commit *Commit
+	folds  *folding
 	source history.Source
-	rows   *exec.Spool // of the columns below
-	former map[types.OID]*tablecodec.Table
+	rows   *exec.Spool                     // of the columns below
+	former map[types.OID]*tablecodec.Table // with the types before the commit, and the columns after it
 }
 
 // The columns of rewriteJoin.rows.
 const (
-	joinedKey = iota // the table's OID and the primary key
+	joinedKey = iota // the table's OID, the primary key, and whether it is an event, which follows the rows
 	joinedRow
-	joinedKind
+	joinedKind  // one of the values below, or the Op of an event
+	joinedOrder // of an event
 )
 
 // Values of joinedKind.
@@ -40,20 +41,31 @@ const (
 	writtenRow
 )
 
-func (j *rewriteJoin) add(table types.OID, key, row []byte, kind int64) error {
+func (j *rewriteJoin) add(table types.OID, key, row []byte, kind int64, order []byte) error {
 	if j.rows == nil {
 		j.rows = exec.NewSpool(j.commit.memory)
 	}
-	sorted := append(binary.BigEndian.AppendUint32(nil, uint32(table)), key...)
-	return j.rows.Add(types.Row{types.Bytes(sorted), types.Bytes(row), types.Int(kind)})
+	sorted := append(append(binary.BigEndian.AppendUint32(nil, uint32(table)), key...), 0)
+	if order != nil {
+		sorted[len(sorted)-1] = 1
+	}
+	return j.rows.Add(types.Row{types.Bytes(sorted), bytesOrNull(row), types.Int(kind), bytesOrNull(order)})
 }
 
-// addNew keeps a row that a rewritten table has after the commit.
-func (j *rewriteJoin) addNew(ch Change) error {
-	if ch.Rewritten {
-		return j.add(ch.Table.Rel.OID, ch.Key, ch.New, convertedRow)
+// read keeps the row, if any, that a rewritten table has at a key after the commit, and takes the key's events from m.
+func (j *rewriteJoin) read(ctx context.Context, m *merger, net Change, exists bool) error {
+	oid, kind := net.Table.Rel.OID, int64(writtenRow)
+	if net.Rewritten {
+		kind = convertedRow
 	}
-	return j.add(ch.Table.Rel.OID, ch.Key, ch.New, writtenRow)
+	if exists {
+		if err := j.add(oid, net.Key, net.New, kind, nil); err != nil {
+			return err
+		}
+	}
+	return readEvents(ctx, m, j.commit.Time, net, func(e history.Event) error {
+		return j.add(oid, net.Key, e.Rest, int64(e.Op), e.Order.Append(nil))
+	})
 }
 
 func (j *rewriteJoin) close() {
@@ -62,25 +74,41 @@ func (j *rewriteJoin) close() {
 	}
 }
 
-// addFormer keeps the rows that a table had before the commit.
-func (j *rewriteJoin) addFormer(ctx context.Context, oid types.OID) (err error) {
+// addFormer keeps the rows that a table had before the commit, with its present types and keys.
+func (j *rewriteJoin) addFormer(ctx context.Context, oid types.OID) error {
 	c := j.commit
 	j.former[oid] = nil
 	rel, existed := c.Before.ByOID(oid)
 	if !existed {
 		return nil
 	}
-	if j.former[oid], err = tablecodec.CompileColumns(ctx, c.Before, rel); err != nil {
+	table, err := c.Table(ctx, oid)
+	if err != nil {
 		return err
 	}
-	readErr := StoredRows(ctx, j.source, c.Time-1, oid, nil, math.MaxUint32, func(_ uint32, key, row []byte) bool {
-		err = j.add(oid, key, row, formerRow)
+	former, err := tablecodec.CompileColumns(ctx, c.Before, rel)
+	if err != nil {
+		return err
+	}
+	columns := len(former.Types)
+	former.Types, former.Missing = append(former.Types, table.Types[columns:]...), append(former.Missing, table.Missing[columns:]...)
+	j.former[oid] = former
+	keepsKeys := sameKey(rel, table.Rel)
+	readErr := StoredRows(ctx, j.source, c.Time-1, oid, nil, math.MaxUint32, func(_ uint32, key, stored []byte) bool {
+		var row types.Row
+		if row, _, err = convert(former, table, stored); err != nil {
+			return false
+		}
+		if !keepsKeys {
+			key = tablecodec.AppendPrimaryKey(nil, table.Rel, row)
+		}
+		err = j.add(oid, key, table.Encode(row), formerRow, nil)
 		return err == nil
 	})
 	return cmp.Or(readErr, err)
 }
 
-// finish replaces the truncation of those rewritten tables that the commit has also written by their net changes.
+// finish replaces the truncation of those rewritten tables that the commit has also written by their changes.
 func (j *rewriteJoin) finish(ctx context.Context, rewritten []types.OID) (err error) {
 	c := j.commit
 	j.former = map[types.OID]*tablecodec.Table{}
@@ -106,21 +134,29 @@ func (j *rewriteJoin) finish(ctx context.Context, rewritten []types.OID) (err er
 	}
 	defer func() { err = errors.Join(err, sorted.Close()) }()
 	var pair rowPair
-	for {
-		batch, err := sorted.Next(ctx)
-		if err == io.EOF {
-			return j.emit(ctx, pair)
+	err = eachSpooled(ctx, sorted, func(spooled types.Row) error {
+		key := spooled[joinedKey].AsBytes()
+		key = key[:len(key)-1]
+		if _, written := j.former[types.OID(binary.BigEndian.Uint32(key))]; !written {
+			return nil
 		}
-		for i := 0; i < len(batch) && err == nil; i++ {
-			if !pair.take(batch[i]) {
-				err, pair = j.emit(ctx, pair), rowPair{}
-				pair.take(batch[i])
+		if !pair.accepts(key, spooled[joinedKind].AsInt()) {
+			if err := j.end(&pair); err != nil {
+				return err
 			}
+			table, err := c.Table(ctx, types.OID(binary.BigEndian.Uint32(key)))
+			if err != nil {
+				return err
+			}
+			pair = rowPair{key: bytes.Clone(key)}
+			pair.chain = rowChain{folds: j.folds, net: Change{Table: table, Key: pair.key[4:]}}
 		}
-		if err != nil {
-			return err
-		}
+		return j.take(&pair, spooled)
+	})
+	if err != nil {
+		return err
 	}
+	return j.end(&pair)
 }
 
 // keyIdentifiesFormer reports whether each row that a table had before a commit has values for its present primary key.
@@ -137,46 +173,59 @@ func keyIdentifiesFormer(c *Commit, oid types.OID) bool {
 	})
 }
 
-// rowPair is the rows of one key before and after the commit; either may be nil.
+// rowPair is the rows of one key before and after the commit, as the net change of a chain; either may be nil.
 type rowPair struct {
-	key, old, new []byte
-	written       bool
+	key     []byte // with the table's OID
+	chain   rowChain
+	written bool
 }
 
-// take adds a spooled row, unless it belongs to the next pair.
-func (p *rowPair) take(spooled types.Row) bool {
-	key, kind := spooled[joinedKey].AsBytes(), spooled[joinedKind].AsInt()
-	side := &p.new
-	if kind == formerRow {
-		side = &p.old
-	}
-	if p.key != nil && (!bytes.Equal(key, p.key) || *side != nil) {
+// accepts reports whether a spooled row or event belongs to the pair, and not to the next.
+func (p *rowPair) accepts(key []byte, kind int64) bool {
+	switch {
+	case !bytes.Equal(key, p.key):
 		return false
+	case kind == formerRow:
+		return p.chain.net.Old == nil
 	}
-	p.key, *side, p.written = bytes.Clone(key), bytes.Clone(spooled[joinedRow].AsBytes()), p.written || kind == writtenRow
-	return true
+	return kind > writtenRow || p.chain.net.New == nil
 }
 
-func (j *rewriteJoin) emit(ctx context.Context, p rowPair) error {
+// take adds a spooled row or event to a pair.
+func (j *rewriteJoin) take(p *rowPair, spooled types.Row) error {
+	var row []byte
+	if !spooled[joinedRow].IsNull() {
+		row = bytes.Clone(spooled[joinedRow].AsBytes())
+	}
+	net, kind := &p.chain.net, spooled[joinedKind].AsInt()
+	former := j.former[net.Table.Rel.OID]
+	switch {
+	case kind == formerRow:
+		net.Old = row
+	case kind <= writtenRow:
+		net.New, p.written = row, kind == writtenRow
+	case former != nil:
+		if row != nil && p.chain.last.Op != 0 { // a chain has no use for the row of its first event
+			if row = intermediateRow(former, net.Table, row); row == nil {
+				j.folds.distrust(net.Table)
+			}
+		}
+		return p.chain.take(history.Event{Order: history.DecodeOrder(spooled[joinedOrder].AsBytes()), Op: byte(kind), Rest: row})
+	}
+	return nil
+}
+
+// end spools the changes of a pair, if it is one.
+func (j *rewriteJoin) end(p *rowPair) error {
 	if p.key == nil {
 		return nil
 	}
-	oid := types.OID(binary.BigEndian.Uint32(p.key))
-	former, written := j.former[oid]
-	if !written {
-		return nil
+	net := p.chain.net
+	p.chain.changed = net.Old != nil || net.New != nil
+	if net.Old != nil && net.New != nil && !p.written {
+		p.chain.changed = !sameKey(j.former[net.Table.Rel.OID].Rel, net.Table.Rel)
 	}
-	table, err := j.commit.Table(ctx, oid)
-	if err != nil || p.old != nil && p.new != nil && !p.written && sameKey(former.Rel, table.Rel) {
-		return err
-	}
-	ch := Change{Table: table, Key: p.key[4:], New: p.new}
-	if p.old != nil {
-		if ch.Old, err = j.convert(former, table, p.old); err != nil {
-			return err
-		}
-	}
-	return j.commit.add(ch)
+	return p.chain.end()
 }
 
 // sameKey reports whether equal primary keys under two definitions of a table belong to one row.
@@ -188,30 +237,53 @@ func sameKey(before, after *catalog.Relation) bool {
 }
 
 // convert gives a former row the table's present types, by way of text as a subscriber would. A value that does not
-// convert is NULL.
-func (j *rewriteJoin) convert(from, to *tablecodec.Table, stored []byte) ([]byte, error) {
-	old, err := from.Decode(stored, nil)
-	if err != nil {
-		return nil, err
+// convert is NULL, and complete is then false.
+func convert(from, to *tablecodec.Table, stored []byte) (row types.Row, complete bool, err error) {
+	if row, err = from.Decode(stored, nil); err != nil {
+		return nil, false, err
 	}
-	row := make(types.Row, len(to.Rel.Columns))
+	complete = true
 	for i, c := range to.Rel.Columns {
-		switch row[i] = types.Null; {
-		case c.Dropped:
-		case i >= len(old):
-			if i < len(to.Missing) {
-				row[i] = to.Missing[i]
-			}
-		case old[i].IsNull(), from.Rel.Columns[i].Type == c.Type:
-			row[i] = old[i]
-		default:
-			text := types.AppendText(nil, from.Rel.Columns[i].Type, old[i], nil)
-			if v, err := types.ParseText(c.Type, string(text), nil); err == nil {
-				row[i] = v
+		if c.Dropped || row[i].IsNull() {
+			row[i] = types.Null
+		} else if from.Types[i] != c.Type {
+			text := types.AppendText(nil, from.Types[i], row[i], nil)
+			if row[i], err = types.ParseText(c.Type, string(text), nil); err != nil {
+				row[i], complete = types.Null, false
 			}
 		}
 	}
-	return to.Encode(row), nil
+	return row, complete, nil
+}
+
+// intermediateRow returns the row of an event under its table's present types, or nil if that is uncertain. An event
+// does not say whether it precedes the rewrite, so its row must fit only one of the definitions, or mean the same in both.
+func intermediateRow(former, present *tablecodec.Table, stored []byte) (row []byte) {
+	err := types.Guarded(func() error { // the row may be read with the wrong types
+		for _, from := range []*tablecodec.Table{former, present} {
+			if !fits(stored, from.Types) {
+				continue
+			}
+			values, complete, err := convert(from, present, stored)
+			if err != nil || !complete || row != nil && !bytes.Equal(row, present.Encode(values)) {
+				row = nil
+				return err
+			}
+			row = present.Encode(values)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil
+	}
+	return row
+}
+
+// fits reports whether a stored row is exactly the encoding of values of the first of some types.
+func fits(stored []byte, columns []types.Type) bool {
+	row := make(types.Row, len(columns))
+	n, err := types.DecodeRow(row, stored, columns, nil)
+	return err == nil && n <= len(columns) && bytes.Equal(types.AppendRow(nil, columns[:n], row[:n]), stored)
 }
 
 // RowsBefore counts the rows that a table had before the commit.

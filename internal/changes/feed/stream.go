@@ -35,6 +35,7 @@ type Options struct {
 
 	// Ordered gives each change of a published table in the order of the statements, and messages. A change of a
 	// primary key is then an update. Unless Replays is set, so is a write of a row that the commit also rewrites.
+	// Where the exceptions give net changes, see folding.
 	Ordered bool
 	// Replays makes an exception for commits with definitions. The reader runs those before the rows, and a row that
 	// the transaction has replaced since may violate them.

@@ -54,6 +54,8 @@ type Request struct {
 	// The Source sets these.
 	Ownership uint64 `json:"ownership,omitempty"` // version of the cluster map; 0 for a sole shard
 	Common    bool   `json:"common,omitempty"`    // also send what every shard has
+	// RewriteEvents asks also for the events of tables that their commit has rewritten, or given other storage.
+	RewriteEvents bool `json:"rewriteEvents,omitempty"`
 }
 
 // Definition is one logged statement that changed the schema or emptied tables.

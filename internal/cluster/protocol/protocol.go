@@ -35,6 +35,9 @@ const (
 	// Erasure adds helios.erase, by which VACUUM FULL reaches every node.
 	Erasure Version = 21
 
+	// RewriteEvents adds the field rewriteEvents of a request for a window.
+	RewriteEvents Version = 21
+
 	// Oldest is the version of the previous release, and the lowest with which this build shares a cluster.
 	Oldest Version = 20
 	// Newest is the highest version that this build supports.
