@@ -64,3 +64,36 @@ func TestRegionsFollowRenamedRules(t *testing.T) {
 	wantText(t, b.conn, "SELECT has_database_privilege('you', 'heliosdb', 'create')", "false")
 	wantText(t, b.conn, storedSettingsQuery, "app.kept=1")
 }
+
+// TestRegionsAgreeOnRacingRules: a statement that a region repeats for its own rules hides no later change of another.
+func TestRegionsAgreeOnRacingRules(t *testing.T) {
+	t.Parallel()
+	g := newRegions(t, false)
+	a, b := g.start("a", 0, 0), g.start("b", 0, 0)
+	g.settle()
+	mustExec(t, a.conn, "CREATE ROLE me")
+	blocker, err := b.changes.branches.Host.OpenLocal(t.Context(), catalog.DatabaseOID, "", session.RegionApplierName)
+	check(t, err)
+	defer blocker.Close()
+	for _, c := range []struct{ give, take, query string }{
+		{
+			"GRANT CREATE ON DATABASE heliosdb TO me", "REVOKE CREATE ON DATABASE heliosdb FROM me",
+			"SELECT has_database_privilege('me', 'heliosdb', 'create')",
+		},
+		{"ALTER ROLE me SET app.x = 1", "ALTER ROLE me RESET app.x", "SELECT count(*) > 0 FROM pg_db_role_setting"},
+	} {
+		mustExec(t, a.conn, c.give)
+		g.settle()
+		check(t, blocker.Exec(t.Context(), "BEGIN; CREATE ROLE blocks_definitions")) // so that b applies both changes at once
+		taken := make(chan error, 1)
+		go func() {
+			_, err := b.conn.Exec(t.Context(), c.take)
+			taken <- err
+		}()
+		awaitText(t, a.conn, c.query, "false")
+		mustExec(t, a.conn, c.give)
+		check(t, blocker.Exec(t.Context(), "ROLLBACK"), <-taken)
+		g.settle()
+		wantText(t, b.conn, c.query, textOf(t, a.conn, c.query))
+	}
+}

@@ -16,6 +16,8 @@ type Trunk interface {
 	AwaitJoin(ctx context.Context) error
 	// Define returns once the trunk has committed a statement and this region has applied it.
 	Define(ctx context.Context, statement, role string, searchPath []string, settings map[string]string) error
+	// Repeat runs a statement that Define has run also in this region, for the access rules that only it has.
+	Repeat(ctx context.Context, statement, role string, searchPath []string, settings map[string]string) error
 }
 
 // forwardToTrunk runs a definition in the trunk, if the session's database is another region. forwarded says that
@@ -70,9 +72,12 @@ func forwardToTrunk(ctx context.Context, s *Session, stmt sql.Statement) (forwar
 	for _, name := range []string{"check_function_bodies", "lock_timeout"} {
 		settings[name], _ = s.info.Setting(name)
 	}
-	before := s.catalog().Version()
-	err = s.host.options.Trunk.Define(ctx, sql.Print(ddl.Effective(stmt)), s.info.User(), s.info.SearchPath(), settings)
-	return err != nil || !alsoRunsHere(stmt, s.catalog().Version() != before), err
+	trunk, before, text := s.host.options.Trunk, s.catalog().Version(), sql.Print(ddl.Effective(stmt))
+	err = trunk.Define(ctx, text, s.info.User(), s.info.SearchPath(), settings)
+	if err == nil && alsoRunsHere(stmt, s.catalog().Version() != before) {
+		err = trunk.Repeat(ctx, text, s.info.User(), s.info.SearchPath(), settings)
+	}
+	return true, err
 }
 
 // alsoRunsHere reports whether a region must repeat a statement that the trunk has run. The trunk's log has only what

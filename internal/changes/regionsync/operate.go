@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"github.com/heliosdb/helios/conflict"
 	"github.com/heliosdb/helios/internal/base/retry"
 	"github.com/heliosdb/helios/internal/changes/history"
+	"github.com/heliosdb/helios/internal/changes/schemacopy"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -152,6 +154,27 @@ func (a *Agent) Define(ctx context.Context, statement, role string, searchPath [
 		return types.Errorf("40003", "the trunk may or may not have run the statement: %w", err)
 	}
 	return err
+}
+
+// Repeat implements session.Trunk. If the statement changes something here, that may be the later change of another
+// region, which the log has brought meanwhile. The trunk then runs the statement again, so that it is the later one everywhere.
+func (a *Agent) Repeat(ctx context.Context, statement, role string, searchPath []string, settings map[string]string) error {
+	changed := false
+	err := a.transact(ctx, func(t *txn) error {
+		if err := t.capture(ctx, nil); err != nil {
+			return err
+		}
+		before := schemacopy.AccessOf(t.db.Catalog())
+		if err := t.db.Replay(ctx, history.Definition{Statement: statement, Role: role}); err != nil {
+			return err
+		}
+		t.dirty, changed = true, !reflect.DeepEqual(before, schemacopy.AccessOf(t.db.Catalog()))
+		return nil
+	})
+	if err != nil || !changed {
+		return err
+	}
+	return a.Define(ctx, statement, role, searchPath, settings)
 }
 
 // Add has the empty region at an endpoint join, or tells the group another endpoint of a member.
