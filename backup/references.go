@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -38,7 +39,9 @@ func namesOf(cat *catalog.Catalog, kind types.OID) (names map[types.OID]string, 
 		return names, "pg_catalog.to_regclass(name)"
 	case types.RegtypeOID:
 		for r := range cat.Relations() {
-			names[r.RowType] = qualified(r.Schema, r.Name)
+			if r.RowType != 0 {
+				names[r.RowType], names[types.ArrayOf(r.RowType)] = qualified(r.Schema, r.Name), qualified(r.Schema, r.Name)+"[]"
+			}
 		}
 		for _, e := range cat.Enums() {
 			names[e.OID], names[e.OID+1] = qualified(e.Schema, e.Name), qualified(e.Schema, e.Name)+"[]"
@@ -84,6 +87,23 @@ func namesOf(cat *catalog.Catalog, kind types.OID) (names map[types.OID]string, 
 	return names, "pg_catalog.to_regprocedure(name)"
 }
 
+// addParentNames adds the objects of a branch's parent to a result of namesOf, since inherited rows have their OIDs.
+func addParentNames(names map[types.OID]string, cat *catalog.Catalog, kind types.OID) {
+	branch := cat.Database().Branch
+	if branch == nil {
+		return
+	}
+	inherited, _ := namesOf(cat.In(branch.Parent), kind)
+	for oid, t := range branch.Tables {
+		if name, ok := names[oid]; ok { // either side may have renamed it
+			inherited[t.Base] = name
+		}
+	}
+	for oid, name := range inherited {
+		names[oid] = cmp.Or(names[oid], name)
+	}
+}
+
 // lookUp returns a resolver that reads a system catalog, whose columns have a prefix.
 func lookUp(table, prefix string) string {
 	return fmt.Sprintf(`(SELECT o.oid FROM pg_catalog.%s o JOIN pg_catalog.pg_namespace n ON n.oid = %snamespace
@@ -94,6 +114,7 @@ func lookUp(table, prefix string) string {
 // object that the target lacks. Built-in objects keep their OIDs, and are not in the map.
 func resolveReferences(ctx context.Context, conn *pgx.Conn, cat *catalog.Catalog, kind types.OID) (map[int64]int64, error) {
 	names, resolver := namesOf(cat, kind)
+	addParentNames(names, cat, kind)
 	var oids []int64
 	var texts []string
 	for oid, name := range names {
