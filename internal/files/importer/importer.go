@@ -180,6 +180,11 @@ func Prepare(ctx context.Context, o Options) (*Import, error) {
 	if err := im.match(); err != nil {
 		return nil, err
 	}
+	if im.CreateTable != "" && o.Rejects == "" && !o.DryRun { // a table that is inferred without the row may not fit its correction
+		if err := refuseMalformed(im.sources); err != nil {
+			return nil, err
+		}
+	}
 	if o.Index != "" {
 		im.CreateIndex, err = im.table.indexStatement(o.Read.Vector, o.Index)
 	}

@@ -67,3 +67,12 @@ func TestAwkwardValuesComeLate(t *testing.T) {
 		}
 	}
 }
+
+// TestMalformedRowCreatesNoTable: an import that is bound to fail does so before it changes anything.
+func TestMalformedRowCreatesNoTable(t *testing.T) {
+	o, file := Options{Table: "malformed", Create: true}, write(t, "a.jsonl", "{\"id\":3}\n{\"id\":1,\"ID\":2}\n")
+	expect(t, run(t, o, file), `line 2, column "ID": the object has this key twice; correct the row`)
+	expect(t, query(t, "SELECT to_regclass('malformed') IS NULL"), "t")
+	o.Rejects = file + ".rejects"
+	expect(t, run(t, o, file), "Loaded:1 Rejected:1")
+}

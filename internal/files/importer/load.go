@@ -119,12 +119,14 @@ func (l *load) count(r Result, bytes int64) {
 	l.options.Progress(l.mu.Progress)
 }
 
+const badRowRemedy = "correct the row and run the command again, or pass --rejects FILE to set such rows aside"
+
 // reject keeps bad rows, or returns the first as an error if there is no file for them.
 func (l *load) reject(b *batch, bad []badRow) error {
 	if len(bad) == 0 {
 		return nil
 	} else if l.rejects == nil {
-		remedy := "correct the row and run the command again, or pass --rejects FILE to set such rows aside"
+		remedy := badRowRemedy
 		if bad[0].duplicate && l.options.OnConflict == "" {
 			remedy += ", or --on-conflict update or skip"
 		}

@@ -26,6 +26,7 @@ type source struct {
 	ownColumns int      // how many of columns, from the first, the file itself has
 	columns    []datafile.Column
 	profiles   map[string]*profile // by the column's name
+	malformed  string              // describes the first record that no table can take, if it has met one
 
 	vectorColumn string // the column that the paired file fills, or ""
 

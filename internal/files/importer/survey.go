@@ -51,6 +51,16 @@ func surveyAll(ctx context.Context, sources []*source, o *Options) error {
 	return nil
 }
 
+// refuseMalformed fails as the load would at a record that the survey has found malformed.
+func refuseMalformed(sources []*source) error {
+	for _, s := range sources {
+		if s.malformed != "" {
+			return fmt.Errorf("%s; %s", s.malformed, badRowRemedy)
+		}
+	}
+	return nil
+}
+
 // undeclared reports whether the values decide the type of one of the file's columns.
 func (r *rows) undeclared() bool {
 	return r.main.File.Manifest == nil && slices.ContainsFunc(r.main.Columns, func(c datafile.Column) bool {
@@ -62,7 +72,7 @@ func (r *rows) undeclared() bool {
 func (s *source) survey(ctx context.Context, r *rows, o *Options, sources int) error {
 	defer r.close()
 	s.format, s.delimiter, s.rejects, s.columns, s.profiles = r.main.Format, r.main.Delimiter, r.main.Rejects, r.columns, map[string]*profile{}
-	s.ownColumns = len(r.main.Columns)
+	s.ownColumns, s.malformed = len(r.main.Columns), ""
 	for _, c := range s.columns {
 		s.profiles[c.Name] = &profile{vector: o.Read.Vector != "" && datafile.Key(c.Name) == datafile.Key(o.Read.Vector)}
 	}
@@ -107,6 +117,9 @@ func (s *source) profileRows(ctx context.Context, r *rows, o *Options, share int
 			p := s.profiles[s.columns[i].Name]
 			p.settled = sampled && o.Rejects != ""
 			p.add(v, record.Line)
+		}
+		if fault := record.Fault; fault != nil && fault.Keys == nil && s.malformed == "" {
+			s.malformed = s.where(record.Line, fault.Column) + ": " + fault.Message
 		}
 		if record.Release(); record.Fault == nil || !whole {
 			continue
