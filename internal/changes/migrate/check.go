@@ -165,11 +165,18 @@ func (c *checker) try(ctx context.Context, schema []schemacopy.Statement) error 
 			c.add("error", object, err)
 		case c.SkipUnsupported && (!schemacopy.Restricts(s.Tree) || lacksObject(s, err)):
 			c.add("warning", "skipped: "+object, err)
+		case isRevoke(s.Tree) && pgclient.Code(err) == "0A000":
+			c.add("error", object, fmt.Errorf("%s, so Helios cannot keep this restriction: GRANT the privilege again in PostgreSQL", messageOf(err)))
 		default:
 			c.add("error", object, err)
 		}
 	}
 	return nil
+}
+
+func isRevoke(stmt sql.Statement) bool {
+	grant, ok := stmt.(*sql.Grant)
+	return ok && grant.Revoke
 }
 
 // lacksObject reports whether an owner or a REVOKE has failed because its object was left out.

@@ -10,6 +10,7 @@ import (
 	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/builtin"
 	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/extension"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -458,6 +459,9 @@ func (a *applier) grantRoutines(s *sql.Grant, kind string, inSchemas bool) error
 	var list []*catalog.Function
 	for _, signature := range s.Routines {
 		f, err := a.findRoutine(kind, signature)
+		if types.CodeOf(err) == "42883" && namesBuiltin(a, signature) {
+			return notYet("changing the privileges of a built-in function", "Every role may call it, unless it is only for superusers.")
+		}
 		if err != nil {
 			return err
 		}
@@ -480,6 +484,20 @@ func (a *applier) grantRoutines(s *sql.Grant, kind string, inSchemas bool) error
 		a.edit.PutFunction(&next)
 	}
 	return nil
+}
+
+// namesBuiltin reports whether a signature is that of a function of PostgreSQL itself or of an extension.
+func namesBuiltin(a *applier, s sql.Signature) bool {
+	var inputs []types.OID
+	for _, written := range s.Params {
+		if t, err := a.declaredType(written); err == nil && written.Mode != "out" {
+			inputs = append(inputs, t.Type.OID)
+		}
+	}
+	return slices.ContainsFunc(builtin.FuncsByName(s.Name[len(s.Name)-1]), func(f *builtin.Func) bool {
+		visible := len(s.Name) == 1 || s.Name[len(s.Name)-2] == "pg_catalog" || extension.Of(f.OID) != ""
+		return f.Supported() && visible && (!s.Listed || slices.Equal(f.Args, inputs))
+	})
 }
 
 // changeRoutines applies change to a copy of each routine that has a mention, and keeps those that
