@@ -1,12 +1,15 @@
 package node
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -225,6 +228,9 @@ func TestCopiesKeepRowsAndAccess(t *testing.T) {
 		"pipeline in":     func(t *testing.T, d *drawnDatabase) { copyByPipeline(t, d, false, true) },
 		"pipeline out":    func(t *testing.T, d *drawnDatabase) { copyByPipeline(t, d, true, false) },
 		"pipeline within": func(t *testing.T, d *drawnDatabase) { copyByPipeline(t, d, true, true) },
+		"dump in":         func(t *testing.T, d *drawnDatabase) { copyByDump(t, d, false, true) },
+		"dump out":        func(t *testing.T, d *drawnDatabase) { copyByDump(t, d, true, false) },
+		"dump within":     func(t *testing.T, d *drawnDatabase) { copyByDump(t, d, true, true) },
 	} {
 		for seed := range *copySeeds {
 			t.Run(fmt.Sprint(name, "/", seed), func(t *testing.T) {
@@ -263,6 +269,36 @@ func copyByRestore(t *testing.T, d *drawnDatabase) {
 	_, err = repository.Restore(t.Context(), urlOf(to), backup.RestoreOptions{})
 	check(t, err)
 	d.wantSame(t, d.observe(t, from, false), to)
+}
+
+// copyByDump copies the roles, and then a database that the target lacks, with PostgreSQL's programs.
+func copyByDump(t *testing.T, d *drawnDatabase, fromHelios, toHelios bool) {
+	from, to := copyServer(t, fromHelios, true), copyServer(t, toHelios, false)
+	inShop := func(conn *pgx.Conn) *pgx.Conn {
+		config := conn.Config().Copy()
+		config.Database = "shop"
+		shop, err := pgx.ConnectConfig(t.Context(), config)
+		check(t, err)
+		t.Cleanup(func() { shop.Close(context.Background()) }) //nolint:errcheck // its server may have ended
+		return shop
+	}
+	run := func(program string, conn *pgx.Conn, script []byte, args ...string) []byte {
+		c, complaint := conn.Config(), new(bytes.Buffer)
+		cmd := exec.CommandContext(t.Context(), program, append(args, "-h", c.Host, "-p", fmt.Sprint(c.Port), "-U", c.User)...)
+		cmd.Env = append(os.Environ(), "PGPASSWORD="+c.Password, "PGDATABASE="+c.Database)
+		cmd.Stdin, cmd.Stderr = bytes.NewReader(script), complaint
+		out, err := cmd.Output()
+		if err != nil {
+			t.Fatalf("%s: %v\n%s", program, err, complaint)
+		}
+		return out
+	}
+	mustExec(t, from, "CREATE DATABASE shop")
+	shop := inShop(from)
+	define(t, shop, slices.Concat(d.first, d.then)...)
+	run("psql", to, run("pg_dumpall", from, nil, "--globals-only", "-l", "shop"), "-X") // the target has its superuser already
+	run("psql", to, run("pg_dump", shop, nil, "--create"), "-X", "-v", "ON_ERROR_STOP=1")
+	d.wantSame(t, d.observe(t, shop, false), inShop(to))
 }
 
 // copyByRegion gives the second region the first half as a snapshot, and defines the other half there.
