@@ -18,7 +18,8 @@ func TestReferencesNameTheSameObjects(t *testing.T) {
 
 // TestReferencesOfBranch: the inherited rows of a branch have the OIDs of its parent's objects.
 func TestReferencesOfBranch(t *testing.T) {
-	w := newWorld(t, nil, `CREATE TEXT SEARCH CONFIGURATION own (COPY = german); CREATE TYPE pair AS (a int); CREATE TYPE span AS RANGE (subtype = int);
+	w := newWorld(t, nil, `CREATE TEXT SEARCH CONFIGURATION own (COPY = german); CREATE TYPE pair AS (a int);
+		CREATE TYPE span AS RANGE (subtype = int);
 		CREATE TABLE old (id int CONSTRAINT old_key PRIMARY KEY); CREATE TABLE t (c regconfig, r regclass[], y regtype[]);
 		INSERT INTO t VALUES ('own', '{t,old,old_key}', '{pair,pair[],span,span[],t}')`)
 	w.exec("heliosdb", "CALL helios.create_branch('dev')")
@@ -27,7 +28,8 @@ func TestReferencesOfBranch(t *testing.T) {
 	w.must(w.restoreAs("again", 0))
 	_, err := w.r.Restore(w.Context(), w.url, RestoreOptions{Database: "dev", As: "apart"})
 	w.must(err)
-	const row = `SELECT concat_ws(' ', c = 'own'::regconfig, r = '{t,%s,old_key}'::regclass[], y = '{pair,pair[],span,span[],t}'::regtype[]) FROM t`
+	const row = `SELECT concat_ws(' ', c = 'own'::regconfig, r = '{t,%s,old_key}'::regclass[],
+		y = '{pair,pair[],span,span[],t}'::regtype[]) FROM t`
 	w.want("again", fmt.Sprintf(row, "old"), "t t t")
 	w.want("apart", fmt.Sprintf(row, "renamed"), "t t t")
 }
