@@ -247,15 +247,21 @@ func value[T any](t testing.TB, conn *pgx.Conn, sql string, args ...any) (v T) {
 // psql runs psql on an input and gives all that it prints, errors among it.
 func psql(t testing.TB, url, input string, args ...string) string {
 	t.Helper()
-	cmd := exec.Command("psql", append([]string{url, "-X"}, args...)...)
+	cmd := psqlCommand(url, args...)
 	cmd.Stdin = strings.NewReader(input)
-	cmd.Env = append(os.Environ(), "PGTZ=UTC", "PAGER=", "LC_ALL=C.UTF-8")
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
 	if err := cmd.Run(); err != nil {
 		t.Fatalf("psql: %v\n%s", err, &out)
 	}
 	return out.String()
+}
+
+// psqlCommand returns a psql whose output depends on no setting of the machine.
+func psqlCommand(url string, args ...string) *exec.Cmd {
+	cmd := exec.Command("psql", append([]string{url, "-X"}, args...)...)
+	cmd.Env = append(os.Environ(), "PGTZ=UTC", "PAGER=", "LC_ALL=C.UTF-8")
+	return cmd
 }
 
 // eventually calls a check until it is content, and fails after the limit with what it

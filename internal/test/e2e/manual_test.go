@@ -4,7 +4,9 @@ package e2e
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -28,23 +30,18 @@ type sqlExample struct {
 var (
 	fencedBlock = regexp.MustCompile("(?ms)^(?:<!-- ([^\n]*) -->\n)? *```(\\w*)\n(.*?)^ *```$")
 	psqlError   = regexp.MustCompile(`ERROR:  (\w{5}):`)
-	demoTable   = regexp.MustCompile(`\b(FROM|ON) words\b`)
+	indexRow    = regexp.MustCompile(`(?m)^\| \[[^]]+\]\(([\w-]+\.md)\)`)
 	tableRule   = regexp.MustCompile(`-{2,}`)
 	anyNumber   = regexp.MustCompile(`\d+(\.\d+)?`)
 )
 
-// TestManualExamples runs the SQL examples of the README and the manual through the router of
-// "helios demo". Each page has its own database, except that pages which use the demo's table
-// share the demo's.
+// TestManualExamples runs the SQL examples of the README and the manual through the router of "helios demo", as a
+// reader does: in the order of the index, in one database, with one psql session for each page.
 func TestManualExamples(t *testing.T) {
 	t.Parallel()
 	demo := startManualDemo(t)
-	pages, err := filepath.Glob("../../../docs/*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
 	total := 0
-	for _, path := range append([]string{"../../../README.md"}, pages...) {
+	for _, path := range pagesInOrder(t) {
 		text, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
@@ -55,18 +52,14 @@ func TestManualExamples(t *testing.T) {
 			continue
 		}
 		t.Run(page, func(t *testing.T) {
-			url := demo
-			if !demoTable.Match(text) {
-				psql(t, demo, fmt.Sprintf("CREATE DATABASE %q", page), "-v", "ON_ERROR_STOP=1")
-				url = strings.Replace(demo, "/heliosdb", "/"+page, 1)
-			}
+			session := startPsql(t, demo)
 			for _, e := range examples {
 				var limit time.Duration
 				if e.eventually {
 					limit = time.Minute
 				}
 				eventually(t, limit, fmt.Sprintf("%s:%d", page, e.line), func() (bool, string) {
-					fault := e.check(psql(t, url, "SET client_min_messages = warning;\n"+e.sql, "-q", "-v", "VERBOSITY=verbose"))
+					fault := e.check(session.run(t, e.sql))
 					return fault == "", fault
 				})
 			}
@@ -75,6 +68,70 @@ func TestManualExamples(t *testing.T) {
 	if total < 20 {
 		t.Errorf("found %d examples, want at least 20", total)
 	}
+}
+
+// pagesInOrder returns the paths of the README and of the user pages, in the order of the manual's index.
+func pagesInOrder(t *testing.T) []string {
+	t.Helper()
+	const root = "../../.."
+	index, err := os.ReadFile(root + "/docs/README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	paths := []string{root + "/README.md"}
+	for _, m := range indexRow.FindAllSubmatch(index, -1) {
+		paths = append(paths, root+"/docs/"+string(m[1]))
+	}
+	return paths
+}
+
+// psqlSession is a running psql, whose standard output and error share one pipe.
+type psqlSession struct {
+	input  io.Writer
+	output *bufio.Scanner
+}
+
+// startPsql connects until the test ends.
+func startPsql(t *testing.T, url string) psqlSession {
+	t.Helper()
+	cmd := psqlCommand(url, "-q", "-v", "VERBOSITY=verbose")
+	cmd.Env = append(cmd.Env, "PGOPTIONS=-c client_min_messages=warning")
+	input, err := cmd.StdinPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	output, err := cmd.StdoutPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	cmd.Stderr = cmd.Stdout
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := errors.Join(input.Close(), cmd.Wait()); err != nil {
+			t.Errorf("psql: %v", err)
+		}
+	})
+	return psqlSession{input, bufio.NewScanner(output)}
+}
+
+// run returns what psql prints for some complete statements.
+func (s psqlSession) run(t *testing.T, statements string) string {
+	t.Helper()
+	const end = "end of the example"
+	if _, err := fmt.Fprintf(s.input, "%s\n\\echo %s\n", statements, end); err != nil {
+		t.Fatal(err)
+	}
+	var printed strings.Builder
+	for s.output.Scan() {
+		if s.output.Text() == end {
+			return printed.String()
+		}
+		printed.WriteString(s.output.Text() + "\n")
+	}
+	t.Fatalf("psql has ended (%v):\n%s", s.output.Err(), &printed)
+	return ""
 }
 
 // parseSQLExamples returns a page's examples in order. It fails on a marker that it does not know,
