@@ -1,8 +1,6 @@
 package shardproto
 
 import (
-	"fmt"
-
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/types"
 )
@@ -36,5 +34,5 @@ type Keeper struct {
 func (k Keeper) Warning(place string) *types.Error {
 	e := types.Errorf("01000", "deleted rows may remain in %s: %s keeps them", place, k.Name)
 	e.Severity = "WARNING"
-	return e.WithHint(fmt.Sprintf("%s, and run VACUUM FULL again.", k.Remedy))
+	return e.WithHint("%s, and run VACUUM FULL again.", k.Remedy)
 }
