@@ -4,9 +4,6 @@ package e2e
 
 import (
 	"context"
-	"fmt"
-	"os"
-	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -122,7 +119,7 @@ func failingOver(some, others string) func(*site) time.Time {
 	}
 }
 
-// partitions are the rows of the table in docs/performance.md.
+// partitions are the faults of BenchmarkPartitions.
 var partitions = []struct {
 	name  string
 	fault func(*site) (from time.Time)
@@ -147,10 +144,8 @@ var partitions = []struct {
 }
 
 // BenchmarkPartitions measures for how long each kind of partition stops commits, on a new cluster each time. It needs
-// root. With -rewrite it puts the longest stalls into docs/performance.md.
+// root.
 func BenchmarkPartitions(b *testing.B) {
-	table := fmt.Sprintf("| fault | longest stall, on %d cores |\n|---|--:|\n", runtime.NumCPU())
-	measured := 0
 	for _, p := range partitions {
 		var longest time.Duration
 		b.Run(p.name, func(b *testing.B) {
@@ -162,22 +157,5 @@ func BenchmarkPartitions(b *testing.B) {
 			b.ReportMetric(longest.Seconds(), "s-stalled")
 			b.ReportMetric(0, "ns/op")
 		})
-		if longest > 0 {
-			table += fmt.Sprintf("| %s | %.1f s |\n", p.name, longest.Seconds())
-			measured++
-		}
-	}
-	if !*rewrite || b.Failed() || measured < len(partitions) {
-		return
-	}
-	const path, begin, end = "../../../docs/performance.md", "<!-- BenchmarkPartitions -->\n", "<!-- end of BenchmarkPartitions -->\n"
-	page, err := os.ReadFile(path)
-	before, rest, _ := strings.Cut(string(page), begin)
-	_, after, found := strings.Cut(rest, end)
-	if err != nil || !found {
-		b.Fatalf("%s has no place for the table: %v", path, err)
-	}
-	if err := os.WriteFile(path, []byte(before+begin+table+end+after), 0o644); err != nil {
-		b.Fatal(err)
 	}
 }
