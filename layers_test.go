@@ -96,7 +96,7 @@ var layers = map[string]layer{
 	"internal/sql/portable":    {2, []string{"internal/sql", "types"}},
 
 	"internal/monitor/console":     {2, []string{"pgwire", "types"}},
-	"internal/monitor/sqltext":     {2, []string{"internal/sql"}},
+	"internal/monitor/sqltext":     {2, []string{"internal/sql", "types"}},
 	"internal/monitor/sqlmetrics":  {2, []string{"internal/sql/sqlstate", "remote", "internal/sql", "types"}},
 	"internal/monitor/stmtstats":   {2, []string{"types"}},
 	"internal/monitor/workload":    {2.5, []string{"internal/sql", "internal/sql/builtin", "types"}},

@@ -27,6 +27,8 @@ func (c *commandCounter) begin(q *plan.Query, env *exec.Env, alone bool) uint32 
 		return env.Snapshot.Command
 	case q.ReadOnly && (q.Nests || q.Volatile && !alone): // openResults cannot read it ahead
 		return c.newest.Add(1)
+	case readsBetweenStatements(q):
+		return c.newest.Add(1)
 	}
 	return 0
 }
@@ -34,7 +36,11 @@ func (c *commandCounter) begin(q *plan.Query, env *exec.Env, alone bool) uint32 
 // describe completes the context of a statement's request.
 func (c *commandCounter) describe(to *shardproto.Context, s *statement) {
 	to.Command = c.newest.Load()
-	if s.command != 0 && s.q.ReadOnly {
+	if s.command != 0 && (s.q.ReadOnly || readsBetweenStatements(s.q)) {
 		to.AsOf = s.command
 	}
 }
+
+// readsBetweenStatements reports whether a plan is a MERGE whose triggers or functions run statements. Those release its
+// savepoints, by which a shard would otherwise hide one branch's rows from the next.
+func readsBetweenStatements(q *plan.Query) bool { return q.Kind == "MERGE" && q.Nests }

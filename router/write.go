@@ -263,6 +263,9 @@ func (w *writeBatch) send(ctx context.Context, l *link, x *shardBatch) ([]answer
 		x.requests[i].MovesRows, x.requests[i].Holds = w.moves || w.s.changesPartition, x.requests[i].Holds && !w.every
 		x.requests[i].Recall, x.requests[i].Refusals = w.recall, w.refusals
 		x.requests[i].Continues = w.reads && w.s.q != nil && w.s.mayHaveWritten(l)
+		if !w.reads {
+			x.requests[i].AsOf = 0
+		}
 	}
 	set := w.s.settings
 	if w.byKey {

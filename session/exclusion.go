@@ -370,7 +370,7 @@ func (e *exclusion) fault(format string) *types.Error {
 func (e *exclusion) keyText(row types.Row) string {
 	values := make([]string, len(e.texts))
 	for i, t := range e.key.Types {
-		values[i] = types.ToText(t, row[i])
+		values[i] = e.session.inputContext().Output(t, row[i])
 	}
 	return "(" + strings.Join(e.texts, ", ") + ")=(" + strings.Join(values, ", ") + ")"
 }

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/heliosdb/helios/internal/monitor/sqltext"
 	"github.com/heliosdb/helios/internal/monitor/stmttrace"
 	"github.com/heliosdb/helios/internal/resource/admission"
 	"github.com/heliosdb/helios/internal/sql/catalog"
@@ -115,6 +116,16 @@ type Activity struct {
 	TxStart     time.Time
 	QueryStart  time.Time
 	StateChange time.Time
+}
+
+// noticeLongNames tells a client of the names in its text that are truncated. A router has told its own.
+func (i *Info) noticeLongNames(text string) {
+	if i.Login == RouterRole {
+		return
+	}
+	for _, notice := range sqltext.TruncationNotices(text) {
+		i.Notice(notice)
+	}
 }
 
 // Notice sends a notice or warning to the client, if client_min_messages lets it through.

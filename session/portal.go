@@ -271,7 +271,8 @@ func (po *portal) start(ctx context.Context, s *Session, q *plan.Query, relayed 
 // openBrief runs a statement that may have been answered when Query returns.
 func (s *Session) openBrief(ctx context.Context, tx Tx, q *plan.Query, po *portal) error {
 	var err error
-	if po.env = (exec.Env{Params: po.params, Memory: s.memory(), InRoutine: s.routines.running()}); !q.ReadOnly {
+	po.env = exec.Env{Params: po.params, Memory: s.memory(), InRoutine: s.routines.running(), Writers: &s.routines.writers}
+	if !q.ReadOnly {
 		po.env.Builtin, po.env.Routines, po.env.Changes = s.builtinContext(), routinesOf(s), &s.host.workload
 	}
 	if q.Volatile {

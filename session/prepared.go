@@ -328,6 +328,7 @@ func (s *Session) Parse(ctx context.Context, name, text string, declared []types
 	defer done()
 	ctx, stop := s.statementTimer(ctx) // planning counts
 	defer stop()
+	s.info.noticeLongNames(text)
 	return s.failing(ctx, s.parse(name, text, declared))
 }
 

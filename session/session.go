@@ -102,6 +102,7 @@ func (s *Session) SimpleQuery(ctx context.Context, text string, w pgwire.ResultW
 	defer done()
 	s.portals.close("")
 	s.statements.remove("")
+	s.info.noticeLongNames(text)
 	err := s.queryString(ctx, text, w)
 	if err != nil {
 		err = s.fail(ctx, err)

@@ -144,7 +144,7 @@ func columnsFor(env binder.Env, x *sql.CreateTable, q *plan.Query) ([]sql.Column
 		if err != nil {
 			return nil, err
 		}
-		if d := binder.ResultDomain(x.Query, c.Name, c.Table, c.Num, env); d != nil && d.Type.OID == c.Type.OID {
+		if d := binder.ResultDomain(c.Table, c.Num, c.Domain, env); d != nil && d.Type.OID == c.Type.OID {
 			t = sql.TypeName{Name: sql.Name{d.Schema, d.Name}, At: -1}
 		}
 		out[i] = sql.ColumnDef{Name: name, Type: t, At: -1}

@@ -119,6 +119,7 @@ type binder struct {
 
 	budget     *ir.Budget
 	collations collations
+	domains    map[sql.Expr]types.OID // of the calls and subqueries that have one
 	depth      int
 	names      names                      // nil outside the body of a routine
 	securing   []*catalog.Relation        // the tables whose policies' subqueries are being bound

@@ -118,6 +118,9 @@ func (k *block) funcCall(f *sql.FuncCall) (ir.Expr, error) {
 	if call.Func != nil {
 		k.b.env.Meanings.resolve(f, call, args)
 	}
+	if x, err := (collator{k}).caseCall(call.Func, args); x != nil || err != nil {
+		return x, err
+	}
 	if x, err := (collator{k}).call(call, args); x != nil || err != nil {
 		return x, err
 	}
@@ -347,6 +350,9 @@ func (k *block) prefixOperator(name, schema string, arg ir.Expr) (ir.Expr, error
 }
 
 func (k *block) operatorCall(name string, op *builtin.Operator, call *builtin.Call, args []ir.Expr) (ir.Expr, error) {
+	if x, err := (collator{k}).caseMatch(name, args); x != nil || err != nil {
+		return x, err
+	}
 	if op.Left == types.RecordOID {
 		if err := matchRows(k, args); err != nil {
 			return nil, err

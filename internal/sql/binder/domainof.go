@@ -13,7 +13,7 @@ import (
 // domainFinder recovers the domains of values, whose types in a plan are the domains' base types.
 type domainFinder struct{ k *block }
 
-// of returns the domain of a column or a cast, or 0.
+// of returns the domain of an expression that has been bound, or 0.
 func (f domainFinder) of(e sql.Expr) types.OID {
 	switch e := e.(type) {
 	case *sql.Cast:
@@ -22,33 +22,61 @@ func (f domainFinder) of(e sql.Expr) types.OID {
 		}
 	case *sql.ColumnRef:
 		if c, err := f.k.scope.find(e.Parts); err == nil && c != nil {
-			return f.ofColumn(c.from.Table, c.from.Num)
+			return f.ofColumn(c.from)
 		}
+	case *sql.Collate:
+		return f.of(e.Arg)
+	case *sql.Coalesce:
+		return f.common(e.Args)
+	case *sql.MinMax:
+		return f.common(e.Args)
+	case *sql.Case:
+		results := []sql.Expr{e.Else}
+		for _, w := range e.Whens {
+			results = append(results, w.Result)
+		}
+		return f.common(results)
+	case *sql.FuncCall, *sql.Subquery:
+		return f.k.b.domains[e]
 	}
 	return 0
 }
 
-func (f domainFinder) ofColumn(table types.OID, num int16) types.OID {
-	rel, ok := f.k.b.env.Catalog.ByOID(table)
-	if !ok || num <= 0 || int(num) > len(rel.Columns) {
+// common returns the domain that all expressions have, or 0.
+func (f domainFinder) common(list []sql.Expr) types.OID {
+	domain := f.of(list[0])
+	if domain == 0 || slices.ContainsFunc(list[1:], func(e sql.Expr) bool { return f.of(e) != domain }) {
 		return 0
 	}
-	if rel, err := f.k.b.withDomains(rel); err == nil {
-		return rel.Columns[num-1].Domain
-	}
-	return 0
+	return domain
 }
 
-// ResultDomain returns the domain of a query's result column, or nil. table and num are its origin, if it has one.
-func ResultDomain(q *sql.Select, name string, table types.OID, num int16, env Env) *catalog.Domain {
-	f := domainFinder{newBinder(env).topBlock()}
-	oid := f.ofColumn(table, num)
-	for _, t := range q.Targets {
-		if cast, ok := t.Expr.(*sql.Cast); ok && (t.Alias == name || t.Alias == "" && sql.TargetName(cast) == name) && table == 0 {
-			oid = f.of(cast)
-		}
+// note records the domain of a call or a subquery, which may be 0.
+func (f domainFinder) note(e sql.Expr, domain types.OID) {
+	if domain == 0 {
+		return
 	}
-	d, _ := env.Catalog.DomainByOID(oid)
+	if f.k.b.domains == nil {
+		f.k.b.domains = map[sql.Expr]types.OID{}
+	}
+	f.k.b.domains[e] = domain
+}
+
+func (f domainFinder) ofColumn(c ir.Col) types.OID {
+	if c.Table == 0 || c.Domain != 0 {
+		return c.Domain
+	}
+	rel, ok := f.k.b.env.Catalog.ByOID(c.Table)
+	if !ok || c.Num <= 0 || int(c.Num) > len(rel.Columns) {
+		return 0
+	}
+	return rel.Columns[c.Num-1].Domain
+}
+
+// ResultDomain returns the domain of a query's result column, or nil. The arguments are the fields of ir.Col.
+func ResultDomain(table types.OID, num int16, domain types.OID, env Env) *catalog.Domain {
+	c := ir.Col{Table: table, Num: num, Domain: domain}
+	d, _ := env.Catalog.DomainByOID(domainFinder{newBinder(env).topBlock()}.ofColumn(c))
 	return d
 }
 

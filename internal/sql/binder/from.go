@@ -243,7 +243,7 @@ func relationScope(rel *catalog.Relation, alias string) *scope {
 		}
 		t.cols = append(t.cols, scopeCol{
 			name: c.Name, internal: c.Hidden, expr: &ir.Column{Index: i, Typ: c.Type, Name: c.Name},
-			from: ir.Col{Name: c.Name, Type: c.Type, Table: rel.OID, Num: c.Num, Collation: c.Collation}, of: alias,
+			from: ir.Col{Name: c.Name, Type: c.Type, Table: rel.OID, Num: c.Num, Collation: c.Collation, Domain: c.Domain}, of: alias,
 		})
 		if c.NotNull && !c.Hidden && rel.Kind == catalog.KindTable {
 			t.present = &ir.Column{Index: i, Typ: c.Type, Name: c.Name}
@@ -317,7 +317,9 @@ func (b *binder) view(rel *catalog.Relation, locks []sql.Locking) (ir.Node, erro
 	}
 	p := ir.PassThrough(n)
 	for i, c := range shown {
-		p.Columns[i] = ir.Col{Name: c.Name, Type: p.Columns[i].Type, Table: rel.OID, Num: c.Num, Collation: p.Columns[i].Collation}
+		own := p.Columns[i]
+		domain := domainFinder{b.topBlock()}.ofColumn(own)
+		p.Columns[i] = ir.Col{Name: c.Name, Type: own.Type, Table: rel.OID, Num: c.Num, Collation: own.Collation, Domain: domain}
 	}
 	return p, nil
 }

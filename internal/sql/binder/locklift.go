@@ -125,3 +125,24 @@ func renumberLocks(locks []*ir.Lock, to func(column int) int) {
 		}
 	}
 }
+
+// lockOnDemand is for the locks that cannot be lifted to a LIMIT. It marks those whose rows reach the top of a plan one after
+// another, and reports whether there may be any. A query of WITH is only noted, since it may have further readers.
+func lockOnDemand(n ir.Node) (found bool) {
+	switch n := n.(type) {
+	case *ir.Lock:
+		n.OnDemand, found = true, true
+	case *ir.CTEScan:
+		ir.CTENotesOf(n.CTE).Limited = true
+		return !ir.ReadOnly(n.CTE.Plan)
+	case *ir.With:
+		return lockOnDemand(n.Body)
+	case *ir.Project, *ir.ProjectSet, *ir.Filter, *ir.Barrier, *ir.Limit, *ir.Join:
+	default:
+		return false
+	}
+	for _, in := range n.Inputs() {
+		found = lockOnDemand(in) || found
+	}
+	return found
+}

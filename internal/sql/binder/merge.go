@@ -20,6 +20,7 @@ type merging struct {
 	both   *scope // of target and source
 	source *scope // of the source alone, in the same place
 	rows   *ir.CTE
+	joined *ir.Project // over the Join of source and target
 
 	closed map[bool]bool // by MergeWhen.Matched: an unconditional branch has been bound
 }
@@ -54,6 +55,7 @@ func (k *block) merge(s *sql.Merge) (ir.Node, error) {
 	if err := w.security.completeMerge(choice, n.Parts); err != nil {
 		return nil, err
 	}
+	written := slices.Clone(n.Parts)
 	n.Parts = slices.DeleteFunc(n.Parts, func(part ir.Node) bool { return part == nil })
 	// What goes makes room for what comes.
 	order := func(n ir.Node) int {
@@ -66,6 +68,12 @@ func (k *block) merge(s *sql.Merge) (ir.Node, error) {
 		return 2
 	}
 	slices.SortStableFunc(n.Parts, func(a, b ir.Node) int { return cmp.Compare(order(a), order(b)) })
+	if m.orderShows(n.Parts) {
+		m.keepSourceOrder()
+		for _, part := range n.Parts {
+			n.Branches = append(n.Branches, int64(slices.Index(written, part)+1))
+		}
+	}
 	return &ir.With{CTEs: []*ir.CTE{m.rows}, Body: n}, nil
 }
 
@@ -106,6 +114,7 @@ func (m *merging) join() (ir.Node, error) {
 		c := join.Columns[place(i)]
 		p.Exprs, p.Columns = append(p.Exprs, &ir.Column{Index: place(i), Typ: c.Type, Name: c.Name}), append(p.Columns, c)
 	}
+	m.joined = p
 	return p, nil
 }
 
@@ -125,6 +134,7 @@ func (m *merging) number(joined ir.Node) *ir.Case {
 	p := ir.PassThrough(joined)
 	p.Exprs, p.Columns = append(p.Exprs, choice), append(p.Columns, ir.Col{Name: "branch", Type: number})
 	m.rows = &ir.CTE{Name: "merge", Plan: p, Materialized: "yes", Columns: p.Columns}
+	ir.CTENotesOf(m.rows).Merged = true
 	return choice
 }
 

@@ -15,6 +15,7 @@ type padder struct{ k *block }
 var (
 	paddedFuncs = strings.Fields(`octet_length pg_column_size concat concat_ws format to_json to_jsonb json_build_array
 		jsonb_build_array json_build_object jsonb_build_object json_agg jsonb_agg json_object_agg jsonb_object_agg`)
+	paddedArrayFuncs = strings.Fields("array_to_string array_to_json")
 	patternOperators = strings.Fields("~~ !~~ ~~* !~~* ~ !~ ~* !~*")
 )
 
@@ -39,12 +40,27 @@ func (p padder) padded(x ir.Expr) ir.Expr {
 	return collator{p.k}.noteCopy(call, collator{p.k}.of(x))
 }
 
+// paddedElements is padded for an array of character(n).
+func (p padder) paddedElements(x ir.Expr) ir.Expr {
+	t := x.Type()
+	if types.ElemOf(t.OID) != types.BPCharOID || t.Mod < 4 || p.k.b.env.Meanings.recording() != nil {
+		return x
+	}
+	texts, length := types.T(types.ArrayOf(types.TextOID)), &ir.Const{Value: types.Int(int64(t.Mod - 4)), Typ: types.T(types.Int4OID)}
+	pad, _ := builtin.Resolve(builtin.PadElements, []types.OID{texts.OID, types.Int4OID})
+	return &ir.Call{Fn: pad.Func, Args: []ir.Expr{&ir.Cast{Arg: x, Typ: texts}, length}, Typ: texts}
+}
+
 // arguments pads the arguments of a built-in function in place, if it sees the blanks.
 func (p padder) arguments(function string, args []ir.Expr) {
 	for i, x := range args {
 		isTextParameter := i == 0 && (function == "format" || function == "concat_ws")
-		if x.Type().OID == types.BPCharOID && !isTextParameter && slices.Contains(paddedFuncs, function) {
+		switch oid := x.Type().OID; {
+		case isTextParameter:
+		case oid == types.BPCharOID && slices.Contains(paddedFuncs, function):
 			args[i] = p.padded(x)
+		case types.ElemOf(oid) == types.BPCharOID && (slices.Contains(paddedFuncs, function) || slices.Contains(paddedArrayFuncs, function)):
+			args[i] = p.paddedElements(x)
 		}
 	}
 }

@@ -102,6 +102,7 @@ func routineCall(k *block, f *sql.FuncCall) (ir.Expr, error) {
 	if call == nil || err != nil {
 		return nil, err
 	}
+	domainFinder{k}.note(f, ir.RoutineOf(call.Fn).Returns.Domain)
 	if x := inlineValue(k, call); x != nil {
 		return x, nil
 	}

@@ -101,7 +101,9 @@ func (k *block) selectBlock(q *sql.Select) (ir.Node, error) {
 	}
 	if rowForRow := !grouped && !q.Distinct && len(on)+len(k.windows)+len(k.sets) == 0; rowForRow {
 		lifter := lockLifter{outer: len(q.Locking) > 0, written: q.Limit != nil && len(q.OrderBy) == 0}
-		node, locks, targets = lifter.liftInto(node, locks, targets)
+		if node, locks, targets = lifter.liftInto(node, locks, targets); lifter.written {
+			lockOnDemand(node)
+		}
 	}
 	if grouped {
 		if having, err = (collator{k}).group(by, having, targets); err != nil {
@@ -146,7 +148,8 @@ func projectTargets(node ir.Node, targets []target) *ir.Project {
 	p := &ir.Project{Input: node}
 	for _, t := range targets {
 		p.Exprs = append(p.Exprs, t.expr)
-		c := ir.Col{Name: t.name, Type: t.expr.Type(), Table: t.from.Table, Num: t.from.Num, Fields: t.from.Fields, Collation: t.from.Collation}
+		c := t.from
+		c.Name, c.Type = t.name, t.expr.Type()
 		if c.Fields == nil {
 			c.Fields = rowFields(t.expr)
 		}
@@ -339,7 +342,8 @@ func (k *block) target(t sql.Target) (target, error) {
 	if err != nil {
 		return target{}, err
 	}
-	return target{name: name, expr: x, from: ir.Col{Collation: collator{k}.of(x).column(), Fields: k.fieldsOf(t.Expr, x)}}, nil
+	from := ir.Col{Collation: collator{k}.of(x).column(), Fields: k.fieldsOf(t.Expr, x), Domain: domainFinder{k}.of(t.Expr)}
+	return target{name: name, expr: x, from: from}, nil
 }
 
 // selected binds an expression of a select list, which may return sets, or of RETURNING.

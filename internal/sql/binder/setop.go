@@ -41,6 +41,9 @@ func (k *block) setOp(q *sql.Select) (ir.Node, error) {
 	n := &ir.SetOp{Op: q.SetOp, All: q.SetAll, Left: left, Right: right}
 	for i, c := range lc {
 		n.Columns = append(n.Columns, ir.Col{Name: c.Name, Type: typs[i]})
+		if finder := (domainFinder{k}); finder.ofColumn(c) == finder.ofColumn(rc[i]) {
+			n.Columns[i].Domain = finder.ofColumn(c)
+		}
 		if err := sortable(typs[i]); err != nil && !(q.SetOp == "union" && q.SetAll) {
 			return nil, err
 		}

@@ -165,6 +165,9 @@ func (k *block) subquery(e *sql.Subquery) (ir.Expr, error) {
 			return nil, types.Errorf("42704", "could not find array type for data type %s", types.FormatType(cols[0].Type))
 		}
 	}
+	if finder := (domainFinder{k}); s.Kind == ir.ScalarPlan {
+		finder.note(e, finder.ofColumn(cols[0]))
+	}
 	collator{k}.noteColumn(&scopeCol{expr: s, from: cols[0]})
 	return s, nil
 }

@@ -48,6 +48,11 @@ func (k *block) with(w *sql.With, body func() (ir.Node, error)) (ir.Node, error)
 	if err != nil {
 		return nil, err
 	}
+	for _, c := range slices.Backward(list) { // each reads only earlier ones
+		if notes := ir.CTENotesOf(c); notes.Limited && notes.Readers == 1 && c.Recursive == nil {
+			c.Lazy = lockOnDemand(c.Plan)
+		}
+	}
 	return &ir.With{CTEs: list, Body: n}, nil
 }
 
@@ -148,7 +153,7 @@ func (k *block) recursiveCTE(cte *ir.CTE, c sql.CTE, q *sql.Select) error {
 		return errNondeterministic("a recursive UNION")
 	}
 	for i := range cte.Columns {
-		cte.Columns[i].Table, cte.Columns[i].Num = 0, 0
+		cte.Columns[i].Table, cte.Columns[i].Num, cte.Columns[i].Domain = 0, 0, 0
 	}
 	in := k.inner()
 	in.ctes = &cteScope{up: k.ctes, cte: cte, working: true}

@@ -26,7 +26,8 @@ const (
 	ByProcessor                           // how the processor sums and rounds
 	// ByRelease marks the functions of package fixedmath, whose last digits depended on the processor until release 0.6.0.
 	ByRelease
-	// ByTextRules marks the padding of character(n) and the greed of regular expressions, which were others until release 0.6.0.
+	// ByTextRules marks the padding of character(n), the greed of regular expressions and the folding of case under
+	// COLLATE "C", which were others until release 0.6.0.
 	ByTextRules
 
 	// BySettings is all that a session can set.

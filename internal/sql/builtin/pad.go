@@ -15,7 +15,21 @@ func padFuncs() map[string]evalFunc {
 		"rtrim(text)": trim(strings.TrimRight), "rtrim(text,text)": trim(strings.TrimRight),
 		"lpad(text,int4)": pad(true), "lpad(text,int4,text)": pad(true),
 		"rpad(text,int4)": pad(false), "rpad(text,int4,text)": pad(false),
+		PadElements: padElements,
 	}
+}
+
+// PadElements is the function by which the binder restores the trailing blanks in an array of character(n).
+const PadElements = "helios_pad_elements"
+
+func padElements(ctx *Context, a []types.Value) (types.Value, error) {
+	if err := checkSize(max(0, a[1].AsInt()) * int64(len(a[0].AsArray().Elems))); err != nil {
+		return types.Null, err
+	}
+	return mapText(a[0], func(s string) (string, error) {
+		padded, err := pad(false)(ctx, []types.Value{types.Text(s), a[1]})
+		return padded.AsText(), err
+	})
 }
 
 // trim cuts characters of a set, blanks by default.

@@ -4,6 +4,7 @@ import (
 	"crypto/md5"
 	"encoding/hex"
 	"math"
+	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -32,6 +33,9 @@ func textFuncs() map[string]evalFunc {
 		"lower(text)":          onText(func(s string) (types.Value, error) { return types.Text(strings.ToLower(s)), nil }),
 		"upper(text)":          onText(func(s string) (types.Value, error) { return types.Text(strings.ToUpper(s)), nil }),
 		"initcap":              onText(func(s string) (types.Value, error) { return types.Text(initcap(s)), nil }),
+		ASCIICase + "lower":    inASCII(strings.ToLower),
+		ASCIICase + "upper":    inASCII(strings.ToUpper),
+		ASCIICase + "initcap":  inASCII(initcap),
 		"textcat":              concat,
 		"nameconcatoid": func(_ *Context, a []types.Value) (types.Value, error) {
 			return types.Text(types.TruncateName(a[0].AsText() + "_" + types.ToText(types.T(types.OIDOID), a[1]))), nil
@@ -68,6 +72,16 @@ func textFuncs() map[string]evalFunc {
 func md5Of(b []byte) types.Value {
 	sum := md5.Sum(b)
 	return types.Text(hex.EncodeToString(sum[:]))
+}
+
+// ASCIICase, followed by lower, upper or initcap, names that function under the collation "C".
+const ASCIICase = "helios_ascii_"
+
+var asciiRun = regexp.MustCompile(`[[:ascii:]]+`)
+
+// inASCII applies a change of case as if no other character were a letter.
+func inASCII(change func(string) string) evalFunc {
+	return onText(func(s string) (types.Value, error) { return types.Text(asciiRun.ReplaceAllStringFunc(s, change)), nil })
 }
 
 // initcap writes each word (run of letters and digits) with a capital first letter.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql"
 	"github.com/heliosdb/helios/internal/sql/catalog"
 	"github.com/heliosdb/helios/internal/sql/depend"
@@ -198,23 +199,24 @@ func relationsOf(cat *catalog.Catalog, owned func(types.OID) bool) []*catalog.Re
 	return out
 }
 
-// forgetGrants takes a role out of all access lists of objects that it does not own.
+// forgetGrants revokes from a role what owners and the user have granted it on objects that it does not own.
 func (a *applier) forgetGrants(role types.OID) error {
+	revokes := func(grantor types.OID) bool { return grantor == a.user.OID || !a.env.Reached(protocol.ExactDrops) }
 	for _, d := range a.cat().Databases() {
 		if next := *d; next.Owner != role && len(next.ACL) > 0 {
-			next.ACL = next.Access().Forgotten(role)
+			next.ACL = next.Access().Forgotten(role, revokes)
 			a.edit.PutDatabase(next)
 		}
 	}
 	for _, s := range a.cat().Schemas() {
 		if s.Owner != role && len(s.ACL) > 0 {
 			next := *s
-			next.ACL = s.Access().Forgotten(role)
+			next.ACL = s.Access().Forgotten(role, revokes)
 			a.edit.PutSchema(&next)
 		}
 	}
 	changeRoutines(a.edit, catalog.Mention{}, func(f *catalog.Function) bool {
-		f.ACL = f.Access().Forgotten(role)
+		f.ACL = f.Access().Forgotten(role, revokes)
 		return f.Owner != role
 	})
 	var changed []*catalog.Relation
@@ -223,9 +225,9 @@ func (a *applier) forgetGrants(role types.OID) error {
 			continue
 		}
 		next := r.Clone()
-		next.ACL = a.cat().Access(r).Forgotten(role)
+		next.ACL = a.cat().Access(r).Forgotten(role, revokes)
 		for i := range next.Columns {
-			next.Columns[i].ACL = catalog.Access{Kind: catalog.ColumnObject, Owner: r.Owner, ACL: r.Columns[i].ACL}.Forgotten(role)
+			next.Columns[i].ACL = catalog.Access{Kind: catalog.ColumnObject, Owner: r.Owner, ACL: r.Columns[i].ACL}.Forgotten(role, revokes)
 		}
 		if !next.Same(r) {
 			changed = append(changed, next)

@@ -178,6 +178,7 @@ type run struct {
 	affected int64
 	with     withWrites
 	changed  *changedRows
+	merging  *writer // stands for all branches of a MERGE that take turns
 }
 
 // Result is a statement under way: its rows, and what it did once they are read.

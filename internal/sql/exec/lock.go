@@ -44,7 +44,9 @@ func (l *firstLocked) Next(ctx context.Context) ([]types.Row, error) {
 			if !ok {
 				break
 			}
-			batch = append(batch, row)
+			if batch = append(batch, row); l.n.OnDemand {
+				break
+			}
 		}
 		if len(batch) == 0 {
 			break

@@ -81,7 +81,7 @@ func (env *Env) openOperator(n ir.Node) (Rows, error) {
 func (env *Env) openWrite(n ir.Node) (Rows, error) {
 	switch n := n.(type) {
 	case *ir.Lock:
-		return env.openLock(n, false)
+		return env.openLock(n, n.OnDemand)
 	case *ir.Insert:
 		return env.openInsert(n)
 	case *ir.Update, *ir.Delete:

@@ -109,7 +109,7 @@ func (c *checker) describe(row types.Row) string {
 		}
 		text := "null"
 		if !v.IsNull() {
-			text = types.ToText(cols[i].Type, types.Relabel(cols[i].Type, v, c.env.Builtin.Labels))
+			text = c.env.Builtin.Output(cols[i].Type, types.Relabel(cols[i].Type, v, c.env.Builtin.Labels))
 		}
 		if len(text) > maxDescribed {
 			cut := maxDescribed

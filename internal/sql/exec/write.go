@@ -188,7 +188,7 @@ func (env *Env) openChange(n ir.Node) (Rows, error) {
 			if err == nil {
 				batch, err = env.run.changed.fresh(ctx, env, w, batch)
 			}
-			if err == nil {
+			if err == nil && env.run.merging == nil { // else it has locked them
 				batch, err = w.lockFirst(ctx, env, batch)
 			}
 			w.total += len(batch)
@@ -330,7 +330,7 @@ func (env *Env) changeBatch(ctx context.Context, w writer, batch []types.Row, ou
 			continue
 		}
 		if err == nil {
-			err = w.checkUnchanged(row)
+			err = cmp.Or(w.checkUnchanged(row), env.run.merging.checkUnchanged(row))
 		}
 		if err != nil {
 			return err
@@ -386,27 +386,6 @@ func (env *Env) applyChanges(ctx context.Context, w writer, batch []types.Row, c
 		}
 	}
 	return nil
-}
-
-// openMerge runs the branches of MERGE; the rows of all count.
-func (env *Env) openMerge(n *ir.Merge) (Rows, error) {
-	return &deferred{start: func(ctx context.Context) (Rows, error) {
-		for _, part := range n.Parts {
-			rows, err := env.open(part)
-			if err == nil {
-				err = closing(eachBatch(ctx, rows, func([]types.Row) error { return nil }), rows)
-			}
-			if err != nil {
-				return nil, err
-			}
-			if holder, holds := env.Source.(recheck.Source); holds { // the other branches would be undone
-				if outdated, err := holder.Outdated(); outdated || err != nil {
-					return sliceRows(nil), err
-				}
-			}
-		}
-		return sliceRows(nil), nil
-	}}, nil
 }
 
 // eachBatch calls f for every batch of a stream.

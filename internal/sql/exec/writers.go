@@ -93,9 +93,9 @@ func (w *writer) keyOf(row types.Row) (string, error) {
 	return string(key), nil
 }
 
-// checkUnchanged refuses to write a row that a trigger's statement has changed.
+// checkUnchanged refuses to write a row that a trigger's statement has changed. w may be nil.
 func (w *writer) checkUnchanged(row types.Row) error {
-	if len(w.overtaken) == 0 {
+	if w == nil || len(w.overtaken) == 0 {
 		return nil
 	}
 	if key, err := w.keyOf(row); err != nil || w.overtaken[key] == 0 {

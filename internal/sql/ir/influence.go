@@ -24,7 +24,7 @@ func OwnInfluence(e Expr) builtin.Influence {
 		return builtin.CastInfluence(e.Arg.Type().OID, e.Typ.OID)
 	case *Call:
 		if e.Fn.Routine == nil {
-			if pads(e) || mayMixGreed(e) {
+			if pads(e) || mayMixGreed(e) || strings.HasPrefix(e.Fn.Name, builtin.ASCIICase) {
 				return builtin.ByTextRules
 			}
 			return e.Fn.Influence(TypeOIDs(e.Args))
@@ -36,13 +36,16 @@ func OwnInfluence(e Expr) builtin.Influence {
 // pads reports whether a call restores the trailing blanks of a character(n).
 func pads(c *Call) bool {
 	if c.Fn.Name != "rpad" || len(c.Args) != 2 {
-		return false
+		return c.Fn.Name == builtin.PadElements
 	}
 	cast, ok := c.Args[0].(*Cast)
 	return ok && cast.Arg.Type().OID == types.BPCharOID
 }
 
 var frugalQuantifier = regexp.MustCompile(`[*+?}]\?`)
+
+var foldsUnderC = regexp.MustCompile(`(?is)\b(lower|upper|initcap)\s*\(.*collate\s+\S*(c"|posix"|ucs_basic)|` +
+	`(ilike|~~\*).*collate\s+\S*(c"|posix"|ucs_basic)|collate\s+\S*(c"|posix"|ucs_basic).*(ilike|~~\*)`)
 
 // mayMixGreed reports whether a call depends on the extent of a match, by a pattern that may have a non-greedy quantifier.
 func mayMixGreed(c *Call) bool {
@@ -85,7 +88,7 @@ func routineInfluence(call *Call) builtin.Influence {
 	}
 	for _, f := range r.Catalog.Called(r.Function) {
 		found |= builtin.SourceInfluence(f.Source, TypeOIDs(call.Args))
-		if frugalQuantifier.MatchString(f.Source) {
+		if frugalQuantifier.MatchString(f.Source) || foldsUnderC.MatchString(f.Source) {
 			found |= builtin.ByTextRules
 		}
 	}

@@ -26,6 +26,8 @@ type Col struct {
 	Fields []Col
 	// Collation names the collation of text; "" is the database's default. Only the binder keeps it up.
 	Collation string
+	// Domain is the domain of a computed value; that of a table's column is in the catalog. Only the binder keeps it up.
+	Domain types.OID
 }
 
 // Positions of system columns in Scan.Attrs.
@@ -240,6 +242,7 @@ type (
 		Wait     string // "", "nowait", "skip locked"
 		Targets  []LockTarget
 		Outer    bool // its clause is that of a query around the one that reads the tables; only the binder asks
+		OnDemand bool // a LIMIT further up may stop reading, so it locks each row only when that is asked for
 		// Refills continue an Input that a router has bounded, and Order is how they are all sorted.
 		Refills []Refill
 		Order   []SortKey
@@ -464,6 +467,8 @@ type (
 type Merge struct {
 	Rel   *catalog.Relation
 	Parts []Node
+	// Branches, unless nil, has the number of each part's branch. The parts then take turns, in the order of the joined rows.
+	Branches []int64
 }
 
 // Check is a condition on a new row of the relation: NOT NULL of column Attr when Expr

@@ -63,7 +63,7 @@ func WithInputs(n Node, f func(Node) Node) Node {
 func withWriteInputs(n Node, f func(Node) Node) Node {
 	switch n := n.(type) {
 	case *Merge:
-		c := &Merge{Rel: n.Rel}
+		c := &Merge{Rel: n.Rel, Branches: n.Branches}
 		for _, part := range n.Parts {
 			c.Parts = append(c.Parts, f(part))
 		}

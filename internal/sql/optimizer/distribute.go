@@ -247,7 +247,8 @@ func (d *distributor) part(n ir.Node) part {
 		return d.setOp(n)
 	case *ir.Lock:
 		p := d.part(n.Input)
-		return d.over(p, n, (p.site == oneShard || p.site == allShards && locksAllOf(n, d.root)) && ir.Lockable(p.node) && !n.LocksPartitions() && !ir.ReadsOuter(p.node))
+		takesAll := !n.OnDemand && (p.site == oneShard || p.site == allShards && locksAllOf(n, d.root))
+		return d.over(p, n, takesAll && ir.Lockable(p.node) && !n.LocksPartitions() && !ir.ReadsOuter(p.node))
 	case *ir.Insert:
 		return d.insert(n)
 	case *ir.Update, *ir.Delete:

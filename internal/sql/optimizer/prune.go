@@ -337,7 +337,7 @@ func pruneLock(w *ir.Budget, n *ir.Lock, need columnSet) (ir.Node, mapping) {
 		need[t.Slot] = true
 	}
 	in, m := prune(w, n.Input, need)
-	l := &ir.Lock{Input: in, Strength: n.Strength, Wait: n.Wait, Targets: slices.Clone(n.Targets)}
+	l := &ir.Lock{Input: in, Strength: n.Strength, Wait: n.Wait, Targets: slices.Clone(n.Targets), OnDemand: n.OnDemand}
 	for i, t := range l.Targets {
 		key := make([]int, len(t.Key))
 		for j, k := range t.Key {

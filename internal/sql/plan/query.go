@@ -77,7 +77,8 @@ type ResultColumn struct {
 	Table types.OID
 	Num   int16
 
-	Collation string // as in catalog.Column
+	Collation string    // as in catalog.Column
+	Domain    types.OID // as in ir.Col
 }
 
 // Bind resolves a statement against a catalog and plans it for one place: names,
@@ -113,7 +114,7 @@ func bind(stmt sql.Statement, env binder.Env) (*Query, error) {
 		q.Columns = []ResultColumn{} // rows without columns are rows
 	}
 	for _, c := range s.Root.Cols() {
-		q.Columns = append(q.Columns, ResultColumn{c.Name, c.Type, c.Table, c.Num, binder.CollationName(c)})
+		q.Columns = append(q.Columns, ResultColumn{c.Name, c.Type, c.Table, c.Num, binder.CollationName(c), c.Domain})
 	}
 	ir.EachNode(s.Root, func(n ir.Node) bool {
 		if rel, _ := ir.WrittenRelation(n); rel != nil && q.Target == nil {

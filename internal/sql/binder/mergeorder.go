@@ -1,0 +1,86 @@
+package binder
+
+import (
+	"slices"
+
+	"github.com/heliosdb/helios/internal/sql"
+	"github.com/heliosdb/helios/internal/sql/catalog"
+	"github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/types"
+)
+
+// orderShows reports whether the branches must take turns in the order of the source's rows, which costs a request to the
+// shards for each turn. Row triggers can tell that order. So can unique keys and sequences, but PostgreSQL promises an
+// order to those only for a sorted source.
+func (m *merging) orderShows(parts []ir.Node) bool {
+	observers, inserts, freesKey := 0, 0, false
+	for _, part := range parts {
+		for _, t := range ir.TriggersOf(part) {
+			if t.Nests && len(t.BeforeRow) > 0 { // it may read what other branches write
+				return len(parts) > 1
+			}
+			if len(t.AfterRow) > 0 || slices.ContainsFunc(t.BeforeRow, m.drawsNumbers) {
+				observers++
+			}
+		}
+		switch part := part.(type) {
+		case *ir.Insert:
+			inserts++
+		case *ir.Update:
+			freesKey = freesKey || assignsUniqueKey(m.w.rel, part.Set)
+		default:
+			freesKey = true
+		}
+	}
+	source, _ := m.s.Source.(*sql.Derived)
+	sorted := source != nil && len(source.Query.OrderBy) > 0
+	return len(parts) > 1 && (observers > 1 || m.partitionsObserve() || sorted && (freesKey || inserts > 1))
+}
+
+// drawsNumbers reports whether a trigger's function may call nextval.
+func (m *merging) drawsNumbers(t ir.Trigger) bool {
+	return t.Routine != nil && slices.ContainsFunc(m.k.b.env.Catalog.Called(t.Routine.Function), func(f *catalog.Function) bool {
+		return slices.Contains(f.Calls, "nextval")
+	})
+}
+
+// partitionsObserve reports whether a partition has a row trigger that does more than compute. Those are bound only when a row needs them.
+func (m *merging) partitionsObserve() bool {
+	cat := m.k.b.env.Catalog
+	observes := func(t catalog.Trigger) bool {
+		f, ok := cat.FunctionByOID(t.Function)
+		return ok && t.Type.Has(catalog.TriggerRow) && (!cat.SelfContained(f) || slices.Contains(f.Calls, "nextval"))
+	}
+	return m.w.rel.Partitioned() && slices.ContainsFunc(cat.Descendants(m.w.rel), func(r *catalog.Relation) bool {
+		return slices.ContainsFunc(r.Triggers, observes)
+	})
+}
+
+func assignsUniqueKey(rel *catalog.Relation, set []ir.Assign) bool {
+	return slices.ContainsFunc(rel.AllIndexes(), func(x *catalog.Index) bool {
+		columns, plain := x.Columns()
+		return x.Unique && (!plain || x.Where != "" || slices.ContainsFunc(columns, func(num int16) bool { return assigns(set, num) }))
+	})
+}
+
+// keepSourceOrder numbers the rows of the source, and sorts the joined rows by that number.
+func (m *merging) keepSourceOrder() {
+	join := m.joined.Input.(*ir.Join)
+	width, number := len(join.Left.Cols()), ir.Col{Name: "row_number", Type: types.T(types.Int8OID)}
+	numbered := &ir.WindowAgg{
+		Input:   join.Left,
+		Funcs:   []ir.WindowCall{{Name: number.Name, Typ: number.Type}},
+		Columns: append(slices.Clone(join.Left.Cols()), number),
+	}
+	place := func(i int) int {
+		if i >= width {
+			return i + 1
+		}
+		return i
+	}
+	join = newJoin(join.Kind, numbered, side{node: join.Right}, ir.Remap(join.Cond, place))
+	m.joined.Input = &ir.Sort{Input: join, Keys: []ir.SortKey{{Expr: &ir.Column{Index: width, Typ: number.Type, Name: number.Name}}}}
+	for i, e := range m.joined.Exprs {
+		m.joined.Exprs[i] = ir.Remap(e, place)
+	}
+}
