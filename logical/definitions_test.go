@@ -64,6 +64,28 @@ func testOrder(t *testing.T, from, to database) {
 	to.equals(from, "moods")
 }
 
+// testRowsInBetween sends transactions that change a primary key, and whose rows violate a later definition for a while.
+func testRowsInBetween(t *testing.T, from, to database) {
+	from.run(`CREATE DOMAIN amount AS int; CREATE TABLE t (id int PRIMARY KEY, n int, a amount, u int);
+		INSERT INTO t SELECT g, g, g, g FROM generate_series(1, 3) g`)
+	r := start(t, Pipeline{Source: from.url, Destination: to.url})
+	must(t, catchUp(t, r))
+	const rekey = "; UPDATE t SET id = -id WHERE u = 1; "
+	for _, transaction := range []string{
+		"UPDATE t SET n = NULL" + rekey + "UPDATE t SET n = 1; ALTER TABLE t ALTER n SET NOT NULL",
+		"ALTER TABLE t ALTER n DROP NOT NULL; UPDATE t SET n = NULL" + rekey + "UPDATE t SET n = 2; ALTER TABLE t ALTER n SET NOT NULL",
+		"UPDATE t SET n = 0" + rekey + "UPDATE t SET n = 3; CREATE INDEX ON t ((1 / n))",
+		"UPDATE t SET n = -1" + rekey + "UPDATE t SET n = 4; ALTER TABLE t ADD CHECK (n > 0)",
+		"UPDATE t SET a = -1" + rekey + "UPDATE t SET a = 5; ALTER DOMAIN amount ADD CHECK (VALUE > 0)",
+		"UPDATE t SET u = 3 WHERE id = 2" + rekey + "UPDATE t SET u = 4 WHERE id = 3; CREATE UNIQUE INDEX ON t (u)",
+		"UPDATE t SET n = 6" + rekey + "ALTER TABLE t ADD token uuid NOT NULL DEFAULT gen_random_uuid()",
+	} {
+		from.run(transaction)
+		must(t, catchUp(t, r))
+		to.equals(from, "t")
+	}
+}
+
 // testJoining lets tables join with their rows: by a rename to an included name, and by a restore.
 func testJoining(t *testing.T, from, to database) {
 	from.run("CREATE TABLE t (id int PRIMARY KEY, card text); INSERT INTO t VALUES (1, 'SECRET')")

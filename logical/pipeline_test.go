@@ -33,6 +33,7 @@ func TestPipeline(t *testing.T) {
 		{"migrations/within", helios, helios, testMigrations},
 		{"order/out", helios, pg, testOrder},
 		{"order/within", helios, helios, testOrder},
+		{"between/out", helios, pg, testRowsInBetween},
 		{"joining/out", helios, pg, testJoining},
 		{"joining/within", helios, helios, testJoining},
 		{"exclusions", helios, pg, testExclusions},

@@ -71,7 +71,7 @@ func (r *rowChain) take(e history.Event) (err error) {
 	case r.last.Order.Joint(e.Order) && r.last.Order.Position == history.JointDelete && inserts:
 		e.Order.Position = history.JointUpdate // the router has moved an updated row to another unit
 	case inserts || e.Rest != nil:
-		err = r.addLast(e.Rest)
+		err = cmp.Or(r.folds.checkIntermediate(r.net.Table, e.Rest), r.addLast(e.Rest))
 	}
 	r.last = e
 	return err

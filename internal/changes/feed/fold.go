@@ -16,7 +16,7 @@ import (
 //
 // Net changes have no such rows, so they are preferred. But they turn an update into a delete and an insert if it changes
 // a primary key or is part of a cycle, and a subscriber would lose the columns that only it has. A table with such an
-// update therefore keeps its events, if they account for its rows.
+// update therefore keeps its events, if they account for its rows and no replayed definition may refuse them.
 type folding struct {
 	commit     *Commit
 	all        bool               // it concerns every table
@@ -53,6 +53,18 @@ func (f *folding) distrust(t *tablecodec.Table) {
 	f.distrusted[t.Rel.OID] = true
 }
 
+// checkIntermediate distrusts a table if a replayed definition may refuse a row that the transaction has replaced since.
+func (f *folding) checkIntermediate(t *tablecodec.Table, row []byte) error {
+	if !f.all || row == nil || f.distrusted[t.Rel.OID] {
+		return nil
+	}
+	violates, err := violatesNotNull(t, row)
+	if violates || addsRowRules(f.commit, t.Rel) {
+		f.distrust(t)
+	}
+	return err
+}
+
 // finish replaces the commit's events by net changes, in the tables that can do without the former.
 func (f *folding) finish(ctx context.Context) error {
 	c := f.commit
@@ -62,6 +74,11 @@ func (f *folding) finish(ctx context.Context) error {
 	splits, err := f.splitTables(ctx)
 	if err != nil {
 		return err
+	}
+	for oid := range splits {
+		if t := c.tables[oid]; f.all && addsUniqueness(c, t.Rel) {
+			f.distrust(t)
+		}
 	}
 	folded := func(table types.OID) bool { return f.concerns(table) && (!splits[table] || f.distrusted[table]) }
 	all, kept := c.spools[events], exec.NewSpool(c.memory)
