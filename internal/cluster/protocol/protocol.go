@@ -41,6 +41,9 @@ const (
 	// RewriteEvents adds the field rewriteEvents of a request for a window.
 	RewriteEvents Version = 21
 
+	// NumberedKeys numbers the rows of a joint step that changes primary keys, which the reader orders by their unique values.
+	NumberedKeys Version = 21
+
 	// Oldest is the version of the previous release, and the lowest with which this build shares a cluster.
 	Oldest Version = 20
 	// Newest is the highest version that this build supports.
