@@ -37,7 +37,8 @@ func addsRowRules(c *Commit, rel *catalog.Relation) bool {
 		_, plain := x.Columns()
 		return !plain || x.Where != ""
 	}
-	return slices.ContainsFunc(rel.Constraints, isNewCheck) || slices.ContainsFunc(rel.Columns, hasNewRules) || addsIndex(before, rel, computes)
+	return slices.ContainsFunc(rel.Constraints, isNewCheck) || slices.ContainsFunc(rel.Columns, hasNewRules) ||
+		addsIndex(before, rel, computes)
 }
 
 func addsIndex(before, after *catalog.Relation, chosen func(*catalog.Index) bool) bool {
